@@ -22,7 +22,7 @@ type Candidate struct {
 	// Kinds are the kinds of the workload's facts that it shows. Empty: all of them.
 	Kinds []string
 	// Timing returns the manager's own intervals. A manager whose intervals can be set may return the engine's suggestion or a part of it.
-	// A zero interval means that the manager has no such thing: no probe, no idle timeout, no polls, no its own keys (see [bound.Manager]).
+	// A zero interval means that the manager has no such thing: no probe, no idle timeout, no polls, no own keys (see [bound.Manager]).
 	// Nil: the engine's suggestion.
 	Timing func(suggested bound.Manager) bound.Manager
 	// Streams is how many watches it keeps open on the same key, for example two if it watches each prefix on two members. Zero: as many as

@@ -43,7 +43,7 @@ func effect(b bound.Bounds, s Switch) record.Effect {
 	case point.Apply:
 		return when(stops, record.Crippled)
 	case point.WatchEvent:
-		return record.Withheld | record.Behind // programs ask for either
+		return record.Withheld | record.Behind // code outside the harness may test either flag
 	case point.WatchCreate:
 		return when(unanswered, record.Withheld)
 	case point.ClientAccept, point.Resolve:

@@ -82,7 +82,7 @@ func (b Budgets) Watches(calm bool) int {
 }
 
 // Requests is how many other requests a manager may send in a window: a read and a write, or two reads, per turn for each key in each
-// stream, for each thing that can be owned, and foreverything else, such as its own keys and the member list. While something is wrong,
+// stream, for each thing that can be owned, and for everything else, such as its own keys and the member list. While something is wrong,
 // clientv3 may retry each request every 25 ms.
 func (b Budgets) Requests(calm bool) int {
 	most := 2 * b.clients() * (b.Keys*b.Streams + b.Things + 1) * b.turns(calm)

@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 )
 
-// server is the configuration of a member, as etcd builds it from the files: it reads the certificate forevery connection.
+// server is the configuration of a member, as etcd builds it from the files: it reads the certificate for every connection.
 func server(t *testing.T, f Files) *tls.Config {
 	t.Helper()
 	clients := x509.NewCertPool()

@@ -37,7 +37,7 @@ func (r *Record) Tardy(string, time.Duration) bool { return false }
 
 // Delivers does nothing.
 //
-// Deprecated: [Recorder.Arrived] records what reaches the manager.
+// Deprecated: [Record.ToldAt] says when an update reached the manager.
 func (w *OpenWatch) Delivers(int64) {}
 
 // Kind is the name of the fault.

@@ -44,7 +44,7 @@ const (
 	Unreachable
 	// Silent means that what it sends on watches may not arrive, progress included, without any error.
 	Silent
-	// Behind means that what it sends on watches may come late. Only programs ask for it.
+	// Behind means that what it sends on watches may come late. The checks do not use it.
 	Behind
 	// Withheld means that it holds back or loses the events of watches, so that a watch on it does not keep its promises.
 	Withheld

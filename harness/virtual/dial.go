@@ -60,7 +60,7 @@ func (c *cluster) LookupHost(ctx context.Context, host string) ([]string, error)
 	return nil, &net.DNSError{Err: "no such host", Name: host, IsNotFound: true}
 }
 
-// Supports returns true forevery fault point.
+// Supports returns true for every fault point.
 func (c *cluster) Supports(n point.Name) bool { return len(n.Kinds()) > 0 }
 
 // awaitRefusal blocks for about as long as a refusal takes over a network. Without it, a caller that tries again at once would never wait,

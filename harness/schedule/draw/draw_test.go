@@ -23,7 +23,7 @@ func drawn(n uint64) []schedule.Schedule {
 	return all
 }
 
-// faults are the names of all faults that can be drawn. Drawn schedules are forevery engine and every manager: only one engine has several
+// faults are the names of all faults that can be drawn. Drawn schedules are for every engine and every manager: only one engine has several
 // versions of etcd, only one has host names, and only some managers are processes.
 func faults() (names []string) {
 	for _, d := range fault.All() {

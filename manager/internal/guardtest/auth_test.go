@@ -141,7 +141,7 @@ func TestTLSWithACertificateOnBothSides(t *testing.T) {
 	awaitCheckpoint(t, m, 2)
 }
 
-// authority issues certificates for loopback.
+// certAuthority issues certificates for loopback.
 type certAuthority struct {
 	dir, file string
 	pool      *x509.CertPool
