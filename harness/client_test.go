@@ -120,6 +120,7 @@ func TestCodeWithoutAViewIsJudgedByWhatEtcdTellsIt(t *testing.T) {
 
 		"a poll":                {polling(s, s, get()), hang, passed, ""},
 		"a slow poll":           {polling(8*s, s, get()), kill, passed, ""},
+		"a poll of one key":     {polling(s, s, clientv3.OpGet("/shop/a")), hang, passed, ""},
 		"a poll of keys":        {polling(s, s, get(clientv3.WithKeysOnly())), hang, passed, ""},
 		"a poll with a limit":   {polling(s, s, get(clientv3.WithLimit(2))), hang, passed, ""},
 		"a poll in a txn":       {polling(s, s, clientv3.OpTxn(nil, []clientv3.Op{get()}, nil)), hang, passed, ""},
@@ -139,6 +140,7 @@ func TestCodeWithoutAViewIsJudgedByWhatEtcdTellsIt(t *testing.T) {
 		"it reads once":         {once, kill, unjudged, "it has read /shop/*, but neither watches nor polls it"},
 		"it reads the last key": {polling(s, s, get(clientv3.WithLastRev()...)), kill, unjudged, "selections are ignored"},
 		"there are no keys":     {watching("/none/", long), kill, unjudged, "it follows /none/*, where there is no key"},
+		"its key is missing":    {polling(s, s, clientv3.OpGet("/none")), kill, unjudged, "it follows /none, where there is no key"},
 		"it does not renew":     {unrenewed, kill, unjudged, "/nodes/1 under a lease that it does not renew"},
 		"it fails":              {func(context.Context, *clientv3.Client) error { return errors.New("oops") }, kill, unjudged, "oops"},
 	} {

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -47,7 +48,8 @@ func (c *Cluster) fill() error {
 func Rewritable(ctx context.Context, c *Cluster, r told.Range) (key string, written bool) {
 	var all *clientv3.GetResponse
 	if _, err := Read(ctx, c, func(ctx context.Context, d engine.Direct) (err error) {
-		all, err = d.Get(ctx, max(r.Key, "\x00"), clientv3.WithRange(r.End), clientv3.WithSerializable())
+		end := cmp.Or(r.End, r.Key+"\x00") // an in-process server takes an empty end for no end at all
+		all, err = d.Get(ctx, max(r.Key, "\x00"), clientv3.WithRange(end), clientv3.WithSerializable())
 		return err
 	}); err != nil {
 		return "", false
