@@ -21,6 +21,8 @@ func (t twins) add(r *harness.Result) {
 	}
 	arrival := r.Record.Arrivals(r.Record.Clusters[0].Name)
 	switch view, told := stale(r.Record), stale(r.Record.AsTold()); {
+	case r.Outcome == record.NotJudged:
+		t["not judged"]++
 	case r.Record.Viewless || len(r.Record.Kinds) == 0:
 		t["shows no facts"]++
 	case told && !view:
