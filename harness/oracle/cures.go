@@ -13,9 +13,10 @@ import (
 
 // guide is the page that says how to fix a client. Evidence names the section that fits.
 const (
-	guide        = "docs/mending.md"
-	trustedWatch = "a-watch-that-is-trusted"
-	lateOwner    = "an-owner-that-is-told-too-late"
+	guide         = "docs/mending.md"
+	trustedWatch  = "a-watch-that-is-trusted"
+	ignoredUpdate = "an-update-that-is-not-shown"
+	lateOwner     = "an-owner-that-is-told-too-late"
 )
 
 // refusal is an error that a member keeps returning until the client changes its behaviour, and the guide's section about it.

@@ -36,25 +36,22 @@ type finding struct {
 	height   time.Duration // what is compared with the limit
 	limit    record.Limit
 	over     time.Duration // the largest excess over a limit
+	worst    record.Limit  // that limit; From is when the wait first exceeded it
 	what     fmt.Stringer
 }
 
 func (f finding) share() float64 { return float64(f.height) / float64(f.limit.Max) }
 
-// length formats the length of the wait, precisely enough to show that the limit was exceeded.
-func (f finding) length() string {
-	if f.over < time.Millisecond {
-		return (f.to - f.from).String()
-	}
-	return brief(f.to - f.from)
-}
+// length formats the length of the wait, and excess the amount by which it exceeded its limit.
+func (f finding) length() string { return f.precise(f.to - f.from) }
+func (f finding) excess() string { return f.precise(f.over) }
 
-// excess formats the amount by which the limit was exceeded.
-func (f finding) excess() string {
+// precise formats a duration precisely enough to show that the limit was exceeded.
+func (f finding) precise(d time.Duration) string {
 	if f.over < time.Millisecond {
-		return f.over.String()
+		return d.String()
 	}
-	return brief(f.over)
+	return brief(d)
 }
 
 // judge compares the segments of one wait with their limits. It cuts each segment where the limit may change. A segment rises with time, so
@@ -70,13 +67,16 @@ func (f *findings) judge(t *tenure, segments []segment, allowed limitAt) {
 		if !f.judged || found.share() > f.closest.share() {
 			f.judged, f.closest = true, found
 		}
-		switch {
-		case found.over <= 0:
-		case broken.what == nil:
+		if found.over <= broken.over {
+			return
+		}
+		exceeded := max(during.From, s.origin+found.limit.Max)
+		if broken.what == nil {
 			broken = found
-			broken.at = max(during.From, s.origin+found.limit.Max)
-		default:
-			broken.over = max(broken.over, found.over)
+			broken.at = exceeded
+		}
+		if broken.over = found.over; broken.worst.Max != found.limit.Max {
+			broken.worst = record.Limit{From: exceeded, Max: found.limit.Max, Why: found.limit.Why}
 		}
 	}
 	for _, s := range segments {

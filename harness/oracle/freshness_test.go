@@ -107,7 +107,12 @@ func TestFreshness(t *testing.T) {
 		{
 			name:     "a fault excuses nothing that was too old before it",
 			history:  run(seen("alpha", 20, 2.2, "t", "1"), hang("alpha", 22.1, 30)),
-			evidence: []string{`was 2\.2s old, 100ms more than allowed`, `2s allowed from 22\.000s on`},
+			evidence: []string{`was 2\.1s old, 100ms more than allowed`, `2s allowed from 22\.000s on`},
+		},
+		{
+			name:     "the age, the excess and the limit add up, although the limit changed",
+			history:  run(seen("alpha", 20, 15, "t", "1"), hang("alpha", 23, 28)),
+			evidence: []string{`was 15s old, 7s more than allowed`, `8s allowed from 28\.000s on`},
 		},
 		{
 			name:    "fresh at the very instant at which T after a fault is over",

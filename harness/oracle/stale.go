@@ -30,6 +30,7 @@ func (f *findings) stale(m *manager) string {
 	troubled := m.changed(l.cluster, u.Subject, l.at)
 	parts := m.watched(l)
 	when, told := m.ToldAt(*u)
+	fix := trustedWatch
 	lacked := update(*u) + "; " + m.Showed(l.cluster, u.Subject, l.at)
 	switch told = told && when <= l.at; {
 	case m.Viewless:
@@ -40,6 +41,7 @@ func (f *findings) stale(m *manager) string {
 	case told:
 		parts = slices.DeleteFunc(parts, func(part string) bool { return strings.HasSuffix(part, well) })
 		parts, troubled = append(parts, fmt.Sprintf("etcd told it at %s, but it did not show the update", record.Stamp(when))), when
+		fix = ignoredUpdate
 	case m.Told[l.cluster] != nil && u.Key != "":
 		lacked += "; etcd had not told it"
 	}
@@ -47,9 +49,10 @@ func (f *findings) stale(m *manager) string {
 	if said := m.SaidAt(tenure, l.at); said != record.SaysNothing {
 		parts = append(parts, fmt.Sprintf("the manager said “%s”", said))
 	}
-	text := fmt.Sprintf("the view of %s was %s old, %s more than allowed", l.cluster, l.length(), l.excess())
+	age := l.precise(l.worst.Max + l.over)
+	text := fmt.Sprintf("the view of %s was %s old, %s more than allowed", l.cluster, age, l.excess())
 	if m.Viewless {
-		text = fmt.Sprintf("its data from %s was at least %s old, %s more than allowed", l.cluster, l.length(), l.excess())
+		text = fmt.Sprintf("its data from %s was at least %s old, %s more than allowed", l.cluster, age, l.excess())
 	}
 	if len(parts) > 0 {
 		text += ": " + strings.Join(parts, "; ")
@@ -59,8 +62,7 @@ func (f *findings) stale(m *manager) string {
 		text += "\nit began with the manager's " + error
 	}
 	return text + fmt.Sprintf("\nfrom %s to %s it lacked %s%s\n%s allowed from %s on: %s%s%s", record.Stamp(l.from), m.stamp(l.to),
-		lacked, m.ended(l), brief(l.limit.Max), record.Stamp(l.at), l.limit.Why, f.others(),
-		cure(cmp.Or(section, trustedWatch)))
+		lacked, m.ended(l), brief(l.worst.Max), record.Stamp(l.worst.From), l.worst.Why, f.others(), cure(cmp.Or(section, fix)))
 }
 
 // watched describes what was wrong with the cluster and the watched members when the view became too stale.

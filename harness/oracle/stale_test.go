@@ -33,7 +33,7 @@ func delivers(when float64, revision int64) event {
 }
 
 func TestTheFirstLineSaysHowOldTheViewWasAndWhy(t *testing.T) {
-	const was, said = "the view of alpha was 16s old, 13s more than allowed: ", "the manager said “up to date”"
+	const was, said = "the view of alpha was 15s old, 13s more than allowed: ", "the manager said “up to date”"
 	for name, c := range map[string]struct {
 		more event
 		want string
@@ -101,7 +101,7 @@ func TestTheErrorThatBeganItIsToldWithWhereToReadOn(t *testing.T) {
 		"but not before the view changed": {all(fails(9, refused), fails(27, gone)), "27.000s: " + gone, trusted},
 		"nor after it was too old":        {fails(28.1, refused), "", trusted},
 		"nor before the watch delivered the update": {all(fails(24, refused), fails(25.2, "malformed value"), on("m2"),
-			delivers(25.1, 2)), "25.200s: malformed value", trusted},
+			delivers(25.1, 2)), "25.200s: malformed value", "an-update-that-is-not-shown"},
 		"nor of another cluster": {all(fails(26, refused), func(r *record.Record) { r.Errors[0].Cluster = "beta" }), "", trusted},
 		"only its first line":    {fails(26, broke+"\nstack"), "26.000s: " + broke, trusted},
 	} {
