@@ -218,11 +218,10 @@ func (w *World) stay() {
 	}
 	b := w.Bounds()
 	for _, c := range w.clusters {
-		left := func(after time.Duration) time.Duration { return dueBy(w.run.Recorder, c) + after - w.Elapsed() }
 		if (w.candidate.exec != nil || w.candidate.viewless) && len(w.managers.OwnKeys(c)) > 0 {
 			// Stay is zero in real time. But a key exists for as long as its lease lives, even if renewals have stopped.
-			w.await(left(b.Expiry()+b.Registered()), func() bool { return w.managers.Renewed(c, began) })
+			w.await(dueBy(w.run.Recorder, c)+b.Expiry()+b.Registered()-w.Elapsed(), func() bool { return w.managers.Renewed(c, began) })
 		}
-		w.await(left(b.Takeover()+b.Calm()), func() bool { return !w.managers.Abandoned(c) })
+		w.await(w.takeover(c), func() bool { return !w.managers.Abandoned(c) })
 	}
 }

@@ -90,6 +90,25 @@ func TestWhatAnOwnerIsDoneWithNeedsNoOther(t *testing.T) {
 	require.Equal(t, record.Passed, r.Outcome, r.String())
 }
 
+// The standby's time to start does not hide the vacancy.
+func TestAStandbyThatNeverTakesOverFails(t *testing.T) {
+	var taken sync.Map // by thing
+	first := func(ctx context.Context, client *clientv3.Client, thing harness.Thing, owns func(bool)) error {
+		if _, late := taken.LoadOrStore(thing.Subject, true); late {
+			return nil
+		}
+		return own(ctx, client, thing, owns)
+	}
+	r := execute(t, three, harness.NewOwner("first", harness.Mirror{Own: first}, lock.Workload()), func(w *harness.World) {
+		w.StartManager()
+		w.StartRival()
+		w.CloseManager()
+		w.RequireOwner(w.Cluster("alpha"))
+		w.CloseRival()
+	})
+	require.Contains(t, r.String(), "manager 2 could have taken over")
+}
+
 // A client that campaigns under a different key layout is told right away why that does not count.
 func TestAnOwnerWhoseKeyStandsElsewhereIsToldWhereItWasLookedFor(t *testing.T) {
 	elsewhere := func(ctx context.Context, client *clientv3.Client, thing harness.Thing, owns func(bool)) error {
