@@ -135,7 +135,7 @@ func (a *attendFlags) run(cmd *cobra.Command) (err error) {
 		err = errors.Join(err, objects.write(r))
 	}
 	printTried(out, parts.results)
-	printTable(out, parts.results, false)
+	printTable(out, parts.results, false, false)
 	summarize(cmd, func(markdown io.Writer) { printTried(markdown, parts.results) })
 	summarizeResults(cmd, parts.results, false)
 	return errors.Join(err, cause, outcome(written(parts.results)))

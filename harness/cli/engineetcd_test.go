@@ -50,7 +50,7 @@ func TestVersionsOfEtcdAreComparedSideBySide(t *testing.T) {
 	printTable(&out, []*harness.Result{
 		of("calm", "process 3.5.9", record.Passed), of("hung", "process 3.5.9", record.Failed),
 		of("calm", "process 3.5.21", record.Passed), of("hung", "process 3.5.21", record.Passed),
-	}, false)
+	}, false, false)
 	table, _, _ := strings.Cut(out.String(), "\n\n")
 	require.Equal(t, strings.Join([]string{
 		"SCENARIO  process 3.5.9      process 3.5.21",

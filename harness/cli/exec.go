@@ -104,6 +104,9 @@ func (c Catalogue) named(p *execFlags) string {
 // isProgram reports whether a manager name refers to a program.
 func isProgram(manager string) bool { return strings.HasPrefix(manager, "--exec ") }
 
+// isController reports whether a manager name refers to a Kubernetes controller.
+func isController(manager string) bool { return slices.Contains(managerWords(manager), "--kubernetes") }
+
 // inSchedule returns the manager name for a schedule, or "" if the name spans several lines.
 func inSchedule(manager string) string {
 	if strings.Contains(manager, "\n") {
@@ -308,7 +311,7 @@ func (c Catalogue) usualFor(manager, workload string) (names []string, err error
 		return len(w.Things) > 0 && w.Name == cmp.Or(workload, m.Workloads[0].Name)
 	})
 	usual := c.ForPrograms
-	if len(c.ForControllers) > 0 && slices.Contains(managerWords(manager), "--kubernetes") {
+	if len(c.ForControllers) > 0 && isController(manager) {
 		usual = c.ForControllers
 	}
 	for _, name := range usual {

@@ -99,7 +99,7 @@ func (j *job) print(out io.Writer, results []*harness.Result) {
 				r.Record.Transcript(record.TranscriptOptions{Updates: full, Exact: full}))
 		}
 	}
-	printTable(out, results, j.search())
+	printTable(out, results, j.search(), isController(j.manager))
 	if client := versionsOf("").Client; client != "" && !isProgram(j.manager) {
 		fmt.Fprintf(out, "judged with etcd's client %s\n", client) // a service may run another one
 	}

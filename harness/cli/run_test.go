@@ -261,7 +261,7 @@ func TestTheTableTellsEachCauseOnceAndTheWorstFirst(t *testing.T) {
 		result("a", record.Failed, "leaks", "2 watches are open"), nothing,
 		result("c", record.Failed, "freshness", "m2 hung"), result("e", record.Passed, "", ""),
 		result("d", record.Failed, "leaks", "1 watches are open"), elsewhere,
-	}, false)
+	}, false, false)
 	require.Equal(t, `SCENARIO  ENGINE    MANAGER  WORKLOAD  RECOVERY  BOUND  VERDICT
 c         virtual   m        w         -         -      FAILED: freshness
 a         virtual   m        w         -         -      FAILED: leaks

@@ -78,8 +78,9 @@ func rows(results []*harness.Result) []*row {
 }
 
 // printTable prints a line for each scenario and engine, worst first. Details of the runs that did not pass follow, once per cause, with a
-// command to reproduce it. A search adds a column that counts the seeds.
-func printTable(out io.Writer, results []*harness.Result, search bool) {
+// command to reproduce it. A search adds a column that counts the seeds. The skipped checks are not listed for a Kubernetes controller,
+// since they are about etcd clients.
+func printTable(out io.Writer, results []*harness.Result, search, controller bool) {
 	tableOf(results, search).Text(out, 2)
 	for _, group := range byCause(results) {
 		printCause(out, slices.DeleteFunc(group, func(r *harness.Result) bool { return r.Known || r.Outcome == record.Passed }))
@@ -93,7 +94,9 @@ func printTable(out io.Writer, results []*harness.Result, search bool) {
 			}
 		}
 	}
-	printNotAsked(out, results)
+	if !controller {
+		printNotAsked(out, results)
+	}
 	fmt.Fprintln(out, counted(results))
 }
 

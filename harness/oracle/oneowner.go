@@ -232,13 +232,17 @@ func both(a, b *ownership) []violation {
 	if a.by == b.by || a.Cluster != b.Cluster || a.Thing != b.Thing || to-from <= a.by.Timing.Slack {
 		return nil
 	}
+	did := "managers owned " + a.Thing.String()
+	if a.by.Replica {
+		did = "replicas held the lease"
+	}
 	return []violation{{
 		finding: wrongly, cluster: a.Cluster, at: from, off: to - from, wrong: &record.Wrong{
 			Cluster: a.Cluster, Thing: a.Thing.String(), Managers: []int{a.by.Manager, b.by.Manager}, From: from, To: to, What: "by two",
 		},
 		where: strings.Join(append([]string{a.where(from)}, b.connected(from)...), "; "), text: fmt.Sprintf(
-			"two managers owned %s for %s, from %s to %s\n%s\n%s",
-			a.Thing, brief(to-from), record.Stamp(from), a.by.stamp(to), a.withKey(), b.withKey()),
+			"two %s for %s, from %s to %s\n%s\n%s",
+			did, brief(to-from), record.Stamp(from), a.by.stamp(to), a.withKey(), b.withKey()),
 	}}
 }
 

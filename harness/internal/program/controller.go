@@ -138,8 +138,8 @@ func (p *Program) grant(d kube.Deed) (concerns bool, err error) {
 		}
 		for other := range p.grants {
 			if other != d.Lease && thing.Prefix != d.Lease {
-				return true, fmt.Errorf("the controller holds the Lease objects %s and %s: name its leader election lease, such as "+
-					"--owns %s=lease:%[1]s", named(other), named(d.Lease), thing.Subject.Name)
+				return true, fmt.Errorf("the controller holds the Lease objects %s and %s: name the one that elects its leader with "+
+					"--owns %s=lease:NAMESPACE/NAME", named(other), named(d.Lease), thing.Subject.Name)
 			}
 		}
 		p.grants[d.Lease] = &grant{p.Recorder.Owns(record.Ownership{

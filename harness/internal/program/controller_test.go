@@ -36,8 +36,8 @@ func renews(lease string) string {
 
 func TestOnlyAControllerWithSeveralLeasesMustNameTheOneByWhichItLeads(t *testing.T) {
 	for prefix, want := range map[string]string{
-		"/registry/leases/": "the controller holds the Lease objects mine/operator and mine/beat: name its leader election lease, " +
-			"such as --owns leader=lease:mine/operator",
+		"/registry/leases/": "the controller holds the Lease objects mine/operator and mine/beat: name the one that elects its leader " +
+			"with --owns leader=lease:NAMESPACE/NAME",
 		"/registry/leases/mine/operator": "",
 	} {
 		p, r := replica(t, prefix)
