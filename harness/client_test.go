@@ -158,3 +158,15 @@ func TestCodeWithoutAViewIsJudgedByWhatEtcdTellsIt(t *testing.T) {
 		})
 	}
 }
+
+func TestAFaultBeforeItsStartDoesNotHideAClientsRoutine(t *testing.T) {
+	client := harness.NewClient("busy", polling(time.Second/50, time.Second, clientv3.OpGet("/shop/a")), harness.Keys(shopKeys))
+	r := execute(t, three, client, func(w *harness.World) {
+		alpha := w.Cluster("alpha")
+		w.Inject(fault.Backup(alpha))
+		w.StartManager()
+		w.Inject(fault.MoveLeader(alpha.Followers()[0])).RequireRecovery(alpha)
+		w.StartRival()
+	})
+	require.Equal(t, record.Passed, r.Outcome, r)
+}

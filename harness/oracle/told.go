@@ -20,14 +20,14 @@ func (m *manager) followed() string {
 
 // unfollowed reports whether a manager without a view had stopped following keys before anything could put it to the test.
 func (m *manager) unfollowed() bool {
-	if !m.Viewless || len(m.Kinds) == 0 || len(m.Faults) == 0 || m.Manager > 1 {
+	if !m.Viewless || len(m.Kinds) == 0 || m.Manager > 1 {
 		return false
 	}
-	written := false
+	written, disturbed := false, m.Disturbed()
 	for _, t := range m.tenures {
 		reached := m.Arrivals(t.cluster)
 		for _, c := range m.Commits {
-			if c.Cluster != t.cluster || c.Begun < m.Faults[0].From || c.At > t.To {
+			if c.Cluster != t.cluster || c.Begun < disturbed || c.At > t.To {
 				continue
 			}
 			if _, followed := reached(c); followed {
@@ -72,8 +72,6 @@ func (t *tenure) routine(sent []int) int {
 	if !t.Viewless {
 		return 0
 	}
-	if len(t.Faults) > 0 {
-		sent = sent[:min(len(sent), int(t.Faults[0].From/time.Second))]
-	}
+	sent = sent[:min(time.Duration(len(sent)), t.Disturbed()/time.Second)]
 	return slices.Max(append([]int{0}, sent...))
 }

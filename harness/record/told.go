@@ -15,9 +15,23 @@ func (r *Recorder) Told(cluster string, f func(*told.Log)) {
 		if rec.Told[cluster] == nil {
 			rec.Told[cluster] = told.New()
 		}
-		rec.Told[cluster].Advance(at, len(rec.Faults) == 0)
+		rec.Told[cluster].Advance(at, rec.Disturbed() == told.Never)
 		f(rec.Told[cluster])
 	})
+}
+
+// Disturbed returns when a fault first began or ended after the manager's start, or the longest duration if none did. Until then, the
+// manager's traffic is its routine.
+func (r *Record) Disturbed() time.Duration {
+	first := told.Never
+	for _, f := range r.Faults {
+		for _, at := range []time.Duration{f.From, f.To} {
+			if 0 <= r.ManagerStart && r.ManagerStart < at {
+				first = min(first, at)
+			}
+		}
+	}
+	return first
 }
 
 // Viewless records that the managers show no views, so that what they were told counts instead.
