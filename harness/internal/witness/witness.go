@@ -88,14 +88,15 @@ func (w *Witness) Attend(ctx context.Context) {
 		w.changes = change
 		w.turn++
 		holds := w.Keeps != nil && len(wanted) > 0 && w.turn%leaseTurns == 0 && w.Keeps()
+		sent := w.Recorder.Now() // one instant for all members, so that any member's answer counts for the whole round
 		for name, config := range wanted {
 			if w.seats[name] == nil {
 				w.seats[name] = w.take(ctx, name, config)
 			}
 			s := w.seats[name]
-			w.running.Go(s.read)
+			w.running.Go(func() { s.read(sent) })
 			if holds {
-				w.running.Go(func() { s.try(true, s.hold) })
+				w.running.Go(func() { s.try(sent, true, s.hold) })
 			}
 		}
 	})
@@ -169,12 +170,12 @@ func (s *seat) suits(c clientv3.Config) bool {
 }
 
 // read makes one read that needs a quorum.
-func (s *seat) read() {
+func (s *seat) read(sent time.Duration) {
 	if s.asks.Swap(true) && s.of.Patient {
 		return
 	}
 	defer s.asks.Store(false)
-	s.try(false, func(ctx context.Context, client *clientv3.Client) (err error) {
+	s.try(sent, false, func(ctx context.Context, client *clientv3.Client) (err error) {
 		if s.of.Ask != nil {
 			err = s.of.Ask(ctx, s.member, client)
 		} else {
@@ -188,8 +189,8 @@ func (s *seat) read() {
 }
 
 // try asks the member for something, and records whether and when it was answered.
-func (s *seat) try(lease bool, ask func(context.Context, *clientv3.Client) error) {
-	sight := record.Sight{Cluster: s.of.Cluster, Member: s.member, Sent: s.of.Recorder.Now(), Answered: -1, Lease: lease}
+func (s *seat) try(sent time.Duration, lease bool, ask func(context.Context, *clientv3.Client) error) {
+	sight := record.Sight{Cluster: s.of.Cluster, Member: s.member, Sent: sent, Answered: -1, Lease: lease}
 	ctx, cancel := context.WithTimeout(s.ctx, s.of.Timeout)
 	defer cancel()
 	select {
