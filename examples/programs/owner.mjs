@@ -22,7 +22,10 @@ async function work() {
   say(true); // check the clock before each step of the work: Date.now() < until
   while (Date.now() < until) {
     sent = Date.now();
-    const renewal = await call("/v3/lease/keepalive", { ID }, Math.min(1000, until - sent)).catch((error) => console.error(error.message));
+    const ask = (path, body) => call(path, body, Math.min(1000, until - Date.now())).catch((error) => console.error(error.message));
+    const mine = await ask("/v3/kv/txn", { compare: [{ key, target: "LEASE", result: "EQUAL", lease: ID }] });
+    if (mine && !mine.succeeded) return; // the key was deleted, which a renewal does not reveal
+    const renewal = await ask("/v3/lease/keepalive", { ID });
     if (renewal) until = sent + 1000 * Number(renewal.result.TTL ?? 0); // without a TTL the lease is gone
     await pause(Math.min(1000 * ttl / 5, Math.max(until - Date.now(), 0)));
   }
