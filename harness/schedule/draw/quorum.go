@@ -52,9 +52,9 @@ func cripples(step schedule.Step, number int, c harness.Spec) []string {
 		return nil
 	}
 	switch kinds.Of(inject.Fault.Name()).Cripples {
-	case kinds.Nobody:
+	case kinds.NoMember:
 		return nil
-	case kinds.Everyone:
+	case kinds.AllMembers:
 		return c.Names()
 	}
 	if group, others := inject.Fault.Groups(); len(group) > 0 {
