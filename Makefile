@@ -7,7 +7,7 @@ OVERLAY := $(BUILD)/overlay/overlay.json
 # Packages with goroutines of our own on real sockets, disks and clocks, where the race detector finds what virtual time cannot show.
 RACE := ./harness/embedded ./harness/process ./harness/internal/guardian ./harness/point ./harness/link ./harness/rpc ./harness/record ./manager/...
 
-.PHONY: records test-guard test-processes test-programs test-kubernetes test-alert test-patroni run matrix docs test test-all test-first-half test-second-half test-wild race race-all lint bench replay-build release test-replay test-replay-module newest-go test-replay-soak night
+.PHONY: records test-guard test-processes test-old-etcd test-programs test-kubernetes test-alert test-patroni run matrix docs test test-all test-first-half test-second-half test-wild race race-all lint bench replay-build release test-replay test-replay-module newest-go test-replay-soak night
 
 run: ## the main job: every scenario on both engines against the reference manager
 	go run ./cmd/stormwatch run --engine all
@@ -98,9 +98,11 @@ test-guard: ## manager/guard as a service uses it: copied into another module, w
 		(cd $$service && go mod tidy && go vet ./... && go test ./...) && rm -r $$service || exit; \
 	done
 
-test-processes: ## managers on an old and the newest etcd, as processes that need an idle machine, and etcd's own bugs
+test-processes: ## managers on an old and the newest etcd, as processes that need an idle machine
 	go test -timeout 10m ./scenarios -run TestManagersOnEtcdInProcesses -count 1 -alone -parallel 1
-	go test -timeout 10m ./harness -run TestBugsMendedBetweenVersions -count 1 -old $(SHORT)
+
+test-old-etcd: ## the bugs and answers of old etcd versions. The first run builds them
+	go test -timeout 10m ./harness -run TestBugsMendedBetweenVersions -count 1 -old
 	go test -timeout 10m ./harness/process -run TestAMemberAnswersAsEtcdItself -count 1 -old
 
 race: ## the tests that benefit from the race detector; it needs a C compiler
@@ -173,7 +175,7 @@ NIGHT += test-alert  # a rule that Prometheus no longer accepts
 NIGHT += test-replay # a seed that replays four times and not the fifth
 NIGHT += test-replay-module # a seed that replays here but not in a user's module
 NIGHT += release     # a program that no longer builds for another system; the first time takes ten minutes
-NIGHT += test-processes # a bug of etcd that a test no longer shows on the version that has it
+NIGHT += test-old-etcd # a bug of etcd that a test no longer shows on the version that has it
 
 night: ## all of that, on two cores in half an hour or so; a step that fails does not keep the others from running
 	@failed=; for step in $(NIGHT); do \

@@ -17,12 +17,12 @@ import (
 	"github.com/stormwatch/stormwatch/harness/process"
 )
 
-var old = flag.Bool("old", false, "run the tests that need several old versions of etcd, as make test-processes does")
+var old = flag.Bool("old", false, "run the tests that need several old versions of etcd, as make test-old-etcd does")
 
 // How etcd's own bugs affect a bare client, on a version with the bug and on one without.
 func TestBugsMendedBetweenVersions(t *testing.T) {
 	if !*old {
-		t.Skip("this builds old versions of etcd: make test-processes")
+		t.Skip("this builds old versions of etcd: make test-old-etcd")
 	}
 	for _, bug := range []struct {
 		issue      string
@@ -41,9 +41,6 @@ func TestBugsMendedBetweenVersions(t *testing.T) {
 				continue
 			}
 			t.Run(bug.issue+"/"+number, func(t *testing.T) {
-				if testing.Short() && bug.on == "3.5.17" {
-					t.Skip("-short builds no version for a single bug")
-				}
 				found := observe(t, process.New(t, number), func(l *lab) { l.say("%s", bug.suffers(l)) })
 				t.Log(found)
 				require.Equal(t, suffered, found != "", found)

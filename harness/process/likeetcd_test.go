@@ -38,7 +38,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-var old = flag.Bool("old", false, "run the test that needs several versions of etcd, as make test-processes does")
+var old = flag.Bool("old", false, "run the test that needs several versions of etcd, as make test-old-etcd does")
 
 // server is where clients reach a member: through the proxies of the harness, or etcd itself.
 type server struct {
@@ -53,7 +53,7 @@ func (s server) dial(ctx context.Context) (net.Conn, error) {
 // A client cannot tell the proxies in front of a member from etcd itself, of whatever version.
 func TestAMemberAnswersAsEtcdItself(t *testing.T) {
 	if !*old {
-		t.Skip("this builds several versions of etcd: make test-processes")
+		t.Skip("this builds several versions of etcd: make test-old-etcd")
 	}
 	for _, v := range []string{version, "3.6.17", "3.7.3"} {
 		for _, secured := range []bool{false, true} {
