@@ -241,6 +241,15 @@ func TestWhatTheTableNamesCanBeKnown(t *testing.T) {
 	}
 }
 
+func TestSkippedChecksAreNotListedForAController(t *testing.T) {
+	skipped := []*harness.Result{{Verdicts: []record.Verdict{{Oracle: "isolation", Outcome: record.NotAsked}}}}
+	for manager, listed := range map[string]bool{"--exec x": true, "--exec x --kubernetes": false} {
+		var out bytes.Buffer
+		printTable(&out, skipped, false, isController(manager))
+		require.Equal(t, listed, strings.Contains(out.String(), "isolation not checked"), manager)
+	}
+}
+
 func TestTheTableTellsEachCauseOnceAndTheWorstFirst(t *testing.T) {
 	result := func(scenario string, outcome record.Outcome, oracle, evidence string) *harness.Result {
 		r := &harness.Result{

@@ -58,7 +58,8 @@ func TestAReplicaChangesObjectsOnlyWhileItLeads(t *testing.T) {
 			[]event{leads(10, 50), changes(11), second(changes(20))}, record.Failed, "--any-replica 'ConfigMap mine/tasks'",
 		},
 		"it takes a lease that has not expired": {
-			[]event{leads(10, 30), second(leads(20, 50)), func(r *record.Record) { r.Replica = true }}, record.Failed,
+			[]event{leads(10, 30), second(leads(20, 50)), func(r *record.Record) { r.Replica = true }},
+			record.Failed,
 			"two replicas held the lease for 10s",
 		},
 		"no client has led yet": {[]event{changes(9), leads(10, 50)}, record.Passed, ""},
