@@ -2,6 +2,7 @@ package record
 
 import (
 	"slices"
+	"sort"
 	"sync"
 	"time"
 
@@ -51,8 +52,8 @@ func (c Commit) write() told.Write {
 }
 
 // Arrivals returns a function that says when a commit in a cluster had reached all of the manager's processes that follow its key, and
-// whether there are any. The instant is after the end of the record if that has not happened. A commit that a restore undoes is not needed
-// from then on.
+// whether there are any. The instant is after the end of the record if that has not happened. A commit that a restore or a deletion undoes
+// is not needed from then on.
 func (r *Record) Arrivals(cluster string) func(Commit) (at time.Duration, followed bool) {
 	wrong := sync.OnceValue(func() trouble.Spans { return r.Trouble(cluster).Wrong() })
 	return func(c Commit) (at time.Duration, followed bool) {
@@ -61,6 +62,14 @@ func (r *Record) Arrivals(cluster string) func(Commit) (at time.Duration, follow
 		}
 		if i := slices.IndexFunc(r.Restores, func(s Restore) bool { return s.Cluster == cluster && s.At >= c.At }); i >= 0 {
 			at = min(at, r.Restores[i].At)
+		}
+		for _, later := range r.Commits[sort.Search(len(r.Commits), func(i int) bool { return r.Commits[i].At > c.At }):] {
+			if later.At >= at {
+				break
+			}
+			if later.Cluster == cluster && later.Subject == c.Subject && later.Value == "" {
+				at = later.At
+			}
 		}
 		return max(at, c.At), followed
 	}
