@@ -76,7 +76,7 @@ func TestAfterAFaultAViewHasItsTimeAndNoMore(t *testing.T) {
 	require.Equal(t, record.Passed, r.Outcome, r.String())
 	require.Greater(t, r.MaxStaleness, r.Record.Bounds().Regain(1)-3*time.Second)
 
-	r = late(func(t time.Duration) time.Duration { return t })
+	r = late(func(t time.Duration) time.Duration { return t - time.Second }) // older than T, while T is still the limit
 	require.Contains(t, failure(t, r, "freshness"), "11.95s allowed from")
 }
 
