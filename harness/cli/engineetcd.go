@@ -28,8 +28,8 @@ type engineChoice struct {
 // add defines the flags that choose an etcd.
 func (c *engineChoice) add(f *pflag.FlagSet) {
 	f.Func("etcd", "the released etcd `version` to run as processes, such as 3.5.21, built on first use; run can "+
-		"compare several, such as 3.5.21,3.6.17", c.setVersions)
-	f.Func("etcd-binary", "run this `file` as etcd: a binary, or a script that execs one", c.setBinary)
+		"compare several, such as 3.5.21,3.6.17 (Linux only)", c.setVersions)
+	f.Func("etcd-binary", "run this `file` as etcd: a binary, or a script that execs one (Linux only)", c.setBinary)
 }
 
 func (c *engineChoice) choose() error {

@@ -17,7 +17,7 @@ func newEtcd() *cobra.Command {
 		Use:   "etcd",
 		Short: "List, build and remove the versions of etcd that --etcd runs",
 		Long: "List, build and remove the versions of etcd that --etcd runs. Each version is built once, on first use or by etcd\n" +
-			"build. Sources come from the Go module proxy, and binaries go to your cache directory.",
+			"build. Sources come from the Go module proxy, and binaries go to your cache directory. --etcd needs Linux.",
 		Example: "  etcd list\n  etcd build 3.5.21 3.6.17\n  etcd remove 3.5.21",
 		Args:    cobra.ArbitraryArgs,
 		RunE: func(c *cobra.Command, args []string) error {

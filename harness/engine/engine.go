@@ -33,7 +33,7 @@ type (
 		TLS bool
 	}
 
-	// Engine builds the clusters of a world. Packages virtual, embedded and process have one each; all run unmodified etcd.
+	// Engine builds the clusters of a world. Packages virtual, embedded and process have one each; none patches etcd's source.
 	Engine interface {
 		// Name is the name of the engine, as the command's --engine flag spells it.
 		Name() string

@@ -1,5 +1,6 @@
-// Package fault defines the faults that can be injected into a world, each in its own file. A fault is data, a name and arguments: it
-// prints itself as an expression that [Parse] reads back, and it knows how stale a view may be because of it.
+// Package fault defines the faults that can be injected into a world. A fault is data, a name and arguments: it prints itself as an
+// expression that [Parse] reads back. [All] lists the kinds. The checks derive from the record how stale a view may be; only a few faults,
+// such as [HalfOpen], bring an allowance of their own.
 //
 //	hang := w.Inject(fault.HangDisk(leader))              // a member
 //	hang := w.Inject(fault.HangDisk(harness.Ref{Cluster: "alpha", Member: harness.RoleLeader}))

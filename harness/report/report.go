@@ -1,6 +1,9 @@
-// Package report makes documents of the results of many runs, which the command writes as lines of JSON:
+// Package report defines the saved form of a run, and reads the results of the matrix command. Both are lines of JSON:
 //
+//	harness.Result ──► NewRun ──► Run ──► Write ──► --record FILE ──► Read ──► report/page (HTML), report/junit
 //	stormwatch matrix --json FILE ──► ReadMatrix ──► Matrix ──► tables in Markdown, and the picture of package report/chart
+//
+// docs/record-format.md describes the fields of a [Run].
 package report
 
 import (

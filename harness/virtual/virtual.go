@@ -6,9 +6,9 @@
 //	                                                          ├─ applier ──── point apply
 //	                                                          └─ peer requests ═ points ═► HTTP handler of another member
 //
-// etcd is unmodified. The parts on the right replace what etcd does with sockets and disks. Each is put into an unexported field of the
-// server before it starts; each such seam has its own file (seam_*.go) that says why. Timings match production, and raft's randomness
-// follows the seed.
+// etcd's source is not patched. The parts on the right replace what etcd does with sockets and disks. Each is put into an unexported field
+// of the server before it starts; each such seam has its own file (seam_*.go) that says why. Timings match production, and raft's
+// randomness follows the seed.
 package virtual
 
 import (

@@ -20,7 +20,7 @@ import (
 func (c *Cluster) Upgrade(ctx context.Context, version string) error {
 	several, ok := c.servers.(engine.Versions)
 	if !ok {
-		return run.NotAskedError("this engine has one version of etcd; use --etcd to run members of any version as processes")
+		return run.NotAskedError("this engine has one version of etcd; on Linux, use --etcd to run members of any version as processes")
 	}
 	found, err := several.Version(version)
 	switch {
