@@ -1,4 +1,4 @@
-# The two commands of the README, and their parts. They need nothing but Go.
+# make help lists the targets. Most need nothing but Go.
 
 TOOL := go tool -modfile=.ci/tools.mod
 BUILD := .build
@@ -7,10 +7,13 @@ OVERLAY := $(BUILD)/overlay/overlay.json
 # Packages with goroutines of our own on real sockets, disks and clocks, where the race detector finds what virtual time cannot show.
 RACE := ./harness/embedded ./harness/process ./harness/internal/guardian ./harness/point ./harness/link ./harness/rpc ./harness/record ./manager/...
 
-.PHONY: records test-guard test-processes test-old-etcd test-programs test-kubernetes test-alert test-patroni run matrix docs test test-all test-first-half test-second-half test-wild race race-all lint bench replay-build release test-replay test-replay-module newest-go test-replay-soak night
+.PHONY: help upgrade-etcd records test-guard test-processes test-old-etcd test-programs test-kubernetes test-alert test-patroni run matrix docs test test-all test-first-half test-second-half test-wild race race-all lint bench replay-build release test-replay test-replay-module newest-go test-replay-soak night
 
 run: ## the main job: every scenario on both engines against the reference manager
 	go run ./cmd/stormwatch run --engine all
+
+help: ## this list
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "%-19s %s\n", $$1, $$2 }' Makefile
 
 matrix: ## every scenario with every manager: whether each flawed manager is caught by the expected check, and each scenario catches one
 	go run ./cmd/stormwatch matrix --strict
@@ -28,7 +31,7 @@ records: ## records for testing a change to the checks, see CONTRIBUTING.md
 	STORMWATCH_KEEP=$(RECORDS)/corpus go test ./scenarios -run 'FailedOnce|CaughtAgain|Drawn' -count 1
 	STORMWATCH_KEEP=$(RECORDS)/real go test ./harness ./harness/internal/attend -count 1
 
-docs: ## the generated parts of the docs: the scenario index and the README's picture
+docs: ## the generated parts of the docs: the scenario index, the list of failpoints and the README's picture
 	go test ./cmd/stormwatch -run TestMade -update -count 1
 
 # Real-time tests mostly wait, so we test two more packages at once than there are processors. The slowest start first, and packages that
@@ -39,8 +42,8 @@ LONGEST := ./scenarios ./harness/cli ./manager ./harness/fault ./harness/virtual
 # The scenarios in which the clients of examples/discovery are tested: some of each theme.
 FEW := killed|isolated|hung-leader|frozen|client-blackholed|answered|compacted|goes-back|member-added|rotated
 
-test: ## all tests except the nightly ones, including the separate examples module
-	@echo "This takes about five minutes on two cores. go test prints the results in package order, so the first ones take a while."
+test: ## all tests except the nightly ones, including the separate examples module; about seven minutes on two cores
+	@echo "This takes about seven minutes on two cores. go test prints the results in package order, so the first ones take a while."
 	go test -p $(AT_ONCE) -timeout 30m $(LONGEST) ./...
 	cd examples && go test ./discovery/... -run '/($(FEW))'
 	cd examples && go test -parallel 4 ./lab ./proxy
@@ -123,8 +126,15 @@ lint: ## formatting, vet, staticcheck, and the workflows
 	$(TOOL) staticcheck ./...
 	$(TOOL) actionlint -shellcheck= -pyflakes= .github/workflows/*.yaml
 
-bench: ## the benchmarks
-	go test -run '^$$' -bench . ./harness/...
+bench: ## the benchmarks: failover times, the load on a calm cluster, and the speed of the engines
+	go test -run '^$$' -bench . ./scenarios ./harness/...
+
+upgrade-etcd: ## move to the version ETCD, such as ETCD=3.7.4; see CONTRIBUTING.md
+	$(if $(ETCD),,$(error name the version, such as make upgrade-etcd ETCD=3.7.4))
+	go get $(patsubst %,go.etcd.io/etcd/%/v3@v$(ETCD:v%=%),api client/pkg client etcdutl server)
+	go mod tidy
+	go -C examples mod tidy
+	go -C examples/wild mod tidy
 
 # Replay builds are identical on every machine: with these flags they contain neither the path of the checkout nor code of a C compiler.
 replay-build: ## a command in which a seed replays exactly, down to each goroutine switch

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -129,17 +130,23 @@ func shape(text string) string {
 // pieces are the lines of all Go files of the repository, without indentation.
 func pieces(t *testing.T) string {
 	t.Helper()
+	all, err := readPieces()
+	require.NoError(t, err)
+	return all
+}
+
+var readPieces = sync.OnceValues(func() (string, error) {
 	var all strings.Builder
-	require.NoError(t, filepath.WalkDir(root, func(path string, d os.DirEntry, err error) error {
+	err := filepath.WalkDir(root, func(path string, d os.DirEntry, err error) error {
 		if err != nil || d.IsDir() || filepath.Ext(path) != ".go" {
 			return err
 		}
 		source, err := os.ReadFile(path)
 		all.WriteString(unindented(string(source)))
 		return err
-	}))
-	return all.String()
-}
+	})
+	return all.String(), err
+})
 
 func unindented(source string) string {
 	var lines strings.Builder

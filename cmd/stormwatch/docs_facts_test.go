@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"unicode"
 
 	"github.com/stretchr/testify/require"
 
@@ -53,7 +54,8 @@ func TestDocumentedNamesOccurInTheSource(t *testing.T) {
 	const foreign = "setvbuf sudo chown CLOCK_BOOTTIME RenewDeadline generateName runAsGroup Cond create_revision"
 	source := strings.Join([]string{pieces(t), read(t, "deploy/soak-job.yaml"), read(t, ".github/workflows/nightly.yaml"), foreign}, " ")
 	known := map[string]bool{}
-	for _, word := range captures(t, `([\w-]+)`, source) {
+	separates := func(r rune) bool { return r != '-' && r != '_' && !unicode.IsLetter(r) && !unicode.IsDigit(r) }
+	for word := range strings.FieldsFuncSeq(source, separates) {
 		known[word] = true
 	}
 	name := regexp.MustCompile(`^[A-Za-z][\w.-]+$`)

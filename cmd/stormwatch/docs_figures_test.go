@@ -17,7 +17,10 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/lab"
+	"github.com/stormwatch/stormwatch/harness/point"
 	"github.com/stormwatch/stormwatch/harness/soak"
+	"github.com/stormwatch/stormwatch/manager/guard"
+	"github.com/stormwatch/stormwatch/manager/tidb"
 	"github.com/stormwatch/stormwatch/scenarios"
 )
 
@@ -45,14 +48,21 @@ func documentedFigures(t *testing.T) map[string]figures {
 	goVersion := text("go.mod", `(?m)^go (\d+\.\d+)`)
 	megabytes := in("internal/text/text.go", `most = @`).(int) >> 20
 	deadConnection := in("harness/fault/api_server.go", `Recovery: @`)
-	median, err := time.ParseDuration(text("docs/measured.md", `hung-leader-disk +reference +\d+ +\S+ +(\S+)`))
+	recovery := func(column int) time.Duration {
+		d, err := time.ParseDuration(text("docs/measured.md", fmt.Sprintf(`hung-leader-disk +reference(?: +\S+){%d} +(\S+)`, column)))
+		require.NoError(t, err)
+		return d.Round(100 * time.Millisecond)
+	}
+	watch, err := guard.Options{}.Complete()
 	require.NoError(t, err)
+	preset := func(field string) any { return in("manager/config.go", `&c.`+field+`, @`) }
 
 	return map[string]figures{
 		"README.md": {
 			"The built-in etcd is @;": version.Version,
 			"Go @ or later":           goVersion,
-			"a median of @":           median.Round(100 * time.Millisecond),
+			"a median of @":           recovery(2),
+			"at worst in @":           recovery(4),
 		},
 		"CONTRIBUTING.md": {
 			"Go @ or later":     goVersion,
@@ -112,6 +122,32 @@ func documentedFigures(t *testing.T) map[string]figures {
 			"Status @ means":       status(`return http.(\w+)\n}`),
 			"@ that the session":   status(`errEnded\):\s+return http.(\w+)`),
 			"the @ after that":     of("lab/lab", "portsOfCluster"),
+		},
+		"docs/manager.md": {
+			"`ProbeInterval` | @":      watch.ProbeInterval,
+			"`ProbeTimeout` | @":       watch.ProbeTimeout,
+			"`ProbeGrace` | @":         watch.ProbeGrace,
+			"`ProgressInterval` | @":   watch.ProgressInterval,
+			"`IdleTimeout` | @":        watch.IdleTimeout,
+			"`Quarantine` | @":         watch.Quarantine,
+			"`RequestTimeout` | @":     watch.RequestTimeout,
+			"`CreateTimeout` | @":      watch.CreateTimeout,
+			"`BackoffBase` | @":        watch.BackoffBase,
+			"`BackoffCap` | @":         watch.BackoffCap,
+			"`SyncInterval` | @":       watch.SyncInterval,
+			"`KeepAliveTime` | @":      watch.KeepAliveTime,
+			"`KeepAliveTimeout` | @":   watch.KeepAliveTimeout,
+			"`LeaseTTL` | @":           preset("LeaseTTL"),
+			"`RefreshInterval` | @":    preset("RefreshInterval"),
+			"`RegisterTimeout` | @":    preset("RegisterTimeout"),
+			"`CloseTimeout` | @":       preset("CloseTimeout"),
+			"gets @ tries":             in("manager/config.go", `c.RegisterTries = @`),
+			", @ apart":                preset("RegisterPause"),
+			"progress request every @": tidb.PresetBR().ProgressInterval,
+			"idle timeout of @":        tidb.PresetBR().IdleTimeout,
+		},
+		failpointsPage: {
+			"from 1 to @": point.Managers,
 		},
 		"docs/measured.md": {
 			"not recovered after @":             of("bench/bench", "longest"),
@@ -192,9 +228,9 @@ var notFromCode = []string{
 	"exits 0.05 s", "two updates per second.*? 0.4 cores", "10 to 60 tries", "a hundred times faster", "16 processors",
 	"after half a minute", "1 kB keys",
 	// Facts about other software.
-	"May 2026", "48 minutes", "gRPC backs off for up to two minutes", "10,000 writes",
+	"May 2026", `#\d+`, "48 minutes", "gRPC backs off for up to two minutes", "10,000 writes",
 	// Examples, and counts of what the page itself shows.
-	"three( things| questions| versions| more rules| years|\\.)", "read twice", "two hours do", "in turn for five minutes",
+	"three( things| ways| questions| versions| more rules| years|\\.)", "read twice", "two hours do", "in turn for five minutes",
 	"configuration for 8 s", "18 minutes have shrunk", "helps at 10 s.*? after 10 s", "the last 60 seconds",
 }
 

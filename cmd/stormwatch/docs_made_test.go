@@ -5,11 +5,14 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness/cli"
+	"github.com/stormwatch/stormwatch/harness/point"
 	"github.com/stormwatch/stormwatch/harness/report"
 	"github.com/stormwatch/stormwatch/harness/report/page/lanes"
 	"github.com/stormwatch/stormwatch/scenarios"
@@ -58,9 +61,36 @@ func TestMadeIndexOfTheScenariosIsThatOfTheCatalogue(t *testing.T) {
 	require.Equal(t, index.String(), read(t, "docs/scenarios.md"), "run make docs to regenerate it")
 }
 
+const failpointsPage = "docs/failpoints.md"
+
+func TestMadeListOfFailpointsMatchesTheCode(t *testing.T) {
+	const head = "| point | decisions | evaluated |\n| --- | --- | --- |\n"
+	// How the name of a point goes on, and an example of that.
+	suffixes := map[string][2]string{"peer-send": {"/PEER", "/m2"}, "peer-recv": {"/PEER", "/m2"}, "unary": {"/METHOD", "/Txn"}}
+	table := bytes.NewBufferString(head)
+	names := captures(t, `(?s)// The fault points\..*?const \((.*?)\n\)`, read(t, "harness/point/point.go"))[0]
+	declarations := regexp.MustCompile(`(?s)// \w+ is evaluated (.*?)\n\t\w+ (?:Name )?= "([\w-]+)"`).FindAllStringSubmatch(names, -1)
+	require.Len(t, declarations, strings.Count(names, ` = "`), `the comment of each point must say when it "is evaluated"`)
+	for _, m := range declarations {
+		when, name := strings.ReplaceAll(m[1], "\n\t// ", " "), m[2]
+		var kinds []string
+		for _, k := range point.Name(name + suffixes[name][1]).Kinds() {
+			kinds = append(kinds, k.String())
+		}
+		require.NotEmpty(t, kinds, name)
+		fmt.Fprintf(table, "| `%s%s` | %s | %s |\n", name, suffixes[name][0], strings.Join(kinds, ", "), when)
+	}
+	page := regexp.MustCompile(regexp.QuoteMeta(head)+`(\|.*\n)*`).ReplaceAllLiteralString(read(t, failpointsPage), table.String())
+	made(t, failpointsPage, []byte(page))
+	require.Contains(t, read(t, failpointsPage), table.String()+"\n", "run make docs to regenerate it")
+}
+
 // The picture shows a run in which a plain watch stays on a leader with a hung disk. The members involved are random, so the picture is not
 // compared byte for byte.
 func TestMadePictureOfTheReadmeShowsWhatTheScenarioShowsToday(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it runs a scenario")
+	}
 	const name = "docs/page-hung-leader.svg"
 	kept := filepath.Join(t.TempDir(), "runs.jsonl")
 	var printed bytes.Buffer

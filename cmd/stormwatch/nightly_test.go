@@ -95,6 +95,9 @@ func TestANightEndsWithTheStatusThatSaysWhy(t *testing.T) {
 }
 
 func TestANightOnGitHubFailsOnlyIfAFailureIsNew(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it runs soaks")
+	}
 	t.Parallel()
 	var w workflow
 	require.NoError(t, yaml.Unmarshal([]byte(read(t, ".github/workflows/nightly.yaml")), &w))
@@ -125,6 +128,9 @@ func TestANightOnGitHubFailsOnlyIfAFailureIsNew(t *testing.T) {
 }
 
 func TestEachNightOnKubernetesHasItsOwnSeedsAndAPodThatIsStartedAgainGoesOn(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it runs soaks")
+	}
 	t.Parallel()
 	var c cronJob
 	_, document, _ := strings.Cut(read(t, "deploy/soak-job.yaml"), "\n---\n")
@@ -183,8 +189,12 @@ func TestANightOfAProgramIsAsTheDocumentSays(t *testing.T) {
 		}
 	}
 	require.NoError(t, yaml.Unmarshal([]byte(files[".github/workflows/judge.yaml"]), &judge))
-	step := judge.Jobs.Judge.Steps[1]
-	require.Equal(t, "stormwatch/stormwatch@main", step.Uses)
+	step := judge.Jobs.Judge.Steps[2]
+	action := "./" + captures(t, `git archive --prefix (\S+)/ `, read(t, "docs/nightly.md"))[0]
+	require.Equal(t, action, step.Uses, "the action is in the copy that the page makes")
+	for _, name := range []string{"stormwatch.yaml", "judge.yaml"} {
+		require.Regexp(t, `(?s)uses: actions/setup-go@.*uses: `+action+`\n`, files[".github/workflows/"+name], "the action builds with Go")
+	}
 	flag, program, _ := strings.Cut(step.With.Args, " ")
 	requireKnown(t, []string{step.With.Command, flag, strings.Trim(program, "'")})
 	if *all {

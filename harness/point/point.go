@@ -30,7 +30,7 @@ import (
 type Name string
 
 // The fault points. Peer points end in the other member's name; see [PeerSend] and [PeerRecv]. Client points may end in the number of a
-// manager; see [Name.Of], and the point of watch events in a key; see [Name.OfKey].
+// manager; see [Name.Of], and the point of watch events in a key; see [Name.OfKey]. make docs copies these comments to docs/failpoints.md.
 const (
 	// WALSave is evaluated before entries and hard state are written to the raft log. A delay is a slow disk, a hang a hung one. If it
 	// fails, etcd exits, and that server writes nothing more.
@@ -59,9 +59,13 @@ const (
 	// LeaseKeepAlive is evaluated for each request to keep a lease alive, before the member receives it.
 	LeaseKeepAlive Name = "lease-keepalive"
 
+	// peerSend is evaluated for the member's raft traffic to a peer.
 	peerSend = "peer-send"
+	// peerRecv is evaluated for the member's raft traffic from a peer.
 	peerRecv = "peer-recv"
-	unary    = "unary"
+	// unary is evaluated for each call of a unary gRPC method. A delay or a hang holds the request, fail refuses it, and drop loses the
+	// answer after the member has carried it out.
+	unary = "unary"
 )
 
 // Of returns the client point of a single manager (numbered from 1): only its connections pass it. They pass the point of all clients too.

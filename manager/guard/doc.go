@@ -37,6 +37,6 @@
 // testing/synctest bubble.
 //
 // The package is meant to be copied: it imports nothing else from its repository, and works with etcd client 3.5.21 or later, the matching
-// gRPC, and Go 1.23 or later. Importing it from Stormwatch's module instead pulls in the newest client and gRPC. The guide has the command:
-// https://github.com/stormwatch/stormwatch/blob/main/docs/your-own-service.md#fixing-it
+// gRPC, and Go 1.23 or later. Importing it from Stormwatch's module instead pulls in the newest client and gRPC. Stormwatch's guide has the
+// command: docs/your-own-service.md#fixing-it.
 package guard

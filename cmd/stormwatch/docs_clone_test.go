@@ -1,0 +1,72 @@
+package main
+
+import (
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// The repository is not published, so only the README's last section may refer to a published one.
+func TestDocumentsNeedOnlyAClone(t *testing.T) {
+	published := regexp.MustCompile(`stormwatch/stormwatch[\w/]*@|https://github.com/stormwatch|go get \S*stormwatch|git clone `)
+	for _, pattern := range []string{"*.md", "docs/*.md", "examples/*/README.md", "scenarios/corpus/*.md", "manager/*/doc.go"} {
+		files, err := filepath.Glob(filepath.Join(root, pattern))
+		require.NoError(t, err)
+		require.NotEmpty(t, files, pattern)
+		for _, file := range files {
+			name := strings.TrimPrefix(file, root+"/")
+			text, _, _ := strings.Cut(read(t, name), "\n## Once a release is published\n")
+			require.Empty(t, published.FindAllString(text, -1), name)
+		}
+	}
+}
+
+func TestReadmeStaysShort(t *testing.T) {
+	require.Less(t, len(read(t, "README.md")), 7000)
+}
+
+func TestMakeHelpListsTheDocumentedTargets(t *testing.T) {
+	help, code := execute(t, root, nil, "make", "help")
+	require.Zero(t, code, help)
+	for _, target := range captures(t, "(?m)(?:^|`)make ([a-z-]+)", read(t, "README.md")+read(t, "CONTRIBUTING.md")) {
+		require.Regexp(t, `(?m)^`+target+` +\w`, help)
+	}
+}
+
+func TestMakeBenchIncludesTheFailoverBenchmark(t *testing.T) {
+	command, code := execute(t, root, nil, "make", "-n", "bench")
+	require.Zero(t, code, command)
+	require.Regexp(t, `-bench \. .*\./scenarios\b`, command)
+}
+
+// Each linkname, unexported field and patched file of the runtime must be in the guides to upgrading.
+func TestUpgradeGuidesListEverySeam(t *testing.T) {
+	guides := captures(t, `(?s)## Moving to the next etcd(.*)## Changing`, read(t, "CONTRIBUTING.md"))[0]
+	names := captures(t, `(?m)^//go:linkname \w+ \S+\.(\w+)$`, pieces(t))
+	names = append(names, captures(t, `(?m)^\t\tfile: +"(\S+)",$`, read(t, "harness/replay/overlay.go"))...)
+	for _, path := range captures(t, `Field\[.*\]\("[a-z ]+", [\w*.]+, (".*")\)`, withoutTests(t, "virtual", "embedded", "inprocess")) {
+		names = append(names, strings.NewReplacer(`", "`, ".", `"`, "").Replace(path))
+	}
+	for _, name := range names {
+		require.Contains(t, guides, "`"+name+"`")
+	}
+}
+
+// withoutTests returns the source of packages of the harness, without their tests.
+func withoutTests(t *testing.T, packages ...string) string {
+	t.Helper()
+	var source strings.Builder
+	for _, name := range packages {
+		files, err := filepath.Glob(filepath.Join(root, "harness", name, "*.go"))
+		require.NoError(t, err)
+		for _, file := range files {
+			if !strings.HasSuffix(file, "_test.go") {
+				source.WriteString(read(t, strings.TrimPrefix(file, root)))
+			}
+		}
+	}
+	return source.String()
+}

@@ -1,0 +1,264 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/harness/cli"
+)
+
+// linked lists the parts of the repository that a page's clone has, as symbolic links.
+var linked = []string{"go.mod", "go.sum", "cmd", "examples", "fakes", "harness", "internal", "manager", "scenarios"}
+
+// linkClone makes a folder that acts as a clone. New files stay in it.
+func linkClone(t *testing.T, dir string) {
+	t.Helper()
+	require.NoError(t, os.Mkdir(dir, 0o755))
+	for _, name := range linked {
+		require.NoError(t, os.Symlink(filepath.Join(root, name), filepath.Join(dir, name)))
+	}
+}
+
+// shell follows a page's instructions in order, starting in a folder that acts as the clone.
+type shell struct {
+	document string
+	clone    string
+	dir      string // the current folder
+	mine     func() (string, error)
+	output   string // of the last command
+	beside   beside
+	reads    bool     // only parse the commands
+	written  []string // files that the commands would have written
+}
+
+func (s *shell) follow(t *testing.T) {
+	defer s.beside.kill()
+	s.dir = s.clone
+	if s.document != mineGuide { // other documents use the program of the guide
+		for _, b := range blocks(t, mineGuide) {
+			s.write(t, b)
+		}
+	}
+	for _, b := range blocks(t, s.document) {
+		if strings.HasPrefix(b.file(), "failures/") && !s.reads { // shrink has just saved it
+			saved, err := os.ReadFile(filepath.Join(s.dir, b.file()))
+			require.NoError(t, err)
+			b.requirePrinted(t, string(saved))
+			require.Contains(t, string(saved), b.text[strings.Index(b.text, "\nmanager "):], "%s: shrink finds another schedule", b)
+		}
+		s.write(t, b)
+		if b.about == prints && !s.reads {
+			b.requirePrinted(t, s.output)
+		}
+		if b.language != "sh" || b.file() != "" { // scripts have their own tests
+			continue
+		}
+		for _, c := range b.commands() {
+			s.run(t, b, c)
+		}
+	}
+	s.beside.end(t)
+	if s.document != "docs/your-own-service.md" || s.reads {
+		return
+	}
+	for _, name := range []string{"go.mod", "go.sum"} {
+		now, err := os.ReadFile(filepath.Join(s.dir, name))
+		require.NoError(t, err)
+		require.Equal(t, read(t, filepath.Join(service, name)), string(now), "following the page changed the service's versions")
+		require.NotContains(t, string(now), "stormwatch")
+	}
+}
+
+// service is the module that acts as the reader's service. It does not depend on this module.
+const service = "examples/service"
+
+// write writes the file that a block shows, if it shows one.
+func (s *shell) write(t *testing.T, b block) {
+	t.Helper()
+	if b.file() == "" {
+		return
+	}
+	top, _, _ := strings.Cut(b.file(), "/")
+	require.NotContains(t, linked, top, "%s would write to the repository", b)
+	text, why := shorten(s.document, b.text)
+	if why != nil {
+		t.Logf("%s: %s in a shorter form: %s", b, b.file(), strings.Join(why, "; "))
+	}
+	file := filepath.Join(s.dir, b.file())
+	require.NoError(t, os.MkdirAll(filepath.Dir(file), 0o755))
+	require.NoError(t, os.WriteFile(file, []byte(text), 0o600))
+}
+
+// run runs a command in the current folder.
+func (s *shell) run(t *testing.T, b block, c documentedCommand) {
+	for _, e := range elsewhere {
+		if e.match.MatchString(c.text) {
+			t.Logf("%s: not run here: %s (%s)", b, c.text, e.why)
+			if e.test != "" {
+				require.Contains(t, pieces(t), "func "+e.test+"(", "the test that covers this command is missing")
+			}
+			return
+		}
+	}
+	if to, ok := strings.CutPrefix(c.text, "cd "); ok {
+		if s.dir = filepath.Join(s.dir, to); !s.reads {
+			require.DirExists(t, s.dir, "%s: %s", b, c.text)
+		}
+		return
+	}
+	if target, ok := strings.CutPrefix(c.text, "make "); ok {
+		t.Logf("%s: %s only says what it would do", b, c.text)
+		require.Equal(t, s.clone, s.dir, "%s: %s needs the root of the clone", b, c.text)
+		require.Zero(t, s.execute(t, root, "make", append([]string{"-n"}, words(target)...)...), "%s: %s\n%s", b, c.text, s.output)
+		return
+	}
+	line, environment := c.text, []string(nil)
+	if name, rest, ok := strings.Cut(line, " "); ok && strings.HasPrefix(name, "GO_FAILPOINTS=") {
+		environment, line = []string{strings.ReplaceAll(name, "'", "")}, strings.TrimSpace(rest)
+	}
+	program, arguments := split(line)
+	if s.reads {
+		s.read(t, program, words(arguments))
+		return
+	}
+	if _, command, ok := strings.Cut(arguments, "--exec '"); ok && !strings.HasPrefix(command, "./") { // the page builds ./ programs
+		interpreter, _, _ := strings.Cut(command, " ")
+		if _, err := exec.LookPath(interpreter); err != nil {
+			t.Skipf("%s is not installed, so the rest of the document is not followed: %v", interpreter, err)
+		}
+	}
+	short, why := shorten(s.document, arguments)
+	if why != nil {
+		t.Logf("%s: %s in a shorter form, %s: %s", b, c.text, short, strings.Join(why, "; "))
+	}
+	short = s.beside.moved(t, short)
+	if c.background {
+		s.output = s.beside.start(t, s.dir, program, words(short))
+		return
+	}
+	environment = append(environment, s.beside.environment()...)
+	began, code := time.Now(), 0
+	switch {
+	case program == "stormwatch ":
+		s.output, code = asStormwatch(t, s.dir, environment, words(short)...)
+	case program == minePackage && !*all: // in the reader's module, go would compile this repository again for the path of each clone
+		require.Zero(t, s.execute(t, s.dir, "go", "list", "-deps", "./mine"), "%s: %s\n%s", b, c.text, s.output)
+		binary, err := s.mine()
+		require.NoError(t, err)
+		code = s.execute(t, s.dir, binary, words(short)...)
+	default:
+		code = s.other(t, environment, program+short)
+	}
+	t.Logf("%s: %s: %.1fs", b, c.text, time.Since(began).Seconds())
+	want := []int{0}
+	switch drawn := strings.HasPrefix(short, "soak ") || strings.HasPrefix(short, "merge "); {
+	case drawn: // the short form uses different seeds
+		want = []int{0, 1}
+	case c.fails:
+		want = []int{1}
+	}
+	require.Contains(t, want, code, "%s: %s\n%s", b, c.text, s.output)
+}
+
+// readsOnly matches the commands that leave no file in the clone. They run in the repository itself: its packages are in the build cache,
+// and a pattern such as ./... does not follow symbolic links.
+var readsOnly = regexp.MustCompile(`^go (install|list|test) |^go run \./cmd/stormwatch run [a-z-]+$`)
+
+// other runs a command line other than the installed stormwatch, and returns its exit status.
+func (s *shell) other(t *testing.T, environment []string, line string) (code int) {
+	t.Helper()
+	dir, list := s.dir, words(line)
+	environment = append(environment, "GOBIN="+t.TempDir())
+	switch {
+	case dir != s.clone:
+	case readsOnly.MatchString(line):
+		dir = root
+	case list[0] == "git":
+		repository := filepath.Join(root, ".git")
+		if _, err := os.Stat(repository); err != nil {
+			t.Skipf("this is no clone, so the rest of the document is not followed: %v", err)
+		}
+		environment = append(environment, "GIT_DIR="+repository)
+	}
+	s.output, code = execute(t, dir, environment, list[0], list[1:]...)
+	return code
+}
+
+// read validates a Stormwatch command without running it. If it needs a lab or a file of an earlier command, only its flags are checked.
+func (s *shell) read(t *testing.T, program string, list []string) {
+	t.Helper()
+	if program == "" {
+		return
+	}
+	needs := slices.Contains([]string{"lab", "fault", "heal"}, list[0])
+	for i, word := range list[1:] {
+		top, _, _ := strings.Cut(word, "/")
+		needs = needs || slices.Contains(s.written, top) || list[i] == "--keys"
+		if list[i] == "--out" || list[i] == "--record" {
+			s.written = append(s.written, top)
+		}
+	}
+	if needs {
+		list = append(list, "--help")
+	}
+	requireKnown(t, list)
+}
+
+// requireKnown validates a command's arguments. The context is already cancelled, so the command stops after resolving them.
+func requireKnown(t *testing.T, list []string) {
+	t.Helper()
+	interrupted, interrupt := context.WithCancel(t.Context())
+	interrupt()
+	var out bytes.Buffer
+	require.NotEqual(t, 2, cli.Execute(interrupted, catalogue(), list, &out, &out), "%v: %s", list, &out)
+}
+
+// split splits a command line into the program and its arguments. The program is empty unless it is Stormwatch.
+func split(line string) (program, arguments string) {
+	for _, program := range []string{"go run ./cmd/stormwatch ", "stormwatch ", minePackage} {
+		if arguments, ok := strings.CutPrefix(line, program); ok {
+			return program, arguments
+		}
+	}
+	return "", line
+}
+
+// execute runs a program, keeps what it prints, and returns its exit status.
+func (s *shell) execute(t *testing.T, dir, name string, args ...string) (code int) {
+	t.Helper()
+	s.output, code = execute(t, dir, nil, name, args...)
+	return code
+}
+
+// asStormwatch runs this test binary as the command, and returns what it prints and its exit status.
+func asStormwatch(t *testing.T, dir string, environment []string, args ...string) (output string, code int) {
+	t.Helper()
+	self, err := os.Executable()
+	require.NoError(t, err)
+	return execute(t, dir, append(environment, asCommand+"=yes"), self, args...)
+}
+
+func execute(t *testing.T, dir string, environment []string, name string, args ...string) (output string, code int) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	defer cancel()
+	c := exec.CommandContext(ctx, name, args...)
+	c.Dir, c.Env = dir, append(os.Environ(), environment...)
+	out, err := c.CombinedOutput()
+	var exit *exec.ExitError
+	if err != nil && !errors.As(err, &exit) {
+		require.NoError(t, err, name)
+	}
+	return string(out), c.ProcessState.ExitCode()
+}
