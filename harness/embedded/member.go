@@ -224,10 +224,8 @@ func (m *member) config(d *inprocess.Death) (*embed.Config, error) {
 	}
 	c.AdvertiseClientUrls = []url.URL{{Scheme: scheme, Host: client}}
 	c.AdvertisePeerUrls = []url.URL{{Scheme: "http", Host: m.proxies.Peers.Address()}}
-	c.GRPCAdditionalServerOptions = rpc.Member{
-		Board: m.Env.Board, Recorder: m.Env.Recorder, Cluster: m.Cluster,
-		Name: m.Name,
-	}.ServerOptions()
+	intercepted := rpc.Member{Board: m.Env.Board, Recorder: m.Env.Recorder, Cluster: m.Cluster, Name: m.Name}
+	c.GRPCAdditionalServerOptions = members.Intercept(m.Env, intercepted.ServerOptions())
 	// Slow disks are injected as faults; the machine's real disk would only add noise.
 	c.UnsafeNoFsync = true
 	c.BcryptCost = members.BcryptCost

@@ -63,6 +63,8 @@ type (
 		// cause. If a fault point made a write fail, the cause wraps [point.ErrFailed]. The member is down from then on. Died must not
 		// block. Nil: it is not called.
 		Died func(member string, cause error)
+		// Interceptor receives the unary calls of clients at each member, after its fault points. Nil: there is none.
+		Interceptor grpc.UnaryServerInterceptor
 	}
 
 	// Members is a running cluster as its engine provides it. Members have the names of the [Spec]. The methods are safe for concurrent

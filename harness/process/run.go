@@ -162,7 +162,8 @@ func (r *run) openFront() (err error) {
 	m := r.member
 	intercepted := rpc.Member{Board: m.Env.Board, Recorder: m.Env.Recorder, Cluster: m.Cluster, Name: m.Name}
 	if r.front, err = front.New(front.Options{
-		Certificates: m.Env.Certificates, Dial: r.dialer(ofEtcd + clientSocket), Server: intercepted.ServerOptions(),
+		Certificates: m.Env.Certificates, Dial: r.dialer(ofEtcd + clientSocket),
+		Server: members.Intercept(m.Env, intercepted.ServerOptions()),
 	}); err != nil {
 		return err
 	}

@@ -114,7 +114,7 @@ func (r *run) begin() {
 	r.peers = etcdhttp.NewPeerHandler(r.server.Logger(), r.server)
 	m := r.member
 	intercepted := rpc.Member{Board: m.Env.Board, Recorder: m.Env.Recorder, Cluster: m.Cluster, Name: m.Name}
-	options := append(keepalive(r.tls != nil), intercepted.ServerOptions()...)
+	options := append(keepalive(r.tls != nil), members.Intercept(m.Env, intercepted.ServerOptions())...)
 	r.grpc = v3rpc.Server(r.server, r.tls, nil, options...)
 	r.own = v3client.New(r.server)
 	v3electionpb.RegisterElectionServer(r.grpc, v3election.NewElectionServer(r.own))

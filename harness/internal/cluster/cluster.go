@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -33,6 +34,8 @@ type Cluster struct {
 	load     *load
 	backup   *backup // the last one; nil if there is none. Only the scenario's goroutine uses it
 	auth     bool    // it has users
+	// filled are the workload's Keys, sorted.
+	filled []string
 	// passwords counts the password changes of the manager's user.
 	passwords atomic.Int64
 	// certificates are for its members and clients; nil if the members serve without TLS.
@@ -67,7 +70,7 @@ type Managers interface {
 // New creates a cluster that does not run yet. Its programs follow the engine's own timing.
 func New(r *run.Run, of Managers, w *Workload, spec engine.Spec, own bound.Timing) *Cluster {
 	c := &Cluster{run: r, managers: of, name: spec.Name, load: newLoad(own.Load), auth: spec.Auth, added: spec.Members}
-	c.ledger = newLedger(c, w, own)
+	c.ledger, c.filled = newLedger(c, w, own), slices.Sorted(maps.Keys(w.Keys))
 	for _, name := range spec.Names() {
 		c.members = append(c.members, &Member{cluster: c, name: name})
 	}
@@ -87,7 +90,7 @@ func Start(ctx context.Context, giveUp func(), c *Cluster, e engine.Engine, spec
 	}
 	c.servers, err = e.Start(ctx, spec, engine.Env{
 		Timing: c.run.Timing(), Board: c.run.Board, Recorder: c.run.Recorder, Dir: dir, Log: c.run.Log.Named(c.name),
-		Certificates: c.certificates,
+		Certificates: c.certificates, Interceptor: c.savedLocksInterceptor(),
 		Died: func(member string, cause error) {
 			if started := ctx.Err() != nil; !started || !errors.Is(cause, point.ErrFailed) {
 				c.run.Break(fmt.Errorf("member %s/%s died: %w", c.name, member, cause))

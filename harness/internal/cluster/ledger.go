@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -150,6 +151,9 @@ func (l *Ledger) rising(s record.Subject) bool {
 // out, even if the key itself has been deleted with its lease. And an attempt that reaches etcd after a later write finds another trace,
 // and changes nothing. The first key of a rising subject is its own trace, since it is never deleted and never has the same value twice.
 const tracePrefix = "/stormwatch/written"
+
+// Reserved reports whether a key belongs to the ledger.
+func Reserved(key string) bool { return strings.HasPrefix(key, tracePrefix) }
 
 // commit commits operations once, and returns their revision. It calls note, under l.mu, with the commits that describe them.
 func (l *Ledger) commit(

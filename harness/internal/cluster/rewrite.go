@@ -25,7 +25,7 @@ func Constant(w *Workload) bool { return slices.Equal(w.Kinds, []record.Kind{Rew
 // fill puts the workload's keys into the cluster, in transactions that are small enough for etcd.
 func (c *Cluster) fill() error {
 	all := c.ledger.workload.Keys
-	for keys := slices.Sorted(maps.Keys(all)); len(keys) > 0; {
+	for keys := c.filled; len(keys) > 0; {
 		var puts []clientv3.Op
 		size := 0
 		for _, key := range keys[:min(len(keys), maxOps)] {
@@ -49,7 +49,7 @@ func Rewritable(ctx context.Context, c *Cluster, r told.Range) (key string, writ
 	var all *clientv3.GetResponse
 	if _, err := Read(ctx, c, func(ctx context.Context, d engine.Direct) (err error) {
 		end := cmp.Or(r.End, r.Key+"\x00") // an in-process server takes an empty end for no end at all
-		all, err = d.Get(ctx, max(r.Key, "\x00"), clientv3.WithRange(end), clientv3.WithSerializable())
+		all, err = d.Get(ctx, max(c.tail(r), "\x00"), clientv3.WithRange(end), clientv3.WithSerializable())
 		return err
 	}); err != nil {
 		return "", false
@@ -68,6 +68,18 @@ func Rewritable(ctx context.Context, c *Cluster, r told.Range) (key string, writ
 		}
 	}
 	return key, written
+}
+
+// tail returns the key from which a range holds about a megabyte of the workload's Keys. Reading all of a large range would time out.
+func (c *Cluster) tail(r told.Range) string {
+	const perKey = 100 // a read costs time per key, too
+	size := 0
+	for _, key := range slices.Backward(within(c.filled, r)) {
+		if size += perKey + len(key) + len(c.ledger.workload.Keys[key]); size > 1<<20 {
+			return key
+		}
+	}
+	return r.Key
 }
 
 // mostRanges is how many ranges Rewrite updates. They have to fit into one transaction.

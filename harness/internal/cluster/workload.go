@@ -31,7 +31,15 @@ type Workload struct {
 	Keys map[string]string
 	// Programs makes the programs for one cluster. They run from before the manager starts until the world closes.
 	Programs func() []Program
+
+	leased []string // see Leased
 }
+
+// Leased returns those of a workload's Keys that had a lease when they were saved, sorted. They are loaded without one.
+func Leased(w *Workload) []string { return w.leased }
+
+// SetLeased sets what [Leased] returns.
+func SetLeased(w *Workload, keys []string) { w.leased = slices.Sorted(slices.Values(keys)) }
 
 // Facts are the values of all subjects that exist. A subject that is not in the map does not exist.
 type Facts map[record.Subject]string

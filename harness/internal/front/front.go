@@ -18,6 +18,8 @@ import (
 	"github.com/soheilhy/cmux"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/client/pkg/v3/transport"
+	"go.etcd.io/etcd/server/v3/etcdserver/api/v3election/v3electionpb"
+	"go.etcd.io/etcd/server/v3/etcdserver/api/v3lock/v3lockpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/credentials/insecure"
@@ -92,6 +94,7 @@ func New(o Options) (*Front, error) {
 	}, o.Server...)...)
 	for _, service := range []grpc.ServiceDesc{
 		pb.KV_ServiceDesc, pb.Lease_ServiceDesc, pb.Cluster_ServiceDesc, pb.Maintenance_ServiceDesc, pb.Auth_ServiceDesc,
+		v3lockpb.Lock_ServiceDesc, v3electionpb.Election_ServiceDesc,
 	} {
 		f.register(service)
 	}
@@ -232,6 +235,10 @@ func messages(method string) (request, answer func() any) {
 		return func() any { return new(pb.DeleteRangeRequest) }, raw
 	case pb.Lease_LeaseGrant_FullMethodName:
 		return raw, func() any { return new(pb.LeaseGrantResponse) }
+	case v3lockpb.Lock_Lock_FullMethodName:
+		return func() any { return new(v3lockpb.LockRequest) }, raw
+	case v3electionpb.Election_Campaign_FullMethodName:
+		return func() any { return new(v3electionpb.CampaignRequest) }, raw
 	}
 	return raw, raw
 }

@@ -221,6 +221,14 @@ func (c *Cluster[M]) DialOptions(manager int) []grpc.DialOption {
 	return beside.WitnessOptions()
 }
 
+// Intercept adds the environment's interceptor, if it has one, to the options of a member's gRPC server.
+func Intercept(env engine.Env, options []grpc.ServerOption) []grpc.ServerOption {
+	if env.Interceptor == nil {
+		return options
+	}
+	return append(options, grpc.ChainUnaryInterceptor(env.Interceptor))
+}
+
 // Wire creates the recorder for a manager's client traffic.
 func (c *Cluster[M]) Wire(manager int) *wire.Wire {
 	recorded := &wire.Wire{

@@ -1,0 +1,84 @@
+package harness_test
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/client/v3/concurrency"
+	"go.etcd.io/etcd/server/v3/etcdserver/api/v3election/v3electionpb"
+	"go.etcd.io/etcd/server/v3/etcdserver/api/v3lock/v3lockpb"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/cluster"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+func TestSavedKeyNeverBlocksLock(t *testing.T) {
+	const saved = "/job/17"
+	type attempt = func(context.Context, *concurrency.Session) error
+	txn := func(condition clientv3.Cmp, want bool) attempt {
+		return func(ctx context.Context, s *concurrency.Session) error {
+			put := clientv3.OpPut(saved, "mine", clientv3.WithLease(s.Lease()))
+			resp, err := s.Client().Txn(ctx).If(condition).Then(put).Else(put).Commit()
+			if err == nil && resp.Succeeded != want {
+				err = errors.New("the transaction took the wrong branch")
+			}
+			return err
+		}
+	}
+	for name, try := range map[string]attempt{
+		"create":           txn(clientv3.Compare(clientv3.CreateRevision(saved), "=", 0), true),
+		"create otherwise": txn(clientv3.Compare(clientv3.Version(saved), ">", 0), false),
+		"mutex": func(ctx context.Context, s *concurrency.Session) error {
+			return concurrency.NewMutex(s, "/job").TryLock(ctx)
+		},
+		"election": func(ctx context.Context, s *concurrency.Session) error {
+			return concurrency.NewElection(s, "/job").Campaign(ctx, "me")
+		},
+		"lock service": func(ctx context.Context, s *concurrency.Session) error {
+			request := &v3lockpb.LockRequest{Name: []byte("/job"), Lease: int64(s.Lease())}
+			_, err := v3lockpb.NewLockClient(s.Client().ActiveConnection()).Lock(ctx, request)
+			return err
+		},
+		"election service": func(ctx context.Context, s *concurrency.Session) error {
+			request := &v3electionpb.CampaignRequest{Name: []byte("/job"), Lease: int64(s.Lease())}
+			_, err := v3electionpb.NewElectionClient(s.Client().ActiveConnection()).Campaign(ctx, request)
+			return err
+		},
+		"an observer deletes nothing": func(ctx context.Context, s *concurrency.Session) error {
+			_, err := concurrency.NewElection(s, "/job").Leader(ctx)
+			return err
+		},
+		"an update deletes nothing": func(ctx context.Context, s *concurrency.Session) error {
+			exists := clientv3.Compare(clientv3.Version(saved), ">", 0)
+			resp, err := s.Client().Txn(ctx).If(exists).Then(clientv3.OpPut(saved, "mine")).Commit()
+			if err == nil && !resp.Succeeded {
+				err = errors.New("the key is gone")
+			}
+			return err
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := harness.Keys(map[string]string{saved: "old owner", "/services/1": "address"})
+			cluster.SetLeased(w, []string{saved, "/services/1"})
+			got := errors.New("it never ran")
+			code := func(ctx context.Context, c *clientv3.Client) error {
+				limited, cancel := context.WithTimeout(ctx, time.Second)
+				defer cancel()
+				s, err := concurrency.NewSession(c, concurrency.WithTTL(6))
+				if err != nil {
+					return err
+				}
+				got = errors.Join(try(limited, s), s.Close())
+				return watching("/services/", time.Hour)(ctx, c) // it can be judged only if the registration is still there
+			}
+			r := execute(t, one, harness.NewClient("contender", code, w), startManager)
+			require.NoError(t, got)
+			require.Equal(t, record.Passed, r.Outcome, r.String())
+		})
+	}
+}
