@@ -74,3 +74,42 @@ func TestAWorkloadMayWriteRarely(t *testing.T) {
 		}
 	}
 }
+
+// The pace of this workload is quick, but most of its writes change no fact.
+func TestWorkloadMayPauseBetweenFacts(t *testing.T) {
+	w := counters.Workload()
+	w.Kinds = []harness.Kind{{Name: "counter"}}
+	w.Programs = func() []harness.Program {
+		return []harness.Program{{Name: "bursts", Run: func(ctx context.Context, l *harness.Ledger) (err error) {
+			pace := l.Pace()
+			defer pace.End()
+			for n := 0; err == nil && pace.Next(ctx); n++ {
+				if value, one := strconv.Itoa(n), (harness.Subject{Kind: "counter", Name: "one"}); n%120 < 2 {
+					err = l.Write(ctx, one, value, clientv3.OpPut(counters.Prefix+"one", value))
+				} else {
+					err = l.Put(ctx, clientv3.OpPut("/other", value))
+				}
+			}
+			return err
+		}}}
+	}
+	c := plain()
+	c.Workloads = []*harness.Workload{w}
+	run := func(inject func(harness.Referrer) fault.Fault) *harness.Result {
+		return execute(t, three, c, func(w *harness.World) {
+			alpha := w.Cluster("alpha")
+			watched := alpha.Followers()[0]
+			w.StartManager(harness.WatchOn(watched))
+			if inject != nil {
+				w.Inject(inject(watched)).RequireRecovery(alpha)
+			}
+			w.RequireFresh(alpha)
+		})
+	}
+	for _, r := range []*harness.Result{run(nil), run(fault.Kill)} {
+		require.Equal(t, record.Passed, r.Outcome, r.String())
+	}
+	r := run(fault.Blackhole)
+	require.Equal(t, record.Failed, r.Outcome, r.String())
+	require.Equal(t, "freshness", r.Failed()[0].Oracle, r.String())
+}

@@ -32,6 +32,7 @@ type Cluster struct {
 	servers  engine.Members // nil until they have started
 	ledger   *Ledger
 	load     *load
+	programs int     // how many programs of the workload run
 	backup   *backup // the last one; nil if there is none. Only the scenario's goroutine uses it
 	auth     bool    // it has users
 	// filled are the workload's Keys, sorted.

@@ -3,8 +3,11 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
+
+	"github.com/stormwatch/stormwatch/harness/record"
 )
 
 // Pace makes a program wait between its updates, and lets a scenario stop the load of a cluster and know when no update is under way:
@@ -41,6 +44,23 @@ func Writes(c *Cluster) (every time.Duration) {
 		}
 	}
 	return every
+}
+
+// Pauses reports whether the workload may be between two rare updates: it has programs, nothing keeps them from writing, and none of its
+// kinds promises an update sooner than an election may delay one.
+func Pauses(c *Cluster) bool {
+	frequent := func(k record.Kind) bool {
+		return k.Every > 0 && time.Duration(k.Every)*c.load.every < c.run.Bounds().LostLeader()
+	}
+	if c.programs == 0 || slices.ContainsFunc(c.ledger.workload.Kinds, frequent) || c.currentLeader() == nil {
+		return false
+	}
+	c.load.mu.Lock()
+	resting := c.load.resting != nil
+	c.load.mu.Unlock()
+	c.ledger.mu.Lock()
+	defer c.ledger.mu.Unlock()
+	return !resting && len(c.ledger.underWay) == 0
 }
 
 // Pace returns the pace for one program. It does not block.

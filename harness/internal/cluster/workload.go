@@ -112,6 +112,7 @@ func Work(c *Cluster, beside func(context.Context)) error {
 		if p.Run == nil {
 			return run.Usage(fmt.Errorf("program %q of the workload %s lacks Run", p.Name, c.ledger.workload.Name))
 		}
+		c.programs++
 		c.run.Later(func(ctx context.Context) { c.operate(ctx, p) })
 	}
 	return nil
