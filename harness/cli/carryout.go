@@ -45,6 +45,9 @@ func Child(c Catalogue) {
 	if err == nil {
 		err = errors.Join(json.Unmarshal(text, &orders), os.Remove(file)) // the removal tells the parent that the run has begun
 	}
+	if err == nil {
+		c.keys, err = receiveKeys(os.Stdin)
+	}
 	if err != nil {
 		fmt.Fprintf(os.Stderr, "%s: %v\n", childOrder, err)
 		os.Exit(exitUsage)

@@ -25,6 +25,7 @@ type Catalogue struct {
 
 	// typed maps a program's name to its flags as typed, including secrets.
 	typed map[string]string
+	keys  *keyLoader
 }
 
 // check reports every mistake that makes the catalogue unusable.

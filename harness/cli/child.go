@@ -25,7 +25,7 @@ import (
 
 // Each run gets its own process, started from this binary or a replay build of it, for three reasons: a run in virtual time needs a
 // *testing.T, an exact replay needs a fresh process, and a panic in etcd kills its process. Where speed matters more, one process executes
-// several runs. The child reads its orders from a file and answers through a pipe.
+// several runs. The child reads its orders from a file and the keys of --keys from standard input, and answers through a pipe.
 
 // childOrder is the environment variable that names the file of the orders. A process in which it is set is a child.
 const childOrder = replay.ChildOrder
@@ -134,13 +134,13 @@ func (w worker) child(ctx context.Context, orders []order, tell func(what string
 	if err != nil {
 		return nil, err
 	}
-	limit := cmp.Or(orders[0].Limit, orders[0].Story.limit(e))
+	limit := cmp.Or(orders[0].Limit, orders[0].Story.limit(e)+w.catalogue.keys.fillTime())
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	late := time.AfterFunc(limit, func() { cancel(&overdueError{limit}) })
 	defer late.Stop()
 	// The parent owns the directory, so that it is removed even if the child dies.
-	dir, release, err := harness.MakeDir(e.dir())
+	dir, release, err := harness.MakeDir(w.catalogue.keys.dataDir(e.name, e.dir()))
 	if err != nil {
 		return nil, err
 	}
@@ -231,6 +231,7 @@ func (w worker) command(ctx context.Context, e engine, dir string, said *bytes.B
 	// the parent gets them and ends the child.
 	cmd.SysProcAttr = ownGroup()
 	cmd.Stdout, cmd.Stderr = said, said
+	cmd.Stdin = w.catalogue.keys.forChild()
 	cmd.Cancel = func() error {
 		if overdue(ctx) != nil {
 			return cmd.Process.Signal(syscall.SIGQUIT)

@@ -103,6 +103,7 @@ func (c Catalogue) command(program string) *cobra.Command {
 		SilenceErrors: true,
 		SilenceUsage:  true,
 	}
+	c.keys = &keyLoader{command: root}
 	root.SetVersionTemplate("{{.Version}}")
 	root.AddCommand(newList(c), newRun(c), newTry(c), newReplay(c), newShrink(c), newSoak(c), newMerge(), newReport(), newMatrix(c),
 		newExplain(c), newBench(c))

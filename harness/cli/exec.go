@@ -26,6 +26,8 @@ type execFlags struct {
 	harness.Exec
 	owns, writes []string
 	keys         string
+	// resumed means that the flags come from an earlier command, not from this command line.
+	resumed bool
 }
 
 // add defines the flags.
@@ -34,7 +36,8 @@ func (p *execFlags) add(f *pflag.FlagSet) {
 		"the `command` that starts your program, unmodified and in any language; it may print a view, but does not have to. {alpha} "+
 			"becomes the URLs of cluster alpha, {alpha.hosts} the same as host:port, and {port}, {port2} and so on free ports")
 	f.StringVar(&p.keys, "keys", "",
-		"a `file` with the keys that the program needs: the output of etcdctl get -w json, or a JSON object of keys and values")
+		"a `file` with the keys that the program needs: the output of etcdctl get -w json, or a JSON object of keys and values; "+
+			"- means standard input")
 	f.StringVar(&p.View, "view", "", "the `URL` where the program serves its view as JSON (default: the view that it prints, if any; "+
 		"otherwise Stormwatch checks what etcd tells it)")
 	f.StringVar(&p.Ask, "ask", "", "a `command` that sends the program a request, repeatedly; it may print a view")
@@ -96,7 +99,11 @@ func (p *execFlags) String() string {
 
 // named returns a program's name, which is safe to print and save. The catalogue remembers the secrets that it hides.
 func (c Catalogue) named(p *execFlags) string {
-	name := command.HideFlags(p.String())
+	portable := *p
+	if descriptorPath.MatchString(p.keys) { // it means nothing to a later command
+		portable.keys = standardInput
+	}
+	name := command.HideFlags(portable.String())
 	c.typed[name] = p.String()
 	return name
 }
@@ -131,6 +138,7 @@ func (c Catalogue) addProgram(cmd *cobra.Command, manager, engine *string) {
 	flags.VisitAll(func(f *pflag.Flag) {
 		f.Value = noticed{f.Value, func() {
 			*manager = c.named(p)
+			c.keys.flag = p.keys
 			if !choosesEngine(cmd) {
 				*engine = embeddedName
 			}
@@ -170,14 +178,15 @@ func (c Catalogue) program(name, dir string) (harness.Candidate, error) {
 	if err != nil {
 		return harness.Candidate{}, err
 	}
-	if p.Workloads, err = p.workloads(c.forPrograms()); err != nil {
+	p.resumed = c.typed[name] == ""
+	if p.Workloads, err = p.workloads(c.forPrograms(), c.keys); err != nil {
 		return harness.Candidate{}, err
 	}
 	return p.Candidate(), nil
 }
 
 // workloads returns the workloads that the program can run with. The first is the default, and uses its own keys if it has any.
-func (p *execFlags) workloads(all []*harness.Workload) (with []*harness.Workload, err error) {
+func (p *execFlags) workloads(all []*harness.Workload, loader *keyLoader) (with []*harness.Workload, err error) {
 	things, err := p.things()
 	if err != nil {
 		return nil, err
@@ -188,7 +197,7 @@ func (p *execFlags) workloads(all []*harness.Workload) (with []*harness.Workload
 	if len(p.writes)+len(things) > 0 || p.keys != "" {
 		own, err := ownWorkload(p.writes, things)
 		if err == nil && p.keys != "" {
-			own, err = withKeys(own, p.Dir, p.keys)
+			own, err = loader.addTo(own, p)
 		}
 		if err != nil {
 			return nil, err

@@ -1,103 +1,274 @@
 package cli
 
 import (
-	"encoding/json"
+	"bytes"
+	"cmp"
+	"encoding/gob"
 	"errors"
 	"fmt"
 	"io"
 	"maps"
-	"path/filepath"
+	"os"
+	"regexp"
 	"slices"
-	"strconv"
 	"strings"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/cluster"
 	"github.com/stormwatch/stormwatch/internal/text"
 )
 
-// withKeys adds the keys of --keys to the workload of --write and --owns.
-func withKeys(own *harness.Workload, dir, file string) (*harness.Workload, error) {
-	path := file
-	if !filepath.IsAbs(file) {
-		path = filepath.Join(dir, file)
-	}
-	saved, err := text.ReadFile(path)
+// standardInput is the file name that means standard input.
+const standardInput = "-"
+
+// descriptorPath matches the name of an open file descriptor, which a shell passes for <(COMMAND).
+var descriptorPath = regexp.MustCompile(`^/dev/stdin$|^/(dev|proc/\w+)/fd/\d+$`)
+
+// maxKeysFile is the size limit of --keys, in bytes. Its keys fit into etcd's default quota of 2 GB.
+const maxKeysFile = 512 << 20
+
+// keyLoader reads --keys once per command, since it may be a pipe. Children get the keys on their standard input, never in a file.
+type keyLoader struct {
+	command *cobra.Command // nil in a child
+	flag    string         // --keys on this command line
+
+	mu      sync.Mutex
+	loaded  map[string]*savedKeys // by the program's flags
+	encoded []byte                // loaded, for children
+	piped   int                   // how many bytes came from a pipe
+	warning sync.Once
+}
+
+// addTo adds a program's keys to the workload of --write and --owns.
+func (l *keyLoader) addTo(own *harness.Workload, p *execFlags) (*harness.Workload, error) {
+	saved, err := l.load(own, p)
 	if err != nil {
-		return nil, fmt.Errorf("--keys: %w", err)
+		return nil, err
 	}
-	keys, err := parseKeys(saved)
-	if err != nil {
-		return nil, fmt.Errorf(`--keys %s: %w; want the output of etcdctl get --prefix PREFIX -w json, or {"/shop/limit": "17"}`, file, err)
+	if facts := own.Facts; len(own.Kinds) > 0 {
+		own.Keys, own.Facts = saved.Values, func(values map[string]string) harness.Facts {
+			all := facts(values)
+			maps.DeleteFunc(all, func(s harness.Subject, _ string) bool { _, constant := saved.Values[s.Name]; return constant })
+			return all
+		}
+	} else {
+		things := own.Things
+		own = harness.Keys(saved.Values)
+		own.Things = things
 	}
-	if len(own.Kinds) == 0 {
-		w := harness.Keys(keys)
-		w.Things = own.Things
-		return w, nil
-	}
-	maps.DeleteFunc(keys, func(key, _ string) bool { return slices.Contains(own.Prefixes, key) })
-	facts := own.Facts
-	own.Keys, own.Facts = keys, func(values map[string]string) harness.Facts {
-		all := facts(values)
-		maps.DeleteFunc(all, func(s harness.Subject, _ string) bool { _, constant := keys[s.Name]; return constant })
-		return all
-	}
+	cluster.SetLeased(own, slices.Collect(maps.Keys(saved.Leased)))
 	return own, nil
 }
 
-// largestRequest is etcd's default limit.
-const largestRequest = 3 << 19
-
-// parseKeys reads one or more JSON objects, each printed by etcdctl or with plain keys and values.
-func parseKeys(saved string) (map[string]string, error) {
-	keys := map[string]string{}
-	for objects := json.NewDecoder(strings.NewReader(saved)); ; {
-		var object map[string]json.RawMessage
-		err := objects.Decode(&object)
-		if errors.Is(err, io.EOF) {
-			break
-		}
-		if _, other := errors.AsType[*json.UnmarshalTypeError](err); other {
-			return nil, errors.New("it is not a JSON object")
-		}
-		if err == nil {
-			err = addKeys(keys, object)
-		}
-		if err != nil {
-			return nil, err
+// load returns a program's keys. The first call reads them, and prints a summary.
+func (l *keyLoader) load(own *harness.Workload, p *execFlags) (*savedKeys, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if saved := l.loaded[p.String()]; saved != nil {
+		return saved, nil
+	}
+	file := p.keys
+	if p.resumed && isPipe(file) {
+		if file = l.flag; file == "" {
+			return nil, fmt.Errorf("--keys %s: the keys came from a pipe and were not saved; give --keys again", p.keys)
 		}
 	}
-	for key, value := range keys {
-		if key == "" || len(key)+len(value) > largestRequest {
-			return nil, fmt.Errorf("etcd would refuse the key %q, which is empty or larger than 1.5 MiB", key)
-		}
+	content, err := l.read(file)
+	if err != nil {
+		return nil, err
 	}
-	if len(keys) == 0 {
-		return nil, errors.New("it has no keys")
+	saved, err := parseKeys(content)
+	if err != nil {
+		return nil, fmt.Errorf(`--keys %s: %w; want the output of etcdctl get --prefix PREFIX -w json, or {"/shop/limit": "17"}`, file, err)
 	}
-	return keys, nil
+	if isPipe(file) {
+		l.piped += saved.Size
+	}
+	omitted := saved.omit(own)
+	fmt.Fprintln(l.command.ErrOrStderr(), saved.summary(omitted))
+	if l.loaded == nil {
+		l.loaded = map[string]*savedKeys{}
+	}
+	l.loaded[p.String()], l.encoded = saved, nil
+	return saved, nil
 }
 
-func addKeys(keys map[string]string, object map[string]json.RawMessage) error {
-	if !strings.HasPrefix(string(object["kvs"]), "[") && !strings.Contains(string(object["header"]), `"revision"`) {
-		for key, raw := range object {
-			value := string(raw) // anything but a string is stored as JSON
-			_ = json.Unmarshal(raw, &value)
-			keys[key] = value
+// isPipe reports whether a file can be read only once.
+func isPipe(file string) bool {
+	info, err := os.Stat(file)
+	return file == standardInput || descriptorPath.MatchString(file) || err == nil && info.Mode()&os.ModeNamedPipe != 0
+}
+
+// read returns the text of a file. The writer of a pipe may be slow or missing, so read reports a long wait, and can be interrupted.
+func (l *keyLoader) read(file string) (string, error) {
+	var content string
+	done := make(chan error, 1)
+	go func() { // an interrupt abandons it, since opening a pipe cannot be cancelled
+		var err error
+		content, err = readKeysFile(file, l.command.InOrStdin())
+		done <- err
+	}()
+	var slow <-chan time.Time
+	if isPipe(file) {
+		slow = time.After(3 * time.Second)
+	}
+	for {
+		select {
+		case err := <-done:
+			if err != nil {
+				return "", fmt.Errorf("--keys %s: %w", file, err)
+			}
+			return content, nil
+		case <-slow:
+			fmt.Fprintf(l.command.ErrOrStderr(), "--keys %s: waiting for a command to write the keys to this pipe and close it\n", file)
+		case <-l.command.Context().Done():
+			return "", unfinished{errInterrupted}
 		}
+	}
+}
+
+func readKeysFile(file string, from io.Reader) (string, error) {
+	const advice = "pipe the keys in, as in etcdctl get --prefix PREFIX -w json | COMMAND, or name a file"
+	if file != standardInput {
+		opened, err := os.Open(file)
+		if err != nil && descriptorPath.MatchString(file) {
+			return "", errors.New("this pipe belonged to another command; " + advice)
+		} else if err != nil {
+			return "", errors.Unwrap(err) // without the name
+		}
+		defer opened.Close()
+		from = opened
+	}
+	if f, ok := from.(*os.File); ok && term.IsTerminal(int(f.Fd())) {
+		return "", errors.New("standard input is a terminal; " + advice)
+	}
+	content, err := text.ReadLimit(from, maxKeysFile)
+	if err == nil && content == "" && isPipe(file) {
+		err = errors.New("the input is empty; " + advice)
+	}
+	return content, err
+}
+
+// forChild returns the standard input of a child; nil if there are no keys.
+func (l *keyLoader) forChild() io.Reader {
+	if l == nil {
 		return nil
 	}
-	var kvs []struct {
-		Key, Value []byte
-		Lease      json.Number
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.loaded == nil {
+		return nil
 	}
-	if err := json.Unmarshal(object["kvs"], &kvs); err != nil && object["kvs"] != nil {
-		return err
+	if l.encoded == nil {
+		var b bytes.Buffer
+		_ = gob.NewEncoder(&b).Encode(l.loaded) // maps of strings always encode
+		l.encoded = b.Bytes()
 	}
-	for _, kv := range kvs {
-		// A key that ends in its lease is a lock. Without the lease it would never be released.
-		if lease, _ := kv.Lease.Int64(); lease == 0 || !strings.HasSuffix(string(kv.Key), "/"+strconv.FormatInt(lease, 16)) {
-			keys[string(kv.Key)] = string(kv.Value)
+	return bytes.NewReader(l.encoded)
+}
+
+// receiveKeys returns a child's loader, with the keys of [keyLoader.forChild].
+func receiveKeys(from io.Reader) (*keyLoader, error) {
+	l := &keyLoader{}
+	if err := gob.NewDecoder(from).Decode(&l.loaded); err != nil && !errors.Is(err, io.EOF) {
+		return nil, fmt.Errorf("receive the keys: %w", err)
+	}
+	return l, nil
+}
+
+// fillTime returns how much longer a run may take because it fills its clusters: two seconds per megabyte, and one per thousand keys.
+func (l *keyLoader) fillTime() time.Duration {
+	if l == nil {
+		return 0
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	seconds := 0
+	for _, saved := range l.loaded {
+		seconds = max(seconds, 2*(saved.Size>>20)+len(saved.Values)/1000)
+	}
+	return time.Duration(seconds) * time.Second
+}
+
+// memoryDir returns a directory in memory, and its free bytes. Only Linux has one.
+var memoryDir = func() (dir string, free uint64) { return "", 0 }
+
+// dataDir returns the directory for the data of an engine's members. People use a pipe to keep secrets off the disk, so then it is in
+// memory if there is room. Otherwise it is usual.
+func (l *keyLoader) dataDir(engine, usual string) string {
+	if l == nil {
+		return usual
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.piped == 0 {
+		return usual
+	}
+	const members = 18 // three runs at once, with two clusters each
+	each := 16<<20 + 4*uint64(l.piped)
+	if engine != embeddedName {
+		each += 128 << 20 // an etcd binary allocates two full log files
+	}
+	if dir, free := memoryDir(); free > members*each {
+		return dir
+	}
+	l.warning.Do(func() {
+		fmt.Fprintf(l.command.ErrOrStderr(),
+			"warning: there is no room in /dev/shm, so etcd stores the keys in %s (TMPDIR) until a run ends\n", os.TempDir())
+	})
+	return usual
+}
+
+// omit removes the keys that something else writes in a run. It returns their names, each with the reason.
+func (s *savedKeys) omit(own *harness.Workload) (omitted []string) {
+	for key := range s.Values {
+		owned := func(t harness.Thing) bool { return strings.HasPrefix(key, t.Prefix) }
+		var reason string
+		switch {
+		case slices.Contains(own.Prefixes, key):
+			reason = "--write sets it"
+		case s.Leased[key] && slices.ContainsFunc(own.Things, owned):
+			reason = "another owner's key under --owns"
+		case cluster.Reserved(key):
+			reason = "Stormwatch's own"
+		default:
+			continue
+		}
+		omitted = append(omitted, fmt.Sprintf("%.100q (%s)", key, reason))
+		delete(s.Values, key)
+		delete(s.Leased, key)
+	}
+	slices.Sort(omitted)
+	return omitted
+}
+
+// summary returns one line about the keys that are loaded and omitted.
+func (s *savedKeys) summary(omitted []string) string {
+	line := fmt.Sprintf("loaded %d keys", len(s.Values))
+	if len(s.Values) == 1 {
+		line = "loaded 1 key"
+	}
+	empty := 0
+	for _, value := range s.Values {
+		if value == "" {
+			empty++
 		}
 	}
-	return nil
+	if empty > 0 {
+		line += fmt.Sprintf(", %d with an empty value", empty)
+	}
+	if len(s.Leased) > 0 {
+		line += fmt.Sprintf(", %d saved with a lease (deleted if in the way of a lock)", len(s.Leased))
+	}
+	const maxNames = 5
+	names := strings.Join(omitted[:min(len(omitted), maxNames)], ", ")
+	if len(omitted) > maxNames {
+		names += fmt.Sprintf(" and %d more", len(omitted)-maxNames)
+	}
+	return line + "; left out " + cmp.Or(names, "none")
 }

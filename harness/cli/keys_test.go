@@ -1,51 +1,164 @@
 package cli
 
 import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/command"
 )
 
-func keysOf(t *testing.T, saved string, writes ...string) (*harness.Workload, error) {
+// The entries of an export: /a=1 with a lease, /b={}, and the lock /l/ff.
+const (
+	entryA    = `{"key":"L2E=","value":"MQ==","lease":7}`
+	entryB    = `{"key":"L2I=","value":"e30="}`
+	entryLock = `{"key":"L2wvZmY=","lease":255}`
+)
+
+func export(rest string, kvs ...string) string {
+	return `{"header":{"revision":9},"kvs":[` + strings.Join(kvs, ",") + "]" + rest + "}\n"
+}
+
+// withInput returns a catalogue whose command has a standard input, and its standard error.
+func withInput(ctx context.Context, input io.Reader) (Catalogue, *bytes.Buffer) {
+	cmd, stderr := &cobra.Command{}, &bytes.Buffer{}
+	cmd.SetContext(ctx)
+	cmd.SetIn(input)
+	cmd.SetErr(stderr)
+	c := catalogue()
+	c.typed, c.keys = map[string]string{}, &keyLoader{command: cmd}
+	return c, stderr
+}
+
+// keysOf returns the workload of a program that gets its keys on standard input, and what loading them printed.
+func keysOf(t *testing.T, saved string, p execFlags) (*harness.Workload, string, error) {
 	t.Helper()
-	dir := t.TempDir()
-	require.NoError(t, os.WriteFile(filepath.Join(dir, "keys.json"), []byte(saved), 0o600))
-	own, err := ownWorkload(writes, nil)
-	require.NoError(t, err)
-	return withKeys(own, dir, "keys.json")
+	c, stderr := withInput(t.Context(), strings.NewReader(saved))
+	p.Command, p.keys = "x", standardInput
+	m, err := c.candidate(c.named(&p))
+	if err != nil {
+		return nil, "", err
+	}
+	return m.Workloads[0], stderr.String(), nil
 }
 
 func TestKeysAreReadAsPeopleSaveThem(t *testing.T) {
-	const a, b, lock = `{"key":"L2E=","value":"MQ==","lease":7}`, `{"key":"L2I=","value":"e30="}`, `{"key":"L2wvZmY=","lease":255}`
 	const plain = `{"/a": "1", "/b": "{}"}`
-	dump := func(kvs ...string) string {
-		return `{"header":{"revision":9},"kvs":[` + strings.Join(kvs, ",") + "]}\n"
-	}
 	for _, saved := range []string{
-		dump(a, b, lock), dump(a) + dump(b), plain, "\ufeff{\r\n\"/a\": 1,\r\n\"/b\": {}}\r\n",
+		export("", entryA, entryB), export("", entryA) + export("", entryB), plain, "\ufeff{\r\n\"/a\": 1,\r\n\"/b\": {}}\r\n",
 		"\xff\xfe" + strings.Join(strings.Split(plain, ""), "\x00") + "\x00",
+		export(`,"more":true,"count":"2"`, entryA) + export(`,"count":"1"`, entryB),
+		strings.Repeat(" ", 17<<20) + plain,
 	} {
-		w, err := keysOf(t, saved)
-		require.NoError(t, err, saved)
-		require.Equal(t, map[string]string{"/a": "1", "/b": "{}"}, w.Keys, saved)
-	}
-	for saved, why := range map[string]string{
-		"": "no keys", `{"header":{"revision":1}}`: "no keys", "/a\n1\n": "invalid character", `["/a"]`: "not a JSON object",
-		`{"": "1"}`: "empty", dump(`{"key":"/a!"}`): "base64", plain[:9]: "unexpected EOF",
-	} {
-		_, err := keysOf(t, saved)
-		require.ErrorContains(t, err, why)
-		require.ErrorContains(t, err, "want the output of etcdctl get")
+		w, _, err := keysOf(t, saved, execFlags{})
+		require.NoError(t, err, "%.200s", saved)
+		require.Equal(t, map[string]string{"/a": "1", "/b": "{}"}, w.Keys, "%.200s", saved)
 	}
 }
 
-func TestAViewMayShowTheKeysOfTheFileBesideTheWrittenOnes(t *testing.T) {
-	w, err := keysOf(t, `{"/a": "1", "/b": "2"}`, "/a={n}")
+func TestBadKeysAreRefusedWithCause(t *testing.T) {
+	for _, test := range [][2]string{
+		{"", "the input is empty"},
+		{`{"header":{"revision":1}}`, "no keys"},
+		{`{"header":{"revision":1},"count":3}`, "--count-only"},
+		{"/a\n1\n", "line 1: invalid character"},
+		{"{}\n{}\n{\n\"/a\": 1,\n}\n", "line 5: invalid character '}'"},
+		{"\n[\"/a\"]", "line 2: it is not a JSON object"},
+		{"{\n\"/a\": ", "line 2: the file is cut off"},
+		{`{"": "1"}`, "empty"},
+		{"{\n\"/a\": \"Caf\xe9\"}", "line 2: the byte 0xE9 is not UTF-8"},
+		{"\ufeff{\"/a\": \"Caf\xe9\"}", "not UTF-8"},
+		{export("", entryB, "\n"+`{"key":"/a!"}`), `line 2: the key "/a!" is not base64`},
+		{export("", `{"key":"/app/key","value":"true"}`), "paths, not base64"},
+		{export("", `{"key":"L2E="}`), "--keys-only"},
+		{export(`,"more":true,"count":5`, entryA), "lacks 4 of its keys"},
+		{export(`,"more":true,"count":5`, entryA) + export(`,"count":1`, entryB), "--limit"},
+		{`{"key": "/a", "value": "1"}`, "jq"},
+		{`{"code":3, "message":"etcdserver: key is not provided"}`, "error message"},
+	} {
+		_, _, err := keysOf(t, test[0], execFlags{})
+		require.ErrorContains(t, err, test[1], test[0])
+	}
+}
+
+func TestLeasedKeysAreLoaded(t *testing.T) {
+	w, line, err := keysOf(t, export("", entryA, entryB, entryLock), execFlags{})
 	require.NoError(t, err)
-	require.Equal(t, harness.Facts{{Kind: ownKey, Name: "/a"}: "5"}, w.Facts(map[string]string{"/a": "5", "/b": "2"}))
+	require.Len(t, w.Keys, 3)
+	require.Equal(t, []string{"/a", "/l/ff"}, cluster.Leased(w))
+	require.Equal(t, "loaded 3 keys, 1 with an empty value, 2 saved with a lease (deleted if in the way of a lock); left out none\n", line)
+}
+
+func TestWrittenAndOwnedKeysAreLeftOut(t *testing.T) {
+	w, line, err := keysOf(t, export("", entryA, entryB, entryLock), execFlags{writes: []string{"/a={n}"}, owns: []string{"leader=/l/"}})
+	require.NoError(t, err)
+	require.Equal(t, `loaded 1 key; left out "/a" (--write sets it), "/l/ff" (another owner's key under --owns)`+"\n", line)
+	require.Equal(t, harness.Facts{{Kind: ownKey, Name: "/a"}: "5"}, w.Facts(map[string]string{"/a": "5", "/b": "{}"}))
+}
+
+func TestKeysAreReadOnceAndReachChild(t *testing.T) {
+	c, stderr := withInput(t.Context(), nil)
+	p := execFlags{Exec: harness.Exec{Command: "x"}, keys: filepath.Join(t.TempDir(), "keys.json")}
+	require.NoError(t, os.WriteFile(p.keys, []byte(export("", entryA)), 0o600))
+	name := c.named(&p)
+	_, err := c.candidate(name)
+	require.NoError(t, errors.Join(err, os.Remove(p.keys)))
+	_, err = c.candidate(name)
+	require.NoError(t, err)
+	require.Equal(t, 1, strings.Count(stderr.String(), "loaded"))
+
+	child := catalogue()
+	child.keys, err = receiveKeys(c.keys.forChild())
+	require.NoError(t, err)
+	m, err := order{Manager: name, Typed: c.typed[name]}.candidate(child)
+	require.NoError(t, err)
+	require.Equal(t, map[string]string{"/a": "1"}, m.Workloads[0].Keys)
+	require.Equal(t, []string{"/a"}, cluster.Leased(m.Workloads[0]))
+}
+
+func TestResumedProgramNeedsPipeAgain(t *testing.T) {
+	first, _ := withInput(t.Context(), nil)
+	name := first.named(&execFlags{Exec: harness.Exec{Command: "x"}, keys: "/dev/fd/63"})
+	require.Equal(t, []string{"--exec", "x", "--keys", "-"}, command.Words(name))
+
+	c, _ := withInput(t.Context(), strings.NewReader(`{"/a": "1"}`))
+	_, err := c.candidate(name)
+	require.ErrorContains(t, err, "give --keys again")
+	c.keys.flag = standardInput
+	_, err = c.candidate(name)
+	require.NoError(t, err)
+}
+
+func TestWaitForKeysCanBeInterrupted(t *testing.T) {
+	silent, writer := io.Pipe()
+	defer writer.Close()
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	c, _ := withInput(ctx, silent)
+	_, err := c.candidate(c.named(&execFlags{Exec: harness.Exec{Command: "x"}, keys: standardInput}))
+	require.EqualError(t, err, "interrupted")
+}
+
+func TestPipedKeysStayInMemory(t *testing.T) {
+	c, stderr := withInput(t.Context(), strings.NewReader(`{"/a": "1"}`))
+	require.Equal(t, "disk", c.keys.dataDir(embeddedName, "disk"))
+	_, err := c.candidate(c.named(&execFlags{Exec: harness.Exec{Command: "x"}, keys: standardInput}))
+	require.NoError(t, err)
+
+	defer func(real func() (string, uint64)) { memoryDir = real }(memoryDir)
+	memoryDir = func() (string, uint64) { return "memory", 1 << 30 }
+	require.Equal(t, "memory", c.keys.dataDir(embeddedName, "disk"))
+	memoryDir = func() (string, uint64) { return "memory", 64 << 20 }
+	require.Equal(t, "disk", c.keys.dataDir(embeddedName, "disk"))
+	require.Contains(t, stderr.String(), "no room in /dev/shm")
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -97,7 +98,7 @@ func (a *labFlags) options(c Catalogue) (lab.Options, error) {
 		return o, errors.New("--write and --owns cannot be combined with --manager, since built-in clients have their own keys")
 	default:
 		o.View, o.Promises = a.program.View, lab.Promises{Within: a.within.limits, Poll: a.program.Poll, Kinds: a.program.Kinds}
-		if o.Workloads, err = a.program.workloads(o.Workloads); err != nil {
+		if o.Workloads, err = a.program.workloads(o.Workloads, c.keys); err != nil {
 			return o, err
 		}
 	}
@@ -112,6 +113,7 @@ func (a *labFlags) options(c Catalogue) (lab.Options, error) {
 	if err := checkURL(a.program.View); err != nil {
 		return o, err
 	}
+	o.Dir = c.keys.dataDir(cmp.Or(a.engine, embeddedName), o.Dir)
 	o.Token, err = a.token()
 	return o, err
 }

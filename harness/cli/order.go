@@ -74,10 +74,11 @@ func (s story) limit(e engine) time.Duration {
 }
 
 // candidate finds the order's candidate. The order's limits override the candidate's own.
-func (o order) candidate(c Catalogue) (harness.Candidate, error) {
-	m, err := c.candidate(o.Manager)
+func (o order) candidate(c Catalogue) (m harness.Candidate, err error) {
 	if isProgram(o.Manager) {
 		m, err = c.program(cmp.Or(o.Typed, o.Manager), o.Dir)
+	} else {
+		m, err = c.candidate(o.Manager)
 	}
 	m.Within = override(m.Within, o.Within)
 	return m, err

@@ -47,6 +47,9 @@ const exitStatus = "Exit status: 0 if every check passed, 1 if one failed, 2 on 
 
 // scheduleJob reads the schedule in a command's argument and returns the job that runs it. Flags override the schedule's settings.
 func (a *runFlags) scheduleJob(cmd *cobra.Command, c Catalogue, name, argument string) (*job, schedule.Schedule, error) {
+	if argument == standardInput && c.keys.flag == standardInput {
+		return nil, schedule.Schedule{}, errors.New("the schedule and --keys cannot both come from standard input; use --keys <(COMMAND)")
+	}
 	t, s, err := readSchedule(name, argument, cmd.InOrStdin())
 	if err != nil {
 		return nil, s, err

@@ -31,13 +31,16 @@ func ReadFile(name string) (string, error) {
 }
 
 // Read reads and decodes human-readable text. It returns an error for binary data or more than 16 MB, and reads no further than that.
-func Read(from io.Reader) (string, error) {
-	saved, err := io.ReadAll(io.LimitReader(from, most+1))
+func Read(from io.Reader) (string, error) { return ReadLimit(from, most) }
+
+// ReadLimit is [Read] with another limit, in bytes.
+func ReadLimit(from io.Reader, limit int) (string, error) {
+	saved, err := io.ReadAll(io.LimitReader(from, int64(limit)+1))
 	if err != nil {
 		return "", err
 	}
-	if len(saved) > most {
-		return "", fmt.Errorf("it is too large: want at most %d MB of text", most>>20)
+	if len(saved) > limit {
+		return "", fmt.Errorf("it is too large: want at most %d MB of text", limit>>20)
 	}
 	read := Decode(saved)
 	if strings.ContainsRune(read, 0) {

@@ -1,0 +1,17 @@
+package cli
+
+import (
+	"syscall"
+
+	"github.com/stormwatch/stormwatch/harness/virtual"
+)
+
+func init() {
+	memoryDir = func() (dir string, free uint64) {
+		var stat syscall.Statfs_t
+		if dir = (*virtual.Engine)(nil).Dir(); syscall.Statfs(dir, &stat) != nil {
+			return "", 0
+		}
+		return dir, stat.Bavail * uint64(stat.Bsize)
+	}
+}
