@@ -7,15 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"net/http"
-	"path/filepath"
-	"regexp"
-	"slices"
 	"strings"
 	"time"
-
-	"github.com/stormwatch/stormwatch/internal/text"
 )
 
 // refused is an error response from the server.
@@ -70,41 +64,7 @@ func (s *Server) create(ctx context.Context, path, object string) error {
 	return err
 }
 
-// between separates the documents of a YAML file, and defines matches custom resource definitions.
-var (
-	between = regexp.MustCompile(`(?m)^---.*$`)
-	defines = regexp.MustCompile(`(?m)^\s*"?kind"?\s*:\s*"?CustomResourceDefinition\b`)
-)
-
 const definitions = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
-
-// define creates the custom resource definitions in a folder and its subfolders, and blocks until each resource is served.
-func (s *Server) define(ctx context.Context, folder string) error {
-	found := 0
-	err := filepath.WalkDir(folder, func(file string, entry fs.DirEntry, err error) error {
-		if err != nil || entry.IsDir() || !slices.Contains([]string{".yaml", ".yml", ".json"}, strings.ToLower(filepath.Ext(file))) {
-			return err
-		}
-		read, err := text.ReadFile(file)
-		for _, document := range between.Split(read, -1) {
-			if err == nil && defines.MatchString(document) {
-				found++
-				err = s.create(ctx, definitions, document)
-			}
-		}
-		if err != nil {
-			return fmt.Errorf("%s: %w", file, err)
-		}
-		return nil
-	})
-	switch {
-	case err != nil:
-		return fmt.Errorf("custom resource definitions: %w", err)
-	case found == 0:
-		return fmt.Errorf("there is no custom resource definition in %s; a kubebuilder project has them in config/crd/bases", folder)
-	}
-	return s.defined(ctx)
-}
 
 // defined blocks until every defined resource is served.
 func (s *Server) defined(ctx context.Context) error {

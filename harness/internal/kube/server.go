@@ -65,7 +65,13 @@ type Setup struct {
 const startTimeout = 2 * time.Minute
 
 // Start starts a server, and blocks until it serves all that the controller needs.
-func Start(ctx context.Context, s Setup) (*Server, error) {
+func Start(ctx context.Context, s Setup) (_ *Server, err error) {
+	var crds []crd
+	if s.CRDs != "" {
+		if crds, err = readCRDs(s.CRDs); err != nil {
+			return nil, err
+		}
+	}
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	server := newServer(s)
@@ -80,8 +86,8 @@ func Start(ctx context.Context, s Setup) (*Server, error) {
 	if err == nil {
 		err = server.await(ctx)
 	}
-	if err == nil && s.CRDs != "" {
-		err = server.define(ctx, s.CRDs)
+	if err == nil && len(crds) > 0 {
+		err = server.define(ctx, crds)
 	}
 	if err != nil {
 		server.End()
