@@ -12,7 +12,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
-	"k8s.io/client-go/tools/leaderelection/resourcelock"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
@@ -37,25 +36,18 @@ func main() {
 		LeaderElectionNamespace: os.Getenv("POD_NAMESPACE"), // if empty, the manager must run inside a cluster
 	}
 	config := ctrl.GetConfigOrDie()
-	var err error
 	if *fenced {
-		options.LeaderElectionResourceLockInterface, err = lock(config, options)
+		lock, err := fence.NewLease(config, options.LeaderElectionNamespace, options.LeaderElectionID, options.RenewDeadline)
+		if err != nil {
+			ctrl.Log.Error(err, "could not create the lock")
+			os.Exit(1)
+		}
+		options.LeaderElectionResourceLockInterface = lock
 	}
-	if err = errors.Join(err, run(config, options)); err != nil {
+	if err := run(config, options); err != nil {
 		ctrl.Log.Error(err, "the manager stopped")
 		os.Exit(1)
 	}
-}
-
-func lock(config *rest.Config, options ctrl.Options) (resourcelock.Interface, error) {
-	host, err := os.Hostname()
-	if err != nil {
-		return nil, err
-	}
-	me := resourcelock.ResourceLockConfig{Identity: host + time.Now().Format("-150405.000")}
-	inner, err := resourcelock.NewFromKubeconfig(resourcelock.LeasesResourceLock, options.LeaderElectionNamespace, options.LeaderElectionID,
-		me, config, 10*time.Second)
-	return fence.New(inner, 15*time.Second, func() { os.Exit(1) }), err
 }
 
 func run(config *rest.Config, options ctrl.Options) error {
