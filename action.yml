@@ -10,7 +10,7 @@ inputs:
   command:
     description: A command to run, such as run. Without one, stormwatch is only installed for the steps that follow.
   args:
-    description: The arguments of the command, as in a shell. They may span several lines.
+    description: The arguments of the command, as in a shell. They may span several lines, with or without backslashes, and have comments.
 
 runs:
   using: composite
@@ -57,8 +57,38 @@ runs:
         tar xzf "$archive"
 
     - name: Run
-      if: inputs.command != ''
+      if: inputs.command != '' || inputs.args != ''
       shell: bash
       env:
-        WORDS: ${{ inputs.command }} ${{ inputs.args }}
-      run: eval "stormwatch $(tr '\n' ' ' <<< "$WORDS")"
+        COMMAND: ${{ inputs.command }}
+        ARGS: ${{ inputs.args }}
+      run: |
+        fail() { echo "::error title=Stormwatch::$1"; exit 2; }
+        [ -n "$COMMAND" ] || fail "args needs a command, such as run"
+
+        # Join the lines and drop the comments, except inside quotes and substitutions. The line parses only outside of those.
+        line='stormwatch ' rest=$COMMAND$'\n'$ARGS$'\n' comments= after_blank=yes
+        parses() { "$BASH" -n <<< "$line" 2> /dev/null; }
+        while [ -n "$rest" ]; do
+          next=${rest:0:1}
+          if [ "$next" = '\' ]; then next=${rest:0:2}; fi
+          if [[ $next == '#' && $after_blank ]] && parses; then
+            comments+=" ${rest%%$'\n'*}" rest=$'\n'${rest#*$'\n'}
+            continue
+          fi
+          rest=${rest:${#next}}
+          if [[ $next == $'\n' ]] && parses; then next=' '; fi
+          line+=$next
+          case $next in
+            [[:space:]]) after_blank=yes ;;
+            $'\\\n') ;;
+            *) after_blank= ;;
+          esac
+        done
+
+        parses || fail "command and args are not a valid command line: is a quote left open?"
+        client='--(exec|manager)'
+        if [[ $comments =~ $client && ! $line =~ $client ]]; then
+          fail "a comment hides --exec or --manager, so the built-in client would be tested; write 'args: |' to keep line breaks"
+        fi
+        eval "$line"

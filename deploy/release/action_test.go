@@ -78,7 +78,7 @@ func (j *job) use(t *testing.T, at string, with map[string]string) (output strin
 	values := strings.NewReplacer("${{ github.action_ref }}", at, "${{ inputs.version }}", with["version"],
 		"${{ inputs.command }}", with["command"], "${{ inputs.args }}", with["args"])
 	for _, s := range j.steps {
-		if s.Name == "Run" && with["command"] == "" {
+		if s.Name == "Run" && with["command"]+with["args"] == "" {
 			continue
 		}
 		require.Equal(t, "bash", s.Shell)
@@ -132,6 +132,31 @@ func TestTheActionRunsACommandOfTheReleaseThatIsMeant(t *testing.T) {
 		output, err := j.use(t, "v1.2.3", with(""))
 		require.NoError(t, err, output)
 		require.Equal(t, "v1.2.3-"+strings.Join(platform, "-")+words, output)
+	}
+}
+
+func TestActionArgumentsBehaveAsInAShell(t *testing.T) {
+	j := newJob(t)
+	j.serve(t, "v1.2.3", "linux", "amd64")
+	for args, want := range map[string]string{
+		"calm # it's quick\n# a line\n--exec x":       "calm\n--exec\nx",
+		"calm \\\n  --ex\\\nec x \\\n# end \\\n-v\\":  "calm\n--exec\nx\n-v",
+		"--exec 'a # b\nc\\' \"d\n# e\" f#g \\# ''#h": "--exec\na # b\nc\\\nd\n# e\nf#g\n#\n#h",
+		"\"$(echo 'a # b' # c\n)\" $RUNNER_OS":        "a # b\nLinux",
+		"# --exec old\n--exec new":                    "--exec\nnew",
+	} {
+		output, err := j.use(t, "v1.2.3", map[string]string{"command": "run # the command", "args": args})
+		require.NoError(t, err, output)
+		require.Equal(t, "v1.2.3-linux-amd64\nrun\n"+want+"\n", output)
+	}
+	for want, with := range map[string]map[string]string{
+		"a comment hides --exec": {"command": "run", "args": "calm # folded by YAML --exec x"},
+		"is a quote left open":   {"command": "run", "args": "--exec 'x"},
+		"args needs a command":   {"args": "run --exec x"},
+	} {
+		output, err := j.use(t, "v1.2.3", with)
+		require.EqualError(t, err, "exit status 2")
+		require.Contains(t, output, want)
 	}
 }
 
