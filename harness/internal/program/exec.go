@@ -25,8 +25,9 @@ type Exec struct {
 	AnyReplica              []string
 }
 
-// places matches the placeholders in a command: cluster names, and whatever ownPlace matches.
-var places = regexp.MustCompile(`\{[a-z][a-z0-9-]*(?:\.hosts)?\}`)
+// places matches the placeholders in a command: cluster names, and whatever ownPlace matches. It also matches shell variables, such as
+// ${prefix}, so that they can be skipped.
+var places = regexp.MustCompile(`\$?\{[a-z][a-z0-9-]*(?:\.hosts)?\}`)
 
 var (
 	ownPlace = regexp.MustCompile(`^(\{number\}|\{kubeconfig\}|\{port([2-9]|[1-9]\d+)?\})$`)
@@ -43,7 +44,8 @@ func (e Exec) Clusters() (names []string) {
 		names = append(names, behind)
 	}
 	for _, place := range places.FindAllString(e.Command, -1) {
-		if name := strings.TrimSuffix(strings.Trim(place, "{}"), ".hosts"); !ownPlace.MatchString(place) && !slices.Contains(names, name) {
+		name := strings.TrimSuffix(strings.Trim(place, "{}"), ".hosts")
+		if place[0] != '$' && !ownPlace.MatchString(place) && !slices.Contains(names, name) {
 			names = append(names, name)
 		}
 	}
@@ -78,7 +80,8 @@ func (e Exec) filled(number int, targets []cluster.Target, kubeconfig string) (E
 	if err != nil {
 		return e, err
 	}
-	words := []string{"{number}", strconv.Itoa(number), "{kubeconfig}", kubeconfig}
+	words := []string{"${", "${"} // shell variables stay
+	words = append(words, "{number}", strconv.Itoa(number), "{kubeconfig}", kubeconfig)
 	for i, place := range ports {
 		words = append(words, place, strconv.Itoa(free[i]))
 	}
