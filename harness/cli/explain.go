@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -37,9 +38,9 @@ func newExplain(c Catalogue) *cobra.Command {
 		Long: "Explain the named scenarios in Markdown. Each runs in virtual time with every client in --managers, and the text\n" +
 			"includes the results. A scenario that needs a program (--exec) is described without a run.\n" +
 			"--dir writes one page per scenario, and an index. Pages have no timestamps, so they are the same after every run.\n" +
-			"--results adds how all clients fared.\n" +
+			"It replaces only pages that it wrote itself. --results adds how all clients fared.\n" +
 			"Exit status: 0, even if a client fails; 2 on a usage error; 3 if a run could not be completed.",
-		Example:           "  explain hung-leader-disk\n  explain hung-leader-disk --managers br,reference\n  explain --all --dir docs",
+		Example:           "  explain hung-leader-disk\n  explain hung-leader-disk --managers br,reference\n  explain --all --dir pages",
 		ValidArgsFunction: offer(c.offerScenarios()...),
 		RunE:              func(cmd *cobra.Command, names []string) error { return a.run(cmd, c, names) },
 	}
@@ -126,7 +127,7 @@ func (a *explainFlags) run(cmd *cobra.Command, c Catalogue, names []string) erro
 	}
 	var matrix *report.Matrix
 	if a.dir != "" {
-		if matrix, err = a.prepare(); err != nil {
+		if matrix, err = a.prepare(scenarios); err != nil {
 			return err
 		}
 	}
@@ -170,8 +171,41 @@ func (a *explainFlags) run(cmd *cobra.Command, c Catalogue, names []string) erro
 	})
 }
 
+// The index of the pages, and the text that it begins with.
+const (
+	indexFile = "README.md"
+	indexHead = "# Scenarios\n\nEach page describes what happens to your client's clusters. The command `explain NAME` prints one.\n\n" +
+		"| scenario | what happens | where it happened |\n| --- | --- | --- |\n"
+)
+
+// checkDir returns an error if a page or the index would replace a file that explain did not write.
+func (a *explainFlags) checkDir(scenarios []harness.Scenario) error {
+	err := whole.CheckReplace(filepath.Join(a.dir, indexFile), isScenarioIndex)
+	for _, s := range scenarios {
+		err = cmp.Or(err, whole.CheckReplace(filepath.Join(a.dir, s.Name+".md"), func(page string) bool {
+			return strings.HasPrefix(page, "# "+s.Name) && strings.Contains(page, beforeItBegins)
+		}))
+	}
+	if err != nil {
+		return fmt.Errorf("--dir: %w: move it, or name another directory", err)
+	}
+	return nil
+}
+
+// isScenarioIndex reports whether content is an index of pages, with nothing added below its table.
+func isScenarioIndex(content string) bool {
+	rows, ok := strings.CutPrefix(strings.ReplaceAll(content, "\r\n", "\n"), indexHead)
+	for row := range strings.Lines(rows) {
+		ok = ok && strings.HasPrefix(row, "| [")
+	}
+	return ok
+}
+
 // prepare makes the directory for the pages, and reads how managers fared.
-func (a *explainFlags) prepare() (matrix *report.Matrix, err error) {
+func (a *explainFlags) prepare(scenarios []harness.Scenario) (matrix *report.Matrix, err error) {
+	if err := a.checkDir(scenarios); err != nil {
+		return nil, err
+	}
 	if a.matrix != "" {
 		f, err := os.Open(a.matrix)
 		if err != nil {
@@ -192,16 +226,14 @@ func (a *explainFlags) prepare() (matrix *report.Matrix, err error) {
 
 // write writes the pages and their index.
 func (a *explainFlags) write(c Catalogue, scenarios []harness.Scenario, results [][]*harness.Result, matrix *report.Matrix) error {
-	index := bytes.NewBufferString("# Scenarios\n\nEach page describes what happens to your client's clusters. " +
-		"The command `explain NAME` prints one.\n\n" +
-		"| scenario | what happens | where it happened |\n| --- | --- | --- |\n")
+	index := bytes.NewBufferString(indexHead)
 	for i, s := range scenarios {
 		fmt.Fprintf(index, "| [%s](%s.md) | %s | %s |\n", s.Name, s.Name, s.Summary, s.Incident)
 		if err := whole.WriteFile(filepath.Join(a.dir, s.Name+".md"), c.page(s, results[i], matrix)); err != nil {
 			return err
 		}
 	}
-	return whole.WriteFile(filepath.Join(a.dir, "README.md"), index.Bytes())
+	return whole.WriteFile(filepath.Join(a.dir, indexFile), index.Bytes())
 }
 
 // page returns the page for a scenario. matrix may be nil.

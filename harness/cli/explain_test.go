@@ -120,3 +120,17 @@ func TestClustersOfDifferentSizesAreListedWithTheirSizes(t *testing.T) {
 	e := explanation{Clusters: []explainedSpec{{"alpha", 3}, {"beta", 1}}}
 	require.Equal(t, "there are the clusters `alpha` (3 members) and `beta` (1 member)", e.inventory())
 }
+
+func TestExplainKeepsFilesItDidNotWrite(t *testing.T) {
+	for _, name := range []string{"README.md", "calm.md"} {
+		dir := t.TempDir()
+		file := filepath.Join(dir, name)
+		require.NoError(t, os.WriteFile(file, []byte("# calm\n"), 0o600))
+		c := call(t.Context(), "explain", "calm", "--dir", dir)
+		require.Equal(t, exitUsage, c.code)
+		require.Contains(t, c.stderr, file+" exists, and this command did not write it")
+		text, err := os.ReadFile(file)
+		require.NoError(t, err)
+		require.Equal(t, "# calm\n", string(text))
+	}
+}

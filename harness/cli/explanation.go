@@ -127,13 +127,16 @@ func byRole(r *record.Record, f record.Fault) string {
 	return strings.NewReplacer(roles...).Replace(f.Text)
 }
 
+// beforeItBegins is a label that every explanation has.
+const beforeItBegins = "**Before it begins:**"
+
 // tell writes the explanation as Markdown, without the runs.
 func (e explanation) tell(out io.Writer) {
 	fmt.Fprintf(out, "# %s\n\n%s\n", e.Scenario, e.Summary)
 	if e.Incident != "" {
 		fmt.Fprintf(out, "\n**Where it happened:** %s.\n", e.Incident)
 	}
-	fmt.Fprintf(out, "\n**Before it begins:** %s. A workload writes to each cluster, and the client follows it.\n", e.inventory())
+	fmt.Fprintf(out, "\n%s %s. A workload writes to each cluster, and the client follows it.\n", beforeItBegins, e.inventory())
 	if len(e.Runs) == 0 {
 		return
 	}

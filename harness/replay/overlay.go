@@ -8,6 +8,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+
+	"github.com/stormwatch/stormwatch/harness/internal/whole"
 )
 
 // known is the Go version, including patch releases, that is known to replay seeds. Other versions are accepted if every edit applies.
@@ -206,20 +208,48 @@ func write(dir, root, version string) (string, error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return "", err
 	}
+	path := filepath.Join(dir, "overlay.json")
+	if err := checkReplace(path); err != nil {
+		return "", fmt.Errorf("%w: move it, or name another directory", err)
+	}
 	replace := map[string]string{}
 	for _, e := range edits {
-		to := filepath.Join(dir, strings.ReplaceAll(e.file, "/", "-"))
-		if err := os.WriteFile(to, []byte(edited[e.file]), 0o644); err != nil {
-			return "", err
-		}
-		replace[e.path(root)] = to
+		replace[e.path(root)] = filepath.Join(dir, copyName(e.file))
 	}
 	overlay, err := json.MarshalIndent(map[string]any{"Replace": replace}, "", "\t")
 	if err != nil {
 		return "", err
 	}
-	path := filepath.Join(dir, "overlay.json")
-	return path, os.WriteFile(path, overlay, 0o644)
+	err = os.WriteFile(path, overlay, 0o644) // first, since it tells the next call which files are ours
+	for _, e := range edits {
+		if err == nil {
+			err = os.WriteFile(replace[e.path(root)], []byte(edited[e.file]), 0o644)
+		}
+	}
+	return path, err
+}
+
+// copyName returns the name of the edited copy of a source file.
+func copyName(file string) string { return strings.ReplaceAll(file, "/", "-") }
+
+// checkReplace returns an error if the overlay file, or a copy beside it, exists and is not from an earlier call of [Write].
+func checkReplace(path string) error {
+	listed := map[string]bool{}
+	err := whole.CheckReplace(path, func(content string) bool {
+		var overlay struct{ Replace map[string]string }
+		ours := json.Unmarshal([]byte(content), &overlay) == nil && len(overlay.Replace) > 0
+		for source, edited := range overlay.Replace {
+			listed[filepath.Base(edited)] = true
+			ours = ours && strings.HasSuffix(copyName(filepath.ToSlash(source)), "-src-"+filepath.Base(edited))
+		}
+		return ours
+	})
+	for _, e := range edits {
+		if name := copyName(e.file); err == nil {
+			err = whole.CheckReplace(filepath.Join(filepath.Dir(path), name), func(string) bool { return listed[name] })
+		}
+	}
+	return err
 }
 
 func (e edit) path(root string) string { return filepath.Join(root, "src", filepath.FromSlash(e.file)) }

@@ -31,6 +31,23 @@ func TestEveryEditFitsTheInstalledGo(t *testing.T) {
 	}
 }
 
+func TestOverlayReplacesOnlyItsOwnFiles(t *testing.T) {
+	root, version, _, err := installed()
+	require.NoError(t, err)
+	for _, name := range []string{"overlay.json", copyName(edits[0].file)} {
+		dir := t.TempDir()
+		file := filepath.Join(dir, name)
+		require.NoError(t, os.WriteFile(file, []byte(`{"Replace": {"/src/a.go": "/b.go"}}`), 0o600))
+		_, err = write(dir, root, version)
+		require.ErrorContains(t, err, file+" exists")
+		require.NoError(t, os.Remove(file))
+		for range 2 {
+			_, err = write(dir, root, version)
+			require.NoError(t, err)
+		}
+	}
+}
+
 func TestAGoInTheModuleCacheIsRefusedWithWhatToDo(t *testing.T) {
 	root, version, _, err := installed()
 	require.NoError(t, err)

@@ -48,10 +48,10 @@ var testText string
 var testTemplate = template.Must(template.New("test").Parse(testText))
 
 // GoTest returns a test file that reruns the schedule. The user has to fill in the candidate, which cannot be named here.
-func (f Found) GoTest() []byte { return f.goTest("schedules") }
+func (f Found) GoTest() []byte { return f.goTest("schedules", f.name()) }
 
-// goTest is [Found.GoTest] for the folder of a package.
-func (f Found) goTest(of string) []byte {
+// goTest is [Found.GoTest] for the folder of a package, and files with a base name.
+func (f Found) goTest(of, base string) []byte {
 	engine, etcd, _ := strings.Cut(f.Result.Engine, " ")
 	call := map[string]string{
 		"virtual":  fmt.Sprintf("virtual.New(t, %d)", f.Result.Seed),
@@ -65,11 +65,12 @@ func (f Found) goTest(of string) []byte {
 	for word := range strings.SplitSeq(f.name(), "-") {
 		name += strings.ToUpper(word[:1]) + word[1:]
 	}
+	name += strings.ReplaceAll(strings.TrimPrefix(base, f.name()), "-", "_")
 	run := f.Schedule
 	run.About, run.Run = nil, schedule.Run{}
 	var text bytes.Buffer
 	if err := testTemplate.Execute(&text, map[string]any{
-		"Of": of, "Name": name, "Slug": f.name(), "About": f.Schedule.About, "Schedule": run.String(), "Oracle": f.Oracle,
+		"Of": of, "Name": name, "Slug": base, "About": f.Schedule.About, "Schedule": run.String(), "Oracle": f.Oracle,
 		"Manager":  f.Result.Manager,
 		"Workload": f.Result.Workload, "Seed": f.Result.Seed, "Package": engine, "Engine": call,
 	}); err != nil {
@@ -82,19 +83,26 @@ func (f Found) goTest(of string) []byte {
 	return formatted
 }
 
-// Write writes the schedule and the Go test into a directory, creating it if needed, and returns the name of the schedule's file. Existing
-// files are replaced.
+// Write writes the schedule and the Go test into a directory, creating it if needed, and returns the name of the schedule's file. If
+// either file exists with other content, such as a test that the user has completed, it stays, and the new files get a number.
 func (f Found) Write(dir string) (file string, err error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return "", err
-	}
-	file = filepath.Join(dir, f.name()+".txt")
-	if err := whole.WriteFile(file, []byte(f.Schedule.String())); err != nil {
 		return "", err
 	}
 	of := "schedules"
 	if there, _ := build.ImportDir(dir, 0); there.Name != "" { // a folder holds only one package
 		of = there.Name
 	}
-	return file, whole.WriteFile(filepath.Join(dir, strings.ReplaceAll(f.name(), "-", "_")+"_test.go"), f.goTest(of))
+	text := []byte(f.Schedule.String())
+	for base, n := f.name(), 2; ; base, n = fmt.Sprintf("%s-%d", f.name(), n), n+1 {
+		file = filepath.Join(dir, base+".txt")
+		testFile, test := filepath.Join(dir, strings.ReplaceAll(base, "-", "_")+"_test.go"), f.goTest(of, base)
+		if whole.Differs(file, text) || whole.Differs(testFile, test) {
+			continue
+		}
+		if err := whole.WriteFile(file, text); err != nil {
+			return "", err
+		}
+		return file, whole.WriteFile(testFile, test)
+	}
 }

@@ -75,6 +75,21 @@ func TestTheGoTestIsOfThePackageOfItsFolder(t *testing.T) {
 	}
 }
 
+func TestWriteKeepsACompletedTest(t *testing.T) {
+	dir := t.TempDir()
+	completed := filepath.Join(dir, "no_way_back_resume_from_zero_17_test.go")
+	require.NoError(t, os.WriteFile(completed, []byte("package mine\n"), 0o600))
+	file, err := example(t, "virtual").Write(dir)
+	require.NoError(t, err)
+	require.Equal(t, filepath.Join(dir, "no-way-back-resume-from-zero-17-2.txt"), file)
+	text, err := os.ReadFile(completed)
+	require.NoError(t, err)
+	require.Equal(t, "package mine\n", string(text))
+	text, err = os.ReadFile(filepath.Join(dir, "no_way_back_resume_from_zero_17_2_test.go"))
+	require.NoError(t, err)
+	require.Contains(t, string(text), "func TestNoWayBackResumeFromZero17_2(")
+}
+
 func TestAFailureThatCannotBeWrittenSaysWhere(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "file")
 	require.NoError(t, os.WriteFile(file, nil, 0o600))
