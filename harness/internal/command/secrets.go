@@ -23,12 +23,26 @@ var typed = []*regexp.Regexp{
 	regexp.MustCompile(`(?i)` + named + `(?:=|:\s+|['"]\s*:\s*)` + word("")),
 	// --db-password SECRET
 	regexp.MustCompile(`(?i)(?:^|[\s'"])-[\w.-]*` + named + `\s+` + word("-")),
-	// -u NAME:PASSWORD; numbers are user and group IDs
-	regexp.MustCompile(`(?:^|\s)(?:-u|--user|--username)[=\s]\s*['"]?[^\s:'"\d][^\s:'"]*:([^\s'"$][^\s'"]*)`),
+	// -u NAME:PASSWORD, --etcd-user NAME:PASSWORD and ETCDCTL_USER=NAME:PASSWORD, bare and in either kind of quotes
+	regexp.MustCompile(userOption + userName + word("/")),
+	regexp.MustCompile(userOption + `'` + userName + `([^'/][^']*)`),
+	regexp.MustCompile(userOption + `"` + userName + `([^"$/](?:\\.|[^"\\])*)`),
+	// NAME:PASSWORD@tcp(host)/db, where the password may have any character, and NAME:PASSWORD@host
+	regexp.MustCompile(dsnUser + `([^\s'"$/][^\s'"]*)@(?:tcp[46]?|unix)\(`),
+	regexp.MustCompile(dsnUser + `([^\s'"$/][^\s'"/]*)@(?:[^s\s]|s[^h]|sh[^a]|sha\D)`), // not IMAGE:TAG@sha256:DIGEST
 }
 
+const (
+	// userOption matches an option or a variable that names a user, up to its value.
+	userOption = `(?i)(?:(?:^|[\s'"])-u[=\s]+|(?:^|[\s'"])-[\w.-]*(?:user|username|login)\s+|(?:user|username|login)=)`
+	// userName matches the name before a password. Numbers are user and group IDs.
+	userName = `[^\s:'"\d][^\s:'"]*:`
+	// dsnUser matches the name at the start of a data source name without a scheme.
+	dsnUser = `(?:^|[\s='",])[\w.${}-]+:`
+)
+
 // named matches the end of the name of a secret.
-const named = `(?:pass|passwd|password|passphrase|pwd|secret|token|credentials?|(?:api|access|secret|auth)[_-]?key|auth)`
+const named = `(?:pass|passwd|password|passphrase|pwd|secret|token|creds|credentials?|(?:api|access|secret|auth)[_-]?key|auth)`
 
 // word matches one shell word, quoted or not, unless it begins with a variable or with a character in others.
 func word(others string) string {
@@ -42,37 +56,21 @@ var place = regexp.MustCompile(`\{[a-z][a-z0-9-]*(?:\.hosts)?\}`)
 var setting = regexp.MustCompile(`(?i)^(?:true|false|yes|no|on|off|none)$`)
 
 // found returns the positions of the secrets in a command or a URL, in order.
-func found(text string) (spans [][2]int) {
-	var all [][2]int
+func found(text string) []span {
+	var all []span
 	for _, one := range typed {
 		for _, at := range one.FindAllStringSubmatchIndex(text, -1) {
 			secret := text[at[2]:at[3]]
 			if !place.MatchString(secret) && !setting.MatchString(secret) && !strings.HasPrefix(secret, Hidden) {
-				all = append(all, [2]int{at[2], at[3]})
+				all = append(all, span{at[2], at[3]})
 			}
 		}
 	}
-	slices.SortFunc(all, func(a, b [2]int) int { return a[0] - b[0] })
-	for _, at := range all {
-		if last := len(spans) - 1; last >= 0 && at[0] < spans[last][1] {
-			spans[last][1] = max(spans[last][1], at[1])
-			continue
-		}
-		spans = append(spans, at)
-	}
-	return spans
+	return merged(all)
 }
 
 // Hide returns a command or a URL without its secrets.
-func Hide(text string) string {
-	var shown strings.Builder
-	end := 0
-	for _, at := range found(text) {
-		shown.WriteString(text[end:at[0]] + Hidden)
-		end = at[1]
-	}
-	return shown.String() + text[end:]
-}
+func Hide(text string) string { return masked(text, 0, len(text), found(text)) }
 
 var (
 	// later matches the words of a command after the first, each with the space before it.
@@ -112,8 +110,8 @@ func HideFlags(line string) string {
 	return strings.Join(words, " ")
 }
 
-// Secrets are the secrets found in commands and URLs, to be hidden in other programs' output.
-type Secrets struct{ all *strings.Replacer }
+// Secrets are hidden in other programs' output, also where they are escaped or in base64. The zero value hides nothing.
+type Secrets struct{ indexes []*index }
 
 // SecretsOf finds the secrets in commands and URLs.
 func SecretsOf(texts ...string) Secrets {
@@ -129,23 +127,28 @@ func SecretsOf(texts ...string) Secrets {
 		}
 	}
 	all = slices.DeleteFunc(all, func(secret string) bool { return len(secret) < shortest })
-	slices.SortFunc(all, func(a, b string) int { return len(b) - len(a) }) // one may contain another
-	var pairs []string
-	for _, secret := range all {
-		pairs = append(pairs, secret, Hidden)
-	}
-	return Secrets{strings.NewReplacer(pairs...)}
+	return Secrets{[]*index{newIndex(all)}}
 }
+
+// And returns the secrets of both.
+func (s Secrets) And(other Secrets) Secrets { return Secrets{slices.Concat(s.indexes, other.indexes)} }
 
 // shortest is the minimum length of a secret. Shorter strings would match unrelated words.
 const shortest = 4
 
 // Hide returns a text without the secrets.
-func (s Secrets) Hide(text string) string {
-	if s.all == nil {
-		return text
+func (s Secrets) Hide(text string) string { return s.Excerpt(text, 0, len(text)) }
+
+// Excerpt returns text[from:to] without the secrets, including those that the cut divides. It reads little of the rest of the text.
+func (s Secrets) Excerpt(text string, from, to int) string {
+	const margin = 6 * pieceLength // an escaped byte takes up to six
+	start := max(0, from-margin)
+	text = text[start:min(len(text), to+margin)]
+	var all []span
+	for _, x := range s.indexes {
+		all = append(all, x.find(text, mostEncodings)...)
 	}
-	return s.all.Replace(text)
+	return masked(text, from-start, to-start, merged(all))
 }
 
 // Error returns err with the secrets hidden.

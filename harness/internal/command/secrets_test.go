@@ -17,6 +17,13 @@ func TestACommandIsShownWithoutItsSecrets(t *testing.T) {
 		`client --password 'hunter'\''2' {alpha}`:           "client --password *** {alpha}",
 		`client -token "hunter \"2\"" {alpha}`:              "client -token *** {alpha}",
 		"PGPASSWORD=hunter2 exec psql {alpha}":              "PGPASSWORD=*** exec psql {alpha}",
+		"ETCDCTL_USER=root:hunter2 client":                  "ETCDCTL_USER=root:*** client",
+		`DB_USER="root:hunter 2" client`:                    `DB_USER="root:***" client`,
+		"client --etcd-user root:hunter2; true":             "client --etcd-user root:***; true",
+		"client -etcd.username='root:hunter 2'":             "client -etcd.username='root:***'",
+		"client --dsn 'root:hun/t@r:2@tcp(db)/x'":           "client --dsn 'root:***@tcp(db)/x'",
+		"DSN=root:hunter2@db:3306/x client":                 "DSN=root:***@db:3306/x client",
+		"client root:hunter2@/x":                            "client root:***@/x",
 		"curl -u me:hunter2 {alpha}":                        "curl -u me:*** {alpha}",
 		"curl -H 'Authorization: Bearer hunter2' {alpha}":   "curl -H 'Authorization: Bearer ***' {alpha}",
 		"curl -H 'X-Api-Key: hunter2' {alpha}":              "curl -H 'X-Api-Key: ***' {alpha}",
@@ -31,6 +38,8 @@ func TestACommandIsShownWithoutItsSecrets(t *testing.T) {
 		`client --password "$PASSWORD" --token $TOKEN --password-file secret.txt --token --verbose {alpha}`,
 		"docker run --rm -u 1000:1000 -p 8080:80 --network host image:latest {alpha}",
 		"http://127.0.0.1:{port}/view",
+		`docker run image:v1@sha256:0a1b --user "root:$PW" --user root:$PW root:${PW}@tcp(db)/x python3 -u client.py`,
+		"python3 -u client.py --user-url http://host:80 --user http://host:80 -url=host:80",
 		"client --auth=true --client-cert-auth false {alpha}",
 	} {
 		require.Equal(t, harmless, Hide(harmless))

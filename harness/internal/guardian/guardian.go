@@ -87,10 +87,10 @@ func (p *Program) Tell(line string) error {
 	return err
 }
 
-// Unended returns the program's unterminated output lines, shortened.
-func (p *Program) Unended() (begun []string) {
+// Unended returns the program's unterminated output lines, shortened and without secrets.
+func (p *Program) Unended(secrets command.Secrets) (begun []string) {
 	for _, l := range p.printed {
-		if text := l.unended(); text != "" {
+		if text := l.unended(secrets); text != "" {
 			begun = append(begun, text)
 		}
 	}
@@ -107,7 +107,7 @@ func (p *Program) Ended() <-chan struct{} { return p.process.Ended() }
 func (p *Program) How() string {
 	how := p.process.How().Error()
 	var code int
-	if _, err := fmt.Sscanf(how, "exit status %d", &code); err == nil && code > killed { // the shell's convention
+	if _, err := fmt.Sscanf(how, "exit status %d", &code); err == nil && code > killed && code <= killed+lastSignal {
 		return fmt.Sprintf("signal: %v", syscall.Signal(code-killed))
 	}
 	return how

@@ -165,3 +165,10 @@ func TestAProgramWhoseDiskHangsStandsStillWhenItWrites(t *testing.T) {
 	}
 	stands(t, out, func() { require.NoError(t, p.HangDisk(true)) }, func() { require.NoError(t, p.HangDisk(false)) })
 }
+
+func TestOnlyStatusesOfSignalsAreNamed(t *testing.T) {
+	for command, want := range map[string]string{"exit 255": "exit status 255", "kill -9 $$": "signal: killed"} {
+		p, _ := start(t, command)
+		require.Equal(t, want, p.How())
+	}
+}

@@ -19,6 +19,9 @@ const variable = "STORMWATCH_GUARDIAN"
 // killed is what a shell adds to the number of a signal to make an exit status of it.
 const killed = 128
 
+// lastSignal is the highest number of a standard signal.
+const lastSignal = 31
+
 // A guardian runs nothing else in its binary, so it takes over before main.
 func init() {
 	if os.Getenv(variable) != "" {

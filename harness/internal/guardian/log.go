@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/stormwatch/stormwatch/harness/internal/command"
 	"github.com/stormwatch/stormwatch/harness/internal/shown"
 )
 
@@ -50,13 +51,14 @@ func (l *lines) Write(b []byte) (int, error) {
 }
 
 // unended describes the unterminated line, or returns "" if there is none.
-func (l *lines) unended() string {
+func (l *lines) unended(secrets command.Secrets) string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.size == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%s … (%d bytes, no newline)", shown.Value(string(l.part[:min(len(l.part), 100)])), l.size)
+	head := secrets.Excerpt(string(l.part), 0, min(len(l.part), 100))
+	return fmt.Sprintf("%s … (%d bytes, no newline)", shown.Text(shown.Value(head)), l.size)
 }
 
 // Log keeps the first and last lines of a program's log, which explain why it exited. The zero value is empty.

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/harness/internal/command"
 )
 
 func TestALineWithoutEndTakesNoMoreMemoryThanALine(t *testing.T) {
@@ -18,14 +20,14 @@ func TestALineWithoutEndTakesNoMoreMemoryThanALine(t *testing.T) {
 		_, _ = l.Write(endless)
 	}
 	require.Len(t, l.part, Longest)
-	require.Contains(t, l.unended(), fmt.Sprintf("(%d bytes, no newline)", 4*len(endless)))
+	require.Contains(t, l.unended(command.Secrets{}), fmt.Sprintf("(%d bytes, no newline)", 4*len(endless)))
 	require.Empty(t, got)
 
 	_, _ = l.Write([]byte("\na\r\nb"))
 	require.Len(t, got, 2)
 	require.Len(t, got[0], Longest)
 	require.Equal(t, "a", got[1])
-	require.Equal(t, "b … (1 bytes, no newline)", l.unended())
+	require.Equal(t, "b … (1 bytes, no newline)", l.unended(command.Secrets{}))
 }
 
 func TestALogKeepsWhatSaysWhyAProgramHasEnded(t *testing.T) {

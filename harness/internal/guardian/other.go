@@ -5,6 +5,8 @@ package guardian
 import (
 	"errors"
 	"time"
+
+	"github.com/stormwatch/stormwatch/harness/internal/command"
 )
 
 // Program is a program that was started. This platform has none.
@@ -23,14 +25,14 @@ var errUnix = errors.New("a program can be started on Linux and macOS only")
 // Start returns an error.
 func Start(Options) (*Program, error) { return nil, errUnix }
 
-func (*Program) Tell(string) error      { return errUnix }
-func (*Program) Unended() []string      { return nil }
-func (*Program) Container() string      { return "" }
-func (*Program) Await()                 {}
-func (*Program) Ended() <-chan struct{} { return nil }
-func (*Program) How() string            { return "" }
-func (*Program) End(time.Duration)      {}
-func (*Program) Kill()                  {}
-func (*Program) Pause()                 {}
-func (*Program) Resume()                {}
-func (*Program) HangDisk(bool) error    { return errUnix }
+func (*Program) Tell(string) error                { return errUnix }
+func (*Program) Unended(command.Secrets) []string { return nil }
+func (*Program) Container() string                { return "" }
+func (*Program) Await()                           {}
+func (*Program) Ended() <-chan struct{}           { return nil }
+func (*Program) How() string                      { return "" }
+func (*Program) End(time.Duration)                {}
+func (*Program) Kill()                            {}
+func (*Program) Pause()                           {}
+func (*Program) Resume()                          {}
+func (*Program) HangDisk(bool) error              { return errUnix }

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/stormwatch/stormwatch/harness/internal/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/command"
 	"github.com/stormwatch/stormwatch/harness/internal/observe"
 	"github.com/stormwatch/stormwatch/harness/internal/poll"
 	"github.com/stormwatch/stormwatch/harness/internal/program"
@@ -45,6 +46,9 @@ type All struct {
 	Viewless  atomic.Bool
 	overheard sync.Once
 	holders   sync.Map // see program.Program.Holders
+
+	valuesOnce sync.Once
+	values     command.Secrets // see program.Program.Values
 
 	mu   sync.Mutex // guards list
 	list []*Manager // in the order of their numbers, the closed ones too; only the scenario's goroutine appends

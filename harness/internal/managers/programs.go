@@ -9,6 +9,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/engine"
 	"github.com/stormwatch/stormwatch/harness/internal/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/command"
 	"github.com/stormwatch/stormwatch/harness/internal/kube"
 	"github.com/stormwatch/stormwatch/harness/internal/observe"
 	"github.com/stormwatch/stormwatch/harness/internal/program"
@@ -25,9 +26,11 @@ func (m *Manager) launch() ([]*cluster.Cluster, error) {
 	clusters := slices.DeleteFunc(slices.Clone(all.Clusters), func(c *cluster.Cluster) bool {
 		return e.Fixed() && !slices.Contains(e.Clusters(), c.Name())
 	})
+	all.valuesOnce.Do(func() { all.values = command.SecretsIn(all.Workload.Keys) })
 	var p *program.Program
 	p = &program.Program{
 		Exec: e, Run: m.run, Number: m.Number, Workload: all.Workload, Log: m.log, Recorder: m.Recorder, Holders: &all.holders,
+		Values: all.values,
 		Died: func(how func() string, pause time.Duration) (again bool) {
 			if again = m.mayStartAgain(clusters, pause); again {
 				m.run.Note("program %d ended by itself, and is restarted after %v", m.Number, pause)

@@ -48,8 +48,10 @@ type Program struct {
 	Recorder *record.Recorder
 	// Holders has the numbers of all replicas, by the identities under which they have held the lease.
 	Holders *sync.Map
+	// Values are the secrets in the workload's keys.
+	Values command.Secrets
 
-	secrets command.Secrets // typed by the user; the program may print them
+	secrets command.Secrets // Values, and those that the user typed; the program may print them
 
 	watches sync.Map // for each open watch of a controller, the function that records its end
 
@@ -81,7 +83,7 @@ type Program struct {
 
 // Begin starts the program with its clusters, and blocks until it has reported on each. The error says why it has not.
 func (p *Program) Begin(ctx context.Context, targets []cluster.Target) error {
-	p.secrets = command.SecretsOf(p.Exec.Command, p.Exec.View, p.Exec.Ask)
+	p.secrets = command.SecretsOf(p.Exec.Command, p.Exec.View, p.Exec.Ask).And(p.Values)
 	if p.Exec.Kubernetes && p.Server == nil {
 		if err := p.serve(ctx, targets); err != nil {
 			return err

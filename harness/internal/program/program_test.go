@@ -9,6 +9,9 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/stormwatch/stormwatch/harness/internal/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/command"
+	"github.com/stormwatch/stormwatch/harness/internal/views"
+	"github.com/stormwatch/stormwatch/harness/record"
 )
 
 func TestAProgramHasAsManyFreePortsAsItNames(t *testing.T) {
@@ -45,4 +48,24 @@ func TestAProgramCanTakeItsEndpointsWithoutAScheme(t *testing.T) {
 	e, err := e.filled(1, []cluster.Target{alpha}, "")
 	require.NoError(t, err)
 	require.Equal(t, "proxy a:1,b:2", e.Command)
+}
+
+func TestShellVariablesAreNotPlaceholders(t *testing.T) {
+	e := Exec{Command: "client ${prefix} ${alpha} ${number} {alpha}"}
+	require.Equal(t, []string{"alpha"}, e.Clusters())
+	e, err := e.filled(1, []cluster.Target{{Cluster: "alpha", Config: clientv3.Config{Endpoints: []string{"http://a"}}}}, "")
+	require.NoError(t, err)
+	require.Equal(t, "client ${prefix} ${alpha} ${number} http://a", e.Command)
+}
+
+func TestOnlyFactsOutsideTheWorkloadAreHidden(t *testing.T) {
+	loaded, written := record.Subject{Kind: "key", Name: "/db"}, record.Subject{Kind: "key", Name: "/copy"}
+	w := &cluster.Workload{
+		Keys: map[string]string{"/db": "long-secret"}, Kinds: []record.Kind{{Name: "key"}},
+		Facts: func(map[string]string) cluster.Facts { return nil },
+	}
+	p := Program{Workload: w, secrets: command.SecretsIn(w.Keys)}
+	now, err := p.hear(views.Cluster{Facts: map[string]map[string]string{"key": {"/db": "long-secret", "/copy": "long-secret"}}}, heard{})
+	require.NoError(t, err)
+	require.EqualValues(t, map[record.Subject]string{loaded: command.Hidden, written: "long-secret"}, now.view.Facts)
 }

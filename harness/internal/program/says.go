@@ -27,11 +27,14 @@ type heard struct {
 	since time.Time // when it first reported on the cluster
 }
 
+// mostNotes is how many lines of a program's log are recorded.
+const mostNotes = 1000
+
 // line processes a line of the program's output: a view, or a line of its log.
 func (p *Program) line(text string) {
 	if len(text) == guardian.Longest && strings.HasPrefix(text, "{") {
 		p.misled(fmt.Errorf("the program printed a line longer than the view limit of %d MiB: %s", guardian.Longest>>20,
-			shown.Value(text)))
+			shown.Value(p.secrets.Excerpt(text, 0, headLength))))
 		return
 	}
 	if !views.IsView(text) {
@@ -53,43 +56,6 @@ func (p *Program) misled(err error) {
 	if p.Exec.Command != "" {
 		p.Run.Break(run.Usage(p.secrets.Error(err)))
 	}
-}
-
-// Only the first mostNotes log lines are recorded. Lines longer than longestNote bytes are shortened.
-const (
-	mostNotes   = 1000
-	longestNote = 1000
-)
-
-func (p *Program) log(text string) {
-	text = p.secrets.Hide(text)
-	if len(text) > longestNote {
-		text = shown.Error(text)
-	}
-	p.Log.Info(text)
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.printed.Add(text)
-	if p.lines++; p.lines <= mostNotes {
-		p.Run.Note("program %d: %s", p.Number, text)
-	}
-}
-
-// describe appends the program's output to a message.
-func (p *Program) describe(what string) string {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	printed := p.printed.Lines()
-	if p.process != nil {
-		printed = append(printed, p.process.Unended()...)
-	}
-	switch {
-	case len(printed) > 0:
-		return what + "; it has printed:\n" + p.secrets.Hide(strings.Join(printed, "\n"))
-	case p.speaks:
-		return what + "; it has printed nothing but views"
-	}
-	return what + "; it has printed nothing, or has not flushed its output"
 }
 
 // take stores the program's report. If it does not answer, its previous view stays valid, with unknown health.
@@ -150,6 +116,9 @@ func (p *Program) hear(c views.Cluster, before heard) (heard, error) {
 	if err != nil {
 		return before, err
 	}
+	if c.Keys == nil {
+		p.hideValues(facts)
+	}
 	if now.view.Facts = facts; facts == nil {
 		now.view.Facts = before.view.Facts
 	}
@@ -176,6 +145,16 @@ func (p *Program) hear(c views.Cluster, before heard) (heard, error) {
 		now.owns = append(now.owns, observe.Claim{Thing: w.Things[i].Subject, Key: w.Things[i].Prefix})
 	}
 	return now, nil
+}
+
+// hideValues hides the values of the workload's keys that a program shows as facts. The workload's own facts stay, since checks compare
+// them.
+func (p *Program) hideValues(facts map[record.Subject]string) {
+	for subject, value := range facts {
+		if _, loaded := p.Workload.Keys[subject.Name]; loaded && len(p.Workload.Facts(map[string]string{subject.Name: value})) == 0 {
+			facts[subject] = p.secrets.Hide(value)
+		}
+	}
 }
 
 // same returns the previous error if the new one has the same text, so that it does not count as new.
