@@ -20,6 +20,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/command"
 	exec "github.com/stormwatch/stormwatch/harness/internal/program"
 	"github.com/stormwatch/stormwatch/harness/internal/rank"
+	"github.com/stormwatch/stormwatch/harness/internal/table"
 	"github.com/stormwatch/stormwatch/harness/oracle"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -119,6 +120,7 @@ func (a *attendFlags) run(cmd *cobra.Command) (err error) {
 	}
 	ctx, stop := context.WithCancel(cmd.Context())
 	defer stop()
+	began := time.Now()
 	cause := attendance.Attend(ctx, func() {
 		parts.say("attending " + a.subject())
 		if a.length > 0 {
@@ -129,6 +131,9 @@ func (a *attendFlags) run(cmd *cobra.Command) (err error) {
 		cause = unfinished{cause}
 	}
 	if len(parts.results) == 0 {
+		if cause != nil {
+			keep.keep(harness.NotJudged(a.emptyResult(began, time.Since(began)), cause), "", nil)
+		}
 		return cause
 	}
 	for _, r := range parts.results {
@@ -136,7 +141,13 @@ func (a *attendFlags) run(cmd *cobra.Command) (err error) {
 	}
 	printTried(out, parts.results)
 	printTable(out, parts.results, false, false)
-	summarize(cmd, func(markdown io.Writer) { printTried(markdown, parts.results) })
+	summarize(cmd, func(markdown io.Writer) {
+		var tried strings.Builder
+		printTried(&tried, parts.results)
+		for line := range strings.Lines(tried.String()) {
+			fmt.Fprintln(markdown, table.Inline(strings.TrimSuffix(line, "\n")))
+		}
+	})
 	summarizeResults(cmd, parts.results, false)
 	return errors.Join(err, cause, outcome(written(parts.results)))
 }
@@ -173,6 +184,13 @@ func printTried(out io.Writer, parts []*harness.Result) {
 	}
 }
 
+// emptyResult returns the result of a period, before it is judged.
+func (a *attendFlags) emptyResult(began time.Time, length time.Duration) harness.Result {
+	return harness.Result{
+		Scenario: "since " + began.Format(time.DateTime), Engine: rank.External, Manager: a.subject(), Workload: "attended", Wall: length,
+	}
+}
+
 // attended holds the results of attend so far.
 type attended struct {
 	flags   *attendFlags
@@ -185,10 +203,7 @@ type attended struct {
 
 // judge judges a part and reports new failures at once. If the part is over, it keeps the result.
 func (p *attended) judge(began time.Time, r *record.Record, over bool) {
-	result := harness.Judged(harness.Result{
-		Scenario: "since " + began.Format(time.DateTime), Engine: rank.External, Manager: p.flags.subject(), Workload: "attended",
-		Wall: r.End,
-	}, r)
+	result := harness.Judged(p.flags.emptyResult(began, r.End), r)
 	settled := r.End
 	if !over { // a program may see an update before the control client does
 		settled -= 10 * time.Second

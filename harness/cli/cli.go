@@ -68,8 +68,8 @@ func Execute(ctx context.Context, c Catalogue, args []string, stdout, stderr io.
 	if err == nil {
 		root := c.command(program)
 		root.SetArgs(args)
-		root.SetOut(out)
-		root.SetErr(stderr)
+		root.SetOut(textWriter{out})
+		root.SetErr(textWriter{stderr})
 		err = root.ExecuteContext(ctx)
 	}
 	if out.err != nil {
@@ -80,7 +80,7 @@ func Execute(ctx context.Context, c Catalogue, args []string, stdout, stderr io.
 	}
 	text := strings.TrimSpace(err.Error()) // errors.Join adds line breaks even for empty errors
 	if text != "" {
-		fmt.Fprintf(stderr, "%s: %s\n", program, text)
+		fmt.Fprintf(textWriter{stderr}, "%s: %s\n", program, text)
 	}
 	annotate(stderr, err, text)
 	return exitCode(err)

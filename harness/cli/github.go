@@ -67,7 +67,7 @@ func annotate(out io.Writer, err error, text string) {
 	printed := map[string]int{}
 	one := func(kind, title, text string) {
 		if printed[kind]++; printed[kind] <= mostAnnotations {
-			fmt.Fprintf(out, "::%s title=%s::%s\n", kind, inProperty(title), inMessage(text))
+			fmt.Fprintf(out, "::%s title=%s::%s\n", kind, inProperty(shown.Text(title)), inMessage(shown.Text(text)))
 		}
 	}
 	if text != "" {
@@ -101,12 +101,13 @@ func summarize(cmd *cobra.Command, print func(markdown io.Writer)) {
 	file, err := os.OpenFile(name, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o644)
 	if err == nil {
 		to := &output{to: file}
-		print(to)
+		print(textWriter{to})
 		fmt.Fprintln(to) // so that the next command starts a new paragraph
 		err = errors.Join(to.err, file.Close())
 	}
 	if err != nil {
-		fmt.Fprintf(cmd.ErrOrStderr(), "::warning title=no job summary::GITHUB_STEP_SUMMARY: %s\n", inMessage(err.Error()))
+		message := inMessage(shown.Text(err.Error()))
+		fmt.Fprintf(unescaped(cmd.ErrOrStderr()), "::warning title=no job summary::GITHUB_STEP_SUMMARY: %s\n", message)
 	}
 }
 

@@ -221,3 +221,14 @@ func TestASoakOfThousandsHoldsTheRecordsOfFailuresAndASample(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, string(cases), `<testsuite name="mine on virtual" tests="2000" failures="500" errors="0" skipped="0"`)
 }
+
+func TestReportReplacesOnlyItsOwnDefaultPage(t *testing.T) {
+	t.Chdir(t.TempDir())
+	require.NoError(t, os.WriteFile("runs.jsonl", []byte(`{"format":"`+report.Format+`","outcome":"passed"}`+"\n"), 0o600))
+	require.NoError(t, os.WriteFile("report.html", []byte("<p>coverage"), 0o600))
+	c := call(t.Context(), "report", "runs.jsonl")
+	require.Equal(t, exitUsage, c.code)
+	require.Contains(t, c.stderr, "report.html exists, and this command did not write it: name the page with --out")
+	require.Equal(t, exitPassed, call(t.Context(), "report", "runs.jsonl", "--out", "report.html").code)
+	require.Equal(t, exitPassed, call(t.Context(), "report", "runs.jsonl").code)
+}

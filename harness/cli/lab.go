@@ -184,6 +184,9 @@ func (a *labFlags) run(cmd *cobra.Command, c Catalogue) (err error) {
 	o.Joined = func() { fmt.Fprintln(says, "The client has joined.") }
 	fmt.Fprintln(says, "Starting the clusters …")
 	session, err := lab.Run(cmd.Context(), o)
+	if err != nil && session.Result != nil {
+		keeper.keep(session.Result, "", nil)
+	}
 	switch {
 	case err != nil && (session.Result == nil || session.Result.Usage):
 		return err
@@ -240,7 +243,11 @@ func (a *labFlags) save(cmd *cobra.Command, to *outFile, session lab.Outcome) er
 	case len(session.Done.Steps) == 0:
 		return nil
 	default:
-		name = time.Now().Format("lab-20060102-150405.txt")
+		base := time.Now().Format("lab-20060102-150405")
+		name = base + ".txt"
+		for n := 2; whole.Differs(name, []byte(text)); n++ { // another lab has ended in the same second
+			name = fmt.Sprintf("%s-%d.txt", base, n)
+		}
 		err = whole.WriteFile(name, []byte(text))
 	}
 	if err != nil {

@@ -97,7 +97,7 @@ func (o *outputs) results(c *cobra.Command, name string) (results *objects, out 
 	case "":
 		return nil, c.OutOrStdout(), nil
 	case "-":
-		return &objects{c.OutOrStdout()}, c.ErrOrStderr(), nil
+		return &objects{jsonWriter{unescaped(c.OutOrStdout())}}, c.ErrOrStderr(), nil
 	}
 	f, err := o.open("--json", name)
 	if err != nil {

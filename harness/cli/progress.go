@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/shown"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -40,6 +41,7 @@ const statusEvery = 30 * time.Second
 
 // newStatus starts a progress display for many runs. It shows what status returns for the number of runs done.
 func newStatus(out io.Writer, total int, status func(done int) string) *progress {
+	out = unescaped(out) // the display has colours, and moves the cursor
 	p := &progress{
 		out: out, terminal: isTerminal(out) && os.Getenv("TERM") != "dumb", colour: inColour(out), total: total,
 		began: time.Now(), status: status,
@@ -88,7 +90,7 @@ func (p *progress) end(name, outcome string, r *harness.Result, brief bool) {
 	if p.colour {
 		outcome = coloured(r.Outcome, outcome)
 	}
-	fmt.Fprintf(p.out, "%s %s %s in %.1fs%s\n", p.count(), name, outcome, r.Wall.Seconds(), cause)
+	fmt.Fprintf(p.out, "%s %s %s in %.1fs%s\n", p.count(), shown.Text(name), outcome, r.Wall.Seconds(), shown.Text(cause))
 }
 
 // count formats the number of finished runs and the total.
@@ -107,7 +109,7 @@ func (p *progress) show(done int, now string, line bool) {
 	if p.terminal {
 		p.rewrite()
 	} else if line {
-		fmt.Fprintf(p.out, "%s %s\n", p.count(), now)
+		fmt.Fprintf(p.out, "%s %s\n", p.count(), shown.Text(now))
 	}
 }
 
@@ -123,7 +125,7 @@ func (p *progress) say(text string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.clear()
-	fmt.Fprintln(p.out, text)
+	fmt.Fprintln(p.out, shown.Text(text))
 }
 
 // tick overwrites the line, or prints the status, at short intervals until p.stop is closed.
@@ -157,7 +159,7 @@ func (p *progress) line() string {
 			text += ", "
 		}
 	}
-	return text + strings.Join(p.now, ", ")
+	return shown.Text(text + strings.Join(p.now, ", "))
 }
 
 // rewrite overwrites the line. The caller holds p.mu.

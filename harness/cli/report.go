@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/stormwatch/stormwatch/harness/internal/whole"
 	"github.com/stormwatch/stormwatch/harness/report"
 )
 
@@ -41,6 +42,11 @@ func (a *reportFlags) run(cmd *cobra.Command, names []string) (err error) {
 	if a.out == "" && a.junit == "" {
 		return errors.New("--out '' and no --junit: nothing would be written")
 	}
+	if !cmd.Flags().Changed("out") {
+		if err := whole.CheckReplace(a.out, isReportPage); err != nil {
+			return fmt.Errorf("%w: name the page with --out", err)
+		}
+	}
 	var all []report.Run
 	var broken []error
 	for _, name := range names {
@@ -60,7 +66,7 @@ func (a *reportFlags) run(cmd *cobra.Command, names []string) (err error) {
 	switch a.out {
 	case "":
 	case "-":
-		keep.page = cmd.OutOrStdout()
+		keep.page = unescaped(cmd.OutOrStdout())
 	default:
 		page, err := files.open("--out", a.out)
 		if err != nil {
@@ -83,6 +89,11 @@ func (a *reportFlags) run(cmd *cobra.Command, names []string) (err error) {
 		fmt.Fprintf(cmd.ErrOrStderr(), "wrote %d runs to %s\n", len(all), a.out)
 	}
 	return errors.Join(broken...)
+}
+
+// isReportPage reports whether content is that of an HTML report.
+func isReportPage(content string) bool {
+	return strings.Contains(content, `<script type="application/json" id="data">`) && strings.Contains(content, "; form-action ")
 }
 
 // readRuns reads the runs in a file. If it is damaged, it returns the runs before the damage, and the error.

@@ -35,9 +35,10 @@ func (t Table) Markdown(out io.Writer) {
 	}
 }
 
-// Inline keeps a text from being read as Markdown or HTML.
+// Inline keeps a text from being read as Markdown or HTML, and puts it on one line.
 var Inline = strings.NewReplacer(
+	`\`, `\\`, "~", `\~`, "$", `\$`, "\r", "", "\n", " ",
 	"&", "&amp;", "<", "&lt;", ">", "&gt;", "*", `\*`, "_", `\_`, "`", "\\`", "[", `\[`, "]", `\]`).Replace
 
 // inCell keeps an inline text from ending its cell.
-var inCell = strings.NewReplacer("|", `\|`, "\r", "", "\n", " ").Replace
+var inCell = strings.NewReplacer("|", `\|`).Replace

@@ -16,3 +16,7 @@ func TestACellStaysOneWhateverIsInIt(t *testing.T) {
 	one.Text(&text, 2)
 	require.Equal(t, "SCENARIO  VERDICT\ncalm      passed\n", text.String())
 }
+
+func TestInlineTextStaysOnOneLine(t *testing.T) {
+	require.Equal(t, `a \\\* \~b\~ \$c\$ # d`, Inline("a \\* ~b~ $c$\r\n# d"))
+}
