@@ -1,6 +1,7 @@
 package inprocess
 
 import (
+	"os"
 	"path/filepath"
 	"testing"
 
@@ -8,7 +9,6 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/fileutil"
 	serverstorage "go.etcd.io/etcd/server/v3/storage"
 	"go.etcd.io/etcd/server/v3/storage/wal"
-	"go.etcd.io/etcd/server/v3/storage/wal/walpb"
 	"go.uber.org/zap"
 )
 
@@ -19,12 +19,14 @@ func TestReleaseLogUnlocksTheFiles(t *testing.T) {
 	log, err := wal.Create(zap.NewNop(), dir, nil)
 	require.NoError(t, err)
 	defer log.Close()
-	_, err = wal.Open(zap.NewNop(), dir, &walpb.Snapshot{})
+	// A second log would compete with this one for its next segment, so the test only asks for the lock.
+	segment := filepath.Join(dir, "0000000000000000-0000000000000000.wal")
+	_, err = fileutil.TryLockFile(segment, os.O_RDWR, fileutil.PrivateFileMode)
 	require.ErrorIs(t, err, fileutil.ErrLocked)
 
 	require.NoError(t, releaseLog(serverstorage.NewStorage(zap.NewNop(), log, nil)))
 
-	again, err := wal.Open(zap.NewNop(), dir, &walpb.Snapshot{})
+	again, err := fileutil.TryLockFile(segment, os.O_RDWR, fileutil.PrivateFileMode)
 	require.NoError(t, err)
 	require.NoError(t, again.Close())
 }
