@@ -6,7 +6,7 @@ inputs:
   version:
     description: >-
       The release to install, such as v1.2.3 or latest. By default it is the release in "uses:", and the latest if that names a branch or a
-      commit. "uses: ./" in a clone of the repository builds from that clone, so the job needs Go.
+      commit. A local path in "uses:", such as ./ or ./.github/stormwatch, builds from that copy, so the job needs Go.
   command:
     description: A command to run, such as run. Without one, stormwatch is only installed for the steps that follow.
   args:
