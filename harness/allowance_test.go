@@ -12,6 +12,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
+	"github.com/stormwatch/stormwatch/internal/slow"
 	"github.com/stormwatch/stormwatch/scenarios"
 )
 
@@ -58,6 +59,7 @@ func (v *valve) holdFor(w *harness.World, d time.Duration) {
 
 // A view has T after a fault, however short that was, and no more.
 func TestAfterAFaultAViewHasItsTimeAndNoMore(t *testing.T) {
+	slow.Test(t)
 	// late makes a run in which the view is frozen from the start of a short fault until a time after its heal.
 	late := func(after func(t time.Duration) time.Duration) *harness.Result {
 		c, valve := valved()
@@ -82,6 +84,7 @@ func TestAfterAFaultAViewHasItsTimeAndNoMore(t *testing.T) {
 
 // Once the recovery time has passed, the view must be calm, however long the fault lasts.
 func TestALongFaultIsNoLicenceToFlap(t *testing.T) {
+	slow.Test(t)
 	const hidden, times = 3 * time.Second, 3
 	under := func(flapping bool) *harness.Result {
 		c, valve := valved()
@@ -115,6 +118,7 @@ func TestALongFaultIsNoLicenceToFlap(t *testing.T) {
 
 // Each change gives T once, with an attempt for each member that is silent. Several faults together give no more than the last of them.
 func TestFaultsThatOverlapGiveNoMoreThanTheLastOfThem(t *testing.T) {
+	slow.Test(t)
 	with := func(c harness.Candidate) *harness.Result {
 		return execute(t, three, c, func(w *harness.World) {
 			alpha := w.Cluster("alpha")
@@ -137,6 +141,7 @@ func TestFaultsThatOverlapGiveNoMoreThanTheLastOfThem(t *testing.T) {
 // A manager may be able to read from no member for longer than the TTL of its lease, or its cluster may have no quorum for that long. Until
 // the heal, nothing is required of it; after that it has T.
 func TestNothingIsAskedWhileNobodyCanRead(t *testing.T) {
+	slow.Test(t)
 	for name, test := range map[string]struct {
 		fault   func(harness.Referrer) fault.Fault
 		members int
@@ -179,6 +184,7 @@ func TestNothingIsAskedWhileNobodyCanRead(t *testing.T) {
 // Where reads are answered and a lease cannot be granted, written under or renewed, a view must be fresh, and the manager's keys are not
 // checked. They are checked if one member still does all that.
 func TestNothingIsAskedOfKeysWhileNobodyCanHoldALease(t *testing.T) {
+	slow.Test(t)
 	method := func(name string) func(harness.Referrer) fault.Fault {
 		return func(m harness.Referrer) fault.Fault { return fault.FailRequest(m, name) }
 	}
@@ -212,6 +218,7 @@ func TestNothingIsAskedOfKeysWhileNobodyCanHoldALease(t *testing.T) {
 // A manager that has had time to discover a new member must use it when it cannot reach the others any more. One that had no time, or that
 // never reads the member list, is excused until it can reach a member that it knows.
 func TestANewcomerMustBeUsedByWhomeverCanKnowIt(t *testing.T) {
+	slow.Test(t)
 	// under makes a run in which the only other member cannot be reached, from a while after a member has joined.
 	under := func(c harness.Candidate, wait func(bound.Bounds) time.Duration, told bool) *harness.Result {
 		return execute(t, one, c, func(w *harness.World) {

@@ -16,6 +16,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/counters"
 	"github.com/stormwatch/stormwatch/harness/internal/poll"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/slow"
 	"github.com/stormwatch/stormwatch/scenarios"
 )
 
@@ -143,6 +144,7 @@ func TestAnOwnerThatLetsGoWithAnErrorHasNotFinishedAJob(t *testing.T) {
 }
 
 func TestAManagerWithManyKeysMayUseItsGracePeriodTwice(t *testing.T) {
+	slow.Test(t)
 	c := scenarios.ManyKeys()
 	usual := c.Timing
 	c.Timing = func(suggested harness.ManagerTiming) harness.ManagerTiming {
@@ -162,6 +164,7 @@ func TestAManagerWithManyKeysMayUseItsGracePeriodTwice(t *testing.T) {
 
 // A long backoff, such as kube-apiserver's, is not added again as gRPC's pause before a dial.
 func TestALongBackoffCountsOnce(t *testing.T) {
+	slow.Test(t)
 	c := counters.Watching()
 	c.Timing = func(harness.ManagerTiming) harness.ManagerTiming {
 		return harness.ManagerTiming{BackoffCap: 30 * time.Second}

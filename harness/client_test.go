@@ -20,6 +20,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/poll"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
+	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
 type clientCode = func(context.Context, *clientv3.Client) error
@@ -84,6 +85,7 @@ func together(all ...clientCode) clientCode {
 }
 
 func TestCodeWithoutAViewIsJudgedByWhatEtcdTellsIt(t *testing.T) {
+	slow.Test(t)
 	const s, long = time.Second, time.Hour
 	hang, kill := fault.HangDisk, fault.Kill
 	revoke := func(m harness.Referrer) fault.Fault { return fault.LoseLease(m.(*harness.Member).Cluster()) }
@@ -160,6 +162,7 @@ func TestCodeWithoutAViewIsJudgedByWhatEtcdTellsIt(t *testing.T) {
 }
 
 func TestAFaultBeforeItsStartDoesNotHideAClientsRoutine(t *testing.T) {
+	slow.Test(t)
 	client := harness.NewClient("busy", polling(time.Second/50, time.Second, clientv3.OpGet("/shop/a")), harness.Keys(shopKeys))
 	r := execute(t, three, client, func(w *harness.World) {
 		alpha := w.Cluster("alpha")

@@ -16,6 +16,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/embedded"
 	"github.com/stormwatch/stormwatch/harness/internal/counters"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
 // runSaying runs a program that always reports the same view of alpha. before writes the keys that the view mentions.
@@ -53,6 +54,7 @@ func put(t *testing.T, c *clientv3.Client, key string, ttl int64) clientv3.Lease
 }
 
 func TestAProgramThatOnlyRegistersItselfIsJudgedByItsRegistration(t *testing.T) {
+	slow.Test(t)
 	for name, register := range map[string]func(*clientv3.Client) error{
 		"renewed": func(c *clientv3.Client) error {
 			_, err := c.KeepAlive(t.Context(), put(t, c, "/nodes/1", 5))
@@ -76,6 +78,7 @@ func TestAProgramThatOnlyRegistersItselfIsJudgedByItsRegistration(t *testing.T) 
 }
 
 func TestTheLeaseOfAnOwnerIsTheOneOfItsKey(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	core, said := observer.New(zap.WarnLevel)
 	night := []harness.Thing{{Subject: harness.Subject{Name: "night"}, Prefix: "/jobs/night/"}}

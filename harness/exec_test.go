@@ -19,6 +19,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/counters"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
+	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
 // runProgram runs a program through a body, on one cluster.
@@ -35,6 +36,7 @@ func runProgram(t *testing.T, does string, body func(*harness.World, *harness.Cl
 }
 
 func TestAProgramIsJudgedAsAManagerInGoIs(t *testing.T) {
+	slow.Test(t)
 	r := runProgram(t, "count", func(w *harness.World, alpha *harness.Cluster) {
 		kill := w.Inject(fault.Kill(alpha.Member(harness.RoleWatched)))
 		kill.RequireRecovery(alpha)
@@ -77,6 +79,7 @@ func runStale(t *testing.T) *harness.Result {
 }
 
 func TestAProgramThatDiesHasFailedAndItsLastLinesAreToldWhy(t *testing.T) {
+	slow.Test(t)
 	r := runProgram(t, "die", func(w *harness.World, _ *harness.Cluster) { w.Pass(time.Minute) })
 	require.Equal(t, record.Failed, r.Outcome, r)
 	require.Equal(t, []string{"no crash"}, r.FailedOracles(), r)
@@ -85,6 +88,7 @@ func TestAProgramThatDiesHasFailedAndItsLastLinesAreToldWhy(t *testing.T) {
 }
 
 func TestAnOwnerThatSleepsPastItsLeaseMustNotWakeUpAsOne(t *testing.T) {
+	slow.Test(t)
 	for does, failed := range map[string][]string{"own forever": {"one owner"}, "own while it hears": nil} {
 		t.Run(does, func(t *testing.T) {
 			r := runProgram(t, does, func(w *harness.World, alpha *harness.Cluster) {
@@ -103,6 +107,7 @@ func TestAnOwnerThatSleepsPastItsLeaseMustNotWakeUpAsOne(t *testing.T) {
 }
 
 func TestAnOwnerThatCannotWorkMustLetGo(t *testing.T) {
+	slow.Test(t)
 	for does, failed := range map[string][]string{"renew without work": {"one owner"}, "own while it works": nil} {
 		t.Run(does, func(t *testing.T) {
 			r := runProgram(t, does, func(w *harness.World, alpha *harness.Cluster) {
@@ -117,6 +122,7 @@ func TestAnOwnerThatCannotWorkMustLetGo(t *testing.T) {
 }
 
 func TestAProgramThatReadsItsClustersIsToldOfEachChange(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	p := program("be told")
 	p.Command = strings.ReplaceAll(p.Command, "alpha={alpha}", "")
@@ -140,6 +146,7 @@ func TestAProgramThatReadsItsClustersIsToldOfEachChange(t *testing.T) {
 }
 
 func TestAProgramThatWasKilledIsStartedAgain(t *testing.T) {
+	slow.Test(t)
 	r := runProgram(t, "own while it hears", func(w *harness.World, alpha *harness.Cluster) {
 		w.RequireOwner(alpha)
 		kill := w.Inject(fault.KillManager(1))
@@ -171,6 +178,7 @@ func TestAProgramThatIsStartedAgainHasTheSameArguments(t *testing.T) {
 
 // A controller that has slept past its lease exits, and its kubelet starts it again.
 func TestAProgramMayEndForAReasonIfItIsStartedAgain(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	for restart, failed := range map[bool][]string{false: {"no crash"}, true: nil} {
 		p := program("exit without its lease")
@@ -197,6 +205,7 @@ func TestAProgramMayEndForAReasonIfItIsStartedAgain(t *testing.T) {
 
 // Its children outlive it briefly, and its last view must not count during that time.
 func TestAProgramThatEndsInCalmHasFailedAlsoIfItIsStartedAgain(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	p := program("die")
 	p.Command, p.Restart = `(trap "" TERM; exec sleep 5) & `+p.Command, true
@@ -213,6 +222,7 @@ func TestAProgramThatEndsInCalmHasFailedAlsoIfItIsStartedAgain(t *testing.T) {
 }
 
 func TestAProgramThatHasDoneItsJobMayEnd(t *testing.T) {
+	slow.Test(t)
 	r := runProgram(t, "work once", func(w *harness.World, alpha *harness.Cluster) {
 		w.RequireOwner(alpha)
 		w.Pass(5 * time.Second)
@@ -222,6 +232,7 @@ func TestAProgramThatHasDoneItsJobMayEnd(t *testing.T) {
 }
 
 func TestAProgramThatDoesNotComeBackHasFailed(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	p := program("count")
 	p.Command = "mkdir " + filepath.Join(t.TempDir(), "lock") + " && " + p.Command
@@ -263,6 +274,7 @@ func TestOnlyAProcessOfItsOwnCanBeHurtItself(t *testing.T) {
 
 // The fake is a script named docker, like the client that waits for the container.
 func TestAProgramInAContainerIsNotHurtItself(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	docker := filepath.Join(t.TempDir(), "docker")
 	require.NoError(t, os.WriteFile(docker, []byte("#!/bin/sh\nshift 2\n\"$@\"\n"), 0o700))
@@ -294,6 +306,7 @@ func TestAProgramIsNamedByItsFile(t *testing.T) {
 
 // Polling notices late that a program no longer owns anything. That is not the program's fault.
 func TestAnOwnerIsOneUntilItSaidSoLast(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	owns := filepath.Join(t.TempDir(), "owns")
 	w := *counters.Workload()

@@ -19,6 +19,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/embedded"
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
 const silentVariable = "STORMWATCH_TEST_SILENT"
@@ -59,6 +60,7 @@ func TestSilentProgram(t *testing.T) {
 }
 
 func TestAProgramWithoutAViewIsJudgedByWhatReachesIt(t *testing.T) {
+	slow.Test(t)
 	for processes, test := range map[string]struct {
 		want record.Outcome
 		says string

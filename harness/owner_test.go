@@ -17,6 +17,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
+	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
 // own is the example function from the guide.
@@ -39,6 +40,7 @@ func own(ctx context.Context, client *clientv3.Client, thing harness.Thing, owns
 }
 
 func TestCodeThatLocksNeedsOneFunction(t *testing.T) {
+	slow.Test(t)
 	c := harness.NewOwner("mine", harness.Mirror{Own: own}, lock.Workload(), services.Workload())
 	r := execute(t, []harness.Spec{{Name: "alpha", Members: 3, Auth: true}}, c, func(w *harness.World) {
 		alpha := w.Cluster("alpha")

@@ -15,9 +15,11 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/internal/cluster"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
 func TestSavedKeyNeverBlocksLock(t *testing.T) {
+	slow.Test(t)
 	const saved = "/job/17"
 	type attempt = func(context.Context, *concurrency.Session) error
 	txn := func(condition clientv3.Cmp, want bool) attempt {

@@ -18,6 +18,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/counters"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
+	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
 // executeEmbedded runs a scenario of this body on embedded etcd. It requires that afterwards no goroutine and no directory is left.
@@ -49,6 +50,7 @@ func notJudged(t *testing.T, r *harness.Result) string {
 }
 
 func TestBadWorldsAreNotJudgedAndAreClosed(t *testing.T) {
+	slow.Test(t)
 	for name, c := range map[string]struct {
 		clusters []harness.Spec
 		body     func(*harness.World)

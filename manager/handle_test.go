@@ -17,6 +17,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc/test/bufconn"
 
+	"github.com/stormwatch/stormwatch/internal/slow"
 	"github.com/stormwatch/stormwatch/manager"
 	"github.com/stormwatch/stormwatch/manager/guard"
 	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
@@ -224,6 +225,7 @@ func who(ctx context.Context, c *manager.Cluster) (names []string, err error) {
 
 // TestHandlesUnderLoadReachTheirOwnClusterOrNone should be run with -race.
 func TestHandlesUnderLoadReachTheirOwnClusterOrNone(t *testing.T) {
+	slow.Test(t)
 	one, two := startSite(t, "one"), startSite(t, "two")
 	cfg := brisk()
 	cfg.Watch.BackoffCap = 100 * time.Millisecond

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/stormwatch/stormwatch/internal/slow"
 	"github.com/stormwatch/stormwatch/manager"
 	"github.com/stormwatch/stormwatch/manager/guard"
 	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
@@ -102,6 +103,7 @@ func TestApplyRefusesWrongTargetsAndChangesNothing(t *testing.T) {
 }
 
 func TestAnUnreachableClusterAppearsOnceItIsThere(t *testing.T) {
+	slow.Test(t)
 	hosts := etcdtest.FreeHosts(t, 1)
 	m := startManager(t, brisk(), manager.Target{Cluster: "alpha", Endpoints: hosts})
 	v, ok := m.View("alpha")

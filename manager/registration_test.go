@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
 
+	"github.com/stormwatch/stormwatch/internal/slow"
 	"github.com/stormwatch/stormwatch/manager"
 	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
 )
@@ -35,6 +36,7 @@ func awaitRegistered(t *testing.T, c *etcdtest.Cluster, m *manager.Manager) {
 }
 
 func TestTheRegistrationStandsUnderALease(t *testing.T) {
+	slow.Test(t)
 	alpha := etcdtest.StartCluster(t, "alpha", 1)
 	m := startManager(t, registering("10.0.0.1:6000"), to(alpha))
 	require.Equal(t, []string{ownPrefix + "10.0.0.1:6000/info", ownPrefix + "10.0.0.1:6000/ttl"},
@@ -63,6 +65,7 @@ func TestTheRegistrationStandsUnderALease(t *testing.T) {
 }
 
 func TestALostRegistrationIsMadeAnew(t *testing.T) {
+	slow.Test(t)
 	alpha := etcdtest.StartCluster(t, "alpha", 1)
 	core, logs := observer.New(zap.WarnLevel)
 	cfg := registering("10.0.0.1:6000")
@@ -122,6 +125,7 @@ func TestTheRegistrationOutlivesAChangeOfTarget(t *testing.T) {
 }
 
 func TestCloseReturnsInTimeWhileEveryDiskHangs(t *testing.T) {
+	slow.Test(t)
 	alpha := etcdtest.StartCluster(t, "alpha", 3)
 	core, logs := observer.New(zap.WarnLevel)
 	cfg := registering("10.0.0.1:6000")

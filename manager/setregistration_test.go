@@ -6,11 +6,13 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
 
+	"github.com/stormwatch/stormwatch/internal/slow"
 	"github.com/stormwatch/stormwatch/manager"
 	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
 )
 
 func TestAnotherRegistrationTakesThePlaceOfTheFormer(t *testing.T) {
+	slow.Test(t)
 	alpha, beta := etcdtest.StartCluster(t, "alpha", 1), etcdtest.StartCluster(t, "beta", 1)
 	alpha.Put(t, ownPrefix+"stranger:6000/info", "{}")
 	cfg := registering("10.0.0.1:6000")
@@ -85,6 +87,7 @@ func TestTheRegistrationIsReplacedWhileATargetIs(t *testing.T) {
 }
 
 func TestTheRegistrationIsReplacedForASuccessorThatComesLater(t *testing.T) {
+	slow.Test(t)
 	alpha := etcdtest.StartCluster(t, "alpha", 1)
 	m := startManager(t, registering("old:6000"), to(alpha))
 	awaitRegistered(t, alpha, m)

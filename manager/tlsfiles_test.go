@@ -26,6 +26,7 @@ import (
 	"go.etcd.io/etcd/server/v3/embed"
 	"google.golang.org/grpc"
 
+	"github.com/stormwatch/stormwatch/internal/slow"
 	"github.com/stormwatch/stormwatch/manager"
 	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
 )
@@ -89,6 +90,7 @@ func write(t *testing.T, file string, data []byte) {
 }
 
 func TestACertificateThatRotatesIsUsedByTheNextConnection(t *testing.T) {
+	slow.Test(t)
 	one, two := newAuthority(t, "one"), newAuthority(t, "two")
 	files := tlsFilesIn(t.TempDir())
 	own := tlsFilesIn(t.TempDir())

@@ -11,6 +11,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/schedule"
 	"github.com/stormwatch/stormwatch/harness/virtual"
+	"github.com/stormwatch/stormwatch/internal/slow"
 	"github.com/stormwatch/stormwatch/scenarios"
 )
 
@@ -20,6 +21,7 @@ import (
 const corpus = "corpus"
 
 func TestWhatFailedOnceDoesNotFailAgain(t *testing.T) {
+	slow.Test(t)
 	schedule.Corpus(t, os.DirFS(corpus), func(t *testing.T, s schedule.Schedule) {
 		r := harness.Run(t, virtual.New(t, s.Run.Seed), s.Scenario(corpus), keptFor(t, s),
 			harness.Options{Seed: s.Run.Seed, Workload: s.Run.Workload})
@@ -28,6 +30,7 @@ func TestWhatFailedOnceDoesNotFailAgain(t *testing.T) {
 }
 
 func TestWhatIsCaughtIsCaughtAgain(t *testing.T) {
+	slow.Test(t)
 	schedule.Corpus(t, os.DirFS(filepath.Join(corpus, "caught")), func(t *testing.T, s schedule.Schedule) {
 		require.NotEmpty(t, s.Run.Fails, "a caught schedule says which oracle fails")
 		c := keptFor(t, s)

@@ -21,6 +21,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/point"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
+	"github.com/stormwatch/stormwatch/internal/slow"
 	"github.com/stormwatch/stormwatch/manager"
 	"github.com/stormwatch/stormwatch/manager/guard"
 	"github.com/stormwatch/stormwatch/manager/tidb"
@@ -136,6 +137,7 @@ func (s *connections) HandleConn(_ context.Context, event stats.ConnStats) {
 // etcd answers pings on a connection without a stream with a GOAWAY, too_many_pings, and the connection ends. Probes are so rare here
 // that two of three connections have nothing to do for minutes.
 func TestAnIdleHourEndsNoConnectionAndAFrozenMemberIsNoticedAfterwards(t *testing.T) {
+	slow.Test(t)
 	onLone(t, func(c *lone) {
 		var seen connections
 		m, err := tidb.New(tidb.Config{Manager: manager.Config{
@@ -164,6 +166,7 @@ func TestAnIdleHourEndsNoConnectionAndAFrozenMemberIsNoticedAfterwards(t *testin
 // Closing the manager or removing a cluster while a member hangs must finish within the harness's bound, and leak nothing. The test uses
 // the catalogue's timing, where the whole budget is one request timeout.
 func TestAManagerLeavesNothingWhileAMemberHangs(t *testing.T) {
+	slow.Test(t)
 	for _, fault := range []struct {
 		name   string
 		points func(member string) []point.Name

@@ -11,6 +11,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
+
+	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
 // step is a step of action.yml.
@@ -102,6 +104,7 @@ func (j *job) use(t *testing.T, at string, with map[string]string) (output strin
 }
 
 func TestTheActionRunsACommandOfTheReleaseThatIsMeant(t *testing.T) {
+	slow.Test(t)
 	const words = "\nrun\nhung-leader-disk\n--exec\n./view {alpha}\n"
 	with := func(version string) map[string]string {
 		return map[string]string{"version": version, "command": "run", "args": "hung-leader-disk\n--exec './view {alpha}'\n"}
@@ -136,6 +139,7 @@ func TestTheActionRunsACommandOfTheReleaseThatIsMeant(t *testing.T) {
 }
 
 func TestActionArgumentsBehaveAsInAShell(t *testing.T) {
+	slow.Test(t)
 	j := newJob(t)
 	j.serve(t, "v1.2.3", "linux", "amd64")
 	for args, want := range map[string]string{
@@ -161,6 +165,7 @@ func TestActionArgumentsBehaveAsInAShell(t *testing.T) {
 }
 
 func TestTheActionInstallsNothingButWhatAReleaseHas(t *testing.T) {
+	slow.Test(t)
 	j := newJob(t)
 	output, err := j.use(t, "v1.2.3", map[string]string{"command": "run"})
 	require.Error(t, err)
@@ -179,6 +184,7 @@ func TestTheActionInstallsNothingButWhatAReleaseHas(t *testing.T) {
 
 // With uses: ./ the clone is the folder of the action.
 func TestTheActionOfACloneBuildsItsProgram(t *testing.T) {
+	slow.Test(t)
 	j := newJob(t)
 	for name, text := range map[string]string{
 		"go.mod": "module example.com/clone\n",

@@ -13,6 +13,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
 func unpacked(t *testing.T, archive io.Reader) map[string]file {
@@ -41,6 +43,7 @@ func unzipped(t *testing.T, content []byte) []byte {
 
 // The test binary serves as the program.
 func TestArchiveAndImageHoldTheProgram(t *testing.T) {
+	slow.Test(t)
 	self, err := os.Executable()
 	require.NoError(t, err)
 	program, err := os.ReadFile(self)

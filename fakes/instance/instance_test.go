@@ -16,6 +16,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
+	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
 // runWorkload runs a workload in virtual time and returns the record. Its manager is a simple one, which suffices without faults.
@@ -43,6 +44,7 @@ func ofInstances(r *record.Record) []record.Commit {
 }
 
 func TestEachKindIsWrittenAsOftenAsItsWorkloadSays(t *testing.T) {
+	slow.Test(t)
 	all(t, func(t *testing.T, w *harness.Workload) {
 		rec := runWorkload(t, w.Name, func(w *harness.World) { w.Pass(3 * time.Minute) })
 		for _, k := range w.Kinds {
@@ -79,6 +81,7 @@ func TestInstancesComeAndGo(t *testing.T) {
 
 // Leases expire silently, so the ledger records the subject's end without a revision, followed by its new start.
 func TestALostLeaseIsANewStart(t *testing.T) {
+	slow.Test(t)
 	all(t, func(t *testing.T, w *harness.Workload) {
 		var lost time.Duration
 		rec := runWorkload(t, w.Name, func(w *harness.World) {
@@ -122,6 +125,7 @@ func revokeAll(t *testing.T, w *harness.World) {
 // A restore brings back an absent instance, under a lease that is no longer renewed. The instance does not return while the load is paused,
 // so the ledger must detect the expiry.
 func TestAnInstanceThatABackupBroughtBackExpires(t *testing.T) {
+	slow.Test(t)
 	all(t, func(t *testing.T, workload *harness.Workload) {
 		const step = time.Second
 		expired, ttl := 0, bound.Production().LeaseTTL

@@ -11,6 +11,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/replay"
+	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
 func TestListNamesEverything(t *testing.T) {
@@ -34,6 +35,7 @@ func TestListNamesEverything(t *testing.T) {
 }
 
 func TestWrongUseIsExplained(t *testing.T) {
+	slow.Test(t)
 	dir := t.TempDir()
 	existing := filepath.Join(dir, "results.json")
 	require.NoError(t, os.WriteFile(existing, []byte("precious"), 0o600))

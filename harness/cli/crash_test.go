@@ -9,10 +9,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
 // A manager that ends the process of its run has failed, and the evidence says how.
 func TestAManagerThatEndsItsProcessFails(t *testing.T) {
+	slow.Test(t)
 	for how, evidence := range map[string]string{
 		"panic": `panic: strings: negative Repeat count, in strings\.Repeat \(strings\.go:\d+\) < cli\.newDying \(catalogue_test\.go:\d+\)`,
 		"timer": `panic: strings: negative Repeat count, in strings\.Repeat \(strings\.go:\d+\) < cli\.newDying\.func\d+ ` +
@@ -49,6 +51,7 @@ func TestAPanicOfTheWorkloadIsNoFailureOfTheManager(t *testing.T) {
 
 // A replay build has no preemption, so it cannot detect a loop. An idle program simulates such a build here.
 func TestALoopOfTheManagerFailsInAReplayBuildToo(t *testing.T) {
+	slow.Test(t)
 	t.Setenv(howToDie, "loop")
 	stuck := filepath.Join(t.TempDir(), "stuck")
 	require.NoError(t, os.WriteFile(stuck, []byte("#!/bin/sh\nexec sleep 600\n"), 0o700))

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/internal/command"
 	"github.com/stormwatch/stormwatch/harness/schedule"
+	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
 // The name of a program goes to child processes, into schedules and into the commands that are printed.
@@ -70,6 +71,7 @@ func TestACommandInAScheduleIsNotCarriedOutUnseen(t *testing.T) {
 }
 
 func TestAProgramThatDoesNotStartIsStartedForOneScenarioOnly(t *testing.T) {
+	slow.Test(t)
 	r := call(t.Context(), "run", "--exec", "echo out of order; exit 3", "--seeds", "1-50")
 	require.Equal(t, exitUsage, r.code, r.stderr)
 	require.Contains(t, r.stdout, "the program ended before it showed a view of alpha: exit status 3; it has printed:\nout of order")
@@ -77,6 +79,7 @@ func TestAProgramThatDoesNotStartIsStartedForOneScenarioOnly(t *testing.T) {
 }
 
 func TestTheLengthOfAScheduleIsSaidBeforeAProgramRunsThroughIt(t *testing.T) {
+	slow.Test(t)
 	r := call(t.Context(), "try", "--exec", "exit 1", "5s for 2m HangDisk(alpha/leader)")
 	require.Contains(t, r.stderr, "this takes about 2m45s")
 }
@@ -88,6 +91,7 @@ done | grep clusters # {alpha}`
 
 // A program's mistakes are reported as soon as they are seen.
 func TestAProgramThatIsAskedOrSpeaksWronglyIsToldSo(t *testing.T) {
+	slow.Test(t)
 	say := func(clusters string) string {
 		return "echo '{\"clusters\": [" + clusters + "]}'; exec sleep 60 # {alpha}"
 	}
@@ -122,6 +126,7 @@ func TestAValueOfOnesOwnKeyIsComparedAsData(t *testing.T) {
 
 // A program that reads its own key layout without declaring it shows none of the workload's writes.
 func TestAProgramThatReadsOtherKeysThanAreWrittenIsToldBoth(t *testing.T) {
+	slow.Test(t)
 	r := call(t.Context(), "run", "hung-leader", "--exec",
 		`echo '{"clusters": [{"cluster": "alpha", "keys": {}}]}'; exec sleep 60 # {alpha}`, "--ready-within", "1s")
 	require.Equal(t, exitUsage, r.code, r.stderr)

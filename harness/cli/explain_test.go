@@ -11,9 +11,11 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
 func TestAnExplanationIsMadeOfTheScenariosTextAndItsRuns(t *testing.T) {
+	slow.Test(t)
 	c := call(t.Context(), "explain", "hung-leader", "--managers", "polling,watching")
 	require.Equal(t, exitPassed, c.code, c.stdout+c.stderr)
 	require.Contains(t, c.stdout, "# hung-leader\n")
@@ -30,6 +32,7 @@ func TestAnExplanationIsMadeOfTheScenariosTextAndItsRuns(t *testing.T) {
 }
 
 func TestAScenarioWithoutAFaultIsExplainedByTheCalmBound(t *testing.T) {
+	slow.Test(t)
 	c := call(t.Context(), "explain", "calm", "--managers", "watching")
 	require.Equal(t, exitPassed, c.code, c.stdout+c.stderr)
 	require.Contains(t, c.stdout, "The clusters have no fault.")
@@ -37,6 +40,7 @@ func TestAScenarioWithoutAFaultIsExplainedByTheCalmBound(t *testing.T) {
 }
 
 func TestPagesSayTheSameEachTimeAndHowManagersFared(t *testing.T) {
+	slow.Test(t)
 	dir := t.TempDir()
 	results := filepath.Join(dir, "matrix.json")
 	c := call(t.Context(), "matrix", "--scenario", "calm,hung-leader", "--manager", "polling,watching", "--json", results)
@@ -91,6 +95,7 @@ func TestAFaultIsToldOfTheLeaderThatItHurts(t *testing.T) {
 }
 
 func TestAScenarioForProgramsIsExplainedWithoutARun(t *testing.T) {
+	slow.Test(t)
 	c := catalogue()
 	c.Scenarios = append(c.Scenarios, harness.Scenario{
 		Name: "paused", Summary: "The owner is paused.", Clusters: []harness.Spec{{Name: "alpha", Members: 3}},
@@ -122,6 +127,7 @@ func TestClustersOfDifferentSizesAreListedWithTheirSizes(t *testing.T) {
 }
 
 func TestExplainKeepsFilesItDidNotWrite(t *testing.T) {
+	slow.Test(t)
 	for _, name := range []string{"README.md", "calm.md"} {
 		dir := t.TempDir()
 		file := filepath.Join(dir, name)

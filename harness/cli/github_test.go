@@ -13,6 +13,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/soak"
+	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
 // onGitHubActions pretends that a step runs the test, and returns the file for the summary of the job, which has some text.
@@ -26,6 +27,7 @@ func onGitHubActions(t *testing.T) (summary string) {
 }
 
 func TestOnGitHubACommandAnnotatesWhatFailedAndSummarizesTheJob(t *testing.T) {
+	slow.Test(t)
 	known := filepath.Join(t.TempDir(), "known.txt")
 	require.NoError(t, os.WriteFile(known, []byte("freshness: Kill"), 0o600))
 	merged := aShard(t, soak.Shard{}, failedRun(1, "Kill"), failedRun(2, "Freeze"),

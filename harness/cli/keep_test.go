@@ -12,6 +12,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/whole"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/report"
+	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
 // kept returns the runs of a file that --record has written.
@@ -23,6 +24,7 @@ func kept(t *testing.T, file string) []report.Run {
 }
 
 func TestRunsAreKeptAndShown(t *testing.T) {
+	slow.Test(t)
 	dir := t.TempDir()
 	runs, shown, again := filepath.Join(dir, "runs.jsonl"), filepath.Join(dir, "runs.html"), filepath.Join(dir, "again.html")
 	for _, words := range [][]string{
@@ -54,6 +56,7 @@ func TestRunsAreKeptAndShown(t *testing.T) {
 }
 
 func TestAPageOfBrokenRunsNamesTheFileAndShowsTheRest(t *testing.T) {
+	slow.Test(t)
 	dir := t.TempDir()
 	runs := filepath.Join(dir, "runs.jsonl")
 	require.Equal(t, exitPassed, call(t.Context(), "run", "calm", "--record", runs).code)
@@ -92,6 +95,7 @@ func TestAFileThatCannotBeMadeIsNamedBeforeAnythingIsRun(t *testing.T) {
 }
 
 func TestOutcomesAreWrittenForCISystems(t *testing.T) {
+	slow.Test(t)
 	for _, words := range [][]string{
 		{"run", "calm", "hung-leader", "--manager", "watching"},
 		{"matrix", "--scenario", "calm,hung-leader", "--manager", "watching"},
@@ -109,6 +113,7 @@ func TestOutcomesAreWrittenForCISystems(t *testing.T) {
 }
 
 func TestOutcomesOfKeptRunsAreWrittenForCISystems(t *testing.T) {
+	slow.Test(t)
 	dir := t.TempDir()
 	runs, cases, page := filepath.Join(dir, "runs.jsonl"), filepath.Join(dir, "junit.xml"), filepath.Join(dir, "page.html")
 	direct := filepath.Join(dir, "direct.xml")
@@ -137,6 +142,7 @@ func TestOutcomesOfKeptRunsAreWrittenForCISystems(t *testing.T) {
 }
 
 func TestASoakThatGoesOnKeepsTheRunsOfBefore(t *testing.T) {
+	slow.Test(t)
 	dir := t.TempDir()
 	out, runs, cases := filepath.Join(dir, "out"), filepath.Join(dir, "runs.jsonl"), filepath.Join(dir, "junit.xml")
 	page := filepath.Join(dir, "runs.html")
@@ -179,6 +185,7 @@ func TestFilesToKeepRunsInHaveNamesOfTheirOwn(t *testing.T) {
 
 // TestASoakOfThousandsHoldsTheRecordsOfFailuresAndASample: a record is some hundred kilobytes.
 func TestASoakOfThousandsHoldsTheRecordsOfFailuresAndASample(t *testing.T) {
+	slow.Test(t)
 	dir := t.TempDir()
 	flags := keepFlags{
 		page: filepath.Join(dir, "runs.html"), runs: filepath.Join(dir, "runs.jsonl"),
@@ -223,6 +230,7 @@ func TestASoakOfThousandsHoldsTheRecordsOfFailuresAndASample(t *testing.T) {
 }
 
 func TestReportReplacesOnlyItsOwnDefaultPage(t *testing.T) {
+	slow.Test(t)
 	t.Chdir(t.TempDir())
 	require.NoError(t, os.WriteFile("runs.jsonl", []byte(`{"format":"`+report.Format+`","outcome":"passed"}`+"\n"), 0o600))
 	require.NoError(t, os.WriteFile("report.html", []byte("<p>coverage"), 0o600))

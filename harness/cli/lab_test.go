@@ -14,6 +14,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
 // screen is what a command has written so far. It may be read while the command runs.
@@ -68,6 +70,7 @@ func sit(ctx context.Context, t *testing.T, ready string, args ...string) *sitti
 }
 
 func TestALabIsHurtHealedAndJudged(t *testing.T) {
+	slow.Test(t)
 	dir := t.TempDir()
 	schedule, kept, token := filepath.Join(dir, "done.txt"), filepath.Join(dir, "runs.jsonl"), filepath.Join(dir, "token")
 	outcome := filepath.Join(dir, "outcome.json")
@@ -120,6 +123,7 @@ func TestALabIsHurtHealedAndJudged(t *testing.T) {
 }
 
 func TestALabWritesTheKeysOfItsUser(t *testing.T) {
+	slow.Test(t)
 	ctx, end := context.WithCancel(t.Context())
 	defer end()
 	s := sit(ctx, t, "Ctrl-C ends", "--clusters", "alpha", "--members", "1", "--write", "/app/limit={n}")

@@ -12,9 +12,11 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
 func TestAMatrixSaysWhichOracleCatchesWhichManager(t *testing.T) {
+	slow.Test(t)
 	file := filepath.Join(t.TempDir(), "results.json")
 	c := call(t.Context(), "matrix", "--scenario", "calm,hung-leader", "--manager", "polling,watching", "--json", file)
 	require.Equal(t, exitPassed, c.code, c.stdout+c.stderr)
@@ -45,6 +47,7 @@ func TestAMatrixSaysWhichOracleCatchesWhichManager(t *testing.T) {
 }
 
 func TestAMatrixWithACellThatCannotBeJudgedIsNoSuccess(t *testing.T) {
+	slow.Test(t)
 	c := call(t.Context(), "matrix", "--scenario", "calm", "--manager", "polling,dying")
 	require.Equal(t, exitNotJudged, c.code, c.stdout)
 	require.Regexp(t, `(?m)^calm +\. \?$`, c.stdout)
@@ -132,6 +135,7 @@ func TestEachOracleHasALetterOfItsOwn(t *testing.T) {
 }
 
 func TestAManagerThatEndsItsProcessSpoilsNoOtherCell(t *testing.T) {
+	slow.Test(t)
 	c := call(t.Context(), "matrix", "--scenario", "calm,hung-leader", "--manager", "polling,dying,watching")
 	require.Equal(t, exitNotJudged, c.code, c.stdout)
 	require.Regexp(t, `(?m)^calm +\. \? \.$`, c.stdout)
@@ -149,6 +153,7 @@ func TestARunIsBriefUnlessTheMistakeShowsOnlyLate(t *testing.T) {
 }
 
 func TestTheCommandThatMakesACellAgainMakesTheSameRun(t *testing.T) {
+	slow.Test(t)
 	file := filepath.Join(t.TempDir(), "results.json")
 	c := call(t.Context(), "matrix", "--scenario", "calm", "--manager", "polling", "--json", file)
 	require.Equal(t, exitPassed, c.code, c.stdout+c.stderr)

@@ -10,10 +10,12 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/soak"
+	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
 // A usage error, however late it is noticed, must leave existing files intact and create no new ones.
 func TestWrongUseLeavesTheFilesOfTheUserAsTheyWere(t *testing.T) {
+	slow.Test(t)
 	dir := t.TempDir()
 	nowhere := filepath.Join(dir, "no", "such", "folder")
 	merged := aShard(t, soak.Shard{}, soak.Line{Seed: 2, Outcome: record.Passed})
@@ -135,6 +137,7 @@ func TestAPictureThatCouldNotBeDrawnLeavesTheFileAsItWas(t *testing.T) {
 }
 
 func TestACommandDoesNotWriteToWhatItReads(t *testing.T) {
+	slow.Test(t)
 	dir := t.TempDir()
 	schedule := filepath.Join(dir, "incident.txt")
 	require.NoError(t, os.WriteFile(schedule, []byte("HangDisk(alpha/leader) for 2s\n"), 0o600))
@@ -171,6 +174,7 @@ func TestACommandDoesNotWriteToWhatItReads(t *testing.T) {
 }
 
 func TestOutputGoesToDevicesToo(t *testing.T) {
+	slow.Test(t)
 	for range 2 {
 		c := call(t.Context(), "list", "--json", os.DevNull)
 		require.Equal(t, exitPassed, c.code, c.stderr)

@@ -10,6 +10,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/schedule"
+	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
 // scheduleFile writes a schedule into a file.
@@ -23,6 +24,7 @@ func scheduleFile(t *testing.T, text string) string {
 const onAlpha = "cluster alpha 3\n5s for 20s HangDisk(alpha/leader)\n"
 
 func TestReplayTakesTheRunFromTheFileAndSaysWhetherItFailsAgain(t *testing.T) {
+	slow.Test(t)
 	file := scheduleFile(t, "# it hung\nmanager watching\nworkload counters\nseed 3\nfails freshness\n"+onAlpha)
 	c := call(t.Context(), "replay", file)
 	require.Equal(t, exitFailed, c.code, c.stderr)
@@ -41,6 +43,7 @@ func TestReplayTakesTheRunFromTheFileAndSaysWhetherItFailsAgain(t *testing.T) {
 }
 
 func TestReplayNeedsOnlyTheSchedule(t *testing.T) {
+	slow.Test(t)
 	c := call(t.Context(), "replay", scheduleFile(t, onAlpha))
 	require.Equal(t, exitPassed, c.code, c.stderr)
 	require.Regexp(t, `(?m)^last-night +virtual +polling +counters +- +- +passed`, c.stdout)

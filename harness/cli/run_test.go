@@ -17,6 +17,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	requirement "github.com/stormwatch/stormwatch/harness/internal/run"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
 // line has the fields that each line of --json must have, as the documentation promises. A pointer shows whether the field is there.
@@ -63,6 +64,7 @@ func readLines(t *testing.T, text string) []line {
 }
 
 func TestARunThatTakesTooLongIsNotJudged(t *testing.T) {
+	slow.Test(t)
 	for _, words := range []string{
 		"run calm", "try Kill(alpha/m1)", "replay Kill(alpha/m1) --plain", "shrink Kill(alpha/m1) --plain",
 		"matrix --scenario calm --manager polling",
@@ -77,6 +79,7 @@ func TestARunThatTakesTooLongIsNotJudged(t *testing.T) {
 }
 
 func TestRunPrintsATableAndWritesResults(t *testing.T) {
+	slow.Test(t)
 	file := filepath.Join(t.TempDir(), "results.json")
 	c := call(t.Context(), "run", "hung-leader", "calm", "hung-leader", "--engine", "both", "--seed", "7", "--within", "1m", "--json", file)
 	require.Equal(t, exitPassed, c.code, c.stdout)
@@ -116,6 +119,7 @@ func TestResultsOnTheStandardOutputLeaveTheTableToTheStandardError(t *testing.T)
 }
 
 func TestAFailedVerdictIsToldWithEvidenceAndACommand(t *testing.T) {
+	slow.Test(t)
 	t.Setenv("GO_FAILPOINTS", "") // an empty variable means no failpoints, and the command does not repeat it
 	c := call(t.Context(), "run", "hung-leader", "--manager", "watching")
 	require.Equal(t, exitFailed, c.code)
@@ -127,6 +131,7 @@ func TestAFailedVerdictIsToldWithEvidenceAndACommand(t *testing.T) {
 }
 
 func TestTranscriptsAreToldBrieflyOrInFull(t *testing.T) {
+	slow.Test(t)
 	c := call(t.Context(), "run", "hung-leader", "--transcript")
 	require.Equal(t, exitPassed, c.code, c.stdout)
 	require.Regexp(t, `hung-leader on virtual with the polling manager, seed 1, digest [0-9a-f]{16}`, c.stdout)
@@ -138,6 +143,7 @@ func TestTranscriptsAreToldBrieflyOrInFull(t *testing.T) {
 
 // A search reports the first seed that does not pass, although later seeds run at the same time and may end earlier.
 func TestASearchStopsAtTheFirstSeedThatFails(t *testing.T) {
+	slow.Test(t)
 	first := uint64(20)
 	for !unlucky(rand.New(rand.NewPCG(first, 0)).IntN) {
 		first++
@@ -152,6 +158,7 @@ func TestASearchStopsAtTheFirstSeedThatFails(t *testing.T) {
 }
 
 func TestASearchThatFindsNothingSaysHowManySeedsPassed(t *testing.T) {
+	slow.Test(t)
 	c := call(t.Context(), "run", "calm", "--seeds", "1-5")
 	require.Equal(t, exitPassed, c.code, c.stdout)
 	require.Regexp(t, `(?m)^SCENARIO +ENGINE +MANAGER +WORKLOAD +SEEDS +RECOVERY`, c.stdout)
@@ -168,6 +175,7 @@ func TestARunThatWasAskedForWronglyIsNoFailure(t *testing.T) {
 
 // If the process of a run dies, the result says so with the panic, and the other runs continue.
 func TestAChildThatDiesIsNotJudged(t *testing.T) {
+	slow.Test(t)
 	for _, engine := range []string{virtualName, embeddedName} {
 		c := call(t.Context(), "run", "calm", "--manager", "dying", "--engine", engine)
 		require.Equal(t, exitNotJudged, c.code)
@@ -182,12 +190,14 @@ func TestAChildThatDiesIsNotJudged(t *testing.T) {
 
 // Failed comes before not judged, and not judged before passed.
 func TestTheWorstOutcomeIsTheExitCode(t *testing.T) {
+	slow.Test(t)
 	c := call(t.Context(), "run", "two-members", "hung-leader", "calm", "--manager", "watching")
 	require.Equal(t, exitFailed, c.code)
 	require.Contains(t, c.stdout, "1 passed, 1 failed, 1 not judged")
 }
 
 func TestKnownFailuresAreSetAside(t *testing.T) {
+	slow.Test(t)
 	known := filepath.Join(t.TempDir(), "known.txt")
 	run := func(line string) callResult {
 		t.Helper()
@@ -219,6 +229,7 @@ func TestKnownFailuresAreSetAside(t *testing.T) {
 }
 
 func TestKnownFailuresOfASchedule(t *testing.T) {
+	slow.Test(t)
 	dir := t.TempDir()
 	known, file := filepath.Join(dir, "known.txt"), filepath.Join(dir, "last-night.txt")
 	require.NoError(t, os.WriteFile(file, []byte("manager watching\ncluster alpha 3\n5s for 20s HangDisk(alpha/leader)\n"), 0o600))

@@ -18,6 +18,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
 // secret must not appear in any output.
@@ -79,6 +81,7 @@ func filesIn(dir string) (flags []string) {
 }
 
 func TestNoOutputHasASecretOfTheFlags(t *testing.T) {
+	slow.Test(t)
 	const (
 		refused = "http://me:" + secret + "@127.0.0.1:1/view?token=" + secret
 		client  = "echo cannot log in with " + secret + " >&2; sleep 600 # --password " + secret + " {alpha}"
@@ -137,6 +140,7 @@ func TestNoOutputHasASecretOfTheFlags(t *testing.T) {
 
 // Earlier versions saved the whole command.
 func TestASoakGoesOnWhenItsSecretIsTypedAgain(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	dir := t.TempDir()
 	program := []string{"--exec", "exit 1 # --password " + secret + " {alpha}"}
@@ -161,6 +165,7 @@ func TestASoakGoesOnWhenItsSecretIsTypedAgain(t *testing.T) {
 }
 
 func TestARunWithAServiceThatFailsHasNoSecretOfItsURL(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	dir := t.TempDir()
 	r := call(t.Context(), append(filesIn(dir), "try", "cluster alpha 1; until 3s",
@@ -177,6 +182,7 @@ func TestARunWithAServiceThatFailsHasNoSecretOfItsURL(t *testing.T) {
 }
 
 func TestNeitherALabNorWhoAttendsItTellsASecretOfAURL(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	ctx, end := context.WithCancel(t.Context())
 	defer end()

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
 func TestEveryCommandShowsHowItIsUsed(t *testing.T) {
@@ -84,6 +85,7 @@ func TestAStepThatWasLeftOutIsSaid(t *testing.T) {
 
 // A fault that is impossible with a manager skips the run, which must not look like a pass. A failure in that run still counts.
 func TestAFaultThatCanNeverHappenIsNoPass(t *testing.T) {
+	slow.Test(t)
 	const steps = "KillManager(1); 1s for 20s HangDisk(alpha/leader)"
 	got := call(t.Context(), "try", steps, "--brief")
 	require.Contains(t, got.stdout,

@@ -22,6 +22,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/embedded"
 	"github.com/stormwatch/stormwatch/harness/point"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
 const cluster = "alpha"
@@ -175,6 +176,7 @@ func TestAdvertisedAddressesAreLinks(t *testing.T) {
 }
 
 func TestHungLeaderDiskElectsAnotherAndHeals(t *testing.T) {
+	slow.Test(t)
 	s := start(t, 3)
 	defer s.close()
 	old := s.leader()
@@ -190,6 +192,7 @@ func TestHungLeaderDiskElectsAnotherAndHeals(t *testing.T) {
 
 // The switch of a fault point is a failpoint, so it works no matter who switches it on.
 func TestFailpointItselfHangsADisk(t *testing.T) {
+	slow.Test(t)
 	s := start(t, 3)
 	defer s.close()
 	old := s.leader()
@@ -209,6 +212,7 @@ func TestFailpointItselfHangsADisk(t *testing.T) {
 }
 
 func TestASlowDiskDelaysEverySave(t *testing.T) {
+	slow.Test(t)
 	s := start(t, 1)
 	defer s.close()
 	c := s.client("m1")
@@ -232,6 +236,7 @@ func TestASlowDiskDelaysEverySave(t *testing.T) {
 }
 
 func TestIsolatedLeaderStepsDown(t *testing.T) {
+	slow.Test(t)
 	s := start(t, 3)
 	defer s.close()
 	old := s.leader()
@@ -259,6 +264,7 @@ func TestIsolatedLeaderStepsDown(t *testing.T) {
 
 // A leader that can send but not receive steps down. A leader that can receive but not send is replaced.
 func TestOneWayCutsReplaceTheLeader(t *testing.T) {
+	slow.Test(t)
 	for name, cut := range map[string]func(s *started, leader, peer string){
 		"can send, cannot receive": func(s *started, leader, peer string) {
 			s.throw(peer, point.PeerSend(leader), point.Decision{Kind: point.Drop})
@@ -287,6 +293,7 @@ func TestOneWayCutsReplaceTheLeader(t *testing.T) {
 }
 
 func TestKilledMemberComesBackWithItsData(t *testing.T) {
+	slow.Test(t)
 	s := start(t, 3)
 	defer s.close()
 	c := s.client(s.names...)
@@ -305,6 +312,7 @@ func TestKilledMemberComesBackWithItsData(t *testing.T) {
 }
 
 func TestMembersJoinAndLeave(t *testing.T) {
+	slow.Test(t)
 	s := start(t, 3)
 	defer s.close()
 	require.NoError(t, s.Add(s.ctx(time.Minute), "m4"))
@@ -323,6 +331,7 @@ func TestMembersJoinAndLeave(t *testing.T) {
 
 // A new member asks the first of its peers, ordered by address, for the member list, and does not start if it is not in the list.
 func TestANewMemberStartsAlthoughThePeerThatItAsksLearnsOfItLate(t *testing.T) {
+	slow.Test(t)
 	s := start(t, 3)
 	defer s.close()
 	leader := s.direct(s.leader())

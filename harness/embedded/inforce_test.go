@@ -11,6 +11,7 @@ import (
 	"go.etcd.io/etcd/api/v3/version"
 
 	"github.com/stormwatch/stormwatch/harness/point"
+	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
 // writes puts keys one after the other until the returned function is called, so that there is always a save or an apply under way.
@@ -56,6 +57,7 @@ func (s *started) noneGetsThrough(member string) {
 }
 
 func TestNothingGetsThroughOnceAHangIsInForce(t *testing.T) {
+	slow.Test(t)
 	for _, n := range []point.Name{point.WALSave, point.Apply} {
 		t.Run(string(n), func(t *testing.T) {
 			s := start(t, 1)

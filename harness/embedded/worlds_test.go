@@ -7,10 +7,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness/point"
+	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
 // The two clusters have the same name; each has its own board.
 func TestAFaultInOneWorldDoesNotTouchAnother(t *testing.T) {
+	slow.Test(t)
 	hurt, other := start(t, 3), start(t, 3)
 	defer hurt.close()
 	defer other.close()
@@ -25,6 +27,7 @@ func TestAFaultInOneWorldDoesNotTouchAnother(t *testing.T) {
 }
 
 func TestWorldsSideBySide(t *testing.T) {
+	slow.Test(t)
 	for i := range 4 {
 		t.Run(fmt.Sprint(i), func(t *testing.T) {
 			t.Parallel()

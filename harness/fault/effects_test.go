@@ -15,6 +15,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/embedded"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
+	"github.com/stormwatch/stormwatch/internal/slow"
 	"github.com/stormwatch/stormwatch/scenarios"
 )
 
@@ -50,6 +51,7 @@ func all() []suited {
 }
 
 func TestFaultsHaveTheirEffectsInVirtualTime(t *testing.T) {
+	slow.Test(t)
 	for _, e := range all() {
 		t.Run(e.name, func(t *testing.T) { on(t, virtual.New(t, 1), e) })
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
 // planned is what injecting a fault would do.
@@ -94,6 +95,7 @@ func TestNothingIsDoneToAMemberThatIsDown(t *testing.T) {
 }
 
 func TestWhatAFaultTouchesFollowsFromWhatItDoes(t *testing.T) {
+	slow.Test(t)
 	const crippled, unreachable, silent, withheld = record.Crippled, record.Unreachable, record.Silent, record.Withheld
 	on := func(e record.Effect, also ...string) record.Scope {
 		s := record.ScopeOf("alpha", e, "m1")

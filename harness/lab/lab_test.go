@@ -18,6 +18,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/lab"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/schedule"
+	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
 // running is a session that runs beside a test.
@@ -151,6 +152,7 @@ func stale(s lab.State) bool {
 }
 
 func TestTheAPISaysWhatIsWrong(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	r := begin(t, lab.Options{Clusters: alpha(1), Timing: compressed()})
 	host := strings.TrimPrefix(r.ready.URL, "http://")
@@ -225,6 +227,7 @@ func TestTheAPISaysWhatIsWrong(t *testing.T) {
 
 // A failure halfway would end a scenario, but a lab keeps its clusters running.
 func TestNoCommandEndsASession(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	clusters := alpha(1)
 	clusters[0].Auth = true
@@ -311,6 +314,7 @@ func TestOthersThanThisMachineNeedAToken(t *testing.T) {
 }
 
 func TestASessionIsJudgedAndCanBeReplayed(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	out := repeat(t, sessionWithAHungDisk)
 	require.Equal(t, record.Failed, out.Result.Outcome, out.Result)

@@ -16,6 +16,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/counters"
 	"github.com/stormwatch/stormwatch/harness/lab"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
 // serving is a manager in a separate process, as far as the lab can tell: it has its own client, and serves its view over HTTP.
@@ -40,6 +41,7 @@ func serving(t *testing.T, manager harness.Manager, fails *atomic.Bool) string {
 }
 
 func TestAManagerElsewhereIsJudgedByItsView(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	out := repeat(t, sessionWithALostView)
 	require.Equal(t, record.Failed, out.Result.Outcome, out.Result)

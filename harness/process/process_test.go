@@ -29,6 +29,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/point"
 	"github.com/stormwatch/stormwatch/harness/process"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
 // version is an old one: the other engines have the newest.
@@ -90,6 +91,7 @@ func threadsWithFilter() (n int) {
 }
 
 func TestNothingIsLeftOfAClusterWhoseDisksHang(t *testing.T) {
+	slow.Test(t)
 	defer goleak.VerifyNone(t, goleak.IgnoreCurrent())
 	before := threadsWithFilter()
 	s := start(t, harness.Spec{Name: "alpha", Members: 3, Auth: true}, nil)
@@ -133,6 +135,7 @@ func TestMembersDieWithTheProcessThatHasStartedThem(t *testing.T) {
 }
 
 func TestADiskThatFailsEndsTheMember(t *testing.T) {
+	slow.Test(t)
 	causes := make(chan error, 1)
 	s := start(t, harness.Spec{Name: "alpha", Members: 3}, func(member string, cause error) {
 		require.Equal(t, "m2", member)
@@ -202,6 +205,7 @@ func TestTheJSONAPIPassesTheFaultPoints(t *testing.T) {
 
 // With users etcd has a further socket, and its gateway calls either.
 func TestTheJSONAPIPassesTheFaultPointsWithUsersToo(t *testing.T) {
+	slow.Test(t)
 	s := start(t, harness.Spec{Name: "alpha", Members: 3, Auth: true}, nil)
 	defer func() { require.NoError(t, s.Close()) }()
 	for _, member := range []string{"m1", "m2", "m3"} {
@@ -248,6 +252,7 @@ exec env -i `+e.Binary+` --name "$ETCD_NAME" --data-dir "$ETCD_DATA_DIR" \
 }
 
 func TestAnUpgradeRestartsMembersWithTheOtherBinary(t *testing.T) {
+	slow.Test(t)
 	e := process.New(t, version)
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
 	store, err := binaries.User()

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/health/grpc_health_v1"
 
 	"github.com/stormwatch/stormwatch/harness/point"
+	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
 func TestClusterStartsWithOneThreeAndFiveMembers(t *testing.T) {
@@ -141,6 +142,7 @@ func TestAllMembersKilledComeBackTogether(t *testing.T) {
 }
 
 func TestLaggingFollowerCatchesUpBySnapshot(t *testing.T) {
+	slow.Test(t)
 	inLab(t, func(l *lab) {
 		c := l.cluster("alpha", 3)
 		follower := c.follower()
@@ -197,6 +199,7 @@ func TestMembersCanBeAddedAndRemoved(t *testing.T) {
 }
 
 func TestJoiningMemberTakesASnapshot(t *testing.T) {
+	slow.Test(t)
 	inLab(t, func(l *lab) {
 		c := l.cluster("alpha", 1)
 		cli := c.client()
@@ -288,6 +291,7 @@ func TestDialIsRefusedByAMemberThatIsDown(t *testing.T) {
 
 // Members are killed and restarted, added and removed, while clients write, read and watch.
 func TestMembersChangeUnderTraffic(t *testing.T) {
+	slow.Test(t)
 	inLab(t, func(l *lab) {
 		c := l.cluster("alpha", 3)
 		var stops []func()
@@ -331,6 +335,7 @@ func TestMembersChangeUnderTraffic(t *testing.T) {
 
 // Several goroutines kill and restart one member at the same time. Each call succeeds or fails, and the cluster works afterwards.
 func TestMembersAreKilledAndRestartedByManyAtOnce(t *testing.T) {
+	slow.Test(t)
 	inLab(t, func(l *lab) {
 		c := l.cluster("alpha", 3)
 		var stops []func()

@@ -10,6 +10,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/stormwatch/stormwatch/harness/point"
+	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
 // A leader whose disk hung for longer than the leases live, and that comes back believing that it leads, revokes none of them, whenever it
@@ -58,6 +59,7 @@ func TestALeaderThatComesBackRevokesNoLease(t *testing.T) {
 // Each new leader gives every lease its full TTL again. So a lease whose owner is gone never expires if the leader changes more often than
 // the lease lives (etcd #9888, #9395). etcd has a feature against that, LeaseCheckpoint, but it is off by default.
 func TestALeaseWhoseOwnerIsGoneOutlivesAnyNumberOfLeaderChanges(t *testing.T) {
+	slow.Test(t)
 	inLab(t, func(l *lab) {
 		c := l.cluster("alpha", 3)
 		const ttl = 60 * time.Second

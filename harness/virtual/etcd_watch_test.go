@@ -18,6 +18,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/point"
 	"github.com/stormwatch/stormwatch/harness/virtual"
+	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
 // The tests here and in etcd_lease_test.go show how our version of etcd behaves in known etcd issues. The track record refers to them.
@@ -89,6 +90,7 @@ func TestAProgressRequestBeforeANewWatchIsCaughtUpIsLost(t *testing.T) {
 // A member that was cut off for so long that it takes a snapshot delivers each event once, in order (fixed: etcd #15271), and none from
 // before the revision that a watch asked for (fixed: etcd #20221).
 func TestWatchesOnAMemberThatTakesASnapshotGoOnWhereTheyWere(t *testing.T) {
+	slow.Test(t)
 	inLab(t, func(l *lab) {
 		c := l.cluster("alpha", 3)
 		follower := c.follower()

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
 // computing makes a bubble in which f runs, as a manager or not, while the body waits for an hour. There, half a second
@@ -28,6 +30,7 @@ func computing(t *testing.T, manager bool, f func()) *bubble {
 }
 
 func TestAManagerThatLoopsWithoutAPauseIsNamedWithItsLine(t *testing.T) {
+	slow.Test(t)
 	closed := make(chan int)
 	close(closed)
 	for shape, loop := range map[string]func(stop *atomic.Bool){
@@ -71,6 +74,7 @@ func compute(d time.Duration) {
 }
 
 func TestWhoeverComputesForLongMayEnd(t *testing.T) {
+	slow.Test(t)
 	require.NoError(t, computing(t, true, func() { compute(300 * time.Millisecond) }).run(), "a manager with much to do")
 	require.NoError(t, computing(t, false, func() { compute(time.Second) }).run(), "the harness, or etcd")
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/point"
+	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
 // late is the maximum event latency in a cluster with slow disks.
@@ -95,6 +96,7 @@ func lateness(t *testing.T, members int, delay, length time.Duration, leader, fo
 
 // No event is later than the bound, and the bound is at most about twice the observed latency.
 func TestASlowDiskDelaysEventsAsMuchAsItsBoundSays(t *testing.T) {
+	slow.Test(t)
 	const ms = time.Millisecond
 	b, closest := bound.Bounds{Timing: bound.Production()}, 0.0
 	for _, test := range []struct {

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
 func TestATextIsTheSameHoweverItWasSaved(t *testing.T) {
@@ -39,6 +41,7 @@ func (e *endless) Read(p []byte) (int, error) {
 }
 
 func TestOfATextThatIsTooLargeNoMoreIsReadThanTheLimit(t *testing.T) {
+	slow.Test(t)
 	from := &endless{}
 	_, err := Read(from)
 	require.EqualError(t, err, "it is too large: want at most 16 MB of text")

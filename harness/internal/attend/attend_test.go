@@ -20,9 +20,11 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/attend"
 	"github.com/stormwatch/stormwatch/harness/internal/counters"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
 func TestAProgramIsJudgedBesideAClusterThatOthersHurt(t *testing.T) {
+	slow.Test(t)
 	// Silence is sampled once a second, so each end may be off by that much. A read also times out just as the next one is due, and Go's
 	// scheduler decides whether that one is sent.
 	const silentForAMinute = `\S+ was silent for (5[89]|1m[0-2])s`
@@ -111,6 +113,7 @@ const probe = counters.Prefix + "probe"
 
 // A member answers no login while it applies nothing.
 func TestTheKeyOfOurOwnIsWrittenWhateverOneMemberDoesAndGoesAtTheEnd(t *testing.T) {
+	slow.Test(t)
 	written := func(o *attend.Options) { o.Write = probe + "={n}" }
 	s := besideOne(t, harness.Spec{Name: "alpha", Members: 3, Auth: true}, asks, written, func(w *harness.World) {
 		w.StartManager()
@@ -131,6 +134,7 @@ func TestTheKeyOfOurOwnIsWrittenWhateverOneMemberDoesAndGoesAtTheEnd(t *testing.
 }
 
 func TestAKeyThatStoodBeforeStays(t *testing.T) {
+	slow.Test(t)
 	theirs := func(o *attend.Options) {
 		var first sync.Once
 		right := o.Config
@@ -156,6 +160,7 @@ func TestAKeyThatStoodBeforeStays(t *testing.T) {
 
 // Each member that comes or goes is a change, but a view gets no extra time for it.
 func TestAViewThatStandsStillIsFoundWhileMembersComeAndGo(t *testing.T) {
+	slow.Test(t)
 	stands := func(ctx context.Context, target harness.Target, say func(map[string]any)) {
 		began, old := time.Now(), map[string]any{}
 		asks(ctx, target, func(said map[string]any) {
@@ -179,6 +184,7 @@ func TestAViewThatStandsStillIsFoundWhileMembersComeAndGo(t *testing.T) {
 }
 
 func TestAnEndpointThatNeverAnswersIsNamed(t *testing.T) {
+	slow.Test(t)
 	mistyped := func(o *attend.Options) {
 		right := o.Config
 		o.Config = func() (clientv3.Config, error) {
@@ -197,6 +203,7 @@ func TestAnEndpointThatNeverAnswersIsNamed(t *testing.T) {
 
 // etcd 3.6.9 tells only administrators who leads.
 func TestAUserWhoMayNotAskWhoLeadsIsToldSo(t *testing.T) {
+	slow.Test(t)
 	refuses := func(
 		ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption,
 	) error {
@@ -224,6 +231,7 @@ func TestAUserWhoMayNotAskWhoLeadsIsToldSo(t *testing.T) {
 }
 
 func TestMembersThatNobodyHasNamedAreDiscovered(t *testing.T) {
+	slow.Test(t)
 	one := func(o *attend.Options) {
 		all := o.Config
 		o.Discover, o.Config = true, func() (clientv3.Config, error) {
@@ -257,6 +265,7 @@ func wrongly(o *attend.Options) {
 }
 
 func TestWhoeverHearsNothingAccusesNobody(t *testing.T) {
+	slow.Test(t)
 	for name, rest := range map[string]func(w *harness.World, alpha *harness.Cluster){
 		"to the end": func(*harness.World, *harness.Cluster) {},
 		"and what was written is compacted": func(w *harness.World, alpha *harness.Cluster) {

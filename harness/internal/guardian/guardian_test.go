@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
 // said is what a program has printed.
@@ -125,6 +127,7 @@ func TestAProgramEndsAsItWishes(t *testing.T) {
 
 // Some shells start even a single command as a separate process, and end before it.
 func TestAProgramBelowAShellHasTheTimeThatItIsGiven(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	p, out := start(t, `sh -c 'trap "sleep 6; echo ended; exit" TERM; echo; while :; do sleep 0.1; done'; :`)
 	out.await(t, 1)

@@ -23,10 +23,12 @@ import (
 	"github.com/stormwatch/stormwatch/harness/point"
 	"github.com/stormwatch/stormwatch/harness/process"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
 // A client in a separate process has no dial options. It is still judged, and the member list leads it nowhere else.
 func TestADoorRecordsWhatAClientWithoutDialOptionsDoes(t *testing.T) {
+	slow.Test(t)
 	for _, test := range []struct {
 		name    string
 		engine  func(t *testing.T) harness.Engine

@@ -16,6 +16,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/schedule"
+	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
 const oracle = "freshness"
@@ -162,6 +163,7 @@ func drawn(r *rand.Rand) (text string, bad func(schedule.Schedule) bool) {
 }
 
 func TestTheResultFailsAndNoStepOfItCanBeLeftOut(t *testing.T) {
+	slow.Test(t)
 	for seed := range uint64(300) {
 		text, bad := drawn(rand.New(rand.NewPCG(seed, 0)))
 		s := parse(t, text)
@@ -180,6 +182,7 @@ func TestTheResultFailsAndNoStepOfItCanBeLeftOut(t *testing.T) {
 }
 
 func TestTheResultDoesNotDependOnHowManyRunsGoOnAtOnce(t *testing.T) {
+	slow.Test(t)
 	for seed := range uint64(50) {
 		text, bad := drawn(rand.New(rand.NewPCG(seed, 0)))
 		var results []string

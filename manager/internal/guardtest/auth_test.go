@@ -25,6 +25,7 @@ import (
 	"go.etcd.io/etcd/server/v3/embed"
 	"golang.org/x/crypto/bcrypt"
 
+	"github.com/stormwatch/stormwatch/internal/slow"
 	"github.com/stormwatch/stormwatch/manager/guard"
 	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
 )
@@ -61,6 +62,7 @@ func putThrough(t *testing.T, cfg clientv3.Config, key, value string) {
 }
 
 func TestUserAndPasswordAreEnoughAndOutliveTheirToken(t *testing.T) {
+	slow.Test(t)
 	t.Parallel() // it mostly waits
 	const ttl = 1
 	endpoint := startSingle(t, "http", func(cfg *embed.Config) {

@@ -10,12 +10,14 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
 
+	"github.com/stormwatch/stormwatch/internal/slow"
 	"github.com/stormwatch/stormwatch/manager/guard"
 	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
 )
 
 // Behind a load balancer one endpoint is several members, and only a new connection leads to another one.
 func TestAWatchBehindALoadBalancerLeavesAMemberThatHangs(t *testing.T) {
+	slow.Test(t)
 	t.Parallel() // it mostly waits
 	alpha := etcdtest.StartCluster(t, "alpha", 3)
 	leader := alpha.Leader(t)

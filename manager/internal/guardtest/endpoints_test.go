@@ -11,6 +11,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"go.etcd.io/etcd/server/v3/embed"
 
+	"github.com/stormwatch/stormwatch/internal/slow"
 	"github.com/stormwatch/stormwatch/manager/guard"
 	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
 )
@@ -75,6 +76,7 @@ func TestQuarantineExpiresAndTheMemberServesAgain(t *testing.T) {
 // A real learner refuses watches and linearizable reads alike, so it is neither watched nor a witness, though
 // it is configured first.
 func TestALearnerIsNeitherWatchedNorAWitness(t *testing.T) {
+	slow.Test(t)
 	t.Parallel() // it mostly waits
 	alpha := etcdtest.StartCluster(t, "alpha", 1)
 	hosts := etcdtest.FreeHosts(t, 2)
@@ -153,6 +155,7 @@ func TestTheMemberListIsReadAgainAndAgain(t *testing.T) {
 }
 
 func TestAClusterThatListsItsMembersForAdministratorsIsAskedSeldomAndEachWatchSaysSoOnce(t *testing.T) {
+	slow.Test(t)
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 3)
 		alpha.ListsForAdministrators.Store(true)

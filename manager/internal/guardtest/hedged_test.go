@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/stormwatch/stormwatch/internal/slow"
 	"github.com/stormwatch/stormwatch/manager/guard"
 	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
 )
@@ -16,6 +17,7 @@ import (
 func hedged() guard.Options { return guard.Options{Hedged: true} }
 
 func TestHedgedStreamsSitOnTwoMembersAndStayThere(t *testing.T) {
+	slow.Test(t)
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 3)
 		m := start(t, onFake(alpha, hedged()))
@@ -134,6 +136,7 @@ func TestHedgedQuarantineMeetsTheStaleMemberAlone(t *testing.T) {
 }
 
 func TestProbesAreCappedAndNeitherPrefixesNorHedgingMultiplyThem(t *testing.T) {
+	slow.Test(t)
 	for _, c := range []struct {
 		cfg  guard.Options
 		want float64

@@ -9,6 +9,7 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
 
+	"github.com/stormwatch/stormwatch/internal/slow"
 	"github.com/stormwatch/stormwatch/manager/guard"
 	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
 )
@@ -98,6 +99,7 @@ func TestCreatingAWatchHasItsOwnTimeouts(t *testing.T) {
 }
 
 func TestProgressIsAskedForEveryProgressInterval(t *testing.T) {
+	slow.Test(t)
 	for _, c := range []struct {
 		cfg  guard.Options
 		want time.Duration

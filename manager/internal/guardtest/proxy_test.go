@@ -14,6 +14,7 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 	"google.golang.org/grpc"
 
+	"github.com/stormwatch/stormwatch/internal/slow"
 	"github.com/stormwatch/stormwatch/manager/guard"
 	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
 )
@@ -47,6 +48,7 @@ func startProxy(
 
 // etcd's gRPC proxy ignores progress requests, and up to 3.4.18 crashes on them.
 func TestAQuietWatchBehindAProxyIsHealthy(t *testing.T) {
+	slow.Test(t)
 	t.Parallel() // it mostly waits
 	alpha := etcdtest.StartCluster(t, "alpha", 1)
 	alpha.Put(t, checkpointKey, encode(1))

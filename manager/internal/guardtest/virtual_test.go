@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/stormwatch/stormwatch/internal/slow"
 	"github.com/stormwatch/stormwatch/manager/guard"
 	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
 )
@@ -45,6 +46,7 @@ func TestTheIdleTimeoutComesExactlyAfterTheLastResponse(t *testing.T) {
 }
 
 func TestQuietHoursAreCalm(t *testing.T) {
+	slow.Test(t)
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 3)
 		alpha.Put(checkpointKey, encode(1))

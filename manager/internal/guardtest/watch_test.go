@@ -13,6 +13,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/stormwatch/stormwatch/internal/slow"
 	"github.com/stormwatch/stormwatch/manager/guard"
 	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
 )
@@ -144,6 +145,7 @@ func TestAMemberThatWithholdsEventsIsLeft(t *testing.T) {
 }
 
 func TestALeaderWithAHungDiskIsLeft(t *testing.T) {
+	slow.Test(t)
 	t.Parallel() // it mostly waits
 	alpha := etcdtest.StartCluster(t, "alpha", 3)
 	leader := alpha.Leader(t)
