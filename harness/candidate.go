@@ -46,6 +46,7 @@ type Candidate struct {
 
 	shows    string        // why it shows no facts; empty if it does
 	viewless bool          // it is Go code that is judged by what etcd tells it
+	patient  bool          // the user has said how long the program may take to start
 	exec     *program.Exec // nil unless it is a separate process
 }
 

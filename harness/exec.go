@@ -85,6 +85,7 @@ func (e Exec) Candidate() Candidate {
 		Timing:        func(bound.Manager) bound.Manager { return bound.Manager{Poll: e.Poll} },
 		NoCredentials: p.Fixed(),
 		OneEndpoint:   e.OneEndpoint,
+		patient:       e.Ready > 0,
 		exec:          &p,
 	}
 	if slices.Equal(e.Kinds, []string{NoKind}) {

@@ -31,6 +31,11 @@ type Scenario struct {
 	// Programs marks a scenario that injects faults into the manager itself. It is skipped unless the manager is a separate process
 	// ([Exec]).
 	Programs bool
+	// Leases marks a scenario about the manager's own lease. It is skipped for a program that keeps no key under one.
+	Leases bool
+	// SkipUntested makes the run of a program skipped instead of passed if it has tested nothing, for example because no fault hit a member
+	// that the program was using. Either way the result says so. The built-in scenarios set it.
+	SkipUntested bool
 	// Body is called on the engine's clock with all clusters running. It must call [World.StartManager]. When it returns, the world heals
 	// all faults, waits until the views should be fresh again, and closes the manager.
 	Body func(*World)
@@ -86,6 +91,9 @@ func Execute(ctx context.Context, e Engine, s Scenario, c Candidate, o Options) 
 	result.judge(rec, cause)
 	if left != nil && result.Outcome == record.Passed {
 		result.Outcome, result.Cause = record.NotAsked, "left out: "+left.Error()
+	}
+	if s.SkipUntested && c.exec != nil {
+		result.skipUntested()
 	}
 	if stalled != nil && ctx.Err() == nil {
 		result.excuse(stalled)
@@ -166,7 +174,7 @@ func (w *World) settle() {
 	since := w.Elapsed()
 	for _, m := range running {
 		for _, c := range w.clusters {
-			if !m.Has(c) || w.managers.NoFacts != "" {
+			if !m.Has(c) || w.managers.NoView(c) != "" {
 				continue
 			}
 			if _, ok := w.awaitCommit(c, since); ok {
@@ -175,6 +183,7 @@ func (w *World) settle() {
 		}
 	}
 	w.stay()
+	w.awaitSuspicions()
 	if w.managers.Noted() { // give a deposed leader time to show that it keeps working, and a new one time to start
 		last := time.Duration(0)
 		for _, f := range w.SoFar().Faults {
@@ -195,33 +204,4 @@ func (w *World) settle() {
 			return slices.ContainsFunc(w.clusters, func(c *Cluster) bool { return m.Has(c) && !m.Recorder.Complete(c.Name()) })
 		})
 	})
-}
-
-// stay extends the run until delayed problems have had time to show, for at most Timing.Stay:
-//
-//	stay begins ──── Bounds.Round ────┬─ each own key exists, its lease was renewed ──► over
-//	                                  └─ else: continues until they do, or Timing.Stay is over
-//
-// After one round, each of the manager's recurring tasks has run once. Only a lease that is not renewed takes longer: it expires a TTL
-// later, and the key must be back one refresh after that. So a run waits for a lease only if it may expire.
-//
-// A previously claimed thing may have no owner by then. If so, the run continues until it has one, or has had none for too long.
-func (w *World) stay() {
-	if m := w.managers.First(); m != nil && w.managers.Viewless.Load() && w.Timing().LeaseTTL == 0 {
-		w.must(m.LearnTTL()) // it may have registered late
-	}
-	began := w.Elapsed()
-	w.Pass(min(w.Timing().Stay, w.Bounds().Round()))
-	until := began + w.Timing().Stay
-	for w.Elapsed() < until && slices.ContainsFunc(w.clusters, func(c *Cluster) bool { return !w.managers.Renewed(c, began) }) {
-		w.Pass(min(until-w.Elapsed(), w.Timing().Election))
-	}
-	b := w.Bounds()
-	for _, c := range w.clusters {
-		if (w.candidate.exec != nil || w.candidate.viewless) && len(w.managers.OwnKeys(c)) > 0 {
-			// Stay is zero in real time. But a key exists for as long as its lease lives, even if renewals have stopped.
-			w.await(dueBy(w.run.Recorder, c)+b.Expiry()+b.Registered()-w.Elapsed(), func() bool { return w.managers.Renewed(c, began) })
-		}
-		w.await(w.takeover(c), func() bool { return !w.managers.Abandoned(c) })
-	}
 }

@@ -42,14 +42,15 @@ func (w *World) StartManager(placements ...Placement) {
 	}
 	open()
 	if w.managers.Viewless.Load() {
-		calm := w.Bounds().Election() // shows the client's routine: further polls, short-lived watches, refused requests
 		if len(members) > 0 {
 			// While the other members were closed, gRPC's pause between dials has grown to as much as 3/4 of that time.
-			calm = max(calm, (w.Elapsed()-closed)*3/4-w.Timing().BackoffCap)
+			w.Pass((w.Elapsed()-closed)*3/4 - w.Timing().BackoffCap)
 		}
-		w.Pass(calm)
+		w.await(2*w.Bounds().Election(), first.Settled) // shows the client's routine: further polls, short watches, refused requests
+		w.must(first.LearnTTL())
 	}
 	first.Recorder.ManagerReady()
+	w.noteUntestable(first)
 }
 
 // StartRival starts another manager from the same candidate, with separate clients, on all clusters. It blocks like StartManager. Each
@@ -68,12 +69,11 @@ func (w *World) StartRival() {
 func (w *World) start() *managers.Manager {
 	m, clusters, err := w.managers.Start()
 	w.must(err)
-	owns := w.managers.NoFacts != ""
 	for _, c := range clusters {
 		// No view can be fresh while the cluster has no quorum or is unreachable. The checks cover what the manager shows after the heal.
 		if !w.Lost(c, record.LostQuorum) && !w.Lost(c, record.LostReach) {
 			w.requireFresh(run.Start, m, c)
-			if !owns {
+			if w.managers.NoView(c) == "" {
 				// One read does not prove that it watches: it must show another update before any fault begins.
 				complete := w.Elapsed()
 				w.await(w.Bounds().Start(len(c.Members())), func() bool { return m.Recorder.Fresh(c.Name(), complete, w.Bounds().Calm()) })
@@ -82,7 +82,7 @@ func (w *World) start() *managers.Manager {
 			}
 		}
 	}
-	if owns {
+	if w.managers.NoFacts != "" {
 		w.Pass(w.Timing().Election) // by then its leases have been renewed once, as clientv3 does at once
 	}
 	w.must(m.LearnTTL())

@@ -30,6 +30,7 @@ type World struct {
 	run       *run.Run
 	release   func() error // removes the run's data
 	clusters  []*Cluster
+	scenario  Scenario
 	candidate Candidate
 	managers  *managers.All
 	injected  []*Injection
@@ -115,7 +116,7 @@ func newWorld(ctx context.Context, e Engine, s Scenario, c Candidate, o Options)
 	r.Recorder.Watching(len(workload.Prefixes), c.Streams, things)
 	all := &managers.All{
 		Run: r, Workload: workload, Name: c.Name, Exec: c.exec, Kinds: kinds, NoFacts: c.shows, OneEndpoint: c.OneEndpoint,
-		Owners: s.Owners,
+		Owners: s.Owners, Patient: c.patient,
 		Make: func(number int, log *zap.Logger) (managers.Abilities, error) {
 			return c.make(Setup{Timing: r.Timing(), Workload: workload, Number: number, Log: log, Rand: draws(o.Seed, number)})
 		},
@@ -125,8 +126,9 @@ func newWorld(ctx context.Context, e Engine, s Scenario, c Candidate, o Options)
 		all.Clusters = append(all.Clusters, cluster.New(r, all, workload, spec, suggested))
 		r.Recorder.Cluster(spec.Name, spec.Names())
 	}
-	return &World{Rand: rand.New(rand.NewPCG(o.Seed, 0)), run: r, release: release, clusters: all.Clusters, candidate: c, managers: all},
-		nil
+	return &World{
+		Rand: rand.New(rand.NewPCG(o.Seed, 0)), run: r, release: release, clusters: all.Clusters, scenario: s, candidate: c, managers: all,
+	}, nil
 }
 
 func checkSpecs(specs []Spec) error {

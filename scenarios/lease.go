@@ -12,6 +12,7 @@ func lease() []harness.Scenario {
 			Name:     "registration-lease-lost",
 			Summary:  "The client is cut off from the whole cluster for longer than its lease TTL, then reconnects.",
 			Incident: "etcd #15247, #12528: all clients lost their leases; a client that requests no new one stays unregistered",
+			Leases:   true,
 			Body:     registrationLeaseLost,
 		},
 		{
@@ -19,12 +20,14 @@ func lease() []harness.Scenario {
 			Summary: "All leases are revoked at once, and requests for new ones go unanswered at first.",
 			Incident: "etcd #15247, #12528: the old leader revoked all leases after a stalled write; cilium #12292: " +
 				"an agent waited forever for a new lease",
-			Body: registrationLeaseRevoked,
+			Leases: true,
+			Body:   registrationLeaseRevoked,
 		},
 		{
 			Name:     "registration-deleted",
 			Summary:  "Another client deletes this client's keys while its lease is still valid.",
 			Incident: "pingcap/tiproxy, infosync: on shutdown, one instance deleted the registrations of all the others",
+			Leases:   true,
 			Body: func(w *harness.World) {
 				alpha := w.Cluster("alpha")
 				w.StartManager()
@@ -37,6 +40,7 @@ func lease() []harness.Scenario {
 			Name:     "keepalive-dropped",
 			Summary:  "Two of three members ignore lease keepalives for longer than the lease TTL.",
 			Incident: "tikv/pd #6403: a lease was lost while other connections still worked",
+			Leases:   true,
 			Body:     keepaliveDropped,
 		},
 		{
@@ -44,6 +48,7 @@ func lease() []harness.Scenario {
 			Summary: "Each member's disk hangs in turn for longer than the lease TTL. The leader goes first, " +
 				"and returns believing that it still leads.",
 			Incident: "etcd #15247, #12528: the old leader revoked all leases before learning that it had been replaced",
+			Leases:   true,
 			Body:     leasesRevokedByReturningLeader,
 		},
 	}

@@ -20,6 +20,7 @@ func All() []harness.Scenario {
 		security(),
 	)
 	for i := range catalogue {
+		catalogue[i].SkipUntested = true
 		if catalogue[i].Clusters == nil {
 			catalogue[i].Clusters = append(clustersOf(3, "alpha"), clustersOf(1, "beta")...)
 		}

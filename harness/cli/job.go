@@ -79,10 +79,12 @@ func (j *job) run(cmd *cobra.Command) error {
 			fmt.Fprintf(out, "seed %d is the first of %s that did not pass, with %s on %s\n", last.Seed, &j.seeds, last.Scenario,
 				last.Engine)
 		}
-		if isProgram(j.manager) && len(results) > 0 &&
-			!slices.ContainsFunc(results, func(r *harness.Result) bool { return r.Outcome != record.NotAsked }) {
+		applies := func(r *harness.Result) bool {
+			return r.Outcome != record.NotAsked || slices.ContainsFunc(r.Verdicts, aboutImpact)
+		}
+		if isProgram(j.manager) && len(results) > 0 && !slices.ContainsFunc(results, applies) {
 			asked := findingOf(results[0])
-			asked.error = errUsage // a program that was not tested at all must not look like a pass
+			asked.error = errUsage // the user has chosen only scenarios that cannot apply to the program
 			return asked
 		}
 		return outcome(results)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/internal/rank"
+	runstate "github.com/stormwatch/stormwatch/harness/internal/run"
 	"github.com/stormwatch/stormwatch/harness/internal/table"
 	"github.com/stormwatch/stormwatch/harness/oracle"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -85,6 +86,7 @@ func printTable(out io.Writer, results []*harness.Result, search, controller boo
 	for _, group := range byCause(results) {
 		printCause(out, slices.DeleteFunc(group, func(r *harness.Result) bool { return r.Known || r.Outcome == record.Passed }))
 	}
+	printUntested(out, results)
 	fmt.Fprintln(out)
 	if len(results) == 1 && results[0].Outcome == record.Passed {
 		for _, v := range results[0].Verdicts {
@@ -206,12 +208,30 @@ func printCause(out io.Writer, group []*harness.Result) {
 	}
 }
 
+// printUntested prints, for the runs that passed, which of their faults did not put the manager to the test. Each line appears once.
+func printUntested(out io.Writer, results []*harness.Result) {
+	var lines []string
+	for _, r := range results {
+		for _, v := range r.Verdicts {
+			if line := r.Scenario + ": " + v.Evidence; r.Outcome == record.Passed && aboutImpact(v) && !slices.Contains(lines, line) {
+				lines = append(lines, line)
+			}
+		}
+	}
+	if len(lines) > 0 {
+		fmt.Fprintf(out, "\n%s\n", strings.Join(lines, "\n"))
+	}
+}
+
+// aboutImpact reports whether a verdict says that a run, or one of its faults, tested nothing.
+func aboutImpact(v record.Verdict) bool { return v.Oracle == runstate.Impact.String() }
+
 // printNotAsked prints the checks that did not apply to the manager in any run that was judged.
 func printNotAsked(out io.Writer, results []*harness.Result) {
 	var order []string
 	runs := map[string]int{}
 	for _, r := range results {
-		for _, v := range r.NotAsked() {
+		for _, v := range slices.DeleteFunc(r.NotAsked(), aboutImpact) {
 			line := v.Oracle + " not checked: " + v.Evidence
 			if runs[line]++; runs[line] == 1 {
 				order = append(order, line)

@@ -16,6 +16,7 @@ const (
 	guide         = "docs/mending.md"
 	trustedWatch  = "a-watch-that-is-trusted"
 	ignoredUpdate = "an-update-that-is-not-shown"
+	missedUpdates = "missed-updates"
 	lateOwner     = "an-owner-that-is-told-too-late"
 )
 

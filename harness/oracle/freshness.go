@@ -28,6 +28,9 @@ func (o Freshness) judge(m *manager) record.Verdict {
 	if len(m.Kinds) == 0 {
 		return notAsked(o, "the manager shows nothing")
 	}
+	if m.Viewless && !m.followsFrom(0) || m.unfollowed() {
+		return notAsked(o, noUpdates)
+	}
 	f := judgeStaleness(m, false)
 	broken := slices.IndexFunc(m.Recoveries(), func(r record.Recovered) bool { return r.Bound == record.Promised && r.Took < 0 })
 	switch {

@@ -21,6 +21,8 @@ import (
 //   - Nothing is lost: when the manager is closed, the view shows each subject as the ledger has it. An update that is no older than
 //     [record.Record.Allowed] allows at that time may still be missing. [Freshness] judges a view that is staler than that.
 //
+// A client without a view must not skip updates: if a watch delivers a later event in place of one, the client must read the key again.
+//
 // Each tenure is judged separately. After a restore from a backup, a view that still claims a revision from before is compared with what
 // was committed before.
 type NothingLost struct{}
@@ -31,7 +33,7 @@ func (NothingLost) Name() string { return "nothing lost" }
 // judge compares the views with the ledger.
 func (o NothingLost) judge(m *manager) record.Verdict {
 	if m.Viewless && len(m.Kinds) > 0 {
-		return notAsked(o, "without a view, the client is judged by what etcd told it about "+m.followed())
+		return o.judgeDeliveries(m)
 	}
 	views, claimed := 0, false
 	var wrong []violation

@@ -18,25 +18,31 @@ func (m *manager) followed() string {
 	return told.List(all)
 }
 
+// noUpdates is why the checks of updates are skipped for a manager without a view.
+const noUpdates = "the client followed no key that could be updated; if it begins to later, give it time with --ready-within or --poll"
+
+// followsFrom reports whether the manager needed any update that began at an instant or later.
+func (m *manager) followsFrom(since time.Duration) bool {
+	return slices.ContainsFunc(m.tenures, func(t *tenure) bool {
+		reached := m.Arrivals(t.cluster)
+		return slices.ContainsFunc(m.Commits, func(c record.Commit) bool {
+			if c.Cluster != t.cluster || c.Begun < since || c.At > t.To {
+				return false
+			}
+			_, followed := reached(c)
+			return followed
+		})
+	})
+}
+
 // unfollowed reports whether a manager without a view had stopped following keys before anything could put it to the test.
 func (m *manager) unfollowed() bool {
 	if !m.Viewless || len(m.Kinds) == 0 || m.Manager > 1 {
 		return false
 	}
-	written, disturbed := false, m.Disturbed()
-	for _, t := range m.tenures {
-		reached := m.Arrivals(t.cluster)
-		for _, c := range m.Commits {
-			if c.Cluster != t.cluster || c.Begun < disturbed || c.At > t.To {
-				continue
-			}
-			if _, followed := reached(c); followed {
-				return false
-			}
-			written = true
-		}
-	}
-	return written
+	disturbed, end := m.Disturbed(), m.Until(record.Tenure{To: -1})
+	return slices.ContainsFunc(m.Commits, func(c record.Commit) bool { return c.Begun >= disturbed && c.At <= end }) &&
+		!m.followsFrom(disturbed)
 }
 
 // refusals returns a violation for each kind of request that etcd refused again and again while nothing was wrong: three times or more, for

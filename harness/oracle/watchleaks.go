@@ -13,14 +13,17 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// usual is how many watches of a key the manager may have open at once: as many as it declares, or as it had before the first fault of the
-// tenure.
+// usual is how many watches of a key the manager may have open at once: as many as it declares, or as it had before the first fault, which
+// may have begun an earlier tenure.
 func (t *tenure) usual(key string) int {
-	before := t.To
+	from, before := t.From, t.To
 	if len(t.own) > 0 {
 		before = min(before, t.own[0].From)
 	}
-	return max(1, t.Streams, t.mostOpen(key, span{From: t.From, To: before}))
+	if before < from {
+		from = 0
+	}
+	return max(1, t.Streams, t.mostOpen(key, span{From: from, To: before}))
 }
 
 // mostOpen is how many watches of a key were open at once within a period.

@@ -182,8 +182,11 @@ func (r *Recorder) Returns(cluster string, id int64) {
 
 func (r *Recorder) lease(cluster string, id int64, change func(l *Lease, at time.Duration)) {
 	r.do(func(at time.Duration, rec *Record) {
-		if i := slices.IndexFunc(rec.Leases, func(l Lease) bool { return l.Cluster == cluster && l.ID == id }); i >= 0 {
-			change(&rec.Leases[i], at)
+		for i, l := range slices.Backward(rec.Leases) { // a client that chooses its IDs may be granted the same one again
+			if l.Cluster == cluster && l.ID == id {
+				change(&rec.Leases[i], at)
+				return
+			}
 		}
 	})
 }

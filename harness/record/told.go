@@ -3,7 +3,6 @@ package record
 import (
 	"slices"
 	"sort"
-	"sync"
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/told"
@@ -16,7 +15,7 @@ func (r *Recorder) Told(cluster string, f func(*told.Log)) {
 		if rec.Told[cluster] == nil {
 			rec.Told[cluster] = told.New()
 		}
-		rec.Told[cluster].Advance(at, rec.Disturbed() == told.Never)
+		rec.Told[cluster].Advance(at, len(rec.Faults), rec.Disturbed() == told.Never)
 		f(rec.Told[cluster])
 	})
 }
@@ -55,10 +54,10 @@ func (c Commit) write() told.Write {
 // whether there are any. The instant is after the end of the record if that has not happened. A commit that a restore or a deletion undoes
 // is not needed from then on.
 func (r *Record) Arrivals(cluster string) func(Commit) (at time.Duration, followed bool) {
-	wrong := sync.OnceValue(func() trouble.Spans { return r.Trouble(cluster).Wrong() })
+	deliveries := r.Told[cluster].Deliveries(r.Until(Tenure{To: -1}), func() trouble.Spans { return r.Trouble(cluster).Wrong() })
 	return func(c Commit) (at time.Duration, followed bool) {
-		if log := r.Told[cluster]; log != nil && c.Cluster == cluster && c.Revision > 0 {
-			at, followed = log.Reached(c.write(), wrong)
+		if r.Told[cluster] != nil && c.Cluster == cluster && c.Revision > 0 {
+			at, followed = deliveries.Reached(c.write())
 		}
 		if i := slices.IndexFunc(r.Restores, func(s Restore) bool { return s.Cluster == cluster && s.At >= c.At }); i >= 0 {
 			at = min(at, r.Restores[i].At)

@@ -20,7 +20,8 @@ func (w *Wire) dial(ctx context.Context, address string) (net.Conn, error) {
 func (w *Wire) Connect(address string, done <-chan struct{}, dial func() (net.Conn, error)) (net.Conn, error) {
 	w.sends(record.Dials, "dial")
 	member := w.At(address)
-	w.log(func(l *told.Log) { l.Dialed(member) })
+	use := func() { w.log(func(l *told.Log) { l.Use(member) }) }
+	use()
 	own := w.linkTo(member)
 	if err := own.Admit(done); err != nil {
 		return nil, fmt.Errorf("dial %s: %w", address, err)
@@ -33,7 +34,7 @@ func (w *Wire) Connect(address string, done <-chan struct{}, dial func() (net.Co
 	if err != nil {
 		return nil, fmt.Errorf("dial %s: %w", address, err)
 	}
-	c := &conn{Conn: onLink, recorded: w.Recorder.Connection(w.Cluster, member), waiting: map[uint32]bool{}}
+	c := &conn{Conn: onLink, recorded: w.Recorder.Connection(w.Cluster, member), use: use, waiting: map[uint32]bool{}}
 	c.out = scanner{skip: len(preface), frame: c.sent}
 	c.in = scanner{frame: c.received}
 	return c, nil
@@ -43,6 +44,7 @@ func (w *Wire) Connect(address string, done <-chan struct{}, dial func() (net.Co
 type conn struct {
 	net.Conn
 	recorded *record.OpenConnection
+	use      func() // logs that the client uses the member
 	once     sync.Once
 	in, out  scanner // each used by one goroutine at a time, as Read and Write are
 	// process and closed are set by Relays.
@@ -73,6 +75,7 @@ func (c *conn) Read(b []byte) (int, error) {
 
 // Write sends to the member.
 func (c *conn) Write(b []byte) (int, error) {
+	c.use()
 	c.out.scan(b)
 	return c.Conn.Write(b)
 }

@@ -94,7 +94,8 @@ func (s *watchStream) received(r *pb.WatchResponse) {
 		s.open[r.GetWatchId()], s.asked = w, s.asked[1:]
 		if !r.GetCanceled() && !slices.Contains(create.GetFilters(), pb.WatchCreateRequest_NOPUT) {
 			w.follows = &told.Range{Key: w.key, End: string(create.GetRangeEnd())}
-			s.wire.log(func(l *told.Log) { l.Watch(s.wire.process, *w.follows) })
+			start := told.Start{Range: *w.follows, Revision: w.start, FromNow: create.GetStartRevision() == 0}
+			s.wire.log(func(l *told.Log) { l.Watch(s.wire.process, start) })
 		}
 	}
 	switch {
@@ -107,7 +108,7 @@ func (s *watchStream) received(r *pb.WatchResponse) {
 	case len(r.GetEvents()) > 0:
 		s.wire.tell(func(l *told.Log) {
 			for _, e := range r.GetEvents() {
-				l.Tell(s.wire.process, told.Range{Key: string(e.GetKv().GetKey())}, e.GetKv().GetModRevision())
+				l.Tell(s.wire.process, told.Range{Key: string(e.GetKv().GetKey())}, e.GetKv().GetModRevision(), told.Event)
 			}
 		})
 	}

@@ -22,11 +22,15 @@ type Kind struct {
 // Trait is a set of flags.
 type Trait uint8
 
-// Once means that a fault is over as soon as it has happened, TLS and Auth that its cluster needs TLS, or authentication.
+// Once means that a fault is over as soon as it has happened, TLS and Auth that its cluster needs TLS, or authentication. Watches and Leases
+// mean that it affects only those, and Wide that it affects the whole cluster although it names a member.
 const (
 	Once Trait = 1 << iota
 	TLS
 	Auth
+	Watches
+	Leases
+	Wide
 )
 
 // Is reports whether the kind has a trait.
@@ -67,13 +71,13 @@ var All = []Kind{
 	{"Defragment", "MEMBER DELAY", Once, "stalled", 4, AMember},
 	{"DelayClients", "MEMBER DELAY", 0, "slow", 4, NoMember},
 	{"DelayManager", "CLUSTER MANAGER DELAY", 0, "slow", 2, NoMember},
-	{"DelayWatch", "MEMBER DELAY", 0, "slow", 4, NoMember},
+	{"DelayWatch", "MEMBER DELAY", Watches, "slow", 4, NoMember},
 	{"DeleteKeys", "CLUSTER", Once, "", 2, NoMember},
 	{"DisableAuth", "CLUSTER", Auth, "", 4, NoMember},
 	{"DropAnswer", "MEMBER METHOD", 0, "dropping answers", 4, NoMember},
-	{"DropKeepAlives", "MEMBER", 0, "not renewing leases", 3, NoMember},
-	{"DropProgress", "MEMBER", 0, "silent", 3, NoMember},
-	{"DropProgressRequests", "MEMBER", 0, "silent", 3, NoMember},
+	{"DropKeepAlives", "MEMBER", Leases, "not renewing leases", 3, NoMember},
+	{"DropProgress", "MEMBER", Watches, "silent", 3, NoMember},
+	{"DropProgressRequests", "MEMBER", Watches, "silent", 3, NoMember},
 	{"DropWatchCreate", "MEMBER", 0, "ignoring new watches", 3, NoMember},
 	{"ExpireCertificates", "CLUSTER", TLS, "", 2, NoMember},
 	{"ExpireTokens", "CLUSTER", Once | Auth, "", 2, NoMember},
@@ -90,11 +94,11 @@ var All = []Kind{
 	{"Kill", "MEMBER", 0, "killed", 5, AMember},
 	{"KillAPIServer", "MANAGER", 0, "its API server gone", 0, NoMember},
 	{"KillManager", "MANAGER", 0, "killed", 0, NoMember},
-	{"LoseLease", "CLUSTER", Once, "", 4, NoMember},
+	{"LoseLease", "CLUSTER", Once | Leases, "", 4, NoMember},
 	{"LoseName", "MEMBER", 0, "", 0, NoMember},
 	{"LoseQuorum", "CLUSTER", 0, "down", 6, AllMembers},
-	{"MisadvertiseMember", "MEMBER", 0, "wrongly advertised", 2, AMember},
-	{"MoveLeader", "MEMBER", Once, "", 4, NoMember},
+	{"MisadvertiseMember", "MEMBER", Wide, "wrongly advertised", 2, AMember},
+	{"MoveLeader", "MEMBER", Once | Wide, "", 4, NoMember},
 	{"Partition", "GROUPS", 0, "cut off", 6, AMember},
 	{"PartitionOneWay", "GROUPS", 0, "cut off one way", 5, AMember},
 	{"Pause", "MANAGER", 0, "paused", 0, NoMember},
@@ -106,11 +110,11 @@ var All = []Kind{
 	{"RestoreMember", "MEMBER", Once, "", 2, AMember},
 	{"RollingRestart", "CLUSTER", Once, "", 2, AMember},
 	{"RotateCertificates", "CLUSTER", Once | TLS, "", 2, NoMember},
-	{"SilenceWatch", "MEMBER", 0, "withholding events of one watch", 3, NoMember},
+	{"SilenceWatch", "MEMBER", Watches, "withholding events of one watch", 3, NoMember},
 	{"SlowApply", "MEMBER DELAY", 0, "slow", 4, NoMember},
 	{"SlowDisk", "MEMBER DELAY", 0, "slow", 5, AMember},
 	{"SlowLink", "MEMBER DELAY JITTER", 0, "slow", 4, AMember},
 	{"Upgrade", "CLUSTER VERSION", Once, "", 0, NoMember},
 	{"WipeAndRejoin", "MEMBER", Once, "", 2, AMember},
-	{"WithholdEvents", "MEMBER", 0, "withholding events", 6, NoMember},
+	{"WithholdEvents", "MEMBER", Watches, "withholding events", 6, NoMember},
 }

@@ -13,23 +13,40 @@ import (
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/engine"
 	"github.com/stormwatch/stormwatch/harness/internal/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/run"
 	"github.com/stormwatch/stormwatch/harness/internal/shown"
+	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// longLease is the TTL at which a lease deserves a warning: a run looks stuck while it waits for the lease to expire.
-const longLease = time.Minute
+// A run looks stuck while it waits for a long lease to expire, which deserves a warning. It never waits for one beyond longestLease.
+const (
+	longLease    = time.Minute
+	longestLease = 5 * time.Minute
+)
 
-// LearnTTL derives the bounds from the longest TTL of a program's relevant leases, which only etcd knows.
+func ttlOf(l *clientv3.LeaseTimeToLiveResponse) time.Duration {
+	return time.Duration(l.GrantedTTL) * time.Second
+}
+
+// LearnTTL derives the bounds from the longest TTL of a program's relevant leases, which only etcd knows. It sets [All.Unexpiring] if one
+// is too long to wait for.
 func (m *Manager) LearnTTL() error {
-	if m.program == nil && !m.among.Viewless.Load() {
+	all := m.among
+	if m.program == nil && !all.Viewless.Load() {
 		return nil
 	}
-	longest, of := time.Duration(0), ""
-	for _, c := range m.among.Clusters {
+	longest, of, unexpiring := time.Duration(0), "", ""
+	for _, c := range all.Clusters {
 		_, err := m.run.Await(m.run.Bounds().Election(), func() bool { // skip a cluster that does not answer by then
-			return m.among.eachLease(c, func(l *clientv3.LeaseTimeToLiveResponse) {
-				if long := time.Duration(l.GrantedTTL) * time.Second; long > longest && len(l.Keys) > 0 {
-					longest, of = long, string(l.Keys[0])
+			return all.eachLease(c, func(l *clientv3.LeaseTimeToLiveResponse) {
+				switch ttl := ttlOf(l); {
+				case len(l.Keys) == 0:
+				case ttl > longestLease:
+					unexpiring = fmt.Sprintf("the lease of %s in %s lives for %v, so the key would outlive a crashed client for that long, "+
+						"and no run can wait for it to expire; etcd takes a TTL in seconds, and %d milliseconds would be %v",
+						shown.Value(string(l.Keys[0])), c, ttl, l.GrantedTTL, ttl/1000)
+				case ttl > longest:
+					longest, of = ttl, string(l.Keys[0])
 				}
 			}, clientv3.WithAttachedKeys()) == nil
 		})
@@ -37,16 +54,24 @@ func (m *Manager) LearnTTL() error {
 			return err
 		}
 	}
+	if unexpiring != "" && all.Unexpiring == "" {
+		all.Unexpiring = unexpiring
+		m.warn(unexpiring)
+	}
 	if longest <= m.run.Timing().LeaseTTL {
 		return nil
 	}
 	m.run.Retime(func(t *bound.Timing) { t.LeaseTTL, t.Refresh = longest, longest/3 })
 	if longest >= longLease {
-		said := fmt.Sprintf("the lease of %s lives for %v, so the run may have to wait for it to expire", shown.Value(of), longest)
-		m.run.Note("%s", said)
-		m.run.Log.Warn(said)
+		m.warn(fmt.Sprintf("the lease of %s lives for %v, so the run may have to wait for it to expire", shown.Value(of), longest))
 	}
 	return nil
+}
+
+// warn tells the user something at once, and notes it in the timeline.
+func (m *Manager) warn(text string) {
+	m.run.Note("%s", text)
+	m.run.Log.Warn(text)
 }
 
 // eachLease calls f with each lease that counts for the managers in a cluster.
@@ -74,10 +99,10 @@ func (all *All) eachLease(c *cluster.Cluster, f func(*clientv3.LeaseTimeToLiveRe
 	return err
 }
 
-// leases returns the managers' relevant leases in a cluster. A program may have unrelated leases, so only two kinds count for it: the
-// leases of its own keys, and the lease of the owner's key, the oldest under each thing's prefix.
+// leases returns the managers' relevant leases in a cluster. A program, or code without a view, may have unrelated leases, so only two
+// kinds count for it: the leases of its own keys, and the lease of the owner's key, the oldest under each thing's prefix.
 func (all *All) leases(ctx context.Context, c *cluster.Cluster, d engine.Direct) (ids []clientv3.LeaseID, err error) {
-	if all.Exec == nil {
+	if all.Exec == nil && !all.Viewless.Load() {
 		return cluster.Leases(ctx, c, d)
 	}
 	of := func(key string, options ...clientv3.OpOption) {
@@ -99,12 +124,19 @@ func (all *All) leases(ctx context.Context, c *cluster.Cluster, d engine.Direct)
 	return ids, err
 }
 
-// Renewed reports whether all of the managers' own keys exist in the cluster, and all their leases were renewed after since. etcd reports a
-// lease's age in whole seconds.
+// Renewed reports whether all of the managers' own keys exist in the cluster, and the wire shows a renewal of each of their leases after
+// since. For a lease whose traffic does not pass the wire, etcd's remaining TTL has to do, although an election resets it too.
 func (all *All) Renewed(c *cluster.Cluster, since time.Duration) bool {
 	renewed := true
 	err := all.eachLease(c, func(l *clientv3.LeaseTimeToLiveResponse) {
-		renewed = renewed && time.Duration(l.GrantedTTL-l.TTL)*time.Second <= all.Run.Elapsed()-since
+		renewed = renewed && (ttlOf(l) > longestLease || run.Look(all.Run.Recorder, func(r *record.Record) bool {
+			for _, seen := range slices.Backward(r.Leases) {
+				if seen.Cluster == c.Name() && seen.ID == int64(l.ID) {
+					return seen.Renewed > seen.At && seen.Renewed >= since
+				}
+			}
+			return ttlOf(l)-time.Duration(l.TTL)*time.Second <= r.End-since
+		}))
 	})
 	if err != nil || !renewed {
 		return false

@@ -40,12 +40,15 @@ type All struct {
 	NoFacts     string
 	OneEndpoint bool // each is given one endpoint of a cluster
 	Owners      bool // the scenario is about managers that own things
+	// Unexpiring describes a lease that is too long for a run to wait for; empty if there is none.
+	Unexpiring string
 	// Placed is where the scenario wants the first manager.
 	Placed map[*cluster.Cluster]*cluster.Member
 	// Viewless means that the managers show no views, and are judged by what they were told. For a program it is set once that is detected.
-	Viewless  atomic.Bool
-	overheard sync.Once
-	holders   sync.Map // see program.Program.Holders
+	Viewless atomic.Bool
+	Patient  bool                  // the user has given a program time to start, so it may begin to follow keys late
+	used     atomic.Pointer[usage] // set once the first manager can be judged without a view
+	holders  sync.Map              // see program.Program.Holders
 
 	valuesOnce sync.Once
 	values     command.Secrets // see program.Program.Values
@@ -158,9 +161,10 @@ type Manager struct {
 	run     *run.Run
 	among   *All
 	log     *zap.Logger
-	label   string      // the profiler label of its goroutines
-	closed  atomic.Bool // its Close was called
-	applies int         // how often its Apply was called
+	label   string        // the profiler label of its goroutines
+	closed  atomic.Bool   // its Close was called
+	active  time.Duration // when it was first seen to follow or keep a key; zero until then
+	applies int           // how often its Apply was called
 	// observers record what it shows of each cluster; nil while it does not have the cluster.
 	observers map[*cluster.Cluster]*atomic.Pointer[observe.Observer]
 	witnesses map[*cluster.Cluster]context.CancelFunc // stops each cluster's control client
@@ -282,8 +286,7 @@ func (m *Manager) Close() {
 // ownKeys returns the keys that the manager says must exist in the cluster.
 func (m *Manager) ownKeys(c *cluster.Cluster) (own []string) {
 	if m.among.Viewless.Load() && (m.program == nil || !m.program.Spoke()) {
-		own, _ = m.kept(c)
-		return own
+		return m.kept(c)
 	}
 	if m.does.OwnKeys == nil {
 		return nil

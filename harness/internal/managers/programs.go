@@ -111,15 +111,11 @@ func (m *Manager) learnKinds(clusters []*cluster.Cluster) {
 	all := m.among
 	shows := func(c *cluster.Cluster) bool { v, _ := m.program.View(c.Name()); return len(v.Facts) > 0 }
 	if m.Number == 1 && all.NoFacts == "" && !all.Viewless.Load() && !slices.ContainsFunc(clusters, shows) {
-		all.withoutFacts("the program shows no facts, only what it owns or keeps")
+		all.NoFacts, all.Kinds = "the program shows no facts, only what it owns or keeps", nil
+		all.Run.Recorder.Kinds(nil)
 	}
-	m.program.NoFacts.Store(all.NoFacts != "") // do not wait for facts after a restart
-}
-
-// withoutFacts makes the run skip the checks of views.
-func (all *All) withoutFacts(why string) {
-	all.NoFacts, all.Kinds = why, nil
-	all.Run.Recorder.Kinds(nil)
+	viewed := slices.ContainsFunc(clusters, func(c *cluster.Cluster) bool { return all.NoView(c) == "" })
+	m.program.NoFacts.Store(!viewed) // do not wait for facts after a restart
 }
 
 // endedByItself is on record, like a fault, when a program has ended by itself and is to be started again.

@@ -77,7 +77,8 @@ func (m *Manager) Apply(oracle run.Requirement, clusters []*cluster.Cluster) err
 }
 
 // targets creates the targets for the manager's next Apply, and records which members they name. The endpoints rotate each time, like DNS
-// answers. A program gets a fixed order: it may key its state by its arguments, and must find it after a restart.
+// answers. A program gets a fixed order: it may key its state by its arguments, and must find it after a restart. The
+// member that it is placed on comes first, since some programs cannot start without their first endpoint.
 func (m *Manager) targets(clusters []*cluster.Cluster) ([]cluster.Target, error) {
 	turn := m.applies
 	if m.program == nil {
@@ -98,6 +99,9 @@ func (m *Manager) targets(clusters []*cluster.Cluster) ([]cluster.Target, error)
 				i = (i + m.Number - 1) % len(members)
 			}
 			members = members[i : i+1]
+		}
+		if m.program != nil {
+			turn = max(slices.Index(members, m.among.Placed[c]), 0)
 		}
 		for i := range members {
 			member := members[(i+turn)%len(members)]

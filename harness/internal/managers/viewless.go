@@ -1,6 +1,7 @@
 package managers
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/program"
 	"github.com/stormwatch/stormwatch/harness/internal/run"
 	"github.com/stormwatch/stormwatch/harness/internal/told"
+	"github.com/stormwatch/stormwatch/harness/internal/trouble"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -22,47 +24,88 @@ func logged[T any](m *Manager, c *cluster.Cluster, f func(*told.Log) T) (found T
 	return found
 }
 
-func (m *Manager) kept(c *cluster.Cluster) (kept, unrenewed []string) {
-	m.Recorder.Told(c.Name(), func(l *told.Log) { kept, unrenewed = l.Kept() })
-	return kept, unrenewed
+// kept returns the keys that the manager keeps under leases.
+func (m *Manager) kept(c *cluster.Cluster) []string {
+	if !logged(m, c, (*told.Log).Leased) {
+		return nil
+	}
+	wrong := run.Look(m.Recorder, func(r *record.Record) trouble.Spans { return r.Trouble(c.Name()).Wrong() })
+	return logged(m, c, func(l *told.Log) []string { return l.Kept(wrong) })
 }
 
-// follows says whether the manager follows a key of a cluster that can get updates.
-func (m *Manager) follows(c *cluster.Cluster) bool {
-	return m.among.NoFacts == "" && slices.ContainsFunc(logged(m, c, (*told.Log).Followed), func(r told.Range) bool {
-		key, written := cluster.Rewritable(m.run.Context, c, r)
-		return key != "" || written
-	})
+// follows reports whether the manager follows a key of a cluster that can get updates, and whether the workload itself writes to one.
+func (m *Manager) follows(c *cluster.Cluster) (follows, written bool) {
+	if m.among.NoFacts != "" {
+		return false, false
+	}
+	for _, r := range logged(m, c, (*told.Log).Followed) {
+		key, ofWorkload := cluster.Rewritable(m.run.Context, c, r)
+		if follows = follows || key != ""; ofWorkload {
+			return true, true
+		} else if follows && cluster.Constant(m.among.Workload) {
+			break
+		}
+	}
+	return follows, false
+}
+
+// settling is how long a manager's traffic may take to settle. Some programs never stop turning to new keys.
+func (m *Manager) settling() time.Duration { return 2 * m.run.Bounds().Election() }
+
+// Settled reports whether the manager's traffic has shown its routine, or has had the time to.
+func (m *Manager) Settled() bool {
+	return !slices.ContainsFunc(m.among.Clusters, func(c *cluster.Cluster) bool {
+		return !logged(m, c, func(l *told.Log) bool { return l.Settled(m.run.Bounds().Election()) })
+	}) || m.active > 0 && m.run.Elapsed()-m.active >= m.settling()
 }
 
 // overheard reports whether a manager has done enough since its start to be judged without a view, and from then on judges it that way.
-// Until the last call it waits for whatever may still come: a view, the first renewal of a lease, or a range that the manager follows.
+// That is at once if it follows keys in every cluster. Otherwise it must follow or keep keys in one, and its traffic must have settled.
+// Until the last call it also waits for what the user has announced: a view of the workload, a slow poll or a slow start.
 func (m *Manager) overheard(clusters []*cluster.Cluster, started time.Duration, last bool) bool {
-	all, follows := m.among, false
-	if !last && !all.Viewless.Load() && !cluster.Constant(all.Workload) {
+	all := m.among
+	var used, followed []*cluster.Cluster
+	renewing, mayShow := false, false
+	for _, c := range clusters {
+		if logged(m, c, func(l *told.Log) bool { return l.Heard < started }) {
+			continue
+		}
+		follows, written := m.follows(c)
+		keeps := len(m.kept(c)) > 0
+		if follows {
+			followed = append(followed, c)
+		}
+		if follows || keeps {
+			used = append(used, c)
+		}
+		renewing = renewing || !keeps && len(logged(m, c, (*told.Log).Unrenewed)) > 0
+		mayShow = mayShow || written && !all.Viewless.Load() && len(all.Workload.Keys) == 0
+	}
+	if len(used) == 0 {
 		return false
 	}
-	for _, c := range clusters {
-		kept, unrenewed := m.kept(c)
-		switch {
-		case logged(m, c, func(l *told.Log) bool { return l.Heard < started }), len(kept) == 0 && len(unrenewed) > 0 && !last:
-			return false
-		case m.follows(c):
-			follows = true
-		case len(kept) == 0, all.NoFacts == "" && !last:
-			return false
-		}
+	m.active = cmp.Or(m.active, m.run.Elapsed())
+	if first := all.used.Load(); first != nil { // a rival or a restarted program is to do what the first process did
+		return len(used) >= len(first.clusters) && (!renewing || last)
 	}
-	all.overheard.Do(func() { all.judgeByTold(clusters, follows) })
+	complete := len(followed) == len(clusters) && (all.Viewless.Load() || cluster.Constant(all.Workload))
+	slow := len(followed) < len(clusters) && (all.Patient || m.run.Timing().Poll > 0)
+	if !last && (renewing || mayShow || slow || !complete && !m.Settled()) {
+		return false
+	}
+	all.used.Store(&usage{used, followed})
+	all.judgeByTold(clusters)
 	return true
 }
 
-// judgeByTold makes the run judge its managers without views. follows says that they follow keys.
-func (all *All) judgeByTold(clusters []*cluster.Cluster, follows bool) {
+// usage lists the clusters in which the first manager followed or kept keys when it was ready, and those in which it followed some.
+type usage struct{ clusters, followed []*cluster.Cluster }
+
+// judgeByTold makes the run judge its managers without views.
+func (all *All) judgeByTold(clusters []*cluster.Cluster) {
 	all.Viewless.Store(true)
 	all.Run.Recorder.Viewless()
-	if !follows {
-		all.withoutFacts("the client follows no key that could be updated, so only its leased keys are checked")
+	if all.NoFacts != "" {
 		return
 	}
 	if !slices.Contains(all.Kinds, cluster.Rewritten) {
@@ -79,13 +122,33 @@ func (all *All) judgeByTold(clusters []*cluster.Cluster, follows bool) {
 	}
 }
 
+// NoView says why there is no view of a cluster to check; empty if there is one.
+func (all *All) NoView(c *cluster.Cluster) string {
+	if first := all.used.Load(); all.NoFacts == "" && first != nil && !slices.Contains(first.followed, c) && len(cluster.Rewrites(c)) == 0 {
+		return fmt.Sprintf("the client follows no key in %s that could be updated", c)
+	}
+	return all.NoFacts
+}
+
+// Unchecked returns the prefixes that the manager follows in a cluster, and under which no key can be updated.
+func (m *Manager) Unchecked(c *cluster.Cluster) []told.Range {
+	return slices.DeleteFunc(logged(m, c, (*told.Log).Open), func(r told.Range) bool {
+		if r.End == "" || m.among.NoFacts != "" {
+			return true
+		}
+		key, written := cluster.Rewritable(m.run.Context, c, r)
+		return key != "" || written
+	})
+}
+
 // unjudged says why a manager cannot be judged by what it was told, and which flag helps a program.
 func (m *Manager) unjudged(clusters []*cluster.Cluster) (why, flag string) {
-	c := clusters[max(0, slices.IndexFunc(clusters, func(c *cluster.Cluster) bool { return !m.follows(c) }))]
+	heard := func(c *cluster.Cluster) bool { return logged(m, c, func(l *told.Log) bool { return l.Heard > 0 }) }
+	c := clusters[max(0, slices.IndexFunc(clusters, heard))]
 	on := m.among.Placed[c]
 	barred := func(member string) bool { return on != nil && on.Name() != member }
 	m.Recorder.Told(c.Name(), func(l *told.Log) { why, flag = l.Unjudged(barred) })
-	return why, flag
+	return fmt.Sprintf("in %s, %s", c, why), flag
 }
 
 // awaitTold blocks until Go code without a view can be judged.

@@ -21,11 +21,12 @@ const (
 	IdleTimeoutSaid
 	NoCrash
 	Measured // which never fails
+	Impact   // the faults have put the manager to the test; it is only ever skipped
 )
 
 // Requirements are the names under which they fail, in verdicts and in files of known failures.
 var Requirements = [...]string{
-	"start", "recovery", "fresh", "calm", "steady", "owner", "apply", "idle timeout said", "no crash", "measured",
+	"start", "recovery", "fresh", "calm", "steady", "owner", "apply", "idle timeout said", "no crash", "measured", "impact",
 }
 
 func (r Requirement) String() string { return Requirements[r] }

@@ -3,70 +3,155 @@ package told
 import (
 	"maps"
 	"slices"
-	"strings"
+	"time"
 
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"github.com/stormwatch/stormwatch/harness/internal/trouble"
 )
 
-// leased is a key that the client has put under a lease. It is kept once a lease of it was renewed.
-type leased struct {
-	lease int64
+// A key that the client has put under a lease is kept once a lease of it was renewed. It must then exist until the client
+//
+//   - deletes it, or revokes its lease;
+//   - stops renewing it while nothing is wrong, and still renews another lease; or
+//   - stops renewing it after a fault, and puts a new key in its place. Each new key replaces one old key.
+
+// leasedKey is a key under a lease.
+type leasedKey struct {
+	lease *lease
 	kept  bool
+	added time.Duration
+	spare bool // it was added after a fault, and has replaced no key yet
 }
 
-// Kept returns the keys that the client keeps, such as registrations and locks, and the keys whose leases it has not renewed yet.
-func (l *Log) Kept() (kept, unrenewed []string) {
-	for _, key := range slices.Sorted(maps.Keys(l.leased)) {
-		if l.leased[key].kept {
-			kept = append(kept, key)
-		} else {
-			unrenewed = append(unrenewed, key)
-		}
+// lease is a lease of the client. ttl is zero until a response has named it.
+type lease struct {
+	ttl      time.Duration
+	last     time.Duration // when it was granted or last renewed
+	every    time.Duration // the longest interval between two renewals before the first fault; zero if unknown
+	renewals int
+	lost     bool // etcd has said that it does not exist
+}
+
+// due returns when the next renewal is overdue. That is before the lease expires.
+func (l *lease) due() time.Duration {
+	wait := l.ttl * 9 / 10
+	switch {
+	case l.lost:
+		wait = 0
+	case l.every > 0:
+		wait = min(wait, l.every*3/2+time.Second)
 	}
-	return kept, unrenewed
+	return l.last + wait
 }
 
-func (l *Log) renewed(r *pb.LeaseKeepAliveResponse) {
-	if r.GetTTL() <= 0 {
+func (l *Log) lease(id int64) *lease {
+	if l.leases[id] == nil {
+		l.leases[id] = &lease{last: l.now}
+	}
+	return l.leases[id]
+}
+
+func (l *Log) granted(id, ttl int64) {
+	*l.lease(id) = lease{ttl: time.Duration(ttl) * time.Second, last: l.now} // a client may choose the ID of a lease that it has lost
+}
+
+// renewed notes the answer to a renewal. Without a TTL, the lease is gone.
+func (l *Log) renewed(id, ttl int64) {
+	one := l.lease(id)
+	if one.lost = ttl <= 0; one.lost {
 		return
 	}
-	l.renewal = r.GetID()
-	for _, k := range l.leased {
-		k.kept = k.kept || k.lease == r.GetID()
+	if l.learning && one.renewals > 0 {
+		one.every = max(one.every, l.now-one.last)
+	}
+	one.ttl, one.last, one.renewals = time.Duration(ttl)*time.Second, l.now, one.renewals+1
+	for _, k := range l.keys {
+		k.kept = k.kept || k.lease == one
 	}
 }
 
-// wrote notes a write that etcd has carried out.
-func (l *Log) wrote(request any) {
-	put, ok := request.(*pb.PutRequest)
-	switch key, lease := string(put.GetKey()), put.GetLease(); {
-	case !ok:
-		l.gaveUp(request, "")
-	case put.GetIgnoreLease():
-	case lease == 0:
-		delete(l.leased, key)
-	case l.leased[key] != nil:
-		l.leased[key].lease = lease
-	default: // a key that is named after its lease or its session replaces the key of the previous one
-		maps.DeleteFunc(l.leased, func(other string, k *leased) bool { return k.lease != lease && similar(key, other) })
-		l.leased[key] = &leased{lease, lease == l.renewal}
+// put notes that the client has put a key, under a lease unless that is zero.
+func (l *Log) put(key string, id int64) {
+	if id == 0 {
+		delete(l.keys, key)
+		return
 	}
+	k := l.keys[key]
+	if k == nil {
+		k = &leasedKey{added: l.now, spare: !l.learning}
+		l.keys[key], l.changed = k, l.now
+	}
+	k.lease = l.lease(id)
+	k.kept = k.kept || k.lease.renewals > 0
 }
 
-// gaveUp forgets the keys that a request deletes or revokes, even if it failed. But a client that cleans up a lease which it has already
-// lost does not give up its keys.
-func (l *Log) gaveUp(request any, failure string) {
-	switch r := request.(type) {
-	case *pb.DeleteRangeRequest:
-		maps.DeleteFunc(l.leased, func(key string, _ *leased) bool { return Range{string(r.GetKey()), string(r.GetRangeEnd())}.Has(key) })
-	case *pb.LeaseRevokeRequest:
-		maps.DeleteFunc(l.leased, func(_ string, k *leased) bool { return k.lease == r.GetID() && !strings.Contains(failure, "not found") })
-	}
+func (l *Log) deleted(r Range) {
+	maps.DeleteFunc(l.keys, func(key string, _ *leasedKey) bool { return r.Has(key) })
 }
 
-// similar says whether two keys differ in only one segment of their paths.
-func similar(a, b string) bool {
-	x, restA, _ := strings.Cut(a, "/")
-	y, restB, _ := strings.Cut(b, "/")
-	return restA == restB || x == y && similar(restA, restB)
+func (l *Log) revoked(id int64) {
+	maps.DeleteFunc(l.keys, func(_ string, k *leasedKey) bool { return k.lease == l.leases[id] })
+	delete(l.leases, id)
+}
+
+// Unrenewed returns the keys under leases that the client has never renewed.
+func (l *Log) Unrenewed() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(l.keys)), func(key string) bool { return l.keys[key].kept })
+}
+
+// Leased reports whether the client has a key under a lease.
+func (l *Log) Leased() bool { return len(l.keys) > 0 }
+
+// Kept returns the keys that must exist now, such as registrations and locks. wrong is when something was wrong.
+func (l *Log) Kept(wrong trouble.Spans) (kept []string) {
+	keys := slices.Sorted(maps.Keys(l.keys))
+	var standIns []string // new keys whose first renewal is not due yet
+	for _, key := range keys {
+		k := l.keys[key]
+		if !k.kept {
+			continue
+		}
+		due := k.lease.due()
+		if due >= l.now {
+			kept = append(kept, key)
+			continue
+		}
+		if !k.lease.lost && l.renewsAnother(k.lease) && !wrong.Meet(trouble.Span{From: k.lease.last, To: due}) {
+			delete(l.keys, key)
+			continue
+		}
+		i := slices.IndexFunc(keys, func(other string) bool { return l.replaces(l.keys[other], k) && !slices.Contains(standIns, other) })
+		switch {
+		case i < 0:
+			kept = append(kept, key)
+		case l.keys[keys[i]].kept:
+			l.keys[keys[i]].spare = false
+			delete(l.keys, key)
+		default:
+			standIns = append(standIns, keys[i])
+		}
+	}
+	return append(kept, standIns...)
+}
+
+// renewsAnother reports whether the client has renewed another lease since this one became overdue, or keeps a key whose lease is not.
+func (l *Log) renewsAnother(than *lease) bool {
+	for _, other := range l.leases {
+		if other.renewals > 0 && other.last > than.due() {
+			return true
+		}
+	}
+	for _, k := range l.keys {
+		if k.kept && k.lease.due() >= l.now {
+			return true
+		}
+	}
+	return false
+}
+
+// replaces reports whether a key can take the place of an old one. Until its lease is renewed, only the same TTL tells it from a key that
+// is meant to expire.
+func (l *Log) replaces(k, old *leasedKey) bool {
+	const overlap = time.Second // the old lease may get a last renewal after the new key was put
+	return k != nil && k.spare && k.lease != old.lease && k.added >= old.lease.last-overlap && k.lease.due() >= l.now &&
+		(k.kept || k.lease.ttl == old.lease.ttl)
 }

@@ -8,12 +8,10 @@ package told
 import (
 	"math"
 	"slices"
-	"sort"
 	"strings"
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/shown"
-	"github.com/stormwatch/stormwatch/harness/internal/trouble"
 )
 
 // Log is what one cluster has told one manager. A manager's processes are numbered from 1 in the order in which they appear; 0 stands for
@@ -21,16 +19,20 @@ import (
 type Log struct {
 	Updates  []Update // in the order of their arrival
 	Follows  []Following
+	Starts   []Start
 	Refusals []Refusal
+	Uses     []Use
 	Heard    time.Duration // when the last watch was created, or the last request answered
 
 	now      time.Duration
 	learning bool
+	faults   int           // how many faults have begun
+	changed  time.Duration // when the client last did something new, see Settled
 	watches  map[reader]*watches
 	reads    map[reader]*reads
-	leased   map[string]*leased
-	renewal  int64 // the lease that was renewed last
-	dialed   map[string]bool
+	keys     map[string]*leasedKey
+	leases   map[int64]*lease
+	used     map[string]int // by member, the value of faults at its last use
 }
 
 // Range is a range of keys as in etcd: an empty End means one key, and a zero byte means all keys from Key on.
@@ -54,6 +56,33 @@ type Update struct {
 	At       time.Duration
 	Process  int
 	Revision int64
+	Source   Source
+}
+
+// Source is the kind of response that carried an update.
+type Source int
+
+const (
+	// Read delivers every revision up to its own.
+	Read Source = iota
+	// KeysOnly is a read without values. It serves only a process that polls the range in the same way.
+	KeysOnly
+	// Event delivers only its own revision.
+	Event
+)
+
+// Start is the creation of a watch, and the first revision that it delivers. FromNow means that the client asked for no revision.
+type Start struct {
+	Range
+	At       time.Duration
+	Revision int64
+	FromNow  bool
+}
+
+// Use is the first time, after a fault began, that the client dialed a member or sent it something.
+type Use struct {
+	Member string
+	At     time.Duration
 }
 
 // Following is a period in which a process watched or polled a range.
@@ -65,7 +94,9 @@ type Following struct {
 	From, To time.Duration
 	Lost     bool
 	Every    time.Duration // the longest interval between two polls; zero for a watch
-	Next     int           // the index of the next period in which the process watched this range; zero if there is none
+	Learning time.Duration // how long the process had polled before that was recognized at From
+	KeysOnly bool          // it polls without values
+	Next     int           // the index of the next period in which the process followed this range; zero if there is none
 }
 
 // Refusal is a request that etcd has refused, and would refuse again.
@@ -86,49 +117,30 @@ type Write struct {
 
 // Copy returns a copy of the exported fields.
 func (l *Log) Copy() *Log {
-	return &Log{Updates: slices.Clip(l.Updates), Follows: slices.Clone(l.Follows), Refusals: slices.Clip(l.Refusals)}
-}
-
-// First returns when a write, or a later one, first reached any process.
-func (l *Log) First(w Write) time.Duration { return l.first(w, Following{}) }
-
-func (l *Log) first(w Write, f Following) time.Duration {
-	for _, u := range l.Updates[sort.Search(len(l.Updates), func(i int) bool { return l.Updates[i].At >= w.Begun }):] {
-		same := f.Process == u.Process || f.Process == 0 || u.Process == 0 || f.Heirs > 0 && u.Process >= f.Heirs
-		if same && u.Revision >= w.Revision && u.Has(w.Key) {
-			return u.At
-		}
+	return &Log{
+		Updates: slices.Clip(l.Updates), Follows: slices.Clone(l.Follows), Starts: slices.Clip(l.Starts), Refusals: slices.Clip(l.Refusals),
+		Uses: slices.Clip(l.Uses),
 	}
-	return Never
 }
 
-// Reached returns when a write had reached all processes that follow its key, and whether there are any. A process that stops watching or
-// polling while nothing is wrong does so on purpose, and needs no updates from then on. wrong returns when something was wrong.
-func (l *Log) Reached(w Write, wrong func() trouble.Spans) (at time.Duration, followed bool) {
-	for _, f := range l.Follows {
-		if w.Key == "" || !f.Has(w.Key) || f.From > w.Begun || f.Next > 0 && l.Follows[f.Next].From <= w.Begun {
-			continue
-		}
-		done := l.first(w, f)
-		for ; f.To < done; f = l.Follows[f.Next] {
-			if !f.Lost && !wrong().Hold(f.To+1) { // a watch may end at the very instant at which a fault begins
-				done = f.To
-			}
-			if f.Next == 0 {
-				break
-			}
-		}
-		at, followed = max(at, done), followed || done >= w.Begun
-	}
-	return at, followed
-}
-
-// Followed returns the ranges that the client follows or has followed, each once.
+// Followed returns the ranges that the client follows now, then those that it has followed, the latest first. Each appears once.
 func (l *Log) Followed() (ranges []Range) {
-	seen := map[Range]bool{}
+	ranges, seen := l.Open(), map[Range]bool{}
+	for _, f := range slices.Backward(l.Follows) {
+		ranges = append(ranges, f.Range)
+	}
+	return slices.DeleteFunc(ranges, func(r Range) bool {
+		again := seen[r]
+		seen[r] = true
+		return again
+	})
+}
+
+// Open returns the ranges with an open watch, or a poll that is not overdue.
+func (l *Log) Open() (ranges []Range) {
 	for _, f := range l.Follows {
-		if !seen[f.Range] {
-			seen[f.Range], ranges = true, append(ranges, f.Range)
+		if f.To > l.now {
+			ranges = append(ranges, f.Range)
 		}
 	}
 	return ranges

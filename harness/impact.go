@@ -1,0 +1,145 @@
+package harness
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/stormwatch/stormwatch/harness/internal/kinds"
+	"github.com/stormwatch/stormwatch/harness/internal/managers"
+	"github.com/stormwatch/stormwatch/harness/internal/run"
+	"github.com/stormwatch/stormwatch/harness/internal/told"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// A run has three results: a fault hit the manager and it coped, a fault hit it and it did not, or nothing put it to the test. This file
+// tells the third from the first.
+
+// untested records why the run has not tested the manager.
+func (w *World) untested(format string, args ...any) {
+	w.expect(run.Expectation(run.Impact, "", record.NotAsked, format, args...))
+}
+
+// noteUntestable records what cannot be checked about a manager that has just become ready. If that leaves the scenario nothing to test in
+// a program, it ends the scenario.
+func (w *World) noteUntestable(m *managers.Manager) {
+	viewed := false
+	for _, c := range w.clusters {
+		if !m.Has(c) {
+			continue
+		}
+		viewed = viewed || w.managers.NoView(c) == ""
+		if !w.managers.Viewless.Load() {
+			continue
+		}
+		if prefixes := m.Unchecked(c); len(prefixes) > 0 {
+			w.expect(run.Expectation(run.Fresh, c.Name(), record.NotAsked, "under %s in %s there is no key without a lease that could be "+
+				"updated; add one that the client accepts, with --keys", told.List(prefixes), c))
+		}
+	}
+	why, leased := w.managers.Unexpiring, w.Timing().LeaseTTL > 0
+	switch {
+	case w.candidate.exec == nil || leased || !w.scenario.Leases && (viewed || why == ""):
+		if why != "" {
+			w.expect(run.Expectation(run.Owner, "", record.NotAsked, "%s", why))
+		}
+		return
+	case why == "":
+		why = "the scenario is about leases, and the program keeps no key under one"
+	}
+	if w.untested("%s", why); w.scenario.SkipUntested {
+		w.Abort(run.ErrOver)
+	}
+}
+
+// noteUnreachable reports whether a fault has left a program no member to turn to, and if so records that its recovery is untested.
+func (i *Injection) noteUnreachable(c *Cluster) bool {
+	w := i.world
+	if !w.onWire() || i.healed || !w.Lost(c, record.LostReach) {
+		return false
+	}
+	w.untested("%s left the client no endpoint that works, so it could only recover after the fault", i)
+	return true
+}
+
+// skipUntested turns a pass into a skip if the run has tested nothing: the scenario found that, or no fault hit the manager directly.
+func (r *Result) skipUntested() {
+	if r.Outcome != record.Passed && r.Outcome != record.NotAsked || len(r.Verdicts) == 0 {
+		return
+	}
+	if i := slices.IndexFunc(r.Record.Checks, func(e record.Expectation) bool { return e.Oracle == run.Impact.String() }); i >= 0 {
+		r.Outcome, r.Cause = record.NotAsked, r.Record.Checks[i].Evidence
+		return
+	}
+	faults := faultsAfterStart(r.Record)
+	if len(faults) == 0 || slices.ContainsFunc(faults, func(f record.Fault) bool { return missed(r.Record, f) == "" }) {
+		return
+	}
+	r.Outcome, r.Cause = record.NotAsked, fmt.Sprintf("%s tested nothing: %s", faults[0].Text, missed(r.Record, faults[0]))
+	if !slices.ContainsFunc(r.Verdicts, func(v record.Verdict) bool { return v.Oracle == run.Impact.String() }) {
+		r.Verdicts = append(r.Verdicts, record.Verdict{Oracle: run.Impact.String(), Outcome: record.NotAsked, Evidence: r.Cause})
+	}
+}
+
+// idleFaults returns a verdict that names the faults that touched nothing, if there are any. A fault on the leader touches every client of
+// its cluster, unless it affects only the leader's own clients.
+func idleFaults(rec *record.Record) []record.Verdict {
+	var idle []string
+	for _, f := range faultsAfterStart(rec) {
+		why := missed(rec, f)
+		leader := slices.Contains(f.Hurt(), rec.LeaderAt(f.Scope.Cluster, f.From)) && kinds.Of(f.Name).Cripples != kinds.NoMember
+		if text := f.Text + " touched nothing: " + why; why != "" && !(leader && manages(rec, f)) && !slices.Contains(idle, text) {
+			idle = append(idle, text)
+		}
+	}
+	if len(idle) == 0 {
+		return nil
+	}
+	return []record.Verdict{{Oracle: run.Impact.String(), Outcome: record.NotAsked, Evidence: strings.Join(idle, "; ")}}
+}
+
+func faultsAfterStart(rec *record.Record) []record.Fault {
+	return slices.DeleteFunc(slices.Clone(rec.Faults), func(f record.Fault) bool {
+		return rec.ManagerStart < 0 || rec.Ended(f.To) < rec.ManagerStart
+	})
+}
+
+// missed says why a fault hit nothing that any manager was using; empty if it hit something.
+func missed(rec *record.Record, f record.Fault) string {
+	if slices.ContainsFunc(rec.Others, func(other *record.Record) bool { return missed(other, f) == "" }) {
+		return ""
+	}
+	kind, cluster, to := kinds.Of(f.Name), f.Scope.Cluster, rec.Ended(f.To)
+	on := func(c, member string) bool { return c == cluster && slices.Contains(f.Hurt(), member) }
+	members := strings.Join(f.Hurt(), ", ")
+	switch {
+	case cluster == "" || rec.Replica: // it hits the manager itself, or what its API server depends on
+		return ""
+	case !manages(rec, f):
+		return "the client was not using " + cluster
+	case kind.Is(kinds.Leases) && !slices.ContainsFunc(rec.Leases, func(l record.Lease) bool { return l.Cluster == cluster && l.At <= to }):
+		return "the client had no lease"
+	case kind.Is(kinds.Wide) || strings.HasPrefix(kind.Arguments, "CLUSTER") || members == "":
+		return ""
+	case slices.ContainsFunc(rec.Watches, func(w record.Watch) bool {
+		return on(w.Cluster, w.Member) && w.Opened <= to && rec.Ended(w.Closed) >= f.From
+	}):
+		return ""
+	case kind.Is(kinds.Watches):
+		return "the client had no watch on " + members
+	case rec.Told[cluster] != nil && slices.ContainsFunc(rec.Told[cluster].Uses, func(u told.Use) bool {
+		return on(cluster, u.Member) && f.From <= u.At && u.At <= to
+	}), slices.ContainsFunc(rec.Connections, func(c record.Connection) bool {
+		return on(c.Cluster, c.Member) && c.Opened < f.From && f.From <= c.Closed && c.Closed <= to
+	}):
+		return ""
+	}
+	return "the client was not using " + members
+}
+
+// manages reports whether the manager had a fault's cluster during the fault.
+func manages(rec *record.Record, f record.Fault) bool {
+	return slices.ContainsFunc(rec.Tenures, func(t record.Tenure) bool {
+		return t.Cluster == f.Scope.Cluster && t.From <= rec.Ended(f.To) && f.From <= rec.Ended(t.To)
+	})
+}

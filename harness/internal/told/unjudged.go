@@ -1,0 +1,36 @@
+package told
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+)
+
+// Unjudged says why a client that follows no key with updates and keeps no key cannot be judged, and which flag helps a program. barred
+// says that the harness refuses connections to a member.
+func (l *Log) Unjudged(barred func(member string) bool) (why, flag string) {
+	const ask = "If it reads on demand, add --ask with a command that sends it a request"
+	var read []Range
+	for r := range l.reads {
+		read = append(read, r.Range)
+	}
+	dialed := slices.Collect(maps.Keys(l.used))
+	switch unrenewed := l.Unrenewed(); {
+	case len(dialed) == 0:
+		return "it has not connected to etcd", "Pass it {alpha} for URLs, or {alpha.hosts} for host:port. " + ask
+	case len(dialed) == 1 && barred(dialed[0]):
+		return "it has tried only one endpoint, which the scenario had closed", "If it uses only one, add --one-endpoint"
+	case len(l.Refusals) > 0:
+		return fmt.Sprintf("etcd has refused its %s request: %s", l.Refusals[0].Method, l.Refusals[0].Why), "Fix that first"
+	case len(l.Follows) > 0:
+		return "it follows " + List(l.Followed()) + ", where there is no key without a lease that could be updated",
+			"Add keys with --keys FILE, which takes the output of etcdctl get --prefix PREFIX -w json"
+	case len(unrenewed) > 0:
+		return fmt.Sprintf("it has put %s under a lease that it does not renew", Range{Key: unrenewed[0]}),
+			"If it renews later, raise --ready-within"
+	case len(read) > 0:
+		return "it has read " + List(read) + ", but neither watches nor polls it",
+			ask + "; if it polls slowly, give the interval with --poll"
+	}
+	return "it has read no range of keys (counts and selections are ignored)", ask
+}

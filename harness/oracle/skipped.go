@@ -1,0 +1,94 @@
+package oracle
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/internal/shown"
+	"github.com/stormwatch/stormwatch/harness/internal/told"
+	"github.com/stormwatch/stormwatch/harness/internal/trouble"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// gap is a series of updates that one watch has left out, and that the manager did not make up for in time.
+type gap struct {
+	start   told.Start // zero if no watch began after them
+	updates []record.Commit
+	at, to  time.Duration // when the first had been missing for too long, and until when it was missing
+}
+
+// judgeDeliveries requires that a manager without a view reads a key again if a watch has skipped one of its updates. A skipped update may
+// be as old as one that is late.
+func (o NothingLost) judgeDeliveries(m *manager) record.Verdict {
+	if !m.followsFrom(0) || m.unfollowed() {
+		return notAsked(o, "the client followed no key that could be updated")
+	}
+	var wrong []violation
+	for _, t := range m.tenures {
+		for _, g := range t.gaps() {
+			wrong = append(wrong, violation{
+				cluster: t.cluster, at: g.at, text: g.describe(m), where: m.Situation(t.cluster, g.updates[0].At),
+				wrong: &record.Wrong{Cluster: t.cluster, From: g.at, To: g.to, What: "missed updates"},
+			})
+		}
+	}
+	if len(wrong) == 0 {
+		return passed(o, "no update of %s was skipped", m.followed())
+	}
+	v := worstOf(o, m, wrong)
+	v.Evidence += cure(missedUpdates)
+	return v
+}
+
+func (t *tenure) gaps() (gaps []gap) {
+	log := t.Told[t.cluster]
+	if log == nil {
+		return nil
+	}
+	deliveries := log.Deliveries(t.To, func() trouble.Spans { return t.wrong })
+	for i := range t.Commits {
+		c := &t.Commits[i]
+		if c.Cluster != t.cluster || c.Begun < t.From || c.Revision == 0 {
+			continue
+		}
+		write := told.Write{Key: c.Key, Revision: c.Revision, Begun: c.Begun}
+		from, to, skipped := deliveries.Skipped(write)
+		if !skipped {
+			continue
+		}
+		for _, r := range t.Restores {
+			if r.Cluster == t.cluster && r.At >= c.At {
+				to = min(to, r.At) // it is undone
+			}
+		}
+		// A client may open its watch first and read afterwards.
+		missing, f := segment{from: from + t.Bounds().Usual(), to: min(to, t.To), origin: c.At, what: (*unseen)(c)}, findings{}
+		if f.judge(t, []segment{missing}, t.limit); f.broken == 0 {
+			continue
+		}
+		start, _ := log.StartAfter(write)
+		if same := slices.IndexFunc(gaps, func(g gap) bool { return g.start == start }); same >= 0 {
+			gaps[same].updates = append(gaps[same].updates, *c)
+		} else {
+			gaps = append(gaps, gap{start, []record.Commit{*c}, f.longest.at, missing.to})
+		}
+	}
+	return gaps
+}
+
+func (g gap) describe(m *manager) string {
+	first, last := g.updates[0], g.updates[len(g.updates)-1]
+	revisions := fmt.Sprintf("revisions %d to %d", first.Revision, last.Revision)
+	if first.Revision == last.Revision {
+		revisions = fmt.Sprintf("revision %d", first.Revision)
+	}
+	text := fmt.Sprintf("missed updates; it never got %s of %s, committed from %s on", revisions, shown.Value(first.Key), record.Stamp(first.At))
+	if g.start != (told.Start{}) {
+		text += fmt.Sprintf("\nits new watch of %s began at revision %d, at %s", g.start.Range, g.start.Revision, record.Stamp(g.start.At))
+		if g.start.FromNow {
+			text += ", since it asked for no start revision"
+		}
+	}
+	return text + fmt.Sprintf("\nit received later events, but had not read the key again until %s", m.stamp(g.to))
+}

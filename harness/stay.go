@@ -1,0 +1,108 @@
+package harness
+
+import (
+	"slices"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/internal/managers"
+	"github.com/stormwatch/stormwatch/harness/oracle"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// onWire reports whether only the wire shows how the manager copes: it is a program, or Go code without a view. A controller has no
+// connection to etcd.
+func (w *World) onWire() bool {
+	return (w.candidate.exec != nil || w.candidate.viewless) && !w.managers.Noted()
+}
+
+// hold keeps a fault active until the manager has shown that it copes, or its time is up. A manager without a view has to get an update
+// or keep a key for that; otherwise the fault has tested nothing.
+func (i *Injection) hold(c *Cluster) {
+	w, m := i.world, i.world.managers.First()
+	busy := func() bool {
+		return !w.managers.Viewless.Load() || !m.Has(c) || len(w.managers.OwnKeys(c)) > 0 || m.Updated(c, i.held)
+	}
+	w.stay()
+	if !busy() && w.await(dueBy(m.Recorder, c)-w.Elapsed(), busy) {
+		w.stay()
+	}
+	if !i.noteUnreachable(c) && !busy() {
+		w.untested("after %s began, the client kept no key in %s and got no update, nor did it have to", i, c)
+	}
+}
+
+// stay extends the run until delayed problems have had time to show, for at most Timing.Stay:
+//
+//	stay begins ──── Bounds.Round ────┬─ each own key exists, its lease was renewed ──► over
+//	                                  └─ else: continues until they do, or Timing.Stay is over
+//
+// After one round, each of the manager's recurring tasks has run once. Only a lease that is not renewed takes longer: it expires a TTL
+// later, and the key must be back one refresh after that. So a run waits for a lease only if it may expire.
+//
+// A previously claimed thing may have no owner by then. If so, the run continues until it has one, or has had none for too long.
+func (w *World) stay() {
+	if m := w.managers.First(); m != nil && w.managers.Viewless.Load() && w.Timing().LeaseTTL == 0 {
+		w.must(m.LearnTTL()) // it may have registered late
+	}
+	began := w.Elapsed()
+	w.Pass(min(w.Timing().Stay, w.Bounds().Round()))
+	until := began + w.Timing().Stay
+	for w.Elapsed() < until && slices.ContainsFunc(w.clusters, func(c *Cluster) bool { return !w.managers.Renewed(c, began) }) {
+		w.Pass(min(until-w.Elapsed(), w.Timing().Election))
+	}
+	for _, c := range w.clusters {
+		if w.onWire() { // Stay is zero in real time
+			w.awaitRenewals(c, began)
+		}
+		w.awaitUnlessFailed(w.takeover(c), func() bool { return !w.managers.Abandoned(c) })
+	}
+}
+
+// awaitRenewals waits until the managers' keys exist in a cluster, and each lease was renewed after since. A key exists for as long as its
+// lease lives, so it may take until then to see that renewals have stopped.
+func (w *World) awaitRenewals(c *Cluster, since time.Duration) {
+	if len(w.managers.OwnKeys(c))+len(w.managers.Workload.Things) == 0 {
+		return
+	}
+	w.run.Recorder.Look(func(r *record.Record) {
+		for _, f := range r.FaultsOn(c.Name()) {
+			if f.To < 0 { // a leader that is cut off still answers renewals for a few election timeouts
+				since = max(since, f.From+5*r.Timing.Election)
+			}
+		}
+	})
+	due, b := dueBy(w.run.Recorder, c), w.Bounds()
+	w.awaitUnlessFailed(due+b.Expiry()+b.Registered()-w.Elapsed(), func() bool {
+		return w.managers.Renewed(c, since) || w.Elapsed() > due && w.Lost(c, record.LostReach)
+	})
+}
+
+// awaitSuspicions extends the run while the wire shows something that is a bug if it lasts: a skipped update, or an extra watch.
+func (w *World) awaitSuspicions() {
+	for _, m := range w.managers.Running() {
+		for _, c := range w.clusters {
+			if w.onWire() && m.Has(c) {
+				limit := max(0, dueBy(m.Recorder, c)-w.Elapsed()) + w.Bounds().Attach() + w.Bounds().Usual()
+				w.awaitUnlessFailed(limit, func() bool { return !m.Skipped(c) && !m.ExtraWatches(c) })
+			}
+		}
+	}
+}
+
+// awaitUnlessFailed is await for a wait that only gives the checks something to find. For a manager on the wire, it ends early once they
+// have found something. A finding counts when the control client's requests from that time are over, since they may still excuse it.
+func (w *World) awaitUnlessFailed(within time.Duration, holds func() bool) {
+	next := w.Elapsed()
+	w.await(within, func() bool {
+		now := w.Elapsed()
+		if held := holds(); held || !w.onWire() || now < next {
+			return held
+		}
+		next = now + w.Timing().Election
+		verdicts := oracle.JudgeBy(w.run.Recorder.Until(now),
+			oracle.Freshness{}, oracle.NothingLost{}, oracle.OwnKeys{}, oracle.OneOwner{}, oracle.Leaks{})
+		return slices.ContainsFunc(verdicts, func(v record.Verdict) bool {
+			return v.Outcome == record.Failed && v.At+managers.Answered(w.Timing()) < now
+		})
+	})
+}
