@@ -7,7 +7,7 @@ OVERLAY := $(BUILD)/overlay/overlay.json
 # Packages with goroutines of our own on real sockets, disks and clocks, where the race detector finds what virtual time cannot show.
 RACE := ./harness/embedded ./harness/process ./harness/internal/guardian ./harness/point ./harness/link ./harness/rpc ./harness/record ./manager/...
 
-.PHONY: help upgrade-etcd records test-guard test-processes test-old-etcd test-programs test-kubernetes test-alert test-patroni run matrix docs test test-all test-first-half test-second-half test-wild race race-all lint bench replay-build release test-replay test-replay-module newest-go test-replay-soak night
+.PHONY: help upgrade-etcd records test-guard test-processes test-old-etcd test-programs test-bugs test-kubernetes test-alert test-patroni run matrix docs test test-all test-first-half test-second-half test-wild race race-all lint bench replay-build release test-replay test-replay-module newest-go test-replay-soak night
 
 run: ## the main job: every scenario on both engines against the reference manager
 	go run ./cmd/stormwatch run --engine all
@@ -46,7 +46,7 @@ test: ## all tests except the nightly ones, including the separate examples modu
 	@echo "This takes about seven minutes on two cores. go test prints the results in package order, so the first ones take a while."
 	go test -p $(AT_ONCE) -timeout 30m $(LONGEST) ./...
 	cd examples && go test ./discovery/... -run '/($(FEW))'
-	cd examples && go test -parallel 4 ./lab ./proxy
+	cd examples && go test -parallel 4 ./bugs ./lab ./proxy
 
 # twice runs tests, and judges their runs again by what etcd told each client. That must not fail a client whose own view was fresh.
 twice = kept=$$(mktemp -d) && STORMWATCH_KEEP=$$kept $(1) && go run ./internal/rejudge -told $$kept && rm -r $$kept
@@ -71,6 +71,10 @@ test-wild: ## tests of widely used libraries: examples/wild
 test-programs: ## real programs in other languages: examples/programs. The first run installs them
 	examples/programs/install
 	$(call twice,go test -timeout 20m ./cmd/stormwatch -run TestTheTrackRecordSaysWhatProgramsInOtherLanguagesFail -count 1 -programs)
+
+test-bugs: ## how many reported bugs the default run catches: examples/bugs. It takes half an hour; BUGS='dead-lease|one-member' selects
+	go build -o $(BUILD)/bugs/stormwatch ./cmd/stormwatch
+	go -C examples/bugs test -count 1 -timeout 2h -parallel 2 -run 'TestDefaultRun/($(BUGS))' -stormwatch $(abspath $(BUILD))/bugs/stormwatch
 
 KUBERNETES := $(abspath $(BUILD))/kubernetes
 KUBEBUILDER_ASSETS ?= $(KUBERNETES)
@@ -179,6 +183,7 @@ NIGHT += test-all    # a mistake that shows late, with another workload or anoth
 NIGHT += race        # a data race, which three minutes per change would rarely find
 NIGHT += test-wild   # a row of the track record that no longer holds for its library; Kubernetes' modules take minutes to build
 NIGHT += test-programs # the same for a program in another language; each runs in real time for up to a minute
+NIGHT += test-bugs   # a reported bug that the default run no longer catches, and a correct program that it accuses
 NIGHT += test-patroni # the same for a database that people trust with their data
 NIGHT += test-kubernetes # a verdict that only a real API server shows to be wrong
 NIGHT += test-alert  # a rule that Prometheus no longer accepts
@@ -187,7 +192,7 @@ NIGHT += test-replay-module # a seed that replays here but not in a user's modul
 NIGHT += release     # a program that no longer builds for another system; the first time takes ten minutes
 NIGHT += test-old-etcd # a bug of etcd that a test no longer shows on the version that has it
 
-night: ## all of that, on two cores in half an hour or so; a step that fails does not keep the others from running
+night: ## all of that, on two cores in an hour or so; a step that fails does not keep the others from running
 	@failed=; for step in $(NIGHT); do \
 		echo "== make $$step, $$(date +%T)"; $(MAKE) $$step || failed="$$failed $$step"; \
 	done; \

@@ -1,0 +1,25 @@
+package main
+
+import (
+	"context"
+	"time"
+)
+
+// leaksWatches reads the settings, waits for a change, and reads them again. The bug: the watch of each wait stays open.
+func leaksWatches(e *etcd, bug bool) {
+	e.repeat(0, func(ctx context.Context) error {
+		if err := e.read(ctx); err != nil {
+			return err
+		}
+		wait, cancel := context.WithCancel(context.Background())
+		defer time.AfterFunc(silence, cancel).Stop()
+		response, open := <-e.watch(wait)
+		if !bug {
+			cancel()
+		}
+		if !open {
+			return errSilent
+		}
+		return response.Err()
+	})
+}

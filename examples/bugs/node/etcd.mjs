@@ -1,0 +1,91 @@
+// What the Node programs share: a client of etcd's JSON API. Their arguments are bug|fixed URL,URL,...
+import http from 'node:http'
+import { setTimeout as sleep } from 'node:timers/promises'
+
+const [, program, twin, urls] = process.argv
+if (!['bug', 'fixed'].includes(twin) || !urls) {
+  console.error(`usage: ${program} bug|fixed URL,URL,...`)
+  process.exit(2)
+}
+
+export const BUG = twin === 'bug'
+export const TIMEOUT = 2, SILENCE = 4, TTL = 10 // seconds
+export const settings = new Map()
+export const encode = text => Buffer.from(text).toString('base64')
+export const now = () => performance.now() / 1000
+
+// Compacted says that the revision that a watch needs is gone.
+export class Compacted extends Error {}
+
+const members = urls.split(',') // the first is in use
+const prefix = { key: encode('/app/'), range_end: encode('/app0') }
+
+// stream yields the messages of a response. Each may take timeout seconds; 0 is no limit.
+async function* stream(path, body, timeout) {
+  const request = http.request(`${members[0]}/v3/${path}`, { method: 'POST', agent: false, timeout: timeout * 1000 })
+  request.on('timeout', () => request.destroy(new Error('timed out')))
+  try {
+    const response = await new Promise((resolve, reject) => request.on('response', resolve).on('error', reject).end(JSON.stringify(body)))
+    const parse = line => {
+      const message = JSON.parse(line)
+      if (response.statusCode !== 200 || message.error) throw new Error(line)
+      return message.result ?? message
+    }
+    let rest = ''
+    for await (const chunk of response.setEncoding('utf8')) {
+      const lines = (rest + chunk).split('\n')
+      rest = lines.pop()
+      for (const line of lines) yield parse(line)
+    }
+    if (rest) yield parse(rest)
+    throw new Error('the response ended')
+  } finally {
+    request.destroy()
+  }
+}
+
+export async function call(path, body, timeout = TIMEOUT) {
+  for await (const message of stream(path, body, timeout)) return message
+}
+
+// read replaces the settings, and returns their revision.
+export async function read() {
+  const { header, kvs = [] } = await call('kv/range', prefix)
+  settings.clear()
+  for (const kv of kvs) settings.set(kv.key, kv.value)
+  return Number(header.revision)
+}
+
+// watch yields the responses that have events, from revision start on. It only ends with an exception.
+export async function* watch(start, silence = SILENCE) {
+  for await (const response of stream('watch', { create_request: { ...prefix, start_revision: start } }, silence)) {
+    if (response.canceled) throw response.compact_revision ? new Compacted('compacted') : new Error(response.cancel_reason)
+    if (response.events) yield response
+  }
+}
+
+export function apply(events) {
+  for (const { type, kv } of events) {
+    if (type === 'DELETE') settings.delete(kv.key)
+    else settings.set(kv.key, kv.value)
+  }
+}
+
+export const grant = async timeout => (await call('lease/grant', { TTL }, timeout)).ID
+
+// renew reports whether the lease still exists.
+export const renew = async ID => 'TTL' in await call('lease/keepalive', { ID })
+
+// repeat calls step for ever, every interval seconds. After a failure it pauses, and moves to the next member.
+export async function repeat(step, { interval = 0, pause = 0.25 } = {}) {
+  for (;;) {
+    try {
+      await step()
+      await sleep(interval * 1000)
+    } catch (error) {
+      console.error(members[0], error.message)
+      members.push(members.shift())
+      if (pause) await sleep(pause * 1000)
+    }
+  }
+}

@@ -1,0 +1,90 @@
+"""What the Python programs share: a client of etcd's JSON API. Their arguments are bug|fixed URL,URL,... [USER PASSWORD]."""
+import base64, contextlib, http.client, json, sys, time, urllib.parse
+
+if len(sys.argv) < 3 or sys.argv[1] not in ("bug", "fixed"):
+    sys.exit(f"usage: {sys.argv[0]} bug|fixed URL,URL,... [USER PASSWORD]")
+
+BUG = sys.argv[1] == "bug"
+TIMEOUT, SILENCE, TTL = 2, 4, 10  # seconds
+members = sys.argv[2].split(",")  # the first is in use
+headers = {}
+settings = {}
+
+
+class Refused(Exception):
+    """etcd answered with an error."""
+
+
+class Compacted(Refused):
+    """The revision that a watch needs is gone."""
+
+
+FAILURES = (OSError, ValueError, http.client.HTTPException, Refused)
+
+
+def encode(text):
+    return base64.b64encode(text.encode()).decode()
+
+
+PREFIX = {"key": encode("/app/"), "range_end": encode("/app0")}
+
+
+def stream(path, body, timeout):
+    """Yields the messages of a response. Each may take timeout seconds."""
+    connection = http.client.HTTPConnection(urllib.parse.urlsplit(members[0]).netloc, timeout=timeout)
+    with contextlib.closing(connection):
+        connection.request("POST", "/v3/" + path, json.dumps(body), headers)
+        with connection.getresponse() as response:
+            for line in response:
+                message = json.loads(line)
+                if response.status != 200 or "error" in message:
+                    raise Refused(message)
+                yield message.get("result", message)
+    raise ConnectionError("the response ended")
+
+
+def call(path, body):
+    return next(stream(path, body, TIMEOUT))
+
+
+def read():
+    """Replaces the settings, and returns their revision."""
+    response = call("kv/range", PREFIX)
+    settings.clear()
+    settings.update({kv["key"]: kv.get("value", "") for kv in response.get("kvs", [])})
+    return int(response["header"]["revision"])
+
+
+def watch(start):
+    """Applies updates from revision start on (0 is now), and yields each revision reached. It only ends with an exception."""
+    for response in stream("watch", {"create_request": {**PREFIX, "start_revision": start}}, SILENCE):
+        if response.get("canceled"):
+            raise Compacted(response) if "compact_revision" in response else Refused(response)
+        for event in response.get("events", []):
+            kv = event["kv"]
+            if event.get("type") == "DELETE":
+                settings.pop(kv["key"], None)
+            else:
+                settings[kv["key"]] = kv.get("value", "")
+            yield int(kv["mod_revision"])
+
+
+def follow(start):
+    for _ in watch(start):
+        pass
+
+
+def next_member():
+    members.append(members.pop(0))
+
+
+def repeat(step, interval=0, on_failure=next_member):
+    """Calls step for ever."""
+    while True:
+        try:
+            step()
+            time.sleep(interval)
+        except FAILURES as error:
+            print(members[0], repr(error), file=sys.stderr)
+            on_failure()
+            time.sleep(0.25)
