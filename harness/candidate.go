@@ -28,7 +28,8 @@ type Candidate struct {
 	// Streams is how many watches it keeps open on the same key, for example two if it watches each prefix on two members. Zero: as many as
 	// it had before the first fault.
 	Streams int
-	// NoCredentials means that it supports neither TLS nor passwords. Scenarios that require them are skipped.
+	// NoCredentials means that it supports neither TLS nor passwords. Scenarios that require them are skipped, unless a program's
+	// command names those credentials.
 	NoCredentials bool
 	// OneEndpoint means that it uses a single endpoint per cluster. It is given only one, and is not checked while that member cannot serve
 	// it.
@@ -163,8 +164,8 @@ func (c Candidate) timing(suggested bound.Timing) bound.Timing {
 
 // The functions below decide what a manager can be told about its clusters. Scenarios, schedules and their generators rely on them.
 
-// Told returns the clusters that a program's command line names. Such a program gets their endpoints at startup and nothing else: no other
-// cluster, reload, password or certificate. The result is empty for a manager that is told everything.
+// Told returns the clusters that a program's command line names. Such a program gets their endpoints and the credentials that it names at
+// startup, and nothing else: no other cluster, and no reload. The result is empty for a manager that is told everything.
 func (c Candidate) Told() []string {
 	if c.exec == nil {
 		return nil
@@ -184,12 +185,39 @@ func (c Candidate) untold(clusters []Spec) string {
 			return fmt.Sprintf("the command needs the cluster {%s}, and the scenario has only %s", name, strings.Join(names, ", "))
 		}
 	}
-	if c.NoCredentials && slices.ContainsFunc(clusters, func(s Spec) bool {
-		return (s.Auth || s.TLS) && (told == nil || slices.Contains(told, s.Name))
-	}) {
-		return "the scenario has a cluster that requires credentials, which the client does not support"
+	if !c.NoCredentials {
+		return ""
+	}
+	const unsupported = "the scenario has a cluster that requires credentials, which the client does not support"
+	for _, s := range clusters {
+		if told == nil && (s.Auth || s.TLS) {
+			return unsupported
+		}
+		if !slices.Contains(told, s.Name) {
+			continue
+		}
+		switch auth, tls := c.exec.Credentials(s.Name); {
+		case s.Auth && !auth:
+			return fmt.Sprintf("%s: add {%[2]s.user} and {%[2]s.password} to its command", unsupported, s.Name)
+		case s.TLS && !tls:
+			return fmt.Sprintf("%s: add {%[2]s.cacert}, {%[2]s.cert} and {%[2]s.key} to its command", unsupported, s.Name)
+		}
 	}
 	return ""
+}
+
+// secured returns the clusters with authentication or TLS turned on where a program's command names the credentials for it. The same
+// command then works in every scenario.
+func (c Candidate) secured(clusters []Spec) []Spec {
+	if c.exec == nil {
+		return clusters
+	}
+	clusters = slices.Clone(clusters)
+	for i, s := range clusters {
+		auth, tls := c.exec.Credentials(s.Name)
+		clusters[i].Auth, clusters[i].TLS = s.Auth || auth, s.TLS || tls
+	}
+	return clusters
 }
 
 // noReload returns why the manager cannot be reloaded, or "" if it can.

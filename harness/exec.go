@@ -28,6 +28,8 @@ type Exec struct {
 	// Command is the shell command that starts it. In Command, View and Ask, {alpha} expands to the comma-separated client URLs of cluster
 	// alpha, and {alpha.hosts} to the same as host:port; {port}, {port2}, {port3} and so on to free ports; and {number} to the manager's
 	// number, since a scenario may start a second one. If the command names no cluster, the program gets its clusters on standard input.
+	// {alpha.user} and {alpha.password} expand to a login, and turn on authentication for alpha in every scenario; {alpha.cacert},
+	// {alpha.cert} and {alpha.key} expand to the paths of PEM files, and turn on TLS.
 	// Empty: the program is already running, and the harness does not stop it.
 	Command string
 	// Dir is its working directory. Empty: the current directory.

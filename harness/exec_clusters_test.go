@@ -51,7 +51,7 @@ func TestWhatAProgramCannotBeToldIsNotAskedAtOnce(t *testing.T) {
 			continue
 		}
 		require.Equal(t, record.NotAsked, r.Outcome, r)
-		require.Equal(t, want, r.Cause)
+		require.Contains(t, r.Cause, want)
 		require.Zero(t, r.Virtual, "nothing was started")
 	}
 }

@@ -83,7 +83,7 @@ func newWorld(ctx context.Context, e Engine, s Scenario, c Candidate, o Options)
 	}
 	kinds, err := c.kinds(workload)
 	if c.exec != nil && err == nil {
-		_, err = c.exec.Ports()
+		err = c.exec.Check()
 	}
 	timing, kinds := stretched(c.timing(suggested), kinds)
 	if err := errors.Join(err, suggested.Check(), timing.Check(), checkSpecs(s.Clusters)); err != nil {
@@ -122,7 +122,7 @@ func newWorld(ctx context.Context, e Engine, s Scenario, c Candidate, o Options)
 		},
 	}
 	all.Viewless.Store(c.viewless)
-	for _, spec := range s.Clusters {
+	for _, spec := range c.secured(s.Clusters) {
 		all.Clusters = append(all.Clusters, cluster.New(r, all, workload, spec, suggested))
 		r.Recorder.Cluster(spec.Name, spec.Names())
 	}
@@ -156,6 +156,7 @@ func (w *World) open(e Engine, specs []Spec) error {
 	// A member that dies while it starts aborts the whole startup. Otherwise its engine would wait for it until the start times out.
 	ctx, giveUp := context.WithCancel(w.run.Context)
 	defer giveUp()
+	specs = w.candidate.secured(specs)
 	var starting errgroup.Group
 	for i, c := range w.clusters {
 		starting.Go(func() error {

@@ -106,7 +106,11 @@ func authTokenExpired(w *harness.World) {
 	w.Pass(w.Bounds().Calm()) // until its other watches are open too
 
 	expire := w.Inject(fault.ExpireTokens(alpha))
-	w.Pass(w.Bounds().Failover())
+	quiet := w.Bounds().Failover()
+	if _, err := w.Process(firstManager); err == nil { // a program runs in real time, and the crash tests its token anyway
+		quiet = w.Bounds().Calm()
+	}
+	w.Pass(quiet)
 	expire.RequireCalm("alpha", "beta") // open watches keep working
 
 	kill := w.Inject(fault.Kill(alpha.Leader()))

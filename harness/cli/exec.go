@@ -17,6 +17,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/internal/command"
 	"github.com/stormwatch/stormwatch/harness/internal/kube"
+	external "github.com/stormwatch/stormwatch/harness/internal/program"
 	"github.com/stormwatch/stormwatch/harness/schedule"
 )
 
@@ -34,7 +35,8 @@ type execFlags struct {
 func (p *execFlags) add(f *pflag.FlagSet) {
 	f.StringVar(&p.Command, "exec", "",
 		"the `command` that starts your program, unmodified and in any language; it may print a view, but does not have to. {alpha} "+
-			"becomes the URLs of cluster alpha, {alpha.hosts} the same as host:port, and {port}, {port2} and so on free ports")
+			"becomes the URLs of cluster alpha, {alpha.hosts} the same as host:port, and {port}, {port2} and so on free ports; "+
+			"{alpha.user}, {alpha.password}, {alpha.cacert}, {alpha.cert} and {alpha.key} become credentials, which alpha then requires")
 	f.StringVar(&p.keys, "keys", "",
 		"a `file` with the keys that the program needs: the output of etcdctl get -w json, or a JSON object of keys and values; "+
 			"- means standard input")
@@ -168,17 +170,14 @@ func (c noticed) Set(text string) error {
 
 // program returns the candidate for a program's name. The program will start in dir.
 func (c Catalogue) program(name, dir string) (harness.Candidate, error) {
-	p := execFlags{Exec: harness.Exec{Dir: dir}}
-	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
-	p.add(flags)
-	err := flags.Parse(command.Words(cmp.Or(c.typed[name], name)))
+	p, err := c.parseProgram(name)
 	if err == nil {
 		err = p.check()
 	}
 	if err != nil {
 		return harness.Candidate{}, err
 	}
-	p.resumed = c.typed[name] == ""
+	p.Dir, p.resumed = dir, c.typed[name] == ""
 	if p.Workloads, err = p.workloads(c.forPrograms(), c.keys); err != nil {
 		return harness.Candidate{}, err
 	}
@@ -227,7 +226,7 @@ func (p *execFlags) check() error {
 			"a program that is already running")
 	case p.View != "" && p.Ask != "":
 		return errors.New("--view and --ask cannot be combined")
-	case !p.Kubernetes && strings.Contains(p.Command, "{kubeconfig}"):
+	case !p.Kubernetes && strings.Contains(strings.ReplaceAll(p.Command, "${", ""), "{kubeconfig}"):
 		return errors.New("--exec: {kubeconfig} needs --kubernetes, which starts the API server")
 	case !p.Kubernetes && p.APIServer+p.CRDs+strings.Join(p.AnyReplica, "") != "":
 		return errors.New("--kube-apiserver, --crds and --any-replica need --kubernetes")
@@ -244,7 +243,23 @@ func (p *execFlags) check() error {
 			return fmt.Errorf("--any-replica %q: want an object as named in a verdict, such as 'ConfigMap default/heartbeat-*'", object)
 		}
 	}
+	if err := p.placeholders().Check(); err != nil {
+		return err
+	}
 	return checkURL(p.View)
+}
+
+// placeholders returns the part of the program's description that determines its placeholders.
+func (p *execFlags) placeholders() external.Exec {
+	return external.Exec{Command: p.Command, View: p.View, Ask: p.Ask, Kubernetes: p.Kubernetes}
+}
+
+// parseProgram returns the flags that a program's name stands for.
+func (c Catalogue) parseProgram(name string) (*execFlags, error) {
+	p := &execFlags{}
+	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
+	p.add(flags)
+	return p, flags.Parse(command.Words(cmp.Or(c.typed[name], name)))
 }
 
 // portPlace matches the placeholder for a free port.
@@ -310,7 +325,8 @@ func (c Catalogue) forPrograms() []*harness.Workload {
 	return c.workloads()
 }
 
-// usualFor returns the default scenarios that apply to a program with the given workload.
+// usualFor returns the default scenarios that apply to a program with the given workload. Those that need credentials apply only
+// if its command names them: a program that reads its clusters from standard input may ignore theirs.
 func (c Catalogue) usualFor(manager, workload string) (names []string, err error) {
 	m, err := c.candidate(manager)
 	if err != nil {
@@ -319,6 +335,14 @@ func (c Catalogue) usualFor(manager, workload string) (names []string, err error
 	owns := slices.ContainsFunc(m.Workloads, func(w *harness.Workload) bool {
 		return len(w.Things) > 0 && w.Name == cmp.Or(workload, m.Workloads[0].Name)
 	})
+	p, err := c.parseProgram(manager)
+	if err != nil {
+		return nil, err
+	}
+	lacksCredentials := func(s harness.Spec) bool {
+		auth, tls := p.placeholders().Credentials(s.Name)
+		return s.Auth && !auth || s.TLS && !tls
+	}
 	usual := c.ForPrograms
 	if len(c.ForControllers) > 0 && isController(manager) {
 		usual = c.ForControllers
@@ -328,7 +352,7 @@ func (c Catalogue) usualFor(manager, workload string) (names []string, err error
 		if err != nil {
 			return nil, err
 		}
-		if owns || !s.Owners {
+		if (owns || !s.Owners) && !slices.ContainsFunc(s.Clusters, lacksCredentials) {
 			names = append(names, name)
 		}
 	}

@@ -49,8 +49,8 @@ func word(others string) string {
 	return `((?:'[^']*'|\\')+|"(?:\\.|[^"\\$])(?:\\.|[^"\\])*"|(?:\\.|[^\s'"\\&;|$` + others + `])(?:\\.|[^\s'"\\&;|])*)`
 }
 
-// place matches our placeholders, such as {port}.
-var place = regexp.MustCompile(`\{[a-z][a-z0-9-]*(?:\.hosts)?\}`)
+// place matches our placeholders, such as {port} and {alpha.password}.
+var place = regexp.MustCompile(`\{[a-z][a-z0-9-]*(?:\.[a-z]+)?\}`)
 
 // setting matches an on/off value, as in --auth=true.
 var setting = regexp.MustCompile(`(?i)^(?:true|false|yes|no|on|off|none)$`)

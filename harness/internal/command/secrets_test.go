@@ -40,6 +40,7 @@ func TestACommandIsShownWithoutItsSecrets(t *testing.T) {
 		"http://127.0.0.1:{port}/view",
 		`docker run image:v1@sha256:0a1b --user "root:$PW" --user root:$PW root:${PW}@tcp(db)/x python3 -u client.py`,
 		"python3 -u client.py --user-url http://host:80 --user http://host:80 -url=host:80",
+		"etcdctl --user {alpha.user}:{alpha.password} --password={beta.password} http://{alpha.user}:{alpha.password}@{alpha.hosts}",
 		"client --auth=true --client-cert-auth false {alpha}",
 	} {
 		require.Equal(t, harmless, Hide(harmless))

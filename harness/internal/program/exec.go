@@ -70,6 +70,8 @@ func (e Exec) Ports() (ports []string, err error) {
 	return ports, nil
 }
 
+var withoutSchemes = strings.NewReplacer("http://", "", "https://", "")
+
 // filled returns the program with its placeholders filled in.
 func (e Exec) filled(number int, targets []cluster.Target, kubeconfig string) (Exec, error) {
 	ports, err := e.Ports()
@@ -87,7 +89,16 @@ func (e Exec) filled(number int, targets []cluster.Target, kubeconfig string) (E
 	}
 	for _, t := range targets {
 		urls := strings.Join(t.Endpoints, ",")
-		words = append(words, "{"+t.Cluster+"}", urls, "{"+t.Cluster+".hosts}", strings.ReplaceAll(urls, "http://", ""))
+		place := func(field string) string { return "{" + t.Cluster + "." + field + "}" }
+		words = append(words, "{"+t.Cluster+"}", urls, place("hosts"), withoutSchemes.Replace(urls))
+		words = append(words, place("user"), t.Username, place("password"), t.Password)
+		for i, field := range fileFields {
+			file, err := filepath.Abs(t.Files[i]) // the program may run in another directory
+			if err != nil {
+				return e, err
+			}
+			words = append(words, place(field), file)
+		}
 	}
 	fill := strings.NewReplacer(words...).Replace
 	e.Command, e.View, e.Ask = fill(e.Command), fill(e.View), fill(e.Ask)

@@ -1,0 +1,42 @@
+package cli
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/command"
+)
+
+func TestDefaultScenariosFollowTheNamedCredentials(t *testing.T) {
+	c := catalogue()
+	c.Scenarios = []harness.Scenario{
+		{Name: "plain", Clusters: []harness.Spec{{Name: "alpha"}}},
+		{Name: "auth", Clusters: []harness.Spec{{Name: "alpha", Auth: true}}},
+		{Name: "tls", Clusters: []harness.Spec{{Name: "alpha", TLS: true}}},
+	}
+	c.ForPrograms = []string{"plain", "auth", "tls"}
+	for line, want := range map[string][]string{
+		"x":         {"plain"},
+		"x {alpha}": {"plain"},
+		"x {alpha} --user {alpha.user}:{alpha.password}": {"plain", "auth"},
+		"x {alpha} {alpha.cert} {alpha.key}":             {"plain", "tls"},
+		"x {alpha} {beta} {beta.password}":               {"plain"},
+	} {
+		names, err := c.usualFor("--exec "+command.Word(line), "")
+		require.NoError(t, err)
+		require.Equal(t, want, names, line)
+	}
+}
+
+func TestMisspeltPlaceholderIsAUsageError(t *testing.T) {
+	r := call(t.Context(), "run", "--exec", "x {alpha} --password {alpha.pasword}")
+	require.Equal(t, exitUsage, r.code)
+	require.Contains(t, r.stderr, "{alpha.pasword} is not a valid placeholder")
+}
+
+func TestKubeconfigShellVariableNeedsNoKubernetes(t *testing.T) {
+	require.NoError(t, (&execFlags{Exec: harness.Exec{Command: "x ${kubeconfig} {alpha}"}}).check())
+	require.ErrorContains(t, (&execFlags{Exec: harness.Exec{Command: "x ${kubeconfig} {kubeconfig}"}}).check(), "needs --kubernetes")
+}
