@@ -15,22 +15,10 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/stormwatch/stormwatch/harness/internal/shown"
 	"github.com/stormwatch/stormwatch/harness/internal/told"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
-
-// jsonCalls holds the request and response types of the recorded JSON API calls, by path suffix.
-var jsonCalls = map[string][2]proto.Message{
-	"kv/range":        {&pb.RangeRequest{}, &pb.RangeResponse{}},
-	"kv/txn":          {&pb.TxnRequest{}, &pb.TxnResponse{}},
-	"kv/put":          {&pb.PutRequest{}, &pb.PutResponse{}},
-	"kv/deleterange":  {&pb.DeleteRangeRequest{}, &pb.DeleteRangeResponse{}},
-	"lease/grant":     {&pb.LeaseGrantRequest{}, &pb.LeaseGrantResponse{}},
-	"lease/keepalive": {&pb.LeaseKeepAliveRequest{}, &pb.LeaseKeepAliveResponse{}},
-	"lease/revoke":    {&pb.LeaseRevokeRequest{}, &pb.LeaseRevokeResponse{}},
-	"kv/lease/revoke": {&pb.LeaseRevokeRequest{}, &pb.LeaseRevokeResponse{}},
-	"watch":           {&pb.WatchRequest{}, &pb.WatchResponse{}},
-}
 
 // Request records a request to the JSON API, and tells the member which manager makes it: etcd's gateway turns the header into metadata.
 // Other HTTP requests, such as /version, are not recorded.
@@ -48,44 +36,66 @@ func (w *Wire) Request(r *http.Request) {
 	}
 }
 
-// RoundTrip forwards an HTTP request, and records JSON API messages like gRPC messages.
+// RoundTrip forwards an HTTP request, and records JSON API messages like gRPC messages, also on a WebSocket.
 func (w *Wire) RoundTrip(r *http.Request, next http.RoundTripper) (*http.Response, error) {
 	w.Request(r)
-	_, call, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/") // after /v3, /v3beta or /v3alpha
-	types, recorded := jsonCalls[call]
-	if !recorded || r.Body == nil {
+	call, read := w.jsonCall(r.URL.Path)
+	if !read {
 		return next.RoundTrip(r)
 	}
 	from := w.between(r.RemoteAddr, r.Context().Value(http.LocalAddrContextKey).(net.Addr).String())
 	watches := &watchStream{wire: from, open: map[int64]*watch{}}
 	var request atomic.Value
-	r.Body = &jsonBody{ReadCloser: r.Body, closed: func() {}, each: func(text []byte) {
-		if m := decode(text, types[0]); m != nil {
+	sent := &jsonValues{each: func(text []byte) {
+		if m := decode(text, call.Request); m != nil {
 			request.Store(m)
 			w.writes(m)
 			watches.sent(m)
 		}
 	}}
+	if r.Body != nil {
+		r.Body = &jsonBody{r.Body, sent, func() {}}
+	}
 	answer, err := next.RoundTrip(r)
 	if err != nil {
 		return nil, err
 	}
-	answer.Body = &jsonBody{ReadCloser: answer.Body, closed: watches.ended, each: func(text []byte) {
-		var streamed struct{ Result, Error json.RawMessage }
-		if _ = json.Unmarshal(text, &streamed); streamed.Result != nil {
-			text = streamed.Result
+	received := &jsonValues{each: func(text []byte) {
+		var outer struct{ Result, Error, Code json.RawMessage } // a WebSocket has no status to tell an error by
+		if _ = json.Unmarshal(text, &outer); outer.Result != nil {
+			text = outer.Result
 		}
-		switch m := decode(text, types[1]); {
-		case answer.StatusCode != http.StatusOK || streamed.Error != nil:
-			w.log(func(l *told.Log) { l.Failed(path.Base(call), request.Load(), string(text)) })
+		switch m := decode(text, call.Response); {
+		case answer.StatusCode > http.StatusOK || outer.Error != nil || outer.Code != nil:
+			w.log(func(l *told.Log) { l.Failed(path.Base(call.Method), request.Load(), string(text)) })
 		case m == nil || request.Load() == nil:
-		case call == "watch":
+		case call.Method == pb.Watch_Watch_FullMethodName:
 			watches.received(m.(*pb.WatchResponse))
 		default:
 			from.answered(request.Load(), m)
 		}
 	}}
+	if socket, ok := answer.Body.(io.ReadWriteCloser); ok && answer.StatusCode == http.StatusSwitchingProtocols {
+		answer.Body = &webSocket{socket, payloads{data: sent.scan}, payloads{data: received.scan}, watches.ended}
+	} else {
+		answer.Body = &jsonBody{answer.Body, received, watches.ended}
+	}
 	return answer, nil
+}
+
+// jsonCall returns the call that a URL path stands for. If it is not read, it records that, so that the user can be told of it.
+func (w *Wire) jsonCall(urlPath string) (told.Call, bool) {
+	version, rest, _ := strings.Cut(strings.TrimPrefix(urlPath, "/"), "/")
+	call, read := told.CallOf(rest)
+	switch {
+	case read && (version == "v3" || version == "v3beta") && rest != call.Method:
+		return call, true
+	case version == "v2":
+		w.log(func(l *told.Log) { l.Unread(told.V2) })
+	case strings.HasPrefix(version, "v3"):
+		w.log(func(l *told.Log) { l.Unread(shown.Value(urlPath)) })
+	}
+	return told.Call{}, false
 }
 
 // decode returns a new message of the same type as like; nil if the text is not one.
@@ -97,25 +107,35 @@ func decode(text []byte, like proto.Message) proto.Message {
 	return m
 }
 
-// jsonBody calls each with every JSON value in a body, before the reader gets its last byte.
+// jsonValues calls each with every JSON value in a stream.
+type jsonValues struct {
+	each func(text []byte)
+	rest []byte
+}
+
+// scan takes the next piece of the stream.
+func (v *jsonValues) scan(b []byte) {
+	v.rest = append(v.rest, b...)
+	for complete := bytes.Contains(b, []byte("\n")) || bytes.HasSuffix(bytes.TrimSpace(b), []byte("}")); complete; {
+		var text json.RawMessage
+		values := json.NewDecoder(bytes.NewReader(v.rest))
+		if complete = values.Decode(&text) == nil; complete {
+			v.rest = v.rest[values.InputOffset():]
+			v.each(text)
+		}
+	}
+}
+
+// jsonBody scans a body, so each value is seen before the reader gets its last byte.
 type jsonBody struct {
 	io.ReadCloser
-	each   func(text []byte)
+	values *jsonValues
 	closed func()
-	rest   []byte
 }
 
 func (b *jsonBody) Read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
-	b.rest = append(b.rest, p[:n]...)
-	for complete := bytes.Contains(p[:n], []byte("\n")) || bytes.HasSuffix(bytes.TrimSpace(p[:n]), []byte("}")); complete; {
-		var text json.RawMessage
-		values := json.NewDecoder(bytes.NewReader(b.rest))
-		if complete = values.Decode(&text) == nil; complete {
-			b.rest = b.rest[values.InputOffset():]
-			b.each(text)
-		}
-	}
+	b.values.scan(p[:n])
 	return n, err
 }
 

@@ -10,11 +10,14 @@ package wire
 
 import (
 	"context"
+	"errors"
+	"io"
 	"net"
 	"path"
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
@@ -109,6 +112,7 @@ func (w *Wire) unary(
 	ctx context.Context, method string, request, response any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, options ...grpc.CallOption,
 ) error {
 	w.sends(record.Requests, method)
+	w.calls(method)
 	w.writes(request)
 	from := w.caller(ctx)
 	err := invoke(signed(ctx, w.Manager), method, request, response, cc, options...)
@@ -118,6 +122,13 @@ func (w *Wire) unary(
 	}
 	from.answered(request, response)
 	return nil
+}
+
+// calls records a gRPC call that is not read, so that the user can be told of it.
+func (w *Wire) calls(method string) {
+	if _, read := told.CallOf(method); !read {
+		w.log(func(l *told.Log) { l.Unread(path.Base(method)) })
+	}
 }
 
 // answered records an answer other than the response of a watch.
@@ -151,6 +162,7 @@ func (w *Wire) writes(request any) {
 func (w *Wire) stream(
 	ctx context.Context, desc *grpc.StreamDesc, cc *grpc.ClientConn, method string, open grpc.Streamer, options ...grpc.CallOption,
 ) (grpc.ClientStream, error) {
+	w.calls(method)
 	s, err := open(signed(ctx, w.Manager), desc, cc, method, options...)
 	switch {
 	case err != nil:
@@ -167,14 +179,14 @@ type otherStream struct {
 	grpc.ClientStream
 	wire   caller
 	method string
-	read   *pb.RangeRequest // the one request of a RangeStream
+	read   atomic.Pointer[pb.RangeRequest] // the one request of a RangeStream
 }
 
 // SendMsg counts and sends a message.
 func (s *otherStream) SendMsg(m any) error {
 	s.wire.sends(record.Requests, s.method)
 	if read, ok := m.(*pb.RangeRequest); ok {
-		s.read = read
+		s.read.Store(read)
 	}
 	return s.ClientStream.SendMsg(m)
 }
@@ -183,9 +195,11 @@ func (s *otherStream) SendMsg(m any) error {
 func (s *otherStream) RecvMsg(m any) error {
 	err := s.ClientStream.RecvMsg(m)
 	if part, ok := m.(*pb.RangeStreamResponse); ok && err == nil && part.GetRangeResponse().GetHeader() != nil { // the last part
-		s.wire.answered(s.read, part.GetRangeResponse())
+		s.wire.answered(s.read.Load(), part.GetRangeResponse())
 	} else if err == nil {
 		s.wire.answered(nil, m)
+	} else if read := s.read.Load(); read != nil && !errors.Is(err, io.EOF) {
+		s.wire.log(func(l *told.Log) { l.Failed(path.Base(s.method), read, err.Error()) })
 	}
 	return err
 }

@@ -29,6 +29,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/certs"
 	"github.com/stormwatch/stormwatch/harness/internal/members"
+	"github.com/stormwatch/stormwatch/harness/internal/told"
 )
 
 // Dialer connects to the etcd server, to speak a protocol: h2 for gRPC, or http/1.1.
@@ -215,32 +216,13 @@ func (f *Front) advertised(answer *frame) (*frame, error) {
 
 // messages returns constructors for a method's messages: typed if an interceptor reads them, frames otherwise.
 func messages(method string) (request, answer func() any) {
-	raw := func() any { return new(frame) }
-	switch method {
-	case pb.Watch_Watch_FullMethodName:
-		return func() any { return new(pb.WatchRequest) }, func() any { return new(pb.WatchResponse) }
-	case pb.Lease_LeaseKeepAlive_FullMethodName:
-		return func() any { return new(pb.LeaseKeepAliveRequest) }, func() any { return new(pb.LeaseKeepAliveResponse) }
-	case pb.Lease_LeaseRevoke_FullMethodName:
-		return func() any { return new(pb.LeaseRevokeRequest) }, raw
-	case pb.KV_Put_FullMethodName:
-		return func() any { return new(pb.PutRequest) }, raw
-	case pb.KV_Txn_FullMethodName:
-		return func() any { return new(pb.TxnRequest) }, func() any { return new(pb.TxnResponse) }
-	case pb.KV_Range_FullMethodName:
-		return func() any { return new(pb.RangeRequest) }, func() any { return new(pb.RangeResponse) }
-	case pb.KV_RangeStream_FullMethodName:
-		return func() any { return new(pb.RangeRequest) }, func() any { return new(pb.RangeStreamResponse) }
-	case pb.KV_DeleteRange_FullMethodName:
-		return func() any { return new(pb.DeleteRangeRequest) }, raw
-	case pb.Lease_LeaseGrant_FullMethodName:
-		return raw, func() any { return new(pb.LeaseGrantResponse) }
-	case v3lockpb.Lock_Lock_FullMethodName:
-		return func() any { return new(v3lockpb.LockRequest) }, raw
-	case v3electionpb.Election_Campaign_FullMethodName:
-		return func() any { return new(v3electionpb.CampaignRequest) }, raw
+	call, read := told.CallOf(method)
+	if !read {
+		raw := func() any { return new(frame) }
+		return raw, raw
 	}
-	return raw, raw
+	return func() any { return call.Request.ProtoReflect().New().Interface() },
+		func() any { return call.Response.ProtoReflect().New().Interface() }
 }
 
 // forwardStream relays messages between a client and etcd until one of them ends the stream.

@@ -52,7 +52,7 @@ var urls = regexp.MustCompile(`https?://[^"]+`)
 
 // advertiseInJSON returns the equivalent of advertised for the JSON API.
 func (f *Front) advertiseInJSON(r *http.Response) error {
-	if f.options.Advertise == nil || !strings.HasSuffix(r.Request.URL.Path, "/cluster/member/list") {
+	if f.options.Advertise == nil || r.StatusCode != http.StatusOK || !strings.HasSuffix(r.Request.URL.Path, "/cluster/member/list") {
 		return nil
 	}
 	text, err := io.ReadAll(r.Body)

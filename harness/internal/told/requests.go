@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/server/v3/etcdserver/api/v3election/v3electionpb"
+	"go.etcd.io/etcd/server/v3/etcdserver/api/v3lock/v3lockpb"
 )
 
 // Answered notes the answer to a request.
@@ -19,12 +21,17 @@ func (l *Log) Answered(process int, request, response any) {
 		l.granted(r.GetID(), r.GetTTL())
 	case *pb.LeaseKeepAliveResponse:
 		l.renewed(r.GetID(), r.GetTTL())
+	case *v3lockpb.LockResponse:
+		l.put(string(r.GetKey()), request.(*v3lockpb.LockRequest).GetLease())
+	case *v3electionpb.CampaignResponse:
+		l.put(string(r.GetLeader().GetKey()), r.GetLeader().GetLease())
 	default:
 		l.wrote(request)
 	}
 }
 
 func (l *Log) txn(process int, asked *pb.TxnRequest, r *pb.TxnResponse, revision int64) {
+	l.compared(process, asked, r.GetSucceeded(), revision)
 	done := asked.GetFailure()
 	if r.GetSucceeded() {
 		done = asked.GetSuccess()
@@ -44,7 +51,8 @@ func (l *Log) txn(process int, asked *pb.TxnRequest, r *pb.TxnResponse, revision
 }
 
 // read notes the answer to a read. A count tells nothing. A page tells the range up to its last key. A selection, such as the newest key of
-// a range, tells only the keys in it, and is not a poll, since the next answer may select others.
+// a range, tells only the keys in it, and is not a poll, since the next answer may select others. A sorted read is a selection if
+// its limit leaves keys out, or if it asks for just one.
 func (l *Log) read(process int, asked *pb.RangeRequest, r *pb.RangeResponse, revision int64) {
 	whole, kvs, source := Range{string(asked.GetKey()), string(asked.GetRangeEnd())}, r.GetKvs(), Read
 	if asked.GetKeysOnly() {
@@ -54,7 +62,7 @@ func (l *Log) read(process int, asked *pb.RangeRequest, r *pb.RangeResponse, rev
 		revision = asked.GetRevision()
 	}
 	sorted := asked.GetSortTarget() != pb.RangeRequest_KEY || asked.GetSortOrder() == pb.RangeRequest_DESCEND
-	if asked.GetCountOnly() || sorted && asked.GetLimit() > 0 ||
+	if asked.GetCountOnly() || sorted && (r.GetMore() || asked.GetLimit() == 1) ||
 		asked.GetMaxModRevision()|asked.GetMinCreateRevision()|asked.GetMaxCreateRevision() != 0 {
 		for _, kv := range kvs {
 			l.Tell(process, Range{Key: string(kv.GetKey())}, revision, source)
@@ -73,10 +81,15 @@ func (l *Log) read(process int, asked *pb.RangeRequest, r *pb.RangeResponse, rev
 
 // wrote notes a write that etcd has carried out.
 func (l *Log) wrote(request any) {
-	if put, ok := request.(*pb.PutRequest); !ok {
+	switch r := request.(type) {
+	case *pb.PutRequest:
+		if !r.GetIgnoreLease() {
+			l.put(string(r.GetKey()), r.GetLease())
+		}
+	case *v3electionpb.ProclaimRequest:
+		l.put(string(r.GetLeader().GetKey()), r.GetLeader().GetLease())
+	default:
 		l.gaveUp(request, "")
-	} else if !put.GetIgnoreLease() {
-		l.put(string(put.GetKey()), put.GetLease())
 	}
 }
 
@@ -86,6 +99,10 @@ func (l *Log) gaveUp(request any, failure string) {
 	switch r := request.(type) {
 	case *pb.DeleteRangeRequest:
 		l.deleted(Range{string(r.GetKey()), string(r.GetRangeEnd())})
+	case *v3lockpb.UnlockRequest:
+		l.deleted(Range{Key: string(r.GetKey())})
+	case *v3electionpb.ResignRequest:
+		l.deleted(Range{Key: string(r.GetLeader().GetKey())})
 	case *pb.LeaseRevokeRequest:
 		if strings.Contains(failure, "not found") {
 			l.renewed(r.GetID(), 0)
@@ -97,13 +114,14 @@ func (l *Log) gaveUp(request any, failure string) {
 
 // lasting matches the errors that a retry of the same request cannot cure.
 var lasting = regexp.MustCompile(`request is too large|message larger than max|too many operations|duplicate key|permission denied|` +
-	`required revision has been compacted`)
+	`required revision has been compacted|RangeStream does not support[a-z ]*`)
 
 // Failed notes that a request, or a watch, ended with an error.
 func (l *Log) Failed(method string, request any, why string) {
 	l.gaveUp(request, why)
 	switch request.(type) {
-	case *pb.RangeRequest, *pb.PutRequest, *pb.DeleteRangeRequest, *pb.TxnRequest, *pb.WatchCreateRequest:
+	case *pb.RangeRequest, *pb.PutRequest, *pb.DeleteRangeRequest, *pb.TxnRequest, *pb.WatchCreateRequest,
+		*v3lockpb.LockRequest, *v3electionpb.CampaignRequest:
 		if why = lasting.FindString(why); why != "" {
 			l.Refusals = append(l.Refusals, Refusal{l.now, method, why})
 		}

@@ -33,6 +33,7 @@ type Log struct {
 	keys     map[string]*leasedKey
 	leases   map[int64]*lease
 	used     map[string]int // by member, the value of faults at its last use
+	unread   []string       // the calls that it has made and that are not read
 }
 
 // Range is a range of keys as in etcd: an empty End means one key, and a zero byte means all keys from Key on.

@@ -4,11 +4,26 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
+
+	"go.etcd.io/etcd/api/v3/version"
 )
 
 // Unjudged says why a client that follows no key with updates and keeps no key cannot be judged, and which flag helps a program. barred
 // says that the harness refuses connections to a member.
 func (l *Log) Unjudged(barred func(member string) bool) (why, flag string) {
+	if slices.Contains(l.unread, V2) && l.Heard == 0 {
+		return fmt.Sprintf("it calls %s, and etcd %s has no v2 API", V2, version.Cluster(version.Version)), "Switch it to the v3 API"
+	}
+	why, flag = l.lacks(barred)
+	if len(l.unread) > 0 {
+		why += "; Stormwatch does not read its calls to " + strings.Join(slices.Sorted(slices.Values(l.unread)), ", ")
+	}
+	return why, flag
+}
+
+// lacks says what is missing from the calls that were read.
+func (l *Log) lacks(barred func(member string) bool) (why, flag string) {
 	const ask = "If it reads on demand, add --ask with a command that sends it a request"
 	var read []Range
 	for r := range l.reads {
