@@ -13,12 +13,12 @@ import (
 )
 
 // ForPrograms returns the names of the default scenarios for a manager in a separate process. Those run in real time, so the list has only
-// the most revealing scenarios of each theme.
+// the most revealing scenarios of each theme. The longest come first, since several run at once in this order.
 func ForPrograms() []string {
 	return []string{
-		"hung-leader-disk", "leader-killed", "leader-isolated", "member-frozen", "client-blackholed", "compacted-while-away",
-		"owner-blackholed", "lease-renewed-through-healthy-peer", "owner-suspended", "owner-without-disk", "manager-killed",
-		"registration-lease-lost",
+		"registration-lease-lost", "owner-without-disk", "owner-blackholed", "lease-renewed-through-healthy-peer", "owner-suspended",
+		"hung-leader-disk", "member-frozen", "client-blackholed", "leader-isolated", "auth-token-expired", "restored-from-backup",
+		"compacted-while-away", "leader-killed", "manager-killed",
 	}
 }
 

@@ -78,6 +78,14 @@ func watch() []harness.Scenario {
 			Body: revisionGoesBack,
 		},
 		{
+			Name: "restored-from-backup",
+			Summary: "The cluster is restored from a backup, with its revision bumped and marked as compacted. " +
+				"Watches that resume are cancelled, and the client must read again.",
+			Incident: "kubernetes #118501: caches stayed stale after a restore, so etcd's recovery guide recommends " +
+				"--bump-revision and --mark-compacted",
+			Body: restoredFromBackup,
+		},
+		{
 			Name:     "late-events",
 			Summary:  "Events reach the client late, in bursts.",
 			Incident: "etcd #17507, #20242: one slow stream starves the watches on it",
@@ -263,6 +271,17 @@ func revisionGoesBack(w *harness.World) {
 	restore.RequireRecovery(alpha)
 	wake()
 	w.RequireFresh(alpha)
+}
+
+func restoredFromBackup(w *harness.World) {
+	alpha := w.Cluster("alpha")
+	w.StartManager()
+	w.Inject(fault.Backup(alpha))
+	w.Pass(4 * w.Timing().Load) // updates for the restore to undo
+
+	restore := w.Inject(fault.RestoreBumped(alpha))
+	restore.RequireRecovery(alpha)
+	restore.RequireCalm("beta")
 }
 
 func lateEvents(w *harness.World) {

@@ -153,6 +153,23 @@ func clusterEffects() []effect {
 			require.ErrorIs(b.t, b.keepAlive(c, undone.ID), rpctypes.ErrLeaseNotFound)
 			b.works(c)
 		}},
+		{"each bumped restore undoes writes, raises the revision and cancels old watches", func(b *bench) {
+			ctx := context.Background()
+			b.Inject(fault.Backup(b.alpha))
+			for range 2 {
+				last, err := b.client(b.alpha.Leader()).Put(ctx, "/test", "undone")
+				require.NoError(b.t, err)
+				b.hurt(fault.RestoreBumped(b.alpha), "RestoreBumped(alpha)")
+				b.agree()
+				c := b.client(b.alpha.Leader())
+				got, err := c.Get(ctx, "/test")
+				require.NoError(b.t, err)
+				require.Empty(b.t, got.Kvs)
+				require.Greater(b.t, got.Header.Revision, last.Header.Revision)
+				resumed := <-c.Watch(ctx, "/test", clientv3.WithRev(last.Header.Revision+1))
+				require.ErrorIs(b.t, resumed.Err(), rpctypes.ErrCompacted)
+			}
+		}},
 		{"the members of a restored cluster have the ids of founding members", func(b *bench) {
 			m := b.alpha.Followers()[0]
 			founding := m.Status().ID

@@ -27,6 +27,7 @@ func each() map[string]Fault {
 		"Alarm(alpha)":               {alarm, arguments{cluster: "alpha"}},
 		"Backup(alpha)":              {backup, arguments{cluster: "alpha"}},
 		"Restore(alpha)":             {restore, arguments{cluster: "alpha"}},
+		"RestoreBumped(alpha)":       {restoreBumped, arguments{cluster: "alpha"}},
 		"Upgrade(alpha, 3.6.17)":     {upgrade, arguments{cluster: "alpha", version: "3.6.17"}},
 		"Upgrade(alpha, next)":       {upgrade, arguments{cluster: "alpha", version: harness.Next}},
 		"Compact(alpha)":             {compact, arguments{cluster: "alpha"}},

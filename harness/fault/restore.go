@@ -12,41 +12,46 @@ import (
 var restore = define("Restore",
 	"all members are killed and restarted from the last Backup, so the revision goes backwards; ends when they are serving",
 	func(w *harness.World, on subjects) (harness.Plan, error) {
-		return harness.Plan{
-			Scope: record.Scope{Revokes: true}, // a lease that the backup does not have is gone
-			Do: func(ctx context.Context) (func(context.Context) error, error) {
-				var kills []*harness.Injection
-				over := func(context.Context) error {
-					var errs []error
-					for _, k := range kills {
-						errs = append(errs, k.End()) // the members run again, so this only records the end
-					}
-					return errors.Join(errs...)
-				}
-				for _, m := range on.cluster.Members() {
-					if !m.Status().Up {
-						continue
-					}
-					kill, err := w.Begin(Kill(m))
-					if err != nil {
-						return over, err
-					}
-					kills = append(kills, kill)
-				}
-				err := serving(ctx, w, on.cluster, 2*w.Bounds().Election(), on.cluster.Restore)
-				if err != nil && !errors.Is(err, context.Canceled) {
-					w.Abort(fmt.Errorf("cannot tell what data cluster %s has: %w", on.cluster, err))
-				}
-				if err == nil && !w.Lost(on.cluster, record.LostWrites) {
-					whenPossible(ctx, w, "disarms the alarms that came back with the backup of "+on.cluster.Name(),
-						func(ctx context.Context) error {
-							return disarmAll(ctx, w, on.cluster)
-						})
-				}
-				return over, err
-			},
-		}, on.cluster.Restorable()
+		return restoring(w, on.cluster, on.cluster.Restore), on.cluster.Restorable()
 	})
+
+// restoring returns the plan that kills all members of a cluster, and calls load to restart them from the backup.
+func restoring(w *harness.World, c *harness.Cluster, load func(context.Context) error) harness.Plan {
+	return harness.Plan{
+		Scope: record.Scope{Revokes: true}, // a lease that the backup does not have is gone
+		Do: func(ctx context.Context) (func(context.Context) error, error) {
+			var kills []*harness.Injection
+			over := func(context.Context) error {
+				var errs []error
+				for _, k := range kills {
+					errs = append(errs, k.End()) // the members run again, so this only records the end
+				}
+				return errors.Join(errs...)
+			}
+			for _, m := range c.Members() {
+				if !m.Status().Up {
+					continue
+				}
+				kill, err := w.Begin(Kill(m))
+				if err != nil {
+					return over, err
+				}
+				kills = append(kills, kill)
+			}
+			err := serving(ctx, w, c, 2*w.Bounds().Election(), load)
+			if err != nil && !errors.Is(err, context.Canceled) {
+				w.Abort(fmt.Errorf("cannot tell what data cluster %s has: %w", c, err))
+			}
+			if err == nil && !w.Lost(c, record.LostWrites) {
+				whenPossible(ctx, w, "disarms the alarms that came back with the backup of "+c.Name(),
+					func(ctx context.Context) error {
+						return disarmAll(ctx, w, c)
+					})
+			}
+			return over, err
+		},
+	}
+}
 
 // Restore stops all members of a cluster, replaces their data with the last [Backup] and starts them, including any that were down, as an
 // operator does after a disaster. Commits since the backup are lost, and the revision goes backwards. The cluster keeps its initial token,

@@ -115,7 +115,36 @@ func (c *Cluster) Restorable() error {
 // Restore stops all members, replaces their data with the last backup, and starts them, including any that were down. Everything committed
 // after the backup is undone. It blocks until all members serve; if ctx ends first, the error is [engine.ErrNotServing]. Another error
 // leaves the cluster without data.
-func (c *Cluster) Restore(ctx context.Context) error {
+func (c *Cluster) Restore(ctx context.Context) error { return c.restore(ctx, c.servers.Restore) }
+
+// bumper is an [engine.Members] that can raise the revision of a backup while it restores it.
+type bumper interface {
+	RestoreBumped(ctx context.Context, backup string, bump uint64) error
+}
+
+// revisionBump is the --bump-revision of etcd's recovery guide.
+const revisionBump = 1_000_000_000
+
+// BumpedRestore returns a function like [Cluster.Restore] that also raises the revision above every earlier one, and marks it as compacted.
+// It returns an error if such a restore is not possible.
+func BumpedRestore(c *Cluster) (restore func(context.Context) error, err error) {
+	if err := c.Restorable(); err != nil {
+		return nil, err
+	}
+	servers, can := c.servers.(bumper)
+	if !can {
+		return nil, fmt.Errorf("the engine of cluster %s cannot bump the revision of a backup", c)
+	}
+	return func(ctx context.Context) error {
+		return c.restore(ctx, func(ctx context.Context, backup string) error {
+			// The count includes this restore. It grows, so a backup that is restored again overtakes its previous restore.
+			return servers.RestoreBumped(ctx, backup, uint64(c.ledger.Restores())*revisionBump)
+		})
+	}, nil
+}
+
+// restore stops all members and calls load with the path of the backup.
+func (c *Cluster) restore(ctx context.Context, load func(ctx context.Context, backup string) error) error {
 	if err := c.Restorable(); err != nil {
 		return err
 	}
@@ -132,7 +161,7 @@ func (c *Cluster) Restore(ctx context.Context) error {
 	for _, m := range members {
 		m.startsAgain()
 	}
-	return c.servers.Restore(ctx, c.backup.path)
+	return load(ctx, c.backup.path)
 }
 
 // rewind makes the ledger continue from a backup, and records it while no member runs. Writes in flight may or may not have been applied

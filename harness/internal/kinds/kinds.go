@@ -13,7 +13,8 @@ type Kind struct {
 	// Word describes an affected member or manager: "hung".
 	Word string
 	// Weight is its relative frequency among random faults. Heavier kinds silently leave a manager on a member that is no longer in charge.
-	// Zero: it is never drawn, because some engine or manager does not support it.
+	// Zero: it is never drawn, because some engine or manager does not support it, or to keep the schedules of known
+	// seeds.
 	Weight int
 	// Cripples is how many members take no part in the quorum because of it.
 	Cripples Share
@@ -107,6 +108,7 @@ var All = []Kind{
 	{"Reset", "MEMBER", 0, "reset", 5, NoMember},
 	{"Restart", "MEMBER", Once, "", 3, AMember},
 	{"Restore", "CLUSTER", Once, "", 1, AllMembers},
+	{"RestoreBumped", "CLUSTER", Once, "", 0, AllMembers},
 	{"RestoreMember", "MEMBER", Once, "", 2, AMember},
 	{"RollingRestart", "CLUSTER", Once, "", 2, AMember},
 	{"RotateCertificates", "CLUSTER", Once | TLS, "", 2, NoMember},

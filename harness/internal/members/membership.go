@@ -124,6 +124,11 @@ const initialMap = 1 << 24
 // Restore replaces the data of all members with a backup: a file with the response to etcd's Snapshot call. All members must be stopped. It
 // does the equivalent of etcdutl snapshot restore for each, and starts them. They then have the IDs of founding members.
 func (c *Cluster[M]) Restore(ctx context.Context, backup string) error {
+	return c.RestoreBumped(ctx, backup, 0)
+}
+
+// RestoreBumped is Restore with etcdutl's --bump-revision and --mark-compacted. A bump of zero leaves both out.
+func (c *Cluster[M]) RestoreBumped(ctx context.Context, backup string, bump uint64) error {
 	return c.change(ctx, func(ctx context.Context) error {
 		for _, m := range c.Members() {
 			if m.Runs() {
@@ -131,7 +136,7 @@ func (c *Cluster[M]) Restore(ctx context.Context, backup string) error {
 			}
 		}
 		for _, m := range c.Members() {
-			if err := c.restore(m.Base(), backup); err != nil {
+			if err := c.restore(m.Base(), backup, bump); err != nil {
 				return fmt.Errorf("restore member %s: %w", m, err)
 			}
 		}
@@ -144,12 +149,13 @@ func (c *Cluster[M]) Restore(ctx context.Context, backup string) error {
 	})
 }
 
-func (c *Cluster[M]) restore(m *Member, backup string) error {
+func (c *Cluster[M]) restore(m *Member, backup string, bump uint64) error {
 	if err := os.RemoveAll(m.Dir); err != nil {
 		return err
 	}
 	return errors.Join(m.found(), snapshot.NewV3(c.Env.Log).Restore(snapshot.RestoreConfig{
 		SnapshotPath: backup, Name: m.Name, OutputDataDir: m.Dir, PeerURLs: []string{m.PeerURL},
 		InitialCluster: c.Initial(), InitialClusterToken: c.Name, InitialMmapSize: initialMap,
+		RevisionBump: bump, MarkCompacted: bump > 0,
 	}))
 }

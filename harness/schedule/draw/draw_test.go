@@ -24,11 +24,13 @@ func drawn(n uint64) []schedule.Schedule {
 }
 
 // faults are the names of all faults that can be drawn. Drawn schedules are for every engine and every manager: only one engine has several
-// versions of etcd, only one has host names, and only some managers are processes.
+// versions of etcd, only one has host names, and only some managers are processes. Drawing RestoreBumped would change the
+// schedules of known seeds.
 func faults() (names []string) {
 	for _, d := range fault.All() {
 		if !slices.Contains([]string{
 			"Upgrade", "LoseName", "Pause", "KillManager", "HangManagerDisk", "HangAPIServer", "KillAPIServer", "HalfOpenAPIServer",
+			"RestoreBumped",
 		}, d.Name) {
 			names = append(names, d.Name)
 		}
