@@ -32,6 +32,13 @@ func quiet() []harness.Scenario {
 			Incident: "tikv/pd #10671 in a cluster without writes: nothing shows that the leader is stale",
 			Body:     quietThenHung,
 		},
+		{
+			Name: "bursts-then-silence",
+			Summary: "Writes come in bursts, each followed by a silence longer than a view may be stale. " +
+				"No later write hides a dropped one.",
+			Incident: "any rollout: a client drops an update while it is busy with earlier ones, and stays stale until the next change",
+			Body:     burstsThenSilence,
+		},
 	}
 }
 
@@ -75,5 +82,17 @@ func quietThenHung(w *harness.World) {
 	hang.RequireCalm("beta")
 
 	hang.Heal()
+	w.RequireFresh(alpha)
+}
+
+func burstsThenSilence(w *harness.World) {
+	alpha := w.Cluster("alpha")
+	w.StartManager()
+
+	for range 3 { // a busy client may get the last update of a burst by luck
+		wake := alpha.Burst()
+		w.Pass(2 * w.Bounds().Usual())
+		wake()
+	}
 	w.RequireFresh(alpha)
 }

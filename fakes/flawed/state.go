@@ -4,6 +4,7 @@ import (
 	"errors"
 	"maps"
 	"sync"
+	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -25,6 +26,8 @@ type state struct {
 	unwell   bool         // the view is out of date for good
 	before   harness.View // the view from the cluster's previous endpoints
 	view     harness.View
+	backlog  backlog
+	dropped  bool // the last update arrived while the manager was busy, so the view lacks it
 }
 
 // seen is the known state of one prefix.
@@ -58,6 +61,7 @@ func (s *state) replace(prefix string, resp *clientv3.GetResponse) {
 		if resp.Header.Revision < p.revision && p.history == s.history {
 			s.history++
 		}
+		s.dropped = false
 		if s.traits.trustsVersion {
 			p.overlook(resp)
 		}
@@ -122,6 +126,7 @@ func (s *state) take(prefix string, resp clientv3.WatchResponse) {
 			}
 		}
 		if n := len(resp.Events); n > 0 {
+			s.dropped = s.traits.dropsWhileBusy && s.backlog.add(time.Now())
 			p.revision = max(p.revision, resp.Events[n-1].Kv.ModRevision)
 		}
 		if s.traits.trustsHeaders {
@@ -233,7 +238,11 @@ func (s *state) change(prefix string, f func(*seen)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	f(s.prefixes[prefix])
+	shown := s.view
 	s.view = s.merge()
+	if s.dropped {
+		s.view.Facts, s.view.Revision = shown.Facts, shown.Revision
+	}
 	if s.view.Revision > 0 && !s.complete {
 		s.complete = true
 		close(s.ready)

@@ -234,6 +234,12 @@ func table() []row {
 			workloads: onlyTiDB, // a service writes one key in each transaction
 		},
 		{
+			name: "drops-while-busy", caught: oracle.Freshness{}, proof: "bursts-then-silence",
+			sentence:  "Drops the signal to refresh its view while it is busy with a burst, and stays stale until the next change.",
+			spoil:     func(t *traits) { t.dropsWhileBusy = true },
+			workloads: servicesFirst,
+		},
+		{
 			name: "chokes", caught: oracle.Freshness{}, proof: "hung-leader-disk",
 			sentence:  "Stops updating its view after one malformed value (vulcand #55).",
 			spoil:     func(t *traits) { t.chokes = true },

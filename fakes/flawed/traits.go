@@ -96,6 +96,8 @@ type mistakes struct {
 	dropsDeletes, lastEventOnly, showsHalf bool
 	// chokes stops applying events after a malformed value. neverLower ignores a checkpoint that is lower than an earlier one.
 	chokes, neverLower bool
+	// dropsWhileBusy does not refresh the view for an update that arrives in a burst. The next update refreshes all of it.
+	dropsWhileBusy bool
 	// showsEachEvent shows the view after each event of a response.
 	showsEachEvent bool
 	// keepsUndone keeps what a restore from a backup has undone.

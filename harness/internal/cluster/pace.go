@@ -29,6 +29,7 @@ type load struct {
 	mu       sync.Mutex
 	resting  chan struct{} // closed when the load may continue; nil while it is not stopped
 	underWay int
+	bursting bool
 	waits    map[*Pace]time.Duration // how long each program waits, or has waited last, between two updates
 }
 
@@ -76,6 +77,9 @@ func (p *Pace) NextAfter(ctx context.Context, intervals int) bool {
 	wait := time.Duration(intervals) * p.load.every
 	p.load.mu.Lock()
 	p.load.waits[p] = wait
+	if p.load.bursting {
+		wait /= burstFactor
+	}
 	p.load.mu.Unlock()
 	timer := time.NewTimer(wait)
 	defer timer.Stop()
@@ -147,6 +151,27 @@ func (c *Cluster) BringToRest() (resume func(), err error) {
 	}
 	over := c.run.Recorder.Rest(c.name)
 	return sync.OnceFunc(func() { over(); c.load.goOn() }), nil
+}
+
+// burstFactor is how many times faster than usual the programs write during a burst.
+const burstFactor = 20
+
+// Burst makes the cluster's load twenty times faster for two load intervals, and then stops it as [Cluster.Rest] does. It blocks until the
+// load is at rest; resume lets it continue at its usual pace. A load that is at rest already writes nothing.
+func (c *Cluster) Burst() (resume func()) {
+	c.load.setBursting(true)
+	defer c.load.setBursting(false)
+	// A program may wait for up to one interval before it notices the burst.
+	if _, err := c.run.Await(2*c.load.every, func() bool { return false }); err != nil {
+		c.run.Abort(err)
+	}
+	return c.Rest()
+}
+
+func (l *load) setBursting(on bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.bursting = on
 }
 
 // stop stops the load. It returns false if the load is stopped already.
