@@ -40,15 +40,18 @@ func TestSilentProgram(t *testing.T) {
 	}
 	const shop = `{"key": "L3Nob3Av", "range_end": "L3Nob3Aw"}`
 	switch does {
-	case "watch", "watch-first":
-		if does == "watch-first" {
+	case "watch", "watch-first", "watch-last":
+		switch does {
+		case "watch-first":
 			urls = urls[:1]
+		case "watch-last":
+			urls = urls[len(urls)-1:]
 		}
 		c, err := clientv3.New(clientv3.Config{Endpoints: urls})
 		require.NoError(t, err)
 		require.NoError(t, watching("/shop/", time.Hour)(t.Context(), c))
 	case "watch-json":
-		post(urls[1]+"/v3/watch", `{"create_request": `+shop+`}`, 0)
+		post(urls[0]+"/v3/watch", `{"create_request": `+shop+`}`, 0)
 	case "poll-json":
 		member := 0
 		for range time.Tick(200 * time.Millisecond) {
@@ -68,7 +71,7 @@ func TestAProgramWithoutAViewIsJudgedByWhatReachesIt(t *testing.T) {
 		"watch-json":      {record.Failed, "freshness: its data from alpha was at least"},
 		"poll-json":       {record.Passed, ""},
 		"poll-json watch": {record.Failed, "the update reached one of its processes, but not another"},
-		"watch-first":     {record.NotJudged, "add --one-endpoint"},
+		"watch-last":      {record.NotJudged, "add --one-endpoint"},
 	} {
 		t.Run(processes, func(t *testing.T) {
 			t.Parallel()
@@ -94,6 +97,40 @@ func TestAProgramWithoutAViewIsJudgedByWhatReachesIt(t *testing.T) {
 			})
 			require.Equal(t, test.want, r.Outcome, r)
 			require.Contains(t, r.String(), test.says)
+		})
+	}
+}
+
+func TestProgramThatWasNotTestedIsSkipped(t *testing.T) {
+	hang := func(member string) func(*harness.World, *harness.Cluster) {
+		return func(w *harness.World, alpha *harness.Cluster) {
+			w.Inject(fault.Blackhole(alpha.Member(member))).RequireRecovery(alpha)
+		}
+	}
+	for why, test := range map[string]struct {
+		leases, oneEndpoint bool
+		story               func(*harness.World, *harness.Cluster)
+	}{
+		"the client was not using m1":        {story: hang("m1")},
+		"no endpoint that works":             {story: hang("m2"), oneEndpoint: true},
+		"the program keeps no key under one": {story: hang("m2"), leases: true},
+	} {
+		t.Run(why, func(t *testing.T) {
+			t.Parallel()
+			p := harness.Exec{
+				Command:   fmt.Sprintf("%s=watch-first@{alpha} %s -test.run '^TestSilentProgram$'", silentVariable, os.Args[0]),
+				Workloads: []*harness.Workload{harness.Keys(shopKeys)}, OneEndpoint: test.oneEndpoint,
+			}
+			s := harness.Scenario{Name: "a-test", Clusters: three, Leases: test.leases, SkipUntested: true, Body: func(w *harness.World) {
+				w.StartManager(harness.WatchOn(w.Cluster("alpha").Member("m2")))
+				test.story(w, w.Cluster("alpha"))
+			}}
+			timing := bound.Compressed()
+			r := harness.Repeat(t, func() *harness.Result {
+				return harness.Execute(t.Context(), embedded.Engine{}, s, p.Candidate(), harness.Options{Timing: &timing})
+			})
+			require.Equal(t, record.NotAsked, r.Outcome, r)
+			require.Contains(t, r.Cause, why)
 		})
 	}
 }

@@ -82,7 +82,7 @@ func (c *Cluster) tail(r told.Range) string {
 	return r.Key
 }
 
-// mostRanges is how many ranges Rewrite updates. They have to fit into one transaction.
+// mostRanges is how many ranges Rewrite updates: the first that have a key. They have to fit into one transaction.
 const mostRanges = 64
 
 // Rewrite starts a load that writes one key of each followed range again, with the value that it has at that moment. That makes a new
@@ -93,11 +93,18 @@ func Rewrite(c *Cluster, followed func() []told.Range) {
 		pace := l.Pace()
 		defer pace.End()
 		for n := 1; pace.Next(ctx); n++ {
+			before := chosen
+			chosen = map[told.Range]string{}
 			for _, r := range followed() {
-				if chosen[r] == "" && len(chosen) < mostRanges {
-					if key, _ := Rewritable(ctx, c, r); key != "" {
-						chosen[r] = key
-					}
+				if len(chosen) == mostRanges {
+					break
+				}
+				key := before[r]
+				if key == "" {
+					key, _ = Rewritable(ctx, c, r)
+				}
+				if key != "" {
+					chosen[r] = key
 				}
 			}
 			if len(chosen) > 0 {

@@ -1,0 +1,216 @@
+package harness_test
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/bound"
+	"github.com/stormwatch/stormwatch/harness/fault"
+	"github.com/stormwatch/stormwatch/harness/internal/poll"
+	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/virtual"
+)
+
+// reopening watches /shop/, and opens a new watch after a silence. resume returns its options, given the last revision.
+func reopening(resume func(ctx context.Context, c *clientv3.Client, last int64) clientv3.OpOption) clientCode {
+	return func(ctx context.Context, c *clientv3.Client) error {
+		for last := int64(0); ctx.Err() == nil; {
+			watch, cancel := context.WithCancel(ctx)
+			silence := time.AfterFunc(3*time.Second, cancel)
+			for r := range c.Watch(watch, "/shop/", clientv3.WithPrefix(), resume(watch, c, last)) {
+				for _, e := range r.Events {
+					last = e.Kv.ModRevision
+					silence.Reset(3 * time.Second)
+				}
+			}
+			silence.Stop()
+			cancel()
+		}
+		return nil
+	}
+}
+
+// renewing keeps a key under a lease, and renews that once a second until stop says otherwise. It puts the key again if the lease is gone.
+func renewing(key string, stop func(elapsed time.Duration, err error) bool) clientCode {
+	return func(ctx context.Context, c *clientv3.Client) error {
+		began, lease := time.Now(), clientv3.NoLease
+		_ = poll.Until(ctx, time.Second, func() bool {
+			ctx, cancel := context.WithTimeout(ctx, time.Second)
+			defer cancel()
+			var err error
+			if lease != clientv3.NoLease {
+				_, err = c.KeepAliveOnce(ctx, lease)
+			}
+			if stop(time.Since(began), err) {
+				return true
+			}
+			if lease == clientv3.NoLease || err != nil {
+				lease = clientv3.NoLease
+				if granted, err := c.Grant(ctx, 5); err == nil {
+					key := strings.ReplaceAll(key, "{lease}", fmt.Sprint(granted.ID))
+					if _, err := c.Put(ctx, key, "", clientv3.WithLease(granted.ID)); err == nil {
+						lease = granted.ID
+					}
+				}
+			}
+			return false
+		})
+		<-ctx.Done()
+		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
+		defer cancel()
+		_, _ = c.Revoke(last, lease)
+		return nil
+	}
+}
+
+// thenNothing runs code, and waits for the end of the run.
+func thenNothing(code clientCode) clientCode {
+	return func(ctx context.Context, c *clientv3.Client) error {
+		err := code(ctx, c)
+		<-ctx.Done()
+		return err
+	}
+}
+
+func TestWireRulesJudgeWatchesAndLeases(t *testing.T) {
+	const s, passed, failed = time.Second, record.Passed, record.Failed
+	const fixedKey, otherKey, sessionKey = "/http/node", "/grpc/node", "/nodes/{lease}"
+	never := func(time.Duration, error) bool { return false }
+	onError := func(_ time.Duration, err error) bool { return err != nil }
+	after := func(d time.Duration) func(time.Duration, error) bool {
+		return func(elapsed time.Duration, _ error) bool { return elapsed > d }
+	}
+	fromNow := func(context.Context, *clientv3.Client, int64) clientv3.OpOption { return clientv3.WithRev(0) }
+	fromLast := func(_ context.Context, _ *clientv3.Client, last int64) clientv3.OpOption {
+		return clientv3.WithRev(last + min(last, 1))
+	}
+	readFirst := func(ctx context.Context, c *clientv3.Client, _ int64) clientv3.OpOption {
+		r, err := c.Get(ctx, "/shop/", clientv3.WithPrefix())
+		if err != nil {
+			return clientv3.WithRev(0)
+		}
+		return clientv3.WithRev(r.Header.Revision + 1)
+	}
+	tasks := func(ctx context.Context, c *clientv3.Client) error {
+		for _, task := range []string{"/shop/a", "/shop/b", "/shop/c", "/other/a"} {
+			_ = watching(task, 3*s)(ctx, c)
+		}
+		return nil
+	}
+	startsUp := func(ctx context.Context, c *clientv3.Client) error {
+		for _, pause := range []time.Duration{s / 3, s / 3, 7 * s, 0} {
+			_, _ = c.Get(ctx, "/shop/a")
+			select {
+			case <-time.After(pause):
+			case <-ctx.Done():
+			}
+		}
+		return nil
+	}
+	pilesUp := func(ctx context.Context, c *clientv3.Client) error {
+		poll.Each(ctx, 2*s, func() {
+			go func() { _ = watching("/shop/", time.Hour)(ctx, c) }()
+		})
+		return nil
+	}
+	outage := func(w *harness.World, alpha *harness.Cluster) {
+		cut := w.Inject(fault.BlackholeManager(alpha, 1))
+		w.Pass(7 * s)
+		cut.Heal()
+	}
+	kill := func(w *harness.World, alpha *harness.Cluster) {
+		w.Inject(fault.Kill(alpha.Leader())).RequireRecovery(alpha)
+	}
+	calm := func(w *harness.World, _ *harness.Cluster) { w.Pass(20 * s) }
+	for name, test := range map[string]struct {
+		code  clientCode
+		story func(*harness.World, *harness.Cluster)
+		want  record.Outcome
+		says  string
+	}{
+		"resumes from now":      {reopening(fromNow), outage, failed, "FAILED\n  nothing lost: alpha: missed updates; it never got revisions"},
+		"resumes where it was":  {reopening(fromLast), outage, passed, ""},
+		"reads again":           {reopening(readFirst), outage, passed, ""},
+		"a watch for each task": {together(tasks, renewing(fixedKey, never)), outage, passed, ""},
+		"tasks beside a watch":  {together(tasks, watching("/shop/", 12*s)), outage, failed, "freshness"},
+		"reads at startup":      {together(startsUp, renewing(fixedKey, never)), outage, passed, ""},
+		"watches pile up":       {pilesUp, kill, failed, "leaks"},
+
+		"an error ends renewals":   {renewing(fixedKey, onError), kill, failed, "own key /http/node"},
+		"a new session":            {renewing(sessionKey, never), outage, passed, ""},
+		"two new sessions":         {together(renewing(sessionKey, never), renewing(sessionKey, never)), outage, passed, ""},
+		"one of two sessions":      {together(renewing(sessionKey, never), renewing(sessionKey, onError)), outage, failed, "own key /nodes/"},
+		"one of two similar keys":  {together(renewing(fixedKey, onError), renewing(otherKey, never)), outage, failed, "own key /http/node"},
+		"a marker left to expire":  {together(renewing(fixedKey, after(10*s)), renewing(otherKey, never)), calm, passed, ""},
+		"its last lease lapses":    {renewing(fixedKey, after(10*s)), calm, failed, "own key /http/node"},
+		"both of its leases lapse": {together(renewing(fixedKey, after(10*s)), renewing(otherKey, after(12*s))), calm, failed, "own key"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			story := harness.Scenario{Name: "a-test", Clusters: three, Body: func(w *harness.World) {
+				alpha := w.Cluster("alpha")
+				w.StartManager(harness.WatchOn(alpha.Leader()))
+				test.story(w, alpha)
+			}}
+			timing := bound.Production().Brief()
+			client := harness.NewClient("mine", thenNothing(test.code), harness.Keys(shopKeys))
+			r := harness.Execute(t.Context(), virtual.New(t, 1), story, client, harness.Options{Timing: &timing})
+			require.Equal(t, test.want, r.Outcome, r)
+			require.Contains(t, r.String(), test.says)
+		})
+	}
+}
+
+func TestFaultLastsUntilALateRenewal(t *testing.T) {
+	client := harness.NewClient("mine", registering(9), harness.Keys(shopKeys))
+	timing := bound.Production()
+	timing.Stay = 0 // as in real time
+	story := harness.Scenario{Name: "a-test", Clusters: three, Body: func(w *harness.World) {
+		alpha := w.Cluster("alpha")
+		w.StartManager(harness.WatchOn(alpha.Leader()))
+		w.Inject(fault.Isolate(alpha.Leader())).RequireRecovery(alpha)
+	}}
+	r := harness.Execute(t.Context(), virtual.New(t, 1), story, client, harness.Options{Timing: &timing})
+	f := r.Record.Faults[0]
+	require.Less(t, f.From-r.Record.ManagerStart, 10*time.Second, "the fault begins once the traffic has settled")
+	require.GreaterOrEqual(t, f.To-f.From, 5*time.Second, r)
+}
+
+func TestPassNamesFaultsThatTouchedNothing(t *testing.T) {
+	client := harness.NewClient("mine", watching("/shop/", time.Hour), harness.Keys(shopKeys))
+	var other *harness.Member
+	r := execute(t, three, client, func(w *harness.World) {
+		alpha := w.Cluster("alpha")
+		other = alpha.Followers()[0]
+		w.StartManager(harness.WatchOn(alpha.Leader()))
+		w.Inject(fault.WithholdEvents(other))
+		w.Inject(fault.LoseLease(alpha))
+		w.Inject(fault.DropProgress(alpha.Leader())).RequireRecovery(alpha)
+	})
+	require.Equal(t, record.Passed, r.Outcome, r)
+	require.Contains(t, r.String(), fmt.Sprintf("WithholdEvents(%s) touched nothing: the client had no watch on %s", other, other.Name()))
+	require.Contains(t, r.String(), "LoseLease(alpha) touched nothing: the client had no lease")
+	require.NotContains(t, r.String(), "DropProgress")
+}
+
+func TestUnusedClusterDoesNotBlockTheVerdict(t *testing.T) {
+	clusters := []harness.Spec{{Name: "alpha", Members: 1}, {Name: "beta", Members: 1}}
+	var started atomic.Int32
+	client := harness.NewClient("mine", func(ctx context.Context, c *clientv3.Client) error {
+		if started.Add(1) == 1 {
+			return together(watching("/shop/", time.Hour), watching("/none/", time.Hour))(ctx, c)
+		}
+		return polling(time.Second, time.Second, clientv3.OpPut("/copy", ""))(ctx, c)
+	}, harness.Keys(shopKeys))
+	r := execute(t, clusters, client, func(w *harness.World) { w.StartManager() })
+	require.Equal(t, record.Passed, r.Outcome, r)
+	require.Regexp(t, `under /none/\* in \w+ there is no key .* with --keys`, fmt.Sprint(r.NotAsked()))
+	require.Regexp(t, `follows no key in \w+ that could be updated`, fmt.Sprint(r.NotAsked()))
+}
