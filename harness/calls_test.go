@@ -26,6 +26,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/point"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
+	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
 // holding takes a lock once with the Lock or the Election service, and keeps renewing its lease even if it releases the lock.
@@ -82,6 +83,7 @@ func comparing(key string) clientCode {
 }
 
 func TestLessCommonCallsAreReadOrNamed(t *testing.T) {
+	slow.Test(t)
 	hang, kill := fault.HangDisk, fault.Kill
 	revoke := func(m harness.Referrer) fault.Fault { return fault.LoseLease(m.(*harness.Member).Cluster()) }
 	watch, newest := watching("/shop/", time.Hour), clientv3.WithSort(clientv3.SortByModRevision, clientv3.SortDescend)
@@ -134,6 +136,7 @@ func TestLessCommonCallsAreReadOrNamed(t *testing.T) {
 }
 
 func TestHTTPCallsAreReadOrNamed(t *testing.T) {
+	slow.Test(t)
 	e := embedded.Engine{}
 	board, recorder := point.NewBoard(e.Timing().Heartbeat, nil), record.NewRecorder(e.Timing())
 	defer board.Close()

@@ -17,6 +17,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/poll"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
+	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
 // reopening watches /shop/, and opens a new watch after a silence. resume returns its options, given the last revision.
@@ -81,6 +82,7 @@ func thenNothing(code clientCode) clientCode {
 }
 
 func TestWireRulesJudgeWatchesAndLeases(t *testing.T) {
+	slow.Test(t)
 	const s, passed, failed = time.Second, record.Passed, record.Failed
 	const fixedKey, otherKey, sessionKey = "/http/node", "/grpc/node", "/nodes/{lease}"
 	never := func(time.Duration, error) bool { return false }
@@ -184,6 +186,7 @@ func TestFaultLastsUntilALateRenewal(t *testing.T) {
 }
 
 func TestPassNamesFaultsThatTouchedNothing(t *testing.T) {
+	slow.Test(t)
 	client := harness.NewClient("mine", watching("/shop/", time.Hour), harness.Keys(shopKeys))
 	var other *harness.Member
 	r := execute(t, three, client, func(w *harness.World) {

@@ -102,6 +102,7 @@ func TestAProgramWithoutAViewIsJudgedByWhatReachesIt(t *testing.T) {
 }
 
 func TestProgramThatWasNotTestedIsSkipped(t *testing.T) {
+	slow.Test(t)
 	hang := func(member string) func(*harness.World, *harness.Cluster) {
 		return func(w *harness.World, alpha *harness.Cluster) {
 			w.Inject(fault.Blackhole(alpha.Member(member))).RequireRecovery(alpha)

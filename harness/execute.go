@@ -13,6 +13,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/internal/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/managers"
+	"github.com/stormwatch/stormwatch/harness/internal/run"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -184,6 +185,9 @@ func (w *World) settle() {
 	}
 	w.stay()
 	w.awaitSuspicions()
+	if running[0].LateView() {
+		w.expect(run.Expectation(run.Fresh, "", record.NotAsked, "the program's first view came too late to be used; raise --ready-within"))
+	}
 	if w.managers.Noted() { // give a deposed leader time to show that it keeps working, and a new one time to start
 		last := time.Duration(0)
 		for _, f := range w.SoFar().Faults {

@@ -55,7 +55,8 @@ func (w *World) noteUntestable(m *managers.Manager) {
 // noteUnreachable reports whether a fault has left a program no member to turn to, and if so records that its recovery is untested.
 func (i *Injection) noteUnreachable(c *Cluster) bool {
 	w := i.world
-	if !w.onWire() || i.healed || !w.Lost(c, record.LostReach) {
+	reachable := func() bool { return !w.Lost(c, record.LostReach) }
+	if !w.onWire() || i.healed || w.await(i.at+w.Bounds().Regain(1)-w.Elapsed(), reachable) { // an election is over by then
 		return false
 	}
 	w.untested("%s left the client no endpoint that works, so it could only recover after the fault", i)
@@ -98,10 +99,18 @@ func idleFaults(rec *record.Record) []record.Verdict {
 	return []record.Verdict{{Oracle: run.Impact.String(), Outcome: record.NotAsked, Evidence: strings.Join(idle, "; ")}}
 }
 
-func faultsAfterStart(rec *record.Record) []record.Fault {
-	return slices.DeleteFunc(slices.Clone(rec.Faults), func(f record.Fault) bool {
-		return rec.ManagerStart < 0 || rec.Ended(f.To) < rec.ManagerStart
-	})
+// faultsAfterStart returns the faults that the manager could have met. It omits the steps of another fault, such as a rolling restart.
+func faultsAfterStart(rec *record.Record) (faults []record.Fault) {
+	for i, f := range rec.Faults {
+		step := slices.ContainsFunc(rec.Faults[:i], func(outer record.Fault) bool {
+			return kinds.Of(outer.Name).Is(kinds.Once) && outer.Scope.Cluster == f.Scope.Cluster && rec.Ended(outer.To) > f.From &&
+				rec.Ended(outer.To) >= rec.Ended(f.To)
+		})
+		if !step && rec.ManagerStart >= 0 && rec.Ended(f.To) >= rec.ManagerStart {
+			faults = append(faults, f)
+		}
+	}
+	return faults
 }
 
 // missed says why a fault hit nothing that any manager was using; empty if it hit something.

@@ -187,7 +187,7 @@ func (w worker) child(ctx context.Context, orders []order, tell func(what string
 			break
 		}
 		if a.Waits != "" {
-			tell(fmt.Sprintf("may take a long time, and will be killed after %v unless you raise --limit: %s", limit, a.Waits))
+			tell(fmt.Sprintf("warns: %s (a run may take %v; --limit changes that)", a.Waits, limit))
 			continue
 		}
 		results = append(results, a.Result)

@@ -16,14 +16,15 @@ import (
 // Updated reports whether an update that began after an instant has reached the manager.
 func (m *Manager) Updated(c *cluster.Cluster, since time.Duration) bool {
 	return run.Look(m.Recorder, func(r *record.Record) bool {
-		return slices.ContainsFunc(r.Commits, func(update record.Commit) bool {
-			if update.Cluster != c.Name() || update.Begun <= since {
-				return false
-			}
-			_, arrived := r.ToldAt(update)
-			return arrived
+		log := r.Told[c.Name()]
+		return log != nil && slices.ContainsFunc(r.Commits, func(u record.Commit) bool {
+			return u.Cluster == c.Name() && u.Begun > since && u.Key != "" && log.Noticed(writeOf(u))
 		})
 	})
+}
+
+func writeOf(c record.Commit) told.Write {
+	return told.Write{Key: c.Key, Revision: c.Revision, Begun: c.Begun}
 }
 
 // Skipped reports whether a manager without a view lacks an update that one of its watches has skipped.
@@ -39,7 +40,7 @@ func (m *Manager) Skipped(c *cluster.Cluster) bool {
 			if u.Cluster != c.Name() || u.Begun < t.From || u.History != history || u.Revision == 0 {
 				return false
 			}
-			_, until, skipped := deliveries.Skipped(told.Write{Key: u.Key, Revision: u.Revision, Begun: u.Begun})
+			_, until, skipped := deliveries.Skipped(writeOf(u))
 			return skipped && until == told.Never
 		})
 	})

@@ -79,7 +79,7 @@ func (m *Manager) overheard(clusters []*cluster.Cluster, started time.Duration, 
 			used = append(used, c)
 		}
 		renewing = renewing || !keeps && len(logged(m, c, (*told.Log).Unrenewed)) > 0
-		mayShow = mayShow || written && !all.Viewless.Load() && len(all.Workload.Keys) == 0
+		mayShow = mayShow || written && !all.Viewless.Load() && (len(all.Workload.Keys) == 0 || all.Patient)
 	}
 	if len(used) == 0 {
 		return false
@@ -128,6 +128,11 @@ func (all *All) NoView(c *cluster.Cluster) string {
 		return fmt.Sprintf("the client follows no key in %s that could be updated", c)
 	}
 	return all.NoFacts
+}
+
+// LateView reports whether a program has shown a view of the workload only after it was found to show none.
+func (m *Manager) LateView() bool {
+	return m.program != nil && m.among.Viewless.Load() && !cluster.Constant(m.among.Workload) && m.program.Spoke()
 }
 
 // Unchecked returns the prefixes that the manager follows in a cluster, and under which no key can be updated.

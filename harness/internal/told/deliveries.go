@@ -60,7 +60,10 @@ func (l *Log) periods(end time.Duration, wrong trouble.Spans) []period {
 }
 
 // First returns when a write, or a later one, first reached any process.
-func (l *Log) First(w Write) time.Duration { return l.first(w, Following{KeysOnly: true}, false) }
+func (l *Log) First(w Write) time.Duration { return l.first(w, Following{}, false) }
+
+// Noticed reports whether any process has learned of a write, if only from a list of keys.
+func (l *Log) Noticed(w Write) bool { return l.first(w, Following{KeysOnly: true}, false) != Never }
 
 // first returns when a write first reached the process of a period. Unless exact, the event of a later write counts too.
 func (l *Log) first(w Write, f Following, exact bool) time.Duration {
