@@ -81,6 +81,7 @@ KUBEBUILDER_ASSETS ?= $(KUBERNETES)
 
 test-kubernetes: ## docs/kubernetes.md with a real controller. Without KUBEBUILDER_ASSETS, the first run builds an API server in ten minutes
 	test -x $(KUBEBUILDER_ASSETS)/kube-apiserver || go -C examples/kubernetes build -o $(KUBERNETES)/kube-apiserver ./apiserver
+	go -C examples/kubernetes test ./fence
 	go -C examples/kubernetes build -o $(KUBERNETES)/controller ./controller
 	KUBEBUILDER_ASSETS=$(KUBEBUILDER_ASSETS) go test ./cmd/stormwatch -run TestAControllerFails -count 1 -controller $(KUBERNETES)/controller
 
