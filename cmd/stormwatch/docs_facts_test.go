@@ -93,7 +93,7 @@ func TestDocumentedOutputOfAttendMatches(t *testing.T) {
 func TestDocumentedCommandsTakeTheirFlag(t *testing.T) {
 	for _, f := range []struct{ page, list, flag string }{
 		{"docs/any-etcd.md", `([^.]+) take the flag`, "--etcd"},
-		{"docs/any-program.md", "`--exec` works with (.+?), and with", "--exec"},
+		{"docs/any-program.md", "`--exec` works with (.+?), and on Linux with", "--exec"},
 		{"docs/record-format.md", `([^.]+) can save whole runs`, "--record"},
 	} {
 		for _, command := range captures(t, inline.String(), captures(t, f.list, unwrapped(t, f.page))[0]) {

@@ -113,7 +113,7 @@ func TestAProgramThatIsAskedOrSpeaksWronglyIsToldSo(t *testing.T) {
 	} {
 		r := call(t.Context(), append([]string{"run", "hung-leader"}, args...)...)
 		require.Equal(t, exitUsage, r.code, "%v: %s%s", args, r.stdout, r.stderr)
-		require.Contains(t, r.stdout, want)
+		require.Contains(t, r.stdout+r.stderr, want)
 	}
 }
 

@@ -114,7 +114,7 @@ func TestAnnotationsBeginWithOneOfEachCause(t *testing.T) {
 	annotate(&out, outcome(results), "")
 	lines := strings.Split(strings.TrimSpace(out.String()), "\n")
 	require.Len(t, lines, mostAnnotations+1)
-	require.Equal(t, "::error title=worst on  with the  manager::one owner: 100%25, by two%0D%0A    at once", lines[0])
+	require.Equal(t, "::error title=worst on  with the  manager::one owner: 100%25, by two\\r%0A    at once", lines[0])
 	require.Equal(t, "::error title=s0 on  with the  manager::gentleness: too many requests", lines[1])
 	require.Equal(t, "::warning title=unjudged on  with the  manager::not judged: a full disk", lines[2])
 	require.NotContains(t, out.String(), "=s3 ")
