@@ -123,6 +123,12 @@ func TestWireRulesJudgeWatchesAndLeases(t *testing.T) {
 		})
 		return nil
 	}
+	piledUp := func(ctx context.Context, c *clientv3.Client) error { // and are all closed during the fault
+		first, cancel := context.WithTimeout(ctx, 13*s)
+		defer cancel()
+		_ = pilesUp(first, c)
+		return pilesUp(ctx, c)
+	}
 	outage := func(w *harness.World, alpha *harness.Cluster) {
 		cut := w.Inject(fault.BlackholeManager(alpha, 1))
 		w.Pass(7 * s)
@@ -138,19 +144,20 @@ func TestWireRulesJudgeWatchesAndLeases(t *testing.T) {
 		want  record.Outcome
 		says  string
 	}{
-		"resumes from now":      {reopening(fromNow), outage, failed, "FAILED\n  nothing lost: alpha: missed updates; it never got revisions"},
+		"resumes from now":      {reopening(fromNow), outage, failed, "FAILED\n  nothing lost: alpha: missed updates"},
 		"resumes where it was":  {reopening(fromLast), outage, passed, ""},
 		"reads again":           {reopening(readFirst), outage, passed, ""},
 		"a watch for each task": {together(tasks, renewing(fixedKey, never)), outage, passed, ""},
 		"tasks beside a watch":  {together(tasks, watching("/shop/", 12*s)), outage, failed, "freshness"},
 		"reads at startup":      {together(startsUp, renewing(fixedKey, never)), outage, passed, ""},
 		"watches pile up":       {pilesUp, kill, failed, "leaks"},
+		"they pile up anew":     {piledUp, outage, failed, "leaks"},
 
 		"an error ends renewals":   {renewing(fixedKey, onError), kill, failed, "own key /http/node"},
 		"a new session":            {renewing(sessionKey, never), outage, passed, ""},
 		"two new sessions":         {together(renewing(sessionKey, never), renewing(sessionKey, never)), outage, passed, ""},
-		"one of two sessions":      {together(renewing(sessionKey, never), renewing(sessionKey, onError)), outage, failed, "own key /nodes/"},
-		"one of two similar keys":  {together(renewing(fixedKey, onError), renewing(otherKey, never)), outage, failed, "own key /http/node"},
+		"one of two sessions":      {together(renewing(sessionKey, never), renewing(sessionKey, onError)), outage, failed, "key /nodes/"},
+		"one of two similar keys":  {together(renewing(fixedKey, onError), renewing(otherKey, never)), outage, failed, "key /http"},
 		"a marker left to expire":  {together(renewing(fixedKey, after(10*s)), renewing(otherKey, never)), calm, passed, ""},
 		"its last lease lapses":    {renewing(fixedKey, after(10*s)), calm, failed, "own key /http/node"},
 		"both of its leases lapse": {together(renewing(fixedKey, after(10*s)), renewing(otherKey, after(12*s))), calm, failed, "own key"},

@@ -77,13 +77,17 @@ func (w *World) awaitRenewals(c *Cluster, since time.Duration) {
 	})
 }
 
-// awaitSuspicions extends the run while the wire shows something that is a bug if it lasts: a skipped update, or an extra watch.
+// awaitSuspicions extends the run while the wire shows something that is a bug if it lasts: a skipped update, or watches that pile up.
 func (w *World) awaitSuspicions() {
 	for _, m := range w.managers.Running() {
 		for _, c := range w.clusters {
-			if w.onWire() && m.Has(c) {
-				limit := max(0, dueBy(m.Recorder, c)-w.Elapsed()) + w.Bounds().Attach() + w.Bounds().Usual()
-				w.awaitUnlessFailed(limit, func() bool { return !m.Skipped(c) && !m.ExtraWatches(c) })
+			if !w.onWire() || !m.Has(c) {
+				continue
+			}
+			due, b := max(dueBy(m.Recorder, c), w.Elapsed())+w.Bounds().Usual(), w.Bounds()
+			w.awaitUnlessFailed(due+b.Attach()-w.Elapsed(), func() bool { return !m.Skipped(c) && !m.ExtraWatches(c) })
+			if m.GrowingWatches(c) { // the check compares the thirds of a calm period
+				w.awaitUnlessFailed(due+3*b.Attach()-w.Elapsed(), func() bool { return false })
 			}
 		}
 	}

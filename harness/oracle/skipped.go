@@ -83,7 +83,8 @@ func (g gap) describe(m *manager) string {
 	if first.Revision == last.Revision {
 		revisions = fmt.Sprintf("revision %d", first.Revision)
 	}
-	text := fmt.Sprintf("missed updates; it never got %s of %s, committed from %s on", revisions, shown.Value(first.Key), record.Stamp(first.At))
+	text := fmt.Sprintf("missed updates; it never got %s of %s, committed from %s on",
+		revisions, shown.Value(first.Key), record.Stamp(first.At))
 	if g.start != (told.Start{}) {
 		text += fmt.Sprintf("\nits new watch of %s began at revision %d, at %s", g.start.Range, g.start.Revision, record.Stamp(g.start.At))
 		if g.start.FromNow {

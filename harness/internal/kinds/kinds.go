@@ -23,8 +23,8 @@ type Kind struct {
 // Trait is a set of flags.
 type Trait uint8
 
-// Once means that a fault is over as soon as it has happened, TLS and Auth that its cluster needs TLS, or authentication. Watches and Leases
-// mean that it affects only those, and Wide that it affects the whole cluster although it names a member.
+// Once means that a fault is over as soon as it has happened, TLS and Auth that its cluster needs TLS, or authentication. Watches and
+// Leases mean that it affects only those, and Wide that it affects the whole cluster although it names a member.
 const (
 	Once Trait = 1 << iota
 	TLS

@@ -42,8 +42,8 @@ func (m *Manager) LearnTTL() error {
 				switch ttl := ttlOf(l); {
 				case len(l.Keys) == 0:
 				case ttl > longestLease:
-					unexpiring = fmt.Sprintf("the lease of %s in %s lives for %v, so the key would outlive a crashed client for that long, "+
-						"and no run can wait for it to expire; etcd takes a TTL in seconds, and %d milliseconds would be %v",
+					unexpiring = fmt.Sprintf("the lease of %s in %s lives for %v, so the key would outlive a crashed client for that "+
+						"long, and no run can wait for it; etcd takes a TTL in seconds, and %d milliseconds would be %v",
 						shown.Value(string(l.Keys[0])), c, ttl, l.GrantedTTL, ttl/1000)
 				case ttl > longest:
 					longest, of = ttl, string(l.Keys[0])

@@ -1,6 +1,7 @@
 package managers
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -48,14 +49,29 @@ func (m *Manager) Skipped(c *cluster.Cluster) bool {
 
 // ExtraWatches reports whether the manager has more watches of a key open than when the first fault began.
 func (m *Manager) ExtraWatches(c *cluster.Cluster) bool {
+	return run.Look(m.Recorder, func(r *record.Record) bool { return rising(r, c, min(r.Disturbed()-1, r.End), r.End) })
+}
+
+// GrowingWatches reports whether the manager had more and more watches of a key open before the first fault, which may have closed them.
+func (m *Manager) GrowingWatches(c *cluster.Cluster) bool {
 	return run.Look(m.Recorder, func(r *record.Record) bool {
-		before, now := map[string]int{}, map[string]int{}
-		for _, w := range r.WatchesAt(c.Name(), min(r.Disturbed()-1, r.End)) {
-			before[w.Key]++
-		}
-		return slices.ContainsFunc(r.WatchesAt(c.Name(), r.End), func(w record.Watch) bool {
-			now[w.Key]++
-			return now[w.Key] > max(1, before[w.Key])
-		})
+		third := (min(r.Disturbed()-1, r.End) - r.ManagerStart) / 3
+		return rising(r, c, r.ManagerStart+third, r.ManagerStart+2*third, r.ManagerStart+3*third)
 	})
+}
+
+// rising reports whether some key was watched at the first instant, and had more watches open at each later one than before.
+func rising(r *record.Record, c *cluster.Cluster, instants ...time.Duration) bool {
+	var before map[string]int
+	for _, at := range instants {
+		open := map[string]int{}
+		for _, w := range r.WatchesAt(c.Name(), at) {
+			open[w.Key]++
+		}
+		if before != nil {
+			maps.DeleteFunc(open, func(key string, n int) bool { return before[key] == 0 || n <= before[key] })
+		}
+		before = open
+	}
+	return len(before) > 0
 }
