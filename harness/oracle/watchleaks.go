@@ -132,8 +132,13 @@ func (t *tenure) crowd(key string, most int, s span) []violation {
 				where = append(where, fmt.Sprintf("on %s/%s since %s", t.cluster, w.Member, record.Stamp(w.Opened)))
 			}
 		}
+		const listed = 5
+		open := shown.Plural(len(where), "watch", "watches")
+		if len(where) > listed {
+			where = append(where[:listed], "…")
+		}
 		return []violation{{cluster: t.cluster, at: at, off: left.To - left.From, text: fmt.Sprintf(
-			"%s of %s were open at once from %s to %s, although %d would do: %s", shown.Plural(len(where), "watch", "watches"),
+			"%s of %s were open at once from %s to %s, although %d would do: %s", open,
 			shown.Value(key), record.Stamp(left.From), record.Stamp(left.To), most, strings.Join(where, ", "))}}
 	}
 	return nil
