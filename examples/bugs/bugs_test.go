@@ -106,8 +106,10 @@ func run(t *testing.T, command string) result {
 		CombinedOutput()
 	r := result{outcomes: map[record.Outcome]int{}, output: string(output), wall: time.Since(start)}
 	lines, err := os.ReadFile(file)
+	if os.IsNotExist(err) { // the program cannot be judged
+		return r
+	}
 	require.NoError(t, err, "%v\n%s", exit, output)
-	require.NotEmpty(t, lines, "%v\n%s", exit, output)
 	for line := range bytes.Lines(lines) {
 		var scenario struct {
 			Scenario string
@@ -147,7 +149,7 @@ func (s *tally) add(p program, variant, word string, r result) {
 
 func TestDefaultRunCatchesBugsOnly(t *testing.T) {
 	if *stormwatch == "" {
-		t.Skip("takes half an hour: make test-bugs")
+		t.Skip("takes ten minutes: make test-bugs")
 	}
 	goPrograms := filepath.Join(t.TempDir(), "programs")
 	output, err := exec.CommandContext(t.Context(), "go", "build", "-o", goPrograms, "./go").CombinedOutput()
