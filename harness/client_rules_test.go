@@ -129,6 +129,18 @@ func TestWireRulesJudgeWatchesAndLeases(t *testing.T) {
 		_ = pilesUp(first, c)
 		return pilesUp(ctx, c)
 	}
+	// marker keeps a key for the time of a job. It does not take a new lease, but keeps trying to renew the old one.
+	marker := func(ctx context.Context, c *clientv3.Client) error {
+		job, cancel := context.WithTimeout(ctx, 30*s)
+		defer cancel()
+		lease, err := c.Grant(job, 5)
+		if err != nil {
+			return err
+		}
+		_, err = c.Put(job, "/jobs/running", "", clientv3.WithLease(lease.ID))
+		poll.Each(job, s, func() { _, _ = c.KeepAliveOnce(job, lease.ID) })
+		return err
+	}
 	outage := func(w *harness.World, alpha *harness.Cluster) {
 		cut := w.Inject(fault.BlackholeManager(alpha, 1))
 		w.Pass(7 * s)
@@ -159,6 +171,7 @@ func TestWireRulesJudgeWatchesAndLeases(t *testing.T) {
 		"one of two sessions":      {together(renewing(sessionKey, never), renewing(sessionKey, onError)), outage, failed, "key /nodes/"},
 		"one of two similar keys":  {together(renewing(fixedKey, onError), renewing(otherKey, never)), outage, failed, "key /http"},
 		"a marker left to expire":  {together(renewing(fixedKey, after(10*s)), renewing(otherKey, never)), calm, passed, ""},
+		"a lost marker is let go":  {together(marker, renewing(otherKey, never)), outage, passed, ""},
 		"its last lease lapses":    {renewing(fixedKey, after(10*s)), calm, failed, "own key /http/node"},
 		"both of its leases lapse": {together(renewing(fixedKey, after(10*s)), renewing(otherKey, after(12*s))), calm, failed, "own key"},
 	} {

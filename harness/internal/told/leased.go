@@ -28,19 +28,32 @@ type lease struct {
 	last     time.Duration // when it was granted or last renewed
 	every    time.Duration // the longest interval between two renewals before the first fault; zero if unknown
 	renewals int
-	lost     bool // etcd has said that it does not exist
+	refusals int           // how often etcd has said since then that it does not exist
+	refused  time.Duration // when it last did
 }
 
-// due returns when the next renewal is overdue. That is before the lease expires.
-func (l *lease) due() time.Duration {
-	wait := l.ttl * 9 / 10
-	switch {
-	case l.lost:
-		wait = 0
-	case l.every > 0:
-		wait = min(wait, l.every*3/2+time.Second)
+// patience returns how long after one renewal the next is overdue. That is before the lease expires.
+func (l *lease) patience() time.Duration {
+	if l.every > 0 {
+		return min(l.ttl*9/10, l.every*3/2+time.Second)
 	}
-	return l.last + wait
+	return l.ttl * 9 / 10
+}
+
+// due returns when the lease stopped being renewed, or will have without another renewal.
+func (l *lease) due() time.Duration {
+	if l.refusals > 0 {
+		return l.last
+	}
+	return l.last + l.patience()
+}
+
+// stopped reports whether the client has stopped trying to renew the lease of its own accord, and returns the silence that shows it. One
+// that stops at the first refusal has not: it reacts to the loss.
+func (l *lease) stopped(now time.Duration) (silence trouble.Span, stopped bool) {
+	tried := max(l.last, l.refused)
+	silence = trouble.Span{From: tried, To: tried + l.patience()}
+	return silence, silence.To < now && l.refusals != 1
 }
 
 func (l *Log) lease(id int64) *lease {
@@ -57,13 +70,14 @@ func (l *Log) granted(id, ttl int64) {
 // renewed notes the answer to a renewal. Without a TTL, the lease is gone.
 func (l *Log) renewed(id, ttl int64) {
 	one := l.lease(id)
-	if one.lost = ttl <= 0; one.lost {
+	if ttl <= 0 {
+		one.refusals, one.refused = one.refusals+1, l.now
 		return
 	}
 	if l.learning && one.renewals > 0 {
 		one.every = max(one.every, l.now-one.last)
 	}
-	one.ttl, one.last, one.renewals = time.Duration(ttl)*time.Second, l.now, one.renewals+1
+	one.ttl, one.last, one.renewals, one.refusals = time.Duration(ttl)*time.Second, l.now, one.renewals+1, 0
 	for _, k := range l.keys {
 		k.kept = k.kept || k.lease == one
 	}
@@ -110,12 +124,11 @@ func (l *Log) Kept(wrong trouble.Spans) (kept []string) {
 		if !k.kept {
 			continue
 		}
-		due := k.lease.due()
-		if due >= l.now {
+		if k.lease.due() >= l.now {
 			kept = append(kept, key)
 			continue
 		}
-		if !k.lease.lost && l.renewsAnother(k.lease) && !wrong.Meet(trouble.Span{From: k.lease.last, To: due}) {
+		if silence, stopped := k.lease.stopped(l.now); stopped && !wrong.Meet(silence) && l.renewsAnother(k.lease) {
 			delete(l.keys, key)
 			continue
 		}
