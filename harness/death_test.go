@@ -22,6 +22,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/embedded"
 	"github.com/stormwatch/stormwatch/harness/engine"
+	"github.com/stormwatch/stormwatch/harness/internal/poll"
 	"github.com/stormwatch/stormwatch/harness/point"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
@@ -162,6 +163,11 @@ func TestBrokenDataAreAnErrorOfTheRestartAndDoNotEndTheProcess(t *testing.T) {
 				require.ErrorContains(t, err, "member alpha/m1: etcd ")
 				require.Equal(t, harness.Status{}, members.Status("m1"))
 				require.NoError(t, members.Close())
+				// The log that etcd had opened creates its next segment in the background, which would race with the folder's removal.
+				require.NoError(t, poll.Until(ctx, e.Timing().Observe, func() bool {
+					next, _ := filepath.Glob(filepath.Join(filepath.Dir(logs[0]), "*.tmp"))
+					return len(next) > 0
+				}))
 				mu.Lock()
 				defer mu.Unlock()
 				require.LessOrEqual(t, len(died), 1)

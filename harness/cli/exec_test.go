@@ -105,7 +105,7 @@ func TestAProgramThatIsAskedOrSpeaksWronglyIsToldSo(t *testing.T) {
 			"--exec", say(`{"cluster": "alfa", "keys": {"/a": "1"}}`),
 			"--ready-within", "1s",
 		},
-		"cannot be judged without one: it has not connected to etcd": {"--exec", "exec sleep 60 # {alpha}", "--ready-within", "1s"},
+		"without one: in alpha, it has not connected to etcd": {"--exec", "exec sleep 60 # {alpha}", "--ready-within", "1s"},
 		"it has printed:\n{\"clusters … (10 bytes, no newline)": {
 			"--exec", "printf '{\"clusters'; exec sleep 60 # {alpha}",
 			"--ready-within", "1s",
