@@ -42,8 +42,8 @@ LONGEST := ./scenarios ./harness/cli ./manager ./harness/fault ./harness/virtual
 # The scenarios in which the clients of examples/discovery are tested: some of each theme.
 FEW := killed|isolated|hung-leader|frozen|client-blackholed|answered|compacted|goes-back|member-added|rotated
 
-test: ## all tests except the nightly ones, including the separate examples module; about seven minutes on two cores
-	@echo "This takes about seven minutes on two cores. go test prints the results in package order, so the first ones take a while."
+test: ## all tests except the nightly ones, including the separate examples module; about ten minutes on two cores
+	@echo "This takes about ten minutes on two cores. go test prints the results in package order, so the first ones take a while."
 	go test -p $(AT_ONCE) -timeout 30m $(LONGEST) ./...
 	cd examples && go test ./discovery/... -run '/($(FEW))'
 	cd examples && go test -parallel 4 ./bugs ./lab ./proxy
