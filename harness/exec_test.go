@@ -52,6 +52,7 @@ func TestAProgramIsJudgedAsAManagerInGoIs(t *testing.T) {
 }
 
 func TestAProgramIsNotSoughtInAClusterThatItIsNotToldOf(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	s := harness.Scenario{
 		Name: "a-test", Clusters: []harness.Spec{{Name: "alpha", Members: 1}, {Name: "beta", Members: 1}},
@@ -160,6 +161,7 @@ func TestAProgramThatWasKilledIsStartedAgain(t *testing.T) {
 
 // This lets it find state that is keyed by its arguments, like a container with a fixed manifest.
 func TestAProgramThatIsStartedAgainHasTheSameArguments(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	p, arguments := program("count"), filepath.Join(t.TempDir(), "arguments")
 	p.Command = "echo {alpha} >> " + arguments + " && " + p.Command

@@ -17,6 +17,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/counters"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
+	"github.com/stormwatch/stormwatch/internal/slow"
 	"github.com/stormwatch/stormwatch/scenarios"
 )
 
@@ -110,6 +111,7 @@ func TestARemovedClusterIsLetGoWhole(t *testing.T) {
 
 // When a removed cluster is managed again, a new tenure begins. Its view may begin from an older state, which does not count as a rollback.
 func TestAClusterIsManagedAgainInAnotherTenure(t *testing.T) {
+	slow.Test(t)
 	for _, c := range []harness.Candidate{plain(), scenarios.Reference()} {
 		r := execute(t, two, c, func(w *harness.World) {
 			w.StartManager()
@@ -125,6 +127,7 @@ func TestAClusterIsManagedAgainInAnotherTenure(t *testing.T) {
 
 // The first of two tenures is judged like the second.
 func TestAStaleViewInAFirstTenureIsFound(t *testing.T) {
+	slow.Test(t)
 	r := execute(t, three, plain(), func(w *harness.World) {
 		alpha := w.Cluster("alpha")
 		w.StartManager(harness.WatchOn(alpha.Leader()))

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
 func TestAMirrorClaimsNothingForCodeThatSaysNothingOfItsHealth(t *testing.T) {
@@ -62,6 +63,7 @@ func TestAMirrorShowsWhatItKnowsWhileItCannotLogIn(t *testing.T) {
 
 // etcd answers a login only once the member has applied everything before it.
 func TestAMirrorGivesUpALoginThatIsNotAnswered(t *testing.T) {
+	slow.Test(t)
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	logins, over := make(chan struct{}, 9), make(chan struct{})

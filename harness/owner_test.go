@@ -72,6 +72,7 @@ func TestCodeThatLocksNeedsOneFunction(t *testing.T) {
 
 // A job may be done for good.
 func TestWhatAnOwnerIsDoneWithNeedsNoOther(t *testing.T) {
+	slow.Test(t)
 	var done sync.Map // by thing
 	once := func(ctx context.Context, client *clientv3.Client, thing harness.Thing, owns func(bool)) error {
 		if _, over := done.Load(thing.Subject); over {
@@ -94,6 +95,7 @@ func TestWhatAnOwnerIsDoneWithNeedsNoOther(t *testing.T) {
 
 // The standby's time to start does not hide the vacancy.
 func TestAStandbyThatNeverTakesOverFails(t *testing.T) {
+	slow.Test(t)
 	var taken sync.Map // by thing
 	first := func(ctx context.Context, client *clientv3.Client, thing harness.Thing, owns func(bool)) error {
 		if _, late := taken.LoadOrStore(thing.Subject, true); late {

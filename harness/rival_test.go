@@ -13,6 +13,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/internal/counters"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
 func TestARivalIsSeenBesideTheFirstManager(t *testing.T) {
@@ -40,6 +41,7 @@ func TestARivalIsSeenBesideTheFirstManager(t *testing.T) {
 
 // A fault of one manager is no excuse for another, and does not reach it.
 func TestAManagerThatIsCutOffLeavesItsRivalFresh(t *testing.T) {
+	slow.Test(t)
 	var cut *harness.Injection
 	r := execute(t, three, counters.Polling(), func(w *harness.World) {
 		alpha := w.Cluster("alpha")

@@ -169,6 +169,7 @@ func TestAWorldClosesWhenItsStoryEndsItsGoroutine(t *testing.T) {
 }
 
 func TestAnInterruptedRunIsNotJudged(t *testing.T) {
+	slow.Test(t)
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
 	before := goleak.IgnoreCurrent()

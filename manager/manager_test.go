@@ -170,6 +170,7 @@ func TestAChangedTargetIsServedByTheOldRuntimeUntilTheNewOneAnswers(t *testing.T
 }
 
 func TestReturningToTheOldTargetStopsTheSuccessor(t *testing.T) {
+	slow.Test(t)
 	alpha := etcdtest.StartCluster(t, "alpha", 1)
 	m := startManager(t, brisk(), to(alpha))
 	awaitHealthy(t, m, "alpha")
@@ -184,6 +185,7 @@ func TestReturningToTheOldTargetStopsTheSuccessor(t *testing.T) {
 }
 
 func TestARemovedClusterLeavesNothingBehindAndTheOthersAlone(t *testing.T) {
+	slow.Test(t)
 	alpha, beta := etcdtest.StartCluster(t, "alpha", 1), etcdtest.StartCluster(t, "beta", 1)
 	cfg := brisk()
 	cfg.Registration = instance("one")
@@ -215,6 +217,7 @@ func TestApplyEndsWithItsContextAndTheClosingGoesOn(t *testing.T) {
 }
 
 func TestAfterCloseNothingIsLeft(t *testing.T) {
+	slow.Test(t)
 	alpha, beta := etcdtest.StartCluster(t, "alpha", 3), etcdtest.StartCluster(t, "beta", 1)
 	cfg := brisk()
 	cfg.Registration = instance("one")
@@ -233,6 +236,7 @@ func TestAfterCloseNothingIsLeft(t *testing.T) {
 }
 
 func TestApplyMayBeCalledFromEverywhereAtOnce(t *testing.T) {
+	slow.Test(t)
 	alpha, beta := etcdtest.StartCluster(t, "alpha", 1), etcdtest.StartCluster(t, "beta", 1)
 	cfg := brisk()
 	cfg.Registration = instance("one")

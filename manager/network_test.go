@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/stormwatch/stormwatch/internal/slow"
 	"github.com/stormwatch/stormwatch/manager"
 	"github.com/stormwatch/stormwatch/manager/guard"
 	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
@@ -42,6 +43,7 @@ func echo(t *testing.T) (port string) {
 }
 
 func TestNamesAreResolvedByTheClustersOwnNameServers(t *testing.T) {
+	slow.Test(t)
 	alpha := etcdtest.StartCluster(t, "alpha", 1)
 	server := etcdtest.StartNameServer(t, map[string][]string{"pd.alpha.test": {"127.0.0.1"}})
 	_, port, err := net.SplitHostPort(alpha.Hosts()[0])

@@ -9,6 +9,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/bench"
 	"github.com/stormwatch/stormwatch/harness/virtual"
+	"github.com/stormwatch/stormwatch/internal/slow"
 	"github.com/stormwatch/stormwatch/scenarios"
 )
 
@@ -44,6 +45,7 @@ func failover(c bench.Case, manager string, seed uint64) (m bench.Measurement) {
 }
 
 func TestTheFailoverBenchmarkMeasuresItsCases(t *testing.T) {
+	slow.Test(t)
 	for _, c := range bench.Cases() {
 		m := failover(c, "reference", 1)
 		require.Empty(t, m.Failure)

@@ -16,6 +16,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/internal/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/command"
+	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
 // The entries of an export: /a=1 with a lease, /b={}, and the lock /l/ff.
@@ -53,6 +54,7 @@ func keysOf(t *testing.T, saved string, p execFlags) (*harness.Workload, string,
 }
 
 func TestKeysAreReadAsPeopleSaveThem(t *testing.T) {
+	slow.Test(t)
 	const plain = `{"/a": "1", "/b": "{}"}`
 	for _, saved := range []string{
 		export("", entryA, entryB), export("", entryA) + export("", entryB), plain, "\ufeff{\r\n\"/a\": 1,\r\n\"/b\": {}}\r\n",

@@ -97,6 +97,7 @@ func TestAFaultThatCanNeverHappenIsNoPass(t *testing.T) {
 }
 
 func TestTrySaysWhomItJudgedIfNobodyNamedOne(t *testing.T) {
+	slow.Test(t)
 	const judged = "tested the default manager, polling; use --manager or --exec to choose another\n"
 	require.Contains(t, call(t.Context(), "try", "1s Kill(alpha/m1)", "--brief").stdout, judged)
 	require.NotContains(t, call(t.Context(), "try", "1s Kill(alpha/m1)", "--brief", "--manager", "polling").stdout, judged)

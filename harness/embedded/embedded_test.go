@@ -353,6 +353,7 @@ func TestANewMemberStartsAlthoughThePeerThatItAsksLearnsOfItLate(t *testing.T) {
 }
 
 func TestBytesOfADeadLinkAreNotDeliveredLater(t *testing.T) {
+	slow.Test(t)
 	s := start(t, 1)
 	defer s.close()
 	c := s.client("m1")

@@ -280,6 +280,7 @@ func TestTheLabIsReachedThroughATunnel(t *testing.T) {
 }
 
 func TestATokenIsNeededAndKept(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	r := begin(t, lab.Options{Clusters: alpha(1), Timing: compressed(), Token: "sixteen-or-longer"})
 	status, text := r.request("GET", "/api/state", "")
@@ -359,6 +360,7 @@ func sessionWithAHungDisk(t *testing.T) lab.Outcome {
 }
 
 func TestWhatWasDoneToALeaderIsKeptAsDoneToTheLeader(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	r := begin(t, lab.Options{Clusters: alpha(3), Timing: compressed()})
 	leader := r.await("a leader", time.Minute, func(s lab.State) bool { return s.Clusters[0].Leader != "" }).Clusters[0].Leader

@@ -17,9 +17,11 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/browser"
 	"github.com/stormwatch/stormwatch/harness/internal/counters"
 	"github.com/stormwatch/stormwatch/harness/lab"
+	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
 func TestTheLivePage(t *testing.T) {
+	slow.Test(t)
 	b := browser.Start(t)
 	r := begin(t, lab.Options{Clusters: alpha(3), Timing: compressed(), Candidate: counters.Watching(), Token: "sixteen-or-longer"})
 	p := browser.NewTab(t, b)

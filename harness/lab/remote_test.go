@@ -84,6 +84,7 @@ func sessionWithALostView(t *testing.T) lab.Outcome {
 }
 
 func TestAViewThatIsNotAsItShouldBeIsSaid(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	var body atomic.Value
 	body.Store("{")

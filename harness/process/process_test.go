@@ -110,6 +110,7 @@ func TestNothingIsLeftOfAClusterWhoseDisksHang(t *testing.T) {
 const dies = "STORMWATCH_TEST_DIES"
 
 func TestMembersDieWithTheProcessThatHasStartedThem(t *testing.T) {
+	slow.Test(t)
 	if os.Getenv(dies) != "" {
 		start(t, harness.Spec{Name: "alpha", Members: 1}, nil)
 		_ = json.NewEncoder(os.Stderr).Encode(etcds())
@@ -170,6 +171,7 @@ func post(ctx context.Context, t *testing.T, url, body string) (string, error) {
 
 // JSON API calls pass the same points as gRPC calls.
 func TestTheJSONAPIPassesTheFaultPoints(t *testing.T) {
+	slow.Test(t)
 	s := start(t, harness.Spec{Name: "alpha", Members: 1}, nil)
 	defer func() { require.NoError(t, s.Close()) }()
 	key, value := base64.StdEncoding.EncodeToString([]byte("k")), base64.StdEncoding.EncodeToString([]byte("v"))
@@ -237,6 +239,7 @@ func TestABinaryThatIsNoEtcdSaysWhatItSaid(t *testing.T) {
 
 // A server that embeds etcd may have different flags. Here it is played by etcd without its environment variables.
 func TestAScriptGivesAServerItsOwnFlags(t *testing.T) {
+	slow.Test(t)
 	e := process.New(t, version)
 	script := filepath.Join(t.TempDir(), "server")
 	require.NoError(t, os.WriteFile(script, []byte(`#!/bin/sh

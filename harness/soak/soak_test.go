@@ -18,6 +18,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/schedule"
+	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
 // drawOne draws a schedule that says its seed.
@@ -186,6 +187,7 @@ func TestShardsAddUpToTheWholeSoak(t *testing.T) {
 
 // A soak resumes cleanly wherever it is killed: here after various lines, and in the middle of the next.
 func TestASoakThatWasKilledGoesOnAsIfItHadNotBeen(t *testing.T) {
+	slow.Test(t)
 	whole := aSoak(t.TempDir())
 	whole.Workers = 1
 	require.NoError(t, Run(t.Context(), whole))

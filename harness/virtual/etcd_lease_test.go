@@ -16,6 +16,7 @@ import (
 // A leader whose disk hung for longer than the leases live, and that comes back believing that it leads, revokes none of them, whenever it
 // comes back. While it hangs, it extends no lease (fixed: etcd #15247, #12528).
 func TestALeaderThatComesBackRevokesNoLease(t *testing.T) {
+	slow.Test(t)
 	inLab(t, func(l *lab) {
 		c := l.cluster("alpha", 3)
 		const ttl = 10

@@ -261,6 +261,7 @@ const asProduction = "STORMWATCH_PRODUCTION_WATCH_BATCH"
 // A store whose pass over its watches takes no measurable time, as in virtual time, or on a system whose clock is coarse, panics when the
 // pass leaves one of several watches behind (etcd #22296).
 func TestEtcdPanicsWhereCatchingUpTakesNoTime(t *testing.T) {
+	slow.Test(t)
 	if os.Getenv(asProduction) != "" {
 		twoWatchesCatchUp(t)
 		return
@@ -275,6 +276,7 @@ func TestEtcdPanicsWhereCatchingUpTakesNoTime(t *testing.T) {
 
 // Raft continues in a member that applies nothing: it keeps its leader, says that it is healthy, and its watches are silent.
 func TestAMemberThatAppliesNothingKeepsItsWatchesSilent(t *testing.T) {
+	slow.Test(t)
 	inLab(t, func(l *lab) {
 		c := l.cluster("alpha", 3)
 		follower := c.follower()

@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/common/model"
 	"github.com/stretchr/testify/require"
 
+	"github.com/stormwatch/stormwatch/internal/slow"
 	"github.com/stormwatch/stormwatch/manager"
 	"github.com/stormwatch/stormwatch/manager/guard"
 	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
@@ -154,6 +155,7 @@ func TestARangeVectorIsMergedToo(t *testing.T) {
 }
 
 func TestAClusterWhosePrometheusHangsCostsTheOthersNothing(t *testing.T) {
+	slow.Test(t)
 	m, fakes := startClusters(t, "alpha", "beta", "gamma")
 	startPrometheus(t, fakes["alpha"], vector(`{"metric":{},"value":[1,"1"]}`))
 	startPrometheus(t, fakes["beta"], func(_ http.ResponseWriter, r *http.Request) {

@@ -332,6 +332,7 @@ func owns(o *attend.Options) {
 
 // An owner that never renews its lease keeps claiming what it has lost.
 func TestAnOwnerWithoutItsKeyIsFoundBesideAClusterOfOthers(t *testing.T) {
+	slow.Test(t)
 	body := func(w *harness.World) {
 		w.StartManager()
 		w.Pass(time.Minute)

@@ -13,6 +13,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/counters"
 	"github.com/stormwatch/stormwatch/harness/internal/poll"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
 // Each run in this file gets the wrong verdict without one special case of the judge.
@@ -51,6 +52,7 @@ func TestAClaimDoesNotRestOnTheKeyOfAStandby(t *testing.T) {
 }
 
 func TestAProgramMayNoticeARestoreLaterThanTheControlClient(t *testing.T) {
+	slow.Test(t)
 	slow := func(ctx context.Context, target harness.Target, say func(map[string]any)) {
 		client, _ := clientv3.New(target.Config())
 		defer client.Close()

@@ -60,6 +60,7 @@ func runs(id string) bool {
 }
 
 func TestNothingIsLeftOfAProgram(t *testing.T) {
+	slow.Test(t)
 	if runtime.GOOS != "linux" {
 		t.Skip("only Linux lets a process adopt others")
 	}
@@ -157,6 +158,7 @@ func stands(t *testing.T, out *said, stop, goOn func()) {
 }
 
 func TestAPausedProgramStandsStill(t *testing.T) {
+	slow.Test(t)
 	p, out := start(t, "(while :; do echo; sleep 0.01; done) & wait")
 	stands(t, out, p.Pause, p.Resume)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/report"
 	"github.com/stormwatch/stormwatch/harness/report/page"
 	"github.com/stormwatch/stormwatch/harness/report/page/internal/sample"
+	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
 func written(t *testing.T, runs []report.Run, o page.Options) string {
@@ -38,6 +39,7 @@ func TestNothingInARunEndsTheDataOrAddsAnElement(t *testing.T) {
 }
 
 func TestAPageOfVeryManyRunsShowsFailuresFirstAndSaysSo(t *testing.T) {
+	slow.Test(t)
 	text := written(t, sample.Many(1000), page.Options{Most: 250})
 	require.Contains(t, text, "1000 runs: 200 failed, 800 passed.")
 	require.Contains(t, text, "This page shows 250 of the 1000 runs: every run that failed or was not judged (200), and 50 of the others.")

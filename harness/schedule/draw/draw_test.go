@@ -10,6 +10,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/schedule"
+	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
 // both are two workloads, as a soak names them.
@@ -39,6 +40,7 @@ func faults() (names []string) {
 }
 
 func TestEveryKindOfFaultAndActionIsDrawn(t *testing.T) {
+	slow.Test(t)
 	seen := map[string]int{}
 	for _, s := range drawn(2000) {
 		for _, step := range s.Steps {
@@ -201,6 +203,7 @@ func TestASpaceLimitsWhatIsDrawn(t *testing.T) {
 }
 
 func TestWhatAProgramCannotBeToldIsNotDrawn(t *testing.T) {
+	slow.Test(t)
 	for _, told := range [][]string{{"alpha"}, {"east", "west"}} {
 		for seed := range uint64(400) {
 			s := Schedule(seed, Space{Told: told})

@@ -88,6 +88,7 @@ func TestHedgedAChangeThatOneMemberLeavesOutIsNeitherMissedNorTakenBack(t *testi
 }
 
 func TestHedgedWithOneMemberIsOneStream(t *testing.T) {
+	slow.Test(t)
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 1)
 		m := start(t, onFake(alpha, hedged()))
@@ -100,6 +101,7 @@ func TestHedgedWithOneMemberIsOneStream(t *testing.T) {
 }
 
 func TestHedgedTwoNamesOfAMemberAreOneMember(t *testing.T) {
+	slow.Test(t)
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 2)
 		alpha.Members[1].ID = alpha.Members[0].ID

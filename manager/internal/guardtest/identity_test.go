@@ -14,6 +14,7 @@ import (
 	"go.etcd.io/etcd/server/v3/embed"
 	"google.golang.org/grpc"
 
+	"github.com/stormwatch/stormwatch/internal/slow"
 	"github.com/stormwatch/stormwatch/manager/guard"
 	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
 )
@@ -131,6 +132,7 @@ func TestWithoutSyncOnlyTheConfiguredEndpointsAreUsed(t *testing.T) {
 
 // A user name alone, and the empty prefix for all keys, mean the same as in clientv3.
 func TestAUserWithoutAPasswordWatchesAllKeys(t *testing.T) {
+	slow.Test(t)
 	t.Parallel() // it mostly waits
 	endpoint := startSingle(t, "http", func(*embed.Config) {})
 	putThrough(t, clientv3.Config{Endpoints: []string{endpoint}}, "a", "1")

@@ -15,6 +15,7 @@ import (
 )
 
 func TestALongIdleTimeoutIsKeptAndTheProbeNoticesAllTheSame(t *testing.T) {
+	slow.Test(t)
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 3)
 		m := start(t, onFake(alpha, brPreset()))

@@ -61,6 +61,7 @@ func TestQuietHoursAreCalm(t *testing.T) {
 }
 
 func TestConstantChurnOnASlowWatchIsNoReasonToLeave(t *testing.T) {
+	slow.Test(t)
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 3)
 		for _, member := range alpha.Members {

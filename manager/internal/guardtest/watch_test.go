@@ -49,6 +49,7 @@ func TestAServiceIsToldTheWholeStateAfterEachChange(t *testing.T) {
 }
 
 func TestTheRevisionAdvancesWithoutEvents(t *testing.T) {
+	slow.Test(t)
 	t.Parallel() // it mostly waits
 	alpha := etcdtest.StartCluster(t, "alpha", 1)
 	m := start(t, on(alpha, brisk()))
@@ -123,6 +124,7 @@ func TestACompactedHistoryIsReplacedByASnapshot(t *testing.T) {
 }
 
 func TestAMemberThatWithholdsEventsIsLeft(t *testing.T) {
+	slow.Test(t)
 	t.Parallel() // it mostly waits
 	alpha := etcdtest.StartCluster(t, "alpha", 3)
 	m := start(t, on(alpha, neverIdle()))
