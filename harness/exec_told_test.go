@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/stormwatch/stormwatch/fakes/services"
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/embedded"
@@ -52,6 +53,9 @@ func TestSilentProgram(t *testing.T) {
 		require.NoError(t, watching("/shop/", time.Hour)(t.Context(), c))
 	case "watch-json":
 		post(urls[0]+"/v3/watch", `{"create_request": `+shop+`}`, 0)
+	case "watch-services":
+		post(urls[0]+"/v3/watch", `{"create_request": {"key": "L3NlcnZpY2VzLw==", "range_end": "L3NlcnZpY2VzMA=="}}`, 0)
+		time.Sleep(time.Hour) // it never watches again
 	case "poll-json":
 		member := 0
 		for range time.Tick(200 * time.Millisecond) {
@@ -134,4 +138,26 @@ func TestProgramThatWasNotTestedIsSkipped(t *testing.T) {
 			require.Contains(t, r.Cause, why)
 		})
 	}
+}
+
+func TestFailingRunSkipsNeedlessWaits(t *testing.T) {
+	slow.Test(t)
+	t.Parallel()
+	p := harness.Exec{
+		Command:   fmt.Sprintf("%s=watch-services@{alpha} %s -test.run '^TestSilentProgram$'", silentVariable, os.Args[0]),
+		Workloads: []*harness.Workload{services.Workload()},
+	}
+	s := harness.Scenario{Name: "a-test", Clusters: three, Body: func(w *harness.World) {
+		alpha := w.Cluster("alpha")
+		w.StartManager(harness.WatchOn(alpha.Member("m2")))
+		w.Inject(fault.Kill(alpha.Member("m2"))).RequireRecovery(alpha)
+	}}
+	timing := bound.Compressed()
+	r := harness.Repeat(t, func() *harness.Result {
+		return harness.Execute(t.Context(), embedded.Engine{}, s, p.Candidate(), harness.Options{Timing: &timing})
+	})
+	require.Equal(t, record.Failed, r.Outcome, r)
+	kill := r.Record.Faults[0]
+	require.Less(t, kill.From, 30*time.Second, "it has waited for a view until the program's time to start was over")
+	require.Less(t, r.Record.ManagerClose-kill.To, r.Record.Bounds().Regain(1), "it has waited for a second recovery")
 }

@@ -172,6 +172,10 @@ func (w *World) settle() {
 	if len(running) == 0 {
 		return
 	}
+	if w.onWire() && w.Timing().Slack > 0 && w.failed() { // a user is waiting, and the outcome is certain
+		w.await(w.Bounds().Calm(), func() bool { return w.complete(running) })
+		return
+	}
 	since := w.Elapsed()
 	for _, m := range running {
 		for _, c := range w.clusters {
@@ -203,9 +207,12 @@ func (w *World) settle() {
 	for _, c := range w.clusters {
 		c.Rest()
 	}
-	w.await(w.Bounds().Calm(), func() bool {
-		return !slices.ContainsFunc(running, func(m *managers.Manager) bool {
-			return slices.ContainsFunc(w.clusters, func(c *Cluster) bool { return m.Has(c) && !m.Recorder.Complete(c.Name()) })
-		})
+	w.await(w.Bounds().Calm(), func() bool { return w.complete(running) })
+}
+
+// complete reports whether every view of these managers shows all updates.
+func (w *World) complete(running []*managers.Manager) bool {
+	return !slices.ContainsFunc(running, func(m *managers.Manager) bool {
+		return slices.ContainsFunc(w.clusters, func(c *Cluster) bool { return m.Has(c) && !m.Recorder.Complete(c.Name()) })
 	})
 }

@@ -94,7 +94,7 @@ func (w *World) awaitSuspicions() {
 }
 
 // awaitUnlessFailed is await for a wait that only gives the checks something to find. For a manager on the wire, it ends early once they
-// have found something. A finding counts when the control client's requests from that time are over, since they may still excuse it.
+// have found something.
 func (w *World) awaitUnlessFailed(within time.Duration, holds func() bool) {
 	next := w.Elapsed()
 	w.await(within, func() bool {
@@ -103,10 +103,17 @@ func (w *World) awaitUnlessFailed(within time.Duration, holds func() bool) {
 			return held
 		}
 		next = now + w.Timing().Election
-		verdicts := oracle.JudgeBy(w.run.Recorder.Until(now),
-			oracle.Freshness{}, oracle.NothingLost{}, oracle.OwnKeys{}, oracle.OneOwner{}, oracle.Leaks{})
-		return slices.ContainsFunc(verdicts, func(v record.Verdict) bool {
-			return v.Outcome == record.Failed && v.At+managers.Answered(w.Timing()) < now
-		})
+		return w.failed()
+	})
+}
+
+// failed reports whether the checks have found something by now. A finding counts when the control client's requests from that time are
+// over, since they may still excuse it.
+func (w *World) failed() bool {
+	now := w.Elapsed()
+	verdicts := oracle.JudgeBy(w.run.Recorder.Until(now),
+		oracle.Freshness{}, oracle.NothingLost{}, oracle.OwnKeys{}, oracle.OneOwner{}, oracle.Leaks{})
+	return slices.ContainsFunc(verdicts, func(v record.Verdict) bool {
+		return v.Outcome == record.Failed && v.At+managers.Answered(w.Timing()) < now
 	})
 }

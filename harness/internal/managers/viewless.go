@@ -88,6 +88,8 @@ func (m *Manager) overheard(clusters []*cluster.Cluster, started time.Duration, 
 	if first := all.used.Load(); first != nil { // a rival or a restarted program is to do what the first process did
 		return len(used) >= len(first.clusters) && (!renewing || last)
 	}
+	// A program prints its view soon after its first read, unless the user has announced a view or a slow start.
+	mayShow = mayShow && (all.Patient || all.Exec.Ask != "" || m.run.Elapsed()-m.active < m.run.Bounds().Election())
 	complete := len(followed) == len(clusters) && (all.Viewless.Load() || cluster.Constant(all.Workload))
 	slow := len(followed) < len(clusters) && (all.Patient || m.run.Timing().Poll > 0)
 	if !last && (renewing || mayShow || slow || !complete && !m.Settled()) {
