@@ -18,13 +18,15 @@ import (
 	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
+const savedLock = "/job/17"
+
+type lockAttempt = func(context.Context, *concurrency.Session) error
+
 func TestSavedKeyNeverBlocksLock(t *testing.T) {
 	slow.Test(t)
-	const saved = "/job/17"
-	type attempt = func(context.Context, *concurrency.Session) error
-	txn := func(condition clientv3.Cmp, want bool) attempt {
+	txn := func(condition clientv3.Cmp, want bool) lockAttempt {
 		return func(ctx context.Context, s *concurrency.Session) error {
-			put := clientv3.OpPut(saved, "mine", clientv3.WithLease(s.Lease()))
+			put := clientv3.OpPut(savedLock, "mine", clientv3.WithLease(s.Lease()))
 			resp, err := s.Client().Txn(ctx).If(condition).Then(put).Else(put).Commit()
 			if err == nil && resp.Succeeded != want {
 				err = errors.New("the transaction took the wrong branch")
@@ -32,12 +34,10 @@ func TestSavedKeyNeverBlocksLock(t *testing.T) {
 			return err
 		}
 	}
-	for name, try := range map[string]attempt{
-		"create":           txn(clientv3.Compare(clientv3.CreateRevision(saved), "=", 0), true),
-		"create otherwise": txn(clientv3.Compare(clientv3.Version(saved), ">", 0), false),
-		"mutex": func(ctx context.Context, s *concurrency.Session) error {
-			return concurrency.NewMutex(s, "/job").TryLock(ctx)
-		},
+	for name, try := range map[string]lockAttempt{
+		"create":           txn(clientv3.Compare(clientv3.CreateRevision(savedLock), "=", 0), true),
+		"create otherwise": txn(clientv3.Compare(clientv3.Version(savedLock), ">", 0), false),
+		"mutex":            tryMutex,
 		"election": func(ctx context.Context, s *concurrency.Session) error {
 			return concurrency.NewElection(s, "/job").Campaign(ctx, "me")
 		},
@@ -56,8 +56,8 @@ func TestSavedKeyNeverBlocksLock(t *testing.T) {
 			return err
 		},
 		"an update deletes nothing": func(ctx context.Context, s *concurrency.Session) error {
-			exists := clientv3.Compare(clientv3.Version(saved), ">", 0)
-			resp, err := s.Client().Txn(ctx).If(exists).Then(clientv3.OpPut(saved, "mine")).Commit()
+			exists := clientv3.Compare(clientv3.Version(savedLock), ">", 0)
+			resp, err := s.Client().Txn(ctx).If(exists).Then(clientv3.OpPut(savedLock, "mine")).Commit()
 			if err == nil && !resp.Succeeded {
 				err = errors.New("the key is gone")
 			}
@@ -65,22 +65,40 @@ func TestSavedKeyNeverBlocksLock(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := harness.Keys(map[string]string{saved: "old owner", "/services/1": "address"})
-			cluster.SetLeased(w, []string{saved, "/services/1"})
-			got := errors.New("it never ran")
-			code := func(ctx context.Context, c *clientv3.Client) error {
-				limited, cancel := context.WithTimeout(ctx, time.Second)
-				defer cancel()
-				s, err := concurrency.NewSession(c, concurrency.WithTTL(6))
-				if err != nil {
-					return err
-				}
-				got = errors.Join(try(limited, s), s.Close())
-				return watching("/services/", time.Hour)(ctx, c) // it can be judged only if the registration is still there
-			}
-			r := execute(t, one, harness.NewClient("contender", code, w), startManager)
-			require.NoError(t, got)
-			require.Equal(t, record.Passed, r.Outcome, r.String())
+			contend(t, try, func(c harness.Candidate) *harness.Result { return execute(t, one, c, startManager) })
 		})
 	}
+}
+
+// Programs run on the embedded engine, which sets up its own servers.
+func TestEmbeddedMemberDeletesSavedLock(t *testing.T) {
+	slow.Test(t)
+	contend(t, tryMutex, func(c harness.Candidate) *harness.Result {
+		return executeEmbedded(t, one, c, harness.Options{}, startManager)
+	})
+}
+
+func tryMutex(ctx context.Context, s *concurrency.Session) error {
+	return concurrency.NewMutex(s, "/job").TryLock(ctx)
+}
+
+// contend requires that an attempt succeeds among saved keys, and that the run passes.
+func contend(t *testing.T, try lockAttempt, run func(harness.Candidate) *harness.Result) {
+	t.Helper()
+	w := harness.Keys(map[string]string{savedLock: "old owner", "/services/1": "address"})
+	cluster.SetLeased(w, []string{savedLock, "/services/1"})
+	got := errors.New("it never ran")
+	code := func(ctx context.Context, c *clientv3.Client) error {
+		limited, cancel := context.WithTimeout(ctx, time.Second)
+		defer cancel()
+		s, err := concurrency.NewSession(c, concurrency.WithTTL(6))
+		if err != nil {
+			return err
+		}
+		got = errors.Join(try(limited, s), s.Close())
+		return watching("/services/", time.Hour)(ctx, c) // it can be judged only if the registration is still there
+	}
+	r := run(harness.NewClient("contender", code, w))
+	require.NoError(t, got)
+	require.Equal(t, record.Passed, r.Outcome, r.String())
 }

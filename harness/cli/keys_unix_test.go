@@ -1,0 +1,26 @@
+//go:build unix
+
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/internal/slow"
+)
+
+// A shell passes such a name for <(COMMAND). The run can mask the value only if it has received the keys.
+func TestPipedKeysReachTheRun(t *testing.T) {
+	slow.Test(t)
+	reader, writer, err := os.Pipe()
+	require.NoError(t, err)
+	defer reader.Close()
+	_, err = writer.WriteString(`{"/a": "from-the-pipe"}`)
+	require.NoError(t, errors.Join(err, writer.Close()))
+	r := call(t.Context(), "run", "calm", "--keys", fmt.Sprint("/dev/fd/", reader.Fd()), "--exec", "echo read from-the-pipe # {alpha}")
+	require.Contains(t, r.stdout, "it has printed:\nread ***\n", r.stderr)
+}
