@@ -57,7 +57,7 @@ test-all: ## every good manager through every scenario, several seeds, full-leng
 
 test-first-half:
 	go test -timeout 60m ./scenarios -run 'TestGoodManagersPass$$' -all -half 1
-	go test -timeout 60m ./cmd/stormwatch -all
+	go test -timeout 2h ./cmd/stormwatch -all
 
 test-second-half:
 	go test -timeout 60m ./scenarios -all -half 2

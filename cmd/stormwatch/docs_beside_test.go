@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -17,7 +18,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/lab"
 )
 
-// beside holds a page's background commands: a lab and its client. They use free ports, since the documented ones may be taken.
+// beside holds a page's background commands: a lab and its client. Without -all they use free ports, since the documented ones may
+// be taken.
 type beside struct {
 	programs []*backgroundCommand
 	port     int // replaces the lab's port; zero until find is called
@@ -55,10 +57,19 @@ func (b *beside) moved(t *testing.T, line string) string {
 	})
 }
 
+// documentedPorts is held by the page that uses the documented ports.
+var documentedPorts sync.Mutex
+
 // find looks for ports, if that has not been done.
 func (b *beside) find(t *testing.T) {
 	t.Helper()
 	if b.port > 0 {
+		return
+	}
+	if *all {
+		documentedPorts.Lock()
+		b.port, b.view = lab.DefaultPort, viewPort
+		require.True(t, free(b.port, portsOfLab) && free(b.view, 1), "the page needs port %d and %d from %d on", b.view, portsOfLab, b.port)
 		return
 	}
 	for first := firstPort; first < endOfPorts; first += portsOfLab + 1 {
@@ -84,7 +95,7 @@ func free(first, n int) bool {
 
 // environment tells the commands fault and heal where the lab is.
 func (b *beside) environment() []string {
-	if b.port == 0 {
+	if b.port == 0 || *all {
 		return nil
 	}
 	return []string{fmt.Sprintf("STORMWATCH_LAB=http://127.0.0.1:%d", b.port)}
@@ -106,6 +117,8 @@ func (b *beside) start(t *testing.T, dir, program string, words []string) string
 	p := &backgroundCommand{lab: words[0] == "lab", ended: make(chan struct{})}
 	if p.lab {
 		b.end(t)
+	}
+	if p.lab && !*all {
 		words = append(words, "--port", strconv.Itoa(b.port))
 	}
 	environment := os.Environ()
@@ -183,13 +196,15 @@ func (b *beside) end(t *testing.T) {
 	b.programs = nil
 }
 
-// kill stops the background commands after a failed test.
-func (b *beside) kill() {
+// close stops the background commands that a failed test has left, and releases the ports.
+func (b *beside) close() {
 	for _, p := range b.programs {
 		_ = p.command.Process.Kill()
 		<-p.ended
 	}
-	b.programs = nil
+	if *all && b.port > 0 {
+		documentedPorts.Unlock()
+	}
 }
 
 // printed is the file that a command prints to. It may be read while the command runs.

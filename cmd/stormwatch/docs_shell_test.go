@@ -32,18 +32,19 @@ func linkClone(t *testing.T, dir string) {
 
 // shell follows a page's instructions in order, starting in a folder that acts as the clone.
 type shell struct {
-	document string
-	clone    string
-	dir      string // the current folder
-	mine     func() (string, error)
-	output   string // of the last command
-	beside   beside
-	reads    bool     // only parse the commands
-	written  []string // files that the commands would have written
+	document  string
+	clone     string
+	dir       string // the current folder
+	mine      func() (string, error)
+	output    string // of the last command
+	beside    beside
+	reads     bool     // only parse the commands
+	installed string   // the stormwatch command; only with -all
+	written   []string // files that the commands would have written
 }
 
 func (s *shell) follow(t *testing.T) {
-	defer s.beside.kill()
+	defer s.beside.close()
 	s.dir = s.clone
 	if s.document != mineGuide { // other documents use the program of the guide
 		for _, b := range blocks(t, mineGuide) {
@@ -118,9 +119,13 @@ func (s *shell) run(t *testing.T, b block, c documentedCommand) {
 		return
 	}
 	if target, ok := strings.CutPrefix(c.text, "make "); ok {
-		t.Logf("%s: %s only says what it would do", b, c.text)
+		list := words(target)
+		if target != "help" {
+			t.Logf("%s: %s only says what it would do: it runs whole test suites, this test among them, or changes the checkout", b, c.text)
+			list = append([]string{"-n"}, list...)
+		}
 		require.Equal(t, s.clone, s.dir, "%s: %s needs the root of the clone", b, c.text)
-		require.Zero(t, s.execute(t, root, "make", append([]string{"-n"}, words(target)...)...), "%s: %s\n%s", b, c.text, s.output)
+		require.Zero(t, s.execute(t, root, "make", list...), "%s: %s\n%s", b, c.text, s.output)
 		return
 	}
 	line, environment := c.text, []string(nil)
@@ -150,6 +155,10 @@ func (s *shell) run(t *testing.T, b block, c documentedCommand) {
 	environment = append(environment, s.beside.environment()...)
 	began, code := time.Now(), 0
 	switch {
+	case *all && long.MatchString(c.text) && !c.fails: // a command that must fail stops at its failure
+		s.interrupt(t, s.installed, words(short)...)
+	case *all && program == "stormwatch ":
+		s.output, code = execute(t, s.dir, environment, s.installed, words(short)...)
 	case program == "stormwatch ":
 		s.output, code = asStormwatch(t, s.dir, environment, words(short)...)
 	case program == minePackage && !*all: // in the reader's module, go would compile this repository again for the path of each clone
@@ -162,8 +171,8 @@ func (s *shell) run(t *testing.T, b block, c documentedCommand) {
 	}
 	t.Logf("%s: %s: %.1fs", b, c.text, time.Since(began).Seconds())
 	want := []int{0}
-	switch drawn := strings.HasPrefix(short, "soak ") || strings.HasPrefix(short, "merge "); {
-	case drawn: // the short form uses different seeds
+	switch {
+	case why != nil && strings.HasPrefix(short, "soak "): // the short form uses different seeds
 		want = []int{0, 1}
 	case c.fails:
 		want = []int{1}
@@ -249,9 +258,17 @@ func asStormwatch(t *testing.T, dir string, environment []string, args ...string
 	return execute(t, dir, append(environment, asCommand+"=yes"), self, args...)
 }
 
+// patience is how long a command may take. As typed, one runs all tests of the scenarios, and another builds three versions of etcd.
+func patience() time.Duration {
+	if *all {
+		return 20 * time.Minute
+	}
+	return 5 * time.Minute
+}
+
 func execute(t *testing.T, dir string, environment []string, name string, args ...string) (output string, code int) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), patience())
 	defer cancel()
 	c := exec.CommandContext(ctx, name, args...)
 	c.Dir, c.Env = dir, append(os.Environ(), environment...)

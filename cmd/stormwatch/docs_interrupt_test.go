@@ -1,0 +1,77 @@
+package main
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// long matches the commands that take many minutes or hours by design. With -all they get Ctrl-C after their first result.
+var long = regexp.MustCompile(`^stormwatch (soak|bench|run --etcd) `)
+
+// firstResult matches the progress line of a finished run or benchmark row. A soak saves its results instead.
+var firstResult = regexp.MustCompile(`(?m)^\[1/\d+\] `)
+
+// interrupt starts a command, and presses Ctrl-C once it has printed or saved a result. It must then end as an interrupted command does.
+func (s *shell) interrupt(t *testing.T, name string, args ...string) {
+	t.Helper()
+	file, err := os.CreateTemp(t.TempDir(), "printed")
+	require.NoError(t, err)
+	defer file.Close()
+	output, before := printed{file}, s.soaked(t)
+	c := exec.Command(name, args...)
+	c.Dir, c.Stdout, c.Stderr = s.dir, file, file
+	c.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // a terminal signals the whole process group
+	require.NoError(t, c.Start())
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		_ = c.Wait() // the exit status is checked below
+	}()
+	defer func() {
+		_ = c.Process.Kill() // fails if it has ended
+		<-ended
+	}()
+	late := time.After(patience())
+	look := time.NewTicker(50 * time.Millisecond)
+	defer look.Stop()
+	for s.soaked(t) == before && (args[0] == "soak" || !firstResult.MatchString(output.String())) {
+		select {
+		case <-look.C:
+		case <-ended:
+			require.FailNow(t, "early", "%v has ended before Ctrl-C: %s", args, output)
+		case <-late:
+			require.FailNow(t, "late", "%v has no result after %v: %s", args, patience(), output)
+		}
+	}
+	require.NoError(t, syscall.Kill(-c.Process.Pid, syscall.SIGINT))
+	select {
+	case <-ended:
+	case <-time.After(time.Minute):
+		require.FailNow(t, "late", "%v did not end in a minute after Ctrl-C: %s", args, output)
+	}
+	s.output = output.String()
+	require.Equal(t, 3, c.ProcessState.ExitCode(), "%v: %s", args, s.output)
+	require.Regexp(t, `interrupted after [1-9]`, s.output, args)
+	require.Regexp(t, `(?m)^(soak of|CASE|SCENARIO) `, s.output, "%v prints no summary", args)
+}
+
+// soaked counts the runs that soaks have saved in the current folder.
+func (s *shell) soaked(t *testing.T) (runs int) {
+	t.Helper()
+	files, err := filepath.Glob(filepath.Join(s.dir, "*", "runs.jsonl"))
+	require.NoError(t, err)
+	for _, file := range files {
+		lines, err := os.ReadFile(file)
+		require.NoError(t, err)
+		runs += strings.Count(string(lines), "\n")
+	}
+	return runs
+}
