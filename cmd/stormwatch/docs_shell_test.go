@@ -112,6 +112,10 @@ func (s *shell) run(t *testing.T, b block, c documentedCommand) {
 			return
 		}
 	}
+	if !*all && builds.MatchString(c.text) {
+		t.Logf("%s: not run without -all, since it compiles for minutes: %s", b, c.text)
+		return
+	}
 	if to, ok := strings.CutPrefix(c.text, "cd "); ok {
 		if s.dir = filepath.Join(s.dir, to); !s.reads {
 			require.DirExists(t, s.dir, "%s: %s", b, c.text)
@@ -129,7 +133,7 @@ func (s *shell) run(t *testing.T, b block, c documentedCommand) {
 		return
 	}
 	line, environment := c.text, []string(nil)
-	if name, rest, ok := strings.Cut(line, " "); ok && strings.HasPrefix(name, "GO_FAILPOINTS=") {
+	if name, rest, ok := strings.Cut(line, " "); ok && strings.Contains(name, "=") {
 		environment, line = []string{strings.ReplaceAll(name, "'", "")}, strings.TrimSpace(rest)
 	}
 	program, arguments := split(line)
@@ -182,7 +186,7 @@ func (s *shell) run(t *testing.T, b block, c documentedCommand) {
 
 // readsOnly matches the commands that leave no file in the clone. They run in the repository itself: its packages are in the build cache,
 // and a pattern such as ./... does not follow symbolic links.
-var readsOnly = regexp.MustCompile(`^go (install|list|test) |^go run \./cmd/stormwatch run [a-z-]+$`)
+var readsOnly = regexp.MustCompile(`^go (install|list|test|-C examples run) |^go run \./cmd/stormwatch run [a-z-]+$`)
 
 // other runs a command line other than the installed stormwatch, and returns its exit status.
 func (s *shell) other(t *testing.T, environment []string, line string) (code int) {
