@@ -1,0 +1,76 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"net/url"
+	"path"
+	"regexp"
+	"strings"
+
+	"github.com/stormwatch/stormwatch/harness/internal/command"
+	"github.com/stormwatch/stormwatch/harness/internal/program"
+)
+
+// Check returns an error for a setting that is missing or invalid, or that contradicts another.
+func (p Program) Check() error {
+	switch {
+	case strings.TrimSpace(p.Exec) == "":
+		return errors.New("--exec: want the command that starts your program, such as 'python3 client.py alpha={alpha}'; use lab for " +
+			"a program that is already running")
+	case p.View != "" && p.Ask != "":
+		return errors.New("--view and --ask cannot be combined")
+	case !p.Kubernetes && strings.Contains(strings.ReplaceAll(p.Exec, "${", ""), "{kubeconfig}"):
+		return errors.New("--exec: {kubeconfig} needs --kubernetes, which starts the API server")
+	case !p.Kubernetes && p.APIServer+p.CRDs+strings.Join(p.AnyReplica, "") != "":
+		return errors.New("--kube-apiserver, --crds and --any-replica need --kubernetes")
+	case p.Kubernetes && p.Keys != "":
+		return errors.New("--keys does not work with --kubernetes: create objects as docs/kubernetes.md#give-it-work shows")
+	case p.ReadyWithin < 0, p.StopWithin < 0, p.Poll < 0:
+		return errors.New("--ready-within, --stop-within and --poll must not be negative")
+	case strings.Contains(p.Exec+p.View+p.Ask+strings.Join(pairs(p.Env).list(), " "), command.Hidden):
+		args := p.Args()
+		for i, arg := range args {
+			args[i] = command.Word(arg)
+		}
+		return fmt.Errorf("%s: %s hides a secret or a word that was not saved; type it again",
+			command.HideFlags(strings.Join(args, " ")), command.Hidden)
+	}
+	for _, object := range p.AnyReplica {
+		if _, err := path.Match(object, ""); err != nil || !strings.Contains(object, " ") {
+			return fmt.Errorf("--any-replica %q: want an object as named in a verdict, such as 'ConfigMap default/heartbeat-*'", object)
+		}
+	}
+	if err := p.Placeholders().Check(); err != nil {
+		return err
+	}
+	return CheckView(p.View)
+}
+
+// Placeholders returns the part of the description that determines the program's placeholders.
+func (p Program) Placeholders() program.Exec {
+	return program.Exec{Command: p.Exec, View: p.View, Ask: p.Ask, Kubernetes: p.Kubernetes}
+}
+
+// portPlace matches the placeholder for a free port.
+var portPlace = regexp.MustCompile(`\{port\d*\}`)
+
+// CheckView returns an error unless a view can be read at a URL. An empty one is fine.
+func CheckView(view string) error {
+	if view == "" {
+		return nil
+	}
+	u, err := url.Parse(portPlace.ReplaceAllString(view, "80"))
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
+		return URLError("--view", view, "a URL such as http://127.0.0.1:8080/view")
+	}
+	return nil
+}
+
+// URLError returns the error for an invalid URL in a flag. It omits a value that may contain a password, which cannot be hidden reliably.
+func URLError(flag, text, want string) error {
+	if strings.Contains(text, "@") {
+		return fmt.Errorf("%s: want %s; in a password, characters such as / must be escaped, as %%2F", flag, want)
+	}
+	return fmt.Errorf("%s %q: want %s", flag, command.Hide(text), want)
+}

@@ -1,0 +1,117 @@
+package config
+
+import (
+	"errors"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/pflag"
+)
+
+// AddFlags defines the flags that describe a program. Parsing them sets the fields of p.
+func (p *Program) AddFlags(flags *pflag.FlagSet) {
+	for _, o := range p.options() {
+		if o.usage == "" {
+			continue
+		}
+		switch v := o.value.(type) {
+		case *string:
+			flags.StringVar(v, o.name, *v, o.usage)
+		case *bool:
+			flags.BoolVar(v, o.name, *v, o.usage)
+		case *time.Duration:
+			flags.DurationVar(v, o.name, *v, o.usage)
+		case *[]string:
+			flags.StringArrayVar(v, o.name, *v, o.usage)
+		case *commaList:
+			flags.StringSliceVar((*[]string)(v), o.name, *v, o.usage)
+		case *map[string]string:
+			flags.Var((*pairs)(v), o.name, o.usage)
+		}
+	}
+}
+
+// Args returns the flags that describe p, including secrets. It begins with --exec, and omits the other fields that are zero. Files, Dir
+// and File have no flag.
+func (p Program) Args() []string {
+	var args []string
+	if p.Exec == "" {
+		args = []string{"--exec", ""}
+	}
+	for _, o := range p.options() {
+		args = append(args, o.args()...)
+	}
+	return args
+}
+
+// args returns the flags that give the option its value.
+func (o option) args() (args []string) {
+	if o.usage == "" {
+		return nil
+	}
+	var values []string
+	switch v := o.value.(type) {
+	case *bool:
+		if *v {
+			return []string{"--" + o.name}
+		}
+	case *string:
+		values = []string{*v}
+	case *time.Duration:
+		if *v != 0 {
+			values = []string{v.String()}
+		}
+	case *[]string:
+		values = *v
+	case *commaList:
+		values = []string{strings.Join(*v, ",")}
+	case *map[string]string:
+		values = pairs(*v).list()
+	}
+	for _, value := range values {
+		if value != "" {
+			args = append(args, "--"+o.name, value)
+		}
+	}
+	return args
+}
+
+// ParseArgs returns the program that flags describe. It is the inverse of [Program.Args].
+func ParseArgs(args []string) (Program, error) {
+	var p Program
+	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
+	flags.SetOutput(io.Discard)
+	p.AddFlags(flags)
+	err := flags.Parse(args)
+	return p, err
+}
+
+// pairs is the value of a repeated flag of the form NAME=VALUE.
+type pairs map[string]string
+
+func (m *pairs) Set(text string) error {
+	name, value, ok := strings.Cut(text, "=")
+	if !ok || name == "" {
+		return errors.New("want NAME=VALUE")
+	}
+	if *m == nil {
+		*m = pairs{}
+	}
+	(*m)[name] = value
+	return nil
+}
+
+func (m *pairs) String() string { return strings.Join(m.list(), ",") }
+
+func (*pairs) Type() string { return "stringArray" }
+
+// list returns NAME=VALUE for each pair, sorted by name.
+func (m pairs) list() (list []string) {
+	for _, name := range slices.Sorted(maps.Keys(m)) {
+		list = append(list, name+"="+m[name])
+	}
+	return list
+}

@@ -1,0 +1,80 @@
+// Package config holds the user's description of a program, and reads it from flags or from stormwatch.yaml.
+//
+// A setting is a field of [Program] and a row of its options. The flag, the key of the file and [Program.Args] all come from that row.
+package config
+
+import "time"
+
+// Program describes a program under test, as the user typed it. It includes secrets, so it must not be printed or saved as it is.
+type Program struct {
+	Name        string            `json:"name,omitempty"`
+	Exec        string            `json:"exec,omitempty"`
+	Env         map[string]string `json:"env,omitempty"`
+	Files       map[string]string `json:"files,omitempty"`
+	Keys        string            `json:"keys,omitempty"`
+	View        string            `json:"view,omitempty"`
+	Ask         string            `json:"ask,omitempty"`
+	Owns        []string          `json:"owns,omitempty"`
+	Write       []string          `json:"write,omitempty"`
+	Kinds       []string          `json:"kinds,omitempty"`
+	Poll        time.Duration     `json:"poll,omitempty"`
+	OneEndpoint bool              `json:"oneEndpoint,omitempty"`
+	ReadyWithin time.Duration     `json:"readyWithin,omitempty"`
+	StopWithin  time.Duration     `json:"stopWithin,omitempty"`
+	Restart     bool              `json:"restart,omitempty"`
+	Kubernetes  bool              `json:"kubernetes,omitempty"`
+	APIServer   string            `json:"apiServer,omitempty"`
+	CRDs        string            `json:"crds,omitempty"`
+	AnyReplica  []string          `json:"anyReplica,omitempty"`
+
+	// Dir is the folder that the program runs in, and that relative paths start from. Empty: the current folder.
+	Dir string `json:"dir,omitempty"`
+	// File is the YAML file that the description came from. Empty: it came from flags.
+	File string `json:"file,omitempty"`
+}
+
+// option defines a setting: a flag, and the key with the same name.
+type option struct {
+	name string
+	// value points to the field: a string, bool, duration, []string, commaList or map[string]string.
+	value any
+	// usage is the flag's help text. Empty: the setting is only a key.
+	usage string
+}
+
+// commaList is a list that is typed as one flag, with commas. Other lists repeat their flag.
+type commaList []string
+
+// options returns the settings of p, in the order of [Program.Args]. Saved soaks depend on that order, so new rows go last.
+func (p *Program) options() []option {
+	return []option{
+		{"exec", &p.Exec, "the `command` that starts your program, unmodified and in any language; it may print a view, but does not " +
+			"have to. {alpha} becomes the URLs of cluster alpha, {alpha.hosts} the same as host:port, {dir} an empty folder, and {port}, " +
+			"{port2} and so on free ports; {alpha.user}, {alpha.password}, {alpha.cacert}, {alpha.cert} and {alpha.key} become " +
+			"credentials, which alpha then requires"},
+		{"keys", &p.Keys, "a `file` with the keys that the program needs: the output of etcdctl get -w json, or a JSON object of keys " +
+			"and values; - means standard input"},
+		{"view", &p.View, "the `URL` where the program serves its view as JSON (default: the view that it prints, if any; otherwise " +
+			"Stormwatch checks what etcd tells it)"},
+		{"ask", &p.Ask, "a `command` that sends the program a request, repeatedly; it may print a view"},
+		{"owns", &p.Owns, "a `lock` or leadership that the program can hold, and its key prefix, such as leader=/election/; may be repeated"},
+		{"write", &p.Write, "a `key` to write to the clusters and its value, such as '/app/limit={n}', where {n} changes; may be repeated"},
+		{"kinds", (*commaList)(&p.Kinds), "the kinds of facts in the program's view (default: all of the workload's), or none"},
+		{"poll", &p.Poll, "how often the program polls, if it does not watch; without a view, only needed for intervals over 10s"},
+		{"one-endpoint", &p.OneEndpoint, "the program uses one endpoint per cluster: it gets only one, and is not checked while that " +
+			"member cannot serve it"},
+		{"ready-within", &p.ReadyWithin, "how long the program may take to show its first view, or with --keys to start following keys " +
+			"(default 30s)"},
+		{"stop-within", &p.StopWithin, "how long the program may take to exit after SIGTERM before it is killed (default 10s)"},
+		{"restart", &p.Restart, "let the program exit when something is wrong, and restart it as a kubelet would"},
+		{"kubernetes", &p.Kubernetes, "the program is a Kubernetes controller: {kubeconfig} becomes the kubeconfig file for its own API " +
+			"server, backed by cluster alpha"},
+		{"kube-apiserver", &p.APIServer, "the `path` of kube-apiserver (default: look in $KUBEBUILDER_ASSETS, then in $PATH)"},
+		{"crds", &p.CRDs, "a `directory` with the custom resource definitions that the controller needs"},
+		{"any-replica", &p.AnyReplica, "an `object` that any replica may change, not just the leader, such as " +
+			"'ConfigMap default/heartbeat-*'; may be repeated"},
+		{"name", &p.Name, "the program's `name` in tables and reports (default: a word of its command)"},
+		{"env", &p.Env, "an environment `variable` for the program, such as 'ETCD_ENDPOINTS={alpha}'; may be repeated"},
+		{"files", &p.Files, ""},
+	}
+}
