@@ -59,3 +59,9 @@ func (p *Process) How() error {
 	}
 	return p.err
 }
+
+// ExitCode blocks until the program has ended, and returns its exit status, or -1 if a signal ended it.
+func (p *Process) ExitCode() int {
+	<-p.ended
+	return p.cmd.ProcessState.ExitCode()
+}

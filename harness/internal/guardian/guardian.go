@@ -105,13 +105,14 @@ func (p *Program) Ended() <-chan struct{} { return p.process.Ended() }
 
 // How blocks until the program has ended, and says how.
 func (p *Program) How() string {
-	how := p.process.How().Error()
-	var code int
-	if _, err := fmt.Sscanf(how, "exit status %d", &code); err == nil && code > killed && code <= killed+lastSignal {
+	if code := p.process.ExitCode(); code > killed && code <= killed+lastSignal {
 		return fmt.Sprintf("signal: %v", syscall.Signal(code-killed))
 	}
-	return how
+	return p.process.How().Error()
 }
+
+// Succeeded blocks until the program has ended, and reports whether it exited with status 0.
+func (p *Program) Succeeded() bool { return p.process.ExitCode() == 0 }
 
 // End asks the program to end, with SIGTERM, and kills what is left of it after a while. It blocks until it has fully stopped.
 func (p *Program) End(within time.Duration) {

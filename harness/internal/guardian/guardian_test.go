@@ -123,6 +123,7 @@ func TestAProgramEndsAsItWishes(t *testing.T) {
 			p.End(time.Minute)
 		}
 		require.Equal(t, how, p.How(), command)
+		require.Equal(t, how == "exit status 0", p.Succeeded(), command)
 	}
 }
 

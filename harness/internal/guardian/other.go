@@ -31,6 +31,7 @@ func (*Program) Container() string                { return "" }
 func (*Program) Await()                           {}
 func (*Program) Ended() <-chan struct{}           { return nil }
 func (*Program) How() string                      { return "" }
+func (*Program) Succeeded() bool                  { return false }
 func (*Program) End(time.Duration)                {}
 func (*Program) Kill()                            {}
 func (*Program) Pause()                           {}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/engine"
@@ -39,7 +38,7 @@ func (m *Manager) launch() ([]*cluster.Cluster, error) {
 			m.lose() // immediately, since its last view is aging
 			why, ended := "", how()
 			switch {
-			case p.LetGo() && strings.HasPrefix(ended, "exit status 0"):
+			case p.LetGo() && p.Running().Succeeded():
 				m.Recorder.Check(run.Expectation(run.NoCrash, "", record.NotAsked,
 					"program %d released everything it owned, and exited with status 0: its job may be done", m.Number))
 				return false
@@ -56,7 +55,7 @@ func (m *Manager) launch() ([]*cluster.Cluster, error) {
 		m.Recorder.Relayed()
 	} else if e.Command != "" && (m.Number == 1 || all.Viewless.Load()) {
 		p.Unjudged = func() string { why, flag := m.unjudged(clusters); return why + ". " + flag }
-		p.Overheard = func(started time.Duration, last bool) bool { return m.overheard(clusters, started, last) }
+		p.ReadyWithoutView = func(started time.Duration, last bool) bool { return m.readyWithoutView(clusters, started, last) }
 	}
 	p.NoFacts.Store(all.NoFacts != "") // the first manager may have shown that there are none
 	m.program = p

@@ -59,10 +59,10 @@ func (m *Manager) Settled() bool {
 	}) || m.active > 0 && m.run.Elapsed()-m.active >= m.settling()
 }
 
-// overheard reports whether a manager has done enough since its start to be judged without a view, and from then on judges it that way.
+// readyWithoutView reports whether a manager has done enough since its start to be judged by its traffic, and from then on judges it so.
 // That is at once if it follows keys in every cluster. Otherwise it must follow or keep keys in one, and its traffic must have settled.
 // Until the last call it also waits for what the user has announced: a view of the workload, a slow poll or a slow start.
-func (m *Manager) overheard(clusters []*cluster.Cluster, started time.Duration, last bool) bool {
+func (m *Manager) readyWithoutView(clusters []*cluster.Cluster, started time.Duration, last bool) bool {
 	all := m.among
 	var used, followed []*cluster.Cluster
 	renewing, mayShow := false, false
@@ -160,7 +160,7 @@ func (m *Manager) unjudged(clusters []*cluster.Cluster) (why, flag string) {
 
 // awaitTold blocks until Go code without a view can be judged.
 func (m *Manager) awaitTold(clusters []*cluster.Cluster) error {
-	ready := func(last bool) bool { return m.overheard(clusters, 0, last) }
+	ready := func(last bool) bool { return m.readyWithoutView(clusters, 0, last) }
 	within := program.UsualReady + 2*m.run.Timing().Poll // it takes three reads to recognize a poll
 	if is, err := m.run.Await(within, func() bool { return ready(false) }); is || err != nil || ready(true) {
 		return err

@@ -38,10 +38,10 @@ type Program struct {
 	// Died is called when the program has exited by itself, with the delay before a restart, and returns whether to restart it. how blocks
 	// until its children have exited too.
 	Died func(how func() string, pause time.Duration) (again bool)
-	// Overheard reports whether a program that started at an instant can be judged by what etcd tells it, and Unjudged says why it cannot.
-	// last means that its time to start is over. Nil: the program needs a view.
-	Overheard func(started time.Duration, last bool) bool
-	Unjudged  func() string
+	// ReadyWithoutView reports whether a program that started at an instant can be judged by its etcd traffic, and Unjudged says why it
+	// cannot. last means that its time to start is over. Nil: the program needs a view.
+	ReadyWithoutView func(started time.Duration, last bool) bool
+	Unjudged         func() string
 	// Server is the API server of a controller, from Begin on, and Recorder receives its audit events. Nil: the program reaches etcd
 	// itself.
 	Server   *kube.Server

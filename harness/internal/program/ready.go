@@ -25,9 +25,9 @@ func (p *Program) Spoke() bool {
 // viewless reports whether the program may be judged by what etcd tells it. An owner must still say what it owns.
 func (p *Program) viewless() bool {
 	if p.Spoke() {
-		return p.Overheard != nil && cluster.Constant(p.Workload)
+		return p.ReadyWithoutView != nil && cluster.Constant(p.Workload)
 	}
-	return p.Overheard != nil && p.Exec.View == "" && len(p.Workload.Things) == 0
+	return p.ReadyWithoutView != nil && p.Exec.View == "" && len(p.Workload.Things) == 0
 }
 
 // untold extends a missing-view error with why the program cannot be judged by its etcd traffic either.
@@ -35,7 +35,7 @@ func (p *Program) untold(err error) error {
 	switch {
 	case p.viewless():
 		return fmt.Errorf("%w, and cannot be judged without one: %s", err, p.Unjudged())
-	case p.Overheard != nil && !p.Spoke() && len(p.Workload.Things) > 0:
+	case p.ReadyWithoutView != nil && !p.Spoke() && len(p.Workload.Things) > 0:
 		return fmt.Errorf("%w: with --owns it has to print what it owns; without that flag its leased keys are checked", err)
 	}
 	return err
@@ -52,7 +52,7 @@ func (p *Program) await(ctx context.Context, ended <-chan struct{}, targets []cl
 		})
 		p.mu.Unlock()
 		switch {
-		case len(missing) == 0 || p.viewless() && p.Overheard(started, false):
+		case len(missing) == 0 || p.viewless() && p.ReadyWithoutView(started, false):
 			return nil
 		case wrong != nil && p.Exec.View == "": // it printed a bad view, and will do so again
 			return wrong
@@ -67,7 +67,7 @@ func (p *Program) await(ctx context.Context, ended <-chan struct{}, targets []cl
 			}
 			return why
 		case <-ctx.Done():
-			if p.viewless() && p.Overheard(started, true) {
+			if p.viewless() && p.ReadyWithoutView(started, true) {
 				return nil
 			}
 			why := p.untold(fmt.Errorf("the program has shown no view of %s within %v", missing[0].Cluster, p.Exec.Ready))
