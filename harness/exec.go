@@ -25,13 +25,18 @@ import (
 type Exec struct {
 	// Name is what it is called in results. Empty: the file that the command runs.
 	Name string
-	// Command is the shell command that starts it. In Command, View and Ask, {alpha} expands to the comma-separated client URLs of cluster
-	// alpha, and {alpha.hosts} to the same as host:port; {port}, {port2}, {port3} and so on to free ports; and {number} to the manager's
-	// number, since a scenario may start a second one. If the command names no cluster, the program gets its clusters on standard input.
+	// Command is the shell command that starts it. In Command, Env, Files, View and Ask, {alpha} expands to the comma-separated client URLs
+	// of cluster alpha, and {alpha.hosts} to the same as host:port; {port}, {port2}, {port3} and so on to free ports; {number} to the
+	// manager's number, since a scenario may start a second one; and {dir} to a folder of its own, which survives a restart and is removed
+	// when the run ends. Other text in braces stays as it is. If no cluster is named, the program gets its clusters on standard input.
 	// {alpha.user} and {alpha.password} expand to a login, and turn on authentication for alpha in every scenario; {alpha.cacert},
 	// {alpha.cert} and {alpha.key} expand to the paths of PEM files, and turn on TLS.
 	// Empty: the program is already running, and the harness does not stop it.
 	Command string
+	// Env holds additional environment variables for Command and Ask.
+	Env map[string]string
+	// Files are written into {dir} before it starts: their contents by their relative paths. A file that begins with #! is executable.
+	Files map[string]string
 	// Dir is its working directory. Empty: the current directory.
 	Dir string
 	// View is the URL at which it serves its state. Ask is a command that queries it as its users would and prints the result; it is
@@ -70,7 +75,7 @@ const NoKind = "none"
 // Candidate describes the program as a client under test.
 func (e Exec) Candidate() Candidate {
 	p := program.Exec{
-		Command: e.Command, Dir: e.Dir, View: e.View, Ask: e.Ask, Restart: e.Restart || e.Kubernetes,
+		Command: e.Command, Dir: e.Dir, View: e.View, Ask: e.Ask, Env: e.Env, Files: e.Files, Restart: e.Restart || e.Kubernetes,
 		Kubernetes: e.Kubernetes, APIServer: e.APIServer, CRDs: e.CRDs, AnyReplica: e.AnyReplica,
 		Ready: cmp.Or(e.Ready, program.UsualReady+2*e.Poll), End: cmp.Or(e.End, 10*time.Second),
 	}
@@ -94,6 +99,32 @@ func (e Exec) Candidate() Candidate {
 		c.Kinds, c.shows = nil, "the program shows no facts"
 	}
 	return c
+}
+
+// in returns the candidate as it is in a run with these clusters, whose names are placeholders there.
+func (c Candidate) in(clusters []Spec) Candidate {
+	if c.exec == nil {
+		return c
+	}
+	var names []string
+	for _, s := range clusters {
+		names = append(names, s.Name)
+	}
+	p := c.exec.In(names...)
+	if p.Fixed() != c.exec.Fixed() {
+		c.NoCredentials = p.Fixed()
+	}
+	c.exec = &p
+	return c
+}
+
+// makeProgramsDir creates the directory for each {dir}, if the candidate needs it. The path of the run's own directory may be too long, and
+// its file system may not allow executables.
+func (c Candidate) makeProgramsDir() (dir string, release func() error, err error) {
+	if c.exec == nil || !c.exec.NeedsDir() {
+		return "", func() error { return nil }, nil
+	}
+	return MakeDir(program.DirParent())
 }
 
 // nameOf returns the first file name with an extension in a command, such as client.py, or else its first word. Anything before the shell's

@@ -3,6 +3,7 @@ package harness
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -85,10 +86,24 @@ func removeDir(dir string, lock *fileutil.LockedFile) error {
 	err := os.Rename(dir, dead)
 	if err == nil {
 		// Another run that is probing the lock under the old name may recreate the lock file at the last moment.
-		for err = os.RemoveAll(dead); errors.Is(err, syscall.ENOTEMPTY); err = os.RemoveAll(dead) {
+		for err = removeAll(dead); errors.Is(err, syscall.ENOTEMPTY); err = removeAll(dead) {
 		}
 	}
 	return errors.Join(err, lock.Close())
+}
+
+// removeAll is os.RemoveAll that also removes the folders that a program has made read-only.
+func removeAll(dir string) error {
+	if err := os.RemoveAll(dir); !errors.Is(err, fs.ErrPermission) {
+		return err
+	}
+	_ = filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error { // it follows no links
+		if err == nil && e.IsDir() {
+			_ = os.Chmod(path, 0o700) // RemoveAll reports what remains
+		}
+		return nil
+	})
+	return os.RemoveAll(dir)
 }
 
 // sweepDirs removes the directories that killed processes left in parent. It ignores any that it cannot remove, such as other users'
@@ -100,7 +115,7 @@ func sweepDirs(parent string) {
 		switch {
 		case !e.IsDir():
 		case deadName.MatchString(e.Name()):
-			_ = os.RemoveAll(path)
+			_ = removeAll(path)
 		case runName.MatchString(e.Name()):
 			if lock, err := lockDir(path); err == nil {
 				_ = removeDir(path, lock)

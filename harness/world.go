@@ -73,6 +73,7 @@ func (w *World) Clusters() []*Cluster { return slices.Clone(w.clusters) }
 
 // newWorld creates a world whose clusters do not run yet. It is called on the engine's clock.
 func newWorld(ctx context.Context, e Engine, s Scenario, c Candidate, o Options) (*World, error) {
+	c = c.in(s.Clusters)
 	suggested := c.TimingOn(e)
 	if o.Timing != nil {
 		suggested = *o.Timing
@@ -99,12 +100,17 @@ func newWorld(ctx context.Context, e Engine, s Scenario, c Candidate, o Options)
 	if parent == "" {
 		parent = e.Dir()
 	}
-	dir, release, err := MakeDir(parent)
+	dir, releaseData, err := MakeDir(parent)
 	if err != nil {
 		return nil, err
 	}
+	programsDir, releasePrograms, err := c.makeProgramsDir()
+	if err != nil {
+		return nil, errors.Join(err, releaseData())
+	}
+	release := func() error { return errors.Join(releasePrograms(), releaseData()) }
 	r := run.New(ctx, e.Name(), timing, o.Seed)
-	r.Dir, r.Abort = dir, end
+	r.Dir, r.ProgramsDir, r.Abort = dir, programsDir, end
 	if o.Log != nil {
 		r.Log = o.Log
 	}

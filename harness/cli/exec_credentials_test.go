@@ -30,10 +30,10 @@ func TestDefaultScenariosFollowTheNamedCredentials(t *testing.T) {
 	}
 }
 
-func TestMisspeltPlaceholderIsAUsageError(t *testing.T) {
-	r := call(t.Context(), "run", "--exec", "x {alpha} --password {alpha.pasword}")
+func TestUnfillablePlaceholderIsAUsageError(t *testing.T) {
+	r := call(t.Context(), "run", "--exec", "x {alpha} --password {beta.password}")
 	require.Equal(t, exitUsage, r.code)
-	require.Contains(t, r.stderr, "{alpha.pasword} is not a valid placeholder")
+	require.Contains(t, r.stderr, "{beta.password} needs the cluster's endpoints")
 }
 
 func TestKubeconfigShellVariableNeedsNoKubernetes(t *testing.T) {

@@ -98,7 +98,6 @@ func TestAProgramThatIsAskedOrSpeaksWronglyIsToldSo(t *testing.T) {
 	for want, args := range map[string][]string{
 		"accepts its connections, since the scenario places it there": {"--exec", "echo connection refused; exit 1 # {alpha}"},
 		"it must flush each line that it prints":                      {"--exec", unflushed},
-		"{Port2} is not a valid placeholder: use {port}":              {"--exec", "true {alpha} {port} {Port2}"},
 		"the command needs the cluster {alhpa}":                       {"--exec", "true {alhpa}"},
 		`unknown field "revison"`:                                     {"--exec", say(`{"cluster": "alpha", "revison": 7}`)},
 		"has shown no view of alpha within 1s, only of alfa": {

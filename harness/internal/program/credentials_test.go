@@ -12,10 +12,10 @@ import (
 func TestCredentialPlaceholdersAreFilledIn(t *testing.T) {
 	e := Exec{Command: "{alpha.hosts} {alpha.user}:{alpha.password} {alpha.cacert} {alpha.cert} {alpha.key} ${alpha.key} {self.name}"}
 	require.NoError(t, e.Check())
-	e, err := e.filled(1, []cluster.Target{{
+	e, err := e.filled(instance{number: 1}, []cluster.Target{{
 		Cluster: "alpha", Files: [3]string{"/cert", "/key", "/ca"},
 		Config: clientv3.Config{Endpoints: []string{"https://a:1", "https://b:2"}, Username: "me", Password: "word"},
-	}}, "")
+	}})
 	require.NoError(t, err)
 	require.Equal(t, "a:1,b:2 me:word /ca /cert /key ${alpha.key} {self.name}", e.Command)
 }
@@ -30,14 +30,10 @@ func TestCredentialsAreNamedPerCluster(t *testing.T) {
 
 func TestCheckNamesTheWrongPlaceholder(t *testing.T) {
 	for want, e := range map[string]Exec{
-		"{alpha.pasword} is not a valid placeholder": {Command: "{alpha} {alpha.pasword}"},
-		"{alpha.host} is not a valid placeholder":    {Command: "{alpha.host}"},
-		"{beta.CACert} is not a valid placeholder":   {Command: "{beta}", Ask: "{beta.CACert}"},
-		"{alpah.user} needs the cluster's endpoints": {Command: "{alpha} {alpah.user}"},
-		"{alpha.cert} has no value":                  {Command: "{alpha} {alpha.user}", Ask: "{alpha.cert}"},
-		"{alpha.key} is not for a Kubernetes":        {Command: "{alpha.key}", Kubernetes: true},
-		"needs {alpha.cert} and {alpha.key}":         {Command: "{alpha} {alpha.cacert}"},
-		"{port1} is not a valid placeholder":         {Command: "{alpha} {port1}"},
+		"{beta.user} needs the cluster's endpoints": {Command: "{alpha} {beta.user}"},
+		"{alpha.cert} has no value":                 {Command: "{alpha} {alpha.user}", Ask: "{alpha.cert}"},
+		"{alpha.key} is not for a Kubernetes":       {Command: "{alpha.key}", Kubernetes: true},
+		"needs {alpha.cert} and {alpha.key}":        {Command: "{alpha} {alpha.cacert}"},
 	} {
 		require.ErrorContains(t, e.Check(), want)
 	}

@@ -2,108 +2,103 @@ package program
 
 import (
 	"fmt"
+	"maps"
 	"net"
 	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/command"
 )
 
-// Exec is the user's description of a program. Its fields match harness.Exec.
+// Exec is the user's description of a program. Its exported fields match harness.Exec.
 type Exec struct {
 	Command, Dir, View, Ask string
+	Env, Files              map[string]string
 	Ready, End              time.Duration
 	Restart                 bool
 	Kubernetes              bool
 	APIServer, CRDs         string
 	AnyReplica              []string
+
+	clusters []string // those of the run; nil outside a run
 }
 
-// places matches the placeholders in a command: cluster names, and whatever ownPlace matches. It also matches shell variables, such as
-// ${prefix}, so that they can be skipped.
-var places = regexp.MustCompile(`\$?\{[a-z][a-z0-9-]*(?:\.hosts)?\}`)
-
-var (
-	ownPlace = regexp.MustCompile(`^(\{number\}|\{kubeconfig\}|\{port([2-9]|[1-9]\d+)?\})$`)
-	// portPlace matches anything that looks like a port placeholder. With a leading dollar sign it is a shell variable.
-	portPlace = regexp.MustCompile(`(?i)\$?\{port[\w-]*\}`)
-)
-
-// behind is the cluster of a controller's API server, which its command does not name.
-const behind = "alpha"
-
-// Clusters returns the names of the clusters that the command names, each once.
-func (e Exec) Clusters() (names []string) {
-	if e.Kubernetes {
-		names = append(names, behind)
-	}
-	for _, place := range places.FindAllString(e.Command, -1) {
-		name := strings.TrimSuffix(strings.Trim(place, "{}"), ".hosts")
-		if place[0] != '$' && !ownPlace.MatchString(place) && !slices.Contains(names, name) {
-			names = append(names, name)
-		}
-	}
-	return names
+// In returns the program as it is in a run with these clusters.
+func (e Exec) In(clusters ...string) Exec {
+	e.clusters = clusters
+	return e
 }
 
-// Fixed means that the program is told its clusters by its command line, so that they cannot change.
-func (e Exec) Fixed() bool { return len(e.Clusters()) > 0 }
+// commands lists the fields that hold a command or a URL. The first starts the program, and the others query it.
+func (e *Exec) commands() []*string { return []*string{&e.Command, &e.View, &e.Ask} }
 
-// Ports returns the port placeholders that the user wrote. The error names a mistyped one.
-func (e Exec) Ports() (ports []string, err error) {
-	for _, place := range portPlace.FindAllString(e.Command+e.View+e.Ask, -1) {
-		switch {
-		case strings.HasPrefix(place, "$"):
-		case !ownPlace.MatchString(place):
-			return nil, fmt.Errorf("%s is not a valid placeholder: use {port} for a free port, and {port2}, "+
-				"{port3} and so on for further ones", place)
-		case !slices.Contains(ports, place):
-			ports = append(ports, place)
+// startTexts returns the texts that the program itself receives.
+func (e Exec) startTexts() []string {
+	texts := []string{e.Command}
+	for _, m := range []map[string]string{e.Env, e.Files} {
+		for _, name := range slices.Sorted(maps.Keys(m)) {
+			texts = append(texts, m[name])
 		}
 	}
-	return ports, nil
+	return texts
 }
 
-var withoutSchemes = strings.NewReplacer("http://", "", "https://", "")
+// texts returns all texts in which placeholders work.
+func (e Exec) texts() []string {
+	texts := e.startTexts()
+	for _, text := range e.commands()[1:] {
+		texts = append(texts, *text)
+	}
+	return texts
+}
 
-// filled returns the program with its placeholders filled in.
-func (e Exec) filled(number int, targets []cluster.Target, kubeconfig string) (Exec, error) {
-	ports, err := e.Ports()
-	if err != nil {
-		return e, err
+// variables returns Env in the form of os.Environ.
+func (e Exec) variables() (all []string) {
+	for _, name := range slices.Sorted(maps.Keys(e.Env)) {
+		all = append(all, name+"="+e.Env[name])
 	}
-	free, err := freePorts(len(ports))
-	if err != nil {
-		return e, err
-	}
-	words := []string{"${", "${"} // shell variables stay
-	words = append(words, "{number}", strconv.Itoa(number), "{kubeconfig}", kubeconfig)
-	for i, place := range ports {
-		words = append(words, place, strconv.Itoa(free[i]))
-	}
-	for _, t := range targets {
-		urls := strings.Join(t.Endpoints, ",")
-		place := func(field string) string { return "{" + t.Cluster + "." + field + "}" }
-		words = append(words, "{"+t.Cluster+"}", urls, place("hosts"), withoutSchemes.Replace(urls))
-		words = append(words, place("user"), t.Username, place("password"), t.Password)
-		for i, field := range fileFields {
-			file, err := filepath.Abs(t.Files[i]) // the program may run in another directory
-			if err != nil {
-				return e, err
-			}
-			words = append(words, place(field), file)
+	return all
+}
+
+// Check returns an error for a variable or a file that cannot be created, or a placeholder that cannot be filled in.
+func (e Exec) Check() error {
+	for _, name := range slices.Sorted(maps.Keys(e.Env)) {
+		if name == "" || strings.ContainsAny(name, "=\x00") {
+			return fmt.Errorf("env %q: want the name of a variable, such as LOG_LEVEL", command.Hide(name))
+		}
+		if strings.Contains(e.Env[name], "\x00") {
+			return fmt.Errorf("env %q: a value cannot contain a zero byte", name)
 		}
 	}
-	fill := strings.NewReplacer(words...).Replace
-	e.Command, e.View, e.Ask = fill(e.Command), fill(e.View), fill(e.Ask)
-	e.Dir, err = filepath.Abs(e.Dir)
-	return e, err
+	if err := checkFiles(e.Files); err != nil {
+		return err
+	}
+	return e.checkCredentials()
+}
+
+// spacedEquals matches the equals sign of a setting in HCL, TOML or INI.
+var spacedEquals = regexp.MustCompile(`[ \t]*=[ \t]*`)
+
+// Secrets returns the secrets that the user typed into the description.
+func (e Exec) Secrets() command.Secrets {
+	var texts []string
+	for _, text := range e.commands() {
+		texts = append(texts, *text)
+	}
+	for name, value := range e.Env {
+		if strings.HasSuffix(strings.ToUpper(name), "_KEY") && !strings.HasPrefix(value, "/") { // not a file, or a key in etcd
+			name = "secret"
+		}
+		texts = append(texts, value, name+"="+command.Word(value))
+	}
+	for _, content := range e.Files {
+		texts = slices.AppendSeq(texts, strings.Lines(spacedEquals.ReplaceAllString(content, "=")))
+	}
+	return command.SecretsOf(texts...)
 }
 
 // Programs get ports below the ephemeral range, so that the kernel does not hand one out before its program listens on it. Each process

@@ -53,6 +53,9 @@ type Program struct {
 
 	secrets command.Secrets // Values, and those that the user typed; the program may print them
 
+	instance instance
+	files    map[string]string // as they were last written
+
 	watches sync.Map // for each open watch of a controller, the function that records its end
 
 	taking sync.Mutex // held while a report is processed, which may take a while
@@ -83,17 +86,13 @@ type Program struct {
 
 // Begin starts the program with its clusters, and blocks until it has reported on each. The error says why it has not.
 func (p *Program) Begin(ctx context.Context, targets []cluster.Target) error {
-	p.secrets = command.SecretsOf(p.Exec.Command, p.Exec.View, p.Exec.Ask).And(p.Values)
+	p.secrets = p.Exec.Secrets().And(p.Values)
 	if p.Exec.Kubernetes && p.Server == nil {
 		if err := p.serve(ctx, targets); err != nil {
 			return err
 		}
 	}
-	kubeconfig := ""
-	if p.Server != nil {
-		kubeconfig = p.Server.Kubeconfig
-	}
-	e, err := p.Exec.filled(p.Number, targets, kubeconfig)
+	e, err := p.prepare(targets)
 	if err != nil {
 		return err
 	}
@@ -138,16 +137,19 @@ func (p *Program) Begin(ctx context.Context, targets []cluster.Target) error {
 			p.Over(err)
 		}()
 	}
-	if err := p.await(ctx, ended, targets, started); err != nil || ended == nil {
-		return err
+	if err := p.await(ctx, ended, targets, started); err != nil {
+		return p.Exec.explainBraces(err)
 	}
-	work.Go(func() { p.attend(asking, e, process) })
+	if ended != nil {
+		work.Go(func() { p.attend(asking, e, process) })
+	}
 	return nil
 }
 
 // start starts the process of the program, unless until has ended.
 func (p *Program) start(until context.Context, e Exec) (*guardian.Program, error) {
-	options := guardian.Options{Command: e.Command, Dir: e.Dir, Env: append(p.environment(), unbuffered...), Output: p.line, Log: p.log}
+	env := slices.Concat(p.environment(), unbuffered, e.variables())
+	options := guardian.Options{Command: e.Command, Dir: e.Dir, Env: env, Output: p.line, Log: p.log}
 	if e.View+e.Ask == "" {
 		options.Read = p.flushes()
 	}
@@ -161,7 +163,7 @@ func (p *Program) start(until context.Context, e Exec) (*guardian.Program, error
 		return nil, err
 	}
 	p.process, p.printed, p.speaks = process, guardian.Log{}, false
-	if !e.Fixed() {
+	if !p.Exec.Fixed() {
 		_ = process.Tell(orders(p.targets)) // fails if it has exited or does not read
 	}
 	return process, nil
@@ -210,8 +212,9 @@ func orders(targets []cluster.Target) string {
 
 // ask repeatedly runs the user's command that queries the program.
 func (p *Program) ask(ctx context.Context, e Exec) {
+	env := slices.Concat(unbuffered, e.variables())
 	for ctx.Err() == nil {
-		asker, err := guardian.Start(guardian.Options{Command: e.Ask, Dir: e.Dir, Env: unbuffered, Output: p.line, Log: p.log})
+		asker, err := guardian.Start(guardian.Options{Command: e.Ask, Dir: e.Dir, Env: env, Output: p.line, Log: p.log})
 		if err != nil {
 			p.take(views.Views{}, err)
 			return

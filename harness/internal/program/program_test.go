@@ -17,7 +17,9 @@ import (
 func TestAProgramHasAsManyFreePortsAsItNames(t *testing.T) {
 	e := Exec{Command: "{port} {port}{port2} {port12} ${PORT} {alpha}", View: "http://127.0.0.1:{port2}/", Ask: "{port3}"}
 	require.Equal(t, []string{"alpha"}, e.Clusters())
-	filled, err := e.filled(1, []cluster.Target{{Cluster: "alpha", Config: clientv3.Config{Endpoints: []string{"http://a"}}}}, "")
+	ports, err := e.freePorts()
+	require.NoError(t, err)
+	filled, err := e.filled(instance{ports: ports}, alphaAt("http://a"))
 	require.NoError(t, err)
 	var first, second, third, twelfth int
 	_, err = fmt.Sscanf(filled.View+" "+filled.Ask, "http://127.0.0.1:%d/ %d", &second, &third)
@@ -45,7 +47,7 @@ func TestAProgramCanTakeItsEndpointsWithoutAScheme(t *testing.T) {
 	e := Exec{Command: "proxy {alpha.hosts}"}
 	require.Equal(t, []string{"alpha"}, e.Clusters())
 	alpha := cluster.Target{Cluster: "alpha", Config: clientv3.Config{Endpoints: []string{"http://a:1", "http://b:2"}}}
-	e, err := e.filled(1, []cluster.Target{alpha}, "")
+	e, err := e.filled(instance{number: 1}, []cluster.Target{alpha})
 	require.NoError(t, err)
 	require.Equal(t, "proxy a:1,b:2", e.Command)
 }
@@ -53,7 +55,7 @@ func TestAProgramCanTakeItsEndpointsWithoutAScheme(t *testing.T) {
 func TestShellVariablesAreNotPlaceholders(t *testing.T) {
 	e := Exec{Command: "client ${prefix} ${alpha} ${number} {alpha}"}
 	require.Equal(t, []string{"alpha"}, e.Clusters())
-	e, err := e.filled(1, []cluster.Target{{Cluster: "alpha", Config: clientv3.Config{Endpoints: []string{"http://a"}}}}, "")
+	e, err := e.filled(instance{number: 1}, alphaAt("http://a"))
 	require.NoError(t, err)
 	require.Equal(t, "client ${prefix} ${alpha} ${number} http://a", e.Command)
 }

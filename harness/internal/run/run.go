@@ -24,6 +24,8 @@ type Run struct {
 	Log      *zap.Logger
 	Dir      string          // the run's data
 	Context  context.Context // ends when the world closes
+	// ProgramsDir holds the folder of each instance of a program. Empty: the program needs none.
+	ProgramsDir string
 	// Abort ends the scenario and does not return. It is called on the scenario's goroutine, by operations that have no error result;
 	// everything else returns errors.
 	Abort func(error)
