@@ -8,6 +8,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/internal/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/managers"
 	"github.com/stormwatch/stormwatch/harness/internal/program"
 )
 
@@ -87,45 +88,35 @@ func (c Candidate) workload(name string) (*Workload, error) {
 	return nil, fmt.Errorf("candidate %s cannot be run with the workload %q; it supports %s", c.Name, name, strings.Join(names, ", "))
 }
 
+// kind returns the kind of client that the candidate describes.
+func (c Candidate) kind() managers.Kind {
+	if c.exec != nil {
+		return managers.Program(*c.exec)
+	}
+	return managers.GoCode(c.viewless)
+}
+
 // unasked returns why a scenario does not apply to the candidate with this workload, or "" if it applies.
 func (c Candidate) unasked(s Scenario, w *Workload) string {
-	switch {
-	case s.Programs && (c.exec == nil || c.exec.Command == ""):
+	switch kind := c.kind(); {
+	case s.Programs && !kind.Supervised:
 		return "the scenario injects faults into the client itself, so it needs a separate process"
-	case s.Owners && len(w.Things) == 0 && c.exec != nil:
-		return "the scenario is about owners, so declare what the program owns with --owns"
-	case s.Owners && len(w.Things) == 0:
+	case len(w.Things) > 0:
+	case kind.Separate: // it may keep its own keys, even if it shows no facts
+		if s.Owners {
+			return "the scenario is about owners, so declare what the program owns with --owns"
+		}
+	case s.Owners:
 		return fmt.Sprintf("the scenario is about managers that own things, and the workload %s has nothing to own", w.Name)
-	case c.shows != "" && len(w.Things) == 0 && c.exec == nil: // a program may keep its own keys
+	case c.shows != "":
 		return fmt.Sprintf("%s, and the workload %s has nothing to own", c.shows, w.Name)
 	}
 	return c.untold(s.Clusters)
 }
 
-// kinds returns the kinds of the workload that the candidate shows.
-func (c Candidate) kinds(w *Workload) ([]Kind, error) {
-	switch {
-	case c.shows != "":
-		return nil, nil
-	case c.viewless && !slices.Contains(w.Kinds, cluster.Rewritten):
-		return append(slices.Clone(w.Kinds), cluster.Rewritten), nil
-	case len(c.Kinds) == 0:
-		return w.Kinds, nil
-	}
-	var shown []Kind
-	for _, name := range c.Kinds {
-		i := slices.IndexFunc(w.Kinds, func(k Kind) bool { return k.Name == name })
-		if i < 0 {
-			return nil, fmt.Errorf("candidate %s shows the kind %q, which the workload %s does not have", c.Name, name, w.Name)
-		}
-		shown = append(shown, w.Kinds[i])
-	}
-	return shown, nil
-}
-
 // TimingOn returns the suggested timing for the candidate: the engine's, or [bound.Outside] for a separate process.
 func (c Candidate) TimingOn(e Engine) bound.Timing {
-	if c.exec != nil {
+	if c.kind().Separate {
 		return bound.Outside()
 	}
 	return e.Timing()
@@ -166,12 +157,7 @@ func (c Candidate) timing(suggested bound.Timing) bound.Timing {
 
 // Told returns the clusters that a program's command line names. Such a program gets their endpoints and the credentials that it names at
 // startup, and nothing else: no other cluster, and no reload. The result is empty for a manager that is told everything.
-func (c Candidate) Told() []string {
-	if c.exec == nil {
-		return nil
-	}
-	return c.exec.Clusters()
-}
+func (c Candidate) Told() []string { return c.kind().Exec.Clusters() }
 
 // untold returns why the manager cannot be configured for these clusters, or "" if it can.
 func (c Candidate) untold(clusters []Spec) string {
@@ -196,7 +182,7 @@ func (c Candidate) untold(clusters []Spec) string {
 		if !slices.Contains(told, s.Name) {
 			continue
 		}
-		switch auth, tls := c.exec.Credentials(s.Name); {
+		switch auth, tls := c.kind().Exec.Credentials(s.Name); {
 		case s.Auth && !auth:
 			return fmt.Sprintf("%s: add {%[2]s.user} and {%[2]s.password} to its command", unsupported, s.Name)
 		case s.TLS && !tls:
@@ -209,26 +195,10 @@ func (c Candidate) untold(clusters []Spec) string {
 // secured returns the clusters with authentication or TLS turned on where a program's command names the credentials for it. The same
 // command then works in every scenario.
 func (c Candidate) secured(clusters []Spec) []Spec {
-	if c.exec == nil {
-		return clusters
-	}
 	clusters = slices.Clone(clusters)
 	for i, s := range clusters {
-		auth, tls := c.exec.Credentials(s.Name)
+		auth, tls := c.kind().Exec.Credentials(s.Name)
 		clusters[i].Auth, clusters[i].TLS = s.Auth || auth, s.TLS || tls
 	}
 	return clusters
-}
-
-// noReload returns why the manager cannot be reloaded, or "" if it can.
-func (c Candidate) noReload() string {
-	switch {
-	case c.exec == nil:
-	case c.exec.Command == "":
-		return "the program was started externally, so its clusters cannot be changed"
-	case c.exec.Fixed():
-		return fmt.Sprintf("the program only knows about %s, from its command; reloads need a command that names no cluster",
-			strings.Join(c.Told(), ", "))
-	}
-	return ""
 }

@@ -93,7 +93,7 @@ func Execute(ctx context.Context, e Engine, s Scenario, c Candidate, o Options) 
 	if left != nil && result.Outcome == record.Passed {
 		result.Outcome, result.Cause = record.NotAsked, "left out: "+left.Error()
 	}
-	if s.SkipUntested && c.exec != nil {
+	if s.SkipUntested && c.kind().Separate {
 		result.skipUntested()
 	}
 	if stalled != nil && ctx.Err() == nil {
@@ -172,7 +172,7 @@ func (w *World) settle() {
 	if len(running) == 0 {
 		return
 	}
-	if w.onWire() && w.Timing().Slack > 0 && w.failed() { // a user is waiting, and the outcome is certain
+	if w.managers.Kind.OnWire && w.Timing().Slack > 0 && w.failed() { // a user is waiting, and the outcome is certain
 		w.await(w.Bounds().Calm(), func() bool { return w.complete(running) })
 		return
 	}
@@ -192,7 +192,7 @@ func (w *World) settle() {
 	if running[0].LateView() {
 		w.expect(run.Expectation(run.Fresh, "", record.NotAsked, "the program's first view came too late to be used; raise --ready-within"))
 	}
-	if w.managers.Noted() { // give a deposed leader time to show that it keeps working, and a new one time to start
+	if w.managers.Sources().Claims == managers.AuditLog { // a deposed leader needs time to show that it keeps working, a new one to start
 		last := time.Duration(0)
 		for _, f := range w.SoFar().Faults {
 			last = max(last, f.To)

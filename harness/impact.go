@@ -29,9 +29,6 @@ func (w *World) noteUntestable(m *managers.Manager) {
 			continue
 		}
 		viewed = viewed || w.managers.NoView(c) == ""
-		if !w.managers.Viewless.Load() {
-			continue
-		}
 		if prefixes := m.Unchecked(c); len(prefixes) > 0 {
 			w.expect(run.Expectation(run.Fresh, c.Name(), record.NotAsked, "under %s in %s there is no key without a lease that could be "+
 				"updated; add one that the client accepts, with --keys", told.List(prefixes), c))
@@ -39,7 +36,7 @@ func (w *World) noteUntestable(m *managers.Manager) {
 	}
 	why, leased := w.managers.Unexpiring, w.Timing().LeaseTTL > 0
 	switch {
-	case w.candidate.exec == nil || leased || !w.scenario.Leases && (viewed || why == ""):
+	case !w.managers.Kind.Separate || leased || !w.scenario.Leases && (viewed || why == ""):
 		if why != "" {
 			w.expect(run.Expectation(run.Owner, "", record.NotAsked, "%s", why))
 		}
@@ -56,7 +53,7 @@ func (w *World) noteUntestable(m *managers.Manager) {
 func (i *Injection) noteUnreachable(c *Cluster) bool {
 	w := i.world
 	reachable := func() bool { return !w.Lost(c, record.LostReach) }
-	if !w.onWire() || i.healed || w.await(i.at+w.Bounds().Regain(1)-w.Elapsed(), reachable) { // an election is over by then
+	if !w.managers.Kind.OnWire || i.healed || w.await(i.at+w.Bounds().Regain(1)-w.Elapsed(), reachable) { // an election is over by then
 		return false
 	}
 	w.untested("%s left the client no endpoint that works, so it could only recover after the fault", i)

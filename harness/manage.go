@@ -41,7 +41,7 @@ func (w *World) StartManager(placements ...Placement) {
 		}
 	}
 	open()
-	if w.managers.Viewless.Load() {
+	if w.managers.Sources().Keys == managers.Traffic {
 		if len(members) > 0 {
 			// While the other members were closed, gRPC's pause between dials has grown to as much as 3/4 of that time.
 			w.Pass((w.Elapsed()-closed)*3/4 - w.Timing().BackoffCap)
@@ -82,7 +82,7 @@ func (w *World) start() *managers.Manager {
 			}
 		}
 	}
-	if w.managers.NoFacts != "" {
+	if w.managers.Sources().View == managers.None {
 		w.Pass(w.Timing().Election) // by then its leases have been renewed once, as clientv3 does at once
 	}
 	w.must(m.LearnTTL())
@@ -141,7 +141,7 @@ func (w *World) Reload(clusters ...*Cluster) error {
 	if m == nil {
 		w.fail("Manage before StartManager")
 	}
-	if why := w.candidate.noReload(); why != "" {
+	if why := w.managers.Kind.NoReload; why != "" {
 		return run.NotAskedError(why)
 	}
 	gone := slices.DeleteFunc(w.Clusters(), func(c *Cluster) bool { return !m.Has(c) || slices.Contains(clusters, c) })

@@ -9,18 +9,12 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// onWire reports whether only the wire shows how the manager copes: it is a program, or Go code without a view. A controller has no
-// connection to etcd.
-func (w *World) onWire() bool {
-	return (w.candidate.exec != nil || w.candidate.viewless) && !w.managers.Noted()
-}
-
 // hold keeps a fault active until the manager has shown that it copes, or its time is up. A manager without a view has to get an update
 // or keep a key for that; otherwise the fault has tested nothing.
 func (i *Injection) hold(c *Cluster) {
 	w, m := i.world, i.world.managers.First()
 	busy := func() bool {
-		return !w.managers.Viewless.Load() || !m.Has(c) || len(w.managers.OwnKeys(c)) > 0 || m.Updated(c, i.held)
+		return w.managers.Sources().Keys != managers.Traffic || !m.Has(c) || len(w.managers.OwnKeys(c)) > 0 || m.Updated(c, i.held)
 	}
 	w.stay()
 	if !busy() && w.await(dueBy(m.Recorder, c)-w.Elapsed(), busy) {
@@ -41,7 +35,7 @@ func (i *Injection) hold(c *Cluster) {
 //
 // A previously claimed thing may have no owner by then. If so, the run continues until it has one, or has had none for too long.
 func (w *World) stay() {
-	if m := w.managers.First(); m != nil && w.managers.Viewless.Load() && w.Timing().LeaseTTL == 0 {
+	if m := w.managers.First(); m != nil && w.managers.Sources().Keys == managers.Traffic && w.Timing().LeaseTTL == 0 {
 		w.must(m.LearnTTL()) // it may have registered late
 	}
 	began := w.Elapsed()
@@ -51,7 +45,7 @@ func (w *World) stay() {
 		w.Pass(min(until-w.Elapsed(), w.Timing().Election))
 	}
 	for _, c := range w.clusters {
-		if w.onWire() { // Stay is zero in real time
+		if w.managers.Kind.OnWire { // Stay is zero in real time
 			w.awaitRenewals(c, began)
 		}
 		w.awaitUnlessFailed(w.takeover(c), func() bool { return !w.managers.Abandoned(c) })
@@ -81,7 +75,7 @@ func (w *World) awaitRenewals(c *Cluster, since time.Duration) {
 func (w *World) awaitSuspicions() {
 	for _, m := range w.managers.Running() {
 		for _, c := range w.clusters {
-			if !w.onWire() || !m.Has(c) {
+			if !w.managers.Kind.OnWire || !m.Has(c) {
 				continue
 			}
 			due, b := max(dueBy(m.Recorder, c), w.Elapsed())+w.Bounds().Usual(), w.Bounds()
@@ -99,7 +93,7 @@ func (w *World) awaitUnlessFailed(within time.Duration, holds func() bool) {
 	next := w.Elapsed()
 	w.await(within, func() bool {
 		now := w.Elapsed()
-		if held := holds(); held || !w.onWire() || now < next {
+		if held := holds(); held || !w.managers.Kind.OnWire || now < next {
 			return held
 		}
 		next = now + w.Timing().Election

@@ -82,16 +82,15 @@ func newWorld(ctx context.Context, e Engine, s Scenario, c Candidate, o Options)
 	if err != nil {
 		return nil, run.Usage(err)
 	}
-	kinds, err := c.kinds(workload)
-	if c.exec != nil && err == nil {
-		err = c.exec.Check()
+	kind := c.kind()
+	sources, err := kind.Sources(workload, c.Kinds, c.shows)
+	if err != nil {
+		err = fmt.Errorf("candidate %s %w", c.Name, err)
 	}
-	timing, kinds := stretched(c.timing(suggested), kinds)
-	if err := errors.Join(err, suggested.Check(), timing.Check(), checkSpecs(s.Clusters)); err != nil {
+	timing, kinds := stretched(c.timing(suggested), sources.Kinds)
+	sources.Kinds = kinds
+	if err := errors.Join(err, kind.Exec.Check(), suggested.Check(), timing.Check(), checkSpecs(s.Clusters)); err != nil {
 		return nil, run.Usage(err)
-	}
-	if c.exec != nil && c.shows == "" && len(workload.Kinds) == 0 {
-		c.shows = fmt.Sprintf("the workload %s has no facts to show", workload.Name)
 	}
 	if why := c.unasked(s, workload); why != "" {
 		return nil, run.NotAskedError(why)
@@ -114,20 +113,18 @@ func newWorld(ctx context.Context, e Engine, s Scenario, c Candidate, o Options)
 	if o.Log != nil {
 		r.Log = o.Log
 	}
-	r.Recorder.Kinds(kinds)
 	var things []string
 	for _, t := range workload.Things {
 		things = append(things, t.Prefix)
 	}
 	r.Recorder.Watching(len(workload.Prefixes), c.Streams, things)
 	all := &managers.All{
-		Run: r, Workload: workload, Name: c.Name, Exec: c.exec, Kinds: kinds, NoFacts: c.shows, OneEndpoint: c.OneEndpoint,
-		Owners: s.Owners, Patient: c.patient,
+		Run: r, Workload: workload, Name: c.Name, Kind: kind, OneEndpoint: c.OneEndpoint, Owners: s.Owners, Patient: c.patient,
 		Make: func(number int, log *zap.Logger) (managers.Abilities, error) {
 			return c.make(Setup{Timing: r.Timing(), Workload: workload, Number: number, Log: log, Rand: draws(o.Seed, number)})
 		},
 	}
-	all.Viewless.Store(c.viewless)
+	all.Use(sources)
 	for _, spec := range c.secured(s.Clusters) {
 		all.Clusters = append(all.Clusters, cluster.New(r, all, workload, spec, suggested))
 		r.Recorder.Cluster(spec.Name, spec.Names())
@@ -175,8 +172,9 @@ func (w *World) open(e Engine, specs []Spec) error {
 	if err := starting.Wait(); err != nil {
 		return err
 	}
+	holdings := w.managers.Sources().Claims != managers.AuditLog // which also shows who holds a Lease object
 	for _, c := range w.clusters {
-		if err := cluster.Work(c, func(ctx context.Context) { w.managers.ObserveKeys(ctx, c) }); err != nil {
+		if err := cluster.Work(c, holdings, func(ctx context.Context) { w.managers.ObserveKeys(ctx, c) }); err != nil {
 			return err
 		}
 	}

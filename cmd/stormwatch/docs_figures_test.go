@@ -74,7 +74,7 @@ func documentedFigures(t *testing.T) map[string]figures {
 			"range (up to @)":           of("internal/cluster/rewrite", "mostRanges"),
 			"lease of more than @":      of("internal/managers/leases", "longestLease"),
 			"nothing new for @":         program.Election(),
-			"gets @ that time":          in("harness/internal/managers/viewless.go", `return @ \* m.run.Bounds`),
+			"gets @ that time":          in("harness/internal/managers/traffic.go", `return @ \* m.run.Bounds`),
 			"renewal in the first @ of": times(in("harness/stay.go", `f.From\+@\*r.Timing.Election`), program.Timing.Election),
 		},
 		"docs/any-program.md": {

@@ -64,8 +64,6 @@ type Managers interface {
 	// Outdated says whether a manager manages the cluster with a TLS configuration or a password that was replaced since it was given to
 	// it.
 	Outdated(*Cluster) bool
-	// Noted reports whether ownership is read from their API servers' audit logs.
-	Noted() bool
 }
 
 // New creates a cluster that does not run yet. Its programs follow the engine's own timing.

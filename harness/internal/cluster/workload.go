@@ -98,11 +98,12 @@ type Thing struct {
 	Prefix string
 }
 
-// Work starts the observers of a running cluster, the function beside, and then the workload's programs.
-func Work(c *Cluster, beside func(context.Context)) error {
+// Work starts the observers of a running cluster, the function beside, and then the workload's programs. holdings turns on the
+// observer of the keys that hold the workload's things.
+func Work(c *Cluster, holdings bool, beside func(context.Context)) error {
 	c.run.Later(c.observe)
 	c.run.Later(beside)
-	if len(c.ledger.workload.Things) > 0 && !c.managers.Noted() {
+	if len(c.ledger.workload.Things) > 0 && holdings {
 		c.run.Later(c.observeHoldings)
 	}
 	if err := c.fill(); err != nil {

@@ -32,7 +32,7 @@ func ttlOf(l *clientv3.LeaseTimeToLiveResponse) time.Duration {
 // is too long to wait for.
 func (m *Manager) LearnTTL() error {
 	all := m.among
-	if m.program == nil && !all.Viewless.Load() {
+	if all.Sources().Leases == Reported {
 		return nil
 	}
 	longest, of, unexpiring := time.Duration(0), "", ""
@@ -88,8 +88,8 @@ func (all *All) eachLease(c *cluster.Cluster, f func(*clientv3.LeaseTimeToLiveRe
 		return err
 	})
 	for _, m := range all.Running() {
-		if m.program != nil { // present a Kubernetes Lease object as an etcd lease
-			m.program.Leases(func(key string, lives, left time.Duration) {
+		if m.does.Leases != nil { // present a Kubernetes Lease object as an etcd lease
+			m.does.Leases(func(key string, lives, left time.Duration) {
 				f(&clientv3.LeaseTimeToLiveResponse{
 					GrantedTTL: int64(lives / time.Second), TTL: int64(left / time.Second), Keys: [][]byte{[]byte(key)},
 				})
@@ -102,7 +102,7 @@ func (all *All) eachLease(c *cluster.Cluster, f func(*clientv3.LeaseTimeToLiveRe
 // leases returns the managers' relevant leases in a cluster. A program, or code without a view, may have unrelated leases, so only two
 // kinds count for it: the leases of its own keys, and the lease of the owner's key, the oldest under each thing's prefix.
 func (all *All) leases(ctx context.Context, c *cluster.Cluster, d engine.Direct) (ids []clientv3.LeaseID, err error) {
-	if all.Exec == nil && !all.Viewless.Load() {
+	if all.Sources().Leases == Reported {
 		return cluster.Leases(ctx, c, d)
 	}
 	of := func(key string, options ...clientv3.OpOption) {

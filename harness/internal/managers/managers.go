@@ -1,6 +1,9 @@
 // Package managers handles the managers of a run, from startup to the leak check. It adds and removes their clusters, and records what
 // happens.
 //
+// What differs between Go code, a program and a controller is behind one interface, see [Kind]. Where their views, keys and claims come
+// from is chosen in one place, see [Sources].
+//
 // Its functions return errors and know nothing about scenarios. The public API is in package harness.
 package managers
 
@@ -21,7 +24,6 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/command"
 	"github.com/stormwatch/stormwatch/harness/internal/observe"
 	"github.com/stormwatch/stormwatch/harness/internal/poll"
-	"github.com/stormwatch/stormwatch/harness/internal/program"
 	"github.com/stormwatch/stormwatch/harness/internal/run"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -31,24 +33,21 @@ type All struct {
 	Run      *run.Run
 	Clusters []*cluster.Cluster
 	Workload *cluster.Workload
-	// Name is the candidate's name. Make creates a manager with its own number and log. For a program, Exec says how to start it instead.
+	// Name is the candidate's name. For Go code, Make creates a manager with its own number and log.
 	Name string
+	Kind Kind
 	Make func(number int, log *zap.Logger) (Abilities, error)
-	Exec *program.Exec
-	// Kinds are the kinds of facts that the managers show, and NoFacts says why they show none; empty if they do.
-	Kinds       []record.Kind
-	NoFacts     string
+
 	OneEndpoint bool // each is given one endpoint of a cluster
 	Owners      bool // the scenario is about managers that own things
 	// Unexpiring describes a lease that is too long for a run to wait for; empty if there is none.
 	Unexpiring string
 	// Placed is where the scenario wants the first manager.
-	Placed map[*cluster.Cluster]*cluster.Member
-	// Viewless means that the managers show no views, and are judged by what they were told. For a program it is set once that is detected.
-	Viewless atomic.Bool
-	Patient  bool                  // the user has given a program time to start, so it may begin to follow keys late
-	used     atomic.Pointer[usage] // set once the first manager can be judged without a view
-	holders  sync.Map              // see program.Program.Holders
+	Placed  map[*cluster.Cluster]*cluster.Member
+	Patient bool // the user has given a program time to start, so it may begin to follow keys late
+
+	sources atomic.Pointer[Sources]
+	holders sync.Map // see program.Program.Holders
 
 	valuesOnce sync.Once
 	values     command.Secrets // see program.Program.Values
@@ -87,9 +86,6 @@ func (all *All) OwnKeys(c *cluster.Cluster) (own []string) {
 	}
 	return own
 }
-
-// Noted reports whether they are replicas of a Kubernetes controller, whose ownership is read from audit logs.
-func (all *All) Noted() bool { return all.Exec != nil && all.Exec.Kubernetes }
 
 // ObserveKeys checks once every election timeout which of the keys that must exist in a cluster are missing, for each of its managers. It
 // runs in its own goroutine, since it waits for responses of etcd.
@@ -147,6 +143,10 @@ type Abilities struct {
 	Apply   func(ctx context.Context, targets []cluster.Target) error
 	Close   func() error
 	OwnKeys func(cluster string) []string
+	// Leases calls f with each Kubernetes Lease object that it has held.
+	Leases func(f func(key string, lives, left time.Duration))
+	// Spoke reports whether a program has ever shown a view.
+	Spoke func() bool
 	// Outlives means that it continues after its Close.
 	Outlives bool
 }
@@ -157,7 +157,7 @@ type Manager struct {
 	Recorder *record.Recorder // its own
 
 	does    Abilities
-	program *program.Program // the manager, if it is a separate process; else nil
+	client  client
 	run     *run.Run
 	among   *All
 	log     *zap.Logger
@@ -167,9 +167,8 @@ type Manager struct {
 	applies int           // how often its Apply was called
 	// observers record what it shows of each cluster; nil while it does not have the cluster.
 	observers map[*cluster.Cluster]*atomic.Pointer[observe.Observer]
-	witnesses map[*cluster.Cluster]context.CancelFunc // stops each cluster's control client
+	controls  map[*cluster.Cluster]context.CancelFunc // stops each cluster's control client
 	dial      map[*cluster.Cluster][]grpc.DialOption
-	doors     map[*cluster.Cluster]func(member string) (url string, err error)
 	own       map[*cluster.Cluster][]string // its own keys when its Close was called
 
 	mu    sync.Mutex
@@ -185,8 +184,7 @@ func (all *All) Start() (*Manager, []*cluster.Cluster, error) {
 	m := &Manager{
 		Number: len(all.list) + 1, Recorder: all.Run.Recorder, run: all.Run, among: all, label: fmt.Sprintf("manager %d", made.Add(1)),
 		observers: map[*cluster.Cluster]*atomic.Pointer[observe.Observer]{}, dial: map[*cluster.Cluster][]grpc.DialOption{},
-		given: map[*cluster.Cluster]cluster.Target{}, witnesses: map[*cluster.Cluster]context.CancelFunc{},
-		doors: map[*cluster.Cluster]func(string) (string, error){},
+		given: map[*cluster.Cluster]cluster.Target{}, controls: map[*cluster.Cluster]context.CancelFunc{},
 	}
 	name := "manager"
 	if m.Number > 1 {
@@ -197,40 +195,26 @@ func (all *All) Start() (*Manager, []*cluster.Cluster, error) {
 	for _, c := range all.Clusters {
 		m.observers[c] = &atomic.Pointer[observe.Observer]{}
 	}
-	if all.Exec == nil {
-		err := run.Catch(func() (err error) {
-			m.do(func() { m.does, err = all.Make(m.Number, m.log) })
-			return err
-		})
-		if err != nil {
-			return nil, nil, m.run.Expect(run.Expectation(run.Start, "", record.Failed, "New: %v", err))
-		}
+	var err error
+	if m.client, err = all.Kind.create(m); err != nil {
+		return nil, nil, m.run.Expect(run.Expectation(run.Start, "", record.Failed, "New: %v", err))
 	}
+	m.does = m.client.abilities()
 	all.mu.Lock()
 	all.list = append(all.list, m)
 	all.mu.Unlock()
-	clusters, err := m.start()
+	clusters, err := m.client.start()
 	return m, clusters, err
 }
 
-// start gives the manager every cluster that it can be told about, and returns those clusters.
-func (m *Manager) start() (clusters []*cluster.Cluster, err error) {
+// firstApply records the manager's start, subscribes to what it pushes, and gives it its clusters.
+func (m *Manager) firstApply(clusters []*cluster.Cluster) error {
 	all := m.among
-	clusters = all.Clusters
-	if all.Exec != nil {
-		if clusters, err = m.launch(); err != nil {
-			return nil, err
-		}
-	}
-	m.does.Do = m.do
-	if all.Viewless.Load() {
-		m.does.Push = nil
-	}
 	m.Recorder.ManagerStarted()
 	if m.does.Outlives {
 		m.Recorder.OutlivesRun()
 	}
-	if m.does.Push != nil {
+	if m.does.Push != nil && all.Sources().View != Traffic {
 		m.does.Push(func(cluster string, v observe.View) {
 			if o := m.observer(cluster, "view"); o != nil {
 				o.Push(v)
@@ -245,13 +229,9 @@ func (m *Manager) start() (clusters []*cluster.Cluster, err error) {
 		})
 	}
 	if all.Owners && m.does.Claims == nil {
-		return nil, run.NotAskedError(fmt.Sprintf("the scenario is about managers that own things, and %s claims nothing", all.Name))
+		return run.NotAskedError(fmt.Sprintf("the scenario is about managers that own things, and %s claims nothing", all.Name))
 	}
-	err = m.Apply(run.Start, clusters)
-	if err == nil && all.Exec == nil && all.Viewless.Load() && m.Number == 1 {
-		err = m.awaitTold(clusters)
-	}
-	return clusters, err
+	return m.Apply(run.Start, clusters)
 }
 
 // Close calls the manager's Close. Its own keys must be gone at the end.
@@ -264,11 +244,7 @@ func (m *Manager) Close() {
 	for _, c := range m.among.Clusters {
 		m.end(c)
 	}
-	limit := m.run.Bounds().Close()
-	if m.program != nil {
-		limit += m.program.Exec.End
-	}
-	err, returned := m.call(limit, m.does.Close)
+	err, returned := m.call(m.run.Bounds().Close()+m.among.Kind.Exec.End, m.does.Close)
 	if _, p := errors.AsType[run.PanickedError](err); p {
 		m.Recorder.Answer(record.Answer{Problem: fmt.Sprintf("Close %v", err)})
 	}
@@ -285,7 +261,7 @@ func (m *Manager) Close() {
 
 // ownKeys returns the keys that the manager says must exist in the cluster.
 func (m *Manager) ownKeys(c *cluster.Cluster) (own []string) {
-	if m.among.Viewless.Load() && (m.program == nil || !m.program.Spoke()) {
+	if m.among.Sources().Keys == Traffic && !m.spoke() {
 		return m.kept(c)
 	}
 	if m.does.OwnKeys == nil {
@@ -296,6 +272,8 @@ func (m *Manager) ownKeys(c *cluster.Cluster) (own []string) {
 	}
 	return own
 }
+
+func (m *Manager) spoke() bool { return m.does.Spoke != nil && m.does.Spoke() }
 
 // call calls a method of the manager that may take as long as limit. It waits twice that time, so that the evidence can distinguish a call
 // that is late from one that never returns.

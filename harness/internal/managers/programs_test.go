@@ -22,12 +22,12 @@ func TestTroubleExplainsForAWhileWhyAProgramEnds(t *testing.T) {
 		r := run.New(t.Context(), "", timing, 0)
 		defer r.End()
 		r.Recorder.Cluster("alpha", []string{"m1", "m2", "m3"})
-		m := &Manager{
-			run: r, Recorder: r.Recorder, Number: 1,
+		m := &programClient{
+			Manager: &Manager{run: r, Recorder: r.Recorder, Number: 1},
 			program: &program.Program{Exec: program.Exec{Restart: true, Ready: 30 * time.Second}},
 		}
-		clusters := []*cluster.Cluster{cluster.New(r, nil, &cluster.Workload{}, engine.Spec{Name: "alpha", Members: 3}, timing)}
-		may := func() bool { return m.mayStartAgain(clusters, 10*time.Second) }
+		m.clusters = []*cluster.Cluster{cluster.New(r, nil, &cluster.Workload{}, engine.Spec{Name: "alpha", Members: 3}, timing)}
+		may := func() bool { return m.mayStartAgain(10 * time.Second) }
 
 		require.False(t, may())
 		heal := r.Recorder.Fault(record.Fault{Text: "HangDisk(alpha/m1)", Scope: record.Scope{Cluster: "alpha"}})
@@ -62,14 +62,14 @@ func TestAFaultOnTheProgramItselfExplainsWhyItEndsForAsLongAsItLasts(t *testing.
 		r := run.New(t.Context(), "", timing, 0)
 		defer r.End()
 		r.Recorder.Cluster("alpha", []string{"m1"})
-		m := &Manager{run: r, Recorder: r.Recorder, Number: 1, program: &program.Program{}}
-		clusters := []*cluster.Cluster{cluster.New(r, nil, &cluster.Workload{}, engine.Spec{Name: "alpha", Members: 1}, timing)}
-		require.False(t, m.troubled(clusters))
+		m := &programClient{Manager: &Manager{run: r, Recorder: r.Recorder, Number: 1}, program: &program.Program{}}
+		m.clusters = []*cluster.Cluster{cluster.New(r, nil, &cluster.Workload{}, engine.Spec{Name: "alpha", Members: 1}, timing)}
+		require.False(t, m.troubled())
 		heal := r.Recorder.Fault(record.Fault{Name: "HangManagerDisk", Scope: record.Scope{Manager: 1}})
 		<-time.After(5 * time.Minute)
-		require.True(t, m.troubled(clusters))
+		require.True(t, m.troubled())
 		heal()
 		<-time.After(5 * time.Minute)
-		require.False(t, m.troubled(clusters))
+		require.False(t, m.troubled())
 	})
 }

@@ -20,21 +20,17 @@ func (m *Manager) Has(c *cluster.Cluster) bool { return m != nil && m.observers[
 
 // begin starts observing what the manager shows of a cluster, which it is about to be given.
 func (m *Manager) begin(c *cluster.Cluster) {
-	m.does.Kinds = m.among.Kinds
-	does := m.does.Manager
-	does.Own = func() cluster.Facts { return cluster.Own(c) }
-	if m.among.Viewless.Load() {
-		does.View, does.Own = m.toldView(), nil
-	}
-	m.observers[c].Store(observe.Begin(m.run, m.Recorder, c.Name(), does))
-	m.witnesses[c] = m.witness(c)
+	m.observers[c].Store(observe.Begin(m.run, m.Recorder, c.Name(), m.observed(c)))
+	ctx, stop := context.WithCancel(m.run.Context)
+	m.controls[c] = stop
+	m.client.control(ctx, c)
 }
 
 // end stops observing the cluster, if it is being observed.
 func (m *Manager) end(c *cluster.Cluster) {
 	if o := m.observers[c].Swap(nil); o != nil {
 		o.End()
-		m.witnesses[c]()
+		m.controls[c]()
 	}
 }
 
@@ -60,6 +56,7 @@ func (m *Manager) Apply(oracle run.Requirement, clusters []*cluster.Cluster) err
 	if err != nil {
 		return err
 	}
+	m.applies++
 	err, returned := m.call(limit, func() error { return m.does.Apply(ctx, targets) })
 	switch {
 	case !returned:
@@ -76,14 +73,13 @@ func (m *Manager) Apply(oracle run.Requirement, clusters []*cluster.Cluster) err
 	return m.run.Expect(run.Expectation(oracle, "", record.Failed, "%v", err))
 }
 
-// targets creates the targets for the manager's next Apply, and records which members they name. The endpoints rotate each time, like DNS
-// answers. A program gets a fixed order: it may key its state by its arguments, and must find it after a restart. The
-// member that it is placed on comes first, since some programs cannot start without their first endpoint.
+// placed returns the index of the member that the manager is placed on, or else 0.
+func (all *All) placed(c *cluster.Cluster) int {
+	return max(slices.Index(c.Members(), all.Placed[c]), 0)
+}
+
+// targets creates the targets for the manager's next Apply, and records which members they name.
 func (m *Manager) targets(clusters []*cluster.Cluster) ([]cluster.Target, error) {
-	turn := m.applies
-	if m.program == nil {
-		m.applies++
-	}
 	targets := make([]cluster.Target, len(clusters))
 	for i, c := range clusters {
 		if m.dial[c] == nil {
@@ -92,20 +88,14 @@ func (m *Manager) targets(clusters []*cluster.Cluster) ([]cluster.Target, error)
 		t := cluster.Target{Cluster: c.Name(), LookupHost: cluster.Servers(c).LookupHost, Config: clientv3.Config{
 			DialOptions: slices.Clone(m.dial[c]), Logger: m.log.Named(c.Name()),
 		}}
-		members := c.Members()
-		if m.among.OneEndpoint { // the member that it is placed on, or the first remaining one
-			i := max(slices.Index(members, m.among.Placed[c]), 0)
-			if m.program != nil && m.program.Exec.Kubernetes { // each node of a control plane has its own
-				i = (i + m.Number - 1) % len(members)
-			}
-			members = members[i : i+1]
+		members, first := c.Members(), m.client.firstMember(c)
+		count := len(members)
+		if m.among.OneEndpoint {
+			count = 1
 		}
-		if m.program != nil {
-			turn = max(slices.Index(members, m.among.Placed[c]), 0)
-		}
-		for i := range members {
-			member := members[(i+turn)%len(members)]
-			endpoint, err := m.endpoint(member)
+		for i := range count {
+			member := members[(first+i)%len(members)]
+			endpoint, err := m.client.endpoint(member)
 			if err != nil {
 				return nil, err
 			}
@@ -114,7 +104,7 @@ func (m *Manager) targets(clusters []*cluster.Cluster) ([]cluster.Target, error)
 		t.Username, t.Password = cluster.Login(c)
 		if c.Certificates() != nil {
 			t.TLS = c.Certificates().Client()
-			if m.program != nil {
+			if m.among.Kind.Separate {
 				var err error
 				if t.Files[0], t.Files[1], t.Files[2], err = c.Certificates().ClientFiles(); err != nil {
 					return nil, err

@@ -35,7 +35,7 @@ func (m *Manager) kept(c *cluster.Cluster) []string {
 
 // follows reports whether the manager follows a key of a cluster that can get updates, and whether the workload itself writes to one.
 func (m *Manager) follows(c *cluster.Cluster) (follows, written bool) {
-	if m.among.NoFacts != "" {
+	if m.among.Sources().View == None {
 		return false, false
 	}
 	for _, r := range logged(m, c, (*told.Log).Followed) {
@@ -63,7 +63,7 @@ func (m *Manager) Settled() bool {
 // That is at once if it follows keys in every cluster. Otherwise it must follow or keep keys in one, and its traffic must have settled.
 // Until the last call it also waits for what the user has announced: a view of the workload, a slow poll or a slow start.
 func (m *Manager) readyWithoutView(clusters []*cluster.Cluster, started time.Duration, last bool) bool {
-	all := m.among
+	all, sources := m.among, m.among.Sources()
 	var used, followed []*cluster.Cluster
 	renewing, mayShow := false, false
 	for _, c := range clusters {
@@ -79,68 +79,38 @@ func (m *Manager) readyWithoutView(clusters []*cluster.Cluster, started time.Dur
 			used = append(used, c)
 		}
 		renewing = renewing || !keeps && len(logged(m, c, (*told.Log).Unrenewed)) > 0
-		mayShow = mayShow || written && !all.Viewless.Load() && (len(all.Workload.Keys) == 0 || all.Patient)
+		mayShow = mayShow || written && sources.View == Reported && (len(all.Workload.Keys) == 0 || all.Patient)
 	}
 	if len(used) == 0 {
 		return false
 	}
 	m.active = cmp.Or(m.active, m.run.Elapsed())
-	if first := all.used.Load(); first != nil { // a rival or a restarted program is to do what the first process did
-		return len(used) >= len(first.clusters) && (!renewing || last)
+	if sources.first != nil { // a rival or a restarted program is to do what the first process did
+		return len(used) >= len(sources.first.clusters) && (!renewing || last)
 	}
 	// A program prints its view soon after its first read, unless the user has announced a view or a slow start.
-	mayShow = mayShow && (all.Patient || all.Exec.Ask != "" || m.run.Elapsed()-m.active < m.run.Bounds().Election())
-	complete := len(followed) == len(clusters) && (all.Viewless.Load() || cluster.Constant(all.Workload))
+	mayShow = mayShow && (all.Patient || all.Kind.Exec.Ask != "" || m.run.Elapsed()-m.active < m.run.Bounds().Election())
+	complete := len(followed) == len(clusters) && (sources.View == Traffic || cluster.Constant(all.Workload))
 	slow := len(followed) < len(clusters) && (all.Patient || m.run.Timing().Poll > 0)
 	if !last && (renewing || mayShow || slow || !complete && !m.Settled()) {
 		return false
 	}
-	all.used.Store(&usage{used, followed})
-	all.judgeByTold(clusters)
+	all.useTraffic(clusters, &usage{used, followed})
 	return true
-}
-
-// usage lists the clusters in which the first manager followed or kept keys when it was ready, and those in which it followed some.
-type usage struct{ clusters, followed []*cluster.Cluster }
-
-// judgeByTold makes the run judge its managers without views.
-func (all *All) judgeByTold(clusters []*cluster.Cluster) {
-	all.Viewless.Store(true)
-	all.Run.Recorder.Viewless()
-	if all.NoFacts != "" {
-		return
-	}
-	if !slices.Contains(all.Kinds, cluster.Rewritten) {
-		all.Kinds = append(slices.Clone(all.Kinds), cluster.Rewritten)
-		all.Run.Recorder.Kinds(all.Kinds)
-	}
-	for _, c := range clusters {
-		cluster.Rewrite(c, func() (followed []told.Range) {
-			for _, m := range all.Running() {
-				followed = append(followed, logged(m, c, (*told.Log).Followed)...)
-			}
-			return followed
-		})
-	}
-}
-
-// NoView says why there is no view of a cluster to check; empty if there is one.
-func (all *All) NoView(c *cluster.Cluster) string {
-	if first := all.used.Load(); all.NoFacts == "" && first != nil && !slices.Contains(first.followed, c) && len(cluster.Rewrites(c)) == 0 {
-		return fmt.Sprintf("the client follows no key in %s that could be updated", c)
-	}
-	return all.NoFacts
 }
 
 // LateView reports whether a program has shown a view of the workload only after it was found to show none.
 func (m *Manager) LateView() bool {
-	return m.program != nil && m.among.Viewless.Load() && !cluster.Constant(m.among.Workload) && m.program.Spoke()
+	return m.among.Sources().Keys == Traffic && !cluster.Constant(m.among.Workload) && m.spoke()
 }
 
-// Unchecked returns the prefixes that the manager follows in a cluster, and under which no key can be updated.
+// Unchecked returns the prefixes that a manager without a view follows in a cluster, and under which no key can be updated.
 func (m *Manager) Unchecked(c *cluster.Cluster) []told.Range {
+	if m.among.Sources().View != Traffic {
+		return nil
+	}
 	return slices.DeleteFunc(logged(m, c, (*told.Log).Open), func(r told.Range) bool {
-		if r.End == "" || m.among.NoFacts != "" {
+		if r.End == "" {
 			return true
 		}
 		key, written := cluster.Rewritable(m.run.Context, c, r)
@@ -158,8 +128,8 @@ func (m *Manager) unjudged(clusters []*cluster.Cluster) (why, flag string) {
 	return fmt.Sprintf("in %s, %s", c, why), flag
 }
 
-// awaitTold blocks until Go code without a view can be judged.
-func (m *Manager) awaitTold(clusters []*cluster.Cluster) error {
+// awaitTraffic blocks until Go code without a view can be judged.
+func (m *Manager) awaitTraffic(clusters []*cluster.Cluster) error {
 	ready := func(last bool) bool { return m.readyWithoutView(clusters, 0, last) }
 	within := program.UsualReady + 2*m.run.Timing().Poll // it takes three reads to recognize a poll
 	if is, err := m.run.Await(within, func() bool { return ready(false) }); is || err != nil || ready(true) {
@@ -172,8 +142,8 @@ func (m *Manager) awaitTold(clusters []*cluster.Cluster) error {
 	return run.Usage(fmt.Errorf("%s cannot be judged: %s", m.among.Name, why))
 }
 
-// toldView returns the view of a manager that shows none: all commits up to the first one that has not reached it yet.
-func (m *Manager) toldView() func(cluster string) (observe.View, bool) {
+// deliveredView returns the view of a manager that shows none: all commits up to the first one that has not reached it yet.
+func (m *Manager) deliveredView() func(cluster string) (observe.View, bool) {
 	facts, next := cluster.Facts{}, 0
 	return func(name string) (observe.View, bool) {
 		var poll time.Duration

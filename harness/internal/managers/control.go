@@ -10,7 +10,6 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/internal/cluster"
-	"github.com/stormwatch/stormwatch/harness/internal/kube"
 	"github.com/stormwatch/stormwatch/harness/internal/witness"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -18,20 +17,13 @@ import (
 // Answered returns how long a control client waits for an answer: longer than the manager does, to tell late answers from lost ones.
 func Answered(t bound.Timing) time.Duration { return 2 * t.RequestTimeout }
 
-// witness runs a control client while the manager has the cluster. leave stops it.
-func (m *Manager) witness(c *cluster.Cluster) (leave context.CancelFunc) {
-	ctx, leave := context.WithCancel(m.run.Context)
+// controlInterval returns the time between two requests of a control client.
+func controlInterval(t bound.Timing) time.Duration { return t.RequestTimeout / 2 }
+
+// controlEtcd starts a control client that reaches the cluster's members directly, and runs until ctx ends.
+func (m *Manager) controlEtcd(ctx context.Context, c *cluster.Cluster) {
 	t := m.run.Timing()
-	every, wanted := t.RequestTimeout/2, func() int { return m.Recorder.Doubtful(c.Name()) }
-	if m.program != nil && m.program.Server != nil {
-		one := &kube.Witness{
-			Server: m.program.Server, Cluster: c.Name(), Number: m.Number, Every: every, Timeout: Answered(t), Wanted: wanted,
-			Recorder: m.Recorder,
-			Written:  m.among.Workload.Prefixes,
-		}
-		m.run.Later(func(context.Context) { one.Attend(ctx) })
-		return leave
-	}
+	every, wanted := controlInterval(t), func() int { return m.Recorder.Doubtful(c.Name()) }
 	options := cluster.Servers(c).DialOptions(-m.Number)
 	listed := map[string]time.Duration{}  // how long each member has been in a readable member list
 	known := map[string]clientv3.Config{} // the members that the manager could know, including those that have left since
@@ -65,5 +57,4 @@ func (m *Manager) witness(c *cluster.Cluster) (leave context.CancelFunc) {
 		},
 	}
 	m.run.Later(func(context.Context) { one.Attend(ctx) })
-	return leave
 }
