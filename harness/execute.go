@@ -49,6 +49,9 @@ type Options struct {
 	Timing   *bound.Timing // nil: the engine's
 	Dir      string        // the parent of the run's data directory; empty: the engine's choice
 	Log      *zap.Logger   // receives the log of etcd and of the manager; nil: no log
+	// Logs is a directory in which a run in real time creates a folder with the complete output of each program and etcd member. The folder
+	// is named after the scenario, the engine and the seed. Empty: none is kept.
+	Logs string
 	// Again is the command that repeats the run, printed with the result. Empty: [Run] generates one, [Execute] prints none.
 	Again string
 }

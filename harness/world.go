@@ -95,6 +95,10 @@ func newWorld(ctx context.Context, e Engine, s Scenario, c Candidate, o Options)
 	if why := c.unasked(s, workload); why != "" {
 		return nil, run.NotAskedError(why)
 	}
+	logs, err := createLogs(e, s, c, workload, o)
+	if err != nil {
+		return nil, run.Usage(err)
+	}
 	parent := o.Dir
 	if parent == "" {
 		parent = e.Dir()
@@ -109,7 +113,7 @@ func newWorld(ctx context.Context, e Engine, s Scenario, c Candidate, o Options)
 	}
 	release := func() error { return errors.Join(releasePrograms(), releaseData()) }
 	r := run.New(ctx, e.Name(), timing, o.Seed)
-	r.Dir, r.ProgramsDir, r.Abort = dir, programsDir, end
+	r.Dir, r.ProgramsDir, r.Logs, r.Abort = dir, programsDir, logs, end
 	if o.Log != nil {
 		r.Log = o.Log
 	}
@@ -195,5 +199,5 @@ func (w *World) stop() error {
 			closing.Go(cluster.Servers(c).Close)
 		}
 	}
-	return errors.Join(closing.Wait(), w.release())
+	return errors.Join(closing.Wait(), w.run.Logs.Close(), w.release())
 }

@@ -11,6 +11,8 @@ import (
 
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
+
+	"github.com/stormwatch/stormwatch/harness/internal/logs"
 )
 
 // tail forwards etcd's output to a logger, and keeps the lines that may explain why etcd exited.
@@ -62,7 +64,7 @@ func (t *tail) take(line []byte) {
 	if t.fatal == "" && (e.Level > zapcore.ErrorLevel || strings.HasPrefix(said, "panic: ") || strings.HasPrefix(said, "fatal error: ")) {
 		t.fatal = said
 	}
-	t.log.Log(min(e.Level, zapcore.ErrorLevel), e.Message, zap.String("error", e.Error))
+	t.log.Log(min(e.Level, zapcore.ErrorLevel), e.Message, zap.String("error", e.Error), logs.Original(line))
 }
 
 // why returns the best explanation that etcd gave for exiting.

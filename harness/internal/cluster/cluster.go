@@ -88,7 +88,7 @@ func Start(ctx context.Context, giveUp func(), c *Cluster, e engine.Engine, spec
 		}
 	}
 	c.servers, err = e.Start(ctx, spec, engine.Env{
-		Timing: c.run.Timing(), Board: c.run.Board, Recorder: c.run.Recorder, Dir: dir, Log: c.run.Log.Named(c.name),
+		Timing: c.run.Timing(), Board: c.run.Board, Recorder: c.run.Recorder, Dir: dir, Log: c.run.Logs.Members(c.run.Log, c.name),
 		Certificates: c.certificates, Interceptor: c.savedLocksInterceptor(),
 		Died: func(member string, cause error) {
 			if started := ctx.Err() != nil; !started || !errors.Is(cause, point.ErrFailed) {

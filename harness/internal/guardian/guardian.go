@@ -30,6 +30,7 @@ type Program struct {
 	life    *os.File       // the guardian's end is 4, which it closes when the program itself has ended
 	input   io.WriteCloser // what the program reads
 	printed [2]*lines
+	ended   chan struct{} // closed when the process has ended and its output is copied
 
 	mu sync.Mutex
 	// hung is closed when the program's disk recovers; nil while it is not hung.
@@ -46,6 +47,8 @@ type Options struct {
 	Output, Log func(line string)
 	// Read receives each chunk of standard output before it is split into lines. It may be nil.
 	Read func([]byte)
+	// Copy receives every line of both, also a last one without a line ending. It may be nil.
+	Copy func(line string)
 }
 
 // Start starts a program.
@@ -65,6 +68,7 @@ func Start(o Options) (*Program, error) {
 	}
 	defer alive.Close()
 	p := &Program{orders: write, life: life, printed: [2]*lines{{to: o.Output, read: o.Read}, {to: o.Log}}}
+	p.printed[0].copy, p.printed[1].copy, p.ended = o.Copy, o.Copy, make(chan struct{})
 	cmd := exec.Command(self, o.Command)
 	cmd.Dir, cmd.Env = o.Dir, append(append(os.Environ(), o.Env...), variable+"=yes")
 	cmd.Stdout, cmd.Stderr = p.printed[0], p.printed[1]
@@ -78,6 +82,13 @@ func Start(o Options) (*Program, error) {
 		return nil, fmt.Errorf("start %q: %w", command.Hide(o.Command), err)
 	}
 	go p.process.Each(p.sync, func() {})
+	go func() {
+		defer close(p.ended)
+		<-p.process.Ended()
+		for _, l := range p.printed {
+			l.copyUnended()
+		}
+	}()
 	return p, nil
 }
 
@@ -101,7 +112,7 @@ func (p *Program) Unended(secrets command.Secrets) (begun []string) {
 func (p *Program) Await() { _, _ = p.life.Read(make([]byte, 1)) }
 
 // Ended is closed when the program has fully stopped.
-func (p *Program) Ended() <-chan struct{} { return p.process.Ended() }
+func (p *Program) Ended() <-chan struct{} { return p.ended }
 
 // How blocks until the program has ended, and says how.
 func (p *Program) How() string {

@@ -20,6 +20,7 @@ const Longest = 16 << 20
 type lines struct {
 	to   func(string)
 	read func([]byte)
+	copy func(string)
 
 	mu   sync.Mutex // guards the fields below
 	part []byte     // the line that has not ended
@@ -45,8 +46,21 @@ func (l *lines) Write(b []byte) (int, error) {
 		if !ended {
 			return len(b), nil
 		}
-		l.to(strings.TrimSuffix(string(whole), "\r"))
+		text := strings.TrimSuffix(string(whole), "\r")
+		if l.copy != nil {
+			l.copy(text)
+		}
+		l.to(text)
 		rest = next
+	}
+}
+
+// copyUnended copies the unterminated line, if there is one.
+func (l *lines) copyUnended() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.copy != nil && l.size > 0 {
+		l.copy(string(l.part))
 	}
 }
 
@@ -70,13 +84,17 @@ type Log struct {
 // mostLines is how many lines are kept at each end.
 const mostLines = 10
 
-// crashes matches the line in which a runtime reports a crash. A long stack trace follows it.
+// crashes matches the line in which a runtime reports a crash, or a logger a fatal error. A long stack trace may follow it.
 var crashes = regexp.MustCompile(`^(panic: |fatal error: |Traceback |Exception in thread |Unhandled exception|thread '.*' ` +
-	`panicked|[\w.]*(Error|Exception)\b)`)
+	`panicked|[\w.]*(Error|Exception)\b|F\d{4} \d\d:)`)
+
+// fatalLevels are how structured and plain logs mark a fatal error.
+var fatalLevels = []string{"FATAL", `"level":"fatal"`, "level=fatal"}
 
 // Add adds a line.
 func (l *Log) Add(line string) {
-	if len(l.first) == mostLines && crashes.MatchString(line) {
+	fatal := slices.ContainsFunc(fatalLevels, func(level string) bool { return strings.Contains(line, level) })
+	if len(l.first) == mostLines && (fatal || crashes.MatchString(line)) {
 		*l = Log{}
 	}
 	if len(l.first) < mostLines {
@@ -92,7 +110,7 @@ func (l *Log) Add(line string) {
 func (l *Log) Lines() []string {
 	all := slices.Clone(l.first)
 	if l.between > 0 {
-		all = append(all, fmt.Sprintf("… %d more lines …", l.between))
+		all = append(all, fmt.Sprintf("… %d more lines, which --logs DIR keeps …", l.between))
 	}
 	return append(all, l.last...)
 }

@@ -38,10 +38,14 @@ func TestALogKeepsWhatSaysWhyAProgramHasEnded(t *testing.T) {
 		return lines
 	}
 	exception := append([]string{"Exception in thread main: no lease"}, some("\tat frame", 90)...)
+	glog := append([]string{"F0102 15:04:05.000 main.go:9] no port"}, some("goroutine", 90)...)
+	zap := append([]string{`{"level":"fatal","msg":"no port"}`}, some("goroutine", 90)...)
 	for name, test := range map[string]struct{ printed, first, last []string }{
 		"little":               {some("line", 20), some("line", 20), nil},
 		"much":                 {some("line", 50), some("line", 10), some("line", 50)[40:]},
 		"an exception at once": {exception, exception[:10], exception[81:]},
+		"a fatal line of glog": {append(some("line", 50), glog...), glog[:10], glog[81:]},
+		"a fatal line of zap":  {append(some("line", 50), zap...), zap[:10], zap[81:]},
 		"an exception later":   {append(some("line", 500), exception...), exception[:10], exception[81:]},
 	} {
 		var l Log
@@ -61,4 +65,12 @@ func TestALogKeepsWhatSaysWhyAProgramHasEnded(t *testing.T) {
 		}
 		require.Equal(t, want, got, name)
 	}
+}
+
+func TestCopyIncludesTheUnterminatedLine(t *testing.T) {
+	var got []string
+	l := &lines{to: func(string) {}, copy: func(line string) { got = append(got, line) }}
+	_, _ = l.Write([]byte("a\nb"))
+	l.copyUnended()
+	require.Equal(t, []string{"a", "b"}, got)
 }

@@ -17,6 +17,7 @@ type Options struct {
 	Command, Dir string
 	Env          []string
 	Output, Log  func(line string)
+	Copy         func(line string)
 	Read         func([]byte)
 }
 

@@ -41,7 +41,7 @@ type Server struct {
 	url, command string
 	token        string // for the harness and the context "work"; the controller has its own. Both are kept only in private files
 	client       *http.Client
-	note         func(line string)
+	note, copy   func(line string)
 
 	mu      sync.Mutex // guards the fields below
 	process *guardian.Program
@@ -59,6 +59,8 @@ type Setup struct {
 	Dir    string   // for its files
 	// Note receives each line of the audit log, which [ReadDeed] reads.
 	Note func(line string)
+	// Copy receives each line that the server prints. It may be nil.
+	Copy func(line string)
 }
 
 // startTimeout is how long a server may take until it serves. On an idle machine that takes six seconds.
@@ -99,7 +101,7 @@ func Start(ctx context.Context, s Setup) (_ *Server, err error) {
 func newServer(s Setup) *Server {
 	return &Server{
 		Kubeconfig: filepath.Join(s.Dir, "kubeconfig"), url: fmt.Sprintf("https://127.0.0.1:%d", s.Port), token: rand.Text(), note: s.Note,
-		Link: link.Plain(nil),
+		Link: link.Plain(nil), copy: s.Copy,
 		// Its certificate is self-signed.
 		client: &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, MaxIdleConnsPerHost: 4}},
 	}
@@ -153,7 +155,7 @@ func (s *Server) run(ended *guardian.Program) error {
 		defer s.mu.Unlock()
 		s.printed.Add(line)
 	}
-	process, err := guardian.Start(guardian.Options{Command: s.command, Output: s.note, Log: log})
+	process, err := guardian.Start(guardian.Options{Command: s.command, Output: s.note, Log: log, Copy: s.copy})
 	if err != nil {
 		return err
 	}

@@ -34,7 +34,7 @@ func (p *Program) serve(ctx context.Context, targets []cluster.Target) (err erro
 		return err
 	}
 	setup := kube.Setup{
-		Binary: binary, CRDs: crds, Etcd: targets[0].Endpoints, Port: port[0], Note: p.noted,
+		Binary: binary, CRDs: crds, Etcd: targets[0].Endpoints, Port: port[0], Note: p.noted, Copy: p.logFile("kube-apiserver"),
 		Dir: filepath.Join(p.Run.Dir, fmt.Sprintf("kubernetes-%d", p.Number)),
 	}
 	if setup.Dir, err = filepath.Abs(setup.Dir); err != nil {

@@ -34,6 +34,11 @@ func (p *Program) log(text string) {
 	}
 }
 
+// logFile returns the function that keeps the complete output of one of this instance's processes, or nil if the run keeps none.
+func (p *Program) logFile(process string) func(line string) {
+	return p.Run.Logs.Lines(fmt.Sprintf("%s-%d", process, p.Number))
+}
+
 var colours = regexp.MustCompile(`\x1b\[[0-9;]*m`)
 
 // printable returns a line of the program's output as it may be shown: short, without secrets or colours, and escaped.

@@ -4,6 +4,7 @@ package program
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"io"
 	"slices"
 	"sync"
@@ -149,7 +150,7 @@ func (p *Program) Begin(ctx context.Context, targets []cluster.Target) error {
 // start starts the process of the program, unless until has ended.
 func (p *Program) start(until context.Context, e Exec) (*guardian.Program, error) {
 	env := slices.Concat(p.environment(), unbuffered, e.variables())
-	options := guardian.Options{Command: e.Command, Dir: e.Dir, Env: env, Output: p.line, Log: p.log}
+	options := guardian.Options{Command: e.Command, Dir: e.Dir, Env: env, Output: p.line, Log: p.log, Copy: p.logFile("program")}
 	if e.View+e.Ask == "" {
 		options.Read = p.flushes()
 	}
@@ -157,6 +158,9 @@ func (p *Program) start(until context.Context, e Exec) (*guardian.Program, error
 	defer p.mu.Unlock()
 	if until.Err() != nil {
 		return nil, until.Err()
+	}
+	if options.Copy != nil {
+		options.Copy(fmt.Sprintf("stormwatch: started at %.3fs", p.Run.Elapsed().Seconds()))
 	}
 	process, err := guardian.Start(options)
 	if err != nil {
@@ -213,8 +217,9 @@ func orders(targets []cluster.Target) string {
 // ask repeatedly runs the user's command that queries the program.
 func (p *Program) ask(ctx context.Context, e Exec) {
 	env := slices.Concat(unbuffered, e.variables())
+	options := guardian.Options{Command: e.Ask, Dir: e.Dir, Env: env, Output: p.line, Log: p.log, Copy: p.logFile("ask")}
 	for ctx.Err() == nil {
-		asker, err := guardian.Start(guardian.Options{Command: e.Ask, Dir: e.Dir, Env: env, Output: p.line, Log: p.log})
+		asker, err := guardian.Start(options)
 		if err != nil {
 			p.take(views.Views{}, err)
 			return

@@ -12,6 +12,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/stormwatch/stormwatch/harness/bound"
+	"github.com/stormwatch/stormwatch/harness/internal/logs"
 	"github.com/stormwatch/stormwatch/harness/point"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -22,6 +23,7 @@ type Run struct {
 	Recorder *record.Recorder
 	Board    *point.Board
 	Log      *zap.Logger
+	Logs     *logs.Folder    // nil: the complete logs are not kept
 	Dir      string          // the run's data
 	Context  context.Context // ends when the world closes
 	// ProgramsDir holds the folder of each instance of a program. Empty: the program needs none.
