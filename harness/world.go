@@ -14,6 +14,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/managers"
 	"github.com/stormwatch/stormwatch/harness/internal/run"
 	"github.com/stormwatch/stormwatch/harness/point"
+	"github.com/stormwatch/stormwatch/harness/record"
 )
 
 // World provides the operations that a scenario's body can use. It sits on top of the parts of a run, which do not depend on it:
@@ -41,6 +42,7 @@ type World struct {
 // LeaveOut notes that the scenario continues without a step that failed with err. If this engine or manager can never perform the step, the
 // run counts as skipped unless it fails.
 func (w *World) LeaveOut(err error) {
+	w.run.Recorder.AddNote(record.Note{Text: fmt.Sprint(err), LeftOut: true})
 	if neverAsked(err) && !errors.Is(err, cluster.ErrNoKeys) {
 		w.left = errors.Join(w.left, err)
 	}

@@ -155,7 +155,12 @@ func (a *attendFlags) run(cmd *cobra.Command) (err error) {
 // written returns the parts that had writes, or all parts if none did. A quiet hour must not affect the outcome of the others.
 func written(parts []*harness.Result) []*harness.Result {
 	those := slices.DeleteFunc(slices.Clone(parts), func(r *harness.Result) bool {
-		return r.Outcome == record.NotJudged && strings.HasPrefix(r.Cause, oracle.Load{}.Name()+": ")
+		unjudged := func(o oracle.Oracle) bool {
+			return slices.ContainsFunc(r.Verdicts, func(v record.Verdict) bool {
+				return v.Oracle == o.Name() && v.Outcome == record.NotJudged
+			})
+		}
+		return r.Outcome == record.NotJudged && unjudged(oracle.Load{}) && !unjudged(oracle.Promises{})
 	})
 	if len(those) == 0 {
 		return parts
@@ -203,17 +208,18 @@ type attended struct {
 
 // judge judges a part and reports new failures at once. If the part is over, it keeps the result.
 func (p *attended) judge(began time.Time, r *record.Record, over bool) {
+	if names := p.flags.names(); len(names) > 1 {
+		for i, program := range append([]*record.Record{r}, r.Others...) {
+			program.Name = names[i]
+		}
+	}
 	result := harness.Judged(p.flags.emptyResult(began, r.End), r)
 	settled := r.End
 	if !over { // a program may see an update before the control client does
 		settled -= 10 * time.Second
 	}
-	for i := range result.Verdicts {
-		v := &result.Verdicts[i]
-		if program := p.flags.program(v); program != "" {
-			v.Evidence = program + strings.TrimPrefix(v.Evidence, fmt.Sprintf("manager %d: ", v.Manager))
-		}
-		for _, what := range p.news(began, *v, settled) {
+	for _, v := range result.Verdicts {
+		for _, what := range p.news(began, v, settled) {
 			p.say("FAILED: " + v.Oracle + ": " + what)
 		}
 	}

@@ -137,7 +137,7 @@ func TestFlagsThatAreHardlyMeantAreNamed(t *testing.T) {
 }
 
 func TestAQuietHourSaysNothingAboutTheOthers(t *testing.T) {
-	quiet := &harness.Result{Outcome: record.NotJudged, Cause: "load: nothing was written"}
+	quiet := &harness.Result{Outcome: record.NotJudged, Verdicts: []record.Verdict{{Oracle: "load", Outcome: record.NotJudged}}}
 	broken := &harness.Result{Outcome: record.NotJudged, Cause: "the disk is full"}
 	passed, failed := &harness.Result{Outcome: record.Passed}, &harness.Result{Outcome: record.Failed}
 	for _, test := range []struct {

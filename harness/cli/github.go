@@ -35,10 +35,20 @@ func (f finding) Unwrap() error { return f.error }
 // findingOf returns the finding of a run that did not pass.
 func findingOf(r *harness.Result) finding {
 	title := fmt.Sprintf("%s on %s with %s", r.Scenario, r.Engine, shown.Manager(r.Manager))
-	text := strings.TrimPrefix(r.String(), title+": ")
+	lines := []string{fmt.Sprintf("%s: %s", r.Outcome, r.Cause)}
+	if r.Outcome == record.Failed { // an annotation says that anyway
+		lines = nil
+		for _, v := range r.Failed() {
+			lines = append(lines, v.Oracle+": "+strings.ReplaceAll(v.Evidence, "\n", "\n    "))
+		}
+	}
+	if r.Again != "" {
+		lines = append(lines, "again: "+r.Again)
+	}
+	text := strings.Join(lines, "\n  ")
 	switch {
 	case r.Outcome == record.Failed:
-		return finding{errFailed, title, strings.TrimPrefix(text, "FAILED\n  ")} // an annotation says that anyway
+		return finding{errFailed, title, text}
 	case r.Usage:
 		return finding{errUsage, title, text}
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/rank"
 	"github.com/stormwatch/stormwatch/harness/internal/shown"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -83,8 +84,7 @@ func (p *progress) end(name, outcome string, r *harness.Result, brief bool) {
 	}
 	cause := ""
 	if r.Outcome == record.NotJudged {
-		first, _, _ := strings.Cut(r.Cause, "\n")
-		cause = ": " + strings.TrimSuffix(first, "; it has printed:")
+		cause = ": " + rank.Happened(r.Cause)
 	}
 	p.clear()
 	if p.colour {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/internal/rank"
+	"github.com/stormwatch/stormwatch/harness/internal/rule"
 	runstate "github.com/stormwatch/stormwatch/harness/internal/run"
 	"github.com/stormwatch/stormwatch/harness/internal/table"
 	"github.com/stormwatch/stormwatch/harness/oracle"
@@ -90,8 +91,7 @@ func printTable(out io.Writer, results []*harness.Result, search, controller boo
 	fmt.Fprintln(out)
 	if len(results) == 1 && results[0].Outcome == record.Passed {
 		for _, v := range results[0].Verdicts {
-			if v.Outcome == record.Passed &&
-				(v.Oracle == (oracle.Freshness{}).Name() || strings.Contains(v.Evidence, "atomicity not checked")) {
+			if v.Outcome == record.Passed && (v.Oracle == (oracle.Freshness{}).Name() || v.Rule == rule.NoRevision) {
 				fmt.Fprintln(out, v) // how close it was, what was excused, and what was skipped
 			}
 		}

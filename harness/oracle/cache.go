@@ -193,8 +193,10 @@ func (o Gentleness) watchRate(m *manager) record.Verdict {
 	first := most[0]
 	text := fmt.Sprintf("replica %d opened %s of %s within %v, %d allowed", m.Manager, shown.Plural(len(most), "watch", "watches"),
 		first.Key, watchWindow, mostWatches)
+	v := passed(o, "%s", text)
 	if len(most) > mostWatches {
-		return worstOf(o, m, []violation{{cluster: first.Cluster, at: first.Opened, text: text}})
+		v = worstOf(o, m, []violation{{rule: "too many watches", cluster: first.Cluster, at: first.Opened, text: text}})
 	}
-	return passed(o, "%s", text)
+	v.Manager = m.Manager
+	return v
 }

@@ -1,6 +1,7 @@
 package oracle
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -22,23 +23,33 @@ const (
 
 // refusal is an error that a member keeps returning until the client changes its behaviour, and the guide's section about it.
 type refusal struct {
-	said    *regexp.Regexp
-	section string
+	said          *regexp.Regexp
+	kind, section string
 }
 
 var refusals = []refusal{
-	{regexp.MustCompile(`(?i)auth token|token expired|not logged in`), "a-token-that-is-refused"},
-	{regexp.MustCompile(`(?i)compacted|too old resource version`), "a-revision-that-is-gone"},
-	{regexp.MustCompile(`(?i)lease not found|session (is )?(closed|expired|done)|election has ended`), lateOwner},
-	{regexp.MustCompile(`etcdserver: |code = |StatusCode\.`), ""},
+	{regexp.MustCompile(`(?i)auth token|token expired|not logged in`), "token refused", "a-token-that-is-refused"},
+	{regexp.MustCompile(`(?i)compacted|too old resource version`), "compacted", "a-revision-that-is-gone"},
+	{regexp.MustCompile(`(?i)lease not found|session (is )?(closed|expired|done)|election has ended`), "lease lost", lateOwner},
+	{regexp.MustCompile(`etcdserver: |code = |StatusCode\.`), "", ""},
 }
 
 // passing matches the transient errors that any client gets from a member that is down, slow or leaderless.
 var passing = regexp.MustCompile(`(?i)unavailable|deadline.?exceeded|cancell?ed|timed out|no leader|leader changed|too many requests`)
 
-// began returns the error that started a manager's trouble between two instants, and the guide's section about it. It prefers the first
-// refusal, even if a program only printed it, and falls back to the view's first error.
-func (m *manager) began(cluster string, since, at time.Duration) (said, section string) {
+// etcdError matches the fixed words of an error of etcd.
+var etcdError = regexp.MustCompile(`etcdserver: (?:mvcc: )?([a-z]+(?: [a-z]+)*)|(no leader)`)
+
+// firstError is the error that started a manager's trouble.
+type firstError struct {
+	text    string // with its instant; empty if there was no error
+	kind    string // for [record.Verdict.Trigger]; empty if the error is not one of etcd
+	section string // of the guide, if one fits
+}
+
+// began returns the error that started a manager's trouble between two instants. It prefers the first refusal, even if a program only
+// printed it, and falls back to the view's first error.
+func (m *manager) began(cluster string, since, at time.Duration) (first firstError) {
 	type line struct {
 		at   time.Duration
 		text string
@@ -51,8 +62,8 @@ func (m *manager) began(cluster string, since, at time.Duration) (said, section 
 	}
 	views := len(lines)
 	for _, n := range m.Notes {
-		if text, printed := strings.CutPrefix(n.Text, fmt.Sprintf("program %d: ", m.Manager)); printed {
-			lines = append(lines, line{n.At, text})
+		if n.Program > 0 && n.Program == m.Manager {
+			lines = append(lines, line{n.At, n.Text})
 		}
 	}
 	for i, l := range lines {
@@ -61,15 +72,19 @@ func (m *manager) began(cluster string, since, at time.Duration) (said, section 
 		}
 		refused := slices.IndexFunc(refusals, func(r refusal) bool { return r.said.MatchString(l.text) })
 		text, _, _ := strings.Cut(l.text, "\n")
-		text = fmt.Sprintf("error at %s: %s", record.Stamp(l.at), shown.Error(text))
+		found := firstError{text: fmt.Sprintf("error at %s: %s", record.Stamp(l.at), shown.Error(text))}
+		if words := etcdError.FindStringSubmatch(text); words != nil {
+			found.kind = cmp.Or(words[1], words[2])
+		}
 		switch {
 		case refused >= 0 && !passing.MatchString(l.text):
-			return text, refusals[refused].section
-		case said == "" && i < views:
-			said = text
+			found.kind, found.section = cmp.Or(refusals[refused].kind, found.kind), refusals[refused].section
+			return found
+		case first.text == "" && i < views:
+			first = found
 		}
 	}
-	return said, ""
+	return first
 }
 
 // cure returns the last line of evidence, which points to the guide.

@@ -20,10 +20,13 @@ func (o Freshness) judge(m *manager) record.Verdict {
 	if wrong := m.staleCache(); len(wrong) > 0 {
 		v := worstOf(o, m, wrong)
 		v.Evidence += "\nto fix it: docs/kubernetes.md#a-stale-cache"
+		v.Manager = m.Manager
 		return v
 	}
 	if len(m.Kinds) == 0 && len(m.ObjectWatches) > 0 {
-		return passed(o, "no write and no watch of %s revealed a stale cache", m.Who())
+		v := passed(o, "no write and no watch of %s revealed a stale cache", m.Who())
+		v.Manager = m.Manager
+		return v
 	}
 	if len(m.Kinds) == 0 {
 		return notAsked(o, "the manager shows nothing")
@@ -35,10 +38,11 @@ func (o Freshness) judge(m *manager) record.Verdict {
 	broken := slices.IndexFunc(m.Recoveries(), func(r record.Recovered) bool { return r.Bound == record.Promised && r.Took < 0 })
 	switch {
 	case f.broken > 0:
-		return f.tooOld(o, f.stale(m))
+		return f.stale(o, m)
 	case broken >= 0:
 		r := m.Recoveries()[broken]
-		return failed(o, r.Cluster, r.At+r.Allowed, "the view of %s was not fresh again %s after %s, despite the manager's promise",
+		return failed(o, "promised recovery", r.Cluster, r.At+r.Allowed,
+			"the view of %s was not fresh again %s after %s, despite the manager's promise",
 			r.Cluster, brief(r.Allowed), m.changeAt(r.Cluster, r.At))
 	case !f.judged:
 		return notAsked(o, "the manager never had a cluster except while starting or recovering")

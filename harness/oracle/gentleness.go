@@ -197,6 +197,7 @@ func (t *tenure) crossed(w window) violation {
 		when = "while nothing was wrong"
 	}
 	return violation{
+		rule:    "too many " + w.what.name,
 		cluster: w.cluster, at: time.Duration(w.from) * time.Second, off: time.Duration(float64(time.Second) * w.share()),
 		text: fmt.Sprintf("%d %s from %ds to %ds%s, %s, %d more than allowed in %v; per second from %ds: %s",
 			w.sent, w.what.name, w.from, w.from+length, t.mostly(w), when, w.sent-w.allowed, t.Bounds().Window(), begin,
@@ -241,9 +242,11 @@ func (t *tenure) deadConnections() (wrong []violation) {
 				limit := max(t.Bounds().DeadConnection(), cut.Promised)
 				from, to := max(wait.From, cut.From, t.From), min(wait.To, cut.To, t.To)
 				if to-from > limit && cut.Member == conn.Member && cut.Unreachable && cut.Unheard {
-					wrong = append(wrong, violation{cluster: t.cluster, at: from + limit, off: to - from, text: fmt.Sprintf(
-						"the connection to %s/%s, opened at %s, stayed open although it was silent from %s to %s; %s allowed",
-						conn.Cluster, conn.Member, record.Stamp(conn.Opened), record.Stamp(from), record.Stamp(to), brief(limit))})
+					wrong = append(wrong, violation{
+						rule: "dead connection", cluster: t.cluster, at: from + limit, off: to - from, text: fmt.Sprintf(
+							"the connection to %s/%s, opened at %s, stayed open although it was silent from %s to %s; %s allowed",
+							conn.Cluster, conn.Member, record.Stamp(conn.Opened), record.Stamp(from), record.Stamp(to), brief(limit)),
+					})
 				}
 			}
 		}
@@ -256,7 +259,7 @@ func (t *tenure) tooManyPings() (wrong []violation) {
 	for _, conn := range t.Connections {
 		for _, at := range conn.TooManyPings {
 			if conn.Cluster == t.cluster && t.From <= at && at <= t.To {
-				wrong = append(wrong, violation{cluster: t.cluster, at: at, text: fmt.Sprintf(
+				wrong = append(wrong, violation{rule: "too many pings", cluster: t.cluster, at: at, text: fmt.Sprintf(
 					"%s/%s closed the connection opened at %s with GOAWAY too_many_pings: the client pings it more often than etcd accepts",
 					conn.Cluster, conn.Member, record.Stamp(conn.Opened))})
 			}

@@ -34,7 +34,7 @@ func (o Honesty) judge(m *manager) record.Verdict {
 	}
 	switch {
 	case len(m.Answers) > 0:
-		return failed(o, m.Answers[0].Cluster, m.Answers[0].At, "%s", badAnswers(m))
+		return failed(o, "bad answer", m.Answers[0].Cluster, m.Answers[0].At, "%s", badAnswers(m))
 	case len(lies) > 0:
 		return worstOf(o, m, lies)
 	case len(doubts) > 0:
@@ -89,7 +89,7 @@ func (t *tenure) lies(all []statement) (wrong []violation) {
 				continue
 			}
 			due, limit, _ := t.overlooked(wait[0].origin, span{From: wait[0].origin, To: lie.To})
-			wrong = append(wrong, violation{cluster: t.cluster, at: at, off: lie.To - lie.From, text: fmt.Sprintf(
+			wrong = append(wrong, violation{rule: "false claim", cluster: t.cluster, at: at, off: lie.To - lie.From, text: fmt.Sprintf(
 				"from %s to %s the view claimed to be up to date, but %s; it had until %s to notice (%s allowed: %s)",
 				record.Stamp(lie.From), t.stamp(lie.To), wait[0].what, record.Stamp(due), brief(limit.Max), limit.Why)})
 		}
@@ -129,9 +129,11 @@ func (t *tenure) needlessDoubts(all []statement) (wrong []violation) {
 		}
 		for _, calm := range trouble.Union(reasons).Without(one.span) {
 			if calm.To-calm.From > t.Bounds().Failover() {
-				wrong = append(wrong, violation{cluster: t.cluster, at: calm.To, off: calm.To - calm.From, text: fmt.Sprintf(
-					"from %s to %s the view claimed to be out of date, although it was fresh and nothing was wrong",
-					record.Stamp(calm.From), t.stamp(calm.To))})
+				wrong = append(wrong, violation{
+					rule: "needless doubt", cluster: t.cluster, at: calm.To, off: calm.To - calm.From, text: fmt.Sprintf(
+						"from %s to %s the view claimed to be out of date, although it was fresh and nothing was wrong",
+						record.Stamp(calm.From), t.stamp(calm.To)),
+				})
 			}
 		}
 	}

@@ -87,7 +87,7 @@ func (t *tenure) unfounded(e record.ViewError) []violation {
 		text += fmt.Sprintf("; %s began ahead of its member's revision, and until the member catches up, etcd answers no "+
 			"progress request on it", describeWatch(t.Watches[i]))
 	}
-	return []violation{{cluster: t.cluster, at: e.At, text: text}}
+	return []violation{{rule: "false timeout", cluster: t.cluster, at: e.At, text: text}}
 }
 
 // silent reports whether some watch on the cluster received nothing for a whole period, allowing for the harness's own delay.
@@ -119,7 +119,7 @@ func unreported(m *manager, w record.Watch) []violation {
 			continue
 		}
 		if was.CutOff(w.Member).Meet(span{From: q.From, To: due}) {
-			return []violation{{cluster: w.Cluster, at: due, off: q.To - idle, text: fmt.Sprintf(
+			return []violation{{rule: "missed timeout", cluster: w.Cluster, at: due, off: q.To - idle, text: fmt.Sprintf(
 				"the manager did not report %s, silent from %s to %s with an idle timeout of %s",
 				describeWatch(w), record.Stamp(q.From), record.Stamp(q.To), brief(m.Timing.IdleTimeout))}}
 		}

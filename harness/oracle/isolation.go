@@ -17,7 +17,9 @@ func (o Isolation) judge(m *manager) record.Verdict {
 	f := judgeStaleness(m, true)
 	switch {
 	case f.broken > 0:
-		return f.tooOld(o, "while only other clusters had a fault, "+f.stale(m))
+		v := f.stale(o, m)
+		v.Evidence = "while only other clusters had a fault, " + v.Evidence
+		return v
 	case !f.judged:
 		return notAsked(o, "no cluster had a fault while another was healthy")
 	}

@@ -23,9 +23,6 @@ import (
 // The evidence lists everything, since each item may have a different cause.
 type Leaks struct{}
 
-// goroutines is the prefix of a leaked goroutine's name.
-const goroutines = "goroutine: "
-
 // Name is "leaks".
 func (Leaks) Name() string { return "leaks" }
 
@@ -33,6 +30,7 @@ func (Leaks) Name() string { return "leaks" }
 func (o Leaks) judge(m *manager) record.Verdict {
 	var wrong []string
 	var instants []time.Duration
+	rule := "" // of the first item
 	took := m.Ended(m.ManagerClosed) - m.ManagerClose
 	if allowed := m.Bounds().Close(); !m.Outlives && m.ManagerClose >= 0 && (m.ManagerClosed < 0 || took > allowed) {
 		what := "took " + of(took, allowed)
@@ -46,27 +44,31 @@ func (o Leaks) judge(m *manager) record.Verdict {
 		at := record.Stamp(m.ManagerClose)
 		wrong = append(wrong, fmt.Sprintf("Close, called at %s, %s\nat %s %s%s", at, what, at, strings.Join(places, "; "),
 			m.InForce(m.ManagerClose)))
-		instants = append(instants, m.ManagerClose)
+		rule, instants = "slow close", append(instants, m.ManagerClose)
 	}
 	for _, t := range m.tenures {
 		for _, v := range t.tooManyWatches() {
 			wrong = append(wrong, fmt.Sprintf("%s: %s\n%s", v.cluster, v.text, m.Situation(v.cluster, v.at)))
-			instants = append(instants, v.at)
+			rule, instants = cmp.Or(rule, v.rule), append(instants, v.at)
 		}
 	}
-	left := make([]string, len(m.Left))
-	for i, l := range m.Left {
+	var left, goroutines []string
+	for _, l := range m.Left {
 		instants = append(instants, l.At)
-		left[i] = fmt.Sprintf("%s still there at %s, after %s", l.What, record.Stamp(l.At), l.After)
+		text := fmt.Sprintf("%s still there at %s, after %s", l.What, record.Stamp(l.At), l.After)
+		if l.Goroutine {
+			goroutines = append(goroutines, text)
+		} else {
+			rule, left = cmp.Or(rule, "left in the cluster"), append(left, text)
+		}
 	}
+	slices.Sort(left)
+	slices.Sort(goroutines)
 	// Goroutines come last: their stacks are long, and the other leftovers are what keeps them alive.
-	slices.SortFunc(left, func(a, b string) int {
-		return cmp.Or(cmp.Compare(strings.Count(a, goroutines), strings.Count(b, goroutines)), cmp.Compare(a, b))
-	})
-	wrong = append(wrong, left...)
+	rule, wrong = cmp.Or(rule, "goroutine left"), slices.Concat(wrong, left, goroutines)
 	switch {
 	case len(wrong) > 0:
-		return failed(o, "", slices.Min(instants), "%s", strings.Join(wrong, "\n"))
+		return failed(o, rule, "", slices.Min(instants), "%s", strings.Join(wrong, "\n"))
 	case m.ManagerClose < 0:
 		return passed(o, "nothing left, the manager was never closed")
 	case m.Outlives:

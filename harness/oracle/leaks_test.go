@@ -1,6 +1,7 @@
 package oracle
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -8,7 +9,7 @@ import (
 
 func left(when float64, after, what string) event {
 	return func(r *record.Record) {
-		r.Left = append(r.Left, record.Leftover{At: at(when), After: after, What: what})
+		r.Left = append(r.Left, record.Leftover{At: at(when), After: after, What: what, Goroutine: strings.HasPrefix(what, "goroutine")})
 	}
 }
 

@@ -26,11 +26,11 @@ func (o Load) judge(m *manager) record.Verdict {
 	written := func(c record.Commit) bool { return c.At > m.tenures[0].From && !c.Restored }
 	if m.Beside > 0 && len(m.Kinds) > 0 && !slices.ContainsFunc(m.Commits, written) {
 		const why = "nothing that the programs show was written, so the view cannot be checked"
-		return record.Verdict{Oracle: o.Name(), Outcome: record.NotJudged, Evidence: why}
+		return record.Verdict{Oracle: o.Name(), Outcome: record.NotJudged, Rule: "no writes", Evidence: why}
 	}
 	if m.unfollowed() && len(m.Keys) == 0 {
 		why := "the client had stopped following " + m.followed() + " before the first fault, so nothing could become stale"
-		return record.Verdict{Oracle: o.Name(), Outcome: record.NotJudged, Evidence: why}
+		return record.Verdict{Oracle: o.Name(), Outcome: record.NotJudged, Rule: "not followed", Evidence: why}
 	}
 	for _, t := range m.tenures {
 		for _, k := range m.Kinds {
@@ -39,14 +39,15 @@ func (o Load) judge(m *manager) record.Verdict {
 			}
 			limit := time.Duration(k.Every)*m.Timing.Load + m.Bounds().Failover()
 			if gap := t.longestGap(k.Name); gap.To-gap.From > limit {
-				return record.Verdict{Oracle: o.Name(), Outcome: record.NotJudged, Evidence: fmt.Sprintf(
+				return record.Verdict{Oracle: o.Name(), Outcome: record.NotJudged, Rule: "gap in writes", Evidence: fmt.Sprintf(
 					"%s: nothing of kind %s was written from %s to %s, so the view cannot be checked",
 					t.cluster, k.Name, record.Stamp(gap.From), record.Stamp(gap.To))}
 			}
 		}
 	}
 	if m.Beside > 0 { // the faults are unknown; the first manager's record has the control client's observations
-		return passed(o, "%s", m.all[0].Trouble(m.tenures[0].cluster).Members())
+		extent, text := m.all[0].Trouble(m.tenures[0].cluster).Members()
+		return record.Verdict{Oracle: o.Name(), Outcome: record.Passed, Rule: extent, Evidence: text}
 	}
 	return passed(o, "every kind was written in every cluster")
 }

@@ -25,7 +25,7 @@ func (m *manager) needlessMoves() (wrong []violation) {
 				if t.doubted(w.Opened) {
 					to = &wrong
 				}
-				*to = append(*to, violation{cluster: t.cluster, at: w.Opened, text: fmt.Sprintf(
+				*to = append(*to, violation{rule: "needless move", cluster: t.cluster, at: w.Opened, text: fmt.Sprintf(
 					"the watch of %s moved to %s/%s at %s needlessly: the member that it left was at worst a little slow",
 					shown.Value(w.Key), w.Cluster, w.Member, record.Stamp(w.Opened))})
 			}

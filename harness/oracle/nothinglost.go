@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/shown"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -53,7 +54,9 @@ func (o NothingLost) judge(m *manager) record.Verdict {
 	case views == 0:
 		return notAsked(o, "no view was shown")
 	case !claimed:
-		return passed(o, "%s as committed; atomicity not checked: the manager reports no revision", shown.Plural(views, "view", "views"))
+		v := passed(o, "%s as committed; atomicity not checked: the manager reports no revision", shown.Plural(views, "view", "views"))
+		v.Rule = rule.NoRevision
+		return v
 	}
 	return passed(o, "%s as committed", shown.Plural(views, "view", "views"))
 }
@@ -61,8 +64,8 @@ func (o NothingLost) judge(m *manager) record.Verdict {
 // falsehoods applies a view to the history, and returns a violation for each contradiction with the ledger.
 func (h *history) falsehoods(v record.View) []violation {
 	var wrong []violation
-	violated := func(format string, args ...any) {
-		wrong = append(wrong, violation{cluster: v.Cluster, at: v.At, text: fmt.Sprintf(format, args...)})
+	violated := func(name, format string, args ...any) {
+		wrong = append(wrong, violation{rule: name, cluster: v.Cluster, at: v.At, text: fmt.Sprintf(format, args...)})
 	}
 	var vanished []string
 	for _, ch := range v.Changes {
@@ -72,25 +75,26 @@ func (h *history) falsehoods(v record.View) []violation {
 			vanished = append(vanished, record.Change{Subject: ch.Subject, Value: before}.String())
 		case ch.Value == "":
 		case m == tooEarly:
-			violated("%s was shown at %s, before its writer had begun to write it", ch, record.Stamp(v.At))
+			violated("shown too early", "%s was shown at %s, before its writer had begun to write it", ch, record.Stamp(v.At))
 		case m == unknown && !h.unsure().Hold(v.At):
-			violated("%s was shown at %s but never committed", ch, record.Stamp(v.At))
+			violated("never committed", "%s was shown at %s but never committed", ch, record.Stamp(v.At))
 		}
 	}
 	switch {
 	case v.Absent:
-		violated("at %s the manager said that it does not manage the cluster that it was given", record.Stamp(v.At))
+		violated("cluster absent", "at %s the manager said that it does not manage the cluster that it was given", record.Stamp(v.At))
 	case len(vanished) > 0:
-		violated("%s vanished from the view at %s but had not been deleted", strings.Join(vanished, ", "), record.Stamp(v.At))
+		violated("vanished", "%s vanished from the view at %s but had not been deleted", strings.Join(vanished, ", "),
+			record.Stamp(v.At))
 	}
 	if v.Revision == 0 || len(vanished) > 0 {
 		return wrong
 	}
 	if contradiction, problem := h.contradiction(v); problem != "" {
-		violated("at %s %s and showed %s; etcd had %s", record.Stamp(v.At), problem, h.showing(contradiction.Subject),
+		violated("wrong revision", "at %s %s and showed %s; etcd had %s", record.Stamp(v.At), problem, h.showing(contradiction.Subject),
 			update(contradiction))
 	} else if one, other, found := h.split(v); found {
-		violated("at %s the view showed %s, but %s; one transaction wrote it and %s", record.Stamp(v.At), update(one),
+		violated("split transaction", "at %s the view showed %s, but %s; one transaction wrote it and %s", record.Stamp(v.At), update(one),
 			h.showing(other.Subject), update(other))
 	}
 	return wrong
@@ -117,7 +121,7 @@ func (h *history) lost() []violation {
 			continue
 		}
 		shown := record.Change{Subject: s, Value: h.shown[s]}
-		wrong = append(wrong, violation{cluster: h.cluster, at: h.To, text: fmt.Sprintf(
+		wrong = append(wrong, violation{rule: "lost at the end", cluster: h.cluster, at: h.To, text: fmt.Sprintf(
 			"the view ended with %s, etcd with %s", shown, update(h.updates[s][settled]))})
 	}
 	return wrong

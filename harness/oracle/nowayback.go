@@ -52,7 +52,7 @@ func (h *history) setback(v record.View, s *record.Subject, from, to string) vio
 	if c, ok := h.newest(s, v.At); ok {
 		held = "the newest update in etcd was " + update(c)
 	}
-	return violation{cluster: v.Cluster, at: v.At, text: fmt.Sprintf("%s went back from %s to %s at %s; %s",
+	return violation{rule: "went back", cluster: v.Cluster, at: v.At, text: fmt.Sprintf("%s went back from %s to %s at %s; %s",
 		what, from, to, record.Stamp(v.At), held)}
 }
 

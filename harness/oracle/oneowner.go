@@ -191,6 +191,7 @@ func (o *ownership) keyless() (wrong []violation) {
 			continue
 		}
 		wrong = append(wrong, violation{
+			rule:    "without its key",
 			finding: wrongly, cluster: o.Cluster, at: gap.From, off: gap.Length(), where: o.where(gap.From),
 			wrong: &record.Wrong{
 				Cluster: o.Cluster, Thing: o.Thing.String(), Managers: []int{o.by.Manager}, From: gap.From, To: gap.To,
@@ -237,6 +238,7 @@ func both(a, b *ownership) []violation {
 		did = "replicas held the lease"
 	}
 	return []violation{{
+		rule:    "two owners",
 		finding: wrongly, cluster: a.Cluster, at: from, off: to - from, wrong: &record.Wrong{
 			Cluster: a.Cluster, Thing: a.Thing.String(), Managers: []int{a.by.Manager, b.by.Manager}, From: from, To: to, What: "by two",
 		},
@@ -286,11 +288,15 @@ func (o *ownership) stale() []violation {
 		if f.broken > 0 {
 			l := f.longest
 			l.from = max(l.from, o.From)
-			return []violation{{finding: wrongly, cluster: o.Cluster, at: l.at, off: l.over, where: o.where(l.at), wrong: &record.Wrong{
-				Cluster: o.Cluster, Thing: o.Thing.String(), Managers: []int{o.by.Manager}, From: l.at, To: l.to, What: "on a stale view",
-			}, text: fmt.Sprintf(
-				"%s claimed %s on a stale view for %s, from %s to %s (allowed until %s): %s",
-				o.by.Who(), o.Thing, l.length(), record.Stamp(l.from), o.by.stamp(l.to), record.Stamp(l.at), l.what)}}
+			return []violation{{
+				finding: wrongly, rule: "stale view", cluster: o.Cluster, at: l.at, off: l.over,
+				where: o.where(l.at), wrong: &record.Wrong{
+					Cluster: o.Cluster, Thing: o.Thing.String(), Managers: []int{o.by.Manager}, From: l.at, To: l.to,
+					What: "on a stale view",
+				}, text: fmt.Sprintf(
+					"%s claimed %s on a stale view for %s, from %s to %s (allowed until %s): %s",
+					o.by.Who(), o.Thing, l.length(), record.Stamp(l.from), o.by.stamp(l.to), record.Stamp(l.at), l.what),
+			}}
 		}
 	}
 	return nil

@@ -15,7 +15,6 @@ package oracle
 
 import (
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -61,13 +60,9 @@ func JudgeBy(r *record.Record, oracles ...Oracle) []record.Verdict {
 			verdicts = append(verdicts, joint.findings(all[0])...)
 			continue
 		}
-		worst := []record.Verdict{o.judge(all[0])}
+		worst := []record.Verdict{all[0].attributed(o.judge(all[0]))}
 		for _, other := range all[1:] {
-			v := o.judge(other)
-			v.Manager = other.Manager
-			if !strings.Contains(v.Evidence, other.Who()) {
-				v.Evidence = other.Who() + ": " + v.Evidence
-			}
+			v := other.attributed(o.judge(other))
 			switch {
 			case weight[v.Outcome] > weight[worst[0].Outcome]:
 				worst = []record.Verdict{v}
@@ -80,6 +75,22 @@ func JudgeBy(r *record.Record, oracles ...Oracle) []record.Verdict {
 	return verdicts
 }
 
+// attributed returns a verdict that says which manager it is about. A check sets Manager if its evidence names the manager already. The
+// first manager needs no number.
+func (m *manager) attributed(v record.Verdict) record.Verdict {
+	first := m == m.all[0]
+	switch {
+	case m.Name != "" && v.Outcome == record.Failed:
+		v.Evidence = fmt.Sprintf("%s (%s): %s", m.Who(), m.Name, v.Evidence)
+	case !first && v.Manager == 0:
+		v.Evidence = m.Who() + ": " + v.Evidence
+	}
+	if v.Manager = m.Manager; first {
+		v.Manager = 0
+	}
+	return v
+}
+
 // weight orders the outcomes of a check's verdicts on several managers.
 var weight = map[record.Outcome]int{record.NotAsked: 0, record.Passed: 1, record.NotJudged: 2, record.Failed: 3}
 
@@ -87,16 +98,11 @@ func passed(o Oracle, format string, args ...any) record.Verdict {
 	return record.Verdict{Oracle: o.Name(), Outcome: record.Passed, Evidence: fmt.Sprintf(format, args...)}
 }
 
-// failed returns the verdict for a property that was first violated in a cluster at an instant.
-func failed(o Oracle, cluster string, at time.Duration, format string, args ...any) record.Verdict {
-	return record.Verdict{Oracle: o.Name(), Outcome: record.Failed, Evidence: fmt.Sprintf(format, args...), Cluster: cluster, At: at}
-}
-
-// tooOld is the verdict on a property that was violated because views were too old.
-func (f *findings) tooOld(o Oracle, evidence string) record.Verdict {
-	v := failed(o, f.longest.cluster, f.longest.at, "%s", evidence)
-	v.Excess, v.Wrong = f.longest.over, f.wrong
-	return v
+// failed returns the verdict for a rule that was first violated in a cluster at an instant.
+func failed(o Oracle, rule, cluster string, at time.Duration, format string, args ...any) record.Verdict {
+	return record.Verdict{
+		Oracle: o.Name(), Outcome: record.Failed, Rule: rule, Evidence: fmt.Sprintf(format, args...), Cluster: cluster, At: at,
+	}
 }
 
 // notAsked returns the verdict of a skipped check: it does not apply to the manager, or the run did not exercise it.

@@ -36,14 +36,14 @@ func (o OwnKeys) judge(m *manager) record.Verdict {
 			if m.ManagerClose >= 0 && m.ManagerClose <= k.At {
 				closing = fmt.Sprintf(", after Close was called at %s", record.Stamp(m.ManagerClose))
 			}
-			return failed(o, k.Cluster, k.At, "%s: key %s, which is not the manager's, was gone at %s%s\n%s",
+			return failed(o, "foreign key gone", k.Cluster, k.At, "%s: key %s, which is not the manager's, was gone at %s%s\n%s",
 				k.Cluster, shown.Value(k.Foreign[0]), record.Stamp(k.At), closing, m.Situation(k.Cluster, k.At))
 		}
 	}
 	for _, t := range m.tenures {
 		for _, s := range t.missing() {
 			if !s.first && m.Timing.Slack == 0 && t.calm(span{From: s.from - m.sight(), To: s.from}) {
-				return failed(o, t.cluster, s.from, "%s: own key %s disappeared at %s, when nothing was wrong%s\n%s",
+				return failed(o, "own key gone", t.cluster, s.from, "%s: own key %s disappeared at %s, when nothing was wrong%s\n%s",
 					t.cluster, shown.Value(s.key), record.Stamp(s.from), m.otherClosing(s.from), m.Situation(t.cluster, s.from))
 			}
 		}
@@ -51,7 +51,7 @@ func (o OwnKeys) judge(m *manager) record.Verdict {
 	f := judgeOwnKeys(m)
 	switch {
 	case f.broken > 0:
-		return failed(o, f.longest.cluster, f.longest.at, "%s", f.evidence(m))
+		return failed(o, "own key late", f.longest.cluster, f.longest.at, "%s", f.evidence(m))
 	case !f.judged:
 		return passed(o, "no key was missing")
 	}

@@ -182,7 +182,7 @@ func unheld(cluster string, from, to float64) event {
 func fault(cluster, name string, from, to float64, a record.Allowance) event {
 	return func(r *record.Record) {
 		r.Faults = append(r.Faults, record.Fault{
-			Text: fmt.Sprintf("%s(%s/m1)", name, cluster), Scope: record.ScopeOf(cluster, 0, "m1"),
+			Name: name, Text: fmt.Sprintf("%s(%s/m1)", name, cluster), Scope: record.ScopeOf(cluster, 0, "m1"),
 			Allowance: a, From: at(from), To: at(to),
 		})
 	}
@@ -272,6 +272,9 @@ func check(t *testing.T, o Oracle, judgements []judgement) {
 			require.Equal(t, v, judge(o, j.history), "judged twice")
 			require.Equal(t, o.Name(), v.Oracle)
 			require.Equal(t, j.want, v.Outcome, v.Evidence)
+			if v.Outcome == record.Failed {
+				require.Regexp(t, `^[a-z ]+$`, v.Rule, "a failure names its rule")
+			}
 			evidence := strings.ReplaceAll(v.Evidence, "\n", "; ") // the expressions read better on one line
 			for _, want := range j.evidence {
 				require.Regexp(t, want, evidence)

@@ -28,6 +28,7 @@ func (o NothingLost) judgeDeliveries(m *manager) record.Verdict {
 	for _, t := range m.tenures {
 		for _, g := range t.gaps() {
 			wrong = append(wrong, violation{
+				rule:    "missed updates",
 				cluster: t.cluster, at: g.at, text: g.describe(m), where: m.Situation(t.cluster, g.updates[0].At),
 				wrong: &record.Wrong{Cluster: t.cluster, From: g.at, To: g.to, What: "missed updates"},
 			})

@@ -22,26 +22,26 @@ func update(c record.Commit) string {
 	return fmt.Sprintf("%s (revision %d, committed at %s)", change, c.Revision, record.Stamp(c.At))
 }
 
-// stale describes the worst stale view: its age, the excess and the cause. Further lines give the error that started it, the missing
-// update, the limit, and where to find a fix.
-func (f *findings) stale(m *manager) string {
+// stale returns the verdict on the worst stale view. The evidence gives its age, the excess and the cause. Further lines give the error
+// that started it, the missing update, the limit, and where to find a fix.
+func (f *findings) stale(o Oracle, m *manager) record.Verdict {
 	l := f.longest
 	u := (*record.Commit)(l.what.(*unseen))
 	troubled := m.changed(l.cluster, u.Subject, l.at)
-	parts := m.watched(l)
 	when, told := m.ToldAt(*u)
-	fix := trustedWatch
+	told = told && when <= l.at
+	parts, state := m.watched(l, told && !m.Viewless)
+	rule, fix := "stale view", trustedWatch
 	lacked := update(*u) + "; " + m.Showed(l.cluster, u.Subject, l.at)
-	switch told = told && when <= l.at; {
+	switch {
 	case m.Viewless:
 		lacked = fmt.Sprintf("revision %d of %s, committed at %s", u.Revision, shown.Value(u.Key), record.Stamp(u.At))
 		if told {
 			parts = append(parts, "the update reached one of its processes, but not another")
 		}
 	case told:
-		parts = slices.DeleteFunc(parts, func(part string) bool { return strings.HasSuffix(part, well) })
 		parts, troubled = append(parts, fmt.Sprintf("etcd told it at %s, but it did not show the update", record.Stamp(when))), when
-		fix = ignoredUpdate
+		rule, fix = "update not shown", ignoredUpdate
 	case m.Told[l.cluster] != nil && u.Key != "":
 		lacked += "; etcd had not told it"
 	}
@@ -57,46 +57,50 @@ func (f *findings) stale(m *manager) string {
 	if len(parts) > 0 {
 		text += ": " + strings.Join(parts, "; ")
 	}
-	error, section := m.began(l.cluster, troubled, l.at)
-	if error != "" {
-		text += "\nit began with the manager's " + error
+	first := m.began(l.cluster, troubled, l.at)
+	if first.text != "" {
+		text += "\nit began with the manager's " + first.text
 	}
-	return text + fmt.Sprintf("\nfrom %s to %s it lacked %s%s\n%s allowed from %s on: %s%s%s", record.Stamp(l.from), m.stamp(l.to),
-		lacked, m.ended(l), brief(l.worst.Max), record.Stamp(l.worst.From), l.worst.Why, f.others(), cure(cmp.Or(section, fix)))
+	v := failed(o, rule, l.cluster, l.at, "%s\nfrom %s to %s it lacked %s%s\n%s allowed from %s on: %s%s%s", text, record.Stamp(l.from),
+		m.stamp(l.to), lacked, m.ended(l), brief(l.worst.Max), record.Stamp(l.worst.From), l.worst.Why, f.others(),
+		cure(cmp.Or(first.section, fix)))
+	v.Trigger, v.Excess, v.Wrong = cmp.Or(first.kind, state), l.over, f.wrong
+	return v
 }
 
-// watched describes what was wrong with the cluster and the watched members when the view became too stale.
-func (m *manager) watched(l finding) (parts []string) {
+// watched describes what was wrong with the cluster and the watched members when the view became too stale. state names the first part
+// for [record.Verdict.Trigger]. If the update was delivered, healthy members are left out.
+func (m *manager) watched(l finding, delivered bool) (parts []string, state string) {
+	add := func(name, part string) { parts, state = append(parts, part), cmp.Or(state, name) }
 	for _, r := range m.Restores {
 		if r.Cluster == l.cluster && l.from <= r.At && r.At <= l.at {
-			parts = append(parts, "the cluster was restored from a backup at "+record.Stamp(r.At))
+			add("restore", "the cluster was restored from a backup at "+record.Stamp(r.At))
 		}
 	}
-	its := "its watch "
-	for _, member := range m.WatchedAt(l.cluster, l.at) {
-		if wrong := m.wrongWith(l.cluster, member, l.at); wrong != "" {
-			parts = append(parts, its+"was on "+member+wrong)
-		} else {
-			parts = append(parts, its+"was on "+member+well)
+	its, members := "its watch ", m.WatchedAt(l.cluster, l.at)
+	for _, member := range members {
+		if name, wrong := m.wrongWith(l.cluster, member, l.at); wrong != "" {
+			add(name, its+"was on "+member+wrong)
+		} else if !delivered {
+			add("healthy member", its+"was on "+member+", which was healthy")
 		}
 		its = "another "
 	}
-	if len(parts) == 0 && slices.ContainsFunc(m.Watches, func(w record.Watch) bool { return w.Cluster == l.cluster && w.Opened <= l.at }) {
-		parts = append(parts, "it had no watch open")
+	opened := func(w record.Watch) bool { return w.Cluster == l.cluster && w.Opened <= l.at }
+	if len(parts)+len(members) == 0 && slices.ContainsFunc(m.Watches, opened) {
+		add("no watch", "it had no watch open")
 	}
 	if m.LeaderAt(l.cluster, l.at) == "" {
-		parts = append(parts, "there was no leader")
+		add("no leader", "there was no leader")
 	}
-	return parts
+	return parts, state
 }
 
-const well = ", which was healthy"
-
-// wrongWith describes the fault on a member at an instant, and whether it wrongly believed it was the leader.
-func (m *manager) wrongWith(cluster, member string, at time.Duration) (wrong string) {
+// wrongWith describes the fault on a member at an instant, and whether it wrongly believed it was the leader. name is the fault's kind.
+func (m *manager) wrongWith(cluster, member string, at time.Duration) (name, wrong string) {
 	for _, f := range m.FaultsOn(cluster) {
 		if f.InForce(at) && slices.Contains(f.Hurt(), member) {
-			wrong = fmt.Sprintf(", %s since %s", f.Word, record.Stamp(f.From))
+			name, wrong = f.Name, fmt.Sprintf(", %s since %s", f.Word, record.Stamp(f.From))
 			break
 		}
 	}
@@ -107,9 +111,9 @@ func (m *manager) wrongWith(cluster, member string, at time.Duration) (wrong str
 		}
 	}
 	if believes && m.LeaderAt(cluster, at) != member {
-		wrong += ", which still believed it was the leader"
+		name, wrong = cmp.Or(name, "deposed leader"), wrong+", which still believed it was the leader"
 	}
-	return wrong
+	return name, wrong
 }
 
 // ended names the last fault on the cluster that had to end before the view was fresh again.

@@ -73,7 +73,7 @@ func TestTheErrorThatBeganItIsToldWithWhereToReadOn(t *testing.T) {
 	}
 	prints := func(seconds float64, text string) event {
 		return func(r *record.Record) {
-			r.Notes = append(r.Notes, record.Note{At: at(seconds), Text: "program 1: " + text})
+			r.Notes = append(r.Notes, record.Note{At: at(seconds), Text: text, Program: 1})
 		}
 	}
 	const refused, broke, gone = "etcdserver: invalid auth token", "the connection broke", "rpc error: code = Unavailable desc = EOF"
@@ -112,6 +112,21 @@ func TestTheErrorThatBeganItIsToldWithWhereToReadOn(t *testing.T) {
 			require.Equal(t, c.want, said)
 			require.True(t, strings.HasSuffix(evidence, "\nto fix it: "+guide+"#"+c.section), evidence)
 		})
+	}
+}
+
+func TestTriggerNamesTheErrorOrTheFault(t *testing.T) {
+	for text, want := range map[string]string{
+		"the connection broke": "HangDisk",
+		"rpc error: code = Unavailable desc = etcdserver: no leader":      "no leader",
+		"watch 7: etcdserver: mvcc: required revision has been compacted": "compacted",
+		"etcdserver: permission denied":                                   "permission denied",
+	} {
+		v := judge(Freshness{}, lacking(on("m1"), func(r *record.Record) {
+			r.Errors = append(r.Errors, record.ViewError{At: at(26), Cluster: "alpha", Text: text})
+		}))
+		require.Equal(t, "stale view", v.Rule, text)
+		require.Equal(t, want, v.Trigger, text)
 	}
 }
 

@@ -63,9 +63,11 @@ func (m *manager) refusals() (wrong []violation) {
 				return last == r
 			})
 			if n -= len(left); n >= 3 && last.At-first.At >= time.Second {
-				wrong = append(wrong, violation{cluster: c.Name, at: first.At, off: last.At - first.At, text: fmt.Sprintf(
-					"etcd refused %d %s requests from %s to %s, while nothing was wrong: %s",
-					n, first.Method, record.Stamp(first.At), record.Stamp(last.At), first.Why)})
+				wrong = append(wrong, violation{
+					rule: "refused request", trigger: first.Why, cluster: c.Name, at: first.At, off: last.At - first.At,
+					text: fmt.Sprintf("etcd refused %d %s requests from %s to %s, while nothing was wrong: %s",
+						n, first.Method, record.Stamp(first.At), record.Stamp(last.At), first.Why),
+				})
 			}
 		}
 	}

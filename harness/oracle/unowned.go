@@ -1,6 +1,7 @@
 package oracle
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -66,10 +67,14 @@ func (o *ownership) dropped(all []*ownership) []violation {
 	}
 	text := fmt.Sprintf("%s gave up %s at %s, although its lease was fresh: renewed at %s (%s)",
 		o.by.Who(), o.Thing, record.Stamp(o.to), record.Stamp(renewed), o.restsOn())
-	if error, _ := o.by.began(o.Cluster, o.to, o.to+o.by.Bounds().Calm()); error != "" {
-		text += "\nits " + error
+	first := o.by.began(o.Cluster, o.to, o.to+o.by.Bounds().Calm())
+	if first.text != "" {
+		text += "\nits " + first.text
 	}
-	return []violation{{finding: ownerless, cluster: o.Cluster, at: o.to, off: until - o.to, where: o.where(o.to), text: text}}
+	return []violation{{
+		finding: ownerless, rule: "claim dropped", trigger: first.kind,
+		cluster: o.Cluster, at: o.to, off: until - o.to, where: o.where(o.to), text: text,
+	}}
 }
 
 // vacant returns the worst period in which a thing that was wanted had no owner for longer than [bound.Bounds.Takeover], although a manager
@@ -111,13 +116,15 @@ func vacant(managers []*manager, all []*ownership) []violation {
 	}
 	text := fmt.Sprintf("%s for %s, from %s to %s (allowed until %s: %s)",
 		none, l.length(), record.Stamp(l.from), able.stamp(l.to), record.Stamp(l.at), allowed.Why)
+	trigger := ""
 	for _, m := range managers {
-		if error, _ := m.began(l.cluster, owned, l.at); error != "" {
-			text += fmt.Sprintf("\n%s's %s", m.Who(), error)
+		if e := m.began(l.cluster, owned, l.at); e.text != "" {
+			text += fmt.Sprintf("\n%s's %s", m.Who(), e.text)
+			trigger = cmp.Or(trigger, e.kind)
 		}
 	}
 	return []violation{{
-		finding: ownerless, cluster: l.cluster, at: l.at, off: l.over, text: text,
+		finding: ownerless, trigger: trigger, cluster: l.cluster, at: l.at, off: l.over, text: text,
 		where: fmt.Sprintf("%s could have taken over: %s", able.Who(), able.Situation(l.cluster, l.at)),
 		wrong: &record.Wrong{Cluster: l.cluster, Thing: l.what.String(), From: l.at, To: l.to, What: "without an owner"},
 	}}

@@ -11,7 +11,8 @@ import (
 
 // violation is one thing that a manager did wrong.
 type violation struct {
-	finding string // see [record.Verdict]
+	finding, rule, trigger string // see [record.Verdict]; the finding is the default of the rule
+
 	cluster string
 	at      time.Duration
 	text    string
@@ -33,8 +34,8 @@ func worstOf(o Oracle, m *manager, wrong []violation) record.Verdict {
 			evidence += fmt.Sprintf("\nthis is the worst of %d violations, the first was at %s", len(wrong), record.Stamp(first.at))
 		}
 	}
-	v := failed(o, w.cluster, w.at, "%s", evidence)
-	v.Finding = w.finding
+	v := failed(o, cmp.Or(w.rule, w.finding), w.cluster, w.at, "%s", evidence)
+	v.Finding, v.Trigger = w.finding, w.trigger
 	for _, one := range wrong {
 		if one.wrong != nil {
 			v.Wrong = append(v.Wrong, *one.wrong)

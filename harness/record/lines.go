@@ -57,6 +57,12 @@ func (r *Record) lines(o TranscriptOptions) []line {
 	}
 	r.holdingLines(&l)
 	for _, n := range r.Notes {
+		switch {
+		case n.Program > 0:
+			n.Text = fmt.Sprintf("program %d: %s", n.Program, n.Text)
+		case n.LeftOut:
+			n.Text = "left out: " + n.Text
+		}
 		l.add(n.At, rankNote, "", "", n.Text)
 	}
 	for _, e := range r.Checks {

@@ -358,9 +358,22 @@ func (r *Recorder) Left(after, what string) {
 	})
 }
 
+// LeftGoroutine is like Left, for a goroutine.
+func (r *Recorder) LeftGoroutine(after, stack string) {
+	r.do(func(at time.Duration, rec *Record) {
+		rec.Left = append(rec.Left, Leftover{At: at, After: after, What: stack, Goroutine: true})
+	})
+}
+
 // Note adds a line to the transcript.
-func (r *Recorder) Note(text string) {
-	r.do(func(at time.Duration, rec *Record) { rec.Notes = append(rec.Notes, Note{At: at, Text: text}) })
+func (r *Recorder) Note(text string) { r.AddNote(Note{Text: text}) }
+
+// AddNote records a note. The caller sets all fields but At.
+func (r *Recorder) AddNote(n Note) {
+	r.do(func(at time.Duration, rec *Record) {
+		n.At = at
+		rec.Notes = append(rec.Notes, n)
+	})
 }
 
 // Check records something that the scenario required, with its verdict.

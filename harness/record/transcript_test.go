@@ -49,7 +49,7 @@ func story() *Record {
 				{Begun: 3499 * ms, At: 3500 * ms, Cluster: "alpha", Subject: Subject{"checkpoint", "nightly"}, Value: "41", Revision: 17},
 				{Begun: 3599 * ms, At: 3600 * ms, Cluster: "alpha", Subject: Subject{"backend", "10.0.0.1:4000"}, Revision: 18},
 			},
-			Notes: []Note{{2 * s, "the disk goes"}, {2 * s, "and nobody knows"}},
+			Notes: []Note{{At: 2 * s, Text: "the disk goes"}, {At: 2 * s, Text: "and nobody knows"}},
 			Checks: []Expectation{{
 				Verdict: Verdict{Oracle: "recovery", Outcome: Passed, Evidence: "alpha fresh again after 3.100s of 12.350s allowed"},
 				At:      5100 * ms, Cluster: "alpha", Took: 3100 * ms, Bound: 12350 * ms,
@@ -83,7 +83,7 @@ func story() *Record {
 			{At: 6 * s, Cluster: "alpha", Missing: []string{"/own/ttl", "/own/info"}, Foreign: []string{"/theirs"}},
 			{At: 7100 * ms, Cluster: "alpha"},
 		},
-		Left: []Leftover{{12500 * ms, "Close", "goroutine: 1 × run < start"}},
+		Left: []Leftover{{12500 * ms, "Close", "goroutine: 1 × run < start", true}},
 	}
 }
 

@@ -24,13 +24,17 @@ const (
 // failure is not specific to one, and At zero if it has no instant. Manager is the number of the manager that it is about, if that is not
 // the first one. Finding names the broken requirement, if the check distinguishes several; each then gets its own verdict.
 type Verdict struct {
-	Oracle   string        `json:"oracle"`
-	Outcome  Outcome       `json:"outcome"`
-	Evidence string        `json:"evidence,omitempty"`
-	Cluster  string        `json:"cluster,omitempty"`
-	Manager  int           `json:"manager,omitempty"`
-	Finding  string        `json:"finding,omitempty"`
-	At       time.Duration `json:"-"`
+	Oracle   string  `json:"oracle"`
+	Outcome  Outcome `json:"outcome"`
+	Evidence string  `json:"evidence,omitempty"`
+	Cluster  string  `json:"cluster,omitempty"`
+	Manager  int     `json:"manager,omitempty"`
+	Finding  string  `json:"finding,omitempty"`
+	// Rule names the rule of the check that gave the verdict, and Trigger what a failure began with, if that is known: an error of etcd, or
+	// the state of the client's watch. Neither contains names or figures of the run, so failures with one cause have the same values.
+	Rule    string        `json:"rule,omitempty"`
+	Trigger string        `json:"trigger,omitempty"`
+	At      time.Duration `json:"-"`
 	// Excess is the amount by which a limit was exceeded, if the property is a limit.
 	Excess time.Duration `json:"-"`
 	// Wrong are the periods in which the property was violated, for pictures. It is empty if a violation has no length.

@@ -5,10 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"strings"
 
-	"github.com/stormwatch/stormwatch/harness/internal/kinds"
 	"github.com/stormwatch/stormwatch/internal/text"
 )
 
@@ -37,14 +35,7 @@ func Read(from io.Reader) ([]Run, error) {
 		case r.Format != Format:
 			return runs, fmt.Errorf("run %d: %w", len(runs)+1, foreign(r.Format))
 		}
-		if r.Record != nil {
-			for i := range r.Record.Faults {
-				r.Record.Faults[i].complete()
-			}
-			if r.Record.Wrong == nil {
-				r.Record.complete()
-			}
-		}
+		r.migrate()
 		runs = append(runs, r)
 	}
 }
@@ -59,42 +50,3 @@ func foreign(format string) error {
 	}
 	return fmt.Errorf("its format is %q, want %q", format, Format)
 }
-
-// complete fills in the details of a fault from an older release, which wrote only its text.
-func (f *Fault) complete() {
-	if f.Kind != "" {
-		return
-	}
-	f.Kind, _, _ = strings.Cut(f.Text, "(")
-	f.Word = kinds.Of(f.Kind).Word
-	for _, named := range member.FindAllStringSubmatch(f.Text, -1) {
-		if named[1] == f.Cluster {
-			f.On = append(f.On, named[2])
-		}
-	}
-	if len(f.On) == 0 {
-		f.On = f.Members
-	}
-}
-
-// complete fills in the stale periods of a record from an older release, which wrote only their start. Each lasts until the view was fresh
-// again.
-func (r *Record) complete() {
-	for _, m := range append([]Other{{1, r.Managed}}, r.Others...) {
-		for _, v := range m.Violations {
-			for _, s := range m.Staleness {
-				for _, p := range s.Points {
-					if p[0] > v.At && p[1] == 0 {
-						s.To = min(s.To, p[0])
-					}
-				}
-				if v.Oracle == "freshness" && v.Cluster == s.Cluster && s.From <= v.At && v.At < s.To {
-					r.Wrong = append(r.Wrong, Wrong{Cluster: v.Cluster, Managers: []int{m.Number}, From: v.At, To: s.To})
-				}
-			}
-		}
-	}
-}
-
-// member finds the members that the text of a fault names.
-var member = regexp.MustCompile(`([\w.-]+)/([\w.-]+)`)

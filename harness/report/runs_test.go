@@ -44,7 +44,7 @@ func aResult() *harness.Result {
 		Scenario: "calm", Engine: "virtual", Manager: "mine", Workload: "services", Seed: 3, Outcome: record.Failed, Recovery: -1,
 		Bound: at(8),
 		Verdicts: []record.Verdict{{
-			Oracle: "freshness", Outcome: record.Failed, Evidence: "alpha: old", Cluster: "alpha", At: at(4.2),
+			Oracle: "freshness", Outcome: record.Failed, Rule: "stale view", Evidence: "alpha: old", Cluster: "alpha", At: at(4.2),
 			Wrong: []record.Wrong{{Cluster: "alpha", From: at(4.2), To: at(5)}},
 		}},
 		Again: "stormwatch run calm", Record: rec,

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness"
@@ -91,22 +90,18 @@ func (s Schedule) begin(w *harness.World, step Step) (undo func(), err error) {
 	undo, err = step.Action.begin(w)
 	if err != nil {
 		err = fmt.Errorf("%s: %w", step.Action, err)
-		w.Note(leftOut+"%v", err)
 		w.LeaveOut(err)
 	}
 	return undo, err
 }
-
-// leftOut is the prefix of the note about an impossible step.
-const leftOut = "left out: "
 
 // LeftOut returns the steps of a run that were left out, each with the reason why it was not possible, such as that its member did not
 // exist.
 func LeftOut(r *record.Record) []string {
 	var steps []string
 	for _, n := range r.Notes {
-		if step, ok := strings.CutPrefix(n.Text, leftOut); ok {
-			steps = append(steps, step)
+		if n.LeftOut {
+			steps = append(steps, n.Text)
 		}
 	}
 	return steps

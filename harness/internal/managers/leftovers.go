@@ -33,12 +33,12 @@ func (all *All) Close() error {
 			limit = all.Run.Bounds().Calm() + all.Run.Bounds().Expiry()
 		}
 	}
-	return all.recordLeftovers("Close", limit, func() (left []string) {
+	return all.recordLeftovers("Close", limit, func() (left, goroutines []string) {
 		for _, m := range all.list {
-			left = append(left, m.goroutines()...)
+			goroutines = append(goroutines, m.goroutines()...)
 		}
 		if slices.ContainsFunc(all.list, func(m *Manager) bool { return m.does.Outlives }) {
-			return left // resources still in use cannot be told from leaks
+			return nil, goroutines // resources still in use cannot be told from leaks
 		}
 		for _, c := range all.Clusters {
 			left = append(left, all.leftovers(c)...)
@@ -46,7 +46,7 @@ func (all *All) Close() error {
 				left = append(left, cluster.Remaining(c, m.own[c])...)
 			}
 		}
-		return left
+		return left, goroutines
 	})
 }
 
@@ -56,18 +56,21 @@ func (all *All) Removed(c *cluster.Cluster, within time.Duration) error {
 	if all.upset(c) {
 		return nil
 	}
-	return all.recordLeftovers("Apply removed "+c.Name(), within, func() []string { return all.leftovers(c) })
+	return all.recordLeftovers("Apply removed "+c.Name(), within, func() (left, goroutines []string) { return all.leftovers(c), nil })
 }
 
 // recordLeftovers waits until find finds nothing, for limit at most, and records what it still finds then.
-func (all *All) recordLeftovers(after string, limit time.Duration, find func() []string) error {
-	var left []string
+func (all *All) recordLeftovers(after string, limit time.Duration, find func() (left, goroutines []string)) error {
+	var left, goroutines []string
 	_, err := all.Run.Await(limit, func() bool {
-		left = find()
-		return len(left) == 0
+		left, goroutines = find()
+		return len(left)+len(goroutines) == 0
 	})
 	if err != nil {
 		return err
+	}
+	for _, stack := range goroutines {
+		all.Run.Recorder.LeftGoroutine(after, stack)
 	}
 	for _, what := range left {
 		all.Run.Recorder.Left(after, what)

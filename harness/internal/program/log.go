@@ -8,6 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/stormwatch/stormwatch/harness/internal/shown"
+	"github.com/stormwatch/stormwatch/harness/record"
 )
 
 // A line longer than longestNote bytes is shortened to its head and its tail.
@@ -30,7 +31,7 @@ func (p *Program) log(text string) {
 	text = p.printable(text)
 	p.Log.Info(text)
 	if recorded {
-		p.Run.Note("program %d: %s", p.Number, text)
+		p.Run.Recorder.AddNote(record.Note{Text: text, Program: p.Number})
 	}
 }
 

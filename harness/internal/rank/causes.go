@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"strings"
-	"unicode"
 
+	"github.com/stormwatch/stormwatch/harness/internal/run"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -19,15 +19,16 @@ type Run struct {
 // others are the outcomes of runs that did not fail, the most important first.
 var others = []record.Outcome{record.NotJudged, record.Passed, record.NotAsked}
 
-// cause is what the runs of a group have in common: how severe it is, and what happened, without the names and figures in which two runs
-// differ.
+// cause is what the runs of a group have in common: how severe it is, and what happened.
 type cause struct {
-	gravity int
-	words   string
+	gravity                        int
+	oracle, finding, rule, trigger string
+	error                          string // the start of the error that ended the run, if no verdict describes it by fields
 }
 
-// ByCause groups runs, ordered by severity and then by size. Failed runs share a group if their first failure has the same check and text,
-// ignoring names and numbers. Unjudged and skipped runs are grouped by reason. All passed runs form one group.
+// ByCause groups runs, ordered by severity and then by size. Failed runs share a group if their first failure has the same check, rule and
+// trigger. So do runs that a check could not judge. Runs that an error ended share a group if the error begins alike. All passed runs form
+// one group.
 func ByCause[T any](runs []T, of func(T) Run) [][]T {
 	var causes []cause
 	groups := map[cause][]T{}
@@ -46,13 +47,27 @@ func ByCause[T any](runs []T, of func(T) Run) [][]T {
 	return sorted
 }
 
+// byError are the requirements whose evidence is an error of the client.
+var byError = []string{run.Start.String(), run.Apply.String(), run.NoCrash.String()}
+
 func causeOf(r Run) cause {
-	for _, v := range r.Verdicts {
-		if v.Outcome == record.Failed {
-			return cause{gravity(v), v.Oracle + ": " + same(v.Evidence, v.Cluster)}
-		}
+	c := cause{gravity: len(worst) + 1 + slices.Index(others, r.Outcome)}
+	i := slices.IndexFunc(r.Verdicts, func(v record.Verdict) bool { return v.Outcome == record.Failed })
+	if i >= 0 {
+		c.gravity = gravity(r.Verdicts[i])
+	} else if r.Outcome == record.NotJudged {
+		i = slices.IndexFunc(r.Verdicts, func(v record.Verdict) bool { return v.Outcome == record.NotJudged })
 	}
-	return cause{len(worst) + 1 + slices.Index(others, r.Outcome), same(r.Cause, "")}
+	if i < 0 {
+		c.error = Happened(r.Cause)
+		return c
+	}
+	v := r.Verdicts[i]
+	c.oracle, c.finding, c.rule, c.trigger = v.Oracle, v.Finding, v.Rule, v.Trigger
+	if slices.Contains(byError, v.Oracle) {
+		c.error = Happened(v.Evidence)
+	}
+	return c
 }
 
 // Happened returns the start of a piece of evidence or a reason: what happened, without the details after a semicolon or newline.
@@ -61,13 +76,4 @@ func Happened(text string) string {
 		return text[:end]
 	}
 	return text
-}
-
-// same returns what happened without the name of the cluster, and without words that contain a digit: members, times, durations, revisions.
-// Nor does it matter whether it lasted to the end.
-func same(text, cluster string) string {
-	text = strings.Replace(Happened(text), " to the end at ", " to ", 1)
-	words := strings.FieldsFunc(text, func(r rune) bool { return strings.ContainsRune(" ,:()[]", r) })
-	words = slices.DeleteFunc(words, func(w string) bool { return w == cluster || strings.ContainsFunc(w, unicode.IsDigit) })
-	return strings.Join(words, " ")
 }

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/stormwatch/stormwatch/harness/internal/trouble"
+	"github.com/stormwatch/stormwatch/harness/internal/rule"
 	"github.com/stormwatch/stormwatch/harness/oracle"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -24,10 +24,10 @@ func Tried(r Run) (said string, wrong bool) {
 	if i < 0 {
 		return "", false
 	}
-	tried := r.Verdicts[i].Evidence
-	each := strings.HasPrefix(tried, trouble.EachMember) || strings.HasPrefix(tried, trouble.AllAtOnce)
-	wrong = !strings.HasPrefix(tried, trouble.NoMember)
-	if said = tried; each || !wrong { // otherwise it begins with the name of a member
+	tried, extent := r.Verdicts[i].Evidence, r.Verdicts[i].Rule
+	each := extent == rule.EachMember || extent == rule.AllAtOnce
+	wrong = extent != rule.NoMember
+	if said = tried; (each || !wrong) && tried != "" { // otherwise it begins with the name of a member
 		said = strings.ToUpper(tried[:1]) + tried[1:]
 	}
 	switch {

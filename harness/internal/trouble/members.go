@@ -7,20 +7,14 @@ import (
 	"slices"
 	"strings"
 	"time"
-)
 
-// The prefixes of [Times.Members] for three cases: no member was in trouble, each was while another answered, or all were, but only at the
-// same time.
-const (
-	NoMember   = "no member was silent or behind"
-	EachMember = "each member was in trouble: "
-	AllAtOnce  = "no member answered"
+	"github.com/stormwatch/stormwatch/harness/internal/rule"
 )
 
 // Members says which members were in trouble, and for how long at most. A silent member did not answer. One that was behind answered, but
 // sent updates late or never. Times in which no member answered are listed separately, and what lasted no longer than a request may take is
-// left out.
-func (t Times) Members() string {
+// left out. extent is one of the constants of package [rule].
+func (t Times) Members() (extent, text string) {
 	var all []string
 	mute, troubled := Union(t.Unread), 0
 	reads, updates := byMember(t.seen.Reads), byMember(t.seen.Updates)
@@ -35,14 +29,16 @@ func (t Times) Members() string {
 		}
 		all = append(all, was...)
 	}
-	all = append(all, t.longest(AllAtOnce, mute, nil)...)
+	all = append(all, t.longest("no member answered", mute, nil)...)
 	switch said := strings.Join(all, ", "); {
 	case said == "":
-		return fmt.Sprintf("%s for more than %v", NoMember, t.seen.Timing.RequestTimeout)
-	case troubled > 0 && troubled == len(reads):
-		return EachMember + said
+		return rule.NoMember, fmt.Sprintf("no member was silent or behind for more than %v", t.seen.Timing.RequestTimeout)
+	case troubled == 0:
+		return rule.AllAtOnce, said
+	case troubled == len(reads):
+		return rule.EachMember, "each member was in trouble: " + said
 	default:
-		return said
+		return rule.SomeMembers, said
 	}
 }
 

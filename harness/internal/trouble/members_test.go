@@ -1,10 +1,13 @@
 package trouble
 
 import (
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/harness/internal/rule"
 
 	"github.com/stormwatch/stormwatch/harness/bound"
 )
@@ -54,6 +57,9 @@ func TestMembersInTroubleAreNamed(t *testing.T) {
 			return at
 		}), "no member was silent or behind for more than 2s"},
 	} {
-		require.Equal(t, test.want, Of(test.seen).Members(), name)
+		extent, text := Of(test.seen).Members()
+		require.Equal(t, test.want, text, name)
+		require.Equal(t, strings.HasPrefix(text, "m2"), extent == rule.SomeMembers, name)
+		require.Equal(t, strings.HasPrefix(text, "no member was"), extent == rule.NoMember, name)
 	}
 }

@@ -66,14 +66,14 @@ func marksOf(run report.Run) (marks []mark) {
 			i := slices.IndexFunc(marks, func(m mark) bool { return m.at == v.At && m.cluster == v.Cluster && m.manager == number })
 			switch {
 			case i < 0:
-				marks = append(marks, mark{at: v.At, is: "violation", cluster: v.Cluster, manager: number, text: "✗ " + v.Oracle})
-			case !strings.Contains(marks[i].text, v.Oracle):
-				marks[i].text += ", " + v.Oracle
+				marks = append(marks, mark{at: v.At, is: "violation", cluster: v.Cluster, manager: number, oracles: []string{v.Oracle}})
+			case !slices.Contains(marks[i].oracles, v.Oracle):
+				marks[i].oracles = append(marks[i].oracles, v.Oracle)
 			}
 		}
 	}
 	for i := range marks {
-		marks[i].text += " " + at(marks[i].at)
+		marks[i].text = "✗ " + strings.Join(marks[i].oracles, ", ") + " " + at(marks[i].at)
 	}
 	if c := run.Inevitable; c != nil {
 		marks = append(marks, mark{at: c.At, is: "cause", text: "◆ inevitable from here on"})

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/stormwatch/stormwatch/harness/internal/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/report"
 	"github.com/stormwatch/stormwatch/harness/report/page/internal/sample"
@@ -177,7 +178,7 @@ func TestTheSentenceSaysWhatUsersWouldHaveSuffered(t *testing.T) {
 		lanes.Sentence(sample.Recovers()))
 	other := sample.HungLeader()
 	other.Verdicts[0] = record.Verdict{Oracle: "leaks", Outcome: record.Failed, Evidence: "3 goroutines are left\nmain.go:7"}
-	require.Equal(t, "3 goroutines are left.", lanes.Sentence(other))
+	require.Equal(t, "The check “leaks” failed: 3 goroutines are left.", lanes.Sentence(other))
 	owner := sample.TwoOwners()
 	owner.Outcome, owner.Verdicts, owner.Record.Commits = record.Passed, nil, nil
 	require.Equal(t, "All is well: lock backup had one owner at a time.", lanes.Sentence(owner))
@@ -188,7 +189,9 @@ func TestTheSentenceSaysWhatUsersWouldHaveSuffered(t *testing.T) {
 		Oracle: "one owner", Outcome: record.Failed, Cluster: "alpha", Finding: "without an owner",
 		Evidence: "alpha: no client owned lock backup for 45s",
 	}}
-	require.Equal(t, "No client owned lock backup for 45s.", lanes.Sentence(nobody), "and not that it was claimed wrongly for 4 seconds")
+	nobody.Record.Wrong = append(nobody.Record.Wrong, report.Wrong{Cluster: "alpha", Thing: "lock backup", From: 52_000, To: 58_000})
+	require.Equal(t, "No client owned lock backup for 6 seconds longer than allowed.", lanes.Sentence(nobody),
+		"and not that it was claimed wrongly for 4 seconds")
 	other.Record.Staleness[1].Points[2][1], other.Verdicts, other.Outcome = 18*60_000, nil, ""
 	require.Equal(t, "So far the program's data has been at most 18 minutes old.", lanes.Sentence(other), "it has no verdict yet")
 	require.Equal(t, "Not judged: disk full.", lanes.Sentence(report.Run{Outcome: "not judged", Cause: "disk full."}))
@@ -197,22 +200,22 @@ func TestTheSentenceSaysWhatUsersWouldHaveSuffered(t *testing.T) {
 func TestTheSentenceBesideAClusterOfOthersBeginsWithWhatWasTried(t *testing.T) {
 	const advice = "To find out, disturb each member in turn, as docs/attend.md shows."
 	run := report.Run{Engine: "external", Outcome: record.Passed, MaxStaleness: 1500}
-	for _, test := range []struct{ tried, says string }{
+	for _, test := range []struct{ rule, tried, says string }{
 		{
-			"m2 was silent for 24s",
+			rule.SomeMembers, "m2 was silent for 24s",
 			"m2 was silent for 24s. The programs passed: either they cope with that, or they were connected to other members. " + advice,
 		},
 		{
-			"no member was silent or behind for more than 2s",
+			rule.NoMember, "no member was silent or behind for more than 2s",
 			"No member was silent or behind for more than 2s, so this does not show how the programs cope with a fault. " + advice,
 		},
-		{"no member answered for 5m0s", "No member answered for 5m0s. The programs coped with that."},
+		{rule.AllAtOnce, "no member answered for 5m0s", "No member answered for 5m0s. The programs coped with that."},
 		{
-			"each member was in trouble: m1 was silent for 5s, m2 was silent for 6s",
+			rule.EachMember, "each member was in trouble: m1 was silent for 5s, m2 was silent for 6s",
 			"Each member was in trouble: m1 was silent for 5s, m2 was silent for 6s. The programs coped with that.",
 		},
 	} {
-		run.Verdicts = []record.Verdict{{Oracle: "load", Outcome: record.Passed, Evidence: test.tried}}
+		run.Verdicts = []record.Verdict{{Oracle: "load", Outcome: record.Passed, Rule: test.rule, Evidence: test.tried}}
 		require.Equal(t, test.says+" The program showed old data for at most 1.5 seconds, which is within the limit.", lanes.Sentence(run))
 	}
 	failed := sample.HungLeader()

@@ -55,7 +55,7 @@ func (t thingLane) labels(row thingRow) []role {
 		var wrong []string
 		for _, w := range t.wrong {
 			if w.on(row) && w.and(piece).length() > 0 {
-				wrong = append(wrong, strings.TrimPrefix(w.What, "claimed "))
+				wrong = append(wrong, w.What)
 			}
 		}
 		switch {

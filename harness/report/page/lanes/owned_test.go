@@ -29,7 +29,7 @@ func TestTwoOwnersOfAThingStandOneAboveTheOther(t *testing.T) {
 	require.Equal(t, 2, strings.Count(picture, `data-tip="lock backup is claimed by two for 3.5s"`), "on the row of each")
 	require.Contains(t, tips(picture), "the key /locks/backup/c3 exists in the cluster", "no client claims with it, but it waits")
 	require.Contains(t, picture, `data-long="owned by manager 1"`)
-	require.Contains(t, picture, `data-long="without its key, by two"`)
+	require.Contains(t, picture, `data-long="claimed without its key, claimed by two"`)
 }
 
 // TestAnOwnerWhomTheVerdictExcusesIsNotAccused: when a lease is revoked, its owner keeps its claim until it finds out.

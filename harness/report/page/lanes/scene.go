@@ -83,6 +83,7 @@ type mark struct {
 	at      float64
 	is      string // a class of the style sheet: "violation", "cause"
 	cluster string
-	manager int // the manager that it concerns, if there are several
+	manager int      // the manager that it concerns, if there are several
+	oracles []string // the checks that were violated
 	text    string
 }

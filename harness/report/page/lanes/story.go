@@ -32,30 +32,32 @@ func Title(run report.Run) string {
 // Sentence says what happened in a run, for a reader who does not know Stormwatch: what its users would have suffered, for how long, and
 // whether they were told. On an external cluster it first says what was wrong there.
 func Sentence(run report.Run) string {
-	said := suffered(run)
-	if run.Engine != rank.External {
+	said, well := suffered(run)
+	switch {
+	case run.Engine != rank.External && well:
+		return "All is well: " + said
+	case run.Engine != rank.External:
 		return said
 	}
 	tried, _ := rank.Tried(rank.Run{Outcome: run.Outcome, Verdicts: run.Verdicts})
-	return strings.TrimSpace(tried + " " + capital(strings.TrimPrefix(said, allIsWell)))
+	return strings.TrimSpace(tried + " " + capital(said))
 }
 
-const allIsWell = "All is well: "
-
-func suffered(run report.Run) string {
+// suffered returns a sentence, or the rest of one after "All is well" if well is set.
+func suffered(run report.Run) (said string, well bool) {
 	s := sceneOf(run)
 	if run.Outcome == record.NotJudged || run.Outcome == record.NotAsked {
-		return capital(string(run.Outcome)) + ": " + strings.TrimSuffix(run.Cause, ".") + "."
+		return capital(string(run.Outcome)) + ": " + strings.TrimSuffix(run.Cause, ".") + ".", false
 	}
 	for _, v := range run.Verdicts {
 		if v.Outcome != record.Failed {
 			continue
 		}
 		if harm := s.harm()[cmp.Or(v.Finding, v.Oracle)]; harm != "" && !(run.Record.Replicas && v.Finding != "") {
-			return harm
+			return harm, false
 		}
-		said, _, _ := strings.Cut(strings.TrimPrefix(v.Evidence, v.Cluster+": "), "\n")
-		return capital(strings.TrimSuffix(said, ".")) + "."
+		first, _, _ := strings.Cut(v.Evidence, "\n")
+		return fmt.Sprintf("The check “%s” failed: %s.", v.Oracle, strings.TrimSuffix(first, ".")), false
 	}
 	worst, known := 0.0, false
 	if run.Record == nil {
@@ -68,22 +70,22 @@ func suffered(run report.Run) string {
 	}
 	switch {
 	case !known && run.Outcome == "" && s.owned() == "":
-		return "No program has joined yet."
+		return "No program has joined yet.", false
 	case run.Outcome == "": // the run is live, and has no verdict yet
-		return "So far the program's data has been at most " + lasted(worst) + " old."
+		return "So far the program's data has been at most " + lasted(worst) + " old.", false
 	case run.Record != nil && len(run.Record.Commits) == 0 && run.Record.Replicas:
-		return allIsWell + "no replica changed an object without the lease."
+		return "no replica changed an object without the lease.", true
 	case run.Record != nil && len(run.Record.Commits) == 0 && s.owned() != "": // it shows no data
-		return allIsWell + s.owned() + "."
+		return s.owned() + ".", true
 	case worst < 1000:
-		return allIsWell + "the program's data was never more than a second old."
+		return "the program's data was never more than a second old.", true
 	}
-	return allIsWell + "the program showed old data for at most " + lasted(worst) + ", which is within the limit."
+	return "the program showed old data for at most " + lasted(worst) + ", which is within the limit.", true
 }
 
 // harm says what users would have suffered, keyed by check or finding: the longest time of each kind.
 func (s scene) harm() map[string]string {
-	harm, oldest, longest := map[string]string{}, 0.0, 0.0
+	harm, oldest, longest, vacant := map[string]string{}, 0.0, 0.0, 0.0
 	for _, cl := range s.clusters {
 		for _, m := range cl.managers {
 			for _, over := range m.over {
@@ -96,7 +98,8 @@ func (s scene) harm() map[string]string {
 				if m.viewless {
 					text = "For " + lasted(old) + " updates from etcd did not reach the program"
 				}
-				if slices.ContainsFunc(m.says, func(r role) bool { return r.words == "up to date" && r.and(over).length() > 0 }) {
+				claims := func(r role) bool { return r.words == string(record.SaysUpToDate) && r.and(over).length() > 0 }
+				if slices.ContainsFunc(m.says, claims) {
 					text += " while claiming to be up to date"
 				}
 				harm["freshness"], harm["isolation"] = text+".", text+"."
@@ -106,6 +109,10 @@ func (s scene) harm() map[string]string {
 			if w.Thing != "" && len(w.Managers) > 0 && w.length() > longest {
 				longest = w.length()
 				harm["claimed wrongly"] = fmt.Sprintf("For %s %s was %s.", lasted(longest), w.Thing, w.What)
+			}
+			if w.Thing != "" && len(w.Managers) == 0 && w.length() > vacant {
+				vacant = w.length()
+				harm["without an owner"] = fmt.Sprintf("No client owned %s for %s longer than allowed.", w.Thing, lasted(vacant))
 			}
 		}
 	}

@@ -1,0 +1,57 @@
+package main
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"io/fs"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// sentences are the fields that hold text for people, which may be reworded at any time.
+var sentences = []string{"Evidence", "Cause", "Why", "Text", "Word", "What", "Problem"}
+
+// matcher matches the functions of strings and the methods of regexp that search a text.
+var matcher = regexp.MustCompile(`^(Contains|Has|Cut|Trim(Pre|Suf)fix|(Last)?Index|Count|Split|Replace|EqualFold|Match|Find)`)
+
+// TestNoCodeSearchesTheHarnessSentences sees only a field that is passed directly. Splitting at punctuation and line breaks is layout.
+func TestNoCodeSearchesTheHarnessSentences(t *testing.T) {
+	files := token.NewFileSet()
+	require.NoError(t, filepath.WalkDir("../../harness", func(path string, _ fs.DirEntry, err error) error {
+		if err != nil || filepath.Ext(path) != ".go" || strings.HasSuffix(path, "_test.go") ||
+			strings.HasSuffix(filepath.ToSlash(path), "report/migrate.go") {
+			return err
+		}
+		file, err := parser.ParseFile(files, path, nil, parser.SkipObjectResolution)
+		if err != nil {
+			return err
+		}
+		for node := range ast.Preorder(file) {
+			if call, ok := node.(*ast.CallExpr); ok && searchesSentence(call) {
+				t.Errorf("%s: this searches a sentence: record the fact in a field instead", files.Position(call.Pos()))
+			}
+		}
+		return nil
+	}))
+}
+
+func searchesSentence(call *ast.CallExpr) bool {
+	function, ok := call.Fun.(*ast.SelectorExpr)
+	if !ok || !matcher.MatchString(function.Sel.Name) || len(call.Args) == 0 {
+		return false
+	}
+	if field, ok := call.Args[0].(*ast.SelectorExpr); !ok || !slices.Contains(sentences, field.Sel.Name) {
+		return false
+	}
+	if len(call.Args) == 1 {
+		return function.Sel.Name != "Replace" // a strings.Replacer renames the members in a fault's expression
+	}
+	literal, ok := call.Args[1].(*ast.BasicLit)
+	return !ok || strings.Trim(strings.ReplaceAll(literal.Value, `\n`, ""), `"'.;: `) != ""
+}

@@ -1,0 +1,13 @@
+// Package rule names the values of a verdict's Rule that code outside the checks acts on. They are saved in files, so they do not change.
+package rule
+
+// NoRevision is the rule by which "nothing lost" passes without checking atomicity.
+const NoRevision = "no revision"
+
+// The rules by which "load" passes on an external cluster say which members were in trouble.
+const (
+	NoMember    = "no member"
+	SomeMembers = "some members"
+	EachMember  = "each member" // while another member answered
+	AllAtOnce   = "all at once" // and no member alone
+)

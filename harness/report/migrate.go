@@ -1,0 +1,111 @@
+package report
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/stormwatch/stormwatch/harness/internal/kinds"
+	"github.com/stormwatch/stormwatch/harness/internal/rank"
+	"github.com/stormwatch/stormwatch/harness/internal/rule"
+	"github.com/stormwatch/stormwatch/harness/oracle"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// migrate fills in the fields that older releases did not write. This file is the only code that derives facts from the harness's own
+// sentences. They are the sentences of those releases, so they do not follow today's wording.
+func (r *Run) migrate() {
+	for i := range r.Verdicts {
+		if v := &r.Verdicts[i]; v.Rule == "" {
+			v.Rule, v.Trigger = oldRule(*v, r.Engine == rank.External)
+		}
+	}
+	if r.Record == nil {
+		return
+	}
+	for i := range r.Record.Faults {
+		r.Record.Faults[i].complete()
+	}
+	if r.Record.Wrong == nil {
+		r.Record.complete()
+	}
+}
+
+// oldRule returns the rule and the trigger of a verdict that has only evidence. A failure's own words stand in for both.
+func oldRule(v record.Verdict, external bool) (name, trigger string) {
+	isCheck := slices.ContainsFunc(oracle.All(), func(o oracle.Oracle) bool { return o.Name() == v.Oracle })
+	switch {
+	case isCheck && v.Outcome == record.Failed:
+		if found := oldError.FindStringSubmatch(v.Evidence); found != nil {
+			trigger = fixedWords(found[1], v.Cluster)
+		}
+		return fixedWords(v.Evidence, v.Cluster), trigger
+	case v.Outcome != record.Passed:
+		return "", ""
+	case v.Oracle == "nothing lost" && strings.Contains(v.Evidence, "atomicity not checked"):
+		return rule.NoRevision, ""
+	case v.Oracle != "load" || !external:
+		return "", ""
+	case strings.HasPrefix(v.Evidence, "no member was silent or behind"):
+		return rule.NoMember, ""
+	case strings.HasPrefix(v.Evidence, "each member was in trouble: "):
+		return rule.EachMember, ""
+	case strings.HasPrefix(v.Evidence, "no member answered"):
+		return rule.AllAtOnce, ""
+	case strings.Contains(v.Evidence, " was silent") || strings.Contains(v.Evidence, " was behind"):
+		return rule.SomeMembers, ""
+	}
+	return "", ""
+}
+
+// oldError finds the error that a failure began with.
+var oldError = regexp.MustCompile(`\n(?:it began with the manager's|\w+ \d+'s|its) error at \S+: (.*)`)
+
+// fixedWords returns the start of a text without the name of the cluster, and without words that contain a digit: members, times,
+// durations, revisions. Nor does it matter whether a failure lasted to the end.
+func fixedWords(text, cluster string) string {
+	text = strings.Replace(rank.Happened(text), " to the end at ", " to ", 1)
+	words := strings.FieldsFunc(text, func(r rune) bool { return strings.ContainsRune(" ,:()[]", r) })
+	words = slices.DeleteFunc(words, func(w string) bool { return w == cluster || strings.ContainsFunc(w, unicode.IsDigit) })
+	return strings.Join(words, " ")
+}
+
+// complete fills in the details of a fault from an older release, which wrote only its text.
+func (f *Fault) complete() {
+	if f.Kind != "" {
+		return
+	}
+	f.Kind, _, _ = strings.Cut(f.Text, "(")
+	f.Word = kinds.Of(f.Kind).Word
+	for _, named := range member.FindAllStringSubmatch(f.Text, -1) {
+		if named[1] == f.Cluster {
+			f.On = append(f.On, named[2])
+		}
+	}
+	if len(f.On) == 0 {
+		f.On = f.Members
+	}
+}
+
+// complete fills in the stale periods of a record from an older release, which wrote only their start. Each lasts until the view was fresh
+// again.
+func (r *Record) complete() {
+	for _, m := range append([]Other{{1, r.Managed}}, r.Others...) {
+		for _, v := range m.Violations {
+			for _, s := range m.Staleness {
+				for _, p := range s.Points {
+					if p[0] > v.At && p[1] == 0 {
+						s.To = min(s.To, p[0])
+					}
+				}
+				if v.Oracle == "freshness" && v.Cluster == s.Cluster && s.From <= v.At && v.At < s.To {
+					r.Wrong = append(r.Wrong, Wrong{Cluster: v.Cluster, Managers: []int{m.Number}, From: v.At, To: s.To})
+				}
+			}
+		}
+	}
+}
+
+// member finds the members that the text of a fault names.
+var member = regexp.MustCompile(`([\w.-]+)/([\w.-]+)`)
