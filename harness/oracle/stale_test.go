@@ -143,3 +143,19 @@ func TestEvidenceSaysIfAnUpdateNeverReachedTheManager(t *testing.T) {
 	require.Contains(t, judge(Freshness{}, lacking(delivers(40, 2))).Evidence, "etcd had not told it")
 	require.NotContains(t, judge(Freshness{}, lacking()).Evidence, "told", "its traffic was not seen")
 }
+
+func TestFailuresNameTheirManagerOnce(t *testing.T) {
+	for _, c := range []struct{ first, second, wantFirst, wantSecond string }{
+		{"", "", "the view", "manager 2: the view"},
+		{"one", "two", "manager 1 (one): the view", "manager 2 (two): the view"},
+	} {
+		r, other := lacking(), lacking()
+		other.Run, r.Others = r.Run, []*record.Record{other}
+		r.Manager, r.Name, other.Manager, other.Name = 1, c.first, 2, c.second
+		verdicts := JudgeBy(r, Freshness{})
+		require.Len(t, verdicts, 2)
+		require.Equal(t, []int{0, 2}, []int{verdicts[0].Manager, verdicts[1].Manager})
+		require.True(t, strings.HasPrefix(verdicts[0].Evidence, c.wantFirst), verdicts[0].Evidence)
+		require.True(t, strings.HasPrefix(verdicts[1].Evidence, c.wantSecond), verdicts[1].Evidence)
+	}
+}
