@@ -160,7 +160,7 @@ test-replay: ## SEEDS seeds of every scenario, REPEATS times each, to the same d
 	go run ./cmd/stormwatch overlay $(BUILD)/overlay
 	STORMWATCH_REPLAY_BUILD=yes CGO_ENABLED=0 go test -trimpath -overlay $(OVERLAY) ./harness/replay
 	CGO_ENABLED=0 go test -trimpath -overlay $(OVERLAY) ./cmd/stormwatch -run 'TestASeedReplays|TestTranscripts|TestDifferentSeeds' -count 1 -timeout 30m -need-replay -seeds $(SEEDS) -repeats $(REPEATS) $(UPDATE)
-	STORMWATCH_REPLAY_BUILD=yes go test ./harness/cli -run TestAProgramMakesAReplayBuild -count 1
+	STORMWATCH_REPLAY_BUILD=yes go test ./harness/internal/runner -run TestAProgramMakesAReplayBuild -count 1
 
 test-replay-module: ## the same in a user's module, which takes a minute to build
 	cd examples && STORMWATCH_REPLAY_BUILD=yes go test ./discovery/stormwatch -run TestASeedReplays -count 1

@@ -191,9 +191,9 @@ func documentedFigures(t *testing.T) map[string]figures {
 		},
 		"docs/soak.md": {
 			"@ such runs in a row": of("soak/soak", "hopeless"),
-			"run may take @":       in("harness/cli/order.go", `return @ \+ \(parsed`),
-			"plus 1/@ of":          in("harness/cli/order.go", `End\(\) / @`),
-			"plus @ per step":      in("harness/cli/order.go", `Steps\)\)\*@`),
+			"run may take @":       in("harness/internal/runner/spec.go", `return @ \+ \(parsed`),
+			"plus 1/@ of":          in("harness/internal/runner/spec.go", `End\(\) / @`),
+			"plus @ per step":      in("harness/internal/runner/spec.go", `Steps\)\)\*@`),
 			"the first @ failures": soak.Explanations,
 			"used @ of a limit":    of("soak/summary", "approached"),
 			"up to @ MB":           megabytes,

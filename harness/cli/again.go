@@ -6,8 +6,29 @@ import (
 	"path/filepath"
 	"regexp"
 	"runtime/debug"
+	"slices"
+	"strconv"
 	"strings"
+
+	"github.com/stormwatch/stormwatch/harness/internal/command"
+	"github.com/stormwatch/stormwatch/harness/internal/runner"
 )
+
+// rerunCommand returns the command that repeats a run. words select what to run, such as "run" and "leader-moved".
+func rerunCommand(s runner.Spec, words ...string) string {
+	rest := []string{"--workload", s.Workload, "--seed", strconv.FormatUint(s.Seed, 10)}
+	return commandLine(s, slices.Concat(words, s.Engine.Args(), s.Client.Args(), rest)...)
+}
+
+// commandLine returns a command line for this program, adding the remaining flags that affect the run.
+func commandLine(s runner.Spec, words ...string) string {
+	words = append(program(), words...)
+	if s.Brief {
+		words = append(words, "--brief")
+	}
+	limits := within{s.Within}
+	return command.Line(append(words, limits.again()...)...)
+}
 
 // programName returns the name that the command uses for itself in its messages.
 func programName() string {

@@ -18,6 +18,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/internal/attend"
 	"github.com/stormwatch/stormwatch/harness/internal/command"
+	"github.com/stormwatch/stormwatch/harness/internal/config"
 	exec "github.com/stormwatch/stormwatch/harness/internal/program"
 	"github.com/stormwatch/stormwatch/harness/internal/rank"
 	"github.com/stormwatch/stormwatch/harness/internal/table"
@@ -31,7 +32,7 @@ type attendFlags struct {
 	discover, values     bool
 	cluster, write       string
 	watches, views, asks []string
-	things               execFlags // only --owns is used
+	owns                 []string
 	poll, within, length time.Duration
 	metrics, json        string
 	keep                 keepFlags
@@ -63,7 +64,7 @@ func newAttend() *cobra.Command {
 	f.StringVar(&a.password, "password-file", "", "the `file` with the user's password")
 	f.StringVar(&a.cluster, "cluster", "etcd", "the `name` of the cluster, if a program's view has several")
 	f.StringArrayVar(&a.watches, "watches", nil, "a `prefix` of the keys that the programs show; may be repeated")
-	f.StringArrayVar(&a.things.owns, "owns", nil,
+	f.StringArrayVar(&a.owns, "owns", nil,
 		"a `lock` or leadership that a program can hold, and its key prefix, such as leader=/election/; may be repeated")
 	f.StringArrayVar(&a.views, "view", nil, "a `URL` where a program serves its view as JSON; give one per instance")
 	f.StringArrayVar(&a.asks, "ask", nil,
@@ -303,7 +304,7 @@ func (a *attendFlags) checkTexts() error {
 		{"--endpoints", "URLs such as https://etcd-1:2379", a.endpoints},
 		{"--cluster", "a name such as etcd", []string{a.cluster}},
 		{"--watches", "a prefix such as /services/", a.watches},
-		{"--owns", "a name and a key prefix, such as leader=/election/", a.things.owns},
+		{"--owns", "a name and a key prefix, such as leader=/election/", a.owns},
 		{"--view", "a URL such as http://127.0.0.1:8080/view", a.views},
 		{"--ask", "a command", a.asks},
 	} {
@@ -332,7 +333,7 @@ func (a *attendFlags) options(in io.Reader) (o attend.Options, err error) {
 	if err := a.checkTexts(); err != nil {
 		return o, err
 	}
-	things, err := a.things.things()
+	things, err := ownedThings(a.owns)
 	if err != nil {
 		return o, err
 	}
@@ -362,7 +363,7 @@ func (a *attendFlags) options(in io.Reader) (o attend.Options, err error) {
 		return o, fmt.Errorf("--write %q: want a key and a value with {n} in it, such as /services/probe={n}", a.write)
 	}
 	for _, view := range a.views {
-		if err := checkURL(view); err != nil {
+		if err := config.CheckView(view); err != nil {
 			return o, err
 		}
 		o.Programs = append(o.Programs, exec.Exec{View: view})
@@ -375,7 +376,7 @@ func (a *attendFlags) options(in io.Reader) (o attend.Options, err error) {
 	}
 	for _, e := range a.endpoints {
 		if u, err := url.Parse(e); err != nil || u.Host == "" || !slices.Contains([]string{"http", "https"}, u.Scheme) {
-			return o, wrongURL("--endpoints", e, "URLs such as https://etcd-1:2379")
+			return o, config.URLError("--endpoints", e, "URLs such as https://etcd-1:2379")
 		}
 	}
 	o.Config = a.get

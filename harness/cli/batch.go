@@ -11,32 +11,33 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/runner"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
 // run is one run of a command.
 type run struct {
-	order
+	runner.Spec
 	// words are the command-line arguments that select the run, for example "run" and "leader-moved".
 	words []string
-	// as is the scenario's name in the output; empty: the story's name. name labels the run in the progress display.
+	// as is the scenario's name in the output; empty: the name in the spec. name labels the run in the progress display.
 	as, name string
 	// row is the index of the part of the output that the run belongs to.
 	row int
 }
 
-func (r run) scenario() string { return cmp.Or(r.as, r.Story.Name) }
+func (r run) scenario() string { return cmp.Or(r.as, r.Scenario.Name) }
 
 // batch executes a command's runs, engine by engine. It shows their progress and writes the output files.
 //
 //	runs ──► children ──► results, in the order of the runs ──► progress, --json, --record, --report, --junit ──► what the command prints
 type batch struct {
 	outputs
-	worker  worker
-	engines []engine
-	n       func(e engine) int        // how many runs there are on an engine
-	run     func(e engine, i int) run // run i on it
-	inOne   int                       // runs per child process in virtual time; zero: one
+	worker  runner.Worker
+	engines []runner.Engine
+	n       func(e runner.Engine) int        // how many runs there are on an engine
+	run     func(e runner.Engine, i int) run // run i on it
+	inOne   int                              // runs per child process in virtual time; zero: one
 	// json is the value of --json. keeping names the other output files.
 	json    string
 	keeping keepFlags
@@ -78,12 +79,12 @@ func (b *batch) make(cmd *cobra.Command, each func(run, *harness.Result) (more b
 			break
 		}
 		b.on(e, func(one run, r *harness.Result) bool {
-			r.Scenario, r.Again = one.scenario(), one.again(one.words...)
+			r.Scenario, r.Again = one.scenario(), rerunCommand(one.Spec, one.words...)
 			if !b.interrupted(r) {
 				done++
 			}
 			more = each(one, r) && b.writing == nil
-			keep.keep(r, one.Story.Schedule, nil)
+			keep.keep(r, one.Scenario.Schedule, nil)
 			if !b.records {
 				r.Record = nil // records are large, and a command may make many runs
 			}
@@ -111,24 +112,24 @@ func (b *batch) write(object any) {
 }
 
 // on executes the runs on one engine, with that engine's parallelism.
-func (b *batch) on(e engine, each func(run, *harness.Result) (more bool)) {
+func (b *batch) on(e runner.Engine, each func(run, *harness.Result) (more bool)) {
 	n, inOne := b.n(e), 1
-	if e.name == virtualName {
+	if e.Kind == runner.Virtual {
 		inOne = max(b.inOne, 1)
 	}
 	do := func(ctx context.Context, part int) []*harness.Result {
-		var orders []order
+		var specs []runner.Spec
 		for i := part * inOne; i < min((part+1)*inOne, n); i++ {
-			one := b.run(e, i).order
+			one := b.run(e, i).Spec
 			one.Lean = b.lean
-			orders = append(orders, one)
+			specs = append(specs, one)
 		}
 		name := b.run(e, part*inOne).name
 		defer b.progress.begin(name)()
-		return b.worker.do(ctx, orders, func(what string) { b.progress.say(name + " " + what) })
+		return b.worker.RunAll(ctx, specs, func(what string) { b.progress.say(name + " " + what) })
 	}
 	i := 0
-	sideBySide(b.ctx, e.atOnce, (n+inOne-1)/inOne, do, func(_ int, results []*harness.Result) bool {
+	runner.ParallelInOrder(b.ctx, e.AtOnce(), (n+inOne-1)/inOne, do, func(_ int, results []*harness.Result) bool {
 		for _, r := range results {
 			if !each(b.run(e, i), r) {
 				return false

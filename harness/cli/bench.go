@@ -13,19 +13,20 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/bench"
 	"github.com/stormwatch/stormwatch/harness/bound"
+	"github.com/stormwatch/stormwatch/harness/internal/runner"
 )
 
 // benchmark holds the arguments of one bench command.
 type benchmark struct {
 	catalogue       Catalogue
 	cases, managers []string
-	program         string // see [addProgram]; empty: none
+	clientFlags     clientFlags // without --manager
 	faults          []string
 	workload        string
 	within          within
 	limit           time.Duration
-	engines         string
-	on              []engine // parsed from engines
+	engineFlags     engineFlags
+	on              []runner.Engine // from engineFlags
 	seed            uint64
 	runs            int
 	sweep           sweep
@@ -67,7 +68,7 @@ func newBench(c Catalogue) *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error { return b.run(cmd) },
 	}
 	f := cmd.Flags()
-	addEngine(cmd, &b.engines, allEngines)
+	b.engineFlags.add(cmd, runner.AllEngines)
 	f.IntVar(&b.runs, "runs", 0,
 		fmt.Sprintf("how many seeds to measure for each case and client (default %d in virtual time, %d in real time)", runsInVirtualTime,
 			runsInRealTime))
@@ -75,7 +76,7 @@ func newBench(c Catalogue) *cobra.Command {
 	f.StringSliceVar(&b.cases, "case", nil, "the cases to measure (default: all, unless --fault is given)")
 	f.StringArrayVar(&b.faults, "fault", nil, "a `fault` to measure, see list --faults; may be repeated")
 	f.StringSliceVar(&b.managers, "manager", nil, "the clients to measure (default: all without a known bug)")
-	b.catalogue.addProgram(cmd, &b.program, &b.engines)
+	b.clientFlags.addProgram(cmd)
 	addWorkload(cmd, &b.workload)
 	b.within.add(f)
 	addLimit(cmd, &b.limit)
@@ -118,19 +119,23 @@ func (b *benchmark) run(cmd *cobra.Command) error {
 	if cmd.Flags().Changed("runs") && b.runs < 1 {
 		return fmt.Errorf("--runs %d: want at least 1", b.runs)
 	}
-	list, err := b.series()
+	client, err := b.clientFlags.resolve(cmd)
 	if err != nil {
 		return err
 	}
-	runs := map[string][]run{} // by engine
+	list, err := b.series(client)
+	if err != nil {
+		return err
+	}
+	runs := map[runner.Engine][]run{}
 	for row, s := range list {
 		for i := range s.runs {
-			runs[s.engine.name] = append(runs[s.engine.name], b.one(row, s, b.seed+uint64(i)))
+			runs[s.engine] = append(runs[s.engine], b.one(row, s, b.seed+uint64(i)))
 		}
 	}
 	all := batch{
-		worker: worker{catalogue: b.catalogue}, engines: b.on, inOne: batchInVirtualTime, json: b.json, counted: len(list),
-		n: func(e engine) int { return len(runs[e.name]) }, run: func(e engine, i int) run { return runs[e.name][i] },
+		worker: runner.Worker{Keys: b.catalogue.keys}, engines: b.on, inOne: batchInVirtualTime, json: b.json, counted: len(list),
+		n: func(e runner.Engine) int { return len(runs[e]) }, run: func(e runner.Engine, i int) run { return runs[e][i] },
 	}
 	picture, err := all.picture(b.plot)
 	if err != nil {
@@ -178,9 +183,9 @@ func (b *benchmark) one(row int, s *series, seed uint64) run {
 	if s.Set != nil {
 		words = append(words, "--sweep", s.Set.String())
 	}
-	return run{row: row, name: s.title(), words: append(words, "--runs", "1"), order: order{
-		Story: story{Name: s.Case.Name, Fault: s.Case.Fault}, Engine: s.engine.name, Manager: s.Manager, Workload: s.Workload, Set: s.Set,
-		Seed: seed, Within: b.within.limits, Limit: b.limit,
+	return run{row: row, name: s.title(), words: append(words, "--runs", "1"), Spec: runner.Spec{
+		Scenario: runner.ScenarioRef{Name: s.Case.Name, Fault: s.Case.Fault}, Engine: s.engine, Client: s.client, Workload: s.Workload,
+		Set: s.Set, Seed: seed, Within: b.within.limits, Limit: b.limit,
 	}}
 }
 
@@ -204,7 +209,8 @@ func (b *benchmark) failures(out io.Writer, row int, s *series) error {
 		told[what] = true
 		first, _, _ := strings.Cut(m.Failure, "\n")
 		one := b.one(row, s, m.Seed)
-		title, text := fmt.Sprintf("%s, seed %d", one.name, m.Seed), fmt.Sprintf("%s\n  again: %s", first, one.again(one.words...))
+		title := fmt.Sprintf("%s, seed %d", one.name, m.Seed)
+		text := fmt.Sprintf("%s\n  again: %s", first, rerunCommand(one.Spec, one.words...))
 		fmt.Fprintf(out, "%s: %s\n", title, text)
 		errs = append(errs, finding{what, title, text})
 	}

@@ -11,6 +11,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/bench"
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/fault"
+	"github.com/stormwatch/stormwatch/harness/internal/config"
+	"github.com/stormwatch/stormwatch/harness/internal/runner"
 	"github.com/stormwatch/stormwatch/harness/internal/shown"
 	"github.com/stormwatch/stormwatch/harness/names"
 )
@@ -18,7 +20,8 @@ import (
 // series is one row of the table: what is measured, where, and how often.
 type series struct {
 	bench.Series
-	engine engine
+	engine runner.Engine
+	client runner.Client
 	runs   int // how many seeds are to be measured
 }
 
@@ -30,8 +33,8 @@ func (s *series) made() bool {
 // title names the series in a line of progress or an error.
 func (s *series) title() string {
 	title := fmt.Sprintf("%s with %s", s.Case.Name, shown.Manager(s.Manager))
-	if s.engine.name != virtualName {
-		title += " on " + s.engine.name
+	if s.engine.Kind != runner.Virtual {
+		title += " on " + s.engine.String()
 	}
 	if s.Set != nil {
 		title += ", " + s.Set.String()
@@ -40,19 +43,19 @@ func (s *series) title() string {
 }
 
 // series returns a series for each chosen engine, case, manager and swept value, or a usage error.
-func (b *benchmark) series() ([]*series, error) {
+func (b *benchmark) series(chosen runner.Client) ([]*series, error) {
 	var err error
-	if b.on, err = findEngines(b.engines); err != nil {
+	if b.on, err = b.engineFlags.engines(chosen); err != nil {
 		return nil, err
 	}
-	if len(b.sweep.settings) > 0 && b.engines != virtualName {
-		return nil, fmt.Errorf("--sweep needs the %s engine, which uses production timeouts", virtualName)
+	if len(b.sweep.settings) > 0 && !slices.Equal(b.on, []runner.Engine{virtualEngine}) {
+		return nil, fmt.Errorf("--sweep needs the %s engine, which uses production timeouts", runner.Virtual)
 	}
 	cases, err := b.chosenCases()
 	if err != nil {
 		return nil, err
 	}
-	managers, err := b.chosenManagers()
+	managers, err := b.chosenManagers(chosen.Program)
 	if err != nil {
 		return nil, err
 	}
@@ -60,10 +63,11 @@ func (b *benchmark) series() ([]*series, error) {
 	for _, e := range b.on {
 		for _, one := range cases {
 			for _, m := range managers {
-				row := series{engine: e, runs: cmp.Or(b.runs, runsInRealTime), Series: bench.Series{
-					Case: one, Engine: e.name, Manager: cmp.Or(b.program, m.Name), Workload: cmp.Or(b.workload, m.Workloads[0].Name),
+				client := cmp.Or(chosen, runner.Client{Name: m.Name})
+				row := series{engine: e, client: client, runs: cmp.Or(b.runs, runsInRealTime), Series: bench.Series{
+					Case: one, Engine: e.String(), Manager: client.String(), Workload: cmp.Or(b.workload, m.Workloads[0].Name),
 				}}
-				if b.runs == 0 && e.name == virtualName {
+				if b.runs == 0 && e.Kind == runner.Virtual {
 					row.runs = runsInVirtualTime
 				}
 				list = append(list, b.sweep.over(row)...)
@@ -73,11 +77,16 @@ func (b *benchmark) series() ([]*series, error) {
 	return list, nil
 }
 
-// chosenManagers returns the candidates named by --manager. The default is all without a known bug, or all if each has one.
-func (b *benchmark) chosenManagers() ([]harness.Candidate, error) {
+// chosenManagers returns a program's candidate, or those named by --manager. The default is all without a known bug, or all if each has
+// one.
+func (b *benchmark) chosenManagers(program *config.Program) ([]harness.Candidate, error) {
 	var list []harness.Candidate
-	if b.program != "" { // --exec excludes --manager
-		b.managers = []string{b.program}
+	if program != nil {
+		m, err := b.catalogue.program(program)
+		if err != nil {
+			return nil, err
+		}
+		list = append(list, m)
 	}
 	for _, name := range b.managers {
 		m, err := b.catalogue.candidate(name)
@@ -87,7 +96,7 @@ func (b *benchmark) chosenManagers() ([]harness.Candidate, error) {
 		list = append(list, m)
 	}
 	for _, m := range b.catalogue.Candidates {
-		if len(b.managers) == 0 && m.Caught == "" && checkWorkload(m, b.workload) == nil {
+		if program == nil && len(b.managers) == 0 && m.Caught == "" && checkWorkload(m, b.workload) == nil {
 			list = append(list, m)
 		}
 	}

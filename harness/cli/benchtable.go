@@ -9,13 +9,14 @@ import (
 	"text/tabwriter"
 
 	"github.com/stormwatch/stormwatch/harness/bench"
+	"github.com/stormwatch/stormwatch/harness/internal/runner"
 )
 
 // printRecoveryTable prints a line for each series with measurements. It adds an engine column if any engine runs in real time, and a
 // column for the swept interval, if any.
 func printRecoveryTable(out io.Writer, list []*series) {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	engines := slices.ContainsFunc(list, func(s *series) bool { return s.engine.name != virtualName })
+	engines := slices.ContainsFunc(list, func(s *series) bool { return s.engine.Kind != runner.Virtual })
 	head, swept := "", list[0].Set
 	if engines {
 		head = "ENGINE\t"
@@ -30,7 +31,7 @@ func printRecoveryTable(out io.Writer, list []*series) {
 			continue // the user interrupted bench before this series
 		}
 		if engines {
-			fmt.Fprintf(w, "%s\t", row.engine.name)
+			fmt.Fprintf(w, "%s\t", row.engine)
 		}
 		fmt.Fprintf(w, "%s\t%s\t", row.Case.Name, row.Manager)
 		if row.Set != nil {
@@ -65,8 +66,8 @@ func printBenchmarkLines(out io.Writer, list []*series) {
 	fmt.Fprintf(out, "goos: %s\ngoarch: %s\npkg: %s\n", runtime.GOOS, runtime.GOARCH, module)
 	for _, s := range list {
 		name := "BenchmarkRecovery/case=" + s.Case.Name + "/manager=" + s.Manager
-		if s.engine.name != virtualName {
-			name += "/engine=" + s.engine.name
+		if s.engine.Kind != runner.Virtual {
+			name += "/engine=" + s.engine.String()
 		}
 		if s.Set != nil {
 			name += "/" + s.Set.String()

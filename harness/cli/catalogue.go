@@ -23,9 +23,7 @@ type Catalogue struct {
 	// ForControllers names the default scenarios for --kubernetes. Empty: ForPrograms.
 	ForControllers []string
 
-	// typed maps a program's name to its flags as typed, including secrets.
-	typed map[string]string
-	keys  *keyLoader
+	keys *keyLoader
 }
 
 // check reports every mistake that makes the catalogue unusable.
@@ -94,9 +92,6 @@ func workloadNames(m harness.Candidate) []string {
 
 // candidate finds a candidate by name.
 func (c Catalogue) candidate(name string) (harness.Candidate, error) {
-	if isProgram(name) {
-		return c.program(name, "")
-	}
 	all := c.candidateNames()
 	if i := slices.Index(all, name); i >= 0 {
 		return c.Candidates[i], nil

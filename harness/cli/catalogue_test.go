@@ -26,6 +26,12 @@ import (
 // asCommand is an environment variable. If it is set, the test binary behaves as the command, so that a test can start it as users do.
 const asCommand = "STORMWATCH_TEST_AS_COMMAND"
 
+// The names of the engines, as users type and read them.
+const (
+	virtualName  = "virtual"
+	embeddedName = "embedded"
+)
+
 func TestMain(m *testing.M) {
 	if os.Getenv(asCommand) == "" {
 		os.Unsetenv("GITHUB_ACTIONS") // the output is the same wherever the tests run

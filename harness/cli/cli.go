@@ -21,7 +21,7 @@
 // Each run is carried out by a child process of the same binary, so that whatever happens to one run (a panic in etcd, for example) does
 // not end the others:
 //
-//	run, try … ──► order (scenario or schedule, engine, manager, seed) ──► child: world, manager, checks ──► result ──► table, --json
+//	run, try … ──► spec (scenario or schedule, engine, manager, seed) ──► child: world, manager, checks ──► result ──► table, --json
 //
 // Therefore main must call [Main] before anything else, and TestMain of a test that calls [Execute] must call [Child] before anything else.
 package cli
@@ -88,7 +88,6 @@ func Execute(ctx context.Context, c Catalogue, args []string, stdout, stderr io.
 
 // command returns the root command with all its subcommands.
 func (c Catalogue) command(program string) *cobra.Command {
-	c.typed = map[string]string{}
 	root := &cobra.Command{
 		Use:   program,
 		Short: "Find stale-leader bugs: break real etcd clusters and see whether your client notices",

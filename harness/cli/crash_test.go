@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/stormwatch/stormwatch/harness/internal/runner"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/slow"
 )
@@ -36,7 +37,7 @@ func TestAManagerThatEndsItsProcessFails(t *testing.T) {
 			require.Contains(t, string(results), `"verdicts":[{"oracle":"no crash","outcome":"failed",`)
 			run := kept(t, runs)[0]
 			require.Equal(t, record.Failed, run.Outcome)
-			require.Equal(t, noCrash, run.Verdicts[0].Oracle)
+			require.Equal(t, "no crash", run.Verdicts[0].Oracle)
 			require.Regexp(t, evidence, run.Verdicts[0].Evidence)
 		})
 	}
@@ -55,11 +56,14 @@ func TestALoopOfTheManagerFailsInAReplayBuildToo(t *testing.T) {
 	t.Setenv(howToDie, "loop")
 	stuck := filepath.Join(t.TempDir(), "stuck")
 	require.NoError(t, os.WriteFile(stuck, []byte("#!/bin/sh\nexec sleep 600\n"), 0o700))
-	o := order{Story: story{Name: "calm"}, Engine: virtualName, Manager: "dying", Workload: "counters", Seed: 1, Limit: time.Second}
-	r := worker{catalogue: catalogue(), binary: stuck}.run(t.Context(), o)
-	require.Equal(t, []string{noCrash}, r.FailedOracles(), r)
+	o := runner.Spec{
+		Scenario: runner.ScenarioRef{Name: "calm"}, Engine: virtualEngine, Client: runner.Client{Name: "dying"},
+		Workload: "counters", Seed: 1, Limit: time.Second,
+	}
+	r := runner.Worker{Binary: stuck}.Run(t.Context(), o)
+	require.Equal(t, []string{"no crash"}, r.FailedOracles(), r)
 	require.Contains(t, r.String(), "endless loop")
-	o.Manager = "watching"
-	r = worker{catalogue: catalogue(), binary: stuck}.run(t.Context(), o)
+	o.Client.Name = "watching"
+	r = runner.Worker{Binary: stuck}.Run(t.Context(), o)
 	require.Equal(t, record.NotJudged, r.Outcome, "what a run does that is made again says nothing of the seed")
 }

@@ -1,117 +1,134 @@
 package cli
 
 import (
-	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
-	"runtime"
+	"os/exec"
+	"path/filepath"
 	"strings"
-	"testing"
+	"time"
 
 	"github.com/spf13/cobra"
-	"go.etcd.io/etcd/api/v3/version"
+	"github.com/spf13/pflag"
 
-	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/embedded"
-	"github.com/stormwatch/stormwatch/harness/virtual"
+	"github.com/stormwatch/stormwatch/harness/internal/binaries"
+	"github.com/stormwatch/stormwatch/harness/internal/runner"
 )
 
-// engine is an engine as the command offers it.
-type engine struct {
-	name string
-	// make creates the engine for one run, in the child process.
-	make func(t *testing.T, seed uint64) harness.Engine
-	// dir returns the directory in which the engine prefers to keep its data. Empty: the directory for temporary files.
-	dir func() string
-	// atOnce is the number of parallel runs: one per processor if a run keeps a processor busy, more if it mostly waits. It follows
-	// GOMAXPROCS, because runtime.NumCPU ignores a container's CPU limit.
-	atOnce int
-	// prepare sets the engine up before its first run. It may be nil.
-	prepare func(ctx context.Context, progress io.Writer) error
+// engineFlags are --engine, --etcd and --etcd-binary, given in any order.
+type engineFlags struct {
+	kind  *string         // --engine as typed; nil if it is not given
+	etcds []runner.Engine // from --etcd or --etcd-binary
 }
 
-const (
-	virtualName  = "virtual"
-	embeddedName = "embedded"
-	// processName alone selects the built-in etcd version. A full engine name adds a version or the path of a binary.
-	processName = "process"
-)
-
-// embeddedAtOnce is how many embedded worlds one processor can run at the same time without missing their timeouts.
-const embeddedAtOnce = 3
-
-// engines returns the engines that need nothing but this program, the default first.
-func engines() []engine {
-	return []engine{
-		{
-			name:   virtualName,
-			make:   func(t *testing.T, seed uint64) harness.Engine { return virtual.New(t, seed) },
-			dir:    (*virtual.Engine)(nil).Dir,
-			atOnce: runtime.GOMAXPROCS(0),
-		},
-		{
-			name:   embeddedName,
-			make:   func(*testing.T, uint64) harness.Engine { return embedded.Engine{} },
-			dir:    embedded.Engine{}.Dir,
-			atOnce: embeddedAtOnce * runtime.GOMAXPROCS(0),
-		},
-	}
-}
-
-// allEngines is the value of --engine that means the engines that need nothing but this program. bothEngines is an older name for it.
-const (
-	allEngines  = "all"
-	bothEngines = "both"
-)
-
-// addEngine defines the flags that select a command's engine. more are additional values that the command accepts.
-func addEngine(c *cobra.Command, value *string, more ...string) {
-	names := append([]string{virtualName, embeddedName, processName}, more...)
+// add defines the flags. more are additional values of --engine that the command accepts.
+func (f *engineFlags) add(c *cobra.Command, more ...string) {
+	names := append([]string{string(runner.Virtual), string(runner.Embedded), string(runner.Process)}, more...)
 	last := len(names) - 1
-	*value = virtualName
-	chosen := &engineChoice{value: value}
-	f := c.Flags()
-	f.Var(engineFlag{chosen}, "engine", "how members run: "+strings.Join(names[:last], ", ")+" or "+names[last])
-	chosen.add(f)
+	c.Flags().Var(f, "engine", "how members run: "+strings.Join(names[:last], ", ")+" or "+names[last])
+	f.addEtcd(c.Flags())
 	_ = c.RegisterFlagCompletionFunc("engine", offer(names...)) // the flag exists, and has no completion yet
 }
 
-// findEngines returns the engines that a name selects. [engineChoice] builds such names from --engine and --etcd.
-func findEngines(name string) ([]engine, error) {
-	if name == allEngines || name == bothEngines {
-		return engines(), nil
-	}
-	if etcd, ok := strings.CutPrefix(name+" ", processName+" "); ok {
-		return etcdEngines(cmp.Or(strings.TrimSpace(etcd), version.Version)), nil
-	}
-	var all []string
-	for _, e := range engines() {
-		if e.name == name {
-			return []engine{e}, nil
+// addEtcd defines the flags that choose an etcd.
+func (f *engineFlags) addEtcd(flags *pflag.FlagSet) {
+	flags.Func("etcd", "the released etcd `version` to run as processes, such as 3.5.21, built on first use; run can "+
+		"compare several, such as 3.5.21,3.6.17 (Linux only)", f.setVersions)
+	flags.Func("etcd-binary", "run this `file` as etcd: a binary, or a script that execs one (Linux only)", f.setBinary)
+}
+
+// Set sets --engine.
+func (f *engineFlags) Set(kind string) error {
+	f.kind = &kind
+	return f.check()
+}
+
+// String returns the choice as a value of --engine.
+func (f *engineFlags) String() string {
+	switch {
+	case len(f.etcds) > 0:
+		text := f.etcds[0].String()
+		for _, e := range f.etcds[1:] {
+			text += "," + e.Version
 		}
-		all = append(all, e.name)
+		return text
+	case f.kind != nil:
+		return *f.kind
 	}
-	return nil, fmt.Errorf("no engine is called %q; there are %s, %s and %s", name, strings.Join(all, ", "), processName, allEngines)
+	return string(runner.Virtual)
 }
 
-func findEngine(name string) (engine, error) {
-	found, err := findEngines(name)
+// Type is for the help text.
+func (*engineFlags) Type() string { return "string" }
+
+func (f *engineFlags) setVersions(text string) error {
+	versions, err := binaries.Parse(text)
 	if err != nil {
-		return engine{}, err
+		return err
 	}
-	return found[0], nil
+	f.etcds = runner.ReleasedEngines(versions)
+	return f.check()
 }
 
-// prepare sets engines up before their first run.
-func prepare(cmd *cobra.Command, engines []engine) error {
+func (f *engineFlags) setBinary(text string) error {
+	path, err := exec.LookPath(text)
+	if err != nil {
+		return errors.Unwrap(err)
+	}
+	if path, err = filepath.Abs(path); err != nil {
+		return err
+	}
+	f.etcds = []runner.Engine{{Kind: runner.Process, Binary: path}}
+	return f.check()
+}
+
+func (f *engineFlags) check() error {
+	if len(f.etcds) > 0 && f.kind != nil && *f.kind != "" && *f.kind != string(runner.Process) {
+		return fmt.Errorf("--engine %s runs the built-in etcd; any other etcd needs --engine %s", *f.kind, runner.Process)
+	}
+	return nil
+}
+
+// engines returns the chosen engines. Without a flag, a program runs on embedded clusters, and a built-in client in virtual time.
+func (f *engineFlags) engines(client runner.Client) ([]runner.Engine, error) {
+	switch {
+	case len(f.etcds) > 0:
+		return f.etcds, nil
+	case f.kind != nil:
+		return runner.ParseEngines(*f.kind)
+	case client.Program != nil:
+		return []runner.Engine{{Kind: runner.Embedded}}, nil
+	}
+	return []runner.Engine{virtualEngine}, nil
+}
+
+var virtualEngine = runner.Engine{Kind: runner.Virtual}
+
+// prepare builds the engines' versions of etcd before their first run.
+func prepare(cmd *cobra.Command, engines []runner.Engine) error {
 	for _, e := range engines {
-		if e.prepare == nil {
+		if e.Version == "" {
 			continue
 		}
-		if err := e.prepare(cmd.Context(), cmd.ErrOrStderr()); err != nil {
+		if err := buildEtcd(cmd.Context(), e.Version, cmd.ErrOrStderr()); err != nil {
 			return unfinished{err}
 		}
 	}
 	return nil
+}
+
+// buildEtcd builds a version of etcd, unless that was done before.
+func buildEtcd(ctx context.Context, version string, progress io.Writer) error {
+	store, err := binaries.User()
+	if err != nil || store.Has(version) {
+		return err
+	}
+	fmt.Fprintf(progress, "building etcd %s; this happens once and takes about a minute\n", version)
+	began := time.Now()
+	p := newStatus(progress, 0, func(int) string { return fmt.Sprintf("packages compiled in %.0fs", time.Since(began).Seconds()) })
+	defer p.close()
+	_, err = store.Build(ctx, version, p.skip)
+	return err
 }

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/command"
+	"github.com/stormwatch/stormwatch/harness/internal/config"
 )
 
 func TestDefaultScenariosFollowTheNamedCredentials(t *testing.T) {
@@ -24,7 +24,7 @@ func TestDefaultScenariosFollowTheNamedCredentials(t *testing.T) {
 		"x {alpha} {alpha.cert} {alpha.key}":             {"plain", "tls"},
 		"x {alpha} {beta} {beta.password}":               {"plain"},
 	} {
-		names, err := c.usualFor("--exec "+command.Word(line), "")
+		names, err := c.usualFor(&config.Program{Exec: line}, "")
 		require.NoError(t, err)
 		require.Equal(t, want, names, line)
 	}
@@ -37,6 +37,6 @@ func TestUnfillablePlaceholderIsAUsageError(t *testing.T) {
 }
 
 func TestKubeconfigShellVariableNeedsNoKubernetes(t *testing.T) {
-	require.NoError(t, (&execFlags{Exec: harness.Exec{Command: "x ${kubeconfig} {alpha}"}}).check())
-	require.ErrorContains(t, (&execFlags{Exec: harness.Exec{Command: "x ${kubeconfig} {kubeconfig}"}}).check(), "needs --kubernetes")
+	require.NoError(t, config.Program{Exec: "x ${kubeconfig} {alpha}"}.Check())
+	require.ErrorContains(t, config.Program{Exec: "x ${kubeconfig} {kubeconfig}"}.Check(), "needs --kubernetes")
 }

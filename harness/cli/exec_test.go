@@ -7,40 +7,40 @@ import (
 	"testing"
 	"time"
 
-	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/require"
 
-	"github.com/stormwatch/stormwatch/harness/internal/command"
+	"github.com/stormwatch/stormwatch/harness/internal/config"
+	"github.com/stormwatch/stormwatch/harness/internal/runner"
 	"github.com/stormwatch/stormwatch/harness/schedule"
 	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
-// The name of a program goes to child processes, into schedules and into the commands that are printed.
-func TestTheNameOfAProgramHasAllThatWasSaidOfIt(t *testing.T) {
-	given := execFlags{owns: []string{"leader=/it's/"}, writes: []string{"/app/limit={n}", `/x={"n": {n}}`}}
-	given.Command, given.View, given.Kinds, given.Poll, given.Ready = `python3 "my client.py" alpha={alpha}`, "http://127.0.0.1:{port}/",
-		[]string{"key"}, time.Second, time.Minute
-	given.OneEndpoint, given.Restart = true, true
-	var read execFlags
-	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
-	read.add(flags)
-	require.NoError(t, flags.Parse(command.Words(given.String())))
-	require.Equal(t, given.String(), read.String())
-	require.Equal(t, given.writes, read.writes)
-	require.True(t, read.Restart)
-
+func TestProgramSurvivesScheduleAndBecomesCandidate(t *testing.T) {
+	given := runner.Client{Program: &config.Program{
+		Exec: `python3 "my client.py" alpha={alpha}`, View: "http://127.0.0.1:{port}/", Owns: []string{"leader=/it's/"},
+		Write: []string{"/app/limit={n}", `/x={"n": {n}}`}, Kinds: []string{"key"}, Poll: time.Second, ReadyWithin: time.Minute,
+		OneEndpoint: true, Restart: true,
+	}}
 	line := schedule.Schedule{Run: schedule.Run{Manager: given.String()}, Until: time.Second}
 	parsed, err := schedule.Parse(line.String())
 	require.NoError(t, err)
-	require.Equal(t, given.String(), parsed.Run.Manager)
+	read, err := runner.ParseClient(parsed.Run.Manager)
+	require.NoError(t, err)
+	require.Equal(t, given, read)
 
-	c, err := catalogue().candidate(given.String())
+	c, err := catalogue().candidateFor(read)
 	require.NoError(t, err)
 	require.True(t, c.OneEndpoint)
 	require.Equal(t, "client.py", c.Name)
 	require.Equal(t, "own", c.Workloads[0].Name)
 	require.Equal(t, []string{"/app/limit", "/x"}, c.Workloads[0].Prefixes)
 	require.Equal(t, "/it's/", c.Workloads[1].Things[0].Prefix, "it may own the same beside another workload")
+}
+
+func TestExecOverridesScheduleManager(t *testing.T) {
+	r := call(t.Context(), "try", "manager watching; until 1s", "--exec", "x", "--view", "localhost", "--engine", "virtual")
+	require.Equal(t, exitUsage, r.code)
+	require.Contains(t, r.stderr, "want a URL such as")
 }
 
 func TestWhatIsWrongWithAProgramIsSaidAtOnce(t *testing.T) {

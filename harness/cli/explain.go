@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/runner"
 	"github.com/stormwatch/stormwatch/harness/internal/whole"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/report"
@@ -71,7 +72,7 @@ func (a *explainFlags) scenarios(c Catalogue, names []string) (list []harness.Sc
 	}
 	tasks, err := chosen(c, names)
 	for _, t := range tasks {
-		s, _ := c.scenario(t.Story.Name) // chosen has found it
+		s, _ := c.scenario(t.Scenario.Name) // chosen has found it
 		list = append(list, s)
 	}
 	return list, err
@@ -119,9 +120,9 @@ func (a *explainFlags) run(cmd *cobra.Command, c Catalogue, names []string) erro
 			if err != nil {
 				return err
 			}
-			runs = append(runs, run{row: i, name: s.Name + " with " + name, order: order{
-				Story: story{Name: s.Name}, Engine: virtualName, Manager: name, Workload: m.Workloads[0].Name, Seed: 1,
-				Brief: a.dir != "", Limit: a.limit,
+			runs = append(runs, run{row: i, name: s.Name + " with " + name, Spec: runner.Spec{
+				Scenario: runner.ScenarioRef{Name: s.Name}, Engine: virtualEngine, Client: runner.Client{Name: name},
+				Workload: m.Workloads[0].Name, Seed: 1, Brief: a.dir != "", Limit: a.limit,
 			}})
 		}
 	}
@@ -132,8 +133,8 @@ func (a *explainFlags) run(cmd *cobra.Command, c Catalogue, names []string) erro
 		}
 	}
 	b := batch{
-		worker: worker{catalogue: c}, engines: engines()[:1], json: a.json, records: true,
-		n: func(engine) int { return len(runs) }, run: func(_ engine, i int) run { return runs[i] },
+		worker: runner.Worker{Keys: c.keys}, engines: []runner.Engine{virtualEngine}, json: a.json, records: true,
+		n: func(runner.Engine) int { return len(runs) }, run: func(_ runner.Engine, i int) run { return runs[i] },
 	}
 	results := make([][]*harness.Result, len(scenarios))
 	var missing error

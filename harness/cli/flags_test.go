@@ -29,19 +29,6 @@ func TestLimitsAreReadAsTheyAreWritten(t *testing.T) {
 	}
 }
 
-func TestLimitsAreHeldToBeforeTheCandidatesOwn(t *testing.T) {
-	of := func(name string, limit time.Duration) map[string]time.Duration {
-		return map[string]time.Duration{name: limit}
-	}
-	own := harness.Limits{Any: time.Hour, Of: of("Freeze", time.Minute)}
-	require.Equal(t, own, override(own, harness.Limits{}))
-	require.Equal(t, harness.Limits{Any: time.Second, Of: map[string]time.Duration{}}, override(own, harness.Limits{Any: time.Second}),
-		"a limit for every fault is one for that too which had its own")
-	require.Equal(t, harness.Limits{Any: time.Hour, Of: of("Freeze", time.Second)},
-		override(own, harness.Limits{Of: of("Freeze", time.Second)}))
-	require.Equal(t, of("Freeze", time.Minute), own.Of, "the candidate's own limits were changed")
-}
-
 func TestARangeOfSeedsIsReadOrRefused(t *testing.T) {
 	var s seedRange
 	require.NoError(t, s.Set("7-9"))

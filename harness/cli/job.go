@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/runner"
 	"github.com/stormwatch/stormwatch/harness/internal/shown"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/schedule"
@@ -16,8 +17,9 @@ import (
 // job is the work of one run, try or replay command: every task, with every seed, on every engine.
 type job struct {
 	runFlags // checked, with the manager's usual workload if none is named
-	worker   worker
-	engines  []engine
+	client   runner.Client
+	worker   runner.Worker
+	engines  []runner.Engine
 	tasks    []run // before the flags are applied
 	// fails is a check that is known to fail, to compare the results with. Empty: no comparison.
 	fails string
@@ -30,11 +32,11 @@ type job struct {
 }
 
 // one returns run i of the job on an engine. Runs are numbered seed by seed. In a search the name contains the seed.
-func (j *job) one(e engine, i int) run {
+func (j *job) one(e runner.Engine, i int) run {
 	r := j.tasks[i%len(j.tasks)]
-	r.Engine, r.Manager, r.Workload, r.Seed = e.name, j.manager, j.workload, j.seeds.first+uint64(i/len(j.tasks))
+	r.Engine, r.Client, r.Workload, r.Seed = e, j.client, j.workload, j.seeds.first+uint64(i/len(j.tasks))
 	r.Within, r.Brief, r.Limit = j.within.limits, j.brief, j.limit
-	r.name = r.scenario() + " on " + e.name
+	r.name = r.scenario() + " on " + e.String()
 	if j.search() {
 		r.name += fmt.Sprintf(", seed %d", r.Seed)
 	}
@@ -48,10 +50,10 @@ func (j *job) search() bool { return j.seeds.count() > 1 }
 func (j *job) run(cmd *cobra.Command) error {
 	b := batch{
 		outputs: outputs{reads: j.reads}, worker: j.worker, engines: j.engines, run: j.one,
-		n:    func(engine) int { return len(j.tasks) * j.seeds.count() },
+		n:    func(runner.Engine) int { return len(j.tasks) * j.seeds.count() },
 		json: j.json, keeping: j.keep, records: j.transcript != "",
 	}
-	if isProgram(j.manager) {
+	if j.client.Program != nil {
 		fmt.Fprintln(cmd.ErrOrStderr(), j.expected())
 	}
 	var results []*harness.Result
@@ -70,7 +72,7 @@ func (j *job) run(cmd *cobra.Command) error {
 		results = append(results, r)
 		// A run that the user has interrupted is not judged, but it is not what the search looks for.
 		found = j.search() && (r.Outcome == record.Failed && !r.Known || r.Outcome == record.NotJudged && !b.interrupted(r))
-		return !found && !(r.Usage && isProgram(j.manager)) // it would not start the next time either
+		return !found && !(r.Usage && j.client.Program != nil) // it would not start the next time either
 	}, func(out io.Writer) error {
 		j.print(out, results)
 		summarizeResults(cmd, results, j.search())
@@ -82,7 +84,7 @@ func (j *job) run(cmd *cobra.Command) error {
 		applies := func(r *harness.Result) bool {
 			return r.Outcome != record.NotAsked || slices.ContainsFunc(r.Verdicts, aboutImpact)
 		}
-		if isProgram(j.manager) && len(results) > 0 && !slices.ContainsFunc(results, applies) {
+		if j.client.Program != nil && len(results) > 0 && !slices.ContainsFunc(results, applies) {
 			asked := findingOf(results[0])
 			asked.error = errUsage // the user has chosen only scenarios that cannot apply to the program
 			return asked
@@ -101,12 +103,12 @@ func (j *job) print(out io.Writer, results []*harness.Result) {
 				r.Record.Transcript(record.TranscriptOptions{Updates: full, Exact: full}))
 		}
 	}
-	printTable(out, results, j.search(), isController(j.manager))
-	if client := versionsOf("").Client; client != "" && !isProgram(j.manager) {
+	printTable(out, results, j.search(), j.client.IsController())
+	if client := versionsOf("").Client; client != "" && j.client.Program == nil {
 		fmt.Fprintf(out, "judged with etcd's client %s\n", client) // a service may run another one
 	}
 	if j.usual {
-		fmt.Fprintf(out, "tested the default manager, %s; use --manager or --exec to choose another\n", j.manager)
+		fmt.Fprintf(out, "tested the default manager, %s; use --manager or --exec to choose another\n", j.client)
 	}
 	if j.fails != "" {
 		compare(out, results, j.fails)

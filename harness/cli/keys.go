@@ -9,7 +9,6 @@ import (
 	"io"
 	"maps"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -20,14 +19,13 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/internal/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/config"
+	"github.com/stormwatch/stormwatch/harness/internal/runner"
 	"github.com/stormwatch/stormwatch/internal/text"
 )
 
 // standardInput is the file name that means standard input.
 const standardInput = "-"
-
-// descriptorPath matches the name of an open file descriptor, which a shell passes for <(COMMAND).
-var descriptorPath = regexp.MustCompile(`^/dev/stdin$|^/(dev|proc/\w+)/fd/\d+$`)
 
 // maxKeysFile is the size limit of --keys, in bytes. Its keys fit into etcd's default quota of 2 GB.
 const maxKeysFile = 512 << 20
@@ -35,17 +33,16 @@ const maxKeysFile = 512 << 20
 // keyLoader reads --keys once per command, since it may be a pipe. Children get the keys on their standard input, never in a file.
 type keyLoader struct {
 	command *cobra.Command // nil in a child
-	flag    string         // --keys on this command line
 
 	mu      sync.Mutex
-	loaded  map[string]*savedKeys // by the program's flags
-	encoded []byte                // loaded, for children
-	piped   int                   // how many bytes came from a pipe
+	loaded  *savedKeys // nil before the first load
+	encoded []byte     // loaded, for children
+	piped   int        // how many bytes came from a pipe
 	warning sync.Once
 }
 
 // addTo adds a program's keys to the workload of --write and --owns.
-func (l *keyLoader) addTo(own *harness.Workload, p *execFlags) (*harness.Workload, error) {
+func (l *keyLoader) addTo(own *harness.Workload, p *config.Program) (*harness.Workload, error) {
 	saved, err := l.load(own, p)
 	if err != nil {
 		return nil, err
@@ -66,18 +63,13 @@ func (l *keyLoader) addTo(own *harness.Workload, p *execFlags) (*harness.Workloa
 }
 
 // load returns a program's keys. The first call reads them, and prints a summary.
-func (l *keyLoader) load(own *harness.Workload, p *execFlags) (*savedKeys, error) {
+func (l *keyLoader) load(own *harness.Workload, p *config.Program) (*savedKeys, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if saved := l.loaded[p.String()]; saved != nil {
-		return saved, nil
+	if l.loaded != nil {
+		return l.loaded, nil
 	}
-	file := p.keys
-	if p.resumed && isPipe(file) {
-		if file = l.flag; file == "" {
-			return nil, fmt.Errorf("--keys %s: the keys came from a pipe and were not saved; give --keys again", p.keys)
-		}
-	}
+	file := p.Keys
 	content, err := l.read(file)
 	if err != nil {
 		return nil, err
@@ -91,17 +83,14 @@ func (l *keyLoader) load(own *harness.Workload, p *execFlags) (*savedKeys, error
 	}
 	omitted := saved.omit(own)
 	fmt.Fprintln(l.command.ErrOrStderr(), saved.summary(omitted))
-	if l.loaded == nil {
-		l.loaded = map[string]*savedKeys{}
-	}
-	l.loaded[p.String()], l.encoded = saved, nil
+	l.loaded = saved
 	return saved, nil
 }
 
 // isPipe reports whether a file can be read only once.
 func isPipe(file string) bool {
 	info, err := os.Stat(file)
-	return file == standardInput || descriptorPath.MatchString(file) || err == nil && info.Mode()&os.ModeNamedPipe != 0
+	return file == standardInput || runner.IsDescriptorPath(file) || err == nil && info.Mode()&os.ModeNamedPipe != 0
 }
 
 // read returns the text of a file. The writer of a pipe may be slow or missing, so read reports a long wait, and can be interrupted.
@@ -127,7 +116,7 @@ func (l *keyLoader) read(file string) (string, error) {
 		case <-slow:
 			fmt.Fprintf(l.command.ErrOrStderr(), "--keys %s: waiting for a command to write the keys to this pipe and close it\n", file)
 		case <-l.command.Context().Done():
-			return "", unfinished{errInterrupted}
+			return "", unfinished{runner.ErrInterrupted}
 		}
 	}
 }
@@ -136,7 +125,7 @@ func readKeysFile(file string, from io.Reader) (string, error) {
 	const advice = "pipe the keys in, as in etcdctl get --prefix PREFIX -w json | COMMAND, or name a file"
 	if file != standardInput {
 		opened, err := os.Open(file)
-		if err != nil && descriptorPath.MatchString(file) {
+		if err != nil && runner.IsDescriptorPath(file) {
 			return "", errors.New("this pipe belonged to another command; " + advice)
 		} else if err != nil {
 			return "", errors.Unwrap(err) // without the name
@@ -154,8 +143,8 @@ func readKeysFile(file string, from io.Reader) (string, error) {
 	return content, err
 }
 
-// forChild returns the standard input of a child; nil if there are no keys.
-func (l *keyLoader) forChild() io.Reader {
+// ForChild returns the standard input of a child; nil if there are no keys.
+func (l *keyLoader) ForChild() io.Reader {
 	if l == nil {
 		return nil
 	}
@@ -166,13 +155,13 @@ func (l *keyLoader) forChild() io.Reader {
 	}
 	if l.encoded == nil {
 		var b bytes.Buffer
-		_ = gob.NewEncoder(&b).Encode(l.loaded) // maps of strings always encode
+		_ = gob.NewEncoder(&b).Encode(l.loaded) // strings and numbers always encode
 		l.encoded = b.Bytes()
 	}
 	return bytes.NewReader(l.encoded)
 }
 
-// receiveKeys returns a child's loader, with the keys of [keyLoader.forChild].
+// receiveKeys returns a child's loader, with the keys of [keyLoader.ForChild].
 func receiveKeys(from io.Reader) (*keyLoader, error) {
 	l := &keyLoader{}
 	if err := gob.NewDecoder(from).Decode(&l.loaded); err != nil && !errors.Is(err, io.EOF) {
@@ -181,26 +170,25 @@ func receiveKeys(from io.Reader) (*keyLoader, error) {
 	return l, nil
 }
 
-// fillTime returns how much longer a run may take because it fills its clusters: two seconds per megabyte, and one per thousand keys.
-func (l *keyLoader) fillTime() time.Duration {
+// FillTime returns how much longer a run may take because it fills its clusters: two seconds per megabyte, and one per thousand keys.
+func (l *keyLoader) FillTime() time.Duration {
 	if l == nil {
 		return 0
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	seconds := 0
-	for _, saved := range l.loaded {
-		seconds = max(seconds, 2*(saved.Size>>20)+len(saved.Values)/1000)
+	if l.loaded == nil {
+		return 0
 	}
-	return time.Duration(seconds) * time.Second
+	return time.Duration(2*(l.loaded.Size>>20)+len(l.loaded.Values)/1000) * time.Second
 }
 
 // memoryDir returns a directory in memory, and its free bytes. Only Linux has one.
 var memoryDir = func() (dir string, free uint64) { return "", 0 }
 
-// dataDir returns the directory for the data of an engine's members. People use a pipe to keep secrets off the disk, so then it is in
+// DataDir returns the directory for the data of an engine's members. People use a pipe to keep secrets off the disk, so then it is in
 // memory if there is room. Otherwise it is usual.
-func (l *keyLoader) dataDir(engine, usual string) string {
+func (l *keyLoader) DataDir(engine runner.EngineKind, usual string) string {
 	if l == nil {
 		return usual
 	}
@@ -211,7 +199,7 @@ func (l *keyLoader) dataDir(engine, usual string) string {
 	}
 	const members = 18 // three runs at once, with two clusters each
 	each := 16<<20 + 4*uint64(l.piped)
-	if engine != embeddedName {
+	if engine != runner.Embedded {
 		each += 128 << 20 // an etcd binary allocates two full log files
 	}
 	if dir, free := memoryDir(); free > members*each {

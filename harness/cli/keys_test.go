@@ -15,7 +15,8 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/internal/cluster"
-	"github.com/stormwatch/stormwatch/harness/internal/command"
+	"github.com/stormwatch/stormwatch/harness/internal/config"
+	"github.com/stormwatch/stormwatch/harness/internal/runner"
 	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
@@ -37,16 +38,16 @@ func withInput(ctx context.Context, input io.Reader) (Catalogue, *bytes.Buffer) 
 	cmd.SetIn(input)
 	cmd.SetErr(stderr)
 	c := catalogue()
-	c.typed, c.keys = map[string]string{}, &keyLoader{command: cmd}
+	c.keys = &keyLoader{command: cmd}
 	return c, stderr
 }
 
 // keysOf returns the workload of a program that gets its keys on standard input, and what loading them printed.
-func keysOf(t *testing.T, saved string, p execFlags) (*harness.Workload, string, error) {
+func keysOf(t *testing.T, saved string, p config.Program) (*harness.Workload, string, error) {
 	t.Helper()
 	c, stderr := withInput(t.Context(), strings.NewReader(saved))
-	p.Command, p.keys = "x", standardInput
-	m, err := c.candidate(c.named(&p))
+	p.Exec, p.Keys = "x", standardInput
+	m, err := c.program(&p)
 	if err != nil {
 		return nil, "", err
 	}
@@ -62,7 +63,7 @@ func TestKeysAreReadAsPeopleSaveThem(t *testing.T) {
 		export(`,"more":true,"count":"2"`, entryA) + export(`,"count":"1"`, entryB),
 		strings.Repeat(" ", 17<<20) + plain,
 	} {
-		w, _, err := keysOf(t, saved, execFlags{})
+		w, _, err := keysOf(t, saved, config.Program{})
 		require.NoError(t, err, "%.200s", saved)
 		require.Equal(t, map[string]string{"/a": "1", "/b": "{}"}, w.Keys, "%.200s", saved)
 	}
@@ -88,13 +89,13 @@ func TestBadKeysAreRefusedWithCause(t *testing.T) {
 		{`{"key": "/a", "value": "1"}`, "jq"},
 		{`{"code":3, "message":"etcdserver: key is not provided"}`, "error message"},
 	} {
-		_, _, err := keysOf(t, test[0], execFlags{})
+		_, _, err := keysOf(t, test[0], config.Program{})
 		require.ErrorContains(t, err, test[1], test[0])
 	}
 }
 
 func TestLeasedKeysAreLoaded(t *testing.T) {
-	w, line, err := keysOf(t, export("", entryA, entryB, entryLock), execFlags{})
+	w, line, err := keysOf(t, export("", entryA, entryB, entryLock), config.Program{})
 	require.NoError(t, err)
 	require.Len(t, w.Keys, 3)
 	require.Equal(t, []string{"/a", "/l/ff"}, cluster.Leased(w))
@@ -102,7 +103,8 @@ func TestLeasedKeysAreLoaded(t *testing.T) {
 }
 
 func TestWrittenAndOwnedKeysAreLeftOut(t *testing.T) {
-	w, line, err := keysOf(t, export("", entryA, entryB, entryLock), execFlags{writes: []string{"/a={n}"}, owns: []string{"leader=/l/"}})
+	p := config.Program{Write: []string{"/a={n}"}, Owns: []string{"leader=/l/"}}
+	w, line, err := keysOf(t, export("", entryA, entryB, entryLock), p)
 	require.NoError(t, err)
 	require.Equal(t, `loaded 1 key; left out "/a" (--write sets it), "/l/ff" (another owner's key under --owns)`+"\n", line)
 	require.Equal(t, harness.Facts{{Kind: ownKey, Name: "/a"}: "5"}, w.Facts(map[string]string{"/a": "5", "/b": "{}"}))
@@ -110,35 +112,31 @@ func TestWrittenAndOwnedKeysAreLeftOut(t *testing.T) {
 
 func TestKeysAreReadOnceAndReachChild(t *testing.T) {
 	c, stderr := withInput(t.Context(), nil)
-	p := execFlags{Exec: harness.Exec{Command: "x"}, keys: filepath.Join(t.TempDir(), "keys.json")}
-	require.NoError(t, os.WriteFile(p.keys, []byte(export("", entryA)), 0o600))
-	name := c.named(&p)
-	_, err := c.candidate(name)
-	require.NoError(t, errors.Join(err, os.Remove(p.keys)))
-	_, err = c.candidate(name)
+	p := config.Program{Exec: "x", Keys: filepath.Join(t.TempDir(), "keys.json")}
+	require.NoError(t, os.WriteFile(p.Keys, []byte(export("", entryA)), 0o600))
+	_, err := c.program(&p)
+	require.NoError(t, errors.Join(err, os.Remove(p.Keys)))
+	_, err = c.program(&p)
 	require.NoError(t, err)
 	require.Equal(t, 1, strings.Count(stderr.String(), "loaded"))
 
 	child := catalogue()
-	child.keys, err = receiveKeys(c.keys.forChild())
+	child.keys, err = receiveKeys(c.keys.ForChild())
 	require.NoError(t, err)
-	m, err := order{Manager: name, Typed: c.typed[name]}.candidate(child)
+	m, err := child.program(&p)
 	require.NoError(t, err)
 	require.Equal(t, map[string]string{"/a": "1"}, m.Workloads[0].Keys)
 	require.Equal(t, []string{"/a"}, cluster.Leased(m.Workloads[0]))
 }
 
 func TestResumedProgramNeedsPipeAgain(t *testing.T) {
-	first, _ := withInput(t.Context(), nil)
-	name := first.named(&execFlags{Exec: harness.Exec{Command: "x"}, keys: "/dev/fd/63"})
-	require.Equal(t, []string{"--exec", "x", "--keys", "-"}, command.Words(name))
-
-	c, _ := withInput(t.Context(), strings.NewReader(`{"/a": "1"}`))
-	_, err := c.candidate(name)
+	const saved = "--exec x --keys -"
+	_, err := resumedClient(saved, "")
 	require.ErrorContains(t, err, "give --keys again")
-	c.keys.flag = standardInput
-	_, err = c.candidate(name)
+	client, err := resumedClient(saved, "/dev/fd/63")
 	require.NoError(t, err)
+	require.Equal(t, "/dev/fd/63", client.Program.Keys)
+	require.Equal(t, saved, client.String())
 }
 
 func TestWaitForKeysCanBeInterrupted(t *testing.T) {
@@ -147,20 +145,20 @@ func TestWaitForKeysCanBeInterrupted(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	c, _ := withInput(ctx, silent)
-	_, err := c.candidate(c.named(&execFlags{Exec: harness.Exec{Command: "x"}, keys: standardInput}))
+	_, err := c.program(&config.Program{Exec: "x", Keys: standardInput})
 	require.EqualError(t, err, "interrupted")
 }
 
 func TestPipedKeysStayInMemory(t *testing.T) {
 	c, stderr := withInput(t.Context(), strings.NewReader(`{"/a": "1"}`))
-	require.Equal(t, "disk", c.keys.dataDir(embeddedName, "disk"))
-	_, err := c.candidate(c.named(&execFlags{Exec: harness.Exec{Command: "x"}, keys: standardInput}))
+	require.Equal(t, "disk", c.keys.DataDir(runner.Embedded, "disk"))
+	_, err := c.program(&config.Program{Exec: "x", Keys: standardInput})
 	require.NoError(t, err)
 
 	defer func(real func() (string, uint64)) { memoryDir = real }(memoryDir)
 	memoryDir = func() (string, uint64) { return "memory", 1 << 30 }
-	require.Equal(t, "memory", c.keys.dataDir(embeddedName, "disk"))
+	require.Equal(t, "memory", c.keys.DataDir(runner.Embedded, "disk"))
 	memoryDir = func() (string, uint64) { return "memory", 64 << 20 }
-	require.Equal(t, "disk", c.keys.dataDir(embeddedName, "disk"))
+	require.Equal(t, "disk", c.keys.DataDir(runner.Embedded, "disk"))
 	require.Contains(t, stderr.String(), "no room in /dev/shm")
 }

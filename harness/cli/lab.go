@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -14,9 +13,10 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/internal/command"
+	"github.com/stormwatch/stormwatch/harness/internal/config"
+	"github.com/stormwatch/stormwatch/harness/internal/runner"
 	"github.com/stormwatch/stormwatch/harness/internal/whole"
 	"github.com/stormwatch/stormwatch/harness/lab"
-	"github.com/stormwatch/stormwatch/harness/process"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/text"
 )
@@ -26,15 +26,20 @@ type labFlags struct {
 	clusters          []string
 	members, port     int
 	listen, tokenFile string
-	manager, workload string
-	program           execFlags // a program to start, or a running one that serves its view
-	engine            string    // one of etcdEngines; empty: the etcd of this program
+	workload          string
+	clientFlags       clientFlags // a program without --exec is already running, and serves its view
+	engineFlags       engineFlags // without --engine; by default a lab runs the etcd of this program
 	within            within
 	schedule          string
 	seed              uint64
 	transcript        bool
 	json              string
 	keep              keepFlags
+
+	// client is the client that the session starts; zero: none.
+	client runner.Client
+	// running describes a program that the user starts. It is nil with --exec.
+	running *config.Program
 }
 
 func newLab(c Catalogue) *cobra.Command {
@@ -58,8 +63,8 @@ func newLab(c Catalogue) *cobra.Command {
 	f.IntVar(&a.members, "members", 3, "how many members each cluster has: 1, 3 or 5")
 	f.StringVar(&a.workload, "workload", "",
 		"the workload to run, see list --workloads (default: the client's usual one, or the first)")
-	f.StringVar(&a.manager, "manager", "", "a built-in client to start with the session, see list --managers (default none)")
-	a.program.add(f)
+	f.StringVar(&a.clientFlags.manager, "manager", "", "a built-in client to start with the session, see list --managers (default none)")
+	a.clientFlags.addProgram(cmd)
 	a.within.add(f)
 	f.IntVar(&a.port, "port", lab.DefaultPort,
 		"the port of the API and the page; members use the following ports, ten per cluster")
@@ -72,12 +77,25 @@ func newLab(c Catalogue) *cobra.Command {
 	f.BoolVar(&a.transcript, "transcript", false, "print the timeline at the end")
 	f.StringVar(&a.json, "json", "",
 		"write the outcome to this `file` as one JSON object; - means stdout, and moves the text to stderr")
-	(&engineChoice{value: &a.engine}).add(f)
+	a.engineFlags.addEtcd(f)
 	a.keep.add(f)
 	cmd.MarkFlagsMutuallyExclusive("manager", "view")
-	cmd.MarkFlagsMutuallyExclusive("manager", "exec")
 	return cmd
 }
+
+// chooseClient sets client and running from the flags.
+func (a *labFlags) chooseClient(cmd *cobra.Command) (err error) {
+	a.client, err = a.clientFlags.resolve(cmd)
+	switch p := a.client.Program; {
+	case p == nil:
+		a.running = &config.Program{}
+	case p.Exec == "":
+		a.client, a.running = runner.Client{Name: a.clientFlags.manager}, p
+	}
+	return err
+}
+
+func (a *labFlags) startsClient() bool { return a.client != runner.Client{} }
 
 // options checks the flags and makes the options of a session.
 func (a *labFlags) options(c Catalogue) (lab.Options, error) {
@@ -91,29 +109,31 @@ func (a *labFlags) options(c Catalogue) (lab.Options, error) {
 		return o, fmt.Errorf("--port %d: want a port", a.port)
 	}
 	var err error
-	switch {
-	case a.program.Command != "":
-		a.manager = c.named(&a.program)
-	case a.manager != "" && len(a.program.writes)+len(a.program.owns) > 0:
-		return o, errors.New("--write and --owns cannot be combined with --manager, since built-in clients have their own keys")
-	default:
-		o.View, o.Promises = a.program.View, lab.Promises{Within: a.within.limits, Poll: a.program.Poll, Kinds: a.program.Kinds}
-		if o.Workloads, err = a.program.workloads(o.Workloads, c.keys); err != nil {
+	if p := a.running; p != nil {
+		if a.client.Name != "" && len(p.Write)+len(p.Owns) > 0 {
+			return o, errors.New("--write and --owns cannot be combined with --manager, since built-in clients have their own keys")
+		}
+		o.View, o.Promises = p.View, lab.Promises{Within: a.within.limits, Poll: p.Poll, Kinds: p.Kinds}
+		if o.Workloads, err = programWorkloads(p, o.Workloads, c.keys); err != nil {
 			return o, err
 		}
 	}
-	if a.manager != "" {
-		m, err := c.candidate(a.manager)
+	if a.startsClient() {
+		m, err := c.candidateFor(a.client)
 		if err != nil {
 			return o, err
 		}
-		m.Within = override(m.Within, a.within.limits)
+		m.Within = runner.OverrideLimits(m.Within, a.within.limits)
 		o.Candidate = m
 	}
-	if err := checkURL(a.program.View); err != nil {
+	if err := config.CheckView(o.View); err != nil {
 		return o, err
 	}
-	o.Dir = c.keys.dataDir(cmp.Or(a.engine, embeddedName), o.Dir)
+	kind := runner.Embedded
+	if len(a.engineFlags.etcds) > 0 {
+		kind = runner.Process
+	}
+	o.Dir = c.keys.DataDir(kind, o.Dir)
 	o.Token, err = a.token()
 	return o, err
 }
@@ -145,22 +165,21 @@ func readToken(file string) (string, error) {
 
 // run runs the session and prints the results.
 func (a *labFlags) run(cmd *cobra.Command, c Catalogue) (err error) {
+	if err := a.chooseClient(cmd); err != nil {
+		return err
+	}
 	o, err := a.options(c)
 	if err != nil {
 		return err
 	}
-	if a.engine != "" {
-		on, err := findEngines(a.engine)
-		if err == nil && len(on) > 1 {
-			err = errors.New("--etcd: a lab runs only one version")
+	if on := a.engineFlags.etcds; len(on) > 0 {
+		if len(on) > 1 {
+			return errors.New("--etcd: a lab runs only one version")
 		}
-		if err == nil {
-			err = prepare(cmd, on)
-		}
-		if err != nil {
+		if err := prepare(cmd, on); err != nil {
 			return err
 		}
-		o.Etcd = on[0].make(nil, 0).(process.Engine)
+		o.Etcd = on[0].Etcd()
 	}
 	files := outputs{reads: []string{a.tokenFile}}
 	defer files.end(&err)
@@ -193,8 +212,8 @@ func (a *labFlags) run(cmd *cobra.Command, c Catalogue) (err error) {
 	case err != nil:
 		return unfinished{err}
 	}
-	if a.manager != "" {
-		session.Done.Run.Manager, session.Done.Run.Seed = inSchedule(a.manager), a.seed
+	if a.startsClient() {
+		session.Done.Run.Manager, session.Done.Run.Seed = inSchedule(a.client), a.seed
 	}
 	saved := a.save(cmd, done, session)
 	keeper.keep(session.Result, session.Done.String(), nil)
@@ -226,8 +245,8 @@ func (a *labFlags) print(out, says io.Writer, r lab.Ready, token string) {
 	default:
 		fmt.Fprintf(out, "page %s\n", r.URL)
 	}
-	if a.program.View != "" && a.program.Command == "" {
-		fmt.Fprintf(says, "Waiting for the client at %s to show a view of every cluster.\n", command.Hide(a.program.View))
+	if a.running != nil && a.running.View != "" {
+		fmt.Fprintf(says, "Waiting for the client at %s to show a view of every cluster.\n", command.Hide(a.running.View))
 	}
 	fmt.Fprintln(says, "Ctrl-C ends the session and prints the verdicts.")
 }
@@ -254,7 +273,7 @@ func (a *labFlags) save(cmd *cobra.Command, to *outFile, session lab.Outcome) er
 		return unfinished{fmt.Errorf("save the schedule: %w; here it is:\n%s", err, text)}
 	}
 	again := ""
-	if a.manager == "" {
+	if !a.startsClient() {
 		again = " --manager NAME"
 	}
 	fmt.Fprintf(cmd.ErrOrStderr(), "The schedule is saved in %s; to run it again: %s replay %s%s\n", name, programName(), name, again)

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/runner"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -118,8 +119,8 @@ func (m *matrix) run(cmd *cobra.Command, file string) error {
 		m.cells[i] = make([]*cellOf, len(m.managers))
 	}
 	b := batch{
-		worker: worker{catalogue: m.catalogue}, engines: engines()[:1], run: m.one, inOne: runsInBatch,
-		n:    func(engine) int { return len(m.scenarios) * len(m.managers) },
+		worker: runner.Worker{Keys: m.catalogue.keys}, engines: []runner.Engine{virtualEngine}, run: m.one, inOne: runsInBatch,
+		n:    func(runner.Engine) int { return len(m.scenarios) * len(m.managers) },
 		json: file, keeping: m.keeping, lean: true,
 	}
 	return b.make(cmd, func(at run, r *harness.Result) bool {
@@ -147,12 +148,12 @@ func (m *matrix) run(cmd *cobra.Command, file string) error {
 const runsInBatch = 10
 
 // one returns run i. Runs are numbered scenario by scenario.
-func (m *matrix) one(_ engine, i int) run {
+func (m *matrix) one(_ runner.Engine, i int) run {
 	s, c := m.scenarios[i/len(m.managers)], m.managers[i%len(m.managers)]
 	_, late := c.Late[s.Name]
-	return run{row: i, name: s.Name + " with " + c.Name, words: []string{"run", s.Name}, order: order{
-		Story: story{Name: s.Name}, Engine: virtualName, Manager: c.Name, Workload: cmp.Or(m.workload, c.Workloads[0].Name), Seed: m.seed,
-		Brief: !late && !m.full, Limit: m.limit,
+	return run{row: i, name: s.Name + " with " + c.Name, words: []string{"run", s.Name}, Spec: runner.Spec{
+		Scenario: runner.ScenarioRef{Name: s.Name}, Engine: virtualEngine, Client: runner.Client{Name: c.Name},
+		Workload: cmp.Or(m.workload, c.Workloads[0].Name), Seed: m.seed, Brief: !late && !m.full, Limit: m.limit,
 	}}
 }
 

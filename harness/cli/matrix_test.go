@@ -146,10 +146,10 @@ func TestARunIsBriefUnlessTheMistakeShowsOnlyLate(t *testing.T) {
 	m := filled("freshness", "", "")
 	m.scenarios[0].Name, m.scenarios[1].Name = "early", "late"
 	m.managers[0].Late = map[string]string{"late": "it fails after an hour"}
-	require.True(t, m.one(engine{}, 0).Brief)
-	require.False(t, m.one(engine{}, 1).Brief)
+	require.True(t, m.one(virtualEngine, 0).Brief)
+	require.False(t, m.one(virtualEngine, 1).Brief)
 	m.full = true
-	require.False(t, m.one(engine{}, 0).Brief)
+	require.False(t, m.one(virtualEngine, 0).Brief)
 }
 
 func TestTheCommandThatMakesACellAgainMakesTheSameRun(t *testing.T) {

@@ -64,7 +64,7 @@ func TestAnOrderHasNothingOfAScheduleThatDoesNotChangeTheRun(t *testing.T) {
 	require.NoError(t, err)
 	kept, s, err := readSchedule("replay", scheduleFile(t, "# it hung\nmanager watching\nseed 3\nfails freshness\n"+onAlpha), nil)
 	require.NoError(t, err)
-	require.Equal(t, typed.Story, kept.Story)
+	require.Equal(t, typed.Scenario, kept.Scenario)
 	require.Equal(t, "last-night", kept.scenario())
 	require.Equal(t, schedule.Run{Manager: "watching", Seed: 3, Fails: "freshness"}, s.Run)
 }

@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	"github.com/spf13/cobra"
+
+	"github.com/stormwatch/stormwatch/harness/internal/runner"
 )
 
 func newRun(c Catalogue) *cobra.Command {
@@ -20,9 +22,12 @@ func newRun(c Catalogue) *cobra.Command {
 			"  run --exec './shop --etcd {alpha}' --keys keys.json",
 		ValidArgsFunction: offer(c.offerScenarios()...),
 		RunE: func(cmd *cobra.Command, names []string) error {
-			if len(names) == 0 && isProgram(a.manager) {
-				var err error
-				if names, err = c.usualFor(a.manager, a.workload); err != nil {
+			client, err := a.clientFlags.resolve(cmd)
+			if err != nil {
+				return err
+			}
+			if len(names) == 0 && client.Program != nil {
+				if names, err = c.usualFor(client.Program, a.workload); err != nil {
 					return err
 				}
 			}
@@ -30,7 +35,7 @@ func newRun(c Catalogue) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			j, err := a.job(c, tasks, c.scenarioNames())
+			j, err := a.job(c, client, tasks, c.scenarioNames())
 			if err != nil {
 				return err
 			}
@@ -55,7 +60,7 @@ func chosen(c Catalogue, names []string) ([]run, error) {
 			return nil, err
 		}
 		if !slices.Contains(names[:i], name) {
-			list = append(list, run{order: order{Story: story{Name: name}}, words: []string{"run", name}})
+			list = append(list, run{Spec: runner.Spec{Scenario: runner.ScenarioRef{Name: name}}, words: []string{"run", name}})
 		}
 	}
 	return list, nil

@@ -254,10 +254,10 @@ func TestWhatTheTableNamesCanBeKnown(t *testing.T) {
 
 func TestSkippedChecksAreNotListedForAController(t *testing.T) {
 	skipped := []*harness.Result{{Verdicts: []record.Verdict{{Oracle: "isolation", Outcome: record.NotAsked}}}}
-	for manager, listed := range map[string]bool{"--exec x": true, "--exec x --kubernetes": false} {
+	for _, controller := range []bool{false, true} {
 		var out bytes.Buffer
-		printTable(&out, skipped, false, isController(manager))
-		require.Equal(t, listed, strings.Contains(out.String(), "isolation not checked"), manager)
+		printTable(&out, skipped, false, controller)
+		require.Equal(t, !controller, strings.Contains(out.String(), "isolation not checked"))
 	}
 }
 

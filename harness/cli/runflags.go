@@ -8,21 +8,24 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/stormwatch/stormwatch/harness/internal/runner"
 	"github.com/stormwatch/stormwatch/harness/schedule"
 )
 
 // runFlags are the flags that run and try have in common.
 type runFlags struct {
-	engine, manager, workload string
-	seed                      uint64
-	seeds                     seedRange
-	within                    within
-	brief                     bool
-	limit                     time.Duration
-	json                      string
-	transcript                string
-	keep                      keepFlags
-	known                     string
+	engineFlags engineFlags
+	clientFlags clientFlags
+	workload    string
+	seed        uint64
+	seeds       seedRange
+	within      within
+	brief       bool
+	limit       time.Duration
+	json        string
+	transcript  string
+	keep        keepFlags
+	known       string
 }
 
 // The values of --transcript.
@@ -34,7 +37,7 @@ const (
 // add defines the flags on a command.
 func (a *runFlags) add(c *cobra.Command, catalogue Catalogue) {
 	a.addRun(c, catalogue)
-	addEngine(c, &a.engine, allEngines)
+	a.engineFlags.add(c, runner.AllEngines)
 	f := c.Flags()
 	f.Func("seeds", "search a `range` of seeds, such as 1-100, for the first that does not pass, and stop there", a.seeds.Set)
 	c.MarkFlagsMutuallyExclusive("seed", "seeds")
@@ -50,8 +53,7 @@ func (a *runFlags) add(c *cobra.Command, catalogue Catalogue) {
 // addRun defines the flags that describe a run, regardless of the engine.
 func (a *runFlags) addRun(c *cobra.Command, catalogue Catalogue) {
 	f := c.Flags()
-	addManager(c, &a.manager, catalogue)
-	catalogue.addProgram(c, &a.manager, &a.engine)
+	a.clientFlags.add(c, catalogue)
 	addWorkload(c, &a.workload)
 	f.Uint64Var(&a.seed, "seed", 1, "the seed for all random choices")
 	a.within.add(f)
@@ -59,26 +61,15 @@ func (a *runFlags) addRun(c *cobra.Command, catalogue Catalogue) {
 	addLimit(c, &a.limit)
 }
 
-// keptFor applies a schedule's settings where no flag overrides them.
+// keptFor applies a schedule's workload and seed where no flag overrides them.
 func (a *runFlags) keptFor(c *cobra.Command, r schedule.Run) {
 	given := c.Flags().Changed
-	if r.Manager != "" && !given("manager") && !isProgram(r.Manager) {
-		a.manager = r.Manager
-	}
 	if r.Workload != "" && !given("workload") {
 		a.workload = r.Workload
 	}
 	if r.Seed > 0 && !given("seed") && !given("seeds") {
 		a.seed = r.Seed
 	}
-}
-
-func addManager(c *cobra.Command, name *string, catalogue Catalogue) {
-	usual := ""
-	if len(catalogue.Candidates) > 0 {
-		usual = catalogue.Candidates[0].Name
-	}
-	c.Flags().StringVar(name, "manager", usual, "the built-in client to run, see list --managers")
 }
 
 func addWorkload(c *cobra.Command, name *string) {
@@ -98,15 +89,15 @@ func addLimit(c *cobra.Command, limit *time.Duration) {
 }
 
 // job checks the flags and makes a job. scenarios are the names that a file of known failures may have; nil: any.
-func (a runFlags) job(c Catalogue, tasks []run, scenarios []string) (*job, error) {
+func (a runFlags) job(c Catalogue, client runner.Client, tasks []run, scenarios []string) (*job, error) {
 	if !a.seeds.given {
 		a.seeds = seedRange{first: a.seed, last: a.seed}
 	}
-	engines, err := findEngines(a.engine)
+	engines, err := a.engineFlags.engines(client)
 	if err != nil {
 		return nil, err
 	}
-	m, err := c.candidate(a.manager)
+	m, err := c.candidateFor(client)
 	if err != nil {
 		return nil, err
 	}
@@ -121,5 +112,8 @@ func (a runFlags) job(c Catalogue, tasks []run, scenarios []string) (*job, error
 		return nil, err
 	}
 	a.workload = cmp.Or(a.workload, m.Workloads[0].Name)
-	return &job{runFlags: a, worker: worker{catalogue: c}, engines: engines, tasks: tasks, known: known, reads: []string{a.known}}, nil
+	return &job{
+		runFlags: a, client: client, worker: runner.Worker{Keys: c.keys}, engines: engines,
+		tasks: tasks, known: known, reads: []string{a.known},
+	}, nil
 }

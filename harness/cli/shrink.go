@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/runner"
 	"github.com/stormwatch/stormwatch/harness/schedule"
 	"github.com/stormwatch/stormwatch/harness/schedule/shrink"
 )
@@ -48,11 +49,11 @@ func newShrink(c Catalogue) *cobra.Command {
 			if a.oracle == "" {
 				a.oracle = s.Run.Fails
 			}
-			return a.shrink(cmd, j, s)
+			return a.shrink(cmd, c, j, s)
 		},
 	}
 	a.addRun(cmd, c)
-	addEngine(cmd, &a.engine)
+	a.engineFlags.add(cmd)
 	a.plain.add(cmd.Flags())
 	f := cmd.Flags()
 	f.StringVar(&a.oracle, "oracle", "",
@@ -65,9 +66,9 @@ func newShrink(c Catalogue) *cobra.Command {
 }
 
 // shrink shrinks the schedule of a job and prints what it found, even if the user interrupts it.
-func (a *shrinkFlags) shrink(cmd *cobra.Command, j *job, s schedule.Schedule) (err error) {
+func (a *shrinkFlags) shrink(cmd *cobra.Command, c Catalogue, j *job, s schedule.Schedule) (err error) {
 	if len(j.engines) != 1 {
-		return fmt.Errorf("--engine %s: want one engine", a.engine)
+		return fmt.Errorf("--engine %s: want one engine", &a.engineFlags)
 	}
 	if a.tries < 1 {
 		return fmt.Errorf("--tries %d: want at least 1", a.tries)
@@ -86,9 +87,9 @@ func (a *shrinkFlags) shrink(cmd *cobra.Command, j *job, s schedule.Schedule) (e
 	if err != nil {
 		return err
 	}
-	j.worker = a.plain.worker(cmd.Context(), j.worker.catalogue, j.engines, cmd.ErrOrStderr())
-	e, again := j.engines[0], j.one(j.engines[0], 0).order
-	if e.name != virtualName {
+	j.worker = a.plain.worker(cmd.Context(), c, j.engines, cmd.ErrOrStderr())
+	e, again := j.engines[0], j.one(j.engines[0], 0).Spec
+	if e.Kind != runner.Virtual {
 		fmt.Fprintf(cmd.ErrOrStderr(),
 			"running in real time: up to %d tries, each as long as a run; Ctrl-C stops with the smallest schedule so far\n", a.tries)
 	}
@@ -96,11 +97,11 @@ func (a *shrinkFlags) shrink(cmd *cobra.Command, j *job, s schedule.Schedule) (e
 	defer p.close()
 	try := func(ctx context.Context, s schedule.Schedule) (*harness.Result, error) {
 		o := again
-		o.Story = scheduleStory(s)
-		return j.worker.run(ctx, o), nil
+		o.Scenario = scheduleRef(s)
+		return j.worker.Run(ctx, o), nil
 	}
 	shrinker := shrink.Shrinker{
-		AtOnce: e.atOnce, Limit: a.tries, Try: try,
+		AtOnce: e.AtOnce(), Limit: a.tries, Try: try,
 		Progress: func(now shrink.Progress) {
 			text := sizeOf(now.Best)
 			if now.Cause {
@@ -109,7 +110,7 @@ func (a *shrinkFlags) shrink(cmd *cobra.Command, j *job, s schedule.Schedule) (e
 			p.show(now.Tries, text, now.Smaller)
 		},
 	}
-	exact := e.name == virtualName && j.worker.replays()
+	exact := e.Kind == runner.Virtual && j.worker.Replays()
 	if !exact {
 		shrinker.Confirm = 1 // two runs of a schedule may differ
 	}
@@ -124,8 +125,8 @@ func (a *shrinkFlags) shrink(cmd *cobra.Command, j *job, s schedule.Schedule) (e
 	case found.Result == nil:
 		return unfinished{errors.New("interrupted before the schedule was seen to fail")}
 	}
-	if isProgram(again.Manager) {
-		found.Schedule.Run.Manager = inSchedule(again.Manager) // the name that replay looks up
+	if j.client.Program != nil {
+		found.Schedule.Run.Manager = inSchedule(j.client) // the name that replay looks up
 	}
 	fmt.Fprintf(out, "# %s\n# %s, after %d tries\n", sizeOf(s), sizeOf(found.Schedule), found.Tries)
 	fmt.Fprint(out, found.Schedule)
@@ -157,8 +158,8 @@ func (a *shrinkFlags) shrink(cmd *cobra.Command, j *job, s schedule.Schedule) (e
 const further = 4
 
 // failAgain reruns a schedule and returns the number of failures.
-func failAgain(ctx context.Context, e engine, found shrink.Found, try shrink.Try) (failed int) {
-	sideBySide(ctx, e.atOnce, further, func(ctx context.Context, _ int) bool {
+func failAgain(ctx context.Context, e runner.Engine, found shrink.Found, try shrink.Try) (failed int) {
+	runner.ParallelInOrder(ctx, e.AtOnce(), further, func(ctx context.Context, _ int) bool {
 		r, err := try(ctx, found.Schedule)
 		return err == nil && found.Fails(r)
 	}, func(_ int, fails bool) bool {
@@ -172,20 +173,20 @@ func failAgain(ctx context.Context, e engine, found shrink.Found, try shrink.Try
 
 // write prints the command that runs the schedule again, and the Go test, or writes it into files if the user wants that. It returns the
 // command, and the file of the schedule if there is one.
-func (a *shrinkFlags) write(out io.Writer, o order, found shrink.Found) (again, file string, err error) {
+func (a *shrinkFlags) write(out io.Writer, o runner.Spec, found shrink.Found) (again, file string, err error) {
 	if a.out == "" {
-		again = o.again("try", found.Schedule.Line())
+		again = rerunCommand(o, "try", found.Schedule.Line())
 		fmt.Fprintf(out, "\n%s\n\n%s", again, found.GoTest())
 		return again, "", nil
 	}
 	if file, err = found.Write(a.out); err != nil {
 		return "", "", fmt.Errorf("write the schedule: %w", err)
 	}
-	words := []string{"replay", file, "--engine", o.Engine}
-	if isProgram(o.Manager) { // replay starts a program only if told to
-		words = append(words, managerWords(o.Manager)...)
+	words := []string{"replay", file, "--engine", o.Engine.String()}
+	if o.Client.Program != nil { // replay starts a program only if told to
+		words = append(words, o.Client.Args()...)
 	}
-	again = o.line(words...)
+	again = commandLine(o, words...)
 	fmt.Fprintf(out, "\n%s\n", again)
 	return again, file, nil
 }

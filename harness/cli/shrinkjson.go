@@ -3,6 +3,7 @@ package cli
 import (
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/runner"
 	"github.com/stormwatch/stormwatch/harness/schedule/shrink"
 )
 
@@ -37,9 +38,9 @@ type shrunkCause struct {
 }
 
 // shrunkOf converts a result for JSON. again is the command that runs the schedule, and file is its file, if any.
-func shrunkOf(found shrink.Found, e engine, again, file string) shrunk {
+func shrunkOf(found shrink.Found, e runner.Engine, again, file string) shrunk {
 	s := shrunk{
-		Format: shrunkFormat, Schedule: found.Schedule.String(), Engine: e.name, Manager: found.Result.Manager,
+		Format: shrunkFormat, Schedule: found.Schedule.String(), Engine: e.String(), Manager: found.Result.Manager,
 		Workload: found.Result.Workload,
 		Seed:     found.Result.Seed, Oracle: found.Oracle, Tries: found.Tries, Limited: found.Limited, Again: again, File: file,
 		GoTest:   string(found.GoTest()),

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/runner"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/schedule"
 	"github.com/stormwatch/stormwatch/harness/schedule/draw"
@@ -33,9 +34,12 @@ type soaking struct {
 	unjudged      share
 	plain         plainFlag
 	keeping       keepFlags
+	engineFlags   engineFlags
+	clientFlags   clientFlags
 
-	worker   worker
-	engine   engine
+	worker   runner.Worker
+	engine   runner.Engine
+	client   runner.Client
 	manager  harness.Candidate
 	progress *soakProgress
 	keep     *keeper
@@ -60,9 +64,8 @@ func newSoak(c Catalogue) *cobra.Command {
 	f.Func("seeds", "the `range` of seeds, such as 1-10000; with --for, as many of them as time allows", a.seeds.Set)
 	f.DurationVar(&a.length, "for", 0,
 		"how long to run, including the search for causes, such as 8h; runs in progress are allowed to finish")
-	addEngine(cmd, &a.params.Engine)
-	addManager(cmd, &a.params.Manager, c)
-	c.addProgram(cmd, &a.params.Manager, &a.params.Engine)
+	a.engineFlags.add(cmd)
+	a.clientFlags.add(cmd, c)
 	f.StringVar(&a.params.Workload, "workload", "",
 		"the workload to run with, see list --workloads (default: one of the client's, picked for each schedule)")
 	f.IntVar(&a.workers, "workers", 0, "the number of parallel runs (default: one per processor, or three with the embedded engine)")
@@ -85,13 +88,16 @@ func (a *soaking) run(cmd *cobra.Command, c Catalogue) (err error) {
 	if cmd.Flags().Changed("blind") {
 		fmt.Fprintln(cmd.ErrOrStderr(), "warning: --blind is deprecated and has no effect: every schedule depends only on its seed")
 	}
+	if a.client, err = a.clientFlags.resolve(cmd); err != nil {
+		return err
+	}
 	if err := a.complete(cmd); err != nil {
 		return err
 	}
 	if err := a.find(c); err != nil {
 		return err
 	}
-	if err := prepare(cmd, []engine{a.engine}); err != nil {
+	if err := prepare(cmd, []runner.Engine{a.engine}); err != nil {
 		return err
 	}
 	config := a.config()
@@ -105,7 +111,7 @@ func (a *soaking) run(cmd *cobra.Command, c Catalogue) (err error) {
 		return err
 	}
 	defer a.keep.close(&err)
-	a.worker = a.plain.worker(cmd.Context(), c, []engine{a.engine}, cmd.ErrOrStderr())
+	a.worker = a.plain.worker(cmd.Context(), c, []runner.Engine{a.engine}, cmd.ErrOrStderr())
 	fmt.Fprintf(cmd.ErrOrStderr(), "the results are in %s\n", a.out)
 	a.progress = newSoakProgress(cmd.ErrOrStderr(), a.params)
 	making := ofSoak(soak.Run(cmd.Context(), config))
@@ -129,6 +135,7 @@ func (a *soaking) run(cmd *cobra.Command, c Catalogue) (err error) {
 // complete fills in missing flags. A resumed soak takes them from its original parameters.
 func (a *soaking) complete(cmd *cobra.Command) error {
 	given := cmd.Flags().Changed
+	a.params.Manager = a.client.String()
 	if a.out == "" {
 		a.out = "soak-" + a.params.Manager
 		if !a.params.Shard.Whole() {
@@ -144,7 +151,7 @@ func (a *soaking) complete(cmd *cobra.Command) error {
 		for flag, take := range map[string]func(){
 			"seeds":    func() { a.params.First, a.params.Last = began.First, began.Last },
 			"for":      func() { a.params.For = began.For },
-			"engine":   func() { a.params.Engine = began.Engine },
+			"engine":   func() { a.engineFlags = engineFlags{kind: &began.Engine} },
 			"manager":  func() { a.params.Manager = began.Manager },
 			"workload": func() { a.params.Workload = began.Workload },
 			"shard":    func() { a.params.Shard = began.Shard },
@@ -166,15 +173,20 @@ func (a *soaking) complete(cmd *cobra.Command) error {
 
 // find looks up the soak's engine and manager.
 func (a *soaking) find(c Catalogue) error {
-	on, err := findEngines(a.params.Engine)
+	on, err := a.engineFlags.engines(a.client)
 	if err != nil {
 		return err
 	}
 	if len(on) != 1 {
-		return fmt.Errorf("--engine %s: want one engine", a.params.Engine)
+		return fmt.Errorf("--engine %s: want one engine", &a.engineFlags)
 	}
-	a.engine, a.params.Engine = on[0], on[0].name
-	if a.manager, err = c.candidate(a.params.Manager); err != nil {
+	a.engine, a.params.Engine = on[0], on[0].String()
+	if a.params.Manager != a.client.String() { // the flags do not repeat the original client
+		if a.client, err = resumedClient(a.params.Manager, a.clientFlags.program.Keys); err != nil {
+			return err
+		}
+	}
+	if a.manager, err = c.candidateFor(a.client); err != nil {
 		return err
 	}
 	if a.workers < 0 {
@@ -183,10 +195,22 @@ func (a *soaking) find(c Catalogue) error {
 	return checkWorkload(a.manager, a.params.Workload)
 }
 
+// resumedClient returns the client that soak.json names. If its keys came from a pipe, it reads them from keys instead.
+func resumedClient(saved, keys string) (runner.Client, error) {
+	client, err := runner.ParseClient(saved)
+	if p := client.Program; err == nil && p != nil && isPipe(p.Keys) {
+		if keys == "" {
+			return client, fmt.Errorf("--keys %s: the keys came from a pipe and were not saved; give --keys again", p.Keys)
+		}
+		p.Keys = keys
+	}
+	return client, err
+}
+
 // config makes the configuration of the soak.
 func (a *soaking) config() soak.Config {
 	c := soak.Config{
-		Params: a.params, Dir: a.out, Resume: a.resume, Workers: cmp.Or(a.workers, a.engine.atOnce),
+		Params: a.params, Dir: a.out, Resume: a.resume, Workers: cmp.Or(a.workers, a.engine.AtOnce()),
 		Draw: func(seed uint64) schedule.Schedule { return draw.Schedule(seed, a.space()) }, Run: a.runAndKeep,
 		Begun: func(l soak.Line) { a.progress.resumed(l) }, Done: func(l soak.Line) { a.progress.done(l) },
 		Torn: func(file string) {
@@ -210,7 +234,7 @@ func (a *soaking) config() soak.Config {
 // space is what the schedules are drawn from.
 func (a *soaking) space() draw.Space {
 	all := workloadNames(a.manager)
-	if isProgram(a.params.Manager) {
+	if a.client.Program != nil {
 		all = all[:1] // a program is only known to read one key layout
 	}
 	if a.params.Workload != "" {
@@ -219,10 +243,10 @@ func (a *soaking) space() draw.Space {
 	return draw.Space{Workloads: all, Told: a.manager.Told()}
 }
 
-// order returns the order for a schedule. It matches try's order, so that try replays the run.
-func (a *soaking) order(seed uint64, drawn schedule.Schedule) order {
-	return order{
-		Story: scheduleStory(drawn), Engine: a.engine.name, Manager: a.params.Manager, Seed: seed,
+// spec returns the spec for a schedule. It matches try's spec, so that try replays the run.
+func (a *soaking) spec(seed uint64, drawn schedule.Schedule) runner.Spec {
+	return runner.Spec{
+		Scenario: scheduleRef(drawn), Engine: a.engine, Client: a.client, Seed: seed,
 		Workload: cmp.Or(drawn.Run.Workload, a.manager.Workloads[0].Name), Limit: a.limit,
 	}
 }
@@ -238,9 +262,9 @@ func (a *soaking) runAndKeep(ctx context.Context, seed uint64, drawn schedule.Sc
 
 // make executes one run in a child process.
 func (a *soaking) make(ctx context.Context, seed uint64, drawn schedule.Schedule) *harness.Result {
-	o := a.order(seed, drawn)
-	r := a.worker.run(ctx, o)
-	r.Again = o.again("try", drawn.Line())
+	o := a.spec(seed, drawn)
+	r := a.worker.Run(ctx, o)
+	r.Again = rerunCommand(o, "try", drawn.Line())
 	return r
 }
 

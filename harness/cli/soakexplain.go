@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/runner"
 	"github.com/stormwatch/stormwatch/harness/report"
 	"github.com/stormwatch/stormwatch/harness/schedule"
 	"github.com/stormwatch/stormwatch/harness/schedule/shrink"
@@ -29,7 +30,7 @@ func inevitable(found shrink.Found) *report.Inevitable {
 // explain shrinks a schedule that fails, looks for the cause, and writes both into files.
 func (a *soaking) explain(ctx context.Context, seed uint64, drawn schedule.Schedule, oracle string) soak.Explained {
 	defer a.progress.explaining(ctx, seed, oracle)()
-	workload := a.order(seed, drawn).Workload // shrinking drops the schedule's workload
+	workload := a.spec(seed, drawn).Workload // shrinking drops the schedule's workload
 	shrinker := shrink.Shrinker{
 		AtOnce: 1, // the other workers are still running
 		Try: func(ctx context.Context, smaller schedule.Schedule) (*harness.Result, error) {
@@ -37,7 +38,7 @@ func (a *soaking) explain(ctx context.Context, seed uint64, drawn schedule.Sched
 			return a.make(ctx, seed, smaller), nil
 		},
 	}
-	if a.engine.name != virtualName || !a.worker.replays() {
+	if a.engine.Kind != runner.Virtual || !a.worker.Replays() {
 		shrinker.Confirm = 1 // two runs of a schedule may differ
 	}
 	found, err := shrinker.Shrink(ctx, drawn, oracle)

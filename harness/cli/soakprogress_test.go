@@ -67,7 +67,7 @@ func TestAFailureThatThereWasNoTimeToExplainIsNamed(t *testing.T) {
 	defer p.close()
 	over, cancel := context.WithDeadline(t.Context(), time.Now())
 	defer cancel()
-	(&soaking{progress: p, engine: engines()[0], manager: catalogue().Candidates[0]}).explain(over, 7, schedule.Schedule{}, "freshness")
+	(&soaking{progress: p, engine: virtualEngine, manager: catalogue().Candidates[0]}).explain(over, 7, schedule.Schedule{}, "freshness")
 	require.Equal(t, "seed 7 failed freshness: time ran out before the cause was found; continue with --resume and a longer --for\n",
 		out.String())
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/rank"
 	"github.com/stormwatch/stormwatch/harness/internal/rule"
 	runstate "github.com/stormwatch/stormwatch/harness/internal/run"
+	"github.com/stormwatch/stormwatch/harness/internal/runner"
 	"github.com/stormwatch/stormwatch/harness/internal/table"
 	"github.com/stormwatch/stormwatch/harness/oracle"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -161,7 +162,8 @@ func tableOf(results []*harness.Result, search bool) table.Table {
 // ofSeveralEtcds reports whether rows compare versions of etcd.
 func ofSeveralEtcds(all []*row) bool {
 	return slices.ContainsFunc(all, func(w *row) bool {
-		return len(engineWords(w.first.Engine)) > 2 && w.first.Engine != all[0].first.Engine
+		on, err := runner.ParseEngines(w.first.Engine)
+		return err == nil && on[0].Kind == runner.Process && w.first.Engine != all[0].first.Engine
 	})
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/stormwatch/stormwatch/harness/internal/command"
+	"github.com/stormwatch/stormwatch/harness/internal/runner"
 	"github.com/stormwatch/stormwatch/harness/schedule"
 	"github.com/stormwatch/stormwatch/internal/text"
 )
@@ -25,7 +26,7 @@ func newTry(c Catalogue) *cobra.Command {
 			"faults.\n" +
 			"A schedule may name its client, workload and seed; flags override them.\n" + knownHelp + exitStatus,
 		Example: "  try 'HangDisk(alpha/leader) for 30s'\n  try '5s for 30s HangDisk(alpha/leader); 12s Freeze(beta/m2)' --engine " +
-			embeddedName + "\n  try incident.txt --seeds 1-100",
+			"embedded\n  try incident.txt --seeds 1-100",
 		Args: oneArgument(aSchedule),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			j, _, err := a.scheduleJob(cmd, c, "try", args[0])
@@ -47,25 +48,35 @@ const exitStatus = "Exit status: 0 if every check passed, 1 if one failed, 2 on 
 
 // scheduleJob reads the schedule in a command's argument and returns the job that runs it. Flags override the schedule's settings.
 func (a *runFlags) scheduleJob(cmd *cobra.Command, c Catalogue, name, argument string) (*job, schedule.Schedule, error) {
-	if argument == standardInput && c.keys.flag == standardInput {
+	client, err := a.clientFlags.resolve(cmd)
+	if err != nil {
+		return nil, schedule.Schedule{}, err
+	}
+	if argument == standardInput && client.Program != nil && client.Program.Keys == standardInput {
 		return nil, schedule.Schedule{}, errors.New("the schedule and --keys cannot both come from standard input; use --keys <(COMMAND)")
 	}
 	t, s, err := readSchedule(name, argument, cmd.InOrStdin())
 	if err != nil {
 		return nil, s, err
 	}
-	if flags := cmd.Flags(); isProgram(s.Run.Manager) && !flags.Changed("exec") && !flags.Changed("manager") {
+	saved, _ := runner.ParseClient(s.Run.Manager) // a saved program never runs, so its flags may be invalid
+	flags := cmd.Flags()
+	if saved.Program != nil && !flags.Changed("exec") && !flags.Changed("manager") {
 		// A schedule may come from someone else, so never run its commands without consent.
 		return nil, s, fmt.Errorf("the schedule was made with a program, which runs only if you say so: %s",
 			command.Line(append(program(), t.words...)...)+" "+command.HideFlags(s.Run.Manager))
 	}
+	chosen := flags.Changed("manager") || client.Program != nil
+	if !chosen && saved.Name != "" {
+		client = saved
+	}
 	a.keptFor(cmd, s.Run)
-	j, err := a.job(c, []run{t}, nil)
+	j, err := a.job(c, client, []run{t}, nil)
 	if err != nil {
 		return nil, s, err
 	}
 	j.reads = append(j.reads, argument) // if there is no such file, the argument is the schedule itself
-	j.usual = s.Run.Manager == "" && !cmd.Flags().Changed("manager") && !isProgram(a.manager)
+	j.usual = s.Run.Manager == "" && !chosen
 	return j, s, nil
 }
 
@@ -102,17 +113,15 @@ func readSchedule(verb, argument string, stdin io.Reader) (run, schedule.Schedul
 		return fail(errors.New("the schedule has no step and no until: nothing would happen, so nothing would be judged; " +
 			"want a step such as HangDisk(alpha/leader) for 30s"))
 	}
-	if isProgram(parsed.Run.Manager) {
-		again = strings.Replace(again, parsed.Run.Manager, command.HideFlags(parsed.Run.Manager), 1)
-	}
-	return run{order: order{Story: scheduleStory(parsed)}, as: name, words: []string{verb, again}}, parsed, nil
+	again = strings.Replace(again, parsed.Run.Manager, command.HideFlags(parsed.Run.Manager), 1)
+	return run{Spec: runner.Spec{Scenario: scheduleRef(parsed)}, as: name, words: []string{verb, again}}, parsed, nil
 }
 
-// scheduleStory returns the story for a schedule. It omits everything that does not affect the run, such as comments and the file name, so
+// scheduleRef returns the scenario for a schedule. It omits everything that does not affect the run, such as comments and the file name, so
 // that the schedule replays exactly wherever it comes from.
-func scheduleStory(s schedule.Schedule) story {
+func scheduleRef(s schedule.Schedule) runner.ScenarioRef {
 	s.About, s.Run = nil, schedule.Run{}
-	return story{Name: scheduleName, Schedule: s.String()}
+	return runner.ScenarioRef{Name: scheduleName, Schedule: s.String()}
 }
 
 // isText reports whether an argument is a schedule and not the name of a file.

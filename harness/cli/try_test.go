@@ -41,7 +41,7 @@ func TestTryReadsAFile(t *testing.T) {
 func TestTryReadsTheStandardInput(t *testing.T) {
 	got, _, err := readSchedule("try", "-", strings.NewReader("cluster alpha 3\n"+hang+"\n"))
 	require.NoError(t, err)
-	require.Equal(t, scheduleName, got.Story.Name)
+	require.Equal(t, scheduleName, got.Scenario.Name)
 	require.Equal(t, []string{"try", "cluster alpha 3\n" + hang + "\n"}, got.words, "what was piped in is a part of the command")
 	_, _, err = readSchedule("try", "-", new(bytes.Buffer))
 	require.ErrorContains(t, err, "the schedule has no step")

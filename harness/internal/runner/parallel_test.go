@@ -1,4 +1,4 @@
-package cli
+package runner
 
 import (
 	"context"
@@ -10,13 +10,13 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestSideBySideHandsOnInOrderWhatIsDoneInAnother(t *testing.T) {
+func TestParallelResultsArriveInOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var now, most atomic.Int32
 		var got []int
 		var at []time.Duration
 		began := time.Now()
-		sideBySide(t.Context(), 3, 10, func(_ context.Context, i int) int {
+		ParallelInOrder(t.Context(), 3, 10, func(_ context.Context, i int) int {
 			most.Store(max(most.Load(), now.Add(1)))
 			defer now.Add(-1)
 			time.Sleep(time.Duration(10-i) * time.Second)
@@ -35,7 +35,7 @@ func TestSideBySideHandsOnInOrderWhatIsDoneInAnother(t *testing.T) {
 	})
 }
 
-func TestSideBySideEndsWhatItHasBegunWhenItIsToStop(t *testing.T) {
+func TestParallelStopCancelsRunningCalls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var begun, ended atomic.Int32
 		do := func(ctx context.Context, i int) int {
@@ -48,7 +48,7 @@ func TestSideBySideEndsWhatItHasBegunWhenItIsToStop(t *testing.T) {
 			return -1
 		}
 		var got []int
-		sideBySide(t.Context(), 2, 100, do, func(_, result int) bool {
+		ParallelInOrder(t.Context(), 2, 100, do, func(_, result int) bool {
 			got = append(got, result)
 			return result < 1
 		})
@@ -58,12 +58,12 @@ func TestSideBySideEndsWhatItHasBegunWhenItIsToStop(t *testing.T) {
 	})
 }
 
-func TestSideBySideHandsOnWhatWasInterrupted(t *testing.T) {
+func TestParallelDeliversInterruptedResults(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		var got []int
-		sideBySide(ctx, 2, 100, func(ctx context.Context, i int) int {
+		ParallelInOrder(ctx, 2, 100, func(ctx context.Context, i int) int {
 			<-ctx.Done()
 			return i
 		}, func(_, result int) bool {

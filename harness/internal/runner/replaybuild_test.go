@@ -1,7 +1,6 @@
-package cli
+package runner
 
 import (
-	"bytes"
 	"context"
 	"os"
 	"path/filepath"
@@ -13,12 +12,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness/record"
-	"github.com/stormwatch/stormwatch/harness/replay"
 	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
 // The repository's program, which the tests compile as a replay build.
 const ownMain = module + "/cmd/stormwatch"
+
+const module = "github.com/stormwatch/stormwatch"
 
 func TestAProgramMakesAReplayBuildOfItselfWhoseRunsReplay(t *testing.T) {
 	if os.Getenv("STORMWATCH_REPLAY_BUILD") == "" {
@@ -33,12 +33,12 @@ func TestAProgramMakesAReplayBuildOfItselfWhoseRunsReplay(t *testing.T) {
 	require.Len(t, left, 1, "only the build itself stays")
 	require.Equal(t, filepath.Join(cache, left[0].Name()), binary)
 
-	w := worker{catalogue: catalogue(), binary: binary}
-	require.True(t, w.replays())
-	o := order{Story: story{Name: "leader-killed"}, Engine: virtualName, Manager: "reference", Seed: 7}
+	w := Worker{Binary: binary}
+	require.True(t, w.Replays())
+	o := Spec{Scenario: ScenarioRef{Name: "leader-killed"}, Engine: Engine{Kind: Virtual}, Client: Client{Name: "reference"}, Seed: 7}
 	digests := map[string]bool{}
 	for range 3 {
-		r := w.run(t.Context(), o)
+		r := w.Run(t.Context(), o)
 		require.Equal(t, record.Passed, r.Outcome, r.String())
 		digests[r.Record.Digest()] = true
 	}
@@ -47,12 +47,12 @@ func TestAProgramMakesAReplayBuildOfItselfWhoseRunsReplay(t *testing.T) {
 
 func TestAReplayBuildTakesTheEnvironmentOnlyFromRunsInVirtualTime(t *testing.T) {
 	t.Setenv("HOME", "/home/me")
-	w := worker{binary: "a replay build"}
-	for _, e := range append(engines(), etcdEngines("3.5.21")...) {
+	w := Worker{Binary: "a replay build"}
+	for _, e := range []Engine{{Kind: Virtual}, {Kind: Embedded}, {Kind: Process, Version: "3.5.21"}} {
 		cmd, err := w.command(t.Context(), e, t.TempDir(), nil)
 		require.NoError(t, err)
-		require.Equal(t, e.name != virtualName, slices.Contains(cmd.Env, "HOME=/home/me"), e.name)
-		require.Equal(t, e.name == virtualName, slices.Contains(cmd.Env, "GOMAXPROCS=1"), e.name)
+		require.Equal(t, e.Kind != Virtual, slices.Contains(cmd.Env, "HOME=/home/me"), e)
+		require.Equal(t, e.Kind == Virtual, slices.Contains(cmd.Env, "GOMAXPROCS=1"), e)
 	}
 }
 
@@ -87,16 +87,6 @@ func TestAnInterruptedBuildLeavesNothing(t *testing.T) {
 	}
 }
 
-func TestAReplayBuildThatCannotBeMadeIsAWarningThatSaysWhy(t *testing.T) {
-	if replay.Built() {
-		t.Skip("this is a replay build, which needs no other")
-	}
-	var said bytes.Buffer
-	path := replayBinary(t.Context(), &said)
-	require.Empty(t, path)
-	require.Contains(t, said.String(), "warning: no replay build, so a seed may not replay exactly: a test binary cannot rebuild itself")
-}
-
 func TestAReplayBuildNeedsTheGoCommandAndTheSources(t *testing.T) {
 	slow.Test(t)
 	b := replayBuild{main: ownMain, dir: t.TempDir(), cache: t.TempDir()}
@@ -104,24 +94,13 @@ func TestAReplayBuildNeedsTheGoCommandAndTheSources(t *testing.T) {
 	require.ErrorContains(t, err, "the sources of "+ownMain+" are not available in this directory: go list:")
 	b.main, b.dir = module+"/harness/cli", ""
 	_, err = b.make(t.Context())
-	require.ErrorContains(t, err, "is package cli, want main")
+	require.ErrorContains(t, err, "is package runner, want main")
 	t.Setenv("PATH", t.TempDir())
 	_, err = b.make(t.Context())
 	require.EqualError(t, err, "no Go toolchain is on the PATH")
 	left, err := os.ReadDir(b.cache)
 	require.NoError(t, err)
 	require.Empty(t, left)
-}
-
-func TestAnInterruptedReplayBuildIsNoWarning(t *testing.T) {
-	if replay.Built() {
-		t.Skip("this is a replay build, which needs no other")
-	}
-	ctx, cancel := context.WithCancel(t.Context())
-	cancel()
-	var said bytes.Buffer
-	require.Empty(t, replayBinary(ctx, &said))
-	require.Empty(t, said.String())
 }
 
 func TestOnlyBuildsThatNobodyHasUsedForLongAreRemoved(t *testing.T) {
@@ -134,14 +113,4 @@ func TestOnlyBuildsThatNobodyHasUsedForLongAreRemoved(t *testing.T) {
 	sweepBuilds(cache)
 	require.NoFileExists(t, filepath.Join(cache, "mine-1"))
 	require.FileExists(t, filepath.Join(cache, "mine-2"))
-}
-
-func TestPlainRunsMakeNoReplayBuild(t *testing.T) {
-	var said bytes.Buffer
-	for _, e := range engines() {
-		p := plainFlag{plain: e.name == virtualName}
-		w := p.worker(t.Context(), catalogue(), []engine{e}, &said)
-		require.Empty(t, w.binary)
-		require.Empty(t, said.String(), e.name)
-	}
 }

@@ -1,4 +1,4 @@
-package cli
+package runner
 
 import (
 	"context"
@@ -10,12 +10,9 @@ import (
 	"path/filepath"
 	"runtime"
 	"runtime/debug"
-	"slices"
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/spf13/pflag"
 
 	"github.com/stormwatch/stormwatch/harness/internal/gobuild"
 	"github.com/stormwatch/stormwatch/harness/replay"
@@ -26,48 +23,11 @@ import (
 //
 //	this process ──► go list: the main package ──► overlay ──► go build -overlay ──► USER CACHE/stormwatch/replay/PROGRAM-HASH
 
-// plainFlag is the value of --plain, for commands whose runs should replay exactly.
-type plainFlag struct{ plain bool }
-
-func (p *plainFlag) add(f *pflag.FlagSet) {
-	f.BoolVar(&p.plain, "plain", false,
-		"use this build instead of compiling a replay build; a seed may then not replay exactly")
-}
-
-// worker returns a command's worker. It uses a replay build if possible, unless --plain is set or no engine is virtual. It blocks during
-// the build; cancelling ctx stops the build.
-func (p *plainFlag) worker(ctx context.Context, c Catalogue, engines []engine, progress io.Writer) worker {
-	w := worker{catalogue: c}
-	if p.plain || !slices.ContainsFunc(engines, func(e engine) bool { return e.name == virtualName }) {
-		return w
-	}
-	w.binary = replayBinary(ctx, progress)
-	return w
-}
-
-// replayBinary returns the path of a replay build of this program. It returns "" if this process already is one, or if the build fails. A
-// failure prints a warning, unless ctx has ended, which the command reports itself. The build takes seconds, or minutes the first time,
-// when the Go runtime and everything above it is compiled.
-func replayBinary(ctx context.Context, progress io.Writer) string {
-	if replay.Built() || ctx.Err() != nil {
-		return ""
-	}
-	fmt.Fprintln(progress,
-		"recompiling this program so that a seed replays exactly: minutes the first time, then seconds; --plain skips this")
-	began := time.Now()
-	p := newStatus(progress, 0, func(int) string { return fmt.Sprintf("packages compiled in %.0fs", time.Since(began).Seconds()) })
+// BuildReplay makes a replay build of this program and returns its path. It calls compiled after each package.
+func BuildReplay(ctx context.Context, compiled func()) (string, error) {
 	b := selfBuild()
-	b.compiled = p.skip
-	path, err := b.make(ctx)
-	p.close()
-	switch {
-	case ctx.Err() != nil:
-		return ""
-	case err != nil:
-		fmt.Fprintf(progress, "warning: no replay build, so a seed may not replay exactly: %v\n", err)
-		return ""
-	}
-	return path
+	b.compiled = compiled
+	return b.make(ctx)
 }
 
 // replayBuild describes a program to compile as a replay build.

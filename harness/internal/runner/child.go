@@ -1,4 +1,4 @@
-package cli
+package runner
 
 import (
 	"context"
@@ -27,41 +27,43 @@ type answer struct {
 	Waits  string
 }
 
-// Child carries out runs in a process that [Execute] has started for them; it then ends the process and does not return. In every other
-// process it returns at once. [Main] calls it. A test that calls [Execute] must call it first in TestMain, with the same catalogue:
-//
-//	func TestMain(m *testing.M) {
-//		cli.Child(catalogue)
-//		os.Exit(m.Run())
-//	}
-func Child(c Catalogue) {
-	file := os.Getenv(childOrder)
+// Catalogue looks up the names in a [Spec].
+type Catalogue struct {
+	Candidate func(Client) (harness.Candidate, error)
+	Scenario  func(name string) (harness.Scenario, error)
+}
+
+// Child executes runs in a process that a [Worker] has started; it then ends the process and does not return. In every other process it
+// returns at once. open gets what [Keys.ForChild] sent.
+func Child(open func(keys io.Reader) (Catalogue, error)) {
+	file := os.Getenv(childSpec)
 	if file == "" {
 		return
 	}
 	keepPipe()
-	var orders []order
+	var specs []Spec
+	var c Catalogue
 	text, err := os.ReadFile(file)
 	if err == nil {
-		err = errors.Join(json.Unmarshal(text, &orders), os.Remove(file)) // the removal tells the parent that the run has begun
+		err = errors.Join(json.Unmarshal(text, &specs), os.Remove(file)) // the removal tells the parent that the run has begun
 	}
 	if err == nil {
-		c.keys, err = receiveKeys(os.Stdin)
+		c, err = open(os.Stdin)
 	}
 	if err != nil {
-		fmt.Fprintf(os.Stderr, "%s: %v\n", childOrder, err)
-		os.Exit(exitUsage)
+		fmt.Fprintf(os.Stderr, "%s: %v\n", childSpec, err)
+		os.Exit(2) // a usage error
 	}
 	os.Args = os.Args[:1] // testing.Main would read the command's arguments as its own flags
 	pipe := gob.NewEncoder(os.NewFile(childPipe, "answers"))
 	over := false // a run could not be judged, so the parent has stopped listening
 	var tests []testing.InternalTest
-	for _, o := range orders {
-		tests = append(tests, testing.InternalTest{Name: o.Story.Name, F: func(t *testing.T) {
+	for _, spec := range specs {
+		tests = append(tests, testing.InternalTest{Name: spec.Scenario.Name, F: func(t *testing.T) {
 			if over {
 				return
 			}
-			r := o.carryOut(t, c, func(what string) { _ = pipe.Encode(answer{Waits: what}) }) // without a parent the run soon ends
+			r := spec.execute(t, c, func(what string) { _ = pipe.Encode(answer{Waits: what}) }) // without a parent the run soon ends
 			over = r.Outcome == record.NotJudged
 			if err := pipe.Encode(answer{Result: r}); err != nil {
 				panic(err) // FailNow would look like a manager calling os.Exit
@@ -71,42 +73,42 @@ func Child(c Catalogue) {
 	testing.Main(func(string, string) (bool, error) { return true, nil }, tests, nil, nil)
 }
 
-// carryOut executes an order in this process, in the current directory.
-func (o order) carryOut(t *testing.T, c Catalogue, waits func(what string)) *harness.Result {
-	e, unknown := findEngine(o.Engine)
-	m, err := o.candidate(c)
-	if err := errors.Join(unknown, err); err != nil {
-		return o.without(err)
+// execute makes the run in this process, in the current directory.
+func (s Spec) execute(t *testing.T, c Catalogue, waits func(what string)) *harness.Result {
+	m, err := c.Candidate(s.Client)
+	if err != nil {
+		return s.unrecorded(err)
 	}
+	m.Within = OverrideLimits(m.Within, s.Within)
 	ctx := context.Background()
-	if o.Engine != virtualName {
+	if s.Engine.Kind != Virtual {
 		// Members in real time must be stopped and their directories removed, even if the user interrupts.
 		interruptible, restore := signal.NotifyContext(ctx, syscall.SIGTERM)
 		defer restore()
 		ctx = interruptible
 	}
-	made := e.make(t, o.Seed)
-	if o.Story.Fault != "" {
-		one := bench.Case{Name: o.Story.Name, Fault: o.Story.Fault}
-		return bench.Run(ctx, made, one, m, bench.Options{Seed: o.Seed, Workload: o.Workload, Dir: ".", Set: o.Set})
+	made := s.Engine.create(t, s.Seed)
+	if s.Scenario.Fault != "" {
+		one := bench.Case{Name: s.Scenario.Name, Fault: s.Scenario.Fault}
+		return bench.Run(ctx, made, one, m, bench.Options{Seed: s.Seed, Workload: s.Workload, Dir: ".", Set: s.Set})
 	}
-	s, err := o.Story.scenario(c)
+	scenario, err := s.Scenario.scenario(c)
 	if err != nil {
-		return o.without(err)
+		return s.unrecorded(err)
 	}
-	options := harness.Options{Seed: o.Seed, Workload: o.Workload, Dir: "."}
-	if o.Brief {
+	options := harness.Options{Seed: s.Seed, Workload: s.Workload, Dir: "."}
+	if s.Brief {
 		timing := m.TimingOn(made).Brief()
 		options.Timing = &timing
 	}
-	if o.Engine == virtualName {
-		replay.Prepare(o.Seed)
+	if s.Engine.Kind == Virtual {
+		replay.Prepare(s.Seed)
 	}
-	if isProgram(o.Manager) {
+	if s.Client.Program != nil {
 		options.Log = harnessLog(waits)
 	}
-	r := harness.Execute(ctx, made, s, m, options)
-	if o.Lean {
+	r := harness.Execute(ctx, made, scenario, m, options)
+	if s.Lean {
 		r.Digest, r.Record = r.Record.Digest(), nil
 	}
 	return r

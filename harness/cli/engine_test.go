@@ -3,7 +3,6 @@ package cli
 import (
 	"bytes"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"testing"
 
@@ -57,15 +56,4 @@ func TestVersionsOfEtcdAreComparedSideBySide(t *testing.T) {
 		"hung      FAILED: freshness  passed",
 		"calm      passed             passed",
 	}, "\n"), table)
-}
-
-// In a container, Go counts only the processors that the container may use.
-func TestRunsKeepToTheProcessorsThatGoHas(t *testing.T) {
-	has := runtime.NumCPU() + 1
-	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(has))
-	for name, want := range map[string]int{virtualName: has, embeddedName: embeddedAtOnce * has, processName: has} {
-		e, err := findEngine(name)
-		require.NoError(t, err)
-		require.Equal(t, want, e.atOnce, name)
-	}
 }

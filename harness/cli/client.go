@@ -1,0 +1,63 @@
+package cli
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/config"
+	"github.com/stormwatch/stormwatch/harness/internal/runner"
+)
+
+// clientFlags are the flags that choose the client under test: --manager, and those that describe a program.
+type clientFlags struct {
+	manager      string
+	program      config.Program
+	programFlags []string // the names of the program's flags
+}
+
+// add defines the flags. The default client is the catalogue's first.
+func (f *clientFlags) add(cmd *cobra.Command, c Catalogue) {
+	usual := ""
+	if len(c.Candidates) > 0 {
+		usual = c.Candidates[0].Name
+	}
+	cmd.Flags().StringVar(&f.manager, "manager", usual, "the built-in client to run, see list --managers")
+	f.addProgram(cmd)
+}
+
+// addProgram defines the program's flags on a command that has --manager.
+func (f *clientFlags) addProgram(cmd *cobra.Command) {
+	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
+	f.program.AddFlags(flags)
+	flags.VisitAll(func(flag *pflag.Flag) { f.programFlags = append(f.programFlags, flag.Name) })
+	cmd.Flags().AddFlagSet(flags)
+	cmd.MarkFlagsMutuallyExclusive("manager", "exec")
+}
+
+// resolve returns the client that the parsed flags choose. It is a program if any flag describes one. Each command calls it once.
+func (f *clientFlags) resolve(cmd *cobra.Command) (runner.Client, error) {
+	if slices.ContainsFunc(f.programFlags, cmd.Flags().Changed) {
+		return runner.Client{Program: &f.program}, nil
+	}
+	return runner.ParseClient(f.manager)
+}
+
+// candidateFor returns the candidate for a client. The first call for a program loads its keys.
+func (c Catalogue) candidateFor(client runner.Client) (harness.Candidate, error) {
+	if client.Program != nil {
+		return c.program(client.Program)
+	}
+	return c.candidate(client.Name)
+}
+
+// inSchedule returns the text for a schedule's manager line, or "" if it would span several lines.
+func inSchedule(client runner.Client) string {
+	if text := client.String(); !strings.Contains(text, "\n") {
+		return text
+	}
+	return ""
+}

@@ -1,0 +1,43 @@
+package cli
+
+import (
+	"bytes"
+	"context"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/harness/internal/runner"
+	"github.com/stormwatch/stormwatch/harness/replay"
+)
+
+func TestAReplayBuildThatCannotBeMadeIsAWarningThatSaysWhy(t *testing.T) {
+	if replay.Built() {
+		t.Skip("this is a replay build, which needs no other")
+	}
+	var said bytes.Buffer
+	path := replayBinary(t.Context(), &said)
+	require.Empty(t, path)
+	require.Contains(t, said.String(), "warning: no replay build, so a seed may not replay exactly: a test binary cannot rebuild itself")
+}
+
+func TestAnInterruptedReplayBuildIsNoWarning(t *testing.T) {
+	if replay.Built() {
+		t.Skip("this is a replay build, which needs no other")
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	var said bytes.Buffer
+	require.Empty(t, replayBinary(ctx, &said))
+	require.Empty(t, said.String())
+}
+
+func TestPlainRunsMakeNoReplayBuild(t *testing.T) {
+	var said bytes.Buffer
+	for _, e := range []runner.Engine{{Kind: runner.Virtual}, {Kind: runner.Embedded}} {
+		p := plainFlag{plain: e.Kind == runner.Virtual}
+		w := p.worker(t.Context(), catalogue(), []runner.Engine{e}, &said)
+		require.Empty(t, w.Binary)
+		require.Empty(t, said.String(), e)
+	}
+}
