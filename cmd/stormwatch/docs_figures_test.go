@@ -166,7 +166,7 @@ func documentedFigures(t *testing.T) map[string]figures {
 			"another member @": times(in("docs/mending.md", `cycle\(others\):\s+time.sleep\(@`), time.Second),
 		},
 		"docs/nightly.md": {
-			"with @ in parallel": of("cli/engine", "embeddedAtOnce"),
+			"with @ in parallel": of("internal/runner/engine", "embeddedAtOnce"),
 			"with @ shards":      in("deploy/soak-job.yaml", `completions: @`),
 			"for @ days":         in("deploy/soak-job.yaml", `-mtime \+@`),
 			"user @":             in("deploy/soak-job.yaml", `runAsUser: @`),
