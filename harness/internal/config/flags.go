@@ -49,15 +49,21 @@ func (p Program) Args() []string {
 
 // args returns the flags that give the option its value.
 func (o option) args() (args []string) {
+	if on, ok := o.value.(*bool); ok && *on {
+		return []string{"--" + o.name}
+	}
 	if o.usage == "" {
 		return nil
 	}
-	var values []string
+	for _, value := range o.values() {
+		args = append(args, "--"+o.name, value)
+	}
+	return args
+}
+
+// values returns the option's value as text, with an item for each use of its flag. A zero value and a boolean have none.
+func (o option) values() (values []string) {
 	switch v := o.value.(type) {
-	case *bool:
-		if *v {
-			return []string{"--" + o.name}
-		}
 	case *string:
 		values = []string{*v}
 	case *time.Duration:
@@ -65,18 +71,13 @@ func (o option) args() (args []string) {
 			values = []string{v.String()}
 		}
 	case *[]string:
-		values = *v
+		values = slices.Clone(*v)
 	case *commaList:
 		values = []string{strings.Join(*v, ",")}
 	case *map[string]string:
 		values = pairs(*v).list()
 	}
-	for _, value := range values {
-		if value != "" {
-			args = append(args, "--"+o.name, value)
-		}
-	}
-	return args
+	return slices.DeleteFunc(values, func(value string) bool { return value == "" })
 }
 
 // ParseArgs returns the program that flags describe. It is the inverse of [Program.Args].

@@ -1,0 +1,151 @@
+package config
+
+import (
+	"errors"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"go.yaml.in/yaml/v3"
+)
+
+// decoder stores YAML values in options.
+type decoder struct {
+	size int // of the text so far; an alias counts each time it is used
+}
+
+const quoteHint = "put the value in single quotes"
+
+// decode stores a value in an option. A key without a value is ignored.
+func (d *decoder) decode(o option, n *yaml.Node) (err error) {
+	if isNull(n) {
+		return nil
+	}
+	switch v := o.value.(type) {
+	case *string:
+		*v, err = d.text(o.name, n)
+		*v = strings.TrimRight(*v, "\n") // a block ends with a line break
+	case *bool:
+		if n = target(n); n.Kind != yaml.ScalarNode || n.Decode(v) != nil {
+			return lineError(n.Line, "%s: want true or false", o.name)
+		}
+	case *time.Duration:
+		if *v, err = time.ParseDuration(target(n).Value); err != nil || *v < 0 {
+			return lineError(n.Line, "%s: want a duration, such as 30s", o.name)
+		}
+	case *[]string:
+		*v, err = d.list(o.name, n)
+	case *commaList:
+		*v, err = d.list(o.name, n)
+		*v = strings.FieldsFunc(strings.Join(*v, ","), func(r rune) bool { return r == ',' || r == ' ' })
+	case *map[string]string:
+		*v, err = d.mapping(o.name, n)
+	}
+	return err
+}
+
+// target returns the node that an alias refers to, or else n.
+func target(n *yaml.Node) *yaml.Node {
+	if n.Kind == yaml.AliasNode {
+		return n.Alias
+	}
+	return n
+}
+
+func isNull(n *yaml.Node) bool {
+	return n.Kind == yaml.ScalarNode && n.Tag == "!!null" && n.Anchor == ""
+}
+
+// text returns a scalar as it was typed, even if YAML takes it for a number or a boolean.
+func (d *decoder) text(key string, n *yaml.Node) (string, error) {
+	line := n.Line
+	n = target(n)
+	d.size += len(n.Value) + 1
+	switch {
+	case d.size > maxSize:
+		return "", lineError(line, "%s: the aliases make the file too large: want at most %d MB of text", key, maxSize>>20)
+	case n.Kind == yaml.MappingNode && n.Style&yaml.FlowStyle != 0:
+		return "", lineError(line, "%s: want text, but YAML reads braces as a mapping; %s", key, quoteHint)
+	case n.Kind == yaml.MappingNode:
+		return "", lineError(line, `%s: want text, but YAML reads ": " as a mapping; %s, or begin several lines with |`, key, quoteHint)
+	case n.Kind != yaml.ScalarNode:
+		return "", lineError(line, "%s: want text, not a list; if it begins with [, %s", key, quoteHint)
+	case n.Style&yaml.TaggedStyle != 0 && n.Tag != "!!str", n.Anchor != "" && n.Value == "":
+		return "", lineError(line, "%s: YAML gives a leading ! or & a meaning; %s", key, quoteHint)
+	case strings.ContainsRune(n.Value, 0):
+		return "", lineError(line, "%s: want text without NUL bytes", key)
+	}
+	return n.Value, nil
+}
+
+// list returns the items of a sequence, or a scalar as the only item.
+func (d *decoder) list(key string, n *yaml.Node) (list []string, err error) {
+	items := []*yaml.Node{n}
+	switch target(n).Kind {
+	case yaml.SequenceNode:
+		items = target(n).Content
+	case yaml.MappingNode:
+		return nil, lineError(n.Line, "%s: want a value as for --%[1]s, or a list of them; if it has braces or a colon, %s", key, quoteHint)
+	}
+	for _, item := range items {
+		value, err := d.text(key, item)
+		if err != nil {
+			return nil, err
+		}
+		list = append(list, strings.TrimRight(value, "\n"))
+	}
+	return list, nil
+}
+
+// mapping returns the entries of env or files.
+func (d *decoder) mapping(key string, n *yaml.Node) (map[string]string, error) {
+	if n = target(n); n.Kind != yaml.MappingNode {
+		return nil, lineError(n.Line, "%s: want names and values, one NAME: VALUE on each line", key)
+	}
+	entries, lines := map[string]string{}, map[string]int{}
+	for pair := range slices.Chunk(n.Content, 2) {
+		line := pair[0].Line
+		if n.Style&yaml.FlowStyle != 0 && isNull(pair[1]) && pair[1].Value == "" { // it may be the rest of a secret
+			return nil, lineError(line, "%s: an entry has no value; want NAME: VALUE, and if it has a comma, %s", key, quoteHint)
+		}
+		name, err := d.text(key, pair[0])
+		if err != nil {
+			return nil, err
+		}
+		if name, err = entryNames[key](name); err != nil {
+			return nil, lineError(line, "%s: %w", key, err)
+		}
+		if lines[name] > 0 {
+			return nil, lineError(line, "%s: %s is already on line %d", key, name, lines[name])
+		}
+		lines[name] = line
+		if entries[name], err = d.text(key+": "+name, pair[1]); err != nil {
+			return nil, err
+		}
+	}
+	return entries, nil
+}
+
+// entryNames has a function for each mapping, which checks the name of an entry and returns it in its shortest form.
+var entryNames = map[string]func(string) (string, error){"env": variableName, "files": fileName}
+
+var variable = regexp.MustCompile(`^[\w.-]+$`)
+
+func variableName(name string) (string, error) {
+	if !variable.MatchString(name) {
+		return "", errors.New("want a variable's name of letters, digits and underscores")
+	}
+	return name, nil
+}
+
+func fileName(name string) (string, error) {
+	if !filepath.IsLocal(name) || filepath.Clean(name) == "." || strings.HasSuffix(name, "/") {
+		return "", errors.New("want the name of a file inside {dir}, such as app.conf or conf/app.conf")
+	}
+	if strings.Contains(name, "{dir}") {
+		return "", errors.New("names already start from {dir}; want a name such as app.conf")
+	}
+	return filepath.Clean(name), nil
+}

@@ -1,0 +1,183 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+	"go.yaml.in/yaml/v3"
+
+	"github.com/stormwatch/stormwatch/harness/names"
+	"github.com/stormwatch/stormwatch/internal/text"
+)
+
+// DefaultFile is the file that commands look for in the current folder.
+const DefaultFile = "stormwatch.yaml"
+
+// maxSize is the size limit of a file in bytes, before and after its aliases are expanded.
+const maxSize = 1 << 20
+
+// File is the content of a stormwatch.yaml.
+type File struct {
+	Program Program
+
+	within          []string
+	known, workload string
+	lines           map[string]int // by key
+}
+
+// testOptions returns the keys that describe the program's test. Commands define their flags.
+func (f *File) testOptions() []option {
+	return []option{{name: "within", value: &f.within}, {name: "known", value: &f.known}, {name: "workload", value: &f.workload}}
+}
+
+func (f *File) options() []option { return append(f.Program.options(), f.testOptions()...) }
+
+// Keys returns the keys that a file may have.
+func Keys() (keys []string) {
+	for _, o := range new(File).options() {
+		keys = append(keys, o.name)
+	}
+	return keys
+}
+
+// Read reads a file. An error names the file, the line and the key, and never shows a value, which may be a secret.
+func Read(name string) (*File, error) {
+	content, err := readText(name)
+	if pathError, ok := errors.AsType[*os.PathError](err); ok {
+		err = pathError.Err
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	f := &File{Program: Program{File: name}, lines: map[string]int{}}
+	if dir := filepath.Dir(name); dir != "." {
+		f.Program.Dir = dir
+	}
+	if err := f.decode(content); err != nil {
+		return nil, fmt.Errorf("%s:%w", name, err)
+	}
+	f.known = f.Program.Path(f.known)
+	return f, nil
+}
+
+func readText(name string) (string, error) {
+	info, err := os.Stat(name) // opening a pipe may block
+	switch {
+	case err != nil:
+		return "", err
+	case info.IsDir():
+		return "", fmt.Errorf("it is a folder: want a file, such as %s", filepath.Join(name, DefaultFile))
+	case !info.Mode().IsRegular():
+		return "", errors.New("it is a pipe or a device: want a regular file")
+	}
+	file, err := os.Open(name)
+	if err != nil {
+		return "", err
+	}
+	defer file.Close()
+	return text.ReadLimit(file, maxSize)
+}
+
+// lineError returns an error that begins with a line number.
+func lineError(line int, format string, args ...any) error {
+	return fmt.Errorf("%d: %w", line, fmt.Errorf(format, args...))
+}
+
+// keyWord matches a key that is safe to print. Other text may include a value, as in PASSWORD:hunter2.
+var keyWord = regexp.MustCompile(`^[\w.-]{1,60}$`)
+
+func (f *File) decode(content string) error {
+	const want = "want keys and values, such as exec: ./shop --etcd {alpha}"
+	documents, err := parse(content)
+	switch {
+	case err != nil:
+		return syntaxError(content, err)
+	case len(documents) == 0:
+		return lineError(1, "the file is empty; %s", want)
+	case len(documents) > 1:
+		return lineError(documents[1].Line, "a second document begins here; want one program per file")
+	}
+	root := documents[0].Content[0]
+	if root.Kind != yaml.MappingNode {
+		return lineError(root.Line, "%s, with a space after the colon", want)
+	}
+	options, d := f.options(), &decoder{}
+	for pair := range slices.Chunk(root.Content, 2) {
+		key, line := pair[0].Value, pair[0].Line
+		i := slices.IndexFunc(options, func(o option) bool { return o.name == key })
+		switch {
+		case !keyWord.MatchString(key):
+			return lineError(line, "this is not a key; %s", want)
+		case i < 0:
+			return lineError(line, "%w", names.Unknown("key", key, Keys()))
+		case f.lines[key] > 0:
+			return lineError(line, "%s: the key is already on line %d", key, f.lines[key])
+		}
+		f.lines[key] = line
+		if err := d.decode(options[i], pair[1]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// SetFlags gives the flags that describe the test, such as --within, their values from the file. It skips those that the command lacks,
+// and those that the user gave.
+func (f *File) SetFlags(flags *pflag.FlagSet) error {
+	for _, o := range f.testOptions() {
+		flag := flags.Lookup(o.name)
+		if flag == nil || flag.Changed {
+			continue
+		}
+		for _, value := range o.values() {
+			if err := flag.Value.Set(value); err != nil {
+				return fmt.Errorf("%s:%d: %s: %w", f.Program.File, f.lines[o.name], o.name, err)
+			}
+		}
+	}
+	return nil
+}
+
+// Override returns p with the settings of over whose flags were given. A list replaces the list, and a variable only that variable.
+// Relative paths in over start from the current folder.
+func (p Program) Override(over Program, given func(flag string) bool) (Program, error) {
+	if p.Dir != "" {
+		for _, path := range []*string{&over.Keys, &over.APIServer, &over.CRDs} {
+			if *path == "" || *path == "-" {
+				continue
+			}
+			var err error
+			if *path, err = filepath.Abs(*path); err != nil {
+				return p, err
+			}
+		}
+	}
+	if len(p.Env) > 0 {
+		env := maps.Clone(p.Env)
+		maps.Copy(env, over.Env)
+		over.Env = env
+	}
+	from := over.options()
+	for i, o := range p.options() {
+		if given(o.name) {
+			reflect.ValueOf(o.value).Elem().Set(reflect.ValueOf(from[i].value).Elem())
+		}
+	}
+	return p, nil
+}
+
+// Path returns a path of the description as seen from the current folder. An empty path and "-", for standard input, stay as they are.
+func (p Program) Path(path string) string {
+	if p.Dir == "" || path == "" || path == "-" || filepath.IsAbs(path) {
+		return path
+	}
+	return strings.TrimSuffix(p.Dir, "/") + "/" + path // Join would resolve ".." wrongly if Dir is a symbolic link
+}
