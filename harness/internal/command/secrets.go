@@ -15,12 +15,19 @@ const Hidden = "***"
 var typed = []*regexp.Regexp{
 	// http://NAME:PASSWORD@host and http://TOKEN@host
 	regexp.MustCompile(`://([^/?#\s'"]+)@`),
-	// http://host/view?key=SECRET&sign=SECRET; only the service knows which of them are secrets
-	regexp.MustCompile(`[?&][^=&#\s'"]+=([^&#\s'"]+)`),
+	// http://host/view?key=SECRET&sign=SECRET; only the service knows which of them are secrets, apart from a few common ones
+	regexp.MustCompile(`[?&](?:(?:format|output|pretty|limit|timeout|wait|prefix|recurse|verbose)=|[^=&#\s'"]+=([^&#\s'"]+))`),
+	// mysql -pSECRET, redis-cli -a SECRET, curl -b SECRET and vault login SECRET
+	regexp.MustCompile(`\b(?:mysql|mariadb)\w*` + otherWords + `-p` + word("")),
+	regexp.MustCompile(`\b(?:(?:redis|valkey)-cli` + otherWords + `-a|curl` + otherWords + `(?:-b|--cookie|--oauth2-bearer)|` +
+		`(?:sshpass|mongo(?:sh)?|cqlsh)` + otherWords + `-p)\s+` + word("-")),
+	regexp.MustCompile(`\b(?:vault login|operator unseal)\s+(?:-\S+\s+)*` + word("-")),
 	// -H 'Authorization: Bearer SECRET'
 	regexp.MustCompile(`(?i)(?:authorization|cookie):\s*(?:(?:basic|bearer)\s+)?([^\s'"$][^'"]*)`),
 	// --db-password=SECRET, PASSWORD=SECRET, 'X-Api-Key: SECRET' and {"token": "SECRET"}
 	regexp.MustCompile(`(?i)` + named + `(?:=|:\s+|['"]\s*:\s*)` + word("")),
+	// UNSEAL_KEY_1=SECRET
+	regexp.MustCompile(`(?:^|[\s'"])[A-Z0-9_]*(?:KEY|UNSEAL|TOKEN|SECRET|PASSWORD)(?:_?\d+)?=` + word("/.")),
 	// --db-password SECRET
 	regexp.MustCompile(`(?i)(?:^|[\s'"])-[\w.-]*` + named + `\s+` + word("-")),
 	// -u NAME:PASSWORD, --etcd-user NAME:PASSWORD and ETCDCTL_USER=NAME:PASSWORD, bare and in either kind of quotes
@@ -33,8 +40,11 @@ var typed = []*regexp.Regexp{
 }
 
 const (
+	// otherWords matches the words between a program and one of its options.
+	otherWords = `\s+(?:[^\s;&|]+\s+)*?`
 	// userOption matches an option or a variable that names a user, up to its value.
-	userOption = `(?i)(?:(?:^|[\s'"])-u[=\s]+|(?:^|[\s'"])-[\w.-]*(?:user|username|login)\s+|(?:user|username|login)=)`
+	userOption = `(?i)(?:(?:^|[\s'"])-u[=\s]+|curl` + otherWords + `-[a-z]*u\s*|(?:^|[\s'"])-[\w.-]*` +
+		`(?:user|username|login)\s+|(?:user|username|login)=)`
 	// userName matches the name before a password. Numbers are user and group IDs.
 	userName = `[^\s:'"\d][^\s:'"]*:`
 	// dsnUser matches the name at the start of a data source name without a scheme.
@@ -42,7 +52,7 @@ const (
 )
 
 // named matches the end of the name of a secret.
-const named = `(?:pass|passwd|password|passphrase|pwd|secret|token|creds|credentials?|(?:api|access|secret|auth)[_-]?key|auth)`
+const named = `(?:pass|passwd|password|passphrase|pwd|secret|token|creds|credentials?|(?:api|access|secret|auth|private|unseal)[_-]?key|auth)`
 
 // word matches one shell word, quoted or not, unless it begins with a variable or with a character in others.
 func word(others string) string {
@@ -60,6 +70,9 @@ func found(text string) []span {
 	var all []span
 	for _, one := range typed {
 		for _, at := range one.FindAllStringSubmatchIndex(text, -1) {
+			if at[2] < 0 {
+				continue
+			}
 			secret := text[at[2]:at[3]]
 			if !place.MatchString(secret) && !setting.MatchString(secret) && !strings.HasPrefix(secret, Hidden) {
 				all = append(all, span{at[2], at[3]})
@@ -96,12 +109,17 @@ func HideFlags(line string) string {
 	}
 	words := Words(line)
 	secrets := SecretsOf(words...)
+	for i := 1; i < len(words); i++ {
+		if words[i-1] == "--env" {
+			secrets = secrets.And(SecretsOfSettings(words[i:i+1], nil))
+		}
+	}
 	for i, w := range words {
 		switch {
 		case strings.HasPrefix(w, "--"):
 			continue
-		case i > 0 && words[i-1] == "--ask":
-			w = HideWords(w)
+		case i > 0 && words[i-1] == "--env":
+			w = hideVariable(w)
 		default:
 			w = Hide(w)
 		}
@@ -114,8 +132,9 @@ func HideFlags(line string) string {
 type Secrets struct{ indexes []*index }
 
 // SecretsOf finds the secrets in commands and URLs.
-func SecretsOf(texts ...string) Secrets {
-	var all []string
+func SecretsOf(texts ...string) Secrets { return newSecrets(secretsOf(texts...)) }
+
+func secretsOf(texts ...string) (all []string) {
 	for _, text := range texts {
 		for _, at := range found(text) {
 			secret := strings.NewReplacer(`'\''`, `'`, `'`, "", `"`, "", `\`, "").Replace(text[at[0]:at[1]])
@@ -126,6 +145,10 @@ func SecretsOf(texts ...string) Secrets {
 			}
 		}
 	}
+	return all
+}
+
+func newSecrets(all []string) Secrets {
 	all = slices.DeleteFunc(all, func(secret string) bool { return len(secret) < shortest })
 	return Secrets{[]*index{newIndex(all)}}
 }

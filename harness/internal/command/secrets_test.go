@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"errors"
 	"testing"
 
@@ -54,7 +55,6 @@ func TestOfACommandThatAsksOnlyTheProgramIsShown(t *testing.T) {
 		"TOKEN=hunter2 ./ask":                "TOKEN=*** ***",
 	} {
 		require.Equal(t, shown, HideWords(typed))
-		require.Equal(t, "--exec 'x {alpha}' --ask "+Word(shown), HideFlags("--exec 'x {alpha}' --ask "+Word(typed)))
 	}
 }
 
@@ -71,4 +71,20 @@ func TestSecretsAreHiddenInWhatOthersPrint(t *testing.T) {
 	require.EqualError(t, s.Error(errors.New("no such user: hunter 2")), "no such user: ***")
 	require.NoError(t, s.Error(nil))
 	require.Equal(t, "x", Secrets{}.Hide("x"))
+}
+
+func TestHideFlagsHidesOnlySecrets(t *testing.T) {
+	for typed, shown := range map[string]string{
+		"--ask 'curl -fsS -m 1 http://127.0.0.1:{port}/v?format=json'": "",
+		"--ask 'client -port 80 -a all' --env KEY_PREFIX=/services/":   "",
+		"--env 'PASSWORD={alpha.password}' --env AUTH=false":           "",
+		"--ask 'mysql -h db -phunter2 shop'":                           "--ask 'mysql -h db -p*** shop'",
+		"--ask 'redis-cli -p {port} -a hunter2 ping'":                  "--ask 'redis-cli -p {port} -a *** ping'",
+		"--ask 'curl -su me:hunter2 -b id=hunter3 x'":                  "--ask 'curl -su me:*** -b *** x'",
+		"--exec 'UNSEAL_KEY_1=hunter2 app'":                            "--exec 'UNSEAL_KEY_1=*** app'",
+		"--env 'SECRET_KEY_BASE=a b' --env DB=me:hunter2@db/x":         "--env 'SECRET_KEY_BASE=***' --env 'DB=me:***@db/x'",
+		"--exec 'app hunter2' --env unseal=hunter2":                    "--exec 'app ***' --env 'unseal=***'",
+	} {
+		require.Equal(t, cmp.Or(shown, typed), HideFlags(typed))
+	}
 }
