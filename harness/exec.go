@@ -3,10 +3,7 @@ package harness
 import (
 	"cmp"
 	"errors"
-	"path"
-	"regexp"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/bound"
@@ -23,7 +20,7 @@ import (
 //
 // It is judged by what etcd tells it, or by the views that it prints. See docs/any-program.md.
 type Exec struct {
-	// Name is what it is called in results. Empty: the file that the command runs.
+	// Name is what it is called in results. Empty: the program or script that the command runs.
 	Name string
 	// Command is the shell command that starts it. In Command, Env, Files, View and Ask, {alpha} expands to the comma-separated client URLs
 	// of cluster alpha, and {alpha.hosts} to the same as host:port; {port}, {port2}, {port3} and so on to free ports; {number} to the
@@ -126,24 +123,6 @@ func (c Candidate) makeProgramsDir() (dir string, release func() error, err erro
 	}
 	return MakeDir(program.DirParent())
 }
-
-// nameOf returns the first file name with an extension in a command, such as client.py, or else its first word. Anything before the shell's
-// exec is only setup, and is ignored.
-func nameOf(line string) string {
-	if i := strings.LastIndex(line, "exec "); i >= 0 {
-		line = line[i:]
-	}
-	words := slices.DeleteFunc(strings.Fields(line), func(word string) bool {
-		return word == "exec" || word[0] == '-' || strings.ContainsAny(word, "={|")
-	})
-	if len(words) == 0 {
-		return ""
-	}
-	i := slices.IndexFunc(words, ending.MatchString)
-	return strings.Trim(path.Base(words[max(i, 0)]), `'"`)
-}
-
-var ending = regexp.MustCompile(`\.[a-z]\w*['"]?$`)
 
 // ManagerProcess is a manager's process, as a target for faults. For its methods: go doc harness/internal/managers.Process
 type ManagerProcess = managers.Process

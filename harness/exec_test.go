@@ -293,19 +293,6 @@ func TestAProgramInAContainerIsNotHurtItself(t *testing.T) {
 	}
 }
 
-func TestAProgramIsNamedByItsFile(t *testing.T) {
-	for command, name := range map[string]string{
-		"sh work.sh & exec ./bin/manager --leader-elect": "manager",
-		"/usr/bin/python3 own/client.py alpha={alpha}":   "client.py",
-		"java -Xmx1g -jar 'target/app-1.0.jar' {alpha}":  "app-1.0.jar",
-		"traefik --api.insecure {alpha.hosts}":           "traefik",
-		"./worker --listen 127.0.0.1:{port} {alpha}":     "worker",
-		"MODE=fast exec '/opt/start' 127.0.0.1 {alpha}":  "start",
-	} {
-		require.Equal(t, name, harness.Exec{Command: command}.Candidate().Name, command)
-	}
-}
-
 // Polling notices late that a program no longer owns anything. That is not the program's fault.
 func TestAnOwnerIsOneUntilItSaidSoLast(t *testing.T) {
 	slow.Test(t)

@@ -1,0 +1,89 @@
+package harness
+
+import (
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/stormwatch/stormwatch/harness/internal/command"
+)
+
+var (
+	// shellToken matches a comment, a word with its quotes, or an operator that ends a simple command.
+	shellToken = regexp.MustCompile(`#.*|(?:'[^']*'|"(?:\\.|[^"\\])*"|\$\([^)]*\)|\\(?s:.)|[<>]&|[^\s;&|()])+|[;&|()\n]`)
+	// prefixWord matches shell keywords, and commands that only run another.
+	prefixWord = regexp.MustCompile(`^(?:while|until|do|done|if|then|elif|else|fi|exec|command|env|nohup|setsid|nice|time|timeout|stdbuf|` +
+		`sudo|run)$`)
+	// launcher matches interpreters and the like, which name a program only if no script or image follows.
+	launcher = regexp.MustCompile(`^(?:(?:ba|da|z)?sh|python[\d.]*|node|deno|bun|ruby|perl|php|lua|java|dotnet|go|cargo|uv|poetry|bundle|` +
+		`npx|docker|podman)$`)
+	// valueOption matches the options of launchers whose value is the next word.
+	valueOption = regexp.MustCompile(`^(?:-[CWXepv]|-cp|-classpath|--(?:name|network|net|user|env|volume|require|import)|\d?[<>]+)$`)
+	// setup matches the commands that prepare for a program, or wait for it.
+	setup = regexp.MustCompile(`^(?:cd|export|set|unset|source|\.|:|\[+|test|true|false|for|trap|wait|sleep|exit|echo|printf|cat|tee|sed|` +
+		`grep|mkdir|cp|mv|rm|ln|touch|chmod|umask|ulimit|read)$`)
+	programWord = regexp.MustCompile(`^[\pL_][\pL\d_.+-]*$|^\d+[\pL_-][\w.-]*\.[a-z]+$`)
+	placeholder = regexp.MustCompile(`(?:^|[^$])\{[a-z]`)
+	unquoted    = strings.NewReplacer(`'`, "", `"`, "")
+)
+
+// nameOf returns the name of the program that a shell command starts, such as vault or client.py. Of several simple commands, it prefers
+// the last that is not setup, and among those one with exec, then one with a placeholder.
+func nameOf(line string) (name string) {
+	best := -1
+	for _, words := range simpleCommands(line) {
+		program, rank := programIn(words), 1
+		switch {
+		case program == "":
+			continue
+		case slices.Contains(words, "exec"):
+			rank = 3
+		case setup.MatchString(program):
+			rank = 0
+		case slices.ContainsFunc(words, placeholder.MatchString):
+			rank = 2
+		}
+		if rank > best || rank == best && rank > 0 {
+			name, best = program, rank
+		}
+	}
+	if name == "" && strings.TrimSpace(line) != "" {
+		return "program"
+	}
+	return name
+}
+
+// simpleCommands splits a shell command at its operators, and each part into words.
+func simpleCommands(line string) [][]string {
+	commands := [][]string{nil}
+	for _, token := range shellToken.FindAllString(line, -1) {
+		if last := len(commands) - 1; strings.Contains(";&|()\n", token) || token[0] == '#' {
+			commands = append(commands, nil)
+		} else {
+			commands[last] = append(commands[last], token)
+		}
+	}
+	return commands
+}
+
+// programIn returns the program that a simple command runs, or "" if it has none.
+func programIn(words []string) (program string) {
+	for i, word := range words {
+		before := words[max(i-1, 0)]
+		word = unquoted.Replace(word)
+		base, _, _ := strings.Cut(path.Base(word), ":") // without an image's tag
+		switch {
+		case strings.HasSuffix(program, "sh") && before[0] == '-' && strings.HasSuffix(before, "c"):
+			return nameOf(strings.Trim(words[i], `'"`))
+		case before == "-c", i > 0 && valueOption.MatchString(before):
+		case strings.ContainsAny(word, "=<>"), strings.HasPrefix(word, "-"), strings.Contains(word, command.Hidden):
+		case prefixWord.MatchString(base):
+		case launcher.MatchString(base):
+			program = base
+		case programWord.MatchString(base), program == "" && setup.MatchString(word):
+			return base
+		}
+	}
+	return program
+}
