@@ -10,6 +10,8 @@ var (
 	secretName = regexp.MustCompile(`(?i)password|passwd|passphrase|secret|token|unseal|credential|(?:keys?|pass)(?:[\W_\d]|$)|` +
 		`(?:^|[\W_])(?:pwd|pw|pin|creds|auth|salt)(?:[\W_\d]|$)`)
 	aboutSecret = regexp.MustCompile(`(?i)(?:file|path|dir|sock|prefix|ttl|timeout|url|type|method|mode|name|user|size|length|^pwd)$`)
+	// keyPath matches a variable that names a key's file, or a key in etcd. A secret in base64 may begin with a slash too.
+	keyPath = regexp.MustCompile(`^(?i:\w*keys?)=\.?/[a-z0-9_./-]*$`)
 
 	// assignment matches a setting in HCL, TOML, INI, YAML or JSON, and element one in XML. The groups are the name and the value.
 	assignment = regexp.MustCompile(`([\w.-]+)["']?[ \t]*[=:][ \t]*("(?:\\.|[^"\\\n])*"|'[^'\n]*'|[^\s"'{\[|>][^\s"']*)`)
@@ -21,7 +23,7 @@ var (
 
 // isSecret reports whether a setting holds a secret.
 func isSecret(name, value string) bool {
-	return secretName.MatchString(name) && !aboutSecret.MatchString(name) &&
+	return secretName.MatchString(name) && !aboutSecret.MatchString(name) && !keyPath.MatchString(name+"="+value) &&
 		value != "" && !place.MatchString(value) && !setting.MatchString(value)
 }
 

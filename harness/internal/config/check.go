@@ -49,7 +49,7 @@ func (p Program) Check() error {
 
 // Placeholders returns the part of the description that determines the program's placeholders.
 func (p Program) Placeholders() program.Exec {
-	return program.Exec{Command: p.Exec, View: p.View, Ask: p.Ask, Kubernetes: p.Kubernetes}
+	return program.Exec{Command: p.Exec, View: p.View, Ask: p.Ask, Env: p.Env, Files: p.Files, Kubernetes: p.Kubernetes}
 }
 
 // portPlace matches the placeholder for a free port.

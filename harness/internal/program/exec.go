@@ -5,7 +5,6 @@ import (
 	"maps"
 	"net"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -80,25 +79,17 @@ func (e Exec) Check() error {
 	return e.checkCredentials()
 }
 
-// spacedEquals matches the equals sign of a setting in HCL, TOML or INI.
-var spacedEquals = regexp.MustCompile(`[ \t]*=[ \t]*`)
-
-// Secrets returns the secrets that the user typed into the description.
+// Secrets returns the secrets that the user typed into the description, and those in the environment.
 func (e Exec) Secrets() command.Secrets {
 	var texts []string
 	for _, text := range e.commands() {
 		texts = append(texts, *text)
 	}
+	env := os.Environ() // the program inherits it
 	for name, value := range e.Env {
-		if strings.HasSuffix(strings.ToUpper(name), "_KEY") && !strings.HasPrefix(value, "/") { // not a file, or a key in etcd
-			name = "secret"
-		}
-		texts = append(texts, value, name+"="+command.Word(value))
+		env = append(env, name+"="+value)
 	}
-	for _, content := range e.Files {
-		texts = slices.AppendSeq(texts, strings.Lines(spacedEquals.ReplaceAllString(content, "=")))
-	}
-	return command.SecretsOf(texts...)
+	return command.SecretsOf(texts...).And(command.SecretsOfSettings(env, e.Files))
 }
 
 // Programs get ports below the ephemeral range, so that the kernel does not hand one out before its program listens on it. Each process
