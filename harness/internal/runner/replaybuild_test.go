@@ -94,7 +94,7 @@ func TestAReplayBuildNeedsTheGoCommandAndTheSources(t *testing.T) {
 	require.ErrorContains(t, err, "the sources of "+ownMain+" are not available in this directory: go list:")
 	b.main, b.dir = module+"/harness/cli", ""
 	_, err = b.make(t.Context())
-	require.ErrorContains(t, err, "is package runner, want main")
+	require.ErrorContains(t, err, "is package cli, want main")
 	t.Setenv("PATH", t.TempDir())
 	_, err = b.make(t.Context())
 	require.EqualError(t, err, "no Go toolchain is on the PATH")
