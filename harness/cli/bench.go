@@ -127,6 +127,7 @@ func (b *benchmark) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
+	warnOfPlaceholders(cmd, client)
 	runs := map[runner.Engine][]run{}
 	for row, s := range list {
 		for i := range s.runs {

@@ -36,6 +36,9 @@ func (j *job) one(e runner.Engine, i int) run {
 	r := j.tasks[i%len(j.tasks)]
 	r.Engine, r.Client, r.Workload, r.Seed = e, j.client, j.workload, j.seeds.first+uint64(i/len(j.tasks))
 	r.Within, r.Brief, r.Limit = j.within.limits, j.brief, j.limit
+	if e.Kind != runner.Virtual {
+		r.Logs = j.logs
+	}
 	r.name = r.scenario() + " on " + e.String()
 	if j.search() {
 		r.name += fmt.Sprintf(", seed %d", r.Seed)
@@ -47,7 +50,10 @@ func (j *job) one(e runner.Engine, i int) run {
 func (j *job) search() bool { return j.seeds.count() > 1 }
 
 // run executes the job's runs and prints the results.
-func (j *job) run(cmd *cobra.Command) error {
+func (j *job) run(cmd *cobra.Command) (err error) {
+	if j.logs, err = makeLogsDir(j.logs, j.engines); err != nil {
+		return err
+	}
 	b := batch{
 		outputs: outputs{reads: j.reads}, worker: j.worker, engines: j.engines, run: j.one,
 		n:    func(runner.Engine) int { return len(j.tasks) * j.seeds.count() },
@@ -109,6 +115,9 @@ func (j *job) print(out io.Writer, results []*harness.Result) {
 	}
 	if j.usual {
 		fmt.Fprintf(out, "tested the default manager, %s; use --manager or --exec to choose another\n", j.client)
+	}
+	if j.logs != "" {
+		fmt.Fprintf(out, "the logs are in %s, in a folder for each run\n", j.logs)
 	}
 	if j.fails != "" {
 		compare(out, results, j.fails)

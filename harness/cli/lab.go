@@ -86,6 +86,7 @@ func newLab(c Catalogue) *cobra.Command {
 // chooseClient sets client and running from the flags.
 func (a *labFlags) chooseClient(cmd *cobra.Command) (err error) {
 	a.client, err = a.clientFlags.resolve(cmd)
+	warnOfPlaceholders(cmd, a.client, a.clusters...)
 	switch p := a.client.Program; {
 	case p == nil:
 		a.running = &config.Program{}

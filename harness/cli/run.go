@@ -39,6 +39,7 @@ func newRun(c Catalogue) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			warnOfPlaceholders(cmd, client, c.clustersOf(tasks)...)
 			return j.run(cmd)
 		},
 	}

@@ -26,6 +26,7 @@ type runFlags struct {
 	transcript  string
 	keep        keepFlags
 	known       string
+	logs        string
 }
 
 // The values of --transcript.
@@ -44,6 +45,8 @@ func (a *runFlags) add(c *cobra.Command, catalogue Catalogue) {
 	f.StringVar(&a.json, "json", "",
 		"write the results to this `file`, one JSON object per line; - means stdout, and moves the table to stderr")
 	a.keep.add(f)
+	f.StringVar(&a.logs, "logs", "",
+		"keep the complete output of the program and the etcd members in this `directory`, in a folder for each run in real time")
 	f.StringVar(&a.known, "known", "", "a `file` of known failures; only new failures then cause exit status 1")
 	f.StringVar(&a.transcript, "transcript", "",
 		"print the timeline of each run; --transcript="+transcriptFull+" adds every update, and times in nanoseconds")

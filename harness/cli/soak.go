@@ -97,6 +97,7 @@ func (a *soaking) run(cmd *cobra.Command, c Catalogue) (err error) {
 	if err := a.find(c); err != nil {
 		return err
 	}
+	warnOfPlaceholders(cmd, a.client, a.manager.Told()...)
 	if err := prepare(cmd, []runner.Engine{a.engine}); err != nil {
 		return err
 	}

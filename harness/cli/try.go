@@ -75,6 +75,7 @@ func (a *runFlags) scheduleJob(cmd *cobra.Command, c Catalogue, name, argument s
 	if err != nil {
 		return nil, s, err
 	}
+	warnOfPlaceholders(cmd, client, c.clustersOf(j.tasks)...)
 	j.reads = append(j.reads, argument) // if there is no such file, the argument is the schedule itself
 	j.usual = s.Run.Manager == "" && !chosen
 	return j, s, nil

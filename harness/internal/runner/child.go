@@ -96,7 +96,7 @@ func (s Spec) execute(t *testing.T, c Catalogue, waits func(what string)) *harne
 	if err != nil {
 		return s.unrecorded(err)
 	}
-	options := harness.Options{Seed: s.Seed, Workload: s.Workload, Dir: "."}
+	options := harness.Options{Seed: s.Seed, Workload: s.Workload, Dir: ".", Logs: s.Logs}
 	if s.Brief {
 		timing := m.TimingOn(made).Brief()
 		options.Timing = &timing

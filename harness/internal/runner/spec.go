@@ -27,6 +27,8 @@ type Spec struct {
 	Brief bool `json:",omitempty"`
 	// Lean leaves the record out of the result.
 	Lean bool `json:",omitempty"`
+	// Logs is [harness.Options.Logs], as an absolute path.
+	Logs string `json:",omitempty"`
 	// Limit is how long each run may take by the wall clock; then its process is killed. Zero: see [ScenarioRef.limit].
 	Limit time.Duration `json:"-"`
 	// Set overrides an interval for a measurement. It may be nil.

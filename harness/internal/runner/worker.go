@@ -26,6 +26,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/program"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/replay"
 )
@@ -196,6 +197,9 @@ func (w Worker) child(ctx context.Context, specs []Spec, notify func(what string
 		results = append(results, a.Result)
 	}
 	ended := cmd.Wait()
+	if p := specs[0].Client.Program; ended != nil && p != nil && p.Placeholders().NeedsDir() {
+		sweepProgramDirs()
+	}
 	switch {
 	case decoding == nil:
 		return results, nil
@@ -210,6 +214,13 @@ func (w Worker) child(ctx context.Context, specs []Spec, notify func(what string
 		}
 	}
 	return results, childError(ended, said.String())
+}
+
+// sweepProgramDirs removes each {dir} that a killed child has left. Making a directory next to them does that.
+func sweepProgramDirs() {
+	if _, release, err := harness.MakeDir(program.DirParent()); err == nil {
+		_ = release() // the next run sweeps up any leftovers
+	}
 }
 
 // writeSpecs writes the file for a child. It makes each program's directory absolute, since the child works in another one.
