@@ -73,6 +73,7 @@ func programIn(words []string) (program string) {
 		before := words[max(i-1, 0)]
 		word = unquoted.Replace(word)
 		base, _, _ := strings.Cut(path.Base(word), ":") // without an image's tag
+		base = base[strings.LastIndexByte(base, ' ')+1:]
 		switch {
 		case strings.HasSuffix(program, "sh") && before[0] == '-' && strings.HasSuffix(before, "c"):
 			return nameOf(strings.Trim(words[i], `'"`))

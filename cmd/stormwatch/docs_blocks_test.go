@@ -61,7 +61,8 @@ func blocks(t *testing.T, document string) []block {
 		case isFence && open == nil:
 			language, about, _ := strings.Cut(fence, " ")
 			open = &block{document: document, line: i + 1, language: language, about: about}
-			require.Contains(t, []string{"sh", "text", "go", "python", "js", "json"}, language, "%s: a block must say what it is", open)
+			languages := []string{"sh", "text", "go", "python", "js", "json", "yaml"}
+			require.Contains(t, languages, language, "%s: a block must say what it is", open)
 		case isFence:
 			list = append(list, *open)
 			open = nil

@@ -58,6 +58,7 @@ func documentedFigures(t *testing.T) map[string]figures {
 	preset := func(field string) any { return in("manager/config.go", `&c.`+field+`, @`) }
 
 	return map[string]figures{
+		"docs/stormwatch-yaml.md": {"at most @ MB": of("internal/config/file", "maxSize").(int) >> 20},
 		"README.md": {
 			"The built-in etcd is @;": version.Version,
 			"Go @ or later":           goVersion,

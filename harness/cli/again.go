@@ -16,8 +16,28 @@ import (
 
 // rerunCommand returns the command that repeats a run. words select what to run, such as "run" and "leader-moved".
 func rerunCommand(s runner.Spec, words ...string) string {
-	rest := []string{"--workload", s.Workload, "--seed", strconv.FormatUint(s.Seed, 10)}
-	return commandLine(s, slices.Concat(words, s.Engine.Args(), s.Client.Args(), rest)...)
+	engine, workload := s.Engine.Args(), []string{"--workload", s.Workload}
+	if s.Client.HasFile() && s.Engine.Kind == runner.Embedded {
+		engine = nil
+	}
+	if s.Client.Implied.Workload {
+		workload = nil
+	}
+	seed := []string{"--seed", strconv.FormatUint(s.Seed, 10)}
+	return commandLine(s, slices.Concat(words, engine, clientArgs(s.Client, words), workload, seed)...)
+}
+
+// clientArgs returns the flags that select a client after these words, in the current folder.
+func clientArgs(client runner.Client, words []string) []string {
+	args := client.Args()
+	switch {
+	case slices.Index(words, "replay") == 0: // it never looks for a file
+	case client.Implied.File:
+		return args[2:] // without --file and its value
+	case client.Program != nil && !client.HasFile() && hasDefaultFile():
+		return append(args, "--file", "")
+	}
+	return args
 }
 
 // commandLine returns a command line for this program, adding the remaining flags that affect the run.
@@ -26,8 +46,10 @@ func commandLine(s runner.Spec, words ...string) string {
 	if s.Brief {
 		words = append(words, "--brief")
 	}
-	limits := within{s.Within}
-	return command.Line(append(words, limits.again()...)...)
+	if limits := (within{s.Within}); !s.Client.Implied.Within {
+		words = append(words, limits.again()...)
+	}
+	return command.Line(words...)
 }
 
 // programName returns the name that the command uses for itself in its messages.

@@ -135,7 +135,8 @@ func (b *benchmark) run(cmd *cobra.Command) error {
 		}
 	}
 	all := batch{
-		worker: runner.Worker{Keys: b.catalogue.keys}, engines: b.on, inOne: batchInVirtualTime, json: b.json, counted: len(list),
+		outputs: outputs{reads: []string{b.clientFlags.file}},
+		worker:  runner.Worker{Keys: b.catalogue.keys}, engines: b.on, inOne: batchInVirtualTime, json: b.json, counted: len(list),
 		n: func(e runner.Engine) int { return len(runs[e]) }, run: func(e runner.Engine, i int) run { return runs[e][i] },
 	}
 	picture, err := all.picture(b.plot)

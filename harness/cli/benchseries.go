@@ -65,7 +65,7 @@ func (b *benchmark) series(chosen runner.Client) ([]*series, error) {
 			for _, m := range managers {
 				client := cmp.Or(chosen, runner.Client{Name: m.Name})
 				row := series{engine: e, client: client, runs: cmp.Or(b.runs, runsInRealTime), Series: bench.Series{
-					Case: one, Engine: e.String(), Manager: client.String(), Workload: cmp.Or(b.workload, m.Workloads[0].Name),
+					Case: one, Engine: e.String(), Manager: m.Name, Workload: cmp.Or(b.workload, m.Workloads[0].Name),
 				}}
 				if b.runs == 0 && e.Kind == runner.Virtual {
 					row.runs = runsInVirtualTime

@@ -12,9 +12,10 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/runner"
 )
 
-// clientFlags are the flags that choose the client under test: --manager, and those that describe a program.
+// clientFlags are the flags that choose the client under test: --manager, --file, and those that describe a program.
 type clientFlags struct {
 	manager      string
+	file         string
 	program      config.Program
 	programFlags []string // the names of the program's flags
 }
@@ -35,12 +36,20 @@ func (f *clientFlags) addProgram(cmd *cobra.Command) {
 	f.program.AddFlags(flags)
 	flags.VisitAll(func(flag *pflag.Flag) { f.programFlags = append(f.programFlags, flag.Name) })
 	cmd.Flags().AddFlagSet(flags)
+	f.addFile(cmd)
 	cmd.MarkFlagsMutuallyExclusive("manager", "exec")
 }
 
-// resolve returns the client that the parsed flags choose. It is a program if any flag describes one. Each command calls it once.
+// resolve returns the client that the parsed flags and the file choose. It is a program if either describes one. Each command calls it
+// once, before it uses --within, --known or --workload, which the file may set.
 func (f *clientFlags) resolve(cmd *cobra.Command) (runner.Client, error) {
-	if slices.ContainsFunc(f.programFlags, cmd.Flags().Changed) {
+	file, err := f.readFile(cmd)
+	switch byFlags := slices.ContainsFunc(f.programFlags, cmd.Flags().Changed); {
+	case err != nil:
+		return runner.Client{}, err
+	case file != nil && (byFlags || file.HasProgram()):
+		return f.fileClient(cmd, file)
+	case byFlags:
 		return runner.Client{Program: &f.program}, nil
 	}
 	return runner.ParseClient(f.manager)

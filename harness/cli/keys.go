@@ -69,7 +69,7 @@ func (l *keyLoader) load(own *harness.Workload, p *config.Program) (*savedKeys, 
 	if l.loaded != nil {
 		return l.loaded, nil
 	}
-	file := p.Keys
+	file := p.Path(p.Keys)
 	content, err := l.read(file)
 	if err != nil {
 		return nil, err

@@ -182,7 +182,7 @@ func (a *labFlags) run(cmd *cobra.Command, c Catalogue) (err error) {
 		}
 		o.Etcd = on[0].Etcd()
 	}
-	files := outputs{reads: []string{a.tokenFile}}
+	files := outputs{reads: []string{a.tokenFile, a.clientFlags.file}}
 	defer files.end(&err)
 	var done *outFile
 	if a.schedule != "" { // detect an unwritable file before the session, not after it
@@ -276,6 +276,8 @@ func (a *labFlags) save(cmd *cobra.Command, to *outFile, session lab.Outcome) er
 	again := ""
 	if !a.startsClient() {
 		again = " --manager NAME"
+	} else if a.client.HasFile() {
+		again = " " + a.client.String()
 	}
 	fmt.Fprintf(cmd.ErrOrStderr(), "The schedule is saved in %s; to run it again: %s replay %s%s\n", name, programName(), name, again)
 	return nil

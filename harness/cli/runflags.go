@@ -117,6 +117,6 @@ func (a runFlags) job(c Catalogue, client runner.Client, tasks []run, scenarios 
 	a.workload = cmp.Or(a.workload, m.Workloads[0].Name)
 	return &job{
 		runFlags: a, client: client, worker: runner.Worker{Keys: c.keys}, engines: engines,
-		tasks: tasks, known: known, reads: []string{a.known},
+		tasks: tasks, known: known, reads: []string{a.known, a.clientFlags.file},
 	}, nil
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -76,7 +77,7 @@ func newSoak(c Catalogue) *cobra.Command {
 		"stop at the first failure; for a client with a known bug, at the first failure of the check that should catch it")
 	addLimit(cmd, &a.limit)
 	a.unjudged.add(f)
-	f.StringVar(&a.out, "out", "", "a `directory` for the results (default: soak-MANAGER, plus the shard)")
+	f.StringVar(&a.out, "out", "", "a `directory` for the results (default: soak- and the client's name, plus the shard)")
 	f.BoolVar(&a.resume, "resume", false, "continue the soak in the directory; you need not repeat its original flags")
 	a.keeping.add(f)
 	a.plain.add(f)
@@ -106,7 +107,7 @@ func (a *soaking) run(cmd *cobra.Command, c Catalogue) (err error) {
 		return ofSoak(err)
 	}
 	a.keeping.more = a.resume
-	files := outputs{reads: soak.Files(a.out)}
+	files := outputs{reads: append(soak.Files(a.out), a.clientFlags.file)}
 	defer files.end(&err)
 	if a.keep, err = a.keeping.open(&files); err != nil {
 		return err
@@ -133,12 +134,17 @@ func (a *soaking) run(cmd *cobra.Command, c Catalogue) (err error) {
 	return errors.Join(interruptedSoak(cmd.Context(), a.params, summary), making, judged)
 }
 
+var notInFolderNames = regexp.MustCompile(`[^\pL\d._-]+`)
+
 // complete fills in missing flags. A resumed soak takes them from its original parameters.
 func (a *soaking) complete(cmd *cobra.Command) error {
 	given := cmd.Flags().Changed
 	a.params.Manager = a.client.String()
+	if a.client.HasFile() {
+		a.params.Digest = a.client.Program.Digest()
+	}
 	if a.out == "" {
-		a.out = "soak-" + a.params.Manager
+		a.out = "soak-" + notInFolderNames.ReplaceAllString(a.client.Title(), "-")
 		if !a.params.Shard.Whole() {
 			a.out += fmt.Sprintf("-%d-of-%d", a.params.Shard.Index, a.params.Shard.Of)
 		}
@@ -153,13 +159,15 @@ func (a *soaking) complete(cmd *cobra.Command) error {
 			"seeds":    func() { a.params.First, a.params.Last = began.First, began.Last },
 			"for":      func() { a.params.For = began.For },
 			"engine":   func() { a.engineFlags = engineFlags{kind: &began.Engine} },
-			"manager":  func() { a.params.Manager = began.Manager },
-			"workload": func() { a.params.Workload = began.Workload },
+			"workload": func() { a.params.Workload = cmp.Or(a.params.Workload, began.Workload) }, // the file may set it
 			"shard":    func() { a.params.Shard = began.Shard },
 		} {
 			if !given(flag) {
 				take()
 			}
+		}
+		if !given("manager") && !given("exec") && !a.client.HasFile() || a.client.Matches(began.Manager) {
+			a.params.Manager = began.Manager
 		}
 		return nil
 	}
@@ -182,13 +190,16 @@ func (a *soaking) find(c Catalogue) error {
 		return fmt.Errorf("--engine %s: want one engine", &a.engineFlags)
 	}
 	a.engine, a.params.Engine = on[0], on[0].String()
-	if a.params.Manager != a.client.String() { // the flags do not repeat the original client
+	if !a.client.Matches(a.params.Manager) { // the flags do not repeat the original client
 		if a.client, err = resumedClient(a.params.Manager, a.clientFlags.program.Keys); err != nil {
 			return err
 		}
 	}
 	if a.manager, err = c.candidateFor(a.client); err != nil {
 		return err
+	}
+	if a.client.Program != nil {
+		a.params.Program = a.manager.Name
 	}
 	if a.workers < 0 {
 		return fmt.Errorf("--workers %d: want a positive number", a.workers)
@@ -199,6 +210,9 @@ func (a *soaking) find(c Catalogue) error {
 // resumedClient returns the client that soak.json names. If its keys came from a pipe, it reads them from keys instead.
 func resumedClient(saved, keys string) (runner.Client, error) {
 	client, err := runner.ParseClient(saved)
+	if client.HasFile() {
+		return client, fmt.Errorf("the soak was started with a program from a file, which runs only if you say so: add %s", saved)
+	}
 	if p := client.Program; err == nil && p != nil && isPipe(p.Keys) {
 		if keys == "" {
 			return client, fmt.Errorf("--keys %s: the keys came from a pipe and were not saved; give --keys again", p.Keys)
@@ -280,13 +294,17 @@ func ofSoak(err error) error {
 
 // interruptedSoak returns an error if the soak was interrupted before it finished.
 func interruptedSoak(ctx context.Context, p soak.Params, s *soak.Summary) error {
+	resume := "--resume"
+	if p.Digest != "" {
+		resume += " " + p.Manager
+	}
 	switch total := p.Seeds(); {
 	case ctx.Err() == nil:
 		return nil
 	case p.For > 0:
-		return unfinished{fmt.Errorf("interrupted after %d runs; continue with --resume", s.Schedules)}
+		return unfinished{fmt.Errorf("interrupted after %d runs; continue with %s", s.Schedules, resume)}
 	case s.Schedules < total:
-		return unfinished{fmt.Errorf("interrupted after %d of %d runs; continue with --resume", s.Schedules, total)}
+		return unfinished{fmt.Errorf("interrupted after %d of %d runs; continue with %s", s.Schedules, total, resume)}
 	}
 	return nil
 }

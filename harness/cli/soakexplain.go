@@ -49,6 +49,9 @@ func (a *soaking) explain(ctx context.Context, seed uint64, drawn schedule.Sched
 	case err != nil:
 		return soak.Explained{Problem: err.Error()}
 	}
+	if a.client.Program != nil {
+		found.Schedule.Run.Manager = inSchedule(a.client) // its name could be that of a built-in client
+	}
 	a.keep.keep(found.Result, found.Schedule.String(), inevitable(found))
 	e := soak.Explained{Kind: found.Cause.Kind, Text: found.Cause.Text}
 	file, err := found.Write(filepath.Join(a.out, failuresDir))

@@ -61,7 +61,7 @@ func (a *runFlags) scheduleJob(cmd *cobra.Command, c Catalogue, name, argument s
 	}
 	saved, _ := runner.ParseClient(s.Run.Manager) // a saved program never runs, so its flags may be invalid
 	flags := cmd.Flags()
-	if saved.Program != nil && !flags.Changed("exec") && !flags.Changed("manager") {
+	if saved.Program != nil && !flags.Changed("exec") && !flags.Changed("manager") && !client.HasFile() {
 		// A schedule may come from someone else, so never run its commands without consent.
 		return nil, s, fmt.Errorf("the schedule was made with a program, which runs only if you say so: %s",
 			command.Line(append(program(), t.words...)...)+" "+command.HideFlags(s.Run.Manager))

@@ -1,6 +1,7 @@
 package soak
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -47,7 +48,7 @@ func Merge(dirs ...string) (s *Summary, notes []string, err error) {
 		}
 	}
 	s = t.summary()
-	s.Manager, s.Engine = all[0].Manager, all[0].Engine
+	s.Manager, s.Engine = cmp.Or(all[0].Program, all[0].Manager), all[0].Engine
 	s.Speed.Elapsed, s.Speed.PerSecond = speed.Elapsed, speed.PerSecond
 	return s, append(notes, missing(all, s.Schedules)...), nil
 }

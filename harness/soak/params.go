@@ -27,6 +27,10 @@ type Params struct {
 	Manager  string `json:"manager"`
 	Workload string `json:"workload,omitempty"`
 	Shard    Shard  `json:"shard"`
+	// Program is the name of the program that Manager describes with flags; empty for a built-in manager.
+	Program string `json:"program,omitempty"`
+	// Digest identifies a program that a file describes, wherever that file is. It does not depend on the program's secrets.
+	Digest string `json:"digest,omitempty"`
 }
 
 // Length is a duration whose text is like 1h30m.
@@ -96,6 +100,9 @@ func (p Params) differences(other Params) (list []string) {
 		workload := p.Workload
 		if workload == "" {
 			workload = "drawn"
+		}
+		if p.Digest != "" {
+			p.Manager = fmt.Sprintf("%s (digest %s)", p.Program, p.Digest)
 		}
 		return [][2]string{
 			{"seeds", fmt.Sprintf("%d-%d", p.First, p.Last)},

@@ -52,7 +52,8 @@ const (
 )
 
 // named matches the end of the name of a secret.
-const named = `(?:pass|passwd|password|passphrase|pwd|secret|token|creds|credentials?|(?:api|access|secret|auth|private|unseal)[_-]?key|auth)`
+const named = `(?:pass|passwd|password|passphrase|pwd|secret|token|creds|credentials?|` +
+	`(?:api|access|secret|auth|private|unseal)[_-]?key|auth)`
 
 // word matches one shell word, quoted or not, unless it begins with a variable or with a character in others.
 func word(others string) string {
@@ -126,6 +127,15 @@ func HideFlags(line string) string {
 		words[i] = Word(secrets.Hide(w))
 	}
 	return strings.Join(words, " ")
+}
+
+// HideArgs returns flags as a line, quoted and without their secrets.
+func HideArgs(args []string) string {
+	words := make([]string, len(args))
+	for i, arg := range args {
+		words[i] = Word(arg)
+	}
+	return HideFlags(strings.Join(words, " "))
 }
 
 // Secrets are hidden in other programs' output, also where they are escaped or in base64. The zero value hides nothing.

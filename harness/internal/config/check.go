@@ -7,6 +7,7 @@ import (
 	"path"
 	"regexp"
 	"strings"
+	"unicode"
 
 	"github.com/stormwatch/stormwatch/harness/internal/command"
 	"github.com/stormwatch/stormwatch/harness/internal/program"
@@ -14,7 +15,17 @@ import (
 
 // Check returns an error for a setting that is missing or invalid, or that contradicts another.
 func (p Program) Check() error {
+	err := p.check()
+	if err != nil && p.File != "" {
+		return fmt.Errorf("%s: %w", p.File, err)
+	}
+	return err
+}
+
+func (p Program) check() error {
 	switch {
+	case strings.TrimSpace(p.Exec) == "" && p.File != "":
+		return errors.New("the key exec is missing; want the command that starts your program, such as exec: ./shop --etcd {alpha}")
 	case strings.TrimSpace(p.Exec) == "":
 		return errors.New("--exec: want the command that starts your program, such as 'python3 client.py alpha={alpha}'; use lab for " +
 			"a program that is already running")
@@ -28,13 +39,12 @@ func (p Program) Check() error {
 		return errors.New("--keys does not work with --kubernetes: create objects as docs/kubernetes.md#give-it-work shows")
 	case p.ReadyWithin < 0, p.StopWithin < 0, p.Poll < 0:
 		return errors.New("--ready-within, --stop-within and --poll must not be negative")
-	case strings.Contains(p.Exec+p.View+p.Ask+strings.Join(pairs(p.Env).list(), " "), command.Hidden):
-		args := p.Args()
-		for i, arg := range args {
-			args[i] = command.Word(arg)
-		}
-		return fmt.Errorf("%s: %s hides a secret or a word that was not saved; type it again",
-			command.HideFlags(strings.Join(args, " ")), command.Hidden)
+	case strings.ContainsFunc(p.Name, unicode.IsControl):
+		return errors.New("--name: want one line of text")
+	case p.File == "" && strings.Contains(p.Exec+p.View+p.Ask+strings.Join(pairs(p.Env).list(), " "), command.Hidden):
+		return hiddenError(p.Args())
+	case strings.Contains(strings.Join(p.Overrides, " "), command.Hidden):
+		return hiddenError(p.Overrides)
 	}
 	for _, object := range p.AnyReplica {
 		if _, err := path.Match(object, ""); err != nil || !strings.Contains(object, " ") {
@@ -45,6 +55,11 @@ func (p Program) Check() error {
 		return err
 	}
 	return CheckView(p.View)
+}
+
+// hiddenError returns the error for flags that were pasted with a secret still hidden.
+func hiddenError(args []string) error {
+	return fmt.Errorf("%s: %s hides a secret or a word that was not saved; type it again", command.HideArgs(args), command.Hidden)
 }
 
 // Placeholders returns the part of the description that determines the program's placeholders.

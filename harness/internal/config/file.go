@@ -129,6 +129,11 @@ func (f *File) decode(content string) error {
 	return nil
 }
 
+// HasProgram reports whether the file has a key that describes a program, and not only its test.
+func (f *File) HasProgram() bool {
+	return slices.ContainsFunc(f.Program.options(), func(o option) bool { return f.lines[o.name] > 0 })
+}
+
 // SetFlags gives the flags that describe the test, such as --within, their values from the file. It skips those that the command lacks,
 // and those that the user gave.
 func (f *File) SetFlags(flags *pflag.FlagSet) error {
@@ -149,6 +154,13 @@ func (f *File) SetFlags(flags *pflag.FlagSet) error {
 // Override returns p with the settings of over whose flags were given. A list replaces the list, and a variable only that variable.
 // Relative paths in over start from the current folder.
 func (p Program) Override(over Program, given func(flag string) bool) (Program, error) {
+	for _, o := range over.options() {
+		if args := o.args(); given(o.name) && len(args) > 0 {
+			p.Overrides = append(p.Overrides, args...)
+		} else if given(o.name) {
+			p.Overrides = append(p.Overrides, o.zeroArg())
+		}
+	}
 	if p.Dir != "" {
 		for _, path := range []*string{&over.Keys, &over.APIServer, &over.CRDs} {
 			if *path == "" || *path == "-" {

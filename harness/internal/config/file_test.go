@@ -116,6 +116,7 @@ func TestFlagsOverrideTheFile(t *testing.T) {
 	require.Equal(t, Program{
 		Exec: "app", Env: map[string]string{"A": "1", "B": "3"}, Owns: []string{"b=/b"}, Keys: keys, CRDs: "crds",
 		Dir: filepath.Dir(name), File: name,
+		Overrides: strings.Fields("--keys k.json --owns b=/b --restart=false --env B=3"),
 	}, p)
 }
 
@@ -130,4 +131,9 @@ func TestManualListsEveryKey(t *testing.T) {
 		}
 	}
 	require.Equal(t, slices.Sorted(slices.Values(Keys())), slices.Sorted(slices.Values(listed)))
+
+	example := strings.Split(string(page), "```")[1]
+	f, err := read(t, strings.TrimPrefix(example, "yaml"))
+	require.NoError(t, err)
+	require.NoError(t, f.Program.Check())
 }

@@ -61,6 +61,17 @@ func (o option) args() (args []string) {
 	return args
 }
 
+// zeroArg returns the flag that clears the option.
+func (o option) zeroArg() string {
+	switch o.value.(type) {
+	case *bool:
+		return "--" + o.name + "=false"
+	case *time.Duration:
+		return "--" + o.name + "=0"
+	}
+	return "--" + o.name + "="
+}
+
 // values returns the option's value as text, with an item for each use of its flag. A zero value and a boolean have none.
 func (o option) values() (values []string) {
 	switch v := o.value.(type) {

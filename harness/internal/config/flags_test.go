@@ -8,7 +8,8 @@ import (
 )
 
 var everyFlag = []string{
-	"--exec", "app {alpha}", "--keys", "keys.json", "--view", "http://127.0.0.1:{port}", "--ask", "curl x", "--owns", "a=/a", "--owns", "b=/b",
+	"--exec", "app {alpha}", "--keys", "keys.json", "--view", "http://127.0.0.1:{port}", "--ask", "curl x",
+	"--owns", "a=/a", "--owns", "b=/b",
 	"--write", "/k={n},1", "--kinds", "a,b", "--poll", "1s", "--one-endpoint", "--ready-within", "1m0s", "--stop-within", "3s", "--restart",
 	"--kubernetes", "--kube-apiserver", "bin/api", "--crds", "crds", "--any-replica", "Pod a/*", "--name", "app",
 	"--env", "A=1,2=3", "--env", "B=",

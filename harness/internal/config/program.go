@@ -3,7 +3,13 @@
 // A setting is a field of [Program] and a row of its options. The flag, the key of the file and [Program.Args] all come from that row.
 package config
 
-import "time"
+import (
+	"crypto/sha256"
+	"fmt"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/internal/command"
+)
 
 // Program describes a program under test, as the user typed it. It includes secrets, so it must not be printed or saved as it is.
 type Program struct {
@@ -31,6 +37,18 @@ type Program struct {
 	Dir string `json:"dir,omitempty"`
 	// File is the YAML file that the description came from. Empty: it came from flags.
 	File string `json:"file,omitempty"`
+	// Overrides are the flags that were applied to the file's settings.
+	Overrides []string `json:"-"`
+}
+
+// Digest returns a short hash of the settings. It leaves out secrets, since a weak one could be guessed from its hash.
+func (p Program) Digest() string {
+	hash, secrets := sha256.New(), command.SecretsOfSettings(pairs(p.Env).list(), p.Files)
+	fmt.Fprintf(hash, "%q", command.HideArgs(p.Args()))
+	for _, file := range pairs(p.Files).list() {
+		fmt.Fprintf(hash, "%q", secrets.Hide(file))
+	}
+	return fmt.Sprintf("%.6x", hash.Sum(nil))
 }
 
 // option defines a setting: a flag, and the key with the same name.
@@ -57,7 +75,8 @@ func (p *Program) options() []option {
 		{"view", &p.View, "the `URL` where the program serves its view as JSON (default: the view that it prints, if any; otherwise " +
 			"Stormwatch checks what etcd tells it)"},
 		{"ask", &p.Ask, "a `command` that sends the program a request, repeatedly; it may print a view"},
-		{"owns", &p.Owns, "a `lock` or leadership that the program can hold, and its key prefix, such as leader=/election/; may be repeated"},
+		{"owns", &p.Owns, "a `lock` or leadership that the program can hold, and its key prefix, such as leader=/election/; " +
+			"may be repeated"},
 		{"write", &p.Write, "a `key` to write to the clusters and its value, such as '/app/limit={n}', where {n} changes; may be repeated"},
 		{"kinds", (*commaList)(&p.Kinds), "the kinds of facts in the program's view (default: all of the workload's), or none"},
 		{"poll", &p.Poll, "how often the program polls, if it does not watch; without a view, only needed for intervals over 10s"},

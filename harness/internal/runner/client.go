@@ -2,8 +2,10 @@ package runner
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 
+	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/internal/command"
 	"github.com/stormwatch/stormwatch/harness/internal/config"
 )
@@ -14,10 +16,18 @@ type Client struct {
 	Name string `json:",omitempty"`
 	// Program includes secrets. It is nil for a built-in candidate.
 	Program *config.Program `json:",omitempty"`
+	Implied Implied         `json:"-"`
 }
 
-// ParseClient parses the text of [Client.String]. If a program's flags are invalid, it returns the error and the flags up to there.
+// Implied says which flags a rerun command can omit, because a program's file or the defaults supply their values.
+type Implied struct{ File, Within, Workload bool }
+
+// ParseClient parses the text of [Client.String]. If a program's flags are invalid, it returns the error and the flags up to there. It does
+// not read a file that the text names.
 func ParseClient(text string) (Client, error) {
+	if words := command.Words(text); len(words) > 1 && words[0] == "--file" && words[1] != "" {
+		return Client{Program: &config.Program{File: words[1], Overrides: words[2:]}}, nil
+	}
 	if !strings.HasPrefix(text, "--exec ") {
 		return Client{Name: text}, nil
 	}
@@ -25,21 +35,42 @@ func ParseClient(text string) (Client, error) {
 	return Client{Program: &p}, err
 }
 
-// String returns the client as schedules and soak.json name it: a candidate's name, or a program's flags without secrets.
+// String returns the client as schedules and soak.json name it: a candidate's name, or a program's flags without secrets. For a
+// program from a file, these are --file and the flags that override it.
 func (c Client) String() string {
 	if c.Program == nil {
 		return c.Name
 	}
-	portable := *c.Program
-	if IsDescriptorPath(portable.Keys) { // it means nothing to a later command
-		portable.Keys = "-"
+	words := c.Program.Args()
+	if c.HasFile() {
+		words = append([]string{"--file", c.Program.File}, c.Program.Overrides...)
 	}
-	words := portable.Args()
-	for i, word := range words {
-		words[i] = command.Word(word)
+	if i := slices.Index(words, "--keys"); i >= 0 && IsDescriptorPath(c.Program.Keys) { // it means nothing to a later command
+		words[i+1] = "-"
 	}
-	return command.HideFlags(strings.Join(words, " "))
+	return command.HideArgs(words)
 }
+
+// Matches reports whether text is the client's [Client.String]. Older soaks saved it with most words of --ask hidden.
+func (c Client) Matches(text string) bool {
+	if text == c.String() || c.Program == nil {
+		return text == c.String()
+	}
+	older := *c.Program
+	older.Ask = command.HideWords(older.Ask)
+	return text == Client{Program: &older}.String()
+}
+
+// Title returns the client's name in tables.
+func (c Client) Title() string {
+	if c.Program == nil {
+		return c.Name
+	}
+	return harness.Exec{Name: c.Program.Name, Command: c.Program.Exec}.Candidate().Name
+}
+
+// HasFile reports whether the client is a program that a file describes.
+func (c Client) HasFile() bool { return c.Program != nil && c.Program.File != "" }
 
 // Args returns the flags that select the client, without secrets.
 func (c Client) Args() []string {

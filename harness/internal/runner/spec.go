@@ -83,7 +83,7 @@ func OverrideLimits(own, over harness.Limits) harness.Limits {
 // unrecorded returns the result of a run that produced no record because of cause. It is a failure if the manager ended the process.
 func (s Spec) unrecorded(cause error) *harness.Result {
 	r := harness.Result{
-		Scenario: s.Scenario.Name, Engine: s.Engine.String(), Manager: s.Client.String(), Workload: s.Workload, Seed: s.Seed,
+		Scenario: s.Scenario.Name, Engine: s.Engine.String(), Manager: s.Client.Title(), Workload: s.Workload, Seed: s.Seed,
 	}
 	result := harness.NotJudged(r, cause)
 	if _, crashed := errors.AsType[*crashError](cause); crashed {
