@@ -8,7 +8,9 @@ inputs:
       The release to install, such as v1.2.3 or latest. By default it is the release in "uses:", and the latest if that names a branch or a
       commit. A local path in "uses:", such as ./ or ./.github/stormwatch, builds from that copy, so the job needs Go.
   command:
-    description: A command to run, such as run. Without one, stormwatch is only installed for the steps that follow.
+    description: >-
+      A command to run, such as run. It uses the stormwatch.yaml in the root of the repository, if there is one. Without a command, stormwatch
+      is only installed for the steps that follow.
   args:
     description: The arguments of the command, as in a shell. They may span several lines, with or without backslashes, and have comments.
 

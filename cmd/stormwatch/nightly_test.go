@@ -195,8 +195,7 @@ func TestANightOfAProgramIsAsTheDocumentSays(t *testing.T) {
 	for _, name := range []string{"stormwatch.yaml", "judge.yaml"} {
 		require.Regexp(t, `(?s)uses: actions/setup-go@.*uses: `+action+`\n`, files[".github/workflows/"+name], "the action builds with Go")
 	}
-	flag, program, _ := strings.Cut(step.With.Args, " ")
-	requireKnown(t, []string{step.With.Command, flag, strings.Trim(program, "'")})
+	requireKnown(t, append([]string{step.With.Command}, words(step.With.Args)...))
 	if *all {
 		output, code := runNight(t, dir, nil, "sh", "-c", files["night.sh"])
 		require.Contains(t, []int{0, 1}, code, output)
