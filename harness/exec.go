@@ -22,15 +22,16 @@ import (
 type Exec struct {
 	// Name is what it is called in results. Empty: the program or script that the command runs.
 	Name string
-	// Command is the shell command that starts it. In Command, Env, Files, View and Ask, {alpha} expands to the comma-separated client URLs
-	// of cluster alpha, and {alpha.hosts} to the same as host:port; {port}, {port2}, {port3} and so on to free ports; {number} to the
-	// manager's number, since a scenario may start a second one; and {dir} to a folder of its own, which survives a restart and is removed
-	// when the run ends. Other text in braces stays as it is. If no cluster is named, the program gets its clusters on standard input.
+	// Command is the shell command that starts it. In Command, Env, Files, View, Ask, Probe and Leads, {alpha} expands to the
+	// comma-separated client URLs of cluster alpha, and {alpha.hosts} to the same as host:port; {port}, {port2}, {port3} and so on to free
+	// ports; {number} to the manager's number, since a scenario may start a second one; and {dir} to a folder of its own, which survives a
+	// restart and is removed when the run ends. Other text in braces stays as it is. If no cluster is named, the program gets its clusters
+	// on standard input.
 	// {alpha.user} and {alpha.password} expand to a login, and turn on authentication for alpha in every scenario; {alpha.cacert},
 	// {alpha.cert} and {alpha.key} expand to the paths of PEM files, and turn on TLS.
 	// Empty: the program is already running, and the harness does not stop it.
 	Command string
-	// Env holds additional environment variables for Command and Ask.
+	// Env holds additional environment variables for Command, Ask, Probe and Leads.
 	Env map[string]string
 	// Files are written into {dir} before it starts: their contents by their relative paths. A file that begins with #! is executable.
 	Files map[string]string
@@ -39,6 +40,12 @@ type Exec struct {
 	// View is the URL at which it serves its state. Ask is a command that queries it as its users would and prints the result; it is
 	// restarted whenever it exits. With neither, the program prints its state itself.
 	View, Ask string
+	// Probe is a command that exits with status 0 if the program answers, such as a health check. It runs twice a second, for at most 2 s.
+	Probe string
+	// Leads is a command that exits with status 0 while this instance acts as the leader.
+	Leads string
+	// Works is a regular expression for the lines of its output that only the holder of its lock may print.
+	Works string
 	// Workloads are the workloads that it supports, the default first.
 	Workloads []*Workload
 	// Kinds are the kinds of facts that it shows. Empty: all of the workload's kinds. [NoKind] alone: none, since it only owns things.
@@ -73,6 +80,7 @@ const NoKind = "none"
 func (e Exec) Candidate() Candidate {
 	p := program.Exec{
 		Command: e.Command, Dir: e.Dir, View: e.View, Ask: e.Ask, Env: e.Env, Files: e.Files, Restart: e.Restart || e.Kubernetes,
+		Probe: e.Probe, Leads: e.Leads, Works: e.Works,
 		Kubernetes: e.Kubernetes, APIServer: e.APIServer, CRDs: e.CRDs, AnyReplica: e.AnyReplica,
 		Ready: cmp.Or(e.Ready, program.UsualReady+2*e.Poll), End: cmp.Or(e.End, 10*time.Second),
 	}

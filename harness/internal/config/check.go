@@ -41,7 +41,7 @@ func (p Program) check() error {
 		return errors.New("--ready-within, --stop-within and --poll must not be negative")
 	case strings.ContainsFunc(p.Name, unicode.IsControl):
 		return errors.New("--name: want one line of text")
-	case p.File == "" && strings.Contains(p.Exec+p.View+p.Ask+strings.Join(pairs(p.Env).list(), " "), command.Hidden):
+	case p.File == "" && strings.Contains(p.Exec+p.View+p.Ask+p.Probe+p.Leads+strings.Join(pairs(p.Env).list(), " "), command.Hidden):
 		return hiddenError(p.Args())
 	case strings.Contains(strings.Join(p.Overrides, " "), command.Hidden):
 		return hiddenError(p.Overrides)
@@ -64,7 +64,10 @@ func hiddenError(args []string) error {
 
 // Placeholders returns the part of the description that determines the program's placeholders.
 func (p Program) Placeholders() program.Exec {
-	return program.Exec{Command: p.Exec, View: p.View, Ask: p.Ask, Env: p.Env, Files: p.Files, Kubernetes: p.Kubernetes}
+	return program.Exec{
+		Command: p.Exec, View: p.View, Ask: p.Ask, Probe: p.Probe, Leads: p.Leads, Works: p.Works,
+		Env: p.Env, Files: p.Files, Kubernetes: p.Kubernetes,
+	}
 }
 
 // portPlace matches the placeholder for a free port.

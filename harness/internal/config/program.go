@@ -20,6 +20,9 @@ type Program struct {
 	Keys        string            `json:"keys,omitempty"`
 	View        string            `json:"view,omitempty"`
 	Ask         string            `json:"ask,omitempty"`
+	Probe       string            `json:"probe,omitempty"`
+	Leads       string            `json:"leads,omitempty"`
+	Works       string            `json:"works,omitempty"`
 	Owns        []string          `json:"owns,omitempty"`
 	Write       []string          `json:"write,omitempty"`
 	Kinds       []string          `json:"kinds,omitempty"`
@@ -95,5 +98,9 @@ func (p *Program) options() []option {
 		{"name", &p.Name, "the program's `name` in tables and reports (default: a word of its command)"},
 		{"env", &p.Env, "an environment `variable` for the program, such as 'ETCD_ENDPOINTS={alpha}'; may be repeated"},
 		{"files", &p.Files, ""},
+		{"probe", &p.Probe, "a `command` that exits with status 0 if the program answers, such as 'curl -sf 127.0.0.1:{port}/limit'; " +
+			"with --write, it must also print the current value"},
+		{"leads", &p.Leads, "a `command` that exits with status 0 while this instance of the program acts as the leader"},
+		{"works", &p.Works, "a `regexp` for the lines of the program's output that only the holder of its lock may print"},
 	}
 }

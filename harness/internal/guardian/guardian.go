@@ -125,6 +125,9 @@ func (p *Program) How() string {
 // Succeeded blocks until the program has ended, and reports whether it exited with status 0.
 func (p *Program) Succeeded() bool { return p.process.ExitCode() == 0 }
 
+// Status blocks until the program has ended, and returns its exit status.
+func (p *Program) Status() int { return p.process.ExitCode() }
+
 // End asks the program to end, with SIGTERM, and kills what is left of it after a while. It blocks until it has fully stopped.
 func (p *Program) End(within time.Duration) {
 	p.Resume() // a program that is stopped does not end

@@ -33,6 +33,7 @@ func (*Program) Await()                           {}
 func (*Program) Ended() <-chan struct{}           { return nil }
 func (*Program) How() string                      { return "" }
 func (*Program) Succeeded() bool                  { return false }
+func (*Program) Status() int                      { return -1 }
 func (*Program) End(time.Duration)                {}
 func (*Program) Kill()                            {}
 func (*Program) Pause()                           {}

@@ -16,6 +16,7 @@ import (
 // Exec is the user's description of a program. Its exported fields match harness.Exec.
 type Exec struct {
 	Command, Dir, View, Ask string
+	Probe, Leads, Works     string
 	Env, Files              map[string]string
 	Ready, End              time.Duration
 	Restart                 bool
@@ -33,7 +34,9 @@ func (e Exec) In(clusters ...string) Exec {
 }
 
 // commands lists the fields that hold a command or a URL. The first starts the program, and the others query it.
-func (e *Exec) commands() []*string { return []*string{&e.Command, &e.View, &e.Ask} }
+func (e *Exec) commands() []*string {
+	return []*string{&e.Command, &e.View, &e.Ask, &e.Probe, &e.Leads}
+}
 
 // startTexts returns the texts that the program itself receives.
 func (e Exec) startTexts() []string {
