@@ -133,9 +133,11 @@ func (a *attendFlags) run(cmd *cobra.Command) (err error) {
 	}
 	if len(parts.results) == 0 {
 		if cause != nil {
-			keep.keep(harness.NotJudged(a.emptyResult(began, time.Since(began)), cause), "", nil)
+			r := harness.NotJudged(a.emptyResult(began, time.Since(began)), cause)
+			keep.keep(r, "", nil)
+			err = objects.write(r)
 		}
-		return cause
+		return errors.Join(cause, err)
 	}
 	for _, r := range parts.results {
 		err = errors.Join(err, objects.write(r))

@@ -72,7 +72,7 @@ func (j *job) run(cmd *cobra.Command) (err error) {
 				b.progress.say("warning: a step was left out: " + step)
 			}
 		}
-		if !r.Usage {
+		if hasOutcome(r) {
 			b.write(r)
 		}
 		results = append(results, r)

@@ -95,10 +95,16 @@ func (a *keepFlags) open(o *outputs) (*keeper, error) {
 // needsRecords reports whether any output needs the runs' records.
 func (k *keeper) needsRecords() bool { return k != nil && (k.page != nil || k.runs != nil) }
 
-// keep saves a run, unless a usage error ended it before any cluster had a leader. So it saves that of a program that never became ready.
-// schedule is the text of its schedule, empty for a scenario; inevitable may be nil. Call it before dropping the record.
+// hasOutcome reports whether a run belongs in the output files: all do, unless a usage error ended them before any cluster had a leader.
+// So the run of a program that never became ready does.
+func hasOutcome(r *harness.Result) bool {
+	return !r.Usage || r.Record != nil && len(r.Record.Leaders) > 0
+}
+
+// keep saves a run that has an outcome. schedule is the text of its schedule, empty for a scenario; inevitable may be nil. Call it before
+// dropping the record.
 func (k *keeper) keep(r *harness.Result, schedule string, inevitable *report.Inevitable) {
-	if k == nil || r.Usage && (r.Record == nil || len(r.Record.Leaders) == 0) {
+	if k == nil || !hasOutcome(r) {
 		return
 	}
 	if !k.needsRecords() {

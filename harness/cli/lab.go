@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"strings"
 	"time"
 
@@ -62,7 +63,7 @@ func newLab(c Catalogue) *cobra.Command {
 	f.StringSliceVar(&a.clusters, "clusters", []string{"alpha", "beta"}, "the names of the clusters")
 	f.IntVar(&a.members, "members", 3, "how many members each cluster has: 1, 3 or 5")
 	f.StringVar(&a.workload, "workload", "",
-		"the workload to run, see list --workloads (default: the client's usual one, or the first)")
+		"the workload to run, see list --workloads (default: the client's usual one; without a client, the first)")
 	f.StringVar(&a.clientFlags.manager, "manager", "", "a built-in client to start with the session, see list --managers (default none)")
 	a.clientFlags.addProgram(cmd)
 	a.within.add(f)
@@ -115,6 +116,12 @@ func (a *labFlags) options(c Catalogue) (lab.Options, error) {
 			return o, errors.New("--write and --owns cannot be combined with --manager, since built-in clients have their own keys")
 		}
 		o.View, o.Promises = p.View, lab.Promises{Within: a.within.limits, Poll: p.Poll, Kinds: p.Kinds}
+		if p.View != "" { // it has the same default as a program that the lab starts
+			others := slices.DeleteFunc(o.Workloads, func(w *harness.Workload) bool {
+				return slices.ContainsFunc(c.forPrograms(), func(first *harness.Workload) bool { return first.Name == w.Name })
+			})
+			o.Workloads = slices.Concat(c.forPrograms(), others)
+		}
 		if o.Workloads, err = programWorkloads(p, o.Workloads, c.keys); err != nil {
 			return o, err
 		}
@@ -206,6 +213,9 @@ func (a *labFlags) run(cmd *cobra.Command, c Catalogue) (err error) {
 	session, err := lab.Run(cmd.Context(), o)
 	if err != nil && session.Result != nil {
 		keeper.keep(session.Result, "", nil)
+		if hasOutcome(session.Result) {
+			err = errors.Join(err, results.write(session.Result))
+		}
 	}
 	switch {
 	case err != nil && (session.Result == nil || session.Result.Usage):

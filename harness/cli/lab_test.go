@@ -15,6 +15,8 @@ import (
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/config"
 	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
@@ -162,4 +164,14 @@ func TestALabThatIsAskedForWrongly(t *testing.T) {
 	c := call(t.Context(), "heal", "--addr", "127.0.0.1:1")
 	require.Equal(t, exitUsage, c.code)
 	require.Contains(t, c.stderr, "no lab answers at http://127.0.0.1:1")
+}
+
+func TestLabViewDefaultsToTheProgramsWorkload(t *testing.T) {
+	builtIn, usual := &harness.Workload{Name: "built-in"}, &harness.Workload{Name: "usual"}
+	c := Catalogue{Candidates: []harness.Candidate{{Workloads: []*harness.Workload{builtIn, usual}}}, Workloads: []*harness.Workload{usual}}
+	c.keys = &keyLoader{}
+	a := labFlags{port: 1, running: &config.Program{View: "http://127.0.0.1:8080/view"}}
+	o, err := a.options(c)
+	require.NoError(t, err)
+	require.Equal(t, []*harness.Workload{usual, builtIn}, o.Workloads)
 }

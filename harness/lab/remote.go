@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness"
@@ -47,7 +48,7 @@ func awaitView(ctx context.Context, url string, w *harness.Workload, clusters []
 	})
 }
 
-// complete returns an error unless there is a view of every cluster, and each shows something.
+// complete returns an error unless there is a view of every cluster, and each shows something if the workload writes anything.
 func complete(v Views, w *harness.Workload, clusters []string) error {
 	var errs []error
 	for _, name := range clusters {
@@ -55,8 +56,9 @@ func complete(v Views, w *harness.Workload, clusters []string) error {
 		switch {
 		case !ok:
 			errs = append(errs, fmt.Errorf("the view has no cluster %q", name))
-		case len(c.Facts) == 0 && len(c.Keys) == 0:
-			errs = append(errs, fmt.Errorf("the view of %s shows nothing yet", name))
+		case len(c.Facts) == 0 && len(c.Keys) == 0 && len(w.Kinds) > 0:
+			errs = append(errs, fmt.Errorf("the view of %s shows nothing yet: the workload %s writes below %s; if the client reads "+
+				"other keys, name them with --write, or choose another --workload", name, w.Name, strings.Join(w.Prefixes, " and ")))
 		default:
 			_, err := c.Known(w.Kinds, func(keys map[string]string) map[harness.Subject]string { return w.Facts(keys) })
 			errs = append(errs, err)

@@ -98,7 +98,7 @@ func TestAViewThatIsNotAsItShouldBeIsSaid(t *testing.T) {
 		`{"clusters":[{"cluster":"alpha","Facts_":{}}]}`: "unknown field",
 		`{"format":"stormwatch.view/2","clusters":[]}`:   `want "stormwatch.view/1"`,
 		`{"clusters":[]}`:                                            `no cluster "alpha"`,
-		`{"clusters":[{"cluster":"alpha"}]}`:                         "shows nothing yet",
+		`{"clusters":[{"cluster":"alpha"}]}`:                         "name them with --write",
 		`{"clusters":[{"cluster":"alpha","facts":{},"keys":{}}]}`:    "facts and keys",
 		`{"clusters":[{"cluster":"alpha","facts":{"x":{"y":"z"}}}]}`: `facts of the kind "x"; the workload has counter`,
 	} {
