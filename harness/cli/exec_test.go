@@ -74,8 +74,25 @@ func TestAProgramThatDoesNotStartIsStartedForOneScenarioOnly(t *testing.T) {
 	slow.Test(t)
 	r := call(t.Context(), "run", "--exec", "echo out of order; exit 3", "--seeds", "1-50")
 	require.Equal(t, exitUsage, r.code, r.stderr)
-	require.Contains(t, r.stdout, "the program ended before it showed a view of alpha: exit status 3; it has printed:\nout of order")
+	require.Contains(t, r.stdout, "the program exited before it was ready: exit status 3; it has printed:\nout of order")
 	require.Equal(t, 1, strings.Count(r.stdout, "out of order\n"), r.stdout)
+}
+
+func TestAdviceForAnEarlyExitFitsTheTraffic(t *testing.T) {
+	slow.Test(t)
+	const placeholder, placement = "Pass it {alpha}", "accepts its connections"
+	for command, advice := range map[string]string{
+		"echo bad flag; exit 1 # {alpha}": "",
+		"echo bad flag; exit 1":           placeholder,
+		"for url in $(echo {alpha} | tr , ' '); do curl -s $url/version; done; echo bad flag; exit 1": placement,
+	} {
+		r := call(t.Context(), "run", "hung-leader", "--exec", command)
+		require.Equal(t, exitUsage, r.code, r.stderr)
+		require.Regexp(t, `(?s)the program exited before it was ready: exit status 1; it has printed:\n.*bad flag`, r.stdout)
+		for _, text := range []string{placeholder, placement, "--ask", "view"} {
+			require.Equal(t, text == advice, strings.Contains(r.stdout, text), "%q in %s", text, r.stdout)
+		}
+	}
 }
 
 func TestTheLengthOfAScheduleIsSaidBeforeAProgramRunsThroughIt(t *testing.T) {
@@ -96,10 +113,9 @@ func TestAProgramThatIsAskedOrSpeaksWronglyIsToldSo(t *testing.T) {
 		return "echo '{\"clusters\": [" + clusters + "]}'; exec sleep 60 # {alpha}"
 	}
 	for want, args := range map[string][]string{
-		"accepts its connections, since the scenario places it there": {"--exec", "echo connection refused; exit 1 # {alpha}"},
-		"it must flush each line that it prints":                      {"--exec", unflushed},
-		"the command needs the cluster {alhpa}":                       {"--exec", "true {alhpa}"},
-		`unknown field "revison"`:                                     {"--exec", say(`{"cluster": "alpha", "revison": 7}`)},
+		"it must flush each line that it prints": {"--exec", unflushed},
+		"the command needs the cluster {alhpa}":  {"--exec", "true {alhpa}"},
+		`unknown field "revison"`:                {"--exec", say(`{"cluster": "alpha", "revison": 7}`)},
 		"has shown no view of alpha within 1s, only of alfa": {
 			"--exec", say(`{"cluster": "alfa", "keys": {"/a": "1"}}`),
 			"--ready-within", "1s",

@@ -35,9 +35,9 @@ func TestUnreadyProgramLeavesFilesWithItsEscapedLog(t *testing.T) {
 	require.Equal(t, exitUsage, r.code, r.stdout+r.stderr)
 	require.Contains(t, r.stdout, "\n"+`\::error::*** ##\[group] \x00`+"\n")
 	requireNoSecret(t, out, r)
-	for _, name := range []string{"record", "report", "junit"} {
+	for _, name := range []string{"json", "record", "report", "junit"} {
 		text, err := os.ReadFile(filepath.Join(out, name))
 		require.NoError(t, err)
-		require.Contains(t, string(text), "the program ended before it showed a view of alpha: exit status 255", name)
+		require.Contains(t, string(text), "the program exited before it was ready: exit status 255", name)
 	}
 }

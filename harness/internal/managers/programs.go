@@ -63,7 +63,7 @@ func (p *programClient) start() ([]*cluster.Cluster, error) {
 		if over := p.run.Check(); over != nil {
 			return nil, over // it has been interrupted
 		}
-		return nil, run.Usage(p.withPlacement(err))
+		return nil, run.Usage(p.explainStart(err))
 	}
 	shows := func(c *cluster.Cluster) bool { v, _ := p.program.View(c.Name()); return len(v.Facts) > 0 }
 	if p.Number == 1 && !slices.ContainsFunc(p.clusters, shows) {
@@ -72,17 +72,6 @@ func (p *programClient) start() ([]*cluster.Cluster, error) {
 	viewed := slices.ContainsFunc(p.clusters, func(c *cluster.Cluster) bool { return p.among.NoView(c) == "" })
 	p.program.NoFacts.Store(!viewed) // do not wait for facts after a restart
 	return p.clusters, p.firstApply(p.clusters)
-}
-
-// withPlacement adds a possible cause to a program's startup error: placement closes the links to the other members.
-func (m *Manager) withPlacement(err error) error {
-	for c, on := range m.among.Placed {
-		if m.Number == 1 && len(c.Members()) > 1 {
-			err = fmt.Errorf("%w\nuntil it has shown a view, only %s of %s accepts its connections, since the scenario places "+
-				"it there; the others refuse them", err, on.Name(), c)
-		}
-	}
-	return err
 }
 
 // firstMember keeps the order fixed: a program may key its state by its arguments, and must find it after a restart. The member that it is

@@ -15,6 +15,11 @@ import (
 // UsualReady is how long a program may take to start, unless the user says otherwise.
 const UsualReady = 30 * time.Second
 
+// EarlyExitError means that the program exited before it was ready.
+type EarlyExitError struct{ how string }
+
+func (e *EarlyExitError) Error() string { return "the program exited before it was ready: " + e.how }
+
 // Spoke reports whether the program has ever shown a view.
 func (p *Program) Spoke() bool {
 	p.mu.Lock()
@@ -61,11 +66,7 @@ func (p *Program) await(ctx context.Context, ended <-chan struct{}, targets []cl
 		case <-changed:
 		case <-time.After(p.Run.Timing().Observe): // what it has said may be enough by then
 		case <-ended:
-			why := fmt.Errorf("the program ended before it showed a view of %s: %s", missing[0].Cluster, p.describe(process.How()))
-			if p.viewless() {
-				why = fmt.Errorf("%w\nas far as etcd saw: %s", why, p.Unjudged())
-			}
-			return why
+			return &EarlyExitError{p.describe(process.How())}
 		case <-ctx.Done():
 			if p.viewless() && p.ReadyWithoutView(started, true) {
 				return nil

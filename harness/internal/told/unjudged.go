@@ -9,11 +9,28 @@ import (
 	"go.etcd.io/etcd/api/v3/version"
 )
 
+// PassEndpoints is the advice for a program that does not know where etcd is.
+const PassEndpoints = "Pass it {alpha} for URLs, or {alpha.hosts} for host:port"
+
+// Dialed returns the members that the client has tried to connect to.
+func (l *Log) Dialed() []string { return slices.Collect(maps.Keys(l.used)) }
+
+// Refusal describes a request that etcd cannot serve or has refused. It is empty if there was none.
+func (l *Log) Refusal() string {
+	switch {
+	case slices.Contains(l.unread, V2) && l.Heard == 0:
+		return fmt.Sprintf("it calls %s, and etcd %s has no v2 API", V2, version.Cluster(version.Version))
+	case len(l.Refusals) > 0:
+		return fmt.Sprintf("etcd has refused its %s request: %s", l.Refusals[0].Method, l.Refusals[0].Why)
+	}
+	return ""
+}
+
 // Unjudged says why a client that follows no key with updates and keeps no key cannot be judged, and which flag helps a program. barred
 // says that the harness refuses connections to a member.
 func (l *Log) Unjudged(barred func(member string) bool) (why, flag string) {
 	if slices.Contains(l.unread, V2) && l.Heard == 0 {
-		return fmt.Sprintf("it calls %s, and etcd %s has no v2 API", V2, version.Cluster(version.Version)), "Switch it to the v3 API"
+		return l.Refusal(), "Switch it to the v3 API"
 	}
 	why, flag = l.lacks(barred)
 	if len(l.unread) > 0 {
@@ -29,14 +46,14 @@ func (l *Log) lacks(barred func(member string) bool) (why, flag string) {
 	for r := range l.reads {
 		read = append(read, r.Range)
 	}
-	dialed := slices.Collect(maps.Keys(l.used))
+	dialed := l.Dialed()
 	switch unrenewed := l.Unrenewed(); {
 	case len(dialed) == 0:
-		return "it has not connected to etcd", "Pass it {alpha} for URLs, or {alpha.hosts} for host:port. " + ask
+		return "it has not connected to etcd", PassEndpoints + ". " + ask
 	case len(dialed) == 1 && barred(dialed[0]):
 		return "it has tried only one endpoint, which the scenario had closed", "If it uses only one, add --one-endpoint"
 	case len(l.Refusals) > 0:
-		return fmt.Sprintf("etcd has refused its %s request: %s", l.Refusals[0].Method, l.Refusals[0].Why), "Fix that first"
+		return l.Refusal(), "Fix that first"
 	case len(l.Follows) > 0:
 		return "it follows " + List(l.Followed()) + ", where there is no key without a lease that could be updated",
 			"Add keys with --keys FILE, which takes the output of etcdctl get --prefix PREFIX -w json"
