@@ -26,11 +26,18 @@ var stormwatch = flag.String("stormwatch", "", "run the benchmark with the comma
 
 // program is a row of the table in README.md.
 type program struct {
-	name, language string
-	caught         bool
+	name, language, given string
+	caught                bool
 }
 
-var row = regexp.MustCompile("^\\| `([a-z-]+)` \\| (Python|Node|Go) \\| [\\w.-]+/[\\w.-]+ #\\d+ \\| [^|]+ \\| (yes|no) \\|$")
+// flags are what an operator tells Stormwatch, by the table's column "given".
+var flags = map[string][]string{
+	"probe": {"--env", "PORT={port}", "--probe", "curl -sf 127.0.0.1:{port}/app/limit", "--write", "/app/limit={id}"},
+	"works": {"--works", "working as the leader"},
+}
+
+var row = regexp.MustCompile(
+	"^\\| `([a-z-]+)` \\| (Python|Node|Go) \\| [\\w.-]+/[\\w.-]+ #\\d+ \\| [^|]+ \\| (nothing|probe|works) \\| (yes|no) \\|$")
 
 func readTable(t *testing.T) []program {
 	t.Helper()
@@ -40,8 +47,8 @@ func readTable(t *testing.T) []program {
 	for line := range strings.Lines(string(readme)) {
 		if strings.HasPrefix(line, "| `") {
 			cells := row.FindStringSubmatch(strings.TrimSpace(line))
-			require.NotNil(t, cells, "want a name, a language, owner/repo #number, the bug, and yes or no: %s", line)
-			programs = append(programs, program{name: cells[1], language: cells[2], caught: cells[3] == "yes"})
+			require.NotNil(t, cells, "want a name, a language, owner/repo #number, the bug, what is given, and yes or no: %s", line)
+			programs = append(programs, program{name: cells[1], language: cells[2], given: cells[3], caught: cells[4] == "yes"})
 		}
 	}
 	return programs
@@ -70,7 +77,7 @@ func (p program) command(goPrograms, variant string) string {
 func TestTableListsEveryProgram(t *testing.T) {
 	main, err := os.ReadFile("go/main.go")
 	require.NoError(t, err)
-	listed := []string{"python/etcd.py", "node/etcd.mjs", "go/etcd.go", "go/main.go"}
+	listed := []string{"python/etcd.py", "node/etcd.mjs", "go/etcd.go", "go/effects.go", "go/main.go"}
 	for _, p := range readTable(t) {
 		listed = append(listed, p.file())
 		if p.language == "Go" {
@@ -98,12 +105,12 @@ func (r result) String() string {
 		strings.Join(r.failures, "; ")))
 }
 
-func run(t *testing.T, command string) result {
+func (p program) run(t *testing.T, goPrograms, variant string) result {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "runs.json")
+	args := append([]string{"run", "--exec", p.command(goPrograms, variant), "--keys", "keys.json", "--json", file}, flags[p.given]...)
 	start := time.Now()
-	output, exit := exec.CommandContext(t.Context(), *stormwatch, "run", "--exec", command, "--keys", "keys.json", "--json", file).
-		CombinedOutput()
+	output, exit := exec.CommandContext(t.Context(), *stormwatch, args...).CombinedOutput()
 	r := result{outcomes: map[record.Outcome]int{}, output: string(output), wall: time.Since(start)}
 	lines, err := os.ReadFile(file)
 	if os.IsNotExist(err) { // the program cannot be judged
@@ -149,7 +156,7 @@ func (s *tally) add(p program, variant, word string, r result) {
 
 func TestDefaultRunCatchesBugsOnly(t *testing.T) {
 	if *stormwatch == "" {
-		t.Skip("takes ten minutes: make test-bugs")
+		t.Skip("takes half an hour: make test-bugs")
 	}
 	goPrograms := filepath.Join(t.TempDir(), "programs")
 	output, err := exec.CommandContext(t.Context(), "go", "build", "-o", goPrograms, "./go").CombinedOutput()
@@ -164,7 +171,7 @@ func TestDefaultRunCatchesBugsOnly(t *testing.T) {
 	for _, p := range readTable(t) {
 		t.Run(p.name+"/bug", func(t *testing.T) {
 			t.Parallel()
-			r := run(t, p.command(goPrograms, "bug"))
+			r := p.run(t, goPrograms, "bug")
 			if r.failed() {
 				total.add(p, "bug", "caught", r)
 				return
@@ -174,7 +181,7 @@ func TestDefaultRunCatchesBugsOnly(t *testing.T) {
 		})
 		t.Run(p.name+"/fixed", func(t *testing.T) {
 			t.Parallel()
-			r := run(t, p.command(goPrograms, "fixed"))
+			r := p.run(t, goPrograms, "fixed")
 			if r.failed() {
 				total.add(p, "fixed", "accused", r)
 				t.Fatalf("the fixed twin is accused:\n%s", r.output)

@@ -26,7 +26,8 @@ type etcd struct {
 	members  []string // the first is in use
 	client   *clientv3.Client
 	settings map[string]string
-	revision int64 // of the settings
+	revision int64                   // of the settings
+	changed  func(key, value string) // if set, follow calls it after each event; the value of a deleted key is empty
 }
 
 // repeat calls step for ever, with a context for its requests. After a failure it moves to the next member.
@@ -93,6 +94,9 @@ func (e *etcd) follow(limit time.Duration) error {
 			} else {
 				e.settings[string(event.Kv.Key)] = string(event.Kv.Value)
 			}
+			if e.changed != nil {
+				e.changed(string(event.Kv.Key), string(event.Kv.Value))
+			}
 		}
 	}
 	return errSilent
@@ -130,4 +134,21 @@ func (e *etcd) register(ctx context.Context, s *session) error {
 	_, err := e.client.Put(ctx, "/instances/shop", "up", clientv3.WithLease(s.lease))
 	s.written = err == nil
 	return err
+}
+
+// lock tries to take the lock with the session's lease, unless the session has it.
+func (e *etcd) lock(ctx context.Context, s *session) error {
+	const key = "/locks/shop"
+	if s.written {
+		return nil
+	}
+	response, err := e.client.Txn(ctx).
+		If(clientv3.Compare(clientv3.CreateRevision(key), "=", 0)).
+		Then(clientv3.OpPut(key, "shop", clientv3.WithLease(s.lease))).
+		Else(clientv3.OpGet(key)).Commit()
+	if err != nil {
+		return err
+	}
+	s.written = response.Succeeded || response.Responses[0].GetResponseRange().Kvs[0].Lease == int64(s.lease)
+	return nil
 }

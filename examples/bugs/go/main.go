@@ -11,11 +11,14 @@ import (
 
 var programs = map[string]func(e *etcd, bug bool){
 	"dead-lease":            deadLease,
+	"keeps-old-value":       keepsOldValue,
 	"leaks-watches":         leaksWatches,
 	"panics-on-compaction":  panicsOnCompaction,
 	"registers-once":        registersOnce,
 	"trusts-require-leader": trustsRequireLeader,
 	"ttl-in-nanoseconds":    ttlInNanoseconds,
+	"wins-without-key":      winsWithoutKey,
+	"works-while-cut-off":   worksWhileCutOff,
 }
 
 func main() {

@@ -1,4 +1,4 @@
-// What the Node programs share: a client of etcd's JSON API. Their arguments are bug|fixed URL,URL,...
+// What the Node programs share: a client of etcd's JSON API, and a web server. Their arguments are bug|fixed URL,URL,...
 import http from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
 
@@ -15,7 +15,12 @@ export const encode = text => Buffer.from(text).toString('base64')
 export const now = () => performance.now() / 1000
 
 // Compacted says that the revision that a watch needs is gone.
-export class Compacted extends Error {}
+export class Compacted extends Error {
+  constructor(oldest) {
+    super('compacted')
+    this.oldest = Number(oldest)
+  }
+}
 
 const members = urls.split(',') // the first is in use
 const prefix = { key: encode('/app/'), range_end: encode('/app0') }
@@ -49,8 +54,8 @@ export async function call(path, body, timeout = TIMEOUT) {
 }
 
 // read replaces the settings, and returns their revision.
-export async function read() {
-  const { header, kvs = [] } = await call('kv/range', prefix)
+export async function read(options = {}) {
+  const { header, kvs = [] } = await call('kv/range', { ...prefix, ...options })
   settings.clear()
   for (const kv of kvs) settings.set(kv.key, kv.value)
   return Number(header.revision)
@@ -59,7 +64,7 @@ export async function read() {
 // watch yields the responses that have events, from revision start on. It only ends with an exception.
 export async function* watch(start, silence = SILENCE) {
   for await (const response of stream('watch', { create_request: { ...prefix, start_revision: start } }, silence)) {
-    if (response.canceled) throw response.compact_revision ? new Compacted('compacted') : new Error(response.cancel_reason)
+    if (response.canceled) throw response.compact_revision ? new Compacted(response.compact_revision) : new Error(response.cancel_reason)
     if (response.events) yield response
   }
 }
@@ -88,4 +93,12 @@ export async function repeat(step, { interval = 0, pause = 0.25 } = {}) {
       if (pause) await sleep(pause * 1000)
     }
   }
+}
+
+// serve answers GET /KEY on $PORT. Like etcd, lookup takes and returns base64.
+export function serve(lookup = key => settings.get(key)) {
+  http.createServer((request, response) => {
+    const value = lookup(encode(request.url))
+    response.writeHead(value === undefined ? 404 : 200).end(Buffer.from(value ?? '', 'base64'))
+  }).listen(process.env.PORT, '127.0.0.1')
 }

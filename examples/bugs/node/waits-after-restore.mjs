@@ -1,9 +1,10 @@
 // Follows the settings, and resumes where it was. The bug: after a restore it waits at a revision that etcd has not reached again.
-import { BUG, Compacted, apply, call, encode, read, repeat, watch } from './etcd.mjs'
+import { BUG, Compacted, apply, call, encode, read, repeat, serve, watch } from './etcd.mjs'
 
 let revision
 const current = async () => Number((await call('kv/range', { key: encode('/app/'), count_only: true })).header.revision)
 
+serve()
 await repeat(async () => {
   if (!revision || (!BUG && await current() < revision)) revision = await read()
   try {

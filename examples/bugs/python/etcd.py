@@ -1,5 +1,8 @@
-"""What the Python programs share: a client of etcd's JSON API. Their arguments are bug|fixed URL,URL,... [USER PASSWORD]."""
-import base64, contextlib, http.client, json, sys, time, urllib.parse
+"""What the Python programs share: a client of etcd's JSON API, and a web server.
+
+Their arguments are bug|fixed URL,URL,... [USER PASSWORD].
+"""
+import base64, contextlib, http.client, http.server, json, os, sys, threading, time, urllib.parse
 
 if len(sys.argv) < 3 or sys.argv[1] not in ("bug", "fixed"):
     sys.exit(f"usage: {sys.argv[0]} bug|fixed URL,URL,... [USER PASSWORD]")
@@ -47,11 +50,12 @@ def call(path, body):
     return next(stream(path, body, TIMEOUT))
 
 
-def read():
-    """Replaces the settings, and returns their revision."""
+def read(merge=False):
+    """Replaces the settings, or adds to them, and returns their revision."""
+    global settings
     response = call("kv/range", PREFIX)
-    settings.clear()
-    settings.update({kv["key"]: kv.get("value", "") for kv in response.get("kvs", [])})
+    found = {kv["key"]: kv.get("value", "") for kv in response.get("kvs", [])}
+    settings = settings | found if merge else found
     return int(response["header"]["revision"])
 
 
@@ -88,3 +92,17 @@ def repeat(step, interval=0, on_failure=next_member):
             print(members[0], repr(error), file=sys.stderr)
             on_failure()
             time.sleep(0.25)
+
+
+def serve(lookup=lambda key: settings.get(key)):
+    """Answers GET /KEY on $PORT, in the background. Like etcd, lookup takes and returns base64."""
+
+    class Handler(http.server.BaseHTTPRequestHandler):
+        def do_GET(self):
+            value = lookup(encode(self.path))
+            self.send_response_only(404 if value is None else 200)
+            self.end_headers()
+            self.wfile.write(base64.b64decode(value or ""))
+
+    server = http.server.ThreadingHTTPServer(("127.0.0.1", int(os.environ["PORT"])), Handler)
+    threading.Thread(target=server.serve_forever, daemon=True).start()

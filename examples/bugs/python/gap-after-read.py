@@ -9,4 +9,5 @@ def step():
     etcd.follow(revision + 1)
 
 
+etcd.serve()
 etcd.repeat(step)
