@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/shown"
 	"github.com/stormwatch/stormwatch/harness/internal/trouble"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -21,6 +22,7 @@ import (
 //     after a job.
 //   - An owner does not act on a view that is staler than allowed.
 //   - A replica of a Kubernetes controller changes objects only while it holds the Lease object.
+//   - A program that is judged by its [record.Work] acts only while etcd has it as the holder of its lock.
 //
 // If a fault removes an owner's key, the owner finds out at its next renewal, or when the lease would have expired. In real time the
 // harness may see a claim end up to [bound.Timing.Slack] late, so nothing shorter counts against an owner.
@@ -36,15 +38,20 @@ func (o OneOwner) judge(m *manager) record.Verdict { return o.findings(m)[0] }
 // the longest-lasting first.
 func (o OneOwner) findings(m *manager) []record.Verdict {
 	all := ownerships(m.all)
-	if len(all) == 0 {
-		return []record.Verdict{notAsked(o, "no manager claims to own anything")}
+	if len(all) == 0 && m.Lock.Cluster == "" {
+		v := notAsked(o, "no manager claims to own anything")
+		if m.Outlives && m.locks() {
+			v.Rule = rule.LockUnchecked
+		}
+		return []record.Verdict{v}
 	}
 	wrong := append(vacant(m.all, all), late(m.all, all)...)
-	for i, one := range all {
-		wrong = slices.Concat(wrong, one.keyless(), one.stale(), one.dropped(all))
-		for _, other := range all[i+1:] {
-			wrong = append(wrong, both(one, other)...)
+	if m.Lock.Cluster != "" { // the claims are samples, which show neither their keys nor why they end
+		if wrong = append(wrong, unlocked(m.all)...); len(wrong) == 0 {
+			return []record.Verdict{passed(o, "no instance acted without the lock %s%s", m.Lock, excusedGap(all))}
 		}
+	} else {
+		wrong = append(wrong, misclaimed(all)...)
 	}
 	if len(wrong) == 0 {
 		if why := unworked(m.all, all); why != "" {
@@ -74,6 +81,17 @@ func (o OneOwner) findings(m *manager) []record.Verdict {
 		verdicts, wrong = append(verdicts, verdict), others
 	}
 	return verdicts
+}
+
+// misclaimed returns the violations of claims that the managers have reported.
+func misclaimed(all []*ownership) (wrong []violation) {
+	for i, one := range all {
+		wrong = slices.Concat(wrong, one.keyless(), one.stale(), one.dropped(all))
+		for _, other := range all[i+1:] {
+			wrong = append(wrong, both(one, other)...)
+		}
+	}
+	return wrong
 }
 
 // The names of the findings.
@@ -171,7 +189,7 @@ func (o *ownership) restsOn() string {
 // keyless returns a violation for each part of a claim during which its key did not exist.
 func (o *ownership) keyless() (wrong []violation) {
 	b := o.by.Bounds()
-	for _, gap := range trouble.Union(o.existed, o.leaderless()).Without(span{From: o.From, To: o.to}) {
+	for _, gap := range trouble.Union(o.existed, o.by.leaderless(o.Cluster)).Without(span{From: o.From, To: o.to}) {
 		why, allowed := "no such key existed", b.Calm() // the harness may see a new key a little late
 		switch where := o.lookedFor(); {
 		case o.key == nil && o.existed.Hold(gap.From):
@@ -204,12 +222,12 @@ func (o *ownership) keyless() (wrong []violation) {
 }
 
 // leaderless returns the periods in which the cluster had no leader. No member shows the latest commits then.
-func (o *ownership) leaderless() (all []span) {
-	for _, l := range o.by.Leaders {
+func (m *manager) leaderless(cluster string) (all []span) {
+	for _, l := range m.Leaders {
 		switch n := len(all); {
-		case l.Cluster != o.Cluster:
+		case l.Cluster != cluster:
 		case l.Member == "":
-			all = append(all, span{From: l.At, To: o.by.End})
+			all = append(all, span{From: l.At, To: m.End})
 		case n > 0:
 			all[n-1].To = min(all[n-1].To, l.At)
 		}
@@ -328,6 +346,9 @@ func (o *ownership) connected(at time.Duration) []string {
 
 // excusedGap describes the longest gap between two owners of a thing, if it was longer than a takeover may take.
 func excusedGap(all []*ownership) (text string) {
+	if len(all) == 0 {
+		return ""
+	}
 	longest := all[0].by.Bounds().Takeover()
 	for i, o := range all {
 		ended := time.Duration(-1)

@@ -3,6 +3,7 @@ package record
 import (
 	"slices"
 	"sort"
+	"sync"
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/told"
@@ -52,12 +53,16 @@ func (c Commit) write() told.Write {
 
 // Arrivals returns a function that says when a commit in a cluster had reached all of the manager's processes that follow its key, and
 // whether there are any. The instant is after the end of the record if that has not happened. A commit that a restore or a deletion undoes
-// is not needed from then on.
+// is not needed from then on. Nor is one that only the holder of the lock follows, once the lock is lost.
 func (r *Record) Arrivals(cluster string) func(Commit) (at time.Duration, followed bool) {
 	deliveries := r.Told[cluster].Deliveries(r.Until(Tenure{To: -1}), func() trouble.Spans { return r.Trouble(cluster).Wrong() })
+	turns := sync.OnceValue(r.Turns)
 	return func(c Commit) (at time.Duration, followed bool) {
 		if r.Told[cluster] != nil && c.Cluster == cluster && c.Revision > 0 {
 			at, followed = deliveries.Reached(c.write())
+			if told.Contains(r.Told[cluster].HolderOnly, c.Key) {
+				at = min(at, r.heldUntil(turns(), c.At))
+			}
 		}
 		if i := slices.IndexFunc(r.Restores, func(s Restore) bool { return s.Cluster == cluster && s.At >= c.At }); i >= 0 {
 			at = min(at, r.Restores[i].At)

@@ -20,6 +20,8 @@ import (
 	"sync/atomic"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/server/v3/etcdserver/api/v3election/v3electionpb"
+	"go.etcd.io/etcd/server/v3/etcdserver/api/v3lock/v3lockpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 
@@ -144,13 +146,15 @@ func (c caller) answered(request, response any) {
 	c.tell(func(l *told.Log) { l.Answered(c.process, request, response) })
 }
 
-// writes records the keys that a request puts, or the lease that it revokes.
+// writes records the keys that a request puts, the lease that it revokes, or the queue that it joins.
 func (w *Wire) writes(request any) {
 	switch r := request.(type) {
 	case *pb.PutRequest:
 		w.Recorder.Writes(w.Cluster, string(r.GetKey()), string(r.GetValue()))
 	case *pb.LeaseRevokeRequest:
 		w.Recorder.Returns(w.Cluster, r.GetID())
+	case *v3lockpb.LockRequest, *v3electionpb.CampaignRequest:
+		w.log(func(l *told.Log) { l.Queues(r) })
 	case *pb.TxnRequest:
 		for _, op := range slices.Concat(r.GetSuccess(), r.GetFailure()) {
 			w.writes(op.GetRequestPut())

@@ -1,27 +1,48 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
-	"strings"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/stormwatch/stormwatch/harness/engine"
 	"github.com/stormwatch/stormwatch/harness/internal/poll"
+	"github.com/stormwatch/stormwatch/harness/internal/run"
+	"github.com/stormwatch/stormwatch/harness/internal/told"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
+
+// ThingKeys returns the keys of each thing that can be owned in a cluster. The lock of a program that is judged by its work is the only
+// thing, and has no keys until it is found.
+func ThingKeys(c *Cluster) (things []told.Range) {
+	if c.ledger.workload.findsLock {
+		lock := run.Look(c.run.Recorder, func(r *record.Record) record.Lock { return r.Lock })
+		if lock.Cluster != c.name {
+			return nil
+		}
+		return []told.Range{{Key: lock.Key, End: cmp.Or(lock.End, lock.Key+"\x00")}} // in process, an empty end means no end at all
+	}
+	for _, t := range c.ledger.workload.Things {
+		things = append(things, told.Range{Key: t.Prefix, End: clientv3.GetPrefixRangeEnd(t.Prefix)})
+	}
+	return things
+}
 
 // observeHoldings reads once every Observe which owners' keys exist in the cluster, until ctx ends. A key that is gone was deleted by the
 // cluster: by its owner, or because its lease expired or was revoked.
 func (c *Cluster) observeHoldings(ctx context.Context) {
-	o := holdingObserver{cluster: c, live: map[string]*holding{}, gone: map[string]int64{}}
-	things := c.ledger.workload.Things
-	gets := make([]clientv3.Op, len(things))
-	for i, thing := range things {
-		gets[i] = clientv3.OpGet(thing.Prefix, clientv3.WithPrefix(), clientv3.WithSerializable())
-	}
+	o := holdingObserver{cluster: c, live: map[string]*holding{}, gone: map[string]int64{}, byLease: c.ledger.workload.findsLock}
 	poll.Each(ctx, c.run.Timing().Observe, func() {
+		things := ThingKeys(c)
+		if len(things) == 0 {
+			return
+		}
+		gets := make([]clientv3.Op, len(things))
+		for i, keys := range things {
+			gets[i] = clientv3.OpGet(keys.Key, clientv3.WithRange(keys.End), clientv3.WithSerializable())
+		}
 		var resp *clientv3.TxnResponse
 		from, err := Read(ctx, c, func(ctx context.Context, d engine.Direct) (err error) {
 			resp, err = d.Txn(ctx).Then(gets...).Commit()
@@ -34,8 +55,8 @@ func (c *Cluster) observeHoldings(ctx context.Context) {
 			o.restores = n
 			o.rewind(from, resp.Header.Revision)
 		}
-		for i, thing := range things {
-			o.take(from, thing.Prefix, resp.Header.Revision, resp.Responses[i].GetResponseRange().GetKvs())
+		for i, keys := range things {
+			o.take(from, keys, resp.Header.Revision, resp.Responses[i].GetResponseRange().GetKvs())
 		}
 	})
 }
@@ -45,11 +66,12 @@ type holdingObserver struct {
 	live     map[string]*holding
 	gone     map[string]int64 // by key, the create revision of its last deleted version
 	restores int
+	byLease  bool // a key that moves to another lease begins a new holding, since the lease identifies the holder
 }
 
 type holding struct {
-	created int64
-	gone    func(member string, revision int64)
+	created, modified, lease int64
+	gone                     func(member string, revision int64)
 }
 
 // rewind notes that the cluster was restored from a backup and has this revision: what was created later is gone, and what was gone may be
@@ -64,25 +86,31 @@ func (o *holdingObserver) rewind(from *Member, revision int64) {
 }
 
 // take compares what a member shows with what was known. A lagging member may lack new keys and still show deleted ones.
-func (o *holdingObserver) take(from *Member, prefix string, revision int64, kvs []*mvccpb.KeyValue) {
+func (o *holdingObserver) take(from *Member, keys told.Range, revision int64, kvs []*mvccpb.KeyValue) {
 	shown := map[string]int64{}
 	for _, kv := range kvs {
 		key, created := string(kv.Key), kv.CreateRevision
 		shown[key] = created
 		if known := o.live[key]; known != nil && known.created < created {
 			o.end(from, key, revision)
+		} else if known != nil && o.byLease && known.lease != kv.Lease && known.modified < kv.ModRevision {
+			known.gone(from.name, revision)
+			o.begin(kv)
 		}
 		if o.live[key] == nil && o.gone[key] < created {
-			o.live[key] = &holding{created: created, gone: o.cluster.run.Recorder.Held(record.Holding{
-				Cluster: o.cluster.name, Key: key, Lease: kv.Lease, Created: created,
-			})}
+			o.begin(kv)
 		}
 	}
 	for key, known := range o.live {
-		if _, live := shown[key]; !live && strings.HasPrefix(key, prefix) && known.created <= revision {
+		if _, live := shown[key]; !live && keys.Has(key) && known.created <= revision {
 			o.end(from, key, revision)
 		}
 	}
+}
+
+func (o *holdingObserver) begin(kv *mvccpb.KeyValue) {
+	h := record.Holding{Cluster: o.cluster.name, Key: string(kv.Key), Lease: kv.Lease, Created: kv.CreateRevision}
+	o.live[h.Key] = &holding{created: h.Created, modified: kv.ModRevision, lease: h.Lease, gone: o.cluster.run.Recorder.Held(h)}
 }
 
 func (o *holdingObserver) end(from *Member, key string, revision int64) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/internal/run"
+	"github.com/stormwatch/stormwatch/harness/internal/told"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -33,7 +34,7 @@ func TestOnlyAMemberWithNewerDataSaysThatAnOwnersKeyIsGone(t *testing.T) {
 		return keys
 	}
 	take := func(from *Member, revision int64, kvs ...*mvccpb.KeyValue) {
-		o.take(from, "/l/", revision, kvs)
+		o.take(from, told.Range{Key: "/l/", End: "/l0"}, revision, kvs)
 		<-time.After(time.Microsecond)
 	}
 
@@ -41,7 +42,7 @@ func TestOnlyAMemberWithNewerDataSaysThatAnOwnersKeyIsGone(t *testing.T) {
 	require.Equal(t, []string{"/l/a", "/l/b"}, standing())
 	take(m2, 6, kv("/l/a", 5, 1)) // before b was created
 	require.Equal(t, []string{"/l/a", "/l/b"}, standing())
-	o.take(m1, "/other/", 11, nil) // another thing
+	o.take(m1, told.Range{Key: "/other"}, 11, nil) // another thing
 	require.Equal(t, []string{"/l/a", "/l/b"}, standing())
 	take(m1, 12, kv("/l/b", 7, 2))
 	require.Equal(t, []string{"/l/b"}, standing())

@@ -94,8 +94,8 @@ func (c *Cluster) LoseLeases(ctx context.Context) error {
 func (c *Cluster) Kept(ctx context.Context) (keys []string, err error) {
 	keys = c.managers.OwnKeys(c)
 	_, err = Read(ctx, c, func(ctx context.Context, d engine.Direct) error {
-		for _, t := range c.ledger.workload.Things {
-			resp, err := d.Get(ctx, t.Prefix, clientv3.WithPrefix(), clientv3.WithKeysOnly(), clientv3.WithSerializable())
+		for _, t := range ThingKeys(c) {
+			resp, err := d.Get(ctx, t.Key, clientv3.WithRange(t.End), clientv3.WithKeysOnly(), clientv3.WithSerializable())
 			if err != nil {
 				return err
 			}

@@ -32,7 +32,22 @@ type Workload struct {
 	// Programs makes the programs for one cluster. They run from before the manager starts until the world closes.
 	Programs func() []Program
 
-	leased []string // see Leased
+	leased    []string // see Leased
+	findsLock bool     // see WithLock
+}
+
+// WithLock returns a copy of a workload whose only thing is a lock that is found during the run. If the workload has a thing, its prefix
+// says where.
+func WithLock(w *Workload) (*Workload, error) {
+	with := *w
+	switch with.findsLock = true; len(w.Things) {
+	case 0:
+		with.Things = []Thing{{Subject: record.Subject{Name: "the lock"}}}
+	case 1:
+	default:
+		return nil, fmt.Errorf("--leads and --works are about one lock, and there are %d: name one with --owns", len(w.Things))
+	}
+	return &with, nil
 }
 
 // Leased returns those of a workload's Keys that had a lease when they were saved, sorted. They are loaded without one.

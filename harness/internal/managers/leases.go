@@ -118,8 +118,8 @@ func (all *All) leases(ctx context.Context, c *cluster.Cluster, d engine.Direct)
 	for _, key := range all.OwnKeys(c) {
 		of(key)
 	}
-	for _, t := range all.Workload.Things {
-		of(t.Prefix, clientv3.WithPrefix(), clientv3.WithSort(clientv3.SortByCreateRevision, clientv3.SortAscend))
+	for _, t := range cluster.ThingKeys(c) {
+		of(t.Key, clientv3.WithRange(t.End), clientv3.WithSort(clientv3.SortByCreateRevision, clientv3.SortAscend))
 	}
 	return ids, err
 }

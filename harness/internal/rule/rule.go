@@ -4,6 +4,13 @@ package rule
 // NoRevision is the rule by which "nothing lost" passes without checking atomicity.
 const NoRevision = "no revision"
 
+// LockFound is the rule of the requirement that names a program's lock. LockUnchecked is the rule by which "one owner" is skipped although
+// the program has taken a lock.
+const (
+	LockFound     = "lock found"
+	LockUnchecked = "lock unchecked"
+)
+
 // The rules by which "load" passes on an external cluster say which members were in trouble.
 const (
 	NoMember    = "no member"

@@ -89,6 +89,9 @@ func (l *Log) put(key string, id int64) {
 		delete(l.keys, key)
 		return
 	}
+	if Contains(l.Locks, key) {
+		l.LockPuts = append(l.LockPuts, Put{key, l.now})
+	}
 	k := l.keys[key]
 	if k == nil {
 		k = &leasedKey{added: l.now, spare: !l.learning}

@@ -12,6 +12,7 @@ import (
 // Answered notes the answer to a request.
 func (l *Log) Answered(process int, request, response any) {
 	l.Heard = l.now
+	l.attempted(request)
 	switch r := response.(type) {
 	case *pb.RangeResponse:
 		l.read(process, request.(*pb.RangeRequest), r, r.GetHeader().GetRevision())

@@ -24,6 +24,15 @@ type Log struct {
 	Uses     []Use
 	Heard    time.Duration // when the last watch was created, or the last request answered
 
+	// Locks are the keys that it has tried to create under a lease if they are absent, and the queues that it has joined. LockPuts are its
+	// successful writes there.
+	Locks    []Range
+	LockPuts []Put
+	// HolderOnly are the ranges that a program follows only while it holds its lock.
+	HolderOnly []Range
+
+	contender Contender
+
 	now      time.Duration
 	learning bool
 	faults   int           // how many faults have begun
@@ -49,6 +58,11 @@ func (r Range) String() string {
 		return shown.Value(r.Key)
 	}
 	return shown.Value(strings.TrimRight(r.Key, "\x00") + "*")
+}
+
+// Contains reports whether a key is in one of the ranges.
+func Contains(ranges []Range, key string) bool {
+	return slices.ContainsFunc(ranges, func(r Range) bool { return r.Has(key) })
 }
 
 // Update says that a process has received the state of some keys as of a revision.
@@ -78,6 +92,12 @@ type Start struct {
 	At       time.Duration
 	Revision int64
 	FromNow  bool
+}
+
+// Put is the answer to a write of a key under a lease.
+type Put struct {
+	Key string
+	At  time.Duration
 }
 
 // Use is the first time, after a fault began, that the client dialed a member or sent it something.
@@ -120,7 +140,7 @@ type Write struct {
 func (l *Log) Copy() *Log {
 	return &Log{
 		Updates: slices.Clip(l.Updates), Follows: slices.Clone(l.Follows), Starts: slices.Clip(l.Starts), Refusals: slices.Clip(l.Refusals),
-		Uses: slices.Clip(l.Uses),
+		Uses: slices.Clip(l.Uses), Locks: slices.Clone(l.Locks), LockPuts: slices.Clip(l.LockPuts), HolderOnly: l.HolderOnly,
 	}
 }
 

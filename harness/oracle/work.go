@@ -1,0 +1,116 @@
+package oracle
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/internal/told"
+	"github.com/stormwatch/stormwatch/harness/internal/trouble"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// locks reports whether the manager has tried to take a lock.
+func (m *manager) locks() bool {
+	return slices.ContainsFunc(m.Clusters, func(c record.Cluster) bool { return m.Told[c.Name] != nil && len(m.Told[c.Name].Locks) > 0 })
+}
+
+// unlocked returns a violation for each period in which an instance of a program acted as the holder of a lock that it did not hold.
+func unlocked(managers []*manager) (wrong []violation) {
+	turns := managers[0].Turns()
+	for _, m := range managers {
+		entitled := m.entitled(turns)
+		// A tenure leaves out the time in which the program was suspended, and the moment after it in which earlier output may arrive.
+		for _, t := range m.tenures {
+			if t.cluster != m.Lock.Cluster {
+				continue
+			}
+			for _, gap := range entitled.Without(span{From: max(t.From, m.Lock.From), To: t.To}) {
+				var work []record.Work
+				for _, w := range m.Work {
+					if gap.From < w.From && w.To < gap.To {
+						work = append(work, w)
+					}
+				}
+				if len(work) > 0 {
+					wrong = append(wrong, m.workedUnlocked(turns, work))
+				}
+			}
+		}
+	}
+	return wrong
+}
+
+// entitled returns when the manager may act as the holder of the lock. The harness sees each change a little late.
+func (m *manager) entitled(turns []record.Turn) spans {
+	b, lock := m.Bounds(), m.Lock
+	may := append(m.leaderless(lock.Cluster), span{To: lock.From + b.Calm()})
+	for _, t := range turns {
+		if t.Manager != m.Manager && t.Manager != 0 {
+			continue
+		}
+		to := m.Ended(t.To) + b.Calm()
+		if slices.ContainsFunc(m.Taken, func(k record.Taken) bool {
+			return k.Cluster == lock.Cluster && k.Key == t.Key && t.From <= k.At && k.At <= to
+		}) {
+			to += max(b.Told(), b.Timing.LeaseTTL) // it learns of the loss at its next renewal
+		}
+		may = append(may, span{From: t.From - b.Calm(), To: to})
+	}
+	if log := m.Told[lock.Cluster]; log != nil {
+		for _, put := range log.LockPuts { // a short turn may fall between two looks at the keys
+			if (told.Range{Key: lock.Key, End: lock.End}).Has(put.Key) {
+				may = append(may, span{From: put.At - b.Calm(), To: put.At + b.Calm()})
+			}
+		}
+	}
+	return trouble.Union(may)
+}
+
+// workedUnlocked returns the violation for work that the manager did in one period without the lock.
+func (m *manager) workedUnlocked(turns []record.Turn, work []record.Work) violation {
+	first, last := work[0], work[len(work)-1]
+	own, other := record.Turn{From: -1}, record.Turn{From: -1} // its last turn, and the first of another instance since then
+	for _, t := range turns {
+		switch {
+		case t.From > last.From:
+		case t.Manager == m.Manager:
+			own, other = t, record.Turn{From: -1}
+		case other.From < 0 || t.Manager != other.Manager:
+			other = t
+		}
+	}
+	var when string
+	var off time.Duration
+	switch {
+	case own.From < 0 && other.From < 0:
+		when = "while no instance held the lock"
+	case own.From < 0:
+		when = fmt.Sprintf("while instance %d held the lock", other.Manager)
+	case other.From < 0:
+		off = last.From - own.To
+		when = brief(off) + " after its key was gone"
+	default:
+		off = last.From - own.To
+		when = fmt.Sprintf("%s after instance %d had taken the lock", brief(last.From-other.From), other.Manager)
+	}
+	did := fmt.Sprintf("printed %q", last.Line)
+	if last.Line == "" {
+		did = "claimed to lead"
+	}
+	text := fmt.Sprintf("instance %d %s %s\nit acted without the lock %s from %s to %s",
+		m.Manager, did, when, m.Lock, record.Stamp(first.From), record.Stamp(last.To))
+	if own.From < 0 && last.Line != "" {
+		text += "\nit has not held the lock before; if a standby may print that line, narrow --works"
+	}
+	thing := "the lock"
+	if len(m.all[0].Owned) > 0 {
+		thing = m.all[0].Owned[0].Thing.String()
+	}
+	return violation{
+		finding: wrongly, rule: "without the lock", cluster: m.Lock.Cluster, at: first.To, off: max(off, last.To-first.From), text: text,
+		wrong: &record.Wrong{
+			Cluster: m.Lock.Cluster, Thing: thing, Managers: []int{m.Manager}, From: first.From, To: last.To, What: "without the lock",
+		},
+	}
+}
