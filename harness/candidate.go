@@ -104,7 +104,7 @@ func (c Candidate) unasked(s Scenario, w *Workload) string {
 	case len(w.Things) > 0:
 	case kind.Separate: // it may keep its own keys, even if it shows no facts
 		if s.Owners {
-			return "the scenario is about owners, so declare what the program owns with --owns"
+			return "the scenario is about owners, so add --leads or --works to show when the program acts as one"
 		}
 	case s.Owners:
 		return fmt.Sprintf("the scenario is about managers that own things, and the workload %s has nothing to own", w.Name)

@@ -18,7 +18,8 @@ type Placement struct{ on Referrer }
 func WatchOn(on Referrer) Placement { return Placement{on} }
 
 // StartManager starts the manager on all clusters. It blocks until the view of each is fresh and the manager is attached as the placements
-// say. If that takes longer than [bound.Bounds.Start], the run has failed and the scenario ends.
+// say. If that takes longer than [bound.Bounds.Start], the run has failed and the scenario ends. A program with [Exec.Leads] or
+// [Exec.Works] gets its rival here, in every scenario.
 func (w *World) StartManager(placements ...Placement) {
 	if w.managers.Started() > 0 {
 		w.fail("the scenario starts its manager twice")
@@ -49,6 +50,9 @@ func (w *World) StartManager(placements ...Placement) {
 		w.await(2*w.Bounds().Election(), first.Settled) // shows the client's routine: further polls, short watches, refused requests
 		w.must(first.LearnTTL())
 	}
+	if w.judgesWork() {
+		w.startStandby(first)
+	}
 	first.Recorder.ManagerReady()
 	w.noteUntestable(first)
 }
@@ -59,6 +63,9 @@ func (w *World) StartRival() {
 	switch {
 	case w.managers.First() == nil:
 		w.fail("StartRival before StartManager, or after its Close")
+	case w.standby: // StartManager has started it
+		w.standby = false
+		return
 	case w.managers.Started() == point.Managers:
 		w.fail("a world has %d managers at most", point.Managers)
 	}
@@ -77,7 +84,7 @@ func (w *World) start() *managers.Manager {
 				// One read does not prove that it watches: it must show another update before any fault begins.
 				complete := w.Elapsed()
 				w.await(w.Bounds().Start(len(c.Members())), func() bool { return m.Recorder.Fresh(c.Name(), complete, w.Bounds().Calm()) })
-			} else if len(w.managers.Workload.Things) > 0 {
+			} else if len(w.managers.Workload.Things) > 0 && !w.judgesWork() {
 				w.RequireOwner(c)
 			}
 		}

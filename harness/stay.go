@@ -14,7 +14,8 @@ import (
 func (i *Injection) hold(c *Cluster) {
 	w, m := i.world, i.world.managers.First()
 	busy := func() bool {
-		return w.managers.Sources().Keys != managers.Traffic || !m.Has(c) || len(w.managers.OwnKeys(c)) > 0 || m.Updated(c, i.held)
+		return w.managers.Sources().Keys != managers.Traffic || !m.Has(c) || len(w.managers.OwnKeys(c)) > 0 || m.Updated(c, i.held) ||
+			w.managers.Lock().Cluster == c.Name()
 	}
 	w.stay()
 	if !busy() && w.await(dueBy(m.Recorder, c)-w.Elapsed(), busy) {
@@ -49,6 +50,7 @@ func (w *World) stay() {
 			w.awaitRenewals(c, began)
 		}
 		w.awaitUnlessFailed(w.takeover(c), func() bool { return !w.managers.Abandoned(c) })
+		w.awaitWork(c)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"time"
 
 	"go.uber.org/zap"
 	"golang.org/x/sync/errgroup"
@@ -37,6 +38,8 @@ type World struct {
 	injected  []*Injection
 	outside   map[point.Switch]func() // externally enabled fault points, each with the function that records its end
 	left      error                   // steps skipped because the engine or the manager does not support them
+	standby   bool                    // the rival runs, and the scenario has yet to ask for it
+	handover  time.Duration           // the last change of the lock's holder after which the run has waited for work
 }
 
 // LeaveOut notes that the scenario continues without a step that failed with err. If this engine or manager can never perform the step, the
@@ -85,6 +88,11 @@ func newWorld(ctx context.Context, e Engine, s Scenario, c Candidate, o Options)
 		return nil, run.Usage(err)
 	}
 	kind := c.kind()
+	if kind.Supervised && kind.Exec.ShowsWork() {
+		if workload, err = cluster.WithLock(workload); err != nil {
+			return nil, run.Usage(err)
+		}
+	}
 	sources, err := kind.Sources(workload, c.Kinds, c.shows)
 	if err != nil {
 		err = fmt.Errorf("candidate %s %w", c.Name, err)
@@ -121,7 +129,9 @@ func newWorld(ctx context.Context, e Engine, s Scenario, c Candidate, o Options)
 	}
 	var things []string
 	for _, t := range workload.Things {
-		things = append(things, t.Prefix)
+		if sources.Claims != managers.Work { // otherwise the lock has yet to be found
+			things = append(things, t.Prefix)
+		}
 	}
 	r.Recorder.Watching(len(workload.Prefixes), c.Streams, things)
 	all := &managers.All{

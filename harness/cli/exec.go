@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -37,10 +38,17 @@ func programWorkloads(p *config.Program, all []*harness.Workload, loader *keyLoa
 	if err != nil {
 		return nil, err
 	}
+	if p.Placeholders().ShowsWork() && len(things) > 1 {
+		return nil, errors.New("--leads and --works are about one lock: give --owns once, or not at all")
+	}
 	if p.Kubernetes && len(p.Write)+len(things) == 0 { // the API server records which Lease object the controller uses
 		things = []harness.Thing{{Subject: harness.Subject{Name: "leader"}, Prefix: kube.Key("")}}
 	}
-	if len(p.Write)+len(things) > 0 || p.Keys != "" {
+	if p.Placeholders().ShowsWork() && len(p.Write) == 0 && p.Keys == "" {
+		own := harness.Keys(nil)
+		own.Things = things
+		with = append(with, own)
+	} else if len(p.Write)+len(things) > 0 || p.Keys != "" {
 		own, err := ownWorkload(p.Write, things)
 		if err == nil && p.Keys != "" {
 			own, err = loader.addTo(own, p)
@@ -113,7 +121,7 @@ func (c Catalogue) usualFor(p *config.Program, workload string) (names []string,
 	if err != nil {
 		return nil, err
 	}
-	owns := slices.ContainsFunc(m.Workloads, func(w *harness.Workload) bool {
+	owns := p.Placeholders().ShowsWork() || slices.ContainsFunc(m.Workloads, func(w *harness.Workload) bool {
 		return len(w.Things) > 0 && w.Name == cmp.Or(workload, m.Workloads[0].Name)
 	})
 	lacksCredentials := func(s harness.Spec) bool {

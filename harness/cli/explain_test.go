@@ -116,7 +116,7 @@ func TestAScenarioForProgramsIsExplainedWithoutARun(t *testing.T) {
 	require.NoError(t, err)
 	for _, text := range []string{explain("paused"), string(page)} {
 		require.Contains(t, text, "# paused\n\nThe owner is paused.\n")
-		require.Contains(t, text, "run paused --transcript --exec COMMAND --owns NAME=PREFIX")
+		require.Contains(t, text, "run paused --transcript --exec COMMAND --works REGEXP")
 		require.NotContains(t, text, "no fault")
 	}
 }

@@ -231,7 +231,7 @@ func (e explanation) tellRuns(out io.Writer, c Catalogue) {
 func tellProgram(out io.Writer, s harness.Scenario, self string) {
 	owns := ""
 	if s.Owners {
-		owns = " --owns NAME=PREFIX"
+		owns = " --works REGEXP"
 	}
 	fmt.Fprintf(out, "\n## How to run it\n\nThis scenario needs a program, so `explain` does not run it. To see its faults and limits:\n\n"+
 		"- with a plain program: `%[1]s --exec COMMAND%[2]s`\n"+

@@ -122,4 +122,5 @@ func (j *job) print(out io.Writer, results []*harness.Result) {
 	if j.fails != "" {
 		compare(out, results, j.fails)
 	}
+	printLock(out, results)
 }

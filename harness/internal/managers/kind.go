@@ -52,6 +52,9 @@ func GoCode(viewless bool) Kind {
 func Program(e program.Exec) Kind {
 	k := Kind{Exec: e, Separate: true, Supervised: e.Command != "", OnWire: true, sources: Sources{Leases: Traffic}}
 	k.create = func(m *Manager) (client, error) { return newProgramClient(m), nil }
+	if e.ShowsWork() && k.Supervised {
+		k.sources.Claims = Work
+	}
 	if e.Kubernetes { // it has no connection to etcd
 		k.OnWire, k.sources.Claims, k.create = false, AuditLog, newControllerClient
 	}

@@ -47,7 +47,9 @@ type All struct {
 	Patient bool // the user has given a program time to start, so it may begin to follow keys late
 
 	sources atomic.Pointer[Sources]
-	holders sync.Map // see program.Program.Holders
+	// holderKeys means that the holder of the lock keeps more keys than a standby.
+	holderKeys atomic.Bool
+	holders    sync.Map // see program.Program.Holders
 
 	valuesOnce sync.Once
 	values     command.Secrets // see program.Program.Values
@@ -117,6 +119,9 @@ func (all *All) Outdated(c *cluster.Cluster) bool {
 
 // Ownerless returns the things in a cluster that no manager claims now.
 func (all *All) Ownerless(c *cluster.Cluster) []cluster.Thing {
+	if len(cluster.ThingKeys(c)) == 0 {
+		return nil
+	}
 	now := all.Run.Elapsed()
 	return slices.DeleteFunc(slices.Clone(all.Workload.Things), func(t cluster.Thing) bool { return owned(all.of(c), c, t, now) })
 }
@@ -262,6 +267,9 @@ func (m *Manager) Close() {
 // ownKeys returns the keys that the manager says must exist in the cluster.
 func (m *Manager) ownKeys(c *cluster.Cluster) (own []string) {
 	if m.among.Sources().Keys == Traffic && !m.spoke() {
+		if m.among.Sources().Claims == Work {
+			return m.among.withoutLock(c, m.kept(c))
+		}
 		return m.kept(c)
 	}
 	if m.does.OwnKeys == nil {

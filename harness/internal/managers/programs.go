@@ -45,9 +45,12 @@ func newProgramClient(m *Manager) *programClient {
 }
 
 func (p *programClient) abilities() Abilities {
-	of := p.program
+	of, claims := p.program, p.program.Claims
+	if p.among.Sources().Claims == Work {
+		claims = p.workClaims
+	}
 	return Abilities{
-		Manager: observe.Manager{View: of.View, Claims: of.Claims}, Apply: of.Apply, Close: of.Close, OwnKeys: of.OwnKeys,
+		Manager: observe.Manager{View: of.View, Claims: claims}, Apply: of.Apply, Close: of.Close, OwnKeys: of.OwnKeys,
 		Leases: of.Leases, Spoke: of.Spoke, Outlives: true,
 	}
 }
@@ -59,11 +62,17 @@ func (p *programClient) start() ([]*cluster.Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
+	started := p.run.Elapsed()
 	if err := p.program.Begin(p.run.Context, targets); err != nil {
 		if over := p.run.Check(); over != nil {
 			return nil, over // it has been interrupted
 		}
 		return nil, run.Usage(p.explainStart(err))
+	}
+	if p.Number == 1 && p.among.Sources().Claims == Work {
+		if err := p.awaitFirstWork(started); err != nil {
+			return nil, err
+		}
 	}
 	shows := func(c *cluster.Cluster) bool { v, _ := p.program.View(c.Name()); return len(v.Facts) > 0 }
 	if p.Number == 1 && !slices.ContainsFunc(p.clusters, shows) {

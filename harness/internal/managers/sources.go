@@ -17,6 +17,7 @@ const (
 	Reported Source = iota // the manager's own methods or output
 	Traffic                // its requests to etcd, and what etcd has delivered to it
 	AuditLog               // the audit log of its API server
+	Work                   // what a program does as the holder of its lock, and who holds that according to etcd
 	None                   // nowhere, so the checks that need it are skipped
 )
 

@@ -60,8 +60,9 @@ func (m *Manager) Settled() bool {
 }
 
 // readyWithoutView reports whether a manager has done enough since its start to be judged by its traffic, and from then on judges it so.
-// That is at once if it follows keys in every cluster. Otherwise it must follow or keep keys in one, and its traffic must have settled.
-// Until the last call it also waits for what the user has announced: a view of the workload, a slow poll or a slow start.
+// That is at once if it follows keys in every cluster. Otherwise it must follow or keep keys in one, or be judged by its work, and its
+// traffic must have settled. Until the last call it also waits for what the user has announced: a view of the workload, a slow poll
+// or a slow start.
 func (m *Manager) readyWithoutView(clusters []*cluster.Cluster, started time.Duration, last bool) bool {
 	all, sources := m.among, m.among.Sources()
 	var used, followed []*cluster.Cluster
@@ -75,10 +76,10 @@ func (m *Manager) readyWithoutView(clusters []*cluster.Cluster, started time.Dur
 		if follows {
 			followed = append(followed, c)
 		}
-		if follows || keeps {
+		if follows || keeps || sources.Claims == Work {
 			used = append(used, c)
 		}
-		renewing = renewing || !keeps && len(logged(m, c, (*told.Log).Unrenewed)) > 0
+		renewing = renewing || !keeps && sources.Claims != Work && len(logged(m, c, (*told.Log).Unrenewed)) > 0
 		mayShow = mayShow || written && sources.View == Reported && (len(all.Workload.Keys) == 0 || all.Patient)
 	}
 	if len(used) == 0 {
@@ -91,7 +92,7 @@ func (m *Manager) readyWithoutView(clusters []*cluster.Cluster, started time.Dur
 	// A program prints its view soon after its first read, unless the user has announced a view or a slow start.
 	mayShow = mayShow && (all.Patient || all.Kind.Exec.Ask != "" || m.run.Elapsed()-m.active < m.run.Bounds().Election())
 	complete := len(followed) == len(clusters) && (sources.View == Traffic || cluster.Constant(all.Workload))
-	slow := len(followed) < len(clusters) && (all.Patient || m.run.Timing().Poll > 0)
+	slow := len(followed) < len(clusters) && (all.Patient && sources.Claims != Work || m.run.Timing().Poll > 0)
 	if !last && (renewing || mayShow || slow || !complete && !m.Settled()) {
 		return false
 	}
@@ -110,7 +111,7 @@ func (m *Manager) Unchecked(c *cluster.Cluster) []told.Range {
 		return nil
 	}
 	return slices.DeleteFunc(logged(m, c, (*told.Log).Open), func(r told.Range) bool {
-		if r.End == "" {
+		if r.End == "" || told.Contains(cluster.ThingKeys(c), r.Key) {
 			return true
 		}
 		key, written := cluster.Rewritable(m.run.Context, c, r)

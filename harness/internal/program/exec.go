@@ -1,6 +1,7 @@
 package program
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"net"
@@ -79,7 +80,7 @@ func (e Exec) Check() error {
 	if err := checkFiles(e.Files); err != nil {
 		return err
 	}
-	return e.checkCredentials()
+	return cmp.Or(e.checkWork(), e.checkCredentials())
 }
 
 // Secrets returns the secrets that the user typed into the description, and those in the environment.

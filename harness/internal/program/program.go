@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -54,6 +55,7 @@ type Program struct {
 
 	secrets command.Secrets // Values, and those that the user typed; the program may print them
 
+	works    *regexp.Regexp // Exec.Works; nil if there is none
 	instance instance
 	files    map[string]string // as they were last written
 
@@ -78,6 +80,9 @@ type Program struct {
 	quiet   func() // stops querying the program
 	stop    func() // ends the program too; nil while it does not run
 
+	leads    *result       // the last run of Exec.Leads; nil before the first
+	nextWork time.Duration // when the next line of work is recorded
+
 	// For a Kubernetes controller replica: the Lease objects that it has held, by key; another Lease object that it uses; and the last
 	// period in which it or its API server was paused.
 	grants             map[string]*grant
@@ -97,7 +102,11 @@ func (p *Program) Begin(ctx context.Context, targets []cluster.Target) error {
 	if err != nil {
 		return err
 	}
+	if p.works, err = p.Exec.workPattern(); err != nil {
+		return err
+	}
 	p.mu.Lock()
+	p.leads = nil
 	p.targets, p.said, p.before, p.changed = targets, map[string]heard{}, map[string]heard{}, make(chan struct{})
 	p.mu.Unlock()
 	started := p.Run.Elapsed()
@@ -138,6 +147,9 @@ func (p *Program) Begin(ctx context.Context, targets []cluster.Target) error {
 			p.Over(err)
 		}()
 	}
+	if e.Leads != "" {
+		work.Go(func() { p.repeat(asking, e, e.Leads, leadsInterval, p.noteLeads) })
+	}
 	if err := p.await(ctx, ended, targets, started); err != nil {
 		return p.Exec.explainBraces(err)
 	}
@@ -150,7 +162,9 @@ func (p *Program) Begin(ctx context.Context, targets []cluster.Target) error {
 // start starts the process of the program, unless until has ended.
 func (p *Program) start(until context.Context, e Exec) (*guardian.Program, error) {
 	env := slices.Concat(p.environment(), unbuffered, e.variables())
-	options := guardian.Options{Command: e.Command, Dir: e.Dir, Env: env, Output: p.line, Log: p.log, Copy: p.logFile("program")}
+	options := guardian.Options{Command: e.Command, Dir: e.Dir, Env: env, Copy: p.logFile("program")}
+	options.Output = func(line string) { p.noteWork(line); p.line(line) }
+	options.Log = func(line string) { p.noteWork(line); p.log(line) }
 	if e.View+e.Ask == "" {
 		options.Read = p.flushes()
 	}

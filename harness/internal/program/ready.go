@@ -27,12 +27,12 @@ func (p *Program) Spoke() bool {
 	return p.spoke
 }
 
-// viewless reports whether the program may be judged by what etcd tells it. An owner must still say what it owns.
+// viewless reports whether the program may be judged by what etcd tells it. An owner must still show when it leads.
 func (p *Program) viewless() bool {
 	if p.Spoke() {
 		return p.ReadyWithoutView != nil && cluster.Constant(p.Workload)
 	}
-	return p.ReadyWithoutView != nil && p.Exec.View == "" && len(p.Workload.Things) == 0
+	return p.ReadyWithoutView != nil && p.Exec.View == "" && (len(p.Workload.Things) == 0 || p.Exec.ShowsWork())
 }
 
 // untold extends a missing-view error with why the program cannot be judged by its etcd traffic either.
@@ -41,7 +41,7 @@ func (p *Program) untold(err error) error {
 	case p.viewless():
 		return fmt.Errorf("%w, and cannot be judged without one: %s", err, p.Unjudged())
 	case p.ReadyWithoutView != nil && !p.Spoke() && len(p.Workload.Things) > 0:
-		return fmt.Errorf("%w: with --owns it has to print what it owns; without that flag its leased keys are checked", err)
+		return fmt.Errorf("%w: --owns needs --leads or --works, or a view that says what it owns", err)
 	}
 	return err
 }

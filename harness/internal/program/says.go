@@ -220,6 +220,9 @@ func (p *Program) View(cluster string) (observe.View, bool) {
 // Claims returns what the program last reported owning, and how long it has been silent. A program that prints its views never counts as
 // silent, since it need only print changes.
 func (p *Program) Claims(cluster string) (owns []observe.Claim, silent time.Duration) {
+	if p.Exec.Leads != "" {
+		return p.leadsClaims()
+	}
 	said, ok := p.heard(cluster)
 	if ok && p.Exec.Ask+p.Exec.View != "" {
 		silent = time.Since(said.at)

@@ -1,0 +1,122 @@
+package program
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/internal/observe"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// leadsInterval is how often Exec.Leads runs.
+const leadsInterval = 500 * time.Millisecond
+
+// ShowsWork reports whether the program's behaviour shows when it acts as the holder of a lock.
+func (e Exec) ShowsWork() bool { return e.Leads+e.Works != "" }
+
+// workPattern compiles Works. It returns nil if there is none.
+func (e Exec) workPattern() (*regexp.Regexp, error) {
+	if e.Works == "" {
+		return nil, nil
+	}
+	pattern, err := regexp.Compile(e.Works)
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("--works: %w; want a regular expression, such as '^sealed block'", err)
+	case pattern.MatchString(""):
+		return nil, fmt.Errorf("--works %q matches even an empty line; want a pattern for the lines that only the leader prints", e.Works)
+	}
+	return pattern, nil
+}
+
+// checkWork returns an error if Leads or Works cannot be used.
+func (e Exec) checkWork() error {
+	switch {
+	case e.ShowsWork() && e.Kubernetes:
+		return errors.New("--leads and --works do not apply to --kubernetes: the API server shows which replica leads and works")
+	case e.Leads != "" && strings.TrimSpace(e.Leads) == "":
+		return errors.New("--leads: want a command, such as 'curl -sf 127.0.0.1:{port}/leader'")
+	}
+	_, err := e.workPattern()
+	return err
+}
+
+// noteWork records a line of the program's output if it is the leader's work.
+func (p *Program) noteWork(line string) {
+	if p.works == nil {
+		return
+	}
+	if strings.Contains(line, "\x1b[") {
+		line = colours.ReplaceAllString(line, "")
+	}
+	if line = strings.TrimSuffix(line, "\r"); !p.works.MatchString(line) {
+		return
+	}
+	now := p.Run.Elapsed()
+	p.mu.Lock()
+	due := now >= p.nextWork
+	if due {
+		p.nextWork = now + p.Run.Timing().Observe
+	}
+	p.mu.Unlock()
+	if due {
+		p.Recorder.Work(record.Work{From: now, To: now, Line: cmp.Or(p.printable(line), " ")})
+	}
+}
+
+// noteLeads takes the result of a run of Leads. A program that has exited does not lead, whatever it has left behind.
+func (p *Program) noteLeads(r result) {
+	if process := p.Running(); process != nil {
+		select {
+		case <-process.Ended():
+			r.failure = cmp.Or(r.failure, "the program has ended")
+		default:
+		}
+	}
+	p.mu.Lock()
+	p.leads = &r
+	p.mu.Unlock()
+	if r.cannotRun() {
+		p.misled(fmt.Errorf("--leads cannot run: %s", r.failure))
+	}
+	if r.failure == "" && p.Recorder != nil {
+		p.Recorder.Work(record.Work{From: r.from, To: r.to})
+	}
+}
+
+// leadsClaims returns a claim on the workload's first thing if the last run of Leads has succeeded, and how long ago that run began.
+func (p *Program) leadsClaims() (owns []observe.Claim, silent time.Duration) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.leads == nil || p.leads.failure != "" || len(p.Workload.Things) == 0 {
+		return nil, 0
+	}
+	thing := p.Workload.Things[0]
+	return []observe.Claim{{Thing: thing.Subject, Key: thing.Prefix}}, p.Run.Elapsed() - p.leads.from
+}
+
+// MissingWork says which of Works and Leads has never shown work, and what was seen instead. It returns "" if each has.
+func (p *Program) MissingWork() string {
+	var printed, led bool
+	p.Recorder.Look(func(r *record.Record) {
+		for _, w := range r.Work {
+			printed, led = printed || w.Line != "", led || w.Line == ""
+		}
+	})
+	p.mu.Lock()
+	last := p.leads
+	p.mu.Unlock()
+	switch {
+	case p.works != nil && !printed:
+		return p.describe(fmt.Sprintf("no line of the program's output matches --works '%s'", p.printable(p.Exec.Works)))
+	case p.Exec.Leads == "" || led:
+		return ""
+	case last == nil:
+		return "--leads has not ended"
+	}
+	return "--leads has never succeeded; the last time: " + last.failure
+}
