@@ -2,6 +2,8 @@ package harness
 
 import (
 	"context"
+	"maps"
+	"slices"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -28,4 +30,14 @@ func Keys(values map[string]string) *Workload {
 		Name: "keys", Summary: "Your own keys, written again with their current values.", Keys: values, Kinds: []Kind{cluster.Rewritten},
 		Facts: func(map[string]string) Facts { return nil }, Programs: func() []Program { return nil },
 	}
+}
+
+// Writes returns a workload for [Exec] that keeps writing new values to keys, such as {"/shop/limit": "{id}"}. In a value, {id} expands to
+// a number that does not occur by accident, and {n} counts from 1 to 250. The output of [Exec.Probe] must show the current values.
+func Writes(values map[string]string) *Workload {
+	var templates []cluster.Template
+	for _, key := range slices.Sorted(maps.Keys(values)) {
+		templates = append(templates, cluster.Template{Key: key, Value: values[key]})
+	}
+	return cluster.FromTemplates(templates)
 }

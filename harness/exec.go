@@ -41,6 +41,7 @@ type Exec struct {
 	// restarted whenever it exits. With neither, the program prints its state itself.
 	View, Ask string
 	// Probe is a command that exits with status 0 if the program answers, such as a health check. It runs twice a second, for at most 2 s.
+	// With the workload [Writes] and no View, its output is the program's view, in any format.
 	Probe string
 	// Leads is a command that exits with status 0 while this instance acts as the leader.
 	Leads string

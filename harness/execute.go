@@ -192,6 +192,7 @@ func (w *World) settle() {
 	}
 	w.stay()
 	w.awaitSuspicions()
+	w.settleProbes()
 	if running[0].LateView() {
 		w.expect(run.Expectation(run.Fresh, "", record.NotAsked, "the program's first view came too late to be used; raise --ready-within"))
 	}

@@ -83,7 +83,9 @@ func (w *World) start() *managers.Manager {
 			if w.managers.NoView(c) == "" {
 				// One read does not prove that it watches: it must show another update before any fault begins.
 				complete := w.Elapsed()
-				w.await(w.Bounds().Start(len(c.Members())), func() bool { return m.Recorder.Fresh(c.Name(), complete, w.Bounds().Calm()) })
+				w.await(w.Bounds().Start(len(c.Members())), func() bool {
+					return m.Recorder.Fresh(c.Name(), complete, w.Bounds().Calm()) || w.standsBy(m)
+				})
 			} else if len(w.managers.Workload.Things) > 0 && !w.judgesWork() {
 				w.RequireOwner(c)
 			}

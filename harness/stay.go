@@ -14,13 +14,15 @@ import (
 func (i *Injection) hold(c *Cluster) {
 	w, m := i.world, i.world.managers.First()
 	busy := func() bool {
-		return w.managers.Sources().Keys != managers.Traffic || !m.Has(c) || len(w.managers.OwnKeys(c)) > 0 || m.Updated(c, i.held) ||
+		return w.managers.Sources().Keys != managers.Traffic || w.hasProbe() || !m.Has(c) ||
+			len(w.managers.OwnKeys(c)) > 0 || m.Updated(c, i.held) ||
 			w.managers.Lock().Cluster == c.Name()
 	}
 	w.stay()
 	if !busy() && w.await(dueBy(m.Recorder, c)-w.Elapsed(), busy) {
 		w.stay()
 	}
+	w.holdForProbes(c, i.held)
 	if !i.noteUnreachable(c) && !busy() {
 		w.untested("after %s began, the client kept no key in %s and got no update, nor did it have to", i, c)
 	}
@@ -108,7 +110,7 @@ func (w *World) awaitUnlessFailed(within time.Duration, holds func() bool) {
 func (w *World) failed() bool {
 	now := w.Elapsed()
 	verdicts := oracle.JudgeBy(w.run.Recorder.Until(now),
-		oracle.Freshness{}, oracle.NothingLost{}, oracle.OwnKeys{}, oracle.OneOwner{}, oracle.Leaks{})
+		oracle.Freshness{}, oracle.NothingLost{}, oracle.OwnKeys{}, oracle.OneOwner{}, oracle.Leaks{}, oracle.Availability{})
 	return slices.ContainsFunc(verdicts, func(v record.Verdict) bool {
 		return v.Outcome == record.Failed && v.At+managers.Answered(w.Timing()) < now
 	})

@@ -30,6 +30,12 @@ func ForControllers() []string {
 	}
 }
 
+// ForProbes returns the names of the scenarios that join [ForPrograms] if a probe shows the written values. They find bugs inside a
+// program, which its traffic does not reveal.
+func ForProbes() []string {
+	return []string{"key-deleted-while-away", "key-deleted", "bursts-then-silence"}
+}
+
 // Workloads returns the workloads available to a manager in a separate process, simplest first.
 func Workloads() []*harness.Workload {
 	return []*harness.Workload{services.Workload(), lock.Workload(), documents.Workload(), tidb.Workload()}
@@ -59,6 +65,20 @@ func programs() []harness.Scenario {
 			Incident: "any crash: the new process finds what the old one left in the cluster",
 			Programs: true,
 			Body:     managerKilled,
+		},
+		{
+			Name:     "key-deleted",
+			Summary:  "The written key is deleted, and later written again. Its old value must disappear.",
+			Incident: "a watcher that handles only puts",
+			Programs: true,
+			Body:     keyDeleted,
+		},
+		{
+			Name:     "key-deleted-while-away",
+			Summary:  "The written key is deleted while the program is cut off, and that revision is compacted.",
+			Incident: "a reload that is merged into the cache instead of replacing it",
+			Programs: true,
+			Body:     keyDeletedWhileAway,
 		},
 		{
 			Name:     "api-server-hung",
@@ -160,5 +180,30 @@ func managerKilled(w *harness.World) {
 	kill := w.Inject(fault.KillManager(firstManager))
 	w.Pass(w.Timing().Election)
 	kill.Heal()
+	w.RequireFresh(alpha)
+}
+
+func keyDeleted(w *harness.World) {
+	alpha := w.Cluster("alpha")
+	w.StartManager()
+
+	resume := alpha.DeleteKeys()
+	w.Pass(2 * w.Bounds().Usual())
+	resume()
+	w.RequireFresh(alpha)
+}
+
+func keyDeletedWhileAway(w *harness.World) {
+	alpha := w.Cluster("alpha")
+	w.StartManager()
+
+	_, heal := onAll(w, alpha, fault.Reset)
+	w.Pass(4 * w.Timing().Load) // a watch can still resume at the compacted revision itself
+	resume := alpha.DeleteKeys()
+	w.Inject(fault.Compact(alpha))
+	w.Pass(w.Timing().Load)
+	heal()
+	w.Pass(w.SoFar().Deadline("alpha", w.Elapsed()) - w.Elapsed() + 2*w.Bounds().Usual()) // a new value would mask the old one
+	resume()
 	w.RequireFresh(alpha)
 }

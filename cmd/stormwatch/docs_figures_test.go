@@ -84,7 +84,7 @@ func documentedFigures(t *testing.T) map[string]figures {
 			"quotes the first @":           of("internal/guardian/log", "mostLines"),
 			"object every @":               program.Timing.Observe,
 			"writes the key @":             program.Timing.Load,
-			"from 1 to @":                  of("cli/ownworkload", "mostNumbers"),
+			"from 1 to @":                  of("internal/cluster/templates", "MaxN"),
 			"no facts for @":               program.Start(1),
 			"`--ready-within` (default @)": byDefault("--ready-within"),
 			"`--stop-within` (default @)":  byDefault("--stop-within"),

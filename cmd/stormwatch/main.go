@@ -14,6 +14,6 @@ func main() { cli.Main(catalogue()) }
 func catalogue() cli.Catalogue {
 	return cli.Catalogue{
 		Candidates: scenarios.Managers(), Scenarios: scenarios.All(), Workloads: scenarios.Workloads(),
-		ForPrograms: scenarios.ForPrograms(), ForControllers: scenarios.ForControllers(),
+		ForPrograms: scenarios.ForPrograms(), ForControllers: scenarios.ForControllers(), ForProbes: scenarios.ForProbes(),
 	}
 }

@@ -22,6 +22,8 @@ type Catalogue struct {
 	ForPrograms []string
 	// ForControllers names the default scenarios for --kubernetes. Empty: ForPrograms.
 	ForControllers []string
+	// ForProbes names the scenarios that join the default ones if a program has both --probe and --write.
+	ForProbes []string
 
 	keys *keyLoader
 }

@@ -132,6 +132,9 @@ func (c Catalogue) usualFor(p *config.Program, workload string) (names []string,
 	if len(c.ForControllers) > 0 && p.Kubernetes {
 		usual = c.ForControllers
 	}
+	if p.Probe != "" && len(p.Write) > 0 && !p.Kubernetes && len(usual) > 0 {
+		usual = slices.Concat(usual, c.ForProbes)
+	}
 	for _, name := range usual {
 		s, err := c.scenario(name)
 		if err != nil {

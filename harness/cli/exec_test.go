@@ -45,14 +45,14 @@ func TestExecOverridesScheduleManager(t *testing.T) {
 
 func TestWhatIsWrongWithAProgramIsSaidAtOnce(t *testing.T) {
 	for want, args := range map[string][]string{
-		"want the command that starts your program": {"--view", "http://127.0.0.1:8080/"},
-		"want a URL such as":                        {"--exec", "x", "--view", "localhost"},
-		"--view and --ask cannot be combined":       {"--exec", "x", "--view", "http://127.0.0.1/", "--ask", "y"},
-		"want a name and a key prefix":              {"--exec", "x", "--owns", "leader"},
-		"want a key and a value with {n} in it":     {"--exec", "x", "--write", "/limit=1"},
-		"must not be negative":                      {"--exec", "x", "--poll", "-1s"},
-		"none of the others can be; [exec manager]": {"--exec", "x", "--manager", "watching"},
-		"cannot be run with the workload":           {"--exec", "x", "--workload", "y"},
+		"want the command that starts your program":     {"--view", "http://127.0.0.1:8080/"},
+		"want a URL such as":                            {"--exec", "x", "--view", "localhost"},
+		"--view and --ask cannot be combined":           {"--exec", "x", "--view", "http://127.0.0.1/", "--ask", "y"},
+		"want a name and a key prefix":                  {"--exec", "x", "--owns", "leader"},
+		"want a key and a value with {id} or {n} in it": {"--exec", "x", "--write", "/limit=1"},
+		"must not be negative":                          {"--exec", "x", "--poll", "-1s"},
+		"none of the others can be; [exec manager]":     {"--exec", "x", "--manager", "watching"},
+		"cannot be run with the workload":               {"--exec", "x", "--workload", "y"},
 	} {
 		r := call(t.Context(), append([]string{"run"}, args...)...)
 		require.Equal(t, exitUsage, r.code, args)

@@ -107,7 +107,7 @@ func TestWrittenAndOwnedKeysAreLeftOut(t *testing.T) {
 	w, line, err := keysOf(t, export("", entryA, entryB, entryLock), p)
 	require.NoError(t, err)
 	require.Equal(t, `loaded 1 key; left out "/a" (--write sets it), "/l/ff" (another owner's key under --owns)`+"\n", line)
-	require.Equal(t, harness.Facts{{Kind: ownKey, Name: "/a"}: "5"}, w.Facts(map[string]string{"/a": "5", "/b": "{}"}))
+	require.Equal(t, harness.Facts{{Kind: "key", Name: "/a"}: "5"}, w.Facts(map[string]string{"/a": "5", "/b": "{}"}))
 }
 
 func TestKeysAreReadOnceAndReachChild(t *testing.T) {

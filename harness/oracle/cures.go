@@ -14,11 +14,12 @@ import (
 
 // guide is the page that says how to fix a client. Evidence names the section that fits.
 const (
-	guide         = "docs/mending.md"
-	trustedWatch  = "a-watch-that-is-trusted"
-	ignoredUpdate = "an-update-that-is-not-shown"
-	missedUpdates = "missed-updates"
-	lateOwner     = "an-owner-that-is-told-too-late"
+	guide          = "docs/mending.md"
+	trustedWatch   = "a-watch-that-is-trusted"
+	ignoredUpdate  = "an-update-that-is-not-shown"
+	missedUpdates  = "missed-updates"
+	failedRequests = "failed-requests"
+	lateOwner      = "an-owner-that-is-told-too-late"
 )
 
 // refusal is an error that a member keeps returning until the client changes its behaviour, and the guide's section about it.

@@ -36,6 +36,7 @@ func All() []Oracle {
 		Freshness{},
 		NoWayBack{},
 		NothingLost{},
+		Availability{},
 		Isolation{},
 		IdleTimeout{},
 		OwnKeys{},
@@ -58,6 +59,9 @@ func JudgeBy(r *record.Record, oracles ...Oracle) []record.Verdict {
 	for _, o := range oracles {
 		if joint, ok := o.(OneOwner); ok {
 			verdicts = append(verdicts, joint.findings(all[0])...)
+			continue
+		}
+		if _, needsProbe := o.(Availability); needsProbe && !probed(all) {
 			continue
 		}
 		worst := []record.Verdict{all[0].attributed(o.judge(all[0]))}

@@ -96,6 +96,7 @@ func (r *Record) managerLines(o TranscriptOptions) (l lines) {
 	r.keyLines(&l)
 	r.ownerLines(&l)
 	r.errorLines(&l)
+	r.probeLines(&l)
 	return l
 }
 

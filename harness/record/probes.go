@@ -1,15 +1,67 @@
 package record
 
-import "time"
+import (
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/internal/trouble"
+)
 
 // Probe is one run of the command that asks a program as its users would.
 type Probe struct {
 	From, To time.Duration
 	// Error says why the probe failed. Empty: the program answered.
 	Error string
+	// View means that the probe's output is the program's view. It is the same for all probes of a run.
+	View bool
 }
 
 // Probe records a probe that has ended.
 func (r *Recorder) Probe(p Probe) {
 	r.do(func(_ time.Duration, rec *Record) { rec.Probes = append(rec.Probes, p) })
+}
+
+// sampled reports whether the view comes from probes.
+func (r *Record) sampled() bool { return len(r.Probes) > 0 && r.Probes[0].View }
+
+// sampleAge is how much older than the program's data a view from probes usually is: the time from the start of one probe to the end of
+// the next.
+const sampleAge = 750 * time.Millisecond
+
+// sampling returns by how much a view from probes may lag behind the program's data. A failed probe shows no value, old or new, so it does
+// not age the view.
+func (r *Record) sampling() []trouble.Late {
+	if !r.sampled() {
+		return nil
+	}
+	late := []trouble.Late{{Span: trouble.Span{To: r.End, Why: "nothing was wrong, and probes sample the view"}, By: sampleAge}}
+	last := time.Duration(0) // the start of the last probe that answered
+	gap := func(to time.Duration) {
+		if to-last > sampleAge {
+			to += r.Bounds().Calm()
+			late = append(late, trouble.Late{Span: trouble.Span{From: last, To: to, Why: "the probe was slow or failed"}, By: to - last})
+		}
+	}
+	for _, p := range r.Probes {
+		if p.Error == "" {
+			gap(p.To)
+			last = p.From
+		}
+	}
+	gap(r.End)
+	return late
+}
+
+// probeLines adds a line when probes begin to fail, fail in another way, or succeed again.
+func (r *Record) probeLines(l *lines) {
+	before := ""
+	for _, p := range r.Probes {
+		switch {
+		case p.Error == before:
+		case p.Error == "":
+			l.add(p.To, rankError, "", "", "probe succeeded")
+		default:
+			l.add(p.To, rankError, "", "", "probe failed: "+p.Error)
+		}
+		before = p.Error
+	}
 }

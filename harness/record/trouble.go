@@ -70,6 +70,7 @@ func (r *Record) Trouble(cluster string) trouble.Times {
 			was.Late = append(was.Late, trouble.Late{Span: seen.Hurt[i], By: f.Allowance.Lasting})
 		}
 	}
+	was.Late = append(was.Late, r.sampling()...)
 	return was
 }
 

@@ -32,8 +32,9 @@ type Workload struct {
 	// Programs makes the programs for one cluster. They run from before the manager starts until the world closes.
 	Programs func() []Program
 
-	leased    []string // see Leased
-	findsLock bool     // see WithLock
+	leased    []string   // see Leased
+	templates []Template // see Templates
+	findsLock bool       // see WithLock
 }
 
 // WithLock returns a copy of a workload whose only thing is a lock that is found during the run. If the workload has a thing, its prefix
@@ -68,6 +69,14 @@ func Check(w *Workload) error {
 		return errors.New("a workload lacks Name")
 	case w.Programs == nil:
 		return fmt.Errorf("the workload %s lacks Programs, which write to the clusters", w.Name)
+	}
+	for i, t := range w.templates {
+		if !t.Valid() {
+			return fmt.Errorf("write %q: want %s", t.Key+"="+t.Value, WantTemplate)
+		}
+		if slices.ContainsFunc(w.templates[:i], func(other Template) bool { return other.Key == t.Key }) {
+			return fmt.Errorf("write %q: the key is given twice", t.Key)
+		}
 	}
 	return nil
 }

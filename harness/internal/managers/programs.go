@@ -33,10 +33,10 @@ func newProgramClient(m *Manager) *programClient {
 	all.valuesOnce.Do(func() { all.values = command.SecretsIn(all.Workload.Keys) })
 	p.program = &program.Program{
 		Exec: e, Run: m.run, Number: m.Number, Workload: all.Workload, Log: m.log, Recorder: m.Recorder, Holders: &all.holders,
-		Values: all.values, Died: p.died,
+		Values: all.values, Died: p.died, ProbeView: all.Sources().View == Probe,
 	}
 	sources := all.Sources()
-	if all.Kind.OnWire && all.Kind.Supervised && (m.Number == 1 || sources.Keys == Traffic) {
+	if all.Kind.OnWire && all.Kind.Supervised && sources.View != Probe && (m.Number == 1 || sources.Keys == Traffic) {
 		p.program.Unjudged = func() string { why, flag := m.unjudged(p.clusters); return why + ". " + flag }
 		p.program.ReadyWithoutView = func(started time.Duration, last bool) bool { return m.readyWithoutView(p.clusters, started, last) }
 	}

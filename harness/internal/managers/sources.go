@@ -1,11 +1,13 @@
 package managers
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/stormwatch/stormwatch/harness/internal/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/observe"
+	"github.com/stormwatch/stormwatch/harness/internal/program"
 	"github.com/stormwatch/stormwatch/harness/internal/told"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -18,6 +20,7 @@ const (
 	Traffic                // its requests to etcd, and what etcd has delivered to it
 	AuditLog               // the audit log of its API server
 	Work                   // what a program does as the holder of its lock, and who holds that according to etcd
+	Probe                  // the output of the user's probe
 	None                   // nowhere, so the checks that need it are skipped
 )
 
@@ -50,6 +53,16 @@ func (k Kind) Sources(w *cluster.Workload, shown []string, noView string) (Sourc
 		s.View, s.NoView = None, noView
 	case s.View == Traffic:
 		s.Kinds = withRewritten(w.Kinds)
+	case k.Exec.Probe != "" && k.Exec.View == "" && len(cluster.Templates(w)) > 0:
+		if len(k.Exec.Clusters()) != 1 {
+			return s, errors.New("must name exactly one cluster, such as {alpha}, for its probe to show the written values")
+		}
+		if s.View, s.Kinds = Probe, w.Kinds; k.OnWire {
+			s.Keys = Traffic
+		}
+		if err := program.CheckTemplates(cluster.Templates(w)); err != nil {
+			return s, fmt.Errorf("cannot be checked: %w", err)
+		}
 	case len(shown) > 0:
 		for _, name := range shown {
 			i := slices.IndexFunc(w.Kinds, func(k record.Kind) bool { return k.Name == name })
@@ -124,7 +137,7 @@ func (all *All) NoView(c *cluster.Cluster) string {
 func (m *Manager) observed(c *cluster.Cluster) observe.Manager {
 	s, o := m.among.Sources(), m.does.Manager
 	o.Do, o.Kinds = m.do, s.Kinds
-	if s.Keys == Traffic { // even if View is None, the deliveries show how often it polls
+	if s.Keys == Traffic && s.View != Probe { // even if View is None, the deliveries show how often it polls
 		o.View, o.Push = m.deliveredView(), nil
 	} else {
 		o.Own = func() cluster.Facts { return cluster.Own(c) }

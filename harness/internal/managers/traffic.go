@@ -60,11 +60,12 @@ func (m *Manager) Settled() bool {
 }
 
 // readyWithoutView reports whether a manager has done enough since its start to be judged by its traffic, and from then on judges it so.
-// That is at once if it follows keys in every cluster. Otherwise it must follow or keep keys in one, or be judged by its work, and its
-// traffic must have settled. Until the last call it also waits for what the user has announced: a view of the workload, a slow poll
+// That is at once if it follows keys in every cluster. Otherwise it must follow or keep keys in one, or be judged by its work or its probe,
+// and its traffic must have settled. Until the last call it also waits for what the user has announced: a view of the workload, a slow poll
 // or a slow start.
 func (m *Manager) readyWithoutView(clusters []*cluster.Cluster, started time.Duration, last bool) bool {
 	all, sources := m.among, m.among.Sources()
+	byEffects := sources.Claims == Work || all.Kind.Exec.Probe != ""
 	var used, followed []*cluster.Cluster
 	renewing, mayShow := false, false
 	for _, c := range clusters {
@@ -76,7 +77,7 @@ func (m *Manager) readyWithoutView(clusters []*cluster.Cluster, started time.Dur
 		if follows {
 			followed = append(followed, c)
 		}
-		if follows || keeps || sources.Claims == Work {
+		if follows || keeps || byEffects {
 			used = append(used, c)
 		}
 		renewing = renewing || !keeps && sources.Claims != Work && len(logged(m, c, (*told.Log).Unrenewed)) > 0
@@ -92,7 +93,7 @@ func (m *Manager) readyWithoutView(clusters []*cluster.Cluster, started time.Dur
 	// A program prints its view soon after its first read, unless the user has announced a view or a slow start.
 	mayShow = mayShow && (all.Patient || all.Kind.Exec.Ask != "" || m.run.Elapsed()-m.active < m.run.Bounds().Election())
 	complete := len(followed) == len(clusters) && (sources.View == Traffic || cluster.Constant(all.Workload))
-	slow := len(followed) < len(clusters) && (all.Patient && sources.Claims != Work || m.run.Timing().Poll > 0)
+	slow := len(followed) < len(clusters) && (all.Patient && !byEffects || m.run.Timing().Poll > 0)
 	if !last && (renewing || mayShow || slow || !complete && !m.Settled()) {
 		return false
 	}
@@ -102,7 +103,8 @@ func (m *Manager) readyWithoutView(clusters []*cluster.Cluster, started time.Dur
 
 // LateView reports whether a program has shown a view of the workload only after it was found to show none.
 func (m *Manager) LateView() bool {
-	return m.among.Sources().Keys == Traffic && !cluster.Constant(m.among.Workload) && m.spoke()
+	s := m.among.Sources()
+	return s.Keys == Traffic && s.View != Probe && !cluster.Constant(m.among.Workload) && m.spoke()
 }
 
 // Unchecked returns the prefixes that a manager without a view follows in a cluster, and under which no key can be updated.

@@ -35,6 +35,8 @@ type Program struct {
 	// In delivers its views if it has no command, View or Ask. Over is called when In ends.
 	In   io.Reader
 	Over func(error)
+	// ProbeView means that its facts come from the output of its probe.
+	ProbeView bool
 	// NoFacts means that it shows no facts, so the harness does not wait for any.
 	NoFacts atomic.Bool
 	// Died is called when the program has exited by itself, with the delay before a restart, and returns whether to restart it. how blocks
@@ -80,6 +82,7 @@ type Program struct {
 	quiet   func() // stops querying the program
 	stop    func() // ends the program too; nil while it does not run
 
+	probes   probeState
 	leads    *result       // the last run of Exec.Leads; nil before the first
 	nextWork time.Duration // when the next line of work is recorded
 
@@ -106,7 +109,7 @@ func (p *Program) Begin(ctx context.Context, targets []cluster.Target) error {
 		return err
 	}
 	p.mu.Lock()
-	p.leads = nil
+	p.leads, p.probes.answered = nil, false
 	p.targets, p.said, p.before, p.changed = targets, map[string]heard{}, map[string]heard{}, make(chan struct{})
 	p.mu.Unlock()
 	started := p.Run.Elapsed()
@@ -149,6 +152,12 @@ func (p *Program) Begin(ctx context.Context, targets []cluster.Target) error {
 	}
 	if e.Leads != "" {
 		work.Go(func() { p.repeat(asking, e, e.Leads, leadsInterval, p.noteLeads) })
+	}
+	if e.Probe != "" {
+		work.Go(func() { p.probe(asking, e, targets[0].Cluster) })
+	}
+	if err := p.awaitProbe(ctx, ended); err != nil {
+		return p.Exec.explainBraces(err)
 	}
 	if err := p.await(ctx, ended, targets, started); err != nil {
 		return p.Exec.explainBraces(err)

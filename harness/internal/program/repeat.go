@@ -9,10 +9,11 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/guardian"
+	"github.com/stormwatch/stormwatch/harness/internal/probes"
 )
 
 // commandTimeout is how long one run of a repeated command may take.
-const commandTimeout = 2 * time.Second
+const commandTimeout = probes.Timeout
 
 // result is the outcome of one run of a repeated command.
 type result struct {

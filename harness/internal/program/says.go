@@ -172,9 +172,9 @@ func (p *Program) showsSomething(cluster string) bool {
 	w := p.Workload
 	p.mirrors = p.mirrors || len(said.view.Facts) > 0
 	switch {
-	case len(said.view.Facts) > 0:
+	case len(said.view.Facts) > 0, p.ProbeView && (len(w.Things) == 0 || p.Exec.ShowsWork()):
 		return true
-	case len(w.Kinds) > 0 && !p.NoFacts.Load():
+	case len(w.Kinds) > 0 && !p.NoFacts.Load() && !p.ProbeView:
 		return !p.mirrors && len(said.owns)+len(said.keeps)+len(p.grants) > 0 && time.Since(said.since) > p.Run.Bounds().Start(1)
 	case len(w.Things) > 0:
 		return ok // it may be waiting for another owner
@@ -210,6 +210,9 @@ func (p *Program) heard(cluster string) (heard, bool) {
 func (p *Program) View(cluster string) (observe.View, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if p.ProbeView {
+		return observe.View{Facts: p.probes.facts}, true
+	}
 	if said, ok := p.before[cluster]; ok {
 		return said.view, true
 	}

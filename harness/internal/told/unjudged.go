@@ -41,7 +41,7 @@ func (l *Log) Unjudged(barred func(member string) bool) (why, flag string) {
 
 // lacks says what is missing from the calls that were read.
 func (l *Log) lacks(barred func(member string) bool) (why, flag string) {
-	const ask = "If it reads on demand, add --ask with a command that sends it a request"
+	const ask = "If it reads on demand, add --probe with a command that sends it a request"
 	var read []Range
 	for r := range l.reads {
 		read = append(read, r.Range)

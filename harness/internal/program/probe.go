@@ -1,0 +1,115 @@
+package program
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/internal/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/probes"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// probeState is what the probes of an instance have found.
+type probeState struct {
+	answered bool          // a probe has succeeded since the instance was last started
+	ever     bool          // a probe has succeeded, possibly before a restart
+	last     result        // the latest probe
+	facts    cluster.Facts // the values that the output showed last; the map is never changed
+}
+
+// probe runs the user's probe until ctx ends. name is the cluster whose values it shows, if its output is the view.
+func (p *Program) probe(ctx context.Context, e Exec, name string) {
+	p.repeat(ctx, e, e.Probe, probes.Interval, func(r result) {
+		var facts cluster.Facts
+		if p.ProbeView {
+			facts, r.failure = p.readValues(r, name)
+		}
+		p.Recorder.Probe(record.Probe{From: r.from, To: r.to, Error: r.failure, View: p.ProbeView})
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		if r.output = ""; r.failure == "" {
+			p.probes.answered, p.probes.ever, p.probes.facts = true, true, facts
+		}
+		p.probes.last = r
+	})
+}
+
+// readValues returns the written values that a probe shows, or why it failed. While a key is deleted, an error or no value is correct.
+func (p *Program) readValues(r result, name string) (facts cluster.Facts, failure string) {
+	if r.status < 0 {
+		return nil, r.failure
+	}
+	values := map[string]string{}
+	for _, t := range cluster.Templates(p.Workload) {
+		writes, deleted := p.written(t, name)
+		value, err := "", error(nil)
+		if r.failure == "" {
+			value, err = findValue(t, r.output, writes+1) // one more may be under way
+		}
+		switch {
+		case err != nil:
+			p.misled(err)
+			return nil, err.Error()
+		case value != "":
+			values[t.Key] = value
+		case deleted:
+		case r.failure != "":
+			return nil, r.failure
+		case strings.TrimSpace(r.output) == "":
+			return nil, "it printed nothing, instead of the value of " + t.Key
+		default:
+			return nil, fmt.Sprintf("it printed no value that was written to %s: %s", t.Key, p.excerpt(r.output))
+		}
+	}
+	return p.Workload.Facts(values), ""
+}
+
+// written returns an upper bound on how often a key has been written, and whether it is deleted now.
+func (p *Program) written(t cluster.Template, name string) (writes int, deleted bool) {
+	p.Recorder.Look(func(r *record.Record) {
+		for _, c := range r.Commits {
+			if c.Cluster == name && c.Subject == t.Subject() {
+				writes, deleted = writes+1, c.Value == ""
+			}
+		}
+	})
+	return writes, deleted
+}
+
+// awaitProbe blocks until the probe has succeeded. It does not wait for an instance that may be a standby, whose probe may always fail.
+func (p *Program) awaitProbe(ctx context.Context, ended <-chan struct{}) error {
+	p.mu.Lock()
+	later := p.Number > 1 || p.probes.ever
+	p.mu.Unlock()
+	if p.Exec.Probe == "" || later && (len(p.Workload.Things) > 0 || p.Exec.ShowsWork()) {
+		return nil
+	}
+	for {
+		p.mu.Lock()
+		state, process := p.probes, p.process
+		p.mu.Unlock()
+		switch {
+		case state.answered:
+			return nil
+		case state.last.cannotRun() && !later:
+			return fmt.Errorf("the probe cannot be run: %s", state.last.failure)
+		}
+		select {
+		case <-time.After(p.Run.Timing().Observe):
+		case <-ended:
+			return fmt.Errorf("the program ended before its probe succeeded: %s", p.describe(process.How()))
+		case <-ctx.Done():
+			if p.Number > 1 {
+				return nil
+			}
+			why := fmt.Sprintf("the probe has not succeeded within %v: %s", p.Exec.Ready, state.last.failure)
+			if process != nil {
+				why = p.describe(why + "\nthe program is running")
+			}
+			return errors.New(why)
+		}
+	}
+}

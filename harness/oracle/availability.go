@@ -1,0 +1,73 @@
+package oracle
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/internal/probes"
+	"github.com/stormwatch/stormwatch/harness/internal/shown"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// Availability requires that a program answers its probe: fewer than 3 of any 20 probes may fail. A probe does not count:
+//
+//   - for T after a change, or while the control client cannot read promptly,
+//   - while a fault is on the program itself or on its only endpoint, or etcd refuses writes,
+//   - while the key that it shows is deleted, or the program waits to be restarted,
+//   - on a standby, unless standbys answer the probe and there is a leader.
+//
+// The check is skipped unless 20 probes count after the first fault. A run without a probe has no such verdict.
+type Availability struct{}
+
+// Name is "availability".
+func (Availability) Name() string { return "availability" }
+
+// judge looks for a window with too many failures.
+func (o Availability) judge(m *manager) record.Verdict {
+	var all []*record.Record
+	for _, one := range m.all {
+		all = append(all, one.Record)
+	}
+	counted := probes.Counted(m.Record, all)
+	if outage := probes.Outage(counted); outage != nil {
+		return o.unavailable(m, outage)
+	}
+	if n := len(probes.Since(counted, probes.FirstFault(m.Record))); n < probes.Window {
+		return notAsked(o, fmt.Sprintf("only %d of the %d probes that it takes ran while the program had to answer", n, probes.Window))
+	}
+	return passed(o, "%d of %s failed", len(probes.Failed(counted)), shown.Plural(len(counted), "counted probe", "counted probes"))
+}
+
+// unavailable returns the verdict on an outage. Its trigger is the kind of the last fault before it.
+func (o Availability) unavailable(m *manager, outage []record.Probe) record.Verdict {
+	failures := probes.Failed(outage)
+	first, last := failures[0], failures[len(failures)-1]
+	cluster, trigger, when, changed := m.tenures[0].cluster, "", "while nothing was wrong", time.Duration(-1)
+	for _, t := range m.tenures {
+		for _, f := range m.FaultsOn(t.cluster) {
+			at, what := f.From, "began"
+			if f.To >= 0 && f.To <= first.From {
+				at, what = f.To, "ended"
+			}
+			// An active fault explains more than one that has ended.
+			if active := f.InForce(first.From); at <= first.From && (active || at >= changed) {
+				cluster, trigger, when = t.cluster, f.Name, fmt.Sprintf("%s or more after %s %s", brief(first.From-at), f.Text, what)
+				if changed = at; active {
+					changed = first.From
+				}
+			}
+		}
+	}
+	v := failed(o, "failed probes", cluster, failures[probes.Failures-1].To,
+		"%d of %d probes failed %s, although the control client could read\nthe last, at %s: %s\n%s%s",
+		len(failures), len(outage), when, record.Stamp(last.From), last.Error, m.Situation(cluster, first.From), cure(failedRequests))
+	v.Trigger = trigger
+	v.Wrong = []record.Wrong{{Cluster: cluster, Managers: []int{m.Manager}, From: first.From, To: last.To, What: "probes failed"}}
+	return v
+}
+
+// probed reports whether any manager of a run has a probe.
+func probed(all []*manager) bool {
+	return slices.ContainsFunc(all, func(m *manager) bool { return len(m.Probes) > 0 })
+}
