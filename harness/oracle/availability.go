@@ -34,7 +34,7 @@ func (o Availability) judge(m *manager) record.Verdict {
 		return o.unavailable(m, outage)
 	}
 	if n := len(probes.Since(counted, probes.FirstFault(m.Record))); n < probes.Window {
-		return notAsked(o, fmt.Sprintf("only %d of the %d probes that it takes ran while the program had to answer", n, probes.Window))
+		return notAsked(o, fmt.Sprintf("it takes %d probes while the program has to answer, and there were %d", probes.Window, n))
 	}
 	return passed(o, "%d of %s failed", len(probes.Failed(counted)), shown.Plural(len(counted), "counted probe", "counted probes"))
 }

@@ -1,6 +1,7 @@
 package record
 
 import (
+	"slices"
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/trouble"
@@ -49,6 +50,13 @@ func (r *Record) sampling() []trouble.Late {
 	}
 	gap(r.End)
 	return late
+}
+
+// harmless reports whether a pause of the load leaves a view from probes nothing to recover from: no fault and no deletion came before its
+// end. A dropped update then shows in every pause, and not only in the first.
+func (r *Record) harmless(rest Rest) bool {
+	return r.sampled() && r.Disturbed() > rest.To &&
+		!slices.ContainsFunc(r.Commits, func(c Commit) bool { return c.Value == "" && c.At <= rest.To })
 }
 
 // probeLines adds a line when probes begin to fail, fail in another way, or succeed again.

@@ -50,7 +50,7 @@ func (r *Record) Trouble(cluster string) trouble.Times {
 		changed(f.To, f.Allowance.Recovery, f.Text+" ended")
 	}
 	for _, rest := range r.Rests {
-		if rest.Cluster == cluster {
+		if rest.Cluster == cluster && !r.harmless(rest) {
 			changed(rest.To, 0, "the load continued")
 		}
 	}

@@ -93,6 +93,10 @@ func (c *Cluster) DeleteKeys() (resume func()) {
 		c.run.Abort(run.NotAskedError("the scenario deletes a key whose value the program shows: add --write and --probe"))
 	}
 	resume = c.Rest()
+	// The view gets time to show the last value, so that a failure is about the deletion.
+	if _, err := c.run.Await(c.run.Bounds().Usual(), func() bool { return c.run.Recorder.Complete(c.name) }); err != nil {
+		c.run.Abort(err)
+	}
 	ctx, cancel := context.WithTimeout(c.run.Context, c.run.Bounds().LostLeader())
 	defer cancel()
 	for _, t := range c.ledger.workload.templates {
