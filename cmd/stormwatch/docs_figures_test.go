@@ -173,6 +173,7 @@ func documentedFigures(t *testing.T) map[string]figures {
 			"user @":             in("deploy/soak-job.yaml", `runAsUser: @`),
 		},
 		"docs/record-format.md": {
+			"at most @ entries": of("report/effects", "mostSeries"),
 			"the number @ |":   soak.Version,
 			", @: `attended`":  of("cli/attend", "part"),
 			"and exits with @": of("cli/cli", "exitUsage"),

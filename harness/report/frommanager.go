@@ -15,7 +15,7 @@ import (
 func newManaged(r *record.Record) Managed {
 	out := Managed{
 		Watches: watches(r), Views: []View{}, Healths: []Health{}, Errors: []Error{}, Claims: claims(r), Staleness: []Staleness{},
-		Violations: []Violation{},
+		Violations: []Violation{}, Probes: probes(r), Work: work(r),
 	}
 	for _, v := range r.Views {
 		changes := make([]string, len(v.Changes))
@@ -64,10 +64,15 @@ func (r *Record) violated(v record.Verdict) {
 	slices.SortStableFunc(of.Violations, func(a, b Violation) int { return cmp.Compare(a.At, b.At) })
 	for _, w := range v.Wrong {
 		switch {
+		case v.Oracle == availability:
+			of.Outages = append(of.Outages, Outage{shown.Ms(w.From), shown.Ms(w.To)})
+			continue
 		case w.Thing == "":
 			w.Managers = []int{max(v.Manager, 1)}
 		case len(w.Managers) > 0 && r.Replicas:
 			w.What = "working " + w.What
+		case len(w.Managers) > 0 && len(r.Work) > 0:
+			w.What = "used without holding it"
 		case len(w.Managers) > 0:
 			w.What = "claimed " + w.What
 		}

@@ -15,6 +15,10 @@ type Managed struct {
 	// manager that has nothing of the kind.
 	Claims []Claim `json:"claims,omitempty"`
 	Keys   []Keys  `json:"keys,omitempty"`
+	// Probes, Outages and Work are what the users of a program saw of it. They are empty without the settings that show them.
+	Probes  []Probes `json:"probes,omitempty"`
+	Outages []Outage `json:"outages,omitempty"`
+	Work    []Work   `json:"work,omitempty"`
 	// Staleness is how stale the views were and were allowed to be. There is one for each period in which the manager had a cluster.
 	Staleness  []Staleness `json:"staleness"`
 	Violations []Violation `json:"violations"`

@@ -23,6 +23,9 @@ func Focus(run report.Run) (from, to float64, ok bool) {
 			}
 		}
 		for _, m := range cl.managers {
+			for _, o := range m.effects.outages {
+				reach(min(o.to, o.from+longFault))
+			}
 			for _, d := range m.curve {
 				if d.stale >= stillness/2 {
 					react(d.at)

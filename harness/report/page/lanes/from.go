@@ -110,6 +110,9 @@ func clusterOf(r *report.Record, c report.Cluster, end float64) clusterLanes {
 			lanes.curve = nil
 		}
 		lanes.who, lanes.viewless = called(r, m.Number), r.Viewless
+		if len(r.Clusters) == 1 || had(managers, max(m.Number, 1), c.Name) {
+			lanes.effects = cl.effectsOf(m)
+		}
 		for _, f := range r.Faults {
 			if f.Cluster == "" && f.Manager == max(m.Number, 1) && had(managers, f.Manager, c.Name) {
 				lanes.hurts = append(lanes.hurts, hurtBy(r, f, false, end))

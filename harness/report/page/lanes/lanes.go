@@ -116,6 +116,7 @@ func (c *canvas) managed(cl clusterLanes, m managerLanes, committed string, agai
 			gutter/2, y+1, gutter-8, y+partHigh/2+textDown, escaped(m.who))
 	}
 	c.itself(m.hurts)
+	c.effects(m.effects)
 	c.keys(m.keys)
 	for _, w := range m.watches {
 		c.watch(w)

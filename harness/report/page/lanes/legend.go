@@ -10,8 +10,8 @@ import (
 // Key explains one thing that pictures show: Class is its class in the style sheet of a page, Words is what it means.
 type Key struct{ Class, Words string }
 
-// Legend explains what the pictures of runs show, in the order in which they show it. Ownership and the cause of a shrunk failure are
-// explained only if one of the runs has them.
+// Legend explains what the pictures of runs show, in the order in which they show it. Ownership, probes, work and the cause of a shrunk
+// failure are explained only if one of the runs has them.
 func Legend(runs []report.Run) []Key {
 	keys := []Key{
 		{"leads", "leads: a majority follows it"},
@@ -30,18 +30,28 @@ func Legend(runs []report.Run) []Key {
 	if slices.ContainsFunc(runs, func(r report.Run) bool { return r.Inevitable != nil }) {
 		keys = append(keys, Key{"inevitable", "from here on, healing no longer prevents the failure"})
 	}
-	if slices.ContainsFunc(runs, owns) {
+	if anyManager(owns, runs...) {
 		keys = append(keys, Key{"claim", "a manager claims to own it"},
 			Key{"stands", "an owner's key exists (without a claim: a waiter's)"},
 			Key{"wrongly", "claimed wrongly, or without an owner"})
 	}
+	if anyManager(probed, runs...) {
+		keys = append(keys, Key{"answered", "probes succeed"}, Key{"unanswered", "probes fail"},
+			Key{"outage", "more probes fail than allowed"})
+	}
+	if anyManager(printed, runs...) {
+		keys = append(keys, Key{"working", "it prints the leader's work"})
+	}
 	return keys
 }
 
-// owns reports whether a manager of a run claimed to own something.
-func owns(run report.Run) bool {
-	return run.Record != nil && slices.ContainsFunc(managersOf(run.Record), func(m report.Other) bool { return len(m.Claims) > 0 })
+// anyManager reports whether a condition holds for any manager of the runs.
+func anyManager(is func(report.Other) bool, runs ...report.Run) bool {
+	return slices.ContainsFunc(runs, func(r report.Run) bool { return r.Record != nil && slices.ContainsFunc(managersOf(r.Record), is) })
 }
+
+// owns reports whether a manager claimed to own something.
+func owns(m report.Other) bool { return len(m.Claims) > 0 }
 
 // legend draws a short legend under a standalone picture. A page has [Legend].
 func (c *canvas) legend(run report.Run) {
@@ -54,9 +64,12 @@ func (c *canvas) legend(run report.Run) {
 		{"excused", "", "any staleness is allowed"},
 		{"over", "", "staler than allowed"},
 	}
-	if owns(run) {
+	if anyManager(owns, run) {
 		keys = append(keys, key{"claim", "", "claims to own it"}, key{"standing", "", "an owner's key exists"},
 			key{"wrongly", "wrong", "claimed wrongly"})
+	}
+	if anyManager(probed, run) {
+		keys = append(keys, key{"answered", "", "probes succeed"}, key{"unanswered", "", "probes fail"})
 	}
 	x := 8.0
 	for _, k := range keys {

@@ -35,6 +35,7 @@ type managerLanes struct {
 	who      string
 	number   int    // zero if there is only one manager
 	hurts    []hurt // the faults of the manager itself
+	effects  effects
 	keys     []role
 	watches  []watchLane
 	says     []role // the manager's health reports

@@ -77,6 +77,8 @@ func suffered(run report.Run) (said string, well bool) {
 		return "no replica changed an object without the lease.", true
 	case run.Record != nil && len(run.Record.Commits) == 0 && s.owned() != "": // it shows no data
 		return s.owned() + ".", true
+	case worst < 1000 && s.probeStory() != "":
+		return s.probeStory(), true
 	case worst < 1000:
 		return "the program's data was never more than a second old.", true
 	}
@@ -116,6 +118,7 @@ func (s scene) harm() map[string]string {
 			}
 		}
 	}
+	harm["availability"], harm["claimed wrongly"] = s.outageStory(), cmp.Or(s.unlockedStory(), harm["claimed wrongly"])
 	return harm
 }
 

@@ -77,6 +77,8 @@ func called(r *report.Record, number int) string {
 	word := "manager"
 	if r.Replicas {
 		word = "replica"
+	} else if len(r.Work) > 0 { // as in the evidence
+		word = "instance"
 	}
 	if number == 0 {
 		return "the " + word

@@ -57,6 +57,7 @@ func (m managerLanes) inWords(cluster string) (list []string) {
 	for _, h := range m.hurts {
 		list = append(list, fmt.Sprintf("%s: the manager was %s %s.", of, h.word, during(h.span)))
 	}
+	list = append(list, m.effects.inWords(of)...)
 	if len(m.keys) > 0 {
 		var parts []string
 		for _, k := range m.keys {

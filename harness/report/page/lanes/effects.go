@@ -1,0 +1,184 @@
+package lanes
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/stormwatch/stormwatch/harness/report"
+)
+
+const effectHigh = 18
+
+// effects are what a program's users saw of it: its probes and its work.
+type effects struct {
+	probes   []report.Probes
+	outages  []span
+	lines    []report.Work // the periods in which it printed work
+	unlocked []span        // a verdict says that it acted without the lock
+}
+
+func (cl *clusterLanes) effectsOf(manager report.Other) effects {
+	e := effects{probes: manager.Probes}
+	for _, o := range manager.Outages {
+		e.outages = append(e.outages, span{o.From, o.To})
+	}
+	e.lines = slices.DeleteFunc(slices.Clone(manager.Work), func(w report.Work) bool { return w.Line == "" })
+	for _, w := range cl.wrong {
+		if len(manager.Work) > 0 && w.Thing != "" && slices.Equal(w.Managers, []int{max(manager.Number, 1)}) {
+			e.unlocked = append(e.unlocked, w.span)
+		}
+	}
+	return e
+}
+
+// probed and printed report whether a manager has probes, and lines of work.
+func probed(m report.Other) bool { return len(m.Probes) > 0 }
+
+func printed(m report.Other) bool {
+	return slices.ContainsFunc(m.Work, func(w report.Work) bool { return w.Line != "" })
+}
+
+// effects draws the lanes of a program's probes and lines of work. The narrowest band is a line, since each has an outline.
+func (c *canvas) effects(e effects) {
+	if len(e.probes) > 0 {
+		y := c.lane(effectHigh)
+		c.name("name", y+effectHigh/2+textDown, "probes")
+		for _, o := range e.outages {
+			c.band("outage", o.from, o.to, y, effectHigh, "more probes failed than allowed for "+short(o.length()))
+		}
+		for _, p := range e.probes {
+			if p.Error == "" {
+				c.band("answered", p.From, p.To, y+effectHigh-6, 4, counted(p.Count, "probe")+" succeeded")
+			} else {
+				c.band("unanswered", p.From, p.To, y+2, effectHigh-9, counted(p.Count, "probe")+" failed: "+p.Error)
+			}
+		}
+	}
+	if len(e.lines) == 0 {
+		return
+	}
+	y := c.lane(effectHigh)
+	text := y + effectHigh/2 + textDown
+	c.name("name", text, "work lines")
+	for _, w := range e.lines {
+		c.band("working", w.From, w.To, y+1, effectHigh-2, "it printed “"+w.Line+"”")
+		if to := e.heldUntil(span{w.From, w.To}); to > w.From {
+			c.label("on says", w.From, to, text, "“"+w.Line+"”", "")
+		}
+	}
+	for _, u := range e.unlocked {
+		c.hatched("wrongly", "wrong", u.from, u.to, y+1, effectHigh-2, "it worked without the lock for "+short(u.length()))
+		c.label("on wrongly", u.from, u.to, text, "without the lock", short(u.length()))
+	}
+}
+
+// heldUntil returns when the first work without the lock begins in a period, or else the period's end.
+func (e effects) heldUntil(s span) float64 {
+	for _, u := range e.unlocked {
+		if u.to >= s.from {
+			return min(s.to, u.from)
+		}
+	}
+	return s.to
+}
+
+// inWords says what the lanes show.
+func (e effects) inWords(of string) (list []string) {
+	if failed, all := e.failures(); all > 0 {
+		text := fmt.Sprintf("%s: %d of %s failed", of, failed, counted(all, "probe"))
+		for _, o := range e.outages {
+			text += ", more than allowed " + during(o)
+		}
+		list = append(list, text+".")
+	}
+	if n := len(e.lines); n > 0 {
+		parts := []string{"printed work, such as “" + e.lines[0].Line + "”, " + during(span{e.lines[0].From, e.lines[n-1].To})}
+		for _, u := range e.unlocked {
+			parts = append(parts, "without the lock "+during(u))
+		}
+		list = append(list, of+": "+strings.Join(parts, "; ")+".")
+	}
+	return list
+}
+
+// failures counts the probes that failed, and all probes.
+func (e effects) failures() (failed, all int) {
+	for _, p := range e.probes {
+		if all += p.Count; p.Error != "" {
+			failed += p.Count
+		}
+	}
+	return failed, all
+}
+
+// outageStory describes the longest outage of any program. It returns "" if there was none.
+func (s scene) outageStory() (text string) {
+	longest := -1.0
+	for _, m := range s.managers() {
+		for _, o := range m.effects.outages {
+			i := slices.IndexFunc(m.effects.probes, func(p report.Probes) bool { return p.Error != "" && p.To > o.from })
+			if i >= 0 && o.length() > longest {
+				longest = o.length()
+				text = fmt.Sprintf("For %s requests to the program kept failing, although etcd could be read: “%s”.", lasted(longest),
+					m.effects.probes[i].Error)
+			}
+		}
+	}
+	return text
+}
+
+// unlockedStory describes the longest work without the lock. It returns "" if there was none.
+func (s scene) unlockedStory() (text string) {
+	longest := -1.0
+	for _, m := range s.managers() {
+		for _, u := range m.effects.unlocked {
+			if u.length() <= longest {
+				continue
+			}
+			longest = u.length()
+			text = m.who + " acted as the leader without holding the lock"
+			if longest >= 100 {
+				text = "for " + lasted(longest) + " " + text
+			}
+			if i := slices.IndexFunc(m.effects.lines, func(w report.Work) bool { return w.To >= u.from && w.From <= u.to }); i >= 0 {
+				text += ", and printed lines such as “" + m.effects.lines[i].Line + "”"
+			}
+			text = capital(text) + "."
+		}
+	}
+	return text
+}
+
+// probeStory says how many probes failed in a run that passed. It returns "" if there were no probes.
+func (s scene) probeStory() string {
+	var failed, all int
+	seen := map[int]bool{}
+	for _, m := range s.managers() {
+		if f, n := m.effects.failures(); n > 0 && !seen[m.number] {
+			failed, all, seen[m.number] = failed+f, all+n, true
+		}
+	}
+	switch {
+	case all == 0:
+		return ""
+	case failed == 0:
+		return "the program answered every probe."
+	}
+	return fmt.Sprintf("%d of %s failed, which is within the limit.", failed, counted(all, "probe"))
+}
+
+// managers returns the lanes of all managers in all clusters.
+func (s scene) managers() (all []managerLanes) {
+	for _, cl := range s.clusters {
+		all = append(all, cl.managers...)
+	}
+	return all
+}
+
+func counted(n int, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return fmt.Sprint(n, " ", noun)
+}
