@@ -174,9 +174,9 @@ func documentedFigures(t *testing.T) map[string]figures {
 		},
 		"docs/record-format.md": {
 			"at most @ entries": of("report/effects", "mostSeries"),
-			"the number @ |":   soak.Version,
-			", @: `attended`":  of("cli/attend", "part"),
-			"and exits with @": of("cli/cli", "exitUsage"),
+			"the number @ |":    soak.Version,
+			", @: `attended`":   of("cli/attend", "part"),
+			"and exits with @":  of("cli/cli", "exitUsage"),
 		},
 		"docs/replay.md": {
 			"must fail @,":       1 + in("harness/cli/shrink.go", `Confirm = @`).(int),

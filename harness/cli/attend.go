@@ -6,20 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
-	"go.uber.org/zap"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/internal/attend"
-	"github.com/stormwatch/stormwatch/harness/internal/command"
-	"github.com/stormwatch/stormwatch/harness/internal/config"
-	exec "github.com/stormwatch/stormwatch/harness/internal/program"
 	"github.com/stormwatch/stormwatch/harness/internal/rank"
 	"github.com/stormwatch/stormwatch/harness/internal/table"
 	"github.com/stormwatch/stormwatch/harness/oracle"
@@ -32,7 +26,7 @@ type attendFlags struct {
 	discover, values     bool
 	cluster, write       string
 	watches, views, asks []string
-	owns                 []string
+	owns, probes, leads  []string
 	poll, within, length time.Duration
 	metrics, json        string
 	keep                 keepFlags
@@ -45,11 +39,12 @@ func newAttend() *cobra.Command {
 		Short: "Monitor your services while others break etcd, such as in staging on a game day",
 		Long: "Monitor running programs on an existing cluster, which others may be breaking. attend starts nothing there, injects\n" +
 			"no faults, and writes nothing without --write. It compares what others write below --watches with each program's\n" +
-			"view, which it reads from --view, --ask or standard input.\n" +
+			"view, which it reads from --view, --ask or standard input. A program without a view needs --probe or --leads.\n" +
 			"Exit status: 0 if every check passed, 1 if one failed, 2 on a usage error, 3 if the programs could not be judged.",
 		Example: "  attend --endpoints https://etcd-1:2379,https://etcd-2:2379 --cacert ca.pem --cert client.pem --key client-key.pem " +
 			"--watches /services/ --view http://my-service:8080/view --for 1h --report night.html\n" +
-			"  attend --endpoints http://etcd-1:2379 --watches /services/ --view http://my-service:8080/view --metrics 127.0.0.1:9847",
+			"  attend --endpoints http://etcd-1:2379 --watches /services/ --view http://my-service:8080/view --metrics 127.0.0.1:9847\n" +
+			"  attend --endpoints http://etcd-1:2379 --probe 'curl -sf my-service:8080/limit' --write '/shop/limit={id}'",
 		Args: noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.run(cmd) },
 	}
@@ -69,8 +64,12 @@ func newAttend() *cobra.Command {
 	f.StringArrayVar(&a.views, "view", nil, "a `URL` where a program serves its view as JSON; give one per instance")
 	f.StringArrayVar(&a.asks, "ask", nil,
 		"a `command` that queries a program as its users do, and prints its view; give one per instance")
+	f.StringArrayVar(&a.probes, "probe", nil,
+		"a `command` that exits with status 0 if a program answers; with --write, it prints the current value; one per instance")
+	f.StringArrayVar(&a.leads, "leads", nil,
+		"a `command` that exits with status 0 while a program acts as the holder of the --owns lock; give one per instance")
 	f.StringVar(&a.write, "write", "",
-		"a `key` to write once a second and its value, such as '/services/probe={n}', where {n} counts up (default: nothing is written)")
+		"a `key` to write once a second and its value, such as '/services/probe={n}', where {n} or {id} counts up (default: no writes)")
 	f.BoolVar(&a.values, "values", false, "show values in reports instead of their hashes")
 	f.DurationVar(&a.poll, "poll", 0, "how often the programs read, if they poll instead of watching")
 	f.DurationVar(&a.within, "within", 0, "how old a view may be while newer data is available (default: T, see docs/verdicts.md)")
@@ -284,104 +283,4 @@ func (a *attendFlags) program(v *record.Verdict) string {
 // subject returns the names of all programs as one string.
 func (a *attendFlags) subject() string {
 	return cmp.Or(strings.Join(a.names(), " and "), "standard input")
-}
-
-// names returns the names of the programs.
-func (a *attendFlags) names() (names []string) {
-	for _, view := range a.views {
-		names = append(names, command.Hide(view))
-	}
-	for _, ask := range a.asks {
-		names = append(names, command.HideWords(ask))
-	}
-	return names
-}
-
-// checkTexts rejects values that are empty or have surrounding spaces. Such a prefix or key would silently match nothing.
-func (a *attendFlags) checkTexts() error {
-	for _, f := range []struct {
-		name, want string
-		texts      []string
-	}{
-		{"--endpoints", "URLs such as https://etcd-1:2379", a.endpoints},
-		{"--cluster", "a name such as etcd", []string{a.cluster}},
-		{"--watches", "a prefix such as /services/", a.watches},
-		{"--owns", "a name and a key prefix, such as leader=/election/", a.owns},
-		{"--view", "a URL such as http://127.0.0.1:8080/view", a.views},
-		{"--ask", "a command", a.asks},
-	} {
-		for _, text := range f.texts {
-			if text == "" || text != strings.TrimSpace(text) {
-				return fmt.Errorf("%s %q: want %s", f.name, text, f.want)
-			}
-		}
-	}
-	return nil
-}
-
-// warn reports flag values that are valid but probably unintended.
-func (a *attendFlags) warn(say func(string)) {
-	if a.within > 0 && a.within < 2*time.Second {
-		say(fmt.Sprintf("warning: programs are polled once a second, so --within %v may fail correct ones; 2s is safe", a.within))
-	}
-	shown := func(prefix string) bool { return strings.HasPrefix(a.write, prefix) }
-	if a.write != "" && !slices.ContainsFunc(a.watches, shown) {
-		say("warning: the --write key is outside every --watches prefix, so no program has to show it")
-	}
-}
-
-// options checks the flags.
-func (a *attendFlags) options(in io.Reader) (o attend.Options, err error) {
-	if err := a.checkTexts(); err != nil {
-		return o, err
-	}
-	things, err := ownedThings(a.owns)
-	if err != nil {
-		return o, err
-	}
-	o = attend.Options{
-		Cluster: a.cluster, Discover: a.discover, Shown: a.watches, Things: things, Write: a.write, In: in, Values: a.values,
-		Timing: bound.Outside().With(bound.Manager{Poll: a.poll}), Within: a.within, Log: zap.NewNop(),
-		Window: max(part, min(a.length+time.Minute, 2*part)),
-	}
-	switch {
-	case len(a.endpoints) == 0:
-		return o, errors.New("want --endpoints, the URLs of the members")
-	case len(a.watches)+len(things) == 0:
-		return o, errors.New("want --watches, a prefix of the keys that the program shows, or --owns")
-	case a.within < 0 || a.poll < 0 || a.length < 0:
-		return o, errors.New("--within, --poll and --for must not be negative")
-	case strings.Contains(a.user, ":"):
-		return o, errors.New("--user: want only the name; pass the password with --password-file")
-	case a.metrics != "" && !strings.Contains(a.metrics, ":"):
-		return o, fmt.Errorf("--metrics %s: want an address and a port, such as 127.0.0.1:9847", a.metrics)
-	case (a.user == "") != (a.password == ""):
-		return o, errors.New("want --user and --password-file together")
-	case (a.own == "") != (a.key == ""):
-		return o, errors.New("want --cert and --key together")
-	}
-	if key, value, _ := strings.Cut(a.write, "="); a.write != "" &&
-		(key == "" || key != strings.TrimSpace(key) || !strings.Contains(value, "{n}")) {
-		return o, fmt.Errorf("--write %q: want a key and a value with {n} in it, such as /services/probe={n}", a.write)
-	}
-	for _, view := range a.views {
-		if err := config.CheckView(view); err != nil {
-			return o, err
-		}
-		o.Programs = append(o.Programs, exec.Exec{View: view})
-	}
-	for _, ask := range a.asks {
-		o.Programs = append(o.Programs, exec.Exec{Ask: ask})
-	}
-	if len(o.Programs) == 0 {
-		o.Programs = []exec.Exec{{}}
-	}
-	for _, e := range a.endpoints {
-		if u, err := url.Parse(e); err != nil || u.Host == "" || !slices.Contains([]string{"http", "https"}, u.Scheme) {
-			return o, config.URLError("--endpoints", e, "URLs such as https://etcd-1:2379")
-		}
-	}
-	o.Config = a.get
-	_, err = a.get()
-	return o, err
 }

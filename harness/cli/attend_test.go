@@ -31,7 +31,7 @@ func TestWhatAttendCannotDoIsSaidBeforeItConnects(t *testing.T) {
 		{[]string{"--endpoints", "http://localhost:0"}, "want --watches"},
 		{[]string{"--endpoints", "localhost:0", "--watches", "/"}, "want URLs such as https://etcd-1:2379"},
 		{[]string{"--endpoints", "http://localhost:0", "--watches", "/", "--view", "my-service"}, "want a URL such as"},
-		{[]string{"--endpoints", "http://localhost:0", "--watches", "/", "--write", "/probe"}, "want a key and a value with {n} in it"},
+		{[]string{"--endpoints", "http://localhost:0", "--watches", "/", "--write", "/probe"}, "want a key and a value with {n} or {id} in it"},
 		{[]string{"--endpoints", "http://localhost:0", "--watches", "/", "--user", "reader"}, "want --user and --password-file together"},
 		{
 			[]string{"--endpoints", "http://localhost:0", "--watches", "/", "--user", "reader", "--password-file", missing},
@@ -49,6 +49,15 @@ func TestWhatAttendCannotDoIsSaidBeforeItConnects(t *testing.T) {
 		{[]string{"--endpoints", "http://localhost:0", "--watches", "/", "--for", "-1s"}, "must not be negative"},
 		{[]string{"--endpoints", "http://localhost:0", "--watches", "/", "--metrics", "9847"}, "want an address and a port"},
 		{[]string{"--endpoints", "http://localhost:0", "--owns", "leader"}, "want a name and a key prefix"},
+		{[]string{"--endpoints", "http://localhost:0", "--probe", ""}, `--probe "": want a command`},
+		{[]string{"--endpoints", "http://localhost:0", "--leads", "true"}, "--leads needs one --owns"},
+		{[]string{"--endpoints", "http://localhost:0", "--probe", "true", "--owns", "a=/a"}, "--owns needs --leads"},
+		{[]string{"--endpoints", "http://localhost:0", "--probe", "true", "--watches", "/"}, "leave --watches out"},
+		{[]string{"--endpoints", "http://localhost:0", "--leads", "true", "--owns", "a=/a", "--write", "/b={n}"}, "needs a --probe"},
+		{
+			[]string{"--endpoints", "http://localhost:0", "--probe", "true", "--probe", "true", "--leads", "true", "--owns", "a=/a"},
+			"one --leads for each of the 2 instances",
+		},
 	} {
 		said := call(t.Context(), append([]string{"attend"}, test.flags...)...)
 		require.Equal(t, exitUsage, said.code, test.flags)

@@ -31,9 +31,6 @@ type Work struct {
 	Line string  `json:"line,omitempty"`
 }
 
-// availability is the name of the check that finds outages.
-const availability = "availability"
-
 const (
 	// mostSeries limits a manager's entries of probes, and those of its work.
 	mostSeries = 500

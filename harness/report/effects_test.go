@@ -55,7 +55,7 @@ func TestThousandsOfWorkLinesAreBounded(t *testing.T) {
 func TestAnOutageIsNotAStaleView(t *testing.T) {
 	r := aResult()
 	r.Verdicts = []record.Verdict{{
-		Oracle: availability, Outcome: record.Failed, Cluster: "alpha", At: time.Second,
+		Oracle: "availability", Outcome: record.Failed, Cluster: "alpha", At: time.Second,
 		Wrong: []record.Wrong{{Cluster: "alpha", From: time.Second, To: 3 * time.Second}},
 	}}
 	stored := NewRun(r, "").Record

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/shown"
+	"github.com/stormwatch/stormwatch/harness/oracle"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -64,7 +65,7 @@ func (r *Record) violated(v record.Verdict) {
 	slices.SortStableFunc(of.Violations, func(a, b Violation) int { return cmp.Compare(a.At, b.At) })
 	for _, w := range v.Wrong {
 		switch {
-		case v.Oracle == availability:
+		case v.Oracle == oracle.Availability{}.Name():
 			of.Outages = append(of.Outages, Outage{shown.Ms(w.From), shown.Ms(w.To)})
 			continue
 		case w.Thing == "":

@@ -18,6 +18,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -42,9 +43,11 @@ type Options struct {
 	// Shown are the prefixes of the keys that the programs show, and Things what they can own.
 	Shown  []string
 	Things []cluster.Thing
-	// Write is a key that we write once a second, with {n} in its value replaced by a counter. Empty: nothing is written.
+	// Write is a key that we write once a second, with {n} and {id} in its value replaced by counters. Empty: nothing is written.
 	Write string
-	// Programs are the programs to check. Each is already running and has a View or an Ask. A program with neither reports its state on In.
+	// ProbeView means that the programs show only the key of Write, in the output of their probes.
+	ProbeView bool
+	// Programs are the programs to check. Each is running already, and has a View, Ask, Probe or Leads, or else reports its state on In.
 	Programs []program.Exec
 	In       io.Reader
 	// Values puts the values of keys in records. Otherwise records contain only hashes.
@@ -79,20 +82,23 @@ type Attendance struct {
 	prefixes []string // all that is read and watched
 	base     *run.Run // the programs report to it; it is never judged
 	programs []*program.Program
+	workload *cluster.Workload
+	writes   atomic.Int64            // how often the key of Write has been tried
 	fail     context.CancelCauseFunc // aborts the session; the first cause wins
 	tasks    sync.WaitGroup
 
-	mu      sync.Mutex // guards what follows
-	truth   truth
-	members members
-	windows []*window
-	learnt  time.Duration // when the latest answered read was sent
-	caught  time.Duration // all writes up to this time have been seen
-	behind  int64         // after an outage, the watches may still owe writes up to this revision
-	lost    bool          // no member answers any more
-	looked  time.Time     // when the programs were last sampled
-	closed  bool          // no more windows will open
-	away    []bool        // which programs do not answer
+	mu       sync.Mutex // guards what follows
+	truth    truth
+	members  members
+	windows  []*window
+	monitors []*monitor    // one for each program
+	learnt   time.Duration // when the latest answered read was sent
+	caught   time.Duration // all writes up to this time have been seen
+	behind   int64         // after an outage, the watches may still owe writes up to this revision
+	lost     bool          // no member answers any more
+	looked   time.Time     // when the programs were last sampled
+	closed   bool          // no more windows will open
+	away     []bool        // which programs do not answer
 }
 
 // New prepares an attendance.
@@ -105,6 +111,16 @@ func New(o Options) *Attendance {
 		a.Within = a.base.Bounds().Regain(1)
 	}
 	a.base.Retime(func(t *bound.Timing) { t.Within = a.Within }) // something may have changed at any time
+	var templates []cluster.Template
+	if key, value, ok := strings.Cut(o.Write, "="); ok {
+		templates = append(templates, cluster.Template{Key: key, Value: value})
+	}
+	w := cluster.FromTemplates(templates)
+	w.Name, w.Kinds, w.Prefixes, w.Things, w.Facts = "attended", a.shows(), a.Shown, a.Things, a.facts
+	a.workload = w
+	for i := range o.Programs {
+		a.monitors = append(a.monitors, &monitor{of: a, index: i})
+	}
 	all := slices.Clone(o.Shown)
 	for _, t := range o.Things {
 		all = append(all, t.Prefix)
@@ -186,11 +202,11 @@ func (a *Attendance) begin(ctx context.Context, write func()) error {
 	if a.Write != "" {
 		a.tasks.Go(write)
 	}
-	w := &cluster.Workload{Name: "attended", Kinds: a.shows(), Prefixes: a.Shown, Things: a.Things, Facts: a.facts}
 	for i, e := range a.Programs {
 		e.Ready = startTimeout
-		p := &program.Program{Exec: e, Run: a.base, Number: i + 1, Workload: w, Log: a.Log, Only: a.Cluster}
-		if e.View+e.Ask == "" {
+		p := &program.Program{Exec: e, Run: a.base, Number: i + 1, Workload: a.workload, Log: a.Log, Only: a.Cluster}
+		p.Monitor, p.ProbeView = a.monitors[i], a.ProbeView
+		if e.View+e.Ask+e.Probe+e.Leads == "" {
 			p.In, p.Over = a.In, func(err error) { a.fail(errors.Join(errOver, err)) }
 		}
 		a.programs, a.away = append(a.programs, p), append(a.away, false)
@@ -201,7 +217,10 @@ func (a *Attendance) begin(ctx context.Context, write func()) error {
 			return err
 		}
 	}
-	return nil
+	if err := a.awaitLeader(ctx); err != nil {
+		return err
+	}
+	return a.awaitProbes(ctx)
 }
 
 // shows returns the kinds of facts that the programs show.
@@ -210,6 +229,14 @@ func (a *Attendance) shows() []record.Kind {
 		return nil
 	}
 	return kinds
+}
+
+// readKey returns the key that the control client reads. Without a prefix, it is the one that etcdctl endpoint health reads.
+func (a *Attendance) readKey() string {
+	if len(a.prefixes) == 0 {
+		return "health"
+	}
+	return a.prefixes[0]
 }
 
 // say reports an event to the user and records it. The caller holds a.mu.

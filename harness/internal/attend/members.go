@@ -1,6 +1,7 @@
 package attend
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -78,7 +79,7 @@ func host(endpoint string) string {
 func (a *Attendance) ask(ctx context.Context, member string, client *clientv3.Client) error {
 	before := a.highest()
 	kv := pb.NewKVClient(client.ActiveConnection())
-	read, err := kv.Range(ctx, &pb.RangeRequest{Key: []byte(a.prefixes[0]), KeysOnly: true})
+	read, err := kv.Range(ctx, &pb.RangeRequest{Key: []byte(a.readKey()), KeysOnly: true})
 	if err != nil {
 		return err
 	}
@@ -241,7 +242,8 @@ func (a *Attendance) failed(member string, err error) {
 	switch err := rpctypes.Error(err); {
 	case errors.Is(err, rpctypes.ErrPermissionDenied):
 		a.fail(fmt.Errorf("the user %q may not read everything under %s: grant the permission to one of its roles, for example with\n"+
-			"  etcdctl role grant-permission ROLE read %s --prefix", user, strings.Join(a.prefixes, " and "), a.prefixes[0]))
+			"  etcdctl role grant-permission ROLE read %s --prefix", user, cmp.Or(strings.Join(a.prefixes, " and "), a.readKey()),
+			a.readKey()))
 	case errors.Is(err, rpctypes.ErrUserEmpty):
 		a.fail(errors.New("the cluster requires authentication: use --user"))
 	case errors.Is(err, rpctypes.ErrAuthFailed) && a.highest().revision == 0: // later, a password change may be in progress

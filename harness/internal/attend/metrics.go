@@ -13,20 +13,22 @@ import (
 
 // The metrics. Alerts should compare the first two: a stale view is not the program's fault if no client could see newer data.
 var (
-	viewAge     = gauge("view_age_seconds", "Age of the oldest update that the program does not show yet.", "program")
-	knowableAge = gauge("knowable_age_seconds", "Age of the newest data that a client could have read.")
-	answering   = gauge("program_answers", "Whether the program reports its state.", "program")
-	owners      = gauge("owners", "How many programs claim to own it.", "thing")
-	allowed     = gauge("allowed_age_seconds", "How much older a view may be than what could be read.")
+	viewAge      = metric("view_age_seconds", "Age of the oldest update that the program does not show yet.", "program")
+	knowableAge  = metric("knowable_age_seconds", "Age of the newest data that a client could have read.")
+	answering    = metric("program_answers", "Whether the program reports its state, and answers its probe.", "program")
+	owners       = metric("owners", "How many programs claim to own it.", "thing")
+	probesRun    = metric("probes_total", "How many probes have run.", "program")
+	probesFailed = metric("probes_failed_total", "How many probes have failed.", "program")
+	allowed      = metric("allowed_age_seconds", "How much older a view may be than what could be read.")
 )
 
-func gauge(name, about string, labels ...string) *prometheus.Desc {
+func metric(name, about string, labels ...string) *prometheus.Desc {
 	return prometheus.NewDesc("stormwatch_"+name, about, append([]string{"cluster"}, labels...), nil)
 }
 
 // Describe implements [prometheus.Collector].
 func (a *Attendance) Describe(to chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{viewAge, knowableAge, answering, owners, allowed} {
+	for _, d := range []*prometheus.Desc{viewAge, knowableAge, answering, owners, allowed, probesRun, probesFailed} {
 		to <- d
 	}
 }
@@ -44,6 +46,12 @@ func (a *Attendance) Collect(to chan<- prometheus.Metric) {
 		old = 0
 	}
 	tell(knowableAge, old.Seconds())
+	for i, m := range a.monitors {
+		if a.Programs[i].Probe != "" {
+			to <- prometheus.MustNewConstMetric(probesRun, prometheus.CounterValue, float64(m.probes), a.Cluster, strconv.Itoa(i+1))
+			to <- prometheus.MustNewConstMetric(probesFailed, prometheus.CounterValue, float64(m.failed), a.Cluster, strconv.Itoa(i+1))
+		}
+	}
 	if len(a.windows) == 0 {
 		return
 	}
@@ -52,7 +60,9 @@ func (a *Attendance) Collect(to chan<- prometheus.Metric) {
 	for i, p := range a.programs {
 		name, answers := strconv.Itoa(i+1), 0.0
 		if !a.away[i] {
-			answers = 1
+			if a.monitors[i].last.Error == "" {
+				answers = 1
+			}
 			tell(viewAge, w.managers[i].Age(a.Cluster).Seconds(), name)
 			owns, _ := p.Claims(a.Cluster)
 			for _, o := range owns {

@@ -271,6 +271,9 @@ func (a *Attendance) check(ctx context.Context, kv pb.KVClient, upTo int64) {
 
 // compared reports whether the programs should show a key.
 func (a *Attendance) compared(key string) bool {
+	if a.ProbeView {
+		return key == a.Shown[0]
+	}
 	return slices.ContainsFunc(a.Shown, func(prefix string) bool { return strings.HasPrefix(key, prefix) })
 }
 

@@ -187,8 +187,10 @@ func (a *Attendance) Sight(s record.Sight) {
 		if one.Answered >= 0 {
 			one.Answered -= shift
 		}
-		w.run.Recorder.Sight(one)
-		w.events++
+		for _, r := range w.managers { // one control client stands for all programs
+			r.Sight(one)
+			w.events++
+		}
 		switch healed := w.silent[s.Member]; {
 		case s.Revision > 0:
 		case s.Answered < 0 && healed == nil:
@@ -307,7 +309,7 @@ func (w *window) observe(on bool) {
 		switch answers := on && !w.of.away[i]; {
 		case answers && w.observers[i] == nil:
 			w.observers[i] = observe.Begin(w.run, r, w.of.Cluster, observe.Manager{
-				View: p.View, Claims: p.Claims, Do: func(f func()) { f() }, Kinds: w.of.shows(),
+				View: p.View, Claims: w.of.claims(i), Do: func(f func()) { f() }, Kinds: w.of.shows(),
 			})
 		case !answers && w.observers[i] != nil:
 			w.observers[i].End()

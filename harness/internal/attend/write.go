@@ -11,19 +11,20 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/stormwatch/stormwatch/harness/internal/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/poll"
 )
 
 // writer writes the key that the user has allowed. It goes through one member, and after an error through the next one, perhaps with other
 // credentials.
 type writer struct {
-	of         *Attendance
-	key, value string
-	n          int // how often it has tried
-	client     *clientv3.Client
-	foreign    bool             // another client's key: it is not deleted and gets no lease
-	lease      clientv3.LeaseID // removes the key if we cannot delete it
-	refused    bool             // the cluster takes no writes
+	of *Attendance
+	cluster.Template
+	n       int // how often it has tried
+	client  *clientv3.Client
+	foreign bool             // another client's key: it is not deleted and gets no lease
+	lease   clientv3.LeaseID // removes the key if we cannot delete it
+	refused bool             // the cluster takes no writes
 }
 
 // leased is how many seconds a key may outlive a killed session. The key gets a new lease after a third of that, so no renewals are needed.
@@ -31,13 +32,12 @@ const leased = 180
 
 // write writes the key once a second, and deletes it at the end.
 func (a *Attendance) write(ctx context.Context) {
-	w := &writer{of: a}
-	w.key, w.value, _ = strings.Cut(a.Write, "=")
+	w := &writer{of: a, Template: cluster.Templates(a.workload)[0]}
 	poll.Each(ctx, time.Second, func() {
-		w.n++
+		w.n = int(a.writes.Add(1))
 		err := w.put(ctx)
 		if errors.Is(err, rpctypes.ErrPermissionDenied) {
-			a.fail(fmt.Errorf("the user may not write %s", w.key))
+			a.fail(fmt.Errorf("the user may not write %s", w.Key))
 		}
 		w.tell(err)
 		if err != nil {
@@ -46,7 +46,7 @@ func (a *Attendance) write(ctx context.Context) {
 	})
 	if w.client != nil && !w.foreign {
 		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), a.Timing.RequestTimeout)
-		_, _ = w.client.Delete(last, w.key) // or its lease ends
+		_, _ = w.client.Delete(last, w.Key) // or its lease ends
 		cancel()
 	}
 	w.leave()
@@ -67,8 +67,17 @@ func (w *writer) put(ctx context.Context) (err error) {
 		}
 		w.lease = lease.ID
 	}
-	_, err = w.client.Put(ctx, w.key, strings.ReplaceAll(w.value, "{n}", strconv.Itoa(w.n)), clientv3.WithLease(w.lease))
+	_, err = w.client.Put(ctx, w.Key, w.value(), clientv3.WithLease(w.lease))
 	return err
+}
+
+// value returns the value of the current write. {n} starts over only if a probe has to find it.
+func (w *writer) value() string {
+	t := w.Template
+	if !w.of.ProbeView {
+		t.Value = strings.ReplaceAll(t.Value, "{n}", strconv.Itoa(w.n))
+	}
+	return t.Fill(w.n - 1)
 }
 
 // connect connects to a member and finds out who owns the key. A key left by an earlier session has a lease.
@@ -81,7 +90,7 @@ func (w *writer) connect(ctx context.Context) (err error) {
 	if w.client, err = clientv3.New(config); err != nil {
 		return err
 	}
-	found, err := w.client.Get(ctx, w.key)
+	found, err := w.client.Get(ctx, w.Key)
 	w.foreign = err == nil && len(found.Kvs) > 0 && found.Kvs[0].Lease == 0
 	return err
 }

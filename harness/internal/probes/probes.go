@@ -96,7 +96,26 @@ func excuses(r *record.Record) trouble.Spans {
 			}
 		}
 	}
-	return trouble.Union(all, deletions(r))
+	return trouble.Union(all, deletions(r), unannounced(r))
+}
+
+// unannounced returns the time for recovery on an external cluster, where a fault may begin unseen. It starts with a failure that follows
+// a window without any.
+func unannounced(r *record.Record) (recovering []trouble.Span) {
+	if r.Beside == 0 {
+		return nil
+	}
+	last := -Window - 1
+	for i, p := range r.Probes {
+		if answered(p) {
+			continue
+		}
+		if i-last > Window {
+			recovering = append(recovering, trouble.Span{From: p.From, To: p.From + r.Beside})
+		}
+		last = i
+	}
+	return recovering
 }
 
 // onlyEndpointHurt returns when a fault was on the only member of a cluster that an instance knows. Its control client knows the same ones.

@@ -12,6 +12,12 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
+// Monitor receives the probes of a program, and knows how often a key has been written and whether it is deleted now.
+type Monitor interface {
+	Probe(record.Probe)
+	Written(cluster.Template) (writes int, deleted bool)
+}
+
 // probeState is what the probes of an instance have found.
 type probeState struct {
 	answered bool          // a probe has succeeded since the instance was last started
@@ -22,12 +28,16 @@ type probeState struct {
 
 // probe runs the user's probe until ctx ends. name is the cluster whose values it shows, if its output is the view.
 func (p *Program) probe(ctx context.Context, e Exec, name string) {
+	note := p.Recorder.Probe
+	if p.Monitor != nil {
+		note = p.Monitor.Probe
+	}
 	p.repeat(ctx, e, e.Probe, probes.Interval, func(r result) {
 		var facts cluster.Facts
 		if p.ProbeView {
 			facts, r.failure = p.readValues(r, name)
 		}
-		p.Recorder.Probe(record.Probe{From: r.from, To: r.to, Error: r.failure, View: p.ProbeView})
+		note(record.Probe{From: r.from, To: r.to, Error: r.failure, View: p.ProbeView})
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		if r.output = ""; r.failure == "" {
@@ -69,6 +79,9 @@ func (p *Program) readValues(r result, name string) (facts cluster.Facts, failur
 
 // written returns an upper bound on how often a key has been written, and whether it is deleted now.
 func (p *Program) written(t cluster.Template, name string) (writes int, deleted bool) {
+	if p.Monitor != nil {
+		return p.Monitor.Written(t)
+	}
 	p.Recorder.Look(func(r *record.Record) {
 		for _, c := range r.Commits {
 			if c.Cluster == name && c.Subject == t.Subject() {
@@ -84,7 +97,7 @@ func (p *Program) awaitProbe(ctx context.Context, ended <-chan struct{}) error {
 	p.mu.Lock()
 	later := p.Number > 1 || p.probes.ever
 	p.mu.Unlock()
-	if p.Exec.Probe == "" || later && (len(p.Workload.Things) > 0 || p.Exec.ShowsWork()) {
+	if p.Exec.Probe == "" || p.Monitor != nil || later && (len(p.Workload.Things) > 0 || p.Exec.ShowsWork()) {
 		return nil
 	}
 	for {

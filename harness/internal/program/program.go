@@ -37,6 +37,8 @@ type Program struct {
 	Over func(error)
 	// ProbeView means that its facts come from the output of its probe.
 	ProbeView bool
+	// Monitor replaces Recorder for the probes of a program on an external cluster. Begin then waits only for a view, if there is one.
+	Monitor Monitor
 	// NoFacts means that it shows no facts, so the harness does not wait for any.
 	NoFacts atomic.Bool
 	// Died is called when the program has exited by itself, with the delay before a restart, and returns whether to restart it. how blocks
@@ -155,6 +157,9 @@ func (p *Program) Begin(ctx context.Context, targets []cluster.Target) error {
 	}
 	if e.Probe != "" {
 		work.Go(func() { p.probe(asking, e, targets[0].Cluster) })
+	}
+	if p.Monitor != nil && e.View+e.Ask == "" && p.In == nil {
+		return nil
 	}
 	if err := p.awaitProbe(ctx, ended); err != nil {
 		return p.Exec.explainBraces(err)

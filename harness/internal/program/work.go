@@ -99,6 +99,16 @@ func (p *Program) leadsClaims() (owns []observe.Claim, silent time.Duration) {
 	return []observe.Claim{{Thing: thing.Subject, Key: thing.Prefix}}, p.Run.Elapsed() - p.leads.from
 }
 
+// LastLeads reports whether a run of Leads has ended, whether the shell could not run it, and why it failed, if it did.
+func (p *Program) LastLeads() (ended, cannotRun bool, failure string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.leads == nil {
+		return false, false, ""
+	}
+	return true, p.leads.cannotRun(), p.leads.failure
+}
+
 // MissingWork says which of Works and Leads has never shown work, and what was seen instead. It returns "" if each has.
 func (p *Program) MissingWork() string {
 	var printed, led bool
