@@ -98,6 +98,9 @@ func idleFaults(rec *record.Record) []record.Verdict {
 
 // faultsAfterStart returns the faults that the manager could have met. It omits the steps of another fault, such as a rolling restart.
 func faultsAfterStart(rec *record.Record) (faults []record.Fault) {
+	if rec.Beside > 0 { // an external cluster has only silences, and the manager's traffic is unknown
+		return nil
+	}
 	for i, f := range rec.Faults {
 		step := slices.ContainsFunc(rec.Faults[:i], func(outer record.Fault) bool {
 			return kinds.Of(outer.Name).Is(kinds.Once) && outer.Scope.Cluster == f.Scope.Cluster && rec.Ended(outer.To) > f.From &&

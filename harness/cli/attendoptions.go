@@ -40,7 +40,7 @@ func (a *attendFlags) instances() []exec.Exec {
 // names returns the names of the programs.
 func (a *attendFlags) names() (names []string) {
 	for _, e := range a.instances() {
-		names = append(names, cmp.Or(command.Hide(e.View), command.HideWords(cmp.Or(e.Ask, e.Leads, e.Probe))))
+		names = append(names, cmp.Or(command.Hide(e.View), command.HideWords(e.Ask), e.Secrets().Hide(cmp.Or(e.Leads, e.Probe))))
 	}
 	return names
 }

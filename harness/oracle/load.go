@@ -28,6 +28,11 @@ func (o Load) judge(m *manager) record.Verdict {
 		const why = "nothing that the programs show was written, so the view cannot be checked"
 		return record.Verdict{Oracle: o.Name(), Outcome: record.NotJudged, Rule: "no writes", Evidence: why}
 	}
+	if m.Beside > 0 && len(m.Kinds)+len(m.Things) == 0 && len(m.Probes) > 0 {
+		if v := (Availability{}).judge(m); v.Outcome == record.NotAsked { // there is nothing else to check
+			return record.Verdict{Oracle: o.Name(), Outcome: record.NotJudged, Rule: "few probes", Evidence: v.Evidence}
+		}
+	}
 	if m.unfollowed() && len(m.Keys)+len(m.Probes) == 0 {
 		why := "the client had stopped following " + m.followed() + " before the first fault, so nothing could become stale"
 		return record.Verdict{Oracle: o.Name(), Outcome: record.NotJudged, Rule: "not followed", Evidence: why}

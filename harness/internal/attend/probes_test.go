@@ -24,7 +24,7 @@ func probed(t *testing.T, length time.Duration, fails, unread func(at time.Durat
 			Tell: func(string) {}, Judge: func(_ time.Time, r *record.Record, _ bool) { all = append(all, r) },
 		})
 		a.programs, a.away = []*program.Program{{}, {}}, make([]bool, 2)
-		a.members.config.Endpoints = []string{"http://m1"}
+		a.members.config.Endpoints = []string{"http://m1", "http://m2"}
 		close(a.truth.known)
 		for !a.over() {
 			<-time.After(time.Second / 2)
@@ -36,7 +36,10 @@ func probed(t *testing.T, length time.Duration, fails, unread func(at time.Durat
 			if fails(now) {
 				probe.Error = "exit status 22"
 			}
-			a.Sight(sight)
+			if now%time.Second == 0 { // m2 is silent, and is read just after m1
+				a.Sight(sight)
+				a.Sight(record.Sight{Cluster: "etcd", Member: "m2", Sent: now - 900*time.Millisecond, Answered: -1})
+			}
 			a.monitors[1].Probe(probe)
 			over, _ := a.look()
 			for _, w := range over {

@@ -91,12 +91,33 @@ func excuses(r *record.Record) trouble.Spans {
 		was := unsampled.Trouble(c.Name)
 		all = slices.Concat(all, was.Recovering(), was.Itself, was.ReadOnly, onlyEndpointHurt(r, c.Name))
 		for _, late := range was.Late {
-			if late.By > Interval { // an answer may take several requests
+			if late.By > Interval && r.Beside == 0 { // an answer may take several requests
 				all = append(all, late.Span)
 			}
 		}
 	}
-	return trouble.Union(all, deletions(r), unannounced(r))
+	return trouble.Union(all, deletions(r), unannounced(r), slowReads(r))
+}
+
+// slowReads returns when no member of an external cluster answered promptly, with the time for recovery. The control client reads there
+// only once a second, so one silent member would make it look late all the time.
+func slowReads(r *record.Record) (slow []trouble.Span) {
+	if r.Beside == 0 {
+		return nil
+	}
+	prompt := []time.Duration{0, r.End}
+	for _, s := range r.Sights {
+		if s.Revision == 0 && s.Answered >= 0 && s.Answered-s.Sent <= Interval {
+			prompt = append(prompt, s.Sent)
+		}
+	}
+	slices.Sort(prompt)
+	for i, at := range prompt[1:] {
+		if at-prompt[i] > Timeout {
+			slow = append(slow, trouble.Span{From: prompt[i], To: at + r.Beside})
+		}
+	}
+	return slow
 }
 
 // unannounced returns the time for recovery on an external cluster, where a fault may begin unseen. It starts with a failure that follows
