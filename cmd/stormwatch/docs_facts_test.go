@@ -78,7 +78,7 @@ func TestDocumentedChecksAndMetricsAreComplete(t *testing.T) {
 	}
 	table := captures(t, `(?s)## The checks(.*?)##`, read(t, "docs/verdicts.md"))[0]
 	require.ElementsMatch(t, checks, captures(t, `(?m)^\| ([a-z ]+) \|`, table))
-	require.ElementsMatch(t, captures(t, `gauge\("(\w+)"`, read(t, "harness/internal/attend/metrics.go")),
+	require.ElementsMatch(t, captures(t, `metric\("(\w+)"`, read(t, "harness/internal/attend/metrics.go")),
 		captures(t, "\\| `stormwatch_(\\w+)`", read(t, "docs/attend.md")))
 }
 

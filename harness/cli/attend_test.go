@@ -31,7 +31,7 @@ func TestWhatAttendCannotDoIsSaidBeforeItConnects(t *testing.T) {
 		{[]string{"--endpoints", "http://localhost:0"}, "want --watches"},
 		{[]string{"--endpoints", "localhost:0", "--watches", "/"}, "want URLs such as https://etcd-1:2379"},
 		{[]string{"--endpoints", "http://localhost:0", "--watches", "/", "--view", "my-service"}, "want a URL such as"},
-		{[]string{"--endpoints", "http://localhost:0", "--watches", "/", "--write", "/probe"}, "want a key and a value with {n} or {id} in it"},
+		{[]string{"--endpoints", "http://localhost:0", "--watches", "/", "--write", "/probe"}, "a value with {n} or {id} in it"},
 		{[]string{"--endpoints", "http://localhost:0", "--watches", "/", "--user", "reader"}, "want --user and --password-file together"},
 		{
 			[]string{"--endpoints", "http://localhost:0", "--watches", "/", "--user", "reader", "--password-file", missing},

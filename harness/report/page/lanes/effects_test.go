@@ -29,7 +29,8 @@ func TestFailedProbesAreDrawnAndTold(t *testing.T) {
 	require.NotContains(t, picture, markup)
 	require.Regexp(t, `<rect class="unanswered" x="5500" y="\d+" width="24500"`, picture)
 	require.Regexp(t, `<rect class="outage" x="18000" y="\d+" width="12000"`, picture)
-	require.Equal(t, "For 12 seconds requests to the program kept failing, although etcd could be read: “"+markup+"”.", lanes.Sentence(run))
+	require.Equal(t, "For 12 seconds requests to the program kept failing, although etcd could be read: “"+markup+"”.",
+		lanes.Sentence(run))
 	require.Contains(t, lanes.Words(run), "alpha: 12 of 22 probes failed, more than allowed from 18.00s to 30.00s.")
 	require.Contains(t, lanes.Legend([]report.Run{run}), lanes.Key{Class: "unanswered", Words: "probes fail"})
 

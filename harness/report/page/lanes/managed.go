@@ -51,6 +51,9 @@ func (cl *clusterLanes) managed(manager report.Other, end float64) managerLanes 
 	}
 	m.keys = keysOf(manager.Keys, cl.name, tenures, end)
 	m.still = stills(m.seen, m.curve)
+	if probed(manager) && len(m.over) == 0 { // probes only sample the view, so it always seems stuck between them
+		m.still = nil
+	}
 	return m
 }
 
