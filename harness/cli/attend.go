@@ -258,7 +258,7 @@ func (p *attended) news(began time.Time, v record.Verdict, settled time.Duration
 		from, to := began.Add(w.From), began.Add(w.To)
 		if known := p.said[of]; from.After(known.Add(time.Second)) {
 			what, _, _ := strings.Cut(v.Evidence, "\n")
-			if w.From != v.At { // the evidence describes only the longest failure
+			if v.At < w.From || v.At > w.To { // the evidence describes only the longest failure
 				what = p.flags.program(&v) + "again since " + from.Format(time.TimeOnly)
 			}
 			all = append(all, what)
