@@ -22,7 +22,8 @@ func (w *World) startStandby(first *managers.Manager) {
 	found := run.Expectation(run.Owner, lock.Cluster, record.Passed, "the lock is %s in %s", lock, lock.Cluster)
 	found.Rule = rule.LockFound
 	w.expect(found)
-	w.RequireOwner(w.Cluster(lock.Cluster))
+	w.await(w.Bounds().Calm(), func() bool { return len(w.managers.Ownerless(w.Cluster(lock.Cluster))) == 0 }) // it is observed by then
+	w.must(first.LearnTTL())
 }
 
 // awaitWork lets a program work after its lock has changed hands, since only then can a former holder give itself away.

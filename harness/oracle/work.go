@@ -94,14 +94,14 @@ func (m *manager) workedUnlocked(turns []record.Turn, work []record.Work) violat
 		off = last.From - own.To
 		when = fmt.Sprintf("%s after instance %d had taken the lock", brief(last.From-other.From), other.Manager)
 	}
-	did := fmt.Sprintf("printed %q", last.Line)
+	did, advice := fmt.Sprintf("printed %q", last.Line), "if a standby may print that line, narrow --works"
 	if last.Line == "" {
-		did = "claimed to lead"
+		did, advice = "claimed to lead", "check that --leads fails on a standby"
 	}
 	text := fmt.Sprintf("instance %d %s %s\nit acted without the lock %s from %s to %s",
 		m.Manager, did, when, m.Lock, record.Stamp(first.From), record.Stamp(last.To))
-	if own.From < 0 && last.Line != "" {
-		text += "\nit has not held the lock before; if a standby may print that line, narrow --works"
+	if own.From < 0 {
+		text += "\nit has not held the lock before; " + advice
 	}
 	thing := "the lock"
 	if len(m.all[0].Owned) > 0 {

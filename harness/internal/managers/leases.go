@@ -54,6 +54,9 @@ func (m *Manager) LearnTTL() error {
 			return err
 		}
 	}
+	if put := m.lastLockPut(); put.TTL > longest && put.TTL <= longestLease { // between two jobs, etcd has no key of the lock
+		longest, of = put.TTL, put.Key
+	}
 	if unexpiring != "" && all.Unexpiring == "" {
 		all.Unexpiring = unexpiring
 		m.warn(unexpiring)

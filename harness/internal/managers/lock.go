@@ -88,6 +88,20 @@ func (m *Manager) FindLock(rival *Manager) error {
 	return err
 }
 
+// lastLockPut returns the manager's latest write to the lock; zero if there is none.
+func (m *Manager) lastLockPut() (last told.Put) {
+	m.Recorder.Look(func(r *record.Record) {
+		if l := r.Told[r.Lock.Cluster]; l != nil {
+			for _, put := range l.LockPuts {
+				if (told.Range{Key: r.Lock.Key, End: r.Lock.End}).Has(put.Key) {
+					last = put
+				}
+			}
+		}
+	})
+	return last
+}
+
 // leasedKeys counts the manager's keys under leases, apart from those of locks.
 func (m *Manager) leasedKeys(c *cluster.Cluster) int {
 	locks, keys := m.locks(c), slices.Concat(m.kept(c), logged(m, c, (*told.Log).Unrenewed))

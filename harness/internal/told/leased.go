@@ -90,7 +90,7 @@ func (l *Log) put(key string, id int64) {
 		return
 	}
 	if Contains(l.Locks, key) {
-		l.LockPuts = append(l.LockPuts, Put{key, l.now})
+		l.LockPuts = append(l.LockPuts, Put{key, l.now, l.lease(id).ttl})
 	}
 	k := l.keys[key]
 	if k == nil {

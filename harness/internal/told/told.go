@@ -96,8 +96,8 @@ type Start struct {
 
 // Put is the answer to a write of a key under a lease.
 type Put struct {
-	Key string
-	At  time.Duration
+	Key     string
+	At, TTL time.Duration
 }
 
 // Use is the first time, after a fault began, that the client dialed a member or sent it something.

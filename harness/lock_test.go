@@ -1,0 +1,134 @@
+//go:build linux
+
+package harness_test
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"os"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/client/v3/concurrency"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/bound"
+	"github.com/stormwatch/stormwatch/harness/embedded"
+	"github.com/stormwatch/stormwatch/harness/fault"
+	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/slow"
+)
+
+const lockVariable = "STORMWATCH_TEST_LOCK"
+
+// TestLockProgram is a program that works under a lock. It runs in a child process.
+func TestLockProgram(t *testing.T) {
+	does, endpoint, ok := strings.Cut(os.Getenv(lockVariable), "@")
+	if !ok {
+		t.Skip("this process was not started as a program")
+	}
+	const ttl = 2 * time.Second
+	c, err := clientv3.New(clientv3.Config{Endpoints: []string{endpoint}})
+	require.NoError(t, err)
+	ctx := t.Context()
+	var until atomic.Int64
+	until.Store(time.Now().Add(ttl).UnixNano())
+	lease, err := c.Grant(ctx, int64(ttl.Seconds()))
+	require.NoError(t, err)
+	go func() {
+		for sent := range time.Tick(ttl / 10) {
+			if _, err := c.KeepAliveOnce(ctx, lease.ID); err == nil {
+				until.Store(sent.Add(ttl).UnixNano())
+			}
+		}
+	}()
+	lives := func() bool { return time.Now().UnixNano() < until.Load() }
+	if own := fmt.Sprint("/up/", os.Getpid()); does == "service" { // a registration that looks like a lock
+		absent := clientv3.Compare(clientv3.Version(own), "=", 0)
+		_, err = c.Txn(ctx).If(absent).Then(clientv3.OpPut(own, "", clientv3.WithLease(lease.ID))).Commit()
+		require.NoError(t, err)
+	}
+	session, err := concurrency.NewSession(c, concurrency.WithLease(lease.ID))
+	require.NoError(t, err)
+	mutex := concurrency.NewMutex(session, "/job")
+	for does == "jobs" {
+		require.NoError(t, mutex.Lock(ctx))
+		if lives() {
+			fmt.Println("working")
+		}
+		require.NoError(t, mutex.Unlock(ctx))
+		time.Sleep(100 * time.Millisecond)
+	}
+	if does == "service" {
+		request := fmt.Sprintf(`{"name": "L2pvYg==", "lease": "%d"}`, lease.ID)
+		_, err = http.Post(endpoint+"/v3/lock/lock", "application/json", strings.NewReader(request))
+	} else {
+		err = mutex.Lock(ctx)
+	}
+	require.NoError(t, err)
+	leading, stop := context.WithCancel(ctx)
+	go func() { _ = watching("/shop/", time.Hour)(leading, c) }()
+	require.NoError(t, os.WriteFile("leads", nil, 0o600))
+	for ; does != "careful" || lives(); time.Sleep(100 * time.Millisecond) {
+		fmt.Fprintln(os.Stderr, "working")
+	}
+	stop()
+	require.NoError(t, os.Remove("leads"))
+	time.Sleep(time.Hour)
+}
+
+func TestProgramIsJudgedByItsWork(t *testing.T) {
+	slow.Test(t)
+	const leads = "test -f {dir}/leads"
+	for name, test := range map[string]struct {
+		does string
+		exec harness.Exec
+		// want is empty for a usage error.
+		want record.Outcome
+		says string
+	}{
+		"stops in time":   {"careful", harness.Exec{Works: "^working", Leads: leads}, record.Passed, "without the lock /job/*"},
+		"takes turns":     {"jobs", harness.Exec{Works: "^working"}, record.Passed, "without the lock /job/*"},
+		"works on":        {"service", harness.Exec{Works: "^working"}, record.Failed, "after instance 2 had taken the lock"},
+		"leads on":        {"careless", harness.Exec{Leads: leads}, record.Failed, "instance 1 claimed to lead"},
+		"bad pattern":     {"careful", harness.Exec{Works: "(working"}, "", "--works: error parsing regexp"},
+		"no line matches": {"careful", harness.Exec{Works: "^sealed", Ready: 4 * time.Second}, "", "it has printed:\nworking"},
+		"it never leads":  {"careful", harness.Exec{Leads: "echo standby; false", Ready: 4 * time.Second}, "", "exit status 1: standby"},
+		"no such command": {"careful", harness.Exec{Leads: "./missing"}, "", "--leads cannot run"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			self, err := os.Executable()
+			require.NoError(t, err)
+			p := test.exec
+			p.Command = fmt.Sprintf("cd {dir}; %s=%s@{alpha} exec %s -test.run '^TestLockProgram$'", lockVariable, test.does, self)
+			p.Workloads, p.Restart = []*harness.Workload{harness.Keys(shopKeys)}, true
+			s := harness.Scenario{Name: "a-test", Clusters: []harness.Spec{{Name: "alpha", Members: 1}}, Body: func(w *harness.World) {
+				alpha := w.Cluster("alpha")
+				w.StartManager()
+				w.StartRival()
+				cut := w.Inject(fault.BlackholeManager(alpha, 1))
+				w.Pass(2 * w.Timing().LeaseTTL)
+				w.RequireOwner(alpha)
+				cut.Heal()
+			}}
+			timing := bound.Compressed()
+			r := harness.Repeat(t, func() *harness.Result {
+				return harness.Execute(t.Context(), embedded.Engine{}, s, p.Candidate(), harness.Options{Timing: &timing})
+			})
+			if test.want == "" {
+				require.True(t, r.Usage, r)
+				require.Contains(t, r.Cause, test.says)
+				return
+			}
+			require.Equal(t, test.want, r.Outcome, r)
+			require.Len(t, r.Record.Others, 1)
+			require.Contains(t, fmt.Sprint(r.Verdicts), test.says)
+		})
+	}
+}
