@@ -45,7 +45,8 @@ type Exec struct {
 	Probe string
 	// Leads is a command that exits with status 0 while this instance acts as the leader.
 	Leads string
-	// Works is a regular expression for the lines of its output that only the holder of its lock may print.
+	// Works is a regular expression for the lines of its output that only the holder of its lock may print. With Leads or Works, every
+	// scenario has a rival, and the lock is found in the traffic of the two. A workload with one thing says where it is.
 	Works string
 	// Workloads are the workloads that it supports, the default first.
 	Workloads []*Workload

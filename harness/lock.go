@@ -26,6 +26,18 @@ func (w *World) startStandby(first *managers.Manager) {
 	w.must(first.LearnTTL())
 }
 
+// holdLeader keeps a fault active for the time to recover. A leader that still renews its lease may yet give up when its other requests
+// time out.
+func (w *World) holdLeader(c *Cluster) {
+	if w.managers.Lock().Cluster != c.Name() {
+		return
+	}
+	w.awaitUnlessFailed(dueBy(w.run.Recorder, c)-w.Elapsed(), func() bool { return false })
+	if since := w.Elapsed(); w.candidate.exec.Leads != "" { // the command may hang, and its last answer be out of date
+		w.await(w.Bounds().Election(), func() bool { return w.managers.WorkedSince(since) || w.managers.Abandoned(c) })
+	}
+}
+
 // awaitWork lets a program work after its lock has changed hands, since only then can a former holder give itself away.
 func (w *World) awaitWork(c *Cluster) {
 	at, changed := w.managers.Handover(c)

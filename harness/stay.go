@@ -18,6 +18,7 @@ func (i *Injection) hold(c *Cluster) {
 			len(w.managers.OwnKeys(c)) > 0 || m.Updated(c, i.held) ||
 			w.managers.Lock().Cluster == c.Name()
 	}
+	w.holdLeader(c)
 	w.stay()
 	if !busy() && w.await(dueBy(m.Recorder, c)-w.Elapsed(), busy) {
 		w.stay()

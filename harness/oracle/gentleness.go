@@ -94,7 +94,7 @@ func (t *tenure) busiest() (all []window) {
 	for _, what := range sendings {
 		var most window
 		sent := t.seconds(what)
-		routine := t.routine(sent) * length * budgets.Members
+		routine := t.routine(what) * length * budgets.Members
 		for from := int(t.From / time.Second); from <= min(int(t.To/time.Second)-length, len(sent)-1); from++ {
 			w := window{cluster: t.cluster, what: what, from: from}
 			for _, n := range sent[from:min(from+length, len(sent))] {

@@ -76,10 +76,14 @@ func (m *manager) refusals() (wrong []violation) {
 
 // routine returns the most that a manager without a view sent in one second before the first fault. A whole service has other work too,
 // which no budget can foresee.
-func (t *tenure) routine(sent []int) int {
+func (t *tenure) routine(what sending) (most int) {
 	if !t.Viewless {
 		return 0
 	}
-	sent = sent[:min(time.Duration(len(sent)), t.Disturbed()/time.Second)]
-	return slices.Max(append([]int{0}, sent...))
+	for _, one := range append(t.rivals(), t) {
+		sent := one.seconds(what)
+		sent = sent[:min(time.Duration(len(sent)), one.Disturbed()/time.Second)]
+		most = slices.Max(append([]int{most}, sent...))
+	}
+	return most
 }

@@ -23,7 +23,11 @@ func (t *tenure) usual(key string) int {
 	if before < from {
 		from = 0
 	}
-	return max(1, t.Streams, t.mostOpen(key, span{From: from, To: before}))
+	most := max(1, t.Streams, t.mostOpen(key, span{From: from, To: before}))
+	for _, rival := range t.rivals() {
+		most = max(most, rival.mostOpen(key, span{To: min(rival.Disturbed(), rival.To)}))
+	}
+	return most
 }
 
 // mostOpen is how many watches of a key were open at once within a period.

@@ -15,6 +15,18 @@ func (m *manager) locks() bool {
 	return slices.ContainsFunc(m.Clusters, func(c record.Cluster) bool { return m.Told[c.Name] != nil && len(m.Told[c.Name].Locks) > 0 })
 }
 
+// rivals returns the first tenure of the cluster for each other contender for the lock. A standby that takes over may do what the holder
+// did before it.
+func (t *tenure) rivals() (rivals []*tenure) {
+	for _, m := range t.all {
+		i := slices.IndexFunc(m.tenures, func(other *tenure) bool { return other.cluster == t.cluster })
+		if t.Lock.Cluster != "" && m != t.manager && i >= 0 {
+			rivals = append(rivals, m.tenures[i])
+		}
+	}
+	return rivals
+}
+
 // unlocked returns a violation for each period in which an instance of a program acted as the holder of a lock that it did not hold.
 func unlocked(managers []*manager) (wrong []violation) {
 	turns := managers[0].Turns()

@@ -3,6 +3,8 @@ package oracle
 import (
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/stormwatch/stormwatch/harness/internal/told"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -101,4 +103,15 @@ func TestLockNeedsAWorkingHolder(t *testing.T) {
 			history: run(locked, queued(1, 1, 1, 15), unnamed(1, 15), second()),
 		},
 	})
+}
+
+func TestNewHolderMaySendAsMuchAsTheOld(t *testing.T) {
+	busy := func(second int) event {
+		return func(r *record.Record) {
+			r.Viewless, r.Traffic = true, append(r.Traffic, record.Traffic{Cluster: "alpha", Second: second, Requests: 5000})
+		}
+	}
+	takeover := all(busy(2), blackhole("alpha", 10, 20), second(busy(18)))
+	require.Equal(t, record.Passed, JudgeBy(run(locked, takeover), Gentleness{})[0].Outcome)
+	require.Equal(t, record.Failed, JudgeBy(run(takeover), Gentleness{})[0].Outcome)
 }

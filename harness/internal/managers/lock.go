@@ -60,7 +60,9 @@ func (m *Manager) FindLock(rival *Manager) error {
 		})
 	}
 	if _, err := m.run.Await(m.settling(), func() bool {
-		return len(rival.locks(c)) >= max(len(m.locks(c)), 1) && len(unfollowed()) == 0 && rival.leasedKeys(c) >= m.leasedKeys(c) ||
+		first, second := m.locks(c), rival.locks(c) // a place in a queue looks like a lock until the queue is read
+		contends := len(common(first, second)) > 0 && len(second) >= len(first)
+		return contends && len(unfollowed()) == 0 && rival.leasedKeys(c) >= m.leasedKeys(c) ||
 			m.run.Elapsed()-started > m.run.Bounds().Election() && rival.Settled()
 	}); err != nil {
 		return err
@@ -130,7 +132,7 @@ func chooseLock(prefix string, first, rival []told.Range) (told.Range, error) {
 		return told.Range{Key: prefix, End: clientv3.GetPrefixRangeEnd(prefix)}, nil
 	}
 	const name = "name the lock with --owns, such as --owns leader="
-	both := slices.DeleteFunc(slices.Clone(first), func(r told.Range) bool { return !slices.Contains(rival, r) })
+	both := common(first, rival)
 	switch {
 	case len(first) == 0:
 		return told.Range{}, errors.New("the program acts as the leader, but has taken no lock in etcd: it has neither called Lock or " +
@@ -145,6 +147,10 @@ func chooseLock(prefix string, first, rival []told.Range) (told.Range, error) {
 	}
 	return told.Range{}, fmt.Errorf("the two instances contend for no key, and any of %s could be the lock: %s/election/",
 		told.List(slices.Concat(first, rival)), name)
+}
+
+func common(a, b []told.Range) []told.Range {
+	return slices.DeleteFunc(slices.Clone(a), func(r told.Range) bool { return !slices.Contains(b, r) })
 }
 
 // attempts lists the locks that a program has tried to take, as the end of a sentence.
