@@ -60,8 +60,8 @@ func TestOnlyTheHolderMayWork(t *testing.T) {
 		},
 		{name: "a slow command may have been right", history: run(handover, leadsSucceeds(20, 22), rival), want: record.Passed},
 		{
-			name: "a line arrives just after a suspension", history: run(handover, tenures("alpha", 0, 10, 30.2, never), prints(30.1), rival),
-			want: record.Passed,
+			name: "a line arrives just after a suspension", want: record.Passed,
+			history: run(handover, tenures("alpha", 0, 10, 30.2, never), prints(30.1), rival),
 		},
 		{
 			name: "it works on after a suspension", history: run(handover, tenures("alpha", 0, 10, 30.2, never), prints(30.1, 31), rival),
