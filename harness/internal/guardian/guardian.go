@@ -52,7 +52,9 @@ type Options struct {
 }
 
 // Start starts a program.
-func Start(o Options) (*Program, error) {
+func Start(o Options) (*Program, error) { return launch(o, programMode) }
+
+func launch(o Options, mode string) (*Program, error) {
 	self, err := os.Executable()
 	if err != nil {
 		return nil, err
@@ -70,7 +72,7 @@ func Start(o Options) (*Program, error) {
 	p := &Program{orders: write, life: life, printed: [2]*lines{{to: o.Output, read: o.Read}, {to: o.Log}}}
 	p.printed[0].copy, p.printed[1].copy, p.ended = o.Copy, o.Copy, make(chan struct{})
 	cmd := exec.Command(self, o.Command)
-	cmd.Dir, cmd.Env = o.Dir, append(append(os.Environ(), o.Env...), variable+"=yes")
+	cmd.Dir, cmd.Env = o.Dir, append(append(os.Environ(), o.Env...), variable+"="+mode)
 	cmd.Stdout, cmd.Stderr = p.printed[0], p.printed[1]
 	cmd.ExtraFiles = []*os.File{read, alive}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // a terminal's signals are for this process
@@ -124,9 +126,6 @@ func (p *Program) How() string {
 
 // Succeeded blocks until the program has ended, and reports whether it exited with status 0.
 func (p *Program) Succeeded() bool { return p.process.ExitCode() == 0 }
-
-// Status blocks until the program has ended, and returns its exit status.
-func (p *Program) Status() int { return p.process.ExitCode() }
 
 // End asks the program to end, with SIGTERM, and kills what is left of it after a while. It blocks until it has fully stopped.
 func (p *Program) End(within time.Duration) {

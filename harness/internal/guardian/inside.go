@@ -13,8 +13,12 @@ import (
 	"time"
 )
 
-// variable is the environment variable that tells a process that it is a guardian.
-const variable = "STORMWATCH_GUARDIAN"
+// variable is the environment variable that tells a process that it is a guardian, and of which kind.
+const (
+	variable    = "STORMWATCH_GUARDIAN"
+	programMode = "yes"
+	runnerMode  = "runner"
+)
 
 // killed is what a shell adds to the number of a signal to make an exit status of it.
 const killed = 128
@@ -24,10 +28,23 @@ const lastSignal = 31
 
 // A guardian runs nothing else in its binary, so it takes over before main.
 func init() {
-	if os.Getenv(variable) != "" {
-		_ = os.Unsetenv(variable)
-		os.Exit(guard(os.Args[1], os.NewFile(3, "orders"), os.NewFile(4, "alive")))
+	mode := os.Getenv(variable)
+	if mode == "" {
+		return
 	}
+	_ = os.Unsetenv(variable)
+	orders, alive := os.NewFile(3, "orders"), os.NewFile(4, "alive")
+	// Ignore signals sent to a whole session or container: we exit when our pipe closes. They are caught, so the program does not inherit
+	// this.
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT)
+	syscall.CloseOnExec(int(orders.Fd()))
+	syscall.CloseOnExec(int(alive.Fd()))
+	adopt()
+	if mode == runnerMode {
+		serve(os.Args[1], orders)
+		os.Exit(0)
+	}
+	os.Exit(guard(os.Args[1], orders, alive))
 }
 
 // leftoverTimeout is how long a program's children may take to exit after the program has exited by itself.
@@ -35,12 +52,6 @@ const leftoverTimeout = 5 * time.Second
 
 // guard starts a command, closes alive when that has ended, and returns its exit status once all its descendants have exited.
 func guard(command string, orders, alive *os.File) int {
-	// Ignore signals sent to a whole session or container: we exit when our pipe closes. They are caught, so the program does not inherit
-	// this.
-	signal.Notify(make(chan os.Signal, 1), syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT)
-	syscall.CloseOnExec(int(orders.Fd()))
-	syscall.CloseOnExec(int(alive.Fd()))
-	adopt()
 	program, err := os.StartProcess("/bin/sh", []string{"sh", "-c", command}, &os.ProcAttr{
 		Files: []*os.File{os.Stdin, os.Stdout, os.Stderr}, Sys: &syscall.SysProcAttr{Setsid: true},
 	})
@@ -86,11 +97,16 @@ func guard(command string, orders, alive *os.File) int {
 // endAll kills all descendants repeatedly, since some may start more meanwhile. It does not return: the guardian ends when nothing is left.
 func endAll() {
 	for {
-		for _, id := range descendants(os.Getpid()) {
-			_ = syscall.Kill(id, syscall.SIGKILL)
-		}
-		<-time.After(10 * time.Millisecond)
+		killAll()
 	}
+}
+
+// killAll kills all descendants, and gives them a moment to end.
+func killAll() {
+	for _, id := range descendants(os.Getpid()) {
+		_ = syscall.Kill(id, syscall.SIGKILL)
+	}
+	<-time.After(10 * time.Millisecond)
 }
 
 // descendants returns the children of a process, recursively.

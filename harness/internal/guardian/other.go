@@ -3,6 +3,7 @@
 package guardian
 
 import (
+	"context"
 	"errors"
 	"time"
 
@@ -33,9 +34,17 @@ func (*Program) Await()                           {}
 func (*Program) Ended() <-chan struct{}           { return nil }
 func (*Program) How() string                      { return "" }
 func (*Program) Succeeded() bool                  { return false }
-func (*Program) Status() int                      { return -1 }
 func (*Program) End(time.Duration)                {}
 func (*Program) Kill()                            {}
 func (*Program) Pause()                           {}
 func (*Program) Resume()                          {}
 func (*Program) HangDisk(bool) error              { return errUnix }
+
+// Runner runs a command repeatedly. This platform has none.
+type Runner struct{}
+
+// NewRunner returns an error.
+func NewRunner(string, string, []string) (*Runner, error) { return nil, errUnix }
+
+func (*Runner) Run(context.Context, time.Duration) (Result, error) { return Result{}, errUnix }
+func (*Runner) Close()                                             {}

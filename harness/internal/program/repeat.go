@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/guardian"
@@ -18,7 +17,7 @@ const commandTimeout = probes.Timeout
 // result is the outcome of one run of a repeated command.
 type result struct {
 	from, to time.Duration // instants of the run
-	// output is its standard output, up to guardian.Longest bytes. It may contain secrets.
+	// output is its standard output, up to guardian.MaxOutput bytes. It may contain secrets.
 	output string
 	// failure says how it ended and what it printed, without secrets. Empty: it exited with status 0 in time.
 	failure string
@@ -32,10 +31,29 @@ func (r result) cannotRun() bool { return r.status == 126 || r.status == 127 }
 // repeat runs a command of e, whose placeholders are filled in, until ctx ends. Runs never overlap, and start at least an interval apart.
 // each receives every result, except that of a run which ctx cuts short.
 func (p *Program) repeat(ctx context.Context, e Exec, command string, interval time.Duration, each func(result)) {
+	var runner *guardian.Runner // nil before the first run, and after an error
+	defer func() {
+		if runner != nil {
+			runner.Close()
+		}
+	}()
 	for ctx.Err() == nil {
-		next := time.After(interval)
-		if r := p.runOnce(ctx, e, command); ctx.Err() == nil {
-			each(r)
+		next, from := time.After(interval), p.Run.Elapsed()
+		var ran guardian.Result
+		var err error
+		if runner == nil {
+			runner, err = guardian.NewRunner(command, e.Dir, slices.Concat(p.environment(), e.variables()))
+		}
+		if err == nil {
+			if ran, err = runner.Run(ctx, commandTimeout); err != nil {
+				runner.Close()
+			}
+		}
+		if err != nil {
+			runner, ran = nil, guardian.Result{Status: -1, Failure: err.Error()}
+		}
+		if ctx.Err() == nil {
+			each(result{from: from, to: p.Run.Elapsed(), output: string(ran.Output), failure: p.failure(ran), status: ran.Status})
 		}
 		select {
 		case <-next:
@@ -44,48 +62,20 @@ func (p *Program) repeat(ctx context.Context, e Exec, command string, interval t
 	}
 }
 
-// runOnce runs a command in the program's folder and environment, and blocks until all of its processes are gone.
-func (p *Program) runOnce(ctx context.Context, e Exec, command string) result {
-	var (
-		output  strings.Builder
-		mu      sync.Mutex // guards printed
-		printed []string   // its first lines, of both streams
-	)
-	r := result{from: p.Run.Elapsed(), status: -1}
-	process, err := guardian.Start(guardian.Options{
-		Command: "exec </dev/null; " + command, Dir: e.Dir, Env: slices.Concat(p.environment(), e.variables()),
-		Output: func(string) {}, Log: func(string) {},
-		Read: func(b []byte) { output.Write(b[:min(len(b), guardian.Longest-output.Len())]) },
-		Copy: func(line string) {
-			mu.Lock()
-			defer mu.Unlock()
-			if len(printed) < failureLines && strings.TrimSpace(line) != "" {
-				printed = append(printed, line)
-			}
-		},
-	})
-	if err != nil {
-		r.to, r.failure = p.Run.Elapsed(), p.secrets.Hide(err.Error())
-		return r
+// failure says how a run failed, with the first lines that it printed. It is empty if the run succeeded.
+func (p *Program) failure(r guardian.Result) string {
+	if r.Status == 0 {
+		return ""
 	}
-	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
-	defer cancel()
-	stop := context.AfterFunc(ctx, process.Kill)
-	process.Await()
-	inTime := stop()
-	r.to = p.Run.Elapsed()
-	process.Kill()
-
-	r.output = output.String()
-	if !inTime {
-		r.failure = fmt.Sprint("no answer within ", commandTimeout)
-	} else if r.status = process.Status(); r.status != 0 {
-		r.failure = process.How()
+	how := p.secrets.Hide(r.Failure)
+	if r.TimedOut {
+		how = fmt.Sprint("no answer within ", commandTimeout)
 	}
-	if r.failure != "" && len(printed) > 0 {
-		r.failure += ": " + p.excerpt(strings.Join(printed, "\n"))
+	lines := strings.SplitAfterN(strings.TrimSpace(fmt.Sprintf("%s\n%s", r.Log, r.Output)), "\n", failureLines+1)
+	if printed := strings.Join(lines[:min(len(lines), failureLines)], ""); printed != "" {
+		how += ": " + p.excerpt(printed)
 	}
-	return r
+	return how
 }
 
 // failureLines is how many lines of a failed command's output are kept.

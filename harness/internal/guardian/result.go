@@ -1,0 +1,14 @@
+package guardian
+
+// MaxOutput is how many bytes of each stream a [Result] keeps. Both together fit into a line of [Longest] bytes as JSON.
+const MaxOutput = 4 << 20
+
+// Result is the outcome of one run of a [Runner]'s command.
+type Result struct {
+	// Output and Log are the start of its standard output and standard error.
+	Output, Log []byte
+	// Status is its exit status, or -1 if it did not start or was killed. Failure says the same in words, unless Status is 0.
+	Status   int
+	Failure  string
+	TimedOut bool
+}

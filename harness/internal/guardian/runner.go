@@ -1,0 +1,120 @@
+//go:build unix
+
+package guardian
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"sync"
+	"syscall"
+	"time"
+)
+
+// Runner runs a short command again and again under one guardian. Starting a guardian costs far more than most such commands.
+type Runner struct {
+	guardian *Program
+	results  chan string
+}
+
+// NewRunner starts a guardian for a shell command, which will run in dir with additional environment variables.
+func NewRunner(command, dir string, env []string) (*Runner, error) {
+	r := &Runner{results: make(chan string, 1)}
+	options := Options{Command: command, Dir: dir, Env: env, Output: func(line string) { r.results <- line }, Log: func(string) {}}
+	var err error
+	r.guardian, err = launch(options, runnerMode)
+	return r, err
+}
+
+// Run runs the command once, for at most timeout, and blocks until all of its processes are gone. After an error, only Close may be called.
+func (r *Runner) Run(ctx context.Context, timeout time.Duration) (result Result, err error) {
+	if err := r.guardian.Tell(timeout.String()); err != nil {
+		return result, err
+	}
+	select {
+	case line := <-r.results:
+		err = json.Unmarshal([]byte(line), &result)
+		return result, err
+	case <-r.guardian.Ended():
+		return result, fmt.Errorf("its supervisor has ended: %s", r.guardian.How())
+	case <-ctx.Done():
+		return result, ctx.Err()
+	}
+}
+
+// Close kills a run that is under way, and blocks until the guardian has ended.
+func (r *Runner) Close() { r.guardian.Kill() }
+
+// serve is the guardian's side of a [Runner]. It reads a timeout for each run, and prints each result, until orders is closed.
+func serve(command string, orders *os.File) {
+	ctx, cancel := context.WithCancel(context.Background())
+	go func() {
+		defer cancel()
+		_, _ = io.Copy(io.Discard, orders)
+	}()
+	timeouts := make(chan time.Duration)
+	go func() {
+		for requests := bufio.NewScanner(os.Stdin); requests.Scan(); {
+			timeout, _ := time.ParseDuration(requests.Text()) // Run has printed it
+			timeouts <- timeout
+		}
+	}()
+	for {
+		select {
+		case timeout := <-timeouts:
+			_ = json.NewEncoder(os.Stdout).Encode(runOnce(ctx, command, timeout)) // fails only if the parent is gone
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func runOnce(ctx context.Context, command string, timeout time.Duration) (r Result) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", command)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	// With pipes of its own, Run would wait for the output of children that the command leaves behind.
+	var reading sync.WaitGroup
+	defer reading.Wait()
+	for stream, kept := range map[*io.Writer]*[]byte{&cmd.Stdout: &r.Output, &cmd.Stderr: &r.Log} {
+		read, write, err := os.Pipe()
+		if err != nil {
+			r.Status, r.Failure = -1, err.Error()
+			return r
+		}
+		defer write.Close()
+		defer func() { _ = read.SetReadDeadline(time.Now().Add(timeout)) }() // only Linux finds every orphan
+		*stream = write
+		reading.Go(func() {
+			defer read.Close()
+			*kept, _ = io.ReadAll(io.LimitReader(read, MaxOutput))
+			_, _ = io.Copy(io.Discard, read)
+		})
+	}
+	err := cmd.Run()
+	if r.Status = cmd.ProcessState.ExitCode(); r.Status != 0 {
+		r.Failure, r.TimedOut = err.Error(), ctx.Err() != nil
+	}
+	if cmd.Process != nil {
+		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // the group is usually empty
+	}
+	reapAll()
+	return r
+}
+
+// reapAll kills all descendants, and blocks until they are gone. If there are none, it does not read the process table.
+func reapAll() {
+	for {
+		switch id, err := syscall.Wait4(-1, nil, syscall.WNOHANG, nil); {
+		case err == syscall.ECHILD:
+			return
+		case id == 0:
+			killAll()
+		}
+	}
+}
