@@ -123,4 +123,5 @@ func (j *job) print(out io.Writer, results []*harness.Result) {
 		compare(out, results, j.fails)
 	}
 	printLock(out, results)
+	printUnchecked(out, j.client.Program, results)
 }

@@ -3,18 +3,32 @@ package cli
 import (
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/config"
 	"github.com/stormwatch/stormwatch/harness/internal/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// printLock names a program's lock, or says which flags would check it.
+// printLock names a program's lock.
 func printLock(out io.Writer, results []*harness.Result) {
 	if v, ok := verdictByRule(results, rule.LockFound); ok {
 		fmt.Fprintln(out, v.Evidence)
-	} else if _, ok := verdictByRule(results, rule.LockUnchecked); ok {
-		fmt.Fprintln(out, "to test more: the program takes a lock, so add --leads or --works")
+	}
+}
+
+// printUnchecked prints one line with the flags that would test more of a program, if there are any.
+func printUnchecked(out io.Writer, p *config.Program, results []*harness.Result) {
+	var advice []string
+	if p != nil && p.Ask != "" && p.Probe == "" {
+		advice = append(advice, "reads on demand, so add --probe to check that it answers")
+	}
+	if _, ok := verdictByRule(results, rule.LockUnchecked); ok {
+		advice = append(advice, "takes a lock, so add --leads or --works")
+	}
+	if len(advice) > 0 {
+		fmt.Fprintln(out, "to test more: the program "+strings.Join(advice, "; it "))
 	}
 }
 

@@ -298,10 +298,10 @@ func TestOraclesHaveNamesOfTheirOwnAndFailNoEmptyRecord(t *testing.T) {
 }
 
 func TestJudgeAsksEveryOracleInOrder(t *testing.T) {
-	verdicts := Judge(run())
+	verdicts := Judge(run(probing()))
 	require.Len(t, verdicts, len(All()))
 	for i, o := range All() {
-		require.Equal(t, judge(o, run()), verdicts[i])
+		require.Equal(t, judge(o, run(probing())), verdicts[i])
 	}
 }
 

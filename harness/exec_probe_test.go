@@ -1,0 +1,105 @@
+//go:build unix
+
+package harness_test
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/bound"
+	"github.com/stormwatch/stormwatch/harness/embedded"
+	"github.com/stormwatch/stormwatch/harness/fault"
+	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/slow"
+)
+
+// TestCacheProgram is a program that copies the values under /app/ to a file. In the mode "keeps" it ignores deletions.
+func TestCacheProgram(t *testing.T) {
+	mode, file := os.Getenv("CACHE_MODE"), os.Getenv("CACHE_FILE")
+	if mode == "" {
+		t.Skip("this process was not started as a program")
+	}
+	c, err := clientv3.New(clientv3.Config{Endpoints: strings.Split(os.Getenv("CACHE_ETCD"), ",")})
+	require.NoError(t, err)
+	values := map[string]string{}
+	for response := range c.Watch(t.Context(), "/app/", clientv3.WithPrefix()) {
+		for _, e := range response.Events {
+			if e.Type == clientv3.EventTypePut || mode != "keeps" {
+				values[string(e.Kv.Key)] = string(e.Kv.Value)
+			}
+		}
+		require.NoError(t, os.WriteFile(file+".new", fmt.Append(nil, values), 0o600))
+		require.NoError(t, os.Rename(file+".new", file))
+	}
+}
+
+// runCache runs TestCacheProgram with a probe.
+func runCache(t *testing.T, mode, probe string, ready time.Duration, body func(*harness.World, *harness.Cluster)) *harness.Result {
+	slow.Test(t)
+	t.Parallel()
+	e := harness.Exec{
+		Command: fmt.Sprintf("exec %s -test.run '^TestCacheProgram$'", os.Args[0]), Probe: probe, Ready: ready,
+		Env:       map[string]string{"CACHE_MODE": mode, "CACHE_FILE": "{dir}/cache", "CACHE_ETCD": "{alpha}", "API_TOKEN": "hunter2222"},
+		Workloads: []*harness.Workload{harness.Writes(map[string]string{"/app/a": "{id}", "/app/b": "v{id}"})},
+	}
+	s := harness.Scenario{Name: "a-test", Clusters: []harness.Spec{{Name: "alpha", Members: 1}}, Body: func(w *harness.World) {
+		w.StartManager()
+		body(w, w.Cluster("alpha"))
+	}}
+	timing := bound.Compressed()
+	return harness.Repeat(t, func() *harness.Result {
+		return harness.Execute(t.Context(), embedded.Engine{}, s, e.Candidate(), harness.Options{Timing: &timing})
+	})
+}
+
+func deleteKeys(w *harness.World, alpha *harness.Cluster) {
+	resume := alpha.DeleteKeys()
+	w.Pass(3 * w.Bounds().Usual())
+	resume()
+}
+
+func TestProbeSeesDeletedKeysDisappear(t *testing.T) {
+	r := runCache(t, "correct", "cat {dir}/cache", 0, deleteKeys)
+	require.Equal(t, record.Passed, r.Outcome, r)
+	require.Contains(t, fmt.Sprint(r.Verdicts), "availability passed")
+}
+
+func TestProbeFindsIgnoredDeletion(t *testing.T) {
+	r := runCache(t, "keeps", "cat {dir}/cache", 0, deleteKeys)
+	require.Equal(t, []string{"freshness"}, r.FailedOracles(), r)
+}
+
+func TestFailingProbeFailsOnlyAvailability(t *testing.T) {
+	broken := t.TempDir() + "/broken"
+	r := runCache(t, "correct", "test ! -e "+broken+" && cat {dir}/cache", 0, func(w *harness.World, alpha *harness.Cluster) {
+		_ = os.Remove(broken)
+		defer os.Remove(broken)
+		delay := w.Inject(fault.DelayWatch(alpha.Leader(), time.Millisecond))
+		delay.Heal()
+		require.NoError(t, os.WriteFile(broken, nil, 0o600))
+		delay.RequireRecovery(alpha)
+	})
+	require.Equal(t, []string{"availability"}, r.FailedOracles(), r)
+}
+
+func TestProbeThatNeverSucceedsIsUsageError(t *testing.T) {
+	for probe, want := range map[string]string{
+		"no-such-command":                   "the probe cannot be run: exit status 127",
+		`printf "\033[2J$API_TOKEN"; false`: `exit status 1: \x1b[2J***`,
+		"echo ok":                           "it printed no value that was written to /app/a: ok",
+		"yes":                               "no answer within 2s: y y",
+	} {
+		t.Run(probe, func(t *testing.T) {
+			r := runCache(t, "correct", probe, 5*time.Second, deleteKeys)
+			require.True(t, r.Usage, r)
+			require.Contains(t, r.Cause, want)
+		})
+	}
+}
