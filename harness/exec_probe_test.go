@@ -68,7 +68,11 @@ func deleteKeys(w *harness.World, alpha *harness.Cluster) {
 func TestProbeSeesDeletedKeysDisappear(t *testing.T) {
 	r := runCache(t, "correct", "cat {dir}/cache", 0, deleteKeys)
 	require.Equal(t, record.Passed, r.Outcome, r)
-	require.Contains(t, fmt.Sprint(r.Verdicts), "availability passed")
+}
+
+func TestRunLastsUntilProbesHaveCounted(t *testing.T) {
+	r := runCache(t, "correct", "cat {dir}/cache", 0, func(*harness.World, *harness.Cluster) {})
+	require.Contains(t, fmt.Sprint(r.Verdicts), "availability passed", r)
 }
 
 func TestProbeFindsIgnoredDeletion(t *testing.T) {

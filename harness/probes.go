@@ -54,14 +54,17 @@ func (w *World) holdForProbes(c *Cluster, since time.Duration) {
 	})
 }
 
-// settleProbes extends a run whose faults have ended. If a window of probes has already counted, the program only has to show that it still
-// answers. Otherwise the run waits for that window, and has tested nothing without it.
+// settleProbes extends a run whose faults have ended. If a window of probes has already counted, or the probe has been shown a deletion,
+// the program only has to answer again. Otherwise the run waits for that window, and has tested nothing without it.
 func (w *World) settleProbes() {
 	if !w.hasProbe() {
 		return
 	}
 	healed := w.Elapsed()
-	tested := func(r *record.Record) bool { return probeCount(r, probes.FirstFault(r)) >= probes.Window }
+	tested := func(r *record.Record) bool {
+		deleted := slices.ContainsFunc(r.Commits, func(c record.Commit) bool { return c.Value == "" })
+		return deleted && w.managers.Sources().View == managers.Probe || probeCount(r, probes.FirstFault(r)) >= probes.Window
+	}
 	answers := func(r *record.Record) bool {
 		recent := probes.Since(r.Probes, healed)
 		return len(recent) >= probes.Window/2 && len(probes.Failed(recent[len(recent)-probes.Window/2:])) == 0

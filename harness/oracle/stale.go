@@ -33,6 +33,12 @@ func (f *findings) stale(o Oracle, m *manager) record.Verdict {
 	parts, state := m.watched(l, told && !m.Viewless)
 	rule, fix := "stale view", trustedWatch
 	lacked := update(*u) + "; " + m.Showed(l.cluster, u.Subject, l.at)
+	deletes := func(c record.Commit) bool {
+		return c.Cluster == l.cluster && c.Subject == u.Subject && c.Value == "" && u.At < c.At && c.At <= l.at
+	}
+	if i := slices.IndexFunc(m.Commits, deletes); i >= 0 && len(m.Probes) > 0 {
+		parts = append(parts, "it still showed a key that was deleted at "+record.Stamp(m.Commits[i].At))
+	}
 	switch {
 	case m.Viewless:
 		lacked = fmt.Sprintf("revision %d of %s, committed at %s", u.Revision, shown.Value(u.Key), record.Stamp(u.At))
