@@ -188,7 +188,7 @@ func keyDeleted(w *harness.World) {
 	w.StartManager()
 
 	resume := alpha.DeleteKeys()
-	w.Pass(3 * w.Bounds().Usual())
+	w.Pass(4 * w.Bounds().Usual()) // longer than two slow probes can excuse
 	resume()
 	w.RequireFresh(alpha)
 }
@@ -203,7 +203,7 @@ func keyDeletedWhileAway(w *harness.World) {
 	w.Inject(fault.Compact(alpha))
 	w.Pass(w.Timing().Load)
 	heal()
-	w.Pass(w.SoFar().Deadline("alpha", w.Elapsed()) - w.Elapsed() + 3*w.Bounds().Usual()) // a new value would mask the old one
+	w.Pass(w.SoFar().Deadline("alpha", w.Elapsed()) - w.Elapsed() + 4*w.Bounds().Usual()) // a new value would mask the old one
 	resume()
 	w.RequireFresh(alpha)
 }
