@@ -80,8 +80,8 @@ func (p *Program) options() []option {
 		{"ask", &p.Ask, "a `command` that sends the program a request, repeatedly; it may print a view"},
 		{"owns", &p.Owns, "a `lock` or leadership that the program can hold, and its key prefix, such as leader=/election/; " +
 			"may be repeated"},
-		{"write", &p.Write, "a `key` to write to the clusters and its value, such as '/app/limit={id}', where {id} is a large number that " +
-			"changes, and {n} a small one; may be repeated"},
+		{"write", &p.Write, "a `key` to write to the clusters and its value, such as '/app/limit={id}', where {id} is a large " +
+			"number that changes, and {n} a small one; may be repeated"},
 		{"kinds", (*commaList)(&p.Kinds), "the kinds of facts in the program's view (default: all of the workload's), or none"},
 		{"poll", &p.Poll, "how often the program polls, if it does not watch; without a view, only needed for intervals over 10s"},
 		{"one-endpoint", &p.OneEndpoint, "the program uses one endpoint per cluster: it gets only one, and is not checked while that " +
