@@ -82,10 +82,6 @@ func documentedFigures(t *testing.T) map[string]figures {
 			"takes up to @ MB":             of("cli/keys", "maxKeysFile").(int) >> 20,
 			"includes the first @":         of("internal/program/says", "mostNotes"),
 			"quotes the first @":           of("internal/guardian/log", "mostLines"),
-			"object every @":               program.Timing.Observe,
-			"writes the key @":             program.Timing.Load,
-			"from 1 to @":                  of("internal/cluster/templates", "MaxN"),
-			"no facts for @":               program.Start(1),
 			"`--ready-within` (default @)": byDefault("--ready-within"),
 			"`--stop-within` (default @)":  byDefault("--stop-within"),
 			"intervals over @":             of("internal/program/ready", "UsualReady").(time.Duration) / time.Duration(polls),
@@ -93,6 +89,12 @@ func documentedFigures(t *testing.T) map[string]figures {
 			"then after @":                 of("internal/program/program", "firstPause"),
 			"doubling up to @":             of("internal/program/program", "longestPause"),
 			"resets after @":               of("internal/program/program", "ranForLong"),
+		},
+		"docs/view-format.md": {
+			"object every @":   program.Timing.Observe,
+			"writes the key @": program.Timing.Load,
+			"from 1 to @":      of("internal/cluster/templates", "MaxN"),
+			"no facts for @":   program.Start(1),
 		},
 		"docs/attend.md": {
 			"@ for a program that watches": attended.Regain(1),

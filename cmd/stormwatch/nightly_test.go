@@ -168,7 +168,7 @@ func TestANightOfAProgramIsAsTheDocumentSays(t *testing.T) {
 	dir := t.TempDir()
 	t.Chdir(dir)
 	files := map[string]string{}
-	for _, b := range append(blocks(t, "docs/any-program.md"), blocks(t, "docs/nightly.md")...) {
+	for _, b := range append(blocks(t, "docs/view-format.md"), blocks(t, "docs/nightly.md")...) {
 		if b.file() != "" {
 			files[b.file()] = b.text
 			require.NoError(t, os.MkdirAll(filepath.Dir(b.file()), 0o755))

@@ -1,7 +1,8 @@
 // owner.mjs URL,URL,...: works while it holds the lock /jobs/night, and stops before its lease can expire.
 import { setTimeout as pause } from "node:timers/promises";
-setInterval(() => {}, 1000); // keeps Node alive while only a request's timeout is pending
 const urls = process.argv[2].split(","), ttl = 5, key = Buffer.from("/jobs/night").toString("base64");
+let until = 0; // the lock is ours at least until then
+setInterval(() => Date.now() < until && console.log("working"), 200); // checks the clock before each step
 
 async function call(path, body, within = 2000) {
   const ask = { method: "POST", body: JSON.stringify(body), signal: AbortSignal.timeout(Math.max(within, 1)) };
@@ -10,16 +11,13 @@ async function call(path, body, within = 2000) {
   return answer.json();
 }
 
-const say = (owns) => console.log(JSON.stringify({ clusters: [{ cluster: "alpha", owns: owns ? ["night"] : [] }] }));
-
-async function work() {
+async function hold() {
   let sent = Date.now();
   const { ID } = await call("/v3/lease/grant", { TTL: ttl });
-  let until = sent + 1000 * ttl; // etcd starts counting later, so the lease lives at least until then
   const free = { key, target: "CREATE", result: "EQUAL", create_revision: 0 };
   const won = await call("/v3/kv/txn", { compare: [free], success: [{ request_put: { key, lease: ID } }] });
   if (!won.succeeded) return call("/v3/lease/revoke", { ID });
-  say(true); // check the clock before each step of the work: Date.now() < until
+  until = sent + 1000 * ttl; // etcd starts counting later, so this deadline is safe
   while (Date.now() < until) {
     sent = Date.now();
     const ask = (path, body) => call(path, body, Math.min(1000, until - Date.now())).catch((error) => console.error(error.message));
@@ -31,7 +29,7 @@ async function work() {
   }
 }
 
-for (say(false); ; await pause(1000)) {
-  await work().catch((error) => console.error(error.message));
-  say(false);
+for (; ; await pause(1000)) {
+  await hold().catch((error) => console.error(error.message));
+  until = 0;
 }
