@@ -94,7 +94,7 @@ test-alert: ## the alert of docs/attend.md, in Prometheus' own engine. The first
 test-patroni: ## Patroni, whose replica believes a silent watch: it fails as the track record says. The first time it installs PostgreSQL
 	examples/programs/patroni/install
 	go build -o $(BUILD)/patroni/stormwatch ./cmd/stormwatch
-	SQL='select 1' $(BUILD)/patroni/stormwatch try examples/programs/patroni/quiet.txt --file examples/programs/patroni.yaml; test $$? -eq 1
+	$(BUILD)/patroni/stormwatch try examples/programs/patroni/quiet.txt --file examples/programs/patroni.yaml; test $$? -eq 1
 
 # The oldest client that manager/guard supports, and the newest 3.6. The other tests use 3.7.
 CLIENTS := 3.5.21 3.6.17

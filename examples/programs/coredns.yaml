@@ -10,6 +10,5 @@ files:
         endpoint {alpha}
       }
     }
-ask: python3 coredns-ask.py {port}
+probe: dig +short -p {port} @127.0.0.1 x.demo.test
 write: '/skydns/test/demo/x={"host": "10.0.0.{n}", "ttl": 1}'
-poll: 1s

@@ -2,4 +2,4 @@
 name: python3-etcd3-lock
 exec: ./python3-etcd3-lock.py {alpha}
 one-endpoint: true
-owns: job=/locks/job
+works: ^working

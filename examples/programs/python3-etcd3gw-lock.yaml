@@ -2,4 +2,4 @@
 name: python3-etcd3gw-lock
 exec: ./python3-etcd3gw-lock.py {alpha}
 one-endpoint: true
-owns: job=/locks/job
+works: ^working

@@ -2,4 +2,4 @@
 name: python3-etcd3gw-with
 exec: ./python3-etcd3gw-with.py {alpha}
 one-endpoint: true
-owns: job=/locks/job
+works: ^working

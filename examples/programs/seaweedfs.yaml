@@ -8,5 +8,5 @@ env:
   WEED_LEVELDB2_ENABLED: false
   WEED_ETCD_ENABLED: true
   WEED_ETCD_SERVERS: '{alpha.hosts}'
-ask: curl -sf -m 1 127.0.0.1:{port}/shop/motd
+probe: curl -sf 127.0.0.1:{port}/shop/motd
 keys: ../../.build/programs/seaweedfs/keys.json

@@ -4,8 +4,11 @@ exec: ../../.build/programs/traefik/bin/traefik --configFile={dir}/traefik.yaml
 files:
   traefik.yaml: |
     global: {checkNewVersion: false, sendAnonymousUsage: false}
-    entryPoints: {web: {address: "127.0.0.1:{port}"}}
+    api: {insecure: true}
+    entryPoints: {traefik: {address: "127.0.0.1:{port}"}}
     providers:
       etcd:
         endpoints: [{alpha.hosts}]
 keys: traefik-keys.json
+probe: curl -sf 127.0.0.1:{port}/api/rawdata
+write: traefik/http/routers/shop/rule=Host(`shop-{id}.test`)

@@ -24,4 +24,5 @@ files:
     until printf '{"key": "%s"}' "$UNSEAL_KEY" | curl -sf -o /dev/null -d @- 127.0.0.1:{port}/v1/sys/unseal; do
       sleep 0.2
     done
+leads: curl -sf 127.0.0.1:{port}/v1/sys/health
 keys: ../../.build/programs/vault/keys.json
