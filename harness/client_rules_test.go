@@ -141,6 +141,20 @@ func TestWireRulesJudgeWatchesAndLeases(t *testing.T) {
 		poll.Each(job, s, func() { _, _ = c.KeepAliveOnce(job, lease.ID) })
 		return err
 	}
+	lasting := func(ttl int64) clientCode {
+		return func(ctx context.Context, c *clientv3.Client) error {
+			lease, err := c.Grant(ctx, ttl)
+			if err != nil {
+				return err
+			}
+			_, err = c.Put(ctx, "/nodes/lasting", "", clientv3.WithLease(lease.ID))
+			poll.Each(ctx, s, func() { _, _ = c.KeepAliveOnce(ctx, lease.ID) })
+			last, cancel := context.WithTimeout(context.WithoutCancel(ctx), s)
+			defer cancel()
+			_, _ = c.Revoke(last, lease.ID)
+			return err
+		}
+	}
 	outage := func(w *harness.World, alpha *harness.Cluster) {
 		cut := w.Inject(fault.BlackholeManager(alpha, 1))
 		w.Pass(7 * s)
@@ -162,6 +176,8 @@ func TestWireRulesJudgeWatchesAndLeases(t *testing.T) {
 		"a watch for each task": {together(tasks, renewing(fixedKey, never)), outage, passed, ""},
 		"tasks beside a watch":  {together(tasks, watching("/shop/", 12*s)), outage, failed, "freshness"},
 		"reads at startup":      {together(startsUp, renewing(fixedKey, never)), outage, passed, ""},
+		"a TTL in nanoseconds":  {lasting(int64(5 * s)), calm, failed, "its TTL is 5000000000 seconds"},
+		"a TTL of a day":        {together(lasting(86400), renewing(fixedKey, never)), calm, passed, ""},
 		"watches pile up":       {pilesUp, kill, failed, "leaks"},
 		"they pile up anew":     {piledUp, outage, failed, "leaks"},
 

@@ -19,9 +19,11 @@ import (
 )
 
 // A run looks stuck while it waits for a long lease to expire, which deserves a warning. It never waits for one beyond longestLease.
+// A client that renews a lease wants its key to expire after a crash, so a TTL beyond absurdLease is a mistake.
 const (
 	longLease    = time.Minute
 	longestLease = 5 * time.Minute
+	absurdLease  = 365 * 24 * time.Hour
 )
 
 func ttlOf(l *clientv3.LeaseTimeToLiveResponse) time.Duration {
@@ -29,7 +31,7 @@ func ttlOf(l *clientv3.LeaseTimeToLiveResponse) time.Duration {
 }
 
 // LearnTTL derives the bounds from the longest TTL of a program's relevant leases, which only etcd knows. It sets [All.Unexpiring] if one
-// is too long to wait for.
+// is too long to wait for, and fails the run if one that is renewed cannot be meant to be so long.
 func (m *Manager) LearnTTL() error {
 	all := m.among
 	if all.Sources().Leases == Reported {
@@ -37,10 +39,15 @@ func (m *Manager) LearnTTL() error {
 	}
 	longest, of, unexpiring := time.Duration(0), "", ""
 	for _, c := range all.Clusters {
+		absurd := ""
 		_, err := m.run.Await(m.run.Bounds().Election(), func() bool { // skip a cluster that does not answer by then
 			return all.eachLease(c, func(l *clientv3.LeaseTimeToLiveResponse) {
 				switch ttl := ttlOf(l); {
 				case len(l.Keys) == 0:
+				case ttl > absurdLease && all.everRenewed(c, l.ID):
+					absurd = fmt.Sprintf("%s: the client renews the lease of %s, but its TTL is %d seconds, so the key would outlive "+
+						"a crashed client by more than a year; etcd takes a TTL in seconds, not nanoseconds",
+						c, shown.Value(string(l.Keys[0])), l.GrantedTTL)
 				case ttl > longestLease:
 					unexpiring = fmt.Sprintf("the lease of %s in %s lives for %v, so the key would outlive a crashed client for that "+
 						"long, and no run can wait for it; etcd takes a TTL in seconds, and %d milliseconds would be %v",
@@ -52,6 +59,10 @@ func (m *Manager) LearnTTL() error {
 		})
 		if err != nil {
 			return err
+		}
+		if absurd != "" && absurd != all.Unexpiring {
+			all.Unexpiring = absurd
+			return m.run.Expect(run.Expectation(run.Owner, c.Name(), record.Failed, "%s", absurd))
 		}
 	}
 	if put := m.lastLockPut(); put.TTL > longest && put.TTL <= longestLease { // between two jobs, etcd has no key of the lock
@@ -69,6 +80,15 @@ func (m *Manager) LearnTTL() error {
 		m.warn(fmt.Sprintf("the lease of %s lives for %v, so the run may have to wait for it to expire", shown.Value(of), longest))
 	}
 	return nil
+}
+
+// everRenewed reports whether the wire has shown a renewal of a lease.
+func (all *All) everRenewed(c *cluster.Cluster, id clientv3.LeaseID) bool {
+	return run.Look(all.Run.Recorder, func(r *record.Record) bool {
+		return slices.ContainsFunc(r.Leases, func(l record.Lease) bool {
+			return l.Cluster == c.Name() && l.ID == int64(id) && l.Renewed > l.At
+		})
+	})
 }
 
 // warn tells the user something at once, and notes it in the timeline.
