@@ -8,6 +8,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/stormwatch/stormwatch/harness/engine"
 	"github.com/stormwatch/stormwatch/harness/internal/run"
 	"github.com/stormwatch/stormwatch/harness/internal/views"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -103,6 +104,13 @@ func (c *Cluster) DeleteKeys() (resume func()) {
 		if err := c.ledger.Write(ctx, t.Subject(), "", clientv3.OpDelete(t.Key)); err != nil {
 			c.run.Abort(err)
 		}
+	}
+	// A watch can start at the compacted revision itself, so only a later revision lets a compaction remove the deletion.
+	if err := c.Ask(ctx, func(ctx context.Context, d engine.Direct) error {
+		_, err := d.Put(ctx, tracePrefix, "")
+		return err
+	}); err != nil {
+		c.run.Abort(err)
 	}
 	return resume
 }
