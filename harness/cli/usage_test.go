@@ -124,7 +124,7 @@ func TestOnlyTerminalsAreColoured(t *testing.T) {
 // The help prints the backquoted word of a usage text as the flag's placeholder.
 func TestPlaceholdersNameTheValue(t *testing.T) {
 	nouns := strings.Fields("URL URLs address check command directory duration fault file int interval key limit lock name object part " +
-		"path percentage prefix range string strings uint variable version")
+		"path percentage prefix regexp range string strings uint variable version")
 	for _, c := range catalogue().command("mine").Commands() {
 		c.Flags().VisitAll(func(f *pflag.Flag) {
 			if placeholder, _ := pflag.UnquoteUsage(f); placeholder != "" {
