@@ -60,7 +60,7 @@ func (m *Manager) FindLock(rival *Manager) error {
 		})
 	}
 	if _, err := m.run.Await(m.settling(), func() bool {
-		first, second := m.locks(c), rival.locks(c) // a place in a queue looks like a lock until the queue is read
+		first, second := m.locks(c), rival.locks(c)
 		contends := len(common(first, second)) > 0 && len(second) >= len(first)
 		return contends && len(unfollowed()) == 0 && rival.leasedKeys(c) >= m.leasedKeys(c) ||
 			m.run.Elapsed()-started > m.run.Bounds().Election() && rival.Settled()
@@ -149,8 +149,11 @@ func chooseLock(prefix string, first, rival []told.Range) (told.Range, error) {
 		told.List(slices.Concat(first, rival)), name)
 }
 
+// common returns the locks of a that b has tried to take too. A place in a queue looks like a lock of its own until the queue is read.
 func common(a, b []told.Range) []told.Range {
-	return slices.DeleteFunc(slices.Clone(a), func(r told.Range) bool { return !slices.Contains(b, r) })
+	return slices.DeleteFunc(slices.Clone(a), func(r told.Range) bool {
+		return !slices.ContainsFunc(b, func(other told.Range) bool { return r.Has(other.Key) })
+	})
 }
 
 // attempts lists the locks that a program has tried to take, as the end of a sentence.
