@@ -95,7 +95,7 @@ func shortFaults(rec *record.Record) []record.Verdict {
 	if len(rec.Probes) == 0 {
 		return nil
 	}
-	needed := rec.Bounds().Regain(1) + probes.Window*probes.Interval
+	needed := rec.Bounds().Regain(1) + (probes.Window-1)*probes.Interval // from the first probe of a window to its last
 	for _, f := range faultsAfterStart(rec) {
 		length := rec.Ended(f.To) - f.From
 		unreadable := slices.ContainsFunc(rec.Losses, func(l record.Loss) bool { return l.From <= rec.Ended(f.To) && f.From <= l.To })
@@ -104,7 +104,7 @@ func shortFaults(rec *record.Record) []record.Verdict {
 		}
 		return []record.Verdict{{Oracle: run.Impact.String(), Outcome: record.NotAsked, Evidence: fmt.Sprintf(
 			"%s lasted %v, too short to test availability during it: that takes %v", f.Text, length.Round(time.Second),
-			(needed + time.Second).Truncate(time.Second))}}
+			(needed + probes.Interval + time.Second).Truncate(time.Second))}}
 	}
 	return nil
 }

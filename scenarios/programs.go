@@ -17,8 +17,8 @@ import (
 func ForPrograms() []string {
 	return []string{
 		"registration-lease-lost", "owner-without-disk", "owner-blackholed", "lease-renewed-through-healthy-peer", "owner-suspended",
-		"hung-leader-disk", "member-frozen", "client-blackholed", "leader-isolated", "auth-token-expired", "restored-from-backup",
-		"compacted-while-away", "leader-killed", "manager-killed",
+		"standby-takes-over", "hung-leader-disk", "member-frozen", "client-blackholed", "leader-isolated", "auth-token-expired",
+		"restored-from-backup", "compacted-while-away", "leader-killed", "manager-killed",
 	}
 }
 

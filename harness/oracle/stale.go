@@ -34,10 +34,11 @@ func (f *findings) stale(o Oracle, m *manager) record.Verdict {
 	rule, fix := "stale view", trustedWatch
 	lacked := update(*u) + "; " + m.Showed(l.cluster, u.Subject, l.at)
 	deletes := func(c record.Commit) bool {
-		return c.Cluster == l.cluster && c.Subject == u.Subject && c.Value == "" && u.At < c.At && c.At <= l.at
+		return c.Cluster == l.cluster && c.Subject == u.Subject && c.Value == "" && u.At <= c.At && c.At <= l.at
 	}
 	if i := slices.IndexFunc(m.Commits, deletes); i >= 0 && len(m.Probes) > 0 {
 		parts = append(parts, "it still showed a key that was deleted at "+record.Stamp(m.Commits[i].At))
+		fix = ignoredUpdate
 	}
 	switch {
 	case m.Viewless:
