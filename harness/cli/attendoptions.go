@@ -99,7 +99,7 @@ func (a *attendFlags) checkTexts() error {
 	} {
 		for _, text := range f.texts {
 			if text == "" || text != strings.TrimSpace(text) {
-				return fmt.Errorf("%s %q: want %s", f.name, command.HideWords(text), f.want)
+				return fmt.Errorf("%s %q: want %s", f.name, command.Hide(text), f.want)
 			}
 		}
 	}
