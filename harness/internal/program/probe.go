@@ -32,7 +32,7 @@ func (p *Program) probe(ctx context.Context, e Exec, name string) {
 	if p.Monitor != nil {
 		note = p.Monitor.Probe
 	}
-	p.repeat(ctx, e, e.Probe, probes.Interval, func(r result) {
+	p.repeat(ctx, e, e.Probe, probes.Interval, func() {}, func(r result) {
 		var facts cluster.Facts
 		if p.ProbeView {
 			facts, r.failure = p.readValues(r, name)

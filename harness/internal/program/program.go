@@ -153,7 +153,7 @@ func (p *Program) Begin(ctx context.Context, targets []cluster.Target) error {
 		}()
 	}
 	if e.Leads != "" {
-		work.Go(func() { p.repeat(asking, e, e.Leads, leadsInterval, p.noteLeads) })
+		work.Go(func() { p.repeatLeads(asking, e, targets) })
 	}
 	if e.Probe != "" {
 		work.Go(func() { p.probe(asking, e, targets[0].Cluster) })

@@ -29,8 +29,8 @@ type result struct {
 func (r result) cannotRun() bool { return r.status == 126 || r.status == 127 }
 
 // repeat runs a command of e, whose placeholders are filled in, until ctx ends. Runs never overlap, and start at least an interval apart.
-// each receives every result, except that of a run which ctx cuts short.
-func (p *Program) repeat(ctx context.Context, e Exec, command string, interval time.Duration, each func(result)) {
+// begin is called before each run. each receives every result, except that of a run which ctx cuts short.
+func (p *Program) repeat(ctx context.Context, e Exec, command string, interval time.Duration, begin func(), each func(result)) {
 	var runner *guardian.Runner // nil before the first run, and after an error
 	defer func() {
 		if runner != nil {
@@ -44,7 +44,7 @@ func (p *Program) repeat(ctx context.Context, e Exec, command string, interval t
 		if runner == nil {
 			runner, err = guardian.NewRunner(command, e.Dir, slices.Concat(p.environment(), e.variables()))
 		}
-		if err == nil {
+		if begin(); err == nil {
 			if ran, err = runner.Run(ctx, commandTimeout); err != nil {
 				runner.Close()
 			}

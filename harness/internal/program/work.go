@@ -2,13 +2,16 @@ package program
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"regexp"
 	"strings"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/observe"
+	"github.com/stormwatch/stormwatch/harness/internal/told"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -66,6 +69,23 @@ func (p *Program) noteWork(line string) {
 	if due {
 		p.Recorder.Work(record.Work{From: now, To: now, Line: cmp.Or(p.printable(line), " ")})
 	}
+}
+
+// repeatLeads runs Leads until ctx ends. A health check may make the program read from etcd, which must not be taken for a poll.
+func (p *Program) repeatLeads(ctx context.Context, e Exec, targets []cluster.Target) {
+	if e.Command == "" { // its traffic is not seen
+		targets = nil
+	}
+	prompted := func(is bool) {
+		for _, t := range targets {
+			p.Recorder.Told(t.Cluster, func(l *told.Log) { l.Prompted(is) })
+		}
+	}
+	defer prompted(false)
+	p.repeat(ctx, e, e.Leads, leadsInterval, func() { prompted(true) }, func(r result) {
+		prompted(false)
+		p.noteLeads(r)
+	})
 }
 
 // noteLeads takes the result of a run of Leads. A program that has exited does not lead, whatever it has left behind.

@@ -35,6 +35,9 @@ func (l *Log) Advance(now time.Duration, faults int, learning bool) {
 	l.now, l.faults, l.learning = now, faults, learning
 }
 
+// Prompted sets whether the harness is asking the client something. Its reads may then serve that request, so they reveal no poll.
+func (l *Log) Prompted(is bool) { l.prompted = is }
+
 // Use notes that the client dials a member, or sends it something.
 func (l *Log) Use(member string) {
 	if l.used[member] < l.faults {
@@ -109,6 +112,8 @@ func (l *Log) count(by reader, page Range) {
 		r.period, l.Follows = len(l.Follows), append(l.Follows, f)
 	}
 	switch {
+	case l.prompted && (r == nil || r.count < polls):
+		return
 	case r == nil:
 		r = &reads{count: 1, first: l.now, last: l.now}
 		l.reads[by] = r

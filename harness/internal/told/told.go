@@ -35,6 +35,7 @@ type Log struct {
 
 	now      time.Duration
 	learning bool
+	prompted bool          // see Prompted
 	faults   int           // how many faults have begun
 	changed  time.Duration // when the client last did something new, see Settled
 	watches  map[reader]*watches
