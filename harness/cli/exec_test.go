@@ -114,7 +114,7 @@ func TestAProgramThatIsAskedOrSpeaksWronglyIsToldSo(t *testing.T) {
 	}
 	for want, args := range map[string][]string{
 		"it must flush each line that it prints": {"--exec", unflushed},
-		"the command needs the cluster {alhpa}":  {"--exec", "true {alhpa}"},
+		"{alhpa} stayed as it is":                {"--exec", "true {alhpa}"},
 		`unknown field "revison"`:                {"--exec", say(`{"cluster": "alpha", "revison": 7}`)},
 		"has shown no view of alpha within 1s, only of alfa": {
 			"--exec", say(`{"cluster": "alfa", "keys": {"/a": "1"}}`),
