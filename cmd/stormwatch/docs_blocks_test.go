@@ -139,6 +139,9 @@ func pieces(t *testing.T) string {
 var readPieces = sync.OnceValues(func() (string, error) {
 	var all strings.Builder
 	err := filepath.WalkDir(root, func(path string, d os.DirEntry, err error) error {
+		if path == filepath.Join(root, ".build") { // it may hold the patched runtime
+			return filepath.SkipDir
+		}
 		if err != nil || d.IsDir() || filepath.Ext(path) != ".go" {
 			return err
 		}
