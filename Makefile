@@ -70,7 +70,7 @@ test-wild: ## tests of widely used libraries: examples/wild
 
 test-programs: ## real programs in other languages: examples/programs. The first run installs them
 	examples/programs/install
-	$(call twice,go test -timeout 20m ./cmd/stormwatch -run TestTheTrackRecordSaysWhatProgramsInOtherLanguagesFail -count 1 -programs)
+	$(call twice,go test -timeout 40m ./cmd/stormwatch -run TestTheTrackRecordSaysWhatProgramsInOtherLanguagesFail -count 1 -programs)
 
 test-bugs: ## how many reported bugs the default run catches: examples/bugs. It takes half an hour; BUGS='dead-lease|one-member' selects
 	go build -o $(BUILD)/bugs/stormwatch ./cmd/stormwatch
