@@ -4,6 +4,7 @@ package main
 import (
 	"flag"
 	"fmt"
+	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
@@ -35,7 +36,7 @@ func main() {
 	var all sum
 	both := twins{}
 	for _, dir := range flag.Args() {
-		files, err := filepath.Glob(filepath.Join(dir, "*.gob.gz"))
+		files, err := records(dir)
 		if err == nil && len(files) == 0 {
 			err = fmt.Errorf("%s: want a folder with kept runs", dir)
 		}
@@ -65,6 +66,17 @@ func main() {
 		"others: %d runs, accused in %d before and in %d now\nviews were judged by 2 s for %v, by more for %v, and not for %v\n",
 		all.runs, all.differ, all.flawed, all.caught, all.caughtNow, all.runs-all.flawed, all.accused, all.accusedNow,
 		all.byCalm.Round(time.Second), all.byMore.Round(time.Second), all.unjudged.Round(time.Second))
+}
+
+// records returns the files of the saved runs in a folder and its subfolders.
+func records(dir string) (files []string, err error) {
+	err = filepath.WalkDir(dir+string(filepath.Separator), func(path string, _ fs.DirEntry, err error) error { // dir may be a link
+		if strings.HasSuffix(path, ".gob.gz") {
+			files = append(files, path)
+		}
+		return err
+	})
+	return files, err
 }
 
 // add judges a run again, and returns what differs.
