@@ -7,9 +7,11 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -18,7 +20,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/lab"
 )
 
-// beside holds a page's background commands: a lab and its client. Without -all they use free ports, since the documented ones may
+// beside holds a page's background commands: a lab and its clients. Without -all they use free ports, since the documented ones may
 // be taken.
 type beside struct {
 	programs []*backgroundCommand
@@ -26,7 +28,7 @@ type beside struct {
 	view     int // replaces viewPort
 }
 
-// viewPort is where the managers of the documents serve their view.
+// viewPort is where the managers of the documents serve their view. With -all, a second program may use the next port.
 const viewPort = 8080
 
 // The port range for labs. It avoids ephemeral ports and the tests of other packages.
@@ -69,7 +71,7 @@ func (b *beside) find(t *testing.T) {
 	if *all {
 		documentedPorts.Lock()
 		b.port, b.view = lab.DefaultPort, viewPort
-		require.True(t, free(b.port, portsOfLab) && free(b.view, 1), "the page needs port %d and %d from %d on", b.view, portsOfLab, b.port)
+		require.True(t, free(b.port, portsOfLab) && free(b.view, 2), "a port from %d or from %d on is taken", b.view, b.port)
 		return
 	}
 	for first := firstPort; first < endOfPorts; first += portsOfLab + 1 {
@@ -101,20 +103,30 @@ func (b *beside) environment() []string {
 	return []string{fmt.Sprintf("STORMWATCH_LAB=http://127.0.0.1:%d", b.port)}
 }
 
+// usesCluster matches the commands that connect to a running cluster.
+var usesCluster = regexp.MustCompile(`--endpoints |^ENDPOINT=`)
+
+// requireLab fails if a command needs a cluster, and the page has not started one.
+func (b *beside) requireLab(t *testing.T, command string) {
+	t.Helper()
+	require.False(t, usesCluster.MatchString(command) && len(b.programs) == 0, "start a lab before %s", command)
+}
+
 // backgroundCommand is a command that runs until Ctrl-C.
 type backgroundCommand struct {
 	command *exec.Cmd
 	lab     bool
+	judges  bool // it is a lab that waits for a client
 	output  printed
 	ended   chan struct{}
 }
 
-// start starts a command and returns its output once it is ready. A lab is ready when its page responds, and a client when it has joined. A
-// new lab replaces all earlier commands.
+// start starts a command and returns its output once it is ready. A lab is ready when its page responds, and its client when it has
+// joined. A new lab replaces all earlier commands.
 func (b *beside) start(t *testing.T, dir, program string, words []string) string {
 	t.Helper()
 	b.find(t)
-	p := &backgroundCommand{lab: words[0] == "lab", ended: make(chan struct{})}
+	p := &backgroundCommand{lab: words[0] == "lab", judges: slices.Contains(words, "--view"), ended: make(chan struct{})}
 	if p.lab {
 		b.end(t)
 	}
@@ -131,6 +143,7 @@ func (b *beside) start(t *testing.T, dir, program string, words []string) string
 	}
 	p.command = exec.Command(words[0], words[1:]...)
 	p.command.Dir, p.command.Env = dir, environment
+	p.command.SysProcAttr = &syscall.SysProcAttr{Setpgid: slices.Contains(words, "--")} // kill must reach the command that it runs
 	file, err := os.CreateTemp(t.TempDir(), "printed")
 	require.NoError(t, err)
 	p.output = printed{file}
@@ -148,7 +161,7 @@ func (b *beside) start(t *testing.T, dir, program string, words []string) string
 		require.NoError(t, err, p.output)
 		require.NoError(t, answer.Body.Close())
 		require.Equal(t, http.StatusOK, answer.StatusCode)
-	} else {
+	} else if b.programs[0].judges {
 		p.await(t, "The client has joined.", b.programs[0].output)
 	}
 	return p.output.String()
@@ -172,25 +185,39 @@ func (p *backgroundCommand) await(t *testing.T, want string, in fmt.Stringer) {
 	}
 }
 
-// end interrupts the background commands, the lab first. The lab must exit, and print verdicts if it had a client. Other tests check the
+// end interrupts the lab, and then kills its clients. The lab must exit, and print verdicts if it had a client. Other tests check the
 // verdicts; this one does not wait for a view to go stale.
 func (b *beside) end(t *testing.T) {
 	t.Helper()
+	if len(b.programs) == 0 {
+		return
+	}
+	p := b.programs[0]
+	_ = p.command.Process.Signal(os.Interrupt) // fails only if it has already exited
+	select {
+	case <-p.ended:
+	case <-time.After(time.Minute):
+		require.FailNow(t, "late", "%v did not end in a minute: %s", p.command.Args, p.output)
+	}
+	if p.judges {
+		require.NotEqual(t, 2, p.command.ProcessState.ExitCode(), p.output)
+		require.Contains(t, p.output.String(), "\nfreshness ")
+	} else {
+		require.Zero(t, p.command.ProcessState.ExitCode(), p.output)
+		require.Contains(t, p.output.String(), "Nothing was judged: ")
+	}
+	b.kill()
+}
+
+// kill stops the background commands that are still running.
+func (b *beside) kill() {
 	for _, p := range b.programs {
-		_ = p.command.Process.Signal(os.Interrupt) // fails only if it has already exited
 		select {
 		case <-p.ended:
-		case <-time.After(time.Minute):
-			require.FailNow(t, "late", "%v did not end in a minute: %s", p.command.Args, p.output)
-		}
-		switch {
-		case !p.lab:
-		case len(b.programs) == 1:
-			require.Zero(t, p.command.ProcessState.ExitCode(), p.output)
-			require.Contains(t, p.output.String(), "Nothing was judged: ")
 		default:
-			require.NotEqual(t, 2, p.command.ProcessState.ExitCode(), p.output)
-			require.Contains(t, p.output.String(), "\nfreshness ")
+			_ = syscall.Kill(-p.command.Process.Pid, syscall.SIGKILL) // fails unless it leads a process group
+			_ = p.command.Process.Kill()
+			<-p.ended
 		}
 	}
 	b.programs = nil
@@ -198,10 +225,7 @@ func (b *beside) end(t *testing.T) {
 
 // close stops the background commands that a failed test has left, and releases the ports.
 func (b *beside) close() {
-	for _, p := range b.programs {
-		_ = p.command.Process.Kill()
-		<-p.ended
-	}
+	b.kill()
 	if *all && b.port > 0 {
 		documentedPorts.Unlock()
 	}

@@ -21,12 +21,12 @@ const (
 // A block is one fenced block of a document. The line that opens it says what it is:
 //
 //	sh             commands, one per line; " # fails" marks a command that must exit with status 1, and " # until Ctrl-C"
-//	               marks a background command; see [beside]
+//	               marks a background command, see [beside]; later commands may use the $NAME of an export
 //	sh FILE        a script, written as text FILE is; a separate test runs it
 //	text FILE      a file, written to where the commands of the document run
 //	text prints    lines that the last command prints, in this order; an ellipsis at the end of a line matches the rest
 //	text imports   the picture of the imports, see [levels]
-//	text           an illustration, which is not run
+//	text           an illustration, which is not run; see [ownProgram]
 //	json           a sample of a file format
 //	go FILE        a whole Go file, written as text FILE is
 //	python FILE    the same in another language, also js

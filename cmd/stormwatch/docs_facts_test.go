@@ -82,7 +82,7 @@ func TestDocumentedChecksAndMetricsAreComplete(t *testing.T) {
 		captures(t, "\\| `stormwatch_(\\w+)`", read(t, "docs/attend.md")))
 }
 
-// The command needs an external cluster, so this builds its first sentence from the control client's evidence.
+// The sample takes five minutes of real time, so this builds its first sentence from the control client's evidence.
 func TestDocumentedOutputOfAttendMatches(t *testing.T) {
 	all := blocks(t, "docs/attend.md")
 	sample := all[slices.IndexFunc(all, func(b block) bool { return strings.Contains(b.text, " was silent ") })]

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness/cli"
+	"github.com/stormwatch/stormwatch/internal/kept"
 )
 
 // linked lists the parts of the repository that a page's clone has, as symbolic links.
@@ -40,6 +41,7 @@ type shell struct {
 	beside    beside
 	reads     bool     // only parse the commands
 	installed string   // the stormwatch command; only with -all
+	exported  []string // variables, as NAME=VALUE
 	written   []string // files that the commands would have written
 }
 
@@ -62,6 +64,9 @@ func (s *shell) follow(t *testing.T) {
 		if b.about == prints && !s.reads {
 			b.requirePrinted(t, s.output)
 		}
+		if b.language == "text" && b.about == "" {
+			s.illustration(t, b)
+		}
 		if b.language != "sh" || b.file() != "" { // scripts have their own tests
 			continue
 		}
@@ -78,6 +83,17 @@ func (s *shell) follow(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, read(t, filepath.Join(service, name)), string(now), "following the page changed the service's versions")
 		require.NotContains(t, string(now), "stormwatch")
+	}
+}
+
+// illustration checks the flags of the Stormwatch commands in a block that is not run.
+func (s *shell) illustration(t *testing.T, b block) {
+	t.Helper()
+	for _, c := range b.commands() {
+		if program, arguments := split(c.text); program != "" {
+			require.Contains(t, ownProgram, s.document, "%s: put this in an sh block, where it is run: %s", b, c.text)
+			requireKnown(t, append(words(arguments), "--help"))
+		}
 	}
 }
 
@@ -106,9 +122,7 @@ func (s *shell) run(t *testing.T, b block, c documentedCommand) {
 	for _, e := range elsewhere {
 		if e.match.MatchString(c.text) {
 			t.Logf("%s: not run here: %s (%s)", b, c.text, e.why)
-			if e.test != "" {
-				require.Contains(t, pieces(t), "func "+e.test+"(", "the test that covers this command is missing")
-			}
+			require.Contains(t, pieces(t), "func "+e.test+"(", "the test that covers this command is missing")
 			return
 		}
 	}
@@ -122,6 +136,10 @@ func (s *shell) run(t *testing.T, b block, c documentedCommand) {
 		}
 		return
 	}
+	if variable, ok := strings.CutPrefix(c.text, "export "); ok {
+		s.exported = append(s.exported, variable)
+		return
+	}
 	if target, ok := strings.CutPrefix(c.text, "make "); ok {
 		list := words(target)
 		if target != "help" {
@@ -130,11 +148,18 @@ func (s *shell) run(t *testing.T, b block, c documentedCommand) {
 		}
 		require.Equal(t, s.clone, s.dir, "%s: %s needs the root of the clone", b, c.text)
 		require.Zero(t, s.execute(t, root, "make", list...), "%s: %s\n%s", b, c.text, s.output)
+		if target == "records" && !s.reads {
+			s.keepRecords(t)
+		}
 		return
 	}
-	line, environment := c.text, []string(nil)
+	line, environment := c.text, slices.Clone(s.exported)
+	for _, variable := range s.exported {
+		name, value, _ := strings.Cut(variable, "=")
+		line = strings.ReplaceAll(line, "$"+name+" ", value+" ")
+	}
 	if name, rest, ok := strings.Cut(line, " "); ok && strings.Contains(name, "=") {
-		environment, line = []string{strings.ReplaceAll(name, "'", "")}, strings.TrimSpace(rest)
+		environment, line = append(environment, strings.ReplaceAll(name, "'", "")), strings.TrimSpace(rest)
 	}
 	program, arguments := split(line)
 	if s.reads {
@@ -147,6 +172,7 @@ func (s *shell) run(t *testing.T, b block, c documentedCommand) {
 			t.Skipf("%s is not installed, so the rest of the document is not followed: %v", interpreter, err)
 		}
 	}
+	s.beside.requireLab(t, c.text)
 	short, why := shorten(s.document, arguments)
 	if why != nil {
 		t.Logf("%s: %s in a shorter form, %s: %s", b, c.text, short, strings.Join(why, "; "))
@@ -184,6 +210,15 @@ func (s *shell) run(t *testing.T, b block, c documentedCommand) {
 	require.Contains(t, want, code, "%s: %s\n%s", b, c.text, s.output)
 }
 
+// keepRecords stands in for make records, which takes an hour: it saves a run in one of the same folders.
+func (s *shell) keepRecords(t *testing.T) {
+	t.Helper()
+	dir := filepath.Join(s.clone, ".build", "records", "catalogue")
+	require.NoError(t, os.MkdirAll(dir, 0o755))
+	output, code := asStormwatch(t, s.clone, []string{kept.Folder + "=" + dir}, "run", "leader-killed")
+	require.Zero(t, code, output)
+}
+
 // readsOnly matches the commands that leave no file in the clone. They run in the repository itself: its packages are in the build cache,
 // and a pattern such as ./... does not follow symbolic links.
 var readsOnly = regexp.MustCompile(`^go (install|list|test|-C examples run) |^go run \./cmd/stormwatch run [a-z-]+$`)
@@ -214,7 +249,7 @@ func (s *shell) read(t *testing.T, program string, list []string) {
 	if program == "" {
 		return
 	}
-	needs := slices.Contains([]string{"lab", "fault", "heal"}, list[0])
+	needs := slices.Contains([]string{"lab", "fault", "heal", "attend"}, list[0])
 	for i, word := range list[1:] {
 		top, _, _ := strings.Cut(word, "/")
 		needs = needs || slices.Contains(s.written, top) || list[i] == "--keys"
