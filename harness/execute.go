@@ -196,17 +196,8 @@ func (w *World) settle() {
 	if running[0].LateView() {
 		w.expect(run.Expectation(run.Fresh, "", record.NotAsked, "the program's first view came too late to be used; raise --ready-within"))
 	}
-	if w.managers.Sources().Claims == managers.AuditLog { // a deposed leader needs time to show that it keeps working, a new one to start
-		last := time.Duration(0)
-		for _, f := range w.SoFar().Faults {
-			last = max(last, f.To)
-		}
-		for _, m := range running {
-			for _, o := range m.Recorder.Copy().Owned {
-				last = max(last, o.From)
-			}
-		}
-		w.Pass(max(0, last+w.Bounds().Told()-w.Elapsed()))
+	if w.managers.Sources().Claims == managers.AuditLog {
+		w.settleController()
 	}
 	for _, c := range w.clusters {
 		c.Rest()

@@ -53,6 +53,9 @@ func (w *World) StartManager(placements ...Placement) {
 	if w.judgesWork() {
 		w.startStandby(first)
 	}
+	if w.managers.Sources().Claims == managers.AuditLog {
+		w.warmUp()
+	}
 	first.Recorder.ManagerReady()
 	w.noteUntestable(first)
 }

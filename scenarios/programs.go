@@ -25,8 +25,8 @@ func ForPrograms() []string {
 // ForControllers returns the names of the default scenarios for a Kubernetes controller.
 func ForControllers() []string {
 	return []string{
-		"owner-suspended", "owner-blackholed", "lease-renewed-through-healthy-peer", "api-server-hung", "api-server-killed",
-		"api-connection-dead",
+		"killed-between-writes", "owner-suspended", "owner-blackholed", "lease-renewed-through-healthy-peer", "api-server-hung",
+		"api-server-killed", "api-connection-dead", "rolling-update",
 	}
 }
 
@@ -100,6 +100,20 @@ func programs() []harness.Scenario {
 			Incident: "OpenSandbox #1533: a cache did not change for six hours",
 			Programs: true,
 			Body:     apiConnectionDead,
+		},
+		{
+			Name:     "killed-between-writes",
+			Summary:  "The leading controller is killed right after one of its writes, at up to three positions in a reconcile.",
+			Incident: "rabbitmq/cluster-operator #782: after a crash between two writes, the second was never made",
+			Owners:   true, Programs: true,
+			Body: killedBetweenWrites,
+		},
+		{
+			Name:     "rolling-update",
+			Summary:  "The leader gets SIGTERM while a standby is waiting.",
+			Incident: "kubernetes-sigs/controller-runtime #1132: the lease was released before the workers had stopped",
+			Owners:   true, Programs: true,
+			Body: rollingUpdate,
 		},
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/rule"
 	requirement "github.com/stormwatch/stormwatch/harness/internal/run"
 	"github.com/stormwatch/stormwatch/harness/names"
 	"github.com/stormwatch/stormwatch/harness/oracle"
@@ -41,7 +42,7 @@ func readFailures(name string, scenarios []string) (failures, error) {
 	}
 	const wanted = "want a scenario and its failing checks, such as hung-leader-disk: freshness"
 	judges := mapped(oracle.All(), oracle.Oracle.Name)
-	oracles := slices.Concat(judges, requirement.Requirements[:])
+	oracles := slices.Concat(judges, requirement.Requirements[:], []string{rule.SuspendedLeader})
 	known := failures{}
 	for _, line := range lines {
 		scenario, failed, ok := strings.Cut(line, ":")
@@ -67,6 +68,11 @@ func readFailures(name string, scenarios []string) (failures, error) {
 
 // has reports whether a run failed with only known failures.
 func (f failures) has(r *harness.Result) bool {
-	return r.Outcome == record.Failed &&
-		!slices.ContainsFunc(r.FailedOracles(), func(oracle string) bool { return !slices.Contains(f[r.Scenario], oracle) })
+	return r.Outcome == record.Failed && !slices.ContainsFunc(r.Failed(), func(v record.Verdict) bool {
+		listed := []string{v.Oracle, v.Finding}
+		if v.Rule == rule.Duplicate || v.Rule == rule.DeletedInUse { // released lists have them under this name
+			listed = append(listed, oracle.Freshness{}.Name())
+		}
+		return !slices.ContainsFunc(f[r.Scenario], func(name string) bool { return slices.Contains(listed, name) })
+	})
 }

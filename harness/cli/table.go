@@ -81,8 +81,7 @@ func rows(results []*harness.Result) []*row {
 }
 
 // printTable prints a line for each scenario and engine, worst first. Details of the runs that did not pass follow, once per cause, with a
-// command to reproduce it. A search adds a column that counts the seeds. The skipped checks are not listed for a Kubernetes controller,
-// since they are about etcd clients.
+// command to reproduce it. A search adds a column that counts the seeds.
 func printTable(out io.Writer, results []*harness.Result, search, controller bool) {
 	tableOf(results, search).Text(out, 2)
 	for _, group := range byCause(results) {
@@ -97,9 +96,7 @@ func printTable(out io.Writer, results []*harness.Result, search, controller boo
 			}
 		}
 	}
-	if !controller {
-		printNotAsked(out, results)
-	}
+	printNotAsked(out, results, controller)
 	fmt.Fprintln(out, counted(results))
 }
 
@@ -228,12 +225,16 @@ func printUntested(out io.Writer, results []*harness.Result) {
 // aboutImpact reports whether a verdict says that a run, or one of its faults, tested nothing.
 func aboutImpact(v record.Verdict) bool { return v.Oracle == runstate.Impact.String() }
 
-// printNotAsked prints the checks that did not apply to the manager in any run that was judged.
-func printNotAsked(out io.Writer, results []*harness.Result) {
+// printNotAsked prints the checks that did not apply to the manager in any run that was judged. For a Kubernetes controller
+// it omits those that are about etcd clients.
+func printNotAsked(out io.Writer, results []*harness.Result, controller bool) {
 	var order []string
 	runs := map[string]int{}
 	for _, r := range results {
 		for _, v := range slices.DeleteFunc(r.NotAsked(), aboutImpact) {
+			if controller && v.Oracle != (oracle.EndState{}).Name() {
+				continue
+			}
 			line := v.Oracle + " not checked: " + v.Evidence
 			if runs[line]++; runs[line] == 1 {
 				order = append(order, line)

@@ -37,6 +37,7 @@ type arguments struct {
 	group, others []harness.Ref
 	cluster       string
 	manager       int
+	position      int
 	delay, jitter time.Duration
 	method        string
 	version       string
@@ -69,6 +70,7 @@ type subjects struct {
 	group, others []*harness.Member
 	cluster       *harness.Cluster
 	manager       int
+	position      int
 	delay, jitter time.Duration
 	method        string
 	version       string
@@ -167,7 +169,7 @@ func (f Fault) Resolve(w *harness.World) (harness.Plan, error) {
 func (s subjects) arguments() arguments {
 	a := arguments{
 		group: refs(s.group), others: refs(s.others), manager: s.manager, delay: s.delay, jitter: s.jitter, method: s.method,
-		version: s.version,
+		version: s.version, position: s.position,
 	}
 	if s.member != nil {
 		a.member = s.member.Ref()

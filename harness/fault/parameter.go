@@ -25,13 +25,14 @@ type parameter interface {
 }
 
 type (
-	memberParameter  struct{}
-	clusterParameter struct{}
-	delayParameter   struct{}
-	jitterParameter  struct{}
-	methodParameter  struct{}
-	managerParameter struct{}
-	versionParameter struct{}
+	memberParameter   struct{}
+	clusterParameter  struct{}
+	delayParameter    struct{}
+	jitterParameter   struct{}
+	methodParameter   struct{}
+	managerParameter  struct{}
+	versionParameter  struct{}
+	positionParameter struct{}
 	// groupParameter is the first group of members, or the second if other is set.
 	groupParameter struct{ other bool }
 )
@@ -39,8 +40,8 @@ type (
 // parameters maps the argument words in the table in package kinds to their parameters.
 var parameters = map[string][]parameter{
 	"CLUSTER": {clusterParameter{}}, "MEMBER": {memberParameter{}}, "GROUPS": {groupParameter{}, groupParameter{other: true}},
-	"MANAGER": {managerParameter{}},
-	"METHOD":  {methodParameter{}}, "VERSION": {versionParameter{}}, "DELAY": {delayParameter{}}, "JITTER": {jitterParameter{}},
+	"MANAGER": {managerParameter{}}, "POSITION": {positionParameter{}},
+	"METHOD": {methodParameter{}}, "VERSION": {versionParameter{}}, "DELAY": {delayParameter{}}, "JITTER": {jitterParameter{}},
 }
 
 func (memberParameter) what() string             { return "a member, such as alpha/m1 or alpha/leader" }
@@ -145,6 +146,25 @@ func (p managerParameter) resolve(_ *harness.World, a arguments, into *subjects)
 }
 
 func (managerParameter) clusters(arguments) []string { return nil }
+
+func (positionParameter) what() string {
+	return "the position of a write in a reconcile, such as 1 for the first"
+}
+func (positionParameter) print(a arguments) string { return strconv.Itoa(a.position) }
+
+func (positionParameter) parse(text string, into *arguments) (err error) {
+	if into.position, err = strconv.Atoi(text); err != nil || into.position < 1 {
+		return fmt.Errorf("%q is not a position", text)
+	}
+	return nil
+}
+
+func (p positionParameter) resolve(_ *harness.World, a arguments, into *subjects) error {
+	into.position = a.position
+	return p.parse(p.print(a), &a)
+}
+
+func (positionParameter) clusters(arguments) []string { return nil }
 
 func (methodParameter) what() string             { return "one of etcd's gRPC methods, such as Txn" }
 func (methodParameter) print(a arguments) string { return a.method }

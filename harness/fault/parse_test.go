@@ -59,6 +59,7 @@ func each() map[string]Fault {
 		"HangDisk(alpha/leader)":                               HangDisk(leader),
 		"Isolate(alpha/follower)":                              Isolate(member(harness.RoleFollower)),
 		"Pause(1)":                                             Pause(1),
+		"KillAfterWrite(1, 2)":                                 KillAfterWrite(1, 2),
 		"HalfOpenAPIServer(1)":                                 HalfOpenAPIServer(1),
 		"HangAPIServer(1)":                                     HangAPIServer(1),
 		"KillAPIServer(1)":                                     KillAPIServer(1),

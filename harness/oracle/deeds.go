@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/command"
+	"github.com/stormwatch/stormwatch/harness/internal/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -22,50 +23,61 @@ const mostObjects = 5
 // late returns a violation for each period in which a replica of a Kubernetes controller changed objects although another one had taken the
 // lease, or its own had run out.
 func late(managers []*manager, all []*ownership) (wrong []violation) {
-	grants := map[record.Subject][]*ownership{} // in the order in which they began
+	for _, l := range lateWrites(managers, all) {
+		wrong = append(wrong, l.violation())
+	}
+	return wrong
+}
+
+// lateWrites returns the replicas' writes without the lease, grouped by the lease that they have ignored.
+func lateWrites(managers []*manager, all []*ownership) (found []lateness) {
+	var keys []string
+	grants := map[string][]*ownership{} // by key, in the order in which they began
 	for _, o := range all {
+		if o.Granted && grants[o.Key] == nil {
+			keys = append(keys, o.Key)
+		}
 		if o.Granted {
-			grants[o.Thing] = append(grants[o.Thing], o)
+			grants[o.Key] = append(grants[o.Key], o)
 		}
 	}
+	shards := shardsOf(managers, all)
 	for _, m := range managers {
-		var found []lateness // one for each lease that the replica has ignored
 		deeds := slices.DeleteFunc(slices.Clone(m.Deeds), func(d record.Deed) bool { return d.Foreign })
 		slices.SortStableFunc(deeds, func(a, b record.Deed) int { return cmp.Compare(a.At, b.At) })
 		for _, d := range deeds {
 			now, first := lateness{}, true
-			for _, of := range grants { // with several leases, any of them may cover the work
-				if l := m.lateness(of, d); first || l.by < now.by {
+			for _, key := range keys { // with several leases, any of the object's may cover the work
+				if l := m.lateness(grants[key], d); shards.covers(key, d) && (first || l.by < now.by) {
 					now, first = l, false
 				}
 			}
-			if now.by <= m.Timing.Slack || d.At > m.Until(record.Tenure{To: -1}) {
+			if now.writer = m; now.by <= m.Timing.Slack {
 				continue
 			}
-			if n := len(found); n > 0 && found[n-1].since == now.since {
-				now.deeds, found = found[n-1].deeds, found[:n-1]
+			i := slices.IndexFunc(found, func(l lateness) bool { return l.writer == m && l.since == now.since })
+			if i < 0 {
+				i, found = len(found), append(found, lateness{})
 			}
-			now.deeds = append(now.deeds, d)
-			found = append(found, now)
-		}
-		for _, l := range found {
-			wrong = append(wrong, l.violation(m))
+			now.deeds = append(found[i].deeds, d)
+			found[i] = now
 		}
 	}
-	return wrong
+	return found
 }
 
 // unworked returns why the run cannot show whether a replica keeps working after losing its lease: no replica had work after the takeover.
 // It returns "" if there was work, or no takeover.
 func unworked(managers []*manager, all []*ownership) string {
-	var first, taken *ownership
+	var taken *ownership
+	first := map[string]*ownership{} // by key
 	for _, o := range all {
 		switch {
 		case !o.Granted:
 			return "" // the program reports when it works
-		case first == nil:
-			first = o
-		case taken == nil && o.by != first.by:
+		case first[o.Key] == nil:
+			first[o.Key] = o
+		case taken == nil && o.by != first[o.Key].by:
 			taken = o
 		}
 	}
@@ -80,11 +92,12 @@ func unworked(managers []*manager, all []*ownership) string {
 
 // lateness describes writes that came too late.
 type lateness struct {
-	since *ownership // the lease that another replica had taken, or this replica's expired lease
-	by    time.Duration
-	what  string
-	never bool // the replica has never led before
-	deeds []record.Deed
+	writer *manager
+	since  *ownership // the lease that another replica had taken, or the writer's expired lease
+	own    *ownership // the writer's last lease; nil if it has never led
+	by     time.Duration
+	what   string
+	deeds  []record.Deed
 }
 
 // lateness returns how late a replica's write was, given who held the lease.
@@ -106,18 +119,28 @@ func (m *manager) lateness(grants []*ownership, d record.Deed) lateness {
 	ago := func(since time.Duration) string { return brief(d.At - since) }
 	switch {
 	case other != nil:
-		return lateness{since: other, by: d.At - max(other.From, ended), what: fmt.Sprintf("%s after replica %d had taken the lease",
-			ago(other.From), other.by.Manager), never: own == nil}
+		what := fmt.Sprintf("%s after replica %d had taken the lease", ago(other.From), other.by.Manager)
+		return lateness{since: other, own: own, by: d.At - max(other.From, ended), what: what}
 	case own != nil && own.To >= 0:
-		return lateness{since: own, by: d.At - ended, what: ago(ended) + " after it had released its lease"}
+		return lateness{since: own, own: own, by: d.At - ended, what: ago(ended) + " after it had released its lease"}
 	case own != nil:
-		return lateness{since: own, by: d.At - ended, what: ago(ended) + " after its own lease had expired"}
+		return lateness{since: own, own: own, by: d.At - ended, what: ago(ended) + " after its own lease had expired"}
 	}
 	return lateness{}
 }
 
-func (l lateness) violation(m *manager) violation {
-	first, last := l.deeds[0], l.deeds[len(l.deeds)-1]
+// suspended reports whether the writer was paused during its last lease, and stopped in time for client-go's election. That gives up
+// RenewDeadline after it wakes up, and requires it to be shorter than the lease.
+func (l lateness) suspended() bool {
+	m := l.writer
+	return l.own != nil && l.own.To < 0 && slices.ContainsFunc(m.Faults, func(f record.Fault) bool {
+		stops := m.Ended(f.To) + m.Timing.LeaseTTL + m.Timing.Slack
+		return f.Name == "Pause" && f.Scope.Manager == m.Manager && f.From < l.own.to && l.deeds[len(l.deeds)-1].At <= stops
+	})
+}
+
+func (l lateness) violation() violation {
+	m, first, last := l.writer, l.deeds[0], l.deeds[len(l.deeds)-1]
 	v := violation{
 		finding: worksOn, cluster: last.Cluster, at: first.At, off: l.by,
 		text: fmt.Sprintf("replica %d %s %s %s", m.Manager, last.Did, last.Object, l.what),
@@ -129,7 +152,10 @@ func (l lateness) violation(m *manager) violation {
 	if n := len(l.deeds); n > 1 {
 		v.text += fmt.Sprintf("\nthis is the last of %d such changes since %s", n, record.Stamp(first.At))
 	}
-	if l.never {
+	if l.suspended() {
+		v.finding = rule.SuspendedLeader
+	}
+	if l.own == nil {
 		v.finding = unwaited
 		v.text += "\nit has never led, so this part of it does not wait for the lease. If every replica may do that, add:"
 		var objects []string

@@ -9,10 +9,22 @@ import (
 )
 
 // leads is a lease that the replica has held until it ran out.
-func leads(from, until float64) event {
+func leads(from, until float64) event { return holdsLease("operator", from, until) }
+
+// uses is a request for a Lease object.
+func uses(name string) event {
+	return func(r *record.Record) { r.LeaseObjects = append(r.LeaseObjects, "/registry/leases/mine/"+name) }
+}
+
+func holdsLease(name string, from, until float64) event {
 	return func(r *record.Record) {
+		uses(name)(r)
+		thing := thing
+		if name != "operator" {
+			thing.Name = name
+		}
 		r.Owned = append(r.Owned, record.Ownership{
-			Cluster: "alpha", Thing: thing, Key: "/registry/leases/mine/operator", From: at(from), To: -1, Until: at(until), Granted: true,
+			Cluster: "alpha", Thing: thing, Key: "/registry/leases/mine/" + name, From: at(from), To: -1, Until: at(until), Granted: true,
 		})
 	}
 }
@@ -77,5 +89,49 @@ func TestAReplicaChangesObjectsOnlyWhileItLeads(t *testing.T) {
 			require.Equal(t, test.want, v.Outcome, v)
 			require.Contains(t, v.Evidence, test.says)
 		})
+	}
+}
+
+func TestOnlyContendedLeasesCount(t *testing.T) {
+	writes := func(when float64, name string) event { return did(when, record.Changed, name, record.Deed{}) }
+	shards := []event{
+		killedAt20, holdsLease("a", 5, 50), uses("b"), writes(6, "x"), second(holdsLease("b", 8, 50), uses("a"), writes(9, "y")),
+	}
+	heartbeats := []event{
+		killedAt20, holdsLease("one", 5, 50), leads(10, 30), changes(11), second(holdsLease("two", 5, 50), leads(32, 50), changes(33)),
+	}
+	for name, test := range map[string]struct {
+		history []event
+		more    event
+		says    string // empty: it passes
+	}{
+		"each writes its shard":        {shards, writes(30, "x"), ""},
+		"a new object is in any shard": {shards, writes(30, "z"), ""},
+		"it writes the other shard":    {shards, writes(30, "y"), "replica 1 changed y 22s after replica 2 had taken the lease"},
+		"a heartbeat is not contended": {heartbeats, all(), ""},
+		"a heartbeat covers no write":  {heartbeats, changes(36), "4s after replica 2 had taken the lease"},
+	} {
+		v := JudgeBy(run(append(test.history, stalling, test.more)...), OneOwner{})[0]
+		require.Equal(t, map[bool]record.Outcome{true: record.Passed, false: record.Failed}[test.says == ""], v.Outcome, "%s: %v", name, v)
+		require.Contains(t, v.Evidence, test.says, name)
+	}
+}
+
+func TestSuspendedLeaderIsItsOwnFinding(t *testing.T) {
+	paused := func(r *record.Record) {
+		r.Faults = append(r.Faults, record.Fault{Name: "Pause", Scope: record.Scope{Manager: 1}, From: at(25), To: at(35)})
+	}
+	closed := func(r *record.Record) { r.ManagerClose = at(29) }
+	for name, test := range map[string]struct {
+		history event
+		finding string
+	}{
+		"it stops within a lease of waking up": {all(paused, changes(36, 40)), "suspended-leader"},
+		"it works on for longer":               {all(paused, changes(36, 42)), worksOn},
+		"it was not suspended":                 {changes(36), worksOn},
+		"it works on after SIGTERM":            {all(closed, givesBack(29), changes(33)), worksOn},
+	} {
+		v := JudgeBy(run(stalling, leads(10, 30), test.history, second(leads(32, 50), changes(33))), OneOwner{})[0]
+		require.Equal(t, test.finding, v.Finding, "%s: %v", name, v)
 	}
 }

@@ -17,14 +17,14 @@ func (Freshness) Name() string { return "freshness" }
 
 // judge compares the staleness in every tenure with what is allowed.
 func (o Freshness) judge(m *manager) record.Verdict {
-	if wrong := m.staleCache(); len(wrong) > 0 {
+	if wrong := m.deadWatches(); len(wrong) > 0 {
 		v := worstOf(o, m, wrong)
-		v.Evidence += "\nto fix it: docs/kubernetes.md#a-stale-cache"
+		v.Evidence += "\nto fix it: docs/kubernetes.md#a-dead-watch"
 		v.Manager = m.Manager
 		return v
 	}
-	if len(m.Kinds) == 0 && len(m.ObjectWatches) > 0 {
-		v := passed(o, "no write and no watch of %s revealed a stale cache", m.Who())
+	if len(m.Kinds) == 0 && len(m.ObjectWatches) > 0 && slices.ContainsFunc(m.Faults, m.strands) {
+		v := passed(o, "%s kept no dead watch while it led", m.Who())
 		v.Manager = m.Manager
 		return v
 	}

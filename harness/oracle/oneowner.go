@@ -75,6 +75,10 @@ func (o OneOwner) findings(m *manager) []record.Verdict {
 		switch verdict.Finding {
 		case wrongly:
 			verdict.Evidence += cure(lateOwner)
+		case rule.SuspendedLeader:
+			verdict.Evidence += "\nthis is client-go's known limitation: a suspended leader works on until RenewDeadline has passed" +
+				"\nto accept it and still see other findings, list " + rule.SuspendedLeader + " for this scenario in --known"
+			fallthrough
 		case worksOn:
 			verdict.Evidence += "\nto fix it: docs/kubernetes.md#how-to-fix-it"
 		}
@@ -133,6 +137,7 @@ func ownerships(managers []*manager) (all []*ownership) {
 			}
 		}
 	}
+	all = contended(managers, all)
 	slices.SortStableFunc(all, func(a, b *ownership) int { return cmp.Compare(a.From, b.From) })
 	jobs := map[*manager]bool{}
 	for _, o := range all {
@@ -161,7 +166,7 @@ func (o *ownership) complete() {
 		}
 	}
 	for _, g := range o.by.Owned { // a replica may claim to work while it holds its lease
-		if g.Granted && g.Cluster == o.Cluster && g.Thing == o.Thing {
+		if g.Granted && g.Cluster == o.Cluster && (g.Thing == o.Thing || !o.Granted && !slices.Contains(o.by.Things, g.Key)) {
 			existed = append(existed, span{From: g.From, To: o.by.OwnedUntil(g)})
 		}
 	}

@@ -41,6 +41,7 @@ func All() []Oracle {
 		IdleTimeout{},
 		OwnKeys{},
 		OneOwner{},
+		EndState{},
 		Leaks{},
 		Gentleness{},
 		Honesty{},
@@ -48,8 +49,8 @@ func All() []Oracle {
 }
 
 // Judge returns the verdicts of all checks on the record of the first manager of a world. Each manager is judged separately, and each check
-// reports its worst verdict. If a check failed for several managers, it has a verdict for each of them. [OneOwner] judges all managers
-// together, and has a verdict for each kind of finding.
+// reports its worst verdict. If a check failed for several managers, it has a verdict for each of them. [OneOwner] and [EndState]
+// judge all managers together, and have a verdict for each kind of finding.
 func Judge(r *record.Record) []record.Verdict { return JudgeBy(r, All()...) }
 
 // JudgeBy is like Judge, but runs only the given checks, which is faster.
@@ -57,7 +58,12 @@ func JudgeBy(r *record.Record, oracles ...Oracle) []record.Verdict {
 	all := managers(r)
 	var verdicts []record.Verdict
 	for _, o := range oracles {
-		if joint, ok := o.(OneOwner); ok {
+		if _, needsReplica := o.(EndState); needsReplica && !r.Replica {
+			continue
+		}
+		if joint, ok := o.(interface {
+			findings(*manager) []record.Verdict
+		}); ok {
 			verdicts = append(verdicts, joint.findings(all[0])...)
 			continue
 		}

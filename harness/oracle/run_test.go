@@ -294,13 +294,14 @@ func TestOraclesHaveNamesOfTheirOwnAndFailNoEmptyRecord(t *testing.T) {
 		require.Contains(t, []record.Outcome{record.Passed, record.NotAsked}, v.Outcome, "of a record of nothing: %s", v)
 		require.NotEmpty(t, v.Evidence, o.Name())
 	}
-	require.Len(t, names, 13)
+	require.Len(t, names, 14)
 }
 
 func TestJudgeAsksEveryOracleInOrder(t *testing.T) {
 	verdicts := Judge(run(probing()))
-	require.Len(t, verdicts, len(All()))
-	for i, o := range All() {
+	forPrograms := slices.DeleteFunc(All(), func(o Oracle) bool { return o == EndState{} })
+	require.Len(t, verdicts, len(forPrograms))
+	for i, o := range forPrograms {
 		require.Equal(t, judge(o, run(probing())), verdicts[i])
 	}
 }

@@ -2,6 +2,7 @@ package record
 
 import (
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -30,6 +31,11 @@ type Deed struct {
 	Content    uint64
 	// Checked means that a deletion required a certain version of the object.
 	Checked bool
+	// Step is the position of a replica's change in a reconcile. It counts the replicas' changes of an object and its descendants since
+	// another client last wrote that object. Zero: no other client has.
+	Step int
+	// Undoes is a field, such as "spec.replicas", that the change has set back after another replica had changed it.
+	Undoes string
 }
 
 // The values of Deed.Did.
@@ -38,6 +44,7 @@ const (
 	Changed    = "changed"
 	Deleted    = "deleted"
 	DeletedAll = "deleted all"
+	Found      = "found" // no change: the object existed at the end of the run
 )
 
 // Deed records a change of an object.
@@ -53,4 +60,13 @@ func (r *Recorder) ObjectWatch(cluster, objects string) (ended func()) {
 		rec.ObjectWatches = append(rec.ObjectWatches, Watch{Cluster: cluster, Key: objects, Opened: at, Closed: -1})
 	})
 	return func() { r.do(func(at time.Duration, rec *Record) { rec.ObjectWatches[i].Closed = at }) }
+}
+
+// LeaseObject records that a replica has read or tried to write the Lease object at an etcd key.
+func (r *Recorder) LeaseObject(key string) {
+	r.do(func(_ time.Duration, rec *Record) {
+		if !slices.Contains(rec.LeaseObjects, key) {
+			rec.LeaseObjects = append(rec.LeaseObjects, key)
+		}
+	})
 }

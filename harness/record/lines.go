@@ -262,7 +262,7 @@ func (r *Record) ownerLines(l *lines) {
 	for _, o := range r.Owned {
 		claims := "claims to own " + o.Thing.String()
 		if o.Granted {
-			claims = "holds the lease of " + o.Thing.String()
+			claims = "holds the lease " + o.Thing.String()
 		}
 		l.add(o.From, rankOwner, o.Cluster, "", claims+under(o.Lease))
 		if to := r.OwnedUntil(o); to < r.End {

@@ -27,7 +27,7 @@ type Ownership struct {
 // OwnedUntil is the end of a claim: the last instant at which it was seen, or its Until, whichever is first.
 func (r *Record) OwnedUntil(o Ownership) time.Duration {
 	to := r.Ended(o.To)
-	if o.To < 0 && r.ManagerClose >= 0 {
+	if o.To < 0 && r.ManagerClose >= 0 && !o.Granted { // a Lease object outlives its holder
 		to = min(to, r.ManagerClose)
 	}
 	if o.Until >= 0 {

@@ -7,7 +7,7 @@ import "slices"
 type Kind struct {
 	Name string
 	// Arguments are the parameters of its expression: a CLUSTER, a MEMBER, GROUPS of members, a MANAGER, a METHOD, a VERSION, a DELAY, a
-	// JITTER.
+	// JITTER, a POSITION.
 	Arguments string
 	Traits    Trait
 	// Word describes an affected member or manager: "hung".
@@ -94,6 +94,7 @@ var All = []Kind{
 	{"Isolate", "MEMBER", 0, "cut off", 8, AMember},
 	{"Kill", "MEMBER", 0, "killed", 5, AMember},
 	{"KillAPIServer", "MANAGER", 0, "its API server gone", 0, NoMember},
+	{"KillAfterWrite", "MANAGER POSITION", 0, "killed", 0, NoMember},
 	{"KillManager", "MANAGER", 0, "killed", 0, NoMember},
 	{"LoseLease", "CLUSTER", Once | Leases, "", 4, NoMember},
 	{"LoseName", "MEMBER", 0, "", 0, NoMember},

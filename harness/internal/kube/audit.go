@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/url"
 	"path"
+	"strconv"
 	"strings"
 	"time"
 
@@ -24,8 +25,7 @@ const (
 {"level":"None","users":["stormwatch"],"resources":[{"group":"coordination.k8s.io"},{"group":"apiextensions.k8s.io"}]},
 {"level":"None","resources":[{"resources":["events","serviceaccounts/token"]},
   {"group":"events.k8s.io"},{"group":"authentication.k8s.io"},{"group":"authorization.k8s.io"}]},
-{"level":"RequestResponse","users":["controller","stormwatch"],"verbs":["create","update","patch"]},
-{"level":"Request","users":["controller","stormwatch"],"verbs":["delete","deletecollection"]}]}`
+{"level":"RequestResponse","users":["controller","stormwatch"],"verbs":["create","update","patch","delete","deletecollection"]}]}`
 )
 
 // did has the past tense of the verbs that change an object.
@@ -46,6 +46,10 @@ type Deed struct {
 	Lease, Holder string
 	Renewed       time.Time
 	Lives         time.Duration
+
+	list    string            // the API path that lists the resource
+	version int64             // the resource version after a write; zero if the write has certainly changed something
+	fields  map[string]uint64 // hashes of the object's values after the write, by path; nil if the answer does not show them
 }
 
 // event is a line of the audit log.
@@ -53,7 +57,7 @@ type event struct {
 	AuditID, Stage, Verb, RequestURI         string
 	RequestReceivedTimestamp, StageTimestamp time.Time
 	User                                     struct{ Username string }
-	ObjectRef                                struct{ APIGroup, Resource, Subresource, Namespace, Name string }
+	ObjectRef                                struct{ APIGroup, APIVersion, Resource, Subresource, Namespace, Name string }
 	ResponseStatus                           struct{ Code int }
 	RequestObject, ResponseObject            json.RawMessage
 }
@@ -62,29 +66,59 @@ type event struct {
 type object struct {
 	Kind     string
 	Metadata struct {
-		Name, UID       string
-		OwnerReferences []struct{ UID string }
+		Namespace, Name, UID, ResourceVersion string
+		OwnerReferences                       []struct{ UID string }
+		Finalizers                            []string
+		DeletionTimestamp                     string
+		DeletionGracePeriodSeconds            int64
 	}
 	Spec struct {
 		HolderIdentity       string
 		RenewTime            time.Time
 		LeaseDurationSeconds int64
 	}
+	Items         []struct{} // of a deleted collection
 	Preconditions struct{ ResourceVersion string }
+	DryRun        []string
+	DeleteOptions struct{ DryRun []string } // of an eviction
 }
 
-// ReadDeed reads a line of an API server's audit log. ok is false for other lines, and for changes that the server refused.
+// owner returns the UID of the object's first owner.
+func (o object) owner() string {
+	if len(o.Metadata.OwnerReferences) == 0 {
+		return ""
+	}
+	return o.Metadata.OwnerReferences[0].UID
+}
+
+// lingers reports whether the object has been deleted, but is kept for a finalizer or a grace period.
+func (o object) lingers() bool {
+	m := o.Metadata
+	return m.DeletionTimestamp != "" && (len(m.Finalizers) > 0 || m.DeletionGracePeriodSeconds > 0)
+}
+
+// ReadDeed reads a line of an API server's audit log. ok is false for other lines, for dry runs, and for changes that the server refused.
 func ReadDeed(line string) (d Deed, ok bool) {
 	var e event
-	if json.Unmarshal([]byte(line), &e) != nil || e.Verb == "" || strings.Contains(e.RequestURI, "dryRun=All") {
+	if json.Unmarshal([]byte(line), &e) != nil || e.Verb == "" {
 		return d, false
 	}
 	var sent, now object
 	_, _ = json.Unmarshal(e.RequestObject, &sent), json.Unmarshal(e.ResponseObject, &now) // either may be missing, or have another shape
+	if strings.Contains(e.RequestURI, "dryRun=All") || strings.HasPrefix(e.Verb, "delete") && len(sent.DryRun) > 0 ||
+		len(sent.DeleteOptions.DryRun) > 0 {
+		return d, false
+	}
 	of, code := e.ObjectRef, e.ResponseStatus.Code
-	name := path.Join(of.Namespace, cmp.Or(of.Name, now.Metadata.Name))
+	name, kind := path.Join(of.Namespace, cmp.Or(of.Name, now.Metadata.Name)), now.Kind
+	if kind == "Status" || e.Verb == "deletecollection" {
+		kind = ""
+	}
 	d.Asked, d.Answered, d.Did = e.RequestReceivedTimestamp, e.StageTimestamp, did[e.Verb]
-	d.Object, d.Foreign = strings.TrimSpace(cmp.Or(now.Kind, of.Resource)+" "+name), e.User.Username == harness
+	d.Object, d.Foreign = strings.TrimSpace(cmp.Or(kind, of.Resource)+" "+name), e.User.Username == harness
+	if removed := e.Verb == "delete" || now.Metadata.DeletionTimestamp != ""; kind != "" && (!removed || now.lingers()) {
+		d.version, _ = strconv.ParseInt(now.Metadata.ResourceVersion, 10, 64) // the answer to a removal has the last version
+	}
 	switch {
 	case e.Verb == "watch":
 		d.Watch, d.Ended, d.Object = e.AuditID, e.Stage != "ResponseStarted", d.Object+selectors(e.RequestURI)
@@ -92,22 +126,35 @@ func ReadDeed(line string) (d Deed, ok bool) {
 	case of.Resource == "leases" && of.APIGroup == "coordination.k8s.io":
 		d.Lease, d.Holder = Key(name), now.Spec.HolderIdentity
 		d.Renewed, d.Lives = now.Spec.RenewTime, time.Duration(now.Spec.LeaseDurationSeconds)*time.Second
-		return d, code/100 == 2 || d.Did == ""
+		if code/100 != 2 {
+			d.Did = ""
+		} else if d.Did == record.Deleted {
+			d.Holder = ""
+		}
+		return d, true
 	case of.Subresource != "":
 		d.Object += " (" + of.Subresource + ")"
+	case code == http.StatusCreated: // by a server-side apply, perhaps
+		d.Did = record.Created
 	}
 	d.Resource, d.Name, d.Checked = of.Resource, name, sent.Preconditions.ResourceVersion != ""
+	if d.list = path.Join("/apis", of.APIGroup, of.APIVersion, of.Resource); of.APIGroup == "" {
+		d.list = path.Join("/api", of.APIVersion, of.Resource)
+	}
 	if code >= http.StatusInternalServerError && e.Verb != "create" { // it may still have happened, but is not held against the replica
 		d.Foreign = true
 		return d, d.Did != ""
 	}
-	if d.UID = now.Metadata.UID; d.UID != "" {
-		d.Content = content(e.ResponseObject, now)
+	switch {
+	case d.Did == record.Deleted:
+		d.fields = map[string]uint64{}
+	case now.Metadata.UID != "" && now.Metadata.DeletionTimestamp == "" && (of.Subresource == "" || of.Subresource == "status"):
+		d.fields = fieldsOf(e.ResponseObject)
+		fallthrough
+	case now.Metadata.UID != "":
+		d.UID, d.Owner, d.Content = now.Metadata.UID, now.owner(), content(e.ResponseObject, now)
 	}
-	if owners := now.Metadata.OwnerReferences; len(owners) > 0 {
-		d.Owner = owners[0].UID
-	}
-	return d, code/100 == 2 && d.Did != ""
+	return d, code/100 == 2 && d.Did != "" && (d.Did != record.DeletedAll || len(now.Items) > 0)
 }
 
 // selectors returns the selectors of a watch, to be appended to its resource.
@@ -130,4 +177,28 @@ func content(whole json.RawMessage, o object) uint64 {
 	hash := fnv.New64a()
 	_, _ = strings.NewReplacer(o.Metadata.UID, "", o.Metadata.Name, "").WriteString(hash, string(sorted))
 	return hash.Sum64()
+}
+
+// fieldsOf returns a hash of each value of an object outside its metadata, by path. A list is one value.
+func fieldsOf(whole json.RawMessage) map[string]uint64 {
+	hashes := map[string]uint64{exists: 1}
+	var walk func(prefix string, fields map[string]any)
+	walk = func(prefix string, fields map[string]any) {
+		for name, value := range fields {
+			if nested, ok := value.(map[string]any); ok {
+				walk(prefix+name+".", nested)
+				continue
+			}
+			hash := fnv.New64a()
+			_ = json.NewEncoder(hash).Encode(value) // it was read from JSON
+			hashes[prefix+name] = hash.Sum64()
+		}
+	}
+	var fields map[string]any
+	_ = json.Unmarshal(whole, &fields)
+	for _, name := range []string{"apiVersion", "kind", "metadata"} {
+		delete(fields, name)
+	}
+	walk("", fields)
+	return hashes
 }

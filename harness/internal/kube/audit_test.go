@@ -21,12 +21,15 @@ const pod, lease = `"resource":"pods","name":"b"`, `"apiGroup":"coordination.k8s
 
 func TestAnAuditLogSaysWhatAControllerHasDone(t *testing.T) {
 	at := time.Date(2026, 12, 21, 20, 0, 0, 5e8, time.UTC)
-	require.Equal(t, Deed{Deed: record.Deed{Did: "changed", Object: "Pod a/b (status)", Resource: "pods", Name: "a/b"}, Asked: at},
+	status := record.Deed{Did: "changed", Object: "Pod a/b (status)", Resource: "pods", Name: "a/b"}
+	require.Equal(t, Deed{Deed: status, Asked: at, list: "/api/pods"},
 		read(t, "patch", pod+`,"subresource":"status"`, 200,
 			`,"responseObject":{"kind":"Pod"},"requestReceivedTimestamp":"2026-12-21T20:00:00.500000Z"`))
 	require.Equal(t, record.Deed{Did: "deleted", Object: "pods a/b", Resource: "pods", Name: "a/b", Checked: true},
 		read(t, "delete", pod, 200, `,"requestObject":{"preconditions":{"resourceVersion":"7"}}`).Deed)
 	require.True(t, read(t, "delete", pod, 200, `,"user":{"username":"stormwatch"}`).Foreign)
+	require.Equal(t, record.Created, read(t, "patch", pod, 201, "").Did, "by a server-side apply")
+	require.Empty(t, read(t, "update", lease, 409, "").Did, "it only contends")
 	require.True(t, read(t, "delete", pod, 504, "").Foreign, "it may have happened, and is not held against the replica")
 	require.Equal(t, Deed{Deed: record.Deed{Object: "pods a app=x"}, Watch: "7"}, read(t, "watch", `"resource":"pods"`, 200,
 		`,"auditID":"7","stage":"ResponseStarted","requestURI":"/api/v1/pods?labelSelector=app%3Dx&resourceVersion=9"`))
@@ -52,7 +55,9 @@ func TestRefusedChangesAreLeftOut(t *testing.T) {
 	for _, line := range []string{
 		`{"verb":"update","objectRef":{"resource":"pods","namespace":"a","name":"b"},"responseStatus":{"code":409}}`, // refused
 		`{"verb":"update","requestURI":"/api/v1/namespaces/a/pods/b?dryRun=All","objectRef":{},"responseStatus":{"code":200}}`,
-		`{"verb":"update","objectRef":{"apiGroup":"coordination.k8s.io","resource":"leases"},"responseStatus":{"code":409}}`,
+		`{"verb":"delete","requestObject":{"dryRun":["All"]},"objectRef":{},"responseStatus":{"code":200}}`,
+		`{"verb":"create","requestObject":{"deleteOptions":{"dryRun":["All"]}},"objectRef":{},"responseStatus":{"code":201}}`,
+		`{"verb":"deletecollection","responseObject":{"items":[]},"objectRef":{},"responseStatus":{"code":200}}`,
 		`W1221 20:00:00.500000 1 main.go:1] a line of the server's own log`,
 	} {
 		_, ok := ReadDeed(line)

@@ -22,6 +22,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/command"
@@ -41,7 +42,10 @@ type Server struct {
 	url, command string
 	token        string // for the harness and the context "work"; the controller has its own. Both are kept only in private files
 	client       *http.Client
-	note, copy   func(line string)
+	note         func(s *Server, line string)
+	copy         func(line string)
+	kinds        sync.Map     // by the API path that lists the resource
+	lag          atomic.Int64 // how long answers to the controller are delayed
 
 	mu      sync.Mutex // guards the fields below
 	process *guardian.Program
@@ -58,7 +62,7 @@ type Setup struct {
 	Port   int      // where it serves
 	Dir    string   // for its files
 	// Note receives each line of the audit log, which [ReadDeed] reads.
-	Note func(line string)
+	Note func(s *Server, line string)
 	// Copy receives each line that the server prints. It may be nil.
 	Copy func(line string)
 }
@@ -77,7 +81,9 @@ func Start(ctx context.Context, s Setup) (_ *Server, err error) {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	server := newServer(s)
-	linked, unlink, err := sockets.Forward(server.Link, strings.TrimPrefix(server.url, "https://"))
+	linked, unlink, err := sockets.Forward(server.Link, strings.TrimPrefix(server.url, "https://"), func() time.Duration {
+		return time.Duration(server.lag.Load())
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -155,7 +161,8 @@ func (s *Server) run(ended *guardian.Program) error {
 		defer s.mu.Unlock()
 		s.printed.Add(line)
 	}
-	process, err := guardian.Start(guardian.Options{Command: s.command, Output: s.note, Log: log, Copy: s.copy})
+	note := func(line string) { s.note(s, line) }
+	process, err := guardian.Start(guardian.Options{Command: s.command, Output: note, Log: log, Copy: s.copy})
 	if err != nil {
 		return err
 	}
@@ -221,6 +228,9 @@ func (s *Server) Restart(ctx context.Context) error {
 	}
 	return s.await(ctx)
 }
+
+// Lag delays the answers to the controller from now on.
+func (s *Server) Lag(d time.Duration) { s.lag.Store(int64(d)) }
 
 // Hang pauses or resumes the process.
 func (s *Server) Hang(hangs bool) {

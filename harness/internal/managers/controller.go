@@ -2,9 +2,12 @@ package managers
 
 import (
 	"context"
+	"fmt"
+	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/kube"
+	"github.com/stormwatch/stormwatch/harness/internal/run"
 )
 
 // controllerClient is a replica of a Kubernetes controller: a program that reaches etcd through an API server of its own.
@@ -30,4 +33,36 @@ func (r controllerClient) control(ctx context.Context, c *cluster.Cluster) {
 		Wanted: func() int { return r.Recorder.Doubtful(c.Name()) }, Recorder: r.Recorder, Written: r.among.Workload.Prefixes,
 	}
 	r.run.Later(func(context.Context) { one.Attend(ctx) })
+}
+
+// ListObjects records a controller's objects, as the first API server that answers has them.
+func (all *All) ListObjects() {
+	for _, m := range all.Running() {
+		if replica, ok := m.client.(controllerClient); ok {
+			err := replica.program.ListObjects()
+			if err == nil {
+				return
+			}
+			all.Run.Note("the API server of replica %d did not list the objects: %v", m.Number, err)
+		}
+	}
+}
+
+// longestReconcile is how long KillAfterWrite waits for the write.
+const longestReconcile = 30 * time.Second
+
+// KillAfterWrite is [Process.Kill] right after a controller's write at a position of a reconcile.
+func KillAfterWrite(ctx context.Context, p *Process, position int) (undo func(context.Context) error, err error) {
+	if _, err := p.apiServer(); err != nil {
+		return nil, err
+	}
+	waiting, cancel := context.WithTimeout(ctx, longestReconcile)
+	defer cancel()
+	write := p.program.StopAfterWrite(waiting, position)
+	if write == "" {
+		return nil, run.NotAskedError(fmt.Sprintf("within %v, replica %d did not get to write %d for an object that another client had "+
+			"written", longestReconcile, p.of.Number, position))
+	}
+	p.of.run.Note("replica %d is killed after it has %s", p.of.Number, write)
+	return p.Kill(ctx)
 }

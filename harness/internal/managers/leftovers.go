@@ -17,6 +17,7 @@ import (
 
 // Close closes the managers that the scenario has not closed, the last first, and records what they leave behind. All faults have healed.
 func (all *All) Close() error {
+	all.history.Close() // this shutdown is not part of the scenario
 	for _, m := range slices.Backward(all.Running()) {
 		m.Close()
 	}

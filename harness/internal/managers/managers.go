@@ -22,6 +22,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/internal/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/command"
+	"github.com/stormwatch/stormwatch/harness/internal/kube"
 	"github.com/stormwatch/stormwatch/harness/internal/observe"
 	"github.com/stormwatch/stormwatch/harness/internal/poll"
 	"github.com/stormwatch/stormwatch/harness/internal/run"
@@ -49,7 +50,7 @@ type All struct {
 	sources atomic.Pointer[Sources]
 	// holderKeys means that the holder of the lock keeps more keys than a standby.
 	holderKeys atomic.Bool
-	holders    sync.Map // see program.Program.Holders
+	history    kube.History // of the replicas of a controller
 
 	valuesOnce sync.Once
 	values     command.Secrets // see program.Program.Values
@@ -136,7 +137,7 @@ func owned(managers []*Manager, c *cluster.Cluster, t cluster.Thing, since time.
 	return slices.ContainsFunc(managers, func(m *Manager) bool {
 		return run.Look(m.Recorder, func(r *record.Record) bool {
 			return slices.ContainsFunc(r.Owned, func(o record.Ownership) bool {
-				return o.Cluster == c.Name() && o.Thing == t.Subject && r.OwnedUntil(o) >= since
+				return o.Cluster == c.Name() && (o.Thing == t.Subject || o.Granted && t.Prefix == kube.Key("")) && r.OwnedUntil(o) >= since
 			})
 		})
 	})

@@ -32,7 +32,7 @@ func newProgramClient(m *Manager) *programClient {
 	})
 	all.valuesOnce.Do(func() { all.values = command.SecretsIn(all.Workload.Keys) })
 	p.program = &program.Program{
-		Exec: e, Run: m.run, Number: m.Number, Workload: all.Workload, Log: m.log, Recorder: m.Recorder, Holders: &all.holders,
+		Exec: e, Run: m.run, Number: m.Number, Workload: all.Workload, Log: m.log, Recorder: m.Recorder, History: &all.history,
 		Values: all.values, Died: p.died, ProbeView: all.Sources().View == Probe,
 	}
 	sources := all.Sources()

@@ -68,20 +68,76 @@ type grant struct {
 }
 
 // noted processes a line of the audit log of the replica's API server.
-func (p *Program) noted(line string) {
+func (p *Program) noted(server *kube.Server, line string) {
 	d, ok := kube.ReadDeed(line)
 	switch {
 	case !ok:
 	case d.Watch != "":
 		p.watched(d)
 	case d.Lease != "":
+		p.History.Add(p.Number, &d)
 		p.leased(d)
-	default:
-		d.Cluster, d.At, d.Done = behind, p.offset(p.left(d.Asked)), p.offset(d.Answered)
-		matches := func(pattern string) bool { is, _ := path.Match(pattern, d.Object); return is }
-		d.Foreign = d.Foreign || slices.ContainsFunc(p.Exec.AnyReplica, matches)
-		p.Recorder.Deed(d.Deed)
+	case p.History.Add(p.Number, &d):
+		p.wrote(server, d)
 	}
+}
+
+// wrote records a change of an object.
+func (p *Program) wrote(server *kube.Server, d kube.Deed) {
+	if t := p.trap.Load(); t != nil && d.Step == t.position && p.trap.CompareAndSwap(t, nil) {
+		server.Link.Strand()
+		t.sprung <- d.Did + " " + d.Object
+	}
+	ctx, cancel := context.WithTimeout(p.Run.Context, p.Run.Timing().RequestTimeout)
+	defer cancel()
+	server.Name(ctx, &d)
+	d.Cluster, d.At, d.Done = behind, p.offset(p.left(d.Asked)), p.offset(d.Answered)
+	d.Foreign = d.Foreign || slices.ContainsFunc(p.Exec.AnyReplica, func(pattern string) bool {
+		byKind, _ := path.Match(pattern, d.Object)
+		byResource, _ := path.Match(pattern, d.Resource+" "+d.Name)
+		return byKind || byResource
+	})
+	p.Recorder.Deed(d.Deed)
+}
+
+// trap waits for the write at a position of a reconcile.
+type trap struct {
+	position int
+	sprung   chan string
+}
+
+// lag delays the answers to a replica while a trap is set, so that the audit log shows a write before the replica can make the next.
+const lag = 100 * time.Millisecond
+
+// StopAfterWrite blocks until the replica has made the write at a position of a reconcile, and silences its connections at once. It returns
+// a description of the write, or "" if ctx ends first.
+func (p *Program) StopAfterWrite(ctx context.Context, position int) string {
+	p.Server.Lag(lag)
+	defer p.Server.Lag(0)
+	t := &trap{position, make(chan string, 1)}
+	p.trap.Store(t)
+	select {
+	case write := <-t.sprung:
+		return write
+	case <-ctx.Done():
+		if p.trap.CompareAndSwap(t, nil) {
+			return ""
+		}
+		return <-t.sprung
+	}
+}
+
+// ListObjects records the objects that exist now, of the resources that a replica has created.
+func (p *Program) ListObjects() error {
+	ctx, cancel := context.WithTimeout(p.Run.Context, 10*p.Run.Timing().RequestTimeout)
+	defer cancel()
+	found, err := p.Server.Inventory(ctx, p.History)
+	now := p.Run.Elapsed()
+	for _, d := range found {
+		d.Cluster, d.At, d.Done = behind, now, now
+		p.Recorder.Deed(d)
+	}
+	return err
 }
 
 // watched records the start or the end of a watch.
@@ -113,8 +169,8 @@ var contends = views.Views{Clusters: []views.Cluster{{Cluster: behind}}}
 // offset converts a clock time to time since the start of the run.
 func (p *Program) offset(at time.Time) time.Duration { return p.Run.Elapsed() - time.Since(at) }
 
-// grant records the replica's use of a Lease object, if it may be the leader election lease. It fails if the replica holds several, or
-// shares its identity with another replica. The caller holds p.mu.
+// grant records the replica's use of a Lease object, if it may be the leader election lease. It fails if the replica shares its
+// identity with another one. The caller holds p.mu.
 func (p *Program) grant(d kube.Deed) (concerns bool, err error) {
 	i := slices.IndexFunc(p.Workload.Things, func(t cluster.Thing) bool { return t.Prefix == d.Lease || t.Prefix == kube.Key("") })
 	if i < 0 {
@@ -122,8 +178,9 @@ func (p *Program) grant(d kube.Deed) (concerns bool, err error) {
 		return false, nil
 	}
 	thing, held, until := p.Workload.Things[i], p.grants[d.Lease], d.Renewed.Add(d.Lives)
+	p.Recorder.LeaseObject(d.Lease)
 	switch {
-	case d.Did == "": // it has read the object
+	case d.Did == "": // it has read the object, or failed to write it
 	case d.Holder == "" && held != nil:
 		held.recorded.End(p.Run.Elapsed())
 		delete(p.grants, d.Lease)
@@ -132,15 +189,12 @@ func (p *Program) grant(d kube.Deed) (concerns bool, err error) {
 		held.recorded.Until(p.offset(until))
 		held.until = until
 	default:
-		if first, _ := p.Holders.LoadOrStore(d.Holder, p.Number); first != p.Number {
+		if first := p.History.Holder(p.Number, d); first != p.Number {
 			return true, fmt.Errorf("replicas %d and %d both hold the lease as %q, probably since they share a host name: give each its "+
 				"own identity, for example with {number}", first, p.Number, d.Holder)
 		}
-		for other := range p.grants {
-			if other != d.Lease && thing.Prefix != d.Lease {
-				return true, fmt.Errorf("the controller holds the Lease objects %s and %s: name the one that elects its leader with "+
-					"--owns %s=lease:NAMESPACE/NAME", named(other), named(d.Lease), thing.Subject.Name)
-			}
+		if thing.Prefix != d.Lease { // the user has not named it
+			thing.Subject.Name = named(d.Lease)
 		}
 		p.grants[d.Lease] = &grant{p.Recorder.Owns(record.Ownership{
 			Cluster: behind, Thing: thing.Subject, Key: d.Lease, From: p.offset(d.Asked), Until: p.offset(until), Granted: true,

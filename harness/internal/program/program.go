@@ -52,8 +52,8 @@ type Program struct {
 	// itself.
 	Server   *kube.Server
 	Recorder *record.Recorder
-	// Holders has the numbers of all replicas, by the identities under which they have held the lease.
-	Holders *sync.Map
+	// History is shared by all replicas of a controller.
+	History *kube.History
 	// Values are the secrets in the workload's keys.
 	Values command.Secrets
 
@@ -63,7 +63,8 @@ type Program struct {
 	instance instance
 	files    map[string]string // as they were last written
 
-	watches sync.Map // for each open watch of a controller, the function that records its end
+	trap    atomic.Pointer[trap] // see StopAfterWrite
+	watches sync.Map             // for each open watch of a controller, the function that records its end
 
 	taking sync.Mutex // held while a report is processed, which may take a while
 

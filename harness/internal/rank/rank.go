@@ -11,8 +11,8 @@ import (
 
 // worst are the checks whose findings hurt the users of a manager most, the worst first.
 var worst = []string{
-	oracle.OneOwner{}.Name(), oracle.NoWayBack{}.Name(), oracle.NothingLost{}.Name(), oracle.Freshness{}.Name(), oracle.Isolation{}.Name(),
-	oracle.Availability{}.Name(), oracle.Honesty{}.Name(),
+	oracle.EndState{}.Name(), oracle.OneOwner{}.Name(), oracle.NoWayBack{}.Name(), oracle.NothingLost{}.Name(), oracle.Freshness{}.Name(),
+	oracle.Isolation{}.Name(), oracle.Availability{}.Name(), oracle.Honesty{}.Name(),
 }
 
 // gravity returns a verdict's rank within a run.

@@ -11,6 +11,17 @@ const (
 	LockUnchecked = "lock unchecked"
 )
 
+// The findings of "end state".
+const (
+	DeletedInUse = "deletes what was adopted"
+	Duplicate    = "too many children"
+	Unfinished   = "unfinished"
+	Undone       = "undoes a write"
+)
+
+// SuspendedLeader is the finding of "one owner" for client-go's known limitation.
+const SuspendedLeader = "suspended-leader"
+
 // The rules by which "load" passes on an external cluster say which members were in trouble.
 const (
 	NoMember    = "no member"

@@ -156,15 +156,27 @@ func (p *Proxy) close() {
 	p.running.Wait()
 }
 
-// Forward opens a proxy on a free port that forwards connections to an address over a link. stop closes it.
-func Forward(l *link.Link, to string) (address string, stop func(), err error) {
+// Forward opens a proxy on a free port that forwards connections to an address over a link. Answers are delayed by lag. stop closes it.
+func Forward(l *link.Link, to string, lag func() time.Duration) (address string, stop func(), err error) {
 	p, err := listen(AnyPort)
 	if err != nil {
 		return "", nil, err
 	}
 	p.serve(func(c net.Conn) (net.Conn, io.Reader, error) {
 		server, err := p.over(l, func() string { return to })
-		return server, c, err
+		return lagging{server, lag}, c, err
 	})
 	return p.Address(), sync.OnceFunc(p.close), nil
+}
+
+// lagging is a connection whose reads are delayed.
+type lagging struct {
+	net.Conn
+	lag func() time.Duration
+}
+
+func (c lagging) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	time.Sleep(c.lag())
+	return n, err
 }

@@ -30,6 +30,7 @@ func drawn(n uint64) []schedule.Schedule {
 func faults() (names []string) {
 	for _, d := range fault.All() {
 		if !slices.Contains([]string{
+			"KillAfterWrite",
 			"Upgrade", "LoseName", "Pause", "KillManager", "HangManagerDisk", "HangAPIServer", "KillAPIServer", "HalfOpenAPIServer",
 			"RestoreBumped",
 		}, d.Name) {

@@ -1,0 +1,79 @@
+package oracle
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/stormwatch/stormwatch/harness/internal/objects"
+	"github.com/stormwatch/stormwatch/harness/internal/rule"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// EndState requires that a Kubernetes controller harms no object. Compared with what it did before the first fault, it:
+//
+//   - gives no parent more identical children,
+//   - deletes no object that another client has adopted,
+//   - leaves no parent without one of its children.
+//
+// And a replica that has lost its lease does not undo a write of the new leader.
+type EndState struct{}
+
+// Name is "end state".
+func (EndState) Name() string { return "end state" }
+
+// judge returns the worst verdict.
+func (o EndState) judge(m *manager) record.Verdict { return o.findings(m)[0] }
+
+// findings judges all replicas together. It returns a verdict for each kind of harm that it found or could not look for, failures first.
+func (o EndState) findings(m *manager) []record.Verdict {
+	var failures, skips []record.Verdict
+	var checked []string
+	set := objects.Of(m.Record)
+	for _, search := range []struct {
+		finding, what string
+		find          func() ([]objects.Harm, string)
+	}{
+		{rule.DeletedInUse, "deleted objects that were in use", set.DeletedInUse},
+		{rule.Duplicate, "duplicates", set.Duplicates},
+		{rule.Unfinished, "unfinished objects", set.Unfinished},
+		{rule.Undone, "", func() ([]objects.Harm, string) { return undoings(m.all), "" }},
+	} {
+		switch harm, unchecked := search.find(); {
+		case len(harm) > 0:
+			var wrong []violation
+			for _, h := range harm {
+				wrong = append(wrong, violation{finding: search.finding, cluster: h.Cluster, at: h.At, text: h.Text})
+			}
+			v := worstOf(o, m, wrong)
+			v.Evidence += "\nto fix it: docs/kubernetes.md#harm"
+			failures = append(failures, v)
+		case unchecked != "":
+			v := notAsked(o, fmt.Sprintf("%s, since %s", search.what, unchecked))
+			v.Finding = search.finding
+			skips = append(skips, v)
+		case search.what != "":
+			checked = append(checked, "no "+search.what)
+		}
+	}
+	if len(failures) == 0 && len(checked) > 0 {
+		return append([]record.Verdict{passed(o, "%s", strings.Join(checked, ", "))}, skips...)
+	}
+	return append(failures, skips...)
+}
+
+// undoings returns the writes without the lease that have undone a write of another replica.
+func undoings(managers []*manager) (harm []objects.Harm) {
+	for _, l := range lateWrites(managers, ownerships(managers)) {
+		for _, d := range l.deeds {
+			what := fmt.Sprintf("set %s of %s back to an earlier value", d.Undoes, d.Object)
+			if d.Did != record.Changed {
+				what = d.Did + " " + d.Object
+			}
+			if d.Undoes != "" {
+				harm = append(harm, objects.Harm{Cluster: d.Cluster, At: d.At, Text: fmt.Sprintf(
+					"replica %d %s without the lease, which undid a write of the leader", l.writer.Manager, what)})
+			}
+		}
+	}
+	return harm
+}

@@ -1,0 +1,69 @@
+package oracle
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/internal/shown"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// strands reports whether a fault has silenced the replica's connections to its API server.
+func (m *manager) strands(f record.Fault) bool {
+	return f.Scope.Strands && f.Scope.Manager == m.Manager
+}
+
+// deadWatches returns a violation for each watch that a leader did not replace in time, while it kept a dead connection open.
+func (m *manager) deadWatches() (wrong []violation) {
+	resource := func(w record.Watch) string { name, _, _ := strings.Cut(w.Key, " "); return name }
+	for _, f := range m.Faults {
+		due := f.From + f.Allowance.Recovery
+		leads := func(o record.Ownership) bool { return o.From <= f.From && due < m.OwnedUntil(o) }
+		if !m.strands(f) || !f.InForce(due) || !slices.ContainsFunc(m.Owned, leads) {
+			continue
+		}
+		for _, w := range m.ObjectWatches {
+			replaces := func(next record.Watch) bool {
+				return resource(next) == resource(w) && f.From < next.Opened && next.Opened <= due
+			}
+			if w.Opened <= f.From && f.From < m.Ended(w.Closed) && !slices.ContainsFunc(m.ObjectWatches, replaces) {
+				wrong = append(wrong, violation{finding: "dead watch", cluster: w.Cluster, at: due, off: due - f.From, text: fmt.Sprintf(
+					"replica %d still led %s after the connection of its watch of %s had died, and had not opened a new watch",
+					m.Manager, brief(f.Allowance.Recovery), w.Key)})
+			}
+		}
+	}
+	return wrong
+}
+
+// A replica may open the same watch mostWatches times within watchWindow. client-go pauses for at least 0.8 s between two attempts.
+const (
+	mostWatches = 50
+	watchWindow = 10 * time.Second
+)
+
+// watchRate judges how often a replica opened the same watch on its API server.
+func (o Gentleness) watchRate(m *manager) record.Verdict {
+	var most []record.Watch
+	recent := map[string][]record.Watch{}
+	for _, w := range m.ObjectWatches {
+		same := append(recent[w.Key], w)
+		for w.Opened-same[0].Opened > watchWindow {
+			same = same[1:]
+		}
+		if recent[w.Key] = same; len(same) > len(most) {
+			most = same
+		}
+	}
+	first := most[0]
+	text := fmt.Sprintf("replica %d opened %s of %s within %v, %d allowed", m.Manager, shown.Plural(len(most), "watch", "watches"),
+		first.Key, watchWindow, mostWatches)
+	v := passed(o, "%s", text)
+	if len(most) > mostWatches {
+		v = worstOf(o, m, []violation{{rule: "too many watches", cluster: first.Cluster, at: first.Opened, text: text}})
+	}
+	v.Manager = m.Manager
+	return v
+}

@@ -1,0 +1,81 @@
+package scenarios
+
+import (
+	"slices"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/fault"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// mostKills limits the positions in a reconcile that one run tries. Each takes a lease duration.
+const mostKills = 3
+
+func killedBetweenWrites(w *harness.World) {
+	alpha := w.Cluster("alpha")
+	w.StartManager()
+	w.RequireOwner(alpha)
+	w.StartRival()
+
+	positions := killPositions(w)
+	if len(positions) == 0 {
+		w.NotAsked("no Kubernetes controller made several writes for an object that another client had written")
+	}
+	for _, position := range positions {
+		w.Inject(fault.KillAfterWrite(owner(w), position)).Heal()
+		w.Pass(w.Timing().LeaseTTL + w.Timing().Refresh)
+		w.RequireOwner(alpha)
+	}
+}
+
+// killPositions draws positions from the controller's reconciles so far. It prefers those next to the creation of an object, since a
+// missing or a second child is the harm that the checks can see.
+func killPositions(w *harness.World) (positions []int) {
+	var creations []int
+	reached := map[int]bool{}
+	for _, d := range w.SoFar().Deeds {
+		if reached[d.Step] = true; d.Did == record.Created && d.Step > 0 {
+			creations = append(creations, d.Step)
+		}
+	}
+	var best, good, others []int
+	for _, position := range w.Rand.Perm(len(reached) + 1) {
+		switch before, after := slices.Contains(creations, position), slices.Contains(creations, position+1); {
+		case position == 0 || !reached[position+1]:
+		case before && after:
+			best = append(best, position)
+		case before || after:
+			good = append(good, position)
+		default:
+			others = append(others, position)
+		}
+	}
+	positions = slices.Concat(best, good, others)
+	return positions[:min(len(positions), mostKills)]
+}
+
+func rollingUpdate(w *harness.World) {
+	alpha := w.Cluster("alpha")
+	w.StartManager()
+	w.RequireOwner(alpha)
+	w.StartRival()
+
+	if owner(w) == firstManager {
+		w.CloseManager()
+	} else {
+		w.CloseRival()
+	}
+	w.RequireOwner(alpha)
+}
+
+// leaseLeft returns the time until the first of the first manager's Lease objects expires; false if it holds none.
+func leaseLeft(w *harness.World) (left time.Duration, held bool) {
+	soFar := w.SoFar()
+	for _, o := range soFar.Owned {
+		if o.Granted && o.To < 0 && o.Until > soFar.End && (!held || o.Until-soFar.End < left) {
+			left, held = o.Until-soFar.End, true
+		}
+	}
+	return left, held
+}
