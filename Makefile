@@ -79,11 +79,12 @@ test-bugs: ## how many reported bugs the default run catches: examples/bugs. It 
 KUBERNETES := $(abspath $(BUILD))/kubernetes
 KUBEBUILDER_ASSETS ?= $(KUBERNETES)
 
-test-kubernetes: ## docs/kubernetes.md with a real controller. Without KUBEBUILDER_ASSETS, the first run builds an API server in ten minutes
+test-kubernetes: ## docs/kubernetes.md and examples/kubernetes/mistakes. Without KUBEBUILDER_ASSETS, the first run builds an API server in ten minutes
 	test -x $(KUBEBUILDER_ASSETS)/kube-apiserver || go -C examples/kubernetes build -o $(KUBERNETES)/kube-apiserver ./apiserver
 	go -C examples/kubernetes test ./fence
-	go -C examples/kubernetes build -o $(KUBERNETES)/controller ./controller
-	KUBEBUILDER_ASSETS=$(KUBEBUILDER_ASSETS) go test ./cmd/stormwatch -run TestAControllerFails -count 1 -controller $(KUBERNETES)/controller
+	go -C examples/kubernetes build -o $(KUBERNETES)/ ./controller ./mistakes
+	KUBEBUILDER_ASSETS=$(KUBEBUILDER_ASSETS) go test ./cmd/stormwatch -run 'TestAControllerFails|TestControllerMistakes' -count 1 -timeout 40m \
+		-parallel 4 -controller $(KUBERNETES)/controller -mistakes $(KUBERNETES)/mistakes
 
 PROMETHEUS := v0.316.0
 

@@ -51,7 +51,7 @@ func unwrapped(t *testing.T, page string) string {
 // A word in code font must occur in the source: a scenario, a field, a Go name or an environment variable, for example.
 func TestDocumentedNamesOccurInTheSource(t *testing.T) {
 	// These names belong to other software.
-	const foreign = "setvbuf sudo chown CLOCK_BOOTTIME RenewDeadline generateName runAsGroup Cond create_revision"
+	const foreign = "setvbuf sudo chown CLOCK_BOOTTIME RenewDeadline generateName runAsGroup Cond create_revision kubernetes-server"
 	source := strings.Join([]string{pieces(t), read(t, "deploy/soak-job.yaml"), read(t, ".github/workflows/nightly.yaml"), foreign}, " ")
 	known := map[string]bool{}
 	separates := func(r rune) bool { return r != '-' && r != '_' && !unicode.IsLetter(r) && !unicode.IsDigit(r) }

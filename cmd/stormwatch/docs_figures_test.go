@@ -115,8 +115,12 @@ func documentedFigures(t *testing.T) map[string]figures {
 		},
 		"docs/kubernetes.md": {
 			"The @ scenarios":         len(scenarios.ForControllers()),
-			"watch more than @ times": of("oracle/cache", "mostWatches"),
-			"in @ fails":              of("oracle/cache", "watchWindow"),
+			"watch more than @ times": of("oracle/objectwatches", "mostWatches"),
+			"in @ fails":              of("oracle/objectwatches", "watchWindow"),
+			"nothing new for @":       of("controllers", "quietTime"),
+			"or after @.":             of("controllers", "longestWarmUp"),
+			"up to @ positions":       of("../scenarios/controllers", "mostKills"),
+			"one that is @ younger":   of("internal/objects/unfinished", "Overdue"),
 			"still leads @ after":     deadConnection,
 			"allows more than @":      deadConnection,
 		},
@@ -187,6 +191,7 @@ func documentedFigures(t *testing.T) map[string]figures {
 		},
 		"docs/schedules.md": {
 			"with @ members each": in("harness/schedule/parse.go", `"alpha", Members: @`),
+			"comes within @":      of("internal/managers/controller", "longestReconcile"),
 			"starts at @":         of("schedule/parse", "firstInstant"),
 			"are @ steps":         of("schedule/check", "mostSteps"),
 			", @ clusters":        of("schedule/check", "mostClusters"),
