@@ -191,6 +191,9 @@ func (w *World) settle() {
 		}
 	}
 	w.stay()
+	if w.scenario.SkipUntested { // a schedule takes no longer than it says
+		w.overtime()
+	}
 	w.awaitSuspicions()
 	w.settleProbes()
 	if running[0].LateView() {

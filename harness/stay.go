@@ -24,6 +24,7 @@ func (i *Injection) hold(c *Cluster) {
 		w.stay()
 	}
 	w.holdForProbes(c, i.held)
+	w.overtime()
 	if !i.noteUnreachable(c) && !busy() {
 		w.untested("after %s began, the client kept no key in %s and got no update, nor did it have to", i, c)
 	}

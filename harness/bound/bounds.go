@@ -158,6 +158,9 @@ func (b Bounds) Round() time.Duration {
 	return max(b.Timing.Sync, b.Timing.Refresh, b.Timing.IdleTimeout, b.Timing.Poll, 2*b.Timing.KeepAlive)
 }
 
+// Overtime is how long after a change a run that has failed waits for the manager, to tell late from never.
+func (b Bounds) Overtime() time.Duration { return 45 * b.Timing.Election }
+
 // Told is how long an owner may take to learn that its lease was revoked. No clock tells it, only the next renewal: it renews the lease
 // every third of its TTL, as clientv3 does, or as often as it refreshes its keys, and that request may take until its timeout.
 func (b Bounds) Told() time.Duration {

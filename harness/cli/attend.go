@@ -142,7 +142,7 @@ func (a *attendFlags) run(cmd *cobra.Command) (err error) {
 		err = errors.Join(err, objects.write(r))
 	}
 	printTried(out, parts.results)
-	printTable(out, parts.results, false, false)
+	printer{verbose: true, external: true}.print(out, parts.results)
 	summarize(cmd, func(markdown io.Writer) {
 		var tried strings.Builder
 		printTried(&tried, parts.results)

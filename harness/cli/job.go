@@ -109,7 +109,7 @@ func (j *job) print(out io.Writer, results []*harness.Result) {
 				r.Record.Transcript(record.TranscriptOptions{Updates: full, Exact: full}))
 		}
 	}
-	printTable(out, results, j.search(), j.client.IsController())
+	printer{known: j.known, search: j.search(), verbose: j.verbose, controller: j.client.IsController()}.print(out, results)
 	if client := versionsOf("").Client; client != "" && j.client.Program == nil {
 		fmt.Fprintf(out, "judged with etcd's client %s\n", client) // a service may run another one
 	}

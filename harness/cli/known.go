@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/diagnosis"
 	"github.com/stormwatch/stormwatch/harness/internal/rule"
 	requirement "github.com/stormwatch/stormwatch/harness/internal/run"
 	"github.com/stormwatch/stormwatch/harness/names"
@@ -17,7 +18,7 @@ import (
 
 // knownHelp describes the --known file for commands that judge runs.
 const knownHelp = "A --known file has one line per scenario or schedule with known failures, named as in the table, such as\n" +
-	"\"hung-leader-disk: freshness, honesty\". Comments start with #.\n"
+	"\"hung-leader-disk: stale-watch, honesty\": problems or checks. A problem alone is known everywhere. Comments start with #.\n"
 
 // readKnown reads the file of known failures; no name means that there is none.
 func readKnown(name string) ([]string, error) {
@@ -31,7 +32,7 @@ func readKnown(name string) ([]string, error) {
 	return soak.ReadKnown(strings.NewReader(saved))
 }
 
-// failures maps a run's name in the table to the checks that are known to fail.
+// failures maps a run's name in the table to the problems and checks that are known to fail. Those under "" are known in every run.
 type failures map[string][]string
 
 // readFailures reads a file of known failures. scenarios lists the valid names; nil allows any, since a schedule is named after its file.
@@ -42,12 +43,14 @@ func readFailures(name string, scenarios []string) (failures, error) {
 	}
 	const wanted = "want a scenario and its failing checks, such as hung-leader-disk: freshness"
 	judges := mapped(oracle.All(), oracle.Oracle.Name)
-	oracles := slices.Concat(judges, requirement.Requirements[:], []string{rule.SuspendedLeader})
+	oracles := slices.Concat(judges, requirement.Requirements[:], diagnosis.Names())
 	known := failures{}
 	for _, line := range lines {
 		scenario, failed, ok := strings.Cut(line, ":")
 		scenario = strings.TrimSpace(scenario)
 		switch {
+		case slices.Contains(diagnosis.Names(), line):
+			scenario, failed = "", line
 		case ok && slices.Contains(judges, scenario):
 			return nil, fmt.Errorf("--known: %q is a line for merge --known; %s", line, wanted)
 		case !ok:
@@ -58,7 +61,7 @@ func readFailures(name string, scenarios []string) (failures, error) {
 		for one := range strings.SplitSeq(failed, ",") {
 			one, _, _ = strings.Cut(strings.TrimSpace(one), " by ") // as the table has it
 			if !slices.Contains(oracles, one) {
-				return nil, fmt.Errorf("--known: %s: %w", scenario, names.Unknown("check", one, oracles))
+				return nil, fmt.Errorf("--known: %s: %w", scenario, names.Unknown("problem or check", one, oracles))
 			}
 			known[scenario] = append(known[scenario], one)
 		}
@@ -68,11 +71,14 @@ func readFailures(name string, scenarios []string) (failures, error) {
 
 // has reports whether a run failed with only known failures.
 func (f failures) has(r *harness.Result) bool {
-	return r.Outcome == record.Failed && !slices.ContainsFunc(r.Failed(), func(v record.Verdict) bool {
-		listed := []string{v.Oracle, v.Finding}
-		if v.Rule == rule.Duplicate || v.Rule == rule.DeletedInUse { // released lists have them under this name
-			listed = append(listed, oracle.Freshness{}.Name())
-		}
-		return !slices.ContainsFunc(f[r.Scenario], func(name string) bool { return slices.Contains(listed, name) })
-	})
+	return r.Outcome == record.Failed && !slices.ContainsFunc(r.Failed(), func(v record.Verdict) bool { return !f.lists(r.Scenario, v) })
+}
+
+// lists reports whether a failure in a scenario is known.
+func (f failures) lists(scenario string, v record.Verdict) bool {
+	names := []string{v.Oracle, v.Diagnosis}
+	if v.Rule == rule.Duplicate || v.Rule == rule.DeletedInUse { // released lists have them under this name
+		names = append(names, oracle.Freshness{}.Name())
+	}
+	return slices.ContainsFunc(slices.Concat(f[scenario], f[""]), func(name string) bool { return slices.Contains(names, name) })
 }

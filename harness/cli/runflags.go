@@ -21,6 +21,7 @@ type runFlags struct {
 	seeds       seedRange
 	within      within
 	brief       bool
+	verbose     bool
 	limit       time.Duration
 	json        string
 	transcript  string
@@ -47,6 +48,7 @@ func (a *runFlags) add(c *cobra.Command, catalogue Catalogue) {
 	a.keep.add(f)
 	f.StringVar(&a.logs, "logs", "",
 		"keep the complete output of the program and the etcd members in this `directory`, in a folder for each run in real time")
+	f.BoolVar(&a.verbose, "verbose", false, "print the evidence of each failure, and the checks that did not apply")
 	f.StringVar(&a.known, "known", "", "a `file` of known failures; only new failures then cause exit status 1")
 	f.StringVar(&a.transcript, "transcript", "",
 		"print the timeline of each run; --transcript="+transcriptFull+" adds every update, and times in nanoseconds")

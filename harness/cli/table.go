@@ -26,7 +26,7 @@ type row struct {
 	excess map[string]time.Duration // by check, the most by which its limit was exceeded
 	news   bool                     // a failure was not known
 	// From the slowest run. recovery is negative if the view never recovered; bound is zero if nothing was measured.
-	recovery, bound time.Duration
+	recovery, bound, waited time.Duration
 }
 
 // add adds a run to the row. The first one is the worst, and the row shows the slowest recovery of all.
@@ -43,7 +43,7 @@ func (w *row) add(r *harness.Result) {
 		w.excess[v.Oracle] = max(w.excess[v.Oracle], v.Excess)
 	}
 	if r.Bound > 0 && w.recovery >= 0 && (r.Recovery < 0 || r.Recovery >= w.recovery) {
-		w.recovery, w.bound = r.Recovery, r.Bound
+		w.recovery, w.bound, w.waited = r.Recovery, r.Bound, max(r.Waited, r.Bound)
 	}
 }
 
@@ -80,12 +80,31 @@ func rows(results []*harness.Result) []*row {
 	return list
 }
 
-// printTable prints a line for each scenario and engine, worst first. Details of the runs that did not pass follow, once per cause, with a
-// command to reproduce it. A search adds a column that counts the seeds.
-func printTable(out io.Writer, results []*harness.Result, search, controller bool) {
-	tableOf(results, search).Text(out, 2)
+// printer prints the results of runs.
+type printer struct {
+	known failures
+	// search adds a column that counts the seeds, and verbose the evidence of the failures and the checks that did not apply.
+	search, verbose bool
+	controller      bool // the client is a Kubernetes controller
+	external        bool // its traffic is unknown, so there are no diagnoses
+}
+
+// print prints a line for each scenario and engine, worst first. The client's problems follow, and then the runs without a verdict,
+// once per cause.
+func (p printer) print(out io.Writer, results []*harness.Result) {
+	tableOf(results, p.search).Text(out, 2)
+	if !p.external {
+		printProblems(out, problemsOf(results, p.known), p.verbose)
+	}
 	for _, group := range byCause(results) {
-		printCause(out, slices.DeleteFunc(group, func(r *harness.Result) bool { return r.Known || r.Outcome == record.Passed }))
+		group = slices.DeleteFunc(group, func(r *harness.Result) bool { return r.Known || r.Outcome == record.Passed })
+		switch {
+		case len(group) == 0:
+		case p.verbose || group[0].Outcome == record.NotJudged:
+			printCause(out, group)
+		case group[0].Outcome == record.NotAsked:
+			fmt.Fprintf(out, "\nskipped %s: %s\n", (&problem{runs: group}).scenarios(), group[0].Cause)
+		}
 	}
 	printUntested(out, results)
 	fmt.Fprintln(out)
@@ -96,7 +115,7 @@ func printTable(out io.Writer, results []*harness.Result, search, controller boo
 			}
 		}
 	}
-	printNotAsked(out, results, controller)
+	p.printNotAsked(out, results)
 	fmt.Fprintln(out, counted(results))
 }
 
@@ -138,7 +157,7 @@ func tableOf(results []*harness.Result, search bool) table.Table {
 	for _, one := range all {
 		recovery, bound := "-", "-"
 		if one.bound > 0 {
-			recovery, bound = ">"+seconds(one.bound), seconds(one.bound)
+			recovery, bound = ">"+seconds(one.waited), seconds(one.bound)
 			if one.recovery >= 0 {
 				recovery = seconds(one.recovery)
 			}
@@ -190,9 +209,6 @@ func tableOfVersions(all []*row, results []*harness.Result) table.Table {
 
 // printCause prints the first of several runs with the same cause, and names the others.
 func printCause(out io.Writer, group []*harness.Result) {
-	if len(group) == 0 {
-		return
-	}
 	fmt.Fprintf(out, "\n%s\n", group[0])
 	var others []string
 	for _, r := range group[1:] {
@@ -225,34 +241,43 @@ func printUntested(out io.Writer, results []*harness.Result) {
 // aboutImpact reports whether a verdict says that a run, or one of its faults, tested nothing.
 func aboutImpact(v record.Verdict) bool { return v.Oracle == runstate.Impact.String() }
 
-// printNotAsked prints the checks that did not apply to the manager in any run that was judged. For a Kubernetes controller
-// it omits those that are about etcd clients.
-func printNotAsked(out io.Writer, results []*harness.Result, controller bool) {
-	var order []string
-	runs := map[string]int{}
+// printNotAsked prints the checks that did not apply in any run that was judged. Without --verbose it prints only those that the user has
+// asked for, by giving a probe or a controller. The checks of etcd clients never apply to a controller.
+func (p printer) printNotAsked(out io.Writer, results []*harness.Result) {
+	type check struct{ name, finding string }
+	var first []record.Verdict
+	runs := map[check]int{}
 	for _, r := range results {
+		seen := map[check]bool{}
 		for _, v := range slices.DeleteFunc(r.NotAsked(), aboutImpact) {
-			if controller && v.Oracle != (oracle.EndState{}).Name() {
+			c := check{v.Oracle, v.Finding}
+			asked := v.Oracle == (oracle.EndState{}).Name() || v.Oracle == (oracle.Availability{}).Name()
+			passed := slices.ContainsFunc(r.Verdicts, func(other record.Verdict) bool {
+				return other.Outcome != record.NotAsked && c == check{other.Oracle, other.Finding}
+			})
+			if seen[c] || passed || !asked && (!p.verbose || p.controller) {
 				continue
 			}
-			line := v.Oracle + " not checked: " + v.Evidence
-			if runs[line]++; runs[line] == 1 {
-				order = append(order, line)
+			if seen[c], runs[c] = true, runs[c]+1; runs[c] == 1 {
+				first = append(first, v)
 			}
 		}
 	}
 	judged := len(slices.DeleteFunc(slices.Clone(results), func(r *harness.Result) bool { return len(r.Verdicts) == 0 }))
-	for _, what := range order {
-		if runs[what] == judged {
-			fmt.Fprintln(out, what)
+	for _, v := range first {
+		if runs[check{v.Oracle, v.Finding}] == judged {
+			fmt.Fprintf(out, "%s not checked: %s\n", v.Oracle, v.Evidence)
 		}
 	}
 }
 
 // outcomeText is an outcome as it is printed, a failure in capital letters.
 func outcomeText(o record.Outcome) string {
-	if o == record.Failed {
+	switch o {
+	case record.Failed:
 		return "FAILED"
+	case record.NotAsked:
+		return "skipped"
 	}
 	return string(o)
 }

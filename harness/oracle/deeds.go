@@ -11,12 +11,6 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// The findings about a replica's writes: for a former leader, and for a replica that never led.
-const (
-	worksOn  = "works without the lease"
-	unwaited = "does not wait for the lease"
-)
-
 // mostObjects limits how many --any-replica flags the evidence suggests.
 const mostObjects = 5
 
@@ -142,7 +136,7 @@ func (l lateness) suspended() bool {
 func (l lateness) violation() violation {
 	m, first, last := l.writer, l.deeds[0], l.deeds[len(l.deeds)-1]
 	v := violation{
-		finding: worksOn, cluster: last.Cluster, at: first.At, off: l.by,
+		finding: rule.WithoutLease, cluster: last.Cluster, at: first.At, off: l.by,
 		text: fmt.Sprintf("replica %d %s %s %s", m.Manager, last.Did, last.Object, l.what),
 		wrong: &record.Wrong{
 			Cluster: last.Cluster, Thing: l.since.Thing.String(), Managers: []int{m.Manager}, From: first.At, To: last.At,
@@ -156,7 +150,7 @@ func (l lateness) violation() violation {
 		v.finding = rule.SuspendedLeader
 	}
 	if l.own == nil {
-		v.finding = unwaited
+		v.finding = rule.NeverLed
 		v.text += "\nit has never led, so this part of it does not wait for the lease. If every replica may do that, add:"
 		var objects []string
 		for _, d := range l.deeds {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/stormwatch/stormwatch/harness/internal/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -127,9 +128,9 @@ func TestSuspendedLeaderIsItsOwnFinding(t *testing.T) {
 		finding string
 	}{
 		"it stops within a lease of waking up": {all(paused, changes(36, 40)), "suspended-leader"},
-		"it works on for longer":               {all(paused, changes(36, 42)), worksOn},
-		"it was not suspended":                 {changes(36), worksOn},
-		"it works on after SIGTERM":            {all(closed, givesBack(29), changes(33)), worksOn},
+		"it works on for longer":               {all(paused, changes(36, 42)), rule.WithoutLease},
+		"it was not suspended":                 {changes(36), rule.WithoutLease},
+		"it works on after SIGTERM":            {all(closed, givesBack(29), changes(33)), rule.WithoutLease},
 	} {
 		v := JudgeBy(run(stalling, leads(10, 30), test.history, second(leads(32, 50), changes(33))), OneOwner{})[0]
 		require.Equal(t, test.finding, v.Finding, "%s: %v", name, v)

@@ -44,9 +44,7 @@ func (o EndState) findings(m *manager) []record.Verdict {
 			for _, h := range harm {
 				wrong = append(wrong, violation{finding: search.finding, cluster: h.Cluster, at: h.At, text: h.Text})
 			}
-			v := worstOf(o, m, wrong)
-			v.Evidence += "\nto fix it: docs/kubernetes.md#harm"
-			failures = append(failures, v)
+			failures = append(failures, worstOf(o, m, wrong))
 		case unchecked != "":
 			v := notAsked(o, fmt.Sprintf("%s, since %s", search.what, unchecked))
 			v.Finding = search.finding

@@ -19,7 +19,6 @@ func (Freshness) Name() string { return "freshness" }
 func (o Freshness) judge(m *manager) record.Verdict {
 	if wrong := m.deadWatches(); len(wrong) > 0 {
 		v := worstOf(o, m, wrong)
-		v.Evidence += "\nto fix it: docs/kubernetes.md#a-dead-watch"
 		v.Manager = m.Manager
 		return v
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/bound"
+	"github.com/stormwatch/stormwatch/harness/internal/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -243,7 +244,7 @@ func (t *tenure) deadConnections() (wrong []violation) {
 				from, to := max(wait.From, cut.From, t.From), min(wait.To, cut.To, t.To)
 				if to-from > limit && cut.Member == conn.Member && cut.Unreachable && cut.Unheard {
 					wrong = append(wrong, violation{
-						rule: "dead connection", cluster: t.cluster, at: from + limit, off: to - from, text: fmt.Sprintf(
+						rule: rule.DeadConnection, cluster: t.cluster, at: from + limit, off: to - from, text: fmt.Sprintf(
 							"the connection to %s/%s, opened at %s, stayed open although it was silent from %s to %s; %s allowed",
 							conn.Cluster, conn.Member, record.Stamp(conn.Opened), record.Stamp(from), record.Stamp(to), brief(limit)),
 					})
@@ -259,7 +260,7 @@ func (t *tenure) tooManyPings() (wrong []violation) {
 	for _, conn := range t.Connections {
 		for _, at := range conn.TooManyPings {
 			if conn.Cluster == t.cluster && t.From <= at && at <= t.To {
-				wrong = append(wrong, violation{rule: "too many pings", cluster: t.cluster, at: at, text: fmt.Sprintf(
+				wrong = append(wrong, violation{rule: rule.TooManyPings, cluster: t.cluster, at: at, text: fmt.Sprintf(
 					"%s/%s closed the connection opened at %s with GOAWAY too_many_pings: the client pings it more often than etcd accepts",
 					conn.Cluster, conn.Member, record.Stamp(conn.Opened))})
 			}

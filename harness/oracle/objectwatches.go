@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/shown"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -29,7 +30,7 @@ func (m *manager) deadWatches() (wrong []violation) {
 				return resource(next) == resource(w) && f.From < next.Opened && next.Opened <= due
 			}
 			if w.Opened <= f.From && f.From < m.Ended(w.Closed) && !slices.ContainsFunc(m.ObjectWatches, replaces) {
-				wrong = append(wrong, violation{finding: "dead watch", cluster: w.Cluster, at: due, off: due - f.From, text: fmt.Sprintf(
+				wrong = append(wrong, violation{finding: rule.DeadWatch, cluster: w.Cluster, at: due, off: due - f.From, text: fmt.Sprintf(
 					"replica %d still led %s after the connection of its watch of %s had died, and had not opened a new watch",
 					m.Manager, brief(f.Allowance.Recovery), w.Key)})
 			}
@@ -62,7 +63,7 @@ func (o Gentleness) watchRate(m *manager) record.Verdict {
 		first.Key, watchWindow, mostWatches)
 	v := passed(o, "%s", text)
 	if len(most) > mostWatches {
-		v = worstOf(o, m, []violation{{rule: "too many watches", cluster: first.Cluster, at: first.Opened, text: text}})
+		v = worstOf(o, m, []violation{{rule: rule.TooManyObjectWatches, cluster: first.Cluster, at: first.Opened, text: text}})
 	}
 	v.Manager = m.Manager
 	return v

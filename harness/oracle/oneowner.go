@@ -71,18 +71,7 @@ func (o OneOwner) findings(m *manager) []record.Verdict {
 				others = append(others, v)
 			}
 		}
-		verdict := worstOf(o, m, alike)
-		switch verdict.Finding {
-		case wrongly:
-			verdict.Evidence += cure(lateOwner)
-		case rule.SuspendedLeader:
-			verdict.Evidence += "\nthis is client-go's known limitation: a suspended leader works on until RenewDeadline has passed" +
-				"\nto accept it and still see other findings, list " + rule.SuspendedLeader + " for this scenario in --known"
-			fallthrough
-		case worksOn:
-			verdict.Evidence += "\nto fix it: docs/kubernetes.md#how-to-fix-it"
-		}
-		verdicts, wrong = append(verdicts, verdict), others
+		verdicts, wrong = append(verdicts, worstOf(o, m, alike)), others
 	}
 	return verdicts
 }
@@ -101,7 +90,7 @@ func misclaimed(all []*ownership) (wrong []violation) {
 // The names of the findings.
 const (
 	wrongly   = "claimed wrongly"
-	ownerless = "without an owner"
+	ownerless = rule.Ownerless
 )
 
 // ownership is a claim, the manager that made it, and the key that it rests on.
@@ -214,7 +203,7 @@ func (o *ownership) keyless() (wrong []violation) {
 			continue
 		}
 		wrong = append(wrong, violation{
-			rule:    "without its key",
+			rule:    rule.WithoutKey,
 			finding: wrongly, cluster: o.Cluster, at: gap.From, off: gap.Length(), where: o.where(gap.From),
 			wrong: &record.Wrong{
 				Cluster: o.Cluster, Thing: o.Thing.String(), Managers: []int{o.by.Manager}, From: gap.From, To: gap.To,
@@ -261,7 +250,7 @@ func both(a, b *ownership) []violation {
 		did = "replicas held the lease"
 	}
 	return []violation{{
-		rule:    "two owners",
+		rule:    rule.TwoOwners,
 		finding: wrongly, cluster: a.Cluster, at: from, off: to - from, wrong: &record.Wrong{
 			Cluster: a.Cluster, Thing: a.Thing.String(), Managers: []int{a.by.Manager, b.by.Manager}, From: from, To: to, What: "by two",
 		},
@@ -312,7 +301,7 @@ func (o *ownership) stale() []violation {
 			l := f.longest
 			l.from = max(l.from, o.From)
 			return []violation{{
-				finding: wrongly, rule: "stale view", cluster: o.Cluster, at: l.at, off: l.over,
+				finding: wrongly, rule: rule.StaleView, cluster: o.Cluster, at: l.at, off: l.over,
 				where: o.where(l.at), wrong: &record.Wrong{
 					Cluster: o.Cluster, Thing: o.Thing.String(), Managers: []int{o.by.Manager}, From: l.at, To: l.to,
 					What: "on a stale view",

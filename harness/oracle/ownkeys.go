@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/shown"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -51,7 +52,11 @@ func (o OwnKeys) judge(m *manager) record.Verdict {
 	f := judgeOwnKeys(m)
 	switch {
 	case f.broken > 0:
-		return failed(o, "own key late", f.longest.cluster, f.longest.at, "%s", f.evidence(m))
+		v := failed(o, rule.OwnKeyLate, f.longest.cluster, f.longest.at, "%s", f.evidence(m))
+		if v.Wrong = f.wrong; f.longest.limit.Why == nextRefresh {
+			v.Trigger = rule.LeaseLost
+		}
+		return v
 	case !f.judged:
 		return passed(o, "no key was missing")
 	}
@@ -72,11 +77,14 @@ func (m *manager) otherClosing(at time.Duration) string {
 	return ""
 }
 
+// nextRefresh is the reason for the limit on a key whose loss the manager could not prevent.
+const nextRefresh = "to return with the next refresh"
+
 // judgeOwnKeys compares how long each own key was missing with what is allowed.
 func judgeOwnKeys(m *manager) (f findings) {
 	for _, t := range m.tenures {
 		for _, s := range t.missing() {
-			allowed := record.Limit{Max: m.Bounds().Registered(), Why: "to return with the next refresh"}
+			allowed := record.Limit{Max: m.Bounds().Registered(), Why: nextRefresh}
 			if !t.lost(s) {
 				allowed = record.Limit{Max: allowed.Max - m.Timing.Refresh, Why: "to be written again"}
 			}

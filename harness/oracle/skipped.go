@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/shown"
 	"github.com/stormwatch/stormwatch/harness/internal/told"
 	"github.com/stormwatch/stormwatch/harness/internal/trouble"
@@ -28,7 +29,7 @@ func (o NothingLost) judgeDeliveries(m *manager) record.Verdict {
 	for _, t := range m.tenures {
 		for _, g := range t.gaps() {
 			wrong = append(wrong, violation{
-				rule:    "missed updates",
+				rule:    rule.MissedUpdates,
 				cluster: t.cluster, at: g.at, text: g.describe(m), where: m.Situation(t.cluster, g.updates[0].At),
 				wrong: &record.Wrong{Cluster: t.cluster, From: g.at, To: g.to, What: "missed updates"},
 			})
@@ -37,9 +38,7 @@ func (o NothingLost) judgeDeliveries(m *manager) record.Verdict {
 	if len(wrong) == 0 {
 		return passed(o, "no update of %s was skipped", m.followed())
 	}
-	v := worstOf(o, m, wrong)
-	v.Evidence += cure(missedUpdates)
-	return v
+	return worstOf(o, m, wrong)
 }
 
 func (t *tenure) gaps() (gaps []gap) {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/shown"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -23,7 +24,7 @@ func update(c record.Commit) string {
 }
 
 // stale returns the verdict on the worst stale view. The evidence gives its age, the excess and the cause. Further lines give the error
-// that started it, the missing update, the limit, and where to find a fix.
+// that started it, the missing update, and the limit.
 func (f *findings) stale(o Oracle, m *manager) record.Verdict {
 	l := f.longest
 	u := (*record.Commit)(l.what.(*unseen))
@@ -31,14 +32,13 @@ func (f *findings) stale(o Oracle, m *manager) record.Verdict {
 	when, told := m.ToldAt(*u)
 	told = told && when <= l.at
 	parts, state := m.watched(l, told && !m.Viewless)
-	rule, fix := "stale view", trustedWatch
+	broken := rule.StaleView
 	lacked := update(*u) + "; " + m.Showed(l.cluster, u.Subject, l.at)
 	deletes := func(c record.Commit) bool {
 		return c.Cluster == l.cluster && c.Subject == u.Subject && c.Value == "" && u.At <= c.At && c.At <= l.at
 	}
 	if i := slices.IndexFunc(m.Commits, deletes); i >= 0 && len(m.Probes) > 0 {
 		parts = append(parts, "it still showed a key that was deleted at "+record.Stamp(m.Commits[i].At))
-		fix = ignoredUpdate
 	}
 	switch {
 	case m.Viewless:
@@ -48,7 +48,7 @@ func (f *findings) stale(o Oracle, m *manager) record.Verdict {
 		}
 	case told:
 		parts, troubled = append(parts, fmt.Sprintf("etcd told it at %s, but it did not show the update", record.Stamp(when))), when
-		rule, fix = "update not shown", ignoredUpdate
+		broken = rule.NotShown
 	case m.Told[l.cluster] != nil && u.Key != "":
 		lacked += "; etcd had not told it"
 	}
@@ -68,9 +68,8 @@ func (f *findings) stale(o Oracle, m *manager) record.Verdict {
 	if first.text != "" {
 		text += "\nit began with the manager's " + first.text
 	}
-	v := failed(o, rule, l.cluster, l.at, "%s\nfrom %s to %s it lacked %s%s\n%s allowed from %s on: %s%s%s", text, record.Stamp(l.from),
-		m.stamp(l.to), lacked, m.ended(l), brief(l.worst.Max), record.Stamp(l.worst.From), l.worst.Why, f.others(),
-		cure(cmp.Or(first.section, fix)))
+	v := failed(o, broken, l.cluster, l.at, "%s\nfrom %s to %s it lacked %s%s\n%s allowed from %s on: %s%s", text, record.Stamp(l.from),
+		m.stamp(l.to), lacked, m.ended(l), brief(l.worst.Max), record.Stamp(l.worst.From), l.worst.Why, f.others())
 	v.Trigger, v.Excess, v.Wrong = cmp.Or(first.kind, state), l.over, f.wrong
 	return v
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/told"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -64,7 +65,7 @@ func (m *manager) refusals() (wrong []violation) {
 			})
 			if n -= len(left); n >= 3 && last.At-first.At >= time.Second {
 				wrong = append(wrong, violation{
-					rule: "refused request", trigger: first.Why, cluster: c.Name, at: first.At, off: last.At - first.At,
+					rule: rule.RefusedRequest, trigger: first.Why, cluster: c.Name, at: first.At, off: last.At - first.At,
 					text: fmt.Sprintf("etcd refused %d %s requests from %s to %s, while nothing was wrong: %s",
 						n, first.Method, record.Stamp(first.At), record.Stamp(last.At), first.Why),
 				})

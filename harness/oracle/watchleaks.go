@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/shown"
 	"github.com/stormwatch/stormwatch/harness/internal/trouble"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -52,7 +53,7 @@ func (t *tenure) growing(key string) []violation {
 		open := func(from, to time.Duration) int { return t.mostOpen(key, span{From: from, To: to}) }
 		a, b, c := open(calm.From, second), open(second, last), open(last, calm.To)
 		if a < b && b < c {
-			return []violation{{rule: "growing watches", cluster: t.cluster, at: calm.To, text: fmt.Sprintf(
+			return []violation{{rule: rule.GrowingWatches, cluster: t.cluster, at: calm.To, text: fmt.Sprintf(
 				"more and more watches of %s were open while nothing was wrong: up to %d from %s on, %d from %s on, and %d from %s to %s",
 				shown.Value(key), a, record.Stamp(calm.From), b, record.Stamp(second), c, record.Stamp(last), record.Stamp(calm.To))}}
 		}
@@ -141,7 +142,7 @@ func (t *tenure) crowd(key string, most int, s span) []violation {
 		if len(where) > listed {
 			where = append(where[:listed], "…")
 		}
-		return []violation{{rule: "extra watches", cluster: t.cluster, at: at, off: left.To - left.From, text: fmt.Sprintf(
+		return []violation{{rule: rule.ExtraWatches, cluster: t.cluster, at: at, off: left.To - left.From, text: fmt.Sprintf(
 			"%s of %s were open at once from %s to %s, although %d would do: %s", open,
 			shown.Value(key), record.Stamp(left.From), record.Stamp(left.To), most, strings.Join(where, ", "))}}
 	}

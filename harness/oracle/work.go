@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/told"
 	"github.com/stormwatch/stormwatch/harness/internal/trouble"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -120,7 +121,7 @@ func (m *manager) workedUnlocked(turns []record.Turn, work []record.Work) violat
 		thing = m.all[0].Owned[0].Thing.String()
 	}
 	return violation{
-		finding: wrongly, rule: "without the lock", cluster: m.Lock.Cluster, at: first.To, off: max(off, last.To-first.From), text: text,
+		finding: wrongly, rule: rule.WithoutLock, cluster: m.Lock.Cluster, at: first.To, off: max(off, last.To-first.From), text: text,
 		wrong: &record.Wrong{
 			Cluster: m.Lock.Cluster, Thing: thing, Managers: []int{m.Manager}, From: first.From, To: last.To, What: "without the lock",
 		},

@@ -32,9 +32,13 @@ type Verdict struct {
 	Finding  string  `json:"finding,omitempty"`
 	// Rule names the rule of the check that gave the verdict, and Trigger what a failure began with, if that is known: an error of etcd, or
 	// the state of the client's watch. Neither contains names or figures of the run, so failures with one cause have the same values.
-	Rule    string        `json:"rule,omitempty"`
-	Trigger string        `json:"trigger,omitempty"`
-	At      time.Duration `json:"-"`
+	Rule    string `json:"rule,omitempty"`
+	Trigger string `json:"trigger,omitempty"`
+	// Diagnosis names the known bug behind a failure, such as "stale-watch", and Symptom gives the facts that show it, a sentence on each
+	// line. Both are empty if no known bug fits.
+	Diagnosis string        `json:"diagnosis,omitempty"`
+	Symptom   string        `json:"symptom,omitempty"`
+	At        time.Duration `json:"-"`
 	// Excess is the amount by which a limit was exceeded, if the property is a limit.
 	Excess time.Duration `json:"-"`
 	// Wrong are the periods in which the property was violated, for pictures. It is empty if a violation has no length.

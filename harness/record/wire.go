@@ -46,6 +46,8 @@ type Connection struct {
 	// when the present one began; negative if there is none.
 	Waits []Silence
 	Since time.Duration
+	// Pings are the instants at which the client pinged the member after a second or more of such a wait.
+	Pings []time.Duration
 	// TooManyPings are the instants at which the member closed the connection because the client pinged it too often.
 	TooManyPings []time.Duration
 }
@@ -120,6 +122,15 @@ func (c *OpenConnection) Heard(waits bool) {
 // Idles records that the last stream of the connection has ended.
 func (c *OpenConnection) Idles() {
 	c.change(func(at time.Duration, rec *Record, conn *Connection) { conn.endWait(at, rec) })
+}
+
+// Ping records that the client sends a ping.
+func (c *OpenConnection) Ping() {
+	c.change(func(at time.Duration, _ *Record, conn *Connection) {
+		if conn.Since >= 0 && at-conn.Since >= time.Second { // gRPC also pings to measure its bandwidth, when data arrives
+			conn.Pings = append(conn.Pings, at)
+		}
+	})
 }
 
 // TooManyPings records that the member closes the connection because the client pinged it too often.

@@ -68,6 +68,8 @@ func (r *Record) violated(v record.Verdict) {
 		case v.Oracle == oracle.Availability{}.Name():
 			of.Outages = append(of.Outages, Outage{shown.Ms(w.From), shown.Ms(w.To)})
 			continue
+		case v.Oracle == oracle.OwnKeys{}.Name(): // the lane of its keys shows that
+			continue
 		case w.Thing == "":
 			w.Managers = []int{max(v.Manager, 1)}
 		case len(w.Managers) > 0 && r.Replicas:

@@ -100,6 +100,8 @@ func (c *conn) sent(f frame) {
 		if first {
 			c.recorded.Waits()
 		}
+	case f.kind == pingFrame:
+		c.recorded.Ping()
 	case f.kind == resetFrame:
 		c.ended(f.stream)
 	}

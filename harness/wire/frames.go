@@ -11,6 +11,7 @@ const (
 	headersFrame  = 0x1
 	resetFrame    = 0x3
 	settingsFrame = 0x4
+	pingFrame     = 0x6
 	goAwayFrame   = 0x7
 
 	endStream       = 0x1

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
@@ -44,7 +45,8 @@ func (w *Wire) RoundTrip(r *http.Request, next http.RoundTripper) (*http.Respons
 		return next.RoundTrip(r)
 	}
 	from := w.between(r.RemoteAddr, r.Context().Value(http.LocalAddrContextKey).(net.Addr).String())
-	watches := &watchStream{wire: from, open: map[int64]*watch{}}
+	requireLeader := r.Header.Get("Grpc-Metadata-"+rpctypes.MetadataRequireLeaderKey) == rpctypes.MetadataHasLeader
+	watches := &watchStream{wire: from, requireLeader: requireLeader, open: map[int64]*watch{}}
 	var request atomic.Value
 	sent := &jsonValues{each: func(text []byte) {
 		if m := decode(text, call.Request); m != nil {

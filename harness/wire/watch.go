@@ -16,7 +16,8 @@ import (
 // watchStream is a stream of watches. It counts what the client sends on it, and checks the responses against etcd's watch guarantees.
 type watchStream struct {
 	grpc.ClientStream
-	wire caller
+	wire          caller
+	requireLeader bool
 
 	mu    sync.Mutex
 	asked []*pb.WatchCreateRequest // without a response yet, in order
@@ -94,7 +95,9 @@ func (s *watchStream) received(r *pb.WatchResponse) {
 		s.open[r.GetWatchId()], s.asked = w, s.asked[1:]
 		if !r.GetCanceled() && !slices.Contains(create.GetFilters(), pb.WatchCreateRequest_NOPUT) {
 			w.follows = &told.Range{Key: w.key, End: string(create.GetRangeEnd())}
-			start := told.Start{Range: *w.follows, Revision: w.start, FromNow: create.GetStartRevision() == 0}
+			start := told.Start{
+				Range: *w.follows, Revision: w.start, FromNow: create.GetStartRevision() == 0, RequireLeader: s.requireLeader,
+			}
 			s.wire.log(func(l *told.Log) { l.Watch(s.wire.process, start) })
 		}
 	}

@@ -20,6 +20,7 @@ import (
 	"sync/atomic"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3election/v3electionpb"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3lock/v3lockpb"
 	"google.golang.org/grpc"
@@ -173,7 +174,9 @@ func (w *Wire) stream(
 		w.sends(record.Requests, method)
 		return nil, err
 	case method == pb.Watch_Watch_FullMethodName:
-		return &watchStream{ClientStream: s, wire: w.caller(ctx), open: map[int64]*watch{}}, nil
+		sent, _ := metadata.FromOutgoingContext(ctx)
+		requireLeader := slices.Contains(sent.Get(rpctypes.MetadataRequireLeaderKey), rpctypes.MetadataHasLeader)
+		return &watchStream{ClientStream: s, wire: w.caller(ctx), requireLeader: requireLeader, open: map[int64]*watch{}}, nil
 	}
 	return &otherStream{ClientStream: s, wire: w.caller(ctx), method: method}, nil
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/engine"
 	"github.com/stormwatch/stormwatch/harness/internal/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/run"
 	"github.com/stormwatch/stormwatch/harness/internal/shown"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -62,7 +63,9 @@ func (m *Manager) LearnTTL() error {
 		}
 		if absurd != "" && absurd != all.Unexpiring {
 			all.Unexpiring = absurd
-			return m.run.Expect(run.Expectation(run.Owner, c.Name(), record.Failed, "%s", absurd))
+			e := run.Expectation(run.Owner, c.Name(), record.Failed, "%s", absurd)
+			e.Rule = rule.AbsurdTTL
+			return m.run.Expect(e)
 		}
 	}
 	if put := m.lastLockPut(); put.TTL > longest && put.TTL <= longestLease { // between two jobs, etcd has no key of the lock

@@ -22,13 +22,14 @@ var others = []record.Outcome{record.NotJudged, record.Passed, record.NotAsked}
 // cause is what the runs of a group have in common: how severe it is, and what happened.
 type cause struct {
 	gravity                        int
+	diagnosis                      string
 	oracle, finding, rule, trigger string
 	error                          string // the start of the error that ended the run, if no verdict describes it by fields
 }
 
-// ByCause groups runs, ordered by severity and then by size. Failed runs share a group if their first failure has the same check, rule and
-// trigger. So do runs that a check could not judge. Runs that an error ended share a group if the error begins alike. All passed runs form
-// one group.
+// ByCause groups runs, ordered by severity and then by size. Failed runs share a group if their first failure has the same diagnosis or,
+// without one, the same check, rule and trigger. So do runs that a check could not judge. Runs that an error ended share a group if the
+// error begins alike. All passed runs form one group.
 func ByCause[T any](runs []T, of func(T) Run) [][]T {
 	var causes []cause
 	groups := map[cause][]T{}
@@ -54,7 +55,7 @@ func causeOf(r Run) cause {
 	c := cause{gravity: len(worst) + 1 + slices.Index(others, r.Outcome)}
 	i := slices.IndexFunc(r.Verdicts, func(v record.Verdict) bool { return v.Outcome == record.Failed })
 	if i >= 0 {
-		c.gravity = gravity(r.Verdicts[i])
+		c.gravity = Gravity(r.Verdicts[i])
 	} else if r.Outcome == record.NotJudged {
 		i = slices.IndexFunc(r.Verdicts, func(v record.Verdict) bool { return v.Outcome == record.NotJudged })
 	}
@@ -63,6 +64,9 @@ func causeOf(r Run) cause {
 		return c
 	}
 	v := r.Verdicts[i]
+	if c.diagnosis = v.Diagnosis; v.Diagnosis != "" {
+		return c
+	}
 	c.oracle, c.finding, c.rule, c.trigger = v.Oracle, v.Finding, v.Rule, v.Trigger
 	if slices.Contains(byError, v.Oracle) {
 		c.error = Happened(v.Evidence)

@@ -11,6 +11,35 @@ const (
 	LockUnchecked = "lock unchecked"
 )
 
+// The rules of failures that have a diagnosis.
+const (
+	StaleView            = "stale view"
+	NotShown             = "update not shown"
+	DeadWatch            = "dead watch"
+	MissedUpdates        = "missed updates"
+	OwnKeyLate           = "own key late"
+	WithoutKey           = "without its key"
+	WithoutLock          = "without the lock"
+	TwoOwners            = "two owners"
+	DeadConnection       = "dead connection"
+	RefusedRequest       = "refused request"
+	TooManyPings         = "too many pings"
+	TooManyObjectWatches = "too many watches"
+	ExtraWatches         = "extra watches"
+	GrowingWatches       = "growing watches"
+	WithoutLease         = "works without the lease"
+	NeverLed             = "does not wait for the lease"
+	Ownerless            = "without an owner"
+	TooManyDials         = "too many dials"
+	TooManyWatches       = "too many created watches"
+	TooManyRequests      = "too many requests"
+	LeftInCluster        = "left in the cluster"
+	AbsurdTTL            = "absurd TTL"
+)
+
+// LeaseLost is the trigger of a missing key whose loss the client could not prevent.
+const LeaseLost = "lease lost"
+
 // The findings of "end state".
 const (
 	DeletedInUse = "deletes what was adopted"

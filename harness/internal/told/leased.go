@@ -71,6 +71,7 @@ func (l *Log) granted(id, ttl int64) {
 func (l *Log) renewed(id, ttl int64) {
 	one := l.lease(id)
 	if ttl <= 0 {
+		l.mark(LeaseNotFound)
 		one.refusals, one.refused = one.refusals+1, l.now
 		return
 	}

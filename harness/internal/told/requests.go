@@ -56,6 +56,9 @@ func (l *Log) txn(process int, asked *pb.TxnRequest, r *pb.TxnResponse, revision
 // its limit leaves keys out, or if it asks for just one.
 func (l *Log) read(process int, asked *pb.RangeRequest, r *pb.RangeResponse, revision int64) {
 	whole, kvs, source := Range{string(asked.GetKey()), string(asked.GetRangeEnd())}, r.GetKvs(), Read
+	if asked.GetSerializable() {
+		l.mark(SerializableRead)
+	}
 	if asked.GetKeysOnly() {
 		source = KeysOnly
 	}
@@ -120,6 +123,7 @@ var lasting = regexp.MustCompile(`request is too large|message larger than max|t
 // Failed notes that a request, or a watch, ended with an error.
 func (l *Log) Failed(method string, request any, why string) {
 	l.gaveUp(request, why)
+	l.markError(why)
 	switch request.(type) {
 	case *pb.RangeRequest, *pb.PutRequest, *pb.DeleteRangeRequest, *pb.TxnRequest, *pb.WatchCreateRequest,
 		*v3lockpb.LockRequest, *v3electionpb.CampaignRequest:

@@ -22,6 +22,7 @@ type Log struct {
 	Starts   []Start
 	Refusals []Refusal
 	Uses     []Use
+	Marks    []Mark
 	Heard    time.Duration // when the last watch was created, or the last request answered
 
 	// Locks are the keys that it has tried to create under a lease if they are absent, and the queues that it has joined. LockPuts are its
@@ -90,9 +91,9 @@ const (
 // Start is the creation of a watch, and the first revision that it delivers. FromNow means that the client asked for no revision.
 type Start struct {
 	Range
-	At       time.Duration
-	Revision int64
-	FromNow  bool
+	At                     time.Duration
+	Revision               int64
+	FromNow, RequireLeader bool
 }
 
 // Put is the answer to a write of a key under a lease.
@@ -142,6 +143,7 @@ func (l *Log) Copy() *Log {
 	return &Log{
 		Updates: slices.Clip(l.Updates), Follows: slices.Clone(l.Follows), Starts: slices.Clip(l.Starts), Refusals: slices.Clip(l.Refusals),
 		Uses: slices.Clip(l.Uses), Locks: slices.Clone(l.Locks), LockPuts: slices.Clip(l.LockPuts), HolderOnly: l.HolderOnly,
+		Marks: slices.Clip(l.Marks),
 	}
 }
 

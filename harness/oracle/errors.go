@@ -12,27 +12,17 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// guide is the page that says how to fix a client. Evidence names the section that fits.
-const (
-	guide          = "docs/mending.md"
-	trustedWatch   = "a-watch-that-is-trusted"
-	ignoredUpdate  = "an-update-that-is-not-shown"
-	missedUpdates  = "missed-updates"
-	failedRequests = "failed-requests"
-	lateOwner      = "an-owner-that-is-told-too-late"
-)
-
-// refusal is an error that a member keeps returning until the client changes its behaviour, and the guide's section about it.
+// refusal is an error that a member keeps returning until the client changes its behaviour.
 type refusal struct {
-	said          *regexp.Regexp
-	kind, section string
+	said *regexp.Regexp
+	kind string
 }
 
 var refusals = []refusal{
-	{regexp.MustCompile(`(?i)auth token|token expired|not logged in`), "token refused", "a-token-that-is-refused"},
-	{regexp.MustCompile(`(?i)compacted|too old resource version`), "compacted", "a-revision-that-is-gone"},
-	{regexp.MustCompile(`(?i)lease not found|session (is )?(closed|expired|done)|election has ended`), "lease lost", lateOwner},
-	{regexp.MustCompile(`etcdserver: |code = |StatusCode\.`), "", ""},
+	{regexp.MustCompile(`(?i)auth token|token expired|not logged in`), "token refused"},
+	{regexp.MustCompile(`(?i)compacted|too old resource version`), "compacted"},
+	{regexp.MustCompile(`(?i)lease not found|session (is )?(closed|expired|done)|election has ended`), "lease lost"},
+	{regexp.MustCompile(`etcdserver: |code = |StatusCode\.`), ""},
 }
 
 // passing matches the transient errors that any client gets from a member that is down, slow or leaderless.
@@ -43,9 +33,8 @@ var etcdError = regexp.MustCompile(`etcdserver: (?:mvcc: )?([a-z]+(?: [a-z]+)*)|
 
 // firstError is the error that started a manager's trouble.
 type firstError struct {
-	text    string // with its instant; empty if there was no error
-	kind    string // for [record.Verdict.Trigger]; empty if the error is not one of etcd
-	section string // of the guide, if one fits
+	text string // with its instant; empty if there was no error
+	kind string // for [record.Verdict.Trigger]; empty if the error is not one of etcd
 }
 
 // began returns the error that started a manager's trouble between two instants. It prefers the first refusal, even if a program only
@@ -79,16 +68,11 @@ func (m *manager) began(cluster string, since, at time.Duration) (first firstErr
 		}
 		switch {
 		case refused >= 0 && !passing.MatchString(l.text):
-			found.kind, found.section = cmp.Or(refusals[refused].kind, found.kind), refusals[refused].section
+			found.kind = cmp.Or(refusals[refused].kind, found.kind)
 			return found
 		case first.text == "" && i < views:
 			first = found
 		}
 	}
 	return first
-}
-
-// cure returns the last line of evidence, which points to the guide.
-func cure(section string) string {
-	return fmt.Sprintf("\nto fix it: %s#%s", guide, section)
 }

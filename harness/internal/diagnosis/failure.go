@@ -1,0 +1,181 @@
+package diagnosis
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/internal/rule"
+	"github.com/stormwatch/stormwatch/harness/internal/shown"
+	"github.com/stormwatch/stormwatch/harness/internal/told"
+	"github.com/stormwatch/stormwatch/harness/oracle"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// failure is a failed verdict, with the record of the client that it is about.
+type failure struct {
+	*record.Record
+	v   record.Verdict
+	all []*record.Record // of all clients
+	log *told.Log        // of the verdict's cluster; never nil
+	// began and changed are when a fault last began, and when one last began or ended, before the failure.
+	began, changed time.Duration
+	// wrong is the period in which the check was violated; zero if it has none.
+	wrong record.Wrong
+}
+
+func newFailure(r *record.Record, v record.Verdict) *failure {
+	f := &failure{Record: r, v: v, all: append([]*record.Record{r}, r.Others...)}
+	if i := slices.IndexFunc(v.Wrong, func(w record.Wrong) bool { return w.From <= v.At && v.At <= w.To }); i >= 0 {
+		f.wrong = v.Wrong[i]
+	}
+	number := v.Manager
+	if len(f.wrong.Managers) > 0 {
+		number = f.wrong.Managers[0]
+	}
+	if i := slices.IndexFunc(f.all, func(m *record.Record) bool { return m.Manager == number }); i >= 0 {
+		f.Record = f.all[i]
+	}
+	if f.v.Cluster == "" && len(f.Tenures) > 0 {
+		f.v.Cluster = f.Tenures[0].Cluster
+	}
+	if f.log = f.Told[f.v.Cluster]; f.log == nil {
+		f.log = told.New()
+	}
+	for _, fault := range f.FaultsOn(f.v.Cluster) {
+		if fault.From <= v.At {
+			f.began, f.changed = fault.From, max(f.changed, fault.From)
+		}
+		if fault.To <= v.At {
+			f.changed = max(f.changed, fault.To)
+		}
+	}
+	return f
+}
+
+// is reports whether the failure is by one of the rules.
+func (f *failure) is(rules ...string) bool { return slices.Contains(rules, f.v.Rule) }
+
+// of reports whether the failure is of one of the checks.
+func (f *failure) of(checks ...oracle.Oracle) bool {
+	return slices.ContainsFunc(checks, func(o oracle.Oracle) bool { return o.Name() == f.v.Oracle })
+}
+
+// stale reports whether the client's data was too old, and no other cluster was to blame.
+func (f *failure) stale() bool {
+	return f.of(oracle.Freshness{}) && f.is(rule.StaleView, rule.NotShown)
+}
+
+// faultOn returns the fault that was in force on a member at the failure.
+func (f *failure) faultOn(member string) (record.Fault, bool) {
+	for _, fault := range f.FaultsOn(f.v.Cluster) {
+		if fault.InForce(f.v.At) && slices.Contains(fault.Hurt(), member) {
+			return fault, true
+		}
+	}
+	return record.Fault{}, false
+}
+
+// sent counts the client's traffic of one kind in a period. method selects requests, whatever their protocol; empty: all.
+func (f *failure) sent(kind record.Sending, method string, from, to time.Duration) (n int) {
+	for _, t := range f.Traffic {
+		at := time.Duration(t.Second) * time.Second
+		if t.Cluster == f.v.Cluster && from < at+time.Second && at <= to && strings.Contains(strings.ToLower(t.Method), method) {
+			n += t.Of(kind)
+		}
+	}
+	return n
+}
+
+// marked returns the instants up to the failure at which the log has a mark, from an instant on.
+func (f *failure) marked(what string, from time.Duration) (instants []time.Duration) {
+	for _, m := range f.log.Marks {
+		if m.What == what && from <= m.At && m.At <= f.v.At {
+			instants = append(instants, m.At)
+		}
+	}
+	return instants
+}
+
+// byRule returns the facts of a diagnosis that a check's rule identifies. They are the first line of its evidence.
+func byRule(rules ...string) func(*failure) string {
+	return func(f *failure) string {
+		if !f.is(rules...) {
+			return ""
+		}
+		return f.headline()
+	}
+}
+
+// headline returns the start of the evidence as a sentence.
+func (f *failure) headline() string {
+	line, _, _ := strings.Cut(strings.TrimPrefix(f.v.Evidence, f.v.Cluster+": "), "\n")
+	for _, details := range []string{"; ", ": on "} {
+		line, _, _ = strings.Cut(line, details)
+	}
+	return strings.ToUpper(line[:1]) + line[1:] + "."
+}
+
+// symptom returns the lines that describe a diagnosed failure: the facts, how late the client was, and its own error.
+func (f *failure) symptom(facts string) string {
+	return strings.Join(slices.DeleteFunc([]string{facts, f.lateness(), f.printed()}, func(line string) bool { return line == "" }), "\n")
+}
+
+// lateness compares the time that the client took to recover with its limit. Both are those of the table, if it has them.
+func (f *failure) lateness() string {
+	if !f.stale() && !f.is(rule.OwnKeyLate) {
+		return ""
+	}
+	limit, took, waited := f.v.At-f.changed, f.wrong.To-f.changed, f.Until(record.Tenure{To: -1})-f.changed
+	if took >= waited {
+		took = -1
+	}
+	for _, e := range f.Checks {
+		if e.Outcome == record.Failed && e.Bound > 0 && e.Cluster == f.v.Cluster && f.Manager == 1 {
+			limit, took, waited = e.Bound, e.Took, e.Waited
+		}
+	}
+	for _, fault := range f.FaultsOn(f.v.Cluster) {
+		if fault.InForce(f.v.At) && fault.To >= 0 && (took < 0 || fault.To <= f.changed+took) {
+			took, waited = -1, min(waited, fault.To-f.changed)
+		}
+	}
+	switch {
+	case f.changed == 0 && f.v.Excess > 0:
+		return fmt.Sprintf("Its data was %s older than allowed, without any fault.", seconds(f.v.Excess))
+	case f.changed == 0 || f.wrong.To == 0:
+		return ""
+	case took < 0:
+		return fmt.Sprintf("It did not recover within %s; the limit is %s.", seconds(min(waited, f.Bounds().Overtime())), seconds(limit))
+	}
+	return fmt.Sprintf("It recovered after %s; the limit is %s.", seconds(took), seconds(limit))
+}
+
+// An uncaught error ends with a line like exception. anyError matches other lines that report one.
+var (
+	exception = regexp.MustCompile(`^([\w.]*(Error|Exception)\b|panic:|fatal error:)`)
+	anyError  = regexp.MustCompile(`(?i)\b(error|fatal|failed)\b`)
+)
+
+// printed quotes a program's first uncaught error between the fault and the failure, or else its first error.
+func (f *failure) printed() string {
+	var first record.Note
+	for _, n := range f.Notes {
+		switch {
+		case n.Program != f.Manager || n.At < f.began || n.At > f.v.At || f.Replica:
+		case exception.MatchString(n.Text) && !exception.MatchString(first.Text), first.Text == "" && anyError.MatchString(n.Text):
+			first = n
+		}
+	}
+	if first.Text == "" {
+		return ""
+	}
+	return "It printed: " + shown.Value(strings.TrimSpace(first.Text))
+}
+
+// seconds prints a duration with at most one decimal.
+func seconds(d time.Duration) string {
+	return fmt.Sprint(d.Round(100*time.Millisecond).Seconds(), " s")
+}

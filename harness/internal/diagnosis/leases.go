@@ -1,0 +1,140 @@
+package diagnosis
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/internal/rule"
+	"github.com/stormwatch/stormwatch/harness/internal/told"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// This file has the facts about leases, and the keys and locks under them.
+
+// missingFrom returns since when one of the client's own keys had been missing at the failure.
+func (f *failure) missingFrom() (from time.Duration) {
+	for _, k := range f.Keys {
+		switch {
+		case k.Cluster != f.v.Cluster || k.At > f.v.At:
+		case len(k.Missing) == 0:
+			from = 0
+		case from == 0:
+			from = k.At
+		}
+	}
+	return from
+}
+
+// leases returns the leases that a client had been granted in the cluster by the failure.
+func (f *failure) leases(manager int) []record.Lease {
+	return slices.DeleteFunc(slices.Clone(f.Leases), func(l record.Lease) bool {
+		return l.Cluster != f.v.Cluster || l.Manager != manager || l.At > f.v.At
+	})
+}
+
+// granted reports whether the client got a lease between an instant and the failure. The harness sees a missing key a little late.
+func (f *failure) granted(since time.Duration) bool {
+	return slices.ContainsFunc(f.leases(f.Manager), func(l record.Lease) bool { return l.At >= since-f.Timing.Election-f.Bounds().Calm() })
+}
+
+// lostLease returns the lease whose loss has cost the client its key, if it has got no other since.
+func (f *failure) lostLease() (lost record.Lease, ok bool) {
+	from := f.missingFrom()
+	for _, l := range f.leases(f.Manager) {
+		if l.Renewed < from && l.Renewed >= lost.Renewed && !l.Returned {
+			lost, ok = l, true
+		}
+	}
+	return lost, ok && f.is(rule.OwnKeyLate) && !f.granted(from)
+}
+
+func keyNotRewritten(f *failure) string {
+	from, leases := f.missingFrom(), f.leases(f.Manager)
+	deleted := slices.ContainsFunc(f.FaultsOn(f.v.Cluster), func(fault record.Fault) bool { return fault.Name == "DeleteKeys" })
+	if !f.is(rule.OwnKeyLate) || !deleted || len(leases) == 0 || leases[len(leases)-1].At > from || leases[len(leases)-1].Renewed < from {
+		return ""
+	}
+	return fmt.Sprintf("Its key was deleted at %s, and it kept renewing the lease.", record.Stamp(from))
+}
+
+func renewalsStopped(f *failure) string {
+	l, ok := f.lostLease()
+	from, to := l.Renewed+f.Timing.LeaseTTL*2/3, l.Renewed+f.Timing.LeaseTTL
+	// A renewal that waits on a connection to a bad member is not seen.
+	waits := slices.ContainsFunc(f.FaultsOn(f.v.Cluster), func(fault record.Fault) bool {
+		return fault.From < to && from < f.Ended(fault.To) && slices.ContainsFunc(f.Connections, func(c record.Connection) bool {
+			return c.Cluster == f.v.Cluster && slices.Contains(fault.Hurt(), c.Member) && c.Opened < to && from < f.Ended(c.Closed)
+		})
+	})
+	tries := f.sent(record.Dials, "", from, to) + f.sent(record.Requests, "keepalive", from, to)
+	if !ok || f.v.Trigger == rule.LeaseLost || waits || tries > 0 {
+		return ""
+	}
+	return fmt.Sprintf("It last renewed its lease at %s, although etcd was serving, and its key expired.", record.Stamp(l.Renewed))
+}
+
+func leaseNotReplaced(f *failure) string {
+	if _, ok := f.lostLease(); ok {
+		return fmt.Sprintf("Its key was gone with its lease at %s, and it asked for no new lease.", record.Stamp(f.missingFrom()))
+	}
+	for _, m := range f.all {
+		leases, log := f.leases(m.Manager), m.Told[f.v.Cluster]
+		if !f.is(rule.Ownerless) || len(leases) == 0 || log == nil {
+			continue
+		}
+		refused := slices.DeleteFunc(slices.Clone(log.Marks), func(mark told.Mark) bool {
+			return mark.What != told.LeaseNotFound || mark.At < leases[len(leases)-1].At || mark.At > f.v.At
+		})
+		if len(refused) > 1 {
+			return fmt.Sprintf("From %s on, it kept using a lease that etcd said was gone, so the lock had no holder.",
+				record.Stamp(refused[0].At))
+		}
+	}
+	return ""
+}
+
+// lastHeld returns the client's last claim that had begun before it acted without the lock.
+func (f *failure) lastHeld() (held record.Ownership, ok bool) {
+	for _, o := range f.Owned {
+		if o.Cluster == f.v.Cluster && o.From+f.Bounds().Calm() < f.wrong.From && (o.Granted || f.wrong.From <= f.OwnedUntil(o)) {
+			held, ok = o, true
+		}
+	}
+	return held, ok
+}
+
+// outlasted reports whether the client acted on a lock that it had held rightly, and not on a new attempt to take it.
+func (f *failure) outlasted() bool {
+	if f.is(rule.WithoutLock) {
+		own := slices.DeleteFunc(f.Turns(), func(t record.Turn) bool { return t.Manager != f.Manager || t.From > f.wrong.From })
+		return len(own) > 0 && !slices.ContainsFunc(f.leases(f.Manager), func(l record.Lease) bool {
+			return own[len(own)-1].To < l.At && l.At < f.wrong.From
+		})
+	}
+	o, ok := f.lastHeld()
+	return ok && slices.ContainsFunc(f.Holdings, func(h record.Holding) bool {
+		return h.Cluster == o.Cluster && h.Key == o.Key && h.From < f.wrong.From && 0 <= h.To && h.To <= f.wrong.From+f.Bounds().Calm()
+	})
+}
+
+func earlyRelease(f *failure) string {
+	if o, ok := f.lastHeld(); !ok || o.To < 0 {
+		return ""
+	}
+	return byRule(rule.WithoutLease)(f)
+}
+
+func lockHeldTooLong(f *failure) string {
+	if f.is(rule.WithoutLock, rule.WithoutKey, rule.TwoOwners) && f.outlasted() {
+		return f.headline()
+	}
+	return byRule(rule.WithoutLease)(f)
+}
+
+func lockNotChecked(f *failure) string {
+	if f.is(rule.TwoOwners) && f.Replica { // both were granted the lease
+		return ""
+	}
+	return byRule(rule.WithoutLock, rule.WithoutKey, rule.TwoOwners, rule.NeverLed)(f)
+}

@@ -1,0 +1,165 @@
+package diagnosis
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/internal/rule"
+	"github.com/stormwatch/stormwatch/harness/internal/told"
+	"github.com/stormwatch/stormwatch/harness/oracle"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// This file has the facts about how a client deals with a bad member.
+
+// watch returns the client's last watch of the key that its stale view lacked.
+func (f *failure) watch() (last told.Following, start told.Start, ok bool) {
+	c, known := f.lacked()
+	for _, w := range f.log.Follows {
+		if f.stale() && w.Every == 0 && w.From <= f.v.At && (!known || w.Has(c.Key)) && (!ok || w.To >= last.To) {
+			last, ok = w, true
+		}
+	}
+	for _, s := range f.log.Starts {
+		if s.Range == last.Range && s.At <= f.v.At {
+			start = s
+		}
+	}
+	return last, start, ok
+}
+
+// badWatch returns the member that served the client's open watch, and its fault, if there is one.
+func (f *failure) badWatch() (member string, fault record.Fault, ok bool) {
+	if w, _, watched := f.watch(); watched && w.To > f.v.At {
+		for _, member := range f.WatchedAt(f.v.Cluster, f.v.At) {
+			if fault, bad := f.faultOn(member); bad {
+				return member, fault, true
+			}
+		}
+	}
+	return "", fault, false
+}
+
+// badUse returns a bad member that the client has used during its fault, and whether it has used or kept a connection to a good one too.
+func (f *failure) badUse() (bad string, fault record.Fault, good bool) {
+	for _, u := range f.log.Uses {
+		on, is := f.faultOn(u.Member)
+		switch {
+		case u.At > f.v.At:
+		case is && u.At >= on.From:
+			bad, fault = u.Member, on
+		case u.At >= f.began:
+			good = true
+		}
+	}
+	return bad, fault, good || slices.ContainsFunc(f.Connections, func(c record.Connection) bool {
+		_, is := f.faultOn(c.Member)
+		return c.Cluster == f.v.Cluster && !is && c.Opened <= f.v.At && f.v.At < f.Ended(c.Closed)
+	})
+}
+
+// hasSpare reports whether some member of the cluster had no fault at the failure.
+func (f *failure) hasSpare() bool {
+	c, _ := f.Cluster(f.v.Cluster)
+	return slices.ContainsFunc(c.Members, func(member string) bool { _, bad := f.faultOn(member); return !bad })
+}
+
+func noFailover(f *failure) string {
+	if member, fault, ok := f.badWatch(); ok && f.hasSpare() {
+		again := slices.DeleteFunc(slices.Clone(f.Watches), func(w record.Watch) bool {
+			return w.Cluster != f.v.Cluster || w.Opened < fault.From || w.Opened > f.v.At
+		})
+		if len(again) > 0 && !slices.ContainsFunc(again, func(w record.Watch) bool { return w.Member != member }) {
+			return fmt.Sprintf("It reopened its watch only on %s, which was %s.", member, fault.Word)
+		}
+		return ""
+	}
+	bad, fault, good := f.badUse()
+	dials := f.sent(record.Dials, "", fault.From+time.Second, f.v.At)
+	if !f.stale() && !f.is(rule.OwnKeyLate) || bad == "" || good || !f.hasSpare() || dials < 2 {
+		return ""
+	}
+	return fmt.Sprintf("It kept dialing %s, which was %s, and tried no other member.", bad, fault.Word)
+}
+
+func noKeepalive(f *failure) string {
+	if f.is(rule.DeadWatch) {
+		return f.headline()
+	}
+	member, _, stale := f.badWatch()
+	for _, c := range f.Connections {
+		fault, bad := f.faultOn(c.Member)
+		dead := bad && (fault.Touches(c.Cluster, c.Member, record.Unreachable|record.Silent) || fault.Name == "HalfOpen")
+		held := c.Opened < fault.From && f.v.At <= f.Ended(c.Closed)
+		if c.Cluster != f.v.Cluster || !dead || !held || !(stale && c.Member == member) && !f.is(rule.DeadConnection) {
+			continue
+		}
+		silent := min(f.Ended(c.Closed), f.Ended(fault.To), fault.From+f.Bounds().Overtime()) - fault.From
+		i := slices.IndexFunc(c.Pings, func(at time.Duration) bool { return fault.From < at && at < fault.From+silent })
+		switch {
+		case i >= 0:
+			return fmt.Sprintf("It pinged the silent connection to %s after %s, and kept it for another %s.",
+				c.Member, seconds(c.Pings[i]-fault.From), seconds(fault.From+silent-c.Pings[i]))
+		case c.Since >= 0 || len(c.Waits) > 0: // otherwise its frames cannot be read
+			return fmt.Sprintf("It sent no ping on the silent connection to %s for %s.", c.Member, seconds(silent))
+		}
+		return fmt.Sprintf("It kept the silent connection to %s for %s.", c.Member, seconds(silent))
+	}
+	return byRule(rule.DeadConnection)(f)
+}
+
+func noRequireLeader(f *failure) string {
+	member, fault, ok := f.badWatch()
+	if _, start, _ := f.watch(); !ok || start.RequireLeader || fault.Name != "Isolate" && fault.Name != "Partition" {
+		return ""
+	}
+	return fmt.Sprintf("Its watch did not require a leader, and was on %s, which was cut off from the others.", member)
+}
+
+func staleWatch(f *failure) string {
+	member, fault, ok := f.badWatch()
+	if !ok || !f.hasSpare() || fault.Touches(f.v.Cluster, member, record.Unreachable) {
+		return ""
+	}
+	return fmt.Sprintf("Its watch was on %s, which was %s but returned no error, while other members had the updates.", member, fault.Word)
+}
+
+func watchNotReopened(f *failure) string {
+	w, _, ok := f.watch()
+	quiet := max(w.To, f.changed) + f.Bounds().Attach()
+	if !ok || w.To > f.v.At || quiet > f.v.At || f.sent(record.Watches, "", quiet, f.v.At) > 0 {
+		return ""
+	}
+	// A client that keeps dialing may be trying to, unless it has a working connection too.
+	if _, _, connected := f.badUse(); !connected && f.sent(record.Dials, "", quiet, f.v.At) > 0 {
+		return ""
+	}
+	return fmt.Sprintf("Its watch of %s ended at %s, and it asked for no new one although etcd was serving.", w.Range, record.Stamp(w.To))
+}
+
+func serializableRead(f *failure) string {
+	bad, fault, _ := f.badUse()
+	_, _, watches := f.watch()
+	reads := f.marked(told.SerializableRead, f.v.At-f.Bounds().Failover())
+	if !f.stale() && !f.of(oracle.NoWayBack{}) || watches || bad == "" || len(reads) == 0 ||
+		fault.Touches(f.v.Cluster, bad, record.Unreachable) {
+		return ""
+	}
+	return fmt.Sprintf("It made serializable reads, and used %s, which was %s.", bad, fault.Word)
+}
+
+func noRetry(f *failure) string {
+	bad, fault, _ := f.badUse()
+	_, _, watches := f.watch()
+	switch {
+	case f.is(rule.OwnKeyLate) && !f.granted(f.missingFrom()) && f.sent(record.Requests, "grant", f.missingFrom(), f.v.At) > 0:
+		return "It asked for a new lease, and did not get one."
+	case bad == "" || !f.hasSpare():
+	case f.of(oracle.Availability{}):
+		return fmt.Sprintf("Its probes kept failing while it sent requests to %s, which was %s.", bad, fault.Word)
+	case f.stale() && !watches && len(f.log.Follows) > 0:
+		return fmt.Sprintf("Its polls went to %s, which was %s.", bad, fault.Word)
+	}
+	return ""
+}

@@ -1,0 +1,76 @@
+package diagnosis
+
+import "github.com/stormwatch/stormwatch/harness/internal/rule"
+
+// table has the diagnoses. The first that fits wins, so an error that etcd returned comes before what the client did next.
+var table = []Diagnosis{
+	// Errors that a retry cannot cure:
+	{"expired-token", "it does not log in again when its token has expired", "log in again after “invalid auth token”", expiredToken},
+	{
+		"compacted-revision", "it does not recover when its revision has been compacted",
+		"read all keys again, and watch from that revision", compactedRevision,
+	},
+	{
+		"revision-went-back", "it does not notice that etcd was restored from a backup",
+		"read all keys again when etcd's revision is below yours", revisionWentBack,
+	},
+
+	// Updates:
+	{"missed-updates", "a new watch skips the updates since the last one", "resume at the revision after the last event", missedUpdates},
+	{"replayed-events", "a new watch delivers old events again", "resume at the revision after the last event", replayedEvents},
+	{"merged-snapshot", "it keeps old data after reading its keys again", "replace the cache with each full read", mergedSnapshot},
+	{
+		"ignored-update", "it does not show an update that etcd has delivered",
+		"apply every event, also deletions and those that arrive during a reload", ignoredUpdate,
+	},
+
+	// Bad members:
+	{"no-failover", "it keeps returning to a bad member", "move to the next endpoint after each failure", noFailover},
+	{"no-keepalive", "it is slow to leave a dead connection", "ping after 10 s of silence, with a timeout of 2 s", noKeepalive},
+	{"no-require-leader", "it stays on a member that has lost its leader", "make the watch require a leader", noRequireLeader},
+	{"stale-watch", "it stays on a member that sends no updates", "check the watch against another member", staleWatch},
+	{
+		"watch-not-reopened", "it does not reopen a watch that has ended",
+		"reopen it in a loop, on the next member, with a short backoff", watchNotReopened,
+	},
+	{"serializable-read", "it reads old data from a member that is behind", "use linearizable reads", serializableRead},
+	{
+		"no-retry", "its requests wait for a bad member, or fail there",
+		"give each request a short timeout, and retry it on another member", noRetry,
+	},
+
+	// Leases and locks:
+	{"ttl-unit", "its lease lives for years", "give the TTL in seconds", byRule(rule.AbsurdTTL)},
+	{"key-not-rewritten", "it does not put its key back", "watch the key, or put it again with each renewal", keyNotRewritten},
+	{"renewals-stopped", "it stops renewing its lease", "keep renewing after an error", renewalsStopped},
+	{"lease-not-replaced", "it does not replace a lost lease", "grant a new lease, and put the keys again", leaseNotReplaced},
+	{
+		rule.SuspendedLeader, "client-go's known limitation: a suspended leader works on until RenewDeadline",
+		"add a fence, or accept it by listing this name in --known", byRule(rule.SuspendedLeader),
+	},
+	{"early-release", "it releases its lease before it has stopped working", "stop all work first", earlyRelease},
+	{
+		"lock-held-too-long", "it keeps working after its lease has expired",
+		"stop one TTL after sending the last successful renewal", lockHeldTooLong,
+	},
+	{"lock-not-checked", "it works without having taken the lock", "work only after etcd has confirmed the lock", lockNotChecked},
+
+	// Kubernetes objects:
+	{
+		"deleted-in-use", "it deletes an object that is in use", "delete with a precondition on the resourceVersion",
+		byRule(rule.DeletedInUse),
+	},
+	{"duplicate-child", "it creates a child twice", "derive the child's name from the parent's", byRule(rule.Duplicate)},
+	{"unfinished-object", "an interrupted reconcile is never finished", "check each child in every reconcile", byRule(rule.Unfinished)},
+	{
+		"undone-write", "a former leader undoes the new leader's write", "send the resourceVersion that you read, or add a fence",
+		byRule(rule.Undone),
+	},
+
+	// Load and leftovers:
+	{"no-backoff", "it retries without a pause", "back off between attempts", noBackoff},
+	{"too-many-pings", "it pings more often than etcd allows", "ping only while a stream is open", byRule(rule.TooManyPings)},
+	{"watch-leak", "its watches pile up", "cancel each watch before you open the next", byRule(rule.ExtraWatches, rule.GrowingWatches)},
+	{"close-leak", "it leaves something behind when it is closed", "revoke its leases and close its clients", closeLeak},
+	{"exits-on-error", "it exits during a fault", "retry instead, or add --restart if a supervisor restarts it", exitsOnError},
+}

@@ -1,0 +1,158 @@
+package diagnosis
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/internal/rule"
+	"github.com/stormwatch/stormwatch/harness/internal/run"
+	"github.com/stormwatch/stormwatch/harness/internal/shown"
+	"github.com/stormwatch/stormwatch/harness/internal/told"
+	"github.com/stormwatch/stormwatch/harness/oracle"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// This file has the facts about what etcd delivered, and about the errors that it returned instead.
+
+// lacksData reports whether the failure may come from data that the client did not get.
+func (f *failure) lacksData() bool {
+	return f.stale() || f.is(rule.MissedUpdates, rule.RefusedRequest) || f.of(oracle.Availability{}) || f.v.Oracle == run.NoCrash.String()
+}
+
+// received reports whether the client got data between an instant and the failure, from a read or from anywhere.
+func (f *failure) received(since time.Duration, read bool) bool {
+	return slices.ContainsFunc(f.log.Updates, func(u told.Update) bool {
+		return since <= u.At && u.At <= f.v.At && (!read || u.Source == told.Read)
+	})
+}
+
+func expiredToken(f *failure) string {
+	refused := f.marked(told.TokenRefused, 0)
+	if !f.lacksData() && !f.is(rule.OwnKeyLate) || len(refused) == 0 || f.received(refused[len(refused)-1], false) ||
+		f.sent(record.Requests, "authenticate", refused[0], f.v.At) > 0 {
+		return ""
+	}
+	return fmt.Sprintf("etcd refused its token from %s on, and it did not log in again.", record.Stamp(refused[0]))
+}
+
+func compactedRevision(f *failure) string {
+	refused := f.marked(told.Compacted, 0)
+	i := slices.IndexFunc(refused, func(at time.Duration) bool { return !f.received(at, true) })
+	if !f.lacksData() || i < 0 {
+		return ""
+	}
+	return fmt.Sprintf("etcd refused its revision as compacted at %s, and it did not read its keys again.", record.Stamp(refused[i]))
+}
+
+func revisionWentBack(f *failure) string {
+	for _, restore := range f.Restores {
+		for _, w := range f.Watches {
+			waits := w.Cluster == restore.Cluster && w.Ahead && restore.At <= w.Opened && w.Opened <= f.v.At
+			if waits && restore.Cluster == f.v.Cluster && !f.received(restore.At, true) && (f.stale() || f.of(oracle.NothingLost{})) {
+				return fmt.Sprintf("etcd went back to revision %d at %s, and its watch waited for a later one.",
+					restore.Revision, record.Stamp(restore.At))
+			}
+		}
+	}
+	return ""
+}
+
+// newest returns the highest revision of a range that the client had from events before an instant, or from reads before another.
+func (f *failure) newest(keys told.Range, events, reads time.Duration) (revision int64) {
+	for _, u := range f.log.Updates {
+		if (u.At < events || u.Source != told.Event && u.At <= reads) && (keys.Has(u.Key) || u.Has(keys.Key)) {
+			revision = max(revision, u.Revision)
+		}
+	}
+	return revision
+}
+
+func missedUpdates(f *failure) string {
+	if !f.stale() && !f.of(oracle.NothingLost{}) {
+		return ""
+	}
+	lacked, _ := f.lacked()
+	for _, s := range slices.Backward(f.log.Starts) {
+		had := f.newest(s.Range, s.At, f.v.At)
+		skipped := func(c record.Commit) bool {
+			return c.Cluster == f.v.Cluster && s.Has(c.Key) && had < c.Revision && c.Revision < s.Revision && (!f.stale() || c == lacked)
+		}
+		if s.At <= f.v.At && had > 0 && slices.ContainsFunc(f.Commits, skipped) {
+			return fmt.Sprintf("It had revision %d of %s, and its new watch began at %d.", had, s.Range, s.Revision)
+		}
+	}
+	return byRule(rule.MissedUpdates)(f)
+}
+
+func replayedEvents(f *failure) string {
+	for _, s := range f.log.Starts {
+		had := f.newest(s.Range, s.At, s.At)
+		recent := s.At <= f.v.At && f.v.At < s.At+f.Bounds().Usual()
+		if recent && s.Revision < had && f.of(oracle.NoWayBack{}, oracle.NothingLost{}) && len(f.Restores) == 0 {
+			return fmt.Sprintf("It had revision %d of %s, and its new watch began at %d.", had, s.Range, s.Revision)
+		}
+	}
+	return ""
+}
+
+// lacked returns the update that a stale view lacked at the failure. If its subject has been deleted since, that is the deletion, with the
+// subject's key.
+func (f *failure) lacked() (c record.Commit, ok bool) {
+	t, ok := f.TenureAt(f.v.Cluster, f.v.At)
+	if !ok || !f.stale() {
+		return c, false
+	}
+	points := f.Staleness(t)
+	i := slices.IndexFunc(points, func(p record.Point) bool { return p.At >= f.v.At && p.Staleness > 0 })
+	if i < 0 {
+		return c, false
+	}
+	c = points[i].Oldest
+	key, last := c.Key, c
+	for _, other := range f.Commits {
+		if other.Cluster == c.Cluster && other.Subject == c.Subject && other.At <= f.v.At {
+			if last = other; other.Key != "" {
+				key = other.Key
+			}
+		}
+	}
+	if last.Value == "" {
+		c = last
+	}
+	c.Key = key
+	return c, c.Key != "" && c.Revision > 0
+}
+
+// delivered describes the update that a stale view lacked, if etcd had delivered it from a source in good time.
+func (f *failure) delivered(source told.Source) (what string, at time.Duration) {
+	c, ok := f.lacked()
+	i := slices.IndexFunc(f.log.Updates, func(u told.Update) bool {
+		return u.Has(c.Key) && u.At >= c.Begun && (u.Revision == c.Revision || u.Source == told.Read && u.Revision > c.Revision)
+	})
+	if !ok || f.Viewless || i < 0 || f.log.Updates[i].Source != source || f.log.Updates[i].At+f.Bounds().Calm() > f.v.At {
+		return "", 0
+	}
+	if c.Value == "" {
+		return "the deletion of " + shown.Value(c.Key), f.log.Updates[i].At
+	}
+	return fmt.Sprintf("revision %d of %s", c.Revision, shown.Value(c.Key)), f.log.Updates[i].At
+}
+
+func mergedSnapshot(f *failure) string {
+	what, at := f.delivered(told.Read)
+	c, _ := f.lacked()
+	// A put that a read has delivered may be missing for any reason. A key that stays although the read lacks it shows a merge.
+	if what == "" || c.Value != "" {
+		return ""
+	}
+	return fmt.Sprintf("It read its keys at %s, after %s, and still showed the key.", record.Stamp(at), what)
+}
+
+func ignoredUpdate(f *failure) string {
+	what, at := f.delivered(told.Event)
+	if what == "" {
+		return ""
+	}
+	return fmt.Sprintf("Its watch delivered %s at %s, and it still showed the old value.", what, record.Stamp(at))
+}
