@@ -69,7 +69,7 @@ func TestWrongUseIsExplained(t *testing.T) {
 		"flag":            {[]string{"run", "--fast"}, "unknown flag: --fast; see cli.test run --help"},
 		"command":         {[]string{"rum"}, `no command is called "rum"; the nearest: run`},
 		"list of things":  {[]string{"list", "things"}, `list takes no arguments, but got "things"; see cli.test list --help`},
-		"two lists":       {[]string{"list", "--managers", "--faults"}, "[managers faults workloads]"},
+		"two lists":       {[]string{"list", "--managers", "--faults"}, "[managers faults workloads problems]"},
 		"unwritable file": {[]string{"run", "--json", filepath.Join(dir, "no", "such", "folder")}, "--json: open"},
 		"benched things":  {[]string{"bench", "things"}, `bench takes no arguments, but got "things"; see cli.test bench --help`},
 		"things in a lab": {[]string{"lab", "things"}, `lab takes no arguments, but got "things"; see cli.test lab --help`},

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/diagnosis"
 	"github.com/stormwatch/stormwatch/harness/internal/runner"
 	"github.com/stormwatch/stormwatch/harness/internal/whole"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -34,15 +35,18 @@ type explainFlags struct {
 func newExplain(c Catalogue) *cobra.Command {
 	var a explainFlags
 	explain := &cobra.Command{
-		Use:   "explain scenario...",
-		Short: "Explain scenarios: what happens, where it happened, what is allowed and why, and how clients fare",
-		Long: "Explain the named scenarios in Markdown. Each runs in virtual time with every client in --managers, and the text\n" +
+		Use:   "explain problem|scenario...",
+		Short: "Explain how to fix a problem that a run has found, or what happens in a scenario and what is allowed",
+		Long: "Explain the named problems and scenarios in Markdown.\n\n" +
+			"For a problem (see list --problems), it prints the cause, the fix, and the settings of each client library.\n\n" +
+			"The flags are for scenarios. Each runs in virtual time with every client in --managers, and the text\n" +
 			"includes the results. A scenario that needs a program (--exec) is described without a run.\n" +
 			"--dir writes one page per scenario, and an index. Pages have no timestamps, so they are the same after every run.\n" +
 			"It replaces only pages that it wrote itself. --results adds how all clients fared.\n" +
 			"Exit status: 0, even if a client fails; 2 on a usage error; 3 if a run could not be completed.",
-		Example:           "  explain hung-leader-disk\n  explain hung-leader-disk --managers br,reference\n  explain --all --dir pages",
-		ValidArgsFunction: offer(c.offerScenarios()...),
+		Example: "  explain stale-watch\n  explain hung-leader-disk\n  explain hung-leader-disk --managers br,reference\n" +
+			"  explain --all --dir pages",
+		ValidArgsFunction: offer(append(c.offerScenarios(), offerProblems()...)...),
 		RunE:              func(cmd *cobra.Command, names []string) error { return a.run(cmd, c, names) },
 	}
 	f := explain.Flags()
@@ -58,24 +62,28 @@ func newExplain(c Catalogue) *cobra.Command {
 	return explain
 }
 
-// scenarios returns the scenarios to explain.
-func (a *explainFlags) scenarios(c Catalogue, names []string) (list []harness.Scenario, err error) {
+// subjects returns the problems and the scenarios to explain.
+func (a *explainFlags) subjects(c Catalogue, names []string) (problems []diagnosis.Diagnosis, list []harness.Scenario, err error) {
 	switch {
 	case a.all && len(names) > 0:
-		return nil, errors.New("--all cannot be combined with scenario names")
+		return nil, nil, errors.New("--all cannot be combined with scenario names or problems")
 	case a.all:
 		names = c.scenarioNames()
 	case len(names) == 0:
-		return nil, errors.New("name a scenario to explain, see list, or use --all")
+		return nil, nil, errors.New("name a problem (see list --problems) or a scenario (see list) to explain, or use --all")
 	case a.dir == "" && a.matrix != "":
-		return nil, errors.New("--results needs --dir")
+		return nil, nil, errors.New("--results needs --dir")
+	default:
+		if problems, names, err = a.split(c, names); err != nil || len(names) == 0 {
+			return problems, nil, err
+		}
 	}
 	tasks, err := chosen(c, names)
 	for _, t := range tasks {
 		s, _ := c.scenario(t.Scenario.Name) // chosen has found it
 		list = append(list, s)
 	}
-	return list, err
+	return problems, list, err
 }
 
 // with returns the managers to run a scenario with: none if it needs a program.
@@ -107,11 +115,15 @@ func (c Catalogue) examples(s harness.Scenario) []string {
 	return list
 }
 
-// run runs the scenarios with the managers, and prints an explanation of each or writes its page.
+// run explains the problems. It runs the scenarios with the managers, and prints an explanation of each or writes its page.
 func (a *explainFlags) run(cmd *cobra.Command, c Catalogue, names []string) error {
-	scenarios, err := a.scenarios(c, names)
+	problems, scenarios, err := a.subjects(c, names)
 	if err != nil {
 		return err
+	}
+	if len(scenarios) == 0 {
+		explainProblems(cmd.OutOrStdout(), problems)
+		return nil
 	}
 	var runs []run
 	for i, s := range scenarios {
@@ -154,6 +166,7 @@ func (a *explainFlags) run(cmd *cobra.Command, c Catalogue, names []string) erro
 		if a.dir != "" && made == len(runs) && missing == nil {
 			return a.write(c, scenarios, results, matrix)
 		}
+		explainProblems(out, problems)
 		for i, s := range scenarios {
 			if a.dir != "" || len(results[i]) < len(a.with(c, s)) {
 				break

@@ -66,7 +66,7 @@ func TestAnExplanationIsAskedForRightly(t *testing.T) {
 		args []string
 		says string
 	}{
-		{[]string{"explain"}, "name a scenario to explain, see list, or use --all"},
+		{[]string{"explain"}, "name a problem (see list --problems) or a scenario (see list)"},
 		{[]string{"explain", "calm", "--all"}, "cannot be combined with scenario names"},
 		{[]string{"explain", "clam"}, "calm"},
 		{[]string{"explain", "calm", "--results", "matrix.json"}, "--results needs --dir"},

@@ -10,15 +10,16 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/fault"
+	"github.com/stormwatch/stormwatch/harness/internal/diagnosis"
 )
 
 func newList(c Catalogue) *cobra.Command {
-	var managers, faults, workloads bool
+	var managers, faults, workloads, problems bool
 	var results string
 	list := &cobra.Command{
 		Use:     "list",
-		Short:   "List the scenarios, or the built-in clients, faults or workloads",
-		Example: "  list\n  list --managers\n  list --faults\n  list --json -",
+		Short:   "List the scenarios, or the built-in clients, faults, workloads or problems",
+		Example: "  list\n  list --managers\n  list --faults\n  list --problems\n  list --json -",
 		Args:    noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			entries := c.listScenarios()
@@ -29,6 +30,8 @@ func newList(c Catalogue) *cobra.Command {
 				entries = listFaults()
 			case workloads:
 				entries = c.listWorkloads()
+			case problems:
+				entries = listProblems()
 			}
 			var files outputs
 			defer files.end(&err)
@@ -54,9 +57,10 @@ func newList(c Catalogue) *cobra.Command {
 	f.BoolVar(&managers, "managers", false, "list the built-in clients, for --manager")
 	f.BoolVar(&faults, "faults", false, "list the faults that a schedule can contain")
 	f.BoolVar(&workloads, "workloads", false, "list the workloads that clients can run with")
+	f.BoolVar(&problems, "problems", false, "list the known bugs that a run can name, for explain and --known")
 	f.StringVar(&results, "json", "",
 		"write the list to this `file`, one JSON object per line; - means stdout, with no other output")
-	list.MarkFlagsMutuallyExclusive("managers", "faults", "workloads")
+	list.MarkFlagsMutuallyExclusive("managers", "faults", "workloads", "problems")
 	return list
 }
 
@@ -108,6 +112,18 @@ func listFaults() (list []listed) {
 	}
 	for _, d := range fault.All() {
 		list = append(list, listed{d.Usage + "\n\t" + d.About, description{d.Name, d.Usage, d.About}})
+	}
+	return list
+}
+
+func listProblems() (list []listed) {
+	type description struct {
+		Name    string `json:"name"`
+		Summary string `json:"summary"`
+		Fix     string `json:"fix"`
+	}
+	for _, d := range diagnosis.All() {
+		list = append(list, listed{d.Name + "\t" + d.Summary, description{d.Name, d.Summary, d.Fix}})
 	}
 	return list
 }
