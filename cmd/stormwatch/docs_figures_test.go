@@ -169,8 +169,8 @@ func documentedFigures(t *testing.T) map[string]figures {
 			"With up to @ keys":                 in("manager/guard/options.go", `few, seldom = @`),
 			"compared every @":                  in("manager/guard/options.go", `few, seldom = \d+, @`),
 		},
-		"docs/mending.md": {
-			"another member @": times(in("docs/mending.md", `cycle\(others\):\s+time.sleep\(@`), time.Second),
+		"docs/fixed-clients.md": {
+			"another member @": times(in("docs/fixed-clients.md", `cycle\(others\):\s+time.sleep\(@`), time.Second),
 		},
 		"docs/nightly.md": {
 			"with @ in parallel": of("internal/runner/engine", "embeddedAtOnce"),

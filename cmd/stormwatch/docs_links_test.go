@@ -18,7 +18,7 @@ var (
 func TestLinksOfTheDocumentsLeadSomewhere(t *testing.T) {
 	for _, name := range append([]string{
 		"docs/track-record.md", "CHANGELOG.md", "examples/wild/README.md", "examples/programs/README.md",
-		"docs/incidents.md", "examples/kubernetes/README.md",
+		"docs/incidents.md", "examples/kubernetes/README.md", fixesPage,
 	}, documents...) {
 		for _, m := range link.FindAllStringSubmatch(read(t, name), -1) {
 			path, heading, _ := strings.Cut(m[1], "#")

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -59,6 +60,41 @@ func TestMadeIndexOfTheScenariosIsThatOfTheCatalogue(t *testing.T) {
 	require.Empty(t, headings, "these scenarios are not in the catalogue")
 	made(t, "docs/scenarios.md", index.Bytes())
 	require.Equal(t, index.String(), read(t, "docs/scenarios.md"), "run make docs to regenerate it")
+}
+
+const fixesPage = "docs/fixes.md"
+
+const fixesIntroduction = `# Problems and fixes
+
+A run names each known bug that it finds in your client. ` + "`stormwatch explain NAME`" + ` prints that problem's section of this page.
+
+The settings are those of clientv3 3.7, etcdctl 3.4, jetcd as of June 2026, Python's etcd3 0.12 and etcd3gw 2.0, Node's etcd3 1.1, Rust's
+etcd-client 0.19, client-go 0.37 and controller-runtime 0.25. Two fixes also come as [complete programs](fixed-clients.md).
+
+| problem | what the client does | fix |
+| --- | --- | --- |
+`
+
+func TestMadeFixesMatchExplain(t *testing.T) {
+	output := func(args ...string) string {
+		var out, errs strings.Builder
+		require.Zero(t, cli.Execute(t.Context(), catalogue(), args, &out, &errs), errs.String())
+		return out.String()
+	}
+	// As links, the paths are checked with those of the other pages.
+	path := regexp.MustCompile("`([^`]+)`\\s+in\\s+Stormwatch's\\s+repository")
+	page, sections := bytes.NewBufferString(fixesIntroduction), ""
+	for line := range strings.Lines(output("list", "--problems", "--json", "-")) {
+		var p struct{ Name, Summary, Fix string }
+		require.NoError(t, json.Unmarshal([]byte(line), &p))
+		require.NotContains(t, output("list", "--json", "-"), `"`+p.Name+`"`, "a scenario has the name of a problem")
+		fmt.Fprintf(page, "| [`%s`](#%[1]s) | %s | %s |\n", p.Name, p.Summary, p.Fix)
+		_, text, _ := strings.Cut(output("explain", p.Name), "\n\n")
+		sections += fmt.Sprintf("\n## %s\n\n%s\n", p.Name, strings.TrimSpace(text))
+	}
+	page.WriteString(path.ReplaceAllString(sections, "[`$1`](../$1)"))
+	made(t, fixesPage, page.Bytes())
+	require.Equal(t, page.String(), read(t, fixesPage), "run make docs to regenerate it")
 }
 
 const failpointsPage = "docs/failpoints.md"
