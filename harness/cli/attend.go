@@ -142,7 +142,8 @@ func (a *attendFlags) run(cmd *cobra.Command) (err error) {
 		err = errors.Join(err, objects.write(r))
 	}
 	printTried(out, parts.results)
-	printer{verbose: true, external: true}.print(out, parts.results)
+	external := printer{verbose: true, external: true}
+	external.print(out, parts.results)
 	summarize(cmd, func(markdown io.Writer) {
 		var tried strings.Builder
 		printTried(&tried, parts.results)
@@ -150,8 +151,8 @@ func (a *attendFlags) run(cmd *cobra.Command) (err error) {
 			fmt.Fprintln(markdown, table.Inline(strings.TrimSuffix(line, "\n")))
 		}
 	})
-	summarizeResults(cmd, parts.results, false)
-	return errors.Join(err, cause, outcome(written(parts.results)))
+	summarize(cmd, func(markdown io.Writer) { external.markdown(markdown, parts.results) })
+	return errors.Join(err, cause, outcome(written(parts.results), nil))
 }
 
 // written returns the parts that had writes, or all parts if none did. A quiet hour must not affect the outcome of the others.

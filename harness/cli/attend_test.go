@@ -158,7 +158,7 @@ func TestAQuietHourSaysNothingAboutTheOthers(t *testing.T) {
 		{[]*harness.Result{quiet, quiet}, errNotJudged},
 		{[]*harness.Result{broken, passed}, errNotJudged},
 	} {
-		require.ErrorIs(t, outcome(written(test.hours)), test.want)
+		require.ErrorIs(t, outcome(written(test.hours), nil), test.want)
 	}
 }
 

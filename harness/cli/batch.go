@@ -140,12 +140,16 @@ func (b *batch) on(e runner.Engine, each func(run, *harness.Result) (more bool))
 	})
 }
 
-// outcome returns the errors of the runs that did not pass; nil if all passed. The first run of each cause comes before the others.
-func outcome(results []*harness.Result) error {
-	var first, others []error
-	for _, group := range byCause(slices.DeleteFunc(slices.Clone(results), func(r *harness.Result) bool {
-		return r.Known || r.Outcome != record.Failed && r.Outcome != record.NotJudged
-	})) {
+// outcome returns the errors of the runs that did not pass; nil if all passed or failed as known. Each problem has one error. The runs that
+// were not judged follow, the first of each cause before the others.
+func outcome(results []*harness.Result, known failures) error {
+	first := mapped(problemsOf(results, known), func(p *problem) error { return problemFinding(p) })
+	var others []error
+	if slices.ContainsFunc(results, func(r *harness.Result) bool { return r.Outcome == record.Failed && !r.Known }) {
+		others = append(others, errFailed) // the exit status depends on the outcomes alone
+	}
+	unjudged := slices.DeleteFunc(slices.Clone(results), func(r *harness.Result) bool { return r.Outcome != record.NotJudged })
+	for _, group := range byCause(unjudged) {
 		errs := mapped(group, func(r *harness.Result) error { return findingOf(r) })
 		first, others = append(first, errs[0]), append(others, errs[1:]...)
 	}

@@ -28,7 +28,7 @@ func TestAManagerThatEndsItsProcessFails(t *testing.T) {
 		t.Run(how, func(t *testing.T) {
 			t.Setenv(howToDie, how)
 			runs := filepath.Join(t.TempDir(), "runs.jsonl")
-			c := call(t.Context(), "run", "calm", "--manager", "dying", "--record", runs, "--json", runs+".json")
+			c := call(t.Context(), "run", "calm", "--manager", "dying", "--record", runs, "--json", runs+".json", "--verbose")
 			require.Equal(t, exitFailed, c.code, c.stdout+c.stderr)
 			require.Regexp(t, `(?m)^calm +virtual +dying +counters .* FAILED: no crash$`, c.stdout)
 			require.Regexp(t, `(?m)^  no crash: `+evidence+`$`, c.stdout)

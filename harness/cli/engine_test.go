@@ -46,10 +46,10 @@ func TestVersionsOfEtcdAreComparedSideBySide(t *testing.T) {
 			Verdicts: []record.Verdict{{Oracle: "freshness", Outcome: outcome}},
 		}
 	}
-	printTable(&out, []*harness.Result{
+	printer{}.print(&out, []*harness.Result{
 		of("calm", "process 3.5.9", record.Passed), of("hung", "process 3.5.9", record.Failed),
 		of("calm", "process 3.5.21", record.Passed), of("hung", "process 3.5.21", record.Passed),
-	}, false, false)
+	})
 	table, _, _ := strings.Cut(out.String(), "\n\n")
 	require.Equal(t, strings.Join([]string{
 		"SCENARIO  process 3.5.9      process 3.5.21",

@@ -11,14 +11,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/rank"
 	"github.com/stormwatch/stormwatch/harness/internal/shown"
-	"github.com/stormwatch/stormwatch/harness/record"
 )
 
 // In a workflow of GitHub Actions a command also shows its results where people look first, without a flag:
 //
 //	the error of the command ──► ::error, ::warning   ──► annotations of the workflow run
-//	its table                ──► GITHUB_STEP_SUMMARY  ──► the summary of the job
+//	its problems and table   ──► GITHUB_STEP_SUMMARY  ──► the summary of the job
 
 // onGitHub reports whether GitHub Actions runs the command.
 func onGitHub() bool { return os.Getenv("GITHUB_ACTIONS") == "true" }
@@ -32,27 +32,36 @@ type finding struct {
 
 func (f finding) Unwrap() error { return f.error }
 
-// findingOf returns the finding of a run that did not pass.
+// findingOf returns the finding of a run that was skipped or not judged.
 func findingOf(r *harness.Result) finding {
-	title := fmt.Sprintf("%s on %s with %s", r.Scenario, r.Engine, shown.Manager(r.Manager))
-	lines := []string{fmt.Sprintf("%s: %s", r.Outcome, r.Cause)}
-	if r.Outcome == record.Failed { // an annotation says that anyway
-		lines = nil
-		for _, v := range r.Failed() {
-			lines = append(lines, v.Oracle+": "+strings.ReplaceAll(v.Evidence, "\n", "\n    "))
-		}
+	text := withAgain(outcomeText(r.Outcome)+": "+r.Cause, r)
+	if r.Usage {
+		return finding{errUsage, runTitle(r), text}
 	}
-	if r.Again != "" {
-		lines = append(lines, "again: "+r.Again)
+	return finding{errNotJudged, runTitle(r), text}
+}
+
+// problemFinding returns the finding of a problem. Its title is the diagnosis or, if there is none, the worst run.
+func problemFinding(p *problem) finding {
+	d := rank.Describe(p.Verdict)
+	title := d.Title
+	if p.Verdict.Diagnosis == "" {
+		title, d.Symptom = runTitle(p.Worst), p.Verdict.Oracle+": "+d.Symptom
 	}
-	text := strings.Join(lines, "\n  ")
-	switch {
-	case r.Outcome == record.Failed:
-		return finding{errFailed, title, text}
-	case r.Usage:
-		return finding{errUsage, title, text}
+	d.Title = ""
+	return finding{errFailed, title, withAgain(d.Text("  ", seenIn(p)), p.Worst)}
+}
+
+func runTitle(r *harness.Result) string {
+	return fmt.Sprintf("%s on %s with %s", r.Scenario, r.Engine, shown.Manager(r.Manager))
+}
+
+// withAgain appends the command that repeats a run, if there is one.
+func withAgain(text string, r *harness.Result) string {
+	if r.Again == "" {
+		return text
 	}
-	return finding{errNotJudged, title, text}
+	return text + "\n  again: " + r.Again
 }
 
 // findings returns the findings inside an error, in order.
@@ -119,12 +128,4 @@ func summarize(cmd *cobra.Command, print func(markdown io.Writer)) {
 		message := inMessage(shown.Text(err.Error()))
 		fmt.Fprintf(unescaped(cmd.ErrOrStderr()), "::warning title=no job summary::GITHUB_STEP_SUMMARY: %s\n", message)
 	}
-}
-
-// summarizeResults appends the table of runs to the summary of the job.
-func summarizeResults(cmd *cobra.Command, results []*harness.Result, search bool) {
-	summarize(cmd, func(markdown io.Writer) {
-		fmt.Fprintf(markdown, "## Stormwatch: %s\n\n", counted(results))
-		tableOf(results, search).Markdown(markdown)
-	})
 }

@@ -35,11 +35,11 @@ func TestOnGitHubACommandAnnotatesWhatFailedAndSummarizesTheJob(t *testing.T) {
 	for words, want := range map[string]struct{ annotations, summary []string }{
 		"run calm hung-leader --manager watching --json -": {
 			[]string{
-				`^::error title=hung-leader on virtual with the watching manager::freshness: the view of alpha was .*` +
+				`^::error title=stale-watch%3A .*::.*%0A  Seen in: hung-leader%0A  Fix: .*` +
 					`%0A  again: \S+ .*run hung-leader `,
 			},
 			[]string{
-				"## Stormwatch: 1 passed, 1 failed, 0 not judged\n",
+				"## Stormwatch: 1 passed, 1 failed, 0 not judged\n\n### 1. stale-watch: ",
 				"| scenario | engine | manager | workload | recovery | bound | verdict |\n",
 				"| hung-leader | virtual | watching |", "| calm | virtual | watching | counters | - | - | passed |\n",
 			},
@@ -97,13 +97,13 @@ func TestOnGitHubACommandAnnotatesWhatFailedAndSummarizesTheJob(t *testing.T) {
 	}
 }
 
-// GitHub shows ten for each step, so the first of each cause comes before all others.
-func TestAnnotationsBeginWithOneOfEachCause(t *testing.T) {
+// GitHub shows ten for each step, so the worst problems come first.
+func TestAnnotationsBeginWithTheWorstProblem(t *testing.T) {
 	t.Setenv("GITHUB_ACTIONS", "true")
 	var results []*harness.Result
 	for i := range 12 {
 		results = append(results, &harness.Result{Scenario: fmt.Sprint("s", i), Outcome: record.Failed, Verdicts: []record.Verdict{
-			{Oracle: "gentleness", Outcome: record.Failed, Evidence: "too many requests"},
+			{Oracle: "gentleness", Outcome: record.Failed, Rule: fmt.Sprint(i), Evidence: "too many requests"},
 		}})
 	}
 	results[3].Known = true
@@ -111,17 +111,17 @@ func TestAnnotationsBeginWithOneOfEachCause(t *testing.T) {
 		{Oracle: "one owner", Outcome: record.Failed, Evidence: "100%, by two\r\nat once"},
 	}}, &harness.Result{Scenario: "unjudged", Outcome: record.NotJudged, Cause: "a full disk"})
 	var out strings.Builder
-	annotate(&out, outcome(results), "")
+	annotate(&out, outcome(results, nil), "")
 	lines := strings.Split(strings.TrimSpace(out.String()), "\n")
 	require.Len(t, lines, mostAnnotations+1)
-	require.Equal(t, "::error title=worst on  with the  manager::one owner: 100%25, by two\\r%0A    at once", lines[0])
-	require.Equal(t, "::error title=s0 on  with the  manager::gentleness: too many requests", lines[1])
-	require.Equal(t, "::warning title=unjudged on  with the  manager::not judged: a full disk", lines[2])
+	require.Equal(t, "::error title=worst on  with the  manager::one owner: 100%25, by two\\r%0A  at once%0A  Seen in: worst", lines[0])
+	require.Equal(t, "::error title=s0 on  with the  manager::gentleness: too many requests%0A  Seen in: s0", lines[1])
+	require.Equal(t, "::warning title=unjudged on  with the  manager::not judged: a full disk", lines[mostAnnotations])
 	require.NotContains(t, out.String(), "=s3 ")
 	require.Equal(t, "a%25%3A%2C%0A", inProperty("a%:,\n"))
 	t.Setenv("GITHUB_ACTIONS", "")
 	out.Reset()
-	annotate(&out, outcome(results), "")
+	annotate(&out, outcome(results, nil), "")
 	require.Empty(t, out.String())
 }
 

@@ -81,7 +81,7 @@ func (j *job) run(cmd *cobra.Command) (err error) {
 		return !found && !(r.Usage && j.client.Program != nil) // it would not start the next time either
 	}, func(out io.Writer) error {
 		j.print(out, results)
-		summarizeResults(cmd, results, j.search())
+		summarize(cmd, func(markdown io.Writer) { j.printer().markdown(markdown, results) })
 		if found {
 			last := results[len(results)-1]
 			fmt.Fprintf(out, "seed %d is the first of %s that did not pass, with %s on %s\n", last.Seed, &j.seeds, last.Scenario,
@@ -95,8 +95,12 @@ func (j *job) run(cmd *cobra.Command) (err error) {
 			asked.error = errUsage // the user has chosen only scenarios that cannot apply to the program
 			return asked
 		}
-		return outcome(results)
+		return outcome(results, j.known)
 	})
+}
+
+func (j *job) printer() printer {
+	return printer{known: j.known, search: j.search(), verbose: j.verbose, controller: j.client.IsController()}
 }
 
 // print prints the transcripts, the table, and whether the check in j.fails failed again.
@@ -109,7 +113,7 @@ func (j *job) print(out io.Writer, results []*harness.Result) {
 				r.Record.Transcript(record.TranscriptOptions{Updates: full, Exact: full}))
 		}
 	}
-	printer{known: j.known, search: j.search(), verbose: j.verbose, controller: j.client.IsController()}.print(out, results)
+	j.printer().print(out, results)
 	if client := versionsOf("").Client; client != "" && j.client.Program == nil {
 		fmt.Fprintf(out, "judged with etcd's client %s\n", client) // a service may run another one
 	}

@@ -107,7 +107,8 @@ func TestOutcomesAreWrittenForCISystems(t *testing.T) {
 		require.NoError(t, err)
 		require.Contains(t, string(text), `<testsuite name="watching on virtual" tests="2" failures="1" errors="0"`)
 		require.Contains(t, string(text), `name="hung-leader, seed 1"`)
-		require.Contains(t, string(text), `<failure message="freshness: the view of alpha was `)
+		require.Contains(t, string(text), `<failure message="stale-watch: `)
+		require.Contains(t, string(text), "freshness: the view of alpha was ")
 		require.Contains(t, string(text), "again: go run ")
 	}
 }

@@ -53,8 +53,9 @@ func readFailures(name string, scenarios []string) (failures, error) {
 			scenario, failed = "", line
 		case ok && slices.Contains(judges, scenario):
 			return nil, fmt.Errorf("--known: %q is a line for merge --known; %s", line, wanted)
-		case !ok:
-			return nil, fmt.Errorf("--known: %q names no failure; %s", line, wanted)
+		case !ok || scenario == "":
+			return nil, fmt.Errorf("--known: %q names no failure; %s, or a problem alone; %s", line, wanted,
+				names.Offer(line, diagnosis.Names()))
 		case scenarios != nil && !slices.Contains(scenarios, scenario):
 			return nil, fmt.Errorf("--known: %w", names.Unknown("scenario", scenario, scenarios))
 		}
@@ -76,7 +77,7 @@ func (f failures) has(r *harness.Result) bool {
 
 // lists reports whether a failure in a scenario is known.
 func (f failures) lists(scenario string, v record.Verdict) bool {
-	names := []string{v.Oracle, v.Diagnosis}
+	names := []string{v.Oracle, v.Finding, v.Diagnosis}
 	if v.Rule == rule.Duplicate || v.Rule == rule.DeletedInUse { // released lists have them under this name
 		names = append(names, oracle.Freshness{}.Name())
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/internal/command"
 	"github.com/stormwatch/stormwatch/harness/internal/config"
+	"github.com/stormwatch/stormwatch/harness/internal/rank"
 	"github.com/stormwatch/stormwatch/harness/internal/runner"
 	"github.com/stormwatch/stormwatch/harness/internal/whole"
 	"github.com/stormwatch/stormwatch/harness/lab"
@@ -238,7 +239,7 @@ func (a *labFlags) run(cmd *cobra.Command, c Catalogue) (err error) {
 		return saved
 	}
 	printVerdicts(out, r)
-	return errors.Join(outcome([]*harness.Result{r}), saved)
+	return errors.Join(outcome([]*harness.Result{r}, nil), saved)
 }
 
 // print says where the session can be reached.
@@ -293,15 +294,21 @@ func (a *labFlags) save(cmd *cobra.Command, to *outFile, session lab.Outcome) er
 	return nil
 }
 
-// printVerdicts prints a session's verdicts, failures last, and its outcome.
+// printVerdicts prints a session's verdicts, failures last, then their diagnoses and its outcome.
 func printVerdicts(out io.Writer, r *harness.Result) {
 	for _, v := range r.Verdicts {
 		if v.Outcome != record.Failed {
+			v.Outcome = record.Outcome(outcomeText(v.Outcome))
 			fmt.Fprintln(out, v)
 		}
 	}
 	for _, v := range r.Failed() {
 		fmt.Fprintf(out, "FAILED %s: %s\n", v.Oracle, strings.ReplaceAll(v.Evidence, "\n", "\n  "))
+	}
+	for _, p := range problemsOf([]*harness.Result{r}, nil) {
+		if p.Verdict.Diagnosis != "" {
+			fmt.Fprintln(out, rank.Describe(p.Verdict).Text("  "))
+		}
 	}
 	fmt.Fprintf(out, "the manager %s: %s\n", r.Manager, outcomeText(r.Outcome))
 	if r.Outcome == record.NotJudged {

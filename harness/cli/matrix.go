@@ -190,7 +190,7 @@ func (c *cellOf) MarshalJSON() ([]byte, error) {
 // outcome returns the errors that determine the exit code, or nil.
 func (m *matrix) outcome() error {
 	wrong := mapped(m.complaints(), func(text string) error { return finding{errFailed, "matrix", text} })
-	return errors.Join(append(wrong, outcome(m.unjudged))...)
+	return errors.Join(append(wrong, outcome(m.unjudged, nil))...)
 }
 
 // complaints say what is wrong with the managers and, with --strict, with the scenarios.

@@ -102,7 +102,7 @@ func (m *matrix) letters() letters {
 
 // String returns the legend.
 func (l letters) String() string {
-	text := fmt.Sprintf("%s passed  %s not asked  %s not judged", cellPassed, cellNotAsked, cellNotJudged)
+	text := fmt.Sprintf("%s passed  %s skipped  %s not judged", cellPassed, cellNotAsked, cellNotJudged)
 	for _, oracle := range l.order {
 		text += fmt.Sprintf("  %s %s", l.letter[oracle], oracle)
 	}

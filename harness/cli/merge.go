@@ -19,8 +19,8 @@ func newMerge() *cobra.Command {
 		Use:   "merge DIR...",
 		Short: "Combine the results of a soak, or of its shards, into one summary",
 		Long: "Summarize the results in the directories, which must belong to the same soak: how many schedules ran and how fast;\n" +
-			"the failures, grouped by check and kind of cause, each with its first seed and a command to reproduce it; how long\n" +
-			"recoveries took; and how close the runs came to each bound.\n" +
+			"the failures, grouped by check and kind of cause, each with its diagnoses, its first seed and a command to reproduce\n" +
+			"it; how long recoveries took; and how close the runs came to each bound.\n" +
 			"A --known file has one line per known failure group: its key, as the summary prints it. Comments start with #.\n" +
 			"Exit status: 0 if no run failed or, with --known, no failure group is new; 1 otherwise; 2 on a usage error; 3 if\n" +
 			"more runs were not judged than --unjudged allows, or the results cannot be read.",

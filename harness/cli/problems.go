@@ -1,60 +1,29 @@
 package cli
 
 import (
-	"cmp"
 	"fmt"
 	"io"
 	"slices"
 	"strings"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/diagnosis"
 	"github.com/stormwatch/stormwatch/harness/internal/rank"
 	"github.com/stormwatch/stormwatch/harness/internal/shown"
+	"github.com/stormwatch/stormwatch/harness/internal/table"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// problem is one bug of the client: the failed verdicts with one diagnosis or, if none fits, with one cause.
-type problem struct {
-	verdict record.Verdict // the worst
-	again   string         // the command that repeats it
-	runs    []*harness.Result
-}
+// problem is one bug of the client.
+type problem = rank.Problem[*harness.Result]
 
 // problemsOf returns the problems of the failed runs that are not known, the worst first.
-func problemsOf(results []*harness.Result, known failures) (all []*problem) {
-	type cause struct{ diagnosis, check, rule, trigger, error string }
-	byCause := map[cause]*problem{}
-	for _, r := range results {
-		for _, v := range r.Failed() {
-			if r.Outcome != record.Failed || known.lists(r.Scenario, v) {
-				continue
-			}
-			c := cause{diagnosis: v.Diagnosis}
-			if v.Diagnosis == "" {
-				c = cause{check: v.Oracle, rule: v.Rule, trigger: v.Trigger}
-			}
-			if v.Diagnosis+v.Rule == "" {
-				c.error = rank.Happened(v.Evidence)
-			}
-			p := byCause[c]
-			if p == nil {
-				p = &problem{verdict: v, again: r.Again}
-				byCause[c], all = p, append(all, p)
-			}
-			if worse(v, p.verdict) < 0 {
-				p.verdict, p.again = v, r.Again
-			}
-			p.runs = append(p.runs, r)
+func problemsOf(results []*harness.Result, known failures) []*problem {
+	return rank.Problems(results, func(r *harness.Result) []record.Verdict {
+		if r.Outcome != record.Failed || r.Known {
+			return nil
 		}
-	}
-	slices.SortStableFunc(all, func(a, b *problem) int { return worse(a.verdict, b.verdict) })
-	return all
-}
-
-// worse orders failures by their check, and then by how far they exceeded its limit.
-func worse(a, b record.Verdict) int {
-	return cmp.Or(rank.Gravity(a)-rank.Gravity(b), cmp.Compare(b.Excess, a.Excess))
+		return slices.DeleteFunc(r.Failed(), func(v record.Verdict) bool { return known.lists(r.Scenario, v) })
+	})
 }
 
 // printProblems names each problem once, with its fix. A problem without a diagnosis gets the evidence instead.
@@ -62,37 +31,47 @@ func printProblems(out io.Writer, problems []*problem, verbose bool) {
 	if len(problems) == 0 {
 		return
 	}
-	fmt.Fprintf(out, "\n%s has %s:\n", problems[0].runs[0].Manager, shown.Plural(len(problems), "problem", "problems"))
+	fmt.Fprintf(out, "\n%s has %s:\n", problems[0].Worst.Manager, shown.Plural(len(problems), "problem", "problems"))
 	for i, p := range problems {
-		v, seen := p.verdict, "Seen in: "+p.scenarios()
-		text := fmt.Sprintf("%s failed, and no known bug fits\n%s\n%s", v.Oracle, v.Evidence, seen)
-		if d, ok := diagnosis.Find(v.Diagnosis); ok {
-			text = fmt.Sprintf("%s\n%s\n%s\nFix: %s", d, v.Symptom, seen, d.Advice())
-		} else if verbose { // the evidence follows
-			text = fmt.Sprintf("%s failed, and no known bug fits\n%s", v.Oracle, seen)
+		d := rank.Describe(p.Verdict)
+		if verbose && p.Verdict.Diagnosis == "" { // the evidence follows
+			d.Symptom = ""
 		}
-		fmt.Fprintf(out, "\n%d. %s\n", i+1, strings.ReplaceAll(text, "\n", "\n   "))
+		fmt.Fprintf(out, "\n%d. %s\n", i+1, d.Text("   ", seenIn(p)))
 	}
 	if !verbose {
-		fmt.Fprintf(out, "\nDetails: add --verbose, or --report page.html. Again: %s\n", problems[0].again)
+		fmt.Fprintf(out, "\nDetails: add --verbose, or --report page.html. Again: %s\n", problems[0].Worst.Again)
 	}
 }
 
-// scenarios lists the problem's runs, each name once.
-func (p *problem) scenarios() string {
-	var names []string
-	for _, r := range p.runs {
-		name := r.Scenario
-		if r.Engine != p.runs[0].Engine {
-			name += " on " + r.Engine
+// printProblemsMarkdown is like printProblems, for the summary of a job. Evidence and commands are blocks of code.
+func printProblemsMarkdown(out io.Writer, problems []*problem) {
+	for i, p := range problems {
+		d := rank.Describe(p.Verdict)
+		fmt.Fprintf(out, "### %d. %s\n\n", i+1, table.Inline(d.Title))
+		if p.Verdict.Diagnosis == "" {
+			fmt.Fprintf(out, "%s\n\n", codeBlock(d.Symptom))
+		} else {
+			fmt.Fprintf(out, "Symptom: %s\n\n", table.Inline(d.Symptom))
 		}
-		if !slices.Contains(names, name) {
-			names = append(names, name)
+		fmt.Fprintf(out, "%s\n\n", table.Inline(seenIn(p)))
+		if d.Fix != "" {
+			fmt.Fprintf(out, "Fix: %s\n\n", table.Inline(d.Fix))
 		}
+		fmt.Fprintf(out, "%s\n\n", codeBlock(p.Worst.Again))
 	}
-	const most = 6
-	if len(names) > most+1 {
-		names = append(names[:most], fmt.Sprintf("and %d more", len(names)-most))
-	}
-	return strings.Join(names, ", ")
+}
+
+func codeBlock(text string) string { return "    " + strings.ReplaceAll(text, "\n", "\n    ") }
+
+func seenIn(p *problem) string { return "Seen in: " + scenariosOf(p.Runs) }
+
+// scenariosOf lists the scenarios of some runs, with the engine if it is not that of the first.
+func scenariosOf(runs []*harness.Result) string {
+	return rank.Names(runs, func(r *harness.Result) string {
+		if r.Engine != runs[0].Engine {
+			return r.Scenario + " on " + r.Engine
+		}
+		return r.Scenario
+	})
 }

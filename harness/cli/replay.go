@@ -60,5 +60,5 @@ func comparison(r *harness.Result, oracle string) string {
 		}
 		return "fails a different check: " + strings.Join(failed, ", ")
 	}
-	return string(r.Outcome)
+	return outcomeText(r.Outcome)
 }

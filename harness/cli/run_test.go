@@ -81,7 +81,8 @@ func TestARunThatTakesTooLongIsNotJudged(t *testing.T) {
 func TestRunPrintsATableAndWritesResults(t *testing.T) {
 	slow.Test(t)
 	file := filepath.Join(t.TempDir(), "results.json")
-	c := call(t.Context(), "run", "hung-leader", "calm", "hung-leader", "--engine", "both", "--seed", "7", "--within", "1m", "--json", file)
+	c := call(t.Context(), "run", "hung-leader", "calm", "hung-leader", "--engine", "both", "--seed", "7", "--within", "1m", "--json", file,
+		"--verbose")
 	require.Equal(t, exitPassed, c.code, c.stdout)
 	require.Regexp(t, `(?m)^SCENARIO +ENGINE +MANAGER +WORKLOAD +RECOVERY +BOUND +VERDICT$`, c.stdout)
 	require.Regexp(t, `(?m)^hung-leader +virtual +polling +counters +\d+\.\d{3}s +60\.000s +passed$`, c.stdout)
@@ -121,9 +122,10 @@ func TestResultsOnTheStandardOutputLeaveTheTableToTheStandardError(t *testing.T)
 func TestAFailedVerdictIsToldWithEvidenceAndACommand(t *testing.T) {
 	slow.Test(t)
 	t.Setenv("GO_FAILPOINTS", "") // an empty variable means no failpoints, and the command does not repeat it
-	c := call(t.Context(), "run", "hung-leader", "--manager", "watching")
+	c := call(t.Context(), "run", "hung-leader", "--manager", "watching", "--verbose")
 	require.Equal(t, exitFailed, c.code)
-	require.Regexp(t, `(?m)^hung-leader +virtual +watching +counters +>11\.950s +11\.950s +FAILED: freshness by 10\.\ds`, c.stdout)
+	require.Regexp(t, `(?m)^1\. stale-watch: `, c.stdout)
+	require.Regexp(t, `(?m)^hung-leader +virtual +watching +counters +>14\.450s +11\.950s +FAILED: freshness by 10\.\ds`, c.stdout)
 	require.Regexp(t, `(?m)^  freshness: the view of alpha was .* old, 10\.\ds more than allowed: its watch was on m\d, hung since .*, `+
 		`which still believed it was the leader$`, c.stdout)
 	require.Regexp(t, `(?m)^  again: .*run hung-leader --engine virtual --manager watching --workload counters --seed 1$`, c.stdout)
@@ -152,9 +154,9 @@ func TestASearchStopsAtTheFirstSeedThatFails(t *testing.T) {
 	require.Equal(t, exitFailed, c.code, c.stdout)
 	require.Contains(t, c.stdout, fmt.Sprintf("seed %d is the first of 20-60 that did not pass, with by-luck on virtual\n", first))
 	require.Contains(t, c.stdout, fmt.Sprintf("%d passed, 1 failed, 0 not judged\n", first-20))
-	require.Regexp(t, fmt.Sprintf(`(?m)^by-luck +virtual +watching +counters +%d +>11\.950s +\S+ +FAILED: `, first-19), c.stdout)
-	require.Regexp(t, fmt.Sprintf(`(?m)again: .* --seed %d$`, first), c.stdout)
-	require.Equal(t, 1, strings.Count(c.stdout, "again:"))
+	require.Regexp(t, fmt.Sprintf(`(?m)^by-luck +virtual +watching +counters +%d +>14\.450s +\S+ +FAILED: `, first-19), c.stdout)
+	require.Regexp(t, fmt.Sprintf(`(?m)Again: .* --seed %d$`, first), c.stdout)
+	require.Equal(t, 1, strings.Count(c.stdout, "Again:"))
 }
 
 func TestASearchThatFindsNothingSaysHowManySeedsPassed(t *testing.T) {
@@ -212,13 +214,14 @@ func TestKnownFailuresAreSetAside(t *testing.T) {
 	require.Equal(t, exitPassed, c.code)
 	require.Contains(t, c.stdout, "known: freshness\n")
 	require.Contains(t, c.stdout, "0 passed, 0 failed, 0 not judged, 1 failed as known\n")
-	require.NotContains(t, c.stdout, "again: ")
+	require.NotContains(t, strings.ToLower(c.stdout), "again: ")
+	require.Equal(t, exitPassed, run("hung-leader: stale-watch").code)
 	c = run("\x1b[31mhung-leader:\u00a0" + found[1] + "\x1b[0m")
 	require.Equal(t, exitPassed, c.code, "copied from a terminal or a page: %s", c.stderr)
 	for line, want := range map[string]string{
 		"freshness":             `--known: "freshness" names no failure`,
 		"hung-leadr: freshness": `--known: no scenario is called "hung-leadr"; the nearest: hung-leader`,
-		"calm: leaks, freshnes": `--known: calm: no check is called "freshnes"; the nearest: freshness`,
+		"calm: leaks, freshnes": `--known: calm: no problem or check is called "freshnes"; the nearest: freshness`,
 		"freshness: HangDisk on the watched leader": `--known: "freshness: HangDisk on the watched leader" is a line for ` +
 			`merge --known; want a scenario`,
 	} {
@@ -256,7 +259,7 @@ func TestSkippedChecksAreNotListedForAController(t *testing.T) {
 	skipped := []*harness.Result{{Verdicts: []record.Verdict{{Oracle: "isolation", Outcome: record.NotAsked}}}}
 	for _, controller := range []bool{false, true} {
 		var out bytes.Buffer
-		printTable(&out, skipped, false, controller)
+		printer{verbose: true, controller: controller}.print(&out, skipped)
 		require.Equal(t, !controller, strings.Contains(out.String(), "isolation not checked"))
 	}
 }
@@ -277,18 +280,26 @@ func TestTheTableTellsEachCauseOnceAndTheWorstFirst(t *testing.T) {
 	elsewhere := result("a", record.Failed, "leaks", "3 watches are open")
 	elsewhere.Engine = embeddedName
 	var out bytes.Buffer
-	printTable(&out, []*harness.Result{
+	printer{verbose: true}.print(&out, []*harness.Result{
 		result("a", record.Failed, "leaks", "2 watches are open"), nothing,
 		result("c", record.Failed, "freshness", "m2 hung"), result("e", record.Passed, "", ""),
 		result("d", record.Failed, "leaks", "1 watches are open"), elsewhere,
-	}, false, false)
+	})
 	require.Equal(t, `SCENARIO  ENGINE    MANAGER  WORKLOAD  RECOVERY  BOUND  VERDICT
 c         virtual   m        w         -         -      FAILED: freshness
 a         virtual   m        w         -         -      FAILED: leaks
 d         virtual   m        w         -         -      FAILED: leaks
 a         embedded  m        w         -         -      FAILED: leaks
 e         virtual   m        w         -         -      passed
-b         virtual   m        w         -         -      not asked
+b         virtual   m        w         -         -      skipped
+
+m has 2 problems:
+
+1. freshness failed, and no known bug fits
+   Seen in: c
+
+2. leaks failed, and no known bug fits
+   Seen in: a, d, a on embedded
 
 c on virtual with the m manager: FAILED
   freshness: m2 hung

@@ -170,7 +170,8 @@ func TestARunWithAServiceThatFailsHasNoSecretOfItsURL(t *testing.T) {
 	dir := t.TempDir()
 	r := call(t.Context(), append(filesIn(dir), "try", "cluster alpha 1; until 3s",
 		"--exec", "PASSWORD="+secret+"; [ ${#PASSWORD} = 7 ] && exec sleep 600 # {alpha}",
-		"--view", failing(t, `{"clusters": [{"cluster": "alpha"}]}`, 20), "--kinds", "none", "--owns", "leader=/l/", "--transcript")...)
+		"--view", failing(t, `{"clusters": [{"cluster": "alpha"}]}`, 20), "--kinds", "none", "--owns", "leader=/l/", "--transcript",
+		"--verbose")...)
 	require.Equal(t, exitFailed, r.code, r.stderr)
 	for _, kind := range []string{
 		"Client.Timeout", "401 Unauthorized", "500 Internal", "invalid character", "unknown field", "you did not specify", "EOF",

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/rank"
 	"github.com/stormwatch/stormwatch/harness/internal/runner"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/schedule"
@@ -341,11 +342,21 @@ func judgement(s *soak.Summary, failed bool, unjudged share) error {
 			if g.Status == soak.Known {
 				continue
 			}
-			text := g.Evidence
+			title, text := "soak: "+g.Key, g.Evidence
 			if g.Cause != "" {
 				text += "\n  cause: " + g.Cause
 			}
-			errs = append(errs, finding{errFailed, "soak: " + g.Key, text + "\n  again: " + g.Again})
+			var names, diagnoses []string
+			for _, d := range s.Diagnoses {
+				if d.Key == g.Key {
+					names = append(names, d.Diagnosis)
+					diagnoses = append(diagnoses, rank.Describe(record.Verdict{Diagnosis: d.Diagnosis, Symptom: d.Symptom}).Text("  "))
+				}
+			}
+			if len(names) > 0 {
+				title, text = strings.Join(names, ", ")+" in "+title, strings.Join(diagnoses, "\n")+"\n"+text
+			}
+			errs = append(errs, finding{errFailed, title, text + "\n  again: " + g.Again})
 		}
 	}
 	if !unjudged.has(s.Outcomes.NotJudged, s.Schedules) {

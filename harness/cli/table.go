@@ -93,17 +93,16 @@ type printer struct {
 // once per cause.
 func (p printer) print(out io.Writer, results []*harness.Result) {
 	tableOf(results, p.search).Text(out, 2)
-	if !p.external {
-		printProblems(out, problemsOf(results, p.known), p.verbose)
-	}
+	problems := p.problems(results)
+	printProblems(out, problems, p.verbose)
 	for _, group := range byCause(results) {
 		group = slices.DeleteFunc(group, func(r *harness.Result) bool { return r.Known || r.Outcome == record.Passed })
 		switch {
 		case len(group) == 0:
 		case p.verbose || group[0].Outcome == record.NotJudged:
-			printCause(out, group)
+			printCause(out, group, problems)
 		case group[0].Outcome == record.NotAsked:
-			fmt.Fprintf(out, "\nskipped %s: %s\n", (&problem{runs: group}).scenarios(), group[0].Cause)
+			fmt.Fprintf(out, "\nskipped %s: %s\n", scenariosOf(group), group[0].Cause)
 		}
 	}
 	printUntested(out, results)
@@ -117,6 +116,21 @@ func (p printer) print(out io.Writer, results []*harness.Result) {
 	}
 	p.printNotAsked(out, results)
 	fmt.Fprintln(out, counted(results))
+}
+
+// markdown prints the count, the client's problems and the table, for the summary of a job.
+func (p printer) markdown(out io.Writer, results []*harness.Result) {
+	fmt.Fprintf(out, "## Stormwatch: %s\n\n", counted(results))
+	printProblemsMarkdown(out, p.problems(results))
+	tableOf(results, p.search).Markdown(out)
+}
+
+// problems returns the problems to list.
+func (p printer) problems(results []*harness.Result) []*problem {
+	if p.external {
+		return nil
+	}
+	return problemsOf(results, p.known)
 }
 
 // byCause groups results as [rank.ByCause] does.
@@ -207,8 +221,9 @@ func tableOfVersions(all []*row, results []*harness.Result) table.Table {
 	return t
 }
 
-// printCause prints the first of several runs with the same cause, and names the others.
-func printCause(out io.Writer, group []*harness.Result) {
+// printCause prints the first of several runs with the same cause, and names the others. It also prints the worst run of a problem that the
+// first does not have.
+func printCause(out io.Writer, group []*harness.Result, problems []*problem) {
 	fmt.Fprintf(out, "\n%s\n", group[0])
 	var others []string
 	for _, r := range group[1:] {
@@ -220,6 +235,11 @@ func printCause(out io.Writer, group []*harness.Result) {
 	}
 	if len(others) > 0 {
 		fmt.Fprintf(out, "  same cause in %d more: %s\n", len(others), strings.Join(others, ", "))
+	}
+	for _, r := range group[1:] {
+		if slices.ContainsFunc(problems, func(p *problem) bool { return p.Worst == r && !slices.Contains(p.Runs, group[0]) }) {
+			fmt.Fprintf(out, "\n%s\n", r)
+		}
 	}
 }
 
@@ -273,13 +293,10 @@ func (p printer) printNotAsked(out io.Writer, results []*harness.Result) {
 
 // outcomeText is an outcome as it is printed, a failure in capital letters.
 func outcomeText(o record.Outcome) string {
-	switch o {
-	case record.Failed:
+	if o == record.Failed {
 		return "FAILED"
-	case record.NotAsked:
-		return "skipped"
 	}
-	return string(o)
+	return rank.OutcomeText(o)
 }
 
 func seconds(d time.Duration) string { return fmt.Sprintf("%.3fs", d.Seconds()) }

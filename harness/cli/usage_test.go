@@ -89,7 +89,7 @@ func TestAFaultThatCanNeverHappenIsNoPass(t *testing.T) {
 	const steps = "KillManager(1); 1s for 20s HangDisk(alpha/leader)"
 	got := call(t.Context(), "try", steps, "--brief")
 	require.Contains(t, got.stdout,
-		"not asked: left out: KillManager(1): this fault needs a program that Stormwatch started as a separate process\n")
+		"skipped schedule: left out: KillManager(1): this fault needs a program that Stormwatch started as a separate process\n")
 	require.Contains(t, got.stdout, "0 passed, 0 failed, 0 not judged, 1 not asked\n")
 	got = call(t.Context(), "try", steps, "--brief", "--manager", "watching")
 	require.Equal(t, exitFailed, got.code, got.stdout)

@@ -14,20 +14,15 @@ func (t *tally) groups() ([]Group, []Unexplained) {
 	explained := map[string]bool{}
 	for _, seed := range slices.Sorted(maps.Keys(t.failures)) {
 		f := t.failures[seed]
-		for _, v := range f.failed {
-			i := slices.IndexFunc(f.explained, func(e Explained) bool { return e.Oracle == v.Oracle })
-			if i < 0 {
-				collect(rest, Group{Key: v.Oracle, Oracle: v.Oracle, Seed: seed, Evidence: v.Evidence, Again: f.again})
-				continue
+		for i, v := range f.failed {
+			switch g := f.group(seed, v); {
+			case slices.ContainsFunc(f.failed[:i], func(o Failure) bool { return o.Oracle == v.Oracle }): // a run counts once
+			case g.Key == v.Oracle:
+				collect(rest, g.Key, g)
+			default:
+				explained[v.Oracle] = true
+				collect(groups, g.Key, g)
 			}
-			e := f.explained[i]
-			explained[v.Oracle] = true
-			g := Group{Oracle: v.Oracle, Kind: e.Kind, Seed: seed, Evidence: v.Evidence, Cause: e.Text, File: e.File, Again: f.again}
-			if e.Problem != "" {
-				g.Kind, g.Cause = noCause, "none was found: "+firstLine(e.Problem)
-			}
-			g.Key = v.Oracle + ": " + g.Kind
-			collect(groups, g)
 		}
 	}
 	unexplained := []Unexplained{}
@@ -38,21 +33,59 @@ func (t *tally) groups() ([]Group, []Unexplained) {
 			groups[oracle] = rest[oracle]
 		}
 	}
+	return largestFirst(groups), unexplained
+}
+
+// diagnoses returns a group for each key and diagnosis, largest first.
+func (t *tally) diagnoses() []Group {
+	groups := map[string]*Group{}
+	for _, seed := range slices.Sorted(maps.Keys(t.failures)) {
+		f := t.failures[seed]
+		for _, v := range f.failed {
+			if g := f.group(seed, v); g.Diagnosis != "" {
+				collect(groups, g.Key+"\n"+g.Diagnosis, g)
+			}
+		}
+	}
+	return largestFirst(groups)
+}
+
+// group returns the group that one of a run's failures would begin.
+func (f failure) group(seed uint64, v Failure) Group {
+	g := Group{
+		Key: v.Oracle, Oracle: v.Oracle, Seed: seed, Evidence: v.Evidence, Diagnosis: v.Diagnosis, Symptom: v.Symptom, Again: f.again,
+	}
+	i := slices.IndexFunc(f.explained, func(e Explained) bool { return e.Oracle == v.Oracle })
+	if i < 0 {
+		return g
+	}
+	e := f.explained[i]
+	g.Kind, g.Cause, g.File = e.Kind, e.Text, e.File
+	if e.Problem != "" {
+		g.Kind, g.Cause = noCause, "none was found: "+firstLine(e.Problem)
+	}
+	g.Key += ": " + g.Kind
+	return g
+}
+
+func largestFirst(groups map[string]*Group) []Group {
 	list := []Group{}
 	for _, g := range groups {
 		list = append(list, *g)
 	}
-	slices.SortFunc(list, func(a, b Group) int { return cmp.Or(b.Count-a.Count, cmp.Compare(a.Key, b.Key)) })
-	return list, unexplained
+	slices.SortFunc(list, func(a, b Group) int {
+		return cmp.Or(b.Count-a.Count, cmp.Compare(a.Key, b.Key), cmp.Compare(a.Diagnosis, b.Diagnosis))
+	})
+	return list
 }
 
 // noCause is the Kind of failures whose cause was not found.
 const noCause = "no cause found"
 
 // collect counts a failure in its group, and begins the group with it if it is the first.
-func collect(groups map[string]*Group, g Group) {
-	if groups[g.Key] == nil {
-		groups[g.Key] = &g
+func collect(groups map[string]*Group, key string, g Group) {
+	if groups[key] == nil {
+		groups[key] = &g
 	}
-	groups[g.Key].Count++
+	groups[key].Count++
 }

@@ -54,6 +54,9 @@ type Line struct {
 type Failure struct {
 	Oracle   string `json:"oracle"`
 	Evidence string `json:"evidence"`
+	// Diagnosis and Symptom are those of the [record.Verdict].
+	Diagnosis string `json:"diagnosis,omitempty"`
+	Symptom   string `json:"symptom,omitempty"`
 }
 
 // Recovery is a recovery from the start of a fault or, if Healed is set, from its end. Took is negative if the view was not fresh again
@@ -84,7 +87,7 @@ func lineOf(seed uint64, s schedule.Schedule, r *harness.Result) Line {
 		Outcome: r.Outcome, Cause: r.Cause, Virtual: shown.Ms(r.Virtual), Wall: shown.Ms(r.Wall), Again: r.Again,
 	}
 	for _, v := range r.Failed() {
-		l.Failed = append(l.Failed, Failure{v.Oracle, v.Evidence})
+		l.Failed = append(l.Failed, Failure{v.Oracle, v.Evidence, v.Diagnosis, v.Symptom})
 	}
 	if r.Record == nil || r.Outcome == record.NotJudged {
 		return l

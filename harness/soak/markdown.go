@@ -14,8 +14,11 @@ func (s *Summary) Markdown(out io.Writer) {
 	title := strings.ToUpper(s.title()[:1]) + s.title()[1:]
 	fmt.Fprintf(out, "## %s\n\n%s.\n\n%s.\n", table.Inline(title), table.Inline(s.counts()), s.speed())
 	for _, g := range s.Failures {
-		fmt.Fprintf(out, "\n### %s%s\n\n%s, first with seed %d: %s\n", status(g.Status), table.Inline(g.Key),
-			shown.Plural(g.Count, "run", "runs"), g.Seed, table.Inline(g.Evidence))
+		fmt.Fprintf(out, "\n### %s%s\n", status(g.Status), table.Inline(g.Key))
+		if items := s.diagnosisItems(g.Key, ""); items != "" {
+			fmt.Fprintln(out, items)
+		}
+		fmt.Fprintf(out, "\n%s: %s\n", g.runs(), table.Inline(g.Evidence))
 		if g.Cause != "" {
 			fmt.Fprintf(out, "\nCause: %s\n", table.Inline(g.Cause))
 		}
@@ -25,7 +28,9 @@ func (s *Summary) Markdown(out io.Writer) {
 		fmt.Fprintf(out, "\n%s\n", indented(g.Again))
 	}
 	list(out, "Further failures, not analysed", s.Unexplained,
-		func(u Unexplained) string { return fmt.Sprintf("%s: %d", u.Oracle, u.Count) })
+		func(u Unexplained) string {
+			return fmt.Sprintf("%s: %d%s", u.Oracle, u.Count, s.diagnosisItems(u.Oracle, "  "))
+		})
 	list(out, "Gone", s.Gone, table.Inline)
 	list(out, "Not judged", s.Unjudged, func(u Unjudged) string {
 		return fmt.Sprintf("%s, first with seed %d: %s", shown.Plural(u.Count, "run", "runs"), u.Seed, table.Inline(u.Cause))
@@ -36,6 +41,17 @@ func (s *Summary) Markdown(out io.Writer) {
 			t.Markdown(out)
 		}
 	}
+}
+
+// diagnosisItems returns the diagnoses of a group as the items of a list. A line break comes before each.
+func (s *Summary) diagnosisItems(key, indent string) (items string) {
+	for _, g := range s.diagnosesOf(key) {
+		d := g.description()
+		title := table.Inline(d.Title)
+		d.Title = ""
+		items += fmt.Sprintf("\n%s- **%s** (%s). %s", indent, title, g.runs(), table.Inline(d.Text("")))
+	}
+	return items
 }
 
 func list[T any](out io.Writer, head string, items []T, text func(T) string) {

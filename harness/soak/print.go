@@ -4,11 +4,14 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"slices"
 	"strings"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/rank"
 	"github.com/stormwatch/stormwatch/harness/internal/shown"
 	"github.com/stormwatch/stormwatch/harness/internal/table"
+	"github.com/stormwatch/stormwatch/harness/record"
 )
 
 // Print prints the summary as plain text. Write errors are ignored; out must remember them if they matter.
@@ -16,7 +19,8 @@ func (s *Summary) Print(out io.Writer) {
 	fmt.Fprintln(out, s.Head())
 	fmt.Fprintf(out, "%s\n", s.speed())
 	for _, g := range s.Failures {
-		fmt.Fprintf(out, "\n%sFAILED %s: %s, first with seed %d\n", status(g.Status), g.Key, shown.Plural(g.Count, "run", "runs"), g.Seed)
+		fmt.Fprintf(out, "\n%sFAILED %s: %s\n", status(g.Status), g.Key, g.runs())
+		s.printDiagnoses(out, g)
 		fmt.Fprintf(out, "  evidence: %s\n", g.Evidence)
 		if g.Cause != "" {
 			fmt.Fprintf(out, "  cause: %s\n", g.Cause)
@@ -31,6 +35,7 @@ func (s *Summary) Print(out io.Writer) {
 	}
 	for _, u := range s.Unexplained {
 		fmt.Fprintf(out, "%s of %s, not analysed\n", shown.Plural(u.Count, "further failure", "further failures"), u.Oracle)
+		s.printDiagnoses(out, Group{Key: u.Oracle})
 	}
 	for _, key := range s.Gone {
 		fmt.Fprintf(out, "gone: %s\n", key)
@@ -45,6 +50,32 @@ func (s *Summary) Print(out io.Writer) {
 			t.Text(out, 2)
 		}
 	}
+}
+
+// printDiagnoses prints the diagnoses of a group, with their runs and their command where those differ from the group's.
+func (s *Summary) printDiagnoses(out io.Writer, g Group) {
+	for _, d := range s.diagnosesOf(g.Key) {
+		var notes []string
+		if d.Count != g.Count {
+			notes = append(notes, "Seen in: "+d.runs())
+		}
+		if d.Again != g.Again {
+			notes = append(notes, "Again: "+d.Again)
+		}
+		fmt.Fprintf(out, "  %s\n", d.description().Text("    ", notes...))
+	}
+}
+
+func (s *Summary) diagnosesOf(key string) []Group {
+	return slices.DeleteFunc(slices.Clone(s.Diagnoses), func(d Group) bool { return d.Key != key })
+}
+
+func (g Group) description() rank.Description {
+	return rank.Describe(record.Verdict{Diagnosis: g.Diagnosis, Symptom: g.Symptom})
+}
+
+func (g Group) runs() string {
+	return fmt.Sprintf("%s, first with seed %d", shown.Plural(g.Count, "run", "runs"), g.Seed)
 }
 
 func status(s Status) string {

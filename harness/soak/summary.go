@@ -16,6 +16,9 @@ type Summary struct {
 	// failures of the same check were.
 	Failures    []Group       `json:"failures"`
 	Unexplained []Unexplained `json:"unexplained"`
+	// Diagnoses splits the failures by their diagnosis, leaving out those that have none. Key is that of the group or, for failures that
+	// were not analysed, the check.
+	Diagnoses []Group `json:"diagnoses"`
 	// Gone are the groups that are known and did not occur. It is nil unless [Summary.Compare] was called.
 	Gone []string `json:"gone"`
 	// Unjudged are the runs that were not judged, or skipped, by the first line of the cause.
@@ -55,6 +58,9 @@ type Group struct {
 	// Evidence is the first line of the evidence, Cause the cause in a sentence; it is empty if none was found.
 	Evidence string `json:"evidence"`
 	Cause    string `json:"cause,omitempty"`
+	// Diagnosis and Symptom are those of the [Failure]. Other runs of a group may have other diagnoses: see [Summary.Diagnoses].
+	Diagnosis string `json:"diagnosis,omitempty"`
+	Symptom   string `json:"symptom,omitempty"`
 	// File is the shrunk schedule, in the soak's directory.
 	File   string `json:"file,omitempty"`
 	Again  string `json:"again"`

@@ -26,8 +26,8 @@ func tallyOf(t *testing.T, lines ...Line) *Summary {
 
 func failing(seed uint64, oracle string, explained ...Explained) Line {
 	return Line{
-		Seed: seed, Outcome: record.Failed, Failed: []Failure{{oracle, fmt.Sprintf("evidence %d\nmore", seed)}}, Explained: explained,
-		Digest: fmt.Sprint(seed), Again: fmt.Sprintf("try %d", seed), Virtual: 1_800_000,
+		Seed: seed, Outcome: record.Failed, Failed: []Failure{{Oracle: oracle, Evidence: fmt.Sprintf("evidence %d\nmore", seed)}},
+		Explained: explained, Digest: fmt.Sprint(seed), Again: fmt.Sprintf("try %d", seed), Virtual: 1_800_000,
 	}
 }
 
@@ -103,7 +103,7 @@ func TestFailuresAreGroupedByOracleAndCause(t *testing.T) {
 
 func TestARunThatFailsTwoOraclesIsInTwoGroups(t *testing.T) {
 	l := failing(1, "freshness")
-	l.Failed = append(l.Failed, Failure{"honesty", "lies"}, Failure{"freshness", "of another cluster"})
+	l.Failed = append(l.Failed, Failure{Oracle: "honesty", Evidence: "lies"}, Failure{Oracle: "freshness", Evidence: "of another cluster"})
 	s := tallyOf(t, l)
 	require.Equal(t, Outcomes{Failed: 1}, s.Outcomes)
 	require.Len(t, s.Failures, 2)

@@ -30,7 +30,7 @@ type source struct{ digest, dir string }
 
 // failure is what the summary needs of a run that failed.
 type failure struct {
-	failed    []Failure
+	failed    []Failure // the first of each check and diagnosis
 	explained []Explained
 	again     string
 }
@@ -107,8 +107,9 @@ func (t *tally) count(l Line) {
 func failureOf(l Line) failure {
 	f := failure{explained: l.Explained, again: l.Again}
 	for _, v := range l.Failed {
-		if !slices.ContainsFunc(f.failed, func(o Failure) bool { return o.Oracle == v.Oracle }) {
-			f.failed = append(f.failed, Failure{v.Oracle, firstLine(v.Evidence)})
+		if !slices.ContainsFunc(f.failed, func(o Failure) bool { return o.Oracle == v.Oracle && o.Diagnosis == v.Diagnosis }) {
+			v.Evidence = firstLine(v.Evidence)
+			f.failed = append(f.failed, v)
 		}
 	}
 	return f
@@ -143,6 +144,7 @@ func (t *tally) summary() *Summary {
 		Unjudged: []Unjudged{}, Recoveries: []FaultRecovery{}, Bounds: []BoundUse{},
 	}
 	s.Failures, s.Unexplained = t.groups()
+	s.Diagnoses = t.diagnoses()
 	for _, u := range t.unjudged {
 		s.Unjudged = append(s.Unjudged, *u)
 	}

@@ -52,22 +52,27 @@ func ByCause[T any](runs []T, of func(T) Run) [][]T {
 var byError = []string{run.Start.String(), run.Apply.String(), run.NoCrash.String()}
 
 func causeOf(r Run) cause {
-	c := cause{gravity: len(worst) + 1 + slices.Index(others, r.Outcome)}
+	severity := len(worst) + 1 + slices.Index(others, r.Outcome)
 	i := slices.IndexFunc(r.Verdicts, func(v record.Verdict) bool { return v.Outcome == record.Failed })
 	if i >= 0 {
-		c.gravity = Gravity(r.Verdicts[i])
+		severity = gravity(r.Verdicts[i])
 	} else if r.Outcome == record.NotJudged {
 		i = slices.IndexFunc(r.Verdicts, func(v record.Verdict) bool { return v.Outcome == record.NotJudged })
 	}
 	if i < 0 {
-		c.error = Happened(r.Cause)
-		return c
+		return cause{gravity: severity, error: Happened(r.Cause)}
 	}
-	v := r.Verdicts[i]
-	if c.diagnosis = v.Diagnosis; v.Diagnosis != "" {
-		return c
+	c := verdictCause(r.Verdicts[i])
+	c.gravity = severity
+	return c
+}
+
+// verdictCause returns the cause of a verdict, without its gravity: one diagnosis can fail several checks.
+func verdictCause(v record.Verdict) cause {
+	if v.Diagnosis != "" {
+		return cause{diagnosis: v.Diagnosis}
 	}
-	c.oracle, c.finding, c.rule, c.trigger = v.Oracle, v.Finding, v.Rule, v.Trigger
+	c := cause{oracle: v.Oracle, finding: v.Finding, rule: v.Rule, trigger: v.Trigger}
 	if slices.Contains(byError, v.Oracle) {
 		c.error = Happened(v.Evidence)
 	}

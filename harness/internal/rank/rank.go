@@ -1,4 +1,4 @@
-// Package rank orders results, for the terminal, files and the page alike: the worst first, and runs with one cause together.
+// Package rank orders and names results, for the terminal, files and the page alike: the worst first, and those with one cause together.
 package rank
 
 import (
@@ -15,8 +15,8 @@ var worst = []string{
 	oracle.Isolation{}.Name(), oracle.Availability{}.Name(), oracle.Honesty{}.Name(),
 }
 
-// Gravity returns a verdict's rank within a run.
-func Gravity(v record.Verdict) int {
+// gravity returns a verdict's rank within a run.
+func gravity(v record.Verdict) int {
 	i := slices.Index(worst, v.Oracle)
 	switch {
 	case v.Outcome != record.Failed:
@@ -29,6 +29,6 @@ func Gravity(v record.Verdict) int {
 
 // Verdicts orders the verdicts of a run: the worst failure comes first, and all failures before the others.
 func Verdicts(verdicts []record.Verdict) []record.Verdict {
-	slices.SortStableFunc(verdicts, func(a, b record.Verdict) int { return cmp.Compare(Gravity(a), Gravity(b)) })
+	slices.SortStableFunc(verdicts, func(a, b record.Verdict) int { return cmp.Compare(gravity(a), gravity(b)) })
 	return verdicts
 }

@@ -85,24 +85,38 @@ func nameOf(run report.Run) string {
 	return name
 }
 
-// failure has the first failed verdict as its message, and all of them, with how to reproduce them, as its text.
+// message returns a failure on one line: its diagnosis, or else the start of its evidence.
+func message(v record.Verdict) string {
+	if v.Diagnosis == "" {
+		return v.Oracle + ": " + firstLine(v.Evidence)
+	}
+	d := rank.Describe(v)
+	d.Title += "."
+	return strings.ReplaceAll(d.Text(""), "\n", " ")
+}
+
+// failure has the worst problem as its message. Its text has the diagnoses, all failed verdicts, and how to reproduce them.
 func failure(run report.Run) *outcome {
 	var out outcome
 	var text strings.Builder
-	more := 0
-	for _, v := range run.Verdicts {
-		if v.Outcome != record.Failed {
-			continue
-		}
-		fmt.Fprintf(&text, "%s: %s\n", v.Oracle, v.Evidence)
-		if out.Type == "" {
-			out.Type, out.Message = v.Oracle, v.Oracle+": "+firstLine(v.Evidence)
-		} else {
-			more++
+	failed := slices.DeleteFunc(slices.Clone(run.Verdicts), func(v record.Verdict) bool { return v.Outcome != record.Failed })
+	problems := rank.Problems(failed, func(v record.Verdict) []record.Verdict {
+		v.Excess = 0 // it is not saved, and a saved run must give the same document
+		return []record.Verdict{v}
+	})
+	if len(problems) > 0 {
+		out.Type, out.Message = failed[0].Oracle, message(problems[0].Verdict)
+	}
+	if len(problems) > 1 {
+		out.Message += fmt.Sprintf(" (and %d more)", len(problems)-1)
+	}
+	for _, p := range problems {
+		if p.Verdict.Diagnosis != "" {
+			fmt.Fprintln(&text, rank.Describe(p.Verdict).Text("  "))
 		}
 	}
-	if more > 0 {
-		out.Message += fmt.Sprintf(" (and %d more)", more)
+	for _, v := range failed {
+		fmt.Fprintf(&text, "%s: %s\n", v.Oracle, v.Evidence)
 	}
 	if run.Inevitable != nil {
 		at := time.Duration(run.Inevitable.At * float64(time.Millisecond))

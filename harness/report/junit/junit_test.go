@@ -7,10 +7,12 @@ import (
 	"io"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/stormwatch/stormwatch/harness/internal/diagnosis"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/report"
 )
@@ -195,4 +197,18 @@ func TestACaseBesideAClusterOfOthersHasTheSameNameEachNight(t *testing.T) {
 	}
 	require.Equal(t, night("2026-12-21"), night("2026-12-22"))
 	require.Contains(t, night("2026-12-21"), `name="attended (2)"`)
+}
+
+func TestDiagnosisIsTheMessage(t *testing.T) {
+	run := runs()[1]
+	run.Verdicts[1].Diagnosis, run.Verdicts[1].Symptom = "stale-watch", "It stayed.\nIt printed: \"]]><x>"
+	var got struct {
+		Failure outcome `xml:"testsuite>testcase>failure"`
+	}
+	require.NoError(t, xml.Unmarshal([]byte(write(t, run)), &got))
+	d, _ := diagnosis.Find("stale-watch")
+	require.Equal(t, "freshness", got.Failure.Type)
+	require.Equal(t, d.String()+`. It stayed. It printed: "]]><x> Fix: `+d.Advice()+" (and 1 more)", got.Failure.Message)
+	head, _, _ := strings.Cut(got.Failure.Text, "freshness: alpha was stale")
+	require.Equal(t, d.String()+"\n  It stayed.\n  It printed: \"]]><x>\n  Fix: "+d.Advice()+"\n", head)
 }

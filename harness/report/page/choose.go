@@ -49,7 +49,7 @@ func summary(runs []report.Run) string {
 	}
 	for _, o := range outcomes {
 		if n := counts[o.outcome]; n > 0 {
-			parts = append(parts, fmt.Sprintf("%d %s", n, o.outcome))
+			parts = append(parts, fmt.Sprintf("%d %s", n, rank.OutcomeText(o.outcome)))
 		}
 	}
 	if len(parts) == 0 {
@@ -102,7 +102,7 @@ func choices(runs []report.Run) []choice {
 		{Name: "verdict", Label: "Verdict"},
 	}
 	for _, r := range runs {
-		for i, value := range []string{r.Scenario, r.Manager, r.Engine, string(r.Outcome)} {
+		for i, value := range []string{r.Scenario, r.Manager, r.Engine, rank.OutcomeText(r.Outcome)} {
 			list[i].Values = append(list[i].Values, value)
 		}
 	}

@@ -36,7 +36,7 @@ func TestInABrowser(t *testing.T) {
 		require.Equal(t, "2s for 18s HangDisk(alpha/leader)\n", text(p, `[data-is="schedule"]`))
 		require.Regexp(t, `^✗ freshness failed: the view of alpha was stale .*\nalpha: checkpoint <backup> = 3 was not shown & more$`,
 			text(p, `[data-is="verdicts"] li`))
-		require.Equal(t, "1 passed, 1 not asked", text(p, `.columns summary`))
+		require.Equal(t, "1 passed, 1 skipped", text(p, `.columns summary`))
 		require.Equal(t, 4, browser.Eval[int](p, `document.querySelectorAll(".log li").length`))
 		require.Contains(t, browser.Eval[[]string](p, `[...document.querySelectorAll("svg.lanes .pinned text")].map(e => e.textContent)`),
 			"hung, still believes it leads")
@@ -64,6 +64,14 @@ func TestInABrowser(t *testing.T) {
 					`e.getClientRects().length).map(e => e.tagName)`),
 			"a table of one run says nothing")
 		require.Equal(t, "Ours", text(open(t, b, []report.Run{r}, page.Options{Title: "Ours"}), "h1"))
+	})
+
+	t.Run("shows and finds the problems of a run", func(t *testing.T) {
+		p := open(t, b, []report.Run{diagnosed("a", "stale-watch"), diagnosed("b", "no-keepalive")}, page.Options{})
+		p.Do(click("#run-2 .open"))
+		require.Regexp(t, "^no-keepalive: .*"+symptom+"Fix: ", text(p, "#run-2 .problems"))
+		p.Do(chromedp.KeyEvent("/"), chromedp.KeyEvent("stale-watch"))
+		require.Equal(t, "1 of 2 runs", text(p, "#count"))
 	})
 
 	t.Run("gives staleness the scale of what is shown", func(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 // details are what the script shows of a run that is opened.
 type details struct {
 	Title    string           `json:"title"`
+	Problems []problem        `json:"problems"`
 	Sentence string           `json:"sentence"`
 	SVG      string           `json:"svg,omitempty"`
 	Words    []string         `json:"words"`
@@ -52,7 +53,7 @@ const (
 func detailsOf(r report.Run, id string, live bool) (details, error) {
 	d := details{
 		Title: lanes.Title(r), Sentence: lanes.Sentence(r), Words: lanes.Words(r), Verdicts: r.Verdicts,
-		Again: r.Again, Schedule: r.Schedule, Log: [][4]any{},
+		Problems: problemsOf(r), Again: r.Again, Schedule: r.Schedule, Log: [][4]any{},
 	}
 	o := lanes.Options{ID: id}
 	if from, to, ok := lanes.Focus(r); ok {

@@ -1,6 +1,6 @@
 // Package page makes a page of runs: one HTML file that needs no network, for people to look at.
 //
-//	[]report.Run ──► a table of all runs, sorted and filtered
+//	[]report.Run ──► their problems, and a table of all runs, sorted and filtered
 //	             └─► each run: its lanes (package lanes), its verdicts, how to run it again, its transcript
 //
 // A content security policy allows only the page's own style sheet and script, by their hashes. The data of all runs is JSON in one script
@@ -45,8 +45,8 @@ type Options struct {
 }
 
 // Write writes the page of runs, grouped by what happened in them: first the failures, worst first, then the runs that were not judged,
-// then the others. The page of a single run begins with what happened in it, in plain words. The same runs always give the same page. It
-// returns an error if w does, or if a run cannot be written as JSON.
+// then the others. The page begins with the diagnoses and, for a single run, with what happened in it, in plain words. The same runs always
+// give the same page. It returns an error if w does, or if a run cannot be written as JSON.
 func Write(w io.Writer, runs []report.Run, o Options) error {
 	usual, about := "Stormwatch", ""
 	if len(runs) == 1 {
@@ -69,6 +69,7 @@ func Write(w io.Writer, runs []report.Run, o Options) error {
 	err = layout.Execute(w, struct {
 		Title, Policy, Summary, About, Left string
 		Style, Live, Data, Script           template.HTML
+		Problems                            []problem
 		Legend                              []lanes.Key
 		Filters                             []choice
 		Runs                                int
@@ -77,7 +78,7 @@ func Write(w io.Writer, runs []report.Run, o Options) error {
 		Title: o.Title,
 		Policy: "default-src 'none'; base-uri 'none'; form-action 'none'; connect-src " + connect +
 			"; style-src " + hash(style) + "; script-src " + hash(script),
-		Summary: summary(runs), About: about, Left: left(runs, shown), Live: o.Live,
+		Problems: problemsOf(runs...), Summary: summary(runs), About: about, Left: left(runs, shown), Live: o.Live,
 		Style:  template.HTML("<style>" + style + "</style>"),
 		Script: template.HTML("<script>" + script + "</script>"),
 		Data:   template.HTML(`<script type="application/json" id="data">` + data + "</script>"),

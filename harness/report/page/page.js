@@ -44,7 +44,8 @@
 
   // textOf is all that the text filter looks at.
   function textOf(run, body) {
-    run.text = run.text || [body.rows[0].textContent, run.sentence, run.schedule, run.again, ...run.verdicts.map(v => v.oracle + " " + (v.evidence || ""))]
+    run.text = run.text || [body.rows[0].textContent, run.sentence, run.schedule, run.again,
+      ...run.problems.flatMap(p => [p.title, p.symptom]), ...run.verdicts.map(v => v.oracle + " " + (v.evidence || ""))]
       .join(" ").toLowerCase();
     return run.text;
   }
@@ -129,13 +130,14 @@
     const at = name => root.querySelector(`[data-is="${name}"]`);
     const outcome = byId.get(id).body.dataset.verdict;
     at("section").setAttribute("aria-label", run.title);
+    at("problems").append(...run.problems.map(problem));
     at("sentence").textContent = run.sentence;
     at("sentence").className = "sentence " + outcome.replace(" ", "-");
     at("picture").hidden = at("transcript").hidden = !run.svg;
-    at("unkept").hidden = Boolean(run.svg) || outcome === "not judged" || outcome === "not asked";
+    at("unkept").hidden = Boolean(run.svg) || outcome === "not judged" || outcome === "skipped";
     for (const v of run.verdicts) {
       const item = element("li");
-      item.append(element("span", "verdict " + v.outcome.replace(" ", "-"), mark(v.outcome) + " " + v.oracle), " ", v.outcome);
+      item.append(element("span", "verdict " + v.outcome.replace(" ", "-"), mark(v.outcome) + " " + v.oracle), " ", word(v.outcome));
       if (v.evidence) item.append(": " + v.evidence);
       (v.outcome === "failed" || v.outcome === "not judged" ? at("verdicts") : at("others")).append(item);
     }
@@ -144,6 +146,14 @@
     at("others").parentElement.hidden = !at("others").children.length;
     fill(root, run);
     return root;
+  }
+
+  // problem is an item of a list of problems, like those in the header.
+  function problem({title, symptom, fix}) {
+    const item = element("li");
+    item.append(element("h2", "", title), element("p", "", symptom));
+    if (fix) item.appendChild(element("p")).append(element("strong", "", "Fix:"), " " + fix);
+    return item;
   }
 
   // fill shows the parts that can still change in a live run.
@@ -168,11 +178,12 @@
     });
   }
 
+  const word = outcome => outcome === "not asked" ? "skipped" : outcome;
   const mark = outcome => ({passed: "✓", failed: "✗", "not asked": "–"}[outcome] || "?");
 
   function summaryOf(verdicts) {
     const number = outcome => verdicts.filter(v => v.outcome === outcome).length;
-    return ["passed", "not asked"].filter(number).map(o => `${number(o)} ${o}`).join(", ");
+    return ["passed", "not asked"].filter(number).map(o => `${number(o)} ${word(o)}`).join(", ");
   }
 
   // start links the picture and the transcript of an opened run.

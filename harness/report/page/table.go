@@ -41,7 +41,7 @@ func table(groups [][]report.Run) []cause {
 		for _, r := range runs {
 			one := row{
 				ID: id(n), Scenario: r.Scenario, Manager: r.Manager, Engine: r.Engine, Workload: r.Workload, Seed: r.Seed,
-				Verdict: string(r.Outcome), Class: strings.ReplaceAll(string(r.Outcome), " ", "-"),
+				Verdict: rank.OutcomeText(r.Outcome), Class: strings.ReplaceAll(string(r.Outcome), " ", "-"),
 				Failed: strings.Join(failedOracles(r), ", "),
 			}
 			for _, o := range outcomes {
@@ -60,11 +60,14 @@ func table(groups [][]report.Run) []cause {
 // heading says what happened in the first of the runs of one cause.
 func heading(r report.Run) string {
 	for _, v := range r.Verdicts {
-		if v.Outcome == record.Failed {
+		switch {
+		case v.Diagnosis != "":
+			return rank.Describe(v).Title
+		case v.Outcome == record.Failed:
 			return v.Oracle + ": " + rank.Happened(v.Evidence)
 		}
 	}
-	return strings.TrimSuffix(string(r.Outcome)+": "+rank.Happened(r.Cause), ": ")
+	return strings.TrimSuffix(rank.OutcomeText(r.Outcome)+": "+rank.Happened(r.Cause), ": ")
 }
 
 // recovery fills in the longest recovery and its bound. Runs without one are sorted before all others, and runs that never recovered last.

@@ -47,7 +47,7 @@ func Sentence(run report.Run) string {
 func suffered(run report.Run) (said string, well bool) {
 	s := sceneOf(run)
 	if run.Outcome == record.NotJudged || run.Outcome == record.NotAsked {
-		return capital(string(run.Outcome)) + ": " + strings.TrimSuffix(run.Cause, ".") + ".", false
+		return capital(rank.OutcomeText(run.Outcome)) + ": " + strings.TrimSuffix(run.Cause, ".") + ".", false
 	}
 	for _, v := range run.Verdicts {
 		if v.Outcome != record.Failed {

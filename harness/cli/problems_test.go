@@ -1,0 +1,224 @@
+package cli
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/diagnosis"
+	"github.com/stormwatch/stormwatch/harness/internal/rule"
+	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/soak"
+)
+
+// resultOf returns a run of shop. It has failed if its first verdict has.
+func resultOf(scenario string, verdicts ...record.Verdict) *harness.Result {
+	return &harness.Result{
+		Scenario: scenario, Engine: virtualName, Manager: "shop", Outcome: verdicts[0].Outcome, Verdicts: verdicts,
+		Again: "run " + scenario,
+	}
+}
+
+// failed returns a failed verdict. Without a diagnosis it has no symptom.
+func failed(check, name string, excess time.Duration) record.Verdict {
+	v := record.Verdict{Oracle: check, Outcome: record.Failed, Evidence: "evidence of " + check + "\nfigures", Excess: excess}
+	if name != "" {
+		v.Diagnosis, v.Symptom = name, "It was "+excess.String()+" late.\nIt printed: oops"
+	}
+	return v
+}
+
+// describe returns the heading and the fix of a diagnosis.
+func describe(t *testing.T, name string) (title, fix string) {
+	t.Helper()
+	d, ok := diagnosis.Find(name)
+	require.True(t, ok, name)
+	return d.String(), d.Advice()
+}
+
+// belowTable returns what a printer prints after the table.
+func belowTable(p printer, results ...*harness.Result) string {
+	var out strings.Builder
+	p.print(&out, results)
+	_, rest, _ := strings.Cut(out.String(), "\n\n")
+	return rest
+}
+
+func knownFailures(t *testing.T, text string) failures {
+	t.Helper()
+	name := filepath.Join(t.TempDir(), "known.txt")
+	require.NoError(t, os.WriteFile(name, []byte(text), 0o600))
+	known, err := readFailures(name, nil)
+	require.NoError(t, err)
+	return known
+}
+
+func TestProblemsAreListedOnceWorstFirst(t *testing.T) {
+	got := belowTable(printer{},
+		resultOf("a", failed("gentleness", "no-backoff", time.Minute)),
+		resultOf("b", failed("freshness", "no-keepalive", 2*time.Second), failed("gentleness", "no-backoff", 0)),
+		resultOf("c", failed("freshness", "stale-watch", time.Second)),
+		resultOf("d", failed("freshness", "stale-watch", 3*time.Second), failed("isolation", "stale-watch", time.Hour)),
+	)
+	stale, staleFix := describe(t, "stale-watch")
+	keepalive, keepaliveFix := describe(t, "no-keepalive")
+	backoff, backoffFix := describe(t, "no-backoff")
+	require.Equal(t, `shop has 3 problems:
+
+1. `+stale+`
+   It was 3s late.
+   It printed: oops
+   Seen in: c, d
+   Fix: `+staleFix+`
+
+2. `+keepalive+`
+   It was 2s late.
+   It printed: oops
+   Seen in: b
+   Fix: `+keepaliveFix+`
+
+3. `+backoff+`
+   It was 1m0s late.
+   It printed: oops
+   Seen in: a, b
+   Fix: `+backoffFix+`
+
+Details: add --verbose, or --report page.html. Again: run d
+
+0 passed, 4 failed, 0 not judged
+`, got)
+}
+
+func TestFailureWithoutDiagnosisPrintsItsEvidence(t *testing.T) {
+	other := failed("steady", "", 0)
+	other.Evidence = "the same with other figures"
+	got := belowTable(printer{}, resultOf("a", failed("steady", "", 0)), resultOf("b", other))
+	require.Contains(t, got,
+		"shop has 1 problem:\n\n1. steady failed, and no known bug fits\n   evidence of steady\n   figures\n   Seen in: a, b\n\nDetails")
+}
+
+func TestVerboseAddsEvidenceAndSkippedChecks(t *testing.T) {
+	skipped := record.Verdict{Oracle: "idle timeout", Outcome: record.NotAsked, Evidence: "it has none"}
+	results := []*harness.Result{
+		resultOf("a", failed("freshness", "stale-watch", time.Second), skipped),
+		resultOf("b", failed("freshness", "stale-watch", time.Second), failed("leaks", "", 0), skipped),
+	}
+	brief, verbose := belowTable(printer{}, results...), belowTable(printer{verbose: true}, results...)
+	for _, detail := range []string{"  freshness: evidence of freshness\n", "idle timeout not checked: it has none\n"} {
+		require.NotContains(t, brief, detail)
+		require.Contains(t, verbose, detail)
+	}
+	require.Contains(t, verbose, "\n1. stale-watch: ")
+	require.NotContains(t, verbose, "add --verbose")
+	require.Equal(t, 1, strings.Count(verbose, "evidence of leaks"), "only the second run of the cause has this problem")
+}
+
+func TestUncheckedEndStateIsPrintedByDefault(t *testing.T) {
+	unchecked := func(finding, why string) record.Verdict {
+		return record.Verdict{Oracle: "end state", Outcome: record.NotAsked, Finding: finding, Evidence: why}
+	}
+	verdicts := []record.Verdict{
+		{Oracle: "end state", Outcome: record.Passed},
+		unchecked(rule.Duplicate, "duplicates, since it created nothing"), unchecked(rule.Unfinished, "unfinished objects, since so"),
+		{Oracle: "isolation", Outcome: record.NotAsked},
+	}
+	require.Equal(t, "end state not checked: duplicates, since it created nothing\nend state not checked: unfinished objects, since so\n"+
+		"2 passed, 0 failed, 0 not judged\n", belowTable(printer{controller: true}, resultOf("a", verdicts...), resultOf("b", verdicts...)))
+}
+
+func TestKnownProblemHidesNoOther(t *testing.T) {
+	stale, keepalive := failed("freshness", "stale-watch", 0), failed("freshness", "no-keepalive", 0)
+	for text, elsewhere := range map[string]bool{"a: stale-watch": false, "stale-watch # everywhere": true} {
+		known := knownFailures(t, text)
+		require.True(t, known.has(resultOf("a", stale)), text)
+		require.Equal(t, elsewhere, known.has(resultOf("b", stale)), text)
+		require.False(t, known.has(resultOf("a", keepalive)), text)
+		require.False(t, known.has(resultOf("a", failed("freshness", "", 0))), text)
+		both := resultOf("a", stale, keepalive)
+		require.False(t, known.has(both), text)
+		require.Contains(t, belowTable(printer{known: known}, both), "shop has 1 problem:\n\n1. no-keepalive: ")
+		found := findings(outcome([]*harness.Result{both}, known))
+		require.Len(t, found, 1)
+		require.Contains(t, found[0].title, "no-keepalive")
+	}
+}
+
+func TestKnownAcceptsTheNamesOfReleasedLists(t *testing.T) {
+	duplicate, unfinished := failed("end state", "duplicate-child", 0), failed("end state", "unfinished-object", 0)
+	duplicate.Rule, unfinished.Rule = rule.Duplicate, rule.Unfinished
+	suspended := failed("one owner", "renewals-stopped", 0)
+	suspended.Finding = rule.SuspendedLeader
+	known := knownFailures(t, "a: freshness, suspended-leader")
+	require.True(t, known.has(resultOf("a", duplicate)))
+	require.True(t, known.has(resultOf("a", suspended)), "whatever its diagnosis is")
+	require.False(t, known.has(resultOf("a", unfinished)))
+}
+
+func TestKnownLineWithoutScenarioIsRefused(t *testing.T) {
+	name := filepath.Join(t.TempDir(), "known.txt")
+	for text, want := range map[string]string{"stale-wach": "the nearest: stale-watch", ": freshness": "names no failure"} {
+		require.NoError(t, os.WriteFile(name, []byte(text), 0o600))
+		_, err := readFailures(name, nil)
+		require.ErrorContains(t, err, want)
+	}
+}
+
+// markup is what a program may print: Markdown, HTML and a workflow command.
+const markup = "<img src=x> [a](b) 100%\n::error::forged\n# heading"
+
+func TestGitHubGetsOneAnnotationPerProblem(t *testing.T) {
+	t.Setenv("GITHUB_ACTIONS", "true")
+	stale := failed("freshness", "stale-watch", 0)
+	stale.Symptom = markup
+	var out strings.Builder
+	annotate(&out, outcome([]*harness.Result{resultOf("a", stale, failed("leaks", "", 0)), resultOf("b", stale)}, nil), "")
+	title, fix := describe(t, "stale-watch")
+	require.Equal(t, "::error title="+inProperty(title)+`::<img src=x> [a](b) 100%25%0A  \::error::forged%0A  # heading%0A`+
+		"  Seen in: a, b%0A  Fix: "+fix+"%0A  again: run a\n"+
+		"::error title=a on virtual with the shop manager::leaks: evidence of leaks%0A  figures%0A  Seen in: a%0A  again: run a\n",
+		out.String())
+}
+
+func TestJobSummaryBeginsWithTheProblems(t *testing.T) {
+	stale, leak := failed("freshness", "stale-watch", 0), failed("leaks", "", 0)
+	stale.Symptom, leak.Evidence = markup, markup
+	var out strings.Builder
+	printer{}.markdown(&out, []*harness.Result{resultOf("a", stale, leak)})
+	title, fix := describe(t, "stale-watch")
+	head, _, _ := strings.Cut(out.String(), "| scenario |")
+	require.Equal(t, "## Stormwatch: 0 passed, 1 failed, 0 not judged\n\n### 1. "+title+"\n\n"+
+		`Symptom: &lt;img src=x&gt; \[a\](b) 100% ::error::forged # heading`+"\n\nSeen in: a\n\nFix: "+fix+"\n\n    run a\n\n"+
+		"### 2. leaks failed, and no known bug fits\n\n    <img src=x> [a](b) 100%\n    ::error::forged\n    # heading\n\n"+
+		"Seen in: a\n\n    run a\n\n", head)
+}
+
+func TestSoakAnnotationNamesTheDiagnoses(t *testing.T) {
+	onGitHubActions(t)
+	first, second := failedRun(1, "Kill"), failedRun(2, "Kill")
+	first.Failed[0].Diagnosis, second.Failed[0].Diagnosis, second.Failed[0].Symptom = "no-keepalive", "stale-watch", "It stayed."
+	c := call(t.Context(), "merge", aShard(t, soak.Shard{}, first, second))
+	title, fix := describe(t, "stale-watch")
+	annotations := regexp.MustCompile(`(?m)^::.*`).FindAllString(c.stderr, -1)
+	require.Len(t, annotations, 1)
+	require.Contains(t, annotations[0], "::error title=no-keepalive%2C stale-watch in soak%3A freshness%3A Kill::no-keepalive: ")
+	require.Contains(t, annotations[0], title+"%0A  It stayed.%0A  Fix: "+fix)
+}
+
+func TestLabPrintsTheDiagnosis(t *testing.T) {
+	var out strings.Builder
+	printVerdicts(&out, resultOf("lab", failed("freshness", "stale-watch", 0), record.Verdict{Oracle: "leaks", Outcome: record.NotAsked}))
+	title, fix := describe(t, "stale-watch")
+	require.Equal(t, "leaks skipped\nFAILED freshness: evidence of freshness\n  figures\n"+
+		title+"\n  It was 0s late.\n  It printed: oops\n  Fix: "+fix+"\nthe manager shop: FAILED\n", out.String())
+}
+
+func TestMatrixAndReplaySaySkipped(t *testing.T) {
+	require.Contains(t, letters{}.String(), "- skipped")
+	require.Equal(t, "skipped", comparison(&harness.Result{Outcome: record.NotAsked}, "freshness"))
+}

@@ -1,0 +1,94 @@
+package rank
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/stormwatch/stormwatch/harness/internal/diagnosis"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// Problem is one bug of a client: the failures with one diagnosis or, if none fits, with one cause.
+type Problem[T any] struct {
+	// Verdict is the worst of these failures, and Worst is its run.
+	Verdict record.Verdict
+	Worst   T
+	// Runs has the run of each failure.
+	Runs []T
+}
+
+// Problems returns the problems of some runs, ordered by their check and then by how far they exceeded its limit. failed returns the
+// failures of a run that count.
+func Problems[T any](runs []T, failed func(T) []record.Verdict) (all []*Problem[T]) {
+	worse := func(a, b record.Verdict) int { return cmp.Or(gravity(a)-gravity(b), cmp.Compare(b.Excess, a.Excess)) }
+	byCause := map[cause]*Problem[T]{}
+	for _, r := range runs {
+		for _, v := range failed(r) {
+			c := verdictCause(v)
+			p := byCause[c]
+			if p == nil {
+				p = &Problem[T]{Verdict: v, Worst: r}
+				byCause[c], all = p, append(all, p)
+			}
+			if worse(v, p.Verdict) < 0 {
+				p.Verdict, p.Worst = v, r
+			}
+			p.Runs = append(p.Runs, r)
+		}
+	}
+	slices.SortStableFunc(all, func(a, b *Problem[T]) int { return worse(a.Verdict, b.Verdict) })
+	return all
+}
+
+// Description is a failure in words. Symptom may have several lines, and may quote a user's program.
+type Description struct {
+	Title   string `json:"title"`
+	Symptom string `json:"symptom"`
+	Fix     string `json:"fix,omitempty"`
+}
+
+// Describe returns the diagnosis of a failure. Without one, the evidence is the symptom and there is no fix.
+func Describe(v record.Verdict) Description {
+	if v.Diagnosis == "" {
+		return Description{Title: v.Oracle + " failed, and no known bug fits", Symptom: v.Evidence}
+	}
+	if d, ok := diagnosis.Find(v.Diagnosis); ok {
+		return Description{d.String(), v.Symptom, d.Advice()}
+	}
+	return Description{Title: v.Diagnosis, Symptom: v.Symptom} // saved by a later release
+}
+
+// Text returns the description as lines, with notes before the fix. All lines but the first begin with indent.
+func (d Description) Text(indent string, notes ...string) string {
+	lines := append([]string{d.Title, d.Symptom}, notes...)
+	if d.Fix != "" {
+		lines = append(lines, "Fix: "+d.Fix)
+	}
+	lines = slices.DeleteFunc(lines, func(line string) bool { return line == "" })
+	return strings.ReplaceAll(strings.Join(lines, "\n"), "\n", "\n"+indent)
+}
+
+// Names lists the names of some runs, each once. It cuts a long list short.
+func Names[T any](runs []T, name func(T) string) string {
+	var names []string
+	for _, r := range runs {
+		if one := name(r); !slices.Contains(names, one) {
+			names = append(names, one)
+		}
+	}
+	const most = 6
+	if len(names) > most+1 {
+		names = append(names[:most], fmt.Sprintf("and %d more", len(names)-most))
+	}
+	return strings.Join(names, ", ")
+}
+
+// OutcomeText returns an outcome as tables and pages show it.
+func OutcomeText(o record.Outcome) string {
+	if o == record.NotAsked {
+		return "skipped"
+	}
+	return string(o)
+}

@@ -1,0 +1,75 @@
+package page_test
+
+import (
+	"html"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/harness/internal/diagnosis"
+	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/report"
+	"github.com/stormwatch/stormwatch/harness/report/page"
+	"github.com/stormwatch/stormwatch/harness/report/page/internal/sample"
+)
+
+const symptom = `It printed: </script><img src=x> & more`
+
+// diagnosed returns a failed run with a diagnosis.
+func diagnosed(scenario, name string) report.Run {
+	r := sample.HungLeader()
+	r.Scenario, r.Verdicts[0].Diagnosis, r.Verdicts[0].Symptom = scenario, name, symptom
+	return r
+}
+
+func header(t *testing.T, runs ...report.Run) string {
+	t.Helper()
+	_, text, _ := strings.Cut(written(t, runs, page.Options{}), "<header>")
+	text, _, _ = strings.Cut(text, "</header>")
+	return text
+}
+
+func TestDiagnosisHeadsThePageOfARun(t *testing.T) {
+	d, _ := diagnosis.Find("stale-watch")
+	above, _, _ := strings.Cut(header(t, diagnosed("a", d.Name)), `class="summary"`)
+	require.Contains(t, above, "<h2>"+d.String()+"</h2><p>"+html.EscapeString(symptom)+"</p><p><strong>Fix:</strong> "+d.Advice())
+}
+
+func TestIndexListsEachProblemOnce(t *testing.T) {
+	leaky := diagnosed("b", "stale-watch")
+	leaky.Verdicts = append(leaky.Verdicts, record.Verdict{Oracle: "leaks", Outcome: record.Failed, Evidence: "a goroutine\nits stack"})
+	runs := []report.Run{diagnosed("a", "stale-watch"), leaky, diagnosed("c", "from-a-later-release")}
+	require.Regexp(t, `(?s)<h2>stale-watch: [^\n]*Seen in: a, b</p>[^\n]*\n<li><h2>from-a-later-release</h2>[^\n]*Seen in: c</p></li>\n`+
+		`<li><h2>leaks failed, and no known bug fits</h2><p>a goroutine</p>[^\n]*\n</ol>`, header(t, runs...))
+	require.Contains(t, written(t, runs, page.Options{}), "<strong>2 runs</strong> stale-watch: ")
+	require.Contains(t, header(t, diagnosed("a", "stale-watch"), sample.Recovers()), "Seen in: a with naive<")
+}
+
+func TestSavedRunsGiveTheSameProblems(t *testing.T) {
+	runs := []report.Run{diagnosed("a", "stale-watch"), diagnosed("b", "no-keepalive")}
+	runs[1].Verdicts[0].Excess = time.Second
+	var file strings.Builder
+	for _, r := range runs {
+		r.Format = report.Format
+		require.NoError(t, report.Write(&file, r))
+	}
+	saved, err := report.Read(strings.NewReader(file.String()))
+	require.NoError(t, err)
+	require.Contains(t, header(t, saved...), "<h2>no-keepalive: ")
+	require.Equal(t, header(t, runs...), header(t, saved...))
+}
+
+func TestRunsWithoutDiagnosesListNoProblems(t *testing.T) {
+	require.NotContains(t, header(t, sample.HungLeader(), sample.Recovers()), "problems")
+}
+
+func TestPageSaysSkipped(t *testing.T) {
+	skipped := report.Run{Scenario: "a", Outcome: record.NotAsked, Cause: "it owns nothing"}
+	text, _, _ := strings.Cut(written(t, []report.Run{skipped, sample.Recovers()}, page.Options{}), "<script>")
+	for _, want := range []string{"1 passed, 1 skipped.", "<option>skipped<", "– skipped<", " skipped: it owns", "Skipped: it owns"} {
+		require.Contains(t, text, want)
+	}
+	require.NotContains(t, text, "not asked")
+}
