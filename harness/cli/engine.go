@@ -99,7 +99,7 @@ func (f *engineFlags) engines(client runner.Client) ([]runner.Engine, error) {
 	case f.kind != nil:
 		return runner.ParseEngines(*f.kind)
 	case client.Program != nil:
-		return []runner.Engine{{Kind: runner.Embedded}}, nil
+		return []runner.Engine{{Kind: runner.Embedded, APIServers: client.IsController()}}, nil
 	}
 	return []runner.Engine{virtualEngine}, nil
 }

@@ -152,7 +152,10 @@ func (j *job) expected() string {
 	e := j.engines[0]
 	runs := len(j.tasks) * j.seeds.count() * len(j.engines)
 	rounds := (runs + e.AtOnce() - 1) / e.AtOnce()
-	const one = 40 * time.Second // three elections, a start and twice the time that a watch may be stale
+	one := 40 * time.Second                                      // three elections, a start and twice the time that a watch may be stale
+	if j.client.IsController() || j.client.Program.Probe != "" { // API servers start slowly, and probes are counted after that time
+		one *= 2
+	}
 	longest := time.Duration(0)
 	for _, t := range j.tasks {
 		if s, err := schedule.Parse(t.Scenario.Schedule); err == nil {

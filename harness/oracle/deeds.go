@@ -46,7 +46,7 @@ func lateWrites(managers []*manager, all []*ownership) (found []lateness) {
 					now, first = l, false
 				}
 			}
-			if now.writer = m; now.by <= m.Timing.Slack {
+			if now.writer = m; now.by <= m.Timing.Slack || !slices.ContainsFunc(managers, func(r *manager) bool { return r.runs(d.At) }) {
 				continue
 			}
 			i := slices.IndexFunc(found, func(l lateness) bool { return l.writer == m && l.since == now.since })
@@ -59,6 +59,9 @@ func lateWrites(managers []*manager, all []*ownership) (found []lateness) {
 	}
 	return found
 }
+
+// runs reports whether the manager had not been closed by an instant.
+func (m *manager) runs(at time.Duration) bool { return m.ManagerClose < 0 || at <= m.ManagerClose }
 
 // unworked returns why the run cannot show whether a replica keeps working after losing its lease: no replica had work after the takeover.
 // It returns "" if there was work, or no takeover.

@@ -75,6 +75,9 @@ func TestAReplicaChangesObjectsOnlyWhileItLeads(t *testing.T) {
 			record.Failed,
 			"two replicas held the lease for 10s",
 		},
+		"every replica has been closed": {
+			[]event{leads(10, 30), changes(52), second(leads(32, 50), changes(33))}, record.Passed, "",
+		},
 		"no client has led yet": {[]event{changes(9), leads(10, 50)}, record.Passed, ""},
 		"no client has had work": {
 			[]event{leads(10, 30), changes(11), second(leads(32, 50))}, record.NotJudged, "no replica has changed an object",

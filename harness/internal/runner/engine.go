@@ -38,6 +38,8 @@ type Engine struct {
 	Kind EngineKind
 	// Version is a released etcd, and Binary the absolute path of one. A [Process] engine has one of the two, and the others have neither.
 	Version, Binary string `json:",omitempty"`
+	// APIServers means that each run starts API servers too.
+	APIServers bool `json:",omitempty"`
 }
 
 // ParseEngines parses the text of [Engine.String], such as "process 3.5.21". It also accepts [AllEngines], a list such as
@@ -86,13 +88,17 @@ func (e Engine) Args() []string {
 	return args
 }
 
-// embeddedAtOnce is how many embedded worlds one processor can run at the same time without missing their timeouts.
+// embeddedAtOnce is how many embedded worlds one processor can run at the same time without missing their timeouts. Two API servers double
+// the cost of a world.
 const embeddedAtOnce = 3
 
 // AtOnce returns the number of parallel runs: one per processor if a run keeps a processor busy, more if it mostly waits. It follows
 // GOMAXPROCS, because runtime.NumCPU ignores a container's CPU limit.
 func (e Engine) AtOnce() int {
-	if e.Kind == Embedded {
+	switch {
+	case e.Kind == Embedded && e.APIServers:
+		return (embeddedAtOnce*runtime.GOMAXPROCS(0) + 1) / 2
+	case e.Kind == Embedded:
 		return embeddedAtOnce * runtime.GOMAXPROCS(0)
 	}
 	return runtime.GOMAXPROCS(0)
