@@ -200,6 +200,7 @@ func TestAProgramMayEndForAReasonIfItIsStartedAgain(t *testing.T) {
 			return harness.Execute(t.Context(), embedded.Engine{}, s, p.Candidate(), harness.Options{Timing: &timing})
 		})
 		require.Equal(t, failed, r.FailedOracles(), r)
+		require.Equal(t, !restart, strings.Contains(r.String(), "exits-on-error"), r)
 		require.Equal(t, restart,
 			strings.Contains(r.Record.Transcript(record.TranscriptOptions{}), "ended by itself, and is restarted after 0s"))
 	}

@@ -56,6 +56,12 @@ func TestSilentProgram(t *testing.T) {
 	case "watch-services":
 		post(urls[0]+"/v3/watch", `{"create_request": {"key": "L3NlcnZpY2VzLw==", "range_end": "L3NlcnZpY2VzMA=="}}`, 0)
 		time.Sleep(time.Hour) // it never watches again
+	case "watch-late": // it waits for longer than the limit before it watches on the next member
+		for member := 0; ; member++ {
+			post(urls[member%len(urls)]+"/v3/watch", `{"create_request": `+shop+`}`, 0)
+			time.Sleep(12 * time.Second)
+			post(urls[(member+1)%len(urls)]+"/v3/kv/range", shop, time.Second)
+		}
 	case "poll-json":
 		member := 0
 		for range time.Tick(200 * time.Millisecond) {
@@ -160,4 +166,30 @@ func TestFailingRunSkipsNeedlessWaits(t *testing.T) {
 	kill := r.Record.Faults[0]
 	require.Less(t, kill.From, 30*time.Second, "it has waited for a view until the program's time to start was over")
 	require.Less(t, r.Record.ManagerClose-kill.To, r.Record.Bounds().Regain(1), "it has waited for a second recovery")
+}
+
+func TestFailedProgramIsMeasuredUntilItRecovers(t *testing.T) {
+	slow.Test(t)
+	t.Parallel()
+	for does, says := range map[string]string{"watch-late": "It recovered after 1", "watch-json": "It did not recover within 22.5 s"} {
+		t.Run(does, func(t *testing.T) {
+			t.Parallel()
+			p := harness.Exec{
+				Command:   fmt.Sprintf("%s=%s@{alpha} %s -test.run '^TestSilentProgram$'; sleep 600", silentVariable, does, os.Args[0]),
+				Workloads: []*harness.Workload{harness.Keys(shopKeys)},
+			}
+			s := harness.Scenario{Name: "a-test", Clusters: three, Body: func(w *harness.World) {
+				alpha := w.Cluster("alpha")
+				w.StartManager(harness.WatchOn(alpha.Member("m2")))
+				w.Inject(fault.Kill(alpha.Member("m2"))).RequireRecovery(alpha)
+			}}
+			timing := bound.Compressed()
+			r := harness.Repeat(t, func() *harness.Result {
+				return harness.Execute(t.Context(), embedded.Engine{}, s, p.Candidate(), harness.Options{Timing: &timing})
+			})
+			require.Equal(t, []string{"freshness"}, r.FailedOracles(), r)
+			require.Equal(t, does == "watch-late", r.Recovery > r.Bound, r)
+			require.Contains(t, r.String(), says)
+		})
+	}
 }

@@ -208,6 +208,7 @@ func documentedFigures(t *testing.T) map[string]figures {
 			"up to @ MB":           megabytes,
 		},
 		"docs/verdicts.md": {
+			"recovers, for up to @":          bound.Bounds{Timing: bound.Production()}.Overtime(),
 			"which starts @.":                of("internal/program/work", "leadsInterval"),
 			"silent for @ the longest pause": in("harness/internal/managers/work.go", `worked\(@\*pause`),
 			"An act may come @ before":       program.Calm(),

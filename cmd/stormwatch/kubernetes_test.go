@@ -15,17 +15,19 @@ func TestControllerMistakesFailAndFixesPass(t *testing.T) {
 	if *mistakes == "" {
 		t.Skip("make test-kubernetes builds the controllers and an API server")
 	}
-	known := filepath.Join(t.TempDir(), "known.txt")
+	known, drains := filepath.Join(t.TempDir(), "known.txt"), filepath.Join(t.TempDir(), "drains.txt")
+	require.NoError(t, os.WriteFile(drains, []byte("lock-held-too-long\n"), 0o600))
 	require.NoError(t, os.WriteFile(known, []byte("owner-suspended: suspended-leader\n"), 0o600))
 	for _, c := range []struct{ controller, scenario, want string }{
-		{"unfinished", "killed-between-writes", `ConfigMap default/parent-\w+ never got its ServiceAccount`},
-		{"duplicates", "killed-between-writes", `had 2 identical children`},
-		{"copies", "owner-suspended", `set data.limit of ConfigMap default/copy back to an earlier value`},
-		{"drains", "rolling-update", `replica 1 changed ConfigMap default/ticks \S+ after replica 2 had taken the lease`},
-		{"drains", "owner-blackholed", `replica 1 changed ConfigMap default/ticks \S+ after`},
-		{"shards", "api-server-killed", `replica \d changed ConfigMap default/shard-\d \S+ after`},
+		{"unfinished", "killed-between-writes", `unfinished-object: .*\n.*ConfigMap default/parent-\w+ never got its ServiceAccount`},
+		{"duplicates", "killed-between-writes", `duplicate-child: .*\n.*had 2 identical children`},
+		{"collects", "owner-blackholed", `deleted-in-use: .*\n.*deleted Secret default/wanted-`},
+		{"copies", "owner-suspended", `undone-write: .*\n.*set data.limit of ConfigMap default/copy back`},
+		{"drains", "rolling-update", `early-release: .*\n.*default/ticks \S+ after replica 2 had taken the lease`},
+		{"drains", "owner-blackholed", `lock-held-too-long: .*\n.*changed ConfigMap default/ticks`},
+		{"shards", "api-server-killed", `changed ConfigMap default/shard-\d \S+ after`},
 		{"heartbeat", "owner-suspended", `known: one owner`},
-		{"applies", "rolling-update", `--any-replica 'ConfigMap default/shared'`},
+		{"applies", "rolling-update", `lock-not-checked: (?s:.*)--any-replica 'ConfigMap default/shared'`},
 	} {
 		t.Run(c.controller+"/"+c.scenario, func(t *testing.T) {
 			t.Parallel()
@@ -35,9 +37,14 @@ func TestControllerMistakesFailAndFixesPass(t *testing.T) {
 			}
 			output, _ := run("", "--known", known)
 			require.Regexp(t, c.want, output)
-			output, code := run("--fixed")
+			var flags []string
+			if c.controller == "collects" { // it still drains
+				flags = []string{"--known", drains}
+			}
+			output, code := run("--fixed", flags...)
 			require.Zero(t, code, output)
-			require.Contains(t, output, "1 passed")
+			require.Contains(t, output, "0 failed, 0 not judged")
+			require.NotContains(t, output, "skipped")
 		})
 	}
 }

@@ -59,15 +59,17 @@ func (o EndState) findings(m *manager) []record.Verdict {
 	return append(failures, skips...)
 }
 
-// undoings returns the writes without the lease that have undone a write of another replica.
+// undoings returns the writes that have undone the leader's while their replica worked without the lease. Such a write counts even if it
+// may have been sent in time.
 func undoings(managers []*manager) (harm []objects.Harm) {
 	for _, l := range lateWrites(managers, ownerships(managers)) {
-		for _, d := range l.deeds {
+		for _, d := range l.writer.Deeds {
 			what := fmt.Sprintf("set %s of %s back to an earlier value", d.Undoes, d.Object)
 			if d.Did != record.Changed {
 				what = d.Did + " " + d.Object
 			}
-			if d.Undoes != "" {
+			deposed := l.since.by != l.writer && l.since.From < d.Done && d.At <= l.deeds[len(l.deeds)-1].At
+			if deposed && d.Undoes != "" && !d.Foreign {
 				harm = append(harm, objects.Harm{Cluster: d.Cluster, At: d.At, Text: fmt.Sprintf(
 					"replica %d %s without the lease, which undid a write of the leader", l.writer.Manager, what)})
 			}

@@ -8,7 +8,6 @@ import (
 )
 
 func TestFreshness(t *testing.T) {
-	const cure = `; to fix it: docs/mending\.md#a-watch-that-is-trusted$`
 	promised := fault("alpha", "Kill", 20, 30, record.Allowance{Name: record.Promised, Recovery: time.Second})
 	check(t, Freshness{}, []judgement{
 		{
@@ -27,7 +26,7 @@ func TestFreshness(t *testing.T) {
 			evidence: []string{
 				`^the view of alpha was 2\.001s old, 1ms more than allowed: its watch was on m2, which was healthy; ` +
 					`from 10\.000s to 12\.001s it lacked checkpoint t = 7 \(revision 1, committed at 10\.000s\); ` +
-					`the view had never shown checkpoint t; 2s allowed from 12\.000s on: nothing was wrong with the cluster` + cure,
+					`the view had never shown checkpoint t; 2s allowed from 12\.000s on: nothing was wrong with the cluster$`,
 			},
 		},
 		{
@@ -41,7 +40,7 @@ func TestFreshness(t *testing.T) {
 			name: "the longest comes first",
 			history: run(seen("beta", 20, 3, "t", "1"), seen("alpha", 30, 5, "t", "2"),
 				seen("alpha", 40, 4, "t", "3")),
-			evidence: []string{`^the view of alpha was 5s old, 3s more than allowed`, `; this is the longest of 3 violations` + cure},
+			evidence: []string{`^the view of alpha was 5s old, 3s more than allowed`, `; this is the longest of 3 violations$`},
 		},
 		{
 			name:     "never shown until the close",

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -30,7 +31,7 @@ func (Leaks) Name() string { return "leaks" }
 func (o Leaks) judge(m *manager) record.Verdict {
 	var wrong []string
 	var instants []time.Duration
-	rule := "" // of the first item
+	broken := "" // of the first item
 	took := m.Ended(m.ManagerClosed) - m.ManagerClose
 	if allowed := m.Bounds().Close(); !m.Outlives && m.ManagerClose >= 0 && (m.ManagerClosed < 0 || took > allowed) {
 		what := "took " + of(took, allowed)
@@ -44,12 +45,12 @@ func (o Leaks) judge(m *manager) record.Verdict {
 		at := record.Stamp(m.ManagerClose)
 		wrong = append(wrong, fmt.Sprintf("Close, called at %s, %s\nat %s %s%s", at, what, at, strings.Join(places, "; "),
 			m.InForce(m.ManagerClose)))
-		rule, instants = "slow close", append(instants, m.ManagerClose)
+		broken, instants = "slow close", append(instants, m.ManagerClose)
 	}
 	for _, t := range m.tenures {
 		for _, v := range t.tooManyWatches() {
 			wrong = append(wrong, fmt.Sprintf("%s: %s\n%s", v.cluster, v.text, m.Situation(v.cluster, v.at)))
-			rule, instants = cmp.Or(rule, v.rule), append(instants, v.at)
+			broken, instants = cmp.Or(broken, v.rule), append(instants, v.at)
 		}
 	}
 	var left, goroutines []string
@@ -59,16 +60,16 @@ func (o Leaks) judge(m *manager) record.Verdict {
 		if l.Goroutine {
 			goroutines = append(goroutines, text)
 		} else {
-			rule, left = cmp.Or(rule, "left in the cluster"), append(left, text)
+			broken, left = cmp.Or(broken, rule.LeftInCluster), append(left, text)
 		}
 	}
 	slices.Sort(left)
 	slices.Sort(goroutines)
 	// Goroutines come last: their stacks are long, and the other leftovers are what keeps them alive.
-	rule, wrong = cmp.Or(rule, "goroutine left"), slices.Concat(wrong, left, goroutines)
+	broken, wrong = cmp.Or(broken, "goroutine left"), slices.Concat(wrong, left, goroutines)
 	switch {
 	case len(wrong) > 0:
-		return failed(o, rule, "", slices.Min(instants), "%s", strings.Join(wrong, "\n"))
+		return failed(o, broken, "", slices.Min(instants), "%s", strings.Join(wrong, "\n"))
 	case m.ManagerClose < 0:
 		return passed(o, "nothing left, the manager was never closed")
 	case m.Outlives:

@@ -127,7 +127,7 @@ func TestAThingHasOneOwner(t *testing.T) {
 					`gone at 20\.000s on alpha/m3; `,
 				`manager 2 claimed lock l from 19\.500s to the end at 50\.000s \(key /locks/l/c, lease 2\), ` +
 					`whose key existed until the end; `,
-				`at 19\.500s alpha/m1 led, manager 1 had connections to alpha/m2; manager 2 had no connection there; to fix it: `,
+				`at 19\.500s alpha/m1 led, manager 1 had connections to alpha/m2; manager 2 had no connection there$`,
 			},
 		},
 		{
@@ -182,7 +182,7 @@ func TestNoManagerOwnsWithoutItsKey(t *testing.T) {
 			evidence: []string{
 				`^alpha: manager 1 claimed lock l for 201ms without its key, from 20\.000s to 20\.201s; it was gone at 20\.000s, as ` +
 					`alpha/m3 showed at revision 77 \(key /locks/l/b, lease 1\); `,
-				`at 20\.000s alpha/m1 led, Blackhole\(alpha/m1\) in force, manager 1 had connections to alpha/m1; to fix it: `,
+				`at 20\.000s alpha/m1 led, Blackhole\(alpha/m1\) in force, manager 1 had connections to alpha/m1$`,
 			},
 		},
 		{
@@ -254,7 +254,7 @@ func TestNoManagerOwnsWithoutItsKey(t *testing.T) {
 			name:    "the longest comes first",
 			history: run(held("alpha", 1, 10, 20), owns("alpha", 1, 10, 21), held("beta", 2, 10, 30), owns("beta", 2, 10, 33)),
 			evidence: []string{
-				`^beta: .* for 3s without its key, .*; this is the worst of 2 violations, the first was at 20\.000s; to fix it: `,
+				`^beta: .* for 3s without its key, .*; this is the worst of 2 violations, the first was at 20\.000s$`,
 			},
 		},
 		{

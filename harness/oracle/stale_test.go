@@ -65,7 +65,7 @@ func TestTheFirstLineSaysHowOldTheViewWasAndWhy(t *testing.T) {
 	}
 }
 
-func TestTheErrorThatBeganItIsToldWithWhereToReadOn(t *testing.T) {
+func TestEvidenceQuotesTheFirstError(t *testing.T) {
 	fails := func(seconds float64, text string) event {
 		return func(r *record.Record) {
 			r.Errors = append(r.Errors, record.ViewError{At: at(seconds), Cluster: "alpha", Text: text})
@@ -77,40 +77,38 @@ func TestTheErrorThatBeganItIsToldWithWhereToReadOn(t *testing.T) {
 		}
 	}
 	const refused, broke, gone = "etcdserver: invalid auth token", "the connection broke", "rpc error: code = Unavailable desc = EOF"
-	const trusted, token = "a-watch-that-is-trusted", "a-token-that-is-refused"
 	for name, c := range map[string]struct {
-		more          event
-		want, section string
+		more event
+		want string
 	}{
-		"none": {all(), "", trusted},
+		"none": {all(), ""},
 		"the first, if no member refuses": {
 			all(fails(25.5, broke), fails(26, gone), fails(27, "context deadline exceeded")),
-			"25.500s: " + broke, trusted,
+			"25.500s: " + broke,
 		},
 		"that with which a member refuses": {
 			all(fails(25.5, gone), fails(26, "watch /k: "+refused), fails(27, gone), fails(27.5, refused)),
-			"26.000s: watch /k: " + refused, token,
+			"26.000s: watch /k: " + refused,
 		},
-		"also if the program only prints it": {all(fails(25.5, gone), prints(26, refused)), "26.000s: " + refused, token},
-		"but nothing else that it prints":    {prints(26, broke), "", trusted},
+		"also if the program only prints it": {all(fails(25.5, gone), prints(26, refused)), "26.000s: " + refused},
+		"but nothing else that it prints":    {prints(26, broke), ""},
 		"what it has to read is gone": {
 			fails(26, "etcdserver: mvcc: required revision has been compacted"),
-			"26.000s: etcdserver: mvcc: required revision has been compacted", "a-revision-that-is-gone",
+			"26.000s: etcdserver: mvcc: required revision has been compacted",
 		},
-		"also before an update is missed": {all(fails(12, refused), fails(27, gone)), "12.000s: " + refused, token},
-		"but not before the view changed": {all(fails(9, refused), fails(27, gone)), "27.000s: " + gone, trusted},
-		"nor after it was too old":        {fails(28.1, refused), "", trusted},
+		"also before an update is missed": {all(fails(12, refused), fails(27, gone)), "12.000s: " + refused},
+		"but not before the view changed": {all(fails(9, refused), fails(27, gone)), "27.000s: " + gone},
+		"nor after it was too old":        {fails(28.1, refused), ""},
 		"nor before the watch delivered the update": {all(fails(24, refused), fails(25.2, "malformed value"), on("m2"),
-			delivers(25.1, 2)), "25.200s: malformed value", "an-update-that-is-not-shown"},
-		"nor of another cluster": {all(fails(26, refused), func(r *record.Record) { r.Errors[0].Cluster = "beta" }), "", trusted},
-		"only its first line":    {fails(26, broke+"\nstack"), "26.000s: " + broke, trusted},
+			delivers(25.1, 2)), "25.200s: malformed value"},
+		"nor of another cluster": {all(fails(26, refused), func(r *record.Record) { r.Errors[0].Cluster = "beta" }), ""},
+		"only its first line":    {fails(26, broke+"\nstack"), "26.000s: " + broke},
 	} {
 		t.Run(name, func(t *testing.T) {
 			evidence := judge(Freshness{}, lacking(c.more)).Evidence
 			_, said, _ := strings.Cut(evidence, "\nit began with the manager's error at ")
 			said, _, _ = strings.Cut(said, "\n")
 			require.Equal(t, c.want, said)
-			require.True(t, strings.HasSuffix(evidence, "\nto fix it: "+guide+"#"+c.section), evidence)
 		})
 	}
 }

@@ -16,7 +16,7 @@ import (
 
 var controllers = map[string]func(){
 	"unfinished": unfinished, "duplicates": duplicates, "copies": copies, "drains": drains, "shards": shards, "heartbeat": heartbeat,
-	"applies": applies,
+	"applies": applies, "collects": collects,
 }
 
 var apply = metav1.ApplyOptions{FieldManager: "mistakes", Force: true}
@@ -133,4 +133,38 @@ func applies() {
 		_ = client.CoreV1().ConfigMaps(namespace).Delete(ctx, "shared", options)
 	})
 	election{lease: "leader"}.lead(func() { set(client, "ticks", "at", time.Now()) })
+}
+
+// collects deletes the Secrets that its cache shows without an owner after 16 s. Another client adopts every second one after 12 s. It
+// drains, so that its deletions outlast a fault.
+func collects() {
+	secrets := work.CoreV1().Secrets(namespace)
+	go every(2*time.Second, func() {
+		for _, prefix := range []string{"orphan-", "wanted-"} {
+			_, _ = secrets.Create(ctx, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{GenerateName: prefix}}, metav1.CreateOptions{})
+		}
+		owner, err := work.CoreV1().ConfigMaps(namespace).Apply(ctx, core.ConfigMap("owner", namespace), apply)
+		all, failed := secrets.List(ctx, metav1.ListOptions{})
+		if err != nil || failed != nil {
+			return
+		}
+		for _, s := range all.Items {
+			if s.GenerateName == "wanted-" && s.OwnerReferences == nil && time.Since(s.CreationTimestamp.Time) > 12*time.Second {
+				s.OwnerReferences = childOf(owner).OwnerReferences
+				_, _ = secrets.Update(ctx, &s, metav1.UpdateOptions{})
+			}
+		}
+	})
+	election{lease: "leader", unfenced: true, drain: 7 * time.Second}.lead(func() {
+		all, _ := cache.Core().V1().Secrets().Lister().List(labels.Everything())
+		for _, secret := range all {
+			var options metav1.DeleteOptions
+			if *fixed {
+				options.Preconditions = &metav1.Preconditions{ResourceVersion: &secret.ResourceVersion}
+			}
+			if len(secret.OwnerReferences) == 0 && time.Since(secret.CreationTimestamp.Time) > 16*time.Second {
+				go func() { _ = client.CoreV1().Secrets(namespace).Delete(ctx, secret.Name, options) }()
+			}
+		}
+	})
 }

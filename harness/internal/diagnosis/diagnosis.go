@@ -59,11 +59,15 @@ func Of(verdicts []record.Verdict) (all []Diagnosis) {
 
 // Apply sets Diagnosis and Symptom in each failed verdict on a run that a row fits.
 func Apply(r *record.Record, verdicts []record.Verdict) {
+	cutOff := slices.ContainsFunc(verdicts, func(v record.Verdict) bool {
+		return slices.ContainsFunc(v.Wrong, func(w record.Wrong) bool { return w.To >= r.Until(record.Tenure{To: -1}) })
+	})
 	for i, v := range verdicts {
 		if v.Outcome != record.Failed || r.Beside > 0 { // on an external cluster, the faults and the traffic are unknown
 			continue
 		}
 		f := newFailure(r, v)
+		f.cutOff = cutOff
 		for _, d := range table {
 			if facts := d.facts(f); facts != "" {
 				verdicts[i].Diagnosis, verdicts[i].Symptom = d.Name, f.symptom(facts)

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/rank"
 	"github.com/stormwatch/stormwatch/harness/internal/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/shown"
 	"github.com/stormwatch/stormwatch/harness/internal/told"
@@ -22,6 +23,8 @@ type failure struct {
 	log *told.Log        // of the verdict's cluster; never nil
 	// began and changed are when a fault last began, and when one last began or ended, before the failure.
 	began, changed time.Duration
+	// cutOff means that the client had not recovered by the end of the run.
+	cutOff bool
 	// wrong is the period in which the check was violated; zero if it has none.
 	wrong record.Wrong
 }
@@ -111,10 +114,8 @@ func byRule(rules ...string) func(*failure) string {
 
 // headline returns the start of the evidence as a sentence.
 func (f *failure) headline() string {
-	line, _, _ := strings.Cut(strings.TrimPrefix(f.v.Evidence, f.v.Cluster+": "), "\n")
-	for _, details := range []string{"; ", ": on "} {
-		line, _, _ = strings.Cut(line, details)
-	}
+	line, _, _ := strings.Cut(rank.Happened(f.v.Evidence), ": on ")
+	line = strings.TrimPrefix(line, f.v.Cluster+": ")
 	return strings.ToUpper(line[:1]) + line[1:] + "."
 }
 
@@ -128,18 +129,22 @@ func (f *failure) lateness() string {
 	if !f.stale() && !f.is(rule.OwnKeyLate) {
 		return ""
 	}
-	limit, took, waited := f.v.At-f.changed, f.wrong.To-f.changed, f.Until(record.Tenure{To: -1})-f.changed
+	since := f.changed
+	if f.is(rule.OwnKeyLate) {
+		since = max(since, f.missingFrom())
+	}
+	limit, took, waited := f.v.At-since, f.wrong.To-since, f.Until(record.Tenure{To: -1})-since
 	if took >= waited {
 		took = -1
 	}
 	for _, e := range f.Checks {
-		if e.Outcome == record.Failed && e.Bound > 0 && e.Cluster == f.v.Cluster && f.Manager == 1 {
+		if e.Outcome == record.Failed && e.Bound > 0 && e.Cluster == f.v.Cluster && f.Manager == 1 && f.stale() {
 			limit, took, waited = e.Bound, e.Took, e.Waited
 		}
 	}
 	for _, fault := range f.FaultsOn(f.v.Cluster) {
-		if fault.InForce(f.v.At) && fault.To >= 0 && (took < 0 || fault.To <= f.changed+took) {
-			took, waited = -1, min(waited, fault.To-f.changed)
+		if fault.InForce(f.v.At) && fault.To >= 0 && (took < 0 || fault.To <= since+took) {
+			took, waited = -1, min(waited, fault.To-since)
 		}
 	}
 	switch {
@@ -148,7 +153,10 @@ func (f *failure) lateness() string {
 	case f.changed == 0 || f.wrong.To == 0:
 		return ""
 	case took < 0:
-		return fmt.Sprintf("It did not recover within %s; the limit is %s.", seconds(min(waited, f.Bounds().Overtime())), seconds(limit))
+		if overtime := f.Bounds().Overtime(); limit < overtime {
+			waited = min(waited, overtime)
+		}
+		return fmt.Sprintf("It did not recover within %s; the limit is %s.", seconds(waited), seconds(limit))
 	}
 	return fmt.Sprintf("It recovered after %s; the limit is %s.", seconds(took), seconds(limit))
 }
@@ -161,18 +169,18 @@ var (
 
 // printed quotes a program's first uncaught error between the fault and the failure, or else its first error.
 func (f *failure) printed() string {
-	var first record.Note
+	first := ""
 	for _, n := range f.Notes {
-		switch {
+		switch line := strings.TrimSpace(n.Text); {
 		case n.Program != f.Manager || n.At < f.began || n.At > f.v.At || f.Replica:
-		case exception.MatchString(n.Text) && !exception.MatchString(first.Text), first.Text == "" && anyError.MatchString(n.Text):
-			first = n
+		case exception.MatchString(line) && !exception.MatchString(first), first == "" && anyError.MatchString(line):
+			first = line
 		}
 	}
-	if first.Text == "" {
+	if first == "" {
 		return ""
 	}
-	return "It printed: " + shown.Value(strings.TrimSpace(first.Text))
+	return "It printed: " + shown.Value(first)
 }
 
 // seconds prints a duration with at most one decimal.

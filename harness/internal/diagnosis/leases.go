@@ -3,6 +3,7 @@ package diagnosis
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/rule"
@@ -41,12 +42,20 @@ func (f *failure) granted(since time.Duration) bool {
 // lostLease returns the lease whose loss has cost the client its key, if it has got no other since.
 func (f *failure) lostLease() (lost record.Lease, ok bool) {
 	from := f.missingFrom()
+	t, _ := f.TenureAt(f.v.Cluster, f.v.At)
 	for _, l := range f.leases(f.Manager) {
-		if l.Renewed < from && l.Renewed >= lost.Renewed && !l.Returned {
+		if l.Renewed >= t.From && l.Renewed < from && l.Renewed >= lost.Renewed {
 			lost, ok = l, true
 		}
 	}
 	return lost, ok && f.is(rule.OwnKeyLate) && !f.granted(from)
+}
+
+// renewsInVain reports whether the client kept sending renewals after its key was gone, and etcd never told it that the lease was too.
+func (f *failure) renewsInVain() bool {
+	l, lost := f.lostLease()
+	renewals := f.sent(record.Requests, "keepalive", f.missingFrom()+time.Second, max(f.v.At, f.wrong.To))
+	return lost && renewals > 0 && len(f.marked(told.LeaseNotFound, l.Renewed)) == 0
 }
 
 func keyNotRewritten(f *failure) string {
@@ -67,7 +76,10 @@ func renewalsStopped(f *failure) string {
 			return c.Cluster == f.v.Cluster && slices.Contains(fault.Hurt(), c.Member) && c.Opened < to && from < f.Ended(c.Closed)
 		})
 	})
-	tries := f.sent(record.Dials, "", from, to) + f.sent(record.Requests, "keepalive", from, to)
+	tries := f.sent(record.Requests, "keepalive", from, to)
+	if !f.connected(to) { // otherwise it is gRPC that dials, by itself
+		tries += f.sent(record.Dials, "", from, to)
+	}
 	if !ok || f.v.Trigger == rule.LeaseLost || waits || tries > 0 {
 		return ""
 	}
@@ -75,7 +87,7 @@ func renewalsStopped(f *failure) string {
 }
 
 func leaseNotReplaced(f *failure) string {
-	if _, ok := f.lostLease(); ok {
+	if _, ok := f.lostLease(); ok && !f.renewsInVain() {
 		return fmt.Sprintf("Its key was gone with its lease at %s, and it asked for no new lease.", record.Stamp(f.missingFrom()))
 	}
 	for _, m := range f.all {
@@ -136,5 +148,18 @@ func lockNotChecked(f *failure) string {
 	if f.is(rule.TwoOwners) && f.Replica { // both were granted the lease
 		return ""
 	}
-	return byRule(rule.WithoutLock, rule.WithoutKey, rule.TwoOwners, rule.NeverLed)(f)
+	if !f.is(rule.WithoutLock, rule.WithoutKey, rule.TwoOwners, rule.NeverLed) {
+		return ""
+	}
+	return f.headline() + f.doubt()
+}
+
+// doubt returns the line of the evidence that says how to excuse a client that has never held the lock, if it has one.
+func (f *failure) doubt() string {
+	for _, line := range strings.Split(f.v.Evidence, "\n")[1:] {
+		if strings.Contains(line, " --") {
+			return "\n" + strings.ToUpper(line[:1]) + line[1:]
+		}
+	}
+	return ""
 }

@@ -33,7 +33,7 @@ func noBackoff(f *failure) string {
 }
 
 func closeLeak(f *failure) string {
-	if !f.is(rule.LeftInCluster) {
+	if !f.is(rule.LeftInCluster) || f.cutOff { // it may have been unable to clean up
 		return ""
 	}
 	return f.headline()

@@ -41,7 +41,7 @@ func (f *failure) badWatch() (member string, fault record.Fault, ok bool) {
 	return "", fault, false
 }
 
-// badUse returns a bad member that the client has used during its fault, and whether it has used or kept a connection to a good one too.
+// badUse returns a bad member that the client has used during its fault, and whether it has used a good one too.
 func (f *failure) badUse() (bad string, fault record.Fault, good bool) {
 	for _, u := range f.log.Uses {
 		on, is := f.faultOn(u.Member)
@@ -53,9 +53,14 @@ func (f *failure) badUse() (bad string, fault record.Fault, good bool) {
 			good = true
 		}
 	}
-	return bad, fault, good || slices.ContainsFunc(f.Connections, func(c record.Connection) bool {
-		_, is := f.faultOn(c.Member)
-		return c.Cluster == f.v.Cluster && !is && c.Opened <= f.v.At && f.v.At < f.Ended(c.Closed)
+	return bad, fault, good || f.connected(f.v.At)
+}
+
+// connected reports whether the client had a connection to a member without a fault at an instant.
+func (f *failure) connected(at time.Duration) bool {
+	return slices.ContainsFunc(f.Connections, func(c record.Connection) bool {
+		_, bad := f.faultOn(c.Member)
+		return c.Cluster == f.v.Cluster && !bad && c.Opened <= at && at < f.Ended(c.Closed)
 	})
 }
 
@@ -127,12 +132,16 @@ func staleWatch(f *failure) string {
 
 func watchNotReopened(f *failure) string {
 	w, _, ok := f.watch()
-	quiet := max(w.To, f.changed) + f.Bounds().Attach()
-	if !ok || w.To > f.v.At || quiet > f.v.At || f.sent(record.Watches, "", quiet, f.v.At) > 0 {
+	t, _ := f.TenureAt(f.v.Cluster, f.v.At)
+	quiet := max(w.To, f.changed) + 3*f.Timing.Election
+	if !ok || w.To > f.v.At || w.To < t.From || quiet > f.v.At || f.sent(record.Watches, "", quiet, f.v.At) > 0 {
 		return ""
 	}
-	// A client that keeps dialing may be trying to, unless it has a working connection too.
-	if _, _, connected := f.badUse(); !connected && f.sent(record.Dials, "", quiet, f.v.At) > 0 {
+	// It may be trying to if it dials or asks in vain, or at an address that leads nowhere.
+	connected := f.connected(f.v.At)
+	answered := f.received(quiet, false) || slices.ContainsFunc(f.leases(f.Manager), func(l record.Lease) bool { return l.Renewed > quiet })
+	moved := len(f.TargetChanges) > 0 || slices.ContainsFunc(f.Faults, func(fault record.Fault) bool { return fault.Name == "LoseName" })
+	if !answered && (moved || f.sent(record.Requests, "", quiet, f.v.At) > 0 || !connected && f.sent(record.Dials, "", quiet, f.v.At) > 0) {
 		return ""
 	}
 	return fmt.Sprintf("Its watch of %s ended at %s, and it asked for no new one although etcd was serving.", w.Range, record.Stamp(w.To))
@@ -156,6 +165,8 @@ func noRetry(f *failure) string {
 	case f.is(rule.OwnKeyLate) && !f.granted(f.missingFrom()) && f.sent(record.Requests, "grant", f.missingFrom(), f.v.At) > 0:
 		return "It asked for a new lease, and did not get one."
 	case bad == "" || !f.hasSpare():
+	case f.is(rule.OwnKeyLate) && f.renewsInVain():
+		return fmt.Sprintf("Its lease expired while its renewals went to %s, which was %s.", bad, fault.Word)
 	case f.of(oracle.Availability{}):
 		return fmt.Sprintf("Its probes kept failing while it sent requests to %s, which was %s.", bad, fault.Word)
 	case f.stale() && !watches && len(f.log.Follows) > 0:

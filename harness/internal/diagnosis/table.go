@@ -26,7 +26,10 @@ var table = []Diagnosis{
 
 	// Bad members:
 	{"no-failover", "it keeps returning to a bad member", "move to the next endpoint after each failure", noFailover},
-	{"no-keepalive", "it is slow to leave a dead connection", "ping after 10 s of silence, with a timeout of 2 s", noKeepalive},
+	{
+		"no-keepalive", "it is slow to leave a dead connection",
+		"set keepalive to 10 s with a timeout of 1 s, or a read timeout", noKeepalive,
+	},
 	{"no-require-leader", "it stays on a member that has lost its leader", "make the watch require a leader", noRequireLeader},
 	{"stale-watch", "it stays on a member that sends no updates", "check the watch against another member", staleWatch},
 	{
@@ -43,7 +46,7 @@ var table = []Diagnosis{
 	{"ttl-unit", "its lease lives for years", "give the TTL in seconds", byRule(rule.AbsurdTTL)},
 	{"key-not-rewritten", "it does not put its key back", "watch the key, or put it again with each renewal", keyNotRewritten},
 	{"renewals-stopped", "it stops renewing its lease", "keep renewing after an error", renewalsStopped},
-	{"lease-not-replaced", "it does not replace a lost lease", "grant a new lease, and put the keys again", leaseNotReplaced},
+	{"lease-not-replaced", "it does not replace a lost lease", "grant a new lease when the old one is gone", leaseNotReplaced},
 	{
 		rule.SuspendedLeader, "client-go's known limitation: a suspended leader works on until RenewDeadline",
 		"add a fence, or accept it by listing this name in --known", byRule(rule.SuspendedLeader),
@@ -69,7 +72,10 @@ var table = []Diagnosis{
 
 	// Load and leftovers:
 	{"no-backoff", "it retries without a pause", "back off between attempts", noBackoff},
-	{"too-many-pings", "it pings more often than etcd allows", "ping only while a stream is open", byRule(rule.TooManyPings)},
+	{
+		"too-many-pings", "it pings more often than etcd allows", "ping every 10 s, and only while a stream is open",
+		byRule(rule.TooManyPings),
+	},
 	{"watch-leak", "its watches pile up", "cancel each watch before you open the next", byRule(rule.ExtraWatches, rule.GrowingWatches)},
 	{"close-leak", "it leaves something behind when it is closed", "revoke its leases and close its clients", closeLeak},
 	{"exits-on-error", "it exits during a fault", "retry instead, or add --restart if a supervisor restarts it", exitsOnError},

@@ -89,7 +89,7 @@ func replayedEvents(f *failure) string {
 	for _, s := range f.log.Starts {
 		had := f.newest(s.Range, s.At, s.At)
 		recent := s.At <= f.v.At && f.v.At < s.At+f.Bounds().Usual()
-		if recent && s.Revision < had && f.of(oracle.NoWayBack{}, oracle.NothingLost{}) && len(f.Restores) == 0 {
+		if recent && s.Revision < had && f.of(oracle.NoWayBack{}) && len(f.Restores) == 0 {
 			return fmt.Sprintf("It had revision %d of %s, and its new watch began at %d.", had, s.Range, s.Revision)
 		}
 	}

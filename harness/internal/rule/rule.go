@@ -30,11 +30,12 @@ const (
 	WithoutLease         = "works without the lease"
 	NeverLed             = "does not wait for the lease"
 	Ownerless            = "without an owner"
-	TooManyDials         = "too many dials"
-	TooManyWatches       = "too many created watches"
-	TooManyRequests      = "too many requests"
-	LeftInCluster        = "left in the cluster"
-	AbsurdTTL            = "absurd TTL"
+	// The rules for the budgets of traffic are "too many" and its kind.
+	TooManyDials    = "too many dials"
+	TooManyWatches  = "too many created watches"
+	TooManyRequests = "too many requests"
+	LeftInCluster   = "left in the cluster"
+	AbsurdTTL       = "absurd TTL"
 )
 
 // LeaseLost is the trigger of a missing key whose loss the client could not prevent.

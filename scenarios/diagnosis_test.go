@@ -1,0 +1,221 @@
+package scenarios_test
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/stormwatch/stormwatch/fakes/lock"
+	"github.com/stormwatch/stormwatch/fakes/services"
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/virtual"
+	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/scenarios"
+)
+
+// watcher is a plain client that reads and watches, or polls. Its other fields are bugs.
+type watcher struct {
+	polls bool
+
+	noKeepalive, anyLeader, neverReopens, neverRereads, fromFirstRead bool
+	ignoresDeletes, merges, serializable, noTimeout                   bool
+}
+
+func (w watcher) candidate() harness.Candidate {
+	mirror := harness.Mirror{Follow: w.follow, Client: func(c *clientv3.Config) {
+		if !w.noKeepalive {
+			c.DialKeepAliveTime, c.DialKeepAliveTimeout = 10*time.Second, time.Second
+		}
+	}}
+	return harness.NewCandidate("watcher", mirror.New, services.Workload())
+}
+
+func (w watcher) follow(ctx context.Context, client *clientv3.Client, publish func(harness.View)) error {
+	workload, keys := services.Workload(), map[string]string{}
+	prefix, show := workload.Prefixes[0], func() { publish(harness.View{Facts: workload.Facts(keys)}) }
+	var revision int64
+	for read := true; ctx.Err() == nil; pause(ctx, 250*time.Millisecond) {
+		if read {
+			response, err := w.read(ctx, client, prefix)
+			if err != nil {
+				continue
+			}
+			if !w.merges {
+				clear(keys)
+			}
+			for _, kv := range response.Kvs {
+				keys[string(kv.Key)] = string(kv.Value)
+			}
+			revision, read = response.Header.Revision, w.polls
+			show()
+		}
+		if w.polls {
+			continue
+		}
+		watching := clientv3.WithRequireLeader(ctx)
+		if w.anyLeader {
+			watching = ctx
+		}
+		for response := range client.Watch(watching, prefix, clientv3.WithPrefix(), clientv3.WithRev(revision+1)) {
+			read = response.CompactRevision > 0 && !w.neverRereads
+			for _, e := range response.Events {
+				if e.Type == clientv3.EventTypePut {
+					keys[string(e.Kv.Key)] = string(e.Kv.Value)
+				} else if !w.ignoresDeletes {
+					delete(keys, string(e.Kv.Key))
+				}
+				if !w.fromFirstRead {
+					revision = e.Kv.ModRevision
+				}
+				show()
+			}
+		}
+		if w.neverReopens {
+			<-ctx.Done()
+		}
+	}
+	return nil
+}
+
+func (w watcher) read(ctx context.Context, client *clientv3.Client, prefix string) (*clientv3.GetResponse, error) {
+	options, timeout := []clientv3.OpOption{clientv3.WithPrefix()}, 500*time.Millisecond
+	if w.serializable {
+		options = append(options, clientv3.WithSerializable())
+	}
+	if w.noTimeout {
+		timeout = time.Hour
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	return client.Get(ctx, prefix, options...)
+}
+
+func pause(ctx context.Context, d time.Duration) {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+}
+
+// registrar keeps a key under a lease. Each field is a bug.
+type registrar struct{ nanoseconds, stopsAtError bool }
+
+func (r registrar) candidate() harness.Candidate {
+	return harness.NewClient("registrar", r.run, harness.Keys(nil))
+}
+
+func (r registrar) run(ctx context.Context, client *clientv3.Client) error {
+	ttl := int64(10)
+	if r.nanoseconds {
+		ttl = int64(5 * time.Second)
+	}
+	lease, err := client.Grant(ctx, ttl)
+	if err != nil {
+		return err
+	}
+	defer client.Revoke(context.WithoutCancel(ctx), lease.ID)
+	if _, err = client.Put(ctx, "/registered", "yes", clientv3.WithLease(lease.ID)); err != nil {
+		return err
+	}
+	for ; ctx.Err() == nil && (err == nil || !r.stopsAtError); pause(ctx, 500*time.Millisecond) {
+		renewing, cancel := context.WithTimeout(ctx, 200*time.Millisecond)
+		_, err = client.KeepAliveOnce(renewing, lease.ID)
+		cancel()
+	}
+	<-ctx.Done()
+	return nil
+}
+
+// locker takes a lock, and works whether or not it got it unless it checks.
+func locker(checks bool) harness.Candidate {
+	own := func(ctx context.Context, client *clientv3.Client, thing harness.Thing, owns func(bool)) error {
+		lease, err := client.Grant(ctx, 60)
+		if err != nil {
+			return err
+		}
+		defer client.Revoke(context.WithoutCancel(ctx), lease.ID)
+		key := thing.Prefix + "holder"
+		taken, err := client.Txn(ctx).If(clientv3.Compare(clientv3.CreateRevision(key), "=", 0)).
+			Then(clientv3.OpPut(key, "", clientv3.WithLease(lease.ID))).Commit()
+		if err != nil || checks && !taken.Succeeded {
+			return err
+		}
+		owns(true)
+		defer owns(false)
+		renewals, err := client.KeepAlive(ctx, lease.ID)
+		for range renewals {
+		}
+		return err
+	}
+	return harness.NewOwner("locker", harness.Mirror{Own: own}, lock.Workload())
+}
+
+func candidate(t *testing.T, name string) harness.Candidate {
+	i := slices.IndexFunc(scenarios.Managers(), func(c harness.Candidate) bool { return c.Name == name })
+	require.GreaterOrEqual(t, i, 0, name)
+	return scenarios.Managers()[i]
+}
+
+// Each pair of clients differs only in the fix. A flawed manager differs from its design in one trait. Package harness proves the fix of
+// exits-on-error, and TestControllerMistakesFailAndFixesPass those for controllers.
+func TestEachFixRemovesItsDiagnosis(t *testing.T) {
+	slow.Test(t)
+	plain, poller := watcher{}.candidate(), watcher{polls: true}.candidate()
+	sound, guarded := candidate(t, "sound"), candidate(t, "guarded")
+	for _, c := range []struct {
+		diagnosis, scenario string
+		bug, fixed          harness.Candidate
+	}{
+		{"expired-token", "auth-token-expired", candidate(t, "keeps-token"), sound},
+		{"compacted-revision", "compacted-while-away", watcher{neverRereads: true}.candidate(), plain},
+		{"revision-went-back", "revision-goes-back", candidate(t, "ignores-restore"), sound},
+		{"missed-updates", "hung-leader-disk", candidate(t, "resume-from-now"), sound},
+		{"replayed-events", "leader-isolated", watcher{fromFirstRead: true}.candidate(), plain},
+		{"merged-snapshot", "leader-moved", watcher{polls: true, merges: true}.candidate(), poller},
+		{"ignored-update", "leader-moved", watcher{ignoresDeletes: true}.candidate(), plain},
+		{"no-failover", "hung-leader-disk", candidate(t, "pinned"), sound},
+		{"no-keepalive", "member-frozen", watcher{noKeepalive: true}.candidate(), plain},
+		{"no-require-leader", "leader-isolated", watcher{anyLeader: true}.candidate(), plain},
+		{"stale-watch", "hung-leader-disk", candidate(t, "probe-same-member"), sound},
+		{"watch-not-reopened", "leader-isolated", watcher{neverReopens: true}.candidate(), plain},
+		{"serializable-read", "leader-isolated", watcher{polls: true, serializable: true}.candidate(), poller},
+		{"no-retry", "member-frozen", watcher{polls: true, noTimeout: true, noKeepalive: true}.candidate(), poller},
+		{"ttl-unit", "leader-moved", registrar{nanoseconds: true}.candidate(), registrar{}.candidate()},
+		{"key-not-rewritten", "registration-deleted", candidate(t, "writes-once"), sound},
+		{"renewals-stopped", "leader-killed", registrar{stopsAtError: true}.candidate(), registrar{}.candidate()},
+		{"lease-not-replaced", "registration-lease-revoked", candidate(t, "keeps-lost-lease"), sound},
+		{"lock-held-too-long", "owner-frozen", candidate(t, "concurrency"), candidate(t, "owner")},
+		{"lock-not-checked", "two-managers-one-closes", locker(false), locker(true)},
+		{"no-backoff", "cluster-blackholed", candidate(t, "retry-storm"), guarded},
+		{"too-many-pings", "auth-turned-on", candidate(t, "pinger"), guarded},
+		{"watch-leak", "quiet-minutes", candidate(t, "hoards-watches"), guarded},
+		{"close-leak", "cluster-added-unreachable", candidate(t, "leaks-runtime"), sound},
+	} {
+		t.Run(c.diagnosis, func(t *testing.T) {
+			s := named(t, c.scenario)
+			bug := harness.Execute(t.Context(), virtual.New(t, 1), s, c.bug, options(1, s, c.bug, ""))
+			i := slices.IndexFunc(bug.Verdicts, func(v record.Verdict) bool { return v.Diagnosis == c.diagnosis })
+			require.GreaterOrEqual(t, i, 0, bug)
+
+			fixed := harness.Execute(t.Context(), virtual.New(t, 1), s, c.fixed, options(1, s, c.fixed, ""))
+			require.Contains(t, []record.Outcome{record.Passed, record.Failed}, fixed.Outcome, fixed)
+			require.NotContains(t, fixed.FailedOracles(), bug.Verdicts[i].Oracle, fixed)
+		})
+	}
+}
+
+// diagnosesOf returns the names of a run's diagnoses, sorted.
+func diagnosesOf(r *harness.Result) string {
+	var names []string
+	for _, v := range r.Failed() {
+		names = append(names, v.Diagnosis)
+	}
+	slices.Sort(names)
+	return strings.TrimSpace(strings.Join(slices.Compact(names), " "))
+}
