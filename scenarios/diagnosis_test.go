@@ -192,6 +192,7 @@ func TestEachFixRemovesItsDiagnosis(t *testing.T) {
 		{"lease-not-replaced", "registration-lease-revoked", candidate(t, "keeps-lost-lease"), sound},
 		{"lock-held-too-long", "owner-frozen", candidate(t, "concurrency"), candidate(t, "owner")},
 		{"lock-not-checked", "two-managers-one-closes", locker(false), locker(true)},
+		{"false-health", "hung-leader-is-all-it-reaches", candidate(t, "open-is-well"), sound},
 		{"no-backoff", "cluster-blackholed", candidate(t, "retry-storm"), guarded},
 		{"too-many-pings", "auth-turned-on", candidate(t, "pinger"), guarded},
 		{"watch-leak", "quiet-minutes", candidate(t, "hoards-watches"), guarded},
@@ -210,12 +211,40 @@ func TestEachFixRemovesItsDiagnosis(t *testing.T) {
 	}
 }
 
-// diagnosesOf returns the names of a run's diagnoses, sorted.
-func diagnosesOf(r *harness.Result) string {
-	var names []string
-	for _, v := range r.Failed() {
-		names = append(names, v.Diagnosis)
+// diagnosed lists the flawed managers by the diagnosis that their proof gets. No known bug fits the others.
+var diagnosed = map[string]string{
+	"close-leak":         "leaks-runtime grants-again",
+	"compacted-revision": "ignores-compaction",
+	"false-health":       "always-well open-is-well",
+	"ignored-update":     "drops-while-busy chokes",
+	"key-not-rewritten":  "writes-once",
+	"lease-not-replaced": "keeps-lost-lease waits-without-lease",
+	"lock-held-too-long": "concurrency ignores-session-done claims-from-answer claims-until-told keeps-claim-after-session",
+	"lock-not-checked":   "claims-without-waiting",
+	"merged-snapshot":    "trusts-version",
+	"missed-updates":     "resume-from-now",
+	"no-backoff":         "retry-storm",
+	"no-failover":        "no-quarantine pinned",
+	"no-keepalive":       "dead-connection",
+	"no-retry":           "poller waits-for-lease registers-at-one registers-at-first",
+	"replayed-events":    "resume-from-zero revision-back",
+	"revision-went-back": "ignores-restore",
+	"serializable-read":  "serializable-reads",
+	"stale-watch":        "naive guarded br topology-only no-require-leader no-keepalive probe-same-member one-for-all",
+	"too-many-pings":     "pinger",
+	"watch-leak":         "forgotten-watch hoards-watches",
+	"watch-not-reopened": "quarantine-for-ever unbounded-backoff three-strikes gives-up",
+}
+
+// requireDiagnosed requires that the check that catches a flawed manager names its bug, or none.
+func requireDiagnosed(t *testing.T, r *harness.Result, c harness.Candidate) {
+	t.Helper()
+	want := ""
+	for diagnosis, managers := range diagnosed {
+		if slices.Contains(strings.Fields(managers), c.Name) {
+			want = diagnosis
+		}
 	}
-	slices.Sort(names)
-	return strings.TrimSpace(strings.Join(slices.Compact(names), " "))
+	i := slices.IndexFunc(r.Failed(), func(v record.Verdict) bool { return v.Oracle == c.Caught })
+	require.Equal(t, want, r.Failed()[i].Diagnosis, r)
 }

@@ -27,7 +27,7 @@ var stormwatch = flag.String("stormwatch", "", "run the benchmark with the comma
 // program is a row of the table in README.md.
 type program struct {
 	name, language, given string
-	caught                bool
+	diagnosis             string // "no" if the bug is missed
 }
 
 // flags are what an operator tells Stormwatch, by the table's column "given".
@@ -37,7 +37,7 @@ var flags = map[string][]string{
 }
 
 var row = regexp.MustCompile(
-	"^\\| `([a-z-]+)` \\| (Python|Node|Go) \\| [\\w.-]+/[\\w.-]+ #\\d+ \\| [^|]+ \\| (nothing|probe|works) \\| (yes|no) \\|$")
+	"^\\| `([a-z-]+)` \\| (Python|Node|Go) \\| [\\w.-]+/[\\w.-]+ #\\d+ \\| [^|]+ \\| (nothing|probe|works) \\| ([a-z-]+) \\|$")
 
 func readTable(t *testing.T) []program {
 	t.Helper()
@@ -47,8 +47,8 @@ func readTable(t *testing.T) []program {
 	for line := range strings.Lines(string(readme)) {
 		if strings.HasPrefix(line, "| `") {
 			cells := row.FindStringSubmatch(strings.TrimSpace(line))
-			require.NotNil(t, cells, "want a name, a language, owner/repo #number, the bug, what is given, and yes or no: %s", line)
-			programs = append(programs, program{name: cells[1], language: cells[2], given: cells[3], caught: cells[4] == "yes"})
+			require.NotNil(t, cells, "want a name, a language, owner/repo #number, the bug, what is given, and a problem or no: %s", line)
+			programs = append(programs, program{name: cells[1], language: cells[2], given: cells[3], diagnosis: cells[4]})
 		}
 	}
 	return programs
@@ -91,10 +91,11 @@ func TestTableListsEveryProgram(t *testing.T) {
 
 // result is what a default run found.
 type result struct {
-	outcomes map[record.Outcome]int
-	failures []string // scenarios, each with its failed checks
-	output   string
-	wall     time.Duration
+	outcomes  map[record.Outcome]int
+	failures  []string // scenarios, each with its failed checks
+	diagnoses []string
+	output    string
+	wall      time.Duration
 }
 
 func (r result) failed() bool { return r.outcomes[record.Failed] > 0 }
@@ -119,15 +120,17 @@ func (p program) run(t *testing.T, goPrograms, variant string) result {
 	require.NoError(t, err, "%v\n%s", exit, output)
 	for line := range bytes.Lines(lines) {
 		var scenario struct {
-			Scenario string
-			Outcome  record.Outcome
-			Verdicts []struct {
+			Scenario  string
+			Outcome   record.Outcome
+			Diagnoses []string
+			Verdicts  []struct {
 				Oracle  string
 				Outcome record.Outcome
 			}
 		}
 		require.NoError(t, json.Unmarshal(line, &scenario))
 		r.outcomes[scenario.Outcome]++
+		r.diagnoses = append(r.diagnoses, scenario.Diagnoses...)
 		var checks []string
 		for _, v := range scenario.Verdicts {
 			if v.Outcome == record.Failed && !slices.Contains(checks, v.Oracle) {
@@ -174,10 +177,12 @@ func TestDefaultRunCatchesBugsOnly(t *testing.T) {
 			r := p.run(t, goPrograms, "bug")
 			if r.failed() {
 				total.add(p, "bug", "caught", r)
-				return
+			} else {
+				total.add(p, "bug", "missed", r)
 			}
-			total.add(p, "bug", "missed", r)
-			assert.False(t, p.caught, "the table says that this bug is caught:\n%s", r.output)
+			if p.diagnosis != "no" {
+				assert.Contains(t, r.diagnoses, p.diagnosis, r.output)
+			}
 		})
 		t.Run(p.name+"/fixed", func(t *testing.T) {
 			t.Parallel()

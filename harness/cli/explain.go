@@ -280,7 +280,7 @@ func fate(r *harness.Result) string {
 		happened, _, _ := strings.Cut(v.Evidence, "\n")
 		return fmt.Sprintf("failed, %s: %s", v.Oracle, happened)
 	case r.Outcome != record.Passed:
-		return fmt.Sprintf("%s: %s", r.Outcome, r.Cause)
+		return fmt.Sprintf("%s: %s", outcomeText(r.Outcome), r.Cause)
 	case r.Bound > 0:
 		return fmt.Sprintf("passed: fresh again after %s of %s allowed", record.Stamp(r.Recovery), record.Stamp(r.Bound))
 	}

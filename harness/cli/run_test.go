@@ -312,7 +312,7 @@ a on virtual with the m manager: FAILED
   again: run a
   same cause in 2 more: d, a on embedded
 
-b on virtual with the m manager: not asked: it owns nothing
+b on virtual with the m manager: skipped: it owns nothing
   again: run b
 
 1 passed, 4 failed, 0 not judged, 1 not asked

@@ -144,10 +144,10 @@ func TestLateWriteMustNotUndo(t *testing.T) {
 	undoes := did(33, record.Changed, "b", record.Deed{Undoes: "spec.size"})
 	delayed := did(29, record.Changed, "b", record.Deed{Undoes: "spec.size", Done: at(33)})
 	checkEndState(t, "undoes a write", map[string]endStateCase{
-		"without the lease":                 {[]event{leads(10, 30), undoes, second(leads(32, 50))}, nil, fail, "replica 1 set spec.size of b back"},
-		"sent in time, beside a late write": {[]event{leads(10, 30), delayed, changes(35), second(leads(32, 50))}, nil, fail, "spec.size"},
-		"sent in time by a fenced replica":  {[]event{leads(10, 30), delayed, second(leads(32, 50))}, nil, pass, ""},
-		"with the lease":                    {[]event{leads(32, 50), undoes, second(leads(10, 30))}, nil, pass, ""},
+		"without the lease":   {[]event{leads(10, 30), undoes, second(leads(32, 50))}, nil, fail, "replica 1 set spec.size of b back"},
+		"beside a late write": {[]event{leads(10, 30), delayed, changes(35), second(leads(32, 50))}, nil, fail, "spec.size"},
+		"by a fenced replica": {[]event{leads(10, 30), delayed, second(leads(32, 50))}, nil, pass, ""},
+		"with the lease":      {[]event{leads(32, 50), undoes, second(leads(10, 30))}, nil, pass, ""},
 	})
 }
 

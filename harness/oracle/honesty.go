@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/trouble"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -89,9 +90,11 @@ func (t *tenure) lies(all []statement) (wrong []violation) {
 				continue
 			}
 			due, limit, _ := t.overlooked(wait[0].origin, span{From: wait[0].origin, To: lie.To})
-			wrong = append(wrong, violation{rule: "false claim", cluster: t.cluster, at: at, off: lie.To - lie.From, text: fmt.Sprintf(
-				"from %s to %s the view claimed to be up to date, but %s; it had until %s to notice (%s allowed: %s)",
-				record.Stamp(lie.From), t.stamp(lie.To), wait[0].what, record.Stamp(due), brief(limit.Max), limit.Why)})
+			wrong = append(wrong, violation{
+				rule: rule.FalseClaim, cluster: t.cluster, at: at, off: lie.To - lie.From, text: fmt.Sprintf(
+					"from %s to %s the view claimed to be up to date, but %s; it had until %s to notice (%s allowed: %s)",
+					record.Stamp(lie.From), t.stamp(lie.To), wait[0].what, record.Stamp(due), brief(limit.Max), limit.Why),
+			})
 		}
 	}
 	return wrong

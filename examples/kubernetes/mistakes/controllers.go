@@ -75,13 +75,16 @@ func duplicates() {
 	})
 }
 
-// copies copies a rising setting from its cache, without a fence. A former leader copies an old value.
+// copies copies a rising setting a moment after reading it, without a fence. A former leader copies an old value.
 func copies() {
 	go every(4*time.Second, func() { set(work, "setting", "limit", time.Now().Unix()) })
+	var setting *corev1.ConfigMap
 	election{lease: "leader", unfenced: !*fixed}.lead(func() {
-		if setting, err := cache.Core().V1().ConfigMaps().Lister().ConfigMaps(namespace).Get("setting"); err == nil {
+		if setting != nil {
 			set(client, "copy", "limit", setting.Data["limit"])
 		}
+		set(client, "ticks", "at", time.Now())
+		setting, _ = cache.Core().V1().ConfigMaps().Lister().ConfigMaps(namespace).Get("setting")
 	})
 }
 

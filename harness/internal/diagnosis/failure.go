@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/rank"
 	"github.com/stormwatch/stormwatch/harness/internal/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/shown"
 	"github.com/stormwatch/stormwatch/harness/internal/told"
@@ -114,7 +113,10 @@ func byRule(rules ...string) func(*failure) string {
 
 // headline returns the start of the evidence as a sentence.
 func (f *failure) headline() string {
-	line, _, _ := strings.Cut(rank.Happened(f.v.Evidence), ": on ")
+	line, _, _ := strings.Cut(f.v.Evidence, "\n")
+	for _, details := range []string{"; ", ": on "} {
+		line, _, _ = strings.Cut(line, details)
+	}
 	line = strings.TrimPrefix(line, f.v.Cluster+": ")
 	return strings.ToUpper(line[:1]) + line[1:] + "."
 }

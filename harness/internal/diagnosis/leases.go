@@ -44,7 +44,8 @@ func (f *failure) lostLease() (lost record.Lease, ok bool) {
 	from := f.missingFrom()
 	t, _ := f.TenureAt(f.v.Cluster, f.v.At)
 	for _, l := range f.leases(f.Manager) {
-		if l.Renewed >= t.From && l.Renewed < from && l.Renewed >= lost.Renewed {
+		current := f.Outlives || l.Renewed >= t.From // a program registers before it is ready
+		if current && l.Renewed < from && l.Renewed >= lost.Renewed {
 			lost, ok = l, true
 		}
 	}
@@ -60,11 +61,17 @@ func (f *failure) renewsInVain() bool {
 
 func keyNotRewritten(f *failure) string {
 	from, leases := f.missingFrom(), f.leases(f.Manager)
-	deleted := slices.ContainsFunc(f.FaultsOn(f.v.Cluster), func(fault record.Fault) bool { return fault.Name == "DeleteKeys" })
-	if !f.is(rule.OwnKeyLate) || !deleted || len(leases) == 0 || leases[len(leases)-1].At > from || leases[len(leases)-1].Renewed < from {
+	if !f.is(rule.OwnKeyLate) || len(leases) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("Its key was deleted at %s, and it kept renewing the lease.", record.Stamp(from))
+	switch last := leases[len(leases)-1]; {
+	case last.Renewed < f.v.At-f.Timing.LeaseTTL || last.Renewed <= max(from, last.At):
+	case last.At > from && last.At < f.v.At-f.Bounds().Attach():
+		return fmt.Sprintf("It got a new lease at %s and kept renewing it, but did not put its key again.", record.Stamp(last.At))
+	case last.At < from && slices.ContainsFunc(f.Faults, func(fault record.Fault) bool { return fault.Name == "DeleteKeys" }):
+		return fmt.Sprintf("Its key was deleted at %s, and it kept renewing the lease.", record.Stamp(from))
+	}
+	return ""
 }
 
 func renewalsStopped(f *failure) string {
@@ -116,18 +123,24 @@ func (f *failure) lastHeld() (held record.Ownership, ok bool) {
 	return held, ok
 }
 
-// outlasted reports whether the client acted on a lock that it had held rightly, and not on a new attempt to take it.
-func (f *failure) outlasted() bool {
+// outlasted returns when the client lost the lock, if it acted on one that it had held rightly, and not on a new attempt to take it.
+func (f *failure) outlasted() (lost time.Duration, ok bool) {
 	if f.is(rule.WithoutLock) {
 		own := slices.DeleteFunc(f.Turns(), func(t record.Turn) bool { return t.Manager != f.Manager || t.From > f.wrong.From })
-		return len(own) > 0 && !slices.ContainsFunc(f.leases(f.Manager), func(l record.Lease) bool {
-			return own[len(own)-1].To < l.At && l.At < f.wrong.From
-		})
+		if len(own) == 0 {
+			return 0, false
+		}
+		last := own[len(own)-1]
+		return last.To, slices.ContainsFunc(f.Work, func(w record.Work) bool { return w.From <= last.To }) &&
+			!slices.ContainsFunc(f.leases(f.Manager), func(l record.Lease) bool { return last.To < l.At && l.At < f.wrong.From })
 	}
-	o, ok := f.lastHeld()
-	return ok && slices.ContainsFunc(f.Holdings, func(h record.Holding) bool {
-		return h.Cluster == o.Cluster && h.Key == o.Key && h.From < f.wrong.From && 0 <= h.To && h.To <= f.wrong.From+f.Bounds().Calm()
-	})
+	o, held := f.lastHeld()
+	for _, h := range f.Holdings {
+		if h.Cluster == o.Cluster && h.Key == o.Key && h.From < f.wrong.From && 0 <= h.To && h.To <= f.wrong.From+f.Bounds().Calm() {
+			lost, ok = h.To, held && f.is(rule.WithoutKey, rule.TwoOwners)
+		}
+	}
+	return lost, ok
 }
 
 func earlyRelease(f *failure) string {
@@ -138,14 +151,17 @@ func earlyRelease(f *failure) string {
 }
 
 func lockHeldTooLong(f *failure) string {
-	if f.is(rule.WithoutLock, rule.WithoutKey, rule.TwoOwners) && f.outlasted() {
+	// If its lease lived on, another client has deleted or overwritten the key.
+	if lost, ok := f.outlasted(); ok && !slices.ContainsFunc(f.leases(f.Manager), func(l record.Lease) bool {
+		return l.At < lost && l.Renewed > lost+f.Bounds().Calm()
+	}) {
 		return f.headline()
 	}
 	return byRule(rule.WithoutLease)(f)
 }
 
 func lockNotChecked(f *failure) string {
-	if f.is(rule.TwoOwners) && f.Replica { // both were granted the lease
+	if _, held := f.outlasted(); held || f.is(rule.TwoOwners) && f.Replica { // replicas that overlap were both granted the lease
 		return ""
 	}
 	if !f.is(rule.WithoutLock, rule.WithoutKey, rule.TwoOwners, rule.NeverLed) {

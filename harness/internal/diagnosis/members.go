@@ -29,16 +29,22 @@ func (f *failure) watch() (last told.Following, start told.Start, ok bool) {
 	return last, start, ok
 }
 
-// badWatch returns the member that served the client's open watch, and its fault, if there is one.
+// badWatch returns the member that served the client's open watch, and its fault, if there is one. A watch is still open for the client if
+// it could not hear of its end.
 func (f *failure) badWatch() (member string, fault record.Fault, ok bool) {
-	if w, _, watched := f.watch(); watched && w.To > f.v.At {
-		for _, member := range f.WatchedAt(f.v.Cluster, f.v.At) {
-			if fault, bad := f.faultOn(member); bad {
-				return member, fault, true
-			}
+	w, _, watched := f.watch()
+	for _, member := range f.WatchedAt(f.v.Cluster, f.v.At) {
+		fault, bad := f.faultOn(member)
+		if unheard := fault.From <= w.To && f.silences(fault, member); watched && bad && (w.To > f.v.At || unheard) {
+			return member, fault, true
 		}
 	}
 	return "", fault, false
+}
+
+// silences reports whether a fault leaves the connections to a member open, but lets nothing through.
+func (f *failure) silences(fault record.Fault, member string) bool {
+	return fault.Touches(f.v.Cluster, member, record.Unreachable|record.Silent) || fault.Name == "HalfOpen"
 }
 
 // badUse returns a bad member that the client has used during its fault, and whether it has used a good one too.
@@ -95,7 +101,7 @@ func noKeepalive(f *failure) string {
 	member, _, stale := f.badWatch()
 	for _, c := range f.Connections {
 		fault, bad := f.faultOn(c.Member)
-		dead := bad && (fault.Touches(c.Cluster, c.Member, record.Unreachable|record.Silent) || fault.Name == "HalfOpen")
+		dead := bad && f.silences(fault, c.Member)
 		held := c.Opened < fault.From && f.v.At <= f.Ended(c.Closed)
 		if c.Cluster != f.v.Cluster || !dead || !held || !(stale && c.Member == member) && !f.is(rule.DeadConnection) {
 			continue
@@ -134,7 +140,8 @@ func watchNotReopened(f *failure) string {
 	w, _, ok := f.watch()
 	t, _ := f.TenureAt(f.v.Cluster, f.v.At)
 	quiet := max(w.To, f.changed) + 3*f.Timing.Election
-	if !ok || w.To > f.v.At || w.To < t.From || quiet > f.v.At || f.sent(record.Watches, "", quiet, f.v.At) > 0 {
+	if _, _, open := f.badWatch(); open || !ok || w.To > f.v.At || w.To < t.From || quiet > f.v.At ||
+		f.sent(record.Watches, "", quiet, f.v.At) > 0 {
 		return ""
 	}
 	// It may be trying to if it dials or asks in vain, or at an address that leads nowhere.

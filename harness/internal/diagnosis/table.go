@@ -25,6 +25,7 @@ var table = []Diagnosis{
 	},
 
 	// Bad members:
+	{"serializable-read", "it reads old data from a member that is behind", "use linearizable reads", serializableRead},
 	{"no-failover", "it keeps returning to a bad member", "move to the next endpoint after each failure", noFailover},
 	{
 		"no-keepalive", "it is slow to leave a dead connection",
@@ -36,7 +37,6 @@ var table = []Diagnosis{
 		"watch-not-reopened", "it does not reopen a watch that has ended",
 		"reopen it in a loop, on the next member, with a short backoff", watchNotReopened,
 	},
-	{"serializable-read", "it reads old data from a member that is behind", "use linearizable reads", serializableRead},
 	{
 		"no-retry", "its requests wait for a bad member, or fail there",
 		"give each request a short timeout, and retry it on another member", noRetry,
@@ -44,7 +44,7 @@ var table = []Diagnosis{
 
 	// Leases and locks:
 	{"ttl-unit", "its lease lives for years", "give the TTL in seconds", byRule(rule.AbsurdTTL)},
-	{"key-not-rewritten", "it does not put its key back", "watch the key, or put it again with each renewal", keyNotRewritten},
+	{"key-not-rewritten", "it does not put its key back", "put it again with each new lease, and if it is deleted", keyNotRewritten},
 	{"renewals-stopped", "it stops renewing its lease", "keep renewing after an error", renewalsStopped},
 	{"lease-not-replaced", "it does not replace a lost lease", "grant a new lease when the old one is gone", leaseNotReplaced},
 	{
@@ -70,7 +70,8 @@ var table = []Diagnosis{
 		byRule(rule.Undone),
 	},
 
-	// Load and leftovers:
+	// Health, load and leftovers:
+	{"false-health", "it reports a stale view as up to date", "report it only after a recent check", byRule(rule.FalseClaim)},
 	{"no-backoff", "it retries without a pause", "back off between attempts", noBackoff},
 	{
 		"too-many-pings", "it pings more often than etcd allows", "ping every 10 s, and only while a stream is open",

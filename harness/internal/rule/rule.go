@@ -35,6 +35,7 @@ const (
 	TooManyWatches  = "too many created watches"
 	TooManyRequests = "too many requests"
 	LeftInCluster   = "left in the cluster"
+	FalseClaim      = "false claim"
 	AbsurdTTL       = "absurd TTL"
 )
 
