@@ -16,7 +16,7 @@ func TestControllerMistakesFailAndFixesPass(t *testing.T) {
 		t.Skip("make test-kubernetes builds the controllers and an API server")
 	}
 	known, drains := filepath.Join(t.TempDir(), "known.txt"), filepath.Join(t.TempDir(), "drains.txt")
-	require.NoError(t, os.WriteFile(drains, []byte("lock-held-too-long\n"), 0o600))
+	require.NoError(t, os.WriteFile(drains, []byte("lock-held-too-long\nearly-release\n"), 0o600))
 	require.NoError(t, os.WriteFile(known, []byte("owner-suspended: suspended-leader\n"), 0o600))
 	for _, c := range []struct{ controller, scenario, want string }{
 		{"unfinished", "killed-between-writes", `unfinished-object: .*\n.*ConfigMap default/parent-\w+ never got its ServiceAccount`},
