@@ -118,7 +118,7 @@ func (m *manager) lateness(grants []*ownership, d record.Deed) lateness {
 	case other != nil:
 		what := fmt.Sprintf("%s after replica %d had taken the lease", ago(other.From), other.by.Manager)
 		return lateness{since: other, own: own, by: d.At - max(other.From, ended), what: what}
-	case own != nil && own.To >= 0:
+	case own != nil && own.released():
 		return lateness{since: own, own: own, by: d.At - ended, what: ago(ended) + " after it had released its lease"}
 	case own != nil:
 		return lateness{since: own, own: own, by: d.At - ended, what: ago(ended) + " after its own lease had expired"}
@@ -126,11 +126,14 @@ func (m *manager) lateness(grants []*ownership, d record.Deed) lateness {
 	return lateness{}
 }
 
+// released reports whether a replica gave its Lease object up before it expired.
+func (o *ownership) released() bool { return 0 <= o.To && o.To <= o.Until }
+
 // suspended reports whether the writer was paused during its last lease, and stopped in time for client-go's election. That gives up
 // RenewDeadline after it wakes up, and requires it to be shorter than the lease.
 func (l lateness) suspended() bool {
 	m := l.writer
-	return l.own != nil && l.own.To < 0 && slices.ContainsFunc(m.Faults, func(f record.Fault) bool {
+	return l.own != nil && !l.own.released() && slices.ContainsFunc(m.Faults, func(f record.Fault) bool {
 		stops := m.Ended(f.To) + m.Timing.LeaseTTL + m.Timing.Slack
 		return f.Name == "Pause" && f.Scope.Manager == m.Manager && f.From < l.own.to && l.deeds[len(l.deeds)-1].At <= stops
 	})

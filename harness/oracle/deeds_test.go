@@ -63,6 +63,9 @@ func TestAReplicaChangesObjectsOnlyWhileItLeads(t *testing.T) {
 			record.Failed,
 			"1s after it had released its lease",
 		},
+		"it gives an expired lease back": {
+			[]event{leads(10, 30), givesBack(30.5), changes(31), second(leads(32, 50), changes(33))}, record.Failed, "had expired",
+		},
 		"within what a busy machine needs": {[]event{leads(10, 30), changes(30.4), second(leads(32, 50), changes(33))}, record.Passed, ""},
 		"it leads again": {
 			[]event{leads(10, 30), leads(41, 50), changes(42), second(leads(32, 40), changes(33))}, record.Passed, "",

@@ -135,7 +135,8 @@ func (f *failure) lateness() string {
 	if f.is(rule.OwnKeyLate) {
 		since = max(since, f.missingFrom())
 	}
-	limit, took, waited := f.v.At-since, f.wrong.To-since, f.Until(record.Tenure{To: -1})-since
+	t, _ := f.TenureAt(f.v.Cluster, f.v.At) // it ends early if the program exits
+	limit, took, waited := f.v.At-since, f.wrong.To-since, f.Until(t)-since
 	if took >= waited {
 		took = -1
 	}

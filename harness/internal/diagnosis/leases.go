@@ -144,7 +144,7 @@ func (f *failure) outlasted() (lost time.Duration, ok bool) {
 }
 
 func earlyRelease(f *failure) string {
-	if o, ok := f.lastHeld(); !ok || o.To < 0 {
+	if o, ok := f.lastHeld(); !ok || o.To < 0 || o.To > o.Until {
 		return ""
 	}
 	return byRule(rule.WithoutLease)(f)

@@ -15,7 +15,7 @@ type Problem[T any] struct {
 	// Verdict is the worst of these failures, and Worst is its run.
 	Verdict record.Verdict
 	Worst   T
-	// Runs has the run of each failure.
+	// Runs has the run of each failure, starting with Worst.
 	Runs []T
 }
 
@@ -33,9 +33,10 @@ func Problems[T any](runs []T, failed func(T) []record.Verdict) (all []*Problem[
 				byCause[c], all = p, append(all, p)
 			}
 			if worse(v, p.Verdict) < 0 {
-				p.Verdict, p.Worst = v, r
+				p.Verdict, p.Worst, p.Runs = v, r, slices.Insert(p.Runs, 0, r)
+			} else {
+				p.Runs = append(p.Runs, r)
 			}
-			p.Runs = append(p.Runs, r)
 		}
 	}
 	slices.SortStableFunc(all, func(a, b *Problem[T]) int { return worse(a.Verdict, b.Verdict) })
