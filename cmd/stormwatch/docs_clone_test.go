@@ -12,7 +12,9 @@ import (
 // The repository is not published, so only the README's last section may refer to a published one.
 func TestDocumentsNeedOnlyAClone(t *testing.T) {
 	published := regexp.MustCompile(`stormwatch/stormwatch[\w/]*@|https://github.com/stormwatch|go get \S*stormwatch|git clone `)
-	for _, pattern := range []string{"*.md", "docs/*.md", "examples/*/README.md", "scenarios/corpus/*.md", "manager/*/doc.go"} {
+	for _, pattern := range []string{
+		"*.md", "docs/*.md", "docs/*/*.md", "examples/*.md", "examples/*/README.md", "scenarios/corpus/*.md", "manager/*/doc.go",
+	} {
 		files, err := filepath.Glob(filepath.Join(root, pattern))
 		require.NoError(t, err)
 		require.NotEmpty(t, files, pattern)

@@ -18,7 +18,8 @@ var (
 func TestLinksOfTheDocumentsLeadSomewhere(t *testing.T) {
 	for _, name := range append([]string{
 		"docs/track-record.md", "CHANGELOG.md", "examples/wild/README.md", "examples/programs/README.md",
-		"docs/incidents.md", "examples/kubernetes/README.md", fixesPage,
+		"docs/incidents.md", "examples/kubernetes/README.md", fixesPage, "examples/README.md", "examples/bugs/README.md",
+		"docs/track-record/go-libraries.md", "docs/track-record/other-programs.md", "docs/track-record/patroni.md",
 	}, documents...) {
 		for _, m := range link.FindAllStringSubmatch(read(t, name), -1) {
 			path, heading, _ := strings.Cut(m[1], "#")

@@ -23,8 +23,8 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// trackRecord lists the pages whose rows say what these libraries fail: the track record, and the README that continues it.
-var trackRecord = []string{"../../docs/track-record.md", "README.md"}
+// trackRecord lists the pages whose rows say what these libraries fail.
+var trackRecord = []string{"../../docs/track-record/go-libraries.md"}
 
 // finding is a row of the track record: a command, and what fails in each of its scenarios.
 type finding struct {
