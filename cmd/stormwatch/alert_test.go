@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-var promtool = flag.String("promtool", "", "Prometheus' `promtool`, with which the alert of docs/attend.md is tried")
+var promtool = flag.String("promtool", "", "Prometheus' `promtool`, with which the alert of docs/game-days.md is tried")
 
 // Two attend processes monitor clusters with the same name. One view is too old; the other has the newest data that any client could read.
 const alerts = `
@@ -39,7 +39,7 @@ func TestTheAlertForAServiceIsRaised(t *testing.T) {
 	if *promtool == "" {
 		t.Skip("needs promtool, which takes minutes to build: make test-alert")
 	}
-	all := blocks(t, filepath.Join("docs", "attend.md"))
+	all := blocks(t, filepath.Join("docs", "game-days.md"))
 	i := slices.IndexFunc(all, func(b block) bool { return strings.HasPrefix(b.text, "- alert:") })
 	require.GreaterOrEqual(t, i, 0)
 	rule := "  " + strings.ReplaceAll(all[i].text, "\n", "\n  ")

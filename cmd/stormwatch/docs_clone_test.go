@@ -20,7 +20,7 @@ func TestDocumentsNeedOnlyAClone(t *testing.T) {
 		require.NotEmpty(t, files, pattern)
 		for _, file := range files {
 			name := strings.TrimPrefix(file, root+"/")
-			text, _, _ := strings.Cut(read(t, name), "\n## Once a release is published\n")
+			text, _, _ := strings.Cut(read(t, name), "\n## Published releases\n")
 			require.Empty(t, published.FindAllString(text, -1), name)
 		}
 	}

@@ -79,12 +79,12 @@ func TestDocumentedChecksAndMetricsAreComplete(t *testing.T) {
 	table := captures(t, `(?s)## The checks(.*?)##`, read(t, "docs/verdicts.md"))[0]
 	require.ElementsMatch(t, checks, captures(t, `(?m)^\| ([a-z ]+) \|`, table))
 	require.ElementsMatch(t, captures(t, `metric\("(\w+)"`, read(t, "harness/internal/attend/metrics.go")),
-		captures(t, "\\| `stormwatch_(\\w+)`", read(t, "docs/attend.md")))
+		captures(t, "\\| `stormwatch_(\\w+)`", read(t, "docs/game-days.md")))
 }
 
 // The sample takes five minutes of real time, so this builds its first sentence from the control client's evidence.
 func TestDocumentedOutputOfAttendMatches(t *testing.T) {
-	all := blocks(t, "docs/attend.md")
+	all := blocks(t, "docs/game-days.md")
 	sample := all[slices.IndexFunc(all, func(b block) bool { return strings.Contains(b.text, " was silent ") })]
 	tried := record.Verdict{Oracle: "load", Outcome: record.Passed, Evidence: "etcd-2 was silent for 4m58s"}
 	sample.requirePrinted(t, lanes.Sentence(report.Run{Engine: "external", Outcome: record.Passed, Verdicts: []record.Verdict{tried}}))
@@ -92,9 +92,9 @@ func TestDocumentedOutputOfAttendMatches(t *testing.T) {
 
 func TestDocumentedCommandsTakeTheirFlag(t *testing.T) {
 	for _, f := range []struct{ page, list, flag string }{
-		{"docs/any-etcd.md", `([^.]+) take the flag`, "--etcd"},
+		{"docs/etcd-versions.md", `([^.]+) take the flag`, "--etcd"},
 		{"docs/any-program.md", "`--exec` works with (.+?), and on Linux with", "--exec"},
-		{"docs/record-format.md", `([^.]+) can save whole runs`, "--record"},
+		{"docs/file-formats.md", `([^.]+) can save whole runs`, "--record"},
 	} {
 		for _, command := range captures(t, inline.String(), captures(t, f.list, unwrapped(t, f.page))[0]) {
 			require.Contains(t, helpOf(t, command), "  "+f.flag+" ", "%s lists %s", f.page, command)
@@ -140,7 +140,7 @@ func TestDocumentedSchedulesAreCompleteAndParse(t *testing.T) {
 }
 
 func TestDocumentedJSONSamplesMatchTheFormats(t *testing.T) {
-	samples := slices.DeleteFunc(append(blocks(t, "docs/attend.md"), blocks(t, "docs/record-format.md")...),
+	samples := slices.DeleteFunc(append(blocks(t, "docs/game-days.md"), blocks(t, "docs/file-formats.md")...),
 		func(b block) bool { return b.language != "json" })
 	// The formats, in the order of the samples. An unexported type is represented by the file that declares it.
 	formats := []any{&lab.Views{}, &report.Run{}, &report.Run{}, &soak.Line{}, "harness/cli/shrinkjson.go", "harness/bench/series.go"}

@@ -49,7 +49,7 @@ func documentedFigures(t *testing.T) map[string]figures {
 	megabytes := in("internal/text/text.go", `most = @`).(int) >> 20
 	deadConnection := in("harness/fault/api_server.go", `Recovery: @`)
 	recovery := func(column int) time.Duration {
-		d, err := time.ParseDuration(text("docs/measured.md", fmt.Sprintf(`hung-leader-disk +reference(?: +\S+){%d} +(\S+)`, column)))
+		d, err := time.ParseDuration(text("docs/measurements.md", fmt.Sprintf(`hung-leader-disk +reference(?: +\S+){%d} +(\S+)`, column)))
 		require.NoError(t, err)
 		return d.Round(100 * time.Millisecond)
 	}
@@ -96,7 +96,7 @@ func documentedFigures(t *testing.T) map[string]figures {
 			"from 1 to @":      of("internal/cluster/templates", "MaxN"),
 			"no facts for @":   program.Start(1),
 		},
-		"docs/attend.md": {
+		"docs/game-days.md": {
 			"@ for a program that watches": attended.Regain(1),
 			"no writes for @":              of("cli/attend", "part"),
 			"writes a key @":               in("harness/internal/attend/write.go", `poll.Each\(ctx, @`),
@@ -137,7 +137,7 @@ func documentedFigures(t *testing.T) map[string]figures {
 			"@ that the session":   status(`errEnded\):\s+return http.(\w+)`),
 			"the @ after that":     of("lab/lab", "portsOfCluster"),
 		},
-		"docs/manager.md": {
+		"docs/reference-manager.md": {
 			"`ProbeInterval` | @":      watch.ProbeInterval,
 			"`ProbeTimeout` | @":       watch.ProbeTimeout,
 			"`ProbeGrace` | @":         watch.ProbeGrace,
@@ -163,7 +163,7 @@ func documentedFigures(t *testing.T) map[string]figures {
 		failpointsPage: {
 			"from 1 to @": point.Managers,
 		},
-		"docs/measured.md": {
+		"docs/measurements.md": {
 			"not recovered after @":             of("bench/bench", "longest"),
 			"by @, the interval between writes": production.Timing.Load,
 			"With up to @ keys":                 in("manager/guard/options.go", `few, seldom = @`),
@@ -178,13 +178,13 @@ func documentedFigures(t *testing.T) map[string]figures {
 			"for @ days":         in("deploy/soak-job.yaml", `-mtime \+@`),
 			"user @":             in("deploy/soak-job.yaml", `runAsUser: @`),
 		},
-		"docs/record-format.md": {
+		"docs/file-formats.md": {
 			"at most @ entries": of("report/effects", "mostSeries"),
 			"the number @ |":    soak.Version,
 			", @: `attended`":   of("cli/attend", "part"),
 			"and exits with @":  of("cli/cli", "exitUsage"),
 		},
-		"docs/replay.md": {
+		"docs/regression-tests.md": {
 			"must fail @,":       1 + in("harness/cli/shrink.go", `Confirm = @`).(int),
 			"fails @ more times": of("cli/shrink", "further"),
 			"bisects to @":       of("schedule/shrink/cause", "precision"),
@@ -233,7 +233,7 @@ func documentedFigures(t *testing.T) map[string]figures {
 			"it may be @ older than usual":   of("record/probes", "sampleAge"),
 			"@ and up":                       of("internal/cluster/templates", "firstID"),
 		},
-		"docs/your-own-service.md": {
+		"docs/go-service.md": {
 			"@ FAILED":               fmt.Sprintf("%.3fs", program.Regain(1).Seconds()),
 			"Go @ or later":          text("Makefile", `ngo (\d+\.\d+)`),
 			"etcd client @ or later": text("Makefile", `CLIENTS := (\S+)`),
@@ -291,7 +291,7 @@ func TestDocumentedFiguresMatchTheCode(t *testing.T) {
 
 func TestTheMeasurementsUsedTodaysLimit(t *testing.T) {
 	want := fmt.Sprintf("%.3fs", bound.Bounds{Timing: bound.Production()}.Regain(1).Seconds())
-	for _, limit := range captures(t, `(?m)^\S+ +(?:reference|naive) +\d+(?: +\S+){4} +(\S+)`, read(t, "docs/measured.md")) {
+	for _, limit := range captures(t, `(?m)^\S+ +(?:reference|naive) +\d+(?: +\S+){4} +(\S+)`, read(t, "docs/measurements.md")) {
 		require.Equal(t, want, limit, "BOUND has changed: measure again")
 	}
 }

@@ -52,7 +52,7 @@ func TestMadeIndexOfTheScenariosIsThatOfTheCatalogue(t *testing.T) {
 	index := bytes.NewBufferString(scenariosIntroduction)
 	for _, s := range all {
 		if heading, ok := headings[s.Name]; ok {
-			fmt.Fprintf(index, "\n## %s\n\n| scenario | what happens |\n| --- | --- |\n", heading)
+			fmt.Fprintf(index, "\n## %s\n\n| scenario | description |\n| --- | --- |\n", heading)
 			delete(headings, s.Name)
 		}
 		fmt.Fprintf(index, "| `%s` | %s |\n", s.Name, s.Summary)
@@ -71,7 +71,7 @@ A run names each known bug that it finds in your client. ` + "`stormwatch explai
 The settings are those of clientv3 3.7, etcdctl 3.4, jetcd as of June 2026, Python's etcd3 0.12 and etcd3gw 2.0, Node's etcd3 1.1, Rust's
 etcd-client 0.19, client-go 0.37 and controller-runtime 0.25. Two fixes also come as [complete programs](fixed-clients.md).
 
-| problem | what the client does | fix |
+| problem | mistake | fix |
 | --- | --- | --- |
 `
 

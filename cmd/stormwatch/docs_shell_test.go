@@ -75,7 +75,7 @@ func (s *shell) follow(t *testing.T) {
 		}
 	}
 	s.beside.end(t)
-	if s.document != "docs/your-own-service.md" || s.reads {
+	if s.document != "docs/go-service.md" || s.reads {
 		return
 	}
 	for _, name := range []string{"go.mod", "go.sum"} {

@@ -112,7 +112,7 @@ type jsonSample struct {
 	Failure string   `json:"failure,omitempty"`
 }
 
-// WriteJSON writes the series as one line of JSON, documented in docs/record-format.md.
+// WriteJSON writes the series as one line of JSON, documented in docs/file-formats.md.
 func (s *Series) WriteJSON(to io.Writer) error { return json.NewEncoder(to).Encode(s) }
 
 // MarshalJSON returns that line.

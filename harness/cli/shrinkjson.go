@@ -10,7 +10,7 @@ import (
 // shrunkFormat is the format of the object that shrink --json writes.
 const shrunkFormat = "stormwatch.shrunk/1"
 
-// shrunk is what shrink found, as an object. Times are in milliseconds. docs/record-format.md documents it.
+// shrunk is what shrink found, as an object. Times are in milliseconds. docs/file-formats.md documents it.
 type shrunk struct {
 	Format   string `json:"format"`
 	Schedule string `json:"schedule"`

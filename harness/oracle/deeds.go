@@ -84,7 +84,7 @@ func unworked(managers []*manager, all []*ownership) string {
 		return ""
 	}
 	return fmt.Sprintf("replica %d took the lease at %s, and no replica has changed an object since, so it is unknown whether one "+
-		"works without the lease. Give them work: docs/kubernetes.md#give-it-work", taken.by.Manager, record.Stamp(taken.From))
+		"works without the lease. Give them work: docs/kubernetes.md#work-for-the-controller", taken.by.Manager, record.Stamp(taken.From))
 }
 
 // lateness describes writes that came too late.

@@ -3,7 +3,7 @@
 //	harness.Result ──► NewRun ──► Run ──► Write ──► --record FILE ──► Read ──► report/page (HTML), report/junit
 //	stormwatch matrix --json FILE ──► ReadMatrix ──► Matrix ──► tables in Markdown, and the picture of package report/chart
 //
-// docs/record-format.md describes the fields of a [Run].
+// docs/file-formats.md describes the fields of a [Run].
 package report
 
 import (

@@ -145,7 +145,7 @@ func TestABrokenRunIsNamedAndThoseBeforeItAreKept(t *testing.T) {
 
 // TestEveryFieldIsDocumented: readers in other languages have only the document.
 func TestEveryFieldIsDocumented(t *testing.T) {
-	text, err := os.ReadFile("../../docs/record-format.md")
+	text, err := os.ReadFile("../../docs/file-formats.md")
 	require.NoError(t, err)
 	var named func(reflect.Type)
 	named = func(of reflect.Type) {

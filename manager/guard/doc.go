@@ -38,5 +38,5 @@
 //
 // The package is meant to be copied: it imports nothing else from its repository, and works with etcd client 3.5.21 or later, the matching
 // gRPC, and Go 1.23 or later. Importing it from Stormwatch's module instead pulls in the newest client and gRPC. Stormwatch's guide has the
-// command: docs/your-own-service.md#fixing-it.
+// command: docs/go-service.md#the-fix.
 package guard

@@ -36,7 +36,7 @@ func (p Program) check() error {
 	case !p.Kubernetes && p.APIServer+p.CRDs+strings.Join(p.AnyReplica, "") != "":
 		return errors.New("--kube-apiserver, --crds and --any-replica need --kubernetes")
 	case p.Kubernetes && p.Keys != "":
-		return errors.New("--keys does not work with --kubernetes: create objects as docs/kubernetes.md#give-it-work shows")
+		return errors.New("--keys does not work with --kubernetes: create objects as docs/kubernetes.md#work-for-the-controller shows")
 	case p.ReadyWithin < 0, p.StopWithin < 0, p.Poll < 0:
 		return errors.New("--ready-within, --stop-within and --poll must not be negative")
 	case strings.ContainsFunc(p.Name, unicode.IsControl):

@@ -13,7 +13,7 @@ import (
 const External = "external"
 
 // advice suggests what to do after a run that may not have affected the programs.
-const advice = "To find out, disturb each member in turn, as docs/attend.md shows."
+const advice = "To find out, disturb each member in turn, as docs/game-days.md shows."
 
 // Tried says which members were in trouble during an external run, and what it means if the programs passed. wrong says that there was such
 // a member. It says nothing about a run that was not judged.
