@@ -259,7 +259,7 @@ var notFromCode = []string{
 	// Facts about other software.
 	"May 2026", `#\d+`, "48 minutes", "gRPC backs off for up to two minutes", "10,000 writes",
 	// Examples, and counts of what the page itself shows.
-	"three( things| ways| questions| versions| more rules| years|\\.)", "read twice", "two hours do", "in turn for five minutes",
+	"three( things| ways| questions| versions| more rules| years|\\.)", "read twice", "after two hours", "in turn for five minutes",
 	"configuration for 8 s", "18 minutes have shrunk", "helps at 10 s.*? after 10 s", "the last 60 seconds",
 }
 
