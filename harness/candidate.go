@@ -107,9 +107,9 @@ func (c Candidate) unasked(s Scenario, w *Workload) string {
 			return "the scenario is about owners, so add --leads or --works to show when the program acts as one"
 		}
 	case s.Owners:
-		return fmt.Sprintf("the scenario is about managers that own things, and the workload %s has nothing to own", w.Name)
+		return fmt.Sprintf("the scenario is about locks and elections, and the workload %s has none", w.Name)
 	case c.shows != "":
-		return fmt.Sprintf("%s, and the workload %s has nothing to own", c.shows, w.Name)
+		return fmt.Sprintf("%s, and the workload %s has no locks or elections", c.shows, w.Name)
 	}
 	return c.untold(s.Clusters)
 }

@@ -66,7 +66,7 @@ func (w *World) FollowOutside() error {
 // the cause. It is empty if there are none.
 func (w *World) withOutside() string {
 	if on := w.run.Board.Outside(); len(on) > 0 {
-		return fmt.Sprintf(" with %v thrown from outside", on)
+		return fmt.Sprintf(" with %v enabled externally", on)
 	}
 	return ""
 }
@@ -79,7 +79,7 @@ func (w *World) outsideFault(m *Member, s point.Switch) record.Fault {
 	}
 	return record.Fault{
 		Name:  "GO_FAILPOINTS",
-		Word:  "hurt from outside",
+		Word:  "under a failpoint",
 		Text:  fmt.Sprintf("GO_FAILPOINTS(%s)", s),
 		Scope: scopeOf(w.Bounds(), switches, record.Scope{Cluster: s.Cluster}),
 	}

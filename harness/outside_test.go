@@ -78,7 +78,7 @@ func TestAWrongSwitchFromOutsideIsTheCallersMistake(t *testing.T) {
 				return
 			}
 			r := execute(t, one, plain(), startManager)
-			require.Contains(t, notJudged(t, r), "fault point "+wrong.thrown+", thrown from outside: ")
+			require.Contains(t, notJudged(t, r), "fault point "+wrong.thrown+", enabled externally: ")
 			require.Contains(t, r.Cause, wrong.want)
 			require.True(t, r.Usage)
 		})
@@ -91,5 +91,5 @@ func TestAStartThatASwitchFromOutsideHindersNamesIt(t *testing.T) {
 	if withFailpoints(t, thrown) {
 		return
 	}
-	require.Contains(t, notJudged(t, execute(t, one, plain(), startManager)), "start cluster alpha with ["+thrown+"] thrown from outside: ")
+	require.Contains(t, notJudged(t, execute(t, one, plain(), startManager)), "start cluster alpha with ["+thrown+"] enabled externally: ")
 }

@@ -67,7 +67,7 @@ func TestCodeThatLocksNeedsOneFunction(t *testing.T) {
 	r = harness.Execute(t.Context(), virtual.New(t, 1), harness.Scenario{Name: "a-test", Clusters: three, Body: startManager}, c,
 		harness.Options{Seed: 1, Workload: "services"})
 	require.Equal(t, record.NotAsked, r.Outcome)
-	require.Contains(t, r.Cause, "the workload services has nothing to own")
+	require.Contains(t, r.Cause, "the workload services has no locks or elections")
 }
 
 // A job may be done for good.

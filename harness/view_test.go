@@ -132,7 +132,7 @@ func TestAViewThatIgnoresItsWatchIsNotBlamedOnAMember(t *testing.T) {
 	})
 	require.Equal(t, "freshness", r.FailedOracles()[0], r.String())
 	require.Regexp(t, `^the view of alpha was .* old, .* more than allowed: `+
-		`etcd told it at \S+s, but it did not show the update\n`, r.Failed()[0].Evidence)
+		`etcd delivered the update at \S+s, but it was not shown\n`, r.Failed()[0].Evidence)
 }
 
 func TestAMirrorShowsWhatItHasWhileItsEndpointsChange(t *testing.T) {

@@ -41,8 +41,8 @@ func TestScenariosOfOwnersAreNotAskedOfOthersAndSayWhy(t *testing.T) {
 	mirror := flawed.Sound()
 	mirror.Workloads = append(mirror.Workloads, lock.Workload())
 	for workload, why := range map[string]string{
-		"tidb": "the scenario is about managers that own things, and the workload tidb has nothing to own",
-		"lock": "the scenario is about managers that own things, and sound claims nothing",
+		"tidb": "the scenario is about locks and elections, and the workload tidb has none",
+		"lock": "the scenario is about locks and elections, and sound takes part in none",
 	} {
 		r := harness.Execute(t.Context(), virtual.New(t, 1), named(t, "owner-blackholed"), mirror,
 			harness.Options{Seed: 1, Workload: workload})

@@ -42,7 +42,7 @@ func newExplain(c Catalogue) *cobra.Command {
 			"The flags are for scenarios. Each runs in virtual time with every client in --managers, and the text\n" +
 			"includes the results. A scenario that needs a program (--exec) is described without a run.\n" +
 			"--dir writes one page per scenario, and an index. Pages have no timestamps, so they are the same after every run.\n" +
-			"It replaces only pages that it wrote itself. --results adds how all clients fared.\n" +
+			"It replaces only pages that it wrote itself. --results adds the outcomes of all clients.\n" +
 			"Exit status: 0, even if a client fails; 2 on a usage error; 3 if a run could not be completed.",
 		Example: "  explain stale-watch\n  explain hung-leader-disk\n  explain hung-leader-disk --managers br,reference\n" +
 			"  explain --all --dir pages",
@@ -57,7 +57,7 @@ func newExplain(c Catalogue) *cobra.Command {
 	f.StringVar(&a.json, "json", "",
 		"write the explanations to this `file`, one JSON object per line; - means stdout, and moves the text to stderr")
 	f.StringVar(&a.dir, "dir", "", "write one page per scenario to this `directory`, with README.md as the index")
-	f.StringVar(&a.matrix, "results", "", "a `file` written by matrix --json, so that the pages can show how clients fared")
+	f.StringVar(&a.matrix, "results", "", "a `file` written by matrix --json, so that the pages can show the outcomes")
 	explain.MarkFlagsMutuallyExclusive("json", "dir")
 	return explain
 }
@@ -189,7 +189,7 @@ func (a *explainFlags) run(cmd *cobra.Command, c Catalogue, names []string) erro
 const (
 	indexFile = "README.md"
 	indexHead = "# Scenarios\n\nEach page describes what happens to your client's clusters. The command `explain NAME` prints one.\n\n" +
-		"| scenario | what happens | where it happened |\n| --- | --- | --- |\n"
+		"| scenario | description | incident |\n| --- | --- | --- |\n"
 )
 
 // checkDir returns an error if a page or the index would replace a file that explain did not write.
@@ -264,7 +264,7 @@ func (c Catalogue) page(s harness.Scenario, runs []*harness.Result, matrix *repo
 	}
 	fmt.Fprintf(&page, "\nTo see it happen: `stormwatch run %s --transcript%s.\n", s.Name, how)
 	if matrix != nil {
-		fmt.Fprintf(&page, "\n## How clients fare\n\n")
+		fmt.Fprintf(&page, "\n## Results by client\n\n")
 		matrix.Scenario(&page, s.Name, mapped(c.Candidates, func(m harness.Candidate) report.Manager {
 			return report.Manager{Name: m.Name, Summary: m.Summary, Caught: m.Caught}
 		}))

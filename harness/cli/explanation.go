@@ -110,7 +110,7 @@ func about(kind string) string {
 			return d.About
 		}
 	}
-	return "a fault point that was switched from outside"
+	return "a fault point that was enabled externally"
 }
 
 // byRole returns a fault's text with members named by their roles just before it began.
@@ -140,7 +140,7 @@ func (e explanation) tell(out io.Writer) {
 	if len(e.Runs) == 0 {
 		return
 	}
-	fmt.Fprintf(out, "\n## What happens\n\n")
+	fmt.Fprintf(out, "\n## Timeline\n\n")
 	if len(e.Faults) == 0 {
 		fmt.Fprintf(out, "The clusters have no fault. Only the client's configuration or the workload changes, as described above.\n")
 	}
@@ -154,7 +154,7 @@ func (e explanation) tell(out io.Writer) {
 		}
 		fmt.Fprintf(out, "%d. `%s`%s: %s.\n", i+1, f.Fault, times, f.About)
 	}
-	fmt.Fprintf(out, "\n## What is allowed, and why\n\n")
+	fmt.Fprintf(out, "\n## Limits\n\n")
 	told := map[string]bool{}
 	for _, f := range e.Faults {
 		f.allowance(out, told)
@@ -206,7 +206,7 @@ func (f explainedFault) allowance(out io.Writer, told map[string]bool) {
 		return
 	}
 	told[f.Bound] = true
-	fmt.Fprintf(out, ":\n\n| what takes the time | at most |\n| --- | --- |\n")
+	fmt.Fprintf(out, ":\n\n| step | at most |\n| --- | --- |\n")
 	var sum milliseconds
 	for _, t := range f.Terms {
 		fmt.Fprintf(out, "| %s | %s |\n", t.What, t.Long)
@@ -217,7 +217,7 @@ func (f explainedFault) allowance(out io.Writer, told map[string]bool) {
 
 // tellRuns writes how the managers fared, and how to see it.
 func (e explanation) tellRuns(out io.Writer, c Catalogue) {
-	fmt.Fprintf(out, "\n## How clients fare\n\nIn virtual time, with seed 1:\n\n")
+	fmt.Fprintf(out, "\n## Results by client\n\nIn virtual time, with seed 1:\n\n")
 	last := ""
 	for _, r := range e.Runs {
 		m, _ := c.candidate(r.Manager)
@@ -233,7 +233,7 @@ func tellProgram(out io.Writer, s harness.Scenario, self string) {
 	if s.Owners {
 		owns = " --works REGEXP"
 	}
-	fmt.Fprintf(out, "\n## How to run it\n\nThis scenario needs a program, so `explain` does not run it. To see its faults and limits:\n\n"+
+	fmt.Fprintf(out, "\n## Command\n\nThis scenario needs a program, so `explain` does not run it. To see its faults and limits:\n\n"+
 		"- with a plain program: `%[1]s --exec COMMAND%[2]s`\n"+
 		"- with a Kubernetes controller (required for API server faults): `%[1]s --kubernetes --exec COMMAND`\n",
 		self+" run "+s.Name+" --transcript", owns)

@@ -8,7 +8,7 @@ import (
 )
 
 var halfOpen = define("HalfOpen",
-	"the member's open client connections go silent for good, and neither side is told; new ones work",
+	"the member's open client connections go silent for good, without an error; new ones work",
 	func(w *harness.World, on subjects) (harness.Plan, error) {
 		return harness.Plan{
 			Scope: touched(record.Silent, on.member),

@@ -47,10 +47,10 @@ func (f *findings) stale(o Oracle, m *manager) record.Verdict {
 			parts = append(parts, "the update reached one of its processes, but not another")
 		}
 	case told:
-		parts, troubled = append(parts, fmt.Sprintf("etcd told it at %s, but it did not show the update", record.Stamp(when))), when
+		parts, troubled = append(parts, fmt.Sprintf("etcd delivered the update at %s, but it was not shown", record.Stamp(when))), when
 		broken = rule.NotShown
 	case m.Told[l.cluster] != nil && u.Key != "":
-		lacked += "; etcd had not told it"
+		lacked += "; etcd had not delivered it"
 	}
 	tenure, _ := m.TenureAt(l.cluster, l.at)
 	if said := m.SaidAt(tenure, l.at); said != record.SaysNothing {

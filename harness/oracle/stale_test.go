@@ -52,7 +52,7 @@ func TestTheFirstLineSaysHowOldTheViewWasAndWhy(t *testing.T) {
 		},
 		"it was told": {
 			all(on("m2"), delivers(25.1, 2)),
-			"etcd told it at 25.100s, but it did not show the update; ",
+			"etcd delivered the update at 25.100s, but it was not shown; ",
 		},
 		"it was told only of an older update":   {all(on("m2"), delivers(27, 1)), "its watch was on m2, which was healthy; "},
 		"it was told only after it was stale":   {all(on("m2"), delivers(40, 2)), "its watch was on m2, which was healthy; "},
@@ -138,8 +138,8 @@ func TestTheEndOfTheFaultIsToldOnlyIfTheViewRecovers(t *testing.T) {
 }
 
 func TestEvidenceSaysIfAnUpdateNeverReachedTheManager(t *testing.T) {
-	require.Contains(t, judge(Freshness{}, lacking(delivers(40, 2))).Evidence, "etcd had not told it")
-	require.NotContains(t, judge(Freshness{}, lacking()).Evidence, "told", "its traffic was not seen")
+	require.Contains(t, judge(Freshness{}, lacking(delivers(40, 2))).Evidence, "etcd had not delivered it")
+	require.NotContains(t, judge(Freshness{}, lacking()).Evidence, "etcd had not delivered", "its traffic was not seen")
 }
 
 func TestFailuresNameTheirManagerOnce(t *testing.T) {

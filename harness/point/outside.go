@@ -93,7 +93,7 @@ func (b *Board) CheckOutside(clusters map[string][]string) error {
 	var errs []error
 	for _, s := range b.Outside() {
 		if err := s.check(clusters); err != nil {
-			errs = append(errs, fmt.Errorf("fault point %s, thrown from outside: %w", s, err))
+			errs = append(errs, fmt.Errorf("fault point %s, enabled externally: %w", s, err))
 		}
 	}
 	return errors.Join(errs...)

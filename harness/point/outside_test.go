@@ -74,7 +74,7 @@ func inChild(t *testing.T) {
 			t.Fatalf("the point's path is %s, want %s", got, childPoint)
 		}
 		if outside := b.Outside(); len(outside) != 1 || outside[0].Path != childPoint {
-			t.Fatalf("thrown from outside: %v, want %s", outside, childPoint)
+			t.Fatalf("enabled externally: %v, want %s", outside, childPoint)
 		}
 		decide(t, b, childPoint, Drop)
 		began := time.Now()

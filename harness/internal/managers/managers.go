@@ -235,7 +235,7 @@ func (m *Manager) firstApply(clusters []*cluster.Cluster) error {
 		})
 	}
 	if all.Owners && m.does.Claims == nil {
-		return run.NotAskedError(fmt.Sprintf("the scenario is about managers that own things, and %s claims nothing", all.Name))
+		return run.NotAskedError(fmt.Sprintf("the scenario is about locks and elections, and %s takes part in none", all.Name))
 	}
 	return m.Apply(run.Start, clusters)
 }

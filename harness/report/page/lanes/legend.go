@@ -20,7 +20,7 @@ func Legend(runs []report.Run) []Key {
 		{"down", "down"},
 		{"hurt", "a fault, with its name"},
 		{"watch", "the manager watches this member"},
-		{"updates", "updates: committed in etcd, told to the manager, seen in its view"},
+		{"updates", "updates: committed in etcd, sent to the manager, seen in its view"},
 		{"still", "the view is stuck"},
 		{"excused", "any staleness is allowed, for recovery"},
 		{"allowed", "allowed staleness (age of the oldest missing update)"},
