@@ -2,7 +2,7 @@ package program
 
 import (
 	"fmt"
-	"sync"
+	"net"
 	"testing"
 	"time"
 
@@ -11,7 +11,9 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/internal/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/kube"
 	"github.com/stormwatch/stormwatch/harness/internal/run"
+	"github.com/stormwatch/stormwatch/harness/link"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -22,7 +24,7 @@ func replica(t *testing.T, prefix string) (*Program, *run.Run) {
 	return &Program{
 		Exec: Exec{Command: "controller"}, Run: r, Recorder: r.Recorder, Log: zap.NewNop(), grants: map[string]*grant{},
 		Workload: &cluster.Workload{Things: []cluster.Thing{{Subject: record.Subject{Name: "leader"}, Prefix: prefix}}},
-		changed:  make(chan struct{}), Holders: &sync.Map{},
+		changed:  make(chan struct{}), History: &kube.History{},
 	}, r
 }
 
@@ -34,31 +36,53 @@ func renews(lease string) string {
 		`"responseObject":{"kind":"Lease","spec":{"holderIdentity":"one","leaseDurationSeconds":15,"renewTime":%[1]q}}}`, now, lease)
 }
 
-func TestOnlyAControllerWithSeveralLeasesMustNameTheOneByWhichItLeads(t *testing.T) {
-	for prefix, want := range map[string]string{
-		"/registry/leases/": "the controller holds the Lease objects mine/operator and mine/beat: name the one that elects its leader " +
-			"with --owns leader=lease:NAMESPACE/NAME",
-		"/registry/leases/mine/operator": "",
+func TestOwnsSelectsAmongLeaseObjects(t *testing.T) {
+	for prefix, want := range map[string][]string{
+		"/registry/leases/":              {"mine/operator", "mine/beat"},
+		"/registry/leases/mine/operator": {"leader"},
 	} {
 		p, r := replica(t, prefix)
-		p.noted(renews("operator"))
-		p.noted(renews("operator"))
-		require.NoError(t, r.Check())
-		p.noted(renews("beat"))
-		if err := r.Check(); want == "" {
-			require.NoError(t, err)
-		} else {
-			require.EqualError(t, r.Cause(), want)
+		for _, lease := range []string{"operator", "operator", "beat"} {
+			p.noted(nil, renews(lease))
 		}
-		r.Recorder.Look(func(rec *record.Record) { require.Len(t, rec.Owned, 1) })
+		require.NoError(t, r.Check())
+		var held []string
+		for _, o := range r.Recorder.Copy().Owned {
+			held = append(held, o.Thing.Name)
+		}
+		require.Equal(t, want, held)
 	}
+}
+
+func TestTrapSilencesReplicaAtItsPosition(t *testing.T) {
+	p, _ := replica(t, "/registry/leases/")
+	p.Server = &kube.Server{Link: link.Plain(nil)}
+	toServer, _ := net.Pipe()
+	_, err := p.Server.Link.Wrap(toServer)
+	require.NoError(t, err)
+	write := func(user, metadata string) {
+		p.noted(p.Server, fmt.Sprintf(`{"verb":"create","user":{"username":%q},"objectRef":{"resource":"pods"},`+
+			`"stageTimestamp":"2026-12-21T20:00:00Z","responseStatus":{"code":201},`+
+			`"responseObject":{"kind":"Pod","metadata":{%s}}}`, user, metadata))
+	}
+	stopped := make(chan string)
+	go func() { stopped <- p.StopAfterWrite(t.Context(), 2) }()
+	require.Eventually(t, func() bool { return p.trap.Load() != nil }, time.Minute, time.Millisecond)
+
+	write("stormwatch", `"name":"parent","uid":"1"`)
+	write("controller", `"name":"first","uid":"2","ownerReferences":[{"uid":"1"}]`)
+	require.Zero(t, p.Server.Link.Stranded())
+	write("controller", `"name":"second","uid":"3","ownerReferences":[{"uid":"1"}]`)
+	require.Equal(t, 1, p.Server.Link.Stranded())
+	require.Equal(t, "created Pod second", <-stopped)
 }
 
 // So a delayed write does not count against the replica.
 func TestWhatWaitsWhileAnAPIServerStandsStillWasSentBefore(t *testing.T) {
 	p, r := replica(t, "/registry/leases/")
 	change := func() time.Duration {
-		p.noted(fmt.Sprintf(`{"verb":"update","requestReceivedTimestamp":%q,"objectRef":{},"responseStatus":{"code":200}}`,
+		p.noted(nil, fmt.Sprintf(`{"verb":"update","requestReceivedTimestamp":%q,"objectRef":{"resource":"pods"},`+
+			`"responseStatus":{"code":200},"responseObject":{"kind":"Pod"}}`,
 			time.Now().UTC().Format(time.RFC3339Nano)))
 		return run.Look(r.Recorder, func(rec *record.Record) time.Duration { return rec.Deeds[len(rec.Deeds)-1].At })
 	}
@@ -74,8 +98,8 @@ func TestWhatWaitsWhileAnAPIServerStandsStillWasSentBefore(t *testing.T) {
 func TestReplicasWithTheSameIdentityAreNotJudged(t *testing.T) {
 	first, _ := replica(t, "/registry/leases/")
 	second, r := replica(t, "/registry/leases/")
-	first.Number, second.Number, second.Holders = 1, 2, first.Holders
-	first.noted(renews("operator"))
-	second.noted(renews("operator"))
+	first.Number, second.Number, second.History = 1, 2, first.History
+	first.noted(nil, renews("operator"))
+	second.noted(nil, renews("operator"))
 	require.ErrorContains(t, r.Cause(), `replicas 1 and 2 both hold the lease as "one"`)
 }
