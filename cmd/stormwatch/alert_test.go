@@ -15,7 +15,7 @@ import (
 var promtool = flag.String("promtool", "", "Prometheus' `promtool`, with which the alert of docs/game-days.md is tried")
 
 // Two attend processes monitor clusters with the same name. One view is too old; the other has the newest data that any client could read.
-const alerts = `
+const alertRuleTest = `
 rule_files: [rules.yaml]
 evaluation_interval: 5s
 tests:
@@ -45,7 +45,7 @@ func TestTheAlertForAServiceIsRaised(t *testing.T) {
 	rule := "  " + strings.ReplaceAll(all[i].text, "\n", "\n  ")
 	dir := t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "rules.yaml"), []byte("groups:\n- name: stormwatch\n  rules:\n"+rule+"\n"), 0o600))
-	require.NoError(t, os.WriteFile(filepath.Join(dir, "test.yaml"), []byte(alerts), 0o600))
-	said, err := exec.Command(*promtool, "test", "rules", filepath.Join(dir, "test.yaml")).CombinedOutput()
-	require.NoError(t, err, "%s", said)
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "test.yaml"), []byte(alertRuleTest), 0o600))
+	out, err := exec.Command(*promtool, "test", "rules", filepath.Join(dir, "test.yaml")).CombinedOutput()
+	require.NoError(t, err, "%s", out)
 }

@@ -15,16 +15,16 @@ import (
 )
 
 const (
-	architecture = "docs/architecture.md"
-	module       = "github.com/stormwatch/stormwatch/"
+	architecturePage = "docs/architecture.md"
+	module           = "github.com/stormwatch/stormwatch/"
 )
 
-// levels returns the line of each package in the import diagram.
-func levels(t *testing.T) map[string]int {
+// importLevels returns the line of each package in the import diagram.
+func importLevels(t *testing.T) map[string]int {
 	t.Helper()
 	level := map[string]int{}
-	for _, b := range blocks(t, architecture) {
-		if b.about != picture {
+	for _, b := range blocks(t, architecturePage) {
+		if b.label != labelImports {
 			continue
 		}
 		for i, line := range strings.Split(b.text, "\n")[1:] { // skip the column headings
@@ -34,7 +34,7 @@ func levels(t *testing.T) map[string]int {
 			}
 		}
 	}
-	require.NotEmpty(t, level, "%s has no picture of the imports", architecture)
+	require.NotEmpty(t, level, "%s has no picture of the imports", architecturePage)
 	return level
 }
 
@@ -75,23 +75,23 @@ func imports(t *testing.T) map[string][]string {
 	return all
 }
 
-// forTestsOnly may be imported only by tests. It is the only package below manager that may import the harness.
-const forTestsOnly = "manager/internal/etcdtest"
+// testOnlyPackage may be imported only by tests. It is the only package below manager that may import the harness.
+const testOnlyPackage = "manager/internal/etcdtest"
 
 func TestImportsPointDownward(t *testing.T) {
-	level, all := levels(t), imports(t)
+	level, all := importLevels(t), imports(t)
 	for name, imported := range all {
-		if name == forTestsOnly {
+		if name == testOnlyPackage {
 			continue
 		}
-		require.Contains(t, level, name, "%s does not show this package: put it above what it imports, which is %v", architecture, imported)
+		require.Contains(t, level, name, "%s does not show this package: put it above what it imports, which is %v", architecturePage, imported)
 		for _, other := range imported {
-			require.Contains(t, level, other, "%s does not show this package, which %s imports", architecture, name)
-			require.Less(t, level[name], level[other], "%s imports %s, which %s does not show below it", name, other, architecture)
+			require.Contains(t, level, other, "%s does not show this package, which %s imports", architecturePage, name)
+			require.Less(t, level[name], level[other], "%s imports %s, which %s does not show below it", name, other, architecturePage)
 		}
 	}
 	for name := range level {
-		require.Contains(t, all, name, "%s shows a package that is not there", architecture)
+		require.Contains(t, all, name, "%s shows a package that is not there", architecturePage)
 	}
 }
 
@@ -104,8 +104,8 @@ func TestTheSidesImportOnlyWhatTheyMay(t *testing.T) {
 		"scenarios":     regexp.MustCompile(`^cmd\b`),
 	}
 	for name, imported := range imports(t) {
-		require.NotContains(t, imported, forTestsOnly, "imported by %s", name)
-		if name == forTestsOnly {
+		require.NotContains(t, imported, testOnlyPackage, "imported by %s", name)
+		if name == testOnlyPackage {
 			imported = slices.DeleteFunc(imported, func(other string) bool { return strings.HasPrefix(other, "harness/") })
 		}
 		for side, not := range never {
@@ -121,7 +121,7 @@ func TestTheSidesImportOnlyWhatTheyMay(t *testing.T) {
 
 // Every Go file that the page names must exist.
 func TestTheArchitectureNamesFilesThatExist(t *testing.T) {
-	named := regexp.MustCompile("`([a-z_/]+\\.go)`").FindAllStringSubmatch(read(t, architecture), -1)
+	named := regexp.MustCompile("`([a-z_/]+\\.go)`").FindAllStringSubmatch(readRepoFile(t, architecturePage), -1)
 	require.NotEmpty(t, named)
 	for _, m := range named {
 		require.FileExists(t, filepath.Join(root, m[1]))

@@ -22,7 +22,7 @@ func TestAProgramWithoutSystemCertificatesTrustsPublicAuthorities(t *testing.T) 
 		require.Contains(t, output, "--- PASS: "+t.Name())
 		return
 	}
-	block, _ := pem.Decode([]byte(read(t, "cmd/stormwatch/testdata/isrg-root-x1.pem")))
+	block, _ := pem.Decode([]byte(readRepoFile(t, "cmd/stormwatch/testdata/isrg-root-x1.pem")))
 	authority, err := x509.ParseCertificate(block.Bytes)
 	require.NoError(t, err)
 	_, err = authority.Verify(x509.VerifyOptions{CurrentTime: authority.NotBefore.AddDate(1, 0, 0)})

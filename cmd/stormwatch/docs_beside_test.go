@@ -20,9 +20,9 @@ import (
 	"github.com/stormwatch/stormwatch/harness/lab"
 )
 
-// beside holds a page's background commands: a lab and its clients. Without -all they use free ports, since the documented ones may
+// background holds a page's background commands: a lab and its clients. Without -all they use free ports, since the documented ones may
 // be taken.
-type beside struct {
+type background struct {
 	programs []*backgroundCommand
 	port     int // replaces the lab's port; zero until find is called
 	view     int // replaces viewPort
@@ -33,26 +33,26 @@ const viewPort = 8080
 
 // The port range for labs. It avoids ephemeral ports and the tests of other packages.
 const (
-	firstPort  = 26000
-	endOfPorts = 30000
-	portsOfLab = 21 // two clusters and the page
+	firstPort   = 26000
+	portLimit   = 30000
+	portsPerLab = 21 // two clusters and the page
 )
 
-var ports = regexp.MustCompile(`(127\.0\.0\.1:|--port )(\d+)`)
+var portPattern = regexp.MustCompile(`(127\.0\.0\.1:|--port )(\d+)`)
 
-// moved returns the command line with the documented ports replaced by free ones.
-func (b *beside) moved(t *testing.T, line string) string {
+// remapPorts returns the command line with the documented ports replaced by free ones.
+func (b *background) remapPorts(t *testing.T, line string) string {
 	t.Helper()
-	return ports.ReplaceAllStringFunc(line, func(match string) string {
-		m := ports.FindStringSubmatch(match)
+	return portPattern.ReplaceAllStringFunc(line, func(match string) string {
+		m := portPattern.FindStringSubmatch(match)
 		port, err := strconv.Atoi(m[2])
 		require.NoError(t, err)
 		switch {
 		case port == viewPort:
-			b.find(t)
+			b.allocatePorts(t)
 			return m[1] + strconv.Itoa(b.view)
-		case port >= lab.DefaultPort && port < lab.DefaultPort+portsOfLab:
-			b.find(t)
+		case port >= lab.DefaultPort && port < lab.DefaultPort+portsPerLab:
+			b.allocatePorts(t)
 			return m[1] + strconv.Itoa(port-lab.DefaultPort+b.port)
 		}
 		return match
@@ -62,8 +62,8 @@ func (b *beside) moved(t *testing.T, line string) string {
 // documentedPorts is held by the page that uses the documented ports.
 var documentedPorts sync.Mutex
 
-// find looks for ports, if that has not been done.
-func (b *beside) find(t *testing.T) {
+// allocatePorts looks for ports, if that has not been done.
+func (b *background) allocatePorts(t *testing.T) {
 	t.Helper()
 	if b.port > 0 {
 		return
@@ -71,20 +71,20 @@ func (b *beside) find(t *testing.T) {
 	if *all {
 		documentedPorts.Lock()
 		b.port, b.view = lab.DefaultPort, viewPort
-		require.True(t, free(b.port, portsOfLab) && free(b.view, 2), "a port from %d or from %d on is taken", b.view, b.port)
+		require.True(t, portsFree(b.port, portsPerLab) && portsFree(b.view, 2), "a port from %d or from %d on is taken", b.view, b.port)
 		return
 	}
-	for first := firstPort; first < endOfPorts; first += portsOfLab + 1 {
-		if free(first, portsOfLab+1) {
-			b.port, b.view = first, first+portsOfLab
+	for first := firstPort; first < portLimit; first += portsPerLab + 1 {
+		if portsFree(first, portsPerLab+1) {
+			b.port, b.view = first, first+portsPerLab
 			return
 		}
 	}
-	t.Fatalf("all ports from %d to %d are taken", firstPort, endOfPorts)
+	t.Fatalf("all ports from %d to %d are taken", firstPort, portLimit)
 }
 
-// free says whether n ports are free.
-func free(first, n int) bool {
+// portsFree says whether n ports are free.
+func portsFree(first, n int) bool {
 	for port := first; port < first+n; port++ {
 		l, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(port)))
 		if err != nil {
@@ -96,7 +96,7 @@ func free(first, n int) bool {
 }
 
 // environment tells the commands fault and heal where the lab is.
-func (b *beside) environment() []string {
+func (b *background) environment() []string {
 	if b.port == 0 || *all {
 		return nil
 	}
@@ -107,28 +107,28 @@ func (b *beside) environment() []string {
 var usesCluster = regexp.MustCompile(`--endpoints |^ENDPOINT=`)
 
 // requireLab fails if a command needs a cluster, and the page has not started one.
-func (b *beside) requireLab(t *testing.T, command string) {
+func (b *background) requireLab(t *testing.T, command string) {
 	t.Helper()
 	require.False(t, usesCluster.MatchString(command) && len(b.programs) == 0, "start a lab before %s", command)
 }
 
 // backgroundCommand is a command that runs until Ctrl-C.
 type backgroundCommand struct {
-	command *exec.Cmd
-	lab     bool
-	judges  bool // it is a lab that waits for a client
-	output  printed
-	ended   chan struct{}
+	command      *exec.Cmd
+	lab          bool
+	awaitsClient bool // it is a lab that waits for a client
+	output       outputFile
+	done         chan struct{}
 }
 
 // start starts a command and returns its output once it is ready. A lab is ready when its page responds, and its client when it has
 // joined. A new lab replaces all earlier commands.
-func (b *beside) start(t *testing.T, dir, program string, words []string) string {
+func (b *background) start(t *testing.T, dir, program string, words []string) string {
 	t.Helper()
-	b.find(t)
-	p := &backgroundCommand{lab: words[0] == "lab", judges: slices.Contains(words, "--view"), ended: make(chan struct{})}
+	b.allocatePorts(t)
+	p := &backgroundCommand{lab: words[0] == "lab", awaitsClient: slices.Contains(words, "--view"), done: make(chan struct{})}
 	if p.lab {
-		b.end(t)
+		b.stop(t)
 	}
 	if p.lab && !*all {
 		words = append(words, "--port", strconv.Itoa(b.port))
@@ -146,12 +146,12 @@ func (b *beside) start(t *testing.T, dir, program string, words []string) string
 	p.command.SysProcAttr = &syscall.SysProcAttr{Setpgid: slices.Contains(words, "--")} // kill must reach the command that it runs
 	file, err := os.CreateTemp(t.TempDir(), "printed")
 	require.NoError(t, err)
-	p.output = printed{file}
+	p.output = outputFile{file}
 	p.command.Stdout, p.command.Stderr = file, file
 	require.NoError(t, p.command.Start())
 	require.NoError(t, file.Close()) // the command has its own
 	go func() {
-		defer close(p.ended)
+		defer close(p.done)
 		_ = p.command.Wait() // end checks the exit status
 	}()
 	b.programs = append(b.programs, p)
@@ -161,7 +161,7 @@ func (b *beside) start(t *testing.T, dir, program string, words []string) string
 		require.NoError(t, err, p.output)
 		require.NoError(t, answer.Body.Close())
 		require.Equal(t, http.StatusOK, answer.StatusCode)
-	} else if b.programs[0].judges {
+	} else if b.programs[0].awaitsClient {
 		p.await(t, "The client has joined.", b.programs[0].output)
 	}
 	return p.output.String()
@@ -170,24 +170,24 @@ func (b *beside) start(t *testing.T, dir, program string, words []string) string
 // await waits until a text has been printed.
 func (p *backgroundCommand) await(t *testing.T, want string, in fmt.Stringer) {
 	t.Helper()
-	late := time.After(time.Minute)
-	look := time.NewTicker(10 * time.Millisecond)
-	defer look.Stop()
+	timeout := time.After(time.Minute)
+	ticker := time.NewTicker(10 * time.Millisecond)
+	defer ticker.Stop()
 	for !strings.Contains(in.String(), want) {
 		select {
-		case <-look.C:
-		case <-p.ended:
+		case <-ticker.C:
+		case <-p.done:
 			require.Contains(t, in.String(), want, "%v has ended: %s", p.command.Args, p.output)
 			return
-		case <-late:
+		case <-timeout:
 			require.FailNow(t, "late", "%v: %q was not printed in a minute: %s", p.command.Args, want, p.output)
 		}
 	}
 }
 
-// end interrupts the lab, and then kills its clients. The lab must exit, and print verdicts if it had a client. Other tests check the
+// stop interrupts the lab, and then kills its clients. The lab must exit, and print verdicts if it had a client. Other tests check the
 // verdicts; this one does not wait for a view to go stale.
-func (b *beside) end(t *testing.T) {
+func (b *background) stop(t *testing.T) {
 	t.Helper()
 	if len(b.programs) == 0 {
 		return
@@ -195,11 +195,11 @@ func (b *beside) end(t *testing.T) {
 	p := b.programs[0]
 	_ = p.command.Process.Signal(os.Interrupt) // fails only if it has already exited
 	select {
-	case <-p.ended:
+	case <-p.done:
 	case <-time.After(time.Minute):
 		require.FailNow(t, "late", "%v did not end in a minute: %s", p.command.Args, p.output)
 	}
-	if p.judges {
+	if p.awaitsClient {
 		require.NotEqual(t, 2, p.command.ProcessState.ExitCode(), p.output)
 		require.Contains(t, p.output.String(), "\nfreshness ")
 	} else {
@@ -210,31 +210,31 @@ func (b *beside) end(t *testing.T) {
 }
 
 // kill stops the background commands that are still running.
-func (b *beside) kill() {
+func (b *background) kill() {
 	for _, p := range b.programs {
 		select {
-		case <-p.ended:
+		case <-p.done:
 		default:
 			_ = syscall.Kill(-p.command.Process.Pid, syscall.SIGKILL) // fails unless it leads a process group
 			_ = p.command.Process.Kill()
-			<-p.ended
+			<-p.done
 		}
 	}
 	b.programs = nil
 }
 
 // close stops the background commands that a failed test has left, and releases the ports.
-func (b *beside) close() {
+func (b *background) close() {
 	b.kill()
 	if *all && b.port > 0 {
 		documentedPorts.Unlock()
 	}
 }
 
-// printed is the file that a command prints to. It may be read while the command runs.
-type printed struct{ *os.File }
+// outputFile is the file that a command prints to. It may be read while the command runs.
+type outputFile struct{ *os.File }
 
-func (p printed) String() string {
+func (p outputFile) String() string {
 	text, err := os.ReadFile(p.Name())
 	if err != nil {
 		return err.Error()

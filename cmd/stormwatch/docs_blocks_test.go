@@ -14,19 +14,19 @@ import (
 
 // Labels that an opening fence may have instead of a file name.
 const (
-	prints  = "prints"
-	picture = "imports"
+	labelPrints  = "prints"
+	labelImports = "imports"
 )
 
 // A block is one fenced block of a document. The line that opens it says what it is:
 //
 //	sh             commands, one per line; " # fails" marks a command that must exit with status 1, and " # until Ctrl-C"
-//	               marks a background command, see [beside]; later commands may use the $NAME of an export
+//	               marks a background command, see [background]; later commands may use the $NAME of an export
 //	sh FILE        a script, written as text FILE is; a separate test runs it
 //	text FILE      a file, written to where the commands of the document run
 //	text prints    lines that the last command prints, in this order; an ellipsis at the end of a line matches the rest
-//	text imports   the picture of the imports, see [levels]
-//	text           an illustration, which is not run; see [ownProgram]
+//	text imports   the picture of the imports, see [importLevels]
+//	text           an illustration, which is not run; see [needsUserProgram]
 //	json           a sample of a file format
 //	go FILE        a whole Go file, written as text FILE is
 //	python FILE    the same in another language, also js
@@ -35,16 +35,16 @@ type block struct {
 	document string
 	line     int // of the line that opens it
 	language string
-	about    string // a file, one of the constants, or nothing
+	label    string // a file, one of the constants, or nothing
 	text     string
 }
 
 // file is the file that the block shows; empty if it shows none.
 func (b block) file() string {
-	if b.about == prints || b.about == picture {
+	if b.label == labelPrints || b.label == labelImports {
 		return ""
 	}
-	return b.about
+	return b.label
 }
 
 func (b block) String() string { return fmt.Sprintf("%s:%d", b.document, b.line) }
@@ -55,12 +55,12 @@ func blocks(t *testing.T, document string) []block {
 	var list []block
 	var open *block
 	blank := false
-	for i, line := range strings.Split(read(t, document), "\n") {
+	for i, line := range strings.Split(readRepoFile(t, document), "\n") {
 		fence, isFence := strings.CutPrefix(line, "```")
 		switch {
 		case isFence && open == nil:
 			language, about, _ := strings.Cut(fence, " ")
-			open = &block{document: document, line: i + 1, language: language, about: about}
+			open = &block{document: document, line: i + 1, language: language, label: about}
 			languages := []string{"sh", "text", "go", "python", "js", "json", "yaml"}
 			require.Contains(t, languages, language, "%s: a block must say what it is", open)
 		case isFence:
@@ -97,15 +97,15 @@ func (b block) commands() []documentedCommand {
 	return list
 }
 
-// figure matches numbers, which can vary between runs with the order of simultaneous events.
-var figure = regexp.MustCompile(`\d+(\.\d+)?`)
+// numberPattern matches numbers, which can vary between runs with the order of simultaneous events.
+var numberPattern = regexp.MustCompile(`\d+(\.\d+)?`)
 
 // requirePrinted checks that the output contains the block's lines in order, ignoring numbers.
 func (b block) requirePrinted(t *testing.T, output string) {
 	t.Helper()
-	printed := strings.Split(shape(output), "\n")
+	printed := strings.Split(normalizeOutput(output), "\n")
 	for line := range strings.Lines(b.text) {
-		want := strings.TrimSpace(shape(line))
+		want := strings.TrimSpace(normalizeOutput(line))
 		begin, open := strings.CutSuffix(want, " …")
 		for {
 			require.NotEmpty(t, printed, "%s: the command does not print, in this order, %q; it prints\n%s", b, line, output)
@@ -118,25 +118,25 @@ func (b block) requirePrinted(t *testing.T, output string) {
 	}
 }
 
-// shape is a text without its figures and with single spaces.
-func shape(text string) string {
+// normalizeOutput returns a text with its numbers replaced by 0, and with single spaces.
+func normalizeOutput(text string) string {
 	var lines []string
 	for line := range strings.Lines(text) {
-		line = strings.Join(strings.Fields(figure.ReplaceAllString(line, "0")), " ")
+		line = strings.Join(strings.Fields(numberPattern.ReplaceAllString(line, "0")), " ")
 		lines = append(lines, strings.ReplaceAll(line, "[ ", "[")) // instants are padded to one width
 	}
 	return strings.Join(lines, "\n")
 }
 
-// pieces are the lines of all Go files of the repository, without indentation.
-func pieces(t *testing.T) string {
+// goSource returns the lines of all Go files of the repository, without indentation.
+func goSource(t *testing.T) string {
 	t.Helper()
-	all, err := readPieces()
+	all, err := readGoSource()
 	require.NoError(t, err)
 	return all
 }
 
-var readPieces = sync.OnceValues(func() (string, error) {
+var readGoSource = sync.OnceValues(func() (string, error) {
 	var all strings.Builder
 	err := filepath.WalkDir(root, func(path string, d os.DirEntry, err error) error {
 		if path == filepath.Join(root, ".build") { // it may hold the patched runtime

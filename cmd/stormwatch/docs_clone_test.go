@@ -20,20 +20,20 @@ func TestDocumentsNeedOnlyAClone(t *testing.T) {
 		require.NotEmpty(t, files, pattern)
 		for _, file := range files {
 			name := strings.TrimPrefix(file, root+"/")
-			text, _, _ := strings.Cut(read(t, name), "\n## Published releases\n")
+			text, _, _ := strings.Cut(readRepoFile(t, name), "\n## Published releases\n")
 			require.Empty(t, published.FindAllString(text, -1), name)
 		}
 	}
 }
 
 func TestReadmeStaysShort(t *testing.T) {
-	require.Less(t, len(read(t, "README.md")), 7000)
+	require.Less(t, len(readRepoFile(t, "README.md")), 7000)
 }
 
 func TestMakeHelpListsTheDocumentedTargets(t *testing.T) {
 	help, code := execute(t, root, nil, "make", "help")
 	require.Zero(t, code, help)
-	for _, target := range captures(t, "(?m)(?:^|`)make ([a-z-]+)", read(t, "README.md")+read(t, "CONTRIBUTING.md")) {
+	for _, target := range captures(t, "(?m)(?:^|`)make ([a-z-]+)", readRepoFile(t, "README.md")+readRepoFile(t, "CONTRIBUTING.md")) {
 		require.Regexp(t, `(?m)^`+target+` +\w`, help)
 	}
 }
@@ -46,10 +46,10 @@ func TestMakeBenchIncludesTheFailoverBenchmark(t *testing.T) {
 
 // Each linkname, unexported field and patched file of the runtime must be in the guides to upgrading.
 func TestUpgradeGuidesListEverySeam(t *testing.T) {
-	guides := captures(t, `(?s)## Moving to the next etcd(.*)## Changing`, read(t, "CONTRIBUTING.md"))[0]
-	names := captures(t, `(?m)^//go:linkname \w+ \S+\.(\w+)$`, pieces(t))
-	names = append(names, captures(t, `(?m)^\t\tfile: +"(\S+)",$`, read(t, "harness/replay/overlay.go"))...)
-	for _, path := range captures(t, `Field\[.*\]\("[a-z ]+", [\w*.]+, (".*")\)`, withoutTests(t, "virtual", "embedded", "inprocess")) {
+	guides := captures(t, `(?s)## Moving to the next etcd(.*)## Changing`, readRepoFile(t, "CONTRIBUTING.md"))[0]
+	names := captures(t, `(?m)^//go:linkname \w+ \S+\.(\w+)$`, goSource(t))
+	names = append(names, captures(t, `(?m)^\t\tfile: +"(\S+)",$`, readRepoFile(t, "harness/replay/overlay.go"))...)
+	for _, path := range captures(t, `Field\[.*\]\("[a-z ]+", [\w*.]+, (".*")\)`, nonTestSource(t, "virtual", "embedded", "inprocess")) {
 		names = append(names, strings.NewReplacer(`", "`, ".", `"`, "").Replace(path))
 	}
 	for _, name := range names {
@@ -57,8 +57,8 @@ func TestUpgradeGuidesListEverySeam(t *testing.T) {
 	}
 }
 
-// withoutTests returns the source of packages of the harness, without their tests.
-func withoutTests(t *testing.T, packages ...string) string {
+// nonTestSource returns the source of packages of the harness, without their tests.
+func nonTestSource(t *testing.T, packages ...string) string {
 	t.Helper()
 	var source strings.Builder
 	for _, name := range packages {
@@ -66,7 +66,7 @@ func withoutTests(t *testing.T, packages ...string) string {
 		require.NoError(t, err)
 		for _, file := range files {
 			if !strings.HasSuffix(file, "_test.go") {
-				source.WriteString(read(t, strings.TrimPrefix(file, root)))
+				source.WriteString(readRepoFile(t, strings.TrimPrefix(file, root)))
 			}
 		}
 	}

@@ -42,17 +42,17 @@ func helpOf(t *testing.T, command string) string {
 	return out.String()
 }
 
-// unwrapped returns a page as one line with single spaces.
-func unwrapped(t *testing.T, page string) string {
+// readUnwrapped returns a page as one line with single spaces.
+func readUnwrapped(t *testing.T, page string) string {
 	t.Helper()
-	return strings.Join(strings.Fields(read(t, page)), " ")
+	return strings.Join(strings.Fields(readRepoFile(t, page)), " ")
 }
 
 // A word in code font must occur in the source: a scenario, a field, a Go name or an environment variable, for example.
 func TestDocumentedNamesOccurInTheSource(t *testing.T) {
 	// These names belong to other software.
 	const foreign = "setvbuf sudo chown CLOCK_BOOTTIME RenewDeadline generateName runAsGroup Cond create_revision kubernetes-server"
-	source := strings.Join([]string{pieces(t), read(t, "deploy/soak-job.yaml"), read(t, ".github/workflows/nightly.yaml"), foreign}, " ")
+	source := strings.Join([]string{goSource(t), readRepoFile(t, "deploy/soak-job.yaml"), readRepoFile(t, ".github/workflows/nightly.yaml"), foreign}, " ")
 	known := map[string]bool{}
 	separates := func(r rune) bool { return r != '-' && r != '_' && !unicode.IsLetter(r) && !unicode.IsDigit(r) }
 	for word := range strings.FieldsFuncSeq(source, separates) {
@@ -60,8 +60,8 @@ func TestDocumentedNamesOccurInTheSource(t *testing.T) {
 	}
 	name := regexp.MustCompile(`^[A-Za-z][\w.-]+$`)
 	for _, page := range append([]string{"CHANGELOG.md"}, documents...) {
-		for line := range strings.Lines(read(t, page)) {
-			for _, m := range inline.FindAllStringSubmatch(line, -1) {
+		for line := range strings.Lines(readRepoFile(t, page)) {
+			for _, m := range inlineCode.FindAllStringSubmatch(line, -1) {
 				parts := strings.Split(strings.TrimPrefix(m[1], "stormwatch_"), ".")
 				if name.MatchString(m[1]) && slices.ContainsFunc(parts, func(part string) bool { return !known[part] }) {
 					t.Errorf("%s mentions %s, which the source does not", page, m[1])
@@ -76,10 +76,10 @@ func TestDocumentedChecksAndMetricsAreComplete(t *testing.T) {
 	for _, o := range oracle.All() {
 		checks = append(checks, o.Name())
 	}
-	table := captures(t, `(?s)## The checks(.*?)##`, read(t, "docs/verdicts.md"))[0]
+	table := captures(t, `(?s)## The checks(.*?)##`, readRepoFile(t, "docs/verdicts.md"))[0]
 	require.ElementsMatch(t, checks, captures(t, `(?m)^\| ([a-z ]+) \|`, table))
-	require.ElementsMatch(t, captures(t, `metric\("(\w+)"`, read(t, "harness/internal/attend/metrics.go")),
-		captures(t, "\\| `stormwatch_(\\w+)`", read(t, "docs/game-days.md")))
+	require.ElementsMatch(t, captures(t, `metric\("(\w+)"`, readRepoFile(t, "harness/internal/attend/metrics.go")),
+		captures(t, "\\| `stormwatch_(\\w+)`", readRepoFile(t, "docs/game-days.md")))
 }
 
 // The sample takes five minutes of real time, so this builds its first sentence from the control client's evidence.
@@ -96,19 +96,19 @@ func TestDocumentedCommandsTakeTheirFlag(t *testing.T) {
 		{"docs/any-program.md", "`--exec` works with (.+?), and on Linux with", "--exec"},
 		{"docs/file-formats.md", `([^.]+) can save whole runs`, "--record"},
 	} {
-		for _, command := range captures(t, inline.String(), captures(t, f.list, unwrapped(t, f.page))[0]) {
+		for _, command := range captures(t, inlineCode.String(), captures(t, f.list, readUnwrapped(t, f.page))[0]) {
 			require.Contains(t, helpOf(t, command), "  "+f.flag+" ", "%s lists %s", f.page, command)
 		}
 	}
 }
 
 func TestDocumentedPathsAndTestsExist(t *testing.T) {
-	source := pieces(t)
+	source := goSource(t)
 	path := regexp.MustCompile(`^(\.ci|\.github|cmd/stormwatch|deploy|docs|examples|fakes|harness|internal|manager|scenarios)/[\w./-]+$`)
 	test := regexp.MustCompile(`^Test[A-Z]\w+$`)
 	for _, page := range append([]string{"CHANGELOG.md", "docs/track-record.md", "docs/incidents.md"}, documents...) {
-		for line := range strings.Lines(read(t, page)) {
-			for _, m := range inline.FindAllStringSubmatch(line, -1) {
+		for line := range strings.Lines(readRepoFile(t, page)) {
+			for _, m := range inlineCode.FindAllStringSubmatch(line, -1) {
 				_, err := os.Stat(filepath.Join(root, m[1]))
 				if path.MatchString(m[1]) && err != nil || test.MatchString(m[1]) && !strings.Contains(source, "func "+m[1]+"(") {
 					t.Errorf("%s mentions %s, which does not exist", page, m[1])
@@ -118,18 +118,18 @@ func TestDocumentedPathsAndTestsExist(t *testing.T) {
 	}
 	for _, target := range captures(t, `(docs/[a-z-]+\.md#[a-z-]+)`, source) {
 		page, anchor, _ := strings.Cut(target, "#")
-		require.Contains(t, headings(read(t, page)), anchor, "Go code links to %s", target)
+		require.Contains(t, headings(readRepoFile(t, page)), anchor, "Go code links to %s", target)
 	}
 }
 
 func TestDocumentedSchedulesAreCompleteAndParse(t *testing.T) {
 	const page = "docs/schedules.md"
-	want := captures(t, `func \((?:\w+ )?(\w+)\) begin\(`, read(t, "harness/schedule/action.go"))
+	want := captures(t, `func \((?:\w+ )?(\w+)\) begin\(`, readRepoFile(t, "harness/schedule/action.go"))
 	want = slices.DeleteFunc(want, func(step string) bool { return step == "Inject" }) // written as the fault itself
 	for _, f := range fault.All() {
 		want = append(want, f.Name)
 	}
-	firstColumn := strings.Join(captures(t, `(?m)^\|([^|]+)\|`, read(t, page)), "")
+	firstColumn := strings.Join(captures(t, `(?m)^\|([^|]+)\|`, readRepoFile(t, page)), "")
 	require.ElementsMatch(t, want, captures(t, "`(\\w+)\\(", firstColumn))
 	for _, b := range blocks(t, page) {
 		if b.language == "text" {
@@ -148,7 +148,7 @@ func TestDocumentedJSONSamplesMatchTheFormats(t *testing.T) {
 	for i, b := range samples {
 		require.True(t, json.Valid([]byte(b.text)), b)
 		if file, ok := formats[i].(string); ok {
-			source := read(t, file)
+			source := readRepoFile(t, file)
 			require.Subset(t, captures(t, `json:"(\w+)`, source), captures(t, `"(\w+)":`, b.text), b)
 			require.Contains(t, source, captures(t, `"format":("[^"]+")`, b.text)[0], b)
 			continue

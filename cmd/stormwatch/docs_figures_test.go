@@ -31,7 +31,7 @@ type figures map[string]any
 func documentedFigures(t *testing.T) map[string]figures {
 	in := func(file, pattern string) any { return valueIn(t, file, pattern) }
 	of := func(file, name string) any { return in("harness/"+file+".go", `\b`+name+` += @`) } // an unexported constant
-	text := func(file, pattern string) string { return captures(t, pattern, read(t, file))[0] }
+	text := func(file, pattern string) string { return captures(t, pattern, readRepoFile(t, file))[0] }
 	byDefault := func(flag string) string { return captures(t, flag+` .*\(default (\w+)\)`, helpOf(t, "run"))[0] }
 	statuses := map[string]int{"StatusCreated": 201, "StatusConflict": 409, "StatusServiceUnavailable": 503}
 	status := func(pattern string) int { return statuses[text("harness/lab/api.go", pattern)] }
@@ -238,7 +238,7 @@ func documentedFigures(t *testing.T) map[string]figures {
 			"Go @ or later":          text("Makefile", `ngo (\d+\.\d+)`),
 			"etcd client @ or later": text("Makefile", `CLIENTS := (\S+)`),
 		},
-		mineGuide: {
+		managerGuide: {
 			"@ keys, large values":  in("fakes/documents/documents.go", `archived += @`),
 			"1/@ of a heartbeat":    int(production.Timing.Heartbeat / production.Look()),
 			"After @, the evidence": of("virtual/loop", "endless"),
@@ -274,14 +274,14 @@ func TestDocumentedFiguresMatchTheCode(t *testing.T) {
 		if page == "docs/scenarios.md" { // generated
 			continue
 		}
-		rest := unwrapped(t, page)
+		rest := readUnwrapped(t, page)
 		for _, phrase := range slices.Sorted(maps.Keys(table[page])) {
 			value := table[page][phrase]
-			said := regexp.MustCompile("(?i)" + strings.Replace(regexp.QuoteMeta(phrase), "@", spellings(value), 1))
-			if !said.MatchString(rest) {
+			pattern := regexp.MustCompile("(?i)" + strings.Replace(regexp.QuoteMeta(phrase), "@", spellings(value), 1))
+			if !pattern.MatchString(rest) {
 				t.Errorf("%s should say %q", page, strings.Replace(phrase, "@", fmt.Sprint(value), 1))
 			}
-			rest = said.ReplaceAllString(rest, "…")
+			rest = pattern.ReplaceAllString(rest, "…")
 		}
 		for _, unlisted := range figure.FindAllString(exempt.ReplaceAllString(rest, "…"), -1) {
 			t.Errorf("%s has a figure that is in neither documentedFigures nor notFromCode: %q", page, unlisted)
@@ -291,7 +291,7 @@ func TestDocumentedFiguresMatchTheCode(t *testing.T) {
 
 func TestTheMeasurementsUsedTodaysLimit(t *testing.T) {
 	want := fmt.Sprintf("%.3fs", bound.Bounds{Timing: bound.Production()}.Regain(1).Seconds())
-	for _, limit := range captures(t, `(?m)^\S+ +(?:reference|naive) +\d+(?: +\S+){4} +(\S+)`, read(t, "docs/measurements.md")) {
+	for _, limit := range captures(t, `(?m)^\S+ +(?:reference|naive) +\d+(?: +\S+){4} +(\S+)`, readRepoFile(t, "docs/measurements.md")) {
 		require.Equal(t, want, limit, "BOUND has changed: measure again")
 	}
 }
@@ -320,7 +320,7 @@ func spellings(value any) string {
 func valueIn(t *testing.T, file, pattern string) any {
 	t.Helper()
 	const factor = `(?:[\d_.]+|time\.\w+)`
-	expression := captures(t, strings.Replace(pattern, "@", `(`+factor+`(?: ?(?:\*|<<|/|\+) ?`+factor+`)*)`, 1), read(t, file))[0]
+	expression := captures(t, strings.Replace(pattern, "@", `(`+factor+`(?: ?(?:\*|<<|/|\+) ?`+factor+`)*)`, 1), readRepoFile(t, file))[0]
 	plain := strings.NewReplacer("time.Millisecond", "1e6", "time.Second", "1e9", "time.Minute", "60e9", "time.Hour", "3600e9")
 	result, err := types.Eval(token.NewFileSet(), nil, token.NoPos, plain.Replace(expression))
 	require.NoError(t, err, file)

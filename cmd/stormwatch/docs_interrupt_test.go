@@ -13,8 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// long matches the commands that take many minutes or hours by design. With -all they get Ctrl-C after their first result.
-var long = regexp.MustCompile(`^stormwatch (soak|bench|run --etcd) `)
+// longRunning matches the commands that take many minutes or hours by design. With -all they get Ctrl-C after their first result.
+var longRunning = regexp.MustCompile(`^stormwatch (soak|bench|run --etcd) `)
 
 // firstResult matches the progress line of a finished run or benchmark row. A soak saves its results instead.
 var firstResult = regexp.MustCompile(`(?m)^\[1/\d+\] `)
@@ -25,7 +25,7 @@ func (s *shell) interrupt(t *testing.T, name string, args ...string) {
 	file, err := os.CreateTemp(t.TempDir(), "printed")
 	require.NoError(t, err)
 	defer file.Close()
-	output, before := printed{file}, s.soaked(t)
+	output, before := outputFile{file}, s.countSoakRuns(t)
 	c := exec.Command(name, args...)
 	c.Dir, c.Stdout, c.Stderr = s.dir, file, file
 	c.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // a terminal signals the whole process group
@@ -39,16 +39,16 @@ func (s *shell) interrupt(t *testing.T, name string, args ...string) {
 		_ = c.Process.Kill() // fails if it has ended
 		<-ended
 	}()
-	late := time.After(patience())
-	look := time.NewTicker(50 * time.Millisecond)
-	defer look.Stop()
-	for s.soaked(t) == before && (args[0] == "soak" || !firstResult.MatchString(output.String())) {
+	timeout := time.After(commandTimeout())
+	ticker := time.NewTicker(50 * time.Millisecond)
+	defer ticker.Stop()
+	for s.countSoakRuns(t) == before && (args[0] == "soak" || !firstResult.MatchString(output.String())) {
 		select {
-		case <-look.C:
+		case <-ticker.C:
 		case <-ended:
 			require.FailNow(t, "early", "%v has ended before Ctrl-C: %s", args, output)
-		case <-late:
-			require.FailNow(t, "late", "%v has no result after %v: %s", args, patience(), output)
+		case <-timeout:
+			require.FailNow(t, "late", "%v has no result after %v: %s", args, commandTimeout(), output)
 		}
 	}
 	require.NoError(t, syscall.Kill(-c.Process.Pid, syscall.SIGINT))
@@ -63,8 +63,8 @@ func (s *shell) interrupt(t *testing.T, name string, args ...string) {
 	require.Regexp(t, `(?m)^(soak of|CASE|SCENARIO) `, s.output, "%v prints no summary", args)
 }
 
-// soaked counts the runs that soaks have saved in the current folder.
-func (s *shell) soaked(t *testing.T) (runs int) {
+// countSoakRuns counts the runs that soaks have saved in the current folder.
+func (s *shell) countSoakRuns(t *testing.T) (runs int) {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join(s.dir, "*", "runs.jsonl"))
 	require.NoError(t, err)

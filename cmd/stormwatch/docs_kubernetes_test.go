@@ -25,13 +25,13 @@ func TestAControllerFailsAsTheGuideShowsAndPassesWithTheFix(t *testing.T) {
 	require.NoError(t, os.Symlink(*controller, filepath.Join(project, "bin", "manager")))
 	page := blocks(t, kubernetesGuide)
 	commands := page[0].commands()
-	_, arguments := split(commands[len(commands)-1].text)
+	_, arguments := splitProgram(commands[len(commands)-1].text)
 
-	output, code := asStormwatch(t, project, nil, words(arguments)...)
+	output, code := runStormwatch(t, project, nil, shellWords(arguments)...)
 	require.Equal(t, 1, code, output)
-	page[slices.IndexFunc(page, func(b block) bool { return b.about == prints })].requirePrinted(t, output)
+	page[slices.IndexFunc(page, func(b block) bool { return b.label == labelPrints })].requirePrinted(t, output)
 
 	fixed := strings.Replace(arguments, "--leader-elect", "--leader-elect --fenced", 1)
-	output, code = asStormwatch(t, project, nil, words(fixed+" owner-suspended")...)
+	output, code = runStormwatch(t, project, nil, shellWords(fixed+" owner-suspended")...)
 	require.Zero(t, code, output)
 }

@@ -21,7 +21,7 @@ func TestLinksOfTheDocumentsLeadSomewhere(t *testing.T) {
 		"docs/incidents.md", "examples/kubernetes/README.md", fixesPage, "examples/README.md", "examples/bugs/README.md",
 		"docs/track-record/go-libraries.md", "docs/track-record/other-programs.md", "docs/track-record/patroni.md",
 	}, documents...) {
-		for _, m := range link.FindAllStringSubmatch(read(t, name), -1) {
+		for _, m := range link.FindAllStringSubmatch(readRepoFile(t, name), -1) {
 			path, heading, _ := strings.Cut(m[1], "#")
 			if strings.Contains(path, "://") {
 				continue
@@ -33,13 +33,13 @@ func TestLinksOfTheDocumentsLeadSomewhere(t *testing.T) {
 				require.NoError(t, err, "%s has a link to %s", name, m[1])
 			}
 			if heading != "" {
-				require.Contains(t, headings(read(t, to)), heading, "%s has a link to %s", name, m[1])
+				require.Contains(t, headings(readRepoFile(t, to)), heading, "%s has a link to %s", name, m[1])
 			}
 		}
 	}
 }
 
-func read(t *testing.T, name string) string {
+func readRepoFile(t *testing.T, name string) string {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join(root, name))
 	require.NoError(t, err)

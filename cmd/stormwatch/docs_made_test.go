@@ -58,8 +58,8 @@ func TestMadeIndexOfTheScenariosIsThatOfTheCatalogue(t *testing.T) {
 		fmt.Fprintf(index, "| `%s` | %s |\n", s.Name, s.Summary)
 	}
 	require.Empty(t, headings, "these scenarios are not in the catalogue")
-	made(t, "docs/scenarios.md", index.Bytes())
-	require.Equal(t, index.String(), read(t, "docs/scenarios.md"), "run make docs to regenerate it")
+	updateFile(t, "docs/scenarios.md", index.Bytes())
+	require.Equal(t, index.String(), readRepoFile(t, "docs/scenarios.md"), "run make docs to regenerate it")
 }
 
 const fixesPage = "docs/fixes.md"
@@ -93,8 +93,8 @@ func TestMadeFixesMatchExplain(t *testing.T) {
 		sections += fmt.Sprintf("\n## %s\n\n%s\n", p.Name, strings.TrimSpace(text))
 	}
 	page.WriteString(path.ReplaceAllString(sections, "[`$1`](../$1)"))
-	made(t, fixesPage, page.Bytes())
-	require.Equal(t, page.String(), read(t, fixesPage), "run make docs to regenerate it")
+	updateFile(t, fixesPage, page.Bytes())
+	require.Equal(t, page.String(), readRepoFile(t, fixesPage), "run make docs to regenerate it")
 }
 
 const failpointsPage = "docs/failpoints.md"
@@ -104,7 +104,7 @@ func TestMadeListOfFailpointsMatchesTheCode(t *testing.T) {
 	// How the name of a point goes on, and an example of that.
 	suffixes := map[string][2]string{"peer-send": {"/PEER", "/m2"}, "peer-recv": {"/PEER", "/m2"}, "unary": {"/METHOD", "/Txn"}}
 	table := bytes.NewBufferString(head)
-	names := captures(t, `(?s)// The fault points\..*?const \((.*?)\n\)`, read(t, "harness/point/point.go"))[0]
+	names := captures(t, `(?s)// The fault points\..*?const \((.*?)\n\)`, readRepoFile(t, "harness/point/point.go"))[0]
 	declarations := regexp.MustCompile(`(?s)// \w+ is evaluated (.*?)\n\t\w+ (?:Name )?= "([\w-]+)"`).FindAllStringSubmatch(names, -1)
 	require.Len(t, declarations, strings.Count(names, ` = "`), `the comment of each point must say when it "is evaluated"`)
 	for _, m := range declarations {
@@ -116,9 +116,9 @@ func TestMadeListOfFailpointsMatchesTheCode(t *testing.T) {
 		require.NotEmpty(t, kinds, name)
 		fmt.Fprintf(table, "| `%s%s` | %s | %s |\n", name, suffixes[name][0], strings.Join(kinds, ", "), when)
 	}
-	page := regexp.MustCompile(regexp.QuoteMeta(head)+`(\|.*\n)*`).ReplaceAllLiteralString(read(t, failpointsPage), table.String())
-	made(t, failpointsPage, []byte(page))
-	require.Contains(t, read(t, failpointsPage), table.String()+"\n", "run make docs to regenerate it")
+	page := regexp.MustCompile(regexp.QuoteMeta(head)+`(\|.*\n)*`).ReplaceAllLiteralString(readRepoFile(t, failpointsPage), table.String())
+	updateFile(t, failpointsPage, []byte(page))
+	require.Contains(t, readRepoFile(t, failpointsPage), table.String()+"\n", "run make docs to regenerate it")
 }
 
 // The picture shows a run in which a plain watch stays on a leader with a hung disk. The members involved are random, so the picture is not
@@ -145,8 +145,8 @@ func TestMadePictureOfTheReadmeShowsWhatTheScenarioShowsToday(t *testing.T) {
 	var picture bytes.Buffer
 	require.NoError(t, lanes.Draw(&picture, runs[0], o))
 	picture.WriteString("\n")
-	made(t, name, picture.Bytes())
-	for _, picture := range []string{picture.String(), read(t, name)} {
+	updateFile(t, name, picture.Bytes())
+	for _, picture := range []string{picture.String(), readRepoFile(t, name)} {
 		require.Less(t, len(picture), 150_000)
 		for _, text := range []string{
 			"hung, still believes it leads", "stuck for ", "told ▼", "✗ freshness", `<path class="over"`,
@@ -157,8 +157,8 @@ func TestMadePictureOfTheReadmeShowsWhatTheScenarioShowsToday(t *testing.T) {
 	}
 }
 
-// made writes a documentation file if -update is set.
-func made(t *testing.T, name string, text []byte) {
+// updateFile writes a documentation file if -update is set.
+func updateFile(t *testing.T, name string, text []byte) {
 	t.Helper()
 	if *update {
 		require.NoError(t, os.WriteFile(filepath.Join(root, name), text, 0o644))

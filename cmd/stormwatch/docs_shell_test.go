@@ -19,53 +19,53 @@ import (
 	"github.com/stormwatch/stormwatch/internal/kept"
 )
 
-// linked lists the parts of the repository that a page's clone has, as symbolic links.
-var linked = []string{"go.mod", "go.sum", "cmd", "examples", "fakes", "harness", "internal", "manager", "scenarios"}
+// linkedPaths lists the parts of the repository that a page's clone has, as symbolic links.
+var linkedPaths = []string{"go.mod", "go.sum", "cmd", "examples", "fakes", "harness", "internal", "manager", "scenarios"}
 
 // linkClone makes a folder that acts as a clone. New files stay in it.
 func linkClone(t *testing.T, dir string) {
 	t.Helper()
 	require.NoError(t, os.Mkdir(dir, 0o755))
-	for _, name := range linked {
+	for _, name := range linkedPaths {
 		require.NoError(t, os.Symlink(filepath.Join(root, name), filepath.Join(dir, name)))
 	}
 }
 
 // shell follows a page's instructions in order, starting in a folder that acts as the clone.
 type shell struct {
-	document  string
-	clone     string
-	dir       string // the current folder
-	mine      func() (string, error)
-	output    string // of the last command
-	beside    beside
-	reads     bool     // only parse the commands
-	installed string   // the stormwatch command; only with -all
-	exported  []string // variables, as NAME=VALUE
-	written   []string // files that the commands would have written
+	document     string
+	clone        string
+	dir          string // the current folder
+	buildExample func() (string, error)
+	output       string // of the last command
+	bg           background
+	parseOnly    bool     // only parse the commands
+	installed    string   // the stormwatch command; only with -all
+	exported     []string // variables, as NAME=VALUE
+	written      []string // files that the commands would have written
 }
 
-func (s *shell) follow(t *testing.T) {
-	defer s.beside.close()
+func (s *shell) runPage(t *testing.T) {
+	defer s.bg.close()
 	s.dir = s.clone
-	if s.document != mineGuide { // other documents use the program of the guide
-		for _, b := range blocks(t, mineGuide) {
+	if s.document != managerGuide { // other documents use the program of the guide
+		for _, b := range blocks(t, managerGuide) {
 			s.write(t, b)
 		}
 	}
 	for _, b := range blocks(t, s.document) {
-		if strings.HasPrefix(b.file(), "failures/") && !s.reads { // shrink has just saved it
+		if strings.HasPrefix(b.file(), "failures/") && !s.parseOnly { // shrink has just saved it
 			saved, err := os.ReadFile(filepath.Join(s.dir, b.file()))
 			require.NoError(t, err)
 			b.requirePrinted(t, string(saved))
 			require.Contains(t, string(saved), b.text[strings.Index(b.text, "\nmanager "):], "%s: shrink finds another schedule", b)
 		}
 		s.write(t, b)
-		if b.about == prints && !s.reads {
+		if b.label == labelPrints && !s.parseOnly {
 			b.requirePrinted(t, s.output)
 		}
-		if b.language == "text" && b.about == "" {
-			s.illustration(t, b)
+		if b.language == "text" && b.label == "" {
+			s.checkIllustration(t, b)
 		}
 		if b.language != "sh" || b.file() != "" { // scripts have their own tests
 			continue
@@ -74,31 +74,31 @@ func (s *shell) follow(t *testing.T) {
 			s.run(t, b, c)
 		}
 	}
-	s.beside.end(t)
-	if s.document != "docs/go-service.md" || s.reads {
+	s.bg.stop(t)
+	if s.document != "docs/go-service.md" || s.parseOnly {
 		return
 	}
 	for _, name := range []string{"go.mod", "go.sum"} {
 		now, err := os.ReadFile(filepath.Join(s.dir, name))
 		require.NoError(t, err)
-		require.Equal(t, read(t, filepath.Join(service, name)), string(now), "following the page changed the service's versions")
+		require.Equal(t, readRepoFile(t, filepath.Join(serviceDir, name)), string(now), "following the page changed the service's versions")
 		require.NotContains(t, string(now), "stormwatch")
 	}
 }
 
-// illustration checks the flags of the Stormwatch commands in a block that is not run.
-func (s *shell) illustration(t *testing.T, b block) {
+// checkIllustration checks the flags of the Stormwatch commands in a block that is not run.
+func (s *shell) checkIllustration(t *testing.T, b block) {
 	t.Helper()
 	for _, c := range b.commands() {
-		if program, arguments := split(c.text); program != "" {
-			require.Contains(t, ownProgram, s.document, "%s: put this in an sh block, where it is run: %s", b, c.text)
-			requireKnown(t, append(words(arguments), "--help"))
+		if program, arguments := splitProgram(c.text); program != "" {
+			require.Contains(t, needsUserProgram, s.document, "%s: put this in an sh block, where it is run: %s", b, c.text)
+			requireValidArgs(t, append(shellWords(arguments), "--help"))
 		}
 	}
 }
 
-// service is the module that acts as the reader's service. It does not depend on this module.
-const service = "examples/service"
+// serviceDir is the module that acts as the reader's service. It does not depend on this module.
+const serviceDir = "examples/service"
 
 // write writes the file that a block shows, if it shows one.
 func (s *shell) write(t *testing.T, b block) {
@@ -107,7 +107,7 @@ func (s *shell) write(t *testing.T, b block) {
 		return
 	}
 	top, _, _ := strings.Cut(b.file(), "/")
-	require.NotContains(t, linked, top, "%s would write to the repository", b)
+	require.NotContains(t, linkedPaths, top, "%s would write to the repository", b)
 	text, why := shorten(s.document, b.text)
 	if why != nil {
 		t.Logf("%s: %s in a shorter form: %s", b, b.file(), strings.Join(why, "; "))
@@ -119,19 +119,19 @@ func (s *shell) write(t *testing.T, b block) {
 
 // run runs a command in the current folder.
 func (s *shell) run(t *testing.T, b block, c documentedCommand) {
-	for _, e := range elsewhere {
+	for _, e := range testedElsewhere {
 		if e.match.MatchString(c.text) {
 			t.Logf("%s: not run here: %s (%s)", b, c.text, e.why)
-			require.Contains(t, pieces(t), "func "+e.test+"(", "the test that covers this command is missing")
+			require.Contains(t, goSource(t), "func "+e.test+"(", "the test that covers this command is missing")
 			return
 		}
 	}
-	if !*all && builds.MatchString(c.text) {
+	if !*all && slowBuilds.MatchString(c.text) {
 		t.Logf("%s: not run without -all, since it compiles for minutes: %s", b, c.text)
 		return
 	}
 	if to, ok := strings.CutPrefix(c.text, "cd "); ok {
-		if s.dir = filepath.Join(s.dir, to); !s.reads {
+		if s.dir = filepath.Join(s.dir, to); !s.parseOnly {
 			require.DirExists(t, s.dir, "%s: %s", b, c.text)
 		}
 		return
@@ -141,15 +141,15 @@ func (s *shell) run(t *testing.T, b block, c documentedCommand) {
 		return
 	}
 	if target, ok := strings.CutPrefix(c.text, "make "); ok {
-		list := words(target)
+		list := shellWords(target)
 		if target != "help" {
 			t.Logf("%s: %s only says what it would do: it runs whole test suites, this test among them, or changes the checkout", b, c.text)
 			list = append([]string{"-n"}, list...)
 		}
 		require.Equal(t, s.clone, s.dir, "%s: %s needs the root of the clone", b, c.text)
 		require.Zero(t, s.execute(t, root, "make", list...), "%s: %s\n%s", b, c.text, s.output)
-		if target == "records" && !s.reads {
-			s.keepRecords(t)
+		if target == "records" && !s.parseOnly {
+			s.saveRecords(t)
 		}
 		return
 	}
@@ -161,9 +161,9 @@ func (s *shell) run(t *testing.T, b block, c documentedCommand) {
 	if name, rest, ok := strings.Cut(line, " "); ok && strings.Contains(name, "=") {
 		environment, line = append(environment, strings.ReplaceAll(name, "'", "")), strings.TrimSpace(rest)
 	}
-	program, arguments := split(line)
-	if s.reads {
-		s.read(t, program, words(arguments))
+	program, arguments := splitProgram(line)
+	if s.parseOnly {
+		s.parse(t, program, shellWords(arguments))
 		return
 	}
 	if _, command, ok := strings.Cut(arguments, "--exec '"); ok && !strings.HasPrefix(command, "./") { // the page builds ./ programs
@@ -172,32 +172,32 @@ func (s *shell) run(t *testing.T, b block, c documentedCommand) {
 			t.Skipf("%s is not installed, so the rest of the document is not followed: %v", interpreter, err)
 		}
 	}
-	s.beside.requireLab(t, c.text)
+	s.bg.requireLab(t, c.text)
 	short, why := shorten(s.document, arguments)
 	if why != nil {
 		t.Logf("%s: %s in a shorter form, %s: %s", b, c.text, short, strings.Join(why, "; "))
 	}
-	short = s.beside.moved(t, short)
+	short = s.bg.remapPorts(t, short)
 	if c.background {
-		s.output = s.beside.start(t, s.dir, program, words(short))
+		s.output = s.bg.start(t, s.dir, program, shellWords(short))
 		return
 	}
-	environment = append(environment, s.beside.environment()...)
+	environment = append(environment, s.bg.environment()...)
 	began, code := time.Now(), 0
 	switch {
-	case *all && long.MatchString(c.text) && !c.fails: // a command that must fail stops at its failure
-		s.interrupt(t, s.installed, words(short)...)
+	case *all && longRunning.MatchString(c.text) && !c.fails: // a command that must fail stops at its failure
+		s.interrupt(t, s.installed, shellWords(short)...)
 	case *all && program == "stormwatch ":
-		s.output, code = execute(t, s.dir, environment, s.installed, words(short)...)
+		s.output, code = execute(t, s.dir, environment, s.installed, shellWords(short)...)
 	case program == "stormwatch ":
-		s.output, code = asStormwatch(t, s.dir, environment, words(short)...)
-	case program == minePackage && !*all: // in the reader's module, go would compile this repository again for the path of each clone
+		s.output, code = runStormwatch(t, s.dir, environment, shellWords(short)...)
+	case program == exampleCommand && !*all: // in the reader's module, go would compile this repository again for the path of each clone
 		require.Zero(t, s.execute(t, s.dir, "go", "list", "-deps", "./mine"), "%s: %s\n%s", b, c.text, s.output)
-		binary, err := s.mine()
+		binary, err := s.buildExample()
 		require.NoError(t, err)
-		code = s.execute(t, s.dir, binary, words(short)...)
+		code = s.execute(t, s.dir, binary, shellWords(short)...)
 	default:
-		code = s.other(t, environment, program+short)
+		code = s.runOther(t, environment, program+short)
 	}
 	t.Logf("%s: %s: %.1fs", b, c.text, time.Since(began).Seconds())
 	want := []int{0}
@@ -210,27 +210,27 @@ func (s *shell) run(t *testing.T, b block, c documentedCommand) {
 	require.Contains(t, want, code, "%s: %s\n%s", b, c.text, s.output)
 }
 
-// keepRecords stands in for make records, which takes an hour: it saves a run in one of the same folders.
-func (s *shell) keepRecords(t *testing.T) {
+// saveRecords stands in for make records, which takes an hour: it saves a run in one of the same folders.
+func (s *shell) saveRecords(t *testing.T) {
 	t.Helper()
 	dir := filepath.Join(s.clone, ".build", "records", "catalogue")
 	require.NoError(t, os.MkdirAll(dir, 0o755))
-	output, code := asStormwatch(t, s.clone, []string{kept.Folder + "=" + dir}, "run", "leader-killed")
+	output, code := runStormwatch(t, s.clone, []string{kept.Folder + "=" + dir}, "run", "leader-killed")
 	require.Zero(t, code, output)
 }
 
-// readsOnly matches the commands that leave no file in the clone. They run in the repository itself: its packages are in the build cache,
+// readOnlyCommand matches the commands that leave no file in the clone. They run in the repository itself: its packages are in the build cache,
 // and a pattern such as ./... does not follow symbolic links.
-var readsOnly = regexp.MustCompile(`^go (install|list|test|-C examples run) |^go run \./cmd/stormwatch run [a-z-]+$`)
+var readOnlyCommand = regexp.MustCompile(`^go (install|list|test|-C examples run) |^go run \./cmd/stormwatch run [a-z-]+$`)
 
-// other runs a command line other than the installed stormwatch, and returns its exit status.
-func (s *shell) other(t *testing.T, environment []string, line string) (code int) {
+// runOther runs a command line other than the installed stormwatch, and returns its exit status.
+func (s *shell) runOther(t *testing.T, environment []string, line string) (code int) {
 	t.Helper()
-	dir, list := s.dir, words(line)
+	dir, list := s.dir, shellWords(line)
 	environment = append(environment, "GOBIN="+t.TempDir())
 	switch {
 	case dir != s.clone:
-	case readsOnly.MatchString(line):
+	case readOnlyCommand.MatchString(line):
 		dir = root
 	case list[0] == "git":
 		repository := filepath.Join(root, ".git")
@@ -243,8 +243,8 @@ func (s *shell) other(t *testing.T, environment []string, line string) (code int
 	return code
 }
 
-// read validates a Stormwatch command without running it. If it needs a lab or a file of an earlier command, only its flags are checked.
-func (s *shell) read(t *testing.T, program string, list []string) {
+// parse validates a Stormwatch command without running it. If it needs a lab or a file of an earlier command, only its flags are checked.
+func (s *shell) parse(t *testing.T, program string, list []string) {
 	t.Helper()
 	if program == "" {
 		return
@@ -260,11 +260,11 @@ func (s *shell) read(t *testing.T, program string, list []string) {
 	if needs {
 		list = append(list, "--help")
 	}
-	requireKnown(t, list)
+	requireValidArgs(t, list)
 }
 
-// requireKnown validates a command's arguments. The context is already cancelled, so the command stops after resolving them.
-func requireKnown(t *testing.T, list []string) {
+// requireValidArgs validates a command's arguments. The context is already cancelled, so the command stops after resolving them.
+func requireValidArgs(t *testing.T, list []string) {
 	t.Helper()
 	interrupted, interrupt := context.WithCancel(t.Context())
 	interrupt()
@@ -272,9 +272,9 @@ func requireKnown(t *testing.T, list []string) {
 	require.NotEqual(t, 2, cli.Execute(interrupted, catalogue(), list, &out, &out), "%v: %s", list, &out)
 }
 
-// split splits a command line into the program and its arguments. The program is empty unless it is Stormwatch.
-func split(line string) (program, arguments string) {
-	for _, program := range []string{"go run ./cmd/stormwatch ", "stormwatch ", minePackage} {
+// splitProgram splits a command line into the program and its arguments. The program is empty unless it is Stormwatch.
+func splitProgram(line string) (program, arguments string) {
+	for _, program := range []string{"go run ./cmd/stormwatch ", "stormwatch ", exampleCommand} {
 		if arguments, ok := strings.CutPrefix(line, program); ok {
 			return program, arguments
 		}
@@ -289,16 +289,17 @@ func (s *shell) execute(t *testing.T, dir, name string, args ...string) (code in
 	return code
 }
 
-// asStormwatch runs this test binary as the command, and returns what it prints and its exit status.
-func asStormwatch(t *testing.T, dir string, environment []string, args ...string) (output string, code int) {
+// runStormwatch runs this test binary as the command, and returns what it prints and its exit status.
+func runStormwatch(t *testing.T, dir string, environment []string, args ...string) (output string, code int) {
 	t.Helper()
 	self, err := os.Executable()
 	require.NoError(t, err)
 	return execute(t, dir, append(environment, asCommand+"=yes"), self, args...)
 }
 
-// patience is how long a command may take. As typed, one runs all tests of the scenarios, and another builds three versions of etcd.
-func patience() time.Duration {
+// commandTimeout returns how long a command may take. As typed, one runs all tests of the scenarios, and another builds three versions of
+// etcd.
+func commandTimeout() time.Duration {
 	if *all {
 		return 20 * time.Minute
 	}
@@ -307,7 +308,7 @@ func patience() time.Duration {
 
 func execute(t *testing.T, dir string, environment []string, name string, args ...string) (output string, code int) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience())
+	ctx, cancel := context.WithTimeout(t.Context(), commandTimeout())
 	defer cancel()
 	c := exec.CommandContext(ctx, name, args...)
 	c.Dir, c.Env = dir, append(os.Environ(), environment...)

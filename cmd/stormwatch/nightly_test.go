@@ -53,8 +53,8 @@ type cronJob struct {
 // lastSeed is the suffix of the last of a night's million seeds. Replacing it with firstSeedOnly leaves one seed.
 const lastSeed, firstSeedOnly = "999999", "000000"
 
-// runNight runs a nightly script in a folder, with this test binary as stormwatch. Failures are not explained.
-func runNight(t *testing.T, dir string, environment []string, words ...string) (output string, code int) {
+// runNightlyScript runs a nightly script in a folder, with this test binary as stormwatch. Failures are not explained.
+func runNightlyScript(t *testing.T, dir string, environment []string, words ...string) (output string, code int) {
 	t.Helper()
 	self, err := os.Executable()
 	require.NoError(t, err)
@@ -72,9 +72,9 @@ func runNight(t *testing.T, dir string, environment []string, words ...string) (
 // The summary is always printed, and the exit status is preserved. A single unjudged run does not fail the job.
 func TestANightEndsWithTheStatusThatSaysWhy(t *testing.T) {
 	var w workflow
-	require.NoError(t, yaml.Unmarshal([]byte(read(t, ".github/workflows/nightly.yaml")), &w))
+	require.NoError(t, yaml.Unmarshal([]byte(readRepoFile(t, ".github/workflows/nightly.yaml")), &w))
 	var c cronJob
-	_, document, _ := strings.Cut(read(t, "deploy/soak-job.yaml"), "\n---\n")
+	_, document, _ := strings.Cut(readRepoFile(t, "deploy/soak-job.yaml"), "\n---\n")
 	require.NoError(t, yaml.Unmarshal([]byte(document), &c))
 	pod := c.Spec.JobTemplate.Spec.Template.Spec.Containers[0]
 	for _, words := range [][]string{{"bash", "-ec", w.script()}, append(pod.Command, pod.Args...)} {
@@ -86,7 +86,7 @@ func TestANightEndsWithTheStatusThatSaysWhy(t *testing.T) {
 				"test $1 = merge && exit %d\nexit %d\n", test.merge, test.soak)
 			require.NoError(t, os.WriteFile(filepath.Join(dir, "stormwatch"), []byte(pretend), 0o755))
 			environment := []string{"RESULTS=" + dir, "JOB=stormwatch-soak-1", "JOB_COMPLETION_INDEX=0", "GITHUB_STEP_SUMMARY=summary.md"}
-			output, code := runNight(t, dir, environment, words...)
+			output, code := runNightlyScript(t, dir, environment, words...)
 			require.Equal(t, test.night, code, "%+v %s", test, output)
 			summary, _ := os.ReadFile(filepath.Join(dir, "summary.md"))
 			require.Contains(t, "\n"+output+string(summary), "\nmerge\n")
@@ -100,7 +100,7 @@ func TestANightOnGitHubFailsOnlyIfAFailureIsNew(t *testing.T) {
 	}
 	t.Parallel()
 	var w workflow
-	require.NoError(t, yaml.Unmarshal([]byte(read(t, ".github/workflows/nightly.yaml")), &w))
+	require.NoError(t, yaml.Unmarshal([]byte(readRepoFile(t, ".github/workflows/nightly.yaml")), &w))
 	for i, shard := range w.Jobs.Soak.Strategy.Matrix.Shard {
 		require.Equal(t, fmt.Sprintf("%d/%d", i, len(w.Jobs.Soak.Strategy.Matrix.Shard)), shard, "every seed is in a shard")
 	}
@@ -111,7 +111,7 @@ func TestANightOnGitHubFailsOnlyIfAFailureIsNew(t *testing.T) {
 		dir := filepath.Join(t.TempDir(), manager)
 		require.NoError(t, os.MkdirAll(filepath.Join(dir, ".ci"), 0o755))
 		require.NoError(t, os.WriteFile(filepath.Join(dir, ".ci", "known-failures.txt"), []byte(known), 0o600))
-		output, code := runNight(t, dir, []string{
+		output, code := runNightlyScript(t, dir, []string{
 			"LENGTH=15m", "SEEDS=" + seeds, "SHARD=0/1", "MANAGER=" + manager,
 			"GITHUB_ACTIONS=true", "GITHUB_STEP_SUMMARY=summary.md",
 		}, "bash", "-ec", script)
@@ -133,7 +133,7 @@ func TestEachNightOnKubernetesHasItsOwnSeedsAndAPodThatIsStartedAgainGoesOn(t *t
 	}
 	t.Parallel()
 	var c cronJob
-	_, document, _ := strings.Cut(read(t, "deploy/soak-job.yaml"), "\n---\n")
+	_, document, _ := strings.Cut(readRepoFile(t, "deploy/soak-job.yaml"), "\n---\n")
 	require.NoError(t, yaml.Unmarshal([]byte(document), &c))
 	job := c.Spec.JobTemplate.Spec
 	container := job.Template.Spec.Containers[0]
@@ -142,7 +142,7 @@ func TestEachNightOnKubernetesHasItsOwnSeedsAndAPodThatIsStartedAgainGoesOn(t *t
 	dir := t.TempDir()
 	run := func(night string) string {
 		environment := []string{"RESULTS=" + dir, "JOB=stormwatch-soak-" + night, "JOB_COMPLETION_INDEX=0"}
-		output, code := runNight(t, filepath.Join(t.TempDir(), "pod"), environment, append(container.Command, script)...)
+		output, code := runNightlyScript(t, filepath.Join(t.TempDir(), "pod"), environment, append(container.Command, script)...)
 		require.Zero(t, code, output)
 		runs, err := os.ReadFile(filepath.Join(dir, "stormwatch-soak-"+night, "shard-0", "runs.jsonl"))
 		require.NoError(t, err)
@@ -156,7 +156,7 @@ func TestEachNightOnKubernetesHasItsOwnSeedsAndAPodThatIsStartedAgainGoesOn(t *t
 
 	file := filepath.Join(dir, "volume") // not even root can create a folder inside a file
 	require.NoError(t, os.WriteFile(file, nil, 0o640))
-	output, code := runNight(t, filepath.Join(t.TempDir(), "pod"), []string{"RESULTS=" + file, "JOB=stormwatch-soak-1"},
+	output, code := runNightlyScript(t, filepath.Join(t.TempDir(), "pod"), []string{"RESULTS=" + file, "JOB=stormwatch-soak-1"},
 		append(container.Command, script)...)
 	require.Equal(t, 1, code)
 	require.Regexp(t, `(?m)^user \d+ cannot write to the volume, which belongs to user \d+ and group \d+, with `+
@@ -190,14 +190,14 @@ func TestANightOfAProgramIsAsTheDocumentSays(t *testing.T) {
 	}
 	require.NoError(t, yaml.Unmarshal([]byte(files[".github/workflows/judge.yaml"]), &judge))
 	step := judge.Jobs.Judge.Steps[2]
-	action := "./" + captures(t, `git archive --prefix (\S+)/ `, read(t, "docs/nightly.md"))[0]
+	action := "./" + captures(t, `git archive --prefix (\S+)/ `, readRepoFile(t, "docs/nightly.md"))[0]
 	require.Equal(t, action, step.Uses, "the action is in the copy that the page makes")
 	for _, name := range []string{"stormwatch.yaml", "judge.yaml"} {
 		require.Regexp(t, `(?s)uses: actions/setup-go@.*uses: `+action+`\n`, files[".github/workflows/"+name], "the action builds with Go")
 	}
-	requireKnown(t, append([]string{step.With.Command}, words(step.With.Args)...))
+	requireValidArgs(t, append([]string{step.With.Command}, shellWords(step.With.Args)...))
 	if *all {
-		output, code := runNight(t, dir, nil, "sh", "-c", files["night.sh"])
+		output, code := runNightlyScript(t, dir, nil, "sh", "-c", files["night.sh"])
 		require.Contains(t, []int{0, 1}, code, output)
 		require.Contains(t, output, ": 1 schedule in ")
 		return
@@ -205,11 +205,11 @@ func TestANightOfAProgramIsAsTheDocumentSays(t *testing.T) {
 	require.NoError(t, os.WriteFile("stormwatch", []byte("#!/bin/sh\nprintf '%s\\n' \"$@\" '' >> said\n"), 0o700))
 	output, code := execute(t, dir, []string{"PATH=" + dir + ":" + os.Getenv("PATH")}, "sh", "night.sh")
 	require.Zero(t, code, output)
-	said, err := os.ReadFile("said")
+	logged, err := os.ReadFile("said")
 	require.NoError(t, err)
-	commands := strings.Split(strings.TrimSpace(string(said)), "\n\n")
+	commands := strings.Split(strings.TrimSpace(string(logged)), "\n\n")
 	require.Len(t, commands, 2)
 	for _, c := range commands {
-		requireKnown(t, strings.Split(c, "\n"))
+		requireValidArgs(t, strings.Split(c, "\n"))
 	}
 }

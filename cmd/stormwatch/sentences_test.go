@@ -14,8 +14,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// sentences are the fields that hold text for people, which may be reworded at any time.
-var sentences = []string{"Evidence", "Cause", "Why", "Text", "Word", "What", "Problem"}
+// proseFields are the fields that hold text for people, which may be reworded at any time.
+var proseFields = []string{"Evidence", "Cause", "Why", "Text", "Word", "What", "Problem"}
 
 // matcher matches the functions of strings and the methods of regexp that search a text.
 var matcher = regexp.MustCompile(`^(Contains|Has|Cut|Trim(Pre|Suf)fix|(Last)?Index|Count|Split|Replace|EqualFold|Match|Find)`)
@@ -33,7 +33,7 @@ func TestNoCodeSearchesTheHarnessSentences(t *testing.T) {
 			return err
 		}
 		for node := range ast.Preorder(file) {
-			if call, ok := node.(*ast.CallExpr); ok && searchesSentence(call) {
+			if call, ok := node.(*ast.CallExpr); ok && searchesProse(call) {
 				t.Errorf("%s: this searches a sentence: record the fact in a field instead", files.Position(call.Pos()))
 			}
 		}
@@ -41,12 +41,12 @@ func TestNoCodeSearchesTheHarnessSentences(t *testing.T) {
 	}))
 }
 
-func searchesSentence(call *ast.CallExpr) bool {
+func searchesProse(call *ast.CallExpr) bool {
 	function, ok := call.Fun.(*ast.SelectorExpr)
 	if !ok || !matcher.MatchString(function.Sel.Name) || len(call.Args) == 0 {
 		return false
 	}
-	if field, ok := call.Args[0].(*ast.SelectorExpr); !ok || !slices.Contains(sentences, field.Sel.Name) {
+	if field, ok := call.Args[0].(*ast.SelectorExpr); !ok || !slices.Contains(proseFields, field.Sel.Name) {
 		return false
 	}
 	if len(call.Args) == 1 {

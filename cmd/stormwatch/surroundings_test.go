@@ -34,9 +34,9 @@ func TestADrawnScheduleReplaysInOtherSurroundings(t *testing.T) {
 	for _, w := range m.Workloads {
 		workloads = append(workloads, w.Name)
 	}
-	places := make([]surroundings, *repeats)
+	places := make([]processEnv, *repeats)
 	for i := range places {
-		places[i] = newSurroundings(t, i)
+		places[i] = newProcessEnv(t, i)
 	}
 	for seed := *firstSeed; seed < *firstSeed+uint64(*drawn); seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -45,38 +45,38 @@ func TestADrawnScheduleReplaysInOtherSurroundings(t *testing.T) {
 				"try", s.Line(), "--manager", m.Name, "--workload", cmp.Or(s.Run.Workload, workloads[0]), "--seed", fmt.Sprint(seed),
 				"--json", "-", "--transcript=full",
 			}
-			told := make([]told, len(places))
+			timelines := make([]timeline, len(places))
 			var running errgroup.Group
 			running.SetLimit(runtime.GOMAXPROCS(0) + 1) // each run competes for a processor
 			for i, place := range places {
 				running.Go(func() (err error) {
-					told[i], err = place.run(args)
+					timelines[i], err = place.run(args)
 					return err
 				})
 			}
 			require.NoError(t, running.Wait())
-			for i, other := range told[1:] {
-				if told[0].digest != other.digest {
-					require.Equal(t, told[0].transcript, other.transcript, "place %d", i+1)
-					require.Equal(t, told[0].digest, other.digest, "place %d: %s", i+1, s.Line())
+			for i, other := range timelines[1:] {
+				if timelines[0].digest != other.digest {
+					require.Equal(t, timelines[0].transcript, other.transcript, "place %d", i+1)
+					require.Equal(t, timelines[0].digest, other.digest, "place %d: %s", i+1, s.Line())
 				}
 			}
 		})
 	}
 }
 
-// told is the observed result of one run.
-type told struct{ digest, transcript string }
+// timeline is the observed result of one run.
+type timeline struct{ digest, transcript string }
 
-// surroundings describes the environment of a process.
-type surroundings struct {
+// processEnv describes the environment of a process.
+type processEnv struct {
 	words []string // what comes before the command's arguments
 	dir   string
 	env   []string
 }
 
-// newSurroundings returns an environment in which every user- or machine-specific setting depends on i.
-func newSurroundings(t *testing.T, i int) surroundings {
+// newProcessEnv returns an environment in which every user- or machine-specific setting depends on i.
+func newProcessEnv(t *testing.T, i int) processEnv {
 	t.Helper()
 	root := t.TempDir()
 	deep := filepath.Join(root, strings.Repeat("a-long-name/", i*i%17))
@@ -88,7 +88,7 @@ func newSurroundings(t *testing.T, i int) surroundings {
 	require.NoError(t, err)
 	binary := filepath.Join(deep, strings.Repeat("b", 1+i*5%90))
 	require.NoError(t, os.Link(self, binary)) // a symbolic link would not change the path that a process sees
-	s := surroundings{
+	s := processEnv{
 		words: []string{binary}, dir: deep,
 		env: []string{asCommand + "=yes", "PATH=" + os.Getenv("PATH"), "HOME=" + home, "TMPDIR=" + temporary},
 	}
@@ -107,7 +107,7 @@ func newSurroundings(t *testing.T, i int) surroundings {
 }
 
 // run runs the command there.
-func (s surroundings) run(args []string) (told, error) {
+func (s processEnv) run(args []string) (timeline, error) {
 	words := append(append([]string(nil), s.words...), args...)
 	cmd := exec.Command(words[0], words[1:]...)
 	cmd.Dir, cmd.Env = s.dir, s.env
@@ -116,12 +116,12 @@ func (s surroundings) run(args []string) (told, error) {
 	failed := cmd.Run() // a manager that fails has a timeline too
 	var r result
 	if err := json.Unmarshal(stdout.Bytes(), &r); err != nil {
-		return told{}, fmt.Errorf("%w (%v): %s", err, failed, stderr.String())
+		return timeline{}, fmt.Errorf("%w (%v): %s", err, failed, stderr.String())
 	}
 	if r.Outcome == "not judged" {
-		return told{}, fmt.Errorf("not judged: %s", stderr.String())
+		return timeline{}, fmt.Errorf("not judged: %s", stderr.String())
 	}
 	_, transcript, _ := strings.Cut(stderr.String(), r.Digest+"\n")
 	transcript, _, _ = strings.Cut(transcript, "\nSCENARIO ")
-	return told{r.Digest, transcript}, nil
+	return timeline{r.Digest, transcript}, nil
 }
