@@ -23,15 +23,15 @@ type step struct {
 
 // job carries out the steps of action.yml word for word, as a runner of GitHub does.
 type job struct {
-	steps    []step
-	dir      string // for temporary files
-	programs string // a folder with fake programs
-	served   string // a folder with fake GitHub releases
-	runner   []string
+	steps      []step
+	dir        string // for temporary files
+	binDir     string // a folder with fake programs
+	releaseDir string // a folder with fake GitHub releases
+	runner     []string
 }
 
-// standIn is the fake curl. The last argument is the URL.
-const standIn = `#!/bin/sh
+// fakeCurl is the fake curl. The last argument is the URL.
+const fakeCurl = `#!/bin/sh
 for url; do :; done
 while [ "$1" != -o ]; do shift; done
 case $url in
@@ -40,32 +40,34 @@ case $url in
 esac
 `
 
-// says is a program that prints its name and its arguments, one per line.
-func says(name string) []byte { return []byte("#!/bin/sh\nprintf '%s\\n' " + name + ` "$@"` + "\n") }
+// echoScript returns a script that prints its name and its arguments, one per line.
+func echoScript(name string) []byte {
+	return []byte("#!/bin/sh\nprintf '%s\\n' " + name + ` "$@"` + "\n")
+}
 
 func newJob(t *testing.T) *job {
 	text, err := os.ReadFile("../../action.yml")
 	require.NoError(t, err)
 	var action struct{ Runs struct{ Steps []step } }
 	require.NoError(t, yaml.Unmarshal(text, &action))
-	j := &job{steps: action.Runs.Steps, dir: t.TempDir(), programs: t.TempDir(), served: t.TempDir(), runner: []string{"Linux", "X64"}}
-	require.NoError(t, os.WriteFile(filepath.Join(j.programs, "curl"), []byte(standIn), 0o700))
+	j := &job{steps: action.Runs.Steps, dir: t.TempDir(), binDir: t.TempDir(), releaseDir: t.TempDir(), runner: []string{"Linux", "X64"}}
+	require.NoError(t, os.WriteFile(filepath.Join(j.binDir, "curl"), []byte(fakeCurl), 0o700))
 	return j
 }
 
 // serve makes a release for a platform, with a program that prints the version. The names and the checksums follow the real format.
-func (j *job) serve(t *testing.T, version, system, processor string) (archived string) {
+func (j *job) serve(t *testing.T, version, goos, goarch string) (archived string) {
 	self, err := os.Executable()
 	require.NoError(t, err)
 	info, err := buildinfo.ReadFile(self)
 	require.NoError(t, err)
-	packed, err := pack(self, system, processor)
+	packed, err := pack(self, goos, goarch)
 	require.NoError(t, err)
 	f := file{
 		name:    strings.Replace(packed[0].name, "stormwatch-"+info.Main.Version, "stormwatch-"+version, 1),
-		content: zipped(archive(time.Time{}, file{"stormwatch", 0o755, says(version + "-" + system + "-" + processor)})),
+		content: gzipBytes(tarArchive(time.Time{}, file{"stormwatch", 0o755, echoScript(version + "-" + goos + "-" + goarch)})),
 	}
-	dir := filepath.Join(j.served, version)
+	dir := filepath.Join(j.releaseDir, version)
 	require.NoError(t, os.MkdirAll(dir, 0o700))
 	require.NoError(t, os.WriteFile(filepath.Join(dir, f.name), f.content, 0o600))
 	sums := "0000  another-file\n" + f.checksum()
@@ -73,8 +75,8 @@ func (j *job) serve(t *testing.T, version, system, processor string) (archived s
 	return filepath.Join(dir, f.name)
 }
 
-// use runs the action and returns the output of the last step that ran. at is the ref after the @, and with holds the inputs.
-func (j *job) use(t *testing.T, at string, with map[string]string) (output string, err error) {
+// runAction runs the action and returns the output of the last step that ran. at is the ref after the @, and with holds the inputs.
+func (j *job) runAction(t *testing.T, at string, with map[string]string) (output string, err error) {
 	path := filepath.Join(j.dir, "path")
 	require.NoError(t, os.WriteFile(path, nil, 0o600))
 	values := strings.NewReplacer("${{ github.action_ref }}", at, "${{ inputs.version }}", with["version"],
@@ -87,16 +89,16 @@ func (j *job) use(t *testing.T, at string, with map[string]string) (output strin
 		added, err := os.ReadFile(path)
 		require.NoError(t, err)
 		c := exec.Command("bash", "--noprofile", "--norc", "-eo", "pipefail", "-c", s.Run)
-		c.Env = append(os.Environ(), "PATH="+strings.ReplaceAll(string(added), "\n", ":")+j.programs+":"+os.Getenv("PATH"),
-			"RUNNER_TEMP="+j.dir, "RUNNER_OS="+j.runner[0], "RUNNER_ARCH="+j.runner[1], "GITHUB_PATH="+path, "GITHUB_ACTION_PATH="+j.served,
-			"SERVED="+j.served)
+		c.Env = append(os.Environ(), "PATH="+strings.ReplaceAll(string(added), "\n", ":")+j.binDir+":"+os.Getenv("PATH"),
+			"RUNNER_TEMP="+j.dir, "RUNNER_OS="+j.runner[0], "RUNNER_ARCH="+j.runner[1], "GITHUB_PATH="+path, "GITHUB_ACTION_PATH="+j.releaseDir,
+			"SERVED="+j.releaseDir)
 		for name, value := range s.Env {
 			value = values.Replace(value)
 			require.NotContains(t, value, "${{")
 			c.Env = append(c.Env, name+"="+value)
 		}
-		said, err := c.CombinedOutput()
-		if output = string(said); err != nil {
+		out, err := c.CombinedOutput()
+		if output = string(out); err != nil {
 			return output, err
 		}
 	}
@@ -120,11 +122,11 @@ func TestTheActionRunsACommandOfTheReleaseThatIsMeant(t *testing.T) {
 		{"v1.2.3", "latest", "v1.3.0"},
 		{"", "v1.2.3", "v1.2.3"},
 	} {
-		output, err := j.use(t, test.at, with(test.version))
+		output, err := j.runAction(t, test.at, with(test.version))
 		require.NoError(t, err, output)
 		require.Equal(t, test.want+"-linux-amd64"+words, output)
 	}
-	output, err := j.use(t, "v1.2.3", map[string]string{"command": "run hung-leader-disk\n  --exec './view {alpha}'"})
+	output, err := j.runAction(t, "v1.2.3", map[string]string{"command": "run hung-leader-disk\n  --exec './view {alpha}'"})
 	require.NoError(t, err, output)
 	require.Equal(t, "v1.2.3-linux-amd64"+words, output, "the command may have its arguments with it")
 	for runner, platform := range map[string][]string{
@@ -132,7 +134,7 @@ func TestTheActionRunsACommandOfTheReleaseThatIsMeant(t *testing.T) {
 	} {
 		j.runner = strings.Fields(runner)
 		j.serve(t, "v1.2.3", platform[0], platform[1])
-		output, err := j.use(t, "v1.2.3", with(""))
+		output, err := j.runAction(t, "v1.2.3", with(""))
 		require.NoError(t, err, output)
 		require.Equal(t, "v1.2.3-"+strings.Join(platform, "-")+words, output)
 	}
@@ -149,7 +151,7 @@ func TestActionArgumentsBehaveAsInAShell(t *testing.T) {
 		"\"$(echo 'a # b' # c\n)\" $RUNNER_OS":        "a # b\nLinux",
 		"# --exec old\n--exec new":                    "--exec\nnew",
 	} {
-		output, err := j.use(t, "v1.2.3", map[string]string{"command": "run # the command", "args": args})
+		output, err := j.runAction(t, "v1.2.3", map[string]string{"command": "run # the command", "args": args})
 		require.NoError(t, err, output)
 		require.Equal(t, "v1.2.3-linux-amd64\nrun\n"+want+"\n", output)
 	}
@@ -158,7 +160,7 @@ func TestActionArgumentsBehaveAsInAShell(t *testing.T) {
 		"is a quote left open":   {"command": "run", "args": "--exec 'x"},
 		"args needs a command":   {"args": "run --exec x"},
 	} {
-		output, err := j.use(t, "v1.2.3", with)
+		output, err := j.runAction(t, "v1.2.3", with)
 		require.EqualError(t, err, "exit status 2")
 		require.Contains(t, output, want)
 	}
@@ -167,17 +169,17 @@ func TestActionArgumentsBehaveAsInAShell(t *testing.T) {
 func TestTheActionInstallsNothingButWhatAReleaseHas(t *testing.T) {
 	slow.Test(t)
 	j := newJob(t)
-	output, err := j.use(t, "v1.2.3", map[string]string{"command": "run"})
+	output, err := j.runAction(t, "v1.2.3", map[string]string{"command": "run"})
 	require.Error(t, err)
 	require.Contains(t, output, "::error title=Stormwatch::cannot download stormwatch-v1.2.3-linux-amd64.tar.gz of the release v1.2.3")
 	name := j.serve(t, "v1.2.3", "linux", "amd64")
-	require.NoError(t, os.WriteFile(name, zipped(archive(time.Time{}, file{"stormwatch", 0o755, says("another")})), 0o600))
-	output, err = j.use(t, "v1.2.3", map[string]string{"command": "run"})
+	require.NoError(t, os.WriteFile(name, gzipBytes(tarArchive(time.Time{}, file{"stormwatch", 0o755, echoScript("another")})), 0o600))
+	output, err = j.runAction(t, "v1.2.3", map[string]string{"command": "run"})
 	require.Error(t, err, "its checksum is another one")
 	require.Contains(t, output, "FAILED")
 	require.NoFileExists(t, filepath.Join(j.dir, "stormwatch", "stormwatch"))
 	j.runner = []string{"Windows", "X64"}
-	output, err = j.use(t, "v1.2.3", nil)
+	output, err = j.runAction(t, "v1.2.3", nil)
 	require.Error(t, err)
 	require.Contains(t, output, "::error title=Stormwatch::no release for Windows on X64")
 }
@@ -191,11 +193,11 @@ func TestTheActionOfACloneBuildsItsProgram(t *testing.T) {
 		"cmd/stormwatch/main.go": "package main\n\nimport \"os\"\n\nfunc main() {\n\tprintln(\"of the clone\", os.Args[1])\n\t" +
 			"os.Exit(len(os.Args))\n}\n",
 	} {
-		name = filepath.Join(j.served, name)
+		name = filepath.Join(j.releaseDir, name)
 		require.NoError(t, os.MkdirAll(filepath.Dir(name), 0o700))
 		require.NoError(t, os.WriteFile(name, []byte(text), 0o600))
 	}
-	output, err := j.use(t, "", map[string]string{"command": "run hung-leader-disk"})
+	output, err := j.runAction(t, "", map[string]string{"command": "run hung-leader-disk"})
 	require.EqualError(t, err, "exit status 3", "the command's status")
 	require.Equal(t, "of the clone run\n", output)
 }

@@ -50,16 +50,16 @@ func release(dir string) (err error) {
 	var sums bytes.Buffer
 	for _, platform := range []string{"linux/amd64", "linux/arm64", "darwin/amd64", "darwin/arm64"} {
 		fmt.Println("building for", platform)
-		system, processor, _ := strings.Cut(platform, "/")
+		goos, goarch, _ := strings.Cut(platform, "/")
 		program := filepath.Join(work, "stormwatch")
 		build := exec.Command("go", "build", "-trimpath", "-buildvcs=true", "-ldflags=-s", "-overlay="+overlay, "-o="+program,
 			"./cmd/stormwatch")
-		build.Env = append(os.Environ(), "CGO_ENABLED=0", "GOOS="+system, "GOARCH="+processor)
+		build.Env = append(os.Environ(), "CGO_ENABLED=0", "GOOS="+goos, "GOARCH="+goarch)
 		build.Stdout, build.Stderr = os.Stdout, os.Stderr
 		if err := build.Run(); err != nil {
 			return fmt.Errorf("build for %s: %w", platform, err)
 		}
-		files, err := pack(program, system, processor)
+		files, err := pack(program, goos, goarch)
 		if err != nil {
 			return err
 		}
@@ -84,7 +84,7 @@ type file struct {
 func (f file) checksum() string { return fmt.Sprintf("%x  %s\n", sha256.Sum256(f.content), f.name) }
 
 // pack makes the files of a release from a program: an archive, and on Linux an image.
-func pack(program, system, processor string) ([]file, error) {
+func pack(program, goos, goarch string) ([]file, error) {
 	info, err := buildinfo.ReadFile(program)
 	if err != nil {
 		return nil, err
@@ -104,28 +104,28 @@ func pack(program, system, processor string) ([]file, error) {
 	}
 	name := "stormwatch-" + info.Main.Version
 	stormwatch := file{"stormwatch", 0o755, content}
-	files := []file{{name: fmt.Sprintf("%s-%s-%s.tar.gz", name, system, processor), content: zipped(archive(committed, stormwatch))}}
-	if system == "linux" {
-		image := image(strings.ReplaceAll(info.Main.Version, "+", "-"), processor, committed, stormwatch)
-		files = append(files, file{name: fmt.Sprintf("%s-image-%s.tar", name, processor), content: image})
+	files := []file{{name: fmt.Sprintf("%s-%s-%s.tar.gz", name, goos, goarch), content: gzipBytes(tarArchive(committed, stormwatch))}}
+	if goos == "linux" {
+		image := image(strings.ReplaceAll(info.Main.Version, "+", "-"), goarch, committed, stormwatch)
+		files = append(files, file{name: fmt.Sprintf("%s-image-%s.tar", name, goarch), content: image})
 	}
 	return files, nil
 }
 
 // image makes an image that holds a program and a place for temporary files, in the format of docker save. Only the layer is compressed,
 // since podman load does not read a file that is compressed as a whole.
-func image(tag, processor string, created time.Time, program file) []byte {
-	layer := archive(created, program, file{"tmp/", 0o1777, nil})
+func image(tag, goarch string, created time.Time, program file) []byte {
+	layer := tarArchive(created, program, file{"tmp/", 0o1777, nil})
 	config := fmt.Sprintf(`{"architecture":%q,"os":"linux","created":%q,`+
 		`"config":{"Entrypoint":["/%s"],"User":"1000:1000","WorkingDir":"/tmp"},`+
-		`"rootfs":{"type":"layers","diff_ids":["sha256:%x"]}}`, processor, created.Format(time.RFC3339), program.name, sha256.Sum256(layer))
+		`"rootfs":{"type":"layers","diff_ids":["sha256:%x"]}}`, goarch, created.Format(time.RFC3339), program.name, sha256.Sum256(layer))
 	manifest := fmt.Sprintf(`[{"Config":"config.json","RepoTags":["stormwatch:%s"],"Layers":["layer.tar.gz"]}]`, tag)
-	return archive(created, file{"manifest.json", 0o644, []byte(manifest)}, file{"config.json", 0o644, []byte(config)},
-		file{"layer.tar.gz", 0o644, zipped(layer)})
+	return tarArchive(created, file{"manifest.json", 0o644, []byte(manifest)}, file{"config.json", 0o644, []byte(config)},
+		file{"layer.tar.gz", 0o644, gzipBytes(layer)})
 }
 
-// archive makes a tar archive of files that belong to root.
-func archive(modified time.Time, files ...file) []byte {
+// tarArchive makes a tar archive of files that belong to root.
+func tarArchive(modified time.Time, files ...file) []byte {
 	var b bytes.Buffer
 	w := tar.NewWriter(&b)
 	for _, f := range files {
@@ -137,7 +137,7 @@ func archive(modified time.Time, files ...file) []byte {
 	return b.Bytes()
 }
 
-func zipped(content []byte) []byte {
+func gzipBytes(content []byte) []byte {
 	var b bytes.Buffer
 	w := gzip.NewWriter(&b)
 	_, err := w.Write(content)

@@ -17,7 +17,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
-func unpacked(t *testing.T, archive io.Reader) map[string]file {
+func untar(t *testing.T, archive io.Reader) map[string]file {
 	t.Helper()
 	files := map[string]file{}
 	for r := tar.NewReader(archive); ; {
@@ -32,7 +32,7 @@ func unpacked(t *testing.T, archive io.Reader) map[string]file {
 	}
 }
 
-func unzipped(t *testing.T, content []byte) []byte {
+func gunzip(t *testing.T, content []byte) []byte {
 	t.Helper()
 	r, err := gzip.NewReader(bytes.NewReader(content))
 	require.NoError(t, err)
@@ -52,8 +52,8 @@ func TestArchiveAndImageHoldTheProgram(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, packed, 2)
 	want := file{"stormwatch", 0o755, program}
-	require.Equal(t, map[string]file{"stormwatch": want}, unpacked(t, bytes.NewReader(unzipped(t, packed[0].content))))
-	image := unpacked(t, bytes.NewReader(packed[1].content))
+	require.Equal(t, map[string]file{"stormwatch": want}, untar(t, bytes.NewReader(gunzip(t, packed[0].content))))
+	image := untar(t, bytes.NewReader(packed[1].content))
 
 	var manifest []struct {
 		Config string
@@ -70,7 +70,7 @@ func TestArchiveAndImageHoldTheProgram(t *testing.T) {
 	require.NoError(t, json.Unmarshal(image[manifest[0].Config].content, &config))
 	require.Equal(t, "arm64", config.Architecture)
 	require.Equal(t, []string{"/stormwatch"}, config.Config.Entrypoint)
-	layer := unzipped(t, image[manifest[0].Layers[0]].content)
+	layer := gunzip(t, image[manifest[0].Layers[0]].content)
 	require.Equal(t, []string{fmt.Sprintf("sha256:%x", sha256.Sum256(layer))}, config.RootFS.DiffIDs)
-	require.Equal(t, map[string]file{"stormwatch": want, "tmp/": {"tmp/", 0o1777, []byte{}}}, unpacked(t, bytes.NewReader(layer)))
+	require.Equal(t, map[string]file{"stormwatch": want, "tmp/": {"tmp/", 0o1777, []byte{}}}, untar(t, bytes.NewReader(layer)))
 }
