@@ -21,8 +21,8 @@ const Document = "document"
 var documents = keyed.Kind{Name: Document, Prefix: "/documents/"}
 
 const (
-	archived = 300 // documents that are written once
-	together = 100 // documents per transaction; etcd allows 128 operations and 1.5 MiB
+	archiveSize = 300 // documents that are written once
+	batchSize   = 100 // documents per transaction; etcd allows 128 operations and 1.5 MiB
 )
 
 // Workload has an archive of documents that never change, a large one that changes at each load interval, one that comes and goes, and
@@ -52,10 +52,10 @@ func text(size int) string { return strings.Repeat("0123456789", size/10) }
 
 // archive writes the documents that never change.
 func archive(ctx context.Context, l *harness.Ledger) error {
-	for first := 0; first < archived; first += together {
+	for first := 0; first < archiveSize; first += batchSize {
 		var changes []harness.Change
 		var puts []clientv3.Op
-		for n := first; n < first+together; n++ {
+		for n := first; n < first+batchSize; n++ {
 			change, put := documents.Written(fmt.Sprintf("archive/%03d", n), text(10_000), l.Stamp())
 			changes, puts = append(changes, change), append(puts, put)
 		}
