@@ -5,10 +5,10 @@ import (
 	"time"
 )
 
-// A manager with the dropsWhileBusy trait is busy if more than mostUpdates arrived within busyWindow. Only a burst has that many.
+// A manager with the dropsWhileBusy trait is busy if more than maxUpdates arrived within busyWindow. Only a burst has that many.
 const (
-	mostUpdates = 7
-	busyWindow  = 250 * time.Millisecond
+	maxUpdates = 7
+	busyWindow = 250 * time.Millisecond
 )
 
 // backlog holds the arrival times of recent updates.
@@ -21,5 +21,5 @@ func (b *backlog) add(now time.Time) (busy bool) {
 	if n := len(*b); n == 0 || now.Sub((*b)[n-1]) >= time.Millisecond {
 		*b = append(*b, now)
 	}
-	return len(*b) > mostUpdates
+	return len(*b) > maxUpdates
 }

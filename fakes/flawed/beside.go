@@ -18,8 +18,8 @@ func recreateLoop(ctx context.Context, c *cluster, client *clientv3.Client) {
 	s := c.manager.setup
 	etcd.Pause(ctx, 30*time.Second)
 	for ctx.Err() == nil {
-		one, cancel := context.WithCancel(ctx)
-		<-client.Watch(one, s.Workload.Prefixes[0], clientv3.WithPrefix(), clientv3.WithCreatedNotify())
+		watchCtx, cancel := context.WithCancel(ctx)
+		<-client.Watch(watchCtx, s.Workload.Prefixes[0], clientv3.WithPrefix(), clientv3.WithCreatedNotify())
 		cancel()
 		etcd.Pause(ctx, s.Timing.Heartbeat)
 	}
@@ -43,8 +43,8 @@ func retryStorm(ctx context.Context, c *cluster, client *clientv3.Client) {
 	}
 }
 
-// forgottenWatch opens a new watch on every leader change, and leaks the previous one.
-func forgottenWatch(ctx context.Context, c *cluster, client *clientv3.Client) {
+// leakWatchPerTerm opens a new watch on every leader change, and leaks the previous one.
+func leakWatchPerTerm(ctx context.Context, c *cluster, client *clientv3.Client) {
 	s := c.manager.setup
 	var term uint64
 	for ctx.Err() == nil {
@@ -59,8 +59,8 @@ func forgottenWatch(ctx context.Context, c *cluster, client *clientv3.Client) {
 	}
 }
 
-// hoardWatches opens one more watch at each interval, and never closes any.
-func hoardWatches(ctx context.Context, c *cluster, client *clientv3.Client) {
+// leakWatches opens one more watch at each interval, and never closes any.
+func leakWatches(ctx context.Context, c *cluster, client *clientv3.Client) {
 	for s := c.manager.setup; ctx.Err() == nil; etcd.Pause(ctx, s.Timing.RequestTimeout) {
 		client.Watch(ctx, s.Workload.Prefixes[0], clientv3.WithPrefix())
 	}
@@ -79,15 +79,15 @@ func watchWithoutKeepalive(ctx context.Context, c *cluster, _ *clientv3.Client) 
 	<-ctx.Done()
 }
 
-// moveToNewcomer points the client at the newest member only.
-func moveToNewcomer(ctx context.Context, c *cluster, client *clientv3.Client) {
-	c.eachNewcomer(ctx, client, func(endpoint string) { client.SetEndpoints(endpoint) })
+// moveToNewMember points the client at the newest member only.
+func moveToNewMember(ctx context.Context, c *cluster, client *clientv3.Client) {
+	c.eachNewMember(ctx, client, func(endpoint string) { client.SetEndpoints(endpoint) })
 }
 
-// restartForNewcomer discards and rereads the cluster's state whenever a member joins.
-func restartForNewcomer(ctx context.Context, c *cluster, client *clientv3.Client) {
-	prefixes := c.traits.followed(c.manager.setup.Workload)
-	c.eachNewcomer(ctx, client, func(string) {
+// restartForNewMember discards and rereads the cluster's state whenever a member joins.
+func restartForNewMember(ctx context.Context, c *cluster, client *clientv3.Client) {
+	prefixes := c.traits.watchedPrefixes(c.manager.setup.Workload)
+	c.eachNewMember(ctx, client, func(string) {
 		for _, prefix := range prefixes {
 			c.state.forget(prefix)
 		}
@@ -100,8 +100,8 @@ func restartForNewcomer(ctx context.Context, c *cluster, client *clientv3.Client
 	})
 }
 
-// eachNewcomer calls f with the endpoint of each new member in the member list.
-func (c *cluster) eachNewcomer(ctx context.Context, client *clientv3.Client, f func(endpoint string)) {
+// eachNewMember calls f with the endpoint of each new member in the member list.
+func (c *cluster) eachNewMember(ctx context.Context, client *clientv3.Client, f func(endpoint string)) {
 	every, known := c.manager.setup.Timing.RequestTimeout, slices.Clone(c.target.Endpoints)
 	for ; ctx.Err() == nil; etcd.Pause(ctx, every) {
 		attempt, cancel := context.WithTimeout(ctx, every)
@@ -127,7 +127,7 @@ func deleteOwnKey(ctx context.Context, c *cluster, _ *clientv3.Client) {
 	var deleting sync.WaitGroup
 	for _, m := range c.members {
 		deleting.Go(func() {
-			if client, err := m.etcd(ctx); err == nil {
+			if client, err := m.etcdClient(ctx); err == nil {
 				_, _ = client.Delete(ctx, c.manager.ownKey())
 			}
 		})

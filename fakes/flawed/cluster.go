@@ -12,15 +12,15 @@ import (
 
 // cluster is a cluster that a manager follows.
 type cluster struct {
-	manager *manager
-	traits  traits
-	target  harness.Target
-	members []*member
-	owner   bool // the clients are its own
-	state   *state
-	cancel  context.CancelFunc
-	hangUp  context.CancelFunc // ends the context of the clients
-	running sync.WaitGroup
+	manager       *manager
+	traits        traits
+	target        harness.Target
+	members       []*member
+	ownsClients   bool // the clients are its own
+	state         *state
+	cancel        context.CancelFunc
+	cancelClients context.CancelFunc // ends the context of the clients
+	running       sync.WaitGroup
 
 	mu       sync.Mutex // guards the fields below and the members' failure history
 	sequence int        // the number of failures so far
@@ -43,14 +43,14 @@ func (m *manager) open(t harness.Target, before harness.View) (*cluster, error) 
 		cancel()
 		return nil, err
 	}
-	for _, prefix := range c.traits.followed(m.setup.Workload) {
+	for _, prefix := range c.traits.watchedPrefixes(m.setup.Workload) {
 		f := &follower{cluster: c, traits: c.traits, prefix: prefix, state: c.state}
 		c.running.Go(func() { f.follow(ctx) })
 	}
-	if c.traits.beside != nil {
+	if c.traits.background != nil {
 		c.running.Go(func() {
-			if client, err := c.members[0].etcd(ctx); err == nil {
-				c.traits.beside(ctx, c, client)
+			if client, err := c.members[0].etcdClient(ctx); err == nil {
+				c.traits.background(ctx, c, client)
 			}
 		})
 	}
@@ -69,9 +69,9 @@ func (c *cluster) connect() error {
 		}
 		return nil
 	}
-	c.owner = true
+	c.ownsClients = true
 	config := c.target.Config()
-	config.Context, c.hangUp = context.WithCancel(context.Background())
+	config.Context, c.cancelClients = context.WithCancel(context.Background())
 	if c.traits.client != nil {
 		c.traits.client(&config)
 	}
@@ -83,7 +83,7 @@ func (c *cluster) connect() error {
 			groups = append(groups, []string{endpoint})
 		}
 	}
-	shared := &token{fetching: newLock()}
+	shared := &token{fetchLock: newLock()}
 	for _, endpoints := range groups {
 		config.Endpoints = endpoints
 		m, err := newMember(config, c.traits, shared)
@@ -97,7 +97,7 @@ func (c *cluster) connect() error {
 
 // disconnect closes the clients at the same time.
 func (c *cluster) disconnect() error {
-	if !c.owner {
+	if !c.ownsClients {
 		return nil
 	}
 	errs := make([]error, len(c.members))
@@ -111,7 +111,7 @@ func (c *cluster) disconnect() error {
 		}
 	}
 	closing.Wait()
-	c.hangUp()
+	c.cancelClients()
 	return errors.Join(errs...)
 }
 
@@ -136,18 +136,18 @@ func (c *cluster) pick(last *member) *member {
 	var found *member
 	now := time.Now()
 	for _, m := range c.members {
-		if found == nil || m.before(found, now) {
+		if found == nil || m.betterThan(found, now) {
 			found = m
 		}
 	}
-	if c.traits.expels && found.until.After(now) {
+	if c.traits.bansMembers && found.until.After(now) {
 		return nil
 	}
 	return found
 }
 
-// served returns the first member that served a watch, or nil. If no member has yet, it records m as the first.
-func (c *cluster) served(m *member) *member {
+// firstServing returns the first member that served a watch, or nil. If no member has yet, it records m as the first.
+func (c *cluster) firstServing(m *member) *member {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.first == nil {
@@ -156,7 +156,7 @@ func (c *cluster) served(m *member) *member {
 	return c.first
 }
 
-func (m *member) before(o *member, now time.Time) bool {
+func (m *member) betterThan(o *member, now time.Time) bool {
 	quarantined, other := m.until.After(now), o.until.After(now)
 	switch {
 	case quarantined != other:
@@ -167,8 +167,8 @@ func (m *member) before(o *member, now time.Time) bool {
 	return m.failed < o.failed
 }
 
-// left records why a member was left.
-func (c *cluster) left(m *member, err error) {
+// recordFailure records why a member was left.
+func (c *cluster) recordFailure(m *member, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.sequence++
@@ -179,25 +179,25 @@ func (c *cluster) left(m *member, err error) {
 	var idle *idleTimeoutError
 	if errors.Is(err, errStale) || errors.As(err, &idle) {
 		m.until = time.Now().Add(c.traits.quarantine)
-		if c.traits.expels {
+		if c.traits.bansMembers {
 			m.until = time.Unix(math.MaxInt32, 0)
 		}
 	}
 }
 
 // others returns all members except the given one.
-func (c *cluster) others(than *member) []*member {
+func (c *cluster) others(except *member) []*member {
 	var list []*member
 	for _, m := range c.members {
-		if m != than {
+		if m != except {
 			list = append(list, m)
 		}
 	}
 	return list
 }
 
-// exclusively calls f, holding the lock shared by all clusters if locked is set.
-func (c *cluster) exclusively(ctx context.Context, locked bool, f func()) {
+// withSharedLock calls f, holding the lock shared by all clusters if locked is set.
+func (c *cluster) withSharedLock(ctx context.Context, locked bool, f func()) {
 	if locked {
 		c.manager.lock.hold(ctx, f)
 		return
@@ -207,7 +207,7 @@ func (c *cluster) exclusively(ctx context.Context, locked bool, f func()) {
 
 // awaitRead blocks until the whole cluster has been read, for at most three request timeouts.
 func (c *cluster) awaitRead(ctx context.Context) {
-	ctx, cancel := limited(ctx, 3*c.traits.request)
+	ctx, cancel := withTimeout(ctx, 3*c.traits.request)
 	defer cancel()
 	select {
 	case <-c.state.ready:

@@ -21,7 +21,7 @@ var sound = design{
 		return traits{
 			client: etcd.Dialing(t.BackoffCap), eachMember: true, requireLeader: true, resume: true,
 			progress: t.ProgressInterval, idle: t.IdleTimeout, request: t.RequestTimeout,
-			retry: t.Heartbeat, mostRetry: t.BackoffCap / 3, // leaves time for one more attempt and pause
+			retry: t.Heartbeat, maxRetry: t.BackoffCap / 3, // leaves time for one more attempt and pause
 			probe: t.ProbeInterval, probeTimeout: t.ProbeTimeout, probeGrace: t.ProbeGrace, quarantine: 3 * t.IdleTimeout,
 			register: t.Refresh, leaseTTL: t.LeaseTTL,
 		}
@@ -61,7 +61,7 @@ var guarded = design{
 // that does not answer fail repeatedly.
 var polling = design{
 	traits: func(t bound.Timing) traits {
-		return traits{client: etcd.Dialing(t.BackoffCap), poll: t.Poll, request: t.RequestTimeout, mostRetry: t.BackoffCap}
+		return traits{client: etcd.Dialing(t.BackoffCap), poll: t.Poll, request: t.RequestTimeout, maxRetry: t.BackoffCap}
 	},
 	intervals: func(suggested bound.Manager) bound.Manager {
 		return bound.Manager{
@@ -70,8 +70,8 @@ var polling = design{
 	},
 }
 
-// figuresOfBR is the timing of the merged TiDB change (#69047). It is the same on every engine, so it is only practical in virtual time.
-func figuresOfBR(own *bound.Manager) {
+// brTiming is the timing of the merged TiDB change (#69047). It is the same on every engine, so it is only practical in virtual time.
+func brTiming(own *bound.Manager) {
 	*own = bound.Manager{
 		ProgressInterval: 30 * time.Second, IdleTimeout: 90 * time.Second, RequestTimeout: 5 * time.Second, BackoffCap: 3 * time.Second,
 	}
@@ -80,8 +80,8 @@ func figuresOfBR(own *bound.Manager) {
 // withoutProbe disables the probe, which would hide some mistakes.
 func withoutProbe(own *bound.Manager) { own.ProbeInterval, own.ProbeTimeout, own.ProbeGrace = 0, 0, 0 }
 
-// withUsualLimit applies gRPC's default message size limit, which clientv3 lifts.
-func withUsualLimit(client func(*clientv3.Config)) func(*clientv3.Config) {
+// withDefaultRecvLimit applies gRPC's default message size limit, which clientv3 lifts.
+func withDefaultRecvLimit(client func(*clientv3.Config)) func(*clientv3.Config) {
 	return func(c *clientv3.Config) {
 		client(c)
 		c.MaxCallRecvMsgSize = 4 << 20

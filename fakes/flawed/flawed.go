@@ -25,23 +25,23 @@ func Naive() harness.Candidate { return All()[0] }
 // Otherwise we could not tell whether a flawed manager fails because of its mistake.
 func Sound() harness.Candidate {
 	return row{
-		name:     "sound",
-		sentence: "A small client with no known bugs. Most flawed ones differ from it in one detail.",
+		name:    "sound",
+		summary: "A small client with no known bugs. Most flawed ones differ from it in one detail.",
 	}.candidate()
 }
 
 // row is a manager of the table: a design with one mistake.
 type row struct {
-	name, sentence string
+	name, summary string
 	// caught is the check that must find the mistake, and proof is a scenario in which it does. late explains why that takes a full run; it
 	// is empty if a brief run is enough.
 	caught      oracle.Oracle
 	proof, late string
-	// like is the design. The zero value means the design of [Sound].
-	like design
-	// timing changes the manager's own intervals, spoil its traits, and wrap the manager itself. Nil: nothing is changed.
+	// design is the design. The zero value means the design of [Sound].
+	design design
+	// timing changes the manager's own intervals, mutate its traits, and wrap the manager itself. Nil: nothing is changed.
 	timing func(own *bound.Manager)
-	spoil  func(*traits)
+	mutate func(*traits)
 	wrap   func(harness.Manager, harness.Setup) harness.Manager
 	// workloads lists the supported workloads, default first. Nil: tidb and services.
 	workloads []*harness.Workload
@@ -58,11 +58,11 @@ func candidates(rows []row) []harness.Candidate {
 }
 
 func (r row) candidate() harness.Candidate {
-	if r.like.traits == nil {
-		r.like = sound
+	if r.design.traits == nil {
+		r.design = sound
 	}
 	c := harness.Candidate{
-		Name: r.name, Summary: r.sentence, Proof: r.proof, New: r.make, Timing: r.intervals, Workloads: r.workloads, Kinds: r.kinds,
+		Name: r.name, Summary: r.summary, Proof: r.proof, New: r.newManager, Timing: r.intervals, Workloads: r.workloads, Kinds: r.kinds,
 	}
 	if r.caught != nil {
 		c.Caught = r.caught.Name()
@@ -78,19 +78,19 @@ func (r row) candidate() harness.Candidate {
 
 // intervals returns the suggested intervals that the manager uses.
 func (r row) intervals(suggested bound.Manager) bound.Manager {
-	own := r.like.intervals(suggested)
+	own := r.design.intervals(suggested)
 	if r.timing != nil {
 		r.timing(&own)
 	}
 	return own
 }
 
-func (r row) make(s harness.Setup) (harness.Manager, error) {
-	t := r.like.traits(s.Timing)
-	if r.spoil != nil {
-		r.spoil(&t)
+func (r row) newManager(s harness.Setup) (harness.Manager, error) {
+	t := r.design.traits(s.Timing)
+	if r.mutate != nil {
+		r.mutate(&t)
 	}
-	m := t.make(s)
+	m := t.newManager(s)
 	if r.wrap != nil {
 		m = r.wrap(m, s)
 	}

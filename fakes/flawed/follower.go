@@ -18,12 +18,12 @@ type follower struct {
 	traits  traits
 	prefix  string
 	state   *state
-	// gone means that the prefix must be reread: the revision to resume at was compacted, or may not exist after a restore.
-	gone bool
+	// mustRead means that the prefix must be reread: the revision to resume at was compacted, or may not exist after a restore.
+	mustRead bool
 	// confirmed means that the last attempt worked for a while, so the next pause is short.
 	confirmed bool
-	// settling is how long the leader must be stable before a manager with the settles trait opens a new watch.
-	settling time.Duration
+	// settleTime is how long the leader must be stable before a manager with the settles trait opens a new watch.
+	settleTime time.Duration
 }
 
 // follow reads and watches the prefix repeatedly until ctx ends. A manager that polls only reads.
@@ -32,7 +32,7 @@ func (f *follower) follow(ctx context.Context) {
 	wait, failures := f.traits.retry, 0
 	var err error
 	for lost := 0; ctx.Err() == nil; lost++ {
-		if f.traits.strikes > 0 && lost == f.traits.strikes {
+		if f.traits.maxLostWatches > 0 && lost == f.traits.maxLostWatches {
 			<-ctx.Done()
 			return
 		}
@@ -42,24 +42,24 @@ func (f *follower) follow(ctx context.Context) {
 			continue
 		}
 		last, f.confirmed = m, false
-		if errors.Is(err, errMoved) {
+		if errors.Is(err, errLeaderChanged) {
 			f.settle(ctx, m)
 		}
-		err = f.once(ctx, m)
+		err = f.readAndWatch(ctx, m)
 		if ctx.Err() != nil {
 			return
 		}
 		if err != nil {
 			f.state.fail(f.prefix, err)
-			f.cluster.left(m, err)
+			f.cluster.recordFailure(m, err)
 			// If the watch was never created, the whole cluster may be down, and may come back restored from a backup.
-			f.gone = f.gone || !f.confirmed && !f.traits.ignoresRestore && !f.traits.ignoresCompaction
+			f.mustRead = f.mustRead || !f.confirmed && !f.traits.ignoresRestore && !f.traits.ignoresCompaction
 			failures++
 		}
 		if f.confirmed || err == nil {
 			failures = 0
 		}
-		if f.traits.givesUp > 0 && failures >= f.traits.givesUp {
+		if f.traits.maxFailures > 0 && failures >= f.traits.maxFailures {
 			return
 		}
 		switch {
@@ -70,23 +70,23 @@ func (f *follower) follow(ctx context.Context) {
 			wait = f.traits.retry
 		}
 		etcd.Pause(ctx, wait)
-		wait = max(f.traits.retry, min(2*wait, f.traits.mostRetry))
+		wait = max(f.traits.retry, min(2*wait, f.traits.maxRetry))
 	}
 }
 
-// once reads the prefix, unless it can resume, and then watches it until the watch ends. A manager that polls only reads.
-func (f *follower) once(ctx context.Context, m *member) error {
-	from := f.state.reached(f.prefix)
-	if from == 0 || !f.traits.resume || f.gone {
+// readAndWatch reads the prefix, unless it can resume, and then watches it until the watch ends. A manager that polls only reads.
+func (f *follower) readAndWatch(ctx context.Context, m *member) error {
+	from := f.state.revision(f.prefix)
+	if from == 0 || !f.traits.resume || f.mustRead {
 		err := f.read(ctx, m)
 		switch {
-		case err != nil && f.traits.withdraw:
+		case err != nil && f.traits.clearsOnError:
 			f.state.forget(f.prefix)
 			return nil
 		case err != nil:
 			return fmt.Errorf("read %s: %w", f.prefix, err)
 		}
-		f.gone, from = false, f.state.reached(f.prefix)
+		f.mustRead, from = false, f.state.revision(f.prefix)
 	} else {
 		from = f.resumeAt(from)
 	}
@@ -98,7 +98,7 @@ func (f *follower) once(ctx context.Context, m *member) error {
 	}
 	err := f.watch(ctx, m, from)
 	if errors.Is(err, rpctypes.ErrCompacted) && !f.traits.ignoresCompaction || errors.Is(err, errRestored) {
-		f.gone = true
+		f.mustRead = true
 	}
 	return err
 }
@@ -117,18 +117,18 @@ func (f *follower) resumeAt(reached int64) int64 {
 
 // read reads the prefix through a member.
 func (f *follower) read(ctx context.Context, m *member) (err error) {
-	f.cluster.exclusively(ctx, f.traits.sharesLock, func() { err = f.readNow(ctx, m) })
+	f.cluster.withSharedLock(ctx, f.traits.sharesLock, func() { err = f.readNow(ctx, m) })
 	return errors.Join(err, ctx.Err())
 }
 
 func (f *follower) readNow(ctx context.Context, m *member) error {
-	ctx, cancel := limited(ctx, f.traits.request)
+	ctx, cancel := withTimeout(ctx, f.traits.request)
 	defer cancel()
-	client, err := m.etcd(ctx)
+	client, err := m.etcdClient(ctx)
 	if err != nil {
 		return err
 	}
-	if f.traits.showsHalf {
+	if f.traits.showsPartialRead {
 		return f.readInParts(ctx, client)
 	}
 	options := []clientv3.OpOption{clientv3.WithPrefix()}
@@ -165,13 +165,13 @@ func (f *follower) readInParts(ctx context.Context, client *clientv3.Client) err
 
 // watch applies events to the state until the watch ends, and returns why. When ctx ends, so does the watch.
 func (f *follower) watch(ctx context.Context, m *member, from int64) error {
-	client, err := m.etcd(ctx)
+	client, err := m.etcdClient(ctx)
 	if err != nil {
 		return err
 	}
-	var left *leftWatch
-	if f.traits.keepsLeftWatch {
-		left = f.listen(ctx, client, from)
+	var left *leakedWatch
+	if f.traits.keepsOldWatch {
+		left = f.openLeakedWatch(ctx, client, from)
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	plain := ctx
@@ -183,15 +183,15 @@ func (f *follower) watch(ctx context.Context, m *member, from int64) error {
 	defer closeWatcher()
 	created := cancelAfter(f.traits.request, cancel) // Watch itself blocks until the watch is created
 	responses := watcher.Watch(ctx, f.prefix, clientv3.WithPrefix(), clientv3.WithRev(from), clientv3.WithCreatedNotify())
-	helpers := f.help(ctx, plain, m, client, watcher)
-	defer helpers.wait()
+	monitors := f.startMonitors(ctx, plain, m, client, watcher)
+	defer monitors.wait()
 	defer cancel()
-	idle, stopIdle := after(f.idle())
+	idle, stopIdle := after(f.idleTimeout())
 	defer func() { stopIdle() }()
-	leave, stay := ticks(f.traits.leave)
-	defer stay()
-	asked, stopAsking := ticks(f.traits.progress)
-	defer stopAsking()
+	leave, stopLeave := ticks(f.traits.leave)
+	defer stopLeave()
+	progress, stopProgress := ticks(f.traits.progress)
+	defer stopProgress()
 	for {
 		select {
 		case resp, ok := <-responses:
@@ -201,27 +201,27 @@ func (f *follower) watch(ctx context.Context, m *member, from int64) error {
 			if err := resp.Err(); err != nil {
 				return fmt.Errorf("watch %s: %w", f.prefix, err)
 			}
-			if !f.traits.resetsIdleByAsking && !(f.traits.idlesByProgress && len(resp.Events) > 0) {
+			if !f.traits.resetsIdleOnSend && !(f.traits.idleIgnoresEvents && len(resp.Events) > 0) {
 				stopIdle()
-				idle, stopIdle = after(f.idle())
+				idle, stopIdle = after(f.idleTimeout())
 			}
 			if resp.Created {
 				created()
 				f.confirmed = true
-				f.cluster.served(m)
-				f.state.attached(f.prefix)
+				f.cluster.firstServing(m)
+				f.state.markAttached(f.prefix)
 				continue
 			}
-			f.cluster.exclusively(ctx, f.traits.sharesLock || f.traits.stopsForReload, func() { f.state.take(f.prefix, resp) })
+			f.cluster.withSharedLock(ctx, f.traits.sharesLock || f.traits.stopsForReload, func() { f.state.applyResponse(f.prefix, resp) })
 		case <-idle:
 			return &idleTimeoutError{Key: f.prefix, Idle: f.traits.idle, Elapsed: time.Since(began)}
-		case <-asked:
-			if f.traits.resetsIdleByAsking {
+		case <-progress:
+			if f.traits.resetsIdleOnSend {
 				stopIdle()
-				idle, stopIdle = after(f.idle())
+				idle, stopIdle = after(f.idleTimeout())
 			}
-		case err := <-helpers.found:
-			left.leave()
+		case err := <-monitors.errs:
+			left.abandon()
 			return fmt.Errorf("watch of %s: %w", f.prefix, err)
 		case <-leave:
 			if time.Now().After(f.traits.settled) {
@@ -241,16 +241,16 @@ func (f *follower) watcher(client *clientv3.Client) (w clientv3.Watcher, end fun
 	return own, func() { _ = own.Close() } // the stream is closed even if this fails
 }
 
-// idle returns how long a watch may be silent before it is abandoned.
-func (f *follower) idle() time.Duration {
+// idleTimeout returns how long a watch may be silent before it is abandoned.
+func (f *follower) idleTimeout() time.Duration {
 	if f.traits.idlesEarly {
 		return f.traits.idle / 2
 	}
 	return f.traits.idle
 }
 
-// limited returns a context with the given timeout. Zero means no timeout.
-func limited(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
+// withTimeout returns a context with the given timeout. Zero means no timeout.
+func withTimeout(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
 	if timeout == 0 {
 		return context.WithCancel(ctx)
 	}

@@ -12,53 +12,53 @@ import (
 	"github.com/stormwatch/stormwatch/fakes/internal/etcd"
 )
 
-// helpers are the goroutines that run alongside a watch and detect when to abandon it.
-type helpers struct {
-	found   chan error // takes the first reason
+// watchMonitors are the goroutines that run alongside a watch and detect when to abandon it.
+type watchMonitors struct {
+	errs    chan error // takes the first reason
 	running sync.WaitGroup
 }
 
-// help starts the helpers of a watch. They run until ctx ends. plain is ctx without WithRequireLeader.
-func (f *follower) help(ctx, plain context.Context, m *member, client *clientv3.Client, w clientv3.Watcher) *helpers {
-	h := &helpers{found: make(chan error, 1)}
+// startMonitors starts the monitors of a watch. They run until ctx ends. plain is ctx without WithRequireLeader.
+func (f *follower) startMonitors(ctx, plain context.Context, m *member, client *clientv3.Client, w clientv3.Watcher) *watchMonitors {
+	h := &watchMonitors{errs: make(chan error, 1)}
 	if f.traits.progress > 0 {
-		h.run(ctx, func() error { return f.askProgress(ctx, plain, w) })
+		h.run(ctx, func() error { return f.requestProgress(ctx, plain, w) })
 	}
 	if f.traits.probe > 0 {
 		h.run(ctx, func() error { return f.probe(ctx, m) })
 	}
-	if f.traits.patience > 0 {
-		h.run(ctx, func() error { return f.judge(ctx, client) })
+	if f.traits.maxLatency > 0 {
+		h.run(ctx, func() error { return f.checkLatency(ctx, client) })
 	}
 	if f.traits.settles {
-		h.run(ctx, func() error { return f.awaitMove(ctx, m) })
+		h.run(ctx, func() error { return f.awaitLeaderChange(ctx, m) })
 	}
 	if f.traits.eachMember {
-		h.run(ctx, func() error { return f.awaitLoss(ctx, client) })
+		h.run(ctx, func() error { return f.awaitDisconnect(ctx, client) })
 	}
 	return h
 }
 
-func (h *helpers) run(ctx context.Context, f func() error) {
+func (h *watchMonitors) run(ctx context.Context, f func() error) {
 	h.running.Go(func() {
 		if err := f(); ctx.Err() == nil {
 			select {
-			case h.found <- err:
+			case h.errs <- err:
 			default: // there is a reason already
 			}
 		}
 	})
 }
 
-// wait blocks until the helpers have ended.
-func (h *helpers) wait() { h.running.Wait() }
+// wait blocks until the monitors have ended.
+func (h *watchMonitors) wait() { h.running.Wait() }
 
-// askProgress requests progress periodically, until that fails or ctx ends. The context's metadata selects the stream, so a request with a
+// requestProgress requests progress periodically, until that fails or ctx ends. The context's metadata selects the stream, so a request with a
 // different context from the watch's goes to a different stream.
-func (f *follower) askProgress(ctx, plain context.Context, w clientv3.Watcher) error {
+func (f *follower) requestProgress(ctx, plain context.Context, w clientv3.Watcher) error {
 	ticking, stop := ticks(f.traits.progress)
 	defer stop()
-	if f.traits.asksElsewhere {
+	if f.traits.usesWrongStream {
 		ctx = plain
 	}
 	for {
@@ -73,17 +73,17 @@ func (f *follower) askProgress(ctx, plain context.Context, w clientv3.Watcher) e
 	}
 }
 
-var errLost = errors.New("the connection broke")
+var errDisconnected = errors.New("the connection broke")
 
-// awaitLoss blocks until an open connection breaks. clientv3 itself would open the watch again, and wait for as long as the member is down.
-func (f *follower) awaitLoss(ctx context.Context, client *clientv3.Client) error {
+// awaitDisconnect blocks until an open connection breaks. clientv3 itself would open the watch again, and wait for as long as the member is down.
+func (f *follower) awaitDisconnect(ctx context.Context, client *clientv3.Client) error {
 	conn := client.ActiveConnection()
 	for state := conn.GetState(); ; state = conn.GetState() {
 		if !conn.WaitForStateChange(ctx, state) {
 			return ctx.Err()
 		}
 		if state == connectivity.Ready {
-			return errLost
+			return errDisconnected
 		}
 	}
 }
@@ -97,9 +97,9 @@ var errRestored = errors.New("the cluster was rolled back")
 func (f *follower) probe(ctx context.Context, watched *member) error {
 	ticking, stop := ticks(f.traits.probe)
 	defer stop()
-	witnesses := f.cluster.others(watched)
-	if f.traits.probesSameMember || len(witnesses) == 0 {
-		witnesses = []*member{watched}
+	others := f.cluster.others(watched)
+	if f.traits.probesSameMember || len(others) == 0 {
+		others = []*member{watched}
 	}
 	newest, answered := f.state.newest(), time.Now()
 	for next := 0; ; {
@@ -109,24 +109,24 @@ func (f *follower) probe(ctx context.Context, watched *member) error {
 			return ctx.Err()
 		}
 		previous := newest
-		if newest = f.state.newest(); f.traits.oneSpeaksForAll && newest > previous {
+		if newest = f.state.newest(); f.traits.sharesLiveness && newest > previous {
 			continue
 		}
-		before := f.state.reached(f.prefix)
+		before := f.state.revision(f.prefix)
 		var resp *clientv3.GetResponse
 		var err error
-		f.cluster.exclusively(ctx, f.traits.sharesLock, func() {
+		f.cluster.withSharedLock(ctx, f.traits.sharesLock, func() {
 			bounded, cancel := context.WithTimeout(ctx, f.traits.probeTimeout)
 			defer cancel()
 			var client *clientv3.Client
-			if client, err = witnesses[next%len(witnesses)].etcd(bounded); err == nil {
+			if client, err = others[next%len(others)].etcdClient(bounded); err == nil {
 				resp, err = client.Get(bounded, f.prefix, clientv3.WithPrefix(), clientv3.WithKeysOnly())
 			}
 		})
 		if err != nil || resp == nil {
 			next++ // no answer, so try the next member
-			if time.Since(answered) > f.traits.idle && !f.traits.neverDoubts {
-				f.state.doubt(f.prefix)
+			if time.Since(answered) > f.traits.idle && !f.traits.trustsOpenWatch {
+				f.state.markStale(f.prefix)
 			}
 			continue
 		}
@@ -146,8 +146,8 @@ func (f *follower) probe(ctx context.Context, watched *member) error {
 
 var errSlow = errors.New("the member answers slowly")
 
-// judge queries the client's member once per probe interval, until a response takes longer than f.traits.patience or ctx ends.
-func (f *follower) judge(ctx context.Context, client *clientv3.Client) error {
+// checkLatency queries the client's member once per probe interval, until a response takes longer than f.traits.maxLatency or ctx ends.
+func (f *follower) checkLatency(ctx context.Context, client *clientv3.Client) error {
 	ticking, stop := ticks(f.traits.probe)
 	defer stop()
 	for {
@@ -156,11 +156,11 @@ func (f *follower) judge(ctx context.Context, client *clientv3.Client) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-		asked := time.Now()
-		bounded, cancel := limited(ctx, f.traits.request)
+		start := time.Now()
+		bounded, cancel := withTimeout(ctx, f.traits.request)
 		_, err := client.Get(bounded, f.prefix, clientv3.WithSerializable(), clientv3.WithCountOnly())
 		cancel()
-		if err == nil && time.Since(asked) > f.traits.patience {
+		if err == nil && time.Since(start) > f.traits.maxLatency {
 			return errSlow
 		}
 	}

@@ -27,8 +27,8 @@ type manager struct {
 	push     func(string, harness.View)
 }
 
-// make makes a manager with these traits.
-func (t traits) make(s harness.Setup) harness.Manager {
+// newManager returns a manager with these traits.
+func (t traits) newManager(s harness.Setup) harness.Manager {
 	m := &manager{setup: s, traits: t, lock: newLock(), clusters: map[string]*cluster{}, handles: map[string]*cluster{}}
 	if t.keepsHandles {
 		return m // a manager that pushed its views would not be asked for them
@@ -50,7 +50,7 @@ func (p pusher) Push(f func(cluster string, v harness.View)) {
 func (m *manager) Apply(ctx context.Context, targets []harness.Target) error {
 	if m.traits.resolvesOnce {
 		var err error
-		if targets, err = resolved(ctx, targets); err != nil {
+		if targets, err = resolveTargets(ctx, targets); err != nil {
 			return err
 		}
 	}
@@ -65,8 +65,8 @@ func (m *manager) Apply(ctx context.Context, targets []harness.Target) error {
 	return errors.Join(err, closeAll(gone))
 }
 
-// resolved returns the targets with host names replaced by addresses.
-func resolved(ctx context.Context, targets []harness.Target) ([]harness.Target, error) {
+// resolveTargets returns the targets with host names replaced by addresses.
+func resolveTargets(ctx context.Context, targets []harness.Target) ([]harness.Target, error) {
 	targets = slices.Clone(targets)
 	for i, t := range targets {
 		targets[i].Endpoints = nil
@@ -157,15 +157,15 @@ func (m *manager) View(cluster string) (harness.View, bool) {
 	if m.traits.needsPrimary {
 		m.primary().state.last() // every call also reads the primary
 	}
-	c := m.shown(cluster)
+	c := m.lookup(cluster)
 	if c == nil {
 		return harness.View{}, false
 	}
 	return c.state.last(), true
 }
 
-// shown returns the cluster that View shows for a name, or nil.
-func (m *manager) shown(name string) *cluster {
+// lookup returns the cluster that View shows for a name, or nil.
+func (m *manager) lookup(name string) *cluster {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	c := m.clusters[name]

@@ -13,10 +13,10 @@ import (
 
 // member is a client and its member's failure history. A single client with all endpoints counts as one member.
 type member struct {
-	config clientv3.Config
-	token  *token // nil unless all members of the cluster use one token
-	making lock
-	client atomic.Pointer[clientv3.Client] // nil while a required login is pending
+	config    clientv3.Config
+	token     *token // nil unless all members of the cluster use one token
+	loginLock lock
+	client    atomic.Pointer[clientv3.Client] // nil while a required login is pending
 	// failed is the number of the last failure, zero if there was none; until is the end of the quarantine.
 	failed int
 	until  time.Time
@@ -24,7 +24,7 @@ type member struct {
 
 // newMember creates a member and its client. A client that must log in is created later, since clientv3.New would block on the login.
 func newMember(config clientv3.Config, t traits, shared *token) (*member, error) {
-	m := &member{config: config, making: newLock()}
+	m := &member{config: config, loginLock: newLock()}
 	if config.Username != "" {
 		m.config.DialTimeout = t.request
 		if t.keepsToken {
@@ -37,12 +37,12 @@ func newMember(config clientv3.Config, t traits, shared *token) (*member, error)
 	return m, err
 }
 
-// etcd returns the member's client. It blocks until the client has logged in, at most for the timeout of a request or until ctx ends.
-func (m *member) etcd(ctx context.Context) (client *clientv3.Client, err error) {
+// etcdClient returns the member's client. It blocks until the client has logged in, at most for the timeout of a request or until ctx ends.
+func (m *member) etcdClient(ctx context.Context) (client *clientv3.Client, err error) {
 	if client = m.client.Load(); client != nil {
 		return client, nil
 	}
-	m.making.hold(ctx, func() {
+	m.loginLock.hold(ctx, func() {
 		if client = m.client.Load(); client == nil {
 			if client, err = m.logIn(ctx); err == nil {
 				m.client.Store(client)
@@ -55,7 +55,7 @@ func (m *member) etcd(ctx context.Context) (client *clientv3.Client, err error) 
 	return client, err
 }
 
-// logIn makes the client.
+// fetchToken makes the client.
 func (m *member) logIn(ctx context.Context) (*clientv3.Client, error) {
 	config := m.config
 	lifetime, cancel := context.WithCancel(config.Context)
@@ -108,16 +108,16 @@ func (m *member) close() error {
 
 // token is a token that is fetched once.
 type token struct {
-	fetching lock
-	fetched  bool
-	text     string // empty if authentication was off
+	fetchLock lock
+	fetched   bool
+	text      string // empty if authentication was off
 }
 
 // use replaces the password in config with the token, which it fetches on first use.
 func (t *token) use(ctx context.Context, config *clientv3.Config) (err error) {
-	t.fetching.hold(ctx, func() {
+	t.fetchLock.hold(ctx, func() {
 		if !t.fetched {
-			t.text, err = logIn(ctx, *config)
+			t.text, err = fetchToken(ctx, *config)
 			t.fetched = err == nil
 		}
 	})
@@ -125,8 +125,8 @@ func (t *token) use(ctx context.Context, config *clientv3.Config) (err error) {
 	return errors.Join(err, ctx.Err())
 }
 
-// logIn fetches a token with a separate client.
-func logIn(ctx context.Context, config clientv3.Config) (string, error) {
+// fetchToken fetches a token with a separate client.
+func fetchToken(ctx context.Context, config clientv3.Config) (string, error) {
 	client, err := clientv3.New(config)
 	if err != nil {
 		return "", err

@@ -49,7 +49,7 @@ func (r *registrar) refresh(ctx context.Context) error {
 	if t.waitsForLease && !r.granted {
 		t.request = 0
 	}
-	ctx, cancel := limited(ctx, t.request)
+	ctx, cancel := withTimeout(ctx, t.request)
 	defer cancel()
 	client, err := r.client(ctx)
 	if err != nil {
@@ -99,11 +99,11 @@ func (r *registrar) withdraw() {
 }
 
 func (r *registrar) client(ctx context.Context) (*clientv3.Client, error) {
-	if first := r.cluster.served(nil); first != nil && r.cluster.traits.registersAtOne {
-		return first.etcd(ctx)
+	if first := r.cluster.firstServing(nil); first != nil && r.cluster.traits.registersAtOne {
+		return first.etcdClient(ctx)
 	}
 	if r.cluster.traits.registersAtFirst {
 		r.next = 0
 	}
-	return r.cluster.members[r.next%len(r.cluster.members)].etcd(ctx)
+	return r.cluster.members[r.next%len(r.cluster.members)].etcdClient(ctx)
 }

@@ -13,39 +13,39 @@ import (
 // A manager that settles first leaves its watch when the leader changes, and opens another one when the leader has not changed for a while:
 // for an election timeout at first, and for twice as long after each further change.
 
-var errMoved = errors.New("the leader changed")
+var errLeaderChanged = errors.New("the leader changed")
 
-// awaitMove blocks until the leader changes, or ctx ends.
-func (f *follower) awaitMove(ctx context.Context, m *member) error {
+// awaitLeaderChange blocks until the leader changes, or ctx ends.
+func (f *follower) awaitLeaderChange(ctx context.Context, m *member) error {
 	first := f.term(ctx, m)
 	for ctx.Err() == nil {
 		etcd.Pause(ctx, f.cluster.manager.setup.Timing.Election)
 		if now := f.term(ctx, m); now > first && first > 0 {
-			return errMoved
+			return errLeaderChanged
 		}
 	}
 	return ctx.Err()
 }
 
-// settle blocks until the leader has been stable for f.settling, or ctx ends.
+// settle blocks until the leader has been stable for f.settleTime, or ctx ends.
 func (f *follower) settle(ctx context.Context, m *member) {
 	election := f.cluster.manager.setup.Timing.Election
-	f.settling = max(f.settling, election)
+	f.settleTime = max(f.settleTime, election)
 	term, since := f.term(ctx, m), time.Now()
-	for ctx.Err() == nil && time.Since(since) < f.settling {
+	for ctx.Err() == nil && time.Since(since) < f.settleTime {
 		etcd.Pause(ctx, election)
 		if now := f.term(ctx, m); now != term {
 			term, since = now, time.Now()
-			f.settling *= 2
+			f.settleTime *= 2
 		}
 	}
 }
 
 // term returns a member's raft term, or zero if it does not answer.
 func (f *follower) term(ctx context.Context, m *member) uint64 {
-	ctx, cancel := limited(ctx, f.traits.request)
+	ctx, cancel := withTimeout(ctx, f.traits.request)
 	defer cancel()
-	client, err := m.etcd(ctx)
+	client, err := m.etcdClient(ctx)
 	if err != nil {
 		return 0
 	}

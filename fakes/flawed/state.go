@@ -18,27 +18,27 @@ type state struct {
 	publish func(harness.View)
 	ready   chan struct{} // closed when every prefix was read
 
-	mu       sync.Mutex
-	prefixes map[string]*seen
-	complete bool // ready is closed
-	history  int  // the number of restores detected
-	err      error
-	unwell   bool         // the view is out of date for good
-	before   harness.View // the view from the cluster's previous endpoints
-	view     harness.View
-	backlog  backlog
-	dropped  bool // the last update arrived while the manager was busy, so the view lacks it
+	mu        sync.Mutex
+	prefixes  map[string]*prefixData
+	complete  bool // ready is closed
+	history   int  // the number of restores detected
+	err       error
+	unhealthy bool         // the view is out of date for good
+	before    harness.View // the view from the cluster's previous endpoints
+	view      harness.View
+	backlog   backlog
+	dropped   bool // the last update arrived while the manager was busy, so the view lacks it
 }
 
-// seen is the known state of one prefix.
-type seen struct {
+// prefixData is the known state of one prefix.
+type prefixData struct {
 	values   map[string]value
 	revision int64 // everything up to it was seen
 	first    int64 // the revision of the first read
 	current  bool  // nothing has gone wrong since
 	missing  bool  // another member may have newer data, and no read or comparison has confirmed its arrival
 	history  int   // the history that this data belongs to; see state.history
-	choked   bool  // a value could not be read
+	stuck    bool  // a value could not be read
 	highest  map[string]string
 }
 
@@ -48,24 +48,24 @@ type value struct {
 }
 
 func newState(t traits, w *harness.Workload, publish func(harness.View)) *state {
-	s := &state{traits: t, facts: w.Facts, publish: publish, ready: make(chan struct{}), prefixes: map[string]*seen{}}
-	for _, p := range t.followed(w) {
-		s.prefixes[p] = &seen{values: map[string]value{}, highest: map[string]string{}}
+	s := &state{traits: t, facts: w.Facts, publish: publish, ready: make(chan struct{}), prefixes: map[string]*prefixData{}}
+	for _, p := range t.watchedPrefixes(w) {
+		s.prefixes[p] = &prefixData{values: map[string]value{}, highest: map[string]string{}}
 	}
 	return s
 }
 
 // replace overwrites a prefix's state with the result of a read.
 func (s *state) replace(prefix string, resp *clientv3.GetResponse) {
-	s.change(prefix, func(p *seen) {
+	s.change(prefix, func(p *prefixData) {
 		if resp.Header.Revision < p.revision && p.history == s.history {
 			s.history++
 		}
 		s.dropped = false
 		if s.traits.trustsVersion {
-			p.overlook(resp)
+			p.reuseCached(resp)
 		}
-		if p.history = s.history; s.history == 0 || !s.traits.keepsUndone {
+		if p.history = s.history; s.history == 0 || !s.traits.keepsRolledBack {
 			clear(p.values)
 		}
 		p.revision, p.current, p.missing = resp.Header.Revision, true, false
@@ -76,8 +76,8 @@ func (s *state) replace(prefix string, resp *clientv3.GetResponse) {
 	})
 }
 
-// overlook substitutes the cached value for each key in resp whose version is unchanged.
-func (p *seen) overlook(resp *clientv3.GetResponse) {
+// reuseCached substitutes the cached value for each key in resp whose version is unchanged.
+func (p *prefixData) reuseCached(resp *clientv3.GetResponse) {
 	for _, kv := range resp.Kvs {
 		if known := p.values[string(kv.Key)]; known.version == kv.Version {
 			kv.Value = []byte(known.value)
@@ -87,39 +87,39 @@ func (p *seen) overlook(resp *clientv3.GetResponse) {
 
 // extend adds the next page of a read.
 func (s *state) extend(prefix string, resp *clientv3.GetResponse) {
-	s.change(prefix, func(p *seen) { p.add(resp) })
+	s.change(prefix, func(p *prefixData) { p.add(resp) })
 }
 
-func (p *seen) add(resp *clientv3.GetResponse) {
+func (p *prefixData) add(resp *clientv3.GetResponse) {
 	for _, kv := range resp.Kvs {
 		p.values[string(kv.Key)] = value{string(kv.Value), kv.ModRevision, kv.Version}
 	}
 }
 
-// take applies the events of a watch response to a prefix. A watch that resumes may deliver events that are known.
-func (s *state) take(prefix string, resp clientv3.WatchResponse) {
+// applyResponse applies the events of a watch response to a prefix. A watch that resumes may deliver events that are known.
+func (s *state) applyResponse(prefix string, resp clientv3.WatchResponse) {
 	events := resp.Events
 	if n := len(events); s.traits.lastEventOnly && n > 1 {
 		events = events[n-1:]
 	}
 	if s.traits.resumesFromZero {
-		reached := s.reached(prefix)
+		reached := s.revision(prefix)
 		for _, e := range events {
 			if e.Kv.ModRevision <= reached {
-				s.change(prefix, func(p *seen) { s.apply(p, e) })
+				s.change(prefix, func(p *prefixData) { s.apply(p, e) })
 			}
 		}
 	}
 	if s.traits.showsEachEvent {
 		for _, e := range events {
-			s.change(prefix, func(p *seen) {
+			s.change(prefix, func(p *prefixData) {
 				if e.Kv.ModRevision > p.revision {
 					s.apply(p, e)
 				}
 			})
 		}
 	}
-	s.change(prefix, func(p *seen) {
+	s.change(prefix, func(p *prefixData) {
 		for _, e := range events {
 			if e.Kv.ModRevision > p.revision {
 				s.apply(p, e)
@@ -135,12 +135,12 @@ func (s *state) take(prefix string, resp clientv3.WatchResponse) {
 	})
 }
 
-func (s *state) apply(p *seen, e *clientv3.Event) {
+func (s *state) apply(p *prefixData, e *clientv3.Event) {
 	key, now := string(e.Kv.Key), string(e.Kv.Value)
 	// The only malformed values are checkpoints that are too short, and all other values of a key have one length.
-	p.choked = p.choked || s.traits.chokes && e.Type != clientv3.EventTypeDelete && len(now) < len(p.values[key].value)
+	p.stuck = p.stuck || s.traits.stopsOnBadValue && e.Type != clientv3.EventTypeDelete && len(now) < len(p.values[key].value)
 	switch {
-	case p.choked || s.traits.neverLower && now < p.highest[key]:
+	case p.stuck || s.traits.neverLower && now < p.highest[key]:
 	case e.Type != clientv3.EventTypeDelete:
 		p.values[key] = value{now, e.Kv.ModRevision, e.Kv.Version}
 		if len(now) == 8 { // a checkpoint
@@ -159,13 +159,13 @@ func (s *state) has(prefix string, resp *clientv3.GetResponse) (has bool) {
 	advance := has && (p.missing || p.revision < resp.Header.Revision)
 	s.mu.Unlock()
 	if advance {
-		s.change(prefix, func(p *seen) { p.revision, p.missing = max(p.revision, resp.Header.Revision), false })
+		s.change(prefix, func(p *prefixData) { p.revision, p.missing = max(p.revision, resp.Header.Revision), false })
 	}
 	return has
 }
 
 // includes reports whether p reflects a read: the read has no newer key, and lacks no older one.
-func (p *seen) includes(resp *clientv3.GetResponse) bool {
+func (p *prefixData) includes(resp *clientv3.GetResponse) bool {
 	read := map[string]bool{}
 	for _, kv := range resp.Kvs {
 		read[string(kv.Key)] = true
@@ -188,8 +188,8 @@ func (s *state) behind(prefix string) bool {
 	return s.prefixes[prefix].history < s.history
 }
 
-// reached returns the revision up to which a prefix is complete, or zero before the first read.
-func (s *state) reached(prefix string) int64 {
+// revision returns the revision up to which a prefix is complete, or zero before the first read.
+func (s *state) revision(prefix string) int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.prefixes[prefix].revision
@@ -205,9 +205,9 @@ func (s *state) newest() (newest int64) {
 	return newest
 }
 
-// attached records that a watch of a prefix has begun.
-func (s *state) attached(prefix string) {
-	s.change(prefix, func(p *seen) {
+// markAttached records that a watch of a prefix has begun.
+func (s *state) markAttached(prefix string) {
+	s.change(prefix, func(p *prefixData) {
 		p.current = true
 		if s.traits.forgetsRevision {
 			p.revision = p.first
@@ -216,32 +216,32 @@ func (s *state) attached(prefix string) {
 }
 
 // forget clears a prefix's values.
-func (s *state) forget(prefix string) { s.change(prefix, func(p *seen) { clear(p.values) }) }
+func (s *state) forget(prefix string) { s.change(prefix, func(p *prefixData) { clear(p.values) }) }
 
 // fail records an error for a prefix, and keeps its values.
 func (s *state) fail(prefix string, err error) {
-	s.change(prefix, func(p *seen) {
+	s.change(prefix, func(p *prefixData) {
 		p.current = false
 		p.missing = p.missing || errors.Is(err, errStale)
 		if !s.traits.hidesIdle || !errors.As(err, new(*idleTimeoutError)) {
 			s.err = err
 		}
-		s.unwell = s.unwell || s.traits.staysUnwell && s.complete
+		s.unhealthy = s.unhealthy || s.traits.staysUnhealthy && s.complete
 	})
 }
 
-// doubt marks a prefix as possibly stale, because its probes have gone unanswered for too long.
-func (s *state) doubt(prefix string) { s.change(prefix, func(p *seen) { p.missing = true }) }
+// markStale marks a prefix as possibly stale, because its probes have gone unanswered for too long.
+func (s *state) markStale(prefix string) { s.change(prefix, func(p *prefixData) { p.missing = true }) }
 
 // change updates a prefix's state and publishes the resulting view. It publishes under the lock, so views are published in order.
-func (s *state) change(prefix string, f func(*seen)) {
+func (s *state) change(prefix string, f func(*prefixData)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	f(s.prefixes[prefix])
-	shown := s.view
+	previous := s.view
 	s.view = s.merge()
 	if s.dropped {
-		s.view.Facts, s.view.Revision = shown.Facts, shown.Revision
+		s.view.Facts, s.view.Revision = previous.Facts, previous.Revision
 	}
 	if s.view.Revision > 0 && !s.complete {
 		s.complete = true
@@ -264,7 +264,7 @@ func (s *state) last() harness.View {
 func (s *state) merge() harness.View {
 	v := harness.View{Health: harness.UpToDate, Err: s.err}
 	values := map[string]string{}
-	oldest := &seen{history: s.history + 1}
+	oldest := &prefixData{history: s.history + 1}
 	for _, p := range s.prefixes {
 		for key, value := range maps.All(p.values) {
 			values[key] = value.value
@@ -273,7 +273,7 @@ func (s *state) merge() harness.View {
 		if p.history < oldest.history || p.history == oldest.history && p.revision < oldest.revision {
 			oldest = p
 		}
-		if !p.current || p.missing || s.unwell {
+		if !p.current || p.missing || s.unhealthy {
 			v.Health = harness.OutOfDate
 		}
 	}

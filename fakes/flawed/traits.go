@@ -28,7 +28,7 @@ type traits struct {
 	// request is the timeout of a read and of the creation of a watch; zero: none.
 	request time.Duration
 	// retry is the pause after the first failure. It doubles up to mostRetry, or stays constant if mostRetry is smaller.
-	retry, mostRetry time.Duration
+	retry, maxRetry time.Duration
 	// probe is how often a watch is compared with a read through another member; zero: never. The read has the timeout probeTimeout, and
 	// the watch has probeGrace to show what was read.
 	probe, probeTimeout, probeGrace time.Duration
@@ -50,12 +50,12 @@ type mistakes struct {
 	fromNext bool
 	// trustsHeaders takes any response, progress too, as proof that everything up to its revision was delivered.
 	trustsHeaders bool
-	// asksElsewhere requests progress with a different context from the watch's.
-	asksElsewhere bool
-	// resetsIdleByAsking resets the idle timer when progress is requested, not when something arrives. idlesEarly halves the idle timer.
-	resetsIdleByAsking, idlesEarly bool
-	// idlesByProgress resets the idle timer when progress arrives, and not when an event does.
-	idlesByProgress bool
+	// usesWrongStream requests progress with a different context from the watch's.
+	usesWrongStream bool
+	// resetsIdleOnSend resets the idle timer when progress is requested, not when something arrives. idlesEarly halves the idle timer.
+	resetsIdleOnSend, idlesEarly bool
+	// idleIgnoresEvents resets the idle timer when progress arrives, and not when an event does.
+	idleIgnoresEvents bool
 	// hidesIdle leaves a watch at the idle timeout without an error.
 	hidesIdle bool
 	// leave is how long a watch is kept open, once the time settled has passed.
@@ -63,19 +63,20 @@ type mistakes struct {
 	settled time.Time
 
 	// probesSameMember probes through the watched member. oneSpeaksForAll probes no watch while any delivers.
-	probesSameMember, oneSpeaksForAll bool
+	probesSameMember, sharesLiveness bool
 	// pinned only ever uses the member that served its first watch.
 	pinned bool
-	// strikes is the number of lost watches after which it gives up on a prefix; zero: never.
-	strikes int
+	// maxLostWatches is the number of lost watches after which it gives up on a prefix; zero: never.
+	maxLostWatches int
 	// settles leaves a watch when the leader changes, and opens another one only when the cluster has settled.
 	settles bool
-	// patience is how long the member of a watch may take to answer a small request; zero: no limit.
-	patience time.Duration
-	// keepsLeftWatch keeps applying the events of a watch that it has left because it was stale.
-	keepsLeftWatch bool
-	// staysOnReadyMember opens the next watch on the same member if its connection is open. expels avoids a stale or silent member forever.
-	staysOnReadyMember, expels bool
+	// maxLatency is how long the member of a watch may take to answer a small request; zero: no limit.
+	maxLatency time.Duration
+	// keepsOldWatch keeps applying the events of a watch that it has left because it was stale.
+	keepsOldWatch bool
+	// staysOnReadyMember opens the next watch on the same member if its connection is open. bansMembers avoids a stale or silent member
+	// forever.
+	staysOnReadyMember, bansMembers bool
 
 	// resumesFromZero opens the next watch at the first revision and shows each event again. resumesFromNow opens it without a revision.
 	resumesFromZero, resumesFromNow bool
@@ -89,24 +90,24 @@ type mistakes struct {
 	forgetsRevision bool
 	// serializable reads the member's local data, which may be stale.
 	serializable bool
-	// withdraw removes the facts while reads fail, and reports no error.
-	withdraw bool
+	// clearsOnError removes the facts while reads fail, and reports no error.
+	clearsOnError bool
 	// dropsDeletes ignores deletions. lastEventOnly ignores all events of a response but the last. showsHalf shows a read before it is
 	// complete.
-	dropsDeletes, lastEventOnly, showsHalf bool
-	// chokes stops applying events after a malformed value. neverLower ignores a checkpoint that is lower than an earlier one.
-	chokes, neverLower bool
+	dropsDeletes, lastEventOnly, showsPartialRead bool
+	// stopsOnBadValue stops applying events after a malformed value. neverLower ignores a checkpoint that is lower than an earlier one.
+	stopsOnBadValue, neverLower bool
 	// dropsWhileBusy does not refresh the view for an update that arrives in a burst. The next update refreshes all of it.
 	dropsWhileBusy bool
 	// showsEachEvent shows the view after each event of a response.
 	showsEachEvent bool
-	// keepsUndone keeps what a restore from a backup has undone.
-	keepsUndone bool
-	// staysUnwell calls its view out of date from its first failure on. neverDoubts calls it up to date as long as its watch is open.
-	staysUnwell, neverDoubts bool
+	// keepsRolledBack keeps what a restore from a backup has undone.
+	keepsRolledBack bool
+	// staysUnhealthy calls its view out of date from its first failure on. neverDoubts calls it up to date as long as its watch is open.
+	staysUnhealthy, trustsOpenWatch bool
 
-	// beside runs in the background with each cluster's client, until the context ends. It may be nil.
-	beside func(context.Context, *cluster, *clientv3.Client)
+	// background runs in the background with each cluster's client, until the context ends. It may be nil.
+	background func(context.Context, *cluster, *clientv3.Client)
 
 	// pingsIdle pings connections without a stream too.
 	pingsIdle bool
@@ -121,8 +122,8 @@ type mistakes struct {
 	keepsAddresses, keepsCredentials, keepsToken bool
 	// onlyTwo follows no more than two clusters after a reload.
 	onlyTwo bool
-	// givesUp stops following a prefix after this many failures in a row; zero: never.
-	givesUp int
+	// maxFailures is the number of failures in a row after which it stops following a prefix; zero: never.
+	maxFailures int
 	// keepsHandles keeps showing a cluster that was replaced. leaksRemoved does not close it.
 	keepsHandles, leaksRemoved bool
 	// closesOneByOne closes a client only after the last one has closed.
@@ -139,8 +140,8 @@ type mistakes struct {
 	registersAtFirst, waitsForLease, keepsLostLease, deletesPrefix, neverRegisters, registersAtOne, grantsAgain, writesOnce bool
 }
 
-// followed returns the prefixes to follow.
-func (t traits) followed(w *harness.Workload) []string {
+// watchedPrefixes returns the prefixes to follow.
+func (t traits) watchedPrefixes(w *harness.Workload) []string {
 	if t.prefixes != nil {
 		return t.prefixes
 	}
