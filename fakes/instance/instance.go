@@ -34,14 +34,14 @@ func (i *Instance) Run(ctx context.Context, l *harness.Ledger) error {
 	defer pace.End()
 	for {
 		// An instance that lost its lease starts again.
-		if err := i.stay(ctx, l, pace); err != nil && !errors.Is(err, harness.ErrLeaseLost) {
+		if err := i.runCycle(ctx, l, pace); err != nil && !errors.Is(err, harness.ErrLeaseLost) {
 			return err
 		}
 	}
 }
 
-// stay runs one cycle: the instance announces itself, keeps its lease for its period, withdraws, and stays away equally long.
-func (i *Instance) stay(ctx context.Context, l *harness.Ledger, pace *harness.Pace) error {
+// runCycle runs one cycle: the instance announces itself, keeps its lease for its period, withdraws, and stays away equally long.
+func (i *Instance) runCycle(ctx context.Context, l *harness.Ledger, pace *harness.Pace) error {
 	lease, err := l.Grant(ctx)
 	if err != nil {
 		return err
@@ -50,11 +50,11 @@ func (i *Instance) stay(ctx context.Context, l *harness.Ledger, pace *harness.Pa
 	if err := i.announce(ctx, l, lease); err != nil {
 		return err
 	}
-	alive, err := i.keep(ctx, l, pace, lease)
+	alive, err := i.holdLease(ctx, l, pace, lease)
 	if err == nil {
 		err = l.Write(ctx, i.Subject, "", i.Withdraw...)
 	}
-	if ctx.Err() != nil && i.lost(ctx, l, lease) {
+	if ctx.Err() != nil && i.leaseLost(ctx, l, lease) {
 		err = harness.ErrLeaseLost
 	}
 	if errors.Is(err, harness.ErrLeaseLost) {
@@ -63,22 +63,22 @@ func (i *Instance) stay(ctx context.Context, l *harness.Ledger, pace *harness.Pa
 	if err != nil {
 		return err
 	}
-	return i.away(ctx, l, pace)
+	return i.waitAbsent(ctx, l, pace)
 }
 
-// lost reports whether the lease was lost since the last refresh, at the end of a run: etcd may have revoked it (up to 3.5.12 a leader did
+// leaseLost reports whether the lease was lost since the last refresh, at the end of a run: etcd may have revoked it (up to 3.5.12 a leader did
 // that when its disk came back, etcd #15247), and the manager must not be blamed for a key that is gone.
-func (i *Instance) lost(ctx context.Context, l *harness.Ledger, lease clientv3.LeaseID) bool {
+func (i *Instance) leaseLost(ctx context.Context, l *harness.Ledger, lease clientv3.LeaseID) bool {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), l.RefreshInterval()/10)
 	defer cancel()
 	_, err := l.KeepAlive(ctx, lease)
 	return errors.Is(err, harness.ErrLeaseLost)
 }
 
-// away waits until the next stay. A restore in the meantime can bring the announcement back, under a lease that is no longer renewed. In
-// that case away records its expiry, or withdraws it if it is still there at the end.
-func (i *Instance) away(ctx context.Context, l *harness.Ledger, pace *harness.Pace) error {
-	revived := revived{instance: i, ledger: l, restores: l.Restores()}
+// waitAbsent waits until the next cycle. A restore in the meantime can bring the announcement back, under a lease that is no longer
+// renewed. In that case waitAbsent records its expiry, or withdraws it if it is still there at the end.
+func (i *Instance) waitAbsent(ctx context.Context, l *harness.Ledger, pace *harness.Pace) error {
+	tracker := restoreTracker{instance: i, ledger: l, restores: l.Restores()}
 	group, waiting := errgroup.WithContext(ctx)
 	group.Go(func() error {
 		for range i.Period {
@@ -86,13 +86,13 @@ func (i *Instance) away(ctx context.Context, l *harness.Ledger, pace *harness.Pa
 				return waiting.Err()
 			}
 		}
-		return errOver
+		return errPeriodOver
 	})
-	group.Go(func() error { return revived.watch(waiting) })
-	if err := group.Wait(); !errors.Is(err, errOver) {
+	group.Go(func() error { return tracker.watch(waiting) })
+	if err := group.Wait(); !errors.Is(err, errPeriodOver) {
 		return err
 	}
-	return revived.withdraw(ctx)
+	return tracker.withdraw(ctx)
 }
 
 func (i *Instance) announce(ctx context.Context, l *harness.Ledger, lease clientv3.LeaseID) error {
@@ -100,21 +100,21 @@ func (i *Instance) announce(ctx context.Context, l *harness.Ledger, lease client
 	return l.Write(ctx, i.Subject, value, ops...)
 }
 
-// errOver ends the goroutines of a stay whose time is over.
-var errOver = errors.New("the stay is over")
+// errPeriodOver ends the goroutines of a period whose time is over.
+var errPeriodOver = errors.New("the stay is over")
 
-// keep keeps the lease and updates the announcement until it is time to withdraw. alive is the start time of the last request that found
-// the lease alive. The error is [harness.ErrLeaseLost] if the lease was lost.
-func (i *Instance) keep(
+// holdLease renews the lease and updates the announcement until it is time to withdraw. alive is the start time of the last request that
+// found the lease alive. The error is [harness.ErrLeaseLost] if the lease was lost.
+func (i *Instance) holdLease(
 	ctx context.Context, l *harness.Ledger, pace *harness.Pace, lease clientv3.LeaseID,
 ) (alive time.Duration, err error) {
 	// Leases are refreshed even while the load is paused, so refreshing has its own goroutine.
 	group, keeping := errgroup.WithContext(ctx)
 	var refreshed, updated time.Duration
-	var refreshing error
+	var refreshErr error
 	group.Go(func() error {
-		refreshed, refreshing = i.refresh(keeping, l, lease)
-		return refreshing
+		refreshed, refreshErr = i.refresh(keeping, l, lease)
+		return refreshErr
 	})
 	group.Go(func() (err error) {
 		updated, err = i.update(keeping, ctx, l, pace, lease)
@@ -122,9 +122,9 @@ func (i *Instance) keep(
 	})
 	err = group.Wait()
 	switch {
-	case errors.Is(refreshing, harness.ErrLeaseLost): // even if the stay ended at the same instant
-		err = refreshing
-	case errors.Is(err, errOver):
+	case errors.Is(refreshErr, harness.ErrLeaseLost): // even if the stay ended at the same instant
+		err = refreshErr
+	case errors.Is(err, errPeriodOver):
 		err = nil
 	}
 	return max(refreshed, updated), err
@@ -176,5 +176,5 @@ func (i *Instance) update(
 		}
 		alive = begun
 	}
-	return alive, errOver
+	return alive, errPeriodOver
 }

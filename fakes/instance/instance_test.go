@@ -31,21 +31,21 @@ func runWorkload(t *testing.T, workload string, during func(*harness.World)) *re
 	return r.Record
 }
 
-// all calls f for each workload.
-func all(t *testing.T, f func(*testing.T, *harness.Workload)) {
+// forEachWorkload calls f for each workload.
+func forEachWorkload(t *testing.T, f func(*testing.T, *harness.Workload)) {
 	for _, w := range flawed.All()[0].Workloads {
 		t.Run(w.Name, func(t *testing.T) { f(t, w) })
 	}
 }
 
-// ofInstances returns all commits except checkpoints, which may be unreadable for a while.
-func ofInstances(r *record.Record) []record.Commit {
+// instanceCommits returns all commits except checkpoints, which may be unreadable for a while.
+func instanceCommits(r *record.Record) []record.Commit {
 	return slices.DeleteFunc(slices.Clone(r.Commits), func(c record.Commit) bool { return c.Subject.Kind == tidb.Checkpoint })
 }
 
 func TestEachKindIsWrittenAsOftenAsItsWorkloadSays(t *testing.T) {
 	slow.Test(t)
-	all(t, func(t *testing.T, w *harness.Workload) {
+	forEachWorkload(t, func(t *testing.T, w *harness.Workload) {
 		rec := runWorkload(t, w.Name, func(w *harness.World) { w.Pass(3 * time.Minute) })
 		for _, k := range w.Kinds {
 			var last, longest time.Duration
@@ -64,9 +64,9 @@ func TestEachKindIsWrittenAsOftenAsItsWorkloadSays(t *testing.T) {
 }
 
 func TestInstancesComeAndGo(t *testing.T) {
-	all(t, func(t *testing.T, w *harness.Workload) {
+	forEachWorkload(t, func(t *testing.T, w *harness.Workload) {
 		gone := map[record.Subject]int{}
-		for _, c := range ofInstances(runWorkload(t, w.Name, func(w *harness.World) { w.Pass(time.Minute) })) {
+		for _, c := range instanceCommits(runWorkload(t, w.Name, func(w *harness.World) { w.Pass(time.Minute) })) {
 			if c.Value == "" {
 				require.Positive(t, c.Revision, "%s was lost by accident", c.Subject)
 				gone[c.Subject]++
@@ -82,7 +82,7 @@ func TestInstancesComeAndGo(t *testing.T) {
 // Leases expire silently, so the ledger records the subject's end without a revision, followed by its new start.
 func TestALostLeaseIsANewStart(t *testing.T) {
 	slow.Test(t)
-	all(t, func(t *testing.T, w *harness.Workload) {
+	forEachWorkload(t, func(t *testing.T, w *harness.Workload) {
 		var lost time.Duration
 		rec := runWorkload(t, w.Name, func(w *harness.World) {
 			w.Pass(w.Timing().Election)
@@ -91,7 +91,7 @@ func TestALostLeaseIsANewStart(t *testing.T) {
 			w.Pass(2 * w.Timing().Stay)
 		})
 		again := map[record.Subject]string{}
-		commits := ofInstances(rec)
+		commits := instanceCommits(rec)
 		for i, c := range commits {
 			if c.Value != "" || c.Revision != 0 {
 				continue
@@ -126,7 +126,7 @@ func revokeAll(t *testing.T, w *harness.World) {
 // so the ledger must detect the expiry.
 func TestAnInstanceThatABackupBroughtBackExpires(t *testing.T) {
 	slow.Test(t)
-	all(t, func(t *testing.T, workload *harness.Workload) {
+	forEachWorkload(t, func(t *testing.T, workload *harness.Workload) {
 		const step = time.Second
 		expired, ttl := 0, bound.Production().LeaseTTL
 		for later := range 10 * time.Second / step { // the instances come and go at different intervals
@@ -147,7 +147,7 @@ func TestAnInstanceThatABackupBroughtBackExpires(t *testing.T) {
 			rec := harness.Execute(t.Context(), virtual.New(t, 1), s, flawed.All()[0],
 				harness.Options{Seed: 1, Workload: workload.Name}).Record
 			back := map[record.Subject]bool{}
-			for _, c := range ofInstances(rec) {
+			for _, c := range instanceCommits(rec) {
 				back[c.Subject] = back[c.Subject] || c.Restored && c.Value != ""
 				if c.Value != "" || c.Revision != 0 || !back[c.Subject] || c.Begun < restored {
 					continue

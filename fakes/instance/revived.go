@@ -8,8 +8,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 )
 
-// revived tracks an absent instance's announcement, in case a restore brings it back.
-type revived struct {
+// restoreTracker tracks an absent instance's announcement, in case a restore brings it back.
+type restoreTracker struct {
 	instance *Instance
 	ledger   *harness.Ledger
 	// restores is the cluster's restore count at the last lookup. found is whether the key existed then, and alive is the lookup's time.
@@ -19,7 +19,7 @@ type revived struct {
 }
 
 // watch looks for the key after each restore, and then repeatedly while it is there. It returns when ctx ends.
-func (r *revived) watch(ctx context.Context) error {
+func (r *restoreTracker) watch(ctx context.Context) error {
 	ticker := time.NewTicker(r.ledger.RefreshInterval())
 	defer ticker.Stop()
 	for {
@@ -28,14 +28,14 @@ func (r *revived) watch(ctx context.Context) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-		if err := r.look(ctx); err != nil {
+		if err := r.check(ctx); err != nil {
 			return err
 		}
 	}
 }
 
-// look looks for the key if it may be there, and records that it is gone if it was there.
-func (r *revived) look(ctx context.Context) error {
+// check looks for the key if it may be there, and records that it is gone if it was there.
+func (r *restoreTracker) check(ctx context.Context) error {
 	restores, begun := r.ledger.Restores(), r.ledger.Elapsed()
 	if restores == r.restores && !r.found {
 		return nil
@@ -52,8 +52,8 @@ func (r *revived) look(ctx context.Context) error {
 }
 
 // withdraw deletes the key if it is there.
-func (r *revived) withdraw(ctx context.Context) error {
-	if err := r.look(ctx); err != nil || !r.found {
+func (r *restoreTracker) withdraw(ctx context.Context) error {
+	if err := r.check(ctx); err != nil || !r.found {
 		return err
 	}
 	err := r.ledger.Write(ctx, r.instance.Subject, "", r.instance.Withdraw...)
