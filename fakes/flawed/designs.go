@@ -19,7 +19,7 @@ type design struct {
 var sound = design{
 	traits: func(t bound.Timing) traits {
 		return traits{
-			client: etcd.Dialing(t.BackoffCap), eachMember: true, requireLeader: true, resume: true,
+			client: etcd.DialConfig(t.BackoffCap), eachMember: true, requireLeader: true, resume: true,
 			progress: t.ProgressInterval, idle: t.IdleTimeout, request: t.RequestTimeout,
 			retry: t.Heartbeat, maxRetry: t.BackoffCap / 3, // leaves time for one more attempt and pause
 			probe: t.ProbeInterval, probeTimeout: t.ProbeTimeout, probeGrace: t.ProbeGrace, quarantine: 3 * t.IdleTimeout,
@@ -45,7 +45,7 @@ var plain = design{
 var guarded = design{
 	traits: func(t bound.Timing) traits {
 		return traits{
-			client: etcd.Dialing(t.BackoffCap), requireLeader: true, progress: t.ProgressInterval, idle: t.IdleTimeout,
+			client: etcd.DialConfig(t.BackoffCap), requireLeader: true, progress: t.ProgressInterval, idle: t.IdleTimeout,
 			request: t.RequestTimeout, retry: t.BackoffCap, mistakes: mistakes{fromNext: true, trustsHeaders: true},
 		}
 	},
@@ -61,7 +61,7 @@ var guarded = design{
 // that does not answer fail repeatedly.
 var polling = design{
 	traits: func(t bound.Timing) traits {
-		return traits{client: etcd.Dialing(t.BackoffCap), poll: t.Poll, request: t.RequestTimeout, maxRetry: t.BackoffCap}
+		return traits{client: etcd.DialConfig(t.BackoffCap), poll: t.Poll, request: t.RequestTimeout, maxRetry: t.BackoffCap}
 	},
 	intervals: func(suggested bound.Manager) bound.Manager {
 		return bound.Manager{

@@ -71,7 +71,7 @@ func (r *registrar) refresh(ctx context.Context) error {
 		}
 		r.written = r.lease
 	}
-	_, err = etcd.Extend(ctx, client, r.lease)
+	_, err = etcd.KeepAliveOnce(ctx, client, r.lease)
 	return err
 }
 

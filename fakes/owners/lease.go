@@ -142,7 +142,7 @@ func (s *session) renew(ctx context.Context) bool {
 		}
 	}
 	counted := time.Now()
-	ttl, err := etcd.Extend(ctx, s.client, s.id)
+	ttl, err := etcd.KeepAliveOnce(ctx, s.client, s.id)
 	if err != nil {
 		s.gone = errors.Is(err, rpctypes.ErrLeaseNotFound)
 		return false

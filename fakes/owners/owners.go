@@ -145,7 +145,7 @@ func (o owner) candidate() harness.Candidate {
 }
 
 func (o owner) make(s harness.Setup) (harness.Manager, error) {
-	return harness.Mirror{Own: o.own(s), Client: etcd.Dialing(3 * time.Second)}.New(s)
+	return harness.Mirror{Own: o.own(s), Client: etcd.DialConfig(3 * time.Second)}.New(s)
 }
 
 // beside combines a manager that mirrors the facts with one that owns things.

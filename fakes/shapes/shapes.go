@@ -87,7 +87,7 @@ func table() []row {
 }
 
 // keepAlive makes a client drop silent connections and reconnect quickly.
-var keepAlive = etcd.Dialing(patience)
+var keepAlive = etcd.DialConfig(patience)
 
 // reader reads everything linearizably, rotating through the members. After a failed read it sticks to one member, until that one fails
 // too.

@@ -14,9 +14,9 @@ import (
 	"google.golang.org/grpc/backoff"
 )
 
-// Dialing configures a client to drop silent connections, and to reconnect with a backoff of at most limit (gRPC's default is up to two
+// DialConfig configures a client to drop silent connections, and to reconnect with a backoff of at most limit (gRPC's default is up to two
 // minutes). Unlike BR, it does not ping idle connections: etcd treats that as an attack, and answers with GOAWAY too_many_pings.
-func Dialing(limit time.Duration) func(*clientv3.Config) {
+func DialConfig(limit time.Duration) func(*clientv3.Config) {
 	return func(c *clientv3.Config) {
 		c.DialKeepAliveTime = 10 * time.Second
 		c.DialKeepAliveTimeout = 3 * time.Second
@@ -47,8 +47,8 @@ func Grant(ctx context.Context, client *clientv3.Client, id clientv3.LeaseID, tt
 	return nil
 }
 
-// Extend extends a lease once, and returns its TTL. The error is [rpctypes.ErrLeaseNotFound] if the lease is gone.
-func Extend(ctx context.Context, client *clientv3.Client, id clientv3.LeaseID) (ttl time.Duration, err error) {
+// KeepAliveOnce renews a lease once, and returns its TTL. The error is [rpctypes.ErrLeaseNotFound] if the lease is gone.
+func KeepAliveOnce(ctx context.Context, client *clientv3.Client, id clientv3.LeaseID) (ttl time.Duration, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	stream, err := pb.NewLeaseClient(client.ActiveConnection()).LeaseKeepAlive(ctx)
