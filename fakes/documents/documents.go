@@ -41,8 +41,8 @@ func Workload() *harness.Workload {
 func programs() []harness.Program {
 	return []harness.Program{
 		{Name: "archive", Run: archive},
-		documents.Announced("current", text(100_000), instance.Instance{Updates: true}),
-		documents.Announced("draft", text(10_000), instance.Instance{Period: 6}),
+		documents.Announcer("current", text(100_000), instance.Instance{Updates: true}),
+		documents.Announcer("draft", text(10_000), instance.Instance{Period: 6}),
 		{Name: "neighbour", Run: instance.Neighbour(map[string]string{"/owners/neighbour": "not yours"})},
 	}
 }
@@ -56,7 +56,7 @@ func archive(ctx context.Context, l *harness.Ledger) error {
 		var changes []harness.Change
 		var puts []clientv3.Op
 		for n := first; n < first+batchSize; n++ {
-			change, put := documents.Written(fmt.Sprintf("archive/%03d", n), text(10_000), l.Stamp())
+			change, put := documents.Put(fmt.Sprintf("archive/%03d", n), text(10_000), l.Stamp())
 			changes, puts = append(changes, change), append(puts, put)
 		}
 		if err := l.WriteTogether(ctx, changes, puts...); err != nil {

@@ -43,11 +43,11 @@ func Workload() *harness.Workload {
 
 func programs() []harness.Program {
 	return []harness.Program{
-		jobs.Announced("import", "worker-1", instance.Instance{Updates: true}),
-		jobs.Announced("export", "worker-2", instance.Instance{}),
-		jobs.Announced("compact", "worker-3", instance.Instance{Period: 6}),
-		jobs.Announced("audit", "worker-4", instance.Instance{Period: 10}),
-		jobs.Swapped("report", "report-next", "worker-5"),
+		jobs.Announcer("import", "worker-1", instance.Instance{Updates: true}),
+		jobs.Announcer("export", "worker-2", instance.Instance{}),
+		jobs.Announcer("compact", "worker-3", instance.Instance{Period: 6}),
+		jobs.Announcer("audit", "worker-4", instance.Instance{Period: 10}),
+		jobs.Swapper("report", "report-next", "worker-5"),
 		{Name: "neighbour", Run: instance.Neighbour(map[string]string{"/owners/neighbour": "not yours"})},
 	}
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 )
 
-// swapping is the number of load intervals between swaps.
-const swapping = 12
+// swapPeriod is the number of load intervals between swaps.
+const swapPeriod = 12
 
 // Kind is a kind of fact, and its key prefix.
 type Kind struct{ Name, Prefix string }
@@ -40,29 +40,29 @@ func (k Kind) withdraw(name string) []clientv3.Op {
 	return []clientv3.Op{clientv3.OpDelete(k.Prefix + name)}
 }
 
-// Written returns a subject with a new value, and the operation that writes it.
-func (k Kind) Written(name, who string, stamp int64) (harness.Change, clientv3.Op) {
+// Put returns a subject with a new value, and the operation that writes it.
+func (k Kind) Put(name, who string, stamp int64) (harness.Change, clientv3.Op) {
 	value, ops := k.announce(name, who, stamp)
 	return harness.Change{Subject: k.subject(name), Value: value}, ops[0]
 }
 
-// Announced returns a program that announces a subject under a lease.
-func (k Kind) Announced(name, who string, one instance.Instance) harness.Program {
-	one.Subject, one.Withdraw = k.subject(name), k.withdraw(name)
-	one.Announce = func(stamp int64, lease clientv3.LeaseID) (string, []clientv3.Op) {
+// Announcer returns a program that announces a subject under a lease.
+func (k Kind) Announcer(name, who string, inst instance.Instance) harness.Program {
+	inst.Subject, inst.Withdraw = k.subject(name), k.withdraw(name)
+	inst.Announce = func(stamp int64, lease clientv3.LeaseID) (string, []clientv3.Op) {
 		return k.announce(name, who, stamp, clientv3.WithLease(lease))
 	}
-	return harness.Program{Name: k.Name + " " + name, Run: one.Run}
+	return harness.Program{Name: k.Name + " " + name, Run: inst.Run}
 }
 
-// Swapped returns a program that alternates between two subjects, switching in one transaction.
-func (k Kind) Swapped(one, other, who string) harness.Program {
+// Swapper returns a program that alternates between two subjects, switching in one transaction.
+func (k Kind) Swapper(one, other, who string) harness.Program {
 	names := [2]string{one, other}
 	swap := instance.Swap{
 		Subjects: [2]harness.Subject{k.subject(one), k.subject(other)},
 		Announce: func(index int, stamp int64) (string, []clientv3.Op) { return k.announce(names[index], who, stamp) },
 		Withdraw: func(index int) []clientv3.Op { return k.withdraw(names[index]) },
-		Period:   swapping,
+		Period:   swapPeriod,
 	}
 	return harness.Program{Name: fmt.Sprintf("operator of %s and %s", one, other), Run: swap.Run}
 }
