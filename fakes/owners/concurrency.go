@@ -13,7 +13,7 @@ import (
 
 // bySession takes ownership with a clientv3/concurrency session, as typical programs do. Code that ignores Session.Done keeps its claim
 // forever.
-func bySession(looksAtDone bool) func(harness.Setup) owning {
+func bySession(checksDone bool) func(harness.Setup) ownFunc {
 	own := func(ctx context.Context, client *clientv3.Client, thing harness.Thing, owns func(bool)) error {
 		s, err := concurrency.NewSession(client)
 		if err != nil {
@@ -32,7 +32,7 @@ func bySession(looksAtDone bool) func(harness.Setup) owning {
 		owns(true)
 		defer owns(false)
 		done := s.Done()
-		if !looksAtDone {
+		if !checksDone {
 			done = nil
 		}
 		select {
@@ -41,5 +41,5 @@ func bySession(looksAtDone bool) func(harness.Setup) owning {
 		}
 		return nil
 	}
-	return func(harness.Setup) owning { return own }
+	return func(harness.Setup) ownFunc { return own }
 }

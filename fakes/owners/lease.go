@@ -15,34 +15,34 @@ import (
 
 // traits are the mistakes of an owner. The zero value makes none.
 type traits struct {
-	// fromAnswer counts the TTL from when the response arrives instead of when the request is sent.
-	fromAnswer bool
-	// untilTold keeps claiming until an answer says that the lease is gone.
-	untilTold bool
-	// waitsOn keeps waiting when its lease is gone.
-	waitsOn bool
-	// withoutWaiting claims as soon as its key is written, even if an older key exists.
-	withoutWaiting bool
-	// afterSession keeps claiming when its session has ended, until it owns the thing again.
-	afterSession bool
-	// onlyOnce does not contend again when a session has ended.
-	onlyOnce bool
-	// onAnyError renews often, and gives up as soon as one renewal fails, however much of the TTL is left.
-	onAnyError bool
+	// ttlFromResponse counts the TTL from when the response arrives instead of when the request is sent.
+	ttlFromResponse bool
+	// ignoresExpiry keeps claiming until an answer says that the lease is gone.
+	ignoresExpiry bool
+	// waitsWithoutLease keeps waiting when its lease is gone.
+	waitsWithoutLease bool
+	// skipsQueue claims as soon as its key is written, even if an older key exists.
+	skipsQueue bool
+	// keepsClaim keeps claiming when its session has ended, until it owns the thing again.
+	keepsClaim bool
+	// contendsOnce does not contend again when a session has ended.
+	contendsOnce bool
+	// quitsOnError renews often, and gives up as soon as one renewal fails, however much of the TTL is left.
+	quitsOnError bool
 }
 
 // byLease takes ownership through successive sessions. Each has its own lease, so a late revocation of the previous lease cannot affect it.
-func byLease(t traits) func(harness.Setup) owning {
-	return func(setup harness.Setup) owning {
+func byLease(t traits) func(harness.Setup) ownFunc {
+	return func(setup harness.Setup) ownFunc {
 		return func(ctx context.Context, client *clientv3.Client, thing harness.Thing, owns func(bool)) error {
 			for ctx.Err() == nil {
 				s := session{
-					traits: t, setup: setup, client: client, thing: thing, claim: owns,
+					traits: t, setup: setup, client: client, lock: thing, claim: owns,
 					id: clientv3.LeaseID(setup.Rand()*(1<<62)) + 1,
 				}
 				s.hold(ctx)
-				s.giveUp()
-				if t.onlyOnce {
+				s.release()
+				if t.contendsOnce {
 					<-ctx.Done()
 				}
 				etcd.Pause(ctx, setup.Timing.Election/2)
@@ -57,7 +57,7 @@ type session struct {
 	traits traits
 	setup  harness.Setup
 	client *clientv3.Client
-	thing  harness.Thing
+	lock   harness.Thing
 	claim  func(bool)
 	id     clientv3.LeaseID
 	// until is the earliest time the lease may expire; zero until the grant is confirmed. gone means that the lease no longer exists.
@@ -66,7 +66,7 @@ type session struct {
 	owns  bool
 }
 
-func (s *session) key() string { return fmt.Sprintf("%s%x", s.thing.Prefix, int64(s.id)) }
+func (s *session) key() string { return fmt.Sprintf("%s%x", s.lock.Prefix, int64(s.id)) }
 
 // hold creates the lease and keeps it; it writes the key, waits until it is the oldest, and then claims the thing. It returns when the
 // lease may have expired or is gone, or ctx has ended.
@@ -80,11 +80,11 @@ func (s *session) hold(ctx context.Context) {
 		etcd.Pause(ctx, t.Election/2)
 	}
 	written, every := false, t.LeaseTTL/3
-	if s.traits.onAnyError {
+	if s.traits.quitsOnError {
 		every = t.Election
 	}
 	renew := time.Now().Add(every)
-	for ctx.Err() == nil && !s.over() {
+	for ctx.Err() == nil && !s.mayHaveExpired() {
 		next := renew
 		switch {
 		case !time.Now().Before(renew):
@@ -94,7 +94,7 @@ func (s *session) hold(ctx context.Context) {
 					return
 				}
 				renew = time.Now().Add(every)
-			case s.gone && (s.owns || !s.traits.waitsOn) || s.traits.onAnyError:
+			case s.gone && (s.owns || !s.traits.waitsWithoutLease) || s.traits.quitsOnError:
 				return
 			default:
 				renew = time.Now().Add(t.Election / 2)
@@ -103,30 +103,32 @@ func (s *session) hold(ctx context.Context) {
 		case !written:
 			written = s.write(ctx)
 		case !s.owns:
-			if s.owns = s.traits.withoutWaiting || s.first(ctx); s.owns {
+			if s.owns = s.traits.skipsQueue || s.isOldest(ctx); s.owns {
 				s.claim(true)
 			}
 		}
 		if again := time.Now().Add(t.Election); !s.owns && again.Before(next) {
 			next = again
 		}
-		if !s.blind() && s.until.Before(next) {
+		if !s.ignoresExpiry() && s.until.Before(next) {
 			next = s.until
 		}
 		etcd.Pause(ctx, time.Until(next))
 	}
 }
 
-// over reports whether the lease may have expired.
-func (s *session) over() bool { return !s.blind() && !time.Now().Before(s.until) }
+// mayHaveExpired reports whether the lease may have expired.
+func (s *session) mayHaveExpired() bool { return !s.ignoresExpiry() && !time.Now().Before(s.until) }
 
-// blind reports whether the session ignores the lease's expiry time.
-func (s *session) blind() bool { return s.traits.untilTold || s.traits.waitsOn && !s.owns }
+// ignoresExpiry reports whether the session ignores the lease's expiry time.
+func (s *session) ignoresExpiry() bool {
+	return s.traits.ignoresExpiry || s.traits.waitsWithoutLease && !s.owns
+}
 
-// asking returns the context of a request. It ends when the lease may have expired.
-func (s *session) asking(ctx context.Context) (context.Context, context.CancelFunc) {
+// requestContext returns the context of a request. It ends when the lease may have expired.
+func (s *session) requestContext(ctx context.Context) (context.Context, context.CancelFunc) {
 	end := time.Now().Add(s.setup.Timing.RequestTimeout)
-	if !s.blind() && !s.until.IsZero() && s.until.Before(end) {
+	if !s.ignoresExpiry() && !s.until.IsZero() && s.until.Before(end) {
 		end = s.until
 	}
 	return context.WithDeadline(ctx, end)
@@ -134,7 +136,7 @@ func (s *session) asking(ctx context.Context) (context.Context, context.CancelFu
 
 // renew grants the lease if necessary and renews it once. It records the new expiry time, or that the lease is gone.
 func (s *session) renew(ctx context.Context) bool {
-	ctx, cancel := s.asking(ctx)
+	ctx, cancel := s.requestContext(ctx)
 	defer cancel()
 	if s.until.IsZero() {
 		if err := etcd.Grant(ctx, s.client, s.id, s.setup.Timing.LeaseTTL); err != nil {
@@ -147,7 +149,7 @@ func (s *session) renew(ctx context.Context) bool {
 		s.gone = errors.Is(err, rpctypes.ErrLeaseNotFound)
 		return false
 	}
-	if s.traits.fromAnswer {
+	if s.traits.ttlFromResponse {
 		counted = time.Now()
 	}
 	s.until = counted.Add(ttl)
@@ -156,7 +158,7 @@ func (s *session) renew(ctx context.Context) bool {
 
 // write puts the key under the lease, if it does not exist yet.
 func (s *session) write(ctx context.Context) bool {
-	ctx, cancel := s.asking(ctx)
+	ctx, cancel := s.requestContext(ctx)
 	defer cancel()
 	_, err := s.client.Txn(ctx).
 		If(clientv3.Compare(clientv3.CreateRevision(s.key()), "=", 0)).
@@ -167,23 +169,23 @@ func (s *session) write(ctx context.Context) bool {
 
 // deleted reports whether the key is gone while its lease is valid, as after a manual delete. A renewal does not reveal that.
 func (s *session) deleted(ctx context.Context) bool {
-	ctx, cancel := s.asking(ctx)
+	ctx, cancel := s.requestContext(ctx)
 	defer cancel()
 	resp, err := s.client.Get(ctx, s.key())
 	return err == nil && len(resp.Kvs) == 0
 }
 
-// first reports whether the key is the oldest. If so, it remains the oldest for as long as it exists.
-func (s *session) first(ctx context.Context) bool {
-	ctx, cancel := s.asking(ctx)
+// isOldest reports whether the key is the oldest. If so, it remains the oldest for as long as it exists.
+func (s *session) isOldest(ctx context.Context) bool {
+	ctx, cancel := s.requestContext(ctx)
 	defer cancel()
-	resp, err := s.client.Get(ctx, s.thing.Prefix, clientv3.WithFirstCreate()...)
+	resp, err := s.client.Get(ctx, s.lock.Prefix, clientv3.WithFirstCreate()...)
 	return err == nil && len(resp.Kvs) > 0 && string(resp.Kvs[0].Key) == s.key()
 }
 
-// giveUp ends the claim, then revokes the lease through any member that responds in time. Failing that, the lease expires.
-func (s *session) giveUp() {
-	if !s.traits.afterSession {
+// release ends the claim, then revokes the lease through any member that responds in time. Failing that, the lease expires.
+func (s *session) release() {
+	if !s.traits.keepsClaim {
 		s.claim(false)
 	}
 	timeout := s.setup.Timing.RequestTimeout

@@ -39,50 +39,50 @@ func All() []harness.Candidate {
 	for _, o := range []owner{
 		{
 			name: "owner", own: byLease(traits{}), mirror: flawed.Sound,
-			sentence: "Holds a lock and a leadership, each for one TTL from when it sent the last successful renewal.",
+			summary: "Holds a lock and a leadership, each for one TTL from when it sent the last successful renewal.",
 			late: map[string]string{
 				"one-cluster-dies-of-many": "leases that a dead cluster could not revoke before Close remain until they expire",
 			},
 		},
 		{
 			name: "concurrency", own: bySession(true), proof: "owner-blackholed",
-			sentence: "Uses stock clientv3/concurrency until Session.Done, which counts from the response and fires up to a second late.",
+			summary: "Uses stock clientv3/concurrency until Session.Done, which counts from the response and fires up to a second late.",
 		},
 		{
 			name: "ignores-session-done", own: bySession(false), proof: "owner-blackholed",
-			sentence: "Uses clientv3/concurrency but ignores Session.Done: once locked, locked forever.",
+			summary: "Uses clientv3/concurrency but ignores Session.Done: once locked, locked forever.",
 		},
 		{
-			name: "claims-from-answer", own: byLease(traits{fromAnswer: true}), proof: "owner-frozen",
-			sentence: "Counts the TTL from the renewal's response, as clientv3 does, so its claim is too long by the response's latency.",
+			name: "claims-from-answer", own: byLease(traits{ttlFromResponse: true}), proof: "owner-frozen",
+			summary: "Counts the TTL from the renewal's response, as clientv3 does, so its claim is too long by the response's latency.",
 		},
 		{
-			name: "claims-until-told", own: byLease(traits{untilTold: true}), proof: "owner-blackholed",
-			sentence: "Gives up only when a member reports that its lease is gone, so never while it is cut off.",
+			name: "claims-until-told", own: byLease(traits{ignoresExpiry: true}), proof: "owner-blackholed",
+			summary: "Gives up only when a member reports that its lease is gone, so never while it is cut off.",
 		},
 		{
-			name: "claims-without-waiting", own: byLease(traits{withoutWaiting: true}), proof: "owner-blackholed",
-			sentence: "Claims ownership as soon as its key is written, without checking for an older key.",
+			name: "claims-without-waiting", own: byLease(traits{skipsQueue: true}), proof: "owner-blackholed",
+			summary: "Claims ownership as soon as its key is written, without checking for an older key.",
 		},
 		{
-			name: "keeps-claim-after-session", own: byLease(traits{afterSession: true}), proof: "owner-blackholed",
-			sentence: "Notices in time that its session has ended and starts a new one, but never withdraws its claim.",
+			name: "keeps-claim-after-session", own: byLease(traits{keepsClaim: true}), proof: "owner-blackholed",
+			summary: "Notices in time that its session has ended and starts a new one, but never withdraws its claim.",
 		},
 		{
-			name: "contends-once", own: byLease(traits{onlyOnce: true}), proof: "registration-lease-revoked",
-			sentence: "Does not compete again after losing its lease, which leaves no owner.",
+			name: "contends-once", own: byLease(traits{contendsOnce: true}), proof: "registration-lease-revoked",
+			summary: "Does not compete again after losing its lease, which leaves no owner.",
 		},
 		{
-			name: "waits-without-lease", own: byLease(traits{waitsOn: true}), proof: "standby-takes-over",
-			sentence: "Does not notice losing its lease, and its place in the queue, so it waits forever (vault #3031).",
+			name: "waits-without-lease", own: byLease(traits{waitsWithoutLease: true}), proof: "standby-takes-over",
+			summary: "Does not notice losing its lease, and its place in the queue, so it waits forever (vault #3031).",
 		},
 		{
-			name: "steps-down-on-any-error", own: byLease(traits{onAnyError: true}), proof: "cluster-blackholed",
-			sentence: "Steps down after one failed renewal, although its lease is still valid (patroni #3572).",
+			name: "steps-down-on-any-error", own: byLease(traits{quitsOnError: true}), proof: "cluster-blackholed",
+			summary: "Steps down after one failed renewal, although its lease is still valid (patroni #3572).",
 		},
 		{
 			name: "renews-elsewhere", own: byLease(traits{}), proof: "hung-leader-disk", mirror: flawed.Naive,
-			sentence: "Watches one member but renews its lease through any, " +
+			summary: "Watches one member but renews its lease through any, " +
 				"so it stays owner with stale data if that member hangs (tikv/pd #10671).",
 		},
 	} {
@@ -91,19 +91,19 @@ func All() []harness.Candidate {
 	return all
 }
 
-// Right returns the correct owner described in the package documentation.
+// Right returns the correct lock owner, which the package documentation describes.
 func Right() harness.Candidate { return All()[0] }
 
 // Concurrency uses stock clientv3/concurrency: a Mutex for a lock and an Election for a leadership, each until Session.Done.
 func Concurrency() harness.Candidate { return All()[1] }
 
-// owning is the type of [harness.Mirror]'s Own.
-type owning = func(ctx context.Context, client *clientv3.Client, thing harness.Thing, owns func(bool)) error
+// ownFunc is the type of [harness.Mirror]'s Own.
+type ownFunc = func(ctx context.Context, client *clientv3.Client, thing harness.Thing, owns func(bool)) error
 
 // owner is a way to own things.
 type owner struct {
-	name, sentence string
-	own            func(harness.Setup) owning
+	name, summary string
+	own           func(harness.Setup) ownFunc
 	// mirror returns a second manager that mirrors the facts. Nil: there is no view.
 	mirror func() harness.Candidate
 	// proof is a scenario in which the "one owner" check finds its mistake. Empty: no mistake is known.
@@ -114,7 +114,7 @@ type owner struct {
 
 func (o owner) candidate() harness.Candidate {
 	c := harness.NewOwner(o.name, harness.Mirror{}, lock.Workload())
-	c.New = o.make
+	c.New = o.newManager
 	if o.mirror != nil {
 		mirror := o.mirror()
 		c = harness.Candidate{Name: o.name, Workloads: c.Workloads}
@@ -128,39 +128,39 @@ func (o owner) candidate() harness.Candidate {
 			if err != nil {
 				return nil, err
 			}
-			owns, err := o.make(s)
+			owns, err := o.newManager(s)
 			return struct {
-				beside
+				combined
 				harness.KeyOwner
 				harness.Pusher
 				harness.ClaimPusher
-			}{beside{shows, owns}, shows.(harness.KeyOwner), shows.(harness.Pusher), owns.(harness.ClaimPusher)}, err
+			}{combined{shows, owns}, shows.(harness.KeyOwner), shows.(harness.Pusher), owns.(harness.ClaimPusher)}, err
 		}
 	}
-	c.Summary, c.Proof, c.Late = o.sentence, o.proof, o.late
+	c.Summary, c.Proof, c.Late = o.summary, o.proof, o.late
 	if o.proof != "" {
 		c.Caught = oracle.OneOwner{}.Name()
 	}
 	return c
 }
 
-func (o owner) make(s harness.Setup) (harness.Manager, error) {
+func (o owner) newManager(s harness.Setup) (harness.Manager, error) {
 	return harness.Mirror{Own: o.own(s), Client: etcd.DialConfig(3 * time.Second)}.New(s)
 }
 
-// beside combines a manager that mirrors the facts with one that owns things.
-type beside struct {
+// combined combines a manager that mirrors the facts with one that owns things.
+type combined struct {
 	harness.Manager
 	owner harness.Manager
 }
 
 // Apply gives the clusters to both.
-func (b beside) Apply(ctx context.Context, targets []harness.Target) error {
+func (b combined) Apply(ctx context.Context, targets []harness.Target) error {
 	return errors.Join(b.Manager.Apply(ctx, targets), b.owner.Apply(ctx, targets))
 }
 
 // Close closes both at the same time.
-func (b beside) Close() error {
+func (b combined) Close() error {
 	var closing errgroup.Group
 	closing.Go(b.Manager.Close)
 	closing.Go(b.owner.Close)
