@@ -13,24 +13,24 @@ import (
 
 // These managers differ in the clients that they create, and in what they report.
 
-// looksTwice applies its watch's events, and switches to any member that has newer data.
-func looksTwice(ctx context.Context, target harness.Target, publish func(harness.View)) error {
+// watchAndProbe applies its watch's events, and switches to any member that has newer data.
+func watchAndProbe(ctx context.Context, target harness.Target, publish func(harness.View)) error {
 	config := target.Config()
-	truths, done := make(chan testimony), make(chan struct{})
+	probes, done := make(chan probeResult), make(chan struct{})
 	go func() {
 		defer close(done)
-		ask(ctx, config, truths)
+		probeMembers(ctx, config, probes)
 	}()
 	defer func() { <-done }()
 	return follow(ctx, config, func(ctx context.Context, client *clientv3.Client, publish func(harness.View)) error {
-		return compare(ctx, client, truths, publish)
+		return compare(ctx, client, probes, publish)
 	}, publish)
 }
 
-// compare publishes the watch's view while it agrees with truths. It returns when no member answers the client.
-func compare(ctx context.Context, client *clientv3.Client, truths <-chan testimony, publish func(harness.View)) error {
+// compare publishes the watch's view while it agrees with the probes. It returns when no member answers the client.
+func compare(ctx context.Context, client *clientv3.Client, probes <-chan probeResult, publish func(harness.View)) error {
 	members, next := client.Endpoints(), 0
-	for r := newReader(client); r.goesOn(ctx); etcd.Pause(ctx, pause) {
+	for r := newReader(client); r.usable(ctx); etcd.Pause(ctx, pause) {
 		since := time.Now()
 		known, revision, err := r.read(ctx)
 		if err != nil {
@@ -38,8 +38,8 @@ func compare(ctx context.Context, client *clientv3.Client, truths <-chan testimo
 		}
 		publish(harness.View{Facts: known, Revision: revision})
 		changes, stop := watch(ctx, client, revision)
-		told, due := true, revision
-		asked, answers, answering := false, make(chan error, 1), ""
+		updated, due := true, revision
+		reading, readErr, lastEndpoint := false, make(chan error, 1), ""
 		for good := true; good; {
 			select {
 			case change, open := <-changes:
@@ -55,28 +55,28 @@ func compare(ctx context.Context, client *clientv3.Client, truths <-chan testimo
 						known[instance(e.Kv.Key)] = string(e.Kv.Value)
 					}
 				}
-				told, revision = true, change.Header.Revision
+				updated, revision = true, change.Header.Revision
 				publish(harness.View{Facts: known, Revision: revision})
-			case truth := <-truths:
-				if truth.asked.Before(since) {
+			case probe := <-probes:
+				if probe.start.Before(since) {
 					break // it may be older than what was read
 				}
-				same := maps.Equal(truth.facts, known)
+				same := maps.Equal(probe.facts, known)
 				// After a restore, the revision drops, or the same revision has different facts.
-				good = truth.revision >= due && (same || told && revision >= due && revision != truth.revision)
+				good = probe.revision >= due && (same || updated && revision >= due && revision != probe.revision)
 				if !good {
-					client.SetEndpoints(truth.witness)
-				} else if !asked { // a removed member is silent too, and clientv3 keeps retrying it
-					asked = true
+					client.SetEndpoints(probe.endpoint)
+				} else if !reading { // a removed member is silent too, and clientv3 keeps retrying it
+					reading = true
 					go func() { // events may come meanwhile
 						_, _, err := read(ctx, client)
-						answers <- err
+						readErr <- err
 					}()
 				}
-				told, due, answering = false, truth.revision, truth.witness
-			case err := <-answers:
-				if asked, good = false, err == nil; !good {
-					client.SetEndpoints(answering)
+				updated, due, lastEndpoint = false, probe.revision, probe.endpoint
+			case err := <-readErr:
+				if reading, good = false, err == nil; !good {
+					client.SetEndpoints(lastEndpoint)
 				}
 			}
 		}
@@ -85,26 +85,26 @@ func compare(ctx context.Context, client *clientv3.Client, truths <-chan testimo
 	return ctx.Err()
 }
 
-// testimony is the result of a read through one member.
-type testimony struct {
-	asked    time.Time
-	witness  string
+// probeResult is the result of a read through one member.
+type probeResult struct {
+	start    time.Time
+	endpoint string
 	facts    harness.Facts
 	revision int64
 }
 
-// ask reads through each member in turn, with a separate client, until ctx ends.
-func ask(ctx context.Context, config clientv3.Config, truths chan<- testimony) {
+// probeMembers reads through each member in turn, with a separate client, until ctx ends.
+func probeMembers(ctx context.Context, config clientv3.Config, probes chan<- probeResult) {
 	for next := 0; ctx.Err() == nil; next++ {
-		witness := config.Endpoints[next%len(config.Endpoints)]
+		endpoint := config.Endpoints[next%len(config.Endpoints)]
 		one := config
-		one.Endpoints = []string{witness}
-		_ = once(ctx, one, func(ctx context.Context, client *clientv3.Client, _ func(harness.View)) error {
-			asked := time.Now()
+		one.Endpoints = []string{endpoint}
+		_ = runClient(ctx, one, func(ctx context.Context, client *clientv3.Client, _ func(harness.View)) error {
+			start := time.Now()
 			facts, revision, err := read(ctx, client)
 			if err == nil {
 				select {
-				case truths <- testimony{asked, witness, facts, revision}:
+				case probes <- probeResult{start, endpoint, facts, revision}:
 				case <-ctx.Done():
 				}
 			}
@@ -114,9 +114,9 @@ func ask(ctx context.Context, config clientv3.Config, truths chan<- testimony) {
 	}
 }
 
-// onlyAsked returns a manager with only the three required methods.
-func onlyAsked(s harness.Setup) (harness.Manager, error) {
-	m, err := harness.Mirror{FollowTarget: with(rereads)}.New(s)
+// newPullOnly returns a manager with only the three required methods.
+func newPullOnly(s harness.Setup) (harness.Manager, error) {
+	m, err := harness.Mirror{FollowTarget: withClient(rereads)}.New(s)
 	return struct{ harness.Manager }{m}, err
 }
 
@@ -126,37 +126,37 @@ func noCredentials(ctx context.Context, target harness.Target, publish func(harn
 		publish)
 }
 
-// mirroring publishes what it sees through a client, for as long as the client is usable.
-type mirroring func(ctx context.Context, client *clientv3.Client, publish func(harness.View)) error
+// mirrorFunc publishes what it sees through a client, for as long as the client is usable.
+type mirrorFunc func(ctx context.Context, client *clientv3.Client, publish func(harness.View)) error
 
-// with runs how on ordinary clientv3 clients.
-func with(how mirroring) func(context.Context, harness.Target, func(harness.View)) error {
+// withClient runs mirror on ordinary clientv3 clients.
+func withClient(mirror mirrorFunc) func(context.Context, harness.Target, func(harness.View)) error {
 	return func(ctx context.Context, target harness.Target, publish func(harness.View)) error {
-		return follow(ctx, target.Config(), how, publish)
+		return follow(ctx, target.Config(), mirror, publish)
 	}
 }
 
-// follow calls how with a new client whenever it returns, until ctx ends. It backs off when a client fails quickly, for example because its
-// password is no longer valid.
-func follow(ctx context.Context, c clientv3.Config, how mirroring, publish func(harness.View)) error {
+// follow calls mirror with a new client whenever it returns, until ctx ends. It backs off when a client fails quickly, for example
+// because its password is no longer valid.
+func follow(ctx context.Context, c clientv3.Config, mirror mirrorFunc, publish func(harness.View)) error {
 	for wait := pause; ctx.Err() == nil; etcd.Pause(ctx, wait) {
 		began := time.Now()
-		_ = once(ctx, c, how, publish) // on failure, retry with a new client
-		wait = min(2*wait, patience)
-		if time.Since(began) > patience {
+		_ = runClient(ctx, c, mirror, publish) // on failure, retry with a new client
+		wait = min(2*wait, timeout)
+		if time.Since(began) > timeout {
 			wait = pause
 		}
 	}
 	return ctx.Err()
 }
 
-func once(ctx context.Context, c clientv3.Config, how mirroring, publish func(harness.View)) error {
-	c.Context, c.DialTimeout = ctx, patience
+func runClient(ctx context.Context, c clientv3.Config, mirror mirrorFunc, publish func(harness.View)) error {
+	c.Context, c.DialTimeout = ctx, timeout
 	keepAlive(&c)
 	client, err := clientv3.New(c)
 	if err != nil {
 		return err
 	}
 	defer client.Close()
-	return how(ctx, client, publish)
+	return mirror(ctx, client, publish)
 }

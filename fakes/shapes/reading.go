@@ -18,7 +18,7 @@ func rereads(ctx context.Context, client *clientv3.Client, publish func(harness.
 	r := newReader(client)
 	var known harness.Facts
 	var revision int64
-	look := func() bool {
+	refresh := func() bool {
 		facts, at, err := r.read(ctx)
 		if err == nil {
 			known, revision = facts, at
@@ -26,18 +26,18 @@ func rereads(ctx context.Context, client *clientv3.Client, publish func(harness.
 		}
 		return err == nil
 	}
-	for ; r.goesOn(ctx); etcd.Pause(ctx, pause) {
-		if !look() {
+	for ; r.usable(ctx); etcd.Pause(ctx, pause) {
+		if !refresh() {
 			continue
 		}
 		changes, stop := watch(ctx, client, revision)
 		for good := true; good; {
 			select {
 			case change, open := <-changes:
-				good = open && change.Err() == nil && look()
+				good = open && change.Err() == nil && refresh()
 			case <-time.After(recheck):
 				before := known
-				good = look() && maps.Equal(before, known)
+				good = refresh() && maps.Equal(before, known)
 			}
 		}
 		stop()
@@ -47,31 +47,31 @@ func rereads(ctx context.Context, client *clientv3.Client, publish func(harness.
 
 // rewatches waits for each update with a new, short-lived watch.
 func rewatches(ctx context.Context, client *clientv3.Client, publish func(harness.View)) error {
-	return readAgain(ctx, client, publish, func(revision int64) {
+	return readLoop(ctx, client, publish, func(revision int64) {
 		waiting, stop := context.WithTimeout(ctx, recheck)
 		defer stop()
 		<-client.Watch(waiting, prefix, clientv3.WithPrefix(), clientv3.WithRev(revision+1))
 	})
 }
 
-// signalled treats every watch response, including creation, as a signal to read. Its watches are short-lived and have no start revision.
-func signalled(ctx context.Context, client *clientv3.Client, publish func(harness.View)) error {
+// readOnSignal treats every watch response, including creation, as a signal to read. Its watches are short-lived and have no start revision.
+func readOnSignal(ctx context.Context, client *clientv3.Client, publish func(harness.View)) error {
 	r := newReader(client)
-	look := func() bool {
+	refresh := func() bool {
 		facts, _, err := r.read(ctx)
 		if err == nil {
 			publish(harness.View{Facts: facts})
 		}
 		return err == nil
 	}
-	for r.goesOn(ctx) {
-		if !look() {
+	for r.usable(ctx) {
+		if !refresh() {
 			etcd.Pause(ctx, pause)
 			continue
 		}
 		watching, stop := context.WithTimeout(ctx, recheck)
 		for range client.Watch(watching, prefix, clientv3.WithPrefix(), clientv3.WithCreatedNotify()) {
-			if !look() {
+			if !refresh() {
 				break
 			}
 		}
@@ -80,16 +80,16 @@ func signalled(ctx context.Context, client *clientv3.Client, publish func(harnes
 	return ctx.Err()
 }
 
-// slowly is how often polls reads.
-const slowly = 30 * time.Second
+// pollInterval is how often polls reads.
+const pollInterval = 30 * time.Second
 
 func polls(ctx context.Context, client *clientv3.Client, publish func(harness.View)) error {
-	return readAgain(ctx, client, publish, func(int64) { etcd.Pause(ctx, slowly) })
+	return readLoop(ctx, client, publish, func(int64) { etcd.Pause(ctx, pollInterval) })
 }
 
-// readAgain reads everything, waits, and reads again, while its client is usable. wait is given the revision of the last read.
-func readAgain(ctx context.Context, client *clientv3.Client, publish func(harness.View), wait func(revision int64)) error {
-	for r := newReader(client); r.goesOn(ctx); {
+// readLoop reads everything, waits, and reads again, while its client is usable. wait is given the revision of the last read.
+func readLoop(ctx context.Context, client *clientv3.Client, publish func(harness.View), wait func(revision int64)) error {
+	for r := newReader(client); r.usable(ctx); {
 		facts, revision, err := r.read(ctx)
 		if err != nil {
 			etcd.Pause(ctx, pause)

@@ -17,11 +17,11 @@ import (
 
 const (
 	prefix = "/services/"
-	// recheck is how often they ask the cluster whether they have missed something, patience how long they wait for an answer, and pause
-	// how long after an error.
-	recheck  = 3 * time.Second
-	patience = 2 * time.Second
-	pause    = 500 * time.Millisecond
+	// recheck is how often they check whether they have missed an update, timeout how long they wait for a response, and pause how long
+	// after an error.
+	recheck = 3 * time.Second
+	timeout = 2 * time.Second
+	pause   = 500 * time.Millisecond
 )
 
 // All returns the good managers of this package.
@@ -29,7 +29,7 @@ func All() []harness.Candidate {
 	var all []harness.Candidate
 	for _, r := range table() {
 		all = append(all, harness.Candidate{
-			Name: r.name, Summary: r.sentence, New: r.make, Workloads: []*harness.Workload{services.Workload()},
+			Name: r.name, Summary: r.summary, New: r.newManager, Workloads: []*harness.Workload{services.Workload()},
 			Timing: func(bound.Manager) bound.Manager { return r.timing }, NoCredentials: r.noCredentials, OneEndpoint: r.oneEndpoint,
 		})
 	}
@@ -38,56 +38,56 @@ func All() []harness.Candidate {
 
 // row is one of the managers.
 type row struct {
-	name, sentence string
-	make           harness.NewManager
-	timing         bound.Manager
-	noCredentials  bool
-	oneEndpoint    bool
+	name, summary string
+	newManager    harness.NewManager
+	timing        bound.Manager
+	noCredentials bool
+	oneEndpoint   bool
 }
 
 // table returns every manager in this package.
 func table() []row {
-	reads := bound.Manager{Poll: recheck + patience, RequestTimeout: patience} // a read may go unanswered
+	reads := bound.Manager{Poll: recheck + timeout, RequestTimeout: timeout} // a read may go unanswered
 	return []row{
 		{
-			name: "rereads", make: harness.Mirror{FollowTarget: with(rereads)}.New, timing: reads,
-			sentence: "Rereads everything after each update, and after a while without updates.",
+			name: "rereads", newManager: harness.Mirror{FollowTarget: withClient(rereads)}.New, timing: reads,
+			summary: "Rereads everything after each update, and after a while without updates.",
 		},
 		{
-			name: "rewatches", make: harness.Mirror{FollowTarget: with(rewatches)}.New, timing: reads,
-			sentence: "Opens a new watch for each update that it waits for.",
+			name: "rewatches", newManager: harness.Mirror{FollowTarget: withClient(rewatches)}.New, timing: reads,
+			summary: "Opens a new watch for each update that it waits for.",
 		},
 		{
-			name: "second-look", make: harness.Mirror{FollowTarget: looksTwice}.New,
-			timing:   bound.Manager{ProbeInterval: recheck, ProbeTimeout: patience, ProbeGrace: recheck, RequestTimeout: patience},
-			sentence: "Watches with one client for all members, and checks its view against a read through each member in turn.",
+			name: "second-look", newManager: harness.Mirror{FollowTarget: watchAndProbe}.New,
+			timing:  bound.Manager{ProbeInterval: recheck, ProbeTimeout: timeout, ProbeGrace: recheck, RequestTimeout: timeout},
+			summary: "Watches with one client for all members, and checks its view against a read through each member in turn.",
 		},
 		{
-			name: "no-revision", make: harness.Mirror{FollowTarget: with(signalled)}.New, timing: reads,
-			sentence: "Treats watch events as a signal to read, and never looks at revisions.",
+			name: "no-revision", newManager: harness.Mirror{FollowTarget: withClient(readOnSignal)}.New, timing: reads,
+			summary: "Treats watch events as a signal to read, and never looks at revisions.",
 		},
 		{
-			name: "only-asked", make: onlyAsked, timing: reads,
-			sentence: "Returns its view on request, and never pushes changes.",
+			name: "only-asked", newManager: newPullOnly, timing: reads,
+			summary: "Returns its view on request, and never pushes changes.",
 		},
 		{
-			name: "no-credentials", make: harness.Mirror{FollowTarget: noCredentials}.New, timing: reads, noCredentials: true,
-			sentence: "Supports neither TLS nor passwords.",
+			name: "no-credentials", newManager: harness.Mirror{FollowTarget: noCredentials}.New, timing: reads, noCredentials: true,
+			summary: "Supports neither TLS nor passwords.",
 		},
 		{
-			name: "one-endpoint", make: harness.Mirror{FollowTarget: with(rereads)}.New, timing: reads, oneEndpoint: true,
-			sentence: "Knows only one member of each cluster.",
+			name: "one-endpoint", newManager: harness.Mirror{FollowTarget: withClient(rereads)}.New, timing: reads, oneEndpoint: true,
+			summary: "Knows only one member of each cluster.",
 		},
 		{
-			name: "slow-poller", make: harness.Mirror{FollowTarget: with(polls)}.New,
-			timing:   bound.Manager{Poll: slowly, RequestTimeout: patience},
-			sentence: "Reads everything twice a minute, without a watch.",
+			name: "slow-poller", newManager: harness.Mirror{FollowTarget: withClient(polls)}.New,
+			timing:  bound.Manager{Poll: pollInterval, RequestTimeout: timeout},
+			summary: "Reads everything twice a minute, without a watch.",
 		},
 	}
 }
 
 // keepAlive makes a client drop silent connections and reconnect quickly.
-var keepAlive = etcd.DialConfig(patience)
+var keepAlive = etcd.DialConfig(timeout)
 
 // reader reads everything linearizably, rotating through the members. After a failed read it sticks to one member, until that one fails
 // too.
@@ -113,14 +113,14 @@ func (r *reader) read(ctx context.Context) (harness.Facts, int64, error) {
 	return nil, 0, err
 }
 
-// goesOn reports whether the client is still usable. It is not once every member has failed to answer it, even if they answer other
+// usable reports whether the client is still usable. It is not once every member has failed to answer it, even if they answer other
 // clients: a restored cluster blocks requests that carry an older token, and clientv3 does not fetch a new one (etcd #11377).
-func (r *reader) goesOn(ctx context.Context) bool {
+func (r *reader) usable(ctx context.Context) bool {
 	return ctx.Err() == nil && r.unanswered <= len(r.members)
 }
 
 func read(ctx context.Context, client *clientv3.Client) (harness.Facts, int64, error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	answer, err := client.Get(ctx, prefix, clientv3.WithPrefix())
 	if err != nil {
@@ -141,7 +141,7 @@ func instance(key []byte) harness.Subject {
 // stream, because one unanswered creation blocks all later ones on the same stream.
 func watch(ctx context.Context, client *clientv3.Client, after int64) (changes clientv3.WatchChan, stop func()) {
 	ctx, cancel := context.WithCancel(clientv3.WithRequireLeader(ctx))
-	late := time.AfterFunc(patience, cancel)
+	late := time.AfterFunc(timeout, cancel)
 	defer late.Stop()
 	stream := clientv3.NewWatcher(client)
 	return stream.Watch(ctx, prefix, clientv3.WithPrefix(), clientv3.WithRev(after+1)), func() {
