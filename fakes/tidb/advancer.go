@@ -24,7 +24,7 @@ func advancer(task string) harness.Program {
 		pace := l.Pace()
 		defer pace.End()
 		for next := uint64(firstCheckpoint) + 1; pace.Next(ctx); next++ {
-			if err := l.Write(ctx, subject, strconv.FormatUint(next, 10), clientv3.OpPut(key, encoded(next))); err != nil {
+			if err := l.Write(ctx, subject, strconv.FormatUint(next, 10), clientv3.OpPut(key, encodeCheckpoint(next))); err != nil {
 				return err
 			}
 		}
@@ -33,13 +33,15 @@ func advancer(task string) harness.Program {
 	return harness.Program{Name: "advancer " + task, Run: run}
 }
 
-// encoded returns a checkpoint as BR writes it.
-func encoded(checkpoint uint64) string { return string(binary.BigEndian.AppendUint64(nil, checkpoint)) }
+// encodeCheckpoint returns a checkpoint as BR writes it.
+func encodeCheckpoint(checkpoint uint64) string {
+	return string(binary.BigEndian.AppendUint64(nil, checkpoint))
+}
 
-// restarted returns the program of a log backup task that keeps being restarted from an earlier checkpoint. The checkpoint barely moves,
+// restartingTask returns the program of a log backup task that keeps being restarted from an earlier checkpoint. The checkpoint barely moves,
 // and is unreadable for a while. It is high only briefly, at the task's end: a restore must not bring a high value back during the next
 // task, since a task never lowers its own checkpoint.
-func restarted(task string) harness.Program {
+func restartingTask(task string) harness.Program {
 	subject, key := harness.Subject{Kind: Checkpoint, Name: task}, checkpointKey(task)
 	run := func(ctx context.Context, l *harness.Ledger) error {
 		pace := l.Pace()
@@ -49,7 +51,7 @@ func restarted(task string) harness.Program {
 			return l.Write(ctx, subject, value, clientv3.OpPut("/tidb/br-stream/info/"+task, strconv.FormatInt(l.Stamp(), 10)), op)
 		}
 		put := func(checkpoint uint64) error {
-			return write(strconv.FormatUint(checkpoint, 10), clientv3.OpPut(key, encoded(checkpoint)))
+			return write(strconv.FormatUint(checkpoint, 10), clientv3.OpPut(key, encodeCheckpoint(checkpoint)))
 		}
 		for first := uint64(firstCheckpoint); ; first += 2 {
 			for _, step := range []func() error{
@@ -71,7 +73,7 @@ func restarted(task string) harness.Program {
 					return write("", clientv3.OpDelete(key))
 				},
 			} {
-				if !pace.NextAfter(ctx, comingAndGoing) {
+				if !pace.NextAfter(ctx, churnPeriod) {
 					return ctx.Err()
 				}
 				if err := step(); err != nil {

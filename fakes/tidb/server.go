@@ -33,39 +33,39 @@ func serverKeys(address string) (info, ttl string) {
 // server returns the program of a permanent TiDB server at address (host:port). As in TiDB, only its time to live has a lease: when the
 // lease is lost, the server's info stays behind.
 func server(address string) harness.Program {
-	one := announcing(address)
+	one := newInstance(address)
 	_, ttl := serverKeys(address)
 	one.Refresh = func(lease clientv3.LeaseID) []clientv3.Op {
-		return []clientv3.Op{clientv3.OpPut(ttl, nanoseconds(), clientv3.WithLease(lease))}
+		return []clientv3.Op{clientv3.OpPut(ttl, ttlValue(), clientv3.WithLease(lease))}
 	}
 	return harness.Program{Name: "tidb " + address, Run: one.Run}
 }
 
-// crashing returns the program of a TiDB server that is alternately up and down for period load intervals. It leaves its info key behind.
+// crashingServer returns the program of a TiDB server that is alternately up and down for period load intervals. It leaves its info key behind.
 // It never refreshes its ttl key, since a late refresh would bring the server back.
-func crashing(address string, period int) harness.Program {
-	one := announcing(address)
+func crashingServer(address string, period int) harness.Program {
+	one := newInstance(address)
 	_, ttl := serverKeys(address)
 	one.Withdraw, one.Period = []clientv3.Op{clientv3.OpDelete(ttl)}, period
 	return harness.Program{Name: "tidb " + address, Run: one.Run}
 }
 
-// announcing returns a TiDB server that announces itself.
-func announcing(address string) *instance.Instance {
+// newInstance returns a TiDB server that announces itself.
+func newInstance(address string) *instance.Instance {
 	info, ttl := serverKeys(address)
 	return &instance.Instance{
 		Subject: harness.Subject{Kind: Backend, Name: address},
 		Announce: func(stamp int64, lease clientv3.LeaseID) (string, []clientv3.Op) {
 			ops := []clientv3.Op{
-				clientv3.OpPut(info, content(address, stamp)), clientv3.OpPut(ttl, nanoseconds(), clientv3.WithLease(lease)),
+				clientv3.OpPut(info, infoJSON(address, stamp)), clientv3.OpPut(ttl, ttlValue(), clientv3.WithLease(lease)),
 			}
 			return strconv.FormatInt(stamp, 10), ops
 		},
 	}
 }
 
-// content returns the content of a server's info key.
-func content(address string, stamp int64) string {
+// infoJSON returns the content of a server's info key.
+func infoJSON(address string, stamp int64) string {
 	host, _, _ := net.SplitHostPort(address)
 	text, _ := json.Marshal(serverInfo{ // cannot fail for these types
 		Version: "8.5.0", GitHash: "none", IP: host, StatusPort: 10080, DeployPath: "/tidb", StartTimestamp: stamp,
@@ -81,17 +81,17 @@ func operator(one, other string) harness.Program {
 		Subjects: [2]harness.Subject{{Kind: Backend, Name: one}, {Kind: Backend, Name: other}},
 		Announce: func(index int, stamp int64) (string, []clientv3.Op) {
 			info, ttl := serverKeys(addresses[index])
-			ops := []clientv3.Op{clientv3.OpPut(info, content(addresses[index], stamp)), clientv3.OpPut(ttl, nanoseconds())}
+			ops := []clientv3.Op{clientv3.OpPut(info, infoJSON(addresses[index], stamp)), clientv3.OpPut(ttl, ttlValue())}
 			return strconv.FormatInt(stamp, 10), ops
 		},
 		Withdraw: func(index int) []clientv3.Op {
 			info, ttl := serverKeys(addresses[index])
 			return []clientv3.Op{clientv3.OpDelete(info), clientv3.OpDelete(ttl)}
 		},
-		Period: 2 * comingAndGoing,
+		Period: 2 * churnPeriod,
 	}
 	return harness.Program{Name: fmt.Sprintf("operator of %s and %s", one, other), Run: swap.Run}
 }
 
-// nanoseconds returns the value of a time-to-live key: the current time in nanoseconds since 1970.
-func nanoseconds() string { return strconv.FormatInt(time.Now().UnixNano(), 10) }
+// ttlValue returns the value of a time-to-live key: the current time in nanoseconds since 1970.
+func ttlValue() string { return strconv.FormatInt(time.Now().UnixNano(), 10) }

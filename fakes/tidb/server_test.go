@@ -12,8 +12,8 @@ import (
 func TestAServerThatComesBackIsNeverAliveWithItsOldInfo(t *testing.T) {
 	server := harness.Subject{Kind: Backend, Name: "10.0.0.1:4000"}
 	info, _ := serverKeys(server.Name)
-	left := map[string]string{info: content(server.Name, 1)}
-	_, ops := announcing(server.Name).Announce(2, 0)
+	left := map[string]string{info: infoJSON(server.Name, 1)}
+	_, ops := newInstance(server.Name).Announce(2, 0)
 	for _, op := range ops {
 		left[string(op.KeyBytes())] = string(op.ValueBytes())
 		require.NotEqual(t, "1", facts(left)[server])

@@ -20,8 +20,8 @@ const TopologyPrefix = "/topology/tidb/"
 // checkpointPrefix is the prefix of the keys with the checkpoints.
 const checkpointPrefix = "/tidb/br-stream/checkpoint/"
 
-// comingAndGoing is the number of load intervals that the third server is up, and then down. Swapped servers stay twice as long.
-const comingAndGoing = 10
+// churnPeriod is the number of load intervals that the third server is up, and then down. Swapped servers stay twice as long.
+const churnPeriod = 10
 
 // Workload has two TiDB servers that stay, one that comes and crashes, two that an operator swaps in one transaction, an advancer with one
 // task, a task that is started repeatedly, another TiProxy, and keys below the same prefixes that are not facts.
@@ -30,7 +30,7 @@ func Workload() *harness.Workload {
 		Name:    "tidb",
 		Summary: "TiDB servers that register under leases, a BR advancer that moves a checkpoint, another TiProxy's registration.",
 		Kinds: []harness.Kind{
-			{Name: Backend, Every: comingAndGoing},
+			{Name: Backend, Every: churnPeriod},
 			{Name: Checkpoint, Rising: true, Every: 1},
 		},
 		Prefixes: []string{TopologyPrefix, checkpointPrefix},
@@ -41,13 +41,13 @@ func Workload() *harness.Workload {
 
 func programs() []harness.Program {
 	return []harness.Program{
-		clutter("10.0.0.6:4000", "10.0.0.7:4000"),
+		invalidKeys("10.0.0.6:4000", "10.0.0.7:4000"),
 		server("10.0.0.1:4000"),
 		server("10.0.0.2:4000"),
-		crashing("10.0.0.3:4000", comingAndGoing),
+		crashingServer("10.0.0.3:4000", churnPeriod),
 		operator("10.0.0.4:4000", "10.0.0.5:4000"),
 		advancer("backup"),
-		restarted("nightly"),
+		restartingTask("nightly"),
 		tiproxy("10.0.0.9:6000"),
 	}
 }

@@ -11,6 +11,6 @@ func tiproxy(address string) harness.Program {
 	prefix := "/topology/tiproxy/" + address
 	return harness.Program{
 		Name: "tiproxy " + address,
-		Run:  instance.Neighbour(map[string]string{prefix + "/info": `{"version":"1.4.0"}`, prefix + "/ttl": nanoseconds()}),
+		Run:  instance.Neighbour(map[string]string{prefix + "/info": `{"version":"1.4.0"}`, prefix + "/ttl": ttlValue()}),
 	}
 }
