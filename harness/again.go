@@ -9,8 +9,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/command"
 )
 
-// againInTest returns the go test command that reruns a test from within its module.
-func againInTest(t testing.TB) string {
+// testRerunCommand returns the go test command that reruns a test from within its module.
+func testRerunCommand(t testing.TB) string {
 	elements := strings.Split(t.Name(), "/")
 	for i, e := range elements {
 		elements[i] = "^" + regexp.QuoteMeta(e) + "$"

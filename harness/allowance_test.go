@@ -16,45 +16,45 @@ import (
 	"github.com/stormwatch/stormwatch/scenarios"
 )
 
-// valve is a manager whose views can be frozen: while it is closed, View returns the last view from before.
-type valve struct {
+// freezableManager is a manager whose views can be frozen: View then returns the last view from before.
+type freezableManager struct {
 	harness.Manager
 
 	mu     sync.Mutex
-	closed bool
+	frozen bool
 	before harness.View
 }
 
-// valved returns the plain manager with a valve, and the valve.
-func valved() (harness.Candidate, *valve) {
-	v := &valve{}
-	return altered(func(m harness.Manager) harness.Manager {
+// freezableCandidate returns the plain manager with views that can be frozen, and the handle that freezes them.
+func freezableCandidate() (harness.Candidate, *freezableManager) {
+	v := &freezableManager{}
+	return wrapPlain(func(m harness.Manager) harness.Manager {
 		v.Manager = m
 		return v
 	}), v
 }
 
-func (v *valve) View(cluster string) (harness.View, bool) {
+func (v *freezableManager) View(cluster string) (harness.View, bool) {
 	now, ok := v.Manager.View(cluster)
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if !v.closed {
+	if !v.frozen {
 		v.before = now
 	}
 	return v.before, ok
 }
 
-func (v *valve) set(closed bool) {
+func (v *freezableManager) setFrozen(frozen bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	v.closed = closed
+	v.frozen = frozen
 }
 
-// holdFor freezes the views for d.
-func (v *valve) holdFor(w *harness.World, d time.Duration) {
-	v.set(true)
+// freezeFor freezes the views for d.
+func (v *freezableManager) freezeFor(w *harness.World, d time.Duration) {
+	v.setFrozen(true)
 	w.Pass(d)
-	v.set(false)
+	v.setFrozen(false)
 }
 
 // A view has T after a fault, however short that was, and no more.
@@ -62,15 +62,15 @@ func TestAfterAFaultAViewHasItsTimeAndNoMore(t *testing.T) {
 	slow.Test(t)
 	// late makes a run in which the view is frozen from the start of a short fault until a time after its heal.
 	late := func(after func(t time.Duration) time.Duration) *harness.Result {
-		c, valve := valved()
-		return execute(t, three, c, func(w *harness.World) {
+		c, views := freezableCandidate()
+		return execute(t, threeMembers, c, func(w *harness.World) {
 			alpha := w.Cluster("alpha")
 			w.StartManager(harness.WatchOn(alpha.Followers()[0]))
-			valve.set(true)
+			views.setFrozen(true)
 			hole := w.Inject(fault.Blackhole(harness.Ref{Cluster: "alpha", Member: harness.RoleWatched}))
 			w.Pass(2 * time.Second)
 			hole.Heal()
-			valve.holdFor(w, after(w.Bounds().Regain(1)))
+			views.freezeFor(w, after(w.Bounds().Regain(1)))
 			w.Pass(w.Bounds().Failover())
 		})
 	}
@@ -79,7 +79,7 @@ func TestAfterAFaultAViewHasItsTimeAndNoMore(t *testing.T) {
 	require.Greater(t, r.MaxStaleness, r.Record.Bounds().Regain(1)-3*time.Second)
 
 	r = late(func(t time.Duration) time.Duration { return t - time.Second }) // older than T, while T is still the limit
-	require.Contains(t, failure(t, r, "freshness"), "11.95s allowed from")
+	require.Contains(t, requireFailure(t, r, "freshness"), "11.95s allowed from")
 }
 
 // Once the recovery time has passed, the view must be calm, however long the fault lasts.
@@ -87,15 +87,15 @@ func TestALongFaultIsNoLicenceToFlap(t *testing.T) {
 	slow.Test(t)
 	const hidden, times = 3 * time.Second, 3
 	under := func(flapping bool) *harness.Result {
-		c, valve := valved()
-		return execute(t, three, c, func(w *harness.World) {
+		c, views := freezableCandidate()
+		return execute(t, threeMembers, c, func(w *harness.World) {
 			alpha := w.Cluster("alpha")
 			w.StartManager(harness.WatchOn(alpha.Followers()[0])) // there the fault costs the manager only the time of an election
 			hang := w.Inject(fault.HangDisk(alpha.Leader()))
 			w.Pass(2 * w.Bounds().Regain(1))
 			for range times {
 				if flapping {
-					valve.holdFor(w, hidden)
+					views.freezeFor(w, hidden)
 				}
 				w.Pass(10 * time.Second)
 			}
@@ -105,7 +105,7 @@ func TestALongFaultIsNoLicenceToFlap(t *testing.T) {
 	require.Equal(t, record.Passed, under(false).Outcome)
 
 	r := under(true)
-	require.Contains(t, failure(t, r, "freshness"), "had passed since HangDisk")
+	require.Contains(t, requireFailure(t, r, "freshness"), "had passed since HangDisk")
 	hang := r.Record.Faults[0]
 	stale := 0
 	for _, p := range r.Record.Staleness(r.Record.Tenures[0]) {
@@ -120,7 +120,7 @@ func TestALongFaultIsNoLicenceToFlap(t *testing.T) {
 func TestFaultsThatOverlapGiveNoMoreThanTheLastOfThem(t *testing.T) {
 	slow.Test(t)
 	with := func(c harness.Candidate) *harness.Result {
-		return execute(t, three, c, func(w *harness.World) {
+		return execute(t, threeMembers, c, func(w *harness.World) {
 			alpha := w.Cluster("alpha")
 			leader, follower := alpha.Leader(), alpha.Followers()[0]
 			w.StartManager(harness.WatchOn(leader))
@@ -135,7 +135,7 @@ func TestFaultsThatOverlapGiveNoMoreThanTheLastOfThem(t *testing.T) {
 	r := with(scenarios.Reference())
 	require.Equal(t, record.Passed, r.Outcome, r.String())
 	require.Less(t, r.Bound, r.Record.Bounds().Regain(2)+time.Second)
-	require.Contains(t, failure(t, with(plain()), "freshness"), "had passed since Blackhole")
+	require.Contains(t, requireFailure(t, with(plain()), "freshness"), "had passed since Blackhole")
 }
 
 // A manager may be able to read from no member for longer than the TTL of its lease, or its cluster may have no quorum for that long. Until
@@ -151,7 +151,7 @@ func TestNothingIsAskedWhileNobodyCanRead(t *testing.T) {
 		"for want of a quorum": {fault.HangDisk, 2, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := execute(t, three, scenarios.Reference(), func(w *harness.World) {
+			r := execute(t, threeMembers, scenarios.Reference(), func(w *harness.World) {
 				alpha := w.Cluster("alpha")
 				w.StartManager(harness.WatchOn(alpha.Leader()))
 				hurt := append([]*harness.Member{alpha.Leader()}, alpha.Followers()...)[:test.members]
@@ -193,7 +193,7 @@ func TestNothingIsAskedOfKeysWhileNobodyCanHoldALease(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			for _, members := range []int{2, 3} {
-				r := execute(t, three, scenarios.Reference(), func(w *harness.World) {
+				r := execute(t, threeMembers, scenarios.Reference(), func(w *harness.World) {
 					w.StartManager()
 					for _, m := range w.Cluster("alpha").Members()[:members] {
 						w.Inject(fails(m))
@@ -220,13 +220,13 @@ func TestNothingIsAskedOfKeysWhileNobodyCanHoldALease(t *testing.T) {
 func TestANewcomerMustBeUsedByWhomeverCanKnowIt(t *testing.T) {
 	slow.Test(t)
 	// under makes a run in which the only other member cannot be reached, from a while after a member has joined.
-	under := func(c harness.Candidate, wait func(bound.Bounds) time.Duration, told bool) *harness.Result {
-		return execute(t, one, c, func(w *harness.World) {
+	under := func(c harness.Candidate, wait func(bound.Bounds) time.Duration, reload bool) *harness.Result {
+		return execute(t, oneMember, c, func(w *harness.World) {
 			alpha := w.Cluster("alpha")
 			w.StartManager()
 			w.Inject(fault.AddMember(alpha))
 			w.Pass(wait(w.Bounds()))
-			if told {
+			if reload {
 				w.Manage(alpha)
 			}
 			hole := w.Inject(fault.Blackhole(alpha.Member("m1")))
@@ -261,13 +261,13 @@ func TestANewcomerMustBeUsedByWhomeverCanKnowIt(t *testing.T) {
 // A view may show an update that was under way when the fault began, be called fresh, and become stale only then. If a run lasts less time
 // than a recovery may take, that is not a failure yet.
 func TestARecoveryHasItsWholeTimeHoweverBriefTheRun(t *testing.T) {
-	c, valve := valved()
-	s := harness.Scenario{Name: "test", Clusters: three, Body: func(w *harness.World) {
+	c, views := freezableCandidate()
+	s := harness.Scenario{Name: "test", Clusters: threeMembers, Body: func(w *harness.World) {
 		alpha := w.Cluster("alpha")
 		w.StartManager(harness.WatchOn(alpha.Followers()[0])) // there the fault costs the manager nothing
 		cut := w.Inject(fault.Isolate(alpha.Followers()[1]))
-		closing := time.AfterFunc(w.Timing().Election, func() { valve.set(true) })
-		opening := time.AfterFunc(6*w.Timing().Election, func() { valve.set(false) })
+		closing := time.AfterFunc(w.Timing().Election, func() { views.setFrozen(true) })
+		opening := time.AfterFunc(6*w.Timing().Election, func() { views.setFrozen(false) })
 		defer closing.Stop()
 		defer opening.Stop()
 		cut.RequireRecovery(alpha)
@@ -282,11 +282,11 @@ func TestARecoveryHasItsWholeTimeHoweverBriefTheRun(t *testing.T) {
 
 // The checks decide how stale a fault may make a view, and a scenario requires no more than they do.
 func TestAViewIsCalmWhileTheOraclesAllowIt(t *testing.T) {
-	c, valve := valved()
-	r := execute(t, three, c, func(w *harness.World) {
+	c, views := freezableCandidate()
+	r := execute(t, threeMembers, c, func(w *harness.World) {
 		w.StartManager()
 		lose := w.Inject(fault.LoseLease(w.Cluster("alpha")))
-		valve.holdFor(w, 2*w.Timing().Election)
+		views.freezeFor(w, 2*w.Timing().Election)
 		lose.RequireCalm("alpha")
 	})
 	require.Equal(t, record.Passed, r.Outcome, r.String())

@@ -29,8 +29,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
-// holding takes a lock once with the Lock or the Election service, and keeps renewing its lease even if it releases the lock.
-func holding(service string, release bool) clientCode {
+// lockHolder takes a lock once with the Lock or the Election service, and keeps renewing its lease even if it releases the lock.
+func lockHolder(service string, release bool) clientCode {
 	return func(ctx context.Context, c *clientv3.Client) error {
 		session, err := concurrency.NewSession(c, concurrency.WithTTL(6))
 		if err != nil {
@@ -70,8 +70,8 @@ func everySecond(call clientCode) clientCode {
 	}
 }
 
-// comparing polls a key with a transaction that reads it only if its revision has changed.
-func comparing(key string) clientCode {
+// txnPoller polls a key with a transaction that reads it only if its revision has changed.
+func txnPoller(key string) clientCode {
 	known := int64(0)
 	return everySecond(func(ctx context.Context, c *clientv3.Client) error {
 		r, err := c.Txn(ctx).If(clientv3.Compare(clientv3.ModRevision(key), "=", known)).Else(clientv3.OpGet(key)).Commit()
@@ -108,16 +108,16 @@ func TestLessCommonCallsAreReadOrNamed(t *testing.T) {
 		want  record.Outcome
 		says  string
 	}{
-		"a lock stays lost":        {holding("lock", false), revoke, failed, "own key /jobs/night/"},
-		"a leadership stays lost":  {holding("election", false), revoke, failed, "own key /jobs/night/"},
-		"a lock is released":       {together(watch, holding("lock", true)), kill, passed, ""},
-		"a leader resigns":         {together(watch, holding("election", true)), kill, passed, ""},
+		"a lock stays lost":        {lockHolder("lock", false), revoke, failed, "own key /jobs/night/"},
+		"a leadership stays lost":  {lockHolder("election", false), revoke, failed, "own key /jobs/night/"},
+		"a lock is released":       {concurrently(watch, lockHolder("lock", true)), kill, passed, ""},
+		"a leader resigns":         {concurrently(watch, lockHolder("election", true)), kill, passed, ""},
 		"a sorted poll":            {list(newest, clientv3.WithLimit(100)), hang, passed, ""},
 		"a poll of the newest two": {list(newest, clientv3.WithLimit(2)), hang, unjudged, "selections are ignored"},
-		"a poll that compares":     {comparing("/shop/a"), hang, passed, ""},
-		"comparing hides no watch": {together(watch, comparing("/shop/a")), hang, failed, "freshness"},
-		"nor does a list of keys":  {together(watch, list(clientv3.WithKeysOnly())), hang, failed, "freshness"},
-		"a stream is refused":      {together(watch, sortedStream), kill, failed, "does not support custom sort orders"},
+		"a poll that compares":     {txnPoller("/shop/a"), hang, passed, ""},
+		"comparing hides no watch": {concurrently(watch, txnPoller("/shop/a")), hang, failed, "freshness"},
+		"nor does a list of keys":  {concurrently(watch, list(clientv3.WithKeysOnly())), hang, failed, "freshness"},
+		"a stream is refused":      {concurrently(watch, sortedStream), kill, failed, "does not support custom sort orders"},
 		"a call is not read":       {asksForLeader, kill, unjudged, "Stormwatch does not read its calls to Leader"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -46,15 +46,15 @@ type Candidate struct {
 	// matrix command shortens all other runs, see [bound.Timing.Brief]. Nil: none.
 	Late map[string]string
 
-	shows    string        // why it shows no facts; empty if it does
-	viewless bool          // it is Go code that is judged by what etcd tells it
-	patient  bool          // the user has said how long the program may take to start
-	exec     *program.Exec // nil unless it is a separate process
+	noViewReason string        // why it shows no facts; empty if it does
+	viewless     bool          // it is Go code that is judged by what etcd tells it
+	readySet     bool          // the user has said how long the program may take to start
+	exec         *program.Exec // nil unless it is a separate process
 }
 
 // NewCandidate describes a plain client: it has no probe, idle timeout, polling or own keys, unless you declare them in its Timing.
-func NewCandidate(name string, make NewManager, workloads ...*Workload) Candidate {
-	return Candidate{Name: name, New: make, Workloads: workloads, Timing: func(bound.Manager) bound.Manager { return bound.Manager{} }}
+func NewCandidate(name string, newManager NewManager, workloads ...*Workload) Candidate {
+	return Candidate{Name: name, New: newManager, Workloads: workloads, Timing: func(bound.Manager) bound.Manager { return bound.Manager{} }}
 }
 
 // Limits say how long a view may take to be fresh again after a fault. The zero value sets no limits.
@@ -65,8 +65,8 @@ type Limits struct {
 	Of map[string]time.Duration
 }
 
-// of returns the limit for a fault, if there is one.
-func (l Limits) of(fault string) (time.Duration, bool) {
+// forFault returns the limit for a fault, if there is one.
+func (l Limits) forFault(fault string) (time.Duration, bool) {
 	if limit, ok := l.Of[fault]; ok {
 		return limit, true
 	}
@@ -96,8 +96,8 @@ func (c Candidate) kind() managers.Kind {
 	return managers.GoCode(c.viewless)
 }
 
-// unasked returns why a scenario does not apply to the candidate with this workload, or "" if it applies.
-func (c Candidate) unasked(s Scenario, w *Workload) string {
+// skipReason returns why a scenario does not apply to the candidate with this workload, or "" if it applies.
+func (c Candidate) skipReason(s Scenario, w *Workload) string {
 	switch kind := c.kind(); {
 	case s.Programs && !kind.Supervised:
 		return "the scenario injects faults into the client itself, so it needs a separate process"
@@ -108,10 +108,10 @@ func (c Candidate) unasked(s Scenario, w *Workload) string {
 		}
 	case s.Owners:
 		return fmt.Sprintf("the scenario is about locks and elections, and the workload %s has none", w.Name)
-	case c.shows != "":
-		return fmt.Sprintf("%s, and the workload %s has no locks or elections", c.shows, w.Name)
+	case c.noViewReason != "":
+		return fmt.Sprintf("%s, and the workload %s has no locks or elections", c.noViewReason, w.Name)
 	}
-	return c.untold(s.Clusters)
+	return c.unsupportedReason(s.Clusters)
 }
 
 // TimingOn returns the suggested timing for the candidate: the engine's, or [bound.Outside] for a separate process.
@@ -122,22 +122,22 @@ func (c Candidate) TimingOn(e Engine) bound.Timing {
 	return e.Timing()
 }
 
-// stretched adapts the timing and the kinds if none of the candidate's kinds is written at every load interval. Such a manager sees fewer
+// scaleLoadInterval adapts the timing and the kinds if none of the candidate's kinds is written at every load interval. Such a manager sees fewer
 // updates, so the bounds use the interval of its most frequently written kind.
-func stretched(t bound.Timing, kinds []Kind) (bound.Timing, []Kind) {
-	often := 0
+func scaleLoadInterval(t bound.Timing, kinds []Kind) (bound.Timing, []Kind) {
+	minEvery := 0
 	for _, k := range kinds {
-		if k.Every > 0 && (often == 0 || k.Every < often) {
-			often = k.Every
+		if k.Every > 0 && (minEvery == 0 || k.Every < minEvery) {
+			minEvery = k.Every
 		}
 	}
-	if often <= 1 {
+	if minEvery <= 1 {
 		return t, kinds
 	}
-	t.Load *= time.Duration(often)
+	t.Load *= time.Duration(minEvery)
 	kinds = slices.Clone(kinds)
 	for i := range kinds {
-		kinds[i].Every = (kinds[i].Every + often - 1) / often
+		kinds[i].Every = (kinds[i].Every + minEvery - 1) / minEvery
 	}
 	return t, kinds
 }
@@ -159,10 +159,10 @@ func (c Candidate) timing(suggested bound.Timing) bound.Timing {
 // startup, and nothing else: no other cluster, and no reload. The result is empty for a manager that is told everything.
 func (c Candidate) Told() []string { return c.kind().Exec.Clusters() }
 
-// untold returns why the manager cannot be configured for these clusters, or "" if it can.
-func (c Candidate) untold(clusters []Spec) string {
-	told := c.Told()
-	for _, name := range told {
+// unsupportedReason returns why the manager cannot be configured for these clusters, or "" if it can.
+func (c Candidate) unsupportedReason(clusters []Spec) string {
+	named := c.Told()
+	for _, name := range named {
 		if !slices.ContainsFunc(clusters, func(s Spec) bool { return s.Name == name }) {
 			var names []string
 			for _, s := range clusters {
@@ -176,10 +176,10 @@ func (c Candidate) untold(clusters []Spec) string {
 	}
 	const unsupported = "the scenario has a cluster that requires credentials, which the client does not support"
 	for _, s := range clusters {
-		if told == nil && (s.Auth || s.TLS) {
+		if named == nil && (s.Auth || s.TLS) {
 			return unsupported
 		}
-		if !slices.Contains(told, s.Name) {
+		if !slices.Contains(named, s.Name) {
 			continue
 		}
 		switch auth, tls := c.kind().Exec.Credentials(s.Name); {
@@ -192,9 +192,9 @@ func (c Candidate) untold(clusters []Spec) string {
 	return ""
 }
 
-// secured returns the clusters with authentication or TLS turned on where a program's command names the credentials for it. The same
+// withSecurity returns the clusters with authentication or TLS turned on where a program's command names the credentials for it. The same
 // command then works in every scenario.
-func (c Candidate) secured(clusters []Spec) []Spec {
+func (c Candidate) withSecurity(clusters []Spec) []Spec {
 	clusters = slices.Clone(clusters)
 	for i, s := range clusters {
 		auth, tls := c.kind().Exec.Credentials(s.Name)

@@ -60,7 +60,7 @@ func TestAKeyWhoseLeaseCouldNotBeRenewedMayBeMissingUntilTheNextRefresh(t *testi
 	c.Timing = func(harness.ManagerTiming) harness.ManagerTiming {
 		return harness.ManagerTiming{LeaseTTL: ttl * time.Second, Refresh: refresh}
 	}
-	r := execute(t, one, c, func(w *harness.World) {
+	r := execute(t, oneMember, c, func(w *harness.World) {
 		w.StartManager()
 		dropped := w.Inject(fault.DropKeepAlives(w.Cluster("alpha").Leader()))
 		w.Pass(2*refresh + 2*time.Second)
@@ -85,7 +85,7 @@ func TestAWatchThatClientv3LeavesOpenIsNoLeak(t *testing.T) {
 		return ctx.Err()
 	})
 	for _, length := range []time.Duration{10 * time.Second, time.Minute} { // without and with the event
-		r := execute(t, one, c, func(w *harness.World) {
+		r := execute(t, oneMember, c, func(w *harness.World) {
 			w.StartManager()
 			hole := w.Inject(fault.Blackhole(w.Cluster("alpha").Leader()))
 			w.Pass(8 * time.Second)
@@ -125,7 +125,7 @@ func TestAManagerMayFollowANewLeader(t *testing.T) {
 		<-time.After(time.Second)
 		return counters.Watch(ctx, client, publish)
 	}}.New
-	r := execute(t, three, c, func(w *harness.World) {
+	r := execute(t, threeMembers, c, func(w *harness.World) {
 		alpha := w.Cluster("alpha")
 		leader, next = alpha.Leader().Endpoint(), alpha.Followers()[0].Endpoint()
 		w.StartManager()
@@ -139,8 +139,8 @@ func TestAnOwnerThatLetsGoWithAnErrorHasNotFinishedAJob(t *testing.T) {
 		defer cancel()
 		return errors.Join(own(ctx, client, thing, owns), ctx.Err())
 	}
-	r := execute(t, one, harness.NewOwner("failing", harness.Mirror{Own: failing}, lock.Workload()), startManager)
-	require.Contains(t, failure(t, r, "one owner"), "although its lease was fresh")
+	r := execute(t, oneMember, harness.NewOwner("failing", harness.Mirror{Own: failing}, lock.Workload()), startManager)
+	require.Contains(t, requireFailure(t, r, "one owner"), "although its lease was fresh")
 }
 
 func TestAManagerWithManyKeysMayUseItsGracePeriodTwice(t *testing.T) {
@@ -151,7 +151,7 @@ func TestAManagerWithManyKeysMayUseItsGracePeriodTwice(t *testing.T) {
 		suggested.ProbeGrace, suggested.IdleTimeout = 25*time.Second, 90*time.Second
 		return usual(suggested)
 	}
-	r := execute(t, three, c, func(w *harness.World) {
+	r := execute(t, threeMembers, c, func(w *harness.World) {
 		follower := w.Cluster("alpha").Followers()[0]
 		w.StartManager(harness.WatchOn(follower))
 		w.Pass(5 * time.Second)
@@ -169,7 +169,7 @@ func TestALongBackoffCountsOnce(t *testing.T) {
 	c.Timing = func(harness.ManagerTiming) harness.ManagerTiming {
 		return harness.ManagerTiming{BackoffCap: 30 * time.Second}
 	}
-	r := execute(t, three, c, func(w *harness.World) {
+	r := execute(t, threeMembers, c, func(w *harness.World) {
 		leader := w.Cluster("alpha").Leader()
 		w.StartManager(harness.WatchOn(leader))
 		hang := w.Inject(fault.HangDisk(leader))
@@ -182,7 +182,7 @@ func TestALongBackoffCountsOnce(t *testing.T) {
 func TestAPromiseForOneFaultAlsoCoversDeadConnections(t *testing.T) {
 	c := counters.Watching()
 	c.Within = harness.Limits{Of: map[string]time.Duration{"Blackhole": 40 * time.Second}}
-	r := execute(t, three, c, func(w *harness.World) {
+	r := execute(t, threeMembers, c, func(w *harness.World) {
 		leader := w.Cluster("alpha").Leader()
 		w.StartManager(harness.WatchOn(leader))
 		hole := w.Inject(fault.Blackhole(leader))

@@ -72,8 +72,8 @@ func renewing(key string, stop func(elapsed time.Duration, err error) bool) clie
 	}
 }
 
-// thenNothing runs code, and waits for the end of the run.
-func thenNothing(code clientCode) clientCode {
+// thenWait runs code, and waits for the end of the run.
+func thenWait(code clientCode) clientCode {
 	return func(ctx context.Context, c *clientv3.Client) error {
 		err := code(ctx, c)
 		<-ctx.Done()
@@ -173,32 +173,32 @@ func TestWireRulesJudgeWatchesAndLeases(t *testing.T) {
 		"resumes from now":      {reopening(fromNow), outage, failed, "FAILED\n  nothing lost: alpha: missed updates"},
 		"resumes where it was":  {reopening(fromLast), outage, passed, ""},
 		"reads again":           {reopening(readFirst), outage, passed, ""},
-		"a watch for each task": {together(tasks, renewing(fixedKey, never)), outage, passed, ""},
-		"tasks beside a watch":  {together(tasks, watching("/shop/", 12*s)), outage, failed, "freshness"},
-		"reads at startup":      {together(startsUp, renewing(fixedKey, never)), outage, passed, ""},
+		"a watch for each task": {concurrently(tasks, renewing(fixedKey, never)), outage, passed, ""},
+		"tasks beside a watch":  {concurrently(tasks, watching("/shop/", 12*s)), outage, failed, "freshness"},
+		"reads at startup":      {concurrently(startsUp, renewing(fixedKey, never)), outage, passed, ""},
 		"a TTL in nanoseconds":  {lasting(int64(5 * s)), calm, failed, "its TTL is 5000000000 seconds"},
-		"a TTL of a day":        {together(lasting(86400), renewing(fixedKey, never)), calm, passed, ""},
+		"a TTL of a day":        {concurrently(lasting(86400), renewing(fixedKey, never)), calm, passed, ""},
 		"watches pile up":       {pilesUp, kill, failed, "leaks"},
 		"they pile up anew":     {piledUp, outage, failed, "leaks"},
 
 		"an error ends renewals":   {renewing(fixedKey, onError), kill, failed, "own key /http/node"},
 		"a new session":            {renewing(sessionKey, never), outage, passed, ""},
-		"two new sessions":         {together(renewing(sessionKey, never), renewing(sessionKey, never)), outage, passed, ""},
-		"one of two sessions":      {together(renewing(sessionKey, never), renewing(sessionKey, onError)), outage, failed, "key /nodes/"},
-		"one of two similar keys":  {together(renewing(fixedKey, onError), renewing(otherKey, never)), outage, failed, "key /http"},
-		"a marker left to expire":  {together(renewing(fixedKey, after(10*s)), renewing(otherKey, never)), calm, passed, ""},
-		"a lost marker is let go":  {together(marker, renewing(otherKey, never)), outage, passed, ""},
+		"two new sessions":         {concurrently(renewing(sessionKey, never), renewing(sessionKey, never)), outage, passed, ""},
+		"one of two sessions":      {concurrently(renewing(sessionKey, never), renewing(sessionKey, onError)), outage, failed, "key /nodes/"},
+		"one of two similar keys":  {concurrently(renewing(fixedKey, onError), renewing(otherKey, never)), outage, failed, "key /http"},
+		"a marker left to expire":  {concurrently(renewing(fixedKey, after(10*s)), renewing(otherKey, never)), calm, passed, ""},
+		"a lost marker is let go":  {concurrently(marker, renewing(otherKey, never)), outage, passed, ""},
 		"its last lease lapses":    {renewing(fixedKey, after(10*s)), calm, failed, "own key /http/node"},
-		"both of its leases lapse": {together(renewing(fixedKey, after(10*s)), renewing(otherKey, after(12*s))), calm, failed, "own key"},
+		"both of its leases lapse": {concurrently(renewing(fixedKey, after(10*s)), renewing(otherKey, after(12*s))), calm, failed, "own key"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			story := harness.Scenario{Name: "a-test", Clusters: three, Body: func(w *harness.World) {
+			story := harness.Scenario{Name: "a-test", Clusters: threeMembers, Body: func(w *harness.World) {
 				alpha := w.Cluster("alpha")
 				w.StartManager(harness.WatchOn(alpha.Leader()))
 				test.story(w, alpha)
 			}}
 			timing := bound.Production().Brief()
-			client := harness.NewClient("mine", thenNothing(test.code), harness.Keys(shopKeys))
+			client := harness.NewClient("mine", thenWait(test.code), harness.Keys(shopKeys))
 			r := harness.Execute(t.Context(), virtual.New(t, 1), story, client, harness.Options{Timing: &timing})
 			require.Equal(t, test.want, r.Outcome, r)
 			require.Contains(t, r.String(), test.says)
@@ -210,12 +210,12 @@ func TestFaultLastsUntilALateRenewal(t *testing.T) {
 	client := harness.NewClient("mine", registering(9), harness.Keys(shopKeys))
 	timing := bound.Production()
 	timing.Stay = 0 // as in real time
-	story := harness.Scenario{Name: "a-test", Clusters: three, Body: func(w *harness.World) {
+	scenario := harness.Scenario{Name: "a-test", Clusters: threeMembers, Body: func(w *harness.World) {
 		alpha := w.Cluster("alpha")
 		w.StartManager(harness.WatchOn(alpha.Leader()))
 		w.Inject(fault.Isolate(alpha.Leader())).RequireRecovery(alpha)
 	}}
-	r := harness.Execute(t.Context(), virtual.New(t, 1), story, client, harness.Options{Timing: &timing})
+	r := harness.Execute(t.Context(), virtual.New(t, 1), scenario, client, harness.Options{Timing: &timing})
 	f := r.Record.Faults[0]
 	require.Less(t, f.From-r.Record.ManagerStart, 10*time.Second, "the fault begins once the traffic has settled")
 	require.GreaterOrEqual(t, f.To-f.From, 5*time.Second, r)
@@ -225,7 +225,7 @@ func TestPassNamesFaultsThatTouchedNothing(t *testing.T) {
 	slow.Test(t)
 	client := harness.NewClient("mine", watching("/shop/", time.Hour), harness.Keys(shopKeys))
 	var other *harness.Member
-	r := execute(t, three, client, func(w *harness.World) {
+	r := execute(t, threeMembers, client, func(w *harness.World) {
 		alpha := w.Cluster("alpha")
 		other = alpha.Followers()[0]
 		w.StartManager(harness.WatchOn(alpha.Leader()))
@@ -244,7 +244,7 @@ func TestUnusedClusterDoesNotBlockTheVerdict(t *testing.T) {
 	var started atomic.Int32
 	client := harness.NewClient("mine", func(ctx context.Context, c *clientv3.Client) error {
 		if started.Add(1) == 1 {
-			return together(watching("/shop/", time.Hour), watching("/none/", time.Hour))(ctx, c)
+			return concurrently(watching("/shop/", time.Hour), watching("/none/", time.Hour))(ctx, c)
 		}
 		return polling(time.Second, time.Second, clientv3.OpPut("/copy", ""))(ctx, c)
 	}, harness.Keys(shopKeys))

@@ -74,7 +74,7 @@ func registering(leases int) clientCode {
 	}
 }
 
-func together(all ...clientCode) clientCode {
+func concurrently(all ...clientCode) clientCode {
 	return func(ctx context.Context, c *clientv3.Client) error {
 		var running errgroup.Group
 		for _, run := range all {
@@ -114,10 +114,10 @@ func TestCodeWithoutAViewIsJudgedByWhatEtcdTellsIt(t *testing.T) {
 		"a watch on a hung leader": {watch, hang, failed, "of /shop/c, committed at"},
 		"a watch that resumes":     {watch, kill, passed, ""},
 		"a watch of everything":    {watching("", long), hang, failed, "freshness"},
-		"a fresh range hides none": {together(watching("/other/", long), polling(s, s, get())), hang, failed, "of /other/a"},
-		"nor does a count":         {together(watch, polling(s, s, get(clientv3.WithCountOnly()))), hang, failed, "freshness"},
-		"nor does a first page":    {together(watch, polling(s, s, get(clientv3.WithLimit(1)))), hang, failed, "of /shop/c"},
-		"one watch is closed":      {together(watch, watching("/other/", 3*s)), kill, passed, ""},
+		"a fresh range hides none": {concurrently(watching("/other/", long), polling(s, s, get())), hang, failed, "of /other/a"},
+		"nor does a count":         {concurrently(watch, polling(s, s, get(clientv3.WithCountOnly()))), hang, failed, "freshness"},
+		"nor does a first page":    {concurrently(watch, polling(s, s, get(clientv3.WithLimit(1)))), hang, failed, "of /shop/c"},
+		"one watch is closed":      {concurrently(watch, watching("/other/", 3*s)), kill, passed, ""},
 		"its only watch is closed": {watching("/shop/", 3*s), hang, unjudged, "had stopped following /shop/*"},
 
 		"a poll":                {polling(s, s, get()), hang, passed, ""},
@@ -131,13 +131,13 @@ func TestCodeWithoutAViewIsJudgedByWhatEtcdTellsIt(t *testing.T) {
 
 		"a registration is made again": {registering(9), revoke, passed, ""},
 		"a registration stays lost":    {registering(1), revoke, failed, "own key /nodes/"},
-		"its lease is left alone":      {together(registering(9), watching("", long)), revoke, passed, ""},
+		"its lease is left alone":      {concurrently(registering(9), watching("", long)), revoke, passed, ""},
 
 		"too many operations": {
-			together(watch, polling(s, s, clientv3.OpTxn(nil, slices.Repeat([]clientv3.Op{get()}, 129), nil))), kill, failed,
+			concurrently(watch, polling(s, s, clientv3.OpTxn(nil, slices.Repeat([]clientv3.Op{get()}, 129), nil))), kill, failed,
 			"while nothing was wrong: too many operations",
 		},
-		"too large": {together(watch, polling(2*s, s, clientv3.OpPut("/big", strings.Repeat("x", 1600<<10)))), kill, failed, "too large"},
+		"too large": {concurrently(watch, polling(2*s, s, clientv3.OpPut("/big", strings.Repeat("x", 1600<<10)))), kill, failed, "too large"},
 
 		"it reads once":         {once, kill, unjudged, "it has read /shop/*, but neither watches nor polls it"},
 		"it reads the last key": {polling(s, s, get(clientv3.WithLastRev()...)), kill, unjudged, "selections are ignored"},
@@ -147,14 +147,14 @@ func TestCodeWithoutAViewIsJudgedByWhatEtcdTellsIt(t *testing.T) {
 		"it fails":              {func(context.Context, *clientv3.Client) error { return errors.New("oops") }, kill, unjudged, "oops"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			story := harness.Scenario{Name: "a-test", Clusters: []harness.Spec{{Name: "alpha", Members: 3}}, Body: func(w *harness.World) {
+			scenario := harness.Scenario{Name: "a-test", Clusters: []harness.Spec{{Name: "alpha", Members: 3}}, Body: func(w *harness.World) {
 				alpha := w.Cluster("alpha")
 				w.StartManager(harness.WatchOn(alpha.Leader()))
 				w.Inject(test.fault(alpha.Leader())).RequireRecovery(alpha)
 			}}
 			timing := bound.Production().Brief()
 			client := harness.NewClient("mine", test.code, harness.Keys(shopKeys))
-			r := harness.Execute(t.Context(), virtual.New(t, 1), story, client, harness.Options{Timing: &timing})
+			r := harness.Execute(t.Context(), virtual.New(t, 1), scenario, client, harness.Options{Timing: &timing})
 			require.Equal(t, test.want, r.Outcome, r)
 			require.Contains(t, r.String(), test.says)
 		})
@@ -164,7 +164,7 @@ func TestCodeWithoutAViewIsJudgedByWhatEtcdTellsIt(t *testing.T) {
 func TestAFaultBeforeItsStartDoesNotHideAClientsRoutine(t *testing.T) {
 	slow.Test(t)
 	client := harness.NewClient("busy", polling(time.Second/50, time.Second, clientv3.OpGet("/shop/a")), harness.Keys(shopKeys))
-	r := execute(t, three, client, func(w *harness.World) {
+	r := execute(t, threeMembers, client, func(w *harness.World) {
 		alpha := w.Cluster("alpha")
 		w.Inject(fault.Backup(alpha))
 		w.StartManager()

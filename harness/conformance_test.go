@@ -33,7 +33,7 @@ func TestEnginesAnswerAlike(t *testing.T) {
 	}
 	real := []harness.Engine{embedded.Engine{}}
 	if runtime.GOOS == "linux" {
-		real = append(real, process.New(t, older))
+		real = append(real, process.New(t, olderVersion))
 	}
 	// Their clusters mostly wait, so they are observed in parallel, and after the virtual engine, which needs its process to itself.
 	for _, e := range real {
@@ -42,16 +42,16 @@ func TestEnginesAnswerAlike(t *testing.T) {
 				t.Parallel()
 				want := simulated[i]
 				if e.Name() != (embedded.Engine{}).Name() {
-					want = strings.NewReplacer(append(differences[o.name], "version "+version.Version, "version "+older)...).Replace(want)
+					want = strings.NewReplacer(append(differences[o.name], "version "+version.Version, "version "+olderVersion)...).Replace(want)
 				}
-				alike(t, e, o.name, o.look, want)
+				requireObservation(t, e, o.name, o.look, want)
 			})
 		}
 	}
 }
 
-// older is a version before the newest.
-const older = "3.5.21"
+// olderVersion is a version before the newest.
+const olderVersion = "3.5.21"
 
 // differences maps the other engines' answers to the older version's answers.
 var differences = map[string][]string{
@@ -65,22 +65,22 @@ var differences = map[string][]string{
 	"a watch on keys that no longer change": {"(<nil>): nothing", "(<nil>): progress"},
 }
 
-// alike fails the test unless an observation gives the expected result. It makes up to three attempts if the machine or an internal etcd
+// requireObservation fails the test unless an observation gives the expected result. It makes up to three attempts if the machine or an internal etcd
 // entry interferes.
-func alike(t *testing.T, e harness.Engine, name string, look func(*lab), want string) {
+func requireObservation(t *testing.T, e harness.Engine, name string, look func(*testCluster), want string) {
 	t.Helper()
-	for made := 1; ; made++ {
+	for n := 1; ; n++ {
 		try, real := &attempt{TB: t}, ""
 		stall := harness.Stall(e, func() {
 			defer try.end()
 			real = observe(try, e, look)
 			require.Equal(try, want, real)
 		})
-		answer, may := disturbed[name]
+		answer, may := flakyAnswers[name]
 		switch {
 		case try.failed == "":
 			return
-		case made == 3 || stall == nil && (!may || !strings.Contains(real, answer)):
+		case n == 3 || stall == nil && (!may || !strings.Contains(real, answer)):
 			t.Fatal(try.failed)
 		}
 		t.Logf("made again, since the machine (%v) or an entry of etcd's own has disturbed it: %s", stall, try.failed)
@@ -103,37 +103,37 @@ func (a *attempt) end() {
 	}
 }
 
-// disturbed lists, by observation, the answers of embedded members that show interference from etcd's background work.
-var disturbed = map[string]string{"a follower that applies nothing": "status: timeout"}
+// flakyAnswers lists, by observation, the answers of embedded members that show interference from etcd's background work.
+var flakyAnswers = map[string]string{"a follower that applies nothing": "status: timeout"}
 
 var observations = []struct {
 	name string
-	look func(*lab)
+	look func(*testCluster)
 }{
-	{"a healthy leader", func(l *lab) { l.ask(l.leader()) }},
-	{"the services of a member", (*lab).askServices},
-	{"a lock and a leadership that a member keeps for its clients", (*lab).askForLocks},
-	{"a leader whose disk hangs", func(l *lab) {
+	{"a healthy leader", func(l *testCluster) { l.probe(l.leader()) }},
+	{"the services of a member", (*testCluster).probeServices},
+	{"a lock and a leadership that a member keeps for its clients", (*testCluster).probeLocks},
+	{"a leader whose disk hangs", func(l *testCluster) {
 		old := l.leader()
 		l.watchOn(old)
-		l.throw(old, point.WALSave, point.Hang)
-		l.nudge(old) // a process that has nothing to write does not touch its disk
+		l.inject(old, point.WALSave, point.Hang)
+		l.putAsync(old) // a process that has nothing to write does not touch its disk
 		l.newLeader(old)
-		l.ask(old)
+		l.probe(old)
 		l.board.Close()
-		l.healed(old)
+		l.awaitHealed(old)
 	}},
-	{"a follower whose disk hangs", func(l *lab) {
+	{"a follower whose disk hangs", func(l *testCluster) {
 		follower := l.others(l.leader())[0]
 		l.watchOn(follower)
-		l.throw(follower, point.WALSave, point.Hang)
-		l.nudge(l.leader())
-		l.pass(4 * l.timing.Election)
-		l.ask(follower)
+		l.inject(follower, point.WALSave, point.Hang)
+		l.putAsync(l.leader())
+		l.sleep(4 * l.timing.Election)
+		l.probe(follower)
 		l.board.Close()
-		l.healed(follower)
+		l.awaitHealed(follower)
 	}},
-	{"a follower that applies nothing", func(l *lab) {
+	{"a follower that applies nothing", func(l *testCluster) {
 		// Some seconds after its start, etcd commits an entry that sets the cluster's version. If the embedded follower hung while it
 		// applies that entry, it would hold a lock that every call needs. So we wait until the version is set. On a busy machine etcd may
 		// propose such an entry again. An entry that updates a member's addresses, committed while the follower hangs, has the same effect.
@@ -144,7 +144,7 @@ var observations = []struct {
 				// etcd sets the storage version after the cluster's version, so this shows that both are set.
 				st, err := direct.Client.Status(l.ctx, "")
 				if err == nil && strings.HasPrefix(st.Version, "3.5.") {
-					l.pass(4 * l.timing.Election) // not reported before 3.6
+					l.sleep(4 * l.timing.Election) // not reported before 3.6
 				} else if err != nil || st.StorageVersion != version.Cluster(st.Version)+".0" {
 					return false
 				}
@@ -153,71 +153,71 @@ var observations = []struct {
 		})
 		follower := l.others(l.leader())[0]
 		l.watchOn(follower)
-		l.throw(follower, point.Apply, point.Hang)
-		l.pass(l.timing.Heartbeat)
-		l.ask(follower)
+		l.inject(follower, point.Apply, point.Hang)
+		l.sleep(l.timing.Heartbeat)
+		l.probe(follower)
 		l.board.Close()
-		l.healed(follower)
+		l.awaitHealed(follower)
 	}},
-	{"a leader that is isolated", func(l *lab) {
+	{"a leader that is isolated", func(l *testCluster) {
 		old := l.leader()
 		l.watchOn(old)
 		l.isolate(old)
 		l.newLeader(old)
-		l.pass(4 * l.timing.Election)
-		l.ask(old)
+		l.sleep(4 * l.timing.Election)
+		l.probe(old)
 		l.board.Close()
-		l.healed(old)
+		l.awaitHealed(old)
 	}},
-	{"a follower that is isolated", func(l *lab) {
+	{"a follower that is isolated", func(l *testCluster) {
 		follower := l.others(l.leader())[0]
 		l.watchOn(follower)
 		l.isolate(follower)
-		l.pass(6 * l.timing.Election)
-		l.ask(follower)
+		l.sleep(6 * l.timing.Election)
+		l.probe(follower)
 		l.board.Close()
-		l.healed(follower)
+		l.awaitHealed(follower)
 	}},
-	{"a leader that is not heard", func(l *lab) {
+	{"a leader that is not heard", func(l *testCluster) {
 		old := l.leader()
 		l.watchOn(old)
-		l.pass(l.timing.Election) // a member opens the stream on which it hears another: after the fault it could not
+		l.sleep(l.timing.Election) // a member opens the stream on which it hears another: after the fault it could not
 		for _, m := range l.others(old) {
-			l.throw(old, point.PeerSend(m), point.Drop)
+			l.inject(old, point.PeerSend(m), point.Drop)
 		}
 		next := l.newLeader(old)
-		l.pass(4 * l.timing.Election)
+		l.sleep(4 * l.timing.Election)
 		// It hears the new leader. If the machine stalls for an election timeout, it has no leader for a moment.
 		l.await("a follower", func() bool { return l.members.Status(old).Leader == l.members.Status(next).ID })
-		l.ask(old)
+		l.probe(old)
 		l.board.Close()
-		l.healed(old)
+		l.awaitHealed(old)
 	}},
-	{"a member that is frozen", func(l *lab) {
+	{"a member that is frozen", func(l *testCluster) {
 		frozen := l.others(l.leader())[0]
 		l.watchOn(frozen)
 		for _, m := range l.others(frozen) {
-			l.throw(frozen, point.PeerSend(m), point.Hang)
-			l.throw(m, point.PeerSend(frozen), point.Hang)
+			l.inject(frozen, point.PeerSend(m), point.Hang)
+			l.inject(m, point.PeerSend(frozen), point.Hang)
 		}
-		l.throw(frozen, point.ClientRead, point.Hang)
-		l.throw(frozen, point.ClientWrite, point.Hang)
-		l.throw(frozen, point.ClientAccept, point.Hang)
-		l.ask(frozen)
+		l.inject(frozen, point.ClientRead, point.Hang)
+		l.inject(frozen, point.ClientWrite, point.Hang)
+		l.inject(frozen, point.ClientAccept, point.Hang)
+		l.probe(frozen)
 		l.board.Close()
-		l.healed(frozen)
+		l.awaitHealed(frozen)
 	}},
-	{"a member that was killed and is back", func(l *lab) {
+	{"a member that was killed and is back", func(l *testCluster) {
 		victim := l.leader()
 		l.put(victim, "/conformance", "before")
 		require.NoError(l.t, l.members.Kill(l.ctx, victim))
 		l.newLeader(victim)
 		l.put(l.others(victim)[0], "/conformance", "meanwhile")
 		require.NoError(l.t, l.members.Restart(l.ctx, victim))
-		l.say("it knows %s", l.read(victim, "/conformance"))
-		l.ask(victim)
+		l.note("it knows %s", l.read(victim, "/conformance"))
+		l.probe(victim)
 	}},
-	{"a watch whose start is compacted", func(l *lab) {
+	{"a watch whose start is compacted", func(l *testCluster) {
 		m := l.leader()
 		c := l.client(m)
 		for range 5 {
@@ -228,9 +228,9 @@ var observations = []struct {
 		_, err = c.Compact(l.ctx, resp.Header.Revision)
 		require.NoError(l.t, err)
 		r := <-c.Watch(l.ctx, "/conformance", clientv3.WithRev(2))
-		l.say("canceled %v, %v, compacted at the revision asked for %v", r.Canceled, r.Err(), r.CompactRevision == resp.Header.Revision)
+		l.note("canceled %v, %v, compacted at the revision asked for %v", r.Canceled, r.Err(), r.CompactRevision == resp.Header.Revision)
 	}},
-	{"a watch on keys that no longer change", func(l *lab) {
+	{"a watch on keys that no longer change", func(l *testCluster) {
 		m := l.leader()
 		l.put(m, "/conformance", "the last")
 		resp, err := l.client(m).Get(l.ctx, "/conformance")
@@ -239,14 +239,14 @@ var observations = []struct {
 			ctx, cancel := context.WithCancel(l.ctx)
 			c := l.client(m)
 			watch := c.Watch(ctx, "/conformance", clientv3.WithRev(resp.Header.Revision+int64(i)), clientv3.WithCreatedNotify())
-			l.say("from %s: %s", name, l.next(watch, l.timing.Election))
-			l.say("the watch gives: %s", l.next(watch, l.timing.Election))
+			l.note("from %s: %s", name, l.next(watch, l.timing.Election))
+			l.note("the watch gives: %s", l.next(watch, l.timing.Election))
 			err := c.RequestProgress(ctx)
-			l.say("asked for progress (%v): %s", err, l.next(watch, l.timing.Election))
+			l.note("asked for progress (%v): %s", err, l.next(watch, l.timing.Election))
 			cancel()
 		}
 	}},
-	{"a lease over changes of the leader", func(l *lab) {
+	{"a lease over changes of the leader", func(l *testCluster) {
 		old := l.leader()
 		c := l.client(l.others(old)[0])
 		lease, err := c.Grant(l.ctx, 60)
@@ -255,23 +255,23 @@ var observations = []struct {
 		require.NoError(l.t, err)
 		require.NoError(l.t, l.members.Kill(l.ctx, old))
 		now := l.newLeader(old)
-		l.say("the key exists: %s", l.read(now, "/leased"))
+		l.note("the key exists: %s", l.read(now, "/leased"))
 		alive, err := c.KeepAliveOnce(l.ctx, lease.ID)
 		require.NoError(l.t, err)
-		l.say("renewed through a member to %d s", alive.TTL)
+		l.note("renewed through a member to %d s", alive.TTL)
 		_, err = l.client(now).Revoke(l.ctx, lease.ID)
 		require.NoError(l.t, err)
 		_, err = c.KeepAliveOnce(l.ctx, lease.ID)
-		l.say("once revoked: %v", err)
-		l.say("the key is gone: %s", l.read(now, "/leased"))
+		l.note("once revoked: %v", err)
+		l.note("the key is gone: %s", l.read(now, "/leased"))
 		require.NoError(l.t, l.members.Restart(l.ctx, old))
 	}},
-	{"membership", func(l *lab) {
+	{"membership", func(l *testCluster) {
 		require.NoError(l.t, l.members.Add(l.ctx, "m4"))
 		l.names = append(l.names, "m4")
 		list, err := l.client("m4").MemberList(l.ctx)
 		require.NoError(l.t, err)
-		l.say("%d members after adding one", len(list.Members))
+		l.note("%d members after adding one", len(list.Members))
 		l.put("m4", "/conformance", "through the new one")
 		leader := l.leader()
 		require.NoError(l.t, l.members.Remove(l.ctx, leader))
@@ -280,7 +280,7 @@ var observations = []struct {
 		l.put("m4", "/conformance", "without the old leader")
 		list, err = l.client("m4").MemberList(l.ctx)
 		require.NoError(l.t, err)
-		l.say("%d members after removing one, leader removed %v", len(list.Members), l.leader() != leader)
-		l.say("it knows %s", l.read(l.names[0], "/conformance"))
+		l.note("%d members after removing one, leader removed %v", len(list.Members), l.leader() != leader)
+		l.note("it knows %s", l.read(l.names[0], "/conformance"))
 	}},
 }

@@ -12,7 +12,7 @@ import (
 
 // A run waits for a Kubernetes controller before its first fault and after its last, each time for at most this long.
 const (
-	longestWarmUp   = 30 * time.Second
+	warmUpTimeout   = 30 * time.Second
 	longestSettling = 45 * time.Second
 	// A controller that has done nothing new for this long is taken to have finished.
 	quietTime = 5 * time.Second
@@ -21,7 +21,7 @@ const (
 // warmUp waits until the checks have seen how a controller treats its objects without a fault.
 func (w *World) warmUp() {
 	w.Pass(quietTime)
-	w.awaitRecord(longestWarmUp-quietTime, func(r *record.Record) bool { return !objects.Of(r).Learning(quietTime) })
+	w.awaitRecord(warmUpTimeout-quietTime, func(r *record.Record) bool { return !objects.Of(r).Learning(quietTime) })
 }
 
 // settleController waits until the replicas have shown what the faults did to them, and then lists their objects.
@@ -36,7 +36,7 @@ func (w *World) settleController() {
 		}
 	}
 	w.Pass(max(0, last+w.Bounds().Told()-w.Elapsed())) // a deposed leader needs time to show that it keeps working, a new one to start
-	w.awaitRecord(longestSettling, func(r *record.Record) bool { return !undecided(r) })
+	w.awaitRecord(longestSettling, func(r *record.Record) bool { return !leaseVerdictPending(r) })
 	// A new leader may have a backlog. It has passed the remaining parents by once it has finished none of them for a while.
 	for pending := objects.Of(w.run.Recorder.Until(w.Elapsed())).Pending(); pending > 0; {
 		before := pending
@@ -50,9 +50,9 @@ func (w *World) settleController() {
 	w.managers.ListObjects()
 }
 
-// undecided reports whether a finding about a write without the lease may still change: a former leader may not stop when client-go would,
+// leaseVerdictPending reports whether a finding about a write without the lease may still change: a former leader may not stop when client-go would,
 // or another replica may yet contend for a Lease object, which then counts.
-func undecided(r *record.Record) bool {
+func leaseVerdictPending(r *record.Record) bool {
 	users := map[string]int{}
 	for _, m := range append(r.Others, r) {
 		for _, key := range m.LeaseObjects {

@@ -9,10 +9,10 @@ import (
 func TestNamedCredentialsSecureTheirClusters(t *testing.T) {
 	c := Exec{Command: "x {alpha} {alpha.password} {beta} {beta.cert}"}.Candidate()
 	plain := []Spec{{Name: "alpha"}, {Name: "beta"}, {Name: "gamma"}}
-	secured := c.secured(plain)
+	secured := c.withSecurity(plain)
 	require.Equal(t, []Spec{{Name: "alpha", Auth: true}, {Name: "beta", TLS: true}, {Name: "gamma"}}, secured)
 	require.False(t, plain[0].Auth, "scenarios share their specs")
-	require.Empty(t, c.untold(secured))
-	require.Contains(t, c.untold([]Spec{{Name: "alpha", TLS: true}, {Name: "beta"}}), "add {alpha.cacert}")
-	require.Contains(t, c.untold([]Spec{{Name: "alpha"}, {Name: "beta", Auth: true}}), "add {beta.user}")
+	require.Empty(t, c.unsupportedReason(secured))
+	require.Contains(t, c.unsupportedReason([]Spec{{Name: "alpha", TLS: true}, {Name: "beta"}}), "add {alpha.cacert}")
+	require.Contains(t, c.unsupportedReason([]Spec{{Name: "alpha"}, {Name: "beta", Auth: true}}), "add {beta.user}")
 }

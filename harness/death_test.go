@@ -29,8 +29,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
-// fileLimit is an environment variable. A process in which it is set is a child of the test below.
-const fileLimit = "STORMWATCH_TEST_FILE_LIMIT"
+// fileLimitEnv is an environment variable. A process in which it is set is a child of the test below.
+const fileLimitEnv = "STORMWATCH_TEST_FILE_LIMIT"
 
 // The test limits the size of files, which has the same effect as a full disk, and needs neither root nor another file system. The limit
 // applies to the whole process, so each case runs in a child process.
@@ -54,13 +54,13 @@ func TestAFullDiskEndsMembersAndNotTheProcess(t *testing.T) {
 				{"database", "failed to commit tx", 400 << 10, 4 << 10},
 			} {
 				t.Run(full.what, func(t *testing.T) {
-					if os.Getenv(fileLimit) != "" {
+					if os.Getenv(fileLimitEnv) != "" {
 						fillTheDisk(t, engine(t), full.limit, full.value, full.cause)
 						return
 					}
 					child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+strings.ReplaceAll(t.Name(), "/", "$/^")+"$",
 						"-test.v", "-test.timeout=1m")
-					child.Env = append(os.Environ(), fileLimit+"=yes")
+					child.Env = append(os.Environ(), fileLimitEnv+"=yes")
 					out, err := child.CombinedOutput()
 					require.NoError(t, err, "%s", out)
 					require.Contains(t, string(out), "--- PASS: "+t.Name())

@@ -36,7 +36,7 @@ func (m *dyingEngine) Start(ctx context.Context, spec harness.Spec, env harness.
 func TestARunWhoseMemberDiesIsNotJudged(t *testing.T) {
 	e := &dyingEngine{Engine: virtual.New(t, 1)}
 	var after atomic.Bool
-	s := harness.Scenario{Name: "a-test", Clusters: three, Body: func(w *harness.World) {
+	s := harness.Scenario{Name: "a-test", Clusters: threeMembers, Body: func(w *harness.World) {
 		w.StartManager()
 		e.died("m2", errors.New("no space left on device"))
 		e.died("m3", errors.New("the same"))
@@ -44,7 +44,7 @@ func TestARunWhoseMemberDiesIsNotJudged(t *testing.T) {
 		after.Store(true)
 	}}
 	r := harness.Execute(t.Context(), e, s, plain(), harness.Options{})
-	require.Equal(t, "member alpha/m2 died: no space left on device", notJudged(t, r), "the first cause counts")
+	require.Equal(t, "member alpha/m2 died: no space left on device", requireNotJudged(t, r), "the first cause counts")
 	require.False(t, r.Usage)
 	require.False(t, after.Load(), "the scenario continued")
 	require.Less(t, r.Virtual, time.Minute)
@@ -53,7 +53,7 @@ func TestARunWhoseMemberDiesIsNotJudged(t *testing.T) {
 // When a member dies while the clusters start, the run ends at once and not after the timeout of the start.
 func TestAMemberThatDiesEndsTheStart(t *testing.T) {
 	e := &dyingEngine{Engine: virtual.New(t, 1), startCause: errors.New("no space left on device")}
-	r := harness.Execute(t.Context(), e, harness.Scenario{Name: "a-test", Clusters: three, Body: startManager}, plain(), harness.Options{})
-	require.Equal(t, "member alpha/m1 died: no space left on device", notJudged(t, r))
+	r := harness.Execute(t.Context(), e, harness.Scenario{Name: "a-test", Clusters: threeMembers, Body: startManager}, plain(), harness.Options{})
+	require.Equal(t, "member alpha/m1 died: no space left on device", requireNotJudged(t, r))
 	require.Less(t, r.Virtual, time.Second)
 }

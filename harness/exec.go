@@ -87,7 +87,7 @@ func (e Exec) Candidate() Candidate {
 		Ready: cmp.Or(e.Ready, program.UsualReady+2*e.Poll), End: cmp.Or(e.End, 10*time.Second),
 	}
 	c := Candidate{
-		Name:    cmp.Or(e.Name, nameOf(command.Hide(e.Command)), "the one at "+command.Hide(e.View)),
+		Name:    cmp.Or(e.Name, programName(command.Hide(e.Command)), "the one at "+command.Hide(e.View)),
 		Summary: "A program in a separate process.",
 		New: func(Setup) (Manager, error) {
 			return nil, errors.New("a program is not an in-process Manager: a run starts it itself")
@@ -99,17 +99,17 @@ func (e Exec) Candidate() Candidate {
 		Timing:        func(bound.Manager) bound.Manager { return bound.Manager{Poll: e.Poll} },
 		NoCredentials: p.Fixed(),
 		OneEndpoint:   e.OneEndpoint,
-		patient:       e.Ready > 0,
+		readySet:      e.Ready > 0,
 		exec:          &p,
 	}
 	if slices.Equal(e.Kinds, []string{NoKind}) {
-		c.Kinds, c.shows = nil, "the program shows no facts"
+		c.Kinds, c.noViewReason = nil, "the program shows no facts"
 	}
 	return c
 }
 
-// in returns the candidate as it is in a run with these clusters, whose names are placeholders there.
-func (c Candidate) in(clusters []Spec) Candidate {
+// forClusters returns the candidate as it is in a run with these clusters, whose names are placeholders there.
+func (c Candidate) forClusters(clusters []Spec) Candidate {
 	if c.exec == nil {
 		return c
 	}

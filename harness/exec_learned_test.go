@@ -19,15 +19,15 @@ import (
 	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
-// runSaying runs a program that always reports the same view of alpha. before writes the keys that the view mentions.
-func runSaying(
-	t *testing.T, says string, things []harness.Thing, log *zap.Logger, before func(*clientv3.Client), then func(*harness.World),
+// runWithFixedView runs a program that always reports the same view of alpha. before writes the keys that the view mentions.
+func runWithFixedView(
+	t *testing.T, view string, locks []harness.Thing, log *zap.Logger, before func(*clientv3.Client), then func(*harness.World),
 ) *harness.Result {
 	t.Helper()
 	w := *counters.Workload()
-	w.Things = things
+	w.Things = locks
 	p := harness.Exec{
-		Command:   `echo '{"clusters": [{"cluster": "alpha", ` + says + `}]}'; exec sleep 600 # {alpha}`,
+		Command:   `echo '{"clusters": [{"cluster": "alpha", ` + view + `}]}'; exec sleep 600 # {alpha}`,
 		Workloads: []*harness.Workload{&w},
 	}
 	s := harness.Scenario{Name: "a-test", Clusters: []harness.Spec{{Name: "alpha", Members: 1}}, Body: func(w *harness.World) {
@@ -44,8 +44,8 @@ func runSaying(
 	})
 }
 
-// put puts a key under a lease with a TTL in seconds.
-func put(t *testing.T, c *clientv3.Client, key string, ttl int64) clientv3.LeaseID {
+// putLeased puts a key under a lease with a TTL in seconds.
+func putLeased(t *testing.T, c *clientv3.Client, key string, ttl int64) clientv3.LeaseID {
 	lease, err := c.Grant(t.Context(), ttl)
 	require.NoError(t, err)
 	_, err = c.Put(t.Context(), key, "", clientv3.WithLease(lease.ID))
@@ -57,15 +57,15 @@ func TestAProgramThatOnlyRegistersItselfIsJudgedByItsRegistration(t *testing.T) 
 	slow.Test(t)
 	for name, register := range map[string]func(*clientv3.Client) error{
 		"renewed": func(c *clientv3.Client) error {
-			_, err := c.KeepAlive(t.Context(), put(t, c, "/nodes/1", 5))
+			_, err := c.KeepAlive(t.Context(), putLeased(t, c, "/nodes/1", 5))
 			return err
 		},
-		"left to expire": func(c *clientv3.Client) error { put(t, c, "/nodes/1", 8); return nil },
+		"left to expire": func(c *clientv3.Client) error { putLeased(t, c, "/nodes/1", 8); return nil },
 		"never made":     func(*clientv3.Client) error { return nil },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := runSaying(t, `"keeps": ["/nodes/1"]`, nil, nil, func(c *clientv3.Client) { require.NoError(t, register(c)) },
+			r := runWithFixedView(t, `"keeps": ["/nodes/1"]`, nil, nil, func(c *clientv3.Client) { require.NoError(t, register(c)) },
 				func(*harness.World) {})
 			if name == "renewed" {
 				require.Equal(t, record.Passed, r.Outcome, r)
@@ -80,15 +80,15 @@ func TestAProgramThatOnlyRegistersItselfIsJudgedByItsRegistration(t *testing.T) 
 func TestTheLeaseOfAnOwnerIsTheOneOfItsKey(t *testing.T) {
 	slow.Test(t)
 	t.Parallel()
-	core, said := observer.New(zap.WarnLevel)
+	core, logged := observer.New(zap.WarnLevel)
 	night := []harness.Thing{{Subject: harness.Subject{Name: "night"}, Prefix: "/jobs/night/"}}
-	r := runSaying(t, `"owns": ["night"]`, night, zap.New(core), func(c *clientv3.Client) {
-		put(t, c, "/jobs/night/1", 90)
-		put(t, c, "/something/else", 3600)
+	r := runWithFixedView(t, `"owns": ["night"]`, night, zap.New(core), func(c *clientv3.Client) {
+		putLeased(t, c, "/jobs/night/1", 90)
+		putLeased(t, c, "/something/else", 3600)
 	}, func(w *harness.World) {
 		require.Equal(t, 90*time.Second, w.Timing().LeaseTTL)
 		require.Equal(t, bound.Compressed().Unaided, w.Timing().Unaided, "a lease does not shorten the time to notice a fault")
 	})
 	require.Equal(t, record.Passed, r.Outcome, r)
-	require.Equal(t, 1, said.FilterMessageSnippet("the lease of /jobs/night/1 lives for 1m30s").Len(), "whoever waits for it is told")
+	require.Equal(t, 1, logged.FilterMessageSnippet("the lease of /jobs/night/1 lives for 1m30s").Len(), "whoever waits for it is told")
 }

@@ -29,12 +29,12 @@ import (
 
 // program is a client in a separate process: this test binary, which runs TestProgram alone. It follows the cluster's counter, and it may
 // own the job.
-func program(does string) harness.Exec {
+func program(mode string) harness.Exec {
 	w := *counters.Workload()
 	w.Things = []harness.Thing{{Subject: harness.Subject{Kind: "job", Name: "night"}, Prefix: "/jobs/night/"}}
 	return harness.Exec{
-		Name: does, Workloads: []*harness.Workload{&w}, Ready: 20 * time.Second,
-		Command: fmt.Sprintf("%s='%s' exec %s -test.run '^TestProgram$' alpha={alpha}", programVariable, does, os.Args[0]),
+		Name: mode, Workloads: []*harness.Workload{&w}, Ready: 20 * time.Second,
+		Command: fmt.Sprintf("%s='%s' exec %s -test.run '^TestProgram$' alpha={alpha}", programVariable, mode, os.Args[0]),
 	}
 }
 
@@ -42,14 +42,14 @@ const programVariable = "STORMWATCH_TEST_PROGRAM"
 
 // TestProgram is the program's entry point in the child process.
 func TestProgram(t *testing.T) {
-	does := os.Getenv(programVariable)
-	if does == "" {
+	mode := os.Getenv(programVariable)
+	if mode == "" {
 		t.Skip("this process was not started as a program")
 	}
-	fmt.Fprintln(os.Stderr, "it is to", does)
+	fmt.Fprintln(os.Stderr, "it is to", mode)
 	ctx, _ := signal.NotifyContext(context.Background(), syscall.SIGTERM)
-	if does == "be told" {
-		beTold(t)
+	if mode == "be told" {
+		mirrorStdinClusters(t)
 	}
 	name, endpoints, _ := strings.Cut(flag.Arg(0), "=")
 	c, err := clientv3.New(clientv3.Config{
@@ -77,20 +77,20 @@ func TestProgram(t *testing.T) {
 		require.NoError(t, err)
 		fmt.Println(string(line))
 	}
-	switch does {
+	switch mode {
 	case "show nothing":
 		<-ctx.Done()
 	case "die":
 		time.AfterFunc(3*time.Second, func() { panic("out of luck") })
 	case "own forever", "own while it hears", "own while it works", "renew without work", "exit without its lease", "work once":
-		go ownJob(ctx, c, does, func(now bool) { owns.Store(now); show(harness.View{}) })
+		go ownJob(ctx, c, mode, func(now bool) { owns.Store(now); show(harness.View{}) })
 	}
 	_ = counters.Watch(ctx, c, show)
 	os.Exit(0)
 }
 
-// beTold mirrors the clusters named on its standard input, using the same code as Go managers.
-func beTold(t *testing.T) {
+// mirrorStdinClusters mirrors the clusters named on its standard input, using the same code as Go managers.
+func mirrorStdinClusters(t *testing.T) {
 	m, err := harness.Mirror{Follow: counters.Watch}.New(harness.Setup{})
 	require.NoError(t, err)
 	lines := make(chan string)
@@ -99,7 +99,7 @@ func beTold(t *testing.T) {
 			lines <- in.Text()
 		}
 	}()
-	var told struct {
+	var input struct {
 		Clusters []struct {
 			Cluster, Username, Password, Certificate, Key, Authority string
 			Endpoints                                                []string
@@ -108,10 +108,10 @@ func beTold(t *testing.T) {
 	for {
 		select {
 		case line := <-lines:
-			told.Clusters = nil
-			require.NoError(t, json.Unmarshal([]byte(line), &told))
+			input.Clusters = nil
+			require.NoError(t, json.Unmarshal([]byte(line), &input))
 			var targets []harness.Target
-			for _, c := range told.Clusters {
+			for _, c := range input.Clusters {
 				target := harness.Target{
 					Cluster: c.Cluster, Endpoints: c.Endpoints, Username: c.Username, Password: c.Password,
 					Log: zap.NewNop(),
@@ -126,7 +126,7 @@ func beTold(t *testing.T) {
 		case <-time.After(10 * time.Millisecond):
 		}
 		var all []any
-		for _, c := range told.Clusters {
+		for _, c := range input.Clusters {
 			v, _ := m.View(c.Cluster)
 			for s, value := range v.Facts {
 				all = append(all, map[string]any{
@@ -143,7 +143,7 @@ func beTold(t *testing.T) {
 
 // ownJob takes the job, and says so. "own forever" never lets go, nor does "renew without work". The others count the lease from when its
 // last renewal was sent, and keep checking the clock.
-func ownJob(ctx context.Context, c *clientv3.Client, does string, owns func(bool)) {
+func ownJob(ctx context.Context, c *clientv3.Client, mode string, owns func(bool)) {
 	const ttl = 2
 	for ctx.Err() == nil {
 		session, err := concurrency.NewSession(c, concurrency.WithTTL(ttl))
@@ -155,22 +155,22 @@ func ownJob(ctx context.Context, c *clientv3.Client, does string, owns func(bool
 		}
 		session.Orphan() // only this function renews the lease
 		owns(true)
-		if does == "work once" {
+		if mode == "work once" {
 			time.Sleep(time.Second) // its work
 			owns(false)
 			_, _ = c.Revoke(ctx, session.Lease())
 			os.Exit(0)
 		}
-		for ctx.Err() == nil && (does == "own forever" || does == "renew without work") {
+		for ctx.Err() == nil && (mode == "own forever" || mode == "renew without work") {
 			_, _ = c.KeepAliveOnce(ctx, session.Lease())
 			time.Sleep(ttl * time.Second / 4)
-			if does == "renew without work" {
-				owns(works()) // as its users see it
+			if mode == "renew without work" {
+				owns(diskWorks()) // as its users see it
 			}
 		}
 		until := time.Now().Add(ttl * time.Second / 2)
 		for time.Now().Before(until) {
-			if does == "own while it works" && !works() {
+			if mode == "own while it works" && !diskWorks() {
 				break
 			}
 			sent := time.Now()
@@ -182,15 +182,15 @@ func ownJob(ctx context.Context, c *clientv3.Client, does string, owns func(bool
 			time.Sleep(50 * time.Millisecond)
 		}
 		owns(false)
-		if does == "exit without its lease" {
+		if mode == "exit without its lease" {
 			fmt.Fprintln(os.Stderr, "leader election lost")
 			os.Exit(1)
 		}
 	}
 }
 
-// works reports whether a write to the disk ends soon.
-func works() bool {
+// diskWorks reports whether a write to the disk ends soon.
+func diskWorks() bool {
 	done := make(chan struct{})
 	go func() {
 		f, err := os.CreateTemp("", "work")

@@ -23,7 +23,7 @@ import (
 )
 
 // runProgram runs a program through a body, on one cluster.
-func runProgram(t *testing.T, does string, body func(*harness.World, *harness.Cluster)) *harness.Result {
+func runProgram(t *testing.T, mode string, body func(*harness.World, *harness.Cluster)) *harness.Result {
 	t.Parallel()
 	s := harness.Scenario{Name: "a-test", Clusters: []harness.Spec{{Name: "alpha", Members: 3}}, Body: func(w *harness.World) {
 		w.StartManager()
@@ -31,7 +31,7 @@ func runProgram(t *testing.T, does string, body func(*harness.World, *harness.Cl
 	}}
 	timing := bound.Compressed()
 	return harness.Repeat(t, func() *harness.Result {
-		return harness.Execute(t.Context(), embedded.Engine{}, s, program(does).Candidate(), harness.Options{Timing: &timing})
+		return harness.Execute(t.Context(), embedded.Engine{}, s, program(mode).Candidate(), harness.Options{Timing: &timing})
 	})
 }
 

@@ -27,7 +27,7 @@ const silentVariable = "STORMWATCH_TEST_SILENT"
 
 // TestSilentProgram is a program that prints no view. It runs in a child process.
 func TestSilentProgram(t *testing.T) {
-	does, endpoints, ok := strings.Cut(os.Getenv(silentVariable), "@")
+	mode, endpoints, ok := strings.Cut(os.Getenv(silentVariable), "@")
 	if !ok {
 		t.Skip("this process was not started as a program")
 	}
@@ -40,9 +40,9 @@ func TestSilentProgram(t *testing.T) {
 		return err == nil
 	}
 	const shop = `{"key": "L3Nob3Av", "range_end": "L3Nob3Aw"}`
-	switch does {
+	switch mode {
 	case "watch", "watch-first", "watch-last":
-		switch does {
+		switch mode {
 		case "watch-first":
 			urls = urls[:1]
 		case "watch-last":
@@ -132,7 +132,7 @@ func TestProgramThatWasNotTestedIsSkipped(t *testing.T) {
 				Command:   fmt.Sprintf("%s=watch-first@{alpha} %s -test.run '^TestSilentProgram$'", silentVariable, os.Args[0]),
 				Workloads: []*harness.Workload{harness.Keys(shopKeys)}, OneEndpoint: test.oneEndpoint,
 			}
-			s := harness.Scenario{Name: "a-test", Clusters: three, Leases: test.leases, SkipUntested: true, Body: func(w *harness.World) {
+			s := harness.Scenario{Name: "a-test", Clusters: threeMembers, Leases: test.leases, SkipUntested: true, Body: func(w *harness.World) {
 				w.StartManager(harness.WatchOn(w.Cluster("alpha").Member("m2")))
 				test.story(w, w.Cluster("alpha"))
 			}}
@@ -153,7 +153,7 @@ func TestFailingRunSkipsNeedlessWaits(t *testing.T) {
 		Command:   fmt.Sprintf("%s=watch-services@{alpha} %s -test.run '^TestSilentProgram$'", silentVariable, os.Args[0]),
 		Workloads: []*harness.Workload{services.Workload()},
 	}
-	s := harness.Scenario{Name: "a-test", Clusters: three, Body: func(w *harness.World) {
+	s := harness.Scenario{Name: "a-test", Clusters: threeMembers, Body: func(w *harness.World) {
 		alpha := w.Cluster("alpha")
 		w.StartManager(harness.WatchOn(alpha.Member("m2")))
 		w.Inject(fault.Kill(alpha.Member("m2"))).RequireRecovery(alpha)
@@ -178,7 +178,7 @@ func TestFailedProgramIsMeasuredUntilItRecovers(t *testing.T) {
 				Command:   fmt.Sprintf("%s=%s@{alpha} %s -test.run '^TestSilentProgram$'; sleep 600", silentVariable, does, os.Args[0]),
 				Workloads: []*harness.Workload{harness.Keys(shopKeys)},
 			}
-			s := harness.Scenario{Name: "a-test", Clusters: three, Body: func(w *harness.World) {
+			s := harness.Scenario{Name: "a-test", Clusters: threeMembers, Body: func(w *harness.World) {
 				alpha := w.Cluster("alpha")
 				w.StartManager(harness.WatchOn(alpha.Member("m2")))
 				w.Inject(fault.Kill(alpha.Member("m2"))).RequireRecovery(alpha)

@@ -20,17 +20,17 @@ var (
 		`npx|docker|podman)$`)
 	// valueOption matches the options of launchers whose value is the next word.
 	valueOption = regexp.MustCompile(`^(?:-[CWXepv]|-cp|-classpath|--(?:name|network|net|user|env|volume|require|import)|\d?[<>]+)$`)
-	// setup matches the commands that prepare for a program, or wait for it.
-	setup = regexp.MustCompile(`^(?:cd|export|set|unset|source|\.|:|\[+|test|true|false|for|trap|wait|sleep|exit|echo|printf|cat|tee|sed|` +
+	// setupCommand matches the commands that prepare for a program, or wait for it.
+	setupCommand = regexp.MustCompile(`^(?:cd|export|set|unset|source|\.|:|\[+|test|true|false|for|trap|wait|sleep|exit|echo|printf|cat|tee|sed|` +
 		`grep|mkdir|cp|mv|rm|ln|touch|chmod|umask|ulimit|read)$`)
-	programWord = regexp.MustCompile(`^[\pL_][\pL\d_.+-]*$|^\d+[\pL_-][\w.-]*\.[a-z]+$`)
-	placeholder = regexp.MustCompile(`(?:^|[^$])\{[a-z]`)
-	unquoted    = strings.NewReplacer(`'`, "", `"`, "")
+	programWord  = regexp.MustCompile(`^[\pL_][\pL\d_.+-]*$|^\d+[\pL_-][\w.-]*\.[a-z]+$`)
+	placeholder  = regexp.MustCompile(`(?:^|[^$])\{[a-z]`)
+	quoteRemover = strings.NewReplacer(`'`, "", `"`, "")
 )
 
-// nameOf returns the name of the program that a shell command starts, such as vault or client.py. Of several simple commands, it prefers
+// programName returns the name of the program that a shell command starts, such as vault or client.py. Of several simple commands, it prefers
 // the last that is not setup, and among those one with exec, then one with a placeholder.
-func nameOf(line string) (name string) {
+func programName(line string) (name string) {
 	best := -1
 	for _, words := range simpleCommands(line) {
 		program, rank := programIn(words), 1
@@ -39,7 +39,7 @@ func nameOf(line string) (name string) {
 			continue
 		case slices.Contains(words, "exec"):
 			rank = 3
-		case setup.MatchString(program):
+		case setupCommand.MatchString(program):
 			rank = 0
 		case slices.ContainsFunc(words, placeholder.MatchString):
 			rank = 2
@@ -71,18 +71,18 @@ func simpleCommands(line string) [][]string {
 func programIn(words []string) (program string) {
 	for i, word := range words {
 		before := words[max(i-1, 0)]
-		word = unquoted.Replace(word)
+		word = quoteRemover.Replace(word)
 		base, _, _ := strings.Cut(path.Base(word), ":") // without an image's tag
 		base = base[strings.LastIndexByte(base, ' ')+1:]
 		switch {
 		case strings.HasSuffix(program, "sh") && before[0] == '-' && strings.HasSuffix(before, "c"):
-			return nameOf(strings.Trim(words[i], `'"`))
+			return programName(strings.Trim(words[i], `'"`))
 		case before == "-c", i > 0 && valueOption.MatchString(before):
 		case strings.ContainsAny(word, "=<>"), strings.HasPrefix(word, "-"), strings.Contains(word, command.Hidden):
 		case prefixWord.MatchString(base):
 		case launcher.MatchString(base):
 			program = base
-		case programWord.MatchString(base), program == "" && setup.MatchString(word):
+		case programWord.MatchString(base), program == "" && setupCommand.MatchString(word):
 			return base
 		}
 	}

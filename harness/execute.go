@@ -64,7 +64,7 @@ func Run(t testing.TB, e Engine, s Scenario, c Candidate, o Options) *Result {
 		o.Dir = t.TempDir()
 	}
 	if o.Again == "" {
-		o.Again = againInTest(t)
+		o.Again = testRerunCommand(t)
 	}
 	result := Repeat(t, func() *Result { return Execute(t.Context(), e, s, c, o) })
 	switch result.Outcome {
@@ -85,71 +85,71 @@ func Execute(ctx context.Context, e Engine, s Scenario, c Candidate, o Options) 
 	}
 	began := time.Now()
 	rec, cause := record.Empty(), error(nil)
-	var left error
+	var skipped error
 	var stalled *StalledError
-	ended := e.Run(func() { rec, left, stalled, cause = execute(ctx, e, s, c, o) })
+	runErr := e.Run(func() { rec, skipped, stalled, cause = execute(ctx, e, s, c, o) })
 	result.Wall = time.Since(began)
 	if cause == nil {
-		cause = blame(rec, ended)
+		cause = engineError(rec, runErr)
 	}
 	result.judge(rec, cause)
-	if left != nil && result.Outcome == record.Passed {
-		result.Outcome, result.Cause = record.NotAsked, "left out: "+left.Error()
+	if skipped != nil && result.Outcome == record.Passed {
+		result.Outcome, result.Cause = record.NotAsked, "left out: "+skipped.Error()
 	}
 	if s.SkipUntested && c.kind().Separate {
 		result.skipUntested()
 	}
 	if stalled != nil && ctx.Err() == nil {
-		result.excuse(stalled)
+		result.applyStall(stalled)
 	}
-	result.keep()
+	result.saveToArchive()
 	return result
 }
 
-// blame returns the error from Engine.Run if it is a reason not to judge the run. A leak by the manager is no such reason: it outlives the
+// engineError returns the error from Engine.Run if it is a reason not to judge the run. A leak by the manager is no such reason: it outlives the
 // world, and is already recorded as the manager's failure.
-func blame(rec *record.Record, ended error) error {
+func engineError(rec *record.Record, runErr error) error {
 	var stuck interface{ Stuck() bool }
 	leaked := len(rec.Left) > 0 || rec.ManagerClose >= 0 && rec.ManagerClosed < 0
-	if ended != nil && leaked && !(errors.As(ended, &stuck) && stuck.Stuck()) {
+	if runErr != nil && leaked && !(errors.As(runErr, &stuck) && stuck.Stuck()) {
 		return nil
 	}
-	return ended
+	return runErr
 }
 
-// execute performs a run. It is called on the engine's clock. cause says why the run cannot be judged; nil if it can. left is what was
-// skipped, see [World.LeaveOut], and stalled is nil if the machine kept up.
+// execute performs a run. It is called on the engine's clock. cause says why the run cannot be judged; nil if it can. skipped holds the
+// skipped steps, see [World.LeaveOut], and stalled is nil if the machine kept up.
 func execute(
 	ctx context.Context, e Engine, s Scenario, c Candidate, o Options,
-) (rec *record.Record, left error, stalled *StalledError, cause error) {
+) (rec *record.Record, skipped error, stalled *StalledError, cause error) {
 	w, err := newWorld(ctx, e, s, c, o)
 	if err != nil {
 		return record.Empty(), nil, nil, err
 	}
-	stopWatch := watchStalls(w.Timing().Slack, pathOf(e), w.run.Recorder)
+	stopWatch := watchStalls(w.Timing().Slack, pathLength(e), w.run.Recorder)
 	// Deferred, since the scenario's body may also end in runtime.Goexit, as it does when it calls FailNow of a test.
 	defer func() {
 		w.run.Closing()
 		// A scenario that ended early may have left active faults. They are healed first, since leftovers on a frozen member cannot be
 		// found.
 		w.healAll()
-		w.run.Break(contain(func() { w.must(w.managers.Close()) }))
+		w.run.Break(catchAbort(func() { w.must(w.managers.Close()) }))
 		if err := w.stop(); err != nil {
 			w.run.Break(fmt.Errorf("close the world: %w", err))
 		}
-		rec, left, stalled, cause = w.run.Recorder.Finish(), w.left, stopWatch(), w.run.Cause()
+		rec, skipped, stalled, cause = w.run.Recorder.Finish(), w.skipped, stopWatch(), w.run.Cause()
 	}()
-	w.play(e, s)
+	w.runScenario(e, s)
 	return nil, nil, nil, nil
 }
 
-// play starts the clusters, calls the scenario's body, and lets the world settle after it.
-func (w *World) play(e Engine, s Scenario) {
+// runScenario starts the clusters, calls the scenario's body, and lets the world settle after it.
+func (w *World) runScenario(e Engine, s Scenario) {
 	if err := w.open(e, s.Clusters); err != nil {
 		w.run.Break(err)
 		return
 	}
-	cause := contain(func() {
+	cause := catchAbort(func() {
 		s.Body(w)
 		if w.managers.Started() == 0 {
 			w.fail("scenario %s never starts its manager: its body must call StartManager", s.Name)
@@ -157,17 +157,17 @@ func (w *World) play(e Engine, s Scenario) {
 	})
 	// The scenario may have ended because the manager has lost a cluster permanently. Then the view is not fresh, and the run has failed.
 	if e, unattached := errors.AsType[*cluster.UnattachedError](cause); unattached && w.managers.First().Has(e.Cluster) {
-		cause = contain(func() {
+		cause = catchAbort(func() {
 			w.RequireFresh(e.Cluster)
 			w.Abort(cause)
 		})
 	}
 	w.run.Break(cause)
-	w.run.Break(contain(w.settle))
+	w.run.Break(catchAbort(w.settle))
 }
 
-// settle heals all faults, waits until each view is fresh again or its deadline has passed, and stays. Then it stops the load and waits
-// until all views are complete, so that the checks can compare them with the ledger. It makes no verdict itself.
+// settle heals all faults, waits until each view is fresh again or its deadline has passed, and waits for delayed problems. Then it stops
+// the load and waits until all views are complete, so that the checks can compare them with the ledger. It makes no verdict itself.
 func (w *World) settle() {
 	w.healAll()
 	w.must(w.run.Check())
@@ -176,7 +176,7 @@ func (w *World) settle() {
 		return
 	}
 	if w.managers.Kind.OnWire && w.Timing().Slack > 0 && w.failed() { // a user is waiting, and the outcome is certain
-		w.await(w.Bounds().Calm(), func() bool { return w.complete(running) })
+		w.await(w.Bounds().Calm(), func() bool { return w.viewsComplete(running) })
 		return
 	}
 	since := w.Elapsed()
@@ -190,11 +190,11 @@ func (w *World) settle() {
 			}
 		}
 	}
-	w.stay()
+	w.awaitDelayedEffects()
 	if w.scenario.SkipUntested { // a schedule takes no longer than it says
-		w.overtime()
+		w.awaitLateRecovery()
 	}
-	w.awaitSuspicions()
+	w.awaitWatchAnomalies()
 	w.settleProbes()
 	if running[0].LateView() {
 		w.expect(run.Expectation(run.Fresh, "", record.NotAsked, "the program's first view came too late to be used; raise --ready-within"))
@@ -205,11 +205,11 @@ func (w *World) settle() {
 	for _, c := range w.clusters {
 		c.Rest()
 	}
-	w.await(w.Bounds().Calm(), func() bool { return w.complete(running) })
+	w.await(w.Bounds().Calm(), func() bool { return w.viewsComplete(running) })
 }
 
-// complete reports whether every view of these managers shows all updates.
-func (w *World) complete(running []*managers.Manager) bool {
+// viewsComplete reports whether every view of these managers shows all updates.
+func (w *World) viewsComplete(running []*managers.Manager) bool {
 	return !slices.ContainsFunc(running, func(m *managers.Manager) bool {
 		return slices.ContainsFunc(w.clusters, func(c *Cluster) bool { return m.Has(c) && !m.Recorder.Complete(c.Name()) })
 	})

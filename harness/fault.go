@@ -59,12 +59,12 @@ type Switch struct {
 type Injection struct {
 	world *World
 	plan  Plan
-	// at is when the fault began, and held when its fault points were active: until then a cluster works as before.
-	at, held time.Duration
-	thrown   []*point.Thrown
-	undo     func(context.Context) error
-	recorded func()
-	healed   bool
+	// startedAt is when the fault began, and activeAt when its fault points were active: until then a cluster works as before.
+	startedAt, activeAt time.Duration
+	enabled             []*point.Thrown
+	undo                func(context.Context) error
+	recordEnd           func()
+	healed              bool
 }
 
 // Inject injects a fault and blocks until it is active. Faults that are still active at the end of the scenario are healed then. If the
@@ -83,7 +83,7 @@ func (w *World) Begin(f Fault) (*Injection, error) {
 	if err != nil {
 		return nil, err
 	}
-	if within, promised := w.candidate.Within.of(f.Name()); promised {
+	if within, promised := w.candidate.Within.forFault(f.Name()); promised {
 		plan.Allowance = record.Allowance{Name: record.Promised, Recovery: within, Lasting: plan.Allowance.Lasting}
 	}
 	for _, s := range plan.Switches {
@@ -97,15 +97,15 @@ func (w *World) Begin(f Fault) (*Injection, error) {
 	}
 	i := &Injection{world: w, plan: plan}
 	// The fault is recorded before it begins: killing a member takes a while, and has effects before it is done.
-	i.recorded = w.run.Recorder.Fault(record.Fault{
+	i.recordEnd = w.run.Recorder.Fault(record.Fault{
 		Name: f.Name(), Text: plan.Text, Word: kinds.Of(f.Name()).Word, On: plan.On, Against: plan.Against,
 		Scope: scopeOf(w.Bounds(), plan.Switches, plan.Scope), Allowance: plan.Allowance,
 	})
 	// Bounds count from the time in the record: a clock that is read a second time has moved on.
 	w.run.Recorder.Look(func(r *record.Record) {
 		if n := len(r.Faults); n > 0 { // a finished record accepts no more faults
-			i.at = r.Faults[n-1].From
-			i.held = i.at
+			i.startedAt = r.Faults[n-1].From
+			i.activeAt = i.startedAt
 		}
 	})
 	if plan.Scope.Revokes {
@@ -136,13 +136,13 @@ func (i *Injection) begin(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		i.thrown = append(i.thrown, t)
+		i.enabled = append(i.enabled, t)
 	}
 	for _, s := range i.plan.Switches {
 		if err := cluster.Servers(s.Member.Cluster()).InForce(ctx, s.Member.Name(), s.Point); err != nil {
 			return fmt.Errorf("%s on %s did not take effect: %w", s.Point, s.Member, err)
 		}
-		i.held = i.world.Elapsed()
+		i.activeAt = i.world.Elapsed()
 	}
 	if i.plan.Do == nil {
 		return nil
@@ -165,8 +165,8 @@ func (i *Injection) End() error {
 		return nil
 	}
 	i.healed = true
-	defer i.over()
-	for _, t := range i.thrown {
+	defer i.finish()
+	for _, t := range i.enabled {
 		t.Heal()
 	}
 	if i.undo == nil {
@@ -178,16 +178,16 @@ func (i *Injection) End() error {
 	return nil
 }
 
-// over records the end of the fault once it has no effects any more. It does not block.
-func (i *Injection) over() {
+// finish records the end of the fault once it has no effects any more. It does not block.
+func (i *Injection) finish() {
 	lingers := i.plan.Lingers
 	if lingers == nil || !lingers() {
-		i.recorded()
+		i.recordEnd()
 		return
 	}
 	i.world.Later(func(ctx context.Context) {
 		_ = poll.Until(ctx, i.world.Timing().Observe, func() bool { return !lingers() }) // the world closes
-		i.recorded()
+		i.recordEnd()
 	})
 }
 
@@ -210,9 +210,9 @@ type UnsupportedError struct {
 }
 
 func (e *UnsupportedError) Error() string {
-	said := fmt.Sprintf("the %s engine has no fault point %s on %s", e.engine, e.Point, e.On)
+	msg := fmt.Sprintf("the %s engine has no fault point %s on %s", e.engine, e.Point, e.On)
 	if e.Why != nil {
-		said += ": " + e.Why.Error()
+		msg += ": " + e.Why.Error()
 	}
-	return said
+	return msg
 }

@@ -15,8 +15,8 @@ import (
 // A run has three results: a fault hit the manager and it coped, a fault hit it and it did not, or nothing put it to the test. This file
 // tells the third from the first.
 
-// untested records why the run has not tested the manager.
-func (w *World) untested(format string, args ...any) {
+// noteUntested records why the run has not tested the manager.
+func (w *World) noteUntested(format string, args ...any) {
 	w.expect(run.Expectation(run.Impact, "", record.NotAsked, format, args...))
 }
 
@@ -44,7 +44,7 @@ func (w *World) noteUntestable(m *managers.Manager) {
 	case why == "":
 		why = "the scenario is about leases, and the program keeps no key under one"
 	}
-	if w.untested("%s", why); w.scenario.SkipUntested {
+	if w.noteUntested("%s", why); w.scenario.SkipUntested {
 		w.Abort(run.ErrOver)
 	}
 }
@@ -53,10 +53,10 @@ func (w *World) noteUntestable(m *managers.Manager) {
 func (i *Injection) noteUnreachable(c *Cluster) bool {
 	w := i.world
 	reachable := func() bool { return !w.Lost(c, record.LostReach) }
-	if !w.managers.Kind.OnWire || i.healed || w.await(i.at+w.Bounds().Regain(1)-w.Elapsed(), reachable) { // an election is over by then
+	if !w.managers.Kind.OnWire || i.healed || w.await(i.startedAt+w.Bounds().Regain(1)-w.Elapsed(), reachable) { // an election is over by then
 		return false
 	}
-	w.untested("%s left the client no endpoint that works, so it could only recover after the fault", i)
+	w.noteUntested("%s left the client no endpoint that works, so it could only recover after the fault", i)
 	return true
 }
 
@@ -70,23 +70,23 @@ func (r *Result) skipUntested() {
 		return
 	}
 	faults := faultsAfterStart(r.Record)
-	if len(faults) == 0 || slices.ContainsFunc(faults, func(f record.Fault) bool { return missed(r.Record, f) == "" }) {
+	if len(faults) == 0 || slices.ContainsFunc(faults, func(f record.Fault) bool { return noImpactReason(r.Record, f) == "" }) {
 		return
 	}
-	r.Outcome, r.Cause = record.NotAsked, fmt.Sprintf("%s tested nothing: %s", faults[0].Text, missed(r.Record, faults[0]))
+	r.Outcome, r.Cause = record.NotAsked, fmt.Sprintf("%s tested nothing: %s", faults[0].Text, noImpactReason(r.Record, faults[0]))
 	if !slices.ContainsFunc(r.Verdicts, func(v record.Verdict) bool { return v.Oracle == run.Impact.String() }) {
 		r.Verdicts = append(r.Verdicts, record.Verdict{Oracle: run.Impact.String(), Outcome: record.NotAsked, Evidence: r.Cause})
 	}
 }
 
-// idleFaults returns a verdict that names the faults that touched nothing, if there are any. A fault on the leader touches every client of
+// noImpactVerdicts returns a verdict that names the faults that touched nothing, if there are any. A fault on the leader touches every client of
 // its cluster, unless it affects only the leader's own clients.
-func idleFaults(rec *record.Record) []record.Verdict {
+func noImpactVerdicts(rec *record.Record) []record.Verdict {
 	var idle []string
 	for _, f := range faultsAfterStart(rec) {
-		why := missed(rec, f)
+		why := noImpactReason(rec, f)
 		leader := slices.Contains(f.Hurt(), rec.LeaderAt(f.Scope.Cluster, f.From)) && kinds.Of(f.Name).Cripples != kinds.NoMember
-		if text := f.Text + " touched nothing: " + why; why != "" && !(leader && manages(rec, f)) && !slices.Contains(idle, text) {
+		if text := f.Text + " touched nothing: " + why; why != "" && !(leader && managedDuring(rec, f)) && !slices.Contains(idle, text) {
 			idle = append(idle, text)
 		}
 	}
@@ -113,9 +113,9 @@ func faultsAfterStart(rec *record.Record) (faults []record.Fault) {
 	return faults
 }
 
-// missed says why a fault hit nothing that any manager was using; empty if it hit something.
-func missed(rec *record.Record, f record.Fault) string {
-	if slices.ContainsFunc(rec.Others, func(other *record.Record) bool { return missed(other, f) == "" }) {
+// noImpactReason says why a fault hit nothing that any manager was using; empty if it hit something.
+func noImpactReason(rec *record.Record, f record.Fault) string {
+	if slices.ContainsFunc(rec.Others, func(other *record.Record) bool { return noImpactReason(other, f) == "" }) {
 		return ""
 	}
 	kind, cluster, to := kinds.Of(f.Name), f.Scope.Cluster, rec.Ended(f.To)
@@ -124,7 +124,7 @@ func missed(rec *record.Record, f record.Fault) string {
 	switch {
 	case cluster == "" || rec.Replica: // it hits the manager itself, or what its API server depends on
 		return ""
-	case !manages(rec, f):
+	case !managedDuring(rec, f):
 		return "the client was not using " + cluster
 	case kind.Is(kinds.Leases) && !slices.ContainsFunc(rec.Leases, func(l record.Lease) bool { return l.Cluster == cluster && l.At <= to }):
 		return "the client had no lease"
@@ -146,8 +146,8 @@ func missed(rec *record.Record, f record.Fault) string {
 	return "the client was not using " + members
 }
 
-// manages reports whether the manager had a fault's cluster during the fault.
-func manages(rec *record.Record, f record.Fault) bool {
+// managedDuring reports whether the manager had a fault's cluster during the fault.
+func managedDuring(rec *record.Record, f record.Fault) bool {
 	return slices.ContainsFunc(rec.Tenures, func(t record.Tenure) bool {
 		return t.Cluster == f.Scope.Cluster && t.From <= rec.Ended(f.To) && f.From <= rec.Ended(t.To)
 	})

@@ -44,7 +44,7 @@ func TestKubernetes(t *testing.T) {
 	case "serve":
 		serveObjects(t)
 	default:
-		lead(t, does)
+		runReplica(t, does)
 	}
 }
 
@@ -66,28 +66,28 @@ func serveObjects(t *testing.T) {
 	path := regexp.MustCompile(`^/apis?/(?:(.*)/)?v1/namespaces/(.*)/(.*)/(.*)$`)
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		received, user := time.Now(), users[r.Header.Get("Authorization")]
-		of := path.FindStringSubmatch(r.URL.Path)
+		match := path.FindStringSubmatch(r.URL.Path)
 		switch {
 		case user == "":
 			w.WriteHeader(http.StatusUnauthorized)
 			return
-		case of == nil: // such as whether it is ready
+		case match == nil: // such as whether it is ready
 			return
 		}
-		key := "/registry/" + strings.Join([]string{of[3], of[2], of[4]}, "/")
+		key := "/registry/" + strings.Join([]string{match[3], match[2], match[4]}, "/")
 		body, _ := io.ReadAll(r.Body)
-		stands, err := etcd.Get(r.Context(), key)
+		current, err := etcd.Get(r.Context(), key)
 		verb, code := "update", http.StatusOK
-		switch revision, unread := strconv.ParseInt(r.Header.Get("If-Match"), 10, 64); {
+		switch revision, parseErr := strconv.ParseInt(r.Header.Get("If-Match"), 10, 64); {
 		case err != nil:
 		case r.Method == http.MethodGet:
 			verb = "get"
 			w.Header().Set("Etag", "0")
-			for _, kv := range stands.Kvs {
+			for _, kv := range current.Kvs {
 				w.Header().Set("Etag", strconv.FormatInt(kv.ModRevision, 10))
 				_, _ = w.Write(kv.Value)
 			}
-		case unread != nil:
+		case parseErr != nil:
 			_, err = etcd.Put(r.Context(), key, string(body))
 		default:
 			var done *clientv3.TxnResponse
@@ -110,12 +110,12 @@ func serveObjects(t *testing.T) {
 		if user == "controller" {
 			note, err := json.Marshal(map[string]any{
 				"verb": verb, "requestReceivedTimestamp": received, "responseStatus": map[string]int{"code": code},
-				"objectRef":      map[string]string{"apiGroup": of[1], "resource": of[3], "namespace": of[2], "name": of[4]},
+				"objectRef":      map[string]string{"apiGroup": match[1], "resource": match[3], "namespace": match[2], "name": match[4]},
 				"responseObject": json.RawMessage(body),
 			})
 			if err != nil { // it was read
 				note = fmt.Appendf(nil, `{"verb":"get","objectRef":{"apiGroup":%q,"resource":%q,"namespace":%q,"name":%q}}`,
-					of[1], of[3], of[2], of[4])
+					match[1], match[3], match[2], match[4])
 			}
 			fmt.Println(string(note))
 		}
@@ -129,14 +129,14 @@ func serveObjects(t *testing.T) {
 
 // After losing its lease, a replica exits when its clock says so, keeps working, or keeps working only on objects that it wrote itself.
 const (
-	ends          = "end"
-	worksOn       = "work on"
-	preconditions = "change what it has written"
+	modeExit          = "end"
+	modeKeepWorking   = "work on"
+	modePreconditions = "change what it has written"
 )
 
-// lead leads by a Lease object, and counts up a ConfigMap meanwhile.
-func lead(t *testing.T, does string) {
-	const lives = 2 * time.Second
+// runReplica leads by a Lease object, and counts up a ConfigMap meanwhile.
+func runReplica(t *testing.T, mode string) {
+	const ttl = 2 * time.Second
 	type spec struct {
 		HolderIdentity       string    `json:"holderIdentity"`
 		LeaseDurationSeconds int       `json:"leaseDurationSeconds"`
@@ -153,7 +153,7 @@ func lead(t *testing.T, does string) {
 	text, err := os.ReadFile(os.Getenv("KUBECONFIG"))
 	require.NoError(t, err)
 	require.NoError(t, json.Unmarshal(text, &config))
-	client := http.Client{Timeout: lives / 4, Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}
+	client := http.Client{Timeout: ttl / 4, Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}
 	call := func(method, path, match string, o *object) (tag string, ok bool) {
 		body, err := json.Marshal(o)
 		require.NoError(t, err)
@@ -176,11 +176,11 @@ func lead(t *testing.T, does string) {
 	me, until := strconv.Itoa(os.Getpid()), atomic.Int64{} // when its lease expires, in nanoseconds
 	work := func() {
 		read := ""
-		if does == preconditions {
+		if mode == modePreconditions {
 			read, _ = call(http.MethodGet, tasks, "", &object{})
 		}
-		for ; ; time.Sleep(lives / 40) {
-			if does == ends && time.Now().UnixNano() > until.Load() {
+		for ; ; time.Sleep(ttl / 40) {
+			if mode == modeExit && time.Now().UnixNano() > until.Load() {
 				os.Exit(1)
 			}
 			if written, ok := call(http.MethodPut, tasks, read, &object{Kind: "ConfigMap"}); ok {
@@ -188,15 +188,15 @@ func lead(t *testing.T, does string) {
 			}
 		}
 	}
-	for ; ; time.Sleep(lives / 10) {
+	for ; ; time.Sleep(ttl / 10) {
 		_, _ = call(http.MethodPut, "/api/v1/namespaces/mine/configmaps/beat-"+me, "", &object{Kind: "ConfigMap"}) // leader or not
 		began, now := time.Now(), object{}
 		tag, ok := call(http.MethodGet, lease, "", &now)
-		if s := now.Spec; !ok || s.HolderIdentity != me && began.Before(s.RenewTime.Add(lives)) {
+		if s := now.Spec; !ok || s.HolderIdentity != me && began.Before(s.RenewTime.Add(ttl)) {
 			continue
 		}
-		if _, ok := call(http.MethodPut, lease, tag, &object{"Lease", spec{me, int(lives / time.Second), began}}); ok {
-			if until.Swap(began.Add(lives).UnixNano()) == 0 {
+		if _, ok := call(http.MethodPut, lease, tag, &object{"Lease", spec{me, int(ttl / time.Second), began}}); ok {
+			if until.Swap(began.Add(ttl).UnixNano()) == 0 {
 				go work()
 			}
 		}
@@ -208,13 +208,13 @@ func TestAControllerIsJudgedBehindAnAPIServerOfItsOwn(t *testing.T) {
 	server := filepath.Join(t.TempDir(), "kube-apiserver")
 	script := fmt.Sprintf("#!/bin/sh\n%s=serve exec %s -test.run '^TestKubernetes$' -- \"$@\"\n", kubernetesVariable, os.Args[0])
 	require.NoError(t, os.WriteFile(server, []byte(script), 0o700))
-	for does, failed := range map[string][]string{ends: nil, worksOn: {"one owner"}, preconditions: nil} {
+	for does, failed := range map[string][]string{modeExit: nil, modeKeepWorking: {"one owner"}, modePreconditions: nil} {
 		t.Run(does, func(t *testing.T) {
 			t.Parallel()
 			w := *counters.Workload()
 			w.Kinds, w.Prefixes, w.Programs = nil, nil, func() []harness.Program { return nil }
 			w.Things = []harness.Thing{{Subject: harness.Subject{Name: "leader"}, Prefix: "/registry/leases/"}}
-			if does == ends {
+			if does == modeExit {
 				w.Things[0].Prefix += "mine/operator"
 			}
 			controller := harness.Exec{
@@ -246,7 +246,7 @@ func TestAControllerIsJudgedBehindAnAPIServerOfItsOwn(t *testing.T) {
 			if failed != nil {
 				require.Regexp(t, `replica 1 changed ConfigMap mine/tasks [\d.]+m?s after replica 2 had taken the lease`, r.String())
 			}
-			if does == ends {
+			if does == modeExit {
 				require.Contains(t, r.Record.Transcript(record.TranscriptOptions{}),
 					"program 1 ended by itself, and is restarted after 0s")
 			}

@@ -25,25 +25,25 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// lab is a cluster of three members, and what a test has observed of it.
-type lab struct {
+// testCluster is a cluster of three members, and what a test has observed of it.
+type testCluster struct {
 	t       testing.TB
 	ctx     context.Context
 	timing  bound.Timing
 	board   *point.Board
 	members harness.Members
 	names   []string
-	said    []string
-	// earlier is a watch that was opened before the fault. progress requests progress on it.
-	earlier  clientv3.WatchChan
-	progress func() error
-	closing  []func()
+	notes   []string
+	// earlierWatch is a watch that was opened before the fault. progress requests progress on it.
+	earlierWatch clientv3.WatchChan
+	progress     func() error
+	cleanups     []func()
 }
 
 // observe makes an observation on an engine and returns what it noted.
-func observe(t testing.TB, e harness.Engine, look func(*lab)) string {
+func observe(t testing.TB, e harness.Engine, look func(*testCluster)) string {
 	t.Helper()
-	l := &lab{t: t, timing: e.Timing()}
+	l := &testCluster{t: t, timing: e.Timing()}
 	require.NoError(t, e.Run(func() {
 		var cancel context.CancelFunc
 		l.ctx, cancel = context.WithTimeout(context.Background(), time.Minute)
@@ -58,7 +58,7 @@ func observe(t testing.TB, e harness.Engine, look func(*lab)) string {
 		require.NoError(t, err)
 		l.names = []string{"m1", "m2", "m3"}
 		defer func() {
-			for _, c := range l.closing {
+			for _, c := range l.cleanups {
 				c()
 			}
 			l.board.Close()
@@ -66,45 +66,47 @@ func observe(t testing.TB, e harness.Engine, look func(*lab)) string {
 		}()
 		look(l)
 	}))
-	return strings.Join(l.said, "\n")
+	return strings.Join(l.notes, "\n")
 }
 
-func (l *lab) say(format string, args ...any) { l.said = append(l.said, fmt.Sprintf(format, args...)) }
-
-func (l *lab) throw(member string, n point.Name, k point.Kind) {
-	l.hold(member, n, point.Decision{Kind: k})
+func (l *testCluster) note(format string, args ...any) {
+	l.notes = append(l.notes, fmt.Sprintf(format, args...))
 }
 
-// hold is like throw, for a fault that is healed before the end.
-func (l *lab) hold(member string, n point.Name, d point.Decision) *point.Thrown {
+func (l *testCluster) inject(member string, n point.Name, k point.Kind) {
+	l.injectDecision(member, n, point.Decision{Kind: k})
+}
+
+// injectDecision is like inject, for a fault that is healed before the end.
+func (l *testCluster) injectDecision(member string, n point.Name, d point.Decision) *point.Thrown {
 	thrown, err := l.board.Throw(l.board.Path("alpha", member, n), d.Terms())
 	require.NoError(l.t, err)
 	return thrown
 }
 
 // direct is a client that no fault point affects.
-func (l *lab) direct(member string) harness.Direct {
+func (l *testCluster) direct(member string) harness.Direct {
 	d, err := l.members.Direct(member)
 	require.NoError(l.t, err)
 	return d
 }
 
-// nudge makes a member write something, and does not wait for it.
-func (l *lab) nudge(member string) {
+// putAsync makes a member write something, and does not wait for it.
+func (l *testCluster) putAsync(member string) {
 	c := l.client(member)
 	ctx, cancel := context.WithCancel(l.ctx)
-	l.closing = append(l.closing, cancel)
+	l.cleanups = append(l.cleanups, cancel)
 	go func() { _, _ = c.Put(ctx, "/nudge", "v") }()
 }
 
-func (l *lab) isolate(member string) {
+func (l *testCluster) isolate(member string) {
 	for _, m := range l.others(member) {
-		l.throw(member, point.PeerSend(m), point.Drop)
-		l.throw(m, point.PeerSend(member), point.Drop)
+		l.inject(member, point.PeerSend(m), point.Drop)
+		l.inject(m, point.PeerSend(member), point.Drop)
 	}
 }
 
-func (l *lab) others(but string) []string {
+func (l *testCluster) others(but string) []string {
 	var names []string
 	for _, m := range l.names {
 		if m != but {
@@ -114,21 +116,21 @@ func (l *lab) others(but string) []string {
 	return names
 }
 
-// pass blocks for d.
-func (l *lab) pass(d time.Duration) { <-time.After(d) }
+// sleep blocks for d.
+func (l *testCluster) sleep(d time.Duration) { <-time.After(d) }
 
-func (l *lab) await(what string, holds func() bool) time.Duration {
+func (l *testCluster) await(what string, holds func() bool) time.Duration {
 	l.t.Helper()
 	began := time.Now()
 	for !holds() {
 		require.Less(l.t, time.Since(began), 10*l.timing.Election+l.timing.Slack, what)
-		l.pass(l.timing.Heartbeat / 10)
+		l.sleep(l.timing.Heartbeat / 10)
 	}
 	return time.Since(began)
 }
 
 // leader waits until all running members, except but, follow the same leader, and returns it.
-func (l *lab) leader(but ...string) (leader string) {
+func (l *testCluster) leader(but ...string) (leader string) {
 	l.t.Helper()
 	l.await("a leader", func() bool {
 		leader = ""
@@ -149,7 +151,7 @@ func (l *lab) leader(but ...string) (leader string) {
 }
 
 // newLeader waits until the other members have elected a leader to replace old, and checks that the election took as long as it should.
-func (l *lab) newLeader(old string) string {
+func (l *testCluster) newLeader(old string) string {
 	l.t.Helper()
 	began := time.Now()
 	leader := l.leader(old)
@@ -164,18 +166,18 @@ func (l *lab) newLeader(old string) string {
 	return leader
 }
 
-func (l *lab) client(member string) *clientv3.Client {
+func (l *testCluster) client(member string) *clientv3.Client {
 	c, err := clientv3.New(clientv3.Config{
 		Endpoints: []string{l.members.Endpoint(member)}, DialOptions: l.members.DialOptions(1),
 		Logger: zap.NewNop(),
 	})
 	require.NoError(l.t, err)
-	l.closing = append(l.closing, func() { _ = c.Close() })
+	l.cleanups = append(l.cleanups, func() { _ = c.Close() })
 	return c
 }
 
 // put writes through a member until it succeeds.
-func (l *lab) put(member, key, value string) {
+func (l *testCluster) put(member, key, value string) {
 	l.t.Helper()
 	c := l.client(member)
 	l.await("a write", func() bool {
@@ -187,21 +189,21 @@ func (l *lab) put(member, key, value string) {
 }
 
 // read returns the value, or the kind of error, of a linearizable read through a member.
-func (l *lab) read(member, key string) string {
+func (l *testCluster) read(member, key string) string {
 	ctx, cancel := context.WithTimeout(l.ctx, 4*l.timing.Election)
 	defer cancel()
 	resp, err := l.client(member).Get(ctx, key)
 	switch {
 	case err != nil:
-		return kind(err)
+		return errorKind(err)
 	case len(resp.Kvs) == 0:
 		return "nothing"
 	}
 	return string(resp.Kvs[0].Value)
 }
 
-// kind returns the text of an error, or "timeout" for every error that means one.
-func kind(err error) string {
+// errorKind returns the text of an error, or "timeout" for every error that means one.
+func errorKind(err error) string {
 	switch {
 	case errors.Is(err, context.DeadlineExceeded) || status.Code(err) == codes.DeadlineExceeded ||
 		errors.Is(err, rpctypes.ErrTimeout) || errors.Is(err, rpctypes.ErrTimeoutDueToConnectionLost) ||
@@ -214,23 +216,23 @@ func kind(err error) string {
 }
 
 // watchOn opens a watch on a member before anything happens to it.
-func (l *lab) watchOn(m string) {
+func (l *testCluster) watchOn(m string) {
 	l.t.Helper()
 	ctx, cancel := context.WithCancel(clientv3.WithRequireLeader(l.ctx))
-	l.closing = append(l.closing, cancel)
+	l.cleanups = append(l.cleanups, cancel)
 	c := l.client(m)
-	l.earlier = c.Watch(ctx, "/conformance", clientv3.WithCreatedNotify())
-	require.Equal(l.t, "created", l.next(l.earlier, l.timing.Election))
+	l.earlierWatch = c.Watch(ctx, "/conformance", clientv3.WithCreatedNotify())
+	require.Equal(l.t, "created", l.next(l.earlierWatch, l.timing.Election))
 	l.progress = func() error { return c.RequestProgress(ctx) }
 }
 
-// ask writes through another member, then makes every kind of request to this one, and notes the responses.
-func (l *lab) ask(m string) {
+// probe writes through another member, then makes every kind of request to this one, and notes the responses.
+func (l *testCluster) probe(m string) {
 	l.t.Helper()
 	limit := 2 * l.timing.Election
 	within := func() context.Context {
 		ctx, cancel := context.WithTimeout(l.ctx, limit)
-		l.closing = append(l.closing, cancel)
+		l.cleanups = append(l.cleanups, cancel)
 		return ctx
 	}
 	c := l.client(m)
@@ -248,12 +250,12 @@ func (l *lab) ask(m string) {
 		cancel()
 		<-opened
 	}
-	l.say("creating a watch: %s", created)
-	value := fmt.Sprintf("asked after %d", len(l.said))
+	l.note("creating a watch: %s", created)
+	value := fmt.Sprintf("asked after %d", len(l.notes))
 	l.put(l.others(m)[0], "/conformance", value)
-	if l.earlier != nil {
-		given := l.next(l.earlier, limit)
-		l.say("the watch from before gives: %s", given)
+	if l.earlierWatch != nil {
+		given := l.next(l.earlierWatch, limit)
+		l.note("the watch from before gives: %s", given)
 		err := l.progress()
 		if reason, ended := strings.CutPrefix(given, "error: "); ended && err != nil {
 			// After a stream has ended, clientv3 may return the stream's error here, or open a new stream and return none. That depends on
@@ -261,38 +263,38 @@ func (l *lab) ask(m string) {
 			require.Equal(l.t, reason, rpctypes.Error(err).Error())
 			err = nil
 		}
-		l.say("asked for progress (%v): %s", err, l.next(l.earlier, limit))
+		l.note("asked for progress (%v): %s", err, l.next(l.earlierWatch, limit))
 	}
 	if created == "created" {
-		l.say("the watch gives: %s", l.next(watch, limit))
+		l.note("the watch gives: %s", l.next(watch, limit))
 		err := c.RequestProgress(ctx)
-		l.say("asked for progress (%v): %s", err, l.next(watch, limit))
+		l.note("asked for progress (%v): %s", err, l.next(watch, limit))
 	}
 	serializable, err := c.Get(within(), "/conformance", clientv3.WithSerializable())
 	switch {
 	case err != nil:
-		l.say("serializable read: %s", kind(err))
+		l.note("serializable read: %s", errorKind(err))
 	default:
-		l.say("serializable read: up to date %v", len(serializable.Kvs) > 0 && string(serializable.Kvs[0].Value) == value)
+		l.note("serializable read: up to date %v", len(serializable.Kvs) > 0 && string(serializable.Kvs[0].Value) == value)
 	}
 	linearizable, err := c.Get(within(), "/conformance")
 	switch {
 	case err != nil:
-		l.say("linearizable read: %s", kind(err))
+		l.note("linearizable read: %s", errorKind(err))
 	default:
-		l.say("linearizable read: up to date %v", string(linearizable.Kvs[0].Value) == value)
+		l.note("linearizable read: up to date %v", string(linearizable.Kvs[0].Value) == value)
 	}
 	_, err = c.Put(within(), "/other", "v")
 	if err != nil {
-		l.say("write: %s", kind(err))
+		l.note("write: %s", errorKind(err))
 	} else {
-		l.say("write: done")
+		l.note("write: done")
 	}
 	st, err := c.Status(within(), l.members.Endpoint(m))
 	if err != nil {
-		l.say("status: %s", kind(err))
+		l.note("status: %s", errorKind(err))
 	} else {
-		l.say("status: leads itself %v, has a leader %v, version %s, errors %v", st.Leader == st.Header.MemberId, st.Leader != 0,
+		l.note("status: leads itself %v, has a leader %v, version %s, errors %v", st.Leader == st.Header.MemberId, st.Leader != 0,
 			st.Version, st.Errors)
 	}
 	conn, err := grpc.NewClient("passthrough:///"+strings.TrimPrefix(l.members.Endpoint(m), "http://"),
@@ -300,15 +302,15 @@ func (l *lab) ask(m string) {
 	require.NoError(l.t, err)
 	health, err := healthpb.NewHealthClient(conn).Check(within(), &healthpb.HealthCheckRequest{})
 	if err != nil {
-		l.say("health: %s", kind(err))
+		l.note("health: %s", errorKind(err))
 	} else {
-		l.say("health: %s", health.Status)
+		l.note("health: %s", health.Status)
 	}
 	require.NoError(l.t, conn.Close())
 }
 
 // next describes the next response of a watch, or returns "nothing" if there is none within the limit.
-func (l *lab) next(watch clientv3.WatchChan, limit time.Duration) string {
+func (l *testCluster) next(watch clientv3.WatchChan, limit time.Duration) string {
 	timer := time.NewTimer(limit)
 	defer timer.Stop()
 	select {
@@ -329,12 +331,12 @@ func (l *lab) next(watch clientv3.WatchChan, limit time.Duration) string {
 	}
 }
 
-// healed waits until a member has the data of the others again, and notes that.
-func (l *lab) healed(m string) {
+// awaitHealed waits until a member has the data of the others again, and notes that.
+func (l *testCluster) awaitHealed(m string) {
 	l.t.Helper()
 	l.leader()
-	value := fmt.Sprintf("after %d", len(l.said))
+	value := fmt.Sprintf("after %d", len(l.notes))
 	l.put(l.leader(), "/conformance", value)
 	l.await("a healed member", func() bool { return l.read(m, "/conformance") == value })
-	l.say("healed")
+	l.note("healed")
 }

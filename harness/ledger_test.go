@@ -44,7 +44,7 @@ func TestALeaseOfAProgramIsNotTheManagers(t *testing.T) {
 	c.Workloads = []*harness.Workload{w}
 	timing := bound.Production()
 	timing.Stay = 0 // so that the leases have not expired at the end of the run
-	s := harness.Scenario{Name: "a-test", Clusters: three, Body: func(w *harness.World) {
+	s := harness.Scenario{Name: "a-test", Clusters: threeMembers, Body: func(w *harness.World) {
 		alpha := w.Cluster("alpha")
 		w.StartManager(harness.WatchOn(alpha.Followers()[0])) // there the manager does not notice the fault
 		hang := w.Inject(fault.HangApply(alpha.Leader()))
@@ -86,7 +86,7 @@ func TestAProgramReadsAKeyWhileTheLeaderHangs(t *testing.T) {
 	}
 	c := plain()
 	c.Workloads = []*harness.Workload{w}
-	s := harness.Scenario{Name: "a-test", Clusters: three, Body: func(w *harness.World) {
+	s := harness.Scenario{Name: "a-test", Clusters: threeMembers, Body: func(w *harness.World) {
 		alpha := w.Cluster("alpha")
 		w.StartManager(harness.WatchOn(alpha.Followers()[0]))
 		hang := w.Inject(fault.HangDisk(alpha.Leader()))

@@ -26,13 +26,13 @@ func (w *World) startStandby(first *managers.Manager) {
 	w.must(first.LearnTTL())
 }
 
-// holdLeader keeps a fault active for the time to recover. A leader that still renews its lease may yet give up when its other requests
+// holdForLeader keeps a fault active for the time to recover. A leader that still renews its lease may yet give up when its other requests
 // time out.
-func (w *World) holdLeader(c *Cluster) {
+func (w *World) holdForLeader(c *Cluster) {
 	if w.managers.Lock().Cluster != c.Name() {
 		return
 	}
-	w.awaitUnlessFailed(dueBy(w.run.Recorder, c)-w.Elapsed(), func() bool { return false })
+	w.awaitUnlessFailed(recoveryDeadline(w.run.Recorder, c)-w.Elapsed(), func() bool { return false })
 	if since := w.Elapsed(); w.candidate.exec.Leads != "" { // the command may hang, and its last answer be out of date
 		w.await(w.Bounds().Election(), func() bool { return w.managers.WorkedSince(since) || w.managers.Abandoned(c) })
 	}
@@ -49,7 +49,7 @@ func (w *World) awaitWork(c *Cluster) {
 	worked := func() bool { return w.managers.WorkedSince(at - calm) }
 	w.awaitUnlessFailed(at+w.Bounds().Takeover()-w.Elapsed(), func() bool { return worked() && w.Elapsed() > at+3*calm })
 	if !worked() && w.candidate.exec.Leads == "" {
-		w.untested("the lock changed hands at %s, and no instance printed a line of work in the %s after that",
+		w.noteUntested("the lock changed hands at %s, and no instance printed a line of work in the %s after that",
 			record.Stamp(at), record.Stamp(w.Elapsed()-at))
 	}
 }

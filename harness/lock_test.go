@@ -28,7 +28,7 @@ const lockVariable = "STORMWATCH_TEST_LOCK"
 
 // TestLockProgram is a program that works under a lock. It runs in a child process.
 func TestLockProgram(t *testing.T) {
-	does, endpoint, ok := strings.Cut(os.Getenv(lockVariable), "@")
+	mode, endpoint, ok := strings.Cut(os.Getenv(lockVariable), "@")
 	if !ok {
 		t.Skip("this process was not started as a program")
 	}
@@ -48,7 +48,7 @@ func TestLockProgram(t *testing.T) {
 		}
 	}()
 	lives := func() bool { return time.Now().UnixNano() < until.Load() }
-	if own := fmt.Sprint("/up/", os.Getpid()); does == "service" { // a registration that looks like a lock
+	if own := fmt.Sprint("/up/", os.Getpid()); mode == "service" { // a registration that looks like a lock
 		absent := clientv3.Compare(clientv3.Version(own), "=", 0)
 		_, err = c.Txn(ctx).If(absent).Then(clientv3.OpPut(own, "", clientv3.WithLease(lease.ID))).Commit()
 		require.NoError(t, err)
@@ -56,7 +56,7 @@ func TestLockProgram(t *testing.T) {
 	session, err := concurrency.NewSession(c, concurrency.WithLease(lease.ID))
 	require.NoError(t, err)
 	mutex := concurrency.NewMutex(session, "/job")
-	for does == "jobs" {
+	for mode == "jobs" {
 		require.NoError(t, mutex.Lock(ctx))
 		if lives() {
 			fmt.Println("working")
@@ -64,7 +64,7 @@ func TestLockProgram(t *testing.T) {
 		require.NoError(t, mutex.Unlock(ctx))
 		time.Sleep(100 * time.Millisecond)
 	}
-	if does == "service" {
+	if mode == "service" {
 		request := fmt.Sprintf(`{"name": "L2pvYg==", "lease": "%d"}`, lease.ID)
 		_, err = http.Post(endpoint+"/v3/lock/lock", "application/json", strings.NewReader(request))
 	} else {
@@ -74,7 +74,7 @@ func TestLockProgram(t *testing.T) {
 	leading, stop := context.WithCancel(ctx)
 	go func() { _ = watching("/shop/", time.Hour)(leading, c) }()
 	require.NoError(t, os.WriteFile("leads", nil, 0o600))
-	for ; does != "careful" || lives(); time.Sleep(100 * time.Millisecond) {
+	for ; mode != "careful" || lives(); time.Sleep(100 * time.Millisecond) {
 		fmt.Fprintln(os.Stderr, "working")
 	}
 	stop()

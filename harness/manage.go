@@ -34,7 +34,7 @@ func (w *World) StartManager(placements ...Placement) {
 		members, placed[m.Cluster()] = append(members, m), m
 	}
 	w.managers.Placed = placed
-	closed, open := w.Elapsed(), w.closeOthers(members)
+	closed, open := w.Elapsed(), w.blockOtherMembers(members)
 	first := w.start()
 	for _, m := range members {
 		if first.Has(m.Cluster()) { // a program may not be told of it
@@ -87,7 +87,7 @@ func (w *World) start() *managers.Manager {
 				// One read does not prove that it watches: it must show another update before any fault begins.
 				complete := w.Elapsed()
 				w.await(w.Bounds().Start(len(c.Members())), func() bool {
-					return m.Recorder.Fresh(c.Name(), complete, w.Bounds().Calm()) || w.standsBy(m)
+					return m.Recorder.Fresh(c.Name(), complete, w.Bounds().Calm()) || w.isStandby(m)
 				})
 			} else if len(w.managers.Workload.Things) > 0 && !w.judgesWork() {
 				w.RequireOwner(c)
@@ -101,9 +101,9 @@ func (w *World) start() *managers.Manager {
 	return m
 }
 
-// closeOthers closes the links of the other members in the cluster of each given member, so that the manager can only attach to that
+// blockOtherMembers closes the links of the other members in the cluster of each given member, so that the manager can only attach to that
 // member. open opens the links again.
-func (w *World) closeOthers(on []*Member) (open func()) {
+func (w *World) blockOtherMembers(on []*Member) (open func()) {
 	var closed []*point.Thrown
 	for _, p := range on {
 		for _, m := range p.Cluster().Members() {
@@ -159,7 +159,7 @@ func (w *World) Reload(clusters ...*Cluster) error {
 	gone := slices.DeleteFunc(w.Clusters(), func(c *Cluster) bool { return !m.Has(c) || slices.Contains(clusters, c) })
 	w.must(m.Apply(run.Apply, clusters))
 	for _, c := range gone {
-		w.must(w.managers.Removed(c, calm(w.run.Recorder, c)))
+		w.must(w.managers.Removed(c, allowedStaleness(w.run.Recorder, c)))
 	}
 	return nil
 }

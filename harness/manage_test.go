@@ -21,15 +21,15 @@ import (
 	"github.com/stormwatch/stormwatch/scenarios"
 )
 
-var two = []harness.Spec{{Name: "alpha", Members: 1}, {Name: "beta", Members: 1}}
+var twoClusters = []harness.Spec{{Name: "alpha", Members: 1}, {Name: "beta", Members: 1}}
 
-// applying is a manager with a different Apply.
-type applying struct {
+// applyStub is a manager with a different Apply.
+type applyStub struct {
 	harness.Manager
 	apply func(context.Context, []harness.Target) error
 }
 
-func (a applying) Apply(ctx context.Context, targets []harness.Target) error {
+func (a applyStub) Apply(ctx context.Context, targets []harness.Target) error {
 	return a.apply(ctx, targets)
 }
 
@@ -42,30 +42,30 @@ func TestAnApplyThatFailsIsTheManagersFailure(t *testing.T) {
 			panic("no such target")
 		},
 	} {
-		c := altered(func(m harness.Manager) harness.Manager { return applying{m, apply} })
-		require.Contains(t, failure(t, execute(t, one, c, startManager), "start"), want)
+		c := wrapPlain(func(m harness.Manager) harness.Manager { return applyStub{m, apply} })
+		require.Contains(t, requireFailure(t, execute(t, oneMember, c, startManager), "start"), want)
 	}
 }
 
 func TestAnApplyThatNeverReturnsIsNamed(t *testing.T) {
-	c := altered(func(m harness.Manager) harness.Manager {
+	c := wrapPlain(func(m harness.Manager) harness.Manager {
 		closed := make(chan struct{})
-		stuck := applying{m, func(context.Context, []harness.Target) error { <-closed; return nil }}
-		return closing{stuck, func() error { close(closed); return m.Close() }}
+		stuck := applyStub{m, func(context.Context, []harness.Target) error { <-closed; return nil }}
+		return closeStub{stuck, func() error { close(closed); return m.Close() }}
 	})
-	require.Contains(t, failure(t, execute(t, one, c, startManager), "start"), "Apply of [alpha] has not returned after")
+	require.Contains(t, requireFailure(t, execute(t, oneMember, c, startManager), "start"), "Apply of [alpha] has not returned after")
 }
 
 // The context of Apply ends when Apply returns, so what continues after Apply must not use it.
 func TestTheContextOfApplyEndsWithIt(t *testing.T) {
 	var applied context.Context
-	c := altered(func(m harness.Manager) harness.Manager {
-		return applying{m, func(ctx context.Context, targets []harness.Target) error {
+	c := wrapPlain(func(m harness.Manager) harness.Manager {
+		return applyStub{m, func(ctx context.Context, targets []harness.Target) error {
 			applied = ctx
 			return m.Apply(ctx, targets)
 		}}
 	})
-	r := execute(t, one, c, func(w *harness.World) {
+	r := execute(t, oneMember, c, func(w *harness.World) {
 		w.StartManager()
 		w.Pass(w.Timing().Heartbeat)
 		if applied.Err() == nil {
@@ -76,28 +76,28 @@ func TestTheContextOfApplyEndsWithIt(t *testing.T) {
 }
 
 func TestWhatAManagerLeavesBehindIsNamed(t *testing.T) {
-	c := altered(func(m harness.Manager) harness.Manager {
-		return applying{m, func(ctx context.Context, targets []harness.Target) error {
+	c := wrapPlain(func(m harness.Manager) harness.Manager {
+		return applyStub{m, func(ctx context.Context, targets []harness.Target) error {
 			go leakedLoop()
 			return m.Apply(ctx, targets)
 		}}
 	})
-	require.Contains(t, failure(t, execute(t, one, c, startManager), "leaks"), "leakedLoop")
+	require.Contains(t, requireFailure(t, execute(t, oneMember, c, startManager), "leaks"), "leakedLoop")
 }
 
 func leakedLoop() { <-make(chan struct{}) }
 
 func TestAManagerThatNeverClosesIsNamed(t *testing.T) {
-	c := altered(func(m harness.Manager) harness.Manager {
-		return closing{m, func() error { <-make(chan struct{}); return nil }}
+	c := wrapPlain(func(m harness.Manager) harness.Manager {
+		return closeStub{m, func() error { <-make(chan struct{}); return nil }}
 	})
-	require.Contains(t, failure(t, execute(t, one, c, startManager), "leaks"), "Close, called at ")
+	require.Contains(t, requireFailure(t, execute(t, oneMember, c, startManager), "leaks"), "Close, called at ")
 }
 
 func TestARemovedClusterIsLetGoWhole(t *testing.T) {
 	var m harness.Manager
-	c := altered(func(made harness.Manager) harness.Manager { m = made; return made })
-	r := execute(t, two, c, func(w *harness.World) {
+	c := wrapPlain(func(made harness.Manager) harness.Manager { m = made; return made })
+	r := execute(t, twoClusters, c, func(w *harness.World) {
 		w.StartManager()
 		w.Manage(w.Cluster("alpha"))
 		if _, managed := m.View("beta"); managed {
@@ -113,7 +113,7 @@ func TestARemovedClusterIsLetGoWhole(t *testing.T) {
 func TestAClusterIsManagedAgainInAnotherTenure(t *testing.T) {
 	slow.Test(t)
 	for _, c := range []harness.Candidate{plain(), scenarios.Reference()} {
-		r := execute(t, two, c, func(w *harness.World) {
+		r := execute(t, twoClusters, c, func(w *harness.World) {
 			w.StartManager()
 			w.Manage(w.Cluster("alpha"))
 			w.Pass(w.Timing().Election)
@@ -128,7 +128,7 @@ func TestAClusterIsManagedAgainInAnotherTenure(t *testing.T) {
 // The first of two tenures is judged like the second.
 func TestAStaleViewInAFirstTenureIsFound(t *testing.T) {
 	slow.Test(t)
-	r := execute(t, three, plain(), func(w *harness.World) {
+	r := execute(t, threeMembers, plain(), func(w *harness.World) {
 		alpha := w.Cluster("alpha")
 		w.StartManager(harness.WatchOn(alpha.Leader()))
 		w.Inject(fault.HangDisk(alpha.Leader()))
@@ -137,13 +137,13 @@ func TestAStaleViewInAFirstTenureIsFound(t *testing.T) {
 		w.Manage(alpha)
 		w.Pass(w.Bounds().Regain(1))
 	})
-	require.Contains(t, failure(t, r, "freshness"), "HangDisk(alpha/m")
+	require.Contains(t, requireFailure(t, r, "freshness"), "HangDisk(alpha/m")
 }
 
 func TestPlacementAttachesTheManagerWhereItIsAsked(t *testing.T) {
 	for _, name := range []string{"m1", "m2", "m3"} {
 		t.Run(name, func(t *testing.T) {
-			r := execute(t, three, plain(), func(w *harness.World) {
+			r := execute(t, threeMembers, plain(), func(w *harness.World) {
 				alpha := w.Cluster("alpha")
 				w.StartManager(harness.WatchOn(alpha.Member(name)))
 				if on := alpha.AttachedMembers(); len(on) != 1 || on[0].Name() != name {
@@ -176,7 +176,7 @@ func TestAReaderIsNotAttachedToARemovedMember(t *testing.T) {
 			}
 		}}.New, counters.Workload())
 	reader.Timing = func(harness.ManagerTiming) harness.ManagerTiming { return harness.ManagerTiming{Poll: poll} }
-	r := execute(t, three, reader, func(w *harness.World) {
+	r := execute(t, threeMembers, reader, func(w *harness.World) {
 		alpha := w.Cluster("alpha")
 		w.StartManager() // nowhere in particular, so that it is connected to all
 		on := alpha.AttachedMembers()
@@ -196,7 +196,7 @@ func TestWhatFlapsIsNotSteady(t *testing.T) {
 		"the same":       {func(c *harness.Cluster) harness.Fault { return fault.Reset(c.Leader()) }, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := execute(t, three, plain(), func(w *harness.World) {
+			r := execute(t, threeMembers, plain(), func(w *harness.World) {
 				alpha := w.Cluster("alpha")
 				w.StartManager(harness.WatchOn(alpha.Leader()))
 				w.Pass(5 * w.Timing().Election) // by then the manager can use the links again that StartManager had closed
@@ -221,7 +221,7 @@ func TestAManagersDrawsFollowTheSeed(t *testing.T) {
 			draws = []float64{s.Rand(), s.Rand(), s.Rand()}
 			return nil, errors.New("enough")
 		}
-		s := harness.Scenario{Name: "a-test", Clusters: one, Body: startManager}
+		s := harness.Scenario{Name: "a-test", Clusters: oneMember, Body: startManager}
 		harness.Execute(t.Context(), virtual.New(t, seed), s, c, harness.Options{Seed: seed})
 		return draws
 	}
@@ -232,7 +232,7 @@ func TestAManagersDrawsFollowTheSeed(t *testing.T) {
 }
 
 func TestAResultIsOneJSONObject(t *testing.T) {
-	r := execute(t, three, plain(), func(w *harness.World) {
+	r := execute(t, threeMembers, plain(), func(w *harness.World) {
 		w.StartManager()
 		w.Inject(fault.MoveLeader(w.Cluster("alpha").Followers()[0])).RequireRecovery(w.Cluster("alpha"))
 	})
@@ -269,16 +269,16 @@ func TestAClientWithoutDialOptionsIsToldSo(t *testing.T) {
 			return err
 		},
 	}.New
-	r := execute(t, one, c, startManager)
-	require.Contains(t, notJudged(t, r), "pass on Target.DialOptions, or run code that makes its clients itself with --engine embedded")
+	r := execute(t, oneMember, c, startManager)
+	require.Contains(t, requireNotJudged(t, r), "pass on Target.DialOptions, or run code that makes its clients itself with --engine embedded")
 	require.NotEmpty(t, r.Record.Errors)
 	require.Contains(t, r.Record.Errors[0].Text, "make its configuration with Target.Config")
 }
 
 func TestEachApplyNamesTheEndpointsInAnotherOrder(t *testing.T) {
 	var given [][]string
-	c := altered(func(m harness.Manager) harness.Manager {
-		return applying{m, func(ctx context.Context, targets []harness.Target) error {
+	c := wrapPlain(func(m harness.Manager) harness.Manager {
+		return applyStub{m, func(ctx context.Context, targets []harness.Target) error {
 			given = append(given, targets[0].Endpoints)
 			return m.Apply(ctx, targets)
 		}}
@@ -320,7 +320,7 @@ func TestAManagerGivesBackTheLeasesThatItWasToldOf(t *testing.T) {
 		{fault: fault.FailRequest, method: "LeaseRevoke", returns: true},
 	} {
 		returns = test.returns
-		r := execute(t, one, c, func(w *harness.World) {
+		r := execute(t, oneMember, c, func(w *harness.World) {
 			w.StartManager()
 			w.Inject(test.fault(w.Cluster("alpha").Leader(), test.method))
 			w.CloseManager()

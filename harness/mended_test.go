@@ -26,22 +26,22 @@ func TestBugsMendedBetweenVersions(t *testing.T) {
 	}
 	for _, bug := range []struct {
 		issue      string
-		on, mended string            // versions with and without the bug; empty if none is known
-		suffers    func(*lab) string // the symptom; empty: none
+		on, mended string                    // versions with and without the bug; empty if none is known
+		suffers    func(*testCluster) string // the symptom; empty: none
 	}{
-		{"15247", "3.5.12", older, revokedByTheOldLeader},
-		{"17529", "3.5.12", older, lostBySlowWatches},
-		{"18089", "3.5.12", older, lostByACompaction},
-		{"19179", "3.5.17", older, lostByAnInterruptedCompaction},
-		{"20221", older, version.Version, oldProgress},
-		{"a-refused-write", older, "", carriedOutLate},
+		{"15247", "3.5.12", olderVersion, revokedByTheOldLeader},
+		{"17529", "3.5.12", olderVersion, lostBySlowWatches},
+		{"18089", "3.5.12", olderVersion, lostByACompaction},
+		{"19179", "3.5.17", olderVersion, lostByAnInterruptedCompaction},
+		{"20221", olderVersion, version.Version, staleProgress},
+		{"a-refused-write", olderVersion, "", refusedWriteApplied},
 	} {
 		for number, suffered := range map[string]bool{bug.on: true, bug.mended: false} {
 			if number == "" {
 				continue
 			}
 			t.Run(bug.issue+"/"+number, func(t *testing.T) {
-				found := observe(t, process.New(t, number), func(l *lab) { l.say("%s", bug.suffers(l)) })
+				found := observe(t, process.New(t, number), func(l *testCluster) { l.note("%s", bug.suffers(l)) })
 				t.Log(found)
 				require.Equal(t, suffered, found != "", found)
 			})
@@ -50,18 +50,18 @@ func TestBugsMendedBetweenVersions(t *testing.T) {
 }
 
 // revokedByTheOldLeader renews a lease through the new leader while the disk of the old one hangs for longer than the lease lives.
-func revokedByTheOldLeader(l *lab) string {
+func revokedByTheOldLeader(l *testCluster) string {
 	const ttl = 2
 	old := l.leader()
 	lease, err := l.client(old).Grant(l.ctx, ttl)
 	require.NoError(l.t, err)
-	disk := l.hold(old, point.WALSave, point.Decision{Kind: point.Hang})
-	l.nudge(old)
+	disk := l.injectDecision(old, point.WALSave, point.Decision{Kind: point.Hang})
+	l.putAsync(old)
 	renewing := l.client(l.leader(old))
 	for range 4 * ttl {
 		_, err = renewing.KeepAliveOnce(l.ctx, lease.ID)
 		require.NoError(l.t, err)
-		l.pass(time.Second / 2)
+		l.sleep(time.Second / 2)
 	}
 	disk.Heal()
 	l.leader()
@@ -71,18 +71,18 @@ func revokedByTheOldLeader(l *lab) string {
 	return ""
 }
 
-// carriedOutLate writes through a leader whose disk hangs, is refused, and writes something else through the new leader.
-func carriedOutLate(l *lab) string {
+// refusedWriteApplied writes through a leader whose disk hangs, is refused, and writes something else through the new leader.
+func refusedWriteApplied(l *testCluster) string {
 	old := l.leader()
-	disk := l.hold(old, point.WALSave, point.Decision{Kind: point.Hang})
-	l.nudge(old)
+	disk := l.injectDecision(old, point.WALSave, point.Decision{Kind: point.Hang})
+	l.putAsync(old)
 	next := l.leader(old)
-	l.pass(2 * l.timing.Election)
+	l.sleep(2 * l.timing.Election)
 	_, err := l.client(old).Put(l.ctx, "/key", "refused")
 	require.ErrorIs(l.t, err, rpctypes.ErrTimeout)
 	l.put(next, "/key", "newer")
 	disk.Heal()
-	l.pass(2 * l.timing.Election)
+	l.sleep(2 * l.timing.Election)
 	if value := l.read(next, "/key"); value != "newer" {
 		return "the value is " + value
 	}
@@ -91,7 +91,7 @@ func carriedOutLate(l *lab) string {
 
 // lostBySlowWatches opens many watches on a slow connection, and compacts what they have not received yet. Each must get all events, or be
 // told that it cannot.
-func lostBySlowWatches(l *lab) string {
+func lostBySlowWatches(l *testCluster) string {
 	const prefix, watches = "/slow/", 200
 	m := l.leader()
 	direct := l.direct(m)
@@ -101,7 +101,7 @@ func lostBySlowWatches(l *lab) string {
 		all[i] = c.Watch(l.ctx, prefix, clientv3.WithPrefix(), clientv3.WithCreatedNotify())
 		require.Equal(l.t, "created", l.next(all[i], l.timing.Election))
 	}
-	held := l.hold(m, point.ClientWrite, point.Decision{Kind: point.Hang})
+	held := l.injectDecision(m, point.ClientWrite, point.Decision{Kind: point.Hang})
 	var first, last int64
 	for i := range 300 {
 		put, err := direct.Put(l.ctx, prefix, strings.Repeat("x", 10_000))
@@ -112,9 +112,9 @@ func lostBySlowWatches(l *lab) string {
 	}
 	_, err := direct.Compact(l.ctx, last, clientv3.WithCompactPhysical())
 	require.NoError(l.t, err)
-	l.hold(m, point.ClientWrite, point.Decision{Kind: point.Delay, Delay: l.timing.Heartbeat / 2})
+	l.injectDecision(m, point.ClientWrite, point.Decision{Kind: point.Delay, Delay: l.timing.Heartbeat / 2})
 	held.Heal()
-	l.pass(3 * time.Second) // the watches catch up, and the connection is too slow for all at once
+	l.sleep(3 * time.Second) // the watches catch up, and the connection is too slow for all at once
 	put, err := direct.Put(l.ctx, prefix, "last")
 	require.NoError(l.t, err)
 	l.board.Close()
@@ -139,7 +139,7 @@ func lostBySlowWatches(l *lab) string {
 }
 
 // lostByACompaction watches from a deletion's revision, after a compaction up to that revision.
-func lostByACompaction(l *lab) string {
+func lostByACompaction(l *testCluster) string {
 	m := l.leader()
 	direct := l.direct(m)
 	_, err := direct.Put(l.ctx, "/deleted", "v")
@@ -148,11 +148,11 @@ func lostByACompaction(l *lab) string {
 	require.NoError(l.t, err)
 	_, err = direct.Compact(l.ctx, gone.Header.Revision, clientv3.WithCompactPhysical())
 	require.NoError(l.t, err)
-	return l.deletion(m, gone.Header.Revision)
+	return l.checkDeleteEvent(m, gone.Header.Revision)
 }
 
 // lostByAnInterruptedCompaction does so on a member that was killed during the compaction.
-func lostByAnInterruptedCompaction(l *lab) string {
+func lostByAnInterruptedCompaction(l *testCluster) string {
 	m := l.leader()
 	direct := l.direct(m)
 	_, err := direct.Put(l.ctx, "/deleted", "v")
@@ -169,16 +169,16 @@ func lostByAnInterruptedCompaction(l *lab) string {
 	require.NoError(l.t, err)
 	_, err = direct.Compact(l.ctx, gone.Header.Revision)
 	require.NoError(l.t, err)
-	l.pass(150 * time.Millisecond)
+	l.sleep(150 * time.Millisecond)
 	killed := l.others(m)[0]
 	require.NoError(l.t, l.members.Kill(l.ctx, killed))
 	require.NoError(l.t, l.members.Restart(l.ctx, killed))
-	l.pass(2 * time.Second) // the compaction resumes
-	return l.deletion(killed, gone.Header.Revision)
+	l.sleep(2 * time.Second) // the compaction resumes
+	return l.checkDeleteEvent(killed, gone.Header.Revision)
 }
 
-// deletion watches a key from its deletion on, and says whether that is missing.
-func (l *lab) deletion(m string, revision int64) string {
+// checkDeleteEvent watches a key from its deletion on, and says whether that is missing.
+func (l *testCluster) checkDeleteEvent(m string, revision int64) string {
 	w := l.client(m).Watch(l.ctx, "/deleted", clientv3.WithRev(revision))
 	if given := l.next(w, 2*l.timing.Election); given != "1 event" {
 		return "the watch from a deletion on gives " + given
@@ -186,9 +186,9 @@ func (l *lab) deletion(m string, revision int64) string {
 	return ""
 }
 
-// oldProgress watches a member that lags behind, from a revision that it does not have yet, and asks for progress. An answer says that the
+// staleProgress watches a member that lags behind, from a revision that it does not have yet, and asks for progress. An answer says that the
 // watch has all events up to its revision.
-func oldProgress(l *lab) string {
+func staleProgress(l *testCluster) string {
 	leader := l.leader()
 	lagging := l.others(leader)[0]
 	c := l.client(lagging)

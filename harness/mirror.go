@@ -43,29 +43,29 @@ func (m Mirror) New(s Setup) (Manager, error) {
 	if m.Follow == nil && m.FollowTarget == nil && m.Own == nil {
 		return nil, errors.New("the Mirror lacks Follow, FollowTarget or Own: one of them calls the code under test")
 	}
-	all := &mirrors{mirror: m, clusters: map[string]*mirrored{}, request: max(time.Second, s.Timing.RequestTimeout)}
+	all := &mirrorManager{mirror: m, clusters: map[string]*clusterMirror{}, requestTimeout: max(time.Second, s.Timing.RequestTimeout)}
 	if m.Own == nil {
 		return all, nil
 	}
-	o := &owner{mirrors: all, things: s.Workload.Things, claims: map[string][]*Claim{}}
+	o := &ownerManager{mirrorManager: all, locks: s.Workload.Things, claims: map[string][]*Claim{}}
 	all.contend = o.contend
 	return o, nil
 }
 
-// mirrors is the manager that Mirror makes. It follows each cluster independently.
-type mirrors struct {
+// mirrorManager is the manager that Mirror makes. It follows each cluster independently.
+type mirrorManager struct {
 	mirror  Mirror
-	contend func(cluster string, follow following) following // nil if the code owns nothing
+	contend func(cluster string, follow followFunc) followFunc // nil if the code owns nothing
 
-	request time.Duration // how long a request may take
+	requestTimeout time.Duration // how long a request may take
 
 	mu       sync.Mutex
-	clusters map[string]*mirrored
+	clusters map[string]*clusterMirror
 	push     func(string, View)
 }
 
-// mirrored is one cluster, followed until it is closed.
-type mirrored struct {
+// clusterMirror follows one cluster until it is closed.
+type clusterMirror struct {
 	target Target
 	cancel context.CancelFunc
 	done   chan struct{}
@@ -77,37 +77,37 @@ type mirrored struct {
 
 // Apply starts following new clusters. If a cluster's endpoints or credentials changed, it restarts the follower and keeps the old view
 // meanwhile. It stops following clusters that are not among the targets, and waits until they have stopped.
-func (m *mirrors) Apply(_ context.Context, targets []Target) error {
+func (m *mirrorManager) Apply(_ context.Context, targets []Target) error {
 	var errs []error
 	m.mu.Lock()
 	before := m.clusters
-	m.clusters = map[string]*mirrored{}
+	m.clusters = map[string]*clusterMirror{}
 	for _, t := range targets {
-		was := before[t.Cluster]
+		old := before[t.Cluster]
 		if m.clusters[t.Cluster] != nil {
 			continue
 		}
-		var shown View // if the target changed, the view to show until the new follower publishes
-		if was != nil {
-			if t.Equal(was.target) {
-				m.clusters[t.Cluster] = was
+		var view View // if the target changed, the view to show until the new follower publishes
+		if old != nil {
+			if t.Equal(old.target) {
+				m.clusters[t.Cluster] = old
 				continue
 			}
-			was.cancel() // from now on it publishes nothing
-			shown = was.shown()
+			old.cancel() // from now on it publishes nothing
+			view = old.currentView()
 		}
-		opened, err := m.open(t, shown)
+		opened, err := m.open(t, view)
 		if err != nil {
 			errs = append(errs, fmt.Errorf("cluster %s: %w", t.Cluster, err))
 			continue
 		}
 		m.clusters[t.Cluster] = opened
 	}
-	maps.DeleteFunc(before, func(name string, was *mirrored) bool { return m.clusters[name] == was })
+	maps.DeleteFunc(before, func(name string, old *clusterMirror) bool { return m.clusters[name] == old })
 	m.mu.Unlock()
 	closed := make(chan error)
 	for _, name := range slices.Sorted(maps.Keys(before)) { // concurrently, since the code may be slow to stop
-		go func() { closed <- before[name].close(m.request) }()
+		go func() { closed <- before[name].close(m.requestTimeout) }()
 	}
 	for range before {
 		errs = append(errs, <-closed)
@@ -116,12 +116,12 @@ func (m *mirrors) Apply(_ context.Context, targets []Target) error {
 }
 
 // open starts following a cluster, which is shown as v until something is published. The caller holds m.mu.
-func (m *mirrors) open(t Target, v View) (*mirrored, error) {
-	c := &mirrored{target: t, done: make(chan struct{}), view: v}
+func (m *mirrorManager) open(t Target, v View) (*clusterMirror, error) {
+	c := &clusterMirror{target: t, done: make(chan struct{}), view: v}
 	var ctx context.Context
 	ctx, c.cancel = context.WithCancel(context.Background())
 	push := m.push
-	show := func(change func(*View)) {
+	update := func(change func(*View)) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		change(&c.view)
@@ -131,17 +131,17 @@ func (m *mirrors) open(t Target, v View) (*mirrored, error) {
 	}
 	publish := func(v View) {
 		v.Facts = maps.Clone(v.Facts)
-		show(func(shown *View) { *shown = v })
+		update(func(view *View) { *view = v })
 	}
 	// After an error, the view keeps its last known facts.
 	failed := func(err error) {
 		if ctx.Err() != nil {
 			return
 		}
-		show(func(shown *View) {
-			shown.Err = err
-			if shown.Health != HealthUnknown { // "honesty" skips code that does not report its health
-				shown.Health = OutOfDate
+		update(func(view *View) {
+			view.Err = err
+			if view.Health != HealthUnknown { // "honesty" skips code that does not report its health
+				view.Health = OutOfDate
 			}
 		})
 	}
@@ -152,7 +152,7 @@ func (m *mirrors) open(t Target, v View) (*mirrored, error) {
 			code = m.contend(t.Cluster, code)
 		}
 		config := t.Config()
-		config.DialTimeout = m.request // a login to a member that applies nothing would hang forever
+		config.DialTimeout = m.requestTimeout // a login to a member that applies nothing would hang forever
 		if m.mirror.Client != nil {
 			m.mirror.Client(&config)
 		}
@@ -182,19 +182,19 @@ func (m *mirrors) open(t Target, v View) (*mirrored, error) {
 
 // logIn makes a client that must log in. clientv3.New blocks until a member answers, so it is called here and not in Apply. It calls failed
 // with the error of each attempt, until one succeeds. It returns the error of ctx if that ends first.
-func (c *mirrored) logIn(ctx context.Context, config clientv3.Config, failed func(error)) error {
+func (c *clusterMirror) logIn(ctx context.Context, config clientv3.Config, failed func(error)) error {
 	return poll.Until(ctx, time.Second, func() bool {
 		// The client itself outlives ctx: the code may have something to revoke.
-		making, giveUp := context.WithCancel(context.Background())
-		inTime := context.AfterFunc(ctx, giveUp)
-		config.Context = making
+		clientCtx, cancel := context.WithCancel(context.Background())
+		detach := context.AfterFunc(ctx, cancel)
+		config.Context = clientCtx
 		client, err := clientv3.New(config)
 		switch {
 		case err != nil:
-			giveUp()
+			cancel()
 			failed(fmt.Errorf("log in: %w", err))
 			return false
-		case !inTime():
+		case !detach():
 			_ = client.Close()
 			return false
 		}
@@ -207,7 +207,7 @@ func (c *mirrored) logIn(ctx context.Context, config clientv3.Config, failed fun
 
 // close stops following the cluster, then closes its client. The code gets one request timeout to release what it holds. Closing the client
 // unblocks any call that it made without its own context.
-func (c *mirrored) close(within time.Duration) error {
+func (c *clusterMirror) close(within time.Duration) error {
 	c.cancel()
 	timer := time.NewTimer(within)
 	defer timer.Stop()
@@ -230,31 +230,31 @@ func (c *mirrored) close(within time.Duration) error {
 }
 
 // View returns the view that was published last.
-func (m *mirrors) View(cluster string) (View, bool) {
+func (m *mirrorManager) View(cluster string) (View, bool) {
 	m.mu.Lock()
 	c := m.clusters[cluster]
 	m.mu.Unlock()
 	if c == nil {
 		return View{}, false
 	}
-	return c.shown(), true
+	return c.currentView(), true
 }
 
-func (c *mirrored) shown() View {
+func (c *clusterMirror) currentView() View {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.view
 }
 
 // Push makes the manager call f with every view that is published.
-func (m *mirrors) Push(f func(cluster string, v View)) {
+func (m *mirrorManager) Push(f func(cluster string, v View)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.push = f
 }
 
 // OwnKeys returns Mirror.OwnKeys.
-func (m *mirrors) OwnKeys(string) []string { return m.mirror.OwnKeys }
+func (m *mirrorManager) OwnKeys(string) []string { return m.mirror.OwnKeys }
 
 // Close stops following all clusters.
-func (m *mirrors) Close() error { return m.Apply(context.Background(), nil) }
+func (m *mirrorManager) Close() error { return m.Apply(context.Background(), nil) }

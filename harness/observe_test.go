@@ -15,13 +15,13 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// owning is a manager that claims its own key in one cluster.
-type owning struct {
+// keyOwnerStub is a manager that claims its own key in one cluster.
+type keyOwnerStub struct {
 	harness.Manager
 	cluster, key string
 }
 
-func (o owning) OwnKeys(cluster string) []string {
+func (o keyOwnerStub) OwnKeys(cluster string) []string {
 	if cluster != o.cluster {
 		return nil
 	}
@@ -32,8 +32,8 @@ func (o owning) OwnKeys(cluster string) []string {
 // it has not been missing since the start of the tenure.
 func TestOwnKeysAreLookedAtAnewInEachTenure(t *testing.T) {
 	const key = "/own"
-	c := altered(func(m harness.Manager) harness.Manager { return owning{m, "beta", key} })
-	r := execute(t, two, c, func(w *harness.World) {
+	c := wrapPlain(func(m harness.Manager) harness.Manager { return keyOwnerStub{m, "beta", key} })
+	r := execute(t, twoClusters, c, func(w *harness.World) {
 		alpha, beta := w.Cluster("alpha"), w.Cluster("beta")
 		change := func(change func(context.Context, harness.Direct) error) {
 			direct, err := beta.Leader().Direct()
@@ -73,7 +73,7 @@ func TestAManagerMayShowWhatItHasWrittenItself(t *testing.T) {
 	c := counters.Polling()
 	c.New = func(s harness.Setup) (harness.Manager, error) {
 		m, err := counters.Polling().New(s)
-		return applying{m, func(ctx context.Context, targets []harness.Target) error {
+		return applyStub{m, func(ctx context.Context, targets []harness.Target) error {
 			client, err := clientv3.New(targets[0].Config())
 			if err != nil {
 				return err
@@ -83,7 +83,7 @@ func TestAManagerMayShowWhatItHasWrittenItself(t *testing.T) {
 			return errors.Join(err, m.Apply(ctx, targets))
 		}}, err
 	}
-	r := execute(t, one, c, func(w *harness.World) {
+	r := execute(t, oneMember, c, func(w *harness.World) {
 		alpha := w.Cluster("alpha")
 		w.StartManager()
 		w.Inject(fault.Backup(alpha))

@@ -9,17 +9,17 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// recordOutside checks the fault points that were switched on from outside, for example by GO_FAILPOINTS, and records each as a fault that
+// recordExternalFaults checks the fault points that were switched on from outside, for example by GO_FAILPOINTS, and records each as a fault that
 // is active from the start. It is called before the clusters start. It returns an error for a switch that has no effect in this world.
-func (w *World) recordOutside() error {
-	if err := w.run.Board.CheckOutside(w.names()); err != nil {
+func (w *World) recordExternalFaults() error {
+	if err := w.run.Board.CheckOutside(w.memberNames()); err != nil {
 		return run.Usage(err)
 	}
 	return w.FollowOutside()
 }
 
-// names returns the names of the members by cluster.
-func (w *World) names() map[string][]string {
+// memberNames returns the names of the members by cluster.
+func (w *World) memberNames() map[string][]string {
 	names := map[string][]string{}
 	for _, c := range w.clusters {
 		for _, m := range c.Members() {
@@ -32,7 +32,7 @@ func (w *World) names() map[string][]string {
 // CheckSwitch returns an error if a fault point that is about to be switched on from outside does not exist in this world, or does not
 // support the terms. It may be called from any goroutine.
 func (w *World) CheckSwitch(p point.Path, terms string) error {
-	return w.run.Board.CheckSwitch(p, terms, w.names())
+	return w.run.Board.CheckSwitch(p, terms, w.memberNames())
 }
 
 // FollowOutside records, as faults, the fault points that were switched on or off externally since the last call. The world calls it at
@@ -42,8 +42,8 @@ func (w *World) FollowOutside() error {
 	var errs []error
 	on := map[point.Switch]func(){}
 	for _, s := range w.run.Board.Outside() {
-		if over, known := w.outside[s]; known {
-			on[s] = over
+		if recordEnd, known := w.externalFaults[s]; known {
+			on[s] = recordEnd
 			continue
 		}
 		member, err := w.Resolve(Ref{Cluster: s.Cluster, Member: s.Member})
@@ -51,28 +51,28 @@ func (w *World) FollowOutside() error {
 			errs = append(errs, run.Usage(err))
 			continue
 		}
-		on[s] = w.run.Recorder.Fault(w.outsideFault(member, s))
+		on[s] = w.run.Recorder.Fault(w.externalFault(member, s))
 	}
-	for s, over := range w.outside {
+	for s, recordEnd := range w.externalFaults {
 		if _, still := on[s]; !still {
-			over()
+			recordEnd()
 		}
 	}
-	w.outside = on
+	w.externalFaults = on
 	return errors.Join(errs...)
 }
 
-// withOutside names the fault points that were switched on from outside, for the error of a cluster that did not start, since they may be
+// externalFaultsSuffix names the fault points that were switched on from outside, for the error of a cluster that did not start, since they may be
 // the cause. It is empty if there are none.
-func (w *World) withOutside() string {
+func (w *World) externalFaultsSuffix() string {
 	if on := w.run.Board.Outside(); len(on) > 0 {
 		return fmt.Sprintf(" with %v enabled externally", on)
 	}
 	return ""
 }
 
-// outsideFault returns the fault for an externally enabled fault point. Its scope covers every decision that the terms can produce.
-func (w *World) outsideFault(m *Member, s point.Switch) record.Fault {
+// externalFault returns the fault for an externally enabled fault point. Its scope covers every decision that the terms can produce.
+func (w *World) externalFault(m *Member, s point.Switch) record.Fault {
 	var switches []Switch
 	for _, d := range s.Decisions() {
 		switches = append(switches, Switch{Member: m, Point: s.Name, Decision: d})

@@ -12,17 +12,17 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// failpoints is the environment variable that failpoint reads when the process starts. So each of these tests runs in a child process.
-const failpoints = "GO_FAILPOINTS"
+// failpointsEnv is the environment variable that failpoint reads when the process starts. So each of these tests runs in a child process.
+const failpointsEnv = "GO_FAILPOINTS"
 
 // withFailpoints runs the test again in a child process with these failpoints, and returns true. In the child process it returns false.
 func withFailpoints(t *testing.T, switches string) (parent bool) {
 	t.Helper()
-	if os.Getenv(failpoints) != "" {
+	if os.Getenv(failpointsEnv) != "" {
 		return false
 	}
 	child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$", "-test.v", "-test.timeout=1m")
-	child.Env = append(os.Environ(), failpoints+"="+switches)
+	child.Env = append(os.Environ(), failpointsEnv+"="+switches)
 	out, err := child.CombinedOutput()
 	require.NoError(t, err, "%s", out)
 	require.Contains(t, string(out), "--- PASS: "+t.Name())
@@ -35,7 +35,7 @@ func TestASwitchFromOutsideIsAFaultAndExcuses(t *testing.T) {
 	if withFailpoints(t, thrown) {
 		return
 	}
-	r := execute(t, one, plain(), func(w *harness.World) {
+	r := execute(t, oneMember, plain(), func(w *harness.World) {
 		w.StartManager()
 		w.Pass(w.Bounds().Failover())
 	})
@@ -56,13 +56,13 @@ func TestASwitchFromOutsideIsInTheEvidence(t *testing.T) {
 	if withFailpoints(t, thrown) {
 		return
 	}
-	c, valve := valved()
-	r := execute(t, one, c, func(w *harness.World) {
+	c, views := freezableCandidate()
+	r := execute(t, oneMember, c, func(w *harness.World) {
 		w.StartManager()
 		w.Pass(w.Bounds().Failover())
-		valve.holdFor(w, 5*time.Second)
+		views.freezeFor(w, 5*time.Second)
 	})
-	require.Contains(t, failure(t, r, "freshness"), "since GO_FAILPOINTS("+thrown+") began")
+	require.Contains(t, requireFailure(t, r, "freshness"), "since GO_FAILPOINTS("+thrown+") began")
 }
 
 // A failpoint without effect is a mistake of the caller. The error suggests the nearest names.
@@ -77,8 +77,8 @@ func TestAWrongSwitchFromOutsideIsTheCallersMistake(t *testing.T) {
 			if withFailpoints(t, wrong.thrown) {
 				return
 			}
-			r := execute(t, one, plain(), startManager)
-			require.Contains(t, notJudged(t, r), "fault point "+wrong.thrown+", enabled externally: ")
+			r := execute(t, oneMember, plain(), startManager)
+			require.Contains(t, requireNotJudged(t, r), "fault point "+wrong.thrown+", enabled externally: ")
 			require.Contains(t, r.Cause, wrong.want)
 			require.True(t, r.Usage)
 		})
@@ -91,5 +91,5 @@ func TestAStartThatASwitchFromOutsideHindersNamesIt(t *testing.T) {
 	if withFailpoints(t, thrown) {
 		return
 	}
-	require.Contains(t, notJudged(t, execute(t, one, plain(), startManager)), "start cluster alpha with ["+thrown+"] enabled externally: ")
+	require.Contains(t, requireNotJudged(t, execute(t, oneMember, plain(), startManager)), "start cluster alpha with ["+thrown+"] enabled externally: ")
 }

@@ -22,8 +22,8 @@ import (
 // The tests in this file are about the effects of overlapping faults on the harness itself. Random schedules found each of them: they
 // failed a good manager, or could not be judged.
 
-// writing returns the plain manager with a workload that has run as an additional program.
-func writing(run func(context.Context, *harness.Ledger) error) harness.Candidate {
+// withWriter returns the plain manager with a workload that has run as an additional program.
+func withWriter(run func(context.Context, *harness.Ledger) error) harness.Candidate {
 	w := counters.Workload()
 	w.Programs = func() []harness.Program {
 		return []harness.Program{{Name: "counter", Run: counters.Count}, {Name: "writer", Run: run}}
@@ -49,7 +49,7 @@ func TestAWriteThatComesLateDoesNothing(t *testing.T) {
 	const key = "/else/late"
 	subject := harness.Subject{Kind: "else", Name: "late"}
 	var left int64 = -1
-	c := writing(func(ctx context.Context, l *harness.Ledger) error {
+	c := withWriter(func(ctx context.Context, l *harness.Ledger) error {
 		if err := wait(ctx, 10*time.Second); err != nil {
 			return err
 		}
@@ -62,7 +62,7 @@ func TestAWriteThatComesLateDoesNothing(t *testing.T) {
 		<-ctx.Done()
 		return ctx.Err()
 	})
-	execute(t, three, c, func(w *harness.World) {
+	execute(t, threeMembers, c, func(w *harness.World) {
 		w.StartManager()
 		alpha := w.Cluster("alpha")
 		// The first attempt goes to the leader, which answers slowly, the second to the first follower, whose disk hangs.
@@ -89,7 +89,7 @@ func TestAWriteThatComesLateDoesNothing(t *testing.T) {
 // The leader carries out every write and answers too late, so that the next attempt must find that the write was carried out.
 func TestAWriteOfARisingSubjectIsCarriedOutOnce(t *testing.T) {
 	var version, revision int64
-	r := execute(t, three, plain(), func(w *harness.World) {
+	r := execute(t, threeMembers, plain(), func(w *harness.World) {
 		w.StartManager()
 		alpha := w.Cluster("alpha")
 		w.Inject(fault.SlowApply(alpha.Leader(), w.Timing().Election*9/10))
@@ -115,7 +115,7 @@ func TestALeaseThatTookAKeyIsToldFromADeletion(t *testing.T) {
 	const key = "/else/leased"
 	subject := harness.Subject{Kind: "else", Name: "leased"}
 	var deleted, lost error
-	c := writing(func(ctx context.Context, l *harness.Ledger) error {
+	c := withWriter(func(ctx context.Context, l *harness.Ledger) error {
 		lease, err := l.Grant(ctx)
 		if err != nil {
 			return err
@@ -135,7 +135,7 @@ func TestALeaseThatTookAKeyIsToldFromADeletion(t *testing.T) {
 		<-ctx.Done()
 		return ctx.Err()
 	})
-	execute(t, one, c, func(w *harness.World) {
+	execute(t, oneMember, c, func(w *harness.World) {
 		w.StartManager()
 		w.Pass(w.Timing().LeaseTTL + 2*time.Minute)
 	})
@@ -150,7 +150,7 @@ func TestALeaderThatIsSlowIsWrittenThrough(t *testing.T) {
 		"disk":  func(m *harness.Member) fault.Fault { return fault.SlowDisk(m, 700*time.Millisecond) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := execute(t, one, plain(), func(w *harness.World) {
+			r := execute(t, oneMember, plain(), func(w *harness.World) {
 				w.StartManager()
 				w.Inject(slow(w.Cluster("alpha").Leader()))
 				w.Pass(time.Minute)
@@ -164,7 +164,7 @@ func TestALeaderThatIsSlowIsWrittenThrough(t *testing.T) {
 // which it leads.
 func TestALeaderThatAppliesNothingIsSeen(t *testing.T) {
 	led := false
-	execute(t, three, plain(), func(w *harness.World) {
+	execute(t, threeMembers, plain(), func(w *harness.World) {
 		w.StartManager()
 		alpha := w.Cluster("alpha")
 		m := alpha.Followers()[0]
@@ -179,7 +179,7 @@ func TestALeaderThatAppliesNothingIsSeen(t *testing.T) {
 // A member that was restarted must apply entries before it serves, and may win an election before that. Until it serves, the harness cannot
 // see that it leads, but can write through the other members.
 func TestALeaderThatDoesNotServeIsWrittenThrough(t *testing.T) {
-	r := execute(t, three, plain(), func(w *harness.World) {
+	r := execute(t, threeMembers, plain(), func(w *harness.World) {
 		w.StartManager()
 		leader := w.Cluster("alpha").Leader()
 		w.Inject(fault.HangApply(leader))
@@ -192,7 +192,7 @@ func TestALeaderThatDoesNotServeIsWrittenThrough(t *testing.T) {
 
 // Leftovers of a manager are read from the member that has applied the most: a leader may be slow to apply that a lease was revoked.
 func TestALeaderThatAppliesLateHidesNoRevocation(t *testing.T) {
-	c := altered(func(m harness.Manager) harness.Manager { return &leasing{Manager: m} })
+	c := wrapPlain(func(m harness.Manager) harness.Manager { return &leaseHolder{Manager: m} })
 	clusters := []harness.Spec{{Name: "alpha", Members: 3}, {Name: "beta", Members: 1}}
 	r := execute(t, clusters, c, func(w *harness.World) {
 		alpha, beta := w.Cluster("alpha"), w.Cluster("beta")
@@ -203,14 +203,14 @@ func TestALeaderThatAppliesLateHidesNoRevocation(t *testing.T) {
 	require.Empty(t, r.Record.Left)
 }
 
-// leasing is a manager that has a lease in alpha while it manages alpha. It sends its requests to the followers.
-type leasing struct {
+// leaseHolder is a manager that has a lease in alpha while it manages alpha. It sends its requests to the followers.
+type leaseHolder struct {
 	harness.Manager
 	client *clientv3.Client
 	lease  clientv3.LeaseID
 }
 
-func (l *leasing) Apply(ctx context.Context, targets []harness.Target) error {
+func (l *leaseHolder) Apply(ctx context.Context, targets []harness.Target) error {
 	if err := l.Manager.Apply(ctx, targets); err != nil {
 		return err
 	}
@@ -228,7 +228,7 @@ func (l *leasing) Apply(ctx context.Context, targets []harness.Target) error {
 	return l.drop(ctx)
 }
 
-func (l *leasing) drop(ctx context.Context) error {
+func (l *leaseHolder) drop(ctx context.Context) error {
 	if l.client == nil {
 		return nil
 	}
@@ -245,14 +245,14 @@ func (l *leasing) drop(ctx context.Context) error {
 	return l.client.Close()
 }
 
-func (l *leasing) Close() error {
+func (l *leaseHolder) Close() error {
 	_ = l.drop(context.Background())
 	return l.Manager.Close()
 }
 
 func TestALoadThatCannotComeToRestGoesOn(t *testing.T) {
 	var refused error
-	r := execute(t, one, plain(), func(w *harness.World) {
+	r := execute(t, oneMember, plain(), func(w *harness.World) {
 		w.StartManager()
 		alpha := w.Cluster("alpha")
 		hang := w.Inject(fault.HangDisk(alpha.Leader()))
@@ -267,7 +267,7 @@ func TestALoadThatCannotComeToRestGoesOn(t *testing.T) {
 // A member that is restarted without a quorum serves as soon as there is one. The heal that restarts it does not wait until then.
 func TestARestartWithoutAQuorumHoldsNothingUp(t *testing.T) {
 	var took time.Duration
-	r := execute(t, three, plain(), func(w *harness.World) {
+	r := execute(t, threeMembers, plain(), func(w *harness.World) {
 		w.StartManager()
 		alpha := w.Cluster("alpha")
 		leader, followers := alpha.Leader(), alpha.Followers()
@@ -289,7 +289,7 @@ func TestARestartWithoutAQuorumHoldsNothingUp(t *testing.T) {
 // The first attempt to add the member times out but is carried out. From then on the cluster has no quorum until the new member runs.
 func TestAMemberThatJoinedUnheardOfIsStarted(t *testing.T) {
 	members := 0
-	r := execute(t, one, plain(), func(w *harness.World) {
+	r := execute(t, oneMember, plain(), func(w *harness.World) {
 		w.StartManager()
 		alpha := w.Cluster("alpha")
 		w.Inject(fault.SlowApply(alpha.Leader(), 3*time.Second))
@@ -301,7 +301,7 @@ func TestAMemberThatJoinedUnheardOfIsStarted(t *testing.T) {
 }
 
 func TestAMemberThatWasRemovedIsNotStartedAgain(t *testing.T) {
-	r := execute(t, three, plain(), func(w *harness.World) {
+	r := execute(t, threeMembers, plain(), func(w *harness.World) {
 		w.StartManager()
 		m := w.Cluster("alpha").Followers()[0]
 		kill := w.Inject(fault.Kill(m))
@@ -313,8 +313,8 @@ func TestAMemberThatWasRemovedIsNotStartedAgain(t *testing.T) {
 
 // A manager cannot revoke its lease in a cluster that has lost its quorum, so such a lease does not count as left behind.
 func TestALeaseThatCannotBeRevokedIsNotLeftBehind(t *testing.T) {
-	c := altered(func(m harness.Manager) harness.Manager { return &leasing{Manager: m} })
-	r := execute(t, two, c, func(w *harness.World) {
+	c := wrapPlain(func(m harness.Manager) harness.Manager { return &leaseHolder{Manager: m} })
+	r := execute(t, twoClusters, c, func(w *harness.World) {
 		w.StartManager()
 		w.Inject(fault.HangDisk(w.Cluster("alpha").Leader()))
 		w.Manage(w.Cluster("beta"))
@@ -323,7 +323,7 @@ func TestALeaseThatCannotBeRevokedIsNotLeftBehind(t *testing.T) {
 }
 
 func TestWithoutAQuorumNobodyJoinsOrLeaves(t *testing.T) {
-	execute(t, three, plain(), func(w *harness.World) {
+	execute(t, threeMembers, plain(), func(w *harness.World) {
 		w.StartManager()
 		alpha := w.Cluster("alpha")
 		leader := alpha.Leader()
@@ -337,7 +337,7 @@ func TestWithoutAQuorumNobodyJoinsOrLeaves(t *testing.T) {
 		require.ErrorContains(t, err, "has lost its quorum")
 		require.Equal(t, began, w.Elapsed())
 	})
-	execute(t, one, plain(), func(w *harness.World) {
+	execute(t, oneMember, plain(), func(w *harness.World) {
 		w.StartManager()
 		_, err := w.Begin(fault.RemoveMember(w.Cluster("alpha").Leader()))
 		require.ErrorContains(t, err, "is the only member of its cluster")
@@ -349,7 +349,7 @@ func TestWithoutAQuorumNobodyJoinsOrLeaves(t *testing.T) {
 func TestANewLeaderIsWrittenThroughAtOnce(t *testing.T) {
 	slow.Test(t)
 	for seed := range uint64(20) {
-		s := harness.Scenario{Name: "a-test", Clusters: three, Body: func(w *harness.World) {
+		s := harness.Scenario{Name: "a-test", Clusters: threeMembers, Body: func(w *harness.World) {
 			w.StartManager()
 			w.Inject(fault.HangDisk(w.Cluster("alpha").Leader()))
 			w.Pass(10 * time.Second)

@@ -8,9 +8,9 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// overtime tells late from never. If a program has failed by stale data or a missing key, it leaves everything as it is until that is
-// over, for at most [bound.Bounds.Overtime] since the last change.
-func (w *World) overtime() {
+// awaitLateRecovery distinguishes a late recovery from none. If a program has failed by stale data or a missing key, it leaves everything
+// as it is until the program recovers, for at most [bound.Bounds.Overtime] since the last change.
+func (w *World) awaitLateRecovery() {
 	if !w.managers.Kind.OnWire || !w.managers.Kind.Separate {
 		return
 	}

@@ -20,35 +20,35 @@ import (
 func NewOwner(name string, code Mirror, workloads ...*Workload) Candidate {
 	c := NewCandidate(name, code.New, workloads...)
 	c.Timing = func(bound.Manager) bound.Manager { return bound.Manager{LeaseTTL: time.Minute} }
-	c.shows = "the manager shows nothing"
+	c.noViewReason = "the manager shows nothing"
 	return c
 }
 
-// owner is the manager that Mirror creates for code that owns things.
-type owner struct {
-	*mirrors
-	things []Thing
+// ownerManager is the manager that Mirror creates for code that owns things.
+type ownerManager struct {
+	*mirrorManager
+	locks []Thing
 
 	mu     sync.Mutex
 	claims map[string][]*Claim
 	push   func(cluster string, claims []Claim)
 }
 
-// following is the type of Mirror.Follow.
-type following = func(ctx context.Context, client *clientv3.Client, publish func(View)) error
+// followFunc is the type of Mirror.Follow.
+type followFunc = func(ctx context.Context, client *clientv3.Client, publish func(View)) error
 
 // contend follows a cluster, if there is code for that, and contends for each thing there meanwhile.
-func (o *owner) contend(cluster string, follow following) following {
+func (o *ownerManager) contend(cluster string, follow followFunc) followFunc {
 	return func(ctx context.Context, client *clientv3.Client, publish func(View)) error {
 		var contending sync.WaitGroup
 		defer contending.Wait()
 		ctx, stop := context.WithCancel(ctx)
 		defer stop()
-		for _, thing := range o.things {
+		for _, lock := range o.locks {
 			contending.Go(func() {
 				for ctx.Err() == nil {
-					owns := o.claiming(cluster, thing)
-					err := o.mirror.Own(ctx, client, thing, owns) // it is called again, whatever the error
+					owns := o.ownsFunc(cluster, lock)
+					err := o.mirror.Own(ctx, client, lock, owns) // it is called again, whatever the error
 					owns(false)
 					if err != nil && ctx.Err() == nil && follow == nil { // otherwise the view is not ours
 						publish(View{Err: err})
@@ -68,11 +68,11 @@ func (o *owner) contend(cluster string, follow following) following {
 	}
 }
 
-// claiming returns the owns callback for one call of Own. Two calls overlap while a cluster's target changes, and the old call may release
+// ownsFunc returns the owns callback for one call of Own. Two calls overlap while a cluster's target changes, and the old call may release
 // the thing after the new one has acquired it.
-func (o *owner) claiming(cluster string, thing Thing) func(owns bool) {
+func (o *ownerManager) ownsFunc(cluster string, lock Thing) func(owns bool) {
 	// The harness finds the owner's key and lease under this prefix.
-	claim := &Claim{Thing: thing.Subject, Key: thing.Prefix}
+	claim := &Claim{Thing: lock.Subject, Key: lock.Prefix}
 	return func(owns bool) {
 		o.mu.Lock()
 		defer o.mu.Unlock()
@@ -82,12 +82,12 @@ func (o *owner) claiming(cluster string, thing Thing) func(owns bool) {
 		}
 		o.claims[cluster] = claims
 		if o.push != nil {
-			o.push(cluster, distinct(claims))
+			o.push(cluster, distinctClaims(claims))
 		}
 	}
 }
 
-func distinct(claims []*Claim) (list []Claim) {
+func distinctClaims(claims []*Claim) (list []Claim) {
 	for _, c := range claims {
 		if !slices.Contains(list, *c) {
 			list = append(list, *c)
@@ -97,11 +97,11 @@ func distinct(claims []*Claim) (list []Claim) {
 }
 
 // Claims returns what the code owns in a cluster.
-func (o *owner) Claims(cluster string) []Claim {
+func (o *ownerManager) Claims(cluster string) []Claim {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return distinct(o.claims[cluster])
+	return distinctClaims(o.claims[cluster])
 }
 
 // PushClaims makes the manager call f with every change of its claims.
-func (o *owner) PushClaims(f func(cluster string, claims []Claim)) { o.push = f }
+func (o *ownerManager) PushClaims(f func(cluster string, claims []Claim)) { o.push = f }

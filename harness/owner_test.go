@@ -61,10 +61,10 @@ func TestCodeThatLocksNeedsOneFunction(t *testing.T) {
 		w.Inject(fault.BlackholeManager(w.Cluster("alpha"), 1))
 		w.Pass(w.Timing().LeaseTTL + w.Bounds().Expiry())
 	}
-	r = execute(t, three, c, cutOff)
+	r = execute(t, threeMembers, c, cutOff)
 	require.Contains(t, r.String(), "two managers owned ", "the session learns late that its lease has expired")
 
-	r = harness.Execute(t.Context(), virtual.New(t, 1), harness.Scenario{Name: "a-test", Clusters: three, Body: startManager}, c,
+	r = harness.Execute(t.Context(), virtual.New(t, 1), harness.Scenario{Name: "a-test", Clusters: threeMembers, Body: startManager}, c,
 		harness.Options{Seed: 1, Workload: "services"})
 	require.Equal(t, record.NotAsked, r.Outcome)
 	require.Contains(t, r.Cause, "the workload services has no locks or elections")
@@ -85,7 +85,7 @@ func TestWhatAnOwnerIsDoneWithNeedsNoOther(t *testing.T) {
 		return err
 	}
 	c := harness.NewOwner("once", harness.Mirror{Own: once}, lock.Workload())
-	r := execute(t, one, c, func(w *harness.World) {
+	r := execute(t, oneMember, c, func(w *harness.World) {
 		w.StartManager()
 		w.Pass(2 * time.Minute)
 		w.RequireOwner(w.Cluster("alpha"))
@@ -103,7 +103,7 @@ func TestAStandbyThatNeverTakesOverFails(t *testing.T) {
 		}
 		return own(ctx, client, thing, owns)
 	}
-	r := execute(t, three, harness.NewOwner("first", harness.Mirror{Own: first}, lock.Workload()), func(w *harness.World) {
+	r := execute(t, threeMembers, harness.NewOwner("first", harness.Mirror{Own: first}, lock.Workload()), func(w *harness.World) {
 		w.StartManager()
 		w.StartRival()
 		w.CloseManager()
@@ -118,7 +118,7 @@ func TestAnOwnerWhoseKeyStandsElsewhereIsToldWhereItWasLookedFor(t *testing.T) {
 	elsewhere := func(ctx context.Context, client *clientv3.Client, thing harness.Thing, owns func(bool)) error {
 		return own(ctx, client, harness.Thing{Subject: thing.Subject, Prefix: "/my/election/" + thing.Subject.Name}, owns)
 	}
-	r := execute(t, three, harness.NewOwner("mine", harness.Mirror{Own: elsewhere}, lock.Workload()), startManager)
+	r := execute(t, threeMembers, harness.NewOwner("mine", harness.Mirror{Own: elsewhere}, lock.Workload()), startManager)
 	require.Equal(t, []string{"one owner"}, r.FailedOracles(), r.String())
 	require.Regexp(t, `no such key existed below (/locks/backup/|/leaders/scheduler/) `, r.String())
 }
@@ -128,7 +128,7 @@ func TestTheErrorWithWhichCodeStopsToContendIsOnRecord(t *testing.T) {
 		_, err := client.Put(ctx, thing.Prefix+"me", "", clientv3.WithLease(7))
 		return err
 	}
-	r := execute(t, one, harness.NewOwner("mine", harness.Mirror{Own: refused}, lock.Workload()), startManager)
+	r := execute(t, oneMember, harness.NewOwner("mine", harness.Mirror{Own: refused}, lock.Workload()), startManager)
 	require.NotEmpty(t, r.Record.Errors, r.String())
 	require.Equal(t, "etcdserver: requested lease not found", r.Record.Errors[0].Text)
 }
@@ -150,7 +150,7 @@ func TestAMirrorMayOwnThingsToo(t *testing.T) {
 		return ctx.Err()
 	}
 	c := harness.NewCandidate("both", harness.Mirror{Follow: follow, Own: own}.New, lock.Workload())
-	r := execute(t, three, c, startManager)
+	r := execute(t, threeMembers, c, startManager)
 	require.Equal(t, record.Passed, r.Outcome, r.String())
 	require.Len(t, r.Record.Owned, 2)
 	require.NotEmpty(t, r.Record.Views)

@@ -18,15 +18,15 @@ import (
 // StartManager closes the other members' links so that the manager attaches as placed, and opens them again before it returns.
 func TestPlacementOpensTheOtherLinksAgain(t *testing.T) {
 	var given harness.Target
-	c := altered(func(m harness.Manager) harness.Manager {
-		return applying{m, func(ctx context.Context, targets []harness.Target) error {
+	c := wrapPlain(func(m harness.Manager) harness.Manager {
+		return applyStub{m, func(ctx context.Context, targets []harness.Target) error {
 			if len(targets) > 0 {
 				given = targets[0]
 			}
 			return m.Apply(ctx, targets)
 		}}
 	})
-	r := execute(t, three, c, func(w *harness.World) {
+	r := execute(t, threeMembers, c, func(w *harness.World) {
 		alpha := w.Cluster("alpha")
 		w.StartManager(harness.WatchOn(alpha.Member("m2")))
 		for _, m := range alpha.Members() {
@@ -49,14 +49,14 @@ func TestPlacementOpensTheOtherLinksAgain(t *testing.T) {
 
 func TestAManagerThatUsesOneEndpointIsGivenThatOfItsPlace(t *testing.T) {
 	var given []string
-	c := altered(func(m harness.Manager) harness.Manager {
-		return applying{m, func(ctx context.Context, targets []harness.Target) error {
+	c := wrapPlain(func(m harness.Manager) harness.Manager {
+		return applyStub{m, func(ctx context.Context, targets []harness.Target) error {
 			given = append(given, targets[0].Endpoints...)
 			return m.Apply(ctx, targets)
 		}}
 	})
 	c.OneEndpoint = true
-	r := execute(t, three, c, func(w *harness.World) {
+	r := execute(t, threeMembers, c, func(w *harness.World) {
 		alpha := w.Cluster("alpha")
 		on := alpha.Followers()[0]
 		w.StartManager(harness.WatchOn(on))

@@ -31,7 +31,7 @@ func (w *World) awaitProbes(enough func(*record.Record) bool) {
 	due := w.Elapsed()
 	for _, m := range w.managers.Running() {
 		for _, c := range w.clusters {
-			due = max(due, dueBy(m.Recorder, c))
+			due = max(due, recoveryDeadline(m.Recorder, c))
 		}
 	}
 	next, done := w.Elapsed(), false
@@ -74,24 +74,24 @@ func (w *World) settleProbes() {
 		return (skipped || tested(r)) && slices.ContainsFunc(instances(r), answers) || probeCount(r, healed) >= probes.Window
 	})
 	if !tested(w.run.Recorder.Until(w.Elapsed())) && !w.failed() {
-		w.untested("fewer than %d probes ran while the program had to answer", probes.Window)
+		w.noteUntested("fewer than %d probes ran while the program had to answer", probes.Window)
 	}
 }
 
-// failsProbe reports whether a manager's view comes from its probe, and the latest one failed.
-func failsProbe(m *managers.Manager) bool {
+// lastProbeFailed reports whether a manager's view comes from its probe, and the latest one failed.
+func lastProbeFailed(m *managers.Manager) bool {
 	return run.Look(m.Recorder, func(r *record.Record) bool {
 		return len(r.Probes) > 0 && r.Probes[len(r.Probes)-1].View && r.Probes[len(r.Probes)-1].Error != ""
 	})
 }
 
-// standsBy reports whether a manager shows no view because its probe fails, while another instance answers.
-func (w *World) standsBy(m *managers.Manager) bool {
-	return m != nil && failsProbe(m) && slices.ContainsFunc(w.managers.Running(), func(o *managers.Manager) bool { return !failsProbe(o) })
+// isStandby reports whether a manager shows no view because its probe fails, while another instance answers.
+func (w *World) isStandby(m *managers.Manager) bool {
+	return m != nil && lastProbeFailed(m) && slices.ContainsFunc(w.managers.Running(), func(o *managers.Manager) bool { return !lastProbeFailed(o) })
 }
 
-// shortFaults returns a verdict that names the first fault that ended before a window of probes could count, if there is one.
-func shortFaults(rec *record.Record) []record.Verdict {
+// shortFaultVerdicts returns a verdict that names the first fault that ended before a window of probes could count, if there is one.
+func shortFaultVerdicts(rec *record.Record) []record.Verdict {
 	if len(rec.Probes) == 0 {
 		return nil
 	}

@@ -10,17 +10,17 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// pushingOn is a manager that forwards pushed views, but has a different View.
-type pushingOn struct{ viewing }
+// pushForwarder is a manager that forwards pushed views, but has a different View.
+type pushForwarder struct{ viewStub }
 
-func (p pushingOn) Push(f func(string, harness.View)) { p.Manager.(harness.Pusher).Push(f) }
+func (p pushForwarder) Push(f func(string, harness.View)) { p.Manager.(harness.Pusher).Push(f) }
 
-// emptied runs the plain manager, which pushes its views. Its View has no facts while empty returns true for the time since the first call.
-func emptied(t *testing.T, empty func(since time.Duration) bool) *harness.Result {
+// runWithEmptyView runs the plain manager, which pushes its views. Its View has no facts while empty returns true for the time since the first call.
+func runWithEmptyView(t *testing.T, empty func(since time.Duration) bool) *harness.Result {
 	t.Helper()
 	begun := time.Time{}
-	c := altered(func(m harness.Manager) harness.Manager {
-		return pushingOn{viewing{m, func(cluster string) (harness.View, bool) {
+	c := wrapPlain(func(m harness.Manager) harness.Manager {
+		return pushForwarder{viewStub{m, func(cluster string) (harness.View, bool) {
 			if begun.IsZero() {
 				begun = time.Now()
 			}
@@ -31,14 +31,14 @@ func emptied(t *testing.T, empty func(since time.Duration) bool) *harness.Result
 			return v, ok
 		}}}
 	})
-	return execute(t, one, c, startManager)
+	return execute(t, oneMember, c, startManager)
 }
 
 func TestAViewMustNotDifferForLongFromWhatWasPushed(t *testing.T) {
-	r := emptied(t, func(time.Duration) bool { return true })
-	require.Contains(t, failure(t, r, "honesty"), "View has differed from the pushed facts for 150ms")
+	r := runWithEmptyView(t, func(time.Duration) bool { return true })
+	require.Contains(t, requireFailure(t, r, "honesty"), "View has differed from the pushed facts for 150ms")
 
 	// A push may be on its way when the harness looks.
-	r = emptied(t, func(since time.Duration) bool { return since%time.Second < 100*time.Millisecond })
+	r = runWithEmptyView(t, func(since time.Duration) bool { return since%time.Second < 100*time.Millisecond })
 	require.Equal(t, record.Passed, r.Outcome, r.String())
 }

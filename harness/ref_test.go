@@ -15,7 +15,7 @@ import (
 )
 
 func TestAManagerThatHasLostItsClusterFailsWhenItsMemberIsWanted(t *testing.T) {
-	for name, ask := range map[string]func(*harness.World){
+	for name, resolve := range map[string]func(*harness.World){
 		"member": func(w *harness.World) { w.Cluster("alpha").Member(harness.RoleWatched) },
 		"fault": func(w *harness.World) {
 			w.Inject(fault.HangDisk(harness.Ref{Cluster: "alpha", Member: harness.RoleWatched}))
@@ -31,10 +31,10 @@ func TestAManagerThatHasLostItsClusterFailsWhenItsMemberIsWanted(t *testing.T) {
 				_ = counters.Watch(ctx, client, publish)
 				return nil // the watch is not reopened
 			}}.New
-			r := harness.Execute(t.Context(), e, harness.Scenario{Name: "a-test", Clusters: three, Body: func(w *harness.World) {
+			r := harness.Execute(t.Context(), e, harness.Scenario{Name: "a-test", Clusters: threeMembers, Body: func(w *harness.World) {
 				w.StartManager()
 				w.Pass(2 * lasts)
-				ask(w)
+				resolve(w)
 			}}, c, harness.Options{})
 			require.Equal(t, record.Failed, r.Outcome, r.String())
 			require.Contains(t, r.FailedOracles(), "freshness")

@@ -17,7 +17,7 @@ import (
 )
 
 func TestARivalIsSeenBesideTheFirstManager(t *testing.T) {
-	r := execute(t, three, plain(), func(w *harness.World) {
+	r := execute(t, threeMembers, plain(), func(w *harness.World) {
 		w.StartManager()
 		w.StartRival()
 		w.StartRival()
@@ -43,7 +43,7 @@ func TestARivalIsSeenBesideTheFirstManager(t *testing.T) {
 func TestAManagerThatIsCutOffLeavesItsRivalFresh(t *testing.T) {
 	slow.Test(t)
 	var cut *harness.Injection
-	r := execute(t, three, counters.Polling(), func(w *harness.World) {
+	r := execute(t, threeMembers, counters.Polling(), func(w *harness.World) {
 		alpha := w.Cluster("alpha")
 		w.StartManager()
 		w.StartRival()
@@ -74,22 +74,22 @@ func TestWhatARivalGetsWrongFailsTheRunInItsName(t *testing.T) {
 		if s.Number < 2 {
 			return m, err
 		}
-		return viewing{m, func(cluster string) (harness.View, bool) {
+		return viewStub{m, func(cluster string) (harness.View, bool) {
 			v, ok := m.View(cluster)
 			v.Facts = harness.Facts{{Kind: "counter", Name: "two"}: "7"} // never written
 			return v, ok
 		}}, err
 	}
-	r := execute(t, one, c, func(w *harness.World) {
+	r := execute(t, oneMember, c, func(w *harness.World) {
 		w.StartManager()
 		w.StartRival()
 	})
 	require.Equal(t, record.Failed, r.Outcome)
-	var said []string
+	var failures []string
 	for _, v := range r.Failed() {
-		said = append(said, v.Oracle+": "+v.Evidence)
+		failures = append(failures, v.Oracle+": "+v.Evidence)
 	}
-	require.Contains(t, said[0], "manager 2", said)
+	require.Contains(t, failures[0], "manager 2", failures)
 }
 
 func TestARivalNeedsAFirstManager(t *testing.T) {
@@ -104,35 +104,35 @@ func TestARivalNeedsAFirstManager(t *testing.T) {
 			w.StartManager()
 		},
 	} {
-		r := execute(t, one, plain(), body)
+		r := execute(t, oneMember, plain(), body)
 		require.Equal(t, record.NotJudged, r.Outcome, why)
 		require.Contains(t, r.Cause, why)
 	}
 }
 
-// claiming is a manager that claims what it is told to.
-type claiming struct {
+// claimerStub is a manager whose claims the test sets.
+type claimerStub struct {
 	harness.Manager
 	mu     *sync.Mutex
 	claims *[]harness.Claim
 }
 
-func (c claiming) Claims(string) []harness.Claim {
+func (c claimerStub) Claims(string) []harness.Claim {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return *c.claims
 }
 
-// pushing is a claiming manager that pushes its claims too.
-type pushing struct {
-	claiming
+// claimPusherStub is a claimerStub that pushes its claims too.
+type claimPusherStub struct {
+	claimerStub
 	push *func(string, []harness.Claim)
 }
 
-func (p pushing) PushClaims(f func(string, []harness.Claim)) { *p.push = f }
+func (p claimPusherStub) PushClaims(f func(string, []harness.Claim)) { *p.push = f }
 
-// owned returns the recorded claims of a manager that claims something between two times, in steps of one and a half observation intervals.
-func owned(t *testing.T, pushes bool, until func(now time.Time) time.Time) (claimed []record.Ownership, observe time.Duration) {
+// recordClaims returns the recorded claims of a manager that claims something between two times, in steps of one and a half observation intervals.
+func recordClaims(t *testing.T, pushes bool, until func(now time.Time) time.Time) (claimed []record.Ownership, observe time.Duration) {
 	t.Helper()
 	workload := counters.Workload()
 	thing := harness.Thing{Subject: harness.Subject{Kind: "lock", Name: "l"}, Prefix: "/l/"}
@@ -144,13 +144,13 @@ func owned(t *testing.T, pushes bool, until func(now time.Time) time.Time) (clai
 	c.Workloads = []*harness.Workload{workload}
 	c.New = func(s harness.Setup) (harness.Manager, error) {
 		m, err := plain().New(s)
-		asked := claiming{m, &mu, &claims}
+		asked := claimerStub{m, &mu, &claims}
 		if pushes {
-			return pushing{asked, &push}, err
+			return claimPusherStub{asked, &push}, err
 		}
 		return asked, err
 	}
-	r := execute(t, one, c, func(w *harness.World) {
+	r := execute(t, oneMember, c, func(w *harness.World) {
 		observe = w.Timing().Observe
 		w.StartManager()
 		set := func(all ...harness.Claim) {
@@ -177,14 +177,14 @@ func owned(t *testing.T, pushes bool, until func(now time.Time) time.Time) (clai
 }
 
 func TestOfAManagerThatIsAskedAClaimLastsFromTheFirstAnswerToTheLast(t *testing.T) {
-	claims, observe := owned(t, false, nil)
+	claims, observe := recordClaims(t, false, nil)
 	require.Len(t, claims, 1)
 	require.Equal(t, 2*observe, claims[0].To-claims[0].From, "two looks less than four, which it would take to see all of it")
 	require.Zero(t, claims[0].From%observe)
 }
 
 func TestOfAManagerThatPushesAClaimLastsExactlyAsLong(t *testing.T) {
-	claims, observe := owned(t, true, nil)
+	claims, observe := recordClaims(t, true, nil)
 	require.Len(t, claims, 1)
 	require.Equal(t, 3*observe, claims[0].To-claims[0].From)
 	require.Negative(t, claims[0].Until)
@@ -192,7 +192,7 @@ func TestOfAManagerThatPushesAClaimLastsExactlyAsLong(t *testing.T) {
 
 func TestAClaimThatSaysUntilWhenEndsThen(t *testing.T) {
 	var limit time.Time
-	claims, observe := owned(t, true, func(now time.Time) time.Time {
+	claims, observe := recordClaims(t, true, func(now time.Time) time.Time {
 		limit = now.Add(time.Duration(1.5 * float64(50*time.Millisecond)))
 		return limit
 	})
@@ -208,15 +208,15 @@ func TestClaimsThatPanicAreNamed(t *testing.T) {
 	c.Workloads = []*harness.Workload{workload}
 	c.New = func(s harness.Setup) (harness.Manager, error) {
 		m, err := plain().New(s)
-		return panicking{m}, err
+		return panickingClaimer{m}, err
 	}
-	r := execute(t, one, c, startManager)
-	require.Contains(t, failure(t, r, "honesty"), "Claims panicked: no claims here")
+	r := execute(t, oneMember, c, startManager)
+	require.Contains(t, requireFailure(t, r, "honesty"), "Claims panicked: no claims here")
 }
 
-type panicking struct{ harness.Manager }
+type panickingClaimer struct{ harness.Manager }
 
-func (panicking) Claims(string) []harness.Claim { panic("no claims here") }
+func (panickingClaimer) Claims(string) []harness.Claim { panic("no claims here") }
 
 func TestAThingWithoutAnOwnerFailsTheRun(t *testing.T) {
 	workload := counters.Workload()
@@ -225,16 +225,16 @@ func TestAThingWithoutAnOwnerFailsTheRun(t *testing.T) {
 	c.Workloads = []*harness.Workload{workload}
 	c.New = func(s harness.Setup) (harness.Manager, error) {
 		m, err := plain().New(s)
-		return claiming{m, &sync.Mutex{}, &[]harness.Claim{}}, err
+		return claimerStub{m, &sync.Mutex{}, &[]harness.Claim{}}, err
 	}
-	r := execute(t, one, c, func(w *harness.World) {
+	r := execute(t, oneMember, c, func(w *harness.World) {
 		w.StartManager()
 		w.RequireOwner(w.Cluster("alpha"))
 	})
-	require.Contains(t, failure(t, r, "owner"), "no client claims lock l")
+	require.Contains(t, requireFailure(t, r, "owner"), "no client claims lock l")
 }
 
-var _ harness.ClaimPusher = pushing{}
+var _ harness.ClaimPusher = claimPusherStub{}
 
 // Each manager's dial options are its own, also after a reload.
 func TestEachManagerKeepsItsDialOptions(t *testing.T) {
@@ -243,13 +243,13 @@ func TestEachManagerKeepsItsDialOptions(t *testing.T) {
 	applied := map[int]int{}
 	c.New = func(s harness.Setup) (harness.Manager, error) {
 		m, err := plain().New(s)
-		return counting{m, func() {
+		return applyCounter{m, func() {
 			mu.Lock()
 			defer mu.Unlock()
 			applied[s.Number]++
 		}}, err
 	}
-	r := execute(t, one, c, func(w *harness.World) {
+	r := execute(t, oneMember, c, func(w *harness.World) {
 		w.StartManager()
 		w.StartRival()
 		w.Manage()
@@ -261,12 +261,12 @@ func TestEachManagerKeepsItsDialOptions(t *testing.T) {
 	require.Len(t, r.Record.Others[0].Tenures, 1)
 }
 
-type counting struct {
+type applyCounter struct {
 	harness.Manager
-	noted func()
+	onApply func()
 }
 
-func (a counting) Apply(ctx context.Context, targets []harness.Target) error {
-	a.noted()
+func (a applyCounter) Apply(ctx context.Context, targets []harness.Target) error {
+	a.onApply()
 	return a.Manager.Apply(ctx, targets)
 }

@@ -47,18 +47,18 @@ func (w *World) QuorumAfter(c *Cluster, joined, left []string) bool {
 func (w *World) Pass(d time.Duration) { w.must(w.run.Pass(d)) }
 
 // Abort ends the scenario, and the run is not judged because of err. It does not return.
-func (w *World) Abort(err error) { end(err) }
+func (w *World) Abort(err error) { abortScenario(err) }
 
 // NotAsked skips the scenario because it does not apply to the manager, for the given reason. It does not return.
-func (w *World) NotAsked(why string) { end(run.NotAskedError(why)) }
+func (w *World) NotAsked(why string) { abortScenario(run.NotAskedError(why)) }
 
 // fail is Abort with a formatted error.
-func (w *World) fail(format string, args ...any) { end(fmt.Errorf(format, args...)) }
+func (w *World) fail(format string, args ...any) { abortScenario(fmt.Errorf(format, args...)) }
 
 // must ends the scenario if there is an error.
 func (w *World) must(err error) {
 	if err != nil {
-		end(err)
+		abortScenario(err)
 	}
 }
 
@@ -72,21 +72,21 @@ func (w *World) await(within time.Duration, holds func() bool) bool {
 // expect records what the scenario has required. If the requirement failed, the scenario ends.
 func (w *World) expect(e record.Expectation) { w.must(w.run.Expect(e)) }
 
-// ended is the panic value that ends a scenario. The layers below World return errors. Only here do they become panics, so that scenarios
+// abortPanic is the panic value that ends a scenario. The layers below World return errors. Only here do they become panics, so that scenarios
 // need no error handling.
-type ended struct{ why error }
+type abortPanic struct{ cause error }
 
-func (e ended) String() string { return e.why.Error() }
+func (e abortPanic) String() string { return e.cause.Error() }
 
-func end(why error) { panic(ended{why}) }
+func abortScenario(why error) { panic(abortPanic{why}) }
 
-// contain calls f, a part of the scenario, and returns why it ended early, which may be an unrelated panic.
-func contain(f func()) (cause error) {
+// catchAbort calls f, a part of the scenario, and returns why it ended early, which may be an unrelated panic.
+func catchAbort(f func()) (cause error) {
 	defer func() {
 		switch p := recover().(type) {
 		case nil:
-		case ended:
-			cause = p.why
+		case abortPanic:
+			cause = p.cause
 		default:
 			cause = fmt.Errorf("panic: %v\n%s", p, debug.Stack())
 		}

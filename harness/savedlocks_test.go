@@ -65,7 +65,7 @@ func TestSavedKeyNeverBlocksLock(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			contend(t, try, func(c harness.Candidate) *harness.Result { return execute(t, one, c, startManager) })
+			requireLockAcquired(t, try, func(c harness.Candidate) *harness.Result { return execute(t, oneMember, c, startManager) })
 		})
 	}
 }
@@ -73,8 +73,8 @@ func TestSavedKeyNeverBlocksLock(t *testing.T) {
 // Programs run on the embedded engine, which sets up its own servers.
 func TestEmbeddedMemberDeletesSavedLock(t *testing.T) {
 	slow.Test(t)
-	contend(t, tryMutex, func(c harness.Candidate) *harness.Result {
-		return executeEmbedded(t, one, c, harness.Options{}, startManager)
+	requireLockAcquired(t, tryMutex, func(c harness.Candidate) *harness.Result {
+		return executeEmbedded(t, oneMember, c, harness.Options{}, startManager)
 	})
 }
 
@@ -82,8 +82,8 @@ func tryMutex(ctx context.Context, s *concurrency.Session) error {
 	return concurrency.NewMutex(s, "/job").TryLock(ctx)
 }
 
-// contend requires that an attempt succeeds among saved keys, and that the run passes.
-func contend(t *testing.T, try lockAttempt, run func(harness.Candidate) *harness.Result) {
+// requireLockAcquired requires that an attempt succeeds among saved keys, and that the run passes.
+func requireLockAcquired(t *testing.T, try lockAttempt, run func(harness.Candidate) *harness.Result) {
 	t.Helper()
 	w := harness.Keys(map[string]string{savedLock: "old owner", "/services/1": "address"})
 	cluster.SetLeased(w, []string{savedLock, "/services/1"})

@@ -39,26 +39,26 @@ func effect(b bound.Bounds, s Switch) record.Effect {
 	at, _, _ := strings.Cut(string(s.Point), "/") // ignore the watch, peer or method
 	switch point.Name(at) {
 	case point.WALSave: // a member must write its vote before it sends it
-		return when(stops || longest >= b.Timing.Election, record.Crippled)
+		return effectIf(stops || longest >= b.Timing.Election, record.Crippled)
 	case point.Apply:
-		return when(stops, record.Crippled)
+		return effectIf(stops, record.Crippled)
 	case point.WatchEvent:
 		return record.Withheld | record.Behind // code outside the harness may test either flag
 	case point.WatchCreate:
-		return when(unanswered, record.Withheld)
+		return effectIf(unanswered, record.Withheld)
 	case point.ClientAccept, point.Resolve:
-		return when(unanswered, record.Unreachable)
+		return effectIf(unanswered, record.Unreachable)
 	case point.ClientRead, point.ClientWrite:
-		return when(unanswered, record.Unreachable) | when(stops && s.Decision.Kind != point.Reset, record.Silent)
+		return effectIf(unanswered, record.Unreachable) | effectIf(stops && s.Decision.Kind != point.Reset, record.Silent)
 	case point.ProgressResponse:
 		return record.Silent
 	}
 	_, unary := s.Point.Method()
-	return when(unary && unanswered, record.Unreachable)
+	return effectIf(unary && unanswered, record.Unreachable)
 }
 
-func when(is bool, e record.Effect) record.Effect {
-	if is {
+func effectIf(cond bool, e record.Effect) record.Effect {
+	if cond {
 		return e
 	}
 	return 0

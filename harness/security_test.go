@@ -18,8 +18,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
-// secured is a cluster with certificates and users.
-var secured = []harness.Spec{{Name: "alpha", Members: 3, TLS: true, Auth: true}}
+// secureCluster is a cluster with certificates and users.
+var secureCluster = []harness.Spec{{Name: "alpha", Members: 3, TLS: true, Auth: true}}
 
 func TestAMirrorLogsInAndBeginsAgainWithOtherCertificates(t *testing.T) {
 	slow.Test(t)
@@ -34,7 +34,7 @@ func TestAMirrorLogsInAndBeginsAgainWithOtherCertificates(t *testing.T) {
 				begun.Add(1)
 				return counters.Watch(ctx, client, publish)
 			}}.New
-			rotated := harness.Scenario{Name: "a-test", Clusters: secured, Body: func(w *harness.World) {
+			rotated := harness.Scenario{Name: "a-test", Clusters: secureCluster, Body: func(w *harness.World) {
 				alpha := w.Cluster("alpha")
 				w.StartManager()
 				w.Manage(alpha)
@@ -54,7 +54,7 @@ func TestAMirrorLogsInAndBeginsAgainWithOtherCertificates(t *testing.T) {
 }
 
 func TestARotationLastsUntilTheManagerIsToldOfIt(t *testing.T) {
-	r := harness.Execute(t.Context(), virtual.New(t, 1), harness.Scenario{Name: "a-test", Clusters: secured, Body: func(w *harness.World) {
+	r := harness.Execute(t.Context(), virtual.New(t, 1), harness.Scenario{Name: "a-test", Clusters: secureCluster, Body: func(w *harness.World) {
 		alpha := w.Cluster("alpha")
 		w.StartManager()
 		w.Inject(fault.RotateCertificates(alpha))

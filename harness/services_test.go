@@ -12,8 +12,8 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 )
 
-// askServices reports which of the gRPC services linked into this binary, which includes etcd's server, a member offers.
-func (l *lab) askServices() {
+// probeServices reports which of the gRPC services linked into this binary, which includes etcd's server, a member offers.
+func (l *testCluster) probeServices() {
 	m := l.leader()
 	l.put(m, "/conformance", "connects the client")
 	connection := l.client(m).ActiveConnection()
@@ -32,11 +32,11 @@ func (l *lab) askServices() {
 	})
 	slices.Sort(served)
 	require.Contains(l.t, served, "etcdserverpb.KV")
-	l.say("%v", served)
+	l.note("%v", served)
 }
 
-// askForLocks uses the server's lock and election services, like clients that do not implement them.
-func (l *lab) askForLocks() {
+// probeLocks uses the server's lock and election services, like clients that do not implement them.
+func (l *testCluster) probeLocks() {
 	member := l.others(l.leader())[0]
 	client := l.client(member)
 	lease := func() int64 {
@@ -54,21 +54,21 @@ func (l *lab) askForLocks() {
 		next <- err
 	}
 	go wait(leases[1])
-	l.pass(l.timing.Election)
-	l.say("another gets the lock while it is held: %v", len(next) > 0)
+	l.sleep(l.timing.Election)
+	l.note("another gets the lock while it is held: %v", len(next) > 0)
 	_, err = locks.Unlock(l.ctx, &v3lockpb.UnlockRequest{Key: held.Key})
 	require.NoError(l.t, err)
-	l.say("and afterwards: %v", <-next)
+	l.note("and afterwards: %v", <-next)
 
 	elections := v3electionpb.NewElectionClient(client.ActiveConnection())
 	_, err = elections.Campaign(l.ctx, &v3electionpb.CampaignRequest{Name: []byte("/election"), Lease: leases[0], Value: []byte("first")})
 	require.NoError(l.t, err)
 	leader, err := elections.Leader(l.ctx, &v3electionpb.LeaderRequest{Name: []byte("/election")})
 	require.NoError(l.t, err)
-	l.say("%s leads", leader.Kv.Value)
+	l.note("%s leads", leader.Kv.Value)
 
 	go wait(leases[0])
-	l.pass(l.timing.Election)
+	l.sleep(l.timing.Election)
 	require.NoError(l.t, l.members.Kill(l.ctx, member))
-	l.say("a member that dies gives no lock: %v", <-next != nil)
+	l.note("a member that dies gives no lock: %v", <-next != nil)
 }

@@ -29,9 +29,9 @@ func (e *StalledError) Error() string {
 		e.Late.Round(time.Millisecond), e.At.Seconds(), e.Slack)
 }
 
-// pathOf returns roughly how many goroutines and threads an update passes through from its writer to the manager's view. Each may have to
+// pathLength returns roughly how many goroutines and threads an update passes through from its writer to the manager's view. Each may have to
 // wait for a CPU, and Timing.Slack limits the total wait. An engine whose members are processes declares a longer path.
-func pathOf(e Engine) int {
+func pathLength(e Engine) int {
 	if e, ok := e.(engine.LongPaths); ok {
 		return e.PathLength()
 	}
@@ -48,7 +48,7 @@ func watchStalls(slack time.Duration, path int, r *record.Recorder) (stop func()
 	quit := make(chan struct{})
 	var measuring sync.WaitGroup
 	measuring.Go(func() {
-		last := make(lateness, path)
+		last := make(wakeupDelays, path)
 		for every := slack / 50; ; {
 			due := time.Now().Add(every)
 			select {
@@ -56,7 +56,7 @@ func watchStalls(slack time.Duration, path int, r *record.Recorder) (stop func()
 				return
 			case <-time.After(every):
 			}
-			if late := last.add(time.Since(due)); late > worst.Late && managed(r) {
+			if late := last.add(time.Since(due)); late > worst.Late && hasTenure(r) {
 				worst.Late, worst.At = late, r.Now()
 				if late > slack && worst.before == nil {
 					worst.before = r.Until(r.Now() - late - time.Duration(path)*every)
@@ -74,33 +74,33 @@ func watchStalls(slack time.Duration, path int, r *record.Recorder) (stop func()
 	}
 }
 
-// managed reports whether a manager has been given a cluster. Earlier stalls, such as while a program starts, are harmless.
-func managed(r *record.Recorder) bool {
+// hasTenure reports whether a manager has been given a cluster. Earlier stalls, such as while a program starts, are harmless.
+func hasTenure(r *record.Recorder) bool {
 	return run.Look(r, func(r *record.Record) bool { return len(r.Tenures) > 0 })
 }
 
-// lateness is how late the last wakeups were, the oldest first.
-type lateness []time.Duration
+// wakeupDelays holds the delays of the last wakeups, the oldest first.
+type wakeupDelays []time.Duration
 
 // add replaces the oldest wakeup with a new one, and returns the total delay.
-func (l lateness) add(late time.Duration) (together time.Duration) {
+func (l wakeupDelays) add(late time.Duration) (total time.Duration) {
 	copy(l, l[1:])
 	l[len(l)-1] = max(late, 0)
 	for _, d := range l {
-		together += d
+		total += d
 	}
-	return together
+	return total
 }
 
-// attempts is the maximum number of runs in Repeat.
-const attempts = 3
+// maxAttempts is the maximum number of runs in Repeat.
+const maxAttempts = 3
 
 // Repeat calls run, and retries if a machine stall spoils the result (see [StalledError]), for up to three attempts. It logs each retry.
 func Repeat(t testing.TB, run func() *Result) *Result {
 	t.Helper()
-	for made := 1; ; made++ {
+	for attempt := 1; ; attempt++ {
 		r := run()
-		if r.Stalled == nil || r.Outcome != record.NotJudged || r.Usage || made == attempts {
+		if r.Stalled == nil || r.Outcome != record.NotJudged || r.Usage || attempt == maxAttempts {
 			return r
 		}
 		t.Logf("repeated, since the machine stalled: %s", r)

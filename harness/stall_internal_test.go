@@ -11,7 +11,7 @@ import (
 )
 
 func TestTheLatenessOfAPathIsThatOfItsWakeupsTogether(t *testing.T) {
-	path := make(lateness, 8)
+	path := make(wakeupDelays, 8)
 	require.Equal(t, time.Second, path.add(time.Second))
 	require.Equal(t, time.Second, path.add(-time.Minute), "nothing is early enough to make up for it")
 	require.Equal(t, 3*time.Second, path.add(2*time.Second))
@@ -21,8 +21,8 @@ func TestTheLatenessOfAPathIsThatOfItsWakeupsTogether(t *testing.T) {
 	require.Equal(t, 2*time.Second, path.add(0), "the first is forgotten")
 }
 
-// failing is a result in which a check found a mistake.
-func failing() Result {
+// failedResult is a result in which a check found a mistake.
+func failedResult() Result {
 	return Result{
 		Outcome: record.Failed, Record: record.Empty(),
 		Verdicts: []record.Verdict{{Oracle: "freshness", Outcome: record.Failed, Evidence: "stale"}},
@@ -31,19 +31,19 @@ func failing() Result {
 
 func TestOnlyWhatDidNotPassIsExcusedByAStall(t *testing.T) {
 	stalled := &StalledError{Late: 2 * time.Second, Slack: time.Second, At: 3 * time.Second, before: record.Empty()}
-	const said = "the machine stalled for 2s at 3.000s, and the limit is 1s"
+	const msg = "the machine stalled for 2s at 3.000s, and the limit is 1s"
 
-	failed := failing()
-	failed.excuse(stalled)
+	failed := failedResult()
+	failed.applyStall(stalled)
 	require.Equal(t, record.NotJudged, failed.Outcome)
 	require.Equal(t, stalled, failed.Stalled)
-	require.Equal(t, said+"; without that, freshness would have failed", failed.Cause)
+	require.Equal(t, msg+"; without that, freshness would have failed", failed.Cause)
 	require.Empty(t, failed.Failed())
 
 	late := Result{Outcome: record.NotJudged, Cause: "no cluster started"}
-	late.excuse(stalled)
+	late.applyStall(stalled)
 	require.Equal(t, stalled, late.Stalled)
-	require.Equal(t, "no cluster started ("+said+")", late.Cause)
+	require.Equal(t, "no cluster started ("+msg+")", late.Cause)
 
 	for _, r := range []Result{
 		{Outcome: record.Passed},
@@ -52,7 +52,7 @@ func TestOnlyWhatDidNotPassIsExcusedByAStall(t *testing.T) {
 	} {
 		before := r
 		before.Stalled = stalled
-		r.excuse(stalled)
+		r.applyStall(stalled)
 		require.Equal(t, before, r)
 	}
 }
@@ -60,7 +60,7 @@ func TestOnlyWhatDidNotPassIsExcusedByAStall(t *testing.T) {
 // While the machine stalls, a view may show an update whose writer has no answer yet.
 func TestWhatTheLedgerLearnsAfterAStallCounts(t *testing.T) {
 	one := Subject{Kind: "counter", Name: "one"}
-	whole := func(end time.Duration) *record.Record {
+	recordUntil := func(end time.Duration) *record.Record {
 		return &record.Record{
 			Run: &record.Run{
 				Timing: bound.Compressed(), Clusters: []record.Cluster{{Name: "alpha", Members: []string{"m1"}}}, End: end,
@@ -70,26 +70,26 @@ func TestWhatTheLedgerLearnsAfterAStallCounts(t *testing.T) {
 			Views: []record.View{{At: time.Second, Cluster: "alpha", Changes: []record.Change{{Subject: one, Value: "1"}}}},
 		}
 	}
-	r := failing()
-	r.Record = whole(5 * time.Second)
+	r := failedResult()
+	r.Record = recordUntil(5 * time.Second)
 	r.Record.Commits = []record.Commit{{Begun: time.Second, At: 3 * time.Second, Cluster: "alpha", Subject: one, Value: "1", Revision: 2}}
-	r.excuse(&StalledError{Late: time.Second, Slack: time.Second / 2, At: 2 * time.Second, before: whole(2 * time.Second)})
+	r.applyStall(&StalledError{Late: time.Second, Slack: time.Second / 2, At: 2 * time.Second, before: recordUntil(2 * time.Second)})
 	require.Equal(t, record.NotJudged, r.Outcome, r.String())
 }
 
 func TestARunIsRepeatedOnlyWhileTheMachineSpoilsIt(t *testing.T) {
-	made := 0
+	runs := 0
 	again := func(results ...*Result) *Result {
-		made = 0
-		return Repeat(t, func() *Result { made++; return results[made-1] })
+		runs = 0
+		return Repeat(t, func() *Result { runs++; return results[runs-1] })
 	}
-	spoilt, judged := &Result{Outcome: record.NotJudged, Stalled: &StalledError{}}, &Result{Outcome: record.Failed}
+	stalled, judged := &Result{Outcome: record.NotJudged, Stalled: &StalledError{}}, &Result{Outcome: record.Failed}
 	require.Equal(t, judged, again(judged))
-	require.Equal(t, 1, made)
-	require.Equal(t, judged, again(spoilt, judged))
-	require.Equal(t, 2, made)
-	require.Equal(t, spoilt, again(spoilt, spoilt, spoilt))
-	require.Equal(t, 3, made)
+	require.Equal(t, 1, runs)
+	require.Equal(t, judged, again(stalled, judged))
+	require.Equal(t, 2, runs)
+	require.Equal(t, stalled, again(stalled, stalled, stalled))
+	require.Equal(t, 3, runs)
 	passed := &Result{Outcome: record.Passed, Stalled: &StalledError{}}
 	require.Equal(t, passed, again(passed), "it has passed all the same")
 }

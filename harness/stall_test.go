@@ -19,14 +19,14 @@ func TestARunDuringWhichTheMachineStoodStillIsNotJudged(t *testing.T) {
 	if testing.Short() {
 		t.Skip("-short runs only what is in virtual time")
 	}
-	panicking := altered(func(m harness.Manager) harness.Manager {
-		return closing{m, func() error { _ = m.Close(); panic("at the disco") }}
+	panicking := wrapPlain(func(m harness.Manager) harness.Manager {
+		return closeStub{m, func() error { _ = m.Close(); panic("at the disco") }}
 	})
 	for stops, outcome := range map[bool]record.Outcome{false: record.Failed, true: record.NotJudged} {
 		run := func() *harness.Result {
-			return executeEmbedded(t, one, panicking, harness.Options{}, func(w *harness.World) {
+			return executeEmbedded(t, oneMember, panicking, harness.Options{}, func(w *harness.World) {
 				if stops {
-					standStill(t, w)
+					pauseProcess(t, w)
 				}
 				w.StartManager()
 			})
@@ -43,8 +43,8 @@ func TestARunDuringWhichTheMachineStoodStillIsNotJudged(t *testing.T) {
 	}
 }
 
-// standStill stops the process for so long that a run is not judged.
-func standStill(t *testing.T, w *harness.World) {
+// pauseProcess stops the process for so long that a run is not judged.
+func pauseProcess(t *testing.T, w *harness.World) {
 	t.Helper()
 	script := fmt.Sprintf("kill -STOP %d; sleep %.1f; kill -CONT %[1]d", os.Getpid(), 2*w.Timing().Slack.Seconds())
 	if out, err := exec.Command("sh", "-c", script).CombinedOutput(); err != nil {
@@ -57,20 +57,20 @@ func TestWhatHadFailedBeforeTheMachineStalledHasFailed(t *testing.T) {
 		t.Skip("-short runs only what is in virtual time")
 	}
 	var panics atomic.Bool
-	panicking := altered(func(m harness.Manager) harness.Manager {
-		return viewing{m, func(cluster string) (harness.View, bool) {
+	panicking := wrapPlain(func(m harness.Manager) harness.Manager {
+		return viewStub{m, func(cluster string) (harness.View, bool) {
 			if panics.Load() {
 				panic("at the disco")
 			}
 			return m.View(cluster)
 		}}
 	})
-	r := executeEmbedded(t, one, panicking, harness.Options{}, func(w *harness.World) {
+	r := executeEmbedded(t, oneMember, panicking, harness.Options{}, func(w *harness.World) {
 		w.StartManager()
 		panics.Store(true)
 		w.Pass(time.Second)
 		panics.Store(false)
-		standStill(t, w)
+		pauseProcess(t, w)
 	})
 	require.NotNil(t, r.Stalled)
 	require.Equal(t, record.Failed, r.Outcome, r.String())

@@ -15,22 +15,22 @@ func (i *Injection) hold(c *Cluster) {
 	w, m := i.world, i.world.managers.First()
 	busy := func() bool {
 		return w.managers.Sources().Keys != managers.Traffic || w.hasProbe() || !m.Has(c) ||
-			len(w.managers.OwnKeys(c)) > 0 || m.Updated(c, i.held) ||
+			len(w.managers.OwnKeys(c)) > 0 || m.Updated(c, i.activeAt) ||
 			w.managers.Lock().Cluster == c.Name()
 	}
-	w.holdLeader(c)
-	w.stay()
-	if !busy() && w.await(dueBy(m.Recorder, c)-w.Elapsed(), busy) {
-		w.stay()
+	w.holdForLeader(c)
+	w.awaitDelayedEffects()
+	if !busy() && w.await(recoveryDeadline(m.Recorder, c)-w.Elapsed(), busy) {
+		w.awaitDelayedEffects()
 	}
-	w.holdForProbes(c, i.held)
-	w.overtime()
+	w.holdForProbes(c, i.activeAt)
+	w.awaitLateRecovery()
 	if !i.noteUnreachable(c) && !busy() {
-		w.untested("after %s began, the client kept no key in %s and got no update, nor did it have to", i, c)
+		w.noteUntested("after %s began, the client kept no key in %s and got no update, nor did it have to", i, c)
 	}
 }
 
-// stay extends the run until delayed problems have had time to show, for at most Timing.Stay:
+// awaitDelayedEffects extends the run until delayed problems have had time to show, for at most Timing.Stay:
 //
 //	stay begins ──── Bounds.Round ────┬─ each own key exists, its lease was renewed ──► over
 //	                                  └─ else: continues until they do, or Timing.Stay is over
@@ -39,7 +39,7 @@ func (i *Injection) hold(c *Cluster) {
 // later, and the key must be back one refresh after that. So a run waits for a lease only if it may expire.
 //
 // A previously claimed thing may have no owner by then. If so, the run continues until it has one, or has had none for too long.
-func (w *World) stay() {
+func (w *World) awaitDelayedEffects() {
 	if m := w.managers.First(); m != nil && w.managers.Sources().Keys == managers.Traffic && w.Timing().LeaseTTL == 0 {
 		w.must(m.LearnTTL()) // it may have registered late
 	}
@@ -53,7 +53,7 @@ func (w *World) stay() {
 		if w.managers.Kind.OnWire { // Stay is zero in real time
 			w.awaitRenewals(c, began)
 		}
-		w.awaitUnlessFailed(w.takeover(c), func() bool { return !w.managers.Abandoned(c) })
+		w.awaitUnlessFailed(w.takeoverTimeout(c), func() bool { return !w.managers.Abandoned(c) })
 		w.awaitWork(c)
 	}
 }
@@ -71,20 +71,20 @@ func (w *World) awaitRenewals(c *Cluster, since time.Duration) {
 			}
 		}
 	})
-	due, b := dueBy(w.run.Recorder, c), w.Bounds()
+	due, b := recoveryDeadline(w.run.Recorder, c), w.Bounds()
 	w.awaitUnlessFailed(due+b.Expiry()+b.Registered()-w.Elapsed(), func() bool {
 		return w.managers.Renewed(c, since) || w.Elapsed() > due && w.Lost(c, record.LostReach)
 	})
 }
 
-// awaitSuspicions extends the run while the wire shows something that is a bug if it lasts: a skipped update, or watches that pile up.
-func (w *World) awaitSuspicions() {
+// awaitWatchAnomalies extends the run while the wire shows something that is a bug if it lasts: a skipped update, or watches that pile up.
+func (w *World) awaitWatchAnomalies() {
 	for _, m := range w.managers.Running() {
 		for _, c := range w.clusters {
 			if !w.managers.Kind.OnWire || !m.Has(c) {
 				continue
 			}
-			due, b := max(dueBy(m.Recorder, c), w.Elapsed())+w.Bounds().Usual(), w.Bounds()
+			due, b := max(recoveryDeadline(m.Recorder, c), w.Elapsed())+w.Bounds().Usual(), w.Bounds()
 			w.awaitUnlessFailed(due+b.Attach()-w.Elapsed(), func() bool { return !m.Skipped(c) && !m.ExtraWatches(c) })
 			if m.GrowingWatches(c) { // the check compares the thirds of a calm period
 				w.awaitUnlessFailed(due+3*b.Attach()-w.Elapsed(), func() bool { return false })

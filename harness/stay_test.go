@@ -33,7 +33,7 @@ func TestARunStaysForAsLongAsSomethingMayStillShow(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			manager := harness.Mirror{Follow: counters.Watch}
 			if c.key {
-				manager = registered(c.renew)
+				manager = registeringMirror(c.renew)
 			}
 			candidate := counters.Watching()
 			candidate.New = manager.New
@@ -43,7 +43,7 @@ func TestARunStaysForAsLongAsSomethingMayStillShow(t *testing.T) {
 				timing = timing.Brief()
 			}
 			var over time.Duration
-			s := harness.Scenario{Name: "a-test", Clusters: one, Body: func(w *harness.World) {
+			s := harness.Scenario{Name: "a-test", Clusters: oneMember, Body: func(w *harness.World) {
 				w.StartManager()
 				over = w.Elapsed()
 			}}
@@ -53,8 +53,8 @@ func TestARunStaysForAsLongAsSomethingMayStillShow(t *testing.T) {
 	}
 }
 
-// registered writes its own key under a lease before it watches, and may renew that lease.
-func registered(renew bool) harness.Mirror {
+// registeringMirror writes its own key under a lease before it watches, and may renew that lease.
+func registeringMirror(renew bool) harness.Mirror {
 	const key = "/registered"
 	follow := func(ctx context.Context, client *clientv3.Client, publish func(harness.View)) error {
 		lease, err := client.Grant(ctx, int64(bound.Production().LeaseTTL/time.Second))

@@ -33,10 +33,10 @@ func TestAManagerThatNeverPausesIsJudged(t *testing.T) {
 	}}.New
 	e := virtual.New(t, 1)
 	timing := e.Timing().Brief()
-	s := harness.Scenario{Name: "a-test", Clusters: one, Body: func(w *harness.World) {
+	s := harness.Scenario{Name: "a-test", Clusters: oneMember, Body: func(w *harness.World) {
 		w.StartManager()
 		w.Pass(time.Second)
 	}}
 	r := harness.Execute(t.Context(), e, s, c, harness.Options{Seed: 1, Timing: &timing})
-	require.Regexp(t, `\d+ requests from \d+s to \d+s \(\d+ calls of Range\), while `, failure(t, r, "gentleness"))
+	require.Regexp(t, `\d+ requests from \d+s to \d+s \(\d+ calls of Range\), while `, requireFailure(t, r, "gentleness"))
 }

@@ -20,8 +20,8 @@ import (
 // plain returns the smallest manager, which notices no fault.
 func plain() harness.Candidate { return counters.Watching() }
 
-// altered returns the plain manager as changed by alter.
-func altered(alter func(harness.Manager) harness.Manager) harness.Candidate {
+// wrapPlain returns the plain manager, wrapped by alter.
+func wrapPlain(alter func(harness.Manager) harness.Manager) harness.Candidate {
 	c := plain()
 	c.New = func(s harness.Setup) (harness.Manager, error) {
 		m, err := plain().New(s)
@@ -31,8 +31,8 @@ func altered(alter func(harness.Manager) harness.Manager) harness.Candidate {
 }
 
 var (
-	one   = []harness.Spec{{Name: "alpha", Members: 1}}
-	three = []harness.Spec{{Name: "alpha", Members: 3}}
+	oneMember    = []harness.Spec{{Name: "alpha", Members: 1}}
+	threeMembers = []harness.Spec{{Name: "alpha", Members: 3}}
 )
 
 // execute runs a scenario of this body in virtual time.
@@ -42,8 +42,8 @@ func execute(t *testing.T, clusters []harness.Spec, c harness.Candidate, body fu
 	return harness.Execute(t.Context(), virtual.New(t, 1), s, c, harness.Options{Seed: 1})
 }
 
-// failure requires that exactly one verdict failed, from the given check, and returns its evidence.
-func failure(t *testing.T, r *harness.Result, oracle string) string {
+// requireFailure requires that exactly one verdict failed, from the given check, and returns its evidence.
+func requireFailure(t *testing.T, r *harness.Result, oracle string) string {
 	t.Helper()
 	require.Equal(t, record.Failed, r.Outcome, r.String())
 	require.Len(t, r.Failed(), 1, r.String())
@@ -54,29 +54,29 @@ func failure(t *testing.T, r *harness.Result, oracle string) string {
 func startManager(w *harness.World) { w.StartManager() }
 
 func TestAPlainManagerPassesWhereNothingHappens(t *testing.T) {
-	r := execute(t, three, plain(), startManager)
+	r := execute(t, threeMembers, plain(), startManager)
 	require.Equal(t, record.Passed, r.Outcome, r.String())
 }
 
-// viewing is a manager with a different View.
-type viewing struct {
+// viewStub is a manager with a different View.
+type viewStub struct {
 	harness.Manager
 	view func(cluster string) (harness.View, bool)
 }
 
-func (v viewing) View(cluster string) (harness.View, bool) { return v.view(cluster) }
+func (v viewStub) View(cluster string) (harness.View, bool) { return v.view(cluster) }
 
 func TestAViewThatBlocksIsNamedAndEndsNothing(t *testing.T) {
 	var once sync.Once
 	never := make(chan struct{})
-	c := altered(func(m harness.Manager) harness.Manager {
-		return viewing{m, func(cluster string) (harness.View, bool) {
+	c := wrapPlain(func(m harness.Manager) harness.Manager {
+		return viewStub{m, func(cluster string) (harness.View, bool) {
 			once.Do(func() { never = make(chan struct{}) })
 			<-never
 			return harness.View{}, false
 		}}
 	})
-	r := execute(t, one, c, startManager)
+	r := execute(t, oneMember, c, startManager)
 	require.Equal(t, record.Failed, r.Outcome, r.String())
 	require.Equal(t, []string{"honesty", "leaks"}, []string{r.Failed()[0].Oracle, r.Failed()[1].Oracle}, r.String())
 	require.Contains(t, r.Failed()[0].Evidence, "View has not answered after 1s, allowed 5ms")
@@ -84,36 +84,36 @@ func TestAViewThatBlocksIsNamedAndEndsNothing(t *testing.T) {
 }
 
 func TestAViewThatPanicsIsNamed(t *testing.T) {
-	c := altered(func(m harness.Manager) harness.Manager {
-		return viewing{m, func(string) (harness.View, bool) { panic("at the disco") }}
+	c := wrapPlain(func(m harness.Manager) harness.Manager {
+		return viewStub{m, func(string) (harness.View, bool) { panic("at the disco") }}
 	})
-	require.Contains(t, failure(t, execute(t, one, c, startManager), "honesty"),
+	require.Contains(t, requireFailure(t, execute(t, oneMember, c, startManager), "honesty"),
 		"View panicked: at the disco, in github.com/stormwatch/stormwatch/harness_test.TestAViewThatPanicsIsNamed")
 }
 
-// closing is a manager with a different Close.
-type closing struct {
+// closeStub is a manager with a different Close.
+type closeStub struct {
 	harness.Manager
-	end func() error
+	onClose func() error
 }
 
-func (c closing) Close() error { return c.end() }
+func (c closeStub) Close() error { return c.onClose() }
 
 func TestACloseThatPanicsIsNamed(t *testing.T) {
-	c := altered(func(m harness.Manager) harness.Manager {
-		return closing{m, func() error { _ = m.Close(); panic("at the disco") }}
+	c := wrapPlain(func(m harness.Manager) harness.Manager {
+		return closeStub{m, func() error { _ = m.Close(); panic("at the disco") }}
 	})
-	require.Contains(t, failure(t, execute(t, one, c, startManager), "honesty"), "Close panicked: at the disco")
+	require.Contains(t, requireFailure(t, execute(t, oneMember, c, startManager), "honesty"), "Close panicked: at the disco")
 }
 
 func TestAManagerThatIsNoneIsNamed(t *testing.T) {
 	c := plain()
 	c.New = func(harness.Setup) (harness.Manager, error) { return nil, nil }
-	require.Contains(t, failure(t, execute(t, one, c, startManager), "start"), "New: it returned neither a manager nor an error")
+	require.Contains(t, requireFailure(t, execute(t, oneMember, c, startManager), "start"), "New: it returned neither a manager nor an error")
 	c.New = func(harness.Setup) (harness.Manager, error) { return nil, errors.New("no licence") }
-	require.Contains(t, failure(t, execute(t, one, c, startManager), "start"), "New: no licence")
+	require.Contains(t, requireFailure(t, execute(t, oneMember, c, startManager), "start"), "New: no licence")
 	c.New = func(harness.Setup) (harness.Manager, error) { panic("no licence") }
-	require.Contains(t, failure(t, execute(t, one, c, startManager), "start"), "New: panicked: no licence")
+	require.Contains(t, requireFailure(t, execute(t, oneMember, c, startManager), "start"), "New: panicked: no licence")
 }
 
 func TestAViewThatIgnoresItsWatchIsNotBlamedOnAMember(t *testing.T) {
@@ -126,7 +126,7 @@ func TestAViewThatIgnoresItsWatchIsNotBlamedOnAMember(t *testing.T) {
 			}
 		})
 	}}.New
-	r := execute(t, three, c, func(w *harness.World) {
+	r := execute(t, threeMembers, c, func(w *harness.World) {
 		w.StartManager()
 		w.Pass(20 * time.Second)
 	})
@@ -143,7 +143,7 @@ func TestAMirrorShowsWhatItHasWhileItsEndpointsChange(t *testing.T) {
 		}
 		return counters.Watch(ctx, client, publish)
 	}}.New
-	r := execute(t, three, c, func(w *harness.World) {
+	r := execute(t, threeMembers, c, func(w *harness.World) {
 		alpha := w.Cluster("alpha")
 		w.StartManager()
 		w.Pass(5 * time.Second) // etcd accepts a new member only after all have been connected for as long

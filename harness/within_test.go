@@ -31,7 +31,7 @@ func batching(interval, within time.Duration) harness.Candidate {
 
 func TestAManagerMayBatchChangesBrieflyOrAsLongAsItPromises(t *testing.T) {
 	failed := func(interval, within time.Duration) []string {
-		return execute(t, one, batching(interval, within), func(w *harness.World) {
+		return execute(t, oneMember, batching(interval, within), func(w *harness.World) {
 			w.StartManager()
 			w.Pass(30 * time.Second)
 		}).FailedOracles()
@@ -48,7 +48,7 @@ func TestWaitingForAStaleViewEndsWhileNoLeaseCanBeHeld(t *testing.T) {
 		<-ctx.Done()
 		return err
 	}, "/registered/me")
-	r := execute(t, three, c, func(w *harness.World) {
+	r := execute(t, threeMembers, c, func(w *harness.World) {
 		alpha := w.Cluster("alpha")
 		w.StartManager(harness.WatchOn(alpha.Leader()))
 		for _, m := range alpha.Members() {
@@ -61,7 +61,7 @@ func TestWaitingForAStaleViewEndsWhileNoLeaseCanBeHeld(t *testing.T) {
 
 func TestARecoveryThatBreaksAPromiseIsShownBesideThatPromise(t *testing.T) {
 	const promise = time.Second // no update is this late, but the first one after the fault arrives later
-	r := execute(t, three, batching(0, promise), func(w *harness.World) {
+	r := execute(t, threeMembers, batching(0, promise), func(w *harness.World) {
 		alpha := w.Cluster("alpha")
 		w.StartManager(harness.WatchOn(alpha.Followers()[0]))
 		w.Pass(30 * time.Second)

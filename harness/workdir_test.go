@@ -41,11 +41,11 @@ func TestDirectoriesOfRunsAreTheirOwnAndGoWithThem(t *testing.T) {
 	require.Empty(t, entries(t, parent))
 }
 
-// workdirParent is an environment variable. It tells the child process of the test below where to make a directory.
-const workdirParent = "STORMWATCH_TEST_WORKDIR_PARENT"
+// workdirParentEnv is an environment variable. It tells the child process of the test below where to make a directory.
+const workdirParentEnv = "STORMWATCH_TEST_WORKDIR_PARENT"
 
 func TestTheNextRunSweepsWhatAKilledOneLeft(t *testing.T) {
-	if parent := os.Getenv(workdirParent); parent != "" {
+	if parent := os.Getenv(workdirParentEnv); parent != "" {
 		dir, _, err := harness.MakeDir(parent)
 		require.NoError(t, err)
 		require.NoError(t, os.Mkdir(filepath.Join(dir, "alpha"), 0o700))
@@ -54,15 +54,15 @@ func TestTheNextRunSweepsWhatAKilledOneLeft(t *testing.T) {
 	}
 	parent := t.TempDir()
 	child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$")
-	child.Env = append(os.Environ(), workdirParent+"="+parent)
+	child.Env = append(os.Environ(), workdirParentEnv+"="+parent)
 	out, err := child.StdoutPipe()
 	require.NoError(t, err)
 	require.NoError(t, child.Start())
-	said := bufio.NewScanner(out)
-	require.True(t, said.Scan())
-	left := said.Text()
+	scanner := bufio.NewScanner(out)
+	require.True(t, scanner.Scan())
+	left := scanner.Text()
 
-	beside, release, err := harness.MakeDir(parent)
+	other, release, err := harness.MakeDir(parent)
 	require.NoError(t, err)
 	require.DirExists(t, left, "it belongs to a living process")
 	require.NoError(t, release())
@@ -78,7 +78,7 @@ func TestTheNextRunSweepsWhatAKilledOneLeft(t *testing.T) {
 	next, release, err := harness.MakeDir(parent)
 	require.NoError(t, err)
 	require.ElementsMatch(t, []string{filepath.Base(next), "stormwatch-run-mine"}, entries(t, parent))
-	require.NotEqual(t, beside, left)
+	require.NotEqual(t, other, left)
 	require.NoError(t, release())
 }
 

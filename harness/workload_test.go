@@ -31,14 +31,14 @@ func TestWhatAWorkloadLacksIsNamedByItsField(t *testing.T) {
 		leaveOut(w)
 		c := plain()
 		c.Workloads = []*harness.Workload{w}
-		require.Contains(t, notJudged(t, execute(t, one, c, startManager)), want)
+		require.Contains(t, requireNotJudged(t, execute(t, oneMember, c, startManager)), want)
 	}
 	c := plain()
 	c.Workloads = []*harness.Workload{nil}
-	require.Contains(t, notJudged(t, execute(t, one, c, startManager)), "a workload is nil")
+	require.Contains(t, requireNotJudged(t, execute(t, oneMember, c, startManager)), "a workload is nil")
 	c = plain()
 	c.New = harness.Mirror{}.New
-	failure(t, execute(t, one, c, startManager), "start")
+	requireFailure(t, execute(t, oneMember, c, startManager), "start")
 }
 
 // A workload that writes once a minute is judged by that pace: a client that follows it passes, and one that trusts a dead watch does not.
@@ -61,7 +61,7 @@ func TestAWorkloadMayWriteRarely(t *testing.T) {
 	c := plain()
 	c.Workloads = []*harness.Workload{w}
 	for _, hurt := range []bool{false, true} {
-		r := execute(t, three, c, func(w *harness.World) {
+		r := execute(t, threeMembers, c, func(w *harness.World) {
 			alpha := w.Cluster("alpha")
 			w.StartManager(harness.WatchOn(alpha.Followers()[0]))
 			if hurt {
@@ -99,7 +99,7 @@ func TestWorkloadMayPauseBetweenFacts(t *testing.T) {
 	c := plain()
 	c.Workloads = []*harness.Workload{w}
 	run := func(inject func(harness.Referrer) fault.Fault) *harness.Result {
-		return execute(t, three, c, func(w *harness.World) {
+		return execute(t, threeMembers, c, func(w *harness.World) {
 			alpha := w.Cluster("alpha")
 			watched := alpha.Followers()[0]
 			w.StartManager(harness.WatchOn(watched))

@@ -29,25 +29,25 @@ type World struct {
 	// Rand is the scenario's source of randomness. It follows from the run's seed.
 	Rand *rand.Rand
 
-	run       *run.Run
-	release   func() error // removes the run's data
-	clusters  []*Cluster
-	scenario  Scenario
-	candidate Candidate
-	managers  *managers.All
-	injected  []*Injection
-	outside   map[point.Switch]func() // externally enabled fault points, each with the function that records its end
-	left      error                   // steps skipped because the engine or the manager does not support them
-	standby   bool                    // the rival runs, and the scenario has yet to ask for it
-	handover  time.Duration           // the last change of the lock's holder after which the run has waited for work
+	run            *run.Run
+	release        func() error // removes the run's data
+	clusters       []*Cluster
+	scenario       Scenario
+	candidate      Candidate
+	managers       *managers.All
+	injected       []*Injection
+	externalFaults map[point.Switch]func() // externally enabled fault points, each with the function that records its end
+	skipped        error                   // steps skipped because the engine or the manager does not support them
+	standby        bool                    // the rival runs, and the scenario has yet to ask for it
+	handover       time.Duration           // the last change of the lock's holder after which the run has waited for work
 }
 
 // LeaveOut notes that the scenario continues without a step that failed with err. If this engine or manager can never perform the step, the
 // run counts as skipped unless it fails.
 func (w *World) LeaveOut(err error) {
 	w.run.Recorder.AddNote(record.Note{Text: fmt.Sprint(err), LeftOut: true})
-	if neverAsked(err) && !errors.Is(err, cluster.ErrNoKeys) {
-		w.left = errors.Join(w.left, err)
+	if isUnsupported(err) && !errors.Is(err, cluster.ErrNoKeys) {
+		w.skipped = errors.Join(w.skipped, err)
 	}
 }
 
@@ -78,7 +78,7 @@ func (w *World) Clusters() []*Cluster { return slices.Clone(w.clusters) }
 
 // newWorld creates a world whose clusters do not run yet. It is called on the engine's clock.
 func newWorld(ctx context.Context, e Engine, s Scenario, c Candidate, o Options) (*World, error) {
-	c = c.in(s.Clusters)
+	c = c.forClusters(s.Clusters)
 	suggested := c.TimingOn(e)
 	if o.Timing != nil {
 		suggested = *o.Timing
@@ -93,16 +93,16 @@ func newWorld(ctx context.Context, e Engine, s Scenario, c Candidate, o Options)
 			return nil, run.Usage(err)
 		}
 	}
-	sources, err := kind.Sources(workload, c.Kinds, c.shows)
+	sources, err := kind.Sources(workload, c.Kinds, c.noViewReason)
 	if err != nil {
 		err = fmt.Errorf("candidate %s %w", c.Name, err)
 	}
-	timing, kinds := stretched(c.timing(suggested), sources.Kinds)
+	timing, kinds := scaleLoadInterval(c.timing(suggested), sources.Kinds)
 	sources.Kinds = kinds
 	if err := errors.Join(err, kind.Exec.Check(), suggested.Check(), timing.Check(), checkSpecs(s.Clusters)); err != nil {
 		return nil, run.Usage(err)
 	}
-	if why := c.unasked(s, workload); why != "" {
+	if why := c.skipReason(s, workload); why != "" {
 		return nil, run.NotAskedError(why)
 	}
 	logs, err := createLogs(e, s, c, workload, o)
@@ -123,7 +123,7 @@ func newWorld(ctx context.Context, e Engine, s Scenario, c Candidate, o Options)
 	}
 	release := func() error { return errors.Join(releasePrograms(), releaseData()) }
 	r := run.New(ctx, e.Name(), timing, o.Seed)
-	r.Dir, r.ProgramsDir, r.Logs, r.Abort = dir, programsDir, logs, end
+	r.Dir, r.ProgramsDir, r.Logs, r.Abort = dir, programsDir, logs, abortScenario
 	if o.Log != nil {
 		r.Log = o.Log
 	}
@@ -135,13 +135,13 @@ func newWorld(ctx context.Context, e Engine, s Scenario, c Candidate, o Options)
 	}
 	r.Recorder.Watching(len(workload.Prefixes), c.Streams, things)
 	all := &managers.All{
-		Run: r, Workload: workload, Name: c.Name, Kind: kind, OneEndpoint: c.OneEndpoint, Owners: s.Owners, Patient: c.patient,
+		Run: r, Workload: workload, Name: c.Name, Kind: kind, OneEndpoint: c.OneEndpoint, Owners: s.Owners, Patient: c.readySet,
 		Make: func(number int, log *zap.Logger) (managers.Abilities, error) {
-			return c.make(Setup{Timing: r.Timing(), Workload: workload, Number: number, Log: log, Rand: draws(o.Seed, number)})
+			return c.newManager(Setup{Timing: r.Timing(), Workload: workload, Number: number, Log: log, Rand: newRandFunc(o.Seed, number)})
 		},
 	}
 	all.Use(sources)
-	for _, spec := range c.secured(s.Clusters) {
+	for _, spec := range c.withSecurity(s.Clusters) {
 		all.Clusters = append(all.Clusters, cluster.New(r, all, workload, spec, suggested))
 		r.Recorder.Cluster(spec.Name, spec.Names())
 	}
@@ -169,18 +169,18 @@ func checkSpecs(specs []Spec) error {
 // open starts the clusters concurrently, then their observers and the workload's programs.
 func (w *World) open(e Engine, specs []Spec) error {
 	// This comes before the clusters start, since these fault points are active while members start.
-	if err := w.recordOutside(); err != nil {
+	if err := w.recordExternalFaults(); err != nil {
 		return err
 	}
 	// A member that dies while it starts aborts the whole startup. Otherwise its engine would wait for it until the start times out.
-	ctx, giveUp := context.WithCancel(w.run.Context)
-	defer giveUp()
-	specs = w.candidate.secured(specs)
+	ctx, cancel := context.WithCancel(w.run.Context)
+	defer cancel()
+	specs = w.candidate.withSecurity(specs)
 	var starting errgroup.Group
 	for i, c := range w.clusters {
 		starting.Go(func() error {
-			if err := cluster.Start(ctx, giveUp, c, e, specs[i]); err != nil {
-				return fmt.Errorf("start cluster %s%s: %w", c, w.withOutside(), err)
+			if err := cluster.Start(ctx, cancel, c, e, specs[i]); err != nil {
+				return fmt.Errorf("start cluster %s%s: %w", c, w.externalFaultsSuffix(), err)
 			}
 			return nil
 		})

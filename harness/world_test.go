@@ -41,8 +41,8 @@ func requireEmpty(t *testing.T, dir string) {
 	require.Empty(t, left, "the world leaves its directory behind")
 }
 
-// notJudged requires that a run was not judged, and returns the cause.
-func notJudged(t *testing.T, r *harness.Result) string {
+// requireNotJudged requires that a run was not judged, and returns the cause.
+func requireNotJudged(t *testing.T, r *harness.Result) string {
 	t.Helper()
 	require.Equal(t, record.NotJudged, r.Outcome, r.String())
 	require.Empty(t, r.Verdicts, "a run that was not judged says nothing of the manager")
@@ -69,29 +69,29 @@ func TestBadWorldsAreNotJudgedAndAreClosed(t *testing.T) {
 			startManager,
 			`cluster name "../alpha": want a lower-case letter`,
 		},
-		"no manager": {one, func(*harness.World) {}, "scenario a-test never starts its manager"},
-		"the manager twice": {one, func(w *harness.World) {
+		"no manager": {oneMember, func(*harness.World) {}, "scenario a-test never starts its manager"},
+		"the manager twice": {oneMember, func(w *harness.World) {
 			w.StartManager()
 			w.StartManager()
 		}, "the scenario starts its manager twice"},
-		"an unknown cluster": {one, func(w *harness.World) { w.Cluster("omega") }, `no cluster "omega" in this world, only [alpha]`},
+		"an unknown cluster": {oneMember, func(w *harness.World) { w.Cluster("omega") }, `no cluster "omega" in this world, only [alpha]`},
 		"an unknown member": {
-			one, func(w *harness.World) { w.Cluster("alpha").Member("m7") },
+			oneMember, func(w *harness.World) { w.Cluster("alpha").Member("m7") },
 			`cluster alpha has no member "m7", only [alpha/m1]`,
 		},
-		"a fault on a member that is down": {three, func(w *harness.World) {
+		"a fault on a member that is down": {threeMembers, func(w *harness.World) {
 			m := w.Cluster("alpha").Member("m2")
 			w.Inject(fault.Kill(m))
 			w.Inject(fault.HangDisk(m))
 		}, "HangDisk(alpha/m2): member alpha/m2 is down: restart it first"},
-		"a partition of nothing": {one, func(w *harness.World) {
+		"a partition of nothing": {oneMember, func(w *harness.World) {
 			w.Inject(fault.Partition([]harness.Referrer{w.Cluster("alpha").Member("m1")}, nil))
 		}, "Partition([alpha/m1], []): a group is empty"},
-		"a panic": {one, func(*harness.World) { panic("at the disco") }, "panic: at the disco"},
+		"a panic": {oneMember, func(*harness.World) { panic("at the disco") }, "panic: at the disco"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := executeEmbedded(t, c.clusters, plain(), harness.Options{Again: "try it again"}, c.body)
-			require.Contains(t, notJudged(t, r), c.want)
+			require.Contains(t, requireNotJudged(t, r), c.want)
 			require.Contains(t, r.String(), "not judged: ")
 			require.Contains(t, r.String(), "again: try it again")
 		})
@@ -112,39 +112,39 @@ func TestWhatIsAskedForWronglyIsTheCallersMistake(t *testing.T) {
 	homeless.Workloads = nil
 	for want, run := range map[string]func() *harness.Result{
 		"is too slow for a lease of 3s": func() *harness.Result {
-			return executeEmbedded(t, one, plain(), harness.Options{Timing: &timing}, startManager)
+			return executeEmbedded(t, oneMember, plain(), harness.Options{Timing: &timing}, startManager)
 		},
 		"cannot keep an idle timeout of 1s from firing": func() *harness.Result {
-			return executeEmbedded(t, one, impatient, harness.Options{}, startManager)
+			return executeEmbedded(t, oneMember, impatient, harness.Options{}, startManager)
 		},
 		`shows the kind "cuonter", which the workload counters does not have`: func() *harness.Result {
-			return executeEmbedded(t, one, foreign, harness.Options{}, startManager)
+			return executeEmbedded(t, oneMember, foreign, harness.Options{}, startManager)
 		},
 		"candidate watching names no workload": func() *harness.Result {
-			return executeEmbedded(t, one, homeless, harness.Options{}, startManager)
+			return executeEmbedded(t, oneMember, homeless, harness.Options{}, startManager)
 		},
 		`cannot be run with the workload "sheep"; it supports counters`: func() *harness.Result {
-			return executeEmbedded(t, one, plain(), harness.Options{Workload: "sheep"}, startManager)
+			return executeEmbedded(t, oneMember, plain(), harness.Options{Workload: "sheep"}, startManager)
 		},
 		"a world needs at least one cluster": func() *harness.Result {
 			return executeEmbedded(t, nil, plain(), harness.Options{}, startManager)
 		},
 	} {
 		r := run()
-		require.Contains(t, notJudged(t, r), want)
+		require.Contains(t, requireNotJudged(t, r), want)
 		require.True(t, r.Usage, want)
 	}
 }
 
 func TestAWorldClosesWhenItsScenarioFailsWithFaultsInForce(t *testing.T) {
-	r := execute(t, three, plain(), func(w *harness.World) {
+	r := execute(t, threeMembers, plain(), func(w *harness.World) {
 		alpha := w.Cluster("alpha")
 		w.StartManager(harness.WatchOn(alpha.Leader()))
 		leader := alpha.Leader()
 		w.Inject(fault.HangDisk(leader))
 		w.Inject(fault.HangApply(leader)).RequireRecovery(alpha)
 	})
-	failure(t, r, "freshness")
+	requireFailure(t, r, "freshness")
 	require.Less(t, r.Recovery, time.Duration(0))
 	for _, f := range r.Record.Faults {
 		require.GreaterOrEqual(t, f.To, f.From, "%s was not healed", f.Text)
@@ -158,7 +158,7 @@ func TestAWorldClosesWhenItsStoryEndsItsGoroutine(t *testing.T) {
 	go func() { // Goexit is what FailNow calls; FailNow itself would fail this test
 		defer close(ended)
 		harness.Execute(context.Background(), embedded.Engine{},
-			harness.Scenario{Name: "a-test", Clusters: one, Body: func(w *harness.World) {
+			harness.Scenario{Name: "a-test", Clusters: oneMember, Body: func(w *harness.World) {
 				w.StartManager()
 				runtime.Goexit()
 			}}, plain(), harness.Options{Dir: dir})
@@ -174,21 +174,21 @@ func TestAnInterruptedRunIsNotJudged(t *testing.T) {
 	defer interrupt()
 	before := goleak.IgnoreCurrent()
 	dir := t.TempDir()
-	r := harness.Execute(ctx, embedded.Engine{}, harness.Scenario{Name: "a-test", Clusters: one, Body: func(w *harness.World) {
+	r := harness.Execute(ctx, embedded.Engine{}, harness.Scenario{Name: "a-test", Clusters: oneMember, Body: func(w *harness.World) {
 		w.StartManager()
 		interrupt()
 		w.Pass(time.Hour)
 	}}, plain(), harness.Options{Dir: dir})
 	goleak.VerifyNone(t, before)
 	requireEmpty(t, dir)
-	require.Contains(t, notJudged(t, r), "interrupted")
+	require.Contains(t, requireNotJudged(t, r), "interrupted")
 	require.Less(t, r.Wall, time.Minute)
 }
 
 func TestARunWithoutADirectoryIsNotJudged(t *testing.T) {
-	r := harness.Execute(t.Context(), virtual.New(t, 1), harness.Scenario{Name: "a-test", Clusters: one, Body: startManager}, plain(),
+	r := harness.Execute(t.Context(), virtual.New(t, 1), harness.Scenario{Name: "a-test", Clusters: oneMember, Body: startManager}, plain(),
 		harness.Options{Dir: "/no/such/folder"})
-	require.Contains(t, notJudged(t, r), "a directory for the run's data in /no/such/folder")
+	require.Contains(t, requireNotJudged(t, r), "a directory for the run's data in /no/such/folder")
 }
 
 func TestARunWhoseWorkloadDiesIsNotJudged(t *testing.T) {
@@ -211,8 +211,8 @@ func TestARunWhoseWorkloadDiesIsNotJudged(t *testing.T) {
 		}
 		c := plain()
 		c.Workloads = []*harness.Workload{w}
-		r := execute(t, one, c, startManager)
-		require.Contains(t, "in "+notJudged(t, r), name)
+		r := execute(t, oneMember, c, startManager)
+		require.Contains(t, "in "+requireNotJudged(t, r), name)
 	}
 }
 
@@ -222,41 +222,41 @@ func TestARunInWhichAKindIsNotWrittenIsNotJudged(t *testing.T) {
 	w.Kinds = append(w.Kinds, harness.Kind{Name: "sheep", Every: 1})
 	c := plain()
 	c.Workloads = []*harness.Workload{w}
-	r := execute(t, one, c, startManager)
+	r := execute(t, oneMember, c, startManager)
 	require.Equal(t, record.NotJudged, r.Outcome, r.String())
 	require.Contains(t, r.Cause, "load: alpha: nothing of kind sheep was written")
 	c.Kinds = []string{"counter"} // a manager that does not show the kind is judged all the same
-	require.Equal(t, record.Passed, execute(t, one, c, startManager).Outcome)
+	require.Equal(t, record.Passed, execute(t, oneMember, c, startManager).Outcome)
 }
 
-// stuck is an engine that reports that its clock stopped.
-type stuck struct{ harness.Engine }
+// stuckEngine is an engine that reports that its clock stopped.
+type stuckEngine struct{ harness.Engine }
 
-func (s stuck) Run(body func()) error {
-	return errors.Join(s.Engine.Run(body), stoodStill{})
+func (s stuckEngine) Run(body func()) error {
+	return errors.Join(s.Engine.Run(body), stuckError{})
 }
 
-type stoodStill struct{}
+type stuckError struct{}
 
-func (stoodStill) Error() string { return "virtual time has stood still" }
-func (stoodStill) Stuck() bool   { return true }
+func (stuckError) Error() string { return "virtual time has stood still" }
+func (stuckError) Stuck() bool   { return true }
 
 // A lock that is held across a wait stops virtual time, but is not the manager's fault. So the run is not judged, even if the manager could
 // not be closed.
 func TestARunWhoseTimeStoodStillIsNotJudged(t *testing.T) {
-	s := harness.Scenario{Name: "a-test", Clusters: one, Body: startManager}
-	c := altered(func(m harness.Manager) harness.Manager {
-		return applying{m, func(ctx context.Context, targets []harness.Target) error {
+	s := harness.Scenario{Name: "a-test", Clusters: oneMember, Body: startManager}
+	c := wrapPlain(func(m harness.Manager) harness.Manager {
+		return applyStub{m, func(ctx context.Context, targets []harness.Target) error {
 			go leakedLoop()
 			return m.Apply(ctx, targets)
 		}}
 	})
-	r := harness.Execute(t.Context(), stuck{virtual.New(t, 1)}, s, c, harness.Options{Seed: 1})
-	require.Contains(t, notJudged(t, r), "virtual time has stood still")
+	r := harness.Execute(t.Context(), stuckEngine{virtual.New(t, 1)}, s, c, harness.Options{Seed: 1})
+	require.Contains(t, requireNotJudged(t, r), "virtual time has stood still")
 }
 
 func TestWhatAManagerNeverSetOutToDoIsNotAsked(t *testing.T) {
-	r := execute(t, three, plain(), func(w *harness.World) {
+	r := execute(t, threeMembers, plain(), func(w *harness.World) {
 		alpha := w.Cluster("alpha")
 		w.StartManager(harness.WatchOn(alpha.Leader()))
 		resume := alpha.Rest()
