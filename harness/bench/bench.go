@@ -40,7 +40,7 @@ func (c Case) scenario() (harness.Scenario, error) {
 	if err != nil {
 		return harness.Scenario{}, err
 	}
-	s := harness.Scenario{Name: c.Name, Clusters: threeEach(f)}
+	s := harness.Scenario{Name: c.Name, Clusters: clusterSpecs(f)}
 	s.Body = func(w *harness.World) {
 		var on []harness.Placement
 		if m, one := f.Member(); one && m.Member != harness.RoleWatched {
@@ -52,14 +52,14 @@ func (c Case) scenario() (harness.Scenario, error) {
 		t := w.Timing()
 		w.Pass(2*t.BackoffCap + t.RequestTimeout)
 		// In production a fault can begin at any point between two probes or polls of the manager, so we draw the instant.
-		w.Pass(time.Duration(w.Rand.Int64N(int64(round(t)))))
+		w.Pass(time.Duration(w.Rand.Int64N(int64(longestPeriod(t)))))
 		w.Inject(f).Measure(w.Clusters()[0], Longest(t))
 	}
 	return s, nil
 }
 
-// threeEach makes the clusters that a fault names, each once, with three members and whatever else the fault needs.
-func threeEach(f fault.Fault) []harness.Spec {
+// clusterSpecs makes the clusters that a fault names, each once, with three members and whatever else the fault needs.
+func clusterSpecs(f fault.Fault) []harness.Spec {
 	var specs []harness.Spec
 	seen := map[string]bool{}
 	for _, name := range f.Clusters() {
@@ -72,32 +72,32 @@ func threeEach(f fault.Fault) []harness.Spec {
 }
 
 const (
-	longest          = 3 * time.Minute
-	longestRealTime  = 45 * time.Second
-	unknownIntervals = 10 * time.Second
+	maxWaitVirtual   = 3 * time.Minute
+	maxWaitRealTime  = 45 * time.Second
+	minVirtualPeriod = 10 * time.Second
 )
 
 // Longest is how long a measurement with this timing waits for a fresh view. A view that is not fresh by then counts as never recovered. It
 // is three minutes in virtual time, and 45 seconds where time is real and the intervals are a quarter as long.
 func Longest(t bound.Timing) time.Duration {
-	if realTime(t) {
-		return longestRealTime
+	if isRealTime(t) {
+		return maxWaitRealTime
 	}
-	return longest
+	return maxWaitVirtual
 }
 
-// round returns the longest period of the manager's recurring work, according to its timing. In virtual time, where waiting is cheap, it is
+// longestPeriod returns the longest period of the manager's recurring work, according to its timing. In virtual time, where waiting is cheap, it is
 // at least ten seconds, in case the manager has undeclared intervals.
-func round(t bound.Timing) time.Duration {
+func longestPeriod(t bound.Timing) time.Duration {
 	named := max(t.Poll, t.ProbeInterval, t.ProgressInterval, t.Load)
-	if realTime(t) {
+	if isRealTime(t) {
 		return named
 	}
-	return max(named, unknownIntervals)
+	return max(named, minVirtualPeriod)
 }
 
-// realTime reports whether a timing belongs to a real-time engine. Only there can a runnable goroutine be kept waiting.
-func realTime(t bound.Timing) bool { return t.Slack > 0 }
+// isRealTime reports whether a timing belongs to a real-time engine. Only there can a runnable goroutine be kept waiting.
+func isRealTime(t bound.Timing) bool { return t.Slack > 0 }
 
 // Measurement is the result for one seed.
 type Measurement struct {
@@ -154,7 +154,7 @@ func Of(r *harness.Result) Measurement {
 		m.Failure, m.NotJudged, m.Usage = r.Cause, true, r.Usage
 	case r.Bound > 0:
 		// The scenario finished. Checks fail for a view that never recovered, but that adds nothing to the measurement.
-		m.Took, m.Bound, m.Stale = r.Recovery, r.Bound, stalest(r.Record)
+		m.Took, m.Bound, m.Stale = r.Recovery, r.Bound, maxStaleness(r.Record)
 	default:
 		m.Failure = "nothing was measured"
 		for _, v := range r.Failed() {
@@ -164,8 +164,8 @@ func Of(r *harness.Result) Measurement {
 	return m
 }
 
-// stalest returns the largest staleness of the first cluster's view since the first fault began.
-func stalest(r *record.Record) (most time.Duration) {
+// maxStaleness returns the largest staleness of the first cluster's view since the first fault began.
+func maxStaleness(r *record.Record) (most time.Duration) {
 	from := r.Faults[0].From
 	tenure, ok := r.TenureAt(r.Clusters[0].Name, from)
 	if !ok {

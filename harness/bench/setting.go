@@ -75,7 +75,7 @@ func (s Setting) apply(t bound.Timing, m harness.Candidate) (bound.Timing, error
 		}
 		if i.etcd != nil {
 			*i.etcd(&t) = s.Value
-			return t, s.valid(t)
+			return t, s.validate(t)
 		}
 		*i.manager(&t.Manager) = s.Value
 		own := t.Manager
@@ -85,13 +85,13 @@ func (s Setting) apply(t bound.Timing, m harness.Candidate) (bound.Timing, error
 		if got := *i.manager(&own); got != s.Value {
 			return t, fmt.Errorf("%s: the %s manager ignores this setting: it uses %s", s, m.Name, orNone(got))
 		}
-		return t, s.valid(t.With(own))
+		return t, s.validate(t.With(own))
 	}
 	return t, names.Unknown("interval", s.Name, all)
 }
 
-// valid returns the errors of a timing, in one line, after the setting that led to them.
-func (s Setting) valid(t bound.Timing) error {
+// validate returns the errors of a timing, in one line, after the setting that led to them.
+func (s Setting) validate(t bound.Timing) error {
 	if err := t.Check(); err != nil {
 		return fmt.Errorf("%s: %s", s, strings.ReplaceAll(err.Error(), "\n", "; "))
 	}
