@@ -25,11 +25,11 @@ func (b Bounds) Election() time.Duration {
 // watch. If the first attempt goes to the bad member again, it costs a request timeout. Then the manager pauses for at most the backoff cap
 // before it retries, and gRPC pauses before it dials.
 func (b Bounds) Attach() time.Duration {
-	return b.Timing.RequestTimeout + b.Timing.BackoffCap + b.redial() + b.Timing.Slack
+	return b.Timing.RequestTimeout + b.Timing.BackoffCap + b.redialDelay() + b.Timing.Slack
 }
 
-// redial is gRPC's longest pause before it redials an unreachable member, in a program that limits the pause.
-func (b Bounds) redial() time.Duration { return min(b.Timing.BackoffCap, 3*time.Second) }
+// redialDelay is gRPC's longest pause before it redials an unreachable member, in a program that limits the pause.
+func (b Bounds) redialDelay() time.Duration { return min(b.Timing.BackoffCap, 3*time.Second) }
 
 // ProbeNotice is how long a freshness probe needs to find a watch stale, counted from the commit of an update that the watch misses. A
 // probe in flight may fail, which costs its timeout. The next starts an interval later, through another member, and may take its timeout
@@ -161,7 +161,7 @@ func (b Bounds) Round() time.Duration {
 // Overtime is how long after a change a run that has failed waits for the manager, to tell late from never.
 func (b Bounds) Overtime() time.Duration { return 45 * b.Timing.Election }
 
-// Told is how long an owner may take to learn that its lease was revoked. No clock tells it, only the next renewal: it renews the lease
+// Told is how long an owner may take to detect that its lease was revoked. Only the next renewal shows it. The owner renews the lease
 // every third of its TTL, as clientv3 does, or as often as it refreshes its keys, and that request may take until its timeout.
 func (b Bounds) Told() time.Duration {
 	return max(b.Timing.LeaseTTL/3, b.Timing.Refresh) + b.Attach() + b.Calm()
@@ -170,7 +170,7 @@ func (b Bounds) Told() time.Duration {
 // Expiry is how long a lease may live without renewal, counted from when its cluster regains a quorum or changes its leader. The election
 // takes time, and the new leader lets each lease live for the TTL plus an election timeout. etcd looks for expired leases twice a second.
 func (b Bounds) Expiry() time.Duration {
-	return b.Election() + b.Timing.LeaseTTL + b.Timing.Election + expiryCheck
+	return b.Election() + b.Timing.LeaseTTL + b.Timing.Election + expiryInterval
 }
 
 // Takeover is how long a thing may be without an owner when its owner is lost. The lease of the lost owner lives for its TTL after the last
@@ -180,8 +180,8 @@ func (b Bounds) Takeover() time.Duration {
 	return b.Timing.LeaseTTL + b.Expiry() + b.Timing.Election + b.Attach() + b.Calm()
 }
 
-// expiryCheck is how often etcd looks for leases that have expired (package lease, runLoop).
-const expiryCheck = 500 * time.Millisecond
+// expiryInterval is how often etcd looks for leases that have expired (package lease, runLoop).
+const expiryInterval = 500 * time.Millisecond
 
 // Close is how long a manager's Close may take, even if no member answers: the requests in flight end together, and then one more revokes
 // the lease.

@@ -8,8 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// named are the bounds that have no argument, or a fixed one.
-func named(b Bounds) map[string]time.Duration {
+// boundsByName returns the bounds that have no argument, or a fixed one.
+func boundsByName(b Bounds) map[string]time.Duration {
 	return map[string]time.Duration{
 		"calm": b.Calm(), "election": b.Election(), "attach": b.Attach(),
 		"probe notice": b.ProbeNotice(), "idle notice": b.idleNotice(), "poll notice": b.pollNotice(),
@@ -24,28 +24,28 @@ func named(b Bounds) map[string]time.Duration {
 func timings() map[string]Timing {
 	return map[string]Timing{
 		"production": Production(), "compressed": Compressed(),
-		"no probe":      without(func(m *Manager) { m.ProbeInterval, m.ProbeTimeout, m.ProbeGrace = 0, 0, 0 }),
-		"idle unset":    without(func(m *Manager) { m.ProgressInterval, m.IdleTimeout = 0, 0 }),
-		"neither":       without(neither),
-		"polls":         without(polls),
-		"polls, probes": without(func(m *Manager) { m.Poll = 2 * time.Second }),
+		"no probe":      timingWith(func(m *Manager) { m.ProbeInterval, m.ProbeTimeout, m.ProbeGrace = 0, 0, 0 }),
+		"idle unset":    timingWith(func(m *Manager) { m.ProgressInterval, m.IdleTimeout = 0, 0 }),
+		"neither":       timingWith(noProbeNoIdle),
+		"polls":         timingWith(pollOnly),
+		"polls, probes": timingWith(func(m *Manager) { m.Poll = 2 * time.Second }),
 	}
 }
 
-// without is production timing for a manager that lacks some intervals of the reference manager.
-func without(change func(*Manager)) Timing {
+// timingWith is production timing for a manager that lacks some intervals of the reference manager.
+func timingWith(change func(*Manager)) Timing {
 	t := Production()
 	m := t.Manager
 	change(&m)
 	return t.With(m)
 }
 
-func neither(m *Manager) {
+func noProbeNoIdle(m *Manager) {
 	m.ProbeInterval, m.ProbeTimeout, m.ProbeGrace, m.ProgressInterval, m.IdleTimeout = 0, 0, 0, 0, 0
 }
 
-func polls(m *Manager) {
-	neither(m)
+func pollOnly(m *Manager) {
+	noProbeNoIdle(m)
 	m.Poll = 2 * time.Second
 }
 
@@ -68,14 +68,14 @@ func intervals(t *Timing) map[string]*time.Duration {
 
 func TestBoundsGrowWithEveryInterval(t *testing.T) {
 	for name, timing := range timings() {
-		before := named(Bounds{timing})
+		before := boundsByName(Bounds{timing})
 		for field, d := range intervals(&timing) {
 			// An interval that the manager does not have is not made longer: having a probe makes the manager faster.
 			if *d == 0 {
 				continue
 			}
 			*d += time.Second
-			for bound, now := range named(Bounds{timing}) {
+			for bound, now := range boundsByName(Bounds{timing}) {
 				require.GreaterOrEqual(t, now, before[bound], "%s: the %s bound falls when %s grows", name, bound, field)
 			}
 			*d -= time.Second
@@ -122,10 +122,10 @@ func TestBoundsFollowWhatTheyAreMadeOfAndNothingElse(t *testing.T) {
 		"look":          of([]string{"Heartbeat", "Slack"}),
 	} {
 		timing := Production()
-		before := named(Bounds{timing})[bound]
+		before := boundsByName(Bounds{timing})[bound]
 		for field, d := range intervals(&timing) {
 			*d += time.Second
-			require.Equal(t, parts[field], named(Bounds{timing})[bound] > before, "the %s bound, when %s grows", bound, field)
+			require.Equal(t, parts[field], boundsByName(Bounds{timing})[bound] > before, "the %s bound, when %s grows", bound, field)
 			*d -= time.Second
 		}
 	}
@@ -134,7 +134,7 @@ func TestBoundsFollowWhatTheyAreMadeOfAndNothingElse(t *testing.T) {
 func TestBoundsAreOrdered(t *testing.T) {
 	for name, timing := range timings() {
 		b := Bounds{timing}
-		for bound, value := range named(b) {
+		for bound, value := range boundsByName(b) {
 			if b.Timing.IdleTimeout == 0 && bound == "idle notice" || b.Timing.ProbeInterval == 0 && bound == "probe notice" {
 				continue // the manager does not have this interval
 			}
@@ -148,7 +148,7 @@ func TestBoundsAreOrdered(t *testing.T) {
 			{"regain", "failover"},
 			{"look", "calm"},
 		} {
-			require.Less(t, named(b)[pair[0]], named(b)[pair[1]], "%s: the %s bound and the %s bound", name, pair[0], pair[1])
+			require.Less(t, boundsByName(b)[pair[0]], boundsByName(b)[pair[1]], "%s: the %s bound and the %s bound", name, pair[0], pair[1])
 		}
 		require.Less(t, b.Start(1), b.Start(3), name)
 	}
@@ -178,7 +178,7 @@ func TestAManagerWithoutAProbeIsGivenWhatItHas(t *testing.T) {
 	require.Equal(t, poller.pollNotice(), poller.silentNotice())
 	require.Equal(t, 2*time.Second, poller.Calm()-reference.Calm(), "an update waits for the next poll")
 	require.Equal(t, 3*time.Second, poller.Usual()-reference.Usual(), "which may have to be repeated")
-	patient := Bounds{without(func(m *Manager) { polls(m); m.IdleTimeout = time.Second })}
+	patient := Bounds{timingWith(func(m *Manager) { pollOnly(m); m.IdleTimeout = time.Second })}
 	require.Equal(t, patient.idleNotice(), patient.silentNotice(), "the faster of the two")
 	blind := Bounds{timings()["neither"]}
 	require.Equal(t, reference.ProbeNotice(), blind.staleNotice())

@@ -28,9 +28,9 @@ func (b Bounds) Window() time.Duration {
 	return max(time.Second, (b.Timing.BackoffCap + time.Second - 1).Truncate(time.Second))
 }
 
-// times returns how often a periodic task can run in one window, or zero if the manager has no such interval. The machine may delay an
+// runsPerWindow returns how often a periodic task can run in one window, or zero if the manager has no such interval. The machine may delay an
 // earlier run into the window, by up to Slack.
-func (b Bounds) times(every time.Duration) int {
+func (b Bounds) runsPerWindow(every time.Duration) int {
 	if every == 0 {
 		return 0
 	}
@@ -41,7 +41,7 @@ func (b Bounds) times(every time.Duration) int {
 // cap, and then one attempt for each backoff cap.
 func (b Budgets) attempts() int {
 	doublings := math.Ceil(math.Log2(float64(b.Timing.BackoffCap) / float64(b.Timing.Heartbeat)))
-	return max(1, b.Faults)*max(0, int(doublings)) + b.times(b.Timing.BackoffCap)
+	return max(1, b.Faults)*max(0, int(doublings)) + b.runsPerWindow(b.Timing.BackoffCap)
 }
 
 func (b Budgets) clients() int { return max(1, b.Clients) }
@@ -56,17 +56,17 @@ func (b Budgets) Dials(calm bool) int {
 		clients++
 	}
 	if calm {
-		return clients * b.Members * b.times(b.Timing.BackoffCap)
+		return clients * b.Members * b.runsPerWindow(b.Timing.BackoffCap)
 	}
 	return clients * b.Members * b.attempts()
 }
 
-// turns returns how often a manager may work on one item, such as a key that it follows, in a window: once per attempt, or after each
+// opsPerWindow returns how often a manager may work on one item, such as a key that it follows, in a window: once per attempt, or after each
 // update and whenever one of its intervals elapses. While something is wrong, it may try each member in turn.
-func (b Budgets) turns(calm bool) int {
+func (b Budgets) opsPerWindow(calm bool) int {
 	own := 0
 	for _, every := range []time.Duration{b.Timing.ProbeInterval, b.Timing.ProgressInterval, b.Timing.Poll, b.Timing.Refresh} {
-		own = max(own, b.times(every))
+		own = max(own, b.runsPerWindow(every))
 	}
 	turns := max(b.attempts(), b.Updates+own)
 	if !calm {
@@ -78,14 +78,14 @@ func (b Budgets) turns(calm bool) int {
 // Watches is how many watches a manager may create in a window: one per turn for each key in each stream, and for each thing that it waits
 // to own.
 func (b Budgets) Watches(calm bool) int {
-	return (b.clients()*b.Keys*b.Streams + b.Things) * b.turns(calm)
+	return (b.clients()*b.Keys*b.Streams + b.Things) * b.opsPerWindow(calm)
 }
 
 // Requests is how many other requests a manager may send in a window: a read and a write, or two reads, per turn for each key in each
 // stream, for each thing that can be owned, and for everything else, such as its own keys and the member list. While something is wrong,
 // clientv3 may retry each request every 25 ms.
 func (b Budgets) Requests(calm bool) int {
-	most := 2 * b.clients() * (b.Keys*b.Streams + b.Things + 1) * b.turns(calm)
+	most := 2 * b.clients() * (b.Keys*b.Streams + b.Things + 1) * b.opsPerWindow(calm)
 	if !calm {
 		most += b.clients() * (b.Keys*b.Streams + b.Things + 1) * int(b.Window()/(25*time.Millisecond))
 	}

@@ -12,9 +12,9 @@ func TestBudgetsFollowFromTheTiming(t *testing.T) {
 	timing := Production()
 	b := Budgets{Bounds: Bounds{Timing: timing}, Members: 3, Keys: 2, Streams: 1}
 	require.Equal(t, 3*time.Second, b.Window())
-	require.Equal(t, 2, b.times(3*time.Second), "at the beginning and at the end")
-	require.Equal(t, 4, b.times(time.Second))
-	require.Equal(t, 0, b.times(0), "never")
+	require.Equal(t, 2, b.runsPerWindow(3*time.Second), "at the beginning and at the end")
+	require.Equal(t, 4, b.runsPerWindow(time.Second))
+	require.Equal(t, 0, b.runsPerWindow(0), "never")
 	require.Equal(t, 7, b.attempts(), "five pauses double from 100 ms to 3 s; then there are two attempts")
 	require.Equal(t, 6, b.Dials(true))
 	require.Equal(t, 21, b.Dials(false))
@@ -57,7 +57,7 @@ func TestBudgetsFollowFromTheTiming(t *testing.T) {
 func TestTheMachineMayDelayWhatWasDue(t *testing.T) {
 	b := Bounds{Timing: Compressed()}
 	require.Equal(t, time.Second, b.Window(), "no less than the seconds that are counted")
-	require.Equal(t, 1+6, b.times(250*time.Millisecond))
+	require.Equal(t, 1+6, b.runsPerWindow(250*time.Millisecond))
 	require.Equal(t, 4+4, Budgets{Bounds: b}.attempts())
 	require.Equal(t, 3*time.Second, Bounds{Timing: Timing{Manager: Manager{BackoffCap: 2001 * time.Millisecond}}}.Window(), "whole seconds")
 }
