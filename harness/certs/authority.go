@@ -20,8 +20,8 @@ type authority struct {
 
 // newAuthority makes an authority with a self-signed certificate.
 func newAuthority(cluster, name string) (*authority, error) {
-	a := &authority{key: key(cluster, name)}
-	template := template(cluster+" "+name, 1, time.Now().Add(validity))
+	a := &authority{key: deriveKey(cluster, name)}
+	template := newTemplate(cluster+" "+name, 1, time.Now().Add(validity))
 	template.IsCA, template.BasicConstraintsValid, template.KeyUsage = true, true, x509.KeyUsageCertSign
 	der, err := a.sign(template, template, a.key)
 	if err != nil {
@@ -32,37 +32,37 @@ func newAuthority(cluster, name string) (*authority, error) {
 }
 
 // issueMember issues a certificate to the members of a cluster, under the names that the engines give them.
-func (a *authority) issueMember(cluster string, of ed25519.PrivateKey, serial int64, until time.Time) ([]byte, error) {
-	template := template(cluster+" member", serial, until)
+func (a *authority) issueMember(cluster string, subjectKey ed25519.PrivateKey, serial int64, until time.Time) ([]byte, error) {
+	template := newTemplate(cluster+" member", serial, until)
 	template.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
 	template.DNSNames, template.IPAddresses = []string{"*." + cluster}, []net.IP{net.IPv4(127, 0, 0, 1)}
-	return a.sign(template, a.certificate, of)
+	return a.sign(template, a.certificate, subjectKey)
 }
 
 // issueClient issues a client certificate with the given name.
 func (a *authority) issueClient(name string) (tls.Certificate, error) {
-	of := key(a.certificate.Subject.CommonName, "client")
-	template := template(name, 2, time.Now().Add(validity))
+	subjectKey := deriveKey(a.certificate.Subject.CommonName, "client")
+	template := newTemplate(name, 2, time.Now().Add(validity))
 	template.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}
-	der, err := a.sign(template, a.certificate, of)
-	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: of}, err
+	der, err := a.sign(template, a.certificate, subjectKey)
+	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: subjectKey}, err
 }
 
-func (a *authority) sign(template, parent *x509.Certificate, of ed25519.PrivateKey) ([]byte, error) {
-	return x509.CreateCertificate(rand.Reader, template, parent, of.Public(), a.key) // Ed25519 uses no randomness
+func (a *authority) sign(template, parent *x509.Certificate, subjectKey ed25519.PrivateKey) ([]byte, error) {
+	return x509.CreateCertificate(rand.Reader, template, parent, subjectKey.Public(), a.key) // Ed25519 uses no randomness
 }
 
-func (c *Certificates) memberKey() ed25519.PrivateKey { return key(c.cluster, "member") }
+func (c *Certificates) memberKey() ed25519.PrivateKey { return deriveKey(c.cluster, "member") }
 
-// key returns the key of a party in a cluster. The keys protect nothing, so they are derived from the names and use no randomness. Ed25519
+// deriveKey returns the key of a party in a cluster. The keys protect nothing, so they are derived from the names and use no randomness. Ed25519
 // signatures are deterministic too, and have a fixed length.
-func key(cluster, of string) ed25519.PrivateKey {
-	seed := sha256.Sum256([]byte(cluster + "/" + of))
+func deriveKey(cluster, party string) ed25519.PrivateKey {
+	seed := sha256.Sum256([]byte(cluster + "/" + party))
 	return ed25519.NewKeyFromSeed(seed[:])
 }
 
-// template returns a certificate template whose validity began long ago.
-func template(name string, serial int64, until time.Time) *x509.Certificate {
+// newTemplate returns a certificate template whose validity began long ago.
+func newTemplate(name string, serial int64, until time.Time) *x509.Certificate {
 	return &x509.Certificate{
 		SerialNumber: big.NewInt(serial), Subject: pkix.Name{CommonName: name}, KeyUsage: x509.KeyUsageDigitalSignature,
 		NotBefore: time.Now().Add(-validity), NotAfter: until,

@@ -21,16 +21,16 @@ import (
 // Certificates are the certificates of one cluster. The keys follow from the cluster's name and the times from the clock at the call, so
 // they are the same in each run of a seed in virtual time. Its methods are safe for concurrent use.
 type Certificates struct {
-	files   Files
-	cluster string
-	client  string     // the name in the clients' certificate
-	clients *authority // trusted throughout, since etcd reads its file only at startup
+	files      Files
+	cluster    string
+	clientName string     // the name in the clients' certificate
+	clientCA   *authority // trusted throughout, since etcd reads its file only at startup
 
-	mu       sync.Mutex // guards the fields below
-	serial   int64      // of the last certificate that was issued to the members
-	members  *authority // signs the members' current certificates
-	replaced int        // how many authorities the members have had
-	config   *tls.Config
+	mu         sync.Mutex // guards the fields below
+	serial     int64      // of the last certificate that was issued to the members
+	memberCA   *authority // signs the members' current certificates
+	generation int        // how many authorities the members have had
+	config     *tls.Config
 }
 
 // Files are the files that a member needs, in PEM: its certificate, its key, and the CA for client certificates. The certificate's file is
@@ -46,7 +46,7 @@ func New(dir, cluster string) (*Certificates, error) { return NewFor(dir, cluste
 // NewFor is like New, but sets the name in the client certificate. etcd may treat it as a user name.
 func NewFor(dir, cluster, client string) (*Certificates, error) {
 	c := &Certificates{
-		client: client,
+		clientName: client,
 		files: Files{
 			Certificate: filepath.Join(dir, "member.crt"), Key: filepath.Join(dir, "member.key"),
 			ClientAuthority: filepath.Join(dir, "clients.crt"),
@@ -64,22 +64,22 @@ func (c *Certificates) create(dir string) error {
 		return err
 	}
 	var err error
-	if c.clients, err = newAuthority(c.cluster, "clients"); err != nil {
+	if c.clientCA, err = newAuthority(c.cluster, "clients"); err != nil {
 		return err
 	}
 	der, err := x509.MarshalPKCS8PrivateKey(c.memberKey())
 	if err != nil {
 		return err
 	}
-	if err := write(c.files.Key, "PRIVATE KEY", der); err != nil {
+	if err := writePEM(c.files.Key, "PRIVATE KEY", der); err != nil {
 		return err
 	}
-	if err := write(c.files.ClientAuthority, "CERTIFICATE", c.clients.certificate.Raw); err != nil {
+	if err := writePEM(c.files.ClientAuthority, "CERTIFICATE", c.clientCA.certificate.Raw); err != nil {
 		return err
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.replace()
+	return c.replaceCA()
 }
 
 // Files returns the files of the members. Their names never change.
@@ -104,24 +104,24 @@ func (c *Certificates) ClientFiles() (certificate, key, authority string, err er
 		return "", "", "", err
 	}
 	name := func(of string) string {
-		return filepath.Join(filepath.Dir(c.files.Key), fmt.Sprintf("%s-%d.pem", of, c.replaced))
+		return filepath.Join(filepath.Dir(c.files.Key), fmt.Sprintf("%s-%d.pem", of, c.generation))
 	}
 	certificate, key, authority = name("client-certificate"), name("client-key"), name("authority")
 	return certificate, key, authority, errors.Join(
-		write(certificate, "CERTIFICATE", own.Certificate[0]), write(key, "PRIVATE KEY", der),
-		write(authority, "CERTIFICATE", c.members.certificate.Raw),
+		writePEM(certificate, "CERTIFICATE", own.Certificate[0]), writePEM(key, "PRIVATE KEY", der),
+		writePEM(authority, "CERTIFICATE", c.memberCA.certificate.Raw),
 	)
 }
 
 // Rotate gives the members a certificate from a new authority, and makes a new configuration for clients: one that trusts the new authority
 // and not the old one.
-func (c *Certificates) Rotate() error { return c.change("rotate", c.replace) }
+func (c *Certificates) Rotate() error { return c.change("rotate", c.replaceCA) }
 
 // Rotated reports whether Rotate was called.
 func (c *Certificates) Rotated() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.replaced > 1
+	return c.generation > 1
 }
 
 // Expire gives the members a just-expired certificate from the current authority, as if theirs had run out.
@@ -143,18 +143,18 @@ func (c *Certificates) change(what string, do func() error) error {
 	return nil
 }
 
-// replace replaces the members' authority. The caller holds c.mu.
-func (c *Certificates) replace() error {
-	c.replaced++
-	members, err := newAuthority(c.cluster, fmt.Sprintf("members %d", c.replaced))
+// replaceCA replaces the members' authority. The caller holds c.mu.
+func (c *Certificates) replaceCA() error {
+	c.generation++
+	members, err := newAuthority(c.cluster, fmt.Sprintf("members %d", c.generation))
 	if err != nil {
 		return err
 	}
-	pair, err := c.clients.issueClient(c.client)
+	pair, err := c.clientCA.issueClient(c.clientName)
 	if err != nil {
 		return err
 	}
-	c.members = members
+	c.memberCA = members
 	c.config = &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: x509.NewCertPool(), Certificates: []tls.Certificate{pair}}
 	c.config.RootCAs.AddCert(members.certificate)
 	return c.issue(time.Now().Add(validity))
@@ -163,15 +163,15 @@ func (c *Certificates) replace() error {
 // issue issues a certificate to the members. The caller holds c.mu.
 func (c *Certificates) issue(until time.Time) error {
 	c.serial++
-	der, err := c.members.issueMember(c.cluster, c.memberKey(), c.serial, until)
+	der, err := c.memberCA.issueMember(c.cluster, c.memberKey(), c.serial, until)
 	if err != nil {
 		return err
 	}
-	return write(c.files.Certificate, "CERTIFICATE", der)
+	return writePEM(c.files.Certificate, "CERTIFICATE", der)
 }
 
-// write replaces a file atomically, so that readers never see half of it.
-func write(file, kind string, der []byte) error {
+// writePEM replaces a file atomically, so that readers never see half of it.
+func writePEM(file, kind string, der []byte) error {
 	next := file + ".next"
 	if err := os.WriteFile(next, pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}), 0o600); err != nil {
 		return err

@@ -12,8 +12,8 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 )
 
-// server is the configuration of a member, as etcd builds it from the files: it reads the certificate for every connection.
-func server(t *testing.T, f Files) *tls.Config {
+// serverConfig is the configuration of a member, as etcd builds it from the files: it reads the certificate for every connection.
+func serverConfig(t *testing.T, f Files) *tls.Config {
 	t.Helper()
 	clients := x509.NewCertPool()
 	authority, err := os.ReadFile(f.ClientAuthority)
@@ -56,7 +56,7 @@ func connect(t *testing.T, server, client *tls.Config, to string) error {
 func TestClientsReachMembersUnderTheNamesOfBothEngines(t *testing.T) {
 	c, err := New(t.TempDir(), "alpha")
 	require.NoError(t, err)
-	member := server(t, c.Files())
+	member := serverConfig(t, c.Files())
 	require.NoError(t, connect(t, member, c.Client(), "m1.alpha"))
 	require.NoError(t, connect(t, member, c.Client(), "127.0.0.1"))
 	require.ErrorContains(t, connect(t, member, c.Client(), "m1.beta"), "valid for *.alpha, not m1.beta")
@@ -69,15 +69,15 @@ func TestMembersRefuseClientsWithoutACertificateOfTheirOwnCluster(t *testing.T) 
 	require.NoError(t, err)
 	stranger := alpha.Client().Clone()
 	stranger.Certificates = nil
-	require.Error(t, connect(t, server(t, alpha.Files()), stranger, "m1.alpha"))
+	require.Error(t, connect(t, serverConfig(t, alpha.Files()), stranger, "m1.alpha"))
 	stranger.Certificates = beta.Client().Certificates
-	require.Error(t, connect(t, server(t, alpha.Files()), stranger, "m1.alpha"))
+	require.Error(t, connect(t, serverConfig(t, alpha.Files()), stranger, "m1.alpha"))
 }
 
 func TestAClientOfTheOldAuthorityConnectsNoMore(t *testing.T) {
 	c, err := New(t.TempDir(), "alpha")
 	require.NoError(t, err)
-	member, before := server(t, c.Files()), c.Client()
+	member, before := serverConfig(t, c.Files()), c.Client()
 	require.Same(t, before, c.Client())
 	require.False(t, c.Rotated())
 	require.NoError(t, c.Rotate())
@@ -93,7 +93,7 @@ func TestAnExpiredCertificateIsRefusedUntilItIsRenewed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { // by the clock of the bubble, which begins in the year 2000
 		c, err := New(t.TempDir(), "alpha")
 		require.NoError(t, err)
-		member, client := server(t, c.Files()), c.Client()
+		member, client := serverConfig(t, c.Files()), c.Client()
 		require.NoError(t, connect(t, member, client, "m1.alpha"))
 		require.NoError(t, c.Expire())
 		require.ErrorContains(t, connect(t, member, client, "m1.alpha"), "certificate has expired")
