@@ -42,12 +42,12 @@ func clientArgs(client runner.Client, words []string) []string {
 
 // commandLine returns a command line for this program, adding the remaining flags that affect the run.
 func commandLine(s runner.Spec, words ...string) string {
-	words = append(program(), words...)
+	words = append(selfCommand(), words...)
 	if s.Brief {
 		words = append(words, "--brief")
 	}
-	if limits := (within{s.Within}); !s.Client.Implied.Within {
-		words = append(words, limits.again()...)
+	if limits := (withinFlag{s.Within}); !s.Client.Implied.Within {
+		words = append(words, limits.args()...)
 	}
 	return command.Line(words...)
 }
@@ -57,9 +57,9 @@ func programName() string {
 	return strings.TrimSuffix(filepath.Base(os.Args[0]), ".exe")
 }
 
-// program returns the first words of a command line that runs this program again in the same directory. They depend on how it was started:
+// selfCommand returns the first words of a command line that runs this program again in the same directory. They depend on how it was started:
 // by go run, by name through PATH, or by the path of a file.
-func program() []string {
+func selfCommand() []string {
 	self, err := os.Executable()
 	if err != nil {
 		return []string{os.Args[0]}
@@ -68,15 +68,15 @@ func program() []string {
 	if info, ok := debug.ReadBuildInfo(); ok {
 		path = info.Path
 	}
-	return programOf(os.Args[0], self, path)
+	return selfCommandFor(os.Args[0], self, path)
 }
 
 // goRunPath matches the path of a binary that go run started: a temporary directory the first time, the build cache later.
 var goRunPath = regexp.MustCompile(`[/\\]go-build\d+[/\\]b\d+[/\\]|[/\\][0-9a-f]{2}[/\\][0-9a-f]{64}-d[/\\]`)
 
-// programOf does the work of program. invoked is the program's first argument, self the path of its file, and path the import path of its
-// main package.
-func programOf(invoked, self, path string) []string {
+// selfCommandFor does the work of selfCommand. invoked is the program's first argument, self the path of its file, and path the import
+// path of its main package.
+func selfCommandFor(invoked, self, path string) []string {
 	if goRunPath.MatchString(self) {
 		// go test builds there too. No command starts a test binary again, so we name the package under test.
 		path = strings.TrimSuffix(path, ".test")

@@ -38,6 +38,6 @@ func TestAProgramIsNamedAsItCanBeStartedAgain(t *testing.T) {
 		},
 		"built by another tool": {"./mine", elsewhere, "", []string{"./mine"}},
 	} {
-		require.Equal(t, c.want, programOf(c.invoked, c.self, c.path), name)
+		require.Equal(t, c.want, selfCommandFor(c.invoked, c.self, c.path), name)
 	}
 }

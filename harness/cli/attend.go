@@ -23,13 +23,13 @@ import (
 // attendFlags are the flags of attend.
 type attendFlags struct {
 	credentials
-	discover, values     bool
-	cluster, write       string
-	watches, views, asks []string
-	owns, probes, leads  []string
-	poll, within, length time.Duration
-	metrics, json        string
-	keep                 keepFlags
+	discover, values       bool
+	cluster, write         string
+	watches, views, asks   []string
+	owns, probes, leads    []string
+	poll, within, duration time.Duration
+	metrics, json          string
+	save                   saveFlags
 }
 
 func newAttend() *cobra.Command {
@@ -51,12 +51,12 @@ func newAttend() *cobra.Command {
 	f := cmd.Flags()
 	f.StringSliceVar(&a.endpoints, "endpoints", nil, "the `URLs` of all members that you know; attend connects only to these")
 	f.BoolVar(&a.discover, "discover", false, "also connect to the members in the cluster's member list")
-	f.StringVar(&a.authority, "cacert", "",
+	f.StringVar(&a.caFile, "cacert", "",
 		"a `file` with the CA certificate that verifies the members (default: the system's CAs)")
-	f.StringVar(&a.own, "cert", "", "a `file` with a client certificate")
-	f.StringVar(&a.key, "key", "", "the `file` with the client certificate's key")
+	f.StringVar(&a.certFile, "cert", "", "a `file` with a client certificate")
+	f.StringVar(&a.keyFile, "key", "", "the `file` with the client certificate's key")
 	f.StringVar(&a.user, "user", "", "the `name` of an etcd user; it only needs read access to the prefixes")
-	f.StringVar(&a.password, "password-file", "", "the `file` with the user's password")
+	f.StringVar(&a.passwordFile, "password-file", "", "the `file` with the user's password")
 	f.StringVar(&a.cluster, "cluster", "etcd", "the `name` of the cluster, if a program's view has several")
 	f.StringArrayVar(&a.watches, "watches", nil, "a `prefix` of the keys that the programs show; may be repeated")
 	f.StringArrayVar(&a.owns, "owns", nil,
@@ -73,19 +73,19 @@ func newAttend() *cobra.Command {
 	f.BoolVar(&a.values, "values", false, "show values in reports instead of their hashes")
 	f.DurationVar(&a.poll, "poll", 0, "how often the programs read, if they poll instead of watching")
 	f.DurationVar(&a.within, "within", 0, "how old a view may be while newer data is available (default: T, see docs/verdicts.md)")
-	f.DurationVar(&a.length, "for", 0, "how long to run (default: until Ctrl-C)")
+	f.DurationVar(&a.duration, "for", 0, "how long to run (default: until Ctrl-C)")
 	f.StringVar(&a.metrics, "metrics", "", "serve Prometheus metrics at this `address`, such as 127.0.0.1:9847")
 	f.StringVar(&a.json, "json", "",
 		"write the results to this `file`, one JSON object per line; - means stdout, and moves the table to stderr")
-	a.keep.add(f)
+	a.save.add(f)
 	return cmd
 }
 
-// part is the length of the windows that are judged separately. A session that is not much longer is a single part.
-const part = time.Hour
+// attendWindow is the length of the windows that are judged separately. A session that is not much longer is a single part.
+const attendWindow = time.Hour
 
-// mostKept is the maximum number of failed parts that keep their full record.
-const mostKept = 20
+// maxFailedRecords is the maximum number of failed parts that keep their full record.
+const maxFailedRecords = 20
 
 // run monitors the programs and prints the results.
 func (a *attendFlags) run(cmd *cobra.Command) (err error) {
@@ -94,22 +94,22 @@ func (a *attendFlags) run(cmd *cobra.Command) (err error) {
 		return err
 	}
 	var files outputs
-	defer files.end(&err)
-	objects, out, err := files.results(cmd, a.json)
+	defer files.close(&err)
+	objects, out, err := files.openJSON(cmd, a.json)
 	if err != nil {
 		return err
 	}
-	a.keep.more = true
-	keep, err := a.keep.open(&files)
+	a.save.appendRuns = true
+	saver, err := a.save.open(&files)
 	if err != nil {
 		return err
 	}
-	defer keep.close(&err)
-	parts := attended{flags: a, keep: keep, said: map[string]time.Time{}, say: func(what string) {
+	defer saver.close(&err)
+	parts := attendResults{flags: a, saver: saver, reportedUntil: map[string]time.Time{}, report: func(what string) {
 		fmt.Fprintf(cmd.ErrOrStderr(), "%s %s\n", time.Now().Format(time.TimeOnly), what)
 	}}
-	a.warn(parts.say)
-	o.Tell, o.Judge = parts.say, parts.judge
+	a.warn(parts.report)
+	o.Tell, o.Judge = parts.report, parts.judge
 	attendance := attend.New(o)
 	if a.metrics != "" {
 		stop, err := attendance.Serve(a.metrics)
@@ -122,18 +122,18 @@ func (a *attendFlags) run(cmd *cobra.Command) (err error) {
 	defer stop()
 	began := time.Now()
 	cause := attendance.Attend(ctx, func() {
-		parts.say("attending " + a.subject())
-		if a.length > 0 {
-			time.AfterFunc(a.length, stop)
+		parts.report("attending " + a.subject())
+		if a.duration > 0 {
+			time.AfterFunc(a.duration, stop)
 		}
 	})
 	if cause != nil {
-		cause = unfinished{cause}
+		cause = incompleteError{cause}
 	}
 	if len(parts.results) == 0 {
 		if cause != nil {
 			r := harness.NotJudged(a.emptyResult(began, time.Since(began)), cause)
-			keep.keep(r, "", nil)
+			saver.save(r, "", nil)
 			err = objects.write(r)
 		}
 		return errors.Join(cause, err)
@@ -141,23 +141,23 @@ func (a *attendFlags) run(cmd *cobra.Command) (err error) {
 	for _, r := range parts.results {
 		err = errors.Join(err, objects.write(r))
 	}
-	printTried(out, parts.results)
+	printMemberProblems(out, parts.results)
 	external := printer{verbose: true, external: true}
 	external.print(out, parts.results)
-	summarize(cmd, func(markdown io.Writer) {
+	appendJobSummary(cmd, func(markdown io.Writer) {
 		var tried strings.Builder
-		printTried(&tried, parts.results)
+		printMemberProblems(&tried, parts.results)
 		for line := range strings.Lines(tried.String()) {
 			fmt.Fprintln(markdown, table.Inline(strings.TrimSuffix(line, "\n")))
 		}
 	})
-	summarize(cmd, func(markdown io.Writer) { external.markdown(markdown, parts.results) })
-	return errors.Join(err, cause, outcome(written(parts.results), nil))
+	appendJobSummary(cmd, func(markdown io.Writer) { external.markdown(markdown, parts.results) })
+	return errors.Join(err, cause, resultsError(partsWithWrites(parts.results), nil))
 }
 
-// written returns the parts that had writes, or all parts if none did. A quiet hour must not affect the outcome of the others.
-func written(parts []*harness.Result) []*harness.Result {
-	those := slices.DeleteFunc(slices.Clone(parts), func(r *harness.Result) bool {
+// partsWithWrites returns the parts that had writes, or all parts if none did. A quiet hour must not affect the outcome of the others.
+func partsWithWrites(parts []*harness.Result) []*harness.Result {
+	active := slices.DeleteFunc(slices.Clone(parts), func(r *harness.Result) bool {
 		unjudged := func(o oracle.Oracle) bool {
 			return slices.ContainsFunc(r.Verdicts, func(v record.Verdict) bool {
 				return v.Oracle == o.Name() && v.Outcome == record.NotJudged
@@ -165,23 +165,23 @@ func written(parts []*harness.Result) []*harness.Result {
 		}
 		return r.Outcome == record.NotJudged && unjudged(oracle.Load{}) && !unjudged(oracle.Promises{})
 	})
-	if len(those) == 0 {
+	if len(active) == 0 {
 		return parts
 	}
-	return those
+	return active
 }
 
-// printTried prints the member problems seen in each part, or one line saying that there were none.
-func printTried(out io.Writer, parts []*harness.Result) {
+// printMemberProblems prints the member problems seen in each part, or one line saying that there were none.
+func printMemberProblems(out io.Writer, parts []*harness.Result) {
 	var lines, calm []string
 	for _, r := range parts {
-		switch said, wrong := rank.Tried(rank.Run{Outcome: r.Outcome, Verdicts: r.Verdicts}); {
-		case !wrong && said != "":
-			calm = []string{said}
-		case wrong && len(parts) > 1:
-			lines = append(lines, r.Scenario+": "+said)
-		case wrong:
-			lines = append(lines, said)
+		switch summary, hadProblem := rank.Tried(rank.Run{Outcome: r.Outcome, Verdicts: r.Verdicts}); {
+		case !hadProblem && summary != "":
+			calm = []string{summary}
+		case hadProblem && len(parts) > 1:
+			lines = append(lines, r.Scenario+": "+summary)
+		case hadProblem:
+			lines = append(lines, summary)
 		}
 	}
 	if len(lines) == 0 {
@@ -199,18 +199,18 @@ func (a *attendFlags) emptyResult(began time.Time, length time.Duration) harness
 	}
 }
 
-// attended holds the results of attend so far.
-type attended struct {
-	flags   *attendFlags
-	keep    *keeper
-	say     func(string)
-	results []*harness.Result // without their records
-	failed  int
-	said    map[string]time.Time // for each kind of failure, the time up to which it has been reported
+// attendResults holds the results of attend so far.
+type attendResults struct {
+	flags         *attendFlags
+	saver         *saver
+	report        func(string)
+	results       []*harness.Result // without their records
+	failed        int
+	reportedUntil map[string]time.Time // for each kind of failure, the time up to which it has been reported
 }
 
 // judge judges a part and reports new failures at once. If the part is over, it keeps the result.
-func (p *attended) judge(began time.Time, r *record.Record, over bool) {
+func (p *attendResults) judge(began time.Time, r *record.Record, over bool) {
 	if names := p.flags.names(); len(names) > 1 {
 		for i, program := range append([]*record.Record{r}, r.Others...) {
 			program.Name = names[i]
@@ -222,8 +222,8 @@ func (p *attended) judge(began time.Time, r *record.Record, over bool) {
 		settled -= 10 * time.Second
 	}
 	for _, v := range result.Verdicts {
-		for _, what := range p.news(began, v, settled) {
-			p.say("FAILED: " + v.Oracle + ": " + what)
+		for _, what := range p.newFailures(began, v, settled) {
+			p.report("FAILED: " + v.Oracle + ": " + what)
 		}
 	}
 	if !over {
@@ -232,18 +232,18 @@ func (p *attended) judge(began time.Time, r *record.Record, over bool) {
 	if result.Outcome == record.Failed {
 		p.failed++
 	}
-	whole := result
-	if len(p.results) > 0 && result.Outcome != record.Failed || p.failed > mostKept { // so that the memory is bounded
+	saved := result
+	if len(p.results) > 0 && result.Outcome != record.Failed || p.failed > maxFailedRecords { // so that the memory is bounded
 		lean := *result
-		lean.Record, whole = nil, &lean
+		lean.Record, saved = nil, &lean
 	}
-	p.keep.keep(whole, "", nil)
+	p.saver.save(saved, "", nil)
 	result.Digest, result.Record = r.Digest(), nil
 	p.results = append(p.results, result)
 }
 
-// news returns a verdict's unreported failures that began before settled. One failure may span two parts.
-func (p *attended) news(began time.Time, v record.Verdict, settled time.Duration) (all []string) {
+// newFailures returns a verdict's unreported failures that began before settled. One failure may span two parts.
+func (p *attendResults) newFailures(began time.Time, v record.Verdict, settled time.Duration) (all []string) {
 	if v.Outcome != record.Failed {
 		return nil
 	}
@@ -251,28 +251,28 @@ func (p *attended) news(began time.Time, v record.Verdict, settled time.Duration
 	if len(wrong) == 0 {
 		wrong = []record.Wrong{{From: v.At, To: v.At}}
 	}
-	of := fmt.Sprint(v.Manager, v.Oracle, v.Finding)
+	key := fmt.Sprint(v.Manager, v.Oracle, v.Finding)
 	for _, w := range wrong {
 		if w.From > settled {
 			continue
 		}
 		from, to := began.Add(w.From), began.Add(w.To)
-		if known := p.said[of]; from.After(known.Add(time.Second)) {
+		if known := p.reportedUntil[key]; from.After(known.Add(time.Second)) {
 			what, _, _ := strings.Cut(v.Evidence, "\n")
 			if v.At < w.From || v.At > w.To { // the evidence describes only the longest failure
-				what = p.flags.program(&v) + "again since " + from.Format(time.TimeOnly)
+				what = p.flags.programPrefix(&v) + "again since " + from.Format(time.TimeOnly)
 			}
 			all = append(all, what)
 		}
-		if to.After(p.said[of]) {
-			p.said[of] = to
+		if to.After(p.reportedUntil[key]) {
+			p.reportedUntil[key] = to
 		}
 	}
 	return all
 }
 
-// program returns the failed program's name as a line prefix. It is empty if there is only one program, or if all failed together.
-func (a *attendFlags) program(v *record.Verdict) string {
+// programPrefix returns the failed program's name as a line prefix. It is empty if there is only one program, or if all failed together.
+func (a *attendFlags) programPrefix(v *record.Verdict) string {
 	names := a.names()
 	if len(names) < 2 || v.Outcome != record.Failed || v.Manager == 0 && v.Oracle == (oracle.OneOwner{}).Name() {
 		return ""

@@ -59,9 +59,9 @@ func TestWhatAttendCannotDoIsSaidBeforeItConnects(t *testing.T) {
 			"one --leads for each of the 2 instances",
 		},
 	} {
-		said := call(t.Context(), append([]string{"attend"}, test.flags...)...)
-		require.Equal(t, exitUsage, said.code, test.flags)
-		require.Contains(t, said.stderr, test.says, test.flags)
+		got := call(t.Context(), append([]string{"attend"}, test.flags...)...)
+		require.Equal(t, exitUsage, got.code, test.flags)
+		require.Contains(t, got.stderr, test.says, test.flags)
 	}
 }
 
@@ -85,8 +85,8 @@ func TestAnAttendanceSaysWhatWasTriedAndIsNotJudgedIfNobodyWrites(t *testing.T) 
 	slow.Test(t)
 	ctx, end := context.WithCancel(t.Context())
 	defer end()
-	s := sit(ctx, t, "Ctrl-C ends", "--clusters", "alpha", "--members", "1", "--write", "/app/limit={n}")
-	endpoint := regexp.MustCompile(`(?m)^alpha (http://\S+)$`).FindStringSubmatch(s.out.String())[1]
+	s := startLab(ctx, t, "Ctrl-C ends", "--clusters", "alpha", "--members", "1", "--write", "/app/limit={n}")
+	endpoint := regexp.MustCompile(`(?m)^alpha (http://\S+)$`).FindStringSubmatch(s.stdout.String())[1]
 	client, err := clientv3.New(clientv3.Config{Endpoints: []string{endpoint}})
 	require.NoError(t, err)
 	defer client.Close()
@@ -109,27 +109,27 @@ func TestAnAttendanceSaysWhatWasTriedAndIsNotJudgedIfNobodyWrites(t *testing.T) 
 	require.NoError(t, err)
 	require.Equal(t, "external", runs[0].Engine)
 	end()
-	<-s.ended
+	<-s.done
 }
 
 func TestEachFailureIsSaidOnceWithTheNameOfItsProgram(t *testing.T) {
-	p := attended{flags: &attendFlags{views: []string{"http://one/view", "http://two/view"}}, said: map[string]time.Time{}}
+	p := attendResults{flags: &attendFlags{views: []string{"http://one/view", "http://two/view"}}, reportedUntil: map[string]time.Time{}}
 	began, second := time.Date(2026, 12, 22, 3, 0, 0, 0, time.UTC), time.Second
 	old := func(program string, at time.Duration, wrong ...record.Wrong) record.Verdict {
 		evidence := program + "the view was old"
 		return record.Verdict{Oracle: "freshness", Outcome: record.Failed, Manager: 2, At: at, Wrong: wrong, Evidence: evidence}
 	}
 	first := old("manager 2 (http://two/view): ", 60*second, record.Wrong{From: 60 * second, To: 70 * second})
-	require.Empty(t, p.news(began, first, 50*second), "it may not be settled")
-	require.Equal(t, []string{"manager 2 (http://two/view): the view was old"}, p.news(began, first, 65*second))
+	require.Empty(t, p.newFailures(began, first, 50*second), "it may not be settled")
+	require.Equal(t, []string{"manager 2 (http://two/view): the view was old"}, p.newFailures(began, first, 65*second))
 	first.Wrong[0].To = 90 * second
-	require.Empty(t, p.news(began, first, 100*second), "it continues")
+	require.Empty(t, p.newFailures(began, first, 100*second), "it continues")
 	next := old("", 20*second, record.Wrong{From: 20 * second, To: 50 * second})
-	require.Empty(t, p.news(began.Add(40*second), next, time.Hour), "the next part has it too")
+	require.Empty(t, p.newFailures(began.Add(40*second), next, time.Hour), "the next part has it too")
 	later := old("", 60*second, first.Wrong[0], record.Wrong{From: 600 * second, To: 605 * second})
-	require.Equal(t, []string{"manager 2 (http://two/view): again since 03:10:00"}, p.news(began, later, time.Hour))
-	require.Equal(t, "manager 1 (http://one/view): ", p.flags.program(&record.Verdict{Oracle: "freshness", Outcome: record.Failed}))
-	require.Empty(t, p.flags.program(&record.Verdict{Oracle: "one owner", Outcome: record.Failed}), "both own it")
+	require.Equal(t, []string{"manager 2 (http://two/view): again since 03:10:00"}, p.newFailures(began, later, time.Hour))
+	require.Equal(t, "manager 1 (http://one/view): ", p.flags.programPrefix(&record.Verdict{Oracle: "freshness", Outcome: record.Failed}))
+	require.Empty(t, p.flags.programPrefix(&record.Verdict{Oracle: "one owner", Outcome: record.Failed}), "both own it")
 }
 
 func TestFlagsThatAreHardlyMeantAreNamed(t *testing.T) {
@@ -138,10 +138,10 @@ func TestFlagsThatAreHardlyMeantAreNamed(t *testing.T) {
 		"2s is safe":         {within: time.Second},
 		"no program has to ": {watches: []string{"/a/"}, write: "/b/probe={n}"},
 	} {
-		var said string
-		a.warn(func(what string) { said += what })
-		require.Contains(t, said, want)
-		require.Equal(t, want == "", said == "", said)
+		var got string
+		a.warn(func(what string) { got += what })
+		require.Contains(t, got, want)
+		require.Equal(t, want == "", got == "", got)
 	}
 }
 
@@ -158,19 +158,19 @@ func TestAQuietHourSaysNothingAboutTheOthers(t *testing.T) {
 		{[]*harness.Result{quiet, quiet}, errNotJudged},
 		{[]*harness.Result{broken, passed}, errNotJudged},
 	} {
-		require.ErrorIs(t, outcome(written(test.hours), nil), test.want)
+		require.ErrorIs(t, resultsError(partsWithWrites(test.hours), nil), test.want)
 	}
 }
 
 // A file that is moved or copied with its time may be older than the one that it replaces.
 func TestNewCredentialsAreNoticedHoweverOldTheirFileIs(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "password")
-	c := credentials{endpoints: []string{"http://localhost:0", "https://localhost:0"}, user: "reader", password: file}
+	c := credentials{endpoints: []string{"http://localhost:0", "https://localhost:0"}, user: "reader", passwordFile: file}
 	for i, password := range []string{"one", "two", "three"} {
 		require.NoError(t, os.WriteFile(file, []byte(password+"\n"), 0o600))
 		written := time.Now().Add(-time.Duration(i) * time.Hour)
 		require.NoError(t, os.Chtimes(file, written, written))
-		config, err := c.get()
+		config, err := c.load()
 		require.NoError(t, err)
 		require.Equal(t, password, config.Password)
 		require.NotNil(t, config.TLS, "the second endpoint needs it")

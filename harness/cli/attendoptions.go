@@ -45,16 +45,16 @@ func (a *attendFlags) names() (names []string) {
 	return names
 }
 
-// shownPrefixes returns the prefixes of the keys that the programs must show. A probe shows only the written key.
-func (a *attendFlags) shownPrefixes() []string {
-	if key, _, _ := strings.Cut(a.write, "="); a.probesShow() {
+// viewPrefixes returns the prefixes of the keys that the programs must show. A probe shows only the written key.
+func (a *attendFlags) viewPrefixes() []string {
+	if key, _, _ := strings.Cut(a.write, "="); a.probeIsView() {
 		return []string{key}
 	}
 	return a.watches
 }
 
-// probesShow reports whether the output of the probes is the view.
-func (a *attendFlags) probesShow() bool {
+// probeIsView reports whether the output of the probes is the view.
+func (a *attendFlags) probeIsView() bool {
 	return len(a.probes) > 0 && a.write != "" && len(a.views)+len(a.asks) == 0
 }
 
@@ -70,7 +70,7 @@ func (a *attendFlags) checkInstances() error {
 		return fmt.Errorf("want one --view or --ask for each of the %d instances; there are %d", n, views)
 	case views > 0 || n == 0:
 		return nil
-	case a.probesShow() && len(a.probes) < n:
+	case a.probeIsView() && len(a.probes) < n:
 		return fmt.Errorf("with --write, want one --probe for each of the %d instances; there are %d", n, len(a.probes))
 	case len(a.watches) > 0:
 		return errors.New("--watches needs --view or --ask; a --probe shows only the key of --write, so leave --watches out")
@@ -82,8 +82,8 @@ func (a *attendFlags) checkInstances() error {
 	return nil
 }
 
-// checkTexts rejects values that are empty or have surrounding spaces. Such a prefix or key would silently match nothing.
-func (a *attendFlags) checkTexts() error {
+// checkStrings rejects values that are empty or have surrounding spaces. Such a prefix or key would silently match nothing.
+func (a *attendFlags) checkStrings() error {
 	for _, f := range []struct {
 		name, want string
 		texts      []string
@@ -107,44 +107,44 @@ func (a *attendFlags) checkTexts() error {
 }
 
 // warn reports flag values that are valid but probably unintended.
-func (a *attendFlags) warn(say func(string)) {
+func (a *attendFlags) warn(report func(string)) {
 	if a.within > 0 && a.within < 2*time.Second {
-		say(fmt.Sprintf("warning: programs are polled once a second, so --within %v may fail correct ones; 2s is safe", a.within))
+		report(fmt.Sprintf("warning: programs are polled once a second, so --within %v may fail correct ones; 2s is safe", a.within))
 	}
-	shown := func(prefix string) bool { return strings.HasPrefix(a.write, prefix) }
-	if a.write != "" && !slices.ContainsFunc(a.shownPrefixes(), shown) {
-		say("warning: the --write key is outside every --watches prefix, so no program has to show it")
+	inView := func(prefix string) bool { return strings.HasPrefix(a.write, prefix) }
+	if a.write != "" && !slices.ContainsFunc(a.viewPrefixes(), inView) {
+		report("warning: the --write key is outside every --watches prefix, so no program has to show it")
 	}
 }
 
 // options checks the flags.
 func (a *attendFlags) options(in io.Reader) (o attend.Options, err error) {
-	if err := a.checkTexts(); err != nil {
+	if err := a.checkStrings(); err != nil {
 		return o, err
 	}
-	things, err := ownedThings(a.owns)
+	locks, err := parseOwns(a.owns)
 	if err != nil {
 		return o, err
 	}
 	o = attend.Options{
-		Cluster: a.cluster, Discover: a.discover, Shown: a.shownPrefixes(), Things: things, Write: a.write, In: in, Values: a.values,
+		Cluster: a.cluster, Discover: a.discover, Shown: a.viewPrefixes(), Things: locks, Write: a.write, In: in, Values: a.values,
 		Timing: bound.Outside().With(bound.Manager{Poll: a.poll}), Within: a.within, Log: zap.NewNop(),
-		ProbeView: a.probesShow(), Window: max(part, min(a.length+time.Minute, 2*part)),
+		ProbeView: a.probeIsView(), Window: max(attendWindow, min(a.duration+time.Minute, 2*attendWindow)),
 	}
 	switch {
 	case len(a.endpoints) == 0:
 		return o, errors.New("want --endpoints, the URLs of the members")
-	case len(a.watches)+len(things)+len(a.probes)+len(a.leads) == 0:
+	case len(a.watches)+len(locks)+len(a.probes)+len(a.leads) == 0:
 		return o, errors.New("want --watches, a prefix of the keys that the program shows, or --probe or --owns")
-	case a.within < 0 || a.poll < 0 || a.length < 0:
+	case a.within < 0 || a.poll < 0 || a.duration < 0:
 		return o, errors.New("--within, --poll and --for must not be negative")
 	case strings.Contains(a.user, ":"):
 		return o, errors.New("--user: want only the name; pass the password with --password-file")
 	case a.metrics != "" && !strings.Contains(a.metrics, ":"):
 		return o, fmt.Errorf("--metrics %s: want an address and a port, such as 127.0.0.1:9847", a.metrics)
-	case (a.user == "") != (a.password == ""):
+	case (a.user == "") != (a.passwordFile == ""):
 		return o, errors.New("want --user and --password-file together")
-	case (a.own == "") != (a.key == ""):
+	case (a.certFile == "") != (a.keyFile == ""):
 		return o, errors.New("want --cert and --key together")
 	}
 	if key, value, _ := strings.Cut(a.write, "="); a.write != "" &&
@@ -167,7 +167,7 @@ func (a *attendFlags) options(in io.Reader) (o attend.Options, err error) {
 			return o, config.URLError("--endpoints", e, "URLs such as https://etcd-1:2379")
 		}
 	}
-	o.Config = a.get
-	_, err = a.get()
+	o.Config = a.load
+	_, err = a.load()
 	return o, err
 }

@@ -23,14 +23,14 @@ type benchmark struct {
 	clientFlags     clientFlags // without --manager
 	faults          []string
 	workload        string
-	within          within
+	within          withinFlag
 	limit           time.Duration
 	engineFlags     engineFlags
-	on              []runner.Engine // from engineFlags
+	engines         []runner.Engine // from engineFlags
 	seed            uint64
 	runs            int
 	sweep           sweep
-	lines           bool
+	goBench         bool
 	json, plot      string
 }
 
@@ -52,7 +52,7 @@ func newBench(c Catalogue) *cobra.Command {
 			"a quarter of those timeouts (half for the election timeout).\n\n" +
 			"MIN to MAX are recovery times, counted from when the fault takes effect. BOUND is the limit for this fault and\n" +
 			"the client's timing. OVER counts the runs that took longer, and NEVER the runs whose view was still stale after\n" +
-			minutes(bench.Longest(bound.Production())) + " (" + minutes(bench.Longest(bound.Compressed())) + " in real time).\n" +
+			durationInWords(bench.Longest(bound.Production())) + " (" + durationInWords(bench.Longest(bound.Compressed())) + " in real time).\n" +
 			"STALE is how old an update was when the view showed it. It excludes elections, since nothing is\n" +
 			"committed during them.\n\n" +
 			"A sweep measures once for each value of one interval, in virtual time:\n" + intervalsHelp() + "\n" +
@@ -81,10 +81,10 @@ func newBench(c Catalogue) *cobra.Command {
 	b.within.add(f)
 	addLimit(cmd, &b.limit)
 	f.Func("sweep", "measure with each of these values of an `interval`, such as election=500ms,1s,2s", b.sweep.Set)
-	f.BoolVar(&b.lines, "gobench", false, "print one Go benchmark line per run, for benchstat, instead of a table")
+	f.BoolVar(&b.goBench, "gobench", false, "print one Go benchmark line per run, for benchstat, instead of a table")
 	f.StringVar(&b.json, "json", "",
 		"write the table to this `file`, one JSON object per row; - means stdout, and moves the table to stderr")
-	f.StringVar(&b.plot, "plot", "", "plot the recovery times to this `file`; "+pictureFormats())
+	f.StringVar(&b.plot, "plot", "", "plot the recovery times to this `file`; "+plotFormatsHelp())
 	return cmd
 }
 
@@ -106,8 +106,8 @@ func intervalsHelp() string {
 	return text.String()
 }
 
-// minutes formats a duration in words.
-func minutes(d time.Duration) string {
+// durationInWords formats a duration in words.
+func durationInWords(d time.Duration) string {
 	if d%time.Minute == 0 {
 		return fmt.Sprintf("%d minutes", d/time.Minute)
 	}
@@ -127,57 +127,57 @@ func (b *benchmark) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	warnOfPlaceholders(cmd, client)
+	warnPlaceholders(cmd, client)
 	runs := map[runner.Engine][]run{}
 	for row, s := range list {
 		for i := range s.runs {
-			runs[s.engine] = append(runs[s.engine], b.one(row, s, b.seed+uint64(i)))
+			runs[s.engine] = append(runs[s.engine], b.runForSeed(row, s, b.seed+uint64(i)))
 		}
 	}
 	all := batch{
-		outputs: outputs{reads: []string{b.clientFlags.file}},
-		worker:  runner.Worker{Keys: b.catalogue.keys}, engines: b.on, inOne: batchInVirtualTime, json: b.json, counted: len(list),
-		n: func(e runner.Engine) int { return len(runs[e]) }, run: func(e runner.Engine, i int) run { return runs[e][i] },
+		outputs: outputs{inputs: []string{b.clientFlags.file}},
+		worker:  runner.Worker{Keys: b.catalogue.keys}, engines: b.engines, runsPerChild: benchRunsPerChild, json: b.json, progressTotal: len(list),
+		numRuns: func(e runner.Engine) int { return len(runs[e]) }, run: func(e runner.Engine, i int) run { return runs[e][i] },
 	}
-	picture, err := all.picture(b.plot)
+	plot, err := all.openPlot(b.plot)
 	if err != nil {
 		return err
 	}
-	whole := 0
-	return all.make(cmd, func(one run, r *harness.Result) bool {
+	finished := 0
+	return all.execute(cmd, func(one run, r *harness.Result) bool {
 		s := list[one.row]
 		if all.interrupted(r) {
 			return true
 		}
 		if s.Measured = append(s.Measured, bench.Of(r)); len(s.Measured) == s.runs {
-			whole++
+			finished++
 			since := time.Since(all.progress.began).Seconds()
-			all.progress.show(whole, fmt.Sprintf("%s: %d runs, %.0fs since the start", one.name, s.runs, since), true)
+			all.progress.show(finished, fmt.Sprintf("%s: %d runs, %.0fs since the start", one.name, s.runs, since), true)
 		}
 		return true
 	}, func(out io.Writer) error {
-		if b.lines {
+		if b.goBench {
 			printBenchmarkLines(out, list)
 		} else {
 			printRecoveryTable(out, list)
 		}
 		var errs []error
 		for row, s := range list {
-			errs = append(errs, b.failures(cmd.ErrOrStderr(), row, s))
-			if s.made() {
+			errs = append(errs, b.reportFailures(cmd.ErrOrStderr(), row, s))
+			if s.hasRuns() {
 				all.write(&s.Series)
 			}
 		}
-		return errors.Join(append(errs, picture.draw(b.drawing(list)))...)
+		return errors.Join(append(errs, plot.draw(b.plotter(list)))...)
 	})
 }
 
-// batchInVirtualTime is the number of seeds per child process: enough to amortize its startup, few enough for frequent progress reports. In
+// benchRunsPerChild is the number of seeds per child process: enough to amortize its startup, few enough for frequent progress reports. In
 // real time runs are slow, so each seed gets its own process.
-const batchInVirtualTime = 20
+const benchRunsPerChild = 20
 
-// one returns the run for one seed of a series.
-func (b *benchmark) one(row int, s *series, seed uint64) run {
+// runForSeed returns the run for one seed of a series.
+func (b *benchmark) runForSeed(row int, s *series, seed uint64) run {
 	words := []string{"bench", "--case", s.Case.Name}
 	if s.Case.Name == s.Case.Fault {
 		words[1] = "--fault"
@@ -191,30 +191,30 @@ func (b *benchmark) one(row int, s *series, seed uint64) run {
 	}}
 }
 
-// failures prints and returns the first failure of each kind in a series, with the command to reproduce it.
-func (b *benchmark) failures(out io.Writer, row int, s *series) error {
+// reportFailures prints and returns the first failure of each kind in a series, with the command to reproduce it.
+func (b *benchmark) reportFailures(out io.Writer, row int, s *series) error {
 	var errs []error
-	told := map[error]bool{}
+	reported := map[error]bool{}
 	for _, m := range s.Measured {
-		what := errFailed
+		kind := errFailed
 		switch {
 		case m.Failure == "":
 			continue
 		case m.Usage:
-			what = errUsage
+			kind = errUsage
 		case m.NotJudged:
-			what = errNotJudged
+			kind = errNotJudged
 		}
-		if told[what] {
+		if reported[kind] {
 			continue
 		}
-		told[what] = true
+		reported[kind] = true
 		first, _, _ := strings.Cut(m.Failure, "\n")
-		one := b.one(row, s, m.Seed)
+		one := b.runForSeed(row, s, m.Seed)
 		title := fmt.Sprintf("%s, seed %d", one.name, m.Seed)
 		text := fmt.Sprintf("%s\n  again: %s", first, rerunCommand(one.Spec, one.words...))
 		fmt.Fprintf(out, "%s: %s\n", title, text)
-		errs = append(errs, finding{what, title, text})
+		errs = append(errs, finding{kind, title, text})
 	}
 	return errors.Join(errs...)
 }

@@ -25,8 +25,8 @@ type series struct {
 	runs   int // how many seeds are to be measured
 }
 
-// made reports whether the series has a run that did not end in a usage error.
-func (s *series) made() bool {
+// hasRuns reports whether the series has a run that did not end in a usage error.
+func (s *series) hasRuns() bool {
 	return slices.ContainsFunc(s.Measured, func(m bench.Measurement) bool { return !m.Usage })
 }
 
@@ -45,10 +45,10 @@ func (s *series) title() string {
 // series returns a series for each chosen engine, case, manager and swept value, or a usage error.
 func (b *benchmark) series(chosen runner.Client) ([]*series, error) {
 	var err error
-	if b.on, err = b.engineFlags.engines(chosen); err != nil {
+	if b.engines, err = b.engineFlags.engines(chosen); err != nil {
 		return nil, err
 	}
-	if len(b.sweep.settings) > 0 && !slices.Equal(b.on, []runner.Engine{virtualEngine}) {
+	if len(b.sweep.settings) > 0 && !slices.Equal(b.engines, []runner.Engine{virtualEngine}) {
 		return nil, fmt.Errorf("--sweep needs the %s engine, which uses production timeouts", runner.Virtual)
 	}
 	cases, err := b.chosenCases()
@@ -60,7 +60,7 @@ func (b *benchmark) series(chosen runner.Client) ([]*series, error) {
 		return nil, err
 	}
 	var list []*series
-	for _, e := range b.on {
+	for _, e := range b.engines {
 		for _, one := range cases {
 			for _, m := range managers {
 				client := cmp.Or(chosen, runner.Client{Name: m.Name})
@@ -70,7 +70,7 @@ func (b *benchmark) series(chosen runner.Client) ([]*series, error) {
 				if b.runs == 0 && e.Kind == runner.Virtual {
 					row.runs = runsInVirtualTime
 				}
-				list = append(list, b.sweep.over(row)...)
+				list = append(list, b.sweep.expand(row)...)
 			}
 		}
 	}
@@ -82,7 +82,7 @@ func (b *benchmark) series(chosen runner.Client) ([]*series, error) {
 func (b *benchmark) chosenManagers(program *config.Program) ([]harness.Candidate, error) {
 	var list []harness.Candidate
 	if program != nil {
-		m, err := b.catalogue.program(program)
+		m, err := b.catalogue.programCandidate(program)
 		if err != nil {
 			return nil, err
 		}
@@ -177,8 +177,8 @@ func (s *sweep) check(m harness.Candidate) error {
 	return nil
 }
 
-// over returns a copy of row for each swept value, or just row if there is no sweep.
-func (s *sweep) over(row series) []*series {
+// expand returns a copy of row for each swept value, or just row if there is no sweep.
+func (s *sweep) expand(row series) []*series {
 	if len(s.settings) == 0 {
 		return []*series{&row}
 	}

@@ -44,17 +44,17 @@ func (c Catalogue) check() error {
 			errs = append(errs, fmt.Errorf("candidate %s has a nil workload", m.Name))
 		}
 	}
-	for _, twice := range repeated(c.candidateNames()) {
+	for _, twice := range duplicates(c.candidateNames()) {
 		errs = append(errs, fmt.Errorf("two candidates are called %q: names must differ", twice))
 	}
-	for _, twice := range repeated(c.scenarioNames()) {
+	for _, twice := range duplicates(c.scenarioNames()) {
 		errs = append(errs, fmt.Errorf("two scenarios are called %q: names must differ", twice))
 	}
 	return errors.Join(errs...)
 }
 
-// repeated returns the names that a list contains more than once.
-func repeated(list []string) []string {
+// duplicates returns the names that a list contains more than once.
+func duplicates(list []string) []string {
 	sorted := slices.Sorted(slices.Values(list))
 	var twice []string
 	for i, name := range sorted {
@@ -65,31 +65,31 @@ func repeated(list []string) []string {
 	return slices.Compact(twice)
 }
 
-// mapped applies a function to each item of a list.
-func mapped[T, U any](list []T, of func(T) U) []U {
+// mapSlice applies a function to each item of a list.
+func mapSlice[T, U any](list []T, f func(T) U) []U {
 	all := make([]U, len(list))
 	for i, one := range list {
-		all[i] = of(one)
+		all[i] = f(one)
 	}
 	return all
 }
 
 func (c Catalogue) candidateNames() []string {
-	return mapped(c.Candidates, func(m harness.Candidate) string { return m.Name })
+	return mapSlice(c.Candidates, func(m harness.Candidate) string { return m.Name })
 }
 
 func (c Catalogue) scenarioNames() []string {
-	return mapped(c.Scenarios, func(s harness.Scenario) string { return s.Name })
+	return mapSlice(c.Scenarios, func(s harness.Scenario) string { return s.Name })
 }
 
-// ofManagers returns the names of the scenarios that apply to an in-process manager.
-func (c Catalogue) ofManagers() []string {
+// inProcessScenarios returns the names of the scenarios that apply to an in-process manager.
+func (c Catalogue) inProcessScenarios() []string {
 	inside := slices.DeleteFunc(slices.Clone(c.Scenarios), func(s harness.Scenario) bool { return s.Programs })
-	return mapped(inside, func(s harness.Scenario) string { return s.Name })
+	return mapSlice(inside, func(s harness.Scenario) string { return s.Name })
 }
 
 func workloadNames(m harness.Candidate) []string {
-	return mapped(m.Workloads, func(w *harness.Workload) string { return w.Name })
+	return mapSlice(m.Workloads, func(w *harness.Workload) string { return w.Name })
 }
 
 // candidate finds a candidate by name.

@@ -23,8 +23,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/oracle"
 )
 
-// asCommand is an environment variable. If it is set, the test binary behaves as the command, so that a test can start it as users do.
-const asCommand = "STORMWATCH_TEST_AS_COMMAND"
+// envAsCommand is an environment variable. If it is set, the test binary behaves as the command, so that a test can start it as users do.
+const envAsCommand = "STORMWATCH_TEST_AS_COMMAND"
 
 // The names of the engines, as users type and read them.
 const (
@@ -33,7 +33,7 @@ const (
 )
 
 func TestMain(m *testing.M) {
-	if os.Getenv(asCommand) == "" {
+	if os.Getenv(envAsCommand) == "" {
 		os.Unsetenv("GITHUB_ACTIONS") // the output is the same wherever the tests run
 	} else {
 		Main(catalogue())
@@ -87,7 +87,7 @@ func hangLeader(w *harness.World) {
 	alpha := w.Cluster("alpha")
 	leader := alpha.Leader()
 	w.StartManager(harness.WatchOn(leader))
-	if file := os.Getenv(stallOnce); file != "" && os.Remove(file) == nil {
+	if file := os.Getenv(envStallOnce); file != "" && os.Remove(file) == nil {
 		script := fmt.Sprintf("kill -STOP %d; sleep 1; kill -CONT %[1]d", os.Getpid())
 		if err := exec.Command("sh", "-c", script).Run(); err != nil {
 			w.Abort(err)
@@ -96,14 +96,14 @@ func hangLeader(w *harness.World) {
 	w.Inject(fault.HangDisk(leader)).RequireRecovery(alpha)
 }
 
-// stallOnce is an environment variable that names a file. The first run of hung-leader that removes it stalls for a second.
-const stallOnce = "STORMWATCH_TEST_STALL_ONCE"
+// envStallOnce is an environment variable that names a file. The first run of hung-leader that removes it stalls for a second.
+const envStallOnce = "STORMWATCH_TEST_STALL_ONCE"
 
-// howToDie is an environment variable. It says what the manager dying does instead of panicking.
-const howToDie = "STORMWATCH_TEST_HOW_TO_DIE"
+// envCrashMode is an environment variable. It says what the manager dying does instead of panicking.
+const envCrashMode = "STORMWATCH_TEST_HOW_TO_DIE"
 
 func newDying(s harness.Setup) (harness.Manager, error) {
-	switch os.Getenv(howToDie) {
+	switch os.Getenv(envCrashMode) {
 	case "hang":
 		var never atomic.Bool
 		for !never.Load() { // it waits for nothing, so virtual time stops

@@ -63,7 +63,7 @@ func Main(c Catalogue) {
 // usage error, 3 if a run could not be judged. It blocks until all runs have ended. Cancelling ctx interrupts them, and the results so far
 // are still printed. The program must first have called [Child] with the same catalogue.
 func Execute(ctx context.Context, c Catalogue, args []string, stdout, stderr io.Writer) int {
-	out, program := &output{to: stdout}, programName()
+	out, program := &stickyWriter{to: stdout}, programName()
 	err := c.check()
 	if err == nil {
 		root := c.command(program)
@@ -73,7 +73,7 @@ func Execute(ctx context.Context, c Catalogue, args []string, stdout, stderr io.
 		err = root.ExecuteContext(ctx)
 	}
 	if out.err != nil {
-		err = errors.Join(unfinished{fmt.Errorf("write the output: %w", out.err)}, err)
+		err = errors.Join(incompleteError{fmt.Errorf("write the output: %w", out.err)}, err)
 	}
 	if err == nil {
 		return exitPassed
@@ -97,7 +97,7 @@ func (c Catalogue) command(program string) *cobra.Command {
 		Example: "  " + program + " run hung-leader-disk --manager naive --transcript\n  " + program +
 			" try 'HangDisk(alpha/leader) for 30s'\n" +
 			"  " + program + " explain hung-leader-disk",
-		Version: build(program),
+		Version: versionText(program),
 		// Execute prints the errors itself, all in one form. After a wrong flag a page of help would hide the error.
 		SilenceErrors: true,
 		SilenceUsage:  true,
@@ -107,23 +107,23 @@ func (c Catalogue) command(program string) *cobra.Command {
 	root.AddCommand(newList(c), newRun(c), newTry(c), newReplay(c), newShrink(c), newSoak(c), newMerge(), newReport(), newMatrix(c),
 		newExplain(c), newBench(c))
 	root.AddCommand(newAttend(), newLab(c), newFault(), newHeal(), newEtcd(), newOverlay(), newVersion(program))
-	root.SetFlagErrorFunc(wrongFlag)
+	root.SetFlagErrorFunc(flagError)
 	for _, command := range root.Commands() {
-		offerFlags(c, command)
+		addFlagCompletions(c, command)
 	}
-	complete(root)
+	finishCommands(root)
 	return root
 }
 
 // exitCode returns the exit code for a command's error. An error of an unknown type is a usage error.
 func exitCode(err error) int {
-	var unfinished unfinished
+	var incomplete incompleteError
 	switch {
 	case errors.Is(err, errFailed):
 		return exitFailed
 	case errors.Is(err, errUsage):
 		return exitUsage
-	case errors.Is(err, errNotJudged), errors.As(err, &unfinished):
+	case errors.Is(err, errNotJudged), errors.As(err, &incomplete):
 		return exitNotJudged
 	}
 	return exitUsage
@@ -131,28 +131,28 @@ func exitCode(err error) int {
 
 // The errors of a command that has already printed what was wrong.
 var (
-	errFailed    error = printed{"a verdict failed"}
-	errUsage     error = printed{"a run had a usage error"}
-	errNotJudged error = printed{"a run could not be judged"}
+	errFailed    error = printedError{"a verdict failed"}
+	errUsage     error = printedError{"a run had a usage error"}
+	errNotJudged error = printedError{"a run could not be judged"}
 )
 
-// printed is an error that the command has already printed in its own form.
-type printed struct{ what string }
+// printedError is an error that the command has already printed in its own form.
+type printedError struct{ what string }
 
 // Error is empty, so that Execute does not print the error again.
-func (printed) Error() string { return "" }
+func (printedError) Error() string { return "" }
 
-// unfinished is the error of a command that could not do all that was asked: it was interrupted, or could not write its output.
-type unfinished struct{ error }
+// incompleteError is the error of a command that could not do all that was asked: it was interrupted, or could not write its output.
+type incompleteError struct{ error }
 
-// output is the writer that a command prints to. It remembers the first write error for Execute, so that callers need not check each write,
+// stickyWriter is the writer that a command prints to. It remembers the first write error for Execute, so that callers need not check each write,
 // and writes nothing after it.
-type output struct {
+type stickyWriter struct {
 	to  io.Writer
 	err error
 }
 
-func (o *output) Write(b []byte) (int, error) {
+func (o *stickyWriter) Write(b []byte) (int, error) {
 	if o.err != nil {
 		return 0, o.err
 	}

@@ -22,11 +22,11 @@ type clientFlags struct {
 
 // add defines the flags. The default client is the catalogue's first.
 func (f *clientFlags) add(cmd *cobra.Command, c Catalogue) {
-	usual := ""
+	defaultName := ""
 	if len(c.Candidates) > 0 {
-		usual = c.Candidates[0].Name
+		defaultName = c.Candidates[0].Name
 	}
-	cmd.Flags().StringVar(&f.manager, "manager", usual, "the built-in client to run, see list --managers")
+	cmd.Flags().StringVar(&f.manager, "manager", defaultName, "the built-in client to run, see list --managers")
 	f.addProgram(cmd)
 }
 
@@ -58,13 +58,13 @@ func (f *clientFlags) resolve(cmd *cobra.Command) (runner.Client, error) {
 // candidateFor returns the candidate for a client. The first call for a program loads its keys.
 func (c Catalogue) candidateFor(client runner.Client) (harness.Candidate, error) {
 	if client.Program != nil {
-		return c.program(client.Program)
+		return c.programCandidate(client.Program)
 	}
 	return c.candidate(client.Name)
 }
 
-// inSchedule returns the text for a schedule's manager line, or "" if it would span several lines.
-func inSchedule(client runner.Client) string {
+// managerLine returns the text for a schedule's manager line, or "" if it would span several lines.
+func managerLine(client runner.Client) string {
 	if text := client.String(); !strings.Contains(text, "\n") {
 		return text
 	}

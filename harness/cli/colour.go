@@ -15,9 +15,9 @@ func isTerminal(out io.Writer) bool {
 	return isFile && term.IsTerminal(int(f.Fd()))
 }
 
-// inColour reports whether to colour what is printed on a writer: on terminals, unless NO_COLOR (https://no-color.org) is set or the
+// useColour reports whether to colour what is printed on a writer: on terminals, unless NO_COLOR (https://no-color.org) is set or the
 // terminal is dumb.
-func inColour(out io.Writer) bool {
+func useColour(out io.Writer) bool {
 	return isTerminal(out) && os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb"
 }
 

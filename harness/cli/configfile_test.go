@@ -26,8 +26,8 @@ files:
 within: 30s
 `
 
-// inFolderWith changes to a new folder with these files.
-func inFolderWith(t *testing.T, files map[string]string) {
+// chdirWithFiles changes to a new folder with these files.
+func chdirWithFiles(t *testing.T, files map[string]string) {
 	t.Helper()
 	t.Chdir(t.TempDir())
 	for name, content := range files {
@@ -37,7 +37,7 @@ func inFolderWith(t *testing.T, files map[string]string) {
 }
 
 func TestCommandsUseTheFileInTheFolder(t *testing.T) {
-	inFolderWith(t, map[string]string{"stormwatch.yaml": "exec: shop {alpha}\nkeys: none.json\nknown: known.txt\nwithin: 1s"})
+	chdirWithFiles(t, map[string]string{"stormwatch.yaml": "exec: shop {alpha}\nkeys: none.json\nknown: known.txt\nwithin: 1s"})
 	for _, args := range [][]string{{"run"}, {"try", "until 1s"}, {"shrink", "until 1s"}, {"soak", "--for", "1s"}, {"bench"}, {"lab"}} {
 		r := call(t.Context(), args...)
 		require.Equal(t, exitUsage, r.code, args)
@@ -47,20 +47,20 @@ func TestCommandsUseTheFileInTheFolder(t *testing.T) {
 }
 
 func TestManagerIgnoresTheFilesProgram(t *testing.T) {
-	inFolderWith(t, map[string]string{"stormwatch.yaml": "exec: shop {alpha}\nworkload: none\nknown: none.txt"})
+	chdirWithFiles(t, map[string]string{"stormwatch.yaml": "exec: shop {alpha}\nworkload: none\nknown: none.txt"})
 	r := call(t.Context(), "run", "calm", "--manager", "none")
 	require.Regexp(t, `^ignoring stormwatch.yaml: .*\n.*is called "none"`, r.stderr)
 	require.NotContains(t, r.stderr, "workload")
 }
 
 func TestFileErrorsNameTheLine(t *testing.T) {
-	inFolderWith(t, map[string]string{"stormwatch.yaml": "exec: shop\nwithin: soon", "keys.yaml": "keys: keys.json"})
+	chdirWithFiles(t, map[string]string{"stormwatch.yaml": "exec: shop\nwithin: soon", "keys.yaml": "keys: keys.json"})
 	require.Contains(t, call(t.Context(), "run").stderr, "stormwatch.yaml:2: within: want a duration")
 	require.Contains(t, call(t.Context(), "run", "--file", "keys.yaml").stderr, "keys.yaml: the key exec is missing")
 }
 
 func TestPathsStartFromTheFile(t *testing.T) {
-	inFolderWith(t, map[string]string{
+	chdirWithFiles(t, map[string]string{
 		"app/shop.yaml": "exec: shop {alpha}\nkeys: keys.json\nknown: none.txt",
 		"app/keys.json": `{"/a": "1"}`,
 	})
@@ -69,7 +69,7 @@ func TestPathsStartFromTheFile(t *testing.T) {
 }
 
 func TestReplayNeedsTheFileNamed(t *testing.T) {
-	inFolderWith(t, map[string]string{"stormwatch.yaml": "exec: shop {alpha}\nkeys: none.json"})
+	chdirWithFiles(t, map[string]string{"stormwatch.yaml": "exec: shop {alpha}\nkeys: none.json"})
 	const saved = "manager --file stormwatch.yaml; until 1s"
 	r := call(t.Context(), "replay", saved)
 	require.Equal(t, exitUsage, r.code)
@@ -79,7 +79,7 @@ func TestReplayNeedsTheFileNamed(t *testing.T) {
 
 func TestRunFromFileHidesSecrets(t *testing.T) {
 	slow.Test(t)
-	inFolderWith(t, map[string]string{"app/shop.yaml": shopFile})
+	chdirWithFiles(t, map[string]string{"app/shop.yaml": shopFile})
 	const flags = "--file app/shop.yaml --env GREETING=hi --seed 1 --within 9s"
 	r := call(t.Context(), slices.Concat([]string{"try", "cluster alpha 1; until 1s", "--json", "-"}, strings.Fields(flags))...)
 	require.Contains(t, r.stderr, "hi *** in app")
@@ -92,7 +92,7 @@ func TestRunFromFileHidesSecrets(t *testing.T) {
 
 func TestSoakResumesOnlyTheSameFile(t *testing.T) {
 	slow.Test(t)
-	inFolderWith(t, map[string]string{"stormwatch.yaml": shopFile})
+	chdirWithFiles(t, map[string]string{"stormwatch.yaml": shopFile})
 	r := call(t.Context(), "soak", "--seeds", "1-1")
 	require.Contains(t, r.stdout, "soak of my shop on embedded")
 	require.Regexp(t, `try '[^']*' --seed 1\n`, r.stdout)

@@ -26,7 +26,7 @@ func TestAManagerThatEndsItsProcessFails(t *testing.T) {
 		"exit": `os\.Exit\(1\) ended the process; its last output: .* the session is lost`,
 	} {
 		t.Run(how, func(t *testing.T) {
-			t.Setenv(howToDie, how)
+			t.Setenv(envCrashMode, how)
 			runs := filepath.Join(t.TempDir(), "runs.jsonl")
 			c := call(t.Context(), "run", "calm", "--manager", "dying", "--record", runs, "--json", runs+".json", "--verbose")
 			require.Equal(t, exitFailed, c.code, c.stdout+c.stderr)
@@ -35,7 +35,7 @@ func TestAManagerThatEndsItsProcessFails(t *testing.T) {
 			results, err := os.ReadFile(runs + ".json")
 			require.NoError(t, err)
 			require.Contains(t, string(results), `"verdicts":[{"oracle":"no crash","outcome":"failed",`)
-			run := kept(t, runs)[0]
+			run := mustReadRuns(t, runs)[0]
 			require.Equal(t, record.Failed, run.Outcome)
 			require.Equal(t, "no crash", run.Verdicts[0].Oracle)
 			require.Regexp(t, evidence, run.Verdicts[0].Evidence)
@@ -44,7 +44,7 @@ func TestAManagerThatEndsItsProcessFails(t *testing.T) {
 }
 
 func TestAPanicOfTheWorkloadIsNoFailureOfTheManager(t *testing.T) {
-	t.Setenv(howToDie, "workload")
+	t.Setenv(envCrashMode, "workload")
 	c := call(t.Context(), "run", "calm", "--manager", "dying")
 	require.Equal(t, exitNotJudged, c.code, c.stdout)
 	require.Contains(t, c.stdout, "not judged: the run's process died: panic: strings: negative Repeat count")
@@ -53,7 +53,7 @@ func TestAPanicOfTheWorkloadIsNoFailureOfTheManager(t *testing.T) {
 // A replay build has no preemption, so it cannot detect a loop. An idle program simulates such a build here.
 func TestALoopOfTheManagerFailsInAReplayBuildToo(t *testing.T) {
 	slow.Test(t)
-	t.Setenv(howToDie, "loop")
+	t.Setenv(envCrashMode, "loop")
 	stuck := filepath.Join(t.TempDir(), "stuck")
 	require.NoError(t, os.WriteFile(stuck, []byte("#!/bin/sh\nexec sleep 600\n"), 0o700))
 	o := runner.Spec{

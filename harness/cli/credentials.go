@@ -18,22 +18,22 @@ import (
 
 // credentials are the settings and files for connecting to the user's cluster.
 type credentials struct {
-	endpoints           []string
-	authority, own, key string
-	user, password      string
+	endpoints                 []string
+	caFile, certFile, keyFile string
+	user, passwordFile        string
 
-	read   []time.Time // the files' modification times at the last read
-	config clientv3.Config
+	modTimes []time.Time // the files' modification times at the last read
+	config   clientv3.Config
 }
 
-// get returns the configuration, rereading the files if one has changed. On an error it returns the previous configuration.
-func (c *credentials) get() (clientv3.Config, error) {
+// load returns the configuration, rereading the files if one has changed. On an error it returns the previous configuration.
+func (c *credentials) load() (clientv3.Config, error) {
 	files := []time.Time{}
 	for _, one := range []struct{ flag, file string }{
-		{"--cacert", c.authority},
-		{"--cert", c.own},
-		{"--key", c.key},
-		{"--password-file", c.password},
+		{"--cacert", c.caFile},
+		{"--cert", c.certFile},
+		{"--key", c.keyFile},
+		{"--password-file", c.passwordFile},
 	} {
 		if one.file == "" {
 			continue
@@ -44,25 +44,25 @@ func (c *credentials) get() (clientv3.Config, error) {
 		}
 		files = append(files, info.ModTime())
 	}
-	if c.read != nil && slices.Equal(files, c.read) {
+	if c.modTimes != nil && slices.Equal(files, c.modTimes) {
 		return c.config, nil
 	}
 	config := clientv3.Config{Endpoints: c.endpoints, Username: c.user, Logger: zap.NewNop()}
-	if c.password != "" {
-		password, err := text.ReadFile(c.password)
+	if c.passwordFile != "" {
+		password, err := text.ReadFile(c.passwordFile)
 		if err != nil {
 			return c.config, fmt.Errorf("--password-file: %w", err)
 		}
 		config.Password = strings.TrimRight(password, "\r\n")
 	}
 	var err error
-	if config.TLS, err = (transport.TLSInfo{TrustedCAFile: c.authority, CertFile: c.own, KeyFile: c.key}).ClientConfig(); err != nil {
+	if config.TLS, err = (transport.TLSInfo{TrustedCAFile: c.caFile, CertFile: c.certFile, KeyFile: c.keyFile}).ClientConfig(); err != nil {
 		return c.config, fmt.Errorf("--cacert, --cert and --key: %w", err)
 	}
 	if config.TLS.RootCAs.Equal(x509.NewCertPool()) {
-		return c.config, fmt.Errorf("--cacert: %s has no certificate", c.authority)
+		return c.config, fmt.Errorf("--cacert: %s has no certificate", c.caFile)
 	}
 	config.TLS.MinVersion = tls.VersionTLS12
-	c.config, c.read = config, files
+	c.config, c.modTimes = config, files
 	return config, nil
 }

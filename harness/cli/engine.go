@@ -29,7 +29,7 @@ func (f *engineFlags) add(c *cobra.Command, more ...string) {
 	last := len(names) - 1
 	c.Flags().Var(f, "engine", "how members run: "+strings.Join(names[:last], ", ")+" or "+names[last])
 	f.addEtcd(c.Flags())
-	_ = c.RegisterFlagCompletionFunc("engine", offer(names...)) // the flag exists, and has no completion yet
+	_ = c.RegisterFlagCompletionFunc("engine", completeWith(names...)) // the flag exists, and has no completion yet
 }
 
 // addEtcd defines the flags that choose an etcd.
@@ -106,14 +106,14 @@ func (f *engineFlags) engines(client runner.Client) ([]runner.Engine, error) {
 
 var virtualEngine = runner.Engine{Kind: runner.Virtual}
 
-// prepare builds the engines' versions of etcd before their first run.
-func prepare(cmd *cobra.Command, engines []runner.Engine) error {
+// prepareEngines builds the engines' versions of etcd before their first run.
+func prepareEngines(cmd *cobra.Command, engines []runner.Engine) error {
 	for _, e := range engines {
 		if e.Version == "" {
 			continue
 		}
 		if err := buildEtcd(cmd.Context(), e.Version, cmd.ErrOrStderr()); err != nil {
-			return unfinished{err}
+			return incompleteError{err}
 		}
 	}
 	return nil

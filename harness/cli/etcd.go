@@ -24,7 +24,7 @@ func newEtcd() *cobra.Command {
 			if len(args) == 0 {
 				return c.Help()
 			}
-			return names.Unknown("etcd command", args[0], mapped(c.Commands(), (*cobra.Command).Name))
+			return names.Unknown("etcd command", args[0], mapSlice(c.Commands(), (*cobra.Command).Name))
 		},
 	}
 	each := func(do func(c *cobra.Command, version string) error) func(*cobra.Command, []string) error {
@@ -46,16 +46,16 @@ func newEtcd() *cobra.Command {
 			Use: "list", Short: "List the built versions and their paths", Args: noArguments, RunE: listEtcd,
 		},
 		&cobra.Command{
-			Use: "build VERSION...", Short: "Build versions of etcd", Args: someArguments("versions, such as 3.5.21"),
+			Use: "build VERSION...", Short: "Build versions of etcd", Args: atLeastOneArgument("versions, such as 3.5.21"),
 			RunE: each(func(c *cobra.Command, version string) error {
 				if err := buildEtcd(c.Context(), version, c.ErrOrStderr()); err != nil {
-					return unfinished{err}
+					return incompleteError{err}
 				}
 				return nil
 			}),
 		},
 		&cobra.Command{
-			Use: "remove VERSION...", Short: "Remove built versions", Args: someArguments("versions, such as 3.5.21"),
+			Use: "remove VERSION...", Short: "Remove built versions", Args: atLeastOneArgument("versions, such as 3.5.21"),
 			RunE: each(func(_ *cobra.Command, version string) error {
 				store, err := binaries.User()
 				if err == nil {

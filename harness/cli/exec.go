@@ -14,12 +14,12 @@ import (
 	"github.com/stormwatch/stormwatch/harness/schedule"
 )
 
-// program returns the candidate for a program.
-func (c Catalogue) program(p *config.Program) (harness.Candidate, error) {
+// programCandidate returns the candidate for a program.
+func (c Catalogue) programCandidate(p *config.Program) (harness.Candidate, error) {
 	if err := p.Check(); err != nil {
 		return harness.Candidate{}, err
 	}
-	workloads, err := programWorkloads(p, c.forPrograms(), c.keys)
+	workloads, err := programWorkloads(p, c.workloadsForPrograms(), c.keys)
 	if err != nil {
 		return harness.Candidate{}, err
 	}
@@ -33,49 +33,49 @@ func (c Catalogue) program(p *config.Program) (harness.Candidate, error) {
 }
 
 // programWorkloads returns the workloads that a program can run with. The first is the default, and uses its own keys if it has any.
-func programWorkloads(p *config.Program, all []*harness.Workload, loader *keyLoader) (with []*harness.Workload, err error) {
-	things, err := ownedThings(p.Owns)
+func programWorkloads(p *config.Program, all []*harness.Workload, loader *keyLoader) (workloads []*harness.Workload, err error) {
+	locks, err := parseOwns(p.Owns)
 	if err != nil {
 		return nil, err
 	}
-	if p.Placeholders().ShowsWork() && len(things) > 1 {
+	if p.Placeholders().ShowsWork() && len(locks) > 1 {
 		return nil, errors.New("--leads and --works are about one lock: give --owns once, or not at all")
 	}
-	if p.Kubernetes && len(p.Write)+len(things) == 0 { // the API server records which Lease object the controller uses
-		things = []harness.Thing{{Subject: harness.Subject{Name: "leader"}, Prefix: kube.Key("")}}
+	if p.Kubernetes && len(p.Write)+len(locks) == 0 { // the API server records which Lease object the controller uses
+		locks = []harness.Thing{{Subject: harness.Subject{Name: "leader"}, Prefix: kube.Key("")}}
 	}
 	if p.Placeholders().ShowsWork() && len(p.Write) == 0 && p.Keys == "" {
 		own := harness.Keys(nil)
-		own.Things = things
-		with = append(with, own)
-	} else if len(p.Write)+len(things) > 0 || p.Keys != "" {
-		own, err := ownWorkload(p.Write, things)
+		own.Things = locks
+		workloads = append(workloads, own)
+	} else if len(p.Write)+len(locks) > 0 || p.Keys != "" {
+		own, err := customWorkload(p.Write, locks)
 		if err == nil && p.Keys != "" {
 			own, err = loader.addTo(own, p)
 		}
 		if err != nil {
 			return nil, err
 		}
-		with = append(with, own)
+		workloads = append(workloads, own)
 	}
 	if p.Kubernetes {
-		return with, checkObjects(p)
+		return workloads, checkObjects(p)
 	}
 	if p.Keys != "" {
-		return with, nil
+		return workloads, nil
 	}
 	for _, w := range all {
-		if own := *w; len(things) > 0 {
-			own.Things = things
+		if own := *w; len(locks) > 0 {
+			own.Things = locks
 			w = &own
 		}
-		with = append(with, w)
+		workloads = append(workloads, w)
 	}
-	return with, nil
+	return workloads, nil
 }
 
-// ownedThings parses the values of --owns.
-func ownedThings(owns []string) (things []harness.Thing, err error) {
+// parseOwns parses the values of --owns.
+func parseOwns(owns []string) (locks []harness.Thing, err error) {
 	for _, text := range owns {
 		name, prefix, ok := strings.Cut(text, "=")
 		if !ok || name == "" || prefix == "" {
@@ -89,9 +89,9 @@ func ownedThings(owns []string) (things []harness.Thing, err error) {
 			}
 			prefix = kube.Key(lease)
 		}
-		things = append(things, harness.Thing{Subject: harness.Subject{Name: name}, Prefix: prefix})
+		locks = append(locks, harness.Thing{Subject: harness.Subject{Name: name}, Prefix: prefix})
 	}
-	return things, nil
+	return locks, nil
 }
 
 // checkObjects returns an error unless every --write is an object that an API server can read.
@@ -106,18 +106,18 @@ func checkObjects(p *config.Program) error {
 	return nil
 }
 
-// forPrograms returns the workloads that a program can run with, the default first.
-func (c Catalogue) forPrograms() []*harness.Workload {
+// workloadsForPrograms returns the workloads that a program can run with, the default first.
+func (c Catalogue) workloadsForPrograms() []*harness.Workload {
 	if len(c.Workloads) > 0 {
 		return c.Workloads
 	}
 	return c.workloads()
 }
 
-// usualFor returns the default scenarios that apply to a program with the given workload. Those that need credentials apply only
+// defaultScenarios returns the default scenarios that apply to a program with the given workload. Those that need credentials apply only
 // if its command names them: a program that reads its clusters from standard input may ignore theirs.
-func (c Catalogue) usualFor(p *config.Program, workload string) (names []string, err error) {
-	m, err := c.program(p)
+func (c Catalogue) defaultScenarios(p *config.Program, workload string) (names []string, err error) {
+	m, err := c.programCandidate(p)
 	if err != nil {
 		return nil, err
 	}
@@ -128,14 +128,14 @@ func (c Catalogue) usualFor(p *config.Program, workload string) (names []string,
 		auth, tls := p.Placeholders().Credentials(s.Name)
 		return s.Auth && !auth || s.TLS && !tls
 	}
-	usual := c.ForPrograms
+	defaults := c.ForPrograms
 	if len(c.ForControllers) > 0 && p.Kubernetes {
-		usual = c.ForControllers
+		defaults = c.ForControllers
 	}
-	if p.Probe != "" && len(p.Write) > 0 && !p.Kubernetes && len(usual) > 0 {
-		usual = slices.Concat(usual, c.ForProbes)
+	if p.Probe != "" && len(p.Write) > 0 && !p.Kubernetes && len(defaults) > 0 {
+		defaults = slices.Concat(defaults, c.ForProbes)
 	}
-	for _, name := range usual {
+	for _, name := range defaults {
 		s, err := c.scenario(name)
 		if err != nil {
 			return nil, err
@@ -147,14 +147,14 @@ func (c Catalogue) usualFor(p *config.Program, workload string) (names []string,
 	return names, nil
 }
 
-// expected returns a message that estimates how long a job with a program takes in real time.
-func (j *job) expected() string {
+// timeEstimate returns a message that estimates how long a job with a program takes in real time.
+func (j *job) timeEstimate() string {
 	e := j.engines[0]
 	runs := len(j.tasks) * j.seeds.count() * len(j.engines)
 	rounds := (runs + e.AtOnce() - 1) / e.AtOnce()
-	one := 40 * time.Second                                      // three elections, a start and twice the time that a watch may be stale
+	perRun := 40 * time.Second                                   // three elections, a start and twice the time that a watch may be stale
 	if j.client.IsController() || j.client.Program.Probe != "" { // API servers start slowly, and probes are counted after that time
-		one *= 2
+		perRun *= 2
 	}
 	longest := time.Duration(0)
 	for _, t := range j.tasks {
@@ -163,5 +163,5 @@ func (j *job) expected() string {
 		}
 	}
 	return fmt.Sprintf("running in real time: this takes about %v, plus two TTLs if the program owns anything under a lease",
-		time.Duration(rounds)*(one+longest))
+		time.Duration(rounds)*(perRun+longest))
 }

@@ -24,7 +24,7 @@ func TestDefaultScenariosFollowTheNamedCredentials(t *testing.T) {
 		"x {alpha} {alpha.cert} {alpha.key}":             {"plain", "tls"},
 		"x {alpha} {beta} {beta.password}":               {"plain"},
 	} {
-		names, err := c.usualFor(&config.Program{Exec: line}, "")
+		names, err := c.defaultScenarios(&config.Program{Exec: line}, "")
 		require.NoError(t, err)
 		require.Equal(t, want, names, line)
 	}

@@ -109,15 +109,15 @@ done | grep clusters # {alpha}`
 // A program's mistakes are reported as soon as they are seen.
 func TestAProgramThatIsAskedOrSpeaksWronglyIsToldSo(t *testing.T) {
 	slow.Test(t)
-	say := func(clusters string) string {
+	echoView := func(clusters string) string {
 		return "echo '{\"clusters\": [" + clusters + "]}'; exec sleep 60 # {alpha}"
 	}
 	for want, args := range map[string][]string{
 		"it must flush each line that it prints": {"--exec", unflushed},
 		"{alhpa} stayed as it is":                {"--exec", "true {alhpa}"},
-		`unknown field "revison"`:                {"--exec", say(`{"cluster": "alpha", "revison": 7}`)},
+		`unknown field "revison"`:                {"--exec", echoView(`{"cluster": "alpha", "revison": 7}`)},
 		"has shown no view of alpha within 1s, only of alfa": {
-			"--exec", say(`{"cluster": "alfa", "keys": {"/a": "1"}}`),
+			"--exec", echoView(`{"cluster": "alfa", "keys": {"/a": "1"}}`),
 			"--ready-within", "1s",
 		},
 		"without one: in alpha, it has not connected to etcd": {"--exec", "exec sleep 60 # {alpha}", "--ready-within", "1s"},
@@ -134,7 +134,7 @@ func TestAProgramThatIsAskedOrSpeaksWronglyIsToldSo(t *testing.T) {
 
 // A program may read JSON, and show it as its own encoder writes it.
 func TestAValueOfOnesOwnKeyIsComparedAsData(t *testing.T) {
-	w, err := ownWorkload([]string{`/app/limit={"limit": {n}}`}, nil)
+	w, err := customWorkload([]string{`/app/limit={"limit": {n}}`}, nil)
 	require.NoError(t, err)
 	require.Equal(t, w.Facts(map[string]string{"/app/limit": `{"limit": 7}`}), w.Facts(map[string]string{"/app/limit": `{"limit":7}`}))
 }

@@ -46,7 +46,7 @@ func newExplain(c Catalogue) *cobra.Command {
 			"Exit status: 0, even if a client fails; 2 on a usage error; 3 if a run could not be completed.",
 		Example: "  explain stale-watch\n  explain hung-leader-disk\n  explain hung-leader-disk --managers br,reference\n" +
 			"  explain --all --dir pages",
-		ValidArgsFunction: offer(append(c.offerScenarios(), offerProblems()...)...),
+		ValidArgsFunction: completeWith(append(c.scenarioCompletions(), problemCompletions()...)...),
 		RunE:              func(cmd *cobra.Command, names []string) error { return a.run(cmd, c, names) },
 	}
 	f := explain.Flags()
@@ -78,7 +78,7 @@ func (a *explainFlags) subjects(c Catalogue, names []string) (problems []diagnos
 			return problems, nil, err
 		}
 	}
-	tasks, err := chosen(c, names)
+	tasks, err := scenarioTasks(c, names)
 	for _, t := range tasks {
 		s, _ := c.scenario(t.Scenario.Name) // chosen has found it
 		list = append(list, s)
@@ -86,22 +86,22 @@ func (a *explainFlags) subjects(c Catalogue, names []string) (problems []diagnos
 	return problems, list, err
 }
 
-// with returns the managers to run a scenario with: none if it needs a program.
-func (a *explainFlags) with(c Catalogue, s harness.Scenario) []string {
+// managersFor returns the managers to run a scenario with: none if it needs a program.
+func (a *explainFlags) managersFor(c Catalogue, s harness.Scenario) []string {
 	switch {
 	case s.Programs:
 		return nil
 	case a.dir != "":
-		return c.examples(s)[:1]
+		return c.exampleManagers(s)[:1]
 	case len(a.managers) > 0:
 		return a.managers
 	}
-	return c.examples(s)
+	return c.exampleManagers(s)
 }
 
-// examples returns explain's default managers: the first in the catalogue, and the first with a known bug. For a scenario about owners, it
+// exampleManagers returns explain's default managers: the first in the catalogue, and the first with a known bug. For a scenario about owners, it
 // considers only managers whose workload has something to own.
-func (c Catalogue) examples(s harness.Scenario) []string {
+func (c Catalogue) exampleManagers(s harness.Scenario) []string {
 	candidates := slices.DeleteFunc(slices.Clone(c.Candidates), func(m harness.Candidate) bool {
 		return s.Owners && !slices.ContainsFunc(m.Workloads, func(w *harness.Workload) bool { return len(w.Things) > 0 })
 	})
@@ -127,7 +127,7 @@ func (a *explainFlags) run(cmd *cobra.Command, c Catalogue, names []string) erro
 	}
 	var runs []run
 	for i, s := range scenarios {
-		for _, name := range a.with(c, s) {
+		for _, name := range a.managersFor(c, s) {
 			m, err := c.candidate(name)
 			if err != nil {
 				return err
@@ -146,38 +146,38 @@ func (a *explainFlags) run(cmd *cobra.Command, c Catalogue, names []string) erro
 	}
 	b := batch{
 		worker: runner.Worker{Keys: c.keys}, engines: []runner.Engine{virtualEngine}, json: a.json, records: true,
-		n: func(runner.Engine) int { return len(runs) }, run: func(_ runner.Engine, i int) run { return runs[i] },
+		numRuns: func(runner.Engine) int { return len(runs) }, run: func(_ runner.Engine, i int) run { return runs[i] },
 	}
 	results := make([][]*harness.Result, len(scenarios))
 	var missing error
-	made := 0
-	return b.make(cmd, func(one run, r *harness.Result) bool {
+	finished := 0
+	return b.execute(cmd, func(one run, r *harness.Result) bool {
 		if b.interrupted(r) {
 			return false // an interrupted run explains nothing
 		}
 		b.progress.end(one.name, outcomeText(r.Outcome), r, true)
 		results[one.row] = append(results[one.row], r)
-		made++
+		finished++
 		if r.Outcome == record.NotJudged && missing == nil {
-			missing = unfinished{fmt.Errorf("%s with the manager %s could not be judged: %s", r.Scenario, r.Manager, r.Cause)}
+			missing = incompleteError{fmt.Errorf("%s with the manager %s could not be judged: %s", r.Scenario, r.Manager, r.Cause)}
 		}
 		return true
 	}, func(out io.Writer) error {
-		if a.dir != "" && made == len(runs) && missing == nil {
+		if a.dir != "" && finished == len(runs) && missing == nil {
 			return a.write(c, scenarios, results, matrix)
 		}
 		explainProblems(out, problems)
 		for i, s := range scenarios {
-			if a.dir != "" || len(results[i]) < len(a.with(c, s)) {
+			if a.dir != "" || len(results[i]) < len(a.managersFor(c, s)) {
 				break
 			}
 			e := explanationOf(s, results[i])
-			e.tell(out)
+			e.print(out)
 			if s.Programs {
-				tellProgram(out, s, strings.Join(program(), " "))
+				printProgramUsage(out, s, strings.Join(selfCommand(), " "))
 				fmt.Fprintln(out)
 			} else {
-				e.tellRuns(out, c)
+				e.printRuns(out, c)
 			}
 			b.write(e)
 		}
@@ -197,7 +197,7 @@ func (a *explainFlags) checkDir(scenarios []harness.Scenario) error {
 	err := whole.CheckReplace(filepath.Join(a.dir, indexFile), isScenarioIndex)
 	for _, s := range scenarios {
 		err = cmp.Or(err, whole.CheckReplace(filepath.Join(a.dir, s.Name+".md"), func(page string) bool {
-			return strings.HasPrefix(page, "# "+s.Name) && strings.Contains(page, beforeItBegins)
+			return strings.HasPrefix(page, "# "+s.Name) && strings.Contains(page, setupLabel)
 		}))
 	}
 	if err != nil {
@@ -253,9 +253,9 @@ func (a *explainFlags) write(c Catalogue, scenarios []harness.Scenario, results 
 // page returns the page for a scenario. matrix may be nil.
 func (c Catalogue) page(s harness.Scenario, runs []*harness.Result, matrix *report.Matrix) []byte {
 	var page bytes.Buffer
-	explanationOf(s, runs).tell(&page)
+	explanationOf(s, runs).print(&page)
 	if s.Programs {
-		tellProgram(&page, s, "stormwatch")
+		printProgramUsage(&page, s, "stormwatch")
 		return page.Bytes()
 	}
 	how := "`, with `--manager` to choose the client"
@@ -265,15 +265,15 @@ func (c Catalogue) page(s harness.Scenario, runs []*harness.Result, matrix *repo
 	fmt.Fprintf(&page, "\nTo see it happen: `stormwatch run %s --transcript%s.\n", s.Name, how)
 	if matrix != nil {
 		fmt.Fprintf(&page, "\n## Results by client\n\n")
-		matrix.Scenario(&page, s.Name, mapped(c.Candidates, func(m harness.Candidate) report.Manager {
+		matrix.Scenario(&page, s.Name, mapSlice(c.Candidates, func(m harness.Candidate) report.Manager {
 			return report.Manager{Name: m.Name, Summary: m.Summary, Caught: m.Caught}
 		}))
 	}
 	return page.Bytes()
 }
 
-// fate says in words how a run ended.
-func fate(r *harness.Result) string {
+// outcomeLine describes in one line how a run ended.
+func outcomeLine(r *harness.Result) string {
 	switch {
 	case r.Outcome == record.Failed:
 		v := r.Failed()[0]

@@ -90,8 +90,8 @@ func TestAFaultIsToldOfTheLeaderThatItHurts(t *testing.T) {
 	leaders := []record.Leader{{Cluster: "alpha", Member: "m1"}, {Cluster: "alpha", Member: "m2", At: time.Second}}
 	r := &record.Record{Run: &record.Run{Leaders: leaders, Clusters: []record.Cluster{{Name: "alpha", Members: []string{"m1", "m2"}}}}}
 	on := record.Scope{Cluster: "alpha"}
-	require.Equal(t, "Freeze(alpha/leader)", byRole(r, record.Fault{Text: "Freeze(alpha/m1)", Scope: on, From: time.Second}))
-	require.Equal(t, "Freeze(alpha/follower)", byRole(r, record.Fault{Text: "Freeze(alpha/m2)", Scope: on, From: time.Second}))
+	require.Equal(t, "Freeze(alpha/leader)", faultTextByRole(r, record.Fault{Text: "Freeze(alpha/m1)", Scope: on, From: time.Second}))
+	require.Equal(t, "Freeze(alpha/follower)", faultTextByRole(r, record.Fault{Text: "Freeze(alpha/m2)", Scope: on, From: time.Second}))
 }
 
 func TestAScenarioForProgramsIsExplainedWithoutARun(t *testing.T) {
@@ -123,7 +123,7 @@ func TestAScenarioForProgramsIsExplainedWithoutARun(t *testing.T) {
 
 func TestClustersOfDifferentSizesAreListedWithTheirSizes(t *testing.T) {
 	e := explanation{Clusters: []explainedSpec{{"alpha", 3}, {"beta", 1}}}
-	require.Equal(t, "there are the clusters `alpha` (3 members) and `beta` (1 member)", e.inventory())
+	require.Equal(t, "there are the clusters `alpha` (3 members) and `beta` (1 member)", e.describeClusters())
 }
 
 func TestExplainKeepsFilesItDidNotWrite(t *testing.T) {

@@ -43,6 +43,6 @@ func explainProblems(out io.Writer, problems []diagnosis.Diagnosis) {
 	}
 }
 
-func offerProblems() []cobra.Completion {
-	return mapped(diagnosis.All(), func(d diagnosis.Diagnosis) cobra.Completion { return cobra.CompletionWithDesc(d.Name, d.Summary) })
+func problemCompletions() []cobra.Completion {
+	return mapSlice(diagnosis.All(), func(d diagnosis.Diagnosis) cobra.Completion { return cobra.CompletionWithDesc(d.Name, d.Summary) })
 }

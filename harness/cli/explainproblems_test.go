@@ -15,7 +15,7 @@ import (
 func explainWith(t *testing.T, scenarios []string, args ...string) string {
 	t.Helper()
 	c := catalogue()
-	c.Scenarios = mapped(scenarios, func(name string) harness.Scenario {
+	c.Scenarios = mapSlice(scenarios, func(name string) harness.Scenario {
 		return harness.Scenario{Name: name, Summary: "It is paused.", Clusters: []harness.Spec{{Name: "alpha", Members: 3}}, Programs: true}
 	})
 	var out, errs strings.Builder

@@ -71,7 +71,7 @@ func explanationOf(s harness.Scenario, runs []*harness.Result) explanation {
 	e := explanation{
 		Scenario: s.Name, Summary: s.Summary, Incident: strings.TrimSuffix(s.Incident, "."),
 		Faults: []explainedFault{}, Runs: []*harness.Result{},
-		Clusters: mapped(s.Clusters, func(spec harness.Spec) explainedSpec { return explainedSpec{spec.Name, spec.Members} }),
+		Clusters: mapSlice(s.Clusters, func(spec harness.Spec) explainedSpec { return explainedSpec{spec.Name, spec.Members} }),
 	}
 	if len(runs) == 0 {
 		return e
@@ -92,7 +92,7 @@ func explanationOf(s harness.Scenario, runs []*harness.Result) explanation {
 			a.Name, a.Recovery = "T", b.Regain(1)
 		}
 		one := explainedFault{
-			name: f.Name, Fault: byRole(r, f), About: about(f.Name), Times: 1, Bound: a.Name, Recovery: milliseconds(a.Recovery),
+			name: f.Name, Fault: faultTextByRole(r, f), About: faultDescription(f.Name), Times: 1, Bound: a.Name, Recovery: milliseconds(a.Recovery),
 			Lasting: milliseconds(a.Lasting),
 		}
 		for _, t := range b.Terms(a.Name) {
@@ -103,8 +103,8 @@ func explanationOf(s harness.Scenario, runs []*harness.Result) explanation {
 	return e
 }
 
-// about returns the sentence that says what a kind of fault does.
-func about(kind string) string {
+// faultDescription returns the sentence that says what a kind of fault does.
+func faultDescription(kind string) string {
 	for _, d := range fault.All() {
 		if d.Name == kind {
 			return d.About
@@ -113,8 +113,8 @@ func about(kind string) string {
 	return "a fault point that was enabled externally"
 }
 
-// byRole returns a fault's text with members named by their roles just before it began.
-func byRole(r *record.Record, f record.Fault) string {
+// faultTextByRole returns a fault's text with members named by their roles just before it began.
+func faultTextByRole(r *record.Record, f record.Fault) string {
 	c, _ := r.Cluster(f.Scope.Cluster)
 	var roles []string
 	for _, m := range slices.Backward(c.Members) { // m10 before m1
@@ -127,16 +127,16 @@ func byRole(r *record.Record, f record.Fault) string {
 	return strings.NewReplacer(roles...).Replace(f.Text)
 }
 
-// beforeItBegins is a label that every explanation has.
-const beforeItBegins = "**Before it begins:**"
+// setupLabel is a label that every explanation has.
+const setupLabel = "**Before it begins:**"
 
-// tell writes the explanation as Markdown, without the runs.
-func (e explanation) tell(out io.Writer) {
+// print writes the explanation as Markdown, without the runs.
+func (e explanation) print(out io.Writer) {
 	fmt.Fprintf(out, "# %s\n\n%s\n", e.Scenario, e.Summary)
 	if e.Incident != "" {
 		fmt.Fprintf(out, "\n**Where it happened:** %s.\n", e.Incident)
 	}
-	fmt.Fprintf(out, "\n%s %s. A workload writes to each cluster, and the client follows it.\n", beforeItBegins, e.inventory())
+	fmt.Fprintf(out, "\n%s %s. A workload writes to each cluster, and the client follows it.\n", setupLabel, e.describeClusters())
 	if len(e.Runs) == 0 {
 		return
 	}
@@ -155,9 +155,9 @@ func (e explanation) tell(out io.Writer) {
 		fmt.Fprintf(out, "%d. `%s`%s: %s.\n", i+1, f.Fault, times, f.About)
 	}
 	fmt.Fprintf(out, "\n## Limits\n\n")
-	told := map[string]bool{}
+	seen := map[string]bool{}
 	for _, f := range e.Faults {
-		f.allowance(out, told)
+		f.printAllowance(out, seen)
 	}
 	t := e.bounds.Timing
 	fmt.Fprintf(out, "At all other times, even during a fault, a view may be **%s** older than what the control client sees", e.Calm)
@@ -172,9 +172,9 @@ func (e explanation) tell(out io.Writer) {
 	}
 }
 
-// inventory says in words which clusters there are.
-func (e explanation) inventory() string {
-	names := mapped(e.Clusters, func(c explainedSpec) string { return "`" + c.Name + "`" })
+// describeClusters says in words which clusters there are.
+func (e explanation) describeClusters() string {
+	names := mapSlice(e.Clusters, func(c explainedSpec) string { return "`" + c.Name + "`" })
 	size := "one member"
 	if n := e.Clusters[0].Members; n > 1 {
 		size = fmt.Sprintf("%d members", n)
@@ -194,18 +194,18 @@ func (e explanation) inventory() string {
 	return fmt.Sprintf("there are %d clusters, %s to %s, of %s each", len(names), names[0], names[last], size)
 }
 
-// allowance describes what a fault allows. The first mention of an allowance gets a table of its terms.
-func (f explainedFault) allowance(out io.Writer, told map[string]bool) {
+// printAllowance describes what a fault allows. The first mention of an allowance gets a table of its terms.
+func (f explainedFault) printAllowance(out io.Writer, seen map[string]bool) {
 	fmt.Fprintf(out, "When `%s` begins, and again when it ends, the view of its cluster must be fresh within **%s** (%s)",
 		f.name, f.Recovery, f.Bound)
 	if f.Lasting > 0 {
 		fmt.Fprintf(out, ", and may lag behind by %s more for as long as it lasts", f.Lasting)
 	}
-	if f.Terms == nil || told[f.Bound] {
+	if f.Terms == nil || seen[f.Bound] {
 		fmt.Fprintf(out, ".\n\n")
 		return
 	}
-	told[f.Bound] = true
+	seen[f.Bound] = true
 	fmt.Fprintf(out, ":\n\n| step | at most |\n| --- | --- |\n")
 	var sum milliseconds
 	for _, t := range f.Terms {
@@ -215,20 +215,20 @@ func (f explainedFault) allowance(out io.Writer, told map[string]bool) {
 	fmt.Fprintf(out, "| total | %s |\n\n", sum)
 }
 
-// tellRuns writes how the managers fared, and how to see it.
-func (e explanation) tellRuns(out io.Writer, c Catalogue) {
+// printRuns writes how the managers fared, and how to see it.
+func (e explanation) printRuns(out io.Writer, c Catalogue) {
 	fmt.Fprintf(out, "\n## Results by client\n\nIn virtual time, with seed 1:\n\n")
 	last := ""
 	for _, r := range e.Runs {
 		m, _ := c.candidate(r.Manager)
-		fmt.Fprintf(out, "- **%s** (%s) %s\n", r.Manager, strings.TrimSuffix(m.Summary, "."), fate(r))
+		fmt.Fprintf(out, "- **%s** (%s) %s\n", r.Manager, strings.TrimSuffix(m.Summary, "."), outcomeLine(r))
 		last = r.Manager
 	}
-	fmt.Fprintf(out, "\nTo see it: `%s`\n\n", strings.Join(append(program(), "run", e.Scenario, "--transcript", "--manager", last), " "))
+	fmt.Fprintf(out, "\nTo see it: `%s`\n\n", strings.Join(append(selfCommand(), "run", e.Scenario, "--transcript", "--manager", last), " "))
 }
 
-// tellProgram writes how to run a scenario that needs a program. self is the command that starts Stormwatch.
-func tellProgram(out io.Writer, s harness.Scenario, self string) {
+// printProgramUsage writes how to run a scenario that needs a program. self is the command that starts Stormwatch.
+func printProgramUsage(out io.Writer, s harness.Scenario, self string) {
 	owns := ""
 	if s.Owners {
 		owns = " --works REGEXP"

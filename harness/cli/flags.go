@@ -15,11 +15,11 @@ import (
 	"github.com/stormwatch/stormwatch/harness/names"
 )
 
-// within is the value of the flag --within, the limits that override a candidate's own. The flag may be repeated.
-type within struct{ limits harness.Limits }
+// withinFlag is the value of the flag --within, the limits that override a candidate's own. The flag may be repeated.
+type withinFlag struct{ limits harness.Limits }
 
 // Set adds one value of the flag: "30s" is a limit for every fault, "HangDisk=30s" one for a single fault.
-func (w *within) Set(text string) error {
+func (w *withinFlag) Set(text string) error {
 	name, length, one := strings.Cut(text, "=")
 	if !one {
 		length = text
@@ -32,7 +32,7 @@ func (w *within) Set(text string) error {
 		w.limits.Any = limit
 		return nil
 	}
-	all := mapped(fault.All(), func(d fault.Description) string { return d.Name })
+	all := mapSlice(fault.All(), func(d fault.Description) string { return d.Name })
 	name = strings.TrimSpace(name)
 	if !slices.Contains(all, name) {
 		return names.Unknown("fault", name, all)
@@ -44,8 +44,8 @@ func (w *within) Set(text string) error {
 	return nil
 }
 
-// again returns the limits as flags of a command line.
-func (w *within) again() (list []string) {
+// args returns the limits as flags of a command line.
+func (w *withinFlag) args() (list []string) {
 	if w.limits.Any > 0 {
 		list = append(list, "--within", w.limits.Any.String())
 	}
@@ -55,7 +55,7 @@ func (w *within) again() (list []string) {
 	return list
 }
 
-func (w *within) add(f *pflag.FlagSet) {
+func (w *withinFlag) add(f *pflag.FlagSet) {
 	f.Func("within",
 		"hold the client to this `limit` instead of the one derived from its timing: 30s, or HangDisk=30s for one fault; may "+
 			"be repeated", w.Set)
@@ -75,15 +75,15 @@ func (s *seedRange) Set(text string) error {
 	}
 	from, err := strconv.ParseUint(first, 10, 64)
 	to, err2 := strconv.ParseUint(last, 10, 64)
-	if err != nil || err2 != nil || from > to || to-from >= mostSeeds {
+	if err != nil || err2 != nil || from > to || to-from >= maxSeeds {
 		return fmt.Errorf("want the first and the last seed, such as 1-100, or one seed")
 	}
 	*s = seedRange{from, to, true}
 	return nil
 }
 
-// mostSeeds is the largest number of seeds in a range. It keeps the number of runs within an int.
-const mostSeeds = 1 << 30
+// maxSeeds is the largest number of seeds in a range. It keeps the number of runs within an int.
+const maxSeeds = 1 << 30
 
 func (s *seedRange) String() string { return fmt.Sprintf("%d-%d", s.first, s.last) }
 

@@ -10,7 +10,7 @@ import (
 )
 
 func TestLimitsAreReadAsTheyAreWritten(t *testing.T) {
-	var w within
+	var w withinFlag
 	for _, text := range []string{"HangDisk=30s", "1m", "Freeze=5s", "HangDisk=20s"} {
 		require.NoError(t, w.Set(text))
 	}
@@ -18,7 +18,7 @@ func TestLimitsAreReadAsTheyAreWritten(t *testing.T) {
 		Any: time.Minute,
 		Of:  map[string]time.Duration{"HangDisk": 20 * time.Second, "Freeze": 5 * time.Second},
 	}, w.limits)
-	require.Equal(t, []string{"--within", "1m0s", "--within", "Freeze=5s", "--within", "HangDisk=20s"}, w.again())
+	require.Equal(t, []string{"--within", "1m0s", "--within", "Freeze=5s", "--within", "HangDisk=20s"}, w.args())
 	for text, want := range map[string]string{
 		"soon":         "want a duration such as 30s",
 		"0s":           "want a duration such as 30s",

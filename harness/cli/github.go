@@ -34,7 +34,7 @@ func (f finding) Unwrap() error { return f.error }
 
 // findingOf returns the finding of a run that was skipped or not judged.
 func findingOf(r *harness.Result) finding {
-	text := withAgain(outcomeText(r.Outcome)+": "+r.Cause, r)
+	text := withRerunCommand(outcomeText(r.Outcome)+": "+r.Cause, r)
 	if r.Usage {
 		return finding{errUsage, runTitle(r), text}
 	}
@@ -49,15 +49,15 @@ func problemFinding(p *problem) finding {
 		title, d.Symptom = runTitle(p.Worst), p.Verdict.Oracle+": "+d.Symptom
 	}
 	d.Title = ""
-	return finding{errFailed, title, withAgain(d.Text("  ", seenIn(p)), p.Worst)}
+	return finding{errFailed, title, withRerunCommand(d.Text("  ", seenIn(p)), p.Worst)}
 }
 
 func runTitle(r *harness.Result) string {
 	return fmt.Sprintf("%s on %s with %s", r.Scenario, r.Engine, shown.Manager(r.Manager))
 }
 
-// withAgain appends the command that repeats a run, if there is one.
-func withAgain(text string, r *harness.Result) string {
+// withRerunCommand appends the command that repeats a run, if there is one.
+func withRerunCommand(text string, r *harness.Result) string {
 	if r.Again == "" {
 		return text
 	}
@@ -70,13 +70,13 @@ func findings(err error) []finding {
 	case finding:
 		return []finding{err}
 	case interface{ Unwrap() []error }:
-		return slices.Concat(mapped(err.Unwrap(), findings)...)
+		return slices.Concat(mapSlice(err.Unwrap(), findings)...)
 	}
 	return nil
 }
 
-// mostAnnotations is how many annotations of a kind GitHub shows for a step.
-const mostAnnotations = 10
+// maxAnnotations is how many annotations of a kind GitHub shows for a step.
+const maxAnnotations = 10
 
 // annotate prints a command's findings and other errors as annotations: failures as errors, and runs that were not judged as warnings.
 func annotate(out io.Writer, err error, text string) {
@@ -85,13 +85,13 @@ func annotate(out io.Writer, err error, text string) {
 	}
 	printed := map[string]int{}
 	one := func(kind, title, text string) {
-		if printed[kind]++; printed[kind] <= mostAnnotations {
-			fmt.Fprintf(out, "::%s title=%s::%s\n", kind, inProperty(shown.Text(title)), inMessage(shown.Text(text)))
+		if printed[kind]++; printed[kind] <= maxAnnotations {
+			fmt.Fprintf(out, "::%s title=%s::%s\n", kind, escapeProperty(shown.Text(title)), escapeMessage(shown.Text(text)))
 		}
 	}
 	if text != "" {
 		kind := "error"
-		if errors.As(err, new(unfinished)) {
+		if errors.As(err, new(incompleteError)) {
 			kind = "warning"
 		}
 		one(kind, programName(), text)
@@ -107,25 +107,25 @@ func annotate(out io.Writer, err error, text string) {
 
 // The characters that end a message or a property.
 var (
-	inMessage  = strings.NewReplacer("%", "%25", "\r", "%0D", "\n", "%0A").Replace
-	inProperty = strings.NewReplacer("%", "%25", "\r", "%0D", "\n", "%0A", ":", "%3A", ",", "%2C").Replace
+	escapeMessage  = strings.NewReplacer("%", "%25", "\r", "%0D", "\n", "%0A").Replace
+	escapeProperty = strings.NewReplacer("%", "%25", "\r", "%0D", "\n", "%0A", ":", "%3A", ",", "%2C").Replace
 )
 
-// summarize appends print's output to the job summary. A write error causes a warning, and does not change the verdict.
-func summarize(cmd *cobra.Command, print func(markdown io.Writer)) {
+// appendJobSummary appends print's output to the job summary. A write error causes a warning, and does not change the verdict.
+func appendJobSummary(cmd *cobra.Command, print func(markdown io.Writer)) {
 	name := os.Getenv("GITHUB_STEP_SUMMARY")
 	if !onGitHub() || name == "" {
 		return
 	}
 	file, err := os.OpenFile(name, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o644)
 	if err == nil {
-		to := &output{to: file}
+		to := &stickyWriter{to: file}
 		print(textWriter{to})
 		fmt.Fprintln(to) // so that the next command starts a new paragraph
 		err = errors.Join(to.err, file.Close())
 	}
 	if err != nil {
-		message := inMessage(shown.Text(err.Error()))
+		message := escapeMessage(shown.Text(err.Error()))
 		fmt.Fprintf(unescaped(cmd.ErrOrStderr()), "::warning title=no job summary::GITHUB_STEP_SUMMARY: %s\n", message)
 	}
 }

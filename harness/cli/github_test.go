@@ -16,8 +16,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
-// onGitHubActions pretends that a step runs the test, and returns the file for the summary of the job, which has some text.
-func onGitHubActions(t *testing.T) (summary string) {
+// fakeGitHubActions pretends that a step runs the test, and returns the file for the summary of the job, which has some text.
+func fakeGitHubActions(t *testing.T) (summary string) {
 	t.Helper()
 	summary = filepath.Join(t.TempDir(), "summary.md")
 	require.NoError(t, os.WriteFile(summary, []byte("of another step\n"), 0o600))
@@ -30,7 +30,7 @@ func TestOnGitHubACommandAnnotatesWhatFailedAndSummarizesTheJob(t *testing.T) {
 	slow.Test(t)
 	known := filepath.Join(t.TempDir(), "known.txt")
 	require.NoError(t, os.WriteFile(known, []byte("freshness: Kill"), 0o600))
-	merged := aShard(t, soak.Shard{}, failedRun(1, "Kill"), failedRun(2, "Freeze"),
+	merged := writeShard(t, soak.Shard{}, failedRun(1, "Kill"), failedRun(2, "Freeze"),
 		soak.Line{Seed: 3, Outcome: record.NotJudged, Cause: "it died"})
 	for words, want := range map[string]struct{ annotations, summary []string }{
 		"run calm hung-leader --manager watching --json -": {
@@ -73,7 +73,7 @@ func TestOnGitHubACommandAnnotatesWhatFailedAndSummarizesTheJob(t *testing.T) {
 		"run clam":                   {[]string{`^::error title=cli.test::no scenario is called "clam"`}, nil},
 	} {
 		t.Run(words, func(t *testing.T) {
-			summary := onGitHubActions(t)
+			summary := fakeGitHubActions(t)
 			t.Chdir(t.TempDir())
 			args := strings.Fields(words)
 			for i := range args {
@@ -111,22 +111,22 @@ func TestAnnotationsBeginWithTheWorstProblem(t *testing.T) {
 		{Oracle: "one owner", Outcome: record.Failed, Evidence: "100%, by two\r\nat once"},
 	}}, &harness.Result{Scenario: "unjudged", Outcome: record.NotJudged, Cause: "a full disk"})
 	var out strings.Builder
-	annotate(&out, outcome(results, nil), "")
+	annotate(&out, resultsError(results, nil), "")
 	lines := strings.Split(strings.TrimSpace(out.String()), "\n")
-	require.Len(t, lines, mostAnnotations+1)
+	require.Len(t, lines, maxAnnotations+1)
 	require.Equal(t, "::error title=worst on  with the  manager::one owner: 100%25, by two\\r%0A  at once%0A  Seen in: worst", lines[0])
 	require.Equal(t, "::error title=s0 on  with the  manager::gentleness: too many requests%0A  Seen in: s0", lines[1])
-	require.Equal(t, "::warning title=unjudged on  with the  manager::not judged: a full disk", lines[mostAnnotations])
+	require.Equal(t, "::warning title=unjudged on  with the  manager::not judged: a full disk", lines[maxAnnotations])
 	require.NotContains(t, out.String(), "=s3 ")
-	require.Equal(t, "a%25%3A%2C%0A", inProperty("a%:,\n"))
+	require.Equal(t, "a%25%3A%2C%0A", escapeProperty("a%:,\n"))
 	t.Setenv("GITHUB_ACTIONS", "")
 	out.Reset()
-	annotate(&out, outcome(results, nil), "")
+	annotate(&out, resultsError(results, nil), "")
 	require.Empty(t, out.String())
 }
 
 func TestASummaryThatCannotBeWrittenChangesNoVerdict(t *testing.T) {
-	onGitHubActions(t)
+	fakeGitHubActions(t)
 	t.Setenv("GITHUB_STEP_SUMMARY", filepath.Join(t.TempDir(), "no", "such"))
 	c := call(t.Context(), "run", "calm")
 	require.Equal(t, exitPassed, c.code)

@@ -21,18 +21,18 @@ type job struct {
 	worker   runner.Worker
 	engines  []runner.Engine
 	tasks    []run // before the flags are applied
-	// fails is a check that is known to fail, to compare the results with. Empty: no comparison.
-	fails string
+	// failingCheck is a check that is known to fail, to compare the results with. Empty: no comparison.
+	failingCheck string
 	// known are the failures that are set aside.
-	known failures
-	// usual is set if the manager is the default, because none was named.
-	usual bool
-	// reads are the files that the job was read from.
-	reads []string
+	known knownFailures
+	// defaultManager is set if the manager is the default, because none was named.
+	defaultManager bool
+	// inputs are the files that the job was read from.
+	inputs []string
 }
 
-// one returns run i of the job on an engine. Runs are numbered seed by seed. In a search the name contains the seed.
-func (j *job) one(e runner.Engine, i int) run {
+// runAt returns run i of the job on an engine. Runs are numbered seed by seed. In a search the name contains the seed.
+func (j *job) runAt(e runner.Engine, i int) run {
 	r := j.tasks[i%len(j.tasks)]
 	r.Engine, r.Client, r.Workload, r.Seed = e, j.client, j.workload, j.seeds.first+uint64(i/len(j.tasks))
 	r.Within, r.Brief, r.Limit = j.within.limits, j.brief, j.limit
@@ -40,14 +40,14 @@ func (j *job) one(e runner.Engine, i int) run {
 		r.Logs = j.logs
 	}
 	r.name = r.scenario() + " on " + e.String()
-	if j.search() {
+	if j.isSearch() {
 		r.name += fmt.Sprintf(", seed %d", r.Seed)
 	}
 	return r
 }
 
-// search reports whether the job is a search, which ends with the first run that does not pass.
-func (j *job) search() bool { return j.seeds.count() > 1 }
+// isSearch reports whether the job is a search, which ends with the first run that does not pass.
+func (j *job) isSearch() bool { return j.seeds.count() > 1 }
 
 // run executes the job's runs and prints the results.
 func (j *job) run(cmd *cobra.Command) (err error) {
@@ -55,21 +55,21 @@ func (j *job) run(cmd *cobra.Command) (err error) {
 		return err
 	}
 	b := batch{
-		outputs: outputs{reads: j.reads}, worker: j.worker, engines: j.engines, run: j.one,
-		n:    func(runner.Engine) int { return len(j.tasks) * j.seeds.count() },
-		json: j.json, keeping: j.keep, records: j.transcript != "",
+		outputs: outputs{inputs: j.inputs}, worker: j.worker, engines: j.engines, run: j.runAt,
+		numRuns: func(runner.Engine) int { return len(j.tasks) * j.seeds.count() },
+		json:    j.json, saveFlags: j.saveFlags, records: j.transcript != "",
 	}
 	if j.client.Program != nil {
-		fmt.Fprintln(cmd.ErrOrStderr(), j.expected())
+		fmt.Fprintln(cmd.ErrOrStderr(), j.timeEstimate())
 	}
 	var results []*harness.Result
 	found := false
-	return b.make(cmd, func(one run, r *harness.Result) bool {
+	return b.execute(cmd, func(one run, r *harness.Result) bool {
 		r.Known = j.known.has(r)
-		b.progress.end(one.name, outcomeText(r.Outcome), r, j.search() && r.Outcome == record.Passed)
-		if !j.search() && r.Record != nil {
+		b.progress.end(one.name, outcomeText(r.Outcome), r, j.isSearch() && r.Outcome == record.Passed)
+		if !j.isSearch() && r.Record != nil {
 			for _, step := range schedule.LeftOut(r.Record) {
-				b.progress.say("warning: a step was left out: " + step)
+				b.progress.report("warning: a step was left out: " + step)
 			}
 		}
 		if hasOutcome(r) {
@@ -77,33 +77,33 @@ func (j *job) run(cmd *cobra.Command) (err error) {
 		}
 		results = append(results, r)
 		// A run that the user has interrupted is not judged, but it is not what the search looks for.
-		found = j.search() && (r.Outcome == record.Failed && !r.Known || r.Outcome == record.NotJudged && !b.interrupted(r))
+		found = j.isSearch() && (r.Outcome == record.Failed && !r.Known || r.Outcome == record.NotJudged && !b.interrupted(r))
 		return !found && !(r.Usage && j.client.Program != nil) // it would not start the next time either
 	}, func(out io.Writer) error {
 		j.print(out, results)
-		summarize(cmd, func(markdown io.Writer) { j.printer().markdown(markdown, results) })
+		appendJobSummary(cmd, func(markdown io.Writer) { j.printer().markdown(markdown, results) })
 		if found {
 			last := results[len(results)-1]
 			fmt.Fprintf(out, "seed %d is the first of %s that did not pass, with %s on %s\n", last.Seed, &j.seeds, last.Scenario,
 				last.Engine)
 		}
 		applies := func(r *harness.Result) bool {
-			return r.Outcome != record.NotAsked || slices.ContainsFunc(r.Verdicts, aboutImpact)
+			return r.Outcome != record.NotAsked || slices.ContainsFunc(r.Verdicts, isImpactVerdict)
 		}
 		if j.client.Program != nil && len(results) > 0 && !slices.ContainsFunc(results, applies) {
-			asked := findingOf(results[0])
-			asked.error = errUsage // the user has chosen only scenarios that cannot apply to the program
-			return asked
+			skipped := findingOf(results[0])
+			skipped.error = errUsage // the user has chosen only scenarios that cannot apply to the program
+			return skipped
 		}
-		return outcome(results, j.known)
+		return resultsError(results, j.known)
 	})
 }
 
 func (j *job) printer() printer {
-	return printer{known: j.known, search: j.search(), verbose: j.verbose, controller: j.client.IsController()}
+	return printer{known: j.known, search: j.isSearch(), verbose: j.verbose, controller: j.client.IsController()}
 }
 
-// print prints the transcripts, the table, and whether the check in j.fails failed again.
+// print prints the transcripts, the table, and whether j.failingCheck failed again.
 func (j *job) print(out io.Writer, results []*harness.Result) {
 	for _, r := range results {
 		if j.transcript != "" {
@@ -117,14 +117,14 @@ func (j *job) print(out io.Writer, results []*harness.Result) {
 	if client := versionsOf("").Client; client != "" && j.client.Program == nil {
 		fmt.Fprintf(out, "judged with etcd's client %s\n", client) // a service may run another one
 	}
-	if j.usual {
+	if j.defaultManager {
 		fmt.Fprintf(out, "tested the default manager, %s; use --manager or --exec to choose another\n", j.client)
 	}
 	if j.logs != "" {
 		fmt.Fprintf(out, "the logs are in %s, in a folder for each run\n", j.logs)
 	}
-	if j.fails != "" {
-		compare(out, results, j.fails)
+	if j.failingCheck != "" {
+		printComparison(out, results, j.failingCheck)
 	}
 	printLock(out, results)
 	printUnchecked(out, j.client.Program, results)

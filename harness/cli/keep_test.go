@@ -15,8 +15,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
-// kept returns the runs of a file that --record has written.
-func kept(t *testing.T, file string) []report.Run {
+// mustReadRuns returns the runs of a file that --record has written.
+func mustReadRuns(t *testing.T, file string) []report.Run {
 	t.Helper()
 	runs, err := readRuns(file)
 	require.NoError(t, err)
@@ -26,15 +26,15 @@ func kept(t *testing.T, file string) []report.Run {
 func TestRunsAreKeptAndShown(t *testing.T) {
 	slow.Test(t)
 	dir := t.TempDir()
-	runs, shown, again := filepath.Join(dir, "runs.jsonl"), filepath.Join(dir, "runs.html"), filepath.Join(dir, "again.html")
+	runs, page, again := filepath.Join(dir, "runs.jsonl"), filepath.Join(dir, "runs.html"), filepath.Join(dir, "again.html")
 	for _, words := range [][]string{
 		{"run", "calm", "hung-leader"},
 		{"try", "1s for 2s Freeze(alpha/m1)"},
 		{"matrix", "--scenario", "calm,hung-leader", "--manager", "polling,watching"},
 	} {
-		c := call(t.Context(), append(words, "--record", runs, "--report", shown, "--title", "Ours & theirs")...)
+		c := call(t.Context(), append(words, "--record", runs, "--report", page, "--title", "Ours & theirs")...)
 		require.NotEqual(t, exitUsage, c.code, c.stderr)
-		list := kept(t, runs)
+		list := mustReadRuns(t, runs)
 		require.NotEmpty(t, list)
 		for _, r := range list {
 			require.Equal(t, words[0] == "try", r.Schedule != "")
@@ -45,7 +45,7 @@ func TestRunsAreKeptAndShown(t *testing.T) {
 		}
 		c = call(t.Context(), "report", runs, "--out", again, "--title", "Ours & theirs")
 		require.Equal(t, exitPassed, c.code, c.stderr)
-		one, err := os.ReadFile(shown)
+		one, err := os.ReadFile(page)
 		require.NoError(t, err)
 		other, err := os.ReadFile(again)
 		require.NoError(t, err)
@@ -161,13 +161,13 @@ func TestASoakThatGoesOnKeepsTheRunsOfBefore(t *testing.T) {
 	require.NoError(t, f.Follow())
 	require.NoError(t, report.Write(f, report.Run{Format: report.Format, Seed: 7, Verdicts: []record.Verdict{}}))
 	require.NoError(t, f.Close())
-	list := kept(t, runs)
+	list := mustReadRuns(t, runs)
 	require.Len(t, list, 2)
 	require.Equal(t, uint64(1), list[0].Seed)
 	require.Equal(t, uint64(7), list[1].Seed)
 	c = call(t.Context(), "soak", "--out", out, "--resume", "--record", runs, "--explain=false")
 	require.NotEqual(t, exitUsage, c.code, c.stderr)
-	require.Len(t, kept(t, runs), 2, "there was nothing left to run")
+	require.Len(t, mustReadRuns(t, runs), 2, "there was nothing left to run")
 }
 
 func TestFilesToKeepRunsInHaveNamesOfTheirOwn(t *testing.T) {
@@ -188,7 +188,7 @@ func TestFilesToKeepRunsInHaveNamesOfTheirOwn(t *testing.T) {
 func TestASoakOfThousandsHoldsTheRecordsOfFailuresAndASample(t *testing.T) {
 	slow.Test(t)
 	dir := t.TempDir()
-	flags := keepFlags{
+	flags := saveFlags{
 		page: filepath.Join(dir, "runs.html"), runs: filepath.Join(dir, "runs.jsonl"),
 		junit: filepath.Join(dir, "junit.xml"),
 	}
@@ -204,10 +204,10 @@ func TestASoakOfThousandsHoldsTheRecordsOfFailuresAndASample(t *testing.T) {
 		if i%4 == 0 {
 			r.Outcome = record.Failed
 		}
-		k.keep(r, "", nil)
+		k.save(r, "", nil)
 	}
 	held, failures := 0, 0
-	for _, r := range k.kept {
+	for _, r := range k.pageRuns {
 		if r.Record == nil {
 			continue
 		}
@@ -215,12 +215,12 @@ func TestASoakOfThousandsHoldsTheRecordsOfFailuresAndASample(t *testing.T) {
 			failures++
 		}
 	}
-	require.Equal(t, 2*withRecord, held)
-	require.Greater(t, failures, withRecord)
+	require.Equal(t, 2*maxFullRecords, held)
+	require.Greater(t, failures, maxFullRecords)
 	k.close(&err)
-	files.end(&err)
+	files.close(&err)
 	require.NoError(t, err)
-	runs := kept(t, flags.runs)
+	runs := mustReadRuns(t, flags.runs)
 	require.Len(t, runs, total)
 	for _, r := range runs {
 		require.NotNil(t, r.Record, "the file has all")

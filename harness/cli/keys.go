@@ -54,9 +54,9 @@ func (l *keyLoader) addTo(own *harness.Workload, p *config.Program) (*harness.Wo
 			return all
 		}
 	} else {
-		things := own.Things
+		locks := own.Things
 		own = harness.Keys(saved.Values)
-		own.Things = things
+		own.Things = locks
 	}
 	cluster.SetLeased(own, slices.Collect(maps.Keys(saved.Leased)))
 	return own, nil
@@ -116,7 +116,7 @@ func (l *keyLoader) read(file string) (string, error) {
 		case <-slow:
 			fmt.Fprintf(l.command.ErrOrStderr(), "--keys %s: waiting for a command to write the keys to this pipe and close it\n", file)
 		case <-l.command.Context().Done():
-			return "", unfinished{runner.ErrInterrupted}
+			return "", incompleteError{runner.ErrInterrupted}
 		}
 	}
 }
@@ -187,15 +187,15 @@ func (l *keyLoader) FillTime() time.Duration {
 var memoryDir = func() (dir string, free uint64) { return "", 0 }
 
 // DataDir returns the directory for the data of an engine's members. People use a pipe to keep secrets off the disk, so then it is in
-// memory if there is room. Otherwise it is usual.
-func (l *keyLoader) DataDir(engine runner.EngineKind, usual string) string {
+// memory if there is room. Otherwise it is defaultDir.
+func (l *keyLoader) DataDir(engine runner.EngineKind, defaultDir string) string {
 	if l == nil {
-		return usual
+		return defaultDir
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.piped == 0 {
-		return usual
+		return defaultDir
 	}
 	const members = 18 // three runs at once, with two clusters each
 	each := 16<<20 + 4*uint64(l.piped)
@@ -209,7 +209,7 @@ func (l *keyLoader) DataDir(engine runner.EngineKind, usual string) string {
 		fmt.Fprintf(l.command.ErrOrStderr(),
 			"warning: there is no room in /dev/shm, so etcd stores the keys in %s (TMPDIR) until a run ends\n", os.TempDir())
 	})
-	return usual
+	return defaultDir
 }
 
 // omit removes the keys that something else writes in a run. It returns their names, each with the reason.

@@ -47,7 +47,7 @@ func keysOf(t *testing.T, saved string, p config.Program) (*harness.Workload, st
 	t.Helper()
 	c, stderr := withInput(t.Context(), strings.NewReader(saved))
 	p.Exec, p.Keys = "x", standardInput
-	m, err := c.program(&p)
+	m, err := c.programCandidate(&p)
 	if err != nil {
 		return nil, "", err
 	}
@@ -114,16 +114,16 @@ func TestKeysAreReadOnceAndReachChild(t *testing.T) {
 	c, stderr := withInput(t.Context(), nil)
 	p := config.Program{Exec: "x", Keys: filepath.Join(t.TempDir(), "keys.json")}
 	require.NoError(t, os.WriteFile(p.Keys, []byte(export("", entryA)), 0o600))
-	_, err := c.program(&p)
+	_, err := c.programCandidate(&p)
 	require.NoError(t, errors.Join(err, os.Remove(p.Keys)))
-	_, err = c.program(&p)
+	_, err = c.programCandidate(&p)
 	require.NoError(t, err)
 	require.Equal(t, 1, strings.Count(stderr.String(), "loaded"))
 
 	child := catalogue()
 	child.keys, err = receiveKeys(c.keys.ForChild())
 	require.NoError(t, err)
-	m, err := child.program(&p)
+	m, err := child.programCandidate(&p)
 	require.NoError(t, err)
 	require.Equal(t, map[string]string{"/a": "1"}, m.Workloads[0].Keys)
 	require.Equal(t, []string{"/a"}, cluster.Leased(m.Workloads[0]))
@@ -145,14 +145,14 @@ func TestWaitForKeysCanBeInterrupted(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	c, _ := withInput(ctx, silent)
-	_, err := c.program(&config.Program{Exec: "x", Keys: standardInput})
+	_, err := c.programCandidate(&config.Program{Exec: "x", Keys: standardInput})
 	require.EqualError(t, err, "interrupted")
 }
 
 func TestPipedKeysStayInMemory(t *testing.T) {
 	c, stderr := withInput(t.Context(), strings.NewReader(`{"/a": "1"}`))
 	require.Equal(t, "disk", c.keys.DataDir(runner.Embedded, "disk"))
-	_, err := c.program(&config.Program{Exec: "x", Keys: standardInput})
+	_, err := c.programCandidate(&config.Program{Exec: "x", Keys: standardInput})
 	require.NoError(t, err)
 
 	defer func(real func() (string, uint64)) { memoryDir = real }(memoryDir)

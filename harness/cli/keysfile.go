@@ -20,8 +20,8 @@ type savedKeys struct {
 	Size int
 }
 
-// largestRequest is etcd's default limit.
-const largestRequest = 3 << 19
+// maxRequestBytes is etcd's default limit.
+const maxRequestBytes = 3 << 19
 
 // jsonObject is one top-level object of the file.
 type jsonObject map[string]json.RawMessage
@@ -80,7 +80,7 @@ func (p *keysParser) errorIn(s, format string, args ...any) error {
 }
 
 func (p *keysParser) add(key, value string, leased bool) error {
-	if key == "" || len(key)+len(value) > largestRequest {
+	if key == "" || len(key)+len(value) > maxRequestBytes {
 		return p.errorIn(key, "etcd would refuse the key %.100q, which is empty or larger than 1.5 MiB", key)
 	}
 	p.Values[key] = value

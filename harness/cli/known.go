@@ -20,8 +20,8 @@ import (
 const knownHelp = "A --known file has one line per scenario or schedule with known failures, named as in the table, such as\n" +
 	"\"hung-leader-disk: stale-watch, honesty\": problems or checks. A problem alone is known everywhere. Comments start with #.\n"
 
-// readKnown reads the file of known failures; no name means that there is none.
-func readKnown(name string) ([]string, error) {
+// readKnownLines reads the file of known failures; no name means that there is none.
+func readKnownLines(name string) ([]string, error) {
 	if name == "" {
 		return nil, nil
 	}
@@ -32,19 +32,19 @@ func readKnown(name string) ([]string, error) {
 	return soak.ReadKnown(strings.NewReader(saved))
 }
 
-// failures maps a run's name in the table to the problems and checks that are known to fail. Those under "" are known in every run.
-type failures map[string][]string
+// knownFailures maps a run's name in the table to the problems and checks that are known to fail. Those under "" are known in every run.
+type knownFailures map[string][]string
 
-// readFailures reads a file of known failures. scenarios lists the valid names; nil allows any, since a schedule is named after its file.
-func readFailures(name string, scenarios []string) (failures, error) {
-	lines, err := readKnown(name)
+// readKnownFailures reads a file of known failures. scenarios lists the valid names; nil allows any, since a schedule is named after its file.
+func readKnownFailures(name string, scenarios []string) (knownFailures, error) {
+	lines, err := readKnownLines(name)
 	if err != nil {
 		return nil, err
 	}
 	const wanted = "want a scenario and its failing checks, such as hung-leader-disk: freshness"
-	judges := mapped(oracle.All(), oracle.Oracle.Name)
+	judges := mapSlice(oracle.All(), oracle.Oracle.Name)
 	oracles := slices.Concat(judges, requirement.Requirements[:], diagnosis.Names())
-	known := failures{}
+	known := knownFailures{}
 	for _, line := range lines {
 		scenario, failed, ok := strings.Cut(line, ":")
 		scenario = strings.TrimSpace(scenario)
@@ -71,12 +71,12 @@ func readFailures(name string, scenarios []string) (failures, error) {
 }
 
 // has reports whether a run failed with only known failures.
-func (f failures) has(r *harness.Result) bool {
+func (f knownFailures) has(r *harness.Result) bool {
 	return r.Outcome == record.Failed && !slices.ContainsFunc(r.Failed(), func(v record.Verdict) bool { return !f.lists(r.Scenario, v) })
 }
 
 // lists reports whether a failure in a scenario is known.
-func (f failures) lists(scenario string, v record.Verdict) bool {
+func (f knownFailures) lists(scenario string, v record.Verdict) bool {
 	names := []string{v.Oracle, v.Finding, v.Diagnosis}
 	if v.Rule == rule.Duplicate || v.Rule == rule.DeletedInUse { // released lists have them under this name
 		names = append(names, oracle.Freshness{}.Name())

@@ -31,12 +31,12 @@ type labFlags struct {
 	workload          string
 	clientFlags       clientFlags // a program without --exec is already running, and serves its view
 	engineFlags       engineFlags // without --engine; by default a lab runs the etcd of this program
-	within            within
+	within            withinFlag
 	schedule          string
 	seed              uint64
 	transcript        bool
 	json              string
-	keep              keepFlags
+	saveFlags         saveFlags
 
 	// client is the client that the session starts; zero: none.
 	client runner.Client
@@ -80,7 +80,7 @@ func newLab(c Catalogue) *cobra.Command {
 	f.StringVar(&a.json, "json", "",
 		"write the outcome to this `file` as one JSON object; - means stdout, and moves the text to stderr")
 	a.engineFlags.addEtcd(f)
-	a.keep.add(f)
+	a.saveFlags.add(f)
 	cmd.MarkFlagsMutuallyExclusive("manager", "view")
 	return cmd
 }
@@ -88,7 +88,7 @@ func newLab(c Catalogue) *cobra.Command {
 // chooseClient sets client and running from the flags.
 func (a *labFlags) chooseClient(cmd *cobra.Command) (err error) {
 	a.client, err = a.clientFlags.resolve(cmd)
-	warnOfPlaceholders(cmd, a.client, a.clusters...)
+	warnPlaceholders(cmd, a.client, a.clusters...)
 	switch p := a.client.Program; {
 	case p == nil:
 		a.running = &config.Program{}
@@ -119,9 +119,9 @@ func (a *labFlags) options(c Catalogue) (lab.Options, error) {
 		o.View, o.Promises = p.View, lab.Promises{Within: a.within.limits, Poll: p.Poll, Kinds: p.Kinds}
 		if p.View != "" { // it has the same default as a program that the lab starts
 			others := slices.DeleteFunc(o.Workloads, func(w *harness.Workload) bool {
-				return slices.ContainsFunc(c.forPrograms(), func(first *harness.Workload) bool { return first.Name == w.Name })
+				return slices.ContainsFunc(c.workloadsForPrograms(), func(first *harness.Workload) bool { return first.Name == w.Name })
 			})
-			o.Workloads = slices.Concat(c.forPrograms(), others)
+			o.Workloads = slices.Concat(c.workloadsForPrograms(), others)
 		}
 		if o.Workloads, err = programWorkloads(p, o.Workloads, c.keys); err != nil {
 			return o, err
@@ -181,39 +181,39 @@ func (a *labFlags) run(cmd *cobra.Command, c Catalogue) (err error) {
 	if err != nil {
 		return err
 	}
-	if on := a.engineFlags.etcds; len(on) > 0 {
-		if len(on) > 1 {
+	if engines := a.engineFlags.etcds; len(engines) > 0 {
+		if len(engines) > 1 {
 			return errors.New("--etcd: a lab runs only one version")
 		}
-		if err := prepare(cmd, on); err != nil {
+		if err := prepareEngines(cmd, engines); err != nil {
 			return err
 		}
-		o.Etcd = on[0].Etcd()
+		o.Etcd = engines[0].Etcd()
 	}
-	files := outputs{reads: []string{a.tokenFile, a.clientFlags.file}}
-	defer files.end(&err)
-	var done *outFile
+	files := outputs{inputs: []string{a.tokenFile, a.clientFlags.file}}
+	defer files.close(&err)
+	var scheduleOut *outFile
 	if a.schedule != "" { // detect an unwritable file before the session, not after it
-		if done, err = files.open("--schedule", a.schedule); err != nil {
+		if scheduleOut, err = files.open("--schedule", a.schedule); err != nil {
 			return err
 		}
 	}
-	results, out, err := files.results(cmd, a.json)
+	results, out, err := files.openJSON(cmd, a.json)
 	if err != nil {
 		return err
 	}
-	keeper, err := a.keep.open(&files)
+	saver, err := a.saveFlags.open(&files)
 	if err != nil {
 		return err
 	}
-	defer keeper.close(&err)
-	says := cmd.ErrOrStderr()
-	o.Ready = func(r lab.Ready) { a.print(out, says, r, o.Token) }
-	o.Joined = func() { fmt.Fprintln(says, "The client has joined.") }
-	fmt.Fprintln(says, "Starting the clusters …")
+	defer saver.close(&err)
+	stderr := cmd.ErrOrStderr()
+	o.Ready = func(r lab.Ready) { a.print(out, stderr, r, o.Token) }
+	o.Joined = func() { fmt.Fprintln(stderr, "The client has joined.") }
+	fmt.Fprintln(stderr, "Starting the clusters …")
 	session, err := lab.Run(cmd.Context(), o)
 	if err != nil && session.Result != nil {
-		keeper.keep(session.Result, "", nil)
+		saver.save(session.Result, "", nil)
 		if hasOutcome(session.Result) {
 			err = errors.Join(err, results.write(session.Result))
 		}
@@ -222,45 +222,45 @@ func (a *labFlags) run(cmd *cobra.Command, c Catalogue) (err error) {
 	case err != nil && (session.Result == nil || session.Result.Usage):
 		return err
 	case err != nil:
-		return unfinished{err}
+		return incompleteError{err}
 	}
 	if a.startsClient() {
-		session.Done.Run.Manager, session.Done.Run.Seed = inSchedule(a.client), a.seed
+		session.Done.Run.Manager, session.Done.Run.Seed = managerLine(a.client), a.seed
 	}
-	saved := a.save(cmd, done, session)
-	keeper.keep(session.Result, session.Done.String(), nil)
+	saveErr := a.save(cmd, scheduleOut, session)
+	saver.save(session.Result, session.Done.String(), nil)
 	if a.transcript {
 		fmt.Fprintln(out, session.Result.Record.Transcript(record.TranscriptOptions{}))
 	}
 	r := session.Result
-	saved = errors.Join(saved, results.write(r))
+	saveErr = errors.Join(saveErr, results.write(r))
 	if r.Outcome == record.NotAsked {
 		fmt.Fprintf(out, "Nothing was judged: %s.\n", r.Cause)
-		return saved
+		return saveErr
 	}
 	printVerdicts(out, r)
-	return errors.Join(outcome([]*harness.Result{r}, nil), saved)
+	return errors.Join(resultsError([]*harness.Result{r}, nil), saveErr)
 }
 
 // print says where the session can be reached.
-func (a *labFlags) print(out, says io.Writer, r lab.Ready, token string) {
+func (a *labFlags) print(out, stderr io.Writer, r lab.Ready, token string) {
 	for _, e := range r.Endpoints {
 		fmt.Fprintf(out, "%s %s\n", e.Cluster, strings.Join(e.URLs, ","))
 	}
 	switch {
 	case a.tokenFile != "":
 		fmt.Fprintf(out, "page %s\n", r.URL)
-		fmt.Fprintf(says, "In a browser, append /?token= and the token from %s. API callers need the same token.\n", a.tokenFile)
+		fmt.Fprintf(stderr, "In a browser, append /?token= and the token from %s. API callers need the same token.\n", a.tokenFile)
 	case token != "":
 		fmt.Fprintf(out, "page %s/?token=%s\n", r.URL, token)
-		fmt.Fprintf(says, "API callers must send the token: Authorization: Bearer %s\n", token)
+		fmt.Fprintf(stderr, "API callers must send the token: Authorization: Bearer %s\n", token)
 	default:
 		fmt.Fprintf(out, "page %s\n", r.URL)
 	}
 	if a.running != nil && a.running.View != "" {
-		fmt.Fprintf(says, "Waiting for the client at %s to show a view of every cluster.\n", command.Hide(a.running.View))
+		fmt.Fprintf(stderr, "Waiting for the client at %s to show a view of every cluster.\n", command.Hide(a.running.View))
 	}
-	fmt.Fprintln(says, "Ctrl-C ends the session and prints the verdicts.")
+	fmt.Fprintln(stderr, "Ctrl-C ends the session and prints the verdicts.")
 }
 
 // save writes the session's steps to the --schedule file, and prints how to replay them. Without the flag, it creates a new file if there
@@ -282,7 +282,7 @@ func (a *labFlags) save(cmd *cobra.Command, to *outFile, session lab.Outcome) er
 		err = whole.WriteFile(name, []byte(text))
 	}
 	if err != nil {
-		return unfinished{fmt.Errorf("save the schedule: %w; here it is:\n%s", err, text)}
+		return incompleteError{fmt.Errorf("save the schedule: %w; here it is:\n%s", err, text)}
 	}
 	again := ""
 	if !a.startsClient() {

@@ -20,52 +20,52 @@ import (
 	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
-// screen is what a command has written so far. It may be read while the command runs.
-type screen struct {
+// syncBuffer is what a command has written so far. It may be read while the command runs.
+type syncBuffer struct {
 	mu   sync.Mutex
 	text bytes.Buffer
 }
 
-func (s *screen) Write(b []byte) (int, error) {
+func (s *syncBuffer) Write(b []byte) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.text.Write(b)
 }
 
-func (s *screen) String() string {
+func (s *syncBuffer) String() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.text.String()
 }
 
-// sitting is a lab command that runs alongside a test.
-type sitting struct {
-	out, says screen
-	code      int
-	ended     chan struct{}
+// runningLab is a lab command that runs alongside a test.
+type runningLab struct {
+	stdout, stderr syncBuffer
+	code           int
+	done           chan struct{}
 }
 
-// sit starts a lab on free ports, and waits for the expected output. Cancelling ctx stops it.
-func sit(ctx context.Context, t *testing.T, ready string, args ...string) *sitting {
+// startLab starts a lab on free ports, and waits for the expected output. Cancelling ctx stops it.
+func startLab(ctx context.Context, t *testing.T, ready string, args ...string) *runningLab {
 	const taken = "address already in use"
 	for port := 24100; port < 25000; port += 20 {
-		s := &sitting{ended: make(chan struct{})}
+		s := &runningLab{done: make(chan struct{})}
 		go func() {
-			defer close(s.ended)
-			s.code = Execute(ctx, catalogue(), append([]string{"lab", "--port", strconv.Itoa(port)}, args...), &s.out, &s.says)
+			defer close(s.done)
+			s.code = Execute(ctx, catalogue(), append([]string{"lab", "--port", strconv.Itoa(port)}, args...), &s.stdout, &s.stderr)
 		}()
-		for !strings.Contains(s.says.String(), ready) {
+		for !strings.Contains(s.stderr.String(), ready) {
 			select {
-			case <-s.ended:
+			case <-s.done:
 			case <-time.After(10 * time.Millisecond):
 				continue
 			}
 			break
 		}
-		if !strings.Contains(s.says.String(), taken) {
+		if !strings.Contains(s.stderr.String(), taken) {
 			return s
 		}
-		<-s.ended
+		<-s.done
 	}
 	t.Fatal("all ports are taken")
 	return nil
@@ -79,13 +79,13 @@ func TestALabIsHurtHealedAndJudged(t *testing.T) {
 	require.NoError(t, os.WriteFile(token, []byte("\xef\xbb\xbfsixteen-or-longer\r\n"), 0o600))
 	ctx, end := context.WithCancel(t.Context())
 	defer end()
-	s := sit(ctx, t, "The client has joined.", "--manager", "polling", "--clusters", "alpha", "--schedule", schedule, "--record", kept,
+	s := startLab(ctx, t, "The client has joined.", "--manager", "polling", "--clusters", "alpha", "--schedule", schedule, "--record", kept,
 		"--token-file", token,
 		"--json", outcome)
-	page := regexp.MustCompile(`(?m)^page (http://127\.0\.0\.1:\d+)$`).FindStringSubmatch(s.out.String())
-	require.Len(t, page, 2, "%s%s", &s.out, &s.says)
-	require.NotContains(t, s.out.String()+s.says.String(), "sixteen-or-longer", "only its file has the token")
-	require.Regexp(t, `(?m)^alpha http://127\.0\.0\.1:\d+,http://127\.0\.0\.1:\d+,http://127\.0\.0\.1:\d+$`, s.out.String())
+	page := regexp.MustCompile(`(?m)^page (http://127\.0\.0\.1:\d+)$`).FindStringSubmatch(s.stdout.String())
+	require.Len(t, page, 2, "%s%s", &s.stdout, &s.stderr)
+	require.NotContains(t, s.stdout.String()+s.stderr.String(), "sixteen-or-longer", "only its file has the token")
+	require.Regexp(t, `(?m)^alpha http://127\.0\.0\.1:\d+,http://127\.0\.0\.1:\d+,http://127\.0\.0\.1:\d+$`, s.stdout.String())
 
 	c := call(t.Context(), "fault", "Blackhole(alpha/watched)", "--addr", page[1])
 	require.Equal(t, exitUsage, c.code)
@@ -94,7 +94,7 @@ func TestALabIsHurtHealedAndJudged(t *testing.T) {
 	require.Equal(t, exitPassed, c.code, c.stderr)
 	require.Regexp(t, `\Ainjected Blackhole\(alpha/m\d\)\n\z`, c.stdout)
 	injected := strings.TrimPrefix(strings.TrimSpace(c.stdout), "injected ")
-	t.Setenv(labToken, "sixteen-or-longer")
+	t.Setenv(envLabToken, "sixteen-or-longer")
 	c = call(t.Context(), "fault", "Blackhull(alpha/m1)", "--addr", page[1])
 	require.Equal(t, exitUsage, c.code)
 	require.Contains(t, c.stderr, "the nearest: Blackhole")
@@ -105,9 +105,9 @@ func TestALabIsHurtHealedAndJudged(t *testing.T) {
 	require.Equal(t, callResult{exitPassed, "healed " + injected + "\n", ""}, c)
 
 	end()
-	<-s.ended
-	require.Equal(t, exitPassed, s.code, "%s%s", &s.out, &s.says)
-	require.Contains(t, s.out.String(), "the manager polling: passed\n")
+	<-s.done
+	require.Equal(t, exitPassed, s.code, "%s%s", &s.stdout, &s.stderr)
+	require.Contains(t, s.stdout.String(), "the manager polling: passed\n")
 	done, err := os.ReadFile(schedule)
 	require.NoError(t, err)
 	require.Regexp(t, `(?m)^manager polling$`, string(done))
@@ -128,8 +128,8 @@ func TestALabWritesTheKeysOfItsUser(t *testing.T) {
 	slow.Test(t)
 	ctx, end := context.WithCancel(t.Context())
 	defer end()
-	s := sit(ctx, t, "Ctrl-C ends", "--clusters", "alpha", "--members", "1", "--write", "/app/limit={n}")
-	endpoint := regexp.MustCompile(`(?m)^alpha (http://\S+)$`).FindStringSubmatch(s.out.String())[1]
+	s := startLab(ctx, t, "Ctrl-C ends", "--clusters", "alpha", "--members", "1", "--write", "/app/limit={n}")
+	endpoint := regexp.MustCompile(`(?m)^alpha (http://\S+)$`).FindStringSubmatch(s.stdout.String())[1]
 	client, err := clientv3.New(clientv3.Config{Endpoints: []string{endpoint}})
 	require.NoError(t, err)
 	defer client.Close()
@@ -138,7 +138,7 @@ func TestALabWritesTheKeysOfItsUser(t *testing.T) {
 		return err == nil && read.Count == 1
 	}, 30*time.Second, 100*time.Millisecond)
 	end()
-	<-s.ended
+	<-s.done
 }
 
 func TestALabThatIsAskedForWrongly(t *testing.T) {

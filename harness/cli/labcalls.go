@@ -14,12 +14,12 @@ import (
 
 // The environment variables of fault and heal.
 const (
-	labAddress = "STORMWATCH_LAB"
-	labToken   = "STORMWATCH_LAB_TOKEN"
+	envLabAddress = "STORMWATCH_LAB"
+	envLabToken   = "STORMWATCH_LAB_TOKEN"
 )
 
-// aFault is what fault and heal take.
-const aFault = "a fault such as 'HangDisk(alpha/leader)'"
+// faultArgHelp is what fault and heal take.
+const faultArgHelp = "a fault such as 'HangDisk(alpha/leader)'"
 
 func newFault() *cobra.Command {
 	return labCall(&cobra.Command{
@@ -28,7 +28,7 @@ func newFault() *cobra.Command {
 		Long: "Inject a fault (see list --faults) into a running lab, and return once it is in effect. heal ends it.\n" +
 			"Exit status: 0 if the fault is in effect, 2 if not.",
 		Example: "  fault 'HangDisk(alpha/leader)'\n  fault 'Blackhole(alpha/watched)' --addr http://127.0.0.1:23790",
-		Args:    oneArgument(aFault),
+		Args:    oneArgument(faultArgHelp),
 	}, "injected", func(ctx context.Context, c lab.Client, args []string) ([]lab.InForce, error) {
 		injected, err := c.Fault(ctx, args[0])
 		return []lab.InForce{injected}, err
@@ -46,7 +46,7 @@ func newHeal() *cobra.Command {
 			if len(args) == 0 {
 				return nil
 			}
-			return oneArgument(aFault)(cmd, args)
+			return oneArgument(faultArgHelp)(cmd, args)
 		},
 	}, "healed", func(ctx context.Context, c lab.Client, args []string) ([]lab.InForce, error) {
 		return c.Heal(ctx, lab.Heal{Fault: strings.Join(args, "")})
@@ -57,10 +57,10 @@ func newHeal() *cobra.Command {
 func labCall(cmd *cobra.Command, done string, call func(context.Context, lab.Client, []string) ([]lab.InForce, error)) *cobra.Command {
 	var address, tokenFile string
 	cmd.Flags().StringVar(&address, "addr",
-		cmp.Or(os.Getenv(labAddress), fmt.Sprintf("http://127.0.0.1:%d", lab.DefaultPort)), "the `URL` of the lab; or set "+labAddress)
-	cmd.Flags().StringVar(&tokenFile, "token-file", "", "a `file` with the lab's token (default: $"+labToken+")")
+		cmp.Or(os.Getenv(envLabAddress), fmt.Sprintf("http://127.0.0.1:%d", lab.DefaultPort)), "the `URL` of the lab; or set "+envLabAddress)
+	cmd.Flags().StringVar(&tokenFile, "token-file", "", "a `file` with the lab's token (default: $"+envLabToken+")")
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
-		c := lab.Client{URL: address, Token: os.Getenv(labToken)}
+		c := lab.Client{URL: address, Token: os.Getenv(envLabToken)}
 		if !strings.Contains(c.URL, "://") {
 			c.URL = "http://" + c.URL
 		}

@@ -34,8 +34,8 @@ func newList(c Catalogue) *cobra.Command {
 				entries = listProblems()
 			}
 			var files outputs
-			defer files.end(&err)
-			to, out, err := files.results(cmd, results)
+			defer files.close(&err)
+			to, out, err := files.openJSON(cmd, results)
 			if err != nil {
 				return err
 			}
@@ -64,13 +64,13 @@ func newList(c Catalogue) *cobra.Command {
 	return list
 }
 
-// listed is an entry of a list, for people and for programs.
-type listed struct {
+// listEntry is an entry of a list, for people and for programs.
+type listEntry struct {
 	text   string
 	object any
 }
 
-func (c Catalogue) listScenarios() (list []listed) {
+func (c Catalogue) listScenarios() (list []listEntry) {
 	type scenario struct {
 		Name     string `json:"name"`
 		Summary  string `json:"summary"`
@@ -81,12 +81,12 @@ func (c Catalogue) listScenarios() (list []listed) {
 		if s.Incident != "" {
 			text += "\n\t(" + s.Incident + ")"
 		}
-		list = append(list, listed{text, scenario{s.Name, s.Summary, s.Incident}})
+		list = append(list, listEntry{text, scenario{s.Name, s.Summary, s.Incident}})
 	}
 	return list
 }
 
-func (c Catalogue) listManagers() (list []listed) {
+func (c Catalogue) listManagers() (list []listEntry) {
 	type manager struct {
 		Name      string   `json:"name"`
 		Summary   string   `json:"summary"`
@@ -96,7 +96,7 @@ func (c Catalogue) listManagers() (list []listed) {
 	}
 	for _, m := range c.Candidates {
 		workloads := workloadNames(m)
-		list = append(list, listed{
+		list = append(list, listEntry{
 			m.Name + "\t" + strings.Join(workloads, ", ") + "\t" + m.Summary,
 			manager{m.Name, m.Summary, workloads, m.Caught},
 		})
@@ -104,40 +104,40 @@ func (c Catalogue) listManagers() (list []listed) {
 	return list
 }
 
-func listFaults() (list []listed) {
+func listFaults() (list []listEntry) {
 	type description struct {
 		Name  string `json:"name"`
 		Usage string `json:"usage"`
 		About string `json:"about"`
 	}
 	for _, d := range fault.All() {
-		list = append(list, listed{d.Usage + "\n\t" + d.About, description{d.Name, d.Usage, d.About}})
+		list = append(list, listEntry{d.Usage + "\n\t" + d.About, description{d.Name, d.Usage, d.About}})
 	}
 	return list
 }
 
-func listProblems() (list []listed) {
+func listProblems() (list []listEntry) {
 	type description struct {
 		Name    string `json:"name"`
 		Summary string `json:"summary"`
 		Fix     string `json:"fix"`
 	}
 	for _, d := range diagnosis.All() {
-		list = append(list, listed{d.Name + "\t" + d.Summary, description{d.Name, d.Summary, d.Fix}})
+		list = append(list, listEntry{d.Name + "\t" + d.Summary, description{d.Name, d.Summary, d.Fix}})
 	}
 	return list
 }
 
-func (c Catalogue) listWorkloads() (list []listed) {
+func (c Catalogue) listWorkloads() (list []listEntry) {
 	type workload struct {
 		Name    string   `json:"name"`
 		Summary string   `json:"summary"`
 		Kinds   []string `json:"kinds"`
 	}
 	for _, w := range c.workloads() {
-		kinds := mapped(w.Kinds, func(k harness.Kind) string { return k.Name })
+		kinds := mapSlice(w.Kinds, func(k harness.Kind) string { return k.Name })
 		text := fmt.Sprintf("%s\t%s\t(facts: %s)", w.Name, w.Summary, strings.Join(kinds, ", "))
-		list = append(list, listed{text, workload{w.Name, w.Summary, kinds}})
+		list = append(list, listEntry{text, workload{w.Name, w.Summary, kinds}})
 	}
 	return list
 }

@@ -27,15 +27,15 @@ type matrix struct {
 	limit     time.Duration
 	full      bool // no run is brief
 	strict    bool // every scenario must catch a manager
-	keeping   keepFlags
+	saveFlags saveFlags
 	// cells are the results, by scenario and manager; nil if missing.
-	cells [][]*cellOf
+	cells [][]*matrixCell
 	// unjudged are the results of the runs that could not be judged.
 	unjudged []*harness.Result
 }
 
-// cellOf is one cell of a matrix.
-type cellOf struct {
+// matrixCell is one cell of a matrix.
+type matrixCell struct {
 	*harness.Result
 	// killedBy is the check that failed, empty if none did. If several failed, it is the one that the manager names in Caught, else the
 	// first.
@@ -75,7 +75,7 @@ func newMatrix(c Catalogue) *cobra.Command {
 	addLimit(cmd, &m.limit)
 	f.BoolVar(&m.full, "full", false, "use full-length runs, as the run command does")
 	f.BoolVar(&m.strict, "strict", false, "also require every scenario to catch a client")
-	m.keeping.add(f)
+	m.saveFlags.add(f)
 	f.StringVar(&results, "json", "",
 		"write the results to this `file`, one JSON object per line as with run, plus the cell's check in killed_by; - means stdout")
 	return cmd
@@ -84,7 +84,7 @@ func newMatrix(c Catalogue) *cobra.Command {
 // choose finds the named scenarios and managers; no name means all.
 func (m *matrix) choose(scenarios, managers []string) error {
 	if len(scenarios) == 0 {
-		scenarios = m.catalogue.ofManagers()
+		scenarios = m.catalogue.inProcessScenarios()
 	}
 	if len(scenarios) == 0 {
 		return errNoScenarios
@@ -114,18 +114,18 @@ func (m *matrix) choose(scenarios, managers []string) error {
 
 // run executes all runs and prints the matrix. file is the value of --json.
 func (m *matrix) run(cmd *cobra.Command, file string) error {
-	m.cells = make([][]*cellOf, len(m.scenarios))
+	m.cells = make([][]*matrixCell, len(m.scenarios))
 	for i := range m.cells {
-		m.cells[i] = make([]*cellOf, len(m.managers))
+		m.cells[i] = make([]*matrixCell, len(m.managers))
 	}
 	b := batch{
-		worker: runner.Worker{Keys: m.catalogue.keys}, engines: []runner.Engine{virtualEngine}, run: m.one, inOne: runsInBatch,
-		n:    func(runner.Engine) int { return len(m.scenarios) * len(m.managers) },
-		json: file, keeping: m.keeping, lean: true,
+		worker: runner.Worker{Keys: m.catalogue.keys}, engines: []runner.Engine{virtualEngine}, run: m.runAt, runsPerChild: matrixRunsPerChild,
+		numRuns: func(runner.Engine) int { return len(m.scenarios) * len(m.managers) },
+		json:    file, saveFlags: m.saveFlags, lean: true,
 	}
-	return b.make(cmd, func(at run, r *harness.Result) bool {
+	return b.execute(cmd, func(at run, r *harness.Result) bool {
 		row, column := at.row/len(m.managers), at.row%len(m.managers)
-		one := &cellOf{Result: r, killedBy: killer(r, m.managers[column])}
+		one := &matrixCell{Result: r, killedBy: catchingCheck(r, m.managers[column])}
 		b.progress.end(at.name, one.String(), r, true)
 		if !r.Usage {
 			b.write(one)
@@ -139,16 +139,16 @@ func (m *matrix) run(cmd *cobra.Command, file string) error {
 		return true
 	}, func(out io.Writer) error {
 		m.print(out)
-		summarize(cmd, m.markdown)
+		appendJobSummary(cmd, m.markdown)
 		return m.outcome()
 	})
 }
 
-// runsInBatch is how many runs one child process executes.
-const runsInBatch = 10
+// matrixRunsPerChild is how many runs one child process executes.
+const matrixRunsPerChild = 10
 
-// one returns run i. Runs are numbered scenario by scenario.
-func (m *matrix) one(_ runner.Engine, i int) run {
+// runAt returns run i. Runs are numbered scenario by scenario.
+func (m *matrix) runAt(_ runner.Engine, i int) run {
 	s, c := m.scenarios[i/len(m.managers)], m.managers[i%len(m.managers)]
 	_, late := c.Late[s.Name]
 	return run{row: i, name: s.Name + " with " + c.Name, words: []string{"run", s.Name}, Spec: runner.Spec{
@@ -157,8 +157,8 @@ func (m *matrix) one(_ runner.Engine, i int) run {
 	}}
 }
 
-// killer returns the check that counts as having caught a manager; empty if none did.
-func killer(r *harness.Result, c harness.Candidate) string {
+// catchingCheck returns the check that counts as having caught a manager; empty if none did.
+func catchingCheck(r *harness.Result, c harness.Candidate) string {
 	failed := r.Failed()
 	switch {
 	case len(failed) == 0:
@@ -170,7 +170,7 @@ func killer(r *harness.Result, c harness.Candidate) string {
 }
 
 // String returns the outcome of the run in a few words.
-func (c *cellOf) String() string {
+func (c *matrixCell) String() string {
 	if c.killedBy != "" {
 		return "caught by " + c.killedBy
 	}
@@ -178,7 +178,7 @@ func (c *cellOf) String() string {
 }
 
 // MarshalJSON writes the result as run does, and the check that caught the manager, or null, as killed_by.
-func (c *cellOf) MarshalJSON() ([]byte, error) {
+func (c *matrixCell) MarshalJSON() ([]byte, error) {
 	result, err := c.Result.MarshalJSON()
 	killer := []byte("null")
 	if err == nil && c.killedBy != "" {
@@ -189,24 +189,24 @@ func (c *cellOf) MarshalJSON() ([]byte, error) {
 
 // outcome returns the errors that determine the exit code, or nil.
 func (m *matrix) outcome() error {
-	wrong := mapped(m.complaints(), func(text string) error { return finding{errFailed, "matrix", text} })
-	return errors.Join(append(wrong, outcome(m.unjudged, nil))...)
+	wrong := mapSlice(m.violations(), func(text string) error { return finding{errFailed, "matrix", text} })
+	return errors.Join(append(wrong, resultsError(m.unjudged, nil))...)
 }
 
-// complaints say what is wrong with the managers and, with --strict, with the scenarios.
-func (m *matrix) complaints() (list []string) {
+// violations returns what is wrong with the managers and, with --strict, with the scenarios.
+func (m *matrix) violations() (list []string) {
 	for i, c := range m.managers {
-		list = append(list, m.wrong(i, c)...)
+		list = append(list, m.managerViolations(i, c)...)
 	}
 	if m.strict {
-		list = append(list, m.idle()...)
+		list = append(list, m.scenarioViolations()...)
 	}
 	return list
 }
 
-// wrong returns the problems in a manager's column. A manager with a known bug must be caught by its check, which is only required if all
+// managerViolations returns the problems in a manager's column. A manager with a known bug must be caught by its check, which is only required if all
 // scenarios ran. Any other manager must pass.
-func (m *matrix) wrong(i int, c harness.Candidate) []string {
+func (m *matrix) managerViolations(i int, c harness.Candidate) []string {
 	var list []string
 	ran, caught := 0, false
 	for _, row := range m.cells {
@@ -220,15 +220,15 @@ func (m *matrix) wrong(i int, c harness.Candidate) []string {
 			caught = caught || one.killedBy == c.Caught
 		}
 	}
-	if c.Caught != "" && !caught && ran == len(m.catalogue.ofManagers()) {
+	if c.Caught != "" && !caught && ran == len(m.catalogue.inProcessScenarios()) {
 		list = append(list, fmt.Sprintf("%s should be caught by %s in some scenario, but is not", c.Name, c.Caught))
 	}
 	return list
 }
 
-// idle returns a complaint for each scenario that catches no manager with the expected check. Managers that most scenarios catch do not
-// count.
-func (m *matrix) idle() (list []string) {
+// scenarioViolations returns a message for each scenario that catches no manager with the expected check. Managers that most scenarios
+// catch do not count.
+func (m *matrix) scenarioViolations() (list []string) {
 	catches := map[string]bool{}
 	for i, c := range m.managers {
 		var in []string
@@ -243,7 +243,7 @@ func (m *matrix) idle() (list []string) {
 	}
 	for i, s := range m.scenarios {
 		// No manager passes a scenario that the virtual engine skips.
-		passed := slices.ContainsFunc(m.cells[i], func(one *cellOf) bool { return one != nil && one.Outcome == record.Passed })
+		passed := slices.ContainsFunc(m.cells[i], func(one *matrixCell) bool { return one != nil && one.Outcome == record.Passed })
 		if ran := !slices.Contains(m.cells[i], nil); ran && passed && !catches[s.Name] {
 			list = append(list, s.Name+" should catch a manager that passes most scenarios, but does not")
 		}

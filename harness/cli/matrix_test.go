@@ -54,8 +54,8 @@ func TestAMatrixWithACellThatCannotBeJudgedIsNoSuccess(t *testing.T) {
 	require.Contains(t, c.stdout, "at the disco")
 }
 
-// filled makes a matrix of one manager with the verdicts that failed in each scenario; "" is a passed run, "?" one that is missing.
-func filled(caught string, failed ...string) *matrix {
+// matrixWithFailures makes a matrix of one manager with the verdicts that failed in each scenario; "" is a passed run, "?" one that is missing.
+func matrixWithFailures(caught string, failed ...string) *matrix {
 	m := &matrix{managers: []harness.Candidate{{Name: "mine", Caught: caught, Workloads: []*harness.Workload{{Name: "w"}}}}}
 	for _, name := range failed {
 		s := harness.Scenario{Name: "s"}
@@ -64,11 +64,11 @@ func filled(caught string, failed ...string) *matrix {
 		if name != "" {
 			r.Outcome, r.Verdicts = record.Failed, []record.Verdict{{Oracle: name, Outcome: record.Failed}}
 		}
-		one := &cellOf{Result: r, killedBy: killer(r, m.managers[0])}
+		one := &matrixCell{Result: r, killedBy: catchingCheck(r, m.managers[0])}
 		if name == "?" {
 			one = nil
 		}
-		m.cells = append(m.cells, []*cellOf{one})
+		m.cells = append(m.cells, []*matrixCell{one})
 	}
 	m.catalogue.Scenarios = m.scenarios
 	return m
@@ -79,15 +79,15 @@ func TestAManagerMustBeCaughtByTheOracleThatNamesItsMistake(t *testing.T) {
 		m     *matrix
 		wrong string
 	}{
-		"a good manager that passes":         {filled("", "", ""), ""},
-		"a good manager that is caught":      {filled("", "", "freshness"), "mine should pass, but in s it was caught by freshness"},
-		"one that is caught by its oracle":   {filled("leaks", "freshness", "leaks"), ""},
-		"one that is caught by another only": {filled("leaks", "freshness", ""), "mine should be caught by leaks in some scenario"},
-		"one that passes":                    {filled("leaks", "", ""), "mine should be caught by leaks in some scenario"},
-		"one that did not run everywhere":    {filled("leaks", "", "?"), ""},
+		"a good manager that passes":         {matrixWithFailures("", "", ""), ""},
+		"a good manager that is caught":      {matrixWithFailures("", "", "freshness"), "mine should pass, but in s it was caught by freshness"},
+		"one that is caught by its oracle":   {matrixWithFailures("leaks", "freshness", "leaks"), ""},
+		"one that is caught by another only": {matrixWithFailures("leaks", "freshness", ""), "mine should be caught by leaks in some scenario"},
+		"one that passes":                    {matrixWithFailures("leaks", "", ""), "mine should be caught by leaks in some scenario"},
+		"one that did not run everywhere":    {matrixWithFailures("leaks", "", "?"), ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			wrong := strings.Join(c.m.wrong(0, c.m.managers[0]), "\n")
+			wrong := strings.Join(c.m.managerViolations(0, c.m.managers[0]), "\n")
 			if c.wrong == "" {
 				require.Empty(t, wrong)
 				require.NoError(t, c.m.outcome())
@@ -101,12 +101,12 @@ func TestAManagerMustBeCaughtByTheOracleThatNamesItsMistake(t *testing.T) {
 
 // One of the two managers is caught everywhere, so it does not count for any scenario.
 func TestAStrictMatrixNamesTheScenariosThatCatchNobody(t *testing.T) {
-	m := filled("leaks", "leaks", "leaks", "leaks")
+	m := matrixWithFailures("leaks", "leaks", "leaks", "leaks")
 	for i, failed := range []string{"", "freshness", "leaks"} {
 		m.scenarios[i].Name = fmt.Sprint("s", i)
 		m.cells[i][0].Scenario = m.scenarios[i].Name
 		m.cells[i] = append(m.cells[i],
-			&cellOf{Result: &harness.Result{Scenario: m.scenarios[i].Name, Outcome: record.Passed}, killedBy: failed})
+			&matrixCell{Result: &harness.Result{Scenario: m.scenarios[i].Name, Outcome: record.Passed}, killedBy: failed})
 	}
 	m.managers = append(m.managers, harness.Candidate{Name: "other", Caught: "leaks"})
 	require.NoError(t, m.outcome())
@@ -115,23 +115,23 @@ func TestAStrictMatrixNamesTheScenariosThatCatchNobody(t *testing.T) {
 	require.Equal(t, []string{
 		"s0 should catch a manager that passes most scenarios, but does not",
 		"s1 should catch a manager that passes most scenarios, but does not",
-	}, m.complaints())
+	}, m.violations())
 }
 
 func TestACellNamesTheOracleThatMustCatchTheManager(t *testing.T) {
 	r := &harness.Result{Verdicts: []record.Verdict{
 		{Oracle: "load", Outcome: record.Passed}, {Oracle: "freshness", Outcome: record.Failed}, {Oracle: "leaks", Outcome: record.Failed},
 	}}
-	require.Equal(t, "leaks", killer(r, harness.Candidate{Caught: "leaks"}))
-	require.Equal(t, "freshness", killer(r, harness.Candidate{Caught: "own keys"}))
-	require.Equal(t, "freshness", killer(r, harness.Candidate{}))
+	require.Equal(t, "leaks", catchingCheck(r, harness.Candidate{Caught: "leaks"}))
+	require.Equal(t, "freshness", catchingCheck(r, harness.Candidate{Caught: "own keys"}))
+	require.Equal(t, "freshness", catchingCheck(r, harness.Candidate{}))
 }
 
 func TestEachOracleHasALetterOfItsOwn(t *testing.T) {
-	m := filled("", "isolation", "idle timeout", "leaks", "load", "freshness", "leaks")
+	m := matrixWithFailures("", "isolation", "idle timeout", "leaks", "load", "freshness", "leaks")
 	l := m.letters()
 	require.Equal(t, map[string]string{"isolation": "I", "idle timeout": "D", "leaks": "L", "load": "O", "freshness": "F"}, l.letter)
-	require.Equal(t, cellMissing, l.of(nil))
+	require.Equal(t, cellMissing, l.symbol(nil))
 }
 
 func TestAManagerThatEndsItsProcessSpoilsNoOtherCell(t *testing.T) {
@@ -143,13 +143,13 @@ func TestAManagerThatEndsItsProcessSpoilsNoOtherCell(t *testing.T) {
 }
 
 func TestARunIsBriefUnlessTheMistakeShowsOnlyLate(t *testing.T) {
-	m := filled("freshness", "", "")
+	m := matrixWithFailures("freshness", "", "")
 	m.scenarios[0].Name, m.scenarios[1].Name = "early", "late"
 	m.managers[0].Late = map[string]string{"late": "it fails after an hour"}
-	require.True(t, m.one(virtualEngine, 0).Brief)
-	require.False(t, m.one(virtualEngine, 1).Brief)
+	require.True(t, m.runAt(virtualEngine, 0).Brief)
+	require.False(t, m.runAt(virtualEngine, 1).Brief)
 	m.full = true
-	require.False(t, m.one(virtualEngine, 0).Brief)
+	require.False(t, m.runAt(virtualEngine, 0).Brief)
 }
 
 func TestTheCommandThatMakesACellAgainMakesTheSameRun(t *testing.T) {

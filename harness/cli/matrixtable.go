@@ -14,7 +14,7 @@ import (
 // The cells of the printed matrix in which no check failed.
 const (
 	cellPassed    = "."
-	cellNotAsked  = "-"
+	cellSkipped   = "-"
 	cellNotJudged = "?"
 	cellMissing   = " "
 )
@@ -27,7 +27,7 @@ func (m *matrix) print(out io.Writer) {
 	fmt.Fprintln(out)
 	m.managersTable().Text(out, 2)
 	fmt.Fprintf(out, "\n%s\n", letters)
-	for _, wrong := range m.complaints() {
+	for _, wrong := range m.violations() {
 		fmt.Fprintf(out, "\n%s\n", wrong)
 	}
 	for _, r := range m.unjudged {
@@ -51,7 +51,7 @@ func (m *matrix) table(letters letters) table.Table {
 		t.Head = append(t.Head, fmt.Sprint(i+1))
 	}
 	for s, row := range m.cells {
-		t.Rows = append(t.Rows, append([]string{m.scenarios[s].Name}, mapped(row, letters.of)...))
+		t.Rows = append(t.Rows, append([]string{m.scenarios[s].Name}, mapSlice(row, letters.symbol)...))
 	}
 	return t
 }
@@ -102,7 +102,7 @@ func (m *matrix) letters() letters {
 
 // String returns the legend.
 func (l letters) String() string {
-	text := fmt.Sprintf("%s passed  %s skipped  %s not judged", cellPassed, cellNotAsked, cellNotJudged)
+	text := fmt.Sprintf("%s passed  %s skipped  %s not judged", cellPassed, cellSkipped, cellNotJudged)
 	for _, oracle := range l.order {
 		text += fmt.Sprintf("  %s %s", l.letter[oracle], oracle)
 	}
@@ -118,15 +118,15 @@ func freeLetter(name string, taken map[string]bool) string {
 	return "*"
 }
 
-// of returns the symbol for a cell.
-func (l letters) of(c *cellOf) string {
+// symbol returns the symbol for a cell.
+func (l letters) symbol(c *matrixCell) string {
 	switch {
 	case c == nil:
 		return cellMissing
 	case c.killedBy != "":
 		return l.letter[c.killedBy]
 	case c.Outcome == record.NotAsked:
-		return cellNotAsked
+		return cellSkipped
 	case c.Outcome == record.NotJudged:
 		return cellNotJudged
 	}

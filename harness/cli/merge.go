@@ -14,7 +14,7 @@ import (
 func newMerge() *cobra.Command {
 	var known, results, plot string
 	var markdown bool
-	var unjudged share
+	var unjudged percentage
 	cmd := &cobra.Command{
 		Use:   "merge DIR...",
 		Short: "Combine the results of a soak, or of its shards, into one summary",
@@ -26,15 +26,15 @@ func newMerge() *cobra.Command {
 			"more runs were not judged than --unjudged allows, or the results cannot be read.",
 		Example: "  merge soak-reference\n  merge shard-0 shard-1 --known known-failures.txt --json summary.json\n" +
 			"  merge night --plot night.svg",
-		Args: someArguments("the directories of a soak, or of its shards"),
+		Args: atLeastOneArgument("the directories of a soak, or of its shards"),
 		RunE: func(cmd *cobra.Command, dirs []string) (err error) {
-			keys, err := readKnown(known)
+			keys, err := readKnownLines(known)
 			if err != nil {
 				return err
 			}
 			summary, notes, err := soak.Merge(dirs...)
 			if err != nil {
-				return ofSoak(err)
+				return wrapSoakError(err)
 			}
 			for _, note := range notes {
 				fmt.Fprintln(cmd.ErrOrStderr(), note)
@@ -44,16 +44,16 @@ func newMerge() *cobra.Command {
 				summary.Compare(keys)
 				failed = len(summary.New()) > 0
 			}
-			files := outputs{reads: []string{known}}
+			files := outputs{inputs: []string{known}}
 			for _, dir := range dirs {
-				files.reads = append(files.reads, soak.Files(dir)...)
+				files.inputs = append(files.inputs, soak.Files(dir)...)
 			}
-			defer files.end(&err)
-			picture, err := files.picture(plot)
+			defer files.close(&err)
+			plotOut, err := files.openPlot(plot)
 			if err != nil {
 				return err
 			}
-			to, out, err := files.results(cmd, results)
+			to, out, err := files.openJSON(cmd, results)
 			if err != nil {
 				return err
 			}
@@ -61,10 +61,10 @@ func newMerge() *cobra.Command {
 				summary.Markdown(out)
 			} else {
 				summary.Print(out)
-				summarize(cmd, summary.Markdown)
+				appendJobSummary(cmd, summary.Markdown)
 			}
 			drawing := func(to io.Writer, format string) error { return chart.Soak(to, format, summary) }
-			return errors.Join(to.writeWhole(summary), picture.draw(drawing), judgement(summary, failed, unjudged))
+			return errors.Join(to.writeIndented(summary), plotOut.draw(drawing), soakOutcomeError(summary, failed, unjudged))
 		},
 	}
 	f := cmd.Flags()
@@ -72,7 +72,7 @@ func newMerge() *cobra.Command {
 	unjudged.add(f)
 	f.StringVar(&results, "json", "",
 		"write the summary to this `file` as one JSON object; - means stdout, and moves the text to stderr")
-	f.StringVar(&plot, "plot", "", "plot the recovery times, bounds and failures to this `file`; "+pictureFormats())
+	f.StringVar(&plot, "plot", "", "plot the recovery times, bounds and failures to this `file`; "+plotFormatsHelp())
 	f.BoolVar(&markdown, "markdown", false, "print the summary as Markdown")
 	return cmd
 }

@@ -14,8 +14,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/soak"
 )
 
-// aShard writes the results of a soak with these lines by hand.
-func aShard(t *testing.T, shard soak.Shard, lines ...soak.Line) (dir string) {
+// writeShard writes the results of a soak with these lines by hand.
+func writeShard(t *testing.T, shard soak.Shard, lines ...soak.Line) (dir string) {
 	t.Helper()
 	dir = t.TempDir()
 	params, err := json.Marshal(soak.Params{Version: soak.Version, First: 1, Last: 4, Engine: virtualName, Manager: "mine", Shard: shard})
@@ -41,8 +41,8 @@ func failedRun(seed uint64, kind string) soak.Line {
 
 func TestMergeFailsOnlyForNewFailures(t *testing.T) {
 	passed := soak.Line{Seed: 2, Outcome: record.Passed}
-	first := aShard(t, soak.Shard{Index: 1, Of: 2}, failedRun(1, "Kill"), failedRun(3, "Kill"))
-	second := aShard(t, soak.Shard{Index: 0, Of: 2}, passed, failedRun(4, "Freeze"))
+	first := writeShard(t, soak.Shard{Index: 1, Of: 2}, failedRun(1, "Kill"), failedRun(3, "Kill"))
+	second := writeShard(t, soak.Shard{Index: 0, Of: 2}, passed, failedRun(4, "Freeze"))
 	c := call(t.Context(), "merge", first, second)
 	require.Equal(t, exitFailed, c.code, c.stderr)
 	require.Empty(t, c.stderr)
@@ -59,8 +59,8 @@ func TestMergeFailsOnlyForNewFailures(t *testing.T) {
 		c := call(t.Context(), "merge", second, first, "--known", known)
 		require.Equal(t, want, c.code, text)
 	}
-	require.Equal(t, exitPassed, call(t.Context(), "merge", aShard(t, soak.Shard{}, passed)).code)
-	unjudged := aShard(t, soak.Shard{}, soak.Line{Seed: 2, Outcome: record.NotJudged, Cause: "it died"})
+	require.Equal(t, exitPassed, call(t.Context(), "merge", writeShard(t, soak.Shard{}, passed)).code)
+	unjudged := writeShard(t, soak.Shard{}, soak.Line{Seed: 2, Outcome: record.NotJudged, Cause: "it died"})
 	require.NoError(t, os.WriteFile(known, nil, 0o644))
 	require.Equal(t, exitNotJudged, call(t.Context(), "merge", unjudged).code)
 	require.Equal(t, exitNotJudged, call(t.Context(), "merge", unjudged, "--known", known).code)
@@ -72,7 +72,7 @@ func TestAPartOfTheRunsMayEndWithoutAVerdict(t *testing.T) {
 	for seed := range uint64(3) {
 		lines = append(lines, soak.Line{Seed: seed + 2, Outcome: record.Passed})
 	}
-	dir := aShard(t, soak.Shard{}, lines...)
+	dir := writeShard(t, soak.Shard{}, lines...)
 	for part, want := range map[string]int{
 		"0%": exitNotJudged, "24.9%": exitNotJudged, "25%": exitPassed, "25": exitUsage, "100%": exitUsage,
 	} {
@@ -83,7 +83,7 @@ func TestAPartOfTheRunsMayEndWithoutAVerdict(t *testing.T) {
 }
 
 func TestMergeWritesItsSummaryAsJSON(t *testing.T) {
-	dir := aShard(t, soak.Shard{}, failedRun(1, "Kill"))
+	dir := writeShard(t, soak.Shard{}, failedRun(1, "Kill"))
 	c := call(t.Context(), "merge", dir, "--json", "-", "--markdown")
 	require.Equal(t, exitFailed, c.code)
 	require.Contains(t, c.stderr, "1 of 4 seeds were run\n")
@@ -96,7 +96,7 @@ func TestMergeWritesItsSummaryAsJSON(t *testing.T) {
 }
 
 func TestMergeDrawsItsSummary(t *testing.T) {
-	dir, plots := aShard(t, soak.Shard{}, failedRun(1, "Kill")), t.TempDir()
+	dir, plots := writeShard(t, soak.Shard{}, failedRun(1, "Kill")), t.TempDir()
 	svg, png := filepath.Join(plots, "soak.svg"), filepath.Join(plots, "soak.png")
 	require.Equal(t, exitFailed, call(t.Context(), "merge", dir, "--plot", svg).code, "a failure is one with a picture too")
 	picture, err := os.ReadFile(svg)

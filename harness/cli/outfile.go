@@ -18,10 +18,10 @@ type outFile struct {
 	flag string
 }
 
-// end closes the file.
-func (f *outFile) end() error {
+// finish closes the file.
+func (f *outFile) finish() error {
 	if err := f.Close(); err != nil {
-		return unfinished{fmt.Errorf("write the %s file: %w", f.flag, err)}
+		return incompleteError{fmt.Errorf("write the %s file: %w", f.flag, err)}
 	}
 	return nil
 }
@@ -29,8 +29,8 @@ func (f *outFile) end() error {
 // outputs are the files that one command writes to. Its zero value has none.
 type outputs struct {
 	files []*outFile
-	// reads are the files that the command reads, and which it therefore must not write to.
-	reads []string
+	// inputs are the files that the command reads, and which it therefore must not write to.
+	inputs []string
 }
 
 // open opens the file that a flag names. It returns a usage error if the file cannot be opened, another flag names it too, or the command
@@ -41,21 +41,21 @@ func (o *outputs) open(flag, name string) (*outFile, error) {
 		return nil, fmt.Errorf("%s: %w", flag, err)
 	}
 	f := &outFile{file, flag}
-	if err := o.refuse(f); err != nil {
-		return nil, errors.Join(err, f.end())
+	if err := o.checkConflict(f); err != nil {
+		return nil, errors.Join(err, f.finish())
 	}
 	o.files = append(o.files, f)
 	return f, nil
 }
 
-// refuse returns an error if a file is already an input or an output.
-func (o *outputs) refuse(f *outFile) error {
+// checkConflict returns an error if a file is already an input or an output.
+func (o *outputs) checkConflict(f *outFile) error {
 	for _, other := range o.files {
 		if f.Same(other.Stat()) {
 			return fmt.Errorf("%s and %s name the same file, %s", other.flag, f.flag, f.Name())
 		}
 	}
-	for _, name := range o.reads {
+	for _, name := range o.inputs {
 		if read, err := os.Stat(name); err == nil && f.Same(read) {
 			return fmt.Errorf("%s: %s is a file that the command reads", f.flag, f.Name())
 		}
@@ -63,46 +63,46 @@ func (o *outputs) refuse(f *outFile) error {
 	return nil
 }
 
-// end closes all files, and adds any errors to the command's error.
-func (o *outputs) end(err *error) {
+// close closes all files, and adds any errors to the command's error.
+func (o *outputs) close(err *error) {
 	for _, f := range o.files {
-		*err = errors.Join(*err, f.end())
+		*err = errors.Join(*err, f.finish())
 	}
 }
 
-// objects is the output of --json. It is nil without that flag.
-type objects struct{ io.Writer }
+// jsonOutput is the output of --json. It is nil without that flag.
+type jsonOutput struct{ io.Writer }
 
 // write writes an object as one line.
-func (o *objects) write(object any) error { return o.encode(object, "") }
+func (o *jsonOutput) write(object any) error { return o.encode(object, "") }
 
-// writeWhole writes the only object, indented for readability.
-func (o *objects) writeWhole(object any) error { return o.encode(object, "  ") }
+// writeIndented writes the only object, indented for readability.
+func (o *jsonOutput) writeIndented(object any) error { return o.encode(object, "  ") }
 
-func (o *objects) encode(object any, indent string) error {
+func (o *jsonOutput) encode(object any, indent string) error {
 	if o == nil {
 		return nil
 	}
 	to := json.NewEncoder(o)
 	to.SetIndent("", indent)
 	if err := to.Encode(object); err != nil {
-		return unfinished{fmt.Errorf("write the results: %w", err)}
+		return incompleteError{fmt.Errorf("write the results: %w", err)}
 	}
 	return nil
 }
 
-// results opens the output of --json. out is where the table goes.
-func (o *outputs) results(c *cobra.Command, name string) (results *objects, out io.Writer, err error) {
+// openJSON opens the output of --json. out is where the table goes.
+func (o *outputs) openJSON(c *cobra.Command, name string) (results *jsonOutput, out io.Writer, err error) {
 	switch name {
 	case "":
 		return nil, c.OutOrStdout(), nil
 	case "-":
-		return &objects{jsonWriter{unescaped(c.OutOrStdout())}}, c.ErrOrStderr(), nil
+		return &jsonOutput{jsonWriter{unescaped(c.OutOrStdout())}}, c.ErrOrStderr(), nil
 	}
 	f, err := o.open("--json", name)
 	if err != nil {
 		return nil, nil, err
 	}
 	f.Lines = true
-	return &objects{f}, c.OutOrStdout(), nil
+	return &jsonOutput{f}, c.OutOrStdout(), nil
 }

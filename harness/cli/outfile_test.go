@@ -18,7 +18,7 @@ func TestWrongUseLeavesTheFilesOfTheUserAsTheyWere(t *testing.T) {
 	slow.Test(t)
 	dir := t.TempDir()
 	nowhere := filepath.Join(dir, "no", "such", "folder")
-	merged := aShard(t, soak.Shard{}, soak.Line{Seed: 2, Outcome: record.Passed})
+	merged := writeShard(t, soak.Shard{}, soak.Line{Seed: 2, Outcome: record.Passed})
 	notRuns := filepath.Join(dir, "notes")
 	require.NoError(t, os.WriteFile(notRuns, []byte("buy milk"), 0o600))
 	runs := filepath.Join(dir, "runs.jsonl")
@@ -124,10 +124,10 @@ func TestAPictureThatCouldNotBeDrawnLeavesTheFileAsItWas(t *testing.T) {
 	require.NoError(t, os.WriteFile(old, []byte("precious"), 0o600))
 	for _, name := range []string{old, none} {
 		var files outputs
-		p, err := files.picture(name)
+		p, err := files.openPlot(name)
 		require.NoError(t, err)
 		require.NoError(t, p.draw(nil))
-		files.end(&err)
+		files.close(&err)
 		require.NoError(t, err)
 	}
 	kept, err := os.ReadFile(old)
@@ -141,7 +141,7 @@ func TestACommandDoesNotWriteToWhatItReads(t *testing.T) {
 	dir := t.TempDir()
 	schedule := filepath.Join(dir, "incident.txt")
 	require.NoError(t, os.WriteFile(schedule, []byte("HangDisk(alpha/leader) for 2s\n"), 0o600))
-	merged := aShard(t, soak.Shard{}, soak.Line{Seed: 2, Outcome: record.Passed})
+	merged := writeShard(t, soak.Shard{}, soak.Line{Seed: 2, Outcome: record.Passed})
 	params := filepath.Join(merged, "soak.json")
 	text, err := os.ReadFile(params)
 	require.NoError(t, err)

@@ -8,8 +8,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/cluster"
 )
 
-// ownWorkload builds a workload from the user's keys, for a program that reads none of the built-in workloads.
-func ownWorkload(writes []string, things []harness.Thing) (*harness.Workload, error) {
+// customWorkload builds a workload from the user's keys, for a program that reads none of the built-in workloads.
+func customWorkload(writes []string, locks []harness.Thing) (*harness.Workload, error) {
 	var templates []cluster.Template
 	for _, text := range writes {
 		key, value, _ := strings.Cut(text, "=")
@@ -20,6 +20,6 @@ func ownWorkload(writes []string, things []harness.Thing) (*harness.Workload, er
 		templates = append(templates, t)
 	}
 	w := cluster.FromTemplates(templates)
-	w.Summary, w.Things = "The keys of --write, and what --owns names.", things
+	w.Summary, w.Things = "The keys of --write, and what --owns names.", locks
 	return w, nil
 }

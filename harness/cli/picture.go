@@ -9,46 +9,46 @@ import (
 	"github.com/stormwatch/stormwatch/harness/report/chart"
 )
 
-// picture is the file that a flag --plot names. The zero value draws nothing.
-type picture struct {
+// plotFile is the file that a flag --plot names. The zero value draws nothing.
+type plotFile struct {
 	file   *outFile
 	format string
 }
 
-// pictureFormats says how a file for a picture may be named.
-func pictureFormats() string {
+// plotFormatsHelp describes the valid names of a plot file.
+func plotFormatsHelp() string {
 	return "the name must end in ." + strings.Join(chart.Formats(), " or .")
 }
 
-// picture opens the file of a picture. No name means no picture. Any error is a usage error.
-func (o *outputs) picture(name string) (picture, error) {
+// openPlot opens the file of --plot. No name means no plot. Any error is a usage error.
+func (o *outputs) openPlot(name string) (plotFile, error) {
 	if name == "" {
-		return picture{}, nil
+		return plotFile{}, nil
 	}
 	format, err := chart.FormatOf(name)
 	if err != nil {
-		return picture{}, fmt.Errorf("--plot: %w", err)
+		return plotFile{}, fmt.Errorf("--plot: %w", err)
 	}
 	file, err := o.open("--plot", name)
 	if err != nil {
-		return picture{}, err
+		return plotFile{}, err
 	}
-	return picture{file, format}, nil
+	return plotFile{file, format}, nil
 }
 
 // draw draws the picture. If paint is nil, it leaves the file unchanged.
-func (p picture) draw(paint func(to io.Writer, format string) error) error {
+func (p plotFile) draw(paint func(to io.Writer, format string) error) error {
 	if p.file == nil || paint == nil {
 		return nil
 	}
 	if err := paint(p.file, p.format); err != nil {
-		return unfinished{fmt.Errorf("write the picture to %s: %w", p.file.Name(), err)}
+		return incompleteError{fmt.Errorf("write the picture to %s: %w", p.file.Name(), err)}
 	}
 	return nil
 }
 
-// drawing returns a function that draws the measured series: nil if nothing was measured.
-func (b *benchmark) drawing(list []*series) func(io.Writer, string) error {
+// plotter returns a function that draws the measured series: nil if nothing was measured.
+func (b *benchmark) plotter(list []*series) func(io.Writer, string) error {
 	var all []*bench.Series
 	for _, s := range list {
 		if len(s.Summary().Took) > 0 {

@@ -9,8 +9,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/schedule"
 )
 
-// warnOfPlaceholders prints a warning if a program seems to have mistyped placeholders. clusters may be named besides the usual ones.
-func warnOfPlaceholders(cmd *cobra.Command, client runner.Client, clusters ...string) {
+// warnPlaceholders prints a warning if a program seems to have mistyped placeholders. clusters may be named besides the usual ones.
+func warnPlaceholders(cmd *cobra.Command, client runner.Client, clusters ...string) {
 	if client.Program == nil {
 		return
 	}

@@ -15,10 +15,10 @@ func TestAReplayBuildThatCannotBeMadeIsAWarningThatSaysWhy(t *testing.T) {
 	if replay.Built() {
 		t.Skip("this is a replay build, which needs no other")
 	}
-	var said bytes.Buffer
-	path := replayBinary(t.Context(), &said)
+	var out bytes.Buffer
+	path := replayBinary(t.Context(), &out)
 	require.Empty(t, path)
-	require.Contains(t, said.String(), "warning: no replay build, so a seed may not replay exactly: a test binary cannot rebuild itself")
+	require.Contains(t, out.String(), "warning: no replay build, so a seed may not replay exactly: a test binary cannot rebuild itself")
 }
 
 func TestAnInterruptedReplayBuildIsNoWarning(t *testing.T) {
@@ -27,17 +27,17 @@ func TestAnInterruptedReplayBuildIsNoWarning(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	var said bytes.Buffer
-	require.Empty(t, replayBinary(ctx, &said))
-	require.Empty(t, said.String())
+	var out bytes.Buffer
+	require.Empty(t, replayBinary(ctx, &out))
+	require.Empty(t, out.String())
 }
 
 func TestPlainRunsMakeNoReplayBuild(t *testing.T) {
-	var said bytes.Buffer
+	var out bytes.Buffer
 	for _, e := range []runner.Engine{{Kind: runner.Virtual}, {Kind: runner.Embedded}} {
 		p := plainFlag{plain: e.Kind == runner.Virtual}
-		w := p.worker(t.Context(), catalogue(), []runner.Engine{e}, &said)
+		w := p.worker(t.Context(), catalogue(), []runner.Engine{e}, &out)
 		require.Empty(t, w.Binary)
-		require.Empty(t, said.String(), e)
+		require.Empty(t, out.String(), e)
 	}
 }

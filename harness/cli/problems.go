@@ -17,7 +17,7 @@ import (
 type problem = rank.Problem[*harness.Result]
 
 // problemsOf returns the problems of the failed runs that are not known, the worst first.
-func problemsOf(results []*harness.Result, known failures) []*problem {
+func problemsOf(results []*harness.Result, known knownFailures) []*problem {
 	return rank.Problems(results, func(r *harness.Result) []record.Verdict {
 		if r.Outcome != record.Failed || r.Known {
 			return nil

@@ -25,8 +25,8 @@ func resultOf(scenario string, verdicts ...record.Verdict) *harness.Result {
 	}
 }
 
-// failed returns a failed verdict. Without a diagnosis it has no symptom.
-func failed(check, name string, excess time.Duration) record.Verdict {
+// failedVerdict returns a failed verdict. Without a diagnosis it has no symptom.
+func failedVerdict(check, name string, excess time.Duration) record.Verdict {
 	v := record.Verdict{Oracle: check, Outcome: record.Failed, Evidence: "evidence of " + check + "\nfigures", Excess: excess}
 	if name != "" {
 		v.Diagnosis, v.Symptom = name, "It was "+excess.String()+" late.\nIt printed: oops"
@@ -50,21 +50,21 @@ func belowTable(p printer, results ...*harness.Result) string {
 	return rest
 }
 
-func knownFailures(t *testing.T, text string) failures {
+func parseKnown(t *testing.T, text string) knownFailures {
 	t.Helper()
 	name := filepath.Join(t.TempDir(), "known.txt")
 	require.NoError(t, os.WriteFile(name, []byte(text), 0o600))
-	known, err := readFailures(name, nil)
+	known, err := readKnownFailures(name, nil)
 	require.NoError(t, err)
 	return known
 }
 
 func TestProblemsAreListedOnceWorstFirst(t *testing.T) {
 	got := belowTable(printer{},
-		resultOf("a", failed("gentleness", "no-backoff", time.Minute)),
-		resultOf("b", failed("freshness", "no-keepalive", 2*time.Second), failed("gentleness", "no-backoff", 0)),
-		resultOf("c", failed("freshness", "stale-watch", time.Second)),
-		resultOf("d", failed("freshness", "stale-watch", 3*time.Second), failed("isolation", "stale-watch", time.Hour)),
+		resultOf("a", failedVerdict("gentleness", "no-backoff", time.Minute)),
+		resultOf("b", failedVerdict("freshness", "no-keepalive", 2*time.Second), failedVerdict("gentleness", "no-backoff", 0)),
+		resultOf("c", failedVerdict("freshness", "stale-watch", time.Second)),
+		resultOf("d", failedVerdict("freshness", "stale-watch", 3*time.Second), failedVerdict("isolation", "stale-watch", time.Hour)),
 	)
 	stale, staleFix := describe(t, "stale-watch")
 	keepalive, keepaliveFix := describe(t, "no-keepalive")
@@ -96,9 +96,9 @@ Details: add --verbose, or --report page.html. Again: run d
 }
 
 func TestFailureWithoutDiagnosisPrintsItsEvidence(t *testing.T) {
-	other := failed("steady", "", 0)
+	other := failedVerdict("steady", "", 0)
 	other.Evidence = "the same with other figures"
-	got := belowTable(printer{}, resultOf("a", failed("steady", "", 0)), resultOf("b", other))
+	got := belowTable(printer{}, resultOf("a", failedVerdict("steady", "", 0)), resultOf("b", other))
 	require.Contains(t, got,
 		"shop has 1 problem:\n\n1. steady failed, and no known bug fits\n   evidence of steady\n   figures\n   Seen in: a, b\n\nDetails")
 }
@@ -106,8 +106,8 @@ func TestFailureWithoutDiagnosisPrintsItsEvidence(t *testing.T) {
 func TestVerboseAddsEvidenceAndSkippedChecks(t *testing.T) {
 	skipped := record.Verdict{Oracle: "idle timeout", Outcome: record.NotAsked, Evidence: "it has none"}
 	results := []*harness.Result{
-		resultOf("a", failed("freshness", "stale-watch", time.Second), skipped),
-		resultOf("b", failed("freshness", "stale-watch", time.Second), failed("leaks", "", 0), skipped),
+		resultOf("a", failedVerdict("freshness", "stale-watch", time.Second), skipped),
+		resultOf("b", failedVerdict("freshness", "stale-watch", time.Second), failedVerdict("leaks", "", 0), skipped),
 	}
 	brief, verbose := belowTable(printer{}, results...), belowTable(printer{verbose: true}, results...)
 	for _, detail := range []string{"  freshness: evidence of freshness\n", "idle timeout not checked: it has none\n"} {
@@ -133,28 +133,28 @@ func TestUncheckedEndStateIsPrintedByDefault(t *testing.T) {
 }
 
 func TestKnownProblemHidesNoOther(t *testing.T) {
-	stale, keepalive := failed("freshness", "stale-watch", 0), failed("freshness", "no-keepalive", 0)
+	stale, keepalive := failedVerdict("freshness", "stale-watch", 0), failedVerdict("freshness", "no-keepalive", 0)
 	for text, elsewhere := range map[string]bool{"a: stale-watch": false, "stale-watch # everywhere": true} {
-		known := knownFailures(t, text)
+		known := parseKnown(t, text)
 		require.True(t, known.has(resultOf("a", stale)), text)
 		require.Equal(t, elsewhere, known.has(resultOf("b", stale)), text)
 		require.False(t, known.has(resultOf("a", keepalive)), text)
-		require.False(t, known.has(resultOf("a", failed("freshness", "", 0))), text)
+		require.False(t, known.has(resultOf("a", failedVerdict("freshness", "", 0))), text)
 		both := resultOf("a", stale, keepalive)
 		require.False(t, known.has(both), text)
 		require.Contains(t, belowTable(printer{known: known}, both), "shop has 1 problem:\n\n1. no-keepalive: ")
-		found := findings(outcome([]*harness.Result{both}, known))
+		found := findings(resultsError([]*harness.Result{both}, known))
 		require.Len(t, found, 1)
 		require.Contains(t, found[0].title, "no-keepalive")
 	}
 }
 
 func TestKnownAcceptsTheNamesOfReleasedLists(t *testing.T) {
-	duplicate, unfinished := failed("end state", "duplicate-child", 0), failed("end state", "unfinished-object", 0)
+	duplicate, unfinished := failedVerdict("end state", "duplicate-child", 0), failedVerdict("end state", "unfinished-object", 0)
 	duplicate.Rule, unfinished.Rule = rule.Duplicate, rule.Unfinished
-	suspended := failed("one owner", "renewals-stopped", 0)
+	suspended := failedVerdict("one owner", "renewals-stopped", 0)
 	suspended.Finding = rule.SuspendedLeader
-	known := knownFailures(t, "a: freshness, suspended-leader")
+	known := parseKnown(t, "a: freshness, suspended-leader")
 	require.True(t, known.has(resultOf("a", duplicate)))
 	require.True(t, known.has(resultOf("a", suspended)), "whatever its diagnosis is")
 	require.False(t, known.has(resultOf("a", unfinished)))
@@ -164,7 +164,7 @@ func TestKnownLineWithoutScenarioIsRefused(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "known.txt")
 	for text, want := range map[string]string{"stale-wach": "the nearest: stale-watch", ": freshness": "names no failure"} {
 		require.NoError(t, os.WriteFile(name, []byte(text), 0o600))
-		_, err := readFailures(name, nil)
+		_, err := readKnownFailures(name, nil)
 		require.ErrorContains(t, err, want)
 	}
 }
@@ -174,19 +174,19 @@ const markup = "<img src=x> [a](b) 100%\n::error::forged\n# heading"
 
 func TestGitHubGetsOneAnnotationPerProblem(t *testing.T) {
 	t.Setenv("GITHUB_ACTIONS", "true")
-	stale := failed("freshness", "stale-watch", 0)
+	stale := failedVerdict("freshness", "stale-watch", 0)
 	stale.Symptom = markup
 	var out strings.Builder
-	annotate(&out, outcome([]*harness.Result{resultOf("a", stale, failed("leaks", "", 0)), resultOf("b", stale)}, nil), "")
+	annotate(&out, resultsError([]*harness.Result{resultOf("a", stale, failedVerdict("leaks", "", 0)), resultOf("b", stale)}, nil), "")
 	title, fix := describe(t, "stale-watch")
-	require.Equal(t, "::error title="+inProperty(title)+`::<img src=x> [a](b) 100%25%0A  \::error::forged%0A  # heading%0A`+
+	require.Equal(t, "::error title="+escapeProperty(title)+`::<img src=x> [a](b) 100%25%0A  \::error::forged%0A  # heading%0A`+
 		"  Seen in: a, b%0A  Fix: "+fix+"%0A  again: run a\n"+
 		"::error title=a on virtual with the shop manager::leaks: evidence of leaks%0A  figures%0A  Seen in: a%0A  again: run a\n",
 		out.String())
 }
 
 func TestJobSummaryBeginsWithTheProblems(t *testing.T) {
-	stale, leak := failed("freshness", "stale-watch", 0), failed("leaks", "", 0)
+	stale, leak := failedVerdict("freshness", "stale-watch", 0), failedVerdict("leaks", "", 0)
 	stale.Symptom, leak.Evidence = markup, markup
 	var out strings.Builder
 	printer{}.markdown(&out, []*harness.Result{resultOf("a", stale, leak)})
@@ -199,10 +199,10 @@ func TestJobSummaryBeginsWithTheProblems(t *testing.T) {
 }
 
 func TestSoakAnnotationNamesTheDiagnoses(t *testing.T) {
-	onGitHubActions(t)
+	fakeGitHubActions(t)
 	first, second := failedRun(1, "Kill"), failedRun(2, "Kill")
 	first.Failed[0].Diagnosis, second.Failed[0].Diagnosis, second.Failed[0].Symptom = "no-keepalive", "stale-watch", "It stayed."
-	c := call(t.Context(), "merge", aShard(t, soak.Shard{}, first, second))
+	c := call(t.Context(), "merge", writeShard(t, soak.Shard{}, first, second))
 	title, fix := describe(t, "stale-watch")
 	annotations := regexp.MustCompile(`(?m)^::.*`).FindAllString(c.stderr, -1)
 	require.Len(t, annotations, 1)
@@ -212,7 +212,7 @@ func TestSoakAnnotationNamesTheDiagnoses(t *testing.T) {
 
 func TestLabPrintsTheDiagnosis(t *testing.T) {
 	var out strings.Builder
-	printVerdicts(&out, resultOf("lab", failed("freshness", "stale-watch", 0), record.Verdict{Oracle: "leaks", Outcome: record.NotAsked}))
+	printVerdicts(&out, resultOf("lab", failedVerdict("freshness", "stale-watch", 0), record.Verdict{Oracle: "leaks", Outcome: record.NotAsked}))
 	title, fix := describe(t, "stale-watch")
 	require.Equal(t, "leaks skipped\nFAILED freshness: evidence of freshness\n  figures\n"+
 		title+"\n  It was 0s late.\n  It printed: oops\n  Fix: "+fix+"\nthe manager shop: FAILED\n", out.String())

@@ -29,29 +29,29 @@ type progress struct {
 	stop    chan struct{} // ends the goroutine of tick; nil if there is none
 	stopped chan struct{} // closed by that goroutine at its end
 
-	mu   sync.Mutex // guards the fields below, and out
-	done int
-	now  []string // the runs under way, in the order in which they began
+	mu     sync.Mutex // guards the fields below, and out
+	done   int
+	active []string // the runs under way, in the order in which they began
 }
 
 // newProgress starts a progress display for total runs. The caller must close it.
 func newProgress(out io.Writer, total int) *progress { return newStatus(out, total, nil) }
 
-// statusEvery is how often a status is printed if the output is not a terminal.
-const statusEvery = 30 * time.Second
+// statusInterval is how often a status is printed if the output is not a terminal.
+const statusInterval = 30 * time.Second
 
 // newStatus starts a progress display for many runs. It shows what status returns for the number of runs done.
 func newStatus(out io.Writer, total int, status func(done int) string) *progress {
 	out = unescaped(out) // the display has colours, and moves the cursor
 	p := &progress{
-		out: out, terminal: isTerminal(out) && os.Getenv("TERM") != "dumb", colour: inColour(out), total: total,
+		out: out, terminal: isTerminal(out) && os.Getenv("TERM") != "dumb", colour: useColour(out), total: total,
 		began: time.Now(), status: status,
 	}
 	if p.terminal || status != nil {
 		p.stop, p.stopped = make(chan struct{}), make(chan struct{})
 		every := time.Second
 		if !p.terminal {
-			every = statusEvery
+			every = statusInterval
 		}
 		go p.tick(every)
 	}
@@ -62,13 +62,13 @@ func newStatus(out io.Writer, total int, status func(done int) string) *progress
 func (p *progress) begin(name string) (end func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.now = append(p.now, name)
+	p.active = append(p.active, name)
 	p.rewrite()
 	return func() {
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		if i := slices.Index(p.now, name); i >= 0 {
-			p.now = slices.Delete(p.now, i, i+1)
+		if i := slices.Index(p.active, name); i >= 0 {
+			p.active = slices.Delete(p.active, i, i+1)
 		}
 	}
 }
@@ -105,7 +105,7 @@ func (p *progress) count() string {
 func (p *progress) show(done int, now string, line bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.done, p.now = done, []string{now}
+	p.done, p.active = done, []string{now}
 	if p.terminal {
 		p.rewrite()
 	} else if line {
@@ -120,8 +120,8 @@ func (p *progress) skip() {
 	p.done++
 }
 
-// say prints a line.
-func (p *progress) say(text string) {
+// report prints a line.
+func (p *progress) report(text string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.clear()
@@ -147,19 +147,19 @@ func (p *progress) tick(every time.Duration) {
 	}
 }
 
-// width is the maximum length of the line. A longer one would wrap on a narrow terminal and could not be overwritten.
-const width = 79
+// maxLineWidth is the maximum length of the line. A longer one would wrap on a narrow terminal and could not be overwritten.
+const maxLineWidth = 79
 
 // line returns the progress line. The caller holds p.mu.
 func (p *progress) line() string {
 	text := fmt.Sprintf("%s %.0fs ", p.count(), time.Since(p.began).Seconds())
 	if p.status != nil {
 		text = p.count() + " " + p.status(p.done)
-		if len(p.now) > 0 {
+		if len(p.active) > 0 {
 			text += ", "
 		}
 	}
-	return shown.Text(text + strings.Join(p.now, ", "))
+	return shown.Text(text + strings.Join(p.active, ", "))
 }
 
 // rewrite overwrites the line. The caller holds p.mu.
@@ -168,8 +168,8 @@ func (p *progress) rewrite() {
 		return
 	}
 	line := p.line()
-	if len(line) > width {
-		line = line[:width-1] + "…"
+	if len(line) > maxLineWidth {
+		line = line[:maxLineWidth-1] + "…"
 	}
 	fmt.Fprint(p.out, "\r\x1b[K", line)
 }

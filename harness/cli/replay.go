@@ -20,16 +20,16 @@ func newReplay(c Catalogue) *cobra.Command {
 		Short: "Rerun a schedule that failed, and report whether it fails again",
 		Long: "Run a schedule as try does, with the client, workload and seed that it names, and report whether the check on its\n" +
 			"\"fails\" line fails again. shrink and soak write such files. All these lines are optional, and flags override them.\n" +
-			knownHelp + exitStatus,
+			knownHelp + exitStatusHelp,
 		Example: "  replay failures/freshness-naive-17.txt\n  replay failures/freshness-naive-17.txt --engine all\n" +
 			"  replay failures/freshness-naive-17.txt --manager mine --transcript",
-		Args: oneArgument(aSchedule),
+		Args: oneArgument(scheduleArgHelp),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			j, s, err := a.scheduleJob(cmd, c, "replay", args[0])
 			if err != nil {
 				return err
 			}
-			j.fails = s.Run.Fails
+			j.failingCheck = s.Run.Fails
 			j.worker = plain.worker(cmd.Context(), c, j.engines, cmd.ErrOrStderr())
 			return j.run(cmd)
 		},
@@ -39,8 +39,8 @@ func newReplay(c Catalogue) *cobra.Command {
 	return replay
 }
 
-// compare prints, for the last run on each engine, whether the check that is known to fail fails again.
-func compare(out io.Writer, results []*harness.Result, fails string) {
+// printComparison prints, for the last run on each engine, whether the check that is known to fail fails again.
+func printComparison(out io.Writer, results []*harness.Result, fails string) {
 	for i, r := range results {
 		if i+1 == len(results) || results[i+1].Engine != r.Engine {
 			fmt.Fprintf(out, "%s on %s: %s\n", r.Scenario, r.Engine, comparison(r, fails))

@@ -21,11 +21,11 @@ func scheduleFile(t *testing.T, text string) string {
 	return file
 }
 
-const onAlpha = "cluster alpha 3\n5s for 20s HangDisk(alpha/leader)\n"
+const hangAlphaSchedule = "cluster alpha 3\n5s for 20s HangDisk(alpha/leader)\n"
 
 func TestReplayTakesTheRunFromTheFileAndSaysWhetherItFailsAgain(t *testing.T) {
 	slow.Test(t)
-	file := scheduleFile(t, "# it hung\nmanager watching\nworkload counters\nseed 3\nfails freshness\n"+onAlpha)
+	file := scheduleFile(t, "# it hung\nmanager watching\nworkload counters\nseed 3\nfails freshness\n"+hangAlphaSchedule)
 	c := call(t.Context(), "replay", file)
 	require.Equal(t, exitFailed, c.code, c.stderr)
 	require.Regexp(t, `(?m)^last-night +virtual +watching +counters +\S+ +\S+ +FAILED`, c.stdout)
@@ -44,11 +44,11 @@ func TestReplayTakesTheRunFromTheFileAndSaysWhetherItFailsAgain(t *testing.T) {
 
 func TestReplayNeedsOnlyTheSchedule(t *testing.T) {
 	slow.Test(t)
-	c := call(t.Context(), "replay", scheduleFile(t, onAlpha))
+	c := call(t.Context(), "replay", scheduleFile(t, hangAlphaSchedule))
 	require.Equal(t, exitPassed, c.code, c.stderr)
 	require.Regexp(t, `(?m)^last-night +virtual +polling +counters +- +- +passed`, c.stdout)
 	require.NotContains(t, c.stdout, "passes now", "nothing is known to fail")
-	c = call(t.Context(), "replay", scheduleFile(t, "fails own keys\nmanager watching\n"+onAlpha), "--seeds", "4-5")
+	c = call(t.Context(), "replay", scheduleFile(t, "fails own keys\nmanager watching\n"+hangAlphaSchedule), "--seeds", "4-5")
 	require.Equal(t, exitFailed, c.code, c.stderr)
 	require.Contains(t, c.stdout, "last-night on virtual: fails a different check: freshness")
 	require.Contains(t, c.stdout, "seed 4 is the first of 4-5 that did not pass")
@@ -62,7 +62,7 @@ func TestARunThatWasNotJudgedDoesNotPass(t *testing.T) {
 func TestAnOrderHasNothingOfAScheduleThatDoesNotChangeTheRun(t *testing.T) {
 	typed, _, err := readSchedule("try", "cluster alpha 3; 5s for 20s HangDisk(alpha/leader)", nil)
 	require.NoError(t, err)
-	kept, s, err := readSchedule("replay", scheduleFile(t, "# it hung\nmanager watching\nseed 3\nfails freshness\n"+onAlpha), nil)
+	kept, s, err := readSchedule("replay", scheduleFile(t, "# it hung\nmanager watching\nseed 3\nfails freshness\n"+hangAlphaSchedule), nil)
 	require.NoError(t, err)
 	require.Equal(t, typed.Scenario, kept.Scenario)
 	require.Equal(t, "last-night", kept.scenario())

@@ -27,12 +27,12 @@ func newReport() *cobra.Command {
 			"be written.",
 		Example: "  report runs.jsonl\n  report night-1.jsonl night-2.jsonl --out nights.html\n" +
 			"  report runs.jsonl --out '' --junit runs.xml",
-		Args: someArguments("the files that --record wrote"),
+		Args: atLeastOneArgument("the files that --record wrote"),
 		RunE: func(cmd *cobra.Command, files []string) error { return a.run(cmd, files) },
 	}
 	f := cmd.Flags()
 	f.StringVar(&a.out, "out", "report.html", "write the page to this `file`; - means stdout, and '' no page")
-	f.StringVar(&a.title, "title", "", aTitle)
+	f.StringVar(&a.title, "title", "", titleUsage)
 	f.StringVar(&a.junit, "junit", "", "write the outcomes to this `file` as JUnit XML, for CI")
 	return cmd
 }
@@ -48,47 +48,47 @@ func (a *reportFlags) run(cmd *cobra.Command, names []string) (err error) {
 		}
 	}
 	var all []report.Run
-	var broken []error
+	var readErrs []error
 	for _, name := range names {
 		runs, err := readRuns(name)
 		if len(runs) == 0 && err != nil {
 			return err // not a --record file
 		}
-		broken = append(broken, err)
+		readErrs = append(readErrs, err)
 		all = append(all, runs...)
 	}
 	if len(all) == 0 {
 		return fmt.Errorf("no run in %s", strings.Join(names, ", "))
 	}
-	files := outputs{reads: names}
-	defer files.end(&err)
-	keep := &keeper{title: a.title, kept: all}
+	files := outputs{inputs: names}
+	defer files.close(&err)
+	s := &saver{title: a.title, pageRuns: all}
 	switch a.out {
 	case "":
 	case "-":
-		keep.page = unescaped(cmd.OutOrStdout())
+		s.page = unescaped(cmd.OutOrStdout())
 	default:
 		page, err := files.open("--out", a.out)
 		if err != nil {
-			return errors.Join(append(broken, err)...)
+			return errors.Join(append(readErrs, err)...)
 		}
-		keep.page = page
+		s.page = page
 	}
 	if a.junit != "" {
-		if keep.junit, err = files.open("--junit", a.junit); err != nil {
-			return errors.Join(append(broken, err)...)
+		if s.junit, err = files.open("--junit", a.junit); err != nil {
+			return errors.Join(append(readErrs, err)...)
 		}
 		for _, r := range all {
-			keep.cases.Add(r)
+			s.cases.Add(r)
 		}
 	}
-	if err := keep.write(); err != nil {
-		return errors.Join(append(broken, err)...)
+	if err := s.write(); err != nil {
+		return errors.Join(append(readErrs, err)...)
 	}
 	if a.out != "" && a.out != "-" {
 		fmt.Fprintf(cmd.ErrOrStderr(), "wrote %d runs to %s\n", len(all), a.out)
 	}
-	return errors.Join(broken...)
+	return errors.Join(readErrs...)
 }
 
 // isReportPage reports whether content is that of an HTML report.

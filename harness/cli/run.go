@@ -20,18 +20,18 @@ func newRun(c Catalogue) *cobra.Command {
 		Example: "  run\n  run hung-leader-disk --manager naive --transcript\n  run hung-leader-disk --engine all\n" +
 			"  run leader-killed --seeds 1-100\n" +
 			"  run --exec './shop --etcd {alpha}' --keys keys.json",
-		ValidArgsFunction: offer(c.offerScenarios()...),
+		ValidArgsFunction: completeWith(c.scenarioCompletions()...),
 		RunE: func(cmd *cobra.Command, names []string) error {
 			client, err := a.clientFlags.resolve(cmd)
 			if err != nil {
 				return err
 			}
 			if len(names) == 0 && client.Program != nil {
-				if names, err = c.usualFor(client.Program, a.workload); err != nil {
+				if names, err = c.defaultScenarios(client.Program, a.workload); err != nil {
 					return err
 				}
 			}
-			tasks, err := chosen(c, names)
+			tasks, err := scenarioTasks(c, names)
 			if err != nil {
 				return err
 			}
@@ -39,7 +39,7 @@ func newRun(c Catalogue) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			warnOfPlaceholders(cmd, client, c.clustersOf(tasks)...)
+			warnPlaceholders(cmd, client, c.clustersOf(tasks)...)
 			return j.run(cmd)
 		},
 	}
@@ -47,10 +47,10 @@ func newRun(c Catalogue) *cobra.Command {
 	return run
 }
 
-// chosen makes a task for each named scenario; a repeated name counts once, and no name means all scenarios.
-func chosen(c Catalogue, names []string) ([]run, error) {
+// scenarioTasks makes a task for each named scenario; a repeated name counts once, and no name means all scenarios.
+func scenarioTasks(c Catalogue, names []string) ([]run, error) {
 	if len(names) == 0 {
-		names = c.ofManagers()
+		names = c.inProcessScenarios()
 	}
 	if len(names) == 0 {
 		return nil, errNoScenarios

@@ -20,8 +20,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
-// line has the fields that each line of --json must have, as the documentation promises. A pointer shows whether the field is there.
-type line struct {
+// resultLine has the fields that each line of --json must have, as the documentation promises. A pointer shows whether the field is there.
+type resultLine struct {
 	Scenario     *string  `json:"scenario"`
 	Engine       *string  `json:"engine"`
 	Manager      *string  `json:"manager"`
@@ -44,11 +44,11 @@ type line struct {
 }
 
 // readLines reads the lines that --json wrote, and requires that each has the promised fields and no others.
-func readLines(t *testing.T, text string) []line {
+func readLines(t *testing.T, text string) []resultLine {
 	t.Helper()
-	var lines []line
+	var lines []resultLine
 	for scanner := bufio.NewScanner(strings.NewReader(text)); scanner.Scan(); {
-		var l line
+		var l resultLine
 		decoder := json.NewDecoder(strings.NewReader(scanner.Text()))
 		decoder.DisallowUnknownFields()
 		require.NoError(t, decoder.Decode(&l))
@@ -249,9 +249,9 @@ func TestWhatTheTableNamesCanBeKnown(t *testing.T) {
 	known := filepath.Join(t.TempDir(), "known.txt")
 	for _, name := range requirement.Requirements {
 		require.NoError(t, os.WriteFile(known, []byte("hung-leader-disk: "+name+", freshness by 10.8s, honesty\n"), 0o600))
-		read, err := readFailures(known, nil)
+		read, err := readKnownFailures(known, nil)
 		require.NoError(t, err)
-		require.Equal(t, failures{"hung-leader-disk": {name, "freshness", "honesty"}}, read)
+		require.Equal(t, knownFailures{"hung-leader-disk": {name, "freshness", "honesty"}}, read)
 	}
 }
 

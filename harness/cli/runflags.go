@@ -19,13 +19,13 @@ type runFlags struct {
 	workload    string
 	seed        uint64
 	seeds       seedRange
-	within      within
+	within      withinFlag
 	brief       bool
 	verbose     bool
 	limit       time.Duration
 	json        string
 	transcript  string
-	keep        keepFlags
+	saveFlags   saveFlags
 	known       string
 	logs        string
 }
@@ -45,7 +45,7 @@ func (a *runFlags) add(c *cobra.Command, catalogue Catalogue) {
 	c.MarkFlagsMutuallyExclusive("seed", "seeds")
 	f.StringVar(&a.json, "json", "",
 		"write the results to this `file`, one JSON object per line; - means stdout, and moves the table to stderr")
-	a.keep.add(f)
+	a.saveFlags.add(f)
 	f.StringVar(&a.logs, "logs", "",
 		"keep the complete output of the program and the etcd members in this `directory`, in a folder for each run in real time")
 	f.BoolVar(&a.verbose, "verbose", false, "print the evidence of each failure, and the checks that did not apply")
@@ -66,8 +66,8 @@ func (a *runFlags) addRun(c *cobra.Command, catalogue Catalogue) {
 	addLimit(c, &a.limit)
 }
 
-// keptFor applies a schedule's workload and seed where no flag overrides them.
-func (a *runFlags) keptFor(c *cobra.Command, r schedule.Run) {
+// applySchedule applies a schedule's workload and seed where no flag overrides them.
+func (a *runFlags) applySchedule(c *cobra.Command, r schedule.Run) {
 	given := c.Flags().Changed
 	if r.Workload != "" && !given("workload") {
 		a.workload = r.Workload
@@ -112,13 +112,13 @@ func (a runFlags) job(c Catalogue, client runner.Client, tasks []run, scenarios 
 	if a.transcript != "" && a.transcript != transcriptPlain && a.transcript != transcriptFull {
 		return nil, fmt.Errorf("--transcript=%s: want no value, or %s", a.transcript, transcriptFull)
 	}
-	known, err := readFailures(a.known, scenarios)
+	known, err := readKnownFailures(a.known, scenarios)
 	if err != nil {
 		return nil, err
 	}
 	a.workload = cmp.Or(a.workload, m.Workloads[0].Name)
 	return &job{
 		runFlags: a, client: client, worker: runner.Worker{Keys: c.keys}, engines: engines,
-		tasks: tasks, known: known, reads: []string{a.known, a.clientFlags.file},
+		tasks: tasks, known: known, inputs: []string{a.known, a.clientFlags.file},
 	}, nil
 }

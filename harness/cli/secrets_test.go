@@ -25,28 +25,28 @@ import (
 // secret must not appear in any output.
 const secret = "hunter2"
 
-// failing serves a view a few times, and then answers with each kind of error in turn. It repeats what it was sent.
-func failing(t *testing.T, view string, times int64) (url string) {
-	var asked atomic.Int64
+// serveFailingView serves a view a few times, and then answers with each kind of error in turn. It repeats what it was sent.
+func serveFailingView(t *testing.T, view string, times int64) (url string) {
+	var requests atomic.Int64
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, password, _ := r.BasicAuth()
-		said := password + " " + r.URL.String()
-		n := asked.Add(1) - times
+		echo := password + " " + r.URL.String()
+		n := requests.Add(1) - times
 		switch {
 		case password != secret || r.URL.Query().Get("token") != secret:
-			t.Errorf("the service was sent %s", said)
+			t.Errorf("the service was sent %s", echo)
 		case n <= 0:
 			_, _ = w.Write([]byte(view))
 		case n <= 2: // each takes as long as a view may
 			<-r.Context().Done()
 		case n%7 == 0:
-			http.Error(w, said, http.StatusUnauthorized)
+			http.Error(w, echo, http.StatusUnauthorized)
 		case n%7 == 1:
-			http.Error(w, said, http.StatusInternalServerError)
+			http.Error(w, echo, http.StatusInternalServerError)
 		case n%7 == 2:
-			_, _ = w.Write([]byte(said))
+			_, _ = w.Write([]byte(echo))
 		case n%7 == 3:
-			_, _ = w.Write([]byte(`{"` + said + `": 1}`))
+			_, _ = w.Write([]byte(`{"` + echo + `": 1}`))
 		case n%7 == 4:
 			http.Redirect(w, r, "http://elsewhere.invalid"+r.URL.String(), http.StatusFound)
 		default:
@@ -72,8 +72,8 @@ func requireNoSecret(t *testing.T, dir string, r callResult) {
 	}))
 }
 
-// filesIn are flags for all files in which a command can keep its results.
-func filesIn(dir string) (flags []string) {
+// outputFlagsIn are flags for all files in which a command can keep its results.
+func outputFlagsIn(dir string) (flags []string) {
 	for _, flag := range []string{"json", "record", "report", "junit"} {
 		flags = append(flags, "--"+flag, filepath.Join(dir, flag))
 	}
@@ -168,9 +168,9 @@ func TestARunWithAServiceThatFailsHasNoSecretOfItsURL(t *testing.T) {
 	slow.Test(t)
 	t.Parallel()
 	dir := t.TempDir()
-	r := call(t.Context(), append(filesIn(dir), "try", "cluster alpha 1; until 3s",
+	r := call(t.Context(), append(outputFlagsIn(dir), "try", "cluster alpha 1; until 3s",
 		"--exec", "PASSWORD="+secret+"; [ ${#PASSWORD} = 7 ] && exec sleep 600 # {alpha}",
-		"--view", failing(t, `{"clusters": [{"cluster": "alpha"}]}`, 20), "--kinds", "none", "--owns", "leader=/l/", "--transcript",
+		"--view", serveFailingView(t, `{"clusters": [{"cluster": "alpha"}]}`, 20), "--kinds", "none", "--owns", "leader=/l/", "--transcript",
 		"--verbose")...)
 	require.Equal(t, exitFailed, r.code, r.stderr)
 	for _, kind := range []string{
@@ -187,9 +187,9 @@ func TestNeitherALabNorWhoAttendsItTellsASecretOfAURL(t *testing.T) {
 	t.Parallel()
 	ctx, end := context.WithCancel(t.Context())
 	defer end()
-	lab := sit(ctx, t, "Ctrl-C ends", "--clusters", "alpha", "--members", "1", "--write", "/a={n}", "--view", failing(t, `{}`, 0))
-	at := regexp.MustCompile(`(?m)^alpha (http://\S+)\npage (http://\S+)$`).FindStringSubmatch(lab.out.String())
-	require.Len(t, at, 3, &lab.out)
+	lab := startLab(ctx, t, "Ctrl-C ends", "--clusters", "alpha", "--members", "1", "--write", "/a={n}", "--view", serveFailingView(t, `{}`, 0))
+	at := regexp.MustCompile(`(?m)^alpha (http://\S+)\npage (http://\S+)$`).FindStringSubmatch(lab.stdout.String())
+	require.Len(t, at, 3, &lab.stdout)
 	free, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	require.NoError(t, free.Close())
@@ -198,8 +198,8 @@ func TestNeitherALabNorWhoAttendsItTellsASecretOfAURL(t *testing.T) {
 	dir, attending, stop := t.TempDir(), make(chan callResult), context.CancelFunc(nil)
 	ctx, stop = context.WithCancel(ctx)
 	go func() {
-		attending <- call(ctx, append(filesIn(dir), "attend", "--endpoints", at[1], "--watches", "/a", "--metrics", metrics,
-			"--view", failing(t, `{"clusters": [{"cluster": "alpha", "keys": {"/a": "1"}}]}`, 1))...)
+		attending <- call(ctx, append(outputFlagsIn(dir), "attend", "--endpoints", at[1], "--watches", "/a", "--metrics", metrics,
+			"--view", serveFailingView(t, `{"clusters": [{"cluster": "alpha", "keys": {"/a": "1"}}]}`, 1))...)
 	}()
 	read := func(url string) string {
 		answer, err := http.Get(url)
@@ -222,6 +222,6 @@ func TestNeitherALabNorWhoAttendsItTellsASecretOfAURL(t *testing.T) {
 	require.Contains(t, r.stderr, "program 1 does not answer, and is not checked until it does: ")
 	requireNoSecret(t, dir, r)
 	end()
-	<-lab.ended
-	requireNoSecret(t, dir, callResult{lab.code, lab.out.String(), lab.says.String()})
+	<-lab.done
+	requireNoSecret(t, dir, callResult{lab.code, lab.stdout.String(), lab.stderr.String()})
 }

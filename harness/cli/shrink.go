@@ -40,7 +40,7 @@ func newShrink(c Catalogue) *cobra.Command {
 		Example: "  shrink incident.txt --manager naive\n" +
 			"  shrink 'HangDisk(alpha/leader) for 30s; 9s Kill(beta/m1)' --manager naive --oracle freshness --out failures\n" +
 			"  shrink incident.txt --json shrunk.json",
-		Args: oneArgument(aSchedule),
+		Args: oneArgument(scheduleArgHelp),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			j, s, err := a.scheduleJob(cmd, c, "shrink", args[0])
 			if err != nil {
@@ -73,7 +73,7 @@ func (a *shrinkFlags) shrink(cmd *cobra.Command, c Catalogue, j *job, s schedule
 	if a.tries < 1 {
 		return fmt.Errorf("--tries %d: want at least 1", a.tries)
 	}
-	if err := prepare(cmd, j.engines); err != nil {
+	if err := prepareEngines(cmd, j.engines); err != nil {
 		return err
 	}
 	if a.out != "" {
@@ -81,14 +81,14 @@ func (a *shrinkFlags) shrink(cmd *cobra.Command, c Catalogue, j *job, s schedule
 			return fmt.Errorf("--out: %w", err)
 		}
 	}
-	files := outputs{reads: j.reads}
-	defer files.end(&err)
-	results, out, err := files.results(cmd, a.results)
+	files := outputs{inputs: j.inputs}
+	defer files.close(&err)
+	results, out, err := files.openJSON(cmd, a.results)
 	if err != nil {
 		return err
 	}
 	j.worker = a.plain.worker(cmd.Context(), c, j.engines, cmd.ErrOrStderr())
-	e, again := j.engines[0], j.one(j.engines[0], 0).Spec
+	e, spec := j.engines[0], j.runAt(j.engines[0], 0).Spec
 	if e.Kind != runner.Virtual {
 		fmt.Fprintf(cmd.ErrOrStderr(),
 			"running in real time: up to %d tries, each as long as a run; Ctrl-C stops with the smallest schedule so far\n", a.tries)
@@ -96,14 +96,14 @@ func (a *shrinkFlags) shrink(cmd *cobra.Command, c Catalogue, j *job, s schedule
 	p := newProgress(cmd.ErrOrStderr(), a.tries)
 	defer p.close()
 	try := func(ctx context.Context, s schedule.Schedule) (*harness.Result, error) {
-		o := again
+		o := spec
 		o.Scenario = scheduleRef(s)
 		return j.worker.Run(ctx, o), nil
 	}
 	shrinker := shrink.Shrinker{
 		AtOnce: e.AtOnce(), Limit: a.tries, Try: try,
 		Progress: func(now shrink.Progress) {
-			text := sizeOf(now.Best)
+			text := describeSize(now.Best)
 			if now.Cause {
 				text += ", looking for the cause"
 			}
@@ -121,23 +121,23 @@ func (a *shrinkFlags) shrink(cmd *cobra.Command, c Catalogue, j *job, s schedule
 	case errors.As(err, &passes):
 		return err
 	case found.Result == nil && err != nil && cmd.Context().Err() == nil:
-		return unfinished{err}
+		return incompleteError{err}
 	case found.Result == nil:
-		return unfinished{errors.New("interrupted before the schedule was seen to fail")}
+		return incompleteError{errors.New("interrupted before the schedule was seen to fail")}
 	}
 	if j.client.Program != nil {
-		found.Schedule.Run.Manager = inSchedule(j.client) // the name that replay looks up
+		found.Schedule.Run.Manager = managerLine(j.client) // the name that replay looks up
 	}
-	fmt.Fprintf(out, "# %s\n# %s, after %d tries\n", sizeOf(s), sizeOf(found.Schedule), found.Tries)
+	fmt.Fprintf(out, "# %s\n# %s, after %d tries\n", describeSize(s), describeSize(found.Schedule), found.Tries)
 	fmt.Fprint(out, found.Schedule)
-	line, file, writing := a.write(out, again, found)
-	told := shrunkOf(found, e, line, file)
-	told.Interrupted = err != nil
-	if writing := errors.Join(writing, results.writeWhole(told)); writing != nil {
-		return unfinished{writing}
+	line, file, writeErr := a.write(out, spec, found)
+	object := newShrinkResult(found, e, line, file)
+	object.Interrupted = err != nil
+	if writeErr := errors.Join(writeErr, results.writeIndented(object)); writeErr != nil {
+		return incompleteError{writeErr}
 	}
 	if err != nil {
-		return unfinished{fmt.Errorf("interrupted after %d tries: the schedule may not be as small as it could be", found.Tries)}
+		return incompleteError{fmt.Errorf("interrupted after %d tries: the schedule may not be as small as it could be", found.Tries)}
 	}
 	if found.Limited {
 		fmt.Fprintf(cmd.ErrOrStderr(), "%d tries were not enough: the schedule may not be as small as it could be, see --tries\n", a.tries)
@@ -145,21 +145,21 @@ func (a *shrinkFlags) shrink(cmd *cobra.Command, c Catalogue, j *job, s schedule
 	if exact {
 		return nil
 	}
-	if n := failAgain(cmd.Context(), e, found, try); n < further {
+	if n := countFailures(cmd.Context(), e, found, try); n < confirmRuns {
 		fmt.Fprintf(cmd.ErrOrStderr(),
 			"the schedule failed again in %d of %d further runs: it depends on the order in which goroutines run, "+
 				"which only a replay build repeats\n",
-			n, further)
+			n, confirmRuns)
 	}
 	return nil
 }
 
-// further is how many further runs of a shrunk schedule show whether it always fails.
-const further = 4
+// confirmRuns is how many further runs of a shrunk schedule show whether it always fails.
+const confirmRuns = 4
 
-// failAgain reruns a schedule and returns the number of failures.
-func failAgain(ctx context.Context, e runner.Engine, found shrink.Found, try shrink.Try) (failed int) {
-	runner.ParallelInOrder(ctx, e.AtOnce(), further, func(ctx context.Context, _ int) bool {
+// countFailures reruns a schedule and returns the number of failures.
+func countFailures(ctx context.Context, e runner.Engine, found shrink.Found, try shrink.Try) (failed int) {
+	runner.ParallelInOrder(ctx, e.AtOnce(), confirmRuns, func(ctx context.Context, _ int) bool {
 		r, err := try(ctx, found.Schedule)
 		return err == nil && found.Fails(r)
 	}, func(_ int, fails bool) bool {
@@ -191,8 +191,8 @@ func (a *shrinkFlags) write(out io.Writer, o runner.Spec, found shrink.Found) (a
 	return again, file, nil
 }
 
-// sizeOf says how large a schedule is.
-func sizeOf(s schedule.Schedule) string {
+// describeSize says how large a schedule is.
+func describeSize(s schedule.Schedule) string {
 	members := make([]string, len(s.Clusters))
 	for i, c := range s.Clusters {
 		members[i] = strconv.Itoa(c.Members)

@@ -7,11 +7,11 @@ import (
 	"github.com/stormwatch/stormwatch/harness/schedule/shrink"
 )
 
-// shrunkFormat is the format of the object that shrink --json writes.
-const shrunkFormat = "stormwatch.shrunk/1"
+// shrinkResultFormat is the format of the object that shrink --json writes.
+const shrinkResultFormat = "stormwatch.shrunk/1"
 
-// shrunk is what shrink found, as an object. Times are in milliseconds. docs/file-formats.md documents it.
-type shrunk struct {
+// shrinkResult is what shrink found, as an object. Times are in milliseconds. docs/file-formats.md documents it.
+type shrinkResult struct {
 	Format   string `json:"format"`
 	Schedule string `json:"schedule"`
 	Engine   string `json:"engine"`
@@ -24,30 +24,30 @@ type shrunk struct {
 	// Limited and Interrupted say that the schedule may not be as small as it could be.
 	Limited     bool         `json:"limited"`
 	Interrupted bool         `json:"interrupted"`
-	Cause       *shrunkCause `json:"cause"`
+	Cause       *shrinkCause `json:"cause"`
 	Again       string       `json:"again"`
 	File        string       `json:"file,omitempty"`
 	GoTest      string       `json:"go_test"`
 }
 
-// shrunkCause says when the failure became inevitable.
-type shrunkCause struct {
+// shrinkCause says when the failure became inevitable.
+type shrinkCause struct {
 	From float64 `json:"from_ms"`
 	Kind string  `json:"kind"`
 	Text string  `json:"text"`
 }
 
-// shrunkOf converts a result for JSON. again is the command that runs the schedule, and file is its file, if any.
-func shrunkOf(found shrink.Found, e runner.Engine, again, file string) shrunk {
-	s := shrunk{
-		Format: shrunkFormat, Schedule: found.Schedule.String(), Engine: e.String(), Manager: found.Result.Manager,
+// newShrinkResult converts a result for JSON. again is the command that runs the schedule, and file is its file, if any.
+func newShrinkResult(found shrink.Found, e runner.Engine, again, file string) shrinkResult {
+	s := shrinkResult{
+		Format: shrinkResultFormat, Schedule: found.Schedule.String(), Engine: e.String(), Manager: found.Result.Manager,
 		Workload: found.Result.Workload,
 		Seed:     found.Result.Seed, Oracle: found.Oracle, Tries: found.Tries, Limited: found.Limited, Again: again, File: file,
 		GoTest:   string(found.GoTest()),
 		Evidence: found.Verdict().Evidence,
 	}
 	if c := found.Cause; c.Text != "" {
-		s.Cause = &shrunkCause{From: float64(c.From.Round(time.Millisecond).Milliseconds()), Kind: c.Kind, Text: c.Text}
+		s.Cause = &shrinkCause{From: float64(c.From.Round(time.Millisecond).Milliseconds()), Kind: c.Kind, Text: c.Text}
 	}
 	return s
 }

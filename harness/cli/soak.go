@@ -23,19 +23,19 @@ import (
 	"github.com/stormwatch/stormwatch/harness/soak"
 )
 
-// soaking holds the flags and state of one soak command.
-type soaking struct {
+// soakCommand holds the flags and state of one soak command.
+type soakCommand struct {
 	params        soak.Params
 	seeds         seedRange
-	length        time.Duration
+	duration      time.Duration
 	workers       int
 	limit         time.Duration
 	out           string
 	resume, first bool
 	causes        bool // whether to look for causes
-	unjudged      share
+	unjudged      percentage
 	plain         plainFlag
-	keeping       keepFlags
+	saveFlags     saveFlags
 	engineFlags   engineFlags
 	clientFlags   clientFlags
 
@@ -44,11 +44,11 @@ type soaking struct {
 	client   runner.Client
 	manager  harness.Candidate
 	progress *soakProgress
-	keep     *keeper
+	saver    *saver
 }
 
 func newSoak(c Catalogue) *cobra.Command {
-	var a soaking
+	var a soakCommand
 	cmd := &cobra.Command{
 		Use:   "soak",
 		Short: "Run thousands of random schedules, and save the results",
@@ -64,7 +64,7 @@ func newSoak(c Catalogue) *cobra.Command {
 	}
 	f := cmd.Flags()
 	f.Func("seeds", "the `range` of seeds, such as 1-10000; with --for, as many of them as time allows", a.seeds.Set)
-	f.DurationVar(&a.length, "for", 0,
+	f.DurationVar(&a.duration, "for", 0,
 		"how long to run, including the search for causes, such as 8h; runs in progress are allowed to finish")
 	a.engineFlags.add(cmd)
 	a.clientFlags.add(cmd, c)
@@ -80,95 +80,95 @@ func newSoak(c Catalogue) *cobra.Command {
 	a.unjudged.add(f)
 	f.StringVar(&a.out, "out", "", "a `directory` for the results (default: soak- and the client's name, plus the shard)")
 	f.BoolVar(&a.resume, "resume", false, "continue the soak in the directory; you need not repeat its original flags")
-	a.keeping.add(f)
+	a.saveFlags.add(f)
 	a.plain.add(f)
 	return cmd
 }
 
 // run checks the flags, runs the soak and prints its summary.
-func (a *soaking) run(cmd *cobra.Command, c Catalogue) (err error) {
+func (a *soakCommand) run(cmd *cobra.Command, c Catalogue) (err error) {
 	if cmd.Flags().Changed("blind") {
 		fmt.Fprintln(cmd.ErrOrStderr(), "warning: --blind is deprecated and has no effect: every schedule depends only on its seed")
 	}
 	if a.client, err = a.clientFlags.resolve(cmd); err != nil {
 		return err
 	}
-	if err := a.complete(cmd); err != nil {
+	if err := a.applyDefaults(cmd); err != nil {
 		return err
 	}
-	if err := a.find(c); err != nil {
+	if err := a.resolve(c); err != nil {
 		return err
 	}
-	warnOfPlaceholders(cmd, a.client, a.manager.Told()...)
-	if err := prepare(cmd, []runner.Engine{a.engine}); err != nil {
+	warnPlaceholders(cmd, a.client, a.manager.Told()...)
+	if err := prepareEngines(cmd, []runner.Engine{a.engine}); err != nil {
 		return err
 	}
 	config := a.config()
 	if err := config.Check(); err != nil { // before the build, which may take minutes
-		return ofSoak(err)
+		return wrapSoakError(err)
 	}
-	a.keeping.more = a.resume
-	files := outputs{reads: append(soak.Files(a.out), a.clientFlags.file)}
-	defer files.end(&err)
-	if a.keep, err = a.keeping.open(&files); err != nil {
+	a.saveFlags.appendRuns = a.resume
+	files := outputs{inputs: append(soak.Files(a.out), a.clientFlags.file)}
+	defer files.close(&err)
+	if a.saver, err = a.saveFlags.open(&files); err != nil {
 		return err
 	}
-	defer a.keep.close(&err)
+	defer a.saver.close(&err)
 	a.worker = a.plain.worker(cmd.Context(), c, []runner.Engine{a.engine}, cmd.ErrOrStderr())
 	fmt.Fprintf(cmd.ErrOrStderr(), "the results are in %s\n", a.out)
 	a.progress = newSoakProgress(cmd.ErrOrStderr(), a.params)
-	making := ofSoak(soak.Run(cmd.Context(), config))
+	runErr := wrapSoakError(soak.Run(cmd.Context(), config))
 	a.progress.close()
-	if _, err := soak.ReadParams(a.out); err != nil && making != nil {
-		return making // the soak never started
+	if _, err := soak.ReadParams(a.out); err != nil && runErr != nil {
+		return runErr // the soak never started
 	}
 	summary, notes, err := soak.Merge(a.out)
 	if err != nil {
-		return errors.Join(making, ofSoak(err))
+		return errors.Join(runErr, wrapSoakError(err))
 	}
 	summary.Print(cmd.OutOrStdout())
-	summarize(cmd, summary.Markdown)
+	appendJobSummary(cmd, summary.Markdown)
 	for _, note := range notes {
 		fmt.Fprintln(cmd.ErrOrStderr(), note)
 	}
-	judged := judgement(summary, summary.Outcomes.Failed > 0, a.unjudged)
-	return errors.Join(interruptedSoak(cmd.Context(), a.params, summary), making, judged)
+	outcomeErr := soakOutcomeError(summary, summary.Outcomes.Failed > 0, a.unjudged)
+	return errors.Join(soakInterruptError(cmd.Context(), a.params, summary), runErr, outcomeErr)
 }
 
-var notInFolderNames = regexp.MustCompile(`[^\pL\d._-]+`)
+var unsafeDirChars = regexp.MustCompile(`[^\pL\d._-]+`)
 
-// complete fills in missing flags. A resumed soak takes them from its original parameters.
-func (a *soaking) complete(cmd *cobra.Command) error {
+// applyDefaults fills in missing flags. A resumed soak takes them from its original parameters.
+func (a *soakCommand) applyDefaults(cmd *cobra.Command) error {
 	given := cmd.Flags().Changed
 	a.params.Manager = a.client.String()
 	if a.client.HasFile() {
 		a.params.Digest = a.client.Program.Digest()
 	}
 	if a.out == "" {
-		a.out = "soak-" + notInFolderNames.ReplaceAllString(a.client.Title(), "-")
+		a.out = "soak-" + unsafeDirChars.ReplaceAllString(a.client.Title(), "-")
 		if !a.params.Shard.Whole() {
 			a.out += fmt.Sprintf("-%d-of-%d", a.params.Shard.Index, a.params.Shard.Of)
 		}
 	}
-	a.params.Version, a.params.For = soak.Version, soak.Length(a.length)
+	a.params.Version, a.params.For = soak.Version, soak.Length(a.duration)
 	a.params.First, a.params.Last = a.seeds.first, a.seeds.last
-	if given("for") && a.length <= 0 {
-		return fmt.Errorf("--for %s: want a positive duration", a.length)
+	if given("for") && a.duration <= 0 {
+		return fmt.Errorf("--for %s: want a positive duration", a.duration)
 	}
-	if began, err := soak.ReadParams(a.out); a.resume && err == nil {
+	if original, err := soak.ReadParams(a.out); a.resume && err == nil {
 		for flag, take := range map[string]func(){
-			"seeds":    func() { a.params.First, a.params.Last = began.First, began.Last },
-			"for":      func() { a.params.For = began.For },
-			"engine":   func() { a.engineFlags = engineFlags{kind: &began.Engine} },
-			"workload": func() { a.params.Workload = cmp.Or(a.params.Workload, began.Workload) }, // the file may set it
-			"shard":    func() { a.params.Shard = began.Shard },
+			"seeds":    func() { a.params.First, a.params.Last = original.First, original.Last },
+			"for":      func() { a.params.For = original.For },
+			"engine":   func() { a.engineFlags = engineFlags{kind: &original.Engine} },
+			"workload": func() { a.params.Workload = cmp.Or(a.params.Workload, original.Workload) }, // the file may set it
+			"shard":    func() { a.params.Shard = original.Shard },
 		} {
 			if !given(flag) {
 				take()
 			}
 		}
-		if !given("manager") && !given("exec") && !a.client.HasFile() || a.client.Matches(began.Manager) {
-			a.params.Manager = began.Manager
+		if !given("manager") && !given("exec") && !a.client.HasFile() || a.client.Matches(original.Manager) {
+			a.params.Manager = original.Manager
 		}
 		return nil
 	}
@@ -176,21 +176,21 @@ func (a *soaking) complete(cmd *cobra.Command) error {
 	case !given("seeds") && !given("for"):
 		return errors.New("say how much to run: --seeds 1-1000, or --for 8h, or both")
 	case !given("seeds"):
-		a.params.First, a.params.Last = 1, mostSeeds
+		a.params.First, a.params.Last = 1, maxSeeds
 	}
 	return nil
 }
 
-// find looks up the soak's engine and manager.
-func (a *soaking) find(c Catalogue) error {
-	on, err := a.engineFlags.engines(a.client)
+// resolve looks up the soak's engine and manager.
+func (a *soakCommand) resolve(c Catalogue) error {
+	engines, err := a.engineFlags.engines(a.client)
 	if err != nil {
 		return err
 	}
-	if len(on) != 1 {
+	if len(engines) != 1 {
 		return fmt.Errorf("--engine %s: want one engine", &a.engineFlags)
 	}
-	a.engine, a.params.Engine = on[0], on[0].String()
+	a.engine, a.params.Engine = engines[0], engines[0].String()
 	if !a.client.Matches(a.params.Manager) { // the flags do not repeat the original client
 		if a.client, err = resumedClient(a.params.Manager, a.clientFlags.program.Keys); err != nil {
 			return err
@@ -224,13 +224,13 @@ func resumedClient(saved, keys string) (runner.Client, error) {
 }
 
 // config makes the configuration of the soak.
-func (a *soaking) config() soak.Config {
+func (a *soakCommand) config() soak.Config {
 	c := soak.Config{
 		Params: a.params, Dir: a.out, Resume: a.resume, Workers: cmp.Or(a.workers, a.engine.AtOnce()),
-		Draw: func(seed uint64) schedule.Schedule { return draw.Schedule(seed, a.space()) }, Run: a.runAndKeep,
+		Draw: func(seed uint64) schedule.Schedule { return draw.Schedule(seed, a.space()) }, Run: a.runAndSave,
 		Begun: func(l soak.Line) { a.progress.resumed(l) }, Done: func(l soak.Line) { a.progress.done(l) },
 		Torn: func(file string) {
-			a.progress.say(file +
+			a.progress.report(file +
 				": the last line was incomplete because the soak was killed while writing it; dropping the line and repeating its run")
 		},
 	}
@@ -248,7 +248,7 @@ func (a *soaking) config() soak.Config {
 }
 
 // space is what the schedules are drawn from.
-func (a *soaking) space() draw.Space {
+func (a *soakCommand) space() draw.Space {
 	all := workloadNames(a.manager)
 	if a.client.Program != nil {
 		all = all[:1] // a program is only known to read one key layout
@@ -260,41 +260,41 @@ func (a *soaking) space() draw.Space {
 }
 
 // spec returns the spec for a schedule. It matches try's spec, so that try replays the run.
-func (a *soaking) spec(seed uint64, drawn schedule.Schedule) runner.Spec {
+func (a *soakCommand) spec(seed uint64, drawn schedule.Schedule) runner.Spec {
 	return runner.Spec{
 		Scenario: scheduleRef(drawn), Engine: a.engine, Client: a.client, Seed: seed,
 		Workload: cmp.Or(drawn.Run.Workload, a.manager.Workloads[0].Name), Limit: a.limit,
 	}
 }
 
-// runAndKeep runs a random schedule, and saves the run for the page.
-func (a *soaking) runAndKeep(ctx context.Context, seed uint64, drawn schedule.Schedule) *harness.Result {
-	r := a.make(ctx, seed, drawn)
+// runAndSave runs a random schedule, and saves the run for the page.
+func (a *soakCommand) runAndSave(ctx context.Context, seed uint64, drawn schedule.Schedule) *harness.Result {
+	r := a.execute(ctx, seed, drawn)
 	if r.Outcome != record.NotJudged || ctx.Err() == nil { // an interrupted run is dropped, and repeated on resume
-		a.keep.keep(r, drawn.String(), nil)
+		a.saver.save(r, drawn.String(), nil)
 	}
 	return r
 }
 
-// make executes one run in a child process.
-func (a *soaking) make(ctx context.Context, seed uint64, drawn schedule.Schedule) *harness.Result {
+// execute executes one run in a child process.
+func (a *soakCommand) execute(ctx context.Context, seed uint64, drawn schedule.Schedule) *harness.Result {
 	o := a.spec(seed, drawn)
 	r := a.worker.Run(ctx, o)
 	r.Again = rerunCommand(o, "try", drawn.Line())
 	return r
 }
 
-// ofSoak marks an error from package soak as unfinished, unless it is a usage error.
-func ofSoak(err error) error {
+// wrapSoakError wraps an error from package soak in an incompleteError, unless it is a usage error.
+func wrapSoakError(err error) error {
 	var file *soak.FileError
 	if errors.As(err, &file) || errors.Is(err, soak.ErrHopeless) {
-		return unfinished{err}
+		return incompleteError{err}
 	}
 	return err
 }
 
-// interruptedSoak returns an error if the soak was interrupted before it finished.
-func interruptedSoak(ctx context.Context, p soak.Params, s *soak.Summary) error {
+// soakInterruptError returns an error if the soak was interrupted before it finished.
+func soakInterruptError(ctx context.Context, p soak.Params, s *soak.Summary) error {
 	resume := "--resume"
 	if p.Digest != "" {
 		resume += " " + p.Manager
@@ -303,38 +303,38 @@ func interruptedSoak(ctx context.Context, p soak.Params, s *soak.Summary) error 
 	case ctx.Err() == nil:
 		return nil
 	case p.For > 0:
-		return unfinished{fmt.Errorf("interrupted after %d runs; continue with %s", s.Schedules, resume)}
+		return incompleteError{fmt.Errorf("interrupted after %d runs; continue with %s", s.Schedules, resume)}
 	case s.Schedules < total:
-		return unfinished{fmt.Errorf("interrupted after %d of %d runs; continue with %s", s.Schedules, total, resume)}
+		return incompleteError{fmt.Errorf("interrupted after %d of %d runs; continue with %s", s.Schedules, total, resume)}
 	}
 	return nil
 }
 
-// share is a percentage of a soak's runs.
-type share float64
+// percentage is a percentage of a soak's runs.
+type percentage float64
 
 // add defines --unjudged.
-func (s *share) add(f *pflag.FlagSet) {
+func (s *percentage) add(f *pflag.FlagSet) {
 	f.Func("unjudged",
 		"the `percentage` of runs, such as 1%, that may end without a verdict before the exit status is 3 (default: none)", s.set)
 }
 
-func (s *share) set(text string) error {
+func (s *percentage) set(text string) error {
 	number, percent := strings.CutSuffix(text, "%")
 	part, err := strconv.ParseFloat(number, 64)
 	if err != nil || !percent || !(part >= 0 && part < 100) {
 		return errors.New("want a percentage of all runs, such as 1%")
 	}
-	*s = share(part)
+	*s = percentage(part)
 	return nil
 }
 
-// has reports whether part out of all is within the share.
-func (s share) has(part, all int) bool { return 100*float64(part) <= float64(s)*float64(all) }
+// allows reports whether part out of all is within the share.
+func (s percentage) allows(part, all int) bool { return 100*float64(part) <= float64(s)*float64(all) }
 
-// judgement returns the error for a soak's runs, or nil if all passed. failed is set if there is a failure that counts. unjudged is the
+// soakOutcomeError returns the error for a soak's runs, or nil if all passed. failed is set if there is a failure that counts. unjudged is the
 // share of runs that may lack a verdict.
-func judgement(s *soak.Summary, failed bool, unjudged share) error {
+func soakOutcomeError(s *soak.Summary, failed bool, unjudged percentage) error {
 	var errs []error
 	if failed {
 		errs = append(errs, errFailed)
@@ -359,7 +359,7 @@ func judgement(s *soak.Summary, failed bool, unjudged share) error {
 			errs = append(errs, finding{errFailed, title, text + "\n  again: " + g.Again})
 		}
 	}
-	if !unjudged.has(s.Outcomes.NotJudged, s.Schedules) {
+	if !unjudged.allows(s.Outcomes.NotJudged, s.Schedules) {
 		errs = append(errs, errNotJudged)
 		for _, u := range s.Unjudged {
 			errs = append(errs, finding{errNotJudged, "soak: not judged", u.Cause + "\n  again: " + u.Again})

@@ -28,14 +28,14 @@ func inevitable(found shrink.Found) *report.Inevitable {
 }
 
 // explain shrinks a schedule that fails, looks for the cause, and writes both into files.
-func (a *soaking) explain(ctx context.Context, seed uint64, drawn schedule.Schedule, oracle string) soak.Explained {
-	defer a.progress.explaining(ctx, seed, oracle)()
+func (a *soakCommand) explain(ctx context.Context, seed uint64, drawn schedule.Schedule, oracle string) soak.Explained {
+	defer a.progress.beginExplain(ctx, seed, oracle)()
 	workload := a.spec(seed, drawn).Workload // shrinking drops the schedule's workload
 	shrinker := shrink.Shrinker{
 		AtOnce: 1, // the other workers are still running
 		Try: func(ctx context.Context, smaller schedule.Schedule) (*harness.Result, error) {
 			smaller.Run.Workload = workload
-			return a.make(ctx, seed, smaller), nil
+			return a.execute(ctx, seed, smaller), nil
 		},
 	}
 	if a.engine.Kind != runner.Virtual || !a.worker.Replays() {
@@ -50,14 +50,14 @@ func (a *soaking) explain(ctx context.Context, seed uint64, drawn schedule.Sched
 		return soak.Explained{Problem: err.Error()}
 	}
 	if a.client.Program != nil {
-		found.Schedule.Run.Manager = inSchedule(a.client) // its name could be that of a built-in client
+		found.Schedule.Run.Manager = managerLine(a.client) // its name could be that of a built-in client
 	}
-	a.keep.keep(found.Result, found.Schedule.String(), inevitable(found))
+	a.saver.save(found.Result, found.Schedule.String(), inevitable(found))
 	e := soak.Explained{Kind: found.Cause.Kind, Text: found.Cause.Text}
 	file, err := found.Write(filepath.Join(a.out, failuresDir))
 	if err != nil {
 		// The cause is in the results all the same.
-		a.progress.say(fmt.Sprintf("seed %d: write the shrunk schedule: %v", seed, err))
+		a.progress.report(fmt.Sprintf("seed %d: write the shrunk schedule: %v", seed, err))
 		return e
 	}
 	e.File = path.Join(failuresDir, filepath.Base(file))

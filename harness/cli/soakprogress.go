@@ -18,23 +18,23 @@ import (
 // soakProgress shows a soak's finished runs, speed, failures and remaining time.
 type soakProgress struct {
 	*progress
-	length time.Duration // zero: the soak ends with its last seed
-	total  int           // zero: it ends when its time is up
+	duration time.Duration // zero: the soak ends with its last seed
+	total    int           // zero: it ends when its time is up
 
 	mu               sync.Mutex // guards the fields below
-	before           int        // the number of runs before the resume
-	ran              time.Duration
+	priorRuns        int        // the number of runs before the resume
+	priorElapsed     time.Duration
 	failed, unjudged int
 }
 
 // newSoakProgress starts the display. The caller must close it.
 func newSoakProgress(out io.Writer, p soak.Params) *soakProgress {
-	s := &soakProgress{length: time.Duration(p.For), total: p.Seeds()}
-	shown := s.total
-	if s.length > 0 {
-		shown = 0
+	s := &soakProgress{duration: time.Duration(p.For), total: p.Seeds()}
+	total := s.total
+	if s.duration > 0 {
+		total = 0
 	}
-	s.progress = newStatus(out, shown, s.status)
+	s.progress = newStatus(out, total, s.status)
 	return s
 }
 
@@ -43,8 +43,8 @@ func (s *soakProgress) resumed(l soak.Line) {
 	s.skip()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.before++
-	s.ran = max(s.ran, time.Duration(l.Elapsed*float64(time.Millisecond)))
+	s.priorRuns++
+	s.priorElapsed = max(s.priorElapsed, time.Duration(l.Elapsed*float64(time.Millisecond)))
 	s.count(l)
 }
 
@@ -78,17 +78,17 @@ func (s *soakProgress) count(l soak.Line) {
 	}
 }
 
-// explaining shows a search for a failure's cause until end is called. end prints a message if time ran out.
-func (s *soakProgress) explaining(ctx context.Context, seed uint64, oracle string) (end func()) {
+// beginExplain shows a search for a failure's cause until end is called. end prints a message if time ran out.
+func (s *soakProgress) beginExplain(ctx context.Context, seed uint64, oracle string) (end func()) {
 	failed := fmt.Sprintf("seed %d failed %s: ", seed, oracle)
 	if ctx.Err() == nil {
-		s.say(failed + "looking for the cause")
+		s.report(failed + "looking for the cause")
 	}
 	hide := s.begin(fmt.Sprintf("explaining %d", seed))
 	return func() {
 		hide()
 		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-			s.say(failed + "time ran out before the cause was found; continue with --resume and a longer --for")
+			s.report(failed + "time ran out before the cause was found; continue with --resume and a longer --for")
 		}
 	}
 }
@@ -98,12 +98,12 @@ func (s *soakProgress) status(done int) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	took := time.Since(s.began)
-	rate := float64(done-s.before) / took.Seconds()
-	text := fmt.Sprintf("%s, %.1f per second, %d failed", (s.ran + took).Round(time.Second), rate, s.failed)
+	rate := float64(done-s.priorRuns) / took.Seconds()
+	text := fmt.Sprintf("%s, %.1f per second, %d failed", (s.priorElapsed + took).Round(time.Second), rate, s.failed)
 	if s.unjudged > 0 {
 		text += fmt.Sprintf(", %d not judged", s.unjudged)
 	}
-	switch left, known := s.left(done, rate, took); {
+	switch left, known := s.remaining(done, rate, took); {
 	case known && left == 0:
 		text += ", finishing the last runs"
 	case known:
@@ -112,10 +112,10 @@ func (s *soakProgress) status(done int) string {
 	return text
 }
 
-// left returns the soak's remaining time. The caller holds s.mu.
-func (s *soakProgress) left(done int, rate float64, took time.Duration) (left time.Duration, known bool) {
-	if s.length > 0 {
-		left, known = max(s.length-s.ran-took, 0), true
+// remaining returns the soak's remaining time. The caller holds s.mu.
+func (s *soakProgress) remaining(done int, rate float64, took time.Duration) (left time.Duration, known bool) {
+	if s.duration > 0 {
+		left, known = max(s.duration-s.priorElapsed-took, 0), true
 	}
 	if rate > 0 && s.total > done {
 		seeds := time.Duration(min(float64(s.total-done)/rate, 1e9) * float64(time.Second))

@@ -21,11 +21,11 @@ func TestTheProgressOfASoakSaysHowFastItIsAndHowLongItTakes(t *testing.T) {
 	}{
 		"to the last seed": {soak.Params{First: 1, Last: 100}, "[40/100] 1m30s, 1.0 per second, 1 failed, 1 not judged, 1m0s left\n"},
 		"for a time": {
-			soak.Params{First: 1, Last: mostSeeds, For: soak.Length(2 * time.Minute)},
+			soak.Params{First: 1, Last: maxSeeds, For: soak.Length(2 * time.Minute)},
 			"[40] 1m30s, 1.0 per second, 1 failed, 1 not judged, 30s left\n",
 		},
 		"after that time": {
-			soak.Params{First: 1, Last: mostSeeds, For: soak.Length(80 * time.Second)},
+			soak.Params{First: 1, Last: maxSeeds, For: soak.Length(80 * time.Second)},
 			"[40] 1m30s, 1.0 per second, 1 failed, 1 not judged, finishing the last runs\n",
 		},
 		"what is first": {
@@ -53,7 +53,7 @@ func TestTheProgressOfASoakSaysHowFastItIsAndHowLongItTakes(t *testing.T) {
 				p.done(soak.Line{Seed: 8, Outcome: record.NotJudged, Cause: "it died\nmore"})
 				require.Regexp(t, `(?m)^\[40(/\d+)?\] seed 8 not judged in 0\.0s: it died$`, out.String())
 				out.Reset()
-				time.Sleep(statusEvery)
+				time.Sleep(statusInterval)
 				synctest.Wait()
 				require.Equal(t, c.want, out.String())
 			})
@@ -67,7 +67,7 @@ func TestAFailureThatThereWasNoTimeToExplainIsNamed(t *testing.T) {
 	defer p.close()
 	over, cancel := context.WithDeadline(t.Context(), time.Now())
 	defer cancel()
-	(&soaking{progress: p, engine: virtualEngine, manager: catalogue().Candidates[0]}).explain(over, 7, schedule.Schedule{}, "freshness")
+	(&soakCommand{progress: p, engine: virtualEngine, manager: catalogue().Candidates[0]}).explain(over, 7, schedule.Schedule{}, "freshness")
 	require.Equal(t, "seed 7 failed freshness: time ran out before the cause was found; continue with --resume and a longer --for\n",
 		out.String())
 }

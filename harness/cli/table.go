@@ -20,11 +20,11 @@ import (
 
 // row is a line of the table: the runs of one scenario on one engine.
 type row struct {
-	first  *harness.Result
-	runs   int
-	failed []string                 // the checks that failed
-	excess map[string]time.Duration // by check, the most by which its limit was exceeded
-	news   bool                     // a failure was not known
+	first         *harness.Result
+	runs          int
+	failed        []string                 // the checks that failed
+	excess        map[string]time.Duration // by check, the most by which its limit was exceeded
+	hasNewFailure bool                     // a failure was not known
 	// From the slowest run. recovery is negative if the view never recovered; bound is zero if nothing was measured.
 	recovery, bound, waited time.Duration
 }
@@ -32,7 +32,7 @@ type row struct {
 // add adds a run to the row. The first one is the worst, and the row shows the slowest recovery of all.
 func (w *row) add(r *harness.Result) {
 	w.runs++
-	w.news = w.news || r.Outcome == record.Failed && !r.Known
+	w.hasNewFailure = w.hasNewFailure || r.Outcome == record.Failed && !r.Known
 	for _, v := range r.Failed() {
 		if !slices.Contains(w.failed, v.Oracle) {
 			w.failed = append(w.failed, v.Oracle)
@@ -49,7 +49,7 @@ func (w *row) add(r *harness.Result) {
 
 // verdict returns the outcome, and what failed.
 func (w *row) verdict() string {
-	failed := mapped(w.failed, func(oracle string) string {
+	failed := mapSlice(w.failed, func(oracle string) string {
 		if by := w.excess[oracle]; by > 0 {
 			return fmt.Sprintf("%s by %.1fs", oracle, by.Seconds())
 		}
@@ -58,7 +58,7 @@ func (w *row) verdict() string {
 	switch {
 	case len(failed) == 0:
 		return outcomeText(w.first.Outcome)
-	case w.news:
+	case w.hasNewFailure:
 		return outcomeText(record.Failed) + ": " + strings.Join(failed, ", ")
 	default:
 		return "known: " + strings.Join(w.failed, ", ")
@@ -82,7 +82,7 @@ func rows(results []*harness.Result) []*row {
 
 // printer prints the results of runs.
 type printer struct {
-	known failures
+	known knownFailures
 	// search adds a column that counts the seeds, and verbose the evidence of the failures and the checks that did not apply.
 	search, verbose bool
 	controller      bool // the client is a Kubernetes controller
@@ -114,13 +114,13 @@ func (p printer) print(out io.Writer, results []*harness.Result) {
 			}
 		}
 	}
-	p.printNotAsked(out, results)
-	fmt.Fprintln(out, counted(results))
+	p.printSkipped(out, results)
+	fmt.Fprintln(out, outcomeCounts(results))
 }
 
 // markdown prints the count, the client's problems and the table, for the summary of a job.
 func (p printer) markdown(out io.Writer, results []*harness.Result) {
-	fmt.Fprintf(out, "## Stormwatch: %s\n\n", counted(results))
+	fmt.Fprintf(out, "## Stormwatch: %s\n\n", outcomeCounts(results))
 	printProblemsMarkdown(out, p.problems(results))
 	tableOf(results, p.search).Markdown(out)
 }
@@ -140,8 +140,8 @@ func byCause(results []*harness.Result) [][]*harness.Result {
 	})
 }
 
-// counted formats the number of runs with each outcome.
-func counted(results []*harness.Result) string {
+// outcomeCounts formats the number of runs with each outcome.
+func outcomeCounts(results []*harness.Result) string {
 	counts, known := map[record.Outcome]int{}, 0
 	for _, r := range results {
 		if r.Known {
@@ -164,7 +164,7 @@ func counted(results []*harness.Result) string {
 // a column for each engine.
 func tableOf(results []*harness.Result, search bool) table.Table {
 	all := rows(slices.Concat(byCause(results)...))
-	if ofSeveralEtcds(all) {
+	if comparesVersions(all) {
 		return tableOfVersions(all, results)
 	}
 	t := table.Table{Head: []string{"SCENARIO", "ENGINE", "MANAGER", "WORKLOAD", "RECOVERY", "BOUND", "VERDICT"}}
@@ -189,8 +189,8 @@ func tableOf(results []*harness.Result, search bool) table.Table {
 	return t
 }
 
-// ofSeveralEtcds reports whether rows compare versions of etcd.
-func ofSeveralEtcds(all []*row) bool {
+// comparesVersions reports whether rows compare versions of etcd.
+func comparesVersions(all []*row) bool {
 	return slices.ContainsFunc(all, func(w *row) bool {
 		on, err := runner.ParseEngines(w.first.Engine)
 		return err == nil && on[0].Kind == runner.Process && w.first.Engine != all[0].first.Engine
@@ -215,7 +215,7 @@ func tableOfVersions(all []*row, results []*harness.Result) table.Table {
 	}
 	t := table.Table{Head: append([]string{"SCENARIO"}, engines...)}
 	for _, s := range scenarios {
-		row := mapped(engines, func(e string) string { return cmp.Or(verdicts[[2]string{s, e}], "-") })
+		row := mapSlice(engines, func(e string) string { return cmp.Or(verdicts[[2]string{s, e}], "-") })
 		t.Rows = append(t.Rows, append([]string{s}, row...))
 	}
 	return t
@@ -248,7 +248,7 @@ func printUntested(out io.Writer, results []*harness.Result) {
 	var lines []string
 	for _, r := range results {
 		for _, v := range r.Verdicts {
-			if line := r.Scenario + ": " + v.Evidence; r.Outcome == record.Passed && aboutImpact(v) && !slices.Contains(lines, line) {
+			if line := r.Scenario + ": " + v.Evidence; r.Outcome == record.Passed && isImpactVerdict(v) && !slices.Contains(lines, line) {
 				lines = append(lines, line)
 			}
 		}
@@ -258,24 +258,24 @@ func printUntested(out io.Writer, results []*harness.Result) {
 	}
 }
 
-// aboutImpact reports whether a verdict says that a run, or one of its faults, tested nothing.
-func aboutImpact(v record.Verdict) bool { return v.Oracle == runstate.Impact.String() }
+// isImpactVerdict reports whether a verdict says that a run, or one of its faults, tested nothing.
+func isImpactVerdict(v record.Verdict) bool { return v.Oracle == runstate.Impact.String() }
 
-// printNotAsked prints the checks that did not apply in any run that was judged. Without --verbose it prints only those that the user has
+// printSkipped prints the checks that did not apply in any run that was judged. Without --verbose it prints only those that the user has
 // asked for, by giving a probe or a controller. The checks of etcd clients never apply to a controller.
-func (p printer) printNotAsked(out io.Writer, results []*harness.Result) {
+func (p printer) printSkipped(out io.Writer, results []*harness.Result) {
 	type check struct{ name, finding string }
 	var first []record.Verdict
 	runs := map[check]int{}
 	for _, r := range results {
 		seen := map[check]bool{}
-		for _, v := range slices.DeleteFunc(r.NotAsked(), aboutImpact) {
+		for _, v := range slices.DeleteFunc(r.NotAsked(), isImpactVerdict) {
 			c := check{v.Oracle, v.Finding}
-			asked := v.Oracle == (oracle.EndState{}).Name() || v.Oracle == (oracle.Availability{}).Name()
+			requested := v.Oracle == (oracle.EndState{}).Name() || v.Oracle == (oracle.Availability{}).Name()
 			passed := slices.ContainsFunc(r.Verdicts, func(other record.Verdict) bool {
 				return other.Outcome != record.NotAsked && c == check{other.Oracle, other.Finding}
 			})
-			if seen[c] || passed || !asked && (!p.verbose || p.controller) {
+			if seen[c] || passed || !requested && (!p.verbose || p.controller) {
 				continue
 			}
 			if seen[c], runs[c] = true, runs[c]+1; runs[c] == 1 {

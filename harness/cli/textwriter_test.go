@@ -31,7 +31,7 @@ func TestUnreadyProgramLeavesFilesWithItsEscapedLog(t *testing.T) {
 	require.NoError(t, os.WriteFile(script, []byte(`printf '::error::\033[31m`+secret+`-of-db\033[0m ##[group] \000\n'
 		printf '%093d`+secret+`-of-db' 0
 		exit 255`), 0o600))
-	r := call(t.Context(), append([]string{"run", "calm", "--keys", keys, "--exec", "sh " + script + " {alpha}"}, filesIn(out)...)...)
+	r := call(t.Context(), append([]string{"run", "calm", "--keys", keys, "--exec", "sh " + script + " {alpha}"}, outputFlagsIn(out)...)...)
 	require.Equal(t, exitUsage, r.code, r.stdout+r.stderr)
 	require.Contains(t, r.stdout, "\n"+`\::error::*** ##\[group] \x00`+"\n")
 	requireNoSecret(t, out, r)

@@ -24,10 +24,10 @@ func newTry(c Catalogue) *cobra.Command {
 		Long: "Run a schedule against a client and apply every check. The argument is a file name, - for standard input, or the\n" +
 			"schedule itself: actions with their start times and durations, separated by semicolons. list --faults prints the\n" +
 			"faults.\n" +
-			"A schedule may name its client, workload and seed; flags override them.\n" + knownHelp + exitStatus,
+			"A schedule may name its client, workload and seed; flags override them.\n" + knownHelp + exitStatusHelp,
 		Example: "  try 'HangDisk(alpha/leader) for 30s'\n  try '5s for 30s HangDisk(alpha/leader); 12s Freeze(beta/m2)' --engine " +
 			"embedded\n  try incident.txt --seeds 1-100",
-		Args: oneArgument(aSchedule),
+		Args: oneArgument(scheduleArgHelp),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			j, _, err := a.scheduleJob(cmd, c, "try", args[0])
 			if err != nil {
@@ -40,11 +40,11 @@ func newTry(c Catalogue) *cobra.Command {
 	return try
 }
 
-// aSchedule describes the argument of commands that run a schedule.
-const aSchedule = "a schedule file, - for standard input, or a schedule such as 'HangDisk(alpha/leader) for 30s'"
+// scheduleArgHelp describes the argument of commands that run a schedule.
+const scheduleArgHelp = "a schedule file, - for standard input, or a schedule such as 'HangDisk(alpha/leader) for 30s'"
 
-// exitStatus explains the exit codes of a command that judges a schedule.
-const exitStatus = "Exit status: 0 if every check passed, 1 if one failed, 2 on a usage error, 3 if a run could not be judged."
+// exitStatusHelp explains the exit codes of a command that judges a schedule.
+const exitStatusHelp = "Exit status: 0 if every check passed, 1 if one failed, 2 on a usage error, 3 if a run could not be judged."
 
 // scheduleJob reads the schedule in a command's argument and returns the job that runs it. Flags override the schedule's settings.
 func (a *runFlags) scheduleJob(cmd *cobra.Command, c Catalogue, name, argument string) (*job, schedule.Schedule, error) {
@@ -64,20 +64,20 @@ func (a *runFlags) scheduleJob(cmd *cobra.Command, c Catalogue, name, argument s
 	if saved.Program != nil && !flags.Changed("exec") && !flags.Changed("manager") && !client.HasFile() {
 		// A schedule may come from someone else, so never run its commands without consent.
 		return nil, s, fmt.Errorf("the schedule was made with a program, which runs only if you say so: %s",
-			command.Line(append(program(), t.words...)...)+" "+command.HideFlags(s.Run.Manager))
+			command.Line(append(selfCommand(), t.words...)...)+" "+command.HideFlags(s.Run.Manager))
 	}
 	chosen := flags.Changed("manager") || client.Program != nil
 	if !chosen && saved.Name != "" {
 		client = saved
 	}
-	a.keptFor(cmd, s.Run)
+	a.applySchedule(cmd, s.Run)
 	j, err := a.job(c, client, []run{t}, nil)
 	if err != nil {
 		return nil, s, err
 	}
-	warnOfPlaceholders(cmd, client, c.clustersOf(j.tasks)...)
-	j.reads = append(j.reads, argument) // if there is no such file, the argument is the schedule itself
-	j.usual = s.Run.Manager == "" && !chosen
+	warnPlaceholders(cmd, client, c.clustersOf(j.tasks)...)
+	j.inputs = append(j.inputs, argument) // if there is no such file, the argument is the schedule itself
+	j.defaultManager = s.Run.Manager == "" && !chosen
 	return j, s, nil
 }
 
@@ -98,14 +98,14 @@ func readSchedule(verb, argument string, stdin io.Reader) (run, schedule.Schedul
 	} else if read, err := text.ReadFile(argument); err == nil {
 		fromFile = true
 		name, written = strings.TrimSuffix(filepath.Base(argument), filepath.Ext(argument)), read
-	} else if !errors.Is(err, os.ErrNotExist) && !isText(argument) {
+	} else if !errors.Is(err, os.ErrNotExist) && !isInlineSchedule(argument) {
 		return fail(fmt.Errorf("read the schedule: %w", err))
 	}
 	parsed, err := schedule.Parse(written)
 	switch {
 	case err != nil && fromFile:
 		return fail(fmt.Errorf("schedule %s: %w", argument, err))
-	case err != nil && argument != "-" && !isText(argument):
+	case err != nil && argument != "-" && !isInlineSchedule(argument):
 		return fail(fmt.Errorf("%q is neither a file nor a schedule; want a file, or a step such as "+
 			"'HangDisk(alpha/leader) for 30s'", argument))
 	case err != nil:
@@ -115,7 +115,7 @@ func readSchedule(verb, argument string, stdin io.Reader) (run, schedule.Schedul
 			"want a step such as HangDisk(alpha/leader) for 30s"))
 	}
 	again = strings.Replace(again, parsed.Run.Manager, command.HideFlags(parsed.Run.Manager), 1)
-	return run{Spec: runner.Spec{Scenario: scheduleRef(parsed)}, as: name, words: []string{verb, again}}, parsed, nil
+	return run{Spec: runner.Spec{Scenario: scheduleRef(parsed)}, displayName: name, words: []string{verb, again}}, parsed, nil
 }
 
 // scheduleRef returns the scenario for a schedule. It omits everything that does not affect the run, such as comments and the file name, so
@@ -125,5 +125,5 @@ func scheduleRef(s schedule.Schedule) runner.ScenarioRef {
 	return runner.ScenarioRef{Name: scheduleName, Schedule: s.String()}
 }
 
-// isText reports whether an argument is a schedule and not the name of a file.
-func isText(argument string) bool { return strings.ContainsAny(argument, "(;\n") }
+// isInlineSchedule reports whether an argument is a schedule and not the name of a file.
+func isInlineSchedule(argument string) bool { return strings.ContainsAny(argument, "(;\n") }

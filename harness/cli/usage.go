@@ -34,8 +34,8 @@ func oneArgument(what string) cobra.PositionalArgs {
 	}
 }
 
-// someArguments requires at least one argument, described by what.
-func someArguments(what string) cobra.PositionalArgs {
+// atLeastOneArgument requires at least one argument, described by what.
+func atLeastOneArgument(what string) cobra.PositionalArgs {
 	return func(c *cobra.Command, args []string) error {
 		if len(args) == 0 {
 			return fmt.Errorf("%s needs %s; %s", c.Name(), what, seeHelp(c))
@@ -44,13 +44,13 @@ func someArguments(what string) cobra.PositionalArgs {
 	}
 }
 
-// wrongFlag returns the error for an unknown flag or an invalid value.
-func wrongFlag(c *cobra.Command, err error) error { return fmt.Errorf("%w; %s", err, seeHelp(c)) }
+// flagError returns the error for an unknown flag or an invalid value.
+func flagError(c *cobra.Command, err error) error { return fmt.Errorf("%w; %s", err, seeHelp(c)) }
 
 func seeHelp(c *cobra.Command) string { return "see " + c.CommandPath() + " --help" }
 
-// complete puts the program's name in front of each example, and makes root, help and completion reject unknown arguments.
-func complete(root *cobra.Command) {
+// finishCommands puts the program's name in front of each example, and makes root, help and completion reject unknown arguments.
+func finishCommands(root *cobra.Command) {
 	root.InitDefaultCompletionCmd()
 	root.InitDefaultHelpCmd()
 	var commands []string
@@ -58,7 +58,7 @@ func complete(root *cobra.Command) {
 		commands = append(commands, c.Name())
 	}
 	root.Args = cobra.ArbitraryArgs // RunE lists the valid commands
-	root.RunE = known("command", commands, func(c *cobra.Command, _ []string) error { return c.Help() })
+	root.RunE = requireKnownName("command", commands, func(c *cobra.Command, _ []string) error { return c.Help() })
 	root.DisableFlagsInUseLine = true
 	for _, c := range root.Commands() {
 		c.Example = withProgram(root.Name(), commands, c.Example)
@@ -71,11 +71,11 @@ func complete(root *cobra.Command) {
 			}
 			c.Example = "  source <(" + root.Name() + " completion bash)"
 			c.Args = cobra.ArbitraryArgs // RunE lists the valid shells
-			c.RunE = known("shell", shells, func(c *cobra.Command, _ []string) error { return c.Help() })
+			c.RunE = requireKnownName("shell", shells, func(c *cobra.Command, _ []string) error { return c.Help() })
 		case "help":
 			help := c.Run
 			c.Run = nil
-			c.RunE = known("command", commands, func(c *cobra.Command, args []string) error {
+			c.RunE = requireKnownName("command", commands, func(c *cobra.Command, args []string) error {
 				help(c, args)
 				return nil
 			})
@@ -95,14 +95,14 @@ func withProgram(program string, commands []string, example string) string {
 	return strings.Join(lines, "\n")
 }
 
-// known returns a function that calls do if the first argument is a valid name or absent.
-func known(sort string, all []string, do func(*cobra.Command, []string) error) func(*cobra.Command, []string) error {
+// requireKnownName returns a function that calls do if the first argument is a valid name or absent.
+func requireKnownName(kind string, all []string, do func(*cobra.Command, []string) error) func(*cobra.Command, []string) error {
 	return func(c *cobra.Command, args []string) error {
 		for _, name := range all {
 			if len(args) == 0 || args[0] == name {
 				return do(c, args)
 			}
 		}
-		return names.Unknown(sort, args[0], all)
+		return names.Unknown(kind, args[0], all)
 	}
 }

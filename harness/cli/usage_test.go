@@ -116,7 +116,7 @@ func TestOnlyTerminalsAreColoured(t *testing.T) {
 	require.NoError(t, err)
 	defer read.Close()
 	defer write.Close()
-	require.False(t, inColour(write))
+	require.False(t, useColour(write))
 	require.Equal(t, "\x1b[31mFAILED\x1b[0m", coloured(record.Failed, "FAILED"))
 	require.Equal(t, "not asked", coloured(record.NotAsked, "not asked"))
 }

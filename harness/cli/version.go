@@ -21,8 +21,8 @@ func newVersion(program string) *cobra.Command {
 		Args:    noArguments,
 		RunE: func(c *cobra.Command, _ []string) (err error) {
 			var files outputs
-			defer files.end(&err)
-			to, out, err := files.results(c, results)
+			defer files.close(&err)
+			to, out, err := files.openJSON(c, results)
 			if err != nil {
 				return err
 			}
@@ -41,8 +41,8 @@ func newVersion(program string) *cobra.Command {
 // module is the path of this project's module. A program of another module lists it among its dependencies.
 const module = "github.com/stormwatch/stormwatch"
 
-// build describes this build in words.
-func build(program string) string { return versionsOf(program).String() }
+// versionText describes this build in words.
+func versionText(program string) string { return versionsOf(program).String() }
 
 // versions are the versions of the program, of the harness in it, of etcd and of Go. Replay says that it is a replay build.
 type versions struct {
