@@ -18,20 +18,20 @@ type applier struct {
 	tx    backend.BatchTx
 	held  *heldLock
 	done  chan struct{}
-	ended sync.WaitGroup
+	wg    sync.WaitGroup
 }
 
-// holdApply starts an applier for a server. It works until release is called.
-func holdApply(b *point.Board, p point.Path, s *etcdserver.EtcdServer) *applier {
+// startApplier starts an applier for a server. It works until release is called.
+func startApplier(b *point.Board, p point.Path, s *etcdserver.EtcdServer) *applier {
 	a := &applier{board: b, path: p, tx: s.Backend().BatchTx(), held: newHeldLock(), done: make(chan struct{})}
-	a.ended.Go(a.run)
+	a.wg.Go(a.run)
 	return a
 }
 
 // release stops the applier and blocks until it has released the lock.
 func (a *applier) release() {
 	close(a.done)
-	a.ended.Wait()
+	a.wg.Wait()
 }
 
 func (a *applier) run() {
@@ -40,7 +40,7 @@ func (a *applier) run() {
 		// We may win the mutex back once before Go hands it to the starving waiter, so an entry waits at most two holds.
 		decision.Delay /= 2
 		a.tx.LockOutsideApply()
-		a.held.take()
+		a.held.markHeld()
 		err := a.board.Hold(a.done, a.path, decision)
 		hangs := func() bool { return err == nil && a.board.Stops(a.path) }
 		for !a.held.releaseUnless(hangs) { // the point was healed and switched on again meanwhile

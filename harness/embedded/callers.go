@@ -12,8 +12,8 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdserver"
 )
 
-// serverFrom is the header in which rafthttp names the calling member, by its id.
-const serverFrom = "X-Server-From"
+// serverFromHeader is the header in which rafthttp names the calling member, by its id.
+const serverFromHeader = "X-Server-From"
 
 // caller returns the member that has made a connection, as its first request names it. All requests on a connection have the same caller,
 // since every member has its own transports. rafthttp's prober measures round trips on its own connections and does not name its member;
@@ -24,7 +24,7 @@ func (m *member) caller(c net.Conn) (name string, in io.Reader, err error) {
 	if err != nil {
 		return "", nil, fmt.Errorf("identify the caller: %w", err)
 	}
-	if id, err := types.IDFromString(request.Header.Get(serverFrom)); err == nil {
+	if id, err := types.IDFromString(request.Header.Get(serverFromHeader)); err == nil {
 		name = m.cluster.Named(uint64(id))
 	}
 	return name, io.MultiReader(&head, c), nil
@@ -38,9 +38,9 @@ type callerTransport struct {
 	base *http.Transport
 }
 
-// nameCaller makes the server's requests to peers name the caller. It registers a callerTransport for the protocol "http" with the
+// installCallerTransport makes the server's requests to peers name the caller. It registers a callerTransport for the protocol "http" with the
 // server's own transport, which may be done at any time.
-func nameCaller(s *etcdserver.EtcdServer) (*callerTransport, error) {
+func installCallerTransport(s *etcdserver.EtcdServer) (*callerTransport, error) {
 	own, err := peerTransport(s)
 	if err != nil {
 		return nil, err
@@ -52,7 +52,7 @@ func nameCaller(s *etcdserver.EtcdServer) (*callerTransport, error) {
 
 func (l *callerTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	r = r.Clone(r.Context())
-	r.Header.Set(serverFrom, l.from)
+	r.Header.Set(serverFromHeader, l.from)
 	return l.base.RoundTrip(r)
 }
 

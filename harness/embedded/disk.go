@@ -29,34 +29,34 @@ type disk struct {
 	locks saveLocks
 	held  *heldLock
 	done  chan struct{}
-	ended sync.WaitGroup
+	wg    sync.WaitGroup
 }
 
 // lockPoll is how often disk checks, while the point is on, whether a goroutine is waiting for a lock.
 const lockPoll = time.Millisecond
 
-// hold starts a disk for a server. It works until release is called.
-func hold(b *point.Board, p point.Path, s *etcdserver.EtcdServer) (*disk, error) {
-	locks, err := locksOfSave(s)
+// startDisk starts a disk for a server. It works until release is called.
+func startDisk(b *point.Board, p point.Path, s *etcdserver.EtcdServer) (*disk, error) {
+	locks, err := findSaveLocks(s)
 	if err != nil {
 		return nil, err
 	}
 	d := &disk{board: b, path: p, locks: locks, held: newHeldLock(), done: make(chan struct{})}
-	d.ended.Go(d.run)
+	d.wg.Go(d.run)
 	return d, nil
 }
 
 // release stops the disk and blocks until it has released the lock of the log.
 func (d *disk) release() {
 	close(d.done)
-	d.ended.Wait()
+	d.wg.Wait()
 }
 
 func (d *disk) run() {
 	for d.board.AwaitOn(d.done, d.path) == nil {
 		d.locks.storage.Lock()
 		log := d.holdLog()
-		for !d.held.releaseUnless(d.stays) {
+		for !d.held.releaseUnless(d.mustHold) {
 			if !d.awaitSave() {
 				continue
 			}
@@ -68,7 +68,7 @@ func (d *disk) run() {
 				d.locks.fail()
 			}
 			d.held.releaseUnless(never)
-			d.shut(func() { log.Unlock() })
+			d.lockStorage(func() { log.Unlock() })
 			log = d.holdLog()
 		}
 		d.locks.repair()
@@ -76,8 +76,8 @@ func (d *disk) run() {
 	}
 }
 
-// stays reports whether the lock of the log must still be held.
-func (d *disk) stays() bool {
+// mustHold reports whether the lock of the log must still be held.
+func (d *disk) mustHold() bool {
 	select {
 	case <-d.done:
 		return false
@@ -93,17 +93,17 @@ func never() bool { return false }
 func (d *disk) holdLog() *sync.Mutex {
 	log := d.locks.log()
 	log.Lock()
-	d.held.take()
+	d.held.markHeld()
 	d.locks.storage.Unlock()
 	return log
 }
 
-// shut takes the storage's lock for writing, after the save that holds it for reading. It calls then as soon as no further save can take
+// lockStorage takes the storage's lock for writing, after the save that holds it for reading. It calls then as soon as no further save can take
 // the lock first.
-func (d *disk) shut(then func()) {
-	shut := make(chan struct{})
+func (d *disk) lockStorage(then func()) {
+	locked := make(chan struct{})
 	go func() {
-		defer close(shut)
+		defer close(locked)
 		d.locks.storage.Lock()
 	}()
 	ticker := time.NewTicker(lockPoll)
@@ -112,7 +112,7 @@ func (d *disk) shut(then func()) {
 		<-ticker.C
 	}
 	then()
-	<-shut
+	<-locked
 }
 
 // awaitSave blocks until a save waits for the log's lock. It returns false if the point was switched off or the disk released first.

@@ -67,14 +67,14 @@ type cluster struct {
 	release func()
 }
 
-// InForce blocks until the disk or the applier holds its lock. All other code evaluates its point on each use, so there InForce returns at
-// once.
+// InForce blocks until a fault point has taken effect: until the disk or the applier holds its lock. All other code evaluates its point
+// on each use, so there InForce returns at once.
 func (c *cluster) InForce(ctx context.Context, name string, n point.Name) error {
 	m, err := c.Member(name)
 	if err != nil {
 		return err
 	}
-	if err := m.inForce(ctx, n); err != nil {
+	if err := m.awaitEffect(ctx, n); err != nil {
 		return fmt.Errorf("member %s: %s has not taken effect: %w", m, n, err)
 	}
 	return nil

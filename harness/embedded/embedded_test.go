@@ -27,8 +27,8 @@ import (
 
 const cluster = "alpha"
 
-// started is a running cluster with its board, which a world would otherwise hold.
-type started struct {
+// testCluster is a running cluster with its board, which a world would otherwise hold.
+type testCluster struct {
 	harness.Members
 	t      testing.TB
 	names  []string
@@ -36,10 +36,10 @@ type started struct {
 	timing bound.Timing
 }
 
-func start(t testing.TB, members int) *started {
+func start(t testing.TB, members int) *testCluster {
 	t.Helper()
 	timing := bound.Compressed()
-	s := &started{t: t, board: point.NewBoard(timing.Heartbeat, nil), timing: timing}
+	s := &testCluster{t: t, board: point.NewBoard(timing.Heartbeat, nil), timing: timing}
 	var err error
 	s.Members, err = embedded.Engine{}.Start(t.Context(), harness.Spec{Name: cluster, Members: members}, harness.Env{
 		Timing: timing, Board: s.board, Recorder: record.NewRecorder(timing), Dir: t.TempDir(), Log: zap.NewNop(),
@@ -52,13 +52,13 @@ func start(t testing.TB, members int) *started {
 }
 
 // close ends the cluster the way a world does.
-func (s *started) close() {
+func (s *testCluster) close() {
 	s.board.Close()
 	require.NoError(s.t, s.Close())
 }
 
 // leader returns the member that all members, except the given ones, follow. It blocks until there is one.
-func (s *started) leader(but ...string) string {
+func (s *testCluster) leader(except ...string) string {
 	s.t.Helper()
 	var name string
 	s.await(func() bool {
@@ -66,7 +66,7 @@ func (s *started) leader(but ...string) string {
 		var leads uint64
 		for _, m := range s.names {
 			status := s.Status(m)
-			if !status.Up || strings.Contains(strings.Join(but, " "), m) {
+			if !status.Up || strings.Contains(strings.Join(except, " "), m) {
 				continue
 			}
 			if leads == 0 {
@@ -84,19 +84,19 @@ func (s *started) leader(but ...string) string {
 	return name
 }
 
-func (s *started) await(holds func() bool, otherwise string) {
+func (s *testCluster) await(cond func() bool, msg string) {
 	s.t.Helper()
-	require.Eventually(s.t, holds, bound.Bounds{Timing: s.timing}.Failover(), s.timing.Observe, otherwise)
+	require.Eventually(s.t, cond, bound.Bounds{Timing: s.timing}.Failover(), s.timing.Observe, msg)
 }
 
-func (s *started) throw(member string, n point.Name, d point.Decision) *point.Thrown {
+func (s *testCluster) inject(member string, n point.Name, d point.Decision) *point.Thrown {
 	s.t.Helper()
 	thrown, err := s.board.Throw(s.board.Path(cluster, member, n), d.Terms())
 	require.NoError(s.t, err)
 	return thrown
 }
 
-func (s *started) client(members ...string) *clientv3.Client {
+func (s *testCluster) client(members ...string) *clientv3.Client {
 	s.t.Helper()
 	var endpoints []string
 	for _, m := range members {
@@ -108,14 +108,14 @@ func (s *started) client(members ...string) *clientv3.Client {
 	return c
 }
 
-func (s *started) ctx(d time.Duration) context.Context {
+func (s *testCluster) ctx(d time.Duration) context.Context {
 	ctx, cancel := context.WithTimeout(s.t.Context(), d)
 	s.t.Cleanup(cancel)
 	return ctx
 }
 
 // direct is the client that calls a member without a network.
-func (s *started) direct(member string) harness.Direct {
+func (s *testCluster) direct(member string) harness.Direct {
 	s.t.Helper()
 	d, err := s.Direct(member)
 	require.NoError(s.t, err)
@@ -123,10 +123,10 @@ func (s *started) direct(member string) harness.Direct {
 }
 
 // others are all members but one.
-func (s *started) others(but string) []string {
+func (s *testCluster) others(except string) []string {
 	var names []string
 	for _, m := range s.names {
-		if m != but {
+		if m != except {
 			names = append(names, m)
 		}
 	}
@@ -150,8 +150,8 @@ func TestNothingOutlivesAClusterWhoseDisksHang(t *testing.T) {
 	defer goleak.VerifyNone(t, goleak.IgnoreCurrent())
 	s := start(t, 3)
 	for _, m := range s.names {
-		s.throw(m, point.WALSave, point.Decision{Kind: point.Hang})
-		s.throw(m, point.ClientWrite, point.Decision{Kind: point.Hang})
+		s.inject(m, point.WALSave, point.Decision{Kind: point.Hang})
+		s.inject(m, point.ClientWrite, point.Decision{Kind: point.Hang})
 	}
 	s.close()
 }
@@ -180,7 +180,7 @@ func TestHungLeaderDiskElectsAnotherAndHeals(t *testing.T) {
 	s := start(t, 3)
 	defer s.close()
 	old := s.leader()
-	hang := s.throw(old, point.WALSave, point.Decision{Kind: point.Hang})
+	hang := s.inject(old, point.WALSave, point.Decision{Kind: point.Hang})
 	now := s.leader(old)
 	require.NotEqual(t, old, now)
 	require.True(t, s.Status(old).Leads(), "the old leader does not know")
@@ -219,7 +219,7 @@ func TestASlowDiskDelaysEverySave(t *testing.T) {
 	_, err := c.Put(t.Context(), "k", "0")
 	require.NoError(t, err)
 	delay := s.timing.Heartbeat
-	slow := s.throw("m1", point.WALSave, point.Decision{Kind: point.Delay, Delay: delay})
+	slow := s.inject("m1", point.WALSave, point.Decision{Kind: point.Delay, Delay: delay})
 	require.NoError(t, s.InForce(t.Context(), "m1", point.WALSave))
 	for range 20 {
 		began := time.Now()
@@ -243,8 +243,8 @@ func TestIsolatedLeaderStepsDown(t *testing.T) {
 	var cuts []*point.Thrown
 	for _, m := range s.others(old) {
 		cuts = append(cuts,
-			s.throw(old, point.PeerSend(m), point.Decision{Kind: point.Drop}),
-			s.throw(m, point.PeerSend(old), point.Decision{Kind: point.Drop}))
+			s.inject(old, point.PeerSend(m), point.Decision{Kind: point.Drop}),
+			s.inject(m, point.PeerSend(old), point.Decision{Kind: point.Drop}))
 	}
 	now := s.leader(old)
 	require.NotEqual(t, old, now)
@@ -265,12 +265,12 @@ func TestIsolatedLeaderStepsDown(t *testing.T) {
 // A leader that can send but not receive steps down. A leader that can receive but not send is replaced.
 func TestOneWayCutsReplaceTheLeader(t *testing.T) {
 	slow.Test(t)
-	for name, cut := range map[string]func(s *started, leader, peer string){
-		"can send, cannot receive": func(s *started, leader, peer string) {
-			s.throw(peer, point.PeerSend(leader), point.Decision{Kind: point.Drop})
+	for name, cut := range map[string]func(s *testCluster, leader, peer string){
+		"can send, cannot receive": func(s *testCluster, leader, peer string) {
+			s.inject(peer, point.PeerSend(leader), point.Decision{Kind: point.Drop})
 		},
-		"can receive, cannot send": func(s *started, leader, peer string) {
-			s.throw(leader, point.PeerSend(peer), point.Decision{Kind: point.Drop})
+		"can receive, cannot send": func(s *testCluster, leader, peer string) {
+			s.inject(leader, point.PeerSend(peer), point.Decision{Kind: point.Drop})
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -348,7 +348,7 @@ func TestANewMemberStartsAlthoughThePeerThatItAsksLearnsOfItLate(t *testing.T) {
 		s.await(func() bool { return s.leader() != first }, "the leader stays")
 	}
 	// That peer learns of the new member late.
-	s.throw(s.leader(), point.PeerSend(first), point.Decision{Kind: point.Delay, Delay: 3 * s.timing.Heartbeat})
+	s.inject(s.leader(), point.PeerSend(first), point.Decision{Kind: point.Delay, Delay: 3 * s.timing.Heartbeat})
 	require.NoError(t, s.Add(s.ctx(time.Minute), "m4"))
 }
 
@@ -359,7 +359,7 @@ func TestBytesOfADeadLinkAreNotDeliveredLater(t *testing.T) {
 	c := s.client("m1")
 	_, err := c.Put(t.Context(), "k", "0")
 	require.NoError(t, err)
-	drop := s.throw("m1", point.ClientRead, point.Decision{Kind: point.Drop})
+	drop := s.inject("m1", point.ClientRead, point.Decision{Kind: point.Drop})
 	_, err = c.Put(s.ctx(s.timing.Election), "k", "lost")
 	require.Error(t, err)
 	drop.Heal()

@@ -17,9 +17,9 @@ func TestAMemberWhosePortIsTakenMeanwhileStartsOnAnother(t *testing.T) {
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	defer taken.Close()
-	find, looks := free, 0
-	defer func() { free = find }()
-	free = func() (string, error) {
+	find, looks := freeAddress, 0
+	defer func() { freeAddress = find }()
+	freeAddress = func() (string, error) {
 		if looks++; looks == 1 {
 			return taken.Addr().String(), nil
 		}

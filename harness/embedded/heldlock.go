@@ -14,8 +14,8 @@ type heldLock struct {
 
 func newHeldLock() *heldLock { return &heldLock{held: make(chan struct{})} }
 
-// take notes that the lock is held from now on.
-func (h *heldLock) take() {
+// markHeld notes that the lock is held from now on.
+func (h *heldLock) markHeld() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	close(h.held)

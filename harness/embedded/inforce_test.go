@@ -14,8 +14,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
-// writes puts keys one after the other until the returned function is called, so that there is always a save or an apply under way.
-func (s *started) writes(member string) (stop func()) {
+// startWriter puts keys one after the other until the returned function is called, so that there is always a save or an apply under way.
+func (s *testCluster) startWriter(member string) (stop func()) {
 	ctx, cancel := context.WithCancel(s.t.Context())
 	direct, ended := s.direct(member), make(chan struct{})
 	go func() {
@@ -29,7 +29,7 @@ func (s *started) writes(member string) (stop func()) {
 
 // awaitVersion waits until a member has learnt the cluster's version. If the entry that sets the version waited for the applier, it would
 // hold a lock that every call takes.
-func (s *started) awaitVersion(member string) {
+func (s *testCluster) awaitVersion(member string) {
 	s.t.Helper()
 	want := version.Cluster(version.Version) + ".0"
 	// etcd checks the version every four seconds.
@@ -39,8 +39,8 @@ func (s *started) awaitVersion(member string) {
 	}, time.Minute, s.timing.Observe, "no cluster version")
 }
 
-// noneGetsThrough begins some writes without waiting for one another and requires that none succeeds.
-func (s *started) noneGetsThrough(member string) {
+// requireWritesBlocked begins some writes without waiting for one another and requires that none succeeds.
+func (s *testCluster) requireWritesBlocked(member string) {
 	s.t.Helper()
 	direct, ctx := s.direct(member), s.ctx(s.timing.Heartbeat)
 	var through atomic.Int32
@@ -63,16 +63,16 @@ func TestNothingGetsThroughOnceAHangIsInForce(t *testing.T) {
 			s := start(t, 1)
 			defer s.close()
 			s.awaitVersion("m1")
-			stop := s.writes("m1")
+			stop := s.startWriter("m1")
 			for range 20 {
-				hang := s.throw("m1", n, point.Decision{Kind: point.Hang})
+				hang := s.inject("m1", n, point.Decision{Kind: point.Hang})
 				require.NoError(t, s.InForce(t.Context(), "m1", n))
-				s.noneGetsThrough("m1")
+				s.requireWritesBlocked("m1")
 				// After the point was healed and switched on again at once, the fault must be in force once InForce returns.
 				hang.Heal()
-				again := s.throw("m1", n, point.Decision{Kind: point.Hang})
+				again := s.inject("m1", n, point.Decision{Kind: point.Hang})
 				require.NoError(t, s.InForce(t.Context(), "m1", n))
-				s.noneGetsThrough("m1")
+				s.requireWritesBlocked("m1")
 				again.Heal()
 			}
 			stop()

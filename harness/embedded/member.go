@@ -28,10 +28,10 @@ type member struct {
 	cluster *cluster
 	proxies *sockets.Proxies
 
-	// holds are the disk and the applier of the running server, nil while the member is down.
-	holds atomic.Pointer[holds]
-	// joins means that the member was added to a running cluster.
-	joins bool
+	// injectors are the disk and the applier of the running server, nil while the member is down.
+	injectors atomic.Pointer[injectors]
+	// joining means that the member was added to a running cluster.
+	joining bool
 
 	mu  sync.Mutex // held while the member starts or stops, and guards run
 	run *run       // nil while the member is down
@@ -39,17 +39,17 @@ type member struct {
 
 // run is a member from one start to the next stop.
 type run struct {
-	etcd     *embed.Etcd
-	server   *inprocess.Server
-	death    *inprocess.Death
-	requests *callerTransport
-	ready    chan struct{} // closed when the server is ready
+	etcd          *embed.Etcd
+	server        *inprocess.Server
+	death         *inprocess.Death
+	peerTransport *callerTransport
+	ready         chan struct{} // closed when the server is ready
 	// storage is the raft log of the server.
 	storage serverstorage.Storage
 }
 
-// holds are the parts that delay or hold a server at the points wal-save and apply.
-type holds struct {
+// injectors are the parts that delay or hold a server at the points wal-save and apply.
+type injectors struct {
 	disk  *disk
 	apply *applier
 }
@@ -70,7 +70,7 @@ func (c *cluster) newMember(name string) (*member, error) {
 
 // Join makes the member ask its peers for the member list when it starts.
 func (m *member) Join(uint64) error {
-	m.joins = true
+	m.joining = true
 	return nil
 }
 
@@ -89,7 +89,7 @@ func (m *member) Begin(context.Context) (serving func(context.Context) error, er
 		return nil, fmt.Errorf("member %s is already running", m)
 	}
 	m.proxies.Up()
-	r, err := m.begin()
+	r, err := m.startServer()
 	if err != nil {
 		return nil, fmt.Errorf("member %s: %w", m, err)
 	}
@@ -136,10 +136,10 @@ func (m *member) awaitServing(ctx context.Context, r *run) error {
 	return errors.Join(fmt.Errorf("member %s: %w", m, err), m.Kill(ctx))
 }
 
-// begin starts the server.
-func (m *member) begin() (*run, error) {
+// startServer starts the server.
+func (m *member) startServer() (*run, error) {
 	r := &run{ready: make(chan struct{})}
-	r.death = inprocess.NewDeath(func(cause error) { m.die(r, cause) })
+	r.death = inprocess.NewDeath(func(cause error) { m.onExit(r, cause) })
 	config, err := m.config(r.death)
 	if err != nil {
 		return nil, err
@@ -149,7 +149,7 @@ func (m *member) begin() (*run, error) {
 		return err
 	})
 	if errors.Is(err, syscall.EADDRINUSE) {
-		return m.begin() // the port was taken in the meantime
+		return m.startServer() // the port was taken in the meantime
 	}
 	if err != nil {
 		return nil, err
@@ -168,18 +168,18 @@ func (m *member) attach(r *run) error {
 		return err
 	}
 	r.storage = *storage
-	disk, err := hold(m.Env.Board, m.Point(point.WALSave), server)
+	disk, err := startDisk(m.Env.Board, m.Point(point.WALSave), server)
 	if err != nil {
 		return err
 	}
-	m.holds.Store(&holds{disk: disk, apply: holdApply(m.Env.Board, m.Point(point.Apply), server)})
-	r.requests, err = nameCaller(server)
+	m.injectors.Store(&injectors{disk: disk, apply: startApplier(m.Env.Board, m.Point(point.Apply), server)})
+	r.peerTransport, err = installCallerTransport(server)
 	return err
 }
 
-// inForce blocks until the switch of a point takes effect.
-func (m *member) inForce(ctx context.Context, n point.Name) error {
-	h := m.holds.Load()
+// awaitEffect blocks until the switch of a point takes effect.
+func (m *member) awaitEffect(ctx context.Context, n point.Name) error {
+	h := m.injectors.Load()
 	switch {
 	case n != point.WALSave && n != point.Apply:
 		return nil
@@ -200,13 +200,13 @@ func (m *member) config(d *inprocess.Death) (*embed.Config, error) {
 	c.ElectionMs = uint(m.Env.Timing.Election / time.Millisecond)
 	c.InitialClusterToken = m.Cluster
 	c.InitialCluster = m.cluster.Initial()
-	if m.joins {
+	if m.joining {
 		c.ClusterState = embed.ClusterStateFlagExisting
 	}
 	// Only the proxies know these ports. etcd's gateway, which serves the JSON API, calls the configured address, which must therefore
 	// include the port.
 	scheme := members.Scheme(m.Env.Certificates)
-	address, err := free()
+	address, err := freeAddress()
 	if err != nil {
 		return nil, err
 	}
@@ -232,8 +232,8 @@ func (m *member) config(d *inprocess.Death) (*embed.Config, error) {
 	return c, nil
 }
 
-// free returns an unused loopback address. It is a variable so that a test can replace it.
-var free = func() (string, error) {
+// freeAddress returns an unused loopback address. It is a variable so that a test can replace it.
+var freeAddress = func() (string, error) {
 	l, err := net.Listen("tcp", sockets.AnyPort)
 	if err != nil {
 		return "", fmt.Errorf("find a free port: %w", err)
@@ -242,8 +242,8 @@ var free = func() (string, error) {
 	return l.Addr().String(), nil
 }
 
-// die is called when etcd exits in a run. It cuts the member off from clients and peers and starts a goroutine that stops it.
-func (m *member) die(r *run, cause error) {
+// onExit is called when etcd exits in a run. It cuts the member off from clients and peers and starts a goroutine that stops it.
+func (m *member) onExit(r *run, cause error) {
 	m.Serving.Store(nil)
 	m.proxies.Down()
 	m.cluster.Running.Go(func() {
@@ -279,7 +279,7 @@ func (m *member) stop() error {
 	// The connections are cut first, since Close would wait for the streams on them to end. The disk and the applier are released before
 	// the stop, since the raft loop cannot stop while it waits for them.
 	m.proxies.Down()
-	if h := m.holds.Swap(nil); h != nil {
+	if h := m.injectors.Swap(nil); h != nil {
 		h.disk.release()
 		h.apply.release()
 	}
@@ -288,8 +288,8 @@ func (m *member) stop() error {
 		r.etcd.Server.HardStop()
 		r.etcd.Close()
 	}, r.etcd.Server.StoppingNotify(), r.storage)
-	if r.requests != nil {
-		r.requests.close()
+	if r.peerTransport != nil {
+		r.peerTransport.close()
 	}
 	if err != nil {
 		return fmt.Errorf("member %s: %w", m, err)

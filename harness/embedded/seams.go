@@ -25,7 +25,7 @@ type saveLocks struct {
 	wal     **wal.WAL     // the current log; to be read while storage is held
 }
 
-func locksOfSave(s *etcdserver.EtcdServer) (saveLocks, error) {
+func findSaveLocks(s *etcdserver.EtcdServer) (saveLocks, error) {
 	var l saveLocks
 	storage, err := storageOf(s)
 	if err != nil {
@@ -66,15 +66,15 @@ func walWriter(w *wal.WAL) (*io.Writer, error) {
 	return inprocess.Field[io.Writer]("raft log", w, "encoder", "bw", "w")
 }
 
-// failing is a file of a raft log that cannot be written any more.
-type failing struct {
+// failingWriter is a file of a raft log that cannot be written any more.
+type failingWriter struct {
 	file io.Writer
 	// failed means that a write has failed. Its data is lost, so nothing more may be written to the file.
 	failed bool
 }
 
 // Write fails.
-func (f *failing) Write([]byte) (int, error) {
+func (f *failingWriter) Write([]byte) (int, error) {
 	f.failed = true
 	return 0, point.ErrFailed
 }
@@ -82,27 +82,27 @@ func (f *failing) Write([]byte) (int, error) {
 // fail makes the next sync of the current log fail, and all later ones. The caller holds the lock of the log, as it does for repair.
 func (l saveLocks) fail() {
 	w := l.writer()
-	if _, fails := (*w).(*failing); !fails {
-		*w = &failing{file: *w}
+	if _, fails := (*w).(*failingWriter); !fails {
+		*w = &failingWriter{file: *w}
 	}
 }
 
 // repair undoes fail, unless a sync has failed since.
 func (l saveLocks) repair() {
 	w := l.writer()
-	if f, fails := (*w).(*failing); fails && !f.failed {
+	if f, fails := (*w).(*failingWriter); fails && !f.failed {
 		*w = f.file
 	}
 }
 
-func (l saveLocks) writer() *io.Writer { return found(walWriter(*l.wal)) }
+func (l saveLocks) writer() *io.Writer { return mustField(walWriter(*l.wal)) }
 
 // log returns the lock of the current log. The caller holds storage.
-func (l saveLocks) log() *sync.Mutex { return found(walLock(*l.wal)) }
+func (l saveLocks) log() *sync.Mutex { return mustField(walLock(*l.wal)) }
 
-func found[T any](field *T, err error) *T {
+func mustField[T any](field *T, err error) *T {
 	if err != nil {
-		panic(err) // impossible: locksOfSave has found the field
+		panic(err) // impossible: findSaveLocks has found the field
 	}
 	return field
 }

@@ -13,16 +13,16 @@ import (
 // The two clusters have the same name; each has its own board.
 func TestAFaultInOneWorldDoesNotTouchAnother(t *testing.T) {
 	slow.Test(t)
-	hurt, other := start(t, 3), start(t, 3)
-	defer hurt.close()
+	faulty, other := start(t, 3), start(t, 3)
+	defer faulty.close()
 	defer other.close()
-	for _, m := range hurt.names {
-		hurt.throw(m, point.WALSave, point.Decision{Kind: point.Hang})
-		require.NoError(t, hurt.InForce(t.Context(), m, point.WALSave))
+	for _, m := range faulty.names {
+		faulty.inject(m, point.WALSave, point.Decision{Kind: point.Hang})
+		require.NoError(t, faulty.InForce(t.Context(), m, point.WALSave))
 	}
 	_, err := other.client(other.names...).Put(other.ctx(other.timing.LeaseTTL), "k", "v")
 	require.NoError(t, err)
-	_, err = hurt.client(hurt.names...).Put(hurt.ctx(hurt.timing.Election), "k", "v")
+	_, err = faulty.client(faulty.names...).Put(faulty.ctx(faulty.timing.Election), "k", "v")
 	require.Error(t, err)
 }
 
@@ -34,7 +34,7 @@ func TestWorldsSideBySide(t *testing.T) {
 			s := start(t, 3)
 			defer s.close()
 			old := s.leader()
-			hang := s.throw(old, point.WALSave, point.Decision{Kind: point.Hang})
+			hang := s.inject(old, point.WALSave, point.Decision{Kind: point.Hang})
 			require.NoError(t, s.InForce(t.Context(), old, point.WALSave))
 			now := s.leader(old)
 			hang.Heal()
