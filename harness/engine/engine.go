@@ -121,8 +121,9 @@ type (
 		Stranded(member string) int
 	}
 
-	// Lives starts and stops members. Methods that start a member block until it serves. If ctx ends first, they return [ErrNotServing],
-	// and the member keeps starting and serves when it can. Methods that stop a member block until it has fully stopped.
+	// Lives is the life cycle of the members: it starts and stops them. Methods that start a member block until it serves. If ctx ends
+	// first, they return [ErrNotServing], and the member keeps starting and serves when it can. Methods that stop a member block until it
+	// has fully stopped.
 	Lives interface {
 		// Kill stops a member at once, if it is running: its connections are reset, and it does not transfer its leadership. Its data is
 		// kept.
@@ -153,8 +154,8 @@ type (
 	// the manager shows it.
 	LongPaths interface{ PathLength() int }
 
-	// Doors are [Addresses] for managers in separate processes, whose traffic is recorded there without their cooperation. Doors returns a
-	// function that opens such an address.
+	// Doors are [Addresses] with proxies for managers in separate processes. A proxy records their traffic without their cooperation. The
+	// method Doors returns a function that opens the proxy for a member.
 	Doors interface {
 		Doors(manager int) func(member string) (url string, err error)
 	}
@@ -228,14 +229,14 @@ type Direct struct {
 // AwaitLeader blocks until all members of a cluster that has just been started follow one leader. It checks once every interval. It returns
 // an error if ctx ends first. Engines use it.
 func AwaitLeader(ctx context.Context, m Answers, spec Spec, every time.Duration) error {
-	if err := poll.Until(ctx, every, func() bool { return followOne(m, spec.Names()) }); err != nil {
+	if err := poll.Until(ctx, every, func() bool { return agreeOnLeader(m, spec.Names()) }); err != nil {
 		return fmt.Errorf("cluster %s has no leader yet: %w", spec.Name, err)
 	}
 	return nil
 }
 
-// followOne reports whether all members are up and follow the same leader.
-func followOne(m Answers, names []string) bool {
+// agreeOnLeader reports whether all members are up and follow the same leader.
+func agreeOnLeader(m Answers, names []string) bool {
 	var leader uint64
 	for _, name := range names {
 		s := m.Status(name)

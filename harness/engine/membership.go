@@ -48,7 +48,7 @@ func (m Membership) Announce(ctx context.Context, peerURL string) (Joined, error
 		}
 		// An attempt that timed out may have been carried out. Then the cluster may have no quorum until the new member runs, so this read
 		// must not need one.
-		if found, notFound := m.find(ctx, d, peerURL); notFound == nil {
+		if found, findErr := m.find(ctx, d, peerURL); findErr == nil {
 			joined = found
 			return nil
 		}
@@ -57,7 +57,7 @@ func (m Membership) Announce(ctx context.Context, peerURL string) (Joined, error
 	if err != nil {
 		return Joined{}, err
 	}
-	m.awaitKnown(ctx, joined.ID)
+	m.awaitListed(ctx, joined.ID)
 	return joined, nil
 }
 
@@ -75,17 +75,17 @@ func (m Membership) Expel(ctx context.Context, name string, id uint64) error {
 
 // change asks the running members, except one that is leaving, until one has carried out the change or ctx ends. It asks members that
 // believe that they lead first. Each attempt has a timeout of two election timeouts, since a member may be hung.
-func (m Membership) change(ctx context.Context, leaving string, ask func(context.Context, Direct) error) error {
+func (m Membership) change(ctx context.Context, leaving string, request func(context.Context, Direct) error) error {
 	err := errors.New("no other member is running")
-	ended := poll.Until(ctx, m.Timing.Heartbeat, func() bool {
+	waitErr := poll.Until(ctx, m.Timing.Heartbeat, func() bool {
 		for _, leads := range []bool{true, false} {
 			for _, name := range m.Names {
-				direct, down := m.Members.Direct(name)
-				if name == leaving || down != nil || m.Members.Status(name).Leads() != leads {
+				direct, downErr := m.Members.Direct(name)
+				if name == leaving || downErr != nil || m.Members.Status(name).Leads() != leads {
 					continue
 				}
 				attempt, cancel := context.WithTimeout(ctx, 2*m.Timing.Election)
-				err = ask(attempt, direct)
+				err = request(attempt, direct)
 				cancel()
 				if err == nil {
 					return true
@@ -94,24 +94,24 @@ func (m Membership) change(ctx context.Context, leaving string, ask func(context
 		}
 		return false
 	})
-	if ended != nil {
-		return fmt.Errorf("%w: %w", ended, err)
+	if waitErr != nil {
+		return fmt.Errorf("%w: %w", waitErr, err)
 	}
 	return nil
 }
 
-// awaitKnown waits until every member lists the new one. A member that cannot apply anything would delay it forever, so it waits for two
+// awaitListed waits until every member lists the new one. A member that cannot apply anything would delay it forever, so it waits for two
 // election timeouts at most.
-func (m Membership) awaitKnown(ctx context.Context, id uint64) {
+func (m Membership) awaitListed(ctx context.Context, id uint64) {
 	ctx, cancel := context.WithTimeout(ctx, 2*m.Timing.Election)
 	defer cancel()
 	_ = poll.Until(ctx, m.Timing.Observe, func() bool {
-		return !slices.ContainsFunc(m.Names, func(name string) bool { return !m.knows(ctx, name, id) })
+		return !slices.ContainsFunc(m.Names, func(name string) bool { return !m.listsMember(ctx, name, id) })
 	})
 }
 
-// knows reports whether a member lists the member with this id. It is true for a member that is down, since we need not wait for it.
-func (m Membership) knows(ctx context.Context, name string, id uint64) bool {
+// listsMember reports whether a member lists the member with this id. It is true for a member that is down, since we need not wait for it.
+func (m Membership) listsMember(ctx context.Context, name string, id uint64) bool {
 	direct, err := m.Members.Direct(name)
 	if err != nil {
 		return true
