@@ -10,24 +10,24 @@ import (
 )
 
 var addMember = define("AddMember", "a new member joins the cluster; ends when it is serving",
-	func(w *harness.World, on subjects) (harness.Plan, error) {
+	func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
 		return harness.Plan{
 			Do: func(ctx context.Context) (func(context.Context) error, error) {
-				return nil, serving(ctx, w, on.cluster, membershipPatience(w), func(ctx context.Context) error {
+				return nil, startAndWait(ctx, w, on.cluster, membershipTimeout(w), func(ctx context.Context) error {
 					_, err := on.cluster.AddMember(ctx)
 					return err
 				})
 			},
-		}, mustDecide(w, on.cluster, []string{"newcomer"}, nil)
+		}, checkMembershipChange(w, on.cluster, []string{"newcomer"}, nil)
 	})
 
 var addLearner = define("AddLearner",
 	"a new member joins as a learner: it is in the member list but refuses clients; healing promotes it",
-	func(w *harness.World, on subjects) (harness.Plan, error) {
+	func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
 		return harness.Plan{
 			Do: func(ctx context.Context) (undo func(context.Context) error, err error) {
 				var promote func(context.Context) error
-				err = serving(ctx, w, on.cluster, membershipPatience(w), func(ctx context.Context) (err error) {
+				err = startAndWait(ctx, w, on.cluster, membershipTimeout(w), func(ctx context.Context) (err error) {
 					promote, err = on.cluster.AddLearner(ctx)
 					return err
 				})
@@ -35,30 +35,30 @@ var addLearner = define("AddLearner",
 					return nil, err
 				}
 				return func(ctx context.Context) error {
-					whenPossible(ctx, w, "promotes the learner of "+on.cluster.Name(), func(ctx context.Context) error {
-						ctx, cancel := context.WithTimeout(ctx, membershipPatience(w))
+					undoWithRetry(ctx, w, "promotes the learner of "+on.cluster.Name(), func(ctx context.Context) error {
+						ctx, cancel := context.WithTimeout(ctx, membershipTimeout(w))
 						defer cancel()
 						return promote(ctx)
 					})
 					return nil
 				}, nil
 			},
-		}, mustDecide(w, on.cluster, nil, nil)
+		}, checkMembershipChange(w, on.cluster, nil, nil)
 	})
 
 // AddLearner adds a new member to the cluster as a learner, and healing promotes it. Until then it refuses watches and linearizable reads,
 // with the error "rpc not supported for learner". So a client that takes all endpoints from the member list fails now and then.
-func AddLearner(c *harness.Cluster) Fault { return addLearner.in(c) }
+func AddLearner(c *harness.Cluster) Fault { return addLearner.onCluster(c) }
 
-// membershipPatience returns how long a membership change is retried. etcd refuses it until all members have been connected for five
+// membershipTimeout returns how long a membership change is retried. etcd refuses it until all members have been connected for five
 // seconds. Then the change is committed, which may take an election, and the new member serves, which may take another one.
-func membershipPatience(w *harness.World) time.Duration {
+func membershipTimeout(w *harness.World) time.Duration {
 	return 5*time.Second + 2*w.Bounds().Election()
 }
 
-// mustDecide returns an error if the cluster has lost its quorum, or would lose it through a membership change. The outcome of the change
+// checkMembershipChange returns an error if the cluster has lost its quorum, or would lose it through a membership change. The outcome of the change
 // would be unknown.
-func mustDecide(w *harness.World, c *harness.Cluster, joined, left []string) error {
+func checkMembershipChange(w *harness.World, c *harness.Cluster, joined, left []string) error {
 	switch {
 	case w.Lost(c, record.LostQuorum):
 		return fmt.Errorf("cluster %s has lost its quorum and cannot change its members", c)
@@ -69,4 +69,4 @@ func mustDecide(w *harness.World, c *harness.Cluster, joined, left []string) err
 }
 
 // AddMember adds a new member to the cluster. The fault ends when the member serves.
-func AddMember(c *harness.Cluster) Fault { return addMember.in(c) }
+func AddMember(c *harness.Cluster) Fault { return addMember.onCluster(c) }

@@ -13,32 +13,32 @@ import (
 )
 
 var alarm = define("Alarm", "the cluster's no-space alarm is raised, so it refuses writes and new leases; healing disarms it",
-	func(w *harness.World, on subjects) (harness.Plan, error) {
+	func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
 		if w.Lost(on.cluster, record.LostWrites) {
 			return harness.Plan{}, fmt.Errorf("cluster %s already has its alarm on", on.cluster)
 		}
 		return harness.Plan{
 			Scope: record.Scope{ReadOnly: true},
 			Do: func(ctx context.Context) (func(context.Context) error, error) {
-				a := noSpace{w, on.cluster, uint64(w.Elapsed()) + 1}
+				a := noSpaceAlarm{w, on.cluster, uint64(w.Elapsed()) + 1}
 				tries, err := a.set(ctx, pb.AlarmRequest_ACTIVATE)
 				return func(ctx context.Context) error {
-					whenPossible(ctx, w, "disarms the alarm of "+on.cluster.Name(), a.disarm)
+					undoWithRetry(ctx, w, "disarms the alarm of "+on.cluster.Name(), a.disarm)
 					if tries > 1 {
-						w.Later(a.stayDisarmed)
+						w.Later(a.keepDisarmed)
 					}
 					return nil
 				}, err
 			},
-		}, mustCommit(w, on.cluster)
+		}, checkQuorum(w, on.cluster)
 	})
 
 // Alarm raises a cluster's no-space alarm, as etcd does when a member's database reaches its quota. Writes and new leases are refused until
 // the alarm is disarmed; reads, watches and existing leases keep working.
-func Alarm(c *harness.Cluster) Fault { return alarm.in(c) }
+func Alarm(c *harness.Cluster) Fault { return alarm.onCluster(c) }
 
-// noSpace is a no-space alarm of a cluster.
-type noSpace struct {
+// noSpaceAlarm is a no-space alarm of a cluster.
+type noSpaceAlarm struct {
 	world   *harness.World
 	cluster *harness.Cluster
 	// id is the member id in the alarm. It is unique to this alarm and belongs to no real member, so the alarm survives member removals.
@@ -46,7 +46,7 @@ type noSpace struct {
 }
 
 // set retries until the cluster has set the alarm, and returns the number of attempts.
-func (a noSpace) set(ctx context.Context, action pb.AlarmRequest_AlarmAction) (tries int, err error) {
+func (a noSpaceAlarm) set(ctx context.Context, action pb.AlarmRequest_AlarmAction) (tries int, err error) {
 	ctx, cancel := context.WithTimeout(ctx, a.world.Bounds().LostLeader())
 	defer cancel()
 	err = a.cluster.Ask(ctx, func(ctx context.Context, d harness.Direct) error {
@@ -57,7 +57,7 @@ func (a noSpace) set(ctx context.Context, action pb.AlarmRequest_AlarmAction) (t
 	return tries, err
 }
 
-func (a noSpace) disarm(ctx context.Context) error {
+func (a noSpaceAlarm) disarm(ctx context.Context) error {
 	_, err := a.set(ctx, pb.AlarmRequest_DEACTIVATE)
 	return err
 }
@@ -72,9 +72,9 @@ func disarmAll(ctx context.Context, w *harness.World, c *harness.Cluster) error 
 	})
 }
 
-// stayDisarmed keeps disarming the alarm until ctx ends. If raising it took several requests, one of them may be applied late: a frozen
+// keepDisarmed keeps disarming the alarm until ctx ends. If raising it took several requests, one of them may be applied late: a frozen
 // member forwards it when it resumes.
-func (a noSpace) stayDisarmed(ctx context.Context) {
+func (a noSpaceAlarm) keepDisarmed(ctx context.Context) {
 	ticker := time.NewTicker(a.world.Timing().Load)
 	defer ticker.Stop()
 	for {

@@ -10,10 +10,10 @@ import (
 )
 
 var (
-	hangAPIServer = ofManager("HangAPIServer",
+	hangAPIServer = defineManagerFault("HangAPIServer",
 		"a Kubernetes controller's API server freezes while the others keep serving; healing resumes it",
 		(*harness.ManagerProcess).HangAPIServer)
-	killAPIServer = ofManager("KillAPIServer",
+	killAPIServer = defineManagerFault("KillAPIServer",
 		"a Kubernetes controller's API server is killed while the others keep serving; healing restarts it",
 		(*harness.ManagerProcess).KillAPIServer)
 )
@@ -26,7 +26,7 @@ func KillAPIServer(manager int) Fault { return Fault{killAPIServer, arguments{ma
 
 var halfOpenAPIServer = define("HalfOpenAPIServer",
 	"a Kubernetes controller's open connections to its API server go silent for good; new ones work",
-	func(w *harness.World, on subjects) (harness.Plan, error) {
+	func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
 		process, err := w.Process(on.manager)
 		if err != nil {
 			return harness.Plan{}, err

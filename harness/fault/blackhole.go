@@ -5,14 +5,14 @@ import (
 	"github.com/stormwatch/stormwatch/harness/point"
 )
 
-var blackhole = switched("Blackhole", "all traffic between the member and its clients is blocked; connections stay open",
+var blackhole = defineSwitch("Blackhole", "all traffic between the member and its clients is blocked; connections stay open",
 	hold, point.ClientAccept, point.ClientRead, point.ClientWrite)
 
 // Blackhole blocks all traffic between a member and its clients: open connections stay open, new ones are neither accepted nor refused. The
 // member and its peers still reach each other.
-func Blackhole(m harness.Referrer) Fault { return blackhole.on(m) }
+func Blackhole(m harness.Referrer) Fault { return blackhole.onMember(m) }
 
-// noClients returns the switches that hold all traffic between a member and its clients.
-func noClients(m *harness.Member) []harness.Switch {
-	return throw(m, hold, point.ClientAccept, point.ClientRead, point.ClientWrite)
+// blockClients returns the switches that hold all traffic between a member and its clients.
+func blockClients(m *harness.Member) []harness.Switch {
+	return switchesAt(m, hold, point.ClientAccept, point.ClientRead, point.ClientWrite)
 }

@@ -7,9 +7,9 @@ import (
 
 var blackholeManager = define("BlackholeManager",
 	"all traffic between one client and the cluster is blocked; connections stay open, and other clients are unaffected",
-	func(w *harness.World, on subjects) (harness.Plan, error) {
+	func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
 		return harness.Plan{
-			Switches: throwAtManager(on, hold, point.ClientAccept, point.ClientRead, point.ClientWrite),
+			Switches: managerSwitches(on, hold, point.ClientAccept, point.ClientRead, point.ClientWrite),
 		}, nil
 	})
 
@@ -19,12 +19,12 @@ func BlackholeManager(c *harness.Cluster, manager int) Fault {
 	return Fault{blackholeManager, arguments{cluster: c.Name(), manager: manager}}
 }
 
-// throwAtManager makes switches with the same decision at points of every member, for the connections of one manager.
-func throwAtManager(on subjects, d point.Decision, at ...point.Name) []harness.Switch {
+// managerSwitches makes switches with the same decision at points of every member, for the connections of one manager.
+func managerSwitches(on resolvedArgs, d point.Decision, at ...point.Name) []harness.Switch {
 	var switches []harness.Switch
 	for _, m := range on.cluster.Members() {
 		for _, n := range at {
-			switches = append(switches, throw(m, d, n.Of(on.manager))...)
+			switches = append(switches, switchesAt(m, d, n.Of(on.manager))...)
 		}
 	}
 	return switches

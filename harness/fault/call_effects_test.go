@@ -18,10 +18,10 @@ import (
 // callEffects covers faults on single requests: writes, reads and lease keepalives.
 func callEffects() []effect {
 	return []effect{
-		{"a write whose answer is dropped took effect", func(b *bench) {
+		{"a write whose answer is dropped took effect", func(b *fixture) {
 			m := b.alpha.Leader()
 			c := b.client(m)
-			drop := b.hurt(fault.DropAnswer(m, "Put"), fmt.Sprintf("DropAnswer(%s, Put)", m))
+			drop := b.inject(fault.DropAnswer(m, "Put"), fmt.Sprintf("DropAnswer(%s, Put)", m))
 			_, err := b.put(c)
 			require.ErrorIs(b.t, err, context.DeadlineExceeded)
 			require.Equal(b.t, "v", b.value(c), "another method is answered, and the write took effect")
@@ -29,10 +29,10 @@ func callEffects() []effect {
 			_, err = b.put(c)
 			require.NoError(b.t, err)
 		}},
-		{"an answer that was dropped stays lost after the heal", func(b *bench) {
+		{"an answer that was dropped stays lost after the heal", func(b *fixture) {
 			m := b.alpha.Leader()
 			c := b.client(m)
-			drop := b.hurt(fault.DropAnswer(m, "Txn"), fmt.Sprintf("DropAnswer(%s, Txn)", m))
+			drop := b.inject(fault.DropAnswer(m, "Txn"), fmt.Sprintf("DropAnswer(%s, Txn)", m))
 			answered := make(chan error, 1)
 			ctx, cancel := context.WithCancel(context.Background())
 			defer cancel()
@@ -47,10 +47,10 @@ func callEffects() []effect {
 			cancel()
 			require.ErrorIs(b.t, <-answered, context.Canceled)
 		}},
-		{"a failed request is not carried out", func(b *bench) {
+		{"a failed request is not carried out", func(b *fixture) {
 			m := b.alpha.Leader()
 			c := b.client(m)
-			fail := b.hurt(fault.FailRequest(m, "Put"), fmt.Sprintf("FailRequest(%s, Put)", m))
+			fail := b.inject(fault.FailRequest(m, "Put"), fmt.Sprintf("FailRequest(%s, Put)", m))
 			_, err := b.put(c)
 			require.ErrorIs(b.t, err, rpctypes.ErrTimeout)
 			require.Empty(b.t, b.value(c))
@@ -58,11 +58,11 @@ func callEffects() []effect {
 			_, err = b.put(c)
 			require.NoError(b.t, err)
 		}},
-		{"a lease whose keepalives are dropped expires, unless another member gets them", func(b *bench) {
+		{"a lease whose keepalives are dropped expires, unless another member gets them", func(b *fixture) {
 			m, other := b.alpha.Leader(), b.alpha.Followers()[0]
 			c, healthy := b.client(m), b.client(other)
 			alone, kept := b.lease(c), b.lease(c)
-			drop := b.hurt(fault.DropKeepAlives(m), fmt.Sprintf("DropKeepAlives(%s)", m))
+			drop := b.inject(fault.DropKeepAlives(m), fmt.Sprintf("DropKeepAlives(%s)", m))
 			ttl := time.Duration(alone.TTL) * time.Second
 			for deadline := time.Now().Add(ttl + b.limit()); time.Now().Before(deadline); {
 				require.ErrorIs(b.t, b.keepAlive(c, alone.ID), context.DeadlineExceeded)
@@ -72,12 +72,12 @@ func callEffects() []effect {
 			drop.Heal()
 			require.NoError(b.t, b.keepAlive(c, kept.ID))
 		}},
-		{"a lost lease takes its keys along", func(b *bench) {
+		{"a lost lease takes its keys along", func(b *fixture) {
 			c := b.client(b.alpha.Leader())
 			granted := b.lease(c)
 			_, err := c.Put(context.Background(), "/test", "v", clientv3.WithLease(granted.ID))
 			require.NoError(b.t, err)
-			b.hurt(fault.LoseLease(b.alpha), "LoseLease(alpha)")
+			b.inject(fault.LoseLease(b.alpha), "LoseLease(alpha)")
 			require.Empty(b.t, b.value(c))
 			require.ErrorIs(b.t, b.keepAlive(c, granted.ID), rpctypes.ErrLeaseNotFound)
 		}},
@@ -85,7 +85,7 @@ func callEffects() []effect {
 }
 
 // value is the value of the key that put writes; empty if it does not exist.
-func (b *bench) value(c *clientv3.Client) string {
+func (b *fixture) value(c *clientv3.Client) string {
 	b.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), b.limit())
 	defer cancel()
@@ -98,7 +98,7 @@ func (b *bench) value(c *clientv3.Client) string {
 }
 
 // lease grants a lease with the TTL of the timing in force.
-func (b *bench) lease(c *clientv3.Client) *clientv3.LeaseGrantResponse {
+func (b *fixture) lease(c *clientv3.Client) *clientv3.LeaseGrantResponse {
 	b.t.Helper()
 	granted, err := c.Grant(context.Background(), int64(b.Timing().LeaseTTL/time.Second))
 	require.NoError(b.t, err)
@@ -106,7 +106,7 @@ func (b *bench) lease(c *clientv3.Client) *clientv3.LeaseGrantResponse {
 }
 
 // keepAlive asks once to keep a lease alive.
-func (b *bench) keepAlive(c *clientv3.Client, id clientv3.LeaseID) error {
+func (b *fixture) keepAlive(c *clientv3.Client, id clientv3.LeaseID) error {
 	ctx, cancel := context.WithTimeout(context.Background(), b.Timing().Election)
 	defer cancel()
 	_, err := c.KeepAliveOnce(ctx, id)

@@ -11,9 +11,9 @@ import (
 
 var changePassword = define("ChangePassword",
 	"the client's password and tokens become invalid: open watches keep working, new ones fail; ends when Apply delivers the new password",
-	func(w *harness.World, on subjects) (harness.Plan, error) {
+	func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
 		return harness.Plan{
-			Scope: touched(record.Unreachable, on.cluster.Members()...),
+			Scope: memberScope(record.Unreachable, on.cluster.Members()...),
 			Do: func(ctx context.Context) (func(context.Context) error, error) {
 				ctx, cancel := context.WithTimeout(ctx, w.Bounds().LostLeader())
 				defer cancel()
@@ -24,9 +24,9 @@ var changePassword = define("ChangePassword",
 				return nil, err
 			},
 			Lingers: on.cluster.Outdated,
-		}, errors.Join(mustHaveUsers(on.cluster), mustCommit(w, on.cluster))
+		}, errors.Join(checkAuth(on.cluster), checkQuorum(w, on.cluster))
 	})
 
 // ChangePassword changes the password of the manager's user, as a routine secret rotation does. The manager's requests fail until the next
 // Apply gives it the new password. Open watches keep working.
-func ChangePassword(c *harness.Cluster) Fault { return changePassword.in(c) }
+func ChangePassword(c *harness.Cluster) Fault { return changePassword.onCluster(c) }

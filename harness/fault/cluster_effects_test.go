@@ -16,7 +16,7 @@ import (
 // clusterEffects covers faults on a cluster as a whole.
 func clusterEffects() []effect {
 	return []effect{
-		{"compacted revisions can be neither read nor watched", func(b *bench) {
+		{"compacted revisions can be neither read nor watched", func(b *fixture) {
 			c := b.client(b.alpha.Leader())
 			_, err := b.put(c)
 			require.NoError(b.t, err)
@@ -27,7 +27,7 @@ func clusterEffects() []effect {
 			old := clientv3.WithRev(before.Header.Revision)
 			_, err = c.Get(context.Background(), "/test", old)
 			require.NoError(b.t, err)
-			b.hurt(fault.Compact(b.alpha), "Compact(alpha)")
+			b.inject(fault.Compact(b.alpha), "Compact(alpha)")
 			_, err = c.Get(context.Background(), "/test", old)
 			require.ErrorIs(b.t, err, rpctypes.ErrCompacted)
 			ctx, cancel := context.WithTimeout(context.Background(), b.limit())
@@ -35,11 +35,11 @@ func clusterEffects() []effect {
 			refused := <-c.Watch(ctx, "/test", old)
 			require.ErrorIs(b.t, refused.Err(), rpctypes.ErrCompacted)
 		}},
-		{"a defragmentation holds entries back and shrinks the database", func(b *bench) {
+		{"a defragmentation holds entries back and shrinks the database", func(b *fixture) {
 			m := b.alpha.Followers()[0]
 			c := b.client(b.alpha.Leader())
 			before := b.fill(c, m)
-			watch := b.observed(m)
+			watch := b.openWatch(m)
 			takes := 2 * b.Timing().Election
 			written := make(chan error, 1)
 			seen := make(chan time.Time, 1)
@@ -53,43 +53,43 @@ func clusterEffects() []effect {
 				<-watch.channel
 				seen <- time.Now()
 			}()
-			b.hurt(fault.Defragment(m, takes), fmt.Sprintf("Defragment(%s, %v)", m, takes))
+			b.inject(fault.Defragment(m, takes), fmt.Sprintf("Defragment(%s, %v)", m, takes))
 			require.GreaterOrEqual(b.t, time.Since(began), takes)
 			require.NoError(b.t, <-written)
 			require.GreaterOrEqual(b.t, (<-seen).Sub(began), takes, "the member applied the write meanwhile")
 			after, _ := b.size(m)
 			require.Less(b.t, after, before/2)
 		}},
-		{"an alarm refuses writes until it is disarmed, and nothing else", func(b *bench) {
+		{"an alarm refuses writes until it is disarmed, and nothing else", func(b *fixture) {
 			m := b.alpha.Leader()
-			watch := b.observed(m)
+			watch := b.openWatch(m)
 			granted := b.lease(watch.client)
-			alarm := b.hurt(fault.Alarm(b.alpha), "Alarm(alpha)")
+			alarm := b.inject(fault.Alarm(b.alpha), "Alarm(alpha)")
 			_, err := b.put(watch.client)
 			require.ErrorIs(b.t, err, rpctypes.ErrNoSpace)
 			_, err = watch.client.Grant(context.Background(), granted.TTL)
 			require.ErrorIs(b.t, err, rpctypes.ErrNoSpace)
 			require.Empty(b.t, b.value(watch.client))
 			require.NoError(b.t, b.keepAlive(watch.client, granted.ID))
-			watch.progress()
+			watch.requireProgress()
 			_, err = b.Begin(fault.Alarm(b.alpha))
 			require.EqualError(b.t, err, "cluster alpha already has its alarm on")
 			alarm.Heal()
 			_, err = b.put(watch.client)
 			require.NoError(b.t, err)
-			watch.event()
+			watch.requireEvent()
 		}},
-		{"an alarm that is healed without a quorum is disarmed with the quorum", func(b *bench) {
+		{"an alarm that is healed without a quorum is disarmed with the quorum", func(b *fixture) {
 			alarm := b.Inject(fault.Alarm(b.alpha))
 			quorum := b.Inject(fault.LoseQuorum(b.alpha))
 			alarm.Heal()
 			quorum.Heal()
-			b.works(b.client(b.alpha.Leader()))
+			b.awaitWritable(b.client(b.alpha.Leader()))
 		}},
-		{"a lost quorum refuses everything that needs one, and comes back", func(b *bench) {
+		{"a lost quorum refuses everything that needs one, and comes back", func(b *fixture) {
 			leader, followers := b.alpha.Leader(), b.alpha.Followers()
 			c := b.client(leader)
-			lose := b.hurt(fault.LoseQuorum(b.alpha), "LoseQuorum(alpha)")
+			lose := b.inject(fault.LoseQuorum(b.alpha), "LoseQuorum(alpha)")
 			require.True(b.t, leader.Status().Up, "followers are killed first")
 			for _, m := range followers {
 				require.False(b.t, m.Status().Up)
@@ -98,26 +98,26 @@ func clusterEffects() []effect {
 			require.Error(b.t, err)
 			b.await(func() bool { return !leader.Status().Leads() }, "it leads nobody and has not noticed")
 			lose.Heal()
-			b.agree()
-			b.works(c)
+			b.awaitOneLeader()
+			b.awaitWritable(c)
 		}},
-		{"a rolling restart makes another process of every member, one after another", func(b *bench) {
+		{"a rolling restart makes another process of every member, one after another", func(b *fixture) {
 			before := map[*harness.Member]*clientv3.Client{}
 			for _, m := range b.alpha.Members() {
 				d, err := m.Direct()
 				require.NoError(b.t, err)
 				before[m] = d.Client
 			}
-			b.hurt(fault.RollingRestart(b.alpha), "RollingRestart(alpha)")
+			b.inject(fault.RollingRestart(b.alpha), "RollingRestart(alpha)")
 			for _, m := range b.alpha.Members() {
 				d, err := m.Direct()
 				require.NoError(b.t, err)
 				require.NotSame(b.t, before[m], d.Client)
 			}
-			b.agree()
-			b.works(b.client(b.alpha.Leader()))
+			b.awaitOneLeader()
+			b.awaitWritable(b.client(b.alpha.Leader()))
 		}},
-		{"a restored cluster has the keys, the revision and the leases of its backup", func(b *bench) {
+		{"a restored cluster has the keys, the revision and the leases of its backup", func(b *fixture) {
 			ctx := context.Background()
 			before := b.client(b.alpha.Leader())
 			_, err := before.Put(ctx, "/test", "saved")
@@ -125,7 +125,7 @@ func clusterEffects() []effect {
 			saved := b.lease(before)
 			_, err = b.Begin(fault.Restore(b.alpha))
 			require.EqualError(b.t, err, "cluster alpha has no backup")
-			b.hurt(fault.Backup(b.alpha), "Backup(alpha)")
+			b.inject(fault.Backup(b.alpha), "Backup(alpha)")
 			b.alpha.Rest() // otherwise the load would soon reach the old revision again
 			undone := b.lease(before)
 			_, err = before.Put(ctx, "/more", "undone")
@@ -135,7 +135,7 @@ func clusterEffects() []effect {
 
 			down := b.alpha.Followers()[0]
 			kill := b.Inject(fault.Kill(down))
-			b.hurt(fault.Restore(b.alpha), "Restore(alpha)")
+			b.inject(fault.Restore(b.alpha), "Restore(alpha)")
 			require.True(b.t, down.Status().Up, "a member that was down is started too")
 			kill.Heal()
 			for _, m := range b.alpha.Members() {
@@ -151,16 +151,16 @@ func clusterEffects() []effect {
 			c := b.client(b.alpha.Leader())
 			require.NoError(b.t, b.keepAlive(c, saved.ID))
 			require.ErrorIs(b.t, b.keepAlive(c, undone.ID), rpctypes.ErrLeaseNotFound)
-			b.works(c)
+			b.awaitWritable(c)
 		}},
-		{"each bumped restore undoes writes, raises the revision and cancels old watches", func(b *bench) {
+		{"each bumped restore undoes writes, raises the revision and cancels old watches", func(b *fixture) {
 			ctx := context.Background()
 			b.Inject(fault.Backup(b.alpha))
 			for range 2 {
 				last, err := b.client(b.alpha.Leader()).Put(ctx, "/test", "undone")
 				require.NoError(b.t, err)
-				b.hurt(fault.RestoreBumped(b.alpha), "RestoreBumped(alpha)")
-				b.agree()
+				b.inject(fault.RestoreBumped(b.alpha), "RestoreBumped(alpha)")
+				b.awaitOneLeader()
 				c := b.client(b.alpha.Leader())
 				got, err := c.Get(ctx, "/test")
 				require.NoError(b.t, err)
@@ -170,7 +170,7 @@ func clusterEffects() []effect {
 				require.ErrorIs(b.t, resumed.Err(), rpctypes.ErrCompacted)
 			}
 		}},
-		{"the members of a restored cluster have the ids of founding members", func(b *bench) {
+		{"the members of a restored cluster have the ids of founding members", func(b *fixture) {
 			m := b.alpha.Followers()[0]
 			founding := m.Status().ID
 			b.Inject(fault.WipeAndRejoin(m))
@@ -178,18 +178,18 @@ func clusterEffects() []effect {
 			b.Inject(fault.Backup(b.alpha))
 			b.Inject(fault.Restore(b.alpha))
 			require.Equal(b.t, founding, m.Status().ID)
-			b.agree()
-			b.works(b.client(m))
+			b.awaitOneLeader()
+			b.awaitWritable(b.client(m))
 			cut := b.Inject(fault.Isolate(m))
 			b.await(func() bool { _, err := b.put(b.client(m)); return err != nil }, "its links are not those of the member")
 			cut.Heal()
-			b.works(b.client(m))
+			b.awaitWritable(b.client(m))
 		}},
 	}
 }
 
 // fill writes and deletes so much that most of a member's database is free, and returns its size.
-func (b *bench) fill(c *clientv3.Client, m *harness.Member) (size int64) {
+func (b *fixture) fill(c *clientv3.Client, m *harness.Member) (size int64) {
 	b.t.Helper()
 	value := string(make([]byte, 1<<17))
 	for range 16 {
@@ -206,7 +206,7 @@ func (b *bench) fill(c *clientv3.Client, m *harness.Member) (size int64) {
 }
 
 // size is the size of a member's database, and how much of it is in use.
-func (b *bench) size(m *harness.Member) (size, used int64) {
+func (b *fixture) size(m *harness.Member) (size, used int64) {
 	b.t.Helper()
 	d, err := m.Direct()
 	require.NoError(b.t, err)

@@ -8,7 +8,7 @@ import (
 )
 
 var compact = define("Compact", "the cluster's history is compacted up to now: no watch can start at an older revision; ends immediately",
-	func(w *harness.World, on subjects) (harness.Plan, error) {
+	func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
 		return harness.Plan{
 			Do: func(ctx context.Context) (func(context.Context) error, error) {
 				ctx, cancel := context.WithTimeout(ctx, w.Bounds().LostLeader())
@@ -22,9 +22,9 @@ var compact = define("Compact", "the cluster's history is compacted up to now: n
 					return err
 				})
 			},
-		}, mustCommit(w, on.cluster)
+		}, checkQuorum(w, on.cluster)
 	})
 
 // Compact compacts the history of a cluster up to its current revision. A watch that resumes at an older one is cancelled with an error
 // that says so, and so is one that has not yet delivered older events.
-func Compact(c *harness.Cluster) Fault { return compact.in(c) }
+func Compact(c *harness.Cluster) Fault { return compact.onCluster(c) }

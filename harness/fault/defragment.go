@@ -11,20 +11,20 @@ import (
 
 var defragment = define("Defragment",
 	"the member defragments its database for the given time and applies no entries meanwhile; ends when it is done",
-	func(w *harness.World, on subjects) (harness.Plan, error) {
+	func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
 		return harness.Plan{
-			Switches: throw(on.member, hold, point.Apply),
+			Switches: switchesAt(on.member, hold, point.Apply),
 			Do: func(ctx context.Context) (func(context.Context) error, error) {
 				rewrite := func(ctx context.Context) error { return rewriteDatabase(ctx, w, on.member) }
-				return rewrite, pass(ctx, on.delay)
+				return rewrite, sleep(ctx, on.delay)
 			},
-		}, mustRun(on.member)
+		}, checkRunning(on.member)
 	})
 
 // Defragment makes a member defragment its database. That is slow for a large database, and etcd applies no entries meanwhile. The
 // harness's databases are small, so entries are held back for the given time before etcd actually rewrites the database. Inject blocks for
 // that long.
-func Defragment(m harness.Referrer, takes time.Duration) Fault { return defragment.slow(m, takes) }
+func Defragment(m harness.Referrer, takes time.Duration) Fault { return defragment.withDelay(m, takes) }
 
 func rewriteDatabase(ctx context.Context, w *harness.World, m *harness.Member) error {
 	ctx, cancel := context.WithTimeout(ctx, w.Bounds().Election())
@@ -39,8 +39,8 @@ func rewriteDatabase(ctx context.Context, w *harness.World, m *harness.Member) e
 	return nil
 }
 
-// pass blocks for d. It returns an error if ctx ends first.
-func pass(ctx context.Context, d time.Duration) error {
+// sleep blocks for d. It returns an error if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) error {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {

@@ -8,11 +8,13 @@ import (
 )
 
 var delayClients = define("DelayClients", "all traffic between the member and its clients is delayed",
-	func(w *harness.World, on subjects) (harness.Plan, error) {
+	func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
 		return harness.Plan{
-			Switches: throw(on.member, late(on.delay), point.ClientRead, point.ClientWrite),
-		}, mustRun(on.member)
+			Switches: switchesAt(on.member, delayBy(on.delay), point.ClientRead, point.ClientWrite),
+		}, checkRunning(on.member)
 	})
 
 // DelayClients delays all traffic between a member and its clients, in each direction. Data queued behind delayed data arrives with it.
-func DelayClients(m harness.Referrer, delay time.Duration) Fault { return delayClients.slow(m, delay) }
+func DelayClients(m harness.Referrer, delay time.Duration) Fault {
+	return delayClients.withDelay(m, delay)
+}

@@ -8,9 +8,9 @@ import (
 )
 
 var delayManager = define("DelayManager", "all traffic from the cluster to one client is delayed; the other direction is not",
-	func(w *harness.World, on subjects) (harness.Plan, error) {
+	func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
 		return harness.Plan{
-			Switches: throwAtManager(on, late(on.delay), point.ClientWrite),
+			Switches: managerSwitches(on, delayBy(on.delay), point.ClientWrite),
 		}, nil
 	})
 

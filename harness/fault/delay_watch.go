@@ -8,9 +8,9 @@ import (
 )
 
 var delayWatch = define("DelayWatch", "the member's watch events arrive late but in order; progress responses overtake them",
-	func(w *harness.World, on subjects) (harness.Plan, error) {
-		return harness.Plan{Switches: throw(on.member, late(on.delay), point.WatchEvent)}, mustRun(on.member)
+	func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
+		return harness.Plan{Switches: switchesAt(on.member, delayBy(on.delay), point.WatchEvent)}, checkRunning(on.member)
 	})
 
 // DelayWatch delays each event of the watches on a member by delay; the events stay in order. Progress responses overtake them.
-func DelayWatch(m harness.Referrer, delay time.Duration) Fault { return delayWatch.slow(m, delay) }
+func DelayWatch(m harness.Referrer, delay time.Duration) Fault { return delayWatch.withDelay(m, delay) }

@@ -9,7 +9,7 @@ import (
 
 var deleteKeys = define("DeleteKeys",
 	"the client's own keys and locks in the cluster are deleted by hand while its lease stays alive; ends immediately",
-	func(w *harness.World, on subjects) (harness.Plan, error) {
+	func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
 		return harness.Plan{
 			Scope: record.Scope{Revokes: true}, // same effect on the keys as revoking their lease
 			Do: func(ctx context.Context) (func(context.Context) error, error) {
@@ -17,9 +17,9 @@ var deleteKeys = define("DeleteKeys",
 				defer cancel()
 				return nil, on.cluster.DeleteOwnKeys(ctx)
 			},
-		}, mustCommit(w, on.cluster)
+		}, checkQuorum(w, on.cluster)
 	})
 
 // DeleteKeys deletes the managers' own keys and lock keys in a cluster, as an operator might during a cleanup. The leases stay alive, so
 // the managers are not notified.
-func DeleteKeys(c *harness.Cluster) Fault { return deleteKeys.in(c) }
+func DeleteKeys(c *harness.Cluster) Fault { return deleteKeys.onCluster(c) }

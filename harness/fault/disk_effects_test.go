@@ -11,54 +11,54 @@ import (
 // diskEffects covers faults in a member's disk and of what it does with committed entries.
 func diskEffects() []effect {
 	return []effect{
-		{"a hung disk replaces a leader that still believes that it leads", func(b *bench) {
+		{"a hung disk replaces a leader that still believes that it leads", func(b *fixture) {
 			old := b.alpha.Leader()
-			hang := b.hurt(fault.HangDisk(old), fmt.Sprintf("HangDisk(%s)", old))
-			b.replaced(old)
+			hang := b.inject(fault.HangDisk(old), fmt.Sprintf("HangDisk(%s)", old))
+			b.awaitNewLeader(old)
 			require.True(b.t, old.Status().Leads())
 			hang.Heal()
-			b.agree()
+			b.awaitOneLeader()
 		}},
-		{"a slow disk slows writes and keeps the leader", func(b *bench) {
+		{"a slow disk slows writes and keeps the leader", func(b *fixture) {
 			leader := b.alpha.Leader()
 			c := b.client(leader)
 			delay := b.Timing().Heartbeat
-			slow := b.hurt(fault.SlowDisk(leader, delay), fmt.Sprintf("SlowDisk(%s, %v)", leader, delay))
+			slow := b.inject(fault.SlowDisk(leader, delay), fmt.Sprintf("SlowDisk(%s, %v)", leader, delay))
 			b.await(func() bool {
 				took, err := b.put(c)
 				require.NoError(b.t, err)
 				return took >= delay
 			}, "writes are not slower")
 			slow.Heal()
-			b.quick(c, delay)
+			b.awaitFastWrites(c, delay)
 			require.Equal(b.t, leader, b.alpha.Leader())
 		}},
-		{"a failed write ends the member, and its data are good", func(b *bench) {
+		{"a failed write ends the member, and its data are good", func(b *fixture) {
 			m := b.alpha.Leader()
 			c := b.client(m)
 			_, err := b.put(c)
 			require.NoError(b.t, err)
-			fail := b.hurt(fault.FailDisk(m), fmt.Sprintf("FailDisk(%s)", m))
+			fail := b.inject(fault.FailDisk(m), fmt.Sprintf("FailDisk(%s)", m))
 			require.False(b.t, m.Status().Up)
 			b.await(func() bool { return b.alpha.Leader() != m }, "no other leader")
 			require.False(b.t, m.Status().Up, "nobody starts it")
 			fail.Heal()
 			require.True(b.t, m.Status().Up)
-			b.agree()
+			b.awaitOneLeader()
 			require.Equal(b.t, "v", b.value(b.client(m)))
-			b.works(b.client(m))
+			b.awaitWritable(b.client(m))
 		}},
-		{"a disk that failed nothing is repaired by the heal", func(b *bench) {
-			b.quiet()
+		{"a disk that failed nothing is repaired by the heal", func(b *fixture) {
+			b.stopWrites()
 			m := b.alpha.Followers()[0]
-			fail := b.hurt(fault.FailDisk(m), fmt.Sprintf("FailDisk(%s)", m))
+			fail := b.inject(fault.FailDisk(m), fmt.Sprintf("FailDisk(%s)", m))
 			require.True(b.t, m.Status().Up, "it had nothing to write")
 			fail.Heal()
-			b.works(b.client(m))
+			b.awaitWritable(b.client(m))
 			require.True(b.t, m.Status().Up)
 		}},
-		{"a member that starts while its disk fails dies again, until the heal", func(b *bench) {
-			b.quiet()
+		{"a member that starts while its disk fails dies again, until the heal", func(b *fixture) {
+			b.stopWrites()
 			m := b.alpha.Followers()[0]
 			fail := b.Inject(fault.FailDisk(m))
 			kill := b.Inject(fault.Kill(m))
@@ -67,11 +67,11 @@ func diskEffects() []effect {
 			kill.Heal()
 			require.False(b.t, m.Status().Up)
 			fail.Heal()
-			b.agree()
-			b.works(b.client(m))
+			b.awaitOneLeader()
+			b.awaitWritable(b.client(m))
 		}},
-		{"a member that was killed meanwhile stays down when its disk is repaired", func(b *bench) {
-			b.quiet()
+		{"a member that was killed meanwhile stays down when its disk is repaired", func(b *fixture) {
+			b.stopWrites()
 			m := b.alpha.Followers()[0]
 			fail := b.Inject(fault.FailDisk(m))
 			kill := b.Inject(fault.Kill(m))
@@ -80,38 +80,38 @@ func diskEffects() []effect {
 			kill.Heal()
 			require.True(b.t, m.Status().Up)
 		}},
-		{"a hung apply stops events and not the rest", func(b *bench) {
+		{"a hung apply stops events and not the rest", func(b *fixture) {
 			leader, follower := b.alpha.Leader(), b.alpha.Followers()[0]
-			watch := b.observed(follower)
-			hang := b.hurt(fault.HangApply(follower), fmt.Sprintf("HangApply(%s)", follower))
+			watch := b.openWatch(follower)
+			hang := b.inject(fault.HangApply(follower), fmt.Sprintf("HangApply(%s)", follower))
 			_, err := b.put(b.client(leader))
 			require.NoError(b.t, err)
-			watch.nothing("the follower applied it")
+			watch.requireSilent("the follower applied it")
 			require.Equal(b.t, leader, b.alpha.Leader())
 			hang.Heal()
-			watch.event()
+			watch.requireEvent()
 		}},
-		{"a slow apply is not a dead one", func(b *bench) {
+		{"a slow apply is not a dead one", func(b *fixture) {
 			leader, follower := b.alpha.Leader(), b.alpha.Followers()[0]
-			watch := b.observed(follower)
+			watch := b.openWatch(follower)
 			// Slow, but the member can still keep up: the workload commits several entries per load interval.
 			delay := b.Timing().Load / 10
-			b.hurt(fault.SlowApply(follower, delay), fmt.Sprintf("SlowApply(%s, %v)", follower, delay)).RequireSteady(b.alpha)
+			b.inject(fault.SlowApply(follower, delay), fmt.Sprintf("SlowApply(%s, %v)", follower, delay)).RequireSteady(b.alpha)
 			_, err := b.put(b.client(leader))
 			require.NoError(b.t, err)
-			watch.event()
+			watch.requireEvent()
 		}},
-		{"a slow apply delays the answer to a write", func(b *bench) {
+		{"a slow apply delays the answer to a write", func(b *fixture) {
 			follower := b.alpha.Followers()[0]
 			c := b.client(follower)
 			delay := b.Timing().Heartbeat
-			slow := b.hurt(fault.SlowApply(follower, delay), fmt.Sprintf("SlowApply(%s, %v)", follower, delay))
+			slow := b.inject(fault.SlowApply(follower, delay), fmt.Sprintf("SlowApply(%s, %v)", follower, delay))
 			b.await(func() bool {
 				took, _ := b.put(c) // a member answers a write once it has applied it
 				return took >= delay/2
 			}, "entries are applied as before")
 			slow.Heal()
-			b.quick(c, delay/2)
+			b.awaitFastWrites(c, delay/2)
 		}},
 	}
 }

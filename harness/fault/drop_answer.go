@@ -6,12 +6,12 @@ import (
 )
 
 var dropAnswer = define("DropAnswer", "the member executes calls to the given method, but its responses are lost",
-	func(w *harness.World, on subjects) (harness.Plan, error) {
+	func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
 		return harness.Plan{
-			Switches: throw(on.member, drop, point.Unary(on.method)),
-		}, mustRun(on.member)
+			Switches: switchesAt(on.member, drop, point.Unary(on.method)),
+		}, checkRunning(on.member)
 	})
 
 // DropAnswer makes a member execute calls to one of etcd's gRPC methods, such as "Txn", and then drops the responses. The caller waits
 // until its deadline and does not know whether its write took effect.
-func DropAnswer(m harness.Referrer, method string) Fault { return dropAnswer.method(m, method) }
+func DropAnswer(m harness.Referrer, method string) Fault { return dropAnswer.withMethod(m, method) }

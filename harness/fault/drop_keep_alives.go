@@ -5,9 +5,9 @@ import (
 	"github.com/stormwatch/stormwatch/harness/point"
 )
 
-var dropKeepAlives = switched("DropKeepAlives",
+var dropKeepAlives = defineSwitch("DropKeepAlives",
 	"lease keepalives sent to the member are lost; leases expire unless they are renewed through another member",
 	drop, point.LeaseKeepAlive)
 
 // DropKeepAlives drops all lease keepalives sent to a member. A client that does not try another member loses its lease after the TTL.
-func DropKeepAlives(m harness.Referrer) Fault { return dropKeepAlives.on(m) }
+func DropKeepAlives(m harness.Referrer) Fault { return dropKeepAlives.onMember(m) }

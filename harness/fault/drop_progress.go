@@ -5,14 +5,14 @@ import (
 	"github.com/stormwatch/stormwatch/harness/point"
 )
 
-var dropProgress = switched("DropProgress", "the member's responses to watch progress requests are lost; events still arrive",
+var dropProgress = defineSwitch("DropProgress", "the member's responses to watch progress requests are lost; events still arrive",
 	drop, point.ProgressResponse)
 
 // DropProgress drops a member's responses to watch progress requests. Events still arrive.
-func DropProgress(m harness.Referrer) Fault { return dropProgress.on(m) }
+func DropProgress(m harness.Referrer) Fault { return dropProgress.onMember(m) }
 
-var dropProgressRequests = switched("DropProgressRequests", "watch progress requests are lost before they reach the member",
+var dropProgressRequests = defineSwitch("DropProgressRequests", "watch progress requests are lost before they reach the member",
 	drop, point.ProgressRequest)
 
 // DropProgressRequests drops all watch progress requests before they reach a member.
-func DropProgressRequests(m harness.Referrer) Fault { return dropProgressRequests.on(m) }
+func DropProgressRequests(m harness.Referrer) Fault { return dropProgressRequests.onMember(m) }

@@ -21,8 +21,8 @@ import (
 
 // effect is what one fault does to a real etcd, as the test's client and the members see it.
 type effect struct {
-	name  string
-	story func(*bench)
+	name string
+	body func(*fixture)
 }
 
 // effects covers all faults that can be injected into any cluster.
@@ -30,18 +30,18 @@ func effects() []effect {
 	return slices.Concat(diskEffects(), peerEffects(), clientEffects(), watchEffects(), callEffects(), memberEffects(), clusterEffects())
 }
 
-// suited is an effect and the cluster that it is shown on.
-type suited struct {
+// effectCase is an effect and the cluster that it is shown on.
+type effectCase struct {
 	effect
 	cluster harness.Spec
 }
 
-// all are the effects of all faults.
-func all() []suited {
-	var list []suited
+// allEffects are the effects of all faults.
+func allEffects() []effectCase {
+	var list []effectCase
 	add := func(cluster harness.Spec, effects []effect) {
 		for _, e := range effects {
-			list = append(list, suited{e, cluster})
+			list = append(list, effectCase{e, cluster})
 		}
 	}
 	add(harness.Spec{Name: "alpha", Members: 3}, effects())
@@ -52,8 +52,8 @@ func all() []suited {
 
 func TestFaultsHaveTheirEffectsInVirtualTime(t *testing.T) {
 	slow.Test(t)
-	for _, e := range all() {
-		t.Run(e.name, func(t *testing.T) { on(t, virtual.New(t, 1), e) })
+	for _, e := range allEffects() {
+		t.Run(e.name, func(t *testing.T) { runEffect(t, virtual.New(t, 1), e) })
 	}
 }
 
@@ -61,67 +61,67 @@ func TestFaultsHaveTheirEffectsByTheWallClock(t *testing.T) {
 	if testing.Short() {
 		t.Skip("-short runs only what is in virtual time")
 	}
-	for _, e := range all() {
+	for _, e := range allEffects() {
 		t.Run(e.name, func(t *testing.T) {
 			t.Parallel()
-			on(t, embedded.Engine{}, e)
+			runEffect(t, embedded.Engine{}, e)
 		})
 	}
 }
 
-// bench is a world with one cluster of three members, in which a test injects faults and checks their effects.
-type bench struct {
+// fixture is a world with one cluster of three members, in which a test injects faults and checks their effects.
+type fixture struct {
 	*harness.World
 	t      *attempt
 	alpha  *harness.Cluster
 	target harness.Target // what a client of the cluster needs
-	// closing holds what the test has opened, to be closed when its story ends. t.Cleanup would run after virtual time has ended.
-	closing []func()
+	// cleanups close what the test has opened, when its body ends. t.Cleanup would run after virtual time has ended.
+	cleanups []func()
 }
 
-// on shows an effect on an engine, and retries if the machine stalled meanwhile.
-func on(t *testing.T, e harness.Engine, shown suited) {
+// runEffect tests an effect on an engine, and retries if the machine stalled meanwhile.
+func runEffect(t *testing.T, e harness.Engine, tc effectCase) {
 	t.Helper()
-	var told *attempt
+	var last *attempt
 	r := harness.Repeat(t, func() *harness.Result {
-		told = &attempt{}
-		r := told.show(t, e, shown)
-		if told.whole && r.Stalled != nil {
+		last = &attempt{}
+		r := last.run(t, e, tc)
+		if last.completed && r.Stalled != nil {
 			r.Outcome = record.NotAsked // only the story matters, and it completed despite the stall
 		}
 		return r
 	})
-	for _, what := range told.failed {
+	for _, what := range last.failures {
 		t.Error(what)
 	}
 	require.NotEqual(t, record.NotJudged, r.Outcome, r.Cause)
-	require.True(t, told.whole, r.String())
+	require.True(t, last.completed, r.String())
 }
 
-// attempt is one run of an effect's story. Its requirements fail the attempt and not the test, since the machine may have spoilt it.
+// attempt is one run of an effect's body. Its requirements fail the attempt and not the test, since the machine may have stalled.
 type attempt struct {
-	failed []string
-	whole  bool // the story ran to its end
+	failures  []string
+	completed bool // the story ran to its end
 }
 
-// unmet is the panic value of a requirement that failed. The run recovers it, and is not judged.
-type unmet struct{}
+// failNow is the panic value of a requirement that failed. The run recovers it, and is not judged.
+type failNow struct{}
 
-func (unmet) String() string { return "a requirement of the story is not met" }
+func (failNow) String() string { return "a requirement of the story is not met" }
 
 func (a *attempt) Errorf(format string, args ...any) {
-	a.failed = append(a.failed, fmt.Sprintf(format, args...))
+	a.failures = append(a.failures, fmt.Sprintf(format, args...))
 }
-func (a *attempt) FailNow() { panic(unmet{}) }
+func (a *attempt) FailNow() { panic(failNow{}) }
 func (a *attempt) Helper()  {}
 
-// show runs the story. The manager is there because a run needs one; it is not judged.
-func (a *attempt) show(t *testing.T, e harness.Engine, shown suited) *harness.Result {
-	b := &bench{t: a}
+// run runs the effect's body. The manager is there because a run needs one; it is not judged.
+func (a *attempt) run(t *testing.T, e harness.Engine, tc effectCase) *harness.Result {
+	b := &fixture{t: a}
 	candidate := scenarios.Reference()
 	candidate.New = func(s harness.Setup) (harness.Manager, error) {
 		m, err := scenarios.Reference().New(s)
-		return bystander{m, b}, err
+		return targetRecorder{m, b}, err
 	}
 	dir := t.TempDir()
 	if e.Dir() != "" {
@@ -129,46 +129,46 @@ func (a *attempt) show(t *testing.T, e harness.Engine, shown suited) *harness.Re
 	}
 	timing := e.Timing().Brief()
 	return harness.Execute(t.Context(), e, harness.Scenario{
-		Name: "an-effect", Clusters: []harness.Spec{shown.cluster},
+		Name: "an-effect", Clusters: []harness.Spec{tc.cluster},
 		Body: func(w *harness.World) {
 			b.World, b.alpha = w, w.Cluster("alpha")
 			defer b.close()
 			w.StartManager()
-			shown.story(b)
-			a.whole = true
+			tc.body(b)
+			a.completed = true
 		},
 	}, candidate, harness.Options{Seed: 1, Dir: dir, Timing: &timing})
 }
 
-// bystander is a manager that only passes its targets to the bench.
-type bystander struct {
+// targetRecorder is a manager that only passes its targets to the fixture.
+type targetRecorder struct {
 	harness.Manager
-	bench *bench
+	fixture *fixture
 }
 
-func (m bystander) Apply(ctx context.Context, targets []harness.Target) error {
+func (m targetRecorder) Apply(ctx context.Context, targets []harness.Target) error {
 	if len(targets) > 0 {
-		m.bench.target = targets[0]
+		m.fixture.target = targets[0]
 	}
 	return m.Manager.Apply(ctx, targets)
 }
 
-func (b *bench) close() {
-	for _, c := range slices.Backward(b.closing) {
+func (b *fixture) close() {
+	for _, c := range slices.Backward(b.cleanups) {
 		c()
 	}
 }
 
-// hurt injects a fault, checks how it prints, and returns it for healing.
-func (b *bench) hurt(f harness.Fault, text string) *harness.Injection {
+// inject injects a fault, checks how it prints, and returns it for healing.
+func (b *fixture) inject(f harness.Fault, text string) *harness.Injection {
 	b.t.Helper()
 	require.Equal(b.t, text, f.String())
 	return b.Inject(f)
 }
 
-// quiet stops everything that writes: the load and the manager. A member may apply an entry before it has saved that the entry is
+// stopWrites stops everything that writes: the load and the manager. A member may apply an entry before it has saved that the entry is
 // committed, but it answers a read only afterwards.
-func (b *bench) quiet() {
+func (b *fixture) stopWrites() {
 	b.t.Helper()
 	b.Manage()
 	b.alpha.Rest()
@@ -182,42 +182,47 @@ func (b *bench) quiet() {
 }
 
 // limit is how long the test waits for something that takes no time when nothing is wrong.
-func (b *bench) limit() time.Duration { return b.Timing().Election + b.Timing().Slack }
+func (b *fixture) limit() time.Duration { return b.Timing().Election + b.Timing().Slack }
 
-// rounds is how many rounds an election may take. A round fails on a split vote, which happens at least half the time if all remaining
+// maxElectionRounds is how many rounds an election may take. A round fails on a split vote, which happens at least half the time if all remaining
 // members must agree. This many failures in a row happen once in a million elections.
-const rounds = 20
+const maxElectionRounds = 20
 
-// patience is how long a story waits for what must happen. It is not a bound that checks enforce: raft only promises a leader eventually.
-func (b *bench) patience() time.Duration { return b.Bounds().Failover() + rounds*2*b.Timing().Election }
+// awaitTimeout is how long a test waits for what must happen. It is not a bound that checks enforce: raft only promises a leader
+// eventually.
+func (b *fixture) awaitTimeout() time.Duration {
+	return b.Bounds().Failover() + maxElectionRounds*2*b.Timing().Election
+}
 
 // await fails the attempt unless the condition eventually holds.
-func (b *bench) await(holds func() bool, otherwise string) {
+func (b *fixture) await(cond func() bool, msg string) {
 	b.t.Helper()
-	deadline := time.Now().Add(b.patience())
-	for !holds() {
+	deadline := time.Now().Add(b.awaitTimeout())
+	for !cond() {
 		if time.Now().After(deadline) {
-			require.FailNow(b.t, otherwise)
+			require.FailNow(b.t, msg)
 		}
 		b.Pass(b.Timing().Observe)
 	}
 }
 
 // client is a client of one member.
-func (b *bench) client(m *harness.Member) *clientv3.Client { return b.clientOf([]string{m.Endpoint()}) }
+func (b *fixture) client(m *harness.Member) *clientv3.Client {
+	return b.clientOf([]string{m.Endpoint()})
+}
 
 // clientOf is a client of the given endpoints.
-func (b *bench) clientOf(endpoints []string) *clientv3.Client {
+func (b *fixture) clientOf(endpoints []string) *clientv3.Client {
 	config := b.target.Config()
 	config.Endpoints = endpoints
 	c, err := clientv3.New(config)
 	require.NoError(b.t, err)
-	b.closing = append(b.closing, func() { _ = c.Close() })
+	b.cleanups = append(b.cleanups, func() { _ = c.Close() })
 	return c
 }
 
 // put writes through a member and says how long it took.
-func (b *bench) put(c *clientv3.Client) (time.Duration, error) {
+func (b *fixture) put(c *clientv3.Client) (time.Duration, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), b.limit())
 	defer cancel()
 	began := time.Now()
@@ -226,7 +231,7 @@ func (b *bench) put(c *clientv3.Client) (time.Duration, error) {
 }
 
 // read reads from a member's own copy and says how long it took.
-func (b *bench) read(c *clientv3.Client) (time.Duration, error) {
+func (b *fixture) read(c *clientv3.Client) (time.Duration, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), b.limit())
 	defer cancel()
 	began := time.Now()
@@ -236,19 +241,19 @@ func (b *bench) read(c *clientv3.Client) (time.Duration, error) {
 
 // watch is a watch opened by the test.
 type watch struct {
-	bench    *bench
+	fixture  *fixture
 	client   *clientv3.Client
 	ctx      context.Context
 	channel  clientv3.WatchChan
 	revision int64 // of the last event
 }
 
-// observed is a watch that the test opens on a member.
-func (b *bench) observed(m *harness.Member) *watch {
+// openWatch opens a watch on a member.
+func (b *fixture) openWatch(m *harness.Member) *watch {
 	b.t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
-	w := &watch{bench: b, client: b.client(m), ctx: ctx}
-	b.closing = append(b.closing, cancel)
+	w := &watch{fixture: b, client: b.client(m), ctx: ctx}
+	b.cleanups = append(b.cleanups, cancel)
 	w.channel = w.client.Watch(ctx, "/test", clientv3.WithCreatedNotify())
 	r, err := w.next()
 	require.NoError(b.t, err)
@@ -256,23 +261,23 @@ func (b *bench) observed(m *harness.Member) *watch {
 	return w
 }
 
-var errNothing = errors.New("the watch gives nothing")
+var errNoResponse = errors.New("the watch gives nothing")
 
-// next is the watch's next response, or errNothing.
+// next is the watch's next response, or errNoResponse.
 func (w *watch) next() (clientv3.WatchResponse, error) {
-	timer := time.NewTimer(w.bench.limit())
+	timer := time.NewTimer(w.fixture.limit())
 	defer timer.Stop()
 	select {
 	case r := <-w.channel:
 		return r, r.Err()
 	case <-timer.C:
-		return clientv3.WatchResponse{}, errNothing
+		return clientv3.WatchResponse{}, errNoResponse
 	}
 }
 
-// event requires one event, later than the last.
-func (w *watch) event() {
-	t := w.bench.t
+// requireEvent requires one event, later than the last.
+func (w *watch) requireEvent() {
+	t := w.fixture.t
 	t.Helper()
 	r, err := w.next()
 	require.NoError(t, err)
@@ -281,16 +286,16 @@ func (w *watch) event() {
 	w.revision = r.Events[0].Kv.ModRevision
 }
 
-// nothing requires that nothing comes.
-func (w *watch) nothing(otherwise string) {
-	w.bench.t.Helper()
+// requireSilent requires that nothing comes.
+func (w *watch) requireSilent(msg string) {
+	w.fixture.t.Helper()
 	_, err := w.next()
-	require.ErrorIs(w.bench.t, err, errNothing, otherwise)
+	require.ErrorIs(w.fixture.t, err, errNoResponse, msg)
 }
 
-// progress requires that a request for progress is answered.
-func (w *watch) progress() {
-	t := w.bench.t
+// requireProgress requires that a request for progress is answered.
+func (w *watch) requireProgress() {
+	t := w.fixture.t
 	t.Helper()
 	require.NoError(t, w.client.RequestProgress(w.ctx))
 	r, err := w.next()
@@ -298,8 +303,8 @@ func (w *watch) progress() {
 	require.True(t, r.IsProgressNotify())
 }
 
-// replaced waits for a leader other than old that the others follow.
-func (b *bench) replaced(old *harness.Member) {
+// awaitNewLeader waits for a leader other than old that the others follow.
+func (b *fixture) awaitNewLeader(old *harness.Member) {
 	b.t.Helper()
 	b.await(func() bool {
 		for _, m := range b.alpha.Members() {
@@ -312,8 +317,8 @@ func (b *bench) replaced(old *harness.Member) {
 	}, "no other leader")
 }
 
-// agree waits until all members follow one leader.
-func (b *bench) agree() {
+// awaitOneLeader waits until all members follow one leader.
+func (b *fixture) awaitOneLeader() {
 	b.t.Helper()
 	b.await(func() bool {
 		leader := b.alpha.Members()[0].Status().Leader
@@ -321,14 +326,14 @@ func (b *bench) agree() {
 	}, "the members do not agree on a leader")
 }
 
-// works waits until a client can write.
-func (b *bench) works(c *clientv3.Client) {
+// awaitWritable waits until a client can write.
+func (b *fixture) awaitWritable(c *clientv3.Client) {
 	b.t.Helper()
 	b.await(func() bool { _, err := b.put(c); return err == nil }, "the client is still stuck")
 }
 
-// quick waits until a client's writes take less than a limit.
-func (b *bench) quick(c *clientv3.Client, limit time.Duration) {
+// awaitFastWrites waits until a client's writes take less than a limit.
+func (b *fixture) awaitFastWrites(c *clientv3.Client, limit time.Duration) {
 	b.t.Helper()
 	b.await(func() bool {
 		took, err := b.put(c)

@@ -46,26 +46,26 @@ type arguments struct {
 // kind is a fault without its arguments.
 type kind struct {
 	kinds.Kind
-	about string // one sentence
-	takes []parameter
-	plan  func(w *harness.World, on subjects) (harness.Plan, error)
+	summary string // one sentence
+	params  []parameter
+	plan    func(w *harness.World, on resolvedArgs) (harness.Plan, error)
 }
 
-// defined maps names to kinds.
-var defined = map[string]*kind{}
+// registry maps names to kinds.
+var registry = map[string]*kind{}
 
 // define registers what a kind of fault does. Its other properties are in the table in package kinds.
-func define(name, about string, plan func(*harness.World, subjects) (harness.Plan, error)) *kind {
-	k := &kind{Kind: kinds.Of(name), about: about, plan: plan}
+func define(name, about string, plan func(*harness.World, resolvedArgs) (harness.Plan, error)) *kind {
+	k := &kind{Kind: kinds.Of(name), summary: about, plan: plan}
 	for word := range strings.FieldsSeq(k.Arguments) {
-		k.takes = append(k.takes, parameters[word]...)
+		k.params = append(k.params, parameters[word]...)
 	}
-	defined[name] = k
+	registry[name] = k
 	return k
 }
 
-// subjects are the arguments with their members and cluster resolved in a world.
-type subjects struct {
+// resolvedArgs are the arguments with their members and cluster resolved in a world.
+type resolvedArgs struct {
 	member        *harness.Member
 	group, others []*harness.Member
 	cluster       *harness.Cluster
@@ -76,15 +76,15 @@ type subjects struct {
 	version       string
 }
 
-// none is the kind of the zero value.
-var none = &kind{Kind: kinds.Kind{Name: "no fault"}, plan: func(*harness.World, subjects) (harness.Plan, error) {
+// zeroKind is the kind of the zero value.
+var zeroKind = &kind{Kind: kinds.Kind{Name: "no fault"}, plan: func(*harness.World, resolvedArgs) (harness.Plan, error) {
 	return harness.Plan{}, errors.New("the zero value of a fault cannot be injected")
 }}
 
 // kindOrNone returns the fault's kind.
 func (f Fault) kindOrNone() *kind {
 	if f.kind == nil {
-		return none
+		return zeroKind
 	}
 	return f.kind
 }
@@ -95,15 +95,15 @@ func (f Fault) Name() string { return f.kindOrNone().Name }
 // String returns the fault as an expression that [Parse] reads; "no fault" for the zero value, which Parse refuses.
 func (f Fault) String() string {
 	if f.kind == nil {
-		return none.Name
+		return zeroKind.Name
 	}
 	return f.kind.print(f.args)
 }
 
 // print writes the expression of a fault.
 func (k *kind) print(a arguments) string {
-	words := make([]string, len(k.takes))
-	for i, p := range k.takes {
+	words := make([]string, len(k.params))
+	for i, p := range k.params {
 		words[i] = p.print(a)
 	}
 	return k.Name + "(" + strings.Join(words, ", ") + ")"
@@ -112,13 +112,13 @@ func (k *kind) print(a arguments) string {
 // Clusters returns the names of the clusters in the fault's arguments. A name may occur more than once.
 func (f Fault) Clusters() []string {
 	var names []string
-	for _, p := range f.kindOrNone().takes {
+	for _, p := range f.kindOrNone().params {
 		names = append(names, p.clusters(f.args)...)
 	}
 	return names
 }
 
-// Suit returns the cluster spec with TLS or authentication enabled if the fault needs it.
+// Suit adapts a cluster spec to the fault: it returns the spec with TLS or authentication enabled if the fault needs it.
 func (f Fault) Suit(c harness.Spec) harness.Spec {
 	k := f.kindOrNone()
 	if slices.Contains(f.Clusters(), c.Name) {
@@ -146,27 +146,27 @@ func (f Fault) Longest() time.Duration { return f.args.delay + f.args.jitter }
 // Resolve finds the members that the fault's arguments name at this moment, and returns what injecting the fault would do. It returns an
 // error if there is no such member or cluster, or if the fault cannot be injected now.
 func (f Fault) Resolve(w *harness.World) (harness.Plan, error) {
-	var on subjects
+	var on resolvedArgs
 	k := f.kindOrNone()
-	for _, p := range k.takes {
+	for _, p := range k.params {
 		if err := p.resolve(w, f.args, &on); err != nil {
 			return harness.Plan{}, err
 		}
 	}
 	plan, err := k.plan(w, on)
 	plan.Text, plan.Once = k.print(on.arguments()), k.Is(kinds.Once)
-	plan.On, plan.Against = called(on.group), called(on.others)
+	plan.On, plan.Against = memberNames(on.group), memberNames(on.others)
 	if on.cluster != nil {
 		plan.Scope.Cluster = on.cluster.Name()
 	}
 	if on.member != nil {
-		plan.On = called([]*harness.Member{on.member})
+		plan.On = memberNames([]*harness.Member{on.member})
 	}
 	return plan, err
 }
 
-// arguments returns the names of the subjects.
-func (s subjects) arguments() arguments {
+// arguments returns the arguments with names in place of the members and the cluster.
+func (s resolvedArgs) arguments() arguments {
 	a := arguments{
 		group: refs(s.group), others: refs(s.others), manager: s.manager, delay: s.delay, jitter: s.jitter, method: s.method,
 		version: s.version, position: s.position,
@@ -196,39 +196,40 @@ func refsOf(members []harness.Referrer) []harness.Ref {
 	return list
 }
 
-// switched makes a kind of fault that switches points of one member, and does nothing else.
-func switched(name, about string, d point.Decision, at ...point.Name) *kind {
-	return define(name, about, func(w *harness.World, on subjects) (harness.Plan, error) {
-		return harness.Plan{Switches: throw(on.member, d, at...)}, mustRun(on.member)
+// defineSwitch makes a kind of fault that switches points of one member, and does nothing else.
+func defineSwitch(name, about string, d point.Decision, at ...point.Name) *kind {
+	return define(name, about, func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
+		return harness.Plan{Switches: switchesAt(on.member, d, at...)}, checkRunning(on.member)
 	})
 }
 
-// on makes a fault of this kind on one member.
-func (k *kind) on(m harness.Referrer) Fault { return Fault{k, arguments{member: m.Ref()}} }
+// onMember makes a fault of this kind on one member.
+func (k *kind) onMember(m harness.Referrer) Fault { return Fault{k, arguments{member: m.Ref()}} }
 
-// slow makes a fault of this kind on one member with a delay.
-func (k *kind) slow(m harness.Referrer, delay time.Duration) Fault {
+// withDelay makes a fault of this kind on one member with a delay.
+func (k *kind) withDelay(m harness.Referrer, delay time.Duration) Fault {
 	return Fault{k, arguments{member: m.Ref(), delay: delay}}
 }
 
-// in makes a fault of this kind on a cluster.
-func (k *kind) in(c *harness.Cluster) Fault { return Fault{k, arguments{cluster: c.Name()}} }
+// onCluster makes a fault of this kind on a cluster.
+func (k *kind) onCluster(c *harness.Cluster) Fault { return Fault{k, arguments{cluster: c.Name()}} }
 
-// method makes a fault of this kind for calls to one method on one member.
-func (k *kind) method(m harness.Referrer, method string) Fault {
+// withMethod makes a fault of this kind for calls to one method on one member.
+func (k *kind) withMethod(m harness.Referrer, method string) Fault {
 	return Fault{k, arguments{member: m.Ref(), method: method}}
 }
 
-// hold, drop and late are decisions that several faults use.
+// hold and drop are decisions that several faults use.
 var (
 	hold = point.Decision{Kind: point.Hang}
 	drop = point.Decision{Kind: point.Drop}
 )
 
-func late(d time.Duration) point.Decision { return point.Decision{Kind: point.Delay, Delay: d} }
+// delayBy returns the decision to delay by d.
+func delayBy(d time.Duration) point.Decision { return point.Decision{Kind: point.Delay, Delay: d} }
 
-// throw makes switches with the same decision at several points of a member.
-func throw(m *harness.Member, d point.Decision, at ...point.Name) []harness.Switch {
+// switchesAt makes switches with the same decision at several points of a member.
+func switchesAt(m *harness.Member, d point.Decision, at ...point.Name) []harness.Switch {
 	switches := make([]harness.Switch, len(at))
 	for i, n := range at {
 		switches[i] = harness.Switch{Member: m, Point: n, Decision: d}
@@ -236,9 +237,9 @@ func throw(m *harness.Member, d point.Decision, at ...point.Name) []harness.Swit
 	return switches
 }
 
-// between makes the switch for all raft traffic from one member to another.
-func between(from, to *harness.Member, d point.Decision) []harness.Switch {
-	return throw(from, d, point.PeerSend(to.Name()))
+// peerSwitches makes the switch for all raft traffic from one member to another.
+func peerSwitches(from, to *harness.Member, d point.Decision) []harness.Switch {
+	return switchesAt(from, d, point.PeerSend(to.Name()))
 }
 
 // peers returns the other members of a member's cluster.
@@ -252,34 +253,34 @@ func peers(m *harness.Member) []*harness.Member {
 	return others
 }
 
-// down returns the scope of a fault that stops a member's process.
-func down(m *harness.Member) record.Scope {
-	return touched(record.Crippled|record.Unreachable|record.Silent, m)
+// downScope returns the scope of a fault that stops a member's process.
+func downScope(m *harness.Member) record.Scope {
+	return memberScope(record.Crippled|record.Unreachable|record.Silent, m)
 }
 
-// touched returns the scope of a fault that affects members of one cluster alike.
-func touched(e record.Effect, members ...*harness.Member) record.Scope {
-	return record.ScopeOf(members[0].Cluster().Name(), e, called(members)...)
+// memberScope returns the scope of a fault that affects members of one cluster alike.
+func memberScope(e record.Effect, members ...*harness.Member) record.Scope {
+	return record.ScopeOf(members[0].Cluster().Name(), e, memberNames(members)...)
 }
 
-// called returns the members' names.
-func called(members []*harness.Member) (list []string) {
+// memberNames returns the members' names.
+func memberNames(members []*harness.Member) (list []string) {
 	for _, m := range members {
 		list = append(list, m.Name())
 	}
 	return list
 }
 
-// mustCommit returns an error if the cluster has lost its quorum, so that it could not carry out a request.
-func mustCommit(w *harness.World, c *harness.Cluster) error {
+// checkQuorum returns an error if the cluster has lost its quorum, so that it could not carry out a request.
+func checkQuorum(w *harness.World, c *harness.Cluster) error {
 	if w.Lost(c, record.LostQuorum) {
 		return fmt.Errorf("cluster %s has lost its quorum and cannot commit anything", c)
 	}
 	return nil
 }
 
-// mustRun returns an error if one of the members is down.
-func mustRun(members ...*harness.Member) error {
+// checkRunning returns an error if one of the members is down.
+func checkRunning(members ...*harness.Member) error {
 	for _, m := range members {
 		if !m.Status().Up {
 			return fmt.Errorf("member %s is down: restart it first", m)

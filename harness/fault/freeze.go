@@ -3,15 +3,15 @@ package fault
 import "github.com/stormwatch/stormwatch/harness"
 
 var freeze = define("Freeze", "all of the member's peer and client traffic stops; connections stay open",
-	func(w *harness.World, on subjects) (harness.Plan, error) {
-		switches := noClients(on.member)
+	func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
+		switches := blockClients(on.member)
 		for _, p := range peers(on.member) {
-			switches = append(switches, between(on.member, p, hold)...)
-			switches = append(switches, between(p, on.member, hold)...)
+			switches = append(switches, peerSwitches(on.member, p, hold)...)
+			switches = append(switches, peerSwitches(p, on.member, hold)...)
 		}
-		return harness.Plan{Switches: switches}, mustRun(on.member)
+		return harness.Plan{Switches: switches}, checkRunning(on.member)
 	})
 
 // Freeze stops everything that a member sends and receives, from peers and clients, and closes nothing. A process after SIGSTOP behaves
 // like this, or a virtual machine during a migration.
-func Freeze(m harness.Referrer) Fault { return freeze.on(m) }
+func Freeze(m harness.Referrer) Fault { return freeze.onMember(m) }

@@ -9,9 +9,9 @@ import (
 
 var halfOpen = define("HalfOpen",
 	"the member's open client connections go silent for good, without an error; new ones work",
-	func(w *harness.World, on subjects) (harness.Plan, error) {
+	func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
 		return harness.Plan{
-			Scope: touched(record.Silent, on.member),
+			Scope: memberScope(record.Silent, on.member),
 			// The control client reconnects, so it does not see this fault.
 			Allowance: record.Allowance{Name: "silent cluster", Recovery: w.Bounds().SilentCluster(len(on.member.Cluster().Members()))},
 			Lingers:   on.member.Stranded,
@@ -19,11 +19,11 @@ var halfOpen = define("HalfOpen",
 				on.member.StrandClients()
 				return nil, nil
 			},
-		}, mustRun(on.member)
+		}, checkRunning(on.member)
 	})
 
 // HalfOpen makes a member's current client connections half-open, as when a firewall or NAT forgets them: all traffic on them is lost
 // permanently, in both directions, and nothing is closed. New connections work. There is nothing to heal. The fault is recorded as active
 // until all these connections are closed, since a client may try one until then. A manager may have only old connections, and cannot know
 // that new ones would work until it gives those up.
-func HalfOpen(m harness.Referrer) Fault { return halfOpen.on(m) }
+func HalfOpen(m harness.Referrer) Fault { return halfOpen.onMember(m) }

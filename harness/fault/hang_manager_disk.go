@@ -8,11 +8,11 @@ import (
 )
 
 var hangManagerDisk = func() *kind {
-	k := ofManager("HangManagerDisk",
+	k := defineManagerFault("HangManagerDisk",
 		"a client program's disk syncs hang while the rest of its process keeps running",
 		(*harness.ManagerProcess).HangDisk)
 	hang := k.plan
-	k.plan = func(w *harness.World, on subjects) (harness.Plan, error) {
+	k.plan = func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
 		plan, err := hang(w, on)
 		// A fresh view cannot be required, since the manager may need its disk for that. Ownership is still checked.
 		plan.Allowance = record.Allowance{Name: "its own disk", Lasting: 24 * time.Hour}

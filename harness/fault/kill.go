@@ -12,38 +12,38 @@ import (
 )
 
 var kill = define("Kill", "the member's process dies; healing restarts it with its data",
-	func(w *harness.World, on subjects) (harness.Plan, error) {
+	func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
 		return harness.Plan{
-			Scope: down(on.member),
+			Scope: downScope(on.member),
 			Do: func(ctx context.Context) (func(context.Context) error, error) {
 				before := on.member.Starts()
 				restart := func(ctx context.Context) error {
 					if on.member.Starts() != before {
 						return nil // it was wiped meanwhile and is running
 					}
-					return startAgain(ctx, w, on.member)
+					return restartMember(ctx, w, on.member)
 				}
 				return restart, on.member.Kill(ctx)
 			},
-		}, mustRun(on.member)
+		}, checkRunning(on.member)
 	})
 
 // Kill stops a member at once: its connections are reset, and it does not transfer its leadership. Healing restarts it with its data.
-func Kill(m harness.Referrer) Fault { return kill.on(m) }
+func Kill(m harness.Referrer) Fault { return kill.onMember(m) }
 
-// startAgain starts a member that is down. If there is a quorum, it blocks until the member serves, for at most two elections: one that the
+// restartMember starts a member that is down. If there is a quorum, it blocks until the member serves, for at most two elections: one that the
 // member may have to wait for, and one that its return may cause. Without a quorum the member serves as soon as there is one again. A
 // member that was removed meanwhile is not started.
-func startAgain(ctx context.Context, w *harness.World, m *harness.Member) error {
+func restartMember(ctx context.Context, w *harness.World, m *harness.Member) error {
 	if !slices.Contains(m.Cluster().Members(), m) {
 		return nil
 	}
-	return serving(ctx, w, m, 2*w.Bounds().Election(), m.Restart)
+	return startAndWait(ctx, w, m, 2*w.Bounds().Election(), m.Restart)
 }
 
-// serving starts a member. It is not an error if the member does not serve in time, or dies of a failing disk: other faults may prevent it
+// startAndWait starts a member. It is not an error if the member does not serve in time, or dies of a failing disk: other faults may prevent it
 // until they are healed.
-func serving(ctx context.Context, w *harness.World, m fmt.Stringer, within time.Duration, start func(context.Context) error) error {
+func startAndWait(ctx context.Context, w *harness.World, m fmt.Stringer, within time.Duration, start func(context.Context) error) error {
 	bounded, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
 	err := start(bounded)

@@ -10,7 +10,7 @@ import (
 
 var killAfterWrite = define("KillAfterWrite",
 	"a Kubernetes controller is killed between two writes of a reconcile; healing restarts it",
-	func(w *harness.World, on subjects) (harness.Plan, error) {
+	func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
 		process, err := w.Process(on.manager)
 		return harness.Plan{
 			Scope: record.Scope{Manager: on.manager},

@@ -2,7 +2,7 @@ package fault
 
 import "github.com/stormwatch/stormwatch/harness"
 
-var killManager = ofManager("KillManager",
+var killManager = defineManagerFault("KillManager",
 	"a client program is killed along with its child processes; healing restarts it",
 	(*harness.ManagerProcess).Kill)
 

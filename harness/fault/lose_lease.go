@@ -8,7 +8,7 @@ import (
 )
 
 var loseLease = define("LoseLease", "the client's leases in the cluster are revoked and their keys deleted; ends immediately",
-	func(w *harness.World, on subjects) (harness.Plan, error) {
+	func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
 		return harness.Plan{
 			Scope: record.Scope{Revokes: true},
 			Do: func(ctx context.Context) (func(context.Context) error, error) {
@@ -16,9 +16,9 @@ var loseLease = define("LoseLease", "the client's leases in the cluster are revo
 				defer cancel()
 				return nil, on.cluster.LoseLeases(ctx)
 			},
-		}, mustCommit(w, on.cluster)
+		}, checkQuorum(w, on.cluster)
 	})
 
 // LoseLease revokes all leases in the cluster except the workload's, which deletes their keys. It is as if a lease had expired while its
 // owner was paused. The owner is not notified.
-func LoseLease(c *harness.Cluster) Fault { return loseLease.in(c) }
+func LoseLease(c *harness.Cluster) Fault { return loseLease.onCluster(c) }

@@ -9,7 +9,7 @@ import (
 )
 
 var loseQuorum = define("LoseQuorum", "members are killed, followers first, until the cluster has no quorum; healing restarts them",
-	func(w *harness.World, on subjects) (harness.Plan, error) {
+	func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
 		return harness.Plan{
 			Do: func(context.Context) (func(context.Context) error, error) {
 				var kills []*harness.Injection
@@ -20,7 +20,7 @@ var loseQuorum = define("LoseQuorum", "members are killed, followers first, unti
 					}
 					return errors.Join(errs...)
 				}
-				for _, m := range surplus(on.cluster) {
+				for _, m := range quorumVictims(on.cluster) {
 					kill, err := w.Begin(Kill(m))
 					if err != nil {
 						return restart, err
@@ -29,15 +29,15 @@ var loseQuorum = define("LoseQuorum", "members are killed, followers first, unti
 				}
 				return restart, nil
 			},
-		}, mustCommit(w, on.cluster)
+		}, checkQuorum(w, on.cluster)
 	})
 
 // LoseQuorum kills just enough members to leave a cluster without a majority. It kills followers first, so the leader is left behind and
 // keeps leading until it notices. Healing restarts them in reverse order. Each kill is recorded as a separate fault.
-func LoseQuorum(c *harness.Cluster) Fault { return loseQuorum.in(c) }
+func LoseQuorum(c *harness.Cluster) Fault { return loseQuorum.onCluster(c) }
 
-// surplus returns the running members that must be killed for the cluster to lose its majority, followers first.
-func surplus(c *harness.Cluster) []*harness.Member {
+// quorumVictims returns the running members that must be killed for the cluster to lose its majority, followers first.
+func quorumVictims(c *harness.Cluster) []*harness.Member {
 	all := c.Members()
 	var leaders, others []*harness.Member
 	for _, m := range all {

@@ -17,45 +17,45 @@ import (
 // memberEffects covers faults on whole members.
 func memberEffects() []effect {
 	return []effect{
-		{"a killed leader is replaced and comes back", func(b *bench) {
+		{"a killed leader is replaced and comes back", func(b *fixture) {
 			m := b.alpha.Leader()
-			kill := b.hurt(fault.Kill(m), fmt.Sprintf("Kill(%s)", m))
+			kill := b.inject(fault.Kill(m), fmt.Sprintf("Kill(%s)", m))
 			require.False(b.t, m.Status().Up)
 			b.await(func() bool { return b.alpha.Leader() != m }, "no other leader")
 			kill.Heal()
 			require.True(b.t, m.Status().Up)
-			b.agree()
+			b.awaitOneLeader()
 		}},
-		{"a restart makes another process of the same member", func(b *bench) {
+		{"a restart makes another process of the same member", func(b *fixture) {
 			m := b.alpha.Leader()
 			id := m.Status().ID
 			before, err := m.Direct()
 			require.NoError(b.t, err)
-			b.hurt(fault.Restart(m), fmt.Sprintf("Restart(%s)", m))
+			b.inject(fault.Restart(m), fmt.Sprintf("Restart(%s)", m))
 			require.True(b.t, m.Status().Up)
 			require.Equal(b.t, id, m.Status().ID)
 			after, err := m.Direct()
 			require.NoError(b.t, err)
 			require.NotSame(b.t, before.Client, after.Client)
-			b.agree()
+			b.awaitOneLeader()
 		}},
-		{"the leader moves where it is told", func(b *bench) {
+		{"the leader moves where it is told", func(b *fixture) {
 			to := b.alpha.Followers()[1]
-			b.hurt(fault.MoveLeader(to), fmt.Sprintf("MoveLeader(%s)", to))
-			b.agree()
+			b.inject(fault.MoveLeader(to), fmt.Sprintf("MoveLeader(%s)", to))
+			b.awaitOneLeader()
 			require.Equal(b.t, to, b.alpha.Leader())
 		}},
-		{"a member that lost its disk comes back under its name with another id and all data", func(b *bench) {
+		{"a member that lost its disk comes back under its name with another id and all data", func(b *fixture) {
 			m := b.alpha.Leader()
 			before, id, endpoint := b.client(m), m.Status().ID, m.Endpoint()
 			_, err := b.put(before)
 			require.NoError(b.t, err)
-			b.hurt(fault.WipeAndRejoin(m), fmt.Sprintf("WipeAndRejoin(%s)", m))
+			b.inject(fault.WipeAndRejoin(m), fmt.Sprintf("WipeAndRejoin(%s)", m))
 			require.True(b.t, m.Status().Up)
 			require.NotEqual(b.t, id, m.Status().ID)
 			require.Equal(b.t, endpoint, m.Endpoint())
 			require.Contains(b.t, b.alpha.Members(), m)
-			b.agree()
+			b.awaitOneLeader()
 			b.await(func() bool { // its clients find it where it was
 				ctx, cancel := context.WithTimeout(context.Background(), b.limit())
 				defer cancel()
@@ -65,21 +65,21 @@ func memberEffects() []effect {
 			// The links still tell its traffic from the other members'.
 			leader := b.alpha.Leader()
 			require.NotEqual(b.t, m, leader)
-			watch := b.observed(m)
+			watch := b.openWatch(m)
 			cut := b.Inject(fault.PartitionOneWay(referrers(others(b, m)...), referrers(m)))
 			_, err = b.put(b.client(leader))
 			require.NoError(b.t, err)
-			watch.nothing("its peers reach it")
+			watch.requireSilent("its peers reach it")
 			cut.Heal()
-			watch.event()
-			b.replacedUntilHealed(leader, fault.Isolate(leader), fmt.Sprintf("Isolate(%s)", leader))
+			watch.requireEvent()
+			b.requireLeaderReplaced(leader, fault.Isolate(leader), fmt.Sprintf("Isolate(%s)", leader))
 		}},
-		{"a member that is restored alone has all data when it serves", func(b *bench) {
+		{"a member that is restored alone has all data when it serves", func(b *fixture) {
 			m := b.alpha.Leader()
 			before, err := b.client(m).Put(context.Background(), "/test", "v")
 			require.NoError(b.t, err)
 			starts := m.Starts()
-			b.hurt(fault.RestoreMember(m), fmt.Sprintf("RestoreMember(%s)", m))
+			b.inject(fault.RestoreMember(m), fmt.Sprintf("RestoreMember(%s)", m))
 			require.True(b.t, m.Status().Up)
 			require.Equal(b.t, starts+2, m.Starts())
 			direct, err := m.Direct()
@@ -87,18 +87,18 @@ func memberEffects() []effect {
 			r, err := direct.Get(context.Background(), "/test", clientv3.WithSerializable())
 			require.NoError(b.t, err)
 			require.GreaterOrEqual(b.t, r.Header.Revision, before.Header.Revision)
-			b.agree()
+			b.awaitOneLeader()
 		}},
-		{"a member that was wiped while it was killed is not started twice", func(b *bench) {
+		{"a member that was wiped while it was killed is not started twice", func(b *fixture) {
 			m := b.alpha.Followers()[0]
 			kill := b.Inject(fault.Kill(m))
 			b.Inject(fault.WipeAndRejoin(m))
 			require.True(b.t, m.Status().Up)
 			kill.Heal()
 			require.True(b.t, m.Status().Up)
-			b.agree()
+			b.awaitOneLeader()
 		}},
-		{"a member list names an address at which nothing listens, until the heal", func(b *bench) {
+		{"a member list names an address at which nothing listens, until the heal", func(b *fixture) {
 			m := b.alpha.Followers()[0]
 			c := b.client(m)
 			published := func() (urls []string) {
@@ -112,17 +112,17 @@ func memberEffects() []effect {
 				return urls
 			}
 			require.Equal(b.t, []string{m.Endpoint()}, published())
-			wrong := b.hurt(fault.MisadvertiseMember(m), fmt.Sprintf("MisadvertiseMember(%s)", m))
+			wrong := b.inject(fault.MisadvertiseMember(m), fmt.Sprintf("MisadvertiseMember(%s)", m))
 			b.await(func() bool { return !slices.Equal([]string{m.Endpoint()}, published()) }, "it publishes its address")
 			lost := b.clientOf(published())
 			_, err := b.put(lost)
 			require.Error(b.t, err)
-			b.works(b.client(m))
+			b.awaitWritable(b.client(m))
 			wrong.Heal()
 			b.await(func() bool { return slices.Equal([]string{m.Endpoint()}, published()) }, "it does not publish its address again")
 		}},
-		{"a learner refuses clients until it is promoted", func(b *bench) {
-			learner := b.hurt(fault.AddLearner(b.alpha), "AddLearner(alpha)")
+		{"a learner refuses clients until it is promoted", func(b *fixture) {
+			learner := b.inject(fault.AddLearner(b.alpha), "AddLearner(alpha)")
 			require.Len(b.t, b.alpha.Members(), 3)
 			list, err := b.client(b.alpha.Leader()).MemberList(context.Background())
 			require.NoError(b.t, err)
@@ -135,21 +135,21 @@ func memberEffects() []effect {
 			}, "the learner does not refuse a write")
 			learner.Heal()
 			require.Len(b.t, b.alpha.Members(), 4)
-			b.works(client)
+			b.awaitWritable(client)
 		}},
-		{"members come and go", func(b *bench) {
-			b.hurt(fault.AddMember(b.alpha), "AddMember(alpha)")
+		{"members come and go", func(b *fixture) {
+			b.inject(fault.AddMember(b.alpha), "AddMember(alpha)")
 			require.Len(b.t, b.alpha.Members(), 4)
 			require.Equal(b.t, "alpha/m4", b.alpha.Members()[3].String())
 			gone := b.alpha.Leader()
-			b.hurt(fault.RemoveMember(gone), fmt.Sprintf("RemoveMember(%s)", gone))
+			b.inject(fault.RemoveMember(gone), fmt.Sprintf("RemoveMember(%s)", gone))
 			require.NotContains(b.t, b.alpha.Members(), gone)
-			b.agree()
+			b.awaitOneLeader()
 		}},
 	}
 }
 
 // others are all members but one.
-func others(b *bench, but *harness.Member) []*harness.Member {
+func others(b *fixture, but *harness.Member) []*harness.Member {
 	return slices.DeleteFunc(b.alpha.Members(), func(m *harness.Member) bool { return m == but })
 }

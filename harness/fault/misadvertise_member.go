@@ -10,7 +10,7 @@ import (
 
 var misadvertiseMember = define("MisadvertiseMember",
 	"the member restarts and advertises a dead address in the member list; its real address still works",
-	func(w *harness.World, on subjects) (harness.Plan, error) {
+	func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
 		// After the heal, wrong reports whether the member list still has the wrong address. known is when a manager must have read the
 		// right one.
 		wrong, known := func() bool { return false }, time.Duration(0)
@@ -28,7 +28,7 @@ var misadvertiseMember = define("MisadvertiseMember",
 			return err
 		}
 		return harness.Plan{
-			Scope: touched(0, on.member),
+			Scope: memberScope(0, on.member),
 			Do: func(context.Context) (func(context.Context) error, error) {
 				return func(context.Context) error {
 					known = w.Elapsed() + w.Bounds().Discovered()
@@ -41,10 +41,10 @@ var misadvertiseMember = define("MisadvertiseMember",
 				}
 				return w.Elapsed() < known
 			},
-		}, mustRun(on.member)
+		}, checkRunning(on.member)
 	})
 
 // MisadvertiseMember restarts a member with a dead advertised client URL, which then appears in the member list. The member still serves at
 // its old address. Healing restarts it with the right URL. If the member does not serve then, because it is down or still starting, the
 // list stays wrong until its next start.
-func MisadvertiseMember(m harness.Referrer) Fault { return misadvertiseMember.on(m) }
+func MisadvertiseMember(m harness.Referrer) Fault { return misadvertiseMember.onMember(m) }

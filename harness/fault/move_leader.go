@@ -8,8 +8,8 @@ import (
 )
 
 var moveLeader = define("MoveLeader", "the cluster's leader transfers its leadership to the member; there is nothing to heal",
-	func(w *harness.World, on subjects) (harness.Plan, error) {
-		if err := mustRun(on.member); err != nil {
+	func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
+		if err := checkRunning(on.member); err != nil {
 			return harness.Plan{}, err
 		}
 		leader, err := w.Resolve(harness.Ref{Cluster: on.member.Cluster().Name(), Member: harness.RoleLeader})
@@ -20,7 +20,7 @@ var moveLeader = define("MoveLeader", "the cluster's leader transfers its leader
 			return harness.Plan{}, fmt.Errorf("%s is already the leader", leader)
 		}
 		return harness.Plan{
-			Scope: touched(0, leader, on.member),
+			Scope: memberScope(0, leader, on.member),
 			Do: func(ctx context.Context) (func(context.Context) error, error) {
 				ctx, cancel := context.WithTimeout(ctx, w.Bounds().Election())
 				defer cancel()
@@ -37,4 +37,4 @@ var moveLeader = define("MoveLeader", "the cluster's leader transfers its leader
 	})
 
 // MoveLeader makes a cluster's leader transfer its leadership to a member. There is nothing to heal: the new leader stays.
-func MoveLeader(to harness.Referrer) Fault { return moveLeader.on(to) }
+func MoveLeader(to harness.Referrer) Fault { return moveLeader.onMember(to) }

@@ -17,24 +17,24 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// paper is an engine without any etcd. It is enough to find out what a fault would do, and to record which members the fault affects. The
+// fakeEngine is an engine without any etcd. It is enough to find out what a fault would do, and to record which members the fault affects. The
 // first member of each cluster leads. Other tests show what faults do to a real etcd.
-type paper struct{ dir string }
+type fakeEngine struct{ dir string }
 
-func (paper) Name() string          { return "paper" }
-func (paper) Timing() bound.Timing  { return bound.Production() }
-func (p paper) Dir() string         { return p.dir }
-func (paper) Run(body func()) error { body(); return nil }
+func (fakeEngine) Name() string          { return "paper" }
+func (fakeEngine) Timing() bound.Timing  { return bound.Production() }
+func (p fakeEngine) Dir() string         { return p.dir }
+func (fakeEngine) Run(body func()) error { body(); return nil }
 
-func (paper) Start(_ context.Context, spec harness.Spec, _ harness.Env) (harness.Members, error) {
-	m := &members{}
+func (fakeEngine) Start(_ context.Context, spec harness.Spec, _ harness.Env) (harness.Members, error) {
+	m := &fakeMembers{}
 	for i := range spec.Members {
 		m.up = append(m.up, "m"+strconv.Itoa(i+1))
 	}
 	return m, nil
 }
 
-type members struct {
+type fakeMembers struct {
 	engine.Addresses // never used on paper
 	mu               sync.Mutex
 	up               []string
@@ -42,7 +42,7 @@ type members struct {
 	stranded         []string // whose clients were stranded
 }
 
-func (m *members) Status(member string) harness.Status {
+func (m *fakeMembers) Status(member string) harness.Status {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	id, err := strconv.ParseUint(member[1:], 10, 64)
@@ -52,35 +52,35 @@ func (m *members) Status(member string) harness.Status {
 	return harness.Status{Up: true, ID: id, Leader: 1, Term: 2}
 }
 
-func (*members) Dir(string) string { return "" }
-func (*members) Direct(string) (harness.Direct, error) {
+func (*fakeMembers) Dir(string) string { return "" }
+func (*fakeMembers) Direct(string) (harness.Direct, error) {
 	return harness.Direct{}, errors.New("on paper only")
 }
-func (*members) Supports(point.Name) bool                          { return true }
-func (*members) InForce(context.Context, string, point.Name) error { return nil }
-func (*members) Connections(string) int                            { return 0 }
-func (m *members) Kill(_ context.Context, member string) error     { return m.down(member) }
-func (m *members) Remove(_ context.Context, member string) error   { return m.down(member) }
-func (m *members) Restart(_ context.Context, member string) error  { return m.serve(member) }
-func (m *members) Add(_ context.Context, member string) error      { return m.serve(member) }
-func (*members) Wipe(context.Context, string) error                { return nil }
-func (*members) Restore(context.Context, string) error             { return nil }
-func (*members) Misadvertise(string, bool)                         {}
-func (*members) Close() error                                      { return nil }
+func (*fakeMembers) Supports(point.Name) bool                          { return true }
+func (*fakeMembers) InForce(context.Context, string, point.Name) error { return nil }
+func (*fakeMembers) Connections(string) int                            { return 0 }
+func (m *fakeMembers) Kill(_ context.Context, member string) error     { return m.down(member) }
+func (m *fakeMembers) Remove(_ context.Context, member string) error   { return m.down(member) }
+func (m *fakeMembers) Restart(_ context.Context, member string) error  { return m.serve(member) }
+func (m *fakeMembers) Add(_ context.Context, member string) error      { return m.serve(member) }
+func (*fakeMembers) Wipe(context.Context, string) error                { return nil }
+func (*fakeMembers) Restore(context.Context, string) error             { return nil }
+func (*fakeMembers) Misadvertise(string, bool)                         {}
+func (*fakeMembers) Close() error                                      { return nil }
 
-func (m *members) CutClients(member string) {
+func (m *fakeMembers) CutClients(member string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.cut = append(m.cut, member)
 }
 
-func (m *members) StrandClients(member string) {
+func (m *fakeMembers) StrandClients(member string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.stranded = append(m.stranded, member)
 }
 
-func (m *members) Stranded(member string) int {
+func (m *fakeMembers) Stranded(member string) int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if slices.Contains(m.stranded, member) {
@@ -89,35 +89,35 @@ func (m *members) Stranded(member string) int {
 	return 0
 }
 
-func (m *members) down(member string) error {
+func (m *fakeMembers) down(member string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.up = slices.DeleteFunc(m.up, func(o string) bool { return o == member })
 	return nil
 }
 
-func (m *members) serve(member string) error {
+func (m *fakeMembers) serve(member string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.up = append(m.up, member)
 	return nil
 }
 
-// onPaper runs a scenario with the engine paper, on cluster alpha with three members and TLS and beta with one, and returns the run's
+// onFakeEngine runs a scenario with fakeEngine, on cluster alpha with three members and TLS and beta with one, and returns the run's
 // record.
-func onPaper(t *testing.T, story func(*harness.World)) *record.Record {
+func onFakeEngine(t *testing.T, body func(*harness.World)) *record.Record {
 	t.Helper()
-	told := false
-	result := harness.Execute(t.Context(), paper{t.TempDir()}, harness.Scenario{
+	completed := false
+	result := harness.Execute(t.Context(), fakeEngine{t.TempDir()}, harness.Scenario{
 		Name: "on-paper", Clusters: []harness.Spec{{Name: "alpha", Members: 3, TLS: true}, {Name: "beta", Members: 1}},
 		Body: func(w *harness.World) {
-			story(w)
-			told = true
+			body(w)
+			completed = true
 		},
 	}, harness.Candidate{
 		Name:      "nobody",
 		Workloads: []*harness.Workload{{Name: "nothing", Programs: func() []harness.Program { return nil }}},
 	}, harness.Options{})
-	require.True(t, told, "the story was not told to its end: %s", result)
+	require.True(t, completed, "the story was not told to its end: %s", result)
 	return result.Record
 }

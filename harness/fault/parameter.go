@@ -16,11 +16,11 @@ import (
 
 // parameter is one argument of a kind of fault: how it is printed, parsed and resolved in a world.
 type parameter interface {
-	// what describes the parameter in errors, with an example.
-	what() string
+	// usage describes the parameter in errors, with an example.
+	usage() string
 	print(arguments) string
 	parse(text string, into *arguments) error
-	resolve(w *harness.World, a arguments, into *subjects) error
+	resolve(w *harness.World, a arguments, into *resolvedArgs) error
 	clusters(arguments) []string
 }
 
@@ -44,7 +44,7 @@ var parameters = map[string][]parameter{
 	"METHOD": {methodParameter{}}, "VERSION": {versionParameter{}}, "DELAY": {delayParameter{}}, "JITTER": {jitterParameter{}},
 }
 
-func (memberParameter) what() string             { return "a member, such as alpha/m1 or alpha/leader" }
+func (memberParameter) usage() string            { return "a member, such as alpha/m1 or alpha/leader" }
 func (memberParameter) print(a arguments) string { return a.member.String() }
 
 func (memberParameter) parse(text string, into *arguments) (err error) {
@@ -52,14 +52,14 @@ func (memberParameter) parse(text string, into *arguments) (err error) {
 	return err
 }
 
-func (memberParameter) resolve(w *harness.World, a arguments, into *subjects) (err error) {
+func (memberParameter) resolve(w *harness.World, a arguments, into *resolvedArgs) (err error) {
 	into.member, err = w.Resolve(a.member)
 	return err
 }
 
 func (memberParameter) clusters(a arguments) []string { return []string{a.member.Cluster} }
 
-func (clusterParameter) what() string             { return "a cluster, such as alpha" }
+func (clusterParameter) usage() string            { return "a cluster, such as alpha" }
 func (clusterParameter) print(a arguments) string { return a.cluster }
 
 func (clusterParameter) parse(text string, into *arguments) error {
@@ -70,14 +70,14 @@ func (clusterParameter) parse(text string, into *arguments) error {
 	return nil
 }
 
-func (clusterParameter) resolve(w *harness.World, a arguments, into *subjects) (err error) {
+func (clusterParameter) resolve(w *harness.World, a arguments, into *resolvedArgs) (err error) {
 	into.cluster, err = w.Find(a.cluster)
 	return err
 }
 
 func (clusterParameter) clusters(a arguments) []string { return []string{a.cluster} }
 
-func (delayParameter) what() string             { return "a delay, such as 250ms" }
+func (delayParameter) usage() string            { return "a delay, such as 250ms" }
 func (delayParameter) print(a arguments) string { return a.delay.String() }
 
 func (delayParameter) parse(text string, into *arguments) error {
@@ -89,7 +89,7 @@ func (delayParameter) parse(text string, into *arguments) error {
 	return nil
 }
 
-func (delayParameter) resolve(_ *harness.World, a arguments, into *subjects) error {
+func (delayParameter) resolve(_ *harness.World, a arguments, into *resolvedArgs) error {
 	if a.delay <= 0 {
 		return fmt.Errorf("a delay of %v: want more than zero", a.delay)
 	}
@@ -99,7 +99,7 @@ func (delayParameter) resolve(_ *harness.World, a arguments, into *subjects) err
 
 func (delayParameter) clusters(arguments) []string { return nil }
 
-func (jitterParameter) what() string             { return "a jitter, such as 50ms or 0s" }
+func (jitterParameter) usage() string            { return "a jitter, such as 50ms or 0s" }
 func (jitterParameter) print(a arguments) string { return a.jitter.String() }
 
 func (jitterParameter) parse(text string, into *arguments) error {
@@ -111,7 +111,7 @@ func (jitterParameter) parse(text string, into *arguments) error {
 	return nil
 }
 
-func (jitterParameter) resolve(_ *harness.World, a arguments, into *subjects) error {
+func (jitterParameter) resolve(_ *harness.World, a arguments, into *resolvedArgs) error {
 	if a.jitter < 0 {
 		return fmt.Errorf("a jitter of %v: want zero or more", a.jitter)
 	}
@@ -121,7 +121,7 @@ func (jitterParameter) resolve(_ *harness.World, a arguments, into *subjects) er
 
 func (jitterParameter) clusters(arguments) []string { return nil }
 
-func (managerParameter) what() string             { return "the number of a manager, such as 1 for the first" }
+func (managerParameter) usage() string            { return "the number of a manager, such as 1 for the first" }
 func (managerParameter) print(a arguments) string { return strconv.Itoa(a.manager) }
 
 func (p managerParameter) parse(text string, into *arguments) error {
@@ -140,14 +140,14 @@ func (managerParameter) check(n int) error {
 	return nil
 }
 
-func (p managerParameter) resolve(_ *harness.World, a arguments, into *subjects) error {
+func (p managerParameter) resolve(_ *harness.World, a arguments, into *resolvedArgs) error {
 	into.manager = a.manager
 	return p.check(a.manager)
 }
 
 func (managerParameter) clusters(arguments) []string { return nil }
 
-func (positionParameter) what() string {
+func (positionParameter) usage() string {
 	return "the position of a write in a reconcile, such as 1 for the first"
 }
 func (positionParameter) print(a arguments) string { return strconv.Itoa(a.position) }
@@ -159,14 +159,14 @@ func (positionParameter) parse(text string, into *arguments) (err error) {
 	return nil
 }
 
-func (p positionParameter) resolve(_ *harness.World, a arguments, into *subjects) error {
+func (p positionParameter) resolve(_ *harness.World, a arguments, into *resolvedArgs) error {
 	into.position = a.position
 	return p.parse(p.print(a), &a)
 }
 
 func (positionParameter) clusters(arguments) []string { return nil }
 
-func (methodParameter) what() string             { return "one of etcd's gRPC methods, such as Txn" }
+func (methodParameter) usage() string            { return "one of etcd's gRPC methods, such as Txn" }
 func (methodParameter) print(a arguments) string { return a.method }
 
 func (methodParameter) parse(text string, into *arguments) error {
@@ -177,7 +177,7 @@ func (methodParameter) parse(text string, into *arguments) error {
 	return nil
 }
 
-func (p methodParameter) resolve(_ *harness.World, a arguments, into *subjects) error {
+func (p methodParameter) resolve(_ *harness.World, a arguments, into *resolvedArgs) error {
 	var known arguments
 	if err := p.parse(a.method, &known); err != nil {
 		return err
@@ -188,7 +188,7 @@ func (p methodParameter) resolve(_ *harness.World, a arguments, into *subjects) 
 
 func (methodParameter) clusters(arguments) []string { return nil }
 
-func (versionParameter) what() string             { return "a version of etcd, such as 3.6.17, or next" }
+func (versionParameter) usage() string            { return "a version of etcd, such as 3.6.17, or next" }
 func (versionParameter) print(a arguments) string { return a.version }
 
 func (p versionParameter) parse(text string, into *arguments) error {
@@ -203,16 +203,16 @@ func (versionParameter) check(version string) error {
 	return binaries.Check(version)
 }
 
-func (p versionParameter) resolve(_ *harness.World, a arguments, into *subjects) error {
+func (p versionParameter) resolve(_ *harness.World, a arguments, into *resolvedArgs) error {
 	into.version = a.version
 	return p.check(a.version)
 }
 
 func (versionParameter) clusters(arguments) []string { return nil }
 
-func (groupParameter) what() string { return "a group of members, such as [alpha/m1 alpha/m2]" }
+func (groupParameter) usage() string { return "a group of members, such as [alpha/m1 alpha/m2]" }
 
-func (g groupParameter) of(a *arguments) *[]harness.Ref {
+func (g groupParameter) field(a *arguments) *[]harness.Ref {
 	if g.other {
 		return &a.others
 	}
@@ -221,7 +221,7 @@ func (g groupParameter) of(a *arguments) *[]harness.Ref {
 
 func (g groupParameter) print(a arguments) string {
 	var names []string
-	for _, r := range *g.of(&a) {
+	for _, r := range *g.field(&a) {
 		names = append(names, r.String())
 	}
 	return "[" + strings.Join(names, " ") + "]"
@@ -237,7 +237,7 @@ func (g groupParameter) parse(text string, into *arguments) error {
 	for _, word := range strings.Fields(inner) {
 		r, err := harness.ParseRef(word)
 		errs = append(errs, err)
-		*g.of(into) = append(*g.of(into), r)
+		*g.field(into) = append(*g.field(into), r)
 	}
 	if len(errs) == 0 {
 		return errors.New("a group is empty")
@@ -245,8 +245,8 @@ func (g groupParameter) parse(text string, into *arguments) error {
 	return errors.Join(errs...)
 }
 
-func (g groupParameter) resolve(w *harness.World, a arguments, into *subjects) error {
-	for _, r := range *g.of(&a) {
+func (g groupParameter) resolve(w *harness.World, a arguments, into *resolvedArgs) error {
+	for _, r := range *g.field(&a) {
 		m, err := w.Resolve(r)
 		if err != nil {
 			return err
@@ -262,7 +262,7 @@ func (g groupParameter) resolve(w *harness.World, a arguments, into *subjects) e
 
 func (g groupParameter) clusters(a arguments) []string {
 	var names []string
-	for _, r := range *g.of(&a) {
+	for _, r := range *g.field(&a) {
 		names = append(names, r.Cluster)
 	}
 	return names

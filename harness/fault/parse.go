@@ -14,7 +14,7 @@ func Parse(text string) (Fault, error) {
 	text = strings.TrimSpace(text)
 	name, rest, opened := strings.Cut(text, "(")
 	inner, closed := strings.CutSuffix(rest, ")")
-	k, err := find(strings.TrimSpace(name))
+	k, err := findKind(strings.TrimSpace(name))
 	if err != nil {
 		return Fault{}, err
 	}
@@ -22,20 +22,20 @@ func Parse(text string) (Fault, error) {
 		return Fault{}, fmt.Errorf("fault %q: want %s", text, k.usage())
 	}
 	words := split(inner)
-	if len(words) != len(k.takes) {
-		return Fault{}, fmt.Errorf("fault %q has %s: want %s", text, counted(len(words)), k.usage())
+	if len(words) != len(k.params) {
+		return Fault{}, fmt.Errorf("fault %q has %s: want %s", text, formatArgCount(len(words)), k.usage())
 	}
 	f := Fault{kind: k}
-	for i, p := range k.takes {
+	for i, p := range k.params {
 		if err := p.parse(words[i], &f.args); err != nil {
-			return Fault{}, fmt.Errorf("fault %q: %w; want %s", text, err, p.what())
+			return Fault{}, fmt.Errorf("fault %q: %w; want %s", text, err, p.usage())
 		}
 	}
 	return f, nil
 }
 
-// counted formats a number of arguments.
-func counted(arguments int) string {
+// formatArgCount formats a number of arguments.
+func formatArgCount(arguments int) string {
 	if arguments == 1 {
 		return "1 argument"
 	}
@@ -54,8 +54,8 @@ func split(text string) []string {
 	return words
 }
 
-func find(name string) (*kind, error) {
-	if k := defined[name]; k != nil {
+func findKind(name string) (*kind, error) {
+	if k := registry[name]; k != nil {
 		return k, nil
 	}
 	var known []string
@@ -67,9 +67,9 @@ func find(name string) (*kind, error) {
 
 // usage returns a kind's expression with descriptions in place of arguments.
 func (k *kind) usage() string {
-	words := make([]string, len(k.takes))
-	for i, p := range k.takes {
-		words[i] = p.what()
+	words := make([]string, len(k.params))
+	for i, p := range k.params {
+		words[i] = p.usage()
 	}
 	return k.Name + "(" + strings.Join(words, ", ") + ")"
 }
@@ -87,8 +87,8 @@ type Description struct {
 func All() []Description {
 	list := make([]Description, len(kinds.All))
 	for i, row := range kinds.All {
-		k := defined[row.Name]
-		list[i] = Description{k.Name, k.usage(), k.about, k.where(), k.Is(kinds.Once), k.Is(kinds.TLS), k.Is(kinds.Auth)}
+		k := registry[row.Name]
+		list[i] = Description{k.Name, k.usage(), k.summary, k.target(), k.Is(kinds.Once), k.Is(kinds.TLS), k.Is(kinds.Auth)}
 	}
 	return list
 }

@@ -17,8 +17,8 @@ import (
 // member is the member of alpha with a name or role.
 func member(name string) harness.Ref { return harness.Ref{Cluster: "alpha", Member: name} }
 
-// each has one fault of every kind, by its expression.
-func each() map[string]Fault {
+// sampleFaults has one fault of every kind, by its expression.
+func sampleFaults() map[string]Fault {
 	leader, m2 := member(harness.RoleLeader), member("m2")
 	group := []harness.Referrer{member("m1"), member(harness.RoleFollower)}
 	return map[string]Fault{
@@ -92,7 +92,7 @@ func each() map[string]Fault {
 
 func TestEveryFaultIsReadBackFromWhatItPrints(t *testing.T) {
 	names := map[string]bool{}
-	for text, f := range each() {
+	for text, f := range sampleFaults() {
 		require.Equal(t, text, f.String())
 		read, err := Parse(text)
 		require.NoError(t, err)
@@ -120,9 +120,9 @@ func TestFaultsOfAnyArgumentsAreReadBack(t *testing.T) {
 		return refs
 	}
 	for range runs {
-		k := defined[kinds.All[draw.IntN(len(kinds.All))].Name]
+		k := registry[kinds.All[draw.IntN(len(kinds.All))].Name]
 		var a arguments
-		for _, p := range k.takes {
+		for _, p := range k.params {
 			switch p := p.(type) {
 			case memberParameter:
 				a.member = ref()
@@ -139,7 +139,7 @@ func TestFaultsOfAnyArgumentsAreReadBack(t *testing.T) {
 			case versionParameter:
 				a.version = fmt.Sprintf("3.%d.%d", 5+draw.IntN(9), draw.IntN(99))
 			case groupParameter:
-				*p.of(&a) = group()
+				*p.field(&a) = group()
 			default:
 				require.FailNow(t, "this test knows no such parameter", "%T", p)
 			}
@@ -229,7 +229,7 @@ func TestFaultsConcernTheClustersOfTheirArguments(t *testing.T) {
 
 func TestAllDescribesEveryFaultByName(t *testing.T) {
 	all := All()
-	require.Len(t, defined, len(all))
+	require.Len(t, registry, len(all))
 	var names []string
 	for _, d := range all {
 		names = append(names, d.Name)
@@ -242,7 +242,7 @@ func TestAllDescribesEveryFaultByName(t *testing.T) {
 }
 
 func FuzzWhatIsReadIsReadBack(f *testing.F) {
-	for text := range each() {
+	for text := range sampleFaults() {
 		f.Add(text)
 	}
 	f.Add("HangDisk(")

@@ -9,10 +9,10 @@ import (
 )
 
 var partition = define("Partition", "two groups of members are cut off from each other, in both directions",
-	func(w *harness.World, on subjects) (harness.Plan, error) {
+	func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
 		return harness.Plan{
-			Switches: cut(on.group, on.others, true),
-		}, twoGroups(on)
+			Switches: partitionSwitches(on.group, on.others, true),
+		}, checkGroups(on)
 	})
 
 // Partition cuts two groups of members off from each other, in both directions. Both must be in the same cluster.
@@ -20,8 +20,8 @@ func Partition(a, b []harness.Referrer) Fault {
 	return Fault{partition, arguments{group: refsOf(a), others: refsOf(b)}}
 }
 
-// twoGroups returns an error unless the groups have links between them that can be cut.
-func twoGroups(on subjects) error {
+// checkGroups returns an error unless the groups have links between them that can be cut.
+func checkGroups(on resolvedArgs) error {
 	if len(on.group) == 0 || len(on.others) == 0 {
 		return errors.New("a group is empty: a partition needs members on both sides")
 	}
@@ -36,15 +36,15 @@ func twoGroups(on subjects) error {
 			return fmt.Errorf("%s is on both sides", m)
 		}
 	}
-	return mustRun(all...)
+	return checkRunning(all...)
 }
 
 var partitionOneWay = define("PartitionOneWay",
 	"raft traffic from the first group of members to the second is lost; the other direction still works",
-	func(w *harness.World, on subjects) (harness.Plan, error) {
+	func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
 		return harness.Plan{
-			Switches: cut(on.group, on.others, false),
-		}, twoGroups(on)
+			Switches: partitionSwitches(on.group, on.others, false),
+		}, checkGroups(on)
 	})
 
 // PartitionOneWay drops all raft traffic from one group of members to another. The opposite direction still works: the first group receives

@@ -7,7 +7,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-var pause = ofManager("Pause",
+var pause = defineManagerFault("Pause",
 	"a client program's process freezes, as if its machine were suspended; healing resumes it",
 	(*harness.ManagerProcess).Pause)
 
@@ -15,9 +15,9 @@ var pause = ofManager("Pause",
 // separate process; see [harness.Exec].
 func Pause(manager int) Fault { return Fault{pause, arguments{manager: manager}} }
 
-// ofManager defines a fault on the manager itself. It applies to all of the manager's clusters, but harms none of them.
-func ofManager(name, about string, do func(*harness.ManagerProcess, context.Context) (func(context.Context) error, error)) *kind {
-	return define(name, about, func(w *harness.World, on subjects) (harness.Plan, error) {
+// defineManagerFault defines a fault on the manager itself. It applies to all of the manager's clusters, but harms none of them.
+func defineManagerFault(name, about string, do func(*harness.ManagerProcess, context.Context) (func(context.Context) error, error)) *kind {
+	return define(name, about, func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
 		process, err := w.Process(on.manager)
 		return harness.Plan{
 			Scope: record.Scope{Manager: on.manager},

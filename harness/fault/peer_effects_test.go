@@ -13,35 +13,35 @@ import (
 // peerEffects covers faults between members.
 func peerEffects() []effect {
 	return []effect{
-		{"isolation replaces the leader", func(b *bench) {
+		{"isolation replaces the leader", func(b *fixture) {
 			old := b.alpha.Leader()
-			b.replacedUntilHealed(old, fault.Isolate(old), fmt.Sprintf("Isolate(%s)", old))
+			b.requireLeaderReplaced(old, fault.Isolate(old), fmt.Sprintf("Isolate(%s)", old))
 		}},
-		{"a partition replaces the leader", func(b *bench) {
+		{"a partition replaces the leader", func(b *fixture) {
 			old, others := b.alpha.Leader(), b.alpha.Followers()
-			b.replacedUntilHealed(old, fault.Partition(referrers(old), referrers(others...)),
+			b.requireLeaderReplaced(old, fault.Partition(referrers(old), referrers(others...)),
 				fmt.Sprintf("Partition([%s], [%s %s])", old, others[0], others[1]))
 		}},
-		{"a partition in one direction replaces the leader", func(b *bench) {
+		{"a partition in one direction replaces the leader", func(b *fixture) {
 			old, others := b.alpha.Leader(), b.alpha.Followers()
-			b.replacedUntilHealed(old, fault.PartitionOneWay(referrers(old), referrers(others...)),
+			b.requireLeaderReplaced(old, fault.PartitionOneWay(referrers(old), referrers(others...)),
 				fmt.Sprintf("PartitionOneWay([%s], [%s %s])", old, others[0], others[1]))
 		}},
-		{"faults that overlap heal one by one", func(b *bench) {
+		{"faults that overlap heal one by one", func(b *fixture) {
 			leader, others := b.alpha.Leader(), b.alpha.Followers()
 			isolate := b.Inject(fault.Isolate(leader))
 			cut := b.Inject(fault.Partition(referrers(leader), referrers(others...)))
 			isolate.Heal()
-			b.replaced(leader)
+			b.awaitNewLeader(leader)
 			b.Pass(2 * b.Timing().Election)
 			require.Zero(b.t, leader.Status().Leader, "the partition was healed with the isolation")
 			cut.Heal()
-			b.agree()
+			b.awaitOneLeader()
 		}},
-		{"a slow link delays commits and keeps the leader", func(b *bench) {
+		{"a slow link delays commits and keeps the leader", func(b *fixture) {
 			leader := b.alpha.Leader()
 			delay := b.Timing().Heartbeat / 2
-			b.hurt(fault.SlowLink(leader, delay, delay/2),
+			b.inject(fault.SlowLink(leader, delay, delay/2),
 				fmt.Sprintf("SlowLink(%s, %v, %v)", leader, delay, delay/2)).RequireSteady(b.alpha)
 			direct, err := leader.Direct() // so that only the links to peers matter
 			require.NoError(b.t, err)
@@ -50,29 +50,29 @@ func peerEffects() []effect {
 			require.GreaterOrEqual(b.t, took, 2*delay, "to a peer and back")
 			require.Equal(b.t, leader, b.alpha.Leader())
 		}},
-		{"freezing stops peers and clients", func(b *bench) {
+		{"freezing stops peers and clients", func(b *fixture) {
 			old := b.alpha.Leader()
 			c := b.client(old)
 			_, err := b.put(c)
 			require.NoError(b.t, err)
-			freeze := b.hurt(fault.Freeze(old), fmt.Sprintf("Freeze(%s)", old))
-			b.replaced(old)
+			freeze := b.inject(fault.Freeze(old), fmt.Sprintf("Freeze(%s)", old))
+			b.awaitNewLeader(old)
 			_, err = b.put(c)
 			require.ErrorIs(b.t, err, context.DeadlineExceeded)
 			freeze.Heal()
-			b.agree()
-			b.works(c)
+			b.awaitOneLeader()
+			b.awaitWritable(c)
 		}},
 	}
 }
 
-// replacedUntilHealed requires that a fault costs a leader its place, and that the cluster is whole again after the heal.
-func (b *bench) replacedUntilHealed(old *harness.Member, f harness.Fault, text string) {
+// requireLeaderReplaced requires that a fault costs a leader its place, and that the cluster is whole again after the heal.
+func (b *fixture) requireLeaderReplaced(old *harness.Member, f harness.Fault, text string) {
 	b.t.Helper()
-	cut := b.hurt(f, text)
-	b.replaced(old)
+	cut := b.inject(f, text)
+	b.awaitNewLeader(old)
 	cut.Heal()
-	b.agree()
+	b.awaitOneLeader()
 }
 
 func referrers(members ...*harness.Member) []harness.Referrer {

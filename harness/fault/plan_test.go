@@ -11,23 +11,23 @@ import (
 	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
-// planned is what injecting a fault would do.
-func planned(t *testing.T, text string) (plan harness.Plan, err error) {
+// planOf is what injecting a fault would do.
+func planOf(t *testing.T, text string) (plan harness.Plan, err error) {
 	t.Helper()
 	f, parsed := Parse(text)
 	require.NoError(t, parsed)
-	onPaper(t, func(w *harness.World) { plan, err = f.Resolve(w) })
+	onFakeEngine(t, func(w *harness.World) { plan, err = f.Resolve(w) })
 	return plan, err
 }
 
 // The paper engine cannot create users, so the error is part of the test.
 func TestFaultsOfUsersAndCertificatesNeedThem(t *testing.T) {
 	for _, text := range []string{"DisableAuth(alpha)", "ExpireTokens(alpha)"} {
-		_, err := planned(t, text)
+		_, err := planOf(t, text)
 		require.EqualError(t, err, "cluster alpha has no users")
 	}
 	for _, text := range []string{"ExpireCertificates(beta)", "RotateCertificates(beta)"} {
-		_, err := planned(t, text)
+		_, err := planOf(t, text)
 		require.EqualError(t, err, "cluster beta serves its clients without TLS")
 	}
 }
@@ -40,7 +40,7 @@ func TestAPlanNamesItsMembers(t *testing.T) {
 		"AddMember(beta)":                                      "AddMember(beta)",
 		"MoveLeader(alpha/follower)":                           "MoveLeader(alpha/m2)",
 	} {
-		plan, err := planned(t, text)
+		plan, err := planOf(t, text)
 		require.NoError(t, err, text)
 		require.Equal(t, want, plan.Text)
 	}
@@ -57,14 +57,14 @@ func TestWhatCannotHappenIsRefused(t *testing.T) {
 		"PartitionOneWay([alpha/m1 alpha/m2], [alpha/m2])": `alpha/m2 is on both sides`,
 		"Isolate(beta/follower)":                           `cluster beta has no running follower`,
 	} {
-		_, err := planned(t, text)
+		_, err := planOf(t, text)
 		require.ErrorContains(t, err, want, text)
 	}
 	for name, f := range map[string]Fault{
 		"no delay":        SlowDisk(member("m1"), 0),
 		"a group of none": Partition(nil, []harness.Referrer{member("m1")}),
 	} {
-		onPaper(t, func(w *harness.World) {
+		onFakeEngine(t, func(w *harness.World) {
 			_, err := f.Resolve(w)
 			require.Error(t, err, name)
 		})
@@ -72,7 +72,7 @@ func TestWhatCannotHappenIsRefused(t *testing.T) {
 }
 
 func TestNothingIsDoneToAMemberThatIsDown(t *testing.T) {
-	onPaper(t, func(w *harness.World) {
+	onFakeEngine(t, func(w *harness.World) {
 		w.Inject(Kill(member("m3")))
 		for _, text := range []string{
 			"Blackhole(alpha/m3)", "DelayClients(alpha/m3, 1s)", "DelayWatch(alpha/m3, 1s)", "DropProgress(alpha/m3)",
@@ -161,7 +161,7 @@ func TestWhatAFaultTouchesFollowsFromWhatItDoes(t *testing.T) {
 	} {
 		f, err := Parse(text)
 		require.NoError(t, err)
-		r := onPaper(t, func(w *harness.World) { w.Inject(f) })
+		r := onFakeEngine(t, func(w *harness.World) { w.Inject(f) })
 		require.Len(t, r.Faults, 1, text)
 		require.Equal(t, want, r.Faults[0].Scope, text)
 		require.Equal(t, text, r.Faults[0].Text)
@@ -178,7 +178,7 @@ func TestFaultsOfSeveralMembersAreOneFaultForEachOnTheRecord(t *testing.T) {
 	} {
 		f, err := Parse(text)
 		require.NoError(t, err)
-		r := onPaper(t, func(w *harness.World) { w.Inject(f).Heal() })
+		r := onFakeEngine(t, func(w *harness.World) { w.Inject(f).Heal() })
 		var got []string
 		for _, f := range r.Faults {
 			got = append(got, f.Text)
@@ -189,7 +189,7 @@ func TestFaultsOfSeveralMembersAreOneFaultForEachOnTheRecord(t *testing.T) {
 }
 
 func TestAQuorumThatIsLostCannotBeLostOrUsed(t *testing.T) {
-	onPaper(t, func(w *harness.World) {
+	onFakeEngine(t, func(w *harness.World) {
 		w.Inject(Kill(member("m2")))
 		w.Inject(LoseQuorum(w.Cluster("alpha")))
 		require.True(t, w.Lost(w.Cluster("alpha"), record.LostQuorum))
@@ -204,7 +204,7 @@ func TestAQuorumThatIsLostCannotBeLostOrUsed(t *testing.T) {
 }
 
 func TestWhatABackupRestoresMustBeKnown(t *testing.T) {
-	_, err := planned(t, "Restore(alpha)")
+	_, err := planOf(t, "Restore(alpha)")
 	require.EqualError(t, err, "the workload nothing lacks Facts, so it is unknown which facts a backup of alpha restores")
 }
 
@@ -216,7 +216,7 @@ func TestFaultsOfOneInstantAreOverWhenTheyHaveHappened(t *testing.T) {
 	} {
 		f, err := Parse(text)
 		require.NoError(t, err)
-		r := onPaper(t, func(w *harness.World) {
+		r := onFakeEngine(t, func(w *harness.World) {
 			w.Inject(f)
 			w.Note("injected")
 		})
@@ -225,7 +225,7 @@ func TestFaultsOfOneInstantAreOverWhenTheyHaveHappened(t *testing.T) {
 }
 
 func TestACutAndADeathMayTakeTheQuorumBetweenThem(t *testing.T) {
-	onPaper(t, func(w *harness.World) {
+	onFakeEngine(t, func(w *harness.World) {
 		lost := func() bool { return w.Lost(w.Cluster("alpha"), record.LostQuorum) }
 		w.Inject(Partition([]harness.Referrer{member("m1")}, []harness.Referrer{member("m2"), member("m3")}))
 		require.False(t, lost())

@@ -8,16 +8,16 @@ import (
 )
 
 var reset = define("Reset", "the member's client connections are cut with a TCP reset, and so is each new one",
-	func(w *harness.World, on subjects) (harness.Plan, error) {
+	func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
 		return harness.Plan{
-			Switches: throw(on.member, point.Decision{Kind: point.Reset}, point.ClientAccept, point.ClientRead, point.ClientWrite),
+			Switches: switchesAt(on.member, point.Decision{Kind: point.Reset}, point.ClientAccept, point.ClientRead, point.ClientWrite),
 			// The switches act when data is sent, so idle connections are cut here.
 			Do: func(context.Context) (func(context.Context) error, error) {
 				on.member.CutClients()
 				return nil, nil
 			},
-		}, mustRun(on.member)
+		}, checkRunning(on.member)
 	})
 
 // Reset cuts a member's client connections with a TCP reset, and each new connection too until it is healed.
-func Reset(m harness.Referrer) Fault { return reset.on(m) }
+func Reset(m harness.Referrer) Fault { return reset.onMember(m) }

@@ -7,17 +7,17 @@ import (
 )
 
 var restart = define("Restart", "the member's process dies and restarts with its data; ends when it is serving",
-	func(w *harness.World, on subjects) (harness.Plan, error) {
+	func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
 		return harness.Plan{
-			Scope: down(on.member),
+			Scope: downScope(on.member),
 			Do: func(ctx context.Context) (func(context.Context) error, error) {
 				if err := on.member.Kill(ctx); err != nil {
 					return nil, err
 				}
-				return nil, startAgain(ctx, w, on.member)
+				return nil, restartMember(ctx, w, on.member)
 			},
-		}, mustRun(on.member)
+		}, checkRunning(on.member)
 	})
 
 // Restart kills a member and immediately restarts it with its data. The fault ends when the member is serving again.
-func Restart(m harness.Referrer) Fault { return restart.on(m) }
+func Restart(m harness.Referrer) Fault { return restart.onMember(m) }

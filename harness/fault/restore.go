@@ -11,17 +11,17 @@ import (
 
 var restore = define("Restore",
 	"all members are killed and restarted from the last Backup, so the revision goes backwards; ends when they are serving",
-	func(w *harness.World, on subjects) (harness.Plan, error) {
-		return restoring(w, on.cluster, on.cluster.Restore), on.cluster.Restorable()
+	func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
+		return restorePlan(w, on.cluster, on.cluster.Restore), on.cluster.Restorable()
 	})
 
-// restoring returns the plan that kills all members of a cluster, and calls load to restart them from the backup.
-func restoring(w *harness.World, c *harness.Cluster, load func(context.Context) error) harness.Plan {
+// restorePlan returns the plan that kills all members of a cluster, and calls load to restart them from the backup.
+func restorePlan(w *harness.World, c *harness.Cluster, load func(context.Context) error) harness.Plan {
 	return harness.Plan{
 		Scope: record.Scope{Revokes: true}, // a lease that the backup does not have is gone
 		Do: func(ctx context.Context) (func(context.Context) error, error) {
 			var kills []*harness.Injection
-			over := func(context.Context) error {
+			endKills := func(context.Context) error {
 				var errs []error
 				for _, k := range kills {
 					errs = append(errs, k.End()) // the members run again, so this only records the end
@@ -34,21 +34,21 @@ func restoring(w *harness.World, c *harness.Cluster, load func(context.Context) 
 				}
 				kill, err := w.Begin(Kill(m))
 				if err != nil {
-					return over, err
+					return endKills, err
 				}
 				kills = append(kills, kill)
 			}
-			err := serving(ctx, w, c, 2*w.Bounds().Election(), load)
+			err := startAndWait(ctx, w, c, 2*w.Bounds().Election(), load)
 			if err != nil && !errors.Is(err, context.Canceled) {
 				w.Abort(fmt.Errorf("cannot tell what data cluster %s has: %w", c, err))
 			}
 			if err == nil && !w.Lost(c, record.LostWrites) {
-				whenPossible(ctx, w, "disarms the alarms that came back with the backup of "+c.Name(),
+				undoWithRetry(ctx, w, "disarms the alarms that came back with the backup of "+c.Name(),
 					func(ctx context.Context) error {
 						return disarmAll(ctx, w, c)
 					})
 			}
-			return over, err
+			return endKills, err
 		},
 	}
 }
@@ -56,4 +56,4 @@ func restoring(w *harness.World, c *harness.Cluster, load func(context.Context) 
 // Restore stops all members of a cluster, replaces their data with the last [Backup] and starts them, including any that were down, as an
 // operator does after a disaster. Commits since the backup are lost, and the revision goes backwards. The cluster keeps its initial token,
 // so the cluster and its founding members get their old ids back. Each kill is recorded as a separate fault.
-func Restore(c *harness.Cluster) Fault { return restore.in(c) }
+func Restore(c *harness.Cluster) Fault { return restore.onCluster(c) }

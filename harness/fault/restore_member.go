@@ -11,16 +11,16 @@ import (
 
 var restoreMember = define("RestoreMember",
 	"the member's disk is rolled back to an image taken moments earlier, as when a single machine is restored; ends when it is serving",
-	func(w *harness.World, on subjects) (harness.Plan, error) {
+	func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
 		m := on.member
 		others := peers(m)
 		if len(others) < 2 {
 			return harness.Plan{}, fmt.Errorf("cluster %s needs two other members to remember what %s forgets", m.Cluster(), m)
 		}
 		return harness.Plan{
-			Scope: down(m),
+			Scope: downScope(m),
 			Do: func(ctx context.Context) (func(context.Context) error, error) {
-				image, err := stopped(ctx, w, m, m.SaveData)
+				image, err := whileStopped(ctx, w, m, m.SaveData)
 				if err != nil {
 					return nil, err
 				}
@@ -29,7 +29,7 @@ var restoreMember = define("RestoreMember",
 				case <-ctx.Done():
 					return nil, ctx.Err()
 				}
-				_, err = stopped(ctx, w, m, func() (string, error) {
+				_, err = whileStopped(ctx, w, m, func() (string, error) {
 					if err := replaceLeader(w, others); err != nil {
 						return "", err
 					}
@@ -37,16 +37,16 @@ var restoreMember = define("RestoreMember",
 				})
 				return nil, err
 			},
-		}, mustRun(m.Cluster().Members()...)
+		}, checkRunning(m.Cluster().Members()...)
 	})
 
-// stopped kills a member, calls do, and restarts the member.
-func stopped(ctx context.Context, w *harness.World, m *harness.Member, do func() (string, error)) (string, error) {
+// whileStopped kills a member, calls do, and restarts the member.
+func whileStopped(ctx context.Context, w *harness.World, m *harness.Member, do func() (string, error)) (string, error) {
 	if err := m.Kill(ctx); err != nil {
 		return "", err
 	}
 	done, err := do()
-	return done, errors.Join(err, startAgain(ctx, w, m))
+	return done, errors.Join(err, restartMember(ctx, w, m))
 }
 
 // replaceLeader moves the leadership to another of these members.
@@ -66,4 +66,4 @@ func replaceLeader(w *harness.World, among []*harness.Member) error {
 // RestoreMember rolls one member's disk back to an earlier image, as when a single virtual machine is restored. The member forgets entries
 // that it had acknowledged. Under the same leader it would crash with "tocommit is out of range [lastIndex]. Was the raft log corrupted,
 // truncated, or lost?", so the leadership is moved first. etcd serves no clients until it has caught up.
-func RestoreMember(m harness.Referrer) Fault { return restoreMember.on(m) }
+func RestoreMember(m harness.Referrer) Fault { return restoreMember.onMember(m) }

@@ -9,12 +9,12 @@ import (
 
 var rollingRestart = define("RollingRestart",
 	"the members restart one by one, each once the previous one is serving; ends when the last is serving",
-	func(w *harness.World, on subjects) (harness.Plan, error) {
-		return restarts(w, on.cluster, func(context.Context) error { return nil })
+	func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
+		return rollingRestartPlan(w, on.cluster, func(context.Context) error { return nil })
 	})
 
-// restarts restarts the members of a cluster one after another, after prepare.
-func restarts(w *harness.World, c *harness.Cluster, prepare func(context.Context) error) (harness.Plan, error) {
+// rollingRestartPlan returns the plan that calls prepare and then restarts the members of a cluster one after another.
+func rollingRestartPlan(w *harness.World, c *harness.Cluster, prepare func(context.Context) error) (harness.Plan, error) {
 	return harness.Plan{
 		Do: func(ctx context.Context) (func(context.Context) error, error) {
 			if err := prepare(ctx); err != nil {
@@ -34,9 +34,9 @@ func restarts(w *harness.World, c *harness.Cluster, prepare func(context.Context
 			}
 			return nil, nil
 		},
-	}, mustRun(c.Members()...)
+	}, checkRunning(c.Members()...)
 }
 
 // RollingRestart restarts all members of a cluster, one after another, as an upgrade does. The next member is restarted as soon as the
 // previous one is serving and the cluster has a leader. Each restart is recorded as a separate fault.
-func RollingRestart(c *harness.Cluster) Fault { return rollingRestart.in(c) }
+func RollingRestart(c *harness.Cluster) Fault { return rollingRestart.onCluster(c) }

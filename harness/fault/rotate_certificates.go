@@ -10,23 +10,23 @@ import (
 
 var rotateCertificates = define("RotateCertificates",
 	"the members get certificates from a new CA: open connections keep working, new ones fail; ends when Apply delivers the new CA",
-	func(w *harness.World, on subjects) (harness.Plan, error) {
+	func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
 		return harness.Plan{
-			Scope: touched(record.Unreachable, on.cluster.Members()...),
+			Scope: memberScope(record.Unreachable, on.cluster.Members()...),
 			Do: func(context.Context) (func(context.Context) error, error) {
 				return nil, on.cluster.Certificates().Rotate()
 			},
 			Lingers: on.cluster.Outdated,
-		}, mustServeTLS(on.cluster)
+		}, checkTLS(on.cluster)
 	})
 
 // RotateCertificates replaces the members' CA and all their certificates at once, like the last step of a rotation. A manager that trusts
 // the old CA cannot connect until the next Apply gives it the new one, so it may be cut off from every member. Open connections keep
 // working.
-func RotateCertificates(c *harness.Cluster) Fault { return rotateCertificates.in(c) }
+func RotateCertificates(c *harness.Cluster) Fault { return rotateCertificates.onCluster(c) }
 
-// mustServeTLS returns an error if a cluster has no certificates.
-func mustServeTLS(c *harness.Cluster) error {
+// checkTLS returns an error if a cluster has no certificates.
+func checkTLS(c *harness.Cluster) error {
 	if c.Certificates() == nil {
 		return fmt.Errorf("cluster %s serves its clients without TLS", c)
 	}

@@ -17,14 +17,14 @@ import (
 // certificateEffects covers faults that need a cluster with certificates.
 func certificateEffects() []effect {
 	return []effect{
-		{"a rotation turns away new connections until the next Apply, and leaves open ones", func(b *bench) {
+		{"a rotation turns away new connections until the next Apply, and leaves open ones", func(b *fixture) {
 			m := b.alpha.Leader()
-			watch := b.observed(m)
-			b.hurt(fault.RotateCertificates(b.alpha), "RotateCertificates(alpha)")
+			watch := b.openWatch(m)
+			b.inject(fault.RotateCertificates(b.alpha), "RotateCertificates(alpha)")
 			require.True(b.t, b.alpha.Outdated())
 			_, err := b.put(watch.client)
 			require.NoError(b.t, err)
-			watch.event()
+			watch.requireEvent()
 			require.ErrorContains(b.t, b.connect(m), "certificate signed by unknown authority")
 			before := b.target.TLS
 			b.Manage(b.alpha)
@@ -32,15 +32,15 @@ func certificateEffects() []effect {
 			require.False(b.t, b.alpha.Outdated())
 			_, err = b.put(b.client(m))
 			require.NoError(b.t, err)
-			watch.event()
+			watch.requireEvent()
 		}},
-		{"expired certificates turn away new connections until they are renewed, and leave open ones", func(b *bench) {
+		{"expired certificates turn away new connections until they are renewed, and leave open ones", func(b *fixture) {
 			m := b.alpha.Leader()
-			watch := b.observed(m)
-			expire := b.hurt(fault.ExpireCertificates(b.alpha), "ExpireCertificates(alpha)")
+			watch := b.openWatch(m)
+			expire := b.inject(fault.ExpireCertificates(b.alpha), "ExpireCertificates(alpha)")
 			_, err := b.put(watch.client)
 			require.NoError(b.t, err)
-			watch.event()
+			watch.requireEvent()
 			require.ErrorContains(b.t, b.connect(m), "certificate has expired")
 			b.Inject(fault.Restart(m)) // the certificate outlives the process
 			require.ErrorContains(b.t, b.connect(m), "certificate has expired")
@@ -51,13 +51,13 @@ func certificateEffects() []effect {
 			b.Manage(b.alpha)
 			require.Same(b.t, before, b.target.TLS, "nobody needs another configuration")
 		}},
-		{"members refuse clients without a certificate, and their Direct client goes past it", func(b *bench) {
+		{"members refuse clients without a certificate, and their Direct client goes past it", func(b *fixture) {
 			m := b.alpha.Leader()
 			b.target.TLS = &tls.Config{RootCAs: b.target.TLS.RootCAs}
 			_, err := b.put(b.client(m))
 			require.Error(b.t, err)
 			b.Inject(fault.ExpireCertificates(b.alpha))
-			require.NoError(b.t, b.direct(m))
+			require.NoError(b.t, b.exerciseDirect(m))
 		}},
 	}
 }
@@ -65,11 +65,11 @@ func certificateEffects() []effect {
 // authEffects covers faults that need a cluster with users.
 func authEffects() []effect {
 	return []effect{
-		{"a changed password turns away clients with the old one until the next Apply, and open watches continue", func(b *bench) {
+		{"a changed password turns away clients with the old one until the next Apply, and open watches continue", func(b *fixture) {
 			m := b.alpha.Leader()
-			watch := b.observed(m)
+			watch := b.openWatch(m)
 			b.Inject(fault.Backup(b.alpha))
-			b.hurt(fault.ChangePassword(b.alpha), "ChangePassword(alpha)")
+			b.inject(fault.ChangePassword(b.alpha), "ChangePassword(alpha)")
 			require.True(b.t, b.alpha.Outdated())
 			_, err := b.put(watch.client)
 			require.ErrorContains(b.t, err, rpctypes.ErrAuthFailed.Error())
@@ -78,24 +78,24 @@ func authEffects() []effect {
 			require.False(b.t, b.alpha.Outdated())
 			_, err = b.put(b.client(m))
 			require.NoError(b.t, err)
-			watch.event()
+			watch.requireEvent()
 		}},
-		{"expired tokens are refused, passwords are not, and open watches continue", func(b *bench) {
+		{"expired tokens are refused, passwords are not, and open watches continue", func(b *fixture) {
 			m := b.alpha.Leader()
-			watch := b.observed(m)
+			watch := b.openWatch(m)
 			token := b.tokenClient(m)
 			_, err := b.put(token)
 			require.NoError(b.t, err)
-			watch.event()
-			b.hurt(fault.ExpireTokens(b.alpha), "ExpireTokens(alpha)")
+			watch.requireEvent()
+			b.inject(fault.ExpireTokens(b.alpha), "ExpireTokens(alpha)")
 			_, err = b.put(token)
 			require.ErrorIs(b.t, err, rpctypes.ErrInvalidAuthToken)
 			_, err = b.put(watch.client) // clientv3 fetches another token
 			require.NoError(b.t, err)
-			watch.event()
-			require.NoError(b.t, b.direct(m))
+			watch.requireEvent()
+			require.NoError(b.t, b.exerciseDirect(m))
 		}},
-		{"a restored cluster does not refuse a token from before, and its requests wait", func(b *bench) {
+		{"a restored cluster does not refuse a token from before, and its requests wait", func(b *fixture) {
 			m := b.alpha.Leader()
 			b.Inject(fault.Backup(b.alpha))
 			user := b.client(m)
@@ -109,11 +109,11 @@ func authEffects() []effect {
 			// from the client's deadline, or from the member's, which expires at the same time and reports an invalid token
 			require.Error(b.t, err)
 			require.Greater(b.t, took, b.limit()/2)
-			b.works(b.client(m))
+			b.awaitWritable(b.client(m))
 		}},
-		{"a further watch on a stream with an expired token is refused", func(b *bench) {
-			watch := b.observed(b.alpha.Leader())
-			b.hurt(fault.ExpireTokens(b.alpha), "ExpireTokens(alpha)")
+		{"a further watch on a stream with an expired token is refused", func(b *fixture) {
+			watch := b.openWatch(b.alpha.Leader())
+			b.inject(fault.ExpireTokens(b.alpha), "ExpireTokens(alpha)")
 			ctx, cancel := context.WithTimeout(watch.ctx, b.limit())
 			defer cancel()
 			for range 2 {
@@ -130,26 +130,26 @@ func authEffects() []effect {
 			require.NoError(b.t, fresh.Err())
 			require.True(b.t, fresh.Created)
 		}},
-		{"authentication that is off needs no password, and must be noticed when it is on again", func(b *bench) {
+		{"authentication that is off needs no password, and must be noticed when it is on again", func(b *fixture) {
 			m := b.alpha.Leader()
 			anonymous := b.target
 			anonymous.Username, anonymous.Password = "", ""
 			nobody := b.clientFor(anonymous, m)
 			_, err := b.put(nobody)
 			require.ErrorIs(b.t, err, rpctypes.ErrUserEmpty)
-			off := b.hurt(fault.DisableAuth(b.alpha), "DisableAuth(alpha)")
+			off := b.inject(fault.DisableAuth(b.alpha), "DisableAuth(alpha)")
 			_, err = b.put(nobody)
 			require.NoError(b.t, err)
-			watch := b.observed(m)
+			watch := b.openWatch(m)
 			off.Heal()
 			_, err = b.put(nobody)
 			require.ErrorIs(b.t, err, rpctypes.ErrUserEmpty)
 			_, err = b.put(watch.client) // which has never had a token
 			require.NoError(b.t, err)
-			watch.event()
-			require.NoError(b.t, b.direct(m))
+			watch.requireEvent()
+			require.NoError(b.t, b.exerciseDirect(m))
 		}},
-		{"authentication that is healed without a quorum is on again with the quorum", func(b *bench) {
+		{"authentication that is healed without a quorum is on again with the quorum", func(b *fixture) {
 			off := b.Inject(fault.DisableAuth(b.alpha))
 			quorum := b.Inject(fault.LoseQuorum(b.alpha))
 			off.Heal()
@@ -159,11 +159,11 @@ func authEffects() []effect {
 			nobody := b.clientFor(anonymous, b.alpha.Leader())
 			b.await(func() bool { _, err := b.put(nobody); return err == rpctypes.ErrUserEmpty }, "authentication stays off")
 		}},
-		{"the harness is root: it adds, removes and asks members, and refreshes leases", func(b *bench) {
+		{"the harness is root: it adds, removes and asks members, and refreshes leases", func(b *fixture) {
 			b.Pass(5 * time.Second) // etcd accepts a new member only after all have been connected for that long
 			add := b.Inject(fault.AddMember(b.alpha))
 			for _, m := range b.alpha.Members() {
-				require.NoError(b.t, b.direct(m))
+				require.NoError(b.t, b.exerciseDirect(m))
 			}
 			add.Heal()
 			b.Inject(fault.Compact(b.alpha))
@@ -177,15 +177,15 @@ func authEffects() []effect {
 }
 
 // connect makes a new connection to a member and a request on it. It fails at once if the member cannot be reached.
-func (b *bench) connect(m *harness.Member) error {
+func (b *fixture) connect(m *harness.Member) error {
 	ctx, cancel := context.WithTimeout(context.Background(), b.limit())
 	defer cancel()
 	_, err := pb.NewKVClient(b.client(m).ActiveConnection()).Range(ctx, &pb.RangeRequest{Key: []byte("/test")})
 	return err
 }
 
-// direct uses a member's Direct client in each way that needs a permission.
-func (b *bench) direct(m *harness.Member) error {
+// exerciseDirect uses a member's Direct client in each way that needs a permission.
+func (b *fixture) exerciseDirect(m *harness.Member) error {
 	d, err := m.Direct()
 	if err != nil {
 		return err
@@ -217,7 +217,7 @@ func (b *bench) direct(m *harness.Member) error {
 }
 
 // tokenClient is a client of a member with a token that it was given once.
-func (b *bench) tokenClient(m *harness.Member) *clientv3.Client {
+func (b *fixture) tokenClient(m *harness.Member) *clientv3.Client {
 	b.t.Helper()
 	c := b.client(m)
 	login, err := c.Authenticate(context.Background(), b.target.Username, b.target.Password)
@@ -226,17 +226,17 @@ func (b *bench) tokenClient(m *harness.Member) *clientv3.Client {
 	config.Endpoints, config.Username, config.Password, config.Token = []string{m.Endpoint()}, "", "", login.Token
 	token, err := clientv3.New(config)
 	require.NoError(b.t, err)
-	b.closing = append(b.closing, func() { _ = token.Close() })
+	b.cleanups = append(b.cleanups, func() { _ = token.Close() })
 	return token
 }
 
 // clientFor is a client of one member of a target.
-func (b *bench) clientFor(t harness.Target, m *harness.Member) *clientv3.Client {
+func (b *fixture) clientFor(t harness.Target, m *harness.Member) *clientv3.Client {
 	b.t.Helper()
 	config := t.Config()
 	config.Endpoints = []string{m.Endpoint()}
 	c, err := clientv3.New(config)
 	require.NoError(b.t, err)
-	b.closing = append(b.closing, func() { _ = c.Close() })
+	b.cleanups = append(b.cleanups, func() { _ = c.Close() })
 	return c
 }

@@ -8,19 +8,19 @@ import (
 )
 
 var slowApply = define("SlowApply", "the member waits before it applies each committed entry",
-	func(w *harness.World, on subjects) (harness.Plan, error) {
+	func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
 		return harness.Plan{
-			Switches: throw(on.member, late(on.delay), point.Apply),
-		}, mustRun(on.member)
+			Switches: switchesAt(on.member, delayBy(on.delay), point.Apply),
+		}, checkRunning(on.member)
 	})
 
 // SlowApply makes a member wait before it applies each committed entry, as with a slow backend, a defragmentation or a long compaction. In
 // virtual time each entry waits for delay, on embedded etcd for up to delay. The member's raft loop keeps running, so a leader stays
 // leader.
-func SlowApply(m harness.Referrer, delay time.Duration) Fault { return slowApply.slow(m, delay) }
+func SlowApply(m harness.Referrer, delay time.Duration) Fault { return slowApply.withDelay(m, delay) }
 
-var hangApply = switched("HangApply", "the member stops applying committed entries; its raft loop keeps running",
+var hangApply = defineSwitch("HangApply", "the member stops applying committed entries; its raft loop keeps running",
 	hold, point.Apply)
 
 // HangApply stops a member from applying committed entries until it is healed. Its raft loop keeps running, so a leader stays leader.
-func HangApply(m harness.Referrer) Fault { return hangApply.on(m) }
+func HangApply(m harness.Referrer) Fault { return hangApply.onMember(m) }

@@ -8,11 +8,11 @@ import (
 )
 
 var slowDisk = define("SlowDisk", "each write to the member's raft log takes longer",
-	func(w *harness.World, on subjects) (harness.Plan, error) {
+	func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
 		return harness.Plan{
-			Switches: throw(on.member, late(on.delay), point.WALSave),
-		}, mustRun(on.member)
+			Switches: switchesAt(on.member, delayBy(on.delay), point.WALSave),
+		}, checkRunning(on.member)
 	})
 
 // SlowDisk makes each write to a member's raft log take delay longer.
-func SlowDisk(m harness.Referrer, delay time.Duration) Fault { return slowDisk.slow(m, delay) }
+func SlowDisk(m harness.Referrer, delay time.Duration) Fault { return slowDisk.withDelay(m, delay) }

@@ -19,28 +19,28 @@ const (
 
 // The arguments that [Usual] chooses. The delay is noticeable, but too short to trigger a timeout in etcd or a manager.
 const (
-	usualDelay   = 300 * time.Millisecond
-	usualJitter  = 100 * time.Millisecond
-	usualMethod  = "Range"
-	usualManager = 1
-	usualVersion = "3.6.17"
+	defaultDelay   = 300 * time.Millisecond
+	defaultJitter  = 100 * time.Millisecond
+	defaultMethod  = "Range"
+	defaultManager = 1
+	defaultVersion = "3.6.17"
 )
 
 // Usual returns the named fault with default arguments, targeting the member on or its cluster. A fault between two groups sets on against
 // others; other faults ignore others. It returns an error if the name is unknown, or if the fault needs other members and there are none.
 func Usual(name string, on harness.Ref, others []harness.Ref) (Fault, error) {
-	k, err := find(name)
+	k, err := findKind(name)
 	if err != nil {
 		return Fault{}, err
 	}
 	return Parse(k.print(arguments{
 		member: on, cluster: on.Cluster, group: []harness.Ref{on}, others: others,
-		manager: usualManager, delay: usualDelay, jitter: usualJitter, method: usualMethod, version: usualVersion,
+		manager: defaultManager, delay: defaultDelay, jitter: defaultJitter, method: defaultMethod, version: defaultVersion,
 	}))
 }
 
-// where returns what faults of this kind target.
-func (k *kind) where() Where {
+// target returns what faults of this kind target.
+func (k *kind) target() Where {
 	switch {
 	case strings.Contains(k.Arguments, "MEMBER"):
 		return OnMember

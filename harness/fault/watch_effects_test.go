@@ -15,43 +15,43 @@ import (
 // watchEffects covers faults inside a watch.
 func watchEffects() []effect {
 	return []effect{
-		{"dropped progress leaves events", func(b *bench) { b.withoutProgress(fault.DropProgress, "DropProgress") }},
-		{"dropped progress requests leave events", func(b *bench) {
-			b.withoutProgress(fault.DropProgressRequests, "DropProgressRequests")
+		{"dropped progress leaves events", func(b *fixture) { b.requireProgressDropped(fault.DropProgress, "DropProgress") }},
+		{"dropped progress requests leave events", func(b *fixture) {
+			b.requireProgressDropped(fault.DropProgressRequests, "DropProgressRequests")
 		}},
-		{"withheld events are overtaken by progress and arrive in order", func(b *bench) {
+		{"withheld events are overtaken by progress and arrive in order", func(b *fixture) {
 			m := b.alpha.Leader()
-			watch := b.observed(m)
-			withhold := b.hurt(fault.WithholdEvents(m), fmt.Sprintf("WithholdEvents(%s)", m))
+			watch := b.openWatch(m)
+			withhold := b.inject(fault.WithholdEvents(m), fmt.Sprintf("WithholdEvents(%s)", m))
 			for range 3 {
 				_, err := b.put(watch.client)
 				require.NoError(b.t, err)
 			}
-			watch.progress()
+			watch.requireProgress()
 			withhold.Heal()
 			for range 3 {
-				watch.event()
+				watch.requireEvent()
 			}
 		}},
-		{"one of two watches on a stream is silent", func(b *bench) {
-			b.quiet()
+		{"one of two watches on a stream is silent", func(b *fixture) {
+			b.stopWrites()
 			m := b.alpha.Leader()
-			heard := b.observed(m)
-			silent := &watch{bench: b, client: heard.client, ctx: heard.ctx, channel: heard.client.Watch(heard.ctx, "/test/2")}
-			silence := b.hurt(fault.SilenceWatch(m), fmt.Sprintf("SilenceWatch(%s)", m))
-			_, err := heard.client.Put(heard.ctx, "/test/2", "v")
+			healthy := b.openWatch(m)
+			silent := &watch{fixture: b, client: healthy.client, ctx: healthy.ctx, channel: healthy.client.Watch(healthy.ctx, "/test/2")}
+			silence := b.inject(fault.SilenceWatch(m), fmt.Sprintf("SilenceWatch(%s)", m))
+			_, err := healthy.client.Put(healthy.ctx, "/test/2", "v")
 			require.NoError(b.t, err)
-			_, err = b.put(heard.client)
+			_, err = b.put(healthy.client)
 			require.NoError(b.t, err)
-			heard.event()
-			silent.nothing("an event came")
+			healthy.requireEvent()
+			silent.requireSilent("an event came")
 			silence.Heal()
-			silent.event()
+			silent.requireEvent()
 		}},
-		{"a watch whose creation is dropped never begins, and open ones continue", func(b *bench) {
+		{"a watch whose creation is dropped never begins, and open ones continue", func(b *fixture) {
 			m := b.alpha.Leader()
-			open := b.observed(m)
-			drop := b.hurt(fault.DropWatchCreate(m), fmt.Sprintf("DropWatchCreate(%s)", m))
+			open := b.openWatch(m)
+			drop := b.inject(fault.DropWatchCreate(m), fmt.Sprintf("DropWatchCreate(%s)", m))
 			ctx, cancel := context.WithTimeout(context.Background(), b.limit())
 			defer cancel()
 			// Watch blocks until the member has answered.
@@ -60,34 +60,34 @@ func watchEffects() []effect {
 			require.ErrorIs(b.t, ctx.Err(), context.DeadlineExceeded)
 			_, err := b.put(open.client)
 			require.NoError(b.t, err)
-			open.event()
+			open.requireEvent()
 			drop.Heal()
-			b.observed(m)
+			b.openWatch(m)
 		}},
-		{"a delay of watches delays events", func(b *bench) {
+		{"a delay of watches delays events", func(b *fixture) {
 			m := b.alpha.Leader()
-			watch := b.observed(m)
+			watch := b.openWatch(m)
 			delay := b.Timing().Heartbeat
-			b.hurt(fault.DelayWatch(m, delay), fmt.Sprintf("DelayWatch(%s, %v)", m, delay))
+			b.inject(fault.DelayWatch(m, delay), fmt.Sprintf("DelayWatch(%s, %v)", m, delay))
 			_, err := b.put(watch.client)
 			require.NoError(b.t, err)
 			began := time.Now()
-			watch.event()
+			watch.requireEvent()
 			require.Greater(b.t, time.Since(began), delay/2)
 		}},
 	}
 }
 
-// withoutProgress requires that a watch on a member gets events but no progress until the fault is healed.
-func (b *bench) withoutProgress(drop func(harness.Referrer) fault.Fault, name string) {
+// requireProgressDropped requires that a watch on a member gets events but no progress until the fault is healed.
+func (b *fixture) requireProgressDropped(drop func(harness.Referrer) fault.Fault, name string) {
 	m := b.alpha.Leader()
-	watch := b.observed(m)
-	injection := b.hurt(drop(m), fmt.Sprintf("%s(%s)", name, m))
+	watch := b.openWatch(m)
+	injection := b.inject(drop(m), fmt.Sprintf("%s(%s)", name, m))
 	require.NoError(b.t, watch.client.RequestProgress(watch.ctx))
-	watch.nothing("progress was answered")
+	watch.requireSilent("progress was answered")
 	_, err := b.put(watch.client)
 	require.NoError(b.t, err)
-	watch.event()
+	watch.requireEvent()
 	injection.Heal()
-	watch.progress()
+	watch.requireProgress()
 }

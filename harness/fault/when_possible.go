@@ -6,8 +6,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 )
 
-// whenPossible calls do to undo a fault. If that fails, for example because the quorum is lost, it keeps trying in the background.
-func whenPossible(ctx context.Context, w *harness.World, what string, do func(context.Context) error) {
+// undoWithRetry calls do to undo a fault. If that fails, for example because the quorum is lost, it keeps trying in the background.
+func undoWithRetry(ctx context.Context, w *harness.World, what string, do func(context.Context) error) {
 	err := do(ctx)
 	if err == nil || ctx.Err() != nil {
 		return

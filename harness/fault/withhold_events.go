@@ -5,16 +5,16 @@ import (
 	"github.com/stormwatch/stormwatch/harness/point"
 )
 
-var withholdEvents = switched("WithholdEvents", "the member's watch events are held back; progress requests are still answered",
+var withholdEvents = defineSwitch("WithholdEvents", "the member's watch events are held back; progress requests are still answered",
 	hold, point.WatchEvent)
 
 // WithholdEvents holds back the events of the watches on a member until it is healed. Progress requests are still answered, and the
 // responses overtake the events (etcd itself once did this, in issue 15220).
-func WithholdEvents(m harness.Referrer) Fault { return withholdEvents.on(m) }
+func WithholdEvents(m harness.Referrer) Fault { return withholdEvents.onMember(m) }
 
 var silenceWatch = define("SilenceWatch",
 	"of the client's watches on the member, the one whose key sorts last stops getting events; the others keep working",
-	func(w *harness.World, on subjects) (harness.Plan, error) {
+	func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
 		last := ""
 		for _, open := range w.SoFar().WatchesAt(on.member.Cluster().Name(), w.Elapsed()) {
 			if open.Member == on.member.Name() {
@@ -22,10 +22,10 @@ var silenceWatch = define("SilenceWatch",
 			}
 		}
 		return harness.Plan{
-			Switches: throw(on.member, hold, point.WatchEvent.OfKey(last)),
-		}, mustRun(on.member)
+			Switches: switchesAt(on.member, hold, point.WatchEvent.OfKey(last)),
+		}, checkRunning(on.member)
 	})
 
 // SilenceWatch is [WithholdEvents] for just one of a manager's watches on a member: the watch whose key or prefix sorts last, even if it is
 // reopened. The others keep working, even on the same stream (etcd did this to a few watches out of many, in issues 8899 and 17529).
-func SilenceWatch(m harness.Referrer) Fault { return silenceWatch.on(m) }
+func SilenceWatch(m harness.Referrer) Fault { return silenceWatch.onMember(m) }

@@ -17,7 +17,7 @@ func TestTheZeroFaultIsNoneAndSaysSo(t *testing.T) {
 	require.False(t, one)
 	_, err := Parse(none.String())
 	require.ErrorContains(t, err, `no fault is called "no fault"`)
-	onPaper(t, func(w *harness.World) {
+	onFakeEngine(t, func(w *harness.World) {
 		_, err := w.Begin(none)
 		require.EqualError(t, err, "the zero value of a fault cannot be injected")
 	})
