@@ -14,10 +14,10 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// calls is a client connection to a server without a network, and knows which calls are under way. They must end before a server that is
+// directConn is a client connection to a server without a network, and knows which calls are under way. They must end before a server that is
 // stopped closes its database, since etcd panics if a call uses a closed database. For calls over a network, the gRPC server takes care of
 // that.
-type calls struct {
+type directConn struct {
 	auth    auth.AuthStore
 	methods []method
 	ctx     context.Context // ends when the server is about to stop
@@ -35,17 +35,17 @@ type method struct {
 	handle  grpc.MethodHandler
 }
 
-func newCalls(a auth.AuthStore) *calls {
-	c := &calls{auth: a}
+func newDirectConn(a auth.AuthStore) *directConn {
+	c := &directConn{auth: a}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	return c
 }
 
 // asRoot returns ctx for a call as the user root, if authentication is on. The server itself makes a token for it, as for its own requests.
-func (c *calls) asRoot(ctx context.Context) context.Context { return c.auth.WithRoot(ctx) }
+func (c *directConn) asRoot(ctx context.Context) context.Context { return c.auth.WithRoot(ctx) }
 
-// end refuses further calls, interrupts those under way and blocks until they have ended.
-func (c *calls) end() {
+// close refuses further calls, interrupts those under way and blocks until they have ended.
+func (c *directConn) close() {
 	c.mu.Lock()
 	c.closed = true
 	c.mu.Unlock()
@@ -54,14 +54,14 @@ func (c *calls) end() {
 }
 
 // RegisterService makes the unary methods of a service callable by [calls.Invoke].
-func (c *calls) RegisterService(d *grpc.ServiceDesc, service any) {
+func (c *directConn) RegisterService(d *grpc.ServiceDesc, service any) {
 	for _, m := range d.Methods {
 		c.methods = append(c.methods, method{"/" + d.ServiceName + "/" + m.MethodName, service, m.Handler})
 	}
 }
 
 // Invoke makes one call and counts it as under way until it returns. The call is interrupted when the server is about to stop.
-func (c *calls) Invoke(ctx context.Context, name string, request, response any, _ ...grpc.CallOption) error {
+func (c *directConn) Invoke(ctx context.Context, name string, request, response any, _ ...grpc.CallOption) error {
 	ctx = c.asRoot(ctx) // without the lock, since a server that hangs may keep it waiting
 	c.mu.Lock()
 	if c.closed {
@@ -75,21 +75,21 @@ func (c *calls) Invoke(ctx context.Context, name string, request, response any, 
 	defer cancel()
 	defer context.AfterFunc(c.ctx, cancel)()
 	m := c.methods[slices.IndexFunc(c.methods, func(m method) bool { return m.name == name })]
-	answer, err := m.handle(m.service, ctx, func(received any) error {
-		hand(request, received)
+	reply, err := m.handle(m.service, ctx, func(received any) error {
+		shallowCopy(request, received)
 		return nil
 	}, nil)
 	if err == nil {
-		hand(answer, response)
+		shallowCopy(reply, response)
 	}
 	return err
 }
 
-// hand makes a shallow copy of a message into another of the same type.
-func hand(from, to any) { reflect.ValueOf(to).Elem().Set(reflect.ValueOf(from).Elem()) }
+// shallowCopy makes a shallow copy of a message into another of the same type.
+func shallowCopy(from, to any) { reflect.ValueOf(to).Elem().Set(reflect.ValueOf(from).Elem()) }
 
 // NewStream always fails. Streams bypass it: see [leaseClient], [maintenanceClient] and [rootWatcher].
-func (c *calls) NewStream(_ context.Context, _ *grpc.StreamDesc, method string, _ ...grpc.CallOption) (grpc.ClientStream, error) {
+func (c *directConn) NewStream(_ context.Context, _ *grpc.StreamDesc, method string, _ ...grpc.CallOption) (grpc.ClientStream, error) {
 	return nil, status.Errorf(codes.Unimplemented, "%s is not a unary call", method)
 }
 
@@ -97,35 +97,35 @@ func (c *calls) NewStream(_ context.Context, _ *grpc.StreamDesc, method string, 
 type leaseClient struct {
 	pb.LeaseClient
 	streams pb.LeaseClient
-	calls   *calls
+	conn    *directConn
 }
 
 func (l leaseClient) LeaseKeepAlive(
 	ctx context.Context, o ...grpc.CallOption,
 ) (grpc.BidiStreamingClient[pb.LeaseKeepAliveRequest, pb.LeaseKeepAliveResponse], error) {
-	return l.streams.LeaseKeepAlive(l.calls.asRoot(ctx), o...)
+	return l.streams.LeaseKeepAlive(l.conn.asRoot(ctx), o...)
 }
 
 // maintenanceClient opens streams as the user root. They are not counted.
 type maintenanceClient struct {
 	pb.MaintenanceClient
 	streams pb.MaintenanceClient
-	calls   *calls
+	conn    *directConn
 }
 
 func (m maintenanceClient) Snapshot(
 	ctx context.Context, r *pb.SnapshotRequest, o ...grpc.CallOption,
 ) (grpc.ServerStreamingClient[pb.SnapshotResponse], error) {
-	return m.streams.Snapshot(m.calls.asRoot(ctx), r, o...)
+	return m.streams.Snapshot(m.conn.asRoot(ctx), r, o...)
 }
 
 // rootWatcher opens watches as the user root. They are not counted.
 type rootWatcher struct {
 	clientv3.Watcher
-	calls *calls
+	conn *directConn
 }
 
 // Watch opens a watch.
 func (w rootWatcher) Watch(ctx context.Context, key string, o ...clientv3.OpOption) clientv3.WatchChan {
-	return w.Watcher.Watch(w.calls.asRoot(ctx), key, o...)
+	return w.Watcher.Watch(w.conn.asRoot(ctx), key, o...)
 }

@@ -64,9 +64,9 @@ func (l *exitHook) OnWrite(entry *zapcore.CheckedEntry, fields []zapcore.Field) 
 		d.report(cause)
 	})
 	switch {
-	case ofRaftLoop[entry.Message]:
+	case raftLoopMessages[entry.Message]:
 		d.awaitRelease()
-	case !continues[entry.Message]:
+	case !continueMessages[entry.Message]:
 		runtime.Goexit()
 	}
 }
@@ -81,19 +81,19 @@ func (d *Death) awaitRelease() {
 	}
 }
 
-// ofRaftLoop are the messages of the raft loop. It must not end, since HardStop would then wait for it forever. Nor must it continue before
+// raftLoopMessages are the messages of the raft loop. It must not end, since HardStop would then wait for it forever. Nor must it continue before
 // the server has begun to stop: a single member would commit and apply entries that are not in its raft log.
-var ofRaftLoop = map[string]bool{
+var raftLoopMessages = map[string]bool{
 	"failed to save Raft hard state and entries": true,
 	"failed to save Raft snapshot":               true,
 	"failed to sync Raft snapshot":               true,
 	"failed to release Raft wal":                 true,
 }
 
-// continues are the messages after which the goroutine must not end either, since HardStop waits for it, or for a lock of the backend that
+// continueMessages are the messages after which the goroutine must not end either, since HardStop waits for it, or for a lock of the backend that
 // it holds. The goroutine can do no harm afterwards: the server is cut off, so its acknowledgments go nowhere. A backend transaction that
 // could not be committed is still in the raft log and is applied again after a restart.
-var continues = map[string]bool{
+var continueMessages = map[string]bool{
 	"failed to close Raft storage": true,
 	"failed to commit tx":          true,
 }
@@ -101,7 +101,7 @@ var continues = map[string]bool{
 // Start calls f, which starts a server, and blocks until it returns. It returns f's error, an error made from f's panic, or the cause of
 // the server's death if that made f fail. Files that a server opened before it died in f stay open: etcd offers no way to close them.
 func (d *Death) Start(f func() error) error {
-	shortenLogs()
+	setSegmentSize()
 	ended := make(chan error, 1)
 	go func() {
 		err := errors.New("etcd ended the goroutine that started it")

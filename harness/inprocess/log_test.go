@@ -14,7 +14,7 @@ import (
 
 // If this test fails, etcd may have moved a field that releaseLog reads.
 func TestReleaseLogUnlocksTheFiles(t *testing.T) {
-	shortenLogs()
+	setSegmentSize()
 	dir := filepath.Join(t.TempDir(), "wal")
 	log, err := wal.Create(zap.NewNop(), dir, nil)
 	require.NoError(t, err)

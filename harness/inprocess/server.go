@@ -19,31 +19,31 @@ import (
 // Server is an etcd server in this process, with a client that calls it directly, without a network.
 type Server struct {
 	members.Server
-	etcd  *etcdserver.EtcdServer
-	calls *calls
+	etcd *etcdserver.EtcdServer
+	conn *directConn
 }
 
 // NewServer wraps a server that was started.
 func NewServer(s *etcdserver.EtcdServer) *Server {
-	calls := newCalls(s.AuthStore())
+	conn := newDirectConn(s.AuthStore())
 	leaseServer, maintenanceServer := v3rpc.NewQuotaLeaseServer(s), maintenanceServer{v3rpc.NewMaintenanceServer(s, nil), s}
-	pb.RegisterKVServer(calls, v3rpc.NewQuotaKVServer(s))
-	pb.RegisterLeaseServer(calls, leaseServer)
-	pb.RegisterClusterServer(calls, v3rpc.NewClusterServer(s))
-	pb.RegisterAuthServer(calls, v3rpc.NewAuthServer(s))
-	pb.RegisterMaintenanceServer(calls, maintenanceServer)
-	leases := leaseClient{pb.NewLeaseClient(calls), adapter.LeaseServerToLeaseClient(leaseServer), calls}
+	pb.RegisterKVServer(conn, v3rpc.NewQuotaKVServer(s))
+	pb.RegisterLeaseServer(conn, leaseServer)
+	pb.RegisterClusterServer(conn, v3rpc.NewClusterServer(s))
+	pb.RegisterAuthServer(conn, v3rpc.NewAuthServer(s))
+	pb.RegisterMaintenanceServer(conn, maintenanceServer)
+	leases := leaseClient{pb.NewLeaseClient(conn), adapter.LeaseServerToLeaseClient(leaseServer), conn}
 	maintenance := maintenanceClient{
-		pb.NewMaintenanceClient(calls), adapter.MaintenanceServerToMaintenanceClient(maintenanceServer), calls,
+		pb.NewMaintenanceClient(conn), adapter.MaintenanceServerToMaintenanceClient(maintenanceServer), conn,
 	}
 	client := v3client.New(s)
-	client.KV = clientv3.NewKVFromKVClient(pb.NewKVClient(calls), client)
+	client.KV = clientv3.NewKVFromKVClient(pb.NewKVClient(conn), client)
 	client.Lease = clientv3.NewLeaseFromLeaseClient(leases, client, time.Second)
-	client.Cluster = clientv3.NewClusterFromClusterClient(pb.NewClusterClient(calls), client)
-	client.Auth = clientv3.NewAuthFromAuthClient(pb.NewAuthClient(calls), client)
-	client.Watcher = rootWatcher{client.Watcher, calls}
+	client.Cluster = clientv3.NewClusterFromClusterClient(pb.NewClusterClient(conn), client)
+	client.Auth = clientv3.NewAuthFromAuthClient(pb.NewAuthClient(conn), client)
+	client.Watcher = rootWatcher{client.Watcher, conn}
 	client.Maintenance = clientv3.NewMaintenanceFromMaintenanceClient(maintenance, client)
-	server := &Server{etcd: s, calls: calls}
+	server := &Server{etcd: s, conn: conn}
 	server.Server = members.Server{Status: server.status, Direct: engine.Direct{Client: client, Leases: leases, Maintenance: maintenance}}
 	return server
 }
@@ -57,7 +57,7 @@ func (s *Server) status() engine.Status {
 // CloseDirect closes the direct client: it interrupts the calls under way and blocks until they have ended. It must be called before the
 // server is stopped, and after everything that holds the server, such as a fault, has been released.
 func (s *Server) CloseDirect() {
-	s.calls.end()
+	s.conn.close()
 	_ = s.Direct.Close() // the error only means that its context has ended
 }
 
