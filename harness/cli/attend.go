@@ -109,7 +109,7 @@ func (a *attendFlags) run(cmd *cobra.Command) (err error) {
 		fmt.Fprintf(cmd.ErrOrStderr(), "%s %s\n", time.Now().Format(time.TimeOnly), what)
 	}}
 	a.warn(parts.report)
-	o.Tell, o.Judge = parts.report, parts.judge
+	o.Report, o.Judge = parts.report, parts.judge
 	attendance := attend.New(o)
 	if a.metrics != "" {
 		stop, err := attendance.Serve(a.metrics)
@@ -121,7 +121,7 @@ func (a *attendFlags) run(cmd *cobra.Command) (err error) {
 	ctx, stop := context.WithCancel(cmd.Context())
 	defer stop()
 	began := time.Now()
-	cause := attendance.Attend(ctx, func() {
+	cause := attendance.Run(ctx, func() {
 		parts.report("attending " + a.subject())
 		if a.duration > 0 {
 			time.AfterFunc(a.duration, stop)

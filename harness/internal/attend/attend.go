@@ -40,9 +40,9 @@ type Options struct {
 	Config  func() (clientv3.Config, error)
 	// Discover also allows connecting to members found in the member list.
 	Discover bool
-	// Shown are the prefixes of the keys that the programs show, and Things what they can own.
-	Shown  []string
-	Things []cluster.Thing
+	// ViewPrefixes are the prefixes of the keys that the programs show, and Locks what they can own.
+	ViewPrefixes []string
+	Locks        []cluster.Thing
 	// Write is a key that we write once a second, with {n} and {id} in its value replaced by counters. Empty: nothing is written.
 	Write string
 	// ProbeView means that the programs show only the key of Write, in the output of their probes.
@@ -57,27 +57,27 @@ type Options struct {
 	Within time.Duration
 	// Window is how long a record grows before it is judged. The next one has begun by then.
 	Window time.Duration
-	// Tell receives human-readable events. Judge receives each record with its start time: repeatedly while it grows, and once when it is
+	// Report receives human-readable events. Judge receives each record with its start time: repeatedly while it grows, and once when it is
 	// complete.
-	Tell  func(string)
-	Judge func(began time.Time, r *record.Record, over bool)
-	Log   *zap.Logger
+	Report func(string)
+	Judge  func(began time.Time, r *record.Record, over bool)
+	Log    *zap.Logger
 }
 
 const (
-	// mostEvents limits the events in a record. A larger record is judged early, to bound memory use.
-	mostEvents = 300_000
+	// maxEvents limits the events in a record. A larger record is judged early, to bound memory use.
+	maxEvents = 300_000
 	// overlap is how long two records are kept at once: a view may need some of that time to recover.
 	overlap = 2 * time.Minute
 	// startTimeout is how long a program may take to say something, and the cluster to send all keys. answerTimeout is how long the first
 	// answer may take.
 	startTimeout, answerTimeout = 10 * time.Second, 5 * time.Second
-	// glance is how often a growing record is judged. Judging takes at most a fiftieth of the time.
-	glance, share = 10 * time.Second, 50
+	// judgeInterval is how often a growing record is judged. judgeCostFactor limits judging to a fiftieth of the time.
+	judgeInterval, judgeCostFactor = 10 * time.Second, 50
 )
 
-// Attendance is a monitoring session.
-type Attendance struct {
+// Session monitors programs on an external cluster.
+type Session struct {
 	Options
 	prefixes []string // all that is read and watched
 	base     *run.Run // the programs report to it; it is never judged
@@ -87,24 +87,24 @@ type Attendance struct {
 	fail     context.CancelCauseFunc // aborts the session; the first cause wins
 	tasks    sync.WaitGroup
 
-	mu       sync.Mutex // guards what follows
-	truth    truth
-	members  members
-	windows  []*window
-	monitors []*monitor    // one for each program
-	learnt   time.Duration // when the latest answered read was sent
-	caught   time.Duration // all writes up to this time have been seen
-	behind   int64         // after an outage, the watches may still owe writes up to this revision
-	lost     bool          // no member answers any more
-	looked   time.Time     // when the programs were last sampled
-	closed   bool          // no more windows will open
-	away     []bool        // which programs do not answer
+	mu              sync.Mutex // guards what follows
+	truth           truth
+	members         members
+	windows         []*window
+	monitors        []*monitor    // one for each program
+	lastRead        time.Duration // when the latest answered read was sent
+	syncedUntil     time.Duration // all writes up to this time have been seen
+	pendingRevision int64         // after an outage, the watches may still owe writes up to this revision
+	unreachable     bool          // no member answers any more
+	lastTick        time.Time     // when the programs were last sampled
+	closed          bool          // no more windows will open
+	unresponsive    []bool        // which programs do not answer
 }
 
-// New prepares an attendance.
-func New(o Options) *Attendance {
+// New prepares a session.
+func New(o Options) *Session {
 	o.Timing.Observe = time.Second
-	a := &Attendance{
+	a := &Session{
 		Options: o, base: run.New(context.Background(), "attended", o.Timing, 0), truth: newTruth(), members: newMembers(),
 	}
 	if a.Within == 0 {
@@ -116,13 +116,13 @@ func New(o Options) *Attendance {
 		templates = append(templates, cluster.Template{Key: key, Value: value})
 	}
 	w := cluster.FromTemplates(templates)
-	w.Name, w.Kinds, w.Prefixes, w.Things, w.Facts = "attended", a.shows(), a.Shown, a.Things, a.facts
+	w.Name, w.Kinds, w.Prefixes, w.Things, w.Facts = "attended", a.factKinds(), a.ViewPrefixes, a.Locks, a.facts
 	a.workload = w
 	for i := range o.Programs {
-		a.monitors = append(a.monitors, &monitor{of: a, index: i})
+		a.monitors = append(a.monitors, &monitor{session: a, index: i})
 	}
-	all := slices.Clone(o.Shown)
-	for _, t := range o.Things {
+	all := slices.Clone(o.ViewPrefixes)
+	for _, t := range o.Locks {
 		all = append(all, t.Prefix)
 	}
 	slices.Sort(all)
@@ -134,9 +134,9 @@ func New(o Options) *Attendance {
 	return a
 }
 
-// Attend monitors the cluster until ctx ends. The error says why it could not start or continue. It calls begun once it has started.
-func (a *Attendance) Attend(ctx context.Context, begun func()) error {
-	attending, fail := context.WithCancelCause(ctx)
+// Run monitors the cluster until ctx ends. The error says why it could not start or continue. It calls begun once it has started.
+func (a *Session) Run(ctx context.Context, onStart func()) error {
+	runCtx, fail := context.WithCancelCause(ctx)
 	a.fail = fail
 	defer a.fail(nil)
 	work, stop := context.WithCancel(context.WithoutCancel(ctx))
@@ -148,54 +148,54 @@ func (a *Attendance) Attend(ctx context.Context, begun func()) error {
 		}
 		a.base.End()
 	}()
-	a.tasks.Go(func() { a.witness().Attend(work) })
-	if err := a.begin(attending, func() { a.write(work) }); err != nil {
+	a.tasks.Go(func() { a.controlClient().Attend(work) })
+	if err := a.start(runCtx, func() { a.write(work) }); err != nil {
 		return err
 	}
-	begun()
-	glanced := time.Time{}
-	look := func() bool {
-		over, growing := a.look()
+	onStart()
+	nextJudge := time.Time{}
+	step := func() bool {
+		over, growing := a.tick()
 		for _, w := range over {
 			w.judge(true)
 		}
-		if began := time.Now(); growing != nil && began.After(glanced) {
+		if began := time.Now(); growing != nil && began.After(nextJudge) {
 			growing.judge(false)
-			glanced = time.Now().Add(max(glance, share*time.Since(began)))
+			nextJudge = time.Now().Add(max(judgeInterval, judgeCostFactor*time.Since(began)))
 		}
-		return a.over()
+		return a.finished()
 	}
-	_ = poll.Until(attending, time.Second, look)
-	cause := context.Cause(attending)
-	if errors.Is(cause, errOver) {
-		a.Tell(errOver.Error())
+	_ = poll.Until(runCtx, time.Second, step)
+	cause := context.Cause(runCtx)
+	if errors.Is(cause, errInputEnded) {
+		a.Report(errInputEnded.Error())
 	}
 	a.close()
-	_ = poll.Until(work, time.Second, look) // earlier writes may still be in flight
-	if ctx.Err() == nil && !errors.Is(cause, errOver) {
+	_ = poll.Until(work, time.Second, step) // earlier writes may still be in flight
+	if ctx.Err() == nil && !errors.Is(cause, errInputEnded) {
 		return cause
 	}
 	return nil
 }
 
-// errOver means that the program's output has ended.
-var errOver = errors.New("the standard input has ended")
+// errInputEnded means that the program's output has ended.
+var errInputEnded = errors.New("the standard input has ended")
 
-// begin waits until the cluster has answered and each program has reported its state. If there is something to write, it starts write as
+// start waits until the cluster has answered and each program has reported its state. If there is something to write, it starts write as
 // soon as the cluster answers, since a program can show nothing where there are no keys.
-func (a *Attendance) begin(ctx context.Context, write func()) error {
+func (a *Session) start(ctx context.Context, write func()) error {
 	a.mu.Lock()
-	known := a.truth.known
+	known := a.truth.loaded
 	a.mu.Unlock()
 	select {
 	case <-known:
 	case <-time.After(answerTimeout):
-		if a.highest().revision > 0 {
+		if a.highestRevision().revision > 0 {
 			break // there are many keys
 		}
 		a.mu.Lock()
 		defer a.mu.Unlock()
-		return fmt.Errorf("no endpoint has answered within %v: %w", answerTimeout, a.members.why())
+		return fmt.Errorf("no endpoint has answered within %v: %w", answerTimeout, a.members.err())
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
@@ -207,9 +207,9 @@ func (a *Attendance) begin(ctx context.Context, write func()) error {
 		p := &program.Program{Exec: e, Run: a.base, Number: i + 1, Workload: a.workload, Log: a.Log, Only: a.Cluster}
 		p.Monitor, p.ProbeView = a.monitors[i], a.ProbeView
 		if e.View+e.Ask+e.Probe+e.Leads == "" {
-			p.In, p.Over = a.In, func(err error) { a.fail(errors.Join(errOver, err)) }
+			p.In, p.Over = a.In, func(err error) { a.fail(errors.Join(errInputEnded, err)) }
 		}
-		a.programs, a.away = append(a.programs, p), append(a.away, false)
+		a.programs, a.unresponsive = append(a.programs, p), append(a.unresponsive, false)
 		if err := p.Begin(ctx, []cluster.Target{{Cluster: a.Cluster}}); err != nil {
 			if err = cmp.Or(context.Cause(ctx), err); p.In != nil {
 				err = fmt.Errorf("expected the program's state from --view, --ask or the standard input: %w", err)
@@ -223,32 +223,32 @@ func (a *Attendance) begin(ctx context.Context, write func()) error {
 	return a.awaitProbes(ctx)
 }
 
-// shows returns the kinds of facts that the programs show.
-func (a *Attendance) shows() []record.Kind {
-	if len(a.Shown) == 0 {
+// factKinds returns the kinds of facts that the programs show.
+func (a *Session) factKinds() []record.Kind {
+	if len(a.ViewPrefixes) == 0 {
 		return nil
 	}
-	return kinds
+	return keyKinds
 }
 
 // readKey returns the key that the control client reads. Without a prefix, it is the one that etcdctl endpoint health reads.
-func (a *Attendance) readKey() string {
+func (a *Session) readKey() string {
 	if len(a.prefixes) == 0 {
 		return "health"
 	}
 	return a.prefixes[0]
 }
 
-// say reports an event to the user and records it. The caller holds a.mu.
-func (a *Attendance) say(what string) {
-	a.Tell(what)
-	a.each(func(w *window) { w.run.Recorder.Note(what) })
+// report reports an event to the user and records it. The caller holds a.mu.
+func (a *Session) report(what string) {
+	a.Report(what)
+	a.eachWindow(func(w *window) { w.run.Recorder.Note(what) })
 }
 
-// witness returns the control client. To keep the load on an external cluster low, it waits for a member's answer before asking it again.
-func (a *Attendance) witness() *witness.Witness {
+// controlClient returns the control client. To keep the load on an external cluster low, it waits for a member's answer before asking it again.
+func (a *Session) controlClient() *witness.Witness {
 	return &witness.Witness{
 		Cluster: a.Cluster, Every: time.Second, Timeout: 2 * a.Timing.RequestTimeout, Prefixes: a.prefixes, Patient: true, Recorder: a,
-		Wanted: a.generation, Seats: a.seats, Ask: a.ask, From: a.from, Hear: a.hear, Failed: a.failed,
+		Wanted: a.generation, Seats: a.memberConfigs, Ask: a.pollMember, From: a.resumeRevision, Hear: a.handleWatch, Failed: a.handleError,
 	}
 }

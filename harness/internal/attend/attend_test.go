@@ -90,16 +90,16 @@ func TestAProgramIsJudgedBesideAClusterThatOthersHurt(t *testing.T) {
 				test.hurt(w, alpha)
 				w.Pass(30 * time.Second)
 			}
-			naive, good := beside(t, believes, nil, body), beside(t, asks, nil, body)
-			require.NoError(t, errorsOf(naive, good))
-			require.Empty(t, good.failed(), "%v", good.judged)
+			naive, good := runSession(t, watchingProgram, nil, body), runSession(t, pollingProgram, nil, body)
+			require.NoError(t, firstError(naive, good))
+			require.Empty(t, good.failed(), "%v", good.results)
 			if test.fails {
 				require.Equal(t, []string{"freshness"}, naive.failed())
 			} else {
-				require.Empty(t, naive.failed(), "%v", naive.judged)
+				require.Empty(t, naive.failed(), "%v", naive.results)
 			}
-			require.Contains(t, strings.Join(good.told, "\n"), test.says)
-			for _, v := range good.judged[0].Verdicts {
+			require.Contains(t, strings.Join(good.reports, "\n"), test.says)
+			for _, v := range good.results[0].Verdicts {
 				if v.Oracle == "load" {
 					require.Regexp(t, test.tried, v.Evidence)
 				}
@@ -108,29 +108,29 @@ func TestAProgramIsJudgedBesideAClusterThatOthersHurt(t *testing.T) {
 	}
 }
 
-// probe is the key that attendances write.
-const probe = counters.Prefix + "probe"
+// probeKey is the key that attendances write.
+const probeKey = counters.Prefix + "probe"
 
 // A member answers no login while it applies nothing.
 func TestTheKeyOfOurOwnIsWrittenWhateverOneMemberDoesAndGoesAtTheEnd(t *testing.T) {
 	slow.Test(t)
-	written := func(o *attend.Options) { o.Write = probe + "={n}" }
-	s := besideOne(t, harness.Spec{Name: "alpha", Members: 3, Auth: true}, asks, written, func(w *harness.World) {
+	written := func(o *attend.Options) { o.Write = probeKey + "={n}" }
+	s := runSessionOn(t, harness.Spec{Name: "alpha", Members: 3, Auth: true}, pollingProgram, written, func(w *harness.World) {
 		w.StartManager()
 		hang := w.Inject(fault.HangApply(w.Cluster("alpha").Followers()[0]))
 		w.Pass(5 * time.Minute)
 		hang.Heal()
 		w.Pass(10 * time.Second)
 	})
-	require.NoError(t, s.ended)
+	require.NoError(t, s.err)
 	n := 0
-	for _, c := range s.judged[0].Record.Commits {
-		if c.Subject.Name == probe {
+	for _, c := range s.results[0].Record.Commits {
+		if c.Subject.Name == probeKey {
 			n++
 		}
 	}
 	require.Greater(t, n, 200)
-	require.Empty(t, s.left.Kvs)
+	require.Empty(t, s.leftover.Kvs)
 }
 
 func TestAKeyThatStoodBeforeStays(t *testing.T) {
@@ -138,39 +138,39 @@ func TestAKeyThatStoodBeforeStays(t *testing.T) {
 	theirs := func(o *attend.Options) {
 		var first sync.Once
 		right := o.Config
-		o.Write, o.Config = probe+"={n}", func() (clientv3.Config, error) {
+		o.Write, o.Config = probeKey+"={n}", func() (clientv3.Config, error) {
 			c, err := right()
 			first.Do(func() {
 				client, _ := clientv3.New(c)
 				defer client.Close()
-				_, _ = client.Put(context.Background(), probe, "theirs")
+				_, _ = client.Put(context.Background(), probeKey, "theirs")
 			})
 			return c, err
 		}
 	}
-	s := beside(t, asks, theirs, func(w *harness.World) {
+	s := runSession(t, pollingProgram, theirs, func(w *harness.World) {
 		w.StartManager()
 		w.Pass(10 * time.Minute)
 	})
-	require.NoError(t, s.ended)
-	require.Len(t, s.left.Kvs, 1)
-	require.NotEqual(t, "theirs", string(s.left.Kvs[0].Value))
-	require.Zero(t, s.left.Kvs[0].Lease)
+	require.NoError(t, s.err)
+	require.Len(t, s.leftover.Kvs, 1)
+	require.NotEqual(t, "theirs", string(s.leftover.Kvs[0].Value))
+	require.Zero(t, s.leftover.Kvs[0].Lease)
 }
 
 // Each member that comes or goes is a change, but a view gets no extra time for it.
 func TestAViewThatStandsStillIsFoundWhileMembersComeAndGo(t *testing.T) {
 	slow.Test(t)
-	stands := func(ctx context.Context, target harness.Target, say func(map[string]any)) {
+	stuck := func(ctx context.Context, target harness.Target, report func(map[string]any)) {
 		began, old := time.Now(), map[string]any{}
-		asks(ctx, target, func(said map[string]any) {
+		pollingProgram(ctx, target, func(view map[string]any) {
 			if since := time.Since(began); since < 10*time.Second || since > 50*time.Second {
-				old = said
+				old = view
 			}
-			say(old)
+			report(old)
 		})
 	}
-	s := beside(t, stands, nil, func(w *harness.World) {
+	s := runSession(t, stuck, nil, func(w *harness.World) {
 		w.StartManager()
 		for i := range 6 {
 			away := w.Inject(fault.Kill(w.Cluster("alpha").Members()[i%3]))
@@ -179,7 +179,7 @@ func TestAViewThatStandsStillIsFoundWhileMembersComeAndGo(t *testing.T) {
 			w.Pass(5 * time.Second)
 		}
 	})
-	require.NoError(t, s.ended)
+	require.NoError(t, s.err)
 	require.Equal(t, []string{"freshness"}, s.failed())
 }
 
@@ -193,12 +193,12 @@ func TestAnEndpointThatNeverAnswersIsNamed(t *testing.T) {
 			return c, err
 		}
 	}
-	s := beside(t, asks, mistyped, func(w *harness.World) {
+	s := runSession(t, pollingProgram, mistyped, func(w *harness.World) {
 		w.StartManager()
 		w.Pass(time.Minute)
 	})
-	require.Empty(t, s.failed(), "%v", s.judged)
-	require.Contains(t, strings.Join(s.told, "\n"), "one endpoint has not answered yet: nobody: ")
+	require.Empty(t, s.failed(), "%v", s.results)
+	require.Contains(t, strings.Join(s.reports, "\n"), "one endpoint has not answered yet: nobody: ")
 }
 
 // etcd 3.6.9 tells only administrators who leads.
@@ -212,7 +212,7 @@ func TestAUserWhoMayNotAskWhoLeadsIsToldSo(t *testing.T) {
 		}
 		return invoke(ctx, method, req, reply, conn, opts...)
 	}
-	s := beside(t, asks, func(o *attend.Options) {
+	s := runSession(t, pollingProgram, func(o *attend.Options) {
 		right := o.Config
 		o.Config = func() (clientv3.Config, error) {
 			c, err := right()
@@ -223,11 +223,11 @@ func TestAUserWhoMayNotAskWhoLeadsIsToldSo(t *testing.T) {
 		w.StartManager()
 		w.Pass(time.Minute)
 	})
-	require.NoError(t, s.ended)
+	require.NoError(t, s.err)
 	const why = "this version of etcd tells only administrators which member leads"
-	require.Equal(t, 1, strings.Count(strings.Join(s.told, "\n"), why), s.told)
-	require.Equal(t, record.Passed, s.judged[0].Outcome)
-	require.Contains(t, s.judged[0].Record.Notes[0].Text, why)
+	require.Equal(t, 1, strings.Count(strings.Join(s.reports, "\n"), why), s.reports)
+	require.Equal(t, record.Passed, s.results[0].Outcome)
+	require.Contains(t, s.results[0].Record.Notes[0].Text, why)
 }
 
 func TestMembersThatNobodyHasNamedAreDiscovered(t *testing.T) {
@@ -240,17 +240,17 @@ func TestMembersThatNobodyHasNamedAreDiscovered(t *testing.T) {
 			return c, err
 		}
 	}
-	s := beside(t, asks, one, func(w *harness.World) {
+	s := runSession(t, pollingProgram, one, func(w *harness.World) {
 		w.StartManager()
 		w.Inject(fault.AddMember(w.Cluster("alpha")))
 		w.Pass(2 * time.Minute)
 	})
-	require.NoError(t, s.ended)
-	require.Len(t, s.judged[0].Record.Clusters[0].Members, 4)
+	require.NoError(t, s.err)
+	require.Len(t, s.results[0].Record.Clusters[0].Members, 4)
 }
 
-// wrongly reaches no member for three minutes, because only the monitor's certificates are wrong. The program keeps working meanwhile.
-func wrongly(o *attend.Options) {
+// withWrongTLS reaches no member for three minutes, because only the monitor's certificates are wrong. The program keeps working meanwhile.
+func withWrongTLS(o *attend.Options) {
 	began, right, other := time.Now(), o.Config, &tls.Config{MinVersion: tls.VersionTLS12}
 	o.Config = func() (clientv3.Config, error) {
 		c, err := right()
@@ -279,26 +279,26 @@ func TestWhoeverHearsNothingAccusesNobody(t *testing.T) {
 				w.Pass(3 * time.Minute)
 				rest(w, w.Cluster("alpha"))
 			}
-			s := beside(t, asks, wrongly, body)
-			require.NoError(t, s.ended)
-			require.Empty(t, s.failed(), "%v", s.judged)
-			require.Contains(t, strings.Join(s.told, "\n"), "no member answers")
+			s := runSession(t, pollingProgram, withWrongTLS, body)
+			require.NoError(t, s.err)
+			require.Empty(t, s.failed(), "%v", s.results)
+			require.Contains(t, strings.Join(s.reports, "\n"), "no member answers")
 			for _, after := range []time.Duration{time.Minute + 2*time.Second, 2 * time.Minute} {
-				late := func(ctx context.Context, target harness.Target, say func(map[string]any)) {
+				late := func(ctx context.Context, target harness.Target, report func(map[string]any)) {
 					client, _ := clientv3.New(target.Config())
 					defer client.Close()
 					began := time.Now()
-					asks(ctx, target, func(said map[string]any) {
+					pollingProgram(ctx, target, func(view map[string]any) {
 						if time.Since(began) > after {
 							_, _ = client.Put(ctx, "/election/one", "me")
-							said["owns"] = []string{"leader"}
+							view["owns"] = []string{"leader"}
 						}
-						say(said)
+						report(view)
 					})
 				}
-				s = beside(t, late, func(o *attend.Options) { owns(o); wrongly(o) }, body)
-				require.NoError(t, s.ended)
-				require.Empty(t, s.failed(), "%v", s.judged)
+				s = runSession(t, late, func(o *attend.Options) { withLock(o); withWrongTLS(o) }, body)
+				require.NoError(t, s.err)
+				require.Empty(t, s.failed(), "%v", s.results)
 			}
 		})
 	}
@@ -306,7 +306,7 @@ func TestWhoeverHearsNothingAccusesNobody(t *testing.T) {
 
 // owner owns something, and renews its lease or not.
 func owner(renews bool) func(context.Context, harness.Target, func(map[string]any)) {
-	return func(ctx context.Context, target harness.Target, say func(map[string]any)) {
+	return func(ctx context.Context, target harness.Target, report func(map[string]any)) {
 		client, _ := clientv3.New(target.Config())
 		defer client.Close()
 		lease, err := client.Grant(ctx, 5)
@@ -316,7 +316,7 @@ func owner(renews bool) func(context.Context, harness.Target, func(map[string]an
 		if err != nil {
 			return
 		}
-		say(map[string]any{"owns": []string{"leader"}})
+		report(map[string]any{"owns": []string{"leader"}})
 		if renews {
 			renewals, _ := client.KeepAlive(ctx, lease.ID)
 			for range renewals { // until they end
@@ -326,8 +326,8 @@ func owner(renews bool) func(context.Context, harness.Target, func(map[string]an
 	}
 }
 
-func owns(o *attend.Options) {
-	o.Shown, o.Things = nil, []harness.Thing{{Subject: harness.Subject{Name: "leader"}, Prefix: "/election/"}}
+func withLock(o *attend.Options) {
+	o.ViewPrefixes, o.Locks = nil, []harness.Thing{{Subject: harness.Subject{Name: "leader"}, Prefix: "/election/"}}
 }
 
 // An owner that never renews its lease keeps claiming what it has lost.
@@ -337,16 +337,16 @@ func TestAnOwnerWithoutItsKeyIsFoundBesideAClusterOfOthers(t *testing.T) {
 		w.StartManager()
 		w.Pass(time.Minute)
 	}
-	require.Equal(t, []string{"one owner"}, beside(t, owner(false), owns, body).failed())
-	good := beside(t, owner(true), owns, body)
-	require.Empty(t, good.failed(), "%v", good.judged)
-	require.Equal(t, record.Passed, good.judged[0].Outcome)
+	require.Equal(t, []string{"one owner"}, runSession(t, owner(false), withLock, body).failed())
+	good := runSession(t, owner(true), withLock, body)
+	require.Empty(t, good.failed(), "%v", good.results)
+	require.Equal(t, record.Passed, good.results[0].Outcome)
 }
 
-func errorsOf(all ...*seen) error {
+func firstError(all ...*sessionOutput) error {
 	for _, s := range all {
-		if s.ended != nil {
-			return s.ended
+		if s.err != nil {
+			return s.err
 		}
 	}
 	return nil

@@ -18,7 +18,7 @@ import (
 
 // Each run in this file gets the wrong verdict without one special case of the judge.
 
-func aMinute(w *harness.World) {
+func runOneMinute(w *harness.World) {
 	w.StartManager()
 	w.Pass(time.Minute)
 }
@@ -26,34 +26,34 @@ func aMinute(w *harness.World) {
 // No fault is on record when an operator deletes a key.
 func TestAProgramHasTimeToWriteADeletedKeyAgain(t *testing.T) {
 	const key = "/election/one"
-	s := beside(t, func(ctx context.Context, target harness.Target, say func(map[string]any)) {
+	s := runSession(t, func(ctx context.Context, target harness.Target, report func(map[string]any)) {
 		client, _ := clientv3.New(target.Config())
 		defer client.Close()
 		time.AfterFunc(41*time.Second, func() { _, _ = client.Delete(ctx, key) })
 		poll.Each(ctx, 4*time.Second, func() {
 			_, _ = client.Put(ctx, key, "me")
-			say(map[string]any{"keeps": []string{key}, "owns": []string{"leader"}})
+			report(map[string]any{"keeps": []string{key}, "owns": []string{"leader"}})
 		})
-	}, owns, aMinute)
-	require.NoError(t, s.ended)
-	require.Empty(t, s.failed(), "%v", s.judged)
+	}, withLock, runOneMinute)
+	require.NoError(t, s.err)
+	require.Empty(t, s.failed(), "%v", s.results)
 }
 
 func TestAClaimDoesNotRestOnTheKeyOfAStandby(t *testing.T) {
-	s := beside(t, func(ctx context.Context, target harness.Target, say func(map[string]any)) {
+	s := runSession(t, func(ctx context.Context, target harness.Target, report func(map[string]any)) {
 		standby, _ := clientv3.New(target.Config())
 		defer standby.Close()
-		owner(false)(ctx, target, func(said map[string]any) {
+		owner(false)(ctx, target, func(view map[string]any) {
 			_, _ = standby.Put(ctx, "/election/two", "next")
-			say(said)
+			report(view)
 		})
-	}, owns, aMinute)
+	}, withLock, runOneMinute)
 	require.Equal(t, []string{"one owner"}, s.failed())
 }
 
 func TestAProgramMayNoticeARestoreLaterThanTheControlClient(t *testing.T) {
 	slow.Test(t)
-	slow := func(ctx context.Context, target harness.Target, say func(map[string]any)) {
+	slow := func(ctx context.Context, target harness.Target, report func(map[string]any)) {
 		client, _ := clientv3.New(target.Config())
 		defer client.Close()
 		var revision int64
@@ -70,10 +70,10 @@ func TestAProgramMayNoticeARestoreLaterThanTheControlClient(t *testing.T) {
 			for _, kv := range read.Kvs {
 				keys[string(kv.Key)] = string(kv.Value)
 			}
-			say(map[string]any{"keys": keys, "revision": revision})
+			report(map[string]any{"keys": keys, "revision": revision})
 		})
 	}
-	s := beside(t, slow, nil, func(w *harness.World) {
+	s := runSession(t, slow, nil, func(w *harness.World) {
 		alpha := w.Cluster("alpha")
 		w.StartManager()
 		w.Inject(fault.Backup(alpha))
@@ -81,8 +81,8 @@ func TestAProgramMayNoticeARestoreLaterThanTheControlClient(t *testing.T) {
 		w.Inject(fault.Restore(alpha))
 		w.Pass(time.Minute)
 	})
-	require.NoError(t, s.ended)
-	require.Empty(t, s.failed(), "%v", s.judged)
-	require.Equal(t, record.Passed, s.judged[0].Outcome, s.judged[0].String())
-	require.Len(t, s.judged[0].Record.Restores, 1, s.told)
+	require.NoError(t, s.err)
+	require.Empty(t, s.failed(), "%v", s.results)
+	require.Equal(t, record.Passed, s.results[0].Outcome, s.results[0].String())
+	require.Len(t, s.results[0].Record.Restores, 1, s.reports)
 }

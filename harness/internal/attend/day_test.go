@@ -28,7 +28,7 @@ func TestTheMemoryOfADayIsThatOfTwoHours(t *testing.T) {
 		return int(m.HeapAlloc / 1e5)
 	}
 	hours := 0
-	s := beside(t, asks, func(o *attend.Options) {
+	s := runSession(t, pollingProgram, func(o *attend.Options) {
 		o.Write = counters.Prefix + "probe={n}"
 		o.Judge = func(_ time.Time, _ *record.Record, over bool) {
 			if over {
@@ -45,6 +45,6 @@ func TestTheMemoryOfADayIsThatOfTwoHours(t *testing.T) {
 		t.Logf("after two hours %d.%d MB, after a day %d.%d MB", early/10, early%10, late/10, late%10)
 		require.Less(t, late-early, 22*6)
 	})
-	require.NoError(t, s.ended)
+	require.NoError(t, s.err)
 	require.GreaterOrEqual(t, hours, 24)
 }

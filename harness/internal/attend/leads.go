@@ -14,7 +14,7 @@ import (
 )
 
 // awaitLeader blocks until a program's Leads has succeeded, so that a wrong command or prefix is not taken for a vacant lock.
-func (a *Attendance) awaitLeader(ctx context.Context) error {
+func (a *Session) awaitLeader(ctx context.Context) error {
 	if a.Programs[0].Leads == "" {
 		return nil
 	}
@@ -43,22 +43,22 @@ func (a *Attendance) awaitLeader(ctx context.Context) error {
 	case !leads:
 		return fmt.Errorf("no program has led within %v; give one --leads for each instance\n%w", startTimeout, errors.Join(failures...))
 	case !a.hasHolder():
-		return fmt.Errorf("a program leads, but there is no key under %s: check the prefix of --owns", a.Things[0].Prefix)
+		return fmt.Errorf("a program leads, but there is no key under %s: check the prefix of --owns", a.Locks[0].Prefix)
 	}
 	return nil
 }
 
-func (a *Attendance) hasHolder() bool {
+func (a *Session) hasHolder() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.holder().Key != ""
 }
 
 // holder returns a claim with the oldest key of the lock. Its key is empty if there is none. The caller holds a.mu.
-func (a *Attendance) holder() observe.Claim {
-	lock := a.Things[0]
+func (a *Session) holder() observe.Claim {
+	lock := a.Locks[0]
 	claim, oldest := observe.Claim{Thing: lock.Subject}, int64(0)
-	for key, e := range a.truth.held {
+	for key, e := range a.truth.keys {
 		if strings.HasPrefix(key, lock.Prefix) && (claim.Key == "" || e.created < oldest) {
 			claim.Key, claim.Lease, oldest = key, clientv3.LeaseID(e.lease), e.created
 		}
@@ -66,18 +66,18 @@ func (a *Attendance) holder() observe.Claim {
 	return claim
 }
 
-// claims returns the function that says what a program owns. A command does not name its key, so its claim rests on the key that held the
+// claimsFunc returns the function that says what a program owns. A command does not name its key, so its claim rests on the key that held the
 // lock when it began.
-func (a *Attendance) claims(index int) func(string) ([]observe.Claim, time.Duration) {
+func (a *Session) claimsFunc(index int) func(string) ([]observe.Claim, time.Duration) {
 	p := a.programs[index]
 	if p.Exec.Leads == "" {
 		return p.Claims
 	}
-	var rests keyChoice
+	var choice keyChoice
 	return func(cluster string) ([]observe.Claim, time.Duration) {
 		claims, silent := p.Claims(cluster)
 		if len(claims) == 0 {
-			rests = keyChoice{}
+			choice = keyChoice{}
 			return nil, silent
 		}
 		alone := true
@@ -88,7 +88,7 @@ func (a *Attendance) claims(index int) func(string) ([]observe.Claim, time.Durat
 		}
 		a.mu.Lock()
 		defer a.mu.Unlock()
-		if claim := rests.next(a.holder(), alone); claim.Key != "" {
+		if claim := choice.next(a.holder(), alone); claim.Key != "" {
 			claims[0] = claim
 		}
 		return claims, silent
@@ -97,18 +97,18 @@ func (a *Attendance) claims(index int) func(string) ([]observe.Claim, time.Durat
 
 // keyChoice chooses the key on which an unbroken claim rests.
 type keyChoice struct {
-	claim observe.Claim
-	looks int // for how many looks another key has held the lock, without another program claiming it
+	claim   observe.Claim
+	samples int // for how many looks another key has held the lock, without another program claiming it
 }
 
 // next returns the claim, given the lock's current holder, and whether no other program leads. A program can lose its key and take the lock
 // again between two runs of its command, so a new key that no other program claims soon is its own.
 func (k *keyChoice) next(holder observe.Claim, alone bool) observe.Claim {
 	const patience = 3 // the new holder's command needs time to answer
-	if k.looks++; holder.Key == "" || holder == k.claim || !alone {
-		k.looks = 0
+	if k.samples++; holder.Key == "" || holder == k.claim || !alone {
+		k.samples = 0
 	}
-	if k.claim.Key == "" && alone || k.looks > patience {
+	if k.claim.Key == "" && alone || k.samples > patience {
 		k.claim = holder
 	}
 	return k.claim

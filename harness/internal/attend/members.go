@@ -27,39 +27,39 @@ const (
 
 // members tracks the members that are queried, each named by its endpoint's host and port. a.mu guards all fields.
 type members struct {
-	config clientv3.Config
-	found  map[uint64]string // by ID, endpoints from the member list that the user did not name
-	names  map[uint64]string // by the ID that each member reports
-	reads  map[string]int
-	last   map[string]time.Duration // when each last answered
-	quiet  map[string]bool          // members already reported as unresponsive
-	wrong  map[string]error         // each member's last error, until it answers again
-	leader record.Leader
-	hidden bool // the user may not ask who leads
-	leads  map[string]record.Belief
-	leases map[int64]bool // owners' leases whose TTL is known
+	config       clientv3.Config
+	discovered   map[uint64]string // by ID, endpoints from the member list that the user did not name
+	names        map[uint64]string // by the ID that each member reports
+	reads        map[string]int
+	lastAnswer   map[string]time.Duration // when each last answered
+	reportedDown map[string]bool          // members already reported as unresponsive
+	lastErr      map[string]error         // each member's last error, until it answers again
+	leader       record.Leader
+	statusDenied bool // the user may not ask who leads
+	beliefs      map[string]record.Belief
+	leases       map[int64]bool // owners' leases whose TTL is known
 }
 
 func newMembers() members {
 	return members{
-		names: map[uint64]string{}, reads: map[string]int{}, last: map[string]time.Duration{}, quiet: map[string]bool{},
-		wrong: map[string]error{}, leads: map[string]record.Belief{}, leases: map[int64]bool{},
+		names: map[uint64]string{}, reads: map[string]int{}, lastAnswer: map[string]time.Duration{}, reportedDown: map[string]bool{},
+		lastErr: map[string]error{}, beliefs: map[string]record.Belief{}, leases: map[int64]bool{},
 	}
 }
 
-// seats returns the control client's configuration for each member.
-func (a *Attendance) seats(bool) map[string]clientv3.Config {
+// memberConfigs returns the control client's configuration for each member.
+func (a *Session) memberConfigs(bool) map[string]clientv3.Config {
 	config, err := a.Config()
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if m := &a.members; err == nil {
 		if m.config.TLS != nil && m.config.TLS != config.TLS || m.config.Username != "" && m.config.Password != config.Password {
-			a.say("the credentials have changed, and are used from now on")
+			a.report("the credentials have changed, and are used from now on")
 		}
 		m.config = config
 	}
 	all := map[string]clientv3.Config{}
-	for _, endpoint := range slices.Concat(a.members.config.Endpoints, slices.Collect(maps.Values(a.members.found))) {
+	for _, endpoint := range slices.Concat(a.members.config.Endpoints, slices.Collect(maps.Values(a.members.discovered))) {
 		one := a.members.config
 		one.Endpoints = []string{endpoint}
 		all[host(endpoint)] = one
@@ -75,26 +75,26 @@ func host(endpoint string) string {
 	return strings.TrimSuffix(endpoint, ":2379")
 }
 
-// ask makes the small read that proves a member can answer for the cluster, and occasionally makes further requests.
-func (a *Attendance) ask(ctx context.Context, member string, client *clientv3.Client) error {
-	before := a.highest()
+// pollMember makes the small read that proves a member can answer for the cluster, and occasionally makes further requests.
+func (a *Session) pollMember(ctx context.Context, member string, client *clientv3.Client) error {
+	before := a.highestRevision()
 	kv := pb.NewKVClient(client.ActiveConnection())
 	read, err := kv.Range(ctx, &pb.RangeRequest{Key: []byte(a.readKey()), KeysOnly: true})
 	if err != nil {
 		return err
 	}
 	a.mu.Lock()
-	a.members.answered(member, read.Header.MemberId, a.Now())
-	n, behind := a.members.reads[member], a.behind
+	a.members.recordAnswer(member, read.Header.MemberId, a.Now())
+	n, behind := a.members.reads[member], a.pendingRevision
 	a.mu.Unlock()
-	a.answered(read.Header, before, client)
+	a.handleHeader(read.Header, before, client)
 	if n%readsForStatus == 1 {
 		status, err := pb.NewMaintenanceClient(client.ActiveConnection()).Status(ctx, &pb.StatusRequest{})
 		switch {
 		case err == nil:
-			a.believes(member, status)
+			a.recordLeader(member, status)
 		case errors.Is(rpctypes.Error(err), rpctypes.ErrPermissionDenied):
-			a.hidesLeader()
+			a.reportStatusDenied()
 		}
 	}
 	if n%readsForCheck == 1 {
@@ -103,7 +103,7 @@ func (a *Attendance) ask(ctx context.Context, member string, client *clientv3.Cl
 		}
 	}
 	if n%readsForCheck == 1 || behind > 0 {
-		a.check(ctx, kv, behind)
+		a.checkMissedEvents(ctx, kv, behind)
 	}
 	if n%readsForStatus == 1 {
 		a.learnTTL(ctx, pb.NewLeaseClient(client.ActiveConnection()))
@@ -112,13 +112,13 @@ func (a *Attendance) ask(ctx context.Context, member string, client *clientv3.Cl
 }
 
 // learnTTL derives the bounds from the longest TTL of an owner's lease, which only etcd knows.
-func (a *Attendance) learnTTL(ctx context.Context, leases pb.LeaseClient) {
+func (a *Session) learnTTL(ctx context.Context, leases pb.LeaseClient) {
 	a.mu.Lock()
 	var unknown []int64
 	known := map[int64]bool{}
-	for key, now := range a.truth.held {
+	for key, now := range a.truth.keys {
 		switch {
-		case now.lease == 0 || !a.owned(key):
+		case now.lease == 0 || !a.isLockKey(key):
 		case a.members.leases[now.lease]:
 			known[now.lease] = true
 		default:
@@ -136,27 +136,27 @@ func (a *Attendance) learnTTL(ctx context.Context, leases pb.LeaseClient) {
 		if ttl := time.Duration(answer.GrantedTTL) * time.Second; ttl > a.base.Timing().LeaseTTL {
 			longer := func(t *bound.Timing) { t.LeaseTTL, t.Refresh = ttl, ttl/3 }
 			a.base.Retime(longer)
-			a.each(func(w *window) { w.run.Retime(longer) })
+			a.eachWindow(func(w *window) { w.run.Retime(longer) })
 		}
 		a.members.leases[id] = true
 		a.mu.Unlock()
 	}
 }
 
-// leaderless explains why no leader is shown.
-const leaderless = "this version of etcd tells only administrators which member leads, so reports show no leader"
+// statusDeniedNote explains why no leader is shown.
+const statusDeniedNote = "this version of etcd tells only administrators which member leads, so reports show no leader"
 
-func (a *Attendance) hidesLeader() {
+func (a *Session) reportStatusDenied() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if !a.members.hidden {
-		a.members.hidden = true
-		a.say(leaderless)
+	if !a.members.statusDenied {
+		a.members.statusDenied = true
+		a.report(statusDeniedNote)
 	}
 }
 
-// believes records which leader a member follows. The member has just answered a read that needs a quorum, so it follows the true one.
-func (a *Attendance) believes(member string, status *pb.StatusResponse) {
+// recordLeader records which leader a member follows. The member has just answered a read that needs a quorum, so it follows the true one.
+func (a *Session) recordLeader(member string, status *pb.StatusResponse) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	m := &a.members
@@ -164,19 +164,19 @@ func (a *Attendance) believes(member string, status *pb.StatusResponse) {
 		return
 	}
 	b := record.Belief{Cluster: a.Cluster, Member: member, Leads: status.Leader == status.Header.MemberId, Term: status.RaftTerm}
-	if m.leads[member] != b {
-		m.leads[member] = b
-		a.each(func(w *window) { w.run.Recorder.Belief(b) })
+	if m.beliefs[member] != b {
+		m.beliefs[member] = b
+		a.eachWindow(func(w *window) { w.run.Recorder.Belief(b) })
 	}
 	l := record.Leader{Cluster: a.Cluster, Member: m.names[status.Leader], Term: status.RaftTerm}
 	if l.Member != "" && l.Term >= m.leader.Term && l != m.leader {
 		m.leader = l
-		a.each(func(w *window) { w.run.Recorder.Leader(l.Cluster, l.Member, l.Term) })
+		a.eachWindow(func(w *window) { w.run.Recorder.Leader(l.Cluster, l.Member, l.Term) })
 	}
 }
 
 // discover finds members whose endpoints the user did not name.
-func (a *Attendance) discover(ctx context.Context, client *clientv3.Client) {
+func (a *Session) discover(ctx context.Context, client *clientv3.Client) {
 	list, err := pb.NewClusterClient(client.ActiveConnection()).MemberList(ctx, &pb.MemberListRequest{})
 	if errors.Is(rpctypes.Error(err), rpctypes.ErrPermissionDenied) {
 		a.fail(errors.New("--discover: this version of etcd shows the member list only to administrators; name all endpoints instead"))
@@ -186,57 +186,57 @@ func (a *Attendance) discover(ctx context.Context, client *clientv3.Client) {
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.members.learn(list.Members)
+	a.members.setMemberList(list.Members)
 }
 
-// learn stores the member list.
-func (m *members) learn(list []*pb.Member) {
-	m.found = map[uint64]string{}
+// setMemberList stores the member list.
+func (m *members) setMemberList(list []*pb.Member) {
+	m.discovered = map[uint64]string{}
 	for _, one := range list {
-		if !m.isNamed(m.names[one.ID]) && len(one.ClientURLs) > 0 {
-			m.found[one.ID] = one.ClientURLs[0]
+		if !m.isConfigured(m.names[one.ID]) && len(one.ClientURLs) > 0 {
+			m.discovered[one.ID] = one.ClientURLs[0]
 		}
 	}
 }
 
-// answered records an answer from an endpoint. The member may have been found at another address before its own endpoint answered.
-func (m *members) answered(name string, id uint64, at time.Duration) {
-	delete(m.wrong, name)
-	m.last[name] = at
+// recordAnswer records an answer from an endpoint. The member may have been found at another address before its own endpoint answered.
+func (m *members) recordAnswer(name string, id uint64, at time.Duration) {
+	delete(m.lastErr, name)
+	m.lastAnswer[name] = at
 	m.reads[name]++
-	if m.isNamed(name) {
-		delete(m.found, id)
+	if m.isConfigured(name) {
+		delete(m.discovered, id)
 	}
-	if !m.isNamed(m.names[id]) {
+	if !m.isConfigured(m.names[id]) {
 		m.names[id] = name
 	}
 }
 
-// changed returns a message if a member has stopped or resumed answering since the last report.
-func (m *members) changed(name string, now time.Duration) (what string) {
-	switch why := m.wrong[name]; {
-	case why == nil && m.quiet[name]:
+// statusChange returns a message if a member has stopped or resumed answering since the last report.
+func (m *members) statusChange(name string, now time.Duration) (what string) {
+	switch why := m.lastErr[name]; {
+	case why == nil && m.reportedDown[name]:
 		what = name + " answers again"
-	case why == nil || m.quiet[name] || now-m.last[name] <= absent:
+	case why == nil || m.reportedDown[name] || now-m.lastAnswer[name] <= maxSilence:
 		return ""
 	case m.reads[name] == 0: // it may be mistyped
 		what = fmt.Sprintf("one endpoint has not answered yet: %v", why)
 	default:
 		what = fmt.Sprintf("one member does not answer: %v", why)
 	}
-	m.quiet[name] = !m.quiet[name]
+	m.reportedDown[name] = !m.reportedDown[name]
 	return what
 }
 
-// isNamed reports whether the user has named the endpoint of a member.
-func (m *members) isNamed(name string) bool {
+// isConfigured reports whether the user has named the endpoint of a member.
+func (m *members) isConfigured(name string) bool {
 	return slices.ContainsFunc(m.config.Endpoints, func(e string) bool { return host(e) == name })
 }
 
-// failed records why a member does not answer. Denied access is not an outage: it ends the session with an error that says what is missing.
-func (a *Attendance) failed(member string, err error) {
+// handleError records why a member does not answer. Denied access is not an outage: it ends the session with an error that says what is missing.
+func (a *Session) handleError(member string, err error) {
 	a.mu.Lock()
-	a.members.wrong[member] = fmt.Errorf("%s: %w", member, err)
+	a.members.lastErr[member] = fmt.Errorf("%s: %w", member, err)
 	user := a.members.config.Username
 	a.mu.Unlock()
 	switch err := rpctypes.Error(err); {
@@ -246,7 +246,7 @@ func (a *Attendance) failed(member string, err error) {
 			a.readKey()))
 	case errors.Is(err, rpctypes.ErrUserEmpty):
 		a.fail(errors.New("the cluster requires authentication: use --user"))
-	case errors.Is(err, rpctypes.ErrAuthFailed) && a.highest().revision == 0: // later, a password change may be in progress
+	case errors.Is(err, rpctypes.ErrAuthFailed) && a.highestRevision().revision == 0: // later, a password change may be in progress
 		a.fail(fmt.Errorf("the cluster does not know the user %q with this password", user))
 	}
 }
@@ -259,7 +259,7 @@ func (m *members) known() []string {
 		all = append(all, host(endpoint))
 	}
 	each := !slices.ContainsFunc(all, func(name string) bool { return m.reads[name] == 0 })
-	for _, endpoint := range m.found {
+	for _, endpoint := range m.discovered {
 		if name := host(endpoint); each || m.reads[name] > readsForStatus {
 			all = append(all, name)
 		}
@@ -268,5 +268,5 @@ func (m *members) known() []string {
 	return slices.Compact(all)
 }
 
-// why says why members do not answer.
-func (m *members) why() error { return errors.Join(slices.Collect(maps.Values(m.wrong))...) }
+// err returns the errors of the members that do not answer.
+func (m *members) err() error { return errors.Join(slices.Collect(maps.Values(m.lastErr))...) }

@@ -17,16 +17,16 @@ func TestAMemberIsListedOnceWhereverItIsFound(t *testing.T) {
 	}
 	m := newMembers()
 	m.config = clientv3.Config{Endpoints: []string{"http://etcd-1:2379", "http://etcd-2:2379"}}
-	m.answered("etcd-1", 1, 0)
-	m.learn(list)
+	m.recordAnswer("etcd-1", 1, 0)
+	m.setMemberList(list)
 	require.Equal(t, []string{"etcd-1", "etcd-2"}, m.known(), "etcd-2 is down, and may be any of the others")
 	for range readsForStatus + 1 {
-		m.answered("10.0.0.3", 3, 0)
+		m.recordAnswer("10.0.0.3", 3, 0)
 	}
 	require.Equal(t, []string{"10.0.0.3", "etcd-1", "etcd-2"}, m.known(), "it would have answered as etcd-2 too")
-	m.answered("10.0.0.2", 2, 0)
-	m.answered("etcd-2", 2, 0)
+	m.recordAnswer("10.0.0.2", 2, 0)
+	m.recordAnswer("etcd-2", 2, 0)
 	require.Equal(t, []string{"10.0.0.3", "etcd-1", "etcd-2"}, m.known())
-	m.learn(list)
+	m.setMemberList(list)
 	require.Equal(t, []string{"10.0.0.3", "etcd-1", "etcd-2"}, m.known())
 }

@@ -19,7 +19,7 @@ var (
 	owners       = metric("owners", "How many programs claim to own it.", "thing")
 	probesRun    = metric("probes_total", "How many probes have run.", "program")
 	probesFailed = metric("probes_failed_total", "How many probes have failed.", "program")
-	allowed      = metric("allowed_age_seconds", "How much older a view may be than what could be read.")
+	allowedAge   = metric("allowed_age_seconds", "How much older a view may be than what could be read.")
 )
 
 func metric(name, about string, labels ...string) *prometheus.Desc {
@@ -27,25 +27,25 @@ func metric(name, about string, labels ...string) *prometheus.Desc {
 }
 
 // Describe implements [prometheus.Collector].
-func (a *Attendance) Describe(to chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{viewAge, knowableAge, answering, owners, allowed, probesRun, probesFailed} {
+func (a *Session) Describe(to chan<- *prometheus.Desc) {
+	for _, d := range []*prometheus.Desc{viewAge, knowableAge, answering, owners, allowedAge, probesRun, probesFailed} {
 		to <- d
 	}
 }
 
 // Collect implements [prometheus.Collector].
-func (a *Attendance) Collect(to chan<- prometheus.Metric) {
+func (a *Session) Collect(to chan<- prometheus.Metric) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	tell := func(d *prometheus.Desc, value float64, labels ...string) {
+	gauge := func(d *prometheus.Desc, value float64, labels ...string) {
 		to <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, append([]string{a.Cluster}, labels...)...)
 	}
-	tell(allowed, a.Within.Seconds())
-	old := a.Now() - a.learnt
+	gauge(allowedAge, a.Within.Seconds())
+	old := a.Now() - a.lastRead
 	if old < 2*time.Second { // it reads once a second
 		old = 0
 	}
-	tell(knowableAge, old.Seconds())
+	gauge(knowableAge, old.Seconds())
 	for i, m := range a.monitors {
 		if a.Programs[i].Probe != "" {
 			to <- prometheus.MustNewConstMetric(probesRun, prometheus.CounterValue, float64(m.probes), a.Cluster, strconv.Itoa(i+1))
@@ -59,25 +59,25 @@ func (a *Attendance) Collect(to chan<- prometheus.Metric) {
 	claims := map[string]float64{}
 	for i, p := range a.programs {
 		name, answers := strconv.Itoa(i+1), 0.0
-		if !a.away[i] {
+		if !a.unresponsive[i] {
 			if a.monitors[i].last.Error == "" {
 				answers = 1
 			}
-			tell(viewAge, w.managers[i].Age(a.Cluster).Seconds(), name)
+			gauge(viewAge, w.managers[i].Age(a.Cluster).Seconds(), name)
 			owns, _ := p.Claims(a.Cluster)
 			for _, o := range owns {
 				claims[o.Thing.Name]++
 			}
 		}
-		tell(answering, answers, name)
+		gauge(answering, answers, name)
 	}
-	for _, t := range a.Things {
-		tell(owners, claims[t.Subject.Name], t.Subject.Name)
+	for _, t := range a.Locks {
+		gauge(owners, claims[t.Subject.Name], t.Subject.Name)
 	}
 }
 
 // Serve serves the metrics at an address until stop is called.
-func (a *Attendance) Serve(address string) (stop func(), err error) {
+func (a *Session) Serve(address string) (stop func(), err error) {
 	listener, err := net.Listen("tcp", address)
 	if err != nil {
 		return nil, fmt.Errorf("--metrics: %w", err)

@@ -14,24 +14,24 @@ import (
 
 // monitor is the [program.Monitor] of one program. It keeps only counts, and forwards each probe to the windows. a.mu guards it.
 type monitor struct {
-	of             *Attendance
+	session        *Session
 	index          int
 	probes, failed int
 	last           record.Probe
 }
 
-// answered reports whether a probe has ever succeeded.
-func (m *monitor) answered() bool { return m.probes > m.failed }
+// hasSucceeded reports whether a probe has ever succeeded.
+func (m *monitor) hasSucceeded() bool { return m.probes > m.failed }
 
 // Probe forwards a probe to each window in which it began.
 func (m *monitor) Probe(p record.Probe) {
-	a := m.of
+	a := m.session
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if m.probes, m.last = m.probes+1, p; p.Error != "" {
 		m.failed++
 	}
-	a.each(func(w *window) {
+	a.eachWindow(func(w *window) {
 		one, shift := p, a.Now()-w.run.Elapsed()
 		if one.From, one.To = p.From-shift, p.To-shift; one.From >= 0 {
 			w.managers[m.index].Probe(one)
@@ -42,16 +42,16 @@ func (m *monitor) Probe(p record.Probe) {
 
 // Written returns how often the key has been written at most, and whether it has been deleted since.
 func (m *monitor) Written(t cluster.Template) (writes int, deleted bool) {
-	a := m.of
+	a := m.session
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	_, exists := a.truth.held[t.Key]
-	return int(a.writes.Load()), !exists && m.answered() // before the first answer, the key may not have been written yet
+	_, exists := a.truth.keys[t.Key]
+	return int(a.writes.Load()), !exists && m.hasSucceeded() // before the first answer, the key may not have been written yet
 }
 
 // awaitProbes blocks until the probe of each program has succeeded. If the programs have a lock, one is enough, since the probe of a
 // standby may always fail.
-func (a *Attendance) awaitProbes(ctx context.Context) error {
+func (a *Session) awaitProbes(ctx context.Context) error {
 	var failures []error
 	waiting, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
@@ -60,12 +60,12 @@ func (a *Attendance) awaitProbes(ctx context.Context) error {
 		defer a.mu.Unlock()
 		failures = nil
 		for i, m := range a.monitors {
-			if a.Programs[i].Probe != "" && !m.answered() {
+			if a.Programs[i].Probe != "" && !m.hasSucceeded() {
 				failures = append(failures, fmt.Errorf("the probe of program %d has not succeeded within %v: %s", i+1, startTimeout,
 					m.last.Error))
 			}
 		}
-		return len(failures) == 0 || len(a.Things) > 0 && slices.ContainsFunc(a.monitors, (*monitor).answered)
+		return len(failures) == 0 || len(a.Locks) > 0 && slices.ContainsFunc(a.monitors, (*monitor).hasSucceeded)
 	}) == nil {
 		return nil
 	}

@@ -15,18 +15,18 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// probed runs a session in which the second of two programs has a probe. fails and unread say when that fails, and when etcd does not
+// runProbedSession runs a session in which the second of two programs has a probe. fails and unread say when that fails, and when etcd does not
 // answer. It returns the records of the windows.
-func probed(t *testing.T, length time.Duration, fails, unread func(at time.Duration) bool) (a *Attendance, all []*record.Record) {
+func runProbedSession(t *testing.T, length time.Duration, fails, unread func(at time.Duration) bool) (a *Session, all []*record.Record) {
 	synctest.Test(t, func(*testing.T) {
 		a = New(Options{
 			Cluster: "etcd", Programs: []program.Exec{{}, {Probe: "true"}}, Timing: bound.Outside(), Window: 5 * time.Minute,
-			Tell: func(string) {}, Judge: func(_ time.Time, r *record.Record, _ bool) { all = append(all, r) },
+			Report: func(string) {}, Judge: func(_ time.Time, r *record.Record, _ bool) { all = append(all, r) },
 		})
-		a.programs, a.away = []*program.Program{{}, {}}, make([]bool, 2)
+		a.programs, a.unresponsive = []*program.Program{{}, {}}, make([]bool, 2)
 		a.members.config.Endpoints = []string{"http://m1", "http://m2"}
-		close(a.truth.known)
-		for !a.over() {
+		close(a.truth.loaded)
+		for !a.finished() {
 			<-time.After(time.Second / 2)
 			now := a.Now()
 			sight, probe := record.Sight{Cluster: "etcd", Member: "m1", Sent: now, Answered: now}, record.Probe{From: now, To: now}
@@ -41,7 +41,7 @@ func probed(t *testing.T, length time.Duration, fails, unread func(at time.Durat
 				a.Sight(record.Sight{Cluster: "etcd", Member: "m2", Sent: now - 900*time.Millisecond, Answered: -1})
 			}
 			a.monitors[1].Probe(probe)
-			over, _ := a.look()
+			over, _ := a.tick()
 			for _, w := range over {
 				w.judge(true)
 			}
@@ -67,14 +67,14 @@ func TestProbesMayFailForTAfterAnUnseenFault(t *testing.T) {
 		"a long outage":       {between(30, 60), never, record.Failed},
 		"etcd cannot be read": {between(30, 60), between(30, 60), record.Passed},
 	} {
-		_, all := probed(t, 2*time.Minute, c.fails, c.unread)
+		_, all := runProbedSession(t, 2*time.Minute, c.fails, c.unread)
 		v := oracle.JudgeBy(all[0], oracle.Availability{})[0]
 		require.Equal(t, c.want, v.Outcome, "%s: %v", name, v)
 	}
 }
 
 func TestOnlyCountsOfProbesOutliveAWindow(t *testing.T) {
-	a, all := probed(t, 20*time.Minute, between(10, 15), between(0, 0))
+	a, all := runProbedSession(t, 20*time.Minute, between(10, 15), between(0, 0))
 	require.Len(t, all, 4)
 	for _, r := range all {
 		require.InDelta(t, r.End.Seconds()*2, len(r.Others[0].Probes), 2)

@@ -23,48 +23,48 @@ import (
 	"github.com/stormwatch/stormwatch/harness/virtual"
 )
 
-// seen is the output of a monitoring session.
-type seen struct {
-	mu     sync.Mutex
-	told   []string
-	judged []*harness.Result
-	ended  error
-	left   *clientv3.GetResponse // of the key that the attendance wrote
+// sessionOutput is the output of a monitoring session.
+type sessionOutput struct {
+	mu       sync.Mutex
+	reports  []string
+	results  []*harness.Result
+	err      error
+	leftover *clientv3.GetResponse // of the key that the attendance wrote
 }
 
-func (s *seen) failed() (oracles []string) {
-	for _, r := range s.judged {
+func (s *sessionOutput) failed() (oracles []string) {
+	for _, r := range s.results {
 		oracles = append(oracles, r.FailedOracles()...)
 	}
 	return slices.Compact(oracles)
 }
 
-// beside runs a program in a cluster with injected faults, and a monitoring session that is unaware of them.
-func beside(
-	t *testing.T, follow func(ctx context.Context, target harness.Target, say func(map[string]any)), change func(*attend.Options),
+// runSession runs a program in a cluster with injected faults, and a monitoring session that is unaware of them.
+func runSession(
+	t *testing.T, follow func(ctx context.Context, target harness.Target, report func(map[string]any)), change func(*attend.Options),
 	body func(*harness.World),
-) *seen {
+) *sessionOutput {
 	t.Helper()
-	return besideOne(t, harness.Spec{Name: "alpha", Members: 3}, follow, change, body)
+	return runSessionOn(t, harness.Spec{Name: "alpha", Members: 3}, follow, change, body)
 }
 
-// besideOne is beside for a cluster of another kind.
-func besideOne(
-	t *testing.T, spec harness.Spec, follow func(ctx context.Context, target harness.Target, say func(map[string]any)),
+// runSessionOn is runSession for a cluster with the given spec.
+func runSessionOn(
+	t *testing.T, spec harness.Spec, follow func(ctx context.Context, target harness.Target, report func(map[string]any)),
 	change func(*attend.Options), body func(*harness.World),
-) *seen {
+) *sessionOutput {
 	t.Helper()
-	s := &seen{}
+	s := &sessionOutput{}
 	both := func(ctx context.Context, target harness.Target, publish func(harness.View)) error {
 		from, to := io.Pipe()
 		o := attend.Options{
-			Cluster: "staging", Config: func() (clientv3.Config, error) { return target.Config(), nil }, Shown: []string{counters.Prefix},
+			Cluster: "staging", Config: func() (clientv3.Config, error) { return target.Config(), nil }, ViewPrefixes: []string{counters.Prefix},
 			In:       from,
 			Programs: []program.Exec{{}}, Timing: bound.Outside().With(bound.Manager{}), Window: time.Hour, Log: zap.NewNop(),
-			Tell: func(what string) { s.mu.Lock(); defer s.mu.Unlock(); s.told = append(s.told, what) },
+			Report: func(what string) { s.mu.Lock(); defer s.mu.Unlock(); s.reports = append(s.reports, what) },
 			Judge: func(_ time.Time, r *record.Record, over bool) {
 				if over {
-					s.judged = append(s.judged, harness.Judged(harness.Result{}, r))
+					s.results = append(s.results, harness.Judged(harness.Result{}, r))
 				}
 			},
 		}
@@ -72,8 +72,8 @@ func besideOne(
 			change(&o)
 		}
 		var both sync.WaitGroup
-		both.Go(func() { s.ended = attend.New(o).Attend(ctx, func() {}) })
-		if o.Shown == nil { // the surrounding run would wait an hour for the view of a program that only owns things
+		both.Go(func() { s.err = attend.New(o).Run(ctx, func() {}) })
+		if o.ViewPrefixes == nil { // the surrounding run would wait an hour for the view of a program that only owns things
 			client, err := clientv3.New(target.Config())
 			require.NoError(t, err)
 			defer client.Close()
@@ -81,11 +81,11 @@ func besideOne(
 			publish = func(harness.View) {}
 			both.Go(func() { _ = counters.Watch(ctx, client, outer) })
 		}
-		follow(ctx, target, func(said map[string]any) {
-			keys, _ := said["keys"].(map[string]string)
+		follow(ctx, target, func(view map[string]any) {
+			keys, _ := view["keys"].(map[string]string)
 			publish(harness.View{Facts: counters.Workload().Facts(keys)})
-			said["cluster"] = "alpha"
-			line, _ := json.Marshal(map[string]any{"clusters": []any{said}})
+			view["cluster"] = "alpha"
+			line, _ := json.Marshal(map[string]any{"clusters": []any{view}})
 			_, _ = to.Write(append(line, '\n'))
 		})
 		_ = to.Close()
@@ -94,7 +94,7 @@ func besideOne(
 			client, err := clientv3.New(target.Config())
 			require.NoError(t, err)
 			defer client.Close()
-			s.left, err = client.Get(context.Background(), probe)
+			s.leftover, err = client.Get(context.Background(), probeKey)
 			require.NoError(t, err)
 		}
 		return nil
@@ -111,8 +111,8 @@ func besideOne(
 	return s
 }
 
-// believes trusts a watch for as long as it is open.
-func believes(ctx context.Context, target harness.Target, say func(map[string]any)) {
+// watchingProgram trusts a watch for as long as it is open.
+func watchingProgram(ctx context.Context, target harness.Target, report func(map[string]any)) {
 	client, _ := clientv3.New(target.Config())
 	defer client.Close()
 	poll.Each(ctx, time.Second, func() {
@@ -124,18 +124,18 @@ func believes(ctx context.Context, target harness.Target, say func(map[string]an
 		for _, kv := range read.Kvs {
 			keys[string(kv.Key)] = string(kv.Value)
 		}
-		say(map[string]any{"keys": keys})
-		for said := range client.Watch(ctx, counters.Prefix, clientv3.WithPrefix(), clientv3.WithRev(read.Header.Revision+1)) {
-			for _, e := range said.Events {
+		report(map[string]any{"keys": keys})
+		for resp := range client.Watch(ctx, counters.Prefix, clientv3.WithPrefix(), clientv3.WithRev(read.Header.Revision+1)) {
+			for _, e := range resp.Events {
 				keys[string(e.Kv.Key)] = string(e.Kv.Value)
 			}
-			say(map[string]any{"keys": keys})
+			report(map[string]any{"keys": keys})
 		}
 	})
 }
 
-// asks one member after another repeatedly.
-func asks(ctx context.Context, target harness.Target, say func(map[string]any)) {
+// pollingProgram reads once a second, and moves to the next member after an error.
+func pollingProgram(ctx context.Context, target harness.Target, report func(map[string]any)) {
 	var clients []*clientv3.Client
 	for _, e := range target.Endpoints {
 		one := target.Config()
@@ -146,9 +146,9 @@ func asks(ctx context.Context, target harness.Target, say func(map[string]any)) 
 	}
 	at := 0
 	poll.Each(ctx, time.Second, func() {
-		ask, cancel := context.WithTimeout(ctx, time.Second)
+		readCtx, cancel := context.WithTimeout(ctx, time.Second)
 		defer cancel()
-		read, err := clients[at].Get(ask, counters.Prefix, clientv3.WithPrefix())
+		read, err := clients[at].Get(readCtx, counters.Prefix, clientv3.WithPrefix())
 		if err != nil {
 			at = (at + 1) % len(clients)
 			return
@@ -157,6 +157,6 @@ func asks(ctx context.Context, target harness.Target, say func(map[string]any)) 
 		for _, kv := range read.Kvs {
 			keys[string(kv.Key)] = string(kv.Value)
 		}
-		say(map[string]any{"keys": keys})
+		report(map[string]any{"keys": keys})
 	})
 }

@@ -20,26 +20,26 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// kinds has the one kind of facts that is compared: keys.
-var kinds = []record.Kind{{Name: "key"}}
+// keyKinds has the one kind of facts that is compared: keys.
+var keyKinds = []record.Kind{{Name: "key"}}
 
-func subject(key string) record.Subject { return record.Subject{Kind: kinds[0].Name, Name: key} }
+func subject(key string) record.Subject { return record.Subject{Kind: keyKinds[0].Name, Name: key} }
 
 // truth is what the cluster holds under the prefixes. It is read once, then updated by whichever member's watch delivers first. a.mu guards
 // all fields but salt.
 type truth struct {
-	salt  []byte
-	known chan struct{} // closed when the keys were read
-	round int           // how many times they were read; the watches restart each time
-	held  map[string]entry
-	next  map[string]int64 // by prefix, the first revision not yet seen
+	salt       []byte
+	loaded     chan struct{} // closed when the keys were read
+	generation int           // how many times they were read; the watches restart each time
+	keys       map[string]entry
+	next       map[string]int64 // by prefix, the first revision not yet seen
 
-	cluster  uint64
-	revision int64   // the highest that any member has shown
-	reads    []shown // the latest, each with the revision that it showed
-	loading  bool
-	unsure   time.Time // up to when all writes were known, before the keys had to be reloaded
-	missed   shown     // seen by a read but not yet by a watch; zero: nothing
+	cluster     uint64
+	revision    int64            // the highest that any member has shown
+	reads       []revisionSample // the latest, each with the revision that it showed
+	loading     bool
+	unsureSince time.Time      // up to when all writes were known, before the keys had to be reloaded
+	missed      revisionSample // seen by a read but not yet by a watch; zero: nothing
 }
 
 // entry is an existing key. Its value is kept in the form used in records.
@@ -48,56 +48,56 @@ type entry struct {
 	lease, created int64
 }
 
-type shown struct {
-	at       time.Time
-	revision int64
-	round    int // truth.round at the time
+type revisionSample struct {
+	at         time.Time
+	revision   int64
+	generation int // truth.round at the time
 }
 
 func newTruth() truth {
 	salt := make([]byte, sha256.Size)
 	_, _ = rand.Read(salt) // never fails
-	return truth{salt: salt, known: make(chan struct{}), round: 1}
+	return truth{salt: salt, loaded: make(chan struct{}), generation: 1}
 }
 
 // generation changes when the watches must restart.
-func (a *Attendance) generation() int {
+func (a *Session) generation() int {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.truth.round
+	return a.truth.generation
 }
 
-func (a *Attendance) highest() shown {
+func (a *Session) highestRevision() revisionSample {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return shown{time.Now(), a.truth.revision, a.truth.round}
+	return revisionSample{time.Now(), a.truth.revision, a.truth.generation}
 }
 
-// answered processes the response header of a quorum read, given what was known when it was sent. A lower revision or a different cluster
+// handleHeader processes the response header of a quorum read, given what was known when it was sent. A lower revision or a different cluster
 // invalidates the known state.
-func (a *Attendance) answered(h *pb.ResponseHeader, before shown, client *clientv3.Client) {
+func (a *Session) handleHeader(h *pb.ResponseHeader, before revisionSample, client *clientv3.Client) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	t := &a.truth
 	switch {
-	case before.round != t.round:
+	case before.generation != t.generation:
 		return // the answer predates the reload
 	case t.cluster != 0 && h.ClusterId != t.cluster:
-		a.forget(fmt.Sprintf("another cluster answers, with the id %x instead of %x", h.ClusterId, t.cluster))
+		a.invalidate(fmt.Sprintf("another cluster answers, with the id %x instead of %x", h.ClusterId, t.cluster))
 	case h.Revision < before.revision:
-		a.forget(fmt.Sprintf("the cluster was restored: its revision fell from %d to %d", before.revision, h.Revision))
+		a.invalidate(fmt.Sprintf("the cluster was restored: its revision fell from %d to %d", before.revision, h.Revision))
 	case t.missed.revision > 0 && time.Since(t.missed.at) > a.Within:
 		if missed := t.missed.revision; slices.ContainsFunc(a.prefixes, func(p string) bool { return t.next[p] <= missed }) {
-			a.forget(fmt.Sprintf("no watch has delivered revision %d, which a read has shown", missed))
+			a.invalidate(fmt.Sprintf("no watch has delivered revision %d, which a read has shown", missed))
 		}
-		t.missed = shown{}
+		t.missed = revisionSample{}
 	}
 	t.cluster, t.revision = h.ClusterId, max(t.revision, h.Revision)
-	if t.reads = append(t.reads, shown{at: before.at, revision: h.Revision}); len(t.reads) > 100 {
+	if t.reads = append(t.reads, revisionSample{at: before.at, revision: h.Revision}); len(t.reads) > 100 {
 		t.reads = t.reads[50:]
 	}
 	select {
-	case <-t.known:
+	case <-t.loaded:
 	default:
 		if !t.loading {
 			t.loading = true
@@ -106,58 +106,58 @@ func (a *Attendance) answered(h *pb.ResponseHeader, before shown, client *client
 	}
 }
 
-// forget discards the known state and starts over. The caller holds a.mu.
-func (a *Attendance) forget(why string) {
+// invalidate discards the known state and starts over. The caller holds a.mu.
+func (a *Session) invalidate(why string) {
 	t := &a.truth
 	select {
-	case <-t.known:
-		t.known, t.unsure = make(chan struct{}), time.Now()
+	case <-t.loaded:
+		t.loaded, t.unsureSince = make(chan struct{}), time.Now()
 		for _, next := range t.next {
-			if at := a.begun(next); at.Before(t.unsure) {
-				t.unsure = at
+			if at := a.earliestCommit(next); at.Before(t.unsureSince) {
+				t.unsureSince = at
 			}
 		}
 	default: // already starting over
 	}
-	t.round++
-	t.cluster, t.revision, t.reads, t.missed = 0, 0, nil, shown{}
-	a.say(why)
+	t.generation++
+	t.cluster, t.revision, t.reads, t.missed = 0, 0, nil, revisionSample{}
+	a.report(why)
 }
 
-// page is how many keys one request reads.
-const page = 1000
+// pageSize is how many keys one request reads.
+const pageSize = 1000
 
 // load reads all keys below the prefixes, at one revision.
-func (a *Attendance) load(client *clientv3.Client) {
-	held, revision, err := a.read(client)
+func (a *Session) load(client *clientv3.Client) {
+	held, revision, err := a.readKeys(client)
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	t := &a.truth
 	if t.loading = false; err != nil {
-		a.tasks.Go(func() { a.failed("the keys", err) })
+		a.tasks.Go(func() { a.handleError("the keys", err) })
 		return // the next answer triggers a retry
 	}
-	t.held, t.next = held, map[string]int64{}
+	t.keys, t.next = held, map[string]int64{}
 	for _, prefix := range a.prefixes {
 		t.next[prefix] = revision + 1
 	}
-	a.each(func(w *window) { w.again(revision) })
-	close(t.known)
+	a.eachWindow(func(w *window) { w.recordRestore(revision) })
+	close(t.loaded)
 }
 
-func (a *Attendance) read(client *clientv3.Client) (held map[string]entry, revision int64, err error) {
+func (a *Session) readKeys(client *clientv3.Client) (held map[string]entry, revision int64, err error) {
 	held = map[string]entry{}
 	ctx, cancel := context.WithTimeout(client.Ctx(), startTimeout)
 	defer cancel()
 	for _, prefix := range a.prefixes {
 		for from, more := prefix, true; more; {
 			end := clientv3.WithRange(clientv3.GetPrefixRangeEnd(prefix))
-			resp, err := client.Get(ctx, from, end, clientv3.WithLimit(page), clientv3.WithRev(revision))
+			resp, err := client.Get(ctx, from, end, clientv3.WithLimit(pageSize), clientv3.WithRev(revision))
 			if err != nil {
 				return nil, 0, err
 			}
 			for _, kv := range resp.Kvs {
-				held[string(kv.Key)] = entry{a.value(string(kv.Value)), kv.Lease, kv.CreateRevision}
+				held[string(kv.Key)] = entry{a.recordedValue(string(kv.Value)), kv.Lease, kv.CreateRevision}
 				from = string(kv.Key) + "\x00"
 			}
 			if more = resp.More; revision == 0 {
@@ -168,10 +168,10 @@ func (a *Attendance) read(client *clientv3.Client) (held map[string]entry, revis
 	return held, revision, nil
 }
 
-// from returns the revision from which a watch of a prefix resumes. It blocks until that is known.
-func (a *Attendance) from(ctx context.Context, prefix string) int64 {
+// resumeRevision returns the revision from which a watch of a prefix resumes. It blocks until that is known.
+func (a *Session) resumeRevision(ctx context.Context, prefix string) int64 {
 	a.mu.Lock()
-	known := a.truth.known
+	known := a.truth.loaded
 	a.mu.Unlock()
 	select {
 	case <-known:
@@ -183,57 +183,57 @@ func (a *Attendance) from(ctx context.Context, prefix string) int64 {
 	return a.truth.next[prefix]
 }
 
-// hear processes a watch response, unless another watch delivered it first.
-func (a *Attendance) hear(member, prefix string, said clientv3.WatchResponse) {
-	if err := said.Err(); err != nil && said.CompactRevision == 0 {
-		a.failed(member, err)
+// handleWatch processes a watch response, unless another watch delivered it first.
+func (a *Session) handleWatch(member, prefix string, resp clientv3.WatchResponse) {
+	if err := resp.Err(); err != nil && resp.CompactRevision == 0 {
+		a.handleError(member, err)
 		return
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	t := &a.truth
 	select {
-	case <-t.known:
+	case <-t.loaded:
 	default:
 		return
 	}
-	if said.CompactRevision > t.next[prefix] {
-		a.forget(fmt.Sprintf("updates under %s were compacted before they were received", prefix))
+	if resp.CompactRevision > t.next[prefix] {
+		a.invalidate(fmt.Sprintf("updates under %s were compacted before they were received", prefix))
 		return
 	}
-	var together []record.Commit // the updates of one transaction
-	for i, e := range said.Events {
+	var commits []record.Commit // the updates of one transaction
+	for i, e := range resp.Events {
 		revision, key := e.Kv.ModRevision, string(e.Kv.Key)
 		if revision < t.next[prefix] {
 			continue
 		}
 		if e.Type == clientv3.EventTypeDelete {
-			delete(t.held, key)
+			delete(t.keys, key)
 		} else {
-			t.held[key] = entry{a.value(string(e.Kv.Value)), e.Kv.Lease, e.Kv.CreateRevision}
+			t.keys[key] = entry{a.recordedValue(string(e.Kv.Value)), e.Kv.Lease, e.Kv.CreateRevision}
 		}
-		a.each(func(w *window) { w.hold(member, key, revision) })
-		if a.compared(key) {
-			together = append(together, a.commit(key, revision))
+		a.eachWindow(func(w *window) { w.recordHolding(member, key, revision) })
+		if a.isCompared(key) {
+			commits = append(commits, a.commit(key, revision))
 		}
-		if i+1 == len(said.Events) || said.Events[i+1].Kv.ModRevision > revision {
-			a.each(func(w *window) { w.commit(a.begun(revision), together) })
-			together = nil
+		if i+1 == len(resp.Events) || resp.Events[i+1].Kv.ModRevision > revision {
+			a.eachWindow(func(w *window) { w.commit(a.earliestCommit(revision), commits) })
+			commits = nil
 		}
 	}
-	if n := len(said.Events); n > 0 {
-		t.next[prefix] = max(t.next[prefix], said.Events[n-1].Kv.ModRevision+1)
+	if n := len(resp.Events); n > 0 {
+		t.next[prefix] = max(t.next[prefix], resp.Events[n-1].Kv.ModRevision+1)
 		t.revision = max(t.revision, t.next[prefix]-1)
 	}
 }
 
 // commit returns the update that gave a key its current value.
-func (a *Attendance) commit(key string, revision int64) record.Commit {
-	return record.Commit{Cluster: a.Cluster, Subject: subject(key), Value: a.truth.held[key].value, Revision: revision}
+func (a *Session) commit(key string, revision int64) record.Commit {
+	return record.Commit{Cluster: a.Cluster, Subject: subject(key), Value: a.truth.keys[key].value, Revision: revision}
 }
 
-// begun returns the earliest time at which a revision can have been committed: when the last read that did not see it was sent.
-func (a *Attendance) begun(revision int64) (at time.Time) {
+// earliestCommit returns the earliest time at which a revision can have been committed: when the last read that did not see it was sent.
+func (a *Session) earliestCommit(revision int64) (at time.Time) {
 	for _, r := range a.truth.reads {
 		if r.revision < revision && r.at.After(at) {
 			at = r.at
@@ -242,8 +242,8 @@ func (a *Attendance) begun(revision int64) (at time.Time) {
 	return at
 }
 
-// check asks the member for writes that the watches should have delivered, up to a revision. Zero means no limit.
-func (a *Attendance) check(ctx context.Context, kv pb.KVClient, upTo int64) {
+// checkMissedEvents asks the member for writes that the watches should have delivered, up to a revision. Zero means no limit.
+func (a *Session) checkMissedEvents(ctx context.Context, kv pb.KVClient, upTo int64) {
 	complete := true
 	for _, prefix := range a.prefixes {
 		a.mu.Lock()
@@ -258,48 +258,48 @@ func (a *Attendance) check(ctx context.Context, kv pb.KVClient, upTo int64) {
 		}
 		a.mu.Lock()
 		if a.truth.missed.revision == 0 {
-			a.truth.missed = shown{at: time.Now(), revision: r.Kvs[0].ModRevision}
+			a.truth.missed = revisionSample{at: time.Now(), revision: r.Kvs[0].ModRevision}
 		}
 		a.mu.Unlock()
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if complete && a.behind == upTo {
-		a.behind = 0
+	if complete && a.pendingRevision == upTo {
+		a.pendingRevision = 0
 	}
 }
 
-// compared reports whether the programs should show a key.
-func (a *Attendance) compared(key string) bool {
+// isCompared reports whether the programs should show a key.
+func (a *Session) isCompared(key string) bool {
 	if a.ProbeView {
-		return key == a.Shown[0]
+		return key == a.ViewPrefixes[0]
 	}
-	return slices.ContainsFunc(a.Shown, func(prefix string) bool { return strings.HasPrefix(key, prefix) })
+	return slices.ContainsFunc(a.ViewPrefixes, func(prefix string) bool { return strings.HasPrefix(key, prefix) })
 }
 
 // facts returns the facts for the keys that a program shows.
-func (a *Attendance) facts(keys map[string]string) cluster.Facts {
+func (a *Session) facts(keys map[string]string) cluster.Facts {
 	facts := cluster.Facts{}
 	for key, value := range keys {
-		if a.compared(key) {
-			facts[subject(key)] = a.value(value)
+		if a.isCompared(key) {
+			facts[subject(key)] = a.recordedValue(value)
 		}
 	}
 	return facts
 }
 
-// noText matches the U+FFFD that programs show for bytes that JSON cannot hold. Some show one per byte, others one per sequence.
-var noText = regexp.MustCompile("\uFFFD+")
+// replacementChars matches the U+FFFD that programs show for bytes that JSON cannot hold. Some show one per byte, others one per sequence.
+var replacementChars = regexp.MustCompile("\uFFFD+")
 
-// value returns a key's value as recorded. Values may be secrets, so by default this is a hash with a secret salt.
-func (a *Attendance) value(of string) string {
-	if strings.ContainsRune(of, utf8.RuneError) { // also matches invalid UTF-8
-		of = noText.ReplaceAllString(strings.ToValidUTF8(of, "\uFFFD"), "\uFFFD")
+// recordedValue returns a key's value as recorded. Values may be secrets, so by default this is a hash with a secret salt.
+func (a *Session) recordedValue(text string) string {
+	if strings.ContainsRune(text, utf8.RuneError) { // also matches invalid UTF-8
+		text = replacementChars.ReplaceAllString(strings.ToValidUTF8(text, "\uFFFD"), "\uFFFD")
 	}
-	of = views.Value(of)
-	if a.Values && of != "" {
-		return of
+	text = views.Value(text)
+	if a.Values && text != "" {
+		return text
 	}
-	hash := sha256.Sum256(append(a.truth.salt[:sha256.Size:sha256.Size], of...))
+	hash := sha256.Sum256(append(a.truth.salt[:sha256.Size:sha256.Size], text...))
 	return "#" + hex.EncodeToString(hash[:4])
 }

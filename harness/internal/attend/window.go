@@ -16,62 +16,62 @@ import (
 
 // window is a part of a session that is judged separately, so that its record stays small. a.mu guards it.
 type window struct {
-	of        *Attendance
-	run       *run.Run
-	began     time.Time
-	managers  []*record.Recorder
-	observers []*observe.Observer // nil while a program does not answer
-	silent    map[string]func()   // keyed by members that do not answer the control client
-	holds     map[string]func(member string, revision int64)
-	members   []string // the members in the record
-	events    int
-	ends      time.Time // when it is to end; zero: not yet
+	session    *Session
+	run        *run.Run
+	began      time.Time
+	managers   []*record.Recorder
+	observers  []*observe.Observer // nil while a program does not answer
+	silent     map[string]func()   // keyed by members that do not answer the control client
+	endHolding map[string]func(member string, revision int64)
+	members    []string // the members in the record
+	events     int
+	ends       time.Time // when it is to end; zero: not yet
 }
 
 const (
-	// absent is how long a program may be silent before it counts as away.
-	absent = 5 * time.Second
-	// heard is how long after its end a window still accepts earlier writes.
-	heard = 3 * time.Second
+	// maxSilence is how long a program may be silent before it counts as away.
+	maxSilence = 5 * time.Second
+	// lateWriteGrace is how long after its end a window still accepts earlier writes.
+	lateWriteGrace = 3 * time.Second
 )
 
-// each calls f with each window. The caller holds a.mu.
-func (a *Attendance) each(f func(*window)) {
+// eachWindow calls f with each window. The caller holds a.mu.
+func (a *Session) eachWindow(f func(*window)) {
 	for _, w := range a.windows {
 		f(w)
 	}
 }
 
-// open begins a window with the cluster's current keys. The caller holds a.mu.
-func (a *Attendance) open() {
+// openWindow begins a window with the cluster's current keys. The caller holds a.mu.
+func (a *Session) openWindow() {
 	w := &window{
-		of: a, run: run.New(context.Background(), "attended", a.base.Timing(), 0), began: time.Now(),
-		silent: map[string]func(){}, holds: map[string]func(string, int64){}, observers: make([]*observe.Observer, len(a.programs)),
+		session: a, run: run.New(context.Background(), "attended", a.base.Timing(), 0), began: time.Now(),
+		silent: map[string]func(){}, endHolding: map[string]func(string, int64){}, observers: make([]*observe.Observer, len(a.programs)),
 	}
 	r := w.run.Recorder
 	var things []string
-	for _, t := range a.Things {
+	for _, t := range a.Locks {
 		things = append(things, t.Prefix)
 	}
 	r.Beside(a.Within)
 	w.members = a.members.known()
 	r.Cluster(a.Cluster, w.members)
-	r.Kinds(a.shows())
-	r.Watching(len(a.Shown), 0, things)
-	for _, b := range a.members.leads {
+	r.Kinds(a.factKinds())
+	r.Watching(len(a.ViewPrefixes), 0, things)
+	for _, b := range a.members.beliefs {
 		r.Belief(b)
 	}
 	if l := a.members.leader; l.Member != "" {
 		r.Leader(l.Cluster, l.Member, l.Term)
 	}
-	if a.members.hidden {
-		r.Note(leaderless)
+	if a.members.statusDenied {
+		r.Note(statusDeniedNote)
 	}
-	w.commit(time.Time{}, a.outdated())
+	w.commit(time.Time{}, a.staleValues())
 	var initial []record.Commit
-	for key := range a.truth.held {
-		w.hold("", key, 0)
-		if a.compared(key) {
+	for key := range a.truth.keys {
+		w.recordHolding("", key, 0)
+		if a.isCompared(key) {
 			initial = append(initial, a.commit(key, 0))
 		}
 	}
@@ -88,17 +88,17 @@ func (a *Attendance) open() {
 	a.windows = append(a.windows, w)
 }
 
-// outdated returns the values that the programs show and the cluster no longer has. They count as earlier writes.
-func (a *Attendance) outdated() (all []record.Commit) {
+// staleValues returns the values that the programs show and the cluster no longer has. They count as earlier writes.
+func (a *Session) staleValues() (all []record.Commit) {
 	for _, p := range a.programs {
 		view, _ := p.View(a.Cluster)
 		for s, value := range view.Facts {
-			if a.truth.held[s.Name].value == value {
+			if a.truth.keys[s.Name].value == value {
 				continue
 			}
 			c := a.commit(s.Name, 0)
 			c.Value = value
-			if all = append(all, c); a.truth.held[s.Name].value == "" {
+			if all = append(all, c); a.truth.keys[s.Name].value == "" {
 				all = append(all, a.commit(s.Name, 0)) // it was deleted
 			}
 		}
@@ -106,77 +106,77 @@ func (a *Attendance) outdated() (all []record.Commit) {
 	return all
 }
 
-// again records that the cluster's contents differ from the known state, because it was restored or replaced.
-func (w *window) again(revision int64) {
+// recordRestore records that the cluster's contents differ from the known state, because it was restored or replaced.
+func (w *window) recordRestore(revision int64) {
 	facts := map[record.Subject]string{}
-	for key, now := range w.of.truth.held {
-		w.hold("", key, revision)
-		if w.of.compared(key) {
+	for key, now := range w.session.truth.keys {
+		w.recordHolding("", key, revision)
+		if w.session.isCompared(key) {
 			facts[subject(key)] = now.value
 		}
 	}
-	for key := range w.holds {
-		w.hold("", key, revision)
+	for key := range w.endHolding {
+		w.recordHolding("", key, revision)
 	}
 	// A program may show what was written and replaced, or undone, before the keys could be read again.
-	w.unsure(w.of.truth.unsure, w.of.Within)
+	w.recordUnsure(w.session.truth.unsureSince, w.session.Within)
 	w.observe(false)
-	w.run.Recorder.Restored(w.of.Cluster, revision, facts)
+	w.run.Recorder.Restored(w.session.Cluster, revision, facts)
 }
 
-// unsure records that the true state is unknown from since until further from now.
-func (w *window) unsure(since time.Time, further time.Duration) {
-	w.run.Recorder.Unsure(record.Unsure{Cluster: w.of.Cluster, From: since.Sub(w.began), To: w.run.Elapsed() + further})
+// recordUnsure records that the true state is unknown from since until further from now.
+func (w *window) recordUnsure(since time.Time, further time.Duration) {
+	w.run.Recorder.Unsure(record.Unsure{Cluster: w.session.Cluster, From: since.Sub(w.began), To: w.run.Elapsed() + further})
 }
 
 // commit records updates of one transaction.
-func (w *window) commit(begun time.Time, together []record.Commit) {
-	if len(together) == 0 {
+func (w *window) commit(begun time.Time, commits []record.Commit) {
+	if len(commits) == 0 {
 		return
 	}
-	for i := range together {
-		together[i].Begun = max(0, begun.Sub(w.began))
+	for i := range commits {
+		commits[i].Begun = max(0, begun.Sub(w.began))
 	}
-	w.run.Recorder.Commit(together...)
-	w.events += len(together)
+	w.run.Recorder.Commit(commits...)
+	w.events += len(commits)
 }
 
-// hold records whether an owner's key exists, as a member has shown at a revision.
-func (w *window) hold(member, key string, revision int64) {
-	if !w.of.owned(key) {
+// recordHolding records whether an owner's key exists, as a member has shown at a revision.
+func (w *window) recordHolding(member, key string, revision int64) {
+	if !w.session.isLockKey(key) {
 		return
 	}
-	now, exists := w.of.truth.held[key]
-	if gone := w.holds[key]; gone != nil && !exists {
+	now, exists := w.session.truth.keys[key]
+	if gone := w.endHolding[key]; gone != nil && !exists {
 		gone(member, revision)
-		delete(w.holds, key)
+		delete(w.endHolding, key)
 	} else if gone == nil && exists {
-		w.holds[key] = w.run.Recorder.Held(record.Holding{Cluster: w.of.Cluster, Key: key, Lease: now.lease, Created: now.created})
+		w.endHolding[key] = w.run.Recorder.Held(record.Holding{Cluster: w.session.Cluster, Key: key, Lease: now.lease, Created: now.created})
 	}
 }
 
-// owned reports whether a key belongs to a contender for a lock or leadership.
-func (a *Attendance) owned(key string) bool {
-	return slices.ContainsFunc(a.Things, func(t cluster.Thing) bool { return strings.HasPrefix(key, t.Prefix) })
+// isLockKey reports whether a key belongs to a contender for a lock or leadership.
+func (a *Session) isLockKey(key string) bool {
+	return slices.ContainsFunc(a.Locks, func(t cluster.Thing) bool { return strings.HasPrefix(key, t.Prefix) })
 }
 
 // Now and Sight implement the control client's recorder, which forwards observations to each window.
-func (a *Attendance) Now() time.Duration { return a.base.Elapsed() }
+func (a *Session) Now() time.Duration { return a.base.Elapsed() }
 
 // Sight forwards an observation by the control client.
-func (a *Attendance) Sight(s record.Sight) {
+func (a *Session) Sight(s record.Sight) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	now, known := a.Now(), slices.Contains(a.members.known(), s.Member)
 	if s.Answered >= 0 && s.Revision == 0 {
-		if s.Sent-a.learnt > absent {
-			a.behind = a.truth.revision
+		if s.Sent-a.lastRead > maxSilence {
+			a.pendingRevision = a.truth.revision
 		}
-		if a.learnt = max(a.learnt, s.Sent); a.behind == 0 {
-			a.caught = a.learnt
+		if a.lastRead = max(a.lastRead, s.Sent); a.pendingRevision == 0 {
+			a.syncedUntil = a.lastRead
 		}
 	}
-	a.each(func(w *window) {
+	a.eachWindow(func(w *window) {
 		if !known {
 			return
 		}
@@ -205,51 +205,51 @@ func (a *Attendance) Sight(s record.Sight) {
 	})
 }
 
-// look does what is due once a second. It returns the windows that are over, and the newest one that is not.
-func (a *Attendance) look() (over []*window, growing *window) {
+// tick does what is due once a second. It returns the windows that are over, and the newest one that is not.
+func (a *Session) tick() (over []*window, growing *window) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	now, before := time.Now(), a.looked
-	a.looked = now
-	if gap := now.Sub(before); !before.IsZero() && gap > absent {
-		a.say(fmt.Sprintf("stormwatch itself stalled for %v, so that period is not checked", gap.Round(time.Second)))
-		a.each(func(w *window) {
-			w.unsure(before, 0)
+	now, before := time.Now(), a.lastTick
+	a.lastTick = now
+	if gap := now.Sub(before); !before.IsZero() && gap > maxSilence {
+		a.report(fmt.Sprintf("stormwatch itself stalled for %v, so that period is not checked", gap.Round(time.Second)))
+		a.eachWindow(func(w *window) {
+			w.recordUnsure(before, 0)
 			w.observe(false)
 		})
 		return nil, nil
 	}
-	lost := a.Now()-a.learnt > absent
+	lost := a.Now()-a.lastRead > maxSilence
 	switch {
-	case lost && !a.lost:
+	case lost && !a.unreachable:
 		what := "no member answers, so checks are paused until one does"
-		if err := a.members.why(); err != nil {
+		if err := a.members.err(); err != nil {
 			why, _, _ := strings.Cut(err.Error(), "\n")
 			what += ": " + why
 		}
-		a.say(what)
-	case !lost && a.lost:
-		a.say("the cluster answers again")
+		a.report(what)
+	case !lost && a.unreachable:
+		a.report("the cluster answers again")
 	}
-	a.lost = lost
+	a.unreachable = lost
 	known := a.members.known()
 	if !lost { // otherwise the outage was already reported
 		for _, m := range known {
-			if what := a.members.changed(m, a.Now()); what != "" {
-				a.say(what)
+			if what := a.members.statusChange(m, a.Now()); what != "" {
+				a.report(what)
 			}
 		}
 	}
 	for i, p := range a.programs {
 		switch silent := p.Unheard(); {
-		case silent > absent && !a.away[i]:
-			a.say(fmt.Sprintf("program %d does not answer, and is not checked until it does: %v", i+1, p.Wrong()))
-		case silent == 0 && a.away[i]:
-			a.say(fmt.Sprintf("program %d answers again", i+1))
+		case silent > maxSilence && !a.unresponsive[i]:
+			a.report(fmt.Sprintf("program %d does not answer, and is not checked until it does: %v", i+1, p.Wrong()))
+		case silent == 0 && a.unresponsive[i]:
+			a.report(fmt.Sprintf("program %d answers again", i+1))
 		default:
 			continue
 		}
-		a.away[i] = !a.away[i]
+		a.unresponsive[i] = !a.unresponsive[i]
 	}
 	for _, w := range a.windows {
 		for _, m := range known {
@@ -258,7 +258,7 @@ func (a *Attendance) look() (over []*window, growing *window) {
 				w.run.Recorder.Joined(a.Cluster, m)
 			}
 		}
-		if w.ends.IsZero() && (now.Sub(w.began) > a.Window || w.events > mostEvents) {
+		if w.ends.IsZero() && (now.Sub(w.began) > a.Window || w.events > maxEvents) {
 			w.ends = now.Add(overlap)
 		}
 		if w.observe(w.ends.IsZero() || now.Before(w.ends)); w.ends.IsZero() {
@@ -266,14 +266,14 @@ func (a *Attendance) look() (over []*window, growing *window) {
 		}
 	}
 	select {
-	case <-a.truth.known:
+	case <-a.truth.loaded:
 		if growing == nil && !a.closed {
-			a.open()
+			a.openWindow()
 		}
 	default: // a new window opens once the cluster's contents are known
 	}
 	a.windows = slices.DeleteFunc(a.windows, func(w *window) bool {
-		done := !w.ends.IsZero() && now.Sub(w.ends) > heard
+		done := !w.ends.IsZero() && now.Sub(w.ends) > lateWriteGrace
 		if done {
 			over = append(over, w)
 		}
@@ -283,18 +283,18 @@ func (a *Attendance) look() (over []*window, growing *window) {
 }
 
 // close ends all windows and prevents new ones.
-func (a *Attendance) close() {
+func (a *Session) close() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.closed = true
-	a.each(func(w *window) {
+	a.eachWindow(func(w *window) {
 		w.ends = time.Now()
 		w.observe(false)
 	})
 }
 
-// over reports whether the last window has ended.
-func (a *Attendance) over() bool {
+// finished reports whether the last window has ended.
+func (a *Session) finished() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.closed && len(a.windows) == 0
@@ -303,34 +303,34 @@ func (a *Attendance) over() bool {
 // observe observes each responsive program while the window is open. An unresponsive program, such as one that is restarting, is not
 // checked. Nor is an owner while it is unknown whose keys exist.
 func (w *window) observe(on bool) {
-	on = on && (!w.of.lost || len(w.of.Things) == 0)
-	for i, p := range w.of.programs {
+	on = on && (!w.session.unreachable || len(w.session.Locks) == 0)
+	for i, p := range w.session.programs {
 		r := w.managers[i]
-		switch answers := on && !w.of.away[i]; {
+		switch answers := on && !w.session.unresponsive[i]; {
 		case answers && w.observers[i] == nil:
-			w.observers[i] = observe.Begin(w.run, r, w.of.Cluster, observe.Manager{
-				View: p.View, Claims: w.of.claims(i), Do: func(f func()) { f() }, Kinds: w.of.shows(),
+			w.observers[i] = observe.Begin(w.run, r, w.session.Cluster, observe.Manager{
+				View: p.View, Claims: w.session.claimsFunc(i), Do: func(f func()) { f() }, Kinds: w.session.factKinds(),
 			})
 		case !answers && w.observers[i] != nil:
 			w.observers[i].End()
-			r.Taken(w.of.Cluster)
+			r.Taken(w.session.Cluster)
 			w.observers[i] = nil
 		}
 		if o := w.observers[i]; o != nil {
-			own, missing := w.of.kept(p)
+			own, missing := w.session.ownKeys(p)
 			o.SeeKeys(own, nil, missing)
 		}
 	}
 }
 
-// kept returns a program's own keys under the watched prefixes, and which of them are missing.
-func (a *Attendance) kept(p *program.Program) (own, missing []string) {
+// ownKeys returns a program's own keys under the watched prefixes, and which of them are missing.
+func (a *Session) ownKeys(p *program.Program) (own, missing []string) {
 	for _, key := range p.OwnKeys(a.Cluster) {
 		if !slices.ContainsFunc(a.prefixes, func(prefix string) bool { return strings.HasPrefix(key, prefix) }) {
 			continue
 		}
 		own = append(own, key)
-		if _, exists := a.truth.held[key]; !exists {
+		if _, exists := a.truth.keys[key]; !exists {
 			missing = append(missing, key)
 		}
 	}
@@ -343,9 +343,9 @@ func (w *window) judge(over bool) {
 		w.run.End()
 	}
 	r := w.run.Recorder.Until(w.run.Elapsed())
-	w.of.mu.Lock()
-	known := r.End - (w.of.Now() - w.of.caught) - heard
-	w.of.mu.Unlock()
-	r.Unsure = append(r.Unsure, record.Unsure{Cluster: w.of.Cluster, From: known, To: r.End})
-	w.of.Judge(w.began, r, over)
+	w.session.mu.Lock()
+	known := r.End - (w.session.Now() - w.session.syncedUntil) - lateWriteGrace
+	w.session.mu.Unlock()
+	r.Unsure = append(r.Unsure, record.Unsure{Cluster: w.session.Cluster, From: known, To: r.End})
+	w.session.Judge(w.began, r, over)
 }

@@ -16,8 +16,8 @@ import (
 func TestAPartThatGrowsIsJudgedWithEveryProgram(t *testing.T) {
 	var judged *record.Record
 	a := New(Options{Timing: bound.Outside(), Judge: func(_ time.Time, r *record.Record, _ bool) { judged = r }})
-	a.programs, a.away = []*program.Program{{}, {}}, make([]bool, 2)
-	a.open()
+	a.programs, a.unresponsive = []*program.Program{{}, {}}, make([]bool, 2)
+	a.openWindow()
 	a.windows[0].judge(false)
 	require.Len(t, judged.Others, 1)
 }
@@ -26,13 +26,13 @@ func TestAPartThatGrowsIsJudgedWithEveryProgram(t *testing.T) {
 func TestNothingIsAskedOfATimeInWhichItStoodStill(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var judged *record.Record
-		a := New(Options{Timing: bound.Outside(), Tell: func(string) {}, Judge: func(_ time.Time, r *record.Record, _ bool) { judged = r }})
-		a.programs, a.away = []*program.Program{{}}, make([]bool, 1)
-		close(a.truth.known)
+		a := New(Options{Timing: bound.Outside(), Report: func(string) {}, Judge: func(_ time.Time, r *record.Record, _ bool) { judged = r }})
+		a.programs, a.unresponsive = []*program.Program{{}}, make([]bool, 1)
+		close(a.truth.loaded)
 		look := func(after time.Duration) {
 			<-time.After(after)
 			a.Sight(record.Sight{Sent: a.Now(), Answered: a.Now()})
-			a.look()
+			a.tick()
 		}
 		look(time.Second) // opens the window
 		w := a.windows[0]
@@ -55,14 +55,14 @@ func TestNothingIsAskedOfATimeInWhichItStoodStill(t *testing.T) {
 func TestAProgramIsNotAccusedOfBytesThatJSONCannotHave(t *testing.T) {
 	a := New(Options{Timing: bound.Outside()})
 	written := "\x0a\xe2\x82k8s\xff\xff"
-	require.Equal(t, a.value(written), a.value("\x0a\uFFFD\uFFFDk8s\uFFFD\uFFFD"), "as Go writes it")
-	require.Equal(t, a.value(written), a.value("\x0a\uFFFDk8s\uFFFD\uFFFD"), "as Python decodes it")
-	require.NotEqual(t, a.value(written), a.value("\x0a\uFFFDk9s\uFFFD\uFFFD"))
+	require.Equal(t, a.recordedValue(written), a.recordedValue("\x0a\uFFFD\uFFFDk8s\uFFFD\uFFFD"), "as Go writes it")
+	require.Equal(t, a.recordedValue(written), a.recordedValue("\x0a\uFFFDk8s\uFFFD\uFFFD"), "as Python decodes it")
+	require.NotEqual(t, a.recordedValue(written), a.recordedValue("\x0a\uFFFDk9s\uFFFD\uFFFD"))
 }
 
 func TestValuesThatAreJSONAreComparedAsData(t *testing.T) {
-	a := &Attendance{truth: newTruth()}
-	if a.value(`{"limit": 7}`) != a.value(`{"limit":7}`) || a.value(`{"limit": 7}`) == a.value(`{"limit": 8}`) {
+	a := &Session{truth: newTruth()}
+	if a.recordedValue(`{"limit": 7}`) != a.recordedValue(`{"limit":7}`) || a.recordedValue(`{"limit": 7}`) == a.recordedValue(`{"limit": 8}`) {
 		t.Error("other spaces make another value")
 	}
 }

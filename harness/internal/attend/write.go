@@ -18,7 +18,7 @@ import (
 // writer writes the key that the user has allowed. It goes through one member, and after an error through the next one, perhaps with other
 // credentials.
 type writer struct {
-	of *Attendance
+	session *Session
 	cluster.Template
 	n       int // how often it has tried
 	client  *clientv3.Client
@@ -27,21 +27,21 @@ type writer struct {
 	refused bool             // the cluster takes no writes
 }
 
-// leased is how many seconds a key may outlive a killed session. The key gets a new lease after a third of that, so no renewals are needed.
-const leased = 180
+// writeLeaseTTL is how many seconds a key may outlive a killed session. The key gets a new lease after a third of that, so no renewals are needed.
+const writeLeaseTTL = 180
 
 // write writes the key once a second, and deletes it at the end.
-func (a *Attendance) write(ctx context.Context) {
-	w := &writer{of: a, Template: cluster.Templates(a.workload)[0]}
+func (a *Session) write(ctx context.Context) {
+	w := &writer{session: a, Template: cluster.Templates(a.workload)[0]}
 	poll.Each(ctx, time.Second, func() {
 		w.n = int(a.writes.Add(1))
 		err := w.put(ctx)
 		if errors.Is(err, rpctypes.ErrPermissionDenied) {
 			a.fail(fmt.Errorf("the user may not write %s", w.Key))
 		}
-		w.tell(err)
+		w.reportNoSpace(err)
 		if err != nil {
-			w.leave()
+			w.disconnect()
 		}
 	})
 	if w.client != nil && !w.foreign {
@@ -49,19 +49,19 @@ func (a *Attendance) write(ctx context.Context) {
 		_, _ = w.client.Delete(last, w.Key) // or its lease ends
 		cancel()
 	}
-	w.leave()
+	w.disconnect()
 }
 
 func (w *writer) put(ctx context.Context) (err error) {
-	ctx, cancel := context.WithTimeout(ctx, w.of.Timing.RequestTimeout)
+	ctx, cancel := context.WithTimeout(ctx, w.session.Timing.RequestTimeout)
 	defer cancel()
 	if w.client == nil {
 		if err := w.connect(ctx); err != nil {
 			return err
 		}
 	}
-	if !w.foreign && (w.lease == 0 || w.n%(leased/3) == 0) {
-		lease, err := w.client.Grant(ctx, leased)
+	if !w.foreign && (w.lease == 0 || w.n%(writeLeaseTTL/3) == 0) {
+		lease, err := w.client.Grant(ctx, writeLeaseTTL)
 		if err != nil {
 			return err
 		}
@@ -74,7 +74,7 @@ func (w *writer) put(ctx context.Context) (err error) {
 // value returns the value of the current write. {n} starts over only if a probe has to find it.
 func (w *writer) value() string {
 	t := w.Template
-	if !w.of.ProbeView {
+	if !w.session.ProbeView {
 		t.Value = strings.ReplaceAll(t.Value, "{n}", strconv.Itoa(w.n))
 	}
 	return t.Fill(w.n - 1)
@@ -82,11 +82,11 @@ func (w *writer) value() string {
 
 // connect connects to a member and finds out who owns the key. A key left by an earlier session has a lease.
 func (w *writer) connect(ctx context.Context) (err error) {
-	w.of.mu.Lock()
-	config := w.of.members.config
-	w.of.mu.Unlock()
+	w.session.mu.Lock()
+	config := w.session.members.config
+	w.session.mu.Unlock()
 	config.Endpoints = []string{config.Endpoints[w.n%len(config.Endpoints)]}
-	config.DialTimeout = w.of.Timing.RequestTimeout // a login to a member that applies nothing would hang
+	config.DialTimeout = w.session.Timing.RequestTimeout // a login to a member that applies nothing would hang
 	if w.client, err = clientv3.New(config); err != nil {
 		return err
 	}
@@ -95,23 +95,23 @@ func (w *writer) connect(ctx context.Context) (err error) {
 	return err
 }
 
-func (w *writer) leave() {
+func (w *writer) disconnect() {
 	if w.client != nil {
 		_ = w.client.Close()
 	}
 	w.client, w.lease = nil, 0
 }
 
-// tell reports when the cluster stops and resumes accepting writes.
-func (w *writer) tell(err error) {
-	w.of.mu.Lock()
-	defer w.of.mu.Unlock()
+// reportNoSpace reports when the cluster stops and resumes accepting writes.
+func (w *writer) reportNoSpace(err error) {
+	w.session.mu.Lock()
+	defer w.session.mu.Unlock()
 	switch full := errors.Is(rpctypes.Error(err), rpctypes.ErrNoSpace); {
 	case full && !w.refused:
-		w.of.say("the cluster is out of space and rejects writes, so a stuck view may go unnoticed")
+		w.session.report("the cluster is out of space and rejects writes, so a stuck view may go unnoticed")
 		w.refused = true
 	case err == nil && w.refused:
-		w.of.say("the cluster accepts writes again")
+		w.session.report("the cluster accepts writes again")
 		w.refused = false
 	}
 }
