@@ -121,7 +121,7 @@ func prepareEngines(cmd *cobra.Command, engines []runner.Engine) error {
 
 // buildEtcd builds a version of etcd, unless that was done before.
 func buildEtcd(ctx context.Context, version string, progress io.Writer) error {
-	store, err := binaries.User()
+	store, err := binaries.UserStore()
 	if err != nil || store.Has(version) {
 		return err
 	}

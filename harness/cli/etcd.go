@@ -57,7 +57,7 @@ func newEtcd() *cobra.Command {
 		&cobra.Command{
 			Use: "remove VERSION...", Short: "Remove built versions", Args: atLeastOneArgument("versions, such as 3.5.21"),
 			RunE: each(func(_ *cobra.Command, version string) error {
-				store, err := binaries.User()
+				store, err := binaries.UserStore()
 				if err == nil {
 					err = store.Remove(version)
 				}
@@ -72,7 +72,7 @@ func newEtcd() *cobra.Command {
 }
 
 func listEtcd(c *cobra.Command, _ []string) error {
-	store, err := binaries.User()
+	store, err := binaries.UserStore()
 	if err != nil {
 		return err
 	}

@@ -78,12 +78,12 @@ func (c *cluster) InForce(_ context.Context, name string, n point.Name) error {
 
 // Version finds a version that the members can be upgraded to, which must be built.
 func (c *cluster) Version(wanted string) (string, error) {
-	store, err := binaries.User()
+	store, err := binaries.UserStore()
 	if err != nil {
 		return "", err
 	}
 	if wanted == engine.Next {
-		return store.After(filepath.Base(*c.binary.Load()))
+		return store.NextMinor(filepath.Base(*c.binary.Load()))
 	}
 	if !store.Has(wanted) {
 		return "", fmt.Errorf("etcd %s is not built yet: stormwatch etcd build %[1]s", wanted)
@@ -93,7 +93,7 @@ func (c *cluster) Version(wanted string) (string, error) {
 
 // Upgrade makes the members that start from now on run another version.
 func (c *cluster) Upgrade(version string) {
-	store, _ := binaries.User() // Version has found it there
+	store, _ := binaries.UserStore() // Version has found it there
 	binary := store.Path(version)
 	c.binary.Store(&binary)
 }

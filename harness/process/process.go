@@ -33,7 +33,7 @@ var _ engine.Engine = Engine{}
 // Go toolchain, which takes a minute or two. For other versions, name a binary in an [Engine].
 func New(t testing.TB, version string) Engine {
 	t.Helper()
-	store, err := binaries.User()
+	store, err := binaries.UserStore()
 	if err == nil && !store.Has(version) {
 		t.Logf("building etcd %s, which is done once", version)
 		_, err = store.Build(t.Context(), version, nil)

@@ -258,7 +258,7 @@ func TestAnUpgradeRestartsMembersWithTheOtherBinary(t *testing.T) {
 	slow.Test(t)
 	e := process.New(t, version)
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
-	store, err := binaries.User()
+	store, err := binaries.UserStore()
 	require.NoError(t, err)
 	s, err := startOn(t, e, harness.Spec{Name: "alpha", Members: 1}, nil)
 	require.NoError(t, err)

@@ -25,25 +25,25 @@ import (
 // Store is a directory of etcd binaries, each named after its version.
 type Store struct{ Dir string }
 
-// User returns the store in the user's cache.
-func User() (Store, error) {
+// UserStore returns the store in the user's cache.
+func UserStore() (Store, error) {
 	cache, err := os.UserCacheDir()
 	return Store{filepath.Join(cache, "stormwatch", "etcd")}, err
 }
 
-// oldest is the first version that is a Go module under its own name.
-const oldest = "3.5.0"
+// minVersion is the first version that is a Go module under its own name.
+const minVersion = "3.5.0"
 
-var released = regexp.MustCompile(`^3\.\d+\.\d+(-(alpha|beta|rc)\.\d+)?$`)
+var releasePattern = regexp.MustCompile(`^3\.\d+\.\d+(-(alpha|beta|rc)\.\d+)?$`)
 
 // Check returns an error unless version is a version that can be built.
 func Check(version string) error {
 	switch {
-	case !released.MatchString(version):
+	case !releasePattern.MatchString(version):
 		return fmt.Errorf("%q is not an etcd version such as 3.5.21", version)
-	case compare(version, oldest) < 0:
+	case compare(version, minVersion) < 0:
 		return fmt.Errorf("etcd %s cannot be built from the module proxy, which has %s and later: name a binary of it instead", version,
-			oldest)
+			minVersion)
 	}
 	return nil
 }
@@ -87,8 +87,8 @@ func (s Store) List() ([]string, error) {
 	return versions, nil
 }
 
-// After returns the newest built release of the next minor version.
-func (s Store) After(version string) (string, error) {
+// NextMinor returns the newest built release of the next minor version.
+func (s Store) NextMinor(version string) (string, error) {
 	if err := Check(version); err != nil {
 		return "", err
 	}
@@ -132,20 +132,20 @@ func (s Store) Build(ctx context.Context, version string, compiled func()) (path
 	}
 	work := filepath.Join(s.Dir, "building")
 	defer func() { err = errors.Join(err, os.RemoveAll(work)) }() // also cleans up after a killed build
-	if err := prepare(work, version); err != nil {
+	if err := writeModule(work, version); err != nil {
 		return "", err
 	}
 	built := filepath.Join(work, "etcd")
 	compile := gobuild.Command{Dir: work, Env: []string{"GOFLAGS=-mod=mod", "GOWORK=off", "GOTMPDIR=" + work}, Compiled: compiled}
 	if _, err := compile.Run(ctx, "build", "-v", "-trimpath", "-buildvcs=false", "-o", built, "."); err != nil {
-		return "", explain(version, err)
+		return "", buildError(version, err)
 	}
 	return path, os.Rename(built, path)
 }
 
-// prepare writes a module whose program is that version of etcd. etcd's own module cannot be built from outside, since it replaces other
+// writeModule writes a module whose program is that version of etcd. etcd's own module cannot be built from outside, since it replaces other
 // modules with directories.
-func prepare(dir, version string) error {
+func writeModule(dir, version string) error {
 	if err := errors.Join(os.RemoveAll(dir), os.Mkdir(dir, 0o755)); err != nil {
 		return err
 	}
@@ -156,8 +156,8 @@ func prepare(dir, version string) error {
 		os.WriteFile(filepath.Join(dir, "main.go"), []byte(program), 0o644))
 }
 
-// explain returns the error for a failed build. The go command lists at length what it did not find, and gives the reason last.
-func explain(version string, err error) error {
+// buildError returns the error for a failed build. The go command lists at length what it did not find, and gives the reason last.
+func buildError(version string, err error) error {
 	if errors.Is(err, gobuild.ErrNoGo) {
 		return fmt.Errorf("etcd %s must be built first: %w; install Go, or download that etcd and name its file with --etcd-binary",
 			version, err)

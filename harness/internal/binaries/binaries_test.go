@@ -11,9 +11,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// goCommand puts a go command on the path that notes its calls in a file and then does what a script says. $out is the file that is to be
+// fakeGoCommand puts a go command on the path that notes its calls in a file and then does what a script says. $out is the file that is to be
 // built.
-func goCommand(t *testing.T, script string) (calls func() int) {
+func fakeGoCommand(t *testing.T, script string) (calls func() int) {
 	t.Helper()
 	dir := t.TempDir()
 	noted := filepath.Join(dir, "calls")
@@ -28,7 +28,7 @@ func goCommand(t *testing.T, script string) (calls func() int) {
 }
 
 func TestAVersionIsBuiltOnceHoweverManyWantIt(t *testing.T) {
-	calls := goCommand(t, `grep -q "server/v3 v3.5.21" go.mod && cp go.mod "$out"`)
+	calls := fakeGoCommand(t, `grep -q "server/v3 v3.5.21" go.mod && cp go.mod "$out"`)
 	s := Store{filepath.Join(t.TempDir(), "new")}
 	var all sync.WaitGroup
 	for range 5 {
@@ -55,7 +55,7 @@ func TestABuildThatFailsSaysWhyAndLeavesNothing(t *testing.T) {
 		"echo 'go: x@v3.5.21: invalid version: unknown " +
 			"revision server/v3.5.21' >&2; exit 1": "there is no etcd 3.5.21 on the module proxy (GOPROXY)",
 	} {
-		goCommand(t, script)
+		fakeGoCommand(t, script)
 		s := Store{t.TempDir()}
 		_, err := s.Build(t.Context(), "3.5.21", nil)
 		require.EqualError(t, err, want)

@@ -109,7 +109,7 @@ func (e Engine) Etcd() process.Engine {
 	if e.Binary != "" {
 		return process.Engine{Binary: e.Binary, Version: e.Binary}
 	}
-	store, _ := binaries.User() // the build has found it
+	store, _ := binaries.UserStore() // the build has found it
 	return process.Engine{Binary: store.Path(e.Version), Version: e.Version}
 }
 
