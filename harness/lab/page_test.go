@@ -26,12 +26,12 @@ func TestTheLivePage(t *testing.T) {
 	r := begin(t, lab.Options{Clusters: alpha(3), Timing: compressed(), Candidate: counters.Watching(), Token: "sixteen-or-longer"})
 	p := browser.NewTab(t, b)
 	p.Do(chromedp.Navigate(r.ready.URL + "/?token=" + r.token))
-	p.Until(`document.body.dataset.state === "live" && document.querySelector("svg.lanes")`)
+	p.WaitFor(`document.body.dataset.state === "live" && document.querySelector("svg.lanes")`)
 	require.Equal(t, r.ready.URL+"/", browser.Eval[string](p, "location.href"), "the token does not stay in the address")
 	joined := r.await("the manager joins", time.Minute, func(s lab.State) bool { return s.Joined != nil })
 	leader := "alpha/" + joined.Clusters[0].Leader
-	p.Until(`document.querySelector("#manager").textContent.endsWith("manager watching")`)
-	p.Until(`[...document.querySelectorAll("svg.lanes text")].some(e => e.textContent === "/counters/")`)
+	p.WaitFor(`document.querySelector("#manager").textContent.endsWith("manager watching")`)
+	p.WaitFor(`[...document.querySelectorAll("svg.lanes text")].some(e => e.textContent === "/counters/")`)
 
 	// Choose one of the offered faults by keyboard.
 	var want []string
@@ -44,32 +44,32 @@ func TestTheLivePage(t *testing.T) {
 	require.Subset(t, offered, want, "every fault on a member is offered")
 	hang := "HangDisk(" + leader + ")"
 	p.Do(chromedp.Focus(chromedp.CSS("#fault")), chromedp.KeyEvent(hang), chromedp.KeyEvent(kb.Enter))
-	p.Until(fmt.Sprintf(`document.querySelector(".said").textContent === "Inject: %s"`, hang))
+	p.WaitFor(fmt.Sprintf(`document.querySelector(".said").textContent === "Inject: %s"`, hang))
 	require.Equal(t, "fault", browser.Eval[string](p, "document.activeElement.id"), "the focus stays where it was")
 	require.Equal(t, hang, browser.Eval[string](p, `document.querySelector("#force code").textContent`))
-	p.Until(`[...document.querySelectorAll("svg.lanes text")].some(e => e.textContent.startsWith("hung"))`)
-	p.Until(`document.querySelector("[data-is=schedule]").textContent.includes("HangDisk(alpha/leader)")`)
-	p.Until(`document.querySelector("[data-is=log]").textContent.includes("` + hang + `")`)
+	p.WaitFor(`[...document.querySelectorAll("svg.lanes text")].some(e => e.textContent.startsWith("hung"))`)
+	p.WaitFor(`document.querySelector("[data-is=schedule]").textContent.includes("HangDisk(alpha/leader)")`)
+	p.WaitFor(`document.querySelector("[data-is=log]").textContent.includes("` + hang + `")`)
 	shoot(p, "hung")
 	lookCloser(p)
 
 	// Invalid input shows an error, and has no effect.
 	p.Do(run(`document.querySelector("#fault").value = ""`), chromedp.Focus(chromedp.CSS("#fault")),
 		chromedp.KeyEvent("HungDisk(alpha/m1)"), chromedp.KeyEvent(kb.Enter))
-	p.Until(`document.querySelector(".said.bad")?.textContent.includes("the nearest: HangDisk")`)
-	complaints := p.Complaints()
+	p.WaitFor(`document.querySelector(".said.bad")?.textContent.includes("the nearest: HangDisk")`)
+	complaints := p.Problems()
 	require.Len(t, complaints, 1, "the browser says that the answer was 400, and nothing else: %v", complaints)
 	require.Contains(t, complaints[0], "400")
 
 	p.Do(chromedp.Focus(chromedp.CSS("#force button")), chromedp.KeyEvent(kb.Enter))
-	p.Until(`document.querySelector(".said").textContent === "Heal: ` + hang + `" && !document.querySelector("#force button")`)
+	p.WaitFor(`document.querySelector(".said").textContent === "Heal: ` + hang + `" && !document.querySelector("#force button")`)
 	require.Empty(t, r.state().Faults)
-	require.Empty(t, p.Complaints(), "the browser's complaints")
+	require.Empty(t, p.Problems(), "the browser's complaints")
 	for _, request := range p.Requests() {
 		require.True(t, strings.HasPrefix(request, r.ready.URL+"/"), "a request to %s", request)
 	}
 	r.finish()
-	p.Until(`document.body.dataset.state === "lost"`)
+	p.WaitFor(`document.body.dataset.state === "lost"`)
 	require.Contains(t, browser.Eval[string](p, `document.querySelector(".summary").textContent`), "The session is not responding")
 }
 
@@ -84,7 +84,7 @@ func lookCloser(p *browser.Tab) {
 	another := func() { // waits for two later pictures: the first may have been on its way
 		for range 2 {
 			p.Do(run(`window.known = document.querySelector("svg.lanes")`))
-			p.Until(`document.querySelector("svg.lanes") !== known`)
+			p.WaitFor(`document.querySelector("svg.lanes") !== known`)
 		}
 	}
 	shown := func() string { return browser.Eval[string](p, `document.querySelector("[data-is=range]").textContent`) }
@@ -94,7 +94,7 @@ func lookCloser(p *browser.Tab) {
 		return [r.left + r.width / 2, r.top + 3];
 	})()`)
 	p.Do(chromedp.MouseEvent(input.DispatchMouseEventTypeMouseMoved, at[0], at[1]))
-	p.Until(`!document.querySelector("#tip").hidden && /^[0-9.]+s  HangDisk\(alpha\/m[123]\): m[123] is ` +
+	p.WaitFor(`!document.querySelector("#tip").hidden && /^[0-9.]+s  HangDisk\(alpha\/m[123]\): m[123] is ` +
 		`hung/.test(document.querySelector("#tip").textContent)`)
 	another()
 	require.False(p, browser.Eval[bool](p, `document.querySelector("#tip").hidden`),

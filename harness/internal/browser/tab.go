@@ -20,41 +20,41 @@ type Tab struct {
 	// Context is for use with package chromedp.
 	Context context.Context
 
-	mu         sync.Mutex // guards what follows, which the listener of the browser's events writes
-	complaints []string
-	requests   []string
+	mu       sync.Mutex // guards what follows, which the listener of the browser's events writes
+	problems []string
+	requests []string
 }
 
 // NewTab opens a tab that is closed when the test ends.
 func NewTab(t testing.TB, browser context.Context) *Tab {
 	p := &Tab{TB: t}
-	ctx, end := chromedp.NewContext(browser, chromedp.WithListener(p.note))
+	ctx, end := chromedp.NewContext(browser, chromedp.WithListener(p.handleEvent))
 	t.Cleanup(end)
 	p.Context = ctx
 	return p
 }
 
-func (p *Tab) note(event any) {
+func (p *Tab) handleEvent(event any) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch e := event.(type) {
 	case *log.EventEntryAdded:
-		p.complaints = append(p.complaints, e.Entry.Text)
+		p.problems = append(p.problems, e.Entry.Text)
 	case *runtime.EventExceptionThrown:
-		p.complaints = append(p.complaints, e.ExceptionDetails.Text)
+		p.problems = append(p.problems, e.ExceptionDetails.Text)
 	case *runtime.EventConsoleAPICalled:
-		p.complaints = append(p.complaints, fmt.Sprint("console.", e.Type))
+		p.problems = append(p.problems, fmt.Sprint("console.", e.Type))
 	case *network.EventRequestWillBeSent:
 		p.requests = append(p.requests, e.Request.URL)
 	}
 }
 
-// Complaints returns the browser's log entries, exceptions and console calls since the last call.
-func (p *Tab) Complaints() []string {
+// Problems returns the browser's log entries, exceptions and console calls since the last call.
+func (p *Tab) Problems() []string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	complaints := p.complaints
-	p.complaints = nil
+	complaints := p.problems
+	p.problems = nil
 	return complaints
 }
 
@@ -71,8 +71,8 @@ func (p *Tab) Do(actions ...chromedp.Action[chromedp.Void]) {
 	require.NoError(p, chromedp.Do(p.Context, actions...))
 }
 
-// Until waits until a JavaScript expression is true. It fails the test after half a minute.
-func (p *Tab) Until(expression string) {
+// WaitFor waits until a JavaScript expression is true. It fails the test after half a minute.
+func (p *Tab) WaitFor(expression string) {
 	p.Helper()
 	p.Do(chromedp.Poll[chromedp.Void](expression, chromedp.WithPollingTimeout(30*time.Second)))
 }

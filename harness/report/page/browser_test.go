@@ -32,7 +32,7 @@ func open(t *testing.T, in context.Context, runs []report.Run, o page.Options) *
 	address := url.URL{Scheme: "file", Path: path}
 	p.Do(chromedp.Navigate(address.String()))
 	t.Cleanup(func() {
-		require.Empty(t, p.Complaints(), "the browser's complaints")
+		require.Empty(t, p.Problems(), "the browser's complaints")
 		require.Equal(t, []string{address.String()}, p.Requests(), "the page loads nothing but itself")
 	})
 	return p

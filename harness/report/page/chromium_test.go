@@ -83,7 +83,7 @@ func TestInABrowser(t *testing.T) {
 		for range 8 {
 			p.Do(click(`[data-is="in"]`))
 		}
-		p.Until(`parseFloat(document.querySelector("text.top").textContent) < 60`)
+		p.WaitFor(`parseFloat(document.querySelector("text.top").textContent) < 60`)
 	})
 
 	t.Run("filters", func(t *testing.T) {
@@ -96,7 +96,7 @@ func TestInABrowser(t *testing.T) {
 		require.Equal(t, []string{"run-1"}, shown())
 		require.Equal(t, "1 of 3 runs", text(p, "#count"))
 		p.Do(click(`[type="reset"]`))
-		p.Until(`document.querySelector("#count").textContent === "3 runs"`)
+		p.WaitFor(`document.querySelector("#count").textContent === "3 runs"`)
 		p.Do(chromedp.KeyEvent("/"), chromedp.KeyEvent("BACKUP"))
 		require.Equal(t, "BACKUP", browser.Eval[string](p, `document.activeElement.value`))
 		require.Equal(t, []string{"run-1"}, shown(), "the text of the evidence is searched")
@@ -124,9 +124,9 @@ func TestInABrowser(t *testing.T) {
 		p.Do(focusOn(".frame"))
 		before := length(p)
 		p.Do(chromedp.KeyEvent("+"))
-		p.Until(`rangeLength() < ` + number(before))
+		p.WaitFor(`rangeLength() < ` + number(before))
 		p.Do(chromedp.KeyEvent("0"))
-		p.Until(`rangeLength() === 60`)
+		p.WaitFor(`rangeLength() === 60`)
 		p.Do(chromedp.KeyEvent("n"))
 		require.Contains(t, text(p, `[data-is="said"]`), "manager started")
 		p.Do(chromedp.KeyEvent("n"), chromedp.KeyEvent("n"), chromedp.KeyEvent("p"))
@@ -139,21 +139,21 @@ func TestInABrowser(t *testing.T) {
 		p := open(t, b, []report.Run{sample.HungLeader()}, page.Options{})
 		p.Do(click(`[data-is="whole"]`))
 		length(p)
-		p.Until(`rangeLength() === 60`)
+		p.WaitFor(`rangeLength() === 60`)
 		p.Do(click(`[data-is="in"]`))
-		p.Until(`rangeLength() === 40`)
+		p.WaitFor(`rangeLength() === 40`)
 		p.Do(focusOn(".frame"))
 		x, y := middle(p, ".frame")
 		p.Do(chromedp.MouseEvent(input.DispatchMouseEventTypeMouseWheel, x, y,
 			func(p *input.DispatchMouseEventParams) { p.DeltaX, p.DeltaY = 1, -200 }))
-		p.Until(`rangeLength() < 39`)
+		p.WaitFor(`rangeLength() < 39`)
 		from := browser.Eval[string](p, `document.querySelector("[data-is=range]").textContent`)
 		p.Do(chromedp.MouseEvent(input.DispatchMouseEventTypeMousePressed, x, y, left),
 			chromedp.MouseEvent(input.DispatchMouseEventTypeMouseMoved, x+100, y, left),
 			chromedp.MouseEvent(input.DispatchMouseEventTypeMouseReleased, x+100, y, left))
-		p.Until(`document.querySelector("[data-is=range]").textContent !== "` + from + `"`)
+		p.WaitFor(`document.querySelector("[data-is=range]").textContent !== "` + from + `"`)
 		p.Do(click(`[data-is="focus"]`))
-		p.Until(`Math.abs(rangeLength() - ` + number(focus(t)) + `) < 0.01`)
+		p.WaitFor(`Math.abs(rangeLength() - ` + number(focus(t)) + `) < 0.01`)
 	})
 
 	t.Run("parts the texts of marks by a zoom", func(t *testing.T) {
@@ -162,12 +162,12 @@ func TestInABrowser(t *testing.T) {
 		p := open(t, b, []report.Run{r}, page.Options{})
 		shown := `[...document.querySelectorAll("svg.lanes text.violation")].filter(e => ` +
 			`getComputedStyle(e).visibility === "visible").length`
-		p.Until(shown + " === 1")
+		p.WaitFor(shown + " === 1")
 		p.Do(click(`.log [data-i="2"]`), focusOn(".frame"))
 		for range 5 {
 			p.Do(chromedp.KeyEvent("+"))
 		}
-		p.Until(shown + " === 2")
+		p.WaitFor(shown + " === 2")
 	})
 
 	t.Run("leads from the transcript to the picture and back", func(t *testing.T) {
@@ -187,7 +187,7 @@ func TestInABrowser(t *testing.T) {
 		p.Do(chromedp.MouseClickXY(edge+2, y))
 		require.Contains(t, text(p, `.log [aria-current="true"]`), "HangDisk(alpha/m1) begins")
 		p.Do(chromedp.MouseEvent(input.DispatchMouseEventTypeMouseMoved, x, y))
-		p.Until(`!document.querySelector("#tip").hidden`)
+		p.WaitFor(`!document.querySelector("#tip").hidden`)
 		require.Contains(t, text(p, "#tip"), "alpha: the view is")
 	})
 
@@ -195,12 +195,12 @@ func TestInABrowser(t *testing.T) {
 		p := open(t, b, []report.Run{sample.TwoOwners()}, page.Options{})
 		p.Do(click(`[data-is="whole"]`))
 		length(p)
-		p.Until(`rangeLength() === 60`)
+		p.WaitFor(`rangeLength() === 60`)
 		p.Do(run(`document.querySelector(".frame").scrollIntoView({block: "start"})`))
 		pointAt := func(selector, tip string) {
 			x, y := middle(p, selector)
 			p.Do(chromedp.MouseEvent(input.DispatchMouseEventTypeMouseMoved, x, y))
-			p.Until(`!document.querySelector("#tip").hidden && document.querySelector("#tip").textContent.includes("` + tip + `")`)
+			p.WaitFor(`!document.querySelector("#tip").hidden && document.querySelector("#tip").textContent.includes("` + tip + `")`)
 		}
 		pointAt(`rect.wrongly[data-tip*="by two"]`, "lock backup is claimed by two for 3.5s")
 		pointAt(`rect.standing[data-tip*="c3"]`, "the key /locks/backup/c3 exists in the cluster")
@@ -221,14 +221,14 @@ func TestInABrowser(t *testing.T) {
 		_, err := chromedp.Call(p.Context, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Media: "print"})
 		require.NoError(t, err)
 		p.Do(chromedp.EmulateViewport(700, 600))
-		p.Until(`innerHeight === 600 && getComputedStyle(document.querySelector(".tools")).display === "none"`)
+		p.WaitFor(`innerHeight === 600 && getComputedStyle(document.querySelector(".tools")).display === "none"`)
 		require.LessOrEqual(t, browser.Eval[float64](p, `document.querySelector("svg.lanes").getBoundingClientRect().height`), 0.78*600+1)
 	})
 
 	t.Run("copies the command", func(t *testing.T) {
 		p := open(t, b, []report.Run{sample.HungLeader()}, page.Options{})
 		p.Do(click(`[data-is="copy"]`))
-		p.Until(`["copied", "selected"].includes(document.querySelector("[data-is=copied]").textContent)`)
+		p.WaitFor(`["copied", "selected"].includes(document.querySelector("[data-is=copied]").textContent)`)
 	})
 
 	t.Run("opens fifty runs in a moment", func(t *testing.T) {
