@@ -27,7 +27,7 @@ func NewClient(name string, run func(ctx context.Context, client *clientv3.Clien
 // repeatedly rewritten with their current values.
 func Keys(values map[string]string) *Workload {
 	return &Workload{
-		Name: "keys", Summary: "Your own keys, written again with their current values.", Keys: values, Kinds: []Kind{cluster.Rewritten},
+		Name: "keys", Summary: "Your own keys, written again with their current values.", Keys: values, Kinds: []Kind{cluster.RewriteKind},
 		Facts: func(map[string]string) Facts { return nil }, Programs: func() []Program { return nil },
 	}
 }

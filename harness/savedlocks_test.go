@@ -86,7 +86,7 @@ func tryMutex(ctx context.Context, s *concurrency.Session) error {
 func requireLockAcquired(t *testing.T, try lockAttempt, run func(harness.Candidate) *harness.Result) {
 	t.Helper()
 	w := harness.Keys(map[string]string{savedLock: "old owner", "/services/1": "address"})
-	cluster.SetLeased(w, []string{savedLock, "/services/1"})
+	cluster.SetLeasedKeys(w, []string{savedLock, "/services/1"})
 	got := errors.New("it never ran")
 	code := func(ctx context.Context, c *clientv3.Client) error {
 		limited, cancel := context.WithTimeout(ctx, time.Second)

@@ -190,7 +190,7 @@ func (w *World) open(e Engine, specs []Spec) error {
 	}
 	holdings := w.managers.Sources().Claims != managers.AuditLog // which also shows who holds a Lease object
 	for _, c := range w.clusters {
-		if err := cluster.Work(c, holdings, func(ctx context.Context) { w.managers.ObserveKeys(ctx, c) }); err != nil {
+		if err := cluster.StartWorkload(c, holdings, func(ctx context.Context) { w.managers.ObserveKeys(ctx, c) }); err != nil {
 			return err
 		}
 	}

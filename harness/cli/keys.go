@@ -58,7 +58,7 @@ func (l *keyLoader) addTo(own *harness.Workload, p *config.Program) (*harness.Wo
 		own = harness.Keys(saved.Values)
 		own.Things = locks
 	}
-	cluster.SetLeased(own, slices.Collect(maps.Keys(saved.Leased)))
+	cluster.SetLeasedKeys(own, slices.Collect(maps.Keys(saved.Leased)))
 	return own, nil
 }
 
@@ -222,7 +222,7 @@ func (s *savedKeys) omit(own *harness.Workload) (omitted []string) {
 			reason = "--write sets it"
 		case s.Leased[key] && slices.ContainsFunc(own.Things, owned):
 			reason = "another owner's key under --owns"
-		case cluster.Reserved(key):
+		case cluster.IsReserved(key):
 			reason = "Stormwatch's own"
 		default:
 			continue

@@ -98,7 +98,7 @@ func TestLeasedKeysAreLoaded(t *testing.T) {
 	w, line, err := keysOf(t, export("", entryA, entryB, entryLock), config.Program{})
 	require.NoError(t, err)
 	require.Len(t, w.Keys, 3)
-	require.Equal(t, []string{"/a", "/l/ff"}, cluster.Leased(w))
+	require.Equal(t, []string{"/a", "/l/ff"}, cluster.LeasedKeys(w))
 	require.Equal(t, "loaded 3 keys, 1 with an empty value, 2 saved with a lease (deleted if in the way of a lock); left out none\n", line)
 }
 
@@ -126,7 +126,7 @@ func TestKeysAreReadOnceAndReachChild(t *testing.T) {
 	m, err := child.programCandidate(&p)
 	require.NoError(t, err)
 	require.Equal(t, map[string]string{"/a": "1"}, m.Workloads[0].Keys)
-	require.Equal(t, []string{"/a"}, cluster.Leased(m.Workloads[0]))
+	require.Equal(t, []string{"/a"}, cluster.LeasedKeys(m.Workloads[0]))
 }
 
 func TestResumedProgramNeedsPipeAgain(t *testing.T) {

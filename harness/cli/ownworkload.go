@@ -15,7 +15,7 @@ func customWorkload(writes []string, locks []harness.Thing) (*harness.Workload, 
 		key, value, _ := strings.Cut(text, "=")
 		t := cluster.Template{Key: key, Value: value}
 		if !t.Valid() {
-			return nil, fmt.Errorf("--write %q: want %s", text, cluster.WantTemplate)
+			return nil, fmt.Errorf("--write %q: want %s", text, cluster.TemplateUsage)
 		}
 		templates = append(templates, t)
 	}

@@ -26,7 +26,7 @@ func (c *Cluster) Ask(ctx context.Context, try func(context.Context, engine.Dire
 		if now := c.currentLeader(); now != nil && now != leader {
 			leader, tries = now, 0
 		}
-		if m := c.writer(tries); m != nil {
+		if m := c.memberForAttempt(tries); m != nil {
 			err := c.attempt(ctx, m, tries, try)
 			switch {
 			case err == nil:
@@ -76,16 +76,16 @@ func (c *Cluster) attempt(ctx context.Context, m *Member, n int, try func(contex
 	return err
 }
 
-// writer returns the member through which attempt n is made; nil if there is no leader. If no leader has been seen for longer than an
+// memberForAttempt returns the member through which attempt n is made; nil if there is no leader. If no leader has been seen for longer than an
 // election takes, the leader may be a member that runs but does not serve yet, because it must apply entries first. Then the other members
 // are tried.
-func (c *Cluster) writer(n int) *Member {
+func (c *Cluster) memberForAttempt(n int) *Member {
 	leader := c.currentLeader()
 	hidden := leader == nil && time.Duration(n)*c.run.Timing().Heartbeat > c.run.Bounds().Election()
 	if leader == nil && !hidden || leader != nil && n%2 == 0 {
 		return leader
 	}
-	others := c.others(leader)
+	others := c.runningExcept(leader)
 	if len(others) == 0 {
 		return leader
 	}
@@ -103,30 +103,30 @@ func (m *Member) attempt(ctx context.Context, timeout time.Duration, try func(co
 	return try(ctx, d)
 }
 
-// foremost returns the member that has applied the most, the leader if several have; nil while there is no leader. It may be another member
+// mostApplied returns the member that has applied the most, the leader if several have; nil while there is no leader. It may be another member
 // than the leader, since a leader that applies late stays leader.
-func (c *Cluster) foremost() *Member {
-	members, said := c.statuses()
-	foremost, _ := agreed(members, said)
-	if foremost == nil {
+func (c *Cluster) mostApplied() *Member {
+	members, statuses := c.statuses()
+	best, _ := majorityLeader(members, statuses)
+	if best == nil {
 		return nil
 	}
-	applied := said[slices.Index(members, foremost)].Applied
-	for i, s := range said {
+	applied := statuses[slices.Index(members, best)].Applied
+	for i, s := range statuses {
 		if s.Up && s.Applied > applied {
-			foremost, applied = members[i], s.Applied
+			best, applied = members[i], s.Applied
 		}
 	}
-	return foremost
+	return best
 }
 
 // errLeaderless means that the cluster cannot be read right now.
 var errLeaderless = errors.New("the cluster has no leader")
 
-// Read reads from the foremost member, bypassing all links. So a member that hangs or has fallen behind is believed only if no other has
-// newer data.
+// Read reads from the member that has applied the most, bypassing all links. So a member that hangs or has fallen behind is used only if
+// no other has newer data.
 func Read(ctx context.Context, c *Cluster, try func(context.Context, engine.Direct) error) (from *Member, err error) {
-	if from = c.foremost(); from == nil {
+	if from = c.mostApplied(); from == nil {
 		return nil, errLeaderless
 	}
 	return from, from.attempt(ctx, c.run.Timing().Election/2, try)

@@ -28,23 +28,25 @@ func (c *Cluster) createUsers(ctx context.Context) error {
 		what string
 		do   func(context.Context, engine.Direct) error
 	}{
-		{"add user root", func(ctx context.Context, d engine.Direct) error { return only(d.UserAdd(ctx, rootUser, userPassword)) }},
-		{"add role root", func(ctx context.Context, d engine.Direct) error { return only(d.RoleAdd(ctx, rootUser)) }},
+		{"add user root", func(ctx context.Context, d engine.Direct) error {
+			return errOnly(d.UserAdd(ctx, rootUser, userPassword))
+		}},
+		{"add role root", func(ctx context.Context, d engine.Direct) error { return errOnly(d.RoleAdd(ctx, rootUser)) }},
 		{"grant role root", func(ctx context.Context, d engine.Direct) error {
-			return only(d.UserGrantRole(ctx, rootUser, rootUser))
+			return errOnly(d.UserGrantRole(ctx, rootUser, rootUser))
 		}},
 		{"add user manager", func(ctx context.Context, d engine.Direct) error {
-			return only(d.UserAdd(ctx, managerUser, c.password()))
+			return errOnly(d.UserAdd(ctx, managerUser, c.password()))
 		}},
-		{"add role manager", func(ctx context.Context, d engine.Direct) error { return only(d.RoleAdd(ctx, managerUser)) }},
+		{"add role manager", func(ctx context.Context, d engine.Direct) error { return errOnly(d.RoleAdd(ctx, managerUser)) }},
 		{"grant permission", func(ctx context.Context, d engine.Direct) error {
-			return only(d.RoleGrantPermission(ctx, managerUser, all, all, clientv3.PermissionType(clientv3.PermReadWrite)))
+			return errOnly(d.RoleGrantPermission(ctx, managerUser, all, all, clientv3.PermissionType(clientv3.PermReadWrite)))
 		}},
 		{"grant role manager", func(ctx context.Context, d engine.Direct) error {
-			return only(d.UserGrantRole(ctx, managerUser, managerUser))
+			return errOnly(d.UserGrantRole(ctx, managerUser, managerUser))
 		}},
 	} {
-		err := c.change(ctx, step.what, func(ctx context.Context, d engine.Direct) error {
+		err := c.requestChange(ctx, step.what, func(ctx context.Context, d engine.Direct) error {
 			err := step.do(ctx, d)
 			if errors.Is(err, rpctypes.ErrUserAlreadyExist) || errors.Is(err, rpctypes.ErrRoleAlreadyExist) {
 				return nil // an earlier attempt was carried out
@@ -58,25 +60,25 @@ func (c *Cluster) createUsers(ctx context.Context) error {
 	return c.EnableAuth(ctx)
 }
 
-// only discards a call's response and returns its error.
-func only[T any](_ T, err error) error { return err }
+// errOnly discards a call's response and returns its error.
+func errOnly[T any](_ T, err error) error { return err }
 
 // EnableAuth turns authentication on. It blocks until the cluster has done it, or ctx ends. From then on requests of clients without a
 // valid token are refused; watches that are open continue.
 func (c *Cluster) EnableAuth(ctx context.Context) error {
-	return c.change(ctx, "enable authentication", func(ctx context.Context, d engine.Direct) error { return only(d.AuthEnable(ctx)) })
+	return c.requestChange(ctx, "enable authentication", func(ctx context.Context, d engine.Direct) error { return errOnly(d.AuthEnable(ctx)) })
 }
 
 // DisableAuth turns authentication off. It blocks until the cluster has done it, or ctx ends. All tokens become invalid.
 func (c *Cluster) DisableAuth(ctx context.Context) error {
-	return c.change(ctx, "disable authentication", func(ctx context.Context, d engine.Direct) error { return only(d.AuthDisable(ctx)) })
+	return c.requestChange(ctx, "disable authentication", func(ctx context.Context, d engine.Direct) error { return errOnly(d.AuthDisable(ctx)) })
 }
 
 // ExpireTokens invalidates all tokens of the manager's user by setting the same password again. It blocks until the cluster has done it, or
 // ctx ends.
 func (c *Cluster) ExpireTokens(ctx context.Context) error {
-	return c.change(ctx, "expire tokens", func(ctx context.Context, d engine.Direct) error {
-		return only(d.UserChangePassword(ctx, managerUser, c.password()))
+	return c.requestChange(ctx, "expire tokens", func(ctx context.Context, d engine.Direct) error {
+		return errOnly(d.UserChangePassword(ctx, managerUser, c.password()))
 	})
 }
 
@@ -98,8 +100,8 @@ func (c *Cluster) ChangePassword(ctx context.Context) error {
 	return c.ExpireTokens(ctx)
 }
 
-// change is Ask with an error that says what could not be done.
-func (c *Cluster) change(ctx context.Context, what string, do func(context.Context, engine.Direct) error) error {
+// requestChange is Ask with an error that says what could not be done.
+func (c *Cluster) requestChange(ctx context.Context, what string, do func(context.Context, engine.Direct) error) error {
 	if err := c.Ask(ctx, do); err != nil {
 		return fmt.Errorf("%s: %w", what, err)
 	}

@@ -96,10 +96,10 @@ func (b *backup) facts(w *Workload, written map[string]string) Facts {
 			keys[key] = string(kv.Value)
 		}
 	}
-	return w.follow(keys)
+	return w.deriveFacts(keys)
 }
 
-// Restorable returns an error if Restore is not possible: there is no backup, or the workload does not say which facts follow from keys.
+// Restorable returns an error if Restore is not possible: there is no backup, or the workload has no Facts function.
 func (c *Cluster) Restorable() error {
 	switch {
 	case c.ledger.workload.Facts == nil:
@@ -159,7 +159,7 @@ func (c *Cluster) restore(ctx context.Context, load func(ctx context.Context, ba
 	// Nothing runs now: the old members have answered everything that they will, and the new ones nothing.
 	c.ledger.rewind(c.backup)
 	for _, m := range members {
-		m.startsAgain()
+		m.countRestart()
 	}
 	return load(ctx, c.backup.path)
 }
@@ -173,19 +173,19 @@ func (c *Cluster) restore(ctx context.Context, load func(ctx context.Context, ba
 func (l *Ledger) rewind(to *backup) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.rewound++
+	l.restores++
 	for trace := range l.traces {
 		l.traces[trace] = to.keys[trace].GetModRevision()
 	}
 	l.cluster.run.Recorder.Restored(l.cluster.name, to.revision, to.facts(l.workload, l.cluster.run.Recorder.Written(l.cluster.name)),
-		l.open()...)
+		l.unresolved()...)
 }
 
 // Restores returns how often the cluster was restored from a backup. A program that has deleted its key may then find it again.
 func (l *Ledger) Restores() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.rewound
+	return l.restores
 }
 
 // SaveData copies the data of the member, which must be down, as an image of its disk. LoadData puts it back.

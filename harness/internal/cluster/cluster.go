@@ -35,8 +35,8 @@ type Cluster struct {
 	programs int     // how many programs of the workload run
 	backup   *backup // the last one; nil if there is none. Only the scenario's goroutine uses it
 	auth     bool    // it has users
-	// filled are the workload's Keys, sorted.
-	filled []string
+	// initialKeys are the workload's Keys, sorted.
+	initialKeys []string
 	// passwords counts the password changes of the manager's user.
 	passwords atomic.Int64
 	// certificates are for its members and clients; nil if the members serve without TLS.
@@ -67,9 +67,9 @@ type Managers interface {
 }
 
 // New creates a cluster that does not run yet. Its programs follow the engine's own timing.
-func New(r *run.Run, of Managers, w *Workload, spec engine.Spec, own bound.Timing) *Cluster {
-	c := &Cluster{run: r, managers: of, name: spec.Name, load: newLoad(own.Load), auth: spec.Auth, added: spec.Members}
-	c.ledger, c.filled = newLedger(c, w, own), slices.Sorted(maps.Keys(w.Keys))
+func New(r *run.Run, managers Managers, w *Workload, spec engine.Spec, timing bound.Timing) *Cluster {
+	c := &Cluster{run: r, managers: managers, name: spec.Name, load: newLoad(timing.Load), auth: spec.Auth, added: spec.Members}
+	c.ledger, c.initialKeys = newLedger(c, w, timing), slices.Sorted(maps.Keys(w.Keys))
 	for _, name := range spec.Names() {
 		c.members = append(c.members, &Member{cluster: c, name: name})
 	}
@@ -77,7 +77,7 @@ func New(r *run.Run, of Managers, w *Workload, spec engine.Spec, own bound.Timin
 }
 
 // Start starts the members, and creates the users. It calls giveUp if a member dies before ctx ends.
-func Start(ctx context.Context, giveUp func(), c *Cluster, e engine.Engine, spec engine.Spec) (err error) {
+func Start(ctx context.Context, abort func(), c *Cluster, e engine.Engine, spec engine.Spec) (err error) {
 	dir := filepath.Join(c.run.Dir, c.name)
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return err
@@ -93,7 +93,7 @@ func Start(ctx context.Context, giveUp func(), c *Cluster, e engine.Engine, spec
 		Died: func(member string, cause error) {
 			if started := ctx.Err() != nil; !started || !errors.Is(cause, point.ErrFailed) {
 				c.run.Break(fmt.Errorf("member %s/%s died: %w", c.name, member, cause))
-				giveUp()
+				abort()
 				return
 			}
 			c.run.Note("%s/%s died: %v", c.name, member, cause) // caused by a fault, so the run continues
@@ -169,41 +169,41 @@ func (c *Cluster) awaitLeader() (leader *Member, err error) {
 
 // Followers returns the running members that do not lead, in order. It blocks, and may end the scenario, as Leader does.
 func (c *Cluster) Followers() []*Member {
-	return c.others(c.Leader())
+	return c.runningExcept(c.Leader())
 }
 
-// others returns the running members except the given one, in order.
-func (c *Cluster) others(than *Member) []*Member {
-	return slices.DeleteFunc(c.Members(), func(m *Member) bool { return m == than || !m.Status().Up })
+// runningExcept returns the running members except the given one, in order.
+func (c *Cluster) runningExcept(except *Member) []*Member {
+	return slices.DeleteFunc(c.Members(), func(m *Member) bool { return m == except || !m.Status().Up })
 }
 
 // currentLeader returns the member that a majority, itself included, follows now; nil if there is none.
 func (c *Cluster) currentLeader() *Member {
-	members, said := c.statuses()
-	leader, _ := agreed(members, said)
+	members, statuses := c.statuses()
+	leader, _ := majorityLeader(members, statuses)
 	return leader
 }
 
 // statuses returns the members and what each reports about itself now.
 func (c *Cluster) statuses() ([]*Member, []engine.Status) {
 	members := c.Members()
-	said := make([]engine.Status, len(members))
+	statuses := make([]engine.Status, len(members))
 	for i, m := range members {
-		said[i] = m.Status()
+		statuses[i] = m.Status()
 	}
-	return members, said
+	return members, statuses
 }
 
-// agreed returns the member that a majority of the members follows, and its term. It need not compare terms to find the leader: two
+// majorityLeader returns the member that a majority of the members follows, and its term. It need not compare terms to find the leader: two
 // majorities have a member in common, which follows only one leader. Nor could it compare them: etcd reports the term of the last entry
 // that a member has applied, and a member may apply late. The highest term that the leader or one of its followers reports is the leader's.
-func agreed(members []*Member, said []engine.Status) (*Member, uint64) {
-	for i, s := range said {
+func majorityLeader(members []*Member, statuses []engine.Status) (*Member, uint64) {
+	for i, s := range statuses {
 		if !s.Leads() {
 			continue
 		}
 		followers, term := 0, s.Term
-		for _, other := range said {
+		for _, other := range statuses {
 			if other.Up && other.Leader == s.ID {
 				followers++
 				term = max(term, other.Term)
@@ -220,12 +220,12 @@ func agreed(members []*Member, said []engine.Status) (*Member, uint64) {
 // others have been connected for five seconds. If ctx ends after the member was added and before it serves, the error is
 // [engine.ErrNotServing], and the member belongs to the cluster.
 func (c *Cluster) AddMember(ctx context.Context) (*Member, error) {
-	m := c.newcomer()
+	m := c.newMember()
 	err := c.servers.Add(ctx, m.name)
 	if err != nil && !errors.Is(err, engine.ErrNotServing) {
 		return nil, err
 	}
-	c.joined(m)
+	c.recordJoin(m)
 	return m, err
 }
 
@@ -236,7 +236,7 @@ func (c *Cluster) AddLearner(ctx context.Context) (promote func(context.Context)
 	if !can {
 		return nil, run.NotAskedError("this engine has no learners")
 	}
-	m := c.newcomer()
+	m := c.newMember()
 	err = servers.AddLearner(ctx, m.name)
 	return func(ctx context.Context) error {
 		err := c.Ask(ctx, func(ctx context.Context, d engine.Direct) error {
@@ -247,21 +247,21 @@ func (c *Cluster) AddLearner(ctx context.Context) (promote func(context.Context)
 			return err
 		})
 		if err == nil {
-			c.joined(m)
+			c.recordJoin(m)
 		}
 		return err
 	}, err
 }
 
-// newcomer names the next member.
-func (c *Cluster) newcomer() *Member {
+// newMember names the next member.
+func (c *Cluster) newMember() *Member {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.added++
 	return &Member{cluster: c, name: fmt.Sprintf("m%d", c.added)}
 }
 
-func (c *Cluster) joined(m *Member) {
+func (c *Cluster) recordJoin(m *Member) {
 	c.mu.Lock()
 	c.members = append(c.members, m)
 	c.mu.Unlock()
@@ -329,11 +329,11 @@ func (m *Member) Kill(ctx context.Context) error { return m.cluster.servers.Kill
 
 // Restart starts a killed member on its data. It blocks until the member serves; if ctx ends first, the error is [engine.ErrNotServing].
 func (m *Member) Restart(ctx context.Context) error {
-	m.startsAgain()
+	m.countRestart()
 	return m.cluster.servers.Restart(ctx, m.name)
 }
 
-func (m *Member) startsAgain() {
+func (m *Member) countRestart() {
 	m.starts.Add(1)
 	m.died.Store(false)
 }
@@ -348,7 +348,7 @@ func (m *Member) Died() bool { return m.died.Load() }
 // Wipe removes the member from its cluster, deletes its data and adds it again under its name, see [engine.Lives]. It blocks until the
 // member serves; if ctx ends first, the error is [engine.ErrNotServing]. After another error it is not known who belongs to the cluster.
 func (m *Member) Wipe(ctx context.Context) error {
-	m.startsAgain()
+	m.countRestart()
 	return m.cluster.servers.Wipe(ctx, m.name)
 }
 

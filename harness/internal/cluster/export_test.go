@@ -12,7 +12,7 @@ import (
 // WriteSlowly is Ledger.Write of one key, except that the response arrives only after the duration answer.
 func WriteSlowly(ctx context.Context, l *Ledger, s record.Subject, value string, answer time.Duration, key string) error {
 	begun := l.Elapsed()
-	revision, err := l.commit(ctx, nil, []clientv3.Op{clientv3.OpPut(key, value)}, l.rising(s), l.record)
+	revision, err := l.commit(ctx, nil, []clientv3.Op{clientv3.OpPut(key, value)}, l.isRising(s), l.record)
 	if err != nil {
 		return err
 	}

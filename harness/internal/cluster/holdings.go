@@ -14,9 +14,9 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// ThingKeys returns the keys of each thing that can be owned in a cluster. The lock of a program that is judged by its work is the only
-// thing, and has no keys until it is found.
-func ThingKeys(c *Cluster) (things []told.Range) {
+// LockRanges returns the keys of each lock in a cluster. A program that is judged by its work has only one lock, which has no keys until
+// it is found.
+func LockRanges(c *Cluster) (ranges []told.Range) {
 	if c.ledger.workload.findsLock {
 		lock := run.Look(c.run.Recorder, func(r *record.Record) record.Lock { return r.Lock })
 		if lock.Cluster != c.name {
@@ -25,9 +25,9 @@ func ThingKeys(c *Cluster) (things []told.Range) {
 		return []told.Range{{Key: lock.Key, End: cmp.Or(lock.End, lock.Key+"\x00")}} // in process, an empty end means no end at all
 	}
 	for _, t := range c.ledger.workload.Things {
-		things = append(things, told.Range{Key: t.Prefix, End: clientv3.GetPrefixRangeEnd(t.Prefix)})
+		ranges = append(ranges, told.Range{Key: t.Prefix, End: clientv3.GetPrefixRangeEnd(t.Prefix)})
 	}
-	return things
+	return ranges
 }
 
 // observeHoldings reads once every Observe which owners' keys exist in the cluster, until ctx ends. A key that is gone was deleted by the
@@ -35,12 +35,12 @@ func ThingKeys(c *Cluster) (things []told.Range) {
 func (c *Cluster) observeHoldings(ctx context.Context) {
 	o := holdingObserver{cluster: c, live: map[string]*holding{}, gone: map[string]int64{}, byLease: c.ledger.workload.findsLock}
 	poll.Each(ctx, c.run.Timing().Observe, func() {
-		things := ThingKeys(c)
-		if len(things) == 0 {
+		ranges := LockRanges(c)
+		if len(ranges) == 0 {
 			return
 		}
-		gets := make([]clientv3.Op, len(things))
-		for i, keys := range things {
+		gets := make([]clientv3.Op, len(ranges))
+		for i, keys := range ranges {
 			gets[i] = clientv3.OpGet(keys.Key, clientv3.WithRange(keys.End), clientv3.WithSerializable())
 		}
 		var resp *clientv3.TxnResponse
@@ -55,8 +55,8 @@ func (c *Cluster) observeHoldings(ctx context.Context) {
 			o.restores = n
 			o.rewind(from, resp.Header.Revision)
 		}
-		for i, keys := range things {
-			o.take(from, keys, resp.Header.Revision, resp.Responses[i].GetResponseRange().GetKvs())
+		for i, keys := range ranges {
+			o.update(from, keys, resp.Header.Revision, resp.Responses[i].GetResponseRange().GetKvs())
 		}
 	})
 }
@@ -71,7 +71,7 @@ type holdingObserver struct {
 
 type holding struct {
 	created, modified, lease int64
-	gone                     func(member string, revision int64)
+	release                  func(member string, revision int64)
 }
 
 // rewind notes that the cluster was restored from a backup and has this revision: what was created later is gone, and what was gone may be
@@ -85,16 +85,16 @@ func (o *holdingObserver) rewind(from *Member, revision int64) {
 	clear(o.gone)
 }
 
-// take compares what a member shows with what was known. A lagging member may lack new keys and still show deleted ones.
-func (o *holdingObserver) take(from *Member, keys told.Range, revision int64, kvs []*mvccpb.KeyValue) {
-	shown := map[string]int64{}
+// update compares what a member shows with what was known. A lagging member may lack new keys and still show deleted ones.
+func (o *holdingObserver) update(from *Member, keys told.Range, revision int64, kvs []*mvccpb.KeyValue) {
+	present := map[string]int64{}
 	for _, kv := range kvs {
 		key, created := string(kv.Key), kv.CreateRevision
-		shown[key] = created
+		present[key] = created
 		if known := o.live[key]; known != nil && known.created < created {
 			o.end(from, key, revision)
 		} else if known != nil && o.byLease && known.lease != kv.Lease && known.modified < kv.ModRevision {
-			known.gone(from.name, revision)
+			known.release(from.name, revision)
 			o.begin(kv)
 		}
 		if o.live[key] == nil && o.gone[key] < created {
@@ -102,7 +102,7 @@ func (o *holdingObserver) take(from *Member, keys told.Range, revision int64, kv
 		}
 	}
 	for key, known := range o.live {
-		if _, live := shown[key]; !live && keys.Has(key) && known.created <= revision {
+		if _, live := present[key]; !live && keys.Has(key) && known.created <= revision {
 			o.end(from, key, revision)
 		}
 	}
@@ -110,12 +110,12 @@ func (o *holdingObserver) take(from *Member, keys told.Range, revision int64, kv
 
 func (o *holdingObserver) begin(kv *mvccpb.KeyValue) {
 	h := record.Holding{Cluster: o.cluster.name, Key: string(kv.Key), Lease: kv.Lease, Created: kv.CreateRevision}
-	o.live[h.Key] = &holding{created: h.Created, modified: kv.ModRevision, lease: h.Lease, gone: o.cluster.run.Recorder.Held(h)}
+	o.live[h.Key] = &holding{created: h.Created, modified: kv.ModRevision, lease: h.Lease, release: o.cluster.run.Recorder.Held(h)}
 }
 
 func (o *holdingObserver) end(from *Member, key string, revision int64) {
 	known := o.live[key]
-	known.gone(from.name, revision)
+	known.release(from.name, revision)
 	o.gone[key] = known.created
 	delete(o.live, key)
 }

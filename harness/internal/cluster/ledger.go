@@ -34,9 +34,9 @@ type Ledger struct {
 	foreign []string // keys that the manager must not touch
 	writes  int
 	traces  map[string]int64 // by key, the mod revision of a trace
-	// rewound counts how often the cluster was restored. underWay are the writes that have begun and not ended, by their numbers.
-	rewound  int
-	underWay map[int][]record.Commit
+	// restores counts how often the cluster was restored. inFlight are the writes that have begun and not ended, by their numbers.
+	restores int
+	inFlight map[int][]record.Commit
 	// unreadable are subjects whose last value cannot be parsed; they are recorded with the next write.
 	unreadable []record.Commit
 	rewritten  []string // the keys that Rewrite last wrote
@@ -45,7 +45,7 @@ type Ledger struct {
 func newLedger(c *Cluster, w *Workload, t bound.Timing) *Ledger {
 	return &Ledger{
 		cluster: c, workload: w, timing: t,
-		leases: map[clientv3.LeaseID]bool{}, traces: map[string]int64{}, underWay: map[int][]record.Commit{},
+		leases: map[clientv3.LeaseID]bool{}, traces: map[string]int64{}, inFlight: map[int][]record.Commit{},
 	}
 }
 
@@ -63,11 +63,11 @@ func (l *Ledger) WriteTogether(ctx context.Context, changes []record.Change, the
 	if len(changes) == 0 || len(then) == 0 {
 		return fmt.Errorf("write %v: a write needs at least one change and one operation", changes)
 	}
-	if err := l.workload.declares(changes); err != nil {
+	if err := l.workload.checkKinds(changes); err != nil {
 		return err
 	}
 	commits := l.commits(l.Elapsed(), changes...)
-	if _, err := l.commit(ctx, commits, then, l.rising(changes[0].Subject), l.record); err != nil {
+	if _, err := l.commit(ctx, commits, then, l.isRising(changes[0].Subject), l.record); err != nil {
 		return fmt.Errorf("write %s: %w", changes[0].Subject, err)
 	}
 	return nil
@@ -100,7 +100,7 @@ func (l *Ledger) commits(begun time.Duration, changes ...record.Change) []record
 // Put commits operations on keys that are not facts of the workload. They may be carried out more than once.
 func (l *Ledger) Put(ctx context.Context, then ...clientv3.Op) error {
 	return l.cluster.Ask(ctx, func(ctx context.Context, d engine.Direct) error {
-		return only(d.Txn(ctx).Then(then...).Commit())
+		return errOnly(d.Txn(ctx).Then(then...).Commit())
 	})
 }
 
@@ -142,7 +142,7 @@ func (l *Ledger) PutForeign(ctx context.Context, values map[string]string) error
 	return nil
 }
 
-func (l *Ledger) rising(s record.Subject) bool {
+func (l *Ledger) isRising(s record.Subject) bool {
 	return slices.ContainsFunc(l.workload.Kinds, func(k record.Kind) bool { return k.Name == s.Kind && k.Rising })
 }
 
@@ -152,12 +152,12 @@ func (l *Ledger) rising(s record.Subject) bool {
 // and changes nothing. The first key of a rising subject is its own trace, since it is never deleted and never has the same value twice.
 const tracePrefix = "/stormwatch/written"
 
-// Reserved reports whether a key belongs to the ledger.
-func Reserved(key string) bool { return strings.HasPrefix(key, tracePrefix) }
+// IsReserved reports whether a key belongs to the ledger.
+func IsReserved(key string) bool { return strings.HasPrefix(key, tracePrefix) }
 
 // commit commits operations once, and returns their revision. It calls note, under l.mu, with the commits that describe them.
 func (l *Ledger) commit(
-	ctx context.Context, commits []record.Commit, then []clientv3.Op, rising bool, note func(...record.Commit),
+	ctx context.Context, commits []record.Commit, then []clientv3.Op, rising bool, onCommit func(...record.Commit),
 ) (revision int64, err error) {
 	key := string(then[0].KeyBytes())
 	trace := tracePrefix + key
@@ -167,13 +167,13 @@ func (l *Ledger) commit(
 	l.mu.Lock()
 	l.writes++
 	write := l.writes
-	l.underWay[write] = commits
+	l.inFlight[write] = commits
 	l.mu.Unlock()
 	defer func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		if ctx.Err() == nil { // otherwise its outcome is unknown
-			delete(l.underWay, write)
+			delete(l.inFlight, write)
 		}
 	}()
 	number := strconv.Itoa(write)
@@ -184,7 +184,7 @@ func (l *Ledger) commit(
 	}
 	err = l.cluster.Ask(ctx, func(ctx context.Context, d engine.Direct) error {
 		l.mu.Lock()
-		known, rewound := l.traces[trace], l.rewound
+		known, restores := l.traces[trace], l.restores
 		l.mu.Unlock()
 		conditions := []clientv3.Cmp{clientv3.Compare(clientv3.ModRevision(trace), "=", known)}
 		if then[0].IsDelete() {
@@ -206,24 +206,24 @@ func (l *Ledger) commit(
 			}
 			revision = left[0].ModRevision
 		}
-		return l.settle(rewound, trace, revision, commits, note)
+		return l.finishCommit(restores, trace, revision, commits, onCommit)
 	})
 	return revision, err
 }
 
-// settle notes commits. It returns an error if the cluster was restored since the attempt was made, which has undone them unless they are
+// finishCommit notes commits. It returns an error if the cluster was restored since the attempt was made, which has undone them unless they are
 // in the backup. Another attempt finds out.
-func (l *Ledger) settle(rewound int, trace string, revision int64, commits []record.Commit, note func(...record.Commit)) error {
+func (l *Ledger) finishCommit(restores int, trace string, revision int64, commits []record.Commit, onCommit func(...record.Commit)) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.rewound != rewound {
-		return errUndone
+	if l.restores != restores {
+		return errRestored
 	}
 	l.traces[trace] = revision
 	for i := range commits {
 		commits[i].Revision = revision
 	}
-	note(commits...)
+	onCommit(commits...)
 	return nil
 }
 
@@ -239,12 +239,12 @@ func (l *Ledger) record(commits ...record.Commit) {
 	l.cluster.run.Recorder.Commit(commits...)
 }
 
-// open returns the writes that a view may or may not have shown: writes in flight, and unparsable values. The caller holds l.mu.
-func (l *Ledger) open() []record.Commit {
+// unresolved returns the writes that a view may or may not have shown: writes in flight, and unparsable values. The caller holds l.mu.
+func (l *Ledger) unresolved() []record.Commit {
 	list := l.unreadable
 	l.unreadable = nil
-	for _, write := range slices.Sorted(maps.Keys(l.underWay)) {
-		list = append(list, l.underWay[write]...)
+	for _, write := range slices.Sorted(maps.Keys(l.inFlight)) {
+		list = append(list, l.inFlight[write]...)
 	}
 	return list
 }
@@ -254,10 +254,10 @@ func End(c *Cluster) {
 	l := c.ledger
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.cluster.run.Recorder.Commit(l.open()...)
+	l.cluster.run.Recorder.Commit(l.unresolved()...)
 }
 
-var errUndone = errors.New("the cluster was restored from a backup meanwhile")
+var errRestored = errors.New("the cluster was restored from a backup meanwhile")
 
 // Grant creates a lease with a TTL of LeaseTTL. The ledger chooses the id and notes it before the first attempt, since an attempt may be
 // carried out late. So a program's lease is never mistaken for the manager's.
@@ -289,7 +289,7 @@ var ErrLeaseLost = errors.New("lease lost")
 func (l *Ledger) KeepAlive(ctx context.Context, id clientv3.LeaseID) (alive time.Duration, err error) {
 	alive = l.Elapsed()
 	err = l.cluster.Ask(ctx, func(ctx context.Context, d engine.Direct) error {
-		return only(d.KeepAliveOnce(ctx, id))
+		return errOnly(d.KeepAliveOnce(ctx, id))
 	})
 	return alive, err
 }
@@ -321,8 +321,8 @@ func ForeignKeys(c *Cluster) []string {
 	return slices.Clone(c.ledger.foreign)
 }
 
-// granted reports whether the ledger has granted a lease.
-func (l *Ledger) granted(id clientv3.LeaseID) bool {
+// hasGranted reports whether the ledger has granted a lease.
+func (l *Ledger) hasGranted(id clientv3.LeaseID) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.leases[id]

@@ -25,14 +25,14 @@ func RemainingLeases(c *Cluster) (left []string) {
 		left = append(left, fmt.Sprintf("lease %x in %s", int64(id), c.name))
 	}
 	slices.Sort(left)
-	return append(left, c.unread("leases", err)...)
+	return append(left, c.describeReadError("leases", err)...)
 }
 
-// Remaining describes the keys that still exist in the cluster.
-func Remaining(c *Cluster, keys []string) (left []string) {
+// RemainingKeys describes the keys that still exist in the cluster.
+func RemainingKeys(c *Cluster, keys []string) (left []string) {
 	missing, err := Missing(c.run.Context, c, keys)
 	if err != nil {
-		return c.unread("keys", err)
+		return c.describeReadError("keys", err)
 	}
 	for _, key := range keys {
 		if !slices.Contains(missing, key) {
@@ -42,8 +42,8 @@ func Remaining(c *Cluster, keys []string) (left []string) {
 	return left
 }
 
-// unread says what could not be read, unless the cluster has no leader, which is not the manager's fault.
-func (c *Cluster) unread(what string, err error) []string {
+// describeReadError says what could not be read, unless the cluster has no leader, which is not the manager's fault.
+func (c *Cluster) describeReadError(what string, err error) []string {
 	if err == nil || errors.Is(err, errLeaderless) {
 		return nil
 	}
@@ -59,9 +59,9 @@ func Leases(ctx context.Context, c *Cluster, d engine.Direct) (ids []clientv3.Le
 	}
 	return run.Look(c.run.Recorder, func(r *record.Record) []clientv3.LeaseID {
 		for _, l := range resp.Leases {
-			if slices.ContainsFunc(r.Leases, func(told record.Lease) bool {
-				return told.Cluster == c.name && told.ID == int64(l.ID) && !told.Returned &&
-					r.History(c.name, told.At) == r.History(c.name, r.End)
+			if slices.ContainsFunc(r.Leases, func(lease record.Lease) bool {
+				return lease.Cluster == c.name && lease.ID == int64(l.ID) && !lease.Returned &&
+					r.History(c.name, lease.At) == r.History(c.name, r.End)
 			}) {
 				ids = append(ids, l.ID)
 			}
@@ -73,13 +73,13 @@ func Leases(ctx context.Context, c *Cluster, d engine.Direct) (ids []clientv3.Le
 // LoseLeases revokes all leases in the cluster that the workload has not granted, that is, the managers' leases. It blocks until they are
 // revoked, or ctx ends.
 func (c *Cluster) LoseLeases(ctx context.Context) error {
-	return c.change(ctx, "revoke the manager's leases", func(ctx context.Context, d engine.Direct) error {
+	return c.requestChange(ctx, "revoke the manager's leases", func(ctx context.Context, d engine.Direct) error {
 		all, err := d.Client.Leases(ctx)
 		if err != nil {
 			return err
 		}
 		for _, l := range all.Leases {
-			if c.ledger.granted(l.ID) {
+			if c.ledger.hasGranted(l.ID) {
 				continue
 			}
 			if _, err := d.Revoke(ctx, l.ID); err != nil && !errors.Is(err, rpctypes.ErrLeaseNotFound) {
@@ -90,11 +90,11 @@ func (c *Cluster) LoseLeases(ctx context.Context) error {
 	})
 }
 
-// Kept returns the managers' own keys and ownership keys in the cluster.
+// Kept returns the keys that the managers must keep in the cluster: their own keys, and the keys of their locks.
 func (c *Cluster) Kept(ctx context.Context) (keys []string, err error) {
 	keys = c.managers.OwnKeys(c)
 	_, err = Read(ctx, c, func(ctx context.Context, d engine.Direct) error {
-		for _, t := range ThingKeys(c) {
+		for _, t := range LockRanges(c) {
 			resp, err := d.Get(ctx, t.Key, clientv3.WithRange(t.End), clientv3.WithKeysOnly(), clientv3.WithSerializable())
 			if err != nil {
 				return err
@@ -121,8 +121,8 @@ func (c *Cluster) DeleteOwnKeys(ctx context.Context) error {
 		return err
 	}
 	for _, key := range keys {
-		deleted := func(ctx context.Context, d engine.Direct) error { return only(d.Delete(ctx, key)) }
-		if err := c.change(ctx, "delete the manager's key "+key, deleted); err != nil {
+		deleted := func(ctx context.Context, d engine.Direct) error { return errOnly(d.Delete(ctx, key)) }
+		if err := c.requestChange(ctx, "delete the manager's key "+key, deleted); err != nil {
 			return err
 		}
 	}

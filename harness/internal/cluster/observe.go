@@ -13,20 +13,20 @@ func (c *Cluster) observe(ctx context.Context) {
 		member string
 		term   uint64
 	}
-	var led *leadership // what was recorded last
+	var last *leadership // what was recorded last
 	beliefs := map[*Member]record.Belief{}
 	poll.Each(ctx, c.run.Timing().Observe, func() {
-		members, said := c.statuses()
+		members, statuses := c.statuses()
 		var now leadership
-		if leader, term := agreed(members, said); leader != nil {
+		if leader, term := majorityLeader(members, statuses); leader != nil {
 			now = leadership{leader.name, term}
 		}
-		if led == nil || now != *led {
-			led = &now
+		if last == nil || now != *last {
+			last = &now
 			c.run.Recorder.Leader(c.name, now.member, now.term)
 		}
 		for i, m := range members {
-			s := said[i]
+			s := statuses[i]
 			now := record.Belief{Cluster: c.name, Member: m.name, Down: !s.Up, Leads: s.Leads(), Term: s.Term}
 			// A term change alone is not recorded for a follower, since every election changes every member's term.
 			if was := beliefs[m]; was.Member == "" || was.Down != now.Down || was.Leads != now.Leads || now.Leads && was.Term != now.Term {

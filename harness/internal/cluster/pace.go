@@ -18,8 +18,8 @@ import (
 //		… write one update …
 //	}
 type Pace struct {
-	load   *load
-	inside bool
+	load     *load
+	updating bool
 }
 
 // load is the load on one cluster: whether it is stopped, and how many updates are under way.
@@ -27,16 +27,16 @@ type load struct {
 	every time.Duration
 
 	mu       sync.Mutex
-	resting  chan struct{} // closed when the load may continue; nil while it is not stopped
-	underWay int
+	paused   chan struct{} // closed when the load may continue; nil while it is not stopped
+	inFlight int
 	bursting bool
 	waits    map[*Pace]time.Duration // how long each program waits, or has waited last, between two updates
 }
 
 func newLoad(every time.Duration) *load { return &load{every: every, waits: map[*Pace]time.Duration{}} }
 
-// Writes returns how often the workload writes to a cluster, according to its programs' paces; zero if unknown.
-func Writes(c *Cluster) (every time.Duration) {
+// WriteInterval returns how often the workload writes to a cluster, according to its programs' paces; zero if unknown.
+func WriteInterval(c *Cluster) (every time.Duration) {
 	c.load.mu.Lock()
 	defer c.load.mu.Unlock()
 	for _, wait := range c.load.waits {
@@ -47,9 +47,9 @@ func Writes(c *Cluster) (every time.Duration) {
 	return every
 }
 
-// Pauses reports whether the workload may be between two rare updates: it has programs, nothing keeps them from writing, and none of its
+// MayBeIdle reports whether the workload may be between two rare updates: it has programs, nothing keeps them from writing, and none of its
 // kinds promises an update sooner than an election may delay one.
-func Pauses(c *Cluster) bool {
+func MayBeIdle(c *Cluster) bool {
 	frequent := func(k record.Kind) bool {
 		return k.Every > 0 && time.Duration(k.Every)*c.load.every < c.run.Bounds().LostLeader()
 	}
@@ -57,11 +57,11 @@ func Pauses(c *Cluster) bool {
 		return false
 	}
 	c.load.mu.Lock()
-	resting := c.load.resting != nil
+	paused := c.load.paused != nil
 	c.load.mu.Unlock()
 	c.ledger.mu.Lock()
 	defer c.ledger.mu.Unlock()
-	return !resting && len(c.ledger.underWay) == 0
+	return !paused && len(c.ledger.inFlight) == 0
 }
 
 // Pace returns the pace for one program. It does not block.
@@ -89,12 +89,12 @@ func (p *Pace) NextAfter(ctx context.Context, intervals int) bool {
 		return false
 	}
 	for {
-		resting := p.begin()
-		if resting == nil {
+		paused := p.begin()
+		if paused == nil {
 			return true
 		}
 		select {
-		case <-resting:
+		case <-paused:
 		case <-ctx.Done():
 			return false
 		}
@@ -105,23 +105,23 @@ func (p *Pace) NextAfter(ctx context.Context, intervals int) bool {
 func (p *Pace) begin() <-chan struct{} {
 	p.load.mu.Lock()
 	defer p.load.mu.Unlock()
-	if p.load.resting != nil {
-		return p.load.resting
+	if p.load.paused != nil {
+		return p.load.paused
 	}
-	p.load.underWay++
-	p.inside = true
+	p.load.inFlight++
+	p.updating = true
 	return nil
 }
 
 // End ends the update under way, if there is one.
 func (p *Pace) End() {
-	if !p.inside {
+	if !p.updating {
 		return
 	}
-	p.inside = false
+	p.updating = false
 	p.load.mu.Lock()
 	defer p.load.mu.Unlock()
-	p.load.underWay--
+	p.load.inFlight--
 }
 
 // Rest stops the cluster's load and blocks until no update is under way; resume lets the load continue. Programs still refresh their
@@ -137,20 +137,20 @@ func (c *Cluster) Rest() (resume func()) {
 // BringToRest is Rest for a caller that can continue without it. If an update does not end, for example because the quorum is lost, it
 // returns an error and the load continues.
 func (c *Cluster) BringToRest() (resume func(), err error) {
-	if !c.load.stop() {
+	if !c.load.pause() {
 		return func() {}, nil
 	}
 	limit := c.run.Bounds().LostLeader()
-	rests, err := c.run.Await(limit, c.load.atRest)
-	if !rests {
-		c.load.goOn()
+	idle, err := c.run.Await(limit, c.load.idle)
+	if !idle {
+		c.load.resume()
 		if err != nil {
 			return nil, err
 		}
 		return nil, fmt.Errorf("cluster %s: an update is still under way %v after the load was paused", c.name, limit)
 	}
 	over := c.run.Recorder.Rest(c.name)
-	return sync.OnceFunc(func() { over(); c.load.goOn() }), nil
+	return sync.OnceFunc(func() { over(); c.load.resume() }), nil
 }
 
 // burstFactor is how many times faster than usual the programs write during a burst.
@@ -174,26 +174,26 @@ func (l *load) setBursting(on bool) {
 	l.bursting = on
 }
 
-// stop stops the load. It returns false if the load is stopped already.
-func (l *load) stop() bool {
+// pause stops the load. It returns false if the load is stopped already.
+func (l *load) pause() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.resting != nil {
+	if l.paused != nil {
 		return false
 	}
-	l.resting = make(chan struct{})
+	l.paused = make(chan struct{})
 	return true
 }
 
-func (l *load) goOn() {
+func (l *load) resume() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	close(l.resting)
-	l.resting = nil
+	close(l.paused)
+	l.paused = nil
 }
 
-func (l *load) atRest() bool {
+func (l *load) idle() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.underWay == 0
+	return l.inFlight == 0
 }

@@ -67,7 +67,7 @@ func Resolve(c *Cluster, member string) (*Member, error) {
 		if err != nil {
 			return nil, err
 		}
-		if others := c.others(leader); len(others) > 0 {
+		if others := c.runningExcept(leader); len(others) > 0 {
 			return others[0], nil
 		}
 		return nil, fmt.Errorf("cluster %s has no running follower", c)

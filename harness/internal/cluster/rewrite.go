@@ -16,16 +16,16 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// Rewritten is the kind of the updates of [Rewrite]. Their values count the writes.
-var Rewritten = record.Kind{Name: "rewrite of"}
+// RewriteKind is the kind of the updates of [Rewrite]. Their values count the writes.
+var RewriteKind = record.Kind{Name: "rewrite of"}
 
-// Constant reports whether a workload changes no values, so that a view cannot show staleness.
-func Constant(w *Workload) bool { return slices.Equal(w.Kinds, []record.Kind{Rewritten}) }
+// HasConstantValues reports whether a workload changes no values, so that a view cannot show staleness.
+func HasConstantValues(w *Workload) bool { return slices.Equal(w.Kinds, []record.Kind{RewriteKind}) }
 
-// fill puts the workload's keys into the cluster, in transactions that are small enough for etcd.
-func (c *Cluster) fill() error {
+// putInitialKeys puts the workload's keys into the cluster, in transactions that are small enough for etcd.
+func (c *Cluster) putInitialKeys() error {
 	all := c.ledger.workload.Keys
-	for keys := c.filled; len(keys) > 0; {
+	for keys := c.initialKeys; len(keys) > 0; {
 		var puts []clientv3.Op
 		size := 0
 		for _, key := range keys[:min(len(keys), maxOps)] {
@@ -43,13 +43,13 @@ func (c *Cluster) fill() error {
 	return nil
 }
 
-// Rewritable returns the key of a range that Rewrite would update; empty if there is none. It avoids keys that a manager writes, and takes
+// RewritableKey returns the key of a range that Rewrite would update; empty if there is none. It avoids keys that a manager writes, and takes
 // the last one, which a client that reads in pages reaches last. written says that the workload's own programs write in the range.
-func Rewritable(ctx context.Context, c *Cluster, r told.Range) (key string, written bool) {
+func RewritableKey(ctx context.Context, c *Cluster, r told.Range) (key string, written bool) {
 	var all *clientv3.GetResponse
 	if _, err := Read(ctx, c, func(ctx context.Context, d engine.Direct) (err error) {
 		end := cmp.Or(r.End, r.Key+"\x00") // an in-process server takes an empty end for no end at all
-		all, err = d.Get(ctx, max(c.tail(r), "\x00"), clientv3.WithRange(end), clientv3.WithSerializable())
+		all, err = d.Get(ctx, max(c.tailStart(r), "\x00"), clientv3.WithRange(end), clientv3.WithSerializable())
 		return err
 	}); err != nil {
 		return "", false
@@ -70,11 +70,11 @@ func Rewritable(ctx context.Context, c *Cluster, r told.Range) (key string, writ
 	return key, written
 }
 
-// tail returns the key from which a range holds about a megabyte of the workload's Keys. Reading all of a large range would time out.
-func (c *Cluster) tail(r told.Range) string {
+// tailStart returns the key from which a range holds about a megabyte of the workload's Keys. Reading all of a large range would time out.
+func (c *Cluster) tailStart(r told.Range) string {
 	const perKey = 100 // a read costs time per key, too
 	size := 0
-	for _, key := range slices.Backward(within(c.filled, r)) {
+	for _, key := range slices.Backward(keysInRange(c.initialKeys, r)) {
 		if size += perKey + len(key) + len(c.ledger.workload.Keys[key]); size > 1<<20 {
 			return key
 		}
@@ -82,8 +82,8 @@ func (c *Cluster) tail(r told.Range) string {
 	return r.Key
 }
 
-// mostRanges is how many ranges Rewrite updates: the first that have a key. They have to fit into one transaction.
-const mostRanges = 64
+// maxRanges is how many ranges Rewrite updates: the first that have a key. They have to fit into one transaction.
+const maxRanges = 64
 
 // Rewrite starts a load that writes one key of each followed range again, with the value that it has at that moment. That makes a new
 // revision, and nothing that a client's parser could reject.
@@ -96,12 +96,12 @@ func Rewrite(c *Cluster, followed func() []told.Range) {
 			before := chosen
 			chosen = map[told.Range]string{}
 			for _, r := range followed() {
-				if len(chosen) == mostRanges {
+				if len(chosen) == maxRanges {
 					break
 				}
 				key := before[r]
 				if key == "" {
-					key, _ = Rewritable(ctx, c, r)
+					key, _ = RewritableKey(ctx, c, r)
 				}
 				if key != "" {
 					chosen[r] = key
@@ -114,7 +114,7 @@ func Rewrite(c *Cluster, followed func() []told.Range) {
 		}
 		return ctx.Err()
 	}}
-	c.run.Later(func(ctx context.Context) { c.operate(ctx, program) })
+	c.run.Later(func(ctx context.Context) { c.runProgram(ctx, program) })
 }
 
 // rewrite writes those keys again that still exist without a lease, and returns them. etcd itself keeps the values, so a concurrent write
@@ -131,14 +131,14 @@ func (l *Ledger) rewrite(ctx context.Context, keys []string, n int) (done []stri
 		resp, err := d.Txn(ctx).Then(ops...).Commit()
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		if err != nil || l.rewound != restores {
+		if err != nil || l.restores != restores {
 			return err
 		}
 		var commits []record.Commit
 		for i, key := range keys {
 			if resp.Responses[i].GetResponseTxn().GetSucceeded() {
 				done, commits = append(done, key), append(commits, record.Commit{
-					Begun: begun, Cluster: l.cluster.name, Subject: record.Subject{Kind: Rewritten.Name, Name: key}, Value: strconv.Itoa(n),
+					Begun: begun, Cluster: l.cluster.name, Subject: record.Subject{Kind: RewriteKind.Name, Name: key}, Value: strconv.Itoa(n),
 					Revision: resp.Header.Revision, Key: key,
 				})
 			}
@@ -150,8 +150,8 @@ func (l *Ledger) rewrite(ctx context.Context, keys []string, n int) (done []stri
 	return done
 }
 
-// Rewrites returns one of the keys that Rewrite updates together; none if it updates none.
-func Rewrites(c *Cluster) []string {
+// SampleRewrittenKey returns one of the keys that Rewrite updates together; none if it updates none.
+func SampleRewrittenKey(c *Cluster) []string {
 	c.ledger.mu.Lock()
 	defer c.ledger.mu.Unlock()
 	return c.ledger.rewritten[:min(1, len(c.ledger.rewritten))]

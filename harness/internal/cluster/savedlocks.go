@@ -13,14 +13,14 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/told"
 )
 
-// savedLocks deletes the workload's [Leased] keys when they are in a client's way. Such a key may be a registration that the client needs,
+// savedLocks deletes the workload's [LeasedKeys] keys when they are in a client's way. Such a key may be a registration that the client needs,
 // or a lock whose owner will never release it. Only the client's requests show which.
 type savedLocks struct {
 	cluster *Cluster
 
-	mu      sync.Mutex
-	clients told.Contender
-	deleted map[string]int // by key, 1 + the number of restores before its deletion; a restore may bring it back
+	mu        sync.Mutex
+	contender told.Contender
+	deleted   map[string]int // by key, 1 + the number of restores before its deletion; a restore may bring it back
 }
 
 // savedLocksInterceptor returns the interceptor for the cluster's members; nil if no key had a lease.
@@ -42,8 +42,8 @@ func (s *savedLocks) blocking(request any) (keys []string) {
 	restores := s.cluster.ledger.Restores()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, r := range s.clients.Contended(request) {
-		for _, key := range within(s.cluster.ledger.workload.leased, r) {
+	for _, r := range s.contender.Contended(request) {
+		for _, key := range keysInRange(s.cluster.ledger.workload.leased, r) {
 			if s.deleted[key] <= restores {
 				keys = append(keys, key)
 			}
@@ -78,8 +78,8 @@ func (s *savedLocks) delete(ctx context.Context, keys []string) {
 	}
 }
 
-// within returns the part of sorted keys that is in a range.
-func within(sorted []string, r told.Range) []string {
+// keysInRange returns the part of sorted keys that is in a range.
+func keysInRange(sorted []string, r told.Range) []string {
 	from, _ := slices.BinarySearch(sorted, r.Key)
 	sorted = sorted[from:]
 	return sorted[:sort.Search(len(sorted), func(i int) bool { return !r.Has(sorted[i]) })]

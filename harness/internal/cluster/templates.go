@@ -40,8 +40,8 @@ func (t Template) Subject() record.Subject { return record.Subject{Kind: keyKind
 // Valid reports whether the template has a key, and its values change.
 func (t Template) Valid() bool { return t.Key != "" && t.Fill(0) != t.Value }
 
-// WantTemplate describes a valid template in errors.
-const WantTemplate = "a key and a value with {id} or {n} in it, such as /app/limit={id}"
+// TemplateUsage describes a valid template in errors.
+const TemplateUsage = "a key and a value with {id} or {n} in it, such as /app/limit={id}"
 
 // keyKind is the kind of fact in a workload of templates: the value of a key.
 const keyKind = "key"

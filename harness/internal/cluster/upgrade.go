@@ -29,16 +29,16 @@ func (c *Cluster) Upgrade(ctx context.Context, version string) error {
 	case err != nil:
 		return err
 	}
-	if err := c.allow(ctx, semver.New(found)); err != nil {
+	if err := c.enableDowngrade(ctx, semver.New(found)); err != nil {
 		return err
 	}
 	several.Upgrade(found)
 	return nil
 }
 
-// allow lets a cluster go back to an earlier minor version, and blocks until all members have adapted their data, which takes a few
+// enableDowngrade lets a cluster go back to an earlier minor version, and blocks until all members have adapted their data, which takes a few
 // seconds.
-func (c *Cluster) allow(ctx context.Context, wanted *semver.Version) error {
+func (c *Cluster) enableDowngrade(ctx context.Context, wanted *semver.Version) error {
 	back, minor := false, fmt.Sprintf("%d.%d.", wanted.Major, wanted.Minor)
 	err := c.Ask(ctx, func(ctx context.Context, d engine.Direct) error {
 		now, err := d.Client.Status(ctx, "")

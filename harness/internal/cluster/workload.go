@@ -51,11 +51,11 @@ func WithLock(w *Workload) (*Workload, error) {
 	return &with, nil
 }
 
-// Leased returns those of a workload's Keys that had a lease when they were saved, sorted. They are loaded without one.
-func Leased(w *Workload) []string { return w.leased }
+// LeasedKeys returns those of a workload's Keys that had a lease when they were saved, sorted. They are loaded without one.
+func LeasedKeys(w *Workload) []string { return w.leased }
 
-// SetLeased sets what [Leased] returns.
-func SetLeased(w *Workload, keys []string) { w.leased = slices.Sorted(slices.Values(keys)) }
+// SetLeasedKeys sets what [LeasedKeys] returns.
+func SetLeasedKeys(w *Workload, keys []string) { w.leased = slices.Sorted(slices.Values(keys)) }
 
 // Facts are the values of all subjects that exist. A subject that is not in the map does not exist.
 type Facts map[record.Subject]string
@@ -72,7 +72,7 @@ func Check(w *Workload) error {
 	}
 	for i, t := range w.templates {
 		if !t.Valid() {
-			return fmt.Errorf("write %q: want %s", t.Key+"="+t.Value, WantTemplate)
+			return fmt.Errorf("write %q: want %s", t.Key+"="+t.Value, TemplateUsage)
 		}
 		if slices.ContainsFunc(w.templates[:i], func(other Template) bool { return other.Key == t.Key }) {
 			return fmt.Errorf("write %q: the key is given twice", t.Key)
@@ -81,8 +81,8 @@ func Check(w *Workload) error {
 	return nil
 }
 
-// follow derives the facts from keys and values, ignoring keys outside the prefixes.
-func (w *Workload) follow(keys map[string]string) Facts {
+// deriveFacts derives the facts from keys and values, ignoring keys outside the prefixes.
+func (w *Workload) deriveFacts(keys map[string]string) Facts {
 	maps.DeleteFunc(keys, func(key, _ string) bool {
 		return !slices.ContainsFunc(w.Prefixes, func(prefix string) bool { return strings.HasPrefix(key, prefix) })
 	})
@@ -92,11 +92,11 @@ func (w *Workload) follow(keys map[string]string) Facts {
 	return w.Facts(keys)
 }
 
-// Own returns the facts derived from the managers' own writes to a cluster. They are not in the ledger, so they are not checked.
-func Own(c *Cluster) Facts { return c.ledger.workload.follow(c.run.Recorder.Written(c.name)) }
+// OwnFacts returns the facts derived from the managers' own writes to a cluster. They are not in the ledger, so they are not checked.
+func OwnFacts(c *Cluster) Facts { return c.ledger.workload.deriveFacts(c.run.Recorder.Written(c.name)) }
 
-// declares returns an error unless Kinds has the kinds of all changes.
-func (w *Workload) declares(changes []record.Change) error {
+// checkKinds returns an error unless Kinds has the kinds of all changes.
+func (w *Workload) checkKinds(changes []record.Change) error {
 	for _, c := range changes {
 		if !slices.ContainsFunc(w.Kinds, func(k record.Kind) bool { return k.Name == c.Subject.Kind }) {
 			return fmt.Errorf("write %s: Kinds of the workload %s lacks %q", c.Subject, w.Name, c.Subject.Kind)
@@ -122,15 +122,15 @@ type Thing struct {
 	Prefix string
 }
 
-// Work starts the observers of a running cluster, the function beside, and then the workload's programs. holdings turns on the
-// observer of the keys that hold the workload's things.
-func Work(c *Cluster, holdings bool, beside func(context.Context)) error {
+// StartWorkload starts the observers of a running cluster, the function background, and then the workload's programs. holdings turns on
+// the observer of the keys of the workload's locks.
+func StartWorkload(c *Cluster, holdings bool, background func(context.Context)) error {
 	c.run.Later(c.observe)
-	c.run.Later(beside)
+	c.run.Later(background)
 	if len(c.ledger.workload.Things) > 0 && holdings {
 		c.run.Later(c.observeHoldings)
 	}
-	if err := c.fill(); err != nil {
+	if err := c.putInitialKeys(); err != nil {
 		return err
 	}
 	for _, p := range c.ledger.workload.Programs() {
@@ -138,13 +138,13 @@ func Work(c *Cluster, holdings bool, beside func(context.Context)) error {
 			return run.Usage(fmt.Errorf("program %q of the workload %s lacks Run", p.Name, c.ledger.workload.Name))
 		}
 		c.programs++
-		c.run.Later(func(ctx context.Context) { c.operate(ctx, p) })
+		c.run.Later(func(ctx context.Context) { c.runProgram(ctx, p) })
 	}
 	return nil
 }
 
-// operate runs a program of the workload until ctx ends.
-func (c *Cluster) operate(ctx context.Context, p Program) {
+// runProgram runs a program of the workload until ctx ends.
+func (c *Cluster) runProgram(ctx context.Context, p Program) {
 	err := run.Catch(func() error { return errors.Join(p.Run(ctx, c.ledger), errors.New("it returned")) })
 	if ctx.Err() == nil {
 		c.run.Break(fmt.Errorf("program %s of cluster %s, of the workload, ended: %w", p.Name, c.name, err))

@@ -30,7 +30,7 @@ func (m *Manager) controlEtcd(ctx context.Context, c *cluster.Cluster) {
 	history := 0
 	one := &witness.Witness{
 		Cluster: c.Name(), Every: every, Timeout: Answered(t), Prefixes: m.among.Workload.Prefixes, Recorder: m.Recorder,
-		Wanted: wanted, More: func() []string { return cluster.Rewrites(c) },
+		Wanted: wanted, More: func() []string { return cluster.SampleRewrittenKey(c) },
 		Lease: int64(m.Number), Keeps: func() bool { return len(m.among.Workload.Things)+len(m.ownKeys(c)) > 0 },
 		Seats: func(served bool) map[string]clientv3.Config {
 			m.mu.Lock()

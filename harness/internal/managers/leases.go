@@ -144,7 +144,7 @@ func (all *All) leases(ctx context.Context, c *cluster.Cluster, d engine.Direct)
 	for _, key := range all.OwnKeys(c) {
 		of(key)
 	}
-	for _, t := range cluster.ThingKeys(c) {
+	for _, t := range cluster.LockRanges(c) {
 		of(t.Key, clientv3.WithRange(t.End), clientv3.WithSort(clientv3.SortByCreateRevision, clientv3.SortAscend))
 	}
 	return ids, err

@@ -44,7 +44,7 @@ func (all *All) Close() error {
 		for _, c := range all.Clusters {
 			left = append(left, all.leftovers(c)...)
 			for _, m := range all.list {
-				left = append(left, cluster.Remaining(c, m.own[c])...)
+				left = append(left, cluster.RemainingKeys(c, m.own[c])...)
 			}
 		}
 		return left, goroutines

@@ -116,7 +116,7 @@ func (all *All) withoutLock(c *cluster.Cluster, keys []string) []string {
 	if all.holderKeys.Load() {
 		return nil
 	}
-	lock := cluster.ThingKeys(c)
+	lock := cluster.LockRanges(c)
 	return slices.DeleteFunc(keys, func(key string) bool { return told.Contains(lock, key) })
 }
 

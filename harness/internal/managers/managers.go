@@ -120,7 +120,7 @@ func (all *All) Outdated(c *cluster.Cluster) bool {
 
 // Ownerless returns the things in a cluster that no manager claims now.
 func (all *All) Ownerless(c *cluster.Cluster) []cluster.Thing {
-	if len(cluster.ThingKeys(c)) == 0 {
+	if len(cluster.LockRanges(c)) == 0 {
 		return nil
 	}
 	now := all.Run.Elapsed()

@@ -80,10 +80,10 @@ func (k Kind) Sources(w *cluster.Workload, shown []string, noView string) (Sourc
 }
 
 func withRewritten(kinds []record.Kind) []record.Kind {
-	if slices.Contains(kinds, cluster.Rewritten) {
+	if slices.Contains(kinds, cluster.RewriteKind) {
 		return kinds
 	}
-	return append(slices.Clone(kinds), cluster.Rewritten)
+	return append(slices.Clone(kinds), cluster.RewriteKind)
 }
 
 // Use sets the sources, and records the kinds of facts in the view. It must be called before any other method.
@@ -127,7 +127,7 @@ func (all *All) dropView() {
 // NoView says why there is no view of a cluster to check; empty if there is one.
 func (all *All) NoView(c *cluster.Cluster) string {
 	s := all.Sources()
-	if s.View == Traffic && s.first != nil && !slices.Contains(s.first.followed, c) && len(cluster.Rewrites(c)) == 0 {
+	if s.View == Traffic && s.first != nil && !slices.Contains(s.first.followed, c) && len(cluster.SampleRewrittenKey(c)) == 0 {
 		return fmt.Sprintf("the client follows no key in %s that could be updated", c)
 	}
 	return s.NoView
@@ -140,7 +140,7 @@ func (m *Manager) observed(c *cluster.Cluster) observe.Manager {
 	if s.Keys == Traffic && s.View != Probe { // even if View is None, the deliveries show how often it polls
 		o.View, o.Push = m.deliveredView(), nil
 	} else {
-		o.Own = func() cluster.Facts { return cluster.Own(c) }
+		o.Own = func() cluster.Facts { return cluster.OwnFacts(c) }
 	}
 	return o
 }

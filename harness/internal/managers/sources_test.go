@@ -27,7 +27,7 @@ func TestSourcesFollowKindAndWorkload(t *testing.T) {
 		"owner": {kind: GoCode(false), workload: facts, noView: "why", want: Sources{View: None, NoView: "why"}},
 		"code without a view": {
 			kind: GoCode(true), workload: facts,
-			want: Sources{View: Traffic, Keys: Traffic, Leases: Traffic, Kinds: []record.Kind{a, b, cluster.Rewritten}},
+			want: Sources{View: Traffic, Keys: Traffic, Leases: Traffic, Kinds: []record.Kind{a, b, cluster.RewriteKind}},
 		},
 		"program": {kind: started, workload: facts, shown: []string{"b"}, want: Sources{Leases: Traffic, Kinds: []record.Kind{b}}},
 		"controller": {
@@ -50,7 +50,7 @@ func TestViewSourceChangesOnlyOnce(t *testing.T) {
 	all.useTraffic(nil, &usage{})
 	all.dropView()
 	require.Equal(t, Traffic, all.Sources().View)
-	require.Equal(t, []record.Kind{cluster.Rewritten}, r.Recorder.Copy().Kinds)
+	require.Equal(t, []record.Kind{cluster.RewriteKind}, r.Recorder.Copy().Kinds)
 
 	all.Use(Sources{})
 	all.dropView()

@@ -39,10 +39,10 @@ func (m *Manager) follows(c *cluster.Cluster) (follows, written bool) {
 		return false, false
 	}
 	for _, r := range logged(m, c, (*told.Log).Followed) {
-		key, ofWorkload := cluster.Rewritable(m.run.Context, c, r)
+		key, ofWorkload := cluster.RewritableKey(m.run.Context, c, r)
 		if follows = follows || key != ""; ofWorkload {
 			return true, true
-		} else if follows && cluster.Constant(m.among.Workload) {
+		} else if follows && cluster.HasConstantValues(m.among.Workload) {
 			break
 		}
 	}
@@ -92,7 +92,7 @@ func (m *Manager) readyWithoutView(clusters []*cluster.Cluster, started time.Dur
 	}
 	// A program prints its view soon after its first read, unless the user has announced a view or a slow start.
 	mayShow = mayShow && (all.Patient || all.Kind.Exec.Ask != "" || m.run.Elapsed()-m.active < m.run.Bounds().Election())
-	complete := len(followed) == len(clusters) && (sources.View == Traffic || cluster.Constant(all.Workload))
+	complete := len(followed) == len(clusters) && (sources.View == Traffic || cluster.HasConstantValues(all.Workload))
 	slow := len(followed) < len(clusters) && (all.Patient && !byEffects || m.run.Timing().Poll > 0)
 	if !last && (renewing || mayShow || slow || !complete && !m.Settled()) {
 		return false
@@ -104,7 +104,7 @@ func (m *Manager) readyWithoutView(clusters []*cluster.Cluster, started time.Dur
 // LateView reports whether a program has shown a view of the workload only after it was found to show none.
 func (m *Manager) LateView() bool {
 	s := m.among.Sources()
-	return s.Keys == Traffic && s.View != Probe && !cluster.Constant(m.among.Workload) && m.spoke()
+	return s.Keys == Traffic && s.View != Probe && !cluster.HasConstantValues(m.among.Workload) && m.spoke()
 }
 
 // Unchecked returns the prefixes that a manager without a view follows in a cluster, and under which no key can be updated.
@@ -113,10 +113,10 @@ func (m *Manager) Unchecked(c *cluster.Cluster) []told.Range {
 		return nil
 	}
 	return slices.DeleteFunc(logged(m, c, (*told.Log).Open), func(r told.Range) bool {
-		if r.End == "" || told.Contains(cluster.ThingKeys(c), r.Key) {
+		if r.End == "" || told.Contains(cluster.LockRanges(c), r.Key) {
 			return true
 		}
-		key, written := cluster.Rewritable(m.run.Context, c, r)
+		key, written := cluster.RewritableKey(m.run.Context, c, r)
 		return key != "" || written
 	})
 }

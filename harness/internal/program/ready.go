@@ -30,7 +30,7 @@ func (p *Program) Spoke() bool {
 // viewless reports whether the program may be judged by what etcd tells it. An owner must still show when it leads.
 func (p *Program) viewless() bool {
 	if p.Spoke() {
-		return p.ReadyWithoutView != nil && cluster.Constant(p.Workload)
+		return p.ReadyWithoutView != nil && cluster.HasConstantValues(p.Workload)
 	}
 	return p.ReadyWithoutView != nil && p.Exec.View == "" && (len(p.Workload.Things) == 0 || p.Exec.ShowsWork())
 }
@@ -72,7 +72,7 @@ func (p *Program) await(ctx context.Context, ended <-chan struct{}, targets []cl
 				return nil
 			}
 			why := p.untold(fmt.Errorf("the program has shown no view of %s within %v", missing[0].Cluster, p.Exec.Ready))
-			if _, speaks := p.heard(missing[0].Cluster); speaks && !cluster.Constant(p.Workload) {
+			if _, speaks := p.heard(missing[0].Cluster); speaks && !cluster.HasConstantValues(p.Workload) {
 				names := "--write"
 				if p.Only != "" { // others write there
 					names = "--watches"
