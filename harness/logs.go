@@ -12,7 +12,7 @@ func createLogs(e Engine, s Scenario, c Candidate, w *Workload, o Options) (*log
 	}
 	secrets := command.SecretsIn(w.Keys)
 	if c.exec != nil {
-		secrets = secrets.And(c.exec.Secrets())
+		secrets = secrets.Union(c.exec.Secrets())
 	}
 	return logs.Create(o.Logs, s.Name, e.Name(), o.Seed, secrets)
 }

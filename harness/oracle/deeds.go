@@ -162,7 +162,7 @@ func (l lateness) violation() violation {
 		for _, d := range l.deeds {
 			if !slices.Contains(objects, d.Object) && len(objects) < mostObjects {
 				objects = append(objects, d.Object)
-				v.text += " --any-replica " + command.Word(d.Object)
+				v.text += " --any-replica " + command.Quote(d.Object)
 			}
 		}
 	}

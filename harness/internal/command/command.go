@@ -7,28 +7,28 @@ import (
 	"strings"
 )
 
-// failpoints is the environment variable with which failpoints are enabled from outside the program.
-const failpoints = "GO_FAILPOINTS"
+// failpointsEnv is the environment variable with which failpoints are enabled from outside the program.
+const failpointsEnv = "GO_FAILPOINTS"
 
 // Line returns a command line of the given words, each quoted if a shell needs it. If GO_FAILPOINTS is set in this process, the line sets
 // it to the same value, since the command would do something else without the same failpoints.
 func Line(words ...string) string {
 	quoted := make([]string, 0, len(words)+1)
-	if enabled := os.Getenv(failpoints); enabled != "" {
-		quoted = append(quoted, failpoints+"="+quote(enabled))
+	if enabled := os.Getenv(failpointsEnv); enabled != "" {
+		quoted = append(quoted, failpointsEnv+"="+quote(enabled))
 	}
 	for _, w := range words {
-		quoted = append(quoted, Word(w))
+		quoted = append(quoted, Quote(w))
 	}
 	return strings.Join(quoted, " ")
 }
 
-// plain matches words that need no quotes in any shell.
-var plain = regexp.MustCompile(`^[A-Za-z0-9_./:@%+=,-]+$`)
+// safeWord matches words that need no quotes in any shell.
+var safeWord = regexp.MustCompile(`^[A-Za-z0-9_./:@%+=,-]+$`)
 
-// Word returns one word of a command line, quoted if a shell needs it.
-func Word(w string) string {
-	if plain.MatchString(w) {
+// Quote returns one word of a command line, quoted if a shell needs it.
+func Quote(w string) string {
+	if safeWord.MatchString(w) {
 		return w
 	}
 	return quote(w)
@@ -36,8 +36,8 @@ func Word(w string) string {
 
 func quote(w string) string { return "'" + strings.ReplaceAll(w, "'", `'\''`) + "'" }
 
-// Words splits a line of words that were quoted by Word.
-func Words(line string) (words []string) {
+// Split splits a line of words that were quoted by [Quote].
+func Split(line string) (words []string) {
 	var word strings.Builder
 	quoted, begun := false, false
 	for i := 0; i < len(line); i++ {

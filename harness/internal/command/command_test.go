@@ -15,7 +15,7 @@ func TestALineIsReadByAShellAsItWasMeant(t *testing.T) {
 		out, err := exec.Command("sh", "-c", Line("printf", "[%s]", word, "end")).Output()
 		require.NoError(t, err, word)
 		require.Equal(t, "["+word+"][end]", string(out))
-		require.Equal(t, []string{"a", word, "b"}, Words("a "+Word(word)+" b"))
+		require.Equal(t, []string{"a", word, "b"}, Split("a "+Quote(word)+" b"))
 	}
 	require.Equal(t, "stormwatch run hung-leader-disk --within=30s", Line("stormwatch", "run", "hung-leader-disk", "--within=30s"))
 }

@@ -22,7 +22,7 @@ type index struct {
 // pieceLength is the size of the pieces in which a long secret is indexed. It bounds the cost of a comparison.
 const pieceLength = 256
 
-// newIndex indexes secrets, none of which is shorter than shortest.
+// newIndex indexes secrets, none of which is shorter than minSecretLen.
 func newIndex(secrets []string) *index {
 	x := &index{sorted: make([]string, 0, len(secrets)), starts: map[string]bool{}}
 	for _, secret := range secrets {
@@ -34,14 +34,14 @@ func newIndex(secrets []string) *index {
 	slices.Sort(x.sorted)
 	x.sorted = slices.Compact(x.sorted)
 	for _, secret := range x.sorted {
-		x.starts[secret[:shortest]] = true
+		x.starts[secret[:minSecretLen]] = true
 	}
 	return x
 }
 
 // longestPrefix returns the length of the longest secret that text begins with, or 0.
 func (x *index) longestPrefix(text string) int {
-	for len(text) >= shortest && x.starts[text[:shortest]] {
+	for len(text) >= minSecretLen && x.starts[text[:minSecretLen]] {
 		i, equal := slices.BinarySearch(x.sorted, text)
 		if equal {
 			return len(text)
@@ -59,8 +59,8 @@ func (x *index) longestPrefix(text string) int {
 	return 0
 }
 
-// mostEncodings is how many nested encodings are undone, as for a JSON value in base64 in a JSON log.
-const mostEncodings = 3
+// maxEncodings is how many nested encodings are undone, as for a JSON value in base64 in a JSON log.
+const maxEncodings = 3
 
 var base64Word = regexp.MustCompile(`[A-Za-z0-9+/_-]{6,}={0,2}`)
 
@@ -152,8 +152,8 @@ func unescapeFirst(text string) (decoded string, n int) {
 	return string([]byte{byte(r)}), len(text) - len(rest)
 }
 
-// merged sorts spans, and joins those that overlap or touch.
-func merged(all []span) (spans []span) {
+// mergeSpans sorts spans, and joins those that overlap or touch.
+func mergeSpans(all []span) (spans []span) {
 	slices.SortFunc(all, func(a, b span) int { return a[0] - b[0] })
 	for _, at := range all {
 		if last := len(spans) - 1; last >= 0 && at[0] <= spans[last][1] {
@@ -165,8 +165,8 @@ func merged(all []span) (spans []span) {
 	return spans
 }
 
-// masked returns text[from:to] with Hidden in place of the spans, which are merged.
-func masked(text string, from, to int, spans []span) string {
+// mask returns text[from:to] with Hidden in place of the spans, which are merged.
+func mask(text string, from, to int, spans []span) string {
 	var out strings.Builder
 	for _, at := range spans {
 		if at[1] > from && at[0] < to {

@@ -11,27 +11,27 @@ import (
 // Hidden replaces a secret in everything that is printed or saved.
 const Hidden = "***"
 
-// typed match the secrets that a user types into a command or a URL. The capture group is the secret.
-var typed = []*regexp.Regexp{
+// secretPatterns match the secrets that a user types into a command or a URL. The capture group is the secret.
+var secretPatterns = []*regexp.Regexp{
 	// http://NAME:PASSWORD@host and http://TOKEN@host
 	regexp.MustCompile(`://([^/?#\s'"]+)@`),
 	// http://host/view?key=SECRET&sign=SECRET; only the service knows which of them are secrets, apart from a few common ones
 	regexp.MustCompile(`[?&](?:(?:format|output|pretty|limit|timeout|wait|prefix|recurse|verbose)=|[^=&#\s'"]+=([^&#\s'"]+))`),
 	// mysql -pSECRET, redis-cli -a SECRET, curl -b SECRET and vault login SECRET
-	regexp.MustCompile(`\b(?:mysql|mariadb)\w*` + otherWords + `-p` + word("")),
+	regexp.MustCompile(`\b(?:mysql|mariadb)\w*` + otherWords + `-p` + shellWord("")),
 	regexp.MustCompile(`\b(?:(?:redis|valkey)-cli` + otherWords + `-a|curl` + otherWords + `(?:-b|--cookie|--oauth2-bearer)|` +
-		`(?:sshpass|mongo(?:sh)?|cqlsh)` + otherWords + `-p)\s+` + word("-")),
-	regexp.MustCompile(`\b(?:vault login|operator unseal)\s+(?:-\S+\s+)*` + word("-")),
+		`(?:sshpass|mongo(?:sh)?|cqlsh)` + otherWords + `-p)\s+` + shellWord("-")),
+	regexp.MustCompile(`\b(?:vault login|operator unseal)\s+(?:-\S+\s+)*` + shellWord("-")),
 	// -H 'Authorization: Bearer SECRET'
 	regexp.MustCompile(`(?i)(?:authorization|cookie):\s*(?:(?:basic|bearer)\s+)?([^\s'"$][^'"]*)`),
 	// --db-password=SECRET, PASSWORD=SECRET, 'X-Api-Key: SECRET' and {"token": "SECRET"}
-	regexp.MustCompile(`(?i)` + named + `(?:=|:\s+|['"]\s*:\s*)` + word("")),
+	regexp.MustCompile(`(?i)` + secretSuffix + `(?:=|:\s+|['"]\s*:\s*)` + shellWord("")),
 	// UNSEAL_KEY_1=SECRET
-	regexp.MustCompile(`(?:^|[\s'"])[A-Z0-9_]*(?:KEY|UNSEAL|TOKEN|SECRET|PASSWORD)(?:_?\d+)?=` + word("/.")),
+	regexp.MustCompile(`(?:^|[\s'"])[A-Z0-9_]*(?:KEY|UNSEAL|TOKEN|SECRET|PASSWORD)(?:_?\d+)?=` + shellWord("/.")),
 	// --db-password SECRET
-	regexp.MustCompile(`(?i)(?:^|[\s'"])-[\w.-]*` + named + `\s+` + word("-")),
+	regexp.MustCompile(`(?i)(?:^|[\s'"])-[\w.-]*` + secretSuffix + `\s+` + shellWord("-")),
 	// -u NAME:PASSWORD, --etcd-user NAME:PASSWORD and ETCDCTL_USER=NAME:PASSWORD, bare and in either kind of quotes
-	regexp.MustCompile(userOption + userName + word("/")),
+	regexp.MustCompile(userOption + userName + shellWord("/")),
 	regexp.MustCompile(userOption + `'` + userName + `([^'/][^']*)`),
 	regexp.MustCompile(userOption + `"` + userName + `([^"$/](?:\\.|[^"\\])*)`),
 	// NAME:PASSWORD@tcp(host)/db, where the password may have any character, and NAME:PASSWORD@host
@@ -51,68 +51,68 @@ const (
 	dsnUser = `(?:^|[\s='",])[\w.${}-]+:`
 )
 
-// named matches the end of the name of a secret.
-const named = `(?:pass|passwd|password|passphrase|pwd|secret|token|creds|credentials?|` +
+// secretSuffix matches the end of the name of a secret.
+const secretSuffix = `(?:pass|passwd|password|passphrase|pwd|secret|token|creds|credentials?|` +
 	`(?:api|access|secret|auth|private|unseal)[_-]?key|auth)`
 
-// word matches one shell word, quoted or not, unless it begins with a variable or with a character in others.
-func word(others string) string {
+// shellWord matches one shell word, quoted or not, unless it begins with a variable or with a character in others.
+func shellWord(others string) string {
 	return `((?:'[^']*'|\\')+|"(?:\\.|[^"\\$])(?:\\.|[^"\\])*"|(?:\\.|[^\s'"\\&;|$` + others + `])(?:\\.|[^\s'"\\&;|])*)`
 }
 
-// place matches our placeholders, such as {port} and {alpha.password}.
-var place = regexp.MustCompile(`\{[a-z][a-z0-9-]*(?:\.[a-z]+)?\}`)
+// placeholder matches our placeholders, such as {port} and {alpha.password}.
+var placeholder = regexp.MustCompile(`\{[a-z][a-z0-9-]*(?:\.[a-z]+)?\}`)
 
-// setting matches an on/off value, as in --auth=true.
-var setting = regexp.MustCompile(`(?i)^(?:true|false|yes|no|on|off|none)$`)
+// boolValue matches an on/off value, as in --auth=true.
+var boolValue = regexp.MustCompile(`(?i)^(?:true|false|yes|no|on|off|none)$`)
 
-// found returns the positions of the secrets in a command or a URL, in order.
-func found(text string) []span {
+// findSecrets returns the positions of the secrets in a command or a URL, in order.
+func findSecrets(text string) []span {
 	var all []span
-	for _, one := range typed {
+	for _, one := range secretPatterns {
 		for _, at := range one.FindAllStringSubmatchIndex(text, -1) {
 			if at[2] < 0 {
 				continue
 			}
 			secret := text[at[2]:at[3]]
-			if !place.MatchString(secret) && !setting.MatchString(secret) && !strings.HasPrefix(secret, Hidden) {
+			if !placeholder.MatchString(secret) && !boolValue.MatchString(secret) && !strings.HasPrefix(secret, Hidden) {
 				all = append(all, span{at[2], at[3]})
 			}
 		}
 	}
-	return merged(all)
+	return mergeSpans(all)
 }
 
 // Hide returns a command or a URL without its secrets.
-func Hide(text string) string { return masked(text, 0, len(text), found(text)) }
+func Hide(text string) string { return mask(text, 0, len(text), findSecrets(text)) }
 
 var (
-	// later matches the words of a command after the first, each with the space before it.
-	later = regexp.MustCompile(`\s+\S+`)
-	// script matches the file that an interpreter runs.
-	script = regexp.MustCompile(`^\s+[\w./-]+\.(?:py|sh|[cm]?js|ts|rb|pl|php|lua|jar|exs)$`)
+	// laterWords matches the words of a command after the first, each with the space before it.
+	laterWords = regexp.MustCompile(`\s+\S+`)
+	// scriptFile matches the file that an interpreter runs.
+	scriptFile = regexp.MustCompile(`^\s+[\w./-]+\.(?:py|sh|[cm]?js|ts|rb|pl|php|lua|jar|exs)$`)
 )
 
 // HideWords hides all of a command except the program and the placeholders. Any other word may be a secret.
 func HideWords(line string) string {
-	return later.ReplaceAllStringFunc(Hide(line), func(word string) string {
-		if script.MatchString(word) || place.MatchString(word) {
+	return laterWords.ReplaceAllStringFunc(Hide(line), func(word string) string {
+		if scriptFile.MatchString(word) || placeholder.MatchString(word) {
 			return word
 		}
 		return " " + Hidden
 	})
 }
 
-// HideFlags hides every occurrence of a secret in a line of flags quoted by [Word]. Any other line is returned unchanged.
+// HideFlags hides every occurrence of a secret in a line of flags quoted by [Quote]. Any other line is returned unchanged.
 func HideFlags(line string) string {
 	if !strings.HasPrefix(line, "--") {
 		return line
 	}
-	words := Words(line)
+	words := Split(line)
 	secrets := SecretsOf(words...)
 	for i := 1; i < len(words); i++ {
 		if words[i-1] == "--env" {
-			secrets = secrets.And(SecretsOfSettings(words[i:i+1], nil))
+			secrets = secrets.Union(SecretsOfSettings(words[i:i+1], nil))
 		}
 	}
 	for i, w := range words {
@@ -124,7 +124,7 @@ func HideFlags(line string) string {
 		default:
 			w = Hide(w)
 		}
-		words[i] = Word(secrets.Hide(w))
+		words[i] = Quote(secrets.Hide(w))
 	}
 	return strings.Join(words, " ")
 }
@@ -133,7 +133,7 @@ func HideFlags(line string) string {
 func HideArgs(args []string) string {
 	words := make([]string, len(args))
 	for i, arg := range args {
-		words[i] = Word(arg)
+		words[i] = Quote(arg)
 	}
 	return HideFlags(strings.Join(words, " "))
 }
@@ -146,7 +146,7 @@ func SecretsOf(texts ...string) Secrets { return newSecrets(secretsOf(texts...))
 
 func secretsOf(texts ...string) (all []string) {
 	for _, text := range texts {
-		for _, at := range found(text) {
+		for _, at := range findSecrets(text) {
 			secret := strings.NewReplacer(`'\''`, `'`, `'`, "", `"`, "", `\`, "").Replace(text[at[0]:at[1]])
 			_, password, _ := strings.Cut(secret, ":")
 			for _, one := range []string{secret, password} {
@@ -159,15 +159,17 @@ func secretsOf(texts ...string) (all []string) {
 }
 
 func newSecrets(all []string) Secrets {
-	all = slices.DeleteFunc(all, func(secret string) bool { return len(secret) < shortest })
+	all = slices.DeleteFunc(all, func(secret string) bool { return len(secret) < minSecretLen })
 	return Secrets{[]*index{newIndex(all)}}
 }
 
-// And returns the secrets of both.
-func (s Secrets) And(other Secrets) Secrets { return Secrets{slices.Concat(s.indexes, other.indexes)} }
+// Union returns the secrets of both.
+func (s Secrets) Union(other Secrets) Secrets {
+	return Secrets{slices.Concat(s.indexes, other.indexes)}
+}
 
-// shortest is the minimum length of a secret. Shorter strings would match unrelated words.
-const shortest = 4
+// minSecretLen is the minimum length of a secret. Shorter strings would match unrelated words.
+const minSecretLen = 4
 
 // Hide returns a text without the secrets.
 func (s Secrets) Hide(text string) string { return s.Excerpt(text, 0, len(text)) }
@@ -179,13 +181,13 @@ func (s Secrets) Excerpt(text string, from, to int) string {
 	text = text[start:min(len(text), to+margin)]
 	var all []span
 	for _, x := range s.indexes {
-		all = append(all, x.find(text, mostEncodings)...)
+		all = append(all, x.find(text, maxEncodings)...)
 	}
-	return masked(text, from-start, to-start, merged(all))
+	return mask(text, from-start, to-start, mergeSpans(all))
 }
 
-// Error returns err with the secrets hidden.
-func (s Secrets) Error(err error) error {
+// HideError returns err with the secrets hidden.
+func (s Secrets) HideError(err error) error {
 	if err == nil || s.Hide(err.Error()) == err.Error() {
 		return err
 	}

@@ -67,9 +67,9 @@ func TestSecretsAreHiddenInWhatOthersPrint(t *testing.T) {
 	s := SecretsOf("http://me:hunter%202@host/?k=abc", `client --password 'the "key"'`)
 	require.Equal(t, `me: "***" and ***, abc`, s.Hide(`me: "hunter 2" and hunter%202, abc`))
 	err := errors.New("refused")
-	require.Same(t, err, s.Error(err))
-	require.EqualError(t, s.Error(errors.New("no such user: hunter 2")), "no such user: ***")
-	require.NoError(t, s.Error(nil))
+	require.Same(t, err, s.HideError(err))
+	require.EqualError(t, s.HideError(errors.New("no such user: hunter 2")), "no such user: ***")
+	require.NoError(t, s.HideError(nil))
 	require.Equal(t, "x", Secrets{}.Hide("x"))
 }
 

@@ -17,14 +17,14 @@ var (
 	assignment = regexp.MustCompile(`([\w.-]+)["']?[ \t]*[=:][ \t]*("(?:\\.|[^"\\\n])*"|'[^'\n]*'|[^\s"'{\[|>][^\s"']*)`)
 	element    = regexp.MustCompile(`<([\w.-]+)>([^<\n]+)</`)
 	// directive matches a line of a name and a value, as in redis.conf.
-	directive  = regexp.MustCompile(`(?im)^[ \t]*([\w.-]*` + named + `)[ \t]+("[^"\n]*"|[^\s=:]\S*?);?$`)
+	directive  = regexp.MustCompile(`(?im)^[ \t]*([\w.-]*` + secretSuffix + `)[ \t]+("[^"\n]*"|[^\s=:]\S*?);?$`)
 	privateKey = regexp.MustCompile(`(?s)-----BEGIN [A-Z ]*PRIVATE KEY-----(.*?)-----END`)
 )
 
 // isSecret reports whether a setting holds a secret.
 func isSecret(name, value string) bool {
 	return secretName.MatchString(name) && !aboutSecret.MatchString(name) && !keyPath.MatchString(name+"="+value) &&
-		value != "" && !place.MatchString(value) && !setting.MatchString(value)
+		value != "" && !placeholder.MatchString(value) && !boolValue.MatchString(value)
 }
 
 // hideVariable returns NAME=VALUE without its secrets.

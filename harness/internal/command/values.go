@@ -2,8 +2,8 @@ package command
 
 import "strings"
 
-// shortestValue is the minimum length of a value that is taken for a secret. Shorter ones are mostly numbers and switches.
-const shortestValue = 8
+// minValueLen is the minimum length of a value that is taken for a secret. Shorter ones are mostly numbers and switches.
+const minValueLen = 8
 
 // SecretsIn takes the values of keys for secrets, and also the parts of a value that a program may log by themselves.
 func SecretsIn(keys map[string]string) Secrets {
@@ -17,7 +17,7 @@ func SecretsIn(keys map[string]string) Secrets {
 // appendParts appends a value and its parts: each line, the fields of JSON, the value of a setting, and the password of a DSN.
 func appendParts(all []string, value string) []string {
 	for line := range strings.Lines(value) {
-		if line = strings.TrimSpace(line); len(line) < shortestValue {
+		if line = strings.TrimSpace(line); len(line) < minValueLen {
 			continue
 		}
 		all = append(all, line)
@@ -27,7 +27,7 @@ func appendParts(all []string, value string) []string {
 		}
 		for _, separator := range []string{"=", ": "} {
 			_, setting, _ := strings.Cut(line, separator)
-			all = appendLong(all, strings.Trim(setting, " '"))
+			all = appendIfLong(all, strings.Trim(setting, " '"))
 		}
 		if at := strings.LastIndexByte(line, '@'); at > 0 {
 			user := line[:at]
@@ -36,11 +36,11 @@ func appendParts(all []string, value string) []string {
 			}
 			_, password, _ := strings.Cut(user, ":")
 			decoded, _ := unescape(password, '%')
-			all = appendLong(appendLong(all, password), decoded)
+			all = appendIfLong(appendIfLong(all, password), decoded)
 		}
 	}
 	if strings.Contains(value, "\n") { // its lines may be too short
-		all = appendLong(all, value)
+		all = appendIfLong(all, value)
 	}
 	return all
 }
@@ -63,7 +63,7 @@ func appendFields(all []string, line string) []string {
 		line = strings.TrimLeft(rest[end+1:], " \t")
 		if value, isName := strings.CutPrefix(line, ":"); isName {
 			value = strings.TrimLeft(value, " \t")
-			all = appendLong(all, value[:len(value)-len(strings.TrimLeft(value, "0123456789"))])
+			all = appendIfLong(all, value[:len(value)-len(strings.TrimLeft(value, "0123456789"))])
 			continue
 		}
 		field, _ = unescape(field, '\\')
@@ -71,8 +71,8 @@ func appendFields(all []string, line string) []string {
 	}
 }
 
-func appendLong(all []string, part string) []string {
-	if len(part) < shortestValue {
+func appendIfLong(all []string, part string) []string {
+	if len(part) < minValueLen {
 		return all
 	}
 	return append(all, part)

@@ -25,7 +25,7 @@ const longestParent = 32
 
 // DirParent returns where the folders of programs are made: in the directory for temporary files, if its path is short and needs no quotes.
 func DirParent() string {
-	if dir := os.TempDir(); filepath.IsAbs(dir) && len(dir) <= longestParent && command.Word(dir) == dir {
+	if dir := os.TempDir(); filepath.IsAbs(dir) && len(dir) <= longestParent && command.Quote(dir) == dir {
 		return dir
 	}
 	return "/tmp"

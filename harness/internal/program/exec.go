@@ -93,7 +93,7 @@ func (e Exec) Secrets() command.Secrets {
 	for name, value := range e.Env {
 		env = append(env, name+"="+value)
 	}
-	return command.SecretsOf(texts...).And(command.SecretsOfSettings(env, e.Files))
+	return command.SecretsOf(texts...).Union(command.SecretsOfSettings(env, e.Files))
 }
 
 // Programs get ports below the ephemeral range, so that the kernel does not hand one out before its program listens on it. Each process

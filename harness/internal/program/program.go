@@ -98,7 +98,7 @@ type Program struct {
 
 // Begin starts the program with its clusters, and blocks until it has reported on each. The error says why it has not.
 func (p *Program) Begin(ctx context.Context, targets []cluster.Target) error {
-	p.secrets = p.Exec.Secrets().And(p.Values)
+	p.secrets = p.Exec.Secrets().Union(p.Values)
 	if p.Exec.Kubernetes && p.Server == nil {
 		if err := p.serve(ctx, targets); err != nil {
 			return err

@@ -54,7 +54,7 @@ func (p *Program) line(text string) {
 // misled ends the run because of an invalid report. An externally started program is exempt, since it may be fixed during the run.
 func (p *Program) misled(err error) {
 	if p.Exec.Command != "" {
-		p.Run.Break(run.Usage(p.secrets.Error(err)))
+		p.Run.Break(run.Usage(p.secrets.HideError(err)))
 	}
 }
 
@@ -77,7 +77,7 @@ func (p *Program) take(all views.Views, err error) {
 			p.misled(err)
 		}
 	}
-	err = p.secrets.Error(err)
+	err = p.secrets.HideError(err)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if err != nil {

@@ -25,13 +25,13 @@ type Implied struct{ File, Within, Workload bool }
 // ParseClient parses the text of [Client.String]. If a program's flags are invalid, it returns the error and the flags up to there. It does
 // not read a file that the text names.
 func ParseClient(text string) (Client, error) {
-	if words := command.Words(text); len(words) > 1 && words[0] == "--file" && words[1] != "" {
+	if words := command.Split(text); len(words) > 1 && words[0] == "--file" && words[1] != "" {
 		return Client{Program: &config.Program{File: words[1], Overrides: words[2:]}}, nil
 	}
 	if !strings.HasPrefix(text, "--exec ") {
 		return Client{Name: text}, nil
 	}
-	p, err := config.ParseArgs(command.Words(text))
+	p, err := config.ParseArgs(command.Split(text))
 	return Client{Program: &p}, err
 }
 
@@ -77,7 +77,7 @@ func (c Client) Args() []string {
 	if c.Program == nil {
 		return []string{"--manager", c.Name}
 	}
-	return command.Words(c.String())
+	return command.Split(c.String())
 }
 
 // IsController reports whether the client is a Kubernetes controller.

@@ -148,7 +148,7 @@ func Follow(ctx context.Context, address string, every time.Duration, read func(
 	secrets := command.SecretsOf(address) // the service may repeat them
 	poll.Each(ctx, every, func() {
 		if v, err := fetch(ctx, client, address, read); ctx.Err() == nil {
-			take(v, secrets.Error(err))
+			take(v, secrets.HideError(err))
 		}
 	})
 }
