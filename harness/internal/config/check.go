@@ -41,7 +41,7 @@ func (p Program) check() error {
 		return errors.New("--ready-within, --stop-within and --poll must not be negative")
 	case strings.ContainsFunc(p.Name, unicode.IsControl):
 		return errors.New("--name: want one line of text")
-	case p.File == "" && strings.Contains(p.Exec+p.View+p.Ask+p.Probe+p.Leads+strings.Join(pairs(p.Env).list(), " "), command.Hidden):
+	case p.File == "" && strings.Contains(p.Exec+p.View+p.Ask+p.Probe+p.Leads+strings.Join(keyValues(p.Env).list(), " "), command.Hidden):
 		return hiddenError(p.Args())
 	case strings.Contains(strings.Join(p.Overrides, " "), command.Hidden):
 		return hiddenError(p.Overrides)
@@ -70,15 +70,15 @@ func (p Program) Placeholders() program.Exec {
 	}
 }
 
-// portPlace matches the placeholder for a free port.
-var portPlace = regexp.MustCompile(`\{port\d*\}`)
+// portPlaceholder matches the placeholder for a free port.
+var portPlaceholder = regexp.MustCompile(`\{port\d*\}`)
 
 // CheckView returns an error unless a view can be read at a URL. An empty one is fine.
 func CheckView(view string) error {
 	if view == "" {
 		return nil
 	}
-	u, err := url.Parse(portPlace.ReplaceAllString(view, "80"))
+	u, err := url.Parse(portPlaceholder.ReplaceAllString(view, "80"))
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
 		return URLError("--view", view, "a URL such as http://127.0.0.1:8080/view")
 	}

@@ -28,11 +28,11 @@ func (d *decoder) decode(o option, n *yaml.Node) (err error) {
 		*v, err = d.text(o.name, n)
 		*v = strings.TrimRight(*v, "\n") // a block ends with a line break
 	case *bool:
-		if n = target(n); n.Kind != yaml.ScalarNode || n.Decode(v) != nil {
+		if n = resolveAlias(n); n.Kind != yaml.ScalarNode || n.Decode(v) != nil {
 			return lineError(n.Line, "%s: want true or false", o.name)
 		}
 	case *time.Duration:
-		if *v, err = time.ParseDuration(target(n).Value); err != nil || *v < 0 {
+		if *v, err = time.ParseDuration(resolveAlias(n).Value); err != nil || *v < 0 {
 			return lineError(n.Line, "%s: want a duration, such as 30s", o.name)
 		}
 	case *[]string:
@@ -46,8 +46,8 @@ func (d *decoder) decode(o option, n *yaml.Node) (err error) {
 	return err
 }
 
-// target returns the node that an alias refers to, or else n.
-func target(n *yaml.Node) *yaml.Node {
+// resolveAlias returns the node that an alias refers to, or else n.
+func resolveAlias(n *yaml.Node) *yaml.Node {
 	if n.Kind == yaml.AliasNode {
 		return n.Alias
 	}
@@ -61,7 +61,7 @@ func isNull(n *yaml.Node) bool {
 // text returns a scalar as it was typed, even if YAML takes it for a number or a boolean.
 func (d *decoder) text(key string, n *yaml.Node) (string, error) {
 	line := n.Line
-	n = target(n)
+	n = resolveAlias(n)
 	d.size += len(n.Value) + 1
 	switch {
 	case d.size > maxSize:
@@ -83,9 +83,9 @@ func (d *decoder) text(key string, n *yaml.Node) (string, error) {
 // list returns the items of a sequence, or a scalar as the only item.
 func (d *decoder) list(key string, n *yaml.Node) (list []string, err error) {
 	items := []*yaml.Node{n}
-	switch target(n).Kind {
+	switch resolveAlias(n).Kind {
 	case yaml.SequenceNode:
-		items = target(n).Content
+		items = resolveAlias(n).Content
 	case yaml.MappingNode:
 		return nil, lineError(n.Line, "%s: want a value as for --%[1]s, or a list of them; if it has braces or a colon, %s", key, quoteHint)
 	}
@@ -101,7 +101,7 @@ func (d *decoder) list(key string, n *yaml.Node) (list []string, err error) {
 
 // mapping returns the entries of env or files.
 func (d *decoder) mapping(key string, n *yaml.Node) (map[string]string, error) {
-	if n = target(n); n.Kind != yaml.MappingNode {
+	if n = resolveAlias(n); n.Kind != yaml.MappingNode {
 		return nil, lineError(n.Line, "%s: want names and values, one NAME: VALUE on each line", key)
 	}
 	entries, lines := map[string]string{}, map[string]int{}
@@ -114,7 +114,7 @@ func (d *decoder) mapping(key string, n *yaml.Node) (map[string]string, error) {
 		if err != nil {
 			return nil, err
 		}
-		if name, err = entryNames[key](name); err != nil {
+		if name, err = entryNameParsers[key](name); err != nil {
 			return nil, lineError(line, "%s: %w", key, err)
 		}
 		if lines[name] > 0 {
@@ -128,19 +128,19 @@ func (d *decoder) mapping(key string, n *yaml.Node) (map[string]string, error) {
 	return entries, nil
 }
 
-// entryNames has a function for each mapping, which checks the name of an entry and returns it in its shortest form.
-var entryNames = map[string]func(string) (string, error){"env": variableName, "files": fileName}
+// entryNameParsers has a function for each mapping, which checks the name of an entry and returns it in its shortest form.
+var entryNameParsers = map[string]func(string) (string, error){"env": parseVariableName, "files": parseFileName}
 
-var variable = regexp.MustCompile(`^[\w.-]+$`)
+var variablePattern = regexp.MustCompile(`^[\w.-]+$`)
 
-func variableName(name string) (string, error) {
-	if !variable.MatchString(name) {
+func parseVariableName(name string) (string, error) {
+	if !variablePattern.MatchString(name) {
 		return "", errors.New("want a variable's name of letters, digits and underscores")
 	}
 	return name, nil
 }
 
-func fileName(name string) (string, error) {
+func parseFileName(name string) (string, error) {
 	if !filepath.IsLocal(name) || filepath.Clean(name) == "." || strings.HasSuffix(name, "/") {
 		return "", errors.New("want the name of a file inside {dir}, such as app.conf or conf/app.conf")
 	}

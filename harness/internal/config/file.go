@@ -91,8 +91,8 @@ func lineError(line int, format string, args ...any) error {
 	return fmt.Errorf("%d: %w", line, fmt.Errorf(format, args...))
 }
 
-// keyWord matches a key that is safe to print. Other text may include a value, as in PASSWORD:hunter2.
-var keyWord = regexp.MustCompile(`^[\w.-]{1,60}$`)
+// printableKey matches a key that is safe to print. Other text may include a value, as in PASSWORD:hunter2.
+var printableKey = regexp.MustCompile(`^[\w.-]{1,60}$`)
 
 func (f *File) decode(content string) error {
 	const want = "want keys and values, such as exec: ./shop --etcd {alpha}"
@@ -114,7 +114,7 @@ func (f *File) decode(content string) error {
 		key, line := pair[0].Value, pair[0].Line
 		i := slices.IndexFunc(options, func(o option) bool { return o.name == key })
 		switch {
-		case !keyWord.MatchString(key):
+		case !printableKey.MatchString(key):
 			return lineError(line, "this is not a key; %s", want)
 		case i < 0:
 			return lineError(line, "%w", names.Unknown("key", key, Keys()))

@@ -29,7 +29,7 @@ func (p *Program) AddFlags(flags *pflag.FlagSet) {
 		case *commaList:
 			flags.StringSliceVar((*[]string)(v), o.name, *v, o.usage)
 		case *map[string]string:
-			flags.Var((*pairs)(v), o.name, o.usage)
+			flags.Var((*keyValues)(v), o.name, o.usage)
 		}
 	}
 }
@@ -86,7 +86,7 @@ func (o option) values() (values []string) {
 	case *commaList:
 		values = []string{strings.Join(*v, ",")}
 	case *map[string]string:
-		values = pairs(*v).list()
+		values = keyValues(*v).list()
 	}
 	return slices.DeleteFunc(values, func(value string) bool { return value == "" })
 }
@@ -101,27 +101,27 @@ func ParseArgs(args []string) (Program, error) {
 	return p, err
 }
 
-// pairs is the value of a repeated flag of the form NAME=VALUE.
-type pairs map[string]string
+// keyValues is the value of a repeated flag of the form NAME=VALUE.
+type keyValues map[string]string
 
-func (m *pairs) Set(text string) error {
+func (m *keyValues) Set(text string) error {
 	name, value, ok := strings.Cut(text, "=")
 	if !ok || name == "" {
 		return errors.New("want NAME=VALUE")
 	}
 	if *m == nil {
-		*m = pairs{}
+		*m = keyValues{}
 	}
 	(*m)[name] = value
 	return nil
 }
 
-func (m *pairs) String() string { return strings.Join(m.list(), ",") }
+func (m *keyValues) String() string { return strings.Join(m.list(), ",") }
 
-func (*pairs) Type() string { return "stringArray" }
+func (*keyValues) Type() string { return "stringArray" }
 
 // list returns NAME=VALUE for each pair, sorted by name.
-func (m pairs) list() (list []string) {
+func (m keyValues) list() (list []string) {
 	for _, name := range slices.Sorted(maps.Keys(m)) {
 		list = append(list, name+"="+m[name])
 	}

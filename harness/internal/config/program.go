@@ -46,9 +46,9 @@ type Program struct {
 
 // Digest returns a short hash of the settings. It leaves out secrets, since a weak one could be guessed from its hash.
 func (p Program) Digest() string {
-	hash, secrets := sha256.New(), command.SecretsOfSettings(pairs(p.Env).list(), p.Files)
+	hash, secrets := sha256.New(), command.SecretsOfSettings(keyValues(p.Env).list(), p.Files)
 	fmt.Fprintf(hash, "%q", command.HideArgs(p.Args()))
-	for _, file := range pairs(p.Files).list() {
+	for _, file := range keyValues(p.Files).list() {
 		fmt.Fprintf(hash, "%q", secrets.Hide(file))
 	}
 	return fmt.Sprintf("%.6x", hash.Sum(nil))

@@ -28,8 +28,8 @@ func parse(content string) (documents []*yaml.Node, err error) {
 }
 
 var (
-	// decoration matches the parts of the parser's error that are not the problem: a line number, and a name that may be a secret.
-	decoration = regexp.MustCompile(`^yaml: (line \d+: )?| '.*' referenced$`)
+	// errorNoise matches the parts of the parser's error that are not the problem: a line number, and a name that may be a secret.
+	errorNoise = regexp.MustCompile(`^yaml: (line \d+: )?| '.*' referenced$`)
 	topKey     = regexp.MustCompile(`^\t*([\w-]{1,60}):(\s|$)`)
 	tabIndent  = regexp.MustCompile(`^[ -]*\t`)
 )
@@ -37,7 +37,7 @@ var (
 // syntaxError explains the parser's error. The parser often names the line where the enclosing mapping begins, so the faulty line is
 // taken to be the last of the fewest lines that have the same problem.
 func syntaxError(content string, err error) error {
-	problem := func(err error) string { return decoration.ReplaceAllString(err.Error(), "") }
+	problem := func(err error) string { return errorNoise.ReplaceAllString(err.Error(), "") }
 	lines := slices.Collect(strings.Lines(content))
 	at := sort.Search(len(lines)-1, func(i int) bool {
 		_, partial := parse(strings.Join(lines[:i+1], ""))
