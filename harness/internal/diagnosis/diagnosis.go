@@ -67,7 +67,7 @@ func Apply(r *record.Record, verdicts []record.Verdict) {
 			continue
 		}
 		f := newFailure(r, v)
-		f.cutOff = cutOff
+		f.unrecovered = cutOff
 		for _, d := range table {
 			if facts := d.facts(f); facts != "" {
 				verdicts[i].Diagnosis, verdicts[i].Symptom = d.Name, f.symptom(facts)

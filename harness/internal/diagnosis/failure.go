@@ -20,22 +20,22 @@ type failure struct {
 	v   record.Verdict
 	all []*record.Record // of all clients
 	log *told.Log        // of the verdict's cluster; never nil
-	// began and changed are when a fault last began, and when one last began or ended, before the failure.
-	began, changed time.Duration
-	// cutOff means that the client had not recovered by the end of the run.
-	cutOff bool
-	// wrong is the period in which the check was violated; zero if it has none.
-	wrong record.Wrong
+	// faultStart is when a fault last began before the failure, and lastChange when one last began or ended.
+	faultStart, lastChange time.Duration
+	// unrecovered means that the client had not recovered by the end of the run.
+	unrecovered bool
+	// violation is the period in which the check was violated; zero if it has none.
+	violation record.Wrong
 }
 
 func newFailure(r *record.Record, v record.Verdict) *failure {
 	f := &failure{Record: r, v: v, all: append([]*record.Record{r}, r.Others...)}
 	if i := slices.IndexFunc(v.Wrong, func(w record.Wrong) bool { return w.From <= v.At && v.At <= w.To }); i >= 0 {
-		f.wrong = v.Wrong[i]
+		f.violation = v.Wrong[i]
 	}
 	number := v.Manager
-	if len(f.wrong.Managers) > 0 {
-		number = f.wrong.Managers[0]
+	if len(f.violation.Managers) > 0 {
+		number = f.violation.Managers[0]
 	}
 	if i := slices.IndexFunc(f.all, func(m *record.Record) bool { return m.Manager == number }); i >= 0 {
 		f.Record = f.all[i]
@@ -48,26 +48,26 @@ func newFailure(r *record.Record, v record.Verdict) *failure {
 	}
 	for _, fault := range f.FaultsOn(f.v.Cluster) {
 		if fault.From <= v.At {
-			f.began, f.changed = fault.From, max(f.changed, fault.From)
+			f.faultStart, f.lastChange = fault.From, max(f.lastChange, fault.From)
 		}
 		if fault.To <= v.At {
-			f.changed = max(f.changed, fault.To)
+			f.lastChange = max(f.lastChange, fault.To)
 		}
 	}
 	return f
 }
 
-// is reports whether the failure is by one of the rules.
-func (f *failure) is(rules ...string) bool { return slices.Contains(rules, f.v.Rule) }
+// hasRule reports whether the failure is by one of the rules.
+func (f *failure) hasRule(rules ...string) bool { return slices.Contains(rules, f.v.Rule) }
 
-// of reports whether the failure is of one of the checks.
-func (f *failure) of(checks ...oracle.Oracle) bool {
+// fromCheck reports whether the failure is of one of the checks.
+func (f *failure) fromCheck(checks ...oracle.Oracle) bool {
 	return slices.ContainsFunc(checks, func(o oracle.Oracle) bool { return o.Name() == f.v.Oracle })
 }
 
 // stale reports whether the client's data was too old, and no other cluster was to blame.
 func (f *failure) stale() bool {
-	return f.of(oracle.Freshness{}) && f.is(rule.StaleView, rule.NotShown)
+	return f.fromCheck(oracle.Freshness{}) && f.hasRule(rule.StaleView, rule.NotShown)
 }
 
 // faultOn returns the fault that was in force on a member at the failure.
@@ -80,8 +80,8 @@ func (f *failure) faultOn(member string) (record.Fault, bool) {
 	return record.Fault{}, false
 }
 
-// sent counts the client's traffic of one kind in a period. method selects requests, whatever their protocol; empty: all.
-func (f *failure) sent(kind record.Sending, method string, from, to time.Duration) (n int) {
+// countSent counts the client's traffic of one kind in a period. method selects requests, whatever their protocol; empty: all.
+func (f *failure) countSent(kind record.Sending, method string, from, to time.Duration) (n int) {
 	for _, t := range f.Traffic {
 		at := time.Duration(t.Second) * time.Second
 		if t.Cluster == f.v.Cluster && from < at+time.Second && at <= to && strings.Contains(strings.ToLower(t.Method), method) {
@@ -91,8 +91,8 @@ func (f *failure) sent(kind record.Sending, method string, from, to time.Duratio
 	return n
 }
 
-// marked returns the instants up to the failure at which the log has a mark, from an instant on.
-func (f *failure) marked(what string, from time.Duration) (instants []time.Duration) {
+// markTimes returns the instants up to the failure at which the log has a mark, from an instant on.
+func (f *failure) markTimes(what string, from time.Duration) (instants []time.Duration) {
 	for _, m := range f.log.Marks {
 		if m.What == what && from <= m.At && m.At <= f.v.At {
 			instants = append(instants, m.At)
@@ -104,7 +104,7 @@ func (f *failure) marked(what string, from time.Duration) (instants []time.Durat
 // byRule returns the facts of a diagnosis that a check's rule identifies. They are the first line of its evidence.
 func byRule(rules ...string) func(*failure) string {
 	return func(f *failure) string {
-		if !f.is(rules...) {
+		if !f.hasRule(rules...) {
 			return ""
 		}
 		return f.headline()
@@ -123,20 +123,20 @@ func (f *failure) headline() string {
 
 // symptom returns the lines that describe a diagnosed failure: the facts, how late the client was, and its own error.
 func (f *failure) symptom(facts string) string {
-	return strings.Join(slices.DeleteFunc([]string{facts, f.lateness(), f.printed()}, func(line string) bool { return line == "" }), "\n")
+	return strings.Join(slices.DeleteFunc([]string{facts, f.lateness(), f.firstError()}, func(line string) bool { return line == "" }), "\n")
 }
 
 // lateness compares the time that the client took to recover with its limit. Both are those of the table, if it has them.
 func (f *failure) lateness() string {
-	if !f.stale() && !f.is(rule.OwnKeyLate) {
+	if !f.stale() && !f.hasRule(rule.OwnKeyLate) {
 		return ""
 	}
-	since := f.changed
-	if f.is(rule.OwnKeyLate) {
-		since = max(since, f.missingFrom())
+	since := f.lastChange
+	if f.hasRule(rule.OwnKeyLate) {
+		since = max(since, f.missingSince())
 	}
 	t, _ := f.TenureAt(f.v.Cluster, f.v.At) // it ends early if the program exits
-	limit, took, waited := f.v.At-since, f.wrong.To-since, f.Until(t)-since
+	limit, took, waited := f.v.At-since, f.violation.To-since, f.Until(t)-since
 	if took >= waited {
 		took = -1
 	}
@@ -151,9 +151,9 @@ func (f *failure) lateness() string {
 		}
 	}
 	switch {
-	case f.changed == 0 && f.v.Excess > 0:
+	case f.lastChange == 0 && f.v.Excess > 0:
 		return fmt.Sprintf("Its data was %s older than allowed, without any fault.", seconds(f.v.Excess))
-	case f.changed == 0 || f.wrong.To == 0:
+	case f.lastChange == 0 || f.violation.To == 0:
 		return ""
 	case took < 0:
 		if overtime := f.Bounds().Overtime(); limit < overtime {
@@ -170,12 +170,12 @@ var (
 	anyError  = regexp.MustCompile(`(?i)\b(error|fatal|failed)\b`)
 )
 
-// printed quotes a program's first uncaught error between the fault and the failure, or else its first error.
-func (f *failure) printed() string {
+// firstError quotes a program's first uncaught error between the fault and the failure, or else its first error.
+func (f *failure) firstError() string {
 	first := ""
 	for _, n := range f.Notes {
 		switch line := strings.TrimSpace(n.Text); {
-		case n.Program != f.Manager || n.At < f.began || n.At > f.v.At || f.Replica:
+		case n.Program != f.Manager || n.At < f.faultStart || n.At > f.v.At || f.Replica:
 		case exception.MatchString(line) && !exception.MatchString(first), first == "" && anyError.MatchString(line):
 			first = line
 		}

@@ -13,8 +13,8 @@ import (
 
 // This file has the facts about leases, and the keys and locks under them.
 
-// missingFrom returns since when one of the client's own keys had been missing at the failure.
-func (f *failure) missingFrom() (from time.Duration) {
+// missingSince returns since when one of the client's own keys had been missing at the failure.
+func (f *failure) missingSince() (from time.Duration) {
 	for _, k := range f.Keys {
 		switch {
 		case k.Cluster != f.v.Cluster || k.At > f.v.At:
@@ -34,14 +34,14 @@ func (f *failure) leases(manager int) []record.Lease {
 	})
 }
 
-// granted reports whether the client got a lease between an instant and the failure. The harness sees a missing key a little late.
-func (f *failure) granted(since time.Duration) bool {
+// grantedSince reports whether the client got a lease between an instant and the failure. The harness sees a missing key a little late.
+func (f *failure) grantedSince(since time.Duration) bool {
 	return slices.ContainsFunc(f.leases(f.Manager), func(l record.Lease) bool { return l.At >= since-f.Timing.Election-f.Bounds().Calm() })
 }
 
 // lostLease returns the lease whose loss has cost the client its key, if it has got no other since.
 func (f *failure) lostLease() (lost record.Lease, ok bool) {
-	from := f.missingFrom()
+	from := f.missingSince()
 	t, _ := f.TenureAt(f.v.Cluster, f.v.At)
 	for _, l := range f.leases(f.Manager) {
 		current := f.Outlives || l.Renewed >= t.From // a program registers before it is ready
@@ -49,19 +49,19 @@ func (f *failure) lostLease() (lost record.Lease, ok bool) {
 			lost, ok = l, true
 		}
 	}
-	return lost, ok && f.is(rule.OwnKeyLate) && !f.granted(from)
+	return lost, ok && f.hasRule(rule.OwnKeyLate) && !f.grantedSince(from)
 }
 
-// renewsInVain reports whether the client kept sending renewals after its key was gone, and etcd never told it that the lease was too.
-func (f *failure) renewsInVain() bool {
+// renewsLostLease reports whether the client kept sending renewals after its key was gone, and etcd never told it that the lease was too.
+func (f *failure) renewsLostLease() bool {
 	l, lost := f.lostLease()
-	renewals := f.sent(record.Requests, "keepalive", f.missingFrom()+time.Second, max(f.v.At, f.wrong.To))
-	return lost && renewals > 0 && len(f.marked(told.LeaseNotFound, l.Renewed)) == 0
+	renewals := f.countSent(record.Requests, "keepalive", f.missingSince()+time.Second, max(f.v.At, f.violation.To))
+	return lost && renewals > 0 && len(f.markTimes(told.LeaseNotFound, l.Renewed)) == 0
 }
 
 func keyNotRewritten(f *failure) string {
-	from, leases := f.missingFrom(), f.leases(f.Manager)
-	if !f.is(rule.OwnKeyLate) || len(leases) == 0 {
+	from, leases := f.missingSince(), f.leases(f.Manager)
+	if !f.hasRule(rule.OwnKeyLate) || len(leases) == 0 {
 		return ""
 	}
 	switch last := leases[len(leases)-1]; {
@@ -83,9 +83,9 @@ func renewalsStopped(f *failure) string {
 			return c.Cluster == f.v.Cluster && slices.Contains(fault.Hurt(), c.Member) && c.Opened < to && from < f.Ended(c.Closed)
 		})
 	})
-	tries := f.sent(record.Requests, "keepalive", from, to)
+	tries := f.countSent(record.Requests, "keepalive", from, to)
 	if !f.connected(to) { // otherwise it is gRPC that dials, by itself
-		tries += f.sent(record.Dials, "", from, to)
+		tries += f.countSent(record.Dials, "", from, to)
 	}
 	if !ok || f.v.Trigger == rule.LeaseLost || waits || tries > 0 {
 		return ""
@@ -94,12 +94,12 @@ func renewalsStopped(f *failure) string {
 }
 
 func leaseNotReplaced(f *failure) string {
-	if _, ok := f.lostLease(); ok && !f.renewsInVain() {
-		return fmt.Sprintf("Its key was gone with its lease at %s, and it asked for no new lease.", record.Stamp(f.missingFrom()))
+	if _, ok := f.lostLease(); ok && !f.renewsLostLease() {
+		return fmt.Sprintf("Its key was gone with its lease at %s, and it asked for no new lease.", record.Stamp(f.missingSince()))
 	}
 	for _, m := range f.all {
 		leases, log := f.leases(m.Manager), m.Told[f.v.Cluster]
-		if !f.is(rule.Ownerless) || len(leases) == 0 || log == nil {
+		if !f.hasRule(rule.Ownerless) || len(leases) == 0 || log == nil {
 			continue
 		}
 		refused := slices.DeleteFunc(slices.Clone(log.Marks), func(mark told.Mark) bool {
@@ -113,38 +113,38 @@ func leaseNotReplaced(f *failure) string {
 	return ""
 }
 
-// lastHeld returns the client's last claim that had begun before it acted without the lock.
-func (f *failure) lastHeld() (held record.Ownership, ok bool) {
+// lastClaim returns the client's last claim that had begun before it acted without the lock.
+func (f *failure) lastClaim() (held record.Ownership, ok bool) {
 	for _, o := range f.Owned {
-		if o.Cluster == f.v.Cluster && o.From+f.Bounds().Calm() < f.wrong.From && (o.Granted || f.wrong.From <= f.OwnedUntil(o)) {
+		if o.Cluster == f.v.Cluster && o.From+f.Bounds().Calm() < f.violation.From && (o.Granted || f.violation.From <= f.OwnedUntil(o)) {
 			held, ok = o, true
 		}
 	}
 	return held, ok
 }
 
-// outlasted returns when the client lost the lock, if it acted on one that it had held rightly, and not on a new attempt to take it.
-func (f *failure) outlasted() (lost time.Duration, ok bool) {
-	if f.is(rule.WithoutLock) {
-		own := slices.DeleteFunc(f.Turns(), func(t record.Turn) bool { return t.Manager != f.Manager || t.From > f.wrong.From })
+// lockLostAt returns when the client lost the lock, if it acted on one that it had held rightly, and not on a new attempt to take it.
+func (f *failure) lockLostAt() (lost time.Duration, ok bool) {
+	if f.hasRule(rule.WithoutLock) {
+		own := slices.DeleteFunc(f.Turns(), func(t record.Turn) bool { return t.Manager != f.Manager || t.From > f.violation.From })
 		if len(own) == 0 {
 			return 0, false
 		}
 		last := own[len(own)-1]
 		return last.To, slices.ContainsFunc(f.Work, func(w record.Work) bool { return w.From <= last.To }) &&
-			!slices.ContainsFunc(f.leases(f.Manager), func(l record.Lease) bool { return last.To < l.At && l.At < f.wrong.From })
+			!slices.ContainsFunc(f.leases(f.Manager), func(l record.Lease) bool { return last.To < l.At && l.At < f.violation.From })
 	}
-	o, held := f.lastHeld()
+	o, held := f.lastClaim()
 	for _, h := range f.Holdings {
-		if h.Cluster == o.Cluster && h.Key == o.Key && h.From < f.wrong.From && 0 <= h.To && h.To <= f.wrong.From+f.Bounds().Calm() {
-			lost, ok = h.To, held && f.is(rule.WithoutKey, rule.TwoOwners)
+		if h.Cluster == o.Cluster && h.Key == o.Key && h.From < f.violation.From && 0 <= h.To && h.To <= f.violation.From+f.Bounds().Calm() {
+			lost, ok = h.To, held && f.hasRule(rule.WithoutKey, rule.TwoOwners)
 		}
 	}
 	return lost, ok
 }
 
 func earlyRelease(f *failure) string {
-	if o, ok := f.lastHeld(); !ok || o.To < 0 || o.To > o.Until {
+	if o, ok := f.lastClaim(); !ok || o.To < 0 || o.To > o.Until {
 		return ""
 	}
 	return byRule(rule.WithoutLease)(f)
@@ -152,7 +152,7 @@ func earlyRelease(f *failure) string {
 
 func lockHeldTooLong(f *failure) string {
 	// If its lease lived on, another client has deleted or overwritten the key.
-	if lost, ok := f.outlasted(); ok && !slices.ContainsFunc(f.leases(f.Manager), func(l record.Lease) bool {
+	if lost, ok := f.lockLostAt(); ok && !slices.ContainsFunc(f.leases(f.Manager), func(l record.Lease) bool {
 		return l.At < lost && l.Renewed > lost+f.Bounds().Calm()
 	}) {
 		return f.headline()
@@ -161,17 +161,17 @@ func lockHeldTooLong(f *failure) string {
 }
 
 func lockNotChecked(f *failure) string {
-	if _, held := f.outlasted(); held || f.is(rule.TwoOwners) && f.Replica { // replicas that overlap were both granted the lease
+	if _, held := f.lockLostAt(); held || f.hasRule(rule.TwoOwners) && f.Replica { // replicas that overlap were both granted the lease
 		return ""
 	}
-	if !f.is(rule.WithoutLock, rule.WithoutKey, rule.TwoOwners, rule.NeverLed) {
+	if !f.hasRule(rule.WithoutLock, rule.WithoutKey, rule.TwoOwners, rule.NeverLed) {
 		return ""
 	}
-	return f.headline() + f.doubt()
+	return f.headline() + f.flagHint()
 }
 
-// doubt returns the line of the evidence that says how to excuse a client that has never held the lock, if it has one.
-func (f *failure) doubt() string {
+// flagHint returns the line of the evidence that says how to excuse a client that has never held the lock, if it has one.
+func (f *failure) flagHint() string {
 	for _, line := range strings.Split(f.v.Evidence, "\n")[1:] {
 		if strings.Contains(line, " --") {
 			return "\n" + strings.ToUpper(line[:1]) + line[1:]

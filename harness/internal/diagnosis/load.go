@@ -11,8 +11,8 @@ import (
 
 // This file has the facts about a client's load, and about how it ends.
 
-// busyLoop is a number of attempts per second that no backoff allows.
-const busyLoop = 15
+// busyLoopRate is a number of attempts per second that no backoff allows.
+const busyLoopRate = 15
 
 func noBackoff(f *failure) string {
 	if f.Replica {
@@ -23,9 +23,9 @@ func noBackoff(f *failure) string {
 	}[f.v.Rule]
 	most := 0
 	for at := f.v.At; ok && at < f.v.At+f.Bounds().Window(); at += time.Second {
-		most = max(most, f.sent(kind, "", at, at))
+		most = max(most, f.countSent(kind, "", at, at))
 	}
-	if most < busyLoop {
+	if most < busyLoopRate {
 		return ""
 	}
 	what := map[record.Sending]string{record.Dials: "connection attempts", record.Watches: "new watches", record.Requests: "requests"}
@@ -33,15 +33,15 @@ func noBackoff(f *failure) string {
 }
 
 func closeLeak(f *failure) string {
-	if !f.is(rule.LeftInCluster) || f.cutOff { // it may have been unable to clean up
+	if !f.hasRule(rule.LeftInCluster) || f.unrecovered { // it may have been unable to clean up
 		return ""
 	}
 	return f.headline()
 }
 
 func exitsOnError(f *failure) string {
-	if f.v.Oracle != run.NoCrash.String() || !f.Outlives || f.began == 0 {
+	if f.v.Oracle != run.NoCrash.String() || !f.Outlives || f.faultStart == 0 {
 		return ""
 	}
-	return fmt.Sprintf("It exited %s after the fault began.", seconds(f.v.At-f.began))
+	return fmt.Sprintf("It exited %s after the fault began.", seconds(f.v.At-f.faultStart))
 }

@@ -13,9 +13,9 @@ import (
 
 // This file has the facts about how a client deals with a bad member.
 
-// watch returns the client's last watch of the key that its stale view lacked.
-func (f *failure) watch() (last told.Following, start told.Start, ok bool) {
-	c, known := f.lacked()
+// lastWatch returns the client's last watch of the key that its stale view lacked.
+func (f *failure) lastWatch() (last told.Following, start told.Start, ok bool) {
+	c, known := f.missingUpdate()
 	for _, w := range f.log.Follows {
 		if f.stale() && w.Every == 0 && w.From <= f.v.At && (!known || w.Has(c.Key)) && (!ok || w.To >= last.To) {
 			last, ok = w, true
@@ -32,30 +32,30 @@ func (f *failure) watch() (last told.Following, start told.Start, ok bool) {
 // badWatch returns the member that served the client's open watch, and its fault, if there is one. A watch is still open for the client if
 // it could not hear of its end.
 func (f *failure) badWatch() (member string, fault record.Fault, ok bool) {
-	w, _, watched := f.watch()
+	w, _, watched := f.lastWatch()
 	for _, member := range f.WatchedAt(f.v.Cluster, f.v.At) {
 		fault, bad := f.faultOn(member)
-		if unheard := fault.From <= w.To && f.silences(fault, member); watched && bad && (w.To > f.v.At || unheard) {
+		if unheard := fault.From <= w.To && f.dropsTraffic(fault, member); watched && bad && (w.To > f.v.At || unheard) {
 			return member, fault, true
 		}
 	}
 	return "", fault, false
 }
 
-// silences reports whether a fault leaves the connections to a member open, but lets nothing through.
-func (f *failure) silences(fault record.Fault, member string) bool {
+// dropsTraffic reports whether a fault leaves the connections to a member open, but lets nothing through.
+func (f *failure) dropsTraffic(fault record.Fault, member string) bool {
 	return fault.Touches(f.v.Cluster, member, record.Unreachable|record.Silent) || fault.Name == "HalfOpen"
 }
 
-// badUse returns a bad member that the client has used during its fault, and whether it has used a good one too.
-func (f *failure) badUse() (bad string, fault record.Fault, good bool) {
+// usedBadMember returns a bad member that the client has used during its fault, and whether it has used a good one too.
+func (f *failure) usedBadMember() (bad string, fault record.Fault, good bool) {
 	for _, u := range f.log.Uses {
 		on, is := f.faultOn(u.Member)
 		switch {
 		case u.At > f.v.At:
 		case is && u.At >= on.From:
 			bad, fault = u.Member, on
-		case u.At >= f.began:
+		case u.At >= f.faultStart:
 			good = true
 		}
 	}
@@ -70,14 +70,14 @@ func (f *failure) connected(at time.Duration) bool {
 	})
 }
 
-// hasSpare reports whether some member of the cluster had no fault at the failure.
-func (f *failure) hasSpare() bool {
+// hasHealthyMember reports whether some member of the cluster had no fault at the failure.
+func (f *failure) hasHealthyMember() bool {
 	c, _ := f.Cluster(f.v.Cluster)
 	return slices.ContainsFunc(c.Members, func(member string) bool { _, bad := f.faultOn(member); return !bad })
 }
 
 func noFailover(f *failure) string {
-	if member, fault, ok := f.badWatch(); ok && f.hasSpare() {
+	if member, fault, ok := f.badWatch(); ok && f.hasHealthyMember() {
 		again := slices.DeleteFunc(slices.Clone(f.Watches), func(w record.Watch) bool {
 			return w.Cluster != f.v.Cluster || w.Opened < fault.From || w.Opened > f.v.At
 		})
@@ -86,24 +86,24 @@ func noFailover(f *failure) string {
 		}
 		return ""
 	}
-	bad, fault, good := f.badUse()
-	dials := f.sent(record.Dials, "", fault.From+time.Second, f.v.At)
-	if !f.stale() && !f.is(rule.OwnKeyLate) || bad == "" || good || !f.hasSpare() || dials < 2 {
+	bad, fault, good := f.usedBadMember()
+	dials := f.countSent(record.Dials, "", fault.From+time.Second, f.v.At)
+	if !f.stale() && !f.hasRule(rule.OwnKeyLate) || bad == "" || good || !f.hasHealthyMember() || dials < 2 {
 		return ""
 	}
 	return fmt.Sprintf("It kept dialing %s, which was %s, and tried no other member.", bad, fault.Word)
 }
 
 func noKeepalive(f *failure) string {
-	if f.is(rule.DeadWatch) {
+	if f.hasRule(rule.DeadWatch) {
 		return f.headline()
 	}
 	member, _, stale := f.badWatch()
 	for _, c := range f.Connections {
 		fault, bad := f.faultOn(c.Member)
-		dead := bad && f.silences(fault, c.Member)
+		dead := bad && f.dropsTraffic(fault, c.Member)
 		held := c.Opened < fault.From && f.v.At <= f.Ended(c.Closed)
-		if c.Cluster != f.v.Cluster || !dead || !held || !(stale && c.Member == member) && !f.is(rule.DeadConnection) {
+		if c.Cluster != f.v.Cluster || !dead || !held || !(stale && c.Member == member) && !f.hasRule(rule.DeadConnection) {
 			continue
 		}
 		silent := min(f.Ended(c.Closed), f.Ended(fault.To), fault.From+f.Bounds().Overtime()) - fault.From
@@ -122,7 +122,7 @@ func noKeepalive(f *failure) string {
 
 func noRequireLeader(f *failure) string {
 	member, fault, ok := f.badWatch()
-	if _, start, _ := f.watch(); !ok || start.RequireLeader || fault.Name != "Isolate" && fault.Name != "Partition" {
+	if _, start, _ := f.lastWatch(); !ok || start.RequireLeader || fault.Name != "Isolate" && fault.Name != "Partition" {
 		return ""
 	}
 	return fmt.Sprintf("Its watch did not require a leader, and was on %s, which was cut off from the others.", member)
@@ -130,35 +130,35 @@ func noRequireLeader(f *failure) string {
 
 func staleWatch(f *failure) string {
 	member, fault, ok := f.badWatch()
-	if !ok || !f.hasSpare() || fault.Touches(f.v.Cluster, member, record.Unreachable) {
+	if !ok || !f.hasHealthyMember() || fault.Touches(f.v.Cluster, member, record.Unreachable) {
 		return ""
 	}
 	return fmt.Sprintf("Its watch was on %s, which was %s but returned no error, while other members had the updates.", member, fault.Word)
 }
 
 func watchNotReopened(f *failure) string {
-	w, _, ok := f.watch()
+	w, _, ok := f.lastWatch()
 	t, _ := f.TenureAt(f.v.Cluster, f.v.At)
-	quiet := max(w.To, f.changed) + 3*f.Timing.Election
+	quiet := max(w.To, f.lastChange) + 3*f.Timing.Election
 	if _, _, open := f.badWatch(); open || !ok || w.To > f.v.At || w.To < t.From || quiet > f.v.At ||
-		f.sent(record.Watches, "", quiet, f.v.At) > 0 {
+		f.countSent(record.Watches, "", quiet, f.v.At) > 0 {
 		return ""
 	}
 	// It may be trying to if it dials or asks in vain, or at an address that leads nowhere.
 	connected := f.connected(f.v.At)
 	answered := f.received(quiet, false) || slices.ContainsFunc(f.leases(f.Manager), func(l record.Lease) bool { return l.Renewed > quiet })
 	moved := len(f.TargetChanges) > 0 || slices.ContainsFunc(f.Faults, func(fault record.Fault) bool { return fault.Name == "LoseName" })
-	if !answered && (moved || f.sent(record.Requests, "", quiet, f.v.At) > 0 || !connected && f.sent(record.Dials, "", quiet, f.v.At) > 0) {
+	if !answered && (moved || f.countSent(record.Requests, "", quiet, f.v.At) > 0 || !connected && f.countSent(record.Dials, "", quiet, f.v.At) > 0) {
 		return ""
 	}
 	return fmt.Sprintf("Its watch of %s ended at %s, and it asked for no new one although etcd was serving.", w.Range, record.Stamp(w.To))
 }
 
 func serializableRead(f *failure) string {
-	bad, fault, _ := f.badUse()
-	_, _, watches := f.watch()
-	reads := f.marked(told.SerializableRead, f.v.At-f.Bounds().Failover())
-	if !f.stale() && !f.of(oracle.NoWayBack{}) || watches || bad == "" || len(reads) == 0 ||
+	bad, fault, _ := f.usedBadMember()
+	_, _, watches := f.lastWatch()
+	reads := f.markTimes(told.SerializableRead, f.v.At-f.Bounds().Failover())
+	if !f.stale() && !f.fromCheck(oracle.NoWayBack{}) || watches || bad == "" || len(reads) == 0 ||
 		fault.Touches(f.v.Cluster, bad, record.Unreachable) {
 		return ""
 	}
@@ -166,15 +166,15 @@ func serializableRead(f *failure) string {
 }
 
 func noRetry(f *failure) string {
-	bad, fault, _ := f.badUse()
-	_, _, watches := f.watch()
+	bad, fault, _ := f.usedBadMember()
+	_, _, watches := f.lastWatch()
 	switch {
-	case f.is(rule.OwnKeyLate) && !f.granted(f.missingFrom()) && f.sent(record.Requests, "grant", f.missingFrom(), f.v.At) > 0:
+	case f.hasRule(rule.OwnKeyLate) && !f.grantedSince(f.missingSince()) && f.countSent(record.Requests, "grant", f.missingSince(), f.v.At) > 0:
 		return "It asked for a new lease, and did not get one."
-	case bad == "" || !f.hasSpare():
-	case f.is(rule.OwnKeyLate) && f.renewsInVain():
+	case bad == "" || !f.hasHealthyMember():
+	case f.hasRule(rule.OwnKeyLate) && f.renewsLostLease():
 		return fmt.Sprintf("Its lease expired while its renewals went to %s, which was %s.", bad, fault.Word)
-	case f.of(oracle.Availability{}):
+	case f.fromCheck(oracle.Availability{}):
 		return fmt.Sprintf("Its probes kept failing while it sent requests to %s, which was %s.", bad, fault.Word)
 	case f.stale() && !watches && len(f.log.Follows) > 0:
 		return fmt.Sprintf("Its polls went to %s, which was %s.", bad, fault.Word)

@@ -17,7 +17,7 @@ import (
 
 // lacksData reports whether the failure may come from data that the client did not get.
 func (f *failure) lacksData() bool {
-	return f.stale() || f.is(rule.MissedUpdates, rule.RefusedRequest) || f.of(oracle.Availability{}) || f.v.Oracle == run.NoCrash.String()
+	return f.stale() || f.hasRule(rule.MissedUpdates, rule.RefusedRequest) || f.fromCheck(oracle.Availability{}) || f.v.Oracle == run.NoCrash.String()
 }
 
 // received reports whether the client got data between an instant and the failure, from a read or from anywhere.
@@ -28,16 +28,16 @@ func (f *failure) received(since time.Duration, read bool) bool {
 }
 
 func expiredToken(f *failure) string {
-	refused := f.marked(told.TokenRefused, 0)
-	if !f.lacksData() && !f.is(rule.OwnKeyLate) || len(refused) == 0 || f.received(refused[len(refused)-1], false) ||
-		f.sent(record.Requests, "authenticate", refused[0], f.v.At) > 0 {
+	refused := f.markTimes(told.TokenRefused, 0)
+	if !f.lacksData() && !f.hasRule(rule.OwnKeyLate) || len(refused) == 0 || f.received(refused[len(refused)-1], false) ||
+		f.countSent(record.Requests, "authenticate", refused[0], f.v.At) > 0 {
 		return ""
 	}
 	return fmt.Sprintf("etcd refused its token from %s on, and it did not log in again.", record.Stamp(refused[0]))
 }
 
 func compactedRevision(f *failure) string {
-	refused := f.marked(told.Compacted, 0)
+	refused := f.markTimes(told.Compacted, 0)
 	i := slices.IndexFunc(refused, func(at time.Duration) bool { return !f.received(at, true) })
 	if !f.lacksData() || i < 0 {
 		return ""
@@ -49,7 +49,7 @@ func revisionWentBack(f *failure) string {
 	for _, restore := range f.Restores {
 		for _, w := range f.Watches {
 			waits := w.Cluster == restore.Cluster && w.Ahead && restore.At <= w.Opened && w.Opened <= f.v.At
-			if waits && restore.Cluster == f.v.Cluster && !f.received(restore.At, true) && (f.stale() || f.of(oracle.NothingLost{})) {
+			if waits && restore.Cluster == f.v.Cluster && !f.received(restore.At, true) && (f.stale() || f.fromCheck(oracle.NothingLost{})) {
 				return fmt.Sprintf("etcd went back to revision %d at %s, and its watch waited for a later one.",
 					restore.Revision, record.Stamp(restore.At))
 			}
@@ -58,8 +58,8 @@ func revisionWentBack(f *failure) string {
 	return ""
 }
 
-// newest returns the highest revision of a range that the client had from events before an instant, or from reads before another.
-func (f *failure) newest(keys told.Range, events, reads time.Duration) (revision int64) {
+// newestRevision returns the highest revision of a range that the client had from events before an instant, or from reads before another.
+func (f *failure) newestRevision(keys told.Range, events, reads time.Duration) (revision int64) {
 	for _, u := range f.log.Updates {
 		if (u.At < events || u.Source != told.Event && u.At <= reads) && (keys.Has(u.Key) || u.Has(keys.Key)) {
 			revision = max(revision, u.Revision)
@@ -69,14 +69,14 @@ func (f *failure) newest(keys told.Range, events, reads time.Duration) (revision
 }
 
 func missedUpdates(f *failure) string {
-	if !f.stale() && !f.of(oracle.NothingLost{}) {
+	if !f.stale() && !f.fromCheck(oracle.NothingLost{}) {
 		return ""
 	}
-	lacked, _ := f.lacked()
+	missing, _ := f.missingUpdate()
 	for _, s := range slices.Backward(f.log.Starts) {
-		had := f.newest(s.Range, s.At, f.v.At)
+		had := f.newestRevision(s.Range, s.At, f.v.At)
 		skipped := func(c record.Commit) bool {
-			return c.Cluster == f.v.Cluster && s.Has(c.Key) && had < c.Revision && c.Revision < s.Revision && (!f.stale() || c == lacked)
+			return c.Cluster == f.v.Cluster && s.Has(c.Key) && had < c.Revision && c.Revision < s.Revision && (!f.stale() || c == missing)
 		}
 		if s.At <= f.v.At && had > 0 && slices.ContainsFunc(f.Commits, skipped) {
 			return fmt.Sprintf("It had revision %d of %s, and its new watch began at %d.", had, s.Range, s.Revision)
@@ -87,18 +87,18 @@ func missedUpdates(f *failure) string {
 
 func replayedEvents(f *failure) string {
 	for _, s := range f.log.Starts {
-		had := f.newest(s.Range, s.At, s.At)
+		had := f.newestRevision(s.Range, s.At, s.At)
 		recent := s.At <= f.v.At && f.v.At < s.At+f.Bounds().Usual()
-		if recent && s.Revision < had && f.of(oracle.NoWayBack{}) && len(f.Restores) == 0 {
+		if recent && s.Revision < had && f.fromCheck(oracle.NoWayBack{}) && len(f.Restores) == 0 {
 			return fmt.Sprintf("It had revision %d of %s, and its new watch began at %d.", had, s.Range, s.Revision)
 		}
 	}
 	return ""
 }
 
-// lacked returns the update that a stale view lacked at the failure. If its subject has been deleted since, that is the deletion, with the
+// missingUpdate returns the update that a stale view lacked at the failure. If its subject has been deleted since, that is the deletion, with the
 // subject's key.
-func (f *failure) lacked() (c record.Commit, ok bool) {
+func (f *failure) missingUpdate() (c record.Commit, ok bool) {
 	t, ok := f.TenureAt(f.v.Cluster, f.v.At)
 	if !ok || !f.stale() {
 		return c, false
@@ -124,9 +124,9 @@ func (f *failure) lacked() (c record.Commit, ok bool) {
 	return c, c.Key != "" && c.Revision > 0
 }
 
-// delivered describes the update that a stale view lacked, if etcd had delivered it from a source in good time.
-func (f *failure) delivered(source told.Source) (what string, at time.Duration) {
-	c, ok := f.lacked()
+// describeDelivery describes the update that a stale view lacked, if etcd had delivered it from a source in good time.
+func (f *failure) describeDelivery(source told.Source) (what string, at time.Duration) {
+	c, ok := f.missingUpdate()
 	i := slices.IndexFunc(f.log.Updates, func(u told.Update) bool {
 		return u.Has(c.Key) && u.At >= c.Begun && (u.Revision == c.Revision || u.Source == told.Read && u.Revision > c.Revision)
 	})
@@ -140,8 +140,8 @@ func (f *failure) delivered(source told.Source) (what string, at time.Duration) 
 }
 
 func mergedSnapshot(f *failure) string {
-	what, at := f.delivered(told.Read)
-	c, _ := f.lacked()
+	what, at := f.describeDelivery(told.Read)
+	c, _ := f.missingUpdate()
 	// A put that a read has delivered may be missing for any reason. A key that stays although the read lacks it shows a merge.
 	if what == "" || c.Value != "" {
 		return ""
@@ -150,7 +150,7 @@ func mergedSnapshot(f *failure) string {
 }
 
 func ignoredUpdate(f *failure) string {
-	what, at := f.delivered(told.Event)
+	what, at := f.describeDelivery(told.Event)
 	if what == "" {
 		return ""
 	}
