@@ -84,7 +84,7 @@ func (m *member) begin() (r *run, err error) {
 		r.front.Close()
 		return nil, errors.Join(fmt.Errorf("start etcd: %w", err), r.home.Close())
 	}
-	if deaf := r.process.Deaf(); deaf != nil {
+	if deaf := r.process.InterceptErr(); deaf != nil {
 		m.cluster.deaf.Store(&deaf)
 	}
 	alive, end := context.WithCancel(context.Background())
@@ -285,7 +285,7 @@ func (r *run) end() {
 
 // cause says why etcd exited.
 func (r *run) cause() error {
-	err := fmt.Errorf("etcd exited (%w): %s", r.process.How(), r.log.why())
+	err := fmt.Errorf("etcd exited (%w): %s", r.process.ExitError(), r.log.why())
 	if r.syncs.failed.Load() {
 		err = fmt.Errorf("%w: %w", err, point.ErrFailed)
 	}

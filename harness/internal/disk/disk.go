@@ -10,11 +10,11 @@ import (
 // Process is a program that was started.
 type Process struct {
 	cmd *exec.Cmd
-	// listener is the file descriptor that delivers intercepted syncs. If there is none, deaf says why.
-	listener int
-	deaf     error
-	ended    chan struct{} // closed when the program has ended
-	err      error         // the exit error, set before ended is closed
+	// listener is the file descriptor that delivers intercepted syncs. If there is none, interceptErr is the reason.
+	listener     int
+	interceptErr error
+	ended        chan struct{} // closed when the program has ended
+	err          error         // the exit error, set before ended is closed
 }
 
 // Start starts a program. Every sync by it or its descendants waits for an answer, see [Process.Each].
@@ -22,7 +22,7 @@ func Start(cmd *exec.Cmd) (*Process, error) {
 	p := &Process{cmd: cmd, ended: make(chan struct{})}
 	started := make(chan error)
 	onOwnThread(func() {
-		p.listener, p.deaf = listen()
+		p.listener, p.interceptErr = listen()
 		err := cmd.Start()
 		if err != nil {
 			p.close()
@@ -36,11 +36,11 @@ func Start(cmd *exec.Cmd) (*Process, error) {
 	return p, <-started
 }
 
-// ID returns the id of the process.
-func (p *Process) ID() int { return p.cmd.Process.Pid }
+// PID returns the id of the process.
+func (p *Process) PID() int { return p.cmd.Process.Pid }
 
-// Deaf returns why its syncs cannot be intercepted, or nil if they can.
-func (p *Process) Deaf() error { return p.deaf }
+// InterceptErr returns why its syncs cannot be intercepted, or nil if they can.
+func (p *Process) InterceptErr() error { return p.interceptErr }
 
 // Ended is closed when the program has ended.
 func (p *Process) Ended() <-chan struct{} { return p.ended }
@@ -51,8 +51,8 @@ func (p *Process) Kill() {
 	<-p.ended
 }
 
-// How blocks until the program has ended, and says how.
-func (p *Process) How() error {
+// ExitError blocks until the program has ended, and returns an error that describes its exit, even with status 0.
+func (p *Process) ExitError() error {
 	<-p.ended
 	if p.err == nil {
 		return errors.New("exit status 0")

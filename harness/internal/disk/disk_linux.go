@@ -13,19 +13,19 @@ import (
 // onOwnThread calls f on a dedicated thread that ends with f. The thread gets a permanent filter, and when it ends the system kills what it
 // started. It cannot be the main thread, which Go never ends.
 func onOwnThread(f func()) {
-	taken := make(chan struct{})
+	locked := make(chan struct{})
 	go func() {
 		runtime.LockOSThread()
 		if unix.Gettid() == os.Getpid() {
 			onOwnThread(f) // while this goroutine has the main thread, the next one gets another
 			runtime.UnlockOSThread()
-			close(taken)
+			close(locked)
 			return
 		}
-		close(taken)
+		close(locked)
 		f()
 	}()
-	<-taken
+	<-locked
 }
 
 // architectures are the kernel's IDs of the architectures that etcd runs on. Elsewhere, system call numbers may differ.
@@ -43,7 +43,7 @@ func listen() (listener int, err error) {
 	if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
 		return -1, fmt.Errorf("give up new privileges: %w", err)
 	}
-	const ask, allow = unix.SECCOMP_RET_USER_NOTIF, unix.SECCOMP_RET_ALLOW
+	const notify, allow = unix.SECCOMP_RET_USER_NOTIF, unix.SECCOMP_RET_ALLOW
 	filter := []unix.SockFilter{
 		{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, K: 4}, // the architecture
 		{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: architecture, Jf: 3},
@@ -51,7 +51,7 @@ func listen() (listener int, err error) {
 		{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: unix.SYS_FSYNC, Jt: 2},
 		{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: unix.SYS_FDATASYNC, Jt: 1},
 		{Code: unix.BPF_RET | unix.BPF_K, K: allow},
-		{Code: unix.BPF_RET | unix.BPF_K, K: ask},
+		{Code: unix.BPF_RET | unix.BPF_K, K: notify},
 	}
 	program := unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]}
 	// Without the second flag a signal restarts the call, which is then intercepted again. The flag needs Linux 5.19.
@@ -72,19 +72,19 @@ type Sync struct {
 	// File is the path of the file.
 	File string
 
-	of *Process
-	id uint64
+	process *Process
+	id      uint64
 }
 
 // Answer completes the sync with an error, or with success although nothing is written to disk. It has no effect if the caller was killed
 // meanwhile.
 func (s Sync) Answer(err syscall.Errno) {
-	a := answer{id: s.id, errno: -int32(err)}
-	_, _, _ = unix.Syscall(unix.SYS_IOCTL, uintptr(s.of.listener), unix.SECCOMP_IOCTL_NOTIF_SEND, uintptr(unsafe.Pointer(&a)))
+	a := seccompNotifResp{id: s.id, errno: -int32(err)}
+	_, _, _ = unix.Syscall(unix.SYS_IOCTL, uintptr(s.process.listener), unix.SECCOMP_IOCTL_NOTIF_SEND, uintptr(unsafe.Pointer(&a)))
 }
 
-// question and answer are the structures of the kernel's interface, seccomp_unotify(2).
-type question struct {
+// seccompNotif and seccompNotifResp are the structures of the kernel's interface, seccomp_unotify(2).
+type seccompNotif struct {
 	id         uint64
 	pid, flags uint32
 	call       int32
@@ -93,7 +93,7 @@ type question struct {
 	arguments  [6]uint64
 }
 
-type answer struct {
+type seccompNotifResp struct {
 	id     uint64
 	result int64
 	errno  int32
@@ -103,24 +103,24 @@ type answer struct {
 // Each calls f with each sync, which f must answer at once or later, until the program has ended. Then it blocks until wait returns, after
 // which no sync may be answered.
 func (p *Process) Each(f func(Sync), wait func()) {
-	if p.deaf != nil {
+	if p.interceptErr != nil {
 		return
 	}
 	defer p.close()
 	defer wait()
 	for p.await() {
-		var q question
+		var q seccompNotif
 		_, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(p.listener), unix.SECCOMP_IOCTL_NOTIF_RECV, uintptr(unsafe.Pointer(&q)))
 		if errno != 0 {
 			continue // its caller was killed
 		}
 		file, _ := os.Readlink(fmt.Sprintf("/proc/%d/fd/%d", q.pid, q.arguments[0]))
-		f(Sync{File: file, of: p, id: q.id})
+		f(Sync{File: file, process: p, id: q.id})
 	}
 }
 
-// await blocks until there is a question. It returns false when the process has ended. The kernel says that no process has the filter any
-// more, but the thread that has started it may live a little longer; hence the timeout.
+// await blocks until there is a notification. It returns false when the process has ended. The kernel reports that no process has the
+// filter any more, but the thread that has started it may live a little longer; hence the timeout.
 func (p *Process) await() bool {
 	const timeout = 1000 // ms
 	for {
@@ -141,7 +141,7 @@ func (p *Process) await() bool {
 }
 
 func (p *Process) close() {
-	if p.deaf == nil {
+	if p.interceptErr == nil {
 		_ = unix.Close(p.listener)
 	}
 }

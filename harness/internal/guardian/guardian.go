@@ -121,7 +121,7 @@ func (p *Program) How() string {
 	if code := p.process.ExitCode(); code > killed && code <= killed+lastSignal {
 		return fmt.Sprintf("signal: %v", syscall.Signal(code-killed))
 	}
-	return p.process.How().Error()
+	return p.process.ExitError().Error()
 }
 
 // Succeeded blocks until the program has ended, and reports whether it exited with status 0.
@@ -154,7 +154,7 @@ func (p *Program) signal(s syscall.Signal) {
 	done := map[int]bool{}
 	for more := true; more; {
 		more = false
-		for _, id := range descendants(p.process.ID()) {
+		for _, id := range descendants(p.process.PID()) {
 			if !done[id] {
 				done[id], more = true, true
 				_ = syscall.Kill(id, s) // it may have ended
@@ -168,7 +168,7 @@ var engines = []string{"docker", "docker-compose", "nerdctl", "podman", "podman-
 
 // Container returns the container engine that runs the program, or "". In a container, the program gets only signals that can be forwarded.
 func (p *Program) Container() string {
-	for _, id := range descendants(p.process.ID()) {
+	for _, id := range descendants(p.process.PID()) {
 		if engine := name(id); slices.Contains(engines, engine) {
 			return engine
 		}
@@ -181,8 +181,8 @@ func (p *Program) HangDisk(hangs bool) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch {
-	case hangs && p.process.Deaf() != nil:
-		return p.process.Deaf()
+	case hangs && p.process.InterceptErr() != nil:
+		return p.process.InterceptErr()
 	case hangs && p.hung == nil:
 		p.hung = make(chan struct{})
 	case !hangs && p.hung != nil:

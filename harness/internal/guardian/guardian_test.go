@@ -166,7 +166,7 @@ func TestAPausedProgramStandsStill(t *testing.T) {
 
 func TestAProgramWhoseDiskHangsStandsStillWhenItWrites(t *testing.T) {
 	p, out := start(t, "while :; do dd if=/dev/zero of=file count=1 conv=fsync 2>/dev/null; echo; done")
-	if why := p.process.Deaf(); why != nil {
+	if why := p.process.InterceptErr(); why != nil {
 		t.Skip(why)
 	}
 	stands(t, out, func() { require.NoError(t, p.HangDisk(true)) }, func() { require.NoError(t, p.HangDisk(false)) })
