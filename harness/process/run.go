@@ -39,7 +39,7 @@ type run struct {
 	member  *member
 	process *disk.Process
 	syncs   *syncs
-	front   *front.Front
+	front   *front.Server
 	log     *tail
 	// home is the working directory of etcd, in which it makes its socket files.
 	home   *os.File
@@ -216,7 +216,7 @@ func (r *run) direct() (engine.Direct, error) {
 	if root := r.member.cluster.root; root != nil {
 		socket, config.Endpoints, config.TLS = ofEtcd+rootSocket, []string{"https://127.0.0.1"}, root.Client()
 	}
-	config.DialOptions = []grpc.DialOption{grpc.WithContextDialer(r.dialer(socket)), front.Eager}
+	config.DialOptions = []grpc.DialOption{grpc.WithContextDialer(r.dialer(socket)), front.FastReconnect}
 	c, err := clientv3.New(config)
 	if err != nil {
 		return engine.Direct{}, err

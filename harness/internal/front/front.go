@@ -35,7 +35,7 @@ import (
 // Dialer connects to the etcd server, to speak a protocol: h2 for gRPC, or http/1.1.
 type Dialer func(ctx context.Context, protocol string) (net.Conn, error)
 
-// Options configure a front.
+// Options configure a proxy.
 type Options struct {
 	// Certificates are its TLS certificates. Nil: it serves without TLS.
 	Certificates *certs.Certificates
@@ -50,48 +50,48 @@ type Options struct {
 	Advertise func(url string) string
 }
 
-// Front is the proxy. Calls are forwarded as raw bytes, except for the messages that an interceptor reads.
-type Front struct {
-	options  Options
-	listener net.Listener
-	etcd     *grpc.ClientConn
-	calls    *grpc.Server
-	http     http.Server
-	work     sync.WaitGroup
+// Server is the proxy. Calls are forwarded as raw bytes, except for the messages that an interceptor reads.
+type Server struct {
+	options    Options
+	listener   net.Listener
+	etcd       *grpc.ClientConn
+	grpcServer *grpc.Server
+	http       http.Server
+	wg         sync.WaitGroup
 }
 
 // These are the limits of etcd's own server. Like the interceptors, they decide how the front behaves toward clients.
 const (
-	leastPing   = 5 * time.Second
-	mostReceive = 2 << 20
+	minPingInterval = 5 * time.Second
+	maxRecvSize     = 2 << 20
 )
 
-// Eager makes gRPC try again soon: etcd opens its sockets some time after its start.
-var Eager = grpc.WithConnectParams(grpc.ConnectParams{
+// FastReconnect makes gRPC try again soon: etcd opens its sockets some time after its start.
+var FastReconnect = grpc.WithConnectParams(grpc.ConnectParams{
 	Backoff:           backoff.Config{BaseDelay: 5 * time.Millisecond, Multiplier: 1.2, MaxDelay: 25 * time.Millisecond},
 	MinConnectTimeout: time.Second,
 })
 
-// New starts a front on a free loopback port.
-func New(o Options) (*Front, error) {
+// New starts a proxy on a free loopback port.
+func New(o Options) (*Server, error) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return nil, err
 	}
-	f := &Front{options: o, listener: listener}
+	f := &Server{options: o, listener: listener}
 	// The part after passthrough is passed to the dialer.
 	f.etcd, err = grpc.NewClient("passthrough:///h2", append(o.Client,
-		grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithContextDialer(o.Dial), Eager,
+		grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithContextDialer(o.Dial), FastReconnect,
 		grpc.WithDefaultCallOptions(grpc.ForceCodecV2(codec{}), grpc.MaxCallRecvMsgSize(math.MaxInt32),
 			grpc.MaxCallSendMsgSize(math.MaxInt32)),
 	)...)
 	if err != nil {
 		return nil, errors.Join(err, listener.Close())
 	}
-	f.calls = grpc.NewServer(append([]grpc.ServerOption{
+	f.grpcServer = grpc.NewServer(append([]grpc.ServerOption{
 		grpc.ForceServerCodecV2(codec{}), grpc.UnknownServiceHandler(f.forwardStream),
-		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: leastPing}),
-		grpc.MaxRecvMsgSize(mostReceive), grpc.MaxSendMsgSize(math.MaxInt32), grpc.MaxConcurrentStreams(math.MaxUint32),
+		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: minPingInterval}),
+		grpc.MaxRecvMsgSize(maxRecvSize), grpc.MaxSendMsgSize(math.MaxInt32), grpc.MaxConcurrentStreams(math.MaxUint32),
 	}, o.Server...)...)
 	for _, service := range []grpc.ServiceDesc{
 		pb.KV_ServiceDesc, pb.Lease_ServiceDesc, pb.Cluster_ServiceDesc, pb.Maintenance_ServiceDesc, pb.Auth_ServiceDesc,
@@ -99,7 +99,7 @@ func New(o Options) (*Front, error) {
 	} {
 		f.register(service)
 	}
-	f.http.Handler, f.http.ErrorLog = f.toHTTP(), unread
+	f.http.Handler, f.http.ErrorLog = f.httpHandler(), discardLog
 	if o.Certificates == nil {
 		f.servePlain()
 	} else if err := f.serveTLS(); err != nil {
@@ -111,17 +111,17 @@ func New(o Options) (*Front, error) {
 
 // servePlain and serveTLS tell gRPC from other requests where etcd does, so that clients meet the same limits. Without TLS all of HTTP/2 is
 // gRPC, whose server closes the connection of a client that pings too often.
-func (f *Front) servePlain() {
+func (f *Server) servePlain() {
 	both := cmux.New(f.listener)
 	requests, calls := both.Match(cmux.HTTP1()), both.Match(cmux.HTTP2())
 	f.Serve(calls)
 	// Each Serve returns when the front is closed, with an uninformative error.
-	f.work.Go(func() { _ = f.http.Serve(requests) })
-	f.work.Go(func() { _ = both.Serve() })
+	f.wg.Go(func() { _ = f.http.Serve(requests) })
+	f.wg.Go(func() { _ = both.Serve() })
 }
 
 // serveTLS serves both over HTTP/1 and HTTP/2, with the server of package http, which takes any number of pings.
-func (f *Front) serveTLS() error {
+func (f *Server) serveTLS() error {
 	info := members.TLSInfo(f.options.Certificates)
 	config, err := info.ServerConfig()
 	if err != nil {
@@ -135,36 +135,36 @@ func (f *Front) serveTLS() error {
 	f.http.TLSConfig, f.http.HTTP2 = config, &http.HTTP2Config{MaxConcurrentStreams: math.MaxInt32}
 	f.http.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.ProtoMajor == 2 && strings.Contains(r.Header.Get("Content-Type"), "application/grpc") {
-			f.calls.ServeHTTP(w, r)
+			f.grpcServer.ServeHTTP(w, r)
 		} else {
 			others.ServeHTTP(w, r)
 		}
 	})
-	f.work.Go(func() { _ = f.http.Serve(listener) })
+	f.wg.Go(func() { _ = f.http.Serve(listener) })
 	return nil
 }
 
 // Serve accepts gRPC calls from another listener, until the front is closed.
-func (f *Front) Serve(calls net.Listener) { f.work.Go(func() { _ = f.calls.Serve(calls) }) }
+func (f *Server) Serve(calls net.Listener) { f.wg.Go(func() { _ = f.grpcServer.Serve(calls) }) }
 
 // Address returns where the front listens.
-func (f *Front) Address() string { return f.listener.Addr().String() }
+func (f *Server) Address() string { return f.listener.Addr().String() }
 
 // Close ends all connections, and blocks until the front has fully stopped.
-func (f *Front) Close() {
+func (f *Server) Close() {
 	_ = f.listener.Close()
 	_ = f.http.Close()
-	f.calls.Stop()
+	f.grpcServer.Stop()
 	_ = f.etcd.Close()
-	f.work.Wait()
+	f.wg.Wait()
 }
 
 // register routes a service's unary methods through the unary interceptor. Streams need no separate handler.
-func (f *Front) register(service grpc.ServiceDesc) {
+func (f *Server) register(service grpc.ServiceDesc) {
 	unary := grpc.ServiceDesc{ServiceName: service.ServiceName}
 	for _, m := range service.Methods {
 		method := "/" + service.ServiceName + "/" + m.MethodName
-		newRequest, _ := messages(method)
+		newRequest, _ := messageConstructors(method)
 		forward := func(ctx context.Context, request any) (any, error) { return f.forward(ctx, method, request) }
 		handle := func(_ any, ctx context.Context, decode func(any) error, intercept grpc.UnaryServerInterceptor) (any, error) {
 			request := newRequest()
@@ -178,28 +178,28 @@ func (f *Front) register(service grpc.ServiceDesc) {
 		}
 		unary.Methods = append(unary.Methods, grpc.MethodDesc{MethodName: m.MethodName, Handler: handle})
 	}
-	f.calls.RegisterService(&unary, nil)
+	f.grpcServer.RegisterService(&unary, nil)
 }
 
 // forward makes a unary call to etcd.
-func (f *Front) forward(ctx context.Context, method string, request any) (any, error) {
-	_, newAnswer := messages(method)
+func (f *Server) forward(ctx context.Context, method string, request any) (any, error) {
+	_, newAnswer := messageConstructors(method)
 	answer := newAnswer()
 	var header, trailer metadata.MD
-	err := f.etcd.Invoke(toward(ctx), method, request, answer, grpc.Header(&header), grpc.Trailer(&trailer))
+	err := f.etcd.Invoke(outgoingContext(ctx), method, request, answer, grpc.Header(&header), grpc.Trailer(&trailer))
 	_ = grpc.SetHeader(ctx, header) // it fails only after the answer
 	_ = grpc.SetTrailer(ctx, trailer)
 	if err != nil {
 		return nil, err
 	}
 	if method == pb.Cluster_MemberList_FullMethodName && f.options.Advertise != nil {
-		return f.advertised(answer.(*frame))
+		return f.rewriteMemberList(answer.(*frame))
 	}
 	return answer, nil
 }
 
-// advertised returns the member list with the addresses that clients are to use.
-func (f *Front) advertised(answer *frame) (*frame, error) {
+// rewriteMemberList returns the member list with the addresses that clients are to use.
+func (f *Server) rewriteMemberList(answer *frame) (*frame, error) {
 	var list pb.MemberListResponse
 	if err := proto.Unmarshal(answer.bytes, &list); err != nil {
 		return nil, err
@@ -214,8 +214,8 @@ func (f *Front) advertised(answer *frame) (*frame, error) {
 	return answer, err
 }
 
-// messages returns constructors for a method's messages: typed if an interceptor reads them, frames otherwise.
-func messages(method string) (request, answer func() any) {
+// messageConstructors returns constructors for a method's messages: typed if an interceptor reads them, frames otherwise.
+func messageConstructors(method string) (request, answer func() any) {
 	call, read := told.CallOf(method)
 	if !read {
 		raw := func() any { return new(frame) }
@@ -226,10 +226,10 @@ func messages(method string) (request, answer func() any) {
 }
 
 // forwardStream relays messages between a client and etcd until one of them ends the stream.
-func (f *Front) forwardStream(_ any, client grpc.ServerStream) error {
+func (f *Server) forwardStream(_ any, client grpc.ServerStream) error {
 	method, _ := grpc.MethodFromServerStream(client) // always set on a server stream
-	newRequest, newAnswer := messages(method)
-	ctx, cancel := context.WithCancel(toward(client.Context()))
+	newRequest, newAnswer := messageConstructors(method)
+	ctx, cancel := context.WithCancel(outgoingContext(client.Context()))
 	defer cancel()
 	etcd, err := f.etcd.NewStream(ctx, &grpc.StreamDesc{ClientStreams: true, ServerStreams: true}, method)
 	if err != nil {
@@ -265,8 +265,8 @@ func (f *Front) forwardStream(_ any, client grpc.ServerStream) error {
 	}
 }
 
-// toward turns a client's context into the context for a call to etcd, keeping the metadata that the client set.
-func toward(ctx context.Context) context.Context {
+// outgoingContext turns a client's context into the context for a call to etcd, keeping the metadata that the client set.
+func outgoingContext(ctx context.Context) context.Context {
 	sent, _ := metadata.FromIncomingContext(ctx)
 	sent = sent.Copy()
 	for _, own := range []string{":authority", "content-type", "user-agent", "grpc-accept-encoding"} {

@@ -12,8 +12,8 @@ import (
 	"strings"
 )
 
-// toHTTP forwards what etcd serves besides gRPC: the JSON API, /version, /health and the like. So etcd determines the responses.
-func (f *Front) toHTTP() http.Handler {
+// httpHandler forwards what etcd serves besides gRPC: the JSON API, /version, /health and the like. So etcd determines the responses.
+func (f *Server) httpHandler() http.Handler {
 	return &httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.Out.URL.Scheme, r.Out.URL.Host, r.Out.URL.RawQuery = "http", "etcd", r.In.URL.RawQuery
@@ -25,16 +25,16 @@ func (f *Front) toHTTP() http.Handler {
 			DisableCompression:  true, // otherwise it requests compression and decompresses
 			DialContext:         func(ctx context.Context, _, _ string) (net.Conn, error) { return f.options.Dial(ctx, "http/1.1") },
 		}},
-		ModifyResponse: f.advertiseInJSON,
+		ModifyResponse: f.rewriteJSONMemberList,
 		// an etcd that has died answers nothing
 		ErrorHandler: func(http.ResponseWriter, *http.Request, error) { panic(http.ErrAbortHandler) },
-		ErrorLog:     unread,
+		ErrorLog:     discardLog,
 	}
 }
 
 // forwarder passes requests through Options.RoundTrip.
 type forwarder struct {
-	*Front
+	*Server
 	next http.RoundTripper
 }
 
@@ -45,13 +45,13 @@ func (f forwarder) RoundTrip(r *http.Request) (*http.Response, error) {
 	return f.options.RoundTrip(r, f.next)
 }
 
-// unread discards the log of client errors, as etcd does.
-var unread = log.New(io.Discard, "", 0)
+// discardLog discards the log of client errors, as etcd does.
+var discardLog = log.New(io.Discard, "", 0)
 
-var urls = regexp.MustCompile(`https?://[^"]+`)
+var urlPattern = regexp.MustCompile(`https?://[^"]+`)
 
-// advertiseInJSON returns the equivalent of advertised for the JSON API.
-func (f *Front) advertiseInJSON(r *http.Response) error {
+// rewriteJSONMemberList is rewriteMemberList for the JSON API.
+func (f *Server) rewriteJSONMemberList(r *http.Response) error {
 	if f.options.Advertise == nil || r.StatusCode != http.StatusOK || !strings.HasSuffix(r.Request.URL.Path, "/cluster/member/list") {
 		return nil
 	}
@@ -60,7 +60,7 @@ func (f *Front) advertiseInJSON(r *http.Response) error {
 		return err
 	}
 	_ = r.Body.Close()
-	text = urls.ReplaceAllFunc(text, func(url []byte) []byte { return []byte(f.options.Advertise(string(url))) })
+	text = urlPattern.ReplaceAllFunc(text, func(url []byte) []byte { return []byte(f.options.Advertise(string(url))) })
 	r.Body = io.NopCloser(bytes.NewReader(text))
 	r.Header.Del("Content-Length") // the server recomputes it
 	return nil

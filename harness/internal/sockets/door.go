@@ -23,7 +23,7 @@ import (
 //	client ──► Proxy ═ the manager's own link ═ the link of all clients ═► front ── the manager's interceptors ──► member
 type door struct {
 	*Proxy
-	front *front.Front
+	front *front.Server
 }
 
 // Doors returns a function that opens a member's door for one manager, and returns the client URL to use. of returns the proxies of a
