@@ -31,22 +31,22 @@ func (c Command) Run(ctx context.Context, args ...string) (string, error) {
 	cmd := exec.CommandContext(ctx, "go", args...)
 	cmd.Dir, cmd.Env = c.Dir, append(append(os.Environ(), "CGO_ENABLED=0"), c.Env...)
 	var out bytes.Buffer
-	said := packages{then: c.Compiled}
-	cmd.Stdout, cmd.Stderr = &out, &said
+	stderr := progressWriter{onPackage: c.Compiled}
+	cmd.Stdout, cmd.Stderr = &out, &stderr
 	if err := cmd.Run(); err != nil {
-		return "", fmt.Errorf("go %s: %w: %s", args[0], err, strings.TrimSpace(said.text.String()+said.line.String()))
+		return "", fmt.Errorf("go %s: %w: %s", args[0], err, strings.TrimSpace(stderr.text.String()+stderr.line.String()))
 	}
 	return strings.TrimSpace(out.String()), nil
 }
 
-// packages takes the standard error of go build -v: it calls then for each package that is named there, and keeps the rest, which says what
-// went wrong.
-type packages struct {
-	then       func() // may be nil
+// progressWriter takes the standard error of go build -v. It calls onPackage for each package that is named there, and keeps the rest as
+// the error text.
+type progressWriter struct {
+	onPackage  func() // may be nil
 	line, text bytes.Buffer
 }
 
-func (p *packages) Write(b []byte) (int, error) {
+func (p *progressWriter) Write(b []byte) (int, error) {
 	for _, c := range b {
 		p.line.WriteByte(c)
 		if c != '\n' {
@@ -56,8 +56,8 @@ func (p *packages) Write(b []byte) (int, error) {
 		case bytes.HasPrefix(p.line.Bytes(), []byte("go: downloading ")):
 		case bytes.ContainsAny(p.line.Bytes(), " \t"):
 			p.text.Write(p.line.Bytes())
-		case p.then != nil:
-			p.then()
+		case p.onPackage != nil:
+			p.onPackage()
 		}
 		p.line.Reset()
 	}
