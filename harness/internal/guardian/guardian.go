@@ -25,12 +25,12 @@ import (
 
 // Program is a program that was started.
 type Program struct {
-	process *disk.Process
-	orders  *os.File       // the guardian's end of the pipe is its file descriptor 3
-	life    *os.File       // the guardian's end is 4, which it closes when the program itself has ended
-	input   io.WriteCloser // what the program reads
-	printed [2]*lines
-	ended   chan struct{} // closed when the process has ended and its output is copied
+	process  *disk.Process
+	commands *os.File       // the guardian's end of the pipe is its file descriptor 3
+	exitPipe *os.File       // the guardian's end is 4, which it closes when the program itself has ended
+	input    io.WriteCloser // what the program reads
+	outputs  [2]*lineWriter
+	ended    chan struct{} // closed when the process has ended and its output is copied
 
 	mu sync.Mutex
 	// hung is closed when the program's disk recovers; nil while it is not hung.
@@ -69,11 +69,11 @@ func launch(o Options, mode string) (*Program, error) {
 		return nil, err
 	}
 	defer alive.Close()
-	p := &Program{orders: write, life: life, printed: [2]*lines{{to: o.Output, read: o.Read}, {to: o.Log}}}
-	p.printed[0].copy, p.printed[1].copy, p.ended = o.Copy, o.Copy, make(chan struct{})
+	p := &Program{commands: write, exitPipe: life, outputs: [2]*lineWriter{{onLine: o.Output, onChunk: o.Read}, {onLine: o.Log}}}
+	p.outputs[0].onCopy, p.outputs[1].onCopy, p.ended = o.Copy, o.Copy, make(chan struct{})
 	cmd := exec.Command(self, o.Command)
-	cmd.Dir, cmd.Env = o.Dir, append(append(os.Environ(), o.Env...), variable+"="+mode)
-	cmd.Stdout, cmd.Stderr = p.printed[0], p.printed[1]
+	cmd.Dir, cmd.Env = o.Dir, append(append(os.Environ(), o.Env...), modeEnv+"="+mode)
+	cmd.Stdout, cmd.Stderr = p.outputs[0], p.outputs[1]
 	cmd.ExtraFiles = []*os.File{read, alive}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // a terminal's signals are for this process
 	if p.input, err = cmd.StdinPipe(); err == nil {
@@ -83,43 +83,43 @@ func launch(o Options, mode string) (*Program, error) {
 		_ = write.Close()
 		return nil, fmt.Errorf("start %q: %w", command.Hide(o.Command), err)
 	}
-	go p.process.Each(p.sync, func() {})
+	go p.process.Each(p.handleSync, func() {})
 	go func() {
 		defer close(p.ended)
 		<-p.process.Ended()
-		for _, l := range p.printed {
-			l.copyUnended()
+		for _, l := range p.outputs {
+			l.copyPartial()
 		}
 	}()
 	return p, nil
 }
 
-// Tell writes a line to the program's standard input.
-func (p *Program) Tell(line string) error {
+// WriteLine writes a line to the program's standard input.
+func (p *Program) WriteLine(line string) error {
 	_, err := io.WriteString(p.input, line+"\n")
 	return err
 }
 
-// Unended returns the program's unterminated output lines, shortened and without secrets.
-func (p *Program) Unended(secrets command.Secrets) (begun []string) {
-	for _, l := range p.printed {
-		if text := l.unended(secrets); text != "" {
-			begun = append(begun, text)
+// PartialLines returns the program's unterminated output lines, shortened and without secrets.
+func (p *Program) PartialLines(secrets command.Secrets) (partial []string) {
+	for _, l := range p.outputs {
+		if text := l.describePartial(secrets); text != "" {
+			partial = append(partial, text)
 		}
 	}
-	return begun
+	return partial
 }
 
 // Await blocks until the program itself has ended. Its children may run for a few more seconds.
-func (p *Program) Await() { _, _ = p.life.Read(make([]byte, 1)) }
+func (p *Program) Await() { _, _ = p.exitPipe.Read(make([]byte, 1)) }
 
 // Ended is closed when the program has fully stopped.
 func (p *Program) Ended() <-chan struct{} { return p.ended }
 
-// How blocks until the program has ended, and says how.
-func (p *Program) How() string {
-	if code := p.process.ExitCode(); code > killed && code <= killed+lastSignal {
-		return fmt.Sprintf("signal: %v", syscall.Signal(code-killed))
+// ExitStatus blocks until the program has ended, and describes its exit status or signal.
+func (p *Program) ExitStatus() string {
+	if code := p.process.ExitCode(); code > signalBase && code <= signalBase+lastSignal {
+		return fmt.Sprintf("signal: %v", syscall.Signal(code-signalBase))
 	}
 	return p.process.ExitError().Error()
 }
@@ -131,14 +131,14 @@ func (p *Program) Succeeded() bool { return p.process.ExitCode() == 0 }
 func (p *Program) End(within time.Duration) {
 	p.Resume() // a program that is stopped does not end
 	p.HangDisk(false)
-	_, _ = fmt.Fprintln(p.orders, within) // fails only if it has exited
+	_, _ = fmt.Fprintln(p.commands, within) // fails only if it has exited
 	<-p.Ended()
-	_, _ = p.orders.Close(), p.life.Close()
+	_, _ = p.commands.Close(), p.exitPipe.Close()
 }
 
 // Kill kills the program at once, and blocks until it has fully stopped.
 func (p *Program) Kill() {
-	_, _ = p.orders.Close(), p.life.Close()
+	_, _ = p.commands.Close(), p.exitPipe.Close()
 	p.HangDisk(false)
 	<-p.Ended()
 }
@@ -163,13 +163,13 @@ func (p *Program) signal(s syscall.Signal) {
 	}
 }
 
-// engines are the container clients, which only wait for a container that another process runs.
-var engines = []string{"docker", "docker-compose", "nerdctl", "podman", "podman-compose"}
+// containerEngines are the container clients, which only wait for a container that another process runs.
+var containerEngines = []string{"docker", "docker-compose", "nerdctl", "podman", "podman-compose"}
 
 // Container returns the container engine that runs the program, or "". In a container, the program gets only signals that can be forwarded.
 func (p *Program) Container() string {
 	for _, id := range descendants(p.process.PID()) {
-		if engine := name(id); slices.Contains(engines, engine) {
+		if engine := name(id); slices.Contains(containerEngines, engine) {
 			return engine
 		}
 	}
@@ -192,7 +192,7 @@ func (p *Program) HangDisk(hangs bool) error {
 	return nil
 }
 
-func (p *Program) sync(one disk.Sync) {
+func (p *Program) handleSync(one disk.Sync) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if hung := p.hung; hung != nil {

@@ -19,42 +19,42 @@ import (
 	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
-// said is what a program has printed.
-type said struct {
+// output is what a program has printed.
+type output struct {
 	mu    sync.Mutex
 	lines []string
 }
 
-func (s *said) take(line string) {
+func (s *output) add(line string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.lines = append(s.lines, line)
 }
 
-func (s *said) count() int {
+func (s *output) count() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return len(s.lines)
 }
 
-func (s *said) await(t *testing.T, n int) {
+func (s *output) await(t *testing.T, n int) {
 	t.Helper()
 	require.Eventually(t, func() bool { return s.count() >= n }, 20*time.Second, time.Millisecond)
 }
 
-func start(t *testing.T, command string) (*Program, *said) {
+func start(t *testing.T, command string) (*Program, *output) {
 	t.Helper()
-	out := &said{}
-	p, err := Start(Options{Command: command, Dir: t.TempDir(), Output: out.take, Log: func(line string) { t.Log(line) }})
+	out := &output{}
+	p, err := Start(Options{Command: command, Dir: t.TempDir(), Output: out.add, Log: func(line string) { t.Log(line) }})
 	require.NoError(t, err)
 	t.Cleanup(p.Kill)
 	return p, out
 }
 
-// deserters are orphaned processes in their own sessions: one that ends when it is asked to, and one that does not. Each prints its id.
-const deserters = `(setsid sh -c 'echo $$; exec sleep 1000' &) ; (setsid sh -c 'trap "" TERM; echo $$; while :; do sleep 1000; done' &) ; `
+// orphans are orphaned processes in their own sessions: one that ends when it is asked to, and one that does not. Each prints its id.
+const orphans = `(setsid sh -c 'echo $$; exec sleep 1000' &) ; (setsid sh -c 'trap "" TERM; echo $$; while :; do sleep 1000; done' &) ; `
 
-func runs(id string) bool {
+func isRunning(id string) bool {
 	n, err := strconv.Atoi(id)
 	return err != nil || syscall.Kill(n, 0) == nil
 }
@@ -70,11 +70,11 @@ func TestNothingIsLeftOfAProgram(t *testing.T) {
 		"paused": func(p *Program) { p.Pause(); p.End(100 * time.Millisecond) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			p, out := start(t, deserters+"sleep 1000")
+			p, out := start(t, orphans+"sleep 1000")
 			out.await(t, 2)
 			end(p)
 			for _, id := range out.lines {
-				require.False(t, runs(id))
+				require.False(t, isRunning(id))
 			}
 		})
 	}
@@ -87,7 +87,7 @@ func TestNothingIsLeftWhenTheHarnessIsKilled(t *testing.T) {
 	}
 	const variable = "STORMWATCH_TEST_IDS"
 	if file := os.Getenv(variable); file != "" {
-		_, out := start(t, deserters+"sleep 1000")
+		_, out := start(t, orphans+"sleep 1000")
 		out.await(t, 2)
 		require.NoError(t, os.WriteFile(file+".part", []byte(strings.Join(out.lines, " ")), 0o600))
 		require.NoError(t, os.Rename(file+".part", file))
@@ -103,10 +103,10 @@ func TestNothingIsLeftWhenTheHarnessIsKilled(t *testing.T) {
 		ids = strings.Fields(string(text))
 		return len(ids) == 2
 	}, 20*time.Second, time.Millisecond)
-	require.True(t, runs(ids[0]) && runs(ids[1]))
+	require.True(t, isRunning(ids[0]) && isRunning(ids[1]))
 	require.NoError(t, harness.Process.Kill())
 	_ = harness.Wait()
-	require.Eventually(t, func() bool { return !runs(ids[0]) && !runs(ids[1]) }, 20*time.Second, time.Millisecond)
+	require.Eventually(t, func() bool { return !isRunning(ids[0]) && !isRunning(ids[1]) }, 20*time.Second, time.Millisecond)
 }
 
 func TestAProgramEndsAsItWishes(t *testing.T) {
@@ -122,7 +122,7 @@ func TestAProgramEndsAsItWishes(t *testing.T) {
 			out.await(t, 1)
 			p.End(time.Minute)
 		}
-		require.Equal(t, how, p.How(), command)
+		require.Equal(t, how, p.ExitStatus(), command)
 		require.Equal(t, how == "exit status 0", p.Succeeded(), command)
 	}
 }
@@ -139,13 +139,13 @@ func TestAProgramBelowAShellHasTheTimeThatItIsGiven(t *testing.T) {
 
 func TestAProgramReadsWhatItIsTold(t *testing.T) {
 	p, out := start(t, `while read -r line; do echo "got $line"; done`)
-	require.NoError(t, p.Tell(`{"a": "b c"}`))
+	require.NoError(t, p.WriteLine(`{"a": "b c"}`))
 	out.await(t, 1)
 	require.Equal(t, []string{`got {"a": "b c"}`}, out.lines)
 }
 
-// stands checks that a constantly printing program is silent between two calls.
-func stands(t *testing.T, out *said, stop, goOn func()) {
+// requireStalled checks that a constantly printing program is silent between two calls.
+func requireStalled(t *testing.T, out *output, stop, resume func()) {
 	t.Helper()
 	out.await(t, 3)
 	stop()
@@ -154,14 +154,14 @@ func stands(t *testing.T, out *said, stop, goOn func()) {
 	before := out.count()
 	<-time.After(calm)
 	require.Equal(t, before, out.count())
-	goOn()
+	resume()
 	out.await(t, before+3)
 }
 
 func TestAPausedProgramStandsStill(t *testing.T) {
 	slow.Test(t)
 	p, out := start(t, "(while :; do echo; sleep 0.01; done) & wait")
-	stands(t, out, p.Pause, p.Resume)
+	requireStalled(t, out, p.Pause, p.Resume)
 }
 
 func TestAProgramWhoseDiskHangsStandsStillWhenItWrites(t *testing.T) {
@@ -169,12 +169,12 @@ func TestAProgramWhoseDiskHangsStandsStillWhenItWrites(t *testing.T) {
 	if why := p.process.InterceptErr(); why != nil {
 		t.Skip(why)
 	}
-	stands(t, out, func() { require.NoError(t, p.HangDisk(true)) }, func() { require.NoError(t, p.HangDisk(false)) })
+	requireStalled(t, out, func() { require.NoError(t, p.HangDisk(true)) }, func() { require.NoError(t, p.HangDisk(false)) })
 }
 
 func TestOnlyStatusesOfSignalsAreNamed(t *testing.T) {
 	for command, want := range map[string]string{"exit 255": "exit status 255", "kill -9 $$": "signal: killed"} {
 		p, _ := start(t, command)
-		require.Equal(t, want, p.How())
+		require.Equal(t, want, p.ExitStatus())
 	}
 }

@@ -13,26 +13,26 @@ import (
 	"time"
 )
 
-// variable is the environment variable that tells a process that it is a guardian, and of which kind.
+// modeEnv is the environment variable that tells a process that it is a guardian, and of which kind.
 const (
-	variable    = "STORMWATCH_GUARDIAN"
+	modeEnv     = "STORMWATCH_GUARDIAN"
 	programMode = "yes"
 	runnerMode  = "runner"
 )
 
-// killed is what a shell adds to the number of a signal to make an exit status of it.
-const killed = 128
+// signalBase is what a shell adds to the number of a signal to make an exit status of it.
+const signalBase = 128
 
 // lastSignal is the highest number of a standard signal.
 const lastSignal = 31
 
 // A guardian runs nothing else in its binary, so it takes over before main.
 func init() {
-	mode := os.Getenv(variable)
+	mode := os.Getenv(modeEnv)
 	if mode == "" {
 		return
 	}
-	_ = os.Unsetenv(variable)
+	_ = os.Unsetenv(modeEnv)
 	orders, alive := os.NewFile(3, "orders"), os.NewFile(4, "alive")
 	// Ignore signals sent to a whole session or container: we exit when our pipe closes. They are caught, so the program does not inherit
 	// this.
@@ -44,58 +44,58 @@ func init() {
 		serve(os.Args[1], orders)
 		os.Exit(0)
 	}
-	os.Exit(guard(os.Args[1], orders, alive))
+	os.Exit(supervise(os.Args[1], orders, alive))
 }
 
 // leftoverTimeout is how long a program's children may take to exit after the program has exited by itself.
 const leftoverTimeout = 5 * time.Second
 
-// guard starts a command, closes alive when that has ended, and returns its exit status once all its descendants have exited.
-func guard(command string, orders, alive *os.File) int {
+// supervise starts a command, closes alive when that has ended, and returns its exit status once all its descendants have exited.
+func supervise(command string, commands, alive *os.File) int {
 	program, err := os.StartProcess("/bin/sh", []string{"sh", "-c", command}, &os.ProcAttr{
 		Files: []*os.File{os.Stdin, os.Stdout, os.Stderr}, Sys: &syscall.SysProcAttr{Setsid: true},
 	})
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
-		return killed - 1
+		return signalBase - 1
 	}
-	var over, asked atomic.Bool // the program itself has ended; it was asked to
+	var exited, stopping atomic.Bool // the program itself has ended; it was asked to
 	go func() {
-		for from := bufio.NewScanner(orders); from.Scan(); { // the order to stop, with its grace period
-			if within, err := time.ParseDuration(from.Text()); err == nil && !over.Load() {
-				asked.Store(true)
+		for from := bufio.NewScanner(commands); from.Scan(); { // the order to stop, with its grace period
+			if within, err := time.ParseDuration(from.Text()); err == nil && !exited.Load() {
+				stopping.Store(true)
 				_ = syscall.Kill(program.Pid, syscall.SIGTERM)
-				time.AfterFunc(within, endAll)
+				time.AfterFunc(within, killForever)
 			}
 		}
-		endAll()
+		killForever()
 	}()
 	status := 0
 	for {
-		var how syscall.WaitStatus
-		id, err := syscall.Wait4(-1, &how, 0, nil)
+		var waitStatus syscall.WaitStatus
+		id, err := syscall.Wait4(-1, &waitStatus, 0, nil)
 		switch {
 		case err == syscall.EINTR:
 		case err != nil: // there is no child left
 			return status
 		case id == program.Pid:
-			over.Store(true)
+			exited.Store(true)
 			_ = alive.Close()
-			if status = how.ExitStatus(); how.Signaled() {
-				status = killed + int(how.Signal())
+			if status = waitStatus.ExitStatus(); waitStatus.Signaled() {
+				status = signalBase + int(waitStatus.Signal())
 			}
 			for _, left := range descendants(os.Getpid()) {
 				_ = syscall.Kill(left, syscall.SIGTERM)
 			}
-			if !asked.Load() { // otherwise a timer is running, and perhaps only the shell around the real program has exited
-				time.AfterFunc(leftoverTimeout, endAll)
+			if !stopping.Load() { // otherwise a timer is running, and perhaps only the shell around the real program has exited
+				time.AfterFunc(leftoverTimeout, killForever)
 			}
 		}
 	}
 }
 
-// endAll kills all descendants repeatedly, since some may start more meanwhile. It does not return: the guardian ends when nothing is left.
-func endAll() {
+// killForever kills all descendants repeatedly, since some may start more meanwhile. It does not return: the guardian ends when nothing is left.
+func killForever() {
 	for {
 		killAll()
 	}

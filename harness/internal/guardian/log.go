@@ -13,79 +13,79 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/shown"
 )
 
-// Longest is the maximum length of a program's output line, in bytes. The rest of a longer one is dropped.
-const Longest = 16 << 20
+// MaxLineLen is the maximum length of a program's output line, in bytes. The rest of a longer one is dropped.
+const MaxLineLen = 16 << 20
 
-// lines splits its input into lines.
-type lines struct {
-	to   func(string)
-	read func([]byte)
-	copy func(string)
+// lineWriter splits its input into lines.
+type lineWriter struct {
+	onLine  func(string)
+	onChunk func([]byte)
+	onCopy  func(string)
 
-	mu   sync.Mutex // guards the fields below
-	part []byte     // the line that has not ended
-	size int        // its length, including dropped bytes
+	mu      sync.Mutex // guards the fields below
+	partial []byte     // the line that has not ended
+	size    int        // its length, including dropped bytes
 }
 
-// Lines returns a writer that passes on each line that is written to it.
-func Lines(to func(string)) io.Writer { return &lines{to: to} }
+// NewLineWriter returns a writer that passes on each line that is written to it.
+func NewLineWriter(to func(string)) io.Writer { return &lineWriter{onLine: to} }
 
-func (l *lines) Write(b []byte) (int, error) {
-	if l.read != nil {
-		l.read(b)
+func (l *lineWriter) Write(b []byte) (int, error) {
+	if l.onChunk != nil {
+		l.onChunk(b)
 	}
 	for rest := b; ; {
 		line, next, ended := bytes.Cut(rest, []byte("\n"))
 		l.mu.Lock()
-		l.part, l.size = append(l.part, line[:min(len(line), Longest-len(l.part))]...), l.size+len(line)
-		whole := l.part
+		l.partial, l.size = append(l.partial, line[:min(len(line), MaxLineLen-len(l.partial))]...), l.size+len(line)
+		full := l.partial
 		if ended {
-			l.part, l.size = nil, 0
+			l.partial, l.size = nil, 0
 		}
 		l.mu.Unlock()
 		if !ended {
 			return len(b), nil
 		}
-		text := strings.TrimSuffix(string(whole), "\r")
-		if l.copy != nil {
-			l.copy(text)
+		text := strings.TrimSuffix(string(full), "\r")
+		if l.onCopy != nil {
+			l.onCopy(text)
 		}
-		l.to(text)
+		l.onLine(text)
 		rest = next
 	}
 }
 
-// copyUnended copies the unterminated line, if there is one.
-func (l *lines) copyUnended() {
+// copyPartial copies the unterminated line, if there is one.
+func (l *lineWriter) copyPartial() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.copy != nil && l.size > 0 {
-		l.copy(string(l.part))
+	if l.onCopy != nil && l.size > 0 {
+		l.onCopy(string(l.partial))
 	}
 }
 
-// unended describes the unterminated line, or returns "" if there is none.
-func (l *lines) unended(secrets command.Secrets) string {
+// describePartial describes the unterminated line, or returns "" if there is none.
+func (l *lineWriter) describePartial(secrets command.Secrets) string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.size == 0 {
 		return ""
 	}
-	head := secrets.Excerpt(string(l.part), 0, min(len(l.part), 100))
+	head := secrets.Excerpt(string(l.partial), 0, min(len(l.partial), 100))
 	return fmt.Sprintf("%s … (%d bytes, no newline)", shown.Text(shown.Value(head)), l.size)
 }
 
 // Log keeps the first and last lines of a program's log, which explain why it exited. The zero value is empty.
 type Log struct {
 	first, last []string
-	between     int // how many lines were dropped
+	dropped     int // how many lines were dropped
 }
 
-// mostLines is how many lines are kept at each end.
-const mostLines = 10
+// maxLines is how many lines are kept at each end.
+const maxLines = 10
 
-// crashes matches the line in which a runtime reports a crash, or a logger a fatal error. A long stack trace may follow it.
-var crashes = regexp.MustCompile(`^(panic: |fatal error: |Traceback |Exception in thread |Unhandled exception|thread '.*' ` +
+// crashPattern matches the line in which a runtime reports a crash, or a logger a fatal error. A long stack trace may follow it.
+var crashPattern = regexp.MustCompile(`^(panic: |fatal error: |Traceback |Exception in thread |Unhandled exception|thread '.*' ` +
 	`panicked|[\w.]*(Error|Exception)\b|F\d{4} \d\d:)`)
 
 // fatalLevels are how structured and plain logs mark a fatal error.
@@ -94,23 +94,23 @@ var fatalLevels = []string{"FATAL", `"level":"fatal"`, "level=fatal"}
 // Add adds a line.
 func (l *Log) Add(line string) {
 	fatal := slices.ContainsFunc(fatalLevels, func(level string) bool { return strings.Contains(line, level) })
-	if len(l.first) == mostLines && (fatal || crashes.MatchString(line)) {
+	if len(l.first) == maxLines && (fatal || crashPattern.MatchString(line)) {
 		*l = Log{}
 	}
-	if len(l.first) < mostLines {
+	if len(l.first) < maxLines {
 		l.first = append(l.first, line)
 		return
 	}
-	if l.last = append(l.last, line); len(l.last) > mostLines {
-		l.last, l.between = l.last[1:], l.between+1
+	if l.last = append(l.last, line); len(l.last) > maxLines {
+		l.last, l.dropped = l.last[1:], l.dropped+1
 	}
 }
 
 // Lines returns the lines that were kept, with a line that says how many are left out.
 func (l *Log) Lines() []string {
 	all := slices.Clone(l.first)
-	if l.between > 0 {
-		all = append(all, fmt.Sprintf("… %d more lines, which --logs DIR keeps …", l.between))
+	if l.dropped > 0 {
+		all = append(all, fmt.Sprintf("… %d more lines, which --logs DIR keeps …", l.dropped))
 	}
 	return append(all, l.last...)
 }

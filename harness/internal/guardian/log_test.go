@@ -14,20 +14,20 @@ import (
 
 func TestALineWithoutEndTakesNoMoreMemoryThanALine(t *testing.T) {
 	var got []string
-	l := &lines{to: func(line string) { got = append(got, line) }}
-	endless := bytes.Repeat([]byte("x"), Longest/2+1)
+	l := &lineWriter{onLine: func(line string) { got = append(got, line) }}
+	endless := bytes.Repeat([]byte("x"), MaxLineLen/2+1)
 	for range 4 {
 		_, _ = l.Write(endless)
 	}
-	require.Len(t, l.part, Longest)
-	require.Contains(t, l.unended(command.Secrets{}), fmt.Sprintf("(%d bytes, no newline)", 4*len(endless)))
+	require.Len(t, l.partial, MaxLineLen)
+	require.Contains(t, l.describePartial(command.Secrets{}), fmt.Sprintf("(%d bytes, no newline)", 4*len(endless)))
 	require.Empty(t, got)
 
 	_, _ = l.Write([]byte("\na\r\nb"))
 	require.Len(t, got, 2)
-	require.Len(t, got[0], Longest)
+	require.Len(t, got[0], MaxLineLen)
 	require.Equal(t, "a", got[1])
-	require.Equal(t, "b … (1 bytes, no newline)", l.unended(command.Secrets{}))
+	require.Equal(t, "b … (1 bytes, no newline)", l.describePartial(command.Secrets{}))
 }
 
 func TestALogKeepsWhatSaysWhyAProgramHasEnded(t *testing.T) {
@@ -69,8 +69,8 @@ func TestALogKeepsWhatSaysWhyAProgramHasEnded(t *testing.T) {
 
 func TestCopyIncludesTheUnterminatedLine(t *testing.T) {
 	var got []string
-	l := &lines{to: func(string) {}, copy: func(line string) { got = append(got, line) }}
+	l := &lineWriter{onLine: func(string) {}, onCopy: func(line string) { got = append(got, line) }}
 	_, _ = l.Write([]byte("a\nb"))
-	l.copyUnended()
+	l.copyPartial()
 	require.Equal(t, []string{"a", "b"}, got)
 }

@@ -1,6 +1,6 @@
 package guardian
 
-// MaxOutput is how many bytes of each stream a [Result] keeps. Both together fit into a line of [Longest] bytes as JSON.
+// MaxOutput is how many bytes of each stream a [Result] keeps. Both together fit into a line of [MaxLineLen] bytes as JSON.
 const MaxOutput = 4 << 20
 
 // Result is the outcome of one run of a [Runner]'s command.

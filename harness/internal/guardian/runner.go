@@ -17,8 +17,8 @@ import (
 
 // Runner runs a short command again and again under one guardian. Starting a guardian costs far more than most such commands.
 type Runner struct {
-	guardian *Program
-	results  chan string
+	process *Program
+	results chan string
 }
 
 // NewRunner starts a guardian for a shell command, which will run in dir with additional environment variables.
@@ -26,35 +26,35 @@ func NewRunner(command, dir string, env []string) (*Runner, error) {
 	r := &Runner{results: make(chan string, 1)}
 	options := Options{Command: command, Dir: dir, Env: env, Output: func(line string) { r.results <- line }, Log: func(string) {}}
 	var err error
-	r.guardian, err = launch(options, runnerMode)
+	r.process, err = launch(options, runnerMode)
 	return r, err
 }
 
 // Run runs the command once, for at most timeout, and blocks until all of its processes are gone. After an error, only Close may be called.
 func (r *Runner) Run(ctx context.Context, timeout time.Duration) (result Result, err error) {
-	if err := r.guardian.Tell(timeout.String()); err != nil {
+	if err := r.process.WriteLine(timeout.String()); err != nil {
 		return result, err
 	}
 	select {
 	case line := <-r.results:
 		err = json.Unmarshal([]byte(line), &result)
 		return result, err
-	case <-r.guardian.Ended():
-		return result, fmt.Errorf("its supervisor has ended: %s", r.guardian.How())
+	case <-r.process.Ended():
+		return result, fmt.Errorf("its supervisor has ended: %s", r.process.ExitStatus())
 	case <-ctx.Done():
 		return result, ctx.Err()
 	}
 }
 
 // Close kills a run that is under way, and blocks until the guardian has ended.
-func (r *Runner) Close() { r.guardian.Kill() }
+func (r *Runner) Close() { r.process.Kill() }
 
 // serve is the guardian's side of a [Runner]. It reads a timeout for each run, and prints each result, until orders is closed.
-func serve(command string, orders *os.File) {
+func serve(command string, commands *os.File) {
 	ctx, cancel := context.WithCancel(context.Background())
 	go func() {
 		defer cancel()
-		_, _ = io.Copy(io.Discard, orders)
+		_, _ = io.Copy(io.Discard, commands)
 	}()
 	timeouts := make(chan time.Duration)
 	go func() {
@@ -81,7 +81,7 @@ func runOnce(ctx context.Context, command string, timeout time.Duration) (r Resu
 	// With pipes of its own, Run would wait for the output of children that the command leaves behind.
 	var reading sync.WaitGroup
 	defer reading.Wait()
-	for stream, kept := range map[*io.Writer]*[]byte{&cmd.Stdout: &r.Output, &cmd.Stderr: &r.Log} {
+	for stream, captured := range map[*io.Writer]*[]byte{&cmd.Stdout: &r.Output, &cmd.Stderr: &r.Log} {
 		read, write, err := os.Pipe()
 		if err != nil {
 			r.Status, r.Failure = -1, err.Error()
@@ -92,7 +92,7 @@ func runOnce(ctx context.Context, command string, timeout time.Duration) (r Resu
 		*stream = write
 		reading.Go(func() {
 			defer read.Close()
-			*kept, _ = io.ReadAll(io.LimitReader(read, MaxOutput))
+			*captured, _ = io.ReadAll(io.LimitReader(read, MaxOutput))
 			_, _ = io.Copy(io.Discard, read)
 		})
 	}

@@ -36,7 +36,7 @@ func TestRunLeavesNoProcessBehind(t *testing.T) {
 	got, err := newRunner(t, `setsid sleep 1000 & echo $!`, t.TempDir()).Run(t.Context(), time.Minute)
 	require.NoError(t, err)
 	require.Zero(t, got.Status)
-	require.False(t, runs(strings.TrimSpace(string(got.Output))))
+	require.False(t, isRunning(strings.TrimSpace(string(got.Output))))
 }
 
 func TestRunHasLimitedTimeAndOutput(t *testing.T) {
@@ -59,5 +59,5 @@ func TestCloseKillsTheRunUnderWay(t *testing.T) {
 	var id []byte
 	require.Eventually(t, func() bool { id, err = os.ReadFile(filepath.Join(dir, "id")); return err == nil }, time.Minute, time.Millisecond)
 	r.Close()
-	require.False(t, runs(strings.TrimSpace(string(id))))
+	require.False(t, isRunning(strings.TrimSpace(string(id))))
 }

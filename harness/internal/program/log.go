@@ -64,7 +64,7 @@ func (p *Program) describe(what string) string {
 		printed[i] = p.printable(line)
 	}
 	if p.process != nil {
-		printed = append(printed, p.process.Unended(p.secrets)...)
+		printed = append(printed, p.process.PartialLines(p.secrets)...)
 	}
 	switch {
 	case len(printed) > 0:

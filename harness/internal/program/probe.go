@@ -113,7 +113,7 @@ func (p *Program) awaitProbe(ctx context.Context, ended <-chan struct{}) error {
 		select {
 		case <-time.After(p.Run.Timing().Observe):
 		case <-ended:
-			return fmt.Errorf("the program exited before its probe succeeded: %s", p.describe(process.How()))
+			return fmt.Errorf("the program exited before its probe succeeded: %s", p.describe(process.ExitStatus()))
 		case <-ctx.Done():
 			if p.Number > 1 {
 				return nil

@@ -149,7 +149,7 @@ func (p *Program) Begin(ctx context.Context, targets []cluster.Target) error {
 		work.Go(func() { views.Follow(asking, e.View, p.Run.Timing().Observe, p.read, p.take) })
 	case p.In != nil:
 		go func() { // runs until In ends; it cannot be interrupted
-			_, err := io.Copy(guardian.Lines(p.line), p.In)
+			_, err := io.Copy(guardian.NewLineWriter(p.line), p.In)
 			p.Over(err)
 		}()
 	}
@@ -197,7 +197,7 @@ func (p *Program) start(until context.Context, e Exec) (*guardian.Program, error
 	}
 	p.process, p.printed, p.speaks = process, guardian.Log{}, false
 	if !p.Exec.Fixed() {
-		_ = process.Tell(orders(p.targets)) // fails if it has exited or does not read
+		_ = process.WriteLine(orders(p.targets)) // fails if it has exited or does not read
 	}
 	return process, nil
 }
@@ -271,7 +271,7 @@ func (p *Program) Apply(_ context.Context, targets []cluster.Target) error {
 	if unchanged || p.process == nil {
 		return nil
 	}
-	return p.process.Tell(orders(targets))
+	return p.process.WriteLine(orders(targets))
 }
 
 // Close ends the program and blocks until it has fully stopped.
@@ -329,7 +329,7 @@ func (p *Program) attend(until context.Context, e Exec, process *guardian.Progra
 		began := time.Now()
 		process.Await()
 		pause := next.after(time.Since(began))
-		if until.Err() != nil || !p.Died(func() string { return p.describe(process.How()) }, pause) {
+		if until.Err() != nil || !p.Died(func() string { return p.describe(process.ExitStatus()) }, pause) {
 			return
 		}
 		p.forget()

@@ -66,7 +66,7 @@ func (p *Program) await(ctx context.Context, ended <-chan struct{}, targets []cl
 		case <-changed:
 		case <-time.After(p.Run.Timing().Observe): // what it has said may be enough by then
 		case <-ended:
-			return &EarlyExitError{p.describe(process.How())}
+			return &EarlyExitError{p.describe(process.ExitStatus())}
 		case <-ctx.Done():
 			if p.viewless() && p.ReadyWithoutView(started, true) {
 				return nil

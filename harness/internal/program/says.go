@@ -32,8 +32,8 @@ const mostNotes = 1000
 
 // line processes a line of the program's output: a view, or a line of its log.
 func (p *Program) line(text string) {
-	if len(text) == guardian.Longest && strings.HasPrefix(text, "{") {
-		p.misled(fmt.Errorf("the program printed a line longer than the view limit of %d MiB: %s", guardian.Longest>>20,
+	if len(text) == guardian.MaxLineLen && strings.HasPrefix(text, "{") {
+		p.misled(fmt.Errorf("the program printed a line longer than the view limit of %d MiB: %s", guardian.MaxLineLen>>20,
 			shown.Value(p.secrets.Excerpt(text, 0, headLength))))
 		return
 	}
