@@ -85,7 +85,7 @@ func noImpactVerdicts(rec *record.Record) []record.Verdict {
 	var idle []string
 	for _, f := range faultsAfterStart(rec) {
 		why := noImpactReason(rec, f)
-		leader := slices.Contains(f.Hurt(), rec.LeaderAt(f.Scope.Cluster, f.From)) && kinds.Of(f.Name).Cripples != kinds.NoMember
+		leader := slices.Contains(f.Hurt(), rec.LeaderAt(f.Scope.Cluster, f.From)) && kinds.Of(f.Name).QuorumLoss != kinds.NoMember
 		if text := f.Text + " touched nothing: " + why; why != "" && !(leader && managedDuring(rec, f)) && !slices.Contains(idle, text) {
 			idle = append(idle, text)
 		}

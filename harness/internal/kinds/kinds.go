@@ -16,8 +16,8 @@ type Kind struct {
 	// Zero: it is never drawn, because some engine or manager does not support it, or to keep the schedules of known
 	// seeds.
 	Weight int
-	// Cripples is how many members take no part in the quorum because of it.
-	Cripples Share
+	// QuorumLoss is how many members take no part in the quorum because of it.
+	QuorumLoss Share
 }
 
 // Trait is a set of flags.
@@ -37,13 +37,13 @@ const (
 // Is reports whether the kind has a trait.
 func (k Kind) Is(t Trait) bool { return k.Traits&t != 0 }
 
-// Share is how many of a cluster's members are affected. With two groups, AMember means the smaller group.
+// Share is how many of a cluster's members are affected. With two groups, OneMember means the smaller group.
 type Share int
 
 // The shares.
 const (
 	NoMember Share = iota
-	AMember
+	OneMember
 	AllMembers
 )
 
@@ -69,7 +69,7 @@ var All = []Kind{
 	{"BlackholeManager", "CLUSTER MANAGER", 0, "unreachable", 4, NoMember},
 	{"ChangePassword", "CLUSTER", Once | Auth, "", 1, NoMember},
 	{"Compact", "CLUSTER", Once, "", 4, NoMember},
-	{"Defragment", "MEMBER DELAY", Once, "stalled", 4, AMember},
+	{"Defragment", "MEMBER DELAY", Once, "stalled", 4, OneMember},
 	{"DelayClients", "MEMBER DELAY", 0, "slow", 4, NoMember},
 	{"DelayManager", "CLUSTER MANAGER DELAY", 0, "slow", 2, NoMember},
 	{"DelayWatch", "MEMBER DELAY", Watches, "slow", 4, NoMember},
@@ -82,42 +82,42 @@ var All = []Kind{
 	{"DropWatchCreate", "MEMBER", 0, "ignoring new watches", 3, NoMember},
 	{"ExpireCertificates", "CLUSTER", TLS, "", 2, NoMember},
 	{"ExpireTokens", "CLUSTER", Once | Auth, "", 2, NoMember},
-	{"FailDisk", "MEMBER", 0, "dead", 3, AMember},
+	{"FailDisk", "MEMBER", 0, "dead", 3, OneMember},
 	{"FailRequest", "MEMBER METHOD", 0, "", 3, NoMember},
-	{"Freeze", "MEMBER", 0, "frozen", 7, AMember},
+	{"Freeze", "MEMBER", 0, "frozen", 7, OneMember},
 	{"HalfOpen", "MEMBER", Once, "half open", 4, NoMember},
 	{"HalfOpenAPIServer", "MANAGER", Once, "half open", 0, NoMember},
 	{"HangAPIServer", "MANAGER", 0, "its API server hung", 0, NoMember},
-	{"HangApply", "MEMBER", 0, "stuck", 5, AMember},
-	{"HangDisk", "MEMBER", 0, "hung", 14, AMember},
+	{"HangApply", "MEMBER", 0, "stuck", 5, OneMember},
+	{"HangDisk", "MEMBER", 0, "hung", 14, OneMember},
 	{"HangManagerDisk", "MANAGER", 0, "without its disk", 0, NoMember},
-	{"Isolate", "MEMBER", 0, "cut off", 8, AMember},
-	{"Kill", "MEMBER", 0, "killed", 5, AMember},
+	{"Isolate", "MEMBER", 0, "cut off", 8, OneMember},
+	{"Kill", "MEMBER", 0, "killed", 5, OneMember},
 	{"KillAPIServer", "MANAGER", 0, "its API server gone", 0, NoMember},
 	{"KillAfterWrite", "MANAGER POSITION", 0, "killed", 0, NoMember},
 	{"KillManager", "MANAGER", 0, "killed", 0, NoMember},
 	{"LoseLease", "CLUSTER", Once | Leases, "", 4, NoMember},
 	{"LoseName", "MEMBER", 0, "", 0, NoMember},
 	{"LoseQuorum", "CLUSTER", 0, "down", 6, AllMembers},
-	{"MisadvertiseMember", "MEMBER", Wide, "wrongly advertised", 2, AMember},
+	{"MisadvertiseMember", "MEMBER", Wide, "wrongly advertised", 2, OneMember},
 	{"MoveLeader", "MEMBER", Once | Wide, "", 4, NoMember},
-	{"Partition", "GROUPS", 0, "cut off", 6, AMember},
-	{"PartitionOneWay", "GROUPS", 0, "cut off one way", 5, AMember},
+	{"Partition", "GROUPS", 0, "cut off", 6, OneMember},
+	{"PartitionOneWay", "GROUPS", 0, "cut off one way", 5, OneMember},
 	{"Pause", "MANAGER", 0, "paused", 0, NoMember},
 	{"Refuse", "MEMBER", 0, "refusing", 3, NoMember},
-	{"RemoveMember", "MEMBER", Once, "", 2, AMember},
+	{"RemoveMember", "MEMBER", Once, "", 2, OneMember},
 	{"Reset", "MEMBER", 0, "reset", 5, NoMember},
-	{"Restart", "MEMBER", Once, "", 3, AMember},
+	{"Restart", "MEMBER", Once, "", 3, OneMember},
 	{"Restore", "CLUSTER", Once, "", 1, AllMembers},
 	{"RestoreBumped", "CLUSTER", Once, "", 0, AllMembers},
-	{"RestoreMember", "MEMBER", Once, "", 2, AMember},
-	{"RollingRestart", "CLUSTER", Once, "", 2, AMember},
+	{"RestoreMember", "MEMBER", Once, "", 2, OneMember},
+	{"RollingRestart", "CLUSTER", Once, "", 2, OneMember},
 	{"RotateCertificates", "CLUSTER", Once | TLS, "", 2, NoMember},
 	{"SilenceWatch", "MEMBER", Watches, "withholding events of one watch", 3, NoMember},
 	{"SlowApply", "MEMBER DELAY", 0, "slow", 4, NoMember},
-	{"SlowDisk", "MEMBER DELAY", 0, "slow", 5, AMember},
-	{"SlowLink", "MEMBER DELAY JITTER", 0, "slow", 4, AMember},
+	{"SlowDisk", "MEMBER DELAY", 0, "slow", 5, OneMember},
+	{"SlowLink", "MEMBER DELAY JITTER", 0, "slow", 4, OneMember},
 	{"Upgrade", "CLUSTER VERSION", Once, "", 0, NoMember},
-	{"WipeAndRejoin", "MEMBER", Once, "", 2, AMember},
+	{"WipeAndRejoin", "MEMBER", Once, "", 2, OneMember},
 	{"WithholdEvents", "MEMBER", Watches, "withholding events", 6, NoMember},
 }

@@ -51,7 +51,7 @@ func cripples(step schedule.Step, number int, c harness.Spec) []string {
 	if !ok || inject.Fault.Clusters()[0] != c.Name {
 		return nil
 	}
-	switch kinds.Of(inject.Fault.Name()).Cripples {
+	switch kinds.Of(inject.Fault.Name()).QuorumLoss {
 	case kinds.NoMember:
 		return nil
 	case kinds.AllMembers:
