@@ -42,7 +42,7 @@ func programWorkloads(p *config.Program, all []*harness.Workload, loader *keyLoa
 		return nil, errors.New("--leads and --works are about one lock: give --owns once, or not at all")
 	}
 	if p.Kubernetes && len(p.Write)+len(locks) == 0 { // the API server records which Lease object the controller uses
-		locks = []harness.Thing{{Subject: harness.Subject{Name: "leader"}, Prefix: kube.Key("")}}
+		locks = []harness.Thing{{Subject: harness.Subject{Name: "leader"}, Prefix: kube.LeaseKey("")}}
 	}
 	if p.Placeholders().ShowsWork() && len(p.Write) == 0 && p.Keys == "" {
 		own := harness.Keys(nil)
@@ -87,7 +87,7 @@ func parseOwns(owns []string) (locks []harness.Thing, err error) {
 				return nil, fmt.Errorf("--owns %q: want the namespace and the name of the Lease object, such as "+
 					"leader=lease:my-system/my-operator", text)
 			}
-			prefix = kube.Key(lease)
+			prefix = kube.LeaseKey(lease)
 		}
 		locks = append(locks, harness.Thing{Subject: harness.Subject{Name: name}, Prefix: prefix})
 	}
@@ -97,7 +97,7 @@ func parseOwns(owns []string) (locks []harness.Thing, err error) {
 // checkObjects returns an error unless every --write is an object that an API server can read.
 func checkObjects(p *config.Program) error {
 	for _, text := range p.Write {
-		if key, _, _ := strings.Cut(text, "="); kube.ConfigMap(key) == "" {
+		if key, _, _ := strings.Cut(text, "="); kube.ConfigMapPath(key) == "" {
 			return fmt.Errorf("--write %q: want a ConfigMap as stored in etcd, such as "+
 				`'/registry/configmaps/default/limit={"apiVersion":"v1","kind":"ConfigMap",`+
 				`"metadata":{"name":"limit","namespace":"default","uid":"1"},"data":{"n":"{n}"}}'`, text)

@@ -17,9 +17,9 @@ import (
 // The API server has two users: the controller, and the harness, whose token the context "work" shares. policy makes the server log the
 // controller's watches and its use of Lease objects, and the changes of both users. Events and reviews change nothing, and are left out.
 const (
-	controller = "controller"
-	harness    = "stormwatch"
-	policy     = `{"apiVersion":"audit.k8s.io/v1","kind":"Policy","omitStages":["RequestReceived"],"omitManagedFields":true,"rules":[
+	controllerUser = "controller"
+	harnessUser    = "stormwatch"
+	auditPolicy    = `{"apiVersion":"audit.k8s.io/v1","kind":"Policy","omitStages":["RequestReceived"],"omitManagedFields":true,"rules":[
 {"level":"Metadata","users":["controller"],"verbs":["watch"]},
 {"level":"Metadata","users":["controller"],"verbs":["get"],"resources":[{"group":"coordination.k8s.io","resources":["leases"]}]},
 {"level":"None","users":["stormwatch"],"resources":[{"group":"coordination.k8s.io"},{"group":"apiextensions.k8s.io"}]},
@@ -28,24 +28,24 @@ const (
 {"level":"RequestResponse","users":["controller","stormwatch"],"verbs":["create","update","patch","delete","deletecollection"]}]}`
 )
 
-// did has the past tense of the verbs that change an object.
-var did = map[string]string{
+// pastTense has the past tense of the verbs that change an object.
+var pastTense = map[string]string{
 	"create": record.Created, "update": record.Changed, "patch": record.Changed, "delete": record.Deleted,
 	"deletecollection": record.DeletedAll,
 }
 
-// Deed is an entry of the audit log: a change of an object, a read of a Lease object, or the start or end of a watch.
-type Deed struct {
+// AuditEntry is an entry of the audit log: a change of an object, a read of a Lease object, or the start or end of a watch.
+type AuditEntry struct {
 	// Deed lacks its cluster and its time. Did is empty unless the object was changed.
 	record.Deed
-	Asked, Answered time.Time
+	Received, Answered time.Time
 	// Watch identifies a watch, and Ended says that this is its end.
 	Watch string
 	Ended bool
-	// Lease is the etcd key of a Lease object; empty for other objects. Holder holds it for Lives, counted from Renewed.
+	// Lease is the etcd key of a Lease object; empty for other objects. Holder holds it for Duration, counted from Renewed.
 	Lease, Holder string
 	Renewed       time.Time
-	Lives         time.Duration
+	Duration      time.Duration
 
 	list    string            // the API path that lists the resource
 	version int64             // the resource version after a write; zero if the write has certainly changed something
@@ -91,14 +91,14 @@ func (o object) owner() string {
 	return o.Metadata.OwnerReferences[0].UID
 }
 
-// lingers reports whether the object has been deleted, but is kept for a finalizer or a grace period.
-func (o object) lingers() bool {
+// isTerminating reports whether the object has been deleted, but is kept for a finalizer or a grace period.
+func (o object) isTerminating() bool {
 	m := o.Metadata
 	return m.DeletionTimestamp != "" && (len(m.Finalizers) > 0 || m.DeletionGracePeriodSeconds > 0)
 }
 
-// ReadDeed reads a line of an API server's audit log. ok is false for other lines, for dry runs, and for changes that the server refused.
-func ReadDeed(line string) (d Deed, ok bool) {
+// ParseAuditEntry reads a line of an API server's audit log. ok is false for other lines, for dry runs, and for changes that the server refused.
+func ParseAuditEntry(line string) (d AuditEntry, ok bool) {
 	var e event
 	if json.Unmarshal([]byte(line), &e) != nil || e.Verb == "" {
 		return d, false
@@ -109,37 +109,37 @@ func ReadDeed(line string) (d Deed, ok bool) {
 		len(sent.DeleteOptions.DryRun) > 0 {
 		return d, false
 	}
-	of, code := e.ObjectRef, e.ResponseStatus.Code
-	name, kind := path.Join(of.Namespace, cmp.Or(of.Name, now.Metadata.Name)), now.Kind
+	ref, code := e.ObjectRef, e.ResponseStatus.Code
+	name, kind := path.Join(ref.Namespace, cmp.Or(ref.Name, now.Metadata.Name)), now.Kind
 	if kind == "Status" || e.Verb == "deletecollection" {
 		kind = ""
 	}
-	d.Asked, d.Answered, d.Did = e.RequestReceivedTimestamp, e.StageTimestamp, did[e.Verb]
-	d.Object, d.Foreign = strings.TrimSpace(cmp.Or(kind, of.Resource)+" "+name), e.User.Username == harness
-	if removed := e.Verb == "delete" || now.Metadata.DeletionTimestamp != ""; kind != "" && (!removed || now.lingers()) {
+	d.Received, d.Answered, d.Did = e.RequestReceivedTimestamp, e.StageTimestamp, pastTense[e.Verb]
+	d.Object, d.Foreign = strings.TrimSpace(cmp.Or(kind, ref.Resource)+" "+name), e.User.Username == harnessUser
+	if removed := e.Verb == "delete" || now.Metadata.DeletionTimestamp != ""; kind != "" && (!removed || now.isTerminating()) {
 		d.version, _ = strconv.ParseInt(now.Metadata.ResourceVersion, 10, 64) // the answer to a removal has the last version
 	}
 	switch {
 	case e.Verb == "watch":
 		d.Watch, d.Ended, d.Object = e.AuditID, e.Stage != "ResponseStarted", d.Object+selectors(e.RequestURI)
 		return d, true
-	case of.Resource == "leases" && of.APIGroup == "coordination.k8s.io":
-		d.Lease, d.Holder = Key(name), now.Spec.HolderIdentity
-		d.Renewed, d.Lives = now.Spec.RenewTime, time.Duration(now.Spec.LeaseDurationSeconds)*time.Second
+	case ref.Resource == "leases" && ref.APIGroup == "coordination.k8s.io":
+		d.Lease, d.Holder = LeaseKey(name), now.Spec.HolderIdentity
+		d.Renewed, d.Duration = now.Spec.RenewTime, time.Duration(now.Spec.LeaseDurationSeconds)*time.Second
 		if code/100 != 2 {
 			d.Did = ""
 		} else if d.Did == record.Deleted {
 			d.Holder = ""
 		}
 		return d, true
-	case of.Subresource != "":
-		d.Object += " (" + of.Subresource + ")"
+	case ref.Subresource != "":
+		d.Object += " (" + ref.Subresource + ")"
 	case code == http.StatusCreated: // by a server-side apply, perhaps
 		d.Did = record.Created
 	}
-	d.Resource, d.Name, d.Checked = of.Resource, name, sent.Preconditions.ResourceVersion != ""
-	if d.list = path.Join("/apis", of.APIGroup, of.APIVersion, of.Resource); of.APIGroup == "" {
-		d.list = path.Join("/api", of.APIVersion, of.Resource)
+	d.Resource, d.Name, d.Checked = ref.Resource, name, sent.Preconditions.ResourceVersion != ""
+	if d.list = path.Join("/apis", ref.APIGroup, ref.APIVersion, ref.Resource); ref.APIGroup == "" {
+		d.list = path.Join("/api", ref.APIVersion, ref.Resource)
 	}
 	if code >= http.StatusInternalServerError && e.Verb != "create" { // it may still have happened, but is not held against the replica
 		d.Foreign = true
@@ -148,11 +148,11 @@ func ReadDeed(line string) (d Deed, ok bool) {
 	switch {
 	case d.Did == record.Deleted:
 		d.fields = map[string]uint64{}
-	case now.Metadata.UID != "" && now.Metadata.DeletionTimestamp == "" && (of.Subresource == "" || of.Subresource == "status"):
-		d.fields = fieldsOf(e.ResponseObject)
+	case now.Metadata.UID != "" && now.Metadata.DeletionTimestamp == "" && (ref.Subresource == "" || ref.Subresource == "status"):
+		d.fields = fieldHashes(e.ResponseObject)
 		fallthrough
 	case now.Metadata.UID != "":
-		d.UID, d.Owner, d.Content = now.Metadata.UID, now.owner(), content(e.ResponseObject, now)
+		d.UID, d.Owner, d.Content = now.Metadata.UID, now.owner(), contentHash(e.ResponseObject, now)
 	}
 	return d, code/100 == 2 && d.Did != "" && (d.Did != record.DeletedAll || len(now.Items) > 0)
 }
@@ -167,10 +167,10 @@ func selectors(uri string) (text string) {
 	return text
 }
 
-// content returns a hash of an object without its metadata and status, and without its own name and UID wherever they occur.
-func content(whole json.RawMessage, o object) uint64 {
+// contentHash returns a hash of an object without its metadata and status, and without its own name and UID wherever they occur.
+func contentHash(raw json.RawMessage, o object) uint64 {
 	var fields map[string]any
-	_ = json.Unmarshal(whole, &fields) // o was read from it
+	_ = json.Unmarshal(raw, &fields) // o was read from it
 	delete(fields, "metadata")
 	delete(fields, "status")
 	sorted, _ := json.Marshal(fields)
@@ -179,9 +179,9 @@ func content(whole json.RawMessage, o object) uint64 {
 	return hash.Sum64()
 }
 
-// fieldsOf returns a hash of each value of an object outside its metadata, by path. A list is one value.
-func fieldsOf(whole json.RawMessage) map[string]uint64 {
-	hashes := map[string]uint64{exists: 1}
+// fieldHashes returns a hash of each value of an object outside its metadata, by path. A list is one value.
+func fieldHashes(raw json.RawMessage) map[string]uint64 {
+	hashes := map[string]uint64{existenceField: 1}
 	var walk func(prefix string, fields map[string]any)
 	walk = func(prefix string, fields map[string]any) {
 		for name, value := range fields {
@@ -195,7 +195,7 @@ func fieldsOf(whole json.RawMessage) map[string]uint64 {
 		}
 	}
 	var fields map[string]any
-	_ = json.Unmarshal(whole, &fields)
+	_ = json.Unmarshal(raw, &fields)
 	for _, name := range []string{"apiVersion", "kind", "metadata"} {
 		delete(fields, name)
 	}

@@ -17,9 +17,9 @@ import (
 type crd struct{ file, document string }
 
 var (
-	// between separates the documents of a YAML file, and defines matches custom resource definitions.
-	between = regexp.MustCompile(`(?m)^---.*$`)
-	defines = regexp.MustCompile(`(?m)^\s*"?kind"?\s*:\s*"?CustomResourceDefinition\b`)
+	// documentSeparator separates the documents of a YAML file, and crdPattern matches custom resource definitions.
+	documentSeparator = regexp.MustCompile(`(?m)^---.*$`)
+	crdPattern        = regexp.MustCompile(`(?m)^\s*"?kind"?\s*:\s*"?CustomResourceDefinition\b`)
 	// templateAction matches what only a template has. Indented braces may be part of a description.
 	templateAction = regexp.MustCompile(`(?m)^\{\{`)
 )
@@ -37,8 +37,8 @@ func readCRDs(folder string) (crds []crd, err error) {
 		if err != nil {
 			return nil, fmt.Errorf("custom resource definitions: %s: %w", file, err)
 		}
-		for _, document := range between.Split(content, -1) {
-			if !defines.MatchString(document) {
+		for _, document := range documentSeparator.Split(content, -1) {
+			if !crdPattern.MatchString(document) {
 				continue
 			}
 			if templateAction.MatchString(document) {
@@ -88,16 +88,16 @@ func manifests(path string, visited map[string]bool) (files []string, err error)
 	return files, err
 }
 
-// define creates custom resource definitions, and blocks until each resource is served.
-func (s *Server) define(ctx context.Context, crds []crd) error {
+// createCRDs creates custom resource definitions, and blocks until each resource is served.
+func (s *Server) createCRDs(ctx context.Context, crds []crd) error {
 	for _, c := range crds {
-		err := s.create(ctx, definitions, c.document)
-		if _, rejected := errors.AsType[refused](err); rejected && strings.Contains(c.document, "{{") {
+		err := s.create(ctx, crdPath, c.document)
+		if _, rejected := errors.AsType[statusError](err); rejected && strings.Contains(c.document, "{{") {
 			err = fmt.Errorf("%w; if it is a template, %s", err, helmHint)
 		}
 		if err != nil {
 			return fmt.Errorf("custom resource definitions: %s: %w", c.file, err)
 		}
 	}
-	return s.defined(ctx)
+	return s.awaitCRDs(ctx)
 }

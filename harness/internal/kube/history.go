@@ -12,25 +12,25 @@ import (
 // History merges the audit logs of all replicas of a controller. It tells what a single entry cannot: whether a write has changed anything,
 // which write of a reconcile it was, and whether it has undone another replica's. The zero value is ready for concurrent use.
 type History struct {
-	mu      sync.Mutex
-	closed  bool
-	holders map[[2]string]int    // replicas, by Lease object and identity
-	answers []answer             // in the order of their versions
-	objects map[[2]string]*state // by resource and name
-	byUID   map[string]*state
-	lists   map[string]string // the resources that replicas have created, by the path that lists them
+	mu       sync.Mutex
+	closed   bool
+	holders  map[[2]string]int          // replicas, by Lease object and identity
+	versions []versionTime              // in the order of their versions
+	objects  map[[2]string]*objectState // by resource and name
+	byUID    map[string]*objectState
+	lists    map[string]string // the resources that replicas have created, by the path that lists them
 	// flapping has the fields, by resource, that a replica has set back after it had changed them itself.
 	flapping map[[2]string]bool
 }
 
-// answer is a resource version, and when a server first answered with it. Versions are etcd's revisions, so they order all objects.
-type answer struct {
+// versionTime is a resource version, and when a server first answered with it. Versions are etcd's revisions, so they order all objects.
+type versionTime struct {
 	version int64
 	at      time.Time
 }
 
-// state is what the logs have shown of an object.
-type state struct {
+// objectState is what the logs have shown of an object.
+type objectState struct {
 	uid, owner string
 	version    int64
 	fields     map[string]*field
@@ -47,19 +47,19 @@ type field struct {
 	since   time.Time
 }
 
-// exists is the field that an object has until it is deleted.
-const exists = "existence"
+// existenceField is the field that an object has until it is deleted.
+const existenceField = "existence"
 
 // Add completes a replica's log entry, and reports whether it is a change of an object.
-func (h *History) Add(replica int, d *Deed) (change bool) {
+func (h *History) Add(replica int, d *AuditEntry) (change bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.objects == nil {
-		h.objects, h.byUID, h.lists, h.flapping = map[[2]string]*state{}, map[string]*state{}, map[string]string{}, map[[2]string]bool{}
+		h.objects, h.byUID, h.lists, h.flapping = map[[2]string]*objectState{}, map[string]*objectState{}, map[string]string{}, map[[2]string]bool{}
 	}
 	name := [2]string{d.Resource, d.Name}
 	o := h.objects[name]
-	if h.predates(d) || d.Lease != "" || h.closed || o != nil && d.version != 0 && d.version == o.version {
+	if h.isNoOp(d) || d.Lease != "" || h.closed || o != nil && d.version != 0 && d.version == o.version {
 		return false
 	}
 	if d.Foreign {
@@ -68,7 +68,7 @@ func (h *History) Add(replica int, d *Deed) (change bool) {
 		h.lists[d.list] = d.Resource
 	}
 	if o == nil || d.Did == record.Created && d.UID != "" && (d.Owner == "" || d.Owner != o.owner) {
-		o = &state{fields: map[string]*field{exists: {}}}
+		o = &objectState{fields: map[string]*field{existenceField: {}}}
 		h.objects[name] = o
 	}
 	if d.UID != "" {
@@ -86,28 +86,28 @@ func (h *History) Add(replica int, d *Deed) (change bool) {
 		root.steps++
 		d.Step = root.steps
 	}
-	h.compare(replica, d, o)
+	h.updateFields(replica, d, o)
 	return true
 }
 
-// predates reports whether a write's answer has a version that existed before the write was sent, so that the write has changed nothing.
-func (h *History) predates(d *Deed) bool {
+// isNoOp reports whether a write's answer has a version that existed before the write was sent, so that the write has changed nothing.
+func (h *History) isNoOp(d *AuditEntry) bool {
 	if d.version == 0 {
 		return false
 	}
-	i, _ := slices.BinarySearchFunc(h.answers, d.version, func(a answer, version int64) int { return int(a.version - version) })
-	if slices.ContainsFunc(h.answers[i:], func(a answer) bool { return a.at.Before(d.Asked) }) {
+	i, _ := slices.BinarySearchFunc(h.versions, d.version, func(a versionTime, version int64) int { return int(a.version - version) })
+	if slices.ContainsFunc(h.versions[i:], func(a versionTime) bool { return a.at.Before(d.Received) }) {
 		if d.Did != record.Created && d.Lease == "" {
 			return true
 		}
-		h.answers, i = nil, 0 // these always change something, so etcd has been restored from a backup
+		h.versions, i = nil, 0 // these always change something, so etcd has been restored from a backup
 	}
-	h.answers = slices.Insert(h.answers, i, answer{d.version, d.Answered})
+	h.versions = slices.Insert(h.versions, i, versionTime{d.version, d.Answered})
 	return false
 }
 
 // root returns the topmost known owner of an object, or the object itself.
-func (h *History) root(o *state) *state {
+func (h *History) root(o *objectState) *objectState {
 	for range len(h.byUID) { // owners may form a cycle
 		if h.byUID[o.owner] == nil {
 			break
@@ -117,9 +117,9 @@ func (h *History) root(o *state) *state {
 	return o
 }
 
-// compare updates an object's fields, and sets Undoes if the write has set one back that another replica had changed. That is no undoing if
+// updateFields updates an object's fields, and sets Undoes if the write has set one back that another replica had changed. That is no undoing if
 // another client has written since, or if the controller does it to its own writes too.
-func (h *History) compare(replica int, d *Deed, o *state) {
+func (h *History) updateFields(replica int, d *AuditEntry, o *objectState) {
 	if d.fields == nil {
 		return
 	}
@@ -130,7 +130,7 @@ func (h *History) compare(replica int, d *Deed, o *state) {
 	}
 	for _, path := range slices.Sorted(maps.Keys(o.fields)) {
 		f, value := o.fields[path], d.fields[path]
-		if value == f.value || d.Did == record.Deleted && path != exists {
+		if value == f.value || d.Did == record.Deleted && path != existenceField {
 			continue
 		}
 		undisturbed := o.touched.Before(f.since) && h.root(o).touched.Before(f.since)
@@ -146,7 +146,7 @@ func (h *History) compare(replica int, d *Deed, o *state) {
 }
 
 // Holder returns the replica that first held a Lease object under an identity.
-func (h *History) Holder(replica int, d Deed) int {
+func (h *History) Holder(replica int, d AuditEntry) int {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.holders == nil {

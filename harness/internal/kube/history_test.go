@@ -16,16 +16,16 @@ type auditLog struct {
 }
 
 // write adds a write by a replica, or by another client if replica is zero. more is added to the object's metadata.
-func (l *auditLog) write(replica int, verb, name string, version, size int, more string) (d Deed, change bool) {
+func (l *auditLog) write(replica int, verb, name string, version, size int, more string) (d AuditEntry, change bool) {
 	l.now++
-	user, code := controller, map[string]int{"create": 201}[verb]
+	user, code := controllerUser, map[string]int{"create": 201}[verb]
 	if replica == 0 {
-		user = harness
+		user = harnessUser
 	}
-	d = read(l.T, verb, `"resource":"configmaps","name":"`+name+`"`, max(code, 200), fmt.Sprintf(`,"user":{"username":%q},`+
+	d = parseEntry(l.T, verb, `"resource":"configmaps","name":"`+name+`"`, max(code, 200), fmt.Sprintf(`,"user":{"username":%q},`+
 		`"responseObject":{"kind":"ConfigMap","metadata":{"name":%q,"uid":%[2]q,"resourceVersion":"%d"%s},"data":{"size":%d}}`,
 		user, name, version, more, size))
-	d.Asked, d.Answered = time.Unix(int64(l.now), 0), time.Unix(int64(l.now), 1)
+	d.Received, d.Answered = time.Unix(int64(l.now), 0), time.Unix(int64(l.now), 1)
 	return d, l.Add(max(replica, 1), &d)
 }
 
@@ -108,5 +108,5 @@ func TestRecreatingDeletedChildUndoes(t *testing.T) {
 	l.write(2, "patch", "child", 2, 2, ownedByParent)
 	deletion, _ := l.write(2, "delete", "child", 0, 0, "")
 	creation, _ := l.write(1, "create", "child", 4, 2, ownedByParent)
-	require.Equal(t, []string{exists, exists}, []string{deletion.Undoes, creation.Undoes})
+	require.Equal(t, []string{existenceField, existenceField}, []string{deletion.Undoes, creation.Undoes})
 }

@@ -35,8 +35,8 @@ func (s *Server) Inventory(ctx context.Context, h *History) (found []record.Deed
 	return found, nil
 }
 
-// Name gives a log entry the kind of its object, which the answer to a deletion usually lacks.
-func (s *Server) Name(ctx context.Context, d *Deed) {
+// ResolveKind gives a log entry the kind of its object, which the answer to a deletion usually lacks.
+func (s *Server) ResolveKind(ctx context.Context, d *AuditEntry) {
 	name, unnamed := strings.CutPrefix(d.Object, d.Resource)
 	if !unnamed {
 		return

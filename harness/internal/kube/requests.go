@@ -12,13 +12,13 @@ import (
 	"time"
 )
 
-// refused is an error response from the server.
-type refused struct {
-	status int
-	why    string
+// statusError is an error response from the server.
+type statusError struct {
+	status  int
+	message string
 }
 
-func (r refused) Error() string { return r.why }
+func (r statusError) Error() string { return r.message }
 
 // do makes a request and reads the answer into the value that answer points to, unless that is nil. body is JSON or YAML: an object to be
 // created or, with PATCH, its desired state.
@@ -41,33 +41,33 @@ func (s *Server) do(ctx context.Context, method, path, body string, answer any) 
 		return err
 	}
 	defer response.Body.Close()
-	said, err := io.ReadAll(response.Body)
+	data, err := io.ReadAll(response.Body)
 	switch {
 	case err != nil:
 		return err
 	case response.StatusCode >= http.StatusBadRequest:
 		var why struct{ Message string }
-		_ = json.Unmarshal(said, &why) // it may be plain text
-		return refused{response.StatusCode, cmp.Or(why.Message, strings.TrimSpace(string(said)), response.Status)}
+		_ = json.Unmarshal(data, &why) // it may be plain text
+		return statusError{response.StatusCode, cmp.Or(why.Message, strings.TrimSpace(string(data)), response.Status)}
 	case answer == nil:
 		return nil
 	}
-	return json.Unmarshal(said, answer)
+	return json.Unmarshal(data, answer)
 }
 
 // create creates an object, unless another server of the cluster has.
 func (s *Server) create(ctx context.Context, path, object string) error {
 	err := s.do(ctx, http.MethodPost, path, object, nil)
-	if r, ok := errors.AsType[refused](err); ok && r.status == http.StatusConflict {
+	if r, ok := errors.AsType[statusError](err); ok && r.status == http.StatusConflict {
 		return nil
 	}
 	return err
 }
 
-const definitions = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
+const crdPath = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
 
-// defined blocks until every defined resource is served.
-func (s *Server) defined(ctx context.Context) error {
+// awaitCRDs blocks until every defined resource is served.
+func (s *Server) awaitCRDs(ctx context.Context) error {
 	var all struct {
 		Items []struct {
 			Spec struct {
@@ -80,7 +80,7 @@ func (s *Server) defined(ctx context.Context) error {
 			}
 		}
 	}
-	if err := s.do(ctx, http.MethodGet, definitions, "", &all); err != nil {
+	if err := s.do(ctx, http.MethodGet, crdPath, "", &all); err != nil {
 		return err
 	}
 	for _, one := range all.Items {

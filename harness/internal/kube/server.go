@@ -42,16 +42,16 @@ type Server struct {
 	url, command string
 	token        string // for the harness and the context "work"; the controller has its own. Both are kept only in private files
 	client       *http.Client
-	note         func(s *Server, line string)
-	copy         func(line string)
+	onAudit      func(s *Server, line string)
+	onOutput     func(line string)
 	kinds        sync.Map     // by the API path that lists the resource
 	lag          atomic.Int64 // how long answers to the controller are delayed
 
 	mu      sync.Mutex // guards the fields below
 	process *guardian.Program
-	printed guardian.Log
+	output  guardian.Log
 	served  bool // it has served once
-	over    bool // it is not started again
+	closed  bool // it is not started again
 }
 
 // Setup says what to run.
@@ -61,8 +61,8 @@ type Setup struct {
 	Etcd   []string // the endpoints of the cluster
 	Port   int      // where it serves
 	Dir    string   // for its files
-	// Note receives each line of the audit log, which [ReadDeed] reads.
-	Note func(s *Server, line string)
+	// OnAudit receives each line of the audit log, which [ParseAuditEntry] reads.
+	OnAudit func(s *Server, line string)
 	// Copy receives each line that the server prints. It may be nil.
 	Copy func(line string)
 }
@@ -88,14 +88,14 @@ func Start(ctx context.Context, s Setup) (_ *Server, err error) {
 		return nil, err
 	}
 	server.unlink = unlink
-	if err = server.write(s, linked); err == nil {
+	if err = server.writeFiles(s, linked); err == nil {
 		err = server.run(nil)
 	}
 	if err == nil {
 		err = server.await(ctx)
 	}
 	if err == nil && len(crds) > 0 {
-		err = server.define(ctx, crds)
+		err = server.createCRDs(ctx, crds)
 	}
 	if err != nil {
 		server.End()
@@ -106,15 +106,15 @@ func Start(ctx context.Context, s Setup) (_ *Server, err error) {
 
 func newServer(s Setup) *Server {
 	return &Server{
-		Kubeconfig: filepath.Join(s.Dir, "kubeconfig"), url: fmt.Sprintf("https://127.0.0.1:%d", s.Port), token: rand.Text(), note: s.Note,
-		Link: link.Plain(nil), copy: s.Copy,
+		Kubeconfig: filepath.Join(s.Dir, "kubeconfig"), url: fmt.Sprintf("https://127.0.0.1:%d", s.Port), token: rand.Text(), onAudit: s.OnAudit,
+		Link: link.Plain(nil), onOutput: s.Copy,
 		// Its certificate is self-signed.
 		client: &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, MaxIdleConnsPerHost: 4}},
 	}
 }
 
-// write writes the files that the server and its clients need, and makes its command. The controller connects to the address linked.
-func (s *Server) write(setup Setup, linked string) error {
+// writeFiles writes the files that the server and its clients need, and makes its command. The controller connects to the address linked.
+func (s *Server) writeFiles(setup Setup, linked string) error {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return err
@@ -144,8 +144,8 @@ func (s *Server) write(setup Setup, linked string) error {
 	)
 	return errors.Join(os.MkdirAll(setup.Dir, 0o700),
 		os.WriteFile(in("key.pem"), pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: der}), 0o600),
-		os.WriteFile(in("tokens"), []byte(s.token+","+harness+",1,system:masters\n"+password+","+controller+",2,system:masters\n"), 0o600),
-		os.WriteFile(in("policy"), []byte(policy), 0o600),
+		os.WriteFile(in("tokens"), []byte(s.token+","+harnessUser+",1,system:masters\n"+password+","+controllerUser+",2,system:masters\n"), 0o600),
+		os.WriteFile(in("policy"), []byte(auditPolicy), 0o600),
 		os.WriteFile(s.Kubeconfig, []byte(config), 0o600))
 }
 
@@ -153,20 +153,20 @@ func (s *Server) write(setup Setup, linked string) error {
 func (s *Server) run(ended *guardian.Program) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.over || s.process != nil && s.process != ended {
+	if s.closed || s.process != nil && s.process != ended {
 		return nil
 	}
 	log := func(line string) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.printed.Add(line)
+		s.output.Add(line)
 	}
-	note := func(line string) { s.note(s, line) }
-	process, err := guardian.Start(guardian.Options{Command: s.command, Output: note, Log: log, Copy: s.copy})
+	onAudit := func(line string) { s.onAudit(s, line) }
+	process, err := guardian.Start(guardian.Options{Command: s.command, Output: onAudit, Log: log, Copy: s.onOutput})
 	if err != nil {
 		return err
 	}
-	s.process, s.printed = process, guardian.Log{}
+	s.process, s.output = process, guardian.Log{}
 	go func() {
 		<-process.Ended()
 		<-time.After(time.Second)
@@ -192,7 +192,7 @@ func (s *Server) await(ctx context.Context) error {
 		err := s.do(ctx, http.MethodGet, "/readyz", "", nil)
 		s.mu.Lock()
 		s.served = s.served || err == nil
-		printed := s.printed.Lines()
+		printed := s.output.Lines()
 		s.mu.Unlock()
 		if err == nil {
 			return nil
@@ -229,8 +229,8 @@ func (s *Server) Restart(ctx context.Context) error {
 	return s.await(ctx)
 }
 
-// Lag delays the answers to the controller from now on.
-func (s *Server) Lag(d time.Duration) { s.lag.Store(int64(d)) }
+// SetLag delays the answers to the controller from now on.
+func (s *Server) SetLag(d time.Duration) { s.lag.Store(int64(d)) }
 
 // Hang pauses or resumes the process.
 func (s *Server) Hang(hangs bool) {
@@ -248,7 +248,7 @@ func (s *Server) Hang(hangs bool) {
 // End ends the server for good, and blocks until it has fully stopped.
 func (s *Server) End() {
 	s.mu.Lock()
-	s.over = true
+	s.closed = true
 	s.mu.Unlock()
 	s.Kill()
 	s.unlink()

@@ -17,7 +17,7 @@ func TestOnlyFilesOfTheirOwnerHaveTheTokensOfAnAPIServer(t *testing.T) {
 	for range 2 {
 		setup := Setup{Binary: "kube-apiserver", Dir: t.TempDir()}
 		s := newServer(setup)
-		require.NoError(t, s.write(setup, "127.0.0.1:1"))
+		require.NoError(t, s.writeFiles(setup, "127.0.0.1:1"))
 		text, err := os.ReadFile(filepath.Join(setup.Dir, "tokens"))
 		require.NoError(t, err)
 		users := regexp.MustCompile(`(?m)^(\w+),(\w+),`).FindAllStringSubmatch(string(text), -1)

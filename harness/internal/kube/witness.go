@@ -11,36 +11,36 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// Witness is the control client for a controller, and uses only the controller's API server. Its fields match their counterparts in package
-// witness.
-type Witness struct {
+// ControlClient is the control client for a controller, and uses only the controller's API server. Its fields match their counterparts in
+// package control.
+type ControlClient struct {
 	Server         *Server
 	Cluster        string
 	Every, Timeout time.Duration
-	Wanted         func() int
+	Epoch          func() int
 	Number         int // the controller's number
-	// Written are the keys that others write in etcd: ConfigMaps, or none.
-	Written  []string
-	Recorder *record.Recorder
+	// WrittenKeys are the keys that others write in etcd: ConfigMaps, or none.
+	WrittenKeys []string
+	Recorder    *record.Recorder
 }
 
-// Attend runs the control client until ctx ends.
-func (w *Witness) Attend(ctx context.Context) {
+// Run runs the control client until ctx ends.
+func (w *ControlClient) Run(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
 	poll.Each(ctx, w.Every, func() {
-		if w.Wanted() > 0 {
-			running.Go(func() { w.ask(ctx) })
+		if w.Epoch() > 0 {
+			running.Go(func() { w.check(ctx) })
 		}
 	})
 }
 
-// ask tries what a controller does: it renews a lease, and then reads from the server's cache, which feeds informers.
-func (w *Witness) ask(ctx context.Context) {
+// check tries what a controller does: it renews a lease, and then reads from the server's cache, which feeds informers.
+func (w *ControlClient) check(ctx context.Context) {
 	sent := w.Recorder.Now()
-	within, cancel := context.WithTimeout(ctx, w.Timeout)
+	requestCtx, cancel := context.WithTimeout(ctx, w.Timeout)
 	defer cancel()
-	say := func(lease bool, err error) {
+	report := func(lease bool, err error) {
 		s := record.Sight{Cluster: w.Cluster, Member: "kube-apiserver", Sent: sent, Answered: -1, Lease: lease}
 		if err == nil {
 			s.Answered = w.Recorder.Now()
@@ -49,16 +49,16 @@ func (w *Witness) ask(ctx context.Context) {
 			w.Recorder.Sight(s)
 		}
 	}
-	err := w.renew(within)
-	say(true, err)
-	if len(w.Written) > 0 && err == nil {
-		err = w.read(within, ConfigMap(w.Written[0]))
+	err := w.renew(requestCtx)
+	report(true, err)
+	if len(w.WrittenKeys) > 0 && err == nil {
+		err = w.read(requestCtx, ConfigMapPath(w.WrittenKeys[0]))
 	}
-	say(false, err)
+	report(false, err)
 }
 
 // renew writes the control client's own Lease object.
-func (w *Witness) renew(ctx context.Context) error {
+func (w *ControlClient) renew(ctx context.Context) error {
 	const all = "/apis/coordination.k8s.io/v1/namespaces/default/leases/"
 	name := fmt.Sprintf("stormwatch-%d", w.Number)
 	return w.Server.do(ctx, http.MethodPatch, all+name+"?fieldManager=stormwatch", fmt.Sprintf(
@@ -68,7 +68,7 @@ func (w *Witness) renew(ctx context.Context) error {
 }
 
 // read reads an object from etcd, and blocks until the server's cache has caught up with it.
-func (w *Witness) read(ctx context.Context, path string) error {
+func (w *ControlClient) read(ctx context.Context, path string) error {
 	var object struct {
 		Metadata struct{ ResourceVersion string }
 	}
@@ -77,7 +77,7 @@ func (w *Witness) read(ctx context.Context, path string) error {
 	}
 	for {
 		err := w.Server.do(ctx, http.MethodGet, path+"?resourceVersion="+object.Metadata.ResourceVersion, "", nil)
-		if r, late := err.(refused); !late || r.status != http.StatusGatewayTimeout {
+		if r, late := err.(statusError); !late || r.status != http.StatusGatewayTimeout {
 			return err
 		}
 	}

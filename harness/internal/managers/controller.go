@@ -28,11 +28,11 @@ func (r controllerClient) firstMember(c *cluster.Cluster) int {
 
 func (r controllerClient) control(ctx context.Context, c *cluster.Cluster) {
 	t := r.run.Timing()
-	one := &kube.Witness{
+	one := &kube.ControlClient{
 		Server: r.program.Server, Cluster: c.Name(), Number: r.Number, Every: controlInterval(t), Timeout: Answered(t),
-		Wanted: func() int { return r.Recorder.Doubtful(c.Name()) }, Recorder: r.Recorder, Written: r.among.Workload.Prefixes,
+		Epoch: func() int { return r.Recorder.Doubtful(c.Name()) }, Recorder: r.Recorder, WrittenKeys: r.among.Workload.Prefixes,
 	}
-	r.run.Later(func(context.Context) { one.Attend(ctx) })
+	r.run.Later(func(context.Context) { one.Run(ctx) })
 }
 
 // ListObjects records a controller's objects, as the first API server that answers has them.

@@ -137,7 +137,7 @@ func owned(managers []*Manager, c *cluster.Cluster, t cluster.Thing, since time.
 	return slices.ContainsFunc(managers, func(m *Manager) bool {
 		return run.Look(m.Recorder, func(r *record.Record) bool {
 			return slices.ContainsFunc(r.Owned, func(o record.Ownership) bool {
-				return o.Cluster == c.Name() && (o.Thing == t.Subject || o.Granted && t.Prefix == kube.Key("")) && r.OwnedUntil(o) >= since
+				return o.Cluster == c.Name() && (o.Thing == t.Subject || o.Granted && t.Prefix == kube.LeaseKey("")) && r.OwnedUntil(o) >= since
 			})
 		})
 	})

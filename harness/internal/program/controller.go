@@ -34,7 +34,7 @@ func (p *Program) serve(ctx context.Context, targets []cluster.Target) (err erro
 		return err
 	}
 	setup := kube.Setup{
-		Binary: binary, CRDs: crds, Etcd: targets[0].Endpoints, Port: port[0], Note: p.noted, Copy: p.logFile("kube-apiserver"),
+		Binary: binary, CRDs: crds, Etcd: targets[0].Endpoints, Port: port[0], OnAudit: p.noted, Copy: p.logFile("kube-apiserver"),
 		Dir: filepath.Join(p.Run.Dir, fmt.Sprintf("kubernetes-%d", p.Number)),
 	}
 	if setup.Dir, err = filepath.Abs(setup.Dir); err != nil {
@@ -52,7 +52,7 @@ func (p *Program) environment() []string {
 	}
 	namespace := "default"
 	for _, t := range p.Workload.Things {
-		if lease, ok := kube.Lease(t.Prefix); ok && lease != "" {
+		if lease, ok := kube.LeaseName(t.Prefix); ok && lease != "" {
 			namespace = path.Dir(lease)
 			break
 		}
@@ -69,7 +69,7 @@ type grant struct {
 
 // noted processes a line of the audit log of the replica's API server.
 func (p *Program) noted(server *kube.Server, line string) {
-	d, ok := kube.ReadDeed(line)
+	d, ok := kube.ParseAuditEntry(line)
 	switch {
 	case !ok:
 	case d.Watch != "":
@@ -83,15 +83,15 @@ func (p *Program) noted(server *kube.Server, line string) {
 }
 
 // wrote records a change of an object.
-func (p *Program) wrote(server *kube.Server, d kube.Deed) {
+func (p *Program) wrote(server *kube.Server, d kube.AuditEntry) {
 	if t := p.trap.Load(); t != nil && d.Step == t.position && p.trap.CompareAndSwap(t, nil) {
 		server.Link.Strand()
 		t.sprung <- d.Did + " " + d.Object
 	}
 	ctx, cancel := context.WithTimeout(p.Run.Context, p.Run.Timing().RequestTimeout)
 	defer cancel()
-	server.Name(ctx, &d)
-	d.Cluster, d.At, d.Done = behind, p.offset(p.left(d.Asked)), p.offset(d.Answered)
+	server.ResolveKind(ctx, &d)
+	d.Cluster, d.At, d.Done = behind, p.offset(p.left(d.Received)), p.offset(d.Answered)
 	d.Foreign = d.Foreign || slices.ContainsFunc(p.Exec.AnyReplica, func(pattern string) bool {
 		byKind, _ := path.Match(pattern, d.Object)
 		byResource, _ := path.Match(pattern, d.Resource+" "+d.Name)
@@ -112,8 +112,8 @@ const lag = 100 * time.Millisecond
 // StopAfterWrite blocks until the replica has made the write at a position of a reconcile, and silences its connections at once. It returns
 // a description of the write, or "" if ctx ends first.
 func (p *Program) StopAfterWrite(ctx context.Context, position int) string {
-	p.Server.Lag(lag)
-	defer p.Server.Lag(0)
+	p.Server.SetLag(lag)
+	defer p.Server.SetLag(0)
 	t := &trap{position, make(chan string, 1)}
 	p.trap.Store(t)
 	select {
@@ -141,7 +141,7 @@ func (p *Program) ListObjects() error {
 }
 
 // watched records the start or the end of a watch.
-func (p *Program) watched(d kube.Deed) {
+func (p *Program) watched(d kube.AuditEntry) {
 	if !d.Ended {
 		p.watches.Store(d.Watch, p.Recorder.ObjectWatch(behind, d.Object))
 	} else if ended, ok := p.watches.LoadAndDelete(d.Watch); ok {
@@ -150,7 +150,7 @@ func (p *Program) watched(d kube.Deed) {
 }
 
 // leased records what the replica has done with a Lease object.
-func (p *Program) leased(d kube.Deed) {
+func (p *Program) leased(d kube.AuditEntry) {
 	p.mu.Lock()
 	concerns, err := p.grant(d)
 	speaks := p.speaks || p.Exec.View+p.Exec.Ask != ""
@@ -171,13 +171,13 @@ func (p *Program) offset(at time.Time) time.Duration { return p.Run.Elapsed() - 
 
 // grant records the replica's use of a Lease object, if it may be the leader election lease. It fails if the replica shares its
 // identity with another one. The caller holds p.mu.
-func (p *Program) grant(d kube.Deed) (concerns bool, err error) {
-	i := slices.IndexFunc(p.Workload.Things, func(t cluster.Thing) bool { return t.Prefix == d.Lease || t.Prefix == kube.Key("") })
+func (p *Program) grant(d kube.AuditEntry) (concerns bool, err error) {
+	i := slices.IndexFunc(p.Workload.Things, func(t cluster.Thing) bool { return t.Prefix == d.Lease || t.Prefix == kube.LeaseKey("") })
 	if i < 0 {
 		p.other = d.Lease
 		return false, nil
 	}
-	thing, held, until := p.Workload.Things[i], p.grants[d.Lease], d.Renewed.Add(d.Lives)
+	thing, held, until := p.Workload.Things[i], p.grants[d.Lease], d.Renewed.Add(d.Duration)
 	p.Recorder.LeaseObject(d.Lease)
 	switch {
 	case d.Did == "": // it has read the object, or failed to write it
@@ -185,7 +185,7 @@ func (p *Program) grant(d kube.Deed) (concerns bool, err error) {
 		held.recorded.End(p.Run.Elapsed())
 		delete(p.grants, d.Lease)
 	case d.Holder == "":
-	case held != nil && d.Asked.Before(held.until):
+	case held != nil && d.Received.Before(held.until):
 		held.recorded.Until(p.offset(until))
 		held.until = until
 	default:
@@ -197,14 +197,14 @@ func (p *Program) grant(d kube.Deed) (concerns bool, err error) {
 			thing.Subject.Name = named(d.Lease)
 		}
 		p.grants[d.Lease] = &grant{p.Recorder.Owns(record.Ownership{
-			Cluster: behind, Thing: thing.Subject, Key: d.Lease, From: p.offset(d.Asked), Until: p.offset(until), Granted: true,
-		}), until, d.Lives}
+			Cluster: behind, Thing: thing.Subject, Key: d.Lease, From: p.offset(d.Received), Until: p.offset(until), Granted: true,
+		}), until, d.Duration}
 	}
 	return true, nil
 }
 
 // named returns the namespace and the name of a Lease object.
-func named(key string) string { name, _ := kube.Lease(key); return name }
+func named(key string) string { name, _ := kube.LeaseName(key); return name }
 
 // Leases calls f with each Lease object by which the replica leads: its key, its duration, and the time left.
 func (p *Program) Leases(f func(key string, lives, left time.Duration)) {
