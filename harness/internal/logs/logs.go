@@ -24,18 +24,18 @@ type Folder struct {
 	err   error               // the first write that failed
 }
 
-// awkward matches what does not belong in the name of a folder.
-var awkward = regexp.MustCompile(`^[.-]+|[^\pL\pN_.-]+`)
+// unsafeChars matches what does not belong in the name of a folder.
+var unsafeChars = regexp.MustCompile(`^[.-]+|[^\pL\pN_.-]+`)
 
-// longestName is the length to which a folder's name is cut, in characters of up to four bytes.
-const longestName = 60
+// maxNameLen is the length to which a folder's name is cut, in characters of up to four bytes.
+const maxNameLen = 60
 
 // Create makes a folder in parent for a run. If its name is taken, it adds a number.
 func Create(parent, scenario, engine string, seed uint64, secrets command.Secrets) (*Folder, error) {
 	if err := os.MkdirAll(parent, 0o777); err != nil {
 		return nil, fmt.Errorf("a folder for the logs: %w", err)
 	}
-	first := fmt.Sprintf("%.*s-seed%d", longestName, awkward.ReplaceAllString(scenario+"-"+engine, "_"), seed)
+	first := fmt.Sprintf("%.*s-seed%d", maxNameLen, unsafeChars.ReplaceAllString(scenario+"-"+engine, "_"), seed)
 	for name, n := first, 2; ; name, n = fmt.Sprintf("%s.%d", first, n), n+1 {
 		path := filepath.Join(parent, name)
 		switch err := os.Mkdir(path, 0o700); {
