@@ -196,7 +196,7 @@ func (w *World) settle() {
 	}
 	w.awaitWatchAnomalies()
 	w.settleProbes()
-	if running[0].LateView() {
+	if running[0].HasLateView() {
 		w.expect(run.Expectation(run.Fresh, "", record.NotAsked, "the program's first view came too late to be used; raise --ready-within"))
 	}
 	if w.managers.Sources().Claims == managers.AuditLog {

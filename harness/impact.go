@@ -29,12 +29,12 @@ func (w *World) noteUntestable(m *managers.Manager) {
 			continue
 		}
 		viewed = viewed || w.managers.NoView(c) == ""
-		if prefixes := m.Unchecked(c); len(prefixes) > 0 {
+		if prefixes := m.UncheckedPrefixes(c); len(prefixes) > 0 {
 			w.expect(run.Expectation(run.Fresh, c.Name(), record.NotAsked, "under %s in %s there is no key without a lease that could be "+
 				"updated; add one that the client accepts, with --keys", told.List(prefixes), c))
 		}
 	}
-	why, leased := w.managers.Unexpiring, w.Timing().LeaseTTL > 0
+	why, leased := w.managers.LongLeaseReason, w.Timing().LeaseTTL > 0
 	switch {
 	case !w.managers.Kind.Separate || leased || !w.scenario.Leases && (viewed || why == ""):
 		if why != "" {

@@ -22,7 +22,7 @@ func (w *World) startStandby(first *managers.Manager) {
 	found := run.Expectation(run.Owner, lock.Cluster, record.Passed, "the lock is %s in %s", lock, lock.Cluster)
 	found.Rule = rule.LockFound
 	w.expect(found)
-	w.await(w.Bounds().Calm(), func() bool { return len(w.managers.Ownerless(w.Cluster(lock.Cluster))) == 0 }) // it is observed by then
+	w.await(w.Bounds().Calm(), func() bool { return len(w.managers.VacantLocks(w.Cluster(lock.Cluster))) == 0 }) // it is observed by then
 	w.must(first.LearnTTL())
 }
 
@@ -34,7 +34,7 @@ func (w *World) holdForLeader(c *Cluster) {
 	}
 	w.awaitUnlessFailed(recoveryDeadline(w.run.Recorder, c)-w.Elapsed(), func() bool { return false })
 	if since := w.Elapsed(); w.candidate.exec.Leads != "" { // the command may hang, and its last answer be out of date
-		w.await(w.Bounds().Election(), func() bool { return w.managers.WorkedSince(since) || w.managers.Abandoned(c) })
+		w.await(w.Bounds().Election(), func() bool { return w.managers.WorkedSince(since) || w.managers.HasAbandonedLock(c) })
 	}
 }
 

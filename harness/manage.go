@@ -33,7 +33,7 @@ func (w *World) StartManager(placements ...Placement) {
 		}
 		members, placed[m.Cluster()] = append(members, m), m
 	}
-	w.managers.Placed = placed
+	w.managers.Placement = placed
 	closed, open := w.Elapsed(), w.blockOtherMembers(members)
 	first := w.start()
 	for _, m := range members {
@@ -159,7 +159,7 @@ func (w *World) Reload(clusters ...*Cluster) error {
 	gone := slices.DeleteFunc(w.Clusters(), func(c *Cluster) bool { return !m.Has(c) || slices.Contains(clusters, c) })
 	w.must(m.Apply(run.Apply, clusters))
 	for _, c := range gone {
-		w.must(w.managers.Removed(c, allowedStaleness(w.run.Recorder, c)))
+		w.must(w.managers.CheckRemoved(c, allowedStaleness(w.run.Recorder, c)))
 	}
 	return nil
 }

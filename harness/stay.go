@@ -53,7 +53,7 @@ func (w *World) awaitDelayedEffects() {
 		if w.managers.Kind.OnWire { // Stay is zero in real time
 			w.awaitRenewals(c, began)
 		}
-		w.awaitUnlessFailed(w.takeoverTimeout(c), func() bool { return !w.managers.Abandoned(c) })
+		w.awaitUnlessFailed(w.takeoverTimeout(c), func() bool { return !w.managers.HasAbandonedLock(c) })
 		w.awaitWork(c)
 	}
 }
@@ -85,8 +85,8 @@ func (w *World) awaitWatchAnomalies() {
 				continue
 			}
 			due, b := max(recoveryDeadline(m.Recorder, c), w.Elapsed())+w.Bounds().Usual(), w.Bounds()
-			w.awaitUnlessFailed(due+b.Attach()-w.Elapsed(), func() bool { return !m.Skipped(c) && !m.ExtraWatches(c) })
-			if m.GrowingWatches(c) { // the check compares the thirds of a calm period
+			w.awaitUnlessFailed(due+b.Attach()-w.Elapsed(), func() bool { return !m.HasSkippedUpdate(c) && !m.HasExtraWatches(c) })
+			if m.HasGrowingWatches(c) { // the check compares the thirds of a calm period
 				w.awaitUnlessFailed(due+3*b.Attach()-w.Elapsed(), func() bool { return false })
 			}
 		}
@@ -114,6 +114,6 @@ func (w *World) failed() bool {
 	verdicts := oracle.JudgeBy(w.run.Recorder.Until(now),
 		oracle.Freshness{}, oracle.NothingLost{}, oracle.OwnKeys{}, oracle.OneOwner{}, oracle.Leaks{}, oracle.Availability{})
 	return slices.ContainsFunc(verdicts, func(v record.Verdict) bool {
-		return v.Outcome == record.Failed && v.At+managers.Answered(w.Timing()) < now
+		return v.Outcome == record.Failed && v.At+managers.ControlTimeout(w.Timing()) < now
 	})
 }

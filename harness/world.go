@@ -34,7 +34,7 @@ type World struct {
 	clusters       []*Cluster
 	scenario       Scenario
 	candidate      Candidate
-	managers       *managers.All
+	managers       *managers.Group
 	injected       []*Injection
 	externalFaults map[point.Switch]func() // externally enabled fault points, each with the function that records its end
 	skipped        error                   // steps skipped because the engine or the manager does not support them
@@ -134,13 +134,13 @@ func newWorld(ctx context.Context, e Engine, s Scenario, c Candidate, o Options)
 		}
 	}
 	r.Recorder.Watching(len(workload.Prefixes), c.Streams, things)
-	all := &managers.All{
-		Run: r, Workload: workload, Name: c.Name, Kind: kind, OneEndpoint: c.OneEndpoint, Owners: s.Owners, Patient: c.readySet,
-		Make: func(number int, log *zap.Logger) (managers.Abilities, error) {
+	all := &managers.Group{
+		Run: r, Workload: workload, Name: c.Name, Kind: kind, OneEndpoint: c.OneEndpoint, Owners: s.Owners, ReadySet: c.readySet,
+		New: func(number int, log *zap.Logger) (managers.Capabilities, error) {
 			return c.newManager(Setup{Timing: r.Timing(), Workload: workload, Number: number, Log: log, Rand: newRandFunc(o.Seed, number)})
 		},
 	}
-	all.Use(sources)
+	all.SetSources(sources)
 	for _, spec := range c.withSecurity(s.Clusters) {
 		all.Clusters = append(all.Clusters, cluster.New(r, all, workload, spec, suggested))
 		r.Recorder.Cluster(spec.Name, spec.Names())

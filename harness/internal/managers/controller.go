@@ -20,23 +20,23 @@ func newControllerClient(m *Manager) (client, error) {
 
 // firstMember gives each replica a member of its own if it gets only one, as on the nodes of a control plane.
 func (r controllerClient) firstMember(c *cluster.Cluster) int {
-	if r.among.OneEndpoint {
-		return r.among.placed(c) + r.Number - 1
+	if r.group.OneEndpoint {
+		return r.group.placedIndex(c) + r.Number - 1
 	}
-	return r.among.placed(c)
+	return r.group.placedIndex(c)
 }
 
-func (r controllerClient) control(ctx context.Context, c *cluster.Cluster) {
+func (r controllerClient) startControl(ctx context.Context, c *cluster.Cluster) {
 	t := r.run.Timing()
-	one := &kube.ControlClient{
-		Server: r.program.Server, Cluster: c.Name(), Number: r.Number, Every: controlInterval(t), Timeout: Answered(t),
-		Epoch: func() int { return r.Recorder.Doubtful(c.Name()) }, Recorder: r.Recorder, WrittenKeys: r.among.Workload.Prefixes,
+	ctl := &kube.ControlClient{
+		Server: r.program.Server, Cluster: c.Name(), Number: r.Number, Every: controlInterval(t), Timeout: ControlTimeout(t),
+		Epoch: func() int { return r.Recorder.Doubtful(c.Name()) }, Recorder: r.Recorder, WrittenKeys: r.group.Workload.Prefixes,
 	}
-	r.run.Later(func(context.Context) { one.Run(ctx) })
+	r.run.Later(func(context.Context) { ctl.Run(ctx) })
 }
 
 // ListObjects records a controller's objects, as the first API server that answers has them.
-func (all *All) ListObjects() {
+func (all *Group) ListObjects() {
 	for _, m := range all.Running() {
 		if replica, ok := m.client.(controllerClient); ok {
 			err := replica.program.ListObjects()
@@ -48,21 +48,21 @@ func (all *All) ListObjects() {
 	}
 }
 
-// longestReconcile is how long KillAfterWrite waits for the write.
-const longestReconcile = 30 * time.Second
+// reconcileTimeout is how long KillAfterWrite waits for the write.
+const reconcileTimeout = 30 * time.Second
 
 // KillAfterWrite is [Process.Kill] right after a controller's write at a position of a reconcile.
 func KillAfterWrite(ctx context.Context, p *Process, position int) (undo func(context.Context) error, err error) {
 	if _, err := p.apiServer(); err != nil {
 		return nil, err
 	}
-	waiting, cancel := context.WithTimeout(ctx, longestReconcile)
+	waiting, cancel := context.WithTimeout(ctx, reconcileTimeout)
 	defer cancel()
 	write := p.program.StopAfterWrite(waiting, position)
 	if write == "" {
 		return nil, run.NotAskedError(fmt.Sprintf("within %v, replica %d did not get to write %d for an object that another client had "+
-			"written", longestReconcile, p.of.Number, position))
+			"written", reconcileTimeout, p.manager.Number, position))
 	}
-	p.of.run.Note("replica %d is killed after it has %s", p.of.Number, write)
+	p.manager.run.Note("replica %d is killed after it has %s", p.manager.Number, write)
 	return p.Kill(ctx)
 }

@@ -10,7 +10,7 @@ import (
 // goClient is Go code that runs in this process.
 type goClient struct {
 	*Manager
-	code Abilities
+	goCaps Capabilities
 }
 
 var errNoProcess = run.NotAskedError("this fault needs a program that Stormwatch started as a separate process")
@@ -18,17 +18,17 @@ var errNoProcess = run.NotAskedError("this fault needs a program that Stormwatch
 func newGoClient(m *Manager) (client, error) {
 	g := &goClient{Manager: m}
 	return g, run.Catch(func() (err error) {
-		m.do(func() { g.code, err = m.among.Make(m.Number, m.log) })
+		m.withLabel(func() { g.goCaps, err = m.group.New(m.Number, m.log) })
 		return err
 	})
 }
 
-func (g *goClient) abilities() Abilities { return g.code }
+func (g *goClient) capabilities() Capabilities { return g.goCaps }
 
 func (g *goClient) start() ([]*cluster.Cluster, error) {
-	clusters := g.among.Clusters
+	clusters := g.group.Clusters
 	err := g.firstApply(clusters)
-	if err == nil && g.Number == 1 && g.among.Sources().View == Traffic {
+	if err == nil && g.Number == 1 && g.group.Sources().View == Traffic {
 		err = g.awaitTraffic(clusters)
 	}
 	return clusters, err
@@ -36,12 +36,12 @@ func (g *goClient) start() ([]*cluster.Cluster, error) {
 
 // firstMember rotates the endpoints with each Apply, like DNS answers.
 func (g *goClient) firstMember(c *cluster.Cluster) int {
-	if g.among.OneEndpoint {
-		return g.among.placed(c)
+	if g.group.OneEndpoint {
+		return g.group.placedIndex(c)
 	}
 	return g.applies
 }
 
-func (g *goClient) endpoint(of *cluster.Member) (string, error)     { return of.Endpoint(), nil }
-func (g *goClient) control(ctx context.Context, c *cluster.Cluster) { g.controlEtcd(ctx, c) }
-func (g *goClient) process() (*Process, error)                      { return nil, errNoProcess }
+func (g *goClient) endpoint(member *cluster.Member) (string, error)      { return member.Endpoint(), nil }
+func (g *goClient) startControl(ctx context.Context, c *cluster.Cluster) { g.startEtcdControl(ctx, c) }
+func (g *goClient) process() (*Process, error)                           { return nil, errNoProcess }

@@ -11,16 +11,16 @@ import (
 
 // client is the part of a manager that depends on its kind: [goClient], [programClient] or [controllerClient].
 type client interface {
-	// abilities returns how it is observed, reloaded and stopped.
-	abilities() Abilities
+	// capabilities returns how it is observed, reloaded and stopped.
+	capabilities() Capabilities
 	// start gives it every cluster that it can be told about, and returns those clusters.
 	start() ([]*cluster.Cluster, error)
 	// firstMember returns the index of the member whose endpoint it gets first. The index may wrap around.
 	firstMember(*cluster.Cluster) int
 	// endpoint returns where it reaches a member.
 	endpoint(*cluster.Member) (string, error)
-	// control starts a control client that reaches the cluster the same way, and runs until ctx ends.
-	control(ctx context.Context, c *cluster.Cluster)
+	// startControl starts a control client that reaches the cluster the same way, and runs until ctx ends.
+	startControl(ctx context.Context, c *cluster.Cluster)
 	// process returns its process as a target for faults.
 	process() (*Process, error)
 }

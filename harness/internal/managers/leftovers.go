@@ -16,7 +16,7 @@ import (
 )
 
 // Close closes the managers that the scenario has not closed, the last first, and records what they leave behind. All faults have healed.
-func (all *All) Close() error {
+func (all *Group) Close() error {
 	all.history.Close() // this shutdown is not part of the scenario
 	for _, m := range slices.Backward(all.Running()) {
 		m.Close()
@@ -30,7 +30,7 @@ func (all *All) Close() error {
 		if gone, err := cluster.Missing(all.Run.Context, c, cluster.ForeignKeys(c)); err == nil && len(gone) > 0 {
 			all.Run.Recorder.Keys(record.Keys{Cluster: c.Name(), Foreign: gone})
 		}
-		if all.upset(c) {
+		if all.closedDuringFault(c) {
 			limit = all.Run.Bounds().Calm() + all.Run.Bounds().Expiry()
 		}
 	}
@@ -38,30 +38,30 @@ func (all *All) Close() error {
 		for _, m := range all.list {
 			goroutines = append(goroutines, m.goroutines()...)
 		}
-		if slices.ContainsFunc(all.list, func(m *Manager) bool { return m.does.Outlives }) {
+		if slices.ContainsFunc(all.list, func(m *Manager) bool { return m.caps.Outlives }) {
 			return nil, goroutines // resources still in use cannot be told from leaks
 		}
 		for _, c := range all.Clusters {
 			left = append(left, all.leftovers(c)...)
 			for _, m := range all.list {
-				left = append(left, cluster.RemainingKeys(c, m.own[c])...)
+				left = append(left, cluster.RemainingKeys(c, m.keysAtClose[c])...)
 			}
 		}
 		return left, goroutines
 	})
 }
 
-// Removed records what is still left, after waiting up to within, on a cluster that was taken from a manager. If the cluster had a problem,
+// CheckRemoved records what is still left, after waiting up to within, on a cluster that was taken from a manager. If the cluster had a problem,
 // the check is postponed to the end.
-func (all *All) Removed(c *cluster.Cluster, within time.Duration) error {
-	if all.upset(c) {
+func (all *Group) CheckRemoved(c *cluster.Cluster, within time.Duration) error {
+	if all.closedDuringFault(c) {
 		return nil
 	}
 	return all.recordLeftovers("Apply removed "+c.Name(), within, func() (left, goroutines []string) { return all.leftovers(c), nil })
 }
 
 // recordLeftovers waits until find finds nothing, for limit at most, and records what it still finds then.
-func (all *All) recordLeftovers(after string, limit time.Duration, find func() (left, goroutines []string)) error {
+func (all *Group) recordLeftovers(after string, limit time.Duration, find func() (left, goroutines []string)) error {
 	var left, goroutines []string
 	_, err := all.Run.Await(limit, func() bool {
 		left, goroutines = find()
@@ -81,7 +81,7 @@ func (all *All) recordLeftovers(after string, limit time.Duration, find func() (
 
 // leftovers describes the client connections, watches and leases on a cluster that do not belong to the workload, nor to a manager that has
 // it.
-func (all *All) leftovers(c *cluster.Cluster) (left []string) {
+func (all *Group) leftovers(c *cluster.Cluster) (left []string) {
 	for _, m := range all.list {
 		if m.Has(c) {
 			continue
@@ -92,7 +92,7 @@ func (all *All) leftovers(c *cluster.Cluster) (left []string) {
 			}
 		})
 	}
-	if len(all.of(c)) > 0 {
+	if len(all.managersOf(c)) > 0 {
 		return left // connections and leases cannot be attributed to one manager
 	}
 	for _, m := range c.Members() {
@@ -107,9 +107,9 @@ func (all *All) leftovers(c *cluster.Cluster) (left []string) {
 	return append(left, cluster.RemainingLeases(c)...)
 }
 
-// upset reports whether something was wrong with a cluster when a manager ended there, or replaced a part of itself because it was given
+// closedDuringFault reports whether something was wrong with a cluster when a manager ended there, or replaced a part of itself because it was given
 // another target. It may then have been unable to revoke a lease, which expires, and to close its connections.
-func (all *All) upset(c *cluster.Cluster) bool {
+func (all *Group) closedDuringFault(c *cluster.Cluster) bool {
 	return c.Certificates() != nil && c.Certificates().Rotated() || slices.ContainsFunc(all.list, func(m *Manager) bool {
 		return run.Look(m.Recorder, func(r *record.Record) bool {
 			var ends []time.Duration
@@ -145,15 +145,15 @@ func (m *Manager) goroutines() []string {
 	var left []string
 	for group := range strings.SplitSeq(profile.String(), "\n\n") {
 		if strings.Contains(group, fmt.Sprintf("%q:%q", managerLabel, m.label)) {
-			left = append(left, "goroutine: "+stack(group))
+			left = append(left, "goroutine: "+formatStack(group))
 		}
 	}
 	slices.Sort(left)
 	return left
 }
 
-// stack prints a group of the goroutine profile in one line: the number of goroutines and their functions, the innermost first.
-func stack(group string) string {
+// formatStack prints a group of the goroutine profile in one line: the number of goroutines and their functions, the innermost first.
+func formatStack(group string) string {
 	lines := strings.Split(group, "\n")
 	count, _, _ := strings.Cut(strings.TrimSpace(lines[0]), " ")
 	var functions []string

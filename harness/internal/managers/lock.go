@@ -17,20 +17,20 @@ import (
 // The lock of a program that is judged by its work is found on the wire: it is what two instances both try to take.
 
 // Lock returns the lock; zero until it is found.
-func (all *All) Lock() record.Lock {
+func (all *Group) Lock() record.Lock {
 	return run.Look(all.Run.Recorder, func(r *record.Record) record.Lock { return r.Lock })
 }
 
 func (m *Manager) locks(c *cluster.Cluster) []told.Range {
-	return logged(m, c, func(l *told.Log) []told.Range { return slices.Clone(l.Locks) })
+	return queryLog(m, c, func(l *told.Log) []told.Range { return slices.Clone(l.Locks) })
 }
 
 // lockCluster returns the first cluster in which the manager has tried to take a lock, or else the first that has answered it.
 func (m *Manager) lockCluster() *cluster.Cluster {
-	clusters := m.among.Clusters
+	clusters := m.group.Clusters
 	i := slices.IndexFunc(clusters, func(c *cluster.Cluster) bool { return len(m.locks(c)) > 0 })
 	if i < 0 {
-		i = slices.IndexFunc(clusters, func(c *cluster.Cluster) bool { return logged(m, c, func(l *told.Log) bool { return l.Heard > 0 }) })
+		i = slices.IndexFunc(clusters, func(c *cluster.Cluster) bool { return queryLog(m, c, func(l *told.Log) bool { return l.Heard > 0 }) })
 	}
 	return clusters[max(i, 0)]
 }
@@ -39,7 +39,7 @@ func (m *Manager) lockCluster() *cluster.Cluster {
 func (m *Manager) ObserveLock() error {
 	c := m.lockCluster()
 	tried := m.locks(c)
-	keys, err := chooseLock(m.among.Workload.Things[0].Prefix, tried, nil)
+	keys, err := chooseLock(m.group.Workload.Things[0].Prefix, tried, nil)
 	switch {
 	case err == nil:
 		m.Recorder.Lock(record.Lock{Cluster: c.Name(), Key: keys.Key, End: keys.End})
@@ -52,16 +52,16 @@ func (m *Manager) ObserveLock() error {
 // FindLock blocks until the rival has done what the first instance did, or has settled, and then chooses the lock. What only the first
 // instance does is the holder's business, and is not required of a standby.
 func (m *Manager) FindLock(rival *Manager) error {
-	all, c, started := m.among, m.lockCluster(), m.run.Elapsed()
+	all, c, started := m.group, m.lockCluster(), m.run.Elapsed()
 	unfollowed := func() []told.Range {
-		followed := logged(rival, c, (*told.Log).Followed)
-		return slices.DeleteFunc(logged(m, c, (*told.Log).Open), func(r told.Range) bool {
+		followed := queryLog(rival, c, (*told.Log).Followed)
+		return slices.DeleteFunc(queryLog(m, c, (*told.Log).Open), func(r told.Range) bool {
 			return slices.Contains(followed, r) || told.Contains(m.locks(c), r.Key)
 		})
 	}
-	if _, err := m.run.Await(m.settling(), func() bool {
+	if _, err := m.run.Await(m.settleTimeout(), func() bool {
 		first, second := m.locks(c), rival.locks(c)
-		contends := len(common(first, second)) > 0 && len(second) >= len(first)
+		contends := len(commonLocks(first, second)) > 0 && len(second) >= len(first)
 		return contends && len(unfollowed()) == 0 && rival.leasedKeys(c) >= m.leasedKeys(c) ||
 			m.run.Elapsed()-started > m.run.Bounds().Election() && rival.Settled()
 	}); err != nil {
@@ -78,14 +78,14 @@ func (m *Manager) FindLock(rival *Manager) error {
 	for _, one := range []*Manager{m, rival} {
 		one.Recorder.Told(c.Name(), func(l *told.Log) { l.HolderOnly = holderOnly })
 	}
-	all.holderKeys.Store(rival.leasedKeys(c) < m.leasedKeys(c))
+	all.holderHasMoreKeys.Store(rival.leasedKeys(c) < m.leasedKeys(c))
 
 	held, err := m.run.Await(m.run.Bounds().Election(), func() bool {
 		return told.Contains(m.locks(c), keys.Key) || run.Look(m.Recorder, func(r *record.Record) bool { return len(r.Turns()) > 0 })
 	})
 	if !held && err == nil {
 		err = run.Usage(fmt.Errorf("--owns: the program acts as the leader, and %s has no key %s under a lease%s", c, keys,
-			attempts(m.locks(c))))
+			attemptsSuffix(m.locks(c))))
 	}
 	return err
 }
@@ -106,14 +106,14 @@ func (m *Manager) lastLockPut() (last told.Put) {
 
 // leasedKeys counts the manager's keys under leases, apart from those of locks.
 func (m *Manager) leasedKeys(c *cluster.Cluster) int {
-	locks, keys := m.locks(c), slices.Concat(m.kept(c), logged(m, c, (*told.Log).Unrenewed))
+	locks, keys := m.locks(c), slices.Concat(m.maintainedKeys(c), queryLog(m, c, (*told.Log).Unrenewed))
 	return len(slices.DeleteFunc(keys, func(key string) bool { return told.Contains(locks, key) }))
 }
 
 // withoutLock removes the keys that an instance needs only while it holds the lock. If the holder has more keys than a standby, it is
 // unknown which those are, so none remains.
-func (all *All) withoutLock(c *cluster.Cluster, keys []string) []string {
-	if all.holderKeys.Load() {
+func (all *Group) withoutLock(c *cluster.Cluster, keys []string) []string {
+	if all.holderHasMoreKeys.Load() {
 		return nil
 	}
 	lock := cluster.LockRanges(c)
@@ -132,7 +132,7 @@ func chooseLock(prefix string, first, rival []told.Range) (told.Range, error) {
 		return told.Range{Key: prefix, End: clientv3.GetPrefixRangeEnd(prefix)}, nil
 	}
 	const name = "name the lock with --owns, such as --owns leader="
-	both := common(first, rival)
+	both := commonLocks(first, rival)
 	switch {
 	case len(first) == 0:
 		return told.Range{}, errors.New("the program acts as the leader, but has taken no lock in etcd: it has neither called Lock or " +
@@ -149,15 +149,15 @@ func chooseLock(prefix string, first, rival []told.Range) (told.Range, error) {
 		told.List(slices.Concat(first, rival)), name)
 }
 
-// common returns the locks of a that b has tried to take too. A place in a queue looks like a lock of its own until the queue is read.
-func common(a, b []told.Range) []told.Range {
+// commonLocks returns the locks of a that b has tried to take too. A place in a queue looks like a lock of its own until the queue is read.
+func commonLocks(a, b []told.Range) []told.Range {
 	return slices.DeleteFunc(slices.Clone(a), func(r told.Range) bool {
 		return !slices.ContainsFunc(b, func(other told.Range) bool { return r.Has(other.Key) })
 	})
 }
 
-// attempts lists the locks that a program has tried to take, as the end of a sentence.
-func attempts(locks []told.Range) string {
+// attemptsSuffix lists the locks that a program has tried to take, as the end of a sentence.
+func attemptsSuffix(locks []told.Range) string {
 	if len(locks) == 0 {
 		return ""
 	}

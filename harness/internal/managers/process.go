@@ -15,12 +15,12 @@ import (
 
 // Process is a manager's process, as a target for faults. Each method returns a function that undoes it.
 type Process struct {
-	of      *Manager
+	manager *Manager
 	program *program.Program
 }
 
 // Process returns the process of the manager with this number. It fails for an in-process manager, which cannot be stopped separately.
-func (all *All) Process(number int) (*Process, error) {
+func (all *Group) Process(number int) (*Process, error) {
 	running := all.Running()
 	i := slices.IndexFunc(running, func(m *Manager) bool { return m.Number == number })
 	if i < 0 {
@@ -32,14 +32,14 @@ func (all *All) Process(number int) (*Process, error) {
 // Pause stops the whole process, as when its machine is suspended. A paused process can do no harm, so its reports count again only once it
 // resumes.
 func (p *Process) Pause(context.Context) (undo func(context.Context) error, err error) {
-	clusters := p.of.lose()
+	clusters := p.manager.pauseObserving()
 	p.program.StandsStill(true)
 	p.program.Running().Pause()
 	return func(context.Context) error {
 		p.program.Running().Resume()
 		p.program.StandsStill(false)
-		err := p.of.run.Pass(p.of.run.Bounds().Calm()) // its view is on its way
-		p.of.regain(clusters)
+		err := p.manager.run.Pass(p.manager.run.Bounds().Calm()) // its view is on its way
+		p.manager.resumeObserving(clusters)
 		return err
 	}, nil
 }
@@ -47,18 +47,18 @@ func (p *Process) Pause(context.Context) (undo func(context.Context) error, err 
 // Kill kills the process and everything it started. undo restarts it and waits until it shows data. If it shows none this time, it has
 // failed.
 func (p *Process) Kill(context.Context) (undo func(context.Context) error, err error) {
-	clusters := p.of.lose()
+	clusters := p.manager.pauseObserving()
 	p.program.Kill()
 	return func(ctx context.Context) error {
-		targets, err := p.of.targets(clusters)
+		targets, err := p.manager.targets(clusters)
 		if err != nil {
 			return err
 		}
 		if err := p.program.Begin(ctx, targets); err != nil {
-			p.of.run.Fail(run.Expectation(run.Start, "", record.Failed, "killed, and started again: %v", err))
+			p.manager.run.Fail(run.Expectation(run.Start, "", record.Failed, "killed, and started again: %v", err))
 			return nil
 		}
-		p.of.regain(clusters)
+		p.manager.resumeObserving(clusters)
 		return nil
 	}, nil
 }
@@ -111,19 +111,19 @@ func APILink(p *Process) (*link.Link, error) {
 	return server.Link, nil
 }
 
-// lose stops recording the manager's clusters and returns them; regain resumes recording. A manager is not checked while its process is not
-// running.
-func (m *Manager) lose() (clusters []*cluster.Cluster) {
-	clusters = slices.DeleteFunc(slices.Clone(m.among.Clusters), func(c *cluster.Cluster) bool { return !m.Has(c) })
+// pauseObserving stops recording the manager's clusters and returns them; resumeObserving undoes that. A manager is not checked while its
+// process is not running.
+func (m *Manager) pauseObserving() (clusters []*cluster.Cluster) {
+	clusters = slices.DeleteFunc(slices.Clone(m.group.Clusters), func(c *cluster.Cluster) bool { return !m.Has(c) })
 	for _, c := range clusters {
 		m.Recorder.Taken(c.Name())
-		m.end(c)
+		m.endTenure(c)
 	}
 	return clusters
 }
 
-func (m *Manager) regain(clusters []*cluster.Cluster) {
+func (m *Manager) resumeObserving(clusters []*cluster.Cluster) {
 	for _, c := range clusters {
-		m.begin(c)
+		m.beginTenure(c)
 	}
 }

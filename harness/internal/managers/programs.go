@@ -25,7 +25,7 @@ type programClient struct {
 }
 
 func newProgramClient(m *Manager) *programClient {
-	all, e := m.among, m.among.Kind.Exec
+	all, e := m.group, m.group.Kind.Exec
 	p := &programClient{Manager: m, proxyEndpoints: map[*cluster.Cluster]func(string) (string, error){}}
 	p.clusters = slices.DeleteFunc(slices.Clone(all.Clusters), func(c *cluster.Cluster) bool {
 		return e.Fixed() && !slices.Contains(e.Clusters(), c.Name())
@@ -33,25 +33,25 @@ func newProgramClient(m *Manager) *programClient {
 	all.valuesOnce.Do(func() { all.values = command.SecretsIn(all.Workload.Keys) })
 	p.program = &program.Program{
 		Exec: e, Run: m.run, Number: m.Number, Workload: all.Workload, Log: m.log, Recorder: m.Recorder, History: &all.history,
-		Values: all.values, Died: p.died, ProbeView: all.Sources().View == Probe,
+		Values: all.values, Died: p.onExit, ProbeView: all.Sources().View == Probe,
 	}
 	sources := all.Sources()
 	if all.Kind.OnWire && all.Kind.Supervised && sources.View != Probe && (m.Number == 1 || sources.Keys == Traffic) {
-		p.program.Unjudged = func() string { why, flag := m.unjudged(p.clusters); return why + ". " + flag }
+		p.program.Unjudged = func() string { why, flag := m.notJudgedReason(p.clusters); return why + ". " + flag }
 		p.program.ReadyWithoutView = func(started time.Duration, last bool) bool { return m.readyWithoutView(p.clusters, started, last) }
 	}
 	p.program.NoFacts.Store(sources.View == None) // the first manager may have shown that there are none
 	return p
 }
 
-func (p *programClient) abilities() Abilities {
-	of, claims := p.program, p.program.Claims
-	if p.among.Sources().Claims == Work {
+func (p *programClient) capabilities() Capabilities {
+	prog, claims := p.program, p.program.Claims
+	if p.group.Sources().Claims == Work {
 		claims = p.workClaims
 	}
-	return Abilities{
-		Manager: observe.Manager{View: of.View, Claims: claims}, Apply: of.Apply, Close: of.Close, OwnKeys: of.OwnKeys,
-		Leases: of.Leases, Spoke: of.Spoke, Outlives: true,
+	return Capabilities{
+		Manager: observe.Manager{View: prog.View, Claims: claims}, Apply: prog.Apply, Close: prog.Close, OwnKeys: prog.OwnKeys,
+		Leases: prog.Leases, HasShownView: prog.Spoke, Outlives: true,
 	}
 }
 
@@ -69,30 +69,30 @@ func (p *programClient) start() ([]*cluster.Cluster, error) {
 		}
 		return nil, run.Usage(p.explainStart(err))
 	}
-	if p.Number == 1 && p.among.Sources().Claims == Work {
+	if p.Number == 1 && p.group.Sources().Claims == Work {
 		if err := p.awaitFirstWork(started); err != nil {
 			return nil, err
 		}
 	}
 	shows := func(c *cluster.Cluster) bool { v, _ := p.program.View(c.Name()); return len(v.Facts) > 0 }
 	if p.Number == 1 && !slices.ContainsFunc(p.clusters, shows) {
-		p.among.dropView()
+		p.group.dropView()
 	}
-	viewed := slices.ContainsFunc(p.clusters, func(c *cluster.Cluster) bool { return p.among.NoView(c) == "" })
+	viewed := slices.ContainsFunc(p.clusters, func(c *cluster.Cluster) bool { return p.group.NoView(c) == "" })
 	p.program.NoFacts.Store(!viewed) // do not wait for facts after a restart
 	return p.clusters, p.firstApply(p.clusters)
 }
 
 // firstMember keeps the order fixed: a program may key its state by its arguments, and must find it after a restart. The member that it is
 // placed on comes first, since some programs cannot start without their first endpoint.
-func (p *programClient) firstMember(c *cluster.Cluster) int { return p.among.placed(c) }
+func (p *programClient) firstMember(c *cluster.Cluster) int { return p.group.placedIndex(c) }
 
 // endpoint gives a program that the harness starts dedicated addresses, where its traffic is recorded transparently.
-func (p *programClient) endpoint(of *cluster.Member) (string, error) {
-	if !p.among.Kind.Supervised {
-		return of.Endpoint(), nil
+func (p *programClient) endpoint(member *cluster.Member) (string, error) {
+	if !p.group.Kind.Supervised {
+		return member.Endpoint(), nil
 	}
-	c := of.Cluster()
+	c := member.Cluster()
 	if p.proxyEndpoints[c] == nil {
 		servers, ok := cluster.Servers(c).(engine.Doors)
 		if !ok {
@@ -100,13 +100,15 @@ func (p *programClient) endpoint(of *cluster.Member) (string, error) {
 		}
 		p.proxyEndpoints[c] = servers.Doors(p.Number)
 	}
-	return p.proxyEndpoints[c](of.Name())
+	return p.proxyEndpoints[c](member.Name())
 }
 
-func (p *programClient) control(ctx context.Context, c *cluster.Cluster) { p.controlEtcd(ctx, c) }
+func (p *programClient) startControl(ctx context.Context, c *cluster.Cluster) {
+	p.startEtcdControl(ctx, c)
+}
 
 func (p *programClient) process() (*Process, error) {
-	if !p.among.Kind.Supervised {
+	if !p.group.Kind.Supervised {
 		return nil, errNoProcess
 	}
 	if engine := p.program.Running().Container(); engine != "" {
@@ -116,13 +118,13 @@ func (p *programClient) process() (*Process, error) {
 	return &Process{p.Manager, p.program}, nil
 }
 
-// died records that the program has exited by itself, and reports whether to restart it. See [program.Program.Died].
-func (p *programClient) died(how func() string, pause time.Duration) (again bool) {
-	if p.mayStartAgain(pause) {
+// onExit records that the program has exited by itself, and reports whether to restart it. See [program.Program.Died].
+func (p *programClient) onExit(how func() string, pause time.Duration) (restart bool) {
+	if p.allowRestart(pause) {
 		p.run.Note("program %d ended by itself, and is restarted after %v", p.Number, pause)
 		return true
 	}
-	p.lose() // immediately, since its last view is aging
+	p.pauseObserving() // immediately, since its last view is aging
 	why, ended := "", how()
 	switch {
 	case p.program.LetGo() && p.program.Running().Succeeded():
@@ -131,35 +133,35 @@ func (p *programClient) died(how func() string, pause time.Duration) (again bool
 		return false
 	case p.program.Exec.Restart:
 		why = "no fault explains it: "
-	case p.troubled():
+	case p.hasReasonToExit():
 		ended += "\nif a supervisor restarts it in production, add --restart"
 	}
 	p.run.Fail(run.Expectation(run.NoCrash, "", record.Failed, "the program ended by itself: %s%s", why, ended))
 	return false
 }
 
-// endedByItself is on record, like a fault, when a program has ended by itself and is to be started again.
-const endedByItself = "EndedByItself"
+// selfExitFault names the fault that is recorded when a program has exited by itself and will be restarted.
+const selfExitFault = "EndedByItself"
 
-// mayStartAgain reports whether a program that exited may be restarted, and records how long its views may then be stale.
-func (p *programClient) mayStartAgain(pause time.Duration) bool {
-	if !p.program.Exec.Restart || !p.troubled() {
+// allowRestart reports whether a program that exited may be restarted, and records how long its views may then be stale.
+func (p *programClient) allowRestart(pause time.Duration) bool {
+	if !p.program.Exec.Restart || !p.hasReasonToExit() {
 		return false
 	}
 	p.Recorder.Fault(record.Fault{
-		Name: endedByItself, Text: fmt.Sprintf("%s(%d)", endedByItself, p.Number), Word: "gone", Scope: record.Scope{Manager: p.Number},
+		Name: selfExitFault, Text: fmt.Sprintf("%s(%d)", selfExitFault, p.Number), Word: "gone", Scope: record.Scope{Manager: p.Number},
 		Allowance: record.Allowance{Name: record.Promised, Recovery: pause + p.program.Exec.Ready},
 	})()
 	return true
 }
 
-// troubled reports whether a program had a reason to give up: within the last takeover time, it may have been recovering, or was itself the
+// hasReasonToExit reports whether a program had a reason to give up: within the last takeover time, it may have been recovering, or was itself the
 // target of a fault.
-func (p *programClient) troubled() bool {
+func (p *programClient) hasReasonToExit() bool {
 	return run.Look(p.Recorder, func(r *record.Record) bool {
 		lately := trouble.Span{From: r.End - r.Bounds().Takeover(), To: r.End + 1} // includes faults that begin now
 		others, shared := *r, *r.Run                                               // earlier exits are no excuse
-		shared.Faults = slices.DeleteFunc(slices.Clone(r.Faults), func(f record.Fault) bool { return f.Name == endedByItself })
+		shared.Faults = slices.DeleteFunc(slices.Clone(r.Faults), func(f record.Fault) bool { return f.Name == selfExitFault })
 		others.Run = &shared
 		r = &others
 		return slices.ContainsFunc(p.clusters, func(c *cluster.Cluster) bool {

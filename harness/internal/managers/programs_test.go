@@ -27,7 +27,7 @@ func TestTroubleExplainsForAWhileWhyAProgramEnds(t *testing.T) {
 			program: &program.Program{Exec: program.Exec{Restart: true, Ready: 30 * time.Second}},
 		}
 		m.clusters = []*cluster.Cluster{cluster.New(r, nil, &cluster.Workload{}, engine.Spec{Name: "alpha", Members: 3}, timing)}
-		may := func() bool { return m.mayStartAgain(10 * time.Second) }
+		may := func() bool { return m.allowRestart(10 * time.Second) }
 
 		require.False(t, may())
 		heal := r.Recorder.Fault(record.Fault{Text: "HangDisk(alpha/m1)", Scope: record.Scope{Cluster: "alpha"}})
@@ -64,12 +64,12 @@ func TestAFaultOnTheProgramItselfExplainsWhyItEndsForAsLongAsItLasts(t *testing.
 		r.Recorder.Cluster("alpha", []string{"m1"})
 		m := &programClient{Manager: &Manager{run: r, Recorder: r.Recorder, Number: 1}, program: &program.Program{}}
 		m.clusters = []*cluster.Cluster{cluster.New(r, nil, &cluster.Workload{}, engine.Spec{Name: "alpha", Members: 1}, timing)}
-		require.False(t, m.troubled())
+		require.False(t, m.hasReasonToExit())
 		heal := r.Recorder.Fault(record.Fault{Name: "HangManagerDisk", Scope: record.Scope{Manager: 1}})
 		<-time.After(5 * time.Minute)
-		require.True(t, m.troubled())
+		require.True(t, m.hasReasonToExit())
 		heal()
 		<-time.After(5 * time.Minute)
-		require.False(t, m.troubled())
+		require.False(t, m.hasReasonToExit())
 	})
 }

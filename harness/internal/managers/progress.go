@@ -28,8 +28,8 @@ func writeOf(c record.Commit) told.Write {
 	return told.Write{Key: c.Key, Revision: c.Revision, Begun: c.Begun}
 }
 
-// Skipped reports whether a manager without a view lacks an update that one of its watches has skipped.
-func (m *Manager) Skipped(c *cluster.Cluster) bool {
+// HasSkippedUpdate reports whether a manager without a view lacks an update that one of its watches has skipped.
+func (m *Manager) HasSkippedUpdate(c *cluster.Cluster) bool {
 	return run.Look(m.Recorder, func(r *record.Record) bool {
 		t, ok := r.TenureAt(c.Name(), r.End)
 		if !ok || !r.Viewless || r.Told[c.Name()] == nil {
@@ -47,21 +47,21 @@ func (m *Manager) Skipped(c *cluster.Cluster) bool {
 	})
 }
 
-// ExtraWatches reports whether the manager has more watches of a key open than when the first fault began.
-func (m *Manager) ExtraWatches(c *cluster.Cluster) bool {
-	return run.Look(m.Recorder, func(r *record.Record) bool { return rising(r, c, min(r.Disturbed()-1, r.End), r.End) })
+// HasExtraWatches reports whether the manager has more watches of a key open than when the first fault began.
+func (m *Manager) HasExtraWatches(c *cluster.Cluster) bool {
+	return run.Look(m.Recorder, func(r *record.Record) bool { return watchesIncrease(r, c, min(r.Disturbed()-1, r.End), r.End) })
 }
 
-// GrowingWatches reports whether the manager had more and more watches of a key open before the first fault, which may have closed them.
-func (m *Manager) GrowingWatches(c *cluster.Cluster) bool {
+// HasGrowingWatches reports whether the manager had more and more watches of a key open before the first fault, which may have closed them.
+func (m *Manager) HasGrowingWatches(c *cluster.Cluster) bool {
 	return run.Look(m.Recorder, func(r *record.Record) bool {
 		third := (min(r.Disturbed()-1, r.End) - r.ManagerStart) / 3
-		return rising(r, c, r.ManagerStart+third, r.ManagerStart+2*third, r.ManagerStart+3*third)
+		return watchesIncrease(r, c, r.ManagerStart+third, r.ManagerStart+2*third, r.ManagerStart+3*third)
 	})
 }
 
-// rising reports whether some key was watched at the first instant, and had more watches open at each later one than before.
-func rising(r *record.Record, c *cluster.Cluster, instants ...time.Duration) bool {
+// watchesIncrease reports whether some key was watched at the first instant, and had more watches open at each later one than before.
+func watchesIncrease(r *record.Record, c *cluster.Cluster, instants ...time.Duration) bool {
 	var before map[string]int
 	for _, at := range instants {
 		open := map[string]int{}

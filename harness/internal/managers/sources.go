@@ -38,11 +38,11 @@ type Sources struct {
 	Kinds  []record.Kind
 	NoView string
 
-	first *usage // set once the first manager is ready without a view
+	first *clusterUsage // set once the first manager is ready without a view
 }
 
-// usage lists the clusters in which the first manager followed or kept keys when it was ready, and those in which it followed some.
-type usage struct{ clusters, followed []*cluster.Cluster }
+// clusterUsage lists the clusters in which the first manager followed or kept keys when it was ready, and those in which it followed some.
+type clusterUsage struct{ clusters, followed []*cluster.Cluster }
 
 // Sources returns the sources with which a run begins. shown names the kinds of facts that the client shows; empty: all of the workload's.
 // noView says why it shows none; empty if it does.
@@ -86,30 +86,30 @@ func withRewritten(kinds []record.Kind) []record.Kind {
 	return append(slices.Clone(kinds), cluster.RewriteKind)
 }
 
-// Use sets the sources, and records the kinds of facts in the view. It must be called before any other method.
-func (all *All) Use(s Sources) {
+// SetSources sets the sources, and records the kinds of facts in the view. It must be called before any other method.
+func (all *Group) SetSources(s Sources) {
 	all.sources.Store(&s)
 	all.Run.Recorder.Kinds(s.Kinds)
 }
 
 // Sources returns the sources in use. Any goroutine may call it.
-func (all *All) Sources() Sources { return *all.sources.Load() }
+func (all *Group) Sources() Sources { return *all.sources.Load() }
 
 // useTraffic judges the managers by their traffic from now on. The keys that they follow in the clusters get updates.
-func (all *All) useTraffic(clusters []*cluster.Cluster, first *usage) {
+func (all *Group) useTraffic(clusters []*cluster.Cluster, first *clusterUsage) {
 	s := all.Sources()
 	s.Keys, s.first = Traffic, first
 	all.Run.Recorder.Viewless()
 	if s.View == None {
-		all.Use(s)
+		all.SetSources(s)
 		return
 	}
 	s.View, s.Kinds = Traffic, withRewritten(s.Kinds)
-	all.Use(s)
+	all.SetSources(s)
 	for _, c := range clusters {
 		cluster.Rewrite(c, func() (followed []told.Range) {
 			for _, m := range all.Running() {
-				followed = append(followed, logged(m, c, (*told.Log).Followed)...)
+				followed = append(followed, queryLog(m, c, (*told.Log).Followed)...)
 			}
 			return followed
 		})
@@ -117,15 +117,15 @@ func (all *All) useTraffic(clusters []*cluster.Cluster, first *usage) {
 }
 
 // dropView turns off the view checks, since the first program has reported no facts. A view that comes from its traffic stays.
-func (all *All) dropView() {
+func (all *Group) dropView() {
 	if s := all.Sources(); s.View == Reported {
 		s.View, s.Kinds, s.NoView = None, nil, "the program shows no facts, only what it owns or keeps"
-		all.Use(s)
+		all.SetSources(s)
 	}
 }
 
 // NoView says why there is no view of a cluster to check; empty if there is one.
-func (all *All) NoView(c *cluster.Cluster) string {
+func (all *Group) NoView(c *cluster.Cluster) string {
 	s := all.Sources()
 	if s.View == Traffic && s.first != nil && !slices.Contains(s.first.followed, c) && len(cluster.SampleRewrittenKey(c)) == 0 {
 		return fmt.Sprintf("the client follows no key in %s that could be updated", c)
@@ -133,10 +133,10 @@ func (all *All) NoView(c *cluster.Cluster) string {
 	return s.NoView
 }
 
-// observed connects the observer of a cluster to the manager's sources.
-func (m *Manager) observed(c *cluster.Cluster) observe.Manager {
-	s, o := m.among.Sources(), m.does.Manager
-	o.Do, o.Kinds = m.do, s.Kinds
+// observerHooks connects the observer of a cluster to the manager's sources.
+func (m *Manager) observerHooks(c *cluster.Cluster) observe.Manager {
+	s, o := m.group.Sources(), m.caps.Manager
+	o.Do, o.Kinds = m.withLabel, s.Kinds
 	if s.Keys == Traffic && s.View != Probe { // even if View is None, the deliveries show how often it polls
 		o.View, o.Push = m.deliveredView(), nil
 	} else {

@@ -44,17 +44,17 @@ func TestSourcesFollowKindAndWorkload(t *testing.T) {
 func TestViewSourceChangesOnlyOnce(t *testing.T) {
 	r := run.New(t.Context(), "", bound.Outside(), 0)
 	defer r.End()
-	all := &All{Run: r}
+	all := &Group{Run: r}
 
-	all.Use(Sources{})
-	all.useTraffic(nil, &usage{})
+	all.SetSources(Sources{})
+	all.useTraffic(nil, &clusterUsage{})
 	all.dropView()
 	require.Equal(t, Traffic, all.Sources().View)
 	require.Equal(t, []record.Kind{cluster.RewriteKind}, r.Recorder.Copy().Kinds)
 
-	all.Use(Sources{})
+	all.SetSources(Sources{})
 	all.dropView()
-	all.useTraffic(nil, &usage{})
+	all.useTraffic(nil, &clusterUsage{})
 	require.Equal(t, None, all.Sources().View)
 	require.Equal(t, Traffic, all.Sources().Keys)
 	require.Empty(t, r.Recorder.Copy().Kinds)

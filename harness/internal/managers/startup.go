@@ -14,12 +14,12 @@ func (p *programClient) explainStart(err error) error {
 	_, exited := errors.AsType[*program.EarlyExitError](err)
 	connected := false
 	for _, c := range p.clusters {
-		dialed := logged(p.Manager, c, (*told.Log).Dialed)
+		dialed := queryLog(p.Manager, c, (*told.Log).Dialed)
 		connected = connected || len(dialed) > 0
-		if refusal := logged(p.Manager, c, (*told.Log).Refusal); exited && refusal != "" {
+		if refusal := queryLog(p.Manager, c, (*told.Log).Refusal); exited && refusal != "" {
 			err = fmt.Errorf("%w\nin %s, %s", err, c, refusal)
 		}
-		on := p.among.Placed[c]
+		on := p.group.Placement[c]
 		if p.Number == 1 && on != nil && slices.ContainsFunc(dialed, func(member string) bool { return member != on.Name() }) {
 			err = fmt.Errorf("%w\nuntil it is ready, only %s of %s accepts its connections, since the scenario places it there; "+
 				"the others refuse them", err, on.Name(), c)

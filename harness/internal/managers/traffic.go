@@ -18,45 +18,45 @@ import (
 
 // A manager that shows no view is judged by what etcd has told it, and by the keys that it keeps under leases.
 
-// logged returns what f finds in the log of what a cluster has told the manager.
-func logged[T any](m *Manager, c *cluster.Cluster, f func(*told.Log) T) (found T) {
+// queryLog returns what f finds in the log of a cluster's deliveries to the manager.
+func queryLog[T any](m *Manager, c *cluster.Cluster, f func(*told.Log) T) (found T) {
 	m.Recorder.Told(c.Name(), func(l *told.Log) { found = f(l) })
 	return found
 }
 
-// kept returns the keys that the manager keeps under leases.
-func (m *Manager) kept(c *cluster.Cluster) []string {
-	if !logged(m, c, (*told.Log).Leased) {
+// maintainedKeys returns the keys that the manager keeps under leases.
+func (m *Manager) maintainedKeys(c *cluster.Cluster) []string {
+	if !queryLog(m, c, (*told.Log).Leased) {
 		return nil
 	}
 	wrong := run.Look(m.Recorder, func(r *record.Record) trouble.Spans { return r.Trouble(c.Name()).Wrong() })
-	return logged(m, c, func(l *told.Log) []string { return l.Kept(wrong) })
+	return queryLog(m, c, func(l *told.Log) []string { return l.Kept(wrong) })
 }
 
 // follows reports whether the manager follows a key of a cluster that can get updates, and whether the workload itself writes to one.
 func (m *Manager) follows(c *cluster.Cluster) (follows, written bool) {
-	if m.among.Sources().View == None {
+	if m.group.Sources().View == None {
 		return false, false
 	}
-	for _, r := range logged(m, c, (*told.Log).Followed) {
+	for _, r := range queryLog(m, c, (*told.Log).Followed) {
 		key, ofWorkload := cluster.RewritableKey(m.run.Context, c, r)
 		if follows = follows || key != ""; ofWorkload {
 			return true, true
-		} else if follows && cluster.HasConstantValues(m.among.Workload) {
+		} else if follows && cluster.HasConstantValues(m.group.Workload) {
 			break
 		}
 	}
 	return follows, false
 }
 
-// settling is how long a manager's traffic may take to settle. Some programs never stop turning to new keys.
-func (m *Manager) settling() time.Duration { return 2 * m.run.Bounds().Election() }
+// settleTimeout is how long a manager's traffic may take to settle. Some programs never stop turning to new keys.
+func (m *Manager) settleTimeout() time.Duration { return 2 * m.run.Bounds().Election() }
 
 // Settled reports whether the manager's traffic has shown its routine, or has had the time to.
 func (m *Manager) Settled() bool {
-	return !slices.ContainsFunc(m.among.Clusters, func(c *cluster.Cluster) bool {
-		return !logged(m, c, func(l *told.Log) bool { return l.Settled(m.run.Bounds().Election()) })
-	}) || m.active > 0 && m.run.Elapsed()-m.active >= m.settling()
+	return !slices.ContainsFunc(m.group.Clusters, func(c *cluster.Cluster) bool {
+		return !queryLog(m, c, func(l *told.Log) bool { return l.Settled(m.run.Bounds().Election()) })
+	}) || m.activeSince > 0 && m.run.Elapsed()-m.activeSince >= m.settleTimeout()
 }
 
 // readyWithoutView reports whether a manager has done enough since its start to be judged by its traffic, and from then on judges it so.
@@ -64,55 +64,55 @@ func (m *Manager) Settled() bool {
 // and its traffic must have settled. Until the last call it also waits for what the user has announced: a view of the workload, a slow poll
 // or a slow start.
 func (m *Manager) readyWithoutView(clusters []*cluster.Cluster, started time.Duration, last bool) bool {
-	all, sources := m.among, m.among.Sources()
+	all, sources := m.group, m.group.Sources()
 	byEffects := sources.Claims == Work || all.Kind.Exec.Probe != ""
 	var used, followed []*cluster.Cluster
 	renewing, mayShow := false, false
 	for _, c := range clusters {
-		if logged(m, c, func(l *told.Log) bool { return l.Heard < started }) {
+		if queryLog(m, c, func(l *told.Log) bool { return l.Heard < started }) {
 			continue
 		}
 		follows, written := m.follows(c)
-		keeps := len(m.kept(c)) > 0
+		keeps := len(m.maintainedKeys(c)) > 0
 		if follows {
 			followed = append(followed, c)
 		}
 		if follows || keeps || byEffects {
 			used = append(used, c)
 		}
-		renewing = renewing || !keeps && sources.Claims != Work && len(logged(m, c, (*told.Log).Unrenewed)) > 0
-		mayShow = mayShow || written && sources.View == Reported && (len(all.Workload.Keys) == 0 || all.Patient)
+		renewing = renewing || !keeps && sources.Claims != Work && len(queryLog(m, c, (*told.Log).Unrenewed)) > 0
+		mayShow = mayShow || written && sources.View == Reported && (len(all.Workload.Keys) == 0 || all.ReadySet)
 	}
 	if len(used) == 0 {
 		return false
 	}
-	m.active = cmp.Or(m.active, m.run.Elapsed())
+	m.activeSince = cmp.Or(m.activeSince, m.run.Elapsed())
 	if sources.first != nil { // a rival or a restarted program is to do what the first process did
 		return len(used) >= len(sources.first.clusters) && (!renewing || last)
 	}
 	// A program prints its view soon after its first read, unless the user has announced a view or a slow start.
-	mayShow = mayShow && (all.Patient || all.Kind.Exec.Ask != "" || m.run.Elapsed()-m.active < m.run.Bounds().Election())
+	mayShow = mayShow && (all.ReadySet || all.Kind.Exec.Ask != "" || m.run.Elapsed()-m.activeSince < m.run.Bounds().Election())
 	complete := len(followed) == len(clusters) && (sources.View == Traffic || cluster.HasConstantValues(all.Workload))
-	slow := len(followed) < len(clusters) && (all.Patient && !byEffects || m.run.Timing().Poll > 0)
+	slow := len(followed) < len(clusters) && (all.ReadySet && !byEffects || m.run.Timing().Poll > 0)
 	if !last && (renewing || mayShow || slow || !complete && !m.Settled()) {
 		return false
 	}
-	all.useTraffic(clusters, &usage{used, followed})
+	all.useTraffic(clusters, &clusterUsage{used, followed})
 	return true
 }
 
-// LateView reports whether a program has shown a view of the workload only after it was found to show none.
-func (m *Manager) LateView() bool {
-	s := m.among.Sources()
-	return s.Keys == Traffic && s.View != Probe && !cluster.HasConstantValues(m.among.Workload) && m.spoke()
+// HasLateView reports whether a program has shown a view of the workload only after it was found to show none.
+func (m *Manager) HasLateView() bool {
+	s := m.group.Sources()
+	return s.Keys == Traffic && s.View != Probe && !cluster.HasConstantValues(m.group.Workload) && m.hasShownView()
 }
 
-// Unchecked returns the prefixes that a manager without a view follows in a cluster, and under which no key can be updated.
-func (m *Manager) Unchecked(c *cluster.Cluster) []told.Range {
-	if m.among.Sources().View != Traffic {
+// UncheckedPrefixes returns the prefixes that a manager without a view follows in a cluster, and under which no key can be updated.
+func (m *Manager) UncheckedPrefixes(c *cluster.Cluster) []told.Range {
+	if m.group.Sources().View != Traffic {
 		return nil
 	}
-	return slices.DeleteFunc(logged(m, c, (*told.Log).Open), func(r told.Range) bool {
+	return slices.DeleteFunc(queryLog(m, c, (*told.Log).Open), func(r told.Range) bool {
 		if r.End == "" || told.Contains(cluster.LockRanges(c), r.Key) {
 			return true
 		}
@@ -121,11 +121,11 @@ func (m *Manager) Unchecked(c *cluster.Cluster) []told.Range {
 	})
 }
 
-// unjudged says why a manager cannot be judged by what it was told, and which flag helps a program.
-func (m *Manager) unjudged(clusters []*cluster.Cluster) (why, flag string) {
-	heard := func(c *cluster.Cluster) bool { return logged(m, c, func(l *told.Log) bool { return l.Heard > 0 }) }
-	c := clusters[max(0, slices.IndexFunc(clusters, heard))]
-	on := m.among.Placed[c]
+// notJudgedReason returns why a manager cannot be judged by its traffic, and which flag helps a program.
+func (m *Manager) notJudgedReason(clusters []*cluster.Cluster) (why, flag string) {
+	answered := func(c *cluster.Cluster) bool { return queryLog(m, c, func(l *told.Log) bool { return l.Heard > 0 }) }
+	c := clusters[max(0, slices.IndexFunc(clusters, answered))]
+	on := m.group.Placement[c]
 	barred := func(member string) bool { return on != nil && on.Name() != member }
 	m.Recorder.Told(c.Name(), func(l *told.Log) { why, flag = l.Unjudged(barred) })
 	return fmt.Sprintf("in %s, %s", c, why), flag
@@ -138,11 +138,11 @@ func (m *Manager) awaitTraffic(clusters []*cluster.Cluster) error {
 	if is, err := m.run.Await(within, func() bool { return ready(false) }); is || err != nil || ready(true) {
 		return err
 	}
-	why, _ := m.unjudged(clusters)
-	if v, _ := m.does.View(clusters[0].Name()); v.Err != nil {
+	why, _ := m.notJudgedReason(clusters)
+	if v, _ := m.caps.View(clusters[0].Name()); v.Err != nil {
 		why = "it has returned: " + v.Err.Error()
 	}
-	return run.Usage(fmt.Errorf("%s cannot be judged: %s", m.among.Name, why))
+	return run.Usage(fmt.Errorf("%s cannot be judged: %s", m.group.Name, why))
 }
 
 // deliveredView returns the view of a manager that shows none: all commits up to the first one that has not reached it yet.
@@ -168,7 +168,7 @@ func (m *Manager) deliveredView() func(cluster string) (observe.View, bool) {
 		if poll > m.run.Timing().Poll { // a quick poller has as long to notice a fault as a watcher
 			m.run.Retime(func(t *bound.Timing) { t.Poll = max(t.Poll, poll, t.Unaided-t.RequestTimeout-t.Slack) })
 		}
-		own, _ := m.does.View(name)
+		own, _ := m.caps.View(name)
 		return observe.View{Facts: facts, Err: own.Err}, true
 	}
 }

@@ -16,7 +16,7 @@ import (
 // or pattern is wrong.
 func (p *programClient) awaitFirstWork(started time.Duration) error {
 	within := p.program.Exec.Ready
-	if !p.among.Patient {
+	if !p.group.ReadySet {
 		within -= program.UsualReady / 2
 	}
 	within = max(within, p.run.Elapsed()-started+p.run.Bounds().Election())
@@ -31,7 +31,7 @@ func (p *programClient) awaitFirstWork(started time.Duration) error {
 // workClaims returns a claim on the lock while the program leads. Without a command that says so, it leads while it prints its work, and
 // while it holds the lock, unless its work used to be steady and has stopped.
 func (p *programClient) workClaims(name string) (claims []observe.Claim, silent time.Duration) {
-	lock, leads := p.among.Lock(), false
+	lock, leads := p.group.Lock(), false
 	if lock.Cluster != name {
 		return nil, 0
 	}
@@ -42,13 +42,13 @@ func (p *programClient) workClaims(name string) (claims []observe.Claim, silent 
 		pause := run.Look(p.run.Recorder, workPause)
 		p.Recorder.Look(func(r *record.Record) {
 			worked := func(within time.Duration) bool { return len(r.Work) > 0 && r.End-r.Work[len(r.Work)-1].To <= within }
-			leads = worked(r.Bounds().Calm()) || (pause == 0 || worked(2*pause+r.Bounds().Calm())) && holds(r)
+			leads = worked(r.Bounds().Calm()) || (pause == 0 || worked(2*pause+r.Bounds().Calm())) && holdsLock(r)
 		})
 	}
 	if !leads {
 		return nil, 0
 	}
-	return []observe.Claim{{Thing: p.among.Workload.Things[0].Subject, Key: lock.Key}}, silent
+	return []observe.Claim{{Thing: p.group.Workload.Things[0].Subject, Key: lock.Key}}, silent
 }
 
 // workPause returns the longest pause in a manager's work before the first fault. It returns zero if the work was too rare to show a
@@ -72,13 +72,13 @@ func workPause(r *record.Record) (longest time.Duration) {
 	return longest
 }
 
-// holds reports whether etcd has the manager as the holder of the lock.
-func holds(r *record.Record) bool {
+// holdsLock reports whether etcd has the manager as the holder of the lock.
+func holdsLock(r *record.Record) bool {
 	return slices.ContainsFunc(r.Turns(), func(t record.Turn) bool { return t.To < 0 && t.Manager == r.Manager })
 }
 
 // Handover returns when the lock in a cluster last changed hands; false if it never has, or if it has no holder now.
-func (all *All) Handover(c *cluster.Cluster) (at time.Duration, changed bool) {
+func (all *Group) Handover(c *cluster.Cluster) (at time.Duration, changed bool) {
 	all.Run.Recorder.Look(func(r *record.Record) {
 		if turns := r.Turns(); r.Lock.Cluster == c.Name() && len(turns) > 1 {
 			at, changed = turns[len(turns)-1].From, turns[len(turns)-1].To < 0
@@ -88,7 +88,7 @@ func (all *All) Handover(c *cluster.Cluster) (at time.Duration, changed bool) {
 }
 
 // WorkedSince reports whether any instance has acted as the leader after an instant.
-func (all *All) WorkedSince(at time.Duration) bool {
+func (all *Group) WorkedSince(at time.Duration) bool {
 	return slices.ContainsFunc(all.list, func(m *Manager) bool {
 		return run.Look(m.Recorder, func(r *record.Record) bool { return len(r.Work) > 0 && r.Work[len(r.Work)-1].To > at })
 	})
