@@ -25,7 +25,7 @@ func (m *member) caller(c net.Conn) (name string, in io.Reader, err error) {
 		return "", nil, fmt.Errorf("identify the caller: %w", err)
 	}
 	if id, err := types.IDFromString(request.Header.Get(serverFromHeader)); err == nil {
-		name = m.cluster.Named(uint64(id))
+		name = m.cluster.NameByID(uint64(id))
 	}
 	return name, io.MultiReader(&head, c), nil
 }

@@ -52,8 +52,8 @@ func (e Engine) Start(ctx context.Context, spec engine.Spec, env engine.Env) (en
 	}
 	c := &cluster{Cluster: members.Cluster[*member]{Name: spec.Name, Env: env, Dial: sockets.Dial}, engine: e}
 	c.New, c.release = c.newMember, sync.OnceFunc(inprocess.Variables.RUnlock)
-	c.Pass = sockets.Pass(&c.Cluster, proxies)
-	if err := c.Found(ctx, spec); err != nil {
+	c.DialInternal = sockets.Pass(&c.Cluster, proxies)
+	if err := c.Bootstrap(ctx, spec); err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
 	return c, nil

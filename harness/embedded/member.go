@@ -199,7 +199,7 @@ func (m *member) config(d *inprocess.Death) (*embed.Config, error) {
 	c.TickMs = uint(m.Env.Timing.Heartbeat / time.Millisecond)
 	c.ElectionMs = uint(m.Env.Timing.Election / time.Millisecond)
 	c.InitialClusterToken = m.Cluster
-	c.InitialCluster = m.cluster.Initial()
+	c.InitialCluster = m.cluster.InitialCluster()
 	if m.joining {
 		c.ClusterState = embed.ClusterStateFlagExisting
 	}
@@ -253,7 +253,7 @@ func (m *member) onExit(r *run, cause error) {
 			return // it has been stopped
 		}
 		if err := m.stop(); err != nil {
-			m.cluster.NoteLeft(err)
+			m.cluster.RecordStopError(err)
 		}
 	})
 	if died := m.Env.Died; died != nil {

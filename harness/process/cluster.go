@@ -25,14 +25,14 @@ func (e Engine) Start(ctx context.Context, spec engine.Spec, env engine.Env) (en
 	}
 	env.Dir = dir
 	c := &cluster{Cluster: members.Cluster[*member]{Name: spec.Name, Env: env, Dial: sockets.Dial}, engine: e}
-	c.New, c.Pass = c.newMember, sockets.Pass(&c.Cluster, proxies)
+	c.New, c.DialInternal = c.newMember, sockets.Pass(&c.Cluster, proxies)
 	c.binary.Store(&e.Binary)
 	if spec.Auth {
 		if c.root, err = certs.NewFor(filepath.Join(dir, "root"), spec.Name, "root"); err != nil {
 			return nil, err
 		}
 	}
-	if err := c.Found(ctx, spec); err != nil {
+	if err := c.Bootstrap(ctx, spec); err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
 	return c, nil

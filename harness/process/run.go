@@ -130,7 +130,7 @@ func (m *member) settings() []string {
 		"ETCD_NAME=" + m.Name, "ETCD_DATA_DIR=" + m.Dir,
 		"ETCD_LISTEN_CLIENT_URLS=" + listen, "ETCD_ADVERTISE_CLIENT_URLS=" + members.Scheme(m.Env.Certificates) + "://" + advertised,
 		"ETCD_LISTEN_PEER_URLS=unix://" + peerSocket, "ETCD_INITIAL_ADVERTISE_PEER_URLS=" + m.PeerURL,
-		"ETCD_INITIAL_CLUSTER=" + m.cluster.Initial(), "ETCD_INITIAL_CLUSTER_STATE=" + state, "ETCD_INITIAL_CLUSTER_TOKEN=" + m.Cluster,
+		"ETCD_INITIAL_CLUSTER=" + m.cluster.InitialCluster(), "ETCD_INITIAL_CLUSTER_STATE=" + state, "ETCD_INITIAL_CLUSTER_TOKEN=" + m.Cluster,
 		fmt.Sprintf("ETCD_HEARTBEAT_INTERVAL=%d", m.Env.Timing.Heartbeat.Milliseconds()),
 		fmt.Sprintf("ETCD_ELECTION_TIMEOUT=%d", m.Env.Timing.Election.Milliseconds()),
 		// Each entry is synced to the database, so that a hang there holds the next entry rather than only the last 100 ms batch.

@@ -22,7 +22,7 @@ type cluster struct {
 func newCluster(name string, env engine.Env) *cluster {
 	c := &cluster{Cluster: members.Cluster[*member]{Name: name, Env: env}}
 	c.New = func(name string) (*member, error) { return newMember(c, name), nil }
-	c.Dial, c.Beside = c.dial, c.watchContacts
+	c.Dial, c.Background = c.dial, c.watchContacts
 	c.ending, c.end = context.WithCancel(context.Background())
 	return c
 }

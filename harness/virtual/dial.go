@@ -16,7 +16,7 @@ import (
 // dial connects a client to a member of this cluster through the member's link, as TCP would. The connection is refused while the member is
 // down. While a fault point holds new connections, dial blocks until ctx ends. It also blocks for the address of a machine that is gone.
 func (c *cluster) dial(ctx context.Context, address string) (net.Conn, error) {
-	m, ok := c.Find(func(m *members.Member) bool { return m.Reached(address) })
+	m, ok := c.Find(func(m *members.Member) bool { return m.HasAddress(address) })
 	if host, _, err := net.SplitHostPort(address); err == nil {
 		if _, name := netip.ParseAddr(host); name != nil {
 			if _, err := c.LookupHost(ctx, host); err != nil {

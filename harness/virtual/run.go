@@ -192,7 +192,7 @@ func (r *run) endUnlessEnded() {
 	defer release()
 	if r.member.current.Load() == r {
 		if err := r.member.end(r); err != nil {
-			r.member.cluster.NoteLeft(err)
+			r.member.cluster.RecordStopError(err)
 		}
 	}
 }

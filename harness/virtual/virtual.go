@@ -56,7 +56,7 @@ func (*Engine) Dir() string {
 // there: a goroutine that waits for a channel from outside the bubble stops virtual time.
 func (*Engine) Start(ctx context.Context, spec engine.Spec, env engine.Env) (engine.Members, error) {
 	c := newCluster(spec.Name, env)
-	if err := c.Found(ctx, spec); err != nil {
+	if err := c.Bootstrap(ctx, spec); err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
 	return c, nil

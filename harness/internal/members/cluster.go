@@ -31,10 +31,10 @@ type Cluster[M Host] struct {
 	New func(name string) (M, error)
 	// Dial connects a client to the address of a member.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
-	// Pass connects a client within the harness to the address of a member, over the member's client link. Nil: Dial does that.
-	Pass func(ctx context.Context, address string) (net.Conn, error)
-	// Beside runs beside the members, from their first start on; nil if there is nothing to do. Close must make it end.
-	Beside func()
+	// DialInternal connects a client within the harness to the address of a member, over the member's client link. Nil: Dial does that.
+	DialInternal func(ctx context.Context, address string) (net.Conn, error)
+	// Background runs while the members do, from their first start on; nil if there is nothing to do. Close must make it end.
+	Background func()
 	// Running counts the goroutines that must end before the cluster is closed.
 	Running sync.WaitGroup
 
@@ -42,14 +42,14 @@ type Cluster[M Host] struct {
 	// goroutine that waits for a mutex stops virtual time.
 	changing chan struct{}
 
-	mu      sync.RWMutex // guards the fields below
-	members []M          // in the order in which they joined
-	left    []error      // servers that died and could not be stopped
-	wires   []*wire.Wire // one per manager, recording its clients' traffic
+	mu       sync.RWMutex // guards the fields below
+	members  []M          // in the order in which they joined
+	stopErrs []error      // servers that died and could not be stopped
+	wires    []*wire.Wire // one per manager, recording its clients' traffic
 }
 
-// Found creates the founding members, starts them, and blocks until all serve and follow one leader.
-func (c *Cluster[M]) Found(ctx context.Context, spec engine.Spec) error {
+// Bootstrap creates the founding members, starts them, and blocks until all serve and follow one leader.
+func (c *Cluster[M]) Bootstrap(ctx context.Context, spec engine.Spec) error {
 	c.changing = make(chan struct{}, 1)
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
@@ -59,7 +59,7 @@ func (c *Cluster[M]) Found(ctx context.Context, spec engine.Spec) error {
 			return err
 		}
 		c.join(m)
-		if err := m.Base().found(); err != nil {
+		if err := m.Base().setInitialID(); err != nil {
 			return err
 		}
 	}
@@ -67,8 +67,8 @@ func (c *Cluster[M]) Found(ctx context.Context, spec engine.Spec) error {
 	if err != nil {
 		return err
 	}
-	if c.Beside != nil {
-		c.Running.Go(c.Beside)
+	if c.Background != nil {
+		c.Running.Go(c.Background)
 	}
 	if err := serving(ctx); err != nil {
 		return err
@@ -120,12 +120,12 @@ func (c *Cluster[M]) Members() []M {
 	return slices.Clone(c.members)
 }
 
-// Find returns the first member for which is returns true. ok is false if there is none.
-func (c *Cluster[M]) Find(is func(*Member) bool) (found M, ok bool) {
+// Find returns the first member for which match returns true. ok is false if there is none.
+func (c *Cluster[M]) Find(match func(*Member) bool) (found M, ok bool) {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	for _, m := range c.members {
-		if is(m.Base()) {
+		if match(m.Base()) {
 			return m, true
 		}
 	}
@@ -141,25 +141,25 @@ func (c *Cluster[M]) Member(name string) (M, error) {
 	return m, nil
 }
 
-// At returns the name of the member with a client address, or "" if there is none.
-func (c *Cluster[M]) At(address string) string {
-	return c.nameOf(func(m *Member) bool { return m.Reached(address) })
+// NameByAddress returns the name of the member with a client address, or "" if there is none.
+func (c *Cluster[M]) NameByAddress(address string) string {
+	return c.nameOf(func(m *Member) bool { return m.HasAddress(address) })
 }
 
-// Named returns the name of the member with an id; empty if there is none.
-func (c *Cluster[M]) Named(id uint64) string {
+// NameByID returns the name of the member with an id; empty if there is none.
+func (c *Cluster[M]) NameByID(id uint64) string {
 	return c.nameOf(func(m *Member) bool { return m.id.Load() == id })
 }
 
-func (c *Cluster[M]) nameOf(is func(*Member) bool) string {
-	if m, ok := c.Find(is); ok {
+func (c *Cluster[M]) nameOf(match func(*Member) bool) string {
+	if m, ok := c.Find(match); ok {
 		return m.Base().Name
 	}
 	return ""
 }
 
-// Initial returns the list of members and their peer URLs in the format of etcd's flag --initial-cluster.
-func (c *Cluster[M]) Initial() string {
+// InitialCluster returns the list of members and their peer URLs in the format of etcd's flag --initial-cluster.
+func (c *Cluster[M]) InitialCluster() string {
 	var list []string
 	for _, m := range c.Members() {
 		list = append(list, m.Base().Name+"="+m.Base().PeerURL)
@@ -214,11 +214,11 @@ func (c *Cluster[M]) DialOptions(manager int) []grpc.DialOption {
 	if manager > 0 {
 		return c.Wire(manager).DialOptions()
 	}
-	beside := &wire.Wire{Manager: -manager, Board: c.Env.Board, Cluster: c.Name, Dial: c.Dial, At: c.At}
-	if c.Pass != nil {
-		beside.Dial = c.Pass
+	w := &wire.Wire{Manager: -manager, Board: c.Env.Board, Cluster: c.Name, Dial: c.Dial, At: c.NameByAddress}
+	if c.DialInternal != nil {
+		w.Dial = c.DialInternal
 	}
-	return beside.WitnessOptions()
+	return w.WitnessOptions()
 }
 
 // Intercept adds the environment's interceptor, if it has one, to the options of a member's gRPC server.
@@ -232,7 +232,7 @@ func Intercept(env engine.Env, options []grpc.ServerOption) []grpc.ServerOption 
 // Wire creates the recorder for a manager's client traffic.
 func (c *Cluster[M]) Wire(manager int) *wire.Wire {
 	recorded := &wire.Wire{
-		Manager: manager, Recorder: c.Env.Recorder.Of(manager), Board: c.Env.Board, Cluster: c.Name, Dial: c.Dial, At: c.At, Named: c.Named,
+		Manager: manager, Recorder: c.Env.Recorder.Of(manager), Board: c.Env.Board, Cluster: c.Name, Dial: c.Dial, At: c.NameByAddress, Named: c.NameByID,
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -287,7 +287,7 @@ func (c *Cluster[M]) Close() error {
 	for _, m := range c.Members() {
 		closing.Go(func() {
 			if err := m.Kill(context.Background()); err != nil {
-				c.NoteLeft(err)
+				c.RecordStopError(err)
 			}
 			m.Close()
 		})
@@ -296,12 +296,12 @@ func (c *Cluster[M]) Close() error {
 	c.Running.Wait()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return errors.Join(c.left...)
+	return errors.Join(c.stopErrs...)
 }
 
-// NoteLeft records that a server that died could not be stopped. Close returns the error.
-func (c *Cluster[M]) NoteLeft(err error) {
+// RecordStopError records that a server that died could not be stopped. Close returns the error.
+func (c *Cluster[M]) RecordStopError(err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.left = append(c.left, err)
+	c.stopErrs = append(c.stopErrs, err)
 }

@@ -77,8 +77,8 @@ func (m *Member) Base() *Member { return m }
 
 func (m *Member) String() string { return m.Cluster + "/" + m.Name }
 
-// Reached reports whether clients reach the member at an address now: at Address, or at its IP and the same port.
-func (m *Member) Reached(address string) bool {
+// HasAddress reports whether clients reach the member at an address now: at Address, or at its IP and the same port.
+func (m *Member) HasAddress(address string) bool {
 	if ip := m.IP.Load(); ip != nil {
 		if _, port, err := net.SplitHostPort(m.Address); err == nil && net.JoinHostPort(*ip, port) == address {
 			return true
@@ -93,8 +93,8 @@ func (m *Member) ID() types.ID { return types.ID(m.id.Load()) }
 // Point returns the path of one of the member's fault points.
 func (m *Member) Point(n point.Name) point.Path { return m.Env.Board.Path(m.Cluster, m.Name, n) }
 
-// found gives the member the id of a founding member, which etcd derives from the peer URL and the token of the cluster.
-func (m *Member) found() error {
+// setInitialID gives the member the id of a founding member, which etcd derives from the peer URL and the token of the cluster.
+func (m *Member) setInitialID() error {
 	urls, err := types.NewURLs([]string{m.PeerURL})
 	if err != nil {
 		return fmt.Errorf("peer URL of member %s: %w", m, err)

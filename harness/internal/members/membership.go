@@ -42,7 +42,7 @@ func (c *Cluster[M]) add(ctx context.Context, name string, learner bool) error {
 		if err != nil {
 			return err
 		}
-		if err := c.announce(ctx, m, learner); err != nil {
+		if err := c.addToMemberList(ctx, m, learner); err != nil {
 			m.Close()
 			return err
 		}
@@ -54,7 +54,7 @@ func (c *Cluster[M]) add(ctx context.Context, name string, learner bool) error {
 // Remove takes a member out of the cluster, through one that runs, stops it and deletes its data.
 func (c *Cluster[M]) Remove(ctx context.Context, name string) error {
 	return c.change(ctx, func(ctx context.Context) error {
-		m, err := c.expel(ctx, name)
+		m, err := c.removeAndWipe(ctx, name)
 		if err != nil {
 			return err
 		}
@@ -69,19 +69,19 @@ func (c *Cluster[M]) Remove(ctx context.Context, name string) error {
 // Wipe removes a member from the cluster, stops it, deletes its data and adds it again under its name and addresses.
 func (c *Cluster[M]) Wipe(ctx context.Context, name string) error {
 	return c.change(ctx, func(ctx context.Context) error {
-		m, err := c.expel(ctx, name)
+		m, err := c.removeAndWipe(ctx, name)
 		if err != nil {
 			return err
 		}
-		if err := c.announce(ctx, m, false); err != nil {
+		if err := c.addToMemberList(ctx, m, false); err != nil {
 			return err
 		}
 		return c.start(ctx, m)
 	})
 }
 
-// announce adds a member without data to the member list, and makes it ready to start. A former member still has its old ID at this point.
-func (c *Cluster[M]) announce(ctx context.Context, m M, learner bool) error {
+// addToMemberList adds a member without data to the member list, and makes it ready to start. A former member still has its old ID at this point.
+func (c *Cluster[M]) addToMemberList(ctx context.Context, m M, learner bool) error {
 	members := c.membership()
 	members.Before, members.Learner = m.Base().id.Load(), learner
 	joined, err := members.Announce(ctx, m.Base().PeerURL)
@@ -92,8 +92,8 @@ func (c *Cluster[M]) announce(ctx context.Context, m M, learner bool) error {
 	return m.Join(joined.ClusterID)
 }
 
-// expel removes a member from the member list, stops it and deletes its data.
-func (c *Cluster[M]) expel(ctx context.Context, name string) (M, error) {
+// removeAndWipe removes a member from the member list, stops it and deletes its data.
+func (c *Cluster[M]) removeAndWipe(ctx context.Context, name string) (M, error) {
 	m, err := c.Member(name)
 	if err != nil {
 		return m, err
@@ -118,8 +118,8 @@ func (c *Cluster[M]) membership() engine.Membership {
 	return engine.Membership{Members: c, Names: names, Timing: c.Env.Timing}
 }
 
-// initialMap is how much of a database is mapped into memory while it is restored, in bytes. The database may grow beyond it.
-const initialMap = 1 << 24
+// initialMmapSize is how much of a database is mapped into memory while it is restored, in bytes. The database may grow beyond it.
+const initialMmapSize = 1 << 24
 
 // Restore replaces the data of all members with a backup: a file with the response to etcd's Snapshot call. All members must be stopped. It
 // does the equivalent of etcdutl snapshot restore for each, and starts them. They then have the IDs of founding members.
@@ -153,9 +153,9 @@ func (c *Cluster[M]) restore(m *Member, backup string, bump uint64) error {
 	if err := os.RemoveAll(m.Dir); err != nil {
 		return err
 	}
-	return errors.Join(m.found(), snapshot.NewV3(c.Env.Log).Restore(snapshot.RestoreConfig{
+	return errors.Join(m.setInitialID(), snapshot.NewV3(c.Env.Log).Restore(snapshot.RestoreConfig{
 		SnapshotPath: backup, Name: m.Name, OutputDataDir: m.Dir, PeerURLs: []string{m.PeerURL},
-		InitialCluster: c.Initial(), InitialClusterToken: c.Name, InitialMmapSize: initialMap,
+		InitialCluster: c.InitialCluster(), InitialClusterToken: c.Name, InitialMmapSize: initialMmapSize,
 		RevisionBump: bump, MarkCompacted: bump > 0,
 	}))
 }

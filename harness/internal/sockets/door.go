@@ -39,7 +39,7 @@ func Doors[M members.Host](c *members.Cluster[M], manager int, of func(M) *Proxi
 		}
 		address, err := of(m).door(w, func(advertised string) string {
 			// A client may follow the member list, so the list must point to doors. Dead URLs stay unchanged.
-			if own, err := door(c.At(strings.TrimPrefix(advertised, scheme))); err == nil {
+			if own, err := door(c.NameByAddress(strings.TrimPrefix(advertised, scheme))); err == nil {
 				return own
 			}
 			return advertised

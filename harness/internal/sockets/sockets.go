@@ -69,7 +69,7 @@ func Open(m *members.Member, client func(cluster, member string) string, of Call
 // returns the proxies of a member.
 func Pass[M members.Host](c *members.Cluster[M], of func(M) *Proxies) func(context.Context, string) (net.Conn, error) {
 	return func(_ context.Context, address string) (net.Conn, error) {
-		m, err := c.Member(c.At(address))
+		m, err := c.Member(c.NameByAddress(address))
 		if err != nil {
 			return nil, err
 		}
