@@ -31,12 +31,12 @@ func (o EndState) findings(m *manager) []record.Verdict {
 	set := objects.Of(m.Record)
 	for _, search := range []struct {
 		finding, what string
-		find          func() ([]objects.Harm, string)
+		find          func() ([]objects.Violation, string)
 	}{
 		{rule.DeletedInUse, "deleted objects that were in use", set.DeletedInUse},
 		{rule.Duplicate, "duplicates", set.Duplicates},
 		{rule.Unfinished, "unfinished objects", set.Unfinished},
-		{rule.Undone, "", func() ([]objects.Harm, string) { return undoings(m.all), "" }},
+		{rule.Undone, "", func() ([]objects.Violation, string) { return undoings(m.all), "" }},
 	} {
 		switch harm, unchecked := search.find(); {
 		case len(harm) > 0:
@@ -61,7 +61,7 @@ func (o EndState) findings(m *manager) []record.Verdict {
 
 // undoings returns the writes that have undone the leader's while their replica worked without the lease. Such a write counts even if it
 // may have been sent in time.
-func undoings(managers []*manager) (harm []objects.Harm) {
+func undoings(managers []*manager) (harm []objects.Violation) {
 	for _, l := range lateWrites(managers, ownerships(managers)) {
 		for _, d := range l.writer.Deeds {
 			what := fmt.Sprintf("set %s of %s back to an earlier value", d.Undoes, d.Object)
@@ -70,7 +70,7 @@ func undoings(managers []*manager) (harm []objects.Harm) {
 			}
 			deposed := l.since.by != l.writer && l.since.From < d.Done && d.At <= l.deeds[len(l.deeds)-1].At
 			if deposed && d.Undoes != "" && !d.Foreign {
-				harm = append(harm, objects.Harm{Cluster: d.Cluster, At: d.At, Text: fmt.Sprintf(
+				harm = append(harm, objects.Violation{Cluster: d.Cluster, At: d.At, Text: fmt.Sprintf(
 					"replica %d %s without the lease, which undid a write of the leader", l.writer.Manager, what)})
 			}
 		}

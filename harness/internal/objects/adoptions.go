@@ -5,7 +5,7 @@ import "fmt"
 // DeletedInUse returns the objects that a replica deleted without a precondition after another client had adopted them, provided that the
 // controller spared all such objects that were adopted before the first fault. unchecked says why it is unknown whether it spares them;
 // empty if that is known.
-func (s *Set) DeletedInUse() (harm []Harm, unchecked string) {
+func (s *Set) DeletedInUse() (harm []Violation, unchecked string) {
 	overlooked := func(o *object) bool {
 		d := o.deleted
 		return d != nil && d.replica != 0 && !d.Checked && d.At-o.adopted > s.slack &&
@@ -13,26 +13,26 @@ func (s *Set) DeletedInUse() (harm []Harm, unchecked string) {
 	}
 	spares := map[string]bool{} // by resource
 	for _, o := range s.all {
-		if so, known := spares[o.Resource]; 0 < o.adopted && o.adopted < s.first {
-			spares[o.Resource] = (so || !known) && !overlooked(o)
+		if spared, known := spares[o.Resource]; 0 < o.adopted && o.adopted < s.firstFault {
+			spares[o.Resource] = (spared || !known) && !overlooked(o)
 		}
 	}
 	unchecked = "no other client adopted an object"
 	compared := false
 	for _, o := range s.all {
-		so, known := spares[o.Resource]
+		spared, known := spares[o.Resource]
 		switch {
 		case o.adopted == 0:
 		case !known:
 			unchecked = fmt.Sprintf("no %s was adopted before the first fault", o.kind())
-		case !so:
+		case !spared:
 			unchecked = fmt.Sprintf("the controller deletes an adopted %s without a fault too", o.kind())
 		case overlooked(o):
-			harm = append(harm, Harm{o.Cluster, o.deleted.At, fmt.Sprintf(
+			harm = append(harm, Violation{o.Cluster, o.deleted.At, fmt.Sprintf(
 				"replica %d deleted %s %s after another client had adopted it; before the first fault it left adopted objects alone",
-				o.deleted.replica, o.Object, brief(o.deleted.At-o.adopted))})
+				o.deleted.replica, o.Object, formatDuration(o.deleted.At-o.adopted))})
 		}
-		compared = compared || so
+		compared = compared || spared
 	}
 	if compared {
 		unchecked = ""

@@ -19,14 +19,14 @@ const forever = time.Duration(math.MaxInt64)
 // Set has the objects of a run.
 type Set struct {
 	all []*object // in the order in which they appeared
-	// first and last are the start of the first fault and the end of the last one. Closing a replica counts as a fault.
-	first, last time.Duration
-	end, slack  time.Duration
-	listed      bool // the objects were listed at the end
+	// firstFault and lastHeal are the start of the first fault and the end of the last one. Closing a replica counts as a fault.
+	firstFault, lastHeal time.Duration
+	end, slack           time.Duration
+	listed               bool // the objects were listed at the end
 }
 
-// Harm is an object that ended up wrong.
-type Harm struct {
+// Violation is an object that ended up wrong.
+type Violation struct {
 	Cluster string
 	At      time.Duration
 	Text    string
@@ -39,9 +39,9 @@ type object struct {
 	children []*object
 	specs    []spec
 	last     write // the latest write of a replica to it or to one of its children
-	// twins is the number of identical children that its parent had when it was created, including itself. A child stops counting when it
+	// copies is the number of identical children that its parent had when it was created, including itself. A child stops counting when it
 	// is deleted or another client changes it, since it may need a replacement then.
-	twins    int
+	copies   int
 	replaced bool
 	// adopted is when another client gave it an owner; zero if none did, or if a replica has seen the object since.
 	adopted time.Duration
@@ -63,8 +63,8 @@ type spec struct {
 // kind returns the object's kind, such as ConfigMap.
 func (o *object) kind() string { kind, _, _ := strings.Cut(o.Object, " "); return kind }
 
-// made reports whether a replica has created the object as a child.
-func (o *object) made() bool { return o.twins > 0 }
+// createdAsChild reports whether a replica has created the object as a child.
+func (o *object) createdAsChild() bool { return o.copies > 0 }
 
 // FirstFault returns when the first fault began or the first replica was closed. If neither has happened, it returns the end of the run.
 func FirstFault(r *record.Record) time.Duration {
@@ -82,7 +82,7 @@ func FirstFault(r *record.Record) time.Duration {
 
 // Of returns the objects in the record of a run's first replica, which includes the others.
 func Of(r *record.Record) *Set {
-	s := &Set{first: FirstFault(r), end: r.End, slack: r.Timing.Slack}
+	s := &Set{firstFault: FirstFault(r), end: r.End, slack: r.Timing.Slack}
 	var writes []write
 	for _, m := range append([]*record.Record{r}, r.Others...) {
 		for _, d := range m.Deeds {
@@ -98,11 +98,11 @@ func Of(r *record.Record) *Set {
 		}
 	}
 	for _, f := range r.Faults {
-		s.last = max(s.last, r.Ended(f.To))
+		s.lastHeal = max(s.lastHeal, r.Ended(f.To))
 	}
 	for _, m := range append([]*record.Record{r}, r.Others...) {
 		if m.ManagerClose < s.end {
-			s.last = max(s.last, m.ManagerClosed)
+			s.lastHeal = max(s.lastHeal, m.ManagerClosed)
 		}
 	}
 	slices.SortStableFunc(writes, func(a, b write) int { return cmp.Compare(a.At, b.At) })
@@ -128,14 +128,14 @@ func (s *Set) replay(writes []write) {
 				created[w.Owner] = append(created[w.Owner], o)
 				for _, twin := range created[w.Owner] {
 					if twin.Content == o.Content && !twin.replaced {
-						o.twins++
+						o.copies++
 					}
 				}
 			}
 		case o == nil || o.deleted != nil || w.Did == record.Found:
 			continue
 		default:
-			o.change(w)
+			o.apply(w)
 		}
 		if w.replica != 0 {
 			cmp.Or(byUID[o.Owner], o).last = w
@@ -148,8 +148,8 @@ func (s *Set) replay(writes []write) {
 	}
 }
 
-// change applies a later write to the object.
-func (o *object) change(w write) {
+// apply applies a later write to the object.
+func (o *object) apply(w write) {
 	current := &o.specs[len(o.specs)-1]
 	switch {
 	case w.Did == record.Deleted:
@@ -196,4 +196,4 @@ func (s *Set) Learning(quiet time.Duration) bool {
 	return false
 }
 
-func brief(d time.Duration) string { return d.Round(time.Millisecond).String() }
+func formatDuration(d time.Duration) string { return d.Round(time.Millisecond).String() }

@@ -15,8 +15,8 @@ const Overdue = 10 * time.Second
 
 // Unfinished returns the parents that never got a kind of child that every parent with the same spec got before the first fault, although
 // a younger parent got it. unchecked says why no parent could be compared; empty if one could.
-func (s *Set) Unfinished() (harm []Harm, unchecked string) {
-	required := s.required()
+func (s *Set) Unfinished() (harm []Violation, unchecked string) {
+	required := s.requiredChildren()
 	switch {
 	case len(required) == 0:
 		return nil, "no object got a child before the first fault"
@@ -25,12 +25,12 @@ func (s *Set) Unfinished() (harm []Harm, unchecked string) {
 	}
 	unchecked = fmt.Sprintf("no parent stayed until one that was %v younger had its children; keep creating objects", Overdue)
 	reported := map[*object]bool{}
-	s.eachDue(required, func(parent *object, p spec, example *object) {
-		younger, at := s.younger(p, example.Resource)
+	s.eachRequiredChild(required, func(parent *object, p spec, example *object) {
+		younger, at := s.youngerParent(p, example.Resource)
 		if younger == nil || at+Overdue > min(p.to, s.end) && parent.child(example.Resource) == nil {
 			return
 		}
-		if s.first <= at {
+		if s.firstFault <= at {
 			unchecked = ""
 		}
 		if parent.child(example.Resource) != nil || reported[parent] {
@@ -42,14 +42,14 @@ func (s *Set) Unfinished() (harm []Harm, unchecked string) {
 		if w := parent.last; w.replica != 0 {
 			text += fmt.Sprintf("\nthe last change for it: replica %d %s %s at %s", w.replica, w.Did, w.Object, record.Stamp(w.At))
 		}
-		harm = append(harm, Harm{parent.Cluster, p.from, text})
+		harm = append(harm, Violation{parent.Cluster, p.from, text})
 	})
 	return harm, unchecked
 }
 
 // Pending counts the children that [Set.Unfinished] may miss unless the controller still creates them.
 func (s *Set) Pending() (n int) {
-	s.eachDue(s.required(), func(parent *object, p spec, example *object) {
+	s.eachRequiredChild(s.requiredChildren(), func(parent *object, p spec, example *object) {
 		if p.to == forever && parent.child(example.Resource) == nil {
 			n++
 		}
@@ -57,12 +57,12 @@ func (s *Set) Pending() (n int) {
 	return n
 }
 
-// eachDue calls f with each spec that a parent got before the last fault ended, and an example of each kind of child that it requires.
-func (s *Set) eachDue(required map[uint64][]*object, f func(parent *object, p spec, example *object)) {
+// eachRequiredChild calls f with each spec that a parent got before the last fault ended, and an example of each kind of child that it requires.
+func (s *Set) eachRequiredChild(required map[uint64][]*object, f func(parent *object, p spec, example *object)) {
 	for _, parent := range s.all {
 		for _, p := range parent.specs {
 			for _, example := range required[p.content] {
-				if p.from <= s.last {
+				if p.from <= s.lastHeal {
 					f(parent, p, example)
 				}
 			}
@@ -70,24 +70,24 @@ func (s *Set) eachDue(required map[uint64][]*object, f func(parent *object, p sp
 	}
 }
 
-// required returns, for each spec, an example of each kind of child that every parent with that spec got before the first fault. A parent
+// requiredChildren returns, for each spec, an example of each kind of child that every parent with that spec got before the first fault. A parent
 // does not count if it had less time than another one needed.
-func (s *Set) required() map[uint64][]*object {
-	examples, slowest := map[family]*object{}, map[family]time.Duration{}
+func (s *Set) requiredChildren() map[uint64][]*object {
+	examples, slowest := map[childKind]*object{}, map[childKind]time.Duration{}
 	for _, o := range s.all {
-		if !o.made() || o.parent == nil || o.At >= s.first {
+		if !o.createdAsChild() || o.parent == nil || o.At >= s.firstFault {
 			continue
 		}
 		for _, p := range o.parent.specs {
-			if f := (family{p.content, o.Resource}); o.At < p.to && p.from < s.first && o.parent.child(o.Resource) == o {
+			if f := (childKind{p.content, o.Resource}); o.At < p.to && p.from < s.firstFault && o.parent.child(o.Resource) == o {
 				examples[f], slowest[f] = o, max(slowest[f], o.At-p.from)
 			}
 		}
 	}
-	maps.DeleteFunc(examples, func(f family, _ *object) bool {
+	maps.DeleteFunc(examples, func(f childKind, _ *object) bool {
 		return slices.ContainsFunc(s.all, func(parent *object) bool {
 			return parent.child(f.resource) == nil && slices.ContainsFunc(parent.specs, func(p spec) bool {
-				return p.content == f.spec && p.from+slowest[f]+reaction < min(p.to, s.first)
+				return p.content == f.spec && p.from+slowest[f]+reactionTime < min(p.to, s.firstFault)
 			})
 		})
 	})
@@ -99,10 +99,10 @@ func (s *Set) required() map[uint64][]*object {
 	return required
 }
 
-// younger returns the first parent that got the same spec much later than p began and then got such a child, and when it did.
-func (s *Set) younger(p spec, resource string) (parent *object, at time.Duration) {
+// youngerParent returns the first parent that got the same spec much later than p began and then got such a child, and when it did.
+func (s *Set) youngerParent(p spec, resource string) (parent *object, at time.Duration) {
 	for _, o := range s.all {
-		if o.made() && o.Resource == resource && o.parent != nil && slices.ContainsFunc(o.parent.specs, func(q spec) bool {
+		if o.createdAsChild() && o.Resource == resource && o.parent != nil && slices.ContainsFunc(o.parent.specs, func(q spec) bool {
 			return q.content == p.content && p.from+Overdue <= q.from && q.from <= o.At
 		}) {
 			return o.parent, o.At
