@@ -102,7 +102,7 @@ func (all *Group) ObserveKeys(ctx context.Context, c *cluster.Cluster) {
 			own, others := m.ownKeys(c), cluster.ForeignKeys(c)
 			// An error means that a member went down or the cluster was taken from the manager; the next check asks another member.
 			if missing, err := cluster.Missing(ctx, c, slices.Concat(own, others)); err == nil {
-				o.SeeKeys(m.ownKeys(c), others, missing) // it may have given up a key meanwhile
+				o.RecordKeys(m.ownKeys(c), others, missing) // it may have given up a key meanwhile
 			}
 		}
 	})

@@ -18,8 +18,8 @@ type Claim struct {
 	Until time.Time
 }
 
-// claimed tells claims apart: a thing that is owned again, under another lease, is another claim.
-type claimed struct {
+// claimID tells claims apart: a thing that is owned again, under another lease, is another claim.
+type claimID struct {
 	thing record.Subject
 	key   string
 	lease clientv3.LeaseID
@@ -27,7 +27,7 @@ type claimed struct {
 
 type openClaim struct {
 	recorded *record.OpenOwnership
-	seen     time.Duration
+	lastSeen time.Duration
 	until    time.Duration // negative if the manager does not say
 }
 
@@ -35,11 +35,11 @@ type openClaim struct {
 func (o *Observer) PushClaims(claims []Claim) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.seeClaims(claims, o.recorder.Now())
+	o.recordClaims(claims, o.recorder.Now())
 }
 
-// askClaims calls Claims once and records the answer.
-func (o *Observer) askClaims() {
+// pollClaims calls Claims once and records the answer.
+func (o *Observer) pollClaims() {
 	if o.manager.Claims == nil || o.manager.PushClaims != nil {
 		return
 	}
@@ -52,20 +52,20 @@ func (o *Observer) askClaims() {
 	now := o.recorder.Now() - silent
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.seeClaims(claims, now)
+	o.recordClaims(claims, now)
 }
 
-// seeClaims records how the claims at an instant differ from those before. The caller holds o.mu.
+// recordClaims records how the claims at an instant differ from those before. The caller holds o.mu.
 //
 // For a polled manager, a claim lasts from the first answer that contains it to the last. It may really have lasted longer, but never less.
 // So a clean handover between two managers never looks like an overlap.
-func (o *Observer) seeClaims(claims []Claim, now time.Duration) {
-	if o.over {
+func (o *Observer) recordClaims(claims []Claim, now time.Duration) {
+	if o.stopped {
 		return
 	}
-	seen := map[claimed]bool{}
+	seen := map[claimID]bool{}
 	for _, c := range claims {
-		id := claimed{c.Thing, c.Key, c.Lease}
+		id := claimID{c.Thing, c.Key, c.Lease}
 		seen[id] = true
 		until := time.Duration(-1)
 		if !c.Until.IsZero() {
@@ -86,14 +86,14 @@ func (o *Observer) seeClaims(claims []Claim, now time.Duration) {
 		if one.until != until {
 			one.recorded.Until(until)
 		}
-		one.seen, one.until = now, until
+		one.lastSeen, one.until = now, until
 	}
 	for id, one := range o.claims {
 		if !seen[id] {
 			if o.manager.PushClaims != nil {
-				one.seen = now
+				one.lastSeen = now
 			}
-			one.recorded.End(one.seen)
+			one.recorded.End(one.lastSeen)
 			delete(o.claims, id)
 		}
 	}

@@ -6,8 +6,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// SeeKeys records which of the keys that must exist in the cluster are missing, the manager's own and others, if that has changed.
-func (o *Observer) SeeKeys(own, others, missing []string) {
+// RecordKeys records which of the keys that must exist in the cluster are missing, the manager's own and others, if that has changed.
+func (o *Observer) RecordKeys(own, others, missing []string) {
 	if o.ended() {
 		return
 	}

@@ -46,30 +46,30 @@ type View struct {
 
 // Observer records every change of what a manager shows of a cluster, and calls View once every Observe.
 type Observer struct {
-	run      *run.Run
-	recorder *record.Recorder // the manager's
-	cluster  string
-	manager  Manager
-	stop     context.CancelFunc
-	asked    atomic.Pointer[time.Time] // when the call of View under way began; nil if none is under way
-	keys     *record.Keys              // the result of the last check of the keys; nil before the first
+	run       *run.Run
+	recorder  *record.Recorder // the manager's
+	cluster   string
+	manager   Manager
+	stop      context.CancelFunc
+	callStart atomic.Pointer[time.Time] // when the call of View under way began; nil if none is under way
+	keys      *record.Keys              // the result of the last check of the keys; nil before the first
 
-	mu       sync.Mutex
-	over     bool
-	pushed   View      // the last view that was pushed
-	differs  time.Time // since when View has differed from the pushed facts; zero while they match
-	shown    map[record.Subject]string
-	revision int64
-	absent   bool
-	health   record.Said
-	claims   map[claimed]*openClaim
-	err      error
+	mu           sync.Mutex
+	stopped      bool
+	pushed       View      // the last view that was pushed
+	differsSince time.Time // since when View has differed from the pushed facts; zero while they match
+	facts        map[record.Subject]string
+	revision     int64
+	absent       bool
+	health       record.Said
+	claims       map[claimID]*openClaim
+	err          error
 }
 
 // Begin starts observing a manager, which is about to be given the cluster.
 func Begin(r *run.Run, to *record.Recorder, cluster string, m Manager) *Observer {
 	o := &Observer{
-		run: r, recorder: to, cluster: cluster, manager: m, shown: map[record.Subject]string{}, claims: map[claimed]*openClaim{},
+		run: r, recorder: to, cluster: cluster, manager: m, facts: map[record.Subject]string{}, claims: map[claimID]*openClaim{},
 		absent: true,
 	}
 	var ctx context.Context
@@ -77,7 +77,7 @@ func Begin(r *run.Run, to *record.Recorder, cluster string, m Manager) *Observer
 	to.Given(cluster)
 	// View is called in its own goroutine, since it may block or panic. One that never returns keeps only that goroutine, and is not called
 	// again.
-	go m.Do(func() { poll.Each(ctx, r.Timing().Observe, o.ask) })
+	go m.Do(func() { poll.Each(ctx, r.Timing().Observe, o.pollView) })
 	r.Later(func(context.Context) { poll.Each(ctx, r.Timing().Election, o.checkAnswered) })
 	return o
 }
@@ -86,8 +86,8 @@ func Begin(r *run.Run, to *record.Recorder, cluster string, m Manager) *Observer
 func (o *Observer) End() {
 	o.checkAnswered()
 	o.mu.Lock()
-	o.seeClaims(nil, o.recorder.Now())
-	o.over = true
+	o.recordClaims(nil, o.recorder.Now())
+	o.stopped = true
 	o.mu.Unlock()
 	o.stop()
 }
@@ -95,7 +95,7 @@ func (o *Observer) End() {
 func (o *Observer) ended() bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return o.over
+	return o.stopped
 }
 
 // Push records a view that the manager pushed.
@@ -103,55 +103,55 @@ func (o *Observer) Push(v View) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.pushed = v
-	o.see(v, true)
+	o.recordView(v, true)
 }
 
-// ask calls View once and records the answer.
-func (o *Observer) ask() {
+// pollView calls View once and records the answer.
+func (o *Observer) pollView() {
 	var view View
 	var ok bool
 	began := time.Now()
-	o.asked.Store(&began)
+	o.callStart.Store(&began)
 	err := run.Catch(func() error { view, ok = o.manager.View(o.cluster); return nil })
-	o.asked.Store(nil)
-	o.askClaims()
+	o.callStart.Store(nil)
+	o.pollClaims()
 	if err != nil {
-		o.problem(true, "View %v", err)
+		o.recordProblem(true, "View %v", err)
 		return
 	}
 	if took, limit := time.Since(began), o.run.Bounds().Look(); took > limit {
-		o.problem(false, "View took %v, allowed %v", took, limit)
+		o.recordProblem(false, "View took %v, allowed %v", took, limit)
 	}
-	o.take(view, ok)
+	o.handleView(view, ok)
 }
 
 // checkAnswered records a problem if View has not answered in time. This is recorded again at intervals, so that the record shows for how
 // long no view was seen.
 func (o *Observer) checkAnswered() {
 	limit := o.run.Bounds().Look()
-	if asked := o.asked.Load(); asked != nil && time.Since(*asked) > limit {
-		o.problem(true, "View has not answered after %v, allowed %v", time.Since(*asked), limit)
+	if asked := o.callStart.Load(); asked != nil && time.Since(*asked) > limit {
+		o.recordProblem(true, "View has not answered after %v, allowed %v", time.Since(*asked), limit)
 	}
 }
 
-// problem records that View did not answer as it must. unseen says that no view was seen.
-func (o *Observer) problem(unseen bool, format string, args ...any) {
+// recordProblem records that View did not answer as it must. unseen says that no view was seen.
+func (o *Observer) recordProblem(unseen bool, format string, args ...any) {
 	if !o.ended() {
 		o.recorder.Answer(record.Answer{Cluster: o.cluster, Problem: fmt.Sprintf(format, args...), Unseen: unseen})
 	}
 }
 
-// take records the answer of a call of View. The answer of a manager that pushes may be newer than the last pushed view, since the push may
+// handleView records the answer of a call of View. The answer of a manager that pushes may be newer than the last pushed view, since the push may
 // still be on its way; so then the pushed view is recorded.
-func (o *Observer) take(v View, ok bool) {
+func (o *Observer) handleView(v View, ok bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	switch {
 	case o.manager.Push == nil || !ok:
-		o.see(v, ok)
+		o.recordView(v, ok)
 		return
 	case o.absent: // otherwise the pushed view was recorded when it came
-		o.see(o.pushed, true)
+		o.recordView(o.pushed, true)
 	}
 	o.compare(v)
 }
@@ -160,20 +160,20 @@ func (o *Observer) take(v View, ok bool) {
 func (o *Observer) compare(v View) {
 	switch limit := o.run.Bounds().Calm(); {
 	case maps.Equal(v.Facts, o.pushed.Facts):
-		o.differs = time.Time{}
-	case o.differs.IsZero():
-		o.differs = time.Now()
-	case time.Since(o.differs) > limit:
-		o.differs = time.Now()
+		o.differsSince = time.Time{}
+	case o.differsSince.IsZero():
+		o.differsSince = time.Now()
+	case time.Since(o.differsSince) > limit:
+		o.differsSince = time.Now()
 		o.recorder.Answer(record.Answer{
 			Cluster: o.cluster, Problem: fmt.Sprintf("View has differed from the pushed facts for %v", limit),
 		})
 	}
 }
 
-// see records the difference between a view and the one before. The caller holds o.mu.
-func (o *Observer) see(v View, ok bool) {
-	if o.over {
+// recordView records the difference between a view and the one before. The caller holds o.mu.
+func (o *Observer) recordView(v View, ok bool) {
+	if o.stopped {
 		return
 	}
 	rec, name := o.recorder, o.cluster
@@ -203,13 +203,13 @@ func (o *Observer) see(v View, ok bool) {
 	o.err = v.Err
 }
 
-// changes updates o.shown to the facts and returns the differences, sorted by subject. It ignores facts of kinds that the candidate does
-// not show, and facts that managers have written themselves.
+// changes updates o.facts and returns the differences, sorted by subject. It ignores facts of kinds that the candidate does not show, and
+// facts that managers have written themselves.
 func (o *Observer) changes(facts cluster.Facts) []record.Change {
 	var changes []record.Change
 	note := func(s record.Subject, value string) {
-		if o.shown[s] != value {
-			o.shown[s] = value
+		if o.facts[s] != value {
+			o.facts[s] = value
 			changes = append(changes, record.Change{Subject: s, Value: value})
 		}
 	}
@@ -218,7 +218,7 @@ func (o *Observer) changes(facts cluster.Facts) []record.Change {
 			note(s, value)
 		}
 	}
-	for s := range maps.Keys(o.shown) {
+	for s := range maps.Keys(o.facts) {
 		if _, shown := facts[s]; !shown {
 			note(s, "")
 		}

@@ -17,13 +17,13 @@ func TestALookRecordsNothingOfAViewThatWasPushed(t *testing.T) {
 	o := &Observer{
 		run: r, recorder: r.Recorder, cluster: "alpha",
 		manager: Manager{Push: func(func(string, View)) {}, Kinds: []record.Kind{{Name: "counter"}}},
-		shown:   map[record.Subject]string{}, absent: true,
+		facts:   map[record.Subject]string{}, absent: true,
 	}
 
 	one := record.Subject{Kind: "counter", Name: "one"}
 	facts := cluster.Facts{one: "1"}
 	o.Push(View{Facts: facts})
 	facts[one] = "2"
-	o.take(View{Facts: facts}, true)
+	o.handleView(View{Facts: facts}, true)
 	require.Len(t, r.Recorder.Finish().Views, 1)
 }
