@@ -59,7 +59,7 @@ func (o Availability) unavailable(m *manager, outage []record.Probe) record.Verd
 			}
 		}
 	}
-	v := failed(o, "failed probes", cluster, failures[probes.Failures-1].To,
+	v := failed(o, "failed probes", cluster, failures[probes.FailureThreshold-1].To,
 		"%d of %d probes failed %s, although the control client could read\nthe last, at %s: %s\n%s",
 		len(failures), len(outage), when, record.Stamp(last.From), last.Error, m.Situation(cluster, first.From))
 	v.Trigger = trigger

@@ -23,17 +23,17 @@ const (
 // A program is unavailable if Failures of any Window consecutive probes fail. Consecutive failures would not do: round robin over a bad
 // member fails every second or third request.
 const (
-	Failures = 3
-	Window   = 20
+	FailureThreshold = 3
+	Window           = 20
 )
 
 // Counted returns the probes of an instance that count, in order. all are the records of all instances of the run.
 func Counted(r *record.Record, all []*record.Record) []record.Probe {
-	first := slices.IndexFunc(r.Probes, answered)
+	first := slices.IndexFunc(r.Probes, succeeded)
 	if first < 0 || r.ManagerReady < 0 && r.Beside == 0 {
 		return nil
 	}
-	excused := trouble.Union(excuses(r), standby(r, all))
+	excused := trouble.Union(exemptSpans(r), standbySpans(r, all))
 	return slices.DeleteFunc(slices.Clone(r.Probes[first:]), func(p record.Probe) bool {
 		running := slices.ContainsFunc(r.Tenures, func(t record.Tenure) bool { return t.From <= p.From && p.To <= r.Until(t) })
 		return !running || p.From < r.ManagerReady || excused.Meet(span(p))
@@ -44,12 +44,12 @@ func Counted(r *record.Record, all []*record.Record) []record.Probe {
 func Outage(counted []record.Probe) []record.Probe {
 	var failed []int
 	for i, p := range counted {
-		if !answered(p) {
+		if !succeeded(p) {
 			failed = append(failed, i)
 		}
 	}
-	for i := 0; i+Failures <= len(failed); i++ {
-		if failed[i+Failures-1]-failed[i] < Window {
+	for i := 0; i+FailureThreshold <= len(failed); i++ {
+		if failed[i+FailureThreshold-1]-failed[i] < Window {
 			return counted[failed[i] : failed[len(failed)-1]+1]
 		}
 	}
@@ -65,7 +65,9 @@ func Since(all []record.Probe, at time.Duration) []record.Probe {
 }
 
 // Failed returns the probes that failed.
-func Failed(all []record.Probe) []record.Probe { return slices.DeleteFunc(slices.Clone(all), answered) }
+func Failed(all []record.Probe) []record.Probe {
+	return slices.DeleteFunc(slices.Clone(all), succeeded)
+}
 
 // FirstFault returns when a fault first began or ended after an instance had started; zero if none did. Earlier probes test no fault.
 func FirstFault(r *record.Record) time.Duration {
@@ -75,12 +77,12 @@ func FirstFault(r *record.Record) time.Duration {
 	return 0
 }
 
-func answered(p record.Probe) bool { return p.Error == "" }
+func succeeded(p record.Probe) bool { return p.Error == "" }
 
 func span(p record.Probe) trouble.Span { return trouble.Span{From: p.From, To: max(p.To, p.From+1)} }
 
-// excuses returns when an instance need not answer, whether it leads or not.
-func excuses(r *record.Record) trouble.Spans {
+// exemptSpans returns when an instance need not answer, whether it leads or not.
+func exemptSpans(r *record.Record) trouble.Spans {
 	unsampled := *r
 	unsampled.Probes = nil // so that only the control client's delays are late
 	var all []trouble.Span
@@ -89,14 +91,14 @@ func excuses(r *record.Record) trouble.Spans {
 			continue
 		}
 		was := unsampled.Trouble(c.Name)
-		all = slices.Concat(all, was.Recovering(), was.Itself, was.ReadOnly, onlyEndpointHurt(r, c.Name))
+		all = slices.Concat(all, was.Recovering(), was.Itself, was.ReadOnly, soleEndpointFaults(r, c.Name))
 		for _, late := range was.Late {
 			if late.By > Interval && r.Beside == 0 { // an answer may take several requests
 				all = append(all, late.Span)
 			}
 		}
 	}
-	return trouble.Union(all, deletions(r), unannounced(r), slowReads(r))
+	return trouble.Union(all, deletions(r), unseenFaultSpans(r), slowReads(r))
 }
 
 // slowReads returns when no member of an external cluster answered promptly, with the time for recovery. The control client reads there
@@ -120,15 +122,15 @@ func slowReads(r *record.Record) (slow []trouble.Span) {
 	return slow
 }
 
-// unannounced returns the time for recovery on an external cluster, where a fault may begin unseen. It starts with a failure that follows
+// unseenFaultSpans returns the time for recovery on an external cluster, where a fault may begin unseen. It starts with a failure that follows
 // a window without any.
-func unannounced(r *record.Record) (recovering []trouble.Span) {
+func unseenFaultSpans(r *record.Record) (recovering []trouble.Span) {
 	if r.Beside == 0 {
 		return nil
 	}
 	last := -Window - 1
 	for i, p := range r.Probes {
-		if answered(p) {
+		if succeeded(p) {
 			continue
 		}
 		if i-last > Window {
@@ -139,8 +141,8 @@ func unannounced(r *record.Record) (recovering []trouble.Span) {
 	return recovering
 }
 
-// onlyEndpointHurt returns when a fault was on the only member of a cluster that an instance knows. Its control client knows the same ones.
-func onlyEndpointHurt(r *record.Record, cluster string) (hurt []trouble.Span) {
+// soleEndpointFaults returns when a fault was on the only member of a cluster that an instance knows. Its control client knows the same ones.
+func soleEndpointFaults(r *record.Record, cluster string) (faults []trouble.Span) {
 	only := ""
 	for _, s := range r.Sights {
 		switch {
@@ -153,10 +155,10 @@ func onlyEndpointHurt(r *record.Record, cluster string) (hurt []trouble.Span) {
 	}
 	for _, f := range r.FaultsOn(cluster) {
 		if slices.Contains(f.Hurt(), only) {
-			hurt = append(hurt, trouble.Span{From: f.From, To: r.Ended(f.To)})
+			faults = append(faults, trouble.Span{From: f.From, To: r.Ended(f.To)})
 		}
 	}
-	return hurt
+	return faults
 }
 
 // deletions returns when a key that the probe shows was deleted.
@@ -180,28 +182,28 @@ func deletions(r *record.Record) (deleted []trouble.Span) {
 	return deleted
 }
 
-// standby returns when an instance of a program with a lock need not answer, because it does not lead. Many health checks fail on a
+// standbySpans returns when an instance of a program with a lock need not answer, because it does not lead. Many health checks fail on a
 // standby. If a standby of this run has answered, it must do so too, but only while there is a leader that it can forward requests to.
-func standby(r *record.Record, all []*record.Record) []trouble.Span {
+func standbySpans(r *record.Record, all []*record.Record) []trouble.Span {
 	if !slices.ContainsFunc(all, func(one *record.Record) bool { return len(one.Owned) > 0 }) {
 		return nil
 	}
-	required := leading(r)
+	required := leaderSpans(r)
 	if slices.ContainsFunc(all, func(one *record.Record) bool { return answeredAsStandby(one, all) }) {
 		for _, other := range all {
-			required = trouble.Union(required, leading(other))
+			required = trouble.Union(required, leaderSpans(other))
 		}
 	}
 	return required.Without(trouble.Span{To: r.End})
 }
 
-// leading returns when an instance had owned something for T, and had no excuse.
-func leading(r *record.Record) trouble.Spans {
+// leaderSpans returns when an instance had owned something for T, and had no excuse.
+func leaderSpans(r *record.Record) trouble.Spans {
 	var owned, settled []trouble.Span
 	for _, o := range r.Owned {
 		owned = append(owned, trouble.Span{From: o.From, To: r.OwnedUntil(o)})
 	}
-	excused := excuses(r)
+	excused := exemptSpans(r)
 	for _, s := range trouble.Union(owned) {
 		if s.From > r.ManagerReady { // it has taken over
 			s.From += r.Bounds().Regain(1)
@@ -219,9 +221,9 @@ func answeredAsStandby(r *record.Record, all []*record.Record) bool {
 	answers := 0
 	for _, p := range r.Probes {
 		deposed := slices.ContainsFunc(r.Owned, func(o record.Ownership) bool { return o.From <= p.To }) // it may answer for a while
-		if answered(p) && !deposed && slices.ContainsFunc(all, func(other *record.Record) bool { return owns(other, p) }) {
+		if succeeded(p) && !deposed && slices.ContainsFunc(all, func(other *record.Record) bool { return owns(other, p) }) {
 			answers++
 		}
 	}
-	return answers >= Failures
+	return answers >= FailureThreshold
 }
