@@ -48,7 +48,7 @@ func (c *cluster) newMember(name string) (*member, error) {
 func (c *cluster) caller(conn net.Conn) (name string, in io.Reader, err error) {
 	socket := procs.Socket(conn)
 	for _, m := range c.Members() {
-		if r := m.run.Load(); r != nil && procs.Has(r.process.PID(), socket) {
+		if r := m.run.Load(); r != nil && procs.HasSocket(r.process.PID(), socket) {
 			return m.Name, conn, nil
 		}
 	}

@@ -40,14 +40,14 @@ func (w *Wire) number(accepted net.Conn) int {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	pid := procs.Caller(accepted, slices.Collect(maps.Keys(w.running)))
+	pid := procs.PeerPID(accepted, slices.Collect(maps.Keys(w.running)))
 	if n, known := w.running[pid]; known || pid == 0 {
 		return n
 	}
 	w.processes++
 	running := map[int]int{pid: w.processes}
 	for other, n := range w.running {
-		if procs.Runs(other) {
+		if procs.IsRunning(other) {
 			running[other] = n
 		} else {
 			w.log(func(l *told.Log) { l.Exited(n, w.processes) })

@@ -32,8 +32,8 @@ func Socket(accepted net.Conn) string {
 	return ""
 }
 
-// Has reports whether a process has a socket open.
-func Has(pid int, socket string) bool {
+// HasSocket reports whether a process has a socket open.
+func HasSocket(pid int, socket string) bool {
 	dir := fmt.Sprintf("/proc/%d/fd", pid)
 	files, _ := os.ReadDir(dir) // none if the process has ended
 	return slices.ContainsFunc(files, func(f os.DirEntry) bool {
@@ -42,23 +42,23 @@ func Has(pid int, socket string) bool {
 	})
 }
 
-// Caller returns the id of the process that made an accepted connection; zero if it is unknown. It tries the likely processes first.
-func Caller(accepted net.Conn, likely []int) int {
+// PeerPID returns the id of the process that made an accepted connection; zero if it is unknown. It tries the likely processes first.
+func PeerPID(accepted net.Conn, likely []int) int {
 	socket := Socket(accepted)
-	if i := slices.IndexFunc(likely, func(pid int) bool { return Has(pid, socket) }); i >= 0 {
+	if i := slices.IndexFunc(likely, func(pid int) bool { return HasSocket(pid, socket) }); i >= 0 {
 		return likely[i]
 	}
 	all, _ := os.ReadDir("/proc")
 	for _, entry := range slices.Backward(all) { // it is usually one of the newest
-		if pid, err := strconv.Atoi(entry.Name()); err == nil && socket != "" && Has(pid, socket) {
+		if pid, err := strconv.Atoi(entry.Name()); err == nil && socket != "" && HasSocket(pid, socket) {
 			return pid
 		}
 	}
 	return 0
 }
 
-// Runs reports whether a process is still running.
-func Runs(pid int) bool {
+// IsRunning reports whether a process is still running.
+func IsRunning(pid int) bool {
 	_, err := os.Readlink(fmt.Sprintf("/proc/%d/exe", pid))
 	return err == nil
 }

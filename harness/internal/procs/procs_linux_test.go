@@ -18,7 +18,7 @@ func TestAConnectionLeadsToTheProcessThatMadeIt(t *testing.T) {
 	require.NoError(t, err)
 	defer accepted.Close()
 	t.Log("the kernel's direct answer:", inodeOf(dialed.LocalAddr().(*net.TCPAddr), dialed.RemoteAddr().(*net.TCPAddr)))
-	require.Equal(t, os.Getpid(), Caller(accepted, []int{os.Getppid()}))
+	require.Equal(t, os.Getpid(), PeerPID(accepted, []int{os.Getppid()}))
 	require.NoError(t, dialed.Close())
-	require.Zero(t, Caller(accepted, nil))
+	require.Zero(t, PeerPID(accepted, nil))
 }
