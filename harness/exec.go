@@ -84,7 +84,7 @@ func (e Exec) Candidate() Candidate {
 		Command: e.Command, Dir: e.Dir, View: e.View, Ask: e.Ask, Env: e.Env, Files: e.Files, Restart: e.Restart || e.Kubernetes,
 		Probe: e.Probe, Leads: e.Leads, Works: e.Works,
 		Kubernetes: e.Kubernetes, APIServer: e.APIServer, CRDs: e.CRDs, AnyReplica: e.AnyReplica,
-		Ready: cmp.Or(e.Ready, program.UsualReady+2*e.Poll), End: cmp.Or(e.End, 10*time.Second),
+		Ready: cmp.Or(e.Ready, program.DefaultReady+2*e.Poll), End: cmp.Or(e.End, 10*time.Second),
 	}
 	c := Candidate{
 		Name:    cmp.Or(e.Name, programName(command.Hide(e.Command)), "the one at "+command.Hide(e.View)),
@@ -97,7 +97,7 @@ func (e Exec) Candidate() Candidate {
 		Within:    e.Within,
 		// The TTL of its leases is read from etcd.
 		Timing:        func(bound.Manager) bound.Manager { return bound.Manager{Poll: e.Poll} },
-		NoCredentials: p.Fixed(),
+		NoCredentials: p.HasFixedClusters(),
 		OneEndpoint:   e.OneEndpoint,
 		readySet:      e.Ready > 0,
 		exec:          &p,
@@ -117,9 +117,9 @@ func (c Candidate) forClusters(clusters []Spec) Candidate {
 	for _, s := range clusters {
 		names = append(names, s.Name)
 	}
-	p := c.exec.In(names...)
-	if p.Fixed() != c.exec.Fixed() {
-		c.NoCredentials = p.Fixed()
+	p := c.exec.WithClusters(names...)
+	if p.HasFixedClusters() != c.exec.HasFixedClusters() {
+		c.NoCredentials = p.HasFixedClusters()
 	}
 	c.exec = &p
 	return c

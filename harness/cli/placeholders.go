@@ -14,7 +14,7 @@ func warnPlaceholders(cmd *cobra.Command, client runner.Client, clusters ...stri
 	if client.Program == nil {
 		return
 	}
-	if warning := client.Program.Placeholders().In(clusters...).Warning(); warning != "" {
+	if warning := client.Program.Placeholders().WithClusters(clusters...).Warning(); warning != "" {
 		fmt.Fprintln(cmd.ErrOrStderr(), "warning:", warning)
 	}
 }

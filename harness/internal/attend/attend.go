@@ -204,13 +204,13 @@ func (a *Session) start(ctx context.Context, write func()) error {
 	}
 	for i, e := range a.Programs {
 		e.Ready = startTimeout
-		p := &program.Program{Exec: e, Run: a.base, Number: i + 1, Workload: a.workload, Log: a.Log, Only: a.Cluster}
+		p := &program.Program{Exec: e, Run: a.base, Number: i + 1, Workload: a.workload, Log: a.Log, ClusterName: a.Cluster}
 		p.Monitor, p.ProbeView = a.monitors[i], a.ProbeView
 		if e.View+e.Ask+e.Probe+e.Leads == "" {
-			p.In, p.Over = a.In, func(err error) { a.fail(errors.Join(errInputEnded, err)) }
+			p.In, p.OnInputEnd = a.In, func(err error) { a.fail(errors.Join(errInputEnded, err)) }
 		}
 		a.programs, a.unresponsive = append(a.programs, p), append(a.unresponsive, false)
-		if err := p.Begin(ctx, []cluster.Target{{Cluster: a.Cluster}}); err != nil {
+		if err := p.Start(ctx, []cluster.Target{{Cluster: a.Cluster}}); err != nil {
 			if err = cmp.Or(context.Cause(ctx), err); p.In != nil {
 				err = fmt.Errorf("expected the program's state from --view, --ask or the standard input: %w", err)
 			}

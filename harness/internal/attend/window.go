@@ -241,9 +241,9 @@ func (a *Session) tick() (over []*window, growing *window) {
 		}
 	}
 	for i, p := range a.programs {
-		switch silent := p.Unheard(); {
+		switch silent := p.SilentFor(); {
 		case silent > maxSilence && !a.unresponsive[i]:
-			a.report(fmt.Sprintf("program %d does not answer, and is not checked until it does: %v", i+1, p.Wrong()))
+			a.report(fmt.Sprintf("program %d does not answer, and is not checked until it does: %v", i+1, p.ReportErr()))
 		case silent == 0 && a.unresponsive[i]:
 			a.report(fmt.Sprintf("program %d answers again", i+1))
 		default:

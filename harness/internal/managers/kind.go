@@ -61,7 +61,7 @@ func Program(e program.Exec) Kind {
 	switch {
 	case !k.Supervised:
 		k.NoReload = "the program was started externally, so its clusters cannot be changed"
-	case e.Fixed():
+	case e.HasFixedClusters():
 		k.NoReload = fmt.Sprintf("the program only knows about %s, from its command; reloads need a command that names no cluster",
 			strings.Join(e.Clusters(), ", "))
 	}

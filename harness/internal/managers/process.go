@@ -33,11 +33,11 @@ func (all *Group) Process(number int) (*Process, error) {
 // resumes.
 func (p *Process) Pause(context.Context) (undo func(context.Context) error, err error) {
 	clusters := p.manager.pauseObserving()
-	p.program.StandsStill(true)
-	p.program.Running().Pause()
+	p.program.SetPaused(true)
+	p.program.Process().Pause()
 	return func(context.Context) error {
-		p.program.Running().Resume()
-		p.program.StandsStill(false)
+		p.program.Process().Resume()
+		p.program.SetPaused(false)
 		err := p.manager.run.Pass(p.manager.run.Bounds().Calm()) // its view is on its way
 		p.manager.resumeObserving(clusters)
 		return err
@@ -54,7 +54,7 @@ func (p *Process) Kill(context.Context) (undo func(context.Context) error, err e
 		if err != nil {
 			return err
 		}
-		if err := p.program.Begin(ctx, targets); err != nil {
+		if err := p.program.Start(ctx, targets); err != nil {
 			p.manager.run.Fail(run.Expectation(run.Start, "", record.Failed, "killed, and started again: %v", err))
 			return nil
 		}
@@ -65,7 +65,7 @@ func (p *Process) Kill(context.Context) (undo func(context.Context) error, err e
 
 // HangDisk makes every sync of a file by the process hang.
 func (p *Process) HangDisk(context.Context) (undo func(context.Context) error, err error) {
-	disk := p.program.Running()
+	disk := p.program.Process()
 	return func(context.Context) error { return disk.HangDisk(false) }, disk.HangDisk(true)
 }
 
@@ -83,11 +83,11 @@ func (p *Process) HangAPIServer(context.Context) (undo func(context.Context) err
 	if err != nil {
 		return nil, err
 	}
-	p.program.StandsStill(true)
+	p.program.SetPaused(true)
 	server.Hang(true)
 	return func(context.Context) error {
 		server.Hang(false)
-		p.program.StandsStill(false)
+		p.program.SetPaused(false)
 		return nil
 	}, nil
 }

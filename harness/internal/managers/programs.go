@@ -28,16 +28,16 @@ func newProgramClient(m *Manager) *programClient {
 	all, e := m.group, m.group.Kind.Exec
 	p := &programClient{Manager: m, proxyEndpoints: map[*cluster.Cluster]func(string) (string, error){}}
 	p.clusters = slices.DeleteFunc(slices.Clone(all.Clusters), func(c *cluster.Cluster) bool {
-		return e.Fixed() && !slices.Contains(e.Clusters(), c.Name())
+		return e.HasFixedClusters() && !slices.Contains(e.Clusters(), c.Name())
 	})
 	all.valuesOnce.Do(func() { all.values = command.SecretsIn(all.Workload.Keys) })
 	p.program = &program.Program{
 		Exec: e, Run: m.run, Number: m.Number, Workload: all.Workload, Log: m.log, Recorder: m.Recorder, History: &all.history,
-		Values: all.values, Died: p.onExit, ProbeView: all.Sources().View == Probe,
+		Values: all.values, OnExit: p.onExit, ProbeView: all.Sources().View == Probe,
 	}
 	sources := all.Sources()
 	if all.Kind.OnWire && all.Kind.Supervised && sources.View != Probe && (m.Number == 1 || sources.Keys == Traffic) {
-		p.program.Unjudged = func() string { why, flag := m.notJudgedReason(p.clusters); return why + ". " + flag }
+		p.program.NotJudgedReason = func() string { why, flag := m.notJudgedReason(p.clusters); return why + ". " + flag }
 		p.program.ReadyWithoutView = func(started time.Duration, last bool) bool { return m.readyWithoutView(p.clusters, started, last) }
 	}
 	p.program.NoFacts.Store(sources.View == None) // the first manager may have shown that there are none
@@ -51,7 +51,7 @@ func (p *programClient) capabilities() Capabilities {
 	}
 	return Capabilities{
 		Manager: observe.Manager{View: prog.View, Claims: claims}, Apply: prog.Apply, Close: prog.Close, OwnKeys: prog.OwnKeys,
-		Leases: prog.Leases, HasShownView: prog.Spoke, Outlives: true,
+		Leases: prog.EachLease, HasShownView: prog.HasReported, Outlives: true,
 	}
 }
 
@@ -63,7 +63,7 @@ func (p *programClient) start() ([]*cluster.Cluster, error) {
 		return nil, err
 	}
 	started := p.run.Elapsed()
-	if err := p.program.Begin(p.run.Context, targets); err != nil {
+	if err := p.program.Start(p.run.Context, targets); err != nil {
 		if over := p.run.Check(); over != nil {
 			return nil, over // it has been interrupted
 		}
@@ -111,14 +111,14 @@ func (p *programClient) process() (*Process, error) {
 	if !p.group.Kind.Supervised {
 		return nil, errNoProcess
 	}
-	if engine := p.program.Running().Container(); engine != "" {
+	if engine := p.program.Process().Container(); engine != "" {
 		return nil, run.NotAskedError(fmt.Sprintf("%s runs the program in a container, where it can be neither stopped nor killed from "+
 			"here: run stormwatch in that container too, see docs/any-program.md", engine))
 	}
 	return &Process{p.Manager, p.program}, nil
 }
 
-// onExit records that the program has exited by itself, and reports whether to restart it. See [program.Program.Died].
+// onExit records that the program has exited by itself, and reports whether to restart it. See [program.Program.OnExit].
 func (p *programClient) onExit(how func() string, pause time.Duration) (restart bool) {
 	if p.allowRestart(pause) {
 		p.run.Note("program %d ended by itself, and is restarted after %v", p.Number, pause)
@@ -127,7 +127,7 @@ func (p *programClient) onExit(how func() string, pause time.Duration) (restart 
 	p.pauseObserving() // immediately, since its last view is aging
 	why, ended := "", how()
 	switch {
-	case p.program.LetGo() && p.program.Running().Succeeded():
+	case p.program.HasReleased() && p.program.Process().Succeeded():
 		p.Recorder.Check(run.Expectation(run.NoCrash, "", record.NotAsked,
 			"program %d released everything it owned, and exited with status 0: its job may be done", p.Number))
 		return false

@@ -134,7 +134,7 @@ func (m *Manager) notJudgedReason(clusters []*cluster.Cluster) (why, flag string
 // awaitTraffic blocks until Go code without a view can be judged.
 func (m *Manager) awaitTraffic(clusters []*cluster.Cluster) error {
 	ready := func(last bool) bool { return m.readyWithoutView(clusters, 0, last) }
-	within := program.UsualReady + 2*m.run.Timing().Poll // it takes three reads to recognize a poll
+	within := program.DefaultReady + 2*m.run.Timing().Poll // it takes three reads to recognize a poll
 	if is, err := m.run.Await(within, func() bool { return ready(false) }); is || err != nil || ready(true) {
 		return err
 	}

@@ -17,7 +17,7 @@ import (
 func (p *programClient) awaitFirstWork(started time.Duration) error {
 	within := p.program.Exec.Ready
 	if !p.group.ReadySet {
-		within -= program.UsualReady / 2
+		within -= program.DefaultReady / 2
 	}
 	within = max(within, p.run.Elapsed()-started+p.run.Bounds().Election())
 	worked, err := p.run.Await(started+within-p.run.Elapsed(), func() bool { return p.program.MissingWork() == "" })

@@ -19,8 +19,8 @@ import (
 // A Kubernetes controller replica is a program that talks to an API server instead of etcd. The server logs which Lease object makes the
 // replica leader, and what the replica changes.
 
-// serve starts the API server of a controller.
-func (p *Program) serve(ctx context.Context, targets []cluster.Target) (err error) {
+// startAPIServer starts the API server of a controller.
+func (p *Program) startAPIServer(ctx context.Context, targets []cluster.Target) (err error) {
 	binary, err := kube.Find(p.Exec.Dir, p.Exec.APIServer)
 	if err != nil {
 		return err
@@ -34,7 +34,7 @@ func (p *Program) serve(ctx context.Context, targets []cluster.Target) (err erro
 		return err
 	}
 	setup := kube.Setup{
-		Binary: binary, CRDs: crds, Etcd: targets[0].Endpoints, Port: port[0], OnAudit: p.noted, Copy: p.logFile("kube-apiserver"),
+		Binary: binary, CRDs: crds, Etcd: targets[0].Endpoints, Port: port[0], OnAudit: p.handleAuditLine, Copy: p.logFile("kube-apiserver"),
 		Dir: filepath.Join(p.Run.Dir, fmt.Sprintf("kubernetes-%d", p.Number)),
 	}
 	if setup.Dir, err = filepath.Abs(setup.Dir); err != nil {
@@ -64,34 +64,34 @@ func (p *Program) environment() []string {
 type grant struct {
 	recorded *record.OpenOwnership
 	until    time.Time
-	lives    time.Duration
+	duration time.Duration
 }
 
-// noted processes a line of the audit log of the replica's API server.
-func (p *Program) noted(server *kube.Server, line string) {
+// handleAuditLine processes a line of the audit log of the replica's API server.
+func (p *Program) handleAuditLine(server *kube.Server, line string) {
 	d, ok := kube.ParseAuditEntry(line)
 	switch {
 	case !ok:
 	case d.Watch != "":
-		p.watched(d)
+		p.recordWatch(d)
 	case d.Lease != "":
 		p.History.Add(p.Number, &d)
-		p.leased(d)
+		p.handleLease(d)
 	case p.History.Add(p.Number, &d):
-		p.wrote(server, d)
+		p.recordWrite(server, d)
 	}
 }
 
-// wrote records a change of an object.
-func (p *Program) wrote(server *kube.Server, d kube.AuditEntry) {
+// recordWrite records a change of an object.
+func (p *Program) recordWrite(server *kube.Server, d kube.AuditEntry) {
 	if t := p.trap.Load(); t != nil && d.Step == t.position && p.trap.CompareAndSwap(t, nil) {
 		server.Link.Strand()
-		t.sprung <- d.Did + " " + d.Object
+		t.fired <- d.Did + " " + d.Object
 	}
 	ctx, cancel := context.WithTimeout(p.Run.Context, p.Run.Timing().RequestTimeout)
 	defer cancel()
 	server.ResolveKind(ctx, &d)
-	d.Cluster, d.At, d.Done = behind, p.offset(p.left(d.Received)), p.offset(d.Answered)
+	d.Cluster, d.At, d.Done = apiServerCluster, p.offset(p.earliestSend(d.Received)), p.offset(d.Answered)
 	d.Foreign = d.Foreign || slices.ContainsFunc(p.Exec.AnyReplica, func(pattern string) bool {
 		byKind, _ := path.Match(pattern, d.Object)
 		byResource, _ := path.Match(pattern, d.Resource+" "+d.Name)
@@ -103,27 +103,27 @@ func (p *Program) wrote(server *kube.Server, d kube.AuditEntry) {
 // trap waits for the write at a position of a reconcile.
 type trap struct {
 	position int
-	sprung   chan string
+	fired    chan string
 }
 
-// lag delays the answers to a replica while a trap is set, so that the audit log shows a write before the replica can make the next.
-const lag = 100 * time.Millisecond
+// trapLag delays the answers to a replica while a trap is set, so that the audit log shows a write before the replica can make the next.
+const trapLag = 100 * time.Millisecond
 
 // StopAfterWrite blocks until the replica has made the write at a position of a reconcile, and silences its connections at once. It returns
 // a description of the write, or "" if ctx ends first.
 func (p *Program) StopAfterWrite(ctx context.Context, position int) string {
-	p.Server.SetLag(lag)
+	p.Server.SetLag(trapLag)
 	defer p.Server.SetLag(0)
 	t := &trap{position, make(chan string, 1)}
 	p.trap.Store(t)
 	select {
-	case write := <-t.sprung:
+	case write := <-t.fired:
 		return write
 	case <-ctx.Done():
 		if p.trap.CompareAndSwap(t, nil) {
 			return ""
 		}
-		return <-t.sprung
+		return <-t.fired
 	}
 }
 
@@ -134,50 +134,50 @@ func (p *Program) ListObjects() error {
 	found, err := p.Server.Inventory(ctx, p.History)
 	now := p.Run.Elapsed()
 	for _, d := range found {
-		d.Cluster, d.At, d.Done = behind, now, now
+		d.Cluster, d.At, d.Done = apiServerCluster, now, now
 		p.Recorder.Deed(d)
 	}
 	return err
 }
 
-// watched records the start or the end of a watch.
-func (p *Program) watched(d kube.AuditEntry) {
+// recordWatch records the start or the end of a watch.
+func (p *Program) recordWatch(d kube.AuditEntry) {
 	if !d.Ended {
-		p.watches.Store(d.Watch, p.Recorder.ObjectWatch(behind, d.Object))
+		p.watches.Store(d.Watch, p.Recorder.ObjectWatch(apiServerCluster, d.Object))
 	} else if ended, ok := p.watches.LoadAndDelete(d.Watch); ok {
 		ended.(func())()
 	}
 }
 
-// leased records what the replica has done with a Lease object.
-func (p *Program) leased(d kube.AuditEntry) {
+// handleLease records what the replica has done with a Lease object.
+func (p *Program) handleLease(d kube.AuditEntry) {
 	p.mu.Lock()
-	concerns, err := p.grant(d)
-	speaks := p.speaks || p.Exec.View+p.Exec.Ask != ""
+	relevant, err := p.recordLease(d)
+	hasView := p.printsViews || p.Exec.View+p.Exec.Ask != ""
 	p.mu.Unlock()
 	switch {
 	case err != nil:
-		p.misled(err)
-	case concerns && !speaks: // joining the election proves that it works
-		p.take(contends, nil)
+		p.rejectReport(err)
+	case relevant && !hasView: // joining the election proves that it works
+		p.storeReport(emptyReplicaView, nil)
 	}
 }
 
-// contends is the view of a replica that takes part in an election and shows nothing.
-var contends = views.Views{Clusters: []views.Cluster{{Cluster: behind}}}
+// emptyReplicaView is the view of a replica that takes part in an election and shows nothing.
+var emptyReplicaView = views.Views{Clusters: []views.Cluster{{Cluster: apiServerCluster}}}
 
 // offset converts a clock time to time since the start of the run.
 func (p *Program) offset(at time.Time) time.Duration { return p.Run.Elapsed() - time.Since(at) }
 
-// grant records the replica's use of a Lease object, if it may be the leader election lease. It fails if the replica shares its
+// recordLease records the replica's use of a Lease object, if it may be the leader election lease. It fails if the replica shares its
 // identity with another one. The caller holds p.mu.
-func (p *Program) grant(d kube.AuditEntry) (concerns bool, err error) {
+func (p *Program) recordLease(d kube.AuditEntry) (relevant bool, err error) {
 	i := slices.IndexFunc(p.Workload.Things, func(t cluster.Thing) bool { return t.Prefix == d.Lease || t.Prefix == kube.LeaseKey("") })
 	if i < 0 {
-		p.other = d.Lease
+		p.otherLease = d.Lease
 		return false, nil
 	}
-	thing, held, until := p.Workload.Things[i], p.grants[d.Lease], d.Renewed.Add(d.Duration)
+	lock, held, until := p.Workload.Things[i], p.grants[d.Lease], d.Renewed.Add(d.Duration)
 	p.Recorder.LeaseObject(d.Lease)
 	switch {
 	case d.Did == "": // it has read the object, or failed to write it
@@ -193,55 +193,55 @@ func (p *Program) grant(d kube.AuditEntry) (concerns bool, err error) {
 			return true, fmt.Errorf("replicas %d and %d both hold the lease as %q, probably since they share a host name: give each its "+
 				"own identity, for example with {number}", first, p.Number, d.Holder)
 		}
-		if thing.Prefix != d.Lease { // the user has not named it
-			thing.Subject.Name = named(d.Lease)
+		if lock.Prefix != d.Lease { // the user has not named it
+			lock.Subject.Name = leaseName(d.Lease)
 		}
 		p.grants[d.Lease] = &grant{p.Recorder.Owns(record.Ownership{
-			Cluster: behind, Thing: thing.Subject, Key: d.Lease, From: p.offset(d.Received), Until: p.offset(until), Granted: true,
+			Cluster: apiServerCluster, Thing: lock.Subject, Key: d.Lease, From: p.offset(d.Received), Until: p.offset(until), Granted: true,
 		}), until, d.Duration}
 	}
 	return true, nil
 }
 
-// named returns the namespace and the name of a Lease object.
-func named(key string) string { name, _ := kube.LeaseName(key); return name }
+// leaseName returns the namespace and the name of a Lease object.
+func leaseName(key string) string { name, _ := kube.LeaseName(key); return name }
 
-// Leases calls f with each Lease object by which the replica leads: its key, its duration, and the time left.
-func (p *Program) Leases(f func(key string, lives, left time.Duration)) {
+// EachLease calls f with each Lease object by which the replica leads: its key, its duration, and the time left.
+func (p *Program) EachLease(f func(key string, duration, left time.Duration)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for key, g := range p.grants {
 		if left := time.Until(g.until); left > 0 {
-			f(key, g.lives, left)
+			f(key, g.duration, left)
 		}
 	}
 }
 
-// StandsStill notes that the replica or its API server has been paused or resumed.
-func (p *Program) StandsStill(still bool) {
+// SetPaused notes that the replica or its API server has been paused or resumed.
+func (p *Program) SetPaused(paused bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.goesOn = time.Now(); still {
-		p.stoodSince, p.goesOn = p.goesOn, time.Time{}
+	if p.resumedAt = time.Now(); paused {
+		p.pausedAt, p.resumedAt = p.resumedAt, time.Time{}
 	}
 }
 
-// left returns the earliest time at which the replica may have sent a request. A request held up by a pause of the replica or its API
+// earliestSend returns the earliest time at which the replica may have sent a request. A request held up by a pause of the replica or its API
 // server arrives only after both resume.
-func (p *Program) left(arrived time.Time) time.Time {
+func (p *Program) earliestSend(arrived time.Time) time.Time {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if arrived.After(p.stoodSince) && (p.goesOn.IsZero() || arrived.Before(p.goesOn.Add(p.Run.Bounds().Calm()))) && !p.stoodSince.IsZero() {
-		return p.stoodSince
+	if arrived.After(p.pausedAt) && (p.resumedAt.IsZero() || arrived.Before(p.resumedAt.Add(p.Run.Bounds().Calm()))) && !p.pausedAt.IsZero() {
+		return p.pausedAt
 	}
 	return arrived
 }
 
-// read reads what the program serves at its URL. A controller's metrics add nothing to its API server's audit log.
-func (p *Program) read(from io.Reader) (views.Views, error) {
+// readView reads what the program serves at its URL. A controller's metrics add nothing to its API server's audit log.
+func (p *Program) readView(from io.Reader) (views.Views, error) {
 	body := bufio.NewReader(from)
 	if first, _ := body.Peek(1); p.Server == nil || string(first) == "{" {
 		return views.Read(body)
 	}
-	return contends, nil
+	return emptyReplicaView, nil
 }

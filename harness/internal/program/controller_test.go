@@ -28,8 +28,8 @@ func replica(t *testing.T, prefix string) (*Program, *run.Run) {
 	}, r
 }
 
-// renews is what the API server notes when the replica holds a Lease object.
-func renews(lease string) string {
+// renewalEntry is what the API server notes when the replica holds a Lease object.
+func renewalEntry(lease string) string {
 	now := time.Now().UTC().Format(time.RFC3339Nano)
 	return fmt.Sprintf(`{"verb":"update","requestReceivedTimestamp":%q,"responseStatus":{"code":200},`+
 		`"objectRef":{"apiGroup":"coordination.k8s.io","resource":"leases","namespace":"mine","name":%q},`+
@@ -43,7 +43,7 @@ func TestOwnsSelectsAmongLeaseObjects(t *testing.T) {
 	} {
 		p, r := replica(t, prefix)
 		for _, lease := range []string{"operator", "operator", "beat"} {
-			p.noted(nil, renews(lease))
+			p.handleAuditLine(nil, renewalEntry(lease))
 		}
 		require.NoError(t, r.Check())
 		var held []string
@@ -61,7 +61,7 @@ func TestTrapSilencesReplicaAtItsPosition(t *testing.T) {
 	_, err := p.Server.Link.Wrap(toServer)
 	require.NoError(t, err)
 	write := func(user, metadata string) {
-		p.noted(p.Server, fmt.Sprintf(`{"verb":"create","user":{"username":%q},"objectRef":{"resource":"pods"},`+
+		p.handleAuditLine(p.Server, fmt.Sprintf(`{"verb":"create","user":{"username":%q},"objectRef":{"resource":"pods"},`+
 			`"stageTimestamp":"2026-12-21T20:00:00Z","responseStatus":{"code":201},`+
 			`"responseObject":{"kind":"Pod","metadata":{%s}}}`, user, metadata))
 	}
@@ -81,16 +81,16 @@ func TestTrapSilencesReplicaAtItsPosition(t *testing.T) {
 func TestWhatWaitsWhileAnAPIServerStandsStillWasSentBefore(t *testing.T) {
 	p, r := replica(t, "/registry/leases/")
 	change := func() time.Duration {
-		p.noted(nil, fmt.Sprintf(`{"verb":"update","requestReceivedTimestamp":%q,"objectRef":{"resource":"pods"},`+
+		p.handleAuditLine(nil, fmt.Sprintf(`{"verb":"update","requestReceivedTimestamp":%q,"objectRef":{"resource":"pods"},`+
 			`"responseStatus":{"code":200},"responseObject":{"kind":"Pod"}}`,
 			time.Now().UTC().Format(time.RFC3339Nano)))
 		return run.Look(r.Recorder, func(rec *record.Record) time.Duration { return rec.Deeds[len(rec.Deeds)-1].At })
 	}
-	p.StandsStill(true)
+	p.SetPaused(true)
 	stood := r.Elapsed()
-	p.StandsStill(false)
+	p.SetPaused(false)
 	require.InDelta(t, stood, change(), float64(time.Millisecond))
-	p.goesOn = p.goesOn.Add(-r.Bounds().Calm())
+	p.resumedAt = p.resumedAt.Add(-r.Bounds().Calm())
 	require.Greater(t, change(), stood)
 }
 
@@ -99,7 +99,7 @@ func TestReplicasWithTheSameIdentityAreNotJudged(t *testing.T) {
 	first, _ := replica(t, "/registry/leases/")
 	second, r := replica(t, "/registry/leases/")
 	first.Number, second.Number, second.History = 1, 2, first.History
-	first.noted(nil, renews("operator"))
-	second.noted(nil, renews("operator"))
+	first.handleAuditLine(nil, renewalEntry("operator"))
+	second.handleAuditLine(nil, renewalEntry("operator"))
 	require.ErrorContains(t, r.Cause(), `replicas 1 and 2 both hold the lease as "one"`)
 }

@@ -14,11 +14,11 @@ var (
 
 // Credentials reports whether the program gets a cluster's user or password, and whether it gets any of its certificate files.
 func (e Exec) Credentials(cluster string) (auth, tls bool) {
-	return e.names(cluster, loginFields...), e.names(cluster, fileFields...)
+	return e.hasPlaceholder(cluster, loginFields...), e.hasPlaceholder(cluster, fileFields...)
 }
 
-// names reports whether the command, the variables or the files have a placeholder for any of these fields of a cluster.
-func (e Exec) names(cluster string, fields ...string) bool {
+// hasPlaceholder reports whether the command, the variables or the files have a placeholder for any of these fields of a cluster.
+func (e Exec) hasPlaceholder(cluster string, fields ...string) bool {
 	names := namesIn(e.startTexts()...)
 	return slices.ContainsFunc(fields, func(field string) bool { return slices.Contains(names, cluster+"."+field) })
 }
@@ -42,13 +42,13 @@ func (e Exec) checkField(cluster, field string) error {
 	auth, tls := e.Credentials(cluster)
 	switch {
 	case !login && !file:
-	case e.Kubernetes && cluster == behind:
+	case e.Kubernetes && cluster == apiServerCluster:
 		return fmt.Errorf("is not for a Kubernetes controller, which reaches %s through {kubeconfig}", cluster)
 	case !known:
 		return fmt.Errorf("needs the cluster's endpoints in the command too: add {%[1]s} or {%[1]s.hosts}, or correct the name", cluster)
 	case login && !auth, file && !tls:
 		return fmt.Errorf("has no value, since %s requires only the credentials that the program's own command names", cluster)
-	case file && (!e.names(cluster, "cert") || !e.names(cluster, "key")):
+	case file && (!e.hasPlaceholder(cluster, "cert") || !e.hasPlaceholder(cluster, "key")):
 		return fmt.Errorf("turns on TLS, which requires a client certificate: the command needs {%[1]s.cert} and {%[1]s.key}", cluster)
 	}
 	return nil

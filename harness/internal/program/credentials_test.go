@@ -12,7 +12,7 @@ import (
 func TestCredentialPlaceholdersAreFilledIn(t *testing.T) {
 	e := Exec{Command: "{alpha.hosts} {alpha.user}:{alpha.password} {alpha.cacert} {alpha.cert} {alpha.key} ${alpha.key} {self.name}"}
 	require.NoError(t, e.Check())
-	e, err := e.filled(instance{number: 1}, []cluster.Target{{
+	e, err := e.expand(instance{number: 1}, []cluster.Target{{
 		Cluster: "alpha", Files: [3]string{"/cert", "/key", "/ca"},
 		Config: clientv3.Config{Endpoints: []string{"https://a:1", "https://b:2"}, Username: "me", Password: "word"},
 	}})

@@ -20,12 +20,12 @@ func (e Exec) NeedsDir() bool {
 	return len(e.Files) > 0 || slices.Contains(namesIn(e.texts()...), "dir")
 }
 
-// longestParent leaves about 45 of the 104 bytes of a unix socket's path to the program.
-const longestParent = 32
+// maxParentLen leaves about 45 of the 104 bytes of a unix socket's path to the program.
+const maxParentLen = 32
 
 // DirParent returns where the folders of programs are made: in the directory for temporary files, if its path is short and needs no quotes.
 func DirParent() string {
-	if dir := os.TempDir(); filepath.IsAbs(dir) && len(dir) <= longestParent && command.Quote(dir) == dir {
+	if dir := os.TempDir(); filepath.IsAbs(dir) && len(dir) <= maxParentLen && command.Quote(dir) == dir {
 		return dir
 	}
 	return "/tmp"
@@ -72,7 +72,7 @@ func (p *Program) prepare(targets []cluster.Target) (e Exec, err error) {
 	if p.Server != nil {
 		p.instance.kubeconfig = p.Server.Kubeconfig
 	}
-	if e, err = p.Exec.filled(p.instance, targets); err != nil {
+	if e, err = p.Exec.expand(p.instance, targets); err != nil {
 		return e, err
 	}
 	for name, content := range e.Files {

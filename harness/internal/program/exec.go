@@ -28,8 +28,8 @@ type Exec struct {
 	clusters []string // those of the run; nil outside a run
 }
 
-// In returns the program as it is in a run with these clusters.
-func (e Exec) In(clusters ...string) Exec {
+// WithClusters returns the program as it is in a run with these clusters.
+func (e Exec) WithClusters(clusters ...string) Exec {
 	e.clusters = clusters
 	return e
 }
@@ -112,9 +112,9 @@ func freePorts(n int) (ports []int, err error) {
 			return ports, nil
 		}
 		port := firstPort + (64*os.Getpid()+int(portsTried.Add(1)))%portCount
-		l, taken := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))
-		if taken != nil {
-			err = taken
+		l, listenErr := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))
+		if listenErr != nil {
+			err = listenErr
 			continue
 		}
 		_ = l.Close()

@@ -11,19 +11,19 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// A line longer than longestNote bytes is shortened to its head and its tail.
+// A line longer than maxNoteLen bytes is shortened to its head and its tail.
 const (
-	longestNote = 1000
-	headLength  = 400
-	tailLength  = 100
+	maxNoteLen = 1000
+	headLength = 400
+	tailLength = 100
 )
 
 // log processes a line of the program's log. The program waits meanwhile, so only lines that are shown are searched for secrets.
 func (p *Program) log(text string) {
 	p.mu.Lock()
-	p.printed.Add(text)
+	p.output.Add(text)
 	p.lines++
-	recorded := p.lines <= mostNotes
+	recorded := p.lines <= maxNotes
 	p.mu.Unlock()
 	if !recorded && !p.Log.Core().Enabled(zap.InfoLevel) {
 		return
@@ -48,7 +48,7 @@ func (p *Program) printable(line string) string {
 		line = colours.ReplaceAllString(line, "")
 	}
 	n := len(line)
-	if n <= longestNote {
+	if n <= maxNoteLen {
 		return shown.Text(p.secrets.Hide(line))
 	}
 	head, tail := p.secrets.Excerpt(line, 0, headLength), p.secrets.Excerpt(line, n-tailLength, n)
@@ -59,7 +59,7 @@ func (p *Program) printable(line string) string {
 func (p *Program) describe(what string) string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	printed := p.printed.Lines()
+	printed := p.output.Lines()
 	for i, line := range printed {
 		printed[i] = p.printable(line)
 	}
@@ -69,7 +69,7 @@ func (p *Program) describe(what string) string {
 	switch {
 	case len(printed) > 0:
 		return what + "; it has printed:\n" + strings.Join(printed, "\n")
-	case p.speaks:
+	case p.printsViews:
 		return what + "; it has printed nothing but views"
 	}
 	return what + "; it has printed nothing, or has not flushed its output"

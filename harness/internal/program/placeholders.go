@@ -30,27 +30,29 @@ func namesIn(texts ...string) (names []string) {
 }
 
 var (
-	// ownNames are the placeholders that belong to an instance of the program, and portName matches the further ports too.
-	ownNames = []string{"port", "dir", "number", "kubeconfig"}
-	portName = regexp.MustCompile(`^port([2-9]|[1-9]\d+)?$`)
-	// usualClusters are the clusters of the built-in scenarios.
-	usualClusters = []string{"alpha", "beta", "gamma", "delta", "epsilon", "zeta"}
+	// instanceNames are the placeholders that belong to an instance of the program, and portName matches the further ports too.
+	instanceNames = []string{"port", "dir", "number", "kubeconfig"}
+	portName      = regexp.MustCompile(`^port([2-9]|[1-9]\d+)?$`)
+	// defaultClusters are the clusters of the built-in scenarios.
+	defaultClusters = []string{"alpha", "beta", "gamma", "delta", "epsilon", "zeta"}
 	// endpointsName matches a placeholder for the endpoints of a cluster.
 	endpointsName = regexp.MustCompile(`^([a-z][a-z0-9-]*)(?:\.hosts)?$`)
 )
 
-// behind is the cluster of a controller's API server, which its command does not name.
-const behind = "alpha"
+// apiServerCluster is the cluster of a controller's API server, which its command does not name.
+const apiServerCluster = "alpha"
 
-func isOwn(name string) bool { return slices.Contains(ownNames, name) || portName.MatchString(name) }
+func isInstanceName(name string) bool {
+	return slices.Contains(instanceNames, name) || portName.MatchString(name)
+}
 
 // knownClusters returns the names that stand for a cluster: the usual ones, and those of the run.
-func (e Exec) knownClusters() []string { return slices.Concat(usualClusters, e.clusters) }
+func (e Exec) knownClusters() []string { return slices.Concat(defaultClusters, e.clusters) }
 
 // possibleClusters returns the names in the texts that have the form of a cluster's placeholder, each once.
 func possibleClusters(texts ...string) (names []string) {
 	for _, name := range namesIn(texts...) {
-		if match := endpointsName.FindStringSubmatch(name); match != nil && !isOwn(name) && !slices.Contains(names, match[1]) {
+		if match := endpointsName.FindStringSubmatch(name); match != nil && !isInstanceName(name) && !slices.Contains(names, match[1]) {
 			names = append(names, match[1])
 		}
 	}
@@ -62,7 +64,7 @@ func possibleClusters(texts ...string) (names []string) {
 func (e Exec) Clusters() (names []string) {
 	texts := e.startTexts()
 	if e.Kubernetes {
-		texts = slices.Insert(texts, 0, "{"+behind+"}")
+		texts = slices.Insert(texts, 0, "{"+apiServerCluster+"}")
 	}
 	known := e.knownClusters()
 	names = slices.DeleteFunc(possibleClusters(texts...), func(name string) bool { return !slices.Contains(known, name) })
@@ -75,12 +77,12 @@ func (e Exec) Clusters() (names []string) {
 	return nil
 }
 
-// Fixed means that the program gets its clusters through placeholders, so that they cannot change.
-func (e Exec) Fixed() bool { return len(e.Clusters()) > 0 }
+// HasFixedClusters means that the program gets its clusters through placeholders, so that they cannot change.
+func (e Exec) HasFixedClusters() bool { return len(e.Clusters()) > 0 }
 
 // Warning returns a line about the names in braces that look like mistyped placeholders, or "" if there are none.
 func (e Exec) Warning() string {
-	valid := slices.Clone(ownNames)
+	valid := slices.Clone(instanceNames)
 	for _, c := range e.knownClusters() {
 		valid = append(valid, c)
 		for _, field := range slices.Concat([]string{"hosts"}, loginFields, fileFields) {
@@ -89,7 +91,7 @@ func (e Exec) Warning() string {
 	}
 	var misses []string
 	for _, name := range namesIn(e.texts()...) {
-		if isOwn(name) || slices.Contains(valid, name) {
+		if isInstanceName(name) || slices.Contains(valid, name) {
 			continue
 		}
 		if meant := nearest(name, valid); meant != "" {
@@ -113,7 +115,7 @@ func nearest(name string, valid []string) string {
 		return "port"
 	}
 	sorted := func(s string) []byte { return slices.Sorted(slices.Values([]byte(s))) }
-	if head, _, dotted := strings.Cut(name, "."); dotted && !isOwn(head) && slices.Contains(valid, head) {
+	if head, _, dotted := strings.Cut(name, "."); dotted && !isInstanceName(head) && slices.Contains(valid, head) {
 		fields := slices.DeleteFunc(slices.Clone(valid), func(v string) bool { return !strings.HasPrefix(v, head+".") })
 		return slices.MinFunc(fields, func(a, b string) int { return edits.Distance(name, a) - edits.Distance(name, b) })
 	}
@@ -146,7 +148,7 @@ func (e Exec) freePorts() (map[string]int, error) {
 var withoutSchemes = strings.NewReplacer("http://", "", "https://", "")
 
 // placeholderValues returns the value of each placeholder, by its name.
-func placeholderValues(of instance, targets []cluster.Target) (map[string]string, error) {
+func placeholderValues(inst instance, targets []cluster.Target) (map[string]string, error) {
 	values := map[string]string{}
 	for _, t := range targets {
 		urls := strings.Join(t.Endpoints, ",")
@@ -160,19 +162,19 @@ func placeholderValues(of instance, targets []cluster.Target) (map[string]string
 			values[t.Cluster+"."+field] = file
 		}
 	}
-	values["number"], values["kubeconfig"] = strconv.Itoa(of.number), of.kubeconfig
-	if of.dir != "" {
-		values["dir"] = of.dir
+	values["number"], values["kubeconfig"] = strconv.Itoa(inst.number), inst.kubeconfig
+	if inst.dir != "" {
+		values["dir"] = inst.dir
 	}
-	for name, port := range of.ports {
+	for name, port := range inst.ports {
 		values[name] = strconv.Itoa(port)
 	}
 	return values, nil
 }
 
-// filled returns the program with its placeholders filled in.
-func (e Exec) filled(of instance, targets []cluster.Target) (Exec, error) {
-	values, err := placeholderValues(of, targets)
+// expand returns the program with its placeholders filled in.
+func (e Exec) expand(inst instance, targets []cluster.Target) (Exec, error) {
+	values, err := placeholderValues(inst, targets)
 	if err != nil {
 		return e, err
 	}
@@ -199,7 +201,7 @@ func (e Exec) filled(of instance, targets []cluster.Target) (Exec, error) {
 
 // explainBraces adds a possible cause to a startup error: the command names a cluster that the run does not have.
 func (e Exec) explainBraces(err error) error {
-	if names := possibleClusters(e.Command); len(names) > 0 && !e.Fixed() {
+	if names := possibleClusters(e.Command); len(names) > 0 && !e.HasFixedClusters() {
 		return fmt.Errorf("%w\n{%s} stayed as it is, since the scenario has only %s", err, names[0], strings.Join(e.clusters, ", "))
 	}
 	return err

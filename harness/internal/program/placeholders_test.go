@@ -20,7 +20,7 @@ func TestPlaceholdersWorkInEnvAndFiles(t *testing.T) {
 	require.Equal(t, []string{"alpha"}, e.Clusters())
 	auth, _ := e.Credentials("alpha")
 	require.True(t, auth)
-	filled, err := e.filled(instance{}, alphaAt("http://a"))
+	filled, err := e.expand(instance{}, alphaAt("http://a"))
 	require.NoError(t, err)
 	require.Equal(t, []string{"PW=word"}, filled.variables())
 	require.Equal(t, `{"at":http://a}`, filled.Files["a"])
@@ -29,11 +29,11 @@ func TestPlaceholdersWorkInEnvAndFiles(t *testing.T) {
 
 func TestOtherBracesStayWithoutWarning(t *testing.T) {
 	const text = `awk '{print}' {"a":1} ${x} ${port} {{template}} {{port}} {{alpha}} {name} {portal} {item.key} {a,b} {} {0} `
-	e := Exec{Command: text + "${at:-{alpha}}"}.In("alpha")
+	e := Exec{Command: text + "${at:-{alpha}}"}.WithClusters("alpha")
 	require.NoError(t, e.Check())
 	require.Empty(t, e.Warning())
 	require.Equal(t, []string{"alpha"}, e.Clusters())
-	filled, err := e.filled(instance{}, alphaAt("http://a"))
+	filled, err := e.expand(instance{}, alphaAt("http://a"))
 	require.NoError(t, err)
 	require.Equal(t, text+"${at:-http://a}", filled.Command)
 }
@@ -41,11 +41,11 @@ func TestOtherBracesStayWithoutWarning(t *testing.T) {
 func TestClusterNamesDependOnTheRun(t *testing.T) {
 	own := Exec{Command: "app {prod} {dir}"}
 	require.Equal(t, []string{"prod"}, own.Clusters(), "a soak draws schedules with this name")
-	require.Equal(t, []string{"prod"}, own.In("prod").Clusters())
-	require.Empty(t, own.In("alpha").Clusters())
-	require.ErrorContains(t, own.In("alpha").explainBraces(errors.New("it ended")), "{prod} stayed as it is")
+	require.Equal(t, []string{"prod"}, own.WithClusters("prod").Clusters())
+	require.Empty(t, own.WithClusters("alpha").Clusters())
+	require.ErrorContains(t, own.WithClusters("alpha").explainBraces(errors.New("it ended")), "{prod} stayed as it is")
 	require.Equal(t, []string{"alpha"}, Exec{Command: "app {alpha} | awk '{print}'"}.Clusters())
-	require.Equal(t, []string{"beta"}, Exec{Command: "app {beta}"}.In("alpha").Clusters(), "the scenario is skipped")
+	require.Equal(t, []string{"beta"}, Exec{Command: "app {beta}"}.WithClusters("alpha").Clusters(), "the scenario is skipped")
 }
 
 func TestWarningNamesTheNearestPlaceholder(t *testing.T) {
@@ -53,7 +53,7 @@ func TestWarningNamesTheNearestPlaceholder(t *testing.T) {
 		"{aplha}": "{alpha}", "{alpha.host}": "{alpha.hosts}", "{Port}": "{port}", "{dri}": "{dir}", "{port1}": "{port}",
 		"{port_2}": "{port2}", "{alpah.user}": "{alpha.user}", "{beta.CACert}": "{beta.cacert}", "{prdo}": "{prod}",
 	} {
-		e := Exec{Files: map[string]string{"a": typed + typed}}.In("prod")
+		e := Exec{Files: map[string]string{"a": typed + typed}}.WithClusters("prod")
 		require.NoError(t, e.Check())
 		require.Equal(t, typed+" is not a placeholder and stays as it is: did you mean "+meant+"?", e.Warning())
 	}

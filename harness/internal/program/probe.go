@@ -20,28 +20,28 @@ type Monitor interface {
 
 // probeState is what the probes of an instance have found.
 type probeState struct {
-	answered bool          // a probe has succeeded since the instance was last started
-	ever     bool          // a probe has succeeded, possibly before a restart
-	last     result        // the latest probe
-	facts    cluster.Facts // the values that the output showed last; the map is never changed
+	succeeded     bool          // a probe has succeeded since the instance was last started
+	everSucceeded bool          // a probe has succeeded, possibly before a restart
+	last          result        // the latest probe
+	facts         cluster.Facts // the values that the output showed last; the map is never changed
 }
 
 // probe runs the user's probe until ctx ends. name is the cluster whose values it shows, if its output is the view.
 func (p *Program) probe(ctx context.Context, e Exec, name string) {
-	note := p.Recorder.Probe
+	onProbe := p.Recorder.Probe
 	if p.Monitor != nil {
-		note = p.Monitor.Probe
+		onProbe = p.Monitor.Probe
 	}
 	p.repeat(ctx, e, e.Probe, probes.Interval, func() {}, func(r result) {
 		var facts cluster.Facts
 		if p.ProbeView {
 			facts, r.failure = p.readValues(r, name)
 		}
-		note(record.Probe{From: r.from, To: r.to, Error: r.failure, View: p.ProbeView})
+		onProbe(record.Probe{From: r.from, To: r.to, Error: r.failure, View: p.ProbeView})
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		if r.output = ""; r.failure == "" {
-			p.probes.answered, p.probes.ever, p.probes.facts = true, true, facts
+			p.probes.succeeded, p.probes.everSucceeded, p.probes.facts = true, true, facts
 		}
 		p.probes.last = r
 	})
@@ -54,14 +54,14 @@ func (p *Program) readValues(r result, name string) (facts cluster.Facts, failur
 	}
 	values := map[string]string{}
 	for _, t := range cluster.Templates(p.Workload) {
-		writes, deleted := p.written(t, name)
+		writes, deleted := p.writeCount(t, name)
 		value, err := "", error(nil)
 		if r.failure == "" {
 			value, err = findValue(t, r.output, writes+1) // one more may be under way
 		}
 		switch {
 		case err != nil:
-			p.misled(err)
+			p.rejectReport(err)
 			return nil, err.Error()
 		case value != "":
 			values[t.Key] = value
@@ -77,8 +77,8 @@ func (p *Program) readValues(r result, name string) (facts cluster.Facts, failur
 	return p.Workload.Facts(values), ""
 }
 
-// written returns an upper bound on how often a key has been written, and whether it is deleted now.
-func (p *Program) written(t cluster.Template, name string) (writes int, deleted bool) {
+// writeCount returns an upper bound on how often a key has been written, and whether it is deleted now.
+func (p *Program) writeCount(t cluster.Template, name string) (writes int, deleted bool) {
 	if p.Monitor != nil {
 		return p.Monitor.Written(t)
 	}
@@ -95,7 +95,7 @@ func (p *Program) written(t cluster.Template, name string) (writes int, deleted 
 // awaitProbe blocks until the probe has succeeded. It does not wait for an instance that may be a standby, whose probe may always fail.
 func (p *Program) awaitProbe(ctx context.Context, ended <-chan struct{}) error {
 	p.mu.Lock()
-	later := p.Number > 1 || p.probes.ever
+	later := p.Number > 1 || p.probes.everSucceeded
 	p.mu.Unlock()
 	if p.Exec.Probe == "" || p.Monitor != nil || later && (len(p.Workload.Things) > 0 || p.Exec.ShowsWork()) {
 		return nil
@@ -105,7 +105,7 @@ func (p *Program) awaitProbe(ctx context.Context, ended <-chan struct{}) error {
 		state, process := p.probes, p.process
 		p.mu.Unlock()
 		switch {
-		case state.answered:
+		case state.succeeded:
 			return nil
 		case state.last.cannotRun() && !later:
 			return fmt.Errorf("the probe cannot be run: %s", state.last.failure)

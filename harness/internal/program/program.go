@@ -23,32 +23,32 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// Program is such a manager. Its exported fields are set before Begin.
+// Program is a manager that runs as a child process. Its exported fields are set before Start.
 type Program struct {
 	Exec     Exec
 	Run      *run.Run
 	Number   int // the manager's number
 	Workload *cluster.Workload
 	Log      *zap.Logger
-	// Only is what its cluster is called here, whatever the program calls it. Empty: the program's names are used.
-	Only string
-	// In delivers its views if it has no command, View or Ask. Over is called when In ends.
-	In   io.Reader
-	Over func(error)
+	// ClusterName is what its cluster is called here, whatever the program calls it. Empty: the program's names are used.
+	ClusterName string
+	// In delivers its views if it has no command, View or Ask. OnInputEnd is called when In ends.
+	In         io.Reader
+	OnInputEnd func(error)
 	// ProbeView means that its facts come from the output of its probe.
 	ProbeView bool
-	// Monitor replaces Recorder for the probes of a program on an external cluster. Begin then waits only for a view, if there is one.
+	// Monitor replaces Recorder for the probes of a program on an external cluster. Start then waits only for a view, if there is one.
 	Monitor Monitor
 	// NoFacts means that it shows no facts, so the harness does not wait for any.
 	NoFacts atomic.Bool
-	// Died is called when the program has exited by itself, with the delay before a restart, and returns whether to restart it. how blocks
+	// OnExit is called when the program has exited by itself, with the delay before a restart, and returns whether to restart it. how blocks
 	// until its children have exited too.
-	Died func(how func() string, pause time.Duration) (again bool)
-	// ReadyWithoutView reports whether a program that started at an instant can be judged by its etcd traffic, and Unjudged says why it
-	// cannot. last means that its time to start is over. Nil: the program needs a view.
+	OnExit func(how func() string, pause time.Duration) (again bool)
+	// ReadyWithoutView reports whether a program that started at an instant can be judged by its etcd traffic, and NotJudgedReason
+	// returns why it cannot. last means that its time to start is over. Nil: the program needs a view.
 	ReadyWithoutView func(started time.Duration, last bool) bool
-	Unjudged         func() string
-	// Server is the API server of a controller, from Begin on, and Recorder receives its audit events. Nil: the program reaches etcd
+	NotJudgedReason  func() string
+	// Server is the API server of a controller, from Start on, and Recorder receives its audit events. Nil: the program reaches etcd
 	// itself.
 	Server   *kube.Server
 	Recorder *record.Recorder
@@ -66,24 +66,24 @@ type Program struct {
 	trap    atomic.Pointer[trap] // see StopAfterWrite
 	watches sync.Map             // for each open watch of a controller, the function that records its end
 
-	taking sync.Mutex // held while a report is processed, which may take a while
+	reportMu sync.Mutex // held while a report is processed, which may take a while
 
-	mu      sync.Mutex // guards the fields below
-	targets []cluster.Target
-	said    map[string]heard
-	before  map[string]heard // its reports before a restart, until it shows data from the cluster again
-	changed chan struct{}    // closed when said changes
-	wrong   error            // what was wrong with the latest view
-	right   time.Time        // when the last valid view arrived
-	mirrors bool             // it has shown facts
-	owned   bool             // it has owned something
-	process *guardian.Program
-	printed guardian.Log
-	lines   int    // how many lines its log has
-	speaks  bool   // it has printed a view
-	spoke   bool   // it has shown a view, possibly before a restart
-	quiet   func() // stops querying the program
-	stop    func() // ends the program too; nil while it does not run
+	mu           sync.Mutex // guards the fields below
+	targets      []cluster.Target
+	reports      map[string]report
+	oldReports   map[string]report // its reports before a restart, until it shows data from the cluster again
+	changed      chan struct{}     // closed when said changes
+	reportErr    error             // what was wrong with the latest view
+	lastValid    time.Time         // when the last valid view arrived
+	hasFacts     bool              // it has shown facts
+	hasOwned     bool              // it has owned something
+	process      *guardian.Program
+	output       guardian.Log
+	lines        int    // how many lines its log has
+	printsViews  bool   // it has printed a view
+	everReported bool   // it has shown a view, possibly before a restart
+	stopPolling  func() // stops querying the program
+	stop         func() // ends the program too; nil while it does not run
 
 	probes   probeState
 	leads    *result       // the last run of Exec.Leads; nil before the first
@@ -91,16 +91,16 @@ type Program struct {
 
 	// For a Kubernetes controller replica: the Lease objects that it has held, by key; another Lease object that it uses; and the last
 	// period in which it or its API server was paused.
-	grants             map[string]*grant
-	other              string
-	stoodSince, goesOn time.Time
+	grants              map[string]*grant
+	otherLease          string
+	pausedAt, resumedAt time.Time
 }
 
-// Begin starts the program with its clusters, and blocks until it has reported on each. The error says why it has not.
-func (p *Program) Begin(ctx context.Context, targets []cluster.Target) error {
+// Start starts the program with its clusters, and blocks until it has reported on each. The error says why it has not.
+func (p *Program) Start(ctx context.Context, targets []cluster.Target) error {
 	p.secrets = p.Exec.Secrets().Union(p.Values)
 	if p.Exec.Kubernetes && p.Server == nil {
-		if err := p.serve(ctx, targets); err != nil {
+		if err := p.startAPIServer(ctx, targets); err != nil {
 			return err
 		}
 	}
@@ -112,19 +112,19 @@ func (p *Program) Begin(ctx context.Context, targets []cluster.Target) error {
 		return err
 	}
 	p.mu.Lock()
-	p.leads, p.probes.answered = nil, false
-	p.targets, p.said, p.before, p.changed = targets, map[string]heard{}, map[string]heard{}, make(chan struct{})
+	p.leads, p.probes.succeeded = nil, false
+	p.targets, p.reports, p.oldReports, p.changed = targets, map[string]report{}, map[string]report{}, make(chan struct{})
 	p.mu.Unlock()
 	started := p.Run.Elapsed()
 	ctx, cancel := context.WithTimeout(ctx, e.Ready)
 	defer cancel()
-	asking, stop := context.WithCancel(context.Background())
+	pollCtx, stop := context.WithCancel(context.Background())
 	var work sync.WaitGroup
 	end := func() { stop(); work.Wait() }
 	ended := (<-chan struct{})(nil)
 	var process *guardian.Program
 	if e.Command != "" {
-		if process, err = p.start(asking, e); err != nil {
+		if process, err = p.startProcess(pollCtx, e); err != nil {
 			stop()
 			return err
 		}
@@ -132,7 +132,7 @@ func (p *Program) Begin(ctx context.Context, targets []cluster.Target) error {
 		end = func() {
 			stop()
 			began := time.Now()
-			p.Running().End(e.End)
+			p.Process().End(e.End)
 			if time.Since(began) >= e.End {
 				p.Run.Note("program %d: it did not end within %v of SIGTERM, and was killed", p.Number, e.End)
 			}
@@ -140,24 +140,24 @@ func (p *Program) Begin(ctx context.Context, targets []cluster.Target) error {
 		}
 	}
 	p.mu.Lock()
-	p.quiet, p.stop = stop, end
+	p.stopPolling, p.stop = stop, end
 	p.mu.Unlock()
 	switch {
 	case e.Ask != "":
-		work.Go(func() { p.ask(asking, e) })
+		work.Go(func() { p.pollCommand(pollCtx, e) })
 	case e.View != "":
-		work.Go(func() { views.Follow(asking, e.View, p.Run.Timing().Observe, p.read, p.take) })
+		work.Go(func() { views.Follow(pollCtx, e.View, p.Run.Timing().Observe, p.readView, p.storeReport) })
 	case p.In != nil:
 		go func() { // runs until In ends; it cannot be interrupted
-			_, err := io.Copy(guardian.NewLineWriter(p.line), p.In)
-			p.Over(err)
+			_, err := io.Copy(guardian.NewLineWriter(p.handleLine), p.In)
+			p.OnInputEnd(err)
 		}()
 	}
 	if e.Leads != "" {
-		work.Go(func() { p.repeatLeads(asking, e, targets) })
+		work.Go(func() { p.repeatLeads(pollCtx, e, targets) })
 	}
 	if e.Probe != "" {
-		work.Go(func() { p.probe(asking, e, targets[0].Cluster) })
+		work.Go(func() { p.probe(pollCtx, e, targets[0].Cluster) })
 	}
 	if p.Monitor != nil && e.View+e.Ask == "" && p.In == nil {
 		return nil
@@ -165,23 +165,23 @@ func (p *Program) Begin(ctx context.Context, targets []cluster.Target) error {
 	if err := p.awaitProbe(ctx, ended); err != nil {
 		return p.Exec.explainBraces(err)
 	}
-	if err := p.await(ctx, ended, targets, started); err != nil {
+	if err := p.awaitReady(ctx, ended, targets, started); err != nil {
 		return p.Exec.explainBraces(err)
 	}
 	if ended != nil {
-		work.Go(func() { p.attend(asking, e, process) })
+		work.Go(func() { p.restartLoop(pollCtx, e, process) })
 	}
 	return nil
 }
 
-// start starts the process of the program, unless until has ended.
-func (p *Program) start(until context.Context, e Exec) (*guardian.Program, error) {
+// startProcess starts the process of the program, unless until has ended.
+func (p *Program) startProcess(until context.Context, e Exec) (*guardian.Program, error) {
 	env := slices.Concat(p.environment(), unbuffered, e.variables())
 	options := guardian.Options{Command: e.Command, Dir: e.Dir, Env: env, Copy: p.logFile("program")}
-	options.Output = func(line string) { p.noteWork(line); p.line(line) }
-	options.Log = func(line string) { p.noteWork(line); p.log(line) }
+	options.Output = func(line string) { p.recordWork(line); p.handleLine(line) }
+	options.Log = func(line string) { p.recordWork(line); p.log(line) }
 	if e.View+e.Ask == "" {
-		options.Read = p.flushes()
+		options.Read = p.flushChecker()
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -195,15 +195,15 @@ func (p *Program) start(until context.Context, e Exec) (*guardian.Program, error
 	if err != nil {
 		return nil, err
 	}
-	p.process, p.printed, p.speaks = process, guardian.Log{}, false
-	if !p.Exec.Fixed() {
-		_ = process.WriteLine(orders(p.targets)) // fails if it has exited or does not read
+	p.process, p.output, p.printsViews = process, guardian.Log{}, false
+	if !p.Exec.HasFixedClusters() {
+		_ = process.WriteLine(targetsLine(p.targets)) // fails if it has exited or does not read
 	}
 	return process, nil
 }
 
-// Running returns the process that was started last.
-func (p *Program) Running() *guardian.Program {
+// Process returns the process that was started last.
+func (p *Program) Process() *guardian.Program {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.process
@@ -212,18 +212,18 @@ func (p *Program) Running() *guardian.Program {
 // unbuffered makes Python print each line at once.
 var unbuffered = []string{"PYTHONUNBUFFERED=1"}
 
-// flushes returns a function that checks whether a program flushes the views it prints.
-func (p *Program) flushes() func(read []byte) {
+// flushChecker returns a function that checks whether a program flushes the views it prints.
+func (p *Program) flushChecker() func(read []byte) {
 	blocks, calm := views.NewBlocks(time.Now()), p.Run.Bounds().Calm()
 	return func(read []byte) {
 		if err := blocks.Read(time.Now(), read, calm); err != nil {
-			p.misled(err)
+			p.rejectReport(err)
 		}
 	}
 }
 
-// orders returns the line that tells a program its complete set of clusters.
-func orders(targets []cluster.Target) string {
+// targetsLine returns the line that tells a program its complete set of clusters.
+func targetsLine(targets []cluster.Target) string {
 	type cluster struct {
 		Cluster     string   `json:"cluster"`
 		Endpoints   []string `json:"endpoints"`
@@ -243,22 +243,22 @@ func orders(targets []cluster.Target) string {
 	return string(line)
 }
 
-// ask repeatedly runs the user's command that queries the program.
-func (p *Program) ask(ctx context.Context, e Exec) {
+// pollCommand repeatedly runs the user's command that queries the program.
+func (p *Program) pollCommand(ctx context.Context, e Exec) {
 	env := slices.Concat(unbuffered, e.variables())
-	options := guardian.Options{Command: e.Ask, Dir: e.Dir, Env: env, Output: p.line, Log: p.log, Copy: p.logFile("ask")}
+	options := guardian.Options{Command: e.Ask, Dir: e.Dir, Env: env, Output: p.handleLine, Log: p.log, Copy: p.logFile("ask")}
 	for ctx.Err() == nil {
-		asker, err := guardian.Start(options)
+		process, err := guardian.Start(options)
 		if err != nil {
-			p.take(views.Views{}, err)
+			p.storeReport(views.Views{}, err)
 			return
 		}
 		select {
-		case <-asker.Ended():
+		case <-process.Ended():
 			<-time.After(p.Run.Timing().Observe)
 		case <-ctx.Done():
 		}
-		asker.Kill()
+		process.Kill()
 	}
 }
 
@@ -271,7 +271,7 @@ func (p *Program) Apply(_ context.Context, targets []cluster.Target) error {
 	if unchanged || p.process == nil {
 		return nil
 	}
-	return p.process.WriteLine(orders(targets))
+	return p.process.WriteLine(targetsLine(targets))
 }
 
 // Close ends the program and blocks until it has fully stopped.
@@ -296,7 +296,7 @@ func (p *Program) end() {
 // Kill kills the program at once.
 func (p *Program) Kill() {
 	p.mu.Lock()
-	quiet, process := p.quiet, p.process
+	quiet, process := p.stopPolling, p.process
 	p.mu.Unlock()
 	quiet()
 	process.Kill()
@@ -308,31 +308,31 @@ func (p *Program) Kill() {
 type backoff time.Duration
 
 const (
-	firstPause   = 10 * time.Second
-	longestPause = 5 * time.Minute
-	ranForLong   = 10 * time.Minute
+	initialBackoff = 10 * time.Second
+	maxBackoff     = 5 * time.Minute
+	backoffReset   = 10 * time.Minute
 )
 
-// after returns the restart delay for a program that ran for the given time.
-func (b *backoff) after(ran time.Duration) (pause time.Duration) {
-	if ran <= ranForLong {
+// next returns the restart delay for a program that ran for the given time.
+func (b *backoff) next(ran time.Duration) (pause time.Duration) {
+	if ran <= backoffReset {
 		pause = time.Duration(*b)
 	}
-	*b = backoff(min(max(2*pause, firstPause), longestPause))
+	*b = backoff(min(max(2*pause, initialBackoff), maxBackoff))
 	return pause
 }
 
-// attend waits until the program exits by itself, and restarts it if allowed.
-func (p *Program) attend(until context.Context, e Exec, process *guardian.Program) {
+// restartLoop waits until the program exits by itself, and restarts it if allowed.
+func (p *Program) restartLoop(until context.Context, e Exec, process *guardian.Program) {
 	var next backoff
 	for {
 		began := time.Now()
 		process.Await()
-		pause := next.after(time.Since(began))
-		if until.Err() != nil || !p.Died(func() string { return p.describe(process.ExitStatus()) }, pause) {
+		pause := next.next(time.Since(began))
+		if until.Err() != nil || !p.OnExit(func() string { return p.describe(process.ExitStatus()) }, pause) {
 			return
 		}
-		p.forget()
+		p.clearReports()
 		<-process.Ended()
 		select {
 		case <-time.After(pause):
@@ -340,24 +340,24 @@ func (p *Program) attend(until context.Context, e Exec, process *guardian.Progra
 			return
 		}
 		var err error
-		if process, err = p.start(until, e); err != nil {
+		if process, err = p.startProcess(until, e); err != nil {
 			if until.Err() == nil {
-				p.misled(err)
+				p.rejectReport(err)
 			}
 			return
 		}
 	}
 }
 
-// forget notes that the program has ended: it owns nothing, and its users see what it last showed.
-func (p *Program) forget() {
+// clearReports notes that the program has ended: it owns nothing, and its users see what it last showed.
+func (p *Program) clearReports() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for cluster, said := range p.said {
-		if _, older := p.before[cluster]; !older {
-			said.view.Health = record.SaysNothing
-			p.before[cluster] = said
+	for cluster, r := range p.reports {
+		if _, older := p.oldReports[cluster]; !older {
+			r.view.Health = record.SaysNothing
+			p.oldReports[cluster] = r
 		}
 	}
-	p.said = map[string]heard{}
+	p.reports = map[string]report{}
 }

@@ -19,7 +19,7 @@ func TestAProgramHasAsManyFreePortsAsItNames(t *testing.T) {
 	require.Equal(t, []string{"alpha"}, e.Clusters())
 	ports, err := e.freePorts()
 	require.NoError(t, err)
-	filled, err := e.filled(instance{ports: ports}, alphaAt("http://a"))
+	filled, err := e.expand(instance{ports: ports}, alphaAt("http://a"))
 	require.NoError(t, err)
 	var first, second, third, twelfth int
 	_, err = fmt.Sscanf(filled.View+" "+filled.Ask, "http://127.0.0.1:%d/ %d", &second, &third)
@@ -37,17 +37,17 @@ func TestAProgramIsStartedAgainAfterThePausesOfAKubelet(t *testing.T) {
 		0, 10 * time.Second, 20 * time.Second, 40 * time.Second, 80 * time.Second, 160 * time.Second,
 		5 * time.Minute, 5 * time.Minute,
 	} {
-		require.Equal(t, want, b.after(time.Second))
+		require.Equal(t, want, b.next(time.Second))
 	}
-	require.Zero(t, b.after(11*time.Minute))
-	require.Equal(t, 10*time.Second, b.after(time.Second))
+	require.Zero(t, b.next(11*time.Minute))
+	require.Equal(t, 10*time.Second, b.next(time.Second))
 }
 
 func TestAProgramCanTakeItsEndpointsWithoutAScheme(t *testing.T) {
 	e := Exec{Command: "proxy {alpha.hosts}"}
 	require.Equal(t, []string{"alpha"}, e.Clusters())
 	alpha := cluster.Target{Cluster: "alpha", Config: clientv3.Config{Endpoints: []string{"http://a:1", "http://b:2"}}}
-	e, err := e.filled(instance{number: 1}, []cluster.Target{alpha})
+	e, err := e.expand(instance{number: 1}, []cluster.Target{alpha})
 	require.NoError(t, err)
 	require.Equal(t, "proxy a:1,b:2", e.Command)
 }
@@ -55,7 +55,7 @@ func TestAProgramCanTakeItsEndpointsWithoutAScheme(t *testing.T) {
 func TestShellVariablesAreNotPlaceholders(t *testing.T) {
 	e := Exec{Command: "client ${prefix} ${alpha} ${number} {alpha}"}
 	require.Equal(t, []string{"alpha"}, e.Clusters())
-	e, err := e.filled(instance{number: 1}, alphaAt("http://a"))
+	e, err := e.expand(instance{number: 1}, alphaAt("http://a"))
 	require.NoError(t, err)
 	require.Equal(t, "client ${prefix} ${alpha} ${number} http://a", e.Command)
 }
@@ -67,7 +67,7 @@ func TestOnlyFactsOutsideTheWorkloadAreHidden(t *testing.T) {
 		Facts: func(map[string]string) cluster.Facts { return nil },
 	}
 	p := Program{Workload: w, secrets: command.SecretsIn(w.Keys)}
-	now, err := p.hear(views.Cluster{Facts: map[string]map[string]string{"key": {"/db": "long-secret", "/copy": "long-secret"}}}, heard{})
+	now, err := p.convertReport(views.Cluster{Facts: map[string]map[string]string{"key": {"/db": "long-secret", "/copy": "long-secret"}}}, report{})
 	require.NoError(t, err)
 	require.EqualValues(t, map[record.Subject]string{loaded: command.Hidden, written: "long-secret"}, now.view.Facts)
 }

@@ -18,22 +18,22 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// heard is the program's report on a cluster.
-type heard struct {
-	view  observe.View
-	owns  []observe.Claim
-	keeps []string
-	at    time.Time
-	since time.Time // when it first reported on the cluster
+// report is the program's report on a cluster.
+type report struct {
+	view    observe.View
+	claims  []observe.Claim
+	ownKeys []string
+	at      time.Time
+	since   time.Time // when it first reported on the cluster
 }
 
-// mostNotes is how many lines of a program's log are recorded.
-const mostNotes = 1000
+// maxNotes is how many lines of a program's log are recorded.
+const maxNotes = 1000
 
-// line processes a line of the program's output: a view, or a line of its log.
-func (p *Program) line(text string) {
+// handleLine processes a line of the program's output: a view, or a line of its log.
+func (p *Program) handleLine(text string) {
 	if len(text) == guardian.MaxLineLen && strings.HasPrefix(text, "{") {
-		p.misled(fmt.Errorf("the program printed a line longer than the view limit of %d MiB: %s", guardian.MaxLineLen>>20,
+		p.rejectReport(fmt.Errorf("the program printed a line longer than the view limit of %d MiB: %s", guardian.MaxLineLen>>20,
 			shown.Value(p.secrets.Excerpt(text, 0, headLength))))
 		return
 	}
@@ -42,75 +42,75 @@ func (p *Program) line(text string) {
 		return
 	}
 	p.mu.Lock()
-	p.speaks = true
+	p.printsViews = true
 	p.mu.Unlock()
-	said, err := views.Read(strings.NewReader(text))
-	p.take(said, err)
+	parsed, err := views.Read(strings.NewReader(text))
+	p.storeReport(parsed, err)
 	if err != nil {
-		p.misled(err)
+		p.rejectReport(err)
 	}
 }
 
-// misled ends the run because of an invalid report. An externally started program is exempt, since it may be fixed during the run.
-func (p *Program) misled(err error) {
+// rejectReport ends the run because of an invalid report. An externally started program is exempt, since it may be fixed during the run.
+func (p *Program) rejectReport(err error) {
 	if p.Exec.Command != "" {
 		p.Run.Break(run.Usage(p.secrets.HideError(err)))
 	}
 }
 
-// take stores the program's report. If it does not answer, its previous view stays valid, with unknown health.
-func (p *Program) take(all views.Views, err error) {
-	p.taking.Lock()
-	defer p.taking.Unlock()
+// storeReport stores the program's report. If it does not answer, its previous view stays valid, with unknown health.
+func (p *Program) storeReport(all views.Views, err error) {
+	p.reportMu.Lock()
+	defer p.reportMu.Unlock()
 	p.mu.Lock()
-	before := p.said
+	before := p.reports
 	p.mu.Unlock()
-	now := map[string]heard{}
+	now := map[string]report{}
 	for _, c := range all.Clusters {
 		if err != nil {
 			break
 		}
-		if p.Only != "" && len(all.Clusters) == 1 {
-			c.Cluster = p.Only
+		if p.ClusterName != "" && len(all.Clusters) == 1 {
+			c.Cluster = p.ClusterName
 		}
-		if now[c.Cluster], err = p.hear(c, before[c.Cluster]); err != nil {
-			p.misled(err)
+		if now[c.Cluster], err = p.convertReport(c, before[c.Cluster]); err != nil {
+			p.rejectReport(err)
 		}
 	}
 	err = p.secrets.HideError(err)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if err != nil {
-		for cluster, said := range p.said {
-			said.view.Err, said.view.Health = same(said.view.Err, err), record.SaysNothing
-			now[cluster] = said
+		for cluster, r := range p.reports {
+			r.view.Err, r.view.Health = dedupError(r.view.Err, err), record.SaysNothing
+			now[cluster] = r
 		}
 	}
-	if p.said, p.wrong = now, err; err == nil {
-		p.right, p.spoke = time.Now(), true
+	if p.reports, p.reportErr = now, err; err == nil {
+		p.lastValid, p.everReported = time.Now(), true
 	}
-	p.owned = p.owned || p.owns()
-	maps.DeleteFunc(p.before, func(cluster string, _ heard) bool { return p.showsSomething(cluster) })
+	p.hasOwned = p.hasOwned || p.holdsLock()
+	maps.DeleteFunc(p.oldReports, func(cluster string, _ report) bool { return p.hasData(cluster) })
 	close(p.changed)
 	p.changed = make(chan struct{})
 }
 
-// owns reports whether the program says that it owns something. The caller holds p.mu.
-func (p *Program) owns() bool {
-	return slices.ContainsFunc(slices.Collect(maps.Values(p.said)), func(said heard) bool { return len(said.owns) > 0 })
+// holdsLock reports whether the program says that it owns something. The caller holds p.mu.
+func (p *Program) holdsLock() bool {
+	return slices.ContainsFunc(slices.Collect(maps.Values(p.reports)), func(r report) bool { return len(r.claims) > 0 })
 }
 
-// LetGo reports whether the program has owned something, and owns nothing any more.
-func (p *Program) LetGo() bool {
+// HasReleased reports whether the program has owned something, and owns nothing any more.
+func (p *Program) HasReleased() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.owned && !p.owns()
+	return p.hasOwned && !p.holdsLock()
 }
 
-// hear converts the program's report on a cluster to the harness's form, given the previous report.
-func (p *Program) hear(c views.Cluster, before heard) (heard, error) {
+// convertReport converts the program's report on a cluster to the harness's form, given the previous report.
+func (p *Program) convertReport(c views.Cluster, before report) (report, error) {
 	w := p.Workload
-	now := heard{view: observe.View{Revision: c.Revision}, keeps: c.Keeps, at: time.Now()}
+	now := report{view: observe.View{Revision: c.Revision}, ownKeys: c.Keeps, at: time.Now()}
 	now.since = cmp.Or(before.since, now.at)
 	facts, err := c.Known(w.Kinds, func(keys map[string]string) map[record.Subject]string { return w.Facts(keys) })
 	if err != nil {
@@ -130,7 +130,7 @@ func (p *Program) hear(c views.Cluster, before heard) (heard, error) {
 		now.view.Health = record.SaysOutOfDate
 	}
 	if c.Error != "" {
-		now.view.Err = same(before.view.Err, errors.New(p.secrets.Hide(c.Error)))
+		now.view.Err = dedupError(before.view.Err, errors.New(p.secrets.Hide(c.Error)))
 	}
 	for _, name := range c.Owns {
 		i := slices.IndexFunc(w.Things, func(t cluster.Thing) bool { return t.Subject.Name == name })
@@ -142,7 +142,7 @@ func (p *Program) hear(c views.Cluster, before heard) (heard, error) {
 			return before, fmt.Errorf("the program says that it owns %q in %s; it can only own %q", name, c.Cluster, names)
 		}
 		// The harness finds the owner's key and lease under this prefix.
-		now.owns = append(now.owns, observe.Claim{Thing: w.Things[i].Subject, Key: w.Things[i].Prefix})
+		now.claims = append(now.claims, observe.Claim{Thing: w.Things[i].Subject, Key: w.Things[i].Prefix})
 	}
 	return now, nil
 }
@@ -157,53 +157,53 @@ func (p *Program) hideValues(facts map[record.Subject]string) {
 	}
 }
 
-// same returns the previous error if the new one has the same text, so that it does not count as new.
-func same(before, now error) error {
+// dedupError returns the previous error if the new one has the same text, so that it does not count as new.
+func dedupError(before, now error) error {
 	if before != nil && before.Error() == now.Error() {
 		return before
 	}
 	return now
 }
 
-// showsSomething reports whether the program has shown data from a cluster that can be judged: facts, or else what it owns or keeps. In the
+// hasData reports whether the program has shown data from a cluster that can be judged: facts, or else what it owns or keeps. In the
 // latter case, facts still have the startup time to appear. The caller holds p.mu.
-func (p *Program) showsSomething(cluster string) bool {
-	said, ok := p.said[cluster]
+func (p *Program) hasData(cluster string) bool {
+	r, ok := p.reports[cluster]
 	w := p.Workload
-	p.mirrors = p.mirrors || len(said.view.Facts) > 0
+	p.hasFacts = p.hasFacts || len(r.view.Facts) > 0
 	switch {
-	case len(said.view.Facts) > 0, p.ProbeView && (len(w.Things) == 0 || p.Exec.ShowsWork()):
+	case len(r.view.Facts) > 0, p.ProbeView && (len(w.Things) == 0 || p.Exec.ShowsWork()):
 		return true
 	case len(w.Kinds) > 0 && !p.NoFacts.Load() && !p.ProbeView:
-		return !p.mirrors && len(said.owns)+len(said.keeps)+len(p.grants) > 0 && time.Since(said.since) > p.Run.Bounds().Start(1)
+		return !p.hasFacts && len(r.claims)+len(r.ownKeys)+len(p.grants) > 0 && time.Since(r.since) > p.Run.Bounds().Start(1)
 	case len(w.Things) > 0:
 		return ok // it may be waiting for another owner
 	}
-	return len(said.keeps) > 0
+	return len(r.ownKeys) > 0
 }
 
-// Unheard returns how long the program has failed to give a valid answer.
-func (p *Program) Unheard() time.Duration {
+// SilentFor returns how long the program has failed to give a valid answer.
+func (p *Program) SilentFor() time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.wrong == nil {
+	if p.reportErr == nil {
 		return 0
 	}
-	return time.Since(p.right)
+	return time.Since(p.lastValid)
 }
 
-// Wrong returns the error of its latest report.
-func (p *Program) Wrong() error {
+// ReportErr returns the error of its latest report.
+func (p *Program) ReportErr() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.wrong
+	return p.reportErr
 }
 
-func (p *Program) heard(cluster string) (heard, bool) {
+func (p *Program) lastReport(cluster string) (report, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	said, ok := p.said[cluster]
-	return said, ok
+	r, ok := p.reports[cluster]
+	return r, ok
 }
 
 // View returns what the program last showed.
@@ -213,11 +213,11 @@ func (p *Program) View(cluster string) (observe.View, bool) {
 	if p.ProbeView {
 		return observe.View{Facts: p.probes.facts}, true
 	}
-	if said, ok := p.before[cluster]; ok {
-		return said.view, true
+	if r, ok := p.oldReports[cluster]; ok {
+		return r.view, true
 	}
-	said, ok := p.said[cluster]
-	return said.view, ok
+	r, ok := p.reports[cluster]
+	return r.view, ok
 }
 
 // Claims returns what the program last reported owning, and how long it has been silent. A program that prints its views never counts as
@@ -226,15 +226,15 @@ func (p *Program) Claims(cluster string) (owns []observe.Claim, silent time.Dura
 	if p.Exec.Leads != "" {
 		return p.leadsClaims()
 	}
-	said, ok := p.heard(cluster)
+	r, ok := p.lastReport(cluster)
 	if ok && p.Exec.Ask+p.Exec.View != "" {
-		silent = time.Since(said.at)
+		silent = time.Since(r.at)
 	}
-	return said.owns, silent
+	return r.claims, silent
 }
 
 // OwnKeys returns the keys that the program last reported keeping.
 func (p *Program) OwnKeys(cluster string) []string {
-	said, _ := p.heard(cluster)
-	return said.keeps
+	r, _ := p.lastReport(cluster)
+	return r.ownKeys
 }

@@ -48,8 +48,8 @@ func (e Exec) checkWork() error {
 	return err
 }
 
-// noteWork records a line of the program's output if it is the leader's work.
-func (p *Program) noteWork(line string) {
+// recordWork records a line of the program's output if it is the leader's work.
+func (p *Program) recordWork(line string) {
 	if p.works == nil {
 		return
 	}
@@ -84,13 +84,13 @@ func (p *Program) repeatLeads(ctx context.Context, e Exec, targets []cluster.Tar
 	defer prompted(false)
 	p.repeat(ctx, e, e.Leads, leadsInterval, func() { prompted(true) }, func(r result) {
 		prompted(false)
-		p.noteLeads(r)
+		p.recordLeads(r)
 	})
 }
 
-// noteLeads takes the result of a run of Leads. A program that has exited does not lead, whatever it has left behind.
-func (p *Program) noteLeads(r result) {
-	if process := p.Running(); process != nil {
+// recordLeads takes the result of a run of Leads. A program that has exited does not lead, whatever it has left behind.
+func (p *Program) recordLeads(r result) {
+	if process := p.Process(); process != nil {
 		select {
 		case <-process.Ended():
 			r.failure = cmp.Or(r.failure, "the program has ended")
@@ -101,7 +101,7 @@ func (p *Program) noteLeads(r result) {
 	p.leads = &r
 	p.mu.Unlock()
 	if r.cannotRun() {
-		p.misled(fmt.Errorf("--leads cannot run: %s", r.failure))
+		p.rejectReport(fmt.Errorf("--leads cannot run: %s", r.failure))
 	}
 	if r.failure == "" && p.Recorder != nil {
 		p.Recorder.Work(record.Work{From: r.from, To: r.to})
@@ -115,8 +115,8 @@ func (p *Program) leadsClaims() (owns []observe.Claim, silent time.Duration) {
 	if p.leads == nil || p.leads.failure != "" || len(p.Workload.Things) == 0 {
 		return nil, 0
 	}
-	thing := p.Workload.Things[0]
-	return []observe.Claim{{Thing: thing.Subject, Key: thing.Prefix}}, p.Run.Elapsed() - p.leads.from
+	lock := p.Workload.Things[0]
+	return []observe.Claim{{Thing: lock.Subject, Key: lock.Prefix}}, p.Run.Elapsed() - p.leads.from
 }
 
 // LastLeads reports whether a run of Leads has ended, whether the shell could not run it, and why it failed, if it did.
