@@ -175,7 +175,7 @@ func partsWithWrites(parts []*harness.Result) []*harness.Result {
 func printMemberProblems(out io.Writer, parts []*harness.Result) {
 	var lines, calm []string
 	for _, r := range parts {
-		switch summary, hadProblem := rank.Tried(rank.Run{Outcome: r.Outcome, Verdicts: r.Verdicts}); {
+		switch summary, hadProblem := rank.FaultSummary(rank.Run{Outcome: r.Outcome, Verdicts: r.Verdicts}); {
 		case !hadProblem && summary != "":
 			calm = []string{summary}
 		case hadProblem && len(parts) > 1:

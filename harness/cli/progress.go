@@ -84,7 +84,7 @@ func (p *progress) end(name, outcome string, r *harness.Result, brief bool) {
 	}
 	cause := ""
 	if r.Outcome == record.NotJudged {
-		cause = ": " + rank.Happened(r.Cause)
+		cause = ": " + rank.Headline(r.Cause)
 	}
 	p.clear()
 	if p.colour {

@@ -65,7 +65,7 @@ var oldError = regexp.MustCompile(`\n(?:it began with the manager's|\w+ \d+'s|it
 // fixedWords returns the start of a text without the name of the cluster, and without words that contain a digit: members, times,
 // durations, revisions. Nor does it matter whether a failure lasted to the end.
 func fixedWords(text, cluster string) string {
-	text = strings.Replace(rank.Happened(text), " to the end at ", " to ", 1)
+	text = strings.Replace(rank.Headline(text), " to the end at ", " to ", 1)
 	words := strings.FieldsFunc(text, func(r rune) bool { return strings.ContainsRune(" ,:()[]", r) })
 	words = slices.DeleteFunc(words, func(w string) bool { return w == cluster || strings.ContainsFunc(w, unicode.IsDigit) })
 	return strings.Join(words, " ")

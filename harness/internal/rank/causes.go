@@ -16,15 +16,15 @@ type Run struct {
 	Verdicts []record.Verdict
 }
 
-// others are the outcomes of runs that did not fail, the most important first.
-var others = []record.Outcome{record.NotJudged, record.Passed, record.NotAsked}
+// otherOutcomes are the outcomes of runs that did not fail, the most important first.
+var otherOutcomes = []record.Outcome{record.NotJudged, record.Passed, record.NotAsked}
 
 // cause is what the runs of a group have in common: how severe it is, and what happened.
 type cause struct {
-	gravity                        int
+	severity                       int
 	diagnosis                      string
 	oracle, finding, rule, trigger string
-	error                          string // the start of the error that ended the run, if no verdict describes it by fields
+	errText                        string // the start of the error that ended the run, if no verdict describes it by fields
 }
 
 // ByCause groups runs, ordered by severity and then by size. Failed runs share a group if their first failure has the same diagnosis or,
@@ -40,7 +40,7 @@ func ByCause[T any](runs []T, of func(T) Run) [][]T {
 		}
 		groups[c] = append(groups[c], r)
 	}
-	slices.SortStableFunc(causes, func(a, b cause) int { return cmp.Or(a.gravity-b.gravity, len(groups[b])-len(groups[a])) })
+	slices.SortStableFunc(causes, func(a, b cause) int { return cmp.Or(a.severity-b.severity, len(groups[b])-len(groups[a])) })
 	sorted := make([][]T, len(causes))
 	for i, c := range causes {
 		sorted[i] = groups[c]
@@ -48,39 +48,39 @@ func ByCause[T any](runs []T, of func(T) Run) [][]T {
 	return sorted
 }
 
-// byError are the requirements whose evidence is an error of the client.
-var byError = []string{run.Start.String(), run.Apply.String(), run.NoCrash.String()}
+// errorRequirements are the requirements whose evidence is an error of the client.
+var errorRequirements = []string{run.Start.String(), run.Apply.String(), run.NoCrash.String()}
 
 func causeOf(r Run) cause {
-	severity := len(worst) + 1 + slices.Index(others, r.Outcome)
+	severity := len(checksBySeverity) + 1 + slices.Index(otherOutcomes, r.Outcome)
 	i := slices.IndexFunc(r.Verdicts, func(v record.Verdict) bool { return v.Outcome == record.Failed })
 	if i >= 0 {
-		severity = gravity(r.Verdicts[i])
+		severity = severityOf(r.Verdicts[i])
 	} else if r.Outcome == record.NotJudged {
 		i = slices.IndexFunc(r.Verdicts, func(v record.Verdict) bool { return v.Outcome == record.NotJudged })
 	}
 	if i < 0 {
-		return cause{gravity: severity, error: Happened(r.Cause)}
+		return cause{severity: severity, errText: Headline(r.Cause)}
 	}
 	c := verdictCause(r.Verdicts[i])
-	c.gravity = severity
+	c.severity = severity
 	return c
 }
 
-// verdictCause returns the cause of a verdict, without its gravity: one diagnosis can fail several checks.
+// verdictCause returns the cause of a verdict, without its severity: one diagnosis can fail several checks.
 func verdictCause(v record.Verdict) cause {
 	if v.Diagnosis != "" {
 		return cause{diagnosis: v.Diagnosis}
 	}
 	c := cause{oracle: v.Oracle, finding: v.Finding, rule: v.Rule, trigger: v.Trigger}
-	if slices.Contains(byError, v.Oracle) {
-		c.error = Happened(v.Evidence)
+	if slices.Contains(errorRequirements, v.Oracle) {
+		c.errText = Headline(v.Evidence)
 	}
 	return c
 }
 
-// Happened returns the start of a piece of evidence or a reason: what happened, without the details after a semicolon or newline.
-func Happened(text string) string {
+// Headline returns the start of a piece of evidence or a reason: what happened, without the details after a semicolon or newline.
+func Headline(text string) string {
 	if end := strings.IndexAny(text, ";\n"); end >= 0 {
 		return text[:end]
 	}

@@ -15,28 +15,28 @@ const External = "external"
 // advice suggests what to do after a run that may not have affected the programs.
 const advice = "To find out, disturb each member in turn, as docs/game-days.md shows."
 
-// Tried says which members were in trouble during an external run, and what it means if the programs passed. wrong says that there was such
-// a member. It says nothing about a run that was not judged.
-func Tried(r Run) (said string, wrong bool) {
+// FaultSummary describes which members had faults during an external run, and what it means if the programs passed. faulty reports
+// whether there was such a member. The text is empty for a run that was not judged.
+func FaultSummary(r Run) (text string, faulty bool) {
 	i := slices.IndexFunc(r.Verdicts, func(v record.Verdict) bool {
 		return v.Oracle == oracle.Load{}.Name() && v.Outcome == record.Passed
 	})
 	if i < 0 {
 		return "", false
 	}
-	tried, extent := r.Verdicts[i].Evidence, r.Verdicts[i].Rule
+	evidence, extent := r.Verdicts[i].Evidence, r.Verdicts[i].Rule
 	each := extent == rule.EachMember || extent == rule.AllAtOnce
-	wrong = extent != rule.NoMember
-	if said = tried; (each || !wrong) && tried != "" { // otherwise it begins with the name of a member
-		said = strings.ToUpper(tried[:1]) + tried[1:]
+	faulty = extent != rule.NoMember
+	if text = evidence; (each || !faulty) && evidence != "" { // otherwise it begins with the name of a member
+		text = strings.ToUpper(evidence[:1]) + evidence[1:]
 	}
 	switch {
 	case r.Outcome != record.Passed:
-		return said + ".", wrong
-	case !wrong:
-		return said + ", so this does not show how the programs cope with a fault. " + advice, wrong
+		return text + ".", faulty
+	case !faulty:
+		return text + ", so this does not show how the programs cope with a fault. " + advice, faulty
 	case each:
-		return said + ". The programs coped with that.", wrong
+		return text + ". The programs coped with that.", faulty
 	}
-	return said + ". The programs passed: either they cope with that, or they were connected to other members. " + advice, wrong
+	return text + ". The programs passed: either they cope with that, or they were connected to other members. " + advice, faulty
 }

@@ -22,7 +22,9 @@ type Problem[T any] struct {
 // Problems returns the problems of some runs, ordered by their check and then by how far they exceeded its limit. failed returns the
 // failures of a run that count.
 func Problems[T any](runs []T, failed func(T) []record.Verdict) (all []*Problem[T]) {
-	worse := func(a, b record.Verdict) int { return cmp.Or(gravity(a)-gravity(b), cmp.Compare(b.Excess, a.Excess)) }
+	worse := func(a, b record.Verdict) int {
+		return cmp.Or(severityOf(a)-severityOf(b), cmp.Compare(b.Excess, a.Excess))
+	}
 	byCause := map[cause]*Problem[T]{}
 	for _, r := range runs {
 		for _, v := range failed(r) {

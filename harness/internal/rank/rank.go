@@ -9,26 +9,26 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// worst are the checks whose findings hurt the users of a manager most, the worst first.
-var worst = []string{
+// checksBySeverity are the checks whose findings hurt the users of a manager most, the worst first.
+var checksBySeverity = []string{
 	oracle.EndState{}.Name(), oracle.OneOwner{}.Name(), oracle.NoWayBack{}.Name(), oracle.NothingLost{}.Name(), oracle.Freshness{}.Name(),
 	oracle.Isolation{}.Name(), oracle.Availability{}.Name(), oracle.Honesty{}.Name(),
 }
 
-// gravity returns a verdict's rank within a run.
-func gravity(v record.Verdict) int {
-	i := slices.Index(worst, v.Oracle)
+// severityOf returns a verdict's rank within a run.
+func severityOf(v record.Verdict) int {
+	i := slices.Index(checksBySeverity, v.Oracle)
 	switch {
 	case v.Outcome != record.Failed:
-		return len(worst) + 1
+		return len(checksBySeverity) + 1
 	case i < 0:
-		return len(worst)
+		return len(checksBySeverity)
 	}
 	return i
 }
 
 // Verdicts orders the verdicts of a run: the worst failure comes first, and all failures before the others.
 func Verdicts(verdicts []record.Verdict) []record.Verdict {
-	slices.SortStableFunc(verdicts, func(a, b record.Verdict) int { return cmp.Compare(gravity(a), gravity(b)) })
+	slices.SortStableFunc(verdicts, func(a, b record.Verdict) int { return cmp.Compare(severityOf(a), severityOf(b)) })
 	return verdicts
 }

@@ -25,7 +25,7 @@ func problemsOf(runs ...report.Run) []problem {
 	for _, p := range all {
 		one := problem{Description: rank.Describe(p.Verdict)}
 		if p.Verdict.Diagnosis == "" { // the run's verdicts have the rest
-			one.Symptom = rank.Happened(one.Symptom)
+			one.Symptom = rank.Headline(one.Symptom)
 		}
 		if len(runs) > 1 {
 			one.Seen = rank.Names(append([]report.Run{p.Worst}, p.Runs...), func(r report.Run) string {

@@ -64,10 +64,10 @@ func heading(r report.Run) string {
 		case v.Diagnosis != "":
 			return rank.Describe(v).Title
 		case v.Outcome == record.Failed:
-			return v.Oracle + ": " + rank.Happened(v.Evidence)
+			return v.Oracle + ": " + rank.Headline(v.Evidence)
 		}
 	}
-	return strings.TrimSuffix(rank.OutcomeText(r.Outcome)+": "+rank.Happened(r.Cause), ": ")
+	return strings.TrimSuffix(rank.OutcomeText(r.Outcome)+": "+rank.Headline(r.Cause), ": ")
 }
 
 // recovery fills in the longest recovery and its bound. Runs without one are sorted before all others, and runs that never recovered last.

@@ -39,7 +39,7 @@ func Sentence(run report.Run) string {
 	case run.Engine != rank.External:
 		return said
 	}
-	tried, _ := rank.Tried(rank.Run{Outcome: run.Outcome, Verdicts: run.Verdicts})
+	tried, _ := rank.FaultSummary(rank.Run{Outcome: run.Outcome, Verdicts: run.Verdicts})
 	return strings.TrimSpace(tried + " " + capital(said))
 }
 
