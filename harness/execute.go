@@ -129,13 +129,13 @@ func execute(
 	stopWatch := watchStalls(w.Timing().Slack, pathLength(e), w.run.Recorder)
 	// Deferred, since the scenario's body may also end in runtime.Goexit, as it does when it calls FailNow of a test.
 	defer func() {
-		w.run.Closing()
+		w.run.IgnoreCancel()
 		// A scenario that ended early may have left active faults. They are healed first, since leftovers on a frozen member cannot be
 		// found.
 		w.healAll()
-		w.run.Break(catchAbort(func() { w.must(w.managers.Close()) }))
+		w.run.Invalidate(catchAbort(func() { w.must(w.managers.Close()) }))
 		if err := w.stop(); err != nil {
-			w.run.Break(fmt.Errorf("close the world: %w", err))
+			w.run.Invalidate(fmt.Errorf("close the world: %w", err))
 		}
 		rec, skipped, stalled, cause = w.run.Recorder.Finish(), w.skipped, stopWatch(), w.run.Cause()
 	}()
@@ -146,7 +146,7 @@ func execute(
 // runScenario starts the clusters, calls the scenario's body, and lets the world settle after it.
 func (w *World) runScenario(e Engine, s Scenario) {
 	if err := w.open(e, s.Clusters); err != nil {
-		w.run.Break(err)
+		w.run.Invalidate(err)
 		return
 	}
 	cause := catchAbort(func() {
@@ -162,8 +162,8 @@ func (w *World) runScenario(e Engine, s Scenario) {
 			w.Abort(cause)
 		})
 	}
-	w.run.Break(cause)
-	w.run.Break(catchAbort(w.settle))
+	w.run.Invalidate(cause)
+	w.run.Invalidate(catchAbort(w.settle))
 }
 
 // settle heals all faults, waits until each view is fresh again or its deadline has passed, and waits for delayed problems. Then it stops

@@ -195,7 +195,7 @@ func (i *Injection) finish() {
 func (w *World) healAll() {
 	for _, i := range slices.Backward(w.injected) {
 		if err := i.End(); err != nil {
-			w.run.Break(fmt.Errorf("heal %w", err))
+			w.run.Invalidate(fmt.Errorf("heal %w", err))
 		}
 	}
 }

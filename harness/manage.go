@@ -154,7 +154,7 @@ func (w *World) Reload(clusters ...*Cluster) error {
 		w.fail("Manage before StartManager")
 	}
 	if why := w.managers.Kind.NoReload; why != "" {
-		return run.NotAskedError(why)
+		return run.SkipError(why)
 	}
 	gone := slices.DeleteFunc(w.Clusters(), func(c *Cluster) bool { return !m.Has(c) || slices.Contains(clusters, c) })
 	w.must(m.Apply(run.Apply, clusters))

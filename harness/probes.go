@@ -80,7 +80,7 @@ func (w *World) settleProbes() {
 
 // lastProbeFailed reports whether a manager's view comes from its probe, and the latest one failed.
 func lastProbeFailed(m *managers.Manager) bool {
-	return run.Look(m.Recorder, func(r *record.Record) bool {
+	return run.FromRecord(m.Recorder, func(r *record.Record) bool {
 		return len(r.Probes) > 0 && r.Probes[len(r.Probes)-1].View && r.Probes[len(r.Probes)-1].Error != ""
 	})
 }

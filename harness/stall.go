@@ -76,7 +76,7 @@ func watchStalls(slack time.Duration, path int, r *record.Recorder) (stop func()
 
 // hasTenure reports whether a manager has been given a cluster. Earlier stalls, such as while a program starts, are harmless.
 func hasTenure(r *record.Recorder) bool {
-	return run.Look(r, func(r *record.Record) bool { return len(r.Tenures) > 0 })
+	return run.FromRecord(r, func(r *record.Record) bool { return len(r.Tenures) > 0 })
 }
 
 // wakeupDelays holds the delays of the last wakeups, the oldest first.

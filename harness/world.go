@@ -103,7 +103,7 @@ func newWorld(ctx context.Context, e Engine, s Scenario, c Candidate, o Options)
 		return nil, run.Usage(err)
 	}
 	if why := c.skipReason(s, workload); why != "" {
-		return nil, run.NotAskedError(why)
+		return nil, run.SkipError(why)
 	}
 	logs, err := createLogs(e, s, c, workload, o)
 	if err != nil {

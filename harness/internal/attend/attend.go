@@ -110,7 +110,7 @@ func New(o Options) *Session {
 	if a.Within == 0 {
 		a.Within = a.base.Bounds().Regain(1)
 	}
-	a.base.Retime(func(t *bound.Timing) { t.Within = a.Within }) // something may have changed at any time
+	a.base.UpdateTiming(func(t *bound.Timing) { t.Within = a.Within }) // something may have changed at any time
 	var templates []cluster.Template
 	if key, value, ok := strings.Cut(o.Write, "="); ok {
 		templates = append(templates, cluster.Template{Key: key, Value: value})

@@ -135,8 +135,8 @@ func (a *Session) learnTTL(ctx context.Context, leases pb.LeaseClient) {
 		a.mu.Lock()
 		if ttl := time.Duration(answer.GrantedTTL) * time.Second; ttl > a.base.Timing().LeaseTTL {
 			longer := func(t *bound.Timing) { t.LeaseTTL, t.Refresh = ttl, ttl/3 }
-			a.base.Retime(longer)
-			a.eachWindow(func(w *window) { w.run.Retime(longer) })
+			a.base.UpdateTiming(longer)
+			a.eachWindow(func(w *window) { w.run.UpdateTiming(longer) })
 		}
 		a.members.leases[id] = true
 		a.mu.Unlock()

@@ -92,7 +92,7 @@ func Start(ctx context.Context, abort func(), c *Cluster, e engine.Engine, spec 
 		Certificates: c.certificates, Interceptor: c.savedLocksInterceptor(),
 		Died: func(member string, cause error) {
 			if started := ctx.Err() != nil; !started || !errors.Is(cause, point.ErrFailed) {
-				c.run.Break(fmt.Errorf("member %s/%s died: %w", c.name, member, cause))
+				c.run.Invalidate(fmt.Errorf("member %s/%s died: %w", c.name, member, cause))
 				abort()
 				return
 			}
@@ -234,7 +234,7 @@ func (c *Cluster) AddMember(ctx context.Context) (*Member, error) {
 func (c *Cluster) AddLearner(ctx context.Context) (promote func(context.Context) error, err error) {
 	servers, can := c.servers.(engine.Learners)
 	if !can {
-		return nil, run.NotAskedError("this engine has no learners")
+		return nil, run.SkipError("this engine has no learners")
 	}
 	m := c.newMember()
 	err = servers.AddLearner(ctx, m.name)

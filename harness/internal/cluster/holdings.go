@@ -18,7 +18,7 @@ import (
 // it is found.
 func LockRanges(c *Cluster) (ranges []told.Range) {
 	if c.ledger.workload.findsLock {
-		lock := run.Look(c.run.Recorder, func(r *record.Record) record.Lock { return r.Lock })
+		lock := run.FromRecord(c.run.Recorder, func(r *record.Record) record.Lock { return r.Lock })
 		if lock.Cluster != c.name {
 			return nil
 		}

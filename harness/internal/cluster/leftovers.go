@@ -57,7 +57,7 @@ func Leases(ctx context.Context, c *Cluster, d engine.Direct) (ids []clientv3.Le
 	if err != nil {
 		return nil, err
 	}
-	return run.Look(c.run.Recorder, func(r *record.Record) []clientv3.LeaseID {
+	return run.FromRecord(c.run.Recorder, func(r *record.Record) []clientv3.LeaseID {
 		for _, l := range resp.Leases {
 			if slices.ContainsFunc(r.Leases, func(lease record.Lease) bool {
 				return lease.Cluster == c.name && lease.ID == int64(l.ID) && !lease.Returned &&
@@ -109,7 +109,7 @@ func (c *Cluster) Kept(ctx context.Context) (keys []string, err error) {
 }
 
 // ErrNoKeys means that there is nothing to delete at the moment.
-const ErrNoKeys = run.NotAskedError("the manager has no keys or locks in the cluster")
+const ErrNoKeys = run.SkipError("the manager has no keys or locks in the cluster")
 
 // DeleteOwnKeys deletes the managers' own keys and ownership keys in the cluster. It blocks until they are deleted, or ctx ends.
 func (c *Cluster) DeleteOwnKeys(ctx context.Context) error {

@@ -114,7 +114,7 @@ func Rewrite(c *Cluster, followed func() []told.Range) {
 		}
 		return ctx.Err()
 	}}
-	c.run.Later(func(ctx context.Context) { c.runProgram(ctx, program) })
+	c.run.Go(func(ctx context.Context) { c.runProgram(ctx, program) })
 }
 
 // rewrite writes those keys again that still exist without a lease, and returns them. etcd itself keeps the values, so a concurrent write

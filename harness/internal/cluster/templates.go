@@ -91,7 +91,7 @@ func (c *Cluster) DeleteKeys() (resume func()) {
 	var viewless bool
 	c.run.Recorder.Look(func(r *record.Record) { viewless = r.Viewless || len(r.Kinds) == 0 })
 	if len(c.ledger.workload.templates) == 0 || viewless {
-		c.run.Abort(run.NotAskedError("the scenario deletes a key whose value the program shows: add --write and --probe"))
+		c.run.Abort(run.SkipError("the scenario deletes a key whose value the program shows: add --write and --probe"))
 	}
 	resume = c.Rest()
 	// The view gets time to show the last value, so that a failure is about the deletion.

@@ -20,12 +20,12 @@ import (
 func (c *Cluster) Upgrade(ctx context.Context, version string) error {
 	several, ok := c.servers.(engine.Versions)
 	if !ok {
-		return run.NotAskedError("this engine has one version of etcd; on Linux, use --etcd to run members of any version as processes")
+		return run.SkipError("this engine has one version of etcd; on Linux, use --etcd to run members of any version as processes")
 	}
 	found, err := several.Version(version)
 	switch {
 	case err != nil && version == engine.Next:
-		return run.NotAskedError(err.Error())
+		return run.SkipError(err.Error())
 	case err != nil:
 		return err
 	}

@@ -125,10 +125,10 @@ type Thing struct {
 // StartWorkload starts the observers of a running cluster, the function background, and then the workload's programs. holdings turns on
 // the observer of the keys of the workload's locks.
 func StartWorkload(c *Cluster, holdings bool, background func(context.Context)) error {
-	c.run.Later(c.observe)
-	c.run.Later(background)
+	c.run.Go(c.observe)
+	c.run.Go(background)
 	if len(c.ledger.workload.Things) > 0 && holdings {
-		c.run.Later(c.observeHoldings)
+		c.run.Go(c.observeHoldings)
 	}
 	if err := c.putInitialKeys(); err != nil {
 		return err
@@ -138,7 +138,7 @@ func StartWorkload(c *Cluster, holdings bool, background func(context.Context)) 
 			return run.Usage(fmt.Errorf("program %q of the workload %s lacks Run", p.Name, c.ledger.workload.Name))
 		}
 		c.programs++
-		c.run.Later(func(ctx context.Context) { c.runProgram(ctx, p) })
+		c.run.Go(func(ctx context.Context) { c.runProgram(ctx, p) })
 	}
 	return nil
 }
@@ -147,6 +147,6 @@ func StartWorkload(c *Cluster, holdings bool, background func(context.Context)) 
 func (c *Cluster) runProgram(ctx context.Context, p Program) {
 	err := run.Catch(func() error { return errors.Join(p.Run(ctx, c.ledger), errors.New("it returned")) })
 	if ctx.Err() == nil {
-		c.run.Break(fmt.Errorf("program %s of cluster %s, of the workload, ended: %w", p.Name, c.name, err))
+		c.run.Invalidate(fmt.Errorf("program %s of cluster %s, of the workload, ended: %w", p.Name, c.name, err))
 	}
 }

@@ -56,5 +56,5 @@ func (m *Manager) startEtcdControl(ctx context.Context, c *cluster.Cluster) {
 			return maps.Clone(known)
 		},
 	}
-	m.run.Later(func(context.Context) { ctl.Attend(ctx) })
+	m.run.Go(func(context.Context) { ctl.Attend(ctx) })
 }

@@ -32,7 +32,7 @@ func (r controllerClient) startControl(ctx context.Context, c *cluster.Cluster) 
 		Server: r.program.Server, Cluster: c.Name(), Number: r.Number, Every: controlInterval(t), Timeout: ControlTimeout(t),
 		Epoch: func() int { return r.Recorder.Doubtful(c.Name()) }, Recorder: r.Recorder, WrittenKeys: r.group.Workload.Prefixes,
 	}
-	r.run.Later(func(context.Context) { ctl.Run(ctx) })
+	r.run.Go(func(context.Context) { ctl.Run(ctx) })
 }
 
 // ListObjects records a controller's objects, as the first API server that answers has them.
@@ -60,7 +60,7 @@ func KillAfterWrite(ctx context.Context, p *Process, position int) (undo func(co
 	defer cancel()
 	write := p.program.StopAfterWrite(waiting, position)
 	if write == "" {
-		return nil, run.NotAskedError(fmt.Sprintf("within %v, replica %d did not get to write %d for an object that another client had "+
+		return nil, run.SkipError(fmt.Sprintf("within %v, replica %d did not get to write %d for an object that another client had "+
 			"written", reconcileTimeout, p.manager.Number, position))
 	}
 	p.manager.run.Note("replica %d is killed after it has %s", p.manager.Number, write)

@@ -13,7 +13,7 @@ type goClient struct {
 	goCaps Capabilities
 }
 
-var errNoProcess = run.NotAskedError("this fault needs a program that Stormwatch started as a separate process")
+var errNoProcess = run.SkipError("this fault needs a program that Stormwatch started as a separate process")
 
 func newGoClient(m *Manager) (client, error) {
 	g := &goClient{Manager: m}

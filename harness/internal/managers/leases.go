@@ -78,7 +78,7 @@ func (m *Manager) LearnTTL() error {
 	if longest <= m.run.Timing().LeaseTTL {
 		return nil
 	}
-	m.run.Retime(func(t *bound.Timing) { t.LeaseTTL, t.Refresh = longest, longest/3 })
+	m.run.UpdateTiming(func(t *bound.Timing) { t.LeaseTTL, t.Refresh = longest, longest/3 })
 	if longest >= longLease {
 		m.warn(fmt.Sprintf("the lease of %s lives for %v, so the run may have to wait for it to expire", shown.Value(key), longest))
 	}
@@ -87,7 +87,7 @@ func (m *Manager) LearnTTL() error {
 
 // everRenewed reports whether the wire has shown a renewal of a lease.
 func (all *Group) everRenewed(c *cluster.Cluster, id clientv3.LeaseID) bool {
-	return run.Look(all.Run.Recorder, func(r *record.Record) bool {
+	return run.FromRecord(all.Run.Recorder, func(r *record.Record) bool {
 		return slices.ContainsFunc(r.Leases, func(l record.Lease) bool {
 			return l.Cluster == c.Name() && l.ID == int64(id) && l.Renewed > l.At
 		})
@@ -155,7 +155,7 @@ func (all *Group) leases(ctx context.Context, c *cluster.Cluster, d engine.Direc
 func (all *Group) Renewed(c *cluster.Cluster, since time.Duration) bool {
 	renewed := true
 	err := all.eachLease(c, func(l *clientv3.LeaseTimeToLiveResponse) {
-		renewed = renewed && (ttlOf(l) > maxLease || run.Look(all.Run.Recorder, func(r *record.Record) bool {
+		renewed = renewed && (ttlOf(l) > maxLease || run.FromRecord(all.Run.Recorder, func(r *record.Record) bool {
 			for _, seen := range slices.Backward(r.Leases) {
 				if seen.Cluster == c.Name() && seen.ID == int64(l.ID) {
 					return seen.Renewed > seen.At && seen.Renewed >= since

@@ -111,7 +111,7 @@ func (all *Group) leftovers(c *cluster.Cluster) (left []string) {
 // another target. It may then have been unable to revoke a lease, which expires, and to close its connections.
 func (all *Group) closedDuringFault(c *cluster.Cluster) bool {
 	return c.Certificates() != nil && c.Certificates().Rotated() || slices.ContainsFunc(all.list, func(m *Manager) bool {
-		return run.Look(m.Recorder, func(r *record.Record) bool {
+		return run.FromRecord(m.Recorder, func(r *record.Record) bool {
 			var ends []time.Duration
 			for _, t := range r.Tenures {
 				if t.Cluster == c.Name() && (t.To >= 0 || r.ManagerClose >= 0) {

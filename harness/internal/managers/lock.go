@@ -18,7 +18,7 @@ import (
 
 // Lock returns the lock; zero until it is found.
 func (all *Group) Lock() record.Lock {
-	return run.Look(all.Run.Recorder, func(r *record.Record) record.Lock { return r.Lock })
+	return run.FromRecord(all.Run.Recorder, func(r *record.Record) record.Lock { return r.Lock })
 }
 
 func (m *Manager) locks(c *cluster.Cluster) []told.Range {
@@ -81,7 +81,7 @@ func (m *Manager) FindLock(rival *Manager) error {
 	all.holderHasMoreKeys.Store(rival.leasedKeys(c) < m.leasedKeys(c))
 
 	held, err := m.run.Await(m.run.Bounds().Election(), func() bool {
-		return told.Contains(m.locks(c), keys.Key) || run.Look(m.Recorder, func(r *record.Record) bool { return len(r.Turns()) > 0 })
+		return told.Contains(m.locks(c), keys.Key) || run.FromRecord(m.Recorder, func(r *record.Record) bool { return len(r.Turns()) > 0 })
 	})
 	if !held && err == nil {
 		err = run.Usage(fmt.Errorf("--owns: the program acts as the leader, and %s has no key %s under a lease%s", c, keys,

@@ -135,7 +135,7 @@ func (all *Group) HasAbandonedLock(c *cluster.Cluster) bool {
 // claimedSince reports whether one of the managers claimed a lock in a cluster at an instant or later.
 func claimedSince(managers []*Manager, c *cluster.Cluster, t cluster.Thing, since time.Duration) bool {
 	return slices.ContainsFunc(managers, func(m *Manager) bool {
-		return run.Look(m.Recorder, func(r *record.Record) bool {
+		return run.FromRecord(m.Recorder, func(r *record.Record) bool {
 			return slices.ContainsFunc(r.Owned, func(o record.Ownership) bool {
 				return o.Cluster == c.Name() && (o.Thing == t.Subject || o.Granted && t.Prefix == kube.LeaseKey("")) && r.OwnedUntil(o) >= since
 			})
@@ -235,7 +235,7 @@ func (m *Manager) firstApply(clusters []*cluster.Cluster) error {
 		})
 	}
 	if all.Owners && m.caps.Claims == nil {
-		return run.NotAskedError(fmt.Sprintf("the scenario is about locks and elections, and %s takes part in none", all.Name))
+		return run.SkipError(fmt.Sprintf("the scenario is about locks and elections, and %s takes part in none", all.Name))
 	}
 	return m.Apply(run.Start, clusters)
 }
@@ -251,7 +251,7 @@ func (m *Manager) Close() {
 		m.endTenure(c)
 	}
 	err, returned := m.call(m.run.Bounds().Close()+m.group.Kind.Exec.End, m.caps.Close)
-	if _, p := errors.AsType[run.PanickedError](err); p {
+	if _, p := errors.AsType[run.PanicError](err); p {
 		m.Recorder.Answer(record.Answer{Problem: fmt.Sprintf("Close %v", err)})
 	}
 	if returned {

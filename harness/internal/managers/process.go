@@ -38,7 +38,7 @@ func (p *Process) Pause(context.Context) (undo func(context.Context) error, err 
 	return func(context.Context) error {
 		p.program.Process().Resume()
 		p.program.SetPaused(false)
-		err := p.manager.run.Pass(p.manager.run.Bounds().Calm()) // its view is on its way
+		err := p.manager.run.Sleep(p.manager.run.Bounds().Calm()) // its view is on its way
 		p.manager.resumeObserving(clusters)
 		return err
 	}, nil
@@ -72,7 +72,7 @@ func (p *Process) HangDisk(context.Context) (undo func(context.Context) error, e
 // apiServer returns a controller's API server.
 func (p *Process) apiServer() (*kube.Server, error) {
 	if p.program.Server == nil {
-		return nil, run.NotAskedError("only a Kubernetes controller has an API server: use --kubernetes if this is one")
+		return nil, run.SkipError("only a Kubernetes controller has an API server: use --kubernetes if this is one")
 	}
 	return p.program.Server, nil
 }

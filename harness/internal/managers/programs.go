@@ -112,7 +112,7 @@ func (p *programClient) process() (*Process, error) {
 		return nil, errNoProcess
 	}
 	if engine := p.program.Process().Container(); engine != "" {
-		return nil, run.NotAskedError(fmt.Sprintf("%s runs the program in a container, where it can be neither stopped nor killed from "+
+		return nil, run.SkipError(fmt.Sprintf("%s runs the program in a container, where it can be neither stopped nor killed from "+
 			"here: run stormwatch in that container too, see docs/any-program.md", engine))
 	}
 	return &Process{p.Manager, p.program}, nil
@@ -158,7 +158,7 @@ func (p *programClient) allowRestart(pause time.Duration) bool {
 // hasReasonToExit reports whether a program had a reason to give up: within the last takeover time, it may have been recovering, or was itself the
 // target of a fault.
 func (p *programClient) hasReasonToExit() bool {
-	return run.Look(p.Recorder, func(r *record.Record) bool {
+	return run.FromRecord(p.Recorder, func(r *record.Record) bool {
 		lately := trouble.Span{From: r.End - r.Bounds().Takeover(), To: r.End + 1} // includes faults that begin now
 		others, shared := *r, *r.Run                                               // earlier exits are no excuse
 		shared.Faults = slices.DeleteFunc(slices.Clone(r.Faults), func(f record.Fault) bool { return f.Name == selfExitFault })

@@ -16,7 +16,7 @@ import (
 
 // Updated reports whether an update that began after an instant has reached the manager.
 func (m *Manager) Updated(c *cluster.Cluster, since time.Duration) bool {
-	return run.Look(m.Recorder, func(r *record.Record) bool {
+	return run.FromRecord(m.Recorder, func(r *record.Record) bool {
 		log := r.Told[c.Name()]
 		return log != nil && slices.ContainsFunc(r.Commits, func(u record.Commit) bool {
 			return u.Cluster == c.Name() && u.Begun > since && u.Key != "" && log.Noticed(writeOf(u))
@@ -30,7 +30,7 @@ func writeOf(c record.Commit) told.Write {
 
 // HasSkippedUpdate reports whether a manager without a view lacks an update that one of its watches has skipped.
 func (m *Manager) HasSkippedUpdate(c *cluster.Cluster) bool {
-	return run.Look(m.Recorder, func(r *record.Record) bool {
+	return run.FromRecord(m.Recorder, func(r *record.Record) bool {
 		t, ok := r.TenureAt(c.Name(), r.End)
 		if !ok || !r.Viewless || r.Told[c.Name()] == nil {
 			return false
@@ -49,12 +49,12 @@ func (m *Manager) HasSkippedUpdate(c *cluster.Cluster) bool {
 
 // HasExtraWatches reports whether the manager has more watches of a key open than when the first fault began.
 func (m *Manager) HasExtraWatches(c *cluster.Cluster) bool {
-	return run.Look(m.Recorder, func(r *record.Record) bool { return watchesIncrease(r, c, min(r.Disturbed()-1, r.End), r.End) })
+	return run.FromRecord(m.Recorder, func(r *record.Record) bool { return watchesIncrease(r, c, min(r.Disturbed()-1, r.End), r.End) })
 }
 
 // HasGrowingWatches reports whether the manager had more and more watches of a key open before the first fault, which may have closed them.
 func (m *Manager) HasGrowingWatches(c *cluster.Cluster) bool {
-	return run.Look(m.Recorder, func(r *record.Record) bool {
+	return run.FromRecord(m.Recorder, func(r *record.Record) bool {
 		third := (min(r.Disturbed()-1, r.End) - r.ManagerStart) / 3
 		return watchesIncrease(r, c, r.ManagerStart+third, r.ManagerStart+2*third, r.ManagerStart+3*third)
 	})

@@ -29,7 +29,7 @@ func (m *Manager) maintainedKeys(c *cluster.Cluster) []string {
 	if !queryLog(m, c, (*told.Log).Leased) {
 		return nil
 	}
-	wrong := run.Look(m.Recorder, func(r *record.Record) trouble.Spans { return r.Trouble(c.Name()).Wrong() })
+	wrong := run.FromRecord(m.Recorder, func(r *record.Record) trouble.Spans { return r.Trouble(c.Name()).Wrong() })
 	return queryLog(m, c, func(l *told.Log) []string { return l.Kept(wrong) })
 }
 
@@ -166,7 +166,7 @@ func (m *Manager) deliveredView() func(cluster string) (observe.View, bool) {
 			}
 		})
 		if poll > m.run.Timing().Poll { // a quick poller has as long to notice a fault as a watcher
-			m.run.Retime(func(t *bound.Timing) { t.Poll = max(t.Poll, poll, t.Unaided-t.RequestTimeout-t.Slack) })
+			m.run.UpdateTiming(func(t *bound.Timing) { t.Poll = max(t.Poll, poll, t.Unaided-t.RequestTimeout-t.Slack) })
 		}
 		own, _ := m.caps.View(name)
 		return observe.View{Facts: facts, Err: own.Err}, true

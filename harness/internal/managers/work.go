@@ -39,7 +39,7 @@ func (p *programClient) workClaims(name string) (claims []observe.Claim, silent 
 		claims, silent = p.program.Claims(name)
 		leads = len(claims) > 0
 	} else {
-		pause := run.Look(p.run.Recorder, workPause)
+		pause := run.FromRecord(p.run.Recorder, workPause)
 		p.Recorder.Look(func(r *record.Record) {
 			worked := func(within time.Duration) bool { return len(r.Work) > 0 && r.End-r.Work[len(r.Work)-1].To <= within }
 			leads = worked(r.Bounds().Calm()) || (pause == 0 || worked(2*pause+r.Bounds().Calm())) && holdsLock(r)
@@ -90,6 +90,6 @@ func (all *Group) Handover(c *cluster.Cluster) (at time.Duration, changed bool) 
 // WorkedSince reports whether any instance has acted as the leader after an instant.
 func (all *Group) WorkedSince(at time.Duration) bool {
 	return slices.ContainsFunc(all.list, func(m *Manager) bool {
-		return run.Look(m.Recorder, func(r *record.Record) bool { return len(r.Work) > 0 && r.Work[len(r.Work)-1].To > at })
+		return run.FromRecord(m.Recorder, func(r *record.Record) bool { return len(r.Work) > 0 && r.Work[len(r.Work)-1].To > at })
 	})
 }

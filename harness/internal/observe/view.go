@@ -78,7 +78,7 @@ func Begin(r *run.Run, to *record.Recorder, cluster string, m Manager) *Observer
 	// View is called in its own goroutine, since it may block or panic. One that never returns keeps only that goroutine, and is not called
 	// again.
 	go m.Do(func() { poll.Each(ctx, r.Timing().Observe, o.pollView) })
-	r.Later(func(context.Context) { poll.Each(ctx, r.Timing().Election, o.checkAnswered) })
+	r.Go(func(context.Context) { poll.Each(ctx, r.Timing().Election, o.checkAnswered) })
 	return o
 }
 

@@ -84,7 +84,7 @@ func TestWhatWaitsWhileAnAPIServerStandsStillWasSentBefore(t *testing.T) {
 		p.handleAuditLine(nil, fmt.Sprintf(`{"verb":"update","requestReceivedTimestamp":%q,"objectRef":{"resource":"pods"},`+
 			`"responseStatus":{"code":200},"responseObject":{"kind":"Pod"}}`,
 			time.Now().UTC().Format(time.RFC3339Nano)))
-		return run.Look(r.Recorder, func(rec *record.Record) time.Duration { return rec.Deeds[len(rec.Deeds)-1].At })
+		return run.FromRecord(r.Recorder, func(rec *record.Record) time.Duration { return rec.Deeds[len(rec.Deeds)-1].At })
 	}
 	p.SetPaused(true)
 	stood := r.Elapsed()

@@ -54,7 +54,7 @@ func (p *Program) handleLine(text string) {
 // rejectReport ends the run because of an invalid report. An externally started program is exempt, since it may be fixed during the run.
 func (p *Program) rejectReport(err error) {
 	if p.Exec.Command != "" {
-		p.Run.Break(run.Usage(p.secrets.HideError(err)))
+		p.Run.Invalidate(run.Usage(p.secrets.HideError(err)))
 	}
 }
 

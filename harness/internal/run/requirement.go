@@ -18,7 +18,7 @@ const (
 	Steady
 	Owner
 	Apply
-	IdleTimeoutSaid
+	IdleTimeoutReported
 	NoCrash
 	Measured // which never fails
 	Impact   // the faults have put the manager to the test; it is only ever skipped

@@ -37,9 +37,9 @@ type Run struct {
 	cancel context.CancelFunc
 	tasks  sync.WaitGroup // the goroutines that end with Context
 
-	mu    sync.Mutex
-	cause error // why the run cannot be judged; nil while it can
-	over  bool  // a failure has made further checks pointless
+	mu     sync.Mutex
+	cause  error // why the run cannot be judged; nil while it can
+	failed bool  // a failure has made further checks pointless
 }
 
 // New begins a run, on the engine's clock. It is interrupted when ctx ends.
@@ -48,7 +48,7 @@ func New(ctx context.Context, engine string, t bound.Timing, seed uint64) *Run {
 	r.timing.Store(&t)
 	r.outer.Store(&ctx)
 	r.Context, r.cancel = context.WithCancel(context.Background())
-	r.Board = point.NewBoard(t.Heartbeat, func(_ point.Path, err error) { r.Break(err) })
+	r.Board = point.NewBoard(t.Heartbeat, func(_ point.Path, err error) { r.Invalidate(err) })
 	r.Board.Seed(seed)
 	return r
 }
@@ -56,8 +56,8 @@ func New(ctx context.Context, engine string, t bound.Timing, seed uint64) *Run {
 // Timing returns the current timing, with the candidate's own intervals.
 func (r *Run) Timing() bound.Timing { return *r.timing.Load() }
 
-// Retime changes the current timing.
-func (r *Run) Retime(change func(*bound.Timing)) {
+// UpdateTiming changes the current timing.
+func (r *Run) UpdateTiming(change func(*bound.Timing)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	t := r.Timing()
@@ -75,11 +75,11 @@ func (r *Run) Elapsed() time.Duration { return r.Recorder.Now() }
 // Note adds a line to the run's timeline.
 func (r *Run) Note(format string, args ...any) { r.Recorder.Note(fmt.Sprintf(format, args...)) }
 
-// Later calls f in its own goroutine. f must return when its context ends, which is when the world closes.
-func (r *Run) Later(f func(context.Context)) { r.tasks.Go(func() { f(r.Context) }) }
+// Go calls f in its own goroutine. f must return when its context ends, which is when the world closes.
+func (r *Run) Go(f func(context.Context)) { r.tasks.Go(func() { f(r.Context) }) }
 
-// Pass lets the world run for d on the engine's clock. It returns an error at once if the scenario is over, see Check.
-func (r *Run) Pass(d time.Duration) error {
+// Sleep lets the world run for d on the engine's clock. It returns an error at once if the scenario is over, see Check.
+func (r *Run) Sleep(d time.Duration) error {
 	for until := time.Now().Add(d); ; {
 		if err := r.Check(); err != nil {
 			return err
@@ -115,11 +115,11 @@ var ErrOver = errors.New("the scenario is over: a requirement has failed")
 // Check returns an error if the scenario is over: why the run cannot be judged, or [ErrOver].
 func (r *Run) Check() error {
 	if err := (*r.outer.Load()).Err(); err != nil {
-		r.Break(fmt.Errorf("interrupted: %w", err))
+		r.Invalidate(fmt.Errorf("interrupted: %w", err))
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.cause == nil && r.over {
+	if r.cause == nil && r.failed {
 		return ErrOver
 	}
 	return r.cause
@@ -129,14 +129,14 @@ func (r *Run) Check() error {
 func (r *Run) Fail(e record.Expectation) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if !r.over {
-		r.over = true
+	if !r.failed {
+		r.failed = true
 		r.Recorder.Check(e)
 	}
 }
 
-// Break records why the run cannot be judged; the first cause counts, and nil is ignored.
-func (r *Run) Break(cause error) {
+// Invalidate records why the run cannot be judged; the first cause counts, and nil is ignored.
+func (r *Run) Invalidate(cause error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.cause == nil && !errors.Is(cause, ErrOver) {
@@ -160,18 +160,18 @@ func (r *Run) Expect(e record.Expectation) error {
 	return nil
 }
 
-// Closing makes the run continue until its end even if the caller's context ends.
-func (r *Run) Closing() { ctx := context.Background(); r.outer.Store(&ctx) }
+// IgnoreCancel makes the run continue until its end even if the caller's context ends.
+func (r *Run) IgnoreCancel() { ctx := context.Background(); r.outer.Store(&ctx) }
 
-// End stops the goroutines started by Later, and waits for them.
+// End stops the goroutines started by Go, and waits for them.
 func (r *Run) End() {
 	r.Board.Close()
 	r.cancel()
 	r.tasks.Wait()
 }
 
-// Look returns what f finds in a record so far.
-func Look[T any](r *record.Recorder, f func(*record.Record) T) (found T) {
+// FromRecord returns what f finds in the record of the run up to now.
+func FromRecord[T any](r *record.Recorder, f func(*record.Record) T) (found T) {
 	r.Look(func(r *record.Record) { found = f(r) })
 	return found
 }
@@ -184,7 +184,7 @@ func Usage(err error) error { return UsageError{err} }
 
 func (e UsageError) Unwrap() error { return e.error }
 
-// NotAskedError says why a scenario does not apply to a manager.
-type NotAskedError string
+// SkipError says why a scenario does not apply to a manager.
+type SkipError string
 
-func (e NotAskedError) Error() string { return string(e) }
+func (e SkipError) Error() string { return string(e) }
