@@ -129,7 +129,7 @@ func (b *batch) runOnEngine(e runner.Engine, each func(run, *harness.Result) (mo
 		return b.worker.RunAll(ctx, specs, func(what string) { b.progress.report(name + " " + what) })
 	}
 	i := 0
-	runner.ParallelInOrder(b.ctx, e.AtOnce(), (n+perChild-1)/perChild, do, func(_ int, results []*harness.Result) bool {
+	runner.ParallelInOrder(b.ctx, e.Parallelism(), (n+perChild-1)/perChild, do, func(_ int, results []*harness.Result) bool {
 		for _, r := range results {
 			if !each(b.run(e, i), r) {
 				return false

@@ -151,7 +151,7 @@ func (c Catalogue) defaultScenarios(p *config.Program, workload string) (names [
 func (j *job) timeEstimate() string {
 	e := j.engines[0]
 	runs := len(j.tasks) * j.seeds.count() * len(j.engines)
-	rounds := (runs + e.AtOnce() - 1) / e.AtOnce()
+	rounds := (runs + e.Parallelism() - 1) / e.Parallelism()
 	perRun := 40 * time.Second                                   // three elections, a start and twice the time that a watch may be stale
 	if j.client.IsController() || j.client.Program.Probe != "" { // API servers start slowly, and probes are counted after that time
 		perRun *= 2

@@ -101,7 +101,7 @@ func (a *shrinkFlags) shrink(cmd *cobra.Command, c Catalogue, j *job, s schedule
 		return j.worker.Run(ctx, o), nil
 	}
 	shrinker := shrink.Shrinker{
-		AtOnce: e.AtOnce(), Limit: a.tries, Try: try,
+		AtOnce: e.Parallelism(), Limit: a.tries, Try: try,
 		Progress: func(now shrink.Progress) {
 			text := describeSize(now.Best)
 			if now.Cause {
@@ -159,7 +159,7 @@ const confirmRuns = 4
 
 // countFailures reruns a schedule and returns the number of failures.
 func countFailures(ctx context.Context, e runner.Engine, found shrink.Found, try shrink.Try) (failed int) {
-	runner.ParallelInOrder(ctx, e.AtOnce(), confirmRuns, func(ctx context.Context, _ int) bool {
+	runner.ParallelInOrder(ctx, e.Parallelism(), confirmRuns, func(ctx context.Context, _ int) bool {
 		r, err := try(ctx, found.Schedule)
 		return err == nil && found.Fails(r)
 	}, func(_ int, fails bool) bool {

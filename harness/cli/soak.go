@@ -226,7 +226,7 @@ func resumedClient(saved, keys string) (runner.Client, error) {
 // config makes the configuration of the soak.
 func (a *soakCommand) config() soak.Config {
 	c := soak.Config{
-		Params: a.params, Dir: a.out, Resume: a.resume, Workers: cmp.Or(a.workers, a.engine.AtOnce()),
+		Params: a.params, Dir: a.out, Resume: a.resume, Workers: cmp.Or(a.workers, a.engine.Parallelism()),
 		Draw: func(seed uint64) schedule.Schedule { return draw.Schedule(seed, a.space()) }, Run: a.runAndSave,
 		Begun: func(l soak.Line) { a.progress.resumed(l) }, Done: func(l soak.Line) { a.progress.done(l) },
 		Torn: func(file string) {

@@ -21,8 +21,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/replay"
 )
 
-// answer is a message from a child: a run's result or, before that, what the run is waiting for.
-type answer struct {
+// childMessage is a message from a child: a run's result or, before that, what the run is waiting for.
+type childMessage struct {
 	Result *harness.Result
 	Waits  string
 }
@@ -36,7 +36,7 @@ type Catalogue struct {
 // Child executes runs in a process that a [Worker] has started; it then ends the process and does not return. In every other process it
 // returns at once. open gets what [Keys.ForChild] sent.
 func Child(open func(keys io.Reader) (Catalogue, error)) {
-	file := os.Getenv(childSpec)
+	file := os.Getenv(childSpecEnv)
 	if file == "" {
 		return
 	}
@@ -51,21 +51,21 @@ func Child(open func(keys io.Reader) (Catalogue, error)) {
 		c, err = open(os.Stdin)
 	}
 	if err != nil {
-		fmt.Fprintf(os.Stderr, "%s: %v\n", childSpec, err)
+		fmt.Fprintf(os.Stderr, "%s: %v\n", childSpecEnv, err)
 		os.Exit(2) // a usage error
 	}
 	os.Args = os.Args[:1] // testing.Main would read the command's arguments as its own flags
-	pipe := gob.NewEncoder(os.NewFile(childPipe, "answers"))
-	over := false // a run could not be judged, so the parent has stopped listening
+	pipe := gob.NewEncoder(os.NewFile(childPipeFD, "answers"))
+	stopped := false // a run could not be judged, so the parent has stopped listening
 	var tests []testing.InternalTest
 	for _, spec := range specs {
 		tests = append(tests, testing.InternalTest{Name: spec.Scenario.Name, F: func(t *testing.T) {
-			if over {
+			if stopped {
 				return
 			}
-			r := spec.execute(t, c, func(what string) { _ = pipe.Encode(answer{Waits: what}) }) // without a parent the run soon ends
-			over = r.Outcome == record.NotJudged
-			if err := pipe.Encode(answer{Result: r}); err != nil {
+			r := spec.execute(t, c, func(what string) { _ = pipe.Encode(childMessage{Waits: what}) }) // without a parent the run soon ends
+			stopped = r.Outcome == record.NotJudged
+			if err := pipe.Encode(childMessage{Result: r}); err != nil {
 				panic(err) // FailNow would look like a manager calling os.Exit
 			}
 		}})
@@ -74,10 +74,10 @@ func Child(open func(keys io.Reader) (Catalogue, error)) {
 }
 
 // execute makes the run in this process, in the current directory.
-func (s Spec) execute(t *testing.T, c Catalogue, waits func(what string)) *harness.Result {
+func (s Spec) execute(t *testing.T, c Catalogue, notify func(what string)) *harness.Result {
 	m, err := c.Candidate(s.Client)
 	if err != nil {
-		return s.unrecorded(err)
+		return s.errorResult(err)
 	}
 	m.Within = OverrideLimits(m.Within, s.Within)
 	ctx := context.Background()
@@ -87,27 +87,27 @@ func (s Spec) execute(t *testing.T, c Catalogue, waits func(what string)) *harne
 		defer restore()
 		ctx = interruptible
 	}
-	made := s.Engine.create(t, s.Seed)
+	eng := s.Engine.create(t, s.Seed)
 	if s.Scenario.Fault != "" {
 		one := bench.Case{Name: s.Scenario.Name, Fault: s.Scenario.Fault}
-		return bench.Run(ctx, made, one, m, bench.Options{Seed: s.Seed, Workload: s.Workload, Dir: ".", Set: s.Set})
+		return bench.Run(ctx, eng, one, m, bench.Options{Seed: s.Seed, Workload: s.Workload, Dir: ".", Set: s.Set})
 	}
 	scenario, err := s.Scenario.scenario(c)
 	if err != nil {
-		return s.unrecorded(err)
+		return s.errorResult(err)
 	}
 	options := harness.Options{Seed: s.Seed, Workload: s.Workload, Dir: ".", Logs: s.Logs}
 	if s.Brief {
-		timing := m.TimingOn(made).Brief()
+		timing := m.TimingOn(eng).Brief()
 		options.Timing = &timing
 	}
 	if s.Engine.Kind == Virtual {
 		replay.Prepare(s.Seed)
 	}
 	if s.Client.Program != nil {
-		options.Log = harnessLog(waits)
+		options.Log = harnessLog(notify)
 	}
-	r := harness.Execute(ctx, made, scenario, m, options)
+	r := harness.Execute(ctx, eng, scenario, m, options)
 	if s.Lean {
 		r.Digest, r.Record = r.Record.Digest(), nil
 	}

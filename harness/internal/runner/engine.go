@@ -88,18 +88,18 @@ func (e Engine) Args() []string {
 	return args
 }
 
-// embeddedAtOnce is how many embedded worlds one processor can run at the same time without missing their timeouts. Two API servers double
+// embeddedRunsPerCPU is how many embedded worlds one processor can run at the same time without missing their timeouts. Two API servers double
 // the cost of a world.
-const embeddedAtOnce = 3
+const embeddedRunsPerCPU = 3
 
-// AtOnce returns the number of parallel runs: one per processor if a run keeps a processor busy, more if it mostly waits. It follows
+// Parallelism returns the number of parallel runs: one per processor if a run keeps a processor busy, more if it mostly waits. It follows
 // GOMAXPROCS, because runtime.NumCPU ignores a container's CPU limit.
-func (e Engine) AtOnce() int {
+func (e Engine) Parallelism() int {
 	switch {
 	case e.Kind == Embedded && e.APIServers:
-		return (embeddedAtOnce*runtime.GOMAXPROCS(0) + 1) / 2
+		return (embeddedRunsPerCPU*runtime.GOMAXPROCS(0) + 1) / 2
 	case e.Kind == Embedded:
-		return embeddedAtOnce * runtime.GOMAXPROCS(0)
+		return embeddedRunsPerCPU * runtime.GOMAXPROCS(0)
 	}
 	return runtime.GOMAXPROCS(0)
 }

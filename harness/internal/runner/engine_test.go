@@ -41,7 +41,7 @@ func TestParseEnginesExpandsShortForms(t *testing.T) {
 func TestParallelRunsFollowGOMAXPROCS(t *testing.T) {
 	has := runtime.NumCPU() + 1
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(has))
-	for kind, want := range map[EngineKind]int{Virtual: has, Embedded: embeddedAtOnce * has, Process: has} {
-		require.Equal(t, want, Engine{Kind: kind}.AtOnce(), kind)
+	for kind, want := range map[EngineKind]int{Virtual: has, Embedded: embeddedRunsPerCPU * has, Process: has} {
+		require.Equal(t, want, Engine{Kind: kind}.Parallelism(), kind)
 	}
 }

@@ -2,19 +2,19 @@ package runner
 
 import "context"
 
-// waiting limits how many finished results may wait for an earlier one that is not finished: waiting times atOnce.
-const waiting = 16
+// backlogFactor limits how many finished results may wait for an earlier one that is not finished: backlogFactor times workers.
+const backlogFactor = 16
 
-// ParallelInOrder calls do for 0 to n-1, with at most atOnce calls in parallel, and passes the results to each in order, as early as
+// ParallelInOrder calls do for 0 to n-1, with at most workers calls in parallel, and passes the results to each in order, as early as
 // possible. When ctx ends or each returns false, it starts no more calls and cancels the running ones. each is never called again after
 // returning false. ParallelInOrder waits for every call that it started.
-func ParallelInOrder[T any](ctx context.Context, atOnce, n int, do func(context.Context, int) T, each func(int, T) (more bool)) {
+func ParallelInOrder[T any](ctx context.Context, workers, n int, do func(context.Context, int) T, each func(int, T) (more bool)) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	begun := make(chan chan T, waiting*atOnce)
+	pending := make(chan chan T, backlogFactor*workers)
 	go func() {
-		defer close(begun)
-		free := make(chan struct{}, atOnce)
+		defer close(pending)
+		free := make(chan struct{}, workers)
 		for i := range n {
 			select {
 			case free <- struct{}{}:
@@ -29,11 +29,11 @@ func ParallelInOrder[T any](ctx context.Context, atOnce, n int, do func(context.
 				<-free
 				done <- result
 			}()
-			begun <- done
+			pending <- done
 		}
 	}()
 	i, more := 0, true
-	for done := range begun {
+	for done := range pending {
 		result := <-done
 		if more && !each(i, result) {
 			more = false

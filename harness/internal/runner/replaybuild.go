@@ -26,8 +26,8 @@ import (
 // BuildReplay makes a replay build of this program and returns its path. It calls compiled after each package.
 func BuildReplay(ctx context.Context, compiled func()) (string, error) {
 	b := selfBuild()
-	b.compiled = compiled
-	return b.make(ctx)
+	b.onCompiled = compiled
+	return b.build(ctx)
 }
 
 // replayBuild describes a program to compile as a replay build.
@@ -38,10 +38,10 @@ type replayBuild struct {
 	tags string
 	// cache is the directory for the builds; empty: one for this user.
 	cache string
-	// compiled, if not nil, is called after each package.
-	compiled func()
-	// unknown says why a program cannot be built; nil if it can.
-	unknown error
+	// onCompiled, if not nil, is called after each package.
+	onCompiled func()
+	// err says why a program cannot be built; nil if it can.
+	err error
 }
 
 // selfBuild describes the program of this process, from its build information.
@@ -49,11 +49,11 @@ func selfBuild() replayBuild {
 	info, ok := debug.ReadBuildInfo()
 	switch {
 	case testing.Testing():
-		return replayBuild{unknown: errors.New("a test binary cannot rebuild itself; make test-replay builds one with the overlay")}
+		return replayBuild{err: errors.New("a test binary cannot rebuild itself; make test-replay builds one with the overlay")}
 	case !ok || info.Path == "":
-		return replayBuild{unknown: errors.New("this program does not say which main package it was built from")}
+		return replayBuild{err: errors.New("this program does not say which main package it was built from")}
 	case info.Path == "command-line-arguments":
-		return replayBuild{unknown: errors.New("this program was built from named files; build the whole package instead")}
+		return replayBuild{err: errors.New("this program was built from named files; build the whole package instead")}
 	}
 	b := replayBuild{main: info.Path}
 	for _, s := range info.Settings {
@@ -64,11 +64,11 @@ func selfBuild() replayBuild {
 	return b
 }
 
-// make builds the program and returns the path of the file. The file's name contains a hash of its content: a process that still starts
+// build builds the program and returns the path of the file. The file's name contains a hash of its content: a process that still starts
 // children from an older build is not disturbed, nor is one that builds at the same time.
-func (b replayBuild) make(ctx context.Context) (path string, err error) {
-	if b.unknown != nil {
-		return "", b.unknown
+func (b replayBuild) build(ctx context.Context) (path string, err error) {
+	if b.err != nil {
+		return "", b.err
 	}
 	name, err := gobuild.Command{Dir: b.dir}.Run(ctx, "list", "-tags="+b.tags, "-f", "{{.Name}}", "--", b.main)
 	if errors.Is(err, gobuild.ErrNoGo) {
@@ -104,7 +104,7 @@ func (b replayBuild) make(ctx context.Context) (path string, err error) {
 	built := filepath.Join(work, "built")
 	// With these flags the build is the same on every machine. It contains neither a path, nor code of a C compiler, nor the state of a
 	// repository.
-	compile := gobuild.Command{Dir: b.dir, Env: []string{"GOTMPDIR=" + work}, Compiled: b.compiled}
+	compile := gobuild.Command{Dir: b.dir, Env: []string{"GOTMPDIR=" + work}, Compiled: b.onCompiled}
 	_, err = compile.Run(ctx, "build", "-v", "-trimpath", "-buildvcs=false", "-tags="+b.tags, "-overlay="+overlay, "-o="+built, "--",
 		b.main)
 	if err != nil {
@@ -118,7 +118,7 @@ func (b replayBuild) make(ctx context.Context) (path string, err error) {
 	if runtime.GOOS == "windows" {
 		path += ".exe"
 	}
-	if used := os.Chtimes(path, time.Time{}, time.Now()); used == nil {
+	if touchErr := os.Chtimes(path, time.Time{}, time.Now()); touchErr == nil {
 		return path, nil // it was built before
 	}
 	return path, os.Rename(built, path)
@@ -141,14 +141,14 @@ func hashOf(path string) (string, error) {
 	return fmt.Sprintf("%x", h.Sum(nil)[:8]), nil
 }
 
-// buildLife is how long a build is kept after its last use.
-const buildLife = 14 * 24 * time.Hour
+// buildTTL is how long a build is kept after its last use.
+const buildTTL = 14 * 24 * time.Hour
 
 // sweepBuilds removes long-unused builds and the leftovers of killed ones. It ignores errors, since a leftover file does no harm.
 func sweepBuilds(cache string) {
 	entries, _ := os.ReadDir(cache)
 	for _, e := range entries {
-		if info, err := e.Info(); err == nil && time.Since(info.ModTime()) > buildLife {
+		if info, err := e.Info(); err == nil && time.Since(info.ModTime()) > buildTTL {
 			_ = os.RemoveAll(filepath.Join(cache, e.Name()))
 		}
 	}

@@ -26,7 +26,7 @@ func TestAProgramMakesAReplayBuildOfItselfWhoseRunsReplay(t *testing.T) {
 	}
 	cache := t.TempDir()
 	b := replayBuild{main: ownMain, cache: cache}
-	binary, err := b.make(t.Context())
+	binary, err := b.build(t.Context())
 	require.NoError(t, err)
 	left, err := os.ReadDir(cache)
 	require.NoError(t, err)
@@ -56,8 +56,8 @@ func TestAReplayBuildTakesTheEnvironmentOnlyFromRunsInVirtualTime(t *testing.T) 
 	}
 }
 
-// pretendGo is a Go command whose build makes a temporary directory as the real one does, and then never ends.
-const pretendGo = `#!/bin/sh
+// fakeGo is a Go command whose build makes a temporary directory as the real one does, and then never ends.
+const fakeGo = `#!/bin/sh
 [ "$1" = list ] && echo main && exit
 [ "$1" = env ] && PATH=${PATH#*:} exec go "$@"
 mkdir "${GOTMPDIR:-$TMPDIR}/go-build1"
@@ -69,7 +69,7 @@ func TestAnInterruptedBuildLeavesNothing(t *testing.T) {
 	path, temporary, cache := t.TempDir(), t.TempDir(), t.TempDir()
 	begun := filepath.Join(path, "begun")
 	require.NoError(t, syscall.Mkfifo(begun, 0o600))
-	require.NoError(t, os.WriteFile(filepath.Join(path, "go"), []byte(pretendGo), 0o700))
+	require.NoError(t, os.WriteFile(filepath.Join(path, "go"), []byte(fakeGo), 0o700))
 	t.Setenv("PATH", path+":"+os.Getenv("PATH"))
 	t.Setenv("TMPDIR", temporary)
 	t.Setenv("BEGUN", begun)
@@ -78,7 +78,7 @@ func TestAnInterruptedBuildLeavesNothing(t *testing.T) {
 		_, _ = os.ReadFile(begun) // until the build has written to it
 		interrupt()
 	}()
-	_, err := replayBuild{main: ownMain, cache: cache}.make(ctx)
+	_, err := replayBuild{main: ownMain, cache: cache}.build(ctx)
 	require.Error(t, err)
 	for _, dir := range []string{temporary, cache} {
 		left, err := os.ReadDir(dir)
@@ -90,13 +90,13 @@ func TestAnInterruptedBuildLeavesNothing(t *testing.T) {
 func TestAReplayBuildNeedsTheGoCommandAndTheSources(t *testing.T) {
 	slow.Test(t)
 	b := replayBuild{main: ownMain, dir: t.TempDir(), cache: t.TempDir()}
-	_, err := b.make(t.Context())
+	_, err := b.build(t.Context())
 	require.ErrorContains(t, err, "the sources of "+ownMain+" are not available in this directory: go list:")
 	b.main, b.dir = module+"/harness/cli", ""
-	_, err = b.make(t.Context())
+	_, err = b.build(t.Context())
 	require.ErrorContains(t, err, "is package cli, want main")
 	t.Setenv("PATH", t.TempDir())
-	_, err = b.make(t.Context())
+	_, err = b.build(t.Context())
 	require.EqualError(t, err, "no Go toolchain is on the PATH")
 	left, err := os.ReadDir(b.cache)
 	require.NoError(t, err)
@@ -105,7 +105,7 @@ func TestAReplayBuildNeedsTheGoCommandAndTheSources(t *testing.T) {
 
 func TestOnlyBuildsThatNobodyHasUsedForLongAreRemoved(t *testing.T) {
 	cache := t.TempDir()
-	for name, age := range map[string]time.Duration{"mine-1": buildLife + time.Hour, "mine-2": buildLife - time.Hour} {
+	for name, age := range map[string]time.Duration{"mine-1": buildTTL + time.Hour, "mine-2": buildTTL - time.Hour} {
 		path := filepath.Join(cache, name)
 		require.NoError(t, os.WriteFile(path, nil, 0o600))
 		require.NoError(t, os.Chtimes(path, time.Time{}, time.Now().Add(-age)))

@@ -80,8 +80,8 @@ func OverrideLimits(own, over harness.Limits) harness.Limits {
 	return harness.Limits{Any: own.Any, Of: of}
 }
 
-// unrecorded returns the result of a run that produced no record because of cause. It is a failure if the manager ended the process.
-func (s Spec) unrecorded(cause error) *harness.Result {
+// errorResult returns the result of a run that produced no record because of cause. It is a failure if the manager ended the process.
+func (s Spec) errorResult(cause error) *harness.Result {
 	r := harness.Result{
 		Scenario: s.Scenario.Name, Engine: s.Engine.String(), Manager: s.Client.Title(), Workload: s.Workload, Seed: s.Seed,
 	}

@@ -31,18 +31,18 @@ import (
 	"github.com/stormwatch/stormwatch/harness/replay"
 )
 
-// childSpec is the environment variable that names the file of the specs. A process in which it is set is a child.
-const childSpec = replay.ChildOrder
+// childSpecEnv is the environment variable that names the file of the specs. A process in which it is set is a child.
+const childSpecEnv = replay.ChildOrder
 
 // specFile is that file in the child's working directory. A spec may be larger than a variable or an argument: a schedule can have
 // thousands of steps.
 const specFile = "spec.json"
 
-// childPipe is the file descriptor to which the child writes its answers: the first after the three standard ones.
-const childPipe = 3
+// childPipeFD is the file descriptor to which the child writes its answers: the first after the three standard ones.
+const childPipeFD = 3
 
-// endTimeout is how long a child may take to end after SIGTERM. Then it is killed.
-const endTimeout = 10 * time.Second
+// stopTimeout is how long a child may take to end after SIGTERM. Then it is killed.
+const stopTimeout = 10 * time.Second
 
 // signalTimeout is how long a signal to this process may take to cancel the context of its runs.
 const signalTimeout = 5 * time.Second
@@ -53,11 +53,11 @@ const maxStalls = 2
 // ErrInterrupted means that the user, or the end of a search, stopped a run before it had a result.
 var ErrInterrupted = errors.New("interrupted")
 
-// overdueError is the context's cancellation cause when a run exceeds its time limit. The child is asked for a goroutine dump before it is
+// timeoutError is the context's cancellation cause when a run exceeds its time limit. The child is asked for a goroutine dump before it is
 // killed.
-type overdueError struct{ limit time.Duration }
+type timeoutError struct{ limit time.Duration }
 
-func (e *overdueError) Error() string { return fmt.Sprintf("no result after %s", e.limit) }
+func (e *timeoutError) Error() string { return fmt.Sprintf("no result after %s", e.limit) }
 
 // Keys are the keys of --keys, which the parent has loaded.
 type Keys interface {
@@ -98,7 +98,7 @@ func (w Worker) RunAll(ctx context.Context, specs []Spec, notify func(what strin
 			left = left[:1]
 		}
 		began := time.Now()
-		got, err := w.child(ctx, left, notify)
+		got, err := w.runChild(ctx, left, notify)
 		if n := len(got); n > 0 && stalled(got[n-1]) && stalls < maxStalls && ctx.Err() == nil {
 			results = append(results, got[:n-1]...)
 			stalls++
@@ -107,12 +107,12 @@ func (w Worker) RunAll(ctx context.Context, specs []Spec, notify func(what strin
 		}
 		stalls = 0
 		results = append(results, got...)
-		_, late := errors.AsType[*overdueError](err)
+		_, late := errors.AsType[*timeoutError](err)
 		if late && w.Binary != "" {
-			err = cmp.Or(w.looped(ctx, left[len(got)]), err)
+			err = cmp.Or(w.findBusyLoop(ctx, left[len(got)]), err)
 		}
 		if late || len(got) == 0 && (len(left) == 1 || errors.Is(err, ErrInterrupted)) {
-			r := specs[len(results)].unrecorded(err)
+			r := specs[len(results)].errorResult(err)
 			r.Wall = time.Since(began)
 			results = append(results, r)
 			alone = false
@@ -128,22 +128,22 @@ func stalled(r *harness.Result) bool {
 	return r.Stalled != nil && r.Outcome == record.NotJudged && !r.Usage
 }
 
-// looped returns an error that describes the manager's busy loop, or nil if it has none. It is for runs that timed out in a replay build,
+// findBusyLoop returns an error that describes the manager's busy loop, or nil if it has none. It is for runs that timed out in a replay build,
 // which has no preemption and cannot detect a loop, so it repeats the run in this build.
-func (w Worker) looped(ctx context.Context, s Spec) error {
+func (w Worker) findBusyLoop(ctx context.Context, s Spec) error {
 	s.Limit = time.Minute // a loop shows after seconds of CPU time
-	_, err := Worker{Keys: w.Keys}.child(ctx, []Spec{s}, func(string) {})
+	_, err := Worker{Keys: w.Keys}.runChild(ctx, []Spec{s}, func(string) {})
 	if _, crashed := errors.AsType[*crashError](err); crashed {
 		return err
 	}
 	return nil
 }
 
-// child executes specs in one child process and waits for it to exit. It returns the results up to the first run that could not be judged.
+// runChild executes specs in one child process and waits for it to exit. It returns the results up to the first run that could not be judged.
 // If a result is missing, the error's first line says why. Each run's [Spec.Limit] counts from the previous result.
-func (w Worker) child(ctx context.Context, specs []Spec, notify func(what string)) (results []*harness.Result, err error) {
+func (w Worker) runChild(ctx context.Context, specs []Spec, notify func(what string)) (results []*harness.Result, err error) {
 	if ctx.Err() != nil {
-		return nil, cmp.Or(overdue(ctx), ErrInterrupted)
+		return nil, cmp.Or(timeoutCause(ctx), ErrInterrupted)
 	}
 	e := specs[0].Engine
 	limit, parent := specs[0].Scenario.limit(e), e.dir()
@@ -153,8 +153,8 @@ func (w Worker) child(ctx context.Context, specs []Spec, notify func(what string
 	limit = cmp.Or(specs[0].Limit, limit)
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	late := time.AfterFunc(limit, func() { cancel(&overdueError{limit}) })
-	defer late.Stop()
+	timer := time.AfterFunc(limit, func() { cancel(&timeoutError{limit}) })
+	defer timer.Stop()
 	// The parent owns the directory, so that it is removed even if the child dies.
 	dir, release, err := harness.MakeDir(parent)
 	if err != nil {
@@ -169,8 +169,8 @@ func (w Worker) child(ctx context.Context, specs []Spec, notify func(what string
 		return nil, err
 	}
 	defer read.Close()
-	var said bytes.Buffer
-	cmd, err := w.command(ctx, e, dir, &said)
+	var output bytes.Buffer
+	cmd, err := w.command(ctx, e, dir, &output)
 	if err != nil {
 		return nil, errors.Join(err, write.Close())
 	}
@@ -178,16 +178,16 @@ func (w Worker) child(ctx context.Context, specs []Spec, notify func(what string
 	if err := cmd.Start(); err != nil {
 		err = errors.Join(fmt.Errorf("start a process for the run: %w", err), write.Close())
 		if ctx.Err() != nil { // it ended after the check above
-			return nil, cmp.Or(overdue(ctx), ErrInterrupted)
+			return nil, cmp.Or(timeoutCause(ctx), ErrInterrupted)
 		}
 		return nil, err
 	}
 	_ = write.Close() // the child has its own copy
-	from := gob.NewDecoder(heard{read, func() { late.Reset(limit) }})
-	var decoding error
+	decoder := gob.NewDecoder(notifyingReader{read, func() { timer.Reset(limit) }})
+	var decodeErr error
 	for len(results) < len(specs) && (len(results) == 0 || results[len(results)-1].Outcome != record.NotJudged) {
-		var a answer
-		if decoding = from.Decode(&a); decoding != nil {
+		var a childMessage
+		if decodeErr = decoder.Decode(&a); decodeErr != nil {
 			break
 		}
 		if a.Waits != "" {
@@ -196,24 +196,24 @@ func (w Worker) child(ctx context.Context, specs []Spec, notify func(what string
 		}
 		results = append(results, a.Result)
 	}
-	ended := cmd.Wait()
-	if p := specs[0].Client.Program; ended != nil && p != nil && p.Placeholders().NeedsDir() {
+	waitErr := cmd.Wait()
+	if p := specs[0].Client.Program; waitErr != nil && p != nil && p.Placeholders().NeedsDir() {
 		sweepProgramDirs()
 	}
 	switch {
-	case decoding == nil:
+	case decodeErr == nil:
 		return results, nil
-	case overdue(ctx) != nil:
-		return results, fmt.Errorf("%w\n%s", overdue(ctx), panicText(said.String()))
-	case ctx.Err() != nil || endedFromOutside(cmd.ProcessState) && endsSoon(ctx):
+	case timeoutCause(ctx) != nil:
+		return results, fmt.Errorf("%w\n%s", timeoutCause(ctx), panicText(output.String()))
+	case ctx.Err() != nil || killedBySignal(cmd.ProcessState) && canceledSoon(ctx):
 		return results, ErrInterrupted
 	}
 	if _, err := os.Stat(filepath.Join(dir, specFile)); errors.Is(err, fs.ErrNotExist) { // the child has begun
-		if err := crash(cmd.ProcessState, said.String()); err != nil {
+		if err := parseCrash(cmd.ProcessState, output.String()); err != nil {
 			return results, err
 		}
 	}
-	return results, childError(ended, said.String())
+	return results, childError(waitErr, output.String())
 }
 
 // sweepProgramDirs removes each {dir} that a killed child has left. Making a directory next to them does that.
@@ -244,7 +244,7 @@ func writeSpecs(file string, specs []Spec) (err error) {
 }
 
 // command returns the command for a child that runs an engine in dir. Cancelling ctx stops the child.
-func (w Worker) command(ctx context.Context, e Engine, dir string, said *bytes.Buffer) (*exec.Cmd, error) {
+func (w Worker) command(ctx context.Context, e Engine, dir string, output *bytes.Buffer) (*exec.Cmd, error) {
 	binary := w.Binary
 	if binary == "" {
 		var err error
@@ -257,48 +257,48 @@ func (w Worker) command(ctx context.Context, e Engine, dir string, said *bytes.B
 	if e.Kind == Virtual && w.Replays() { // in real time nothing replays, and the child needs the user's variables and processors
 		cmd.Env = replay.Environment(cmd.Env)
 	}
-	cmd.Env = append(cmd.Env, childSpec+"="+specFile, withLabels+os.Getenv("GODEBUG"))
+	cmd.Env = append(cmd.Env, childSpecEnv+"="+specFile, tracebackLabelsEnv+os.Getenv("GODEBUG"))
 	// The child gets its directory as its working directory and never by name. The name differs from run to run. In the child's memory it
 	// would move other objects to other addresses, and change the order of maps whose keys are pointers: the replay would not be exact.
 	cmd.Dir = dir
 	// A terminal sends Ctrl-C, and SIGHUP when it is closed, to its whole process group. In its own group the child does not get them;
 	// the parent gets them and ends the child.
 	cmd.SysProcAttr = ownGroup()
-	cmd.Stdout, cmd.Stderr = said, said
+	cmd.Stdout, cmd.Stderr = output, output
 	if w.Keys != nil {
 		cmd.Stdin = w.Keys.ForChild()
 	}
 	cmd.Cancel = func() error {
-		if overdue(ctx) != nil {
+		if timeoutCause(ctx) != nil {
 			return cmd.Process.Signal(syscall.SIGQUIT)
 		}
 		return cmd.Process.Signal(syscall.SIGTERM)
 	}
-	cmd.WaitDelay = endTimeout
+	cmd.WaitDelay = stopTimeout
 	return cmd, nil
 }
 
-// heard reads from a child, and calls then after every read.
-type heard struct {
+// notifyingReader reads from a child process, and calls onRead after every read.
+type notifyingReader struct {
 	io.Reader
-	then func()
+	onRead func()
 }
 
-func (h heard) Read(b []byte) (int, error) {
-	defer h.then()
+func (h notifyingReader) Read(b []byte) (int, error) {
+	defer h.onRead()
 	return h.Reader.Read(b)
 }
 
-// endedFromOutside reports whether a process was killed by SIGINT, SIGTERM or SIGHUP.
-func endedFromOutside(process *os.ProcessState) bool {
+// killedBySignal reports whether a process was killed by SIGINT, SIGTERM or SIGHUP.
+func killedBySignal(process *os.ProcessState) bool {
 	status, ok := process.Sys().(syscall.WaitStatus)
 	return ok && status.Signaled() &&
 		slices.Contains([]os.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP}, os.Signal(status.Signal()))
 }
 
-// endsSoon reports whether ctx ends within signalTimeout. Right after the fork, a child is briefly in this process's group. A signal to the
+// canceledSoon reports whether ctx ends within signalTimeout. Right after the fork, a child is briefly in this process's group. A signal to the
 // group at that moment kills the child at once, and this process may see the child exit before it sees the signal.
-func endsSoon(ctx context.Context) bool {
+func canceledSoon(ctx context.Context) bool {
 	select {
 	case <-ctx.Done():
 		return true
@@ -307,9 +307,9 @@ func endsSoon(ctx context.Context) bool {
 	}
 }
 
-// overdue returns the cause if a context has ended because a run took too long, else nil.
-func overdue(ctx context.Context) error {
-	var late *overdueError
+// timeoutCause returns the cause if a context has ended because a run took too long, else nil.
+func timeoutCause(ctx context.Context) error {
+	var late *timeoutError
 	if errors.As(context.Cause(ctx), &late) {
 		return late
 	}
@@ -317,12 +317,12 @@ func overdue(ctx context.Context) error {
 }
 
 // childError makes the error for a child that ended without a result, from how the process ended and what it printed.
-func childError(ended error, said string) error {
+func childError(waitErr error, output string) error {
 	how := "by itself"
-	if ended != nil {
-		how = ended.Error()
+	if waitErr != nil {
+		how = waitErr.Error()
 	}
-	first, rest, _ := strings.Cut(panicText(said), "\n")
+	first, rest, _ := strings.Cut(panicText(output), "\n")
 	if first == "" {
 		return fmt.Errorf("the run's process exited without a result (%s)", how)
 	}
@@ -331,17 +331,17 @@ func childError(ended error, said string) error {
 
 // panicText returns the part of a process's output that says why it died: from the Go runtime's message on, up to a fixed length. If there
 // is no such message, it returns the beginning of the output.
-func panicText(said string) string {
-	said = strings.TrimSpace(said)
-	begins := len(said)
+func panicText(output string) string {
+	output = strings.TrimSpace(output)
+	begins := len(output)
 	for _, word := range []string{"panic: ", "fatal error: ", "runtime: ", "SIG"} {
-		if at := strings.Index("\n"+said, "\n"+word); at >= 0 {
+		if at := strings.Index("\n"+output, "\n"+word); at >= 0 {
 			begins = min(begins, at)
 		}
 	}
-	if begins < len(said) {
-		said = said[begins:]
+	if begins < len(output) {
+		output = output[begins:]
 	}
-	const most = 1500
-	return said[:min(len(said), most)]
+	const maxLen = 1500
+	return output[:min(len(output), maxLen)]
 }
