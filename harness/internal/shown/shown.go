@@ -12,15 +12,15 @@ import (
 
 // Value formats a key or a value on one line, quoted if it has unprintable characters. Long text loses its middle, since the part that
 // changes is often at the end.
-func Value(text string) string { return short(text, 100, 40) }
+func Value(text string) string { return shorten(text, 100, 40) }
 
 // Error is like Value for an error or a line of program output, but shows more of it.
-func Error(text string) string { return short(text, 400, 100) }
+func Error(text string) string { return shorten(text, 400, 100) }
 
-// short cuts the middle out of text that is longer than first+last bytes.
-func short(text string, first, last int) string {
+// shorten cuts the middle out of text that is longer than first+last bytes.
+func shorten(text string, first, last int) string {
 	if len(text) <= first+last {
-		return printed(text)
+		return quoteUnprintable(text)
 	}
 	head, tail := first, len(text)-last
 	for head > first-utf8.UTFMax && !utf8.RuneStart(text[head]) { // in the middle of a character
@@ -29,10 +29,10 @@ func short(text string, first, last int) string {
 	for tail < len(text)-last+utf8.UTFMax && !utf8.RuneStart(text[tail]) {
 		tail++
 	}
-	return fmt.Sprintf("%s … %s (%d bytes)", printed(text[:head]), printed(text[tail:]), len(text))
+	return fmt.Sprintf("%s … %s (%d bytes)", quoteUnprintable(text[:head]), quoteUnprintable(text[tail:]), len(text))
 }
 
-func printed(text string) string {
+func quoteUnprintable(text string) string {
 	if !utf8.ValidString(text) || strings.ContainsFunc(text, func(r rune) bool { return !unicode.IsPrint(r) }) {
 		return strconv.Quote(text)
 	}
