@@ -52,7 +52,7 @@ func (e Engine) Start(ctx context.Context, spec engine.Spec, env engine.Env) (en
 	}
 	c := &cluster{Cluster: members.Cluster[*member]{Name: spec.Name, Env: env, Dial: sockets.Dial}, engine: e}
 	c.New, c.release = c.newMember, sync.OnceFunc(inprocess.Variables.RUnlock)
-	c.DialInternal = sockets.Pass(&c.Cluster, proxies)
+	c.DialInternal = sockets.InternalDialer(&c.Cluster, proxies)
 	if err := c.Bootstrap(ctx, spec); err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
@@ -80,9 +80,9 @@ func (c *cluster) InForce(ctx context.Context, name string, n point.Name) error 
 	return nil
 }
 
-// Doors opens addresses of the members for a manager in a separate process; see [sockets.Doors].
+// Doors opens addresses of the members for a manager in a separate process; see [sockets.ManagerEndpoints].
 func (c *cluster) Doors(manager int) func(member string) (url string, err error) {
-	return sockets.Doors(&c.Cluster, manager, proxies)
+	return sockets.ManagerEndpoints(&c.Cluster, manager, proxies)
 }
 
 func proxies(m *member) *sockets.Proxies { return m.proxies }

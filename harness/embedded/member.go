@@ -63,7 +63,7 @@ func (c *cluster) newMember(name string) (*member, error) {
 		return nil, err
 	}
 	for _, other := range c.Members() {
-		m.proxies.Meet(other.proxies)
+		m.proxies.LinkTo(other.proxies)
 	}
 	return m, nil
 }
@@ -160,8 +160,8 @@ func (m *member) startServer() (*run, error) {
 
 // attach connects the proxies to a server that was started, and starts the parts that its fault points need.
 func (m *member) attach(r *run) error {
-	m.proxies.Clients.To(r.etcd.Clients[0].Addr().String())
-	m.proxies.Peers.To(r.etcd.Peers[0].Addr().String())
+	m.proxies.Clients.SetUpstream(r.etcd.Clients[0].Addr().String())
+	m.proxies.Peers.SetUpstream(r.etcd.Peers[0].Addr().String())
 	server := r.etcd.Server
 	storage, err := storageOf(server)
 	if err != nil {
@@ -220,7 +220,7 @@ func (m *member) config(d *inprocess.Death) (*embed.Config, error) {
 	}
 	client := m.Address
 	if m.Misadvertises.Load() {
-		client = sockets.Nobody
+		client = sockets.DeadAddress
 	}
 	c.AdvertiseClientUrls = []url.URL{{Scheme: scheme, Host: client}}
 	c.AdvertisePeerUrls = []url.URL{{Scheme: "http", Host: m.proxies.Peers.Address()}}

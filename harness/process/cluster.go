@@ -25,7 +25,7 @@ func (e Engine) Start(ctx context.Context, spec engine.Spec, env engine.Env) (en
 	}
 	env.Dir = dir
 	c := &cluster{Cluster: members.Cluster[*member]{Name: spec.Name, Env: env, Dial: sockets.Dial}, engine: e}
-	c.New, c.DialInternal = c.newMember, sockets.Pass(&c.Cluster, proxies)
+	c.New, c.DialInternal = c.newMember, sockets.InternalDialer(&c.Cluster, proxies)
 	c.binary.Store(&e.Binary)
 	if spec.Auth {
 		if c.root, err = certs.NewFor(filepath.Join(dir, "root"), spec.Name, "root"); err != nil {
@@ -98,9 +98,9 @@ func (c *cluster) Upgrade(version string) {
 	c.binary.Store(&binary)
 }
 
-// Doors opens addresses of the members for a manager in a separate process; see [sockets.Doors].
+// Doors opens addresses of the members for a manager in a separate process; see [sockets.ManagerEndpoints].
 func (c *cluster) Doors(manager int) func(member string) (url string, err error) {
-	return sockets.Doors(&c.Cluster, manager, proxies)
+	return sockets.ManagerEndpoints(&c.Cluster, manager, proxies)
 }
 
 func proxies(m *member) *sockets.Proxies { return m.proxies }

@@ -38,7 +38,7 @@ func (c *cluster) newMember(name string) (*member, error) {
 		return nil, err
 	}
 	for _, other := range c.Members() {
-		m.proxies.Meet(other.proxies)
+		m.proxies.LinkTo(other.proxies)
 	}
 	return m, nil
 }
@@ -77,7 +77,7 @@ func (m *member) Begin(context.Context) (serving func(context.Context) error, er
 		return nil, fmt.Errorf("member %s: %w", m, err)
 	}
 	m.run.Store(r)
-	m.proxies.Clients.To(r.front.Address())
+	m.proxies.Clients.SetUpstream(r.front.Address())
 	m.cluster.Running.Go(func() { m.await(r) })
 	return func(ctx context.Context) error { return m.awaitServing(ctx, r) }, nil
 }

@@ -114,7 +114,7 @@ func (m *member) settings() []string {
 	}
 	advertised := m.Address
 	if m.Misadvertises.Load() {
-		advertised = sockets.Nobody
+		advertised = sockets.DeadAddress
 	}
 	listen := "unix://" + clientSocket
 	var more []string
@@ -266,7 +266,7 @@ func (r *run) openToPeers() {
 		return err == nil
 	}
 	if r.soon(answers) {
-		r.member.proxies.Peers.To(within(r.home.Fd(), peerSocket))
+		r.member.proxies.Peers.SetUpstream(within(r.home.Fd(), peerSocket))
 	}
 }
 

@@ -17,48 +17,48 @@ import (
 	"github.com/stormwatch/stormwatch/harness/wire"
 )
 
-// door is an extra address of a member, dedicated to one out-of-process manager. It records the traffic that the dialer and interceptors
+// managerProxy is an extra address of a member, dedicated to one out-of-process manager. It records the traffic that the dialer and interceptors
 // record for an in-process manager:
 //
 //	client ──► Proxy ═ the manager's own link ═ the link of all clients ═► front ── the manager's interceptors ──► member
-type door struct {
+type managerProxy struct {
 	*Proxy
-	front *front.Server
+	server *front.Server
 }
 
-// Doors returns a function that opens a member's door for one manager, and returns the client URL to use. of returns the proxies of a
-// member.
-func Doors[M members.Host](c *members.Cluster[M], manager int, of func(M) *Proxies) func(member string) (url string, err error) {
+// ManagerEndpoints returns a function that opens a member's proxy for one manager, and returns the client URL to use. proxiesOf returns
+// the proxies of a member.
+func ManagerEndpoints[M members.Host](c *members.Cluster[M], manager int, proxiesOf func(M) *Proxies) func(member string) (url string, err error) {
 	w := c.Wire(manager)
 	scheme := members.Scheme(c.Env.Certificates) + "://"
-	var door func(string) (string, error)
-	door = func(name string) (string, error) {
+	var endpoint func(string) (string, error)
+	endpoint = func(name string) (string, error) {
 		m, err := c.Member(name)
 		if err != nil {
 			return "", err
 		}
-		address, err := of(m).door(w, func(advertised string) string {
+		address, err := proxiesOf(m).managerAddress(w, func(advertised string) string {
 			// A client may follow the member list, so the list must point to doors. Dead URLs stay unchanged.
-			if own, err := door(c.NameByAddress(strings.TrimPrefix(advertised, scheme))); err == nil {
+			if own, err := endpoint(c.NameByAddress(strings.TrimPrefix(advertised, scheme))); err == nil {
 				return own
 			}
 			return advertised
 		})
 		return scheme + address, err
 	}
-	return door
+	return endpoint
 }
 
-// door returns the address at which the member serves the manager of a wire. advertise returns what the manager is told in place of a
+// managerAddress returns the address at which the member serves the manager of a wire. advertise returns what the manager is told in place of a
 // client URL in the member list.
-func (p *Proxies) door(w *wire.Wire, advertise func(url string) string) (address string, err error) {
+func (p *Proxies) managerAddress(w *wire.Wire, advertise func(url string) string) (address string, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if d := p.doors[w]; d != nil {
+	if d := p.managers[w]; d != nil {
 		return d.Address(), nil
 	}
-	d := &door{}
-	d.front, err = front.New(front.Options{
+	d := &managerProxy{}
+	d.server, err = front.New(front.Options{
 		Certificates: p.member.Env.Certificates, Dial: p.dial, Client: w.Interceptors(), RoundTrip: w.RoundTrip, Advertise: advertise,
 		Server: []grpc.ServerOption{grpc.MaxRecvMsgSize(math.MaxInt32)}, // the member refuses large requests, so the wire sees it
 	})
@@ -66,25 +66,25 @@ func (p *Proxies) door(w *wire.Wire, advertise func(url string) string) (address
 		d.Proxy, err = listen(AnyPort)
 	}
 	if err != nil {
-		if d.front != nil {
-			d.front.Close()
+		if d.server != nil {
+			d.server.Close()
 		}
 		return "", fmt.Errorf("member %s: %w", p.member, err)
 	}
 	d.serve(func(c net.Conn) (net.Conn, io.Reader, error) {
-		member, err := w.Connect(p.member.Address, d.done, func() (net.Conn, error) { return d.over(p.member.Clients, d.front.Address) })
+		member, err := w.Connect(p.member.Address, d.done, func() (net.Conn, error) { return d.dialOver(p.member.Clients, d.server.Address) })
 		if err == nil {
 			w.Relays(c, member)
 		}
 		return member, c, err
 	})
-	p.doors[w] = d
+	p.managers[w] = d
 	return d.Address(), nil
 }
 
 // dial connects to the member itself, bypassing all links.
 func (p *Proxies) dial(ctx context.Context, protocol string) (net.Conn, error) {
-	to := p.Clients.to()
+	to := p.Clients.upstreamAddress()
 	if to == "" {
 		return nil, errors.New("the member is down")
 	}
@@ -98,7 +98,7 @@ func (p *Proxies) dial(ctx context.Context, protocol string) (net.Conn, error) {
 	return tls.Client(conn, config), nil
 }
 
-func (d *door) close() {
+func (d *managerProxy) close() {
 	d.Proxy.close()
-	d.front.Close()
+	d.server.Close()
 }

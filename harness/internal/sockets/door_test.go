@@ -45,12 +45,12 @@ func TestADoorRecordsWhatAClientWithoutDialOptionsDoes(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel() // gRPC gives a silent connection up after ten seconds at the earliest
-			enter(t, test.engine(t), test.secured)
+			testManagerProxy(t, test.engine(t), test.secured)
 		})
 	}
 }
 
-func enter(t *testing.T, e harness.Engine, secured bool) {
+func testManagerProxy(t *testing.T, e harness.Engine, secured bool) {
 	board, recorder := point.NewBoard(e.Timing().Heartbeat, nil), record.NewRecorder(e.Timing())
 	defer board.Close()
 	dir := t.TempDir()
@@ -66,23 +66,23 @@ func enter(t *testing.T, e harness.Engine, secured bool) {
 	m, err := e.Start(t.Context(), spec, env)
 	require.NoError(t, err)
 	defer func() { require.NoError(t, m.Close()) }()
-	door := m.(engine.Doors).Doors(1)
-	var doors []string
+	endpoint := m.(engine.Doors).Doors(1)
+	var endpoints []string
 	for _, name := range spec.Names() {
-		url, err := door(name)
+		url, err := endpoint(name)
 		require.NoError(t, err)
 		require.NotEqual(t, m.Endpoint(name), url)
-		doors = append(doors, url)
+		endpoints = append(endpoints, url)
 	}
-	slices.Sort(doors)
+	slices.Sort(endpoints)
 
 	c, err := clientv3.New(clientv3.Config{
-		Endpoints: doors[:1], TLS: config, Logger: zap.NewNop(), DialKeepAliveTime: 5 * time.Second, DialKeepAliveTimeout: time.Second,
+		Endpoints: endpoints[:1], TLS: config, Logger: zap.NewNop(), DialKeepAliveTime: 5 * time.Second, DialKeepAliveTimeout: time.Second,
 	})
 	require.NoError(t, err)
 	defer c.Close()
 	require.NoError(t, c.Sync(t.Context()))
-	require.Equal(t, doors, slices.Sorted(slices.Values(c.Endpoints())), "the member list names the doors")
+	require.Equal(t, endpoints, slices.Sorted(slices.Values(c.Endpoints())), "the member list names the doors")
 	events := c.Watch(t.Context(), "k", clientv3.WithCreatedNotify())
 	<-events
 	_, err = c.Put(t.Context(), "k", "v")
@@ -103,7 +103,7 @@ func enter(t *testing.T, e harness.Engine, secured bool) {
 
 	// The JSON API leads to the same doors.
 	web := http.Client{Transport: &http.Transport{TLSClientConfig: config, DisableKeepAlives: true}}
-	response, err := web.Post(doors[0]+"/v3/cluster/member/list", "application/json", bytes.NewReader([]byte("{}")))
+	response, err := web.Post(endpoints[0]+"/v3/cluster/member/list", "application/json", bytes.NewReader([]byte("{}")))
 	require.NoError(t, err)
 	text, err := io.ReadAll(response.Body)
 	require.NoError(t, errors.Join(err, response.Body.Close()))
@@ -115,7 +115,7 @@ func enter(t *testing.T, e harness.Engine, secured bool) {
 	for _, one := range list.Members {
 		urls = append(urls, one.ClientURLs...)
 	}
-	require.ElementsMatch(t, doors, urls)
+	require.ElementsMatch(t, endpoints, urls)
 	second := recorder.Fork()
 	own, err := m.(engine.Doors).Doors(2)("m2")
 	require.NoError(t, err)

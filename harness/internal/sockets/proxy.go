@@ -16,8 +16,8 @@ import (
 const (
 	// AnyPort is the address of a free loopback port.
 	AnyPort = "127.0.0.1:0"
-	// Nobody is a dead address: no service uses the port.
-	Nobody = "127.0.0.1:1"
+	// DeadAddress is a dead address: no service uses the port.
+	DeadAddress = "127.0.0.1:1"
 )
 
 // Dial connects to an address.
@@ -25,13 +25,13 @@ func Dial(ctx context.Context, address string) (net.Conn, error) {
 	return (&net.Dialer{}).DialContext(ctx, "tcp", address)
 }
 
-// connect opens the connection to the member for a caller. It may read from the caller; in still yields everything that the caller sends.
-type connect func(caller net.Conn) (member net.Conn, in io.Reader, err error)
+// connectFunc opens the connection to the member for a caller. It may read from the caller; in still yields everything that the caller sends.
+type connectFunc func(caller net.Conn) (member net.Conn, in io.Reader, err error)
 
 // Proxy forwards the connections to one of a member's advertised addresses, each over its link.
 type Proxy struct {
 	listener net.Listener
-	connect  connect
+	connect  connectFunc
 	done     chan struct{}
 	running  sync.WaitGroup
 
@@ -40,7 +40,7 @@ type Proxy struct {
 	callers  map[net.Conn]struct{}
 }
 
-// listen opens a proxy on an address. It resets connections until To is called.
+// listen opens a proxy on an address. It resets connections until SetUpstream is called.
 func listen(address string) (*Proxy, error) {
 	listener, err := net.Listen("tcp", address)
 	if err != nil {
@@ -50,7 +50,7 @@ func listen(address string) (*Proxy, error) {
 }
 
 // serve starts accepting connections.
-func (p *Proxy) serve(c connect) {
+func (p *Proxy) serve(c connectFunc) {
 	p.connect = c
 	p.running.Go(p.accept)
 }
@@ -58,14 +58,14 @@ func (p *Proxy) serve(c connect) {
 // Address returns the address of the proxy.
 func (p *Proxy) Address() string { return p.listener.Addr().String() }
 
-// To sets the address on which the member listens from now on. One that begins with a slash is a socket file.
-func (p *Proxy) To(upstream string) {
+// SetUpstream sets the address on which the member listens from now on. One that begins with a slash is a socket file.
+func (p *Proxy) SetUpstream(upstream string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.upstream = upstream
 }
 
-func (p *Proxy) to() (upstream string) {
+func (p *Proxy) upstreamAddress() (upstream string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.upstream
@@ -92,14 +92,14 @@ func (p *Proxy) accept() {
 
 // forward carries one connection until either side ends it.
 func (p *Proxy) forward(caller net.Conn) {
-	if err := p.carry(caller); errors.Is(err, link.ErrCut) || errors.Is(err, link.ErrRefused) {
+	if err := p.relay(caller); errors.Is(err, link.ErrCut) || errors.Is(err, link.ErrRefused) {
 		// The kernel has already accepted the connection, so it cannot be refused any more. A reset is the closest substitute.
 		reset(caller)
 	}
 	_ = caller.Close()
 }
 
-func (p *Proxy) carry(caller net.Conn) error {
+func (p *Proxy) relay(caller net.Conn) error {
 	member, in, err := p.connect(caller)
 	if err != nil {
 		return err
@@ -111,8 +111,8 @@ func (p *Proxy) carry(caller net.Conn) error {
 // dialTimeout is how long a member may take to accept a connection. It is on this machine.
 const dialTimeout = 10 * time.Second
 
-// over opens a connection to an address of the member over a link.
-func (p *Proxy) over(l *link.Link, to func() string) (net.Conn, error) {
+// dialOver opens a connection to an address of the member over a link.
+func (p *Proxy) dialOver(l *link.Link, to func() string) (net.Conn, error) {
 	if err := l.Admit(p.done); err != nil {
 		return nil, err
 	}
@@ -163,19 +163,19 @@ func Forward(l *link.Link, to string, lag func() time.Duration) (address string,
 		return "", nil, err
 	}
 	p.serve(func(c net.Conn) (net.Conn, io.Reader, error) {
-		server, err := p.over(l, func() string { return to })
-		return lagging{server, lag}, c, err
+		server, err := p.dialOver(l, func() string { return to })
+		return delayedConn{server, lag}, c, err
 	})
 	return p.Address(), sync.OnceFunc(p.close), nil
 }
 
-// lagging is a connection whose reads are delayed.
-type lagging struct {
+// delayedConn is a connection whose reads are delayed.
+type delayedConn struct {
 	net.Conn
 	lag func() time.Duration
 }
 
-func (c lagging) Read(b []byte) (int, error) {
+func (c delayedConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	time.Sleep(c.lag())
 	return n, err
