@@ -48,15 +48,15 @@ func printProblems(out io.Writer, problems []*problem, verbose bool) {
 func printProblemsMarkdown(out io.Writer, problems []*problem) {
 	for i, p := range problems {
 		d := rank.Describe(p.Verdict)
-		fmt.Fprintf(out, "### %d. %s\n\n", i+1, table.Inline(d.Title))
+		fmt.Fprintf(out, "### %d. %s\n\n", i+1, table.EscapeInline(d.Title))
 		if p.Verdict.Diagnosis == "" {
 			fmt.Fprintf(out, "%s\n\n", codeBlock(d.Symptom))
 		} else {
-			fmt.Fprintf(out, "Symptom: %s\n\n", table.Inline(d.Symptom))
+			fmt.Fprintf(out, "Symptom: %s\n\n", table.EscapeInline(d.Symptom))
 		}
-		fmt.Fprintf(out, "%s\n\n", table.Inline(seenIn(p)))
+		fmt.Fprintf(out, "%s\n\n", table.EscapeInline(seenIn(p)))
 		if d.Fix != "" {
-			fmt.Fprintf(out, "Fix: %s\n\n", table.Inline(d.Fix))
+			fmt.Fprintf(out, "Fix: %s\n\n", table.EscapeInline(d.Fix))
 		}
 		fmt.Fprintf(out, "%s\n\n", codeBlock(p.Worst.Again))
 	}

@@ -12,15 +12,15 @@ import (
 // Markdown prints the summary as Markdown, for the summary of a job. Write errors are ignored, as by Print.
 func (s *Summary) Markdown(out io.Writer) {
 	title := strings.ToUpper(s.title()[:1]) + s.title()[1:]
-	fmt.Fprintf(out, "## %s\n\n%s.\n\n%s.\n", table.Inline(title), table.Inline(s.counts()), s.speed())
+	fmt.Fprintf(out, "## %s\n\n%s.\n\n%s.\n", table.EscapeInline(title), table.EscapeInline(s.counts()), s.speed())
 	for _, g := range s.Failures {
-		fmt.Fprintf(out, "\n### %s%s\n", status(g.Status), table.Inline(g.Key))
+		fmt.Fprintf(out, "\n### %s%s\n", status(g.Status), table.EscapeInline(g.Key))
 		if items := s.diagnosisItems(g.Key, ""); items != "" {
 			fmt.Fprintln(out, items)
 		}
-		fmt.Fprintf(out, "\n%s: %s\n", g.runs(), table.Inline(g.Evidence))
+		fmt.Fprintf(out, "\n%s: %s\n", g.runs(), table.EscapeInline(g.Evidence))
 		if g.Cause != "" {
-			fmt.Fprintf(out, "\nCause: %s\n", table.Inline(g.Cause))
+			fmt.Fprintf(out, "\nCause: %s\n", table.EscapeInline(g.Cause))
 		}
 		if g.File != "" {
 			fmt.Fprintf(out, "\nShrunk: `%s`, in the soak's directory.\n", g.File)
@@ -31,9 +31,9 @@ func (s *Summary) Markdown(out io.Writer) {
 		func(u Unexplained) string {
 			return fmt.Sprintf("%s: %d%s", u.Oracle, u.Count, s.diagnosisItems(u.Oracle, "  "))
 		})
-	list(out, "Gone", s.Gone, table.Inline)
+	list(out, "Gone", s.Gone, table.EscapeInline)
 	list(out, "Not judged", s.Unjudged, func(u Unjudged) string {
-		return fmt.Sprintf("%s, first with seed %d: %s", shown.Plural(u.Count, "run", "runs"), u.Seed, table.Inline(u.Cause))
+		return fmt.Sprintf("%s, first with seed %d: %s", shown.Plural(u.Count, "run", "runs"), u.Seed, table.EscapeInline(u.Cause))
 	})
 	for _, t := range []table.Table{s.recoveryTable(), s.boundTable()} {
 		if len(t.Rows) > 0 {
@@ -47,9 +47,9 @@ func (s *Summary) Markdown(out io.Writer) {
 func (s *Summary) diagnosisItems(key, indent string) (items string) {
 	for _, g := range s.diagnosesOf(key) {
 		d := g.description()
-		title := table.Inline(d.Title)
+		title := table.EscapeInline(d.Title)
 		d.Title = ""
-		items += fmt.Sprintf("\n%s- **%s** (%s). %s", indent, title, g.runs(), table.Inline(d.Text("")))
+		items += fmt.Sprintf("\n%s- **%s** (%s). %s", indent, title, g.runs(), table.EscapeInline(d.Text("")))
 	}
 	return items
 }

@@ -29,16 +29,16 @@ func (t Table) Markdown(out io.Writer) {
 	for _, row := range t.Rows {
 		cells := make([]string, len(row))
 		for i, cell := range row {
-			cells[i] = inCell(Inline(cell))
+			cells[i] = escapeCell(EscapeInline(cell))
 		}
 		fmt.Fprintf(out, "| %s |\n", strings.Join(cells, " | "))
 	}
 }
 
-// Inline keeps a text from being read as Markdown or HTML, and puts it on one line.
-var Inline = strings.NewReplacer(
+// EscapeInline keeps a text from being read as Markdown or HTML, and puts it on one line.
+var EscapeInline = strings.NewReplacer(
 	`\`, `\\`, "~", `\~`, "$", `\$`, "\r", "", "\n", " ",
 	"&", "&amp;", "<", "&lt;", ">", "&gt;", "*", `\*`, "_", `\_`, "`", "\\`", "[", `\[`, "]", `\]`).Replace
 
-// inCell keeps an inline text from ending its cell.
-var inCell = strings.NewReplacer("|", `\|`).Replace
+// escapeCell keeps an inline text from ending its cell.
+var escapeCell = strings.NewReplacer("|", `\|`).Replace

@@ -18,5 +18,5 @@ func TestACellStaysOneWhateverIsInIt(t *testing.T) {
 }
 
 func TestInlineTextStaysOnOneLine(t *testing.T) {
-	require.Equal(t, `a \\\* \~b\~ \$c\$ # d`, Inline("a \\* ~b~ $c$\r\n# d"))
+	require.Equal(t, `a \\\* \~b\~ \$c\$ # d`, EscapeInline("a \\* ~b~ $c$\r\n# d"))
 }
