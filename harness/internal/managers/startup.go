@@ -29,7 +29,7 @@ func (p *programClient) explainStart(err error) error {
 		}
 	}
 	if e := p.program.Exec; exited && !connected && !e.HasFixedClusters() && !e.Kubernetes {
-		err = fmt.Errorf("%w\nit has not connected to etcd, and was given no endpoints. %s", err, told.PassEndpoints)
+		err = fmt.Errorf("%w\nit has not connected to etcd, and was given no endpoints. %s", err, told.EndpointsHint)
 	}
 	return err
 }

@@ -6,27 +6,27 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// compared notes what the comparisons of a transaction tell. To ask whether a key has changed is to poll it, unless the transaction writes
-// that key. The answer "unchanged" is as good as a read; after any other answer, the client still has to read the key.
-func (l *Log) compared(process int, asked *pb.TxnRequest, succeeded bool, revision int64) {
-	for _, c := range asked.GetCompare() {
-		unchangedIf, ok := asksForChange(c)
+// recordCompares records what the comparisons of a transaction deliver. Testing whether a key has changed polls it, unless the
+// transaction writes that key. The result "unchanged" is as good as a read; after any other result, the client still has to read the key.
+func (l *Log) recordCompares(process int, req *pb.TxnRequest, succeeded bool, revision int64) {
+	for _, c := range req.GetCompare() {
+		unchangedIf, ok := testsForChange(c)
 		if !ok {
 			continue
 		}
 		keys := Range{string(c.GetKey()), string(c.GetRangeEnd())}
-		if succeeded == unchangedIf && (succeeded || len(asked.GetCompare()) == 1) { // a failure does not say which comparison failed
+		if succeeded == unchangedIf && (succeeded || len(req.GetCompare()) == 1) { // a failure does not say which comparison failed
 			l.Tell(process, keys, revision, Read)
 		}
-		if !writesTo(asked, keys) {
-			l.polled(process, keys, keys, Read)
+		if !writesTo(req, keys) {
+			l.recordPoll(process, keys, keys, Read)
 		}
 	}
 }
 
-// asksForChange reports whether a comparison asks if keys have changed, and which outcome means that they have not. One with zero or with
+// testsForChange reports whether a comparison asks if keys have changed, and which outcome means that they have not. One with zero or with
 // the create revision only asks whether a key exists, as a lock does.
-func asksForChange(c *pb.Compare) (unchangedIf, ok bool) {
+func testsForChange(c *pb.Compare) (unchangedIf, ok bool) {
 	known := c.GetVersion()
 	if c.GetTarget() == pb.Compare_MOD {
 		known = c.GetModRevision()

@@ -29,24 +29,24 @@ func (l *Log) Deliveries(end time.Duration, wrong func() trouble.Spans) Deliveri
 	return Deliveries{l, sync.OnceValue(func() []period { return l.periods(end, wrong()) })}
 }
 
-// reopening is how soon a watch must follow a cancelled one to count as its continuation.
-const reopening = 2 * time.Second
+// reopenWindow is how soon a watch must follow a cancelled one to count as its continuation.
+const reopenWindow = 2 * time.Second
 
-func (l *Log) periods(end time.Duration, wrong trouble.Spans) []period {
+func (l *Log) periods(end time.Duration, disturbed trouble.Spans) []period {
 	all := make([]period, len(l.Follows))
 	var finished []int // the watches that the client has ended for good
 	for i, f := range l.Follows {
 		p := &all[i]
-		for _, calm := range wrong.Without(trouble.Span{From: f.From - f.Learning, To: min(f.To, end)}) {
+		for _, calm := range disturbed.Without(trouble.Span{From: f.From - f.Learning, To: min(f.To, end)}) {
 			p.age += calm.Length()
 		}
-		p.cancelled = f.To <= end && !f.Lost && !wrong.Hold(f.To+1) // a watch may end at the very instant at which a fault begins
+		p.cancelled = f.To <= end && !f.Lost && !disturbed.Hold(f.To+1) // a watch may end at the very instant at which a fault begins
 		switch {
 		case f.Next > 0 && f.Every > 0:
 			all[f.Next] = period{age: p.age, stray: p.stray || p.cancelled}
-		case f.Next > 0 && (!p.cancelled || l.Follows[f.Next].From-f.To <= reopening):
+		case f.Next > 0 && (!p.cancelled || l.Follows[f.Next].From-f.To <= reopenWindow):
 			all[f.Next].age = p.age
-		case p.cancelled && f.Every == 0 && end-f.To > reopening:
+		case p.cancelled && f.Every == 0 && end-f.To > reopenWindow:
 			finished = append(finished, i)
 		}
 	}

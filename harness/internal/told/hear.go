@@ -9,13 +9,13 @@ type reader struct {
 	keysOnly bool
 }
 
-// watches counts a reader's open watches, and reads its reads. period is an index into Log.Follows.
+// watchState counts a reader's open watches, and readState its reads. period is an index into Log.Follows.
 type (
-	watches struct {
+	watchState struct {
 		open, most, period int
 		ended              bool
 	}
-	reads struct {
+	readState struct {
 		count, period      int
 		first, last, every time.Duration
 	}
@@ -24,7 +24,7 @@ type (
 // New returns an empty log.
 func New() *Log {
 	return &Log{
-		watches: map[reader]*watches{}, reads: map[reader]*reads{}, keys: map[string]*leasedKey{}, leases: map[int64]*lease{},
+		watches: map[reader]*watchState{}, reads: map[reader]*readState{}, keys: map[string]*leasedKey{}, leases: map[int64]*lease{},
 		used: map[string]int{},
 	}
 }
@@ -35,8 +35,8 @@ func (l *Log) Advance(now time.Duration, faults int, learning bool) {
 	l.now, l.faults, l.learning = now, faults, learning
 }
 
-// Prompted sets whether the harness is asking the client something. Its reads may then serve that request, so they reveal no poll.
-func (l *Log) Prompted(is bool) { l.prompted = is }
+// Prompted sets whether the harness is sending the client a request. Its reads may then serve that request, so they reveal no poll.
+func (l *Log) Prompted(on bool) { l.prompted = on }
 
 // Use notes that the client dials a member, or sends it something.
 func (l *Log) Use(member string) {
@@ -46,7 +46,7 @@ func (l *Log) Use(member string) {
 	l.used[member] = l.faults
 }
 
-// Tell notes that a process has received the state of some keys as of a revision.
+// Tell records a delivery: a process has received the state of some keys as of a revision.
 func (l *Log) Tell(process int, keys Range, revision int64, source Source) {
 	l.Updates = append(l.Updates, Update{keys, l.now, process, revision, source})
 }
@@ -58,7 +58,7 @@ func (l *Log) Watch(process int, start Start) {
 	by := reader{Range: start.Range, process: process}
 	w := l.watches[by]
 	if w == nil {
-		w = &watches{}
+		w = &watchState{}
 		l.watches[by] = w
 	} else if w.open == 0 {
 		l.Follows[w.period].Next = len(l.Follows)
@@ -94,44 +94,44 @@ func (l *Log) Exited(process, heirs int) {
 
 // A range is polled from its third read on. Reads within a burst count once, since clients often read several times while they start.
 const (
-	polls = 3
-	burst = 250 * time.Millisecond
+	minPollReads = 3
+	burstWindow  = 250 * time.Millisecond
 )
 
-// polled notes a read of the current state of a range, which returned a page of it.
-func (l *Log) polled(process int, whole, page Range, source Source) {
-	l.count(reader{whole, process, source == KeysOnly}, page)
-	l.count(reader{whole, 0, source == KeysOnly}, page) // a script starts a new process for each poll
+// recordPoll notes a read of the current state of a range, which returned a page of it.
+func (l *Log) recordPoll(process int, requested, page Range, source Source) {
+	l.countRead(reader{requested, process, source == KeysOnly}, page)
+	l.countRead(reader{requested, 0, source == KeysOnly}, page) // a script starts a new process for each poll
 }
 
-func (l *Log) count(by reader, page Range) {
+func (l *Log) countRead(by reader, page Range) {
 	r := l.reads[by]
-	overdue := r != nil && r.count >= polls && l.Follows[r.period].To < l.now
+	overdue := r != nil && r.count >= minPollReads && l.Follows[r.period].To < l.now
 	begin := func(learning time.Duration) {
 		f := Following{Process: by.process, From: l.now, Learning: learning, KeysOnly: by.keysOnly}
 		r.period, l.Follows = len(l.Follows), append(l.Follows, f)
 	}
 	switch {
-	case l.prompted && (r == nil || r.count < polls):
+	case l.prompted && (r == nil || r.count < minPollReads):
 		return
 	case r == nil:
-		r = &reads{count: 1, first: l.now, last: l.now}
+		r = &readState{count: 1, first: l.now, last: l.now}
 		l.reads[by] = r
 	case overdue && l.learning: // that poll is over; it takes three reads to recognize another
-		*r = reads{count: 1, first: l.now, last: l.now, every: max(r.every, l.now-r.last)}
+		*r = readState{count: 1, first: l.now, last: l.now, every: max(r.every, l.now-r.last)}
 	case overdue: // whether a fault has delayed it is for Deliveries to say
 		l.Follows[r.period].Next = len(l.Follows)
 		begin(0)
-	case l.learning && l.now-r.last >= burst:
+	case l.learning && l.now-r.last >= burstWindow:
 		r.count, r.every, r.last = r.count+1, max(r.every, l.now-r.last), l.now
-		if r.count == polls {
+		if r.count == minPollReads {
 			begin(l.now - r.first)
 		}
 	}
-	if by.process == 0 && r.count < polls && r.last == l.now {
+	if by.process == 0 && r.count < minPollReads && r.last == l.now {
 		l.changed = l.now
 	}
-	if r.count >= polls {
+	if r.count >= minPollReads {
 		f := &l.Follows[r.period]
 		f.Range, f.Every, f.To = page, r.every, l.now+r.every*3/2+time.Second // before a view of that age would be too stale
 	}
@@ -141,7 +141,7 @@ func (l *Log) count(by reader, page Range) {
 // for the first time. A poll that was just recognized must also have continued or ended, since a program may read thrice as it starts.
 func (l *Log) Settled(quiet time.Duration) bool {
 	for _, r := range l.reads {
-		if r.count == polls && l.Follows[r.period].To > l.now {
+		if r.count == minPollReads && l.Follows[r.period].To > l.now {
 			return false
 		}
 	}

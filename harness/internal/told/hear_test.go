@@ -11,9 +11,9 @@ func TestPromptedReadsBeginNoPoll(t *testing.T) {
 	for prompted, follows := range map[bool]bool{false: true, true: false} {
 		l, key := New(), Range{Key: "/cluster/info"}
 		l.Prompted(prompted)
-		for i := range 2 * polls {
+		for i := range 2 * minPollReads {
 			l.Advance(time.Duration(i)*time.Second, 0, true)
-			l.polled(1, key, key, 0)
+			l.recordPoll(1, key, key, 0)
 		}
 		require.Equal(t, follows, len(l.Follows) > 0)
 	}

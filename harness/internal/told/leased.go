@@ -16,24 +16,24 @@ import (
 
 // leasedKey is a key under a lease.
 type leasedKey struct {
-	lease *lease
-	kept  bool
-	added time.Duration
-	spare bool // it was added after a fault, and has replaced no key yet
+	lease    *lease
+	required bool
+	added    time.Duration
+	spare    bool // it was added after a fault, and has replaced no key yet
 }
 
 // lease is a lease of the client. ttl is zero until a response has named it.
 type lease struct {
-	ttl      time.Duration
-	last     time.Duration // when it was granted or last renewed
-	every    time.Duration // the longest interval between two renewals before the first fault; zero if unknown
-	renewals int
-	refusals int           // how often etcd has said since then that it does not exist
-	refused  time.Duration // when it last did
+	ttl         time.Duration
+	last        time.Duration // when it was granted or last renewed
+	every       time.Duration // the longest interval between two renewals before the first fault; zero if unknown
+	renewals    int
+	refusals    int           // how often etcd has said since then that it does not exist
+	lastRefusal time.Duration // when it last did
 }
 
-// patience returns how long after one renewal the next is overdue. That is before the lease expires.
-func (l *lease) patience() time.Duration {
+// renewalTimeout returns how long after one renewal the next is overdue. That is before the lease expires.
+func (l *lease) renewalTimeout() time.Duration {
 	if l.every > 0 {
 		return min(l.ttl*9/10, l.every*3/2+time.Second)
 	}
@@ -45,14 +45,14 @@ func (l *lease) due() time.Duration {
 	if l.refusals > 0 {
 		return l.last
 	}
-	return l.last + l.patience()
+	return l.last + l.renewalTimeout()
 }
 
 // stopped reports whether the client has stopped trying to renew the lease of its own accord, and returns the silence that shows it. One
 // that stops at the first refusal has not: it reacts to the loss.
 func (l *lease) stopped(now time.Duration) (silence trouble.Span, stopped bool) {
-	tried := max(l.last, l.refused)
-	silence = trouble.Span{From: tried, To: tried + l.patience()}
+	tried := max(l.last, l.lastRefusal)
+	silence = trouble.Span{From: tried, To: tried + l.renewalTimeout()}
 	return silence, silence.To < now && l.refusals != 1
 }
 
@@ -63,16 +63,16 @@ func (l *Log) lease(id int64) *lease {
 	return l.leases[id]
 }
 
-func (l *Log) granted(id, ttl int64) {
+func (l *Log) recordGrant(id, ttl int64) {
 	*l.lease(id) = lease{ttl: time.Duration(ttl) * time.Second, last: l.now} // a client may choose the ID of a lease that it has lost
 }
 
-// renewed notes the answer to a renewal. Without a TTL, the lease is gone.
-func (l *Log) renewed(id, ttl int64) {
+// recordRenewal notes the answer to a renewal. Without a TTL, the lease is gone.
+func (l *Log) recordRenewal(id, ttl int64) {
 	one := l.lease(id)
 	if ttl <= 0 {
 		l.mark(LeaseNotFound)
-		one.refusals, one.refused = one.refusals+1, l.now
+		one.refusals, one.lastRefusal = one.refusals+1, l.now
 		return
 	}
 	if l.learning && one.renewals > 0 {
@@ -80,12 +80,12 @@ func (l *Log) renewed(id, ttl int64) {
 	}
 	one.ttl, one.last, one.renewals, one.refusals = time.Duration(ttl)*time.Second, l.now, one.renewals+1, 0
 	for _, k := range l.keys {
-		k.kept = k.kept || k.lease == one
+		k.required = k.required || k.lease == one
 	}
 }
 
-// put notes that the client has put a key, under a lease unless that is zero.
-func (l *Log) put(key string, id int64) {
+// recordPut notes that the client has put a key, under a lease unless that is zero.
+func (l *Log) recordPut(key string, id int64) {
 	if id == 0 {
 		delete(l.keys, key)
 		return
@@ -99,66 +99,66 @@ func (l *Log) put(key string, id int64) {
 		l.keys[key], l.changed = k, l.now
 	}
 	k.lease = l.lease(id)
-	k.kept = k.kept || k.lease.renewals > 0
+	k.required = k.required || k.lease.renewals > 0
 }
 
-func (l *Log) deleted(r Range) {
+func (l *Log) recordDelete(r Range) {
 	maps.DeleteFunc(l.keys, func(key string, _ *leasedKey) bool { return r.Has(key) })
 }
 
-func (l *Log) revoked(id int64) {
+func (l *Log) recordRevoke(id int64) {
 	maps.DeleteFunc(l.keys, func(_ string, k *leasedKey) bool { return k.lease == l.leases[id] })
 	delete(l.leases, id)
 }
 
 // Unrenewed returns the keys under leases that the client has never renewed.
 func (l *Log) Unrenewed() []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(l.keys)), func(key string) bool { return l.keys[key].kept })
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(l.keys)), func(key string) bool { return l.keys[key].required })
 }
 
 // Leased reports whether the client has a key under a lease.
 func (l *Log) Leased() bool { return len(l.keys) > 0 }
 
 // Kept returns the keys that must exist now, such as registrations and locks. wrong is when something was wrong.
-func (l *Log) Kept(wrong trouble.Spans) (kept []string) {
+func (l *Log) Kept(wrong trouble.Spans) (required []string) {
 	keys := slices.Sorted(maps.Keys(l.keys))
-	var standIns []string // new keys whose first renewal is not due yet
+	var replacements []string // new keys whose first renewal is not due yet
 	for _, key := range keys {
 		k := l.keys[key]
-		if !k.kept {
+		if !k.required {
 			continue
 		}
 		if k.lease.due() >= l.now {
-			kept = append(kept, key)
+			required = append(required, key)
 			continue
 		}
 		if silence, stopped := k.lease.stopped(l.now); stopped && !wrong.Meet(silence) && l.renewsAnother(k.lease) {
 			delete(l.keys, key)
 			continue
 		}
-		i := slices.IndexFunc(keys, func(other string) bool { return l.replaces(l.keys[other], k) && !slices.Contains(standIns, other) })
+		i := slices.IndexFunc(keys, func(other string) bool { return l.replaces(l.keys[other], k) && !slices.Contains(replacements, other) })
 		switch {
 		case i < 0:
-			kept = append(kept, key)
-		case l.keys[keys[i]].kept:
+			required = append(required, key)
+		case l.keys[keys[i]].required:
 			l.keys[keys[i]].spare = false
 			delete(l.keys, key)
 		default:
-			standIns = append(standIns, keys[i])
+			replacements = append(replacements, keys[i])
 		}
 	}
-	return append(kept, standIns...)
+	return append(required, replacements...)
 }
 
 // renewsAnother reports whether the client has renewed another lease since this one became overdue, or keeps a key whose lease is not.
-func (l *Log) renewsAnother(than *lease) bool {
+func (l *Log) renewsAnother(overdue *lease) bool {
 	for _, other := range l.leases {
-		if other.renewals > 0 && other.last > than.due() {
+		if other.renewals > 0 && other.last > overdue.due() {
 			return true
 		}
 	}
 	for _, k := range l.keys {
-		if k.kept && k.lease.due() >= l.now {
+		if k.required && k.lease.due() >= l.now {
 			return true
 		}
 	}
@@ -170,5 +170,5 @@ func (l *Log) renewsAnother(than *lease) bool {
 func (l *Log) replaces(k, old *leasedKey) bool {
 	const overlap = time.Second // the old lease may get a last renewal after the new key was put
 	return k != nil && k.spare && k.lease != old.lease && k.added >= old.lease.last-overlap && k.lease.due() >= l.now &&
-		(k.kept || k.lease.ttl == old.lease.ttl)
+		(k.required || k.lease.ttl == old.lease.ttl)
 }

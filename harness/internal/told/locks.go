@@ -8,16 +8,16 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3lock/v3lockpb"
 )
 
-// Queues notes a call of Lock or Campaign when it is sent. It is answered only once the client holds the lock.
-func (l *Log) Queues(request any) { l.contends(l.contender.Contended(request)) }
+// Queues records a call of Lock or Campaign when it is sent, since etcd answers it only once the client holds the lock.
+func (l *Log) Queues(request any) { l.addLocks(l.contender.Contended(request)) }
 
-// attempted notes the locks that an answered request has tried to take. A lock needs a lease.
-func (l *Log) attempted(request any) {
-	l.contends(slices.DeleteFunc(l.contender.Contended(request), func(r Range) bool { return !l.contender.hasKey(r) }))
+// recordLockAttempts notes the locks that an answered request has tried to take. A lock needs a lease.
+func (l *Log) recordLockAttempts(request any) {
+	l.addLocks(slices.DeleteFunc(l.contender.Contended(request), func(r Range) bool { return !l.contender.hasKey(r) }))
 }
 
-// contends adds ranges to Locks. A key in a queue is a place there, and no lock itself.
-func (l *Log) contends(ranges []Range) {
+// addLocks adds ranges to Locks. A key in a queue is a place there, and no lock itself.
+func (l *Log) addLocks(ranges []Range) {
 	for _, r := range ranges {
 		if !slices.ContainsFunc(l.Locks, func(known Range) bool { return known == r || r.End == "" && known.Has(r.Key) }) {
 			l.Locks = append(slices.DeleteFunc(l.Locks, func(known Range) bool { return known.End == "" && r.Has(known.Key) }), r)

@@ -32,7 +32,7 @@ func TestLockAttemptsAreRecognised(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			l := New()
 			for _, request := range test.requests {
-				l.attempted(request)
+				l.recordLockAttempts(request)
 			}
 			require.Equal(t, test.want, l.Locks)
 		})

@@ -14,8 +14,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/shown"
 )
 
-// Log is what one cluster has told one manager. A manager's processes are numbered from 1 in the order in which they appear; 0 stands for
-// any of them.
+// Log records what one cluster has delivered to one manager. A manager's processes are numbered from 1 in the order in which they appear;
+// 0 stands for any of them.
 type Log struct {
 	Updates  []Update // in the order of their arrival
 	Follows  []Following
@@ -34,17 +34,17 @@ type Log struct {
 
 	contender Contender
 
-	now      time.Duration
-	learning bool
-	prompted bool          // see Prompted
-	faults   int           // how many faults have begun
-	changed  time.Duration // when the client last did something new, see Settled
-	watches  map[reader]*watches
-	reads    map[reader]*reads
-	keys     map[string]*leasedKey
-	leases   map[int64]*lease
-	used     map[string]int // by member, the value of faults at its last use
-	unread   []string       // the calls that it has made and that are not read
+	now          time.Duration
+	learning     bool
+	prompted     bool          // see Prompted
+	faults       int           // how many faults have begun
+	changed      time.Duration // when the client last did something new, see Settled
+	watches      map[reader]*watchState
+	reads        map[reader]*readState
+	keys         map[string]*leasedKey
+	leases       map[int64]*lease
+	used         map[string]int // by member, the value of faults at its last use
+	unknownCalls []string       // the calls that it has made and that are not read
 }
 
 // Range is a range of keys as in etcd: an empty End means one key, and a zero byte means all keys from Key on.
