@@ -202,7 +202,7 @@ func TestNothingIsAskedOfKeysWhileNobodyCanHoldALease(t *testing.T) {
 				})
 				require.Equal(t, record.Passed, r.Outcome, r.String())
 				var unheld time.Duration
-				for _, s := range r.Record.Trouble("alpha").Unheld {
+				for _, s := range r.Record.Trouble("alpha").NoLease {
 					unheld += s.Length()
 				}
 				if members < 3 {

@@ -115,7 +115,7 @@ func unreported(m *manager, w record.Watch) []violation {
 		due := idle + m.Bounds().IdleLate()
 		if idle+m.Timing.Slack > q.To || due >= m.Until(tenure) || noticed(m, w, q.From, idle) ||
 			slices.ContainsFunc(was.Late, func(l trouble.Late) bool { return l.From < idle && q.From < l.To }) ||
-			slices.ContainsFunc(was.Hurt, func(s span) bool { return q.From-m.Timing.IdleTimeout <= s.To && s.To < idle }) {
+			slices.ContainsFunc(was.Faults, func(s span) bool { return q.From-m.Timing.IdleTimeout <= s.To && s.To < idle }) {
 			continue
 		}
 		if was.CutOff(w.Member).Meet(span{From: q.From, To: due}) {

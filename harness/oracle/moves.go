@@ -54,7 +54,7 @@ func (t *tenure) doubted(at time.Duration) bool {
 // and after it was given a new target.
 func (t *tenure) reasons() (slow []span, why spans) {
 	b := t.Bounds()
-	for _, hurt := range t.was.Hurt {
+	for _, hurt := range t.was.Faults {
 		s := span{From: max(hurt.From, t.From), To: min(hurt.To, t.To)}
 		if s.From < s.To && t.was.Slow(hurt) {
 			slow = append(slow, s)

@@ -26,7 +26,7 @@ func (o *ownership) letGo() *tenure {
 		replaced := slices.ContainsFunc(t.TargetChanges, func(m record.TargetChange) bool {
 			return m.Cluster == t.cluster && o.From < m.At && m.At <= o.to+calm && o.to < m.At+t.StartBound(t.cluster)
 		})
-		if o.to+calm < t.To && !replaced && !trouble.Union(t.was.Itself).Hold(o.to) {
+		if o.to+calm < t.To && !replaced && !trouble.Union(t.was.ClientFaults).Hold(o.to) {
 			return t
 		}
 	}
@@ -150,7 +150,7 @@ func (t *tenure) vacancies(all []*ownership, prefix string) (vacant []stretch) {
 			wanted = append(wanted, span{From: max(h.From, t.From), To: min(t.Ended(h.To), t.To)})
 		}
 	}
-	taken := trouble.Union(owned, t.was.Itself)
+	taken := trouble.Union(owned, t.was.ClientFaults)
 	for _, w := range trouble.Union(slices.DeleteFunc(wanted, func(s span) bool { return s.From >= s.To })) {
 		for _, s := range taken.Without(w) {
 			vacant = append(vacant, stretch{from: s.From, to: s.To, what: named(name)})

@@ -34,13 +34,13 @@ func (r *Record) Lost(cluster string, of Lost) bool {
 	case LostWrites:
 		return slices.ContainsFunc(r.FaultsOn(cluster), func(f Fault) bool { return f.To < 0 && f.Scope.ReadOnly })
 	}
-	return slices.ContainsFunc(r.Trouble(cluster).Unread, func(s trouble.Span) bool { return s.To == r.End })
+	return slices.ContainsFunc(r.Trouble(cluster).Unreadable, func(s trouble.Span) bool { return s.To == r.End })
 }
 
 // Unserved reports whether the control client was unable to read, or to hold a lease, at any time since an instant.
 func (r *Record) Unserved(cluster string, since time.Duration) bool {
 	was := r.Trouble(cluster)
-	return slices.ContainsFunc(slices.Concat(was.Unread, was.Unheld), func(s trouble.Span) bool { return s.To >= since })
+	return slices.ContainsFunc(slices.Concat(was.Unreadable, was.NoLease), func(s trouble.Span) bool { return s.To >= since })
 }
 
 // QuorumAfter reports whether a cluster would have a quorum, with the faults in force, after members have joined and left it. It is for

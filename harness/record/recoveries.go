@@ -30,7 +30,7 @@ func (r *Record) Recoveries() []Recovered {
 	var all []Recovered
 	for _, t := range r.Tenures {
 		was := r.Trouble(t.Cluster)
-		start, lost, changes := r.startOf(t), was.Unread, r.changes(t, was)
+		start, lost, changes := r.startOf(t), was.Unreadable, r.changes(t, was)
 		for _, at := range changes {
 			there := slices.DeleteFunc(r.FaultsOn(t.Cluster), func(f Fault) bool { return !f.InForce(at) && f.To != at })
 			if len(there) != 1 || at <= start.To || at >= r.Until(t) || there[0].From != at && there[0].To != at {

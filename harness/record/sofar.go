@@ -85,7 +85,7 @@ func joined(all []*Record) *Record {
 	for _, m := range all {
 		m.Losses = nil
 		for _, c := range m.Clusters {
-			for _, s := range m.Trouble(c.Name).Unread {
+			for _, s := range m.Trouble(c.Name).Unreadable {
 				if s.From < s.To {
 					m.Losses = append(m.Losses, Loss{c.Name, LostReach, s.From, s.To})
 				}

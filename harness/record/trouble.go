@@ -24,14 +24,14 @@ func (r *Record) Trouble(cluster string) trouble.Times {
 	seen := r.seen(cluster)
 	changed := func(at, long time.Duration, what string) {
 		if at >= 0 {
-			seen.Changes = append(seen.Changes, trouble.Change{At: at, Long: long, Why: what + " at " + Stamp(at)})
+			seen.Changes = append(seen.Changes, trouble.Change{At: at, Duration: long, Why: what + " at " + Stamp(at)})
 		}
 	}
 	for _, f := range r.FaultsOn(cluster) {
 		during := trouble.Span{From: f.From, To: r.Ended(f.To), Why: f.Text}
-		seen.Hurt = append(seen.Hurt, during)
+		seen.Faults = append(seen.Faults, during)
 		if f.Scope.Itself() {
-			seen.Itself = append(seen.Itself, during)
+			seen.ClientFaults = append(seen.ClientFaults, during)
 		}
 		if f.Scope.ReadOnly {
 			seen.ReadOnly = append(seen.ReadOnly, during)
@@ -67,7 +67,7 @@ func (r *Record) Trouble(cluster string) trouble.Times {
 	was := trouble.Of(seen)
 	for i, f := range r.FaultsOn(cluster) {
 		if f.Allowance.Lasting > 0 {
-			was.Late = append(was.Late, trouble.Late{Span: seen.Hurt[i], By: f.Allowance.Lasting})
+			was.Late = append(was.Late, trouble.Late{Span: seen.Faults[i], By: f.Allowance.Lasting})
 		}
 	}
 	was.Late = append(was.Late, r.sampling()...)
@@ -75,8 +75,8 @@ func (r *Record) Trouble(cluster string) trouble.Times {
 }
 
 // seen returns what a cluster's control client observed through its reads, watches and leases.
-func (r *Record) seen(cluster string) trouble.Seen {
-	all := trouble.Seen{Bounds: r.Bounds(), End: r.End}
+func (r *Record) seen(cluster string) trouble.Observations {
+	all := trouble.Observations{Bounds: r.Bounds(), End: r.End}
 	type revision struct {
 		history int
 		number  int64

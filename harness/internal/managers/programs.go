@@ -169,7 +169,7 @@ func (p *programClient) hasReasonToExit() bool {
 			if p.program.NoFacts.Load() { // it has no view that could go stale during a fault
 				return was.Wrong().Meet(lately)
 			}
-			return trouble.Union(was.Recovering(), was.Itself).Meet(lately)
+			return trouble.Union(was.Recovering(), was.ClientFaults).Meet(lately)
 		})
 	})
 }

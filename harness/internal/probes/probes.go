@@ -91,7 +91,7 @@ func exemptSpans(r *record.Record) trouble.Spans {
 			continue
 		}
 		was := unsampled.Trouble(c.Name)
-		all = slices.Concat(all, was.Recovering(), was.Itself, was.ReadOnly, soleEndpointFaults(r, c.Name))
+		all = slices.Concat(all, was.Recovering(), was.ClientFaults, was.ReadOnly, soleEndpointFaults(r, c.Name))
 		for _, late := range was.Late {
 			if late.By > Interval && r.Beside == 0 { // an answer may take several requests
 				all = append(all, late.Span)

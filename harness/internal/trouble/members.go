@@ -16,43 +16,43 @@ import (
 // left out. extent is one of the constants of package [rule].
 func (t Times) Members() (extent, text string) {
 	var all []string
-	mute, troubled := Union(t.Unread), 0
-	reads, updates := byMember(t.seen.Reads), byMember(t.seen.Updates)
+	unreadable, troubled := Union(t.Unreadable), 0
+	reads, updates := byMember(t.observed.Reads), byMember(t.observed.Updates)
 	for _, m := range slices.Sorted(maps.Keys(reads)) {
-		seen := t.seen
-		seen.End = min(seen.End, reads[m][len(reads[m])-1].Sent+seen.reopen()) // it may have left the cluster
+		seen := t.observed
+		seen.End = min(seen.End, reads[m][len(reads[m])-1].Sent+seen.reopenDelay()) // it may have left the cluster
 		silent, _ := seen.Gaps(reads[m], "")
-		behind, _ := seen.Gaps(seen.due(reads[m], updates[m]), "")
-		was := append(t.longest(m+" was silent", silent, mute), t.longest(m+" was behind", behind, Union(mute, silent))...)
+		behind, _ := seen.Gaps(seen.expectedUpdates(reads[m], updates[m]), "")
+		was := append(t.describeSpans(m+" was silent", silent, unreadable), t.describeSpans(m+" was behind", behind, Union(unreadable, silent))...)
 		if len(was) > 0 {
 			troubled++
 		}
 		all = append(all, was...)
 	}
-	all = append(all, t.longest("no member answered", mute, nil)...)
-	switch said := strings.Join(all, ", "); {
-	case said == "":
-		return rule.NoMember, fmt.Sprintf("no member was silent or behind for more than %v", t.seen.Timing.RequestTimeout)
+	all = append(all, t.describeSpans("no member answered", unreadable, nil)...)
+	switch summary := strings.Join(all, ", "); {
+	case summary == "":
+		return rule.NoMember, fmt.Sprintf("no member was silent or behind for more than %v", t.observed.Timing.RequestTimeout)
 	case troubled == 0:
-		return rule.AllAtOnce, said
+		return rule.AllAtOnce, summary
 	case troubled == len(reads):
-		return rule.EachMember, "each member was in trouble: " + said
+		return rule.EachMember, "each member was in trouble: " + summary
 	default:
-		return rule.SomeMembers, said
+		return rule.SomeMembers, summary
 	}
 }
 
-// reopen returns how long after a failed read a member may have no watch: the next read may time out too, and then the watch is opened.
-func (s Seen) reopen() time.Duration { return 4 * s.Timing.RequestTimeout }
+// reopenDelay returns how long after a failed read a member may have no watch: the next read may time out too, and then the watch is opened.
+func (s Observations) reopenDelay() time.Duration { return 4 * s.Timing.RequestTimeout }
 
-// due returns the updates that a member sent, plus, as unanswered, the updates that only others sent. Updates missed while its watch was
+// expectedUpdates returns the updates that a member sent, plus, as unanswered, the updates that only others sent. Updates missed while its watch was
 // closed are excluded, since the watch does not catch up.
-func (s Seen) due(reads, sent []Answer) []Answer {
+func (s Observations) expectedUpdates(reads, sent []Answer) []Answer {
 	var closed []Span
 	answered, broken := time.Duration(-1), true // when it last answered, and whether a read has failed since
 	for _, r := range reads {
 		if broken || r.Answered < 0 {
-			closed = append(closed, Span{From: answered, To: r.Sent + s.reopen()})
+			closed = append(closed, Span{From: answered, To: r.Sent + s.reopenDelay()})
 		}
 		if broken = r.Answered < 0; !broken {
 			answered = r.Sent
@@ -73,10 +73,10 @@ func (s Seen) due(reads, sent []Answer) []Answer {
 	return all
 }
 
-// longest says how often something happened, and for how long at most. It says nothing if other times explain all of it.
-func (t Times) longest(what string, when []Span, explained Spans) []string {
+// describeSpans says how often something happened, and for how long at most. It says nothing if other times explain all of it.
+func (t Times) describeSpans(what string, when []Span, explained Spans) []string {
 	when = slices.DeleteFunc(slices.Clone(when), func(s Span) bool {
-		return !slices.ContainsFunc(explained.Without(s), func(left Span) bool { return left.Length() > t.seen.Timing.RequestTimeout })
+		return !slices.ContainsFunc(explained.Without(s), func(left Span) bool { return left.Length() > t.observed.Timing.RequestTimeout })
 	})
 	if len(when) == 0 {
 		return nil

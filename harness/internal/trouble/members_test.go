@@ -16,8 +16,8 @@ func TestMembersInTroubleAreNamed(t *testing.T) {
 	const never = -1
 	// Each member is asked once a second for a minute, and answers immediately except between silent and back. Writes arrive immediately
 	// through m1.
-	seen := func(silent, back int, written []int, through func(at int) int) Seen {
-		s := Seen{Bounds: bound.Bounds{Timing: bound.Outside()}, End: time.Minute}
+	seen := func(silent, back int, written []int, through func(at int) int) Observations {
+		s := Observations{Bounds: bound.Bounds{Timing: bound.Outside()}, End: time.Minute}
 		at := func(second int) time.Duration { return time.Duration(second) * time.Second }
 		for second := range 60 {
 			s.Reads = append(s.Reads, Answer{"m1", at(second), at(second)})
@@ -37,7 +37,7 @@ func TestMembersInTroubleAreNamed(t *testing.T) {
 	}
 	atOnce := func(at int) int { return at }
 	for name, test := range map[string]struct {
-		seen Seen
+		seen Observations
 		want string
 	}{
 		"nothing":            {seen(0, 0, []int{5, 20, 50}, atOnce), "no member was silent or behind for more than 2s"},

@@ -43,13 +43,13 @@ func (s Spans) At(at time.Duration) (Span, bool) {
 	return s[i], true
 }
 
-// Hold reports whether an instant is in one of them.
+// Hold reports whether one of the spans contains an instant.
 func (s Spans) Hold(at time.Duration) bool {
 	_, held := s.At(at)
 	return held
 }
 
-// Meet reports whether a part of whole is in one of them.
+// Meet reports whether one of the spans overlaps whole.
 func (s Spans) Meet(whole Span) bool {
 	left := s.Without(whole)
 	return len(left) != 1 || left[0] != whole

@@ -16,23 +16,23 @@ import (
 	"github.com/stormwatch/stormwatch/harness/bound"
 )
 
-// Seen is what happened in one cluster, as far as it concerns one manager. Answers are in the order in which they were sent.
-type Seen struct {
+// Observations are what happened in one cluster, as far as it concerns one manager. Answers are in the order in which they were sent.
+type Observations struct {
 	bound.Bounds
-	End                    time.Duration
-	Changes                []Change
-	Hurt, Itself, ReadOnly []Span // see Times
-	Cut                    []Cut
-	Reads, Updates, Leases []Answer
+	End                            time.Duration
+	Changes                        []Change
+	Faults, ClientFaults, ReadOnly []Span // see Times
+	Cut                            []Cut
+	Reads, Updates, Leases         []Answer
 	// Restored are the instants after which everything must be read again, and Unsure the times in which the true state is unknown.
 	Restored []time.Duration
 	Unsure   []Span
 }
 
-// Change is an instant at which something changed, so that a view may have to recover. Long is how long that may take; zero: T.
+// Change is an instant at which something changed, so that a view may have to recover. Duration is how long that may take; zero: T.
 type Change struct {
-	At, Long time.Duration
-	Why      string
+	At, Duration time.Duration
+	Why          string
 }
 
 // Answer says when something was sent to a member by a client in the manager's place, and when the answer came; negative if none did in
@@ -44,20 +44,20 @@ type Answer struct {
 
 // Times are the times in which something was wrong with a cluster, each with the reason.
 type Times struct {
-	// Hurt lists when a fault was active, Itself when a fault targeted the manager itself, and ReadOnly when a fault made the cluster
-	// refuse writes.
-	Hurt, Itself, ReadOnly []Span
-	Cut                    []Cut
+	// Faults lists when a fault was active, ClientFaults when a fault targeted the manager itself, and ReadOnly when a fault made the
+	// cluster refuse writes.
+	Faults, ClientFaults, ReadOnly []Span
+	Cut                            []Cut
 	// Changed are the times after changes in which a view may still recover. During each, a view may be as old as the span is long.
 	Changed []Span
-	// Unread lists when no client could learn anything. Back lists when a view is not checked either, because it may still be recovering
-	// from that, or the true state is unknown.
-	Unread, Back []Span
-	// Unheld are the times in which no client could hold a lease.
-	Unheld []Span
+	// Unreadable lists when no client could learn anything. Recovery lists when a view is not checked either, because it may still be
+	// recovering from that, or the true state is unknown.
+	Unreadable, Recovery []Span
+	// NoLease are the times in which no client could hold a lease.
+	NoLease []Span
 	// Late lists when a client got new data late, and by how much.
-	Late []Late
-	seen Seen
+	Late     []Late
+	observed Observations
 }
 
 // Cut is a period with a fault between the manager and a member: the member might be unreachable, its watch responses might be lost, or
@@ -76,14 +76,14 @@ type Late struct {
 }
 
 // Recovering returns when a manager may be recovering, and Wrong when anything was wrong.
-func (t Times) Recovering() Spans { return Union(t.Changed, t.Unread, t.Back, t.Unheld) }
-func (t Times) Wrong() Spans      { return Union(t.Hurt, t.Recovering()) }
+func (t Times) Recovering() Spans { return Union(t.Changed, t.Unreadable, t.Recovery, t.NoLease) }
+func (t Times) Wrong() Spans      { return Union(t.Faults, t.Recovering()) }
 
 // Alone returns when at most one of several members answered without delay.
 func (t Times) Alone() (alone []Span) {
-	whole, answering := Span{To: t.seen.End}, map[string][]Span{}
-	for member, reads := range byMember(t.seen.Reads) {
-		waited, late := t.seen.Gaps(reads, "")
+	whole, answering := Span{To: t.observed.End}, map[string][]Span{}
+	for member, reads := range byMember(t.observed.Reads) {
+		waited, late := t.observed.Gaps(reads, "")
 		for _, l := range late {
 			waited = append(waited, l.Span)
 		}
@@ -118,39 +118,39 @@ func (t Times) CutOff(member string) Spans {
 }
 
 // Of works out the times of a cluster.
-func Of(s Seen) (t Times) {
-	t.Hurt, t.Itself, t.ReadOnly, t.Cut, t.seen = s.Hurt, s.Itself, s.ReadOnly, s.Cut, s
-	t.Unread, t.Late = s.Gaps(s.Reads, "no client could read")
+func Of(s Observations) (t Times) {
+	t.Faults, t.ClientFaults, t.ReadOnly, t.Cut, t.observed = s.Faults, s.ClientFaults, s.ReadOnly, s.Cut, s
+	t.Unreadable, t.Late = s.Gaps(s.Reads, "no client could read")
 	_, late := s.Gaps(s.Updates, "")
 	t.Late = append(t.Late, late...)
-	t.Unread = append(t.Unread, s.mute()...)
-	t.Unheld, _ = s.Gaps(s.Leases, "no client could hold a lease")
+	t.Unreadable = append(t.Unreadable, s.withheldSpans()...)
+	t.NoLease, _ = s.Gaps(s.Leases, "no client could hold a lease")
 	after := func(at, long time.Duration, why string) Span { return Span{at, at + cmp.Or(long, s.Regain(1)), why} }
 	for _, c := range s.Changes {
-		t.Changed = append(t.Changed, after(c.At, c.Long, c.Why))
+		t.Changed = append(t.Changed, after(c.At, c.Duration, c.Why))
 	}
-	for _, u := range t.Unheld {
+	for _, u := range t.NoLease {
 		if u.To < s.End {
 			t.Changed = append(t.Changed, after(u.To, 0, "a lease could be held again"))
 		}
 	}
-	for _, u := range t.Unread {
+	for _, u := range t.Unreadable {
 		if u.To < s.End {
-			t.Back = append(t.Back, after(u.To, 0, "clients could read again"))
+			t.Recovery = append(t.Recovery, after(u.To, 0, "clients could read again"))
 		}
 	}
 	for _, at := range s.Restored { // a watch may resume past the newest revision: its silence shows that, and it must attach again
-		t.Back = append(t.Back, after(at, s.Regain(1)+s.Attach(), "the cluster was restored"))
+		t.Recovery = append(t.Recovery, after(at, s.Regain(1)+s.Attach(), "the cluster was restored"))
 	}
-	t.Back = append(t.Back, s.Unsure...)
-	for _, spans := range [][]Span{t.Changed, t.Unread, t.Unheld} {
+	t.Recovery = append(t.Recovery, s.Unsure...)
+	for _, spans := range [][]Span{t.Changed, t.Unreadable, t.NoLease} {
 		slices.SortStableFunc(spans, func(a, b Span) int { return cmp.Compare(a.To, b.To) })
 	}
 	return t
 }
 
-// mute returns when no member sent updates, because faults withheld them on every member that answered.
-func (s Seen) mute() (mute []Span) {
+// withheldSpans returns when no member sent updates, because faults withheld them on every member that answered.
+func (s Observations) withheldSpans() (spans []Span) {
 	var all []Span
 	withheld := map[string][]Span{} // by member
 	for _, c := range s.Cut {
@@ -174,15 +174,15 @@ func (s Seen) mute() (mute []Span) {
 		}
 		if len(reads) > 0 {
 			during.Why = "no member sent updates"
-			mute = append(mute, Union(sends).Without(during)...)
+			spans = append(spans, Union(sends).Without(during)...)
 		}
 	}
-	return mute
+	return spans
 }
 
 // Gaps returns the periods in which a client had to wait for an answer from any member. Waits longer than the request timeout are lost. The
 // others are late, and include the time that an update needs to reach a view.
-func (s Seen) Gaps(answers []Answer, why string) (lost []Span, late []Late) {
+func (s Observations) Gaps(answers []Answer, why string) (lost []Span, late []Late) {
 	known := s.End // the first answer to anything sent at this instant or later
 	for _, a := range slices.Backward(answers) {
 		if a.Answered >= 0 {
@@ -216,18 +216,18 @@ func (t Times) Slow(during Span) (slow bool) {
 	}
 	// A manager may leave a member whose updates outlast its probe's grace period. Half of that period counts, since on the manager's own
 	// link an update may queue behind another message. Every manager must bear two heartbeats.
-	grace := max(cmp.Or(t.seen.Timing.ProbeGrace/2, t.seen.Bearable()), 2*t.seen.Timing.Heartbeat)
+	grace := max(cmp.Or(t.observed.Timing.ProbeGrace/2, t.observed.Bearable()), 2*t.observed.Timing.Heartbeat)
 	late := func(a Answer) bool { return during.From <= a.Sent && a.Sent <= during.To && a.Answered-a.Sent > grace }
-	if slices.ContainsFunc(t.seen.Updates, late) {
+	if slices.ContainsFunc(t.observed.Updates, late) {
 		return false
 	}
-	for _, a := range t.seen.Reads {
+	for _, a := range t.observed.Reads {
 		if by := a.Answered - a.Sent; during.From <= a.Sent && a.Sent <= during.To {
-			if a.Answered < 0 || by > t.seen.Bearable() {
+			if a.Answered < 0 || by > t.observed.Bearable() {
 				return false
 			}
-			slow = slow || by > t.seen.Timing.Heartbeat/2
+			slow = slow || by > t.observed.Timing.Heartbeat/2
 		}
 	}
-	return slow && during.Length() >= t.seen.Timing.RequestTimeout && !Union(t.Unread).Meet(during)
+	return slow && during.Length() >= t.observed.Timing.RequestTimeout && !Union(t.Unreadable).Meet(during)
 }
