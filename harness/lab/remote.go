@@ -36,7 +36,7 @@ type Promises struct {
 func awaitView(ctx context.Context, url string, w *harness.Workload, clusters []string, every time.Duration, tell func(error)) {
 	ctx, joined := context.WithCancel(ctx)
 	defer joined()
-	views.Follow(ctx, url, every, views.Read, func(v Views, err error) {
+	views.Poll(ctx, url, every, views.Read, func(v Views, err error) {
 		if err == nil {
 			err = complete(v, w, clusters)
 		}

@@ -296,7 +296,7 @@ func (a *Session) recordedValue(text string) string {
 	if strings.ContainsRune(text, utf8.RuneError) { // also matches invalid UTF-8
 		text = replacementChars.ReplaceAllString(strings.ToValidUTF8(text, "\uFFFD"), "\uFFFD")
 	}
-	text = views.Value(text)
+	text = views.Normalize(text)
 	if a.Values && text != "" {
 		return text
 	}

@@ -56,7 +56,7 @@ func FromTemplates(templates []Template) *Workload {
 		Facts: func(values map[string]string) Facts {
 			facts := Facts{}
 			for key, value := range values {
-				facts[Template{Key: key}.Subject()] = views.Value(value)
+				facts[Template{Key: key}.Subject()] = views.Normalize(value)
 			}
 			return facts
 		},
@@ -78,7 +78,7 @@ func (t Template) write(ctx context.Context, l *Ledger) error {
 	defer pace.End()
 	for i := 0; pace.Next(ctx); i++ {
 		value := t.Fill(i)
-		if err := l.Write(ctx, t.Subject(), views.Value(value), clientv3.OpPut(t.Key, value)); err != nil {
+		if err := l.Write(ctx, t.Subject(), views.Normalize(value), clientv3.OpPut(t.Key, value)); err != nil {
 			return err
 		}
 	}

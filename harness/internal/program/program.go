@@ -146,7 +146,7 @@ func (p *Program) Start(ctx context.Context, targets []cluster.Target) error {
 	case e.Ask != "":
 		work.Go(func() { p.pollCommand(pollCtx, e) })
 	case e.View != "":
-		work.Go(func() { views.Follow(pollCtx, e.View, p.Run.Timing().Observe, p.readView, p.storeReport) })
+		work.Go(func() { views.Poll(pollCtx, e.View, p.Run.Timing().Observe, p.readView, p.storeReport) })
 	case p.In != nil:
 		go func() { // runs until In ends; it cannot be interrupted
 			_, err := io.Copy(guardian.NewLineWriter(p.handleLine), p.In)
@@ -214,7 +214,7 @@ var unbuffered = []string{"PYTHONUNBUFFERED=1"}
 
 // flushChecker returns a function that checks whether a program flushes the views it prints.
 func (p *Program) flushChecker() func(read []byte) {
-	blocks, calm := views.NewBlocks(time.Now()), p.Run.Bounds().Calm()
+	blocks, calm := views.NewBufferDetector(time.Now()), p.Run.Bounds().Calm()
 	return func(read []byte) {
 		if err := blocks.Read(time.Now(), read, calm); err != nil {
 			p.rejectReport(err)

@@ -6,28 +6,28 @@ import (
 	"time"
 )
 
-// Blocks notices a program that does not flush its lines. They arrive when its buffer is full, many at once, and never one alone.
-type Blocks struct {
+// BufferDetector notices a program that does not flush its lines. They arrive when its buffer is full, many at once, and never one alone.
+type BufferDetector struct {
 	last    time.Time // the time of the previous read
 	blocks  int
 	flushes bool // a line has come alone
 }
 
-// NewBlocks returns a detector for a program that starts now.
-func NewBlocks(now time.Time) *Blocks { return &Blocks{last: now} }
+// NewBufferDetector returns a detector for a program that starts now.
+func NewBufferDetector(now time.Time) *BufferDetector { return &BufferDetector{last: now} }
 
 // The smallest common buffer (4096 bytes minus a line), and how many lines a flushing program may print at once: one per cluster.
 const (
-	smallestBlock = 3500
-	mostAtOnce    = 3
+	minBlockSize   = 3500
+	maxLinesAtOnce = 3
 )
 
 // Read processes one chunk of output. It returns an error if buffering makes the program's views older than calm.
-func (b *Blocks) Read(now time.Time, read []byte, calm time.Duration) error {
+func (b *BufferDetector) Read(now time.Time, read []byte, calm time.Duration) error {
 	silent, lines := now.Sub(b.last), bytes.Count(read, []byte("\n"))
 	b.last = now
 	b.flushes = b.flushes || lines == 1 && bytes.HasSuffix(read, []byte("\n"))
-	if silent <= calm || lines <= mostAtOnce || len(read) < smallestBlock {
+	if silent <= calm || lines <= maxLinesAtOnce || len(read) < minBlockSize {
 		return nil
 	}
 	if b.blocks++; b.flushes || b.blocks < 2 { // the first block may be startup output

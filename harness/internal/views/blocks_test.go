@@ -10,14 +10,14 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// reads are the chunks of a program's output, by second.
-type reads struct {
-	blocks *Blocks
+// detectorWriter are the chunks of a program's output, by second.
+type detectorWriter struct {
+	blocks *BufferDetector
 	now    time.Time
 	err    error
 }
 
-func (r *reads) Write(b []byte) (int, error) {
+func (r *detectorWriter) Write(b []byte) (int, error) {
 	if err := r.blocks.Read(r.now, b, time.Second); r.err == nil {
 		r.err = err
 	}
@@ -55,7 +55,7 @@ func TestLinesThatAreNotFlushedArriveInBlocks(t *testing.T) {
 		}, false},
 	} {
 		start := time.Unix(0, 0)
-		r := &reads{blocks: NewBlocks(start), now: start}
+		r := &detectorWriter{blocks: NewBufferDetector(start), now: start}
 		out := bufio.NewWriterSize(r, test.buffer)
 		for i := range views {
 			r.now = r.now.Add(200 * time.Millisecond)

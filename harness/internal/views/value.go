@@ -8,10 +8,10 @@ import (
 	"strings"
 )
 
-// Value returns the form in which the value of a key is compared. A program that reads JSON may re-encode it with different spacing,
+// Normalize returns the form in which the value of a key is compared. A program that reads JSON may re-encode it with different spacing,
 // escapes and field order, and 1.0 for 1. Other text is compared byte by byte, and so is a number outside of objects and lists, since it
 // may be a version.
-func Value(text string) string {
+func Normalize(text string) string {
 	decoder := json.NewDecoder(strings.NewReader(text))
 	decoder.UseNumber()
 	var data any
@@ -22,7 +22,7 @@ func Value(text string) string {
 		return text
 	}
 	if _, alone := data.(json.Number); !alone {
-		data = plainNumbers(data)
+		data = normalizeNumbers(data)
 	}
 	var written bytes.Buffer
 	encoder := json.NewEncoder(&written) // which sorts the fields
@@ -33,16 +33,16 @@ func Value(text string) string {
 	return strings.TrimSuffix(written.String(), "\n")
 }
 
-// plainNumbers rewrites each number with a fraction or exponent in its shortest decimal form. Integers stay as they are, however long.
-func plainNumbers(data any) any {
+// normalizeNumbers rewrites each number with a fraction or exponent in its shortest decimal form. Integers stay as they are, however long.
+func normalizeNumbers(data any) any {
 	switch data := data.(type) {
 	case map[string]any:
 		for name, value := range data {
-			data[name] = plainNumbers(value)
+			data[name] = normalizeNumbers(value)
 		}
 	case []any:
 		for i, value := range data {
-			data[i] = plainNumbers(value)
+			data[i] = normalizeNumbers(value)
 		}
 	case json.Number:
 		if number, err := data.Float64(); err == nil && strings.ContainsAny(data.String(), ".eE") {

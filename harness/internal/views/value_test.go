@@ -17,7 +17,7 @@ func TestValuesAreTheSameIfTheirDataAre(t *testing.T) {
 		{`7`, ` 7`},
 	} {
 		for _, other := range same {
-			require.Equal(t, same[0], Value(other), other)
+			require.Equal(t, same[0], Normalize(other), other)
 		}
 	}
 	for _, pair := range [][2]string{
@@ -29,6 +29,6 @@ func TestValuesAreTheSameIfTheirDataAre(t *testing.T) {
 		{`{"limit":5} {}`, `{"limit": 5} {}`},
 		{`{"limit":5`, `{"limit": 5`},
 	} {
-		require.NotEqual(t, Value(pair[0]), Value(pair[1]))
+		require.NotEqual(t, Normalize(pair[0]), Normalize(pair[1]))
 	}
 }

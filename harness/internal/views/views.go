@@ -66,13 +66,13 @@ func (c *Cluster) UnmarshalJSON(text []byte) (err error) {
 	return err
 }
 
-// most is how large a view may be.
-const most = 16 << 20
+// maxViewSize is how large a view may be.
+const maxViewSize = 16 << 20
 
 // Read reads a view.
 func Read(r io.Reader) (Views, error) {
 	var v Views
-	decoder := json.NewDecoder(io.LimitReader(r, most))
+	decoder := json.NewDecoder(io.LimitReader(r, maxViewSize))
 	decoder.DisallowUnknownFields()
 	if err := decoder.Decode(&v); err != nil {
 		return v, fmt.Errorf("the view is malformed: %w", err)
@@ -90,9 +90,9 @@ func Read(r io.Reader) (Views, error) {
 
 // IsView reports whether a line that a program prints is a view, or meant to be one, and not its log.
 func IsView(line string) bool {
-	var any struct{ Format, Clusters json.RawMessage }
-	return strings.HasPrefix(line, "{") && json.Unmarshal([]byte(line), &any) == nil &&
-		(any.Clusters != nil || strings.Contains(string(any.Format), "stormwatch"))
+	var fields struct{ Format, Clusters json.RawMessage }
+	return strings.HasPrefix(line, "{") && json.Unmarshal([]byte(line), &fields) == nil &&
+		(fields.Clusters != nil || strings.Contains(string(fields.Format), "stormwatch"))
 }
 
 // Of finds the view of a cluster.
@@ -130,13 +130,13 @@ func (c Cluster) Known(kinds []record.Kind, of func(keys map[string]string) map[
 	return facts, nil
 }
 
-// timeout is how long a manager may take to serve its view.
-const timeout = 2 * time.Second
+// fetchTimeout is how long a manager may take to serve its view.
+const fetchTimeout = 2 * time.Second
 
-// Follow polls a URL until ctx ends, and passes on each view or error. Errors never contain the URL's secrets.
-func Follow(ctx context.Context, address string, every time.Duration, read func(io.Reader) (Views, error), take func(Views, error)) {
+// Poll polls a URL until ctx ends, and passes on each view or error. Errors never contain the URL's secrets.
+func Poll(ctx context.Context, address string, every time.Duration, read func(io.Reader) (Views, error), handle func(Views, error)) {
 	client := &http.Client{
-		Timeout: timeout, Transport: &http.Transport{MaxIdleConnsPerHost: 1},
+		Timeout: fetchTimeout, Transport: &http.Transport{MaxIdleConnsPerHost: 1},
 		CheckRedirect: func(to *http.Request, via []*http.Request) error {
 			if to.URL.Hostname() != via[0].URL.Hostname() || len(via) > 3 {
 				return fmt.Errorf("the view redirects to %s, which you did not specify", command.Hide(to.URL.String()))
@@ -148,7 +148,7 @@ func Follow(ctx context.Context, address string, every time.Duration, read func(
 	secrets := command.SecretsOf(address) // the service may repeat them
 	poll.Each(ctx, every, func() {
 		if v, err := fetch(ctx, client, address, read); ctx.Err() == nil {
-			take(v, secrets.HideError(err))
+			handle(v, secrets.HideError(err))
 		}
 	})
 }
@@ -158,21 +158,21 @@ func fetch(ctx context.Context, client *http.Client, address string, read func(i
 	if err != nil { // its text may have a part of a password
 		return Views{}, errors.New("the view: want a URL such as http://127.0.0.1:8080/view")
 	}
-	shown := command.Hide(address)
+	redacted := command.Hide(address)
 	response, err := client.Do(request)
 	if failed, ok := errors.AsType[*url.Error](err); ok { // its text contains the full URL, possibly a redirect's
 		err = failed.Err
 	}
 	if err != nil {
-		return Views{}, fmt.Errorf("the view at %s: %w", shown, err)
+		return Views{}, fmt.Errorf("the view at %s: %w", redacted, err)
 	}
 	defer func() { _ = response.Body.Close() }()
 	if response.StatusCode != http.StatusOK {
-		return Views{}, fmt.Errorf("the view at %s: %s", shown, response.Status)
+		return Views{}, fmt.Errorf("the view at %s: %s", redacted, response.Status)
 	}
 	v, err := read(response.Body)
 	if err != nil {
-		return v, fmt.Errorf("%s: %w", shown, err)
+		return v, fmt.Errorf("%s: %w", redacted, err)
 	}
 	return v, nil
 }
