@@ -84,7 +84,7 @@ func (a *saveFlags) open(o *outputs) (*saver, error) {
 	if k.runs != nil {
 		k.runs.Lines = true
 		if a.appendRuns {
-			if err := k.runs.Follow(); err != nil {
+			if err := k.runs.SetAppend(); err != nil {
 				return nil, fmt.Errorf("--record: %w", err)
 			}
 		}

@@ -158,7 +158,7 @@ func TestASoakThatGoesOnKeepsTheRunsOfBefore(t *testing.T) {
 	require.NoError(t, os.WriteFile(runs, append(text, text[:len(text)/2]...), 0o600))
 	f, err := whole.Open(runs)
 	require.NoError(t, err)
-	require.NoError(t, f.Follow())
+	require.NoError(t, f.SetAppend())
 	require.NoError(t, report.Write(f, report.Run{Format: report.Format, Seed: 7, Verdicts: []record.Verdict{}}))
 	require.NoError(t, f.Close())
 	list := mustReadRuns(t, runs)

@@ -21,27 +21,27 @@ type File struct {
 	// ones are appended.
 	Lines bool
 
-	name, path string // path has no symbolic links
-	file       *os.File
-	stat       fs.FileInfo
-	made       bool     // created by Open, and still empty
-	direct     bool     // writes go to file
-	from       int64    // the offset at which to append
-	beside     *os.File // gets the writes until it takes the place of file; nil before the first
-	failed     error    // the first write error; no writes follow it
+	name, path   string // path has no symbolic links
+	file         *os.File
+	stat         fs.FileInfo
+	created      bool     // created by Open, and still empty
+	direct       bool     // writes go to file
+	appendOffset int64    // the offset at which to append
+	temp         *os.File // gets the writes until it takes the place of file; nil before the first
+	writeErr     error    // the first write error; no writes follow it
 }
 
 // Open opens a file for writing, creating it if necessary.
 func Open(name string) (*File, error) {
-	_, missing := os.Stat(name)
-	f := &File{name: name, made: errors.Is(missing, fs.ErrNotExist)}
+	_, statErr := os.Stat(name)
+	f := &File{name: name, created: errors.Is(statErr, fs.ErrNotExist)}
 	var err error
 	// A terminal or a pipe may be open for writing only.
-	if f.file, err = os.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o666); errors.Is(err, fs.ErrPermission) && !f.made {
+	if f.file, err = os.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o666); errors.Is(err, fs.ErrPermission) && !f.created {
 		f.file, err = os.OpenFile(name, os.O_WRONLY, 0)
 	}
 	switch {
-	case err != nil && f.made:
+	case err != nil && f.created:
 		return nil, fmt.Errorf("%w: name a file in an existing, writable folder", err)
 	case err != nil:
 		return nil, err
@@ -81,65 +81,65 @@ func (f *File) Same(other fs.FileInfo) bool {
 	return f.stat.Mode().IsRegular() && os.SameFile(f.stat, other)
 }
 
-// Follow makes writes append after the last complete line. Anything after that line was cut off when a program was killed.
-func (f *File) Follow() (err error) {
+// SetAppend makes writes append after the last complete line. Anything after that line was cut off when a program was killed.
+func (f *File) SetAppend() (err error) {
 	if !f.direct {
-		f.from, err = wholeLines(f.file)
+		f.appendOffset, err = lastLineEnd(f.file)
 	}
 	return err
 }
 
 func (f *File) Write(b []byte) (n int, err error) {
-	if f.failed == nil && !f.direct && f.beside == nil {
-		f.failed = f.begin()
+	if f.writeErr == nil && !f.direct && f.temp == nil {
+		f.writeErr = f.begin()
 	}
-	if to := f.beside; f.failed == nil {
+	if to := f.temp; f.writeErr == nil {
 		if f.direct {
-			to, f.made = f.file, false
+			to, f.created = f.file, false
 		}
-		n, f.failed = to.Write(b)
+		n, f.writeErr = to.Write(b)
 	}
-	if f.failed == nil && f.Lines && !f.direct {
-		f.failed = f.replace()
+	if f.writeErr == nil && f.Lines && !f.direct {
+		f.writeErr = f.replace()
 	}
-	return n, f.named(f.failed)
+	return n, f.withName(f.writeErr)
 }
 
-// named makes an error name the file, rather than the temporary file.
-func (f *File) named(err error) error {
-	var of *fs.PathError
-	if errors.As(err, &of) {
-		of.Path = f.name
+// withName makes an error name the file, rather than the temporary file.
+func (f *File) withName(err error) error {
+	var pathErr *fs.PathError
+	if errors.As(err, &pathErr) {
+		pathErr.Path = f.name
 	}
 	return err
 }
 
 // begin prepares the first write.
 func (f *File) begin() (err error) {
-	if f.from > 0 {
+	if f.appendOffset > 0 {
 		f.direct = true
-		_, err = f.file.Seek(f.from, io.SeekStart)
-		return errors.Join(err, f.file.Truncate(f.from))
+		_, err = f.file.Seek(f.appendOffset, io.SeekStart)
+		return errors.Join(err, f.file.Truncate(f.appendOffset))
 	}
 	const pattern = ".stormwatch-*"
-	f.beside, err = os.CreateTemp(filepath.Dir(f.path), pattern)
+	f.temp, err = os.CreateTemp(filepath.Dir(f.path), pattern)
 	if errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS) { // nothing but the file itself can be written
-		f.beside, err = os.CreateTemp("", pattern)
+		f.temp, err = os.CreateTemp("", pattern)
 	}
 	if err == nil {
-		_ = f.beside.Chmod(f.stat.Mode().Perm()) // some file systems have no modes
+		_ = f.temp.Chmod(f.stat.Mode().Perm()) // some file systems have no modes
 	}
 	return err
 }
 
 // replace moves the temporary file into place. Later writes are appended there.
 func (f *File) replace() error {
-	written := f.beside.Name()
+	written := f.temp.Name()
 	defer os.Remove(written)
-	if err := f.beside.Close(); err != nil { // some disks say only now that they are full
+	if err := f.temp.Close(); err != nil { // some disks say only now that they are full
 		return err
 	}
-	f.direct, f.made, f.beside = true, false, nil
+	f.direct, f.created, f.temp = true, false, nil
 	if os.Rename(written, f.path) == nil {
 		_ = f.file.Close() // nothing was written to it
 		var err error
@@ -159,24 +159,24 @@ func (f *File) replace() error {
 
 // Close finishes the file. It does not repeat an error that Write has returned.
 func (f *File) Close() (err error) {
-	if f.beside != nil && f.failed == nil {
-		err = f.named(f.replace())
+	if f.temp != nil && f.writeErr == nil {
+		err = f.withName(f.replace())
 	}
-	if f.beside != nil {
-		_ = f.beside.Close()
-		_ = os.Remove(f.beside.Name())
+	if f.temp != nil {
+		_ = f.temp.Close()
+		_ = os.Remove(f.temp.Name())
 	}
 	if f.file != os.Stdout && f.file != os.Stderr {
 		err = errors.Join(err, f.file.Close())
 	}
-	if f.made {
+	if f.created {
 		err = errors.Join(err, os.Remove(f.path))
 	}
 	return err
 }
 
-// wholeLines returns where the last whole line of a file ends.
-func wholeLines(f *os.File) (int64, error) {
+// lastLineEnd returns where the last whole line of a file ends.
+func lastLineEnd(f *os.File) (int64, error) {
 	end, err := f.Seek(0, io.SeekEnd)
 	if err != nil {
 		return 0, err

@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// written writes texts to a file, and returns the errors of the last write and of Close.
-func written(t *testing.T, name string, lines bool, texts ...string) (writing, closing error) {
+// writeAll writes texts to a file, and returns the errors of the last write and of Close.
+func writeAll(t *testing.T, name string, lines bool, texts ...string) (writing, closing error) {
 	t.Helper()
 	f, err := Open(name)
 	require.NoError(t, err)
@@ -48,13 +48,13 @@ func TestAFileIsReplacedByWhatWasWritten(t *testing.T) {
 				name, file := c.make(dir)
 				before, err := os.ReadDir(dir)
 				require.NoError(t, err)
-				writing, closing := written(t, name, lines)
+				writing, closing := writeAll(t, name, lines)
 				require.NoError(t, writing)
 				require.NoError(t, closing)
 				after, err := os.ReadDir(dir)
 				require.NoError(t, err)
 				require.Len(t, after, len(before), "nothing was written")
-				writing, closing = written(t, name, lines, "a\n", "b\n")
+				writing, closing = writeAll(t, name, lines, "a\n", "b\n")
 				require.NoError(t, writing)
 				require.NoError(t, closing)
 				text, err := os.ReadFile(file)
@@ -83,7 +83,7 @@ func TestAFileWhoseWritingFailedIsAsItWas(t *testing.T) {
 		require.NoError(t, err)
 		_, err = f.Write([]byte("half"))
 		require.NoError(t, err)
-		require.NoError(t, f.beside.Close()) // the next write fails, as on a full disk
+		require.NoError(t, f.temp.Close()) // the next write fails, as on a full disk
 		_, err = f.Write([]byte(" a page"))
 		require.ErrorContains(t, err, "write "+name+": ")
 		require.NoError(t, f.Close(), "the write has told it")
@@ -113,7 +113,7 @@ func TestWhereTheLastWholeLineEndsIsFoundInLongLinesToo(t *testing.T) {
 		f, err := os.Open(name)
 		require.NoError(t, err)
 		defer f.Close()
-		end, err := wholeLines(f)
+		end, err := lastLineEnd(f)
 		require.NoError(t, err)
 		require.Equal(t, want, end)
 	}
