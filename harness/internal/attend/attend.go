@@ -148,7 +148,7 @@ func (a *Session) Run(ctx context.Context, onStart func()) error {
 		}
 		a.base.End()
 	}()
-	a.tasks.Go(func() { a.controlClient().Attend(work) })
+	a.tasks.Go(func() { a.controlClient().Run(work) })
 	if err := a.start(runCtx, func() { a.write(work) }); err != nil {
 		return err
 	}
@@ -246,9 +246,9 @@ func (a *Session) report(what string) {
 }
 
 // controlClient returns the control client. To keep the load on an external cluster low, it waits for a member's answer before asking it again.
-func (a *Session) controlClient() *witness.Witness {
-	return &witness.Witness{
-		Cluster: a.Cluster, Every: time.Second, Timeout: 2 * a.Timing.RequestTimeout, Prefixes: a.prefixes, Patient: true, Recorder: a,
-		Wanted: a.generation, Seats: a.memberConfigs, Ask: a.pollMember, From: a.resumeRevision, Hear: a.handleWatch, Failed: a.handleError,
+func (a *Session) controlClient() *witness.Client {
+	return &witness.Client{
+		Cluster: a.Cluster, Every: time.Second, Timeout: 2 * a.Timing.RequestTimeout, Prefixes: a.prefixes, Sequential: true, Recorder: a,
+		Epoch: a.generation, Members: a.memberConfigs, Read: a.pollMember, ResumeRevision: a.resumeRevision, OnWatch: a.handleWatch, OnError: a.handleError,
 	}
 }

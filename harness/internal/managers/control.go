@@ -28,11 +28,11 @@ func (m *Manager) startEtcdControl(ctx context.Context, c *cluster.Cluster) {
 	listed := map[string]time.Duration{}  // how long each member has been in a readable member list
 	known := map[string]clientv3.Config{} // the members that the manager could know, including those that have left since
 	history := 0
-	ctl := &witness.Witness{
+	ctl := &witness.Client{
 		Cluster: c.Name(), Every: every, Timeout: ControlTimeout(t), Prefixes: m.group.Workload.Prefixes, Recorder: m.Recorder,
-		Wanted: epoch, More: func() []string { return cluster.SampleRewrittenKey(c) },
-		Lease: int64(m.Number), Keeps: func() bool { return len(m.group.Workload.Things)+len(m.ownKeys(c)) > 0 },
-		Seats: func(served bool) map[string]clientv3.Config {
+		Epoch: epoch, ExtraPrefixes: func() []string { return cluster.SampleRewrittenKey(c) },
+		Lease: int64(m.Number), NeedsLease: func() bool { return len(m.group.Workload.Things)+len(m.ownKeys(c)) > 0 },
+		Members: func(served bool) map[string]clientv3.Config {
 			m.mu.Lock()
 			target := m.lastTarget[c]
 			m.mu.Unlock()
@@ -56,5 +56,5 @@ func (m *Manager) startEtcdControl(ctx context.Context, c *cluster.Cluster) {
 			return maps.Clone(known)
 		},
 	}
-	m.run.Go(func(context.Context) { ctl.Attend(ctx) })
+	m.run.Go(func(context.Context) { ctl.Run(ctx) })
 }

@@ -24,26 +24,26 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// Witness asks the members of one cluster. Its fields are set before use.
-type Witness struct {
+// Client is the control client for the members of one cluster. Its fields are set before use.
+type Client struct {
 	Cluster string
-	// Seats returns, by name, the client configuration for each member that the manager can currently know about. served means that a
+	// Members returns, by name, the client configuration for each member that the manager can currently know about. served means that a
 	// member has answered recently, so the manager could have read the member list.
-	Seats func(served bool) map[string]clientv3.Config
-	// Wanted returns zero while nothing can be wrong, and the control client is then idle. The value differs after each change, which makes
+	Members func(served bool) map[string]clientv3.Config
+	// Epoch returns zero while nothing can be wrong, and the control client is then idle. The value differs after each change, which makes
 	// the control client reconnect, since the manager may have to.
-	Wanted func() int
+	Epoch func() int
 	// Every is how often it reads, and Timeout how long it waits for an answer: longer than the manager does, to tell late answers from
 	// lost ones.
 	Every, Timeout time.Duration
 	// Prefixes are what it watches.
 	Prefixes []string
-	// More returns further prefixes to watch, which are not known at the start. Nil: there are none.
-	More func() []string
-	// Keeps says whether the manager needs a lease now. Then the control client tries to hold one too, with the ID Lease. Nil: it asks for
+	// ExtraPrefixes returns further prefixes to watch, which are not known at the start. Nil: there are none.
+	ExtraPrefixes func() []string
+	// NeedsLease says whether the manager needs a lease now. Then the control client tries to hold one too, with the ID Lease. Nil: it asks for
 	// none, and writes nothing.
-	Keeps func() bool
-	Lease int64
+	NeedsLease func() bool
+	Lease      int64
 	// Recorder receives what it learns: a [record.Recorder].
 	Recorder interface {
 		Now() time.Duration
@@ -52,96 +52,97 @@ type Witness struct {
 
 	// The remaining fields are for external clusters, where load matters and no ledger records the writes.
 
-	// Patient makes the control client ask a member again only after its answer.
-	Patient bool
-	// Ask makes the read. Nil: the default read. Failed receives why a member does not answer.
-	Ask    func(ctx context.Context, member string, client *clientv3.Client) error
-	Failed func(member string, why error)
-	// From is the revision from which the watch of a prefix resumes, and Hear receives what it delivers. Nil: it begins now.
-	From func(ctx context.Context, prefix string) int64
-	Hear func(member, prefix string, said clientv3.WatchResponse)
+	// The remaining fields are for external clusters, where load matters and no ledger records the writes. Sequential makes the control
+	// client wait for a member's answer before it sends the next request.
+	Sequential bool
+	// Read makes the read. Nil: the default read. OnError receives why a member does not answer.
+	Read    func(ctx context.Context, member string, client *clientv3.Client) error
+	OnError func(member string, why error)
+	// ResumeRevision is the revision from which the watch of a prefix resumes, and OnWatch receives what it delivers. Nil: it begins now.
+	ResumeRevision func(ctx context.Context, prefix string) int64
+	OnWatch        func(member, prefix string, said clientv3.WatchResponse)
 
-	seats    map[string]*seat
-	changes  int // the last result of Wanted
-	turn     int // how often it has read
-	running  sync.WaitGroup
-	answered atomic.Int64 // when the last answer came
+	members    map[string]*memberClient
+	lastEpoch  int // the last result of Wanted
+	round      int // how often it has read
+	running    sync.WaitGroup
+	lastAnswer atomic.Int64 // when the last answer came
 }
 
-// Attend runs the control client until ctx ends.
-func (w *Witness) Attend(ctx context.Context) {
-	w.seats = map[string]*seat{}
+// Run runs the control client until ctx ends.
+func (w *Client) Run(ctx context.Context) {
+	w.members = map[string]*memberClient{}
 	poll.Each(ctx, w.Every, func() {
-		served := len(w.seats) == 0 || w.Recorder.Now()-time.Duration(w.answered.Load()) < w.Timeout+w.Every
-		wanted := w.Seats(served)
-		change := w.Wanted()
-		if change == 0 {
-			clear(wanted)
+		served := len(w.members) == 0 || w.Recorder.Now()-time.Duration(w.lastAnswer.Load()) < w.Timeout+w.Every
+		configs := w.Members(served)
+		epoch := w.Epoch()
+		if epoch == 0 {
+			clear(configs)
 		}
-		for name, s := range w.seats {
-			if config, still := wanted[name]; !still || change != w.changes || !s.suits(config) {
-				s.again.Store(still)
-				s.leave()
-				delete(w.seats, name)
+		for name, s := range w.members {
+			if config, still := configs[name]; !still || epoch != w.lastEpoch || !s.matches(config) {
+				s.reconnecting.Store(still)
+				s.cancel()
+				delete(w.members, name)
 			}
 		}
-		w.changes = change
-		w.turn++
-		holds := w.Keeps != nil && len(wanted) > 0 && w.turn%leaseTurns == 0 && w.Keeps()
+		w.lastEpoch = epoch
+		w.round++
+		needsLease := w.NeedsLease != nil && len(configs) > 0 && w.round%leaseRounds == 0 && w.NeedsLease()
 		sent := w.Recorder.Now() // one instant for all members, so that any member's answer counts for the whole round
-		for name, config := range wanted {
-			if w.seats[name] == nil {
-				w.seats[name] = w.take(ctx, name, config)
+		for name, config := range configs {
+			if w.members[name] == nil {
+				w.members[name] = w.connect(ctx, name, config)
 			}
-			s := w.seats[name]
+			s := w.members[name]
 			w.running.Go(func() { s.read(sent) })
-			if holds {
-				w.running.Go(func() { s.try(sent, true, s.hold) })
+			if needsLease {
+				w.running.Go(func() { s.measure(sent, true, s.tryLease) })
 			}
 		}
 	})
-	for _, s := range w.seats {
-		s.leave()
+	for _, s := range w.members {
+		s.cancel()
 	}
 	w.running.Wait()
 }
 
-// window is HTTP/2's initial flow control window.
-const window = 64 << 10
+// initialWindowSize is HTTP/2's initial flow control window.
+const initialWindowSize = 64 << 10
 
-// leaseTurns is the number of reads between lease attempts. Leases are long-lived, and every member persists each attempt.
-const leaseTurns = 5
+// leaseRounds is the number of reads between lease attempts. Leases are long-lived, and every member persists each attempt.
+const leaseRounds = 5
 
-// seat is the control client's connection to one member.
-type seat struct {
-	of     *Witness
-	member string
-	config clientv3.Config
-	ctx    context.Context
-	leave  context.CancelFunc
-	client chan *clientv3.Client // holds the client once it is there
-	asks   atomic.Bool           // a read is under way
-	loaded atomic.Bool           // everything has been read once
-	again  atomic.Bool           // it is reconnecting, so pending requests will not be answered
+// memberClient is the control client's connection to one member.
+type memberClient struct {
+	parent       *Client
+	member       string
+	config       clientv3.Config
+	ctx          context.Context
+	cancel       context.CancelFunc
+	client       chan *clientv3.Client // holds the client once it is there
+	reading      atomic.Bool           // a read is under way
+	loaded       atomic.Bool           // everything has been read once
+	reconnecting atomic.Bool           // it is reconnecting, so pending requests will not be answered
 }
 
-// take connects to a member. With a password that takes a login, which is tried until it succeeds.
-func (w *Witness) take(ctx context.Context, member string, config clientv3.Config) *seat {
-	s := &seat{of: w, member: member, config: config, client: make(chan *clientv3.Client, 1)}
-	s.ctx, s.leave = context.WithCancel(ctx)
+// connect connects to a member. With a password that takes a login, which is tried until it succeeds.
+func (w *Client) connect(ctx context.Context, member string, config clientv3.Config) *memberClient {
+	s := &memberClient{parent: w, member: member, config: config, client: make(chan *clientv3.Client, 1)}
+	s.ctx, s.cancel = context.WithCancel(ctx)
 	config.Context, config.DialTimeout = s.ctx, w.Timeout
 	// Reconnect immediately, to be the first to know when a member is back.
 	again := grpc.ConnectParams{Backoff: backoff.Config{BaseDelay: w.Every, Multiplier: 1, MaxDelay: w.Every}, MinConnectTimeout: w.Timeout}
 	config.DialOptions = append(slices.Clone(config.DialOptions), grpc.WithConnectParams(again))
-	if !w.Patient {
+	if !w.Sequential {
 		// gRPC widens the window with each large answer that it receives. A client that times out and starts over never gets that far.
-		config.DialOptions = append(config.DialOptions, grpc.WithInitialWindowSize(window), grpc.WithInitialConnWindowSize(window))
+		config.DialOptions = append(config.DialOptions, grpc.WithInitialWindowSize(initialWindowSize), grpc.WithInitialConnWindowSize(initialWindowSize))
 	}
 	w.running.Go(func() {
 		for s.ctx.Err() == nil {
 			client, err := clientv3.New(config)
 			if err != nil {
-				w.failed(member, err)
+				w.reportError(member, err)
 				select {
 				case <-time.After(w.Timeout):
 				case <-s.ctx.Done():
@@ -149,8 +150,8 @@ func (w *Witness) take(ctx context.Context, member string, config clientv3.Confi
 				continue
 			}
 			prefixes := w.Prefixes
-			if w.More != nil {
-				prefixes = slices.Concat(prefixes, w.More())
+			if w.ExtraPrefixes != nil {
+				prefixes = slices.Concat(prefixes, w.ExtraPrefixes())
 			}
 			for _, prefix := range prefixes {
 				w.running.Go(func() { s.watch(client, prefix) })
@@ -163,65 +164,65 @@ func (w *Witness) take(ctx context.Context, member string, config clientv3.Confi
 	return s
 }
 
-// suits reports whether the seat has the credentials and the endpoint of another configuration.
-func (s *seat) suits(c clientv3.Config) bool {
+// matches reports whether the client has the credentials and the endpoint of another configuration.
+func (s *memberClient) matches(c clientv3.Config) bool {
 	return s.config.TLS == c.TLS && s.config.Username == c.Username && s.config.Password == c.Password &&
 		s.config.Endpoints[0] == c.Endpoints[0]
 }
 
 // read makes one read that needs a quorum.
-func (s *seat) read(sent time.Duration) {
-	if s.asks.Swap(true) && s.of.Patient {
+func (s *memberClient) read(sent time.Duration) {
+	if s.reading.Swap(true) && s.parent.Sequential {
 		return
 	}
-	defer s.asks.Store(false)
-	s.try(sent, false, func(ctx context.Context, client *clientv3.Client) (err error) {
-		if s.of.Ask != nil {
-			err = s.of.Ask(ctx, s.member, client)
+	defer s.reading.Store(false)
+	s.measure(sent, false, func(ctx context.Context, client *clientv3.Client) (err error) {
+		if s.parent.Read != nil {
+			err = s.parent.Read(ctx, s.member, client)
 		} else {
-			err = s.ask(ctx, client)
+			err = s.defaultRead(ctx, client)
 		}
 		if err != nil {
-			s.of.failed(s.member, err)
+			s.parent.reportError(s.member, err)
 		}
 		return err
 	})
 }
 
-// try asks the member for something, and records whether and when it was answered.
-func (s *seat) try(sent time.Duration, lease bool, ask func(context.Context, *clientv3.Client) error) {
-	sight := record.Sight{Cluster: s.of.Cluster, Member: s.member, Sent: sent, Answered: -1, Lease: lease}
-	ctx, cancel := context.WithTimeout(s.ctx, s.of.Timeout)
+// measure sends the member a request, and records whether and when it was answered.
+func (s *memberClient) measure(sent time.Duration, lease bool, request func(context.Context, *clientv3.Client) error) {
+	sight := record.Sight{Cluster: s.parent.Cluster, Member: s.member, Sent: sent, Answered: -1, Lease: lease}
+	ctx, cancel := context.WithTimeout(s.ctx, s.parent.Timeout)
 	defer cancel()
 	select {
 	case client := <-s.client:
 		s.client <- client
-		if ask(ctx, client) == nil {
-			sight.Answered = s.of.Recorder.Now()
-			s.of.answered.Store(int64(sight.Answered))
+		if request(ctx, client) == nil {
+			sight.Answered = s.parent.Recorder.Now()
+			s.parent.lastAnswer.Store(int64(sight.Answered))
 		}
 	case <-ctx.Done():
 	}
-	if s.ctx.Err() == nil || s.again.Load() {
-		s.of.Recorder.Sight(sight)
+	if s.ctx.Err() == nil || s.reconnecting.Load() {
+		s.parent.Recorder.Sight(sight)
 	}
 }
 
-func (w *Witness) failed(member string, why error) {
-	if w.Failed != nil {
-		w.Failed(member, why)
+func (w *Client) reportError(member string, why error) {
+	if w.OnError != nil {
+		w.OnError(member, why)
 	}
 }
 
-// ask makes a read that needs a quorum. The first one through a connection reads everything that the manager watches, as the manager must:
+// defaultRead makes a read that needs a quorum. The first one through a connection reads everything that the manager watches, as the manager must:
 // a large answer takes longer on a slow link. Later reads only count keys.
-func (s *seat) ask(ctx context.Context, client *clientv3.Client) error {
+func (s *memberClient) defaultRead(ctx context.Context, client *clientv3.Client) error {
 	kv := pb.NewKVClient(client.ActiveConnection())
-	if s.loaded.Load() || len(s.of.Prefixes) == 0 {
+	if s.loaded.Load() || len(s.parent.Prefixes) == 0 {
 		_, err := kv.Range(ctx, &pb.RangeRequest{Key: []byte{0}, CountOnly: true})
 		return err
 	}
-	for _, prefix := range s.of.Prefixes {
+	for _, prefix := range s.parent.Prefixes {
 		read := &pb.RangeRequest{Key: []byte(prefix), RangeEnd: []byte(clientv3.GetPrefixRangeEnd(prefix))}
 		if _, err := kv.Range(ctx, read, grpc.MaxCallRecvMsgSize(math.MaxInt32)); err != nil {
 			return err
@@ -231,21 +232,21 @@ func (s *seat) ask(ctx context.Context, client *clientv3.Client) error {
 	return nil
 }
 
-// hold concurrently makes every request needed to keep a key under a lease. It leaves no key behind: it puts a nonexistent key with
+// tryLease concurrently makes every request needed to keep a key under a lease. It leaves no key behind: it puts a nonexistent key with
 // IgnoreValue, which etcd processes like any other write before answering that the key is missing.
-func (s *seat) hold(ctx context.Context, client *clientv3.Client) error {
+func (s *memberClient) tryLease(ctx context.Context, client *clientv3.Client) error {
 	kv, leases := pb.NewKVClient(client.ActiveConnection()), pb.NewLeaseClient(client.ActiveConnection())
 	var all errgroup.Group
 	all.Go(func() error {
-		_, err := leases.LeaseGrant(ctx, &pb.LeaseGrantRequest{ID: s.of.Lease, TTL: int64(s.of.Timeout / time.Second)})
-		return unless(err, rpctypes.ErrGRPCLeaseExist)
+		_, err := leases.LeaseGrant(ctx, &pb.LeaseGrantRequest{ID: s.parent.Lease, TTL: int64(s.parent.Timeout / time.Second)})
+		return ignoreError(err, rpctypes.ErrGRPCLeaseExist)
 	})
 	all.Go(func() error {
 		stream, err := leases.LeaseKeepAlive(ctx)
 		if err != nil {
 			return err
 		}
-		if err := stream.Send(&pb.LeaseKeepAliveRequest{ID: s.of.Lease}); err != nil {
+		if err := stream.Send(&pb.LeaseKeepAliveRequest{ID: s.parent.Lease}); err != nil {
 			return err
 		}
 		_, err = stream.Recv()
@@ -259,34 +260,34 @@ func (s *seat) hold(ctx context.Context, client *clientv3.Client) error {
 	})
 	all.Go(func() error {
 		_, err := kv.Put(ctx, &pb.PutRequest{Key: []byte("stormwatch/witness"), IgnoreValue: true})
-		return unless(err, rpctypes.ErrGRPCKeyNotFound)
+		return ignoreError(err, rpctypes.ErrGRPCKeyNotFound)
 	})
 	return all.Wait()
 }
 
-// unless returns err, or nil if err is done, which shows that the member processed the request.
-func unless(err, done error) error {
-	if rpctypes.ErrorDesc(err) == rpctypes.ErrorDesc(done) {
+// ignoreError returns err, or nil if it is the expected error, which shows that the member processed the request.
+func ignoreError(err, expected error) error {
+	if rpctypes.ErrorDesc(err) == rpctypes.ErrorDesc(expected) {
 		return nil
 	}
 	return err
 }
 
 // watch records when updates arrive through the member.
-func (s *seat) watch(client *clientv3.Client, prefix string) {
-	poll.Each(s.ctx, s.of.Every, func() { // etcd ends a watch whose member has lost its leader
+func (s *memberClient) watch(client *clientv3.Client, prefix string) {
+	poll.Each(s.ctx, s.parent.Every, func() { // etcd ends a watch whose member has lost its leader
 		from := int64(0)
-		if s.of.From != nil {
-			from = s.of.From(s.ctx, prefix)
+		if s.parent.ResumeRevision != nil {
+			from = s.parent.ResumeRevision(s.ctx, prefix)
 		}
 		for answer := range client.Watch(clientv3.WithRequireLeader(s.ctx), prefix, clientv3.WithPrefix(), clientv3.WithRev(from)) {
-			if s.of.Hear != nil {
-				s.of.Hear(s.member, prefix, answer)
+			if s.parent.OnWatch != nil {
+				s.parent.OnWatch(s.member, prefix, answer)
 			}
 			if n := len(answer.Events); n > 0 && s.ctx.Err() == nil {
-				now := s.of.Recorder.Now()
-				s.of.Recorder.Sight(record.Sight{
-					Cluster: s.of.Cluster, Member: s.member, Sent: now, Answered: now,
+				now := s.parent.Recorder.Now()
+				s.parent.Recorder.Sight(record.Sight{
+					Cluster: s.parent.Cluster, Member: s.member, Sent: now, Answered: now,
 					Revision: answer.Events[n-1].Kv.ModRevision,
 				})
 			}

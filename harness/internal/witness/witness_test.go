@@ -29,13 +29,13 @@ func TestAllMembersAreAskedAtTheSameInstant(t *testing.T) {
 	offline := grpc.WithContextDialer(func(context.Context, string) (net.Conn, error) { return nil, net.ErrClosed })
 	member := clientv3.Config{Endpoints: []string{"member:2379"}, DialOptions: []grpc.DialOption{offline}}
 	r := &recorder{sights: make(chan record.Sight)}
-	w := Witness{
-		Every: time.Hour, Timeout: time.Hour, Recorder: r, Wanted: func() int { return 1 },
-		Seats: func(bool) map[string]clientv3.Config { return map[string]clientv3.Config{"m1": member, "m2": member} },
-		Ask:   func(context.Context, string, *clientv3.Client) error { return nil },
+	w := Client{
+		Every: time.Hour, Timeout: time.Hour, Recorder: r, Epoch: func() int { return 1 },
+		Members: func(bool) map[string]clientv3.Config { return map[string]clientv3.Config{"m1": member, "m2": member} },
+		Read:    func(context.Context, string, *clientv3.Client) error { return nil },
 	}
 	var running sync.WaitGroup
 	t.Cleanup(running.Wait)
-	running.Go(func() { w.Attend(t.Context()) })
+	running.Go(func() { w.Run(t.Context()) })
 	require.Equal(t, (<-r.sights).Sent, (<-r.sights).Sent)
 }
