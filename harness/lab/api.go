@@ -18,8 +18,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/point"
 )
 
-// order is the body of POST /api/fault.
-type order struct {
+// faultRequest is the body of POST /api/fault.
+type faultRequest struct {
 	// Fault is the expression of a fault, such as HangDisk(alpha/leader).
 	Fault string `json:"fault"`
 }
@@ -39,25 +39,25 @@ func (h Heal) String() string {
 	return h.Fault
 }
 
-// means reports whether h selects a fault.
-func (h Heal) means(i InForce) bool {
+// matches reports whether h selects a fault.
+func (h Heal) matches(i InForce) bool {
 	return (h.ID == 0 || h.ID == i.ID) && (h.Fault == "" || h.Fault == i.Fault || h.Fault == i.Text)
 }
 
-// healing is the answer to POST /api/heal: the faults that were healed, the newest first.
-type healing struct {
+// healResponse is the response to POST /api/heal: the faults that were healed, the newest first.
+type healResponse struct {
 	Healed []InForce `json:"healed"`
 }
 
-// offer is a fault that can be chosen on the live page.
-type offer struct {
+// faultOption is a fault that can be chosen on the live page.
+type faultOption struct {
 	Fault string `json:"fault"`
 	About string `json:"about"`
 	Once  bool   `json:"once"`
 }
 
-// problem is the body of every answer that is an error.
-type problem struct {
+// errorResponse is the body of every error response.
+type errorResponse struct {
 	Error string `json:"error"`
 }
 
@@ -69,7 +69,7 @@ func (s *session) routes() http.Handler {
 		method string
 		serve  http.HandlerFunc
 	}{
-		"/api/state":    {http.MethodGet, func(w http.ResponseWriter, _ *http.Request) { answer(w, http.StatusOK, s.state()) }},
+		"/api/state":    {http.MethodGet, func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, http.StatusOK, s.state()) }},
 		"/api/fault":    {http.MethodPost, s.postFault},
 		"/api/heal":     {http.MethodPost, s.postHeal},
 		"/api/faults":   {http.MethodGet, s.getFaults},
@@ -77,31 +77,31 @@ func (s *session) routes() http.Handler {
 		"/api/lanes":    {http.MethodGet, s.getLanes},
 	} {
 		mux.HandleFunc(one.method+" "+path, one.serve)
-		mux.HandleFunc(path, only(one.method))
+		mux.HandleFunc(path, methodNotAllowed(one.method))
 	}
 	mux.Handle("/failpoints/", http.StripPrefix("/failpoints", s.failpoints()))
 	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
-		fail(w, http.StatusNotFound, fmt.Errorf("there is nothing at %s; the API is described in docs/lab.md", r.URL.Path))
+		writeError(w, http.StatusNotFound, fmt.Errorf("there is nothing at %s; the API is described in docs/lab.md", r.URL.Path))
 	})
 	return mux
 }
 
-// only rejects a request that uses the wrong method for its path.
-func only(method string) http.HandlerFunc {
+// methodNotAllowed rejects a request that uses the wrong method for its path.
+func methodNotAllowed(method string) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Allow", method)
-		fail(w, http.StatusMethodNotAllowed, fmt.Errorf("%s %s: want %s", r.Method, r.URL.Path, method))
+		writeError(w, http.StatusMethodNotAllowed, fmt.Errorf("%s %s: want %s", r.Method, r.URL.Path, method))
 	}
 }
 
 func (s *session) postFault(w http.ResponseWriter, r *http.Request) {
-	var o order
-	if !read(w, r, &o) {
+	var o faultRequest
+	if !readJSON(w, r, &o) {
 		return
 	}
 	f, err := fault.Parse(o.Fault)
 	if err != nil {
-		fail(w, http.StatusBadRequest, err)
+		writeError(w, http.StatusBadRequest, err)
 		return
 	}
 	var injected InForce
@@ -110,36 +110,36 @@ func (s *session) postFault(w http.ResponseWriter, r *http.Request) {
 		return err
 	})
 	if err != nil {
-		fail(w, status(err), fmt.Errorf("%s: %w", f, err))
+		writeError(w, httpStatus(err), fmt.Errorf("%s: %w", f, err))
 		return
 	}
-	answer(w, http.StatusCreated, injected)
+	writeJSON(w, http.StatusCreated, injected)
 }
 
 func (s *session) postHeal(w http.ResponseWriter, r *http.Request) {
 	var h Heal
-	if !read(w, r, &h) {
+	if !readJSON(w, r, &h) {
 		return
 	}
 	if h.Fault != "" {
 		f, err := fault.Parse(h.Fault)
 		if err != nil {
-			fail(w, http.StatusBadRequest, err)
+			writeError(w, http.StatusBadRequest, err)
 			return
 		}
 		h.Fault = f.String()
 	}
-	healed := healing{Healed: []InForce{}}
+	healed := healResponse{Healed: []InForce{}}
 	err := s.do(r.Context(), func(w *harness.World) error {
 		list, err := s.heal(w, h)
 		healed.Healed = append(healed.Healed, list...)
 		return err
 	})
 	if err != nil {
-		fail(w, status(err), fmt.Errorf("heal: %w", err))
+		writeError(w, httpStatus(err), fmt.Errorf("heal: %w", err))
 		return
 	}
-	answer(w, http.StatusOK, healed)
+	writeJSON(w, http.StatusOK, healed)
 }
 
 // getFaults responds with the faults available for the member or cluster in the query, with default arguments.
@@ -147,20 +147,20 @@ func (s *session) getFaults(w http.ResponseWriter, r *http.Request) {
 	cluster, member := r.URL.Query().Get("cluster"), r.URL.Query().Get("member")
 	c, err := s.world.Find(cluster)
 	if err != nil {
-		fail(w, http.StatusNotFound, err)
+		writeError(w, http.StatusNotFound, err)
 		return
 	}
 	if member != "" && !slices.ContainsFunc(c.Members(), func(m *harness.Member) bool { return m.Name() == member }) {
-		fail(w, http.StatusNotFound, fmt.Errorf("cluster %s has no member %q", cluster, member))
+		writeError(w, http.StatusNotFound, fmt.Errorf("cluster %s has no member %q", cluster, member))
 		return
 	}
-	answer(w, http.StatusOK, s.offers(c, member))
+	writeJSON(w, http.StatusOK, s.faultOptions(c, member))
 }
 
-// offers returns the faults available for a member, or for the cluster if member is empty. It omits faults that need TLS or authentication
+// faultOptions returns the faults available for a member, or for the cluster if member is empty. It omits faults that need TLS or authentication
 // if the cluster lacks it.
-func (s *session) offers(c *harness.Cluster, member string) []offer {
-	on, list := harness.Ref{Cluster: c.Name(), Member: member}, []offer{}
+func (s *session) faultOptions(c *harness.Cluster, member string) []faultOption {
+	on, list := harness.Ref{Cluster: c.Name(), Member: member}, []faultOption{}
 	var others []harness.Ref
 	for _, m := range c.Members() {
 		if m.Ref() != on {
@@ -168,18 +168,18 @@ func (s *session) offers(c *harness.Cluster, member string) []offer {
 		}
 	}
 	for _, d := range fault.All() {
-		if (d.On == fault.OnCluster) != (on.Member == "") || !s.suits(d, on.Cluster) {
+		if (d.On == fault.OnCluster) != (on.Member == "") || !s.supports(d, on.Cluster) {
 			continue
 		}
 		if f, err := fault.Usual(d.Name, on, others); err == nil {
-			list = append(list, offer{Fault: f.String(), About: d.About, Once: d.Once})
+			list = append(list, faultOption{Fault: f.String(), About: d.About, Once: d.Once})
 		}
 	}
 	return list
 }
 
-// suits reports whether a cluster has what a fault needs.
-func (s *session) suits(d fault.Description, cluster string) bool {
+// supports reports whether a cluster has what a fault needs.
+func (s *session) supports(d fault.Description, cluster string) bool {
 	for _, spec := range s.options.Clusters {
 		if spec.Name == cluster {
 			return (!d.TLS || spec.TLS) && (!d.Auth || spec.Auth)
@@ -190,8 +190,8 @@ func (s *session) suits(d fault.Description, cluster string) bool {
 
 // getSchedule answers with what was done so far, as a schedule.
 func (s *session) getSchedule(w http.ResponseWriter, _ *http.Request) {
-	text := s.schedule(s.soFar()).String()
-	answer(w, http.StatusOK, struct {
+	text := s.schedule(s.snapshot()).String()
+	writeJSON(w, http.StatusOK, struct {
 		Schedule string `json:"schedule"`
 	}{text})
 }
@@ -208,52 +208,52 @@ func (s *session) failpoints() http.Handler {
 			return
 		case http.MethodPut, http.MethodDelete:
 		default:
-			only("GET, PUT, DELETE")(w, r)
+			methodNotAllowed("GET, PUT, DELETE")(w, r)
 			return
 		}
-		terms, err := io.ReadAll(http.MaxBytesReader(w, r.Body, bodyBytes))
+		terms, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBodyBytes))
 		if err != nil {
-			fail(w, http.StatusRequestEntityTooLarge, err)
+			writeError(w, http.StatusRequestEntityTooLarge, err)
 			return
 		}
 		if r.Method == http.MethodPut {
 			if err := s.world.CheckSwitch(point.Path(path), string(terms)); err != nil {
-				fail(w, http.StatusBadRequest, err)
+				writeError(w, http.StatusBadRequest, err)
 				return
 			}
 		}
 		err = s.do(r.Context(), func(world *harness.World) error {
 			r.Body = io.NopCloser(strings.NewReader(string(terms)))
 			handler.ServeHTTP(w, r)
-			s.follow(world)
+			s.syncFailpoints(world)
 			return nil
 		})
 		if err != nil {
-			fail(w, status(err), err)
+			writeError(w, httpStatus(err), err)
 			return
 		}
-		s.threw(path, r.Method == http.MethodPut)
+		s.trackFailpoint(path, r.Method == http.MethodPut)
 	})
 }
 
-// threw tracks the failpoints to switch off at the end.
-func (s *session) threw(path string, on bool) {
+// trackFailpoint tracks the failpoints to switch off at the end.
+func (s *session) trackFailpoint(path string, on bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if on {
-		s.thrown[path] = true
+		s.enabledPoints[path] = true
 	} else {
-		delete(s.thrown, path)
+		delete(s.enabledPoints, path)
 	}
 }
 
-// read decodes a request's JSON body. If it is invalid, read responds with an error and returns false.
-func read(w http.ResponseWriter, r *http.Request, into any) bool {
+// readJSON decodes a request's JSON body. If it is invalid, read responds with an error and returns false.
+func readJSON(w http.ResponseWriter, r *http.Request, into any) bool {
 	if kind, _, err := mime.ParseMediaType(r.Header.Get("Content-Type")); err != nil || kind != "application/json" {
-		fail(w, http.StatusUnsupportedMediaType, errors.New("want a body in JSON, with Content-Type: application/json"))
+		writeError(w, http.StatusUnsupportedMediaType, errors.New("want a body in JSON, with Content-Type: application/json"))
 		return false
 	}
-	decoder := json.NewDecoder(http.MaxBytesReader(w, r.Body, bodyBytes))
+	decoder := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxBodyBytes))
 	decoder.DisallowUnknownFields()
 	err := decoder.Decode(into)
 	if err == nil && decoder.More() {
@@ -262,15 +262,15 @@ func read(w http.ResponseWriter, r *http.Request, into any) bool {
 	var large *http.MaxBytesError
 	switch {
 	case errors.As(err, &large):
-		fail(w, http.StatusRequestEntityTooLarge, fmt.Errorf("the body is larger than %d bytes", bodyBytes))
+		writeError(w, http.StatusRequestEntityTooLarge, fmt.Errorf("the body is larger than %d bytes", maxBodyBytes))
 	case err != nil:
-		fail(w, http.StatusBadRequest, fmt.Errorf("invalid request body: %w", err))
+		writeError(w, http.StatusBadRequest, fmt.Errorf("invalid request body: %w", err))
 	}
 	return err == nil
 }
 
-// status returns the HTTP status for a failed command. The default is a conflict, since the command may succeed later.
-func status(err error) int {
+// httpStatus returns the HTTP status for a failed command. The default is a conflict, since the command may succeed later.
+func httpStatus(err error) int {
 	switch {
 	case errors.Is(err, errEnded):
 		return http.StatusServiceUnavailable
@@ -280,12 +280,14 @@ func status(err error) int {
 	return http.StatusConflict
 }
 
-// answer writes an answer in JSON.
-func answer(w http.ResponseWriter, status int, v any) {
+// writeJSON writes a JSON response.
+func writeJSON(w http.ResponseWriter, status int, v any) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
 	_ = json.NewEncoder(w).Encode(v) // the caller has gone
 }
 
-// fail answers with an error.
-func fail(w http.ResponseWriter, status int, err error) { answer(w, status, problem{err.Error()}) }
+// writeError writes an error response.
+func writeError(w http.ResponseWriter, status int, err error) {
+	writeJSON(w, status, errorResponse{err.Error()})
+}

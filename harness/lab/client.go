@@ -25,12 +25,12 @@ type Client struct {
 // Fault injects a fault. It blocks until the fault is in force. The error says what is wrong with it, or why it cannot be injected now.
 func (c Client) Fault(ctx context.Context, expression string) (InForce, error) {
 	var injected InForce
-	return injected, c.call(ctx, http.MethodPost, "/api/fault", order{Fault: expression}, &injected)
+	return injected, c.call(ctx, http.MethodPost, "/api/fault", faultRequest{Fault: expression}, &injected)
 }
 
 // Heal heals one fault, or all. It blocks until they are undone, and returns the faults that were in force.
 func (c Client) Heal(ctx context.Context, which Heal) ([]InForce, error) {
-	var healed healing
+	var healed healResponse
 	return healed.Healed, c.call(ctx, http.MethodPost, "/api/heal", which, &healed)
 }
 
@@ -40,7 +40,7 @@ func (c Client) State(ctx context.Context) (State, error) {
 	return s, c.call(ctx, http.MethodGet, "/api/state", nil, &s)
 }
 
-// call makes one request. It returns a [problem] response as an error.
+// call makes one request. It returns an [errorResponse] as an error.
 func (c Client) call(ctx context.Context, method, path string, body, into any) error {
 	var sent io.Reader
 	if body != nil {
@@ -59,24 +59,24 @@ func (c Client) call(ctx context.Context, method, path string, body, into any) e
 		request.Header.Set("Authorization", "Bearer "+c.Token)
 	}
 	client := http.Client{Timeout: writeTimeout} // the server gives up by then too
-	shown := command.Hide(c.URL)
+	safeURL := command.Hide(c.URL)
 	response, err := client.Do(request)
 	if failed, ok := errors.AsType[*url.Error](err); ok { // its text has the whole URL
 		err = failed.Err
 	}
 	if err != nil {
-		return fmt.Errorf("no lab answers at %s; start one with lab, or say where it is with --addr: %w", shown, err)
+		return fmt.Errorf("no lab answers at %s; start one with lab, or say where it is with --addr: %w", safeURL, err)
 	}
 	defer func() { _ = response.Body.Close() }()
 	if response.StatusCode >= http.StatusBadRequest {
-		var p problem
+		var p errorResponse
 		if json.NewDecoder(response.Body).Decode(&p) != nil || p.Error == "" {
-			return fmt.Errorf("the lab at %s answers %s", shown, response.Status)
+			return fmt.Errorf("the lab at %s answers %s", safeURL, response.Status)
 		}
 		return errors.New(p.Error)
 	}
 	if err := json.NewDecoder(response.Body).Decode(into); err != nil {
-		return fmt.Errorf("read the response of the lab at %s: %w", shown, err)
+		return fmt.Errorf("read the response of the lab at %s: %w", safeURL, err)
 	}
 	return nil
 }

@@ -11,17 +11,17 @@ import (
 	"github.com/stormwatch/stormwatch/harness/schedule"
 )
 
-// deed is a fault that a command has injected. Times are on the world's clock; to is negative while the fault lasts.
-type deed struct {
+// injectedFault is a fault that a command has injected. Times are on the world's clock; to is negative while the fault lasts.
+type injectedFault struct {
 	InForce
-	kept      fault.Fault // as written in a schedule, see situated
+	scheduled fault.Fault // as written in a schedule, see situated
 	injection *harness.Injection
 	from, to  time.Duration
 }
 
-// situated returns the fault with its member named by role, if it is the leader or the member that the manager watches. Another run may
+// withRole returns the fault with its member named by role, if it is the leader or the member that the manager watches. Another run may
 // have a different leader, and the role makes the fault test the same thing there.
-func situated(w *harness.World, f fault.Fault) fault.Fault {
+func withRole(w *harness.World, f fault.Fault) fault.Fault {
 	on, _ := f.Member()
 	c, err := w.Find(on.Cluster)
 	if err != nil {
@@ -43,8 +43,8 @@ func situated(w *harness.World, f fault.Fault) fault.Fault {
 	return f
 }
 
-// watched returns the role of the manager's member in each cluster where it is attached to exactly one.
-func watched(w *harness.World) (list []harness.Ref) {
+// watchedRoles returns the role of the manager's member in each cluster where it is attached to exactly one.
+func watchedRoles(w *harness.World) (list []harness.Ref) {
 	for _, c := range w.Clusters() {
 		if on := c.AttachedMembers(); len(on) == 1 {
 			as := harness.Ref{Cluster: c.Name(), Member: harness.RoleFollower}
@@ -63,26 +63,26 @@ func (s *session) schedule(r *harness.Result) schedule.Schedule {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	start := max(s.joinedAt, 0)
-	made := schedule.Schedule{Clusters: s.options.Clusters, Watch: s.watch, Until: max(0, s.over-start).Round(time.Millisecond)}
-	made.About = append(made.About, "Steps taken by hand in a lab.")
-	made.Run.Workload = r.Workload
+	out := schedule.Schedule{Clusters: s.options.Clusters, Watch: s.watch, Until: max(0, s.endedAt-start).Round(time.Millisecond)}
+	out.About = append(out.About, "Steps taken by hand in a lab.")
+	out.Run.Workload = r.Workload
 	if failed := r.FailedOracles(); len(failed) > 0 {
-		made.About = append(made.About, fmt.Sprintf("The manager %s failed: %s.", r.Manager, strings.Join(failed, ", ")))
+		out.About = append(out.About, fmt.Sprintf("The manager %s failed: %s.", r.Manager, strings.Join(failed, ", ")))
 	}
-	for _, one := range s.did {
+	for _, one := range s.injected {
 		if one.to >= 0 && one.to < start {
-			made.About = append(made.About, fmt.Sprintf("Before the manager joined: %s.", one.kept))
+			out.About = append(out.About, fmt.Sprintf("Before the manager joined: %s.", one.scheduled))
 			continue
 		}
 		from, to := max(0, one.from-start).Round(time.Millisecond), (one.to - start).Round(time.Millisecond)
-		step := schedule.Step{At: from, Action: schedule.Inject{Fault: one.kept}}
-		if to > from && !one.kept.Once() {
+		step := schedule.Step{At: from, Action: schedule.Inject{Fault: one.scheduled}}
+		if to > from && !one.scheduled.Once() {
 			step.For = to - from
 		}
-		if one.Text != one.kept.String() {
-			made.About = append(made.About, fmt.Sprintf("At %v it was %s.", from, one.Text))
+		if one.Text != one.scheduled.String() {
+			out.About = append(out.About, fmt.Sprintf("At %v it was %s.", from, one.Text))
 		}
-		made.Steps = append(made.Steps, step)
+		out.Steps = append(out.Steps, step)
 	}
-	return made
+	return out
 }

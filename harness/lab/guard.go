@@ -69,16 +69,16 @@ func (g *guard) wrap(next http.Handler) http.Handler {
 		w.Header().Set("X-Content-Type-Options", "nosniff")
 		w.Header().Set("Referrer-Policy", "no-referrer")
 		switch {
-		case !g.ours(r.Host):
-			fail(w, http.StatusMisdirectedRequest,
+		case !g.isOwnHost(r.Host):
+			writeError(w, http.StatusMisdirectedRequest,
 				fmt.Errorf("the host %q does not belong to this server: use http://%s", r.Host, g.address()))
 		case !sameOrigin(r):
-			fail(w, http.StatusForbidden, errors.New("a page from another origin may not use this server"))
+			writeError(w, http.StatusForbidden, errors.New("a page from another origin may not use this server"))
 		case g.token != "" && r.URL.Query().Has("token") && r.URL.Path == "/" && r.Method == http.MethodGet:
 			g.login(w, r)
 		case !g.authorized(r):
 			w.Header().Set("WWW-Authenticate", `Bearer realm="stormwatch lab"`)
-			fail(w, http.StatusUnauthorized,
+			writeError(w, http.StatusUnauthorized,
 				errors.New("present the token that the lab printed: as Authorization: Bearer TOKEN, or open /?token=TOKEN in a browser"))
 		default:
 			next.ServeHTTP(w, r)
@@ -86,9 +86,9 @@ func (g *guard) wrap(next http.Handler) http.Handler {
 	})
 }
 
-// ours reports whether a request's host belongs to this server: an IP address, which another site cannot rebind, or one of the server's
+// isOwnHost reports whether a request's host belongs to this server: an IP address, which another site cannot rebind, or one of the server's
 // names. Loopback may use any port, since the local end of a tunnel has its own.
-func (g *guard) ours(hostport string) bool {
+func (g *guard) isOwnHost(hostport string) bool {
 	host, port, err := net.SplitHostPort(hostport)
 	if err != nil {
 		host, port = strings.Trim(hostport, "[]"), "80"
@@ -121,8 +121,8 @@ func sameOrigin(r *http.Request) bool {
 
 // login moves a valid token from the URL into a cookie, and redirects to the page.
 func (g *guard) login(w http.ResponseWriter, r *http.Request) {
-	if !g.right(r.URL.Query().Get("token")) {
-		fail(w, http.StatusUnauthorized, errors.New("that is not the token that the lab printed"))
+	if !g.validToken(r.URL.Query().Get("token")) {
+		writeError(w, http.StatusUnauthorized, errors.New("that is not the token that the lab printed"))
 		return
 	}
 	http.SetCookie(w, &http.Cookie{Name: cookieName, Value: g.token, Path: "/", HttpOnly: true, SameSite: http.SameSiteStrictMode})
@@ -134,13 +134,13 @@ func (g *guard) authorized(r *http.Request) bool {
 		return true
 	}
 	if token, ok := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer "); ok {
-		return g.right(token)
+		return g.validToken(token)
 	}
 	cookie, err := r.Cookie(cookieName)
-	return err == nil && g.right(cookie.Value)
+	return err == nil && g.validToken(cookie.Value)
 }
 
-// right checks a token in constant time.
-func (g *guard) right(token string) bool {
+// validToken checks a token in constant time.
+func (g *guard) validToken(token string) bool {
 	return subtle.ConstantTimeCompare([]byte(token), []byte(g.token)) == 1
 }

@@ -30,8 +30,8 @@ import (
 // DefaultPort is the port of the HTTP API unless [Options] say otherwise. The ports of the members follow it, see [Options.Port].
 const DefaultPort = 23790
 
-// portsOfCluster is how many ports each cluster has. A member that is added when all are taken gets any free port.
-const portsOfCluster = 10
+// portsPerCluster is how many ports each cluster has. A member that is added when all are taken gets any free port.
+const portsPerCluster = 10
 
 // Options are the options of a session.
 type Options struct {
@@ -123,7 +123,7 @@ func Run(ctx context.Context, o Options) (Outcome, error) {
 	if r.Usage {
 		return out, errors.New(r.Cause)
 	}
-	if !s.began.Load() {
+	if !s.started.Load() {
 		return out, fmt.Errorf("start the lab: %s", r.Cause)
 	}
 	return out, nil
@@ -137,7 +137,7 @@ func newSession(ctx context.Context, o Options) (*session, error) {
 	if o.Listen == "" {
 		o.Listen = net.JoinHostPort("127.0.0.1", strconv.Itoa(max(o.Port, 0)))
 	}
-	if most := 65535 - portsOfCluster*len(o.Clusters); o.Port > most {
+	if most := 65535 - portsPerCluster*len(o.Clusters); o.Port > most {
 		return nil, fmt.Errorf("port %d: want at most %d, since the members take the ports that follow", o.Port, most)
 	}
 	guard, err := newGuard(o.Listen, o.Token)
@@ -152,7 +152,7 @@ func newSession(ctx context.Context, o Options) (*session, error) {
 	return &session{
 		options: o, ctx: ctx, candidate: o.candidate(), guard: guard, listener: listener, commands: make(chan job),
 		ended:    make(chan struct{}),
-		joinedAt: -1, thrown: map[string]bool{},
+		joinedAt: -1, enabledPoints: map[string]bool{},
 	}, nil
 }
 
@@ -168,11 +168,11 @@ func (o Options) candidate() harness.Candidate {
 	}
 	return harness.Candidate{
 		Name: "nobody", Workloads: o.Workloads,
-		New: func(harness.Setup) (harness.Manager, error) { return nil, errNobody },
+		New: func(harness.Setup) (harness.Manager, error) { return nil, errNoManager },
 	}
 }
 
-var errNobody = errors.New("no manager was named")
+var errNoManager = errors.New("no manager was named")
 
 // ports returns the addresses of the members' endpoints; nil for free ports.
 func (s *session) ports() func(cluster, member string) string {
@@ -182,9 +182,9 @@ func (s *session) ports() func(cluster, member string) string {
 	return func(cluster, member string) string {
 		at := slices.IndexFunc(s.options.Clusters, func(c harness.Spec) bool { return c.Name == cluster })
 		n, err := strconv.Atoi(member[1:]) // members are called m1, m2, …
-		if at < 0 || err != nil || n > portsOfCluster {
+		if at < 0 || err != nil || n > portsPerCluster {
 			return ""
 		}
-		return net.JoinHostPort("127.0.0.1", strconv.Itoa(s.options.Port+portsOfCluster*at+n))
+		return net.JoinHostPort("127.0.0.1", strconv.Itoa(s.options.Port+portsPerCluster*at+n))
 	}
 }

@@ -21,22 +21,22 @@ import (
 	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
-// running is a session that runs beside a test.
-type running struct {
-	t     testing.TB
-	ready lab.Ready
-	token string
-	end   context.CancelFunc
-	ended chan struct{}
-	out   lab.Outcome
-	err   error
+// testSession is a session that runs beside a test.
+type testSession struct {
+	t      testing.TB
+	ready  lab.Ready
+	token  string
+	cancel context.CancelFunc
+	ended  chan struct{}
+	out    lab.Outcome
+	err    error
 }
 
-// begin starts a session and waits until its API answers. The session ends with the test, if not before.
-func begin(t testing.TB, o lab.Options) *running {
+// startSession starts a session and waits until its API answers. The session ends with the test, if not before.
+func startSession(t testing.TB, o lab.Options) *testSession {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
-	r := &running{t: t, token: o.Token, end: cancel, ended: make(chan struct{})}
+	r := &testSession{t: t, token: o.Token, cancel: cancel, ended: make(chan struct{})}
 	ready := make(chan lab.Ready, 1)
 	o.Ready = func(r lab.Ready) { ready <- r }
 	if o.Port == 0 {
@@ -61,16 +61,16 @@ func begin(t testing.TB, o lab.Options) *running {
 }
 
 // finish ends the session and returns its outcome.
-func (r *running) finish() lab.Outcome {
-	r.end()
+func (r *testSession) finish() lab.Outcome {
+	r.cancel()
 	<-r.ended
 	return r.out
 }
 
-func (r *running) client() lab.Client { return lab.Client{URL: r.ready.URL, Token: r.token} }
+func (r *testSession) client() lab.Client { return lab.Client{URL: r.ready.URL, Token: r.token} }
 
 // state returns the session's current state.
-func (r *running) state() lab.State {
+func (r *testSession) state() lab.State {
 	r.t.Helper()
 	s, err := r.client().State(r.t.Context())
 	require.NoError(r.t, err)
@@ -78,7 +78,7 @@ func (r *running) state() lab.State {
 }
 
 // await waits until the state is as wanted, at most for within.
-func (r *running) await(what string, within time.Duration, wanted func(lab.State) bool) lab.State {
+func (r *testSession) await(what string, within time.Duration, wanted func(lab.State) bool) lab.State {
 	r.t.Helper()
 	deadline := time.Now().Add(within)
 	for {
@@ -99,7 +99,7 @@ func (r *running) await(what string, within time.Duration, wanted func(lab.State
 }
 
 // request makes a request and returns the status and the body of the answer.
-func (r *running) request(method, path, body string, headers ...string) (int, string) {
+func (r *testSession) request(method, path, body string, headers ...string) (int, string) {
 	r.t.Helper()
 	request, err := http.NewRequestWithContext(r.t.Context(), method, r.ready.URL+path, strings.NewReader(body))
 	require.NoError(r.t, err)
@@ -119,8 +119,8 @@ func (r *running) request(method, path, body string, headers ...string) (int, st
 	return response.StatusCode, string(text)
 }
 
-// points is what the paths of the session's fault points begin with. Sessions side by side in one process have different ones.
-func (r *running) points() string {
+// pointPrefix is what the paths of the session's fault points begin with. Sessions side by side in one process have different ones.
+func (r *testSession) pointPrefix() string {
 	_, text := r.request("PUT", "/failpoints/github.com/x/y", "return(1)")
 	_, prefix, ok := strings.Cut(text, "want a path that begins with ")
 	require.True(r.t, ok, text)
@@ -130,7 +130,7 @@ func (r *running) points() string {
 // alpha is a cluster of some members.
 func alpha(members int) []harness.Spec { return []harness.Spec{{Name: "alpha", Members: members}} }
 
-func compressed() *bound.Timing {
+func compressedTiming() *bound.Timing {
 	t := bound.Compressed()
 	return &t
 }
@@ -144,20 +144,20 @@ func repeat(t *testing.T, session func(*testing.T) lab.Outcome) (out lab.Outcome
 	return out
 }
 
-// stale reports whether a view is staler than any verdict may allow. A silent member is only noticed once its answer is late, so it excuses
+// isStale reports whether a view is staler than any verdict may allow. A silent member is only noticed once its answer is late, so it excuses
 // the view for longer than the state shows before that.
-func stale(s lab.State) bool {
-	c, excused := s.Clusters[0], bound.Bounds{Timing: *compressed()}.Regain(3).Seconds()*1000
+func isStale(s lab.State) bool {
+	c, excused := s.Clusters[0], bound.Bounds{Timing: *compressedTiming()}.Regain(3).Seconds()*1000
 	return c.Allowed != nil && *c.Staleness > *c.Allowed+excused
 }
 
 func TestTheAPISaysWhatIsWrong(t *testing.T) {
 	slow.Test(t)
 	t.Parallel()
-	r := begin(t, lab.Options{Clusters: alpha(1), Timing: compressed()})
+	r := startSession(t, lab.Options{Clusters: alpha(1), Timing: compressedTiming()})
 	host := strings.TrimPrefix(r.ready.URL, "http://")
 	_, port, _ := strings.Cut(host, ":")
-	points := "/failpoints/" + r.points()
+	points := "/failpoints/" + r.pointPrefix()
 	for name, c := range map[string]struct {
 		method, path, body string
 		headers            []string
@@ -232,7 +232,7 @@ func TestNoCommandEndsASession(t *testing.T) {
 	clusters := alpha(1)
 	clusters[0].Auth = true
 	idle := &harness.Workload{Name: "idle", Programs: func() []harness.Program { return nil }}
-	r := begin(t, lab.Options{Clusters: clusters, Timing: compressed(), Workloads: []*harness.Workload{idle}})
+	r := startSession(t, lab.Options{Clusters: clusters, Timing: compressedTiming(), Workloads: []*harness.Workload{idle}})
 	for _, f := range []string{"Backup(alpha)", "SlowApply(alpha/m1, 1h0m0s)"} { // a backup of nothing
 		_, err := r.client().Fault(t.Context(), f)
 		require.NoError(t, err)
@@ -250,7 +250,7 @@ func TestNoCommandEndsASession(t *testing.T) {
 // An SSH tunnel listens on its own port, which the browser then names as the host.
 func TestTheLabIsReachedThroughATunnel(t *testing.T) {
 	t.Parallel()
-	r := begin(t, lab.Options{Clusters: alpha(1), Timing: compressed()})
+	r := startSession(t, lab.Options{Clusters: alpha(1), Timing: compressedTiming()})
 	near, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	defer near.Close()
@@ -282,7 +282,7 @@ func TestTheLabIsReachedThroughATunnel(t *testing.T) {
 func TestATokenIsNeededAndKept(t *testing.T) {
 	slow.Test(t)
 	t.Parallel()
-	r := begin(t, lab.Options{Clusters: alpha(1), Timing: compressed(), Token: "sixteen-or-longer"})
+	r := startSession(t, lab.Options{Clusters: alpha(1), Timing: compressedTiming(), Token: "sixteen-or-longer"})
 	status, text := r.request("GET", "/api/state", "")
 	require.Equal(t, 401, status, text)
 	require.Contains(t, text, "Authorization: Bearer")
@@ -330,8 +330,8 @@ func TestASessionIsJudgedAndCanBeReplayed(t *testing.T) {
 }
 
 func sessionWithAHungDisk(t *testing.T) lab.Outcome {
-	r := begin(t, lab.Options{Clusters: alpha(3), Timing: compressed(), Candidate: counters.Watching()})
-	limit := bound.Bounds{Timing: *compressed()}.Start(3)
+	r := startSession(t, lab.Options{Clusters: alpha(3), Timing: compressedTiming(), Candidate: counters.Watching()})
+	limit := bound.Bounds{Timing: *compressedTiming()}.Start(3)
 	s := r.await("the manager joins", 2*limit, func(s lab.State) bool { return s.Joined != nil && s.Clusters[0].Leader != "" })
 	require.Equal(t, "watching", s.Manager)
 	injected, err := r.client().Fault(t.Context(), "HangDisk( alpha/watched )")
@@ -340,13 +340,13 @@ func sessionWithAHungDisk(t *testing.T) lab.Outcome {
 	require.Regexp(t, `^HangDisk\(alpha/m\d\)$`, injected.Text)
 	s = r.state()
 	require.Equal(t, []lab.InForce{injected}, s.Faults)
-	r.await("the view is stale", 2*bound.Bounds{Timing: *compressed()}.Failover()+limit, stale)
+	r.await("the view is stale", 2*bound.Bounds{Timing: *compressedTiming()}.Failover()+limit, isStale)
 	_, text := r.request("GET",
-		"/failpoints/"+r.points()+strings.TrimSuffix(strings.TrimPrefix(injected.Text, "HangDisk("), ")")+"/wal-save", "")
+		"/failpoints/"+r.pointPrefix()+strings.TrimSuffix(strings.TrimPrefix(injected.Text, "HangDisk("), ")")+"/wal-save", "")
 	require.Equal(t, "return(\"hang\")\n", text, "failpoint's handler shows the same switches")
-	status, _ := r.request("PUT", "/failpoints/"+r.points()+"alpha/m1/progress-request", `return("drop")`)
+	status, _ := r.request("PUT", "/failpoints/"+r.pointPrefix()+"alpha/m1/progress-request", `return("drop")`)
 	require.Equal(t, 204, status)
-	require.Equal(t, []string{r.points() + "alpha/m1/progress-request"}, r.state().Switches)
+	require.Equal(t, []string{r.pointPrefix() + "alpha/m1/progress-request"}, r.state().Switches)
 	healed, err := r.client().Heal(t.Context(), lab.Heal{Fault: injected.Text})
 	require.NoError(t, err)
 	require.Equal(t, []lab.InForce{injected}, healed)
@@ -362,7 +362,7 @@ func sessionWithAHungDisk(t *testing.T) lab.Outcome {
 func TestWhatWasDoneToALeaderIsKeptAsDoneToTheLeader(t *testing.T) {
 	slow.Test(t)
 	t.Parallel()
-	r := begin(t, lab.Options{Clusters: alpha(3), Timing: compressed()})
+	r := startSession(t, lab.Options{Clusters: alpha(3), Timing: compressedTiming()})
 	leader := r.await("a leader", time.Minute, func(s lab.State) bool { return s.Clusters[0].Leader != "" }).Clusters[0].Leader
 	injected, err := r.client().Fault(t.Context(), "HangDisk(alpha/"+leader+")")
 	require.NoError(t, err)

@@ -13,33 +13,33 @@ import (
 
 // The limits of a drawing: the seconds that it shows, and its width in pixels.
 const (
-	mostLast, leastLast   = 24 * 3600, 5
-	mostWidth, leastWidth = 4000, 300
+	maxSeconds, minSeconds = 24 * 3600, 5
+	maxWidth, minWidth     = 4000, 300
 )
 
 // getLanes answers with the lanes of the last seconds, as SVG.
 func (s *session) getLanes(w http.ResponseWriter, r *http.Request) {
-	last, err := number(r, "last", 60, leastLast, mostLast)
+	last, err := queryInt(r, "last", 60, minSeconds, maxSeconds)
 	if err != nil {
-		fail(w, http.StatusBadRequest, err)
+		writeError(w, http.StatusBadRequest, err)
 		return
 	}
-	width, err := number(r, "width", 1100, leastWidth, mostWidth)
+	width, err := queryInt(r, "width", 1100, minWidth, maxWidth)
 	if err != nil {
-		fail(w, http.StatusBadRequest, err)
+		writeError(w, http.StatusBadRequest, err)
 		return
 	}
-	run := report.NewRun(s.soFar(), "")
+	run := report.NewRun(s.snapshot(), "")
 	from := max(0, run.Record.End-1000*float64(last))
 	w.Header().Set("Content-Type", "image/svg+xml")
 	_ = lanes.Draw(w, run, lanes.Options{From: from, Begin: from, Width: width}) // the caller has gone
 }
 
-// number reads a number of the query.
-func number(r *http.Request, name string, usual, least, most int) (int, error) {
+// queryInt reads a number of the query.
+func queryInt(r *http.Request, name string, fallback, least, most int) (int, error) {
 	text := r.URL.Query().Get(name)
 	if text == "" {
-		return usual, nil
+		return fallback, nil
 	}
 	n, err := strconv.Atoi(text)
 	if err != nil || n < least || n > most {
@@ -48,8 +48,8 @@ func number(r *http.Request, name string, usual, least, most int) (int, error) {
 	return n, nil
 }
 
-// soFar returns the session's current result, for drawing. It has only the verdicts on staleness; the others come at the end.
-func (s *session) soFar() *harness.Result {
+// snapshot returns the session's current result, for drawing. It has only the verdicts on staleness; the others come at the end.
+func (s *session) snapshot() *harness.Result {
 	r := &harness.Result{
 		Scenario: "lab", Engine: "embedded", Manager: s.candidate.Name, Workload: s.workload().Name, Seed: s.options.Seed,
 		Record: s.world.SoFar(),

@@ -27,24 +27,24 @@ var controls = template.Must(template.New("controls").Parse(`
 
 // getPage answers with the page of the session so far.
 func (s *session) getPage(w http.ResponseWriter, _ *http.Request) {
-	var offers []offer
+	var offers []faultOption
 	for _, c := range s.world.Clusters() {
-		offers = append(offers, s.offers(c, "")...)
+		offers = append(offers, s.faultOptions(c, "")...)
 		for _, m := range c.Members() {
-			offers = append(offers, s.offers(c, m.Name())...)
+			offers = append(offers, s.faultOptions(c, m.Name())...)
 		}
 	}
 	var live strings.Builder
 	if err := controls.Execute(&live, struct {
 		State  State
-		Offers []offer
+		Offers []faultOption
 	}{s.state(), offers}); err != nil {
-		fail(w, http.StatusInternalServerError, err)
+		writeError(w, http.StatusInternalServerError, err)
 		return
 	}
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	w.Header().Set("Content-Security-Policy", "frame-ancestors 'none'") // the page has the rest of its policy
-	r := s.soFar()
+	r := s.snapshot()
 	runs := []report.Run{report.NewRun(r, s.schedule(r).String())}
 	_ = page.Write(w, runs, page.Options{Title: "Stormwatch lab", Live: template.HTML(live.String())}) // the caller has gone
 }

@@ -23,7 +23,7 @@ import (
 func TestTheLivePage(t *testing.T) {
 	slow.Test(t)
 	b := browser.Start(t)
-	r := begin(t, lab.Options{Clusters: alpha(3), Timing: compressed(), Candidate: counters.Watching(), Token: "sixteen-or-longer"})
+	r := startSession(t, lab.Options{Clusters: alpha(3), Timing: compressedTiming(), Candidate: counters.Watching(), Token: "sixteen-or-longer"})
 	p := browser.NewTab(t, b)
 	p.Do(chromedp.Navigate(r.ready.URL + "/?token=" + r.token))
 	p.WaitFor(`document.body.dataset.state === "live" && document.querySelector("svg.lanes")`)
@@ -50,11 +50,11 @@ func TestTheLivePage(t *testing.T) {
 	p.WaitFor(`[...document.querySelectorAll("svg.lanes text")].some(e => e.textContent.startsWith("hung"))`)
 	p.WaitFor(`document.querySelector("[data-is=schedule]").textContent.includes("HangDisk(alpha/leader)")`)
 	p.WaitFor(`document.querySelector("[data-is=log]").textContent.includes("` + hang + `")`)
-	shoot(p, "hung")
-	lookCloser(p)
+	saveScreenshot(p, "hung")
+	checkTooltipAndZoom(p)
 
 	// Invalid input shows an error, and has no effect.
-	p.Do(run(`document.querySelector("#fault").value = ""`), chromedp.Focus(chromedp.CSS("#fault")),
+	p.Do(runJS(`document.querySelector("#fault").value = ""`), chromedp.Focus(chromedp.CSS("#fault")),
 		chromedp.KeyEvent("HungDisk(alpha/m1)"), chromedp.KeyEvent(kb.Enter))
 	p.WaitFor(`document.querySelector(".said.bad")?.textContent.includes("the nearest: HangDisk")`)
 	complaints := p.Problems()
@@ -73,21 +73,21 @@ func TestTheLivePage(t *testing.T) {
 	require.Contains(t, browser.Eval[string](p, `document.querySelector(".summary").textContent`), "The session is not responding")
 }
 
-// run runs an expression of JavaScript for its effect.
-func run(expression string) chromedp.Action[chromedp.Void] {
+// runJS runs an expression of JavaScript for its effect.
+func runJS(expression string) chromedp.Action[chromedp.Void] {
 	return chromedp.Evaluate[chromedp.Void](expression + ", undefined")
 }
 
-// lookCloser requires that the lanes say what is under the pointer, and that a time that was chosen stays although the lanes grow.
-func lookCloser(p *browser.Tab) {
+// checkTooltipAndZoom requires that the lanes say what is under the pointer, and that a time that was chosen stays although the lanes grow.
+func checkTooltipAndZoom(p *browser.Tab) {
 	p.Helper()
-	another := func() { // waits for two later pictures: the first may have been on its way
+	awaitRedraw := func() { // waits for two later pictures: the first may have been on its way
 		for range 2 {
-			p.Do(run(`window.known = document.querySelector("svg.lanes")`))
+			p.Do(runJS(`window.known = document.querySelector("svg.lanes")`))
 			p.WaitFor(`document.querySelector("svg.lanes") !== known`)
 		}
 	}
-	shown := func() string { return browser.Eval[string](p, `document.querySelector("[data-is=range]").textContent`) }
+	visibleRange := func() string { return browser.Eval[string](p, `document.querySelector("[data-is=range]").textContent`) }
 	at := browser.Eval[[]float64](p, `(() => {
 		document.querySelector(".frame").scrollIntoView({block: "start"});
 		const r = document.querySelector("svg.lanes rect.hurt.hung").getBoundingClientRect();
@@ -96,28 +96,28 @@ func lookCloser(p *browser.Tab) {
 	p.Do(chromedp.MouseEvent(input.DispatchMouseEventTypeMouseMoved, at[0], at[1]))
 	p.WaitFor(`!document.querySelector("#tip").hidden && /^[0-9.]+s  HangDisk\(alpha\/m[123]\): m[123] is ` +
 		`hung/.test(document.querySelector("#tip").textContent)`)
-	another()
+	awaitRedraw()
 	require.False(p, browser.Eval[bool](p, `document.querySelector("#tip").hidden`),
 		"what is under the pointer is said of the later picture too")
 
 	p.Do(chromedp.Focus(chromedp.CSS(".frame")), chromedp.KeyEvent("+"))
-	another()
-	chosen := shown()
-	another()
-	require.Equal(p, chosen, shown(), "the time that the reader chose stays")
+	awaitRedraw()
+	chosen := visibleRange()
+	awaitRedraw()
+	require.Equal(p, chosen, visibleRange(), "the time that the reader chose stays")
 	require.Equal(p, "frame", browser.Eval[string](p, "document.activeElement.className"))
 	p.Do(chromedp.KeyEvent(kb.End))
-	another()
-	ended := shown()
-	another()
-	require.NotEqual(p, ended, shown(), "at the end the lanes move on with the session")
+	awaitRedraw()
+	ended := visibleRange()
+	awaitRedraw()
+	require.NotEqual(p, ended, visibleRange(), "at the end the lanes move on with the session")
 	p.Do(chromedp.Focus(chromedp.CSS("[data-is=focus]")), chromedp.KeyEvent(kb.Enter))
-	another()
-	require.Equal(p, "0.000s", shown()[:6], "the last minute")
+	awaitRedraw()
+	require.Equal(p, "0.000s", visibleRange()[:6], "the last minute")
 }
 
-// shoot keeps a picture of the page in the directory that STORMWATCH_PICTURES names, for a person to look at.
-func shoot(p *browser.Tab, name string) {
+// saveScreenshot keeps a picture of the page in the directory that STORMWATCH_PICTURES names, for a person to look at.
+func saveScreenshot(p *browser.Tab, name string) {
 	dir := os.Getenv("STORMWATCH_PICTURES")
 	if dir == "" {
 		return

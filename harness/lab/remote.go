@@ -31,25 +31,24 @@ type Promises struct {
 	Kinds []string
 }
 
-// awaitView blocks until the manager at a URL shows a view of every cluster, or ctx ends. It calls tell with the reason after each failed
-// attempt.
-func awaitView(ctx context.Context, url string, w *harness.Workload, clusters []string, every time.Duration, tell func(error)) {
-	ctx, joined := context.WithCancel(ctx)
-	defer joined()
+// awaitView blocks until the manager at a URL shows a view of every cluster, or ctx ends. It calls onError after each failed attempt.
+func awaitView(ctx context.Context, url string, w *harness.Workload, clusters []string, every time.Duration, onError func(error)) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	views.Poll(ctx, url, every, views.Read, func(v Views, err error) {
 		if err == nil {
-			err = complete(v, w, clusters)
+			err = checkComplete(v, w, clusters)
 		}
 		if err == nil {
-			joined()
+			cancel()
 			return
 		}
-		tell(err)
+		onError(err)
 	})
 }
 
-// complete returns an error unless there is a view of every cluster, and each shows something if the workload writes anything.
-func complete(v Views, w *harness.Workload, clusters []string) error {
+// checkComplete returns an error unless there is a view of every cluster, and each shows something if the workload writes anything.
+func checkComplete(v Views, w *harness.Workload, clusters []string) error {
 	var errs []error
 	for _, name := range clusters {
 		c, ok := v.Of(name)

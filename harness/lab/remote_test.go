@@ -19,8 +19,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
-// serving is a manager in a separate process, as far as the lab can tell: it has its own client, and serves its view over HTTP.
-func serving(t *testing.T, manager harness.Manager, fails *atomic.Bool) string {
+// serveView is a manager in a separate process, as far as the lab can tell: it has its own client, and serves its view over HTTP.
+func serveView(t *testing.T, manager harness.Manager, fails *atomic.Bool) string {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		if fails.Load() {
 			http.Error(w, "out of order", http.StatusInternalServerError)
@@ -55,8 +55,8 @@ func sessionWithALostView(t *testing.T) lab.Outcome {
 	}.New(harness.Setup{})
 	require.NoError(t, err)
 	var fails atomic.Bool
-	r := begin(t, lab.Options{
-		Clusters: alpha(3), Timing: compressed(), View: serving(t, manager, &fails), Workloads: []*harness.Workload{counters.Workload()},
+	r := startSession(t, lab.Options{
+		Clusters: alpha(3), Timing: compressedTiming(), View: serveView(t, manager, &fails), Workloads: []*harness.Workload{counters.Workload()},
 	})
 	t.Cleanup(func() { require.NoError(t, manager.Close()) })
 	s := r.await("it is waited for", time.Minute, func(s lab.State) bool { return s.Waiting != "" })
@@ -75,7 +75,7 @@ func sessionWithALostView(t *testing.T) lab.Outcome {
 	fails.Store(true)
 	s = r.await("its view is gone", time.Minute, func(s lab.State) bool { return s.Clusters[0].Error != "" })
 	require.Contains(t, s.Clusters[0].Error, "500 Internal Server Error")
-	r.await("its last view is stale", time.Minute, stale)
+	r.await("its last view is stale", time.Minute, isStale)
 	fails.Store(false)
 	r.await("it is up to date again", time.Minute, func(s lab.State) bool { return *s.Clusters[0].Staleness == 0 })
 	out := r.finish()
@@ -92,7 +92,7 @@ func TestAViewThatIsNotAsItShouldBeIsSaid(t *testing.T) {
 		_, _ = w.Write([]byte(body.Load().(string)))
 	}))
 	defer server.Close()
-	r := begin(t, lab.Options{Clusters: alpha(1), Timing: compressed(), View: server.URL})
+	r := startSession(t, lab.Options{Clusters: alpha(1), Timing: compressedTiming(), View: server.URL})
 	for text, says := range map[string]string{
 		`{`: "the view is malformed",
 		`{"clusters":[{"cluster":"alpha","Facts_":{}}]}`: "unknown field",

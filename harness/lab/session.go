@@ -20,24 +20,24 @@ import (
 
 // session is a running lab. Its body runs as the scenario, and takes commands from the HTTP server's goroutines.
 type session struct {
-	options   Options
-	ctx       context.Context // ends the session; the body returns then
-	candidate harness.Candidate
-	guard     *guard
-	listener  net.Listener
-	commands  chan job
-	ended     chan struct{} // closed when the body has returned
-	world     *harness.World
-	began     atomic.Bool // the clusters serve
-	spoilt    any         // the first panic in a command, which prevents a verdict; only the body uses it
+	options    Options
+	ctx        context.Context // ends the session; the body returns then
+	candidate  harness.Candidate
+	guard      *guard
+	listener   net.Listener
+	commands   chan job
+	ended      chan struct{} // closed when the body has returned
+	world      *harness.World
+	started    atomic.Bool // the clusters serve
+	panicValue any         // the first panic in a command, which prevents a verdict; only the body uses it
 
-	mu       sync.Mutex
-	did      []*deed
-	watch    []harness.Ref   // the members that the manager was attached to when it joined
-	over     time.Duration   // when the session ended; zero while it runs
-	thrown   map[string]bool // the paths of failpoints that were switched on through the API
-	waiting  string          // why the manager has not joined yet; empty once it has, or if there is none
-	joinedAt time.Duration   // negative until the manager has joined
+	mu            sync.Mutex
+	injected      []*injectedFault
+	watch         []harness.Ref   // the members that the manager was attached to when it joined
+	endedAt       time.Duration   // when the session ended; zero while it runs
+	enabledPoints map[string]bool // the paths of failpoints that were switched on through the API
+	waiting       string          // why the manager has not joined yet; empty once it has, or if there is none
+	joinedAt      time.Duration   // negative until the manager has joined
 }
 
 // job is something that the body does for a goroutine of the server.
@@ -70,59 +70,59 @@ func (s *session) do(ctx context.Context, f func(*harness.World) error) error {
 // body is the scenario: it serves the API and executes its commands until the session ends.
 func (s *session) body(w *harness.World) {
 	s.world = w
-	s.began.Store(true)
+	s.started.Store(true)
 	stop := s.serve()
 	defer stop()
-	defer s.switchOff(w)
+	defer s.disableFailpoints(w)
 	defer close(s.ended)
 	if s.options.Ready != nil {
 		s.options.Ready(s.ready(w))
 	}
-	joining := s.joining()
+	joining := s.managerReady()
 	ticker := time.NewTicker(w.Timing().Heartbeat)
 	defer ticker.Stop()
 	for {
 		select {
 		case <-s.ctx.Done():
 			s.mu.Lock()
-			s.over = w.Elapsed()
+			s.endedAt = w.Elapsed()
 			s.mu.Unlock()
-			if s.spoilt != nil {
-				panic(s.spoilt)
+			if s.panicValue != nil {
+				panic(s.panicValue)
 			}
-			if s.joined() < 0 {
-				w.NotAsked(s.whyUnjudged())
+			if s.joinTime() < 0 {
+				w.NotAsked(s.skipReason())
 			}
 			return
 		case <-joining:
 			joining = nil
-			s.start(w)
+			s.startManager(w)
 		case c := <-s.commands:
-			c.done <- s.carryOut(w, c)
+			c.done <- s.execute(w, c)
 		case <-ticker.C:
-			s.follow(w)
+			s.syncFailpoints(w)
 			w.Pass(0) // ends the session if the run cannot be judged any more
 		}
 	}
 }
 
-// carryOut executes a command. A failure halfway would end a scenario, since it leaves the clusters in an unknown state. A session
+// execute executes a command. A failure halfway would end a scenario, since it leaves the clusters in an unknown state. A session
 // continues, because the user may still need the clusters, and reports at the end why it is not judged.
-func (s *session) carryOut(w *harness.World, c job) (err error) {
+func (s *session) execute(w *harness.World, c job) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			err = fmt.Errorf("%v; the session continues, but will not be judged", p)
 			w.Note("%v", err)
-			if s.spoilt == nil {
-				s.spoilt = p
+			if s.panicValue == nil {
+				s.panicValue = p
 			}
 		}
 	}()
 	return c.do(w)
 }
 
-// joining returns a channel that is closed when the manager can be started. It is nil if there is no manager.
-func (s *session) joining() <-chan struct{} {
+// managerReady returns a channel that is closed when the manager can be started. It is nil if there is no manager.
+func (s *session) managerReady() <-chan struct{} {
 	url := s.options.View
 	ready := make(chan struct{})
 	switch {
@@ -136,41 +136,41 @@ func (s *session) joining() <-chan struct{} {
 	for _, c := range s.options.Clusters {
 		names = append(names, c.Name)
 	}
-	s.say("waiting for " + url)
+	s.setWaiting("waiting for " + url)
 	s.world.Later(func(ctx context.Context) {
-		awaitView(ctx, url, s.workload(), names, s.world.Timing().Heartbeat, func(why error) { s.say(why.Error()) })
+		awaitView(ctx, url, s.workload(), names, s.world.Timing().Heartbeat, func(why error) { s.setWaiting(why.Error()) })
 		close(ready)
 	})
 	return ready
 }
 
-// say notes why the manager has not joined yet.
-func (s *session) say(why string) {
+// setWaiting notes why the manager has not joined yet.
+func (s *session) setWaiting(why string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.waiting = why
 }
 
-// start starts the manager. If its view is not fresh within the bound on a start, the run has failed and the session ends.
-func (s *session) start(w *harness.World) {
+// startManager starts the manager. If its view is not fresh within the bound on a start, the run has failed and the session ends.
+func (s *session) startManager(w *harness.World) {
 	w.StartManager()
 	s.mu.Lock()
-	s.waiting, s.joinedAt, s.watch = "", w.Elapsed(), watched(w)
+	s.waiting, s.joinedAt, s.watch = "", w.Elapsed(), watchedRoles(w)
 	s.mu.Unlock()
 	if s.options.Joined != nil {
 		s.options.Joined()
 	}
 }
 
-// joined is when the manager joined; negative if it has not.
-func (s *session) joined() time.Duration {
+// joinTime is when the manager joined; negative if it has not.
+func (s *session) joinTime() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.joinedAt
 }
 
-// whyUnjudged returns the reason why nothing is judged.
-func (s *session) whyUnjudged() string {
+// skipReason returns the reason why nothing is judged.
+func (s *session) skipReason() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.waiting != "" {
@@ -181,19 +181,19 @@ func (s *session) whyUnjudged() string {
 
 // inject injects a fault. The body calls it.
 func (s *session) inject(w *harness.World, f fault.Fault) (InForce, error) {
-	from, kept := w.Elapsed(), situated(w, f)
+	from, scheduled := w.Elapsed(), withRole(w, f)
 	injection, err := w.Begin(f)
 	if err != nil {
 		return InForce{}, err
 	}
-	d := &deed{kept: kept, injection: injection, from: from, to: -1}
+	d := &injectedFault{scheduled: scheduled, injection: injection, from: from, to: -1}
 	if f.Once() {
 		d.to = from
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.did = append(s.did, d)
-	d.InForce = InForce{ID: len(s.did), Fault: f.String(), Text: injection.String(), At: shown.Ms(w.Elapsed())}
+	s.injected = append(s.injected, d)
+	d.InForce = InForce{ID: len(s.injected), Fault: f.String(), Text: injection.String(), At: shown.Ms(w.Elapsed())}
 	return d.InForce, nil
 }
 
@@ -204,8 +204,8 @@ var errNotInForce = errors.New("no such fault is in force")
 func (s *session) heal(w *harness.World, which Heal) ([]InForce, error) {
 	var healed []InForce
 	var errs []error
-	for _, d := range slices.Backward(s.lasting()) {
-		if !which.means(d.InForce) {
+	for _, d := range slices.Backward(s.activeFaults()) {
+		if !which.matches(d.InForce) {
 			continue
 		}
 		errs = append(errs, d.injection.End())
@@ -223,28 +223,28 @@ func (s *session) heal(w *harness.World, which Heal) ([]InForce, error) {
 	return healed, nil
 }
 
-// lasting returns the faults in force, the oldest first.
-func (s *session) lasting() []*deed {
+// activeFaults returns the faults in force, the oldest first.
+func (s *session) activeFaults() []*injectedFault {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return slices.DeleteFunc(slices.Clone(s.did), func(d *deed) bool { return d.to >= 0 })
+	return slices.DeleteFunc(slices.Clone(s.injected), func(d *injectedFault) bool { return d.to >= 0 })
 }
 
-// follow records changes made through failpoint's handler. A schedule cannot express them, so it omits them.
-func (s *session) follow(w *harness.World) {
+// syncFailpoints records changes made through failpoint's handler. A schedule cannot express them, so it omits them.
+func (s *session) syncFailpoints(w *harness.World) {
 	if err := w.FollowOutside(); err != nil {
 		w.Note("%v", err)
 	}
 }
 
-// switchOff disables the failpoints that were enabled through the API.
-func (s *session) switchOff(w *harness.World) {
+// disableFailpoints disables the failpoints that were enabled through the API.
+func (s *session) disableFailpoints(w *harness.World) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for path := range s.thrown {
+	for path := range s.enabledPoints {
 		_ = failpoint.Disable(path) // the error says that it is off already
 	}
-	s.follow(w)
+	s.syncFailpoints(w)
 }
 
 // ready says where the session can be reached.
@@ -262,20 +262,20 @@ func (s *session) ready(w *harness.World) Ready {
 
 // The limits of the server. A command may take as long as a member needs to start.
 const (
-	headerTimeout = 5 * time.Second
-	readTimeout   = 10 * time.Second
-	writeTimeout  = 2 * time.Minute
-	idleTimeout   = 2 * time.Minute
-	stopTimeout   = 2 * time.Second
-	headerBytes   = 16 << 10
-	bodyBytes     = 64 << 10
+	headerTimeout  = 5 * time.Second
+	readTimeout    = 10 * time.Second
+	writeTimeout   = 2 * time.Minute
+	idleTimeout    = 2 * time.Minute
+	stopTimeout    = 2 * time.Second
+	maxHeaderBytes = 16 << 10
+	maxBodyBytes   = 64 << 10
 )
 
 // serve serves the API. stop ends it and blocks until no goroutine of it is left.
 func (s *session) serve() (stop func()) {
 	server := &http.Server{
 		Handler: s.guard.wrap(s.routes()), ReadHeaderTimeout: headerTimeout, ReadTimeout: readTimeout, WriteTimeout: writeTimeout,
-		IdleTimeout: idleTimeout, MaxHeaderBytes: headerBytes,
+		IdleTimeout: idleTimeout, MaxHeaderBytes: maxHeaderBytes,
 	}
 	served := make(chan struct{})
 	go func() {

@@ -93,11 +93,11 @@ func (s *session) state() State {
 		at := shown.Ms(s.joinedAt)
 		st.Joined = &at
 	}
-	for path := range s.thrown {
+	for path := range s.enabledPoints {
 		st.Switches = append(st.Switches, path)
 	}
 	s.mu.Unlock()
-	for _, d := range s.lasting() {
+	for _, d := range s.activeFaults() {
 		st.Faults = append(st.Faults, d.InForce)
 	}
 	slices.Sort(st.Switches)
@@ -113,8 +113,8 @@ func (s *session) workload() *harness.Workload {
 	return s.candidate.Workloads[max(i, 0)]
 }
 
-// last returns the last matching item of a list, or the zero value.
-func last[T any](list []T, is func(T) bool) (found T) {
+// findLast returns the last matching item of a list, or the zero value.
+func findLast[T any](list []T, is func(T) bool) (found T) {
 	for _, one := range slices.Backward(list) {
 		if is(one) {
 			return one
@@ -125,27 +125,27 @@ func last[T any](list []T, is func(T) bool) (found T) {
 
 func clusterState(r *record.Record, c *harness.Cluster) ClusterState {
 	name := c.Name()
-	leader := last(r.Leaders, func(l record.Leader) bool { return l.Cluster == name })
+	leader := findLast(r.Leaders, func(l record.Leader) bool { return l.Cluster == name })
 	st := ClusterState{
 		Cluster: name, Leader: leader.Member, Term: leader.Term,
-		Revision: last(r.Views, func(v record.View) bool { return v.Cluster == name }).Revision,
-		Error:    last(r.Errors, func(e record.ViewError) bool { return e.Cluster == name }).Text,
-		Claim:    string(last(r.Healths, func(h record.Health) bool { return h.Cluster == name }).Said),
+		Revision: findLast(r.Views, func(v record.View) bool { return v.Cluster == name }).Revision,
+		Error:    findLast(r.Errors, func(e record.ViewError) bool { return e.Cluster == name }).Text,
+		Claim:    string(findLast(r.Healths, func(h record.Health) bool { return h.Cluster == name }).Said),
 	}
 	for _, one := range r.Commits {
 		if one.Cluster == name {
 			st.Committed++
 		}
 	}
-	st.measure(r)
+	st.setStaleness(r)
 	for _, m := range c.Members() {
 		st.Members = append(st.Members, memberState(r, m))
 	}
 	return st
 }
 
-// measure fills in the staleness and what is allowed.
-func (st *ClusterState) measure(r *record.Record) {
+// setStaleness fills in the staleness and what is allowed.
+func (st *ClusterState) setStaleness(r *record.Record) {
 	t, ok := r.TenureAt(st.Cluster, r.End)
 	if !ok {
 		return
@@ -167,7 +167,7 @@ func (st *ClusterState) measure(r *record.Record) {
 
 func memberState(r *record.Record, m *harness.Member) MemberState {
 	cluster, name := m.Cluster().Name(), m.Name()
-	b := last(r.Beliefs, func(b record.Belief) bool { return b.Cluster == cluster && b.Member == name })
+	b := findLast(r.Beliefs, func(b record.Belief) bool { return b.Cluster == cluster && b.Member == name })
 	st := MemberState{
 		Member: name, Endpoint: m.Endpoint(), Up: b.Member != "" && !b.Down, Believes: b.Leads, Term: b.Term,
 		Watches: []WatchState{}, Faults: []string{},
