@@ -16,46 +16,46 @@ import (
 // TCP, its data is buffered. Held data arrives after the heal, as it would through TCP retransmission.
 type Conn struct {
 	net.Conn
-	link *Link
-	done chan struct{}
-	once sync.Once
-	cuts atomic.Bool
+	link  *Link
+	done  chan struct{}
+	once  sync.Once
+	isCut atomic.Bool
 
 	// A direction that has lost bytes loses everything that follows, even after the heal: a stream with a gap is of no use.
-	lostToward, lostBack atomic.Bool
-	stranded             atomic.Bool // by Link.Strand
-	unseen               atomic.Bool // by Unseen
+	writeLost, readLost atomic.Bool
+	stranded            atomic.Bool // by Link.Strand
+	uncounted           atomic.Bool // by Unseen
 
-	// more means that the last read filled its buffer, so whatever the next read finds immediately is part of the same data. Only Read uses
+	// bufferFilled means that the last read filled its buffer, so whatever the next read finds immediately is part of the same data. Only Read uses
 	// it.
-	more bool
+	bufferFilled bool
 
 	mu     sync.Mutex
-	behind []byte // writes queued behind held data; nil if nothing is held
+	queued []byte // writes queued behind held data; nil if nothing is held
 }
 
 // Unseen excludes the connection from the link's counts, because it belongs to the harness.
-func (c *Conn) Unseen() { c.unseen.Store(true) }
+func (c *Conn) Unseen() { c.uncounted.Store(true) }
 
-// atOnce is the longest that a read takes if data is already waiting.
-const atOnce = time.Millisecond
+// maxImmediateRead is the longest that a read takes if data is already waiting.
+const maxImmediateRead = time.Millisecond
 
 // Write sends b toward the member, and returns [ErrCut] if the connection was cut. It is called by one goroutine at a time.
 func (c *Conn) Write(b []byte) (int, error) {
 	if c.queue(b) {
 		return len(b), nil
 	}
-	for i, p := range c.link.toward {
-		if c.lostToward.Load() {
+	for i, p := range c.link.writePoints {
+		if c.writeLost.Load() {
 			return len(b), nil
 		}
 		d := c.link.board.Decide(p)
 		if d.Kind == point.Delay || d.Kind == point.Hang {
-			c.behind = []byte{}
-			go c.sendLater(slices.Clone(b), p, d, c.link.toward[i+1:])
+			c.queued = []byte{}
+			go c.sendLater(slices.Clone(b), p, d, c.link.writePoints[i+1:])
 			return len(b), nil
 		}
-		if pass, err := c.obey(d.Kind, p, &c.lostToward); !pass {
+		if pass, err := c.apply(d.Kind, p, &c.writeLost); !pass {
 			return len(b), err
 		}
 	}
@@ -66,10 +66,10 @@ func (c *Conn) Write(b []byte) (int, error) {
 func (c *Conn) queue(b []byte) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.behind == nil {
+	if c.queued == nil {
 		return false
 	}
-	c.behind = append(c.behind, b...)
+	c.queued = append(c.queued, b...)
 	return true
 }
 
@@ -80,16 +80,16 @@ func (c *Conn) sendLater(b []byte, at point.Path, d point.Decision, further []po
 		return
 	}
 	for {
-		if pass, _ := c.pass(further, &c.lostToward, false); !pass {
+		if pass, _ := c.passPoints(further, &c.writeLost, false); !pass {
 			return
 		}
 		if _, err := c.send(b); err != nil {
 			return
 		}
 		c.mu.Lock()
-		b, c.behind, further = c.behind, []byte{}, c.link.toward
+		b, c.queued, further = c.queued, []byte{}, c.link.writePoints
 		if len(b) == 0 {
-			c.behind = nil
+			c.queued = nil
 			c.mu.Unlock()
 			return
 		}
@@ -103,7 +103,7 @@ func (c *Conn) send(b []byte) (int, error) {
 	if err != nil {
 		// The member has closed the connection. The news must travel back like data. Otherwise the writer would know long before the
 		// reader, and gRPC, which waits for the reader to report it, would retry in a busy loop.
-		pass, cut := c.pass(c.link.back, &c.lostBack, false)
+		pass, cut := c.passPoints(c.link.readPoints, &c.readLost, false)
 		switch {
 		case cut != nil:
 			return n, cut
@@ -111,21 +111,21 @@ func (c *Conn) send(b []byte) (int, error) {
 			return len(b), nil
 		}
 	}
-	return n, c.explain(err)
+	return n, c.mapError(err)
 }
 
 // Read receives from the member. It blocks while a point delays or holds the data, and returns [ErrCut] if the connection was cut. Data
 // that takes several reads is delayed once.
 func (c *Conn) Read(b []byte) (int, error) {
 	for {
-		asked := time.Now()
+		start := time.Now()
 		n, err := c.Conn.Read(b)
 		if err != nil {
-			return n, c.explain(err)
+			return n, c.mapError(err)
 		}
-		begun := c.more && time.Since(asked) < atOnce
-		c.more = n == len(b)
-		pass, err := c.pass(c.link.back, &c.lostBack, begun)
+		continued := c.bufferFilled && time.Since(start) < maxImmediateRead
+		c.bufferFilled = n == len(b)
+		pass, err := c.passPoints(c.link.readPoints, &c.readLost, continued)
 		if err != nil {
 			return 0, err
 		}
@@ -135,33 +135,33 @@ func (c *Conn) Read(b []byte) (int, error) {
 	}
 }
 
-// pass takes a piece of data through the points of one direction, and returns false if it is lost. A piece that continues earlier data is
+// passPoints takes a piece of data through the points of one direction, and returns false if it is lost. A piece that continues earlier data is
 // not delayed again.
-func (c *Conn) pass(points []point.Path, lost *atomic.Bool, begun bool) (bool, error) {
+func (c *Conn) passPoints(points []point.Path, lost *atomic.Bool, continued bool) (bool, error) {
 	if lost.Load() {
 		return false, nil
 	}
 	for _, p := range points {
 		d := c.link.board.Decide(p)
-		if begun && d.Kind == point.Delay {
+		if continued && d.Kind == point.Delay {
 			continue
 		}
 		if c.link.board.Hold(c.done, p, d) != nil {
 			d.Kind = point.Reset
 		}
-		if pass, err := c.obey(d.Kind, p, lost); !pass {
+		if pass, err := c.apply(d.Kind, p, lost); !pass {
 			return false, err
 		}
 	}
 	return true, nil
 }
 
-// obey carries out a decision other than a delay or a hang. It returns false if the data is lost.
-func (c *Conn) obey(k point.Kind, p point.Path, lost *atomic.Bool) (bool, error) {
+// apply carries out a decision other than a delay or a hang. It returns false if the data is lost.
+func (c *Conn) apply(k point.Kind, p point.Path, lost *atomic.Bool) (bool, error) {
 	switch k {
 	case point.Drop:
 		if !lost.Swap(true) {
-			go c.cutAfter(p)
+			go c.cutAfterHeal(p)
 		}
 		return false, nil
 	case point.Reset, point.Refuse:
@@ -171,16 +171,16 @@ func (c *Conn) obey(k point.Kind, p point.Path, lost *atomic.Bool) (bool, error)
 	return true, nil
 }
 
-// cutAfter cuts the connection once the point that dropped its data is healed.
-func (c *Conn) cutAfter(p point.Path) {
+// cutAfterHeal cuts the connection once the point that dropped its data is healed.
+func (c *Conn) cutAfterHeal(p point.Path) {
 	if c.link.board.AwaitOff(c.done, p) == nil {
 		c.cut()
 	}
 }
 
-// explain returns ErrCut for an error that is due to a cut, and other errors unchanged.
-func (c *Conn) explain(err error) error {
-	if err != nil && c.cuts.Load() {
+// mapError returns ErrCut for an error that is due to a cut, and other errors unchanged.
+func (c *Conn) mapError(err error) error {
+	if err != nil && c.isCut.Load() {
 		return ErrCut
 	}
 	return err
@@ -188,7 +188,7 @@ func (c *Conn) explain(err error) error {
 
 // cut ends the connection with a reset where there is TCP.
 func (c *Conn) cut() {
-	c.cuts.Store(true)
+	c.isCut.Store(true)
 	if tcp, ok := c.Conn.(*net.TCPConn); ok {
 		// With linger 0, Close discards unsent data and sends RST instead of FIN.
 		_ = tcp.SetLinger(0)

@@ -23,9 +23,9 @@ var ErrCut = errors.New("link: connection reset by a fault point")
 
 // Link is one path. It has points for new connections, and points for the data in either direction. It is safe for concurrent use.
 type Link struct {
-	board        *point.Board
-	accept       []point.Path
-	toward, back []point.Path
+	board                   *point.Board
+	accept                  []point.Path
+	writePoints, readPoints []point.Path
 
 	mu    sync.Mutex
 	conns map[*Conn]struct{}
@@ -46,8 +46,8 @@ func OfManager(b *point.Board, cluster, member string, manager int) *Link {
 func newLink(b *point.Board, cluster, member string, accept, toward, back point.Name) *Link {
 	l := Plain(b)
 	l.accept = []point.Path{b.Path(cluster, member, accept)}
-	l.toward = []point.Path{b.Path(cluster, member, toward)}
-	l.back = []point.Path{b.Path(cluster, member, back)}
+	l.writePoints = []point.Path{b.Path(cluster, member, toward)}
+	l.readPoints = []point.Path{b.Path(cluster, member, back)}
 	return l
 }
 
@@ -55,7 +55,7 @@ func newLink(b *point.Board, cluster, member string, accept, toward, back point.
 // then the receiver's.
 func BetweenPeers(b *point.Board, cluster, from, to string) *Link {
 	l := Plain(b)
-	l.toward, l.back = PeerPoints(b, cluster, from, to), PeerPoints(b, cluster, to, from)
+	l.writePoints, l.readPoints = PeerPoints(b, cluster, from, to), PeerPoints(b, cluster, to, from)
 	return l
 }
 
@@ -106,11 +106,11 @@ func (l *Link) Wrap(c net.Conn) (*Conn, error) {
 // Open counts the connections on the link.
 func (l *Link) Open() int { return l.count(func(*Conn) bool { return true }) }
 
-func (l *Link) count(is func(*Conn) bool) (n int) {
+func (l *Link) count(match func(*Conn) bool) (n int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for c := range l.conns {
-		if !c.unseen.Load() && is(c) {
+		if !c.uncounted.Load() && match(c) {
 			n++
 		}
 	}
@@ -137,8 +137,8 @@ func (l *Link) Strand() {
 	defer l.mu.Unlock()
 	for c := range l.conns {
 		c.stranded.Store(true)
-		c.lostToward.Store(true)
-		c.lostBack.Store(true)
+		c.writeLost.Store(true)
+		c.readLost.Store(true)
 	}
 }
 

@@ -14,16 +14,16 @@ import (
 	"github.com/stormwatch/stormwatch/harness/point"
 )
 
-// ends is a link between a client and a member, in a bubble.
-type ends struct {
+// fixture is a link between a client and a member, in a bubble.
+type fixture struct {
 	board          *point.Board
 	link           *link.Link
 	client, member net.Conn
 }
 
-func connected(t *testing.T) *ends {
+func newFixture(t *testing.T) *fixture {
 	t.Helper()
-	e := &ends{board: point.NewBoard(time.Second, nil)}
+	e := &fixture{board: point.NewBoard(time.Second, nil)}
 	e.link = link.ToClients(e.board, "link", "m1")
 	near, far := net.Pipe()
 	var err error
@@ -38,7 +38,7 @@ func connected(t *testing.T) *ends {
 	return e
 }
 
-func (e *ends) throw(t *testing.T, n point.Name, d point.Decision) *point.Thrown {
+func (e *fixture) enable(t *testing.T, n point.Name, d point.Decision) *point.Thrown {
 	t.Helper()
 	thrown, err := e.board.Throw(e.board.Path("link", "m1", n), d.Terms())
 	require.NoError(t, err)
@@ -57,7 +57,7 @@ func receive(c net.Conn, n int) <-chan error {
 
 func TestDataPassesAnOpenLink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		e := connected(t)
+		e := newFixture(t)
 		got := receive(e.member, 5)
 		_, err := e.client.Write([]byte("hello"))
 		require.NoError(t, err)
@@ -72,8 +72,8 @@ func TestDataPassesAnOpenLink(t *testing.T) {
 
 func TestDelayedDataArrivesLater(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		e := connected(t)
-		e.throw(t, point.ClientRead, point.Decision{Kind: point.Delay, Delay: 250 * time.Millisecond})
+		e := newFixture(t)
+		e.enable(t, point.ClientRead, point.Decision{Kind: point.Delay, Delay: 250 * time.Millisecond})
 		got := receive(e.member, 1)
 		began := time.Now()
 		_, err := e.client.Write([]byte("x"))
@@ -86,8 +86,8 @@ func TestDelayedDataArrivesLater(t *testing.T) {
 // gRPC reads a large message in pieces.
 func TestDataThatTakeSeveralReadsAreDelayedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		e := connected(t)
-		e.throw(t, point.ClientWrite, point.Decision{Kind: point.Delay, Delay: time.Second})
+		e := newFixture(t)
+		e.enable(t, point.ClientWrite, point.Decision{Kind: point.Delay, Delay: time.Second})
 		began := time.Now()
 		sent := make(chan error, 1)
 		go func() {
@@ -113,8 +113,8 @@ func TestDataThatTakeSeveralReadsAreDelayedOnce(t *testing.T) {
 // and closed.
 func TestAWriterLearnsOfTheMembersCloseNoEarlierThanAReader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		e := connected(t)
-		e.throw(t, point.ClientWrite, point.Decision{Kind: point.Delay, Delay: time.Second})
+		e := newFixture(t)
+		e.enable(t, point.ClientWrite, point.Decision{Kind: point.Delay, Delay: time.Second})
 		require.NoError(t, e.member.Close())
 		began := time.Now()
 		_, err := e.client.Write([]byte("x"))
@@ -125,8 +125,8 @@ func TestAWriterLearnsOfTheMembersCloseNoEarlierThanAReader(t *testing.T) {
 
 func TestHeldDataArrivesAfterTheHeal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		e := connected(t)
-		hang := e.throw(t, point.ClientWrite, point.Decision{Kind: point.Hang})
+		e := newFixture(t)
+		hang := e.enable(t, point.ClientWrite, point.Decision{Kind: point.Hang})
 		got := receive(e.client, 1)
 		began := time.Now()
 		_, err := e.member.Write([]byte("x"))
@@ -140,8 +140,8 @@ func TestHeldDataArrivesAfterTheHeal(t *testing.T) {
 // gRPC closes a connection only after it has written its last frames, which a socket accepts even when the other side reads nothing.
 func TestAWriterDoesNotWaitForWhatIsHeld(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		e := connected(t)
-		hang := e.throw(t, point.ClientRead, point.Decision{Kind: point.Hang})
+		e := newFixture(t)
+		hang := e.enable(t, point.ClientRead, point.Decision{Kind: point.Hang})
 		began := time.Now()
 		for _, word := range []string{"one", "two", "three"} {
 			_, err := e.client.Write([]byte(word))
@@ -164,8 +164,8 @@ func TestAWriterDoesNotWaitForWhatIsHeld(t *testing.T) {
 
 func TestWhatIsHeldIsLostWhenItsConnectionCloses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		e := connected(t)
-		hang := e.throw(t, point.ClientRead, point.Decision{Kind: point.Hang})
+		e := newFixture(t)
+		hang := e.enable(t, point.ClientRead, point.Decision{Kind: point.Hang})
 		_, err := e.client.Write([]byte("x"))
 		require.NoError(t, err)
 		require.NoError(t, e.client.Close())
@@ -178,8 +178,8 @@ func TestWhatIsHeldIsLostWhenItsConnectionCloses(t *testing.T) {
 // A byte stream cannot lose bytes in the middle: a connection that lost some delivers nothing more, and is cut when the fault is healed.
 func TestAConnectionThatLostBytesIsCutWhenTheLossEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		e := connected(t)
-		drop := e.throw(t, point.ClientRead, point.Decision{Kind: point.Drop})
+		e := newFixture(t)
+		drop := e.enable(t, point.ClientRead, point.Decision{Kind: point.Drop})
 		got := receive(e.member, 1)
 		for range 3 {
 			_, err := e.client.Write([]byte("x"))
@@ -196,8 +196,8 @@ func TestAConnectionThatLostBytesIsCutWhenTheLossEnds(t *testing.T) {
 
 func TestResetAnswersWithACut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		e := connected(t)
-		e.throw(t, point.ClientRead, point.Decision{Kind: point.Reset})
+		e := newFixture(t)
+		e.enable(t, point.ClientRead, point.Decision{Kind: point.Reset})
 		_, err := e.client.Write([]byte("x"))
 		require.ErrorIs(t, err, link.ErrCut)
 		require.Zero(t, e.link.Open())
@@ -206,7 +206,7 @@ func TestResetAnswersWithACut(t *testing.T) {
 
 func TestCutReachesIdleConnections(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		e := connected(t)
+		e := newFixture(t)
 		got := receive(e.client, 1)
 		e.link.Cut()
 		require.ErrorIs(t, <-got, link.ErrCut)
@@ -225,8 +225,8 @@ func TestAdmission(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				e := connected(t)
-				e.throw(t, point.ClientAccept, c.decision)
+				e := newFixture(t)
+				e.enable(t, point.ClientAccept, c.decision)
 				err := e.link.Admit(nil)
 				require.True(t, errors.Is(err, c.want) || err == nil && c.want == nil, "%v", err)
 			})
@@ -236,7 +236,7 @@ func TestAdmission(t *testing.T) {
 
 func TestALinkThatIsDownCutsAndRefusesUntilItIsUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		e := connected(t)
+		e := newFixture(t)
 		e.link.Down()
 		require.Zero(t, e.link.Open())
 		require.ErrorIs(t, e.link.Admit(nil), link.ErrRefused)
