@@ -31,16 +31,16 @@ func (o Availability) judge(m *manager) record.Verdict {
 	}
 	counted := probes.Counted(m.Record, all)
 	if outage := probes.Outage(counted); outage != nil {
-		return o.unavailable(m, outage)
+		return o.outageVerdict(m, outage)
 	}
 	if n := len(probes.Since(counted, probes.FirstFault(m.Record))); n < probes.Window {
-		return notAsked(o, fmt.Sprintf("it takes %d probes while the program has to answer, and there were %d", probes.Window, n))
+		return skipped(o, fmt.Sprintf("it takes %d probes while the program has to answer, and there were %d", probes.Window, n))
 	}
 	return passed(o, "%d of %s failed", len(probes.Failed(counted)), shown.Plural(len(counted), "counted probe", "counted probes"))
 }
 
-// unavailable returns the verdict on an outage. Its trigger is the kind of the last fault before it.
-func (o Availability) unavailable(m *manager, outage []record.Probe) record.Verdict {
+// outageVerdict returns the verdict on an outage. Its trigger is the kind of the last fault before it.
+func (o Availability) outageVerdict(m *manager, outage []record.Probe) record.Verdict {
 	failures := probes.Failed(outage)
 	first, last := failures[0], failures[len(failures)-1]
 	cluster, trigger, when, changed := m.tenures[0].cluster, "", "while nothing was wrong", time.Duration(-1)
@@ -67,7 +67,7 @@ func (o Availability) unavailable(m *manager, outage []record.Probe) record.Verd
 	return v
 }
 
-// probed reports whether any manager of a run has a probe.
-func probed(all []*manager) bool {
+// hasProbes reports whether any manager of a run has a probe.
+func hasProbes(all []*manager) bool {
 	return slices.ContainsFunc(all, func(m *manager) bool { return len(m.Probes) > 0 })
 }

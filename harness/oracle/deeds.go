@@ -11,12 +11,12 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// mostObjects limits how many --any-replica flags the evidence suggests.
-const mostObjects = 5
+// maxObjectFlags limits how many --any-replica flags the evidence suggests.
+const maxObjectFlags = 5
 
-// late returns a violation for each period in which a replica of a Kubernetes controller changed objects although another one had taken the
+// lateWriteViolations returns a violation for each period in which a replica of a Kubernetes controller changed objects although another one had taken the
 // lease, or its own had run out.
-func late(managers []*manager, all []*ownership) (wrong []violation) {
+func lateWriteViolations(managers []*manager, all []*ownership) (wrong []violation) {
 	for _, l := range lateWrites(managers, all) {
 		wrong = append(wrong, l.violation())
 	}
@@ -24,7 +24,7 @@ func late(managers []*manager, all []*ownership) (wrong []violation) {
 }
 
 // lateWrites returns the replicas' writes without the lease, grouped by the lease that they have ignored.
-func lateWrites(managers []*manager, all []*ownership) (found []lateness) {
+func lateWrites(managers []*manager, all []*ownership) (found []lateWriteGroup) {
 	var keys []string
 	grants := map[string][]*ownership{} // by key, in the order in which they began
 	for _, o := range all {
@@ -37,35 +37,35 @@ func lateWrites(managers []*manager, all []*ownership) (found []lateness) {
 	}
 	shards := shardsOf(managers, all)
 	for _, m := range managers {
-		deeds := slices.DeleteFunc(slices.Clone(m.Deeds), func(d record.Deed) bool { return d.Foreign })
-		slices.SortStableFunc(deeds, func(a, b record.Deed) int { return cmp.Compare(a.At, b.At) })
-		for _, d := range deeds {
-			now, first := lateness{}, true
+		writes := slices.DeleteFunc(slices.Clone(m.Deeds), func(d record.Deed) bool { return d.Foreign })
+		slices.SortStableFunc(writes, func(a, b record.Deed) int { return cmp.Compare(a.At, b.At) })
+		for _, d := range writes {
+			now, first := lateWriteGroup{}, true
 			for _, key := range keys { // with several leases, any of the object's may cover the work
-				if l := m.lateness(grants[key], d); shards.covers(key, d) && (first || l.by < now.by) {
+				if l := m.lateWrite(grants[key], d); shards.covers(key, d) && (first || l.delay < now.delay) {
 					now, first = l, false
 				}
 			}
-			if now.writer = m; now.by <= m.Timing.Slack || !slices.ContainsFunc(managers, func(r *manager) bool { return r.runs(d.At) }) {
+			if now.writer = m; now.delay <= m.Timing.Slack || !slices.ContainsFunc(managers, func(r *manager) bool { return r.runningAt(d.At) }) {
 				continue
 			}
-			i := slices.IndexFunc(found, func(l lateness) bool { return l.writer == m && l.since == now.since })
+			i := slices.IndexFunc(found, func(l lateWriteGroup) bool { return l.writer == m && l.since == now.since })
 			if i < 0 {
-				i, found = len(found), append(found, lateness{})
+				i, found = len(found), append(found, lateWriteGroup{})
 			}
-			now.deeds = append(found[i].deeds, d)
+			now.writes = append(found[i].writes, d)
 			found[i] = now
 		}
 	}
 	return found
 }
 
-// runs reports whether the manager had not been closed by an instant.
-func (m *manager) runs(at time.Duration) bool { return m.ManagerClose < 0 || at <= m.ManagerClose }
+// runningAt reports whether the manager had not been closed by an instant.
+func (m *manager) runningAt(at time.Duration) bool { return m.ManagerClose < 0 || at <= m.ManagerClose }
 
-// unworked returns why the run cannot show whether a replica keeps working after losing its lease: no replica had work after the takeover.
+// noWorkReason returns why the run cannot show whether a replica keeps working after losing its lease: no replica had work after the takeover.
 // It returns "" if there was work, or no takeover.
-func unworked(managers []*manager, all []*ownership) string {
+func noWorkReason(managers []*manager, all []*ownership) string {
 	var taken *ownership
 	first := map[string]*ownership{} // by key
 	for _, o := range all {
@@ -74,7 +74,7 @@ func unworked(managers []*manager, all []*ownership) string {
 			return "" // the program reports when it works
 		case first[o.Key] == nil:
 			first[o.Key] = o
-		case taken == nil && o.by != first[o.Key].by:
+		case taken == nil && o.owner != first[o.Key].owner:
 			taken = o
 		}
 	}
@@ -84,26 +84,26 @@ func unworked(managers []*manager, all []*ownership) string {
 		return ""
 	}
 	return fmt.Sprintf("replica %d took the lease at %s, and no replica has changed an object since, so it is unknown whether one "+
-		"works without the lease. Give them work: docs/kubernetes.md#work-for-the-controller", taken.by.Manager, record.Stamp(taken.From))
+		"works without the lease. Give them work: docs/kubernetes.md#work-for-the-controller", taken.owner.Manager, record.Stamp(taken.From))
 }
 
-// lateness describes writes that came too late.
-type lateness struct {
+// lateWriteGroup describes writes that came too late.
+type lateWriteGroup struct {
 	writer *manager
 	since  *ownership // the lease that another replica had taken, or the writer's expired lease
 	own    *ownership // the writer's last lease; nil if it has never led
-	by     time.Duration
-	what   string
-	deeds  []record.Deed
+	delay  time.Duration
+	text   string
+	writes []record.Deed
 }
 
-// lateness returns how late a replica's write was, given who held the lease.
-func (m *manager) lateness(grants []*ownership, d record.Deed) lateness {
+// lateWrite returns how late a replica's write was, given who held the lease.
+func (m *manager) lateWrite(grants []*ownership, d record.Deed) lateWriteGroup {
 	var own, other *ownership
 	for _, o := range grants {
 		switch {
 		case o.From >= d.At || o.Cluster != d.Cluster:
-		case o.by == m:
+		case o.owner == m:
 			own, other = o, nil
 		case other == nil:
 			other = o
@@ -116,51 +116,51 @@ func (m *manager) lateness(grants []*ownership, d record.Deed) lateness {
 	ago := func(since time.Duration) string { return brief(d.At - since) }
 	switch {
 	case other != nil:
-		what := fmt.Sprintf("%s after replica %d had taken the lease", ago(other.From), other.by.Manager)
-		return lateness{since: other, own: own, by: d.At - max(other.From, ended), what: what}
+		what := fmt.Sprintf("%s after replica %d had taken the lease", ago(other.From), other.owner.Manager)
+		return lateWriteGroup{since: other, own: own, delay: d.At - max(other.From, ended), text: what}
 	case own != nil && own.released():
-		return lateness{since: own, own: own, by: d.At - ended, what: ago(ended) + " after it had released its lease"}
+		return lateWriteGroup{since: own, own: own, delay: d.At - ended, text: ago(ended) + " after it had released its lease"}
 	case own != nil:
-		return lateness{since: own, own: own, by: d.At - ended, what: ago(ended) + " after its own lease had expired"}
+		return lateWriteGroup{since: own, own: own, delay: d.At - ended, text: ago(ended) + " after its own lease had expired"}
 	}
-	return lateness{}
+	return lateWriteGroup{}
 }
 
 // released reports whether a replica gave its Lease object up before it expired.
 func (o *ownership) released() bool { return 0 <= o.To && o.To <= o.Until }
 
-// suspended reports whether the writer was paused during its last lease, and stopped in time for client-go's election. That gives up
+// writerWasPaused reports whether the writer was paused during its last lease, and stopped in time for client-go's election. That gives up
 // RenewDeadline after it wakes up, and requires it to be shorter than the lease.
-func (l lateness) suspended() bool {
+func (l lateWriteGroup) writerWasPaused() bool {
 	m := l.writer
 	return l.own != nil && !l.own.released() && slices.ContainsFunc(m.Faults, func(f record.Fault) bool {
 		stops := m.Ended(f.To) + m.Timing.LeaseTTL + m.Timing.Slack
-		return f.Name == "Pause" && f.Scope.Manager == m.Manager && f.From < l.own.to && l.deeds[len(l.deeds)-1].At <= stops
+		return f.Name == "Pause" && f.Scope.Manager == m.Manager && f.From < l.own.to && l.writes[len(l.writes)-1].At <= stops
 	})
 }
 
-func (l lateness) violation() violation {
-	m, first, last := l.writer, l.deeds[0], l.deeds[len(l.deeds)-1]
+func (l lateWriteGroup) violation() violation {
+	m, first, last := l.writer, l.writes[0], l.writes[len(l.writes)-1]
 	v := violation{
-		finding: rule.WithoutLease, cluster: last.Cluster, at: first.At, off: l.by,
-		text: fmt.Sprintf("replica %d %s %s %s", m.Manager, last.Did, last.Object, l.what),
-		wrong: &record.Wrong{
+		finding: rule.WithoutLease, cluster: last.Cluster, at: first.At, excess: l.delay,
+		text: fmt.Sprintf("replica %d %s %s %s", m.Manager, last.Did, last.Object, l.text),
+		period: &record.Wrong{
 			Cluster: last.Cluster, Thing: l.since.Thing.String(), Managers: []int{m.Manager}, From: first.At, To: last.At,
 			What: "without the lease",
 		},
 	}
-	if n := len(l.deeds); n > 1 {
+	if n := len(l.writes); n > 1 {
 		v.text += fmt.Sprintf("\nthis is the last of %d such changes since %s", n, record.Stamp(first.At))
 	}
-	if l.suspended() {
+	if l.writerWasPaused() {
 		v.finding = rule.SuspendedLeader
 	}
 	if l.own == nil {
 		v.finding = rule.NeverLed
 		v.text += "\nit has never led, so this part of it does not wait for the lease. If every replica may do that, add:"
 		var objects []string
-		for _, d := range l.deeds {
-			if !slices.Contains(objects, d.Object) && len(objects) < mostObjects {
+		for _, d := range l.writes {
+			if !slices.Contains(objects, d.Object) && len(objects) < maxObjectFlags {
 				objects = append(objects, d.Object)
 				v.text += " --any-replica " + command.Quote(d.Object)
 			}

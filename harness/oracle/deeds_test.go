@@ -12,15 +12,15 @@ import (
 // leads is a lease that the replica has held until it ran out.
 func leads(from, until float64) event { return holdsLease("operator", from, until) }
 
-// uses is a request for a Lease object.
-func uses(name string) event {
+// usesLease is a request for a Lease object.
+func usesLease(name string) event {
 	return func(r *record.Record) { r.LeaseObjects = append(r.LeaseObjects, "/registry/leases/mine/"+name) }
 }
 
 func holdsLease(name string, from, until float64) event {
 	return func(r *record.Record) {
-		uses(name)(r)
-		thing := thing
+		usesLease(name)(r)
+		thing := testLock
 		if name != "operator" {
 			thing.Name = name
 		}
@@ -30,12 +30,12 @@ func holdsLease(name string, from, until float64) event {
 	}
 }
 
-// givesBack ends the latest lease.
-func givesBack(when float64) event {
+// releasesLease ends the latest lease.
+func releasesLease(when float64) event {
 	return func(r *record.Record) { r.Owned[len(r.Owned)-1].To = at(when) }
 }
 
-func changes(when ...float64) event {
+func writesAt(when ...float64) event {
 	return func(r *record.Record) {
 		for _, s := range when {
 			r.Deeds = append(r.Deeds, record.Deed{Cluster: "alpha", At: at(s), Did: "changed", Object: "ConfigMap mine/tasks"})
@@ -49,49 +49,49 @@ func TestAReplicaChangesObjectsOnlyWhileItLeads(t *testing.T) {
 		want    record.Outcome
 		says    string
 	}{
-		"each while it leads": {[]event{leads(10, 30), changes(11, 29), second(leads(32, 50), changes(33))}, record.Passed, ""},
+		"each while it leads": {[]event{leads(10, 30), writesAt(11, 29), manager2(leads(32, 50), writesAt(33))}, record.Passed, ""},
 		"another one has taken the lease": {
-			[]event{leads(10, 30), changes(11, 33, 36.3), second(leads(32, 50), changes(33))},
+			[]event{leads(10, 30), writesAt(11, 33, 36.3), manager2(leads(32, 50), writesAt(33))},
 			record.Failed,
 			"replica 1 changed ConfigMap mine/tasks 4.3s after replica 2 had taken the lease\nthis is the last of 2 such changes",
 		},
 		"no client has taken it yet": {
-			[]event{leads(10, 30), changes(31), second(leads(32, 50), changes(33))}, record.Failed, "1s after its own lease had expired",
+			[]event{leads(10, 30), writesAt(31), manager2(leads(32, 50), writesAt(33))}, record.Failed, "1s after its own lease had expired",
 		},
 		"it has given the lease back": {
-			[]event{leads(10, 40), givesBack(30), changes(31), second(leads(32, 50), changes(33))},
+			[]event{leads(10, 40), releasesLease(30), writesAt(31), manager2(leads(32, 50), writesAt(33))},
 			record.Failed,
 			"1s after it had released its lease",
 		},
 		"it gives an expired lease back": {
-			[]event{leads(10, 30), givesBack(30.5), changes(31), second(leads(32, 50), changes(33))}, record.Failed, "had expired",
+			[]event{leads(10, 30), releasesLease(30.5), writesAt(31), manager2(leads(32, 50), writesAt(33))}, record.Failed, "had expired",
 		},
-		"within what a busy machine needs": {[]event{leads(10, 30), changes(30.4), second(leads(32, 50), changes(33))}, record.Passed, ""},
+		"within what a busy machine needs": {[]event{leads(10, 30), writesAt(30.4), manager2(leads(32, 50), writesAt(33))}, record.Passed, ""},
 		"it leads again": {
-			[]event{leads(10, 30), leads(41, 50), changes(42), second(leads(32, 40), changes(33))}, record.Passed, "",
+			[]event{leads(10, 30), leads(41, 50), writesAt(42), manager2(leads(32, 40), writesAt(33))}, record.Passed, "",
 		},
 		"it waits for no lease": {
-			[]event{leads(10, 50), changes(11), second(changes(20))}, record.Failed, "--any-replica 'ConfigMap mine/tasks'",
+			[]event{leads(10, 50), writesAt(11), manager2(writesAt(20))}, record.Failed, "--any-replica 'ConfigMap mine/tasks'",
 		},
 		"it takes a lease that has not expired": {
-			[]event{leads(10, 30), second(leads(20, 50)), func(r *record.Record) { r.Replica = true }},
+			[]event{leads(10, 30), manager2(leads(20, 50)), func(r *record.Record) { r.Replica = true }},
 			record.Failed,
 			"two replicas held the lease for 10s",
 		},
 		"every replica has been closed": {
-			[]event{leads(10, 30), changes(52), second(leads(32, 50), changes(33))}, record.Passed, "",
+			[]event{leads(10, 30), writesAt(52), manager2(leads(32, 50), writesAt(33))}, record.Passed, "",
 		},
-		"no client has led yet": {[]event{changes(9), leads(10, 50)}, record.Passed, ""},
+		"no client has led yet": {[]event{writesAt(9), leads(10, 50)}, record.Passed, ""},
 		"no client has had work": {
-			[]event{leads(10, 30), changes(11), second(leads(32, 50))}, record.NotJudged, "no replica has changed an object",
+			[]event{leads(10, 30), writesAt(11), manager2(leads(32, 50))}, record.NotJudged, "no replica has changed an object",
 		},
 		"no other client took over": {[]event{leads(10, 50)}, record.Passed, ""},
 		"one says that it works": {
-			[]event{leads(10, 30), owns("alpha", 0, 10, 36), second(leads(32, 50))}, record.Failed, "its lease had expired",
+			[]event{leads(10, 30), owns("alpha", 0, 10, 36), manager2(leads(32, 50))}, record.Failed, "its lease had expired",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := run(append([]event{stalling}, test.history...)...)
+			r := run(append([]event{realTime}, test.history...)...)
 			v := JudgeBy(r, OneOwner{})[0]
 			require.Equal(t, test.want, v.Outcome, v)
 			require.Contains(t, v.Evidence, test.says)
@@ -100,12 +100,12 @@ func TestAReplicaChangesObjectsOnlyWhileItLeads(t *testing.T) {
 }
 
 func TestOnlyContendedLeasesCount(t *testing.T) {
-	writes := func(when float64, name string) event { return did(when, record.Changed, name, record.Deed{}) }
+	writes := func(when float64, name string) event { return objectWrite(when, record.Changed, name, record.Deed{}) }
 	shards := []event{
-		killedAt20, holdsLease("a", 5, 50), uses("b"), writes(6, "x"), second(holdsLease("b", 8, 50), uses("a"), writes(9, "y")),
+		killedAt20, holdsLease("a", 5, 50), usesLease("b"), writes(6, "x"), manager2(holdsLease("b", 8, 50), usesLease("a"), writes(9, "y")),
 	}
 	heartbeats := []event{
-		killedAt20, holdsLease("one", 5, 50), leads(10, 30), changes(11), second(holdsLease("two", 5, 50), leads(32, 50), changes(33)),
+		killedAt20, holdsLease("one", 5, 50), leads(10, 30), writesAt(11), manager2(holdsLease("two", 5, 50), leads(32, 50), writesAt(33)),
 	}
 	for name, test := range map[string]struct {
 		history []event
@@ -116,9 +116,9 @@ func TestOnlyContendedLeasesCount(t *testing.T) {
 		"a new object is in any shard": {shards, writes(30, "z"), ""},
 		"it writes the other shard":    {shards, writes(30, "y"), "replica 1 changed y 22s after replica 2 had taken the lease"},
 		"a heartbeat is not contended": {heartbeats, all(), ""},
-		"a heartbeat covers no write":  {heartbeats, changes(36), "4s after replica 2 had taken the lease"},
+		"a heartbeat covers no write":  {heartbeats, writesAt(36), "4s after replica 2 had taken the lease"},
 	} {
-		v := JudgeBy(run(append(test.history, stalling, test.more)...), OneOwner{})[0]
+		v := JudgeBy(run(append(test.history, realTime, test.more)...), OneOwner{})[0]
 		require.Equal(t, map[bool]record.Outcome{true: record.Passed, false: record.Failed}[test.says == ""], v.Outcome, "%s: %v", name, v)
 		require.Contains(t, v.Evidence, test.says, name)
 	}
@@ -133,12 +133,12 @@ func TestSuspendedLeaderIsItsOwnFinding(t *testing.T) {
 		history event
 		finding string
 	}{
-		"it stops within a lease of waking up": {all(paused, changes(36, 40)), "suspended-leader"},
-		"it works on for longer":               {all(paused, changes(36, 42)), rule.WithoutLease},
-		"it was not suspended":                 {changes(36), rule.WithoutLease},
-		"it works on after SIGTERM":            {all(closed, givesBack(29), changes(33)), rule.WithoutLease},
+		"it stops within a lease of waking up": {all(paused, writesAt(36, 40)), "suspended-leader"},
+		"it works on for longer":               {all(paused, writesAt(36, 42)), rule.WithoutLease},
+		"it was not suspended":                 {writesAt(36), rule.WithoutLease},
+		"it works on after SIGTERM":            {all(closed, releasesLease(29), writesAt(33)), rule.WithoutLease},
 	} {
-		v := JudgeBy(run(stalling, leads(10, 30), test.history, second(leads(32, 50), changes(33))), OneOwner{})[0]
+		v := JudgeBy(run(realTime, leads(10, 30), test.history, manager2(leads(32, 50), writesAt(33))), OneOwner{})[0]
 		require.Equal(t, test.finding, v.Finding, "%s: %v", name, v)
 	}
 }

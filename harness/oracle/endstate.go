@@ -36,7 +36,7 @@ func (o EndState) findings(m *manager) []record.Verdict {
 		{rule.DeletedInUse, "deleted objects that were in use", set.DeletedInUse},
 		{rule.Duplicate, "duplicates", set.Duplicates},
 		{rule.Unfinished, "unfinished objects", set.Unfinished},
-		{rule.Undone, "", func() ([]objects.Violation, string) { return undoings(m.all), "" }},
+		{rule.Undone, "", func() ([]objects.Violation, string) { return revertingWrites(m.all), "" }},
 	} {
 		switch harm, unchecked := search.find(); {
 		case len(harm) > 0:
@@ -44,9 +44,9 @@ func (o EndState) findings(m *manager) []record.Verdict {
 			for _, h := range harm {
 				wrong = append(wrong, violation{finding: search.finding, cluster: h.Cluster, at: h.At, text: h.Text})
 			}
-			failures = append(failures, worstOf(o, m, wrong))
+			failures = append(failures, worstVerdict(o, m, wrong))
 		case unchecked != "":
-			v := notAsked(o, fmt.Sprintf("%s, since %s", search.what, unchecked))
+			v := skipped(o, fmt.Sprintf("%s, since %s", search.what, unchecked))
 			v.Finding = search.finding
 			skips = append(skips, v)
 		case search.what != "":
@@ -59,16 +59,16 @@ func (o EndState) findings(m *manager) []record.Verdict {
 	return append(failures, skips...)
 }
 
-// undoings returns the writes that have undone the leader's while their replica worked without the lease. Such a write counts even if it
+// revertingWrites returns the writes that have undone the leader's while their replica worked without the lease. Such a write counts even if it
 // may have been sent in time.
-func undoings(managers []*manager) (harm []objects.Violation) {
+func revertingWrites(managers []*manager) (harm []objects.Violation) {
 	for _, l := range lateWrites(managers, ownerships(managers)) {
 		for _, d := range l.writer.Deeds {
 			what := fmt.Sprintf("set %s of %s back to an earlier value", d.Undoes, d.Object)
 			if d.Did != record.Changed {
 				what = d.Did + " " + d.Object
 			}
-			deposed := l.since.by != l.writer && l.since.From < d.Done && d.At <= l.deeds[len(l.deeds)-1].At
+			deposed := l.since.owner != l.writer && l.since.From < d.Done && d.At <= l.writes[len(l.writes)-1].At
 			if deposed && d.Undoes != "" && !d.Foreign {
 				harm = append(harm, objects.Violation{Cluster: d.Cluster, At: d.At, Text: fmt.Sprintf(
 					"replica %d %s without the lease, which undid a write of the leader", l.writer.Manager, what)})

@@ -12,21 +12,21 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// refusal is an error that a member keeps returning until the client changes its behaviour.
-type refusal struct {
-	said *regexp.Regexp
+// rejectionPattern matches an error that a member keeps returning until the client changes its behaviour.
+type rejectionPattern struct {
+	re   *regexp.Regexp
 	kind string
 }
 
-var refusals = []refusal{
+var rejectionPatterns = []rejectionPattern{
 	{regexp.MustCompile(`(?i)auth token|token expired|not logged in`), "token refused"},
 	{regexp.MustCompile(`(?i)compacted|too old resource version`), "compacted"},
 	{regexp.MustCompile(`(?i)lease not found|session (is )?(closed|expired|done)|election has ended`), "lease lost"},
 	{regexp.MustCompile(`etcdserver: |code = |StatusCode\.`), ""},
 }
 
-// passing matches the transient errors that any client gets from a member that is down, slow or leaderless.
-var passing = regexp.MustCompile(`(?i)unavailable|deadline.?exceeded|cancell?ed|timed out|no leader|leader changed|too many requests`)
+// transientError matches the transient errors that any client gets from a member that is down, slow or leaderless.
+var transientError = regexp.MustCompile(`(?i)unavailable|deadline.?exceeded|cancell?ed|timed out|no leader|leader changed|too many requests`)
 
 // etcdError matches the fixed words of an error of etcd.
 var etcdError = regexp.MustCompile(`etcdserver: (?:mvcc: )?([a-z]+(?: [a-z]+)*)|(no leader)`)
@@ -37,9 +37,9 @@ type firstError struct {
 	kind string // for [record.Verdict.Trigger]; empty if the error is not one of etcd
 }
 
-// began returns the error that started a manager's trouble between two instants. It prefers the first refusal, even if a program only
+// firstError returns the error that started a manager's trouble between two instants. It prefers the first refusal, even if a program only
 // printed it, and falls back to the view's first error.
-func (m *manager) began(cluster string, since, at time.Duration) (first firstError) {
+func (m *manager) firstError(cluster string, since, at time.Duration) (first firstError) {
 	type line struct {
 		at   time.Duration
 		text string
@@ -60,15 +60,15 @@ func (m *manager) began(cluster string, since, at time.Duration) (first firstErr
 		if l.at < since || l.at > at {
 			continue
 		}
-		refused := slices.IndexFunc(refusals, func(r refusal) bool { return r.said.MatchString(l.text) })
+		refused := slices.IndexFunc(rejectionPatterns, func(r rejectionPattern) bool { return r.re.MatchString(l.text) })
 		text, _, _ := strings.Cut(l.text, "\n")
 		found := firstError{text: fmt.Sprintf("error at %s: %s", record.Stamp(l.at), shown.Error(text))}
 		if words := etcdError.FindStringSubmatch(text); words != nil {
 			found.kind = cmp.Or(words[1], words[2])
 		}
 		switch {
-		case refused >= 0 && !passing.MatchString(l.text):
-			found.kind = cmp.Or(refusals[refused].kind, found.kind)
+		case refused >= 0 && !transientError.MatchString(l.text):
+			found.kind = cmp.Or(rejectionPatterns[refused].kind, found.kind)
 			return found
 		case first.text == "" && i < views:
 			first = found

@@ -16,19 +16,19 @@ type segment struct {
 	what     fmt.Stringer // what has been waiting since origin; nil if flat
 }
 
-// limitAt returns how high a segment may reach at an instant; false if there is no limit. The limit changes only at the edges of a tenure.
-type limitAt func(at time.Duration) (record.Limit, bool)
+// limitFunc returns how high a segment may reach at an instant; false if there is no limit. The limit changes only at the edges of a tenure.
+type limitFunc func(at time.Duration) (record.Limit, bool)
 
-// findings compares the waits in all clusters with their limits. It keeps the worst excess, and the wait that came closest to its limit.
-type findings struct {
-	judged           bool // something was compared
-	broken           int  // how many waits exceeded their limits
-	wrong            []record.Wrong
-	closest, longest finding
+// limitCheck compares the waits in all clusters with their limits. It keeps the worst excess, and the wait that came closest to its limit.
+type limitCheck struct {
+	checked          bool // something was compared
+	violations       int  // how many waits exceeded their limits
+	periods          []record.Wrong
+	closest, longest waitResult
 }
 
-// finding is one wait. If it exceeded its limit, at is when it first did.
-type finding struct {
+// waitResult is one wait. If it exceeded its limit, at is when it first did.
+type waitResult struct {
 	cluster  string
 	from, to time.Duration // the whole wait
 	at       time.Duration
@@ -40,32 +40,32 @@ type finding struct {
 	what     fmt.Stringer
 }
 
-func (f finding) share() float64 { return float64(f.height) / float64(f.limit.Max) }
+func (f waitResult) ratio() float64 { return float64(f.height) / float64(f.limit.Max) }
 
 // length formats the length of the wait, and excess the amount by which it exceeded its limit.
-func (f finding) length() string { return f.precise(f.to - f.from) }
-func (f finding) excess() string { return f.precise(f.over) }
+func (f waitResult) length() string { return f.formatDuration(f.to - f.from) }
+func (f waitResult) excess() string { return f.formatDuration(f.over) }
 
-// precise formats a duration precisely enough to show that the limit was exceeded.
-func (f finding) precise(d time.Duration) string {
+// formatDuration formats a duration precisely enough to show that the limit was exceeded.
+func (f waitResult) formatDuration(d time.Duration) string {
 	if f.over < time.Millisecond {
 		return d.String()
 	}
 	return brief(d)
 }
 
-// judge compares the segments of one wait with their limits. It cuts each segment where the limit may change. A segment rises with time, so
+// add compares the segments of one wait with their limits. It cuts each segment where the limit may change. A segment rises with time, so
 // between two cuts it is highest at the end.
-func (f *findings) judge(t *tenure, segments []segment, allowed limitAt) {
+func (f *limitCheck) add(t *tenure, segments []segment, allowed limitFunc) {
 	edges := t.edges
-	var broken finding
+	var broken waitResult
 	judge := func(s segment, during span) {
-		found, ok := t.finding(s, during, allowed)
+		found, ok := t.measure(s, during, allowed)
 		if !ok {
 			return
 		}
-		if !f.judged || found.share() > f.closest.share() {
-			f.judged, f.closest = true, found
+		if !f.checked || found.ratio() > f.closest.ratio() {
+			f.checked, f.closest = true, found
 		}
 		if found.over <= broken.over {
 			return
@@ -97,16 +97,16 @@ func (f *findings) judge(t *tenure, segments []segment, allowed limitAt) {
 		return
 	}
 	broken.from, broken.to = segments[0].origin, segments[len(segments)-1].to
-	f.wrong = append(f.wrong, record.Wrong{Cluster: t.cluster, From: broken.at, To: broken.to})
-	if f.broken++; f.broken == 1 || broken.over > f.longest.over {
+	f.periods = append(f.periods, record.Wrong{Cluster: t.cluster, From: broken.at, To: broken.to})
+	if f.violations++; f.violations == 1 || broken.over > f.longest.over {
 		f.longest = broken
 	}
 }
 
-// finding returns the height of a segment at the end of a period with a constant limit; false if that period is not checked.
-func (t *tenure) finding(s segment, during span, allowed limitAt) (finding, bool) {
+// measure returns the height of a segment at the end of a period with a constant limit; false if that period is not checked.
+func (t *tenure) measure(s segment, during span, allowed limitFunc) (waitResult, bool) {
 	l, bounded := allowed(during.To)
-	found := finding{cluster: t.cluster, at: during.To, until: during.To, limit: l, what: s.what}
+	found := waitResult{cluster: t.cluster, at: during.To, until: during.To, limit: l, what: s.what}
 	if !s.flat {
 		found.height = during.To - s.origin
 	}
@@ -115,26 +115,26 @@ func (t *tenure) finding(s segment, during span, allowed limitAt) (finding, bool
 }
 
 // evidence describes the worst wait and its limit.
-func (f *findings) evidence(m *manager) string {
+func (f *limitCheck) evidence(m *manager) string {
 	l := f.longest
 	if start := l.until - l.height; start > l.from {
 		l.limit.Why += ", counted from " + record.Stamp(start) + " after a grace period"
 	}
 	return fmt.Sprintf("%s: %s for %s, %s longer than allowed, from %s to %s (it had %s %s)\n%s%s",
-		l.cluster, l.what, l.length(), l.excess(), record.Stamp(l.from), m.stamp(l.to), brief(l.limit.Max), l.limit.Why,
-		m.Situation(l.cluster, l.at), f.others())
+		l.cluster, l.what, l.length(), l.excess(), record.Stamp(l.from), m.formatTime(l.to), brief(l.limit.Max), l.limit.Why,
+		m.Situation(l.cluster, l.at), f.countLine())
 }
 
-// others returns a line with the number of violations, if there were several.
-func (f *findings) others() string {
-	if f.broken == 1 {
+// countLine returns a line with the number of violations, if there were several.
+func (f *limitCheck) countLine() string {
+	if f.violations == 1 {
 		return ""
 	}
-	return fmt.Sprintf("\nthis is the longest of %d violations", f.broken)
+	return fmt.Sprintf("\nthis is the longest of %d violations", f.violations)
 }
 
-// stamp prints an instant, and says so if it is the end of what is judged.
-func (m *manager) stamp(at time.Duration) string {
+// formatTime prints an instant, and says so if it is the end of what is judged.
+func (m *manager) formatTime(at time.Duration) string {
 	if at >= m.Until(record.Tenure{To: -1}) {
 		return "the end at " + record.Stamp(at)
 	}
@@ -142,6 +142,6 @@ func (m *manager) stamp(at time.Duration) string {
 }
 
 // margin describes what came closest to its limit.
-func (f *findings) margin() string {
-	return fmt.Sprintf("worst %s (%s)", of(f.closest.height, f.closest.limit.Max), f.closest.cluster)
+func (f *limitCheck) margin() string {
+	return fmt.Sprintf("worst %s (%s)", formatUsage(f.closest.height, f.closest.limit.Max), f.closest.cluster)
 }

@@ -22,20 +22,20 @@ func TestASegmentIsJudgedByTheLimitsOfItsOwnTimeOnly(t *testing.T) {
 		}
 		return record.Limit{Max: at(40)}, true
 	}
-	var findings findings
-	findings.judge(in, []segment{{from: at(20), to: at(30), origin: 0, what: waiting{}}}, allowed)
-	require.True(t, findings.judged)
-	require.Zero(t, findings.broken)
+	var findings limitCheck
+	findings.add(in, []segment{{from: at(20), to: at(30), origin: 0, what: waiting{}}}, allowed)
+	require.True(t, findings.checked)
+	require.Zero(t, findings.violations)
 	require.Equal(t, at(30), findings.closest.height)
 }
 
 func TestASegmentIsCutWhereTheLimitChanges(t *testing.T) {
 	in := &tenure{edges: []time.Duration{0, at(10), at(20)}}
-	var findings findings
-	findings.judge(in, []segment{{from: at(5), to: at(20), origin: at(5), what: waiting{}}}, func(when time.Duration) (record.Limit, bool) {
+	var findings limitCheck
+	findings.add(in, []segment{{from: at(5), to: at(20), origin: at(5), what: waiting{}}}, func(when time.Duration) (record.Limit, bool) {
 		return record.Limit{Max: at(6)}, when > at(10)
 	})
-	require.Equal(t, 1, findings.broken)
+	require.Equal(t, 1, findings.violations)
 	require.Equal(t, at(11), findings.longest.at)
 	require.Equal(t, at(20), findings.longest.until)
 	require.Equal(t, at(9), findings.longest.over)

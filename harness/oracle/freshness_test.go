@@ -9,7 +9,7 @@ import (
 
 func TestFreshness(t *testing.T) {
 	promised := fault("alpha", "Kill", 20, 30, record.Allowance{Name: record.Promised, Recovery: time.Second})
-	check(t, Freshness{}, []judgement{
+	check(t, Freshness{}, []verdictCase{
 		{
 			name:    "in time throughout",
 			history: run(steady("alpha", 1, 40, 0.1), steady("beta", 1, 40, 0.15)),
@@ -49,7 +49,7 @@ func TestFreshness(t *testing.T) {
 		},
 		{
 			name:    "what was excused for long is said",
-			history: run(lose("alpha", 15, 40), seen("alpha", 16, 20, "t", "1")),
+			history: run(noReads("alpha", 15, 40), seen("alpha", 16, 20, "t", "1")),
 			want:    record.Passed,
 			evidence: []string{`^worst 0s of 2s allowed \(\w+\); a view of alpha was 20s old, which ` +
 				`was excused \(no client could read\)$`},
@@ -136,17 +136,17 @@ func TestFreshness(t *testing.T) {
 		},
 		{
 			name:    "while no client can read anything goes, and for T afterwards",
-			history: run(lose("alpha", 20, 35), seen("alpha", 20, 19, "t", "1")),
+			history: run(noReads("alpha", 20, 35), seen("alpha", 20, 19, "t", "1")),
 			want:    record.Passed,
 		},
 		{
 			name:     "later than that",
-			history:  run(lose("alpha", 20, 35), seen("alpha", 20, 19.001, "t", "1")),
+			history:  run(noReads("alpha", 20, 35), seen("alpha", 20, 19.001, "t", "1")),
 			evidence: []string{`was 19\.001s old, 17\.001s more than allowed`, `2s allowed from 39\.000s on`},
 		},
 		{
 			name:     "a loss of another cluster excuses nothing",
-			history:  run(lose("beta", 20, 30), seen("alpha", 31, 3, "t", "1")),
+			history:  run(noReads("beta", 20, 30), seen("alpha", 31, 3, "t", "1")),
 			evidence: []string{`^the view of alpha `},
 		},
 		{
@@ -166,7 +166,7 @@ func TestFreshness(t *testing.T) {
 		},
 		{
 			name:    "nor is one that was always excused",
-			history: run(tenures("beta"), lose("alpha", 0, never), commit("alpha", 20, "t", "1")),
+			history: run(tenures("beta"), noReads("alpha", 0, never), commit("alpha", 20, "t", "1")),
 			want:    record.NotAsked,
 		},
 	})

@@ -39,40 +39,40 @@ func (o Gentleness) judge(m *manager) record.Verdict {
 		return o.watchRate(m)
 	}
 	if len(m.Traffic) == 0 {
-		return notAsked(o, "no traffic from the manager was seen")
+		return skipped(o, "no traffic from the manager was seen")
 	}
 	var wrong []violation
 	var closest window
 	for _, t := range m.tenures {
-		for _, most := range t.busiest() {
+		for _, most := range t.busiestWindows() {
 			if most.sent > most.allowed {
-				wrong = append(wrong, t.crossed(most))
+				wrong = append(wrong, t.budgetViolation(most))
 			}
-			if most.share() > closest.share() {
+			if most.ratio() > closest.ratio() {
 				closest = most
 			}
 		}
 		wrong = slices.Concat(wrong, t.deadConnections(), t.tooManyPings())
 	}
-	wrong = slices.Concat(wrong, m.needlessMoves(), m.refusals())
+	wrong = slices.Concat(wrong, m.needlessMoves(), m.refusedRequests())
 	if len(wrong) > 0 {
-		return worstOf(o, m, wrong)
+		return worstVerdict(o, m, wrong)
 	}
 	if closest.allowed == 0 {
-		return notAsked(o, "the manager never had a cluster long enough to measure its traffic")
+		return skipped(o, "the manager never had a cluster long enough to measure its traffic")
 	}
-	return passed(o, "at most %d of %d %s allowed in %v (%s)", closest.sent, closest.allowed, closest.what.name, m.Bounds().Window(),
+	return passed(o, "at most %d of %d %s allowed in %v (%s)", closest.sent, closest.allowed, closest.kind.name, m.Bounds().Window(),
 		closest.cluster)
 }
 
-// sending is a kind of traffic and its budget.
-type sending struct {
+// trafficKind is a kind of traffic and its budget.
+type trafficKind struct {
 	record.Sending
 	name    string
 	allowed func(b bound.Budgets, calm bool) int
 }
 
-var sendings = []sending{
+var trafficKinds = []trafficKind{
 	{record.Dials, "dials", bound.Budgets.Dials},
 	{record.Watches, "created watches", bound.Budgets.Watches},
 	{record.Requests, "requests", bound.Budgets.Requests},
@@ -81,23 +81,23 @@ var sendings = []sending{
 // window is the traffic of one kind in one counting window.
 type window struct {
 	cluster       string
-	what          sending
+	kind          trafficKind
 	from          int // its first second
 	calm          bool
 	sent, allowed int
 }
 
-func (w window) share() float64 { return float64(w.sent) / float64(max(1, w.allowed)) }
+func (w window) ratio() float64 { return float64(w.sent) / float64(max(1, w.allowed)) }
 
-// busiest returns, for each kind of traffic, the window in which the largest share of the budget was used.
-func (t *tenure) busiest() (all []window) {
+// busiestWindows returns, for each kind of traffic, the window in which the largest share of the budget was used.
+func (t *tenure) busiestWindows() (all []window) {
 	budgets, length := t.budgets(), int(t.Bounds().Window()/time.Second)
-	for _, what := range sendings {
+	for _, what := range trafficKinds {
 		var most window
-		sent := t.seconds(what)
-		routine := t.routine(what) * length * budgets.Members
+		sent := t.countsPerSecond(what)
+		routine := t.baselineRate(what) * length * budgets.Members
 		for from := int(t.From / time.Second); from <= min(int(t.To/time.Second)-length, len(sent)-1); from++ {
-			w := window{cluster: t.cluster, what: what, from: from}
+			w := window{cluster: t.cluster, kind: what, from: from}
 			for _, n := range sent[from:min(from+length, len(sent))] {
 				w.sent += n
 			}
@@ -105,10 +105,10 @@ func (t *tenure) busiest() (all []window) {
 				continue
 			}
 			during := span{From: time.Duration(from) * time.Second, To: time.Duration(from+length) * time.Second}
-			w.calm = t.calm(during) && during.From >= t.ManagerReady
-			budgets.Faults, budgets.Clients, budgets.Updates = t.begun(during), 1+t.retargeted(during), t.updates(during)
+			w.calm = t.isCalm(during) && during.From >= t.ManagerReady
+			budgets.Faults, budgets.Clients, budgets.Updates = t.faultStarts(during), 1+t.targetChangeCount(during), t.updateCount(during)
 			w.allowed = what.allowed(budgets, w.calm) + routine
-			if w.share() > most.share() {
+			if w.ratio() > most.ratio() {
 				most = w
 			}
 		}
@@ -117,8 +117,8 @@ func (t *tenure) busiest() (all []window) {
 	return all
 }
 
-// seconds returns the counts of a kind of traffic by second.
-func (t *tenure) seconds(what sending) []int {
+// countsPerSecond returns the counts of a kind of traffic by second.
+func (t *tenure) countsPerSecond(what trafficKind) []int {
 	var counts []int
 	for _, sent := range t.Traffic {
 		if sent.Cluster != t.cluster {
@@ -134,34 +134,34 @@ func (t *tenure) seconds(what sending) []int {
 
 func (t *tenure) budgets() bound.Budgets {
 	c, _ := t.Cluster(t.cluster)
-	keys := slices.DeleteFunc(t.watched(), func(key string) bool { return t.OfThing(record.Watch{Key: key}) })
+	keys := slices.DeleteFunc(t.watchedKeys(), func(key string) bool { return t.OfThing(record.Watch{Key: key}) })
 	b := bound.Budgets{
 		Bounds: t.Bounds(), Members: max(1, len(c.Members)), Keys: max(1, t.Prefixes, len(keys)), Streams: max(1, t.Streams),
 		Things: len(t.Things),
 	}
 	for _, key := range keys {
-		b.Streams = max(b.Streams, t.usual(key))
+		b.Streams = max(b.Streams, t.allowedWatches(key))
 	}
 	return b
 }
 
-// calm reports whether the cluster has no fault and no recovery during s.
-func (t *tenure) calm(s span) bool {
-	return s.From >= t.From && !t.own.Meet(s) && !t.excused.Meet(s)
+// isCalm reports whether the cluster has no fault and no recovery during s.
+func (t *tenure) isCalm(s span) bool {
+	return s.From >= t.From && !t.faults.Meet(s) && !t.excused.Meet(s)
 }
 
-// begun counts how often within s the cluster went from healthy to faulty.
-func (t *tenure) begun(s span) (begun int) {
-	for _, f := range t.own {
+// faultStarts counts how often within s the cluster went from healthy to faulty.
+func (t *tenure) faultStarts(s span) (n int) {
+	for _, f := range t.faults {
 		if s.From <= f.From && f.From < s.To {
-			begun++
+			n++
 		}
 	}
-	return begun
+	return n
 }
 
-// updates returns how many updates may reach a manager within a span, at normal latency. A transaction counts as one.
-func (t *tenure) updates(during span) int {
+// updateCount returns how many updates may reach a manager within a span, at normal latency. A transaction counts as one.
+func (t *tenure) updateCount(during span) int {
 	calm := t.Bounds().Calm()
 	first := sort.Search(len(t.Commits), func(i int) bool { return t.Commits[i].At >= during.From-calm })
 	revisions := map[int64]bool{}
@@ -176,9 +176,9 @@ func (t *tenure) updates(during span) int {
 	return len(revisions)
 }
 
-// retargeted is how often the manager was given a new target within a span, or so shortly before it that the old client may still be
+// targetChangeCount is how often the manager was given a new target within a span, or so shortly before it that the old client may still be
 // needed.
-func (t *tenure) retargeted(during span) (n int) {
+func (t *tenure) targetChangeCount(during span) (n int) {
 	for _, m := range t.TargetChanges {
 		if m.Cluster == t.cluster && m.At < during.To && during.From < m.At+t.StartBound(t.cluster) {
 			n++
@@ -187,10 +187,10 @@ func (t *tenure) retargeted(during span) (n int) {
 	return n
 }
 
-// crossed describes a window that exceeded its budget, with the counts per second from shortly before it.
-func (t *tenure) crossed(w window) violation {
+// budgetViolation describes a window that exceeded its budget, with the counts per second from shortly before it.
+func (t *tenure) budgetViolation(w window) violation {
 	const before, after = 5, 10
-	sent := t.seconds(w.what)
+	sent := t.countsPerSecond(w.kind)
 	length := int(t.Bounds().Window() / time.Second)
 	begin, end := max(0, w.from-before), min(len(sent), w.from+length+after)
 	when := "during a fault or a recovery"
@@ -198,17 +198,17 @@ func (t *tenure) crossed(w window) violation {
 		when = "while nothing was wrong"
 	}
 	return violation{
-		rule:    "too many " + w.what.name,
-		cluster: w.cluster, at: time.Duration(w.from) * time.Second, off: time.Duration(float64(time.Second) * w.share()),
+		rule:    "too many " + w.kind.name,
+		cluster: w.cluster, at: time.Duration(w.from) * time.Second, excess: time.Duration(float64(time.Second) * w.ratio()),
 		text: fmt.Sprintf("%d %s from %ds to %ds%s, %s, %d more than allowed in %v; per second from %ds: %s",
-			w.sent, w.what.name, w.from, w.from+length, t.mostly(w), when, w.sent-w.allowed, t.Bounds().Window(), begin,
+			w.sent, w.kind.name, w.from, w.from+length, t.topMethod(w), when, w.sent-w.allowed, t.Bounds().Window(), begin,
 			strings.Trim(fmt.Sprint(sent[begin:end]), "[]")),
 	}
 }
 
-// mostly names the method that was called most in a window.
-func (t *tenure) mostly(w window) string {
-	if w.what.Sending != record.Requests {
+// topMethod names the method that was called most in a window.
+func (t *tenure) topMethod(w window) string {
+	if w.kind.Sending != record.Requests {
 		return ""
 	}
 	calls, most := map[string]int{}, ""
@@ -239,12 +239,12 @@ func (t *tenure) deadConnections() (wrong []violation) {
 			waits = append(waits, record.Silence{From: conn.Since, To: t.Ended(conn.Closed)})
 		}
 		for _, wait := range waits {
-			for _, cut := range t.was.Cut {
+			for _, cut := range t.times.Cut {
 				limit := max(t.Bounds().DeadConnection(), cut.Promised)
 				from, to := max(wait.From, cut.From, t.From), min(wait.To, cut.To, t.To)
 				if to-from > limit && cut.Member == conn.Member && cut.Unreachable && cut.Unheard {
 					wrong = append(wrong, violation{
-						rule: rule.DeadConnection, cluster: t.cluster, at: from + limit, off: to - from, text: fmt.Sprintf(
+						rule: rule.DeadConnection, cluster: t.cluster, at: from + limit, excess: to - from, text: fmt.Sprintf(
 							"the connection to %s/%s, opened at %s, stayed open although it was silent from %s to %s; %s allowed",
 							conn.Cluster, conn.Member, record.Stamp(conn.Opened), record.Stamp(from), record.Stamp(to), brief(limit)),
 					})

@@ -18,16 +18,16 @@ type history struct {
 	updates map[record.Subject][]record.Commit
 	// subjects are the subjects with updates, in the order of their first updates.
 	subjects []record.Subject
-	// shown is what the view shows now. reached is, for each subject, the index of the earliest update that the view may have reached: the
-	// update has the value that was shown, and is not earlier than the one reached before.
-	shown   map[record.Subject]string
-	reached map[record.Subject]int
-	// together are the transactions that updated several subjects of one kind, by kind and revision.
-	together map[transaction][]part
-	claimed  map[record.Subject]int // see upTo
-	// entered is the latest history that the view is known to have entered, and revision the highest revision shown in it.
-	entered  int
-	revision int64
+	// visible is what the view shows now. position is, for each subject, the index of the earliest update that the view may have reached:
+	// the update has the value that was shown, and is not earlier than the one reached before.
+	visible  map[record.Subject]string
+	position map[record.Subject]int
+	// txns are the transactions that updated several subjects of one kind, by kind and revision.
+	txns   map[transaction][]txnPart
+	cursor map[record.Subject]int // see lastIndexUpTo
+	// generation is the latest history that the view is known to have entered, and revision the highest revision shown in it.
+	generation int
+	revision   int64
 }
 
 // transaction is the part of a transaction that updates subjects of one kind. A manager may watch each kind separately, so only subjects of
@@ -42,19 +42,19 @@ func transactionOf(c record.Commit) transaction {
 	return transaction{c.Subject.Kind, c.History, c.Revision}
 }
 
-// part is one update of a transaction: the subject and the index among the updates of that subject.
-type part struct {
+// txnPart is one update of a transaction: the subject and the index among the updates of that subject.
+type txnPart struct {
 	subject record.Subject
 	index   int
 }
 
 func newHistory(t *tenure) *history {
 	h := &history{
-		tenure: t, updates: map[record.Subject][]record.Commit{}, shown: map[record.Subject]string{}, reached: map[record.Subject]int{},
-		together: map[transaction][]part{}, claimed: map[record.Subject]int{}, entered: t.History(t.cluster, t.From),
+		tenure: t, updates: map[record.Subject][]record.Commit{}, visible: map[record.Subject]string{}, position: map[record.Subject]int{},
+		txns: map[transaction][]txnPart{}, cursor: map[record.Subject]int{}, generation: t.History(t.cluster, t.From),
 	}
 	if t.Beside > 0 {
-		h.entered = 0 // the program ran before, and may not know of a restore yet
+		h.generation = 0 // the program ran before, and may not know of a restore yet
 	}
 	for _, c := range t.Commits {
 		if c.Cluster != t.cluster {
@@ -66,12 +66,12 @@ func newHistory(t *tenure) *history {
 		h.updates[c.Subject] = append(h.updates[c.Subject], c)
 		if c.Revision > 0 && !c.Restored {
 			of := transactionOf(c)
-			h.together[of] = append(h.together[of], part{c.Subject, len(h.updates[c.Subject]) - 1})
+			h.txns[of] = append(h.txns[of], txnPart{c.Subject, len(h.updates[c.Subject]) - 1})
 		}
 	}
-	for of, parts := range h.together {
+	for of, parts := range h.txns {
 		if len(parts) == 1 {
-			delete(h.together, of)
+			delete(h.txns, of)
 		}
 	}
 	return h
@@ -106,44 +106,44 @@ func (h *history) newest(of *record.Subject, at time.Duration) (last record.Comm
 type match int
 
 const (
-	current  match = iota // the value of the update reached, or of a later one
-	older                 // only the value of an update before the one reached
-	tooEarly              // only the value of an update that had not begun yet
-	unknown               // the value of no update
+	matchCurrent  match = iota // the value of the update reached, or of a later one
+	matchOlder                 // only the value of an update before the one reached
+	matchTooEarly              // only the value of an update that had not begun yet
+	matchUnknown               // the value of no update
 )
 
-// show applies a change of the view to the history, and returns how the shown value relates to the ledger. Only a current value changes
+// apply applies a change of the view to the history, and returns how the shown value relates to the ledger. Only a current value changes
 // which update is reached.
-func (h *history) show(at time.Duration, ch record.Change) match {
-	h.shown[ch.Subject] = ch.Value
-	updates, reached := h.updates[ch.Subject], h.reached[ch.Subject]
-	found := unknown
+func (h *history) apply(at time.Duration, ch record.Change) match {
+	h.visible[ch.Subject] = ch.Value
+	updates, reached := h.updates[ch.Subject], h.position[ch.Subject]
+	found := matchUnknown
 	for i := reached; i < len(updates); i++ { // usually it is the next one
 		switch {
 		case updates[i].Value != ch.Value:
 		case updates[i].Begun > at:
-			found = tooEarly
+			found = matchTooEarly
 		default:
-			h.reached[ch.Subject] = i
-			return current
+			h.position[ch.Subject] = i
+			return matchCurrent
 		}
 	}
 	if slices.ContainsFunc(updates[:reached], func(u record.Commit) bool { return u.Value == ch.Value }) {
-		return older
+		return matchOlder
 	}
 	return found
 }
 
-// enter notes the revision of the next view. It returns the revision that the view has fallen from, or zero. After a restore the view
+// applyRevision notes the revision of the next view. It returns the revision that the view has fallen from, or zero. After a restore the view
 // enters the new history with a fall, or without one if its manager recovered only after the revision had passed the old value. From then
 // on it must show the backup's data.
-func (h *history) enter(v record.View) (before int64) {
+func (h *history) applyRevision(v record.View) (before int64) {
 	fell := 0 < v.Revision && v.Revision < h.revision
-	l, limited := h.at(v.At) // the first instant of a tenure has no limit
+	l, limited := h.limitAt(v.At) // the first instant of a tenure has no limit
 	switch latest := h.History(h.cluster, v.At); {
-	case latest > h.entered && (fell || limited && !l.Any):
-		h.entered, h.revision = latest, v.Revision
-		clear(h.claimed)
+	case latest > h.generation && (fell || limited && !l.Any):
+		h.generation, h.revision = latest, v.Revision
+		clear(h.cursor)
 	case fell:
 		return h.revision
 	}
@@ -156,11 +156,11 @@ func (h *history) enter(v record.View) (before int64) {
 // manager could not know the revision. The problem is empty if there is no contradiction. A manager that recovers from a restore may not
 // know of it yet, so its revision could belong to either history. And a member that withholds events may have told it that there were none.
 func (h *history) contradiction(v record.View) (update record.Commit, problem string) {
-	if h.entered < h.History(h.cluster, v.At) || h.brokenBy(h.cluster, v.At) != "" {
+	if h.generation < h.History(h.cluster, v.At) || h.withholdingFault(h.cluster, v.At) != "" {
 		return record.Commit{}, ""
 	}
 	for _, s := range h.subjects {
-		updates, last := h.updates[s], h.upTo(s, v.Revision)
+		updates, last := h.updates[s], h.lastIndexUpTo(s, v.Revision)
 		if last < 0 {
 			continue
 		}
@@ -174,17 +174,17 @@ func (h *history) contradiction(v record.View) (update record.Commit, problem st
 	return record.Commit{}, ""
 }
 
-// upTo returns the index of a subject's last update up to a revision of the history that the view has entered, or -1. Revisions usually
+// lastIndexUpTo returns the index of a subject's last update up to a revision of the history that the view has entered, or -1. Revisions usually
 // rise from view to view, so the search begins where the last one ended.
-func (h *history) upTo(s record.Subject, revision int64) int {
+func (h *history) lastIndexUpTo(s record.Subject, revision int64) int {
 	updates := h.updates[s]
-	next := h.claimed[s] // where the previous search ended
+	next := h.cursor[s] // where the previous search ended
 	for next < len(updates) &&
-		(updates[next].History < h.entered || updates[next].History == h.entered && updates[next].Revision <= revision) {
+		(updates[next].History < h.generation || updates[next].History == h.generation && updates[next].Revision <= revision) {
 		next++
 	}
-	h.claimed[s] = next
-	for last := next - 1; last >= 0 && updates[last].History == h.entered; last-- {
+	h.cursor[s] = next
+	for last := next - 1; last >= 0 && updates[last].History == h.generation; last-- {
 		if updates[last].Revision > 0 && updates[last].Revision <= revision { // zero: the revision of this update is not known
 			return last
 		}
@@ -192,27 +192,27 @@ func (h *history) upTo(s record.Subject, revision int64) int {
 	return -1
 }
 
-// split returns two updates of one transaction if the view has just changed to show the first, and shows neither the second nor a later
+// splitTransaction returns two updates of one transaction if the view has just changed to show the first, and shows neither the second nor a later
 // update of that subject.
-func (h *history) split(v record.View) (shown, missing record.Commit, found bool) {
+func (h *history) splitTransaction(v record.View) (visible, missing record.Commit, found bool) {
 	for _, ch := range v.Changes {
-		updates, reached := h.updates[ch.Subject], h.reached[ch.Subject]
+		updates, reached := h.updates[ch.Subject], h.position[ch.Subject]
 		if reached >= len(updates) || updates[reached].Value != ch.Value {
 			continue
 		}
-		for _, other := range h.together[transactionOf(updates[reached])] {
+		for _, other := range h.txns[transactionOf(updates[reached])] {
 			if !h.showsFrom(other.subject, other.index, v.At) {
 				return updates[reached], h.updates[other.subject][other.index], true
 			}
 		}
 	}
-	return shown, missing, false
+	return visible, missing, false
 }
 
 // showsFrom reports whether the view shows the value of one of a subject's updates from index first on that had begun by an instant.
 func (h *history) showsFrom(s record.Subject, first int, at time.Duration) bool {
 	for _, u := range h.updates[s][first:] {
-		if u.Begun <= at && u.Value == h.shown[s] {
+		if u.Begun <= at && u.Value == h.visible[s] {
 			return true
 		}
 	}

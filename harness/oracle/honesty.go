@@ -23,32 +23,32 @@ func (Honesty) Name() string { return "honesty" }
 
 // judge reports the calls that blocked or panicked, and the claims that were not true.
 func (o Honesty) judge(m *manager) record.Verdict {
-	var lies, doubts []violation
+	var missed, alarms []violation
 	claimed := false
 	for _, t := range m.tenures {
-		said := t.statements()
-		if t.unseen || !slices.ContainsFunc(said, func(s statement) bool { return s.said != record.SaysNothing }) {
+		periods := t.healthPeriods()
+		if t.unreadable || !slices.ContainsFunc(periods, func(s healthPeriod) bool { return s.health != record.SaysNothing }) {
 			continue
 		}
 		claimed = true
-		lies, doubts = append(lies, t.lies(said)...), append(doubts, t.needlessDoubts(said)...)
+		missed, alarms = append(missed, t.falseHealthy(periods)...), append(alarms, t.falseUnhealthy(periods)...)
 	}
 	switch {
 	case len(m.Answers) > 0:
-		return failed(o, "bad answer", m.Answers[0].Cluster, m.Answers[0].At, "%s", badAnswers(m))
-	case len(lies) > 0:
-		return worstOf(o, m, lies)
-	case len(doubts) > 0:
-		return worstOf(o, m, doubts)
+		return failed(o, "bad answer", m.Answers[0].Cluster, m.Answers[0].At, "%s", describeBadCalls(m))
+	case len(missed) > 0:
+		return worstVerdict(o, m, missed)
+	case len(alarms) > 0:
+		return worstVerdict(o, m, alarms)
 	case len(m.tenures) == 0:
-		return notAsked(o, "the manager never had a cluster")
+		return skipped(o, "the manager never had a cluster")
 	case !claimed:
 		return passed(o, "every call of View answered within %v; the manager does not report its health", m.Bounds().Look())
 	}
 	return passed(o, "every call of View answered within %v, and no stale view claimed to be up to date", m.Bounds().Look())
 }
 
-func badAnswers(m *manager) string {
+func describeBadCalls(m *manager) string {
 	first := m.Answers[0]
 	evidence := fmt.Sprintf("at %s: %s", record.Stamp(first.At), first.Problem)
 	if first.Cluster != "" {
@@ -60,49 +60,49 @@ func badAnswers(m *manager) string {
 	return evidence
 }
 
-// statement is a period in which the manager's health report did not change.
-type statement struct {
+// healthPeriod is a period in which the manager's health report did not change.
+type healthPeriod struct {
 	span
-	said record.Said
+	health record.Said
 }
 
-func (t *tenure) statements() []statement {
-	all := []statement{{span: t.span}}
+func (t *tenure) healthPeriods() []healthPeriod {
+	all := []healthPeriod{{span: t.span}}
 	for _, h := range t.Healths {
 		if h.Cluster == t.cluster && t.From <= h.At && h.At < t.To {
 			all[len(all)-1].To = h.At
-			all = append(all, statement{span{From: h.At, To: t.To}, h.Said})
+			all = append(all, healthPeriod{span{From: h.At, To: t.To}, h.Said})
 		}
 	}
 	return all
 }
 
-// lies returns the periods in which the view claimed to be up to date after the manager should have noticed that it was stale.
-func (t *tenure) lies(all []statement) (wrong []violation) {
+// falseHealthy returns the periods in which the view claimed to be up to date after the manager should have noticed that it was stale.
+func (t *tenure) falseHealthy(all []healthPeriod) (wrong []violation) {
 	for _, wait := range t.waits() {
 		if wait[0].flat {
 			continue
 		}
 		for _, one := range all {
-			lie := span{From: max(wait[0].origin, one.From), To: min(wait[len(wait)-1].to, one.To)}
-			at, _, ok := t.overlooked(wait[0].origin, lie)
-			if !ok || one.said != record.SaysUpToDate {
+			period := span{From: max(wait[0].origin, one.From), To: min(wait[len(wait)-1].to, one.To)}
+			at, _, ok := t.noticeDeadline(wait[0].origin, period)
+			if !ok || one.health != record.SaysUpToDate {
 				continue
 			}
-			due, limit, _ := t.overlooked(wait[0].origin, span{From: wait[0].origin, To: lie.To})
+			due, limit, _ := t.noticeDeadline(wait[0].origin, span{From: wait[0].origin, To: period.To})
 			wrong = append(wrong, violation{
-				rule: rule.FalseClaim, cluster: t.cluster, at: at, off: lie.To - lie.From, text: fmt.Sprintf(
+				rule: rule.FalseClaim, cluster: t.cluster, at: at, excess: period.To - period.From, text: fmt.Sprintf(
 					"from %s to %s the view claimed to be up to date, but %s; it had until %s to notice (%s allowed: %s)",
-					record.Stamp(lie.From), t.stamp(lie.To), wait[0].what, record.Stamp(due), brief(limit.Max), limit.Why),
+					record.Stamp(period.From), t.formatTime(period.To), wait[0].what, record.Stamp(due), brief(limit.Max), limit.Why),
 			})
 		}
 	}
 	return wrong
 }
 
-// overlooked returns the first instant of during at which the manager must have noticed an update that is missing, and the limit that
+// noticeDeadline returns the first instant of during at which the manager must have noticed an update that is missing, and the limit that
 // applies. It returns false if there is no such instant.
-func (t *tenure) overlooked(since time.Duration, during span) (time.Duration, record.Limit, bool) {
+func (t *tenure) noticeDeadline(since time.Duration, during span) (time.Duration, record.Limit, bool) {
 	for _, l := range t.limits {
 		if l.Any && l.Of != record.LostReach {
 			continue
@@ -117,25 +117,25 @@ func (t *tenure) overlooked(since time.Duration, during span) (time.Duration, re
 	return 0, record.Limit{}, false
 }
 
-// needlessDoubts returns the periods in which the view claimed to be out of date for longer than a failover, although it was fresh all that
+// falseUnhealthy returns the periods in which the view claimed to be out of date for longer than a failover, although it was fresh all that
 // time and no recovery was under way. A manager may also doubt a watch that it cannot verify against a second member.
-func (t *tenure) needlessDoubts(all []statement) (wrong []violation) {
-	reasons := slices.Concat(t.excused, t.was.Alone())
+func (t *tenure) falseUnhealthy(all []healthPeriod) (wrong []violation) {
+	reasons := slices.Concat(t.excused, t.times.Alone())
 	for _, s := range t.segments {
 		if !s.flat && s.to-s.origin > t.Bounds().Calm() {
 			reasons = append(reasons, span{From: s.from, To: s.to})
 		}
 	}
 	for _, one := range all {
-		if one.said != record.SaysOutOfDate {
+		if one.health != record.SaysOutOfDate {
 			continue
 		}
 		for _, calm := range trouble.Union(reasons).Without(one.span) {
 			if calm.To-calm.From > t.Bounds().Failover() {
 				wrong = append(wrong, violation{
-					rule: "needless doubt", cluster: t.cluster, at: calm.To, off: calm.To - calm.From, text: fmt.Sprintf(
+					rule: "needless doubt", cluster: t.cluster, at: calm.To, excess: calm.To - calm.From, text: fmt.Sprintf(
 						"from %s to %s the view claimed to be out of date, although it was fresh and nothing was wrong",
-						record.Stamp(calm.From), t.stamp(calm.To)),
+						record.Stamp(calm.From), t.formatTime(calm.To)),
 				})
 			}
 		}

@@ -28,33 +28,33 @@ func (IdleTimeout) Name() string { return "idle timeout" }
 // judge compares the reports with the periods in which watches were silent.
 func (o IdleTimeout) judge(m *manager) record.Verdict {
 	if m.Timing.IdleTimeout == 0 {
-		return notAsked(o, "the manager has no idle timeout")
+		return skipped(o, "the manager has no idle timeout")
 	}
 	var wrong []violation
-	watches, said := 0, 0
+	watches, reports := 0, 0
 	for _, w := range m.Watches {
 		if !m.OfThing(w) {
 			watches++
-			wrong = append(wrong, unreported(m, w)...)
+			wrong = append(wrong, missedTimeout(m, w)...)
 		}
 	}
 	for _, t := range m.tenures {
 		for _, e := range t.Errors {
 			if e.Idle > 0 && e.Cluster == t.cluster && t.From <= e.At && e.At < t.To {
-				said++
-				wrong = append(wrong, t.unfounded(e)...)
+				reports++
+				wrong = append(wrong, t.falseTimeout(e)...)
 			}
 		}
 	}
 	switch {
 	case len(wrong) > 0:
-		return worstOf(o, m, wrong)
+		return worstVerdict(o, m, wrong)
 	case watches == 0:
-		return notAsked(o, "the manager had no watch")
-	case said == 0:
+		return skipped(o, "the manager had no watch")
+	case reports == 0:
 		return passed(o, "none reported, none due, on %s", shown.Plural(watches, "watch", "watches"))
 	}
-	return passed(o, "%d reported, each during a fault", said)
+	return passed(o, "%d reported, each during a fault", reports)
 }
 
 // silences returns the periods in which a watch sent nothing. Gaps shorter than half an idle timeout are not on record.
@@ -62,8 +62,8 @@ func silences(m *manager, w record.Watch) []record.Silence {
 	return append(slices.Clip(w.Silences), record.Silence{From: w.Last, To: m.Ended(w.Closed)})
 }
 
-// unfounded returns a violation if a report names the wrong timeout, or if no watch can have been silent that long.
-func (t *tenure) unfounded(e record.ViewError) []violation {
+// falseTimeout returns a violation if a report names the wrong timeout, or if no watch can have been silent that long.
+func (t *tenure) falseTimeout(e record.ViewError) []violation {
 	text := fmt.Sprintf("at %s the manager said that %s had passed without an answer, ", record.Stamp(e.At), brief(e.Idle))
 	set := t.Timing.IdleTimeout
 	switch lately := (span{From: e.At - set, To: e.At}); {
@@ -71,9 +71,9 @@ func (t *tenure) unfounded(e record.ViewError) []violation {
 		text += "but its idle timeout is " + brief(set)
 	case e.At-set < t.From:
 		text += "but it only got the cluster at " + record.Stamp(t.From)
-	case !t.own.Meet(lately):
+	case !t.faults.Meet(lately):
 		text += "but no fault was in force: a false alarm"
-	case !t.was.CutOff("").Meet(lately) && !t.silent(lately):
+	case !t.times.CutOff("").Meet(lately) && !t.hasSilentWatch(lately):
 		text += "but every watch had responded"
 	default:
 		return nil
@@ -90,8 +90,8 @@ func (t *tenure) unfounded(e record.ViewError) []violation {
 	return []violation{{rule: "false timeout", cluster: t.cluster, at: e.At, text: text}}
 }
 
-// silent reports whether some watch on the cluster received nothing for a whole period, allowing for the harness's own delay.
-func (t *tenure) silent(during span) bool {
+// hasSilentWatch reports whether some watch on the cluster received nothing for a whole period, allowing for the harness's own delay.
+func (t *tenure) hasSilentWatch(during span) bool {
 	late := t.Bounds().IdleLate()
 	had := func(w record.Watch) bool { return w.Cluster == t.cluster && w.Opened < during.To }
 	return !slices.ContainsFunc(t.Watches, had) || slices.ContainsFunc(t.Watches, func(w record.Watch) bool {
@@ -101,25 +101,25 @@ func (t *tenure) silent(during span) bool {
 	})
 }
 
-// unreported returns a violation if faults kept a watch silent for as long as the idle timeout and the manager did not notice it. If a
+// missedTimeout returns a violation if faults kept a watch silent for as long as the idle timeout and the manager did not notice it. If a
 // fault ends meanwhile, or responses are delayed, it is unknown when the manager last heard anything. A stalling machine may also delay a
 // response slightly.
-func unreported(m *manager, w record.Watch) []violation {
+func missedTimeout(m *manager, w record.Watch) []violation {
 	tenure, ok := m.TenureAt(w.Cluster, w.Opened)
 	if !ok {
 		return nil
 	}
-	was := m.Trouble(w.Cluster)
+	times := m.Trouble(w.Cluster)
 	for _, q := range silences(m, w) {
 		idle := q.From + m.Timing.IdleTimeout
 		due := idle + m.Bounds().IdleLate()
-		if idle+m.Timing.Slack > q.To || due >= m.Until(tenure) || noticed(m, w, q.From, idle) ||
-			slices.ContainsFunc(was.Late, func(l trouble.Late) bool { return l.From < idle && q.From < l.To }) ||
-			slices.ContainsFunc(was.Faults, func(s span) bool { return q.From-m.Timing.IdleTimeout <= s.To && s.To < idle }) {
+		if idle+m.Timing.Slack > q.To || due >= m.Until(tenure) || noticedSilence(m, w, q.From, idle) ||
+			slices.ContainsFunc(times.Late, func(l trouble.Late) bool { return l.From < idle && q.From < l.To }) ||
+			slices.ContainsFunc(times.Faults, func(s span) bool { return q.From-m.Timing.IdleTimeout <= s.To && s.To < idle }) {
 			continue
 		}
-		if was.CutOff(w.Member).Meet(span{From: q.From, To: due}) {
-			return []violation{{rule: "missed timeout", cluster: w.Cluster, at: due, off: q.To - idle, text: fmt.Sprintf(
+		if times.CutOff(w.Member).Meet(span{From: q.From, To: due}) {
+			return []violation{{rule: "missed timeout", cluster: w.Cluster, at: due, excess: q.To - idle, text: fmt.Sprintf(
 				"the manager did not report %s, silent from %s to %s with an idle timeout of %s",
 				describeWatch(w), record.Stamp(q.From), record.Stamp(q.To), brief(m.Timing.IdleTimeout))}}
 		}
@@ -127,9 +127,9 @@ func unreported(m *manager, w record.Watch) []violation {
 	return nil
 }
 
-// noticed reports whether the manager reported an error for the watch's cluster between from and the end of the idle timeout, or had
+// noticedSilence reports whether the manager reported an error for the watch's cluster between from and the end of the idle timeout, or had
 // another watch on the key by then: a member does not learn over a half-open connection that the manager has left it.
-func noticed(m *manager, w record.Watch, from, idle time.Duration) bool {
+func noticedSilence(m *manager, w record.Watch, from, idle time.Duration) bool {
 	return slices.ContainsFunc(m.Errors, func(e record.ViewError) bool {
 		return e.Cluster == w.Cluster && from <= e.At && e.At <= idle+m.Bounds().IdleLate()
 	}) || slices.ContainsFunc(m.Watches, func(other record.Watch) bool {

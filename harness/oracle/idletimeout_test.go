@@ -6,15 +6,15 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// idle is a report of an idle timeout.
-func idle(cluster string, when, named float64) event {
+// idleError is a report of an idle timeout.
+func idleError(cluster string, when, named float64) event {
 	return func(r *record.Record) {
 		r.Errors = append(r.Errors, record.ViewError{At: at(when), Cluster: cluster, Text: "watch is idle", Idle: at(named)})
 	}
 }
 
-// other is an error that is not an idle timeout.
-func other(cluster string, when float64) event {
+// otherError is an error that is not an idle timeout.
+func otherError(cluster string, when float64) event {
 	return func(r *record.Record) {
 		r.Errors = append(r.Errors, record.ViewError{At: at(when), Cluster: cluster, Text: "no answer"})
 	}
@@ -24,7 +24,7 @@ func other(cluster string, when float64) event {
 func TestIdleTimeoutReports(t *testing.T) {
 	muted, silent := mute("alpha", 20, 40), watch("alpha", "/k", 0, 18, 40)
 	quiet := fault("alpha", "Reset", 25, 26, record.Allowance{}) // touches m1
-	check(t, IdleTimeout{}, []judgement{
+	check(t, IdleTimeout{}, []verdictCase{
 		{
 			name:    "a manager that has no idle timeout is not asked",
 			history: run(muted, silent, func(r *record.Record) { r.Timing.IdleTimeout = 0 }),
@@ -36,42 +36,42 @@ func TestIdleTimeoutReports(t *testing.T) {
 			evidence: []string{`^none reported, none due, on 1 watch$`},
 		},
 		{
-			name: "at its time", history: run(muted, silent, idle("alpha", 28.1, 10)), want: record.Passed,
+			name: "at its time", history: run(muted, silent, idleError("alpha", 28.1, 10)), want: record.Passed,
 			evidence: []string{`^1 reported, each during a fault$`},
 		},
 		{
 			name:     "early on a watch that answers all the time",
-			history:  run(watch("alpha", "/k", 0, 49, 50), idle("alpha", 23, 10)),
+			history:  run(watch("alpha", "/k", 0, 49, 50), idleError("alpha", 23, 10)),
 			evidence: []string{`no fault was in force: a false alarm`},
 		},
 		{
-			name: "silent, and something was wrong with the cluster", history: run(quiet, silent, idle("alpha", 28.1, 10)),
+			name: "silent, and something was wrong with the cluster", history: run(quiet, silent, idleError("alpha", 28.1, 10)),
 			want: record.Passed,
 		},
 		{
-			name: "a false alarm: silent, and nothing was wrong", history: run(mute("beta", 15, 30), silent, idle("alpha", 28.1, 10)),
+			name: "a false alarm: silent, and nothing was wrong", history: run(mute("beta", 15, 30), silent, idleError("alpha", 28.1, 10)),
 			evidence: []string{`at 28\.100s .*, but no fault was in force: a false alarm`},
 		},
 		{
-			name: "a false alarm: the fault was over before", history: run(mute("alpha", 10, 17), silent, idle("alpha", 28.1, 10)),
+			name: "a false alarm: the fault was over before", history: run(mute("alpha", 10, 17), silent, idleError("alpha", 28.1, 10)),
 			evidence: []string{`a false alarm`},
 		},
 		{
 			name:     "a false alarm: the watch begins past what its member has reached",
-			history:  run(watch("alpha", "/k", 18, 18, 28.1), ahead, idle("alpha", 28.1, 10)),
+			history:  run(watch("alpha", "/k", 18, 18, 28.1), ahead, idleError("alpha", 28.1, 10)),
 			evidence: []string{`a false alarm; the watch of /k on alpha/m2 began ahead of its member's revision`},
 		},
 		{
 			name: "which it may after a restore",
-			history: run(watch("alpha", "/k", 18, 18, 28.1), ahead, idle("alpha", 28.1, 10), func(r *record.Record) {
+			history: run(watch("alpha", "/k", 18, 18, 28.1), ahead, idleError("alpha", 28.1, 10), func(r *record.Record) {
 				r.Restores = []record.Restore{{Cluster: "alpha", At: at(17)}}
 			}),
 			want: record.Passed,
 		},
-		{name: "the first one is", history: run(fault("alpha", "DropWatchCreates", 0, 20, record.Allowance{}), idle("alpha", 11, 10),
+		{name: "the first one is", history: run(fault("alpha", "DropWatchCreates", 0, 20, record.Allowance{}), idleError("alpha", 11, 10),
 			watch("alpha", "/k", 20, 49, 50)), want: record.Passed},
 		{
-			name: "a timeout that is not in force", history: run(muted, silent, idle("alpha", 28.1, 5)),
+			name: "a timeout that is not in force", history: run(muted, silent, idleError("alpha", 28.1, 5)),
 			evidence: []string{`at 28\.100s the manager said that 5s had passed without an answer, but its idle timeout is 10s`},
 		},
 	})
@@ -82,23 +82,23 @@ func TestAWatchThatAFaultSilencesIsReported(t *testing.T) {
 	muted, silent := mute("alpha", 20, 45), watch("alpha", "/k", 0, 18, 45)
 	ignored := []string{`^alpha: the manager did not report the watch of /k on alpha/m2, silent from 18\.000s to 45\.000s with an ` +
 		`idle timeout of 10s; at 28\.200s`}
-	check(t, IdleTimeout{}, []judgement{
+	check(t, IdleTimeout{}, []verdictCase{
 		{name: "it says nothing", history: run(muted, silent), evidence: ignored},
-		{name: "it says it too late", history: run(muted, silent, idle("alpha", 28.201, 10)), evidence: ignored},
-		{name: "in time", history: run(muted, silent, idle("alpha", 28.2, 10)), want: record.Passed},
+		{name: "it says it too late", history: run(muted, silent, idleError("alpha", 28.201, 10)), evidence: ignored},
+		{name: "in time", history: run(muted, silent, idleError("alpha", 28.2, 10)), want: record.Passed},
 		{
 			name:    "of another cluster",
-			history: run(muted, mute("beta", 20, 45), silent, watch("beta", "/k", 0, 18, 29), idle("beta", 28, 10)), evidence: ignored,
+			history: run(muted, mute("beta", 20, 45), silent, watch("beta", "/k", 0, 18, 29), idleError("beta", 28, 10)), evidence: ignored,
 		},
-		{name: "it has noticed it before", history: run(muted, silent, other("alpha", 21)), want: record.Passed},
-		{name: "that was something else", history: run(muted, silent, other("alpha", 17)), evidence: ignored},
+		{name: "it has noticed it before", history: run(muted, silent, otherError("alpha", 21)), want: record.Passed},
+		{name: "that was something else", history: run(muted, silent, otherError("alpha", 17)), evidence: ignored},
 		{name: "it has opened another watch", history: run(muted, silent, watch("alpha", "/k", 24, 49, 50), on("m3")), want: record.Passed},
 		{name: "on another key", history: run(muted, silent, watch("alpha", "/l", 24, 49, 50), on("m3")), evidence: ignored},
 		{name: "it had opened that before", history: run(muted, silent, watch("alpha", "/k", 19, 49, 50), on("m3")), want: record.Passed},
 		{name: "and closed it before", history: run(muted, silent, watch("alpha", "/k", 10, 15, 17), on("m3")), evidence: ignored},
 		{name: "the fault is on another member", history: run(muted, silent, on("m1")), want: record.Passed},
 		{name: "nobody minds a silence without a fault", history: run(silent), want: record.Passed},
-		{name: "another fault delays what arrives", history: run(muted, silent, slowed("alpha", 10, 45, 0.5)), want: record.Passed},
+		{name: "another fault delays what arrives", history: run(muted, silent, slowApply("alpha", 10, 45, 0.5)), want: record.Passed},
 		{name: "it is healed in time", history: run(mute("alpha", 20, 27.9), silent), want: record.Passed},
 		{name: "the watch is closed before", history: run(muted, watch("alpha", "/k", 0, 18, 27.9)), want: record.Passed},
 		{

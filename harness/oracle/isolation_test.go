@@ -7,7 +7,7 @@ import (
 )
 
 func TestIsolation(t *testing.T) {
-	check(t, Isolation{}, []judgement{
+	check(t, Isolation{}, []verdictCase{
 		{
 			name:    "no cluster has a fault",
 			history: run(seen("alpha", 20, 5, "t", "1")),

@@ -34,7 +34,7 @@ func (o Leaks) judge(m *manager) record.Verdict {
 	broken := "" // of the first item
 	took := m.Ended(m.ManagerClosed) - m.ManagerClose
 	if allowed := m.Bounds().Close(); !m.Outlives && m.ManagerClose >= 0 && (m.ManagerClosed < 0 || took > allowed) {
-		what := "took " + of(took, allowed)
+		what := "took " + formatUsage(took, allowed)
 		if m.ManagerClosed < 0 {
 			what = fmt.Sprintf("had not returned after %s, %s allowed", brief(2*allowed), brief(allowed))
 		}
@@ -76,5 +76,5 @@ func (o Leaks) judge(m *manager) record.Verdict {
 		return passed(o, "no watch left behind by a move to another member; a separate process is not checked for leftovers "+
 			"in the clusters after the run")
 	}
-	return passed(o, "nothing left, Close took %s", of(took, m.Bounds().Close()))
+	return passed(o, "nothing left, Close took %s", formatUsage(took, m.Bounds().Close()))
 }

@@ -7,13 +7,13 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-func left(when float64, after, what string) event {
+func leftover(when float64, after, what string) event {
 	return func(r *record.Record) {
 		r.Left = append(r.Left, record.Leftover{At: at(when), After: after, What: what, Goroutine: strings.HasPrefix(what, "goroutine")})
 	}
 }
 
-func closed(when float64) event {
+func closedAt(when float64) event {
 	return func(r *record.Record) { r.ManagerClosed = at(when) }
 }
 
@@ -21,21 +21,21 @@ func closed(when float64) event {
 func unreachable(from, to float64) event {
 	return func(r *record.Record) {
 		fault("beta", "Blackhole", from, to, record.Allowance{})(r)
-		does(record.Unreachable, "m1")(r)
+		withEffect(record.Unreachable, "m1")(r)
 	}
 }
 
 func TestLeaks(t *testing.T) {
-	check(t, Leaks{}, []judgement{
+	check(t, Leaks{}, []verdictCase{
 		{name: "nothing left", history: run(), want: record.Passed, evidence: []string{`^nothing left, Close took 100ms of 2s allowed$`}},
 		{
 			name: "never closed", history: run(neverClosed), want: record.Passed,
 			evidence: []string{`^nothing left, the manager was never closed$`},
 		},
-		{name: "closed just in time", history: run(closed(52)), want: record.Passed},
+		{name: "closed just in time", history: run(closedAt(52)), want: record.Passed},
 		{
 			name:    "closed too late",
-			history: run(closed(52.6), hang("beta", 40, never)),
+			history: run(closedAt(52.6), hang("beta", 40, never)),
 			evidence: []string{
 				`^Close, called at 50\.000s, took 2\.6s of 2s allowed; at 50\.000s alpha/m1 led; beta/m1 ` +
 					`led, HangDisk\(beta/m1\) in force$`,
@@ -43,24 +43,24 @@ func TestLeaks(t *testing.T) {
 		},
 		{
 			name:     "a process of its own ends when it can",
-			history:  run(closed(55), func(r *record.Record) { r.Outlives = true }),
+			history:  run(closedAt(55), func(r *record.Record) { r.Outlives = true }),
 			want:     record.Passed,
 			evidence: []string{`^no watch left behind by a move to another member; a separate process`},
 		},
 		{
 			name:     "closed too late before the member was cut off",
-			history:  run(closed(52.6), unreachable(50.1, 58)),
+			history:  run(closedAt(52.6), unreachable(50.1, 58)),
 			evidence: []string{`^Close, called at 50\.000s, took 2\.6s of 2s allowed; `},
 		},
 		{
 			name:     "never returned",
-			history:  run(closed(never)),
+			history:  run(closedAt(never)),
 			evidence: []string{`^Close, called at 50\.000s, had not returned after 4s, 2s allowed; at 50\.000s alpha/m1 led; `},
 		},
 		{
 			name: "everything left is listed, in one order",
-			history: run(left(51, "Close", "lease 7b in beta"), left(20, "Apply removed alpha", "watch 3 on alpha/m1"),
-				left(51, "Close", "goroutine: 2 × run")),
+			history: run(leftover(51, "Close", "lease 7b in beta"), leftover(20, "Apply removed alpha", "watch 3 on alpha/m1"),
+				leftover(51, "Close", "goroutine: 2 × run")),
 			evidence: []string{
 				`^lease 7b in beta still there at 51\.000s, after Close; watch 3 on alpha/m1 still there at 20\.000s, after Apply ` +
 					`removed alpha; goroutine: 2 × run still there at 51\.000s, after Close$`,

@@ -11,18 +11,18 @@ import (
 // A controller may hold several Lease objects: one for each shard, or a heartbeat beside its election. Unless the user has named those that
 // count, the replicas' requests decide.
 
-// named reports whether a claim is one that the user has asked for, and not a Lease object that was found in the audit log.
-func (o *ownership) named() bool { return !o.Granted || slices.Contains(o.by.Things, o.Key) }
+// isExplicit reports whether the user specified the claim, as opposed to a Lease object that was found in the audit log.
+func (o *ownership) isExplicit() bool { return !o.Granted || slices.Contains(o.owner.Things, o.Key) }
 
-// contended drops the Lease objects that only one replica uses, if replicas contend for any other.
-func contended(managers []*manager, all []*ownership) []*ownership {
+// dropUncontended drops the Lease objects that only one replica uses, if replicas contend for any other.
+func dropUncontended(managers []*manager, all []*ownership) []*ownership {
 	alone := func(o *ownership) bool {
-		return !slices.ContainsFunc(managers, func(m *manager) bool { return m != o.by && slices.Contains(m.LeaseObjects, o.Key) })
+		return !slices.ContainsFunc(managers, func(m *manager) bool { return m != o.owner && slices.Contains(m.LeaseObjects, o.Key) })
 	}
 	if !slices.ContainsFunc(all, func(o *ownership) bool { return o.Granted && !alone(o) }) {
 		return all
 	}
-	return slices.DeleteFunc(all, func(o *ownership) bool { return !o.named() && alone(o) })
+	return slices.DeleteFunc(all, func(o *ownership) bool { return !o.isExplicit() && alone(o) })
 }
 
 // shards maps an object, by resource and name, to the keys of the Lease objects that it belongs to.
@@ -49,7 +49,7 @@ func shardsOf(managers []*manager, all []*ownership) shards {
 // heldAt returns the keys of the unnamed Lease objects that a replica held at an instant.
 func (m *manager) heldAt(all []*ownership, at time.Duration) (keys []string) {
 	for _, o := range all {
-		if o.by == m && !o.named() && o.From <= at && at <= o.to {
+		if o.owner == m && !o.isExplicit() && o.From <= at && at <= o.to {
 			keys = append(keys, o.Key)
 		}
 	}

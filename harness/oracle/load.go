@@ -21,7 +21,7 @@ func (Load) Name() string { return "load" }
 // judge finds the longest gap between two commits of each kind.
 func (o Load) judge(m *manager) record.Verdict {
 	if len(m.tenures) == 0 {
-		return notAsked(o, "the manager never had a cluster")
+		return skipped(o, "the manager never had a cluster")
 	}
 	written := func(c record.Commit) bool { return c.At > m.tenures[0].From && !c.Restored }
 	if m.Beside > 0 && len(m.Kinds) > 0 && !slices.ContainsFunc(m.Commits, written) {
@@ -33,8 +33,8 @@ func (o Load) judge(m *manager) record.Verdict {
 			return record.Verdict{Oracle: o.Name(), Outcome: record.NotJudged, Rule: "few probes", Evidence: v.Evidence}
 		}
 	}
-	if m.unfollowed() && len(m.Keys)+len(m.Probes) == 0 {
-		why := "the client had stopped following " + m.followed() + " before the first fault, so nothing could become stale"
+	if m.stoppedFollowing() && len(m.Keys)+len(m.Probes) == 0 {
+		why := "the client had stopped following " + m.followedRanges() + " before the first fault, so nothing could become stale"
 		return record.Verdict{Oracle: o.Name(), Outcome: record.NotJudged, Rule: "not followed", Evidence: why}
 	}
 	for _, t := range m.tenures {
@@ -85,5 +85,5 @@ func (t *tenure) pauses() spans {
 			all = append(all, span{From: rest.From, To: t.Ended(rest.To)})
 		}
 	}
-	return trouble.Union(all, t.was.ReadOnly, t.unheld)
+	return trouble.Union(all, t.times.ReadOnly, t.noLease)
 }

@@ -21,27 +21,27 @@ type Margin struct {
 func Margins(r *record.Record) []Margin {
 	used := map[string]float64{}
 	note := func(bound string, part float64) { used[bound] = max(used[bound], part) }
-	m := managers(r)[0]
+	m := newManagers(r)[0]
 	for _, one := range r.Recoveries() {
 		if one.Took >= 0 {
 			note("recovery, "+one.Bound, float64(one.Took)/float64(one.Allowed))
 		}
 	}
-	if keys := judgeOwnKeys(m); keys.judged {
-		note("own keys", keys.closest.share())
+	if keys := judgeOwnKeys(m); keys.checked {
+		note("own keys", keys.closest.ratio())
 	}
 	if r.ManagerClose >= 0 && r.ManagerClosed >= 0 {
 		note("Close", float64(r.ManagerClosed-r.ManagerClose)/float64(m.Bounds().Close()))
 	}
 	for _, t := range m.tenures {
 		t.margins(note)
-		for _, most := range t.busiest() {
+		for _, most := range t.busiestWindows() {
 			when := " under a fault"
 			if most.calm {
 				when = " in calm"
 			}
 			if most.allowed > 0 {
-				note(most.what.name+when, most.share())
+				note(most.kind.name+when, most.ratio())
 			}
 		}
 	}
@@ -55,19 +55,19 @@ func Margins(r *record.Record) []Margin {
 // margins notes how stale the view was while a bound was in force, and how long the start took.
 func (t *tenure) margins(note func(bound string, part float64)) {
 	for _, slowed := range []bool{false, true} {
-		var f findings
+		var f limitCheck
 		for _, wait := range t.waits() {
-			f.judge(t, wait, func(at time.Duration) (record.Limit, bool) {
-				l, ok := t.limit(at)
+			f.add(t, wait, func(at time.Duration) (record.Limit, bool) {
+				l, ok := t.checkedLimit(at)
 				return l, ok && l.Max > t.Bounds().Usual() == slowed
 			})
 		}
-		if f.judged {
-			note(map[bool]string{false: "calm", true: "calm under a fault that slows"}[slowed], f.closest.share())
+		if f.checked {
+			note(map[bool]string{false: "calm", true: "calm under a fault that slows"}[slowed], f.closest.ratio())
 		}
 	}
 	for _, l := range t.limits {
-		if l.Start && !t.unseen {
+		if l.Start && !t.unreadable {
 			note("start", float64(l.To-t.From)/float64(t.StartBound(t.cluster)))
 		}
 	}

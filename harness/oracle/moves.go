@@ -15,14 +15,14 @@ import (
 // even while nothing is wrong, on any cluster, it may reopen them anywhere. That counts as a move only if the view claims to be out of date
 // meanwhile.
 func (m *manager) needlessMoves() (wrong []violation) {
-	var unsaid []violation
+	var unreported []violation
 	ends := false
 	for _, t := range m.tenures {
-		slow, reasons := t.reasons()
+		slow, reasons := t.moveReasons()
 		for _, s := range reasons.Without(t.span) {
 			for _, w := range t.Moved(t.cluster, s.From+1, s.To-1) { // a move at the very start or end of a reason is excused
-				to := &unsaid
-				if t.doubted(w.Opened) {
+				to := &unreported
+				if t.reportedStale(w.Opened) {
 					to = &wrong
 				}
 				*to = append(*to, violation{rule: "needless move", cluster: t.cluster, at: w.Opened, text: fmt.Sprintf(
@@ -37,32 +37,32 @@ func (m *manager) needlessMoves() (wrong []violation) {
 		}
 	}
 	if !ends {
-		wrong = append(wrong, unsaid...)
+		wrong = append(wrong, unreported...)
 	}
 	return wrong
 }
 
-// doubted reports whether the view started claiming to be out of date within [bound.Bounds.Attach] before an instant.
-func (t *tenure) doubted(at time.Duration) bool {
+// reportedStale reports whether the view started claiming to be out of date within [bound.Bounds.Attach] before an instant.
+func (t *tenure) reportedStale(at time.Duration) bool {
 	return slices.ContainsFunc(t.Healths, func(h record.Health) bool {
 		return h.Cluster == t.cluster && h.Said == record.SaysOutOfDate && at-t.Bounds().Attach() <= h.At && h.At <= at
 	})
 }
 
-// reasons returns the periods in which members were only a little slow, and those in which a manager may have a reason to leave one: while
+// moveReasons returns the periods in which members were only a little slow, and those in which a manager may have a reason to leave one: while
 // something worse is wrong with the cluster or a recovery from it may be under way, while several members are slow, around a leader change,
 // and after it was given a new target.
-func (t *tenure) reasons() (slow []span, why spans) {
+func (t *tenure) moveReasons() (slow []span, why spans) {
 	b := t.Bounds()
-	for _, hurt := range t.was.Faults {
-		s := span{From: max(hurt.From, t.From), To: min(hurt.To, t.To)}
-		if s.From < s.To && t.was.Slow(hurt) {
+	for _, fault := range t.times.Faults {
+		s := span{From: max(fault.From, t.From), To: min(fault.To, t.To)}
+		if s.From < s.To && t.times.Slow(fault) {
 			slow = append(slow, s)
 			continue
 		}
-		why = append(why, span{From: hurt.From, To: hurt.To + b.Regain(1)})
+		why = append(why, span{From: fault.From, To: fault.To + b.Regain(1)})
 	}
-	why = append(why, t.start()...)
+	why = append(why, t.startup()...)
 	for _, l := range t.Leaders {
 		if l.Cluster == t.cluster && l.At > t.From {
 			why = append(why, span{From: l.At - b.Election(), To: l.At + b.LostLeader()})

@@ -43,16 +43,16 @@ func (o NothingLost) judge(m *manager) record.Verdict {
 		for _, v := range h.views() {
 			views++
 			claimed = claimed || v.Revision > 0
-			h.enter(v)
-			wrong = append(wrong, h.falsehoods(v)...)
+			h.applyRevision(v)
+			wrong = append(wrong, h.checkView(v)...)
 		}
-		wrong = append(wrong, h.lost()...)
+		wrong = append(wrong, h.lostUpdates()...)
 	}
 	switch {
 	case len(wrong) > 0:
-		return worstOf(o, m, wrong)
+		return worstVerdict(o, m, wrong)
 	case views == 0:
-		return notAsked(o, "no view was shown")
+		return skipped(o, "no view was shown")
 	case !claimed:
 		v := passed(o, "%s as committed; atomicity not checked: the manager reports no revision", shown.Plural(views, "view", "views"))
 		v.Rule = rule.NoRevision
@@ -61,22 +61,22 @@ func (o NothingLost) judge(m *manager) record.Verdict {
 	return passed(o, "%s as committed", shown.Plural(views, "view", "views"))
 }
 
-// falsehoods applies a view to the history, and returns a violation for each contradiction with the ledger.
-func (h *history) falsehoods(v record.View) []violation {
+// checkView applies a view to the history, and returns a violation for each contradiction with the ledger.
+func (h *history) checkView(v record.View) []violation {
 	var wrong []violation
 	violated := func(name, format string, args ...any) {
 		wrong = append(wrong, violation{rule: name, cluster: v.Cluster, at: v.At, text: fmt.Sprintf(format, args...)})
 	}
 	var vanished []string
 	for _, ch := range v.Changes {
-		before := h.shown[ch.Subject]
-		switch m := h.show(v.At, ch); {
-		case ch.Value == "" && m != current && before != "":
+		before := h.visible[ch.Subject]
+		switch m := h.apply(v.At, ch); {
+		case ch.Value == "" && m != matchCurrent && before != "":
 			vanished = append(vanished, record.Change{Subject: ch.Subject, Value: before}.String())
 		case ch.Value == "":
-		case m == tooEarly:
+		case m == matchTooEarly:
 			violated("shown too early", "%s was shown at %s, before its writer had begun to write it", ch, record.Stamp(v.At))
-		case m == unknown && !h.unsure().Hold(v.At):
+		case m == matchUnknown && !h.uncertainSpans().Hold(v.At):
 			violated("never committed", "%s was shown at %s but never committed", ch, record.Stamp(v.At))
 		}
 	}
@@ -91,44 +91,44 @@ func (h *history) falsehoods(v record.View) []violation {
 		return wrong
 	}
 	if contradiction, problem := h.contradiction(v); problem != "" {
-		violated("wrong revision", "at %s %s and showed %s; etcd had %s", record.Stamp(v.At), problem, h.showing(contradiction.Subject),
-			update(contradiction))
-	} else if one, other, found := h.split(v); found {
-		violated("split transaction", "at %s the view showed %s, but %s; one transaction wrote it and %s", record.Stamp(v.At), update(one),
-			h.showing(other.Subject), update(other))
+		violated("wrong revision", "at %s %s and showed %s; etcd had %s", record.Stamp(v.At), problem, h.describeVisible(contradiction.Subject),
+			formatCommit(contradiction))
+	} else if one, other, found := h.splitTransaction(v); found {
+		violated("split transaction", "at %s the view showed %s, but %s; one transaction wrote it and %s", record.Stamp(v.At), formatCommit(one),
+			h.describeVisible(other.Subject), formatCommit(other))
 	}
 	return wrong
 }
 
-// showing describes what the view shows of a subject.
-func (h *history) showing(s record.Subject) string {
-	if value := h.shown[s]; value != "" {
+// describeVisible describes what the view shows of a subject.
+func (h *history) describeVisible(s record.Subject) string {
+	if value := h.visible[s]; value != "" {
 		return record.Change{Subject: s, Value: value}.String()
 	}
 	return "no " + s.String()
 }
 
-// lost returns a violation for each subject that the view did not show as the ledger has it when the manager was closed.
-func (h *history) lost() []violation {
-	allowed, ok := h.limit(h.To)
+// lostUpdates returns a violation for each subject that the view did not show as the ledger has it when the manager was closed.
+func (h *history) lostUpdates() []violation {
+	allowed, ok := h.checkedLimit(h.To)
 	if h.To != h.ManagerClose || !ok || h.points[len(h.points)-1].Staleness > allowed.Max {
 		return nil // the view may still be recovering, or it is too stale, which Freshness reports
 	}
 	var wrong []violation
 	for _, s := range h.subjects {
-		settled := h.settled(s, h.To-allowed.Max)
+		settled := h.lastIndexBefore(s, h.To-allowed.Max)
 		if settled < 0 || h.showsFrom(s, settled, h.To) {
 			continue
 		}
-		shown := record.Change{Subject: s, Value: h.shown[s]}
+		visible := record.Change{Subject: s, Value: h.visible[s]}
 		wrong = append(wrong, violation{rule: "lost at the end", cluster: h.cluster, at: h.To, text: fmt.Sprintf(
-			"the view ended with %s, etcd with %s", shown, update(h.updates[s][settled]))})
+			"the view ended with %s, etcd with %s", visible, formatCommit(h.updates[s][settled]))})
 	}
 	return wrong
 }
 
-// settled is the index of the last update of a subject that was committed before an instant, or -1.
-func (h *history) settled(s record.Subject, before time.Duration) int {
+// lastIndexBefore is the index of the last update of a subject that was committed before an instant, or -1.
+func (h *history) lastIndexBefore(s record.Subject, before time.Duration) int {
 	last := -1
 	for i, u := range h.updates[s] {
 		if u.At < before {

@@ -16,7 +16,7 @@ func absent(cluster string, when float64, changes ...record.Change) event {
 func gone(name string) record.Change { return record.Change{Subject: subject(name)} }
 
 func TestNothingIsInvented(t *testing.T) {
-	check(t, NothingLost{}, []judgement{
+	check(t, NothingLost{}, []verdictCase{
 		{name: "no view", history: run(), want: record.NotAsked, evidence: []string{`^no view was shown$`}},
 		{
 			name:     "all is shown",
@@ -41,12 +41,12 @@ func TestNothingIsInvented(t *testing.T) {
 		},
 		{
 			name:    "shown before its writer had the answer",
-			history: run(commit("alpha", 10, "t", "1"), begun(9), show("alpha", 9.001, "t", "1")),
+			history: run(commit("alpha", 10, "t", "1"), begunAt(9), show("alpha", 9.001, "t", "1")),
 			want:    record.Passed,
 		},
 		{
 			name:     "shown before its writer had begun",
-			history:  run(commit("alpha", 10, "t", "1"), begun(9), show("alpha", 8.999, "t", "1")),
+			history:  run(commit("alpha", 10, "t", "1"), begunAt(9), show("alpha", 8.999, "t", "1")),
 			evidence: []string{`^alpha: checkpoint t = 1 was shown at 8\.999s, before its writer had begun to write it; at 8\.999s`},
 		},
 		{
@@ -69,7 +69,7 @@ func TestNothingIsInvented(t *testing.T) {
 }
 
 func TestNothingVanishes(t *testing.T) {
-	check(t, NothingLost{}, []judgement{
+	check(t, NothingLost{}, []verdictCase{
 		{
 			name: "a view emptied for 100 ms",
 			history: run(seen("alpha", 10, 0.1, "t", "1"), seen("alpha", 11, 0.1, "b", "up"), func(r *record.Record) {
@@ -85,12 +85,12 @@ func TestNothingVanishes(t *testing.T) {
 		},
 		{
 			name:    "deleted, the writer had no answer yet",
-			history: run(seen("alpha", 10, 0.1, "b", "up"), commit("alpha", 20, "b", ""), begun(19), show("alpha", 19.1, "b", "")),
+			history: run(seen("alpha", 10, 0.1, "b", "up"), commit("alpha", 20, "b", ""), begunAt(19), show("alpha", 19.1, "b", "")),
 			want:    record.Passed,
 		},
 		{
 			name:     "vanished before its deletion was begun",
-			history:  run(seen("alpha", 10, 0.1, "b", "up"), commit("alpha", 20, "b", ""), begun(19), show("alpha", 18.9, "b", "")),
+			history:  run(seen("alpha", 10, 0.1, "b", "up"), commit("alpha", 20, "b", ""), begunAt(19), show("alpha", 18.9, "b", "")),
 			evidence: []string{`backend b = up vanished from the view at 18\.900s`},
 		},
 		{
@@ -125,7 +125,7 @@ func TestNothingVanishes(t *testing.T) {
 
 func TestAViewOfARevisionShowsAllUpToIt(t *testing.T) {
 	// Revisions are the numbers of the commits.
-	check(t, NothingLost{}, []judgement{
+	check(t, NothingLost{}, []verdictCase{
 		{
 			name: "all up to it",
 			history: run(commit("alpha", 10, "t", "1"), commit("alpha", 11, "u", "1"), showAt("alpha", 11.05, "u", "1", 0),
@@ -143,7 +143,7 @@ func TestAViewOfARevisionShowsAllUpToIt(t *testing.T) {
 		},
 		{
 			name: "a member has kept it back, and said that it had sent all",
-			history: run(fault("alpha", "WithholdEvents", 9, 20, record.Allowance{}), does(record.Withheld, "m2"),
+			history: run(fault("alpha", "WithholdEvents", 9, 20, record.Allowance{}), withEffect(record.Withheld, "m2"),
 				commit("alpha", 10, "t", "1"), commit("alpha", 11, "u", "1"), showAt("alpha", 11.1, "u", "1", 2),
 				showAt("alpha", 11.15, "t", "1", 2)),
 			want: record.Passed,
@@ -206,8 +206,8 @@ func TestAViewOfARevisionShowsAllUpToIt(t *testing.T) {
 	})
 }
 
-// together puts the latest commit and the one before into one transaction.
-func together(r *record.Record) {
+// inOneTxn puts the latest commit and the one before into one transaction.
+func inOneTxn(r *record.Record) {
 	n := len(r.Commits)
 	r.Commits[n-2].At, r.Commits[n-2].Begun, r.Commits[n-2].Revision = r.Commits[n-1].At, r.Commits[n-1].Begun, r.Commits[n-1].Revision
 }
@@ -215,7 +215,7 @@ func together(r *record.Record) {
 func TestATransactionIsShownAsOne(t *testing.T) {
 	// b1 and b2 are there from the start; at 10 s one transaction, of revision 4, updates b1 and deletes b2.
 	swap := all(seen("alpha", 1, 0.1, "b1", "1"), seen("alpha", 2, 0.1, "b2", "1"), commit("alpha", 10, "b1", "2"),
-		commit("alpha", 10, "b2", ""), together)
+		commit("alpha", 10, "b2", ""), inOneTxn)
 	both := func(when float64, revision int64) event {
 		return func(r *record.Record) {
 			r.Views = append(r.Views, record.View{
@@ -224,7 +224,7 @@ func TestATransactionIsShownAsOne(t *testing.T) {
 			})
 		}
 	}
-	check(t, NothingLost{}, []judgement{
+	check(t, NothingLost{}, []verdictCase{
 		{name: "both at once", history: run(swap, both(10.1, 4)), want: record.Passed},
 		{name: "both at once, by a view that claims less", history: run(swap, both(10.1, 3)), want: record.Passed},
 		{
@@ -242,7 +242,7 @@ func TestATransactionIsShownAsOne(t *testing.T) {
 		},
 		{
 			name:     "a value that was never committed shows no transaction",
-			history:  run(commit("alpha", 10, "b1", "2"), commit("alpha", 10, "b2", "1"), together, showAt("alpha", 10.05, "b1", "x", 1)),
+			history:  run(commit("alpha", 10, "b1", "2"), commit("alpha", 10, "b2", "1"), inOneTxn, showAt("alpha", 10.05, "b1", "x", 1)),
 			evidence: []string{`^alpha: backend b1 = x was shown at 10\.050s but never committed; at [^;]*$`},
 		},
 		{
@@ -251,7 +251,7 @@ func TestATransactionIsShownAsOne(t *testing.T) {
 		},
 		{
 			name: "subjects of two kinds, which may be watched each by itself",
-			history: run(commit("alpha", 10, "b1", "2"), commit("alpha", 10, "t", "1"), together,
+			history: run(commit("alpha", 10, "b1", "2"), commit("alpha", 10, "t", "1"), inOneTxn,
 				showAt("alpha", 10.05, "b1", "2", 1), showAt("alpha", 10.1, "t", "1", 2)),
 			want: record.Passed,
 		},
@@ -277,7 +277,7 @@ func TestNothingIsLostInTheEnd(t *testing.T) {
 		return all(seen("alpha", 10, 0.1, "b", "1"), seen("alpha", when, 0.1, "b", "2"), show("alpha", when+1, "b", "1"))
 	}
 	back := backFrom(20)
-	check(t, NothingLost{}, []judgement{
+	check(t, NothingLost{}, []verdictCase{
 		{
 			name:    "the view ends with something else than the ledger",
 			history: run(back, watch("alpha", "/k", 0, 20, never)),
@@ -297,7 +297,7 @@ func TestNothingIsLostInTheEnd(t *testing.T) {
 			want: record.Passed,
 		},
 		{name: "and nothing older", history: run(backFrom(41.9), hang("alpha", 40, 45)), evidence: []string{`^alpha: the view ended`}},
-		{name: "no quorum at the end", history: run(back, lose("alpha", 30, never)), want: record.Passed},
+		{name: "no quorum at the end", history: run(back, noReads("alpha", 30, never)), want: record.Passed},
 		{
 			name: "another cluster's fault is no excuse", history: run(back, hang("beta", 40, 45)),
 			evidence: []string{`^alpha: the view ended`},
@@ -327,7 +327,7 @@ func TestNothingIsLostInTheEnd(t *testing.T) {
 		},
 		{
 			name:    "a young update may be shown, even before its writer had the answer",
-			history: run(seen("alpha", 10, 0.1, "t", "1"), commit("alpha", 50.3, "t", "2"), begun(49.8), show("alpha", 49.9, "t", "2")),
+			history: run(seen("alpha", 10, 0.1, "t", "1"), commit("alpha", 50.3, "t", "2"), begunAt(49.8), show("alpha", 49.9, "t", "2")),
 			want:    record.Passed,
 		},
 	})

@@ -19,53 +19,53 @@ func (NoWayBack) Name() string { return "no way back" }
 
 // judge compares each view of every tenure with the views before it.
 func (o NoWayBack) judge(m *manager) record.Verdict {
-	looked := 0
+	views := 0
 	var wrong []violation
 	for _, t := range m.tenures {
 		h := newHistory(t)
 		for _, v := range h.views() {
-			looked++
-			if before := h.enter(v); before > 0 {
-				wrong = append(wrong, h.setback(v, nil, strconv.FormatInt(before, 10), strconv.FormatInt(v.Revision, 10)))
+			views++
+			if before := h.applyRevision(v); before > 0 {
+				wrong = append(wrong, h.rollback(v, nil, strconv.FormatInt(before, 10), strconv.FormatInt(v.Revision, 10)))
 			}
 			for _, ch := range v.Changes {
-				wrong = append(wrong, h.setbacks(v, ch)...)
+				wrong = append(wrong, h.checkRollback(v, ch)...)
 			}
 		}
 	}
 	switch {
-	case looked == 0:
-		return notAsked(o, "no view was shown")
+	case views == 0:
+		return skipped(o, "no view was shown")
 	case len(wrong) > 0:
-		return worstOf(o, m, wrong)
+		return worstVerdict(o, m, wrong)
 	}
-	return passed(o, "%s in order", shown.Plural(looked, "view", "views"))
+	return passed(o, "%s in order", shown.Plural(views, "view", "views"))
 }
 
-// setback describes the rollback of a subject's value, or of the revision if s is nil, and what the ledger held at that instant.
-func (h *history) setback(v record.View, s *record.Subject, from, to string) violation {
+// rollback describes the rollback of a subject's value, or of the revision if s is nil, and what the ledger held at that instant.
+func (h *history) rollback(v record.View, s *record.Subject, from, to string) violation {
 	what := "the revision"
 	if s != nil {
 		what = s.String()
 	}
 	held := "etcd had no update yet"
 	if c, ok := h.newest(s, v.At); ok {
-		held = "the newest update in etcd was " + update(c)
+		held = "the newest update in etcd was " + formatCommit(c)
 	}
 	return violation{rule: "went back", cluster: v.Cluster, at: v.At, text: fmt.Sprintf("%s went back from %s to %s at %s; %s",
 		what, from, to, record.Stamp(v.At), held)}
 }
 
-// setbacks applies a change of a view to the history, and returns a violation if the subject went back in time.
-func (h *history) setbacks(v record.View, ch record.Change) []violation {
-	before, now := cmp.Or(h.shown[ch.Subject], "none"), shown.Value(ch.Value)
-	if h.show(v.At, ch) != older || ch.Value == "" {
+// checkRollback applies a change of a view to the history, and returns a violation if the subject went back in time.
+func (h *history) checkRollback(v record.View, ch record.Change) []violation {
+	before, now := cmp.Or(h.visible[ch.Subject], "none"), shown.Value(ch.Value)
+	if h.apply(v.At, ch) != matchOlder || ch.Value == "" {
 		return nil
 	}
 	if k, _ := h.Kind(ch.Subject.Kind); k.Rising { // the numbers say which is older
-		before = h.updates[ch.Subject][h.reached[ch.Subject]].Value
+		before = h.updates[ch.Subject][h.position[ch.Subject]].Value
 	} else {
 		now += ", an older value,"
 	}
-	return []violation{h.setback(v, &ch.Subject, shown.Value(before), now)}
+	return []violation{h.rollback(v, &ch.Subject, shown.Value(before), now)}
 }

@@ -7,7 +7,7 @@ import (
 )
 
 func TestNoWayBack(t *testing.T) {
-	check(t, NoWayBack{}, []judgement{
+	check(t, NoWayBack{}, []verdictCase{
 		{name: "no view", history: run(), want: record.NotAsked, evidence: []string{`^no view was shown$`}},
 		{
 			name:    "forward and standing still",
@@ -82,13 +82,13 @@ func TestNoWayBack(t *testing.T) {
 		},
 		{
 			name: "the value that was written again may be shown from its writer's begin on, and not before",
-			history: run(seen("alpha", 10, 0.1, "b", "1"), seen("alpha", 11, 0.1, "b", "2"), commit("alpha", 20, "b", "1"), begun(19),
+			history: run(seen("alpha", 10, 0.1, "b", "1"), seen("alpha", 11, 0.1, "b", "2"), commit("alpha", 20, "b", "1"), begunAt(19),
 				show("alpha", 18.9, "b", "1")),
 			evidence: []string{`backend b went back from 2 to 1, an older value, at 18\.900s`},
 		},
 		{
 			name: "and so it is in order",
-			history: run(seen("alpha", 10, 0.1, "b", "1"), seen("alpha", 11, 0.1, "b", "2"), commit("alpha", 20, "b", "1"), begun(19),
+			history: run(seen("alpha", 10, 0.1, "b", "1"), seen("alpha", 11, 0.1, "b", "2"), commit("alpha", 20, "b", "1"), begunAt(19),
 				show("alpha", 19, "b", "1")),
 			want: record.Passed,
 		},

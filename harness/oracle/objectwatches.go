@@ -11,8 +11,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// strands reports whether a fault has silenced the replica's connections to its API server.
-func (m *manager) strands(f record.Fault) bool {
+// isStrandedBy reports whether a fault has silenced the replica's connections to its API server.
+func (m *manager) isStrandedBy(f record.Fault) bool {
 	return f.Scope.Strands && f.Scope.Manager == m.Manager
 }
 
@@ -22,7 +22,7 @@ func (m *manager) deadWatches() (wrong []violation) {
 	for _, f := range m.Faults {
 		due := f.From + f.Allowance.Recovery
 		leads := func(o record.Ownership) bool { return o.From <= f.From && due < m.OwnedUntil(o) }
-		if !m.strands(f) || !f.InForce(due) || !slices.ContainsFunc(m.Owned, leads) {
+		if !m.isStrandedBy(f) || !f.InForce(due) || !slices.ContainsFunc(m.Owned, leads) {
 			continue
 		}
 		for _, w := range m.ObjectWatches {
@@ -30,7 +30,7 @@ func (m *manager) deadWatches() (wrong []violation) {
 				return resource(next) == resource(w) && f.From < next.Opened && next.Opened <= due
 			}
 			if w.Opened <= f.From && f.From < m.Ended(w.Closed) && !slices.ContainsFunc(m.ObjectWatches, replaces) {
-				wrong = append(wrong, violation{finding: rule.DeadWatch, cluster: w.Cluster, at: due, off: due - f.From, text: fmt.Sprintf(
+				wrong = append(wrong, violation{finding: rule.DeadWatch, cluster: w.Cluster, at: due, excess: due - f.From, text: fmt.Sprintf(
 					"replica %d still led %s after the connection of its watch of %s had died, and had not opened a new watch",
 					m.Manager, brief(f.Allowance.Recovery), w.Key)})
 			}
@@ -39,9 +39,9 @@ func (m *manager) deadWatches() (wrong []violation) {
 	return wrong
 }
 
-// A replica may open the same watch mostWatches times within watchWindow. client-go pauses for at least 0.8 s between two attempts.
+// A replica may open the same watch maxWatches times within watchWindow. client-go pauses for at least 0.8 s between two attempts.
 const (
-	mostWatches = 50
+	maxWatches  = 50
 	watchWindow = 10 * time.Second
 )
 
@@ -60,10 +60,10 @@ func (o Gentleness) watchRate(m *manager) record.Verdict {
 	}
 	first := most[0]
 	text := fmt.Sprintf("replica %d opened %s of %s within %v, %d allowed", m.Manager, shown.Plural(len(most), "watch", "watches"),
-		first.Key, watchWindow, mostWatches)
+		first.Key, watchWindow, maxWatches)
 	v := passed(o, "%s", text)
-	if len(most) > mostWatches {
-		v = worstOf(o, m, []violation{{rule: rule.TooManyObjectWatches, cluster: first.Cluster, at: first.Opened, text: text}})
+	if len(most) > maxWatches {
+		v = worstVerdict(o, m, []violation{{rule: rule.TooManyObjectWatches, cluster: first.Cluster, at: first.Opened, text: text}})
 	}
 	v.Manager = m.Manager
 	return v

@@ -31,7 +31,7 @@ func TestLeaderReplacesDeadWatches(t *testing.T) {
 		"it is replaced in time": {watch, events{watchesPods(29, -1)}, ""},
 		"it is replaced late":    {watch, events{watchesPods(31, -1)}, "had not opened a new watch"},
 		"it had ended before":    {watch[:1], events{watchesPods(2, 19)}, ""},
-		"the replica steps down": {watch, events{givesBack(25)}, ""},
+		"the replica steps down": {watch, events{releasesLease(25)}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			v := JudgeBy(run(slices.Concat(events{dead}, test.history, test.more)...), Freshness{})[0]

@@ -39,28 +39,28 @@ func (o OneOwner) judge(m *manager) record.Verdict { return o.findings(m)[0] }
 func (o OneOwner) findings(m *manager) []record.Verdict {
 	all := ownerships(m.all)
 	if len(all) == 0 && m.Lock.Cluster == "" {
-		v := notAsked(o, "no manager claims to own anything")
-		if m.Outlives && m.locks() {
+		v := skipped(o, "no manager claims to own anything")
+		if m.Outlives && m.usesLock() {
 			v.Rule = rule.LockUnchecked
 		}
 		return []record.Verdict{v}
 	}
-	wrong := append(vacant(m.all, all), late(m.all, all)...)
+	wrong := append(checkVacancy(m.all, all), lateWriteViolations(m.all, all)...)
 	if m.Lock.Cluster != "" { // the claims are samples, which show neither their keys nor why they end
-		if wrong = append(wrong, unlocked(m.all)...); len(wrong) == 0 {
+		if wrong = append(wrong, checkUnlockedWork(m.all)...); len(wrong) == 0 {
 			return []record.Verdict{passed(o, "no instance acted without the lock %s%s", m.Lock, excusedGap(all))}
 		}
 	} else {
-		wrong = append(wrong, misclaimed(all)...)
+		wrong = append(wrong, claimViolations(all)...)
 	}
 	if len(wrong) == 0 {
-		if why := unworked(m.all, all); why != "" {
+		if why := noWorkReason(m.all, all); why != "" {
 			return []record.Verdict{{Oracle: o.Name(), Outcome: record.NotJudged, Evidence: why}}
 		}
 		return []record.Verdict{passed(o, "%s, each with its key; %s%s", shown.Plural(len(all), "claim", "claims"), closestEnd(all),
 			excusedGap(all))}
 	}
-	slices.SortStableFunc(wrong, func(a, b violation) int { return cmp.Compare(b.off, a.off) })
+	slices.SortStableFunc(wrong, func(a, b violation) int { return cmp.Compare(b.excess, a.excess) })
 	var verdicts []record.Verdict
 	for len(wrong) > 0 {
 		var alike, others []violation
@@ -71,17 +71,17 @@ func (o OneOwner) findings(m *manager) []record.Verdict {
 				others = append(others, v)
 			}
 		}
-		verdicts, wrong = append(verdicts, worstOf(o, m, alike)), others
+		verdicts, wrong = append(verdicts, worstVerdict(o, m, alike)), others
 	}
 	return verdicts
 }
 
-// misclaimed returns the violations of claims that the managers have reported.
-func misclaimed(all []*ownership) (wrong []violation) {
+// claimViolations returns the violations of claims that the managers have reported.
+func claimViolations(all []*ownership) (wrong []violation) {
 	for i, one := range all {
-		wrong = slices.Concat(wrong, one.keyless(), one.stale(), one.dropped(all))
+		wrong = slices.Concat(wrong, one.checkKey(), one.checkStaleView(), one.checkEarlyRelease(all))
 		for _, other := range all[i+1:] {
-			wrong = append(wrong, both(one, other)...)
+			wrong = append(wrong, checkOverlap(one, other)...)
 		}
 	}
 	return wrong
@@ -89,24 +89,24 @@ func misclaimed(all []*ownership) (wrong []violation) {
 
 // The names of the findings.
 const (
-	wrongly   = "claimed wrongly"
-	ownerless = rule.Ownerless
+	findingFalseClaim = "claimed wrongly"
+	findingNoOwner    = rule.Ownerless
 )
 
 // ownership is a claim, the manager that made it, and the key that it rests on.
 type ownership struct {
 	record.Ownership
-	by *manager
-	// to is the end of the claim. key is the last period in which its key existed, or nil, and existed has all such periods.
-	to      time.Duration
-	key     *record.Holding
-	existed spans
-	// maker is the other manager that created the only key that the claim could rest on, or nil.
-	maker *manager
-	// taken is when a fault took the key; negative if none did.
-	taken time.Duration
-	// leads means that the manager keeps what it owns: it never lets a thing go while nothing is wrong.
-	leads bool
+	owner *manager
+	// to is the end of the claim. key is the last period in which its key existed, or nil, and keySpans has all such periods.
+	to       time.Duration
+	key      *record.Holding
+	keySpans spans
+	// keyCreator is the other manager that created the only key that the claim could rest on, or nil.
+	keyCreator *manager
+	// deletedAt is when a fault deleted the key; negative if none did.
+	deletedAt time.Duration
+	// isLeader means that the manager keeps what it owns: it never releases a lock while nothing is wrong.
+	isLeader bool
 }
 
 // ownerships returns the claims of all managers, in the order in which they began.
@@ -115,88 +115,88 @@ func ownerships(managers []*manager) (all []*ownership) {
 		for _, o := range m.Owned {
 			to := m.OwnedUntil(o)
 			if m.Beside > 0 { // a claim counts only while its key can be observed
-				for _, s := range trouble.Union(m.unsure(o.Cluster), m.Trouble(o.Cluster).Unreadable) {
+				for _, s := range trouble.Union(m.uncertainSpans(o.Cluster), m.Trouble(o.Cluster).Unreadable) {
 					if s.To > o.From {
 						to = min(to, s.From)
 					}
 				}
 			}
 			if to >= o.From {
-				all = append(all, &ownership{Ownership: o, by: m, to: to})
+				all = append(all, &ownership{Ownership: o, owner: m, to: to})
 			}
 		}
 	}
-	all = contended(managers, all)
+	all = dropUncontended(managers, all)
 	slices.SortStableFunc(all, func(a, b *ownership) int { return cmp.Compare(a.From, b.From) })
 	jobs := map[*manager]bool{}
 	for _, o := range all {
-		o.complete()
-		jobs[o.by] = jobs[o.by] || o.done()
+		o.resolveKey()
+		jobs[o.owner] = jobs[o.owner] || o.releasedCleanly()
 	}
 	for _, o := range all {
-		o.leads = !jobs[o.by]
+		o.isLeader = !jobs[o.owner]
 		i := slices.IndexFunc(all, func(other *ownership) bool {
-			return o.key == nil && other.key != nil && other.by != o.by && other.Cluster == o.Cluster && other.Thing == o.Thing &&
-				other.by.Ended(other.key.To) > o.From
+			return o.key == nil && other.key != nil && other.owner != o.owner && other.Cluster == o.Cluster && other.Thing == o.Thing &&
+				other.owner.Ended(other.key.To) > o.From
 		})
 		if i >= 0 {
-			o.maker = all[i].by
+			o.keyCreator = all[i].owner
 		}
 	}
 	return all
 }
 
-// complete finds the key that a claim rests on, and whether a fault took it.
-func (o *ownership) complete() {
+// resolveKey finds the key that a claim rests on, and whether a fault took it.
+func (o *ownership) resolveKey() {
 	var existed []span
-	for i, h := range o.by.Holdings {
+	for i, h := range o.owner.Holdings {
 		if h.Cluster == o.Cluster && h.Key == o.Key && h.Lease == o.Lease {
-			o.key, existed = &o.by.Holdings[i], append(existed, span{From: h.From, To: o.by.Ended(h.To)})
+			o.key, existed = &o.owner.Holdings[i], append(existed, span{From: h.From, To: o.owner.Ended(h.To)})
 		}
 	}
-	for _, g := range o.by.Owned { // a replica may claim to work while it holds its lease
-		if g.Granted && g.Cluster == o.Cluster && (g.Thing == o.Thing || !o.Granted && !slices.Contains(o.by.Things, g.Key)) {
-			existed = append(existed, span{From: g.From, To: o.by.OwnedUntil(g)})
+	for _, g := range o.owner.Owned { // a replica may claim to work while it holds its lease
+		if g.Granted && g.Cluster == o.Cluster && (g.Thing == o.Thing || !o.Granted && !slices.Contains(o.owner.Things, g.Key)) {
+			existed = append(existed, span{From: g.From, To: o.owner.OwnedUntil(g)})
 		}
 	}
-	o.existed, o.taken = trouble.Union(existed), -1
-	for _, t := range o.by.Taken {
-		if t.Cluster == o.Cluster && t.Key == o.Key && o.From <= t.At && o.taken < 0 {
-			o.taken = t.At
+	o.keySpans, o.deletedAt = trouble.Union(existed), -1
+	for _, t := range o.owner.Taken {
+		if t.Cluster == o.Cluster && t.Key == o.Key && o.From <= t.At && o.deletedAt < 0 {
+			o.deletedAt = t.At
 		}
 	}
 }
 
 // String names the claim: who claims what, since when, under which lease.
 func (o *ownership) String() string {
-	return fmt.Sprintf("%s claimed %s from %s to %s (%s)", o.by.Who(), o.Thing, record.Stamp(o.From), o.by.stamp(o.to),
-		o.restsOn())
+	return fmt.Sprintf("%s claimed %s from %s to %s (%s)", o.owner.Who(), o.Thing, record.Stamp(o.From), o.owner.formatTime(o.to),
+		o.describeKey())
 }
 
-func (o *ownership) restsOn() string {
+func (o *ownership) describeKey() string {
 	if o.Lease == 0 {
 		return "key " + shown.Value(o.Key)
 	}
 	return fmt.Sprintf("key %s, lease %x", shown.Value(o.Key), o.Lease)
 }
 
-// keyless returns a violation for each part of a claim during which its key did not exist.
-func (o *ownership) keyless() (wrong []violation) {
-	b := o.by.Bounds()
-	for _, gap := range trouble.Union(o.existed, o.by.leaderless(o.Cluster)).Without(span{From: o.From, To: o.to}) {
+// checkKey returns a violation for each part of a claim during which its key did not exist.
+func (o *ownership) checkKey() (wrong []violation) {
+	b := o.owner.Bounds()
+	for _, gap := range trouble.Union(o.keySpans, o.owner.leaderless(o.Cluster)).Without(span{From: o.From, To: o.to}) {
 		why, allowed := "no such key existed", b.Calm() // the harness may see a new key a little late
-		switch where := o.lookedFor(); {
-		case o.key == nil && o.existed.Hold(gap.From):
+		switch where := o.searchPrefixes(); {
+		case o.key == nil && o.keySpans.Hold(gap.From):
 			why = "its lease had expired"
-		case o.existed.Hold(gap.From) || o.key != nil && o.key.To >= 0 && o.key.To <= gap.From:
+		case o.keySpans.Hold(gap.From) || o.key != nil && o.key.To >= 0 && o.key.To <= gap.From:
 			why = fmt.Sprintf("it was gone at %s, as %s/%s showed at revision %d",
-				record.Stamp(o.by.Ended(o.key.To)), o.Cluster, o.key.Member, o.key.Gone)
-		case o.maker != nil:
-			why = fmt.Sprintf("the key there was created by %s", o.maker.Who())
+				record.Stamp(o.owner.Ended(o.key.To)), o.Cluster, o.key.Member, o.key.Gone)
+		case o.keyCreator != nil:
+			why = fmt.Sprintf("the key there was created by %s", o.keyCreator.Who())
 		case len(where) > 0:
 			why += " below " + strings.Join(where, " or ")
 		}
-		if o.taken >= 0 || o.by.Beside > 0 { // on an external cluster, it is unknown what removed the key
+		if o.deletedAt >= 0 || o.owner.Beside > 0 { // on an external cluster, it is unknown what removed the key
 			allowed += max(b.Told(), b.Timing.LeaseTTL)
 		}
 		if gap.Length() <= allowed {
@@ -204,12 +204,12 @@ func (o *ownership) keyless() (wrong []violation) {
 		}
 		wrong = append(wrong, violation{
 			rule:    rule.WithoutKey,
-			finding: wrongly, cluster: o.Cluster, at: gap.From, off: gap.Length(), where: o.where(gap.From),
-			wrong: &record.Wrong{
-				Cluster: o.Cluster, Thing: o.Thing.String(), Managers: []int{o.by.Manager}, From: gap.From, To: gap.To,
+			finding: findingFalseClaim, cluster: o.Cluster, at: gap.From, excess: gap.Length(), situation: o.situation(gap.From),
+			period: &record.Wrong{
+				Cluster: o.Cluster, Thing: o.Thing.String(), Managers: []int{o.owner.Manager}, From: gap.From, To: gap.To,
 				What: "without its key",
 			}, text: fmt.Sprintf("%s claimed %s for %s without its key, from %s to %s\n%s (%s)",
-				o.by.Who(), o.Thing, brief(gap.Length()), record.Stamp(gap.From), o.by.stamp(gap.To), why, o.restsOn()),
+				o.owner.Who(), o.Thing, brief(gap.Length()), record.Stamp(gap.From), o.owner.formatTime(gap.To), why, o.describeKey()),
 		})
 	}
 	return wrong
@@ -229,47 +229,47 @@ func (m *manager) leaderless(cluster string) (all []span) {
 	return all
 }
 
-// lookedFor returns the prefixes under which the harness looks for the key: the thing's prefix, or all prefixes if none matches.
-func (o *ownership) lookedFor() []string {
-	for _, prefix := range o.by.Things {
+// searchPrefixes returns the prefixes under which the harness looks for the key: the thing's prefix, or all prefixes if none matches.
+func (o *ownership) searchPrefixes() []string {
+	for _, prefix := range o.owner.Things {
 		if strings.HasPrefix(o.Key, prefix) {
 			return []string{prefix}
 		}
 	}
-	return o.by.Things
+	return o.owner.Things
 }
 
-// both returns a violation if two managers claimed the same thing at once.
-func both(a, b *ownership) []violation {
-	from, to := max(a.From, b.From), min(a.excusedTo(), b.excusedTo())
-	if a.by == b.by || a.Cluster != b.Cluster || a.Thing != b.Thing || to-from <= a.by.Timing.Slack {
+// checkOverlap returns a violation if two managers claimed the same thing at once.
+func checkOverlap(a, b *ownership) []violation {
+	from, to := max(a.From, b.From), min(a.exclusiveUntil(), b.exclusiveUntil())
+	if a.owner == b.owner || a.Cluster != b.Cluster || a.Thing != b.Thing || to-from <= a.owner.Timing.Slack {
 		return nil
 	}
 	did := "managers owned " + a.Thing.String()
-	if a.by.Replica {
+	if a.owner.Replica {
 		did = "replicas held the lease"
 	}
 	return []violation{{
 		rule:    rule.TwoOwners,
-		finding: wrongly, cluster: a.Cluster, at: from, off: to - from, wrong: &record.Wrong{
-			Cluster: a.Cluster, Thing: a.Thing.String(), Managers: []int{a.by.Manager, b.by.Manager}, From: from, To: to, What: "by two",
+		finding: findingFalseClaim, cluster: a.Cluster, at: from, excess: to - from, period: &record.Wrong{
+			Cluster: a.Cluster, Thing: a.Thing.String(), Managers: []int{a.owner.Manager, b.owner.Manager}, From: from, To: to, What: "by two",
 		},
-		where: strings.Join(append([]string{a.where(from)}, b.connected(from)...), "; "), text: fmt.Sprintf(
+		situation: strings.Join(append([]string{a.situation(from)}, b.connections(from)...), "; "), text: fmt.Sprintf(
 			"two %s for %s, from %s to %s\n%s\n%s",
-			did, brief(to-from), record.Stamp(from), a.by.stamp(to), a.withKey(), b.withKey()),
+			did, brief(to-from), record.Stamp(from), a.owner.formatTime(to), a.describeWithKey(), b.describeWithKey()),
 	}}
 }
 
-// excusedTo returns the end of the claim, or when a fault removed its key: after that, both this owner and the next may be right.
-func (o *ownership) excusedTo() time.Duration {
-	if o.taken >= 0 {
-		return min(o.to, o.taken)
+// exclusiveUntil returns the end of the claim, or when a fault removed its key: after that, both this owner and the next may be right.
+func (o *ownership) exclusiveUntil() time.Duration {
+	if o.deletedAt >= 0 {
+		return min(o.to, o.deletedAt)
 	}
 	return o.to
 }
 
-// withKey describes the claim and how long its key existed.
-func (o *ownership) withKey() string {
+// describeWithKey describes the claim and how long its key existed.
+func (o *ownership) describeWithKey() string {
 	switch {
 	case o.Lease == 0: // the key names a holder, which may not be this claimant
 		return o.String()
@@ -281,13 +281,13 @@ func (o *ownership) withKey() string {
 	return fmt.Sprintf("%s, whose key was gone at %s on %s/%s", o, record.Stamp(o.key.To), o.Cluster, o.key.Member)
 }
 
-// stale returns the first period in which a manager claimed something while its view was staler than allowed.
-func (o *ownership) stale() []violation {
-	for _, t := range o.by.tenures {
+// checkStaleView returns the first period in which a manager claimed something while its view was staler than allowed.
+func (o *ownership) checkStaleView() []violation {
+	for _, t := range o.owner.tenures {
 		if t.cluster != o.Cluster || t.To <= o.From || t.From >= o.to {
 			continue
 		}
-		var f findings
+		var f limitCheck
 		for _, wait := range t.waits() {
 			var during []segment
 			for _, s := range wait {
@@ -295,37 +295,37 @@ func (o *ownership) stale() []violation {
 					during = append(during, s)
 				}
 			}
-			f.judge(t, during, t.limit)
+			f.add(t, during, t.checkedLimit)
 		}
-		if f.broken > 0 {
+		if f.violations > 0 {
 			l := f.longest
 			l.from = max(l.from, o.From)
 			return []violation{{
-				finding: wrongly, rule: rule.StaleView, cluster: o.Cluster, at: l.at, off: l.over,
-				where: o.where(l.at), wrong: &record.Wrong{
-					Cluster: o.Cluster, Thing: o.Thing.String(), Managers: []int{o.by.Manager}, From: l.at, To: l.to,
+				finding: findingFalseClaim, rule: rule.StaleView, cluster: o.Cluster, at: l.at, excess: l.over,
+				situation: o.situation(l.at), period: &record.Wrong{
+					Cluster: o.Cluster, Thing: o.Thing.String(), Managers: []int{o.owner.Manager}, From: l.at, To: l.to,
 					What: "on a stale view",
 				}, text: fmt.Sprintf(
 					"%s claimed %s on a stale view for %s, from %s to %s (allowed until %s): %s",
-					o.by.Who(), o.Thing, l.length(), record.Stamp(l.from), o.by.stamp(l.to), record.Stamp(l.at), l.what),
+					o.owner.Who(), o.Thing, l.length(), record.Stamp(l.from), o.owner.formatTime(l.to), record.Stamp(l.at), l.what),
 			}}
 		}
 	}
 	return nil
 }
 
-// where says who led, which faults were in force, and where the connections of the claim's manager were.
-func (o *ownership) where(at time.Duration) string {
-	return strings.Join(append([]string{o.by.Situation(o.Cluster, at)}, o.connected(at)...), ", ")
+// situation says who led, which faults were in force, and where the connections of the claim's manager were.
+func (o *ownership) situation(at time.Duration) string {
+	return strings.Join(append([]string{o.owner.Situation(o.Cluster, at)}, o.connections(at)...), ", ")
 }
 
-// connected describes the manager's connections. It returns nil if none were ever seen.
-func (o *ownership) connected(at time.Duration) []string {
-	if len(o.by.Connections) == 0 {
+// connections describes the manager's connections. It returns nil if none were ever seen.
+func (o *ownership) connections(at time.Duration) []string {
+	if len(o.owner.Connections) == 0 {
 		return nil
 	}
 	var to []string
-	for _, c := range o.by.Connections {
+	for _, c := range o.owner.Connections {
 		if c.Cluster == o.Cluster && c.Opened <= at && (c.Closed < 0 || c.Closed > at) {
 			to = append(to, c.Cluster+"/"+c.Member)
 		}
@@ -333,9 +333,9 @@ func (o *ownership) connected(at time.Duration) []string {
 	slices.Sort(to)
 	to = slices.Compact(to)
 	if len(to) == 0 {
-		return []string{fmt.Sprintf("%s had no connection there", o.by.Who())}
+		return []string{fmt.Sprintf("%s had no connection there", o.owner.Who())}
 	}
-	return []string{fmt.Sprintf("%s had connections to %s", o.by.Who(), strings.Join(to, ", "))}
+	return []string{fmt.Sprintf("%s had connections to %s", o.owner.Who(), strings.Join(to, ", "))}
 }
 
 // excusedGap describes the longest gap between two owners of a thing, if it was longer than a takeover may take.
@@ -343,7 +343,7 @@ func excusedGap(all []*ownership) (text string) {
 	if len(all) == 0 {
 		return ""
 	}
-	longest := all[0].by.Bounds().Takeover()
+	longest := all[0].owner.Bounds().Takeover()
 	for i, o := range all {
 		ended := time.Duration(-1)
 		for _, before := range all[:i] {

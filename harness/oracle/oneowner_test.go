@@ -9,27 +9,27 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// thing is what is owned in these histories.
-var thing = record.Subject{Kind: "lock", Name: "l"}
+// testLock is the lock that is owned in these histories.
+var testLock = record.Subject{Kind: "lock", Name: "l"}
 
 // owns is a claim of the first manager, under a key and a lease of this number.
 func owns(cluster string, lease int64, from, to float64) event {
 	return func(r *record.Record) {
 		r.Owned = append(r.Owned, record.Ownership{
-			Cluster: cluster, Thing: thing, Key: key(lease), Lease: lease, From: at(from), To: at(to), Until: -1,
+			Cluster: cluster, Thing: testLock, Key: key(lease), Lease: lease, From: at(from), To: at(to), Until: -1,
 		})
 	}
 }
 
 func key(lease int64) string { return "/locks/l/" + string(rune('a'+lease)) }
 
-// until sets the instant up to which the latest claim is made.
-func until(seconds float64) event {
+// claimUntil sets the instant up to which the latest claim is made.
+func claimUntil(seconds float64) event {
 	return func(r *record.Record) { r.Owned[len(r.Owned)-1].Until = at(seconds) }
 }
 
-// ofAnother changes the latest claim to a different thing.
-func ofAnother(r *record.Record) { r.Owned[len(r.Owned)-1].Thing.Name = "other" }
+// otherLock changes the latest claim to a different thing.
+func otherLock(r *record.Record) { r.Owned[len(r.Owned)-1].Thing.Name = "other" }
 
 // underLease and underKey change the latest claim.
 func underLease(lease int64) event {
@@ -40,8 +40,8 @@ func underKey(key string) event {
 	return func(r *record.Record) { r.Owned[len(r.Owned)-1].Key = key }
 }
 
-// unnamed is a claim of a manager that names only the prefix of its key.
-func unnamed(from, to float64) event {
+// ownsPrefix is a claim of a manager that names only the prefix of its key.
+func ownsPrefix(from, to float64) event {
 	return all(owns("alpha", 0, from, to), underKey("/locks/l/"))
 }
 
@@ -54,13 +54,13 @@ func held(cluster string, lease int64, from, to float64) event {
 	}
 }
 
-// created sets the revision at which the latest key was created.
-func created(revision int64) event {
+// createdAt sets the revision at which the latest key was created.
+func createdAt(revision int64) event {
 	return func(r *record.Record) { r.Holdings[len(r.Holdings)-1].Created = revision }
 }
 
-// second are events of a second manager, which began at once and was closed at 50 s too.
-func second(events ...event) event {
+// manager2 adds the events of a second manager, which began at once and was closed at 50 s too.
+func manager2(events ...event) event {
 	return func(r *record.Record) {
 		other := run()
 		other.Run, other.Manager = r.Run, 2
@@ -71,14 +71,14 @@ func second(events ...event) event {
 
 // revoked is a fault that revokes the leases of keys at an instant. deleted is one that deletes the keys, while their leases live on.
 func revoked(cluster string, when float64, keys ...string) event {
-	return taken("LoseLease", cluster, when, keys)
+	return removeKeys("LoseLease", cluster, when, keys)
 }
 
 func deleted(cluster string, when float64, keys ...string) event {
-	return taken("DeleteKeys", cluster, when, keys)
+	return removeKeys("DeleteKeys", cluster, when, keys)
 }
 
-func taken(name, cluster string, when float64, keys []string) event {
+func removeKeys(name, cluster string, when float64, keys []string) event {
 	return all(fault(cluster, name, when, when, record.Allowance{}), func(r *record.Record) {
 		for _, key := range keys {
 			r.Taken = append(r.Taken, record.Taken{Cluster: cluster, Key: key, At: at(when)})
@@ -96,13 +96,13 @@ func connectedUntil(cluster, member string, closed float64) event {
 	}
 }
 
-// stalling switches a run to real time, in which the machine may stall for half a second.
-func stalling(r *record.Record) { r.Timing.Slack = at(0.5) }
+// realTime switches a run to real time, in which the machine may stall for half a second.
+func realTime(r *record.Record) { r.Timing.Slack = at(0.5) }
 
 func TestAThingHasOneOwner(t *testing.T) {
-	check(t, OneOwner{}, []judgement{
+	check(t, OneOwner{}, []verdictCase{
 		{
-			name: "no manager claims anything", history: run(second()), want: record.NotAsked,
+			name: "no manager claims anything", history: run(manager2()), want: record.NotAsked,
 			evidence: []string{`^no manager claims to own anything$`},
 		},
 		{
@@ -113,14 +113,14 @@ func TestAThingHasOneOwner(t *testing.T) {
 		{
 			name: "one after the other, at the same instant",
 			history: run(held("alpha", 1, 10, 20), owns("alpha", 1, 10, 20), held("alpha", 2, 12, never),
-				second(owns("alpha", 2, 20, never))),
+				manager2(owns("alpha", 2, 20, never))),
 			want: record.Passed, evidence: []string{`^2 claims, each with its key; the closest ended 0s before its key$`},
 		},
 		{
 			name: "two at once",
 			history: run(held("alpha", 1, 10, 20), owns("alpha", 1, 10, 20), held("alpha", 2, 12, never),
 				connectedTo("alpha", "m2"), connectedUntil("alpha", "m3", 19.5),
-				second(connectedUntil("alpha", "m1", 5), owns("alpha", 2, 19.5, never))),
+				manager2(connectedUntil("alpha", "m1", 5), owns("alpha", 2, 19.5, never))),
 			evidence: []string{
 				`^alpha: two managers owned lock l for 500ms, from 19\.500s to 20\.000s; `,
 				`manager 1 claimed lock l from 10\.000s to 20\.000s \(key /locks/l/b, lease 1\), whose key was ` +
@@ -132,26 +132,26 @@ func TestAThingHasOneOwner(t *testing.T) {
 		},
 		{
 			name: "two at once, for no longer than the machine may stall",
-			history: run(stalling, held("alpha", 1, 10, 20), owns("alpha", 1, 10, 20), held("alpha", 2, 12, never),
-				second(owns("alpha", 2, 19.5, never))),
+			history: run(realTime, held("alpha", 1, 10, 20), owns("alpha", 1, 10, 20), held("alpha", 2, 12, never),
+				manager2(owns("alpha", 2, 19.5, never))),
 			want: record.Passed,
 		},
 		{
 			name: "two of three at once",
-			history: run(held("alpha", 2, 1, never), held("alpha", 3, 1, never), second(owns("alpha", 2, 5, 10)),
-				second(owns("alpha", 3, 8, never))),
+			history: run(held("alpha", 2, 1, never), held("alpha", 3, 1, never), manager2(owns("alpha", 2, 5, 10)),
+				manager2(owns("alpha", 3, 8, never))),
 			evidence: []string{`for 2s, from 8\.000s to`},
 		},
 		{
 			name: "two things",
 			history: run(held("alpha", 1, 10, never), owns("alpha", 1, 10, never), held("alpha", 2, 12, never),
-				second(owns("alpha", 2, 12, never), ofAnother)),
+				manager2(owns("alpha", 2, 12, never), otherLock)),
 			want: record.Passed, evidence: []string{`none ended with its key`},
 		},
 		{
 			name: "two clusters",
 			history: run(held("alpha", 1, 10, never), owns("alpha", 1, 10, never), held("beta", 2, 12, never),
-				second(owns("beta", 2, 12, never))),
+				manager2(owns("beta", 2, 12, never))),
 			want: record.Passed,
 		},
 		{
@@ -161,19 +161,19 @@ func TestAThingHasOneOwner(t *testing.T) {
 		},
 		{
 			name: "a claim that says until when ends then, however late that is seen",
-			history: run(held("alpha", 1, 10, 20), owns("alpha", 1, 10, 23), until(19.5), held("alpha", 2, 12, never),
-				second(owns("alpha", 2, 20, never))),
+			history: run(held("alpha", 1, 10, 20), owns("alpha", 1, 10, 23), claimUntil(19.5), held("alpha", 2, 12, never),
+				manager2(owns("alpha", 2, 20, never))),
 			want: record.Passed, evidence: []string{`the closest ended 500ms before its key`},
 		},
 	})
 }
 
 func TestNoManagerOwnsWithoutItsKey(t *testing.T) {
-	check(t, OneOwner{}, []judgement{
+	check(t, OneOwner{}, []verdictCase{
 		{name: "to the very end of the key", history: run(held("alpha", 1, 10, 20), owns("alpha", 1, 10, 20)), want: record.Passed},
 		{
 			name:    "the key is gone, and no record says whether a fault took it",
-			history: run(beside, held("alpha", 1, 10, 20), owns("alpha", 1, 10, 21)),
+			history: run(external, held("alpha", 1, 10, 20), owns("alpha", 1, 10, 21)),
 			want:    record.Passed,
 		},
 		{
@@ -187,11 +187,11 @@ func TestNoManagerOwnsWithoutItsKey(t *testing.T) {
 		},
 		{
 			name:    "beyond the key, for no longer than the machine may stall",
-			history: run(stalling, held("alpha", 1, 10, 20), owns("alpha", 1, 10, 20.7)), want: record.Passed,
+			history: run(realTime, held("alpha", 1, 10, 20), owns("alpha", 1, 10, 20.7)), want: record.Passed,
 		},
 		{
 			name:     "beyond the key, and longer",
-			history:  run(stalling, held("alpha", 1, 10, 20), owns("alpha", 1, 10, 20.701)),
+			history:  run(realTime, held("alpha", 1, 10, 20), owns("alpha", 1, 10, 20.701)),
 			evidence: []string{`for 701ms without its key`},
 		},
 		{
@@ -207,7 +207,7 @@ func TestNoManagerOwnsWithoutItsKey(t *testing.T) {
 		},
 		{
 			name:     "with the key of another one",
-			history:  run(held("alpha", 1, 10, 30), owns("alpha", 1, 10, 20), second(unnamed(22, 30))),
+			history:  run(held("alpha", 1, 10, 30), owns("alpha", 1, 10, 20), manager2(ownsPrefix(22, 30))),
 			evidence: []string{`manager 2 claimed lock l .* from 22\.000s to 30\.000s; the key there was created by manager 1`},
 		},
 		{name: "too short to know", history: run(owns("alpha", 1, 10, 10.2)), want: record.Passed}, // calm
@@ -259,7 +259,7 @@ func TestNoManagerOwnsWithoutItsKey(t *testing.T) {
 		},
 		{
 			name:     "of a second manager",
-			history:  run(held("alpha", 2, 10, 20), second(owns("alpha", 2, 10, 22))),
+			history:  run(held("alpha", 2, 10, 20), manager2(owns("alpha", 2, 10, 22))),
 			evidence: []string{`manager 2 claimed .* for 2s without its key`},
 		},
 	})
@@ -275,14 +275,14 @@ func TestAnOwnerMayClaimWhatAFaultHasTakenUntilItIsTold(t *testing.T) {
 	two := all(revoked("alpha", 20, key(1), key(2)), held("alpha", 1, 10, 20), owns("alpha", 1, 10, 26.2), held("alpha", 2, 10, 20))
 	byHand := all(deleted("alpha", 20, key(1)), func(r *record.Record) { r.Timing.LeaseTTL = at(20) })
 	keyless := []string{`without its key`}
-	check(t, OneOwner{}, []judgement{
+	check(t, OneOwner{}, []verdictCase{
 		{name: "in time", history: claimed(26.4, revoked("alpha", 20, key(1))), want: record.Passed},
 		{name: "too late", history: claimed(26.401, revoked("alpha", 20, key(1))), evidence: []string{`for 6\.401s without its key`}},
 		{name: "a lock deleted by hand, whose owner notices within the TTL", history: claimed(40.2, byHand), want: record.Passed},
 		{name: "a lock deleted by hand, whose owner does not", history: claimed(40.201, byHand), evidence: keyless},
-		{name: "two keys taken by one fault", history: run(two, owns("alpha", 2, 10, 26.4), ofAnother), want: record.Passed},
+		{name: "two keys taken by one fault", history: run(two, owns("alpha", 2, 10, 26.4), otherLock), want: record.Passed},
 		{
-			name: "two keys taken by one fault, and one owner too late", history: run(two, owns("alpha", 2, 10, 26.401), ofAnother),
+			name: "two keys taken by one fault, and one owner too late", history: run(two, owns("alpha", 2, 10, 26.401), otherLock),
 			evidence: []string{`^alpha: manager 1 claimed lock other for 6\.401s without its key`},
 		},
 		{name: "only another key was taken", history: claimed(21, revoked("alpha", 20, key(2))), evidence: keyless},
@@ -294,23 +294,23 @@ func TestAnOwnerMayClaimWhatAFaultHasTakenUntilItIsTold(t *testing.T) {
 		{name: "of such a key too late", history: run(owns("alpha", 1, 10, 16.401), revoked("alpha", 10.1, key(1))), evidence: keyless},
 		{
 			name:    "a restore undid it, which is read after an election",
-			history: run(held("alpha", 1, 10, 21.1), owns("alpha", 1, 10, 26), taken("Restore", "alpha", 20, []string{key(1)})),
+			history: run(held("alpha", 1, 10, 21.1), owns("alpha", 1, 10, 26), removeKeys("Restore", "alpha", 20, []string{key(1)})),
 			want:    record.Passed,
 		},
 		{
 			name:    "the backup was restored before there was an owner",
-			history: claimed(21, created(3), restored(5, 2, nil)), evidence: keyless,
+			history: claimed(21, createdAt(3), restored(5, 2, nil)), evidence: keyless,
 		},
 		{
 			name: "while the next one owns it, which is quicker than the harness",
 			history: run(held("alpha", 1, 10, 20), owns("alpha", 1, 10, 24), revoked("alpha", 19.9, key(1)), held("alpha", 2, 15, never),
-				second(owns("alpha", 2, 19.95, never))),
+				manager2(owns("alpha", 2, 19.95, never))),
 			want: record.Passed,
 		},
 		{
 			name: "but two at once before it was taken",
 			history: run(held("alpha", 1, 10, 20), owns("alpha", 1, 10, 24), revoked("alpha", 20, key(1)), held("alpha", 2, 15, never),
-				second(owns("alpha", 2, 19, never))),
+				manager2(owns("alpha", 2, 19, never))),
 			evidence: []string{`two managers owned lock l for 1s, from 19\.000s to 20\.000s`},
 		},
 	})
@@ -318,7 +318,7 @@ func TestAnOwnerMayClaimWhatAFaultHasTakenUntilItIsTold(t *testing.T) {
 
 func TestNoManagerOwnsOnAStaleView(t *testing.T) {
 	stale := all(hang("alpha", 20, 45), seen("alpha", 21, 20, "t", "1")) // allowed until 28 s
-	check(t, OneOwner{}, []judgement{
+	check(t, OneOwner{}, []verdictCase{
 		{
 			name:    "claimed while the view is staler than allowed",
 			history: run(stale, held("alpha", 1, 10, never), owns("alpha", 1, 10, never)),
@@ -336,34 +336,34 @@ func TestNoManagerOwnsOnAStaleView(t *testing.T) {
 		{name: "in another cluster", history: run(stale, held("beta", 1, 10, never), owns("beta", 1, 10, never)), want: record.Passed},
 		{
 			name:    "cut off from the cluster, which is no fault of the view",
-			history: run(lose("alpha", 20, 45), seen("alpha", 21, 20, "t", "1"), held("alpha", 1, 10, never), owns("alpha", 1, 10, never)),
+			history: run(noReads("alpha", 20, 45), seen("alpha", 21, 20, "t", "1"), held("alpha", 1, 10, never), owns("alpha", 1, 10, never)),
 			want:    record.Passed,
 		},
 		{
 			name:     "of a second manager",
-			history:  run(held("alpha", 2, 10, never), second(stale, owns("alpha", 2, 10, never))),
+			history:  run(held("alpha", 2, 10, never), manager2(stale, owns("alpha", 2, 10, never))),
 			evidence: []string{`manager 2 claimed .* on a stale view`},
 		},
 	})
 }
 
 func TestEachManagerIsJudgedByItself(t *testing.T) {
-	require.Equal(t, []string{"freshness"}, failures(run(seen("alpha", 20, 0.1, "t", "1"), second())))
-	for _, v := range Judge(run(seen("alpha", 20, 0.1, "t", "1"), second())) {
+	require.Equal(t, []string{"freshness"}, failures(run(seen("alpha", 20, 0.1, "t", "1"), manager2())))
+	for _, v := range Judge(run(seen("alpha", 20, 0.1, "t", "1"), manager2())) {
 		if v.Outcome == record.Failed {
 			require.Regexp(t, `^manager 2: the view of alpha was 30s old`, v.Evidence)
 			require.Equal(t, 2, v.Manager)
 		}
 	}
-	require.Empty(t, failures(run(second())))
+	require.Empty(t, failures(run(manager2())))
 }
 
 func TestAFailureOfOneManagerDoesNotHideThatOfAnother(t *testing.T) {
-	var told []string
-	for _, v := range Judge(run(seen("alpha", 20, 0.1, "t", "1"), commit("beta", 20, "t", "1"), second(show("beta", 20.1, "t", "1")))) {
+	var got []string
+	for _, v := range Judge(run(seen("alpha", 20, 0.1, "t", "1"), commit("beta", 20, "t", "1"), manager2(show("beta", 20.1, "t", "1")))) {
 		if v.Outcome == record.Failed {
-			told = append(told, fmt.Sprintf("%d %s %s", v.Manager, v.Oracle, v.Cluster))
+			got = append(got, fmt.Sprintf("%d %s %s", v.Manager, v.Oracle, v.Cluster))
 		}
 	}
-	require.Equal(t, []string{"0 freshness beta", "2 freshness alpha"}, told)
+	require.Equal(t, []string{"0 freshness beta", "2 freshness alpha"}, got)
 }

@@ -55,7 +55,7 @@ func Judge(r *record.Record) []record.Verdict { return JudgeBy(r, All()...) }
 
 // JudgeBy is like Judge, but runs only the given checks, which is faster.
 func JudgeBy(r *record.Record, oracles ...Oracle) []record.Verdict {
-	all := managers(r)
+	all := newManagers(r)
 	var verdicts []record.Verdict
 	for _, o := range oracles {
 		if _, needsReplica := o.(EndState); needsReplica && !r.Replica {
@@ -67,14 +67,14 @@ func JudgeBy(r *record.Record, oracles ...Oracle) []record.Verdict {
 			verdicts = append(verdicts, joint.findings(all[0])...)
 			continue
 		}
-		if _, needsProbe := o.(Availability); needsProbe && !probed(all) {
+		if _, needsProbe := o.(Availability); needsProbe && !hasProbes(all) {
 			continue
 		}
-		worst := []record.Verdict{all[0].attributed(o.judge(all[0]))}
+		worst := []record.Verdict{all[0].attribute(o.judge(all[0]))}
 		for _, other := range all[1:] {
-			v := other.attributed(o.judge(other))
+			v := other.attribute(o.judge(other))
 			switch {
-			case weight[v.Outcome] > weight[worst[0].Outcome]:
+			case severity[v.Outcome] > severity[worst[0].Outcome]:
 				worst = []record.Verdict{v}
 			case v.Outcome == record.Failed && worst[0].Outcome == record.Failed:
 				worst = append(worst, v)
@@ -85,9 +85,9 @@ func JudgeBy(r *record.Record, oracles ...Oracle) []record.Verdict {
 	return verdicts
 }
 
-// attributed returns a verdict that says which manager it is about. A check sets Manager if its evidence names the manager already. The
+// attribute returns a verdict that says which manager it is about. A check sets Manager if its evidence names the manager already. The
 // first manager needs no number.
-func (m *manager) attributed(v record.Verdict) record.Verdict {
+func (m *manager) attribute(v record.Verdict) record.Verdict {
 	first := m == m.all[0]
 	switch {
 	case m.Name != "" && v.Outcome == record.Failed:
@@ -101,8 +101,8 @@ func (m *manager) attributed(v record.Verdict) record.Verdict {
 	return v
 }
 
-// weight orders the outcomes of a check's verdicts on several managers.
-var weight = map[record.Outcome]int{record.NotAsked: 0, record.Passed: 1, record.NotJudged: 2, record.Failed: 3}
+// severity orders the outcomes of a check's verdicts on several managers.
+var severity = map[record.Outcome]int{record.NotAsked: 0, record.Passed: 1, record.NotJudged: 2, record.Failed: 3}
 
 func passed(o Oracle, format string, args ...any) record.Verdict {
 	return record.Verdict{Oracle: o.Name(), Outcome: record.Passed, Evidence: fmt.Sprintf(format, args...)}
@@ -115,8 +115,8 @@ func failed(o Oracle, rule, cluster string, at time.Duration, format string, arg
 	}
 }
 
-// notAsked returns the verdict of a skipped check: it does not apply to the manager, or the run did not exercise it.
-func notAsked(o Oracle, why string) record.Verdict {
+// skipped returns the verdict of a skipped check: it does not apply to the manager, or the run did not exercise it.
+func skipped(o Oracle, why string) record.Verdict {
 	return record.Verdict{Oracle: o.Name(), Outcome: record.NotAsked, Evidence: why}
 }
 
@@ -128,8 +128,8 @@ func brief(d time.Duration) string {
 	return d.Round(time.Millisecond).String()
 }
 
-// of prints how much of a limit was used. If rounding would hide that the limit was exceeded, it prints nanoseconds.
-func of(used, limit time.Duration) string {
+// formatUsage prints how much of a limit was used. If rounding would hide that the limit was exceeded, it prints nanoseconds.
+func formatUsage(used, limit time.Duration) string {
 	if used > limit && brief(used) == brief(limit) {
 		return fmt.Sprintf("%v of %v allowed", used, limit)
 	}

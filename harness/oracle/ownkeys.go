@@ -29,7 +29,7 @@ func (OwnKeys) Name() string { return "own keys" }
 // judge compares how long keys were missing with what is allowed.
 func (o OwnKeys) judge(m *manager) record.Verdict {
 	if len(m.Keys) == 0 {
-		return notAsked(o, "the manager keeps no keys, and other clients have none that it could touch")
+		return skipped(o, "the manager keeps no keys, and other clients have none that it could touch")
 	}
 	for _, k := range m.Keys {
 		if len(k.Foreign) > 0 {
@@ -42,34 +42,34 @@ func (o OwnKeys) judge(m *manager) record.Verdict {
 		}
 	}
 	for _, t := range m.tenures {
-		for _, s := range t.missing() {
-			if !s.first && m.Timing.Slack == 0 && t.calm(span{From: s.from - m.sight(), To: s.from}) {
+		for _, s := range t.missingKeys() {
+			if !s.initial && m.Timing.Slack == 0 && t.isCalm(span{From: s.from - m.observeLag(), To: s.from}) {
 				return failed(o, "own key gone", t.cluster, s.from, "%s: own key %s disappeared at %s, when nothing was wrong%s\n%s",
-					t.cluster, shown.Value(s.key), record.Stamp(s.from), m.otherClosing(s.from), m.Situation(t.cluster, s.from))
+					t.cluster, shown.Value(s.key), record.Stamp(s.from), m.describeOtherClose(s.from), m.Situation(t.cluster, s.from))
 			}
 		}
 	}
 	f := judgeOwnKeys(m)
 	switch {
-	case f.broken > 0:
+	case f.violations > 0:
 		v := failed(o, rule.OwnKeyLate, f.longest.cluster, f.longest.at, "%s", f.evidence(m))
-		if v.Wrong = f.wrong; f.longest.limit.Why == nextRefresh {
+		if v.Wrong = f.periods; f.longest.limit.Why == nextRefresh {
 			v.Trigger = rule.LeaseLost
 		}
 		return v
-	case !f.judged:
+	case !f.checked:
 		return passed(o, "no key was missing")
 	}
 	return passed(o, "%s", f.margin())
 }
 
-// sight returns how late the harness may see a key change: it looks once per election timeout.
-func (m *manager) sight() time.Duration { return m.Timing.Election + m.Bounds().Calm() }
+// observeLag returns how late the harness may see a key change: it looks once per election timeout.
+func (m *manager) observeLag() time.Duration { return m.Timing.Election + m.Bounds().Calm() }
 
-// otherClosing names the manager, if any, that was closing when a key disappeared.
-func (m *manager) otherClosing(at time.Duration) string {
+// describeOtherClose names the manager, if any, that was closing when a key disappeared.
+func (m *manager) describeOtherClose(at time.Duration) string {
 	for _, other := range m.Closings {
-		if other.From < at && at <= other.To+m.sight() {
+		if other.From < at && at <= other.To+m.observeLag() {
 			return fmt.Sprintf(" except that manager %d had closed (from %s to %s)", other.Manager, record.Stamp(other.From),
 				record.Stamp(other.To))
 		}
@@ -81,40 +81,40 @@ func (m *manager) otherClosing(at time.Duration) string {
 const nextRefresh = "to return with the next refresh"
 
 // judgeOwnKeys compares how long each own key was missing with what is allowed.
-func judgeOwnKeys(m *manager) (f findings) {
+func judgeOwnKeys(m *manager) (f limitCheck) {
 	for _, t := range m.tenures {
-		for _, s := range t.missing() {
+		for _, s := range t.missingKeys() {
 			allowed := record.Limit{Max: m.Bounds().Registered(), Why: nextRefresh}
-			if !t.lost(s) {
+			if !t.keyLossExcused(s) {
 				allowed = record.Limit{Max: allowed.Max - m.Timing.Refresh, Why: "to be written again"}
 			}
-			if s.first {
+			if s.initial {
 				allowed = record.Limit{Max: m.StartBound(t.cluster), Why: "to appear after the manager got the cluster"}
 			}
-			f.judge(t, s.pieces(t), func(at time.Duration) (record.Limit, bool) { return allowed, !t.excused.Hold(at) })
+			f.add(t, s.segments(t), func(at time.Duration) (record.Limit, bool) { return allowed, !t.excused.Hold(at) })
 		}
 	}
 	return f
 }
 
-// lost reports whether a key may be gone through no fault of the manager and without notice: a fault removed it, or no client could renew a
+// keyLossExcused reports whether a key may be gone through no fault of the manager and without notice: a fault removed it, or no client could renew a
 // lease before it expired.
-func (t *tenure) lost(s stretch) bool {
+func (t *tenure) keyLossExcused(s absence) bool {
 	return slices.ContainsFunc(t.Taken, func(k record.Taken) bool {
 		return k.Cluster == t.cluster && k.Key == s.key && t.From <= k.At && k.At <= s.to
-	}) || slices.ContainsFunc(t.unheld, func(u span) bool { return min(u.To, s.from)-u.From >= t.Timing.LeaseTTL-t.Timing.Refresh })
+	}) || slices.ContainsFunc(t.noLease, func(u span) bool { return min(u.To, s.from)-u.From >= t.Timing.LeaseTTL-t.Timing.Refresh })
 }
 
-// stretch is a period in which something was missing. A key that was missing when the harness first looked has never existed in the tenure.
-type stretch struct {
+// absence is a period in which something was missing. A key that was missing when the harness first looked has never existed in the tenure.
+type absence struct {
 	key      string
 	from, to time.Duration
-	first    bool
+	initial  bool
 	what     fmt.Stringer
 }
 
-// pieces splits a stretch into segments: a new segment, with height zero, begins at the end of each excused period.
-func (s stretch) pieces(t *tenure) []segment {
+// segments splits the period into segments: a new one, with height zero, begins at the end of each excused period.
+func (s absence) segments(t *tenure) []segment {
 	piece := segment{from: s.from, origin: s.from, what: s.what}
 	var pieces []segment
 	for _, e := range t.excused {
@@ -128,8 +128,8 @@ func (s stretch) pieces(t *tenure) []segment {
 	return append(pieces, piece)
 }
 
-// missing returns the periods in which own keys were missing.
-func (t *tenure) missing() (stretches []stretch) {
+// missingKeys returns the periods in which own keys were missing.
+func (t *tenure) missingKeys() (absences []absence) {
 	open, first := map[string]int{}, true // by key, the stretch that has not ended
 	for _, k := range t.Keys {
 		if k.Cluster != t.cluster || k.At < t.From || k.At >= t.To {
@@ -139,18 +139,18 @@ func (t *tenure) missing() (stretches []stretch) {
 		for _, key := range k.Missing {
 			i, missing := open[key]
 			if !missing {
-				i = len(stretches)
-				stretches = append(stretches, stretch{key: key, from: k.At, to: t.To, first: first, what: missingKey(key)})
+				i = len(absences)
+				absences = append(absences, absence{key: key, from: k.At, to: t.To, initial: first, what: missingKey(key)})
 			}
 			still[key] = i
 			delete(open, key)
 		}
 		for _, i := range open {
-			stretches[i].to = k.At
+			absences[i].to = k.At
 		}
 		open, first = still, false
 	}
-	return stretches
+	return absences
 }
 
 type missingKey string

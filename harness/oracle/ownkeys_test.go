@@ -22,7 +22,7 @@ func foreign(cluster string, when float64, keys ...string) event {
 }
 
 func TestOwnKeysStandAfterTheStart(t *testing.T) {
-	check(t, OwnKeys{}, []judgement{
+	check(t, OwnKeys{}, []verdictCase{
 		{name: "no keys", history: run(), want: record.NotAsked, evidence: []string{`^the manager keeps no keys`}},
 		{name: "all exist", history: run(missing("alpha", 1)), want: record.Passed, evidence: []string{`^no key was missing$`}},
 		{
@@ -64,12 +64,12 @@ func TestOwnKeysStandAfterTheStart(t *testing.T) {
 		},
 		{
 			name:    "a quorum that is lost at the start gives the whole bound again",
-			history: run(lose("alpha", 0, 20), missing("alpha", 0.1, "/own"), missing("alpha", 30.2)),
+			history: run(noReads("alpha", 0, 20), missing("alpha", 0.1, "/own"), missing("alpha", 30.2)),
 			want:    record.Passed, evidence: []string{`^worst 6\.2s of 6\.2s`}, // 20 s + T + 6.2 s
 		},
 		{
 			name:     "and no more",
-			history:  run(lose("alpha", 0, 20), missing("alpha", 0.1, "/own"), missing("alpha", 30.3)),
+			history:  run(noReads("alpha", 0, 20), missing("alpha", 0.1, "/own"), missing("alpha", 30.3)),
 			evidence: []string{`; at 30\.200s`},
 		},
 	})
@@ -79,7 +79,7 @@ func TestOwnKeysStandAfterTheStart(t *testing.T) {
 // its keys every 4 s.
 func TestAfterAFaultOwnKeysStandAsSoonAsTheyCanBeWritten(t *testing.T) {
 	hurt, hidden := all(missing("alpha", 1), hang("alpha", 9, 9)), all(revoked("alpha", 9, "/own"), hang("alpha", 9, 20))
-	check(t, OwnKeys{}, []judgement{
+	check(t, OwnKeys{}, []verdictCase{
 		{
 			name:    "in time",
 			history: run(hurt, missing("alpha", 10, "/own"), missing("alpha", 19.2)),
@@ -118,17 +118,17 @@ func TestAfterAFaultOwnKeysStandAsSoonAsTheyCanBeWritten(t *testing.T) {
 		},
 		{
 			name:    "no client could hold a lease",
-			history: run(missing("alpha", 1), unheld("alpha", 9, 30), missing("alpha", 14, "/own"), missing("alpha", 40.2)),
+			history: run(missing("alpha", 1), noLease("alpha", 9, 30), missing("alpha", 14, "/own"), missing("alpha", 40.2)),
 			want:    record.Passed, evidence: []string{`^worst 6\.2s of 6\.2s`}, // 30 s + T + 6.2 s
 		},
 		{
 			name:     "and one can again",
-			history:  run(missing("alpha", 1), unheld("alpha", 9, 30), missing("alpha", 14, "/own"), missing("alpha", 40.3)),
+			history:  run(missing("alpha", 1), noLease("alpha", 9, 30), missing("alpha", 14, "/own"), missing("alpha", 40.3)),
 			evidence: []string{`own key /own was missing for 26\.3s, 100ms longer than allowed, from 14\.000s .*; at 40\.200s`},
 		},
 		{
 			name:    "out of reach does not count",
-			history: run(missing("alpha", 1), lose("alpha", 9, 30), missing("alpha", 10, "/own"), missing("alpha", 36.2)),
+			history: run(missing("alpha", 1), noReads("alpha", 9, 30), missing("alpha", 10, "/own"), missing("alpha", 36.2)),
 			want:    record.Passed, evidence: []string{`^worst 2\.2s of 2\.2s`}, // 30 s + T + 2.2 s
 		},
 		{
@@ -174,7 +174,7 @@ func TestAfterAFaultOwnKeysStandAsSoonAsTheyCanBeWritten(t *testing.T) {
 func TestNoOwnKeyDisappearsWhileNothingIsWrong(t *testing.T) {
 	slack := func(r *record.Record) { r.Timing.Slack = at(0.1) }
 	moment := all(missing("alpha", 20, "/own"), missing("alpha", 21))
-	check(t, OwnKeys{}, []judgement{
+	check(t, OwnKeys{}, []verdictCase{
 		{
 			name:     "for a moment",
 			history:  run(missing("alpha", 1), moment),

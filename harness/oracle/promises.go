@@ -19,7 +19,7 @@ func (Promises) Name() string { return "watch promises" }
 
 // judge looks for a broken promise that no fault explains.
 func (o Promises) judge(m *manager) record.Verdict {
-	unexplained := slices.DeleteFunc(slices.Clone(m.Broken), func(b record.Broken) bool { return m.brokenBy(b.Cluster, b.At) != "" })
+	unexplained := slices.DeleteFunc(slices.Clone(m.Broken), func(b record.Broken) bool { return m.withholdingFault(b.Cluster, b.At) != "" })
 	switch {
 	case len(unexplained) > 0:
 		b := unexplained[0]
@@ -32,16 +32,16 @@ func (o Promises) judge(m *manager) record.Verdict {
 		return record.Verdict{Oracle: o.Name(), Outcome: record.NotJudged, Evidence: evidence}
 	case len(m.Broken) > 0:
 		return passed(o, "%s broken by %s, on purpose", shown.Plural(len(m.Broken), "promise", "promises"),
-			m.brokenBy(m.Broken[0].Cluster, m.Broken[0].At))
+			m.withholdingFault(m.Broken[0].Cluster, m.Broken[0].At))
 	case !slices.ContainsFunc(m.Traffic, func(t record.Traffic) bool { return t.Watches > 0 }):
-		return notAsked(o, "no watch was seen on the wire")
+		return skipped(o, "no watch was seen on the wire")
 	}
 	return passed(o, "what the watches received was ordered, unique, atomic and complete")
 }
 
-// brokenBy returns the fault, if any, that may explain a broken watch promise found at an instant. Since all watches of a key are compared,
+// withholdingFault returns the fault, if any, that may explain a broken watch promise found at an instant. Since all watches of a key are compared,
 // a gap may be found on a watch that came after the one with the gap, so any such fault in the cluster up to that instant counts.
-func (m *manager) brokenBy(cluster string, at time.Duration) string {
+func (m *manager) withholdingFault(cluster string, at time.Duration) string {
 	for _, f := range m.FaultsOn(cluster) {
 		if f.From <= at && f.Scope.Does(record.Withheld) {
 			return f.Text

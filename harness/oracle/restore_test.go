@@ -24,8 +24,8 @@ func restored(when float64, revision int64, backup map[string]string) event {
 	}
 }
 
-// again commits an update after a restore, at a revision that the previous history may have used too.
-func again(when float64, name, value string, revision int64) event {
+// commitAfterRestore commits an update after a restore, at a revision that the previous history may have used too.
+func commitAfterRestore(when float64, name, value string, revision int64) event {
 	return func(r *record.Record) {
 		r.Commits = append(r.Commits, record.Commit{
 			Begun: at(when), At: at(when), Cluster: "alpha", Subject: subject(name), Value: value, Revision: revision,
@@ -34,8 +34,9 @@ func again(when float64, name, value string, revision int64) event {
 	}
 }
 
-// undone is what was committed before the restore at 20 s: t and b at the revisions 1 and 2, which the backup has, and again at 3 and 4.
-func undone() event {
+// commitsThenRestore commits t and b at the revisions 1 and 2, which the backup has, and again at 3 and 4. It restores the backup at 20
+// s.
+func commitsThenRestore() event {
 	return all(
 		commit("alpha", 10, "t", "9"), commit("alpha", 11, "b", "x"), showAt("alpha", 10, "t", "9", 1), showAt("alpha", 11, "b", "x", 2),
 		commit("alpha", 12, "t", "10"), commit("alpha", 13, "b", "y"), showAt("alpha", 12, "t", "10", 3), showAt("alpha", 13, "b", "y", 4),
@@ -43,8 +44,8 @@ func undone() event {
 	)
 }
 
-// back is the view that shows what the backup has.
-func back(when float64) event {
+// showBackup is the view that shows what the backup has.
+func showBackup(when float64) event {
 	return func(r *record.Record) {
 		r.Views = append(r.Views, record.View{At: at(when), Cluster: "alpha", Revision: 2, Changes: []record.Change{
 			{Subject: subject("b"), Value: "x"}, {Subject: subject("t"), Value: "9"},
@@ -53,13 +54,13 @@ func back(when float64) event {
 }
 
 func TestNoWayBackAcrossARestore(t *testing.T) {
-	follows := all(undone(), back(24), again(25, "t", "11", 3), showAt("alpha", 25, "t", "11", 3))
-	check(t, NoWayBack{}, []judgement{
+	follows := all(commitsThenRestore(), showBackup(24), commitAfterRestore(25, "t", "11", 3), showAt("alpha", 25, "t", "11", 3))
+	check(t, NoWayBack{}, []verdictCase{
 		{name: "the view goes back once", history: run(follows), want: record.Passed},
 		{name: "and not twice", history: run(follows, showAt("alpha", 26, "b", "x", 2)), evidence: []string{
 			`^alpha: the revision went back from 3 to 2 at 26\.000s`,
 		}},
-		{name: "and not before the restore", history: run(undone(), showAt("alpha", 19, "t", "9", 2)), evidence: []string{
+		{name: "and not before the restore", history: run(commitsThenRestore(), showAt("alpha", 19, "t", "9", 2)), evidence: []string{
 			`^alpha: the revision went back from 4 to 2 at 19\.000s`, `this is the first of 2 violations`,
 		}},
 		{name: "nor again to what was undone", history: run(follows, showAt("alpha", 26, "b", "y", 4)), evidence: []string{
@@ -72,22 +73,22 @@ func TestNoWayBackAcrossARestore(t *testing.T) {
 }
 
 func TestNothingLostAcrossARestore(t *testing.T) {
-	check(t, NothingLost{}, []judgement{
+	check(t, NothingLost{}, []verdictCase{
 		{name: "what the backup has is shown again", want: record.Passed, history: run(
-			undone(), back(24), again(25, "t", "11", 3), showAt("alpha", 25, "t", "11", 3),
+			commitsThenRestore(), showBackup(24), commitAfterRestore(25, "t", "11", 3), showAt("alpha", 25, "t", "11", 3),
 		)},
 		{name: "a view that still is of the history before", want: record.Passed, history: run(
-			undone(), showAt("alpha", 21, "t", "10", 4), back(24),
+			commitsThenRestore(), showAt("alpha", 21, "t", "10", 4), showBackup(24),
 		)},
 		{
-			name: "a view of the new history shows nothing that was undone", history: run(undone(), showAt("alpha", 24, "t", "9", 2)),
+			name: "a view of the new history shows nothing that was undone", history: run(commitsThenRestore(), showAt("alpha", 24, "t", "9", 2)),
 			evidence: []string{
 				`^alpha: at 24\.000s the view claimed revision 2 and showed backend b = y; etcd had backend b = x ` +
 					`\(revision 2, committed at 20\.000s\)`,
 			},
 		},
 		{name: "and what was committed at a revision that there were two of", history: run(
-			undone(), back(24), again(25, "t", "11", 3), showAt("alpha", 26, "b", "x", 3),
+			commitsThenRestore(), showBackup(24), commitAfterRestore(25, "t", "11", 3), showAt("alpha", 26, "b", "x", 3),
 		), evidence: []string{`at 26\.000s the view claimed revision 3 and showed checkpoint t = 9; etcd had checkpoint t = 11`}},
 		{name: "a key that the backup does not have vanishes rightly", want: record.Passed, history: run(
 			seen("alpha", 10, 0.1, "b", "x"), restored(20, 1, nil), show("alpha", 24, "b", ""),
@@ -97,13 +98,13 @@ func TestNothingLostAcrossARestore(t *testing.T) {
 
 // A manager that was cut off may come back only when the revision has passed the one that it knows.
 func TestAViewEntersARestoredClusterWithoutAFall(t *testing.T) {
-	since := all(undone(), again(21, "b", "z", 5), again(22, "t", "11", 6))
+	since := all(commitsThenRestore(), commitAfterRestore(21, "b", "z", 5), commitAfterRestore(22, "t", "11", 6))
 	reads := func(r *record.Record) {
 		r.Views = append(r.Views, record.View{At: at(30), Cluster: "alpha", Revision: 6, Changes: []record.Change{
 			{Subject: subject("b"), Value: "z"}, {Subject: subject("t"), Value: "11"},
 		}})
 	}
-	check(t, NothingLost{}, []judgement{
+	check(t, NothingLost{}, []verdictCase{
 		{name: "it shows what was written since", want: record.Passed, history: run(since, reads)},
 		{name: "it keeps what was undone", history: run(since, showAt("alpha", 30, "b", "z", 5)), evidence: []string{
 			`^alpha: at 30\.000s the view claimed revision 5 and showed checkpoint t = 10; etcd had checkpoint t = 9`,
@@ -116,7 +117,7 @@ func TestAViewEntersARestoredClusterWithoutAFall(t *testing.T) {
 }
 
 func TestFreshnessAcrossARestore(t *testing.T) {
-	check(t, Freshness{}, []judgement{
+	check(t, Freshness{}, []verdictCase{
 		{name: "what was undone need not be shown", want: record.Passed, history: run(
 			steady("alpha", 1, 9, 0.1), commit("alpha", 20, "b", "x"), restored(20.1, 9, map[string]string{"t": "9"}),
 		)},
@@ -139,7 +140,7 @@ func TestAWatchThatIsAheadOfARestoredClusterIsSilent(t *testing.T) {
 			r.Errors = append(r.Errors, record.ViewError{At: at(opened + 10.1), Cluster: "alpha", Idle: timing().IdleTimeout})
 		}
 	}
-	check(t, IdleTimeout{}, []judgement{
+	check(t, IdleTimeout{}, []verdictCase{
 		{name: "it is rightly reported", want: record.Passed, history: run(restored(20, 2, nil), ahead(21))},
 		{name: "before the restore it is a false alarm", history: run(ahead(5), restored(20, 2, nil)), evidence: []string{`a false alarm`}},
 	})

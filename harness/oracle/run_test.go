@@ -98,8 +98,8 @@ func commit(cluster string, when float64, name, value string) event {
 	}
 }
 
-// begun sets when the latest commit began.
-func begun(when float64) event {
+// begunAt sets when the latest commit began.
+func begunAt(when float64) event {
 	return func(r *record.Record) { r.Commits[len(r.Commits)-1].Begun = at(when) }
 }
 
@@ -151,11 +151,11 @@ func blackhole(cluster string, from, to float64) event {
 
 // slowDisk is a fault on m1 that makes a client wait for 250 ms: a view may be that much staler while it is in force.
 func slowDisk(cluster string, from, to float64) event {
-	return all(fault(cluster, "SlowDisk", from, to, record.Allowance{}), asks(cluster, from, to, 0.25))
+	return all(fault(cluster, "SlowDisk", from, to, record.Allowance{}), controlReads(cluster, from, to, 0.25))
 }
 
-// asks are the reads of the control client through all members of a cluster, twice a second. A negative lag is no answer.
-func asks(cluster string, from, to, lag float64) event {
+// controlReads adds reads of the control client through all members of a cluster, twice a second. A negative lag is no answer.
+func controlReads(cluster string, from, to, lag float64) event {
 	return func(r *record.Record) {
 		for when := from; when < to; when += 0.5 {
 			answered := at(when + lag)
@@ -169,10 +169,10 @@ func asks(cluster string, from, to, lag float64) event {
 	}
 }
 
-// unheld is a period in which no client could hold a lease in a cluster, although it could read.
-func unheld(cluster string, from, to float64) event {
+// noLease is a period in which no client could hold a lease in a cluster, although it could read.
+func noLease(cluster string, from, to float64) event {
 	return func(r *record.Record) {
-		for _, s := range run(asks(cluster, from, to, -1), asks(cluster, to, to+1, 0)).Sights {
+		for _, s := range run(controlReads(cluster, from, to, -1), controlReads(cluster, to, to+1, 0)).Sights {
 			s.Lease = true
 			r.Sights = append(r.Sights, s)
 		}
@@ -188,8 +188,8 @@ func fault(cluster, name string, from, to float64, a record.Allowance) event {
 	}
 }
 
-// does adds effects on members to the last fault.
-func does(e record.Effect, members ...string) event {
+// withEffect adds effects on members to the last fault.
+func withEffect(e record.Effect, members ...string) event {
 	return func(r *record.Record) {
 		for _, m := range members {
 			r.Faults[len(r.Faults)-1].Scope.Touch(m, e)
@@ -199,14 +199,14 @@ func does(e record.Effect, members ...string) event {
 
 // mute is a fault that silences m2.
 func mute(cluster string, from, to float64) event {
-	return all(fault(cluster, "Freeze", from, to, record.Allowance{}), does(record.Silent, "m2"))
+	return all(fault(cluster, "Freeze", from, to, record.Allowance{}), withEffect(record.Silent, "m2"))
 }
 
-// lose is a period in which no client can read from a cluster, because of a fault.
-func lose(cluster string, from, to float64) event {
+// noReads is a period in which no client can read from a cluster, because of a fault.
+func noReads(cluster string, from, to float64) event {
 	return all(blackhole(cluster, from, to), func(r *record.Record) {
 		until := r.Ended(at(to)).Seconds()
-		all(asks(cluster, from, until, -1), asks(cluster, until, until+1, 0))(r)
+		all(controlReads(cluster, from, until, -1), controlReads(cluster, until, until+1, 0))(r)
 	})
 }
 
@@ -247,8 +247,8 @@ const never = -0.001
 // neverClosed makes the run end without a call of the manager's Close.
 func neverClosed(r *record.Record) { r.ManagerClose, r.ManagerClosed = -1, -1 }
 
-// judgement is a history and the expected verdict.
-type judgement struct {
+// verdictCase is a history and the expected verdict.
+type verdictCase struct {
 	name    string
 	history *record.Record
 	// want is the outcome; empty: failed.
@@ -257,10 +257,10 @@ type judgement struct {
 	evidence []string
 }
 
-func judge(o Oracle, r *record.Record) record.Verdict { return o.judge(managers(r)[0]) }
+func judge(o Oracle, r *record.Record) record.Verdict { return o.judge(newManagers(r)[0]) }
 
 // check judges each history twice. It requires the same verdict both times, with the check's name and the evidence.
-func check(t *testing.T, o Oracle, judgements []judgement) {
+func check(t *testing.T, o Oracle, judgements []verdictCase) {
 	t.Helper()
 	for _, j := range judgements {
 		t.Run(j.name, func(t *testing.T) {
@@ -298,11 +298,11 @@ func TestOraclesHaveNamesOfTheirOwnAndFailNoEmptyRecord(t *testing.T) {
 }
 
 func TestJudgeAsksEveryOracleInOrder(t *testing.T) {
-	verdicts := Judge(run(probing()))
+	verdicts := Judge(run(runProbes()))
 	forPrograms := slices.DeleteFunc(All(), func(o Oracle) bool { return o == EndState{} })
 	require.Len(t, verdicts, len(forPrograms))
 	for i, o := range forPrograms {
-		require.Equal(t, judge(o, run(probing())), verdicts[i])
+		require.Equal(t, judge(o, run(runProbes())), verdicts[i])
 	}
 }
 

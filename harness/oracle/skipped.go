@@ -22,23 +22,23 @@ type gap struct {
 // judgeDeliveries requires that a manager without a view reads a key again if a watch has skipped one of its updates. A skipped update may
 // be as old as one that is late.
 func (o NothingLost) judgeDeliveries(m *manager) record.Verdict {
-	if !m.followsFrom(0) || m.unfollowed() {
-		return notAsked(o, "the client followed no key that could be updated")
+	if !m.followsFrom(0) || m.stoppedFollowing() {
+		return skipped(o, "the client followed no key that could be updated")
 	}
 	var wrong []violation
 	for _, t := range m.tenures {
 		for _, g := range t.gaps() {
 			wrong = append(wrong, violation{
 				rule:    rule.MissedUpdates,
-				cluster: t.cluster, at: g.at, text: g.describe(m), where: m.Situation(t.cluster, g.updates[0].At),
-				wrong: &record.Wrong{Cluster: t.cluster, From: g.at, To: g.to, What: "missed updates"},
+				cluster: t.cluster, at: g.at, text: g.describe(m), situation: m.Situation(t.cluster, g.updates[0].At),
+				period: &record.Wrong{Cluster: t.cluster, From: g.at, To: g.to, What: "missed updates"},
 			})
 		}
 	}
 	if len(wrong) == 0 {
-		return passed(o, "no update of %s was skipped", m.followed())
+		return passed(o, "no update of %s was skipped", m.followedRanges())
 	}
-	return worstOf(o, m, wrong)
+	return worstVerdict(o, m, wrong)
 }
 
 func (t *tenure) gaps() (gaps []gap) {
@@ -46,15 +46,15 @@ func (t *tenure) gaps() (gaps []gap) {
 	if log == nil {
 		return nil
 	}
-	deliveries := log.Deliveries(t.To, func() trouble.Spans { return t.wrong })
+	deliveries := log.Deliveries(t.To, func() trouble.Spans { return t.disrupted })
 	for i := range t.Commits {
 		c := &t.Commits[i]
 		if c.Cluster != t.cluster || c.Begun < t.From || c.Revision == 0 {
 			continue
 		}
 		write := told.Write{Key: c.Key, Revision: c.Revision, Begun: c.Begun}
-		from, to, skipped := deliveries.Skipped(write)
-		if !skipped {
+		from, to, ok := deliveries.Skipped(write)
+		if !ok {
 			continue
 		}
 		for _, r := range t.Restores {
@@ -63,8 +63,8 @@ func (t *tenure) gaps() (gaps []gap) {
 			}
 		}
 		// A client may open its watch first and read afterwards.
-		missing, f := segment{from: from + t.Bounds().Usual(), to: min(to, t.To), origin: c.At, what: (*unseen)(c)}, findings{}
-		if f.judge(t, []segment{missing}, t.limit); f.broken == 0 {
+		missing, f := segment{from: from + t.Bounds().Usual(), to: min(to, t.To), origin: c.At, what: (*missingUpdate)(c)}, limitCheck{}
+		if f.add(t, []segment{missing}, t.checkedLimit); f.violations == 0 {
 			continue
 		}
 		start, _ := log.StartAfter(write)
@@ -91,5 +91,5 @@ func (g gap) describe(m *manager) string {
 			text += ", since it asked for no start revision"
 		}
 	}
-	return text + fmt.Sprintf("\nit received later events, but had not read the key again until %s", m.stamp(g.to))
+	return text + fmt.Sprintf("\nit received later events, but had not read the key again until %s", m.formatTime(g.to))
 }

@@ -12,28 +12,28 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// unseen is a committed update that a view does not show.
-type unseen record.Commit
+// missingUpdate is a committed update that a view does not show.
+type missingUpdate record.Commit
 
-func (u *unseen) String() string { return update(record.Commit(*u)) + " was not shown" }
+func (u *missingUpdate) String() string { return formatCommit(record.Commit(*u)) + " was not shown" }
 
-// update prints a commit.
-func update(c record.Commit) string {
+// formatCommit prints a commit.
+func formatCommit(c record.Commit) string {
 	change := record.Change{Subject: c.Subject, Value: c.Value}
 	return fmt.Sprintf("%s (revision %d, committed at %s)", change, c.Revision, record.Stamp(c.At))
 }
 
-// stale returns the verdict on the worst stale view. The evidence gives its age, the excess and the cause. Further lines give the error
+// staleVerdict returns the verdict on the worst stale view. The evidence gives its age, the excess and the cause. Further lines give the error
 // that started it, the missing update, and the limit.
-func (f *findings) stale(o Oracle, m *manager) record.Verdict {
+func (f *limitCheck) staleVerdict(o Oracle, m *manager) record.Verdict {
 	l := f.longest
-	u := (*record.Commit)(l.what.(*unseen))
-	troubled := m.changed(l.cluster, u.Subject, l.at)
-	when, told := m.ToldAt(*u)
-	told = told && when <= l.at
-	parts, state := m.watched(l, told && !m.Viewless)
-	broken := rule.StaleView
-	lacked := update(*u) + "; " + m.Showed(l.cluster, u.Subject, l.at)
+	u := (*record.Commit)(l.what.(*missingUpdate))
+	since := m.lastChange(l.cluster, u.Subject, l.at)
+	when, delivered := m.ToldAt(*u)
+	delivered = delivered && when <= l.at
+	parts, state := m.describeWatches(l, delivered && !m.Viewless)
+	ruleName := rule.StaleView
+	missing := formatCommit(*u) + "; " + m.Showed(l.cluster, u.Subject, l.at)
 	deletes := func(c record.Commit) bool {
 		return c.Cluster == l.cluster && c.Subject == u.Subject && c.Value == "" && u.At <= c.At && c.At <= l.at
 	}
@@ -42,21 +42,21 @@ func (f *findings) stale(o Oracle, m *manager) record.Verdict {
 	}
 	switch {
 	case m.Viewless:
-		lacked = fmt.Sprintf("revision %d of %s, committed at %s", u.Revision, shown.Value(u.Key), record.Stamp(u.At))
-		if told {
+		missing = fmt.Sprintf("revision %d of %s, committed at %s", u.Revision, shown.Value(u.Key), record.Stamp(u.At))
+		if delivered {
 			parts = append(parts, "the update reached one of its processes, but not another")
 		}
-	case told:
-		parts, troubled = append(parts, fmt.Sprintf("etcd delivered the update at %s, but it was not shown", record.Stamp(when))), when
-		broken = rule.NotShown
+	case delivered:
+		parts, since = append(parts, fmt.Sprintf("etcd delivered the update at %s, but it was not shown", record.Stamp(when))), when
+		ruleName = rule.NotShown
 	case m.Told[l.cluster] != nil && u.Key != "":
-		lacked += "; etcd had not delivered it"
+		missing += "; etcd had not delivered it"
 	}
 	tenure, _ := m.TenureAt(l.cluster, l.at)
-	if said := m.SaidAt(tenure, l.at); said != record.SaysNothing {
-		parts = append(parts, fmt.Sprintf("the manager said “%s”", said))
+	if health := m.SaidAt(tenure, l.at); health != record.SaysNothing {
+		parts = append(parts, fmt.Sprintf("the manager said “%s”", health))
 	}
-	age := l.precise(l.worst.Max + l.over)
+	age := l.formatDuration(l.worst.Max + l.over)
 	text := fmt.Sprintf("the view of %s was %s old, %s more than allowed", l.cluster, age, l.excess())
 	if m.Viewless {
 		text = fmt.Sprintf("its data from %s was at least %s old, %s more than allowed", l.cluster, age, l.excess())
@@ -64,19 +64,19 @@ func (f *findings) stale(o Oracle, m *manager) record.Verdict {
 	if len(parts) > 0 {
 		text += ": " + strings.Join(parts, "; ")
 	}
-	first := m.began(l.cluster, troubled, l.at)
+	first := m.firstError(l.cluster, since, l.at)
 	if first.text != "" {
 		text += "\nit began with the manager's " + first.text
 	}
-	v := failed(o, broken, l.cluster, l.at, "%s\nfrom %s to %s it lacked %s%s\n%s allowed from %s on: %s%s", text, record.Stamp(l.from),
-		m.stamp(l.to), lacked, m.ended(l), brief(l.worst.Max), record.Stamp(l.worst.From), l.worst.Why, f.others())
-	v.Trigger, v.Excess, v.Wrong = cmp.Or(first.kind, state), l.over, f.wrong
+	v := failed(o, ruleName, l.cluster, l.at, "%s\nfrom %s to %s it lacked %s%s\n%s allowed from %s on: %s%s", text, record.Stamp(l.from),
+		m.formatTime(l.to), missing, m.describeHeal(l), brief(l.worst.Max), record.Stamp(l.worst.From), l.worst.Why, f.countLine())
+	v.Trigger, v.Excess, v.Wrong = cmp.Or(first.kind, state), l.over, f.periods
 	return v
 }
 
-// watched describes what was wrong with the cluster and the watched members when the view became too stale. state names the first part
+// describeWatches describes what was wrong with the cluster and the watched members when the view became too stale. state names the first part
 // for [record.Verdict.Trigger]. If the update was delivered, healthy members are left out.
-func (m *manager) watched(l finding, delivered bool) (parts []string, state string) {
+func (m *manager) describeWatches(l waitResult, delivered bool) (parts []string, state string) {
 	add := func(name, part string) { parts, state = append(parts, part), cmp.Or(state, name) }
 	for _, r := range m.Restores {
 		if r.Cluster == l.cluster && l.from <= r.At && r.At <= l.at {
@@ -85,7 +85,7 @@ func (m *manager) watched(l finding, delivered bool) (parts []string, state stri
 	}
 	its, members := "its watch ", m.WatchedAt(l.cluster, l.at)
 	for _, member := range members {
-		if name, wrong := m.wrongWith(l.cluster, member, l.at); wrong != "" {
+		if name, wrong := m.describeMember(l.cluster, member, l.at); wrong != "" {
 			add(name, its+"was on "+member+wrong)
 		} else if !delivered {
 			add("healthy member", its+"was on "+member+", which was healthy")
@@ -102,8 +102,8 @@ func (m *manager) watched(l finding, delivered bool) (parts []string, state stri
 	return parts, state
 }
 
-// wrongWith describes the fault on a member at an instant, and whether it wrongly believed it was the leader. name is the fault's kind.
-func (m *manager) wrongWith(cluster, member string, at time.Duration) (name, wrong string) {
+// describeMember describes the fault on a member at an instant, and whether it wrongly believed it was the leader. name is the fault's kind.
+func (m *manager) describeMember(cluster, member string, at time.Duration) (name, wrong string) {
 	for _, f := range m.FaultsOn(cluster) {
 		if f.InForce(at) && slices.Contains(f.Hurt(), member) {
 			name, wrong = f.Name, fmt.Sprintf(", %s since %s", f.Word, record.Stamp(f.From))
@@ -122,8 +122,8 @@ func (m *manager) wrongWith(cluster, member string, at time.Duration) (name, wro
 	return name, wrong
 }
 
-// ended names the last fault on the cluster that had to end before the view was fresh again.
-func (m *manager) ended(l finding) (text string) {
+// describeHeal names the last fault on the cluster that had to end before the view was fresh again.
+func (m *manager) describeHeal(l waitResult) (text string) {
 	last := l.at
 	for _, f := range m.FaultsOn(l.cluster) {
 		if last < f.To && f.To <= l.to && l.to < m.Until(record.Tenure{To: -1}) {
@@ -133,8 +133,8 @@ func (m *manager) ended(l finding) (text string) {
 	return text
 }
 
-// changed returns when the view's value of a subject last changed, or zero.
-func (m *manager) changed(cluster string, s record.Subject, at time.Duration) (last time.Duration) {
+// lastChange returns when the view's value of a subject last changed, or zero.
+func (m *manager) lastChange(cluster string, s record.Subject, at time.Duration) (last time.Duration) {
 	for _, v := range m.Views {
 		if v.Cluster == cluster && v.At <= at && slices.ContainsFunc(v.Changes, func(ch record.Change) bool { return ch.Subject == s }) {
 			last = v.At

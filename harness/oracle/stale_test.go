@@ -10,11 +10,11 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// lacking is a run in which m2 leads from 24 s on, since the disk of m1 hangs from 20 s to 40 s, and the view lacks the update of 25 s
+// staleRun is a run in which m2 leads from 24 s on, since the disk of m1 hangs from 20 s to 40 s, and the view lacks the update of 25 s
 // until 41 s.
-func lacking(more ...event) *record.Record {
+func staleRun(more ...event) *record.Record {
 	return run(seen("alpha", 10, 0.1, "t", "1"), hang("alpha", 20, 40), seen("alpha", 25, 16, "t", "2"),
-		says("alpha", 1, record.SaysUpToDate),
+		health("alpha", 1, record.SaysUpToDate),
 		watch("alpha", "/k", 1, 20, never), on("m1"), func(r *record.Record) {
 			r.Faults[0].Word = "hung"
 			r.Leaders = append(r.Leaders, record.Leader{At: at(24), Cluster: "alpha", Member: "m2", Term: 3})
@@ -59,7 +59,7 @@ func TestTheFirstLineSaysHowOldTheViewWasAndWhy(t *testing.T) {
 		"it was told of one before the restore": {all(on("m2"), delivers(15, 2)), "its watch was on m2, which was healthy; "},
 	} {
 		t.Run(name, func(t *testing.T) {
-			first, _, _ := strings.Cut(judge(Freshness{}, lacking(c.more)).Evidence, "\n")
+			first, _, _ := strings.Cut(judge(Freshness{}, staleRun(c.more)).Evidence, "\n")
 			require.Equal(t, was+c.want+said, first)
 		})
 	}
@@ -105,7 +105,7 @@ func TestEvidenceQuotesTheFirstError(t *testing.T) {
 		"only its first line":    {fails(26, broke+"\nstack"), "26.000s: " + broke},
 	} {
 		t.Run(name, func(t *testing.T) {
-			evidence := judge(Freshness{}, lacking(c.more)).Evidence
+			evidence := judge(Freshness{}, staleRun(c.more)).Evidence
 			_, said, _ := strings.Cut(evidence, "\nit began with the manager's error at ")
 			said, _, _ = strings.Cut(said, "\n")
 			require.Equal(t, c.want, said)
@@ -120,7 +120,7 @@ func TestTriggerNamesTheErrorOrTheFault(t *testing.T) {
 		"watch 7: etcdserver: mvcc: required revision has been compacted": "compacted",
 		"etcdserver: permission denied":                                   "permission denied",
 	} {
-		v := judge(Freshness{}, lacking(on("m1"), func(r *record.Record) {
+		v := judge(Freshness{}, staleRun(on("m1"), func(r *record.Record) {
 			r.Errors = append(r.Errors, record.ViewError{At: at(26), Cluster: "alpha", Text: text})
 		}))
 		require.Equal(t, "stale view", v.Rule, text)
@@ -130,16 +130,16 @@ func TestTriggerNamesTheErrorOrTheFault(t *testing.T) {
 
 func TestTheEndOfTheFaultIsToldOnlyIfTheViewRecovers(t *testing.T) {
 	const ended = "; it was fresh again only after HangDisk(alpha/m1) had ended at 40.000s\n"
-	require.Contains(t, judge(Freshness{}, lacking()).Evidence, ended)
-	never := judge(Freshness{}, lacking(func(r *record.Record) { r.Views = r.Views[:1] }))
+	require.Contains(t, judge(Freshness{}, staleRun()).Evidence, ended)
+	never := judge(Freshness{}, staleRun(func(r *record.Record) { r.Views = r.Views[:1] }))
 	require.Contains(t, never.Evidence, "\nfrom 25.000s to the end at 50.000s it lacked ")
 	require.NotContains(t, never.Evidence, "fresh again")
 	require.Equal(t, at(28), never.At)
 }
 
 func TestEvidenceSaysIfAnUpdateNeverReachedTheManager(t *testing.T) {
-	require.Contains(t, judge(Freshness{}, lacking(delivers(40, 2))).Evidence, "etcd had not delivered it")
-	require.NotContains(t, judge(Freshness{}, lacking()).Evidence, "etcd had not delivered", "its traffic was not seen")
+	require.Contains(t, judge(Freshness{}, staleRun(delivers(40, 2))).Evidence, "etcd had not delivered it")
+	require.NotContains(t, judge(Freshness{}, staleRun()).Evidence, "etcd had not delivered", "its traffic was not seen")
 }
 
 func TestFailuresNameTheirManagerOnce(t *testing.T) {
@@ -147,7 +147,7 @@ func TestFailuresNameTheirManagerOnce(t *testing.T) {
 		{"", "", "the view", "manager 2: the view"},
 		{"one", "two", "manager 1 (one): the view", "manager 2 (two): the view"},
 	} {
-		r, other := lacking(), lacking()
+		r, other := staleRun(), staleRun()
 		other.Run, r.Others = r.Run, []*record.Record{other}
 		r.Manager, r.Name, other.Manager, other.Name = 1, c.first, 2, c.second
 		verdicts := JudgeBy(r, Freshness{})

@@ -11,17 +11,17 @@ import (
 // counted at the instant at which it first exceeds the limit.
 //
 // Between the points of the series staleness rises with time, so it is compared at the points and wherever the limit changes.
-func judgeStaleness(m *manager, isolation bool) (all findings) {
+func judgeStaleness(m *manager, isolation bool) (all limitCheck) {
 	for _, t := range m.tenures {
 		for _, wait := range t.waits() {
-			var one findings
-			one.judge(t, wait, t.limit)
-			all.judge(t, wait, func(at time.Duration) (record.Limit, bool) {
-				l, bounded := t.limit(at)
-				if one.broken > 0 {
+			var one limitCheck
+			one.add(t, wait, t.checkedLimit)
+			all.add(t, wait, func(at time.Duration) (record.Limit, bool) {
+				l, bounded := t.checkedLimit(at)
+				if one.violations > 0 {
 					at = one.longest.until
 				}
-				return l, bounded && (t.elsewhere.Hold(at) && !t.own.Hold(at)) == isolation
+				return l, bounded && (t.otherFaults.Hold(at) && !t.faults.Hold(at)) == isolation
 			})
 		}
 	}
@@ -50,7 +50,7 @@ func segments(points []record.Point) (all []segment) {
 		}
 		s := segment{from: before.At, to: p.At, flat: p.Staleness == 0}
 		if !s.flat {
-			s.origin, s.what = p.At-p.Staleness, (*unseen)(&p.Oldest)
+			s.origin, s.what = p.At-p.Staleness, (*missingUpdate)(&p.Oldest)
 		}
 		all = append(all, s)
 	}

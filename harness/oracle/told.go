@@ -10,8 +10,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// followed names the ranges that a manager has followed.
-func (m *manager) followed() string {
+// followedRanges names the ranges that a manager has followed.
+func (m *manager) followedRanges() string {
 	var all []told.Range
 	for _, log := range m.Told {
 		all = append(all, log.Followed()...)
@@ -36,8 +36,8 @@ func (m *manager) followsFrom(since time.Duration) bool {
 	})
 }
 
-// unfollowed reports whether a manager without a view had stopped following keys before anything could put it to the test.
-func (m *manager) unfollowed() bool {
+// stoppedFollowing reports whether a manager without a view had stopped following keys before anything could put it to the test.
+func (m *manager) stoppedFollowing() bool {
 	if !m.Viewless || len(m.Kinds) == 0 || m.Manager > 1 {
 		return false
 	}
@@ -46,9 +46,9 @@ func (m *manager) unfollowed() bool {
 		!m.followsFrom(disturbed)
 }
 
-// refusals returns a violation for each kind of request that etcd refused again and again while nothing was wrong: three times or more, for
+// refusedRequests returns a violation for each kind of request that etcd refused again and again while nothing was wrong: three times or more, for
 // at least a second. That leaves room for a client that reacts to a refusal, for example with smaller batches.
-func (m *manager) refusals() (wrong []violation) {
+func (m *manager) refusedRequests() (wrong []violation) {
 	for _, c := range m.Clusters {
 		if m.Told[c.Name] == nil || len(m.Told[c.Name].Refusals) == 0 {
 			continue
@@ -65,7 +65,7 @@ func (m *manager) refusals() (wrong []violation) {
 			})
 			if n -= len(left); n >= 3 && last.At-first.At >= time.Second {
 				wrong = append(wrong, violation{
-					rule: rule.RefusedRequest, trigger: first.Why, cluster: c.Name, at: first.At, off: last.At - first.At,
+					rule: rule.RefusedRequest, trigger: first.Why, cluster: c.Name, at: first.At, excess: last.At - first.At,
 					text: fmt.Sprintf("etcd refused %d %s requests from %s to %s, while nothing was wrong: %s",
 						n, first.Method, record.Stamp(first.At), record.Stamp(last.At), first.Why),
 				})
@@ -75,14 +75,14 @@ func (m *manager) refusals() (wrong []violation) {
 	return wrong
 }
 
-// routine returns the most that a manager without a view sent in one second before the first fault. A whole service has other work too,
+// baselineRate returns the most that a manager without a view sent in one second before the first fault. A whole service has other work too,
 // which no budget can foresee.
-func (t *tenure) routine(what sending) (most int) {
+func (t *tenure) baselineRate(what trafficKind) (most int) {
 	if !t.Viewless {
 		return 0
 	}
-	for _, one := range append(t.rivals(), t) {
-		sent := one.seconds(what)
+	for _, one := range append(t.contenders(), t) {
+		sent := one.countsPerSecond(what)
 		sent = sent[:min(time.Duration(len(sent)), one.Disturbed()/time.Second)]
 		most = slices.Max(append([]int{most}, sent...))
 	}

@@ -12,95 +12,95 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// letGo returns the tenure in which the owner voluntarily released the thing. It returns nil if the owner was closed, hit by a fault or
+// releaseTenure returns the tenure in which the owner voluntarily released the thing. It returns nil if the owner was closed, hit by a fault or
 // given a new target. The holder of a Lease object is assumed to want to keep it.
-func (o *ownership) letGo() *tenure {
+func (o *ownership) releaseTenure() *tenure {
 	if o.Granted {
 		return nil
 	}
-	calm := o.by.Bounds().Calm()
-	for _, t := range o.by.tenures {
+	calm := o.owner.Bounds().Calm()
+	for _, t := range o.owner.tenures {
 		if t.cluster != o.Cluster || o.From < t.From || o.From >= t.To {
 			continue
 		}
 		replaced := slices.ContainsFunc(t.TargetChanges, func(m record.TargetChange) bool {
 			return m.Cluster == t.cluster && o.From < m.At && m.At <= o.to+calm && o.to < m.At+t.StartBound(t.cluster)
 		})
-		if o.to+calm < t.To && !replaced && !trouble.Union(t.was.ClientFaults).Hold(o.to) {
+		if o.to+calm < t.To && !replaced && !trouble.Union(t.times.ClientFaults).Hold(o.to) {
 			return t
 		}
 	}
 	return nil
 }
 
-// done reports whether the owner released the thing while nothing was wrong, without reporting an error.
-func (o *ownership) done() bool {
-	t := o.letGo()
-	return t != nil && !t.wrong.Hold(o.to) && !slices.ContainsFunc(t.Errors, func(e record.ViewError) bool {
+// releasedCleanly reports whether the owner released the thing while nothing was wrong, without reporting an error.
+func (o *ownership) releasedCleanly() bool {
+	t := o.releaseTenure()
+	return t != nil && !t.disrupted.Hold(o.to) && !slices.ContainsFunc(t.Errors, func(e record.ViewError) bool {
 		return e.Cluster == o.Cluster && o.to <= e.At && e.At <= o.to+t.Bounds().Calm()
 	})
 }
 
-// dropped returns a violation if a leader gave the thing up while its lease was fresh: renewed within half of its TTL, and during a fault
+// checkEarlyRelease returns a violation if a leader gave the thing up while its lease was fresh: renewed within half of its TTL, and during a fault
 // long enough ago for a renewal to have failed.
-func (o *ownership) dropped(all []*ownership) []violation {
-	t := o.letGo()
-	if t == nil || o.taken >= 0 || !o.leads {
+func (o *ownership) checkEarlyRelease(all []*ownership) []violation {
+	t := o.releaseTenure()
+	if t == nil || o.deletedAt >= 0 || !o.isLeader {
 		return nil
 	}
 	renewed := time.Duration(-1)
-	for _, l := range o.by.Leases { // the key and lease of a very short claim may not have been seen
-		if l.Cluster == o.Cluster && l.Manager == o.by.Manager && l.At <= o.to && (o.Lease == 0 || l.ID == o.Lease) {
+	for _, l := range o.owner.Leases { // the key and lease of a very short claim may not have been seen
+		if l.Cluster == o.Cluster && l.Manager == o.owner.Manager && l.At <= o.to && (o.Lease == 0 || l.ID == o.Lease) {
 			renewed = max(renewed, l.Renewed)
 		}
 	}
 	since := o.to - renewed
-	troubled := t.wrong.Hold(o.to) || t.wrong.Hold(o.to+t.Timing.Slack) // in real time a claim ends a little after it was last seen
+	troubled := t.disrupted.Hold(o.to) || t.disrupted.Hold(o.to+t.Timing.Slack) // in real time a claim ends a little after it was last seen
 	if renewed < 0 || since > t.Timing.LeaseTTL/2 || troubled && since <= t.Timing.RequestTimeout {
 		return nil // renewals may have been failing for a long time, or none can have failed yet
 	}
-	until := o.by.End
+	until := o.owner.End
 	for _, other := range slices.Backward(all) {
 		if other.Cluster == o.Cluster && other.Thing == o.Thing && other.From > o.to {
 			until = other.From
 		}
 	}
 	text := fmt.Sprintf("%s gave up %s at %s, although its lease was fresh: renewed at %s (%s)",
-		o.by.Who(), o.Thing, record.Stamp(o.to), record.Stamp(renewed), o.restsOn())
-	first := o.by.began(o.Cluster, o.to, o.to+o.by.Bounds().Calm())
+		o.owner.Who(), o.Thing, record.Stamp(o.to), record.Stamp(renewed), o.describeKey())
+	first := o.owner.firstError(o.Cluster, o.to, o.to+o.owner.Bounds().Calm())
 	if first.text != "" {
 		text += "\nits " + first.text
 	}
 	return []violation{{
-		finding: ownerless, rule: "claim dropped", trigger: first.kind,
-		cluster: o.Cluster, at: o.to, off: until - o.to, where: o.where(o.to), text: text,
+		finding: findingNoOwner, rule: "claim dropped", trigger: first.kind,
+		cluster: o.Cluster, at: o.to, excess: until - o.to, situation: o.situation(o.to), text: text,
 	}}
 }
 
-// vacant returns the worst period in which a thing that was wanted had no owner for longer than [bound.Bounds.Takeover], although a manager
+// checkVacancy returns the worst period in which a thing that was wanted had no owner for longer than [bound.Bounds.Takeover], although a manager
 // could have held a lease.
-func vacant(managers []*manager, all []*ownership) []violation {
+func checkVacancy(managers []*manager, all []*ownership) []violation {
 	first := managers[0]
 	if first.Timing.LeaseTTL == 0 {
 		return nil // it is not known how long the lease of a lost owner lives
 	}
 	allowed := record.Limit{Max: first.Bounds().Takeover(), Why: "time for the lease to expire and a successor to notice"}
-	var f findings
-	var able *manager // a manager that could have taken over
+	var f limitCheck
+	var successor *manager // a manager that could have taken over
 	for _, m := range managers {
 		before := f.longest
 		for _, t := range m.tenures {
 			for _, prefix := range m.Things {
 				for _, s := range t.vacancies(all, prefix) {
-					f.judge(t, s.pieces(t), func(at time.Duration) (record.Limit, bool) { return allowed, !t.excused.Hold(at) })
+					f.add(t, s.segments(t), func(at time.Duration) (record.Limit, bool) { return allowed, !t.excused.Hold(at) })
 				}
 			}
 		}
 		if f.longest != before {
-			able = m
+			successor = m
 		}
 	}
-	if f.broken == 0 {
+	if f.violations == 0 {
 		return nil
 	}
 	l := f.longest
@@ -115,23 +115,23 @@ func vacant(managers []*manager, all []*ownership) []violation {
 		none = "no replica led"
 	}
 	text := fmt.Sprintf("%s for %s, from %s to %s (allowed until %s: %s)",
-		none, l.length(), record.Stamp(l.from), able.stamp(l.to), record.Stamp(l.at), allowed.Why)
+		none, l.length(), record.Stamp(l.from), successor.formatTime(l.to), record.Stamp(l.at), allowed.Why)
 	trigger := ""
 	for _, m := range managers {
-		if e := m.began(l.cluster, owned, l.at); e.text != "" {
+		if e := m.firstError(l.cluster, owned, l.at); e.text != "" {
 			text += fmt.Sprintf("\n%s's %s", m.Who(), e.text)
 			trigger = cmp.Or(trigger, e.kind)
 		}
 	}
 	return []violation{{
-		finding: ownerless, trigger: trigger, cluster: l.cluster, at: l.at, off: l.over, text: text,
-		where: fmt.Sprintf("%s could have taken over: %s", able.Who(), able.Situation(l.cluster, l.at)),
-		wrong: &record.Wrong{Cluster: l.cluster, Thing: l.what.String(), From: l.at, To: l.to, What: "without an owner"},
+		finding: findingNoOwner, trigger: trigger, cluster: l.cluster, at: l.at, excess: l.over, text: text,
+		situation: fmt.Sprintf("%s could have taken over: %s", successor.Who(), successor.Situation(l.cluster, l.at)),
+		period:    &record.Wrong{Cluster: l.cluster, Thing: l.what.String(), From: l.at, To: l.to, What: "without an owner"},
 	}}
 }
 
 // vacancies returns the periods of a tenure in which the thing under a key prefix was wanted but had no owner.
-func (t *tenure) vacancies(all []*ownership, prefix string) (vacant []stretch) {
+func (t *tenure) vacancies(all []*ownership, prefix string) (vacant []absence) {
 	name, owned, wanted := "the lock or leadership under "+shown.Value(prefix), []span{}, []span{}
 	for _, o := range all {
 		if o.Cluster != t.cluster || !strings.HasPrefix(o.Key, prefix) {
@@ -141,7 +141,7 @@ func (t *tenure) vacancies(all []*ownership, prefix string) (vacant []stretch) {
 		if o.Granted && to == o.Until { // it is unknown whether it worked after its last renewal
 			to = max(o.From, to-t.Timing.LeaseTTL)
 		}
-		if name, owned = o.Thing.String(), append(owned, span{From: o.From, To: to}); o.leads {
+		if name, owned = o.Thing.String(), append(owned, span{From: o.From, To: to}); o.isLeader {
 			wanted = append(wanted, span{From: max(o.From, t.From), To: t.To})
 		}
 	}
@@ -150,16 +150,16 @@ func (t *tenure) vacancies(all []*ownership, prefix string) (vacant []stretch) {
 			wanted = append(wanted, span{From: max(h.From, t.From), To: min(t.Ended(h.To), t.To)})
 		}
 	}
-	taken := trouble.Union(owned, t.was.ClientFaults)
+	covered := trouble.Union(owned, t.times.ClientFaults)
 	for _, w := range trouble.Union(slices.DeleteFunc(wanted, func(s span) bool { return s.From >= s.To })) {
-		for _, s := range taken.Without(w) {
-			vacant = append(vacant, stretch{from: s.From, to: s.To, what: named(name)})
+		for _, s := range covered.Without(w) {
+			vacant = append(vacant, absence{from: s.From, to: s.To, what: lockName(name)})
 		}
 	}
 	return vacant
 }
 
-// named is the name of something that can be owned.
-type named string
+// lockName is the name of a lock or a leadership.
+type lockName string
 
-func (n named) String() string { return string(n) }
+func (n lockName) String() string { return string(n) }

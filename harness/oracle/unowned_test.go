@@ -8,16 +8,16 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// wanted is a long run with a thing to own. It ends at 100 s.
-func wanted(events ...event) *record.Record {
+// lockRun is a long run with a lock to own. It ends at 100 s.
+func lockRun(events ...event) *record.Record {
 	return run(append([]event{func(r *record.Record) {
 		r.Things = []string{"/locks/l/"}
 		r.ManagerClose, r.ManagerClosed, r.End = at(100), at(100.1), at(101)
 	}}, events...)...)
 }
 
-// ownDisk is a period in which the disk of the first manager hangs.
-func ownDisk(from, to float64) event {
+// hangManagerDisk is a period in which the disk of the first manager hangs.
+func hangManagerDisk(from, to float64) event {
 	return func(r *record.Record) {
 		r.Faults = append(r.Faults, record.Fault{
 			Text: "HangManagerDisk(1)", Scope: record.Scope{Manager: 1}, From: at(from), To: at(to),
@@ -38,7 +38,7 @@ var job = all(held("beta", 3, 10, 20), owns("beta", 3, 10, 20))
 
 // A takeover from a lost owner may take 20.5 s, counted from T after the fault, which is at 23 s.
 func TestWhatIsWantedHasAnOwnerAgain(t *testing.T) {
-	require.Equal(t, at(20.5), wanted().Bounds().Takeover())
+	require.Equal(t, at(20.5), lockRun().Bounds().Takeover())
 	lost := all(held("alpha", 1, 10, 23), owns("alpha", 1, 10, 22), blackhole("alpha", 15, 19))
 	again := func(when float64) event { return all(held("alpha", 2, when, never), owns("alpha", 2, when, never)) }
 	closed := all(held("alpha", 1, 10, 30), owns("alpha", 1, 10, 30), func(r *record.Record) {
@@ -46,67 +46,67 @@ func TestWhatIsWantedHasAnOwnerAgain(t *testing.T) {
 	})
 	amid := all(blackhole("alpha", 5, 90), held("alpha", 1, 10, 50), owns("alpha", 1, 10, 50))
 	lives := func(r *record.Record) { r.ManagerClose, r.ManagerClosed = at(100), at(100.1) }
-	check(t, OneOwner{}, []judgement{
-		{name: "lost, and owned again in time", history: wanted(lost, again(43.5)), want: record.Passed},
+	check(t, OneOwner{}, []verdictCase{
+		{name: "lost, and owned again in time", history: lockRun(lost, again(43.5)), want: record.Passed},
 		{
-			name: "too late", history: wanted(lost, again(43.6)),
+			name: "too late", history: lockRun(lost, again(43.6)),
 			evidence: []string{`^alpha: no client owned lock l for 21\.6s, from 22\.000s to 43\.600s \(allowed until 43\.500s: .*\); ` +
 				`manager 1 could have taken over: at 43\.500s alpha/m1 led`},
 		},
 		{
 			name:     "by another one, whose watch is elsewhere",
-			history:  wanted(lost, tenures("alpha", 1, 30), second(watch("alpha", "/locks/", 5, 90, 95))),
+			history:  lockRun(lost, tenures("alpha", 1, 30), manager2(watch("alpha", "/locks/", 5, 90, 95))),
 			evidence: []string{`; manager 2 could have taken over: at 43\.500s alpha/m1 led, the watch was on alpha/m2`},
 		},
-		{name: "never again", history: wanted(lost), evidence: []string{`no client owned lock l`}},
+		{name: "never again", history: lockRun(lost), evidence: []string{`no client owned lock l`}},
 		{
-			name: "owned by another one", history: wanted(lost, held("alpha", 2, 30, never), second(lives, owns("alpha", 2, 30, never))),
+			name: "owned by another one", history: lockRun(lost, held("alpha", 2, 30, never), manager2(lives, owns("alpha", 2, 30, never))),
 			want: record.Passed,
 		},
-		{name: "never again, and the cluster is lost", history: wanted(lost, lose("alpha", 40, never)), want: record.Passed},
+		{name: "never again, and the cluster is lost", history: lockRun(lost, noReads("alpha", 40, never)), want: record.Passed},
 		{
-			name: "its own disk hangs", history: wanted(held("alpha", 1, 10, never), owns("alpha", 1, 10, 22), ownDisk(20, 99)),
+			name: "its own disk hangs", history: lockRun(held("alpha", 1, 10, never), owns("alpha", 1, 10, 22), hangManagerDisk(20, 99)),
 			want: record.Passed,
 		},
 		{
 			name: "the owner's disk hangs, and the other one does not take over",
-			history: wanted(held("alpha", 1, 10, never), owns("alpha", 1, 10, 22), ownDisk(20, 99),
-				second(watch("alpha", "/locks/", 5, 90, 95))),
+			history: lockRun(held("alpha", 1, 10, never), owns("alpha", 1, 10, 22), hangManagerDisk(20, 99),
+				manager2(watch("alpha", "/locks/", 5, 90, 95))),
 			evidence: []string{`no client owned lock l for 28s, from 22\.000s .*; manager 2 could have taken over`},
 		},
-		{name: "the owner has closed, and there is no other manager", history: wanted(closed), want: record.Passed},
+		{name: "the owner has closed, and there is no other manager", history: lockRun(closed), want: record.Passed},
 		{
 			name:    "and the next one owns it in time",
-			history: wanted(closed, second(lives, owns("alpha", 2, 50.5, never)), held("alpha", 2, 50, never)), want: record.Passed,
+			history: lockRun(closed, manager2(lives, owns("alpha", 2, 50.5, never)), held("alpha", 2, 50, never)), want: record.Passed,
 		},
 		{
 			name:     "and the one that has waited, whose key is gone, does not",
-			history:  wanted(closed, held("alpha", 2, 10, 20), second(lives)),
+			history:  lockRun(closed, held("alpha", 2, 10, 20), manager2(lives)),
 			evidence: []string{`no client owned lock l for 1m10s, from 30\.000s .*; manager 2 could have taken over: at 50\.500s`},
 		},
 		{
 			name:     "the cluster was taken from the owner and given back",
-			history:  wanted(tenures("alpha", 0, 30, 40, never), held("alpha", 1, 10, 30), owns("alpha", 1, 10, 30)),
+			history:  lockRun(tenures("alpha", 0, 30, 40, never), held("alpha", 1, 10, 30), owns("alpha", 1, 10, 30)),
 			evidence: []string{`no client owned lock l`},
 		},
-		{name: "let go in calm, as after a job", history: wanted(held("alpha", 1, 10, 25), owns("alpha", 1, 10, 24)), want: record.Passed},
+		{name: "let go in calm, as after a job", history: lockRun(held("alpha", 1, 10, 25), owns("alpha", 1, 10, 24)), want: record.Passed},
 		{
 			name:     "let go in calm, while another one waits",
-			history:  wanted(held("alpha", 1, 10, 25), owns("alpha", 1, 10, 24), held("alpha", 2, 50, never)),
+			history:  lockRun(held("alpha", 1, 10, 25), owns("alpha", 1, 10, 24), held("alpha", 2, 50, never)),
 			evidence: []string{`no client owned lock l for 50s, from 50\.000s`},
 		},
 		{
 			name:    "another one waits for a while",
-			history: wanted(held("alpha", 1, 10, 25), owns("alpha", 1, 10, 24), held("alpha", 2, 50, 70)), want: record.Passed,
+			history: lockRun(held("alpha", 1, 10, 25), owns("alpha", 1, 10, 24), held("alpha", 2, 50, 70)), want: record.Passed,
 		},
 		{
-			name: "let go amid trouble, by a leader", history: wanted(amid),
+			name: "let go amid trouble, by a leader", history: lockRun(amid),
 			evidence: []string{`no client owned lock l for 50s, from 50\.000s`},
 		},
-		{name: "let go amid trouble, by a manager that does jobs", history: wanted(amid, job), want: record.Passed},
+		{name: "let go amid trouble, by a manager that does jobs", history: lockRun(amid, job), want: record.Passed},
 		{
 			name:    "it is not known how long its lease lives",
-			history: wanted(lost, func(r *record.Record) { r.Timing.LeaseTTL = 0 }), want: record.Passed,
+			history: lockRun(lost, func(r *record.Record) { r.Timing.LeaseTTL = 0 }), want: record.Passed,
 		},
 	})
 }
@@ -116,7 +116,7 @@ func TestNoLeaderLetsGoWhileItsLeaseIsFresh(t *testing.T) {
 	gaveUp := all(blackhole("alpha", 20, 60), held("alpha", 1, 10, 40), owns("alpha", 1, 10, 40))
 	again := all(held("alpha", 2, 42, never), owns("alpha", 2, 42, never))
 	beforeFault := all(blackhole("alpha", 40, 60), held("alpha", 1, 10, 40), owns("alpha", 1, 10, 39.95), renewed(1, 39.5),
-		other("alpha", 40), again)
+		otherError("alpha", 40), again)
 	replaced := func(r *record.Record) { r.TargetChanges = []record.TargetChange{{Cluster: "alpha", At: at(40)}} }
 	eachSecond := func(r *record.Record) {
 		for s := int64(1); s < 100; s++ {
@@ -126,34 +126,34 @@ func TestNoLeaderLetsGoWhileItsLeaseIsFresh(t *testing.T) {
 	}
 	failing := func(r *record.Record) {
 		for _, o := range r.Owned {
-			other("alpha", o.To.Seconds())(r)
+			otherError("alpha", o.To.Seconds())(r)
 		}
 	}
-	check(t, OneOwner{}, []judgement{
+	check(t, OneOwner{}, []verdictCase{
 		{
-			name: "renewed within half of its TTL", history: wanted(gaveUp, renewed(1, 37), again),
+			name: "renewed within half of its TTL", history: lockRun(gaveUp, renewed(1, 37), again),
 			evidence: []string{`^alpha: manager 1 gave up lock l at 40\.000s, although its lease was fresh: renewed at 37\.000s ` +
 				`\(key /locks/l/b, lease 1\); at 40\.000s alpha/m1 led, Blackhole`},
 		},
-		{name: "renewed longer ago", history: wanted(gaveUp, renewed(1, 36.999), again), want: record.Passed},
-		{name: "amid trouble, when no renewal can have failed yet", history: wanted(gaveUp, renewed(1, 39), again), want: record.Passed},
-		{name: "last seen just before a fault, in real time", history: wanted(beforeFault, stalling), want: record.Passed},
-		{name: "just before a fault, in virtual time", history: wanted(beforeFault), evidence: []string{`gave up lock l at 39\.950s`}},
+		{name: "renewed longer ago", history: lockRun(gaveUp, renewed(1, 36.999), again), want: record.Passed},
+		{name: "amid trouble, when no renewal can have failed yet", history: lockRun(gaveUp, renewed(1, 39), again), want: record.Passed},
+		{name: "last seen just before a fault, in real time", history: lockRun(beforeFault, realTime), want: record.Passed},
+		{name: "just before a fault, in virtual time", history: lockRun(beforeFault), evidence: []string{`gave up lock l at 39\.950s`}},
 		{
 			name:     "by one that let go last as it was told to end",
-			history:  wanted(gaveUp, renewed(1, 37), held("alpha", 2, 42, never), owns("alpha", 2, 42, 99.9)),
+			history:  lockRun(gaveUp, renewed(1, 37), held("alpha", 2, 42, never), owns("alpha", 2, 42, 99.9)),
 			evidence: []string{`gave up lock l at 40\.000s`},
 		},
-		{name: "by a manager that does jobs", history: wanted(gaveUp, renewed(1, 37), again, job), want: record.Passed},
-		{name: "its own disk hangs", history: wanted(gaveUp, renewed(1, 37), again, ownDisk(35, 41)), want: record.Passed},
-		{name: "its client was replaced", history: wanted(gaveUp, renewed(1, 37), again, replaced), want: record.Passed},
-		{name: "its key was taken", history: wanted(gaveUp, renewed(1, 37), again, revoked("alpha", 40, key(1))), want: record.Passed},
+		{name: "by a manager that does jobs", history: lockRun(gaveUp, renewed(1, 37), again, job), want: record.Passed},
+		{name: "its own disk hangs", history: lockRun(gaveUp, renewed(1, 37), again, hangManagerDisk(35, 41)), want: record.Passed},
+		{name: "its client was replaced", history: lockRun(gaveUp, renewed(1, 37), again, replaced), want: record.Passed},
+		{name: "its key was taken", history: lockRun(gaveUp, renewed(1, 37), again, revoked("alpha", 40, key(1))), want: record.Passed},
 		{
-			name: "each second in calm, with an error", history: wanted(eachSecond, failing),
+			name: "each second in calm, with an error", history: lockRun(eachSecond, failing),
 			evidence: []string{`^alpha: manager 1 gave up lock l at 1\.900s, although its lease was fresh: renewed at 1\.000s .*; ` +
 				`its error at 1\.900s: no answer; `},
 		},
-		{name: "each second in calm, without an error, as after a job", history: wanted(eachSecond), want: record.Passed},
+		{name: "each second in calm, without an error, as after a job", history: lockRun(eachSecond), want: record.Passed},
 	})
 }
 
@@ -165,15 +165,15 @@ func TestWhatLastedLongestComesFirstAndEachFindingHasAVerdict(t *testing.T) {
 			Text: "own lock l: etcdserver: mvcc: required revision has been compacted",
 		}}
 	}
-	var told []string
-	for _, v := range Judge(wanted(held("alpha", 1, 10, 20), owns("alpha", 1, 10, 20.5), held("alpha", 2, 11, never), second(refused))) {
+	var got []string
+	for _, v := range Judge(lockRun(held("alpha", 1, 10, 20), owns("alpha", 1, 10, 20.5), held("alpha", 2, 11, never), manager2(refused))) {
 		if v.Oracle == (OneOwner{}).Name() {
-			told = append(told, v.Finding+": "+v.Evidence)
+			got = append(got, v.Finding+": "+v.Evidence)
 		}
 	}
-	require.Len(t, told, 2)
+	require.Len(t, got, 2)
 	require.Regexp(t, `^without an owner: alpha: no client owned lock l for 1m19\.5s, from 20\.500s to the end at 100\.000s `+
 		`\(allowed until 41\.000s: .*\)`+
-		`\nmanager 2's error at 12\.000s: own lock l: etcdserver: mvcc: required revision has been compacted\n`, told[0])
-	require.Regexp(t, `^claimed wrongly: alpha: manager 1 claimed lock l for 500ms without its key, from 20\.000s to 20\.500s\n`, told[1])
+		`\nmanager 2's error at 12\.000s: own lock l: etcdserver: mvcc: required revision has been compacted\n`, got[0])
+	require.Regexp(t, `^claimed wrongly: alpha: manager 1 claimed lock l for 500ms without its key, from 20\.000s to 20\.500s\n`, got[1])
 }

@@ -13,19 +13,19 @@ import (
 type violation struct {
 	finding, rule, trigger string // see [record.Verdict]; the finding is the default of the rule
 
-	cluster string
-	at      time.Duration
-	text    string
-	where   string        // the situation at that instant; empty: the cluster's
-	off     time.Duration // for how long, or by how much, if it can be measured
-	wrong   *record.Wrong // when, if it lasted; nil if that is not known
+	cluster   string
+	at        time.Duration
+	text      string
+	situation string        // the situation at that instant; empty: the cluster's
+	excess    time.Duration // for how long, or by how much, if it can be measured
+	period    *record.Wrong // when, if it lasted; nil if that is not known
 }
 
-// worstOf returns the verdict for a list of violations. The evidence describes the longest, or the earliest in a tie.
-func worstOf(o Oracle, m *manager, wrong []violation) record.Verdict {
-	slices.SortStableFunc(wrong, func(a, b violation) int { return cmp.Or(cmp.Compare(b.off, a.off), cmp.Compare(a.at, b.at)) })
+// worstVerdict returns the verdict for a list of violations. The evidence describes the longest, or the earliest in a tie.
+func worstVerdict(o Oracle, m *manager, wrong []violation) record.Verdict {
+	slices.SortStableFunc(wrong, func(a, b violation) int { return cmp.Or(cmp.Compare(b.excess, a.excess), cmp.Compare(a.at, b.at)) })
 	w := wrong[0]
-	evidence := fmt.Sprintf("%s: %s\n%s", w.cluster, w.text, cmp.Or(w.where, m.Situation(w.cluster, w.at)))
+	evidence := fmt.Sprintf("%s: %s\n%s", w.cluster, w.text, cmp.Or(w.situation, m.Situation(w.cluster, w.at)))
 	if len(wrong) > 1 {
 		first := slices.MinFunc(wrong, func(a, b violation) int { return cmp.Compare(a.at, b.at) })
 		if first.at == w.at {
@@ -37,8 +37,8 @@ func worstOf(o Oracle, m *manager, wrong []violation) record.Verdict {
 	v := failed(o, cmp.Or(w.rule, w.finding), w.cluster, w.at, "%s", evidence)
 	v.Finding, v.Trigger = w.finding, w.trigger
 	for _, one := range wrong {
-		if one.wrong != nil {
-			v.Wrong = append(v.Wrong, *one.wrong)
+		if one.period != nil {
+			v.Wrong = append(v.Wrong, *one.period)
 		}
 	}
 	return v

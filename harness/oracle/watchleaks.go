@@ -14,43 +14,43 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// usual is how many watches of a key the manager may have open at once: as many as it declares, or as it had before the first fault, which
+// allowedWatches is how many watches of a key the manager may have open at once: as many as it declares, or as it had before the first fault, which
 // may have begun an earlier tenure.
-func (t *tenure) usual(key string) int {
+func (t *tenure) allowedWatches(key string) int {
 	from, before := t.From, t.To
-	if len(t.own) > 0 {
-		before = min(before, t.own[0].From)
+	if len(t.faults) > 0 {
+		before = min(before, t.faults[0].From)
 	}
 	if before < from {
 		from = 0
 	}
-	most := max(1, t.Streams, t.mostOpen(key, span{From: from, To: before}))
-	for _, rival := range t.rivals() {
-		most = max(most, rival.mostOpen(key, span{To: min(rival.Disturbed(), rival.To)}))
+	most := max(1, t.Streams, t.maxOpen(key, span{From: from, To: before}))
+	for _, rival := range t.contenders() {
+		most = max(most, rival.maxOpen(key, span{To: min(rival.Disturbed(), rival.To)}))
 	}
 	return most
 }
 
-// mostOpen is how many watches of a key were open at once within a period.
-func (t *tenure) mostOpen(key string, within span) (most int) {
+// maxOpen is how many watches of a key were open at once within a period.
+func (t *tenure) maxOpen(key string, within span) (most int) {
 	open := 0
-	for _, o := range t.countOpen(key, within, func(record.Watch) bool { return true }) {
-		open += o.change
+	for _, o := range t.openDeltas(key, within, func(record.Watch) bool { return true }) {
+		open += o.delta
 		most = max(most, open)
 	}
 	return most
 }
 
-// growing returns a violation if the number of watches on a key kept growing while nothing was wrong: each third of a calm period had more
+// checkWatchGrowth returns a violation if the number of watches on a key kept growing while nothing was wrong: each third of a calm period had more
 // than the one before.
-func (t *tenure) growing(key string) []violation {
-	for _, calm := range trouble.Union(t.own, t.excused).Without(t.span) {
+func (t *tenure) checkWatchGrowth(key string) []violation {
+	for _, calm := range trouble.Union(t.faults, t.excused).Without(t.span) {
 		third := (calm.To - calm.From) / 3
 		if third <= t.Bounds().Attach() {
 			continue
 		}
 		second, last := calm.From+third, calm.To-third
-		open := func(from, to time.Duration) int { return t.mostOpen(key, span{From: from, To: to}) }
+		open := func(from, to time.Duration) int { return t.maxOpen(key, span{From: from, To: to}) }
 		a, b, c := open(calm.From, second), open(second, last), open(last, calm.To)
 		if a < b && b < c {
 			return []violation{{rule: rule.GrowingWatches, cluster: t.cluster, at: calm.To, text: fmt.Sprintf(
@@ -61,26 +61,26 @@ func (t *tenure) growing(key string) []violation {
 	return nil
 }
 
-// opening is an instant at which the number of open watches changes.
-type opening struct {
-	at     time.Duration
-	change int
+// openDelta is an instant at which the number of open watches changes.
+type openDelta struct {
+	at    time.Duration
+	delta int
 }
 
-// countOpen returns the changes in the number of open watches on a key within a period, in order, for the watches that counts accepts. A
+// openDeltas returns the changes in the number of open watches on a key within a period, in order, for the watches that counts accepts. A
 // watch does not count while its member may not learn that the manager has closed it.
-func (t *tenure) countOpen(key string, within span, counts func(record.Watch) bool) (changes []opening) {
+func (t *tenure) openDeltas(key string, within span, counts func(record.Watch) bool) (changes []openDelta) {
 	for _, w := range t.Watches {
 		if w.Cluster != t.cluster || w.Key != key || !counts(w) {
 			continue
 		}
 		open := span{From: max(w.Opened, within.From), To: min(t.Ended(w.Closed), within.To)}
-		for _, s := range t.was.CutOff(w.Member).Without(open) {
-			changes = append(changes, opening{s.From, 1}, opening{s.To, -1})
+		for _, s := range t.times.CutOff(w.Member).Without(open) {
+			changes = append(changes, openDelta{s.From, 1}, openDelta{s.To, -1})
 		}
 	}
 	// If one watch is closed and another opened at the same instant, they were not open together.
-	slices.SortFunc(changes, func(a, b opening) int { return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.change, b.change)) })
+	slices.SortFunc(changes, func(a, b openDelta) int { return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.delta, b.delta)) })
 	return changes
 }
 
@@ -88,32 +88,32 @@ func (t *tenure) countOpen(key string, within span, counts func(record.Watch) bo
 // attach to another member, or whose number of watches keeps growing. Time in which any staleness is allowed does not count, since the
 // manager may be moving.
 func (t *tenure) tooManyWatches() (wrong []violation) {
-	for _, key := range t.watched() {
-		wrong = append(wrong, t.growing(key)...)
-		most, open, since := t.usual(key), 0, time.Duration(0)
-		for _, change := range t.countOpen(key, t.span, t.wanted) {
+	for _, key := range t.watchedKeys() {
+		wrong = append(wrong, t.checkWatchGrowth(key)...)
+		most, open, since := t.allowedWatches(key), 0, time.Duration(0)
+		for _, change := range t.openDeltas(key, t.span, t.watchInUse) {
 			before := open
-			open += change.change
+			open += change.delta
 			switch {
 			case before <= most && open > most:
 				since = change.at
 			case before > most && open <= most:
-				wrong = append(wrong, t.crowd(key, most, span{From: since, To: change.at})...)
+				wrong = append(wrong, t.checkExtraWatches(key, most, span{From: since, To: change.at})...)
 			}
 		}
 	}
 	return wrong
 }
 
-// wanted reports whether a watch received something and stayed open. If the manager cancels a watch while disconnected, clientv3 may still
+// watchInUse reports whether a watch received something and stayed open. If the manager cancels a watch while disconnected, clientv3 may still
 // create it, and close it at the first event.
-func (t *tenure) wanted(w record.Watch) bool {
+func (t *tenure) watchInUse(w record.Watch) bool {
 	closed := t.Ended(w.Closed)
 	return w.Last > w.Opened && (closed >= t.To || closed-w.Last > t.Timing.Heartbeat/2)
 }
 
-// watched are the keys of the manager's watches on the cluster.
-func (t *tenure) watched() []string {
+// watchedKeys are the keys of the manager's watches on the cluster.
+func (t *tenure) watchedKeys() []string {
 	keys := map[string]bool{}
 	for _, w := range t.Watches {
 		if w.Cluster == t.cluster {
@@ -123,8 +123,8 @@ func (t *tenure) watched() []string {
 	return slices.Sorted(maps.Keys(keys))
 }
 
-// crowd judges a period in which a key had too many watches.
-func (t *tenure) crowd(key string, most int, s span) []violation {
+// checkExtraWatches judges a period in which a key had too many watches.
+func (t *tenure) checkExtraWatches(key string, most int, s span) []violation {
 	limit := t.Bounds().Attach()
 	for _, left := range t.excused.Without(s) {
 		if left.To-left.From <= limit {
@@ -142,7 +142,7 @@ func (t *tenure) crowd(key string, most int, s span) []violation {
 		if len(where) > listed {
 			where = append(where[:listed], "…")
 		}
-		return []violation{{rule: rule.ExtraWatches, cluster: t.cluster, at: at, off: left.To - left.From, text: fmt.Sprintf(
+		return []violation{{rule: rule.ExtraWatches, cluster: t.cluster, at: at, excess: left.To - left.From, text: fmt.Sprintf(
 			"%s of %s were open at once from %s to %s, although %d would do: %s", open,
 			shown.Value(key), record.Stamp(left.From), record.Stamp(left.To), most, strings.Join(where, ", "))}}
 	}

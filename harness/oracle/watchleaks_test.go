@@ -11,7 +11,7 @@ func TestAManagerClosesTheWatchThatItLeaves(t *testing.T) {
 	hung := hang("alpha", 20, 45)
 	first, second := watch("alpha", "/k", 1, 45, 50), all(watch("alpha", "/k", 25, 45, 50), on("m3"))
 	streams := func(n int) event { return func(r *record.Record) { r.Streams = n } }
-	check(t, Leaks{}, []judgement{
+	check(t, Leaks{}, []verdictCase{
 		{name: "it moves", history: run(hung, watch("alpha", "/k", 1, 20, 25), second), want: record.Passed},
 		{name: "it closes the old watch in time", history: run(hung, watch("alpha", "/k", 1, 20, 30), second), want: record.Passed},
 		{
@@ -50,21 +50,21 @@ func TestAManagerClosesTheWatchThatItLeaves(t *testing.T) {
 		{name: "of two clusters too", history: run(hung, first, watch("beta", "/k", 25, 45, 50)), want: record.Passed},
 		{
 			name:    "a member that cannot be reached does not know",
-			history: run(hung, does(record.Unreachable, "m2"), first, second),
+			history: run(hung, withEffect(record.Unreachable, "m2"), first, second),
 			want:    record.Passed,
 		},
 		{
 			name:     "once it can be reached it knows",
-			history:  run(hang("alpha", 20, 30), does(record.Unreachable, "m2"), first, second),
+			history:  run(hang("alpha", 20, 30), withEffect(record.Unreachable, "m2"), first, second),
 			evidence: []string{`from 38\.000s to 50\.000s`},
 		},
 		{
 			name:    "a watch on a half-open connection stays open at the member",
-			history: run(hung, does(record.Silent, "m2"), first, second),
+			history: run(hung, withEffect(record.Silent, "m2"), first, second),
 			want:    record.Passed,
 		},
 		{
-			name: "one on another member does not", history: run(hung, does(record.Silent, "m1"), first, second),
+			name: "one on another member does not", history: run(hung, withEffect(record.Silent, "m1"), first, second),
 			evidence: []string{`2 watches of /k`},
 		},
 		{name: "without a fault the first watches are usual", history: run(first, second), want: record.Passed},

@@ -11,28 +11,28 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// locks reports whether the manager has tried to take a lock.
-func (m *manager) locks() bool {
+// usesLock reports whether the manager has tried to take a lock.
+func (m *manager) usesLock() bool {
 	return slices.ContainsFunc(m.Clusters, func(c record.Cluster) bool { return m.Told[c.Name] != nil && len(m.Told[c.Name].Locks) > 0 })
 }
 
-// rivals returns the first tenure of the cluster for each other contender for the lock. A standby that takes over may do what the holder
+// contenders returns the first tenure of the cluster for each other contender for the lock. A standby that takes over may do what the holder
 // did before it.
-func (t *tenure) rivals() (rivals []*tenure) {
+func (t *tenure) contenders() (others []*tenure) {
 	for _, m := range t.all {
 		i := slices.IndexFunc(m.tenures, func(other *tenure) bool { return other.cluster == t.cluster })
 		if t.Lock.Cluster != "" && m != t.manager && i >= 0 {
-			rivals = append(rivals, m.tenures[i])
+			others = append(others, m.tenures[i])
 		}
 	}
-	return rivals
+	return others
 }
 
-// unlocked returns a violation for each period in which an instance of a program acted as the holder of a lock that it did not hold.
-func unlocked(managers []*manager) (wrong []violation) {
+// checkUnlockedWork returns a violation for each period in which an instance of a program acted as the holder of a lock that it did not hold.
+func checkUnlockedWork(managers []*manager) (wrong []violation) {
 	turns := managers[0].Turns()
 	for _, m := range managers {
-		entitled := m.entitled(turns)
+		entitled := m.holderSpans(turns)
 		// A tenure leaves out the time in which the program was suspended, and the moment after it in which earlier output may arrive.
 		for _, t := range m.tenures {
 			if t.cluster != m.Lock.Cluster {
@@ -46,7 +46,7 @@ func unlocked(managers []*manager) (wrong []violation) {
 					}
 				}
 				if len(work) > 0 {
-					wrong = append(wrong, m.workedUnlocked(turns, work))
+					wrong = append(wrong, m.unlockedViolation(turns, work))
 				}
 			}
 		}
@@ -54,10 +54,10 @@ func unlocked(managers []*manager) (wrong []violation) {
 	return wrong
 }
 
-// entitled returns when the manager may act as the holder of the lock. The harness sees each change a little late.
-func (m *manager) entitled(turns []record.Turn) spans {
+// holderSpans returns when the manager may act as the holder of the lock. The harness sees each change a little late.
+func (m *manager) holderSpans(turns []record.Turn) spans {
 	b, lock := m.Bounds(), m.Lock
-	may := append(m.leaderless(lock.Cluster), span{To: lock.From + b.Calm()})
+	held := append(m.leaderless(lock.Cluster), span{To: lock.From + b.Calm()})
 	for _, t := range turns {
 		if t.Manager != m.Manager && t.Manager != 0 {
 			continue
@@ -68,20 +68,20 @@ func (m *manager) entitled(turns []record.Turn) spans {
 		}) {
 			to += max(b.Told(), b.Timing.LeaseTTL) // it learns of the loss at its next renewal
 		}
-		may = append(may, span{From: t.From - b.Calm(), To: to})
+		held = append(held, span{From: t.From - b.Calm(), To: to})
 	}
 	if log := m.Told[lock.Cluster]; log != nil {
 		for _, put := range log.LockPuts { // a short turn may fall between two looks at the keys
 			if (told.Range{Key: lock.Key, End: lock.End}).Has(put.Key) {
-				may = append(may, span{From: put.At - b.Calm(), To: put.At + b.Calm()})
+				held = append(held, span{From: put.At - b.Calm(), To: put.At + b.Calm()})
 			}
 		}
 	}
-	return trouble.Union(may)
+	return trouble.Union(held)
 }
 
-// workedUnlocked returns the violation for work that the manager did in one period without the lock.
-func (m *manager) workedUnlocked(turns []record.Turn, work []record.Work) violation {
+// unlockedViolation returns the violation for work that the manager did in one period without the lock.
+func (m *manager) unlockedViolation(turns []record.Turn, work []record.Work) violation {
 	first, last := work[0], work[len(work)-1]
 	own, other := record.Turn{From: -1}, record.Turn{From: -1} // its last turn, and the first of another instance since then
 	for _, t := range turns {
@@ -116,14 +116,14 @@ func (m *manager) workedUnlocked(turns []record.Turn, work []record.Work) violat
 	if own.From < 0 {
 		text += "\nit has not held the lock before; " + advice
 	}
-	thing := "the lock"
+	lock := "the lock"
 	if len(m.all[0].Owned) > 0 {
-		thing = m.all[0].Owned[0].Thing.String()
+		lock = m.all[0].Owned[0].Thing.String()
 	}
 	return violation{
-		finding: wrongly, rule: rule.WithoutLock, cluster: m.Lock.Cluster, at: first.To, off: max(off, last.To-first.From), text: text,
-		wrong: &record.Wrong{
-			Cluster: m.Lock.Cluster, Thing: thing, Managers: []int{m.Manager}, From: first.From, To: last.To, What: "without the lock",
+		finding: findingFalseClaim, rule: rule.WithoutLock, cluster: m.Lock.Cluster, at: first.To, excess: max(off, last.To-first.From), text: text,
+		period: &record.Wrong{
+			Cluster: m.Lock.Cluster, Thing: lock, Managers: []int{m.Manager}, From: first.From, To: last.To, What: "without the lock",
 		},
 	}
 }

@@ -9,14 +9,14 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// locked makes the keys of these histories a lock that was found at 1 s.
-func locked(r *record.Record) {
+// withLock makes the keys of these histories a lock that was found at 1 s.
+func withLock(r *record.Record) {
 	r.Lock, r.Things = record.Lock{Cluster: "alpha", Key: "/locks/l/", End: "/locks/l0", From: at(1)}, []string{"/locks/l/"}
 }
 
 // queued is a key of a manager in the lock's queue. Keys are created in the order of their leases.
 func queued(manager int, lease int64, from, to float64) event {
-	return all(held("alpha", lease, from, to), created(lease), func(r *record.Record) {
+	return all(held("alpha", lease, from, to), createdAt(lease), func(r *record.Record) {
 		r.Leases = append(r.Leases, record.Lease{Cluster: "alpha", ID: lease, Manager: manager})
 	})
 }
@@ -35,11 +35,11 @@ func leadsSucceeds(from, to float64) event {
 }
 
 func TestOnlyTheHolderMayWork(t *testing.T) {
-	handover := all(locked, queued(1, 1, 1, 20), queued(2, 2, 5, never))
-	rival := second(unnamed(20, never))
-	check(t, OneOwner{}, []judgement{
+	handover := all(withLock, queued(1, 1, 1, 20), queued(2, 2, 5, never))
+	rival := manager2(ownsPrefix(20, never))
+	check(t, OneOwner{}, []verdictCase{
 		{
-			name: "each works in its turn", history: run(handover, prints(2, 19, 20.1), second(unnamed(20, never), prints(19.9, 40))),
+			name: "each works in its turn", history: run(handover, prints(2, 19, 20.1), manager2(ownsPrefix(20, never), prints(19.9, 40))),
 			want: record.Passed, evidence: []string{`^no instance acted without the lock /locks/l/\*$`},
 		},
 		{
@@ -47,11 +47,11 @@ func TestOnlyTheHolderMayWork(t *testing.T) {
 			evidence: []string{`instance 1 printed "working" 12s after instance 2 had taken the lock; .* from 21\.000s to 32\.000s`},
 		},
 		{
-			name: "it works on before another takes the lock", history: run(locked, queued(1, 1, 1, 45), unnamed(1, 45), prints(47)),
+			name: "it works on before another takes the lock", history: run(withLock, queued(1, 1, 1, 45), ownsPrefix(1, 45), prints(47)),
 			evidence: []string{`instance 1 printed "working" 2s after its key was gone`},
 		},
 		{
-			name: "a waiter works", history: run(handover, unnamed(1, 20), second(unnamed(20, never), prints(10))),
+			name: "a waiter works", history: run(handover, ownsPrefix(1, 20), manager2(ownsPrefix(20, never), prints(10))),
 			evidence: []string{`instance 2 printed "working" while instance 1 held the lock.*narrow --works`},
 		},
 		{
@@ -73,34 +73,34 @@ func TestOnlyTheHolderMayWork(t *testing.T) {
 			evidence: []string{`7s after instance 2`},
 		},
 		{name: "it prints while it shuts down", history: run(handover, prints(51), rival), want: record.Passed},
-		{name: "it worked before the lock was found", history: run(handover, second(unnamed(20, never), prints(0.5))), want: record.Passed},
+		{name: "it worked before the lock was found", history: run(handover, manager2(ownsPrefix(20, never), prints(0.5))), want: record.Passed},
 		{
 			name: "it retakes the lock", want: record.Passed,
-			history: run(locked, queued(1, 1, 1, 20), queued(1, 2, 20, never), unnamed(1, never), prints(19, 21, 40)),
+			history: run(withLock, queued(1, 1, 1, 20), queued(1, 2, 20, never), ownsPrefix(1, never), prints(19, 21, 40)),
 		},
 		{
 			name: "its turn falls between two looks", want: record.Passed,
-			history: run(locked, prints(30), func(r *record.Record) {
+			history: run(withLock, prints(30), func(r *record.Record) {
 				r.Told = map[string]*told.Log{"alpha": {LockPuts: []told.Put{{Key: key(1), At: at(29.99)}}}}
 			}),
 		},
 		{
 			name: "its key goes together with its predecessor", want: record.Passed,
-			history: run(locked, queued(2, 1, 1, 10), queued(1, 2, 5, 9.999), prints(10), second()),
+			history: run(withLock, queued(2, 1, 1, 10), queued(1, 2, 5, 9.999), prints(10), manager2()),
 		},
 	})
 }
 
 func TestLockNeedsAWorkingHolder(t *testing.T) {
-	check(t, OneOwner{}, []judgement{
+	check(t, OneOwner{}, []verdictCase{
 		{
 			name:     "the standby holds the lock and never leads",
-			history:  run(locked, queued(1, 1, 1, 15), unnamed(1, 15), queued(2, 2, 5, never), second()),
+			history:  run(withLock, queued(1, 1, 1, 15), ownsPrefix(1, 15), queued(2, 2, 5, never), manager2()),
 			evidence: []string{`no client owned lock l for .*, from 15\.000s`},
 		},
 		{
 			name: "a job is done", want: record.Passed,
-			history: run(locked, queued(1, 1, 1, 15), unnamed(1, 15), second()),
+			history: run(withLock, queued(1, 1, 1, 15), ownsPrefix(1, 15), manager2()),
 		},
 	})
 }
@@ -111,7 +111,7 @@ func TestNewHolderMaySendAsMuchAsTheOld(t *testing.T) {
 			r.Viewless, r.Traffic = true, append(r.Traffic, record.Traffic{Cluster: "alpha", Second: second, Requests: 5000})
 		}
 	}
-	takeover := all(busy(2), blackhole("alpha", 10, 20), second(busy(18)))
-	require.Equal(t, record.Passed, JudgeBy(run(locked, takeover), Gentleness{})[0].Outcome)
+	takeover := all(busy(2), blackhole("alpha", 10, 20), manager2(busy(18)))
+	require.Equal(t, record.Passed, JudgeBy(run(withLock, takeover), Gentleness{})[0].Outcome)
 	require.Equal(t, record.Failed, JudgeBy(run(takeover), Gentleness{})[0].Outcome)
 }
