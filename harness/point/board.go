@@ -17,15 +17,15 @@ import (
 // hangs. Its channels and timers are made by its callers' goroutines, so that in virtual time they belong to the bubble.
 // It is safe for concurrent use.
 type Board struct {
-	poll      time.Duration
-	unknown   func(Path, error)
-	namespace namespace
-	closed    atomic.Bool
+	pollInterval time.Duration
+	onUnknown    func(Path, error)
+	namespace    namespace
+	closed       atomic.Bool
 
 	mu     sync.Mutex // guards the fields below
 	random *rand.Rand // draws the jitter of delays
 	// any pre-existing terms first, then ordered by strictness and time; the last entry is active
-	thrown map[Path][]*Thrown
+	stacks map[Path][]*Thrown
 	gates  map[Path]chan struct{} // closed and replaced whenever the path's switch changes
 }
 
@@ -37,7 +37,7 @@ func NewBoard(poll time.Duration, unknown func(Path, error)) *Board {
 		unknown = func(Path, error) {}
 	}
 	return &Board{
-		poll: poll, unknown: unknown, namespace: takeNamespace(), thrown: map[Path][]*Thrown{}, gates: map[Path]chan struct{}{},
+		pollInterval: poll, onUnknown: unknown, namespace: acquireNamespace(), stacks: map[Path][]*Thrown{}, gates: map[Path]chan struct{}{},
 		random: newRandom(0),
 	}
 }
@@ -56,7 +56,7 @@ func (b *Board) Path(cluster, member string, n Name) Path {
 	return Path(b.namespace.prefix() + cluster + "/" + member + "/" + string(n))
 }
 
-// Thrown is a switch that [Board.Throw] switched on, until it is healed.
+// Thrown is an enabled fault point. [Board.Throw] returns it, and [Thrown.Heal] disables it.
 type Thrown struct {
 	board *Board // nil if the switch was on before the board threw it
 	path  Path
@@ -73,7 +73,7 @@ var errClosed = errors.New("fault point: the world is closed")
 // hangs. Whatever stops a message is stricter than a delay, and a long delay than a short one; of equally strict terms the later are in
 // force. Terms that were set from outside yield to all of these, and are restored after the last heal.
 func (b *Board) Throw(p Path, terms string) (*Thrown, error) {
-	all, err := read(terms)
+	all, err := parseTerms(terms)
 	if err != nil {
 		return nil, fmt.Errorf("fault point %s: %w", p, err)
 	}
@@ -83,7 +83,7 @@ func (b *Board) Throw(p Path, terms string) (*Thrown, error) {
 	if b.closed.Load() {
 		return nil, errClosed
 	}
-	stack := b.thrown[p]
+	stack := b.stacks[p]
 	if before, err := failpoint.Status(string(p)); err == nil && len(stack) == 0 {
 		stack = []*Thrown{{path: p, terms: before}}
 	}
@@ -97,7 +97,7 @@ func (b *Board) Throw(p Path, terms string) (*Thrown, error) {
 		}
 		defer b.wake(p)
 	}
-	b.thrown[p] = slices.Insert(stack, at, t)
+	b.stacks[p] = slices.Insert(stack, at, t)
 	return t, nil
 }
 
@@ -106,12 +106,12 @@ func (t *Thrown) Heal() {
 	b := t.board
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	stack := b.thrown[t.path]
+	stack := b.stacks[t.path]
 	for i, other := range stack {
 		if other != t {
 			continue
 		}
-		b.thrown[t.path] = append(stack[:i:i], stack[i+1:]...)
+		b.stacks[t.path] = append(stack[:i:i], stack[i+1:]...)
 		if i == len(stack)-1 { // only the last terms are in force
 			b.restore(t.path)
 		}
@@ -121,7 +121,7 @@ func (t *Thrown) Heal() {
 
 // restore puts the strictest remaining terms of a path in force, or none.
 func (b *Board) restore(p Path) {
-	stack := b.thrown[p]
+	stack := b.stacks[p]
 	if len(stack) == 0 {
 		_ = failpoint.Disable(string(p))
 	} else {
@@ -129,7 +129,7 @@ func (b *Board) restore(p Path) {
 		_ = failpoint.Enable(string(p), stack[len(stack)-1].terms)
 	}
 	if len(stack) == 0 || len(stack) == 1 && stack[0].board == nil {
-		delete(b.thrown, p)
+		delete(b.stacks, p)
 	}
 	b.wake(p)
 }
@@ -149,14 +149,14 @@ func (b *Board) Close() {
 	if b.closed.Swap(true) {
 		return
 	}
-	for p, stack := range b.thrown {
-		b.thrown[p] = slices.DeleteFunc(stack, func(t *Thrown) bool { return t.board != nil })
+	for p, stack := range b.stacks {
+		b.stacks[p] = slices.DeleteFunc(stack, func(t *Thrown) bool { return t.board != nil })
 		b.restore(p)
 	}
 	for p := range b.gates {
 		b.wake(p)
 	}
-	b.namespace.giveBack()
+	b.namespace.release()
 }
 
 // changed returns a channel that is closed when the board throws or heals the path, or is closed itself. It is not closed when the switch
@@ -178,18 +178,18 @@ func (b *Board) changed(p Path) <-chan struct{} {
 
 // On reports whether the path's switch is on. It does not use up a count such as the 2 in "2*return(true)".
 func (b *Board) On(p Path) bool {
-	_, on := b.asks(p)
+	_, on := b.decisions(p)
 	return on
 }
 
 // Stops reports whether the path's switch now hangs or drops everything, so that nothing gets through.
 func (b *Board) Stops(p Path) bool {
-	all, on := b.asks(p)
+	all, on := b.decisions(p)
 	return on && len(all) > 0 && !slices.ContainsFunc(all, func(d Decision) bool { return d.Kind != Hang && d.Kind != Drop })
 }
 
-// asks returns the decisions that the path's switch can yield now, however it was switched on. It returns none for invalid terms.
-func (b *Board) asks(p Path) (all []Decision, on bool) {
+// decisions returns the decisions that the path's switch can yield now, however it was switched on. It returns none for invalid terms.
+func (b *Board) decisions(p Path) (all []Decision, on bool) {
 	if b.closed.Load() {
 		return nil, false
 	}
@@ -201,7 +201,7 @@ func (b *Board) asks(p Path) (all []Decision, on bool) {
 	if err != nil {
 		return nil, false
 	}
-	all, _ = read(terms)
+	all, _ = parseTerms(terms)
 	return all, true
 }
 
@@ -215,9 +215,9 @@ func (b *Board) Decide(p Path) Decision {
 	if err != nil || value == nil { // "off" yields nil
 		return Decision{}
 	}
-	d, err := meaning(fmt.Sprint(value))
+	d, err := parseDecision(fmt.Sprint(value))
 	if err != nil {
-		b.unknown(p, fmt.Errorf("fault point %s: %w", p, err))
+		b.onUnknown(p, fmt.Errorf("fault point %s: %w", p, err))
 	}
 	if d.Jitter > 0 {
 		b.mu.Lock()
@@ -270,7 +270,7 @@ func (b *Board) holdFor(done <-chan struct{}, p Path, delay time.Duration) error
 // holdUntilHealed blocks until the switch is off or no longer asks to hang.
 func (b *Board) holdUntilHealed(done <-chan struct{}, p Path) error {
 	return b.await(done, p, func() bool {
-		all, _ := b.asks(p)
+		all, _ := b.decisions(p)
 		return !slices.ContainsFunc(all, func(d Decision) bool { return d.Kind == Hang })
 	})
 }
@@ -285,9 +285,9 @@ func (b *Board) AwaitOff(done <-chan struct{}, p Path) error {
 	return b.await(done, p, func() bool { return !b.On(p) })
 }
 
-// await blocks until wanted returns true. It calls wanted whenever the board changes the switch, and at every poll, since failpoint does
-// not announce outside changes.
-func (b *Board) await(done <-chan struct{}, p Path, wanted func() bool) error {
+// await blocks until cond returns true. It calls cond whenever the board changes the switch, and at every poll, since failpoint does not
+// announce outside changes.
+func (b *Board) await(done <-chan struct{}, p Path, cond func() bool) error {
 	for {
 		select {
 		case <-done:
@@ -295,10 +295,10 @@ func (b *Board) await(done <-chan struct{}, p Path, wanted func() bool) error {
 		default:
 		}
 		change := b.changed(p)
-		if wanted() {
+		if cond() {
 			return nil
 		}
-		timer := time.NewTimer(b.poll)
+		timer := time.NewTimer(b.pollInterval)
 		select {
 		case <-change:
 		case <-timer.C:

@@ -31,7 +31,7 @@ func inBubble(t *testing.T, test func(t *testing.T, b *Board, p Path)) {
 	})
 }
 
-func throw(t *testing.T, b *Board, p Path, terms string) *Thrown {
+func enable(t *testing.T, b *Board, p Path, terms string) *Thrown {
 	t.Helper()
 	thrown, err := b.Throw(p, terms)
 	if err != nil {
@@ -40,7 +40,7 @@ func throw(t *testing.T, b *Board, p Path, terms string) *Thrown {
 	return thrown
 }
 
-func decide(t *testing.T, b *Board, p Path, want Kind) {
+func expectDecision(t *testing.T, b *Board, p Path, want Kind) {
 	t.Helper()
 	if got := b.Decide(p); got.Kind != want {
 		t.Errorf("decided to %v, want %v", got.Kind, want)
@@ -49,19 +49,19 @@ func decide(t *testing.T, b *Board, p Path, want Kind) {
 
 func TestOfEquallyStrictThrowsTheLatestIsInForceAndHealingBringsBackTheOneBefore(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *Board, p Path) {
-		decide(t, b, p, Pass)
-		drop := throw(t, b, p, `return("drop")`)
-		refuse := throw(t, b, p, `return("refuse")`)
-		reset := throw(t, b, p, `return("reset")`)
-		decide(t, b, p, Reset)
+		expectDecision(t, b, p, Pass)
+		drop := enable(t, b, p, `return("drop")`)
+		refuse := enable(t, b, p, `return("refuse")`)
+		reset := enable(t, b, p, `return("reset")`)
+		expectDecision(t, b, p, Reset)
 		refuse.Heal() // neither the first nor the last
-		decide(t, b, p, Reset)
+		expectDecision(t, b, p, Reset)
 		reset.Heal()
-		decide(t, b, p, Drop)
+		expectDecision(t, b, p, Drop)
 		reset.Heal() // a second heal does nothing
-		decide(t, b, p, Drop)
+		expectDecision(t, b, p, Drop)
 		drop.Heal()
-		decide(t, b, p, Pass)
+		expectDecision(t, b, p, Pass)
 		if b.On(p) {
 			t.Error("the switch is on with everything healed")
 		}
@@ -71,21 +71,21 @@ func TestOfEquallyStrictThrowsTheLatestIsInForceAndHealingBringsBackTheOneBefore
 // Neither the start nor the end of a delay may let anything through a hang.
 func TestAWeakerThrowLeavesTheStricterInForce(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *Board, p Path) {
-		short := throw(t, b, p, `return("10ms")`)
-		hang := throw(t, b, p, `return("hang")`)
+		short := enable(t, b, p, `return("10ms")`)
+		hang := enable(t, b, p, `return("hang")`)
 		passed := make(chan Kind, 1)
 		go func() { passed <- b.Pass(nil, p) }()
 		synctest.Wait()
-		long := throw(t, b, p, `return("1h")`)
+		long := enable(t, b, p, `return("1h")`)
 		short.Heal()
-		decide(t, b, p, Hang)
+		expectDecision(t, b, p, Hang)
 		synctest.Wait()
 		if len(passed) > 0 {
 			t.Fatal("let go by a delay, with a hang in force")
 		}
 		hang.Heal()
 		<-passed
-		throw(t, b, p, `return("1s")`)
+		enable(t, b, p, `return("1s")`)
 		if d := b.Decide(p); d.Delay != time.Hour {
 			t.Errorf("a delay of %v is in force, want the longest", d.Delay)
 		}
@@ -108,9 +108,9 @@ func TestAskingForASwitchThatIsOffAllocatesNoStack(t *testing.T) {
 
 func TestPointsDoNotTouchEachOther(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *Board, p Path) {
-		throw(t, b, p, `return("drop")`)
-		decide(t, b, b.Path("alpha", "m1", PeerSend("m2")), Pass)
-		decide(t, b, b.Path("beta", t.Name(), WALSave), Pass)
+		enable(t, b, p, `return("drop")`)
+		expectDecision(t, b, b.Path("alpha", "m1", PeerSend("m2")), Pass)
+		expectDecision(t, b, b.Path("beta", t.Name(), WALSave), Pass)
 	})
 }
 
@@ -120,15 +120,15 @@ func TestWhatWasOnBeforeTheBoardThrewStandsAgainAfterTheHeal(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer func() { _ = failpoint.Disable(string(p)) }()
-		first, second := throw(t, b, p, `return("reset")`), throw(t, b, p, `return("refuse")`)
+		first, second := enable(t, b, p, `return("reset")`), enable(t, b, p, `return("refuse")`)
 		second.Heal()
 		first.Heal()
-		decide(t, b, p, Drop)
-		delay := throw(t, b, p, `return("1s")`)
-		decide(t, b, p, Delay) // a fault of the world is in force, however much the other terms hold back
+		expectDecision(t, b, p, Drop)
+		delay := enable(t, b, p, `return("1s")`)
+		expectDecision(t, b, p, Delay) // a fault of the world is in force, however much the other terms hold back
 		delay.Heal()
-		decide(t, b, p, Drop)
-		throw(t, b, p, `return("reset")`)
+		expectDecision(t, b, p, Drop)
+		enable(t, b, p, `return("reset")`)
 		b.Close()
 		if terms, err := failpoint.Status(string(p)); err != nil || terms != `return("drop")` {
 			t.Errorf("after the board's end the switch says %q (%v)", terms, err)
@@ -173,7 +173,7 @@ func TestHangIsHeldUntil(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T, b *Board, p Path) {
-				hang, done := throw(t, b, p, `return("hang")`), make(chan struct{})
+				hang, done := enable(t, b, p, `return("hang")`), make(chan struct{})
 				began, kinds := time.Now(), make(chan Kind, 1)
 				go func() { kinds <- b.Pass(done, p) }()
 				// Not a multiple of the poll interval, so that the test shows whether the poll was needed.
@@ -198,10 +198,10 @@ func TestHangIsHeldUntil(t *testing.T) {
 
 func TestHangOutlivesAnotherHangsHealing(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *Board, p Path) {
-		first := throw(t, b, p, `return("hang")`)
+		first := enable(t, b, p, `return("hang")`)
 		kinds := make(chan Kind, 1)
 		go func() { kinds <- b.Pass(nil, p) }()
-		second := throw(t, b, p, `return("hang")`)
+		second := enable(t, b, p, `return("hang")`)
 		synctest.Wait()
 		first.Heal()
 		synctest.Wait()
@@ -223,7 +223,7 @@ func TestDelayLastsForItsTimeUnlessHealed(t *testing.T) {
 			`return("1m30s")`: 90 * time.Second,
 			`return("10us")`:  10 * time.Microsecond,
 		} {
-			delay := throw(t, b, p, terms)
+			delay := enable(t, b, p, terms)
 			began := time.Now()
 			if kind := b.Pass(nil, p); kind != Pass || time.Since(began) != want {
 				t.Errorf("%s: %v after %v, want pass after %v", terms, kind, time.Since(began), want)
@@ -231,14 +231,14 @@ func TestDelayLastsForItsTimeUnlessHealed(t *testing.T) {
 			delay.Heal()
 		}
 
-		delay := throw(t, b, p, `return("1h")`)
+		delay := enable(t, b, p, `return("1h")`)
 		time.AfterFunc(time.Second, delay.Heal)
 		began := time.Now()
 		if kind := b.Pass(nil, p); kind != Pass || time.Since(began) != time.Second {
 			t.Errorf("healed after 1s: %v after %v", kind, time.Since(began))
 		}
 
-		throw(t, b, p, `return("1h")`)
+		enable(t, b, p, `return("1h")`)
 		done := make(chan struct{})
 		close(done)
 		if kind := b.Pass(done, p); kind != Reset {
@@ -249,11 +249,11 @@ func TestDelayLastsForItsTimeUnlessHealed(t *testing.T) {
 
 func TestADelayDoesNotEndWhenAHangBegins(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *Board, p Path) {
-		defer throw(t, b, p, `return("1s")`).Heal()
+		defer enable(t, b, p, `return("1s")`).Heal()
 		passed := make(chan Kind, 1)
 		go func() { passed <- b.Pass(nil, p) }()
 		synctest.Wait()
-		hang := throw(t, b, p, `return("hang")`)
+		hang := enable(t, b, p, `return("hang")`)
 		<-time.After(time.Minute)
 		if len(passed) > 0 {
 			t.Fatal("let go when the hang began")
@@ -269,7 +269,7 @@ func TestWhatDoesNotWaitIsPassedOn(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *Board, p Path) {
 		began := time.Now()
 		for _, kind := range []Kind{Drop, Refuse, Reset} {
-			thrown := throw(t, b, p, Decision{Kind: kind}.Terms())
+			thrown := enable(t, b, p, Decision{Kind: kind}.Terms())
 			if got := b.Pass(nil, p); got != kind {
 				t.Errorf("%v is passed on as %v", kind, got)
 			}
@@ -283,17 +283,17 @@ func TestWhatDoesNotWaitIsPassedOn(t *testing.T) {
 
 func TestCountsAreSpentByDecidingOnly(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *Board, p Path) {
-		throw(t, b, p, `2*return("drop")`)
+		enable(t, b, p, `2*return("drop")`)
 		if !b.On(p) || b.Stops(p) {
 			t.Error("the switch should be on, and not stop all that passes")
 		}
-		decide(t, b, p, Drop)
-		decide(t, b, p, Drop)
-		decide(t, b, p, Pass)
+		expectDecision(t, b, p, Drop)
+		expectDecision(t, b, p, Drop)
+		expectDecision(t, b, p, Pass)
 
-		throw(t, b, p, `1*return("refuse")->1*return(5)->return("reset")`)
+		enable(t, b, p, `1*return("refuse")->1*return(5)->return("reset")`)
 		for _, want := range []Kind{Refuse, Delay, Reset, Reset} {
-			decide(t, b, p, want)
+			expectDecision(t, b, p, want)
 		}
 	})
 }
@@ -301,7 +301,7 @@ func TestCountsAreSpentByDecidingOnly(t *testing.T) {
 func TestProbabilitiesAreDrawnEachTime(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *Board, p Path) {
 		struck := func(terms string) int {
-			defer throw(t, b, p, terms).Heal()
+			defer enable(t, b, p, terms).Heal()
 			n := 0
 			for range 400 {
 				if b.Decide(p).Kind == Drop {
@@ -328,7 +328,7 @@ func TestStopsSaysWhetherNothingPasses(t *testing.T) {
 		for terms, want := range map[string]bool{
 			`return("hang")`: true, `return("drop")`: true, `return(100)`: false, `return("refuse")`: false, `return("reset")`: false,
 		} {
-			thrown := throw(t, b, p, terms)
+			thrown := enable(t, b, p, terms)
 			if b.Stops(p) != want {
 				t.Errorf("%s stops is %v, want %v", terms, !want, want)
 			}
@@ -355,7 +355,7 @@ func TestThrowRefusesTermsThatWaitOrCannotBeRead(t *testing.T) {
 			if !strings.Contains(err.Error(), string(p)) {
 				t.Errorf("the error does not name the point: %v", err)
 			}
-			decide(t, b, p, Pass)
+			expectDecision(t, b, p, Pass)
 		}
 	})
 }
@@ -380,7 +380,7 @@ func TestValuesNoPointUnderstandsAreReportedAndPass(t *testing.T) {
 		quiet := NewBoard(poll, nil)
 		p = path(t, quiet)
 		require.NoError(t, failpoint.Enable(string(p), `return("dorp")`))
-		decide(t, quiet, p, Pass)
+		expectDecision(t, quiet, p, Pass)
 		require.NoError(t, failpoint.Disable(string(p)))
 		quiet.Close()
 	})
@@ -397,7 +397,7 @@ func TestASwitchIsAwaitedOnAndOff(t *testing.T) {
 			}
 			return time.Since(began)
 		}
-		time.AfterFunc(time.Second, func() { throw(t, b, p, `return("drop")`) })
+		time.AfterFunc(time.Second, func() { enable(t, b, p, `return("drop")`) })
 		if took := since(func() error { return b.AwaitOn(never, p) }); took != time.Second {
 			t.Errorf("on after %v, want 1s", took)
 		}
@@ -419,7 +419,7 @@ func TestASwitchIsAwaitedOnAndOff(t *testing.T) {
 
 func TestAClosedBoardPassesEverything(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *Board, p Path) {
-		thrown := throw(t, b, p, `return("hang")`)
+		thrown := enable(t, b, p, `return("hang")`)
 		b.Close()
 		if _, err := failpoint.Status(string(p)); err == nil {
 			t.Error("the switch is still on in failpoint's registry")
@@ -431,7 +431,7 @@ func TestAClosedBoardPassesEverything(t *testing.T) {
 		if err := failpoint.Enable(string(p), `return("drop")`); err != nil {
 			t.Fatal(err)
 		}
-		decide(t, b, p, Pass)
+		expectDecision(t, b, p, Pass)
 		if b.On(p) {
 			t.Error("a switch is on for a closed board")
 		}
@@ -472,7 +472,7 @@ func TestBoardServesManyAtOnce(t *testing.T) {
 			})
 		}
 		all.Wait()
-		decide(t, b, p, Pass)
+		expectDecision(t, b, p, Pass)
 	})
 }
 

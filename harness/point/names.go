@@ -26,9 +26,9 @@ var methods = sync.OnceValue(func() []string {
 	return all
 })
 
-// kinds are the kinds of decisions that each fault point supports. Peer points are listed without their peer, unary points without their
+// supportedKinds are the kinds of decisions that each fault point supports. Peer points are listed without their peer, unary points without their
 // method, and client points without a manager.
-var kinds = map[Name][]Kind{
+var supportedKinds = map[Name][]Kind{
 	WALSave:          {Delay, Hang, Fail},
 	Apply:            {Delay, Hang},
 	Resolve:          {Delay, Hang, Refuse},
@@ -64,13 +64,13 @@ func (n Name) Kinds() []Kind {
 			return nil
 		}
 	}
-	return slices.Clone(kinds[Name(base)])
+	return slices.Clone(supportedKinds[Name(base)])
 }
 
-// namesOf returns all fault points of a member with these peers, sorted.
-func namesOf(peers []string) []Name {
+// memberPoints returns all fault points of a member with these peers, sorted.
+func memberPoints(peers []string) []Name {
 	var all []Name
-	for n := range kinds {
+	for n := range supportedKinds {
 		if n != peerSend && n != peerRecv && n != unary {
 			all = append(all, n)
 		}

@@ -18,8 +18,8 @@ var namespaces = struct {
 	taken map[namespace]bool
 }{taken: map[namespace]bool{}}
 
-// takeNamespace takes the first free namespace.
-func takeNamespace() namespace {
+// acquireNamespace reserves the first free namespace.
+func acquireNamespace() namespace {
 	namespaces.mu.Lock()
 	defer namespaces.mu.Unlock()
 	n := namespace(1)
@@ -30,8 +30,8 @@ func takeNamespace() namespace {
 	return n
 }
 
-// giveBack makes the namespace free again.
-func (n namespace) giveBack() {
+// release makes the namespace free again.
+func (n namespace) release() {
 	namespaces.mu.Lock()
 	defer namespaces.mu.Unlock()
 	delete(namespaces.taken, n)

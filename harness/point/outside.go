@@ -27,7 +27,7 @@ func (s Switch) String() string { return string(s.Path) + "=" + s.Terms }
 
 // Decisions returns the decisions that the switch can yield; none if its terms cannot be parsed.
 func (s Switch) Decisions() []Decision {
-	all, _ := read(s.Terms)
+	all, _ := parseTerms(s.Terms)
 	return slices.DeleteFunc(all, func(d Decision) bool { return d.Kind == Pass })
 }
 
@@ -38,11 +38,11 @@ func (b *Board) Outside() []Switch {
 	var outside []Switch
 	for _, path := range failpoint.List() { // sorted
 		rest, ours := strings.CutPrefix(path, b.namespace.prefix())
-		if !ours || b.namespace == 1 && inNumbered(rest) {
+		if !ours || b.namespace == 1 && inOtherNamespace(rest) {
 			continue
 		}
 		terms, err := failpoint.Status(path)
-		if stack := b.thrown[Path(path)]; len(stack) > 0 {
+		if stack := b.stacks[Path(path)]; len(stack) > 0 {
 			if stack[0].board != nil {
 				continue
 			}
@@ -51,13 +51,13 @@ func (b *Board) Outside() []Switch {
 		if err != nil {
 			continue // off
 		}
-		outside = append(outside, readSwitch(Path(path), rest, terms))
+		outside = append(outside, parseSwitch(Path(path), rest, terms))
 	}
 	return outside
 }
 
-// readSwitch takes a path apart. rest is the path without the board's prefix.
-func readSwitch(p Path, rest, terms string) Switch {
+// parseSwitch takes a path apart. rest is the path without the board's prefix.
+func parseSwitch(p Path, rest, terms string) Switch {
 	s := Switch{Path: p, Terms: terms}
 	s.Cluster, rest, _ = strings.Cut(rest, "/")
 	member, name, _ := strings.Cut(rest, "/")
@@ -72,15 +72,15 @@ func (b *Board) CheckSwitch(p Path, terms string, clusters map[string][]string) 
 	if !ours {
 		return fmt.Errorf("fault point %s: want a path that begins with %s", p, b.namespace.prefix())
 	}
-	s := readSwitch(p, rest, terms)
+	s := parseSwitch(p, rest, terms)
 	if err := s.check(clusters); err != nil {
 		return fmt.Errorf("fault point %s: %w", s, err)
 	}
 	return nil
 }
 
-// inNumbered reports whether a path without its root belongs to another board's namespace.
-func inNumbered(rest string) bool {
+// inOtherNamespace reports whether a path without its root belongs to another board's namespace.
+func inOtherNamespace(rest string) bool {
 	number, _, _ := strings.Cut(rest, "/")
 	_, err := strconv.Atoi(number)
 	return err == nil
@@ -108,10 +108,10 @@ func (s Switch) check(clusters map[string][]string) error {
 		return fmt.Errorf("cluster %s has no member %q; %s", s.Cluster, s.Member, names.Offer(s.Member, members))
 	}
 	peers := slices.DeleteFunc(slices.Clone(members), func(m string) bool { return m == s.Member })
-	if points := namesOf(peers); !slices.Contains(points, s.Name) && !strings.HasPrefix(string(s.Name), string(WatchEvent.OfKey(""))) {
+	if points := memberPoints(peers); !slices.Contains(points, s.Name) && !strings.HasPrefix(string(s.Name), string(WatchEvent.OfKey(""))) {
 		return fmt.Errorf("member %s/%s has no point %q; %s", s.Cluster, s.Member, s.Name, names.Offer(string(s.Name), points))
 	}
-	if _, err := read(s.Terms); err != nil {
+	if _, err := parseTerms(s.Terms); err != nil {
 		return err
 	}
 	for _, d := range s.Decisions() {

@@ -13,17 +13,17 @@ import (
 	"github.com/pingcap/failpoint"
 )
 
-// ask sends a request for a point to failpoint's own HTTP handler.
-func ask(t *testing.T, method string, p Path, terms string) *httptest.ResponseRecorder {
+// httpRequest sends a request for a point to failpoint's own HTTP handler.
+func httpRequest(t *testing.T, method string, p Path, terms string) *httptest.ResponseRecorder {
 	t.Helper()
-	answer := httptest.NewRecorder()
-	new(failpoint.HttpHandler).ServeHTTP(answer, httptest.NewRequest(method, "/"+string(p), strings.NewReader(terms)))
-	return answer
+	resp := httptest.NewRecorder()
+	new(failpoint.HttpHandler).ServeHTTP(resp, httptest.NewRequest(method, "/"+string(p), strings.NewReader(terms)))
+	return resp
 }
 
 func TestFailpointsHTTPHandlerThrowsTheSameSwitch(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *Board, p Path) {
-		if answer := ask(t, http.MethodPut, p, `return("hang")`); answer.Code != http.StatusNoContent {
+		if answer := httpRequest(t, http.MethodPut, p, `return("hang")`); answer.Code != http.StatusNoContent {
 			t.Fatalf("PUT answers %d %s", answer.Code, answer.Body)
 		}
 		kinds := make(chan Kind, 1)
@@ -32,18 +32,18 @@ func TestFailpointsHTTPHandlerThrowsTheSameSwitch(t *testing.T) {
 		if len(kinds) > 0 {
 			t.Fatal("a hang thrown over HTTP holds nothing")
 		}
-		ask(t, http.MethodDelete, p, "")
+		httpRequest(t, http.MethodDelete, p, "")
 		began := time.Now()
 		if kind := <-kinds; kind != Pass || time.Since(began) > poll {
 			t.Errorf("let go to %v after %v, want pass within %v", kind, time.Since(began), poll)
 		}
 
-		thrown := throw(t, b, p, `return("drop")`)
-		if answer := ask(t, http.MethodGet, p, ""); !strings.Contains(answer.Body.String(), `return("drop")`) {
+		thrown := enable(t, b, p, `return("drop")`)
+		if answer := httpRequest(t, http.MethodGet, p, ""); !strings.Contains(answer.Body.String(), `return("drop")`) {
 			t.Errorf("of a switch thrown by the board GET answers %d %s", answer.Code, answer.Body)
 		}
 		thrown.Heal()
-		if answer := ask(t, http.MethodGet, p, ""); answer.Code != http.StatusNotFound {
+		if answer := httpRequest(t, http.MethodGet, p, ""); answer.Code != http.StatusNotFound {
 			t.Errorf("of a healed switch GET answers %d %s", answer.Code, answer.Body)
 		}
 	})
@@ -54,7 +54,7 @@ const childPoint = Path("stormwatch/alpha/child/peer-send/m2")
 
 func TestEnvironmentThrowsTheSameSwitch(t *testing.T) {
 	if os.Getenv("GO_FAILPOINTS") != "" {
-		inChild(t)
+		runInChildProcess(t)
 		return
 	}
 	child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$", "-test.v")
@@ -65,8 +65,8 @@ func TestEnvironmentThrowsTheSameSwitch(t *testing.T) {
 	}
 }
 
-// inChild leaves the point switched on that the environment switched on: failpoint made the point's channel outside the bubble.
-func inChild(t *testing.T) {
+// runInChildProcess leaves the point switched on that the environment switched on: failpoint made the point's channel outside the bubble.
+func runInChildProcess(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := NewBoard(poll, func(p Path, err error) { t.Error(err) })
 		defer b.Close()
@@ -76,7 +76,7 @@ func inChild(t *testing.T) {
 		if outside := b.Outside(); len(outside) != 1 || outside[0].Path != childPoint {
 			t.Fatalf("enabled externally: %v, want %s", outside, childPoint)
 		}
-		decide(t, b, childPoint, Drop)
+		expectDecision(t, b, childPoint, Drop)
 		began := time.Now()
 		if kind := b.Pass(nil, childPoint); kind != Pass || time.Since(began) != 250*time.Millisecond {
 			t.Errorf("%v after %v, want pass after 250ms", kind, time.Since(began))
@@ -84,8 +84,8 @@ func inChild(t *testing.T) {
 	})
 }
 
-// on switches a failpoint on for the rest of the test, without the board.
-func on(t *testing.T, p Path, terms string) {
+// enableExternally switches a failpoint on for the rest of the test, without the board.
+func enableExternally(t *testing.T, p Path, terms string) {
 	t.Helper()
 	if err := failpoint.Enable(string(p), terms); err != nil {
 		t.Fatal(err)
@@ -96,24 +96,24 @@ func on(t *testing.T, p Path, terms string) {
 func TestOutsideSwitchesAreThoseThatTheBoardDidNotThrow(t *testing.T) {
 	b := NewBoard(poll, nil)
 	defer b.Close()
-	beside := NewBoard(poll, nil)
-	defer beside.Close()
+	other := NewBoard(poll, nil)
+	defer other.Close()
 	off := b.Path("alpha", "m2", Apply)
-	on(t, off, `return("hang")`)
+	enableExternally(t, off, `return("hang")`)
 	if err := failpoint.Disable(string(off)); err != nil {
 		t.Fatal(err)
 	}
-	throw(t, b, b.Path("alpha", "m2", WALSave), `return("hang")`)
+	enable(t, b, b.Path("alpha", "m2", WALSave), `return("hang")`)
 	covered := b.Path("alpha", "m1", PeerSend("m2"))
-	on(t, covered, `30%return("drop")`)
-	throw(t, b, covered, `return("hang")`)
-	on(t, beside.Path("alpha", "m1", Apply), `return(5)`)
-	on(t, "somebody/else", `return(5)`)
+	enableExternally(t, covered, `30%return("drop")`)
+	enable(t, b, covered, `return("hang")`)
+	enableExternally(t, other.Path("alpha", "m1", Apply), `return(5)`)
+	enableExternally(t, "somebody/else", `return(5)`)
 	want := Switch{Path: covered, Cluster: "alpha", Member: "m1", Name: PeerSend("m2"), Terms: `30%return("drop")`}
 	if got := b.Outside(); len(got) != 1 || got[0] != want {
 		t.Errorf("from outside: %v, want %v", got, want)
 	}
-	if got := beside.Outside(); len(got) != 1 || got[0].Cluster != "alpha" || got[0].Name != Apply {
+	if got := other.Outside(); len(got) != 1 || got[0].Cluster != "alpha" || got[0].Name != Apply {
 		t.Errorf("from outside of the second board: %v", got)
 	}
 }
@@ -146,7 +146,7 @@ func TestOutsideSwitchesThatMeanNothingAreErrorsWithTheNearestNames(t *testing.T
 			b := NewBoard(poll, nil)
 			defer b.Close()
 			path, terms, _ := strings.Cut(text, "=")
-			on(t, Path(path), terms)
+			enableExternally(t, Path(path), terms)
 			err := b.CheckOutside(clusters)
 			if want == "" && err != nil || want != "" &&
 				(err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), text)) {
@@ -163,8 +163,8 @@ func TestTwoLivingBoardsShareNoSwitch(t *testing.T) {
 	if paths(first) != "stormwatch/alpha/m1/wal-save" || paths(second) != "stormwatch/2/alpha/m1/wal-save" {
 		t.Errorf("paths are %s and %s", paths(first), paths(second))
 	}
-	throw(t, first, paths(first), `return("drop")`)
-	decide(t, second, paths(second), Pass)
+	enable(t, first, paths(first), `return("drop")`)
+	expectDecision(t, second, paths(second), Pass)
 	first.Close()
 	first.Close() // a second Close does nothing
 	third := NewBoard(poll, nil)

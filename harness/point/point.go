@@ -145,11 +145,11 @@ const (
 // ErrFailed is the error of a write that a point made fail.
 var ErrFailed = errors.New("input/output error from a fault point")
 
-var kindWords = map[Kind]string{
+var kindNames = map[Kind]string{
 	Pass: "pass", Drop: "drop", Delay: "delay", Hang: "hang", Refuse: "refuse", Reset: "reset", Fail: "fail",
 }
 
-func (k Kind) String() string { return kindWords[k] }
+func (k Kind) String() string { return kindNames[k] }
 
 // Decision is what an evaluated switch asks for.
 type Decision struct {

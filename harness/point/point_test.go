@@ -65,7 +65,7 @@ func TestTermsMeanDecisions(t *testing.T) {
 		`99999999999999999999*return(250)`: nil,
 		`return("1ms+2562047h47m16.8s")`:   nil,
 	} {
-		got, err := read(terms)
+		got, err := parseTerms(terms)
 		require.Equal(t, want, got, terms)
 		require.Equal(t, want == nil, err != nil, terms)
 	}
@@ -90,7 +90,7 @@ func TestTermsOfADecisionCanBeThrownAndMeanIt(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got, err := meaning(fmt.Sprint(value)); got != d || err != nil {
+		if got, err := parseDecision(fmt.Sprint(value)); got != d || err != nil {
 			t.Errorf("%s means %+v, %v; want %+v", d.Terms(), got, err, d)
 		}
 		if err := failpoint.Disable(name); err != nil {
@@ -134,5 +134,5 @@ func TestClientPointsMayBeOfOneManager(t *testing.T) {
 	require.Empty(t, Name("client-read/5").Kinds())
 	require.Empty(t, WALSave.Of(1).Kinds())
 	require.Equal(t, WatchEvent.Kinds(), WatchEvent.OfKey("/any/key").Kinds())
-	require.Contains(t, namesOf(nil), ClientWrite.Of(Managers))
+	require.Contains(t, memberPoints(nil), ClientWrite.Of(Managers))
 }

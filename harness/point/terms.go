@@ -11,30 +11,30 @@ import (
 	"github.com/stormwatch/stormwatch/harness/names"
 )
 
-// term is the part of failpoint's syntax that is allowed here: return and off, with a probability or a count before them.
-var term = regexp.MustCompile(`^((?:\d{1,9}(?:\.\d{1,9})?%)?(?:\d{1,9}\*)?)(?:return\(("[^"]*"|[^()"]*)\)|off)$`)
+// termPattern is the part of failpoint's syntax that is allowed here: return and off, with a probability or a count before them.
+var termPattern = regexp.MustCompile(`^((?:\d{1,9}(?:\.\d{1,9})?%)?(?:\d{1,9}\*)?)(?:return\(("[^"]*"|[^()"]*)\)|off)$`)
 
-// bare is a value that failpoint understands without quotes. It treats other words as false, or panics.
-var bare = regexp.MustCompile(`^(?:0|[1-9]\d{0,8}|(?i:true|false))$`)
+// unquotedPattern is a value that failpoint understands without quotes. It treats other words as false, or panics.
+var unquotedPattern = regexp.MustCompile(`^(?:0|[1-9]\d{0,8}|(?i:true|false))$`)
 
-// longest is the maximum delay. Use a hang for anything longer.
-const longest = 24 * time.Hour
+// maxDelay is the maximum delay. Use a hang for anything longer.
+const maxDelay = 24 * time.Hour
 
-// read returns the decisions that failpoint's terms can yield, in their order. If possibly no term applies, the last decision is Pass.
-func read(terms string) (all []Decision, err error) {
+// parseTerms returns the decisions that failpoint's terms can yield, in their order. If possibly no term applies, the last decision is Pass.
+func parseTerms(terms string) (all []Decision, err error) {
 	condition := ""
 	for one := range strings.SplitSeq(terms, "->") {
-		parts := term.FindStringSubmatch(one)
+		parts := termPattern.FindStringSubmatch(one)
 		if parts == nil {
 			return nil, fmt.Errorf("terms %q: want return(...) or off, with a probability (30%%) or a count (2*) before it and more "+
 				"after ->; the harness does the waiting, so sleep and pause are not allowed", terms)
 		}
 		d := Decision{}
 		if !strings.HasSuffix(one, "off") {
-			if d, err = meaning(strings.Trim(parts[2], `"`)); err != nil {
+			if d, err = parseDecision(strings.Trim(parts[2], `"`)); err != nil {
 				return nil, fmt.Errorf("terms %s: %w", terms, err)
 			}
-			if !strings.HasPrefix(parts[2], `"`) && !bare.MatchString(parts[2]) {
+			if !strings.HasPrefix(parts[2], `"`) && !unquotedPattern.MatchString(parts[2]) {
 				return nil, fmt.Errorf("terms %s: want %sreturn(%q), with the double quotes; a shell keeps them if the terms are in "+
 					"single quotes", terms, parts[1], parts[2])
 			}
@@ -47,9 +47,9 @@ func read(terms string) (all []Decision, err error) {
 	return all, nil
 }
 
-// meaning parses the value of a return term: a delay (milliseconds, "250ms", or "250ms+50ms" with jitter), true for drop, or the name of a
+// parseDecision parses the value of a return term: a delay (milliseconds, "250ms", or "250ms+50ms" with jitter), true for drop, or the name of a
 // decision.
-func meaning(value string) (Decision, error) {
+func parseDecision(value string) (Decision, error) {
 	switch strings.ToLower(value) {
 	case "true":
 		return Decision{Kind: Drop}, nil
@@ -63,11 +63,11 @@ func meaning(value string) (Decision, error) {
 		}
 		words = append(words, k.String())
 	}
-	text, jitter, with := strings.Cut(value, "+")
+	text, jitter, hasJitter := strings.Cut(value, "+")
 	if _, err := strconv.Atoi(text); err == nil {
 		text += "ms"
 	}
-	if !with {
+	if !hasJitter {
 		jitter = "0s"
 	}
 	delay, err := time.ParseDuration(text)
@@ -76,8 +76,8 @@ func meaning(value string) (Decision, error) {
 		return Decision{}, fmt.Errorf(`cannot read %q: want true, drop, hang, refuse, reset, fail, or a `+
 			`delay (milliseconds or "250ms"); %s`, value, names.Offer(value, words))
 	}
-	if delay > longest || more > longest {
-		return Decision{}, fmt.Errorf("a delay of %s: want at most %v, or hang", value, longest)
+	if delay > maxDelay || more > maxDelay {
+		return Decision{}, fmt.Errorf("a delay of %s: want at most %v, or hang", value, maxDelay)
 	}
 	return Decision{Kind: Delay, Delay: delay, Jitter: more}, nil
 }
