@@ -47,8 +47,8 @@ type cluster struct {
 	// root holds the certificates that identify the harness as the user root, nil without authentication. With a password it would have to
 	// log in, which is a write, and hangs when the cluster does.
 	root *certs.Certificates
-	// deaf is the reason why members' syncs cannot be intercepted, or nil if they can.
-	deaf atomic.Pointer[error]
+	// interceptErr is the reason why members' syncs cannot be intercepted, or nil if they can.
+	interceptErr atomic.Pointer[error]
 }
 
 // Supports reports whether the engine has the fault point: all of them, if the members' syncs can be intercepted.
@@ -56,7 +56,7 @@ func (c *cluster) Supports(n point.Name) bool { return c.Cluster.Supports(n) && 
 
 // Lacks returns why a fault point is unavailable on this machine, or nil if it is available.
 func (c *cluster) Lacks(n point.Name) error {
-	if why := c.deaf.Load(); why != nil && (n == point.WALSave || n == point.Apply) {
+	if why := c.interceptErr.Load(); why != nil && (n == point.WALSave || n == point.Apply) {
 		return *why
 	}
 	return nil
@@ -72,7 +72,7 @@ func (c *cluster) InForce(_ context.Context, name string, n point.Name) error {
 	if r == nil {
 		return fmt.Errorf("member %s: %s has not taken effect: %w", m, n, members.ErrDown)
 	}
-	r.syncs.inForce(n)
+	r.syncs.awaitEffect(n)
 	return nil
 }
 

@@ -38,7 +38,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-var old = flag.Bool("old", false, "run the test that needs several versions of etcd, as make test-old-etcd does")
+var oldEtcd = flag.Bool("old", false, "run the test that needs several versions of etcd, as make test-old-etcd does")
 
 // server is where clients reach a member: through the proxies of the harness, or etcd itself.
 type server struct {
@@ -52,46 +52,46 @@ func (s server) dial(ctx context.Context) (net.Conn, error) {
 
 // A client cannot tell the proxies in front of a member from etcd itself, of whatever version.
 func TestAMemberAnswersAsEtcdItself(t *testing.T) {
-	if !*old {
+	if !*oldEtcd {
 		t.Skip("this builds several versions of etcd: make test-old-etcd")
 	}
 	for _, v := range []string{version, "3.6.17", "3.7.3"} {
 		for _, secured := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s/TLS=%v", v, secured), func(t *testing.T) {
-				proxied, itself := bothWays(t, v, secured)
+				proxied, direct := startProxiedAndDirect(t, v, secured)
 				for _, r := range requests() {
 					t.Run(r.name(), func(t *testing.T) {
-						for _, newest := range []bool{false, secured} { // without TLS HTTP/2 is gRPC
-							require.Equal(t, r.ask(t, itself, newest), r.ask(t, proxied, newest), "HTTP/2: %v", newest)
+						for _, useHTTP2 := range []bool{false, secured} { // without TLS HTTP/2 is gRPC
+							require.Equal(t, r.do(t, direct, useHTTP2), r.do(t, proxied, useHTTP2), "HTTP/2: %v", useHTTP2)
 						}
 					})
 				}
 				for name, call := range calls {
-					t.Run(name, func(t *testing.T) { require.Equal(t, called(t, itself, call), called(t, proxied, call)) })
+					t.Run(name, func(t *testing.T) { require.Equal(t, callResult(t, direct, call), callResult(t, proxied, call)) })
 				}
 				t.Run("pings", func(t *testing.T) {
-					goesOn := pinged(t, itself)
-					require.Equal(t, secured, goesOn == "open", goesOn)
-					require.Equal(t, goesOn, pinged(t, proxied))
+					state := pingResult(t, direct)
+					require.Equal(t, secured, state == "open", state)
+					require.Equal(t, state, pingResult(t, proxied))
 				})
 			})
 		}
 	}
 }
 
-// bothWays starts a cluster of one member, and returns how clients reach it, and etcd itself.
-func bothWays(t *testing.T, version string, secured bool) (proxied, itself server) {
+// startProxiedAndDirect starts a cluster of one member, and returns how clients reach it, and etcd itself.
+func startProxiedAndDirect(t *testing.T, version string, secured bool) (proxied, direct server) {
 	e, dir := process.New(t, version), t.TempDir()
 	board := point.NewBoard(e.Timing().Heartbeat, nil)
 	env := harness.Env{Timing: e.Timing(), Board: board, Recorder: record.NewRecorder(e.Timing()), Dir: dir, Log: zap.NewNop()}
-	itself = server{network: "unix", address: filepath.Join(dir, "m1.run", "etcd-client:0")}
+	direct = server{network: "unix", address: filepath.Join(dir, "m1.run", "etcd-client:0")}
 	if secured {
 		var err error
 		env.Certificates, err = certs.New(filepath.Join(dir, "certificates"), "alpha")
 		require.NoError(t, err)
-		itself.address = filepath.Join(dir, "m1.run", "secured:0")
-		itself.tls = env.Certificates.Client().Clone()
-		itself.tls.ServerName = "127.0.0.1"
+		direct.address = filepath.Join(dir, "m1.run", "secured:0")
+		direct.tls = env.Certificates.Client().Clone()
+		direct.tls.ServerName = "127.0.0.1"
 		script := filepath.Join(dir, "etcd")
 		require.NoError(t, os.WriteFile(script, fmt.Appendf(nil, "#!/bin/sh\n"+
 			"export ETCD_LISTEN_CLIENT_URLS=$ETCD_LISTEN_CLIENT_URLS,unixs://secured:0 ETCD_CERT_FILE=%s ETCD_KEY_FILE=%s\nexec %s\n",
@@ -105,7 +105,7 @@ func bothWays(t *testing.T, version string, secured bool) (proxied, itself serve
 		board.Close()
 	})
 	_, address, _ := strings.Cut(m.Endpoint("m1"), "://")
-	return server{network: "tcp", address: address, tls: itself.tls}, itself
+	return server{network: "tcp", address: address, tls: direct.tls}, direct
 }
 
 // request is an HTTP request.
@@ -169,52 +169,52 @@ func requests() (all []request) {
 	)
 }
 
-// changing is what differs between two answers of etcd to the same request.
-var changing = regexp.MustCompile(`("(revision|mod_revision|version|raft_term|raftIndex|raftAppliedIndex|dbSize|dbSizeInUse)":)"\d+"`)
+// volatileFields matches what differs between two responses of etcd to the same request.
+var volatileFields = regexp.MustCompile(`("(revision|mod_revision|version|raft_term|raftIndex|raftAppliedIndex|dbSize|dbSizeInUse)":)"\d+"`)
 
-// ask makes the request, and returns what a client can tell of the answer.
-func (r request) ask(t *testing.T, s server, newest bool) string {
+// do makes the request, and returns what a client can tell of the answer.
+func (r request) do(t *testing.T, s server, useHTTP2 bool) string {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	transport := &http.Transport{
 		DialContext:     func(ctx context.Context, _, _ string) (net.Conn, error) { return s.dial(ctx) },
-		TLSClientConfig: s.tls.Clone(), ForceAttemptHTTP2: newest, DisableCompression: true,
+		TLSClientConfig: s.tls.Clone(), ForceAttemptHTTP2: useHTTP2, DisableCompression: true,
 	}
 	defer transport.CloseIdleConnections()
 	scheme := "http"
 	if s.tls != nil {
 		scheme = "https"
 	}
-	asked, err := http.NewRequestWithContext(ctx, r.method, scheme+"://127.0.0.1"+r.path, strings.NewReader(r.body))
+	req, err := http.NewRequestWithContext(ctx, r.method, scheme+"://127.0.0.1"+r.path, strings.NewReader(r.body))
 	require.NoError(t, err)
 	for name, values := range r.header {
-		asked.Header[name] = values
+		req.Header[name] = values
 	}
-	answer, err := transport.RoundTrip(asked)
+	resp, err := transport.RoundTrip(req)
 	require.NoError(t, err, s.network)
-	defer answer.Body.Close()
+	defer resp.Body.Close()
 	var text []byte
 	if r.stream {
-		text, err = bufio.NewReader(answer.Body).ReadBytes('\n')
+		text, err = bufio.NewReader(resp.Body).ReadBytes('\n')
 	} else {
-		text, err = io.ReadAll(answer.Body)
+		text, err = io.ReadAll(resp.Body)
 	}
 	require.NoError(t, err)
-	maps.DeleteFunc(answer.Header, func(name string, _ []string) bool {
+	maps.DeleteFunc(resp.Header, func(name string, _ []string) bool {
 		// With TLS etcd also shows headers of the call that its gateway has made.
 		return name == "Date" || s.tls != nil && strings.HasPrefix(name, "Grpc-Metadata-")
 	})
 	if r.path == "/metrics" {
-		answer.Header.Del("Content-Length")
+		resp.Header.Del("Content-Length")
 		text, _, _ = bytes.Cut(text, []byte("\n"))
-		if answer.Header.Get("Content-Encoding") != "" {
+		if resp.Header.Get("Content-Encoding") != "" {
 			text = nil
 		}
 	}
 	var header bytes.Buffer
-	require.NoError(t, answer.Header.Write(&header))
-	text = changing.ReplaceAll(text, []byte(`$1"…"`))
-	return fmt.Sprintf("%s %s %v\n%s\n%s", answer.Proto, answer.Status, answer.TransferEncoding, &header, text)
+	require.NoError(t, resp.Header.Write(&header))
+	text = volatileFields.ReplaceAll(text, []byte(`$1"…"`))
+	return fmt.Sprintf("%s %s %v\n%s\n%s", resp.Proto, resp.Status, resp.TransferEncoding, &header, text)
 }
 
 // calls are gRPC calls.
@@ -247,8 +247,8 @@ var calls = map[string]func(context.Context, *grpc.ClientConn, ...grpc.CallOptio
 	},
 }
 
-// called makes a call, and returns what a client can tell of the answer.
-func called(t *testing.T, s server, call func(context.Context, *grpc.ClientConn, ...grpc.CallOption) error) string {
+// callResult makes a call, and returns what a client can tell of the answer.
+func callResult(t *testing.T, s server, call func(context.Context, *grpc.ClientConn, ...grpc.CallOption) error) string {
 	secured := insecure.NewCredentials()
 	if s.tls != nil {
 		secured = credentials.NewTLS(s.tls)
@@ -265,8 +265,8 @@ func called(t *testing.T, s server, call func(context.Context, *grpc.ClientConn,
 	return fmt.Sprint(status.Convert(err).Proto(), header, trailer)
 }
 
-// pinged sends pings without a stream, and returns what happens to the connection. gRPC treats four such pings as an attack.
-func pinged(t *testing.T, s server) string {
+// pingResult sends pings without a stream, and returns what happens to the connection. gRPC treats four such pings as an attack.
+func pingResult(t *testing.T, s server) string {
 	c, err := s.dial(t.Context())
 	require.NoError(t, err)
 	defer c.Close()

@@ -22,10 +22,10 @@ type member struct {
 	members.Member
 	cluster *cluster
 	proxies *sockets.Proxies
-	// joins means that the member was added to a running cluster.
-	joins bool
+	// joining means that the member was added to a running cluster.
+	joining bool
 
-	changing sync.Mutex // held while the member starts or stops
+	lifecycleMu sync.Mutex // held while the member starts or stops
 	// run is nil while the member is down.
 	run atomic.Pointer[run]
 }
@@ -57,7 +57,7 @@ func (c *cluster) caller(conn net.Conn) (name string, in io.Reader, err error) {
 
 // Join makes the member ask its peers for the member list when it starts.
 func (m *member) Join(uint64) error {
-	m.joins = true
+	m.joining = true
 	return nil
 }
 
@@ -66,19 +66,19 @@ func (m *member) Runs() bool { return m.run.Load() != nil }
 
 // Begin starts the member. serving blocks until it serves.
 func (m *member) Begin(context.Context) (serving func(context.Context) error, err error) {
-	m.changing.Lock()
-	defer m.changing.Unlock()
+	m.lifecycleMu.Lock()
+	defer m.lifecycleMu.Unlock()
 	if m.Runs() {
 		return nil, fmt.Errorf("member %s is already running", m)
 	}
 	m.proxies.Up()
-	r, err := m.begin()
+	r, err := m.startProcess()
 	if err != nil {
 		return nil, fmt.Errorf("member %s: %w", m, err)
 	}
 	m.run.Store(r)
-	m.proxies.Clients.SetUpstream(r.front.Address())
-	m.cluster.Running.Go(func() { m.await(r) })
+	m.proxies.Clients.SetUpstream(r.grpcProxy.Address())
+	m.cluster.Running.Go(func() { m.awaitExit(r) })
 	return func(ctx context.Context) error { return m.awaitServing(ctx, r) }, nil
 }
 
@@ -87,14 +87,14 @@ func (m *member) awaitServing(ctx context.Context, r *run) error {
 	case <-r.ready:
 		return nil
 	case <-r.process.Ended():
-		return errors.Join(fmt.Errorf("member %s: %w", m, r.cause()), m.Kill(ctx))
+		return errors.Join(fmt.Errorf("member %s: %w", m, r.exitError()), m.Kill(ctx))
 	case <-ctx.Done():
 		return fmt.Errorf("member %s: %w: %w", m, engine.ErrNotServing, ctx.Err())
 	}
 }
 
-// await waits for the end of a run. If the member was neither killed nor removed from its cluster, etcd has died.
-func (m *member) await(r *run) {
+// awaitExit waits for the end of a run. If the member was neither killed nor removed from its cluster, etcd has died.
+func (m *member) awaitExit(r *run) {
 	<-r.process.Ended()
 	if r.killed.Load() {
 		return
@@ -102,10 +102,10 @@ func (m *member) await(r *run) {
 	m.Serving.Store(nil)
 	m.proxies.Down()
 	if died := m.Env.Died; died != nil && !m.Leaving.Load() {
-		died(m.Name, r.cause())
+		died(m.Name, r.exitError())
 	}
-	m.changing.Lock()
-	defer m.changing.Unlock()
+	m.lifecycleMu.Lock()
+	defer m.lifecycleMu.Unlock()
 	if m.run.Load() == r {
 		m.stop()
 	}
@@ -113,13 +113,13 @@ func (m *member) await(r *run) {
 
 // Kill stops the member, if it is running, and blocks until it has stopped.
 func (m *member) Kill(context.Context) error {
-	m.changing.Lock()
-	defer m.changing.Unlock()
+	m.lifecycleMu.Lock()
+	defer m.lifecycleMu.Unlock()
 	m.stop()
 	return nil
 }
 
-// stop implements Kill. The caller holds m.changing.
+// stop implements Kill. The caller holds m.lifecycleMu.
 func (m *member) stop() {
 	r := m.run.Swap(nil)
 	if r == nil {
@@ -127,7 +127,7 @@ func (m *member) stop() {
 	}
 	m.Serving.Store(nil)
 	m.proxies.Down()
-	r.end()
+	r.stop()
 	m.Serving.Store(nil) // it may have begun to serve meanwhile
 }
 

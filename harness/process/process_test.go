@@ -35,37 +35,37 @@ import (
 // version is an old one: the other engines have the newest.
 const version = "3.5.21"
 
-func startOn(t testing.TB, e process.Engine, spec harness.Spec, died func(member string, cause error)) (started, error) {
+func startOn(t testing.TB, e process.Engine, spec harness.Spec, died func(member string, cause error)) (testCluster, error) {
 	t.Helper()
 	board := point.NewBoard(e.Timing().Heartbeat, nil)
 	m, err := e.Start(t.Context(), spec, harness.Env{
 		Timing: e.Timing(), Board: board, Recorder: record.NewRecorder(e.Timing()), Dir: t.TempDir(), Log: zap.NewNop(), Died: died,
 	})
-	return started{m, board}, err
+	return testCluster{m, board}, err
 }
 
-// started is a running cluster with its board, which a world would otherwise hold.
-type started struct {
+// testCluster is a running cluster with its board, which a world would otherwise hold.
+type testCluster struct {
 	harness.Members
 	board *point.Board
 }
 
-func start(t testing.TB, spec harness.Spec, died func(member string, cause error)) started {
+func start(t testing.TB, spec harness.Spec, died func(member string, cause error)) testCluster {
 	t.Helper()
 	s, err := startOn(t, process.New(t, version), spec, died)
 	require.NoError(t, err)
 	return s
 }
 
-func (s started) throw(t testing.TB, member string, n point.Name, d point.Decision) {
+func (s testCluster) inject(t testing.TB, member string, n point.Name, d point.Decision) {
 	t.Helper()
 	_, err := s.board.Throw(s.board.Path("alpha", member, n), d.Terms())
 	require.NoError(t, err)
 	require.NoError(t, s.InForce(t.Context(), member, n))
 }
 
-// etcds are the processes that this one has started and that have not ended.
-func etcds() (pids []int) {
+// childPIDs returns the running child processes of this process.
+func childPIDs() (pids []int) {
 	stats, _ := filepath.Glob("/proc/[0-9]*/stat")
 	for _, file := range stats {
 		text, _ := os.ReadFile(file)
@@ -95,30 +95,30 @@ func TestNothingIsLeftOfAClusterWhoseDisksHang(t *testing.T) {
 	defer goleak.VerifyNone(t, goleak.IgnoreCurrent())
 	before := threadsWithFilter()
 	s := start(t, harness.Spec{Name: "alpha", Members: 3, Auth: true}, nil)
-	require.Len(t, etcds(), 3)
+	require.Len(t, childPIDs(), 3)
 	for _, m := range []string{"m1", "m2", "m3"} {
-		s.throw(t, m, point.WALSave, point.Decision{Kind: point.Hang})
-		s.throw(t, m, point.Apply, point.Decision{Kind: point.Hang})
+		s.inject(t, m, point.WALSave, point.Decision{Kind: point.Hang})
+		s.inject(t, m, point.Apply, point.Decision{Kind: point.Hang})
 	}
 	require.NoError(t, s.Close()) // nothing was healed
 	s.board.Close()
-	require.Empty(t, etcds())
+	require.Empty(t, childPIDs())
 	require.Eventually(t, func() bool { return threadsWithFilter() == before }, 10*time.Second, 10*time.Millisecond)
 }
 
-// dies is set in the process of the next test that is killed.
-const dies = "STORMWATCH_TEST_DIES"
+// childEnv is set in the process of the next test that is killed.
+const childEnv = "STORMWATCH_TEST_DIES"
 
 func TestMembersDieWithTheProcessThatHasStartedThem(t *testing.T) {
 	slow.Test(t)
-	if os.Getenv(dies) != "" {
+	if os.Getenv(childEnv) != "" {
 		start(t, harness.Spec{Name: "alpha", Members: 1}, nil)
-		_ = json.NewEncoder(os.Stderr).Encode(etcds())
+		_ = json.NewEncoder(os.Stderr).Encode(childPIDs())
 		select {}
 	}
 	process.New(t, version) // built before the child is timed
 	cmd := exec.Command(os.Args[0], "-test.run", "^"+t.Name()+"$")
-	cmd.Env = append(os.Environ(), dies+"=yes")
+	cmd.Env = append(os.Environ(), childEnv+"=yes")
 	out, err := cmd.StderrPipe()
 	require.NoError(t, err)
 	require.NoError(t, cmd.Start())
@@ -143,7 +143,7 @@ func TestADiskThatFailsEndsTheMember(t *testing.T) {
 		causes <- cause
 	})
 	defer func() { require.NoError(t, s.Close()) }()
-	s.throw(t, "m2", point.WALSave, point.Decision{Kind: point.Fail})
+	s.inject(t, "m2", point.WALSave, point.Decision{Kind: point.Fail})
 	direct, err := s.Direct("m1")
 	require.NoError(t, err)
 	_, _ = direct.Put(t.Context(), "k", "v") // it is refused if m2 led
@@ -183,14 +183,14 @@ func TestTheJSONAPIPassesTheFaultPoints(t *testing.T) {
 	answer, err := read(t.Context())
 	require.NoError(t, err)
 	require.Contains(t, answer, `"value":"`+value+`"`)
-	said, err := http.Get(s.Endpoint("m1") + "/version")
+	resp, err := http.Get(s.Endpoint("m1") + "/version")
 	require.NoError(t, err)
-	defer said.Body.Close()
-	text, err := io.ReadAll(said.Body)
+	defer resp.Body.Close()
+	text, err := io.ReadAll(resp.Body)
 	require.NoError(t, err)
 	require.Contains(t, string(text), `"etcdserver":"`+version+`"`)
 
-	s.throw(t, "m1", point.Unary("Range"), point.Decision{Kind: point.Hang})
+	s.inject(t, "m1", point.Unary("Range"), point.Decision{Kind: point.Hang})
 	short, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 	defer cancel()
 	_, err = read(short)
@@ -217,7 +217,7 @@ func TestTheJSONAPIPassesTheFaultPointsWithUsersToo(t *testing.T) {
 		answer, err := read(t.Context())
 		require.NoError(t, err)
 		require.Contains(t, answer, `"revision":`)
-		s.throw(t, member, point.Unary("Range"), point.Decision{Kind: point.Hang})
+		s.inject(t, member, point.Unary("Range"), point.Decision{Kind: point.Hang})
 		short, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 		_, err = read(short)
 		cancel()

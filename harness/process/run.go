@@ -36,20 +36,20 @@ import (
 
 // run is a member from one start to the next stop.
 type run struct {
-	member  *member
-	process *disk.Process
-	syncs   *syncs
-	front   *front.Server
-	log     *tail
-	// home is the working directory of etcd, in which it makes its socket files.
-	home   *os.File
-	server members.Server
-	status atomic.Pointer[engine.Status]
-	ready  chan struct{} // closed when etcd serves
-	killed atomic.Bool
-	// alive ends with the process; work is done when the rest of the run has ended.
+	member    *member
+	process   *disk.Process
+	syncs     *syncHandler
+	grpcProxy *front.Server
+	log       *logTail
+	// workDir is the working directory of etcd, in which it makes its socket files.
+	workDir *os.File
+	server  members.Server
+	status  atomic.Pointer[engine.Status]
+	ready   chan struct{} // closed when etcd serves
+	killed  atomic.Bool
+	// alive ends with the process; wg is done when the rest of the run has ended.
 	alive context.Context
-	work  sync.WaitGroup
+	wg    sync.WaitGroup
 }
 
 // The socket files of a member. etcd wants names that look like a host and a port.
@@ -58,58 +58,58 @@ const (
 	peerSocket   = "peer:0"
 	rootSocket   = "root:0"
 
-	// These prefixes distinguish etcd's clientSocket and rootSocket from the front's. See placeFront.
-	ofEtcd, ofFront = "etcd-", "front-"
+	// These prefixes distinguish etcd's clientSocket and rootSocket from the gRPC proxy's. See swapSockets.
+	etcdPrefix, proxyPrefix = "etcd-", "front-"
 )
 
-// begin starts a process for the member.
-func (m *member) begin() (r *run, err error) {
-	r = &run{member: m, ready: make(chan struct{}), log: &tail{log: m.Env.Log.Named(m.Name)}}
+// startProcess starts a process for the member.
+func (m *member) startProcess() (r *run, err error) {
+	r = &run{member: m, ready: make(chan struct{}), log: &logTail{log: m.Env.Log.Named(m.Name)}}
 	home := m.Dir + ".run"
 	// etcd 3.4 cannot listen on a leftover socket file
 	if err := errors.Join(os.RemoveAll(home), os.MkdirAll(home, 0o700)); err != nil {
 		return nil, err
 	}
-	if r.home, err = os.Open(home); err != nil {
+	if r.workDir, err = os.Open(home); err != nil {
 		return nil, err
 	}
-	if err := r.openFront(); err != nil {
-		return nil, errors.Join(err, r.home.Close())
+	if err := r.startProxy(); err != nil {
+		return nil, errors.Join(err, r.workDir.Close())
 	}
 	cmd := exec.Command(*m.cluster.binary.Load())
 	cmd.Dir, cmd.Stdout, cmd.Stderr = home, r.log, r.log
-	cmd.Env = append(slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "ETCD_") }), m.settings()...)
+	cmd.Env = append(slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "ETCD_") }), m.etcdEnv()...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL} // it dies with this process
 	if r.process, err = disk.Start(cmd); err != nil {
-		r.front.Close()
-		return nil, errors.Join(fmt.Errorf("start etcd: %w", err), r.home.Close())
+		r.grpcProxy.Close()
+		return nil, errors.Join(fmt.Errorf("start etcd: %w", err), r.workDir.Close())
 	}
-	if deaf := r.process.InterceptErr(); deaf != nil {
-		m.cluster.deaf.Store(&deaf)
+	if interceptErr := r.process.InterceptErr(); interceptErr != nil {
+		m.cluster.interceptErr.Store(&interceptErr)
 	}
 	alive, end := context.WithCancel(context.Background())
 	r.alive = alive
-	r.work.Go(func() {
+	r.wg.Go(func() {
 		<-r.process.Ended()
 		end()
 	})
-	placed := make(chan struct{})
-	r.syncs = answerSyncs(r.process, m.Env.Board, m.Point(point.WALSave), m.Point(point.Apply), placed)
-	r.work.Go(func() { r.placeFront(placed) })
+	swapped := make(chan struct{})
+	r.syncs = handleSyncs(r.process, m.Env.Board, m.Point(point.WALSave), m.Point(point.Apply), swapped)
+	r.wg.Go(func() { r.swapSockets(swapped) })
 	if r.server.Direct, err = r.direct(); err != nil {
-		r.end()
+		r.stop()
 		return nil, err
 	}
 	r.server.Status = func() engine.Status { return *r.status.Load() }
-	r.work.Go(r.openToPeers)
-	r.work.Go(r.follow)
+	r.wg.Go(r.openToPeers)
+	r.wg.Go(r.pollStatus)
 	return r, nil
 }
 
-// settings returns the flags of etcd as environment variables, which a script can pass to a server whose flags have other names.
-func (m *member) settings() []string {
+// etcdEnv returns the flags of etcd as environment variables, which a script can pass to a server whose flags have other names.
+func (m *member) etcdEnv() []string {
 	state := "new"
-	if m.joins {
+	if m.joining {
 		state = "existing"
 	}
 	advertised := m.Address
@@ -143,13 +143,13 @@ func (m *member) settings() []string {
 // dialer connects to one of etcd's socket files.
 func (r *run) dialer(socket string) func(context.Context, string) (net.Conn, error) {
 	return func(ctx context.Context, _ string) (conn net.Conn, err error) {
-		home, err := r.home.SyscallConn()
+		home, err := r.workDir.SyscallConn()
 		if err != nil {
 			return nil, err
 		}
 		// gRPC may dial when the run has ended. The directory stays open meanwhile, or the path would lead to another one.
 		if ended := home.Control(func(fd uintptr) {
-			conn, err = (&net.Dialer{}).DialContext(ctx, "unix", within(fd, socket))
+			conn, err = (&net.Dialer{}).DialContext(ctx, "unix", shortPath(fd, socket))
 		}); ended != nil {
 			return nil, ended
 		}
@@ -157,27 +157,27 @@ func (r *run) dialer(socket string) func(context.Context, string) (net.Conn, err
 	}
 }
 
-// openFront starts the front. It also listens for etcd's gateway, which turns JSON API requests into gRPC calls.
-func (r *run) openFront() (err error) {
+// startProxy starts the gRPC proxy. It also listens for etcd's gateway, which turns JSON API requests into gRPC calls.
+func (r *run) startProxy() (err error) {
 	m := r.member
 	intercepted := rpc.Member{Board: m.Env.Board, Recorder: m.Env.Recorder, Cluster: m.Cluster, Name: m.Name}
-	if r.front, err = front.New(front.Options{
-		Certificates: m.Env.Certificates, Dial: r.dialer(ofEtcd + clientSocket),
+	if r.grpcProxy, err = front.New(front.Options{
+		Certificates: m.Env.Certificates, Dial: r.dialer(etcdPrefix + clientSocket),
 		Server: members.Intercept(m.Env, intercepted.ServerOptions()),
 	}); err != nil {
 		return err
 	}
 	for _, socket := range m.clientSockets() {
-		l, err := net.Listen("unix", within(r.home.Fd(), ofFront+socket))
+		l, err := net.Listen("unix", shortPath(r.workDir.Fd(), proxyPrefix+socket))
 		if err == nil && socket == rootSocket {
 			files := m.cluster.root.Files()
 			l, err = transport.NewTLSListener(l, &transport.TLSInfo{CertFile: files.Certificate, KeyFile: files.Key})
 		}
 		if err != nil {
-			r.front.Close()
+			r.grpcProxy.Close()
 			return fmt.Errorf("listen for etcd's gateway: %w", err)
 		}
-		r.front.Serve(l)
+		r.grpcProxy.Serve(l)
 	}
 	return nil
 }
@@ -190,31 +190,33 @@ func (m *member) clientSockets() []string {
 	return []string{clientSocket, rootSocket}
 }
 
-// placeFront gives the front the names of etcd's sockets for clients as soon as etcd listens there, and then closes placed. So the gateway
-// in etcd calls the front, and passes the fault points. It calls once etcd has opened its data, which takes syncs, and those wait for
-// placed.
-func (r *run) placeFront(placed chan struct{}) {
-	defer close(placed)
+// swapSockets gives the gRPC proxy the names of etcd's client sockets as soon as etcd listens there, and then closes swapped. So the
+// gateway in etcd calls the proxy, and passes the fault points. It calls once etcd has opened its data, which takes syncs, and those wait
+// for swapped.
+func (r *run) swapSockets(swapped chan struct{}) {
+	defer close(swapped)
 	for _, socket := range r.member.clientSockets() {
-		if !r.soon(func() bool { return os.Rename(within(r.home.Fd(), socket), within(r.home.Fd(), ofEtcd+socket)) == nil }) {
+		if !r.pollUntil(func() bool {
+			return os.Rename(shortPath(r.workDir.Fd(), socket), shortPath(r.workDir.Fd(), etcdPrefix+socket)) == nil
+		}) {
 			return
 		}
-		if err := os.Rename(within(r.home.Fd(), ofFront+socket), within(r.home.Fd(), socket)); err != nil {
-			panic(err) // impossible: openFront has made the file, and the directory is ours
+		if err := os.Rename(shortPath(r.workDir.Fd(), proxyPrefix+socket), shortPath(r.workDir.Fd(), socket)); err != nil {
+			panic(err) // impossible: startProxy has made the file, and the directory is ours
 		}
 	}
 }
 
-// soon polls until the condition holds. It returns false if the process ends first.
-func (r *run) soon(is func() bool) bool {
-	return poll.Until(r.alive, 2*time.Millisecond, is) == nil
+// pollUntil polls until the condition holds. It returns false if the process ends first.
+func (r *run) pollUntil(cond func() bool) bool {
+	return poll.Until(r.alive, 2*time.Millisecond, cond) == nil
 }
 
 // direct makes the client that bypasses the links.
 func (r *run) direct() (engine.Direct, error) {
-	socket, config := ofEtcd+clientSocket, clientv3.Config{Endpoints: []string{"http://" + r.member.Name}, Logger: zap.NewNop()}
+	socket, config := etcdPrefix+clientSocket, clientv3.Config{Endpoints: []string{"http://" + r.member.Name}, Logger: zap.NewNop()}
 	if root := r.member.cluster.root; root != nil {
-		socket, config.Endpoints, config.TLS = ofEtcd+rootSocket, []string{"https://127.0.0.1"}, root.Client()
+		socket, config.Endpoints, config.TLS = etcdPrefix+rootSocket, []string{"https://127.0.0.1"}, root.Client()
 	}
 	config.DialOptions = []grpc.DialOption{grpc.WithContextDialer(r.dialer(socket)), front.FastReconnect}
 	c, err := clientv3.New(config)
@@ -225,9 +227,9 @@ func (r *run) direct() (engine.Direct, error) {
 	return engine.Direct{Client: c, Leases: pb.NewLeaseClient(conn), Maintenance: pb.NewMaintenanceClient(conn)}, nil
 }
 
-// follow asks etcd for its status until it has ended. While it does not answer, as when the sync of its database hangs, the last answer
+// pollStatus asks etcd for its status until it has ended. While it does not answer, as when the sync of its database hangs, the last answer
 // stays valid.
-func (r *run) follow() {
+func (r *run) pollStatus() {
 	timing := r.member.Env.Timing
 	poll.Each(r.alive, timing.Heartbeat, func() {
 		ctx, cancel := context.WithTimeout(r.alive, timing.Election)
@@ -265,27 +267,27 @@ func (r *run) openToPeers() {
 		}
 		return err == nil
 	}
-	if r.soon(answers) {
-		r.member.proxies.Peers.SetUpstream(within(r.home.Fd(), peerSocket))
+	if r.pollUntil(answers) {
+		r.member.proxies.Peers.SetUpstream(shortPath(r.workDir.Fd(), peerSocket))
 	}
 }
 
-// end kills the process and blocks until nothing of the run is left.
-func (r *run) end() {
+// stop kills the process and blocks until nothing of the run is left.
+func (r *run) stop() {
 	r.killed.Store(true)
 	r.process.Kill()
-	r.work.Wait()
+	r.wg.Wait()
 	r.syncs.wait()
-	r.front.Close()
+	r.grpcProxy.Close()
 	if r.server.Direct.Client != nil {
 		_ = r.server.Direct.Close() // the error only means that its context has ended
 	}
-	_ = r.home.Close()
+	_ = r.workDir.Close()
 }
 
-// cause says why etcd exited.
-func (r *run) cause() error {
-	err := fmt.Errorf("etcd exited (%w): %s", r.process.ExitError(), r.log.why())
+// exitError returns why etcd exited.
+func (r *run) exitError() error {
+	err := fmt.Errorf("etcd exited (%w): %s", r.process.ExitError(), r.log.exitReason())
 	if r.syncs.failed.Load() {
 		err = fmt.Errorf("%w: %w", err, point.ErrFailed)
 	}
