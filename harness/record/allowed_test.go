@@ -20,8 +20,8 @@ func roundTiming() bound.Timing {
 	return bound.Timing{Heartbeat: 100 * ms, Election: s, Manager: m, Load: 500 * ms, Observe: 100 * ms}.With(m)
 }
 
-// aRun is a record of 100 s in which the manager has alpha from 0 s on. Its view follows from 1 s on.
-func aRun(faults ...Fault) *Record {
+// newRecord is a record of 100 s in which the manager has alpha from 0 s on. Its view follows from 1 s on.
+func newRecord(faults ...Fault) *Record {
 	return &Record{
 		Run: &Run{
 			Timing: roundTiming(), Clusters: []Cluster{{Name: "alpha", Members: []string{"m1", "m2", "m3"}}}, Faults: faults, End: 100 * s,
@@ -31,21 +31,21 @@ func aRun(faults ...Fault) *Record {
 	}
 }
 
-// faultOf is a fault on alpha.
-func faultOf(from, to time.Duration) Fault {
+// newFault is a fault on alpha.
+func newFault(from, to time.Duration) Fault {
 	return Fault{Text: "Fault()", Scope: Scope{Cluster: "alpha"}, From: from, To: to}
 }
 
-// lasting is a fault whose own plan allows a view to be staler.
-func lasting(from, to, lasting time.Duration) Fault {
-	f := faultOf(from, to)
+// lastingFault is a fault whose own plan allows a view to be staler.
+func lastingFault(from, to, lasting time.Duration) Fault {
+	f := newFault(from, to)
 	f.Allowance.Lasting = lasting
 	return f
 }
 
-// pieces prints what a tenure is allowed: "0s any, 1s 2s" is anything up to 1 s, and then 2 s. While no client could hold a lease, it adds
+// formatLimits prints what a tenure is allowed: "0s any, 1s 2s" is anything up to 1 s, and then 2 s. While no client could hold a lease, it adds
 // "unheld".
-func pieces(r *Record, t Tenure) string {
+func formatLimits(r *Record, t Tenure) string {
 	var parts []string
 	last := ""
 	for _, l := range r.Allowed(t) {
@@ -64,11 +64,11 @@ func pieces(r *Record, t Tenure) string {
 	return strings.Join(parts, ", ")
 }
 
-const forGood = -1
+const neverHealed = -1
 
-// asks are the reads of a control client, twice a second between two instants, through the listed members ("m1 m3"), each answered after
-// lag. A negative lag is no answer.
-func asks(from, to, lag time.Duration, members ...string) func(*Record) {
+// controlReads adds reads of the control client, twice a second between two instants, through the listed members. Each is answered after
+// lag, or never if lag is negative.
+func controlReads(from, to, lag time.Duration, members ...string) func(*Record) {
 	return func(r *Record) {
 		for at := from; at < to; at += 500 * ms {
 			for _, m := range members {
@@ -86,15 +86,15 @@ func asks(from, to, lag time.Duration, members ...string) func(*Record) {
 // such client can learn anything, and for T afterwards, it is not checked.
 func TestAllowed(t *testing.T) {
 	all := []string{"m1", "m2", "m3"}
-	hurt := func(f Fault) func(*Record) { return func(r *Record) { r.Faults = append(r.Faults, f) } }
-	elsewhere, ofOther := faultOf(20*s, 30*s), faultOf(20*s, 30*s)
+	withFault := func(f Fault) func(*Record) { return func(r *Record) { r.Faults = append(r.Faults, f) } }
+	elsewhere, ofOther := newFault(20*s, 30*s), newFault(20*s, 30*s)
 	elsewhere.Scope.Cluster, ofOther.Scope.Manager = "beta", 2
 	recovers := func(within time.Duration) Fault {
-		f := faultOf(20*s, 40*s)
+		f := newFault(20*s, 40*s)
 		f.Allowance.Recovery = within
 		return f
 	}
-	withheld := faultOf(20*s, 40*s)
+	withheld := newFault(20*s, 40*s)
 	withheld.Scope = ScopeOf("alpha", Withheld, all...)
 	for _, test := range []struct {
 		name string
@@ -104,25 +104,25 @@ func TestAllowed(t *testing.T) {
 		{"nothing wrong", nil, "0s any, 1s 2s"},
 		{
 			"T from the begin of a fault on, and from its end",
-			[]func(*Record){hurt(faultOf(20*s, 40*s))},
+			[]func(*Record){withFault(newFault(20*s, 40*s))},
 			"0s any, 1s 2s, 20s 3.7s, 23.7s 2s, 40s 3.7s, 43.7s 2s",
 		},
 		{
 			"a second fault gives no more than T from its begin on, however long both last",
-			[]func(*Record){hurt(faultOf(20*s, forGood)), hurt(faultOf(22*s, forGood))},
+			[]func(*Record){withFault(newFault(20*s, neverHealed)), withFault(newFault(22*s, neverHealed))},
 			"0s any, 1s 2s, 20s 3.7s, 25.7s 2s",
 		},
-		{"a fault on another cluster, and one on another manager", []func(*Record){hurt(elsewhere), hurt(ofOther)}, "0s any, 1s 2s"},
-		{"less than T for one fault", []func(*Record){hurt(recovers(3 * s))}, "0s any, 1s 2s, 20s 3s, 23s 2s, 40s 3s, 43s 2s"},
-		{"more than T for one fault", []func(*Record){hurt(recovers(12 * s))}, "0s any, 1s 2s, 20s 12s, 32s 2s, 40s 12s, 52s 2s"},
+		{"a fault on another cluster, and one on another manager", []func(*Record){withFault(elsewhere), withFault(ofOther)}, "0s any, 1s 2s"},
+		{"less than T for one fault", []func(*Record){withFault(recovers(3 * s))}, "0s any, 1s 2s, 20s 3s, 23s 2s, 40s 3s, 43s 2s"},
+		{"more than T for one fault", []func(*Record){withFault(recovers(12 * s))}, "0s any, 1s 2s, 20s 12s, 32s 2s, 40s 12s, 52s 2s"},
 		{
 			"what the plan of a fault adds for as long as it lasts",
-			[]func(*Record){hurt(lasting(20*s, 40*s, s))},
+			[]func(*Record){withFault(lastingFault(20*s, 40*s, s))},
 			"0s any, 1s 2s, 20s 3.7s, 23.7s 3s, 40s 3.7s, 43.7s 2s",
 		},
 		{
 			"what the manager promises, at all times",
-			[]func(*Record){hurt(faultOf(20*s, 40*s)), func(r *Record) { r.Timing.Within = 4 * s }},
+			[]func(*Record){withFault(newFault(20*s, 40*s)), func(r *Record) { r.Timing.Within = 4 * s }},
 			"0s any, 1s 4s",
 		},
 		{"T from when the load resumed", []func(*Record){func(r *Record) {
@@ -135,24 +135,24 @@ func TestAllowed(t *testing.T) {
 		},
 		{
 			"a member that does not answer is no change",
-			[]func(*Record){asks(20*s, 80*s, 0, "m1", "m2"), asks(30*s, 60*s, -1, "m3")},
+			[]func(*Record){controlReads(20*s, 80*s, 0, "m1", "m2"), controlReads(30*s, 60*s, -1, "m3")},
 			"0s any, 1s 2s",
 		},
 		{
 			"anything while no client can read, and for T afterwards",
-			[]func(*Record){asks(20*s, 30*s, 0, all...), asks(30*s, 60*s, -1, all...), asks(60*s, 80*s, 0, all...)},
+			[]func(*Record){controlReads(20*s, 30*s, 0, all...), controlReads(30*s, 60*s, -1, all...), controlReads(60*s, 80*s, 0, all...)},
 			"0s any, 1s 2s, 30s any, 63.7s 2s",
 		},
-		{"also for good", []func(*Record){asks(20*s, 30*s, 0, all...), asks(30*s, 100*s, -1, all...)}, "0s any, 1s 2s, 30s any"},
+		{"also for good", []func(*Record){controlReads(20*s, 30*s, 0, all...), controlReads(30*s, 100*s, -1, all...)}, "0s any, 1s 2s, 30s any"},
 		{
 			"no more for one slow member beside quick ones",
-			[]func(*Record){asks(20*s, 40*s, 0, "m1", "m2"), asks(20*s, 40*s, 950*ms, "m3")},
+			[]func(*Record){controlReads(20*s, 40*s, 0, "m1", "m2"), controlReads(20*s, 40*s, 950*ms, "m3")},
 			"0s any, 1s 2s",
 		},
-		{"as much more as all are slow", []func(*Record){asks(20*s, 40*s, 950*ms, all...)}, "0s any, 1s 2s, 20s 2.95s, 42.45s 2s"},
+		{"as much more as all are slow", []func(*Record){controlReads(20*s, 40*s, 950*ms, all...)}, "0s any, 1s 2s, 20s 2.95s, 42.45s 2s"},
 		{
 			"anything while all are slower than a request may be",
-			[]func(*Record){asks(20*s, 40*s, 1100*ms, all...)},
+			[]func(*Record){controlReads(20*s, 40*s, 1100*ms, all...)},
 			"0s any, 1s 2s, 20s any, 44.3s 2s",
 		},
 		{"as much more as an update is late", []func(*Record){func(r *Record) {
@@ -161,19 +161,19 @@ func TestAllowed(t *testing.T) {
 		}}, "0s any, 1s 2s, 40s 2.4s, 42.4s 2s"},
 		{
 			"anything while each member withholds updates",
-			[]func(*Record){hurt(withheld), asks(20*s, 60*s, 0, all...)},
+			[]func(*Record){withFault(withheld), controlReads(20*s, 60*s, 0, all...)},
 			"0s any, 1s 2s, 20s any, 43.7s 2s",
 		},
 		{
 			"that another member joins later changes nothing",
-			[]func(*Record){hurt(withheld), asks(20*s, 60*s, 0, all...), asks(50*s, 60*s, 0, "m4"), func(r *Record) {
+			[]func(*Record){withFault(withheld), controlReads(20*s, 60*s, 0, all...), controlReads(50*s, 60*s, 0, "m4"), func(r *Record) {
 				r.Clusters[0].Members = append(all, "m4")
 			}},
 			"0s any, 1s 2s, 20s any, 43.7s 2s",
 		},
 		{
 			"no more while no client can hold a lease, and T afterwards",
-			[]func(*Record){asks(20*s, 40*s, -1, all...), asks(40*s, 50*s, 0, all...), func(r *Record) {
+			[]func(*Record){controlReads(20*s, 40*s, -1, all...), controlReads(40*s, 50*s, 0, all...), func(r *Record) {
 				for i := range r.Sights {
 					r.Sights[i].Lease = true
 				}
@@ -182,11 +182,11 @@ func TestAllowed(t *testing.T) {
 		},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			r := aRun()
+			r := newRecord()
 			for _, f := range test.what {
 				f(r)
 			}
-			require.Equal(t, test.want, pieces(r, r.Tenures[0]))
+			require.Equal(t, test.want, formatLimits(r, r.Tenures[0]))
 		})
 	}
 }
@@ -210,16 +210,16 @@ func TestAllowedWhileTheManagerStarts(t *testing.T) {
 		{"a later tenure begins with a start of its own", func(r *Record) { r.Tenures[0].From = 50 * s }, "50s any, 59.2s 2s"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			r := aRun()
+			r := newRecord()
 			test.change(r)
-			require.Equal(t, test.want, pieces(r, r.Tenures[0]))
+			require.Equal(t, test.want, formatLimits(r, r.Tenures[0]))
 		})
 	}
 }
 
 func TestAllowedHasNoGapAndEndsWithTheTenure(t *testing.T) {
-	r := aRun(faultOf(20*s, 40*s), lasting(30*s, 95*s, s))
-	asks(35*s, 50*s, -1, "m1")(r)
+	r := newRecord(newFault(20*s, 40*s), lastingFault(30*s, 95*s, s))
+	controlReads(35*s, 50*s, -1, "m1")(r)
 	r.Tenures[0].To = 90 * s
 	limits := r.Allowed(r.Tenures[0])
 	require.Zero(t, limits[0].From)
@@ -233,11 +233,11 @@ func TestAllowedHasNoGapAndEndsWithTheTenure(t *testing.T) {
 
 // Reports print this.
 func TestALimitSaysWhatItFollowsFrom(t *testing.T) {
-	hang := faultOf(20*s, 30*s)
+	hang := newFault(20*s, 30*s)
 	hang.Text = "HangDisk(alpha/m1)"
-	r := aRun(hang)
-	asks(60*s, 70*s, -1, "m1", "m2")(r)
-	asks(70*s, 80*s, 0, "m1", "m2")(r)
+	r := newRecord(hang)
+	controlReads(60*s, 70*s, -1, "m1", "m2")(r)
+	controlReads(70*s, 80*s, 0, "m1", "m2")(r)
 	var why []string
 	for _, l := range r.Allowed(r.Tenures[0]) {
 		require.Equal(t, l.From == 0, l.Start)
@@ -263,25 +263,25 @@ func TestDeadlineIsTheEndOfTheLastExcuse(t *testing.T) {
 	}{
 		{"nothing happened lately", 50 * s, func(*Record) {}, 50 * s},
 		{"the manager starts", 500 * ms, func(r *Record) { r.Views = nil }, 9200 * ms},
-		{"a fault has begun", 21 * s, func(r *Record) { r.Faults = []Fault{faultOf(20*s, -1)} }, 23700 * ms},
-		{"T is over", 50 * s, func(r *Record) { r.Faults = []Fault{faultOf(20*s, -1)} }, 50 * s},
-		{"no client can read: nobody knows until when", 50 * s, asks(20*s, 50*s, -1, "m1"), 50 * s},
-		{"the cluster is not the manager's", 50 * s, func(r *Record) { r.Tenures = nil; r.Faults = []Fault{faultOf(49*s, -1)} }, 50 * s},
+		{"a fault has begun", 21 * s, func(r *Record) { r.Faults = []Fault{newFault(20*s, -1)} }, 23700 * ms},
+		{"T is over", 50 * s, func(r *Record) { r.Faults = []Fault{newFault(20*s, -1)} }, 50 * s},
+		{"no client can read: nobody knows until when", 50 * s, controlReads(20*s, 50*s, -1, "m1"), 50 * s},
+		{"the cluster is not the manager's", 50 * s, func(r *Record) { r.Tenures = nil; r.Faults = []Fault{newFault(49*s, -1)} }, 50 * s},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			r := aRun()
+			r := newRecord()
 			r.End = test.now
 			test.change(r)
 			require.Equal(t, test.want, r.Deadline("alpha", r.End))
 		})
 	}
-	r := aRun(faultOf(20*s, -1))
+	r := newRecord(newFault(20*s, -1))
 	r.End = 21 * s
 	require.Equal(t, 23700*ms, r.Deadline("alpha", 22*s), "of an instant to come")
 }
 
 func TestWorstIsFurthestAboveItsLimit(t *testing.T) {
-	r := aRun(faultOf(20*s, forGood))
+	r := newRecord(newFault(20*s, neverHealed))
 	seen(21, 2.5, first, "2")(r) // while it has T
 	seen(30, 2.5, first, "3")(r)
 	seen(40, 2.25, first, "4")(r)

@@ -14,7 +14,7 @@ func (r *Record) Who() string {
 	return fmt.Sprint("manager ", r.Manager)
 }
 
-// Deed is a change of an object by the API server of a Kubernetes controller's replica.
+// Deed is a write by a replica of a Kubernetes controller: a change of an object, as its API server logged it.
 type Deed struct {
 	Cluster string
 	// At is the earliest instant at which the replica may have sent the request, and Done is when the server answered.
@@ -47,24 +47,24 @@ const (
 	Found      = "found" // no change: the object existed at the end of the run
 )
 
-// Deed records a change of an object.
+// Deed records a write to a Kubernetes object.
 func (r *Recorder) Deed(d Deed) {
-	r.do(func(_ time.Duration, rec *Record) { rec.Deeds = append(rec.Deeds, d) })
+	r.update(func(_ time.Duration, rec *Record) { rec.Deeds = append(rec.Deeds, d) })
 }
 
 // ObjectWatch records that a replica has started to watch objects, such as "pods default". Call ended when the watch ends.
 func (r *Recorder) ObjectWatch(cluster, objects string) (ended func()) {
 	var i int
-	r.do(func(at time.Duration, rec *Record) {
+	r.update(func(at time.Duration, rec *Record) {
 		i = len(rec.ObjectWatches)
 		rec.ObjectWatches = append(rec.ObjectWatches, Watch{Cluster: cluster, Key: objects, Opened: at, Closed: -1})
 	})
-	return func() { r.do(func(at time.Duration, rec *Record) { rec.ObjectWatches[i].Closed = at }) }
+	return func() { r.update(func(at time.Duration, rec *Record) { rec.ObjectWatches[i].Closed = at }) }
 }
 
 // LeaseObject records that a replica has read or tried to write the Lease object at an etcd key.
 func (r *Recorder) LeaseObject(key string) {
-	r.do(func(_ time.Duration, rec *Record) {
+	r.update(func(_ time.Duration, rec *Record) {
 		if !slices.Contains(rec.LeaseObjects, key) {
 			rec.LeaseObjects = append(rec.LeaseObjects, key)
 		}

@@ -22,8 +22,8 @@ type rank int
 
 const (
 	rankNote rank = iota
-	rankManaged
-	rankHealed
+	rankTenure
+	rankHeal
 	rankFault
 	rankLoss
 	rankLeader
@@ -37,7 +37,7 @@ const (
 	rankKeys
 	rankCheck
 	rankClose
-	rankLeft
+	rankLeftover
 	rankEnd
 )
 
@@ -102,14 +102,14 @@ func (r *Record) managerLines(o TranscriptOptions) (l lines) {
 
 func (r *Record) tenureLines(l *lines) {
 	if r.ManagerStart >= 0 {
-		l.add(r.ManagerStart, rankManaged, "", "", "manager started")
+		l.add(r.ManagerStart, rankTenure, "", "", "manager started")
 	}
 	for _, t := range r.Tenures {
 		if t.From > r.ManagerStart {
-			l.add(t.From, rankManaged, t.Cluster, "", "given to the manager")
+			l.add(t.From, rankTenure, t.Cluster, "", "given to the manager")
 		}
 		if t.To >= 0 {
-			l.add(t.To, rankManaged, t.Cluster, "", "taken from the manager")
+			l.add(t.To, rankTenure, t.Cluster, "", "taken from the manager")
 		}
 	}
 	if r.ManagerClose >= 0 {
@@ -119,7 +119,7 @@ func (r *Record) tenureLines(l *lines) {
 		l.add(r.ManagerClosed, rankClose, "", "", "manager closed after "+Stamp(r.ManagerClosed-r.ManagerClose))
 	}
 	for _, left := range r.Left {
-		l.add(left.At, rankLeft, "", "", fmt.Sprintf("left after %s: %s", left.After, left.What))
+		l.add(left.At, rankLeftover, "", "", fmt.Sprintf("left after %s: %s", left.After, left.What))
 	}
 }
 
@@ -134,7 +134,7 @@ func (r *Record) faultLines(l *lines) {
 		}
 		l.add(f.From, rankFault, f.Scope.Cluster, member, f.Text+" begins")
 		if f.To >= 0 {
-			l.add(f.To, rankHealed, f.Scope.Cluster, member, fmt.Sprintf("%s healed after %s", f.Text, Stamp(f.To-f.From)))
+			l.add(f.To, rankHeal, f.Scope.Cluster, member, fmt.Sprintf("%s healed after %s", f.Text, Stamp(f.To-f.From)))
 		}
 	}
 	for _, loss := range r.Losses {
@@ -245,10 +245,10 @@ func (r *Record) keyLines(l *lines) {
 	for _, k := range r.Keys {
 		var parts []string
 		if len(k.Missing) > 0 {
-			parts = append(parts, "own keys missing: "+keys(k.Missing))
+			parts = append(parts, "own keys missing: "+formatKeys(k.Missing))
 		}
 		if len(k.Foreign) > 0 {
-			parts = append(parts, "other clients' keys missing: "+keys(k.Foreign))
+			parts = append(parts, "other clients' keys missing: "+formatKeys(k.Foreign))
 		}
 		if len(parts) == 0 {
 			parts = append(parts, "all keys present")
@@ -264,9 +264,9 @@ func (r *Record) ownerLines(l *lines) {
 		if o.Granted {
 			claims = "holds the lease " + o.Thing.String()
 		}
-		l.add(o.From, rankOwner, o.Cluster, "", claims+under(o.Lease))
+		l.add(o.From, rankOwner, o.Cluster, "", claims+leaseSuffix(o.Lease))
 		if to := r.OwnedUntil(o); to < r.End {
-			l.add(to, rankOwner, o.Cluster, "", "no longer "+claims+under(o.Lease))
+			l.add(to, rankOwner, o.Cluster, "", "no longer "+claims+leaseSuffix(o.Lease))
 		}
 	}
 }
@@ -274,13 +274,13 @@ func (r *Record) ownerLines(l *lines) {
 func (r *Record) holdingLines(l *lines) {
 	for _, h := range r.Holdings {
 		if h.To >= 0 {
-			l.add(h.To, rankKeys, h.Cluster, h.Member, "owner's key "+shown.Value(h.Key)+" is gone"+under(h.Lease))
+			l.add(h.To, rankKeys, h.Cluster, h.Member, "owner's key "+shown.Value(h.Key)+" is gone"+leaseSuffix(h.Lease))
 		}
 	}
 }
 
-// under names a lease of etcd, if there is one.
-func under(lease int64) string {
+// leaseSuffix returns " (lease ID)", or "" if there is no lease.
+func leaseSuffix(lease int64) string {
 	if lease == 0 {
 		return ""
 	}
@@ -289,13 +289,13 @@ func under(lease int64) string {
 
 func (r *Record) errorLines(l *lines) {
 	for _, e := range r.Errors {
-		said := strings.Split(e.Text, "\n")
-		for i, line := range said {
-			said[i] = shown.Error(line) // a manager may name keys and values in it
+		parts := strings.Split(e.Text, "\n")
+		for i, line := range parts {
+			parts[i] = shown.Error(line) // a manager may name keys and values in it
 		}
-		text := "error: " + strings.Join(said, "\n")
+		text := "error: " + strings.Join(parts, "\n")
 		if e.Idle > 0 {
-			text = fmt.Sprintf("idle timeout of %v: %s", e.Idle, strings.Join(said, "\n"))
+			text = fmt.Sprintf("idle timeout of %v: %s", e.Idle, strings.Join(parts, "\n"))
 		}
 		l.add(e.At, rankError, e.Cluster, "", text)
 	}
@@ -304,7 +304,7 @@ func (r *Record) errorLines(l *lines) {
 	}
 }
 
-func keys(list []string) string {
+func formatKeys(list []string) string {
 	list = slices.Sorted(slices.Values(list))
 	for i, key := range list {
 		list[i] = shown.Value(key)

@@ -17,7 +17,7 @@ type Work struct {
 
 // Work records a sign that the program acts as the holder of its lock.
 func (r *Recorder) Work(w Work) {
-	r.do(func(_ time.Duration, rec *Record) { rec.Work = append(rec.Work, w) })
+	r.update(func(_ time.Duration, rec *Record) { rec.Work = append(rec.Work, w) })
 }
 
 // Lock is the lock of programs that are judged by their [Work]. Its holder has the oldest key under a lease from Key up to End. An empty
@@ -35,7 +35,7 @@ func (l Lock) String() string { return l.keys().String() }
 
 // Lock sets [Run.Lock] and its From. The lock is the only thing that the managers can own.
 func (r *Recorder) Lock(l Lock) {
-	r.do(func(at time.Duration, rec *Record) {
+	r.update(func(at time.Duration, rec *Record) {
 		l.From = at
 		rec.Lock, rec.Things = l, []string{l.Key}
 	})

@@ -39,8 +39,8 @@ func (r *Record) Lost(cluster string, of Lost) bool {
 
 // Unserved reports whether the control client was unable to read, or to hold a lease, at any time since an instant.
 func (r *Record) Unserved(cluster string, since time.Duration) bool {
-	was := r.Trouble(cluster)
-	return slices.ContainsFunc(slices.Concat(was.Unreadable, was.NoLease), func(s trouble.Span) bool { return s.To >= since })
+	times := r.Trouble(cluster)
+	return slices.ContainsFunc(slices.Concat(times.Unreadable, times.NoLease), func(s trouble.Span) bool { return s.To >= since })
 }
 
 // QuorumAfter reports whether a cluster would have a quorum, with the faults in force, after members have joined and left it. It is for

@@ -12,14 +12,14 @@ import (
 // Cluster events are recorded once; a manager's actions are in its own record.
 func TestEachManagerHasARecordOfItsOwn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		rec := recorder()
+		rec := newTestRecorder()
 		rec.Leader("alpha", "m1", 2)
 		healed := rec.Fault(Fault{Text: "Kill(alpha/m3)", Scope: ScopeOf("alpha", Crippled, "m3")})
 		rec.Commit(Commit{Cluster: "alpha", Subject: first, Value: "1"})
 		rec.Restored("alpha", 1, map[Subject]string{first: "0"})
 		rec.Given("alpha")
 		rec.View(View{Cluster: "alpha", Changes: []Change{{first, "1"}}})
-		pass(s)
+		sleep(s)
 
 		rival := rec.Fork()
 		require.Same(t, rival, rec.Of(2))
@@ -35,11 +35,11 @@ func TestEachManagerHasARecordOfItsOwn(t *testing.T) {
 		rival.Watch("alpha", "m2", "/k", false)
 		require.True(t, rival.Complete("alpha"))
 		require.False(t, rec.Complete("alpha"))
-		pass(s)
+		sleep(s)
 		healed()
 		over()
 		rival.ManagerClosing()
-		pass(s)
+		sleep(s)
 		rival.ManagerClosed()
 		r := rec.Finish()
 
@@ -63,7 +63,7 @@ func TestEachManagerHasARecordOfItsOwn(t *testing.T) {
 // A fault aimed at one manager does not cut off the others.
 func TestAFaultOfOneManagerIsNoneOfAnother(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		rec := recorder()
+		rec := newTestRecorder()
 		aimed := Fault{
 			Text: "BlackholeManager(alpha, 2)", Scope: ScopeOf("alpha", Unreachable, "m1", "m2", "m3"),
 		}
@@ -71,9 +71,9 @@ func TestAFaultOfOneManagerIsNoneOfAnother(t *testing.T) {
 		rec.Fault(aimed)
 		rival := rec.Fork()
 		third := rec.Fork()
-		pass(s)
+		sleep(s)
 		rec.Fault(aimed)
-		pass(s)
+		sleep(s)
 		for _, r := range []*Recorder{rec, third} {
 			r.Look(func(r *Record) {
 				require.Len(t, r.Faults, 2)
@@ -88,24 +88,24 @@ func TestAFaultOfOneManagerIsNoneOfAnother(t *testing.T) {
 
 func TestAClaimEndsWithItsOwnLimitIfThatIsFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		rec := recorder()
+		rec := newTestRecorder()
 		limited := rec.Owns(Ownership{Cluster: "alpha", Thing: first, Until: 5 * s})
 		ended := rec.Owns(Ownership{Cluster: "alpha", Thing: first, Until: 5 * s})
 		unlimited := rec.Owns(Ownership{Cluster: "alpha", Thing: first, Until: -1})
 		limited.Until(6 * s)
-		pass(2 * s)
+		sleep(2 * s)
 		ended.End(rec.Now())
 		ended.Until(9 * s) // too late
-		pass(8 * s)
+		sleep(8 * s)
 		limited.End(rec.Now())
 		unlimited.End(rec.Now())
 		open := rec.Owns(Ownership{Cluster: "alpha", Thing: first, Until: -1})
 		gone := rec.Held(Holding{Cluster: "alpha", Key: "/k"})
-		pass(s)
+		sleep(s)
 		gone("m1", 7)
 		gone("m2", 8)
 		rec.ManagerClosing()
-		pass(s)
+		sleep(s)
 		_ = open
 		r := rec.Finish()
 		require.Equal(t, 6*s, r.OwnedUntil(r.Owned[0]))
@@ -166,7 +166,7 @@ func TestAClaimRestsOnTheManagersOwnKey(t *testing.T) {
 				r.Holdings = append(r.Holdings, h)
 			}
 			r.Owned = []Ownership{{Cluster: "alpha", Thing: first, Key: "/jobs/", From: 10 * s, To: -1, Until: -1}}
-			nameKeys(r)
+			resolveClaimKeys(r)
 			require.Equal(t, test.want, r.Owned[0].Lease)
 		})
 	}

@@ -62,7 +62,7 @@ type Lease struct {
 	Returned bool
 }
 
-// Taken is a key that a fault may have taken from its owner at an instant, alone or with its lease. Nothing tells the owner.
+// Taken is a key that a fault may have deleted at an instant, alone or with its lease. Its owner is not notified.
 type Taken struct {
 	Cluster, Key string
 	At           time.Duration
@@ -70,20 +70,20 @@ type Taken struct {
 
 // TakesKeys records that a fault is about to take keys from their owners.
 func (r *Recorder) TakesKeys(cluster string, keys ...string) {
-	r.do(func(at time.Duration, rec *Record) {
+	r.update(func(at time.Duration, rec *Record) {
 		for _, key := range keys {
 			rec.Taken = append(rec.Taken, Taken{cluster, key, at})
 		}
 	})
 }
 
-// nameKeys completes the claims of managers that name only the prefix of a thing. Each claim rests on the manager's longest-lived key under
+// resolveClaimKeys completes the claims of managers that name only the prefix of a thing. Each claim rests on the manager's longest-lived key under
 // that prefix that is not under another manager's lease. On an external cluster the owners of keys are unknown, so it rests on the oldest
 // surviving key, which the others wait for.
-func nameKeys(managers ...*Record) {
-	of := map[Lease]int{}
+func resolveClaimKeys(managers ...*Record) {
+	grantee := map[Lease]int{}
 	for _, l := range managers[0].Leases {
-		of[Lease{Cluster: l.Cluster, ID: l.ID}] = l.Manager
+		grantee[Lease{Cluster: l.Cluster, ID: l.ID}] = l.Manager
 	}
 	for _, m := range managers {
 		for i := range m.Owned {
@@ -93,7 +93,7 @@ func nameKeys(managers ...*Record) {
 			}
 			prefix := o.Key
 			for _, h := range m.Holdings {
-				by, known := of[Lease{Cluster: h.Cluster, ID: h.Lease}]
+				by, known := grantee[Lease{Cluster: h.Cluster, ID: h.Lease}]
 				lasts := m.Ended(h.To)
 				if m.Beside > 0 && lasts > o.From+calm {
 					lasts = math.MaxInt64 - time.Duration(h.Created)
@@ -111,7 +111,7 @@ func nameKeys(managers ...*Record) {
 // too.
 func (r *Recorder) Owns(o Ownership) *OpenOwnership {
 	open := &OpenOwnership{recorder: r, index: -1}
-	r.do(func(at time.Duration, rec *Record) {
+	r.update(func(at time.Duration, rec *Record) {
 		open.index = len(rec.Owned)
 		if o.To = -1; !o.Granted {
 			o.From = at
@@ -138,7 +138,7 @@ func (o *OpenOwnership) End(at time.Duration) {
 }
 
 func (o *OpenOwnership) change(f func(*Ownership)) {
-	o.recorder.do(func(_ time.Duration, rec *Record) {
+	o.recorder.update(func(_ time.Duration, rec *Record) {
 		if o.index >= 0 && rec.Owned[o.index].To < 0 {
 			f(&rec.Owned[o.index])
 		}
@@ -149,13 +149,13 @@ func (o *OpenOwnership) change(f func(*Ownership)) {
 // To, Gone and Member.
 func (r *Recorder) Held(h Holding) (gone func(member string, revision int64)) {
 	i := -1
-	r.do(func(at time.Duration, rec *Record) {
+	r.update(func(at time.Duration, rec *Record) {
 		i = len(rec.Holdings)
 		h.From, h.To = at, -1
 		rec.Holdings = append(rec.Holdings, h)
 	})
 	return func(member string, revision int64) {
-		r.do(func(at time.Duration, rec *Record) {
+		r.update(func(at time.Duration, rec *Record) {
 			if i >= 0 && rec.Holdings[i].To < 0 {
 				rec.Holdings[i].To, rec.Holdings[i].Gone, rec.Holdings[i].Member = at, revision, member
 			}
@@ -165,7 +165,7 @@ func (r *Recorder) Held(h Holding) (gone func(member string, revision int64)) {
 
 // Granted records that the manager received a new lease.
 func (r *Recorder) Granted(cluster string, id int64) {
-	r.do(func(at time.Duration, rec *Record) {
+	r.update(func(at time.Duration, rec *Record) {
 		rec.Leases = append(rec.Leases, Lease{Cluster: cluster, ID: id, Manager: rec.Manager, At: at, Renewed: at})
 	})
 }
@@ -175,13 +175,13 @@ func (r *Recorder) Renewed(cluster string, id int64) {
 	r.lease(cluster, id, func(l *Lease, at time.Duration) { l.Renewed = at })
 }
 
-// Returns records that the manager is about to ask for a lease to be revoked.
+// Returns records that the manager is about to request the revocation of a lease.
 func (r *Recorder) Returns(cluster string, id int64) {
 	r.lease(cluster, id, func(l *Lease, _ time.Duration) { l.Returned = true })
 }
 
 func (r *Recorder) lease(cluster string, id int64, change func(l *Lease, at time.Duration)) {
-	r.do(func(at time.Duration, rec *Record) {
+	r.update(func(at time.Duration, rec *Record) {
 		for i, l := range slices.Backward(rec.Leases) { // a client that chooses its IDs may be granted the same one again
 			if l.Cluster == cluster && l.ID == id {
 				change(&rec.Leases[i], at)

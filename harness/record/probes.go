@@ -18,20 +18,20 @@ type Probe struct {
 
 // Probe records a probe that has ended.
 func (r *Recorder) Probe(p Probe) {
-	r.do(func(_ time.Duration, rec *Record) { rec.Probes = append(rec.Probes, p) })
+	r.update(func(_ time.Duration, rec *Record) { rec.Probes = append(rec.Probes, p) })
 }
 
-// sampled reports whether the view comes from probes.
-func (r *Record) sampled() bool { return len(r.Probes) > 0 && r.Probes[0].View }
+// viewIsSampled reports whether the view comes from probes.
+func (r *Record) viewIsSampled() bool { return len(r.Probes) > 0 && r.Probes[0].View }
 
 // sampleAge is how much older than the program's data a view from probes usually is: the time from the start of one probe to the end of
 // the next.
 const sampleAge = 750 * time.Millisecond
 
-// sampling returns by how much a view from probes may lag behind the program's data. A failed probe shows no value, old or new, so it does
+// samplingLag returns by how much a view from probes may lag behind the program's data. A failed probe shows no value, old or new, so it does
 // not age the view.
-func (r *Record) sampling() []trouble.Late {
-	if !r.sampled() {
+func (r *Record) samplingLag() []trouble.Late {
+	if !r.viewIsSampled() {
 		return nil
 	}
 	late := []trouble.Late{{Span: trouble.Span{To: r.End, Why: "nothing was wrong, and probes sample the view"}, By: sampleAge}}
@@ -52,10 +52,10 @@ func (r *Record) sampling() []trouble.Late {
 	return late
 }
 
-// harmless reports whether a pause of the load leaves a view from probes nothing to recover from: no fault and no deletion came before its
+// pauseIsHarmless reports whether a pause of the load leaves a view from probes nothing to recover from: no fault and no deletion came before its
 // end. A dropped update then shows in every pause, and not only in the first.
-func (r *Record) harmless(rest Rest) bool {
-	return r.sampled() && r.Disturbed() > rest.To &&
+func (r *Record) pauseIsHarmless(rest Rest) bool {
+	return r.viewIsSampled() && r.Disturbed() > rest.To &&
 		!slices.ContainsFunc(r.Commits, func(c Commit) bool { return c.Value == "" && c.At <= rest.To })
 }
 

@@ -11,52 +11,52 @@ import (
 
 // Recorder fills the Record of one manager while a world runs. It is safe for concurrent use, and its methods return at once.
 type Recorder struct {
-	*world
-	r       Record
-	live    map[string]*series // by cluster, the staleness of its latest tenure up to now
-	traffic map[[2]string]int  // by cluster and method, the index of its latest second with traffic
-	asked   map[string]string  // by cluster, the member that its clients have asked last
+	*sharedState
+	r          Record
+	live       map[string]*series // by cluster, the staleness of its latest tenure up to now
+	traffic    map[[2]string]int  // by cluster and method, the index of its latest second with traffic
+	lastMember map[string]string  // by cluster, the member that its clients have asked last
 }
 
-// world is what the recorders of all managers of a world share.
-type world struct {
+// sharedState is what the recorders of all managers of a world share.
+type sharedState struct {
 	start time.Time
 
-	mu       sync.Mutex // guards the fields below, and the recorders' fields
-	run      Run
-	finished bool
-	managers []*Recorder
-	discard  *Recorder            // records nothing
-	written  map[[2]string]string // by cluster and key, what managers have written last
+	mu         sync.Mutex // guards the fields below, and the recorders' fields
+	run        Run
+	finished   bool
+	recorders  []*Recorder
+	discard    *Recorder            // records nothing
+	lastValues map[[2]string]string // by cluster and key, what managers have written last
 }
 
 // NewRecorder starts the record of a world and its first manager. Its instants count from now.
 func NewRecorder(t bound.Timing) *Recorder {
 	now := time.Now()
-	discard := (&world{start: now, finished: true, written: map[[2]string]string{}}).manager()
-	return (&world{start: now, run: Run{Timing: t}, discard: discard, written: map[[2]string]string{}}).manager()
+	discard := (&sharedState{start: now, finished: true, lastValues: map[[2]string]string{}}).addRecorder()
+	return (&sharedState{start: now, run: Run{Timing: t}, discard: discard, lastValues: map[[2]string]string{}}).addRecorder()
 }
 
-func (w *world) manager() *Recorder {
+func (w *sharedState) addRecorder() *Recorder {
 	m := &Recorder{
-		world: w, live: map[string]*series{}, traffic: map[[2]string]int{}, asked: map[string]string{},
+		sharedState: w, live: map[string]*series{}, traffic: map[[2]string]int{}, lastMember: map[string]string{},
 	}
-	w.managers = append(w.managers, m)
-	m.r = Record{Run: &w.run, Manager: len(w.managers), ManagerStart: -1, ManagerReady: -1, ManagerClose: -1, ManagerClosed: -1}
+	w.recorders = append(w.recorders, m)
+	m.r = Record{Run: &w.run, Manager: len(w.recorders), ManagerStart: -1, ManagerReady: -1, ManagerClose: -1, ManagerClosed: -1}
 	m.r.Told = map[string]*told.Log{}
 	return m
 }
 
 // Retime replaces the timing for the whole record.
 func (r *Recorder) Retime(t bound.Timing) {
-	r.do(func(_ time.Duration, rec *Record) { rec.Timing = t })
+	r.update(func(_ time.Duration, rec *Record) { rec.Timing = t })
 }
 
 // Fork makes the recorder of an additional manager of the same world.
 func (r *Recorder) Fork() *Recorder {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.manager()
+	return r.addRecorder()
 }
 
 // Of returns the recorder of the manager with this number, starting at 1, or the first manager's if there is no such manager. A negative
@@ -67,10 +67,10 @@ func (r *Recorder) Of(manager int) *Recorder {
 	switch {
 	case manager < 0:
 		return r.discard
-	case manager < 1 || manager > len(r.managers):
+	case manager < 1 || manager > len(r.recorders):
 		manager = 1
 	}
-	return r.managers[manager-1]
+	return r.recorders[manager-1]
 }
 
 // Empty is the record of a world that never started.
@@ -80,14 +80,14 @@ func Empty() *Record { return NewRecorder(bound.Timing{}).Finish() }
 func (r *Recorder) Asked(cluster, member string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.asked[cluster] = member
+	r.lastMember[cluster] = member
 }
 
 // Writes notes that a manager is about to write a key.
 func (r *Recorder) Writes(cluster, key, value string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.written[[2]string{cluster, key}] = value
+	r.lastValues[[2]string{cluster, key}] = value
 }
 
 // Written returns the values of the keys of a cluster that managers have written.
@@ -95,7 +95,7 @@ func (r *Recorder) Written(cluster string) map[string]string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	keys := map[string]string{}
-	for of, value := range r.written {
+	for of, value := range r.lastValues {
 		if of[0] == cluster {
 			keys[of[1]] = value
 		}
@@ -108,14 +108,14 @@ func (r *Recorder) Written(cluster string) map[string]string {
 func (r *Recorder) LastAsked(cluster string) string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.asked[cluster]
+	return r.lastMember[cluster]
 }
 
 // Now returns the current instant on the record's clock.
 func (r *Recorder) Now() time.Duration { return time.Since(r.start) }
 
-// do changes the record, unless it is finished.
-func (r *Recorder) do(change func(at time.Duration, rec *Record)) {
+// update changes the record, unless it is finished.
+func (r *Recorder) update(change func(at time.Duration, rec *Record)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !r.finished {
@@ -125,7 +125,7 @@ func (r *Recorder) do(change func(at time.Duration, rec *Record)) {
 
 // Cluster adds a cluster.
 func (r *Recorder) Cluster(name string, members []string) {
-	r.do(func(_ time.Duration, rec *Record) {
+	r.update(func(_ time.Duration, rec *Record) {
 		rec.Clusters = append(rec.Clusters, Cluster{Name: name, Members: slices.Clone(members)})
 	})
 }
@@ -139,14 +139,14 @@ func (r *Recorder) Joined(cluster, member string) {
 func (r *Recorder) Departed(cluster, member string) {
 	r.membership(cluster, func(c *Cluster) {
 		c.Gone = append(c.Gone, member)
-		if r.asked[cluster] == member {
-			delete(r.asked, cluster)
+		if r.lastMember[cluster] == member {
+			delete(r.lastMember, cluster)
 		}
 	})
 }
 
 func (r *Recorder) membership(cluster string, change func(*Cluster)) {
-	r.do(func(_ time.Duration, rec *Record) {
+	r.update(func(_ time.Duration, rec *Record) {
 		if i := slices.IndexFunc(rec.Clusters, func(c Cluster) bool { return c.Name == cluster }); i >= 0 {
 			change(&rec.Clusters[i])
 		}
@@ -155,28 +155,28 @@ func (r *Recorder) membership(cluster string, change func(*Cluster)) {
 
 // Kinds sets which kinds of facts the manager shows. Commits of other kinds are not recorded, and earlier ones are dropped.
 func (r *Recorder) Kinds(kinds []Kind) {
-	r.do(func(_ time.Duration, rec *Record) {
+	r.update(func(_ time.Duration, rec *Record) {
 		rec.Kinds = kinds
-		rec.Commits = slices.DeleteFunc(rec.Commits, func(c Commit) bool { _, shown := rec.Kind(c.Subject.Kind); return !shown })
+		rec.Commits = slices.DeleteFunc(rec.Commits, func(c Commit) bool { _, known := rec.Kind(c.Subject.Kind); return !known })
 		clear(r.live)
 	})
 }
 
 // Watching sets Record.Prefixes, Record.Streams and Record.Things.
 func (r *Recorder) Watching(prefixes, streams int, things []string) {
-	r.do(func(_ time.Duration, rec *Record) { rec.Prefixes, rec.Streams, rec.Things = prefixes, streams, things })
+	r.update(func(_ time.Duration, rec *Record) { rec.Prefixes, rec.Streams, rec.Things = prefixes, streams, things })
 }
 
-// Beside sets [Run.Beside].
+// Beside records that the clusters are external, and how stale a view may therefore be. See [Run.Beside].
 func (r *Recorder) Beside(within time.Duration) {
-	r.do(func(_ time.Duration, rec *Record) { rec.Beside = within })
+	r.update(func(_ time.Duration, rec *Record) { rec.Beside = within })
 }
 
 // Commit records the updates of one transaction whose writer has just received the response. The caller sets Begun; Commit sets At.
 func (r *Recorder) Commit(commits ...Commit) {
-	r.do(func(at time.Duration, rec *Record) {
+	r.update(func(at time.Duration, rec *Record) {
 		for _, c := range commits {
-			if _, shown := rec.Kind(c.Subject.Kind); shown {
+			if _, known := rec.Kind(c.Subject.Kind); known {
 				r.commit(at, c)
 			}
 		}
@@ -186,7 +186,7 @@ func (r *Recorder) Commit(commits ...Commit) {
 func (r *Recorder) commit(at time.Duration, c Commit) {
 	c.At, c.History = at, r.r.History(c.Cluster, at)
 	r.run.Commits = append(r.run.Commits, c)
-	for _, m := range r.managers {
+	for _, m := range r.recorders {
 		m.series(c.Cluster).commit(c)
 	}
 }
@@ -195,7 +195,7 @@ func (r *Recorder) commit(at time.Duration, c Commit) {
 // undone are the writes that may have been committed before and are not on record.
 func (r *Recorder) Restored(cluster string, revision int64, facts map[Subject]string, undone ...Commit) {
 	r.Commit(undone...)
-	r.do(func(at time.Duration, rec *Record) {
+	r.update(func(at time.Duration, rec *Record) {
 		rec.Restores = append(rec.Restores, Restore{Cluster: cluster, At: at, Revision: revision})
 		for _, s := range rec.subjects(cluster, facts) {
 			r.commit(at, Commit{Begun: at, Cluster: cluster, Subject: s, Value: facts[s], Revision: revision, Restored: true})
@@ -205,7 +205,7 @@ func (r *Recorder) Restored(cluster string, revision int64, facts map[Subject]st
 
 // View records a change of what the manager shows.
 func (r *Recorder) View(v View) {
-	r.do(func(at time.Duration, rec *Record) {
+	r.update(func(at time.Duration, rec *Record) {
 		v.At = at
 		for _, t := range rec.Tenures {
 			if t.Cluster == v.Cluster {
@@ -213,7 +213,7 @@ func (r *Recorder) View(v View) {
 			}
 		}
 		rec.Views = append(rec.Views, v)
-		r.series(v.Cluster).see(v.Changes)
+		r.series(v.Cluster).applyView(v.Changes)
 	})
 }
 
@@ -268,7 +268,7 @@ func (r *Recorder) Complete(cluster string) bool {
 
 // Health records what the manager reports about its view from now on.
 func (r *Recorder) Health(h Health) {
-	r.do(func(at time.Duration, rec *Record) {
+	r.update(func(at time.Duration, rec *Record) {
 		h.At = at
 		rec.Healths = append(rec.Healths, h)
 	})
@@ -276,7 +276,7 @@ func (r *Recorder) Health(h Health) {
 
 // Error records a new error of a view.
 func (r *Recorder) Error(e ViewError) {
-	r.do(func(at time.Duration, rec *Record) {
+	r.update(func(at time.Duration, rec *Record) {
 		e.At = at
 		rec.Errors = append(rec.Errors, e)
 	})
@@ -284,7 +284,7 @@ func (r *Recorder) Error(e ViewError) {
 
 // Answer records a call to the manager that misbehaved.
 func (r *Recorder) Answer(a Answer) {
-	r.do(func(at time.Duration, rec *Record) {
+	r.update(func(at time.Duration, rec *Record) {
 		a.At = at
 		rec.Answers = append(rec.Answers, a)
 	})
@@ -293,13 +293,13 @@ func (r *Recorder) Answer(a Answer) {
 // Fault records that a fault began. It returns a function that records the fault's end; further calls of the function do nothing.
 func (r *Recorder) Fault(f Fault) (healed func()) {
 	i := -1
-	r.do(func(at time.Duration, rec *Record) {
+	r.update(func(at time.Duration, rec *Record) {
 		i = len(rec.Faults)
 		f.From, f.To = at, -1
 		rec.Faults = append(rec.Faults, f)
 	})
 	return func() {
-		r.do(func(at time.Duration, rec *Record) {
+		r.update(func(at time.Duration, rec *Record) {
 			if i >= 0 && rec.Faults[i].To < 0 {
 				rec.Faults[i].To = at
 			}
@@ -310,12 +310,12 @@ func (r *Recorder) Fault(f Fault) (healed func()) {
 // Rest records that a cluster's load was stopped. It returns a function that records that the load has resumed.
 func (r *Recorder) Rest(cluster string) (over func()) {
 	i := -1
-	r.do(func(at time.Duration, rec *Record) {
+	r.update(func(at time.Duration, rec *Record) {
 		i = len(rec.Rests)
 		rec.Rests = append(rec.Rests, Rest{Cluster: cluster, From: at, To: -1})
 	})
 	return func() {
-		r.do(func(at time.Duration, rec *Record) {
+		r.update(func(at time.Duration, rec *Record) {
 			if i >= 0 && rec.Rests[i].To < 0 {
 				rec.Rests[i].To = at
 			}
@@ -325,14 +325,14 @@ func (r *Recorder) Rest(cluster string) (over func()) {
 
 // Leader records which member a majority follows from now on; an empty member means none.
 func (r *Recorder) Leader(cluster, member string, term uint64) {
-	r.do(func(at time.Duration, rec *Record) {
+	r.update(func(at time.Duration, rec *Record) {
 		rec.Leaders = append(rec.Leaders, Leader{At: at, Cluster: cluster, Member: member, Term: term})
 	})
 }
 
 // Belief records what a member believes about itself from now on.
 func (r *Recorder) Belief(b Belief) {
-	r.do(func(at time.Duration, rec *Record) {
+	r.update(func(at time.Duration, rec *Record) {
 		b.At = at
 		rec.Beliefs = append(rec.Beliefs, b)
 	})
@@ -340,12 +340,12 @@ func (r *Recorder) Belief(b Belief) {
 
 // Unsure records a period in which the writes to a cluster are not known for certain.
 func (r *Recorder) Unsure(u Unsure) {
-	r.do(func(_ time.Duration, rec *Record) { rec.Unsure = append(rec.Unsure, u) })
+	r.update(func(_ time.Duration, rec *Record) { rec.Unsure = append(rec.Unsure, u) })
 }
 
 // Keys records which keys are missing in a cluster from now on.
 func (r *Recorder) Keys(k Keys) {
-	r.do(func(at time.Duration, rec *Record) {
+	r.update(func(at time.Duration, rec *Record) {
 		k.At = at
 		rec.Keys = append(rec.Keys, k)
 	})
@@ -353,14 +353,14 @@ func (r *Recorder) Keys(k Keys) {
 
 // Left records that something was still there after the event that should have ended it.
 func (r *Recorder) Left(after, what string) {
-	r.do(func(at time.Duration, rec *Record) {
+	r.update(func(at time.Duration, rec *Record) {
 		rec.Left = append(rec.Left, Leftover{At: at, After: after, What: what})
 	})
 }
 
 // LeftGoroutine is like Left, for a goroutine.
 func (r *Recorder) LeftGoroutine(after, stack string) {
-	r.do(func(at time.Duration, rec *Record) {
+	r.update(func(at time.Duration, rec *Record) {
 		rec.Left = append(rec.Left, Leftover{At: at, After: after, What: stack, Goroutine: true})
 	})
 }
@@ -370,7 +370,7 @@ func (r *Recorder) Note(text string) { r.AddNote(Note{Text: text}) }
 
 // AddNote records a note. The caller sets all fields but At.
 func (r *Recorder) AddNote(n Note) {
-	r.do(func(at time.Duration, rec *Record) {
+	r.update(func(at time.Duration, rec *Record) {
 		n.At = at
 		rec.Notes = append(rec.Notes, n)
 	})
@@ -378,7 +378,7 @@ func (r *Recorder) AddNote(n Note) {
 
 // Check records something that the scenario required, with its verdict.
 func (r *Recorder) Check(e Expectation) {
-	r.do(func(at time.Duration, rec *Record) {
+	r.update(func(at time.Duration, rec *Record) {
 		e.At = at
 		rec.Checks = append(rec.Checks, e)
 	})

@@ -12,10 +12,10 @@ import (
 	"github.com/stormwatch/stormwatch/harness/bound"
 )
 
-// pass lets virtual time pass. It must be called in a bubble, so it takes no real time.
-func pass(d time.Duration) { <-time.After(d) }
+// sleep lets virtual time pass. It must be called in a bubble, so it takes no real time.
+func sleep(d time.Duration) { <-time.After(d) }
 
-func recorder() *Recorder {
+func newTestRecorder() *Recorder {
 	r := NewRecorder(bound.Production())
 	r.Cluster("alpha", []string{"m1", "m2", "m3"})
 	r.Kinds([]Kind{{Name: first.Kind}})
@@ -24,7 +24,7 @@ func recorder() *Recorder {
 
 func TestRecorderStampsEachEventWithItsInstant(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		rec := recorder()
+		rec := newTestRecorder()
 		var watch *OpenWatch
 		var healed, over func()
 		events := []func(){
@@ -52,10 +52,10 @@ func TestRecorderStampsEachEventWithItsInstant(t *testing.T) {
 			func() { rec.Left("Close", "a goroutine") },
 		}
 		for _, event := range events {
-			pass(s)
+			sleep(s)
 			event()
 		}
-		pass(s)
+		sleep(s)
 		r := rec.Finish()
 		got := []time.Duration{
 			r.ManagerStart, r.Tenures[0].From, r.Commits[0].At, r.Views[0].At, r.Errors[0].At, r.Answers[0].At, r.Leaders[0].At,
@@ -72,18 +72,18 @@ func TestRecorderStampsEachEventWithItsInstant(t *testing.T) {
 }
 
 func TestRecorderKeepsNoCommitsOfKindsThatTheManagerDoesNotShow(t *testing.T) {
-	rec := recorder()
+	rec := newTestRecorder()
 	rec.Commit(Commit{Cluster: "alpha", Subject: Subject{Kind: "weather", Name: "here"}, Value: "fine"})
 	require.Empty(t, rec.Finish().Commits)
 }
 
 func TestAFaultEndsWhenItIsHealedFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		rec := recorder()
+		rec := newTestRecorder()
 		healFirst, healSecond := rec.Fault(Fault{}), rec.Fault(Fault{})
-		pass(s)
+		sleep(s)
 		healFirst()
-		pass(s)
+		sleep(s)
 		healFirst() // a second call does nothing
 		r := rec.Finish()
 		healSecond() // after Finish, so it is not recorded
@@ -93,7 +93,7 @@ func TestAFaultEndsWhenItIsHealedFirst(t *testing.T) {
 
 func TestMembersThatComeAndGoDecideTheQuorum(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		rec := recorder()
+		rec := newTestRecorder()
 		lost := func() (lost bool) {
 			rec.Look(func(r *Record) { lost = r.Lost("alpha", LostQuorum) })
 			return lost
@@ -115,18 +115,18 @@ func TestMembersThatComeAndGoDecideTheQuorum(t *testing.T) {
 
 func TestRecorderKeepsSilencesLongerThanHalfTheIdleTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		rec := recorder()
+		rec := newTestRecorder()
 		half := bound.Production().IdleTimeout / 2
 		watch := rec.Watch("alpha", "m2", "/k", false)
-		pass(half)
+		sleep(half)
 		watch.Sent() // the silence was just too short to be recorded
-		pass(half + 1)
+		sleep(half + 1)
 		watch.Sent()
-		pass(s)
+		sleep(s)
 		watch.Sent()
-		pass(s)
+		sleep(s)
 		watch.Close()
-		pass(s)
+		sleep(s)
 		watch.Close()
 		open := rec.Watch("alpha", "m3", "/l", false)
 		r := rec.Finish()
@@ -146,7 +146,7 @@ func TestWithoutAnIdleTimeoutSilencesAreNoMatter(t *testing.T) {
 		timing.IdleTimeout = 0
 		rec := NewRecorder(timing)
 		watch := rec.Watch("alpha", "m2", "/k", false)
-		pass(time.Hour)
+		sleep(time.Hour)
 		watch.Sent()
 		require.Empty(t, rec.Finish().Watches[0].Silences)
 	})
@@ -154,21 +154,21 @@ func TestWithoutAnIdleTimeoutSilencesAreNoMatter(t *testing.T) {
 
 func TestAClusterThatIsGivenToTheManagerAgainBeginsATenureInWhichNothingIsShown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		rec := recorder()
+		rec := newTestRecorder()
 		rec.Given("alpha")
 		rec.Commit(Commit{Begun: 1, Cluster: "alpha", Subject: first, Value: "1"})
 		rec.View(View{Cluster: "alpha", Changes: []Change{{first, "1"}}})
 		require.True(t, rec.Complete("alpha"))
 		require.True(t, rec.Fresh("alpha", 0, s))
-		pass(s)
+		sleep(s)
 		rec.Taken("alpha")
-		pass(s)
+		sleep(s)
 		rec.Given("alpha")
 		require.False(t, rec.Complete("alpha"))
 		require.False(t, rec.Fresh("alpha", 0, time.Hour))
 		rec.View(View{Cluster: "alpha", Changes: []Change{{first, "1"}}})
 		require.True(t, rec.Complete("alpha"))
-		pass(s)
+		sleep(s)
 		require.Equal(t, []Tenure{{"alpha", 0, s}, {"alpha", 2 * s, -1}}, rec.Finish().Tenures)
 	})
 }
@@ -176,9 +176,9 @@ func TestAClusterThatIsGivenToTheManagerAgainBeginsATenureInWhichNothingIsShown(
 // A reload may take a cluster away and give it back at the instant of a look.
 func TestAViewBelongsToTheTenureInWhichItWasSeen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		rec := recorder()
+		rec := newTestRecorder()
 		rec.Given("alpha")
-		pass(s)
+		sleep(s)
 		rec.View(View{Cluster: "alpha", Revision: 1})
 		rec.Taken("alpha")
 		rec.Given("alpha")
@@ -191,7 +191,7 @@ func TestAViewBelongsToTheTenureInWhichItWasSeen(t *testing.T) {
 
 func TestFreshWantsAnUpdateSinceAndToleratesYoungOnes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		rec := recorder()
+		rec := newTestRecorder()
 		see := func(subject Subject, value string) {
 			rec.View(View{Cluster: "alpha", Changes: []Change{{subject, value}}})
 		}
@@ -201,11 +201,11 @@ func TestFreshWantsAnUpdateSinceAndToleratesYoungOnes(t *testing.T) {
 			require.Equal(t, complete, rec.Complete("alpha"), "%s: complete", what)
 		}
 		want("nothing happened", false, true)
-		pass(s)
+		sleep(s)
 		rec.Commit(Commit{Begun: s, Cluster: "alpha", Subject: first, Value: "1"})
 		see(first, "1")
 		want("shown, but begun at 1s and not since", false, true)
-		pass(s)
+		sleep(s)
 		rec.Commit(Commit{Begun: s, Cluster: "alpha", Subject: second, Value: "1"})
 		see(second, "1")
 		want("committed since and shown, but begun at 1s", false, true)
@@ -214,23 +214,23 @@ func TestFreshWantsAnUpdateSinceAndToleratesYoungOnes(t *testing.T) {
 		see(first, "2")
 		want("shown", true, true)
 		rec.Commit(Commit{Begun: 2 * s, Cluster: "alpha", Subject: second, Value: "2"})
-		pass(s)
+		sleep(s)
 		want("another not shown for as long as tolerated", true, false)
-		pass(1)
+		sleep(1)
 		want("and for longer", false, false)
 	})
 }
 
 func TestCommitAfterIsOfTheFirstUpdateBegunSince(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		rec := recorder()
+		rec := newTestRecorder()
 		for _, c := range []Commit{
 			{Begun: s, Cluster: "alpha"},
 			{Begun: 3 * s, Cluster: "beta"},
 			{Begun: 3 * s, Cluster: "alpha"},
 			{Begun: 5 * s, Cluster: "alpha"},
 		} {
-			pass(2 * s)
+			sleep(2 * s)
 			c.Subject = first
 			rec.Commit(c)
 		}
@@ -247,18 +247,18 @@ func TestCommitAfterIsOfTheFirstUpdateBegunSince(t *testing.T) {
 
 func TestLookSeesTheRecordAsItStands(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		rec := recorder()
-		pass(s)
+		rec := newTestRecorder()
+		sleep(s)
 		rec.Note("one")
-		pass(s)
+		sleep(s)
 		rec.Look(func(r *Record) {
 			require.Equal(t, 2*s, r.End)
 			require.Len(t, r.Notes, 1)
 		})
-		pass(s)
+		sleep(s)
 		r := rec.Finish()
 		rec.Note("too late")
-		pass(s)
+		sleep(s)
 		rec.Look(func(r *Record) {})
 		require.Same(t, r, rec.Finish())
 		require.Equal(t, 3*s, r.End)
@@ -267,7 +267,7 @@ func TestLookSeesTheRecordAsItStands(t *testing.T) {
 }
 
 func TestRecorderServesManyAtOnce(t *testing.T) {
-	rec := recorder()
+	rec := newTestRecorder()
 	var all sync.WaitGroup
 	for i := range 8 {
 		all.Go(func() {

@@ -29,15 +29,15 @@ type Recovered struct {
 func (r *Record) Recoveries() []Recovered {
 	var all []Recovered
 	for _, t := range r.Tenures {
-		was := r.Trouble(t.Cluster)
-		start, lost, changes := r.startOf(t), was.Unreadable, r.changes(t, was)
+		times := r.Trouble(t.Cluster)
+		start, lost, changes := r.startupSpan(t), times.Unreadable, r.changeTimes(t, times)
 		for _, at := range changes {
-			there := slices.DeleteFunc(r.FaultsOn(t.Cluster), func(f Fault) bool { return !f.InForce(at) && f.To != at })
-			if len(there) != 1 || at <= start.To || at >= r.Until(t) || there[0].From != at && there[0].To != at {
+			active := slices.DeleteFunc(r.FaultsOn(t.Cluster), func(f Fault) bool { return !f.InForce(at) && f.To != at })
+			if len(active) != 1 || at <= start.To || at >= r.Until(t) || active[0].From != at && active[0].To != at {
 				continue
 			}
-			f, allowed := there[0], was.Changed[slices.IndexFunc(was.Changed, func(s trouble.Span) bool { return s.From == at })].Length()
-			if took, known := r.recoveredBy(t, changes, at, allowed, lost); known {
+			f, allowed := active[0], times.Changed[slices.IndexFunc(times.Changed, func(s trouble.Span) bool { return s.From == at })].Length()
+			if took, known := r.measureRecovery(t, changes, at, allowed, lost); known {
 				all = append(all, Recovered{
 					Cluster: t.Cluster, Fault: f.Name, Healed: f.To == at, Bound: cmp.Or(f.Allowance.Name, "T"),
 					At: at, Took: took, Allowed: allowed,
@@ -49,19 +49,19 @@ func (r *Record) Recoveries() []Recovered {
 	return all
 }
 
-// changes are the instants from which the view of a tenure's cluster may have to recover, in order.
-func (r *Record) changes(t Tenure, was trouble.Times) []time.Duration {
+// changeTimes returns the instants from which the view of a tenure's cluster may have to recover, in order.
+func (r *Record) changeTimes(t Tenure, times trouble.Times) []time.Duration {
 	var changes []time.Duration
-	for _, one := range was.Changed {
+	for _, one := range times.Changed {
 		changes = append(changes, one.From)
 	}
 	slices.Sort(changes)
 	return slices.Compact(changes)
 }
 
-// recoveredBy measures the recovery from a change, up to the next change or to the deadline, whichever is first. It is not known if the
+// measureRecovery measures the recovery from a change, up to the next change or to the deadline, whichever is first. It is not known if the
 // view was not fresh at the next change, or nothing was committed that it could have shown.
-func (r *Record) recoveredBy(
+func (r *Record) measureRecovery(
 	t Tenure, changes []time.Duration, at, allowed time.Duration, lost []trouble.Span,
 ) (took time.Duration, known bool) {
 	end := min(at+allowed, r.Until(t))

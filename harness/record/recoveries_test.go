@@ -8,9 +8,9 @@ import (
 )
 
 func TestRecoveries(t *testing.T) {
-	hang := func(from, to float64) events {
+	hang := func(from, to float64) event {
 		return func(r *Record) {
-			f := faultOf(seconds(from), seconds(to))
+			f := newFault(seconds(from), seconds(to))
 			f.Allowance = Allowance{Name: "hung leader", Recovery: 10 * s} // as the plan of a custom fault may say
 			f.Name, f.Allowance.Name = "HangDisk", "hung leader"
 			r.Faults = append(r.Faults, f)
@@ -28,20 +28,20 @@ func TestRecoveries(t *testing.T) {
 	}
 	for _, test := range []struct {
 		name   string
-		events []events
+		events []event
 		want   []Recovered
 	}{
-		{"from the begin and from the end", []events{
+		{"from the begin and from the end", []event{
 			hang(20, 50), seen(21, 3, first, "2"), seen(51, 1, first, "3"), seen(60, 0.1, first, "4"),
 		}, []Recovered{took(begun, 4), took(healed, 2)}},
 		{
 			"too late for the deadline",
-			[]events{hang(20, 50), seen(21, 20, first, "2"), seen(51, 0.1, second, "3")},
+			[]event{hang(20, 50), seen(21, 20, first, "2"), seen(51, 0.1, second, "3")},
 			[]Recovered{late(begun), took(healed, 1.1)},
 		},
 		{
 			"healed before the view was fresh",
-			[]events{hang(20, 22), seen(21, 3, first, "2"), seen(23, 2, second, "3")},
+			[]event{hang(20, 22), seen(21, 3, first, "2"), seen(23, 2, second, "3")},
 			[]Recovered{{
 				Cluster: "alpha", Fault: "HangDisk", Healed: true, Bound: "hung leader", At: 22 * s, Took: 3 * s,
 				Allowed: 10 * s,
@@ -49,22 +49,22 @@ func TestRecoveries(t *testing.T) {
 		},
 		{
 			"while no client could read",
-			[]events{
-				hang(20, 50), seen(21, 3, first, "2"), seen(51, 0.1, second, "3"), asks(25*s, 27*s, -1, "m1"),
-				asks(27*s, 28*s, 0, "m1"),
+			[]event{
+				hang(20, 50), seen(21, 3, first, "2"), seen(51, 0.1, second, "3"), controlReads(25*s, 27*s, -1, "m1"),
+				controlReads(27*s, 28*s, 0, "m1"),
 			},
 			[]Recovered{took(healed, 1.1)},
 		},
-		{"just given to the manager", []events{hang(0, 50), seen(51, 0.1, second, "3")}, []Recovered{took(healed, 1.1)}},
-		{"nothing was committed afterwards", []events{hang(20, 50), seen(21, 3, first, "2")}, []Recovered{took(begun, 4)}},
+		{"just given to the manager", []event{hang(0, 50), seen(51, 0.1, second, "3")}, []Recovered{took(healed, 1.1)}},
+		{"nothing was committed afterwards", []event{hang(20, 50), seen(21, 3, first, "2")}, []Recovered{took(begun, 4)}},
 		{
 			"a fault of another cluster",
-			[]events{hang(20, 50), func(r *Record) { r.Faults[0].Scope.Cluster = "beta" }, seen(21, 3, first, "2")},
+			[]event{hang(20, 50), func(r *Record) { r.Faults[0].Scope.Cluster = "beta" }, seen(21, 3, first, "2")},
 			nil,
 		},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			r := aRun()
+			r := newRecord()
 			for _, e := range test.events {
 				e(r)
 			}

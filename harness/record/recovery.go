@@ -33,7 +33,7 @@ func (r *Record) Recovery(cluster string, since time.Duration) (took time.Durati
 // it lacked an update for longer than is normal while nothing is wrong.
 func (r *Record) recovery(t Tenure, since time.Duration, points []Point) (took time.Duration, behind bool) {
 	took = -1
-	calm := r.calm(t.Cluster)
+	calm := r.calmLimit(t.Cluster)
 	for _, p := range points {
 		switch {
 		case p.Staleness > calm(p.At):

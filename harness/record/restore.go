@@ -25,7 +25,7 @@ func (r *Record) subjects(cluster string, facts map[Subject]string) []Subject {
 		}
 	}
 	for s := range facts {
-		if _, shown := r.Kind(s.Kind); shown {
+		if _, known := r.Kind(s.Kind); known {
 			all[s] = true
 		}
 	}

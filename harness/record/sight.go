@@ -17,7 +17,7 @@ type Sight struct {
 
 // Sight records an observation of the manager's control client.
 func (r *Recorder) Sight(s Sight) {
-	r.do(func(_ time.Duration, rec *Record) { rec.Sights = append(rec.Sights, s) })
+	r.update(func(_ time.Duration, rec *Record) { rec.Sights = append(rec.Sights, s) })
 }
 
 // Doubtful returns a non-zero number while something may be wrong with a cluster, so that the control client is needed: a fault is in force

@@ -156,11 +156,11 @@ func (r *Record) Showed(cluster string, s Subject, at time.Duration) string {
 }
 
 // SaidAt returns the manager's health report at an instant of a tenure.
-func (r *Record) SaidAt(t Tenure, at time.Duration) (said Said) {
+func (r *Record) SaidAt(t Tenure, at time.Duration) (health Said) {
 	for _, h := range r.Healths {
 		if h.Cluster == t.Cluster && t.From <= h.At && h.At <= at {
-			said = h.Said
+			health = h.Said
 		}
 	}
-	return said
+	return health
 }

@@ -18,13 +18,13 @@ func (r *Recorder) Look(f func(*Record)) {
 }
 
 // Copy returns a copy of the record up to now, without the other managers' records. Later events do not change it.
-func (r *Recorder) Copy() *Record { return joined([]*Record{r.copied()}) }
+func (r *Recorder) Copy() *Record { return linkRecords([]*Record{r.snapshot()}) }
 
-func (r *Recorder) copied() *Record {
+func (r *Recorder) snapshot() *Record {
 	var c Record
 	r.Look(func(rec *Record) {
 		c = *rec
-		r.unwire(&c)
+		r.dropRelayedTraffic(&c)
 		c.Told = maps.Clone(c.Told)
 		for cluster, log := range c.Told {
 			c.Told[cluster] = log.Copy()
@@ -45,15 +45,15 @@ func (r *Recorder) copied() *Record {
 // Until returns what Finish would have returned at an instant that has just passed. Later events do not change it.
 func (r *Recorder) Until(end time.Duration) *Record {
 	r.mu.Lock()
-	managers := slices.Clone(r.managers)
+	managers := slices.Clone(r.recorders)
 	r.mu.Unlock()
 	var all []*Record
 	for _, m := range managers {
-		all = append(all, m.copied())
+		all = append(all, m.snapshot())
 		all[len(all)-1].Run = all[0].Run
 	}
 	all[0].End = end
-	return joined(all)
+	return linkRecords(all)
 }
 
 // Finish ends the records of all managers, and returns the first manager's. Later events are not recorded.
@@ -61,27 +61,27 @@ func (r *Recorder) Finish() *Record {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.finished {
-		return &r.managers[0].r
+		return &r.recorders[0].r
 	}
 	r.finished, r.run.End = true, r.Now()
 	var all []*Record
-	for _, m := range r.managers {
-		m.unwire(&m.r)
+	for _, m := range r.recorders {
+		m.dropRelayedTraffic(&m.r)
 		all = append(all, &m.r)
 	}
-	return joined(all)
+	return linkRecords(all)
 }
 
-// unwire drops the wire traffic if a server sent it on the manager's behalf.
-func (r *Recorder) unwire(rec *Record) {
+// dropRelayedTraffic drops the wire traffic if a server sent it on the manager's behalf.
+func (r *Recorder) dropRelayedTraffic(rec *Record) {
 	if rec.Replica {
 		rec.Watches, rec.Connections, rec.Traffic, rec.Broken, rec.Told = nil, nil, nil, nil, nil
 	}
 }
 
-// joined completes the records of all managers with what follows from the others, and returns the first one.
-func joined(all []*Record) *Record {
-	nameKeys(all...)
+// linkRecords completes the records of all managers with what follows from the others, and returns the first one.
+func linkRecords(all []*Record) *Record {
+	resolveClaimKeys(all...)
 	for _, m := range all {
 		m.Losses = nil
 		for _, c := range m.Clusters {

@@ -46,14 +46,14 @@ func (r *Record) stalenessUntil(t Tenure, until time.Duration) []Point {
 		case e.commit != nil:
 			s.commit(*e.commit)
 		default:
-			s.see(e.view.Changes)
+			s.applyView(e.view.Changes)
 		}
 		if e.at > t.From {
-			s.mark(e.at)
+			s.addPoint(e.at)
 		}
 	}
 	if s.advance(until); len(s.points) == 0 {
-		s.mark(t.From)
+		s.addPoint(t.From)
 	}
 	return s.points
 }
@@ -102,40 +102,40 @@ func (r *Record) steps(t Tenure, until time.Duration) []step {
 
 // series computes staleness step by step. It keeps the updates of each subject that the view does not show.
 type series struct {
-	start   time.Duration
-	pending map[Subject][]Commit // the updates that are not shown, the oldest first
-	begun   map[Subject]Commit   // the updates that have begun, and whose writers have no response yet
-	shown   map[Subject]string
-	early   map[Subject]bool // no commit so far has the shown value
-	points  []Point
-	newest  time.Duration // when the newest update shown so far began; negative if there is none
+	start       time.Duration
+	pending     map[Subject][]Commit // the updates that are not shown, the oldest first
+	inFlight    map[Subject]Commit   // the updates that have begun, and whose writers have no response yet
+	visible     map[Subject]string
+	uncommitted map[Subject]bool // no commit so far has the shown value
+	points      []Point
+	newest      time.Duration // when the newest update shown so far began; negative if there is none
 }
 
 func newSeries(start time.Duration) *series {
 	return &series{
-		start: start, pending: map[Subject][]Commit{}, begun: map[Subject]Commit{}, shown: map[Subject]string{},
-		early: map[Subject]bool{}, newest: -1,
+		start: start, pending: map[Subject][]Commit{}, inFlight: map[Subject]Commit{}, visible: map[Subject]string{},
+		uncommitted: map[Subject]bool{}, newest: -1,
 	}
 }
 
 // begin notes that an update has begun, and reports whether the view already shows its value despite missing earlier updates. The commit
 // may happen at any instant from now on, long before the writer gets the response.
 func (s *series) begin(c Commit) (excused bool) {
-	s.begun[c.Subject] = c
-	return len(s.pending[c.Subject]) > 0 && s.shown[c.Subject] == c.Value
+	s.inFlight[c.Subject] = c
+	return len(s.pending[c.Subject]) > 0 && s.visible[c.Subject] == c.Value
 }
 
 func (s *series) commit(c Commit) {
-	delete(s.begun, c.Subject)
+	delete(s.inFlight, c.Subject)
 	if c.Restored {
 		delete(s.pending, c.Subject) // they are undone
 	}
-	if s.shown[c.Subject] == c.Value {
+	if s.visible[c.Subject] == c.Value {
 		delete(s.pending, c.Subject)
 		// The manager may have shown this update before its writer had the response. If the value was shown because of an earlier
 		// update, or nothing was ever shown and the value is empty, the manager need not have seen this update.
-		if s.early[c.Subject] {
-			delete(s.early, c.Subject)
+		if s.uncommitted[c.Subject] {
+			delete(s.uncommitted, c.Subject)
 			s.newest = max(s.newest, c.Begun)
 		}
 		return
@@ -143,11 +143,11 @@ func (s *series) commit(c Commit) {
 	s.pending[c.Subject] = append(s.pending[c.Subject], c)
 }
 
-func (s *series) see(changes []Change) {
+func (s *series) applyView(changes []Change) {
 	for _, ch := range changes {
-		s.shown[ch.Subject] = ch.Value
-		s.early[ch.Subject] = true
-		if c, ok := s.begun[ch.Subject]; ok && c.Value == ch.Value {
+		s.visible[ch.Subject] = ch.Value
+		s.uncommitted[ch.Subject] = true
+		if c, ok := s.inFlight[ch.Subject]; ok && c.Value == ch.Value {
 			delete(s.pending, ch.Subject) // the view is ahead of the response
 			continue
 		}
@@ -156,7 +156,7 @@ func (s *series) see(changes []Change) {
 			if updates[i].Value != ch.Value {
 				continue
 			}
-			delete(s.early, ch.Subject)
+			delete(s.uncommitted, ch.Subject)
 			s.newest = max(s.newest, updates[i].Begun)
 			if rest := updates[i+1:]; len(rest) > 0 {
 				s.pending[ch.Subject] = rest
@@ -173,16 +173,16 @@ func (s *series) oldest() (Commit, bool) {
 	found := false
 	for _, updates := range s.pending {
 		c := updates[0]
-		if !found || older(c, oldest) {
+		if !found || commitLess(c, oldest) {
 			oldest, found = c, true
 		}
 	}
 	return oldest, found
 }
 
-// older is a total order of commits. One transaction may commit several subjects at one instant and revision, and all runs with the same
+// commitLess is a total order of commits. One transaction may commit several subjects at one instant and revision, and all runs with the same
 // history must name the same one in their evidence.
-func older(a, b Commit) bool {
+func commitLess(a, b Commit) bool {
 	switch {
 	case a.At != b.At:
 		return a.At < b.At
@@ -199,12 +199,12 @@ func (s *series) advance(at time.Duration) {
 		return
 	}
 	if len(s.points) == 0 {
-		s.mark(s.start)
+		s.addPoint(s.start)
 	}
-	s.mark(at)
+	s.addPoint(at)
 }
 
-func (s *series) mark(at time.Duration) {
+func (s *series) addPoint(at time.Duration) {
 	p := Point{At: at, Newest: s.newest}
 	if c, ok := s.oldest(); ok {
 		p.Oldest = c

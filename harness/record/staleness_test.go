@@ -174,8 +174,8 @@ func TestStalenessNamesTheOldestAndTheNewest(t *testing.T) {
 	}
 }
 
-// begunAt is a commit at an instant whose update began earlier.
-func begunAt(begun, at time.Duration, subject Subject, value string) Commit {
+// slowCommit is a commit at an instant whose update began earlier.
+func slowCommit(begun, at time.Duration, subject Subject, value string) Commit {
 	c := commitAt(at, subject, value)
 	c.Begun = begun
 	return c
@@ -190,11 +190,11 @@ func TestOnlyAnUpdateThatWasSeenIsNewest(t *testing.T) {
 	}{
 		{"shown after its commit", []Commit{commitAt(5*s, first, "1")}, []View{viewAt(6*s, first, "1")}, 5 * s},
 		{"shown before its commit was known", []Commit{commitAt(5*s, first, "1")}, []View{viewAt(4*s, first, "1")}, 5 * s},
-		{"shown after its commit, begun before", []Commit{begunAt(3*s, 5*s, first, "1")}, []View{viewAt(6*s, first, "1")}, 3 * s},
-		{"shown while it was on its way", []Commit{begunAt(3*s, 5*s, first, "1")}, []View{viewAt(4*s, first, "1")}, 3 * s},
+		{"shown after its commit, begun before", []Commit{slowCommit(3*s, 5*s, first, "1")}, []View{viewAt(6*s, first, "1")}, 3 * s},
+		{"shown while it was on its way", []Commit{slowCommit(3*s, 5*s, first, "1")}, []View{viewAt(4*s, first, "1")}, 3 * s},
 		{
 			"another that was begun earlier and took longer",
-			[]Commit{commitAt(4*s, second, "1"), begunAt(3*s, 5*s, first, "1")},
+			[]Commit{commitAt(4*s, second, "1"), slowCommit(3*s, 5*s, first, "1")},
 			[]View{viewAt(4*s, first, "1"), viewAt(4*s, second, "1")},
 			4 * s,
 		},

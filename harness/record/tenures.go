@@ -9,35 +9,35 @@ import (
 
 // ManagerStarted records that the manager was first given its clusters.
 func (r *Recorder) ManagerStarted() {
-	r.do(func(at time.Duration, rec *Record) { rec.ManagerStart = at })
+	r.update(func(at time.Duration, rec *Record) { rec.ManagerStart = at })
 }
 
 // ManagerReady records that the manager's views are fresh, and that it is attached as the scenario wanted.
 func (r *Recorder) ManagerReady() {
-	r.do(func(at time.Duration, rec *Record) { rec.ManagerReady = at })
+	r.update(func(at time.Duration, rec *Record) { rec.ManagerReady = at })
 }
 
 // ManagerClosing records that the manager's Close was called.
 func (r *Recorder) ManagerClosing() {
-	r.do(func(at time.Duration, rec *Record) { rec.ManagerClose = at })
+	r.update(func(at time.Duration, rec *Record) { rec.ManagerClose = at })
 }
 
 // ManagerClosed records that the manager's Close returned.
 func (r *Recorder) ManagerClosed() {
-	r.do(func(at time.Duration, rec *Record) { rec.ManagerClosed = at })
+	r.update(func(at time.Duration, rec *Record) { rec.ManagerClosed = at })
 }
 
 // Relayed records that the manager is a replica of a Kubernetes controller. Its API server's etcd traffic is left out of the record.
-func (r *Recorder) Relayed() { r.do(func(_ time.Duration, rec *Record) { rec.Replica = true }) }
+func (r *Recorder) Relayed() { r.update(func(_ time.Duration, rec *Record) { rec.Replica = true }) }
 
 // OutlivesRun records that the manager keeps running after its Close.
 func (r *Recorder) OutlivesRun() {
-	r.do(func(_ time.Duration, rec *Record) { rec.Outlives = true })
+	r.update(func(_ time.Duration, rec *Record) { rec.Outlives = true })
 }
 
 // Given records that the manager was given a cluster, for the first time or again. A tenure begins, in which the manager shows nothing yet.
 func (r *Recorder) Given(cluster string) {
-	r.do(func(at time.Duration, rec *Record) {
+	r.update(func(at time.Duration, rec *Record) {
 		// A view of the previous tenure may have been recorded at the same instant. It must not count for this one.
 		for i := len(rec.Views) - 1; i >= 0 && rec.Views[i].At >= at; i-- {
 			if rec.Views[i].Cluster == cluster {
@@ -58,7 +58,7 @@ func (r *Recorder) Given(cluster string) {
 
 // Taken records that the cluster was removed from the manager's set. Its tenure ends.
 func (r *Recorder) Taken(cluster string) {
-	r.do(func(at time.Duration, rec *Record) {
+	r.update(func(at time.Duration, rec *Record) {
 		for i := range rec.Tenures {
 			if t := &rec.Tenures[i]; t.Cluster == cluster && t.To < 0 {
 				t.To = at
@@ -69,7 +69,7 @@ func (r *Recorder) Taken(cluster string) {
 
 // TargetChanged records that the manager was given a new target for a cluster.
 func (r *Recorder) TargetChanged(cluster string) {
-	r.do(func(at time.Duration, rec *Record) {
+	r.update(func(at time.Duration, rec *Record) {
 		rec.TargetChanges = append(rec.TargetChanges, TargetChange{cluster, at})
 	})
 }
@@ -77,7 +77,7 @@ func (r *Recorder) TargetChanged(cluster string) {
 // Refused records that the manager did not accept the clusters that it was given since an instant. Their tenures are deleted, and all
 // earlier ones end.
 func (r *Recorder) Refused(since time.Duration) {
-	r.do(func(at time.Duration, rec *Record) {
+	r.update(func(at time.Duration, rec *Record) {
 		rec.Tenures = slices.DeleteFunc(rec.Tenures, func(t Tenure) bool { return t.To < 0 && t.From >= since })
 		for i := range rec.Tenures {
 			if t := &rec.Tenures[i]; t.To < 0 {

@@ -10,9 +10,9 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/trouble"
 )
 
-// Told calls f with the log of what a cluster has told the manager, unless the record is finished. f must not keep the log.
+// Told calls f with the manager's delivery log for a cluster, unless the record is finished. f must not keep the log.
 func (r *Recorder) Told(cluster string, f func(*told.Log)) {
-	r.do(func(at time.Duration, rec *Record) {
+	r.update(func(at time.Duration, rec *Record) {
 		if rec.Told[cluster] == nil {
 			rec.Told[cluster] = told.New()
 		}
@@ -35,10 +35,10 @@ func (r *Record) Disturbed() time.Duration {
 	return first
 }
 
-// Viewless records that the managers show no views, so that what they were told counts instead.
-func (r *Recorder) Viewless() { r.do(func(_ time.Duration, rec *Record) { rec.Viewless = true }) }
+// Viewless records that the managers show no views, so they are judged by what etcd delivered to them.
+func (r *Recorder) Viewless() { r.update(func(_ time.Duration, rec *Record) { rec.Viewless = true }) }
 
-// ToldAt returns when a commit first reached the manager; false if it never did, or if that is unknown.
+// ToldAt returns when a commit was first delivered to the manager; false if it never was, or if that is unknown.
 func (r *Record) ToldAt(c Commit) (time.Duration, bool) {
 	if r.Told[c.Cluster] == nil || c.Key == "" || c.Revision == 0 {
 		return 0, false
@@ -79,11 +79,12 @@ func (r *Record) Arrivals(cluster string) func(Commit) (at time.Duration, follow
 	}
 }
 
-// AsTold returns the record as if the manager had shown no view, so that both ways to judge it can be compared on the same run.
+// AsTold returns the record with views derived from etcd's deliveries, as if the manager had shown none. It lets a test compare both ways
+// to judge the same run.
 func (r *Record) AsTold() *Record {
-	as, run := *r, *r.Run
-	as.Run, as.Others, run.Viewless = &run, nil, true
-	as.Views, as.Healths, as.Answers = nil, nil, nil
+	out, run := *r, *r.Run
+	out.Run, out.Others, run.Viewless = &run, nil, true
+	out.Views, out.Healths, out.Answers = nil, nil, nil
 	for _, t := range r.Tenures {
 		reached, last := r.Arrivals(t.Cluster), t.From
 		for _, c := range r.Commits {
@@ -92,12 +93,12 @@ func (r *Record) AsTold() *Record {
 				break
 			}
 			if c.Cluster == t.Cluster {
-				as.Views = append(as.Views, View{At: last, Cluster: c.Cluster, Changes: []Change{{c.Subject, c.Value}}})
+				out.Views = append(out.Views, View{At: last, Cluster: c.Cluster, Changes: []Change{{c.Subject, c.Value}}})
 			}
 		}
 	}
 	for _, other := range r.Others {
-		as.Others = append(as.Others, other.AsTold())
+		out.Others = append(out.Others, other.AsTold())
 	}
-	return &as
+	return &out
 }

@@ -12,8 +12,8 @@ import (
 
 var update = flag.Bool("update", false, "write the golden files of this package again")
 
-// story is a run with an event of every kind: alpha's leader m1 hangs and is replaced without noticing it, and then m2 dies too.
-func story() *Record {
+// sampleRecord is a run with an event of every kind: alpha's leader m1 hangs and is replaced without noticing it, and then m2 dies too.
+func sampleRecord() *Record {
 	const ms = time.Millisecond
 	return &Record{
 		Run: &Run{
@@ -93,7 +93,7 @@ func TestTranscripts(t *testing.T) {
 		"transcript_updates.txt": {Updates: true},
 	} {
 		t.Run(file, func(t *testing.T) {
-			golden(t, filepath.Join("testdata", file), story().Transcript(options))
+			golden(t, filepath.Join("testdata", file), sampleRecord().Transcript(options))
 		})
 	}
 }
@@ -115,25 +115,25 @@ func golden(t *testing.T, path, got string) {
 }
 
 func TestSimultaneousLinesStandInOneOrderWhoeverCameFirst(t *testing.T) {
-	want := story().Transcript(TranscriptOptions{Updates: true, Exact: true})
+	want := sampleRecord().Transcript(TranscriptOptions{Updates: true, Exact: true})
 	for range 50 {
-		r := story()
+		r := sampleRecord()
 		// A record is in the order of time, so only events of one instant may change places. In the story all leaders, beliefs and notes of
 		// an instant are next to each other.
-		swap(r.Leaders, func(l Leader) time.Duration { return l.At })
-		swap(r.Beliefs, func(b Belief) time.Duration { return b.At })
-		swap(r.Watches, func(Watch) time.Duration { return 0 })
-		swap(r.Faults, func(Fault) time.Duration { return 0 })
-		swap(r.Notes, func(n Note) time.Duration { return n.At })
-		swap(r.Keys[1].Missing, func(string) time.Duration { return 0 })
+		shuffleTies(r.Leaders, func(l Leader) time.Duration { return l.At })
+		shuffleTies(r.Beliefs, func(b Belief) time.Duration { return b.At })
+		shuffleTies(r.Watches, func(Watch) time.Duration { return 0 })
+		shuffleTies(r.Faults, func(Fault) time.Duration { return 0 })
+		shuffleTies(r.Notes, func(n Note) time.Duration { return n.At })
+		shuffleTies(r.Keys[1].Missing, func(string) time.Duration { return 0 })
 		if got := r.Transcript(TranscriptOptions{Updates: true, Exact: true}); got != want {
 			t.Fatalf("the same events in another order print\n%s\nwant\n%s", got, want)
 		}
 	}
 }
 
-// swap shuffles events of the same instant.
-func swap[T any](events []T, at func(T) time.Duration) {
+// shuffleTies shuffles events of the same instant.
+func shuffleTies[T any](events []T, at func(T) time.Duration) {
 	for range 2 * len(events) {
 		i := rand.Intn(len(events))
 		for j := i + 1; j < len(events) && at(events[i]) == at(events[j]); j++ {
@@ -145,7 +145,7 @@ func swap[T any](events []T, at func(T) time.Duration) {
 }
 
 func TestTranscriptHasOneLineAnEvent(t *testing.T) {
-	for text := range strings.Lines(story().Transcript(TranscriptOptions{Updates: true})) {
+	for text := range strings.Lines(sampleRecord().Transcript(TranscriptOptions{Updates: true})) {
 		if !strings.HasPrefix(text, "[") || strings.TrimRight(text, " \n")+"\n" != text {
 			t.Errorf("no line of a transcript: %q", text)
 		}
@@ -153,9 +153,9 @@ func TestTranscriptHasOneLineAnEvent(t *testing.T) {
 }
 
 func TestDigestSeesUpdatesAndNanoseconds(t *testing.T) {
-	digest := story().Digest()
-	if len(digest) != 16 || digest != story().Digest() {
-		t.Fatalf("the digest is %q, and then %q", digest, story().Digest())
+	digest := sampleRecord().Digest()
+	if len(digest) != 16 || digest != sampleRecord().Digest() {
+		t.Fatalf("the digest is %q, and then %q", digest, sampleRecord().Digest())
 	}
 	for name, change := range map[string]func(*Record){
 		"a nanosecond": func(r *Record) { r.Faults[0].From++ },
@@ -167,7 +167,7 @@ func TestDigestSeesUpdatesAndNanoseconds(t *testing.T) {
 		"a view":       func(r *Record) { r.Views = r.Views[:1] },
 		"a belief":     func(r *Record) { r.Beliefs[0].Leads = false },
 	} {
-		r := story()
+		r := sampleRecord()
 		change(r)
 		if r.Digest() == digest {
 			t.Errorf("the digest does not see %s", name)
@@ -176,7 +176,7 @@ func TestDigestSeesUpdatesAndNanoseconds(t *testing.T) {
 }
 
 func TestSituationSaysWhoLedAndWhereTheWatchWas(t *testing.T) {
-	r := story()
+	r := sampleRecord()
 	for _, test := range []struct {
 		at   time.Duration
 		want string

@@ -21,20 +21,20 @@ func (r *Record) FaultsOn(cluster string) (on []Fault) {
 
 // Trouble says when something was wrong with a cluster, as far as it concerns the manager.
 func (r *Record) Trouble(cluster string) trouble.Times {
-	seen := r.seen(cluster)
+	input := r.observations(cluster)
 	changed := func(at, long time.Duration, what string) {
 		if at >= 0 {
-			seen.Changes = append(seen.Changes, trouble.Change{At: at, Duration: long, Why: what + " at " + Stamp(at)})
+			input.Changes = append(input.Changes, trouble.Change{At: at, Duration: long, Why: what + " at " + Stamp(at)})
 		}
 	}
 	for _, f := range r.FaultsOn(cluster) {
 		during := trouble.Span{From: f.From, To: r.Ended(f.To), Why: f.Text}
-		seen.Faults = append(seen.Faults, during)
+		input.Faults = append(input.Faults, during)
 		if f.Scope.Itself() {
-			seen.ClientFaults = append(seen.ClientFaults, during)
+			input.ClientFaults = append(input.ClientFaults, during)
 		}
 		if f.Scope.ReadOnly {
-			seen.ReadOnly = append(seen.ReadOnly, during)
+			input.ReadOnly = append(input.ReadOnly, during)
 		}
 		for _, m := range f.Scope.Members {
 			cut := trouble.Cut{
@@ -44,38 +44,38 @@ func (r *Record) Trouble(cluster string) trouble.Times {
 			if f.Allowance.Name == Promised {
 				cut.Promised = f.Allowance.Recovery
 			}
-			seen.Cut = append(seen.Cut, cut)
+			input.Cut = append(input.Cut, cut)
 		}
 		changed(f.From, f.Allowance.Recovery, f.Text+" began")
 		changed(f.To, f.Allowance.Recovery, f.Text+" ended")
 	}
 	for _, rest := range r.Rests {
-		if rest.Cluster == cluster && !r.harmless(rest) {
+		if rest.Cluster == cluster && !r.pauseIsHarmless(rest) {
 			changed(rest.To, 0, "the load continued")
 		}
 	}
 	for _, s := range r.Restores {
 		if s.Cluster == cluster {
-			seen.Restored = append(seen.Restored, s.At)
+			input.Restored = append(input.Restored, s.At)
 		}
 	}
 	for _, u := range r.Unsure {
 		if u.Cluster == cluster {
-			seen.Unsure = append(seen.Unsure, trouble.Span{From: u.From, To: u.To, Why: "the true state is unknown"})
+			input.Unsure = append(input.Unsure, trouble.Span{From: u.From, To: u.To, Why: "the true state is unknown"})
 		}
 	}
-	was := trouble.Of(seen)
+	times := trouble.Of(input)
 	for i, f := range r.FaultsOn(cluster) {
 		if f.Allowance.Lasting > 0 {
-			was.Late = append(was.Late, trouble.Late{Span: seen.Faults[i], By: f.Allowance.Lasting})
+			times.Late = append(times.Late, trouble.Late{Span: input.Faults[i], By: f.Allowance.Lasting})
 		}
 	}
-	was.Late = append(was.Late, r.sampling()...)
-	return was
+	times.Late = append(times.Late, r.samplingLag()...)
+	return times
 }
 
-// seen returns what a cluster's control client observed through its reads, watches and leases.
-func (r *Record) seen(cluster string) trouble.Observations {
+// observations returns what a cluster's control client observed through its reads, watches and leases.
+func (r *Record) observations(cluster string) trouble.Observations {
 	all := trouble.Observations{Bounds: r.Bounds(), End: r.End}
 	type revision struct {
 		history int

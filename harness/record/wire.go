@@ -63,7 +63,7 @@ type Broken struct {
 
 // Sent counts something that a client of the manager sent, by its method if it has one.
 func (r *Recorder) Sent(cluster string, what Sending, method ...string) {
-	r.do(func(at time.Duration, rec *Record) {
+	r.update(func(at time.Duration, rec *Record) {
 		second := int(at / time.Second)
 		of := [2]string{cluster, strings.Join(method, "")}
 		i, ok := r.traffic[of]
@@ -78,7 +78,7 @@ func (r *Recorder) Sent(cluster string, what Sending, method ...string) {
 
 // Broken records a promise of a watch that was not kept. The caller sets all fields but At.
 func (r *Recorder) Broken(b Broken) {
-	r.do(func(at time.Duration, rec *Record) {
+	r.update(func(at time.Duration, rec *Record) {
 		b.At = at
 		rec.Broken = append(rec.Broken, b)
 	})
@@ -87,7 +87,7 @@ func (r *Recorder) Broken(b Broken) {
 // Connection records that a client of the manager was connected to a member.
 func (r *Recorder) Connection(cluster, member string) *OpenConnection {
 	c := &OpenConnection{recorder: r, index: -1}
-	r.do(func(at time.Duration, rec *Record) {
+	r.update(func(at time.Duration, rec *Record) {
 		c.index = len(rec.Connections)
 		rec.Connections = append(rec.Connections, Connection{Cluster: cluster, Member: member, Opened: at, Closed: -1, Since: -1})
 	})
@@ -109,7 +109,7 @@ func (c *OpenConnection) Waits() {
 	})
 }
 
-// Heard records that something arrived. waits says whether a stream is open.
+// Heard records that data arrived from the member. waits is true if a stream is open.
 func (c *OpenConnection) Heard(waits bool) {
 	c.change(func(at time.Duration, rec *Record, conn *Connection) {
 		conn.endWait(at, rec)
@@ -154,7 +154,7 @@ func (c *Connection) endWait(at time.Duration, rec *Record) {
 }
 
 func (c *OpenConnection) change(f func(time.Duration, *Record, *Connection)) {
-	c.recorder.do(func(at time.Duration, rec *Record) {
+	c.recorder.update(func(at time.Duration, rec *Record) {
 		if c.index >= 0 && rec.Connections[c.index].Closed < 0 {
 			f(at, rec, &rec.Connections[c.index])
 		}
@@ -164,7 +164,7 @@ func (c *OpenConnection) change(f func(time.Duration, *Record, *Connection)) {
 // Watch records that a member began to serve a watch. ahead means that the watch begins past the revision that the member has reached.
 func (r *Recorder) Watch(cluster, member, key string, ahead bool) *OpenWatch {
 	w := &OpenWatch{recorder: r, index: -1}
-	r.do(func(at time.Duration, rec *Record) {
+	r.update(func(at time.Duration, rec *Record) {
 		w.index = len(rec.Watches)
 		rec.Watches = append(rec.Watches, Watch{
 			ID: w.index + 1, Cluster: cluster, Member: member, Key: key, Opened: at, Closed: -1, Ahead: ahead, Last: at,
@@ -199,7 +199,7 @@ func (w *OpenWatch) Close() {
 }
 
 func (w *OpenWatch) change(f func(time.Duration, *Record, *Watch)) {
-	w.recorder.do(func(at time.Duration, rec *Record) {
+	w.recorder.update(func(at time.Duration, rec *Record) {
 		if w.index >= 0 {
 			f(at, rec, &rec.Watches[w.index])
 		}
