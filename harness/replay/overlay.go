@@ -12,8 +12,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/whole"
 )
 
-// known is the Go version, including patch releases, that is known to replay seeds. Other versions are accepted if every edit applies.
-const known = "Go 1.26"
+// testedGoVersion is the Go version, including patch releases, that is known to replay seeds. Other versions are accepted if every edit applies.
+const testedGoVersion = "Go 1.26"
 
 // edit is a change to one file of the runtime.
 type edit struct {
@@ -165,7 +165,7 @@ func stormwatchRefilled() {
 // Write writes the overlay for the installed Go to dir, which it creates if needed, and returns the path of the file for go build
 // -overlay. If an edit does not fit the sources of the installed Go, Write returns an error and writes nothing.
 func Write(dir string) (string, error) {
-	root, version, cache, err := installed()
+	root, version, cache, err := goEnv()
 	if err != nil {
 		return "", err
 	}
@@ -177,8 +177,8 @@ func Write(dir string) (string, error) {
 	return write(dir, root, version)
 }
 
-// installed asks the go command for its sources, its version and its module cache.
-func installed() (root, version, cache string, err error) {
+// goEnv returns the go command's GOROOT, version and module cache.
+func goEnv() (root, version, cache string, err error) {
 	out, err := exec.Command("go", "env", "GOROOT", "GOVERSION", "GOMODCACHE").Output()
 	if err != nil {
 		return "", "", "", fmt.Errorf("ask the go command where its sources are: %w", err)
@@ -199,7 +199,7 @@ func write(dir, root, version string) (string, error) {
 		edited[e.file] = text
 	}
 	if err := errors.Join(errs...); err != nil {
-		return "", fmt.Errorf("the sources of %s do not fit the replay build; %s is known to work:\n%w", version, known, err)
+		return "", fmt.Errorf("the sources of %s do not fit the replay build; %s is known to work:\n%w", version, testedGoVersion, err)
 	}
 	dir, err := filepath.Abs(dir)
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 
 // make newest-go runs it on the sources of another Go.
 func TestEveryEditFitsTheInstalledGo(t *testing.T) {
-	root, version, _, err := installed()
+	root, version, _, err := goEnv()
 	require.NoError(t, err)
 	t.Log(version)
 	path, err := write(filepath.Join(t.TempDir(), "new", "folder"), root, version)
@@ -32,7 +32,7 @@ func TestEveryEditFitsTheInstalledGo(t *testing.T) {
 }
 
 func TestOverlayReplacesOnlyItsOwnFiles(t *testing.T) {
-	root, version, _, err := installed()
+	root, version, _, err := goEnv()
 	require.NoError(t, err)
 	for _, name := range []string{"overlay.json", copyName(edits[0].file)} {
 		dir := t.TempDir()
@@ -49,7 +49,7 @@ func TestOverlayReplacesOnlyItsOwnFiles(t *testing.T) {
 }
 
 func TestAGoInTheModuleCacheIsRefusedWithWhatToDo(t *testing.T) {
-	root, version, _, err := installed()
+	root, version, _, err := goEnv()
 	require.NoError(t, err)
 	t.Setenv("GOMODCACHE", filepath.Dir(root))
 	dir := filepath.Join(t.TempDir(), "overlay")

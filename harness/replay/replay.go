@@ -34,8 +34,8 @@ func Built() bool { return built }
 // ChildOrder is the environment variable set in a child process that performs a run. It names the file that describes the run.
 const ChildOrder = "STORMWATCH_CHILD_ORDER"
 
-// kept are the environment variables that a run may depend on.
-var kept = []string{"GO_FAILPOINTS", "GODEBUG", "GOCOVERDIR"}
+// allowedEnv are the environment variables that a run may depend on.
+var allowedEnv = []string{"GO_FAILPOINTS", "GODEBUG", "GOCOVERDIR"}
 
 // Environment returns the environment with which a process of a replay build must be started to replay exactly: one processor, no garbage
 // collection up to a size that only a runaway run reaches, and only those variables of the given environment that a run may depend on. The
@@ -43,7 +43,7 @@ var kept = []string{"GO_FAILPOINTS", "GODEBUG", "GOCOVERDIR"}
 func Environment(of []string) []string {
 	only := []string{"GOMAXPROCS=1", "GOGC=off", "GOMEMLIMIT=4GiB"}
 	for _, variable := range of {
-		if name, _, _ := strings.Cut(variable, "="); slices.Contains(kept, name) {
+		if name, _, _ := strings.Cut(variable, "="); slices.Contains(allowedEnv, name) {
 			only = append(only, variable)
 		}
 	}
