@@ -32,8 +32,8 @@ type Work struct {
 }
 
 const (
-	// mostSeries limits a manager's entries of probes, and those of its work.
-	mostSeries = 500
+	// maxSeries limits a manager's entries of probes, and those of its work.
+	maxSeries = 500
 	// seriesPause is the longest pause within a series.
 	seriesPause = time.Second
 )
@@ -45,18 +45,18 @@ type series struct {
 	text     string
 }
 
-// condensed returns events as at most mostSeries series, in the order of their starts. If exclusive is set, an event of the other kind ends
+// condense returns events as at most maxSeries series, in the order of their starts. If exclusive is set, an event of the other kind ends
 // a series. Only if there would be too many does it join series across such events and longer pauses.
-func condensed(events []series, exclusive bool) []series {
+func condense(events []series, exclusive bool) []series {
 	slices.SortStableFunc(events, func(a, b series) int { return cmp.Compare(a.from, b.from) })
-	all := joined(events, seriesPause, exclusive)
-	for pause := seriesPause; len(all) > mostSeries; pause *= 2 {
-		all = joined(all, pause, false)
+	all := joinSeries(events, seriesPause, exclusive)
+	for pause := seriesPause; len(all) > maxSeries; pause *= 2 {
+		all = joinSeries(all, pause, false)
 	}
 	return all
 }
 
-func joined(events []series, pause time.Duration, exclusive bool) (all []series) {
+func joinSeries(events []series, pause time.Duration, exclusive bool) (all []series) {
 	latest := map[bool]int{} // the index of the latest series with a text, and without one
 	for _, e := range events {
 		i, ok := latest[e.text != ""]
@@ -74,7 +74,7 @@ func probes(r *record.Record) (out []Probes) {
 	for _, p := range r.Probes {
 		events = append(events, series{p.From, p.To, 1, p.Error})
 	}
-	for _, s := range condensed(events, true) {
+	for _, s := range condense(events, true) {
 		out = append(out, Probes{shown.Ms(s.from), shown.Ms(s.to), s.count, s.text})
 	}
 	return out
@@ -85,7 +85,7 @@ func work(r *record.Record) (out []Work) {
 	for _, w := range r.Work {
 		events = append(events, series{w.From, w.To, 1, w.Line})
 	}
-	for _, s := range condensed(events, false) {
+	for _, s := range condense(events, false) {
 		out = append(out, Work{shown.Ms(s.from), shown.Ms(s.to), s.text})
 	}
 	return out

@@ -32,7 +32,7 @@ func TestProbesAreStoredAsSeries(t *testing.T) {
 
 func TestAlternatingProbesKeepTheirCounts(t *testing.T) {
 	stored := probes(withProbes(strings.Repeat("..x", 5000)))
-	require.LessOrEqual(t, len(stored), mostSeries)
+	require.LessOrEqual(t, len(stored), maxSeries)
 	counts := map[bool]int{}
 	for _, p := range stored {
 		counts[p.Error == ""] += p.Count
@@ -53,7 +53,7 @@ func TestThousandsOfWorkLinesAreBounded(t *testing.T) {
 }
 
 func TestAnOutageIsNotAStaleView(t *testing.T) {
-	r := aResult()
+	r := testResult()
 	r.Verdicts = []record.Verdict{{
 		Oracle: "availability", Outcome: record.Failed, Cluster: "alpha", At: time.Second,
 		Wrong: []record.Wrong{{Cluster: "alpha", From: time.Second, To: 3 * time.Second}},

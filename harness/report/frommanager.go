@@ -12,7 +12,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// newManaged is what the manager of a record did and showed. Its violations are added by [Record.violated].
+// newManaged converts what the manager of a record did and showed. [Record.addViolation] adds its violations.
 func newManaged(r *record.Record) Managed {
 	out := Managed{
 		Watches: watches(r), Views: []View{}, Healths: []Health{}, Errors: []Error{}, Claims: claims(r), Staleness: []Staleness{},
@@ -51,22 +51,22 @@ func newManaged(r *record.Record) Managed {
 	return out
 }
 
-// violated adds the start of a failed verdict's evidence, if it has one, to its manager's violations. It also adds the periods in which
+// addViolation adds the start of a failed verdict's evidence, if it has one, to its manager's violations. It also adds the periods in which
 // something was wrong.
-func (r *Record) violated(v record.Verdict) {
+func (r *Record) addViolation(v record.Verdict) {
 	if v.At <= 0 {
 		return
 	}
-	of := &r.Managed
+	managed := &r.Managed
 	if i := slices.IndexFunc(r.Others, func(o Other) bool { return o.Number == v.Manager }); i >= 0 {
-		of = &r.Others[i].Managed
+		managed = &r.Others[i].Managed
 	}
-	of.Violations = append(of.Violations, Violation{shown.Ms(v.At), v.Cluster, v.Oracle})
-	slices.SortStableFunc(of.Violations, func(a, b Violation) int { return cmp.Compare(a.At, b.At) })
+	managed.Violations = append(managed.Violations, Violation{shown.Ms(v.At), v.Cluster, v.Oracle})
+	slices.SortStableFunc(managed.Violations, func(a, b Violation) int { return cmp.Compare(a.At, b.At) })
 	for _, w := range v.Wrong {
 		switch {
 		case v.Oracle == oracle.Availability{}.Name():
-			of.Outages = append(of.Outages, Outage{shown.Ms(w.From), shown.Ms(w.To)})
+			managed.Outages = append(managed.Outages, Outage{shown.Ms(w.From), shown.Ms(w.To)})
 			continue
 		case v.Oracle == oracle.OwnKeys{}.Name(): // the lane of its keys shows that
 			continue
@@ -99,13 +99,13 @@ func claims(r *record.Record) (out []Claim) {
 // holdings returns the keys of owners and waiters, in the order in which they appeared.
 func holdings(r *record.Record) (out []Holding) {
 	for _, h := range r.Holdings {
-		out = append(out, Holding{h.Cluster, thing(r, h.Key), h.Key, lease(h.Lease), shown.Ms(h.From), shown.Ms(h.To), h.Member})
+		out = append(out, Holding{h.Cluster, lockName(r, h.Key), h.Key, lease(h.Lease), shown.Ms(h.From), shown.Ms(h.To), h.Member})
 	}
 	return out
 }
 
-// thing is the thing that a key is for: claims tell which prefix of keys belongs to which thing.
-func thing(r *record.Record, key string) string {
+// lockName returns the name of the lock that a key belongs to. The claims map key prefixes to locks.
+func lockName(r *record.Record, key string) string {
 	i := slices.IndexFunc(r.Things, func(prefix string) bool { return strings.HasPrefix(key, prefix) })
 	if i < 0 {
 		return key
@@ -129,13 +129,13 @@ func watches(r *record.Record) []Watch {
 	out := []Watch{}
 	sorted := slices.SortedStableFunc(slices.Values(r.Watches), func(a, b record.Watch) int { return cmp.Compare(a.Opened, b.Opened) })
 	for i, w := range sorted {
-		out = append(out, Watch{w.Cluster, w.Member, w.Key, shown.Ms(w.Opened), shown.Ms(w.Closed), why(r, sorted[:i], w)})
+		out = append(out, Watch{w.Cluster, w.Member, w.Key, shown.Ms(w.Opened), shown.Ms(w.Closed), reopenReason(r, sorted[:i], w)})
 	}
 	return out
 }
 
-// why returns the view's last error since the previous watch on the same key was opened.
-func why(r *record.Record, earlier []record.Watch, w record.Watch) (said string) {
+// reopenReason returns the view's last error since the previous watch on the same key was opened.
+func reopenReason(r *record.Record, earlier []record.Watch, w record.Watch) (reason string) {
 	i := slices.IndexFunc(earlier, func(e record.Watch) bool { return e.Cluster == w.Cluster && e.Key == w.Key })
 	if i < 0 {
 		return ""
@@ -148,10 +148,10 @@ func why(r *record.Record, earlier []record.Watch, w record.Watch) (said string)
 	}
 	for _, e := range r.Errors {
 		if e.Cluster == w.Cluster && since < e.At && e.At <= w.Opened {
-			said = e.Text
+			reason = e.Text
 		}
 	}
-	return said
+	return reason
 }
 
 func staleness(r *record.Record, t record.Tenure) Staleness {

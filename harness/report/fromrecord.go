@@ -29,7 +29,7 @@ func NewRun(r *harness.Result, schedule string) Run {
 	if r.Record != nil && len(r.Record.Clusters) > 0 {
 		run.Record = newRecord(r.Record)
 		for _, v := range r.Failed() {
-			run.Record.violated(v)
+			run.Record.addViolation(v)
 		}
 	}
 	return run
@@ -67,7 +67,7 @@ func newRecord(r *record.Record) *Record {
 func faults(r *record.Record) []Fault {
 	out := []Fault{}
 	for _, f := range r.Faults {
-		members, on := touched(r, f.Scope), f.Hurt()
+		members, on := affectedMembers(r, f.Scope), f.Hurt()
 		if len(on) == 0 {
 			on = members
 		}
@@ -84,8 +84,8 @@ func faults(r *record.Record) []Fault {
 	return out
 }
 
-// touched are the members that a fault touches: all of the cluster's, if it names none.
-func touched(r *record.Record, s record.Scope) []string {
+// affectedMembers are the members that a fault touches: all of the cluster's, if it names none.
+func affectedMembers(r *record.Record, s record.Scope) []string {
 	if len(s.Members) > 0 {
 		return s.Names()
 	}

@@ -13,7 +13,7 @@ import (
 
 // twoManagers is the result of a run of two managers that want a lock. A fault cuts the second one off.
 func twoManagers() *harness.Result {
-	r := aResult()
+	r := testResult()
 	at := func(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
 	lock := record.Subject{Kind: "lock", Name: "backup"}
 	first := r.Record

@@ -31,12 +31,12 @@ func (m Matrix) ManagersTable(to io.Writer, all []Manager) {
 				others = append(others, s)
 			}
 		}
-		fmt.Fprintf(to, "| `%s` | %s | %s | %s | %s |\n", one.Name, one.Summary, one.Caught, few(by), count(len(others)))
+		fmt.Fprintf(to, "| `%s` | %s | %s | %s | %s |\n", one.Name, one.Summary, one.Caught, shortList(by), countOrDash(len(others)))
 	}
 }
 
-// few names up to three, and says how many more there are.
-func few(names []string) string {
+// shortList names up to three, and says how many more there are.
+func shortList(names []string) string {
 	const most = 3
 	if len(names) == 0 {
 		return "-"
@@ -48,7 +48,7 @@ func few(names []string) string {
 	return text
 }
 
-func count(n int) string {
+func countOrDash(n int) string {
 	if n == 0 {
 		return "-"
 	}

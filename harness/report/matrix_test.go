@@ -65,7 +65,7 @@ func TestAScenarioNamesThoseThatPassAndThoseThatAreCaught(t *testing.T) {
 }
 
 func TestALongListOfScenariosIsShortened(t *testing.T) {
-	require.Equal(t, "`a`, `b`, `c` and 2 more", few([]string{"a", "b", "c", "d", "e"}))
-	require.Equal(t, "`a`, `b`, `c`", few([]string{"a", "b", "c"}))
-	require.Equal(t, "-", few(nil))
+	require.Equal(t, "`a`, `b`, `c` and 2 more", shortList([]string{"a", "b", "c", "d", "e"}))
+	require.Equal(t, "`a`, `b`, `c`", shortList([]string{"a", "b", "c"}))
+	require.Equal(t, "-", shortList(nil))
 }

@@ -25,10 +25,10 @@ func (r *Run) migrate() {
 		return
 	}
 	for i := range r.Record.Faults {
-		r.Record.Faults[i].complete()
+		r.Record.Faults[i].migrate()
 	}
 	if r.Record.Wrong == nil {
-		r.Record.complete()
+		r.Record.migrate()
 	}
 }
 
@@ -37,7 +37,7 @@ func oldRule(v record.Verdict, external bool) (name, trigger string) {
 	isCheck := slices.ContainsFunc(oracle.All(), func(o oracle.Oracle) bool { return o.Name() == v.Oracle })
 	switch {
 	case isCheck && v.Outcome == record.Failed:
-		if found := oldError.FindStringSubmatch(v.Evidence); found != nil {
+		if found := oldErrorPattern.FindStringSubmatch(v.Evidence); found != nil {
 			trigger = fixedWords(found[1], v.Cluster)
 		}
 		return fixedWords(v.Evidence, v.Cluster), trigger
@@ -59,8 +59,8 @@ func oldRule(v record.Verdict, external bool) (name, trigger string) {
 	return "", ""
 }
 
-// oldError finds the error that a failure began with.
-var oldError = regexp.MustCompile(`\n(?:it began with the manager's|\w+ \d+'s|its) error at \S+: (.*)`)
+// oldErrorPattern finds the error that a failure began with.
+var oldErrorPattern = regexp.MustCompile(`\n(?:it began with the manager's|\w+ \d+'s|its) error at \S+: (.*)`)
 
 // fixedWords returns the start of a text without the name of the cluster, and without words that contain a digit: members, times,
 // durations, revisions. Nor does it matter whether a failure lasted to the end.
@@ -71,14 +71,14 @@ func fixedWords(text, cluster string) string {
 	return strings.Join(words, " ")
 }
 
-// complete fills in the details of a fault from an older release, which wrote only its text.
-func (f *Fault) complete() {
+// migrate fills in the details of a fault from an older release, which wrote only its text.
+func (f *Fault) migrate() {
 	if f.Kind != "" {
 		return
 	}
 	f.Kind, _, _ = strings.Cut(f.Text, "(")
 	f.Word = kinds.Of(f.Kind).Word
-	for _, named := range member.FindAllStringSubmatch(f.Text, -1) {
+	for _, named := range memberPattern.FindAllStringSubmatch(f.Text, -1) {
 		if named[1] == f.Cluster {
 			f.On = append(f.On, named[2])
 		}
@@ -88,9 +88,9 @@ func (f *Fault) complete() {
 	}
 }
 
-// complete fills in the stale periods of a record from an older release, which wrote only their start. Each lasts until the view was fresh
+// migrate fills in the stale periods of a record from an older release, which wrote only their start. Each lasts until the view was fresh
 // again.
-func (r *Record) complete() {
+func (r *Record) migrate() {
 	for _, m := range append([]Other{{1, r.Managed}}, r.Others...) {
 		for _, v := range m.Violations {
 			for _, s := range m.Staleness {
@@ -107,5 +107,5 @@ func (r *Record) complete() {
 	}
 }
 
-// member finds the members that the text of a fault names.
-var member = regexp.MustCompile(`([\w.-]+)/([\w.-]+)`)
+// memberPattern finds the members that the text of a fault names.
+var memberPattern = regexp.MustCompile(`([\w.-]+)/([\w.-]+)`)

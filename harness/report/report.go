@@ -43,7 +43,7 @@ func ReadMatrix(from io.Reader) (Matrix, error) {
 		err := lines.Decode(&c)
 		switch {
 		case errors.Is(err, io.EOF):
-			return m, m.complete()
+			return m, m.checkComplete()
 		case err != nil:
 			return Matrix{}, fmt.Errorf("read the results of a matrix: %w", err)
 		case c.Scenario == "" || c.Manager == "" || c.Outcome == "":
@@ -60,7 +60,7 @@ func ReadMatrix(from io.Reader) (Matrix, error) {
 	}
 }
 
-func (m Matrix) complete() error {
+func (m Matrix) checkComplete() error {
 	for _, s := range m.Scenarios {
 		for _, manager := range m.Managers {
 			if _, ok := m.Cell(s, manager); !ok {

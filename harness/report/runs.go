@@ -33,15 +33,15 @@ func Read(from io.Reader) ([]Run, error) {
 		case err != nil:
 			return runs, fmt.Errorf("run %d was not written by --record: %w", len(runs)+1, err)
 		case r.Format != Format:
-			return runs, fmt.Errorf("run %d: %w", len(runs)+1, foreign(r.Format))
+			return runs, fmt.Errorf("run %d: %w", len(runs)+1, formatError(r.Format))
 		}
 		r.migrate()
 		runs = append(runs, r)
 	}
 }
 
-// foreign returns the error for a line in a different format.
-func foreign(format string) error {
+// formatError returns the error for a line in a different format.
+func formatError(format string) error {
 	switch {
 	case format == "":
 		return fmt.Errorf("it has no format, want %q: it may come from --json instead of --record", Format)

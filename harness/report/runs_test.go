@@ -15,8 +15,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// aResult is the result of a ten-second run in which alpha's only update of 2 s was shown at 5 s, in spite of a fault.
-func aResult() *harness.Result {
+// testResult is the result of a ten-second run in which alpha's only update of 2 s was shown at 5 s, in spite of a fault.
+func testResult() *harness.Result {
 	at := func(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
 	subject := record.Subject{Kind: "thing", Name: "t"}
 	rec := &record.Record{
@@ -52,7 +52,7 @@ func aResult() *harness.Result {
 }
 
 func TestARunHasWhatAPictureNeeds(t *testing.T) {
-	r := NewRun(aResult(), "cluster alpha 1\n")
+	r := NewRun(testResult(), "cluster alpha 1\n")
 	require.Equal(t, Format, r.Format)
 	require.Equal(t, -1.0, r.Recovery, "it never came")
 	require.Equal(t, 8000.0, r.Bound)
@@ -80,7 +80,7 @@ func TestARunHasWhatAPictureNeeds(t *testing.T) {
 }
 
 func TestListsAreNeverNull(t *testing.T) {
-	r := aResult()
+	r := testResult()
 	r.Verdicts = nil
 	r.Record = &record.Record{
 		Run: &record.Run{
@@ -95,7 +95,7 @@ func TestListsAreNeverNull(t *testing.T) {
 }
 
 func TestViolationsAreInTheOrderOfTime(t *testing.T) {
-	r := aResult()
+	r := testResult()
 	r.Verdicts = append(r.Verdicts, record.Verdict{Oracle: "leaks", Outcome: record.Failed, At: time.Second},
 		record.Verdict{Oracle: "load", Outcome: record.Failed})
 	require.Equal(t, []Violation{{1000, "", "leaks"}, {4200, "alpha", "freshness"}}, NewRun(r, "").Record.Violations,
@@ -109,7 +109,7 @@ func TestARunThatCouldNotBeMadeHasNoRecord(t *testing.T) {
 
 func TestRunsAreReadAsTheyWereWritten(t *testing.T) {
 	b := bytes.NewBufferString("\ufeff") // as PowerShell redirects it
-	want := []Run{NewRun(aResult(), ""), NewRun(aResult(), "cluster alpha 1\n")}
+	want := []Run{NewRun(testResult(), ""), NewRun(testResult(), "cluster alpha 1\n")}
 	want[1].Inevitable = &Inevitable{4000, "from 4 s on"}
 	for _, r := range want {
 		require.NoError(t, Write(b, r))
@@ -126,7 +126,7 @@ func TestRunsAreReadAsTheyWereWritten(t *testing.T) {
 
 func TestABrokenRunIsNamedAndThoseBeforeItAreKept(t *testing.T) {
 	var b bytes.Buffer
-	require.NoError(t, Write(&b, NewRun(aResult(), "")))
+	require.NoError(t, Write(&b, NewRun(testResult(), "")))
 	good := b.String()
 	for text, want := range map[string]string{
 		good + good[:len(good)/2]: "run 2 is truncated: its writer was killed",
