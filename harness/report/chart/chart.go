@@ -64,11 +64,11 @@ type style struct {
 }
 
 const (
-	width    = 240 * vg.Millimeter
-	rowHigh  = 5 * vg.Millimeter
-	textSize = 3 * vg.Millimeter
-	gap      = 2 * vg.Millimeter
-	shortest = 0.01 // where a duration axis starts, in seconds; shorter values are drawn there
+	width      = 240 * vg.Millimeter
+	rowHeight  = 5 * vg.Millimeter
+	textSize   = 3 * vg.Millimeter
+	gap        = 2 * vg.Millimeter
+	minSeconds = 0.01 // where a duration axis starts, in seconds; shorter values are drawn there
 )
 
 // Blue, vermilion and the other hues come from the Okabe-Ito palette, which colour-blind people can tell apart. The shapes carry the same
@@ -86,23 +86,23 @@ var (
 	boundStyle  = style{shade: vermilion, shape: draw.CrossGlyph{}}
 )
 
-// high is the height of a panel.
-func (p panel) high() vg.Length {
+// height is the height of a panel.
+func (p panel) height() vg.Length {
 	if p.rows == nil {
-		return 14 * rowHigh
+		return 14 * rowHeight
 	}
-	return vg.Length(len(p.rows)+4) * rowHigh
+	return vg.Length(len(p.rows)+4) * rowHeight
 }
 
 // paint writes a picture: a heading, the panels one below the other, and a legend of their series.
 func paint(to io.Writer, format, heading string, panels []panel) error {
 	legend := plot.NewLegend()
-	legend.Left, legend.TextStyle, legend.Padding = true, text(), gap/2
+	legend.Left, legend.TextStyle, legend.Padding = true, textStyle(), gap/2
 	var plots []*plot.Plot
 	var named []string
-	high := rowHigh + 2*gap
+	height := rowHeight + 2*gap
 	for _, p := range panels {
-		made, err := p.plot(func(name string, thumbs []plot.Thumbnailer) {
+		plt, err := p.plot(func(name string, thumbs []plot.Thumbnailer) {
 			if !slices.Contains(named, name) {
 				named = append(named, name)
 				legend.Add(name, thumbs...)
@@ -111,48 +111,48 @@ func paint(to io.Writer, format, heading string, panels []panel) error {
 		if err != nil {
 			return err
 		}
-		plots = append(plots, made)
-		high += p.high()
+		plots = append(plots, plt)
+		height += p.height()
 	}
-	high += vg.Length(len(named)) * rowHigh
-	canvas, err := draw.NewFormattedCanvas(width, high, format)
+	height += vg.Length(len(named)) * rowHeight
+	canvas, err := draw.NewFormattedCanvas(width, height, format)
 	if err != nil {
 		return err
 	}
-	c := draw.NewCanvas(canvas, width, high)
+	c := draw.NewCanvas(canvas, width, height)
 	c.SetColor(color.White) // so that the picture looks the same on a dark page
 	c.Fill(c.Rectangle.Path())
 	c = draw.Crop(c, gap, -gap, gap, -gap)
-	c.FillText(text(), vg.Point{X: c.Min.X, Y: c.Max.Y - textSize}, heading)
-	top := c.Max.Y - rowHigh
+	c.FillText(textStyle(), vg.Point{X: c.Min.X, Y: c.Max.Y - textSize}, heading)
+	top := c.Max.Y - rowHeight
 	for i, p := range plots {
 		at := c
-		at.Max.Y, at.Min.Y = top, top-panels[i].high()+gap
+		at.Max.Y, at.Min.Y = top, top-panels[i].height()+gap
 		p.Draw(at)
-		top -= panels[i].high()
+		top -= panels[i].height()
 	}
 	legend.Draw(c)
 	_, err = canvas.WriteTo(to)
 	return err
 }
 
-func text() draw.TextStyle {
+func textStyle() draw.TextStyle {
 	style := draw.TextStyle{Color: color.Black, Font: plot.DefaultFont, Handler: plot.DefaultTextHandler}
 	style.Font.Size, style.Font.Variant = textSize, "Sans"
 	return style
 }
 
 // plot makes the plot of a panel, and adds its series to the legend.
-func (p panel) plot(tell func(string, []plot.Thumbnailer)) (*plot.Plot, error) {
-	made := plot.New()
-	made.Title.Text, made.X.Label.Text, made.Y.Label.Text = p.title, p.x, p.y
+func (p panel) plot(addLegend func(string, []plot.Thumbnailer)) (*plot.Plot, error) {
+	plt := plot.New()
+	plt.Title.Text, plt.X.Label.Text, plt.Y.Label.Text = p.title, p.x, p.y
 	for _, style := range []*draw.TextStyle{
-		&made.Title.TextStyle, &made.X.Label.TextStyle, &made.Y.Label.TextStyle, &made.X.Tick.Label,
-		&made.Y.Tick.Label,
+		&plt.Title.TextStyle, &plt.X.Label.TextStyle, &plt.Y.Label.TextStyle, &plt.X.Tick.Label,
+		&plt.Y.Tick.Label,
 	} {
 		style.Font.Variant, style.Font.Size = "Sans", textSize
 	}
-	made.Add(plotter.NewGrid())
+	plt.Add(plotter.NewGrid())
 	for _, s := range p.series {
 		points := slices.Clone(s.points)
 		for i := range points {
@@ -160,7 +160,7 @@ func (p panel) plot(tell func(string, []plot.Thumbnailer)) (*plot.Plot, error) {
 				points[i].Y = -points[i].Y // the first row is at the top
 			}
 			if p.seconds {
-				points[i].X = max(points[i].X, shortest)
+				points[i].X = max(points[i].X, minSeconds)
 			}
 		}
 		if len(points) == 0 {
@@ -173,35 +173,35 @@ func (p panel) plot(tell func(string, []plot.Thumbnailer)) (*plot.Plot, error) {
 		var thumbs []plot.Thumbnailer
 		if s.line != nil {
 			line.Color, line.Width, line.Dashes = s.shade, vg.Millimeter/3, s.line
-			made.Add(line)
+			plt.Add(line)
 			thumbs = append(thumbs, line)
 		}
 		if s.shape != nil {
 			marks.GlyphStyle = draw.GlyphStyle{Color: s.shade, Shape: s.shape, Radius: vg.Millimeter}
-			made.Add(marks)
+			plt.Add(marks)
 			thumbs = append(thumbs, marks)
 		}
-		tell(s.name, thumbs)
+		addLegend(s.name, thumbs)
 	}
 	if p.seconds {
-		made.X.Scale, made.X.Tick.Marker = plot.LogScale{}, lengths{}
-		ticks := lengths{}.Ticks(made.X.Min, made.X.Max)
-		made.X.Min, made.X.Max = ticks[0].Value, ticks[len(ticks)-1].Value
+		plt.X.Scale, plt.X.Tick.Marker = plot.LogScale{}, durationTicks{}
+		ticks := durationTicks{}.Ticks(plt.X.Min, plt.X.Max)
+		plt.X.Min, plt.X.Max = ticks[0].Value, ticks[len(ticks)-1].Value
 	} else {
-		made.X.Min, made.X.Max = 0, 1.02*made.X.Max // nothing lies on the edge
+		plt.X.Min, plt.X.Max = 0, 1.02*plt.X.Max // nothing lies on the edge
 	}
 	if p.rows == nil {
-		made.Y.Min, made.Y.Max = 0, 1.05*made.Y.Max
-		return made, nil
+		plt.Y.Min, plt.Y.Max = 0, 1.05*plt.Y.Max
+		return plt, nil
 	}
-	return made, p.name(made)
+	return plt, p.labelRows(plt)
 }
 
-// name writes the names and the figures of the rows beside a plot.
-func (p panel) name(made *plot.Plot) error {
+// labelRows writes the names and the figures of the rows beside a plot.
+func (p panel) labelRows(plt *plot.Plot) error {
 	var names plot.ConstantTicks
 	var figures plotter.XYLabels
-	inside := made.X.Max - 1e-6*(made.X.Max-made.X.Min) // rounding could push a point on the edge outside
+	inside := plt.X.Max - 1e-6*(plt.X.Max-plt.X.Min) // rounding could push a point on the edge outside
 	for i, r := range p.rows {
 		names = append(names, plot.Tick{Value: -float64(i), Label: r.name})
 		figures.XYs = append(figures.XYs, plotter.XY{X: inside, Y: -float64(i)})
@@ -212,21 +212,21 @@ func (p panel) name(made *plot.Plot) error {
 		return err
 	}
 	for i := range labels.TextStyle {
-		labels.TextStyle[i] = text()
+		labels.TextStyle[i] = textStyle()
 		labels.TextStyle[i].YAlign = draw.YCenter
 	}
 	labels.Offset = vg.Point{X: gap, Y: gap / 4}
-	made.Add(labels)
-	made.Y.Tick.Marker, made.Y.Min, made.Y.Max = names, 0.5-float64(len(p.rows)), 0.5
+	plt.Add(labels)
+	plt.Y.Tick.Marker, plt.Y.Min, plt.Y.Max = names, 0.5-float64(len(p.rows)), 0.5
 	return nil
 }
 
-// lengths are the ticks 0.01, 0.02, 0.05, 0.1, and so on, around all that is shown.
-type lengths struct{}
+// durationTicks places ticks at 0.01, 0.02, 0.05, 0.1 and so on, covering the plotted range.
+type durationTicks struct{}
 
 // Ticks implements [plot.Ticker].
-func (lengths) Ticks(least, most float64) (list []plot.Tick) {
-	for decade := shortest; ; decade *= 10 {
+func (durationTicks) Ticks(least, most float64) (list []plot.Tick) {
+	for decade := minSeconds; ; decade *= 10 {
 		for _, factor := range []float64{1, 2, 5} {
 			value, _ := strconv.ParseFloat(fmt.Sprintf("%.3g", decade*factor), 64)
 			tick := plot.Tick{Value: value, Label: strconv.FormatFloat(value, 'f', -1, 64)}

@@ -12,8 +12,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/bench"
 )
 
-// compared groups the series by case and engine, in order. Series without measurements are left out.
-func compared(list []*bench.Series) (titles []string, groups map[string][]*bench.Series) {
+// groupSeries groups the series by case and engine, in order. Series without measurements are left out.
+func groupSeries(list []*bench.Series) (titles []string, groups map[string][]*bench.Series) {
 	groups = map[string][]*bench.Series{}
 	for _, s := range list {
 		if len(s.Summary().Took) == 0 {
@@ -36,7 +36,7 @@ func compared(list []*bench.Series) (titles []string, groups map[string][]*bench
 // each manager that has every recovery, their median and p99, and what the fault allows. Series without measurements are left out.
 func Recoveries(to io.Writer, format string, list []*bench.Series) error {
 	var panels []panel
-	titles, groups := compared(list)
+	titles, groups := groupSeries(list)
 	for _, title := range titles {
 		p := panel{title: title, x: "seconds until fresh", seconds: true}
 		var each, median, p99, bound plotter.XYs
@@ -48,7 +48,7 @@ func Recoveries(to io.Writer, format string, list []*bench.Series) error {
 			}
 			half, _ := sum.Took.Quantile(0.5)
 			most, _ := sum.Took.Quantile(0.99)
-			median, p99, bound = with(median, half, y), with(p99, most, y), with(bound, sum.Bound, y)
+			median, p99, bound = addPoint(median, half, y), addPoint(p99, most, y), addPoint(bound, sum.Bound, y)
 			p.rows = append(p.rows, row{s.Manager, fmt.Sprintf("median %s, p99 %s, bound %s, never %d of %d",
 				inSeconds(half), inSeconds(most), inSeconds(sum.Bound), sum.Never, len(sum.Took))})
 		}
@@ -66,8 +66,8 @@ func Recoveries(to io.Writer, format string, list []*bench.Series) error {
 	return nil
 }
 
-// with adds a point for a length of time, unless it never ended.
-func with(points plotter.XYs, took time.Duration, y float64) plotter.XYs {
+// addPoint adds a point for a length of time, unless it never ended.
+func addPoint(points plotter.XYs, took time.Duration, y float64) plotter.XYs {
 	if took == bench.Never {
 		return points
 	}

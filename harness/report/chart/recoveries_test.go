@@ -12,8 +12,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/bench"
 )
 
-// measured are two managers with two values of an interval. One of them fails to recover every fourth time.
-func measured() (list []*bench.Series) {
+// testSeries are two managers with two values of an interval. One of them fails to recover every fourth time.
+func testSeries() (list []*bench.Series) {
 	for _, election := range []time.Duration{2 * time.Second, time.Second} {
 		for _, manager := range []string{"reference", "naive"} {
 			s := &bench.Series{
@@ -36,7 +36,7 @@ func measured() (list []*bench.Series) {
 
 func TestThePictureOfRecoveriesHasARowForEachManager(t *testing.T) {
 	var svg strings.Builder
-	require.NoError(t, Recoveries(&svg, "svg", measured()[2:]))
+	require.NoError(t, Recoveries(&svg, "svg", testSeries()[2:]))
 	for _, text := range []string{
 		"hung-leader-disk: HangDisk(alpha/leader), virtual", "reference", "median 1.240 s, p99 1.960 s, bound 13.000 s, never 0 of 100",
 		"naive", "median 1.436 s, p99 never, bound 13.000 s, never 25 of 100", "bound: what the fault allows",
@@ -48,7 +48,7 @@ func TestThePictureOfRecoveriesHasARowForEachManager(t *testing.T) {
 
 func TestThePictureOfASweepHasALineForEachFigureThatCame(t *testing.T) {
 	var svg strings.Builder
-	require.NoError(t, Sweep(&svg, "svg", measured()[:4]))
+	require.NoError(t, Sweep(&svg, "svg", testSeries()[:4]))
 	for _, text := range []string{"election in seconds", "reference, median", "reference, p99", "reference, bound", "naive, median"} {
 		require.Contains(t, svg.String(), ">"+text+"</text>")
 	}
@@ -59,9 +59,9 @@ func TestThePictureOfASweepHasALineForEachFigureThatCame(t *testing.T) {
 func TestEveryFormatIsWritten(t *testing.T) {
 	for _, format := range Formats() {
 		for name, draw := range map[string]func(*strings.Builder) error{
-			"recoveries": func(to *strings.Builder) error { return Recoveries(to, format, measured()[2:]) },
-			"sweep":      func(to *strings.Builder) error { return Sweep(to, format, measured()[:4]) },
-			"soak":       func(to *strings.Builder) error { return Soak(to, format, aSoak()) },
+			"recoveries": func(to *strings.Builder) error { return Recoveries(to, format, testSeries()[2:]) },
+			"sweep":      func(to *strings.Builder) error { return Sweep(to, format, testSeries()[:4]) },
+			"soak":       func(to *strings.Builder) error { return Soak(to, format, testSummary()) },
 		} {
 			var picture strings.Builder
 			require.NoError(t, draw(&picture))

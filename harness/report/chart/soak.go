@@ -20,7 +20,7 @@ var maxStyle = style{shade: blue, shape: draw.PyramidGlyph{}}
 // Soak writes a picture of the summary of a soak in one of the [Formats]: the failures by check, the recoveries from each fault beside the
 // largest allowance, and how close the runs came to each bound, the closest first. A panel without rows is left out.
 func Soak(to io.Writer, format string, s *soak.Summary) error {
-	panels := slices.DeleteFunc([]panel{failures(s), recoveries(s.Recoveries), bounds(s.Bounds)},
+	panels := slices.DeleteFunc([]panel{failuresPanel(s), recoveriesPanel(s.Recoveries), boundsPanel(s.Bounds)},
 		func(p panel) bool { return len(p.rows) == 0 })
 	if err := paint(to, format, s.Head(), panels); err != nil {
 		return fmt.Errorf("draw a soak: %w", err)
@@ -28,8 +28,8 @@ func Soak(to io.Writer, format string, s *soak.Summary) error {
 	return nil
 }
 
-// recoveries has a row for each fault, and for its end. A quantile that was late has no point.
-func recoveries(list []soak.FaultRecovery) panel {
+// recoveriesPanel has a row for each fault, and for its end. A quantile that was late has no point.
+func recoveriesPanel(list []soak.FaultRecovery) panel {
 	p := panel{title: "Recoveries", x: "seconds until fresh", seconds: true, series: []series{
 		{name: "median", style: medianStyle},
 		{name: "p99", style: p99Style},
@@ -54,8 +54,8 @@ func recoveries(list []soak.FaultRecovery) panel {
 	return p
 }
 
-// bounds has a row for each bound.
-func bounds(list []soak.BoundUse) panel {
+// boundsPanel has a row for each bound.
+func boundsPanel(list []soak.BoundUse) panel {
 	var median, most plotter.XYs
 	p := panel{title: "How close runs came to each bound", x: "% of the bound"}
 	for i, b := range slices.SortedStableFunc(slices.Values(list), func(a, b soak.BoundUse) int { return cmp.Compare(b.Max, a.Max) }) {
@@ -73,9 +73,9 @@ func bounds(list []soak.BoundUse) panel {
 	return p
 }
 
-// failures has a row for each check that failed, the most frequent first. A row gives the number of distinct causes, and how many failures
+// failuresPanel has a row for each check that failed, the most frequent first. A row gives the number of distinct causes, and how many failures
 // are known or unexplained.
-func failures(s *soak.Summary) panel {
+func failuresPanel(s *soak.Summary) panel {
 	type failed struct{ kinds, count, known, remaining int }
 	all := map[string]failed{}
 	for _, g := range s.Failures {

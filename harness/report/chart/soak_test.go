@@ -21,7 +21,7 @@ func soakPicture(t *testing.T, s *soak.Summary) string {
 
 func ms(took float64) *float64 { return &took }
 
-func aSoak() *soak.Summary {
+func testSummary() *soak.Summary {
 	return &soak.Summary{
 		Manager: "mine", Engine: "virtual", Schedules: 9, Outcomes: soak.Outcomes{Passed: 6, Failed: 3},
 		Recoveries: []soak.FaultRecovery{
@@ -44,7 +44,7 @@ func aSoak() *soak.Summary {
 }
 
 func TestThePictureOfASoakSaysWhatItsSummarySays(t *testing.T) {
-	svg := soakPicture(t, aSoak())
+	svg := soakPicture(t, testSummary())
 	for _, text := range []string{
 		"soak of mine on virtual: 9 schedules in 0.0 virtual hours: 6 passed, 3 failed, 0 not judged",
 		"HangDisk", "40 runs, median 1.20 s, p99 2.75 s, max 3.05 s, allowance 8.95 s", "HangDisk, healed",
@@ -57,11 +57,11 @@ func TestThePictureOfASoakSaysWhatItsSummarySays(t *testing.T) {
 	}
 	require.Less(t, height(t, svg, "start"), height(t, svg, "dials"), "the bound that came nearest is first")
 	require.Less(t, height(t, svg, "freshness"), height(t, svg, "leaks"), "the oracle that failed most often is first")
-	require.Equal(t, svg, soakPicture(t, aSoak()), "the same summary gives the same picture")
+	require.Equal(t, svg, soakPicture(t, testSummary()), "the same summary gives the same picture")
 }
 
 func TestThePictureOfASoakHasNoTableWithoutRows(t *testing.T) {
-	s := aSoak()
+	s := testSummary()
 	s.Failures, s.Unexplained = nil, nil
 	require.NotContains(t, soakPicture(t, s), "Failed runs")
 	s.Recoveries = nil
@@ -77,7 +77,7 @@ func TestTheTicksOfLengthsAreAroundAllThatIsShown(t *testing.T) {
 		{1, 1, 1, 2},
 		{0.2, 0.5, 0.2, 0.5},
 	} {
-		ticks := lengths{}.Ticks(c.least, c.most)
+		ticks := durationTicks{}.Ticks(c.least, c.most)
 		require.Equal(t, []float64{c.first, c.last}, []float64{ticks[0].Value, ticks[len(ticks)-1].Value}, "%v", c)
 	}
 }
@@ -93,9 +93,9 @@ func height(t *testing.T, svg, text string) float64 {
 }
 
 func TestAnErrorOfTheWriterIsReturned(t *testing.T) {
-	require.ErrorContains(t, Soak(full{}, "svg", aSoak()), "the disk is full")
+	require.ErrorContains(t, Soak(failingWriter{}, "svg", testSummary()), "the disk is full")
 }
 
-type full struct{}
+type failingWriter struct{}
 
-func (full) Write([]byte) (int, error) { return 0, errors.New("the disk is full") }
+func (failingWriter) Write([]byte) (int, error) { return 0, errors.New("the disk is full") }

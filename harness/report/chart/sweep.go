@@ -13,8 +13,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/bench"
 )
 
-// ofManagers are the colours and shapes of managers.
-var ofManagers = []style{
+// palette are the colours and shapes of managers.
+var palette = []style{
 	{shade: blue, shape: draw.CircleGlyph{}},
 	{shade: color.RGBA{0xe6, 0x9f, 0x00, 0xff}, shape: draw.BoxGlyph{}},
 	{shade: color.RGBA{0x00, 0x9e, 0x73, 0xff}, shape: draw.PyramidGlyph{}},
@@ -29,7 +29,7 @@ var ofManagers = []style{
 func Sweep(to io.Writer, format string, list []*bench.Series) error {
 	var panels []panel
 	var managers []string
-	titles, groups := compared(list)
+	titles, groups := groupSeries(list)
 	for _, title := range titles {
 		group := slices.SortedStableFunc(slices.Values(groups[title]),
 			func(a, b *bench.Series) int { return int(a.Set.Value - b.Set.Value) })
@@ -40,7 +40,7 @@ func Sweep(to io.Writer, format string, list []*bench.Series) error {
 			}
 		}
 		for i, manager := range managers {
-			median, p99, bound := ofManagers[i%len(ofManagers)], ofManagers[i%len(ofManagers)], ofManagers[i%len(ofManagers)]
+			median, p99, bound := palette[i%len(palette)], palette[i%len(palette)], palette[i%len(palette)]
 			median.line, p99.line, bound.line, bound.shape = solid, dashed, dotted, nil
 			lines := []series{
 				{name: manager + ", median", style: median},
