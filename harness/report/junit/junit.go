@@ -48,7 +48,7 @@ func (r *Report) Add(run report.Run) {
 	case record.NotAsked:
 		c.Skipped = &outcome{Message: firstLine(run.Cause)}
 	default:
-		c.Error = &outcome{Message: firstLine(run.Cause), Type: string(record.NotJudged), Text: run.Cause + again(run)}
+		c.Error = &outcome{Message: firstLine(run.Cause), Type: string(record.NotJudged), Text: run.Cause + rerunLine(run)}
 	}
 	s.Cases = append(s.Cases, c)
 	s.count(c)
@@ -125,15 +125,15 @@ func failure(run report.Run) *outcome {
 	if run.Engine == rank.External {
 		text.WriteString(run.Scenario)
 	}
-	out.Text = strings.TrimSuffix(text.String(), "\n") + again(run)
+	out.Text = strings.TrimSuffix(text.String(), "\n") + rerunLine(run)
 	if run.Schedule != "" {
 		out.Text += "\n\n" + strings.TrimSpace(run.Schedule)
 	}
 	return &out
 }
 
-// again is the line with the command that repeats a run, if there is one.
-func again(run report.Run) string {
+// rerunLine is the line with the command that repeats a run, if there is one.
+func rerunLine(run report.Run) string {
 	if run.Again == "" {
 		return ""
 	}

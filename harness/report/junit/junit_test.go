@@ -173,14 +173,14 @@ func TestADocumentThatCannotBeWrittenIsAnError(t *testing.T) {
 		r.Add(run)
 	}
 	for room := range 3 {
-		require.ErrorContains(t, r.Write(&full{room: 50 * room}), "write the runs as JUnit XML: no space")
+		require.ErrorContains(t, r.Write(&limitedWriter{room: 50 * room}), "write the runs as JUnit XML: no space")
 	}
 }
 
-// full is a writer that has little room.
-type full struct{ room int }
+// limitedWriter is a writer that has little room.
+type limitedWriter struct{ room int }
 
-func (f *full) Write(b []byte) (int, error) {
+func (f *limitedWriter) Write(b []byte) (int, error) {
 	if f.room -= len(b); f.room < 0 {
 		return 0, errors.New("no space")
 	}
