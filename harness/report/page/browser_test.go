@@ -44,8 +44,8 @@ func text(p *browser.Tab, selector string) string {
 	return browser.Eval[string](p, fmt.Sprintf("document.querySelector(%q).textContent", selector))
 }
 
-// length is how many seconds the picture shows. It defines the function rangeLength in the page.
-func length(p *browser.Tab) float64 {
+// visibleSeconds is how many seconds the picture shows. It defines the function rangeLength in the page.
+func visibleSeconds(p *browser.Tab) float64 {
 	p.Helper()
 	return browser.Eval[float64](p, `(window.rangeLength = () => {
 		const [from, to] = document.querySelector("[data-is=range]").textContent.split(" to ").map(parseFloat);
@@ -53,8 +53,8 @@ func length(p *browser.Tab) float64 {
 	})()`)
 }
 
-// middle is the middle of the first element that a selector finds, in the window.
-func middle(p *browser.Tab, selector string) (x, y float64) {
+// center is the middle of the first element that a selector finds, in the window.
+func center(p *browser.Tab, selector string) (x, y float64) {
 	p.Helper()
 	at := browser.Eval[[]float64](p,
 		fmt.Sprintf("(r => [r.left + r.width / 2, r.top + r.height / 2])(document.querySelector(%q).getBoundingClientRect())", selector))
@@ -63,8 +63,8 @@ func middle(p *browser.Tab, selector string) (x, y float64) {
 
 func number(n float64) string { return strconv.FormatFloat(n, 'f', -1, 64) }
 
-// focus is how many seconds of the sample matter.
-func focus(t *testing.T) float64 {
+// focusSeconds is how many seconds of the sample matter.
+func focusSeconds(t *testing.T) float64 {
 	t.Helper()
 	from, to, ok := lanes.Focus(sample.HungLeader())
 	require.True(t, ok)
@@ -79,10 +79,10 @@ func focusOn(selector string) chromedp.Action[chromedp.Void] {
 	return chromedp.Focus(chromedp.CSS(selector))
 }
 
-// run runs an expression of JavaScript for its effect.
-func run(expression string) chromedp.Action[chromedp.Void] {
+// runJS runs an expression of JavaScript for its effect.
+func runJS(expression string) chromedp.Action[chromedp.Void] {
 	return chromedp.Evaluate[chromedp.Void](expression)
 }
 
-// left is an option of a mouse event: the left button.
-func left(p *input.DispatchMouseEventParams) { p.Button, p.Buttons = input.MouseButtonLeft, 1 }
+// leftButton is an option of a mouse event: the left button.
+func leftButton(p *input.DispatchMouseEventParams) { p.Button, p.Buttons = input.MouseButtonLeft, 1 }

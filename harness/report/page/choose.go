@@ -12,28 +12,30 @@ import (
 	"github.com/stormwatch/stormwatch/harness/report/page/lanes"
 )
 
-// choose returns up to most runs for a page. It prefers runs that failed or were not judged, then runs that have a record.
-func choose(runs []report.Run, most int) []report.Run {
-	if len(runs) <= most {
+// selectRuns returns up to most runs for a page. It prefers runs that failed or were not judged, then runs that have a record.
+func selectRuns(runs []report.Run, limit int) []report.Run {
+	if len(runs) <= limit {
 		return runs
 	}
-	worth := func(r report.Run) int {
+	priority := func(r report.Run) int {
 		switch {
-		case telling(r):
+		case needsAttention(r):
 			return 0
 		case r.Record != nil:
 			return 1
 		}
 		return 2
 	}
-	return slices.SortedStableFunc(slices.Values(runs), func(a, b report.Run) int { return worth(a) - worth(b) })[:most]
+	return slices.SortedStableFunc(slices.Values(runs), func(a, b report.Run) int { return priority(a) - priority(b) })[:limit]
 }
 
-// telling reports whether a run needs attention: it failed, or could not be judged.
-func telling(r report.Run) bool { return r.Outcome == record.Failed || r.Outcome == record.NotJudged }
+// needsAttention reports whether a run needs attention: it failed, or could not be judged.
+func needsAttention(r report.Run) bool {
+	return r.Outcome == record.Failed || r.Outcome == record.NotJudged
+}
 
-// causes groups runs by what happened in them, the worst first.
-func causes(runs []report.Run) [][]report.Run {
+// groupByCause groups runs by what happened in them, the worst first.
+func groupByCause(runs []report.Run) [][]report.Run {
 	return rank.ByCause(runs, func(r report.Run) rank.Run { return rank.Run{Outcome: r.Outcome, Cause: r.Cause, Verdicts: r.Verdicts} })
 }
 
@@ -58,8 +60,8 @@ func summary(runs []report.Run) string {
 	return fmt.Sprintf("%s: %s.", shown.Plural(len(runs), "run", "runs"), strings.Join(parts, ", "))
 }
 
-// comment returns the leading comment of a schedule.
-func comment(schedule string) (text string) {
+// leadingComment returns the leading comment of a schedule.
+func leadingComment(schedule string) (text string) {
 	for line := range strings.Lines(schedule) {
 		if !strings.HasPrefix(line, "#") {
 			break
@@ -69,33 +71,33 @@ func comment(schedule string) (text string) {
 	return strings.Join(strings.Fields(text), " ")
 }
 
-// left says which runs the page leaves out; it is empty if it leaves out none.
-func left(runs, kept []report.Run) string {
-	if len(runs) == len(kept) {
+// omittedNote says which runs the page leaves out; it is empty if it leaves out none.
+func omittedNote(runs, selected []report.Run) string {
+	if len(runs) == len(selected) {
 		return ""
 	}
 	all := 0
 	for _, r := range runs {
-		if telling(r) {
+		if needsAttention(r) {
 			all++
 		}
 	}
-	if all > len(kept) {
-		return fmt.Sprintf("This page shows %d of the %d runs: the first of the %d that failed or were not judged.", len(kept), len(runs),
+	if all > len(selected) {
+		return fmt.Sprintf("This page shows %d of the %d runs: the first of the %d that failed or were not judged.", len(selected), len(runs),
 			all)
 	}
 	return fmt.Sprintf("This page shows %d of the %d runs: every run that failed or was not judged (%d), and %d of the others.",
-		len(kept), len(runs), all, len(kept)-all)
+		len(selected), len(runs), all, len(selected)-all)
 }
 
-// choice is a filter of the table: the values from which the reader chooses.
-type choice struct {
+// filter is a filter of the table: the values from which the reader chooses.
+type filter struct {
 	Name, Label string
 	Values      []string
 }
 
-func choices(runs []report.Run) []choice {
-	list := []choice{
+func filters(runs []report.Run) []filter {
+	list := []filter{
 		{Name: "scenario", Label: "Scenario"},
 		{Name: "manager", Label: "Manager"},
 		{Name: "engine", Label: "Engine"},

@@ -55,8 +55,8 @@ func TestInABrowser(t *testing.T) {
 		require.Equal(t, "hung-leader-disk on virtual with the naive manager", text(p, "h1"))
 		require.Equal(t, "For 17 seconds the program showed old data while claiming to be up to date.", text(p, ".summary"))
 		require.Equal(t, "The incident of May: a disk hung.", text(p, ".summary + p"))
-		_, above := middle(p, ".summary")
-		_, picture := middle(p, "svg.lanes")
+		_, above := center(p, ".summary")
+		_, picture := center(p, "svg.lanes")
 		require.Less(t, above, picture)
 		require.Equal(t, []string{"svg"},
 			browser.Eval[[]string](p,
@@ -67,7 +67,7 @@ func TestInABrowser(t *testing.T) {
 	})
 
 	t.Run("shows and finds the problems of a run", func(t *testing.T) {
-		p := open(t, b, []report.Run{diagnosed("a", "stale-watch"), diagnosed("b", "no-keepalive")}, page.Options{})
+		p := open(t, b, []report.Run{diagnosedRun("a", "stale-watch"), diagnosedRun("b", "no-keepalive")}, page.Options{})
 		p.Do(click("#run-2 .open"))
 		require.Regexp(t, "^no-keepalive: .*"+symptom+"Fix: ", text(p, "#run-2 .problems"))
 		p.Do(chromedp.KeyEvent("/"), chromedp.KeyEvent("stale-watch"))
@@ -91,7 +91,7 @@ func TestInABrowser(t *testing.T) {
 		shown := func() []string {
 			return browser.Eval[[]string](p, `[...document.querySelectorAll(".run:not([hidden])")].map(e => e.id)`)
 		}
-		p.Do(run(`(() => { const e = document.querySelector("[name=verdict]"); e.value = "failed"; e.dispatchEvent(new ` +
+		p.Do(runJS(`(() => { const e = document.querySelector("[name=verdict]"); e.value = "failed"; e.dispatchEvent(new ` +
 			`Event("input", {bubbles: true})); })()`))
 		require.Equal(t, []string{"run-1"}, shown())
 		require.Equal(t, "1 of 3 runs", text(p, "#count"))
@@ -122,7 +122,7 @@ func TestInABrowser(t *testing.T) {
 		p.Do(chromedp.KeyEvent(kb.ArrowUp), chromedp.KeyEvent(kb.Enter))
 		require.Equal(t, "true", browser.Eval[string](p, `document.activeElement.getAttribute("aria-expanded")`))
 		p.Do(focusOn(".frame"))
-		before := length(p)
+		before := visibleSeconds(p)
 		p.Do(chromedp.KeyEvent("+"))
 		p.WaitFor(`rangeLength() < ` + number(before))
 		p.Do(chromedp.KeyEvent("0"))
@@ -138,22 +138,22 @@ func TestInABrowser(t *testing.T) {
 	t.Run("zooms by wheel and drag and buttons", func(t *testing.T) {
 		p := open(t, b, []report.Run{sample.HungLeader()}, page.Options{})
 		p.Do(click(`[data-is="whole"]`))
-		length(p)
+		visibleSeconds(p)
 		p.WaitFor(`rangeLength() === 60`)
 		p.Do(click(`[data-is="in"]`))
 		p.WaitFor(`rangeLength() === 40`)
 		p.Do(focusOn(".frame"))
-		x, y := middle(p, ".frame")
+		x, y := center(p, ".frame")
 		p.Do(chromedp.MouseEvent(input.DispatchMouseEventTypeMouseWheel, x, y,
 			func(p *input.DispatchMouseEventParams) { p.DeltaX, p.DeltaY = 1, -200 }))
 		p.WaitFor(`rangeLength() < 39`)
 		from := browser.Eval[string](p, `document.querySelector("[data-is=range]").textContent`)
-		p.Do(chromedp.MouseEvent(input.DispatchMouseEventTypeMousePressed, x, y, left),
-			chromedp.MouseEvent(input.DispatchMouseEventTypeMouseMoved, x+100, y, left),
-			chromedp.MouseEvent(input.DispatchMouseEventTypeMouseReleased, x+100, y, left))
+		p.Do(chromedp.MouseEvent(input.DispatchMouseEventTypeMousePressed, x, y, leftButton),
+			chromedp.MouseEvent(input.DispatchMouseEventTypeMouseMoved, x+100, y, leftButton),
+			chromedp.MouseEvent(input.DispatchMouseEventTypeMouseReleased, x+100, y, leftButton))
 		p.WaitFor(`document.querySelector("[data-is=range]").textContent !== "` + from + `"`)
 		p.Do(click(`[data-is="focus"]`))
-		p.WaitFor(`Math.abs(rangeLength() - ` + number(focus(t)) + `) < 0.01`)
+		p.WaitFor(`Math.abs(rangeLength() - ` + number(focusSeconds(t)) + `) < 0.01`)
 	})
 
 	t.Run("parts the texts of marks by a zoom", func(t *testing.T) {
@@ -179,10 +179,10 @@ func TestInABrowser(t *testing.T) {
 			`Math.min(...[...document.querySelectorAll("svg.lanes .pinned text")].filter(e => e.dataset.t === `+
 				`"3500").map(e => +e.getAttribute("x")))`)
 		require.InDelta(t, leads-3, at, 1, "the cursor stands where the new leader's band begins")
-		p.Do(run(`document.querySelector(".frame").scrollIntoView({block: "center"})`))
-		x, _ := middle(p, `svg.lanes rect.hurt.hung`)
+		p.Do(runJS(`document.querySelector(".frame").scrollIntoView({block: "center"})`))
+		x, _ := center(p, `svg.lanes rect.hurt.hung`)
 		edge := browser.Eval[float64](p, `document.querySelector("svg.lanes rect.hurt.hung").getBoundingClientRect().left`)
-		_, y := middle(p, `.frame`)
+		_, y := center(p, `.frame`)
 		require.Greater(t, x, edge)
 		p.Do(chromedp.MouseClickXY(edge+2, y))
 		require.Contains(t, text(p, `.log [aria-current="true"]`), "HangDisk(alpha/m1) begins")
@@ -194,11 +194,11 @@ func TestInABrowser(t *testing.T) {
 	t.Run("shows two owners and the lanes of a second manager", func(t *testing.T) {
 		p := open(t, b, []report.Run{sample.TwoOwners()}, page.Options{})
 		p.Do(click(`[data-is="whole"]`))
-		length(p)
+		visibleSeconds(p)
 		p.WaitFor(`rangeLength() === 60`)
-		p.Do(run(`document.querySelector(".frame").scrollIntoView({block: "start"})`))
+		p.Do(runJS(`document.querySelector(".frame").scrollIntoView({block: "start"})`))
 		pointAt := func(selector, tip string) {
-			x, y := middle(p, selector)
+			x, y := center(p, selector)
 			p.Do(chromedp.MouseEvent(input.DispatchMouseEventTypeMouseMoved, x, y))
 			p.WaitFor(`!document.querySelector("#tip").hidden && document.querySelector("#tip").textContent.includes("` + tip + `")`)
 		}

@@ -46,8 +46,8 @@ func dataOf(runs []report.Run, live bool) (string, error) {
 
 // How much of a live run its picture holds, and how much it shows at first, in milliseconds.
 const (
-	liveHas   = 30 * 60_000
-	liveShows = 60_000
+	liveHistory = 30 * 60_000
+	liveWindow  = 60_000
 )
 
 func detailsOf(r report.Run, id string, live bool) (details, error) {
@@ -60,7 +60,7 @@ func detailsOf(r report.Run, id string, live bool) (details, error) {
 		o.From, o.To = from, to
 	}
 	if live {
-		o.Begin, o.From, o.To = max(0, r.Record.End-liveHas), max(0, r.Record.End-liveShows), r.Record.End
+		o.Begin, o.From, o.To = max(0, r.Record.End-liveHistory), max(0, r.Record.End-liveWindow), r.Record.End
 	}
 	if d.Verdicts == nil {
 		d.Verdicts = []record.Verdict{}

@@ -48,17 +48,17 @@ type Options struct {
 // then the others. The page begins with the diagnoses and, for a single run, with what happened in it, in plain words. The same runs always
 // give the same page. It returns an error if w does, or if a run cannot be written as JSON.
 func Write(w io.Writer, runs []report.Run, o Options) error {
-	usual, about := "Stormwatch", ""
+	title, about := "Stormwatch", ""
 	if len(runs) == 1 {
-		usual, about = lanes.Title(runs[0]), comment(runs[0].Schedule)
+		title, about = lanes.Title(runs[0]), leadingComment(runs[0].Schedule)
 	}
-	o.Title = cmp.Or(o.Title, usual)
+	o.Title = cmp.Or(o.Title, title)
 	if o.Most <= 0 {
 		o.Most = 200
 	}
-	groups := causes(choose(runs, o.Most))
-	shown := slices.Concat(groups...)
-	data, err := dataOf(shown, o.Live != "")
+	groups := groupByCause(selectRuns(runs, o.Most))
+	selected := slices.Concat(groups...)
+	data, err := dataOf(selected, o.Live != "")
 	if err != nil {
 		return fmt.Errorf("write the page of %d runs: %w", len(runs), err)
 	}
@@ -71,18 +71,18 @@ func Write(w io.Writer, runs []report.Run, o Options) error {
 		Style, Live, Data, Script           template.HTML
 		Problems                            []problem
 		Legend                              []lanes.Key
-		Filters                             []choice
+		Filters                             []filter
 		Runs                                int
-		Causes                              []cause
+		Causes                              []causeGroup
 	}{
 		Title: o.Title,
 		Policy: "default-src 'none'; base-uri 'none'; form-action 'none'; connect-src " + connect +
 			"; style-src " + hash(style) + "; script-src " + hash(script),
-		Problems: problemsOf(runs...), Summary: summary(runs), About: about, Left: left(runs, shown), Live: o.Live,
+		Problems: problemsOf(runs...), Summary: summary(runs), About: about, Left: omittedNote(runs, selected), Live: o.Live,
 		Style:  template.HTML("<style>" + style + "</style>"),
 		Script: template.HTML("<script>" + script + "</script>"),
 		Data:   template.HTML(`<script type="application/json" id="data">` + data + "</script>"),
-		Legend: lanes.Legend(shown), Filters: choices(shown), Runs: len(shown), Causes: table(groups),
+		Legend: lanes.Legend(selected), Filters: filters(selected), Runs: len(selected), Causes: table(groups),
 	})
 	if err != nil {
 		return fmt.Errorf("write the page of %d runs: %w", len(runs), err)

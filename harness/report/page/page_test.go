@@ -14,7 +14,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
-func written(t *testing.T, runs []report.Run, o page.Options) string {
+func render(t *testing.T, runs []report.Run, o page.Options) string {
 	t.Helper()
 	var b bytes.Buffer
 	require.NoError(t, page.Write(&b, runs, o))
@@ -22,7 +22,7 @@ func written(t *testing.T, runs []report.Run, o page.Options) string {
 }
 
 func TestTheSameRunsGiveTheSamePage(t *testing.T) {
-	require.Equal(t, written(t, sample.Many(20), page.Options{}), written(t, sample.Many(20), page.Options{}))
+	require.Equal(t, render(t, sample.Many(20), page.Options{}), render(t, sample.Many(20), page.Options{}))
 }
 
 func TestNothingInARunEndsTheDataOrAddsAnElement(t *testing.T) {
@@ -31,7 +31,7 @@ func TestNothingInARunEndsTheDataOrAddsAnElement(t *testing.T) {
 	r.Scenario, r.Manager, r.Again, r.Schedule = evil, evil, evil, evil
 	r.Record.Transcript[0].Text = evil
 	r.Record.Clusters[0].Name = evil
-	text := written(t, []report.Run{r}, page.Options{Title: evil})
+	text := render(t, []report.Run{r}, page.Options{Title: evil})
 	require.Equal(t, 2, strings.Count(text, "</script>"), "the data and the script")
 	require.NotContains(t, text, "<!--")
 	head, _, _ := strings.Cut(text, `<script type="application/json"`)
@@ -40,13 +40,13 @@ func TestNothingInARunEndsTheDataOrAddsAnElement(t *testing.T) {
 
 func TestAPageOfVeryManyRunsShowsFailuresFirstAndSaysSo(t *testing.T) {
 	slow.Test(t)
-	text := written(t, sample.Many(1000), page.Options{Most: 250})
+	text := render(t, sample.Many(1000), page.Options{Most: 250})
 	require.Contains(t, text, "1000 runs: 200 failed, 800 passed.")
 	require.Contains(t, text, "This page shows 250 of the 1000 runs: every run that failed or was not judged (200), and 50 of the others.")
 	require.Equal(t, 200, strings.Count(text, `data-verdict="failed"`))
 	require.Equal(t, 50, strings.Count(text, `data-verdict="passed"`))
 
-	text = written(t, sample.Many(1000), page.Options{Most: 100})
+	text = render(t, sample.Many(1000), page.Options{Most: 100})
 	require.Contains(t, text, "This page shows 100 of the 1000 runs: the first of the 200 that failed or were not judged.")
 	require.Equal(t, 100, strings.Count(text, `data-verdict="failed"`))
 }
@@ -58,24 +58,24 @@ func TestOfManyRunsThoseWithPicturesAreShown(t *testing.T) {
 			runs[i].Record = nil
 		}
 	}
-	require.Equal(t, 40, strings.Count(written(t, runs, page.Options{Most: 40}), `"svg":`))
+	require.Equal(t, 40, strings.Count(render(t, runs, page.Options{Most: 40}), `"svg":`))
 }
 
 func TestRunsWithoutARecordHaveARow(t *testing.T) {
-	text := written(t, []report.Run{{Scenario: "s", Outcome: "not judged", Cause: "disk full"}}, page.Options{})
+	text := render(t, []report.Run{{Scenario: "s", Outcome: "not judged", Cause: "disk full"}}, page.Options{})
 	require.Contains(t, text, "Not judged: disk full.")
 	require.NotContains(t, text, `"svg":`, "nothing happened of which there could be a picture")
-	require.Contains(t, written(t, nil, page.Options{}), "No runs.")
+	require.Contains(t, render(t, nil, page.Options{}), "No runs.")
 }
 
 func TestThePageOfFiftyRunsIsSmall(t *testing.T) {
-	require.Less(t, len(written(t, sample.Long(50), page.Options{})), 3_000_000)
+	require.Less(t, len(render(t, sample.Long(50), page.Options{})), 3_000_000)
 }
 
-type broken struct{}
+type failingWriter struct{}
 
-func (broken) Write([]byte) (int, error) { return 0, errors.New("disk full") }
+func (failingWriter) Write([]byte) (int, error) { return 0, errors.New("disk full") }
 
 func TestAnErrorOfTheFileIsReturned(t *testing.T) {
-	require.ErrorContains(t, page.Write(broken{}, sample.Many(1), page.Options{}), "write the page of 1 runs: disk full")
+	require.ErrorContains(t, page.Write(failingWriter{}, sample.Many(1), page.Options{}), "write the page of 1 runs: disk full")
 }

@@ -17,8 +17,8 @@ import (
 
 const symptom = `It printed: </script><img src=x> & more`
 
-// diagnosed returns a failed run with a diagnosis.
-func diagnosed(scenario, name string) report.Run {
+// diagnosedRun returns a failed run with a diagnosis.
+func diagnosedRun(scenario, name string) report.Run {
 	r := sample.HungLeader()
 	r.Scenario, r.Verdicts[0].Diagnosis, r.Verdicts[0].Symptom = scenario, name, symptom
 	return r
@@ -26,29 +26,29 @@ func diagnosed(scenario, name string) report.Run {
 
 func header(t *testing.T, runs ...report.Run) string {
 	t.Helper()
-	_, text, _ := strings.Cut(written(t, runs, page.Options{}), "<header>")
+	_, text, _ := strings.Cut(render(t, runs, page.Options{}), "<header>")
 	text, _, _ = strings.Cut(text, "</header>")
 	return text
 }
 
 func TestDiagnosisHeadsThePageOfARun(t *testing.T) {
 	d, _ := diagnosis.Find("stale-watch")
-	above, _, _ := strings.Cut(header(t, diagnosed("a", d.Name)), `class="summary"`)
+	above, _, _ := strings.Cut(header(t, diagnosedRun("a", d.Name)), `class="summary"`)
 	require.Contains(t, above, "<h2>"+d.String()+"</h2><p>"+html.EscapeString(symptom)+"</p><p><strong>Fix:</strong> "+d.Advice())
 }
 
 func TestIndexListsEachProblemOnce(t *testing.T) {
-	leaky := diagnosed("b", "stale-watch")
+	leaky := diagnosedRun("b", "stale-watch")
 	leaky.Verdicts = append(leaky.Verdicts, record.Verdict{Oracle: "leaks", Outcome: record.Failed, Evidence: "a goroutine\nits stack"})
-	runs := []report.Run{diagnosed("a", "stale-watch"), leaky, diagnosed("c", "from-a-later-release")}
+	runs := []report.Run{diagnosedRun("a", "stale-watch"), leaky, diagnosedRun("c", "from-a-later-release")}
 	require.Regexp(t, `(?s)<h2>stale-watch: [^\n]*Seen in: a, b</p>[^\n]*\n<li><h2>from-a-later-release</h2>[^\n]*Seen in: c</p></li>\n`+
 		`<li><h2>leaks failed, and no known bug fits</h2><p>a goroutine</p>[^\n]*\n</ol>`, header(t, runs...))
-	require.Contains(t, written(t, runs, page.Options{}), "<strong>2 runs</strong> stale-watch: ")
-	require.Contains(t, header(t, diagnosed("a", "stale-watch"), sample.Recovers()), "Seen in: a with naive<")
+	require.Contains(t, render(t, runs, page.Options{}), "<strong>2 runs</strong> stale-watch: ")
+	require.Contains(t, header(t, diagnosedRun("a", "stale-watch"), sample.Recovers()), "Seen in: a with naive<")
 }
 
 func TestSavedRunsGiveTheSameProblems(t *testing.T) {
-	runs := []report.Run{diagnosed("a", "stale-watch"), diagnosed("b", "no-keepalive")}
+	runs := []report.Run{diagnosedRun("a", "stale-watch"), diagnosedRun("b", "no-keepalive")}
 	runs[1].Verdicts[0].Excess = time.Second
 	var file strings.Builder
 	for _, r := range runs {
@@ -67,7 +67,7 @@ func TestRunsWithoutDiagnosesListNoProblems(t *testing.T) {
 
 func TestPageSaysSkipped(t *testing.T) {
 	skipped := report.Run{Scenario: "a", Outcome: record.NotAsked, Cause: "it owns nothing"}
-	text, _, _ := strings.Cut(written(t, []report.Run{skipped, sample.Recovers()}, page.Options{}), "<script>")
+	text, _, _ := strings.Cut(render(t, []report.Run{skipped, sample.Recovers()}, page.Options{}), "<script>")
 	for _, want := range []string{"1 passed, 1 skipped.", "<option>skipped<", "– skipped<", " skipped: it owns", "Skipped: it owns"} {
 		require.Contains(t, text, want)
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/report"
 )
 
-// cause is a group of runs with the same cause: what happened, and a row for each run.
-type cause struct {
+// causeGroup is a group of runs with the same cause: what happened, and a row for each run.
+type causeGroup struct {
 	Count, Happened string
 	Rows            []row
 }
@@ -33,8 +33,8 @@ var outcomes = []struct {
 }{{record.Failed, "✗"}, {record.NotJudged, "?"}, {record.Passed, "✓"}, {record.NotAsked, "–"}}
 
 // table makes the rows of runs that are grouped by their causes.
-func table(groups [][]report.Run) []cause {
-	list := make([]cause, len(groups))
+func table(groups [][]report.Run) []causeGroup {
+	list := make([]causeGroup, len(groups))
 	n := 0
 	for i, runs := range groups {
 		list[i].Count, list[i].Happened = shown.Plural(len(runs), "run", "runs"), heading(runs[0])
@@ -49,7 +49,7 @@ func table(groups [][]report.Run) []cause {
 					one.Mark = o.mark
 				}
 			}
-			one.recovery(r)
+			one.setRecovery(r)
 			list[i].Rows = append(list[i].Rows, one)
 			n++
 		}
@@ -70,8 +70,8 @@ func heading(r report.Run) string {
 	return strings.TrimSuffix(rank.OutcomeText(r.Outcome)+": "+rank.Headline(r.Cause), ": ")
 }
 
-// recovery fills in the longest recovery and its bound. Runs without one are sorted before all others, and runs that never recovered last.
-func (w *row) recovery(r report.Run) {
+// setRecovery fills in the longest recovery and its bound. Runs without one are sorted before all others, and runs that never recovered last.
+func (w *row) setRecovery(r report.Run) {
 	if w.RecoveryKey, w.BoundKey = -1, -1; r.Bound <= 0 {
 		return
 	}
