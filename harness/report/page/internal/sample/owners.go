@@ -24,7 +24,7 @@ const (
 // [GivesUp], although its key is gone at [KeyGone] and the second manager owns the lock from [RivalOwns] on. The second manager closes at
 // [RivalCloses].
 func TwoOwners() report.Run {
-	r := calm("claims-until-told")
+	r := baseRun("claims-until-told")
 	r.Scenario, r.Workload, r.Outcome = "owner-blackholed", "lock", record.Failed
 	r.Verdicts = []record.Verdict{{
 		Oracle: "one owner", Outcome: record.Failed, Evidence: "alpha: manager 1 claimed lock backup", Finding: "claimed wrongly",
@@ -45,7 +45,7 @@ func TwoOwners() report.Run {
 		{At: Start, Cluster: "alpha", Own: 1, Missing: []string{"/own/1"}},
 		{At: Hangs, Cluster: "alpha", Own: 1},
 		{At: RivalCloses, Cluster: "alpha", Own: 1, Foreign: []string{"/neighbour"}},
-		{At: Start, Cluster: otherName},
+		{At: Start, Cluster: otherCluster},
 	}
 	rec.Violations = []report.Violation{{At: KeyGone, Cluster: "alpha", Oracle: "one owner"}}
 	rec.Wrong = []report.Wrong{
@@ -65,7 +65,7 @@ func TwoOwners() report.Run {
 		}},
 		Violations: []report.Violation{{At: 30_000 + Calm, Cluster: "alpha", Oracle: "freshness"}},
 	}
-	for at := float64(RivalStarts); at < RivalCloses; at += every {
+	for at := float64(RivalStarts); at < RivalCloses; at += updateInterval {
 		rival.Views = append(rival.Views, report.View{At: at, Cluster: "alpha"})
 	}
 	rec.Others = []report.Other{{Number: 2, Managed: rival}}

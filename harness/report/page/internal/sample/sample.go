@@ -10,23 +10,23 @@ import (
 
 // The instants of the sample, in milliseconds.
 const (
-	Start     = 1000
-	Hangs     = 2000
-	Elected   = 3500
-	Stale     = 3500 // from here on the view of the plain manager is stale
-	Deadline  = 15_350
-	Heals     = 20_000
-	Moved     = 5000 // when the good manager attaches to another member
-	End       = 60_000
-	Calm      = 150
-	every     = 500
-	otherName = "beta"
+	Start          = 1000
+	Hangs          = 2000
+	Elected        = 3500
+	Stale          = 3500 // from here on the view of the plain manager is stale
+	Deadline       = 15_350
+	Heals          = 20_000
+	Moved          = 5000 // when the good manager attaches to another member
+	End            = 60_000
+	Calm           = 150
+	updateInterval = 500
+	otherCluster   = "beta"
 )
 
 // HungLeader is a run of a hung leader disk in which the manager's watch stays on the hung leader of alpha, alpha/m1, until its disk is
 // back; alpha/m2 leads from [Elected] on. Nothing happens to beta.
 func HungLeader() report.Run {
-	r := calm("naive")
+	r := baseRun("naive")
 	r.Outcome = record.Failed
 	r.Recovery = -1
 	r.Verdicts = []record.Verdict{
@@ -41,7 +41,7 @@ func HungLeader() report.Run {
 	}
 	rec := r.Record
 	rec.Watches = append(rec.Watches, report.Watch{Cluster: "alpha", Member: "m1", Key: "/services/", Opened: Start, Closed: -1})
-	for at := float64(Start); at < End; at += every {
+	for at := float64(Start); at < End; at += updateInterval {
 		if at <= Hangs || at >= Heals {
 			rec.Views = append(rec.Views, report.View{At: at, Cluster: "alpha"})
 		}
@@ -60,7 +60,7 @@ func HungLeader() report.Run {
 
 // Recovers is the same run with a manager whose watch moves to another member in time.
 func Recovers() report.Run {
-	r := calm("reference")
+	r := baseRun("reference")
 	r.Outcome = record.Passed
 	r.Recovery, r.Bound = Moved-Hangs, Deadline-Hangs
 	r.Verdicts = []record.Verdict{{Oracle: "freshness", Outcome: record.Passed, Evidence: "3s of 13.35s"}}
@@ -87,43 +87,43 @@ func limits() []report.Limit {
 	}
 }
 
-// calm is what all samples share.
-func calm(manager string) report.Run {
+// baseRun is what all samples share.
+func baseRun(manager string) report.Run {
 	rec := &report.Record{
 		End: End,
 		Clusters: []report.Cluster{
-			{Name: otherName, Members: []string{"m1", "m2", "m3"}},
+			{Name: otherCluster, Members: []string{"m1", "m2", "m3"}},
 			{Name: "alpha", Members: []string{"m1", "m2", "m3"}},
 		},
 		Leaders: []report.Leader{
 			{At: Start, Cluster: "alpha", Member: "m1", Term: 2},
 			{At: Elected, Cluster: "alpha", Member: "m2", Term: 3},
-			{At: Start, Cluster: otherName, Member: "m3", Term: 2},
+			{At: Start, Cluster: otherCluster, Member: "m3", Term: 2},
 		},
 		Faults: []report.Fault{{
 			Text: "HangDisk(alpha/m1)", Cluster: "alpha", Members: []string{"m1"}, On: []string{"m1"}, Word: "hung",
 			From: Hangs, To: Heals,
 		}},
 	}
-	for _, cluster := range []string{"alpha", otherName} {
+	for _, cluster := range []string{"alpha", otherCluster} {
 		for _, member := range []string{"m1", "m2", "m3"} {
-			leads := cluster == "alpha" && member == "m1" || cluster == otherName && member == "m3"
+			leads := cluster == "alpha" && member == "m1" || cluster == otherCluster && member == "m3"
 			rec.Beliefs = append(rec.Beliefs, report.Belief{At: Start, Cluster: cluster, Member: member, Leads: leads, Term: 2})
 		}
-		for at := float64(Start); at < End; at += every {
-			if cluster == otherName || at <= Hangs || at >= Elected {
+		for at := float64(Start); at < End; at += updateInterval {
+			if cluster == otherCluster || at <= Hangs || at >= Elected {
 				rec.Commits = append(rec.Commits, report.Commit{At: at, Cluster: cluster})
 			}
-			if cluster == otherName {
+			if cluster == otherCluster {
 				rec.Views = append(rec.Views, report.View{At: at + 20, Cluster: cluster})
 			}
 		}
 	}
 	rec.Beliefs = append(rec.Beliefs, report.Belief{At: Elected, Cluster: "alpha", Member: "m2", Leads: true, Term: 3},
 		report.Belief{At: Heals, Cluster: "alpha", Member: "m1", Term: 3})
-	rec.Watches = []report.Watch{{Cluster: otherName, Member: "m2", Key: "/services/", Opened: Start, Closed: -1}}
+	rec.Watches = []report.Watch{{Cluster: otherCluster, Member: "m2", Key: "/services/", Opened: Start, Closed: -1}}
 	rec.Staleness = []report.Staleness{{
-		Cluster: otherName, From: Start, To: End, Points: [][2]float64{{Start, 0}, {End, 0}},
+		Cluster: otherCluster, From: Start, To: End, Points: [][2]float64{{Start, 0}, {End, 0}},
 		Limits: []report.Limit{{From: Start, To: End, Max: Calm, Why: "calm"}},
 	}}
 	rec.Transcript = []report.Entry{
@@ -156,8 +156,8 @@ func Long(n int) []report.Run {
 	runs := Many(n)
 	for i := range runs {
 		rec := runs[i].Record
-		for at := float64(End); at < 155_000; at += every {
-			for _, cluster := range []string{"alpha", otherName} {
+		for at := float64(End); at < 155_000; at += updateInterval {
+			for _, cluster := range []string{"alpha", otherCluster} {
 				rec.Commits = append(rec.Commits, report.Commit{At: at, Cluster: cluster},
 					report.Commit{At: at + 133.333, Cluster: cluster})
 				rec.Views = append(rec.Views, report.View{At: at + 16.667, Cluster: cluster}, report.View{At: at + 150, Cluster: cluster})
