@@ -5,20 +5,20 @@ import (
 	"math"
 )
 
-// steps are the distances between two ticks of the axis, in milliseconds.
-var steps = []float64{
+// tickSteps are the distances between two ticks of the axis, in milliseconds.
+var tickSteps = []float64{
 	1, 2, 5, 10, 20, 50, 100, 200, 500, 1e3, 2e3, 5e3, 10e3, 15e3, 30e3, 60e3, 120e3, 300e3, 600e3, 900e3, 1800e3, 3600e3, 7200e3, 14400e3,
 	43200e3, 86400e3,
 }
 
-// tickRoom is how many pixels a tick needs for its label.
-const tickRoom = 72
+// tickWidth is how many pixels a tick needs for its label.
+const tickWidth = 72
 
 // axis draws the ticks at the top and their lines through all lanes. The script draws them again after each zoom.
-func (c *canvas) axis(high int) string {
-	step := steps[len(steps)-1]
-	for _, s := range steps {
-		if s*c.scale() >= tickRoom {
+func (c *canvas) axis(height int) string {
+	step := tickSteps[len(tickSteps)-1]
+	for _, s := range tickSteps {
+		if s*c.scale() >= tickWidth {
 			step = s
 			break
 		}
@@ -26,13 +26,13 @@ func (c *canvas) axis(high int) string {
 	ticks := `<g class="ticks">`
 	for at := math.Ceil(c.from/step) * step; at <= c.to; at += step {
 		x := number(c.x(at))
-		ticks += fmt.Sprintf(`<path d="M%s %dV%d"/><text x="%s" y="16">%s</text>`, x, axisHigh-4, high, x, tick(at, step))
+		ticks += fmt.Sprintf(`<path d="M%s %dV%d"/><text x="%s" y="16">%s</text>`, x, axisHeight-4, height, x, tickLabel(at, step))
 	}
 	return ticks + "</g>"
 }
 
-// tick is the label of a tick, with as many decimals as the step needs.
-func tick(at, step float64) string {
+// tickLabel is the label of a tick, with as many decimals as the step needs.
+func tickLabel(at, step float64) string {
 	switch {
 	case step < 1000:
 		return fmt.Sprintf("%.*fs", int(math.Ceil(3-math.Log10(step)-1e-9)), at/1000)

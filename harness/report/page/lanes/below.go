@@ -9,32 +9,32 @@ import (
 )
 
 const (
-	watchHigh  = 18
-	saysHigh   = 16
-	updateHigh = 30
-	seenHigh   = 16 // the lower half of that, for an additional manager
-	strokeHigh = 12
-	curveHigh  = 84
-	quietHigh  = 44 // the curve of a cluster in which nothing happened
-	curveGap   = 12 // above a curve
+	watchHeight  = 18
+	healthHeight = 16
+	updateHeight = 30
+	seenHeight   = 16 // the lower half of that, for an additional manager
+	strokeHeight = 12
+	curveHeight  = 84
+	quietHeight  = 44 // the curve of a cluster in which nothing happened
+	curveGap     = 12 // above a curve
 )
 
 // watch draws the lane of a key's watches: a bar for each member that served one, and why the watch was reopened.
 func (c *canvas) watch(w watchLane) {
-	y := c.lane(watchHigh)
-	text := y + watchHigh/2 + textDown
+	y := c.lane(watchHeight)
+	text := y + watchHeight/2 + baseline
 	c.name("name key", text, w.key)
-	for _, s := range w.sits {
+	for _, s := range w.watches {
 		tip := "watch of " + w.key + " on " + s.member
 		if s.why != "" {
 			tip += ": " + s.why
 		}
-		c.band("watch", s.from, s.to, y+1, watchHigh-2, tip)
+		c.band("watch", s.from, s.to, y+1, watchHeight-2, tip)
 	}
-	for _, h := range w.hurts {
-		c.hatched("hurt "+h.pattern, h.pattern, h.from, h.to, y+1, watchHigh-2, "the watch is on a member that is "+h.word)
+	for _, h := range w.faults {
+		c.hatched("hurt "+h.pattern, h.pattern, h.from, h.to, y+1, watchHeight-2, "the watch is on a member that is "+h.word)
 	}
-	for _, s := range w.sits {
+	for _, s := range w.watches {
 		long := "on " + s.member
 		if s.why != "" {
 			long += " · " + s.why
@@ -43,29 +43,29 @@ func (c *canvas) watch(w watchLane) {
 	}
 }
 
-// itself draws the faults of the manager itself.
-func (c *canvas) itself(hurts []hurt) {
-	if len(hurts) == 0 {
+// managerFaults draws the faults of the manager itself.
+func (c *canvas) managerFaults(faults []faultSpan) {
+	if len(faults) == 0 {
 		return
 	}
-	y := c.lane(saysHigh)
-	c.name("name", y+saysHigh/2+textDown, "process")
-	for _, h := range hurts {
-		c.hatched("hurt "+h.pattern, h.pattern, h.from, h.to, y+1, saysHigh-2, h.fault+": the manager is "+h.word)
-		c.label("on says", h.from, h.to, y+saysHigh/2+textDown, h.word, "")
+	y := c.lane(healthHeight)
+	c.name("name", y+healthHeight/2+baseline, "process")
+	for _, h := range faults {
+		c.hatched("hurt "+h.pattern, h.pattern, h.from, h.to, y+1, healthHeight-2, h.fault+": the manager is "+h.word)
+		c.label("on says", h.from, h.to, y+healthHeight/2+baseline, h.word, "")
 	}
 }
 
-// says draws the manager's health reports.
-func (c *canvas) says(claims []role) {
+// health draws the manager's health reports.
+func (c *canvas) health(claims []segment) {
 	if len(claims) == 0 {
 		return
 	}
-	y := c.lane(saysHigh)
-	c.name("name", y+saysHigh/2+textDown, "manager says")
+	y := c.lane(healthHeight)
+	c.name("name", y+healthHeight/2+baseline, "manager says")
 	for _, s := range claims {
-		c.band("says "+s.is, s.from, s.to, y+1, saysHigh-2, "the manager says that its view is "+s.words)
-		c.label("on says", s.from, s.to, y+saysHigh/2+textDown, "“"+s.words+"”", s.short)
+		c.band("says "+s.class, s.from, s.to, y+1, healthHeight-2, "the manager says that its view is "+s.text)
+		c.label("on says", s.from, s.to, y+healthHeight/2+baseline, "“"+s.text+"”", s.short)
 	}
 }
 
@@ -73,61 +73,61 @@ func (c *canvas) says(claims []role) {
 // once, under an id, and shown again for each additional manager.
 func (c *canvas) committed(instants []float64, id string, again bool) {
 	y := c.y
-	c.y += updateHigh - seenHigh
+	c.y += updateHeight - seenHeight
 	c.name("name", y+10, "committed ▲")
 	if again {
 		fmt.Fprintf(&c.scaled, `<use class="committed" href="#%s" y="%d"/>`, id, y+1)
 		return
 	}
 	fmt.Fprintf(&c.scaled, `<g transform="translate(0 %d)"><path id="%s" class="committed" vector-effect="non-scaling-stroke" d="%s"/></g>`,
-		y+1, id, strokes(c.since(instants), 0, strokeHigh))
+		y+1, id, strokes(c.since(instants), 0, strokeHeight))
 }
 
-// seen draws the updates that a view showed downwards from a line, and when it was stuck.
-func (c *canvas) seen(name string, instants []float64, still []span) {
-	middle := c.lane(seenHigh)
+// updates draws the updates that a view showed downwards from a line, and when it was stuck.
+func (c *canvas) updates(name string, instants []float64, stalls []span) {
+	middle := c.lane(seenHeight)
 	c.name("name", middle+12, name)
 	c.band("middle", 0, c.end, middle, 1, "")
-	c.path("seen", strokes(c.since(instants), middle+2, strokeHigh), "")
-	for _, s := range still {
-		c.band("still", s.from, s.to, middle+2, strokeHigh, "the view was stuck for "+short(s.length()))
-		c.label("on still", s.from, s.to, middle+2+strokeHigh/2+textDown, "stuck for "+short(s.length()), short(s.length()))
+	c.path("seen", strokes(c.since(instants), middle+2, strokeHeight), "")
+	for _, s := range stalls {
+		c.band("still", s.from, s.to, middle+2, strokeHeight, "the view was stuck for "+shortTime(s.length()))
+		c.label("on still", s.from, s.to, middle+2+strokeHeight/2+baseline, "stuck for "+shortTime(s.length()), shortTime(s.length()))
 	}
 }
 
 // curve draws staleness under its allowance. Anything above the allowance is drawn as a violation. The heights are milliseconds, in a group
 // that is stretched to fit the largest visible value. The script stretches it again after each zoom.
-func (c *canvas) curve(cl managerLanes, cluster string, tall int) {
-	y := c.lane(tall)
-	foot, top := y+tall, cl.top(span{c.from, c.to})
+func (c *canvas) curve(cl managerLanes, cluster string, height int) {
+	y := c.lane(height)
+	bottom, top := y+height, cl.top(span{c.from, c.to})
 	c.name("name", y+10, "staleness")
-	c.name("scale top", y+24, short(top))
-	c.name("scale", foot, "0")
-	c.band("ground", 0, c.end, y, tall, "")
+	c.name("scale top", y+24, shortTime(top))
+	c.name("scale", bottom, "0")
+	c.band("ground", 0, c.end, y, height, "")
 	for _, l := range cl.limits {
 		if l.any {
-			c.band("excused", l.from, l.to, y, tall, "any staleness is allowed: "+l.why)
+			c.band("excused", l.from, l.to, y, height, "any staleness is allowed: "+l.why)
 			c.label("on excused", l.from, l.to, y+12, l.why, "")
 		}
 	}
-	room := tall - curveGap
+	room := height - curveGap
 	fmt.Fprintf(&c.scaled, `<g class="curve" transform="translate(0 %d) scale(1 %s)" data-foot="%d" data-room="%d" data-cluster="%s">`,
-		foot, precise(float64(room)/top), foot, room, escaped(cluster))
+		bottom, precise(float64(room)/top), bottom, room, escape(cluster))
 	line := ""
 	for _, l := range cl.limits {
 		if !l.any && l.to >= c.begin {
-			c.band("allowed", l.from, l.to, -int(l.max), int(l.max), "allowed: "+short(l.max)+", "+l.why)
+			c.band("allowed", l.from, l.to, -int(l.max), int(l.max), "allowed: "+shortTime(l.max)+", "+l.why)
 			line += fmt.Sprintf("M%s %sH%s", number(l.from), number(-l.max), number(l.to))
 		}
 	}
-	dots := merged(cl.curve)
+	dots := simplifyCurve(cl.curve)
 	if i := slices.IndexFunc(dots, func(d dot) bool { return d.at >= c.begin }); i > 1 {
 		dots = dots[i-1:] // from there the curve enters the picture
 	}
 	c.path("stale", area(dots), "")
-	for _, o := range cl.over {
+	for _, o := range cl.tooStale {
 		if o.to >= c.begin {
-			c.path("over", area(part(dots, o)), ` data-tip="staler than allowed"`)
+			c.path("over", area(clipCurve(dots, o)), ` data-tip="staler than allowed"`)
 		}
 	}
 	c.path("limit", line, "")
@@ -147,8 +147,8 @@ func area(dots []dot) string {
 	return d.String() + "V0"
 }
 
-// part returns the part of a curve within a period.
-func part(dots []dot, s span) []dot {
+// clipCurve returns the part of a curve within a period.
+func clipCurve(dots []dot, s span) []dot {
 	list := []dot{{s.from, staleAt(dots, s.from)}}
 	for _, d := range dots {
 		if d.at > s.from && d.at < s.to {
@@ -168,31 +168,31 @@ func peak(dots []dot) (high float64) {
 
 // top returns the largest actual or allowed staleness in a period, and at least one second.
 func (m managerLanes) top(shown span) float64 {
-	top := max(1000, peak(part(m.curve, shown)))
+	top := max(1000, peak(clipCurve(m.curve, shown)))
 	for _, l := range m.limits {
-		if !l.any && l.and(shown).length() > 0 {
+		if !l.any && l.overlap(shown).length() > 0 {
 			top = max(top, l.max)
 		}
 	}
 	return top
 }
 
-// merged leaves out the dots that lie on the line between their neighbours, and drops too small to be seen.
-func merged(dots []dot) []dot {
-	var kept []dot
+// simplifyCurve leaves out the dots that lie on the line between their neighbours, and drops too small to be seen.
+func simplifyCurve(dots []dot) []dot {
+	var out []dot
 	for _, d := range dots {
 		d = dot{math.Round(d.at), math.Round(d.stale)}
-		for len(kept) >= 2 {
-			a, b := kept[len(kept)-2], kept[len(kept)-1]
+		for len(out) >= 2 {
+			a, b := out[len(out)-2], out[len(out)-1]
 			turns := a.at == d.at && (b.stale-a.stale)*(d.stale-b.stale) < 0 // else the middle of three dots at one instant is redundant
 			if turns || math.Abs((b.stale-a.stale)*(d.at-a.at)-(d.stale-a.stale)*(b.at-a.at)) > 0.5*(d.at-a.at) {
 				break
 			}
-			kept = kept[:len(kept)-1]
+			out = out[:len(out)-1]
 		}
-		kept = append(kept, d)
+		out = append(out, d)
 	}
-	return kept
+	return out
 }
 
 // staleAt is the staleness just before an instant, on the line between two dots.
@@ -205,8 +205,8 @@ func staleAt(dots []dot, at float64) float64 {
 	return a.stale + (b.stale-a.stale)*(at-a.at)/(b.at-a.at)
 }
 
-// short prints milliseconds as a person would write them.
-func short(ms float64) string {
+// shortTime prints milliseconds as a person would write them.
+func shortTime(ms float64) string {
 	switch {
 	case ms < 1000:
 		return fmt.Sprintf("%.0fms", ms)

@@ -12,16 +12,16 @@ import (
 
 // The dimensions of a picture, in pixels.
 const (
-	gutter     = 136 // the names of the lanes, at the left
-	right      = 14
-	axisHigh   = 26
-	headHigh   = 24 // the name of a cluster
-	partHigh   = 20 // the name of a manager, if there are several
-	laneGap    = 4
-	letter     = 6.3 // the width of a letter, on average
-	markLetter = 7   // of a mark, which is bold
-	textDown   = 4   // from the middle of a line of text to its baseline
-	labelDrop  = 3   // from the left end of a band to its label
+	gutter        = 136 // the names of the lanes, at the left
+	rightPad      = 14
+	axisHeight    = 26
+	headHeight    = 24 // the name of a cluster
+	titleHeight   = 20 // the name of a manager, if there are several
+	laneGap       = 4
+	charWidth     = 6.3 // the width of a letter, on average
+	markCharWidth = 7   // of a mark, which is bold
+	baseline      = 4   // from the middle of a line of text to its baseline
+	labelPad      = 3   // from the left end of a band to its label
 )
 
 // canvas collects the elements of a picture. A picture has layers: shapes that stretch with the time axis go in scaled, with instants in
@@ -41,7 +41,7 @@ type canvas struct {
 type view struct{ from, to, width float64 }
 
 // scale is how many pixels a millisecond takes.
-func (v view) scale() float64 { return (v.width - gutter - right) / (v.to - v.from) }
+func (v view) scale() float64 { return (v.width - gutter - rightPad) / (v.to - v.from) }
 
 // x is the horizontal position of an instant.
 func (v view) x(at float64) float64 { return gutter + (at-v.from)*v.scale() }
@@ -55,35 +55,35 @@ func number(n float64) string {
 	return strconv.FormatFloat(n, 'f', -1, 64)
 }
 
-// escaped escapes text for SVG.
-func escaped(text string) string { return html.EscapeString(text) }
+// escape escapes text for SVG.
+func escape(text string) string { return html.EscapeString(text) }
 
 // band draws a rectangle from one instant to another. tip is what the script shows when the pointer is on it; it may be empty.
-func (c *canvas) band(class string, from, to float64, y, high int, tip string) {
-	c.rect(class, "", from, to, y, high, tip)
+func (c *canvas) band(class string, from, to float64, y, height int, tip string) {
+	c.rect(class, "", from, to, y, height, tip)
 }
 
 // hatched draws a band with one of the patterns, see patterns.
-func (c *canvas) hatched(class, pattern string, from, to float64, y, high int, tip string) {
+func (c *canvas) hatched(class, pattern string, from, to float64, y, height int, tip string) {
 	c.patterns[pattern] = true
-	c.rect(class, fmt.Sprintf(` fill="url(#%s-%s)"`, c.id, pattern), from, to, y, high, tip)
+	c.rect(class, fmt.Sprintf(` fill="url(#%s-%s)"`, c.id, pattern), from, to, y, height, tip)
 }
 
-func (c *canvas) rect(class, fill string, from, to float64, y, high int, tip string) {
+func (c *canvas) rect(class, fill string, from, to float64, y, height int, tip string) {
 	if to < c.begin {
 		return
 	}
 	if tip != "" {
-		tip = fmt.Sprintf(` data-tip="%s"`, escaped(tip))
+		tip = fmt.Sprintf(` data-tip="%s"`, escape(tip))
 	}
 	fmt.Fprintf(&c.scaled, `<rect class="%s"%s x="%s" y="%d" width="%s" height="%d"%s/>`, class, fill, number(from), y, number(to-from),
-		high, tip)
+		height, tip)
 }
 
 // path draws a path whose horizontal coordinates are instants.
-func (c *canvas) path(class, d, more string) {
+func (c *canvas) path(class, d, attrs string) {
 	if d != "" {
-		fmt.Fprintf(&c.scaled, `<path class="%s" d="%s"%s/>`, class, d, more)
+		fmt.Fprintf(&c.scaled, `<path class="%s" d="%s"%s/>`, class, d, attrs)
 	}
 }
 
@@ -93,18 +93,18 @@ func (c *canvas) pin(class string, at float64, y int, text string) {
 	if at < c.begin {
 		return
 	}
-	x, long, more := c.x(at)+labelDrop, markLetter*float64(utf8.RuneCountInString(text)), ""
-	takes := span{x, x + long}
-	if takes.to > c.width-right {
-		x, more = x-2*labelDrop, ` text-anchor="end"`
-		takes = span{x - long, x}
+	x, long, attrs := c.x(at)+labelPad, markCharWidth*float64(utf8.RuneCountInString(text)), ""
+	extent := span{x, x + long}
+	if extent.to > c.width-rightPad {
+		x, attrs = x-2*labelPad, ` text-anchor="end"`
+		extent = span{x - long, x}
 	}
-	if slices.ContainsFunc(c.pins[y], func(other span) bool { return takes.and(other).length() > 0 }) {
-		more += ` visibility="hidden"`
+	if slices.ContainsFunc(c.pins[y], func(other span) bool { return extent.overlap(other).length() > 0 }) {
+		attrs += ` visibility="hidden"`
 	} else {
-		c.pins[y] = append(c.pins[y], takes)
+		c.pins[y] = append(c.pins[y], extent)
 	}
-	fmt.Fprintf(&c.pinned, `<text class="%s" data-t="%s" x="%s" y="%d"%s>%s</text>`, class, number(at), number(x), y, more, escaped(text))
+	fmt.Fprintf(&c.pinned, `<text class="%s" data-t="%s" x="%s" y="%d"%s>%s</text>`, class, number(at), number(x), y, attrs, escape(text))
 }
 
 // label writes a text inside a band, truncated to fit. If too little would be left, it writes the short text, provided that fits. The
@@ -114,20 +114,20 @@ func (c *canvas) label(class string, from, to float64, y int, long, short string
 		return
 	}
 	x := max(c.x(from), gutter)
-	room := min(c.x(to), c.width-right) - x - 2*labelDrop
+	room := min(c.x(to), c.width-rightPad) - x - 2*labelPad
 	fmt.Fprintf(&c.pinned, `<text class="%s" data-t="%s" data-u="%s" data-long="%s" data-short="%s" x="%s" y="%d">%s</text>`,
-		class, number(from), number(to), escaped(long), escaped(short), number(x+labelDrop), y, escaped(fitting(long, short, room)))
+		class, number(from), number(to), escape(long), escape(short), number(x+labelPad), y, escape(fitText(long, short, room)))
 }
 
-// enough is how many letters of a long text are worth more than the short one.
-const enough = 12
+// minLabelChars is how many letters of a long text are worth more than the short one.
+const minLabelChars = 12
 
-func fitting(long, short string, room float64) string {
-	most := int(room / letter)
+func fitText(long, short string, room float64) string {
+	most := int(room / charWidth)
 	switch {
 	case utf8.RuneCountInString(long) <= most:
 		return long
-	case most > max(enough, utf8.RuneCountInString(short)):
+	case most > max(minLabelChars, utf8.RuneCountInString(short)):
 		return string([]rune(long)[:most-1]) + "…"
 	case utf8.RuneCountInString(short) <= most:
 		return short
@@ -137,17 +137,17 @@ func fitting(long, short string, room float64) string {
 
 // name writes the name of a lane into the gutter.
 func (c *canvas) name(class string, y int, text string) {
-	if most := int(math.Floor((gutter - 10) / letter)); utf8.RuneCountInString(text) > most {
+	if most := int(math.Floor((gutter - 10) / charWidth)); utf8.RuneCountInString(text) > most {
 		runes := []rune(text)
 		text = "…" + string(runes[len(runes)-most+1:])
 	}
-	fmt.Fprintf(&c.fixed, `<text class="%s" x="%d" y="%d">%s</text>`, class, gutter-8, y, escaped(text))
+	fmt.Fprintf(&c.fixed, `<text class="%s" x="%d" y="%d">%s</text>`, class, gutter-8, y, escape(text))
 }
 
 // lane begins a lane of the given height and returns its upper edge.
-func (c *canvas) lane(high int) int {
+func (c *canvas) lane(height int) int {
 	y := c.y
-	c.y += high + laneGap
+	c.y += height + laneGap
 	return y
 }
 

@@ -8,12 +8,12 @@ import (
 
 func TestDotsOnALineAreLeftOutAndDropsAreKept(t *testing.T) {
 	dots := []dot{{0, 0}, {10, 0}, {20, 0}, {30, 10}, {40, 20}, {40, 0}, {50, 0}}
-	require.Equal(t, []dot{{0, 0}, {20, 0}, {40, 20}, {40, 0}, {50, 0}}, merged(dots))
+	require.Equal(t, []dot{{0, 0}, {20, 0}, {40, 20}, {40, 0}, {50, 0}}, simplifyCurve(dots))
 }
 
 func TestManyDotsOnOneInstantKeepTheirEnds(t *testing.T) {
-	require.Equal(t, []dot{{0, 0}, {10, 10}, {10, 0}, {20, 0}}, merged([]dot{{0, 0}, {10, 10}, {10, 5}, {10, 0}, {20, 0}}))
-	require.Contains(t, merged([]dot{{0, 0}, {10, 0}, {10, 5}, {10, 0}, {20, 0}}), dot{10, 5}, "the curve turns there")
+	require.Equal(t, []dot{{0, 0}, {10, 10}, {10, 0}, {20, 0}}, simplifyCurve([]dot{{0, 0}, {10, 10}, {10, 5}, {10, 0}, {20, 0}}))
+	require.Contains(t, simplifyCurve([]dot{{0, 0}, {10, 0}, {10, 5}, {10, 0}, {20, 0}}), dot{10, 5}, "the curve turns there")
 }
 
 func TestACurveHasTheScaleOfWhatIsShown(t *testing.T) {
@@ -32,8 +32,8 @@ func TestACurveHasTheScaleOfWhatIsShown(t *testing.T) {
 
 func TestAViewStoodStillOnlyForATimeThatCanBeSeen(t *testing.T) {
 	curve := []dot{{0, 0}, {1000, 0}, {9000, 8000}, {9000, 0}, {20_000, 0}}
-	require.Equal(t, []span{{1000, 9000}}, stills([]float64{500, 1000, 9000, 9000, 9500}, curve))
-	require.Equal(t, []span{{1000, 9000}}, stills([]float64{500, 1000}, curve[:3]), "until the end")
+	require.Equal(t, []span{{1000, 9000}}, stuckSpans([]float64{500, 1000, 9000, 9000, 9500}, curve))
+	require.Equal(t, []span{{1000, 9000}}, stuckSpans([]float64{500, 1000}, curve[:3]), "until the end")
 }
 
 func TestStrokesOfOneMillisecondAreOne(t *testing.T) {
@@ -53,15 +53,15 @@ func TestTicksHaveRoomAndExactLabels(t *testing.T) {
 		{120_000, 60_000, "2m"},
 		{5_400_000, 1_800_000, "1h30m"},
 	} {
-		require.Equal(t, c.label, tick(c.at, c.step))
+		require.Equal(t, c.label, tickLabel(c.at, c.step))
 	}
 }
 
 func TestWatchesThatOverlapHaveLanesOfTheirOwn(t *testing.T) {
 	var cl managerLanes
 	for _, s := range []span{{0, 10}, {5, 20}, {10, 30}} {
-		cl.sit("/k/", sitting{span: s, member: "m1"})
+		cl.placeWatch("/k/", watchSpan{span: s, member: "m1"})
 	}
 	require.Len(t, cl.watches, 2)
-	require.Len(t, cl.watches[0].sits, 2)
+	require.Len(t, cl.watches[0].watches, 2)
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/report"
 )
 
-const effectHigh = 18
+const effectHeight = 18
 
 // effects are what a program's users saw of it: its probes and its work.
 type effects struct {
@@ -24,7 +24,7 @@ func (cl *clusterLanes) effectsOf(manager report.Other) effects {
 		e.outages = append(e.outages, span{o.From, o.To})
 	}
 	e.lines = slices.DeleteFunc(slices.Clone(manager.Work), func(w report.Work) bool { return w.Line == "" })
-	for _, w := range cl.wrong {
+	for _, w := range cl.violations {
 		if len(manager.Work) > 0 && w.Thing != "" && slices.Equal(w.Managers, []int{max(manager.Number, 1)}) {
 			e.unlocked = append(e.unlocked, w.span)
 		}
@@ -32,44 +32,44 @@ func (cl *clusterLanes) effectsOf(manager report.Other) effects {
 	return e
 }
 
-// probed and printed report whether a manager has probes, and lines of work.
-func probed(m report.Other) bool { return len(m.Probes) > 0 }
+// hasProbes and printed report whether a manager has probes, and lines of work.
+func hasProbes(m report.Other) bool { return len(m.Probes) > 0 }
 
-func printed(m report.Other) bool {
+func hasWorkLines(m report.Other) bool {
 	return slices.ContainsFunc(m.Work, func(w report.Work) bool { return w.Line != "" })
 }
 
 // effects draws the lanes of a program's probes and lines of work. The narrowest band is a line, since each has an outline.
 func (c *canvas) effects(e effects) {
 	if len(e.probes) > 0 {
-		y := c.lane(effectHigh)
-		c.name("name", y+effectHigh/2+textDown, "probes")
+		y := c.lane(effectHeight)
+		c.name("name", y+effectHeight/2+baseline, "probes")
 		for _, o := range e.outages {
-			c.band("outage", o.from, o.to, y, effectHigh, "more probes failed than allowed for "+short(o.length()))
+			c.band("outage", o.from, o.to, y, effectHeight, "more probes failed than allowed for "+shortTime(o.length()))
 		}
 		for _, p := range e.probes {
 			if p.Error == "" {
-				c.band("answered", p.From, p.To, y+effectHigh-6, 4, counted(p.Count, "probe")+" succeeded")
+				c.band("answered", p.From, p.To, y+effectHeight-6, 4, plural(p.Count, "probe")+" succeeded")
 			} else {
-				c.band("unanswered", p.From, p.To, y+2, effectHigh-9, counted(p.Count, "probe")+" failed: "+p.Error)
+				c.band("unanswered", p.From, p.To, y+2, effectHeight-9, plural(p.Count, "probe")+" failed: "+p.Error)
 			}
 		}
 	}
 	if len(e.lines) == 0 {
 		return
 	}
-	y := c.lane(effectHigh)
-	text := y + effectHigh/2 + textDown
+	y := c.lane(effectHeight)
+	text := y + effectHeight/2 + baseline
 	c.name("name", text, "work lines")
 	for _, w := range e.lines {
-		c.band("working", w.From, w.To, y+1, effectHigh-2, "it printed “"+w.Line+"”")
+		c.band("working", w.From, w.To, y+1, effectHeight-2, "it printed “"+w.Line+"”")
 		if to := e.heldUntil(span{w.From, w.To}); to > w.From {
 			c.label("on says", w.From, to, text, "“"+w.Line+"”", "")
 		}
 	}
 	for _, u := range e.unlocked {
-		c.hatched("wrongly", "wrong", u.from, u.to, y+1, effectHigh-2, "it worked without the lock for "+short(u.length()))
-		c.label("on wrongly", u.from, u.to, text, "without the lock", short(u.length()))
+		c.hatched("wrongly", "wrong", u.from, u.to, y+1, effectHeight-2, "it worked without the lock for "+shortTime(u.length()))
+		c.label("on wrongly", u.from, u.to, text, "without the lock", shortTime(u.length()))
 	}
 }
 
@@ -83,19 +83,19 @@ func (e effects) heldUntil(s span) float64 {
 	return s.to
 }
 
-// inWords says what the lanes show.
-func (e effects) inWords(of string) (list []string) {
+// describe says what the lanes show.
+func (e effects) describe(of string) (list []string) {
 	if failed, all := e.failures(); all > 0 {
-		text := fmt.Sprintf("%s: %d of %s failed", of, failed, counted(all, "probe"))
+		text := fmt.Sprintf("%s: %d of %s failed", of, failed, plural(all, "probe"))
 		for _, o := range e.outages {
-			text += ", more than allowed " + during(o)
+			text += ", more than allowed " + spanText(o)
 		}
 		list = append(list, text+".")
 	}
 	if n := len(e.lines); n > 0 {
-		parts := []string{"printed work, such as “" + e.lines[0].Line + "”, " + during(span{e.lines[0].From, e.lines[n-1].To})}
+		parts := []string{"printed work, such as “" + e.lines[0].Line + "”, " + spanText(span{e.lines[0].From, e.lines[n-1].To})}
 		for _, u := range e.unlocked {
-			parts = append(parts, "without the lock "+during(u))
+			parts = append(parts, "without the lock "+spanText(u))
 		}
 		list = append(list, of+": "+strings.Join(parts, "; ")+".")
 	}
@@ -112,15 +112,15 @@ func (e effects) failures() (failed, all int) {
 	return failed, all
 }
 
-// outageStory describes the longest outage of any program. It returns "" if there was none.
-func (s scene) outageStory() (text string) {
+// outageSummary describes the longest outage of any program. It returns "" if there was none.
+func (s scene) outageSummary() (text string) {
 	longest := -1.0
 	for _, m := range s.managers() {
 		for _, o := range m.effects.outages {
 			i := slices.IndexFunc(m.effects.probes, func(p report.Probes) bool { return p.Error != "" && p.To > o.from })
 			if i >= 0 && o.length() > longest {
 				longest = o.length()
-				text = fmt.Sprintf("For %s requests to the program kept failing, although etcd could be read: “%s”.", lasted(longest),
+				text = fmt.Sprintf("For %s requests to the program kept failing, although etcd could be read: “%s”.", longTime(longest),
 					m.effects.probes[i].Error)
 			}
 		}
@@ -128,8 +128,8 @@ func (s scene) outageStory() (text string) {
 	return text
 }
 
-// unlockedStory describes the longest work without the lock. It returns "" if there was none.
-func (s scene) unlockedStory() (text string) {
+// unlockedSummary describes the longest work without the lock. It returns "" if there was none.
+func (s scene) unlockedSummary() (text string) {
 	longest := -1.0
 	for _, m := range s.managers() {
 		for _, u := range m.effects.unlocked {
@@ -137,21 +137,21 @@ func (s scene) unlockedStory() (text string) {
 				continue
 			}
 			longest = u.length()
-			text = m.who + " acted as the leader without holding the lock"
+			text = m.name + " acted as the leader without holding the lock"
 			if longest >= 100 {
-				text = "for " + lasted(longest) + " " + text
+				text = "for " + longTime(longest) + " " + text
 			}
 			if i := slices.IndexFunc(m.effects.lines, func(w report.Work) bool { return w.To >= u.from && w.From <= u.to }); i >= 0 {
 				text += ", and printed lines such as “" + m.effects.lines[i].Line + "”"
 			}
-			text = capital(text) + "."
+			text = capitalize(text) + "."
 		}
 	}
 	return text
 }
 
-// probeStory says how many probes failed in a run that passed. It returns "" if there were no probes.
-func (s scene) probeStory() string {
+// probeSummary says how many probes failed in a run that passed. It returns "" if there were no probes.
+func (s scene) probeSummary() string {
 	var failed, all int
 	seen := map[int]bool{}
 	for _, m := range s.managers() {
@@ -165,7 +165,7 @@ func (s scene) probeStory() string {
 	case failed == 0:
 		return "the program answered every probe."
 	}
-	return fmt.Sprintf("%d of %s failed, which is within the limit.", failed, counted(all, "probe"))
+	return fmt.Sprintf("%d of %s failed, which is within the limit.", failed, plural(all, "probe"))
 }
 
 // managers returns the lanes of all managers in all clusters.
@@ -176,7 +176,7 @@ func (s scene) managers() (all []managerLanes) {
 	return all
 }
 
-func counted(n int, noun string) string {
+func plural(n int, noun string) string {
 	if n != 1 {
 		noun += "s"
 	}

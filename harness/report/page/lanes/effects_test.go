@@ -24,7 +24,7 @@ func TestFailedProbesAreDrawnAndTold(t *testing.T) {
 		Probes:  []report.Probes{{To: 5000, Count: 10}, {From: 5500, To: 30_000, Count: 12, Error: markup}},
 		Outages: []report.Outage{{From: 18_000, To: 30_000}},
 	}}, record.Verdict{Oracle: "availability", Outcome: record.Failed})
-	picture := drawn(t, run, lanes.Options{})
+	picture := render(t, run, lanes.Options{})
 	requireWellFormed(t, picture)
 	require.NotContains(t, picture, markup)
 	require.Regexp(t, `<rect class="unanswered" x="5500" y="\d+" width="24500"`, picture)
@@ -44,7 +44,7 @@ func TestWorkWithoutTheLockMarksItsInstance(t *testing.T) {
 		Others:  []report.Other{{Number: 2, Managed: report.Managed{Work: []report.Work{{From: 12_000, To: 40_000, Line: "working"}}}}},
 		Wrong:   []report.Wrong{{Cluster: "alpha", Managers: []int{1}, Thing: "leader", From: 12_000, To: 24_000}},
 	}, record.Verdict{Oracle: "one owner", Finding: "claimed wrongly", Outcome: record.Failed})
-	picture := drawn(t, run, lanes.Options{})
+	picture := render(t, run, lanes.Options{})
 	requireWellFormed(t, picture)
 	require.NotContains(t, picture, markup)
 	require.Equal(t, 2, strings.Count(picture, `<rect class="working"`))

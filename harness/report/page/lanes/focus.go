@@ -18,7 +18,7 @@ func Focus(run report.Run) (from, to float64, ok bool) {
 	for _, cl := range s.clusters {
 		// The views and the owners react to the start of a fault.
 		react := func(at float64) {
-			if len(cl.hurts) > 0 && at > cl.hurts[0].from && at < min(cl.hurts[0].from+longFault, s.end) {
+			if len(cl.faults) > 0 && at > cl.faults[0].from && at < min(cl.faults[0].from+longFault, s.end) {
 				reach(at)
 			}
 		}
@@ -27,12 +27,12 @@ func Focus(run report.Run) (from, to float64, ok bool) {
 				reach(min(o.to, o.from+longFault))
 			}
 			for _, d := range m.curve {
-				if d.stale >= stillness/2 {
+				if d.stale >= stuckThreshold/2 {
 					react(d.at)
 				}
 			}
 		}
-		for _, t := range cl.things {
+		for _, t := range cl.locks {
 			for _, row := range t.rows {
 				for _, c := range row.claims {
 					react(c.from)
@@ -40,14 +40,14 @@ func Focus(run report.Run) (from, to float64, ok bool) {
 				}
 			}
 		}
-		for _, h := range cl.hurts {
+		for _, h := range cl.faults {
 			reach(h.from)
 			if h.to-h.from <= longFault {
 				reach(h.to)
 			}
 		}
-		if len(cl.wrong) > 0 { // it may last very long, and its start is enough
-			first := cl.wrong[0]
+		if len(cl.violations) > 0 { // it may last very long, and its start is enough
+			first := cl.violations[0]
 			reach(first.from)
 			reach(min(first.to, first.from+max(10_000, (first.from-from)/2)))
 		}

@@ -25,7 +25,7 @@ func sceneOf(run report.Run) scene {
 		}
 	}
 	s.clusters = append(s.clusters, quiet...)
-	if len(s.clusters) > manyClusters {
+	if len(s.clusters) > maxFullClusters {
 		for i := range s.clusters {
 			s.clusters[i].fold()
 		}
@@ -34,14 +34,14 @@ func sceneOf(run report.Run) scene {
 	return s
 }
 
-// manyClusters is the largest number of clusters whose lanes are all drawn. With more, a quiet cluster has only its staleness.
-const manyClusters = 3
+// maxFullClusters is the largest number of clusters whose lanes are all drawn. With more, a quiet cluster has only its staleness.
+const maxFullClusters = 3
 
 func (cl *clusterLanes) fold() {
 	if cl.quiet {
-		cl.members, cl.things, cl.commits = nil, nil, nil
+		cl.members, cl.locks, cl.commits = nil, nil, nil
 		for i, m := range cl.managers {
-			cl.managers[i] = managerLanes{number: m.number, who: m.who, curve: m.curve, limits: m.limits}
+			cl.managers[i] = managerLanes{number: m.number, name: m.name, curve: m.curve, limits: m.limits}
 		}
 		cl.note += "; only its staleness is drawn"
 	}
@@ -66,17 +66,17 @@ func marksOf(run report.Run) (marks []mark) {
 			i := slices.IndexFunc(marks, func(m mark) bool { return m.at == v.At && m.cluster == v.Cluster && m.manager == number })
 			switch {
 			case i < 0:
-				marks = append(marks, mark{at: v.At, is: "violation", cluster: v.Cluster, manager: number, oracles: []string{v.Oracle}})
+				marks = append(marks, mark{at: v.At, class: "violation", cluster: v.Cluster, manager: number, oracles: []string{v.Oracle}})
 			case !slices.Contains(marks[i].oracles, v.Oracle):
 				marks[i].oracles = append(marks[i].oracles, v.Oracle)
 			}
 		}
 	}
 	for i := range marks {
-		marks[i].text = "✗ " + strings.Join(marks[i].oracles, ", ") + " " + at(marks[i].at)
+		marks[i].text = "✗ " + strings.Join(marks[i].oracles, ", ") + " " + timeText(marks[i].at)
 	}
 	if c := run.Inevitable; c != nil {
-		marks = append(marks, mark{at: c.At, is: "cause", text: "◆ inevitable from here on"})
+		marks = append(marks, mark{at: c.At, class: "cause", text: "◆ inevitable from here on"})
 	}
 	return marks
 }
@@ -85,8 +85,8 @@ func clusterOf(r *report.Record, c report.Cluster, end float64) clusterLanes {
 	cl := clusterLanes{name: c.Name}
 	managers := managersOf(r)
 	for _, f := range r.Faults {
-		if itself := f.Cluster == "" && f.Manager > 0 && had(managers, f.Manager, c.Name); f.Cluster == c.Name || itself {
-			cl.hurts = append(cl.hurts, hurtBy(r, f, len(managers) > 1, end))
+		if onManager := f.Cluster == "" && f.Manager > 0 && hasCluster(managers, f.Manager, c.Name); f.Cluster == c.Name || onManager {
+			cl.faults = append(cl.faults, newFaultSpan(r, f, len(managers) > 1, end))
 		}
 	}
 	for _, name := range c.Members {
@@ -99,23 +99,23 @@ func clusterOf(r *report.Record, c report.Cluster, end float64) clusterLanes {
 	}
 	for _, w := range r.Wrong {
 		if w.Cluster == c.Name {
-			cl.wrong = append(cl.wrong, wrongly{span{w.From, w.To}, w})
+			cl.violations = append(cl.violations, violation{span{w.From, w.To}, w})
 		}
 	}
-	cl.things = cl.thingsOf(r, managers, end)
-	cl.quiet = len(cl.hurts) == 0 && len(cl.wrong) == 0
+	cl.locks = cl.locksOf(r, managers, end)
+	cl.quiet = len(cl.faults) == 0 && len(cl.violations) == 0
 	for _, m := range managers {
-		lanes := cl.managed(m, end)
+		lanes := cl.lanesFor(m, end)
 		if r.Replicas && len(r.Commits) == 0 { // the age of a cache that is not shown is unknown
 			lanes.curve = nil
 		}
-		lanes.who, lanes.viewless = called(r, m.Number), r.Viewless
-		if len(r.Clusters) == 1 || had(managers, max(m.Number, 1), c.Name) {
+		lanes.name, lanes.viewless = managerName(r, m.Number), r.Viewless
+		if len(r.Clusters) == 1 || hasCluster(managers, max(m.Number, 1), c.Name) {
 			lanes.effects = cl.effectsOf(m)
 		}
 		for _, f := range r.Faults {
-			if f.Cluster == "" && f.Manager == max(m.Number, 1) && had(managers, f.Manager, c.Name) {
-				lanes.hurts = append(lanes.hurts, hurtBy(r, f, false, end))
+			if f.Cluster == "" && f.Manager == max(m.Number, 1) && hasCluster(managers, f.Manager, c.Name) {
+				lanes.faults = append(lanes.faults, newFaultSpan(r, f, false, end))
 			}
 		}
 		cl.managers = append(cl.managers, lanes)
@@ -124,8 +124,8 @@ func clusterOf(r *report.Record, c report.Cluster, end float64) clusterLanes {
 	return cl
 }
 
-// had reports whether a manager had a cluster.
-func had(managers []report.Other, number int, cluster string) bool {
+// hasCluster reports whether a manager had a cluster.
+func hasCluster(managers []report.Other, number int, cluster string) bool {
 	return slices.ContainsFunc(managers, func(m report.Other) bool {
 		return max(m.Number, 1) == number && slices.ContainsFunc(m.Staleness, func(s report.Staleness) bool { return s.Cluster == cluster })
 	})
@@ -134,7 +134,7 @@ func had(managers []report.Other, number int, cluster string) bool {
 // summary is what is written beside the name of a cluster.
 func (cl clusterLanes) summary() string {
 	var faults []string
-	for _, h := range cl.hurts {
+	for _, h := range cl.faults {
 		if !slices.Contains(faults, h.fault) {
 			faults = append(faults, h.fault)
 		}
@@ -148,8 +148,8 @@ func (cl clusterLanes) summary() string {
 	return strings.Join(faults, ", ")
 }
 
-// ended returns to, or the end of the run if to is negative.
-func ended(to, end float64) float64 {
+// endOr returns to, or the end of the run if to is negative.
+func endOr(to, end float64) float64 {
 	if to < 0 {
 		return end
 	}
@@ -172,26 +172,26 @@ func memberOf(r *report.Record, managers []report.Other, cluster, name string, e
 			edges = append(edges, b.At)
 		}
 	}
-	m.roles = pieces(edges, func(during span) role { return roleOf(r, beliefs, cluster, name, during) })
+	m.roles = splitSegments(edges, func(during span) segment { return roleOf(r, beliefs, cluster, name, during) })
 	for _, f := range r.Faults {
 		if f.Cluster == cluster && slices.Contains(f.On, name) {
-			m.hurts = append(m.hurts, hurtBy(r, f, len(managers) > 1, end))
+			m.faults = append(m.faults, newFaultSpan(r, f, len(managers) > 1, end))
 		}
 	}
 	for _, manager := range managers {
-		var sits []span
+		var watches []span
 		for _, w := range manager.Watches {
 			if w.Cluster == cluster && w.Member == name {
-				sits = append(sits, span{w.Opened, ended(w.Closed, end)})
+				watches = append(watches, span{w.Opened, endOr(w.Closed, end)})
 			}
 		}
-		m.sits = append(m.sits, united(sits))
+		m.watches = append(m.watches, mergeSpans(watches))
 	}
 	return m
 }
 
 // roleOf returns a member's role in a period in which nothing changed. It has no words if nothing is known of the member yet.
-func roleOf(r *report.Record, beliefs []report.Belief, cluster, name string, during span) role {
+func roleOf(r *report.Record, beliefs []report.Belief, cluster, name string, during span) segment {
 	leader := ""
 	for _, l := range r.Leaders {
 		if l.Cluster == cluster && l.At <= during.from {
@@ -206,19 +206,19 @@ func roleOf(r *report.Record, beliefs []report.Belief, cluster, name string, dur
 	}
 	switch {
 	case last == nil && leader != name:
-		return role{span: during}
+		return segment{span: during}
 	case last != nil && last.Down:
-		return role{span: during, is: down, words: "down", short: "down"}
+		return segment{span: during, class: roleDown, text: "down", short: "down"}
 	case leader == name:
-		return role{span: during, is: leads, words: "leads", short: "leads"}
+		return segment{span: during, class: roleLeader, text: "leads", short: "leads"}
 	case last.Leads:
-		return role{span: during, is: believes, words: "still believes it leads", short: "believes"}
+		return segment{span: during, class: roleStaleLeader, text: "still believes it leads", short: "believes"}
 	}
-	return role{span: during, is: follows, words: "follows", short: "follows"}
+	return segment{span: during, class: roleFollower, text: "follows", short: "follows"}
 }
 
-// united joins spans that touch each other.
-func united(spans []span) (joined []span) {
+// mergeSpans joins spans that touch each other.
+func mergeSpans(spans []span) (joined []span) {
 	var all []trouble.Span
 	for _, s := range spans {
 		all = append(all, trouble.Span{From: time.Duration(s.from * 1e6), To: time.Duration(s.to * 1e6)}) // in milliseconds

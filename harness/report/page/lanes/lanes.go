@@ -61,7 +61,7 @@ func Draw(w io.Writer, run report.Run, o Options) error {
 		o.To = s.end
 	}
 	c := &canvas{
-		id: o.ID, view: view{from: o.From, to: max(o.To, o.From+1), width: float64(o.Width)}, y: axisHigh + laneGap, begin: o.Begin,
+		id: o.ID, view: view{from: o.From, to: max(o.To, o.From+1), width: float64(o.Width)}, y: axisHeight + laneGap, begin: o.Begin,
 		end:  s.end,
 		pins: map[int][]span{}, patterns: map[string]bool{},
 	}
@@ -76,81 +76,81 @@ func Draw(w io.Writer, run report.Run, o Options) error {
 // draw draws all lanes, from top to bottom.
 func (c *canvas) draw(s scene) {
 	for i, cl := range s.clusters {
-		top := c.lane(headHigh)
+		top := c.lane(headHeight)
 		c.heading(cl, top)
 		for _, m := range cl.members {
 			c.member(m)
 		}
-		for _, t := range cl.things {
-			c.thing(t)
+		for _, t := range cl.locks {
+			c.lock(t)
 		}
 		for j, m := range cl.managers {
 			from := c.y
-			c.managed(cl, m, fmt.Sprintf("%s-committed-%d", c.id, i), j > 0)
+			c.manager(cl, m, fmt.Sprintf("%s-committed-%d", c.id, i), j > 0)
 			for _, mark := range s.marks {
 				if mark.cluster == cl.name && mark.manager == m.number && mark.manager > 0 {
-					c.mark(mark, from+partHigh, c.y, from+partHigh/2+textDown)
+					c.mark(mark, from+titleHeight, c.y, from+titleHeight/2+baseline)
 				}
 			}
 		}
 		for _, m := range s.marks {
 			if m.cluster == cl.name && m.manager == 0 {
-				c.mark(m, top+headHigh, c.y, top+headHigh/2+textDown)
+				c.mark(m, top+headHeight, c.y, top+headHeight/2+baseline)
 			}
 		}
 		c.y += laneGap
 	}
 	for _, m := range s.marks {
 		if m.cluster == "" {
-			c.mark(m, axisHigh, c.y+14, c.y+12)
+			c.mark(m, axisHeight, c.y+14, c.y+12)
 		}
 	}
 	c.y += 18
 }
 
-// managed draws the lanes of a manager in a cluster. If there are several managers, its name is written above them.
-func (c *canvas) managed(cl clusterLanes, m managerLanes, committed string, again bool) {
+// manager draws the lanes of a manager in a cluster. If there are several managers, its name is written above them.
+func (c *canvas) manager(cl clusterLanes, m managerLanes, committed string, again bool) {
 	if m.number > 0 {
-		y := c.lane(partHigh)
+		y := c.lane(titleHeight)
 		fmt.Fprintf(&c.fixed, `<path class="rule" d="M%d %dH9999"/><text class="name part" x="%d" y="%d">%s</text>`,
-			gutter/2, y+1, gutter-8, y+partHigh/2+textDown, escaped(m.who))
+			gutter/2, y+1, gutter-8, y+titleHeight/2+baseline, escape(m.name))
 	}
-	c.itself(m.hurts)
+	c.managerFaults(m.faults)
 	c.effects(m.effects)
 	c.keys(m.keys)
 	for _, w := range m.watches {
 		c.watch(w)
 	}
-	c.says(m.says)
+	c.health(m.health)
 	if len(cl.commits) > 0 || len(m.seen) > 0 {
 		c.committed(cl.commits, committed, again)
 		name := "seen ▼"
 		if m.viewless {
 			name = "told ▼"
-		} else if len(m.told) > 0 && len(m.over) > 0 { // it shows whether a stale view is due to the connection or to the program
-			c.seen("told ▼", m.told, nil)
+		} else if len(m.delivered) > 0 && len(m.tooStale) > 0 { // it shows whether a stale view is due to the connection or to the program
+			c.updates("told ▼", m.delivered, nil)
 		}
-		c.seen(name, m.seen, m.still)
+		c.updates(name, m.seen, m.stuck)
 	}
 	if len(m.curve) == 0 {
 		return
 	}
-	tall, of := curveHigh, cl.name
+	height, of := curveHeight, cl.name
 	if cl.quiet {
-		tall = quietHigh
+		height = quietHeight
 	}
 	if m.number > 0 {
-		of += ", " + m.who
+		of += ", " + m.name
 	}
-	c.curve(m, of, tall)
+	c.curve(m, of, height)
 }
 
 // heading writes the name of a cluster over its lanes.
 func (c *canvas) heading(cl clusterLanes, y int) {
 	fmt.Fprintf(&c.fixed, `<path class="rule" d="M0 %dH9999"/><text class="cluster" x="4" y="%d">%s</text>`,
-		y+1, y+headHigh/2+textDown+1, escaped(cl.name))
+		y+1, y+headHeight/2+baseline+1, escape(cl.name))
 	if cl.note != "" {
-		fmt.Fprintf(&c.fixed, `<text class="note" x="%d" y="%d">%s</text>`, gutter, y+headHigh/2+textDown+1, escaped(cl.note))
+		fmt.Fprintf(&c.fixed, `<text class="note" x="%d" y="%d">%s</text>`, gutter, y+headHeight/2+baseline+1, escape(cl.note))
 	}
 }
 
@@ -159,46 +159,46 @@ func (c *canvas) mark(m mark, from, to, textAt int) {
 	if m.at < c.begin {
 		return
 	}
-	c.path("mark "+m.is, fmt.Sprintf("M%s %dV%d", number(m.at), from, to), fmt.Sprintf(` data-tip="%s"`, escaped(m.text)))
-	c.pin("mark "+m.is, m.at, textAt, m.text)
+	c.path("mark "+m.class, fmt.Sprintf("M%s %dV%d", number(m.at), from, to), fmt.Sprintf(` data-tip="%s"`, escape(m.text)))
+	c.pin("mark "+m.class, m.at, textAt, m.text)
 }
 
 var (
-	needless = regexp.MustCompile(` data-[a-z]+="[^"]*"|<text[^>]*></text>`) // in a picture without a script
-	named    = regexp.MustCompile(`\.([a-z][a-z-]+)`)                        // a class in a selector
-	brief    = strings.NewReplacer("svg.lanes {", "svg{", "svg.lanes ", "", "\n", "", "\t", "", ": ", ":", "; }", "}", "; ", ";",
+	scriptOnly    = regexp.MustCompile(` data-[a-z]+="[^"]*"|<text[^>]*></text>`) // in a picture without a script
+	classSelector = regexp.MustCompile(`\.([a-z][a-z-]+)`)                        // a class in a selector
+	cssMinifier   = strings.NewReplacer("svg.lanes {", "svg{", "svg.lanes ", "", "\n", "", "\t", "", ": ", ":", "; }", "}", "; ", ";",
 		" { ", "{", " }", "}")
 )
 
-// alone makes a picture self-contained: it adds the style rules that the picture uses, and drops what only a script reads.
-func alone(picture string) string {
-	picture = needless.ReplaceAllString(picture, "")
+// standalone makes a picture self-contained: it adds the style rules that the picture uses, and drops what only a script reads.
+func standalone(picture string) string {
+	picture = scriptOnly.ReplaceAllString(picture, "")
 	unused := func(class []string) bool { return !strings.Contains(picture, class[1]) }
 	var rules strings.Builder
 	for rule := range strings.Lines(Style) {
 		selectors, _, _ := strings.Cut(rule, "{")
 		for selector := range strings.SplitSeq(selectors, ",") {
-			if !strings.HasPrefix(rule, "/*") && !slices.ContainsFunc(named.FindAllStringSubmatch(selector, -1), unused) {
+			if !strings.HasPrefix(rule, "/*") && !slices.ContainsFunc(classSelector.FindAllStringSubmatch(selector, -1), unused) {
 				rules.WriteString(rule)
 				break
 			}
 		}
 	}
-	return strings.Replace(picture, "<defs>", "<style>"+brief.Replace(rules.String())+"</style><defs>", 1)
+	return strings.Replace(picture, "<defs>", "<style>"+cssMinifier.Replace(rules.String())+"</style><defs>", 1)
 }
 
 // write puts the layers together. foot is where the lanes end.
 func (c *canvas) write(w io.Writer, run report.Run, s scene, o Options, foot int) error {
 	var b strings.Builder
-	high := c.y
+	height := c.y
 	fmt.Fprintf(&b, `<svg xmlns="http://www.w3.org/2000/svg" class="lanes" role="img" `+
 		`aria-labelledby="%s-title %s-desc" viewBox="0 0 %d %d" `,
-		c.id, c.id, o.Width, high)
+		c.id, c.id, o.Width, height)
 	fmt.Fprintf(&b, `data-from="%s" data-to="%s" data-begin="%s" data-end="%s" data-gutter="%d" data-right="%d">`,
-		number(c.from), number(c.to), number(o.Begin), number(s.end), gutter, right)
-	fmt.Fprintf(&b, `<title id="%s-title">%s</title><desc id="%s-desc">%s</desc>`, c.id, escaped(Title(run)), c.id, escaped(Sentence(run)))
-	b.WriteString(c.defs(high))
-	fmt.Fprintf(&b, `<rect class="paper" width="100%%" height="%d"/>`, high)
+		number(c.from), number(c.to), number(o.Begin), number(s.end), gutter, rightPad)
+	fmt.Fprintf(&b, `<title id="%s-title">%s</title><desc id="%s-desc">%s</desc>`, c.id, escape(Title(run)), c.id, escape(Sentence(run)))
+	b.WriteString(c.defs(height))
+	fmt.Fprintf(&b, `<rect class="paper" width="100%%" height="%d"/>`, height)
 	b.WriteString(c.axis(foot - 16))
 	fmt.Fprintf(&b, `<g class="fixed">%s</g>`, c.fixed.String())
 	fmt.Fprintf(&b, `<g clip-path="url(#%s-clip)"><g class="scaled" transform="matrix(%s 0 0 1 %s 0)">%s</g><g `+
@@ -206,7 +206,7 @@ func (c *canvas) write(w io.Writer, run report.Run, s scene, o Options, foot int
 		c.id, precise(c.scale()), precise(gutter-c.from*c.scale()), c.scaled.String(), c.pinned.String())
 	picture := b.String()
 	if o.Standalone {
-		picture = alone(picture)
+		picture = standalone(picture)
 	}
 	if _, err := io.WriteString(w, picture); err != nil {
 		return fmt.Errorf("draw the lanes of a run: %w", err)

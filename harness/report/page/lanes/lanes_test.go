@@ -19,7 +19,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/report/page/lanes"
 )
 
-func drawn(t *testing.T, r report.Run, o lanes.Options) string {
+func render(t *testing.T, r report.Run, o lanes.Options) string {
 	t.Helper()
 	var b bytes.Buffer
 	require.NoError(t, lanes.Draw(&b, r, o))
@@ -61,7 +61,7 @@ func requireWellFormed(t *testing.T, picture string) {
 }
 
 func TestALeaderThatOthersHaveReplacedIsDrawnAsOneThatBelievesItLeads(t *testing.T) {
-	picture := drawn(t, sample.HungLeader(), lanes.Options{})
+	picture := render(t, sample.HungLeader(), lanes.Options{})
 	requireWellFormed(t, picture)
 	require.Contains(t, picture, `<rect class="role leads" x="1000" y="`)
 	require.Regexp(t, `<rect class="role believes" fill="url\(#lanes-stale\)" x="3500" y="\d+" width="16500"`, picture)
@@ -74,59 +74,59 @@ func TestAFaultIsDrawnOnTheMembersThatItNames(t *testing.T) {
 	r := sample.HungLeader()
 	f := &r.Record.Faults[0]
 	f.Text, f.Word, f.Members = "Isolate(alpha/m1)", "cut off", []string{"m1", "m2", "m3"}
-	picture := tips(drawn(t, r, lanes.Options{}))
+	picture := tips(render(t, r, lanes.Options{}))
 	require.Contains(t, picture, "Isolate(alpha/m1): m1 is cut off")
 	require.NotContains(t, picture, "Isolate(alpha/m1): m2 is cut off")
 	f.Text, f.Word, f.On = "LoseQuorum(alpha)", "down", f.Members
-	require.Contains(t, tips(drawn(t, r, lanes.Options{})), "LoseQuorum(alpha): m2 is down")
+	require.Contains(t, tips(render(t, r, lanes.Options{})), "LoseQuorum(alpha): m2 is down")
 }
 
 func TestAViewIsMarkedAsTooStaleWhereTheVerdictSaysSo(t *testing.T) {
 	r := sample.HungLeader()
-	picture := drawn(t, r, lanes.Options{})
+	picture := render(t, r, lanes.Options{})
 	require.Contains(t, picture, `<path class="over" d="M15350 `)
 	require.Contains(t, picture, ">✗ freshness 15.35s</text>")
 	r.Record.Wrong = nil
-	require.NotContains(t, drawn(t, r, lanes.Options{}), `class="over"`, "whatever the limits are")
+	require.NotContains(t, render(t, r, lanes.Options{}), `class="over"`, "whatever the limits are")
 }
 
 func TestAMarkDoesNotCoverTheTextOfAnother(t *testing.T) {
 	r := sample.HungLeader()
 	r.Record.Violations = append(r.Record.Violations, report.Violation{At: sample.Deadline + 500, Cluster: "alpha", Oracle: "honesty"})
 	hidden := ` visibility="hidden">✗ honesty 15.85s</text>`
-	require.Contains(t, drawn(t, r, lanes.Options{}), hidden)
-	zoomed := drawn(t, r, lanes.Options{From: sample.Deadline - 1000, To: sample.Deadline + 2000})
+	require.Contains(t, render(t, r, lanes.Options{}), hidden)
+	zoomed := render(t, r, lanes.Options{From: sample.Deadline - 1000, To: sample.Deadline + 2000})
 	require.NotContains(t, zoomed, hidden)
 	require.Contains(t, zoomed, ">✗ honesty 15.85s</text>")
 }
 
 func TestAWatchThatMovedSaysWhereToAndWhy(t *testing.T) {
-	picture := drawn(t, sample.Recovers(), lanes.Options{})
+	picture := render(t, sample.Recovers(), lanes.Options{})
 	require.Contains(t, tips(picture), "watch of /services/ on m2: m1 fell behind")
 	require.Contains(t, picture, `data-long="on m2 · m1 fell behind"`)
 	require.Contains(t, tips(picture), "the watch is on a member that is hung")
 }
 
 func TestAViewThatStoodStillIsMarkedOnlyIfItBecameStale(t *testing.T) {
-	require.Contains(t, tips(drawn(t, sample.HungLeader(), lanes.Options{})), "the view was stuck for 18s")
+	require.Contains(t, tips(render(t, sample.HungLeader(), lanes.Options{})), "the view was stuck for 18s")
 	quiet := sample.HungLeader()
 	for i := range quiet.Record.Staleness {
 		quiet.Record.Staleness[i].Points = [][2]float64{{sample.Start, 0}, {sample.End, 0}}
 	}
-	require.NotContains(t, drawn(t, quiet, lanes.Options{}), "stuck for")
+	require.NotContains(t, render(t, quiet, lanes.Options{}), "stuck for")
 }
 
 func TestTheCauseOfAShrunkFailureIsMarked(t *testing.T) {
 	r := sample.HungLeader()
 	r.Inevitable = &report.Inevitable{At: 2600, Text: "after this it fails"}
-	require.Contains(t, drawn(t, r, lanes.Options{}), `<path class="mark cause" d="M2600 `)
+	require.Contains(t, render(t, r, lanes.Options{}), `<path class="mark cause" d="M2600 `)
 }
 
 func TestAPictureAloneHasItsStyleAndOneOfAPageHasNone(t *testing.T) {
-	alone := drawn(t, sample.HungLeader(), lanes.Options{Standalone: true})
+	alone := render(t, sample.HungLeader(), lanes.Options{Standalone: true})
 	requireWellFormed(t, alone)
 	require.Contains(t, alone, "<style>")
-	require.NotContains(t, drawn(t, sample.HungLeader(), lanes.Options{}), "<style>")
+	require.NotContains(t, render(t, sample.HungLeader(), lanes.Options{}), "<style>")
 	require.NotContains(t, alone, " style=", "a strict policy forbids it")
 	require.Contains(t, alone, ".on.believes, .on.hurting{font-weight:600}")
 	require.NotContains(t, alone, ".wrongly", "no client claims anything")
@@ -134,7 +134,7 @@ func TestAPictureAloneHasItsStyleAndOneOfAPageHasNone(t *testing.T) {
 }
 
 func TestTheSameRunGivesTheSamePicture(t *testing.T) {
-	require.Equal(t, drawn(t, sample.HungLeader(), lanes.Options{}), drawn(t, sample.HungLeader(), lanes.Options{}))
+	require.Equal(t, render(t, sample.HungLeader(), lanes.Options{}), render(t, sample.HungLeader(), lanes.Options{}))
 }
 
 func TestTextsOfARunAreEscaped(t *testing.T) {
@@ -142,7 +142,7 @@ func TestTextsOfARunAreEscaped(t *testing.T) {
 	r.Record.Clusters[1].Members[0] = `m1"><script>`
 	r.Record.Watches[0].Why = `<&">`
 	r.Scenario = "</title>"
-	requireWellFormed(t, drawn(t, r, lanes.Options{}))
+	requireWellFormed(t, render(t, r, lanes.Options{}))
 }
 
 func TestWithManyClustersQuietOnesAreFolded(t *testing.T) {
@@ -150,7 +150,7 @@ func TestWithManyClustersQuietOnesAreFolded(t *testing.T) {
 	for _, name := range []string{"c", "d", "e"} {
 		r.Record.Clusters = append(r.Record.Clusters, report.Cluster{Name: name, Members: []string{"m1"}})
 	}
-	picture := drawn(t, r, lanes.Options{})
+	picture := render(t, r, lanes.Options{})
 	require.Equal(t, 3, strings.Count(picture, `<text class="name" x="128" y="`)-strings.Count(picture,
 		">manager says<")-strings.Count(picture, ">committed ▲<")-
 		strings.Count(picture, ">seen ▼<")-strings.Count(picture, ">staleness<"), "the members of alpha alone")
@@ -158,7 +158,7 @@ func TestWithManyClustersQuietOnesAreFolded(t *testing.T) {
 }
 
 func TestARunWithoutARecordHasAnEmptyPicture(t *testing.T) {
-	requireWellFormed(t, drawn(t, report.Run{Scenario: "s"}, lanes.Options{}))
+	requireWellFormed(t, render(t, report.Run{Scenario: "s"}, lanes.Options{}))
 	_, _, ok := lanes.Focus(report.Run{})
 	require.False(t, ok)
 }

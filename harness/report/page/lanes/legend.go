@@ -30,16 +30,16 @@ func Legend(runs []report.Run) []Key {
 	if slices.ContainsFunc(runs, func(r report.Run) bool { return r.Inevitable != nil }) {
 		keys = append(keys, Key{"inevitable", "from here on, healing no longer prevents the failure"})
 	}
-	if anyManager(owns, runs...) {
+	if anyManager(hasClaims, runs...) {
 		keys = append(keys, Key{"claim", "a manager claims to own it"},
 			Key{"stands", "an owner's key exists (without a claim: a waiter's)"},
 			Key{"wrongly", "claimed wrongly, or without an owner"})
 	}
-	if anyManager(probed, runs...) {
+	if anyManager(hasProbes, runs...) {
 		keys = append(keys, Key{"answered", "probes succeed"}, Key{"unanswered", "probes fail"},
 			Key{"outage", "more probes fail than allowed"})
 	}
-	if anyManager(printed, runs...) {
+	if anyManager(hasWorkLines, runs...) {
 		keys = append(keys, Key{"working", "it prints the leader's work"})
 	}
 	return keys
@@ -50,8 +50,8 @@ func anyManager(is func(report.Other) bool, runs ...report.Run) bool {
 	return slices.ContainsFunc(runs, func(r report.Run) bool { return r.Record != nil && slices.ContainsFunc(managersOf(r.Record), is) })
 }
 
-// owns reports whether a manager claimed to own something.
-func owns(m report.Other) bool { return len(m.Claims) > 0 }
+// hasClaims reports whether a manager claimed to own something.
+func hasClaims(m report.Other) bool { return len(m.Claims) > 0 }
 
 // legend draws a short legend under a standalone picture. A page has [Legend].
 func (c *canvas) legend(run report.Run) {
@@ -64,20 +64,20 @@ func (c *canvas) legend(run report.Run) {
 		{"excused", "", "any staleness is allowed"},
 		{"over", "", "staler than allowed"},
 	}
-	if anyManager(owns, run) {
+	if anyManager(hasClaims, run) {
 		keys = append(keys, key{"claim", "", "claims to own it"}, key{"standing", "", "an owner's key exists"},
 			key{"wrongly", "wrong", "claimed wrongly"})
 	}
-	if anyManager(probed, run) {
+	if anyManager(hasProbes, run) {
 		keys = append(keys, key{"answered", "", "probes succeed"}, key{"unanswered", "", "probes fail"})
 	}
 	x := 8.0
 	for _, k := range keys {
 		high, fill := 11, ""
 		if k.class == "sits" || k.class == "standing" {
-			high = sitsHigh
+			high = watchBarHeight
 		}
-		if x > 8 && x+30+wide(k.words) > c.width {
+		if x > 8 && x+30+textWidth(k.words) > c.width {
 			x = 8
 			c.y += 16
 		}
@@ -86,11 +86,11 @@ func (c *canvas) legend(run report.Run) {
 			fill = fmt.Sprintf(` fill="url(#%s-key-%s)"`, c.id, k.pattern)
 		}
 		fmt.Fprintf(&c.fixed, `<rect class="%s"%s x="%s" y="%d" width="24" height="%d"/><text class="note" x="%s" y="%d">%s</text>`,
-			k.class, fill, number(x), c.y+6-high/2, high, number(x+30), c.y+6+textDown, escaped(k.words))
-		x += 42 + wide(k.words)
+			k.class, fill, number(x), c.y+6-high/2, high, number(x+30), c.y+6+baseline, escape(k.words))
+		x += 42 + textWidth(k.words)
 	}
-	c.y += headHigh
+	c.y += headHeight
 }
 
-// wide estimates the width of a legend text in pixels.
-func wide(text string) float64 { return 6.8 * float64(len([]rune(text))) }
+// textWidth estimates the width of a legend text in pixels.
+func textWidth(text string) float64 { return 6.8 * float64(len([]rune(text))) }

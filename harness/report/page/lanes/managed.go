@@ -7,25 +7,25 @@ import (
 	"github.com/stormwatch/stormwatch/harness/report"
 )
 
-// managed builds the lanes of a manager in the cluster, whose members are known.
-func (cl *clusterLanes) managed(manager report.Other, end float64) managerLanes {
+// lanesFor builds the lanes of a manager in the cluster, whose members are known.
+func (cl *clusterLanes) lanesFor(manager report.Other, end float64) managerLanes {
 	m := managerLanes{number: manager.Number}
 	var tenures []span
 	for _, s := range manager.Staleness {
 		if s.Cluster == cl.name {
-			m.measure(s)
+			m.addStaleness(s)
 			tenures = append(tenures, span{s.From, s.To})
 		}
 	}
-	for _, w := range cl.wrong {
+	for _, w := range cl.violations {
 		if w.Thing == "" && slices.Contains(w.Managers, max(m.number, 1)) {
-			m.over = append(m.over, w.span)
+			m.tooStale = append(m.tooStale, w.span)
 		}
 	}
-	m.over = united(m.over) // several checks may have found the same
+	m.tooStale = mergeSpans(m.tooStale) // several checks may have found the same
 	for _, w := range manager.Watches {
 		if w.Cluster == cl.name {
-			m.attach(w, cl.members, end)
+			m.addWatch(w, cl.members, end)
 		}
 	}
 	slices.SortStableFunc(m.watches, func(a, b watchLane) int { return strings.Compare(a.key, b.key) })
@@ -36,7 +36,7 @@ func (cl *clusterLanes) managed(manager report.Other, end float64) managerLanes 
 			to = healths[i+1].At
 		}
 		for _, tenure := range tenures {
-			m.claim(h.Claim, span{h.At, to}.and(tenure))
+			m.addHealth(h.Claim, span{h.At, to}.overlap(tenure))
 		}
 	}
 	for _, v := range manager.Views {
@@ -46,62 +46,62 @@ func (cl *clusterLanes) managed(manager report.Other, end float64) managerLanes 
 	}
 	for _, t := range manager.Told {
 		if t.Cluster == cl.name {
-			m.told = append(m.told, t.At)
+			m.delivered = append(m.delivered, t.At)
 		}
 	}
 	m.keys = keysOf(manager.Keys, cl.name, tenures, end)
-	m.still = stills(m.seen, m.curve)
-	if probed(manager) && len(m.over) == 0 { // probes only sample the view, so it always seems stuck between them
-		m.still = nil
+	m.stuck = stuckSpans(m.seen, m.curve)
+	if hasProbes(manager) && len(m.tooStale) == 0 { // probes only sample the view, so it always seems stuck between them
+		m.stuck = nil
 	}
 	return m
 }
 
-// attach adds a watch, and the faults on its member while it was open.
-func (m *managerLanes) attach(w report.Watch, members []memberLane, end float64) {
-	sat := sitting{span: span{w.Opened, ended(w.Closed, end)}, member: w.Member, why: w.Why}
-	lane := m.sit(w.Key, sat)
+// addWatch adds a watch, and the faults on its member while it was open.
+func (m *managerLanes) addWatch(w report.Watch, members []memberLane, end float64) {
+	watch := watchSpan{span: span{w.Opened, endOr(w.Closed, end)}, member: w.Member, why: w.Why}
+	lane := m.placeWatch(w.Key, watch)
 	for _, member := range members {
-		for _, h := range member.hurts {
+		for _, h := range member.faults {
 			another := h.manager > 0 && m.number > 0 && h.manager != m.number
-			if shared := h.and(sat.span); member.name == w.Member && shared.length() > 0 && !another {
+			if shared := h.overlap(watch.span); member.name == w.Member && shared.length() > 0 && !another {
 				h.span = shared
-				lane.hurts = append(lane.hurts, h)
+				lane.faults = append(lane.faults, h)
 			}
 		}
 	}
 }
 
-// sit adds a watch to a lane of its key: the first one on which none is open at that time.
-func (m *managerLanes) sit(key string, sat sitting) *watchLane {
-	i := slices.IndexFunc(m.watches, func(l watchLane) bool { return l.key == key && l.sits[len(l.sits)-1].to <= sat.from })
+// placeWatch adds a watch to a lane of its key: the first one on which none is open at that time.
+func (m *managerLanes) placeWatch(key string, watch watchSpan) *watchLane {
+	i := slices.IndexFunc(m.watches, func(l watchLane) bool { return l.key == key && l.watches[len(l.watches)-1].to <= watch.from })
 	if i < 0 {
 		m.watches = append(m.watches, watchLane{key: key})
 		i = len(m.watches) - 1
 	}
-	m.watches[i].sits = append(m.watches[i].sits, sat)
+	m.watches[i].watches = append(m.watches[i].watches, watch)
 	return &m.watches[i]
 }
 
-// claim adds the manager's health report for a period.
-func (m *managerLanes) claim(claim string, during span) {
+// addHealth adds the manager's health report for a period.
+func (m *managerLanes) addHealth(claim string, during span) {
 	if claim != "" && during.length() > 0 {
-		m.says = append(m.says, role{span: during, is: strings.ReplaceAll(claim, " ", "-"), words: claim, short: claim})
+		m.health = append(m.health, segment{span: during, class: strings.ReplaceAll(claim, " ", "-"), text: claim, short: claim})
 	}
 }
 
 // keysOf returns when the manager's own keys were present or missing in a cluster, and when other clients' keys were gone. It is empty if
 // the manager keeps no keys there and no others were gone. Own keys count only while the manager has the cluster.
-func keysOf(all []report.Keys, cluster string, tenures []span, end float64) (list []role) {
-	looks := slices.DeleteFunc(slices.Clone(all), func(k report.Keys) bool { return k.Cluster != cluster })
-	for i, k := range looks {
+func keysOf(all []report.Keys, cluster string, tenures []span, end float64) (list []segment) {
+	samples := slices.DeleteFunc(slices.Clone(all), func(k report.Keys) bool { return k.Cluster != cluster })
+	for i, k := range samples {
 		during := span{k.At, end}
-		if i+1 < len(looks) {
-			during.to = looks[i+1].At
+		if i+1 < len(samples) {
+			during.to = samples[i+1].At
 		}
 		if len(k.Foreign) > 0 {
-			list = append(list, role{
-				span: during, is: "foreign", words: "other clients' keys are gone: " + strings.Join(k.Foreign, ", "),
+			list = append(list, segment{
+				span: during, class: "foreign", text: "other clients' keys are gone: " + strings.Join(k.Foreign, ", "),
 				short: "others' gone",
 			})
 			continue
@@ -113,9 +113,9 @@ func keysOf(all []report.Keys, cluster string, tenures []span, end float64) (lis
 		}
 		switch {
 		case len(k.Missing) > 0:
-			list = append(list, role{span: during, is: "missing", words: "missing: " + strings.Join(k.Missing, ", "), short: "missing"})
+			list = append(list, segment{span: during, class: "missing", text: "missing: " + strings.Join(k.Missing, ", "), short: "missing"})
 		case k.Own > 0:
-			list = append(list, role{span: during, is: "stand", words: "present", short: "present"})
+			list = append(list, segment{span: during, class: "stand", text: "present", short: "present"})
 		}
 	}
 	return list

@@ -2,8 +2,8 @@ package lanes
 
 import "github.com/stormwatch/stormwatch/harness/report"
 
-// measure adds the staleness of a tenure, and what was allowed.
-func (cl *managerLanes) measure(s report.Staleness) {
+// addStaleness adds the staleness of a tenure, and what was allowed.
+func (cl *managerLanes) addStaleness(s report.Staleness) {
 	for _, p := range s.Points {
 		cl.curve = append(cl.curve, dot{p[0], p[1]})
 	}
@@ -12,18 +12,18 @@ func (cl *managerLanes) measure(s report.Staleness) {
 	}
 }
 
-// stillness is how stale a view must become before it counts as stuck, in milliseconds.
-const stillness = 1000
+// stuckThreshold is how stale a view must become before it counts as stuck, in milliseconds.
+const stuckThreshold = 1000
 
-// stills returns the periods in which a view was stuck: it showed nothing new and became stale. Each lasts from the last change of the view
+// stuckSpans returns the periods in which a view was stuck: it showed nothing new and became stale. Each lasts from the last change of the view
 // before it.
-func stills(seen []float64, curve []dot) (list []span) {
+func stuckSpans(seen []float64, curve []dot) (list []span) {
 	if len(seen) == 0 || len(curve) == 0 {
 		return nil
 	}
 	last := seen[0]
 	for _, at := range append(seen[1:len(seen):len(seen)], curve[len(curve)-1].at) {
-		if at-last >= stillness && staleAt(curve, at) >= stillness {
+		if at-last >= stuckThreshold && staleAt(curve, at) >= stuckThreshold {
 			list = append(list, span{last, at})
 		}
 		last = at

@@ -9,9 +9,9 @@ import (
 )
 
 const (
-	memberHigh = 22
-	roleHigh   = 14 // the upper part of a member's lane: what it believes itself to be
-	sitsHigh   = 4  // the lower part: whether a watch of the manager sits on it
+	memberHeight   = 22
+	roleHeight     = 14 // the upper part of a member's lane: what it believes itself to be
+	watchBarHeight = 4  // the lower part: whether a watch of the manager sits on it
 )
 
 // span is a period of time.
@@ -19,26 +19,26 @@ type span struct{ from, to float64 }
 
 func (s span) length() float64 { return s.to - s.from }
 
-// and is the time that two spans share. Its length is negative if they share none.
-func (s span) and(other span) span { return span{max(s.from, other.from), min(s.to, other.to)} }
+// overlap is the time that two spans share. Its length is negative if they share none.
+func (s span) overlap(other span) span { return span{max(s.from, other.from), min(s.to, other.to)} }
 
-// role is what a member is for a time.
-type role struct {
+// segment is a labelled period on a lane, such as a member's role or a manager's health report.
+type segment struct {
 	span
-	is    string // a class of the style sheet
-	words string // what it is, in words
+	class string // a class of the style sheet
+	text  string // what it is, in words
 	short string
 }
 
-// pieces splits time at the given instants, and calls of for each piece. Equal neighbours are merged, and pieces without words are dropped.
-func pieces(edges []float64, of func(span) role) (list []role) {
+// splitSegments splits time at the given instants, and calls of for each piece. Equal neighbours are merged, and pieces without words are dropped.
+func splitSegments(edges []float64, of func(span) segment) (list []segment) {
 	slices.Sort(edges)
 	edges = slices.Compact(edges)
 	for i := 1; i < len(edges); i++ {
 		piece := of(span{edges[i-1], edges[i]})
-		if n := len(list); n > 0 && list[n-1].words == piece.words && list[n-1].to == piece.from {
+		if n := len(list); n > 0 && list[n-1].text == piece.text && list[n-1].to == piece.from {
 			list[n-1].to = piece.to
-		} else if piece.words != "" {
+		} else if piece.text != "" {
 			list = append(list, piece)
 		}
 	}
@@ -47,14 +47,14 @@ func pieces(edges []float64, of func(span) role) (list []role) {
 
 // The roles.
 const (
-	leads    = "leads"
-	believes = "believes"
-	follows  = "follows"
-	down     = "down"
+	roleLeader      = "leads"
+	roleStaleLeader = "believes"
+	roleFollower    = "follows"
+	roleDown        = "down"
 )
 
-// hurt is a fault on one member.
-type hurt struct {
+// faultSpan is a period in which a member or a manager has a fault.
+type faultSpan struct {
 	span
 	fault   string // the fault as an expression
 	word    string // the member's state, in a word: "hung"
@@ -62,81 +62,81 @@ type hurt struct {
 	manager int    // the number of the only manager that it affects; zero if it affects all
 }
 
-// hurtBy describes a fault's effect on a member. If it affects only one of several managers, the word says which.
-func hurtBy(r *report.Record, f report.Fault, several bool, end float64) hurt {
-	h := hurt{span: span{f.From, ended(f.To, end)}, fault: f.Text, word: f.Word, pattern: patternOf(f.Word), manager: f.Manager}
+// newFaultSpan describes a fault's effect on a member. If it affects only one of several managers, the word says which.
+func newFaultSpan(r *report.Record, f report.Fault, several bool, end float64) faultSpan {
+	h := faultSpan{span: span{f.From, endOr(f.To, end)}, fault: f.Text, word: f.Word, pattern: patternOf(f.Word), manager: f.Manager}
 	if several && f.Manager > 0 {
-		h.word += " for " + called(r, f.Manager)
+		h.word += " for " + managerName(r, f.Manager)
 	}
 	return h
 }
 
 // member draws the lane of a member: its role, the faults on it, and where the manager's watches were.
 func (c *canvas) member(m memberLane) {
-	y := c.lane(memberHigh + (max(1, len(m.sits))-1)*(sitsHigh+1))
-	c.name("name", y+roleHigh/2+textDown+1, m.name)
+	y := c.lane(memberHeight + (max(1, len(m.watches))-1)*(watchBarHeight+1))
+	c.name("name", y+roleHeight/2+baseline+1, m.name)
 	for _, r := range m.roles {
-		tip := m.name + " " + r.words
-		if r.is == believes {
-			c.hatched("role "+r.is, "stale", r.from, r.to, y, roleHigh, tip)
+		tip := m.name + " " + r.text
+		if r.class == roleStaleLeader {
+			c.hatched("role "+r.class, "stale", r.from, r.to, y, roleHeight, tip)
 		} else {
-			c.band("role "+r.is, r.from, r.to, y, roleHigh, tip)
+			c.band("role "+r.class, r.from, r.to, y, roleHeight, tip)
 		}
 	}
-	for i, sits := range m.sits {
+	for i, watches := range m.watches {
 		of := "the manager"
-		if len(m.sits) > 1 {
+		if len(m.watches) > 1 {
 			of = fmt.Sprint("manager ", i+1)
 		}
-		for _, s := range sits {
-			c.band("sits", s.from, s.to, y+memberHigh-sitsHigh+i*(sitsHigh+1), sitsHigh, of+" has a watch on "+m.name)
+		for _, s := range watches {
+			c.band("sits", s.from, s.to, y+memberHeight-watchBarHeight+i*(watchBarHeight+1), watchBarHeight, of+" has a watch on "+m.name)
 		}
 	}
-	for _, h := range m.hurts {
-		c.hatched("hurt "+h.pattern, h.pattern, h.from, h.to, y-1, memberHigh+2, h.fault+": "+m.name+" is "+h.word)
+	for _, h := range m.faults {
+		c.hatched("hurt "+h.pattern, h.pattern, h.from, h.to, y-1, memberHeight+2, h.fault+": "+m.name+" is "+h.word)
 	}
 	for _, piece := range m.labels() {
-		c.label("on "+piece.is, piece.from, piece.to, y+roleHigh/2+textDown+1, piece.words, piece.short)
+		c.label("on "+piece.class, piece.from, piece.to, y+roleHeight/2+baseline+1, piece.text, piece.short)
 	}
 }
 
 // labels are the texts on a member's lane: a new one where its role changes or a fault begins or ends.
-func (m memberLane) labels() []role {
-	edges := make([]float64, 0, 2*len(m.roles)+2*len(m.hurts))
+func (m memberLane) labels() []segment {
+	edges := make([]float64, 0, 2*len(m.roles)+2*len(m.faults))
 	for _, r := range m.roles {
 		edges = append(edges, r.from, r.to)
 	}
-	for _, h := range m.hurts {
+	for _, h := range m.faults {
 		edges = append(edges, h.from, h.to)
 	}
-	return pieces(edges, m.piece)
+	return splitSegments(edges, m.segmentAt)
 }
 
-// piece describes a member during a period without changes. A healthy follower gets no words.
-func (m memberLane) piece(during span) role {
-	p := role{span: during}
+// segmentAt describes a member during a period without changes. A healthy follower gets no words.
+func (m memberLane) segmentAt(during span) segment {
+	p := segment{span: during}
 	var words []string
-	for _, h := range m.hurts {
-		if h.and(during).length() > 0 && !slices.Contains(words, h.word) {
+	for _, h := range m.faults {
+		if h.overlap(during).length() > 0 && !slices.Contains(words, h.word) {
 			words = append(words, h.word)
 		}
 	}
-	p.is, p.short = "hurting", strings.Join(words, ", ")
+	p.class, p.short = "hurting", strings.Join(words, ", ")
 	for _, r := range m.roles {
-		if r.and(during).length() <= 0 {
+		if r.overlap(during).length() <= 0 {
 			continue
 		}
 		switch {
-		case r.is == follows && len(words) == 0:
-		case r.is == follows || (r.is == down && len(words) > 0):
+		case r.class == roleFollower && len(words) == 0:
+		case r.class == roleFollower || (r.class == roleDown && len(words) > 0):
 		default:
-			p.is = r.is
-			words = append(words, r.words)
+			p.class = r.class
+			words = append(words, r.text)
 			if p.short == "" {
 				p.short = r.short
 			}
 		}
 	}
-	p.words = strings.Join(words, ", ")
+	p.text = strings.Join(words, ", ")
 	return p
 }

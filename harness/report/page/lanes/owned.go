@@ -6,81 +6,81 @@ import (
 )
 
 const (
-	claimHigh = 14 // the upper part of a row: the claim of a manager
-	keyHigh   = 4  // the lower part: whether a key existed
-	keysHigh  = 16
+	claimHeight   = 14 // the upper part of a row: the claim of a manager
+	keyHeight     = 4  // the lower part: whether a key existed
+	ownKeysHeight = 16
 )
 
-// thing draws the lane of a thing that can be owned: the claims of each manager, and below each the key on which it rests. So two owners
-// appear one under the other, and a claim without its key has nothing under it.
-func (c *canvas) thing(t thingLane) {
+// lock draws the lane of a lock: the claims of each manager, and below each the key on which it rests. So two owners appear one under the
+// other, and a claim without its key has nothing under it.
+func (c *canvas) lock(t lockLane) {
 	for i, row := range t.rows {
-		high := claimHigh + keyHigh + 1
+		height := claimHeight + keyHeight + 1
 		if row.manager == unclaimed {
-			high = keyHigh
+			height = keyHeight
 		}
-		y := c.lane(high)
+		y := c.lane(height)
 		if i == 0 {
-			c.name("name", y+claimHigh/2+textDown, t.name)
+			c.name("name", y+claimHeight/2+baseline, t.name)
 		}
 		for _, claim := range row.claims {
-			c.band("claim", claim.from, claim.to, y, claimHigh, row.who+" claims to own "+t.name+" (lease "+claim.lease+")")
+			c.band("claim", claim.from, claim.to, y, claimHeight, row.name+" claims to own "+t.name+" (lease "+claim.lease+")")
 		}
-		for _, w := range t.wrong {
-			if w.on(row) {
-				c.hatched("wrongly", "wrong", w.from, w.to, y, claimHigh, t.name+" is "+w.What+" for "+short(w.length()))
+		for _, w := range t.violations {
+			if w.appliesTo(row) {
+				c.hatched("wrongly", "wrong", w.from, w.to, y, claimHeight, t.name+" is "+w.What+" for "+shortTime(w.length()))
 			}
 		}
 		for _, key := range row.keys {
-			c.band("standing", key.from, key.to, y+high-keyHigh, keyHigh, "the key "+key.key+" exists in the cluster")
+			c.band("standing", key.from, key.to, y+height-keyHeight, keyHeight, "the key "+key.key+" exists in the cluster")
 		}
 		for _, piece := range t.labels(row) {
-			c.label("on "+piece.is, piece.from, piece.to, y+claimHigh/2+textDown, piece.words, piece.short)
+			c.label("on "+piece.class, piece.from, piece.to, y+claimHeight/2+baseline, piece.text, piece.short)
 		}
 	}
 }
 
 // labels are the texts on a row of claims: who claims, and when that is wrong.
-func (t thingLane) labels(row thingRow) []role {
+func (t lockLane) labels(row lockRow) []segment {
 	var edges []float64
 	for _, claim := range row.claims {
 		edges = append(edges, claim.from, claim.to)
 	}
-	for _, w := range t.wrong {
-		if w.on(row) {
+	for _, w := range t.violations {
+		if w.appliesTo(row) {
 			edges = append(edges, w.from, w.to)
 		}
 	}
-	return pieces(edges, func(piece span) role {
+	return splitSegments(edges, func(piece span) segment {
 		var wrong []string
-		for _, w := range t.wrong {
-			if w.on(row) && w.and(piece).length() > 0 {
+		for _, w := range t.violations {
+			if w.appliesTo(row) && w.overlap(piece).length() > 0 {
 				wrong = append(wrong, w.What)
 			}
 		}
 		switch {
 		case len(wrong) > 0:
-			return role{span: piece, is: "wrongly", words: strings.Join(wrong, ", "), short: short(piece.length())}
-		case slices.ContainsFunc(row.claims, func(c held) bool { return c.and(piece).length() > 0 }):
-			return role{span: piece, is: "claim", words: "owned by " + row.who, short: "owned"}
+			return segment{span: piece, class: "wrongly", text: strings.Join(wrong, ", "), short: shortTime(piece.length())}
+		case slices.ContainsFunc(row.claims, func(c keySpan) bool { return c.overlap(piece).length() > 0 }):
+			return segment{span: piece, class: "claim", text: "owned by " + row.name, short: "owned"}
 		}
-		return role{span: piece}
+		return segment{span: piece}
 	})
 }
 
 // keys draws whether the manager's own keys exist.
-func (c *canvas) keys(states []role) {
+func (c *canvas) keys(states []segment) {
 	if len(states) == 0 {
 		return
 	}
-	y := c.lane(keysHigh)
-	c.name("name", y+keysHigh/2+textDown, "own keys")
+	y := c.lane(ownKeysHeight)
+	c.name("name", y+ownKeysHeight/2+baseline, "own keys")
 	for _, s := range states {
-		tip := s.words
-		if s.is != "foreign" {
-			tip = "the manager's own keys: " + s.words
+		tip := s.text
+		if s.class != "foreign" {
+			tip = "the manager's own keys: " + s.text
 		}
-		c.band("keys "+s.is, s.from, s.to, y+1, keysHigh-2, tip)
-		c.label("on keys "+s.is, s.from, s.to, y+keysHigh/2+textDown, s.words, s.short)
+		c.band("keys "+s.class, s.from, s.to, y+1, ownKeysHeight-2, tip)
+		c.label("on keys "+s.class, s.from, s.to, y+ownKeysHeight/2+baseline, s.text, s.short)
 	}
 }

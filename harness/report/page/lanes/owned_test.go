@@ -19,7 +19,7 @@ import (
 )
 
 func TestTwoOwnersOfAThingStandOneAboveTheOther(t *testing.T) {
-	picture := drawn(t, sample.TwoOwners(), lanes.Options{})
+	picture := render(t, sample.TwoOwners(), lanes.Options{})
 	requireWellFormed(t, picture)
 	require.Regexp(t, `<rect class="claim" x="1000" y="\d+" width="15000"`, picture)
 	require.Regexp(t, `<rect class="claim" x="12500" y="\d+" width="37500"`, picture)
@@ -42,7 +42,7 @@ func TestAnOwnerWhomTheVerdictExcusesIsNotAccused(t *testing.T) {
 	claim := r.Record.Claims[0]
 	i := slices.IndexFunc(r.Record.Holdings, func(h report.Holding) bool { return h.Key == claim.Key })
 	require.Greater(t, claim.To, r.Record.Holdings[i].To+1000, "it learns of it later")
-	require.NotContains(t, drawn(t, r, lanes.Options{}), `class="wrongly"`)
+	require.NotContains(t, render(t, r, lanes.Options{}), `class="wrongly"`)
 	require.Contains(t, lanes.Sentence(r), "All is well: ")
 	require.NotContains(t, strings.Join(lanes.Words(r), "\n"), "without its key")
 	_, to, _ := lanes.Focus(r)
@@ -54,7 +54,7 @@ func TestAThingWithoutAnOwnerIsMarkedOnTheRowsOfAll(t *testing.T) {
 	r.Record.Wrong = []report.Wrong{{
 		Cluster: "alpha", Thing: "lock backup", What: "without an owner", From: sample.RivalCloses, To: sample.End,
 	}}
-	picture := drawn(t, r, lanes.Options{})
+	picture := render(t, r, lanes.Options{})
 	require.Equal(t, 2, strings.Count(picture, `data-tip="lock backup is without an owner for 10s"`))
 	require.Equal(t, 2, strings.Count(picture, `data-long="without an owner"`))
 }
@@ -62,7 +62,7 @@ func TestAThingWithoutAnOwnerIsMarkedOnTheRowsOfAll(t *testing.T) {
 func TestAFaultOfAManagerIsDrawnOnItAndNotOnItsMembers(t *testing.T) {
 	r := sample.TwoOwners()
 	r.Record.Faults = append(r.Record.Faults, report.Fault{Text: "Pause(2)", Word: "paused", Manager: 2, From: 3000, To: 9000})
-	picture := drawn(t, r, lanes.Options{})
+	picture := render(t, r, lanes.Options{})
 	require.Equal(t, 1, strings.Count(picture, `data-tip="Pause(2): the manager is paused"`))
 	require.Contains(t, picture, ">process</text>")
 }
@@ -71,12 +71,12 @@ func TestTheLegendExplainsClaimsOnlyWhereThereAreSome(t *testing.T) {
 	with, without := lanes.Legend([]report.Run{sample.HungLeader(), sample.TwoOwners()}),
 		lanes.Legend([]report.Run{sample.HungLeader(), {}})
 	require.Len(t, with, len(without)+3)
-	require.Contains(t, drawn(t, sample.TwoOwners(), lanes.Options{Standalone: true}), ">claimed wrongly</text>")
-	require.NotContains(t, drawn(t, sample.HungLeader(), lanes.Options{Standalone: true}), ">claimed wrongly</text>")
+	require.Contains(t, render(t, sample.TwoOwners(), lanes.Options{Standalone: true}), ">claimed wrongly</text>")
+	require.NotContains(t, render(t, sample.HungLeader(), lanes.Options{Standalone: true}), ">claimed wrongly</text>")
 }
 
 func TestOwnKeysStandOrAreMissingWhileTheManagerHasTheCluster(t *testing.T) {
-	picture := drawn(t, sample.TwoOwners(), lanes.Options{})
+	picture := render(t, sample.TwoOwners(), lanes.Options{})
 	require.Regexp(t, `<rect class="keys missing" x="1000" y="\d+" width="1000" height="14" data-tip="the `+
 		`manager&#39;s own keys: missing: /own/1"`, picture)
 	require.Regexp(t, `<rect class="keys stand" x="2000" y="\d+" width="48000"`, picture)
@@ -87,11 +87,11 @@ func TestOwnKeysStandOrAreMissingWhileTheManagerHasTheCluster(t *testing.T) {
 }
 
 func TestAFurtherManagerHasLanesOfItsOwn(t *testing.T) {
-	picture := drawn(t, sample.TwoOwners(), lanes.Options{})
+	picture := render(t, sample.TwoOwners(), lanes.Options{})
 	for _, name := range []string{">manager 1</text>", ">manager 2</text>"} {
 		require.Equal(t, 2, strings.Count(picture, name), "in each cluster")
 	}
-	require.NotContains(t, drawn(t, sample.HungLeader(), lanes.Options{}), ">manager 1</text>")
+	require.NotContains(t, render(t, sample.HungLeader(), lanes.Options{}), ">manager 1</text>")
 	require.Regexp(t, `<rect class="watch" x="1500" y="\d+" width="48500" height="16" data-tip="watch of /jobs/ on m2"`, picture)
 	require.Contains(t, tips(picture), "manager 2 has a watch on m2")
 	require.Regexp(t, `<rect class="says out-of-date" x="1500" y="\d+" width="48500"`, picture, "it says nothing after its Close")
@@ -103,7 +103,7 @@ func TestAFurtherManagerHasLanesOfItsOwn(t *testing.T) {
 }
 
 func TestTheViolationOfAFurtherManagerIsMarkedOnItsLanes(t *testing.T) {
-	picture := drawn(t, sample.TwoOwners(), lanes.Options{})
+	picture := render(t, sample.TwoOwners(), lanes.Options{})
 	first := position(t, picture, `<path class="mark violation" d="M12000 (\d+)V`)
 	further := position(t, picture, `<path class="mark violation" d="M30150 (\d+)V`)
 	watch := position(t, picture, `<rect class="watch" x="1500" y="(\d+)"`)
@@ -113,7 +113,7 @@ func TestTheViolationOfAFurtherManagerIsMarkedOnItsLanes(t *testing.T) {
 }
 
 func TestAFaultOnOneManagerIsNotDrawnOnTheWatchesOfAnother(t *testing.T) {
-	picture := drawn(t, sample.TwoOwners(), lanes.Options{})
+	picture := render(t, sample.TwoOwners(), lanes.Options{})
 	require.Contains(t, tips(picture), "BlackholeManager(alpha, 1): m2 is unreachable for manager 1")
 	require.Equal(t, 1, strings.Count(picture, `data-tip="the watch is on a member that is unreachable for manager 1"`))
 }

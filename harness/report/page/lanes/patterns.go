@@ -64,6 +64,6 @@ func (c *canvas) defs(high int) string {
 		}
 	}
 	fmt.Fprintf(&d, `<clipPath id="%s-clip"><rect x="%d" y="0" width="%s" height="%d"/></clipPath></defs>`,
-		c.id, gutter, number(c.width-gutter-right), high)
+		c.id, gutter, number(c.width-gutter-rightPad), high)
 	return d.String()
 }

@@ -32,28 +32,28 @@ func Title(run report.Run) string {
 // Sentence says what happened in a run, for a reader who does not know Stormwatch: what its users would have suffered, for how long, and
 // whether they were told. On an external cluster it first says what was wrong there.
 func Sentence(run report.Run) string {
-	said, well := suffered(run)
+	sentence, passed := impact(run)
 	switch {
-	case run.Engine != rank.External && well:
-		return "All is well: " + said
+	case run.Engine != rank.External && passed:
+		return "All is well: " + sentence
 	case run.Engine != rank.External:
-		return said
+		return sentence
 	}
 	tried, _ := rank.FaultSummary(rank.Run{Outcome: run.Outcome, Verdicts: run.Verdicts})
-	return strings.TrimSpace(tried + " " + capital(said))
+	return strings.TrimSpace(tried + " " + capitalize(sentence))
 }
 
-// suffered returns a sentence, or the rest of one after "All is well" if well is set.
-func suffered(run report.Run) (said string, well bool) {
+// impact returns a sentence, or the rest of one after "All is well" if well is set.
+func impact(run report.Run) (sentence string, passed bool) {
 	s := sceneOf(run)
 	if run.Outcome == record.NotJudged || run.Outcome == record.NotAsked {
-		return capital(rank.OutcomeText(run.Outcome)) + ": " + strings.TrimSuffix(run.Cause, ".") + ".", false
+		return capitalize(rank.OutcomeText(run.Outcome)) + ": " + strings.TrimSuffix(run.Cause, ".") + ".", false
 	}
 	for _, v := range run.Verdicts {
 		if v.Outcome != record.Failed {
 			continue
 		}
-		if harm := s.harm()[cmp.Or(v.Finding, v.Oracle)]; harm != "" && !(run.Record.Replicas && v.Finding != "") {
+		if harm := s.impacts()[cmp.Or(v.Finding, v.Oracle)]; harm != "" && !(run.Record.Replicas && v.Finding != "") {
 			return harm, false
 		}
 		first, _, _ := strings.Cut(v.Evidence, "\n")
@@ -69,69 +69,69 @@ func suffered(run report.Run) (said string, well bool) {
 		}
 	}
 	switch {
-	case !known && run.Outcome == "" && s.owned() == "":
+	case !known && run.Outcome == "" && s.lockSummary() == "":
 		return "No program has joined yet.", false
 	case run.Outcome == "": // the run is live, and has no verdict yet
-		return "So far the program's data has been at most " + lasted(worst) + " old.", false
+		return "So far the program's data has been at most " + longTime(worst) + " old.", false
 	case run.Record != nil && len(run.Record.Commits) == 0 && run.Record.Replicas:
 		return "no replica changed an object without the lease.", true
-	case run.Record != nil && len(run.Record.Commits) == 0 && s.owned() != "": // it shows no data
-		return s.owned() + ".", true
-	case worst < 1000 && s.probeStory() != "":
-		return s.probeStory(), true
+	case run.Record != nil && len(run.Record.Commits) == 0 && s.lockSummary() != "": // it shows no data
+		return s.lockSummary() + ".", true
+	case worst < 1000 && s.probeSummary() != "":
+		return s.probeSummary(), true
 	case worst < 1000:
 		return "the program's data was never more than a second old.", true
 	}
-	return "the program showed old data for at most " + lasted(worst) + ", which is within the limit.", true
+	return "the program showed old data for at most " + longTime(worst) + ", which is within the limit.", true
 }
 
-// harm says what users would have suffered, keyed by check or finding: the longest time of each kind.
-func (s scene) harm() map[string]string {
+// impacts says what users would have suffered, keyed by check or finding: the longest time of each kind.
+func (s scene) impacts() map[string]string {
 	harm, oldest, longest, vacant := map[string]string{}, 0.0, 0.0, 0.0
 	for _, cl := range s.clusters {
 		for _, m := range cl.managers {
-			for _, over := range m.over {
-				old := peak(part(m.curve, over))
+			for _, over := range m.tooStale {
+				old := peak(clipCurve(m.curve, over))
 				if old <= oldest {
 					continue
 				}
 				oldest = old
-				text := "For " + lasted(old) + " the program showed old data"
+				text := "For " + longTime(old) + " the program showed old data"
 				if m.viewless {
-					text = "For " + lasted(old) + " updates from etcd did not reach the program"
+					text = "For " + longTime(old) + " updates from etcd did not reach the program"
 				}
-				claims := func(r role) bool { return r.words == string(record.SaysUpToDate) && r.and(over).length() > 0 }
-				if slices.ContainsFunc(m.says, claims) {
+				claims := func(r segment) bool { return r.text == string(record.SaysUpToDate) && r.overlap(over).length() > 0 }
+				if slices.ContainsFunc(m.health, claims) {
 					text += " while claiming to be up to date"
 				}
 				harm["freshness"], harm["isolation"] = text+".", text+"."
 			}
 		}
-		for _, w := range cl.wrong {
+		for _, w := range cl.violations {
 			if w.Thing != "" && len(w.Managers) > 0 && w.length() > longest {
 				longest = w.length()
-				harm["claimed wrongly"] = fmt.Sprintf("For %s %s was %s.", lasted(longest), w.Thing, w.What)
+				harm["claimed wrongly"] = fmt.Sprintf("For %s %s was %s.", longTime(longest), w.Thing, w.What)
 			}
 			if w.Thing != "" && len(w.Managers) == 0 && w.length() > vacant {
 				vacant = w.length()
-				harm["without an owner"] = fmt.Sprintf("No client owned %s for %s longer than allowed.", w.Thing, lasted(vacant))
+				harm["without an owner"] = fmt.Sprintf("No client owned %s for %s longer than allowed.", w.Thing, longTime(vacant))
 			}
 		}
 	}
-	harm["availability"], harm["claimed wrongly"] = s.outageStory(), cmp.Or(s.unlockedStory(), harm["claimed wrongly"])
+	harm["availability"], harm["claimed wrongly"] = s.outageSummary(), cmp.Or(s.unlockedSummary(), harm["claimed wrongly"])
 	return harm
 }
 
-// owned returns a sentence about the thing with the longest gap between owners, or "" if there is nothing to own.
-func (s scene) owned() (text string) {
+// lockSummary returns a sentence about the thing with the longest gap between owners, or "" if there is nothing to own.
+func (s scene) lockSummary() (text string) {
 	longest := -1.0
 	for _, cl := range s.clusters {
-		for _, t := range cl.things {
-			var claims []held
+		for _, t := range cl.locks {
+			var claims []keySpan
 			for _, row := range t.rows {
 				claims = append(claims, row.claims...)
 			}
-			slices.SortFunc(claims, func(a, b held) int { return cmp.Compare(a.from, b.from) })
+			slices.SortFunc(claims, func(a, b keySpan) int { return cmp.Compare(a.from, b.from) })
 			without, owned := 0.0, 0.0
 			for i, c := range claims {
 				if i > 0 {
@@ -145,13 +145,13 @@ func (s scene) owned() (text string) {
 		}
 	}
 	if longest >= 1000 {
-		text += ", with gaps of at most " + lasted(longest)
+		text += ", with gaps of at most " + longTime(longest)
 	}
 	return text
 }
 
-// lasted writes a length of time as people say it.
-func lasted(ms float64) string {
+// longTime writes a length of time as people say it.
+func longTime(ms float64) string {
 	n, unit := ms/1000, "second"
 	switch {
 	case n >= 2*3600:
@@ -178,12 +178,12 @@ func (cl managerLanes) settled() []dot {
 	return nil
 }
 
-func during(s span) string { return "from " + at(s.from) + " to " + at(s.to) }
+func spanText(s span) string { return "from " + timeText(s.from) + " to " + timeText(s.to) }
 
-// at prints an instant.
-func at(ms float64) string { return fmt.Sprintf("%.2fs", ms/1000) }
+// timeText prints an instant.
+func timeText(ms float64) string { return fmt.Sprintf("%.2fs", ms/1000) }
 
-func capital(text string) string {
+func capitalize(text string) string {
 	if text == "" {
 		return text
 	}

@@ -14,61 +14,61 @@ func Words(run report.Run) []string {
 		for _, m := range cl.members {
 			var parts []string
 			for _, p := range m.roles {
-				parts = append(parts, p.words+" "+during(p.span))
+				parts = append(parts, p.text+" "+spanText(p.span))
 			}
-			for _, h := range m.hurts {
-				parts = append(parts, h.fault+" "+during(h.span))
+			for _, h := range m.faults {
+				parts = append(parts, h.fault+" "+spanText(h.span))
 			}
 			list = append(list, fmt.Sprintf("%s/%s: %s.", cl.name, m.name, strings.Join(parts, "; ")))
 		}
-		for _, t := range cl.things {
-			list = append(list, t.inWords(cl.name)...)
+		for _, t := range cl.locks {
+			list = append(list, t.describe(cl.name)...)
 		}
 		for _, m := range cl.managers {
-			list = append(list, m.inWords(cl.name)...)
+			list = append(list, m.describe(cl.name)...)
 		}
 	}
 	return list
 }
 
-// inWords says who claimed a thing, which keys existed, and when it was claimed wrongly.
-func (t thingLane) inWords(cluster string) []string {
+// describe lists the owners of a lock, its keys, and when it was claimed wrongly.
+func (t lockLane) describe(cluster string) []string {
 	var parts []string
 	for _, row := range t.rows {
 		for _, c := range row.claims {
-			parts = append(parts, "owned by "+row.who+" "+during(c.span))
+			parts = append(parts, "owned by "+row.name+" "+spanText(c.span))
 		}
 		for _, k := range row.keys {
-			parts = append(parts, "the key "+k.key+" existed "+during(k.span))
+			parts = append(parts, "the key "+k.key+" existed "+spanText(k.span))
 		}
 	}
-	for _, w := range t.wrong {
-		parts = append(parts, w.What+" "+during(w.span))
+	for _, w := range t.violations {
+		parts = append(parts, w.What+" "+spanText(w.span))
 	}
 	return []string{fmt.Sprintf("%s, %s: %s.", cluster, t.name, strings.Join(parts, "; "))}
 }
 
-// inWords says what a manager did and showed in a cluster.
-func (m managerLanes) inWords(cluster string) (list []string) {
+// describe says what a manager did and showed in a cluster.
+func (m managerLanes) describe(cluster string) (list []string) {
 	of := cluster
 	if m.number > 0 {
-		of += ", " + m.who
+		of += ", " + m.name
 	}
-	for _, h := range m.hurts {
-		list = append(list, fmt.Sprintf("%s: the manager was %s %s.", of, h.word, during(h.span)))
+	for _, h := range m.faults {
+		list = append(list, fmt.Sprintf("%s: the manager was %s %s.", of, h.word, spanText(h.span)))
 	}
-	list = append(list, m.effects.inWords(of)...)
+	list = append(list, m.effects.describe(of)...)
 	if len(m.keys) > 0 {
 		var parts []string
 		for _, k := range m.keys {
-			parts = append(parts, k.words+" "+during(k.span))
+			parts = append(parts, k.text+" "+spanText(k.span))
 		}
 		list = append(list, fmt.Sprintf("%s, own keys: %s.", of, strings.Join(parts, "; ")))
 	}
 	for _, w := range m.watches {
 		var parts []string
-		for _, s := range w.sits {
-			part := "on " + s.member + " " + during(s.span)
+		for _, s := range w.watches {
+			part := "on " + s.member + " " + spanText(s.span)
 			if s.why != "" {
 				part += " (" + s.why + ")"
 			}
@@ -77,9 +77,9 @@ func (m managerLanes) inWords(cluster string) (list []string) {
 		list = append(list, fmt.Sprintf("%s, watch of %s: %s.", of, w.key, strings.Join(parts, "; ")))
 	}
 	if len(m.curve) > 0 {
-		text := fmt.Sprintf("%s: the view was at most %s old", of, short(peak(m.settled())))
-		for _, o := range m.over {
-			text += ", staler than allowed " + during(o)
+		text := fmt.Sprintf("%s: the view was at most %s old", of, shortTime(peak(m.settled())))
+		for _, o := range m.tooStale {
+			text += ", staler than allowed " + spanText(o)
 		}
 		list = append(list, text+".")
 	}
