@@ -24,10 +24,10 @@ func (m Member) interceptUnary(ctx context.Context, request any, info *grpc.Unar
 	if decision.Kind == point.Fail {
 		return nil, rpctypes.ErrGRPCTimeout
 	}
-	answer, err := handle(ctx, request)
+	response, err := handle(ctx, request)
 	if decision.Kind == point.Drop {
 		<-ctx.Done()
 		return nil, status.FromContextError(ctx.Err()).Err()
 	}
-	return answer, err
+	return response, err
 }

@@ -17,14 +17,14 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// call is a call under a decision: when its effect took place and when it was answered, since the start, and with what.
-type call struct {
+// callResult is a call under a decision: when its effect took place and when it was answered, since the start, and with what.
+type callResult struct {
 	effect, answered time.Duration // negative: never
 	err              error
 }
 
-// underDecision makes a call to Put with a timeout, under a decision that is healed after a while.
-func underDecision(t *testing.T, d point.Decision, healed, timeout time.Duration) (c call) {
+// callWithDecision makes a call to Put with a timeout, under a decision that is healed after a while.
+func callWithDecision(t *testing.T, d point.Decision, healed, timeout time.Duration) (c callResult) {
 	synctest.Test(t, func(t *testing.T) {
 		board := point.NewBoard(time.Second, nil)
 		defer board.Close()
@@ -53,18 +53,18 @@ func TestAUnaryPointDecidesWhenACallTakesEffectAndWhenItIsAnswered(t *testing.T)
 	for name, test := range map[string]struct {
 		decision        point.Decision
 		healed, timeout time.Duration
-		want            call
+		want            callResult
 	}{
-		"delay":              {point.Decision{Kind: point.Delay, Delay: second}, hour, minute, call{second, second, nil}},
-		"hang, healed":       {point.Decision{Kind: point.Hang}, second, minute, call{second, second, nil}},
-		"hang, given up":     {point.Decision{Kind: point.Hang}, hour, minute, call{never, minute, timedOut}},
-		"drop, healed":       {point.Decision{Kind: point.Drop}, second, minute, call{0, minute, timedOut}},
-		"drop, given up":     {point.Decision{Kind: point.Drop}, hour, minute, call{0, minute, timedOut}},
-		"fail":               {point.Decision{Kind: point.Fail}, hour, minute, call{never, 0, rpctypes.ErrGRPCTimeout}},
-		"delay, all in vain": {point.Decision{Kind: point.Delay, Delay: hour}, 2 * hour, minute, call{never, minute, timedOut}},
+		"delay":              {point.Decision{Kind: point.Delay, Delay: second}, hour, minute, callResult{second, second, nil}},
+		"hang, healed":       {point.Decision{Kind: point.Hang}, second, minute, callResult{second, second, nil}},
+		"hang, given up":     {point.Decision{Kind: point.Hang}, hour, minute, callResult{never, minute, timedOut}},
+		"drop, healed":       {point.Decision{Kind: point.Drop}, second, minute, callResult{0, minute, timedOut}},
+		"drop, given up":     {point.Decision{Kind: point.Drop}, hour, minute, callResult{0, minute, timedOut}},
+		"fail":               {point.Decision{Kind: point.Fail}, hour, minute, callResult{never, 0, rpctypes.ErrGRPCTimeout}},
+		"delay, all in vain": {point.Decision{Kind: point.Delay, Delay: hour}, 2 * hour, minute, callResult{never, minute, timedOut}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			got := underDecision(t, test.decision, test.healed, test.timeout)
+			got := callWithDecision(t, test.decision, test.healed, test.timeout)
 			require.Equal(t, status.Code(test.want.err), status.Code(got.err))
 			if status.Code(test.want.err) != codes.DeadlineExceeded {
 				require.Equal(t, test.want.err, got.err)

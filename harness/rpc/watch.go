@@ -42,11 +42,11 @@ func (m Member) interceptStream(srv any, ss grpc.ServerStream, info *grpc.Stream
 		member:       m,
 		manager:      wire.Caller(ss.Context()),
 		done:         make(chan struct{}),
-		sending:      make(chan struct{}, 1),
-		open:         map[int64]served{},
+		sendLock:     make(chan struct{}, 1),
+		open:         map[int64]servedWatch{},
 		held:         map[int64][]heldEvents{},
 	}
-	defer w.end()
+	defer w.close()
 	return handle(srv, w)
 }
 
@@ -57,19 +57,19 @@ type watchStream struct {
 	member  Member
 	manager int // the number of the manager that calls
 	done    chan struct{}
-	// sending is held while a message is sent. It is a channel, not a mutex: a send may wait for a frozen client, and a
+	// sendLock is held while a message is sent. It is a channel, not a mutex: a send may wait for a frozen client, and a
 	// goroutine that waits for a mutex stops virtual time.
-	sending chan struct{}
+	sendLock chan struct{}
 
-	mu      sync.Mutex
-	asked   []*pb.WatchCreateRequest // the create requests without a response yet, in order
-	open    map[int64]served
-	held    map[int64][]heldEvents // by watch
-	holding sync.WaitGroup
+	mu        sync.Mutex
+	pending   []*pb.WatchCreateRequest // the create requests without a response yet, in order
+	open      map[int64]servedWatch
+	held      map[int64][]heldEvents // by watch
+	releasers sync.WaitGroup
 }
 
-// served is a watch that the member serves.
-type served struct {
+// servedWatch is a watch that the member serves.
+type servedWatch struct {
 	*record.OpenWatch
 	key string
 }
@@ -97,7 +97,7 @@ func (w *watchStream) RecvMsg(m any) error {
 				continue
 			}
 			w.mu.Lock()
-			w.asked = append(w.asked, create)
+			w.pending = append(w.pending, create)
 			w.mu.Unlock()
 		}
 		if request.GetProgressRequest() != nil &&
@@ -116,13 +116,13 @@ func (w *watchStream) SendMsg(m any) error {
 	}
 	switch {
 	case response.GetCreated() || response.GetCanceled():
-		w.record(response)
+		w.recordOpenClose(response)
 	case len(response.GetEvents()) == 0:
 		if w.member.Board.Pass(w.Context().Done(), w.member.path(point.ProgressResponse)) == point.Drop {
 			return nil
 		}
 	default:
-		if w.stop(response) {
+		if w.dropOrQueue(response) {
 			return nil
 		}
 	}
@@ -132,18 +132,18 @@ func (w *watchStream) SendMsg(m any) error {
 // send sends one response. It blocks while another is being sent.
 func (w *watchStream) send(r *pb.WatchResponse) error {
 	select {
-	case w.sending <- struct{}{}:
+	case w.sendLock <- struct{}{}:
 	case <-w.Context().Done():
 		return w.Context().Err()
 	}
-	defer func() { <-w.sending }()
-	w.mark(r)
+	defer func() { <-w.sendLock }()
+	w.recordResponse(r)
 	return w.ServerStream.SendMsg(r)
 }
 
-// stop drops a response with events, or queues it if it must wait, or must not overtake others that wait. It returns false if the response
+// dropOrQueue drops a response with events, or queues it if it must wait, or must not overtake others that wait. It returns false if the response
 // can be sent now.
-func (w *watchStream) stop(r *pb.WatchResponse) bool {
+func (w *watchStream) dropOrQueue(r *pb.WatchResponse) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	id := r.GetWatchId()
@@ -161,7 +161,7 @@ func (w *watchStream) stop(r *pb.WatchResponse) bool {
 	}
 	w.held[id] = append(w.held[id], heldEvents{r, at, d, time.Now()})
 	if len(w.held[id]) == 1 {
-		w.holding.Go(func() { w.release(id) })
+		w.releasers.Go(func() { w.release(id) })
 	}
 	return true
 }
@@ -190,20 +190,20 @@ func (w *watchStream) release(id int64) {
 	}
 }
 
-// record records that a watch was opened or closed.
-func (w *watchStream) record(r *pb.WatchResponse) {
+// recordOpenClose records that a watch was opened or closed.
+func (w *watchStream) recordOpenClose(r *pb.WatchResponse) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if r.GetCreated() && len(w.asked) > 0 {
+	if r.GetCreated() && len(w.pending) > 0 {
 		// etcd answers create requests in order.
-		create := w.asked[0]
-		w.asked = w.asked[1:]
+		create := w.pending[0]
+		w.pending = w.pending[1:]
 		if wire.OfNothing(create) {
 			return
 		}
 		ahead := create.GetStartRevision() > r.GetHeader().GetRevision()
 		key := string(create.GetKey())
-		w.open[r.GetWatchId()] = served{w.member.Recorder.Of(w.manager).Watch(w.member.Cluster, w.member.Name, key, ahead), key}
+		w.open[r.GetWatchId()] = servedWatch{w.member.Recorder.Of(w.manager).Watch(w.member.Cluster, w.member.Name, key, ahead), key}
 	}
 	if r.GetCanceled() {
 		if watch, ok := w.open[r.GetWatchId()]; ok {
@@ -213,9 +213,9 @@ func (w *watchStream) record(r *pb.WatchResponse) {
 	}
 }
 
-// mark records a response on the watches that it is for. A response to a progress request is for all watches of the stream (etcd's watch
+// recordResponse records a response on the watches that it is for. A response to a progress request is for all watches of the stream (etcd's watch
 // id is then -1). A response that a link holds back is not recorded, since the client does not receive it.
-func (w *watchStream) mark(r *pb.WatchResponse) {
+func (w *watchStream) recordResponse(r *pb.WatchResponse) {
 	if w.member.Board.Stops(w.member.path(point.ClientWrite)) || w.member.Board.Stops(w.member.path(point.ClientWrite.Of(w.manager))) {
 		return
 	}
@@ -228,10 +228,10 @@ func (w *watchStream) mark(r *pb.WatchResponse) {
 	}
 }
 
-// end records that the watches are closed once the stream has ended. It blocks until release has ended.
-func (w *watchStream) end() {
+// close records that the watches are closed once the stream has ended. It blocks until release has ended.
+func (w *watchStream) close() {
 	close(w.done)
-	w.holding.Wait()
+	w.releasers.Wait()
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, watch := range w.open {
