@@ -12,20 +12,20 @@ import (
 
 // The largest schedule that Parse accepts.
 const (
-	mostClusters = 30
-	mostSteps    = 20_000
-	longest      = 7 * 24 * time.Hour
-	longestPart  = 10_000 // bytes
-	mostErrors   = 20     // then Parse gives up
+	maxClusters  = 30
+	maxSteps     = 20_000
+	maxDuration  = 7 * 24 * time.Hour
+	maxPartBytes = 10_000 // bytes
+	maxErrors    = 20     // then Parse gives up
 )
 
 // checkSize returns an error for a schedule that no machine can run.
 func (s Schedule) checkSize() error {
 	switch {
-	case len(s.Clusters) > mostClusters:
-		return fmt.Errorf("the schedule has more than %d clusters", mostClusters)
-	case len(s.Steps) > mostSteps:
-		return fmt.Errorf("the schedule has more than %d steps", mostSteps)
+	case len(s.Clusters) > maxClusters:
+		return fmt.Errorf("the schedule has more than %d clusters", maxClusters)
+	case len(s.Steps) > maxSteps:
+		return fmt.Errorf("the schedule has more than %d steps", maxSteps)
 	}
 	return nil
 }

@@ -33,15 +33,15 @@ import (
 // or Close(). A step starts at 5 s by default. The default clusters are alpha and beta, with three members each and whatever TLS or
 // authentication the faults need. Without a watch line, the manager is attached to the member that the first fault names, or else to the
 // leader of the first cluster. The error lists each invalid line and what was expected.
-func Parse(written string) (Schedule, error) {
+func Parse(input string) (Schedule, error) {
 	var s Schedule
 	var errs []error
-	said := once{}
-	if strings.HasPrefix(written, "{") {
+	seen := keywords{}
+	if strings.HasPrefix(input, "{") {
 		return s, errors.New(`this is JSON, such as the record of a run, not a schedule: want lines such as "5s ` +
 			`for 30s HangDisk(alpha/leader)"`)
 	}
-	for i, line := range strings.Split(text.Decode([]byte(written)), "\n") {
+	for i, line := range strings.Split(text.Decode([]byte(input)), "\n") {
 		line = strings.TrimLeft(line, "> \t")
 		if strings.HasPrefix(line, "```") {
 			continue
@@ -55,8 +55,8 @@ func Parse(written string) (Schedule, error) {
 				continue
 			}
 			err := fmt.Errorf("%d characters is too long for a step: want something like 5s for 30s HangDisk(alpha/leader)", len(part))
-			if len(part) <= longestPart {
-				err = s.read(words, said)
+			if len(part) <= maxPartBytes {
+				err = s.parseLine(words, seen)
 			}
 			if err != nil {
 				errs = append(errs, fmt.Errorf("line %d: %w", i+1, err))
@@ -64,7 +64,7 @@ func Parse(written string) (Schedule, error) {
 			if err := s.checkSize(); err != nil {
 				return Schedule{}, errors.Join(append(errs, err)...)
 			}
-			if len(errs) == mostErrors {
+			if len(errs) == maxErrors {
 				return Schedule{}, errors.Join(append(errs, errors.New("too many errors; the rest was not read"))...)
 			}
 		}
@@ -73,18 +73,18 @@ func Parse(written string) (Schedule, error) {
 		return Schedule{}, err
 	}
 	s.sort()
-	s.complete()
+	s.setDefaults()
 	return s, s.Check()
 }
 
-// firstInstant is the default start of a step. By then the manager has attached itself to its members.
-const firstInstant = 5 * time.Second
+// defaultStart is the default start of a step. By then the manager has attached itself to its members.
+const defaultStart = 5 * time.Second
 
-// once maps the keywords that may appear only once to their values.
-type once map[string]string
+// keywords maps the keywords that may appear only once to their values.
+type keywords map[string]string
 
-// say records a keyword. It returns an error if the value is missing or the keyword is repeated.
-func (o once) say(word, value, want string) error {
+// set records a keyword. It returns an error if the value is missing or the keyword is repeated.
+func (o keywords) set(word, value, want string) error {
 	first, twice := o[word]
 	switch {
 	case value == "":
@@ -96,13 +96,13 @@ func (o once) say(word, value, want string) error {
 	return nil
 }
 
-// read parses one line. said holds the keywords of earlier lines.
-func (s *Schedule) read(words []string, said once) (err error) {
+// parseLine parses one line. said holds the keywords of earlier lines.
+func (s *Schedule) parseLine(words []string, seen keywords) (err error) {
 	value := strings.Join(words[1:], " ")
-	say := func(want string) error { return said.say(words[0], value, want) }
+	set := func(want string) error { return seen.set(words[0], value, want) }
 	switch words[0] {
 	case "cluster":
-		spec, err := readSpec(words)
+		spec, err := parseSpec(words)
 		s.Clusters = append(s.Clusters, spec)
 		return err
 	case "watch":
@@ -116,17 +116,17 @@ func (s *Schedule) read(words []string, said once) (err error) {
 		s.Watch = append(s.Watch, m)
 		return nil
 	case "until":
-		if err = say("TIME, such as until 1m"); err == nil {
-			s.Until, err = length(value)
+		if err = set("TIME, such as until 1m"); err == nil {
+			s.Until, err = parseLength(value)
 		}
 	case "manager":
-		s.Run.Manager, err = value, say("NAME, such as manager reference")
+		s.Run.Manager, err = value, set("NAME, such as manager reference")
 	case "workload":
-		s.Run.Workload, err = value, say("NAME, such as workload services")
+		s.Run.Workload, err = value, set("NAME, such as workload services")
 	case "fails":
-		s.Run.Fails, err = value, say("ORACLE, such as fails freshness")
+		s.Run.Fails, err = value, set("ORACLE, such as fails freshness")
 	case "seed":
-		if err = say("NUMBER, such as seed 17"); err != nil {
+		if err = set("NUMBER, such as seed 17"); err != nil {
 			return err
 		}
 		if s.Run.Seed, err = strconv.ParseUint(value, 10, 64); err != nil || s.Run.Seed == 0 {
@@ -134,14 +134,14 @@ func (s *Schedule) read(words []string, said once) (err error) {
 		}
 	default:
 		var step Step
-		step, err = readStep(words)
+		step, err = parseStep(words)
 		s.Steps = append(s.Steps, step)
 	}
 	return err
 }
 
-// readSpec parses a line that describes a cluster.
-func readSpec(words []string) (harness.Spec, error) {
+// parseSpec parses a line that describes a cluster.
+func parseSpec(words []string) (harness.Spec, error) {
 	if len(words) < 3 {
 		return harness.Spec{}, errors.New("want: cluster NAME MEMBERS [tls] [auth]")
 	}
@@ -163,14 +163,14 @@ func readSpec(words []string) (harness.Spec, error) {
 	return spec, spec.Check()
 }
 
-// readStep parses a step, with the action last or first.
-func readStep(words []string) (step Step, err error) {
+// parseStep parses a step, with the action last or first.
+func parseStep(words []string) (step Step, err error) {
 	if isNumber(words[0]) {
 		words = append([]string{"at"}, words...)
 	}
-	step.At = firstInstant
+	step.At = defaultStart
 	var action []string
-	said := once{}
+	seen := keywords{}
 	for len(words) > 0 {
 		word := words[0]
 		words = words[1:]
@@ -184,23 +184,23 @@ func readStep(words []string) (step Step, err error) {
 		}
 		value := strings.Join(words[:end], " ")
 		words = words[end:]
-		if err = said.say(word, value, "TIME, such as "+word+" 5s"); err != nil {
+		if err = seen.set(word, value, "TIME, such as "+word+" 5s"); err != nil {
 			return step, err
 		}
 		if word == "for" {
-			step.For, err = length(value)
+			step.For, err = parseLength(value)
 		} else {
-			step.At, err = instant(value)
+			step.At, err = parseInstant(value)
 		}
 		if err != nil {
 			return step, err
 		}
 	}
-	step.Action, err = readAction(strings.Join(action, " "))
+	step.Action, err = parseAction(strings.Join(action, " "))
 	switch step.Action.(type) {
 	case Apply, Close:
 		if step.For > 0 {
-			err = fmt.Errorf("%s cannot be undone: remove \"for %s\"", step.Action, said["for"])
+			err = fmt.Errorf("%s cannot be undone: remove \"for %s\"", step.Action, seen["for"])
 		}
 	}
 	return step, err
@@ -209,30 +209,30 @@ func readStep(words []string) (step Step, err error) {
 // isNumber reports whether a word starts like a time. No action does.
 func isNumber(word string) bool { return strings.Contains("0123456789.,+-", word[:1]) }
 
-// instant parses a start time.
-func instant(text string) (time.Duration, error) {
+// parseInstant parses a start time.
+func parseInstant(text string) (time.Duration, error) {
 	d, err := time.ParseDuration(text)
 	switch {
 	case strings.Contains(text, ":"):
 		return 0, fmt.Errorf("%q is not a valid time: want something like 3m5s, counted from the start of the run", text)
 	case err != nil || d < 0:
 		return 0, fmt.Errorf("%q is not a valid time: want something like 1.5s or 1m30s", text)
-	case d > longest:
-		return 0, fmt.Errorf("%q is too long: want %s at most", text, compact(longest))
+	case d > maxDuration:
+		return 0, fmt.Errorf("%q is too long: want %s at most", text, formatDuration(maxDuration))
 	}
 	return d, nil
 }
 
-// length parses a duration.
-func length(text string) (time.Duration, error) {
-	d, err := instant(text)
+// parseLength parses a duration.
+func parseLength(text string) (time.Duration, error) {
+	d, err := parseInstant(text)
 	if err == nil && d == 0 {
 		err = fmt.Errorf("%q is too short: want more than zero, or leave it out", text)
 	}
 	return d, err
 }
 
-func readAction(text string) (Action, error) {
+func parseAction(text string) (Action, error) {
 	name, rest, opened := strings.Cut(text, "(")
 	inner, closed := strings.CutSuffix(rest, ")")
 	name = strings.TrimSpace(name)
@@ -249,7 +249,7 @@ func readAction(text string) (Action, error) {
 	default:
 		f, err := fault.Parse(text)
 		if err != nil && !opened && !slices.ContainsFunc(fault.All(), func(d fault.Description) bool { return d.Name == name }) {
-			return nil, unknown(name)
+			return nil, unknownActionError(name)
 		}
 		return Inject{f}, err
 	}
@@ -266,8 +266,8 @@ func readAction(text string) (Action, error) {
 	return Rest{clusters[0]}, nil
 }
 
-// unknown returns the error for the name of an action that does not exist.
-func unknown(name string) error {
+// unknownActionError returns the error for the name of an action that does not exist.
+func unknownActionError(name string) error {
 	all := []string{"Apply", "Close", "Rest", "Rival"}
 	for _, d := range fault.All() {
 		all = append(all, d.Name)
@@ -275,8 +275,8 @@ func unknown(name string) error {
 	return names.Unknown("action", name, all)
 }
 
-// complete fills in the clusters and the watched member if they were left out.
-func (s *Schedule) complete() {
+// setDefaults fills in the clusters and the watched member if they were left out.
+func (s *Schedule) setDefaults() {
 	if len(s.Clusters) == 0 {
 		s.Clusters = []harness.Spec{{Name: "alpha", Members: 3}, {Name: "beta", Members: 3}}
 		for i := range s.Clusters {
@@ -293,7 +293,7 @@ func (s *Schedule) complete() {
 	on := harness.Ref{Cluster: s.Clusters[0].Name, Member: harness.RoleLeader}
 	for _, step := range s.Steps {
 		if inject, ok := step.Action.(Inject); ok {
-			if m, one := inject.Fault.Member(); one && m.Member != harness.RoleWatched && s.has(m) {
+			if m, one := inject.Fault.Member(); one && m.Member != harness.RoleWatched && s.hasMember(m) {
 				on = m
 			}
 			break
@@ -302,8 +302,8 @@ func (s *Schedule) complete() {
 	s.Watch = []harness.Ref{on}
 }
 
-// has reports whether a member can exist when the manager starts: a single-member cluster has no follower.
-func (s *Schedule) has(m harness.Ref) bool {
+// hasMember reports whether a member can exist when the manager starts: a single-member cluster has no follower.
+func (s *Schedule) hasMember(m harness.Ref) bool {
 	i := slices.IndexFunc(s.Clusters, func(c harness.Spec) bool { return c.Name == m.Cluster })
 	return i >= 0 && (m.Member == harness.RoleLeader || m.Member == harness.RoleFollower && s.Clusters[i].Members > 1 ||
 		slices.Contains(s.Clusters[i].Names(), m.Member))

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-const story = `# The leader's disk hangs; meanwhile beta is taken from the manager and given back.
+const fullSchedule = `# The leader's disk hangs; meanwhile beta is taken from the manager and given back.
 #
 # Seen in May 2026.
 manager naive
@@ -31,9 +31,9 @@ until 1m
 `
 
 func TestAScheduleIsPrintedAsItIsRead(t *testing.T) {
-	s, err := Parse(story)
+	s, err := Parse(fullSchedule)
 	require.NoError(t, err)
-	require.Equal(t, story, s.String())
+	require.Equal(t, fullSchedule, s.String())
 	again, err := Parse(s.String())
 	require.NoError(t, err)
 	require.Equal(t, s, again)
@@ -127,8 +127,8 @@ func TestWhatIsNoScheduleIsExplainedLineByLine(t *testing.T) {
 func TestATextThatIsNoScheduleIsNotReadToItsEnd(t *testing.T) {
 	_, err := Parse(strings.Repeat("an error in a log\n", 100_000))
 	lines := strings.Split(err.Error(), "\n")
-	require.Len(t, lines, mostErrors+1)
-	require.Equal(t, "too many errors; the rest was not read", lines[mostErrors])
+	require.Len(t, lines, maxErrors+1)
+	require.Equal(t, "too many errors; the rest was not read", lines[maxErrors])
 	_, err = Parse("\n" + strings.Repeat("x", 100_000))
 	require.EqualError(t, err, "line 2: 100000 characters is too long for a step: want something like 5s for 30s HangDisk(alpha/leader)")
 }

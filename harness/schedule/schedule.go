@@ -116,7 +116,7 @@ func (s Schedule) String() string {
 		fmt.Fprintln(&b, step)
 	}
 	if s.Until > 0 {
-		fmt.Fprintf(&b, "until %s\n", compact(s.Until))
+		fmt.Fprintf(&b, "until %s\n", formatDuration(s.Until))
 	}
 	return b.String()
 }
@@ -138,13 +138,13 @@ func (s Schedule) End() time.Duration {
 
 func (s Step) String() string {
 	if s.For > 0 {
-		return fmt.Sprintf("%s for %s %s", compact(s.At), compact(s.For), s.Action)
+		return fmt.Sprintf("%s for %s %s", formatDuration(s.At), formatDuration(s.For), s.Action)
 	}
-	return fmt.Sprintf("%s %s", compact(s.At), s.Action)
+	return fmt.Sprintf("%s %s", formatDuration(s.At), s.Action)
 }
 
-// compact prints a duration without zero units: "1m", not "1m0s".
-func compact(d time.Duration) string {
+// formatDuration prints a duration without zero units: "1m", not "1m0s".
+func formatDuration(d time.Duration) string {
 	text := d.String()
 	if strings.HasSuffix(text, "m0s") {
 		text = strings.TrimSuffix(text, "0s")
