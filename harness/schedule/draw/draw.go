@@ -43,11 +43,13 @@ type Space struct {
 // relatively long.
 func (Space) timing() bound.Timing { return bound.Production() }
 
-// has reports whether a fault of this name is drawn.
-func (s Space) has(name string) bool { return len(s.Faults) == 0 || slices.Contains(s.Faults, name) }
+// hasFault reports whether a fault of this name is drawn.
+func (s Space) hasFault(name string) bool {
+	return len(s.Faults) == 0 || slices.Contains(s.Faults, name)
+}
 
-// untold reports whether an action needs configuration that cannot be passed to the manager.
-func (s Space) untold(a schedule.Action) bool {
+// needsReconfig reports whether an action needs configuration that cannot be passed to the manager.
+func (s Space) needsReconfig(a schedule.Action) bool {
 	_, reload := a.(schedule.Apply)
 	inject, _ := a.(schedule.Inject)
 	return len(s.Told) > 0 && (reload || slices.ContainsFunc(s.Told, func(name string) bool {
@@ -59,43 +61,43 @@ func (s Space) untold(a schedule.Action) bool {
 // Schedule draws a schedule. The same seed and space give the same schedule.
 func Schedule(seed uint64, space Space) schedule.Schedule {
 	d := newDrawer(seed, space)
-	d.world()
-	d.storm()
+	d.drawClusters()
+	d.drawIncidents()
 	return d.finish()
 }
 
 // clusterNames are the names of the clusters that are drawn.
 var clusterNames = []string{"alpha", "beta", "gamma"}
 
-// world draws the clusters, where the manager is attached, and the workload. Most incidents are on the first cluster. The others are there
+// drawClusters draws the clusters, where the manager is attached, and the workload. Most incidents are on the first cluster. The others are there
 // to stay fresh meanwhile, and to be removed and added back; a single member is enough for that, and cheaper.
-func (d *drawer) world() {
+func (d *drawer) drawClusters() {
 	sizes, names, secured := []int{86, 6, 8}, d.space.Told, 0
 	if len(names) == 0 {
-		names, secured = clusterNames[:1+d.weigh(20, 68, 12)], 6
+		names, secured = clusterNames[:1+d.weighted(20, 68, 12)], 6
 	}
 	for _, name := range names {
-		spec := harness.Spec{Name: name, Members: []int{3, 1, 5}[d.weigh(sizes...)], TLS: d.chance(secured), Auth: d.chance(secured)}
+		spec := harness.Spec{Name: name, Members: []int{3, 1, 5}[d.weighted(sizes...)], TLS: d.chance(secured), Auth: d.chance(secured)}
 		d.s.Clusters = append(d.s.Clusters, spec)
 		sizes = []int{20, 80}
 	}
-	d.watch()
+	d.drawWatch()
 	if len(d.space.Workloads) > 0 {
-		d.s.Run.Workload = one(d, d.space.Workloads)
+		d.s.Run.Workload = pick(d, d.space.Workloads)
 	}
 	// In a single-member cluster, any fault that stops the member costs the quorum, so most such schedules lose it.
-	d.keeps = d.chance(60)
+	d.keepQuorum = d.chance(60)
 }
 
-// watch draws where the manager is attached: to a member of the first cluster, and sometimes of others too.
-func (d *drawer) watch() {
+// drawWatch draws where the manager is attached: to a member of the first cluster, and sometimes of others too.
+func (d *drawer) drawWatch() {
 	d.s.Watch = nil
 	for i, c := range d.s.Clusters {
 		if i > 0 && !d.chance(30) {
 			continue
 		}
 		m := harness.RoleLeader
-		switch d.weigh(60, 20, 20) {
+		switch d.weighted(60, 20, 20) {
 		case 1:
 			if c.Members > 1 {
 				m = harness.RoleFollower
@@ -107,8 +109,8 @@ func (d *drawer) watch() {
 	}
 }
 
-// storm draws incidents until the storm's time is up, and sometimes closes the manager.
-func (d *drawer) storm() {
+// drawIncidents draws incidents until the storm's time is up, and sometimes closes the manager.
+func (d *drawer) drawIncidents() {
 	t := d.space.timing()
 	d.at = d.between(5*t.Election, 12*t.Election)
 	d.limit = d.at + d.between(t.LeaseTTL/2, 4*t.LeaseTTL)
@@ -116,16 +118,16 @@ func (d *drawer) storm() {
 	for tries := 0; tries < 30 && d.at < d.limit; tries++ {
 		c := first
 		if d.chance(25) {
-			c = one(d, d.s.Clusters).Name
+			c = pick(d, d.s.Clusters).Name
 		}
 		before := len(d.s.Steps)
 		d.incident(c)
 		if len(d.s.Steps) > before {
-			d.move()
+			d.advance()
 		}
 	}
 	if d.chance(30) {
-		closed(d, first)
+		closeDuringFault(d, first)
 	}
 }
 
@@ -148,5 +150,5 @@ func (d *drawer) finish() schedule.Schedule {
 }
 
 func newDrawer(seed uint64, space Space) *drawer {
-	return &drawer{Rand: rand.New(rand.NewPCG(seed, 1)), seed: seed, space: space, had: map[int]bool{}}
+	return &drawer{Rand: rand.New(rand.NewPCG(seed, 1)), seed: seed, space: space, usedIncidents: map[int]bool{}}
 }

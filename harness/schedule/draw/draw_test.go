@@ -13,21 +13,21 @@ import (
 	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
-// both are two workloads, as a soak names them.
-var both = Space{Workloads: []string{"tidb", "services"}}
+// testSpace are two workloads, as a soak names them.
+var testSpace = Space{Workloads: []string{"tidb", "services"}}
 
-func drawn(n uint64) []schedule.Schedule {
+func drawSchedules(n uint64) []schedule.Schedule {
 	var all []schedule.Schedule
 	for seed := uint64(1); seed <= n; seed++ {
-		all = append(all, Schedule(seed, both))
+		all = append(all, Schedule(seed, testSpace))
 	}
 	return all
 }
 
-// faults are the names of all faults that can be drawn. Drawn schedules are for every engine and every manager: only one engine has several
+// drawableFaults are the names of all faults that can be drawn. Drawn schedules are for every engine and every manager: only one engine has several
 // versions of etcd, only one has host names, and only some managers are processes. Drawing RestoreBumped would change the
 // schedules of known seeds.
-func faults() (names []string) {
+func drawableFaults() (names []string) {
 	for _, d := range fault.All() {
 		if !slices.Contains([]string{
 			"KillAfterWrite",
@@ -43,7 +43,7 @@ func faults() (names []string) {
 func TestEveryKindOfFaultAndActionIsDrawn(t *testing.T) {
 	slow.Test(t)
 	seen := map[string]int{}
-	for _, s := range drawn(2000) {
+	for _, s := range drawSchedules(2000) {
 		for _, step := range s.Steps {
 			switch a := step.Action.(type) {
 			case schedule.Inject:
@@ -59,7 +59,7 @@ func TestEveryKindOfFaultAndActionIsDrawn(t *testing.T) {
 			}
 		}
 	}
-	for _, name := range append(faults(), "Apply", "Rest", "Rival", "Close") {
+	for _, name := range append(drawableFaults(), "Apply", "Rest", "Rival", "Close") {
 		require.Greater(t, seen[name], 10, "%s is hardly ever drawn", name)
 	}
 }
@@ -73,7 +73,7 @@ func TestTheFirstIncidentsOfSuccessiveSeedsDiffer(t *testing.T) {
 	for _, step := range []uint64{1, 2, 3} {
 		since := 0
 		for seed := uint64(2_000_000); seed < 2_001_000; seed += step {
-			if since++; weighed(seed*golden, weights) == 1 { // hungLeader
+			if since++; weightedIndex(seed*goldenRatio, weights) == 1 { // hungLeader
 				since = 0
 			}
 			require.Less(t, since, 15, "seed %d", seed)
@@ -82,8 +82,8 @@ func TestTheFirstIncidentsOfSuccessiveSeedsDiffer(t *testing.T) {
 }
 
 func TestTheSameSeedDrawsTheSameSchedule(t *testing.T) {
-	require.Equal(t, drawn(50), drawn(50))
-	require.NotEqual(t, Schedule(1, both), Schedule(2, both))
+	require.Equal(t, drawSchedules(50), drawSchedules(50))
+	require.NotEqual(t, Schedule(1, testSpace), Schedule(2, testSpace))
 }
 
 func TestEveryIncidentIsDrawn(t *testing.T) {
@@ -91,8 +91,8 @@ func TestEveryIncidentIsDrawn(t *testing.T) {
 		require.Positive(t, incident.weight)
 		steps := 0
 		for seed := range uint64(20) {
-			d := newDrawer(seed, both)
-			d.world()
+			d := newDrawer(seed, testSpace)
+			d.drawClusters()
 			d.limit = time.Hour
 			incident.draw(d, "alpha")
 			steps += len(d.s.Steps)
@@ -102,7 +102,7 @@ func TestEveryIncidentIsDrawn(t *testing.T) {
 }
 
 func TestWhatIsDrawnIsReadAsItIsPrinted(t *testing.T) {
-	for _, s := range drawn(400) {
+	for _, s := range drawSchedules(400) {
 		again, err := schedule.Parse(s.String())
 		require.NoError(t, err, s.String())
 		require.Equal(t, s, again, s.String())
@@ -113,7 +113,7 @@ func TestWhatIsDrawnIsReadAsItIsPrinted(t *testing.T) {
 func TestAScheduleIsCalmAndThenAStorm(t *testing.T) {
 	timing := bound.Production()
 	var sum time.Duration
-	all := drawn(400)
+	all := drawSchedules(400)
 	for _, s := range all {
 		require.NotEmpty(t, s.Steps)
 		require.NotEmpty(t, s.Watch)
@@ -135,7 +135,7 @@ func TestAScheduleIsCalmAndThenAStorm(t *testing.T) {
 
 func TestASecondManagerStartsWhileNothingIsWrong(t *testing.T) {
 	rivals := 0
-	for _, s := range drawn(400) {
+	for _, s := range drawSchedules(400) {
 		var end time.Duration
 		for _, step := range s.Steps {
 			if step.Action == (schedule.Rival{}) {
@@ -150,7 +150,7 @@ func TestASecondManagerStartsWhileNothingIsWrong(t *testing.T) {
 
 func TestMostSchedulesKeepTheirQuorumAndSomeLoseIt(t *testing.T) {
 	keep := 0
-	for _, s := range drawn(400) {
+	for _, s := range drawSchedules(400) {
 		keeps := keepsQuorum(s)
 		require.Equal(t, keeps, s.About[0] == "Drawn. Each cluster keeps its quorum.")
 		if keeps {

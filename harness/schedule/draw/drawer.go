@@ -14,22 +14,22 @@ type drawer struct {
 	seed  uint64
 	space Space
 	s     schedule.Schedule
-	// keeps means that a step which may cost a quorum is left out.
-	keeps bool
+	// keepQuorum means that a step which may cost a quorum is left out.
+	keepQuorum bool
 	// at is the instant of the next incident. The storm is over at limit.
 	at, limit time.Duration
-	// had holds the indexes of the incidents drawn so far.
-	had map[int]bool
+	// usedIncidents holds the indexes of the incidents drawn so far.
+	usedIncidents map[int]bool
 }
 
 // chance returns true with the given probability.
 func (d *drawer) chance(percent int) bool { return d.IntN(100) < percent }
 
-// weigh returns a random index, in proportion to the weights.
-func (d *drawer) weigh(weights ...int) int { return weighed(d.Uint64(), weights) }
+// weighted returns a random index, in proportion to the weights.
+func (d *drawer) weighted(weights ...int) int { return weightedIndex(d.Uint64(), weights) }
 
-// weighed returns the index of the weight that lies at the fraction share/(1<<64) of their sum.
-func weighed(share uint64, weights []int) int {
+// weightedIndex returns the index of the weight that lies at the fraction share/(1<<64) of their sum.
+func weightedIndex(share uint64, weights []int) int {
 	sum := 0
 	for _, w := range weights {
 		sum += w
@@ -43,8 +43,8 @@ func weighed(share uint64, weights []int) int {
 	return 0
 }
 
-// one draws an item of a list.
-func one[T any](d *drawer, list []T) T { return list[d.IntN(len(list))] }
+// pick draws an item of a list.
+func pick[T any](d *drawer, list []T) T { return list[d.IntN(len(list))] }
 
 // between draws a time, in whole hundredths of a second.
 func (d *drawer) between(low, high time.Duration) time.Duration {
@@ -55,30 +55,30 @@ func (d *drawer) between(low, high time.Duration) time.Duration {
 
 // The lengths of steps. Their names say what they are longer than.
 const (
-	aBlink      = iota // shorter than an election
-	aNotice            // about as long as it takes to notice a member that has fallen behind
-	aRecovery          // as long as a recovery from a hung leader
-	aKeepAlive         // longer than a dead connection is kept
-	aQuarantine        // longer than a member is avoided
-	aLease             // longer than a lease and a refresh
+	spanBrief      = iota // shorter than an election
+	spanDetection         // about as long as it takes to notice a member that has fallen behind
+	spanRecovery          // as long as a recovery from a hung leader
+	spanKeepAlive         // longer than a dead connection is kept
+	spanQuarantine        // longer than a member is avoided
+	spanLease             // longer than a lease and a refresh
 )
 
 // length draws how long a step lasts.
-func (d *drawer) length() time.Duration { return d.lasting(d.weigh(10, 10, 20, 35, 15, 10)) }
+func (d *drawer) length() time.Duration { return d.lengthOf(d.weighted(10, 10, 20, 35, 15, 10)) }
 
-// lasting draws a length of this sort.
-func (d *drawer) lasting(sort int) time.Duration {
+// lengthOf draws a length of this sort.
+func (d *drawer) lengthOf(span int) time.Duration {
 	t := d.space.timing()
-	switch sort {
-	case aBlink:
+	switch span {
+	case spanBrief:
 		return d.between(t.Heartbeat, 2*t.Election)
-	case aNotice:
+	case spanDetection:
 		return d.between(2*t.Election, 6*t.Election)
-	case aRecovery:
+	case spanRecovery:
 		return d.between(6*t.Election, t.KeepAlive+2*t.Election)
-	case aKeepAlive:
+	case spanKeepAlive:
 		return d.between(t.KeepAlive+2*t.Election, 25*t.Election)
-	case aQuarantine:
+	case spanQuarantine:
 		return d.between(25*t.Election, t.LeaseTTL)
 	}
 	return d.between(t.LeaseTTL, t.LeaseTTL+t.Refresh)
@@ -87,7 +87,7 @@ func (d *drawer) lasting(sort int) time.Duration {
 // gap draws the time between two things that belong together.
 func (d *drawer) gap() time.Duration {
 	t := d.space.timing()
-	switch d.weigh(20, 40, 40) {
+	switch d.weighted(20, 40, 40) {
 	case 0:
 		return 0
 	case 1:
@@ -96,9 +96,9 @@ func (d *drawer) gap() time.Duration {
 	return d.between(3*t.Election, 10*t.Election)
 }
 
-// move advances the time of the next incident, usually far enough that the manager must have recovered from all earlier ones. Bounds are
+// advance advances the time of the next incident, usually far enough that the manager must have recovered from all earlier ones. Bounds are
 // generous while faults overlap, so a single fault exposes bugs best.
-func (d *drawer) move() {
+func (d *drawer) advance() {
 	t := d.space.timing()
 	if d.chance(25) {
 		d.at += d.gap()
@@ -126,19 +126,19 @@ func (d *drawer) names() []string {
 	return names
 }
 
-// rival reports whether the schedule has a second manager.
-func (d *drawer) rival() bool {
+// hasRival reports whether the schedule has a second manager.
+func (d *drawer) hasRival() bool {
 	return slices.ContainsFunc(d.s.Steps, func(s schedule.Step) bool { return s.Action == schedule.Rival{} })
 }
 
 // add adds a step if the constraints allow it, and reports whether it did.
 func (d *drawer) add(at, length time.Duration, action schedule.Action) bool {
-	if d.space.untold(action) {
+	if d.space.needsReconfig(action) {
 		return false
 	}
 	if inject, ok := action.(schedule.Inject); ok {
 		switch {
-		case !d.space.has(inject.Fault.Name()):
+		case !d.space.hasFault(inject.Fault.Name()):
 			return false
 		case inject.Fault.Once():
 			length = 0
@@ -149,17 +149,17 @@ func (d *drawer) add(at, length time.Duration, action schedule.Action) bool {
 	if at+length > d.limit+2*d.space.timing().LeaseTTL {
 		return false
 	}
-	tried := d.s
-	tried.Steps = inOrder(append(slices.Clone(d.s.Steps), schedule.Step{At: at, For: length, Action: action}))
-	if d.keeps && !keepsQuorum(tried) || tried.Check() != nil {
+	next := d.s
+	next.Steps = sortSteps(append(slices.Clone(d.s.Steps), schedule.Step{At: at, For: length, Action: action}))
+	if d.keepQuorum && !keepsQuorum(next) || next.Check() != nil {
 		return false
 	}
-	d.s = tried
+	d.s = next
 	return true
 }
 
-// inOrder sorts steps by start time. Simultaneous steps keep their order.
-func inOrder(steps []schedule.Step) []schedule.Step {
+// sortSteps sorts steps by start time. Simultaneous steps keep their order.
+func sortSteps(steps []schedule.Step) []schedule.Step {
 	slices.SortStableFunc(steps, func(a, b schedule.Step) int { return int(a.At - b.At) })
 	return steps
 }

@@ -34,16 +34,16 @@ func (d *drawer) fault(k kinds.Kind, cluster string, on string) fault.Fault {
 		case "MANAGER":
 			words = append(words, d.manager())
 		case "METHOD":
-			words = append(words, one(d, methods))
+			words = append(words, pick(d, methods))
 		case "DELAY", "JITTER":
 			words = append(words, d.delay().String())
 		}
 	}
-	return made(k.Name, words...)
+	return mustParseFault(k.Name, words...)
 }
 
-// made builds a fault from its name and arguments.
-func made(name string, words ...string) fault.Fault {
+// mustParseFault builds a fault from its name and arguments.
+func mustParseFault(name string, words ...string) fault.Fault {
 	f, err := fault.Parse(name + "(" + strings.Join(words, ", ") + ")")
 	if err != nil {
 		panic(fmt.Sprintf("draw: %v", err)) // a test draws every kind
@@ -58,7 +58,7 @@ func (d *drawer) member(k kinds.Kind, cluster string) string {
 		return harness.RoleFollower // a leader does not move its leadership to itself
 	}
 	size := d.size(cluster)
-	switch d.weigh(30, 30, 15, 25) {
+	switch d.weighted(30, 30, 15, 25) {
 	case 0:
 		return harness.RoleLeader
 	case 1:
@@ -91,7 +91,7 @@ func (d *drawer) groups(cluster string) (group, others string) {
 
 // manager draws the number of a manager.
 func (d *drawer) manager() string {
-	if d.rival() && d.chance(30) {
+	if d.hasRival() && d.chance(30) {
 		return "2"
 	}
 	return "1"
@@ -100,7 +100,7 @@ func (d *drawer) manager() string {
 // delay draws a delay: shorter than a heartbeat, around the delay that a probe tolerates, or longer than a request timeout.
 func (d *drawer) delay() time.Duration {
 	t := d.space.timing()
-	switch d.weigh(25, 45, 30) {
+	switch d.weighted(25, 45, 30) {
 	case 0:
 		return d.between(t.Heartbeat/5, 3*t.Heartbeat)
 	case 1:

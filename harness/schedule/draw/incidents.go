@@ -20,20 +20,20 @@ type incident struct {
 var incidents = []incident{
 	{12, anyFault},
 	{22, hungLeader},
-	{6, everyMember},
+	{6, faultOnAllMembers},
 	{8, outage},
-	{12, quiet},
+	{12, faultWhileIdle},
 	{7, reload},
-	{4, removedWhileHurt},
-	{10, ownKeys},
+	{4, removeDuringFault},
+	{10, leaseDisruption},
 	{3, flapping},
-	{3, backOneByOne},
+	{3, staggeredRecovery},
 	{4, twoManagers},
 	{7, elections},
 	{5, membership},
 	{13, credentials},
-	{10, restored},
-	{17, busy},
+	{10, restoreFromBackup},
+	{17, slowMember},
 }
 
 // incident draws an incident on a cluster. To cover every incident with few seeds, it rarely repeats one within a schedule, and spreads the
@@ -41,26 +41,26 @@ var incidents = []incident{
 func (d *drawer) incident(cluster string) {
 	var weights []int
 	for i, one := range incidents {
-		if d.had[i] {
+		if d.usedIncidents[i] {
 			one.weight = 1
 		}
 		weights = append(weights, one.weight)
 	}
 	share := d.Uint64()
-	if len(d.had) == 0 {
-		share = d.seed * golden
+	if len(d.usedIncidents) == 0 {
+		share = d.seed * goldenRatio
 	}
-	i := weighed(share, weights)
-	d.had[i] = true
+	i := weightedIndex(share, weights)
+	d.usedIncidents[i] = true
 	incidents[i].draw(d, cluster)
 }
 
-// golden is the fractional part of the golden ratio, times 1<<64.
-const golden = 0x9E3779B97F4A7C15
+// goldenRatio is the fractional part of the golden ratio, times 1<<64.
+const goldenRatio = 0x9E3779B97F4A7C15
 
 // kind draws a kind of fault by its weight.
 func (d *drawer) kind() kinds.Kind {
-	all := slices.DeleteFunc(slices.Clone(kinds.All), func(k kinds.Kind) bool { return k.Weight == 0 || !d.space.has(k.Name) })
+	all := slices.DeleteFunc(slices.Clone(kinds.All), func(k kinds.Kind) bool { return k.Weight == 0 || !d.space.hasFault(k.Name) })
 	if len(all) == 0 {
 		all = kinds.All
 	}
@@ -68,7 +68,7 @@ func (d *drawer) kind() kinds.Kind {
 	for i, k := range all {
 		weights[i] = k.Weight
 	}
-	return all[d.weigh(weights...)]
+	return all[d.weighted(weights...)]
 }
 
 // inject adds the named fault on a member, given by name or role. If on is empty, the member is drawn.
@@ -88,13 +88,13 @@ func anyFault(d *drawer, cluster string) {
 // hungLeader is a member, usually the watched leader, that is no longer in charge and does not say so. Half of the time nothing else is
 // wrong for as long as that lasts. Otherwise the member that the manager moved to gets a fault too.
 func hungLeader(d *drawer, cluster string) {
-	hurt := one(d, []string{
+	name := pick(d, []string{
 		"HangDisk", "HangDisk", "HangDisk", "HangDisk", "Isolate", "Isolate", "Isolate", "Freeze", "HangApply",
 		"PartitionOneWay",
 	})
-	on := one(d, []string{harness.RoleWatched, harness.RoleWatched, harness.RoleWatched, harness.RoleLeader})
-	length := d.lasting(aKeepAlive + d.weigh(65, 20, 15))
-	d.inject(d.at, length, hurt, cluster, on)
+	on := pick(d, []string{harness.RoleWatched, harness.RoleWatched, harness.RoleWatched, harness.RoleLeader})
+	length := d.lengthOf(spanKeepAlive + d.weighted(65, 20, 15))
+	d.inject(d.at, length, name, cluster, on)
 	if d.chance(50) {
 		d.at += length
 		return
@@ -106,22 +106,22 @@ func hungLeader(d *drawer, cluster string) {
 	}
 	for at := d.at; d.chance(50); {
 		at += d.between(t.Election, 15*t.Election)
-		d.inject(at, d.length(), d.kind().Name, cluster, one(d, []string{harness.RoleWatched, harness.RoleLeader, harness.RoleFollower}))
+		d.inject(at, d.length(), d.kind().Name, cluster, pick(d, []string{harness.RoleWatched, harness.RoleLeader, harness.RoleFollower}))
 	}
 }
 
-// everyMember is the same fault on every member at once, usually with a compaction or another fault meanwhile.
-func everyMember(d *drawer, cluster string) {
-	hurt := one(d, []string{
+// faultOnAllMembers is the same fault on every member at once, usually with a compaction or another fault meanwhile.
+func faultOnAllMembers(d *drawer, cluster string) {
+	name := pick(d, []string{
 		"Reset", "Reset", "Reset", "Blackhole", "Blackhole", "Refuse", "HalfOpen", "DropWatchCreate", "Freeze",
 		"DropProgress", "WithholdEvents",
 	})
 	length := d.length()
 	for i := range d.size(cluster) {
-		d.inject(d.at, length, hurt, cluster, fmt.Sprintf("m%d", i+1))
+		d.inject(d.at, length, name, cluster, fmt.Sprintf("m%d", i+1))
 	}
 	meanwhile := d.between(0, length)
-	switch d.weigh(60, 20, 20) {
+	switch d.weighted(60, 20, 20) {
 	case 0:
 		d.inject(d.at+meanwhile, 0, "Compact", cluster, "")
 	case 1:
@@ -131,10 +131,10 @@ func everyMember(d *drawer, cluster string) {
 
 // outage is a long time in which the manager can reach no member, usually with a compaction meanwhile. Then nothing is wrong for a while.
 func outage(d *drawer, cluster string) {
-	hurt := one(d, []string{"Blackhole", "Blackhole", "Refuse", "Reset"})
-	length := d.lasting(aQuarantine)
+	name := pick(d, []string{"Blackhole", "Blackhole", "Refuse", "Reset"})
+	length := d.lengthOf(spanQuarantine)
 	for i := range d.size(cluster) {
-		d.inject(d.at, length, hurt, cluster, fmt.Sprintf("m%d", i+1))
+		d.inject(d.at, length, name, cluster, fmt.Sprintf("m%d", i+1))
 	}
 	if d.chance(60) {
 		d.inject(d.at+d.between(length/2, length), 0, "Compact", cluster, "")
@@ -142,35 +142,35 @@ func outage(d *drawer, cluster string) {
 	d.at += length + d.between(15*d.space.timing().Election, 25*d.space.timing().Election)
 }
 
-// busy is a watched member that is a little slow, or ignores progress requests, while nothing else is wrong: no reason to leave it.
-func busy(d *drawer, cluster string) {
+// slowMember is a watched member that is a little slow, or ignores progress requests, while nothing else is wrong: no reason to leave it.
+func slowMember(d *drawer, cluster string) {
 	t := d.space.timing()
-	length := d.lasting(aKeepAlive)
+	length := d.lengthOf(spanKeepAlive)
 	if d.chance(35) {
 		d.inject(d.at, length, "DropProgressRequests", cluster, harness.RoleWatched)
 	} else {
-		slow := one(d, []string{"DelayClients", "DelayClients", "SlowApply", "SlowApply", "DelayWatch"})
+		slow := pick(d, []string{"DelayClients", "DelayClients", "SlowApply", "SlowApply", "DelayWatch"})
 		delay := d.between(t.Heartbeat/2, t.Heartbeat).String()
-		d.add(d.at, length, schedule.Inject{Fault: made(slow, cluster+"/"+harness.RoleWatched, delay)})
+		d.add(d.at, length, schedule.Inject{Fault: mustParseFault(slow, cluster+"/"+harness.RoleWatched, delay)})
 	}
 	d.at += length
 }
 
-// quiet is a fault while nothing is written, usually one that ends a watch, and then nothing but silence.
-func quiet(d *drawer, cluster string) {
-	length := d.lasting(aKeepAlive + d.weigh(70, 25, 5))
+// faultWhileIdle is a fault while nothing is written, usually one that ends a watch, and then nothing but silence.
+func faultWhileIdle(d *drawer, cluster string) {
+	length := d.lengthOf(spanKeepAlive + d.weighted(70, 25, 5))
 	at := d.at + d.between(0, length/3)
 	for _, c := range d.names() {
 		if c == cluster || d.chance(30) {
 			d.add(d.at, length, schedule.Rest{Cluster: c})
 		}
 	}
-	sudden := one(d, []string{
+	name := pick(d, []string{
 		"Reset", "Reset", "Reset", "Restart", "Kill", "DropProgressRequests", "DropProgress", "HalfOpen", "HangDisk",
 		"Blackhole", d.kind().Name,
 	})
-	d.inject(at, d.lasting(d.weigh(50, 30, 20)), sudden, cluster,
-		one(d, []string{harness.RoleWatched, harness.RoleWatched, harness.RoleWatched, harness.RoleLeader}))
+	d.inject(at, d.lengthOf(d.weighted(50, 30, 20)), name, cluster,
+		pick(d, []string{harness.RoleWatched, harness.RoleWatched, harness.RoleWatched, harness.RoleLeader}))
 	d.at += length
 }
 
@@ -188,15 +188,15 @@ func reload(d *drawer, cluster string) {
 		}
 		return
 	}
-	for range 1 + d.weigh(50, 30, 20) {
-		d.add(at, 0, schedule.Apply{Names: d.some(cluster)})
+	for range 1 + d.weighted(50, 30, 20) {
+		d.add(at, 0, schedule.Apply{Names: d.subset(cluster)})
 		at += d.gap()
 	}
 	d.add(at+d.gap(), 0, schedule.Apply{Names: d.shuffled()})
 }
 
-// some draws clusters for an Apply.
-func (d *drawer) some(without string) []string {
+// subset draws clusters for an Apply.
+func (d *drawer) subset(without string) []string {
 	names := d.shuffled()
 	if len(names) > 1 && d.chance(60) {
 		names = slices.DeleteFunc(names, func(n string) bool { return n == without })
@@ -211,16 +211,16 @@ func (d *drawer) shuffled() []string {
 	return names
 }
 
-// removedWhileHurt removes a cluster from the manager during a fault, and adds it back before or after the fault ends.
-func removedWhileHurt(d *drawer, cluster string) {
-	length := d.lasting(aRecovery + d.weigh(40, 40, 20))
-	hurt := one(d, []string{"HangDisk", "Blackhole", "Freeze", "Isolate", d.kind().Name})
+// removeDuringFault removes a cluster from the manager during a fault, and adds it back before or after the fault ends.
+func removeDuringFault(d *drawer, cluster string) {
+	length := d.lengthOf(spanRecovery + d.weighted(40, 40, 20))
+	name := pick(d, []string{"HangDisk", "Blackhole", "Freeze", "Isolate", d.kind().Name})
 	if d.chance(40) {
 		for i := range d.size(cluster) {
-			d.inject(d.at, length, one(d, []string{hurt, "Blackhole"}), cluster, fmt.Sprintf("m%d", i+1))
+			d.inject(d.at, length, pick(d, []string{name, "Blackhole"}), cluster, fmt.Sprintf("m%d", i+1))
 		}
 	} else {
-		d.inject(d.at, length, hurt, cluster, harness.RoleWatched)
+		d.inject(d.at, length, name, cluster, harness.RoleWatched)
 	}
 	others := slices.DeleteFunc(d.shuffled(), func(n string) bool { return n == cluster })
 	if len(others) == 0 {
@@ -231,33 +231,33 @@ func removedWhileHurt(d *drawer, cluster string) {
 	d.add(at+d.length(), 0, schedule.Apply{Names: d.shuffled()})
 }
 
-// ownKeys disrupts the manager's lease, or the requests that maintain it, for longer than its TTL. Usually one member stays healthy. The
+// leaseDisruption disrupts the manager's lease, or the requests that maintain it, for longer than its TTL. Usually one member stays healthy. The
 // manager may then be told to drop the cluster while leases that it has lost track of are still alive.
-func ownKeys(d *drawer, cluster string) {
+func leaseDisruption(d *drawer, cluster string) {
 	t := d.space.timing()
 	at := d.at + d.between(0, t.Refresh)
-	length := d.lasting(aQuarantine + d.weigh(50, 50))
+	length := d.lengthOf(spanQuarantine + d.weighted(50, 50))
 	if d.chance(70) {
 		// so that the manager must write its keys again
-		d.inject(at+d.between(0, length/4), 0, one(d, []string{"LoseLease", "LoseLease", "DeleteKeys"}), cluster, "")
+		d.inject(at+d.between(0, length/4), 0, pick(d, []string{"LoseLease", "LoseLease", "DeleteKeys"}), cluster, "")
 	}
 	members := d.Perm(d.size(cluster))
 	if len(members) > 1 && d.chance(60) {
 		members = members[1:]
 	}
-	switch d.weigh(40, 30, 30) {
+	switch d.weighted(40, 30, 30) {
 	case 0:
-		hurt := one(d, []string{"HangDisk", "Blackhole", "Freeze", "Kill", "Refuse"})
-		d.inject(at, d.lasting(aLease), hurt, cluster, one(d, []string{harness.RoleLeader, "m1", "m1"}))
+		name := pick(d, []string{"HangDisk", "Blackhole", "Freeze", "Kill", "Refuse"})
+		d.inject(at, d.lengthOf(spanLease), name, cluster, pick(d, []string{harness.RoleLeader, "m1", "m1"}))
 	case 1:
 		for _, i := range members {
 			d.inject(at, length, "DropKeepAlives", cluster, fmt.Sprintf("m%d", i+1))
 		}
 	case 2:
-		kind := one(d, []string{"DropAnswer", "DropAnswer", "FailRequest"})
-		method := one(d, []string{"LeaseGrant", "LeaseGrant", "LeaseGrant", "Put", "Txn", "LeaseRevoke"})
+		kind := pick(d, []string{"DropAnswer", "DropAnswer", "FailRequest"})
+		method := pick(d, []string{"LeaseGrant", "LeaseGrant", "LeaseGrant", "Put", "Txn", "LeaseRevoke"})
 		for _, i := range members {
-			d.add(at, length, schedule.Inject{Fault: made(kind, fmt.Sprintf("%s/m%d", cluster, i+1), method)})
+			d.add(at, length, schedule.Inject{Fault: mustParseFault(kind, fmt.Sprintf("%s/m%d", cluster, i+1), method)})
 		}
 	}
 	if without := slices.DeleteFunc(d.names(), func(n string) bool { return n == cluster }); len(without) > 0 && d.chance(40) {
@@ -273,18 +273,18 @@ func flapping(d *drawer, cluster string) {
 	on := d.member(k, cluster)
 	at := d.at
 	for range 3 + d.IntN(4) {
-		length := d.lasting(d.weigh(40, 60))
+		length := d.lengthOf(d.weighted(40, 60))
 		d.inject(at, length, k.Name, cluster, on)
 		at += length + d.gap()
 	}
 }
 
-// backOneByOne is a cluster whose members are lost together and come back one after another.
-func backOneByOne(d *drawer, cluster string) {
-	hurt := one(d, []string{"Kill", "Kill", "Freeze", "Blackhole", "HangDisk", "FailDisk", "Isolate"})
-	length := d.lasting(aRecovery + d.weigh(30, 30, 20, 20))
+// staggeredRecovery is a cluster whose members are lost together and come back one after another.
+func staggeredRecovery(d *drawer, cluster string) {
+	name := pick(d, []string{"Kill", "Kill", "Freeze", "Blackhole", "HangDisk", "FailDisk", "Isolate"})
+	length := d.lengthOf(spanRecovery + d.weighted(30, 30, 20, 20))
 	for _, i := range d.Perm(d.size(cluster)) {
-		d.inject(d.at, length, hurt, cluster, fmt.Sprintf("m%d", i+1))
+		d.inject(d.at, length, name, cluster, fmt.Sprintf("m%d", i+1))
 		length += d.gap()
 	}
 }
@@ -294,21 +294,21 @@ func backOneByOne(d *drawer, cluster string) {
 func twoManagers(d *drawer, cluster string) {
 	t := d.space.timing()
 	d.at = max(d.at, d.s.End()+10*t.Election)
-	length := d.lasting(aLease)
+	length := d.lengthOf(spanLease)
 	at := d.at + d.between(0, t.LeaseTTL/2)
-	d.add(d.at, length+d.lasting(aQuarantine), schedule.Rival{})
-	switch d.weigh(35, 35, 30) {
+	d.add(d.at, length+d.lengthOf(spanQuarantine), schedule.Rival{})
+	switch d.weighted(35, 35, 30) {
 	case 0:
 		d.inject(at, length, "BlackholeManager", cluster, "")
 	case 1:
 		// Responses are late but within the request timeout, so an owner that counts its TTL from the response trusts its lease for too
 		// long.
 		late := d.between(t.RequestTimeout/5, t.RequestTimeout*2/5)
-		d.add(at, length, schedule.Inject{Fault: made("DelayManager", cluster, "1", late.String())})
+		d.add(at, length, schedule.Inject{Fault: mustParseFault("DelayManager", cluster, "1", late.String())})
 		d.inject(at+length/3, length, "BlackholeManager", cluster, "")
 	case 2:
-		d.inject(at, length, one(d, []string{"HangDisk", "Freeze", "Isolate", d.kind().Name}), cluster,
-			one(d, []string{harness.RoleLeader, harness.RoleWatched}))
+		d.inject(at, length, pick(d, []string{"HangDisk", "Freeze", "Isolate", d.kind().Name}), cluster,
+			pick(d, []string{harness.RoleLeader, harness.RoleWatched}))
 	}
 }
 
@@ -323,7 +323,7 @@ func elections(d *drawer, cluster string) {
 		pause = d.between(2*t.Election, 8*t.Election)
 	}
 	for range 5 + d.IntN(4) {
-		d.inject(d.at, d.lasting(aBlink), one(d, []string{"MoveLeader", "MoveLeader", "MoveLeader", "MoveLeader", "MoveLeader", "Restart"}),
+		d.inject(d.at, d.lengthOf(spanBrief), pick(d, []string{"MoveLeader", "MoveLeader", "MoveLeader", "MoveLeader", "MoveLeader", "Restart"}),
 			cluster, "")
 		d.at += pause
 	}
@@ -334,30 +334,30 @@ func elections(d *drawer, cluster string) {
 func membership(d *drawer, cluster string) {
 	t := d.space.timing()
 	at := d.at
-	for range 1 + d.weigh(40, 30, 30) {
-		d.inject(at, 0, one(d, []string{"AddMember", "AddMember", "RemoveMember", "WipeAndRejoin", "RollingRestart"}), cluster, "")
+	for range 1 + d.weighted(40, 30, 30) {
+		d.inject(at, 0, pick(d, []string{"AddMember", "AddMember", "RemoveMember", "WipeAndRejoin", "RollingRestart"}), cluster, "")
 		at += d.between(6*t.Election, 12*t.Election)
 		if d.chance(30) {
 			d.add(at, 0, schedule.Apply{Names: d.shuffled()})
 		}
 	}
 	at += d.between(0, t.Sync+5*t.Election)
-	d.inject(at, d.length(), one(d, []string{"Kill", "Freeze", "HangDisk", "MisadvertiseMember", "Blackhole"}), cluster,
+	d.inject(at, d.length(), pick(d, []string{"Kill", "Freeze", "HangDisk", "MisadvertiseMember", "Blackhole"}), cluster,
 		harness.RoleWatched)
 }
 
 // credentials is a change of certificates or tokens, with a loss of the connections that still have the old ones.
 func credentials(d *drawer, cluster string) {
-	name := one(d, []string{
+	name := pick(d, []string{
 		"RotateCertificates", "RotateCertificates", "ChangePassword", "ExpireTokens", "ExpireTokens",
 		"ExpireCertificates",
 	})
 	length := d.length()
 	d.inject(d.at, length, name, cluster, "")
 	cut := d.at + d.between(0, length)
-	blink := d.lasting(aBlink)
+	blink := d.lengthOf(spanBrief)
 	for i := range d.size(cluster) {
-		d.inject(cut, blink, one(d, []string{"Reset", "Reset", "Kill"}), cluster, fmt.Sprintf("m%d", i+1))
+		d.inject(cut, blink, pick(d, []string{"Reset", "Reset", "Kill"}), cluster, fmt.Sprintf("m%d", i+1))
 	}
 	if name == "RotateCertificates" || name == "ChangePassword" {
 		d.add(d.at+length, 0, schedule.Apply{Names: d.shuffled()})
@@ -365,13 +365,13 @@ func credentials(d *drawer, cluster string) {
 	}
 }
 
-// restored is a cluster that goes back to a backup.
-func restored(d *drawer, cluster string) {
+// restoreFromBackup is a cluster that goes back to a backup.
+func restoreFromBackup(d *drawer, cluster string) {
 	if !d.inject(d.at, 0, "Backup", cluster, "") {
 		return
 	}
-	d.keeps = false // a restore stops every member
-	at := d.at + d.lasting(aKeepAlive)
+	d.keepQuorum = false // a restore stops every member
+	at := d.at + d.lengthOf(spanKeepAlive)
 	if d.chance(40) {
 		length := d.length()
 		for i := range d.size(cluster) {
@@ -383,16 +383,16 @@ func restored(d *drawer, cluster string) {
 	d.at = at + d.between(12*d.space.timing().Election, 20*d.space.timing().Election)
 }
 
-// closed closes the manager while clusters have faults. It comes last, since nothing can be checked afterwards.
-func closed(d *drawer, cluster string) {
-	length := d.lasting(aNotice + d.weigh(30, 40, 30))
+// closeDuringFault closes the manager while clusters have faults. It comes last, since nothing can be checked afterwards.
+func closeDuringFault(d *drawer, cluster string) {
+	length := d.lengthOf(spanDetection + d.weighted(30, 40, 30))
 	for _, c := range d.names() {
 		if c != cluster && !d.chance(80) {
 			continue
 		}
-		hurt := one(d, []string{"Blackhole", "Blackhole", "Blackhole", "Freeze", "Freeze", "HalfOpen", "HangDisk", "Kill"})
+		name := pick(d, []string{"Blackhole", "Blackhole", "Blackhole", "Freeze", "Freeze", "HalfOpen", "HangDisk", "Kill"})
 		for i := range d.size(c) {
-			d.inject(d.at, length, hurt, c, fmt.Sprintf("m%d", i+1))
+			d.inject(d.at, length, name, c, fmt.Sprintf("m%d", i+1))
 		}
 	}
 	d.add(d.at+d.between(0, length), 0, schedule.Close{})

@@ -17,18 +17,18 @@ func keepsQuorum(s schedule.Schedule) bool {
 	for _, c := range s.Clusters {
 		members := make([][]string, len(s.Steps)) // by step
 		for i, step := range s.Steps {
-			members[i] = cripples(step, i, c)
+			members[i] = disabledMembers(step, i, c)
 		}
 		for _, begun := range s.Steps { // a quorum is lost when a step begins
-			crippled := map[string]bool{}
+			disabled := map[string]bool{}
 			for i, step := range s.Steps {
-				if step.At == begun.At || step.At < begun.At && begun.At < back(step) {
+				if step.At == begun.At || step.At < begun.At && begun.At < rejoinTime(step) {
 					for _, m := range members[i] {
-						crippled[m] = true
+						disabled[m] = true
 					}
 				}
 			}
-			if 2*len(crippled) >= c.Members {
+			if 2*len(disabled) >= c.Members {
 				return false
 			}
 		}
@@ -36,17 +36,17 @@ func keepsQuorum(s schedule.Schedule) bool {
 	return true
 }
 
-// back returns when the members that a step disables rejoin the quorum. A removed member never does.
-func back(step schedule.Step) time.Duration {
+// rejoinTime returns when the members that a step disables rejoin the quorum. A removed member never does.
+func rejoinTime(step schedule.Step) time.Duration {
 	if inject, ok := step.Action.(schedule.Inject); ok && inject.Fault.Name() == "RemoveMember" {
 		return math.MaxInt64
 	}
 	return step.At + step.For
 }
 
-// cripples returns the members that a step takes out of a cluster's quorum. A role could be any member, so the step's index serves as its
+// disabledMembers returns the members that a step takes out of a cluster's quorum. A role could be any member, so the step's index serves as its
 // name.
-func cripples(step schedule.Step, number int, c harness.Spec) []string {
+func disabledMembers(step schedule.Step, number int, c harness.Spec) []string {
 	inject, ok := step.Action.(schedule.Inject)
 	if !ok || inject.Fault.Clusters()[0] != c.Name {
 		return nil
