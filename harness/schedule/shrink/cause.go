@@ -21,8 +21,8 @@ type Cause struct {
 // precision is the resolution of the search for the cause.
 const precision = 100 * time.Millisecond
 
-// moment is how long a fault that has just begun lasts in a prefix that ends with it.
-const moment = time.Millisecond
+// epsilon is how long a fault that has just begun lasts in a prefix that ends with it.
+const epsilon = time.Millisecond
 
 // cause finds the earliest instant from which healing everything no longer prevents the failure of the best schedule.
 //
@@ -34,10 +34,10 @@ const moment = time.Millisecond
 // of a step, without that step.
 func (x *search) cause() Cause {
 	x.unlimited = true
-	late := x.best.End() + moment // everything has ended by then, so the failure happens
+	late := x.best.End() + epsilon // everything has ended by then, so the failure happens
 	early := time.Duration(-1)
 	for _, edge := range slices.Backward(edges(x.best)) {
-		if !x.still(healedAt(x.best, edge)) {
+		if !x.stillFails(healedAt(x.best, edge)) {
 			early = edge
 			break
 		}
@@ -45,8 +45,8 @@ func (x *search) cause() Cause {
 	}
 	for early >= 0 && late-early > precision && x.ctx.Err() == nil {
 		middle := ((early + late) / 2).Round(precision / 10)
-		x.ahead(healedAt(x.best, middle), healedAt(x.best, (early+middle)/2), healedAt(x.best, (middle+late)/2))
-		if x.still(healedAt(x.best, middle)) {
+		x.prefetch(healedAt(x.best, middle), healedAt(x.best, (early+middle)/2), healedAt(x.best, (middle+late)/2))
+		if x.stillFails(healedAt(x.best, middle)) {
 			late = middle
 		} else {
 			early = middle
@@ -56,7 +56,7 @@ func (x *search) cause() Cause {
 	case x.ctx.Err() != nil:
 		return Cause{}
 	case early < 0:
-		return needsNoFault(x.best)
+		return noFaultCause(x.best)
 	}
 	return explain(x.best, x.result, late)
 }
@@ -65,7 +65,7 @@ func (x *search) cause() Cause {
 func edges(s schedule.Schedule) []time.Duration {
 	var list []time.Duration
 	for _, step := range s.Steps {
-		list = append(list, step.At, step.At+moment)
+		list = append(list, step.At, step.At+epsilon)
 		if step.For > 0 {
 			list = append(list, step.At+step.For)
 		}
@@ -82,7 +82,7 @@ func healedAt(s schedule.Schedule, at time.Duration) schedule.Schedule {
 		if step.At >= at {
 			break
 		}
-		if lasts(step.Action) && end(step, s.End()) > at {
+		if hasDuration(step.Action) && stepEnd(step, s.End()) > at {
 			step.For = at - step.At
 		}
 		healed.Steps = append(healed.Steps, step)

@@ -16,22 +16,22 @@ func searchFor(t *testing.T, text string, bad func(schedule.Schedule) bool) *sea
 	t.Helper()
 	s := parse(t, text)
 	require.True(t, bad(s))
-	try := pure(bad)
+	try := fakeTry(bad)
 	r, err := try(t.Context(), s)
 	require.NoError(t, err)
 	return &search{
 		Shrinker: Shrinker{Try: try, AtOnce: 1}, ctx: t.Context(), fails: Found{Oracle: oracle}.Fails,
-		known: map[string]*outcome{}, best: s, result: r,
+		cache: map[string]*outcome{}, best: s, result: r,
 	}
 }
 
-// lastsFor says for how long a step lasts.
-func lastsFor(s schedule.Schedule, action string) time.Duration {
-	found, ok := step(s, action)
+// stepLength says for how long a step lasts.
+func stepLength(s schedule.Schedule, action string) time.Duration {
+	found, ok := findStep(s, action)
 	if !ok {
 		return 0
 	}
-	return end(found, s.End()) - found.At
+	return stepEnd(found, s.End()) - found.At
 }
 
 func TestTheCauseIsTheEarliestInstantFromWhichHealingDoesNotHelp(t *testing.T) {
@@ -42,17 +42,17 @@ func TestTheCauseIsTheEarliestInstantFromWhichHealingDoesNotHelp(t *testing.T) {
 	}{
 		"a fault for long enough": {
 			"cluster alpha 3; 5s for 30s HangDisk(alpha/m1); until 1m",
-			func(s schedule.Schedule) bool { return lastsFor(s, "HangDisk(alpha/m1)") >= 7300*time.Millisecond },
+			func(s schedule.Schedule) bool { return stepLength(s, "HangDisk(alpha/m1)") >= 7300*time.Millisecond },
 			12300 * time.Millisecond,
 		},
 		"a fault without an end": {
 			"cluster alpha 3; 5s HangDisk(alpha/m1); until 1m",
-			func(s schedule.Schedule) bool { return lastsFor(s, "HangDisk(alpha/m1)") >= 40*time.Second },
+			func(s schedule.Schedule) bool { return stepLength(s, "HangDisk(alpha/m1)") >= 40*time.Second },
 			45 * time.Second,
 		},
 		"the first moment of a fault": {
 			"cluster alpha 3; 5s for 30s HangDisk(alpha/m1)",
-			func(s schedule.Schedule) bool { return lastsFor(s, "HangDisk(alpha/m1)") > 0 },
+			func(s schedule.Schedule) bool { return stepLength(s, "HangDisk(alpha/m1)") > 0 },
 			5 * time.Second,
 		},
 		"what cannot be healed": {
@@ -62,13 +62,13 @@ func TestTheCauseIsTheEarliestInstantFromWhichHealingDoesNotHelp(t *testing.T) {
 		},
 		"a reload stays, and the fault before it does not matter any more": {
 			"cluster alpha 3; cluster beta 3; 5s for 3s Reset(alpha/m1); 20s Apply(alpha); 30s for 20s Freeze(beta/m1)",
-			func(s schedule.Schedule) bool { _, applied := step(s, "Apply(alpha)"); return applied },
+			func(s schedule.Schedule) bool { _, applied := findStep(s, "Apply(alpha)"); return applied },
 			20 * time.Second,
 		},
 		"a heal in the middle of the fault would help, one soon after its begin would not, and one late neither": {
 			"cluster alpha 3; 5s for 30s HangDisk(alpha/m1); 25s for 1s Reset(alpha/m1)",
 			func(s schedule.Schedule) bool {
-				d := lastsFor(s, "HangDisk(alpha/m1)")
+				d := stepLength(s, "HangDisk(alpha/m1)")
 				return d > 0 && d < 2*time.Second || d > 21*time.Second
 			},
 			26 * time.Second,
@@ -76,7 +76,7 @@ func TestTheCauseIsTheEarliestInstantFromWhichHealingDoesNotHelp(t *testing.T) {
 		"only the end of the run counts": {
 			"cluster alpha 3; 5s for 30s HangDisk(alpha/m1); until 40s",
 			func(s schedule.Schedule) bool {
-				return lastsFor(s, "HangDisk(alpha/m1)") == 30*time.Second && s.End() == 40*time.Second
+				return stepLength(s, "HangDisk(alpha/m1)") == 30*time.Second && s.End() == 40*time.Second
 			},
 			35 * time.Second,
 		},
@@ -109,8 +109,8 @@ func TestHealingEndsWhatLastsAndKeepsWhatCannotBeUndone(t *testing.T) {
 		"9s for 11s Freeze(beta/m1); 10s for 10s Rest(alpha); until 1m", healedAt(s, 20*time.Second).Line())
 }
 
-// run returns the record of a run with faults. m2 leads alpha until m1 takes over at 9 s; the watch moves from m2 to m3 at 12 s.
-func run(faults ...record.Fault) *record.Record {
+// recordWith returns the record of a run with faults. m2 leads alpha until m1 takes over at 9 s; the watch moves from m2 to m3 at 12 s.
+func recordWith(faults ...record.Fault) *record.Record {
 	rec := record.Empty()
 	rec.ManagerReady = time.Second
 	rec.Clusters = []record.Cluster{{Name: "alpha", Members: []string{"m1", "m2", "m3"}}, {Name: "beta", Members: []string{"m1"}}}
@@ -126,8 +126,8 @@ func run(faults ...record.Fault) *record.Record {
 	return rec
 }
 
-// during is a fault on members of a cluster.
-func during(text, cluster string, from, to time.Duration, on ...string) record.Fault {
+// recordedFault is a fault on members of a cluster.
+func recordedFault(text, cluster string, from, to time.Duration, on ...string) record.Fault {
 	name, _, _ := strings.Cut(text, "(")
 	return record.Fault{
 		Name: name, Text: text, On: on, Scope: record.Scope{Cluster: cluster}, From: from * time.Second,
@@ -135,8 +135,8 @@ func during(text, cluster string, from, to time.Duration, on ...string) record.F
 	}
 }
 
-// against is a fault between two groups.
-func against(f record.Fault, others ...string) record.Fault {
+// withAgainst is a fault between two groups.
+func withAgainst(f record.Fault, others ...string) record.Fault {
 	f.Against = others
 	return f
 }
@@ -151,7 +151,7 @@ func TestACauseIsSaidInOneSentenceAndHasAKind(t *testing.T) {
 	}{
 		"in force": {
 			"5s for 30s HangDisk(alpha/leader)",
-			[]record.Fault{during("HangDisk(alpha/m2)", "alpha", 6, 36, "m2")},
+			[]record.Fault{recordedFault("HangDisk(alpha/m2)", "alpha", 6, 36, "m2")},
 			12300 * time.Millisecond,
 			"From 12.3s on (13.300s in the transcript) healing everything no longer prevents it: alpha/m1 led, the watch was on " +
 				"alpha/m3, HangDisk(alpha/m2) in force for 7.3s.",
@@ -160,8 +160,8 @@ func TestACauseIsSaidInOneSentenceAndHasAKind(t *testing.T) {
 		"two, in two clusters, and a third that is over": {
 			"2s for 1s Reset(alpha/m3); 10s for 30s Freeze(alpha/m3); 11s Kill(beta/m1)",
 			[]record.Fault{
-				during("Reset(alpha/m3)", "alpha", 3, 4, "m3"), during("Freeze(alpha/m3)", "alpha", 11, 41, "m3"),
-				during("Kill(beta/m1)", "beta", 12, -1, "m1"),
+				recordedFault("Reset(alpha/m3)", "alpha", 3, 4, "m3"), recordedFault("Freeze(alpha/m3)", "alpha", 11, 41, "m3"),
+				recordedFault("Kill(beta/m1)", "beta", 12, -1, "m1"),
 			},
 			13 * time.Second,
 			"From 13.0s on (14.000s in the transcript) healing everything no longer prevents it: alpha/m1 led, the watch " +
@@ -171,15 +171,15 @@ func TestACauseIsSaidInOneSentenceAndHasAKind(t *testing.T) {
 		},
 		"just begun, and healed at that instant": {
 			"5s for 1s Partition([alpha/m2 alpha/m1], [alpha/m3])",
-			[]record.Fault{against(during("Partition([alpha/m2 alpha/m1], [alpha/m3])", "alpha", 6, 7, "m2", "m1"), "m3")},
-			5*time.Second + moment,
+			[]record.Fault{withAgainst(recordedFault("Partition([alpha/m2 alpha/m1], [alpha/m3])", "alpha", 6, 7, "m2", "m1"), "m3")},
+			5*time.Second + epsilon,
 			"From 5.0s on (6.001s in the transcript) healing everything no longer prevents it: alpha/m2 led, the watch was on alpha/m2, " +
 				"Partition([alpha/m2 alpha/m1], [alpha/m3]) just begun.",
 			"Partition of a follower, the watched leader",
 		},
 		"over": {
 			"5s for 1s SlowDisk(alpha/m1, 50ms); 7s Compact(alpha)",
-			[]record.Fault{during("SlowDisk(alpha/m1, 50ms)", "alpha", 6, 7, "m1"), during("Compact(alpha)", "alpha", 8, 8)},
+			[]record.Fault{recordedFault("SlowDisk(alpha/m1, 50ms)", "alpha", 6, 7, "m1"), recordedFault("Compact(alpha)", "alpha", 8, 8)},
 			9 * time.Second,
 			"From 9.0s on (10.000s in the transcript) healing everything no longer prevents it: alpha/m1 led, the watch was on " +
 				"alpha/m2, Compact(alpha) 2.0s before.",
@@ -187,14 +187,14 @@ func TestACauseIsSaidInOneSentenceAndHasAKind(t *testing.T) {
 		},
 		"two that have just begun, of which one is over at once": {
 			"5s for 1s Reset(alpha/m2); 5s Compact(alpha)",
-			[]record.Fault{during("Reset(alpha/m2)", "alpha", 6, 7, "m2"), during("Compact(alpha)", "alpha", 6, 6)},
-			5*time.Second + moment,
+			[]record.Fault{recordedFault("Reset(alpha/m2)", "alpha", 6, 7, "m2"), recordedFault("Compact(alpha)", "alpha", 6, 6)},
+			5*time.Second + epsilon,
 			"From 5.0s on (6.001s in the transcript) healing everything no longer prevents it: alpha/m2 led, the watch was on alpha/m2, " +
 				"Reset(alpha/m2) just begun, Compact(alpha) just begun.",
 			"Reset on the watched leader and Compact",
 		},
 		"a reload": {
-			"5s Apply(beta)", nil, 5*time.Second + moment,
+			"5s Apply(beta)", nil, 5*time.Second + epsilon,
 			"From 5.0s on (6.001s in the transcript) healing everything no longer prevents it: alpha/m2 led, the watch was on " +
 				"alpha/m2, Apply(beta) just begun.",
 			"a reload that removes a cluster",
@@ -207,9 +207,9 @@ func TestACauseIsSaidInOneSentenceAndHasAKind(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r, err := pure(func(schedule.Schedule) bool { return true })(t.Context(), schedule.Schedule{})
+			r, err := fakeTry(func(schedule.Schedule) bool { return true })(t.Context(), schedule.Schedule{})
 			require.NoError(t, err)
-			r.Record = run(c.faults...)
+			r.Record = recordWith(c.faults...)
 			cause := explain(parse(t, start+c.steps), r, c.from)
 			require.Equal(t, c.text, cause.Text)
 			require.Equal(t, c.kind, cause.Kind)

@@ -11,8 +11,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/schedule"
 )
 
-// needsNoFault returns the cause of a failure that happens even if everything is healed before anything has begun.
-func needsNoFault(s schedule.Schedule) Cause {
+// noFaultCause returns the cause of a failure that happens even if everything is healed before anything has begun.
+func noFaultCause(s schedule.Schedule) Cause {
 	text := "No healing prevents it: the failure needs no fault."
 	if len(s.Steps) > 0 { // shrinking hit its limit, so unneeded steps remain
 		text = "No healing prevents it: it happens without any of the steps."
@@ -20,48 +20,48 @@ func needsNoFault(s schedule.Schedule) Cause {
 	return Cause{Text: text, Kind: "no fault"}
 }
 
-// happened is something that a schedule did before the instant of the cause.
-type happened struct {
+// event is a fault, rest or reload that began before the instant of the cause.
+type event struct {
 	text, kind string // in the sentence, and in the key
 	cluster    string
 	from, to   time.Duration
-	// counts means that it was in force, or had just begun.
-	counts bool
+	// active means that it was in force, or had just begun.
+	active bool
 }
 
 // explain puts the cause into words. from is an instant of the schedule.
 func explain(s schedule.Schedule, r *harness.Result, from time.Duration) Cause {
 	rec := r.Record
 	at := rec.ManagerReady + from
-	var all []happened
+	var all []event
 	for _, f := range rec.Faults {
 		if f.From < at {
 			// A fault that ends at this instant is the one that is healed.
-			all = append(all, happened{f.Text, kindOf(rec, f), f.Scope.Cluster, f.From, f.To, f.To < 0 || f.To >= at ||
+			all = append(all, event{f.Text, kindOf(rec, f), f.Scope.Cluster, f.From, f.To, f.To < 0 || f.To >= at ||
 				justBegun(f.From, at)})
 		}
 	}
 	for _, rest := range rec.Rests {
 		if rest.From < at && restedBySchedule(s, rec, rest) {
-			all = append(all, happened{"Rest(" + rest.Cluster + ")", "Rest", rest.Cluster, rest.From, rest.To, rest.To < 0 ||
+			all = append(all, event{"Rest(" + rest.Cluster + ")", "Rest", rest.Cluster, rest.From, rest.To, rest.To < 0 ||
 				rest.To >= at || justBegun(rest.From, at)})
 		}
 	}
 	all = append(all, reloads(s, rec, from)...)
-	slices.SortStableFunc(all, func(a, b happened) int { return int(a.from - b.from) })
+	slices.SortStableFunc(all, func(a, b event) int { return int(a.from - b.from) })
 
-	told := slices.DeleteFunc(slices.Clone(all), func(h happened) bool { return !h.counts })
-	over := len(told) == 0
+	relevant := slices.DeleteFunc(slices.Clone(all), func(h event) bool { return !h.active })
+	over := len(relevant) == 0
 	if over {
 		last := time.Duration(-1)
 		for _, h := range all {
 			last = max(last, h.to)
 		}
-		told = slices.DeleteFunc(all, func(h happened) bool { return h.to != last })
+		relevant = slices.DeleteFunc(all, func(h event) bool { return h.to != last })
 	}
 	cause := Cause{From: from}
 	var clusters, situation, what, kinds []string
-	for _, h := range told {
+	for _, h := range relevant {
 		if !slices.Contains(clusters, h.cluster) {
 			clusters = append(clusters, h.cluster)
 			situation = append(situation, rec.Places(h.cluster, at))
@@ -80,35 +80,35 @@ func explain(s schedule.Schedule, r *harness.Result, from time.Duration) Cause {
 			kinds = append(kinds, h.kind)
 		}
 	}
-	if len(told) == 0 {
+	if len(relevant) == 0 {
 		situation = append(situation, rec.Places(s.Clusters[0].Name, at))
 		kinds = append(kinds, "no fault")
 	}
 	cause.Text = fmt.Sprintf("From %s on (%s in the transcript) healing everything no longer prevents it: %s.",
 		seconds(from), record.Stamp(at), strings.Join(append(situation, what...), ", "))
 	cause.Kind = strings.Join(kinds, " and ")
-	if over && len(told) > 0 {
+	if over && len(relevant) > 0 {
 		cause.Kind = "after " + cause.Kind
 	}
 	return cause
 }
 
 // justBegun reports whether from is immediately before at, which means that the search for the cause ended at the start of a step.
-func justBegun(from, at time.Duration) bool { return at-from <= 2*moment }
+func justBegun(from, at time.Duration) bool { return at-from <= 2*epsilon }
 
 // reloads returns the reloads that the schedule carried out before an instant.
-func reloads(s schedule.Schedule, rec *record.Record, before time.Duration) []happened {
+func reloads(s schedule.Schedule, rec *record.Record, before time.Duration) []event {
 	var managed []string
 	for _, c := range s.Clusters {
 		managed = append(managed, c.Name)
 	}
-	var list []happened
+	var list []event
 	for _, step := range s.Steps {
 		apply, ok := step.Action.(schedule.Apply)
 		if !ok || step.At >= before {
 			continue
 		}
-		added, removed := missing(apply.Names, managed), missing(managed, apply.Names)
+		added, removed := difference(apply.Names, managed), difference(managed, apply.Names)
 		kind := "a reload of the same clusters"
 		switch {
 		case len(added) > 0 && len(removed) > 0:
@@ -121,13 +121,13 @@ func reloads(s schedule.Schedule, rec *record.Record, before time.Duration) []ha
 		cluster := append(append(removed, added...), apply.Names...)[0]
 		managed = apply.Names
 		at := rec.ManagerReady + step.At
-		list = append(list, happened{apply.String(), kind, cluster, at, at, justBegun(at, rec.ManagerReady+before)})
+		list = append(list, event{apply.String(), kind, cluster, at, at, justBegun(at, rec.ManagerReady+before)})
 	}
 	return list
 }
 
-// missing returns the names of one list that another does not contain.
-func missing(from, in []string) []string {
+// difference returns the names of one list that another does not contain.
+func difference(from, in []string) []string {
 	return slices.DeleteFunc(slices.Clone(from), func(name string) bool { return slices.Contains(in, name) })
 }
 

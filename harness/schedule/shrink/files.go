@@ -17,8 +17,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/schedule"
 )
 
-// file adds the run and the comments that the shrunk schedule needs as a standalone file.
-func (f Found) file(s schedule.Schedule) schedule.Schedule {
+// annotate adds the run and the comments that the shrunk schedule needs as a standalone file.
+func (f Found) annotate(s schedule.Schedule) schedule.Schedule {
 	r := f.Result
 	s.Run = schedule.Run{Manager: r.Manager, Workload: r.Workload, Seed: r.Seed, Fails: f.Oracle}
 	s.About = append(s.About, f.Oracle+" fails: "+f.evidence())
@@ -34,12 +34,12 @@ func (f Found) evidence() string {
 	return strings.Join(strings.FieldsFunc(first, func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) }), " ")
 }
 
-var notInNames = regexp.MustCompile(`[^a-z0-9]+`)
+var unsafeNameChars = regexp.MustCompile(`[^a-z0-9]+`)
 
-// name returns the base name of the failure's files: check, manager and seed.
-func (f Found) name() string {
+// baseName returns the base name of the failure's files: check, manager and seed.
+func (f Found) baseName() string {
 	name := strings.ToLower(fmt.Sprintf("%s-%s-%d", f.Oracle, f.Result.Manager, f.Result.Seed))
-	return strings.Trim(notInNames.ReplaceAllString(name, "-"), "-")
+	return strings.Trim(unsafeNameChars.ReplaceAllString(name, "-"), "-")
 }
 
 //go:embed test.go.tmpl
@@ -48,10 +48,10 @@ var testText string
 var testTemplate = template.Must(template.New("test").Parse(testText))
 
 // GoTest returns a test file that reruns the schedule. The user has to fill in the candidate, which cannot be named here.
-func (f Found) GoTest() []byte { return f.goTest("schedules", f.name()) }
+func (f Found) GoTest() []byte { return f.goTest("schedules", f.baseName()) }
 
 // goTest is [Found.GoTest] for the folder of a package, and files with a base name.
-func (f Found) goTest(of, base string) []byte {
+func (f Found) goTest(pkg, base string) []byte {
 	engine, etcd, _ := strings.Cut(f.Result.Engine, " ")
 	call := map[string]string{
 		"virtual":  fmt.Sprintf("virtual.New(t, %d)", f.Result.Seed),
@@ -62,15 +62,15 @@ func (f Found) goTest(of, base string) []byte {
 		call = fmt.Sprintf("process.Engine{Binary: %q}", etcd)
 	}
 	name := ""
-	for word := range strings.SplitSeq(f.name(), "-") {
+	for word := range strings.SplitSeq(f.baseName(), "-") {
 		name += strings.ToUpper(word[:1]) + word[1:]
 	}
-	name += strings.ReplaceAll(strings.TrimPrefix(base, f.name()), "-", "_")
+	name += strings.ReplaceAll(strings.TrimPrefix(base, f.baseName()), "-", "_")
 	run := f.Schedule
 	run.About, run.Run = nil, schedule.Run{}
 	var text bytes.Buffer
 	if err := testTemplate.Execute(&text, map[string]any{
-		"Of": of, "Name": name, "Slug": base, "About": f.Schedule.About, "Schedule": run.String(), "Oracle": f.Oracle,
+		"Of": pkg, "Name": name, "Slug": base, "About": f.Schedule.About, "Schedule": run.String(), "Oracle": f.Oracle,
 		"Manager":  f.Result.Manager,
 		"Workload": f.Result.Workload, "Seed": f.Result.Seed, "Package": engine, "Engine": call,
 	}); err != nil {
@@ -89,14 +89,14 @@ func (f Found) Write(dir string) (file string, err error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return "", err
 	}
-	of := "schedules"
-	if there, _ := build.ImportDir(dir, 0); there.Name != "" { // a folder holds only one package
-		of = there.Name
+	pkg := "schedules"
+	if existing, _ := build.ImportDir(dir, 0); existing.Name != "" { // a folder holds only one package
+		pkg = existing.Name
 	}
 	text := []byte(f.Schedule.String())
-	for base, n := f.name(), 2; ; base, n = fmt.Sprintf("%s-%d", f.name(), n), n+1 {
+	for base, n := f.baseName(), 2; ; base, n = fmt.Sprintf("%s-%d", f.baseName(), n), n+1 {
 		file = filepath.Join(dir, base+".txt")
-		testFile, test := filepath.Join(dir, strings.ReplaceAll(base, "-", "_")+"_test.go"), f.goTest(of, base)
+		testFile, test := filepath.Join(dir, strings.ReplaceAll(base, "-", "_")+"_test.go"), f.goTest(pkg, base)
 		if whole.Differs(file, text) || whole.Differs(testFile, test) {
 			continue
 		}

@@ -13,34 +13,34 @@ import (
 // dropSteps leaves out steps: all, then halves, quarters and so on, then adjacent pairs, then single ones. Afterwards no single step can be
 // left out.
 func (x *search) dropSteps() {
-	none := without(x.best, 0, len(x.best.Steps))
-	none.Until = max(none.Until, calm)
+	none := withoutSteps(x.best, 0, len(x.best.Steps))
+	none.Until = max(none.Until, minRunLength)
 	asLong := none
 	asLong.Until = x.best.End()
-	if len(x.best.Steps) > 0 && x.first(none, asLong) >= 0 {
+	if len(x.best.Steps) > 0 && x.tryFirst(none, asLong) >= 0 {
 		return
 	}
 	for size := (len(x.best.Steps) + 1) / 2; size > 2; size = (size + 1) / 2 {
 		x.dropWindows(size, size)
 	}
 	x.dropWindows(2, 1)
-	for before := -1; before != len(x.best.Steps) && !x.over(); {
+	for before := -1; before != len(x.best.Steps) && !x.stopped(); {
 		before = len(x.best.Steps)
 		x.dropWindows(1, 1)
 	}
 }
 
-// calm is the minimum length of a run without steps. A zero-length run would show nothing.
-const calm = time.Second
+// minRunLength is the minimum length of a run without steps. A zero-length run would show nothing.
+const minRunLength = time.Second
 
 // dropWindows tries to remove size consecutive steps, starting at every stride-th step.
 func (x *search) dropWindows(size, stride int) {
 	for from := 0; from < len(x.best.Steps); {
 		var candidates []schedule.Schedule
 		for i := from; i < len(x.best.Steps); i += stride {
-			candidates = append(candidates, without(x.best, i, min(i+size, len(x.best.Steps))))
+			candidates = append(candidates, withoutSteps(x.best, i, min(i+size, len(x.best.Steps))))
 		}
-		i := x.first(candidates...)
+		i := x.tryFirst(candidates...)
 		if i < 0 {
 			return
 		}
@@ -48,8 +48,8 @@ func (x *search) dropWindows(size, stride int) {
 	}
 }
 
-// without returns the schedule without the steps from an index up to another.
-func without(s schedule.Schedule, from, to int) schedule.Schedule {
+// withoutSteps returns the schedule without the steps from an index up to another.
+func withoutSteps(s schedule.Schedule, from, to int) schedule.Schedule {
 	s.Steps = slices.Delete(slices.Clone(s.Steps), from, to)
 	return s
 }
@@ -58,7 +58,7 @@ func without(s schedule.Schedule, from, to int) schedule.Schedule {
 func (x *search) dropClusters() {
 	for i := len(x.best.Clusters) - 1; i >= 0; i-- {
 		if len(x.best.Clusters) > 1 {
-			x.smaller(withoutCluster(x.best, x.best.Clusters[i].Name))
+			x.tryCandidate(withoutCluster(x.best, x.best.Clusters[i].Name))
 		}
 	}
 }
@@ -91,32 +91,32 @@ func (x *search) simplifyClusters() {
 	for i := len(x.best.Watch) - 1; i >= 0 && len(x.best.Watch) > 1; i-- {
 		s := x.best
 		s.Watch = slices.Delete(slices.Clone(s.Watch), i, i+1)
-		x.smaller(s)
+		x.tryCandidate(s)
 	}
 	for i := range x.best.Clusters {
 		var fewer []schedule.Schedule
 		for n := 1; n < x.best.Clusters[i].Members; n += 2 {
-			fewer = append(fewer, ofSize(x.best, i, n))
+			fewer = append(fewer, withClusterSize(x.best, i, n))
 		}
-		x.first(fewer...)
-		x.change(i, func(c *harness.Spec) { c.TLS, c.Auth = false, false })
-		x.change(i, func(c *harness.Spec) { c.TLS = false })
-		x.change(i, func(c *harness.Spec) { c.Auth = false })
+		x.tryFirst(fewer...)
+		x.tryClusterChange(i, func(c *harness.Spec) { c.TLS, c.Auth = false, false })
+		x.tryClusterChange(i, func(c *harness.Spec) { c.TLS = false })
+		x.tryClusterChange(i, func(c *harness.Spec) { c.Auth = false })
 	}
 }
 
-// change tries a change to a cluster.
-func (x *search) change(i int, to func(*harness.Spec)) {
+// tryClusterChange tries a change to a cluster.
+func (x *search) tryClusterChange(i int, to func(*harness.Spec)) {
 	s := x.best
 	s.Clusters = slices.Clone(s.Clusters)
 	to(&s.Clusters[i])
 	if s.Clusters[i] != x.best.Clusters[i] {
-		x.smaller(s)
+		x.tryCandidate(s)
 	}
 }
 
-// ofSize returns the schedule with n members in a cluster. References to removed members move to remaining ones.
-func ofSize(s schedule.Schedule, cluster, n int) schedule.Schedule {
+// withClusterSize returns the schedule with n members in a cluster. References to removed members move to remaining ones.
+func withClusterSize(s schedule.Schedule, cluster, n int) schedule.Schedule {
 	s.Clusters = slices.Clone(s.Clusters)
 	s.Clusters[cluster].Members = n
 	member := regexp.MustCompile(`\b` + regexp.QuoteMeta(s.Clusters[cluster].Name) + `/m([0-9]+)\b`)

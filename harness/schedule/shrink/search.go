@@ -14,8 +14,8 @@ type search struct {
 	ctx context.Context
 	// fails reports whether a run fails as the first one did.
 	fails func(*harness.Result) bool
-	// known caches the outcomes of schedules, keyed by their text.
-	known map[string]*outcome
+	// cache caches the outcomes of schedules, keyed by their text.
+	cache map[string]*outcome
 	// tries counts the schedules whose outcome was asked for. Those that were only run ahead do not count, so tries does not depend on
 	// AtOnce.
 	tries int
@@ -33,23 +33,23 @@ type outcome struct {
 	counted bool
 }
 
-// over reports whether the search must stop.
-func (x *search) over() bool { return x.ctx.Err() != nil || x.limited && !x.unlimited }
+// stopped reports whether the search must stop.
+func (x *search) stopped() bool { return x.ctx.Err() != nil || x.limited && !x.unlimited }
 
-// first returns the index of the first of several candidates that fails, and makes it the best; -1 if none fails.
-func (x *search) first(candidates ...schedule.Schedule) int {
+// tryFirst returns the index of the first of several candidates that fails, and makes it the best; -1 if none fails.
+func (x *search) tryFirst(candidates ...schedule.Schedule) int {
 	for i := range candidates {
-		x.ahead(candidates[i:]...)
-		if x.smaller(candidates[i]) {
+		x.prefetch(candidates[i:]...)
+		if x.tryCandidate(candidates[i]) {
 			return i
 		}
 	}
 	return -1
 }
 
-// smaller reports whether a candidate fails, and makes it the best if it does.
-func (x *search) smaller(candidate schedule.Schedule) bool {
-	o := x.ask(candidate)
+// tryCandidate reports whether a candidate fails, and makes it the best if it does.
+func (x *search) tryCandidate(candidate schedule.Schedule) bool {
+	o := x.evaluate(candidate)
 	if o == nil {
 		return false
 	}
@@ -58,47 +58,47 @@ func (x *search) smaller(candidate schedule.Schedule) bool {
 		x.best, x.result = candidate, o.result
 		o.result = nil
 	}
-	x.tell(took)
+	x.reportProgress(took)
 	return took
 }
 
-// still reports whether a schedule fails. Unlike smaller, it changes nothing.
-func (x *search) still(s schedule.Schedule) bool {
-	o := x.ask(s)
-	x.tell(false)
+// stillFails reports whether a schedule fails. Unlike smaller, it changes nothing.
+func (x *search) stillFails(s schedule.Schedule) bool {
+	o := x.evaluate(s)
+	x.reportProgress(false)
 	return o != nil && o.fails
 }
 
-// tell reports the progress.
-func (x *search) tell(smaller bool) {
+// reportProgress reports the progress.
+func (x *search) reportProgress(smaller bool) {
 	if x.Progress != nil {
 		x.Progress(Progress{Tries: x.tries, Best: x.best, Smaller: smaller, Cause: x.unlimited})
 	}
 }
 
-// ask returns the outcome of a schedule, running it if necessary. It returns nil if the schedule is invalid or the limit has been reached.
-func (x *search) ask(s schedule.Schedule) *outcome {
-	text, ok := check(s)
+// evaluate returns the outcome of a schedule, running it if necessary. It returns nil if the schedule is invalid or the limit has been reached.
+func (x *search) evaluate(s schedule.Schedule) *outcome {
+	text, ok := validText(s)
 	if !ok || x.ctx.Err() != nil {
 		return nil
 	}
-	if o := x.known[text]; o == nil || !o.counted {
+	if o := x.cache[text]; o == nil || !o.counted {
 		if x.tries >= x.Limit && !x.unlimited {
 			x.limited = true
 			return nil
 		}
 		x.tries++
 	}
-	x.ahead(s)
-	o := x.known[text]
+	x.prefetch(s)
+	o := x.cache[text]
 	if o != nil {
 		o.counted = true
 	}
 	return o
 }
 
-// check returns the text of a schedule, or false if it cannot be run. Runs parse that text, so anything it omits is lost.
-func check(s schedule.Schedule) (string, bool) {
+// validText returns the text of a schedule, or false if it cannot be run. Runs parse that text, so anything it omits is lost.
+func validText(s schedule.Schedule) (string, bool) {
 	if len(s.Clusters) == 0 || len(s.Watch) == 0 {
 		return "", false
 	}
@@ -107,9 +107,9 @@ func check(s schedule.Schedule) (string, bool) {
 	return text, err == nil && read.String() == text
 }
 
-// ahead runs the first schedules whose outcomes are not known, up to AtOnce of them. It blocks until they are done.
-func (x *search) ahead(candidates ...schedule.Schedule) {
-	if x.over() {
+// prefetch runs the first schedules whose outcomes are not known, up to AtOnce of them. It blocks until they are done.
+func (x *search) prefetch(candidates ...schedule.Schedule) {
+	if x.stopped() {
 		return
 	}
 	type running struct {
@@ -120,7 +120,7 @@ func (x *search) ahead(candidates ...schedule.Schedule) {
 	var now []*running
 	begun := map[string]bool{}
 	for _, s := range candidates[:min(len(candidates), x.AtOnce)] {
-		if text, ok := check(s); ok && x.known[text] == nil && !begun[text] {
+		if text, ok := validText(s); ok && x.cache[text] == nil && !begun[text] {
 			begun[text] = true
 			now = append(now, &running{text: text, s: s})
 		}
@@ -132,7 +132,7 @@ func (x *search) ahead(candidates ...schedule.Schedule) {
 	all.Wait()
 	for _, r := range now {
 		if r.o != nil {
-			x.known[r.text] = r.o
+			x.cache[r.text] = r.o
 		}
 	}
 }

@@ -83,16 +83,16 @@ func (e *DoesNotFailError) Error() string {
 	return fmt.Sprintf("the schedule does not fail %s or any other check: there is nothing to shrink", e.Oracle)
 }
 
-// usualLimit is the default Limit.
-const usualLimit = 400
+// defaultLimit is the default Limit.
+const defaultLimit = 400
 
 // Shrink runs the schedule, shrinks it while the named check still reports the same finding, and finds the cause. An empty name means the
 // first check that fails. The check's first finding is the one preserved. Shrink blocks until it is done or ctx ends. If the check does not
 // fail to begin with, the error is a [DoesNotFailError]. If ctx ends, Shrink returns ctx's error and the best result so far, which may be
 // empty.
 func (h Shrinker) Shrink(ctx context.Context, s schedule.Schedule, oracle string) (Found, error) {
-	h.AtOnce, h.Limit = max(h.AtOnce, 1), cmp.Or(h.Limit, usualLimit)
-	first, err := h.begin(ctx, s, oracle)
+	h.AtOnce, h.Limit = max(h.AtOnce, 1), cmp.Or(h.Limit, defaultLimit)
+	first, err := h.runOriginal(ctx, s, oracle)
 	switch {
 	case ctx.Err() != nil:
 		return Found{}, ctx.Err()
@@ -110,20 +110,20 @@ func (h Shrinker) Shrink(ctx context.Context, s schedule.Schedule, oracle string
 	}
 	found := Found{Oracle: oracle}
 	found.Finding = found.verdict(first).Finding
-	x := &search{Shrinker: h, ctx: ctx, fails: found.Fails, known: map[string]*outcome{}}
+	x := &search{Shrinker: h, ctx: ctx, fails: found.Fails, cache: map[string]*outcome{}}
 	s.About, s.Run.Fails = nil, oracle
 	x.best, x.result, x.tries = s, first, 1
-	x.known[s.String()] = &outcome{fails: true, counted: true}
+	x.cache[s.String()] = &outcome{fails: true, counted: true}
 	x.shrink()
 	limited := x.limited
 	cause := x.cause()
 	found.Result, found.Tries, found.Limited, found.Cause = x.result, x.tries, limited, cause
-	found.Schedule = found.file(x.best)
+	found.Schedule = found.annotate(x.best)
 	return found, ctx.Err()
 }
 
-// begin runs the original schedule until it fails, at most 1+Confirm times.
-func (h Shrinker) begin(ctx context.Context, s schedule.Schedule, oracle string) (r *harness.Result, err error) {
+// runOriginal runs the original schedule until it fails, at most 1+Confirm times.
+func (h Shrinker) runOriginal(ctx context.Context, s schedule.Schedule, oracle string) (r *harness.Result, err error) {
 	for range 1 + h.Confirm {
 		r, err = h.Try(ctx, s)
 		if err != nil || fails(r, oracle) || oracle == "" && r.Outcome == record.Failed {
@@ -163,7 +163,7 @@ func (x *search) shrink() {
 		x.dropClusters()
 		x.simplifyClusters()
 		x.shorten()
-		if x.best.String() == before || x.over() {
+		if x.best.String() == before || x.stopped() {
 			return
 		}
 	}

@@ -21,8 +21,8 @@ import (
 
 const oracle = "freshness"
 
-// pure makes a Try that runs nothing: the check fails if a schedule is bad.
-func pure(bad func(schedule.Schedule) bool) Try {
+// fakeTry makes a Try that runs nothing: the check fails if a schedule is bad.
+func fakeTry(bad func(schedule.Schedule) bool) Try {
 	return func(_ context.Context, s schedule.Schedule) (*harness.Result, error) {
 		r := &harness.Result{
 			Outcome: record.Passed, Engine: "virtual", Manager: "naive", Workload: "tidb", Seed: 17,
@@ -49,8 +49,8 @@ func parse(t *testing.T, text string) schedule.Schedule {
 	return s
 }
 
-// step finds the step with an action.
-func step(s schedule.Schedule, action string) (schedule.Step, bool) {
+// findStep finds the step with an action.
+func findStep(s schedule.Schedule, action string) (schedule.Step, bool) {
 	i := slices.IndexFunc(s.Steps, func(step schedule.Step) bool { return step.Action.String() == action })
 	if i < 0 {
 		return schedule.Step{}, false
@@ -58,7 +58,7 @@ func step(s schedule.Schedule, action string) (schedule.Step, bool) {
 	return s.Steps[i], true
 }
 
-const messy = `# a night in May
+const largeSchedule = `# a night in May
 cluster alpha 5 tls
 cluster beta 3 auth
 watch alpha/leader
@@ -82,7 +82,7 @@ func TestWhatIsNotNeededIsLeftOut(t *testing.T) {
 		"one fault, for long enough": {
 			func(s schedule.Schedule) bool {
 				for _, step := range s.Steps {
-					if strings.HasPrefix(step.Action.String(), "HangDisk(alpha/m") && end(step, s.End())-step.At >= 9300*time.Millisecond {
+					if strings.HasPrefix(step.Action.String(), "HangDisk(alpha/m") && stepEnd(step, s.End())-step.At >= 9300*time.Millisecond {
 						return true
 					}
 				}
@@ -92,23 +92,23 @@ func TestWhatIsNotNeededIsLeftOut(t *testing.T) {
 		},
 		"two faults, one while the other lasts, with a majority": {
 			func(s schedule.Schedule) bool {
-				hang, hangs := step(s, "HangDisk(alpha/m1)")
-				freeze, freezes := step(s, "Freeze(alpha/m3)")
-				return hangs && freezes && s.Clusters[0].Members >= 3 && hang.At < freeze.At && freeze.At < end(hang, s.End())
+				hang, hangs := findStep(s, "HangDisk(alpha/m1)")
+				freeze, freezes := findStep(s, "Freeze(alpha/m3)")
+				return hangs && freezes && s.Clusters[0].Members >= 3 && hang.At < freeze.At && freeze.At < stepEnd(hang, s.End())
 			},
 			"cluster alpha 3\nwatch alpha/leader\n0s for 100ms HangDisk(alpha/m1)\n50ms for 100ms Freeze(alpha/m3)\n",
 		},
 		"what cannot be healed": {
 			func(s schedule.Schedule) bool {
-				_, compacted := step(s, "Compact(alpha)")
+				_, compacted := findStep(s, "Compact(alpha)")
 				return compacted && s.Clusters[0].TLS
 			},
 			"cluster alpha 1 tls\nwatch alpha/leader\n0s Compact(alpha)\n",
 		},
 		"a cluster that is taken away and given back": {
 			func(s schedule.Schedule) bool {
-				away, taken := step(s, "Apply(alpha)")
-				back, given := step(s, "Apply(alpha, beta)")
+				away, taken := findStep(s, "Apply(alpha)")
+				back, given := findStep(s, "Apply(alpha, beta)")
 				return taken && given && back.At-away.At >= 2*time.Second
 			},
 			"cluster alpha 1\ncluster beta 1\nwatch alpha/leader\n0s Apply(alpha)\n2s Apply(alpha, beta)\n",
@@ -120,11 +120,11 @@ func TestWhatIsNotNeededIsLeftOut(t *testing.T) {
 		"nothing": {func(schedule.Schedule) bool { return true }, "cluster alpha 1\nwatch alpha/leader\nuntil 1s\n"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := parse(t, messy)
+			s := parse(t, largeSchedule)
 			if name == "two faults, one while the other lasts, with a majority" {
-				s = parse(t, strings.ReplaceAll(messy, "alpha/m4", "alpha/m1"))
+				s = parse(t, strings.ReplaceAll(largeSchedule, "alpha/m4", "alpha/m1"))
 			}
-			found, err := shrinkWith(t.Context(), s, oracle, pure(c.bad))
+			found, err := shrinkWith(t.Context(), s, oracle, fakeTry(c.bad))
 			require.NoError(t, err)
 			got := found.Schedule
 			got.About, got.Run = nil, schedule.Run{}
@@ -136,8 +136,8 @@ func TestWhatIsNotNeededIsLeftOut(t *testing.T) {
 	}
 }
 
-// drawn returns a schedule with up to nine steps. Some are needed for the failure, each with its own minimum length.
-func drawn(r *rand.Rand) (text string, bad func(schedule.Schedule) bool) {
+// randomSchedule returns a schedule with up to nine steps. Some are needed for the failure, each with its own minimum length.
+func randomSchedule(r *rand.Rand) (text string, bad func(schedule.Schedule) bool) {
 	var b strings.Builder
 	fmt.Fprintf(&b, "cluster alpha %d\ncluster beta 3\n", 1+2*r.IntN(3))
 	needed := map[string]time.Duration{}
@@ -154,7 +154,7 @@ func drawn(r *rand.Rand) (text string, bad func(schedule.Schedule) bool) {
 	}
 	return b.String(), func(s schedule.Schedule) bool {
 		for action, length := range needed {
-			if found, there := step(s, action); !there || found.For < length {
+			if found, there := findStep(s, action); !there || found.For < length {
 				return false
 			}
 		}
@@ -165,15 +165,15 @@ func drawn(r *rand.Rand) (text string, bad func(schedule.Schedule) bool) {
 func TestTheResultFailsAndNoStepOfItCanBeLeftOut(t *testing.T) {
 	slow.Test(t)
 	for seed := range uint64(300) {
-		text, bad := drawn(rand.New(rand.NewPCG(seed, 0)))
+		text, bad := randomSchedule(rand.New(rand.NewPCG(seed, 0)))
 		s := parse(t, text)
-		found, err := shrinkWith(t.Context(), s, oracle, pure(bad))
+		found, err := shrinkWith(t.Context(), s, oracle, fakeTry(bad))
 		require.NoError(t, err)
 		require.True(t, bad(found.Schedule), text)
 		require.False(t, found.Limited, text)
 		require.LessOrEqual(t, found.Schedule.End(), max(s.End(), time.Second))
 		for i := range found.Schedule.Steps {
-			require.False(t, bad(without(found.Schedule, i, i+1)), "%s\n%s", text, found.Schedule)
+			require.False(t, bad(withoutSteps(found.Schedule, i, i+1)), "%s\n%s", text, found.Schedule)
 		}
 		again, err := schedule.Parse(found.Schedule.String())
 		require.NoError(t, err)
@@ -184,7 +184,7 @@ func TestTheResultFailsAndNoStepOfItCanBeLeftOut(t *testing.T) {
 func TestTheResultDoesNotDependOnHowManyRunsGoOnAtOnce(t *testing.T) {
 	slow.Test(t)
 	for seed := range uint64(50) {
-		text, bad := drawn(rand.New(rand.NewPCG(seed, 0)))
+		text, bad := randomSchedule(rand.New(rand.NewPCG(seed, 0)))
 		var results []string
 		for _, atOnce := range []int{0, 2, 5} {
 			var now, most atomic.Int64
@@ -193,7 +193,7 @@ func TestTheResultDoesNotDependOnHowManyRunsGoOnAtOnce(t *testing.T) {
 				defer now.Add(-1)
 				for old := most.Load(); n > old && !most.CompareAndSwap(old, n); old = most.Load() {
 				}
-				return pure(bad)(ctx, s)
+				return fakeTry(bad)(ctx, s)
 			}
 			found, err := Shrinker{Try: try, AtOnce: atOnce}.Shrink(t.Context(), parse(t, text), "")
 			require.NoError(t, err)
@@ -207,20 +207,20 @@ func TestTheResultDoesNotDependOnHowManyRunsGoOnAtOnce(t *testing.T) {
 
 func TestNoScheduleIsRunTwiceAndTheLimitIsKept(t *testing.T) {
 	ran := map[string]int{}
-	bad := func(s schedule.Schedule) bool { _, hangs := step(s, "HangDisk(alpha/m4)"); return hangs }
+	bad := func(s schedule.Schedule) bool { _, hangs := findStep(s, "HangDisk(alpha/m4)"); return hangs }
 	try := func(ctx context.Context, s schedule.Schedule) (*harness.Result, error) {
 		require.NoError(t, s.Check())
 		ran[s.String()]++
-		return pure(bad)(ctx, s)
+		return fakeTry(bad)(ctx, s)
 	}
-	s := parse(t, messy)
+	s := parse(t, largeSchedule)
 	s.About = nil
 	_, err := shrinkWith(t.Context(), s, oracle, try)
 	require.NoError(t, err)
 	for text, n := range ran {
 		require.Equal(t, 1, n, text)
 	}
-	found, err := Shrinker{Try: pure(bad), Limit: 5}.Shrink(t.Context(), parse(t, messy), oracle)
+	found, err := Shrinker{Try: fakeTry(bad), Limit: 5}.Shrink(t.Context(), parse(t, largeSchedule), oracle)
 	require.NoError(t, err)
 	require.True(t, found.Limited)
 	require.True(t, bad(found.Schedule))
@@ -229,8 +229,8 @@ func TestNoScheduleIsRunTwiceAndTheLimitIsKept(t *testing.T) {
 }
 
 func TestWhatDoesNotFailIsNotShrunk(t *testing.T) {
-	s := parse(t, messy)
-	always, never := pure(func(schedule.Schedule) bool { return true }), pure(func(schedule.Schedule) bool { return false })
+	s := parse(t, largeSchedule)
+	always, never := fakeTry(func(schedule.Schedule) bool { return true }), fakeTry(func(schedule.Schedule) bool { return false })
 	_, err := shrinkWith(t.Context(), s, "leaks", always)
 	var passes *DoesNotFailError
 	require.ErrorAs(t, err, &passes)
@@ -249,8 +249,8 @@ func TestWhatDoesNotFailIsNotShrunk(t *testing.T) {
 }
 
 func TestARunThatCouldNotBeMadeDoesNotCountAsFailing(t *testing.T) {
-	bad := pure(func(schedule.Schedule) bool { return true })
-	found, err := shrinkWith(t.Context(), parse(t, messy), oracle, func(ctx context.Context, s schedule.Schedule) (*harness.Result, error) {
+	bad := fakeTry(func(schedule.Schedule) bool { return true })
+	found, err := shrinkWith(t.Context(), parse(t, largeSchedule), oracle, func(ctx context.Context, s schedule.Schedule) (*harness.Result, error) {
 		r, err := bad(ctx, s)
 		switch {
 		case len(s.Steps) == 0:
@@ -268,7 +268,7 @@ func TestARunThatCouldNotBeMadeDoesNotCountAsFailing(t *testing.T) {
 func TestTheWorstFindingOfAnOracleIsKept(t *testing.T) {
 	try := func(_ context.Context, s schedule.Schedule) (*harness.Result, error) {
 		r := &harness.Result{Outcome: record.Failed, Engine: "virtual", Record: record.Empty()}
-		if _, compacted := step(s, "Compact(alpha)"); compacted {
+		if _, compacted := findStep(s, "Compact(alpha)"); compacted {
 			r.Verdicts = append(r.Verdicts,
 				record.Verdict{Oracle: oracle, Outcome: record.Failed, Finding: "without an owner", Evidence: "for 45s"})
 		}
@@ -276,7 +276,7 @@ func TestTheWorstFindingOfAnOracleIsKept(t *testing.T) {
 			record.Verdict{Oracle: oracle, Outcome: record.Failed, Finding: "claimed wrongly", Evidence: "for 50ms"})
 		return r, nil
 	}
-	found, err := shrinkWith(t.Context(), parse(t, messy), "", try)
+	found, err := shrinkWith(t.Context(), parse(t, largeSchedule), "", try)
 	require.NoError(t, err)
 	require.Equal(t, "for 45s", found.Verdict().Evidence)
 	require.Equal(t, "cluster alpha 1; watch alpha/leader; 0s Compact(alpha)", found.Schedule.Line(), "the other finding needs no step")
@@ -284,31 +284,31 @@ func TestTheWorstFindingOfAnOracleIsKept(t *testing.T) {
 
 func TestWhatFailsByChanceIsNotKept(t *testing.T) {
 	ran := map[string]int{}
-	luck := pure(func(s schedule.Schedule) bool {
-		_, hangs := step(s, "HangDisk(alpha/m4)")
+	luck := fakeTry(func(s schedule.Schedule) bool {
+		_, hangs := findStep(s, "HangDisk(alpha/m4)")
 		ran[s.String()]++
 		return hangs || ran[s.String()] == 1 // the others fail only the first time
 	})
-	found, err := Shrinker{Try: luck, Confirm: 1}.Shrink(t.Context(), parse(t, messy), oracle)
+	found, err := Shrinker{Try: luck, Confirm: 1}.Shrink(t.Context(), parse(t, largeSchedule), oracle)
 	require.NoError(t, err)
-	_, hangs := step(found.Schedule, "HangDisk(alpha/m4)")
+	_, hangs := findStep(found.Schedule, "HangDisk(alpha/m4)")
 	require.True(t, hangs)
 }
 
 func TestAScheduleThatFailsOnlySometimesIsShrunk(t *testing.T) {
 	runs := 0
-	luck := pure(func(schedule.Schedule) bool { runs++; return runs > 1 })
-	_, err := Shrinker{Try: luck, Confirm: 1}.Shrink(t.Context(), parse(t, messy), oracle)
+	luck := fakeTry(func(schedule.Schedule) bool { runs++; return runs > 1 })
+	_, err := Shrinker{Try: luck, Confirm: 1}.Shrink(t.Context(), parse(t, largeSchedule), oracle)
 	require.NoError(t, err, "the second run fails")
 }
 
 // Steps are moved to the start while they are long: a short fault may do what a long one does only at the instant that was drawn.
 func TestAFaultThatMustBeLongOrComeInTimeBeginsAtOnce(t *testing.T) {
 	bad := func(s schedule.Schedule) bool {
-		hang, hangs := step(s, "HangDisk(alpha/m1)")
-		return hangs && (lastsFor(s, "HangDisk(alpha/m1)") >= 5*time.Second || hang.At >= 10*time.Second)
+		hang, hangs := findStep(s, "HangDisk(alpha/m1)")
+		return hangs && (stepLength(s, "HangDisk(alpha/m1)") >= 5*time.Second || hang.At >= 10*time.Second)
 	}
-	found, err := shrinkWith(t.Context(), parse(t, "cluster alpha 3; 12s for 20s HangDisk(alpha/m1)"), oracle, pure(bad))
+	found, err := shrinkWith(t.Context(), parse(t, "cluster alpha 3; 12s for 20s HangDisk(alpha/m1)"), oracle, fakeTry(bad))
 	require.NoError(t, err)
 	require.Equal(t, "cluster alpha 1; watch alpha/m1; 0s for 5s HangDisk(alpha/m1)", found.Schedule.Line())
 }
@@ -316,18 +316,18 @@ func TestAFaultThatMustBeLongOrComeInTimeBeginsAtOnce(t *testing.T) {
 func TestAnInterruptedShrinkingReturnsWhatItHas(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	bad := func(s schedule.Schedule) bool { _, hangs := step(s, "HangDisk(alpha/m4)"); return hangs }
-	tell := func(p Progress) {
+	bad := func(s schedule.Schedule) bool { _, hangs := findStep(s, "HangDisk(alpha/m4)"); return hangs }
+	progress := func(p Progress) {
 		if len(p.Best.Steps) == 1 {
 			cancel()
 		}
 	}
-	found, err := Shrinker{Try: pure(bad), Progress: tell}.Shrink(ctx, parse(t, messy), oracle)
+	found, err := Shrinker{Try: fakeTry(bad), Progress: progress}.Shrink(ctx, parse(t, largeSchedule), oracle)
 	require.ErrorIs(t, err, context.Canceled)
 	require.Len(t, found.Schedule.Steps, 1)
 	require.True(t, bad(found.Schedule))
 	require.Empty(t, found.Cause)
-	found, err = shrinkWith(ctx, parse(t, messy), oracle, pure(bad))
+	found, err = shrinkWith(ctx, parse(t, largeSchedule), oracle, fakeTry(bad))
 	require.ErrorIs(t, err, context.Canceled)
 	require.Nil(t, found.Result)
 }

@@ -11,18 +11,18 @@ import (
 func (x *search) shorten() {
 	least := time.Duration(0)
 	if len(x.best.Steps) == 0 {
-		least = calm
+		least = minRunLength
 	}
-	x.lower(least, func(s schedule.Schedule) time.Duration { return s.Until },
+	x.minimize(least, func(s schedule.Schedule) time.Duration { return s.Until },
 		func(s schedule.Schedule, to time.Duration) schedule.Schedule {
 			s.Until = to
 			return s
 		})
 	// A long fault has the same effect at most start times, but a short one may not. So move steps before shortening them.
 	for i := range x.best.Steps {
-		x.lower(0, func(s schedule.Schedule) time.Duration { return s.Steps[i].At - before(s, i) },
+		x.minimize(0, func(s schedule.Schedule) time.Duration { return s.Steps[i].At - previousStart(s, i) },
 			func(s schedule.Schedule, to time.Duration) schedule.Schedule {
-				earlier := s.Steps[i].At - before(s, i) - to
+				earlier := s.Steps[i].At - previousStart(s, i) - to
 				s.Steps = slices.Clone(s.Steps)
 				for k := i; k < len(s.Steps); k++ {
 					s.Steps[k].At -= earlier
@@ -32,30 +32,30 @@ func (x *search) shorten() {
 			})
 	}
 	for i := range x.best.Steps {
-		if !lasts(x.best.Steps[i].Action) {
-			x.set(i, 0)
+		if !hasDuration(x.best.Steps[i].Action) {
+			x.tryLength(i, 0)
 			continue
 		}
-		x.lower(shortest, func(s schedule.Schedule) time.Duration { return end(s.Steps[i], s.End()) - s.Steps[i].At },
+		x.minimize(minStepLength, func(s schedule.Schedule) time.Duration { return stepEnd(s.Steps[i], s.End()) - s.Steps[i].At },
 			func(s schedule.Schedule, to time.Duration) schedule.Schedule { return withLength(s, i, to) })
 	}
 }
 
-// shortest is the shortest length of a step that is tried.
-const shortest = 100 * time.Millisecond
+// minStepLength is the shortest length of a step that is tried.
+const minStepLength = 100 * time.Millisecond
 
-// before returns the start of the previous step, or zero for the first step.
-func before(s schedule.Schedule, i int) time.Duration {
+// previousStart returns the start of the previous step, or zero for the first step.
+func previousStart(s schedule.Schedule, i int) time.Duration {
 	if i == 0 {
 		return 0
 	}
 	return s.Steps[i-1].At
 }
 
-// set tries a new length for step i.
-func (x *search) set(i int, length time.Duration) {
+// tryLength tries a new length for step i.
+func (x *search) tryLength(i int, length time.Duration) {
 	if x.best.Steps[i].For != length {
-		x.smaller(withLength(x.best, i, length))
+		x.tryCandidate(withLength(x.best, i, length))
 	}
 }
 
@@ -65,8 +65,8 @@ func withLength(s schedule.Schedule, i int, length time.Duration) schedule.Sched
 	return s
 }
 
-// lasts reports whether an action lasts until it is undone.
-func lasts(a schedule.Action) bool {
+// hasDuration reports whether an action lasts until it is undone.
+func hasDuration(a schedule.Action) bool {
 	switch a := a.(type) {
 	case schedule.Inject:
 		return !a.Fault.Once()
@@ -76,23 +76,23 @@ func lasts(a schedule.Action) bool {
 	return false
 }
 
-// end returns when a step ends in a run of the given length.
-func end(step schedule.Step, run time.Duration) time.Duration {
+// stepEnd returns when a step ends in a run of the given length.
+func stepEnd(step schedule.Step, run time.Duration) time.Duration {
 	if step.For == 0 {
 		return max(run, step.At)
 	}
 	return step.At + step.For
 }
 
-// lower reduces one of the schedule's times to the smallest round value, not below least, that still fails. It tries the next smaller
+// minimize reduces one of the schedule's times to the smallest round value, not below least, that still fails. It tries the next smaller
 // value, then the smallest, then bisects, assuming that all larger values fail too. If they do not, the result may not be minimal, but it
 // still fails.
-func (x *search) lower(
+func (x *search) minimize(
 	least time.Duration, of func(schedule.Schedule) time.Duration, with func(schedule.Schedule, time.Duration) schedule.Schedule,
 ) {
 	// with changes the schedule as it is now, whatever the value is by then.
 	set := func(to time.Duration) schedule.Schedule { return with(x.best, to) }
-	if now := of(x.best); now <= least || !x.smaller(set(max(least, roundDown(now)))) {
+	if now := of(x.best); now <= least || !x.tryCandidate(set(max(least, roundDown(now)))) {
 		return
 	}
 	var values []time.Duration
@@ -101,15 +101,15 @@ func (x *search) lower(
 	}
 	slices.Reverse(values)
 	from, to := 0, len(values)
-	for mid := 0; from < to && !x.over(); mid = (from + to) / 2 {
+	for mid := 0; from < to && !x.stopped(); mid = (from + to) / 2 {
 		likely := []schedule.Schedule{set(values[mid])}
 		for _, next := range []int{(from + mid) / 2, (mid + 1 + to) / 2} { // for either outcome of the first
 			if next != mid && next < to {
 				likely = append(likely, set(values[next]))
 			}
 		}
-		x.ahead(likely...)
-		if x.smaller(likely[0]) {
+		x.prefetch(likely...)
+		if x.tryCandidate(likely[0]) {
 			to = mid
 		} else {
 			from = mid + 1
