@@ -12,9 +12,9 @@ import (
 	"github.com/stormwatch/stormwatch/harness/schedule"
 )
 
-// diagnosed returns the line of a run in which freshness failed once for each diagnosis.
-func diagnosed(seed uint64, kind string, names ...string) Line {
-	r := &harness.Result{Outcome: record.Failed, Again: failing(seed, "").Again}
+// diagnosedLine returns the line of a run in which freshness failed once for each diagnosis.
+func diagnosedLine(seed uint64, kind string, names ...string) Line {
+	r := &harness.Result{Outcome: record.Failed, Again: failedLine(seed, "").Again}
 	for _, name := range names {
 		r.Verdicts = append(r.Verdicts, record.Verdict{
 			Oracle: "freshness", Outcome: record.Failed, Evidence: "stale", Diagnosis: name, Symptom: "It stayed.\nIt printed: <b>",
@@ -28,8 +28,8 @@ func diagnosed(seed uint64, kind string, names ...string) Line {
 }
 
 func TestGroupsShowEachOfTheirDiagnoses(t *testing.T) {
-	s := tallyOf(t, diagnosed(1, "Freeze", "stale-watch"), diagnosed(2, "Freeze", "stale-watch", "no-keepalive", "stale-watch"),
-		diagnosed(3, "", "no-failover"))
+	s := summaryOf(t, diagnosedLine(1, "Freeze", "stale-watch"), diagnosedLine(2, "Freeze", "stale-watch", "no-keepalive", "stale-watch"),
+		diagnosedLine(3, "", "no-failover"))
 	require.Len(t, s.Failures, 1)
 	require.Equal(t, "stale-watch", s.Failures[0].Diagnosis)
 	stale, _ := diagnosis.Find("stale-watch")
@@ -59,8 +59,8 @@ func TestGroupsShowEachOfTheirDiagnoses(t *testing.T) {
 }
 
 func TestDiagnosesLeaveGroupKeysAlone(t *testing.T) {
-	older := failing(1, "freshness", Explained{Oracle: "freshness", Kind: "Freeze"})
-	s := tallyOf(t, older, diagnosed(2, "Freeze", "stale-watch"), diagnosed(3, "Freeze", "no-keepalive"))
+	older := failedLine(1, "freshness", Explained{Oracle: "freshness", Kind: "Freeze"})
+	s := summaryOf(t, older, diagnosedLine(2, "Freeze", "stale-watch"), diagnosedLine(3, "Freeze", "no-keepalive"))
 	s.Compare([]string{"freshness: Freeze"})
 	require.Empty(t, s.New())
 	require.Len(t, s.Failures, 1)

@@ -18,10 +18,10 @@ func (t *tally) groups() ([]Group, []Unexplained) {
 			switch g := f.group(seed, v); {
 			case slices.ContainsFunc(f.failed[:i], func(o Failure) bool { return o.Oracle == v.Oracle }): // a run counts once
 			case g.Key == v.Oracle:
-				collect(rest, g.Key, g)
+				addToGroup(rest, g.Key, g)
 			default:
 				explained[v.Oracle] = true
-				collect(groups, g.Key, g)
+				addToGroup(groups, g.Key, g)
 			}
 		}
 	}
@@ -43,7 +43,7 @@ func (t *tally) diagnoses() []Group {
 		f := t.failures[seed]
 		for _, v := range f.failed {
 			if g := f.group(seed, v); g.Diagnosis != "" {
-				collect(groups, g.Key+"\n"+g.Diagnosis, g)
+				addToGroup(groups, g.Key+"\n"+g.Diagnosis, g)
 			}
 		}
 	}
@@ -82,8 +82,8 @@ func largestFirst(groups map[string]*Group) []Group {
 // noCause is the Kind of failures whose cause was not found.
 const noCause = "no cause found"
 
-// collect counts a failure in its group, and begins the group with it if it is the first.
-func collect(groups map[string]*Group, key string, g Group) {
+// addToGroup counts a failure in its group, and begins the group with it if it is the first.
+func addToGroup(groups map[string]*Group, key string, g Group) {
 	if groups[key] == nil {
 		groups[key] = &g
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/text"
 )
 
-// colours matches terminal colour codes in saved output.
-var colours = regexp.MustCompile(`\x1b\[[0-9;]*m`)
+// colorCodes matches terminal colour codes in saved output.
+var colorCodes = regexp.MustCompile(`\x1b\[[0-9;]*m`)
 
 // ReadKnown reads the keys of known failure groups, one per line. It ignores empty lines and comments after #, and the colour codes and
 // non-breaking spaces in text copied from a terminal or a web page.
@@ -20,7 +20,7 @@ func ReadKnown(from io.Reader) (keys []string, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the known failures: %w", err)
 	}
-	for line := range strings.Lines(colours.ReplaceAllString(saved, "")) {
+	for line := range strings.Lines(colorCodes.ReplaceAllString(saved, "")) {
 		if key := text.Uncomment(strings.Join(strings.Fields(line), " ")); key != "" {
 			keys = append(keys, key)
 		}
@@ -31,16 +31,16 @@ func ReadKnown(from io.Reader) (keys []string, err error) {
 // Compare marks each failure group as known or new, and lists the known groups that are gone.
 func (s *Summary) Compare(known []string) {
 	s.Gone = []string{}
-	is := map[string]bool{}
+	isKnown := map[string]bool{}
 	for _, key := range known {
-		if !is[key] && !slices.ContainsFunc(s.Failures, func(g Group) bool { return g.Key == key }) {
+		if !isKnown[key] && !slices.ContainsFunc(s.Failures, func(g Group) bool { return g.Key == key }) {
 			s.Gone = append(s.Gone, key)
 		}
-		is[key] = true
+		isKnown[key] = true
 	}
 	for i := range s.Failures {
 		s.Failures[i].Status = New
-		if is[s.Failures[i].Key] {
+		if isKnown[s.Failures[i].Key] {
 			s.Failures[i].Status = Known
 		}
 	}

@@ -14,7 +14,7 @@ func (s *Summary) Markdown(out io.Writer) {
 	title := strings.ToUpper(s.title()[:1]) + s.title()[1:]
 	fmt.Fprintf(out, "## %s\n\n%s.\n\n%s.\n", table.EscapeInline(title), table.EscapeInline(s.counts()), s.speed())
 	for _, g := range s.Failures {
-		fmt.Fprintf(out, "\n### %s%s\n", status(g.Status), table.EscapeInline(g.Key))
+		fmt.Fprintf(out, "\n### %s%s\n", statusPrefix(g.Status), table.EscapeInline(g.Key))
 		if items := s.diagnosisItems(g.Key, ""); items != "" {
 			fmt.Fprintln(out, items)
 		}
@@ -25,14 +25,14 @@ func (s *Summary) Markdown(out io.Writer) {
 		if g.File != "" {
 			fmt.Fprintf(out, "\nShrunk: `%s`, in the soak's directory.\n", g.File)
 		}
-		fmt.Fprintf(out, "\n%s\n", indented(g.Again))
+		fmt.Fprintf(out, "\n%s\n", codeBlock(g.Again))
 	}
-	list(out, "Further failures, not analysed", s.Unexplained,
+	writeList(out, "Further failures, not analysed", s.Unexplained,
 		func(u Unexplained) string {
 			return fmt.Sprintf("%s: %d%s", u.Oracle, u.Count, s.diagnosisItems(u.Oracle, "  "))
 		})
-	list(out, "Gone", s.Gone, table.EscapeInline)
-	list(out, "Not judged", s.Unjudged, func(u Unjudged) string {
+	writeList(out, "Gone", s.Gone, table.EscapeInline)
+	writeList(out, "Not judged", s.Unjudged, func(u Unjudged) string {
 		return fmt.Sprintf("%s, first with seed %d: %s", shown.Plural(u.Count, "run", "runs"), u.Seed, table.EscapeInline(u.Cause))
 	})
 	for _, t := range []table.Table{s.recoveryTable(), s.boundTable()} {
@@ -54,7 +54,7 @@ func (s *Summary) diagnosisItems(key, indent string) (items string) {
 	return items
 }
 
-func list[T any](out io.Writer, head string, items []T, text func(T) string) {
+func writeList[T any](out io.Writer, head string, items []T, text func(T) string) {
 	if len(items) == 0 {
 		return
 	}
@@ -64,5 +64,5 @@ func list[T any](out io.Writer, head string, items []T, text func(T) string) {
 	}
 }
 
-// indented makes a block of code of a text.
-func indented(text string) string { return "    " + strings.ReplaceAll(text, "\n", "\n    ") }
+// codeBlock makes a block of code of a text.
+func codeBlock(text string) string { return "    " + strings.ReplaceAll(text, "\n", "\n    ") }

@@ -28,7 +28,7 @@ func Merge(dirs ...string) (s *Summary, notes []string, err error) {
 			return nil, nil, err
 		}
 		if len(all) > 0 {
-			if differ := all[0].whole().differences(p.whole()); len(differ) > 0 {
+			if differ := all[0].withoutShard().differences(p.withoutShard()); len(differ) > 0 {
 				return nil, nil, fmt.Errorf("%s and %s are not from the same soak: %s", dirs[0], dir, strings.Join(differ, "; "))
 			}
 		}
@@ -50,7 +50,7 @@ func Merge(dirs ...string) (s *Summary, notes []string, err error) {
 	s = t.summary()
 	s.Manager, s.Engine = cmp.Or(all[0].Program, all[0].Manager), all[0].Engine
 	s.Speed.Elapsed, s.Speed.PerSecond = speed.Elapsed, speed.PerSecond
-	return s, append(notes, missing(all, s.Schedules)...), nil
+	return s, append(notes, missingNotes(all, s.Schedules)...), nil
 }
 
 // readDir adds the lines of the soak in a directory. elapsed is how long it has been running, in milliseconds.
@@ -71,19 +71,19 @@ func (t *tally) readDir(dir string) (elapsed float64, torn bool, err error) {
 	return elapsed, torn, err
 }
 
-// missing says which shards and how many seeds are not among the results.
-func missing(all []Params, made int) (notes []string) {
-	whole := all[0].whole()
-	of := all[0].Shard.Of
-	if !slices.ContainsFunc(all, func(p Params) bool { return p.Shard.Of != of }) {
-		for i := range of {
+// missingNotes says which shards and how many seeds are not among the results.
+func missingNotes(all []Params, runs int) (notes []string) {
+	whole := all[0].withoutShard()
+	shards := all[0].Shard.Of
+	if !slices.ContainsFunc(all, func(p Params) bool { return p.Shard.Of != shards }) {
+		for i := range shards {
 			if !slices.ContainsFunc(all, func(p Params) bool { return p.Shard.Index == i }) {
-				notes = append(notes, fmt.Sprintf("shard %s is missing", Shard{i, of}))
+				notes = append(notes, fmt.Sprintf("shard %s is missing", Shard{i, shards}))
 			}
 		}
 	}
-	if total := whole.Seeds(); whole.For == 0 && made < total && len(notes) == 0 {
-		notes = append(notes, fmt.Sprintf("%d of %d seeds were run", made, total))
+	if total := whole.Seeds(); whole.For == 0 && runs < total && len(notes) == 0 {
+		notes = append(notes, fmt.Sprintf("%d of %d seeds were run", runs, total))
 	}
 	return notes
 }

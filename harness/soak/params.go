@@ -66,30 +66,30 @@ func (s *Shard) UnmarshalText(text []byte) error {
 	return nil
 }
 
-func (s Shard) String() string { return fmt.Sprintf("%d/%d", s.Index, s.of()) }
+func (s Shard) String() string { return fmt.Sprintf("%d/%d", s.Index, s.count()) }
 
-func (s Shard) of() uint64 { return uint64(max(s.Of, 1)) }
+func (s Shard) count() uint64 { return uint64(max(s.Of, 1)) }
 
 // Whole reports whether the shard is the whole soak.
 func (s Shard) Whole() bool { return s.Of <= 1 }
 
 // Seeds is how many seeds the shard has.
 func (p Params) Seeds() int {
-	first := p.first()
+	first := p.firstSeed()
 	if first < p.First || first > p.Last {
 		return 0
 	}
-	return int((p.Last-first)/p.Shard.of()) + 1
+	return int((p.Last-first)/p.Shard.count()) + 1
 }
 
-// first returns the first seed of the shard, if it has any.
-func (p Params) first() uint64 {
-	of := p.Shard.of()
+// firstSeed returns the first seed of the shard, if it has any.
+func (p Params) firstSeed() uint64 {
+	of := p.Shard.count()
 	return p.First + (uint64(p.Shard.Index)+of-p.First%of)%of
 }
 
-// whole returns the parameters that all shards of a soak share.
-func (p Params) whole() Params {
+// withoutShard returns the parameters that all shards of a soak share.
+func (p Params) withoutShard() Params {
 	p.Shard = Shard{}
 	return p
 }
@@ -144,14 +144,14 @@ func ReadParams(dir string) (Params, error) {
 		return Params{}, &FileError{File: name, Err: err}
 	}
 	if p.Version != Version {
-		return Params{}, &FileError{File: name, Err: errVersion(p.Version)}
+		return Params{}, &FileError{File: name, Err: versionError(p.Version)}
 	}
 	p.Manager = command.HideFlags(p.Manager) // the file may contain a password
 	return p, nil
 }
 
-func errVersion(of int) error {
-	return fmt.Errorf("it has version %d, but this program reads %d", of, Version)
+func versionError(version int) error {
+	return fmt.Errorf("it has version %d, but this program reads %d", version, Version)
 }
 
 // write keeps the parameters in a directory.

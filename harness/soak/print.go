@@ -19,7 +19,7 @@ func (s *Summary) Print(out io.Writer) {
 	fmt.Fprintln(out, s.Head())
 	fmt.Fprintf(out, "%s\n", s.speed())
 	for _, g := range s.Failures {
-		fmt.Fprintf(out, "\n%sFAILED %s: %s\n", status(g.Status), g.Key, g.runs())
+		fmt.Fprintf(out, "\n%sFAILED %s: %s\n", statusPrefix(g.Status), g.Key, g.runs())
 		s.printDiagnoses(out, g)
 		fmt.Fprintf(out, "  evidence: %s\n", g.Evidence)
 		if g.Cause != "" {
@@ -78,7 +78,7 @@ func (g Group) runs() string {
 	return fmt.Sprintf("%s, first with seed %d", shown.Plural(g.Count, "run", "runs"), g.Seed)
 }
 
-func status(s Status) string {
+func statusPrefix(s Status) string {
 	if s == "" {
 		return ""
 	}

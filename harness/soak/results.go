@@ -31,17 +31,17 @@ func (e *FileError) Error() string {
 
 func (e *FileError) Unwrap() error { return e.Err }
 
-// results is the results file of a soak that is running. It is locked, so that no other soak writes to it.
-type results struct {
+// resultsFile is the results file of a soak that is running. It is locked, so that no other soak writes to it.
+type resultsFile struct {
 	name string
 	file *fileutil.LockedFile
 	size int64 // where the last whole line ends
 }
 
-// open opens the results file in a directory, creating both if needed. Without resume the directory must be empty. With resume the
+// openResults opens the results file in a directory, creating both if needed. Without resume the directory must be empty. With resume the
 // parameters must match the original ones, except for the length.
-func open(dir string, p Params, resume bool) (*results, error) {
-	empty, err := check(dir, p, resume)
+func openResults(dir string, p Params, resume bool) (*resultsFile, error) {
+	empty, err := checkDir(dir, p, resume)
 	if err != nil {
 		return nil, err
 	}
@@ -53,7 +53,7 @@ func open(dir string, p Params, resume bool) (*results, error) {
 			return nil, err
 		}
 	}
-	r := &results{name: filepath.Join(dir, linesFile)}
+	r := &resultsFile{name: filepath.Join(dir, linesFile)}
 	r.file, err = fileutil.TryLockFile(r.name, os.O_RDWR|os.O_CREATE, 0o644)
 	if errors.Is(err, fileutil.ErrLocked) {
 		return nil, fmt.Errorf("another soak is writing to %s", dir)
@@ -71,12 +71,12 @@ func open(dir string, p Params, resume bool) (*results, error) {
 
 // Check returns the error that [Run] would return because of the directory or the parameters. It changes nothing.
 func (c *Config) Check() error {
-	_, err := check(c.Dir, c.Params, c.Resume)
+	_, err := checkDir(c.Dir, c.Params, c.Resume)
 	return err
 }
 
-// check reports whether a directory is empty, or returns an error if the soak can neither start nor resume there.
-func check(dir string, p Params, resume bool) (empty bool, err error) {
+// checkDir reports whether a directory is empty, or returns an error if the soak can neither start nor resume there.
+func checkDir(dir string, p Params, resume bool) (empty bool, err error) {
 	entries, err := os.ReadDir(dir)
 	switch {
 	case errors.Is(err, os.ErrNotExist):
@@ -88,11 +88,11 @@ func check(dir string, p Params, resume bool) (empty bool, err error) {
 	case !resume:
 		return false, fmt.Errorf("%s is not empty: use --resume to continue the soak in it, or name another directory with --out", dir)
 	}
-	return false, p.agree(dir)
+	return false, p.checkSame(dir)
 }
 
-// agree returns an error unless the soak in a directory began with the same parameters.
-func (p Params) agree(dir string) error {
+// checkSame returns an error unless the soak in a directory began with the same parameters.
+func (p Params) checkSame(dir string) error {
 	began, err := ReadParams(dir)
 	if errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("%s has no %s: it is not a soak directory", dir, paramsFile)
@@ -108,17 +108,17 @@ func (p Params) agree(dir string) error {
 
 // read passes every line to each, and prepares the file for appending. It removes an incomplete last line, left by a soak that was killed
 // while writing, and then sets torn.
-func (r *results) read(each func(Line) error) (torn bool, err error) {
-	whole, torn, err := readLines(r.file, r.name, each)
+func (r *resultsFile) read(each func(Line) error) (torn bool, err error) {
+	offset, torn, err := readLines(r.file, r.name, each)
 	if err != nil {
 		return false, err
 	}
-	r.size = whole
+	r.size = offset
 	if torn {
-		err = r.file.Truncate(whole)
+		err = r.file.Truncate(offset)
 	}
 	if err == nil {
-		_, err = r.file.Seek(whole, io.SeekStart)
+		_, err = r.file.Seek(offset, io.SeekStart)
 	}
 	if err != nil {
 		return torn, &FileError{File: r.name, Err: err}
@@ -127,7 +127,7 @@ func (r *results) read(each func(Line) error) (torn bool, err error) {
 }
 
 // append writes a line. If that fails, it removes the partial line and keeps the earlier ones.
-func (r *results) append(l Line) error {
+func (r *resultsFile) append(l Line) error {
 	text, err := json.Marshal(l)
 	if err != nil {
 		return err
@@ -141,7 +141,7 @@ func (r *results) append(l Line) error {
 	return nil
 }
 
-func (r *results) close() error {
+func (r *resultsFile) close() error {
 	if err := r.file.Close(); err != nil {
 		return &FileError{File: r.name, Err: err}
 	}
@@ -150,30 +150,30 @@ func (r *results) close() error {
 
 // readLines passes every complete line of a results file to each. whole is the offset after the last one, and torn is set if more data
 // follows. A damaged line or an error from each stops it; the error names the file and line.
-func readLines(from io.Reader, name string, each func(Line) error) (whole int64, torn bool, err error) {
+func readLines(from io.Reader, name string, each func(Line) error) (offset int64, torn bool, err error) {
 	in := bufio.NewReaderSize(from, 1<<16)
 	for number := 1; ; number++ {
 		text, err := in.ReadBytes('\n')
 		switch {
 		case errors.Is(err, io.EOF):
-			return whole, len(text) > 0, nil
+			return offset, len(text) > 0, nil
 		case err != nil:
-			return whole, false, &FileError{File: name, Err: err}
+			return offset, false, &FileError{File: name, Err: err}
 		}
 		if len(bytes.TrimSpace(text)) == 0 { // an editor may add a blank line at the end
-			whole += int64(len(text))
+			offset += int64(len(text))
 			continue
 		}
 		var l Line
 		if err = json.Unmarshal(text, &l); err == nil && l.Version != Version {
-			err = errVersion(l.Version)
+			err = versionError(l.Version)
 		}
 		if err == nil {
 			err = each(l)
 		}
 		if err != nil {
-			return whole, false, &FileError{File: name, Line: number, Err: err}
+			return offset, false, &FileError{File: name, Line: number, Err: err}
 		}
-		whole += int64(len(text))
+		offset += int64(len(text))
 	}
 }

@@ -20,9 +20,9 @@ func TestADirectoryWithSomethingInItIsNotWrittenTo(t *testing.T) {
 	dir := t.TempDir()
 	precious := filepath.Join(dir, "precious")
 	require.NoError(t, os.WriteFile(precious, nil, 0o600))
-	err := Run(t.Context(), aSoak(dir))
+	err := Run(t.Context(), testConfig(dir))
 	require.EqualError(t, err, dir+" is not empty: use --resume to continue the soak in it, or name another directory with --out")
-	c := aSoak(dir)
+	c := testConfig(dir)
 	c.Resume = true
 	require.EqualError(t, Run(t.Context(), c), dir+" has no soak.json: it is not a soak directory")
 	left, err := os.ReadDir(dir)
@@ -33,7 +33,7 @@ func TestADirectoryWithSomethingInItIsNotWrittenTo(t *testing.T) {
 func TestASoakIsMadeWhereNothingIs(t *testing.T) {
 	for _, resume := range []bool{false, true} {
 		dir := filepath.Join(t.TempDir(), "new", "deep")
-		c := aSoak(dir)
+		c := testConfig(dir)
 		c.Last, c.Resume = 5, resume
 		require.NoError(t, Run(t.Context(), c))
 		require.Len(t, linesOf(t, dir), 5)
@@ -45,7 +45,7 @@ func TestASoakIsMadeWhereNothingIs(t *testing.T) {
 
 func TestParametersThatDifferFromTheFirstStartAreNamed(t *testing.T) {
 	dir := t.TempDir()
-	c := aSoak(dir)
+	c := testConfig(dir)
 	c.Last, c.For = 5, Length(8*time.Hour)
 	require.NoError(t, Run(t.Context(), c))
 	c.Resume = true
@@ -55,7 +55,7 @@ func TestParametersThatDifferFromTheFirstStartAreNamed(t *testing.T) {
 		"here; shard: 0/1 there, 1/2 here")
 	_, _, err := Merge(dir, dir)
 	require.NoError(t, err)
-	other := aSoak(t.TempDir())
+	other := testConfig(t.TempDir())
 	other.Last, other.Manager = 5, "other"
 	require.NoError(t, Run(t.Context(), other))
 	_, _, err = Merge(dir, other.Dir)
@@ -64,23 +64,23 @@ func TestParametersThatDifferFromTheFirstStartAreNamed(t *testing.T) {
 
 func TestOneSoakAtATimeWritesToADirectory(t *testing.T) {
 	dir := t.TempDir()
-	c := aSoak(dir)
+	c := testConfig(dir)
 	c.Last = 20
 	c.Run = func(ctx context.Context, seed uint64, s schedule.Schedule) *harness.Result {
-		other := aSoak(dir)
+		other := testConfig(dir)
 		other.Last, other.Resume = 20, true
 		if err := Run(ctx, other); err == nil || err.Error() != "another soak is writing to "+dir {
 			panic(err)
 		}
-		return pretend(ctx, seed, s)
+		return fakeRun(ctx, seed, s)
 	}
 	require.NoError(t, Run(t.Context(), c))
 }
 
-// broken runs a soak, changes its results by hand, and returns the errors of their readers.
-func broken(t *testing.T, change func(lines []string) []string) (file string, resuming, merging error) {
+// corruptResults runs a soak, changes its results by hand, and returns the errors of their readers.
+func corruptResults(t *testing.T, change func(lines []string) []string) (file string, resuming, merging error) {
 	dir := t.TempDir()
-	c := aSoak(dir)
+	c := testConfig(dir)
 	c.Last, c.Workers = 40, 1
 	require.NoError(t, Run(t.Context(), c))
 	file = filepath.Join(dir, linesFile)
@@ -110,7 +110,7 @@ func TestABrokenLineIsAnErrorThatNamesIt(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			file, resuming, merging := broken(t, c.change)
+			file, resuming, merging := corruptResults(t, c.change)
 			require.ErrorContains(t, resuming, file+": "+c.want)
 			var of *FileError
 			require.ErrorAs(t, resuming, &of)
@@ -126,14 +126,14 @@ func TestABrokenLineIsAnErrorThatNamesIt(t *testing.T) {
 
 // An editor ends a file with a blank line, and a resumed soak writes after it.
 func TestBlankLinesAreNoResults(t *testing.T) {
-	_, resuming, merging := broken(t, func(l []string) []string { return append(l, "\r\n", " \n") })
+	_, resuming, merging := corruptResults(t, func(l []string) []string { return append(l, "\r\n", " \n") })
 	require.NoError(t, resuming)
 	require.NoError(t, merging)
 }
 
 func TestParametersThatAreBrokenAreAnError(t *testing.T) {
 	dir := t.TempDir()
-	c := aSoak(dir)
+	c := testConfig(dir)
 	c.Last, c.Resume = 5, true
 	require.NoError(t, Run(t.Context(), c))
 	file := filepath.Join(dir, paramsFile)
@@ -182,7 +182,7 @@ func TestASoakForATimeEndsWithIt(t *testing.T) {
 	dir := t.TempDir()
 	for start, want := range []int{8, 10, 10} {
 		synctest.Test(t, func(t *testing.T) {
-			c := aSoak(dir)
+			c := testConfig(dir)
 			c.Last, c.For, c.Workers, c.Resume = 1000, Length(10*time.Second), 2, true
 			// Each run takes 2 s. The first start is interrupted after 9 s, and two runs with it. Their time does not count.
 			ctx, cancel := context.WithCancel(t.Context())
@@ -193,7 +193,7 @@ func TestASoakForATimeEndsWithIt(t *testing.T) {
 			c.Run = func(ctx context.Context, seed uint64, s schedule.Schedule) *harness.Result {
 				select {
 				case <-time.After(2 * time.Second):
-					return pretend(ctx, seed, s)
+					return fakeRun(ctx, seed, s)
 				case <-ctx.Done():
 					return &harness.Result{Outcome: record.NotJudged, Cause: "interrupted"}
 				}
@@ -212,7 +212,7 @@ func TestASoakForATimeEndsWithIt(t *testing.T) {
 // The search for causes counts towards a soak's time. Resuming with more time continues the search.
 func TestNoCauseIsLookedForWhenTheTimeIsOver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := aSoak(t.TempDir())
+		c := testConfig(t.TempDir())
 		c.Last, c.For, c.Workers, c.Resume = 1000, Length(10*time.Second), 2, true
 		c.Run = func(_ context.Context, seed uint64, s schedule.Schedule) *harness.Result {
 			time.Sleep(3 * time.Second)
@@ -231,11 +231,11 @@ func TestNoCauseIsLookedForWhenTheTimeIsOver(t *testing.T) {
 		require.NoError(t, Run(t.Context(), c))
 		require.Equal(t, 12*time.Second, time.Since(began), "the run that began after 9 s is completed")
 		require.Len(t, linesOf(t, c.Dir), 5)
-		require.Empty(t, causes(linesOf(t, c.Dir)))
+		require.Empty(t, takeCauses(linesOf(t, c.Dir)))
 
-		c.For, c.Explain = Length(15*time.Second), explained
+		c.For, c.Explain = Length(15*time.Second), fakeExplain
 		require.NoError(t, Run(t.Context(), c))
-		require.Equal(t, map[string]int{"freshness": 1}, causes(linesOf(t, c.Dir)))
+		require.Equal(t, map[string]int{"freshness": 1}, takeCauses(linesOf(t, c.Dir)))
 		now, err := ReadParams(c.Dir)
 		require.NoError(t, err)
 		require.Equal(t, c.For, now.For)
@@ -244,11 +244,11 @@ func TestNoCauseIsLookedForWhenTheTimeIsOver(t *testing.T) {
 
 func TestASoakGivesUpIfRunAfterRunCannotBeJudged(t *testing.T) {
 	dir := t.TempDir()
-	c := aSoak(dir)
+	c := testConfig(dir)
 	c.Last, c.Workers = 3000, 1
 	c.Run = func(ctx context.Context, seed uint64, s schedule.Schedule) *harness.Result {
 		if seed <= 50 || ctx.Err() != nil {
-			return pretend(ctx, seed, s)
+			return fakeRun(ctx, seed, s)
 		}
 		return &harness.Result{Outcome: record.NotJudged, Cause: "no space left on device"}
 	}

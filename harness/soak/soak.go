@@ -53,26 +53,26 @@ type Config struct {
 	Torn        func(file string)
 }
 
-// ErrHopeless means that the soak gave up because too many runs in a row could not be judged.
+// ErrHopeless means that the soak was aborted because too many consecutive runs could not be judged.
 var ErrHopeless = errors.New("too many runs in a row could not be judged")
 
-// hopeless is the number of consecutive unjudged runs that ends the soak. Otherwise a full disk, or a manager that never starts, would fill
+// maxUnjudged is the number of consecutive unjudged runs that ends the soak. Otherwise a full disk, or a manager that never starts, would fill
 // the results with useless runs.
-const hopeless = 100
+const maxUnjudged = 100
 
-// running is a soak that is under way.
-type running struct {
+// runner holds the state of a running soak.
+type runner struct {
 	Config
-	results *results
-	before  time.Duration
-	began   time.Time
-	// made holds the seeds that ran before the resume, and failed the last line of each that failed.
-	made   map[uint64]bool
-	failed map[uint64]Line
+	results      *resultsFile
+	priorElapsed time.Duration
+	start        time.Time
+	// completed holds the seeds that ran before the resume, and failed the last line of each that failed.
+	completed map[uint64]bool
+	failed    map[uint64]Line
 
 	mu        sync.Mutex     // guards results, the calls of Done, and what follows
 	explained map[string]int // by check, how many failures are explained or being explained
-	enough    *Line          // the line that was enough
+	finalLine *Line          // the line that was enough
 	unjudged  int            // how many runs in a row could not be judged
 }
 
@@ -86,40 +86,40 @@ var errEnough = errors.New("a run was enough")
 // The error is a [FileError] if the results cannot be read or written, and wraps [ErrHopeless] if the soak gave up. Any other error is a
 // usage error.
 func Run(ctx context.Context, c Config) (err error) {
-	results, err := open(c.Dir, c.Params, c.Resume)
+	results, err := openResults(c.Dir, c.Params, c.Resume)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, results.close()) }()
-	r := &running{
-		Config: c, results: results, began: time.Now(), made: map[uint64]bool{}, failed: map[uint64]Line{}, explained: map[string]int{},
+	r := &runner{
+		Config: c, results: results, start: time.Now(), completed: map[uint64]bool{}, failed: map[uint64]Line{}, explained: map[string]int{},
 	}
 	err = r.resume()
 	if err == nil {
 		err = r.work(ctx)
 	}
 	if errors.Is(err, errEnough) {
-		return r.explain(ctx, *r.enough)
+		return r.explain(ctx, *r.finalLine)
 	}
 	return err
 }
 
 // resume reads the lines of the earlier starts.
-func (r *running) resume() error {
+func (r *runner) resume() error {
 	torn, err := r.results.read(func(l Line) error {
 		if r.Draw(l.Seed).String() != l.Schedule {
 			return fmt.Errorf("seed %d has a schedule that this program does not draw: another version of it began the soak", l.Seed)
 		}
-		r.before = max(r.before, time.Duration(l.Elapsed*float64(time.Millisecond)))
-		if r.Begun != nil && !r.made[l.Seed] {
+		r.priorElapsed = max(r.priorElapsed, time.Duration(l.Elapsed*float64(time.Millisecond)))
+		if r.Begun != nil && !r.completed[l.Seed] {
 			r.Begun(l)
 		}
-		r.made[l.Seed] = true
+		r.completed[l.Seed] = true
 		if len(l.Failed) > 0 {
 			r.failed[l.Seed] = l
 		}
 		if r.Enough != nil && r.Enough(l) {
-			r.enough = &l
+			r.finalLine = &l
 		}
 		return nil
 	})
@@ -134,51 +134,51 @@ func (r *running) resume() error {
 			r.explained[e.Oracle]++
 		}
 	}
-	if r.enough != nil {
+	if r.finalLine != nil {
 		return errEnough
 	}
 	return nil
 }
 
 // work explains the failures from before the resume, and executes the remaining runs.
-func (r *running) work(ctx context.Context) error {
-	workers, within := errgroup.WithContext(ctx)
+func (r *runner) work(ctx context.Context) error {
+	workers, groupCtx := errgroup.WithContext(ctx)
 	workers.SetLimit(max(r.Workers, 1))
 	for _, seed := range slices.Sorted(maps.Keys(r.failed)) {
-		workers.Go(func() error { return r.explain(within, r.failed[seed]) })
+		workers.Go(func() error { return r.explain(groupCtx, r.failed[seed]) })
 	}
-	over := func() bool { return within.Err() != nil || r.For > 0 && r.elapsed() >= time.Duration(r.For) }
+	over := func() bool { return groupCtx.Err() != nil || r.For > 0 && r.elapsed() >= time.Duration(r.For) }
 	for i := range r.Seeds() {
-		seed := r.first() + uint64(i)*r.Shard.of()
+		seed := r.firstSeed() + uint64(i)*r.Shard.count()
 		if over() {
 			break
 		}
-		if r.made[seed] {
+		if r.completed[seed] {
 			continue
 		}
 		workers.Go(func() error {
 			if over() { // while this run waited for a worker
 				return nil
 			}
-			return r.make(within, seed)
+			return r.runSeed(groupCtx, seed)
 		})
 	}
 	return workers.Wait()
 }
 
-// timed returns a context that also ends when the time of the soak is over.
-func (r *running) timed(ctx context.Context) (context.Context, context.CancelFunc) {
+// withDeadline returns a context that also ends when the time of the soak is over.
+func (r *runner) withDeadline(ctx context.Context) (context.Context, context.CancelFunc) {
 	if r.For == 0 {
 		return context.WithCancel(ctx)
 	}
-	return context.WithDeadline(ctx, r.began.Add(time.Duration(r.For)-r.before))
+	return context.WithDeadline(ctx, r.start.Add(time.Duration(r.For)-r.priorElapsed))
 }
 
 // elapsed returns the soak's total running time, across resumes.
-func (r *running) elapsed() time.Duration { return r.before + time.Since(r.began) }
+func (r *runner) elapsed() time.Duration { return r.priorElapsed + time.Since(r.start) }
 
-// make runs a seed, and explains its failures.
-func (r *running) make(ctx context.Context, seed uint64) error {
+// runSeed runs a seed, and explains its failures.
+func (r *runner) runSeed(ctx context.Context, seed uint64) error {
 	s := r.Draw(seed)
 	result := r.Run(ctx, seed, s)
 	if result.Outcome == record.NotJudged && ctx.Err() != nil {
@@ -188,53 +188,53 @@ func (r *running) make(ctx context.Context, seed uint64) error {
 	if err := r.write(l); err != nil {
 		return err
 	}
-	if err := r.done(l); err != nil {
+	if err := r.report(l); err != nil {
 		return err
 	}
 	return r.explain(ctx, l)
 }
 
 // write writes a line.
-func (r *running) write(l Line) error {
+func (r *runner) write(l Line) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	l.Elapsed = shown.Ms(r.elapsed())
 	return r.results.append(l)
 }
 
-// done reports a run whose line has been written. It returns an error if the soak should stop.
-func (r *running) done(l Line) error {
+// report reports a run whose line has been written. It returns an error if the soak should stop.
+func (r *runner) report(l Line) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.Done != nil {
 		r.Done(l)
 	}
 	if r.Enough != nil && r.Enough(l) {
-		r.enough = &l
+		r.finalLine = &l
 		return errEnough
 	}
 	if l.Outcome != record.NotJudged {
 		r.unjudged = 0
 		return nil
 	}
-	if r.unjudged++; r.unjudged >= hopeless {
-		return fmt.Errorf("%w (%d); the last cause: %s", ErrHopeless, hopeless, l.Cause)
+	if r.unjudged++; r.unjudged >= maxUnjudged {
+		return fmt.Errorf("%w (%d); the last cause: %s", ErrHopeless, maxUnjudged, l.Cause)
 	}
 	return nil
 }
 
 // explain looks for the causes of a line's failures, and writes the line once more, with them. If ctx ends meanwhile, or the time of the
 // soak is over, a later start looks for them.
-func (r *running) explain(ctx context.Context, l Line) error {
-	timed, cancel := r.timed(ctx)
+func (r *runner) explain(ctx context.Context, l Line) error {
+	deadlineCtx, cancel := r.withDeadline(ctx)
 	defer cancel()
 	before := len(l.Explained)
 	for _, oracle := range l.unexplained() {
-		if ctx.Err() != nil || !r.due(oracle) {
+		if ctx.Err() != nil || !r.shouldExplain(oracle) {
 			continue
 		}
-		e := r.Explain(timed, l.Seed, r.Draw(l.Seed), oracle)
-		if timed.Err() == nil {
+		e := r.Explain(deadlineCtx, l.Seed, r.Draw(l.Seed), oracle)
+		if deadlineCtx.Err() == nil {
 			e.Oracle = oracle
 			l.Explained = append(l.Explained, e)
 		}
@@ -245,11 +245,11 @@ func (r *running) explain(ctx context.Context, l Line) error {
 	return r.write(l)
 }
 
-// due reports whether a check's failure should be explained, and counts it. With Enough, only the final line's failures are explained.
-func (r *running) due(oracle string) bool {
+// shouldExplain reports whether a check's failure should be explained, and counts it. With Enough, only the final line's failures are explained.
+func (r *runner) shouldExplain(oracle string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.Explain == nil || r.explained[oracle] == Explanations || r.Enough != nil && r.enough == nil {
+	if r.Explain == nil || r.explained[oracle] == Explanations || r.Enough != nil && r.finalLine == nil {
 		return false
 	}
 	r.explained[oracle]++

@@ -21,8 +21,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
-// drawOne draws a schedule that says its seed.
-func drawOne(seed uint64) schedule.Schedule {
+// fakeDraw draws a schedule that says its seed.
+func fakeDraw(seed uint64) schedule.Schedule {
 	return schedule.Schedule{
 		About: []string{fmt.Sprint("seed ", seed)}, Clusters: []harness.Spec{{Name: "alpha", Members: 3}}, Until: time.Minute,
 	}
@@ -35,8 +35,8 @@ func digestOf(s schedule.Schedule) uint64 {
 	return h.Sum64()
 }
 
-// pretend makes a result that follows from the schedule: some fail, some cannot be judged.
-func pretend(_ context.Context, seed uint64, s schedule.Schedule) *harness.Result {
+// fakeRun makes a result that follows from the schedule: some fail, some cannot be judged.
+func fakeRun(_ context.Context, seed uint64, s schedule.Schedule) *harness.Result {
 	r := &harness.Result{
 		Engine: "virtual", Manager: "mine", Workload: "counters", Seed: seed, Outcome: record.Passed,
 		Virtual: time.Duration(seed) * time.Second,
@@ -58,18 +58,18 @@ func pretend(_ context.Context, seed uint64, s schedule.Schedule) *harness.Resul
 	return r
 }
 
-func explained(_ context.Context, seed uint64, _ schedule.Schedule, oracle string) Explained {
+func fakeExplain(_ context.Context, seed uint64, _ schedule.Schedule, oracle string) Explained {
 	return Explained{
 		Kind: fmt.Sprintf("kind %d", seed%3), Text: fmt.Sprintf("because of %d", seed),
 		File: fmt.Sprintf("failures/%s-%d.txt", oracle, seed),
 	}
 }
 
-// aSoak is a soak of a few hundred fake runs.
-func aSoak(dir string) Config {
+// testConfig is a soak of a few hundred fake runs.
+func testConfig(dir string) Config {
 	return Config{
 		Params: Params{Version: Version, First: 1, Last: 300, Engine: "virtual", Manager: "mine"}, Dir: dir, Workers: 3,
-		Draw: drawOne, Run: pretend, Explain: explained,
+		Draw: fakeDraw, Run: fakeRun, Explain: fakeExplain,
 	}
 }
 
@@ -89,8 +89,8 @@ func linesOf(t *testing.T, dir string) map[uint64]Line {
 	return lines
 }
 
-// merged returns the summary of directories, as JSON, without what the wall clock decides.
-func merged(t *testing.T, dirs ...string) string {
+// mergedJSON returns the summary of directories, as JSON, without what the wall clock decides.
+func mergedJSON(t *testing.T, dirs ...string) string {
 	t.Helper()
 	s, notes, err := Merge(dirs...)
 	require.NoError(t, err)
@@ -101,9 +101,9 @@ func merged(t *testing.T, dirs ...string) string {
 	return string(text)
 }
 
-// causes counts the failures that lines explain, by check, and takes the explanations out: which are the first depends on which runs end
+// takeCauses counts the failures that lines explain, by check, and takes the explanations out: which are the first depends on which runs end
 // first.
-func causes(lines map[uint64]Line) map[string]int {
+func takeCauses(lines map[uint64]Line) map[string]int {
 	counts := map[string]int{}
 	for seed, l := range lines {
 		for _, e := range l.Explained {
@@ -115,21 +115,21 @@ func causes(lines map[uint64]Line) map[string]int {
 	return counts
 }
 
-// enoughCauses is what a soak of a few hundred fake runs explains.
-var enoughCauses = map[string]int{"freshness": Explanations, "honesty": Explanations}
+// wantCauses is what a soak of a few hundred fake runs explains.
+var wantCauses = map[string]int{"freshness": Explanations, "honesty": Explanations}
 
-// unsharded runs the soak at one go.
-func unsharded(t *testing.T) (dir string) {
+// runUnsharded runs the soak at one go.
+func runUnsharded(t *testing.T) (dir string) {
 	t.Helper()
 	dir = t.TempDir()
-	require.NoError(t, Run(t.Context(), aSoak(dir)))
+	require.NoError(t, Run(t.Context(), testConfig(dir)))
 	return dir
 }
 
 func TestASoakRunsEverySeedOnceWithAsManyWorkersAsThereAre(t *testing.T) {
-	want := linesOf(t, unsharded(t))
+	want := linesOf(t, runUnsharded(t))
 	require.Len(t, want, 300)
-	require.Equal(t, enoughCauses, causes(want))
+	require.Equal(t, wantCauses, takeCauses(want))
 	outcomes := map[record.Outcome]int{}
 	for _, l := range want {
 		outcomes[l.Outcome]++
@@ -137,17 +137,17 @@ func TestASoakRunsEverySeedOnceWithAsManyWorkersAsThereAre(t *testing.T) {
 	require.Len(t, outcomes, 3, "the pretended runs are of every kind")
 	for _, workers := range []int{0, 1, 40} {
 		other := t.TempDir()
-		c := aSoak(other)
+		c := testConfig(other)
 		c.Workers = workers
 		require.NoError(t, Run(t.Context(), c))
 		got := linesOf(t, other)
-		require.Equal(t, enoughCauses, causes(got))
+		require.Equal(t, wantCauses, takeCauses(got))
 		require.Equal(t, want, got)
 	}
 }
 
 func TestTheFirstFailuresOfEachOracleAreExplained(t *testing.T) {
-	c := aSoak(t.TempDir())
+	c := testConfig(t.TempDir())
 	c.Workers = 1
 	require.NoError(t, Run(t.Context(), c))
 	lines, failures := linesOf(t, c.Dir), map[string]int{}
@@ -164,10 +164,10 @@ func TestTheFirstFailuresOfEachOracleAreExplained(t *testing.T) {
 
 // Two shards added up are the soak that was not sharded.
 func TestShardsAddUpToTheWholeSoak(t *testing.T) {
-	c := aSoak(t.TempDir())
+	c := testConfig(t.TempDir())
 	c.Explain = nil
 	require.NoError(t, Run(t.Context(), c))
-	want := merged(t, c.Dir)
+	want := mergedJSON(t, c.Dir)
 	for _, of := range []int{2, 3, 20} {
 		var dirs []string
 		for i := range of {
@@ -181,14 +181,14 @@ func TestShardsAddUpToTheWholeSoak(t *testing.T) {
 			dirs = append(dirs, c.Dir)
 		}
 		slices.Reverse(dirs)
-		require.Equal(t, want, merged(t, dirs...), "%d shards", of)
+		require.Equal(t, want, mergedJSON(t, dirs...), "%d shards", of)
 	}
 }
 
 // A soak resumes cleanly wherever it is killed: here after various lines, and in the middle of the next.
 func TestASoakThatWasKilledGoesOnAsIfItHadNotBeen(t *testing.T) {
 	slow.Test(t)
-	whole := aSoak(t.TempDir())
+	whole := testConfig(t.TempDir())
 	whole.Workers = 1
 	require.NoError(t, Run(t.Context(), whole))
 	want := linesOf(t, whole.Dir)
@@ -219,15 +219,15 @@ func TestASoakThatWasKilledGoesOnAsIfItHadNotBeen(t *testing.T) {
 			require.Equal(t, half && len(all[lines]) > 0, torn > 0)
 			require.Equal(t, []int{lines - causes, 300 - lines + causes}, []int{begun, done})
 			require.Equal(t, want, linesOf(t, c.Dir), "killed after %d lines", lines)
-			require.Equal(t, merged(t, whole.Dir), merged(t, c.Dir))
+			require.Equal(t, mergedJSON(t, whole.Dir), mergedJSON(t, c.Dir))
 		}
 	}
 }
 
-// stopping is a soak whose context ends during the nth call of Run or Explain. That call gives no result.
-func stopping(t *testing.T, dir string, n int) (Config, context.Context) {
+// interruptedSoak is a soak whose context ends during the nth call of Run or Explain. That call gives no result.
+func interruptedSoak(t *testing.T, dir string, n int) (Config, context.Context) {
 	ctx, cancel := context.WithCancel(t.Context())
-	c := aSoak(dir)
+	c := testConfig(dir)
 	c.Resume = true
 	var mu sync.Mutex
 	calls := 0
@@ -242,13 +242,13 @@ func stopping(t *testing.T, dir string, n int) (Config, context.Context) {
 		if end(); ctx.Err() != nil {
 			return &harness.Result{Outcome: record.NotJudged, Cause: "interrupted", Record: record.Empty()}
 		}
-		return pretend(ctx, seed, s)
+		return fakeRun(ctx, seed, s)
 	}
 	c.Explain = func(ctx context.Context, seed uint64, s schedule.Schedule, oracle string) Explained {
 		if end(); ctx.Err() != nil {
 			return Explained{Problem: "interrupted"}
 		}
-		return explained(ctx, seed, s, oracle)
+		return fakeExplain(ctx, seed, s, oracle)
 	}
 	return c, ctx
 }
@@ -258,7 +258,7 @@ func TestASoakThatWasInterruptedAgainAndAgainEndsAsOneThatWasNot(t *testing.T) {
 	dir := t.TempDir()
 	starts := 0
 	for ; starts < 100; starts++ {
-		c, ctx := stopping(t, dir, 23+starts)
+		c, ctx := interruptedSoak(t, dir, 23+starts)
 		require.NoError(t, Run(ctx, c))
 		if ctx.Err() == nil {
 			break
@@ -266,15 +266,15 @@ func TestASoakThatWasInterruptedAgainAndAgainEndsAsOneThatWasNot(t *testing.T) {
 	}
 	require.Greater(t, starts, 5)
 	require.Less(t, starts, 100)
-	want, got := linesOf(t, unsharded(t)), linesOf(t, dir)
-	require.Equal(t, causes(want), causes(got))
+	want, got := linesOf(t, runUnsharded(t)), linesOf(t, dir)
+	require.Equal(t, takeCauses(want), takeCauses(got))
 	require.Equal(t, want, got)
 }
 
 func TestAFailureIsKeptEvenIfItsCauseIsNotFoundInTime(t *testing.T) {
 	dir := t.TempDir()
 	ctx, cancel := context.WithCancel(t.Context())
-	c := aSoak(dir)
+	c := testConfig(dir)
 	c.Explain = func(context.Context, uint64, schedule.Schedule, string) Explained {
 		cancel()
 		return Explained{Problem: "interrupted"}
@@ -284,15 +284,15 @@ func TestAFailureIsKeptEvenIfItsCauseIsNotFoundInTime(t *testing.T) {
 	require.NoError(t, err)
 	require.NotZero(t, s.Outcomes.Failed)
 	require.Empty(t, s.Failures[0].Kind)
-	c = aSoak(dir)
+	c = testConfig(dir)
 	c.Resume = true
 	require.NoError(t, Run(t.Context(), c))
-	require.Equal(t, enoughCauses, causes(linesOf(t, dir)))
+	require.Equal(t, wantCauses, takeCauses(linesOf(t, dir)))
 }
 
 // The line that is enough is explained, and no other.
 func TestASoakEndsWithTheFirstRunThatIsEnough(t *testing.T) {
-	c := aSoak(t.TempDir())
+	c := testConfig(t.TempDir())
 	c.Workers = 1
 	c.Enough = func(l Line) bool {
 		return slices.ContainsFunc(l.Failed, func(f Failure) bool { return f.Oracle == "honesty" })

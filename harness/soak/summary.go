@@ -118,8 +118,8 @@ type BoundUse struct {
 	Approached bool `json:"approached"`
 }
 
-// approached is the fraction of a bound at which it counts as approached.
-const approached = 0.5
+// approachThreshold is the fraction of a bound at which it counts as approached.
+const approachThreshold = 0.5
 
 // New returns the keys of the groups that are not known.
 func (s *Summary) New() (keys []string) {

@@ -12,8 +12,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// tallyOf adds up lines, in their order and in the reverse one, and requires the same of both.
-func tallyOf(t *testing.T, lines ...Line) *Summary {
+// summaryOf adds up lines, in their order and in the reverse one, and requires the same of both.
+func summaryOf(t *testing.T, lines ...Line) *Summary {
 	t.Helper()
 	forth, back := newTally(), newTally()
 	for i := range lines {
@@ -24,7 +24,7 @@ func tallyOf(t *testing.T, lines ...Line) *Summary {
 	return forth.summary()
 }
 
-func failing(seed uint64, oracle string, explained ...Explained) Line {
+func failedLine(seed uint64, oracle string, explained ...Explained) Line {
 	return Line{
 		Seed: seed, Outcome: record.Failed, Failed: []Failure{{Oracle: oracle, Evidence: fmt.Sprintf("evidence %d\nmore", seed)}},
 		Explained: explained, Digest: fmt.Sprint(seed), Again: fmt.Sprintf("try %d", seed), Virtual: 1_800_000,
@@ -43,7 +43,7 @@ func TestQuantilesOfRecoveries(t *testing.T) {
 		Seed: 1000, Outcome: record.Passed,
 		Recoveries: []Recovery{{Fault: "Freeze", Took: 30, Allowance: 60}, {Fault: "Freeze", Took: -1, Allowance: 90}},
 	})
-	s := tallyOf(t, lines...)
+	s := summaryOf(t, lines...)
 	at := func(f float64) *float64 { return &f }
 	require.Equal(t, []FaultRecovery{
 		{Fault: "Freeze", N: 2, Late: 1, P50: at(30), P90: nil, P99: nil, Max: nil, Allowance: 90, Used: 0.5},
@@ -59,7 +59,7 @@ func TestBoundsThatAreNeverApproachedAreNamed(t *testing.T) {
 			Margins: []oracle.Margin{{Bound: "calm", Used: calm}, {Bound: "start", Used: start}},
 		}
 	}
-	s := tallyOf(t, line(1, 0.1, 0.3), line(2, 0.5, 0.499), line(3, 0.2, 0.1))
+	s := summaryOf(t, line(1, 0.1, 0.3), line(2, 0.5, 0.499), line(3, 0.2, 0.1))
 	require.Equal(t, []BoundUse{{Bound: "calm", N: 3, P50: 0.2, Max: 0.5, Approached: true}, {Bound: "start", N: 3, P50: 0.3, Max: 0.499}},
 		s.Bounds)
 	var text bytes.Buffer
@@ -72,13 +72,13 @@ func TestFailuresAreGroupedByOracleAndCause(t *testing.T) {
 	kind := func(oracle, kind string, seed int) Explained {
 		return Explained{Oracle: oracle, Kind: kind, Text: fmt.Sprintf("cause %d", seed), File: fmt.Sprintf("failures/%d.txt", seed)}
 	}
-	s := tallyOf(t,
-		failing(7, "freshness", kind("freshness", "HangDisk on the leader", 7)),
-		failing(3, "freshness", kind("freshness", "HangDisk on the leader", 3)),
-		failing(4, "freshness", kind("freshness", "Freeze", 4)),
-		failing(5, "freshness"), failing(6, "freshness"), // enough others were explained
-		failing(8, "honesty"), failing(9, "honesty"), // nothing was explained
-		failing(2, "leaks", Explained{Oracle: "leaks", Problem: "it did not fail when rerun"}),
+	s := summaryOf(t,
+		failedLine(7, "freshness", kind("freshness", "HangDisk on the leader", 7)),
+		failedLine(3, "freshness", kind("freshness", "HangDisk on the leader", 3)),
+		failedLine(4, "freshness", kind("freshness", "Freeze", 4)),
+		failedLine(5, "freshness"), failedLine(6, "freshness"), // enough others were explained
+		failedLine(8, "honesty"), failedLine(9, "honesty"), // nothing was explained
+		failedLine(2, "leaks", Explained{Oracle: "leaks", Problem: "it did not fail when rerun"}),
 	)
 	require.Equal(t, Outcomes{Failed: 8}, s.Outcomes)
 	require.Equal(t, []Group{
@@ -102,9 +102,9 @@ func TestFailuresAreGroupedByOracleAndCause(t *testing.T) {
 }
 
 func TestARunThatFailsTwoOraclesIsInTwoGroups(t *testing.T) {
-	l := failing(1, "freshness")
+	l := failedLine(1, "freshness")
 	l.Failed = append(l.Failed, Failure{Oracle: "honesty", Evidence: "lies"}, Failure{Oracle: "freshness", Evidence: "of another cluster"})
-	s := tallyOf(t, l)
+	s := summaryOf(t, l)
 	require.Equal(t, Outcomes{Failed: 1}, s.Outcomes)
 	require.Len(t, s.Failures, 2)
 	require.Equal(t, 1, s.Failures[0].Count)
@@ -114,8 +114,8 @@ func TestFailuresAreNewKnownOrGone(t *testing.T) {
 	known, err := ReadKnown(strings.NewReader("\ufeff# since last week\r\n\r\n  freshness: Freeze  # tikv/pd " +
 		"#7351\r\nhonesty: Kill\r\nhonesty: Kill\r\n"))
 	require.NoError(t, err)
-	s := tallyOf(t, failing(1, "freshness", Explained{Oracle: "freshness", Kind: "Freeze"}),
-		failing(2, "leaks", Explained{Oracle: "leaks", Kind: "Kill"}), failing(3, "leaks"))
+	s := summaryOf(t, failedLine(1, "freshness", Explained{Oracle: "freshness", Kind: "Freeze"}),
+		failedLine(2, "leaks", Explained{Oracle: "leaks", Kind: "Kill"}), failedLine(3, "leaks"))
 	require.Empty(t, s.Failures[0].Status)
 	require.Nil(t, s.Gone)
 	s.Compare(known)
@@ -134,9 +134,9 @@ func TestFailuresAreNewKnownOrGone(t *testing.T) {
 }
 
 func TestMarkdownSaysWhatWasSaidAndNothingElse(t *testing.T) {
-	l := failing(1, "freshness")
+	l := failedLine(1, "freshness")
 	l.Failed[0].Evidence = "<script> *x* `y` [z](u) a_b & |"
-	s := tallyOf(t, l, Line{Seed: 2, Outcome: record.Passed, Margins: []oracle.Margin{{Bound: "calm", Used: 0.25}}})
+	s := summaryOf(t, l, Line{Seed: 2, Outcome: record.Passed, Margins: []oracle.Margin{{Bound: "calm", Used: 0.25}}})
 	s.Manager, s.Engine = "mine", "virtual"
 	var text bytes.Buffer
 	s.Markdown(&text)
@@ -150,7 +150,7 @@ func TestRunsThatSayNothingAreCountedByTheirCause(t *testing.T) {
 	line := func(seed uint64, outcome record.Outcome, cause string) Line {
 		return Line{Seed: seed, Outcome: outcome, Cause: cause, Again: fmt.Sprintf("try %d", seed)}
 	}
-	s := tallyOf(t, line(9, record.NotJudged, "it died\ngoroutine 1"), line(4, record.NotJudged, "it died\ngoroutine 7"),
+	s := summaryOf(t, line(9, record.NotJudged, "it died\ngoroutine 1"), line(4, record.NotJudged, "it died\ngoroutine 7"),
 		line(2, record.NotAsked, "no such fault"))
 	require.Equal(t, []Unjudged{{"it died", 2, 4, "try 4"}, {"no such fault", 1, 2, "try 2"}}, s.Unjudged)
 	require.Equal(t, Outcomes{NotJudged: 2, NotAsked: 1}, s.Outcomes)
@@ -176,7 +176,7 @@ func TestASeedThatComesTwiceCountsOnceAndMustNotDiffer(t *testing.T) {
 		Seed: 17, Outcome: record.Passed, Digest: "aa", Fresh: []string{"x"},
 		Recoveries: []Recovery{{Fault: "Kill", Took: 1, Allowance: 2}},
 	}
-	require.Equal(t, tallyOf(t, once), tallyOf(t, once, once))
+	require.Equal(t, summaryOf(t, once), summaryOf(t, once, once))
 	other := once
 	other.Digest = "bb"
 	y := newTally()
@@ -187,7 +187,7 @@ func TestASeedThatComesTwiceCountsOnceAndMustNotDiffer(t *testing.T) {
 
 func TestWhatIsMissingFromASoakIsSaid(t *testing.T) {
 	shard := func(i int, last uint64) string {
-		c := aSoak(t.TempDir())
+		c := testConfig(t.TempDir())
 		c.Last, c.Shard = last, Shard{i, 4}
 		require.NoError(t, Run(t.Context(), c))
 		return c.Dir

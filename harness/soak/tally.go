@@ -69,7 +69,7 @@ func (t *tally) add(dir string, l Line) error {
 		t.situations[s] = true
 	}
 	for _, one := range l.Recoveries {
-		t.recover(one)
+		t.addRecovery(one)
 	}
 	for _, m := range l.Margins {
 		t.margins[m.Bound] = append(t.margins[m.Bound], m.Used)
@@ -115,7 +115,7 @@ func failureOf(l Line) failure {
 	return f
 }
 
-func (t *tally) recover(one Recovery) {
+func (t *tally) addRecovery(one Recovery) {
 	from := one.Fault
 	if one.Healed {
 		from += ", healed"
@@ -150,13 +150,13 @@ func (t *tally) summary() *Summary {
 	}
 	slices.SortFunc(s.Unjudged, func(a, b Unjudged) int { return cmp.Or(b.Count-a.Count, cmp.Compare(a.Seed, b.Seed)) })
 	for _, fault := range slices.Sorted(maps.Keys(t.recoveries)) {
-		s.Recoveries = append(s.Recoveries, t.recoveries[fault].of(fault))
+		s.Recoveries = append(s.Recoveries, t.recoveries[fault].summary(fault))
 	}
 	for _, bound := range slices.Sorted(maps.Keys(t.margins)) {
 		used := slices.Sorted(slices.Values(t.margins[bound]))
 		most := used[len(used)-1]
 		s.Bounds = append(s.Bounds,
-			BoundUse{Bound: bound, N: len(used), P50: quantile.Of(used, 0.5), Max: most, Approached: most >= approached})
+			BoundUse{Bound: bound, N: len(used), P50: quantile.Of(used, 0.5), Max: most, Approached: most >= approachThreshold})
 	}
 	s.Speed.Busy = t.busy
 	if t.busy > 0 {
@@ -165,8 +165,8 @@ func (t *tally) summary() *Summary {
 	return s
 }
 
-// of summarizes the recoveries from a fault.
-func (r *recoveries) of(fault string) FaultRecovery {
+// summary summarizes the recoveries from a fault.
+func (r *recoveries) summary(fault string) FaultRecovery {
 	sorted := slices.Sorted(slices.Values(r.took))
 	for range r.late {
 		sorted = append(sorted, math.Inf(1))
