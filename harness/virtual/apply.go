@@ -17,17 +17,17 @@ type applyGate struct {
 	done  <-chan struct{}
 	// committed returns the index of the last entry that the member knows to be committed.
 	committed func() uint64
-	// waited is the index of the last entry that was delayed or was queued behind one that was.
-	waited uint64
+	// delayedIndex is the index of the last entry that was delayed or was queued behind one that was.
+	delayedIndex uint64
 }
 
 // SetConsistentApplyingIndex is called by etcd right before it applies an entry.
 func (g *applyGate) SetConsistentApplyingIndex(index, term uint64) {
-	if index > g.waited {
+	if index > g.delayedIndex {
 		decision := g.board.Decide(g.path)
 		_ = g.board.Hold(g.done, g.path, decision) // the error only means that the member ends; a committed entry cannot be dropped
 		if decision.Kind == point.Delay {
-			g.waited = max(index, g.committed())
+			g.delayedIndex = max(index, g.committed())
 		}
 	}
 	g.ConsistentIndexer.SetConsistentApplyingIndex(index, term)

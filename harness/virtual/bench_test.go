@@ -37,8 +37,8 @@ func inTest(b *testing.B, f func(*testing.T)) {
 	}
 }
 
-// pace reports how much virtual time passed in a second of the wall clock.
-func pace(b *testing.B, passed time.Duration) {
+// reportSpeed reports how much virtual time passed in a second of the wall clock.
+func reportSpeed(b *testing.B, passed time.Duration) {
 	b.ReportMetric(passed.Seconds()/b.Elapsed().Seconds(), "virtual-s/wall-s")
 }
 
@@ -49,11 +49,11 @@ func BenchmarkStart(b *testing.B) {
 		inTest(b, func(t *testing.T) {
 			inLab(t, func(l *lab) {
 				l.cluster("alpha", 3)
-				passed += l.since()
+				passed += l.elapsed()
 			})
 		})
 	}
-	pace(b, passed)
+	reportSpeed(b, passed)
 }
 
 // BenchmarkIdle lets a cluster of three members live for a virtual hour, starting and ending included.
@@ -63,12 +63,12 @@ func BenchmarkIdle(b *testing.B) {
 		inTest(b, func(t *testing.T) {
 			inLab(t, func(l *lab) {
 				l.cluster("alpha", 3)
-				pass(time.Hour)
-				passed += l.since()
+				sleep(time.Hour)
+				passed += l.elapsed()
 			})
 		})
 	}
-	pace(b, passed)
+	reportSpeed(b, passed)
 }
 
 // BenchmarkHangs hangs the disk of the leader twenty times in 200 s: bare, with a client that writes and one that watches, and with the
@@ -80,11 +80,11 @@ func BenchmarkHangs(b *testing.B) {
 			inTest(b, func(t *testing.T) {
 				inLab(t, func(l *lab) {
 					hangBare(l)
-					passed += l.since()
+					passed += l.elapsed()
 				})
 			})
 		}
-		pace(b, passed)
+		reportSpeed(b, passed)
 	})
 	b.Run("all", func(b *testing.B) {
 		var passed time.Duration
@@ -98,7 +98,7 @@ func BenchmarkHangs(b *testing.B) {
 				passed += r.Virtual
 			})
 		}
-		pace(b, passed)
+		reportSpeed(b, passed)
 	})
 }
 
@@ -113,12 +113,12 @@ func hangBare(l *lab) {
 		attempt, done := context.WithTimeout(ctx, 2*time.Second)
 		defer done()
 		_, _ = cli.Put(attempt, "k", "v") // fails while there is no leader
-		pass(time.Second)
+		sleep(time.Second)
 	})
 	for range 20 {
-		pass(4 * time.Second)
-		heal := c.throw(c.leader(), point.WALSave, point.Hang)
-		pass(6 * time.Second)
+		sleep(4 * time.Second)
+		heal := c.inject(c.leader(), point.WALSave, point.Hang)
+		sleep(6 * time.Second)
 		heal()
 	}
 	unwrite()
@@ -146,12 +146,12 @@ func BenchmarkThirtyMembers(b *testing.B) {
 				for i := range 10 {
 					l.cluster(fmt.Sprintf("c%d", i), 3)
 				}
-				pass(time.Hour)
-				passed += l.since()
+				sleep(time.Hour)
+				passed += l.elapsed()
 			})
 		})
 	}
-	pace(b, passed)
+	reportSpeed(b, passed)
 	b.ReportMetric(peakMemory(b), "peak-MB")
 }
 

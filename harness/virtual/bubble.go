@@ -14,18 +14,18 @@ import (
 	"github.com/stormwatch/stormwatch/harness/replay"
 )
 
-// grace is how long, in virtual time, goroutines may take to end after the body has returned. It is longer than any timeout that etcd or
+// gracePeriod is how long, in virtual time, goroutines may take to end after the body has returned. It is longer than any timeout that etcd or
 // gRPC waits for by itself.
-const grace = 30 * time.Second
+const gracePeriod = 30 * time.Second
 
 const (
-	// patience is how long, by the wall clock, virtual time may stall before the bubble counts as stuck. It stalls while a goroutine in the
+	// stallTimeout is how long, by the wall clock, virtual time may stall before the bubble counts as stuck. It stalls while a goroutine in the
 	// bubble waits for something outside it, such as a socket or a lock, or does not wait at all.
-	patience = 30 * time.Second
-	// pulse is how often, in virtual time, the bubble shows that its time is advancing.
-	pulse = time.Second
-	// margin is how long before the test's deadline the bubble is abandoned, so that an error can still say where the body was.
-	margin = 10 * time.Second
+	stallTimeout = 30 * time.Second
+	// pulseInterval is how often, in virtual time, the bubble shows that its time is advancing.
+	pulseInterval = time.Second
+	// deadlineMargin is how long before the test's deadline the bubble is abandoned, so that an error can still say where the body was.
+	deadlineMargin = 10 * time.Second
 )
 
 // Run calls body in a bubble, in which time passes only while every goroutine waits, and blocks until the bubble has ended. If goroutines
@@ -48,7 +48,7 @@ func (e *Engine) Run(body func()) error {
 	if err := seedFailpoints(e.seed); err != nil {
 		return err
 	}
-	defer oneProcessor()()
+	defer useOneProcessor()()
 	refusing := new(refusingServer)
 	defer dialByDefault(refusing.option())()
 	b := newBubble(e.t, func() {
@@ -57,17 +57,17 @@ func (e *Engine) Run(body func()) error {
 	})
 	if deadline, ok := e.t.Deadline(); ok {
 		left := time.Until(deadline)
-		b.limit = left - min(margin, left/2)
+		b.limit = left - min(deadlineMargin, left/2)
 	}
 	if err := b.run(); err != nil {
 		return err
 	}
-	return refusing.refused()
+	return refusing.err()
 }
 
-// oneProcessor sets GOMAXPROCS to 1 until restore is called. Most goroutines here pass something on and then wait, which takes 25% longer
+// useOneProcessor sets GOMAXPROCS to 1 until restore is called. Most goroutines here pass something on and then wait, which takes 25% longer
 // with two processors. With one, simultaneous events also happen in fewer different orders.
-func oneProcessor() (restore func()) {
+func useOneProcessor() (restore func()) {
 	before := runtime.GOMAXPROCS(1)
 	return func() { runtime.GOMAXPROCS(before) }
 }
@@ -78,74 +78,74 @@ type bubble struct {
 	body  func()
 	limit time.Duration // how long it may take in all, by the wall clock; zero: no limit
 	// These are the constants, except in tests.
-	patience, endless time.Duration
+	stallTimeout, busyLoopLimit time.Duration
 
-	id      atomic.Uint64
-	pulses  atomic.Uint64
-	givenUp atomic.Bool
-	ended   chan error
-	never   chan struct{} // never closed; made outside the bubble, so a goroutine that waits for it stops virtual time
+	id        atomic.Uint64
+	pulses    atomic.Uint64
+	abandoned atomic.Bool
+	ended     chan error
+	never     chan struct{} // never closed; made outside the bubble, so a goroutine that waits for it stops virtual time
 }
 
 func newBubble(t *testing.T, body func()) *bubble {
-	return &bubble{t: t, body: body, patience: patience, endless: endless, ended: make(chan error, 1), never: make(chan struct{})}
+	return &bubble{t: t, body: body, stallTimeout: stallTimeout, busyLoopLimit: busyLoopLimit, ended: make(chan error, 1), never: make(chan struct{})}
 }
 
 // run blocks until the bubble has ended, is stuck, or has reached its limit.
 func (b *bubble) run() error {
-	go b.inside() // in its own goroutine, which run abandons if the bubble is stuck
+	go b.runBody() // in its own goroutine, which run abandons if the bubble is stuck
 	var over <-chan time.Time
 	if b.limit > 0 {
 		over = time.After(b.limit)
 	}
-	every := min(b.endless/5, b.patience)
+	every := min(b.busyLoopLimit/5, b.stallTimeout)
 	if replay.Built() { // an extra wakeup could change the order of events
-		every = b.patience
+		every = b.stallTimeout
 	}
 	ticker := time.NewTicker(every)
 	defer ticker.Stop()
 	var stalled time.Duration // for how long virtual time has stalled
-	loop, before := newLoop(), b.pulses.Load()
+	loop, before := newLoopDetector(), b.pulses.Load()
 	for {
 		select {
 		case err := <-b.ended:
 			return err
 		case <-over:
-			b.givenUp.Store(true)
-			return fmt.Errorf("the test ran out of time before the body ended: %w", b.where())
+			b.abandoned.Store(true)
+			return fmt.Errorf("the test ran out of time before the body ended: %w", b.bodyStackError())
 		case <-ticker.C:
 		}
 		if now := b.pulses.Load(); now != before {
-			stalled, loop, before = 0, newLoop(), now
+			stalled, loop, before = 0, newLoopDetector(), now
 			continue
 		}
-		if loop.runs(b) {
+		if loop.check(b) {
 			continue // the loop either ends or makes runs panic
 		}
-		if stalled += every; stalled >= b.patience {
-			return &StuckError{For: b.patience, busy: b.busy()}
+		if stalled += every; stalled >= b.stallTimeout {
+			return &StuckError{For: b.stallTimeout, busy: b.stallError()}
 		}
 	}
 }
 
-// inside runs the body in a synctest bubble and reports how the bubble ended.
-func (b *bubble) inside() {
+// runBody runs the body in a synctest bubble and reports how the bubble ended.
+func (b *bubble) runBody() {
 	var failure error
 	defer func() {
 		if p := recover(); p != nil { // synctest panics when goroutines wait forever
-			failure = errors.Join(failure, fmt.Errorf("%v: %w", p, b.leftBehind()))
+			failure = errors.Join(failure, fmt.Errorf("%v: %w", p, b.leakError()))
 		}
 		b.ended <- failure
 	}()
 	synctest.Test(b.t, func(*testing.T) {
-		b.id.Store(ownBubble())
+		b.id.Store(currentBubbleID())
 		stop, stopped := make(chan struct{}), make(chan struct{})
 		go func() {
 			defer close(stopped)
 			b.pulse(stop)
 		}()
 		failure = guarded(b.body)
-		<-time.After(grace)
+		<-time.After(gracePeriod)
 		close(stop)
 		<-stopped
 	})
@@ -153,7 +153,7 @@ func (b *bubble) inside() {
 
 // pulse counts up while virtual time passes, and stops virtual time once the bubble is given up.
 func (b *bubble) pulse(stop <-chan struct{}) {
-	ticker := time.NewTicker(pulse)
+	ticker := time.NewTicker(pulseInterval)
 	defer ticker.Stop()
 	for {
 		select {
@@ -162,7 +162,7 @@ func (b *bubble) pulse(stop <-chan struct{}) {
 		case <-stop:
 			return
 		}
-		if b.givenUp.Load() {
+		if b.abandoned.Load() {
 			<-b.never
 		}
 	}

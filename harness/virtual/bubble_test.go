@@ -52,7 +52,7 @@ func TestGoroutinesThatDoTheSameAreCounted(t *testing.T) {
 
 func TestWhatEndsSoonAfterTheBodyIsNotLeft(t *testing.T) {
 	require.NoError(t, New(t, 1).Run(func() {
-		go func() { time.Sleep(grace / 2) }()
+		go func() { time.Sleep(gracePeriod / 2) }()
 	}))
 }
 
@@ -80,7 +80,7 @@ func TestGoroutinesThatStopTheClockAreNamed(t *testing.T) {
 				go wait()
 				time.Sleep(time.Hour)
 			})
-			b.patience = 100 * time.Millisecond
+			b.stallTimeout = 100 * time.Millisecond
 			err := b.run()
 			require.ErrorContains(t, err, "virtual time has stood still for 100ms: 1 goroutines neither end nor wait")
 			require.ErrorContains(t, err, "TestGoroutinesThatStopTheClockAreNamed.func")
@@ -120,7 +120,7 @@ func TestALockHeldAcrossAWaitIsNamedWithItsLine(t *testing.T) {
 		time.Sleep(time.Second)
 		v.read()
 	})
-	b.patience = 100 * time.Millisecond
+	b.stallTimeout = 100 * time.Millisecond
 	err = b.run()
 	require.ErrorContains(t, err, "1 × waits in sync.RWMutex.RLock at ")
 	require.ErrorContains(t, err, fmt.Sprintf("bubble_test.go:%d: github.com/stormwatch/stormwatch/harness/virtual.(*view).read < ", line))
@@ -152,7 +152,7 @@ func TestPacerPauses(t *testing.T) {
 		start := time.Now()
 		log.Warn("anything else")
 		require.Zero(t, time.Since(start))
-		log.Warn(notPublished)
+		log.Warn(publishFailedMessage)
 		require.Equal(t, time.Second, time.Since(start))
 	}))
 }

@@ -15,15 +15,15 @@ type cluster struct {
 	members.Cluster[*member]
 	// machines counts the starts of members: each is on another machine.
 	machines atomic.Int32
-	ending   context.Context
-	end      context.CancelFunc
+	ctx      context.Context
+	cancel   context.CancelFunc
 }
 
 func newCluster(name string, env engine.Env) *cluster {
 	c := &cluster{Cluster: members.Cluster[*member]{Name: name, Env: env}}
 	c.New = func(name string) (*member, error) { return newMember(c, name), nil }
 	c.Dial, c.Background = c.dial, c.watchContacts
-	c.ending, c.end = context.WithCancel(context.Background())
+	c.ctx, c.cancel = context.WithCancel(context.Background())
 	return c
 }
 
@@ -35,6 +35,6 @@ func (c *cluster) memberByID(id types.ID) *member {
 
 // Close kills the running members. It blocks until nothing of the cluster runs. The error names the servers that could not be stopped.
 func (c *cluster) Close() error {
-	c.end()
+	c.cancel()
 	return c.Cluster.Close()
 }

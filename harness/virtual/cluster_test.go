@@ -157,10 +157,10 @@ func TestLaggingFollowerCatchesUpBySnapshot(t *testing.T) {
 		revision := c.revision(c.leader())
 		c.eventually(10*time.Second, "catching up", func() bool { return c.revision(follower) == revision })
 		// The member still takes part in the cluster, and its fault points still work.
-		heal := c.throw(follower, point.Apply, point.Hang)
+		heal := c.inject(follower, point.Apply, point.Hang)
 		_, err := cli.Put(l.ctx, "k", "v")
 		require.NoError(t, err)
-		pass(time.Second)
+		sleep(time.Second)
 		require.Equal(t, revision, c.revision(follower))
 		heal()
 		c.eventually(time.Second, "applying", func() bool { return c.revision(follower) == revision+1 })
@@ -210,7 +210,7 @@ func TestJoiningMemberTakesASnapshot(t *testing.T) {
 		// Having taken a snapshot, etcd refuses to write through a member until a write has gone through another member.
 		stop := l.inBackground(func(ctx context.Context) {
 			_, _ = cli.Put(ctx, "other", "v")
-			pass(100 * time.Millisecond)
+			sleep(100 * time.Millisecond)
 		})
 		require.NoError(t, c.Add(l.ctx, "m2"))
 		require.NoError(t, c.Add(l.ctx, "m3"))
@@ -237,7 +237,7 @@ func TestMemberRemovedByAClientStops(t *testing.T) {
 		c := l.cluster("alpha", 3)
 		cli := c.client(c.leader())
 		victim := c.follower()
-		pass(6 * time.Second) // etcd requires 5 s of contact with its members
+		sleep(6 * time.Second) // etcd requires 5 s of contact with its members
 		_, err := cli.MemberRemove(l.ctx, c.Status(victim).ID)
 		require.NoError(t, err)
 		c.eventually(10*time.Second, "end of the removed member", func() bool { return !c.Status(victim).Up })
@@ -252,10 +252,10 @@ func TestMemberRemovedBehindItsBackStops(t *testing.T) {
 		victim := c.follower()
 		id := c.Status(victim).ID
 		heal := c.isolate(victim)
-		pass(6 * time.Second)
+		sleep(6 * time.Second)
 		_, err := cli.MemberRemove(l.ctx, id)
 		require.NoError(t, err)
-		pass(10 * time.Second)
+		sleep(10 * time.Second)
 		require.True(t, c.Status(victim).Up)
 		heal()
 		c.eventually(10*time.Second, "end of the removed member", func() bool { return !c.Status(victim).Up })
@@ -267,7 +267,7 @@ func TestReconfigurationIsRefusedWhileItWouldCostTheQuorum(t *testing.T) {
 		c := l.cluster("alpha", 3)
 		leader := c.leader()
 		cli := c.client(leader)
-		pass(6 * time.Second)
+		sleep(6 * time.Second)
 		victims := without(c.names, leader)
 		require.NoError(t, c.Kill(l.ctx, victims[0]))
 		_, err := cli.MemberAdd(l.ctx, []string{"unix://x:1"})
@@ -312,14 +312,14 @@ func TestMembersChangeUnderTraffic(t *testing.T) {
 					attempt, end := context.WithTimeout(ctx, time.Second)
 					defer end()
 					_ = call(attempt) // may fail any number of times
-					pass(70 * time.Millisecond)
+					sleep(70 * time.Millisecond)
 				}))
 			}
 		}
 		for i := range 10 {
 			victim := c.names[i%3]
 			require.NoError(t, c.Kill(l.ctx, victim))
-			pass(time.Duration(i) * 300 * time.Millisecond)
+			sleep(time.Duration(i) * 300 * time.Millisecond)
 			require.NoError(t, c.Restart(l.ctx, victim))
 			if i%4 == 3 {
 				require.NoError(t, c.Add(l.ctx, "m4"))
@@ -344,10 +344,10 @@ func TestMembersAreKilledAndRestartedByManyAtOnce(t *testing.T) {
 				victim := c.names[i%2]
 				_ = c.Kill(ctx, victim)    // fails if another goroutine holds the member until ctx ends
 				_ = c.Restart(ctx, victim) // fails if another goroutine has restarted it
-				pass(time.Duration(i+1) * 100 * time.Millisecond)
+				sleep(time.Duration(i+1) * 100 * time.Millisecond)
 			}))
 		}
-		pass(20 * time.Second)
+		sleep(20 * time.Second)
 		for _, stop := range stops {
 			stop()
 		}

@@ -11,8 +11,8 @@ import (
 // followers, which have no raft messages for each other, know whether the other is up. Here no such heartbeats are sent: a peer is in
 // contact while they could reach the server.
 type contact struct {
-	with  *run // the run of the peer that the server is in contact with, nil if none
-	since time.Time
+	peerRun *run // the run of the peer that the server is in contact with, nil if none
+	since   time.Time
 }
 
 // contactInterval is how often contacts are updated in the background. rafthttp closes a connection that was silent for this long.
@@ -25,7 +25,7 @@ func (c *cluster) watchContacts() {
 	for {
 		select {
 		case <-ticker.C:
-		case <-c.ending.Done():
+		case <-c.ctx.Done():
 			return
 		}
 		for _, m := range c.Members() {
@@ -47,20 +47,20 @@ func (t *transport) updateContacts() {
 
 // updateContact updates the contact of one peer. The caller holds t.mu.
 func (t *transport) updateContact(p *peer) {
-	heard := t.heardFrom(p.id)
-	if heard != p.with {
-		p.contact = contact{with: heard, since: time.Now()}
+	current := t.connectedRun(p.id)
+	if current != p.peerRun {
+		p.contact = contact{peerRun: current, since: time.Now()}
 	}
 }
 
-// heardFrom returns the current run of a member if its messages reach this server now, else nil.
-func (t *transport) heardFrom(id types.ID) *run {
+// connectedRun returns the current run of a member if its messages reach this server now, else nil.
+func (t *transport) connectedRun(id types.ID) *run {
 	me := t.run.member
 	from := me.cluster.memberByID(id)
 	if from == nil {
 		return nil
 	}
-	for _, at := range from.way(me) {
+	for _, at := range from.pointsTo(me) {
 		if me.Env.Board.Stops(at) {
 			return nil
 		}
@@ -77,7 +77,7 @@ func (t *transport) ActiveSince(id types.ID) time.Time {
 		return time.Time{}
 	}
 	t.updateContact(p)
-	if p.with == nil {
+	if p.peerRun == nil {
 		return time.Time{}
 	}
 	return p.since
@@ -90,7 +90,7 @@ func (t *transport) ActivePeers() int {
 	active := 0
 	for _, p := range t.peers {
 		t.updateContact(p)
-		if p.with != nil {
+		if p.peerRun != nil {
 			active++
 		}
 	}

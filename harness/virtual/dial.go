@@ -18,7 +18,7 @@ import (
 func (c *cluster) dial(ctx context.Context, address string) (net.Conn, error) {
 	m, ok := c.Find(func(m *members.Member) bool { return m.HasAddress(address) })
 	if host, _, err := net.SplitHostPort(address); err == nil {
-		if _, name := netip.ParseAddr(host); name != nil {
+		if _, parseErr := netip.ParseAddr(host); parseErr != nil {
 			if _, err := c.LookupHost(ctx, host); err != nil {
 				return nil, fmt.Errorf("dial %s: %w", address, err)
 			}
@@ -39,7 +39,7 @@ func (c *cluster) dial(ctx context.Context, address string) (net.Conn, error) {
 		awaitRefusal(ctx)
 		return nil, fmt.Errorf("dial %s: %w", address, link.ErrRefused)
 	}
-	conn, err := r.clients.DialContext(ctx)
+	conn, err := r.listener.DialContext(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("dial %s: %w", address, err)
 	}

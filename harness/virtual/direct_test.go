@@ -17,8 +17,8 @@ import (
 func TestDirectReachesAMemberPastItsLinks(t *testing.T) {
 	inLab(t, func(l *lab) {
 		c := l.cluster("alpha", 1)
-		c.throw("m1", point.ClientAccept, point.Hang)
-		c.throw("m1", point.ClientRead, point.Hang)
+		c.inject("m1", point.ClientAccept, point.Hang)
+		c.inject("m1", point.ClientRead, point.Hang)
 		direct := c.direct("m1")
 		_, err := direct.Put(l.ctx, "k", "v")
 		require.NoError(t, err)
@@ -40,7 +40,7 @@ func TestDirectEndsWithTheMemberAndInterruptsWhatIsUnderWay(t *testing.T) {
 	inLab(t, func(l *lab) {
 		c := l.cluster("alpha", 1)
 		before := c.direct("m1")
-		c.throw("m1", point.Apply, point.Hang)
+		c.inject("m1", point.Apply, point.Hang)
 		put := make(chan error, 1)
 		go func() {
 			ctx, cancel := context.WithTimeout(l.ctx, 5*time.Second)
@@ -48,7 +48,7 @@ func TestDirectEndsWithTheMemberAndInterruptsWhatIsUnderWay(t *testing.T) {
 			_, err := before.Put(ctx, "k", "v")
 			put <- err
 		}()
-		pass(time.Second)
+		sleep(time.Second)
 		began := time.Now()
 		require.NoError(t, c.Kill(l.ctx, "m1"))
 		require.Error(t, <-put)
@@ -71,9 +71,9 @@ func TestDirectEndsWithTheMemberAndInterruptsWhatIsUnderWay(t *testing.T) {
 func TestAnAdditionThatTimedOutAndWasCarriedOutIsFoundAgain(t *testing.T) {
 	inLab(t, func(l *lab) {
 		c := l.cluster("alpha", 3)
-		pass(6 * time.Second) // etcd requires 5 s of contact with its members
+		sleep(6 * time.Second) // etcd requires 5 s of contact with its members
 		leader := c.leader()
-		heal := c.throw(leader, point.Apply, point.Hang)
+		heal := c.inject(leader, point.Apply, point.Hang)
 		time.AfterFunc(10*time.Second, heal)
 		require.NoError(t, c.Add(l.ctx, "m4"))
 		list, err := c.direct("m4").MemberList(l.ctx)

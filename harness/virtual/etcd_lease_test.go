@@ -29,23 +29,23 @@ func TestALeaderThatComesBackRevokesNoLease(t *testing.T) {
 				require.NoError(t, err)
 				leases = append(leases, lease.ID)
 			}
-			heal := c.throw(old, point.WALSave, point.Hang)
+			heal := c.inject(old, point.WALSave, point.Hang)
 			require.NotEqual(t, old, c.leader(old))
 			for range 4 {
-				pass(ttl / 3 * time.Second)
+				sleep(ttl / 3 * time.Second)
 				for _, id := range leases {
 					_, err := rest.KeepAliveOnce(l.ctx, id)
 					require.NoError(t, err)
 				}
 			}
 			require.True(t, c.Status(old).Leads(), "it still believes in itself")
-			_, err := briefly(l.ctx, time.Second, func(ctx context.Context) (*clientv3.LeaseKeepAliveResponse, error) {
+			_, err := withTimeout(l.ctx, time.Second, func(ctx context.Context) (*clientv3.LeaseKeepAliveResponse, error) {
 				return own.KeepAliveOnce(ctx, leases[0])
 			})
 			require.Error(t, err, "it extends no lease")
-			pass(time.Duration(round) * 50 * time.Millisecond) // its leases expire at intervals of half a second
+			sleep(time.Duration(round) * 50 * time.Millisecond) // its leases expire at intervals of half a second
 			heal()
-			pass(3 * time.Second)
+			sleep(3 * time.Second)
 			for _, id := range leases {
 				left, err := rest.TimeToLive(l.ctx, id)
 				require.NoError(t, err)
@@ -66,24 +66,24 @@ func TestALeaseWhoseOwnerIsGoneOutlivesAnyNumberOfLeaderChanges(t *testing.T) {
 		const ttl = 60 * time.Second
 		lease, err := c.client().Grant(l.ctx, int64(ttl/time.Second))
 		require.NoError(t, err)
-		began := l.since()
+		began := l.elapsed()
 		for range 30 {
-			pass(ttl / 2)
+			sleep(ttl / 2)
 			leader := c.leader()
 			c.moveLeader(leader, without(c.names, leader)[0])
 		}
-		require.Greater(t, l.since()-began, 14*ttl)
+		require.Greater(t, l.elapsed()-began, 14*ttl)
 		left, err := c.client().TimeToLive(l.ctx, lease.ID)
 		require.NoError(t, err)
 		require.Positive(t, left.TTL, "no client has extended it for a quarter of an hour")
-		pass(ttl + 10*time.Second)
+		sleep(ttl + 10*time.Second)
 		_, err = c.client().KeepAliveOnce(l.ctx, lease.ID)
 		require.ErrorIs(t, err, rpctypes.ErrLeaseNotFound)
 	})
 }
 
-// briefly calls f with a timeout.
-func briefly[T any](ctx context.Context, limit time.Duration, f func(context.Context) (T, error)) (T, error) {
+// withTimeout calls f with a timeout.
+func withTimeout[T any](ctx context.Context, limit time.Duration, f func(context.Context) (T, error)) (T, error) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	return f(ctx)

@@ -107,7 +107,7 @@ func TestWatchesOnAMemberThatTakesASnapshotGoOnWhereTheyWere(t *testing.T) {
 		for i := range updates {
 			_, err := cli.Put(l.ctx, "k", fmt.Sprint(i))
 			require.NoError(t, err)
-			pass(time.Millisecond)
+			sleep(time.Millisecond)
 		}
 		heal()
 		for end := last + updates; last < end; {
@@ -161,20 +161,20 @@ func TestASlowWatchIsEndedAtACompactionAndHasNoGap(t *testing.T) {
 		created, err := stream.Recv()
 		require.NoError(t, err)
 		require.True(t, created.Created)
-		pass(time.Second) // etcd has caught it up
+		sleep(time.Second) // etcd has caught it up
 		big := strings.Repeat("x", 10<<10)
 		var newest int64
 		for range 500 { // more than the stream, and etcd's buffer of 128 responses, hold
 			resp, err := cli.Put(l.ctx, "k", big)
 			require.NoError(t, err)
 			newest = resp.Header.Revision
-			pass(time.Millisecond)
+			sleep(time.Millisecond)
 		}
-		pass(time.Second)
+		sleep(time.Second)
 		_, err = cli.Compact(l.ctx, newest, clientv3.WithCompactPhysical())
 		require.NoError(t, err)
 		c.put(cli, "k", "after")
-		pass(time.Second)
+		sleep(time.Second)
 		var last int64
 		for {
 			r, err := stream.Recv()
@@ -210,9 +210,9 @@ func TestReadsUnderWayThroughAMemberThatComesBackAreNotStale(t *testing.T) {
 				if resp, err := own.Get(ctx, "k"); err == nil && read == 0 {
 					read = resp.Header.Revision
 				}
-				pass(time.Millisecond)
+				sleep(time.Millisecond)
 			})
-			pass(time.Duration(round) * 333 * time.Millisecond)
+			sleep(time.Duration(round) * 333 * time.Millisecond)
 			heal()
 			c.eventually(time.Minute, "a read", func() bool { return read != 0 })
 			stop()
@@ -224,7 +224,7 @@ func TestReadsUnderWayThroughAMemberThatComesBackAreNotStale(t *testing.T) {
 // twoWatchesCatchUp leaves one of two watches further behind than etcd catches up with in one pass.
 func twoWatchesCatchUp(t *testing.T) {
 	inLab(t, func(l *lab) {
-		if os.Getenv(asProduction) != "" {
+		if os.Getenv(productionBatchEnv) != "" {
 			virtual.UseProductionWatchBatch()
 		}
 		c := l.cluster("alpha", 3)
@@ -240,9 +240,9 @@ func twoWatchesCatchUp(t *testing.T) {
 		for i := range updates {
 			_, err := cli.Put(l.ctx, "often", fmt.Sprint(i))
 			require.NoError(t, err)
-			pass(time.Millisecond)
+			sleep(time.Millisecond)
 		}
-		pass(time.Second)
+		sleep(time.Second)
 		late := []clientv3.WatchChan{own.Watch(l.ctx, "often", clientv3.WithRev(from)), own.Watch(l.ctx, "seldom", clientv3.WithRev(from))}
 		for received := 0; received < updates; {
 			r := <-late[0]
@@ -255,19 +255,19 @@ func twoWatchesCatchUp(t *testing.T) {
 
 func TestWatchesFarBehindCatchUp(t *testing.T) { twoWatchesCatchUp(t) }
 
-// asProduction tells the test in a child process to undo the seam that keeps etcd from panicking.
-const asProduction = "STORMWATCH_PRODUCTION_WATCH_BATCH"
+// productionBatchEnv tells the test in a child process to undo the seam that keeps etcd from panicking.
+const productionBatchEnv = "STORMWATCH_PRODUCTION_WATCH_BATCH"
 
 // A store whose pass over its watches takes no measurable time, as in virtual time, or on a system whose clock is coarse, panics when the
 // pass leaves one of several watches behind (etcd #22296).
 func TestEtcdPanicsWhereCatchingUpTakesNoTime(t *testing.T) {
 	slow.Test(t)
-	if os.Getenv(asProduction) != "" {
+	if os.Getenv(productionBatchEnv) != "" {
 		twoWatchesCatchUp(t)
 		return
 	}
 	child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$")
-	child.Env = append(os.Environ(), asProduction+"=1")
+	child.Env = append(os.Environ(), productionBatchEnv+"=1")
 	out, err := child.CombinedOutput()
 	require.Error(t, err)
 	require.Contains(t, string(out), "panic: non-positive interval for Ticker.Reset")
@@ -284,7 +284,7 @@ func TestAMemberThatAppliesNothingKeepsItsWatchesSilent(t *testing.T) {
 		ctx := clientv3.WithRequireLeader(l.ctx)
 		watch := own.Watch(ctx, "k", clientv3.WithCreatedNotify())
 		require.True(t, (<-watch).Created)
-		heal := c.throw(follower, point.Apply, point.Hang)
+		heal := c.inject(follower, point.Apply, point.Hang)
 		c.put(c.client(c.leader()), "k", "v")
 		for range 10 {
 			require.NoError(t, own.RequestProgress(ctx))

@@ -32,14 +32,14 @@ func TestLeaseSurvivesALeaderChangeAndIsRenewedThroughAFollower(t *testing.T) {
 			leader, follower := c.leader(), c.follower()
 			cli := c.client(follower)
 			for range 5 { // each renewal at the follower is a request to the leader
-				pass(6 * time.Second)
+				sleep(6 * time.Second)
 				kept, err := cli.KeepAliveOnce(l.ctx, lease.ID)
 				require.NoError(t, err)
 				require.EqualValues(t, 10, kept.TTL)
 			}
 			c.moveLeader(leader, follower)
 		}
-		pass(13 * time.Second)
+		sleep(13 * time.Second)
 		_, err = c.client().KeepAliveOnce(l.ctx, lease.ID)
 		require.ErrorIs(t, err, rpctypes.ErrLeaseNotFound)
 	})
@@ -48,9 +48,9 @@ func TestLeaseSurvivesALeaderChangeAndIsRenewedThroughAFollower(t *testing.T) {
 // Requests between members pass the same points as raft messages, so a follower that is cut off cannot renew leases at the leader.
 func TestPartitionStopsLeaseForwardingToo(t *testing.T) {
 	for name, cut := range map[string]func(c *labCluster, follower, leader string) func(){
-		"request lost": func(c *labCluster, f, l string) func() { return c.throw(f, point.PeerSend(l), point.Drop) },
-		"answer lost":  func(c *labCluster, f, l string) func() { return c.throw(f, point.PeerRecv(l), point.Drop) },
-		"request held": func(c *labCluster, f, l string) func() { return c.throw(l, point.PeerRecv(f), point.Hang) },
+		"request lost": func(c *labCluster, f, l string) func() { return c.inject(f, point.PeerSend(l), point.Drop) },
+		"answer lost":  func(c *labCluster, f, l string) func() { return c.inject(f, point.PeerRecv(l), point.Drop) },
+		"request held": func(c *labCluster, f, l string) func() { return c.inject(l, point.PeerRecv(f), point.Hang) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			inLab(t, func(l *lab) {
@@ -89,14 +89,14 @@ func TestHungLeaderForHours(t *testing.T) {
 		watching := clientv3.WithRequireLeader(l.ctx)
 		watch := own.Watch(watching, "k", clientv3.WithCreatedNotify())
 		<-watch
-		heal := c.throw(old, point.WALSave, point.Hang)
+		heal := c.inject(old, point.WALSave, point.Hang)
 		start := time.Now()
 		require.NotEqual(t, old, c.leader(old))
 		require.Less(t, time.Since(start), 4*time.Second)
 		c.put(rest, "k", "written without it")
 
 		for range 2 {
-			pass(time.Hour)
+			sleep(time.Hour)
 			require.True(t, c.Status(old).Leads(), "it still believes in itself")
 			require.NoError(t, own.RequestProgress(watching))
 			progress := <-watch
@@ -124,7 +124,7 @@ func TestIsolatedFollower(t *testing.T) {
 		term := c.Status(leader).Term
 		heal := c.isolate(follower)
 		c.put(c.client(leader), "k", "v")
-		pass(time.Minute)
+		sleep(time.Minute)
 		require.Zero(t, c.Status(follower).Leader, "it knows that it has no leader")
 		ctx, cancel := context.WithTimeout(l.ctx, time.Second)
 		defer cancel()
@@ -147,7 +147,7 @@ func TestOneWayPartitions(t *testing.T) {
 		leader := c.leader()
 		var heals []func()
 		for _, f := range without(c.names, leader) {
-			heals = append(heals, c.throw(leader, point.PeerRecv(f), point.Drop))
+			heals = append(heals, c.inject(leader, point.PeerRecv(f), point.Drop))
 		}
 		c.eventually(10*time.Second, "another leader", func() bool { return !c.Status(leader).Leads() })
 		for _, heal := range heals {
@@ -155,8 +155,8 @@ func TestOneWayPartitions(t *testing.T) {
 		}
 		leader = c.leader()
 		cutOff := c.follower()
-		heal := c.throw(cutOff, point.PeerRecv(leader), point.Drop)
-		pass(time.Minute)
+		heal := c.inject(cutOff, point.PeerRecv(leader), point.Drop)
+		sleep(time.Minute)
 		require.Equal(t, leader, c.leader())
 		heal()
 		c.put(c.client(cutOff), "k", "v")
@@ -172,10 +172,10 @@ func TestFrozenMember(t *testing.T) {
 		<-watch
 		var heals []func()
 		for _, p := range []point.Name{point.ClientAccept, point.ClientRead, point.ClientWrite} {
-			heals = append(heals, c.throw(leader, p, point.Hang))
+			heals = append(heals, c.inject(leader, p, point.Hang))
 		}
 		for _, other := range without(c.names, leader) {
-			heals = append(heals, c.throw(leader, point.PeerSend(other), point.Hang), c.throw(leader, point.PeerRecv(other), point.Hang))
+			heals = append(heals, c.inject(leader, point.PeerSend(other), point.Hang), c.inject(leader, point.PeerRecv(other), point.Hang))
 		}
 		c.leader(leader)
 		c.put(c.client(without(c.names, leader)...), "k", "v")
@@ -198,15 +198,15 @@ func TestHungApply(t *testing.T) {
 	inLab(t, func(l *lab) {
 		c := l.cluster("alpha", 3)
 		leader, follower := c.leader(), c.follower()
-		heal := c.throw(follower, point.Apply, point.Hang)
+		heal := c.inject(follower, point.Apply, point.Hang)
 		c.put(c.client(leader), "k", "v")
-		pass(time.Minute)
+		sleep(time.Minute)
 		require.Equal(t, leader, c.leader())
 		resp, err := c.client(follower).Get(l.ctx, "k", clientv3.WithSerializable())
 		require.NoError(t, err)
 		require.Empty(t, resp.Kvs)
 		heal()
-		pass(time.Millisecond)
+		sleep(time.Millisecond)
 		resp, err = c.client(follower).Get(l.ctx, "k", clientv3.WithSerializable())
 		require.NoError(t, err)
 		require.Len(t, resp.Kvs, 1)
@@ -225,7 +225,7 @@ func TestDelayedPeerIsSlowAndKeepsItsOrder(t *testing.T) {
 			require.NoError(t, err)
 		}
 		cli := c.client(leader)
-		pass(time.Minute)
+		sleep(time.Minute)
 		for range 10 {
 			start := time.Now()
 			_, err := cli.Put(l.ctx, "k", "v")
@@ -291,10 +291,10 @@ func TestCloseEndsWhatHangs(t *testing.T) {
 		<-watch
 		for _, m := range c.names {
 			for _, p := range []point.Name{point.WALSave, point.Apply, point.ClientAccept, point.ClientRead, point.ClientWrite} {
-				c.throw(m, p, point.Hang)
+				c.inject(m, p, point.Hang)
 			}
 			for _, other := range without(c.names, m) {
-				c.throw(m, point.PeerSend(other), point.Hang)
+				c.inject(m, point.PeerSend(other), point.Hang)
 			}
 		}
 		written := make(chan error, 10)
@@ -306,7 +306,7 @@ func TestCloseEndsWhatHangs(t *testing.T) {
 				written <- err
 			}()
 		}
-		pass(10 * time.Second)
+		sleep(10 * time.Second)
 		require.NoError(t, c.Kill(l.ctx, "m1"))
 		require.NoError(t, c.Members.Close())
 		for range cap(written) {
@@ -320,7 +320,7 @@ func TestKillOfAHungMember(t *testing.T) {
 	inLab(t, func(l *lab) {
 		c := l.cluster("alpha", 3)
 		old := c.leader()
-		heal := c.throw(old, point.WALSave, point.Hang)
+		heal := c.inject(old, point.WALSave, point.Hang)
 		cli := c.client(without(c.names, old)...)
 		c.put(cli, "k", "v")
 		require.NoError(t, c.Kill(l.ctx, old))

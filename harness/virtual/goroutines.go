@@ -19,9 +19,9 @@ type goroutine struct {
 }
 
 var (
-	inBubble  = regexp.MustCompile(`synctest bubble (\d+)`)
-	arguments = regexp.MustCompile(`\((0x|\.\.\.|\{|\))[^/]*$`)
-	position  = regexp.MustCompile(`^\t(.*:\d+)( \+0x[0-9a-f]+)?$`)
+	bubbleRE    = regexp.MustCompile(`synctest bubble (\d+)`)
+	argumentsRE = regexp.MustCompile(`\((0x|\.\.\.|\{|\))[^/]*$`)
+	positionRE  = regexp.MustCompile(`^\t(.*:\d+)( \+0x[0-9a-f]+)?$`)
 )
 
 // allGoroutines lists the goroutines of the process.
@@ -39,8 +39,8 @@ func allStacks() string {
 	}
 }
 
-// ownBubble returns the id of the bubble that the caller is in.
-func ownBubble() uint64 {
+// currentBubbleID returns the id of the bubble that the caller is in.
+func currentBubbleID() uint64 {
 	buffer := make([]byte, 4096)
 	own := parseGoroutines(string(buffer[:runtime.Stack(buffer, false)]))
 	if len(own) == 0 {
@@ -61,10 +61,10 @@ func parseGoroutines(dump string) []goroutine {
 		g := goroutine{durable: strings.Contains(state, "(durable)")}
 		g.state, _, _ = strings.Cut(strings.TrimSuffix(state, "]:"), ",")
 		if strings.HasPrefix(g.state, "sync.") {
-			frames, g.lock = caller(frames)
+			frames, g.lock = trimSyncFrames(frames)
 		}
-		g.stack = functions(frames)
-		if m := inBubble.FindStringSubmatch(state); m != nil {
+		g.stack = formatStack(frames)
+		if m := bubbleRE.FindStringSubmatch(state); m != nil {
 			g.bubble, _ = strconv.ParseUint(m[1], 10, 64) // digits
 		}
 		all = append(all, g)
@@ -72,15 +72,15 @@ func parseGoroutines(dump string) []goroutine {
 	return all
 }
 
-// caller removes the innermost functions of packages sync and runtime from a stack. at is the position, as file:line, of the function
+// trimSyncFrames removes the innermost functions of packages sync and runtime from a stack. at is the position, as file:line, of the function
 // that called them.
-func caller(frames string) (rest, at string) {
+func trimSyncFrames(frames string) (rest, at string) {
 	lines := strings.Split(frames, "\n")
 	for i := 0; i+1 < len(lines); i += 2 {
-		if inSync.MatchString(lines[i]) {
+		if syncFrameRE.MatchString(lines[i]) {
 			continue
 		}
-		if m := position.FindStringSubmatch(lines[i+1]); m != nil {
+		if m := positionRE.FindStringSubmatch(lines[i+1]); m != nil {
 			at = m[1]
 		}
 		return strings.Join(lines[i:], "\n"), at
@@ -88,10 +88,10 @@ func caller(frames string) (rest, at string) {
 	return frames, ""
 }
 
-var inSync = regexp.MustCompile(`^(internal/)?(sync|runtime)\.`)
+var syncFrameRE = regexp.MustCompile(`^(internal/)?(sync|runtime)\.`)
 
-// functions returns the functions of a stack as one line.
-func functions(frames string) string {
+// formatStack returns the functions of a stack as one line.
+func formatStack(frames string) string {
 	var names []string
 	for line := range strings.SplitSeq(frames, "\n") {
 		if line == "" || strings.HasPrefix(line, "\t") {
@@ -102,26 +102,26 @@ func functions(frames string) string {
 			names = append(names, "started by "+creator)
 			continue
 		}
-		names = append(names, arguments.ReplaceAllString(line, ""))
+		names = append(names, argumentsRE.ReplaceAllString(line, ""))
 	}
 	return strings.Join(names, " < ")
 }
 
 // goroutines lists the bubble's goroutines that match a predicate.
-func (b *bubble) goroutines(is func(goroutine) bool) []goroutine {
+func (b *bubble) goroutines(match func(goroutine) bool) []goroutine {
 	id := b.id.Load()
-	return slices.DeleteFunc(allGoroutines(), func(g goroutine) bool { return g.bubble != id || !is(g) })
+	return slices.DeleteFunc(allGoroutines(), func(g goroutine) bool { return g.bubble != id || !match(g) })
 }
 
-// leftBehind names the goroutines that are still in the bubble.
-func (b *bubble) leftBehind() error {
-	return describe("goroutines did not end", b.goroutines(func(goroutine) bool { return true }))
+// leakError returns an error that lists the goroutines that are still in the bubble.
+func (b *bubble) leakError() error {
+	return goroutinesError("goroutines did not end", b.goroutines(func(goroutine) bool { return true }))
 }
 
-// busy names the goroutines in the bubble that keep virtual time from passing.
-func (b *bubble) busy() error {
+// stallError returns an error that lists the goroutines in the bubble that keep virtual time from passing.
+func (b *bubble) stallError() error {
 	busy := b.goroutines(func(g goroutine) bool { return !g.durable })
-	err := describe("goroutines neither end nor wait for anything in virtual time", busy)
+	err := goroutinesError("goroutines neither end nor wait for anything in virtual time", busy)
 	if slices.ContainsFunc(busy, func(g goroutine) bool { return g.lock != "" }) {
 		return fmt.Errorf("%w\n    a lock that is held while its holder waits, for the network say, stops virtual time: "+
 			"hold it only for the fields that it guards, or use a channel", err)
@@ -129,15 +129,15 @@ func (b *bubble) busy() error {
 	return err
 }
 
-// where names the goroutine that runs the body.
-func (b *bubble) where() error {
-	return describe("goroutines in the body", b.goroutines(func(g goroutine) bool {
+// bodyStackError returns an error with the stack of the goroutine that runs the body.
+func (b *bubble) bodyStackError() error {
+	return goroutinesError("goroutines in the body", b.goroutines(func(g goroutine) bool {
 		return strings.Contains(g.stack, "virtual.guarded.func")
 	}))
 }
 
-// describe makes an error that lists some goroutines.
-func describe(what string, all []goroutine) error {
+// goroutinesError makes an error that lists some goroutines.
+func goroutinesError(what string, all []goroutine) error {
 	return fmt.Errorf("%d %s\n    %s", len(all), what, strings.Join(summarize(all), "\n    "))
 }
 

@@ -31,16 +31,16 @@ var prepareHeap = sync.OnceValue(func() (ballast []byte) {
 	if replay.Built() {
 		return nil
 	}
-	ballast = untouched(ballastSize)
-	huge := untouched(hugeSize)
+	ballast = allocUntouched(ballastSize)
+	huge := allocUntouched(hugeSize)
 	_ = syscall.Madvise(huge, syscall.MADV_HUGEPAGE)
 	runtime.KeepAlive(huge)
 	runtime.GC() // frees the huge block, so the next allocations come from it
 	return ballast
 })
 
-// untouched allocates a block without writing to it. make may write zeros, and the system would then provide all of its pages.
-func untouched(size int) []byte {
+// allocUntouched allocates a block without writing to it. make may write zeros, and the system would then provide all of its pages.
+func allocUntouched(size int) []byte {
 	var b strings.Builder
 	b.Grow(size)
 	b.WriteByte(0) // the string needs a first byte to have an address

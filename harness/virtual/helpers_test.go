@@ -94,8 +94,8 @@ func (l *lab) inBackground(f func(context.Context)) (stop func()) {
 	return func() { cancel(); <-ended }
 }
 
-// since is the virtual time since the lab was set up.
-func (l *lab) since() time.Duration { return time.Since(l.start) }
+// elapsed is the virtual time since the lab was set up.
+func (l *lab) elapsed() time.Duration { return time.Since(l.start) }
 
 // labCluster is a cluster of a lab.
 type labCluster struct {
@@ -105,8 +105,8 @@ type labCluster struct {
 	names []string
 }
 
-// throw switches a fault point of a member on until the returned function is called.
-func (c *labCluster) throw(member string, n point.Name, kind point.Kind) (heal func()) {
+// inject switches a fault point of a member on until the returned function is called.
+func (c *labCluster) inject(member string, n point.Name, kind point.Kind) (heal func()) {
 	c.lab.t.Helper()
 	thrown, err := c.lab.env.Board.Throw(c.lab.env.Board.Path(c.name, member, n), point.Decision{Kind: kind}.Terms())
 	require.NoError(c.lab.t, err)
@@ -118,7 +118,7 @@ func (c *labCluster) isolate(member string) (heal func()) {
 	var heals []func()
 	for _, other := range c.names {
 		if other != member {
-			heals = append(heals, c.throw(member, point.PeerSend(other), point.Drop), c.throw(member, point.PeerRecv(other), point.Drop))
+			heals = append(heals, c.inject(member, point.PeerSend(other), point.Drop), c.inject(member, point.PeerRecv(other), point.Drop))
 		}
 	}
 	return func() {
@@ -216,11 +216,11 @@ func (c *labCluster) awaitVersion(member string) {
 }
 
 // eventually waits in virtual time until a condition holds.
-func (c *labCluster) eventually(within time.Duration, what string, holds func() bool) {
+func (c *labCluster) eventually(within time.Duration, what string, cond func() bool) {
 	c.lab.t.Helper()
 	ticker := time.NewTicker(10 * time.Millisecond)
 	defer ticker.Stop()
-	for deadline := time.Now().Add(within); !holds(); {
+	for deadline := time.Now().Add(within); !cond(); {
 		require.True(c.lab.t, time.Now().Before(deadline), "%s: no %s within %v", c.name, what, within)
 		<-ticker.C
 	}
@@ -237,8 +237,8 @@ func (c *labCluster) put(cli *clientv3.Client, key, value string) {
 	})
 }
 
-// pass lets virtual time pass.
-func pass(d time.Duration) { <-time.After(d) }
+// sleep lets virtual time pass.
+func sleep(d time.Duration) { <-time.After(d) }
 
 func contains(all []string, one string) bool {
 	for _, s := range all {

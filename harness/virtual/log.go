@@ -18,8 +18,8 @@ func (m *member) logger(d *inprocess.Death) *zap.Logger {
 	)
 }
 
-// notPublished is what etcd logs whenever a member failed to publish its name and client URLs to the cluster.
-const notPublished = "failed to publish local member to cluster through raft"
+// publishFailedMessage is what etcd logs whenever a member failed to publish its name and client URLs to the cluster.
+const publishFailedMessage = "failed to publish local member to cluster through raft"
 
 // pacer makes a server pause after it failed to publish itself to the cluster. etcd tries again at once, and may fail at once again: after
 // it has restored a snapshot, for example, it believes that it lags behind until the next write. In real time this loop keeps a processor
@@ -37,7 +37,7 @@ func (p pacer) With([]zapcore.Field) zapcore.Core { return p }
 
 // Check selects the one message that Write pauses for.
 func (p pacer) Check(e zapcore.Entry, c *zapcore.CheckedEntry) *zapcore.CheckedEntry {
-	if e.Message == notPublished {
+	if e.Message == publishFailedMessage {
 		return c.AddCore(e, p)
 	}
 	return c

@@ -7,51 +7,49 @@ import (
 	"time"
 )
 
-// endless is how much CPU time a manager may use at one virtual instant before that counts as an endless loop.
-const endless = 5 * time.Second
+// busyLoopLimit is how much CPU time a manager may use at one virtual instant before that counts as an endless loop.
+const busyLoopLimit = 5 * time.Second
 
-// loop tracks a suspected busy loop in the manager. Such a loop stops virtual time; in real time it would hog a processor.
-type loop struct {
-	// since is the CPU time when virtual time last advanced or, once at is set, when the manager was first seen running alone.
+// loopDetector tracks a suspected busy loop in the manager. Such a loop stops virtual time; in real time it would hog a processor.
+type loopDetector struct {
+	// since is the CPU time when virtual time last advanced or, once stack is set, when the manager was first seen running alone.
 	since time.Duration
-	// at is the shortest running stack seen in the manager, which is the closest to the loop itself.
-	at string
+	// stack is the shortest running stack seen in the manager, which is the closest to the loop itself.
+	stack string
 }
 
-func newLoop() loop { return loop{since: processorTime()} }
+func newLoopDetector() loopDetector { return loopDetector{since: processorTime()} }
 
-// runs reports whether only the manager is running in a stalled bubble. It is called repeatedly. Once the loop counts as endless, runs
-// prints its location and panics.
-//
-// Only CPU time counts, so a slow machine makes no difference. Work in the harness or in etcd does not count as a loop in the manager, nor
-// does waiting for something outside the bubble.
-func (l *loop) runs(b *bubble) bool {
-	found := l.at != ""
-	if !found && processorTime()-l.since < b.endless/5 { // checking is expensive, and little else computes this long
+// check reports whether only the manager is running in a stalled bubble. It is called repeatedly. Once the loop counts as endless, check
+// prints its location and panics. Only CPU time counts, so a slow machine makes no difference. Work in the harness or in etcd does not
+// count as a loop in the manager, nor does waiting for something outside the bubble.
+func (l *loopDetector) check(b *bubble) bool {
+	found := l.stack != ""
+	if !found && processorTime()-l.since < b.busyLoopLimit/5 { // checking is expensive, and little else computes this long
 		return false
 	}
-	at := b.managerRuns()
+	at := b.runningManagerStack()
 	if at == "" {
-		*l = newLoop()
+		*l = newLoopDetector()
 		return false
 	}
 	if !found {
-		*l = loop{since: processorTime(), at: at}
+		*l = loopDetector{since: processorTime(), stack: at}
 	}
-	if len(at) < len(l.at) {
-		l.at = at
+	if len(at) < len(l.stack) {
+		l.stack = at
 	}
-	if processorTime()-l.since >= b.endless { // printed like a fatal error of the Go runtime
-		what := fmt.Sprintf("fatal error: endless loop: the manager ran for %v without a pause, and virtual time stood still", b.endless)
-		fmt.Fprintf(os.Stderr, "%s\n\n%s\n\n", what, strings.Replace(l.at, "[runnable", "[running", 1))
+	if processorTime()-l.since >= b.busyLoopLimit { // printed like a fatal error of the Go runtime
+		what := fmt.Sprintf("fatal error: endless loop: the manager ran for %v without a pause, and virtual time stood still", b.busyLoopLimit)
+		fmt.Fprintf(os.Stderr, "%s\n\n%s\n\n", what, strings.Replace(l.stack, "[runnable", "[running", 1))
 		panic(what)
 	}
 	return true
 }
 
-// managerRuns returns the shortest stack among the bubble's running and runnable goroutines. It returns "" if there are none, or if any of
+// runningManagerStack returns the shortest stack among the bubble's running and runnable goroutines. It returns "" if there are none, or if any of
 // them was not started by a manager.
-func (b *bubble) managerRuns() (shortest string) {
+func (b *bubble) runningManagerStack() (shortest string) {
 	const debug, labels = "GODEBUG", "tracebacklabels=1" // without labels the runtime does not say what a manager has started
 	if set := os.Getenv(debug); !strings.Contains(set, labels) {
 		b.t.Setenv(debug, labels+","+set)

@@ -14,9 +14,9 @@ import (
 	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
-// computing makes a bubble in which f runs, as a manager or not, while the body waits for an hour. There, half a second
+// newBusyBubble makes a bubble in which f runs, as a manager or not, while the body waits for an hour. There, half a second
 // of computing is endless.
-func computing(t *testing.T, manager bool, f func()) *bubble {
+func newBusyBubble(t *testing.T, manager bool, f func()) *bubble {
 	labels := pprof.Labels()
 	if manager {
 		labels = pprof.Labels("stormwatch", "manager 1")
@@ -25,7 +25,7 @@ func computing(t *testing.T, manager bool, f func()) *bubble {
 		pprof.Do(context.Background(), labels, func(context.Context) { go f() })
 		<-time.After(time.Hour)
 	})
-	b.endless = 500 * time.Millisecond
+	b.busyLoopLimit = 500 * time.Millisecond
 	return b
 }
 
@@ -55,14 +55,14 @@ func TestAManagerThatLoopsWithoutAPauseIsNamedWithItsLine(t *testing.T) {
 			defer func(before *os.File) { os.Stderr = before }(os.Stderr)
 			os.Stderr = file
 			stop := new(atomic.Bool)
-			b := computing(t, true, func() { loop(stop) })
+			b := newBusyBubble(t, true, func() { loop(stop) })
 			defer func() { stop.Store(true); <-b.ended }()
 			const what = "fatal error: endless loop: the manager ran for 500ms without a pause, and virtual time stood still"
 			require.PanicsWithValue(t, what, func() { _ = b.run() })
-			said, err := os.ReadFile(file.Name())
+			output, err := os.ReadFile(file.Name())
 			require.NoError(t, err)
 			require.Regexp(t, `\A`+what+`\n\ngoroutine \d+ \[running, synctest bubble \d+ labels:{"stormwatch": "manager 1"}\]:\n`+
-				`(?s:.*)virtual\.TestAManagerThatLoopsWithoutAPauseIsNamedWithItsLine\.func\d+\(.*\)\n\t.*/loop_test.go:\d+`, string(said))
+				`(?s:.*)virtual\.TestAManagerThatLoopsWithoutAPauseIsNamedWithItsLine\.func\d+\(.*\)\n\t.*/loop_test.go:\d+`, string(output))
 		})
 	}
 }
@@ -75,6 +75,6 @@ func compute(d time.Duration) {
 
 func TestWhoeverComputesForLongMayEnd(t *testing.T) {
 	slow.Test(t)
-	require.NoError(t, computing(t, true, func() { compute(300 * time.Millisecond) }).run(), "a manager with much to do")
-	require.NoError(t, computing(t, false, func() { compute(time.Second) }).run(), "the harness, or etcd")
+	require.NoError(t, newBusyBubble(t, true, func() { compute(300 * time.Millisecond) }).run(), "a manager with much to do")
+	require.NoError(t, newBusyBubble(t, false, func() { compute(time.Second) }).run(), "the harness, or etcd")
 }

@@ -23,8 +23,8 @@ type member struct {
 	cluster *cluster
 	peerURL url.URL
 
-	// changing is held while the member starts or stops.
-	changing chan struct{}
+	// lifecycleLock is held while the member starts or stops.
+	lifecycleLock chan struct{}
 	// current is the run that peers and clients reach, nil while the member is down.
 	current atomic.Pointer[run]
 }
@@ -33,7 +33,7 @@ type member struct {
 // refused. Only rafthttp's own transport dials the peer URL, in the moment before we replace that transport. It is the path of a Unix
 // socket that does not exist, so the dial fails at once, without the network and real time.
 func newMember(c *cluster, name string) *member {
-	m := &member{cluster: c, changing: make(chan struct{}, 1)}
+	m := &member{cluster: c, lifecycleLock: make(chan struct{}, 1)}
 	m.Init(c.Env, c.Name, name)
 	m.peerURL = url.URL{Scheme: "unix", Host: name + "." + c.Name + ":2380"}
 	m.Address, m.PeerURL = c.clientAddress(name), m.peerURL.String()
@@ -42,16 +42,16 @@ func newMember(c *cluster, name string) *member {
 
 func (c *cluster) clientAddress(member string) string { return member + "." + c.Name + ":2379" }
 
-// way returns the fault points that traffic from this member to another passes.
-func (m *member) way(to *member) []point.Path {
+// pointsTo returns the fault points that traffic from this member to another passes.
+func (m *member) pointsTo(to *member) []point.Path {
 	return link.PeerPoints(m.Env.Board, m.Cluster, m.Name, to.Name)
 }
 
-// hold blocks until no other goroutine starts or stops the member, and locks others out until release is called.
-func (m *member) hold(ctx context.Context) (release func(), err error) {
+// lock blocks until no other goroutine starts or stops the member, and locks others out until release is called.
+func (m *member) lock(ctx context.Context) (release func(), err error) {
 	select {
-	case m.changing <- struct{}{}:
-		return func() { <-m.changing }, nil
+	case m.lifecycleLock <- struct{}{}:
+		return func() { <-m.lifecycleLock }, nil
 	case <-ctx.Done():
 		return nil, fmt.Errorf("member %s is still starting or stopping: %w", m, ctx.Err())
 	}
@@ -78,7 +78,7 @@ func (m *member) Join(cluster uint64) error {
 
 // Begin starts the member. serving blocks until it serves.
 func (m *member) Begin(ctx context.Context) (serving func(context.Context) error, err error) {
-	release, err := m.hold(ctx)
+	release, err := m.lock(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -86,7 +86,7 @@ func (m *member) Begin(ctx context.Context) (serving func(context.Context) error
 	if m.Runs() {
 		return nil, fmt.Errorf("member %s is already running", m)
 	}
-	if err := m.cluster.ending.Err(); err != nil {
+	if err := m.cluster.ctx.Err(); err != nil {
 		return nil, fmt.Errorf("member %s: the cluster is closed", m)
 	}
 	machine := m.cluster.machines.Add(1)
@@ -96,7 +96,7 @@ func (m *member) Begin(ctx context.Context) (serving func(context.Context) error
 	if err != nil {
 		return nil, fmt.Errorf("member %s: %w", m, err)
 	}
-	r.begin()
+	r.start()
 	m.current.Store(r)
 	m.Clients.Up()
 	return r.awaitServing, nil
@@ -107,13 +107,13 @@ func (m *member) Runs() bool { return m.current.Load() != nil }
 
 // Kill ends the member's current run, if there is one, and blocks until it has ended.
 func (m *member) Kill(ctx context.Context) error {
-	release, err := m.hold(ctx)
+	release, err := m.lock(ctx)
 	if err != nil {
 		return err
 	}
 	defer release()
 	if r := m.current.Load(); r != nil {
-		return m.end(r)
+		return m.stopRun(r)
 	}
 	return nil
 }
@@ -121,9 +121,9 @@ func (m *member) Kill(ctx context.Context) error {
 // Close does nothing: a member that is down holds nothing but its data.
 func (m *member) Close() {}
 
-// end ends a run in this order: it cuts the member off from clients and peers, releases everything that faults hold in the run, since a
+// stopRun ends a run in this order: it cuts the member off from clients and peers, releases everything that faults hold in the run, since a
 // server with a hung disk never stops, and then stops the server.
-func (m *member) end(r *run) error {
+func (m *member) stopRun(r *run) error {
 	m.Serving.Store(nil)
 	m.current.Store(nil)
 	m.Clients.Down()

@@ -45,7 +45,7 @@ func newPipe(from *run, to *member) *pipe {
 	return &pipe{
 		from:   from,
 		to:     to,
-		points: from.member.way(to),
+		points: from.member.pointsTo(to),
 		queue:  make(chan *envelope, pipeLength),
 	}
 }
@@ -53,7 +53,7 @@ func newPipe(from *run, to *member) *pipe {
 // run carries messages until the queue is closed. Messages that are still on the way when the sender's run ends are lost.
 func (p *pipe) run() {
 	for e := range p.queue {
-		p.carry(e)
+		p.forward(e)
 	}
 }
 
@@ -63,9 +63,9 @@ var (
 	errRemoved = errors.New("the member has been permanently removed from the cluster")
 )
 
-// carry delivers a message and reports to raft what rafthttp would report.
-func (p *pipe) carry(e *envelope) {
-	err := p.pass(e)
+// forward delivers a message and reports to raft what rafthttp would report.
+func (p *pipe) forward(e *envelope) {
+	err := p.applyFaults(e)
 	if err == nil {
 		err = p.deliver(e)
 	}
@@ -76,14 +76,14 @@ func (p *pipe) carry(e *envelope) {
 	switch {
 	case errors.Is(err, errRemoved):
 		// rafthttp would tell its server to stop, through a channel that we cannot reach.
-		p.from.member.cluster.Running.Go(p.from.endUnlessEnded)
+		p.from.member.cluster.Running.Go(p.from.stopIfCurrent)
 	case errors.Is(err, errDown) && e.snapshot == nil:
 		p.from.server.ReportUnreachable(e.message.GetTo())
 	}
 }
 
-// pass takes a message past the points and blocks while they delay or hold it. It returns errLost if the message is lost.
-func (p *pipe) pass(e *envelope) error {
+// applyFaults takes a message past the points and blocks while they delay or hold it. It returns errLost if the message is lost.
+func (p *pipe) applyFaults(e *envelope) error {
 	if p.from.ctx.Err() != nil {
 		return errLost
 	}

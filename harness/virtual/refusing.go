@@ -17,7 +17,7 @@ import (
 // caller's deadline and report only that the deadline passed. So the dial succeeds, and every call returns an error that clientv3 does
 // not retry and that says what is missing.
 type refusingServer struct {
-	open     sync.Once
+	once     sync.Once
 	listener *bufconn.Listener // nil until the first dial
 	server   *grpc.Server
 	serving  sync.WaitGroup
@@ -30,7 +30,7 @@ var errNoOptions = status.Error(codes.FailedPrecondition,
 // option makes a connection dial this server.
 func (s *refusingServer) option() grpc.DialOption {
 	return grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
-		s.open.Do(s.serve)
+		s.once.Do(s.serve)
 		return s.listener.DialContext(ctx)
 	})
 }
@@ -46,9 +46,9 @@ func (s *refusingServer) serve() {
 	})
 }
 
-// refused returns an error if a client was refused: a run says nothing about code that was set up so that it cannot reach a cluster. It
+// err returns an error if a client was refused: a run says nothing about code that was set up so that it cannot reach a cluster. It
 // must be called after close.
-func (s *refusingServer) refused() error {
+func (s *refusingServer) err() error {
 	if s.server == nil {
 		return nil
 	}
@@ -59,7 +59,7 @@ func (s *refusingServer) refused() error {
 
 // close stops the server and closes its connections. It must be called in the bubble.
 func (s *refusingServer) close() {
-	s.open.Do(func() {})
+	s.once.Do(func() {})
 	if s.server != nil {
 		s.server.Stop()
 		s.serving.Wait()

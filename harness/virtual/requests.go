@@ -24,7 +24,7 @@ func (r *peerRequests) RoundTrip(request *http.Request) (*http.Response, error) 
 	if !ok {
 		return nil, fmt.Errorf("%s: no member of cluster %s has this name", request.URL, from.Cluster)
 	}
-	ctx, cancel := endsWithEither(request.Context(), r.from.ctx)
+	ctx, cancel := mergeContexts(request.Context(), r.from.ctx)
 	defer cancel()
 	if err := passPoints(ctx, from, to); err != nil {
 		awaitRefusal(ctx)
@@ -35,20 +35,20 @@ func (r *peerRequests) RoundTrip(request *http.Request) (*http.Response, error) 
 		awaitRefusal(ctx)
 		return nil, fmt.Errorf("%s: connection refused: member %s is down", request.URL, to)
 	}
-	answer, err := peer.answer(ctx, request)
+	response, err := peer.servePeerRequest(ctx, request)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", request.URL, err)
 	}
 	if err := passPoints(ctx, to, from); err != nil {
 		return nil, fmt.Errorf("%s: the answer: %w", request.URL, err)
 	}
-	answer.Request = request
-	return answer, nil
+	response.Request = request
+	return response, nil
 }
 
-// answer serves a request with the run's own peer handler. It blocks until the response is ready, or ctx or the run ends.
-func (r *run) answer(ctx context.Context, request *http.Request) (*http.Response, error) {
-	ctx, cancel := endsWithEither(ctx, r.ctx)
+// servePeerRequest serves a request with the run's own peer handler. It blocks until the response is ready, or ctx or the run ends.
+func (r *run) servePeerRequest(ctx context.Context, request *http.Request) (*http.Response, error) {
+	ctx, cancel := mergeContexts(ctx, r.ctx)
 	defer cancel()
 	served := request.Clone(ctx)
 	if served.Body == nil {
@@ -58,7 +58,7 @@ func (r *run) answer(ctx context.Context, request *http.Request) (*http.Response
 	// The handler ends within etcd's request timeout or with its server. A response that arrives after ctx has ended is discarded.
 	go func() {
 		recorder := httptest.NewRecorder()
-		r.peers.ServeHTTP(recorder, served)
+		r.peerHandler.ServeHTTP(recorder, served)
 		answer <- recorder.Result()
 	}()
 	select {
@@ -72,7 +72,7 @@ func (r *run) answer(ctx context.Context, request *http.Request) (*http.Response
 // passPoints takes a request or a response past the points from one member to another. If a point drops it, passPoints blocks until ctx
 // ends or the point is healed, which cuts the connection.
 func passPoints(ctx context.Context, from, to *member) error {
-	for _, at := range from.way(to) {
+	for _, at := range from.pointsTo(to) {
 		switch from.Env.Board.Pass(ctx.Done(), at) {
 		case point.Pass:
 		case point.Drop:
@@ -91,8 +91,8 @@ func passPoints(ctx context.Context, from, to *member) error {
 	return nil
 }
 
-// endsWithEither returns a context that ends when a or b ends.
-func endsWithEither(a, b context.Context) (context.Context, context.CancelFunc) {
+// mergeContexts returns a context that ends when a or b ends.
+func mergeContexts(a, b context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(a)
 	stop := context.AfterFunc(b, cancel)
 	return ctx, func() { stop(); cancel() }

@@ -32,17 +32,17 @@ import (
 
 // run is a member from one start to the next stop: an etcd server and the parts around it.
 type run struct {
-	member    *member
-	server    *etcdserver.EtcdServer
-	tls       *tls.Config       // nil: clients are served without TLS
-	direct    *inprocess.Server // nil until begin
-	death     *inprocess.Death
-	grpc      *grpc.Server
-	own       *clientv3.Client // used by the server to lock and campaign for its clients
-	clients   *bufconn.Listener
-	peers     http.Handler
-	transport *transport
-	disk      *disk
+	member      *member
+	server      *etcdserver.EtcdServer
+	tls         *tls.Config       // nil: clients are served without TLS
+	direct      *inprocess.Server // nil until begin
+	death       *inprocess.Death
+	grpc        *grpc.Server
+	localClient *clientv3.Client // used by the server to lock and campaign for its clients
+	listener    *bufconn.Listener
+	peerHandler http.Handler
+	transport   *transport
+	disk        *disk
 
 	// ctx ends with the run. Everything that a fault holds in this run also waits for ctx.
 	ctx     context.Context
@@ -63,7 +63,7 @@ const (
 func newRun(m *member) (*run, error) {
 	r := &run{
 		member:    m,
-		clients:   bufconn.Listen(connectionBuffer),
+		listener:  bufconn.Listen(connectionBuffer),
 		ready:     make(chan struct{}),
 		proposals: make(chan *raftpb.Message, maxPendingProposals),
 	}
@@ -74,7 +74,7 @@ func newRun(m *member) (*run, error) {
 		}
 	}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
-	r.death = inprocess.NewDeath(r.die)
+	r.death = inprocess.NewDeath(r.onExit)
 	err = r.death.Start(func() (err error) {
 		r.server, err = etcdserver.NewServer(m.config(m.logger(r.death)))
 		return err
@@ -106,22 +106,22 @@ func (r *run) replaceParts() error {
 	)
 }
 
-// begin starts the server. From now on peers reach it; clients reach it once it is ready, as with package embed.
-func (r *run) begin() {
+// start starts the server. From now on peers reach it; clients reach it once it is ready, as with package embed.
+func (r *run) start() {
 	r.transport.addPeers(r.server.Cluster().Members())
 	r.server.Start()
 	r.direct = inprocess.NewServer(r.server)
-	r.peers = etcdhttp.NewPeerHandler(r.server.Logger(), r.server)
+	r.peerHandler = etcdhttp.NewPeerHandler(r.server.Logger(), r.server)
 	m := r.member
 	intercepted := rpc.Member{Board: m.Env.Board, Recorder: m.Env.Recorder, Cluster: m.Cluster, Name: m.Name}
 	options := append(keepalive(r.tls != nil), members.Intercept(m.Env, intercepted.ServerOptions())...)
 	r.grpc = v3rpc.Server(r.server, r.tls, nil, options...)
-	r.own = v3client.New(r.server)
-	v3electionpb.RegisterElectionServer(r.grpc, v3election.NewElectionServer(r.own))
-	v3lockpb.RegisterLockServer(r.grpc, v3lock.NewLockServer(r.own))
+	r.localClient = v3client.New(r.server)
+	v3electionpb.RegisterElectionServer(r.grpc, v3election.NewElectionServer(r.localClient))
+	v3lockpb.RegisterLockServer(r.grpc, v3lock.NewLockServer(r.localClient))
 	r.running.Go(r.propose)
 	r.running.Go(r.serve)
-	r.member.cluster.Running.Go(r.endWhenDone)
+	r.member.cluster.Running.Go(r.stopWhenDone)
 }
 
 // serve serves clients from the moment the server is ready until the run ends.
@@ -134,7 +134,7 @@ func (r *run) serve() {
 	r.member.Serving.Store(&r.direct.Server)
 	defer r.member.Serving.CompareAndSwap(&r.direct.Server, nil)
 	close(r.ready)
-	_ = r.grpc.Serve(r.clients) // the error only means that the run has ended
+	_ = r.grpc.Serve(r.listener) // the error only means that the run has ended
 }
 
 // awaitServing blocks until the member serves. It returns an error if the member is stopped before that, or ctx ends.
@@ -164,8 +164,8 @@ func (r *run) propose() {
 	}
 }
 
-// die is called when etcd exits. It cuts the member off from clients and peers; endWhenDone then stops the rest of the run.
-func (r *run) die(cause error) {
+// onExit is called when etcd exits. It cuts the member off from clients and peers; stopWhenDone then stops the rest of the run.
+func (r *run) onExit(cause error) {
 	r.cancel()
 	if m := r.member; m.current.Load() == r {
 		m.Serving.Store(nil)
@@ -176,22 +176,22 @@ func (r *run) die(cause error) {
 	}
 }
 
-// endWhenDone ends a run whose server died, or stopped by itself because it learnt that it was removed from its cluster. In the second
+// stopWhenDone ends a run whose server died, or stopped by itself because it learnt that it was removed from its cluster. In the second
 // case etcd stops its transport, and our transport then cancels the run's context.
-func (r *run) endWhenDone() {
+func (r *run) stopWhenDone() {
 	<-r.ctx.Done()
-	r.endUnlessEnded()
+	r.stopIfCurrent()
 }
 
-// endUnlessEnded ends the run, unless another goroutine has ended it.
-func (r *run) endUnlessEnded() {
-	release, err := r.member.hold(context.Background())
+// stopIfCurrent stops the run, unless another goroutine has stopped it.
+func (r *run) stopIfCurrent() {
+	release, err := r.member.lock(context.Background())
 	if err != nil {
 		return
 	}
 	defer release()
 	if r.member.current.Load() == r {
-		if err := r.member.end(r); err != nil {
+		if err := r.member.stopRun(r); err != nil {
 			r.member.cluster.RecordStopError(err)
 		}
 	}
@@ -202,8 +202,8 @@ func (r *run) endUnlessEnded() {
 func (r *run) end() error {
 	r.cancel()
 	r.grpc.Stop()
-	_ = r.clients.Close() // gRPC closes it only if it has served
-	_ = r.own.Close()     // the error only means that its context has ended
+	_ = r.listener.Close()    // gRPC closes it only if it has served
+	_ = r.localClient.Close() // the error only means that its context has ended
 	r.direct.CloseDirect()
 	// Calls that were interrupted must end before the database is closed: etcd panics if a call uses a closed database.
 	settle()

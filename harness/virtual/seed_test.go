@@ -16,12 +16,12 @@ func TestFailpointsDrawFromTheSeed(t *testing.T) {
 	defer func() { require.NoError(t, failpoint.Disable(path)) }()
 	draw := func(seed uint64) []bool {
 		require.NoError(t, seedFailpoints(seed))
-		var struck []bool
+		var fired []bool
 		for range 64 {
 			_, err := failpoint.Eval(path)
-			struck = append(struck, err == nil)
+			fired = append(fired, err == nil)
 		}
-		return struck
+		return fired
 	}
 	require.Equal(t, draw(1), draw(1))
 	require.NotEqual(t, draw(1), draw(2))

@@ -16,15 +16,15 @@ import (
 	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
-// late is the maximum event latency in a cluster with slow disks.
-type late struct {
-	sinceBegun    time.Duration // counted from the start of the write
+// eventLatency is the maximum event latency in a cluster with slow disks.
+type eventLatency struct {
+	sinceStart    time.Duration // counted from the start of the write
 	sinceResponse time.Duration // counted from the response to the writer
 }
 
-// lateness measures it for a watch on a follower. follower and leader say whose disks are slow. Two writers write through the leader, at
-// random instants. If reads is set, a third client reads through the follower every few seconds.
-func lateness(t *testing.T, members int, delay, length time.Duration, leader, follower, reads bool) (worst late) {
+// measureLatency measures the event latency of a watch on a follower. follower and leader say whose disks are slow. Two writers write
+// through the leader, at random instants. If reads is set, a third client reads through the follower every few seconds.
+func measureLatency(t *testing.T, members int, delay, length time.Duration, leader, follower, reads bool) (worst eventLatency) {
 	t.Helper()
 	inLab(t, func(l *lab) {
 		c := l.cluster("alpha", members)
@@ -39,7 +39,7 @@ func lateness(t *testing.T, members int, delay, length time.Duration, leader, fo
 		var clients sync.WaitGroup
 		ctx, cancel := context.WithTimeout(l.ctx, length)
 		defer cancel()
-		again := func(seed uint64, least, most time.Duration, f func(n int)) {
+		repeat := func(seed uint64, least, most time.Duration, f func(n int)) {
 			random := rand.New(rand.NewPCG(seed, uint64(delay)))
 			for n := 0; ctx.Err() == nil; n++ {
 				f(n)
@@ -54,7 +54,7 @@ func lateness(t *testing.T, members int, delay, length time.Duration, leader, fo
 		clients.Go(func() {
 			for r := range events {
 				for _, e := range r.Events {
-					seen[string(e.Kv.Key)] = l.since()
+					seen[string(e.Kv.Key)] = l.elapsed()
 				}
 			}
 		})
@@ -64,10 +64,10 @@ func lateness(t *testing.T, members int, delay, length time.Duration, leader, fo
 			written[i] = map[string]write{}
 			writer := c.client(leading)
 			clients.Go(func() {
-				again(uint64(i), 0, time.Second, func(n int) {
-					key, begun := fmt.Sprintf("/%d/%d", i, n), l.since()
+				repeat(uint64(i), 0, time.Second, func(n int) {
+					key, begun := fmt.Sprintf("/%d/%d", i, n), l.elapsed()
 					if _, err := writer.Put(ctx, key, ""); err == nil {
-						written[i][key] = write{begun, l.since()}
+						written[i][key] = write{begun, l.elapsed()}
 					}
 				})
 			})
@@ -75,21 +75,21 @@ func lateness(t *testing.T, members int, delay, length time.Duration, leader, fo
 		if reads {
 			reader := c.client(following)
 			clients.Go(func() {
-				again(2, 4*time.Second, 6*time.Second, func(int) { _, _ = reader.Get(ctx, "/") })
+				repeat(2, 4*time.Second, 6*time.Second, func(int) { _, _ = reader.Get(ctx, "/") })
 			})
 		}
 		clients.Wait()
-		shown := 0
+		delivered := 0
 		for _, of := range written {
 			for key, w := range of {
 				if at, ok := seen[key]; ok { // the last ones came too late for the watch
-					shown++
-					worst.sinceBegun = max(worst.sinceBegun, at-w.begun)
+					delivered++
+					worst.sinceStart = max(worst.sinceStart, at-w.begun)
 					worst.sinceResponse = max(worst.sinceResponse, at-w.response)
 				}
 			}
 		}
-		require.Greater(t, shown, 200)
+		require.Greater(t, delivered, 200)
 	})
 	return worst
 }
@@ -113,11 +113,11 @@ func TestASlowDiskDelaysEventsAsMuchAsItsBoundSays(t *testing.T) {
 		{"a leader", 3, 150 * ms, true, false, true},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			may := 10 * test.delay
-			worst := lateness(t, test.members, test.delay, 5*time.Minute, test.leader, test.follower, test.reads)
-			require.LessOrEqual(t, worst.sinceResponse, may)
-			require.LessOrEqual(t, worst.sinceBegun, may+b.Failover())
-			closest = max(closest, float64(worst.sinceResponse)/float64(may))
+			limit := 10 * test.delay
+			worst := measureLatency(t, test.members, test.delay, 5*time.Minute, test.leader, test.follower, test.reads)
+			require.LessOrEqual(t, worst.sinceResponse, limit)
+			require.LessOrEqual(t, worst.sinceStart, limit+b.Failover())
+			closest = max(closest, float64(worst.sinceResponse)/float64(limit))
 		})
 	}
 	require.Greater(t, closest, 0.4)

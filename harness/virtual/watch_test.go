@@ -49,7 +49,7 @@ func TestDelaysDoNotAddUp(t *testing.T) {
 					resp, err := c.direct(c.leader()).Put(l.ctx, "k", "v")
 					require.NoError(t, err)
 					written[resp.Header.Revision] = time.Now()
-					pass(every)
+					sleep(every)
 					for more := true; more; {
 						select {
 						case r := <-watch:
