@@ -14,8 +14,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// caller is the client that makes a call. The calls of a program are recorded at a front, on the member's side of the faulty links, so its
-// answers still have to pass conn. conn is nil for a client in this process, whose calls are recorded on its own side.
+// caller is the client that makes a call. The calls of a program are recorded at a proxy, on the member's side of the faulty links, so
+// its responses still have to pass conn. conn is nil for a client in this process, whose calls are recorded on its own side.
 type caller struct {
 	*Wire
 	conn    *conn
@@ -25,14 +25,14 @@ type caller struct {
 // Relays records that onward, a connection from Connect, relays a connection accepted from a program.
 func (w *Wire) Relays(accepted, onward net.Conn) {
 	c, ends := onward.(*conn), [2]string{onward.LocalAddr().String(), onward.RemoteAddr().String()}
-	c.process = sync.OnceValue(func() int { return w.number(accepted) })
-	c.closed = func() { w.relayed.CompareAndDelete(ends, c) }
+	c.process = sync.OnceValue(func() int { return w.processNumber(accepted) })
+	c.onClose = func() { w.relayed.CompareAndDelete(ends, c) }
 	w.relayed.Store(ends, c)
 }
 
-// number returns the number of the process that made a connection, or zero for a program that is judged in another way. A new process takes
+// processNumber returns the number of the process that made a connection, or zero for a program that is judged in another way. A new process takes
 // the place of those that have exited.
-func (w *Wire) number(accepted net.Conn) int {
+func (w *Wire) processNumber(accepted net.Conn) int {
 	needed := false
 	w.Recorder.Look(func(r *record.Record) { needed = r.Viewless || !r.Replica && r.ManagerStart < 0 })
 	if !needed {
@@ -60,13 +60,13 @@ func (w *Wire) number(accepted net.Conn) int {
 // caller returns the client that makes a gRPC call.
 func (w *Wire) caller(ctx context.Context) caller {
 	if p, ok := peer.FromContext(ctx); ok && p.LocalAddr != nil {
-		return w.between(p.Addr.String(), p.LocalAddr.String())
+		return w.callerByAddr(p.Addr.String(), p.LocalAddr.String())
 	}
 	return caller{Wire: w}
 }
 
-// between returns the client on the connection between two addresses.
-func (w *Wire) between(from, to string) caller {
+// callerByAddr returns the client on the connection between two addresses.
+func (w *Wire) callerByAddr(from, to string) caller {
 	if c, ok := w.relayed.Load([2]string{from, to}); ok {
 		return caller{w, c.(*conn), c.(*conn).process()}
 	}
@@ -75,13 +75,13 @@ func (w *Wire) between(from, to string) caller {
 
 func (w *Wire) log(f func(*told.Log)) { w.Recorder.Told(w.Cluster, f) }
 
-// tell logs an answer when it reaches the client: for a program, when its connection next delivers data.
-func (c caller) tell(f func(*told.Log)) {
+// logOnDelivery logs an answer when it reaches the client: for a program, when its connection next delivers data.
+func (c caller) logOnDelivery(f func(*told.Log)) {
 	if c.conn == nil {
 		c.log(f)
 		return
 	}
 	c.conn.mu.Lock()
 	defer c.conn.mu.Unlock()
-	c.conn.underWay = append(c.conn.underWay, func() { c.log(f) })
+	c.conn.pendingLogs = append(c.conn.pendingLogs, func() { c.log(f) })
 }

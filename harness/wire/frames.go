@@ -25,15 +25,15 @@ type frame struct {
 	code        uint32
 }
 
-// scanner finds the frames in one direction of a connection. If the first frame is not the SETTINGS frame with which each side must begin,
+// frameScanner finds the frames in one direction of a connection. If the first frame is not the SETTINGS frame with which each side must begin,
 // the connection is encrypted or not HTTP/2, and the scanner finds nothing in it.
-type scanner struct {
-	frame func(frame)
+type frameScanner struct {
+	onFrame func(frame)
 
-	skip  int // how many bytes come before the next header
-	begun bool
-	off   bool
-	part  []byte // the part of a header, or of a GOAWAY frame, that has arrived
+	skip     int // how many bytes come before the next header
+	started  bool
+	disabled bool
+	buf      []byte // the part of a header, or of a GOAWAY frame, that has arrived
 }
 
 const (
@@ -42,8 +42,8 @@ const (
 )
 
 // scan takes the next piece of the stream.
-func (s *scanner) scan(b []byte) {
-	for len(b) > 0 && !s.off {
+func (s *frameScanner) scan(b []byte) {
+	for len(b) > 0 && !s.disabled {
 		if s.skip > 0 {
 			n := min(s.skip, len(b))
 			s.skip -= n
@@ -51,35 +51,35 @@ func (s *scanner) scan(b []byte) {
 			continue
 		}
 		want := headerLength
-		if len(s.part) >= headerLength {
+		if len(s.buf) >= headerLength {
 			want = goAwayLength
 		}
-		n := min(want-len(s.part), len(b))
-		s.part = append(s.part, b[:n]...)
+		n := min(want-len(s.buf), len(b))
+		s.buf = append(s.buf, b[:n]...)
 		b = b[n:]
-		if len(s.part) == want {
-			s.header()
+		if len(s.buf) == want {
+			s.parseHeader()
 		}
 	}
 }
 
-// header takes a complete header, or the beginning of a complete GOAWAY frame.
-func (s *scanner) header() {
-	f := frame{kind: s.part[3], flags: s.part[4], stream: binary.BigEndian.Uint32(s.part[5:]) &^ (1 << 31)}
-	length := int(s.part[0])<<16 | int(s.part[1])<<8 | int(s.part[2])
-	if !s.begun {
-		s.begun = true
-		if s.off = f.kind != settingsFrame || f.stream != 0; s.off {
+// parseHeader takes a complete header, or the beginning of a complete GOAWAY frame.
+func (s *frameScanner) parseHeader() {
+	f := frame{kind: s.buf[3], flags: s.buf[4], stream: binary.BigEndian.Uint32(s.buf[5:]) &^ (1 << 31)}
+	length := int(s.buf[0])<<16 | int(s.buf[1])<<8 | int(s.buf[2])
+	if !s.started {
+		s.started = true
+		if s.disabled = f.kind != settingsFrame || f.stream != 0; s.disabled {
 			return
 		}
 	}
 	if f.kind == goAwayFrame && length >= goAwayLength-headerLength {
-		if len(s.part) < goAwayLength {
+		if len(s.buf) < goAwayLength {
 			return // the error code is still to come
 		}
-		f.code = binary.BigEndian.Uint32(s.part[headerLength+4:])
+		f.code = binary.BigEndian.Uint32(s.buf[headerLength+4:])
 		length -= goAwayLength - headerLength
 	}
-	s.skip, s.part = length, s.part[:0]
-	s.frame(f)
+	s.skip, s.buf = length, s.buf[:0]
+	s.onFrame(f)
 }

@@ -9,10 +9,10 @@ import (
 	"golang.org/x/net/http2"
 )
 
-// scanned are the frames that a scanner finds in bytes that arrive in pieces of a size.
-func scanned(t *testing.T, all []byte, skip, size int) (found []frame) {
+// scanFrames returns the frames that a scanner finds in bytes that arrive in pieces of a size.
+func scanFrames(t *testing.T, all []byte, skip, size int) (found []frame) {
 	t.Helper()
-	s := scanner{skip: skip, frame: func(f frame) { found = append(found, f) }}
+	s := frameScanner{skip: skip, onFrame: func(f frame) { found = append(found, f) }}
 	for len(all) > 0 {
 		n := min(size, len(all))
 		s.scan(all[:n])
@@ -21,8 +21,8 @@ func scanned(t *testing.T, all []byte, skip, size int) (found []frame) {
 	return found
 }
 
-// conversation is what a client or a server sends: the start, a request on stream 1 with a body, its end, and a goodbye.
-func conversation(t *testing.T) []byte {
+// sampleFrames is what a client or a server sends: the start, a request on stream 1 with a body, its end, and a goodbye.
+func sampleFrames(t *testing.T) []byte {
 	t.Helper()
 	var b bytes.Buffer
 	f := http2.NewFramer(&b, nil)
@@ -44,10 +44,10 @@ func TestTheScannerFindsEachFrameHoweverTheBytesArrive(t *testing.T) {
 		{kind: goAwayFrame, code: enhanceYourCalm},
 		{kind: 0x6, flags: 0x1},
 	}
-	all := conversation(t)
+	all := sampleFrames(t)
 	for _, size := range []int{1, 2, 7, 9, 10, 64, len(all)} {
-		require.Equal(t, want, scanned(t, all, 0, size), "in pieces of %d", size)
-		require.Equal(t, want, scanned(t, append([]byte(preface), all...), len(preface), size), "behind the preface, in pieces of %d", size)
+		require.Equal(t, want, scanFrames(t, all, 0, size), "in pieces of %d", size)
+		require.Equal(t, want, scanFrames(t, append([]byte(preface), all...), len(preface), size), "behind the preface, in pieces of %d", size)
 	}
 }
 
@@ -55,8 +55,8 @@ func TestTheScannerFindsNothingInWhatIsEncrypted(t *testing.T) {
 	random := make([]byte, 4096)
 	_, err := io.ReadFull(bytes.NewReader(append([]byte{0x16, 0x03, 0x03}, make([]byte, 4093)...)), random)
 	require.NoError(t, err)
-	require.Empty(t, scanned(t, append(random, conversation(t)...), 0, 100))
-	wrongStream := append([]byte{}, conversation(t)...)
+	require.Empty(t, scanFrames(t, append(random, sampleFrames(t)...), 0, 100))
+	wrongStream := append([]byte{}, sampleFrames(t)...)
 	wrongStream[8] = 1
-	require.Empty(t, scanned(t, wrongStream, 0, 100))
+	require.Empty(t, scanFrames(t, wrongStream, 0, 100))
 }

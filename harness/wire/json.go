@@ -31,7 +31,7 @@ func (w *Wire) Request(r *http.Request) {
 	if strings.HasSuffix(r.URL.Path, "/watch") {
 		what = record.Watches
 	}
-	w.sends(what, r.URL.Path)
+	w.recordSend(what, r.URL.Path)
 	if w.Manager > 1 {
 		r.Header.Set("Grpc-Metadata-"+managerKey, strconv.Itoa(w.Manager))
 	}
@@ -40,57 +40,57 @@ func (w *Wire) Request(r *http.Request) {
 // RoundTrip forwards an HTTP request, and records JSON API messages like gRPC messages, also on a WebSocket.
 func (w *Wire) RoundTrip(r *http.Request, next http.RoundTripper) (*http.Response, error) {
 	w.Request(r)
-	call, read := w.jsonCall(r.URL.Path)
-	if !read {
+	call, known := w.jsonCall(r.URL.Path)
+	if !known {
 		return next.RoundTrip(r)
 	}
-	from := w.between(r.RemoteAddr, r.Context().Value(http.LocalAddrContextKey).(net.Addr).String())
+	from := w.callerByAddr(r.RemoteAddr, r.Context().Value(http.LocalAddrContextKey).(net.Addr).String())
 	requireLeader := r.Header.Get("Grpc-Metadata-"+rpctypes.MetadataRequireLeaderKey) == rpctypes.MetadataHasLeader
-	watches := &watchStream{wire: from, requireLeader: requireLeader, open: map[int64]*watch{}}
+	watches := &watchStream{caller: from, requireLeader: requireLeader, open: map[int64]*watch{}}
 	var request atomic.Value
-	sent := &jsonValues{each: func(text []byte) {
+	sent := &jsonScanner{onValue: func(text []byte) {
 		if m := decode(text, call.Request); m != nil {
 			request.Store(m)
-			w.writes(m)
-			watches.sent(m)
+			w.recordWrites(m)
+			watches.onSend(m)
 		}
 	}}
 	if r.Body != nil {
 		r.Body = &jsonBody{r.Body, sent, func() {}}
 	}
-	answer, err := next.RoundTrip(r)
+	resp, err := next.RoundTrip(r)
 	if err != nil {
 		return nil, err
 	}
-	received := &jsonValues{each: func(text []byte) {
+	received := &jsonScanner{onValue: func(text []byte) {
 		var outer struct{ Result, Error, Code json.RawMessage } // a WebSocket has no status to tell an error by
 		if _ = json.Unmarshal(text, &outer); outer.Result != nil {
 			text = outer.Result
 		}
 		switch m := decode(text, call.Response); {
-		case answer.StatusCode > http.StatusOK || outer.Error != nil || outer.Code != nil:
+		case resp.StatusCode > http.StatusOK || outer.Error != nil || outer.Code != nil:
 			w.log(func(l *told.Log) { l.Failed(path.Base(call.Method), request.Load(), string(text)) })
 		case m == nil || request.Load() == nil:
 		case call.Method == pb.Watch_Watch_FullMethodName:
-			watches.received(m.(*pb.WatchResponse))
+			watches.onRecv(m.(*pb.WatchResponse))
 		default:
-			from.answered(request.Load(), m)
+			from.recordResponse(request.Load(), m)
 		}
 	}}
-	if socket, ok := answer.Body.(io.ReadWriteCloser); ok && answer.StatusCode == http.StatusSwitchingProtocols {
-		answer.Body = &webSocket{socket, payloads{data: sent.scan}, payloads{data: received.scan}, watches.ended}
+	if socket, ok := resp.Body.(io.ReadWriteCloser); ok && resp.StatusCode == http.StatusSwitchingProtocols {
+		resp.Body = &webSocket{socket, payloadScanner{onData: sent.scan}, payloadScanner{onData: received.scan}, watches.closeAll}
 	} else {
-		answer.Body = &jsonBody{answer.Body, received, watches.ended}
+		resp.Body = &jsonBody{resp.Body, received, watches.closeAll}
 	}
-	return answer, nil
+	return resp, nil
 }
 
-// jsonCall returns the call that a URL path stands for. If it is not read, it records that, so that the user can be told of it.
+// jsonCall returns the call that a URL path stands for. If the harness cannot decode the call, it records that for a later warning.
 func (w *Wire) jsonCall(urlPath string) (told.Call, bool) {
 	version, rest, _ := strings.Cut(strings.TrimPrefix(urlPath, "/"), "/")
-	call, read := told.CallOf(rest)
+	call, known := told.CallOf(rest)
 	switch {
-	case read && (version == "v3" || version == "v3beta") && rest != call.Method:
+	case known && (version == "v3" || version == "v3beta") && rest != call.Method:
 		return call, true
 	case version == "v2":
 		w.log(func(l *told.Log) { l.Unread(told.V2) })
@@ -109,21 +109,21 @@ func decode(text []byte, like proto.Message) proto.Message {
 	return m
 }
 
-// jsonValues calls each with every JSON value in a stream.
-type jsonValues struct {
-	each func(text []byte)
-	rest []byte
+// jsonScanner calls onValue with every JSON value in a stream.
+type jsonScanner struct {
+	onValue func(text []byte)
+	buf     []byte
 }
 
 // scan takes the next piece of the stream.
-func (v *jsonValues) scan(b []byte) {
-	v.rest = append(v.rest, b...)
+func (v *jsonScanner) scan(b []byte) {
+	v.buf = append(v.buf, b...)
 	for complete := bytes.Contains(b, []byte("\n")) || bytes.HasSuffix(bytes.TrimSpace(b), []byte("}")); complete; {
 		var text json.RawMessage
-		values := json.NewDecoder(bytes.NewReader(v.rest))
+		values := json.NewDecoder(bytes.NewReader(v.buf))
 		if complete = values.Decode(&text) == nil; complete {
-			v.rest = v.rest[values.InputOffset():]
-			v.each(text)
+			v.buf = v.buf[values.InputOffset():]
+			v.onValue(text)
 		}
 	}
 }
@@ -131,8 +131,8 @@ func (v *jsonValues) scan(b []byte) {
 // jsonBody scans a body, so each value is seen before the reader gets its last byte.
 type jsonBody struct {
 	io.ReadCloser
-	values *jsonValues
-	closed func()
+	values  *jsonScanner
+	onClose func()
 }
 
 func (b *jsonBody) Read(p []byte) (int, error) {
@@ -142,6 +142,6 @@ func (b *jsonBody) Read(p []byte) (int, error) {
 }
 
 func (b *jsonBody) Close() error {
-	b.closed()
+	b.onClose()
 	return b.ReadCloser.Close()
 }

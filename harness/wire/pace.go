@@ -12,17 +12,17 @@ import (
 // time, no two messages share an instant.
 const (
 	burst      = 200
-	afterBurst = 100 * time.Millisecond
+	burstPause = 100 * time.Millisecond
 )
 
-// pace counts what a client has sent at the current instant.
-type pace struct {
+// burstLimiter counts what a client has sent at the current instant.
+type burstLimiter struct {
 	instant time.Duration
 	sent    int
 }
 
 // tooMany counts a message that is sent at an instant, and says whether it is past the burst.
-func (p *pace) tooMany(now time.Duration) bool {
+func (p *burstLimiter) tooMany(now time.Duration) bool {
 	if now != p.instant {
 		p.instant, p.sent = now, 0
 	}
@@ -30,13 +30,13 @@ func (p *pace) tooMany(now time.Duration) bool {
 	return p.sent > burst
 }
 
-// sends records that a client is about to send something. After a burst it blocks for a moment, even if the client has canceled the call.
-func (w *Wire) sends(what record.Sending, method string) {
+// recordSend records that a client is about to send something. After a burst it blocks for a moment, even if the client has canceled the call.
+func (w *Wire) recordSend(what record.Sending, method string) {
 	w.Recorder.Sent(w.Cluster, what, path.Base(method))
 	w.mu.Lock()
-	wait := w.pace.tooMany(w.Recorder.Now())
+	wait := w.limiter.tooMany(w.Recorder.Now())
 	w.mu.Unlock()
 	if wait {
-		<-time.After(afterBurst)
+		<-time.After(burstPause)
 	}
 }

@@ -8,7 +8,7 @@ import (
 )
 
 func TestOnlyABurstAtOneInstantIsTooMuch(t *testing.T) {
-	var p pace
+	var p burstLimiter
 	for i := range 10 * burst {
 		require.False(t, p.tooMany(time.Duration(i)*time.Microsecond))
 	}
@@ -17,5 +17,5 @@ func TestOnlyABurstAtOneInstantIsTooMuch(t *testing.T) {
 		require.False(t, p.tooMany(now))
 	}
 	require.True(t, p.tooMany(now))
-	require.False(t, p.tooMany(now+afterBurst))
+	require.False(t, p.tooMany(now+burstPause))
 }

@@ -8,7 +8,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// receive checks a response against etcd's watch guarantees, and returns the violations:
+// check checks a response against etcd's watch guarantees, and returns the violations:
 //
 //   - ordered: events come in the order of their revisions;
 //   - unique: no event comes twice;
@@ -18,22 +18,22 @@ import (
 //     so all watches of a range of keys are compared.
 //
 // The guarantees come from etcd's documentation ("KV API guarantees", section "Watch APIs").
-func (w *watch) receive(r *pb.WatchResponse) (broken []string) {
+func (w *watch) check(r *pb.WatchResponse) (problems []string) {
 	from, before := w.reached, w.last
 	var revisions []int64
 	for _, e := range r.GetEvents() {
 		revision, key := e.GetKv().GetModRevision(), string(e.GetKv().GetKey())
 		switch {
 		case revision == w.last && w.keys[key]:
-			broken = append(broken, fmt.Sprintf("the event of key %s at revision %d came twice", key, revision))
+			problems = append(problems, fmt.Sprintf("the event of key %s at revision %d came twice", key, revision))
 		case revision < w.start:
-			broken = append(broken, fmt.Sprintf("an event of revision %d came, from before the start revision %d", revision, w.start))
+			problems = append(problems, fmt.Sprintf("an event of revision %d came, from before the start revision %d", revision, w.start))
 		case revision < w.last:
-			broken = append(broken, fmt.Sprintf("an event of revision %d came after one of revision %d", revision, w.last))
+			problems = append(problems, fmt.Sprintf("an event of revision %d came after one of revision %d", revision, w.last))
 		case revision == before && !w.fragments && len(revisions) == 0:
-			broken = append(broken, fmt.Sprintf("the events of revision %d came in more than one response", revision))
+			problems = append(problems, fmt.Sprintf("the events of revision %d came in more than one response", revision))
 		case revision <= from && revision > before:
-			broken = append(broken, fmt.Sprintf("an event of revision %d came after progress of revision %d was announced", revision, from))
+			problems = append(problems, fmt.Sprintf("an event of revision %d came after progress of revision %d was announced", revision, from))
 		}
 		if revision > w.last {
 			w.last, w.keys = revision, map[string]bool{}
@@ -49,10 +49,10 @@ func (w *watch) receive(r *pb.WatchResponse) (broken []string) {
 	}
 	if w.coverage != nil && w.reached > from {
 		for _, lost := range w.coverage.add(from, w.reached, revisions) {
-			broken = append(broken, fmt.Sprintf("the event of revision %d never came on a watch that should have delivered it", lost))
+			problems = append(problems, fmt.Sprintf("the event of revision %d never came on a watch that should have delivered it", lost))
 		}
 	}
-	return broken
+	return problems
 }
 
 // coverage is what the watches of one range of keys have delivered.

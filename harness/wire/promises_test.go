@@ -19,8 +19,8 @@ func progress(revision int64) *pb.WatchResponse {
 	return &pb.WatchResponse{Header: &pb.ResponseHeader{Revision: revision}}
 }
 
-// created is a watch of a wire from a start revision.
-func created(w *Wire, start int64, change ...func(*pb.WatchCreateRequest)) *watch {
+// newTestWatch is a watch of a wire from a start revision.
+func newTestWatch(w *Wire, start int64, change ...func(*pb.WatchCreateRequest)) *watch {
 	request := &pb.WatchCreateRequest{Key: []byte("/k"), RangeEnd: []byte("/l"), StartRevision: start}
 	for _, c := range change {
 		c(request)
@@ -28,10 +28,10 @@ func created(w *Wire, start int64, change ...func(*pb.WatchCreateRequest)) *watc
 	return w.newWatch(request, &pb.WatchResponse{Header: &pb.ResponseHeader{Revision: 20}}, 0)
 }
 
-// received are the broken promises of a watch that receives responses.
-func received(w *watch, all ...*pb.WatchResponse) (broken []string) {
+// checkAll returns the violations of etcd's guarantees in the responses of a watch.
+func checkAll(w *watch, all ...*pb.WatchResponse) (broken []string) {
 	for _, r := range all {
-		broken = append(broken, w.receive(r)...)
+		broken = append(broken, w.check(r)...)
 	}
 	return broken
 }
@@ -45,47 +45,47 @@ func TestAWatchKeepsItsPromises(t *testing.T) {
 		broken []string
 	}{
 		{
-			name: "in order, several at once, with progress", watch: created(&Wire{}, 5),
+			name: "in order, several at once, with progress", watch: newTestWatch(&Wire{}, 5),
 			all: []*pb.WatchResponse{
 				events(event("a", 5), event("b", 5), event("a", 7)), progress(9), events(event("a", 10)), progress(10),
 				events(event("b", 11)),
 			},
 		},
 		{
-			name: "the header of a response with events promises nothing", watch: created(&Wire{}, 5),
+			name: "the header of a response with events promises nothing", watch: newTestWatch(&Wire{}, 5),
 			all: []*pb.WatchResponse{
 				{Header: &pb.ResponseHeader{Revision: 30}, Events: []*mvccpb.Event{event("a", 7)}},
 				events(event("a", 8)),
 			},
 		},
-		{name: "from now on", watch: created(&Wire{}, 0), all: []*pb.WatchResponse{events(event("a", 21))}},
+		{name: "from now on", watch: newTestWatch(&Wire{}, 0), all: []*pb.WatchResponse{events(event("a", 21))}},
 		{
-			name: "an event of before", watch: created(&Wire{}, 0), all: []*pb.WatchResponse{events(event("a", 20))},
+			name: "an event of before", watch: newTestWatch(&Wire{}, 0), all: []*pb.WatchResponse{events(event("a", 20))},
 			broken: []string{"an event of revision 20 came, from before the start revision 21"},
 		},
 		{
-			name: "from before the start", watch: created(&Wire{}, 5), all: []*pb.WatchResponse{events(event("a", 4))},
+			name: "from before the start", watch: newTestWatch(&Wire{}, 5), all: []*pb.WatchResponse{events(event("a", 4))},
 			broken: []string{"an event of revision 4 came, from before the start revision 5"},
 		},
 		{
-			name: "out of order", watch: created(&Wire{}, 5), all: []*pb.WatchResponse{events(event("a", 7)), events(event("b", 6))},
+			name: "out of order", watch: newTestWatch(&Wire{}, 5), all: []*pb.WatchResponse{events(event("a", 7)), events(event("b", 6))},
 			broken: []string{"an event of revision 6 came after one of revision 7"},
 		},
 		{
-			name: "out of order in one response", watch: created(&Wire{}, 5),
+			name: "out of order in one response", watch: newTestWatch(&Wire{}, 5),
 			all:    []*pb.WatchResponse{events(event("a", 7), event("b", 6))},
 			broken: []string{"an event of revision 6 came after one of revision 7"},
 		},
 		{
-			name: "twice", watch: created(&Wire{}, 5), all: []*pb.WatchResponse{events(event("a", 7)), events(event("a", 7))},
+			name: "twice", watch: newTestWatch(&Wire{}, 5), all: []*pb.WatchResponse{events(event("a", 7)), events(event("a", 7))},
 			broken: []string{"the event of key a at revision 7 came twice"},
 		},
 		{
-			name: "twice in one response", watch: created(&Wire{}, 5), all: []*pb.WatchResponse{events(event("a", 7), event("a", 7))},
+			name: "twice in one response", watch: newTestWatch(&Wire{}, 5), all: []*pb.WatchResponse{events(event("a", 7), event("a", 7))},
 			broken: []string{"the event of key a at revision 7 came twice"},
 		},
 		{
-			name: "a transaction in two responses", watch: created(&Wire{}, 5),
+			name: "a transaction in two responses", watch: newTestWatch(&Wire{}, 5),
 			all: []*pb.WatchResponse{events(event("a", 7)), events(event("b", 7), event("c", 7))},
 			broken: []string{
 				"the events of revision 7 came in more than one response",
@@ -93,17 +93,17 @@ func TestAWatchKeepsItsPromises(t *testing.T) {
 			},
 		},
 		{
-			name: "the same with fragments, which the client asked for", watch: created(&Wire{}, 5, fragments),
+			name: "the same with fragments, which the client asked for", watch: newTestWatch(&Wire{}, 5, fragments),
 			all: []*pb.WatchResponse{events(event("a", 7)), events(event("b", 7))},
 		},
 		{
-			name: "behind progress", watch: created(&Wire{}, 5),
+			name: "behind progress", watch: newTestWatch(&Wire{}, 5),
 			all:    []*pb.WatchResponse{events(event("a", 6)), progress(8), events(event("a", 8))},
 			broken: []string{"an event of revision 8 came after progress of revision 8 was announced"},
 		},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			require.Equal(t, test.broken, received(test.watch, test.all...))
+			require.Equal(t, test.broken, checkAll(test.watch, test.all...))
 		})
 	}
 }
@@ -173,8 +173,8 @@ func TestWhatOneWatchDeliversNoOtherLeavesOut(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			w := &Wire{}
-			require.Empty(t, received(created(w, 5), test.first...))
-			require.Equal(t, test.broken, received(created(w, test.start, test.change...), test.second...))
+			require.Empty(t, checkAll(newTestWatch(w, 5), test.first...))
+			require.Equal(t, test.broken, checkAll(newTestWatch(w, test.start, test.change...), test.second...))
 		})
 	}
 }

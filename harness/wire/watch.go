@@ -16,12 +16,12 @@ import (
 // watchStream is a stream of watches. It counts what the client sends on it, and checks the responses against etcd's watch guarantees.
 type watchStream struct {
 	grpc.ClientStream
-	wire          caller
+	caller        caller
 	requireLeader bool
 
-	mu    sync.Mutex
-	asked []*pb.WatchCreateRequest // without a response yet, in order
-	open  map[int64]*watch         // by etcd's id
+	mu      sync.Mutex
+	pending []*pb.WatchCreateRequest // without a response yet, in order
+	open    map[int64]*watch         // by etcd's id
 }
 
 // OfNothing reports whether a request is for a watch on an empty key range. etcd refuses it immediately, so clients can use it to see which
@@ -34,21 +34,21 @@ func OfNothing(create *pb.WatchCreateRequest) bool {
 // SendMsg sends a request.
 func (s *watchStream) SendMsg(m any) error {
 	what := record.Requests
-	if create := s.sent(m); create != nil && !OfNothing(create) {
+	if create := s.onSend(m); create != nil && !OfNothing(create) {
 		what = record.Watches
 	}
-	s.wire.sends(what, pb.Watch_Watch_FullMethodName)
+	s.caller.recordSend(what, pb.Watch_Watch_FullMethodName)
 	return s.ClientStream.SendMsg(m)
 }
 
-// sent notes a request, and returns the watch that it creates, if any.
-func (s *watchStream) sent(m any) *pb.WatchCreateRequest {
+// onSend notes a request, and returns the watch that it creates, if any.
+func (s *watchStream) onSend(m any) *pb.WatchCreateRequest {
 	request, _ := m.(*pb.WatchRequest)
 	create := request.GetCreateRequest()
 	if create != nil {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.asked = append(s.asked, create)
+		s.pending = append(s.pending, create)
 	}
 	return create
 }
@@ -57,61 +57,61 @@ func (s *watchStream) sent(m any) *pb.WatchCreateRequest {
 func (s *watchStream) RecvMsg(m any) error {
 	err := s.ClientStream.RecvMsg(m)
 	if err != nil {
-		s.ended()
+		s.closeAll()
 	} else if response, ok := m.(*pb.WatchResponse); ok {
-		s.received(response)
+		s.onRecv(response)
 	}
 	return err
 }
 
-// ended records the end of the stream.
-func (s *watchStream) ended() {
+// closeAll records the end of the stream.
+func (s *watchStream) closeAll() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for id := range s.open {
-		s.close(id, "")
+		s.closeWatch(id, "")
 	}
 }
 
-// close records the end of a watch, and why etcd has cancelled it if it has. The caller holds s.mu.
-func (s *watchStream) close(id int64, why string) {
+// closeWatch records the end of a watch, and why etcd has cancelled it if it has. The caller holds s.mu.
+func (s *watchStream) closeWatch(id int64, why string) {
 	w := s.open[id]
 	delete(s.open, id)
-	s.wire.log(func(l *told.Log) {
+	s.caller.log(func(l *told.Log) {
 		l.Failed("Watch", (*pb.WatchCreateRequest)(nil), why)
-		if w != nil && w.follows != nil {
-			l.Unwatch(s.wire.process, *w.follows, why != "")
+		if w != nil && w.keyRange != nil {
+			l.Unwatch(s.caller.process, *w.keyRange, why != "")
 		}
 	})
 }
 
-func (s *watchStream) received(r *pb.WatchResponse) {
+func (s *watchStream) onRecv(r *pb.WatchResponse) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if r.GetCreated() && len(s.asked) > 0 {
+	if r.GetCreated() && len(s.pending) > 0 {
 		// etcd answers create requests in order.
-		create := s.asked[0]
-		w := s.wire.newWatch(create, r, s.wire.Recorder.Now())
-		s.open[r.GetWatchId()], s.asked = w, s.asked[1:]
+		create := s.pending[0]
+		w := s.caller.newWatch(create, r, s.caller.Recorder.Now())
+		s.open[r.GetWatchId()], s.pending = w, s.pending[1:]
 		if !r.GetCanceled() && !slices.Contains(create.GetFilters(), pb.WatchCreateRequest_NOPUT) {
-			w.follows = &told.Range{Key: w.key, End: string(create.GetRangeEnd())}
+			w.keyRange = &told.Range{Key: w.key, End: string(create.GetRangeEnd())}
 			start := told.Start{
-				Range: *w.follows, Revision: w.start, FromNow: create.GetStartRevision() == 0, RequireLeader: s.requireLeader,
+				Range: *w.keyRange, Revision: w.start, FromNow: create.GetStartRevision() == 0, RequireLeader: s.requireLeader,
 			}
-			s.wire.log(func(l *told.Log) { l.Watch(s.wire.process, start) })
+			s.caller.log(func(l *told.Log) { l.Watch(s.caller.process, start) })
 		}
 	}
 	switch {
 	case r.GetCompactRevision() > 0:
-		s.close(r.GetWatchId(), rpctypes.ErrCompacted.Error())
+		s.closeWatch(r.GetWatchId(), rpctypes.ErrCompacted.Error())
 		return
 	case r.GetCanceled():
-		s.close(r.GetWatchId(), r.GetCancelReason())
+		s.closeWatch(r.GetWatchId(), r.GetCancelReason())
 		return
 	case len(r.GetEvents()) > 0:
-		s.wire.tell(func(l *told.Log) {
+		s.caller.logOnDelivery(func(l *told.Log) {
 			for _, e := range r.GetEvents() {
-				l.Tell(s.wire.process, told.Range{Key: string(e.GetKv().GetKey())}, e.GetKv().GetModRevision(), told.Event)
+				l.Tell(s.caller.process, told.Range{Key: string(e.GetKv().GetKey())}, e.GetKv().GetModRevision(), told.Event)
 			}
 		})
 	}
@@ -119,9 +119,9 @@ func (s *watchStream) received(r *pb.WatchResponse) {
 		if id != r.GetWatchId() && r.GetWatchId() != -1 { // -1: the answer to a progress request, for all watches of the stream
 			continue
 		}
-		for _, problem := range w.receive(r) {
-			member := s.wire.Named(r.GetHeader().GetMemberId())
-			s.wire.Recorder.Broken(record.Broken{Cluster: s.wire.Cluster, Member: member, Key: w.key, Opened: w.opened, Problem: problem})
+		for _, problem := range w.check(r) {
+			member := s.caller.Named(r.GetHeader().GetMemberId())
+			s.caller.Recorder.Broken(record.Broken{Cluster: s.caller.Cluster, Member: member, Key: w.key, Opened: w.opened, Problem: problem})
 		}
 	}
 }
@@ -134,13 +134,13 @@ func (w *Wire) newWatch(create *pb.WatchCreateRequest, created *pb.WatchResponse
 	}
 	one := &watch{key: string(create.GetKey()), opened: opened, start: start, reached: start - 1, fragments: create.GetFragment()}
 	if len(create.GetFilters()) == 0 {
-		one.coverage = w.covering(one.key + "\x00" + string(create.GetRangeEnd()))
+		one.coverage = w.coverageFor(one.key + "\x00" + string(create.GetRangeEnd()))
 	}
 	return one
 }
 
-// covering returns the coverage of a range of keys.
-func (w *Wire) covering(keys string) *coverage {
+// coverageFor returns the coverage of a range of keys.
+func (w *Wire) coverageFor(keys string) *coverage {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.ranges == nil {
@@ -159,7 +159,7 @@ type watch struct {
 	key      string
 	opened   time.Duration
 	start    int64
-	follows  *told.Range // nil for a watch that receives no puts
+	keyRange *told.Range // nil for a watch that receives no puts
 	coverage *coverage   // nil for a watch that asked for some events only
 
 	// reached is the revision up to which everything has arrived: it comes from the start, the last event or the last progress response.

@@ -18,7 +18,7 @@ func TestWebSocketPayloadsAreFoundInAnyPieces(t *testing.T) {
 	)
 	for _, size := range []int{1, 7, len(stream)} {
 		var found []string
-		s := payloads{data: func(b []byte) { found = append(found, string(b)) }}
+		s := payloadScanner{onData: func(b []byte) { found = append(found, string(b)) }}
 		for piece := range slices.Chunk(stream, size) {
 			s.scan(piece)
 		}

@@ -47,10 +47,10 @@ type Wire struct {
 
 	relayed sync.Map // the open connections of a program, by their two addresses
 
-	mu     sync.Mutex
-	ranges map[string]*coverage  // by the range of keys that is watched
-	links  map[string]*link.Link // by member
-	pace   pace
+	mu      sync.Mutex
+	ranges  map[string]*coverage  // by the range of keys that is watched
+	links   map[string]*link.Link // by member
+	limiter burstLimiter
 	// processes counts the processes of a program that have called. running maps the ids of the processes last seen alive to their numbers.
 	processes int
 	running   map[int]int
@@ -70,8 +70,8 @@ func Caller(ctx context.Context) int {
 	return 1
 }
 
-// signed returns the context of a call that tells the member which manager makes it.
-func signed(ctx context.Context, manager int) context.Context {
+// withManager returns a context whose gRPC metadata names the calling manager.
+func withManager(ctx context.Context, manager int) context.Context {
 	if manager == 1 {
 		return ctx
 	}
@@ -100,7 +100,7 @@ func (w *Wire) DialOptions() []grpc.DialOption {
 
 // Interceptors returns only the dial options that record calls.
 func (w *Wire) Interceptors() []grpc.DialOption {
-	return []grpc.DialOption{grpc.WithChainUnaryInterceptor(w.unary), grpc.WithChainStreamInterceptor(w.stream)}
+	return []grpc.DialOption{grpc.WithChainUnaryInterceptor(w.interceptUnary), grpc.WithChainStreamInterceptor(w.interceptStream)}
 }
 
 // Forget forgets what watches have delivered, because the cluster was restored from a backup: the same revisions will have other events. No
@@ -111,31 +111,31 @@ func (w *Wire) Forget() {
 	w.ranges = nil
 }
 
-func (w *Wire) unary(
+func (w *Wire) interceptUnary(
 	ctx context.Context, method string, request, response any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, options ...grpc.CallOption,
 ) error {
-	w.sends(record.Requests, method)
-	w.calls(method)
-	w.writes(request)
+	w.recordSend(record.Requests, method)
+	w.recordUnknownCall(method)
+	w.recordWrites(request)
 	from := w.caller(ctx)
-	err := invoke(signed(ctx, w.Manager), method, request, response, cc, options...)
+	err := invoke(withManager(ctx, w.Manager), method, request, response, cc, options...)
 	if err != nil {
 		w.log(func(l *told.Log) { l.Failed(path.Base(method), request, err.Error()) })
 		return err
 	}
-	from.answered(request, response)
+	from.recordResponse(request, response)
 	return nil
 }
 
-// calls records a gRPC call that is not read, so that the user can be told of it.
-func (w *Wire) calls(method string) {
-	if _, read := told.CallOf(method); !read {
+// recordUnknownCall records a gRPC call that the harness cannot decode, for a later warning.
+func (w *Wire) recordUnknownCall(method string) {
+	if _, known := told.CallOf(method); !known {
 		w.log(func(l *told.Log) { l.Unread(path.Base(method)) })
 	}
 }
 
-// answered records an answer other than the response of a watch.
-func (c caller) answered(request, response any) {
+// recordResponse records a response, other than that of a watch.
+func (c caller) recordResponse(request, response any) {
 	switch r := response.(type) {
 	case *pb.LeaseGrantResponse:
 		c.Recorder.Granted(c.Cluster, r.GetID())
@@ -144,11 +144,11 @@ func (c caller) answered(request, response any) {
 			c.Recorder.Renewed(c.Cluster, r.GetID())
 		}
 	}
-	c.tell(func(l *told.Log) { l.Answered(c.process, request, response) })
+	c.logOnDelivery(func(l *told.Log) { l.Answered(c.process, request, response) })
 }
 
-// writes records the keys that a request puts, the lease that it revokes, or the queue that it joins.
-func (w *Wire) writes(request any) {
+// recordWrites records the keys that a request puts, the lease that it revokes, or the queue that it joins.
+func (w *Wire) recordWrites(request any) {
 	switch r := request.(type) {
 	case *pb.PutRequest:
 		w.Recorder.Writes(w.Cluster, string(r.GetKey()), string(r.GetValue()))
@@ -158,55 +158,55 @@ func (w *Wire) writes(request any) {
 		w.log(func(l *told.Log) { l.Queues(r) })
 	case *pb.TxnRequest:
 		for _, op := range slices.Concat(r.GetSuccess(), r.GetFailure()) {
-			w.writes(op.GetRequestPut())
-			w.writes(op.GetRequestTxn())
+			w.recordWrites(op.GetRequestPut())
+			w.recordWrites(op.GetRequestTxn())
 		}
 	}
 }
 
-func (w *Wire) stream(
+func (w *Wire) interceptStream(
 	ctx context.Context, desc *grpc.StreamDesc, cc *grpc.ClientConn, method string, open grpc.Streamer, options ...grpc.CallOption,
 ) (grpc.ClientStream, error) {
-	w.calls(method)
-	s, err := open(signed(ctx, w.Manager), desc, cc, method, options...)
+	w.recordUnknownCall(method)
+	s, err := open(withManager(ctx, w.Manager), desc, cc, method, options...)
 	switch {
 	case err != nil:
-		w.sends(record.Requests, method)
+		w.recordSend(record.Requests, method)
 		return nil, err
 	case method == pb.Watch_Watch_FullMethodName:
 		sent, _ := metadata.FromOutgoingContext(ctx)
 		requireLeader := slices.Contains(sent.Get(rpctypes.MetadataRequireLeaderKey), rpctypes.MetadataHasLeader)
-		return &watchStream{ClientStream: s, wire: w.caller(ctx), requireLeader: requireLeader, open: map[int64]*watch{}}, nil
+		return &watchStream{ClientStream: s, caller: w.caller(ctx), requireLeader: requireLeader, open: map[int64]*watch{}}, nil
 	}
-	return &otherStream{ClientStream: s, wire: w.caller(ctx), method: method}, nil
+	return &requestStream{ClientStream: s, caller: w.caller(ctx), method: method}, nil
 }
 
-// otherStream is a stream that carries no watches: each message on it is a request.
-type otherStream struct {
+// requestStream is a stream that carries no watches: each message on it is a request.
+type requestStream struct {
 	grpc.ClientStream
-	wire   caller
-	method string
-	read   atomic.Pointer[pb.RangeRequest] // the one request of a RangeStream
+	caller       caller
+	method       string
+	rangeRequest atomic.Pointer[pb.RangeRequest] // the one request of a RangeStream
 }
 
 // SendMsg counts and sends a message.
-func (s *otherStream) SendMsg(m any) error {
-	s.wire.sends(record.Requests, s.method)
+func (s *requestStream) SendMsg(m any) error {
+	s.caller.recordSend(record.Requests, s.method)
 	if read, ok := m.(*pb.RangeRequest); ok {
-		s.read.Store(read)
+		s.rangeRequest.Store(read)
 	}
 	return s.ClientStream.SendMsg(m)
 }
 
 // RecvMsg receives the next message, and records it.
-func (s *otherStream) RecvMsg(m any) error {
+func (s *requestStream) RecvMsg(m any) error {
 	err := s.ClientStream.RecvMsg(m)
 	if part, ok := m.(*pb.RangeStreamResponse); ok && err == nil && part.GetRangeResponse().GetHeader() != nil { // the last part
-		s.wire.answered(s.read.Load(), part.GetRangeResponse())
+		s.caller.recordResponse(s.rangeRequest.Load(), part.GetRangeResponse())
 	} else if err == nil {
-		s.wire.answered(nil, m)
-	} else if read := s.read.Load(); read != nil && !errors.Is(err, io.EOF) {
-		s.wire.log(func(l *told.Log) { l.Failed(path.Base(s.method), read, err.Error()) })
+		s.caller.recordResponse(nil, m)
+	} else if read := s.rangeRequest.Load(); read != nil && !errors.Is(err, io.EOF) {
+		s.caller.log(func(l *told.Log) { l.Failed(path.Base(s.method), read, err.Error()) })
 	}
 	return err
 }
