@@ -215,7 +215,7 @@ func (s *shell) saveRecords(t *testing.T) {
 	t.Helper()
 	dir := filepath.Join(s.clone, ".build", "records", "catalogue")
 	require.NoError(t, os.MkdirAll(dir, 0o755))
-	output, code := runStormwatch(t, s.clone, []string{kept.Folder + "=" + dir}, "run", "leader-killed")
+	output, code := runStormwatch(t, s.clone, []string{kept.EnvDir + "=" + dir}, "run", "leader-killed")
 	require.Zero(t, code, output)
 }
 

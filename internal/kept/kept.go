@@ -12,22 +12,22 @@ import (
 	"os"
 )
 
-// Folder is the environment variable that names the folder. Child processes inherit it, so it holds an absolute path.
-const Folder = "STORMWATCH_KEEP"
+// EnvDir is the environment variable that names the folder. Child processes inherit it, so it holds an absolute path.
+const EnvDir = "STORMWATCH_KEEP"
 
 // Write writes a result to a new file in the folder. If no folder is named, it does nothing.
 func Write(result any) error {
-	dir := os.Getenv(Folder)
+	dir := os.Getenv(EnvDir)
 	if dir == "" {
 		return nil
 	}
 	f, err := os.CreateTemp(dir, "*.gob.gz")
 	if err != nil {
-		return fmt.Errorf("%s: %w", Folder, err)
+		return fmt.Errorf("%s: %w", EnvDir, err)
 	}
 	zip, _ := gzip.NewWriterLevel(f, gzip.BestSpeed)
 	if err := errors.Join(gob.NewEncoder(zip).Encode(result), zip.Close(), f.Close()); err != nil {
-		return fmt.Errorf("%s: %w", Folder, err)
+		return fmt.Errorf("%s: %w", EnvDir, err)
 	}
 	return nil
 }
