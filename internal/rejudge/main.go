@@ -19,24 +19,24 @@ import (
 	"github.com/stormwatch/stormwatch/scenarios"
 )
 
-// sum holds the totals: how many runs of flawed and of correct managers failed, before and now, and how long each limit applied to views.
-type sum struct {
-	runs, differ, flawed, caught, caughtNow, accused, accusedNow int
-	byCalm, byMore, unjudged                                     time.Duration
+// totals holds the totals: how many runs of flawed and of correct managers failed, before and now, and how long each limit applied to views.
+type totals struct {
+	runs, changed, flawed, caught, caughtNow, falseAlarms, falseAlarmsNow int
+	baseBound, longerBound, unjudged                                      time.Duration
 }
 
 func main() {
 	brief := flag.Bool("brief", false, "print only the totals")
-	asTold := flag.Bool("told", false, "compare each run's freshness as judged by its views and by what etcd told the manager")
+	byDelivery := flag.Bool("told", false, "compare each run's freshness as judged by its views and by what etcd told the manager")
 	flag.Parse()
 	flawed := map[string]bool{}
 	for _, c := range scenarios.Managers() {
 		flawed[c.Name] = c.Caught != ""
 	}
-	var all sum
-	both := twins{}
+	var all totals
+	counts := agreement{}
 	for _, dir := range flag.Args() {
-		files, err := records(dir)
+		files, err := recordFiles(dir)
 		if err == nil && len(files) == 0 {
 			err = fmt.Errorf("%s: want a folder with kept runs", dir)
 		}
@@ -45,8 +45,8 @@ func main() {
 			if err = kept.Read(name, &r); err != nil {
 				break
 			}
-			if *asTold {
-				both.add(&r)
+			if *byDelivery {
+				counts.add(&r)
 				continue
 			}
 			differs := all.add(&r, flawed[r.Manager])
@@ -59,17 +59,17 @@ func main() {
 			os.Exit(1)
 		}
 	}
-	if *asTold {
-		os.Exit(both.print())
+	if *byDelivery {
+		os.Exit(counts.print())
 	}
 	fmt.Printf("%d runs, %d differ\nflawed managers: %d runs, caught in %d before and in %d now\n"+
 		"others: %d runs, accused in %d before and in %d now\nviews were judged by 2 s for %v, by more for %v, and not for %v\n",
-		all.runs, all.differ, all.flawed, all.caught, all.caughtNow, all.runs-all.flawed, all.accused, all.accusedNow,
-		all.byCalm.Round(time.Second), all.byMore.Round(time.Second), all.unjudged.Round(time.Second))
+		all.runs, all.changed, all.flawed, all.caught, all.caughtNow, all.runs-all.flawed, all.falseAlarms, all.falseAlarmsNow,
+		all.baseBound.Round(time.Second), all.longerBound.Round(time.Second), all.unjudged.Round(time.Second))
 }
 
-// records returns the files of the saved runs in a folder and its subfolders.
-func records(dir string) (files []string, err error) {
+// recordFiles returns the files of the saved runs in a folder and its subfolders.
+func recordFiles(dir string) (files []string, err error) {
 	err = filepath.WalkDir(dir+string(filepath.Separator), func(path string, _ fs.DirEntry, err error) error { // dir may be a link
 		if strings.HasSuffix(path, ".gob.gz") {
 			files = append(files, path)
@@ -80,19 +80,19 @@ func records(dir string) (files []string, err error) {
 }
 
 // add judges a run again, and returns what differs.
-func (s *sum) add(r *harness.Result, flawed bool) (differs []string) {
+func (s *totals) add(r *harness.Result, flawed bool) (differs []string) {
 	judged := oracle.Judge(r.Record)
 	before, now := evidence(r.Verdicts, record.Failed), evidence(judged, record.Failed)
 	differs = slices.Concat(missing("no more", before, now), missing("now", now, before))
 	unjudged, unjudgedNow := evidence(r.Verdicts, record.NotJudged), evidence(judged, record.NotJudged)
 	differs = slices.Concat(differs, missing("judged by", unjudged, unjudgedNow), missing("not judged by", unjudgedNow, unjudged))
 	s.runs++
-	s.differ += min(len(differs), 1)
+	s.changed += min(len(differs), 1)
 	if flawed {
 		s.flawed++
 		s.caught, s.caughtNow = s.caught+min(len(before), 1), s.caughtNow+min(len(now), 1)
 	} else {
-		s.accused, s.accusedNow = s.accused+min(len(before), 1), s.accusedNow+min(len(now), 1)
+		s.falseAlarms, s.falseAlarmsNow = s.falseAlarms+min(len(before), 1), s.falseAlarmsNow+min(len(now), 1)
 	}
 	for _, m := range append([]*record.Record{r.Record}, r.Record.Others...) {
 		for _, t := range m.Tenures {
@@ -101,9 +101,9 @@ func (s *sum) add(r *harness.Result, flawed bool) (differs []string) {
 				case l.Any:
 					s.unjudged += long
 				case l.Max <= 2*time.Second:
-					s.byCalm += long
+					s.baseBound += long
 				default:
-					s.byMore += long
+					s.longerBound += long
 				}
 			}
 		}

@@ -10,27 +10,27 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// twins counts runs by how the verdict on their views compares with the verdict on what etcd told the manager.
-type twins map[string]int
+// agreement counts runs by how the verdict on their views compares with the verdict on what etcd delivered to the manager.
+type agreement map[string]int
 
-const onlyTold = "stale only by what it was told"
+const onlyDelivery = "stale only by what it was told"
 
-func (t twins) add(r *harness.Result) {
+func (t agreement) add(r *harness.Result) {
 	stale := func(of *record.Record) bool {
 		return len(evidence(oracle.JudgeBy(of, oracle.Freshness{}, oracle.Isolation{}), record.Failed)) > 0
 	}
 	arrival := r.Record.Arrivals(r.Record.Clusters[0].Name)
-	switch view, told := stale(r.Record), stale(r.Record.AsTold()); {
+	switch view, delivered := stale(r.Record), stale(r.Record.AsTold()); {
 	case r.Outcome == record.NotJudged:
 		t["not judged"]++
 	case r.Record.Viewless || len(r.Record.Kinds) == 0:
 		t["shows no facts"]++
-	case told && !view:
-		t[onlyTold]++
-		fmt.Printf("%s, %s, seed %d: %s\n", r.Scenario, r.Manager, r.Seed, onlyTold)
+	case delivered && !view:
+		t[onlyDelivery]++
+		fmt.Printf("%s, %s, seed %d: %s\n", r.Scenario, r.Manager, r.Seed, onlyDelivery)
 	case !slices.ContainsFunc(r.Record.Commits, func(c record.Commit) bool { _, followed := arrival(c); return followed }):
 		t["was not seen to follow keys"]++
-	case told:
+	case delivered:
 		t["stale by both"]++
 	case view:
 		t["stale only by its view"]++
@@ -40,9 +40,9 @@ func (t twins) add(r *harness.Result) {
 }
 
 // print prints the counts. It returns the exit status, which is 1 if a manager with a fresh view was accused.
-func (t twins) print() int {
+func (t agreement) print() int {
 	for _, what := range slices.Sorted(maps.Keys(t)) {
 		fmt.Printf("%6d %s\n", t[what], what)
 	}
-	return min(1, t[onlyTold])
+	return min(1, t[onlyDelivery])
 }
