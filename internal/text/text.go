@@ -13,8 +13,8 @@ import (
 	"golang.org/x/text/transform"
 )
 
-// most is the maximum size of a text that is read into memory. The longest runnable schedule is two million bytes.
-const most = 16 << 20
+// maxSize is the maximum size of a text that is read into memory. The longest runnable schedule is two million bytes.
+const maxSize = 16 << 20
 
 // ReadFile reads a text from a file as [Read] does. The error names the file.
 func ReadFile(name string) (string, error) {
@@ -31,7 +31,7 @@ func ReadFile(name string) (string, error) {
 }
 
 // Read reads and decodes human-readable text. It returns an error for binary data or more than 16 MB, and reads no further than that.
-func Read(from io.Reader) (string, error) { return ReadLimit(from, most) }
+func Read(from io.Reader) (string, error) { return ReadLimit(from, maxSize) }
 
 // ReadLimit is [Read] with another limit, in bytes.
 func ReadLimit(from io.Reader, limit int) (string, error) {
@@ -52,11 +52,11 @@ func ReadLimit(from io.Reader, limit int) (string, error) {
 // Decode returns text as UTF-8, with \n line endings and no byte-order mark. Input without a mark is assumed to be UTF-8.
 func Decode(saved []byte) string {
 	decoded, _, _ := transform.Bytes(decoder(), saved) // invalid input becomes U+FFFD instead of an error
-	return ends.Replace(string(decoded))
+	return lineEndings.Replace(string(decoded))
 }
 
-// ends converts Windows and classic Mac line endings.
-var ends = strings.NewReplacer("\r\n", "\n", "\r", "\n")
+// lineEndings converts Windows and classic Mac line endings.
+var lineEndings = strings.NewReplacer("\r\n", "\n", "\r", "\n")
 
 // Reader is a streaming [Decode], for large files. It leaves line endings unchanged.
 func Reader(from io.Reader) io.Reader { return transform.NewReader(from, decoder()) }

@@ -24,7 +24,7 @@ func TestATextIsTheSameHoweverItWasSaved(t *testing.T) {
 			require.Equal(t, "é\nb\n", Decode([]byte(saved)))
 			read, err := io.ReadAll(Reader(strings.NewReader(saved)))
 			require.NoError(t, err)
-			require.Equal(t, "é\nb\n", ends.Replace(string(read)))
+			require.Equal(t, "é\nb\n", lineEndings.Replace(string(read)))
 		})
 	}
 	for _, short := range []string{"", "a", "\xff"} {
@@ -32,23 +32,23 @@ func TestATextIsTheSameHoweverItWasSaved(t *testing.T) {
 	}
 }
 
-// endless is a text without an end. It counts what is read of it.
-type endless struct{ read int }
+// endlessReader is a text without an end. It counts what is read of it.
+type endlessReader struct{ read int }
 
-func (e *endless) Read(p []byte) (int, error) {
+func (e *endlessReader) Read(p []byte) (int, error) {
 	e.read += len(p)
 	return copy(p, bytes.Repeat([]byte("a"), len(p))), nil
 }
 
 func TestOfATextThatIsTooLargeNoMoreIsReadThanTheLimit(t *testing.T) {
 	slow.Test(t)
-	from := &endless{}
+	from := &endlessReader{}
 	_, err := Read(from)
 	require.EqualError(t, err, "it is too large: want at most 16 MB of text")
-	require.LessOrEqual(t, from.read, most+1)
-	read, err := Read(io.LimitReader(from, most))
+	require.LessOrEqual(t, from.read, maxSize+1)
+	read, err := Read(io.LimitReader(from, maxSize))
 	require.NoError(t, err)
-	require.Len(t, read, most)
+	require.Len(t, read, maxSize)
 }
 
 func TestACommentBeginsAfterASpace(t *testing.T) {
