@@ -15,13 +15,13 @@ import (
 // If a target is invalid, Apply returns a [*TargetError] and changes nothing. If ctx ends, Apply returns the context's error, and closing
 // continues in the background.
 func (m *Manager) Apply(ctx context.Context, targets []Target) error {
-	removed, err := m.arrange(targets)
+	removed, err := m.reconcile(targets)
 	if err != nil {
 		return err
 	}
 	for _, r := range removed {
 		select {
-		case <-r.gone:
+		case <-r.done:
 		case <-ctx.Done():
 			return fmt.Errorf("cluster %q is still closing in the background: %w", r.target.Cluster, ctx.Err())
 		}
@@ -42,14 +42,14 @@ func (m *Manager) Follow(ctx context.Context, updates <-chan []Target, report fu
 			if !ok {
 				return nil
 			}
-			_, err := m.arrange(targets)
+			_, err := m.reconcile(targets)
 			switch {
 			case errors.Is(err, ErrClosed):
 				return err
 			case err != nil && report != nil:
 				report(err)
 			}
-		case <-m.work.Done():
+		case <-m.ctx.Done():
 			return ErrClosed
 		case <-ctx.Done():
 			return ctx.Err()
@@ -57,9 +57,9 @@ func (m *Manager) Follow(ctx context.Context, updates <-chan []Target, report fu
 	}
 }
 
-// arrange starts and stops runtimes so that the targets are managed, under one lock, and returns the runtimes that are
+// reconcile starts and stops runtimes so that the targets are managed, under one lock, and returns the runtimes that are
 // closing.
-func (m *Manager) arrange(targets []Target) (removed []*runtime, err error) {
+func (m *Manager) reconcile(targets []Target) (removed []*runtime, err error) {
 	wanted, err := normalizeAll(targets)
 	if err != nil {
 		return nil, err
@@ -72,11 +72,11 @@ func (m *Manager) arrange(targets []Target) (removed []*runtime, err error) {
 	for name, c := range m.managed {
 		if !slices.ContainsFunc(wanted, c.current.target.sameCluster) {
 			m.remove(name, c)
-			removed = append(removed, m.leaving[name]...)
+			removed = append(removed, m.closing[name]...)
 		}
 	}
 	for _, target := range wanted {
-		if err := m.place(target); err != nil {
+		if err := m.ensureRuntime(target); err != nil {
 			return removed, err
 		}
 	}
@@ -84,21 +84,21 @@ func (m *Manager) arrange(targets []Target) (removed []*runtime, err error) {
 }
 
 // remove stops managing a cluster. The caller holds the lock.
-func (m *Manager) remove(name string, c *managed) {
+func (m *Manager) remove(name string, c *clusterState) {
 	delete(m.managed, name)
 	m.retire(c.successor, nil)
 	m.retire(c.current, nil)
-	m.announcer.add(name, View{Tenure: c.tenure, Err: &ClusterGoneError{Cluster: name, Closed: m.closed}})
+	m.notifier.add(name, View{Tenure: c.tenure, Err: &ClusterGoneError{Cluster: name, Closed: m.closed}})
 }
 
-// place gives a cluster the runtime that its target asks for. The caller holds the lock.
-func (m *Manager) place(target Target) error {
+// ensureRuntime gives a cluster the runtime that its target asks for. The caller holds the lock.
+func (m *Manager) ensureRuntime(target Target) error {
 	name := target.Cluster
 	c, ok := m.managed[name]
 	switch {
 	case !ok:
 		m.tenures++
-		c = &managed{tenure: m.tenures}
+		c = &clusterState{tenure: m.tenures}
 		r, err := startRuntime(m, c, target, m.predecessor(name))
 		if err != nil {
 			return err
@@ -123,7 +123,7 @@ func (m *Manager) place(target Target) error {
 // predecessor returns the channel that the registration of a new cluster must wait for. If the cluster was removed a
 // moment ago, the channel is closed when the earlier registration has stopped.
 func (m *Manager) predecessor(name string) <-chan struct{} {
-	if earlier := m.leaving[name]; len(earlier) > 0 {
+	if earlier := m.closing[name]; len(earlier) > 0 {
 		return earlier[len(earlier)-1].registrar.stopped
 	}
 	none := make(chan struct{})
@@ -140,14 +140,14 @@ func (m *Manager) retire(r, successor *runtime) {
 	// before a caller can see that another runtime serves the cluster.
 	name := r.target.Cluster
 	r.gate.shut(&ClusterGoneError{Cluster: name, Replaced: successor != nil, Closed: m.closed})
-	m.leaving[name] = append(m.leaving[name], r)
+	m.closing[name] = append(m.closing[name], r)
 	m.tasks.Go(func() {
 		r.close(successor)
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		m.leaving[name] = slices.DeleteFunc(m.leaving[name], func(other *runtime) bool { return other == r })
-		if len(m.leaving[name]) == 0 {
-			delete(m.leaving, name)
+		m.closing[name] = slices.DeleteFunc(m.closing[name], func(other *runtime) bool { return other == r })
+		if len(m.closing[name]) == 0 {
+			delete(m.closing, name)
 		}
 	})
 }

@@ -17,7 +17,7 @@ import (
 
 // Close returns in time and leaves nothing behind, even if no member answers, or if no member even reads.
 func TestCloseIsBoundedWhileEveryMemberHangs(t *testing.T) {
-	for name, hurt := range map[string]func(*etcdtest.FakeMember){
+	for name, inject := range map[string]func(*etcdtest.FakeMember){
 		"nothing is answered": func(m *etcdtest.FakeMember) { m.Hang.Store(true) },
 		"nothing is read":     (*etcdtest.FakeMember).Freeze,
 		"refused":             func(m *etcdtest.FakeMember) { m.Refuse.Store(true) },
@@ -27,19 +27,19 @@ func TestCloseIsBoundedWhileEveryMemberHangs(t *testing.T) {
 				t.Run(name, func(t *testing.T) {
 					synctest.Test(t, func(t *testing.T) {
 						alpha := etcdtest.StartFake(t, 3)
-						hurtAll := func() {
+						injectAll := func() {
 							for _, member := range alpha.Members {
-								hurt(member)
+								inject(member)
 							}
 						}
-						cfg := watching(guard.Options{Hedged: hedged})
+						cfg := configWith(guard.Options{Hedged: hedged})
 						cfg.Registration = instance("one")
 						if late == 0 {
-							hurtAll()
+							injectAll()
 						}
-						m := startManager(t, cfg, toFake(alpha, "alpha"))
+						m := startManager(t, cfg, fakeTarget(alpha, "alpha"))
 						time.Sleep(late)
-						hurtAll()
+						injectAll()
 						time.Sleep(time.Second)
 						begun := time.Now()
 						require.NoError(t, m.Close())
@@ -63,9 +63,9 @@ func TestHungClustersAreClosedSideBySide(t *testing.T) {
 		var targets []manager.Target
 		for i := range 5 {
 			fakes = append(fakes, etcdtest.StartFake(t, 1))
-			targets = append(targets, toFake(fakes[i], fmt.Sprint(i)))
+			targets = append(targets, fakeTarget(fakes[i], fmt.Sprint(i)))
 		}
-		cfg := watching(guard.Options{})
+		cfg := configWith(guard.Options{})
 		m := startManager(t, cfg, targets...)
 		time.Sleep(time.Second)
 		for _, c := range fakes {
@@ -82,7 +82,7 @@ func TestHungClustersAreClosedSideBySide(t *testing.T) {
 // one request, so waiting for that member would use it up.
 func TestTheLeaseIsRevokedWhichMemberEverIsSilent(t *testing.T) {
 	slow.Test(t)
-	for name, hurt := range map[string]func(*etcdtest.FakeMember){
+	for name, inject := range map[string]func(*etcdtest.FakeMember){
 		"nothing is answered": func(m *etcdtest.FakeMember) { m.Hang.Store(true) },
 		"nothing is read":     (*etcdtest.FakeMember).Freeze,
 	} {
@@ -95,14 +95,14 @@ func TestTheLeaseIsRevokedWhichMemberEverIsSilent(t *testing.T) {
 					t.Run(fmt.Sprintf("%s/%s/%d from m%d on", what, name, silent, first), func(t *testing.T) {
 						synctest.Test(t, func(t *testing.T) {
 							alpha := etcdtest.StartFake(t, 3)
-							cfg := watching(guard.Options{})
+							cfg := configWith(guard.Options{})
 							cfg.Registration = instance("one")
 							cfg.RegisterTimeout, cfg.CloseTimeout = 2*time.Second, 2*time.Second
-							m := startManager(t, cfg, toFake(alpha, "alpha"))
+							m := startManager(t, cfg, fakeTarget(alpha, "alpha"))
 							time.Sleep(time.Minute)
 							require.Equal(t, 1, alpha.Leases())
 							for i := range silent {
-								hurt(alpha.Members[(first+i)%3])
+								inject(alpha.Members[(first+i)%3])
 							}
 							begun := time.Now()
 							require.NoError(t, end(m))
@@ -122,9 +122,9 @@ func TestTheLeaseIsRevokedWhichMemberEverIsSilent(t *testing.T) {
 func TestTheLeaseIsRevokedOnceAMemberIsBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 1)
-		cfg := watching(guard.Options{})
+		cfg := configWith(guard.Options{})
 		cfg.Registration = instance("one")
-		m := startManager(t, cfg, toFake(alpha, "alpha"))
+		m := startManager(t, cfg, fakeTarget(alpha, "alpha"))
 		time.Sleep(time.Second)
 		alpha.Members[0].Hang.Store(true)
 		time.AfterFunc(2500*time.Millisecond, func() { alpha.Members[0].Hang.Store(false) })

@@ -103,7 +103,7 @@ func (c *Cluster) Get(ctx context.Context, key string, options ...clientv3.OpOpt
 	if c.runtime == nil {
 		return nil, ErrNoCluster
 	}
-	return within(ctx, c.runtime.gate, func(ctx context.Context) (*clientv3.GetResponse, error) {
+	return callInGate(ctx, c.runtime.gate, func(ctx context.Context) (*clientv3.GetResponse, error) {
 		return c.runtime.client.Get(ctx, key, options...)
 	})
 }

@@ -55,7 +55,7 @@ type Config struct {
 // complete returns the config with defaults for zero fields, or an error that lists every problem with it.
 func (c Config) complete() (Config, error) {
 	var errs []error
-	refuse := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
+	errorf := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
 	var err error
 	if c.Watch, err = c.Watch.Complete(); err != nil {
 		errs = append(errs, err)
@@ -75,7 +75,7 @@ func (c Config) complete() (Config, error) {
 			*d.field = d.preset
 		}
 		if *d.field < 0 {
-			refuse("%s is negative: %v", d.name, *d.field)
+			errorf("%s is negative: %v", d.name, *d.field)
 		}
 	}
 	if c.RegisterTries == 0 {
@@ -89,18 +89,18 @@ func (c Config) complete() (Config, error) {
 	}
 	c.Prefixes = slices.Clone(c.Prefixes)
 	if len(c.Prefixes) == 0 {
-		refuse("there is no prefix to watch")
+		errorf("there is no prefix to watch")
 	}
 	for i, prefix := range c.Prefixes {
 		switch {
 		case prefix == "":
-			refuse("a prefix is empty")
+			errorf("a prefix is empty")
 		case slices.Contains(c.Prefixes[:i], prefix):
-			refuse("prefix %q occurs twice", prefix)
+			errorf("prefix %q occurs twice", prefix)
 		}
 	}
 	if c.RegisterTries < 1 {
-		refuse("register tries must be at least 1, not %d", c.RegisterTries)
+		errorf("register tries must be at least 1, not %d", c.RegisterTries)
 	}
 	if err := c.checkRegistration(c.Registration); err != nil {
 		errs = append(errs, err)

@@ -11,7 +11,7 @@ import (
 )
 
 func TestAWrongUpdateChangesNothingAndTheNextOneCounts(t *testing.T) {
-	m := startManager(t, brisk())
+	m := startManager(t, fastConfig())
 	updates, reports, ended := make(chan []manager.Target), make(chan error, 1), make(chan error, 1)
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
@@ -34,5 +34,5 @@ func TestAWrongUpdateChangesNothingAndTheNextOneCounts(t *testing.T) {
 	require.ErrorIs(t, <-ended, manager.ErrClosed)
 	closed := make(chan []manager.Target)
 	close(closed)
-	require.NoError(t, startManager(t, brisk()).Follow(t.Context(), closed, nil))
+	require.NoError(t, startManager(t, fastConfig()).Follow(t.Context(), closed, nil))
 }

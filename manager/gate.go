@@ -11,37 +11,37 @@ import (
 // wait has returned, the clients are unused and can be closed.
 type gate struct {
 	// ctx ends when the gate is shut. Its cause is the reason.
-	ctx context.Context
-	end context.CancelCauseFunc
+	ctx    context.Context
+	cancel context.CancelCauseFunc
 
 	// mu makes sure that no call enters after ctx has ended, so that wait waits for every call.
-	mu     sync.Mutex
-	inside sync.WaitGroup
+	mu       sync.Mutex
+	inFlight sync.WaitGroup
 }
 
 func newGate() *gate {
 	g := &gate{}
-	g.ctx, g.end = context.WithCancelCause(context.Background())
+	g.ctx, g.cancel = context.WithCancelCause(context.Background())
 	return g
 }
 
-// within makes a call inside the gate. Its context ends with ctx or when the gate is shut, in which case within returns the reason.
-func within[T any](ctx context.Context, g *gate, call func(context.Context) (T, error)) (T, error) {
+// callInGate makes a call inside the gate. Its context ends with ctx or when the gate is shut, in which case within returns the reason.
+func callInGate[T any](ctx context.Context, g *gate, call func(context.Context) (T, error)) (T, error) {
 	var none T
 	if err := g.enter(); err != nil {
 		return none, err
 	}
-	defer g.inside.Done()
+	defer g.inFlight.Done()
 	ctx, end := g.join(ctx)
 	defer end()
 	result, err := call(ctx)
-	return result, g.orGone(err)
+	return result, g.mapError(err)
 }
 
 // dialer returns dial as a call inside the gate.
 func (g *gate) dialer(dial dialFunc) dialFunc {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
-		return within(ctx, g, func(ctx context.Context) (net.Conn, error) { return dial(ctx, network, address) })
+		return callInGate(ctx, g, func(ctx context.Context) (net.Conn, error) { return dial(ctx, network, address) })
 	}
 }
 
@@ -55,13 +55,13 @@ func (g *gate) join(ctx context.Context) (joined context.Context, end func()) {
 	}
 }
 
-// enter admits a call, which must leave by inside.Done, or returns why the gate is shut.
+// enter admits a call, which must leave by inFlight.Done, or returns why the gate is shut.
 func (g *gate) enter() error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	err := g.reason()
 	if err == nil {
-		g.inside.Add(1)
+		g.inFlight.Add(1)
 	}
 	return err
 }
@@ -69,8 +69,8 @@ func (g *gate) enter() error {
 // reason returns why the gate is shut; nil if it is not.
 func (g *gate) reason() error { return context.Cause(g.ctx) }
 
-// orGone returns the gate's reason instead of a call's error if the gate has been shut.
-func (g *gate) orGone(err error) error {
+// mapError returns the gate's reason instead of a call's error if the gate has been shut.
+func (g *gate) mapError(err error) error {
 	if err == nil {
 		return nil
 	}
@@ -81,8 +81,8 @@ func (g *gate) orGone(err error) error {
 func (g *gate) shut(reason *ClusterGoneError) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.end(reason)
+	g.cancel(reason)
 }
 
 // wait blocks until every call inside has left. The gate must be shut.
-func (g *gate) wait() { g.inside.Wait() }
+func (g *gate) wait() { g.inFlight.Wait() }

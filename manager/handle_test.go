@@ -25,9 +25,9 @@ import (
 
 func TestEveryCallHasADefinedAnswerForAnyNumberOfClusters(t *testing.T) {
 	port := echo(t)
-	alpha, beta := toFake(etcdtest.StartFake(t, 1), "alpha"), toFake(etcdtest.StartFake(t, 1), "beta")
+	alpha, beta := fakeTarget(etcdtest.StartFake(t, 1), "alpha"), fakeTarget(etcdtest.StartFake(t, 1), "beta")
 	for _, targets := range [][]manager.Target{nil, {alpha}, {alpha, beta}} {
-		m := startManager(t, brisk(), targets...)
+		m := startManager(t, fastConfig(), targets...)
 		require.Len(t, m.Clusters(), len(targets))
 
 		_, err := m.Cluster("gamma")
@@ -87,10 +87,10 @@ func requireGone(t *testing.T, c *manager.Cluster, want manager.ClusterGoneError
 
 func TestAHandleFailsOnceItsClusterIsReplacedRemovedOrClosed(t *testing.T) {
 	fake := etcdtest.StartFake(t, 2)
-	first := toFake(fake, "alpha")
+	first := fakeTarget(fake, "alpha")
 	second := first
 	second.Endpoints = first.Endpoints[:1]
-	m := startManager(t, brisk(), first)
+	m := startManager(t, fastConfig(), first)
 	awaitHealthy(t, m, "alpha")
 	get := func() *manager.Cluster {
 		c, err := m.Cluster("alpha")
@@ -142,7 +142,7 @@ func TestCallsUnderWayEndWithTheirCluster(t *testing.T) {
 	t.Cleanup(server.Close)
 	t.Cleanup(func() { close(release) })
 
-	m := startManager(t, brisk(), toFake(etcdtest.StartFake(t, 1), "alpha"))
+	m := startManager(t, fastConfig(), fakeTarget(etcdtest.StartFake(t, 1), "alpha"))
 	c, err := m.Cluster("alpha")
 	require.NoError(t, err)
 	response, err := c.HTTPClient().Get(server.URL + "/body")
@@ -200,8 +200,8 @@ func (s *site) target(cluster string) manager.Target {
 	}
 }
 
-// who asks a site for its name in every way that a handle offers.
-func who(ctx context.Context, c *manager.Cluster) (names []string, err error) {
+// siteNames asks a site for its name in every way that a handle offers.
+func siteNames(ctx context.Context, c *manager.Cluster) (names []string, err error) {
 	got, err := c.Get(ctx, "/who", clientv3.WithSerializable())
 	if err != nil {
 		return nil, err
@@ -227,7 +227,7 @@ func who(ctx context.Context, c *manager.Cluster) (names []string, err error) {
 func TestHandlesUnderLoadReachTheirOwnClusterOrNone(t *testing.T) {
 	slow.Test(t)
 	one, two := startSite(t, "one"), startSite(t, "two")
-	cfg := brisk()
+	cfg := fastConfig()
 	cfg.Watch.BackoffCap = 100 * time.Millisecond
 	m := startManager(t, cfg, one.target("alpha"))
 	awaitHealthy(t, m, "alpha")
@@ -245,7 +245,7 @@ func TestHandlesUnderLoadReachTheirOwnClusterOrNone(t *testing.T) {
 					}
 					continue
 				}
-				use(ctx, t, c, &answers, &gone)
+				useHandle(ctx, t, c, &answers, &gone)
 			}
 		})
 	}
@@ -278,11 +278,11 @@ func assertNoError(t *testing.T, err error) bool {
 	return err == nil
 }
 
-// use asks a handle until it is invalid. All its answers must be from one site.
-func use(ctx context.Context, t *testing.T, c *manager.Cluster, answers, gone *atomic.Int64) {
+// useHandle asks a handle until it is invalid. All its answers must be from one site.
+func useHandle(ctx context.Context, t *testing.T, c *manager.Cluster, answers, gone *atomic.Int64) {
 	first := ""
 	for ctx.Err() == nil && !t.Failed() {
-		names, err := who(ctx, c)
+		names, err := siteNames(ctx, c)
 		for _, name := range names {
 			if first == "" {
 				first = name
@@ -310,7 +310,7 @@ func use(ctx context.Context, t *testing.T, c *manager.Cluster, answers, gone *a
 func TestGetAsksTheNextMemberWhenOneIsDown(t *testing.T) {
 	fake := etcdtest.StartFake(t, 2)
 	fake.Put("/who", "me")
-	target := toFake(fake, "alpha")
+	target := fakeTarget(fake, "alpha")
 	target.Endpoints = append([]string{"http://nobody"}, target.Endpoints...)
 	c := handle(t, target)
 	got, err := c.Get(t.Context(), "/who")
@@ -323,7 +323,7 @@ func TestGetAsksTheNextMemberWhenOneIsDown(t *testing.T) {
 	require.ErrorAs(t, err, &failed)
 	require.Equal(t, "beta", failed.Cluster)
 	require.Equal(t, "/who", failed.Key)
-	_, err = nowhere.Get(canceled(), "/who")
+	_, err = nowhere.Get(canceledContext(), "/who")
 	require.ErrorIs(t, err, context.Canceled)
 }
 
@@ -331,14 +331,14 @@ func TestGetAsksTheNextMemberWhenOneIsDown(t *testing.T) {
 func TestARuntimeClosesNothingWhileSomebodyIsInside(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		entered, release := make(chan struct{}), make(chan struct{})
-		target := toFake(etcdtest.StartFake(t, 1), "alpha")
+		target := fakeTarget(etcdtest.StartFake(t, 1), "alpha")
 		target.Dial = func(context.Context, string, string) (net.Conn, error) {
 			close(entered)
 			<-release
 			client, server := net.Pipe()
 			return client, server.Close()
 		}
-		m := startManager(t, watching(guard.Options{}), target)
+		m := startManager(t, configWith(guard.Options{}), target)
 		c, err := m.Cluster("alpha")
 		require.NoError(t, err)
 		asked, applied := make(chan error, 1), make(chan error, 1)

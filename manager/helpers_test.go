@@ -20,8 +20,8 @@ const (
 	ownPrefix     = "/instances/"
 )
 
-// brisk has short timeouts, for real clusters with an election timeout of 500 ms.
-func brisk() manager.Config {
+// fastConfig has short timeouts, for real clusters with an election timeout of 500 ms.
+func fastConfig() manager.Config {
 	return manager.Config{
 		Prefixes: []string{servicePrefix, jobPrefix},
 		Watch: guard.Options{
@@ -41,8 +41,8 @@ func brisk() manager.Config {
 	}
 }
 
-// watching is the production config, for virtual time.
-func watching(o guard.Options) manager.Config {
+// configWith is the production config, for virtual time.
+func configWith(o guard.Options) manager.Config {
 	return manager.Config{Prefixes: []string{servicePrefix, jobPrefix}, Watch: o}
 }
 
@@ -62,12 +62,12 @@ func startManager(t *testing.T, cfg manager.Config, targets ...manager.Target) *
 	return m
 }
 
-// to returns the target for a real cluster; toFake does the same for a fake.
-func to(c *etcdtest.Cluster) manager.Target {
+// targetOf returns the target for a real cluster; fakeTarget does the same for a fake.
+func targetOf(c *etcdtest.Cluster) manager.Target {
 	return manager.Target{Cluster: c.Name, Endpoints: c.Hosts(), DialOptions: c.DialOptions()}
 }
 
-func toFake(c *etcdtest.Fake, name string) manager.Target {
+func fakeTarget(c *etcdtest.Fake, name string) manager.Target {
 	return manager.Target{Cluster: name, Endpoints: c.Endpoints(), DialOptions: c.DialOptions()}
 }
 
@@ -91,7 +91,7 @@ func awaitJob(t *testing.T, m *manager.Manager, cluster, want string) {
 	etcdtest.Eventually(t, "job "+want+" of "+cluster, func() bool { return job(view(t, m, cluster)) == want })
 }
 
-func requireNothingLeft(t *testing.T, clusters ...*etcdtest.Cluster) {
+func requireNoLeaks(t *testing.T, clusters ...*etcdtest.Cluster) {
 	t.Helper()
 	// A goroutine may still be ending after it has closed its last channel.
 	etcdtest.Eventually(t, "no goroutine", func() bool { return len(etcdtest.Goroutines()) == 0 })
@@ -100,7 +100,7 @@ func requireNothingLeft(t *testing.T, clusters ...*etcdtest.Cluster) {
 	}
 }
 
-func canceled() context.Context {
+func canceledContext() context.Context {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	return ctx

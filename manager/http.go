@@ -38,12 +38,12 @@ func (s *sharedHTTP) RoundTrip(request *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	// Leave now, not when the body has been read: a caller who never closes a body must not keep the runtime from closing.
-	defer s.gate.inside.Done()
+	defer s.gate.inFlight.Done()
 	ctx, end := s.gate.join(request.Context())
 	response, err := s.transport.RoundTrip(request.WithContext(ctx))
 	if err != nil {
 		end()
-		return nil, s.gate.orGone(err)
+		return nil, s.gate.mapError(err)
 	}
 	response.Body = &httpBody{response.Body, s.gate, end}
 	return response, nil
@@ -60,7 +60,7 @@ func (b *httpBody) Read(p []byte) (int, error) {
 	if err == io.EOF {
 		return n, err
 	}
-	return n, b.gate.orGone(err)
+	return n, b.gate.mapError(err)
 }
 
 func (b *httpBody) Close() error {

@@ -10,10 +10,10 @@ import (
 
 // Manager watches a changing set of etcd clusters. All its methods are safe for concurrent use.
 type Manager struct {
-	metrics   *metrics
-	announcer announcer
-	work      context.Context
-	cancel    context.CancelFunc
+	metrics  *metrics
+	notifier notifier
+	ctx      context.Context
+	cancel   context.CancelFunc
 	// tasks counts the goroutines that close runtimes; a runtime waits for its own goroutines.
 	tasks sync.WaitGroup
 
@@ -23,14 +23,14 @@ type Manager struct {
 	cfg     Config
 	closed  bool
 	tenures uint64
-	managed map[string]*managed
-	// leaving has each cluster's runtimes that are closing, in the order in which they were retired.
-	leaving map[string][]*runtime
+	managed map[string]*clusterState
+	// closing has each cluster's runtimes that are closing, in the order in which they were retired.
+	closing map[string][]*runtime
 }
 
-// managed is one cluster: the runtime that serves it and, after its target changed, the runtime that will replace it.
+// clusterState is one cluster: the runtime that serves it and, after its target changed, the runtime that will replace it.
 // Manager.mu guards it.
-type managed struct {
+type clusterState struct {
 	tenure uint64
 	// stats holds the counters of its watches, which survive a change of runtime.
 	stats     guard.Stats
@@ -45,7 +45,7 @@ func New(cfg Config) (*Manager, error) {
 		return nil, fmt.Errorf("invalid config: %w", err)
 	}
 	m := &Manager{
-		cfg: cfg, announcer: announcer{call: cfg.OnChange}, managed: make(map[string]*managed), leaving: make(map[string][]*runtime),
+		cfg: cfg, notifier: notifier{call: cfg.OnChange}, managed: make(map[string]*clusterState), closing: make(map[string][]*runtime),
 	}
 	m.metrics = newMetrics(m)
 	if cfg.Registerer != nil {
@@ -53,7 +53,7 @@ func New(cfg Config) (*Manager, error) {
 			return nil, fmt.Errorf("register metrics: %w", err)
 		}
 	}
-	m.work, m.cancel = context.WithCancel(context.Background())
+	m.ctx, m.cancel = context.WithCancel(context.Background())
 	return m, nil
 }
 
@@ -85,14 +85,14 @@ func (m *Manager) Tenure(cluster string) (uint64, bool) {
 func (m *Manager) publish(r *runtime, prefix string, s guard.Snapshot) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	view := r.see(prefix, s)
+	view := r.update(prefix, s)
 	name := r.target.Cluster
 	c, ok := m.managed[name]
 	if !ok {
 		return
 	}
 	if r == c.successor {
-		after, ok := r.succeed(c.current)
+		after, ok := r.takeOver(c.current)
 		if !ok {
 			return
 		}
@@ -102,7 +102,7 @@ func (m *Manager) publish(r *runtime, prefix string, s guard.Snapshot) {
 		m.retire(old, r)
 	}
 	if r == c.current {
-		m.announcer.add(name, view)
+		m.notifier.add(name, view)
 	}
 }
 
@@ -154,7 +154,7 @@ func (m *Manager) Close() error {
 	}
 	m.mu.Unlock()
 	m.tasks.Wait()
-	m.announcer.calling.Wait()
+	m.notifier.wg.Wait()
 	if registerer != nil {
 		registerer.Unregister(m.metrics)
 	}

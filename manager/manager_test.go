@@ -24,12 +24,12 @@ func TestConfigIsCheckedInClearSentences(t *testing.T) {
 		want string
 	}{
 		{
-			"progress", watching(guard.Options{ProgressInterval: 10 * time.Second}),
+			"progress", configWith(guard.Options{ProgressInterval: 10 * time.Second}),
 			"progress interval 10s must be shorter than idle timeout 10s",
 		},
-		{"negative", watching(guard.Options{ProbeGrace: -1}), "probe grace is negative: -1ns"},
-		{"backoff", watching(guard.Options{BackoffBase: time.Minute}), "backoff base 1m0s must not exceed backoff cap 3s"},
-		{"escalation", watching(guard.Options{Escalation: -1}), "escalation must be at least 1, not -1"},
+		{"negative", configWith(guard.Options{ProbeGrace: -1}), "probe grace is negative: -1ns"},
+		{"backoff", configWith(guard.Options{BackoffBase: time.Minute}), "backoff base 1m0s must not exceed backoff cap 3s"},
+		{"escalation", configWith(guard.Options{Escalation: -1}), "escalation must be at least 1, not -1"},
 		{"no prefix", manager.Config{}, "there is no prefix to watch"},
 		{"empty prefix", manager.Config{Prefixes: []string{""}}, "a prefix is empty"},
 		{"same prefix", manager.Config{Prefixes: []string{"/a", "/a"}}, `prefix "/a" occurs twice`},
@@ -57,7 +57,7 @@ func TestConfigIsCheckedInClearSentences(t *testing.T) {
 }
 
 func TestApplyRefusesWrongTargetsAndChangesNothing(t *testing.T) {
-	m := startManager(t, brisk(), manager.Target{Cluster: "kept", Endpoints: []string{"127.0.0.1:1"}})
+	m := startManager(t, fastConfig(), manager.Target{Cluster: "kept", Endpoints: []string{"127.0.0.1:1"}})
 	good := manager.Target{Cluster: "alpha", Endpoints: []string{"127.0.0.1:1"}}
 	for _, c := range []struct {
 		name    string
@@ -105,7 +105,7 @@ func TestApplyRefusesWrongTargetsAndChangesNothing(t *testing.T) {
 func TestAnUnreachableClusterAppearsOnceItIsThere(t *testing.T) {
 	slow.Test(t)
 	hosts := etcdtest.FreeHosts(t, 1)
-	m := startManager(t, brisk(), manager.Target{Cluster: "alpha", Endpoints: hosts})
+	m := startManager(t, fastConfig(), manager.Target{Cluster: "alpha", Endpoints: hosts})
 	v, ok := m.View("alpha")
 	require.True(t, ok)
 	require.False(t, v.Healthy)
@@ -126,9 +126,9 @@ func TestAnUnreachableClusterAppearsOnceItIsThere(t *testing.T) {
 
 func TestAnUnchangedTargetKeepsItsRuntime(t *testing.T) {
 	alpha := etcdtest.StartCluster(t, "alpha", 3)
-	m := startManager(t, brisk(), to(alpha))
+	m := startManager(t, fastConfig(), targetOf(alpha))
 	awaitHealthy(t, m, "alpha")
-	reordered := to(alpha)
+	reordered := targetOf(alpha)
 	slices.Reverse(reordered.Endpoints)
 	reordered.Endpoints = append(reordered.Endpoints, " "+reordered.Endpoints[0]+" ")
 	require.NoError(t, m.Apply(t.Context(), []manager.Target{reordered}))
@@ -139,19 +139,19 @@ func TestAnUnchangedTargetKeepsItsRuntime(t *testing.T) {
 
 func TestAChangedTargetIsServedByTheOldRuntimeUntilTheNewOneAnswers(t *testing.T) {
 	alpha := etcdtest.StartCluster(t, "alpha", 3)
-	m := startManager(t, brisk(), to(alpha))
+	m := startManager(t, fastConfig(), targetOf(alpha))
 	awaitHealthy(t, m, "alpha")
 	alpha.Put(t, jobKey, "1")
 	awaitJob(t, m, "alpha", "1")
 
-	nowhere := to(alpha)
+	nowhere := targetOf(alpha)
 	nowhere.Endpoints = etcdtest.FreeHosts(t, 1)
 	require.NoError(t, m.Apply(t.Context(), []manager.Target{nowhere}))
 	alpha.Put(t, jobKey, "2")
 	awaitJob(t, m, "alpha", "2")
 	require.True(t, view(t, m, "alpha").Healthy)
 
-	elsewhere := to(alpha)
+	elsewhere := targetOf(alpha)
 	elsewhere.Endpoints = elsewhere.Endpoints[1:]
 	revision := view(t, m, "alpha").Revision
 	require.NoError(t, m.Apply(t.Context(), []manager.Target{elsewhere}))
@@ -166,20 +166,20 @@ func TestAChangedTargetIsServedByTheOldRuntimeUntilTheNewOneAnswers(t *testing.T
 	alpha.Put(t, jobKey, "3")
 	awaitJob(t, m, "alpha", "3")
 	require.NoError(t, m.Apply(t.Context(), nil))
-	requireNothingLeft(t, alpha)
+	requireNoLeaks(t, alpha)
 }
 
 func TestReturningToTheOldTargetStopsTheSuccessor(t *testing.T) {
 	slow.Test(t)
 	alpha := etcdtest.StartCluster(t, "alpha", 1)
-	m := startManager(t, brisk(), to(alpha))
+	m := startManager(t, fastConfig(), targetOf(alpha))
 	awaitHealthy(t, m, "alpha")
-	changed := to(alpha)
+	changed := targetOf(alpha)
 	changed.TLS = &tls.Config{}
 	changed.Endpoints = etcdtest.FreeHosts(t, 1)
 	require.NoError(t, m.Apply(t.Context(), []manager.Target{changed}))
 	require.NoError(t, m.Apply(t.Context(), []manager.Target{changed}))
-	require.NoError(t, m.Apply(t.Context(), []manager.Target{to(alpha)}))
+	require.NoError(t, m.Apply(t.Context(), []manager.Target{targetOf(alpha)}))
 	require.True(t, view(t, m, "alpha").Healthy)
 	require.Len(t, alpha.Watches(jobPrefix), 1)
 }
@@ -187,14 +187,14 @@ func TestReturningToTheOldTargetStopsTheSuccessor(t *testing.T) {
 func TestARemovedClusterLeavesNothingBehindAndTheOthersAlone(t *testing.T) {
 	slow.Test(t)
 	alpha, beta := etcdtest.StartCluster(t, "alpha", 1), etcdtest.StartCluster(t, "beta", 1)
-	cfg := brisk()
+	cfg := fastConfig()
 	cfg.Registration = instance("one")
-	m := startManager(t, cfg, to(alpha), to(beta))
+	m := startManager(t, cfg, targetOf(alpha), targetOf(beta))
 	awaitHealthy(t, m, "alpha")
 	awaitHealthy(t, m, "beta")
 	etcdtest.Eventually(t, "the registration", func() bool { return len(alpha.Keys(t, ownPrefix)) == 2 })
 
-	require.NoError(t, m.Apply(t.Context(), []manager.Target{to(beta)}))
+	require.NoError(t, m.Apply(t.Context(), []manager.Target{targetOf(beta)}))
 	_, ok := m.View("alpha")
 	require.False(t, ok)
 	require.Zero(t, alpha.Network.Open())
@@ -206,27 +206,27 @@ func TestARemovedClusterLeavesNothingBehindAndTheOthersAlone(t *testing.T) {
 
 func TestApplyEndsWithItsContextAndTheClosingGoesOn(t *testing.T) {
 	alpha := etcdtest.StartCluster(t, "alpha", 1)
-	m := startManager(t, brisk(), to(alpha))
+	m := startManager(t, fastConfig(), targetOf(alpha))
 	awaitHealthy(t, m, "alpha")
-	err := m.Apply(canceled(), nil)
+	err := m.Apply(canceledContext(), nil)
 	if err != nil {
 		require.ErrorIs(t, err, context.Canceled)
 	}
 	require.NoError(t, m.Close())
-	requireNothingLeft(t, alpha)
+	requireNoLeaks(t, alpha)
 }
 
 func TestAfterCloseNothingIsLeft(t *testing.T) {
 	slow.Test(t)
 	alpha, beta := etcdtest.StartCluster(t, "alpha", 3), etcdtest.StartCluster(t, "beta", 1)
-	cfg := brisk()
+	cfg := fastConfig()
 	cfg.Registration = instance("one")
-	m := startManager(t, cfg, to(alpha), to(beta),
+	m := startManager(t, cfg, targetOf(alpha), targetOf(beta),
 		manager.Target{Cluster: "gamma", Endpoints: etcdtest.FreeHosts(t, 2)})
 	awaitHealthy(t, m, "alpha")
 	awaitHealthy(t, m, "beta")
 	require.NoError(t, m.Close())
-	requireNothingLeft(t, alpha, beta)
+	requireNoLeaks(t, alpha, beta)
 	require.Empty(t, alpha.Leases(t))
 
 	require.ErrorIs(t, m.Apply(t.Context(), nil), manager.ErrClosed)
@@ -238,11 +238,11 @@ func TestAfterCloseNothingIsLeft(t *testing.T) {
 func TestApplyMayBeCalledFromEverywhereAtOnce(t *testing.T) {
 	slow.Test(t)
 	alpha, beta := etcdtest.StartCluster(t, "alpha", 1), etcdtest.StartCluster(t, "beta", 1)
-	cfg := brisk()
+	cfg := fastConfig()
 	cfg.Registration = instance("one")
 	m := startManager(t, cfg)
 	var calls errgroup.Group
-	sets := [][]manager.Target{nil, {to(alpha)}, {to(beta), to(alpha)}, {to(beta)}}
+	sets := [][]manager.Target{nil, {targetOf(alpha)}, {targetOf(beta), targetOf(alpha)}, {targetOf(beta)}}
 	for i := range 24 {
 		calls.Go(func() error { return m.Apply(t.Context(), sets[i%len(sets)]) })
 	}
@@ -266,6 +266,6 @@ func TestApplyMayBeCalledFromEverywhereAtOnce(t *testing.T) {
 	awaitHealthy(t, m, "beta")
 	etcdtest.Eventually(t, "the registration", func() bool { return len(alpha.Keys(t, ownPrefix)) == 2 })
 	require.NoError(t, m.Close())
-	requireNothingLeft(t, alpha, beta)
+	requireNoLeaks(t, alpha, beta)
 	require.Empty(t, alpha.Leases(t))
 }

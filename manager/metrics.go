@@ -33,8 +33,8 @@ type metrics struct {
 	descriptions []*prometheus.Desc
 }
 
-func newMetrics(of *Manager) *metrics {
-	m := &metrics{manager: of}
+func newMetrics(manager *Manager) *metrics {
+	m := &metrics{manager: manager}
 	for i, text := range []string{
 		"Age of the last proof that the view of the cluster is complete.",
 		"Whether every watch on the cluster is attached to a member.",
@@ -74,13 +74,13 @@ func (m *metrics) all() (list []prometheus.Metric) {
 	m.manager.mu.RLock()
 	defer m.manager.mu.RUnlock()
 	for _, name := range slices.Sorted(maps.Keys(m.manager.managed)) {
-		list = append(list, m.of(name, m.manager.managed[name])...)
+		list = append(list, m.forCluster(name, m.manager.managed[name])...)
 	}
 	return list
 }
 
-// of returns a cluster's current metrics. The caller holds the manager's lock.
-func (m *metrics) of(cluster string, c *managed) (list []prometheus.Metric) {
+// forCluster returns a cluster's current metrics. The caller holds the manager's lock.
+func (m *metrics) forCluster(cluster string, c *clusterState) (list []prometheus.Metric) {
 	add := func(i int, kind prometheus.ValueType, value float64, labels ...string) {
 		list = append(list, prometheus.MustNewConstMetric(m.descriptions[i], kind, value, append([]string{cluster}, labels...)...))
 	}

@@ -19,9 +19,9 @@ type registry struct{ *prometheus.Registry }
 
 func newRegistry() registry { return registry{prometheus.NewPedanticRegistry()} }
 
-// metered is the production config with metrics.
-func metered(r registry, o guard.Options) manager.Config {
-	cfg := watching(o)
+// configWithMetrics is the production config with metrics.
+func configWithMetrics(r registry, o guard.Options) manager.Config {
+	cfg := configWith(o)
 	cfg.Registerer = r
 	return cfg
 }
@@ -67,7 +67,7 @@ func TestMetricsTellWhatHappened(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 2)
 		metrics := newRegistry()
-		m := startManager(t, metered(metrics, guard.Options{}), toFake(alpha, "alpha"))
+		m := startManager(t, configWithMetrics(metrics, guard.Options{}), fakeTarget(alpha, "alpha"))
 		time.Sleep(time.Minute + 500*time.Millisecond)
 		require.ElementsMatch(t, manager.MetricNames, metrics.names(t))
 		require.Equal(t, 1.0, metrics.sum(t, "stormwatch_manager_healthy", "alpha"))
@@ -102,7 +102,7 @@ func TestStalenessGrowsWhileNothingIsProven(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 1)
 		metrics := newRegistry()
-		startManager(t, metered(metrics, guard.Options{}), toFake(alpha, "alpha"))
+		startManager(t, configWithMetrics(metrics, guard.Options{}), fakeTarget(alpha, "alpha"))
 		time.Sleep(10*time.Second + 100*time.Millisecond)
 		alpha.Members[0].Hang.Store(true)
 		time.Sleep(time.Minute)
@@ -119,7 +119,7 @@ func TestWithoutTheProbeTheLastWordIsTheProof(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 1)
 		metrics := newRegistry()
-		startManager(t, metered(metrics, guard.Options{WithoutProbe: true}), toFake(alpha, "alpha"))
+		startManager(t, configWithMetrics(metrics, guard.Options{WithoutProbe: true}), fakeTarget(alpha, "alpha"))
 		time.Sleep(time.Minute + time.Second)
 		require.LessOrEqual(t, metrics.sum(t, "stormwatch_manager_staleness_seconds", "alpha"), 3.0)
 	})
@@ -127,12 +127,12 @@ func TestWithoutTheProbeTheLastWordIsTheProof(t *testing.T) {
 
 func TestAClosedManagerTakesItsMetricsAlong(t *testing.T) {
 	metrics := newRegistry()
-	m, err := manager.New(metered(metrics, guard.Options{}))
+	m, err := manager.New(configWithMetrics(metrics, guard.Options{}))
 	require.NoError(t, err)
-	_, err = manager.New(metered(metrics, guard.Options{}))
+	_, err = manager.New(configWithMetrics(metrics, guard.Options{}))
 	require.ErrorContains(t, err, "register metrics")
 	require.NoError(t, m.Close())
-	again, err := manager.New(metered(metrics, guard.Options{}))
+	again, err := manager.New(configWithMetrics(metrics, guard.Options{}))
 	require.NoError(t, err)
 	require.NoError(t, again.Close())
 }
@@ -141,10 +141,10 @@ func TestLogLinesNameClusterEndpointKeyAndElapsed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 2)
 		core, logs := observer.New(zap.InfoLevel)
-		cfg := watching(guard.Options{})
+		cfg := configWith(guard.Options{})
 		cfg.Logger = zap.New(core)
 		cfg.Registration = instance("one")
-		m := startManager(t, cfg, toFake(alpha, "alpha"))
+		m := startManager(t, cfg, fakeTarget(alpha, "alpha"))
 		time.Sleep(time.Second)
 		alpha.Members[0].Withhold.Store(true)
 		alpha.Put(jobKey, "1")
@@ -154,13 +154,13 @@ func TestLogLinesNameClusterEndpointKeyAndElapsed(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		require.NoError(t, m.Close())
-		requirePlaced(t, logs, "watch attached to a member", "watch left its member", "registration is delayed",
+		requireLogFields(t, logs, "watch attached to a member", "watch left its member", "registration is delayed",
 			"registration remains until its lease expires")
 	})
 }
 
-// requirePlaced checks that each message was logged, and that its lines have the fields of a Where.
-func requirePlaced(t *testing.T, logs *observer.ObservedLogs, messages ...string) {
+// requireLogFields checks that each message was logged, and that its lines have the fields of a Where.
+func requireLogFields(t *testing.T, logs *observer.ObservedLogs, messages ...string) {
 	t.Helper()
 	for _, message := range messages {
 		found := logs.FilterMessage(message).All()
@@ -179,9 +179,9 @@ func TestEachClusterHasMetricsOfItsOwn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha, beta, gamma := etcdtest.StartFake(t, 2), etcdtest.StartFake(t, 2), etcdtest.StartFake(t, 1)
 		metrics := newRegistry()
-		targets := []manager.Target{toFake(alpha, "alpha"), toFake(beta, "beta"), toFake(gamma, "gamma")}
+		targets := []manager.Target{fakeTarget(alpha, "alpha"), fakeTarget(beta, "beta"), fakeTarget(gamma, "gamma")}
 		gamma.Members[0].Refuse.Store(true)
-		startManager(t, metered(metrics, guard.Options{}), targets...)
+		startManager(t, configWithMetrics(metrics, guard.Options{}), targets...)
 		time.Sleep(10*time.Second + 500*time.Millisecond)
 		alpha.Members[0].Withhold.Store(true)
 		alpha.Put(jobKey, "1")
@@ -208,7 +208,7 @@ func TestAConnectionThatBreaksIsCountedAsThat(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 2)
 		metrics := newRegistry()
-		startManager(t, metered(metrics, guard.Options{IdleTimeout: time.Hour, WithoutProbe: true}), toFake(alpha, "alpha"))
+		startManager(t, configWithMetrics(metrics, guard.Options{IdleTimeout: time.Hour, WithoutProbe: true}), fakeTarget(alpha, "alpha"))
 		time.Sleep(time.Second)
 		// gRPC's keepalive closes the connection.
 		alpha.Members[0].Freeze()

@@ -25,17 +25,17 @@ type network struct {
 	tls      *tlsSource
 	// timeout is how long connecting to one of several addresses may take when nothing else limits it.
 	timeout time.Duration
-	// own is false if gRPC's own dialing would do the same.
-	own bool
+	// custom is false if gRPC's own dialing would do the same.
+	custom bool
 }
 
 func newNetwork(timeout time.Duration, target Target) *network {
-	n := &network{timeout: timeout, direct: target.Dial, own: target.Dial != nil || len(target.NameServers) > 0}
+	n := &network{timeout: timeout, direct: target.Dial, custom: target.Dial != nil || len(target.NameServers) > 0}
 	if n.direct == nil {
 		n.direct = new(net.Dialer).DialContext
 	}
 	if len(target.NameServers) > 0 {
-		n.resolver = &resolver{cluster: target.Cluster, servers: target.NameServers, dial: n.direct, answers: make(map[string]answer)}
+		n.resolver = &resolver{cluster: target.Cluster, servers: target.NameServers, dial: n.direct, cache: make(map[string]cacheEntry)}
 	}
 	n.tls = newTLSSource(target)
 	return n
@@ -57,7 +57,7 @@ func (n *network) dial(ctx context.Context, network, address string) (net.Conn, 
 	}
 	conn, err := n.dialEach(ctx, network, addresses, port)
 	if err != nil {
-		n.resolver.forget(host)
+		n.resolver.evict(host)
 	}
 	return conn, err
 }
@@ -90,7 +90,7 @@ func (n *network) dialTLS(ctx context.Context, network, address string) (net.Con
 func (n *network) dialEach(ctx context.Context, network string, addresses []netip.Addr, port string) (net.Conn, error) {
 	var failures []error
 	for i, address := range addresses {
-		bounded, cancel := n.shareOf(ctx, len(addresses)-i)
+		bounded, cancel := n.attemptContext(ctx, len(addresses)-i)
 		conn, err := n.direct(bounded, network, net.JoinHostPort(address.String(), port))
 		cancel()
 		if err == nil {
@@ -106,7 +106,7 @@ func (n *network) dialEach(ctx context.Context, network string, addresses []neti
 
 // dialOptions make etcd's client use this network. Its endpoints may also be unix sockets, which have no name to resolve.
 func (n *network) dialOptions() []grpc.DialOption {
-	if !n.own {
+	if !n.custom {
 		return nil
 	}
 	return []grpc.DialOption{grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
@@ -129,8 +129,8 @@ func (n *network) credentials() credentials.TransportCredentials {
 	return fileCredentials{source: n.tls}
 }
 
-// shareOf limits the next of several attempts to its share of the time that is left.
-func (n *network) shareOf(ctx context.Context, attempts int) (context.Context, context.CancelFunc) {
+// attemptContext limits the next of several attempts to its share of the time that is left.
+func (n *network) attemptContext(ctx context.Context, attempts int) (context.Context, context.CancelFunc) {
 	share := n.timeout
 	if deadline, ok := ctx.Deadline(); ok {
 		share = min(share, time.Until(deadline)/time.Duration(attempts))

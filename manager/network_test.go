@@ -26,7 +26,7 @@ func handle(t *testing.T, target manager.Target) *manager.Cluster {
 	if target.Endpoints == nil {
 		target.Endpoints = []string{"127.0.0.1:1"}
 	}
-	m := startManager(t, brisk(), target)
+	m := startManager(t, fastConfig(), target)
 	c, err := m.Cluster(target.Cluster)
 	require.NoError(t, err)
 	return c
@@ -48,7 +48,7 @@ func TestNamesAreResolvedByTheClustersOwnNameServers(t *testing.T) {
 	server := etcdtest.StartNameServer(t, map[string][]string{"pd.alpha.test": {"127.0.0.1"}})
 	_, port, err := net.SplitHostPort(alpha.Hosts()[0])
 	require.NoError(t, err)
-	m := startManager(t, brisk(), manager.Target{
+	m := startManager(t, fastConfig(), manager.Target{
 		Cluster: "alpha", Endpoints: []string{"http://pd.alpha.test:" + port}, NameServers: []string{server.Address},
 	})
 	awaitHealthy(t, m, "alpha")
@@ -181,9 +181,9 @@ func TestNameServersAreChecked(t *testing.T) {
 
 func TestEqualNameServersInAnotherOrderAreNoChange(t *testing.T) {
 	alpha := etcdtest.StartCluster(t, "alpha", 1)
-	target := to(alpha)
+	target := targetOf(alpha)
 	target.NameServers = []string{"127.0.0.1", "127.0.0.2:53"}
-	m := startManager(t, brisk(), target)
+	m := startManager(t, fastConfig(), target)
 	awaitHealthy(t, m, "alpha")
 	c, err := m.Cluster("alpha")
 	require.NoError(t, err)
@@ -205,7 +205,7 @@ func TestAnUnreachableClusterIsTriedWithPauses(t *testing.T) {
 		var mu sync.Mutex
 		dials, up := 0, false
 		metrics := newRegistry()
-		m := startManager(t, metered(metrics, guard.Options{}), manager.Target{
+		m := startManager(t, configWithMetrics(metrics, guard.Options{}), manager.Target{
 			Cluster: "alpha", Endpoints: []string{"m0"},
 			Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
 				mu.Lock()
@@ -232,7 +232,7 @@ func TestAnUnreachableClusterIsTriedWithPauses(t *testing.T) {
 }
 
 func TestANameMeansInEachClusterWhatItsOwnNameServerSays(t *testing.T) {
-	m := startManager(t, brisk())
+	m := startManager(t, fastConfig())
 	var targets []manager.Target
 	dialed := make(chan string, 1)
 	for cluster, address := range map[string]string{"alpha": "127.0.0.1", "beta": "127.0.0.2"} {

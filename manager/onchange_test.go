@@ -15,33 +15,33 @@ import (
 	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
 )
 
-// told records the calls of OnChange.
-type told struct {
+// changeRecorder records the calls of OnChange.
+type changeRecorder struct {
 	mu    sync.Mutex
 	views []manager.View
-	// inside is true during a call. Calls block until block is closed.
-	inside bool
+	// inCall is true during a call. Calls block until block is closed.
+	inCall bool
 	block  chan struct{}
 	t      *testing.T
 }
 
-func (c *told) change(cluster string, v manager.View) {
+func (c *changeRecorder) onChange(cluster string, v manager.View) {
 	c.mu.Lock()
-	if c.inside || cluster != "alpha" {
+	if c.inCall || cluster != "alpha" {
 		c.t.Errorf("two calls at once, or for %q", cluster)
 	}
-	c.inside = true
+	c.inCall = true
 	c.views = append(c.views, v)
 	c.mu.Unlock()
 	if c.block != nil {
 		<-c.block
 	}
 	c.mu.Lock()
-	c.inside = false
+	c.inCall = false
 	c.mu.Unlock()
 }
 
-func (c *told) all() []manager.View {
+func (c *changeRecorder) all() []manager.View {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.views
@@ -52,10 +52,10 @@ func TestEveryChangeIsToldInOrderAcrossMembersAndSuccessors(t *testing.T) {
 		t.Run(fmt.Sprint("hedged=", hedged), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				alpha := etcdtest.StartFake(t, 3)
-				seen := &told{t: t}
-				cfg := watching(guard.Options{Hedged: hedged})
-				cfg.OnChange = seen.change
-				m := startManager(t, cfg, toFake(alpha, "alpha"))
+				seen := &changeRecorder{t: t}
+				cfg := configWith(guard.Options{Hedged: hedged})
+				cfg.OnChange = seen.onChange
+				m := startManager(t, cfg, fakeTarget(alpha, "alpha"))
 				time.Sleep(time.Second)
 				for i := range 60 {
 					alpha.Put(jobKey, fmt.Sprint(i))
@@ -63,7 +63,7 @@ func TestEveryChangeIsToldInOrderAcrossMembersAndSuccessors(t *testing.T) {
 					case 20:
 						alpha.Members[0].Freeze()
 					case 40:
-						target := toFake(alpha, "alpha")
+						target := fakeTarget(alpha, "alpha")
 						target.Endpoints = target.Endpoints[1:]
 						require.NoError(t, m.Apply(t.Context(), []manager.Target{target}))
 					}
@@ -99,13 +99,13 @@ func TestEveryChangeIsToldInOrderAcrossMembersAndSuccessors(t *testing.T) {
 func TestAnotherTenureBeginsAnew(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 1)
-		seen := &told{t: t}
-		cfg := watching(guard.Options{})
-		cfg.OnChange = seen.change
-		m := startManager(t, cfg, toFake(alpha, "alpha"))
+		seen := &changeRecorder{t: t}
+		cfg := configWith(guard.Options{})
+		cfg.OnChange = seen.onChange
+		m := startManager(t, cfg, fakeTarget(alpha, "alpha"))
 		time.Sleep(time.Second)
 		require.NoError(t, m.Apply(t.Context(), nil))
-		require.NoError(t, m.Apply(t.Context(), []manager.Target{toFake(alpha, "alpha")}))
+		require.NoError(t, m.Apply(t.Context(), []manager.Target{fakeTarget(alpha, "alpha")}))
 		time.Sleep(time.Second)
 		require.Equal(t, uint64(2), view(t, m, "alpha").Tenure)
 		require.NoError(t, m.Close())
@@ -123,10 +123,10 @@ func TestAnotherTenureBeginsAnew(t *testing.T) {
 func TestWhoIsToldHoldsNothingUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 2)
-		seen := &told{t: t, block: make(chan struct{})}
-		cfg := watching(guard.Options{})
-		cfg.OnChange = seen.change
-		m := startManager(t, cfg, toFake(alpha, "alpha"))
+		seen := &changeRecorder{t: t, block: make(chan struct{})}
+		cfg := configWith(guard.Options{})
+		cfg.OnChange = seen.onChange
+		m := startManager(t, cfg, fakeTarget(alpha, "alpha"))
 		time.Sleep(time.Second)
 		for i := range 5 {
 			alpha.Put(jobKey, fmt.Sprint(i))

@@ -17,9 +17,10 @@ type registrar struct {
 	log    *zap.Logger
 	client *guard.Client
 
-	// registered is closed, by settle, when the keys were written for the first time, or when it is known that there are none to write.
-	registered chan struct{}
-	settle     func()
+	// registered is closed, by markRegistered, when the keys were written for the first time, or when it is known that there are none to
+	// write.
+	registered     chan struct{}
+	markRegistered func()
 	// stopped is closed when run has ended: from then on this registrar writes nothing.
 	stopped chan struct{}
 	// lease is the most recently requested lease; former holds the unrevoked leases of earlier registrations. Only run writes them. Only
@@ -29,16 +30,16 @@ type registrar struct {
 
 	// mu guards the fields below.
 	mu sync.Mutex
-	// wanted is the registration to maintain. replaced cancels the work on the previous one.
-	wanted   Registration
-	replaced context.CancelFunc
+	// wanted is the registration to maintain. cancel cancels the work on the previous one.
+	wanted Registration
+	cancel context.CancelFunc
 }
 
 func newRegistrar(cfg Config, cluster string, client *guard.Client) *registrar {
 	registered := make(chan struct{})
 	return &registrar{
 		cfg: cfg, log: cfg.Logger.With(zap.String("cluster", cluster)), client: client, wanted: cfg.Registration,
-		registered: registered, settle: sync.OnceFunc(func() { close(registered) }), stopped: make(chan struct{}),
+		registered: registered, markRegistered: sync.OnceFunc(func() { close(registered) }), stopped: make(chan struct{}),
 	}
 }
 
@@ -47,8 +48,8 @@ func (r *registrar) replace(to Registration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.wanted = to
-	if r.replaced != nil {
-		r.replaced()
+	if r.cancel != nil {
+		r.cancel()
 	}
 }
 
@@ -56,8 +57,8 @@ func (r *registrar) replace(to Registration) {
 func (r *registrar) next(ctx context.Context) (context.Context, context.CancelFunc, Registration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	ctx, r.replaced = context.WithCancel(ctx)
-	return ctx, r.replaced, r.wanted
+	ctx, r.cancel = context.WithCancel(ctx)
+	return ctx, r.cancel, r.wanted
 }
 
 // run maintains the wanted registration until ctx ends. It starts after its predecessor has stopped writing the same keys.
@@ -86,7 +87,7 @@ func (r *registrar) serve(ctx context.Context, wanted Registration) {
 		wait := r.cfg.RefreshInterval
 		if wanted.empty() || r.register(ctx, wanted) {
 			retry.Reset()
-			r.settle()
+			r.markRegistered()
 			r.dropFormer(ctx)
 		} else {
 			wait = retry.Next() // the lease may not have expired yet
@@ -165,18 +166,18 @@ func (r *registrar) withdraw(ctx context.Context) {
 // is worth only one try.
 func (r *registrar) revoke(ctx context.Context, l *lease) error {
 	ctx, cancel := context.WithCancel(ctx)
-	var asking sync.WaitGroup
-	defer asking.Wait()
+	var wg sync.WaitGroup
+	defer wg.Wait()
 	defer cancel()
 	for {
 		members := len(r.client.Endpoints())
-		attempts, answers := r.client.Attempts("revoke lease", l.registration.name()), make(chan error, members)
+		attempts, errs := r.client.Attempts("revoke lease", l.registration.name()), make(chan error, members)
 		for range members {
-			asking.Go(func() { answers <- attempts.Next(ctx, r.cfg.RegisterTimeout, l.revoke) })
+			wg.Go(func() { errs <- attempts.Next(ctx, r.cfg.RegisterTimeout, l.revoke) })
 		}
 		var err error
 		for range members {
-			if err = <-answers; err == nil {
+			if err = <-errs; err == nil {
 				return nil
 			}
 		}

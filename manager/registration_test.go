@@ -16,8 +16,8 @@ import (
 	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
 )
 
-func registering(name string) manager.Config {
-	cfg := brisk()
+func configWithInstance(name string) manager.Config {
+	cfg := fastConfig()
 	cfg.Registration = instance(name)
 	return cfg
 }
@@ -38,7 +38,7 @@ func awaitRegistered(t *testing.T, c *etcdtest.Cluster, m *manager.Manager) {
 func TestTheRegistrationStandsUnderALease(t *testing.T) {
 	slow.Test(t)
 	alpha := etcdtest.StartCluster(t, "alpha", 1)
-	m := startManager(t, registering("10.0.0.1:6000"), to(alpha))
+	m := startManager(t, configWithInstance("10.0.0.1:6000"), targetOf(alpha))
 	require.Equal(t, []string{ownPrefix + "10.0.0.1:6000/info", ownPrefix + "10.0.0.1:6000/ttl"},
 		m.OwnKeys("alpha"))
 	require.Nil(t, m.OwnKeys("beta"))
@@ -68,9 +68,9 @@ func TestALostRegistrationIsMadeAnew(t *testing.T) {
 	slow.Test(t)
 	alpha := etcdtest.StartCluster(t, "alpha", 1)
 	core, logs := observer.New(zap.WarnLevel)
-	cfg := registering("10.0.0.1:6000")
+	cfg := configWithInstance("10.0.0.1:6000")
 	cfg.Logger = zap.New(core)
-	m := startManager(t, cfg, to(alpha))
+	m := startManager(t, cfg, targetOf(alpha))
 	awaitRegistered(t, alpha, m)
 
 	lost := alpha.Leases(t)
@@ -81,7 +81,7 @@ func TestALostRegistrationIsMadeAnew(t *testing.T) {
 	renewed := alpha.Leases(t)
 	require.Len(t, renewed, 1)
 	require.NotEqual(t, lost, renewed)
-	requirePlaced(t, logs, "registration lost its lease")
+	requireLogFields(t, logs, "registration lost its lease")
 
 	alpha.Delete(t, m.OwnKeys("alpha")[0])
 	awaitRegistered(t, alpha, m)
@@ -91,8 +91,8 @@ func TestALostRegistrationIsMadeAnew(t *testing.T) {
 func TestCloseDeletesOnlyOwnKeys(t *testing.T) {
 	alpha := etcdtest.StartCluster(t, "alpha", 1)
 	alpha.Put(t, ownPrefix+"stranger:6000/info", "{}")
-	one := startManager(t, registering("10.0.0.1:6000"), to(alpha))
-	two := startManager(t, registering("10.0.0.2:6000"), to(alpha))
+	one := startManager(t, configWithInstance("10.0.0.1:6000"), targetOf(alpha))
+	two := startManager(t, configWithInstance("10.0.0.2:6000"), targetOf(alpha))
 	awaitRegistered(t, alpha, one)
 	awaitRegistered(t, alpha, two)
 	require.NoError(t, one.Close())
@@ -102,14 +102,14 @@ func TestCloseDeletesOnlyOwnKeys(t *testing.T) {
 
 func TestTheRegistrationOutlivesAChangeOfTarget(t *testing.T) {
 	alpha := etcdtest.StartCluster(t, "alpha", 3)
-	m := startManager(t, registering("10.0.0.1:6000"), to(alpha))
+	m := startManager(t, configWithInstance("10.0.0.1:6000"), targetOf(alpha))
 	awaitRegistered(t, alpha, m)
 	awaitHealthy(t, m, "alpha")
 
 	watched, old := alpha.Admin.Watch(t.Context(), ownPrefix, clientv3.WithPrefix(),
 		clientv3.WithFilterPut(), clientv3.WithCreatedNotify()), alpha.Leases(t)
 	<-watched
-	changed := to(alpha)
+	changed := targetOf(alpha)
 	changed.Endpoints = changed.Endpoints[2:]
 	require.NoError(t, m.Apply(t.Context(), []manager.Target{changed}))
 	etcdtest.Eventually(t, "the new lease alone", func() bool {
@@ -128,9 +128,9 @@ func TestCloseReturnsInTimeWhileEveryDiskHangs(t *testing.T) {
 	slow.Test(t)
 	alpha := etcdtest.StartCluster(t, "alpha", 3)
 	core, logs := observer.New(zap.WarnLevel)
-	cfg := registering("10.0.0.1:6000")
+	cfg := configWithInstance("10.0.0.1:6000")
 	cfg.Logger = zap.New(core)
-	m := startManager(t, cfg, to(alpha))
+	m := startManager(t, cfg, targetOf(alpha))
 	awaitRegistered(t, alpha, m)
 	awaitHealthy(t, m, "alpha")
 	for _, member := range alpha.Members {
@@ -140,6 +140,6 @@ func TestCloseReturnsInTimeWhileEveryDiskHangs(t *testing.T) {
 	require.NoError(t, m.Close())
 	// Machine stalls are added to the bound.
 	require.Less(t, time.Since(begun), cfg.CloseBound()+time.Second)
-	requirePlaced(t, logs, "registration remains until its lease expires")
-	requireNothingLeft(t, alpha)
+	requireLogFields(t, logs, "registration remains until its lease expires")
+	requireNoLeaks(t, alpha)
 }

@@ -19,9 +19,9 @@ import (
 )
 
 const (
-	// answersKept is how long the answer of a name server is reused. It is short, since a PD that moves in Kubernetes
+	// dnsCacheTTL is how long the answer of a name server is reused. It is short, since a PD that moves in Kubernetes
 	// keeps its name, but long enough that one round through all members of a cluster looks up each name once.
-	answersKept = 5 * time.Second
+	dnsCacheTTL = 5 * time.Second
 	// nameServerTimeout is how long one name server may take before the next one is asked.
 	nameServerTimeout = 2 * time.Second
 )
@@ -47,14 +47,14 @@ type resolver struct {
 	cluster string
 	servers []string
 	dial    dialFunc
-	// asked counts lookups, so that each begins with a different server.
-	asked atomic.Uint64
+	// lookups counts lookups, so that each begins with a different server.
+	lookups atomic.Uint64
 
-	mu      sync.Mutex
-	answers map[string]answer
+	mu    sync.Mutex
+	cache map[string]cacheEntry
 }
 
-type answer struct {
+type cacheEntry struct {
 	addresses []netip.Addr
 	until     time.Time
 }
@@ -65,17 +65,17 @@ func (r *resolver) lookup(ctx context.Context, host string) ([]netip.Addr, error
 	if ip, err := netip.ParseAddr(host); err == nil {
 		return []netip.Addr{ip}, nil
 	}
-	if kept := r.kept(host); kept != nil {
-		return kept, nil
+	if cached := r.cached(host); cached != nil {
+		return cached, nil
 	}
 	begun := time.Now()
-	first := r.asked.Add(1) - 1
+	first := r.lookups.Add(1) - 1
 	var failure error
 	for i := range r.servers {
 		s := r.servers[(first+uint64(i))%uint64(len(r.servers))]
-		addresses, err := r.ask(ctx, s, host)
+		addresses, err := r.query(ctx, s, host)
 		if err == nil {
-			r.keep(host, addresses)
+			r.store(host, addresses)
 			return addresses, nil
 		}
 		failure = &ResolveError{
@@ -88,9 +88,9 @@ func (r *resolver) lookup(ctx context.Context, host string) ([]netip.Addr, error
 	return nil, failure
 }
 
-// ask queries one server with a dedicated net.Resolver. A shared resolver with a rotating dialer would make as many attempts as the
+// query queries one server with a dedicated net.Resolver. A shared resolver with a rotating dialer would make as many attempts as the
 // system's /etc/resolv.conf says, and might give up before it has asked every server.
-func (r *resolver) ask(ctx context.Context, server, host string) ([]netip.Addr, error) {
+func (r *resolver) query(ctx context.Context, server, host string) ([]netip.Addr, error) {
 	ctx, cancel := context.WithTimeout(ctx, nameServerTimeout)
 	defer cancel()
 	one := net.Resolver{
@@ -107,29 +107,29 @@ func (r *resolver) ask(ctx context.Context, server, host string) ([]netip.Addr, 
 	return addresses, nil
 }
 
-func (r *resolver) kept(host string) []netip.Addr {
+func (r *resolver) cached(host string) []netip.Addr {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if known, ok := r.answers[host]; ok && time.Now().Before(known.until) {
+	if known, ok := r.cache[host]; ok && time.Now().Before(known.until) {
 		return known.addresses
 	}
 	return nil
 }
 
-// keep caches an answer. It also drops old answers, so that there are no more answers than names in use.
-func (r *resolver) keep(host string, addresses []netip.Addr) {
+// store caches an answer. It also drops old answers, so that there are no more answers than names in use.
+func (r *resolver) store(host string, addresses []netip.Addr) {
 	now := time.Now()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	maps.DeleteFunc(r.answers, func(_ string, known answer) bool { return !now.Before(known.until) })
-	r.answers[host] = answer{addresses: addresses, until: now.Add(answersKept)}
+	maps.DeleteFunc(r.cache, func(_ string, known cacheEntry) bool { return !now.Before(known.until) })
+	r.cache[host] = cacheEntry{addresses: addresses, until: now.Add(dnsCacheTTL)}
 }
 
-// forget drops an answer whose addresses were unreachable: the machine may have moved.
-func (r *resolver) forget(host string) {
+// evict drops an answer whose addresses were unreachable: the machine may have moved.
+func (r *resolver) evict(host string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	delete(r.answers, host)
+	delete(r.cache, host)
 }
 
 // normalizeNameServers returns the servers as host:port, each once.

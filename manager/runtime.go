@@ -21,21 +21,21 @@ type runtime struct {
 	gate *gate
 	dial dialFunc
 	http *sharedHTTP
-	// gone is closed when the runtime has shut down completely.
-	gone chan struct{}
+	// done is closed when the runtime has shut down completely.
+	done chan struct{}
 
 	// mu guards the fields below.
-	mu   sync.Mutex
-	seen View
-	// rose is when each watch reached its revision. histories is the History of the predecessor's last view, or one more if
-	// the cluster was restored since: the client counts from zero.
-	rose      map[string]time.Time
-	histories int
+	mu     sync.Mutex
+	latest View
+	// reachedAt is when each watch reached its revision. baseHistory is the History of the predecessor's last view, or one more if the
+	// cluster was restored since: the client counts from zero.
+	reachedAt   map[string]time.Time
+	baseHistory int
 }
 
 // startRuntime starts managing a cluster. Its registration waits until the predecessor's has stopped writing; a closed channel means that
 // there is no predecessor. The caller holds the manager's lock.
-func startRuntime(m *Manager, of *managed, target Target, predecessor <-chan struct{}) (*runtime, error) {
+func startRuntime(m *Manager, state *clusterState, target Target, predecessor <-chan struct{}) (*runtime, error) {
 	cfg := m.cfg
 	network, gate := newNetwork(cfg.Watch.DialTimeout, target), newGate()
 	client, err := guard.Open(guard.Config{
@@ -48,7 +48,7 @@ func startRuntime(m *Manager, of *managed, target Target, predecessor <-chan str
 		DialOptions: append(network.dialOptions(), target.DialOptions...),
 		Options:     cfg.Watch,
 		Logger:      cfg.Logger,
-		Stats:       &of.stats,
+		Stats:       &state.stats,
 		Rand:        cfg.Rand,
 	})
 	if err != nil {
@@ -62,9 +62,9 @@ func startRuntime(m *Manager, of *managed, target Target, predecessor <-chan str
 		gate:         gate,
 		dial:         gate.dialer(network.dial),
 		http:         newSharedHTTP(gate, network),
-		gone:         make(chan struct{}),
-		seen:         newView(cfg.Prefixes, of.tenure),
-		rose:         make(map[string]time.Time),
+		done:         make(chan struct{}),
+		latest:       newView(cfg.Prefixes, state.tenure),
+		reachedAt:    make(map[string]time.Time),
 	}
 	for _, prefix := range cfg.Prefixes {
 		r.watches = append(r.watches, client.Watch(prefix, func(s guard.Snapshot) { m.publish(r, prefix, s) }))
@@ -76,7 +76,7 @@ func startRuntime(m *Manager, of *managed, target Target, predecessor <-chan str
 // view returns the runtime's current view. A watch does not call back if only Proven has changed, so view reads Proven from the watches.
 func (r *runtime) view() View {
 	r.mu.Lock()
-	v, histories := r.seen, r.histories
+	v, histories := r.latest, r.baseHistory
 	r.mu.Unlock()
 	v.Prefixes = maps.Clone(v.Prefixes)
 	for _, w := range r.watches {
@@ -90,48 +90,48 @@ func (r *runtime) view() View {
 	return v
 }
 
-// see updates the view with a snapshot of one watch.
-func (r *runtime) see(prefix string, s guard.Snapshot) View {
+// update updates the view with a snapshot of one watch.
+func (r *runtime) update(prefix string, s guard.Snapshot) View {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	s.History += r.histories
-	if before := r.seen.Prefixes[prefix]; s.Revision != before.Revision || s.History != before.History {
-		r.rose[prefix] = time.Now()
+	s.History += r.baseHistory
+	if before := r.latest.Prefixes[prefix]; s.Revision != before.Revision || s.History != before.History {
+		r.reachedAt[prefix] = time.Now()
 	}
-	r.seen = r.seen.with(prefix, s)
-	return r.seen
+	r.latest = r.latest.with(prefix, s)
+	return r.latest
 }
 
-// succeed makes the successor's view continue from the current runtime's view. ok is false if it may not take over yet.
-func (r *runtime) succeed(current *runtime) (v View, ok bool) {
+// takeOver makes the successor's view continue from the current runtime's view. ok is false if it may not take over yet.
+func (r *runtime) takeOver(current *runtime) (v View, ok bool) {
 	old := current.view()
 	current.mu.Lock()
-	rose := maps.Clone(current.rose)
+	rose := maps.Clone(current.reachedAt)
 	current.mu.Unlock()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	may, restored := r.seen.mayReplace(old, rose)
+	may, restored := r.latest.mayReplace(old, rose)
 	if !may {
 		return View{}, false
 	}
 	for _, s := range old.Prefixes {
-		r.histories = max(r.histories, s.History)
+		r.baseHistory = max(r.baseHistory, s.History)
 	}
 	if restored {
-		r.histories++
+		r.baseHistory++
 	}
-	for prefix, s := range r.seen.Prefixes {
-		s.History += r.histories
-		r.seen = r.seen.with(prefix, s)
+	for prefix, s := range r.latest.Prefixes {
+		s.History += r.baseHistory
+		r.latest = r.latest.with(prefix, s)
 	}
-	return r.seen, true
+	return r.latest, true
 }
 
 // close closes the runtime, whose gate must be shut, and blocks until it has shut down: for at most CloseTimeout to revoke the lease and
 // guard.CloseGrace to close the connections. If there is a successor, close first waits until it has registered, for at most half of
 // CloseTimeout, so that the registration does not disappear in between.
 func (r *runtime) close(successor *runtime) {
-	defer close(r.gone)
+	defer close(r.done)
 	for _, w := range r.watches {
 		w.Close()
 	}

@@ -15,10 +15,10 @@ func TestAnotherRegistrationTakesThePlaceOfTheFormer(t *testing.T) {
 	slow.Test(t)
 	alpha, beta := etcdtest.StartCluster(t, "alpha", 1), etcdtest.StartCluster(t, "beta", 1)
 	alpha.Put(t, ownPrefix+"stranger:6000/info", "{}")
-	cfg := registering("10.0.0.1:6000")
+	cfg := configWithInstance("10.0.0.1:6000")
 	// Old keys must be deleted: no lease expires within the test.
 	cfg.LeaseTTL = 2 * etcdtest.Patience
-	m := startManager(t, cfg, to(alpha), to(beta))
+	m := startManager(t, cfg, targetOf(alpha), targetOf(beta))
 	awaitRegistered(t, alpha, m)
 	awaitRegistered(t, beta, m)
 
@@ -55,25 +55,25 @@ func TestAnotherRegistrationTakesThePlaceOfTheFormer(t *testing.T) {
 	require.NoError(t, m.Close())
 	require.Empty(t, alpha.Leases(t))
 	require.Equal(t, []string{ownPrefix + "stranger:6000/info"}, alpha.Keys(t, ownPrefix))
-	requireNothingLeft(t, alpha, beta)
+	requireNoLeaks(t, alpha, beta)
 }
 
 func TestARegistrationMayComeLaterAndIsForNewClustersToo(t *testing.T) {
 	alpha, beta := etcdtest.StartCluster(t, "alpha", 1), etcdtest.StartCluster(t, "beta", 1)
-	m := startManager(t, brisk(), to(alpha))
+	m := startManager(t, fastConfig(), targetOf(alpha))
 	awaitHealthy(t, m, "alpha")
 	require.Empty(t, alpha.Keys(t, ownPrefix))
 	require.NoError(t, m.SetRegistration(instance("late:6000")))
 	awaitRegistered(t, alpha, m)
-	require.NoError(t, m.Apply(t.Context(), []manager.Target{to(alpha), to(beta)}))
+	require.NoError(t, m.Apply(t.Context(), []manager.Target{targetOf(alpha), targetOf(beta)}))
 	awaitRegistered(t, beta, m)
 }
 
 func TestTheRegistrationIsReplacedWhileATargetIs(t *testing.T) {
 	alpha := etcdtest.StartCluster(t, "alpha", 1)
-	m := startManager(t, registering("old:6000"), to(alpha))
+	m := startManager(t, configWithInstance("old:6000"), targetOf(alpha))
 	awaitRegistered(t, alpha, m)
-	changed := to(alpha)
+	changed := targetOf(alpha)
 	changed.Endpoints = etcdtest.FreeHosts(t, 1)
 	require.NoError(t, m.Apply(t.Context(), []manager.Target{changed}))
 	require.NoError(t, m.SetRegistration(instance("new:6000")))
@@ -89,11 +89,11 @@ func TestTheRegistrationIsReplacedWhileATargetIs(t *testing.T) {
 func TestTheRegistrationIsReplacedForASuccessorThatComesLater(t *testing.T) {
 	slow.Test(t)
 	alpha := etcdtest.StartCluster(t, "alpha", 1)
-	m := startManager(t, registering("old:6000"), to(alpha))
+	m := startManager(t, configWithInstance("old:6000"), targetOf(alpha))
 	awaitRegistered(t, alpha, m)
 	way := etcdtest.NewNetwork()
 	way.Cut()
-	changed := to(alpha)
+	changed := targetOf(alpha)
 	changed.Endpoints = []string{"http://" + alpha.Hosts()[0]}
 	changed.DialOptions = []grpc.DialOption{grpc.WithContextDialer(way.Dial)}
 	require.NoError(t, m.Apply(t.Context(), []manager.Target{changed}))

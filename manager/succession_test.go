@@ -20,10 +20,10 @@ func TestASuccessorServesAClusterThatWasRestoredMeanwhile(t *testing.T) {
 		for _, m := range alpha.Members[1:] {
 			m.Unlisted.Store(true) // otherwise the old runtime reaches them too
 		}
-		target := toFake(alpha, "alpha")
+		target := fakeTarget(alpha, "alpha")
 		everywhere := target.Endpoints
 		target.Endpoints = everywhere[:1]
-		m := startManager(t, brisk(), target)
+		m := startManager(t, fastConfig(), target)
 		alpha.Put(jobKey, "old")
 		time.Sleep(5 * time.Second)
 		restore := alpha.Backup()
@@ -59,10 +59,10 @@ func TestASuccessorServesAClusterThatWasRestoredMeanwhile(t *testing.T) {
 func TestASuccessorOnAStaleMemberDoesNotServe(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 3)
-		target := toFake(alpha, "alpha")
+		target := fakeTarget(alpha, "alpha")
 		everywhere := target.Endpoints
 		target.Endpoints = everywhere[:1]
-		m := startManager(t, brisk(), target)
+		m := startManager(t, fastConfig(), target)
 		time.Sleep(5 * time.Second)
 		alpha.Members[1].Withhold.Store(true)
 		target.Endpoints = everywhere[1:]

@@ -49,12 +49,12 @@ func (t Target) normalize() (Target, error) {
 	}
 	endpoints, err := guard.Endpoints(t.Endpoints)
 	if err != nil {
-		wrong := &TargetError{Cluster: t.Cluster, Reason: err.Error()}
-		var fault *guard.EndpointError
-		if errors.As(err, &fault) {
-			wrong.Endpoint, wrong.Reason = fault.Endpoint, fault.Reason
+		targetErr := &TargetError{Cluster: t.Cluster, Reason: err.Error()}
+		var endpointErr *guard.EndpointError
+		if errors.As(err, &endpointErr) {
+			targetErr.Endpoint, targetErr.Reason = endpointErr.Endpoint, endpointErr.Reason
 		}
-		return Target{}, wrong
+		return Target{}, targetErr
 	}
 	t.Endpoints = endpoints
 	servers, err := normalizeNameServers(t.Cluster, t.NameServers)

@@ -117,7 +117,7 @@ func TestACertificateThatRotatesIsUsedByTheNextConnection(t *testing.T) {
 	<-etcd.Server.ReadyNotify()
 
 	network := etcdtest.NewNetwork()
-	m := startManager(t, brisk(), manager.Target{
+	m := startManager(t, fastConfig(), manager.Target{
 		Cluster: "alpha", Endpoints: []string{hosts[1]}, TLSFiles: files,
 		DialOptions: []grpc.DialOption{grpc.WithContextDialer(network.Dial)},
 	})
@@ -168,7 +168,7 @@ func TestTheSharedHTTPClientUsesTheFilesOfTheMoment(t *testing.T) {
 		write(t, files.Key, key)
 	}
 	c := handle(t, manager.Target{Cluster: "alpha", TLSFiles: files})
-	ask := func() (string, error) {
+	get := func() (string, error) {
 		request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, server.URL, nil)
 		require.NoError(t, err)
 		// Each request needs a new connection.
@@ -181,7 +181,7 @@ func TestTheSharedHTTPClientUsesTheFilesOfTheMoment(t *testing.T) {
 		body, err := io.ReadAll(response.Body)
 		return string(body), err
 	}
-	_, err := ask()
+	_, err := get()
 	var missing *manager.TLSFilesError
 	require.ErrorAs(t, err, &missing)
 	require.Equal(t, files.CA, missing.File)
@@ -189,25 +189,25 @@ func TestTheSharedHTTPClientUsesTheFilesOfTheMoment(t *testing.T) {
 	require.ErrorIs(t, err, os.ErrNotExist)
 
 	install(one, "first")
-	got, err := ask()
+	got, err := get()
 	require.NoError(t, err)
 	require.Equal(t, "first", got)
 
 	install(one, "second")
-	got, err = ask()
+	got, err = get()
 	require.NoError(t, err)
 	require.Equal(t, "second", got)
 
 	write(t, files.Cert, []byte("halfway wri"))
-	got, err = ask()
+	got, err = get()
 	require.NoError(t, err, "the last usable content must serve")
 	require.Equal(t, "second", got)
 
 	serve(two)
-	_, err = ask()
+	_, err = get()
 	require.Error(t, err)
 	install(two, "third")
-	got, err = ask()
+	got, err = get()
 	require.NoError(t, err)
 	require.Equal(t, "third", got)
 }

@@ -24,8 +24,8 @@ type View struct {
 	Healthy bool
 	// Err is the most recent error. It remains set after recovery, until another error replaces it.
 	Err error
-	// Tenure is a number that the manager assigns whenever it starts managing a cluster. If a cluster is removed and managed again, its
-	// view starts over in a new tenure. A changed target does not begin a new tenure.
+	// Tenure is a generation number that the manager assigns whenever it starts managing a cluster. If a cluster is removed and managed
+	// again, its view starts over in a new tenure. A changed target does not begin a new tenure.
 	Tenure uint64
 	// ClusterID is etcd's cluster id. If it changes within a tenure, the target leads to another cluster, whose revisions and keys are
 	// unrelated to the earlier ones. Zero until the cluster has answered.

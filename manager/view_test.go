@@ -10,28 +10,28 @@ import (
 	"github.com/stormwatch/stormwatch/manager/guard"
 )
 
-// seen is a view of two prefixes at these revisions.
-func seen(clusterID uint64, endpoint string, a, b int64) View {
+// viewAt is a view of two prefixes at these revisions.
+func viewAt(clusterID uint64, endpoint string, a, b int64) View {
 	v := newView([]string{"/a", "/b"}, 1)
 	v = v.with("/a", guard.Snapshot{Revision: a, Healthy: endpoint != "", Endpoint: endpoint, ClusterID: clusterID})
 	return v.with("/b", guard.Snapshot{Revision: b, Healthy: endpoint != "", Endpoint: endpoint, ClusterID: clusterID})
 }
 
 func TestASuccessorReplacesOnlyWhatItHasCaughtUpWith(t *testing.T) {
-	old := seen(1, "", 10, 20)
+	old := viewAt(1, "", 10, 20)
 	may := func(v View) bool {
 		may, restored := v.mayReplace(old, nil)
 		require.False(t, restored)
 		return may
 	}
-	require.True(t, may(seen(1, "m", 10, 20)))
-	require.False(t, may(seen(1, "m", 9, 20)), "a view would go back")
-	require.False(t, may(seen(1, "m", 10, 19)))
-	require.False(t, may(seen(1, "", 10, 20)), "it has not answered")
-	require.True(t, may(seen(2, "m", 1, 1)), "another cluster's revisions mean nothing")
+	require.True(t, may(viewAt(1, "m", 10, 20)))
+	require.False(t, may(viewAt(1, "m", 9, 20)), "a view would go back")
+	require.False(t, may(viewAt(1, "m", 10, 19)))
+	require.False(t, may(viewAt(1, "", 10, 20)), "it has not answered")
+	require.True(t, may(viewAt(2, "m", 1, 1)), "another cluster's revisions mean nothing")
 
-	old = seen(1, "m", 10, 20)
-	v := seen(1, "m", 10, 20)
+	old = viewAt(1, "m", 10, 20)
+	v := viewAt(1, "m", 10, 20)
 	require.False(t, may(v), "it may sit on a member that delivers nothing, and the old one serves well")
 	for prefix, s := range v.Prefixes {
 		s.Confirmed = true
@@ -44,7 +44,7 @@ func TestASuccessorReplacesOnlyWhatItHasCaughtUpWith(t *testing.T) {
 func TestASuccessorFindsThatItsClusterWasRestored(t *testing.T) {
 	rose := map[string]time.Time{"/a": time.Unix(5, 0), "/b": time.Unix(6, 0)}
 	at := func(revision, proven int64, values map[string]guard.Value) View {
-		v := seen(1, "m", 30, 30)
+		v := viewAt(1, "m", 30, 30)
 		v = v.with("/b", guard.Snapshot{Revision: 30, Healthy: true, Confirmed: true, Endpoint: "m", ClusterID: 1})
 		return v.with("/a", guard.Snapshot{
 			Revision: revision, Proven: time.Unix(proven, 0), Values: values, Healthy: true, Confirmed: true, Endpoint: "m", ClusterID: 1,
