@@ -22,22 +22,22 @@ type attachment struct {
 	*reader
 	member *member
 	stream *stream
-	// quarantined is the end of the member's quarantine as of the start of the attachment. A later end means a new quarantine.
-	quarantined time.Time
-	// begun is when the attachment began, created when the member confirmed the watch, and heard when it last answered.
-	begun, created, heard time.Time
-	// dialed is how long it took to get the member's client.
-	dialed time.Duration
-	// doubted fires when no probe has been answered for too long.
-	idle, grace, doubted *time.Timer
-	// mute is true if the server is a proxy that ignores progress requests.
-	mute bool
-	// probes delivers the results of probes. suspicion is the probe whose result the watch has not delivered yet, nil if none.
-	probes    chan probe
-	suspicion *probe
+	// quarantineEnd is the end of the member's quarantine as of the start of the attachment. A later end means a new quarantine.
+	quarantineEnd time.Time
+	// begun is when the attachment began, created when the member confirmed the watch, and lastRecv when it last responded.
+	begun, created, lastRecv time.Time
+	// dialTime is how long it took to get the member's client.
+	dialTime time.Duration
+	// unprovenTimer fires when no probe has been answered for too long.
+	idle, grace, unprovenTimer *time.Timer
+	// noProgress is true if the server is a proxy that ignores progress requests.
+	noProgress bool
+	// probes delivers the results of probes. pendingProbe is the probe whose result the watch has not delivered yet, nil if none.
+	probes       chan probe
+	pendingProbe *probe
 
-	// compared is when the last probe of all keys began. The prober's lock guards it.
-	compared time.Time
+	// comparedAt is when the last probe of all keys began. The prober's lock guards it.
+	comparedAt time.Time
 
 	// The watch's lock guards the fields below. progress is the revision of the member's latest progress response.
 	progress int64
@@ -52,7 +52,7 @@ func (r *reader) attach(ctx context.Context, m *member) (time.Duration, error) {
 	w := r.watch
 	a := &attachment{reader: r, member: m, begun: time.Now(), probes: make(chan probe, 1)}
 	var history int
-	a.quarantined, history, _ = w.client.pool.look(m)
+	a.quarantineEnd, history, _ = w.client.pool.status(m)
 	client, err := a.dial(ctx)
 	if err != nil {
 		return 0, err
@@ -91,7 +91,7 @@ func (a *attachment) dial(ctx context.Context) (*clientv3.Client, error) {
 	ctx, cancel := context.WithTimeout(ctx, a.escalated(a.watch.cfg.Options.CreateTimeout))
 	defer cancel()
 	client, err := a.watch.client.pool.client(ctx, a.member)
-	a.dialed = time.Since(a.begun)
+	a.dialTime = time.Since(a.begun)
 	if err != nil {
 		return nil, &OpError{Where: a.watch.where(a.member, a.begun), Op: "dial", Err: err}
 	}
@@ -101,22 +101,22 @@ func (a *attachment) dial(ctx context.Context) (*clientv3.Client, error) {
 // confirm waits for the member to confirm the watch.
 func (a *attachment) confirm(ctx context.Context) error {
 	w := a.watch
-	limit := time.NewTimer(a.escalated(w.cfg.Options.CreateTimeout) - a.dialed)
+	limit := time.NewTimer(a.escalated(w.cfg.Options.CreateTimeout) - a.dialTime)
 	defer limit.Stop()
 	var err error
 	select {
 	case response := <-a.stream.responses:
 		if response.Canceled {
-			return a.canceled(response)
+			return a.cancelError(response)
 		}
 		if !response.Created {
 			err = errUnconfirmed
 			break
 		}
 		a.created = time.Now()
-		a.heard = a.created
-		w.client.pool.answered(a.member, response.Header)
-		if err := a.announce(response.Header.GetClusterId()); err != nil {
+		a.lastRecv = a.created
+		w.client.pool.markAnswered(a.member, response.Header)
+		if err := a.publish(response.Header.GetClusterId()); err != nil {
 			return err
 		}
 		a.timeouts = 0
@@ -131,18 +131,18 @@ func (a *attachment) confirm(ctx context.Context) error {
 	return &OpError{Where: w.where(a.member, a.begun), Op: "create watch", Err: rpctypes.Error(err)}
 }
 
-// announce publishes the attachment, unless the member belongs to another cluster, or the other reader is attached to the same member.
-func (a *attachment) announce(clusterID uint64) (err error) {
+// publish publishes the attachment, unless the member belongs to another cluster, or the other reader is attached to the same member.
+func (a *attachment) publish(clusterID uint64) (err error) {
 	a.watch.update(nil, func(s *state) {
 		other := s.other(a.position)
 		switch {
 		case s.foreign(clusterID):
-			err = a.restored()
+			err = a.restoredError()
 		case other != nil && other.attached != nil && a.watch.client.pool.same(a.member, other.member):
 			err = errSameMember
 		default:
 			a.position.attached = a
-			s.belongs(clusterID)
+			s.setClusterID(clusterID)
 		}
 	})
 	return err
@@ -155,23 +155,23 @@ func (a *attachment) follow(ctx context.Context) error {
 	defer a.idle.Stop()
 	ticker := time.NewTicker(o.ProbeInterval)
 	defer ticker.Stop()
-	a.doubted = time.NewTimer(o.unprovenAfter())
-	defer a.doubted.Stop()
+	a.unprovenTimer = time.NewTimer(o.unprovenAfter())
+	defer a.unprovenTimer.Stop()
 	if o.WithoutProbe {
 		ticker.Stop()
-		a.doubted.Stop() // only the idle timeout applies
+		a.unprovenTimer.Stop() // only the idle timeout applies
 	}
 	a.grace = time.NewTimer(o.ProbeGrace)
 	a.grace.Stop()
 	defer a.grace.Stop()
 
 	for {
-		until, history, changed := w.client.pool.look(a.member)
-		if until.After(a.quarantined) {
+		until, history, changed := w.client.pool.status(a.member)
+		if until.After(a.quarantineEnd) {
 			return errQuarantined
 		}
 		if a.position.history < history {
-			return a.restored()
+			return a.restoredError()
 		}
 		select {
 		case response := <-a.stream.responses:
@@ -179,27 +179,27 @@ func (a *attachment) follow(ctx context.Context) error {
 				return err
 			}
 		case <-a.idle.C:
-			if err := a.receiveWaiting(); err != nil {
+			if err := a.drain(); err != nil {
 				return err
 			}
-			if time.Since(a.heard) >= o.IdleTimeout {
-				return &IdleTimeoutError{Where: w.where(a.member, a.heard), Idle: o.IdleTimeout}
+			if time.Since(a.lastRecv) >= o.IdleTimeout {
+				return &IdleTimeoutError{Where: w.where(a.member, a.lastRecv), Idle: o.IdleTimeout}
 			}
 		case <-ticker.C:
 			w.client.prober.start(a)
 		case p := <-a.probes:
 			if p.restored {
-				return a.restored()
+				return a.restoredError()
 			}
-			a.judge(p)
-		case <-a.doubted.C:
-			a.doubt()
+			a.evaluate(p)
+		case <-a.unprovenTimer.C:
+			a.markUnproven()
 		case <-a.grace.C:
-			if err := a.receiveWaiting(); err != nil {
+			if err := a.drain(); err != nil {
 				return err
 			}
-			if a.suspicion != nil {
-				return a.stale()
+			if a.pendingProbe != nil {
+				return a.staleError()
 			}
 		case <-changed:
 		case err := <-a.stream.ended:
@@ -210,31 +210,31 @@ func (a *attachment) follow(ctx context.Context) error {
 	}
 }
 
-// prove records that the reader was up to date at the given time. The caller holds the watch's lock.
-func (a *attachment) prove(at time.Time) {
+// markProven records that the reader was up to date at the given time. The caller holds the watch's lock.
+func (a *attachment) markProven(at time.Time) {
 	a.position.proven, a.confirmed = at, true
-	a.answered()
+	a.resetUnproven()
 }
 
-// answered records that a probe was answered. The caller holds the watch's lock.
-func (a *attachment) answered() {
+// resetUnproven records that a probe was answered. The caller holds the watch's lock.
+func (a *attachment) resetUnproven() {
 	a.unproven = false
 	if !a.watch.cfg.Options.WithoutProbe {
-		a.doubted.Reset(a.watch.cfg.Options.unprovenAfter())
+		a.unprovenTimer.Reset(a.watch.cfg.Options.unprovenAfter())
 	}
 }
 
-// doubt records that no probe has been answered for too long. The watch stays attached: if the cluster has no quorum, no member can answer
+// markUnproven records that no probe has been answered for too long. The watch stays attached: if the cluster has no quorum, no member can answer
 // a probe and no update is missed. But if the client reaches only a hung member, the others may have written while that member keeps
 // answering progress requests.
-func (a *attachment) doubt() {
+func (a *attachment) markUnproven() {
 	err := &OpError{Where: a.watch.where(a.member, a.position.proven), Op: "probe watch", Err: ErrUnproven}
 	a.watch.update(err, func(*state) { a.unproven = true })
 }
 
-// receiveWaiting drains pending responses before the reader gives up on the member. If this process was suspended for a while, its timers
+// drain drains pending responses before the reader gives up on the member. If this process was suspended for a while, its timers
 // fire even though responses are waiting, which is not the member's fault.
-func (a *attachment) receiveWaiting() error {
+func (a *attachment) drain() error {
 	for {
 		select {
 		case response := <-a.stream.responses:
@@ -249,22 +249,22 @@ func (a *attachment) receiveWaiting() error {
 
 // receive processes one response. Any response shows that the member is not silent.
 func (a *attachment) receive(response *pb.WatchResponse) error {
-	a.heard = time.Now()
-	a.mute = a.mute || response.Created && !answersProgress(response)
-	if a.mute {
+	a.lastRecv = time.Now()
+	a.noProgress = a.noProgress || response.Created && !supportsProgress(response)
+	if a.noProgress {
 		a.idle.Stop() // from now on silence means nothing
 	} else {
 		a.idle.Reset(a.watch.cfg.Options.IdleTimeout)
 	}
 	if !response.Created && (response.Canceled || response.CompactRevision != 0) {
-		return a.canceled(response)
+		return a.cancelError(response)
 	}
 	var err error
 	a.watch.update(nil, func(s *state) {
 		if !s.current(a.position) {
 			return // follow leaves the member
 		}
-		if err = s.take(a.position, response.Events); err != nil {
+		if err = s.apply(a.position, response.Events); err != nil {
 			err = &OpError{Where: a.watch.where(a.member, a.created), Op: "watch", Err: err}
 			return
 		}
@@ -274,18 +274,18 @@ func (a *attachment) receive(response *pb.WatchResponse) error {
 		}
 		if a.watch.cfg.Options.WithoutProbe {
 			// Without probes, a progress response is the best proof available.
-			a.prove(a.heard)
+			a.markProven(a.lastRecv)
 		}
-		a.clearSuspicion()
-		if progress && a.suspicion != nil && a.suspicion.brief {
+		a.clearPending()
+		if progress && a.pendingProbe != nil && a.pendingProbe.brief {
 			a.stream.progress.Reset(a.watch.cfg.Options.ProbeGrace / 5) // a follower is a little behind
 		}
 	})
 	return err
 }
 
-// canceled returns the member's reason for canceling the watch as an error.
-func (a *attachment) canceled(response *pb.WatchResponse) error {
+// cancelError returns the member's reason for canceling the watch as an error.
+func (a *attachment) cancelError(response *pb.WatchResponse) error {
 	where := a.watch.where(a.member, a.begun)
 	if response.CompactRevision != 0 {
 		return &CompactedError{Where: where, Wanted: a.position.reached, Compacted: response.CompactRevision}

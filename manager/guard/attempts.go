@@ -48,9 +48,9 @@ func (a *Attempts) Next(ctx context.Context, timeout time.Duration, call Call) e
 	}
 	switch {
 	case err == nil || IsAnswer(err):
-		a.client.pool.answered(m, header)
+		a.client.pool.markAnswered(m, header)
 	case ctx.Err() == nil:
-		a.client.pool.failed(m)
+		a.client.pool.markFailed(m)
 	}
 	if err == nil {
 		return nil
@@ -84,15 +84,15 @@ func IsAnswer(err error) bool {
 // Get reads keys, linearizably unless an option says otherwise. It tries each member once, with a timeout of [Options.RequestTimeout], and
 // returns the first response. It blocks no longer than ctx. If all fail, it returns an [*OpError] with the last member's error.
 func (c *Client) Get(ctx context.Context, key string, options ...clientv3.OpOption) (response *clientv3.GetResponse, err error) {
-	err = c.ask(ctx, "get", key, func(ctx context.Context, client *clientv3.Client) (_ *pb.ResponseHeader, err error) {
+	err = c.tryMembers(ctx, "get", key, func(ctx context.Context, client *clientv3.Client) (_ *pb.ResponseHeader, err error) {
 		response, err = clientv3.NewKVFromKVClient(pb.NewKVClient(client.ActiveConnection()), nil).Get(ctx, key, options...)
 		return (*pb.RangeResponse)(response).GetHeader(), err
 	})
 	return response, err
 }
 
-// ask tries a request once on each member, until one answers.
-func (c *Client) ask(ctx context.Context, op, key string, call Call) (err error) {
+// tryMembers tries a request once on each member, until one answers.
+func (c *Client) tryMembers(ctx context.Context, op, key string, call Call) (err error) {
 	attempts := c.Attempts(op, key)
 	for range c.Endpoints() {
 		err = attempts.Next(ctx, c.cfg.Options.RequestTimeout, call)

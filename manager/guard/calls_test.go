@@ -11,7 +11,7 @@ import (
 
 func TestCallsComeOneAtATimeAndInOrderWhoeverBringsThem(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var c calls
+		var c callbackQueue
 		var got []int64
 		block := make(chan struct{})
 		call := func(s Snapshot) {
@@ -36,11 +36,11 @@ func TestCallsComeOneAtATimeAndInOrderWhoeverBringsThem(t *testing.T) {
 
 func TestASnapshotHandedOutNeverChanges(t *testing.T) {
 	s := newScript(t)
-	s.reads(0, 10, map[string]int64{"a": 5, "b": 6})
+	s.load(0, 10, map[string]int64{"a": 5, "b": 6})
 	before := s.Snapshot()
-	s.says(0, "a", 20, 11)
-	s.says(0, "b", -1, 12)
+	s.deliver(0, "a", 20, 11)
+	s.deliver(0, "b", -1, 12)
 	require.Equal(t, "5", before.Values["/k/a"].Value)
 	require.Len(t, before.Values, 2)
-	s.shows(12, map[string]string{"a": "20"})
+	s.expect(12, map[string]string{"a": "20"})
 }

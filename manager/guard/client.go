@@ -48,7 +48,7 @@ type Client struct {
 	log    *zap.Logger
 	pool   *pool
 	prober *prober
-	work   context.Context
+	ctx    context.Context
 	cancel context.CancelFunc
 	tasks  tasks
 
@@ -77,13 +77,13 @@ func Open(cfg Config) (*Client, error) {
 	}
 	c := &Client{cfg: cfg, log: cfg.Logger, pool: newPool(cfg)}
 	c.prober = &prober{client: c}
-	c.pool.landmark = c.prober.landmark
+	c.pool.newestWrite = c.prober.newestWrite
 	if cfg.Cluster != "" {
 		c.log = c.log.With(zap.String("cluster", cfg.Cluster))
 	}
-	c.work, c.cancel = context.WithCancel(context.Background())
+	c.ctx, c.cancel = context.WithCancel(context.Background())
 	if !cfg.Options.WithoutSync {
-		c.tasks.Go(func() { c.followMembers(c.work) })
+		c.tasks.Go(func() { c.syncMembers(c.ctx) })
 	}
 	return c, nil
 }
@@ -98,7 +98,7 @@ func Open(cfg Config) (*Client, error) {
 // On a closed client, Watch returns a closed watch.
 func (c *Client) Watch(prefix string, changed func(Snapshot)) *Watch {
 	w := newWatch(c, prefix, changed)
-	ctx, cancel := context.WithCancel(c.work)
+	ctx, cancel := context.WithCancel(c.ctx)
 	w.cancel = cancel
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -13,8 +13,8 @@ type connections struct {
 	// mu guards the fields below.
 	mu   sync.Mutex
 	open map[*trackedConn]bool
-	// made counts all connections ever made.
-	made int
+	// total counts all connections ever made.
+	total int
 	// once allows only a single connection. If closed is set, new connections are closed immediately.
 	once, closed bool
 }
@@ -23,8 +23,8 @@ type connections struct {
 func (c *connections) track(raw net.Conn) net.Conn {
 	conn := &trackedConn{Conn: raw, owner: c}
 	c.mu.Lock()
-	c.made++
-	closed := c.closed || c.once && c.made > 1
+	c.total++
+	closed := c.closed || c.once && c.total > 1
 	if !closed {
 		if c.open == nil {
 			c.open = make(map[*trackedConn]bool)
@@ -42,18 +42,18 @@ func (c *connections) track(raw net.Conn) net.Conn {
 func (c *connections) count() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.made
+	return c.total
 }
 
-// spent reports whether the single allowed connection has been closed.
-func (c *connections) spent() bool {
+// exhausted reports whether the single allowed connection has been closed.
+func (c *connections) exhausted() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.once && c.made > 0 && len(c.open) == 0
+	return c.once && c.total > 0 && len(c.open) == 0
 }
 
-// cut closes all connections, and every connection that is added later.
-func (c *connections) cut() {
+// closeAll closes all connections, and every connection that is added later.
+func (c *connections) closeAll() {
 	c.mu.Lock()
 	c.closed = true
 	open := c.open

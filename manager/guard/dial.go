@@ -40,10 +40,10 @@ var connectParams = grpc.ConnectParams{
 // a request fails as soon as the connection is refused, so that the next member can be tried at once. Responses may be of any size.
 var callOptions = grpc.WithDefaultCallOptions(grpc.WaitForReady(false), grpc.MaxCallRecvMsgSize(math.MaxInt32))
 
-// Full gRPC method names. clientv3 calls authenticate to fetch a token when a client is created and before each stream.
+// Full gRPC method names. clientv3 calls Authenticate to fetch a token when a client is created and before each stream.
 const (
-	authenticate = "/etcdserverpb.Auth/Authenticate"
-	transaction  = "/etcdserverpb.KV/Txn"
+	authenticateMethod = "/etcdserverpb.Auth/Authenticate"
+	txnMethod          = "/etcdserverpb.KV/Txn"
 )
 
 // memberClient is the etcd client for one endpoint, which may still be under construction. There is one client per endpoint, so that the
@@ -53,34 +53,34 @@ type memberClient struct {
 	connections connections
 	// expected is the identity that the server must have. If it is set, the client gets only one connection.
 	expected identity
-	// loggedIn is the number of the connection on which the client got its token.
-	loggedIn atomic.Int64
+	// loginConn is the number of the connection on which the client got its token.
+	loginConn atomic.Int64
 
-	// made is closed when client and err are set.
-	made   chan struct{}
+	// ready is closed when client and err are set.
+	ready  chan struct{}
 	client *clientv3.Client
 	err    error
 }
 
-// newMemberClient prepares a client for a server with the expected identity. The caller must call make, and eventually close.
+// newMemberClient prepares a client for a server with the expected identity. The caller must call create, and eventually close.
 func newMemberClient(expected identity) *memberClient {
-	return &memberClient{expected: expected, connections: connections{once: expected != identity{}}, made: make(chan struct{})}
+	return &memberClient{expected: expected, connections: connections{once: expected != identity{}}, ready: make(chan struct{})}
 }
 
-// make creates the client. It blocks for up to Options.DialTimeout if it has to fetch a token, and for as long again if it has to verify
-// the server, which uses the newest known landmark.
-func (m *memberClient) make(ctx context.Context, cfg Config, endpoint string, known func() landmark) error {
-	defer close(m.made)
+// create creates the client. It blocks for up to Options.DialTimeout if it has to fetch a token, and for as long again if it has to
+// verify the server, which uses the newest known write.
+func (m *memberClient) create(ctx context.Context, cfg Config, endpoint string, known func() knownWrite) error {
+	defer close(m.ready)
 	if m.err = m.connect(ctx, cfg, endpoint); m.err != nil || m.expected == (identity{}) {
 		return m.err
 	}
 	ctx, cancel := context.WithTimeout(ctx, cfg.Options.DialTimeout)
 	defer cancel()
-	if m.err = m.recognize(ctx, m.client.ActiveConnection().Invoke); m.err == nil {
-		m.err = known().remembers(ctx, m.client)
+	if m.err = m.verifyIdentity(ctx, m.client.ActiveConnection().Invoke); m.err == nil {
+		m.err = known().verify(ctx, m.client)
 	}
 	if m.err != nil {
-		m.connections.cut() // so that closing does not wait for the server
+		m.connections.closeAll() // so that closing does not wait for the server
 		_ = m.client.Close()
 		m.client = nil
 	}
@@ -121,15 +121,15 @@ func (m *memberClient) login(
 	ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption,
 ) error {
 	connection := max(1, int64(m.connections.count())) // the first connection is made for the first token
-	if method != authenticate {
-		if m.loggedIn.Load() < connection {
+	if method != authenticateMethod {
+		if m.loginConn.Load() < connection {
 			return rpctypes.ErrGRPCInvalidAuthToken
 		}
 		return invoke(ctx, method, req, reply, cc, opts...)
 	}
 	// Verify the server before the password is first sent. Later the request would carry the expired token and fail.
-	if m.loggedIn.Load() < connection {
-		if err := m.recognize(ctx, func(ctx context.Context, method string, req, reply any, opts ...grpc.CallOption) error {
+	if m.loginConn.Load() < connection {
+		if err := m.verifyIdentity(ctx, func(ctx context.Context, method string, req, reply any, opts ...grpc.CallOption) error {
 			return invoke(ctx, method, req, reply, cc, opts...)
 		}); err != nil {
 			return err
@@ -137,7 +137,7 @@ func (m *memberClient) login(
 	}
 	err := invoke(ctx, method, req, reply, cc, append(opts, grpc.WaitForReady(false))...)
 	if err == nil || errors.Is(rpctypes.Error(err), rpctypes.ErrAuthNotEnabled) {
-		m.loggedIn.Store(connection)
+		m.loginConn.Store(connection)
 	}
 	return err
 }
@@ -157,8 +157,8 @@ func (c Config) credentials(endpoint string) credentials.TransportCredentials {
 	}
 }
 
-// exposed reports whether an advertised endpoint is unsafe to use: it is plaintext, while every configured endpoint uses TLS.
-func (c Config) exposed(endpoint string) bool {
+// downgradesTLS reports whether an advertised endpoint is unsafe to use: it is plaintext, while every configured endpoint uses TLS.
+func (c Config) downgradesTLS(endpoint string) bool {
 	plain := func(endpoint string) bool { return c.credentials(endpoint).Info().SecurityProtocol == "insecure" }
 	return plain(endpoint) && !slices.ContainsFunc(c.Endpoints, plain)
 }
@@ -170,12 +170,12 @@ const CloseGrace = 250 * time.Millisecond
 // close closes the client and its connections, even if it is still being created. It blocks for at most CloseGrace.
 func (m *memberClient) close() {
 	m.cancel()
-	late := time.AfterFunc(CloseGrace, m.connections.cut)
-	<-m.made
+	late := time.AfterFunc(CloseGrace, m.connections.closeAll)
+	<-m.ready
 	if m.client != nil {
 		_ = m.client.Close()
 	}
 	late.Stop()
 	// Cut even if the client closed in time: gRPC may still be closing an abandoned connection in the background.
-	m.connections.cut()
+	m.connections.closeAll()
 }

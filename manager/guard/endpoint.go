@@ -14,7 +14,7 @@ func Endpoints(raw []string) ([]string, error) {
 	seen := make(map[string]bool)
 	for _, r := range raw {
 		endpoint := strings.TrimSpace(r)
-		if reason := endpointFault(endpoint); reason != "" {
+		if reason := invalidEndpointReason(endpoint); reason != "" {
 			return nil, &EndpointError{Endpoint: r, Reason: reason}
 		}
 		if id := authority(endpoint); !seen[id] {
@@ -28,7 +28,7 @@ func Endpoints(raw []string) ([]string, error) {
 	return endpoints, nil
 }
 
-func endpointFault(endpoint string) string {
+func invalidEndpointReason(endpoint string) string {
 	if endpoint == "" {
 		return "it is empty"
 	}

@@ -61,11 +61,11 @@ func TestAnEndpointSpeaksTLSIfItsSchemeOrTheConfigSaysSo(t *testing.T) {
 
 func TestAnAdvertisedAddressGetsNoPlainTextWhereTLSIsConfigured(t *testing.T) {
 	secure := Config{TLS: &tls.Config{}, Endpoints: []string{"a:1"}}
-	require.True(t, secure.exposed("http://b:1"))
-	require.False(t, secure.exposed("https://b:1"))
+	require.True(t, secure.downgradesTLS("http://b:1"))
+	require.False(t, secure.downgradesTLS("https://b:1"))
 	secure.Endpoints = append(secure.Endpoints, "http://c:1") // the caller asks for it
-	require.False(t, secure.exposed("http://b:1"))
-	require.False(t, Config{Endpoints: []string{"a:1"}}.exposed("http://b:1"))
+	require.False(t, secure.downgradesTLS("http://b:1"))
+	require.False(t, Config{Endpoints: []string{"a:1"}}.downgradesTLS("http://b:1"))
 }
 
 func TestErrorsSayWhatTheyKnowOfThePlace(t *testing.T) {

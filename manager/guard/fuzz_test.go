@@ -21,7 +21,7 @@ func FuzzMemberList(f *testing.F) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		p := newPool(Config{Endpoints: []string{"a:1"}, Options: o, Logger: zap.NewNop(), DialOptions: nowhere()})
+		p := newPool(Config{Endpoints: []string{"a:1"}, Options: o, Logger: zap.NewNop(), DialOptions: failingDialer()})
 		defer p.close()
 		for range 2 {
 			p.merge(listOf(&pb.Member{ID: id, Name: name, ClientURLs: strings.Split(urls, "\n"), IsLearner: learner},

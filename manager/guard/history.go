@@ -9,36 +9,36 @@ import "time"
 // have been restored alone, or an address may lead to another cluster. So a watch switches to the new history only after a majority of
 // members have reported it in a row, with no member contradicting them.
 
-// doubts is the set of members whose last linearizable read showed a history different from the watch's. Watch.mu guards it.
-type doubts map[*member]bool
+// restoreVotes is the set of members whose last linearizable read showed a history different from the watch's. Watch.mu guards it.
+type restoreVotes map[*member]bool
 
-// doubt records whether a linearizable read through m showed a different history, and reports whether a majority of members have shown one.
-// A read from the same history clears all doubts. The caller holds the watch's lock.
-func (w *Watch) doubt(m *member, other bool) (believed bool) {
+// voteRestored records whether a linearizable read through m showed a different history, and reports whether a majority of members have
+// shown one. A read from the same history clears all votes. The caller holds the watch's lock.
+func (w *Watch) voteRestored(m *member, other bool) (majority bool) {
 	if !other {
-		clear(w.doubts)
+		clear(w.votes)
 		return false
 	}
-	w.doubts[m] = true
-	return w.client.pool.most(w.doubts)
+	w.votes[m] = true
+	return w.client.pool.isMajority(w.votes)
 }
 
-// most reports whether the set holds a majority of the members, ignoring lost members outside it. It must include a configured member,
+// isMajority reports whether the set holds a majority of the members, ignoring lost members outside it. It must include a configured member,
 // since only the configuration defines which cluster is meant.
-func (p *pool) most(in doubts) bool {
+func (p *pool) isMajority(votes restoreVotes) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	asked, agreed, vouched := 0, 0, false
+	voters, agreed, hasConfigured := 0, 0, false
 	for _, m := range p.members {
-		if in[m] {
+		if votes[m] {
 			agreed++
-			vouched = vouched || m.configured
+			hasConfigured = hasConfigured || m.configured
 		}
-		if in[m] || m.failures < lostAfter && !m.spare {
-			asked++
+		if votes[m] || m.failures < lostAfter && !m.spare {
+			voters++
 		}
 	}
-	return vouched && 2*agreed > asked
+	return hasConfigured && 2*agreed > voters
 }
 
 // currentHistory returns the number of the newest history that any watch of the client has found.
@@ -56,20 +56,20 @@ func (p *pool) beginHistory(after int) {
 	if p.history == after {
 		p.history++
 		for _, m := range p.members {
-			m.refusedUntil = time.Time{} // it may have been rejected for not matching the old history
+			m.retryAt = time.Time{} // it may have been rejected for not matching the old history
 		}
 		p.wake()
 	}
 }
 
-// undoubted returns the member to probe while there are doubts, or nil if there is no candidate. It picks the least recently probed member,
-// watched or not, that is neither in doubted nor lost.
-func (p *pool) undoubted(doubted doubts) *member {
+// nextVoter returns the member to probe while a restore is suspected, or nil if there is no candidate. It picks the least recently probed
+// member, watched or not, that has not voted and is not lost.
+func (p *pool) nextVoter(voted restoreVotes) *member {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	var found *member
 	for _, m := range p.members {
-		if !m.learner && !doubted[m] && m.failures < lostAfter && (found == nil || m.probedAt < found.probedAt) {
+		if !m.learner && !voted[m] && m.failures < lostAfter && (found == nil || m.probedAt < found.probedAt) {
 			found = m
 		}
 	}
@@ -80,7 +80,7 @@ func (p *pool) undoubted(doubted doubts) *member {
 	return found
 }
 
-// restored returns the error for a watch whose cluster was restored from a backup.
-func (a *attachment) restored() error {
+// restoredError returns the error for a watch whose cluster was restored from a backup.
+func (a *attachment) restoredError() error {
 	return &OpError{Where: a.watch.where(a.member, a.begun), Op: "watch", Err: ErrRevisionWentBack}
 }

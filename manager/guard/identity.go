@@ -22,42 +22,42 @@ import (
 // identity holds etcd's cluster id and member id. The zero value matches any server.
 type identity struct{ cluster, member uint64 }
 
-// strangerError means that the server at an advertised address is not the listed member.
-type strangerError struct{ why string }
+// identityError means that the server at an advertised address is not the listed member.
+type identityError struct{ reason string }
 
-func (e *strangerError) Error() string {
-	return "another server answers at the advertised address: " + e.why
+func (e *identityError) Error() string {
+	return "another server answers at the advertised address: " + e.reason
 }
 
 // invoker makes a unary request on a connection, as [grpc.ClientConn.Invoke] does.
 type invoker func(ctx context.Context, method string, req, reply any, options ...grpc.CallOption) error
 
-// recognize asks a server for its ids, and fails if they are not the expected ones. Any member answers an empty transaction locally and
+// verifyIdentity asks a server for its ids, and fails if they are not the expected ones. Any member answers an empty transaction locally and
 // without a login.
-func (m *memberClient) recognize(ctx context.Context, invoke invoker) error {
+func (m *memberClient) verifyIdentity(ctx context.Context, invoke invoker) error {
 	if m.expected == (identity{}) {
 		return nil
 	}
 	var reply pb.TxnResponse
-	if err := invoke(ctx, transaction, &pb.TxnRequest{}, &reply); err != nil {
+	if err := invoke(ctx, txnMethod, &pb.TxnRequest{}, &reply); err != nil {
 		return fmt.Errorf("identify server: %w", err)
 	}
 	if is := (identity{reply.Header.GetClusterId(), reply.Header.GetMemberId()}); is != m.expected {
-		return &strangerError{fmt.Sprintf("it is member %x of cluster %x, not member %x of cluster %x",
+		return &identityError{fmt.Sprintf("it is member %x of cluster %x, not member %x of cluster %x",
 			is.member, is.cluster, m.expected.member, m.expected.cluster)}
 	}
 	return nil
 }
 
-// landmark is a write that every member of a cluster knows, unless it is compacted. The zero value means no landmark.
-type landmark struct {
+// knownWrite is a write that every member of a cluster has, unless it is compacted. The zero value means none.
+type knownWrite struct {
 	key, value string
 	revision   int64
 }
 
-// remembers reads the landmark from a server, and fails if the server has a different history. Two cases prove nothing: a server that has
-// not reached the revision yields an ordinary error, and a server that has compacted it is accepted, since a retry would not help.
-func (l landmark) remembers(ctx context.Context, client *clientv3.Client) error {
+// verify reads the write from a server, and fails if the server has a different history. Two cases prove nothing: a server that has not
+// reached the revision yields an ordinary error, and a server that has compacted it is accepted, since a retry would not help.
+func (l knownWrite) verify(ctx context.Context, client *clientv3.Client) error {
 	if l.revision == 0 {
 		return nil
 	}
@@ -69,7 +69,7 @@ func (l landmark) remembers(ctx context.Context, client *clientv3.Client) error 
 	case err != nil:
 		return fmt.Errorf("read a known key: %w", err)
 	case len(resp.Kvs) != 1 || resp.Kvs[0].ModRevision != l.revision || string(resp.Kvs[0].Value) != l.value:
-		return &strangerError{fmt.Sprintf("it does not have the value written to %q at revision %d", l.key, l.revision)}
+		return &identityError{fmt.Sprintf("it does not have the value written to %q at revision %d", l.key, l.revision)}
 	}
 	return nil
 }

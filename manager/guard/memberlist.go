@@ -12,15 +12,15 @@ import (
 	"go.uber.org/zap"
 )
 
-// followMembers updates the pool's endpoints from the member list until ctx ends. When a different server answers for a listed member, it
+// syncMembers updates the pool's endpoints from the member list until ctx ends. When a different server answers for a listed member, it
 // reads the list at once, since the member may have been replaced.
-func (c *Client) followMembers(ctx context.Context) {
+func (c *Client) syncMembers(ctx context.Context) {
 	o := c.cfg.Options
 	retry := Backoff{Base: o.BackoffBase, Limit: o.BackoffCap, Rand: c.cfg.Rand}
 	for ctx.Err() == nil {
 		wait := o.SyncInterval
 		var list *pb.MemberListResponse
-		err := c.ask(ctx, "list members", "", func(ctx context.Context, client *clientv3.Client) (_ *pb.ResponseHeader, err error) {
+		err := c.tryMembers(ctx, "list members", "", func(ctx context.Context, client *clientv3.Client) (_ *pb.ResponseHeader, err error) {
 			list, err = pb.NewClusterClient(client.ActiveConnection()).MemberList(ctx, &pb.MemberListRequest{Linearizable: true})
 			return list.GetHeader(), err
 		})
@@ -28,9 +28,9 @@ func (c *Client) followMembers(ctx context.Context) {
 		case err == nil:
 			c.pool.merge(list)
 			retry.Reset()
-			c.prober.listed(nil)
+			c.prober.setListError(nil)
 		case IsAnswer(err): // with authentication, etcd 3.5.28 and 3.6.9 list the members for administrators only
-			c.prober.listed(fmt.Errorf("cannot discover other members, so configure the endpoints of all "+
+			c.prober.setListError(fmt.Errorf("cannot discover other members, so configure the endpoints of all "+
 				"members and set Options.WithoutSync: %w", err))
 		default:
 			wait = min(wait, retry.Next())
@@ -38,21 +38,21 @@ func (c *Client) followMembers(ctx context.Context) {
 		again := time.NewTimer(wait)
 		select {
 		case <-again.C:
-		case <-c.pool.strangers:
+		case <-c.pool.resync:
 		case <-ctx.Done():
 		}
 		again.Stop()
 	}
 }
 
-// listed records why the cluster refuses to list its members, or nil if it lists them. Each watch is told of a refusal once, including
+// setListError records why the cluster refuses to list its members, or nil if it lists them. Each watch reports a refusal once, including
 // watches started later.
-func (p *prober) listed(refusal error) {
+func (p *prober) setListError(refusal error) {
 	p.mu.Lock()
-	told, watches := p.refusal != nil, slices.Clone(p.watches)
-	p.refusal = refusal
+	reported, watches := p.listErr != nil, slices.Clone(p.watches)
+	p.listErr = refusal
 	p.mu.Unlock()
-	if refusal == nil || told {
+	if refusal == nil || reported {
 		return
 	}
 	p.client.log.Warn("cluster does not list its members", zap.Error(refusal))
@@ -70,23 +70,23 @@ func (p *pool) merge(list *pb.MemberListResponse) {
 		return
 	}
 	listed := make(map[*member]bool)
-	for _, one := range list.Members {
+	for _, entry := range list.Members {
 		// A member without a name has not started yet. An entry without ids is a proxy listing itself, and cannot be verified.
-		who := identity{list.Header.GetClusterId(), one.ID}
-		if one.Name == "" || who.cluster == 0 || who.member == 0 {
+		id := identity{list.Header.GetClusterId(), entry.ID}
+		if entry.Name == "" || id.cluster == 0 || id.member == 0 {
 			continue
 		}
-		for _, endpoint := range one.ClientURLs {
+		for _, endpoint := range entry.ClientURLs {
 			known := slices.IndexFunc(p.members, func(m *member) bool {
-				return authority(m.endpoint) == authority(endpoint) && (m.configured || m.expected == who)
+				return authority(m.endpoint) == authority(endpoint) && (m.configured || m.expected == id)
 			})
 			// A learner serves neither watches nor linearizable reads until it is promoted. A configured learner stays as a last resort.
 			switch {
 			case known >= 0:
-				p.members[known].id, p.members[known].learner = one.ID, one.IsLearner
-				listed[p.members[known]] = !one.IsLearner
-			case !one.IsLearner && !p.cfg.exposed(endpoint):
-				found := &member{endpoint: endpoint, id: one.ID, expected: who}
+				p.members[known].id, p.members[known].learner = entry.ID, entry.IsLearner
+				listed[p.members[known]] = !entry.IsLearner
+			case !entry.IsLearner && !p.cfg.downgradesTLS(endpoint):
+				found := &member{endpoint: endpoint, id: entry.ID, expected: id}
 				p.members = append(p.members, found)
 				listed[found] = true
 			}

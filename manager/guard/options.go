@@ -68,7 +68,7 @@ type Options struct {
 // Complete returns the options with defaults for zero fields, or an error that lists every problem with them.
 func (o Options) Complete() (Options, error) {
 	var errs []error
-	refuse := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
+	errorf := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
 	for _, d := range []struct {
 		name   string
 		field  *time.Duration
@@ -94,21 +94,21 @@ func (o Options) Complete() (Options, error) {
 			*d.field = d.preset
 		}
 		if *d.field < 0 {
-			refuse("%s is negative: %v", d.name, *d.field)
+			errorf("%s is negative: %v", d.name, *d.field)
 		}
 	}
 	if o.Escalation == 0 {
 		o.Escalation = 1
 	}
 	if o.ProgressInterval >= o.IdleTimeout {
-		refuse("progress interval %v must be shorter than idle timeout %v, or a healthy watch looks silent",
+		errorf("progress interval %v must be shorter than idle timeout %v, or a healthy watch looks silent",
 			o.ProgressInterval, o.IdleTimeout)
 	}
 	if o.Escalation < 1 {
-		refuse("escalation must be at least 1, not %d", o.Escalation)
+		errorf("escalation must be at least 1, not %d", o.Escalation)
 	}
 	if o.BackoffBase > o.BackoffCap {
-		refuse("backoff base %v must not exceed backoff cap %v", o.BackoffBase, o.BackoffCap)
+		errorf("backoff base %v must not exceed backoff cap %v", o.BackoffBase, o.BackoffCap)
 	}
 	return o, errors.Join(errs...)
 }
@@ -123,9 +123,9 @@ func (o Options) compareEvery(keys int) time.Duration {
 }
 
 // unprovenAfter returns how long after the last answered probe a watch becomes unproven. It includes the wait until the next probe is due.
-func (o Options) unprovenAfter() time.Duration { return o.ProbeInterval + o.silence() }
+func (o Options) unprovenAfter() time.Duration { return o.ProbeInterval + o.maxSilence() }
 
-// silence returns how long to tolerate getting no response: the limit for a watch or for a connection, whichever is shorter.
-func (o Options) silence() time.Duration {
+// maxSilence returns how long to tolerate getting no response: the limit for a watch or for a connection, whichever is shorter.
+func (o Options) maxSilence() time.Duration {
 	return min(o.IdleTimeout, o.KeepAliveTime+o.KeepAliveTimeout)
 }

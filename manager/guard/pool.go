@@ -24,10 +24,10 @@ type member struct {
 	id uint64
 	// expected is the identity that the server at a discovered endpoint must have; see identity.go.
 	expected identity
-	// client is nil until it is needed. refusal is why the last attempt to create it failed; the next attempt waits until refusedUntil.
-	client       *memberClient
-	refusal      error
-	refusedUntil time.Time
+	// client is nil until it is needed. dialErr is why the last attempt to create it failed; the next attempt waits until retryAt.
+	client  *memberClient
+	dialErr error
+	retryAt time.Time
 	// spare marks a redialed endpoint that has not led to a different member yet. Only probes use it.
 	spare bool
 	// learner is set from the member list. A learner refuses watches and linearizable reads until it is promoted.
@@ -50,10 +50,10 @@ type pool struct {
 	cfg Config
 	// tasks are the goroutines that create and close clients.
 	tasks tasks
-	// strangers is signaled when a different server answers for a listed member.
-	strangers chan struct{}
-	// landmark returns the newest known write.
-	landmark func() landmark
+	// resync is signaled when a different server answers for a listed member.
+	resync chan struct{}
+	// newestWrite returns the newest known write.
+	newestWrite func() knownWrite
 
 	// mu guards the fields below, and the mutable fields of each member.
 	mu       sync.Mutex
@@ -71,7 +71,7 @@ type pool struct {
 // newPool creates a pool with the configured endpoints.
 func newPool(cfg Config) *pool {
 	p := &pool{
-		cfg: cfg, landmark: func() landmark { return landmark{} }, strangers: make(chan struct{}, 1), changed: make(chan struct{}),
+		cfg: cfg, newestWrite: func() knownWrite { return knownWrite{} }, resync: make(chan struct{}, 1), changed: make(chan struct{}),
 	}
 	for _, endpoint := range cfg.Endpoints {
 		p.members = append(p.members, &member{endpoint: endpoint, configured: true})
@@ -166,7 +166,7 @@ func (p *pool) redial(m *member) *member {
 	if now.Before(p.redialAfter) {
 		return m
 	}
-	p.redialAfter = now.Add(p.cfg.Options.silence() / 2)
+	p.redialAfter = now.Add(p.cfg.Options.maxSilence() / 2)
 	again := &member{endpoint: m.endpoint, configured: true, spare: true}
 	p.members = append(slices.DeleteFunc(slices.Clone(p.members), func(other *member) bool {
 		if other.spare {
@@ -190,55 +190,55 @@ func (p *pool) client(ctx context.Context, m *member) (*clientv3.Client, error) 
 		p.mu.Unlock()
 		return nil, errDropped
 	}
-	if m.client != nil && m.client.connections.spent() {
+	if m.client != nil && m.client.connections.exhausted() {
 		p.disconnect(m)
 	}
 	c := m.client
-	if c == nil && time.Now().Before(m.refusedUntil) {
+	if c == nil && time.Now().Before(m.retryAt) {
 		defer p.mu.Unlock()
-		return nil, m.refusal
+		return nil, m.dialErr
 	}
 	if c == nil {
 		c = newMemberClient(m.expected)
-		var making context.Context
-		making, c.cancel = context.WithCancel(context.Background())
+		var createCtx context.Context
+		createCtx, c.cancel = context.WithCancel(context.Background())
 		m.client = c
 		begun := time.Now()
 		p.tasks.Go(func() {
-			if c.make(making, p.cfg, m.endpoint, p.landmark) != nil {
-				p.forget(m, c, begun)
+			if c.create(createCtx, p.cfg, m.endpoint, p.newestWrite) != nil {
+				p.dropClient(m, c, begun)
 			}
 		})
 	}
 	p.mu.Unlock()
 	select {
-	case <-c.made:
+	case <-c.ready:
 		return c.client, c.err
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
 }
 
-// forget drops a client that could not be created, so that a later call to client tries again. begun is when the attempt started.
-func (p *pool) forget(m *member, c *memberClient, begun time.Time) {
+// dropClient drops a client that could not be created, so that a later call to client tries again. begun is when the attempt started.
+func (p *pool) dropClient(m *member, c *memberClient, begun time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if m.client == c {
-		m.client, m.refusal, m.refusedUntil = nil, c.err, begun.Add(connectParams.Backoff.BaseDelay)
-		if errors.As(c.err, new(*strangerError)) {
-			m.refusedUntil = begun.Add(p.cfg.Options.SyncInterval) // unless a different member is listed there first
+		m.client, m.dialErr, m.retryAt = nil, c.err, begun.Add(connectParams.Backoff.BaseDelay)
+		if errors.As(c.err, new(*identityError)) {
+			m.retryAt = begun.Add(p.cfg.Options.SyncInterval) // unless a different member is listed there first
 			select {
-			case p.strangers <- struct{}{}:
+			case p.resync <- struct{}{}:
 			default: // the member list is about to be read
 			}
 		}
 	}
 	c.cancel()
-	c.connections.cut()
+	c.connections.closeAll()
 }
 
-// answered records that a member answered, and its id from the header.
-func (p *pool) answered(m *member, header *pb.ResponseHeader) {
+// markAnswered records that a member answered, and its id from the header.
+func (p *pool) markAnswered(m *member, header *pb.ResponseHeader) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	m.failedAt, m.failures = 0, 0
@@ -250,7 +250,7 @@ func (p *pool) answered(m *member, header *pb.ResponseHeader) {
 	})
 }
 
-func (p *pool) failed(m *member) {
+func (p *pool) markFailed(m *member) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.sequence++
@@ -290,9 +290,9 @@ func (p *pool) quarantined() (n int) {
 	return n
 }
 
-// look returns the end of a member's quarantine, the number of the newest history, and a channel that is closed when either may have
+// status returns the end of a member's quarantine, the number of the newest history, and a channel that is closed when either may have
 // changed. A watch compares the end of the quarantine with the value it saw when it attached.
-func (p *pool) look(m *member) (quarantinedUntil time.Time, history int, changed <-chan struct{}) {
+func (p *pool) status(m *member) (quarantinedUntil time.Time, history int, changed <-chan struct{}) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return m.quarantinedUntil, p.history, p.changed

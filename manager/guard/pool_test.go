@@ -26,8 +26,8 @@ func listOf(members ...*pb.Member) *pb.MemberListResponse {
 	return &pb.MemberListResponse{Header: &pb.ResponseHeader{ClusterId: 1}, Members: members}
 }
 
-// nowhere makes every connection fail.
-func nowhere() []grpc.DialOption {
+// failingDialer makes every connection fail.
+func failingDialer() []grpc.DialOption {
 	return []grpc.DialOption{grpc.WithContextDialer(func(context.Context, string) (net.Conn,
 		error,
 	) {
@@ -41,12 +41,12 @@ func TestARoundVisitsEveryMemberOnceInOrder(t *testing.T) {
 	for _, want := range m {
 		got := p.pick(tried, nil)
 		require.Same(t, want, got)
-		p.failed(got)
+		p.markFailed(got)
 		tried[got] = true
 	}
 	require.Nil(t, p.pick(tried, nil))
 	require.Same(t, m[0], p.pick(nil, nil), "of all that failed the one that failed first")
-	p.answered(m[2], nil)
+	p.markAnswered(m[2], nil)
 	require.Same(t, m[2], p.pick(nil, nil))
 }
 
@@ -61,7 +61,7 @@ func TestQuarantineIsAPreferenceAndEnds(t *testing.T) {
 		require.Same(t, m[0], p.pick(nil, nil), "the one that leaves quarantine first")
 		time.Sleep(29 * time.Second)
 		require.Same(t, m[0], p.pick(nil, nil))
-		p.failed(m[0])
+		p.markFailed(m[0])
 		require.Same(t, m[0], p.pick(nil, nil), "the other is still in quarantine")
 		time.Sleep(time.Second)
 		require.Same(t, m[1], p.pick(nil, nil))
@@ -70,10 +70,10 @@ func TestQuarantineIsAPreferenceAndEnds(t *testing.T) {
 
 func TestQuarantineWakesWatchesAndMeetsEveryNameOfAMember(t *testing.T) {
 	p, m := poolOf("service", "a", "b")
-	p.answered(m[0], &pb.ResponseHeader{MemberId: 1})
-	p.answered(m[1], &pb.ResponseHeader{MemberId: 1})
-	p.answered(m[2], &pb.ResponseHeader{MemberId: 2})
-	_, _, woken := p.look(m[1])
+	p.markAnswered(m[0], &pb.ResponseHeader{MemberId: 1})
+	p.markAnswered(m[1], &pb.ResponseHeader{MemberId: 1})
+	p.markAnswered(m[2], &pb.ResponseHeader{MemberId: 2})
+	_, _, woken := p.status(m[1])
 	p.quarantine(m[0])
 	select {
 	case <-woken:
@@ -81,25 +81,25 @@ func TestQuarantineWakesWatchesAndMeetsEveryNameOfAMember(t *testing.T) {
 		require.Fail(t, "no watch was woken")
 	}
 	require.Same(t, m[2], p.pick(nil, nil))
-	until, _, _ := p.look(m[1])
+	until, _, _ := p.status(m[1])
 	require.False(t, until.IsZero())
 }
 
 func TestWitnessesRotateAndAreNeverTheWatchedMemberIfThereIsAnother(t *testing.T) {
 	p, m := poolOf("a", "b", "c", "also-a")
-	p.answered(m[0], &pb.ResponseHeader{MemberId: 1})
-	p.answered(m[3], &pb.ResponseHeader{MemberId: 1})
+	p.markAnswered(m[0], &pb.ResponseHeader{MemberId: 1})
+	p.markAnswered(m[3], &pb.ResponseHeader{MemberId: 1})
 	require.Same(t, m[1], p.witness(false, m[0]))
 	require.Same(t, m[2], p.witness(false, m[0]))
 	require.Same(t, m[1], p.witness(false, m[0]))
-	p.failed(m[2])
+	p.markFailed(m[2])
 	require.Same(t, m[1], p.witness(false, m[0]), "one that failed is asked only when there is no other")
-	p.failed(m[1])
+	p.markFailed(m[1])
 	require.Same(t, m[2], p.witness(false, m[0]))
 	p.quarantine(m[1])
-	p.failed(m[2])
+	p.markFailed(m[2])
 	require.Same(t, m[1], p.witness(false, m[0]), "if all failed, one in quarantine has its turn too")
-	p.failed(m[1])
+	p.markFailed(m[1])
 	require.Same(t, m[2], p.witness(false, m[0]))
 
 	alone, only := poolOf("a")
@@ -133,7 +133,7 @@ func TestTheMemberListAddsAdvertisedEndpointsOnceAndKeepsConfiguredOnes(t *testi
 func TestAMemberThatLeftTheListHasNoClientAnyMore(t *testing.T) {
 	o, err := Options{}.Complete()
 	require.NoError(t, err)
-	p := newPool(Config{Endpoints: []string{"a:1"}, Options: o, Logger: zap.NewNop(), DialOptions: nowhere()})
+	p := newPool(Config{Endpoints: []string{"a:1"}, Options: o, Logger: zap.NewNop(), DialOptions: failingDialer()})
 	p.merge(listOf(&pb.Member{ID: 2, Name: "b", ClientURLs: []string{"http://b:1"}}))
 	left := p.members[1]
 	_, err = p.client(t.Context(), left)
@@ -152,9 +152,9 @@ func TestAWitnessInQuarantineIsAskedBeforeOneThatFailed(t *testing.T) {
 		p.quarantine(m[1])
 		require.Same(t, m[2], p.witness(false, m[0]))
 		require.Same(t, m[2], p.witness(false, m[0]), "as long as it answers")
-		p.failed(m[2])
+		p.markFailed(m[2])
 		require.Same(t, m[1], p.witness(false, m[0]), "a watch on it was stale, a read through it may be answered")
-		p.failed(m[1])
+		p.markFailed(m[1])
 		require.Same(t, m[2], p.witness(false, m[0]), "both failed")
 	})
 }

@@ -31,26 +31,26 @@ type prober struct {
 	// mu guards the watches that have not ended. It may be held when a watch's lock is taken, but not the other way round.
 	mu      sync.Mutex
 	watches []*Watch
-	// refusal is why the cluster does not list its members; see listed.
-	refusal error
+	// listErr is why the cluster does not list its members; see setListError.
+	listErr error
 }
 
-// question is the part of a read that concerns one watch.
-type question struct {
+// query is the part of a read that concerns one watch.
+type query struct {
 	watch *Watch
 	// history is the watch's history when the read began. since is the lowest revision that an attached reader had reached.
 	history int
 	since   int64
 	// keys is how many keys the watch has.
 	keys int
-	// asked has an entry for each attached reader. answer is valid unless err is set.
-	asked  []probe
-	answer answer
+	// probes has an entry for each attached reader. result is valid unless err is set.
+	probes []probe
+	result result
 	err    error
 }
 
-// answer is the result of a read for one watch.
-type answer struct {
+// result is the outcome of a read for one watch.
+type result struct {
 	begun time.Time
 	// brief marks a single-key read, which reveals only the revision (at).
 	brief bool
@@ -63,7 +63,7 @@ type answer struct {
 
 // probe is the result of a read for one reader.
 type probe struct {
-	answer
+	result
 	attachment *attachment
 	witness    *member
 	// since is the revision that the reader had reached when the read began.
@@ -76,10 +76,10 @@ func (p *prober) add(w *Watch) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.watches = append(p.watches, w)
-	if p.refusal != nil {
+	if p.listErr != nil {
 		first := w.Snapshot()
-		first.Err = p.refusal
-		w.shown.Store(&first)
+		first.Err = p.listErr
+		w.published.Store(&first)
 	}
 }
 
@@ -89,8 +89,8 @@ func (p *prober) remove(w *Watch) {
 	p.watches = slices.DeleteFunc(p.watches, func(other *Watch) bool { return other == w })
 }
 
-// landmark returns the newest write that any watch has seen in the client's current history.
-func (p *prober) landmark() (newest landmark) {
+// newestWrite returns the newest write that any watch has seen in the client's current history.
+func (p *prober) newestWrite() (newest knownWrite) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	history := p.client.pool.currentHistory()
@@ -110,116 +110,116 @@ func (p *prober) start(a *attachment) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now := time.Now()
-	first := a.watch.question(now, nil)
+	first := a.watch.newQuery(now, nil)
 	if first == nil {
 		return
 	}
-	questions, keys := []*question{first}, first.keys
+	queries, keys := []*query{first}, first.keys
 	for _, w := range p.watches {
-		if q := w.question(now, first); q != nil {
-			questions = append(questions, q)
+		if q := w.newQuery(now, first); q != nil {
+			queries = append(queries, q)
 			keys += q.keys
 		}
 	}
 	timeout, every := p.client.cfg.Options.ProbeTimeout, p.client.cfg.Options.compareEvery(keys)
-	for _, q := range questions {
-		q.answer.brief = !slices.ContainsFunc(q.asked, func(of probe) bool { return now.Sub(of.attachment.compared) >= every })
-		if q.answer.brief {
+	for _, q := range queries {
+		q.result.brief = !slices.ContainsFunc(q.probes, func(pr probe) bool { return now.Sub(pr.attachment.comparedAt) >= every })
+		if q.result.brief {
 			continue
 		}
-		for _, of := range q.asked {
-			of.attachment.compared = now
+		for _, pr := range q.probes {
+			pr.attachment.comparedAt = now
 		}
 		if every > 0 {
 			timeout = max(timeout, p.client.cfg.Options.RequestTimeout) // the same as for a snapshot of that many keys
 		}
 	}
 	witness := a.watch.witness(first.members())
-	p.client.tasks.Go(func() { p.read(witness, timeout, questions) })
+	p.client.tasks.Go(func() { p.read(witness, timeout, queries) })
 }
 
-// question captures the progress of the watch's readers for a read that begins now. It returns nil if no read is due, or if other is for
+// newQuery captures the progress of the watch's readers for a read that begins now. It returns nil if no read is due, or if other is for
 // different members, since the two could not share a witness.
-func (w *Watch) question(now time.Time, other *question) *question {
+func (w *Watch) newQuery(now time.Time, other *query) *query {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.asking || now.Sub(w.asked) < w.cfg.Options.ProbeInterval {
+	if w.probing || now.Sub(w.probedAt) < w.cfg.Options.ProbeInterval {
 		return nil
 	}
-	q := &question{watch: w, history: w.state.history, since: math.MaxInt64, keys: len(w.state.ahead.values), answer: answer{begun: now}}
+	q := &query{watch: w, history: w.state.history, since: math.MaxInt64, keys: len(w.state.ahead.values), result: result{begun: now}}
 	for _, p := range w.state.positions {
 		if p.attached != nil && w.state.current(p) {
-			q.asked = append(q.asked, probe{attachment: p.attached, since: p.reached})
+			q.probes = append(q.probes, probe{attachment: p.attached, since: p.reached})
 			q.since = min(q.since, p.reached)
 		}
 	}
-	if len(q.asked) == 0 || other != nil && !q.sameMembers(other) {
+	if len(q.probes) == 0 || other != nil && !q.sameMembers(other) {
 		return nil
 	}
-	w.asked, w.asking = now, true
+	w.probedAt, w.probing = now, true
 	return q
 }
 
-func (q *question) members() (watched []*member) {
-	for _, of := range q.asked {
-		watched = append(watched, of.attachment.member)
+func (q *query) members() (watched []*member) {
+	for _, pr := range q.probes {
+		watched = append(watched, pr.attachment.member)
 	}
 	return watched
 }
 
-func (q *question) sameMembers(other *question) bool {
+func (q *query) sameMembers(other *query) bool {
 	mine, theirs := q.members(), other.members()
 	return len(mine) == len(theirs) && !slices.ContainsFunc(mine, func(m *member) bool { return !slices.Contains(theirs, m) })
 }
 
-// witness returns the member to ask. While there are doubts about the watch's history, every member has to be asked, the watched ones too.
+// witness returns the member to probe. While a restore is suspected, every member has to be probed, the watched ones too.
 func (w *Watch) witness(watched []*member) *member {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if len(w.doubts) > 0 {
-		if m := w.client.pool.undoubted(w.doubts); m != nil {
+	if len(w.votes) > 0 {
+		if m := w.client.pool.nextVoter(w.votes); m != nil {
 			return m
 		}
 	}
-	return w.client.pool.witness(time.Since(w.Snapshot().Proven) > w.cfg.Options.silence()/2, watched...)
+	return w.client.pool.witness(time.Since(w.Snapshot().Proven) > w.cfg.Options.maxSilence()/2, watched...)
 }
 
 // read queries the witness and passes the results to the attachments.
-func (p *prober) read(witness *member, timeout time.Duration, questions []*question) {
-	ctx, cancel := context.WithTimeout(p.client.work, timeout)
+func (p *prober) read(witness *member, timeout time.Duration, queries []*query) {
+	ctx, cancel := context.WithTimeout(p.client.ctx, timeout)
 	defer cancel()
-	for some := range slices.Chunk(questions, maxProbed) {
-		p.ask(ctx, witness, some)
-		if len(some) > 1 && IsAnswer(some[0].err) {
+	for batch := range slices.Chunk(queries, maxProbed) {
+		p.send(ctx, witness, batch)
+		if len(batch) > 1 && IsAnswer(batch[0].err) {
 			// etcd rejected the whole transaction, perhaps because the user may no longer read one prefix. Probe the watches separately, so
 			// that the others are still checked.
-			for one := range slices.Chunk(some, 1) {
-				p.ask(ctx, witness, one)
+			for one := range slices.Chunk(batch, 1) {
+				p.send(ctx, witness, one)
 			}
 		}
 	}
-	if !slices.ContainsFunc(questions, func(q *question) bool { return q.err == nil }) && p.client.work.Err() == nil {
-		p.client.cfg.Stats.probed(ProbeUnanswered)
-		p.client.pool.failed(witness)
-		where := Where{Cluster: p.client.cfg.Cluster, Endpoint: witness.endpoint, Elapsed: time.Since(questions[0].answer.begun)}
-		p.client.log.Debug("probe was not answered", where.Fields(zap.Error(questions[0].err))...)
+	if !slices.ContainsFunc(queries, func(q *query) bool { return q.err == nil }) && p.client.ctx.Err() == nil {
+		p.client.cfg.Stats.countProbe(ProbeUnanswered)
+		p.client.pool.markFailed(witness)
+		where := Where{Cluster: p.client.cfg.Cluster, Endpoint: witness.endpoint, Elapsed: time.Since(queries[0].result.begun)}
+		p.client.log.Debug("probe was not answered", where.Fields(zap.Error(queries[0].err))...)
 	}
 	outcomes := make(map[string]bool)
-	for _, q := range questions {
-		outcomes[q.conclude(witness)] = true
+	for _, q := range queries {
+		outcomes[q.finish(witness)] = true
 	}
 	for _, outcome := range []string{ProbePast, ProbeNewer, ProbeComplete} {
 		if outcomes[outcome] {
-			p.client.cfg.Stats.probed(outcome)
+			p.client.cfg.Stats.countProbe(outcome)
 			return
 		}
 	}
 }
 
-// ask reads through the witness: one read-only transaction, which etcd answers at one revision.
-func (p *prober) ask(ctx context.Context, witness *member, questions []*question) {
+// send reads through the witness: one read-only transaction, which etcd answers at one revision.
+func (p *prober) send(ctx context.Context, witness *member, queries []*query) {
 	txn := &pb.TxnRequest{}
-	for _, q := range questions {
+	for _, q := range queries {
 		txn.Success = append(txn.Success, &pb.RequestOp{Request: &pb.RequestOp_RequestRange{RequestRange: q.request()}})
 	}
 	var resp *pb.TxnResponse
@@ -228,23 +228,23 @@ func (p *prober) ask(ctx context.Context, witness *member, questions []*question
 		resp, err = pb.NewKVClient(client.ActiveConnection()).Txn(ctx, txn)
 	}
 	if err == nil {
-		p.client.pool.answered(witness, resp.Header)
+		p.client.pool.markAnswered(witness, resp.Header)
 	}
-	for i, q := range questions {
+	for i, q := range queries {
 		if q.err = err; err != nil {
 			continue
 		}
 		found := resp.Responses[i].GetResponseRange()
-		q.answer.at, q.answer.count, q.answer.clusterID = resp.Header.Revision, found.Count, resp.Header.GetClusterId()
+		q.result.at, q.result.count, q.result.clusterID = resp.Header.Revision, found.Count, resp.Header.GetClusterId()
 		if len(found.Kvs) > 0 {
-			q.answer.newest = found.Kvs[0].ModRevision
+			q.result.newest = found.Kvs[0].ModRevision
 		}
 	}
 }
 
-func (q *question) request() *pb.RangeRequest {
+func (q *query) request() *pb.RangeRequest {
 	key, end := keysUnder(q.watch.prefix)
-	if q.answer.brief {
+	if q.result.brief {
 		return &pb.RangeRequest{Key: key, KeysOnly: true}
 	}
 	return &pb.RangeRequest{
@@ -257,12 +257,12 @@ func (q *question) request() *pb.RangeRequest {
 	}
 }
 
-// conclude passes the result to the watch's remaining attachments, and returns the probe's outcome.
-func (q *question) conclude(witness *member) (outcome string) {
+// finish passes the result to the watch's remaining attachments, and returns the probe's outcome.
+func (q *query) finish(witness *member) (outcome string) {
 	w := q.watch
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.asking = false
+	w.probing = false
 	switch {
 	case q.err != nil:
 		return ProbeUnanswered
@@ -270,18 +270,18 @@ func (q *question) conclude(witness *member) (outcome string) {
 		return ProbeComplete // the watch has since moved to a new history
 	}
 	outcome = ProbeComplete
-	other := w.state.foreign(q.answer.clusterID) || slices.ContainsFunc(q.asked, func(of probe) bool { return q.answer.at < of.since })
-	restored := w.doubt(witness, other)
+	other := w.state.foreign(q.result.clusterID) || slices.ContainsFunc(q.probes, func(pr probe) bool { return q.result.at < pr.since })
+	restored := w.voteRestored(witness, other)
 	if other {
 		outcome = ProbePast
 		w.log.Warn("probe returned an old revision or a different cluster",
-			w.where(witness, q.answer.begun).Fields(zap.Int64("revision", q.answer.at))...)
+			w.where(witness, q.result.begun).Fields(zap.Int64("revision", q.result.at))...)
 	}
-	for _, own := range q.asked {
+	for _, own := range q.probes {
 		if own.attachment.position.attached != own.attachment || other && !restored {
 			continue
 		}
-		own.answer, own.witness, own.restored = q.answer, witness, restored
+		own.result, own.witness, own.restored = q.result, witness, restored
 		if own.newest <= own.since {
 			own.newest = 0
 		}
@@ -297,22 +297,21 @@ func (q *question) conclude(witness *member) (outcome string) {
 	return outcome
 }
 
-// judge evaluates a probe: either the reader has delivered everything, or it is suspected and has the grace period to deliver
-// the rest.
-func (a *attachment) judge(p probe) {
+// evaluate checks a probe: either the reader has delivered everything, or it has the grace period to deliver the rest.
+func (a *attachment) evaluate(p probe) {
 	a.watch.update(nil, func(s *state) {
 		switch {
 		case !s.current(a.position):
 			// follow leaves the member.
 		case a.delivered(p):
-			a.prove(p.begun)
+			a.markProven(p.begun)
 			if a.position.reached == p.since && !p.brief {
 				a.position.reached = p.at // nothing has happened in between
 			}
-		case p.brief && a.mute:
-			a.answered() // the next comparison will show what the watch has delivered
-		case a.suspicion == nil:
-			a.suspicion = &p
+		case p.brief && a.noProgress:
+			a.resetUnproven() // the next comparison will show what the watch has delivered
+		case a.pendingProbe == nil:
+			a.pendingProbe = &p
 			grace := a.watch.cfg.Options.ProbeGrace
 			if p.brief {
 				grace *= 2 // for the request and the response
@@ -351,17 +350,17 @@ func (a *attachment) delivered(p probe) bool {
 	return old == p.count
 }
 
-// clearSuspicion drops the suspicion if the reader has now delivered what the probe showed. The caller holds the watch's lock.
-func (a *attachment) clearSuspicion() {
-	if a.suspicion != nil && a.delivered(*a.suspicion) {
-		a.prove(a.suspicion.begun)
-		a.suspicion = nil
+// clearPending drops the pending probe if the reader has now delivered what it showed. The caller holds the watch's lock.
+func (a *attachment) clearPending() {
+	if a.pendingProbe != nil && a.delivered(*a.pendingProbe) {
+		a.markProven(a.pendingProbe.begun)
+		a.pendingProbe = nil
 		a.grace.Stop()
 	}
 }
 
-func (a *attachment) stale() error {
-	p := a.suspicion
+func (a *attachment) staleError() error {
+	p := a.pendingProbe
 	return &StaleError{
 		Where: a.watch.where(a.member, p.begun), Witness: p.witness.endpoint, Seen: a.position.reached, Shown: cmp.Or(p.newest, p.at),
 	}

@@ -15,8 +15,8 @@ import (
 
 func TestAProbeIsMetByDeliveringWhatItShowed(t *testing.T) {
 	// At revision 10 the watch held a, b and c, and a witness was asked what happened after it.
-	deleted := probe{since: 10, answer: answer{at: 20, count: 2}}
-	written := probe{since: 10, answer: answer{at: 20, count: 4, newest: 15}}
+	deleted := probe{since: 10, result: result{at: 20, count: 2}}
+	written := probe{since: 10, result: result{at: 20, count: 4, newest: 15}}
 	for _, c := range []struct {
 		name     string
 		probe    probe
@@ -71,7 +71,7 @@ func BenchmarkProbe(b *testing.B) {
 			revision = resp.Header.Revision
 		}
 		for kind, brief := range map[string]bool{"compare": false, "brief": true} {
-			q := question{watch: &Watch{prefix: prefix}, since: revision, answer: answer{brief: brief}}
+			q := query{watch: &Watch{prefix: prefix}, since: revision, result: result{brief: brief}}
 			b.Run(fmt.Sprintf("%s/%d", kind, keys), func(b *testing.B) {
 				for b.Loop() {
 					_, err := pb.NewKVClient(client.ActiveConnection()).Range(b.Context(), q.request())

@@ -49,7 +49,7 @@ func (r *reader) run(ctx context.Context) {
 		if ctx.Err() != nil {
 			break
 		}
-		r.conclude(m, err)
+		r.handleError(m, err)
 		// If the revision to resume from is compacted, the member works and can be read right away. If even a fresh snapshot's revision is
 		// compacted, back off to avoid a tight loop of reads.
 		if resumed && errors.As(err, new(*CompactedError)) {
@@ -78,15 +78,15 @@ func (r *reader) choose(tried map[*member]bool) *member {
 	return r.position.member
 }
 
-// conclude updates the pool, the counts and the watch's error after an attachment has ended. The reader may resume only if its attachment
+// handleError updates the pool, the counts and the watch's error after an attachment has ended. The reader may resume only if its attachment
 // broke or was never established. Any other error casts doubt on its position.
-func (r *reader) conclude(m *member, err error) {
+func (r *reader) handleError(m *member, err error) {
 	w, pool := r.watch, r.watch.client.pool
 	before, reason := r.mustRead, ReasonBroken
 	r.mustRead = true
 	switch {
 	case errors.Is(err, errQuarantined), errors.Is(err, errSameMember):
-		w.cfg.Stats.reattached(ReasonQuarantine)
+		w.cfg.Stats.countReattach(ReasonQuarantine)
 		r.detach(nil)
 		return
 	case errors.As(err, new(*IdleTimeoutError)):
@@ -97,10 +97,10 @@ func (r *reader) conclude(m *member, err error) {
 		pool.quarantine(m)
 	case errors.Is(err, errDiffer):
 		reason = ReasonStale
-		pool.failed(m) // the other reader's member may be the one at fault
+		pool.markFailed(m) // the other reader's member may be the one at fault
 	case errors.Is(err, ErrRevisionWentBack):
 		reason = ReasonRestored
-		pool.failed(m)
+		pool.markFailed(m)
 	case errors.As(err, new(*CompactedError)):
 		reason = ReasonCompacted // not the member's fault, so it may be tried next; see run
 	default:
@@ -111,9 +111,9 @@ func (r *reader) conclude(m *member, err error) {
 		if errors.Is(err, context.DeadlineExceeded) {
 			r.timeouts++
 		}
-		pool.failed(m)
+		pool.markFailed(m)
 	}
-	w.cfg.Stats.reattached(reason)
+	w.cfg.Stats.countReattach(reason)
 	w.log.Warn("watch left its member", Where{Endpoint: m.endpoint, Key: w.prefix}.FieldsOf(err)...)
 	r.detach(err)
 }
@@ -145,27 +145,27 @@ func (r *reader) read(ctx context.Context, m *member, client *clientv3.Client) e
 	resp, err := pb.NewKVClient(client.ActiveConnection()).Range(bounded, &pb.RangeRequest{Key: key, RangeEnd: end})
 	err = clientv3.ContextError(bounded, err)
 	if err == nil {
-		err = r.compare(m, begun, resp, history, floor)
+		err = r.checkHistory(m, begun, resp, history, floor)
 	}
 	if err != nil {
 		return &OpError{Where: w.where(m, begun), Op: "read snapshot", Err: err}
 	}
-	w.client.pool.answered(m, resp.Header)
+	w.client.pool.markAnswered(m, resp.Header)
 	r.mustRead = false
 	w.update(nil, func(s *state) {
 		if now := w.client.pool.currentHistory(); s.history < now {
 			s.begin(now)
-			clear(w.doubts)
+			clear(w.votes)
 		}
-		s.belongs(resp.Header.GetClusterId())
+		s.setClusterID(resp.Header.GetClusterId())
 		s.replace(r.position, resp, begun)
 	})
 	return nil
 }
 
-// compare returns an error if a snapshot must not be used. It checks that the snapshot belongs to the history known when the read began,
+// checkHistory returns an error if a snapshot must not be used. It checks that the snapshot belongs to the history known when the read began,
 // which had reached revision floor.
-func (r *reader) compare(m *member, begun time.Time, resp *pb.RangeResponse, history int, floor int64) error {
+func (r *reader) checkHistory(m *member, begun time.Time, resp *pb.RangeResponse, history int, floor int64) error {
 	w := r.watch
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -176,11 +176,11 @@ func (r *reader) compare(m *member, begun time.Time, resp *pb.RangeResponse, his
 		return nil // another watch has found the new history
 	}
 	other := w.state.foreign(resp.Header.GetClusterId()) || resp.Header.Revision < floor || w.state.contradicts(resp)
-	believed := w.doubt(m, other)
+	majority := w.voteRestored(m, other)
 	switch {
 	case !other:
 		return nil
-	case !believed:
+	case !majority:
 		return ErrRevisionWentBack
 	}
 	w.log.Warn("cluster was restored from a backup",

@@ -28,7 +28,7 @@ type state struct {
 	// clusterID is etcd's cluster id; zero until a member has answered.
 	clusterID uint64
 	// newest is the latest write seen.
-	newest landmark
+	newest knownWrite
 	// history is the number of the history that all of this belongs to; see Snapshot.History.
 	history int
 }
@@ -62,8 +62,8 @@ func newState(readers int) state {
 	return s
 }
 
-// belongs records the cluster id that a member answered with.
-func (s *state) belongs(clusterID uint64) {
+// setClusterID records the cluster id that a member answered with.
+func (s *state) setClusterID(clusterID uint64) {
 	if clusterID != 0 {
 		s.clusterID = clusterID
 	}
@@ -94,14 +94,14 @@ func (s *state) contradicts(resp *pb.RangeResponse) bool {
 }
 
 // begin starts a new history. The caller must add a snapshot of it immediately, so that a mix of both is never visible.
-func (s *state) begin(history int) { s.history, s.clusterID, s.newest = history, 0, landmark{} }
+func (s *state) begin(history int) { s.history, s.clusterID, s.newest = history, 0, knownWrite{} }
 
 // errDiffer means that one of two readers lost a change. There is no telling which, so the reader that notices rereads the keys. If they
 // still differ, the other reader does too.
 var errDiffer = errors.New("two members did not deliver the same changes")
 
-// take applies events that a reader received. If the reader lost a change, take fails before its keys are shown.
-func (s *state) take(p *position, events []*mvccpb.Event) error {
+// apply applies events that a reader received. If the reader lost a change, apply fails before its keys are shown.
+func (s *state) apply(p *position, events []*mvccpb.Event) error {
 	known := p.reached
 	for _, event := range events {
 		// A watch begins at the revision that was reached, so its first events may be known already.
@@ -147,7 +147,7 @@ func (s *state) put(into map[string]Value, kv *mvccpb.KeyValue) {
 	key, value := string(kv.Key), Value{Value: string(kv.Value), CreateRevision: kv.CreateRevision, ModRevision: kv.ModRevision}
 	into[key] = value
 	if kv.ModRevision > s.newest.revision {
-		s.newest = landmark{key: key, value: value.Value, revision: kv.ModRevision}
+		s.newest = knownWrite{key: key, value: value.Value, revision: kv.ModRevision}
 	}
 }
 
@@ -161,8 +161,8 @@ func (s *state) other(p *position) *position {
 	return nil
 }
 
-// show returns the snapshot of the state.
-func (s *state) show() Snapshot {
+// snapshot returns the snapshot of the state.
+func (s *state) snapshot() Snapshot {
 	next := Snapshot{ClusterID: s.clusterID, History: s.history}
 	for _, p := range s.positions {
 		if !s.current(p) {

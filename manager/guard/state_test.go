@@ -26,24 +26,24 @@ func newScript(t *testing.T) script {
 	o, err := Options{Hedged: true}.Complete()
 	require.NoError(t, err)
 	cfg := Config{Cluster: "alpha", Endpoints: []string{"a", "b", "c"}, Options: o, Stats: &Stats{}, Logger: zap.NewNop()}
-	c := &Client{cfg: cfg, log: zap.NewNop(), pool: newPool(cfg), work: t.Context()}
+	c := &Client{cfg: cfg, log: zap.NewNop(), pool: newPool(cfg), ctx: t.Context()}
 	c.prober = &prober{client: c}
 	return script{t, newWatch(c, "/k/", nil)}
 }
 
-// says makes a reader deliver that a key was put at a revision, or deleted if the value is negative.
-func (s script) says(reader int, key string, value, revision int64) {
+// deliver makes a reader deliver that a key was put at a revision, or deleted if the value is negative.
+func (s script) deliver(reader int, key string, value, revision int64) {
 	event := &mvccpb.Event{Kv: &mvccpb.KeyValue{Key: []byte("/k/" + key), ModRevision: revision, CreateRevision: 1}}
 	if value < 0 {
 		event.Type = clientv3.EventTypeDelete
 	} else {
 		event.Kv.Value = []byte(strconv.FormatInt(value, 10))
 	}
-	s.update(nil, func(st *state) { st.take(st.positions[reader], []*mvccpb.Event{event}) })
+	s.update(nil, func(st *state) { st.apply(st.positions[reader], []*mvccpb.Event{event}) })
 }
 
-// reads makes a reader read a snapshot. The keys were written at the given revisions, which are also their values.
-func (s script) reads(reader int, at int64, keys map[string]int64) {
+// load makes a reader read a snapshot. The keys were written at the given revisions, which are also their values.
+func (s script) load(reader int, at int64, keys map[string]int64) {
 	resp := &pb.RangeResponse{Header: &pb.ResponseHeader{Revision: at}}
 	for key, revision := range keys {
 		resp.Kvs = append(resp.Kvs, &mvccpb.KeyValue{
@@ -53,7 +53,7 @@ func (s script) reads(reader int, at int64, keys map[string]int64) {
 	s.update(nil, func(st *state) { st.replace(st.positions[reader], resp, time.Now()) })
 }
 
-func (s script) shows(revision int64, want map[string]string) {
+func (s script) expect(revision int64, want map[string]string) {
 	s.Helper()
 	got := make(map[string]string)
 	for key, value := range s.Snapshot().Values {
@@ -65,48 +65,48 @@ func (s script) shows(revision int64, want map[string]string) {
 
 func TestTheFirstReaderToDeliverWinsAndTheSecondRepeatsNothing(t *testing.T) {
 	s := newScript(t)
-	s.reads(0, 10, map[string]int64{"a": 5})
-	s.reads(1, 10, map[string]int64{"a": 5})
-	s.says(0, "a", 20, 11)
-	s.says(0, "a", 30, 12)
-	s.shows(12, map[string]string{"a": "30"})
-	s.says(1, "a", 20, 11)
-	s.shows(12, map[string]string{"a": "30"})
+	s.load(0, 10, map[string]int64{"a": 5})
+	s.load(1, 10, map[string]int64{"a": 5})
+	s.deliver(0, "a", 20, 11)
+	s.deliver(0, "a", 30, 12)
+	s.expect(12, map[string]string{"a": "30"})
+	s.deliver(1, "a", 20, 11)
+	s.expect(12, map[string]string{"a": "30"})
 	require.Equal(t, int64(11), s.state.positions[1].reached, "it claims only what it delivered itself")
 }
 
 func TestALateReaderDoesNotReviveADeletedKey(t *testing.T) {
 	s := newScript(t)
-	s.reads(0, 10, nil)
-	s.reads(1, 10, nil)
-	s.says(0, "a", 1, 11)
-	s.says(0, "a", -1, 12)
-	s.says(1, "a", 1, 11)
-	s.shows(12, map[string]string{})
-	s.says(1, "a", -1, 12)
-	s.shows(12, map[string]string{})
+	s.load(0, 10, nil)
+	s.load(1, 10, nil)
+	s.deliver(0, "a", 1, 11)
+	s.deliver(0, "a", -1, 12)
+	s.deliver(1, "a", 1, 11)
+	s.expect(12, map[string]string{})
+	s.deliver(1, "a", -1, 12)
+	s.expect(12, map[string]string{})
 }
 
 // A key may have come and gone between what a late reader has delivered and what the other has read.
 func TestALateReaderDoesNotReviveAKeyThatWasGoneBeforeASnapshot(t *testing.T) {
 	for name, learn := range map[string]func(script){
-		"a snapshot": func(s script) { s.reads(1, 20, map[string]int64{"b": 15}) },
+		"a snapshot": func(s script) { s.load(1, 20, map[string]int64{"b": 15}) },
 		"a probe": func(s script) {
-			s.reads(1, 16, map[string]int64{"b": 15})
+			s.load(1, 16, map[string]int64{"b": 15})
 			s.update(nil, func(st *state) { st.positions[1].reached = 20 })
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newScript(t)
-			s.reads(0, 10, nil)
+			s.load(0, 10, nil)
 			learn(s)
-			s.shows(20, map[string]string{"b": "15"})
-			s.says(0, "b", 15, 15)
-			s.says(0, "a", 17, 17)
-			s.shows(20, map[string]string{"b": "15"})
-			s.says(0, "a", -1, 18)
-			s.says(0, "a", 21, 21)
-			s.shows(21, map[string]string{"a": "21", "b": "15"})
+			s.expect(20, map[string]string{"b": "15"})
+			s.deliver(0, "b", 15, 15)
+			s.deliver(0, "a", 17, 17)
+			s.expect(20, map[string]string{"b": "15"})
+			s.deliver(0, "a", -1, 18)
+			s.deliver(0, "a", 21, 21)
+			s.expect(21, map[string]string{"a": "21", "b": "15"})
 		})
 	}
 }
@@ -114,51 +114,51 @@ func TestALateReaderDoesNotReviveAKeyThatWasGoneBeforeASnapshot(t *testing.T) {
 // A watch that resumes receives the last revision again.
 func TestWhatIsToldTwiceIsPassedOver(t *testing.T) {
 	s := newScript(t)
-	s.reads(0, 10, map[string]int64{"b": 10})
-	s.says(0, "b", 10, 10)
-	s.says(0, "a", 1, 11)
-	s.says(0, "a", -1, 12)
-	s.says(0, "a", -1, 12)
-	s.shows(12, map[string]string{"b": "10"})
+	s.load(0, 10, map[string]int64{"b": 10})
+	s.deliver(0, "b", 10, 10)
+	s.deliver(0, "a", 1, 11)
+	s.deliver(0, "a", -1, 12)
+	s.deliver(0, "a", -1, 12)
+	s.expect(12, map[string]string{"b": "10"})
 	require.Equal(t, int64(12), s.state.positions[0].reached)
 }
 
 func TestASnapshotIsNoStepBack(t *testing.T) {
 	s := newScript(t)
-	s.reads(0, 10, map[string]int64{"a": 5, "b": 6, "c": 7})
+	s.load(0, 10, map[string]int64{"a": 5, "b": 6, "c": 7})
 	// The second reader's read is at revision 11 and comes late.
-	s.says(0, "a", -1, 11)
-	s.says(0, "b", 20, 12)
-	s.says(0, "d", 30, 13)
-	s.says(0, "c", -1, 14)
-	s.reads(1, 11, map[string]int64{"b": 6, "c": 7})
-	s.shows(14, map[string]string{"b": "20", "d": "30"})
+	s.deliver(0, "a", -1, 11)
+	s.deliver(0, "b", 20, 12)
+	s.deliver(0, "d", 30, 13)
+	s.deliver(0, "c", -1, 14)
+	s.load(1, 11, map[string]int64{"b": 6, "c": 7})
+	s.expect(14, map[string]string{"b": "20", "d": "30"})
 }
 
 func TestAProbeIsWeighedByWhatEachReaderHolds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newScript(t)
-		s.reads(0, 10, map[string]int64{"a": 5})
-		s.reads(1, 10, map[string]int64{"a": 5})
+		s.load(0, 10, map[string]int64{"a": 5})
+		s.load(1, 10, map[string]int64{"a": 5})
 		attached := func(reader int) *attachment {
 			a := &attachment{
 				reader: s.readers[reader], member: s.client.pool.members[reader],
-				probes: make(chan probe, 1), grace: time.NewTimer(time.Hour), doubted: time.NewTimer(time.Hour),
+				probes: make(chan probe, 1), grace: time.NewTimer(time.Hour), unprovenTimer: time.NewTimer(time.Hour),
 			}
 			a.position.attached = a
 			return a
 		}
 		ahead, behind := attached(0), attached(1)
-		s.says(0, "b", 2, 12)
-		q := s.question(time.Now(), nil)
+		s.deliver(0, "b", 2, 12)
+		q := s.newQuery(time.Now(), nil)
 		require.Equal(t, int64(10), q.since)
-		q.answer.at, q.answer.newest, q.answer.count = 13, 12, 2
-		require.Equal(t, ProbeNewer, q.conclude(s.client.pool.members[2]))
-		ahead.judge(<-ahead.probes)
-		require.Nil(t, ahead.suspicion)
+		q.result.at, q.result.newest, q.result.count = 13, 12, 2
+		require.Equal(t, ProbeNewer, q.finish(s.client.pool.members[2]))
+		ahead.evaluate(<-ahead.probes)
+		require.Nil(t, ahead.pendingProbe)
 		require.Equal(t, int64(13), ahead.position.reached)
-		behind.judge(<-behind.probes)
-		require.NotNil(t, behind.suspicion)
+		behind.evaluate(<-behind.probes)
+		require.NotNil(t, behind.pendingProbe)
 		require.Equal(t, int64(10), behind.position.reached)
 	})
 }
@@ -167,7 +167,7 @@ func TestTwoWatchedMembersTestifyAboutEachOtherOnlyIfNobodyElseCan(t *testing.T)
 	p, m := poolOf("a", "b", "c")
 	require.Same(t, m[2], p.witness(false, m[0], m[1]))
 	require.Same(t, m[2], p.witness(false, m[0], m[1]))
-	p.failed(m[2])
+	p.markFailed(m[2])
 	require.Same(t, m[0], p.witness(false, m[0], m[1]))
 	require.Same(t, m[1], p.witness(false, m[0], m[1]), "each in turn")
 }
@@ -179,7 +179,7 @@ func TestALearnerIsPickedAfterEveryOtherMember(t *testing.T) {
 		{ID: 2, Name: "b", ClientURLs: []string{"http://b:1"}},
 	}
 	p.merge(listOf(list...))
-	p.failed(m[1])
+	p.markFailed(m[1])
 	p.quarantine(m[1])
 	require.Same(t, m[1], p.pick(nil, nil))
 	require.Same(t, m[1], p.witness(false, m[1]), "rather the watched member itself")
@@ -192,11 +192,11 @@ func TestTheWatchedMemberIsAWitnessInTurnWhenAllOthersAreLost(t *testing.T) {
 	p, m := poolOf("a", "nowhere")
 	for range lostAfter {
 		require.Same(t, m[1], p.witness(false, m[0]))
-		p.failed(m[1])
+		p.markFailed(m[1])
 	}
 	require.Same(t, m[0], p.witness(false, m[0]))
 	require.Same(t, m[1], p.witness(false, m[0]))
-	p.answered(m[1], nil)
+	p.markAnswered(m[1], nil)
 	require.Same(t, m[1], p.witness(false, m[0]))
 	require.Same(t, m[1], p.witness(false, m[0]))
 }
@@ -217,7 +217,7 @@ func TestASnapshotContradictsWhatItCannotFollow(t *testing.T) {
 		"an old key from before the other": {15, &mvccpb.KeyValue{Key: []byte("/k/b"), ModRevision: 15, Value: []byte("15")}, false},
 	} {
 		s := newScript(t)
-		s.reads(0, 20, map[string]int64{"a": 10})
+		s.load(0, 20, map[string]int64{"a": 10})
 		resp := &pb.RangeResponse{Header: &pb.ResponseHeader{Revision: c.at}, Kvs: []*mvccpb.KeyValue{c.kv}}
 		require.Equal(t, c.want, s.state.contradicts(resp), name)
 	}
@@ -229,7 +229,7 @@ func TestOnlyMostMembersAreBelievedAboutARestore(t *testing.T) {
 	doubt := func(m *member, other bool) bool {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		return s.doubt(m, other)
+		return s.voteRestored(m, other)
 	}
 	require.False(t, doubt(a, true))
 	require.False(t, doubt(a, true), "the same member again")
@@ -238,8 +238,8 @@ func TestOnlyMostMembersAreBelievedAboutARestore(t *testing.T) {
 	require.True(t, doubt(a, true))
 	require.False(t, doubt(c, false))
 	for range lostAfter {
-		s.client.pool.failed(b)
-		s.client.pool.failed(c)
+		s.client.pool.markFailed(b)
+		s.client.pool.markFailed(c)
 	}
 	require.True(t, doubt(a, true), "members that are lost have no say")
 }

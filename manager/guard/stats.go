@@ -56,9 +56,9 @@ func (s *Stats) Counts() Counts {
 	return c
 }
 
-func (s *Stats) reattached(reason string) { s.count(&s.reattaches, reason) }
+func (s *Stats) countReattach(reason string) { s.count(&s.reattaches, reason) }
 
-func (s *Stats) probed(outcome string) { s.count(&s.probes, outcome) }
+func (s *Stats) countProbe(outcome string) { s.count(&s.probes, outcome) }
 
 func (s *Stats) count(counts *map[string]uint64, key string) {
 	s.mu.Lock()

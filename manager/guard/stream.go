@@ -26,7 +26,7 @@ type stream struct {
 }
 
 // openStream starts a watch, which lasts until ctx ends, and requests progress at the given interval if the server supports it; see
-// answersProgress. Both happen in goroutines, since opening a stream waits for the connection, and sending waits if the member does not
+// supportsProgress. Both happen in goroutines, since opening a stream waits for the connection, and sending waits if the member does not
 // read.
 func openStream(ctx context.Context, client *clientv3.Client, create *pb.WatchCreateRequest, interval time.Duration) *stream {
 	s := &stream{responses: make(chan *pb.WatchResponse), progress: time.NewTimer(interval), ended: make(chan error, 1)}
@@ -49,7 +49,7 @@ func (s *stream) run(ctx context.Context, client *clientv3.Client, create *pb.Wa
 	if err != nil {
 		return err
 	}
-	var answers chan bool // whether the member answers progress requests
+	var supported chan bool // whether the member answers progress requests
 	for {
 		response, err := rpc.Recv()
 		if err != nil {
@@ -57,11 +57,11 @@ func (s *stream) run(ctx context.Context, client *clientv3.Client, create *pb.Wa
 		}
 		switch {
 		case !response.Created:
-		case answers != nil && len(answers) == 0:
-			answers <- answersProgress(response)
-		case answers == nil && !response.Canceled: // otherwise the member has refused the watch
-			answers = make(chan bool, 1)
-			s.tasks.Go(func() { s.askProgress(ctx, rpc, create.Key, answers, interval) })
+		case supported != nil && len(supported) == 0:
+			supported <- supportsProgress(response)
+		case supported == nil && !response.Canceled: // otherwise the member has refused the watch
+			supported = make(chan bool, 1)
+			s.tasks.Go(func() { s.requestProgress(ctx, rpc, create.Key, supported, interval) })
 		}
 		select {
 		case s.responses <- response:
@@ -71,12 +71,12 @@ func (s *stream) run(ctx context.Context, client *clientv3.Client, create *pb.Wa
 	}
 }
 
-// answersProgress reports whether the server is a member rather than etcd's gRPC proxy, which ignores progress requests and up to 3.4.18
+// supportsProgress reports whether the server is a member rather than etcd's gRPC proxy, which ignores progress requests and up to 3.4.18
 // crashes on them. Both reject a watch on an empty range immediately, but only a member identifies itself in the response.
-func answersProgress(refusal *pb.WatchResponse) bool { return refusal.Header.GetClusterId() != 0 }
+func supportsProgress(refusal *pb.WatchResponse) bool { return refusal.Header.GetClusterId() != 0 }
 
-// askProgress requests progress until ctx ends or the stream breaks. Only the receiver reports why it broke.
-func (s *stream) askProgress(ctx context.Context, rpc pb.Watch_WatchClient, key []byte, answers <-chan bool, interval time.Duration) {
+// requestProgress requests progress until ctx ends or the stream breaks. Only the receiver reports why it broke.
+func (s *stream) requestProgress(ctx context.Context, rpc pb.Watch_WatchClient, key []byte, supported <-chan bool, interval time.Duration) {
 	none := append(bytes.Clone(key), 0) // inside the watched range, so that the user has permission
 	err := rpc.Send(&pb.WatchRequest{
 		RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: &pb.WatchCreateRequest{Key: none, RangeEnd: none}},
@@ -85,8 +85,8 @@ func (s *stream) askProgress(ctx context.Context, rpc pb.Watch_WatchClient, key 
 		return
 	}
 	select {
-	case answered := <-answers:
-		if !answered {
+	case ok := <-supported:
+		if !ok {
 			return
 		}
 	case <-ctx.Done():

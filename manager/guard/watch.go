@@ -43,31 +43,31 @@ type Snapshot struct {
 
 // Watch follows the keys under a prefix. Its methods are safe for concurrent use.
 type Watch struct {
-	client  *Client
-	cfg     Config
-	log     *zap.Logger
-	prefix  string
-	changed func(Snapshot)
-	readers []*reader
+	client   *Client
+	cfg      Config
+	log      *zap.Logger
+	prefix   string
+	onChange func(Snapshot)
+	readers  []*reader
 
 	cancel context.CancelFunc
 	// ended is closed when all goroutines of the watch have ended.
-	ended chan struct{}
-	shown atomic.Pointer[Snapshot]
-	calls calls
+	ended     chan struct{}
+	published atomic.Pointer[Snapshot]
+	callbacks callbackQueue
 
 	// mu guards the fields below. It is never held while waiting.
-	mu     sync.Mutex
-	state  state
-	doubts doubts
-	// asked is when the last probe for this watch began. asking is true while a probe is in flight.
-	asked  time.Time
-	asking bool
+	mu    sync.Mutex
+	state state
+	votes restoreVotes
+	// probedAt is when the last probe for this watch began. probing is true while a probe is in flight.
+	probedAt time.Time
+	probing  bool
 }
 
 func newWatch(c *Client, prefix string, changed func(Snapshot)) *Watch {
 	w := &Watch{
-		client: c, cfg: c.cfg, log: c.log, prefix: prefix, changed: changed, ended: make(chan struct{}), doubts: make(doubts),
+		client: c, cfg: c.cfg, log: c.log, prefix: prefix, onChange: changed, ended: make(chan struct{}), votes: make(restoreVotes),
 	}
 	readers := 1
 	if c.cfg.Options.Hedged {
@@ -77,9 +77,9 @@ func newWatch(c *Client, prefix string, changed func(Snapshot)) *Watch {
 	for _, p := range w.state.positions {
 		w.readers = append(w.readers, &reader{watch: w, position: p, mustRead: true})
 	}
-	first := w.state.show()
+	first := w.state.snapshot()
 	first.Err = ErrPending
-	w.shown.Store(&first)
+	w.published.Store(&first)
 	return w
 }
 
@@ -95,7 +95,7 @@ func keysUnder(prefix string) (key, end []byte) {
 func (w *Watch) Prefix() string { return w.prefix }
 
 // Snapshot returns the watch's current state. It does not block, and is cheap enough to be polled.
-func (w *Watch) Snapshot() Snapshot { return *w.shown.Load() }
+func (w *Watch) Snapshot() Snapshot { return *w.published.Load() }
 
 // Close closes the watch and blocks until its goroutines have ended; no member can delay that. Snapshot still returns the last
 // snapshot.
@@ -119,7 +119,7 @@ func (w *Watch) run(ctx context.Context) {
 func (w *Watch) update(err error, change func(s *state)) {
 	w.mu.Lock()
 	change(&w.state)
-	before, next := w.shown.Load(), w.state.show()
+	before, next := w.published.Load(), w.state.snapshot()
 	next.Err = before.Err
 	switch {
 	case err != nil:
@@ -127,12 +127,12 @@ func (w *Watch) update(err error, change func(s *state)) {
 	case next.Revision > 0 && errors.Is(next.Err, ErrPending):
 		next.Err = nil
 	}
-	w.shown.Store(&next)
-	if w.changed != nil && (err != nil || !before.equal(next)) {
-		w.calls.add(next)
+	w.published.Store(&next)
+	if w.onChange != nil && (err != nil || !before.equal(next)) {
+		w.callbacks.add(next)
 	}
 	w.mu.Unlock()
-	w.calls.run(w.changed)
+	w.callbacks.run(w.onChange)
 }
 
 // equal compares all fields except Proven and Values. Values changes only with Revision or History.
@@ -145,8 +145,8 @@ func (w *Watch) where(m *member, since time.Time) Where {
 	return Where{Cluster: w.cfg.Cluster, Endpoint: m.endpoint, Key: w.prefix, Elapsed: time.Since(since)}
 }
 
-// calls passes snapshots to a callback, one at a time and in order, even when several goroutines add them.
-type calls struct {
+// callbackQueue passes snapshots to a callback, one at a time and in order, even when several goroutines add them.
+type callbackQueue struct {
 	// mu guards the fields below. It is not held during a call.
 	mu      sync.Mutex
 	pending []Snapshot
@@ -154,14 +154,14 @@ type calls struct {
 }
 
 // add puts a snapshot into the queue. The caller must call run afterwards.
-func (c *calls) add(s Snapshot) {
+func (c *callbackQueue) add(s Snapshot) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.pending = append(c.pending, s)
 }
 
 // run passes the queued snapshots to call. If another goroutine is already doing so, it handles the new snapshots too.
-func (c *calls) run(call func(Snapshot)) {
+func (c *callbackQueue) run(call func(Snapshot)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.calling {
