@@ -50,7 +50,7 @@ func TestTheRegistrationStandsUnderALease(t *testing.T) {
 	require.Equal(t, "I am 10.0.0.1:6000", string(resp.Kvs[0].Value))
 	beat, err := strconv.ParseInt(string(resp.Kvs[1].Value), 10, 64)
 	require.NoError(t, err)
-	require.WithinDuration(t, time.Now(), time.Unix(0, beat), etcdtest.Patience)
+	require.WithinDuration(t, time.Now(), time.Unix(0, beat), etcdtest.Timeout)
 	require.NotZero(t, resp.Kvs[0].Lease)
 	require.Equal(t, resp.Kvs[0].Lease, resp.Kvs[1].Lease)
 

@@ -17,7 +17,7 @@ func TestAnotherRegistrationTakesThePlaceOfTheFormer(t *testing.T) {
 	alpha.Put(t, ownPrefix+"stranger:6000/info", "{}")
 	cfg := configWithInstance("10.0.0.1:6000")
 	// Old keys must be deleted: no lease expires within the test.
-	cfg.LeaseTTL = 2 * etcdtest.Patience
+	cfg.LeaseTTL = 2 * etcdtest.Timeout
 	m := startManager(t, cfg, targetOf(alpha), targetOf(beta))
 	awaitRegistered(t, alpha, m)
 	awaitRegistered(t, beta, m)

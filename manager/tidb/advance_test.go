@@ -227,7 +227,7 @@ func TestAWaitGoesOnAcrossACompaction(t *testing.T) {
 	m := startManager(t, cfg, target)
 	awaitCheckpoint(t, m, "alpha", 1)
 	awaitHealthy(t, m, "alpha")
-	ctx, cancel := context.WithTimeout(t.Context(), etcdtest.Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), etcdtest.Timeout)
 	defer cancel()
 	waiting := wait(ctx, m, 1)
 	watched := alpha.At(t, view(t, m, "alpha").Endpoint)

@@ -109,7 +109,7 @@ func TestAPrometheusIsLookedForThreeTimes(t *testing.T) {
 	hosts := etcdtest.FreeHosts(t, 1)
 	c, err := startManager(t, manager.Target{Cluster: "alpha", Endpoints: hosts}).Cluster("alpha")
 	require.NoError(t, err)
-	ctx, cancel := context.WithTimeout(t.Context(), etcdtest.Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), etcdtest.Timeout)
 	defer cancel()
 	begun := time.Now()
 	_, err = tiproxy.FindPrometheus(ctx, c)
@@ -166,7 +166,7 @@ func TestAClusterWhosePrometheusHangsCostsTheOthersNothing(t *testing.T) {
 	begun := time.Now()
 	got, err := tiproxy.Querier{Manager: m, Timeout: 500 * time.Millisecond}.Query(t.Context(), "up", time.Now())
 	require.NoError(t, err)
-	require.Less(t, time.Since(begun), etcdtest.Patience/2)
+	require.Less(t, time.Since(begun), etcdtest.Timeout/2)
 	require.Len(t, got.Samples, 1)
 	require.Len(t, got.Errors, 2)
 	require.ErrorIs(t, got.Errors["beta"], context.DeadlineExceeded)
@@ -218,7 +218,7 @@ func TestAQueryAsksAllClustersSideBySide(t *testing.T) {
 	case got := <-answered:
 		require.Empty(t, got.Errors)
 		require.Len(t, got.Samples, 2)
-	case <-time.After(etcdtest.Patience):
+	case <-time.After(etcdtest.Timeout):
 		asked.Done()
 		require.Fail(t, "one waits for the other")
 	}

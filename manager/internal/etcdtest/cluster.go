@@ -109,7 +109,7 @@ func (c *Cluster) Leader(t testing.TB) *Member {
 // Put returns the revision of the write.
 func (c *Cluster) Put(t testing.TB, key, value string) int64 {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), Timeout)
 	defer cancel()
 	resp, err := c.Admin.Put(ctx, key, value)
 	require.NoError(t, err)
@@ -119,7 +119,7 @@ func (c *Cluster) Put(t testing.TB, key, value string) int64 {
 // Delete deletes a key.
 func (c *Cluster) Delete(t testing.TB, key string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), Timeout)
 	defer cancel()
 	_, err := c.Admin.Delete(ctx, key)
 	require.NoError(t, err)
@@ -128,7 +128,7 @@ func (c *Cluster) Delete(t testing.TB, key string) {
 // Keys returns the keys under a prefix.
 func (c *Cluster) Keys(t testing.TB, prefix string) []string {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), Timeout)
 	defer cancel()
 	resp, err := c.Admin.Get(ctx, prefix, clientv3.WithPrefix(), clientv3.WithKeysOnly())
 	require.NoError(t, err)
@@ -142,7 +142,7 @@ func (c *Cluster) Keys(t testing.TB, prefix string) []string {
 // Leases returns all leases of the cluster.
 func (c *Cluster) Leases(t testing.TB) []clientv3.LeaseStatus {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), Timeout)
 	defer cancel()
 	resp, err := c.Admin.Leases(ctx)
 	require.NoError(t, err)

@@ -27,13 +27,13 @@ type Fake struct {
 	Members []*FakeMember
 	// ClusterID is etcd's cluster id: 1 unless a test changes it.
 	ClusterID uint64
-	// Listed holds extra entries for the member list. DialsHang makes connections to them hang instead of failing.
-	Listed    []*pb.Member
-	DialsHang bool
+	// ExtraMembers holds extra entries for the member list. DialsHang makes connections to them hang instead of failing.
+	ExtraMembers []*pb.Member
+	DialsHang    bool
 	// CompactsOnRead writes and compacts the history after each read of a snapshot, so that no watch can follow it.
 	CompactsOnRead atomic.Bool
-	// ListsForAdministrators denies the member list to ordinary users, as etcd 3.5.28 and 3.6.9 do with authentication.
-	ListsForAdministrators atomic.Bool
+	// DenyMemberList denies the member list to ordinary users, as etcd 3.5.28 and 3.6.9 do with authentication.
+	DenyMemberList atomic.Bool
 	// Forbidden, if not nil, is a prefix that may no longer be probed. Existing watches on it continue, as in etcd.
 	Forbidden atomic.Pointer[string]
 
@@ -67,17 +67,17 @@ type FakeMember struct {
 	// Hang withholds every response, including watch confirmations.
 	Hang   atomic.Bool
 	frozen atomic.Bool
-	// ConfirmNoWatch withholds the confirmation of every watch.
-	ConfirmNoWatch atomic.Bool
+	// HangCreate withholds the confirmation of every watch.
+	HangCreate atomic.Bool
 	// Refuse refuses connections, Refusals counts them.
 	Refuse   atomic.Bool
 	Refusals atomic.Int64
 	// Unlisted keeps the member out of the member list. Past is subtracted from the revisions in its responses.
-	Unlisted atomic.Bool
-	Past     atomic.Int64
+	Unlisted    atomic.Bool
+	RevisionLag atomic.Int64
 	// Dials counts all connections ever made, Open the open ones, Probes and Snapshots the reads of each kind, and Compared the prefixes
-	// that probes read in full. Asked counts the progress requests, Lists the member list requests, and Passwords the logins.
-	Dials, Open, Probes, Snapshots, Compared, Asked, Lists, Passwords atomic.Int64
+	// that probes read in full. ProgressRequests counts the progress requests, Lists the member list requests, and Logins the logins.
+	Dials, Open, Probes, Snapshots, Compared, ProgressRequests, Lists, Logins atomic.Int64
 }
 
 // Freeze stops every byte on the member's connections, which stay open.
@@ -240,7 +240,7 @@ func (c *Fake) set(kv *mvccpb.KeyValue) {
 		kv.CreateRevision = old.CreateRevision
 	}
 	c.keys[string(kv.Key)] = kv
-	c.note(&mvccpb.Event{Type: mvccpb.Event_PUT, Kv: kv})
+	c.appendEvent(&mvccpb.Event{Type: mvccpb.Event_PUT, Kv: kv})
 }
 
 // remove deletes a key, if it exists, at the next revision. The caller holds the lock.
@@ -249,28 +249,28 @@ func (c *Fake) remove(key string) {
 		return
 	}
 	delete(c.keys, key)
-	c.note(&mvccpb.Event{Type: mvccpb.Event_DELETE, Kv: &mvccpb.KeyValue{Key: []byte(key), ModRevision: c.revision.Add(1)}})
+	c.appendEvent(&mvccpb.Event{Type: mvccpb.Event_DELETE, Kv: &mvccpb.KeyValue{Key: []byte(key), ModRevision: c.revision.Add(1)}})
 }
 
-func (c *Fake) note(event *mvccpb.Event) {
+func (c *Fake) appendEvent(event *mvccpb.Event) {
 	c.history = append(c.history, event)
 	close(c.changed)
 	c.changed = make(chan struct{})
 }
 
 func (m *FakeMember) header() *pb.ResponseHeader {
-	return &pb.ResponseHeader{ClusterId: m.cluster.ClusterID, MemberId: m.ID, Revision: m.cluster.revision.Load() - m.Past.Load()}
+	return &pb.ResponseHeader{ClusterId: m.cluster.ClusterID, MemberId: m.ID, Revision: m.cluster.revision.Load() - m.RevisionLag.Load()}
 }
 
 func (m *FakeMember) MemberList(ctx context.Context, _ *pb.MemberListRequest) (*pb.MemberListResponse, error) {
 	m.Lists.Add(1)
-	if err := m.hangs(ctx); err != nil {
+	if err := m.maybeHang(ctx); err != nil {
 		return nil, err
 	}
-	if m.cluster.ListsForAdministrators.Load() {
+	if m.cluster.DenyMemberList.Load() {
 		return nil, rpctypes.ErrGRPCPermissionDenied
 	}
-	resp := &pb.MemberListResponse{Header: m.header(), Members: slices.Clone(m.cluster.Listed)}
+	resp := &pb.MemberListResponse{Header: m.header(), Members: slices.Clone(m.cluster.ExtraMembers)}
 	for _, other := range m.cluster.Members {
 		if !other.Unlisted.Load() {
 			resp.Members = append(resp.Members,
@@ -280,8 +280,8 @@ func (m *FakeMember) MemberList(ctx context.Context, _ *pb.MemberListRequest) (*
 	return resp, nil
 }
 
-// hangs blocks as long as the member hangs and ctx lasts.
-func (m *FakeMember) hangs(ctx context.Context) error {
+// maybeHang blocks as long as the member hangs and ctx lasts.
+func (m *FakeMember) maybeHang(ctx context.Context) error {
 	if m.Hang.Load() {
 		<-ctx.Done()
 		return ctx.Err()
@@ -297,7 +297,7 @@ func (m *FakeMember) Range(ctx context.Context, r *pb.RangeRequest) (*pb.RangeRe
 			m.cluster.Compact()
 		}()
 	}
-	if err := m.hangs(ctx); err != nil {
+	if err := m.maybeHang(ctx); err != nil {
 		return nil, err
 	}
 	m.cluster.mu.Lock()
@@ -328,10 +328,10 @@ func (m *FakeMember) read(r *pb.RangeRequest) *pb.RangeResponse {
 	resp := &pb.RangeResponse{Header: m.header()}
 	keys := m.cluster.keys
 	if r.Revision > 0 {
-		keys = m.cluster.at(r.Revision)
+		keys = m.cluster.keysAt(r.Revision)
 	}
 	for key, kv := range keys {
-		if !within(r.Key, key) {
+		if !hasPrefix(r.Key, key) {
 			continue
 		}
 		resp.Count++
@@ -346,8 +346,8 @@ func (m *FakeMember) read(r *pb.RangeRequest) *pb.RangeResponse {
 	return resp
 }
 
-// at returns the keys as they were at a revision. The caller holds the lock.
-func (c *Fake) at(revision int64) map[string]*mvccpb.KeyValue {
+// keysAt returns the keys as they were at a revision. The caller holds the lock.
+func (c *Fake) keysAt(revision int64) map[string]*mvccpb.KeyValue {
 	keys := make(map[string]*mvccpb.KeyValue)
 	for _, event := range c.history {
 		switch key := string(event.Kv.Key); {
@@ -363,8 +363,8 @@ func (c *Fake) at(revision int64) map[string]*mvccpb.KeyValue {
 
 // Authenticate counts the passwords that the member was sent. The fake has no users.
 func (m *FakeMember) Authenticate(context.Context, *pb.AuthenticateRequest) (*pb.AuthenticateResponse, error) {
-	m.Passwords.Add(1)
+	m.Logins.Add(1)
 	return nil, rpctypes.ErrGRPCAuthNotEnabled
 }
 
-func within(prefix []byte, key string) bool { return strings.HasPrefix(key, string(prefix)) }
+func hasPrefix(prefix []byte, key string) bool { return strings.HasPrefix(key, string(prefix)) }

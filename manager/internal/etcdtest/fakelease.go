@@ -30,7 +30,7 @@ func (c *Fake) Key(key string) (string, bool) {
 
 // LeaseGrant is part of etcd's lease service.
 func (m *FakeMember) LeaseGrant(ctx context.Context, r *pb.LeaseGrantRequest) (*pb.LeaseGrantResponse, error) {
-	if err := m.hangs(ctx); err != nil {
+	if err := m.maybeHang(ctx); err != nil {
 		return nil, err
 	}
 	c := m.cluster
@@ -45,7 +45,7 @@ func (m *FakeMember) LeaseGrant(ctx context.Context, r *pb.LeaseGrantRequest) (*
 
 // LeaseRevoke is part of etcd's lease service.
 func (m *FakeMember) LeaseRevoke(ctx context.Context, r *pb.LeaseRevokeRequest) (*pb.LeaseRevokeResponse, error) {
-	if err := m.hangs(ctx); err != nil {
+	if err := m.maybeHang(ctx); err != nil {
 		return nil, err
 	}
 	c := m.cluster
@@ -70,7 +70,7 @@ func (m *FakeMember) LeaseKeepAlive(stream pb.Lease_LeaseKeepAliveServer) error 
 		if err != nil {
 			return nil
 		}
-		if err := m.hangs(stream.Context()); err != nil {
+		if err := m.maybeHang(stream.Context()); err != nil {
 			return err
 		}
 		answer := &pb.LeaseKeepAliveResponse{Header: m.header(), ID: r.ID}
@@ -90,7 +90,7 @@ func (m *FakeMember) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse
 	if len(r.Success) > 0 && r.Success[0].GetRequestRange() != nil {
 		return m.probe(ctx, r)
 	}
-	if err := m.hangs(ctx); err != nil {
+	if err := m.maybeHang(ctx); err != nil {
 		return nil, err
 	}
 	c := m.cluster
@@ -118,7 +118,7 @@ func (m *FakeMember) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse
 // probe answers reads of several prefixes.
 func (m *FakeMember) probe(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, error) {
 	m.Probes.Add(1)
-	if err := m.hangs(ctx); err != nil {
+	if err := m.maybeHang(ctx); err != nil {
 		return nil, err
 	}
 	m.cluster.mu.Lock()

@@ -29,11 +29,11 @@ func (m *FakeMember) Watch(stream pb.Watch_WatchServer) error {
 		return nil
 	}
 	m.Creates.Add(1)
-	if m.ConfirmNoWatch.Load() {
+	if m.HangCreate.Load() {
 		<-stream.Context().Done()
 		return nil
 	}
-	if err := m.hangs(stream.Context()); err != nil {
+	if err := m.maybeHang(stream.Context()); err != nil {
 		return err
 	}
 	create := first.GetCreateRequest()
@@ -75,7 +75,7 @@ func (m *FakeMember) Watch(stream pb.Watch_WatchServer) error {
 				}
 				continue
 			}
-			m.Asked.Add(1)
+			m.ProgressRequests.Add(1)
 			// As in etcd, a watch that begins past the store's revision gets no progress response until something is written.
 			if m.DropProgress.Load() || m.cluster.revision.Load() < create.StartRevision {
 				continue
@@ -93,7 +93,7 @@ func (m *FakeMember) events(prefix []byte, next *int64) ([]*mvccpb.Event, <-chan
 	defer c.mu.Unlock()
 	var events []*mvccpb.Event
 	for i := max(*next-2, 0); i < int64(len(c.history)); i++ {
-		if within(prefix, string(c.history[i].Kv.Key)) {
+		if hasPrefix(prefix, string(c.history[i].Kv.Key)) {
 			events = append(events, c.history[i])
 		}
 	}

@@ -19,7 +19,7 @@ type NameServer struct {
 
 	mu      sync.Mutex
 	records map[string][]netip.Addr
-	asked   []string
+	queries []string
 }
 
 func StartNameServer(t testing.TB, records map[string][]string) *NameServer {
@@ -64,7 +64,7 @@ func (s *NameServer) answer(m dnsmessage.Message) ([]byte, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if q.Type == dnsmessage.TypeA {
-		s.asked = append(s.asked, name)
+		s.queries = append(s.queries, name)
 	}
 	addresses, known := s.records[name]
 	reply := dnsmessage.Message{
@@ -89,5 +89,5 @@ func (s *NameServer) answer(m dnsmessage.Message) ([]byte, error) {
 func (s *NameServer) Names() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return slices.Clone(s.asked)
+	return slices.Clone(s.queries)
 }

@@ -9,27 +9,27 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Patience is how long a test waits for something that must happen. It is not a measurement: it is long, for slow machines.
-const Patience = 20 * time.Second
+// Timeout is how long a test waits for something that must happen. It is not a measurement: it is long, for slow machines.
+const Timeout = 20 * time.Second
 
-// look is how often Eventually checks its condition.
-const look = 5 * time.Millisecond
+// pollInterval is how often Eventually checks its condition.
+const pollInterval = 5 * time.Millisecond
 
-// patience is a test's remaining waiting time. A gap between two polls counts as a few intervals at most: while the process gets no CPU,
+// waitBudget is a test's remaining waiting time. A gap between two polls counts as a few intervals at most: while the process gets no CPU,
 // the awaited event cannot happen either.
-type patience time.Duration
+type waitBudget time.Duration
 
 // spend deducts the time between two polls.
-func (p *patience) spend(between time.Duration) { *p -= patience(min(between, 20*look)) }
+func (p *waitBudget) spend(between time.Duration) { *p -= waitBudget(min(between, 20*pollInterval)) }
 
-// Eventually waits for a condition, and on timeout fails the test with the description what. It waits for Patience, not counting time when
+// Eventually waits for a condition, and on timeout fails the test with the description what. It waits for Timeout, not counting time when
 // the process was stalled.
 func Eventually(t testing.TB, what string, condition func() bool) {
 	t.Helper()
-	left, last := patience(Patience), time.Now()
+	left, last := waitBudget(Timeout), time.Now()
 	for !condition() {
 		require.Positive(t, left, "timed out waiting for %s", what)
-		<-time.After(look)
+		<-time.After(pollInterval)
 		left.spend(time.Since(last))
 		last = time.Now()
 	}

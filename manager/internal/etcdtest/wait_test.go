@@ -8,13 +8,13 @@ import (
 )
 
 func TestAStallOfTheMachineCostsLittlePatience(t *testing.T) {
-	left := patience(Patience)
-	left.spend(Patience)
-	require.Equal(t, patience(Patience-20*look), left)
-	left.spend(look)
-	require.Equal(t, patience(Patience-21*look), left)
+	left := waitBudget(Timeout)
+	left.spend(Timeout)
+	require.Equal(t, waitBudget(Timeout-20*pollInterval), left)
+	left.spend(pollInterval)
+	require.Equal(t, waitBudget(Timeout-21*pollInterval), left)
 	for left > 0 {
-		left.spend(2 * look)
+		left.spend(2 * pollInterval)
 	}
 	require.LessOrEqual(t, time.Duration(left), time.Duration(0))
 }

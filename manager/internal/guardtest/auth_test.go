@@ -55,7 +55,7 @@ func putThrough(t *testing.T, cfg clientv3.Config, key, value string) {
 	client, err := clientv3.New(cfg)
 	require.NoError(t, err)
 	defer client.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), etcdtest.Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), etcdtest.Timeout)
 	defer cancel()
 	_, err = client.Put(ctx, key, value)
 	require.NoError(t, err)

@@ -38,7 +38,7 @@ func TestAMemberListWithUnreachableAddressesDoesNoHarm(t *testing.T) {
 				alpha := etcdtest.StartFake(t, 2)
 				alpha.DialsHang = swallows
 				for i, name := range []string{"a-nowhere", "z-nowhere"} {
-					alpha.Listed = append(alpha.Listed,
+					alpha.ExtraMembers = append(alpha.ExtraMembers,
 						&pb.Member{ID: uint64(100 + i), Name: name, ClientURLs: []string{"http://" + name}})
 				}
 				target := onFake(alpha, guard.Options{Hedged: hedged})
@@ -158,7 +158,7 @@ func TestAClusterThatListsItsMembersForAdministratorsIsAskedSeldomAndEachWatchSa
 	slow.Test(t)
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 3)
-		alpha.ListsForAdministrators.Store(true)
+		alpha.DenyMemberList.Store(true)
 		target := onFake(alpha, guard.Options{})
 		target.Endpoints = target.Endpoints[:1]
 		m := start(t, target)
@@ -172,7 +172,7 @@ func TestAClusterThatListsItsMembersForAdministratorsIsAskedSeldomAndEachWatchSa
 		time.Sleep(time.Second)
 		require.ErrorIs(t, late.Snapshot().Err, rpctypes.ErrPermissionDenied)
 
-		alpha.ListsForAdministrators.Store(false)
+		alpha.DenyMemberList.Store(false)
 		time.Sleep(30 * time.Second)
 		require.Len(t, m.Endpoints(), 3)
 		later := m.Watch("/later/", nil)
@@ -187,7 +187,7 @@ func TestAMemberThatLivesInThePastIsNotBelieved(t *testing.T) {
 		for value := range uint64(10) {
 			alpha.Put(checkpointKey, encode(value))
 		}
-		alpha.Members[1].Past.Store(5)
+		alpha.Members[1].RevisionLag.Store(5)
 		m := start(t, onFake(alpha, guard.Options{}))
 		time.Sleep(time.Minute + time.Second/2)
 		require.NoError(t, m.view().Err)

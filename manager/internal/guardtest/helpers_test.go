@@ -146,7 +146,7 @@ func brPreset() guard.Options {
 // neverIdle is brisk with an idle timeout that does not fire when the machine stalls: nothing but the fault under test makes a watch leave.
 func neverIdle() guard.Options {
 	o := brisk()
-	o.IdleTimeout = etcdtest.Patience
+	o.IdleTimeout = etcdtest.Timeout
 	return o
 }
 

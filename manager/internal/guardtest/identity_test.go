@@ -21,7 +21,7 @@ import (
 
 // beside is a cluster whose member list has an address at which a member of another cluster answers. The config lists its only member.
 func beside(alpha, other *etcdtest.Fake, id uint64) guard.Config {
-	alpha.Listed = []*pb.Member{{ID: id, Name: "m1", ClientURLs: []string{"http://advertised"}}}
+	alpha.ExtraMembers = []*pb.Member{{ID: id, Name: "m1", ClientURLs: []string{"http://advertised"}}}
 	cfg := onFake(alpha, guard.Options{})
 	cfg.Username, cfg.Password = "user", "secret"
 	cfg.DialOptions = []grpc.DialOption{grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
@@ -67,7 +67,7 @@ func TestAnotherClusterAtAnAdvertisedAddressIsNeverShown(t *testing.T) {
 				require.True(t, said)
 				require.Positive(t, other.Members[0].Dials.Load())
 				if test.passwords == 0 {
-					require.Zero(t, other.Members[0].Passwords.Load())
+					require.Zero(t, other.Members[0].Logins.Load())
 				}
 				resume()
 				alpha.Put(checkpointKey, encode(2))

@@ -46,7 +46,7 @@ func TestAMemberThatFallsBehindIsNoticedWithinSecondsWhateverTheKeys(t *testing.
 		time.Sleep(10*time.Second + 100*time.Millisecond)
 		// Its disk hangs: it answers progress requests with the revision from before the write.
 		alpha.Members[0].Withhold.Store(true)
-		alpha.Members[0].Past.Store(1)
+		alpha.Members[0].RevisionLag.Store(1)
 		alpha.Put(checkpointKey, encode(2))
 		time.Sleep(900*time.Millisecond + 2*300*time.Millisecond)
 		synctest.Wait()
@@ -64,9 +64,9 @@ func TestAMemberThatIsALittleBehindIsAskedAgain(t *testing.T) {
 		m := start(t, onFake(alpha, guard.Options{}))
 		time.Sleep(10*time.Second + 900*time.Millisecond)
 		alpha.Put("/elsewhere", "x")
-		alpha.Members[0].Past.Store(1)
+		alpha.Members[0].RevisionLag.Store(1)
 		time.Sleep(200 * time.Millisecond) // the next probe is at 11 s
-		alpha.Members[0].Past.Store(0)
+		alpha.Members[0].RevisionLag.Store(0)
 		time.Sleep(5 * time.Second)
 		require.NoError(t, m.view().Err)
 		require.Equal(t, "http://m0", m.view().Endpoint)

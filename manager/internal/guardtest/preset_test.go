@@ -90,10 +90,10 @@ func requireFailures(t *testing.T, c *etcdtest.Fake, o guard.Options, op string,
 func TestCreatingAWatchHasItsOwnTimeouts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 1)
-		alpha.Members[0].ConfirmNoWatch.Store(true)
+		alpha.Members[0].HangCreate.Store(true)
 		m := requireFailures(t, alpha, brPreset(), "create watch",
 			[]time.Duration{5 * time.Second, 10 * time.Second, 15 * time.Second, 15 * time.Second})
-		alpha.Members[0].ConfirmNoWatch.Store(false)
+		alpha.Members[0].HangCreate.Store(false)
 		time.Sleep(20 * time.Second)
 		require.True(t, m.view().Healthy)
 	})
@@ -113,7 +113,7 @@ func TestProgressIsAskedForEveryProgressInterval(t *testing.T) {
 			alpha := etcdtest.StartFake(t, 1)
 			start(t, onFake(alpha, c.cfg))
 			time.Sleep(time.Hour + time.Second/2)
-			require.Equal(t, 2*int64(time.Hour/c.want), alpha.Members[0].Asked.Load(), "each of two watches, every %v", c.want)
+			require.Equal(t, 2*int64(time.Hour/c.want), alpha.Members[0].ProgressRequests.Load(), "each of two watches, every %v", c.want)
 		})
 	}
 }
