@@ -92,14 +92,14 @@ func TestUserAndPasswordAreEnoughAndOutliveTheirToken(t *testing.T) {
 	putThrough(t, root, checkpointKey, encode(1))
 
 	target := guard.Config{Endpoints: []string{endpoint}, Options: neverIdle()}
-	nobody := start(t, target)
+	anonymous := start(t, target)
 	etcdtest.Eventually(t, "a refusal", func() bool {
 		var op *guard.OpError
-		err := nobody.view().Err
+		err := anonymous.view().Err
 		return errors.As(err, &op) && errors.Is(rpctypes.Error(op.Err), rpctypes.ErrUserEmpty)
 	})
-	require.Empty(t, nobody.view().Checkpoints)
-	require.NoError(t, nobody.Close())
+	require.Empty(t, anonymous.view().Checkpoints)
+	require.NoError(t, anonymous.Close())
 
 	target.Username, target.Password = "watcher", "secret-watcher"
 	// The token is used so rarely that it expires between two probes.
@@ -132,12 +132,12 @@ func TestTLSWithACertificateOnBothSides(t *testing.T) {
 	putThrough(t, clientv3.Config{Endpoints: []string{endpoint}, TLS: mutual}, checkpointKey, encode(1))
 
 	stranger := start(t, guard.Config{
-		Endpoints: []string{endpoint}, TLS: &tls.Config{RootCAs: x509.NewCertPool()}, Options: brisk(),
+		Endpoints: []string{endpoint}, TLS: &tls.Config{RootCAs: x509.NewCertPool()}, Options: fastOptions(),
 	})
 	etcdtest.Eventually(t, "a refusal", func() bool { return stranger.view().Err != guard.ErrPending })
 	require.ErrorContains(t, stranger.view().Err, "certificate signed by unknown authority")
 
-	m := start(t, guard.Config{Endpoints: []string{endpoint}, TLS: mutual, Options: brisk()})
+	m := start(t, guard.Config{Endpoints: []string{endpoint}, TLS: mutual, Options: fastOptions()})
 	awaitCheckpoint(t, m, 1)
 	putThrough(t, clientv3.Config{Endpoints: []string{endpoint}, TLS: mutual}, checkpointKey, encode(2))
 	awaitCheckpoint(t, m, 2)

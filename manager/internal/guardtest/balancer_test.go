@@ -36,7 +36,7 @@ func TestAWatchBehindALoadBalancerLeavesAMemberThatHangs(t *testing.T) {
 		return alpha.Network.Dial(ctx, members[(dialed.Add(1)-1)%3].Host)
 	}
 	m := start(t, guard.Config{
-		Endpoints: []string{"balancer"}, DialOptions: []grpc.DialOption{grpc.WithContextDialer(balancer)}, Options: brisk(),
+		Endpoints: []string{"balancer"}, DialOptions: []grpc.DialOption{grpc.WithContextDialer(balancer)}, Options: fastOptions(),
 	})
 	awaitCheckpoint(t, m, 1)
 	require.Equal(t, int64(1), dialed.Load())

@@ -14,33 +14,33 @@ import (
 
 // Close returns in time and leaves nothing behind, even if no member answers, or if no member even reads, from the start or later.
 func TestCloseLeavesNothingWhileEveryMemberHangs(t *testing.T) {
-	for name, hurt := range map[string]func(*etcdtest.FakeMember){
+	for name, inject := range map[string]func(*etcdtest.FakeMember){
 		"nothing is answered": func(m *etcdtest.FakeMember) { m.Hang.Store(true) },
 		"nothing is read":     (*etcdtest.FakeMember).Freeze,
 		"refused":             func(m *etcdtest.FakeMember) { m.Refuse.Store(true) },
 	} {
 		// After 20 s keepalive has given up on the connections, and gRPC closes them in the background.
 		for _, healthy := range []time.Duration{0, time.Minute} {
-			for _, hurting := range []time.Duration{time.Second, 13*time.Second + time.Millisecond, 20 * time.Second} {
+			for _, faulty := range []time.Duration{time.Second, 13*time.Second + time.Millisecond, 20 * time.Second} {
 				t.Run(name, func(t *testing.T) {
 					synctest.Test(t, func(t *testing.T) {
 						alpha := etcdtest.StartFake(t, 3)
-						hurtAll := func() {
+						injectAll := func() {
 							for _, member := range alpha.Members {
-								hurt(member)
+								inject(member)
 							}
 						}
 						if healthy == 0 {
-							hurtAll()
+							injectAll()
 						}
-						m := start(t, onFake(alpha, guard.Options{Hedged: true}))
+						m := start(t, fakeConfig(alpha, guard.Options{Hedged: true}))
 						time.Sleep(healthy)
-						hurtAll()
-						time.Sleep(hurting)
+						injectAll()
+						time.Sleep(faulty)
 						begun := time.Now()
 						require.NoError(t, m.Close())
 						require.LessOrEqual(t, time.Since(begun), guard.CloseGrace)
-						requireNothingLeft(t, alpha)
+						requireNoLeaks(t, alpha)
 					})
 				})
 			}
@@ -48,7 +48,7 @@ func TestCloseLeavesNothingWhileEveryMemberHangs(t *testing.T) {
 	}
 }
 
-func requireNothingLeft(t *testing.T, c *etcdtest.Fake) {
+func requireNoLeaks(t *testing.T, c *etcdtest.Fake) {
 	t.Helper()
 	synctest.Wait()
 	require.Empty(t, etcdtest.Goroutines())
@@ -64,21 +64,21 @@ func TestCloseDoesNotWaitForAToken(t *testing.T) {
 		for _, member := range alpha.Members {
 			member.Freeze()
 		}
-		cfg := onFake(alpha, guard.Options{DialTimeout: time.Hour})
+		cfg := fakeConfig(alpha, guard.Options{DialTimeout: time.Hour})
 		cfg.Username, cfg.Password = "watcher", "secret"
 		m := start(t, cfg)
 		time.Sleep(time.Second)
 		begun := time.Now()
 		require.NoError(t, m.Close())
 		require.LessOrEqual(t, time.Since(begun), guard.CloseGrace)
-		requireNothingLeft(t, alpha)
+		requireNoLeaks(t, alpha)
 	})
 }
 
 func TestAClosedWatchIsGoneAndItsSiblingStays(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 3)
-		m := start(t, onFake(alpha, guard.Options{}))
+		m := start(t, fakeConfig(alpha, guard.Options{}))
 		time.Sleep(time.Second)
 		alpha.Put(checkpointKey, encode(1))
 		synctest.Wait()
@@ -104,7 +104,7 @@ func TestAMemberThatGivesNoTokenIsLeftAfterTheCreateTimeout(t *testing.T) {
 		for _, member := range alpha.Members {
 			member.Freeze()
 		}
-		cfg := onFake(alpha, guard.Options{DialTimeout: time.Hour, CreateTimeout: 2 * time.Second})
+		cfg := fakeConfig(alpha, guard.Options{DialTimeout: time.Hour, CreateTimeout: 2 * time.Second})
 		cfg.Username, cfg.Password = "watcher", "secret"
 		m := start(t, cfg)
 		for _, endpoint := range []string{"http://m0", "http://m1"} {

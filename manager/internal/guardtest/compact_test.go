@@ -15,7 +15,7 @@ import (
 func TestWhatIsCompactedIsReadAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 1)
-		m := start(t, onFake(alpha, guard.Options{BackoffBase: 30 * time.Second, BackoffCap: 30 * time.Second}))
+		m := start(t, fakeConfig(alpha, guard.Options{BackoffBase: 30 * time.Second, BackoffCap: 30 * time.Second}))
 		time.Sleep(time.Minute)
 		alpha.Cut()
 		synctest.Wait() // the watches have resumed
@@ -36,7 +36,7 @@ func TestAClusterThatCompactsAllTheTimeIsReadWithPauses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 1)
 		alpha.CompactsOnRead.Store(true)
-		start(t, onFake(alpha, guard.Options{BackoffBase: time.Second, BackoffCap: time.Second}))
+		start(t, fakeConfig(alpha, guard.Options{BackoffBase: time.Second, BackoffCap: time.Second}))
 		time.Sleep(20 * time.Second)
 		require.Less(t, alpha.Members[0].Snapshots.Load(), int64(2*25))
 		require.Greater(t, alpha.Members[0].Snapshots.Load(), int64(2*15))

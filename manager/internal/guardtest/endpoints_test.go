@@ -19,7 +19,7 @@ import (
 func TestOneEndpointIsEnoughToFindTheOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 3)
-		target := onFake(alpha, guard.Options{})
+		target := fakeConfig(alpha, guard.Options{})
 		target.Endpoints = target.Endpoints[:1]
 		m := start(t, target)
 		time.Sleep(10 * time.Second)
@@ -41,7 +41,7 @@ func TestAMemberListWithUnreachableAddressesDoesNoHarm(t *testing.T) {
 					alpha.ExtraMembers = append(alpha.ExtraMembers,
 						&pb.Member{ID: uint64(100 + i), Name: name, ClientURLs: []string{"http://" + name}})
 				}
-				target := onFake(alpha, guard.Options{Hedged: hedged})
+				target := fakeConfig(alpha, guard.Options{Hedged: hedged})
 				target.Endpoints = target.Endpoints[:1]
 				m := start(t, target)
 				time.Sleep(time.Minute)
@@ -61,7 +61,7 @@ func TestAMemberListWithUnreachableAddressesDoesNoHarm(t *testing.T) {
 
 func TestQuarantineExpiresAndTheMemberServesAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alpha, m := leaveTheFirst(t)
+		alpha, m := startAfterFailover(t)
 		alpha.Members[0].Withhold.Store(false)
 		time.Sleep(time.Minute)
 		alpha.Members[1].Withhold.Store(true)
@@ -108,7 +108,7 @@ func TestALearnerIsNeitherWatchedNorAWitness(t *testing.T) {
 		return err == nil && len(list.Members) == 2 && list.Members[0].Name != "" && list.Members[1].Name != ""
 	})
 
-	target := on(alpha, brisk())
+	target := clusterConfig(alpha, fastOptions())
 	target.Endpoints = append([]string{hosts[0]}, target.Endpoints...)
 	for _, hedged := range []bool{false, true} {
 		target.Options.Hedged = hedged
@@ -136,7 +136,7 @@ func TestTheMemberListIsReadAgainAndAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 3)
 		alpha.Members[1].Unlisted.Store(true)
-		target := onFake(alpha, guard.Options{})
+		target := fakeConfig(alpha, guard.Options{})
 		target.Endpoints = target.Endpoints[:1]
 		m := start(t, target)
 		time.Sleep(time.Minute + time.Second)
@@ -159,7 +159,7 @@ func TestAClusterThatListsItsMembersForAdministratorsIsAskedSeldomAndEachWatchSa
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 3)
 		alpha.DenyMemberList.Store(true)
-		target := onFake(alpha, guard.Options{})
+		target := fakeConfig(alpha, guard.Options{})
 		target.Endpoints = target.Endpoints[:1]
 		m := start(t, target)
 		time.Sleep(time.Hour + time.Second)
@@ -167,7 +167,7 @@ func TestAClusterThatListsItsMembersForAdministratorsIsAskedSeldomAndEachWatchSa
 		require.True(t, m.view().Healthy)
 		require.ErrorContains(t, m.view().Err, "configure the endpoints of all members")
 		require.ErrorIs(t, m.view().Err, rpctypes.ErrPermissionDenied)
-		require.Len(t, m.all, 2, "%v", m.all)
+		require.Len(t, m.errs, 2, "%v", m.errs)
 		late := m.Watch("/late/", nil)
 		time.Sleep(time.Second)
 		require.ErrorIs(t, late.Snapshot().Err, rpctypes.ErrPermissionDenied)
@@ -188,7 +188,7 @@ func TestAMemberThatLivesInThePastIsNotBelieved(t *testing.T) {
 			alpha.Put(checkpointKey, encode(value))
 		}
 		alpha.Members[1].RevisionLag.Store(5)
-		m := start(t, onFake(alpha, guard.Options{}))
+		m := start(t, fakeConfig(alpha, guard.Options{}))
 		time.Sleep(time.Minute + time.Second/2)
 		require.NoError(t, m.view().Err)
 		// After each probe that returns an old revision, the watched member itself is asked, and disagrees.

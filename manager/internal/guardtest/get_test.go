@@ -17,7 +17,7 @@ func TestGetAsksEachMemberOnceUntilOneAnswers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 3)
 		alpha.Put("/k", "v")
-		m := start(t, onFake(alpha, guard.Options{}))
+		m := start(t, fakeConfig(alpha, guard.Options{}))
 		time.Sleep(time.Second)
 		alpha.Members[0].Hang.Store(true)
 		begun := time.Now()
@@ -44,7 +44,7 @@ func TestWhatEveryMemberWouldAnswerIsAskedOnce(t *testing.T) {
 	alpha.Put(t, "/k", "2")
 	_, err := alpha.Admin.Compact(t.Context(), revision+1, clientv3.WithCompactPhysical())
 	require.NoError(t, err)
-	m := start(t, on(alpha, brisk()))
+	m := start(t, clusterConfig(alpha, fastOptions()))
 	_, err = m.Get(t.Context(), "/k", clientv3.WithRev(revision))
 	require.ErrorIs(t, err, rpctypes.ErrCompacted)
 	require.True(t, guard.IsAnswer(err))

@@ -25,7 +25,7 @@ func TestAMemberThatWasAwayForAnHourIsFoundAgainWithinTheBackoffCap(t *testing.T
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 1)
 		alpha.Members[0].Refuse.Store(true)
-		m := start(t, onFake(alpha, guard.Options{}))
+		m := start(t, fakeConfig(alpha, guard.Options{}))
 		time.Sleep(time.Hour)
 		before := alpha.Members[0].Refusals.Load()
 		time.Sleep(10 * time.Minute)
@@ -41,7 +41,7 @@ func TestTheCallersDialOptionsAreUsed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 1)
 		var calls atomic.Int64
-		target := onFake(alpha, guard.Options{})
+		target := fakeConfig(alpha, guard.Options{})
 		target.DialOptions = append(target.DialOptions, grpc.WithChainUnaryInterceptor(func(
 			ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption,
 		) error {
@@ -57,7 +57,7 @@ func TestTheCallersDialOptionsAreUsed(t *testing.T) {
 func TestAWatchRequiresALeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 1)
-		target := onFake(alpha, guard.Options{})
+		target := fakeConfig(alpha, guard.Options{})
 		var streams, requiring atomic.Int64
 		target.DialOptions = append(target.DialOptions, grpc.WithChainStreamInterceptor(func(
 			ctx context.Context, desc *grpc.StreamDesc, cc *grpc.ClientConn, method string, stream grpc.Streamer, opts ...grpc.CallOption,
@@ -80,7 +80,7 @@ func TestTheCallersDialOptionsComeBeforeTheManagersOwn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 1)
 		alpha.Members[0].Refuse.Store(true)
-		target := onFake(alpha, guard.Options{})
+		target := fakeConfig(alpha, guard.Options{})
 		minute := backoff.Config{BaseDelay: time.Minute, Multiplier: 1, MaxDelay: time.Minute}
 		target.DialOptions = append(target.DialOptions, grpc.WithConnectParams(grpc.ConnectParams{Backoff: minute}))
 		start(t, target)
@@ -95,7 +95,7 @@ func TestAWatchBeginsAtTheRevisionOfItsRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 1)
 		alpha.Put(checkpointKey, encode(1))
-		target := onFake(alpha, guard.Options{WithoutProbe: true})
+		target := fakeConfig(alpha, guard.Options{WithoutProbe: true})
 		target.DialOptions = append(target.DialOptions, grpc.WithChainUnaryInterceptor(func(
 			ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption,
 		) error {

@@ -20,7 +20,7 @@ func TestHedgedStreamsSitOnTwoMembersAndStayThere(t *testing.T) {
 	slow.Test(t)
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 3)
-		m := start(t, onFake(alpha, hedged()))
+		m := start(t, fakeConfig(alpha, hedged()))
 		time.Sleep(time.Hour)
 		require.Equal(t, []int64{2, 2, 0}, alpha.Creates())
 		require.NoError(t, m.view().Err)
@@ -28,7 +28,7 @@ func TestHedgedStreamsSitOnTwoMembersAndStayThere(t *testing.T) {
 }
 
 func TestHedgedAMemberThatGoesSilentOrStaleDelaysNothing(t *testing.T) {
-	for name, hurt := range map[string]func(*etcdtest.FakeMember){
+	for name, inject := range map[string]func(*etcdtest.FakeMember){
 		"withholds": func(m *etcdtest.FakeMember) { m.Withhold.Store(true) },
 		"freezes":   (*etcdtest.FakeMember).Freeze,
 	} {
@@ -36,9 +36,9 @@ func TestHedgedAMemberThatGoesSilentOrStaleDelaysNothing(t *testing.T) {
 			t.Run(fmt.Sprint(name, i), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					alpha := etcdtest.StartFake(t, 3)
-					m := start(t, onFake(alpha, hedged()))
+					m := start(t, fakeConfig(alpha, hedged()))
 					time.Sleep(10 * time.Second)
-					hurt(alpha.Members[i])
+					inject(alpha.Members[i])
 					for value := range uint64(100) {
 						alpha.Put(checkpointKey, encode(value+1))
 						synctest.Wait()
@@ -65,7 +65,7 @@ func TestHedgedAChangeThatOneMemberLeavesOutIsNeitherMissedNorTakenBack(t *testi
 				synctest.Test(t, func(t *testing.T) {
 					alpha := etcdtest.StartFake(t, 3)
 					alpha.Put(servicePrefix+"a", "1")
-					m := start(t, onFake(alpha, hedged()))
+					m := start(t, fakeConfig(alpha, hedged()))
 					synctest.Wait()
 					alpha.Members[i].Withhold.Store(true)
 					change(alpha)
@@ -91,7 +91,7 @@ func TestHedgedWithOneMemberIsOneStream(t *testing.T) {
 	slow.Test(t)
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 1)
-		m := start(t, onFake(alpha, hedged()))
+		m := start(t, fakeConfig(alpha, hedged()))
 		time.Sleep(time.Hour)
 		alpha.Put(checkpointKey, encode(1))
 		synctest.Wait()
@@ -105,7 +105,7 @@ func TestHedgedTwoNamesOfAMemberAreOneMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 2)
 		alpha.Members[1].ID = alpha.Members[0].ID
-		m := start(t, onFake(alpha, hedged()))
+		m := start(t, fakeConfig(alpha, hedged()))
 		time.Sleep(time.Minute)
 		require.True(t, m.view().Healthy)
 		// Both readers may attach to the member before either knows its id; then one of them leaves it.
@@ -125,7 +125,7 @@ func TestHedgedTwoNamesOfAMemberAreOneMember(t *testing.T) {
 func TestHedgedQuarantineMeetsTheStaleMemberAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 3)
-		m := start(t, onFake(alpha, hedged()))
+		m := start(t, fakeConfig(alpha, hedged()))
 		time.Sleep(10 * time.Second)
 		alpha.Members[1].Withhold.Store(true)
 		alpha.Put(checkpointKey, encode(1))
@@ -150,7 +150,7 @@ func TestProbesAreCappedAndNeitherPrefixesNorHedgingMultiplyThem(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			alpha := etcdtest.StartFake(t, 3)
-			start(t, onFake(alpha, c.cfg))
+			start(t, fakeConfig(alpha, c.cfg))
 			time.Sleep(time.Hour)
 			require.LessOrEqual(t, float64(alpha.Probes()), c.want)
 			require.GreaterOrEqual(t, float64(alpha.Probes()), 0.99*c.want-2)
@@ -161,7 +161,7 @@ func TestProbesAreCappedAndNeitherPrefixesNorHedgingMultiplyThem(t *testing.T) {
 func TestOnlyOneProbeIsUnderWayHoweverLongItTakes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 2)
-		start(t, onFake(alpha, guard.Options{ProbeInterval: time.Second, ProbeTimeout: 10 * time.Second}))
+		start(t, fakeConfig(alpha, guard.Options{ProbeInterval: time.Second, ProbeTimeout: 10 * time.Second}))
 		synctest.Wait()
 		alpha.Members[1].Hang.Store(true)
 		time.Sleep(61 * time.Second)
@@ -174,7 +174,7 @@ func TestWithoutTheProbeAMemberThatWithholdsIsNeverLeft(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 3)
 		cfg := brPreset()
 		cfg.WithoutProbe = true
-		m := start(t, onFake(alpha, cfg))
+		m := start(t, fakeConfig(alpha, cfg))
 		time.Sleep(time.Minute)
 		alpha.Members[0].Withhold.Store(true)
 		alpha.Put(checkpointKey, encode(1))

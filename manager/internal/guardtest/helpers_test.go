@@ -20,8 +20,8 @@ const (
 	checkpointKey    = checkpointPrefix + "backup"
 )
 
-// watched is a client with two watches, like a service that watches two prefixes.
-type watched struct {
+// testClient is a client with two watches, like a service that watches two prefixes.
+type testClient struct {
 	*guard.Client
 	stats                *guard.Stats
 	services, checkpoint *guard.Watch
@@ -29,11 +29,11 @@ type watched struct {
 	// mu guards the fields below.
 	mu   sync.Mutex
 	last error
-	all  []error // every error that a watch has reported
+	errs []error // every error that a watch has reported
 }
 
-// look is the combined state of both watches.
-type look struct {
+// watchView is the combined state of both watches.
+type watchView struct {
 	Healthy     bool
 	Endpoint    string
 	Revision    int64
@@ -44,37 +44,37 @@ type look struct {
 }
 
 // start watches the cluster until the test ends.
-func start(t *testing.T, cfg guard.Config) *watched {
+func start(t *testing.T, cfg guard.Config) *testClient {
 	t.Helper()
-	w := &watched{stats: &guard.Stats{}, last: guard.ErrPending}
+	w := &testClient{stats: &guard.Stats{}, last: guard.ErrPending}
 	cfg.Cluster, cfg.Stats = "alpha", w.stats
 	var err error
 	w.Client, err = guard.Open(cfg)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, w.Close()) })
-	w.services, w.checkpoint = w.Watch(servicePrefix, w.note(nil)), w.Watch(checkpointPrefix, w.note(nil))
+	w.services, w.checkpoint = w.Watch(servicePrefix, w.recordErrors(nil)), w.Watch(checkpointPrefix, w.recordErrors(nil))
 	return w
 }
 
-// note keeps the last error of a watch.
-func (w *watched) note(before error) func(guard.Snapshot) {
+// recordErrors keeps the last error of a watch.
+func (w *testClient) recordErrors(before error) func(guard.Snapshot) {
 	return func(s guard.Snapshot) {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		if s.Err != nil && s.Err != before {
 			w.last = s.Err
-			w.all = append(w.all, s.Err)
+			w.errs = append(w.errs, s.Err)
 		}
 		before = s.Err
 	}
 }
 
-// met returns the first reported watch error of the given type that satisfies is; ok is false if no error does. It need not be the last
+// findError returns the first reported watch error of the given type that satisfies is; ok is false if no error does. It need not be the last
 // error: the next member may have had no leader yet, for example.
-func met[E error](w *watched, is func(E) bool) (found E, ok bool) {
+func findError[E error](w *testClient, is func(E) bool) (found E, ok bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for _, err := range w.all {
+	for _, err := range w.errs {
 		if errors.As(err, &found) && is(found) {
 			return found, true
 		}
@@ -83,16 +83,16 @@ func met[E error](w *watched, is func(E) bool) (found E, ok bool) {
 }
 
 // stale returns the error that reported a stale watch on the given endpoint, or nil.
-func (w *watched) stale(endpoint string) *guard.StaleError {
-	if err, ok := met(w, func(e *guard.StaleError) bool { return e.Endpoint == endpoint }); ok {
+func (w *testClient) stale(endpoint string) *guard.StaleError {
+	if err, ok := findError(w, func(e *guard.StaleError) bool { return e.Endpoint == endpoint }); ok {
 		return err
 	}
 	return nil
 }
 
-func (w *watched) view() look {
+func (w *testClient) view() watchView {
 	s, c := w.services.Snapshot(), w.checkpoint.Snapshot()
-	l := look{
+	l := watchView{
 		Healthy: s.Healthy && c.Healthy, Endpoint: s.Endpoint, Revision: min(s.Revision, c.Revision),
 		Services: s.Values, Checkpoints: make(map[string]uint64),
 	}
@@ -108,22 +108,22 @@ func (w *watched) view() look {
 	return l
 }
 
-func (w *watched) reattaches(reason string) uint64 { return w.stats.Counts().Reattaches[reason] }
+func (w *testClient) reattaches(reason string) uint64 { return w.stats.Counts().Reattaches[reason] }
 
-func (w *watched) probes(outcome string) uint64 { return w.stats.Counts().Probes[outcome] }
+func (w *testClient) probes(outcome string) uint64 { return w.stats.Counts().Probes[outcome] }
 
-// onFake is a config for a fake.
-func onFake(c *etcdtest.Fake, o guard.Options) guard.Config {
+// fakeConfig is a config for a fake.
+func fakeConfig(c *etcdtest.Fake, o guard.Options) guard.Config {
 	return guard.Config{Endpoints: c.Endpoints(), DialOptions: c.DialOptions(), Options: o}
 }
 
-// on is a config for a real cluster.
-func on(c *etcdtest.Cluster, o guard.Options) guard.Config {
+// clusterConfig is a config for a real cluster.
+func clusterConfig(c *etcdtest.Cluster, o guard.Options) guard.Config {
 	return guard.Config{Endpoints: c.Hosts(), DialOptions: c.DialOptions(), Options: o}
 }
 
-// brisk has short timeouts, for real clusters with an election timeout of 500 ms.
-func brisk() guard.Options {
+// fastOptions has short timeouts, for real clusters with an election timeout of 500 ms.
+func fastOptions() guard.Options {
 	return guard.Options{
 		ProgressInterval: 300 * time.Millisecond,
 		IdleTimeout:      5 * time.Second,
@@ -143,19 +143,20 @@ func brPreset() guard.Options {
 	}
 }
 
-// neverIdle is brisk with an idle timeout that does not fire when the machine stalls: nothing but the fault under test makes a watch leave.
+// neverIdle is fastOptions with an idle timeout that does not fire when the machine stalls: only the fault under test makes a watch
+// leave.
 func neverIdle() guard.Options {
-	o := brisk()
+	o := fastOptions()
 	o.IdleTimeout = etcdtest.Timeout
 	return o
 }
 
-func awaitHealthy(t *testing.T, w *watched) {
+func awaitHealthy(t *testing.T, w *testClient) {
 	t.Helper()
 	etcdtest.Eventually(t, "a healthy watch", func() bool { return w.view().Healthy })
 }
 
-func awaitCheckpoint(t *testing.T, w *watched, want uint64) {
+func awaitCheckpoint(t *testing.T, w *testClient, want uint64) {
 	t.Helper()
 	etcdtest.Eventually(t, fmt.Sprintf("checkpoint %d", want), func() bool { return w.view().Checkpoints["backup"] == want })
 }

@@ -19,10 +19,11 @@ import (
 	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
 )
 
-// beside is a cluster whose member list has an address at which a member of another cluster answers. The config lists its only member.
-func beside(alpha, other *etcdtest.Fake, id uint64) guard.Config {
+// configWithForeignMember adds an address to alpha's member list at which a member of another cluster answers. The returned config lists
+// alpha's only member.
+func configWithForeignMember(alpha, other *etcdtest.Fake, id uint64) guard.Config {
 	alpha.ExtraMembers = []*pb.Member{{ID: id, Name: "m1", ClientURLs: []string{"http://advertised"}}}
-	cfg := onFake(alpha, guard.Options{})
+	cfg := fakeConfig(alpha, guard.Options{})
 	cfg.Username, cfg.Password = "user", "secret"
 	cfg.DialOptions = []grpc.DialOption{grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
 		if address == "advertised" {
@@ -50,7 +51,7 @@ func TestAnotherClusterAtAnAdvertisedAddressIsNeverShown(t *testing.T) {
 				for value := range uint64(100) {
 					other.Put(checkpointKey, encode(1000+value))
 				}
-				m := start(t, beside(alpha, other, 2))
+				m := start(t, configWithForeignMember(alpha, other, 2))
 				time.Sleep(time.Minute)
 				require.True(t, m.view().Healthy)
 				require.Empty(t, m.stale("http://m0"), "the other server is no witness")
@@ -61,10 +62,10 @@ func TestAnotherClusterAtAnAdvertisedAddressIsNeverShown(t *testing.T) {
 					require.False(t, m.view().Healthy)
 					require.Equal(t, map[string]uint64{"backup": 1}, m.view().Checkpoints)
 				}
-				_, said := met(m, func(e *guard.OpError) bool {
+				_, reported := findError(m, func(e *guard.OpError) bool {
 					return e.Endpoint == "http://advertised" && strings.Contains(e.Error(), "another server answers")
 				})
-				require.True(t, said)
+				require.True(t, reported)
 				require.Positive(t, other.Members[0].Dials.Load())
 				if test.passwords == 0 {
 					require.Zero(t, other.Members[0].Logins.Load())
@@ -90,7 +91,7 @@ func TestAClusterIsNotTakenForRestoredOnTheWordOfAnAdvertisedAddress(t *testing.
 			alpha.Put("/elsewhere", "")
 		}
 		other.Put(checkpointKey, encode(1))
-		m := start(t, beside(alpha, other, 2))
+		m := start(t, configWithForeignMember(alpha, other, 2))
 		time.Sleep(10 * time.Second)
 		alpha.Stop()
 		time.Sleep(time.Minute)
@@ -103,7 +104,7 @@ func TestAListedMemberIsUsedWhenTheConfiguredOneIsLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 2)
 		alpha.Put(checkpointKey, encode(1))
-		cfg := onFake(alpha, guard.Options{})
+		cfg := fakeConfig(alpha, guard.Options{})
 		cfg.Endpoints, cfg.Username, cfg.Password = cfg.Endpoints[:1], "user", "secret"
 		m := start(t, cfg)
 		time.Sleep(time.Minute)
@@ -120,7 +121,7 @@ func TestAListedMemberIsUsedWhenTheConfiguredOneIsLost(t *testing.T) {
 func TestWithoutSyncOnlyTheConfiguredEndpointsAreUsed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 2)
-		cfg := onFake(alpha, guard.Options{WithoutSync: true})
+		cfg := fakeConfig(alpha, guard.Options{WithoutSync: true})
 		cfg.Endpoints = cfg.Endpoints[:1]
 		m := start(t, cfg)
 		time.Sleep(time.Minute)
@@ -136,7 +137,7 @@ func TestAUserWithoutAPasswordWatchesAllKeys(t *testing.T) {
 	t.Parallel() // it mostly waits
 	endpoint := startSingle(t, "http", func(*embed.Config) {})
 	putThrough(t, clientv3.Config{Endpoints: []string{endpoint}}, "a", "1")
-	c, err := guard.Open(guard.Config{Endpoints: []string{endpoint}, Username: "user", Options: brisk()})
+	c, err := guard.Open(guard.Config{Endpoints: []string{endpoint}, Username: "user", Options: fastOptions()})
 	require.NoError(t, err)
 	defer c.Close()
 	w := c.Watch("", nil)

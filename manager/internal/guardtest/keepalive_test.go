@@ -18,7 +18,7 @@ func TestAConnectionWithoutStreamsIsNotPinged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 3)
 		// With one probe an hour, the witness's connection is idle.
-		m := start(t, onFake(alpha, guard.Options{ProbeInterval: 10 * time.Minute, SyncInterval: 24 * time.Hour}))
+		m := start(t, fakeConfig(alpha, guard.Options{ProbeInterval: 10 * time.Minute, SyncInterval: 24 * time.Hour}))
 		time.Sleep(time.Hour + time.Second)
 		require.NoError(t, m.view().Err)
 		for _, member := range alpha.Members {
@@ -32,7 +32,7 @@ func TestAConnectionWithoutStreamsIsNotPinged(t *testing.T) {
 func TestAFrozenConnectionWithoutStreamsIsGivenUpWithTheNextRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 2)
-		m := start(t, onFake(alpha, guard.Options{ProbeInterval: 20 * time.Minute, SyncInterval: 24 * time.Hour}))
+		m := start(t, fakeConfig(alpha, guard.Options{ProbeInterval: 20 * time.Minute, SyncInterval: 24 * time.Hour}))
 		time.Sleep(20*time.Minute + time.Second)
 		require.Equal(t, int64(1), alpha.Members[1].Dials.Load(), "the witness")
 		alpha.Members[1].Freeze()
@@ -51,7 +51,7 @@ func TestAMemberThatFreezesAfterAQuietHourIsNoticedInTime(t *testing.T) {
 	slow.Test(t)
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 3)
-		m := start(t, onFake(alpha, guard.Options{}))
+		m := start(t, fakeConfig(alpha, guard.Options{}))
 		time.Sleep(time.Hour)
 		alpha.Members[0].Freeze()
 		alpha.Put(checkpointKey, encode(1))

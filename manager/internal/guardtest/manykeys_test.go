@@ -25,7 +25,7 @@ func manyKeys(t *testing.T) *etcdtest.Fake {
 func TestManyKeysAreComparedSeldom(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := manyKeys(t)
-		m := start(t, onFake(alpha, guard.Options{}))
+		m := start(t, fakeConfig(alpha, guard.Options{}))
 		time.Sleep(5*time.Minute + 500*time.Millisecond)
 		var compared int64
 		for _, member := range alpha.Members {
@@ -42,7 +42,7 @@ func TestManyKeysAreComparedSeldom(t *testing.T) {
 func TestAMemberThatFallsBehindIsNoticedWithinSecondsWhateverTheKeys(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := manyKeys(t)
-		m := start(t, onFake(alpha, guard.Options{}))
+		m := start(t, fakeConfig(alpha, guard.Options{}))
 		time.Sleep(10*time.Second + 100*time.Millisecond)
 		// Its disk hangs: it answers progress requests with the revision from before the write.
 		alpha.Members[0].Withhold.Store(true)
@@ -61,7 +61,7 @@ func TestAMemberThatFallsBehindIsNoticedWithinSecondsWhateverTheKeys(t *testing.
 func TestAMemberThatIsALittleBehindIsAskedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := manyKeys(t)
-		m := start(t, onFake(alpha, guard.Options{}))
+		m := start(t, fakeConfig(alpha, guard.Options{}))
 		time.Sleep(10*time.Second + 900*time.Millisecond)
 		alpha.Put("/elsewhere", "x")
 		alpha.Members[0].RevisionLag.Store(1)
@@ -76,7 +76,7 @@ func TestAMemberThatIsALittleBehindIsAskedAgain(t *testing.T) {
 func TestWritesElsewhereAreNoReasonToLeave(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := manyKeys(t)
-		m := start(t, onFake(alpha, guard.Options{}))
+		m := start(t, fakeConfig(alpha, guard.Options{}))
 		for range 600 {
 			alpha.Put("/elsewhere", "x")
 			time.Sleep(100 * time.Millisecond)
@@ -91,7 +91,7 @@ func TestWritesElsewhereAreNoReasonToLeave(t *testing.T) {
 func TestEventsThatAMemberWithholdsAndClaimsToHaveSentShowInTheNextComparison(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := manyKeys(t)
-		m := start(t, onFake(alpha, guard.Options{}))
+		m := start(t, fakeConfig(alpha, guard.Options{}))
 		time.Sleep(10*time.Second + 100*time.Millisecond)
 		alpha.Members[0].Withhold.Store(true)
 		alpha.Put(checkpointKey, encode(2))

@@ -18,7 +18,7 @@ func TestALongIdleTimeoutIsKeptAndTheProbeNoticesAllTheSame(t *testing.T) {
 	slow.Test(t)
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 3)
-		m := start(t, onFake(alpha, brPreset()))
+		m := start(t, fakeConfig(alpha, brPreset()))
 		time.Sleep(time.Hour)
 		require.NoError(t, m.view().Err)
 		for _, member := range alpha.Members {
@@ -65,10 +65,10 @@ func TestTimeoutsGrowToThriceTheFirst(t *testing.T) {
 
 // requireFailures lets the attempts of watches fail one after another. It requires that each watch failed at op, after the
 // given times, and at nothing else.
-func requireFailures(t *testing.T, c *etcdtest.Fake, o guard.Options, op string, after []time.Duration) *watched {
+func requireFailures(t *testing.T, c *etcdtest.Fake, o guard.Options, op string, after []time.Duration) *testClient {
 	t.Helper()
 	core, logs := observer.New(zap.WarnLevel)
-	cfg := onFake(c, o)
+	cfg := fakeConfig(c, o)
 	cfg.Logger = zap.New(core)
 	m := start(t, cfg)
 	// The pauses in between take less than a second together, and the next failure comes later than that.
@@ -111,7 +111,7 @@ func TestProgressIsAskedForEveryProgressInterval(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			alpha := etcdtest.StartFake(t, 1)
-			start(t, onFake(alpha, c.cfg))
+			start(t, fakeConfig(alpha, c.cfg))
 			time.Sleep(time.Hour + time.Second/2)
 			require.Equal(t, 2*int64(time.Hour/c.want), alpha.Members[0].ProgressRequests.Load(), "each of two watches, every %v", c.want)
 		})

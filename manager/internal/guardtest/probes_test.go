@@ -17,7 +17,7 @@ func TestOneReadProbesForAllWatchesOnAMember(t *testing.T) {
 	slow.Test(t)
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 3)
-		c, err := guard.Open(onFake(alpha, guard.Options{}))
+		c, err := guard.Open(fakeConfig(alpha, guard.Options{}))
 		require.NoError(t, err)
 		defer func() { require.NoError(t, c.Close()) }()
 		// There are more prefixes than etcd accepts operations in one transaction, so a probe takes two.
@@ -41,7 +41,7 @@ func TestOneReadProbesForAllWatchesOnAMember(t *testing.T) {
 func TestWatchesOnDifferentMembersAreProbedThroughOthersThanTheirOwn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 2)
-		c, err := guard.Open(onFake(alpha, guard.Options{}))
+		c, err := guard.Open(fakeConfig(alpha, guard.Options{}))
 		require.NoError(t, err)
 		defer func() { require.NoError(t, c.Close()) }()
 		first := c.Watch("/first/", nil)
@@ -69,7 +69,7 @@ func TestWatchesOnDifferentMembersAreProbedThroughOthersThanTheirOwn(t *testing.
 func TestAPrefixThatMayNotBeReadAnyMoreLeavesTheOthersTheirProbes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 3)
-		c, err := guard.Open(onFake(alpha, guard.Options{}))
+		c, err := guard.Open(fakeConfig(alpha, guard.Options{}))
 		require.NoError(t, err)
 		defer func() { require.NoError(t, c.Close()) }()
 		c.Watch("/secret/", nil)
@@ -92,7 +92,7 @@ func TestAWatchOfWhichNoProbeIsAnsweredIsNotHealthy(t *testing.T) {
 	for _, hedged := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			alpha := etcdtest.StartFake(t, 3)
-			c, err := guard.Open(onFake(alpha, guard.Options{Hedged: hedged}))
+			c, err := guard.Open(fakeConfig(alpha, guard.Options{Hedged: hedged}))
 			require.NoError(t, err)
 			defer func() { require.NoError(t, c.Close()) }()
 			w := c.Watch("/k/", nil)
@@ -124,7 +124,7 @@ func TestAWatchOfWhichNoProbeIsAnsweredIsNotHealthy(t *testing.T) {
 func TestAWatchedMemberSpeaksForItselfBeforeItIsDoubted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 5)
-		c, err := guard.Open(onFake(alpha, guard.Options{}))
+		c, err := guard.Open(fakeConfig(alpha, guard.Options{}))
 		require.NoError(t, err)
 		defer func() { require.NoError(t, c.Close()) }()
 		w := c.Watch("/k/", nil)

@@ -22,11 +22,11 @@ import (
 // startProxy starts etcd's gRPC proxy for a cluster, with wrap applied to its watch server. It returns the proxy's address and error log.
 func startProxy(
 	t *testing.T, c *etcdtest.Cluster, wrap func(pb.WatchServer) pb.WatchServer,
-) (address string, complaints *observer.ObservedLogs) {
+) (address string, errorLogs *observer.ObservedLogs) {
 	t.Helper()
 	client, err := clientv3.New(clientv3.Config{Endpoints: c.Hosts()})
 	require.NoError(t, err)
-	core, complaints := observer.New(zap.ErrorLevel)
+	core, errorLogs := observer.New(zap.ErrorLevel)
 	watches, watchesEnded := grpcproxy.NewWatchProxy(client.Ctx(), zap.New(core), client)
 	keys, keysEnded := grpcproxy.NewKvProxy(client)
 	server := grpc.NewServer()
@@ -43,7 +43,7 @@ func startProxy(
 		<-watchesEnded
 		<-keysEnded
 	})
-	return listener.Addr().String(), complaints
+	return listener.Addr().String(), errorLogs
 }
 
 // etcd's gRPC proxy ignores progress requests, and up to 3.4.18 crashes on them.
@@ -52,8 +52,8 @@ func TestAQuietWatchBehindAProxyIsHealthy(t *testing.T) {
 	t.Parallel() // it mostly waits
 	alpha := etcdtest.StartCluster(t, "alpha", 1)
 	alpha.Put(t, checkpointKey, encode(1))
-	address, complaints := startProxy(t, alpha, func(s pb.WatchServer) pb.WatchServer { return s })
-	options := brisk()
+	address, errorLogs := startProxy(t, alpha, func(s pb.WatchServer) pb.WatchServer { return s })
+	options := fastOptions()
 	options.IdleTimeout, options.WithoutSync = time.Second, true
 	m := start(t, guard.Config{Endpoints: []string{address}, Options: options})
 	awaitCheckpoint(t, m, 1)
@@ -61,19 +61,19 @@ func TestAQuietWatchBehindAProxyIsHealthy(t *testing.T) {
 	etcdtest.Eventually(t, "probes for four idle timeouts", func() bool { return m.probes(guard.ProbeComplete) > proven+20 })
 	require.Zero(t, m.reattaches(guard.ReasonIdle))
 	require.True(t, m.view().Healthy)
-	require.Empty(t, complaints.All())
+	require.Empty(t, errorLogs.All())
 	alpha.Put(t, checkpointKey, encode(2))
 	awaitCheckpoint(t, m, 2)
 }
 
-// refusing refuses the first watch as a member does when the token has expired: the answer creates and cancels it, and the stream stays
+// rejectFirstWatch refuses the first watch as a member does when the token has expired: the answer creates and cancels it, and the stream stays
 // open.
-type refusing struct {
+type rejectFirstWatch struct {
 	pb.WatchServer
 	refused atomic.Bool
 }
 
-func (r *refusing) Watch(s pb.Watch_WatchServer) error {
+func (r *rejectFirstWatch) Watch(s pb.Watch_WatchServer) error {
 	if r.refused.Swap(true) {
 		return r.WatchServer.Watch(s)
 	}
@@ -95,8 +95,8 @@ func TestAWatchThatWasRefusedIsOpenedAgain(t *testing.T) {
 	t.Parallel() // it mostly waits
 	alpha := etcdtest.StartCluster(t, "alpha", 1)
 	alpha.Put(t, checkpointKey, encode(1))
-	address, _ := startProxy(t, alpha, func(s pb.WatchServer) pb.WatchServer { return &refusing{WatchServer: s} })
-	options := brisk()
+	address, _ := startProxy(t, alpha, func(s pb.WatchServer) pb.WatchServer { return &rejectFirstWatch{WatchServer: s} })
+	options := fastOptions()
 	options.WithoutSync = true
 	m := start(t, guard.Config{Endpoints: []string{address}, Options: options})
 	awaitCheckpoint(t, m, 1)

@@ -22,7 +22,7 @@ func TestARestoredClusterIsReadAgain(t *testing.T) {
 					alpha.Put(servicePrefix+"web/1", "10.0.0.1:80")
 					alpha.Put(checkpointKey, encode(1))
 					restore := alpha.Backup()
-					m := start(t, onFake(alpha, o))
+					m := start(t, fakeConfig(alpha, o))
 					for value := range uint64(20) {
 						alpha.Put(checkpointKey, encode(2+value))
 					}
@@ -71,7 +71,7 @@ func TestBothReadersNoticeTheSameRestore(t *testing.T) {
 					m.Slow = slow[i]
 				}
 				restore := alpha.Backup()
-				m := start(t, onFake(alpha, guard.Options{Hedged: true}))
+				m := start(t, fakeConfig(alpha, guard.Options{Hedged: true}))
 				for value := range uint64(100) {
 					alpha.Put(checkpointKey, encode(value))
 				}
@@ -98,7 +98,7 @@ func TestARestoredClusterThatHasCaughtUpIsReadAgain(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 3)
 		alpha.Put(servicePrefix+"web/1", "saved")
 		restore := alpha.Backup()
-		m := start(t, onFake(alpha, guard.Options{}))
+		m := start(t, fakeConfig(alpha, guard.Options{}))
 		alpha.Put(servicePrefix+"web/1", "undone")
 		time.Sleep(5 * time.Second)
 		before := m.view()
@@ -126,7 +126,7 @@ func TestAnotherClusterAtTheSameAddressesIsReadAgain(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 3)
 		alpha.Put(servicePrefix+"web/1", "saved")
 		restore := alpha.Backup()
-		m := start(t, onFake(alpha, guard.Options{}))
+		m := start(t, fakeConfig(alpha, guard.Options{}))
 		alpha.Put(servicePrefix+"web/2", "undone")
 		time.Sleep(5 * time.Second)
 		restore()

@@ -19,7 +19,7 @@ import (
 func TestTheIdleTimeoutComesExactlyAfterTheLastResponse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 1)
-		m := start(t, onFake(alpha, guard.Options{}))
+		m := start(t, fakeConfig(alpha, guard.Options{}))
 		synctest.Wait()
 		require.True(t, m.view().Healthy)
 
@@ -50,7 +50,7 @@ func TestQuietHoursAreCalm(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 3)
 		alpha.Put(checkpointKey, encode(1))
-		m := start(t, onFake(alpha, guard.Options{}))
+		m := start(t, fakeConfig(alpha, guard.Options{}))
 		time.Sleep(2 * time.Hour)
 		v := m.view()
 		require.NoError(t, v.Err)
@@ -67,7 +67,7 @@ func TestConstantChurnOnASlowWatchIsNoReasonToLeave(t *testing.T) {
 		for _, member := range alpha.Members {
 			member.Lag = 90 * time.Millisecond
 		}
-		m := start(t, onFake(alpha, guard.Options{}))
+		m := start(t, fakeConfig(alpha, guard.Options{}))
 		for i := range 60_000 {
 			key := fmt.Sprintf("%stidb-%d:4000/info", servicePrefix, i%37)
 			switch {
@@ -91,22 +91,22 @@ func TestWithheldEventsAreNoticedWithinProbeIntervalAndGrace(t *testing.T) {
 		name string
 		// change makes the change that is withheld; it must show in the view later.
 		change func(*etcdtest.Fake)
-		shows  func(look) bool
+		shows  func(watchView) bool
 	}{
 		{
 			"put", func(c *etcdtest.Fake) { c.Put(checkpointKey, encode(2)) },
-			func(v look) bool { return v.Checkpoints["backup"] == 2 },
+			func(v watchView) bool { return v.Checkpoints["backup"] == 2 },
 		},
 		{
 			"delete", func(c *etcdtest.Fake) { c.Delete(checkpointKey) },
-			func(v look) bool { return len(v.Checkpoints) == 0 },
+			func(v watchView) bool { return len(v.Checkpoints) == 0 },
 		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				alpha := etcdtest.StartFake(t, 3)
 				alpha.Put(checkpointKey, encode(1))
-				m := start(t, onFake(alpha, guard.Options{}))
+				m := start(t, fakeConfig(alpha, guard.Options{}))
 				time.Sleep(10*time.Second + 100*time.Millisecond)
 				alpha.Members[0].Withhold.Store(true)
 				c.change(alpha)
@@ -130,11 +130,11 @@ func TestWithheldEventsAreNoticedWithinProbeIntervalAndGrace(t *testing.T) {
 	}
 }
 
-// leaveTheFirst starts watches that have just found the first of two members stale.
-func leaveTheFirst(t *testing.T) (*etcdtest.Fake, *watched) {
+// startAfterFailover starts watches that have just found the first of two members stale.
+func startAfterFailover(t *testing.T) (*etcdtest.Fake, *testClient) {
 	t.Helper()
 	alpha := etcdtest.StartFake(t, 2)
-	m := start(t, onFake(alpha, guard.Options{}))
+	m := start(t, fakeConfig(alpha, guard.Options{}))
 	time.Sleep(time.Second)
 	alpha.Members[0].Withhold.Store(true)
 	alpha.Put(checkpointKey, encode(1))
@@ -145,7 +145,7 @@ func leaveTheFirst(t *testing.T) (*etcdtest.Fake, *watched) {
 
 func TestAMemberFoundStaleIsAvoidedWhileThereAreOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alpha, m := leaveTheFirst(t)
+		alpha, m := startAfterFailover(t)
 		alpha.Members[0].Withhold.Store(false)
 		alpha.Members[1].Withhold.Store(true)
 		alpha.Put(checkpointKey, encode(2))
@@ -158,7 +158,7 @@ func TestAMemberFoundStaleIsAvoidedWhileThereAreOthers(t *testing.T) {
 func TestASilentMemberIsAvoidedWhileThereAreOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 2)
-		m := start(t, onFake(alpha, guard.Options{WithoutProbe: true}))
+		m := start(t, fakeConfig(alpha, guard.Options{WithoutProbe: true}))
 		time.Sleep(time.Second)
 		alpha.Members[0].DropProgress.Store(true)
 		time.Sleep(13 * time.Second)

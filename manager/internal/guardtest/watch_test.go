@@ -34,13 +34,13 @@ func TestAServiceIsToldTheWholeStateAfterEachChange(t *testing.T) {
 	t.Parallel() // it mostly waits
 	alpha := etcdtest.StartCluster(t, "alpha", 1)
 	ctx, cancel := context.WithCancel(t.Context())
-	var told atomic.Value
+	var latest atomic.Value
 	ended := make(chan error)
-	go func() { ended <- follow(ctx, alpha.Hosts(), func(now map[string]guard.Value) { told.Store(now) }) }()
+	go func() { ended <- follow(ctx, alpha.Hosts(), func(now map[string]guard.Value) { latest.Store(now) }) }()
 	for n := 1; n <= 2; n++ {
 		alpha.Put(t, fmt.Sprintf("/services/web/%d", n), "10.0.0.1:80")
 		etcdtest.Eventually(t, fmt.Sprintf("%d services", n), func() bool {
-			now, _ := told.Load().(map[string]guard.Value)
+			now, _ := latest.Load().(map[string]guard.Value)
 			return len(now) == n
 		})
 	}
@@ -52,7 +52,7 @@ func TestTheRevisionAdvancesWithoutEvents(t *testing.T) {
 	slow.Test(t)
 	t.Parallel() // it mostly waits
 	alpha := etcdtest.StartCluster(t, "alpha", 1)
-	m := start(t, on(alpha, brisk()))
+	m := start(t, clusterConfig(alpha, fastOptions()))
 	awaitHealthy(t, m)
 	elsewhere := alpha.Put(t, "/elsewhere", "x")
 	etcdtest.Eventually(t, "proof of completeness", func() bool { return m.view().Revision >= elsewhere })
@@ -62,7 +62,7 @@ func TestAWatchResumesFromWhatItReachedWhenItsMemberStops(t *testing.T) {
 	t.Parallel() // it mostly waits
 	alpha := etcdtest.StartCluster(t, "alpha", 3)
 	core, logs := observer.New(zap.WarnLevel)
-	cfg, leader := on(alpha, neverIdle()), alpha.Leader(t)
+	cfg, leader := clusterConfig(alpha, neverIdle()), alpha.Leader(t)
 	cfg.Logger = zap.New(core)
 	// The member that stops must not lead. Otherwise no other member may confirm a watch for a while, and then the watch does not resume.
 	cfg.Endpoints = slices.DeleteFunc(cfg.Endpoints, func(host string) bool { return host == leader.Host })
@@ -96,7 +96,7 @@ func TestACompactedHistoryIsReplacedByASnapshot(t *testing.T) {
 	alpha.Put(t, servicePrefix+"web/1", "10.0.0.1:80")
 	options := neverIdle()
 	options.WithoutProbe = true // otherwise a probe would notice the withheld events first
-	target := on(alpha, options)
+	target := clusterConfig(alpha, options)
 	leader := alpha.Leader(t)
 	// A watch begins at the first endpoint. When that member stops, the others must still have a leader.
 	target.Endpoints = slices.DeleteFunc(target.Endpoints, func(host string) bool { return host == leader.Host })
@@ -117,7 +117,7 @@ func TestACompactedHistoryIsReplacedByASnapshot(t *testing.T) {
 
 	awaitCheckpoint(t, m, 2)
 	etcdtest.Eventually(t, "the service's end", func() bool { return len(m.view().Services) == 0 })
-	_, compacted := met(m, func(*guard.CompactedError) bool { return true })
+	_, compacted := findError(m, func(*guard.CompactedError) bool { return true })
 	require.True(t, compacted, "%v", m.view().Err)
 	require.Equal(t, 2, alpha.Snapshots(checkpointPrefix))
 	require.Equal(t, uint64(2), m.reattaches(guard.ReasonCompacted), "once a watch")
@@ -127,7 +127,7 @@ func TestAMemberThatWithholdsEventsIsLeft(t *testing.T) {
 	slow.Test(t)
 	t.Parallel() // it mostly waits
 	alpha := etcdtest.StartCluster(t, "alpha", 3)
-	m := start(t, on(alpha, neverIdle()))
+	m := start(t, clusterConfig(alpha, neverIdle()))
 	awaitHealthy(t, m)
 	alpha.Put(t, checkpointKey, encode(1))
 	awaitCheckpoint(t, m, 1)
@@ -151,7 +151,7 @@ func TestALeaderWithAHungDiskIsLeft(t *testing.T) {
 	t.Parallel() // it mostly waits
 	alpha := etcdtest.StartCluster(t, "alpha", 3)
 	leader := alpha.Leader(t)
-	target := on(alpha, neverIdle())
+	target := clusterConfig(alpha, neverIdle())
 	// A watch begins at the first endpoint.
 	target.Endpoints = append([]string{leader.Host}, target.Endpoints...)
 	m := start(t, target)
