@@ -46,21 +46,21 @@ func (m *Manager) Checkpoints(ctx context.Context, cluster, task string) iter.Se
 		var last Checkpoint
 		var refused int64
 		for {
-			state, changed, err := f.look(ctx)
+			state, changed, err := f.poll(ctx)
 			if err != nil {
 				yield(Checkpoint{}, err)
 				return
 			}
-			if now := state.good; now != nil && (now.Created != last.Created || now.History != last.History || now.Value > last.Value) {
+			if now := state.valid; now != nil && (now.Created != last.Created || now.History != last.History || now.Value > last.Value) {
 				last, f.current = *now, now.Value
 				if !yield(last, nil) {
 					return
 				}
 				continue
 			}
-			if state.refused != nil && state.refused.Revision != refused {
-				refused = state.refused.Revision
-				if !yield(Checkpoint{}, state.refused) {
+			if state.malformed != nil && state.malformed.Revision != refused {
+				refused = state.malformed.Revision
+				if !yield(Checkpoint{}, state.malformed) {
 					return
 				}
 				continue
@@ -85,8 +85,8 @@ type follower struct {
 	last  View
 }
 
-// look returns the task's current state, and a channel that is closed when that may have changed.
-func (f *follower) look(ctx context.Context) (said[Checkpoint], <-chan struct{}, error) {
+// poll returns the task's current state, and a channel that is closed when that may have changed.
+func (f *follower) poll(ctx context.Context) (keyState[Checkpoint], <-chan struct{}, error) {
 	// Take the channel before the view, so as not to miss a change or the cluster's removal.
 	f.manager.mu.RLock()
 	changed := f.manager.changed
@@ -96,17 +96,17 @@ func (f *follower) look(ctx context.Context) (said[Checkpoint], <-chan struct{},
 		_, closed := f.manager.Cluster("") // fails only if the manager is closed
 		switch {
 		case f.found:
-			return said[Checkpoint]{}, nil, f.failed(&manager.ClusterGoneError{Cluster: f.cluster, Closed: closed != nil})
+			return keyState[Checkpoint]{}, nil, f.waitError(&manager.ClusterGoneError{Cluster: f.cluster, Closed: closed != nil})
 		case closed != nil:
-			return said[Checkpoint]{}, nil, closed
+			return keyState[Checkpoint]{}, nil, closed
 		default:
-			return said[Checkpoint]{}, nil, &manager.NoClusterError{Cluster: f.cluster}
+			return keyState[Checkpoint]{}, nil, &manager.NoClusterError{Cluster: f.cluster}
 		}
 	}
 	f.found = true
-	f.last, _ = f.manager.look(f.cluster, tenure)
+	f.last, _ = f.manager.viewInTenure(f.cluster, tenure)
 	if ctx.Err() != nil {
-		return said[Checkpoint]{}, nil, f.failed(context.Cause(ctx))
+		return keyState[Checkpoint]{}, nil, f.waitError(context.Cause(ctx))
 	}
 	return f.last.checkpoints[f.key], changed, nil
 }
@@ -117,11 +117,11 @@ func (f *follower) wait(ctx context.Context, changed <-chan struct{}) error {
 	case <-changed:
 		return nil
 	case <-ctx.Done():
-		return f.failed(context.Cause(ctx))
+		return f.waitError(context.Cause(ctx))
 	}
 }
 
-func (f *follower) failed(err error) error {
+func (f *follower) waitError(err error) error {
 	wait := &WaitError{
 		Where: guard.Where{Cluster: f.cluster, Key: f.key, Elapsed: time.Since(f.begun)}, Current: f.current, Err: err,
 	}

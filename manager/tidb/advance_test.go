@@ -38,7 +38,7 @@ func TestAWaitEndsWithTheFirstCheckpointAfterCurrent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 3)
 		alpha.Put(checkpointKey, encode(7))
-		m := startManager(t, tidb.Config{}, toFake(alpha, "alpha"))
+		m := startManager(t, tidb.Config{}, fakeTarget(alpha, "alpha"))
 		require.Equal(t, advance{value: 7}, <-wait(t.Context(), m, 6), "it has already advanced")
 
 		waiting := wait(t.Context(), m, 7)
@@ -53,7 +53,7 @@ func TestAWaitEndsWithTheFirstCheckpointAfterCurrent(t *testing.T) {
 func TestAWaitIsNotFooledByAMemberThatWithholdsTheAdvance(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 3)
-		m := startManager(t, tidb.Config{}, toFake(alpha, "alpha"))
+		m := startManager(t, tidb.Config{}, fakeTarget(alpha, "alpha"))
 		waiting := wait(t.Context(), m, 0)
 		time.Sleep(time.Minute)
 		alpha.Members[0].Withhold.Store(true)
@@ -67,7 +67,7 @@ func TestAWaitIsNotFooledByAMemberThatWithholdsTheAdvance(t *testing.T) {
 func TestAMalformedCheckpointEndsTheWaitAndNotTheWatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 1)
-		m := startManager(t, tidb.Config{}, toFake(alpha, "alpha"))
+		m := startManager(t, tidb.Config{}, fakeTarget(alpha, "alpha"))
 		waiting := wait(t.Context(), m, 0)
 		synctest.Wait()
 		alpha.Put(checkpointKey, "short")
@@ -87,7 +87,7 @@ func TestAMalformedCheckpointEndsTheWaitAndNotTheWatch(t *testing.T) {
 func TestAWaitEndsWithItsContextTheClusterOrTheManagerAndSaysWhere(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 1)
-		m := startManager(t, tidb.Config{}, toFake(alpha, "alpha"))
+		m := startManager(t, tidb.Config{}, fakeTarget(alpha, "alpha"))
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		var ended *tidb.WaitError
@@ -108,7 +108,7 @@ func TestAWaitEndsWithItsContextTheClusterOrTheManagerAndSaysWhere(t *testing.T)
 		var unknown *manager.NoClusterError
 		require.ErrorAs(t, (<-wait(t.Context(), m, 0)).err, &unknown)
 
-		require.NoError(t, m.Apply(t.Context(), []manager.Target{toFake(alpha, "alpha")}))
+		require.NoError(t, m.Apply(t.Context(), []manager.Target{fakeTarget(alpha, "alpha")}))
 		waiting = wait(t.Context(), m, 0)
 		synctest.Wait()
 		require.NoError(t, m.Close())
@@ -121,7 +121,7 @@ func TestAWaitSaysWhatTroubledTheCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 1)
 		alpha.Members[0].Refuse.Store(true)
-		m := startManager(t, tidb.Config{}, toFake(alpha, "alpha"))
+		m := startManager(t, tidb.Config{}, fakeTarget(alpha, "alpha"))
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		var ended *tidb.WaitError
@@ -136,10 +136,10 @@ func TestAWaitSaysWhatTroubledTheCluster(t *testing.T) {
 func TestAWaitOutlivesARuntime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 2)
-		m := startManager(t, tidb.Config{}, toFake(alpha, "alpha"))
+		m := startManager(t, tidb.Config{}, fakeTarget(alpha, "alpha"))
 		waiting := wait(t.Context(), m, 0)
 		synctest.Wait()
-		fewer := toFake(alpha, "alpha")
+		fewer := fakeTarget(alpha, "alpha")
 		fewer.Endpoints = fewer.Endpoints[:1]
 		require.NoError(t, m.Apply(t.Context(), []manager.Target{fewer}))
 		time.Sleep(time.Minute)
@@ -153,7 +153,7 @@ func TestAStreamOfCheckpointsRisesAndRepeatsNothing(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			alpha := etcdtest.StartFake(t, 3)
 			alpha.Put(checkpointKey, encode(1))
-			m := startManager(t, watching(guard.Options{Hedged: hedged}), toFake(alpha, "alpha"))
+			m := startManager(t, configWith(guard.Options{Hedged: hedged}), fakeTarget(alpha, "alpha"))
 			ctx, cancel := context.WithCancel(t.Context())
 			items, ended := make(chan advance, 100), make(chan struct{})
 			go func() {
@@ -192,7 +192,7 @@ func TestAStreamOfCheckpointsCanBeBrokenOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 1)
 		alpha.Put(checkpointKey, encode(1))
-		m := startManager(t, tidb.Config{}, toFake(alpha, "alpha"))
+		m := startManager(t, tidb.Config{}, fakeTarget(alpha, "alpha"))
 		n := 0
 		for range m.Checkpoints(t.Context(), "alpha", "backup") {
 			n++
@@ -217,12 +217,12 @@ func TestAStreamOfCheckpointsCanBeBrokenOff(t *testing.T) {
 func TestAWaitGoesOnAcrossACompaction(t *testing.T) {
 	alpha := etcdtest.StartCluster(t, "alpha", 3)
 	alpha.Put(t, checkpointKey, encode(1))
-	options := brisk()
+	options := fastOptions()
 	options.WithoutProbe = true // otherwise a probe would notice the withheld events first
-	target, leader := to(alpha), alpha.Leader(t)
+	target, leader := targetOf(alpha), alpha.Leader(t)
 	// The member that stops must not lead, so that the watch can resume on the next one at once.
 	target.Endpoints = slices.DeleteFunc(target.Endpoints, func(host string) bool { return host == leader.Host })
-	cfg, metrics := watching(options), prometheus.NewPedanticRegistry()
+	cfg, metrics := configWith(options), prometheus.NewPedanticRegistry()
 	cfg.Manager.Registerer = metrics
 	m := startManager(t, cfg, target)
 	awaitCheckpoint(t, m, "alpha", 1)

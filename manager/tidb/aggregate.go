@@ -22,26 +22,26 @@ func (m *Manager) Topology() (map[string]Backend, error) {
 	}
 	now := time.Now()
 	merged := make(map[string]Backend)
-	clusters, silent := 0, []error(nil)
+	clusters, errs := 0, []error(nil)
 	for _, name := range m.Clusters() {
-		below, ok := m.Manager.View(name)
+		base, ok := m.Manager.View(name)
 		if !ok {
 			continue
 		}
 		clusters++
-		view, _ := m.look(name, below.Tenure)
+		view, _ := m.viewInTenure(name, base.Tenure)
 		if view.Revision == 0 {
-			silent = append(silent, fmt.Errorf("cluster %q: %w", name, view.Err))
+			errs = append(errs, fmt.Errorf("cluster %q: %w", name, view.Err))
 			continue
 		}
-		stale := now.Sub(m.backendsProven(below)) > m.cfg.StaleAfter
+		stale := now.Sub(m.backendsProven(base)) > m.cfg.StaleAfter
 		for address, backend := range view.Backends {
 			backend.Cluster, backend.Stale = name, stale
 			merged[name+"/"+address] = backend
 		}
 	}
-	if clusters > 0 && len(silent) == clusters {
-		return nil, errors.Join(silent...)
+	if clusters > 0 && len(errs) == clusters {
+		return nil, errors.Join(errs...)
 	}
 	return merged, nil
 }

@@ -24,8 +24,8 @@ func announce(c *etcdtest.Fake, prefix, address, version string) {
 	c.Put(prefix+address+"/ttl", "1")
 }
 
-// unanswering makes all unary requests to a cluster hang once on is set. Open streams are not affected.
-func unanswering(target manager.Target, on *atomic.Bool) manager.Target {
+// withHangSwitch makes all unary requests to a cluster hang once on is set. Open streams are not affected.
+func withHangSwitch(target manager.Target, on *atomic.Bool) manager.Target {
 	target.DialOptions = append(target.DialOptions, grpc.WithChainUnaryInterceptor(
 		func(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker,
 			opts ...grpc.CallOption,
@@ -55,8 +55,8 @@ func TestTheTopologyIsThatOfAllClustersAndStaleWhereOneCannotAnswer(t *testing.T
 		}
 		announce(beta, topologyPrefix, "tidb-2:4000", "2")
 		var hung atomic.Bool
-		other := unanswering(toFake(beta, "beta"), &hung)
-		m := startManager(t, tidb.Config{}, toFake(alpha, "alpha"), other)
+		other := withHangSwitch(fakeTarget(beta, "beta"), &hung)
+		m := startManager(t, tidb.Config{}, fakeTarget(alpha, "alpha"), other)
 		synctest.Wait()
 		got := topologyOf(t, m)
 		require.Equal(t, []string{"alpha/tidb-1:4000", "beta/tidb-1:4000", "beta/tidb-2:4000"},
@@ -97,8 +97,8 @@ func TestTheTopologyIsAnErrorOnlyWhenNobodyEverAnswered(t *testing.T) {
 		var deafAlpha, deafBeta atomic.Bool
 		deafAlpha.Store(true)
 		deafBeta.Store(true)
-		other := unanswering(toFake(beta, "beta"), &deafBeta)
-		m := startManager(t, tidb.Config{}, unanswering(toFake(alpha, "alpha"), &deafAlpha), other)
+		other := withHangSwitch(fakeTarget(beta, "beta"), &deafBeta)
+		m := startManager(t, tidb.Config{}, withHangSwitch(fakeTarget(alpha, "alpha"), &deafAlpha), other)
 		_, err := m.Topology()
 		require.ErrorIs(t, err, manager.ErrPending)
 		time.Sleep(10 * time.Second)
@@ -127,8 +127,8 @@ func TestBackendsOfKeyspacesAreSeenWhenAskedFor(t *testing.T) {
 		alpha.Put(keyspace("ks1")+"half:4000/info", "{}")
 		alpha.Put("/keyspaces/tidb/ks1/owner", "x")
 
-		without := startManager(t, tidb.Config{}, toFake(alpha, "alpha"))
-		with := startManager(t, tidb.Config{Keyspaces: true}, toFake(alpha, "alpha"))
+		without := startManager(t, tidb.Config{}, fakeTarget(alpha, "alpha"))
+		with := startManager(t, tidb.Config{Keyspaces: true}, fakeTarget(alpha, "alpha"))
 		synctest.Wait()
 		require.Len(t, view(t, without, "alpha").Backends, 1)
 		v := view(t, with, "alpha")
@@ -164,7 +164,7 @@ func TestBackendsAreStaleAfterTheTimeConfigured(t *testing.T) {
 			alpha := etcdtest.StartFake(t, 1)
 			announce(alpha, topologyPrefix, "tidb-1:4000", "1")
 			var hung atomic.Bool
-			m := startManager(t, c.cfg, unanswering(toFake(alpha, "alpha"), &hung))
+			m := startManager(t, c.cfg, withHangSwitch(fakeTarget(alpha, "alpha"), &hung))
 			// The last proof is the probe at 10 s.
 			time.Sleep(10*time.Second + 100*time.Millisecond)
 			hung.Store(true)

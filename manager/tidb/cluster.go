@@ -21,9 +21,9 @@ type cluster struct {
 	// servers holds the servers under each prefix. An info key describes a server, and a ttl key, under a lease, says that it is up.
 	servers     map[string]*values[Backend]
 	checkpoints values[Checkpoint]
-	// last is the error of the manager's latest view.
-	last error
-	view View
+	// lastErr is the error of the manager's latest view.
+	lastErr error
+	view    View
 }
 
 func newCluster(cfg Config, name string, v manager.View) *cluster {
@@ -38,38 +38,38 @@ func newCluster(cfg Config, name string, v manager.View) *cluster {
 	return c
 }
 
-// belongs reports whether a view is from the same tenure and the same etcd cluster as the earlier views.
-func (c *cluster) belongs(v manager.View) bool {
+// matches reports whether a view is from the same tenure and the same etcd cluster as the earlier views.
+func (c *cluster) matches(v manager.View) bool {
 	return c.tenure == v.Tenure && (c.clusterID == 0 || c.clusterID == v.ClusterID)
 }
 
-// take converts the manager's next view to a TiDB view.
-func (c *cluster) take(v manager.View) View {
+// update converts the manager's next view to a TiDB view.
+func (c *cluster) update(v manager.View) View {
 	c.clusterID = v.ClusterID
 	next := View{
 		Revision: v.Revision, Healthy: v.Healthy, Endpoint: v.Prefixes[topologyPrefix].Endpoint, Err: c.view.Err,
 		Checkpoints: make(map[string]uint64),
 	}
 	switch {
-	case v.Err != c.last && v.Err != nil:
+	case v.Err != c.lastErr && v.Err != nil:
 		next.Err = v.Err
 	case v.Revision > 0 && errors.Is(next.Err, manager.ErrPending):
 		next.Err = nil
 	}
-	c.last = v.Err
+	c.lastErr = v.Err
 
-	refused := c.checkpoints.take(c.name, v.Prefixes[checkpointPrefix])
+	refused := c.checkpoints.update(c.name, v.Prefixes[checkpointPrefix])
 	next.checkpoints = c.checkpoints.keys
 	for key, checkpoint := range next.checkpoints {
-		if checkpoint.good != nil {
-			next.Checkpoints[strings.TrimSuffix(strings.TrimPrefix(key, checkpointPrefix), checkpointSuffix)] = checkpoint.good.Value
+		if checkpoint.valid != nil {
+			next.Checkpoints[strings.TrimSuffix(strings.TrimPrefix(key, checkpointPrefix), checkpointSuffix)] = checkpoint.valid.Value
 		}
 	}
 	var live []Backend
 	for prefix, servers := range c.servers {
 		watched := v.Prefixes[prefix]
-		refused = append(refused, servers.take(c.name, watched)...)
-		live = append(live, up(servers.keys, watched)...)
+		refused = append(refused, servers.update(c.name, watched)...)
+		live = append(live, liveBackends(servers.keys, watched)...)
 	}
 	next.Backends = byAddress(live)
 
@@ -82,11 +82,11 @@ func (c *cluster) take(v manager.View) View {
 	return next
 }
 
-// up returns the servers that have both keys.
-func up(infos map[string]said[Backend], watched guard.Snapshot) (live []Backend) {
+// liveBackends returns the servers that have both keys.
+func liveBackends(infos map[string]keyState[Backend], watched guard.Snapshot) (live []Backend) {
 	for key, info := range infos {
-		if _, alive := watched.Values[strings.TrimSuffix(key, "info")+"ttl"]; alive && info.good != nil {
-			live = append(live, *info.good)
+		if _, alive := watched.Values[strings.TrimSuffix(key, "info")+"ttl"]; alive && info.valid != nil {
+			live = append(live, *info.valid)
 		}
 	}
 	return live

@@ -66,8 +66,8 @@ func TestMalformedServerInfoKeepsTheFormerOneOfTheSameKey(t *testing.T) {
 	keys := map[string]guard.Value{"a:1/ttl": {ModRevision: 1, CreateRevision: 1}}
 	take := func(info string, created, revision int64) (live []Backend, refused []*MalformedError) {
 		keys["a:1/info"] = guard.Value{Value: info, ModRevision: revision, CreateRevision: created}
-		refused = servers.take("alpha", topologyAt(0, keys))
-		return up(servers.keys, topologyAt(0, keys)), refused
+		refused = servers.update("alpha", topologyAt(0, keys))
+		return liveBackends(servers.keys, topologyAt(0, keys)), refused
 	}
 	live, refused := take(`{"version":"1"}`, 2, 2)
 	require.Empty(t, refused)
@@ -88,8 +88,8 @@ func TestACheckpointLowersOnlyWithANewKey(t *testing.T) {
 	revision := int64(0)
 	put := func(value uint64, created int64) (uint64, []*MalformedError) {
 		revision++
-		refused := tasks.take("alpha", checkpointAt(0, value, created, revision))
-		return tasks.keys[checkpointPrefix+"t/central_global"].good.Value, refused
+		refused := tasks.update("alpha", checkpointAt(0, value, created, revision))
+		return tasks.keys[checkpointPrefix+"t/central_global"].valid.Value, refused
 	}
 	shown, refused := put(10, 1)
 	require.Equal(t, uint64(10), shown)
@@ -126,11 +126,11 @@ func TestARestoredBackupIsReadAnew(t *testing.T) {
 			"a:1/ttl":  {ModRevision: 1, CreateRevision: 1},
 			"a:1/info": {Value: `{"version":"` + version + `"}`, ModRevision: 9, CreateRevision: 2},
 		})
-		require.Empty(t, servers.take("alpha", watched))
-		require.Equal(t, version, up(servers.keys, watched)[0].Version)
-		require.Empty(t, tasks.take("alpha", checkpointAt(history, checkpoint, 1, 9)))
+		require.Empty(t, servers.update("alpha", watched))
+		require.Equal(t, version, liveBackends(servers.keys, watched)[0].Version)
+		require.Empty(t, tasks.update("alpha", checkpointAt(history, checkpoint, 1, 9)))
 		require.Equal(t, Checkpoint{Value: checkpoint, Revision: 9, Created: 1, History: history},
-			*tasks.keys[checkpointPrefix+"t/central_global"].good)
+			*tasks.keys[checkpointPrefix+"t/central_global"].valid)
 	}
 	read(0, "2", 20)
 	read(1, "1", 10)

@@ -27,7 +27,7 @@ func FuzzCheckpoint(f *testing.F) {
 		var newest uint64
 		shown := false
 		for i, value := range [][]byte{first, second} {
-			refused := tasks.take("alpha", guard.Snapshot{Values: map[string]guard.Value{
+			refused := tasks.update("alpha", guard.Snapshot{Values: map[string]guard.Value{
 				key: {Value: string(value), CreateRevision: 1, ModRevision: int64(i + 1)},
 			}})
 			good := ok && len(value) == 8 && binary.BigEndian.Uint64(value) >= newest
@@ -35,13 +35,13 @@ func FuzzCheckpoint(f *testing.F) {
 			if good {
 				shown, newest = true, binary.BigEndian.Uint64(value)
 			}
-			require.Equal(t, shown, tasks.keys[key].good != nil)
+			require.Equal(t, shown, tasks.keys[key].valid != nil)
 			if shown {
-				require.Equal(t, newest, tasks.keys[key].good.Value)
-				require.Equal(t, !good, tasks.keys[key].refused != nil)
+				require.Equal(t, newest, tasks.keys[key].valid.Value)
+				require.Equal(t, !good, tasks.keys[key].malformed != nil)
 			}
 		}
-		tasks.take("alpha", guard.Snapshot{})
+		tasks.update("alpha", guard.Snapshot{})
 		require.Empty(t, tasks.keys)
 	})
 }
@@ -61,17 +61,17 @@ func FuzzTopology(f *testing.F) {
 			server + "/info": {Value: "{}", CreateRevision: 1, ModRevision: 1}, // a server needs both keys
 			server + "/ttl":  {CreateRevision: 1, ModRevision: 1},
 		}}
-		servers.take("alpha", watched)
-		before := up(servers.keys, watched)
+		servers.update("alpha", watched)
+		before := liveBackends(servers.keys, watched)
 		watched.Values[key] = guard.Value{Value: string(value), CreateRevision: 1, ModRevision: 2}
-		refused := servers.take("alpha", watched)
+		refused := servers.update("alpha", watched)
 		if !isInfo && len(refused) > 0 {
 			t.Fatalf("read the value of a key that is not its business: %v", refused)
 		}
-		if live := up(servers.keys, watched); len(live) != len(before) || len(live) == 1 && !strings.Contains(key, live[0].Address) {
+		if live := liveBackends(servers.keys, watched); len(live) != len(before) || len(live) == 1 && !strings.Contains(key, live[0].Address) {
 			t.Fatalf("%q is shown as %+v, was %+v", key, live, before)
 		}
-		if servers.take("alpha", guard.Snapshot{}); len(servers.keys) > 0 {
+		if servers.update("alpha", guard.Snapshot{}); len(servers.keys) > 0 {
 			t.Fatalf("what is removed is still known: %v", servers.keys)
 		}
 	})

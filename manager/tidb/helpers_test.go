@@ -20,8 +20,8 @@ const (
 	checkpointKey    = checkpointPrefix + "backup/central_global"
 )
 
-// brisk is a timing for real clusters with a 500 ms election timeout.
-func brisk() guard.Options {
+// fastOptions is a timing for real clusters with a 500 ms election timeout.
+func fastOptions() guard.Options {
 	return guard.Options{
 		ProgressInterval: 300 * time.Millisecond,
 		IdleTimeout:      5 * time.Second,
@@ -33,7 +33,7 @@ func brisk() guard.Options {
 	}
 }
 
-func watching(o guard.Options) tidb.Config { return tidb.Config{Manager: manager.Config{Watch: o}} }
+func configWith(o guard.Options) tidb.Config { return tidb.Config{Manager: manager.Config{Watch: o}} }
 
 func startManager(t *testing.T, cfg tidb.Config, targets ...manager.Target) *tidb.Manager {
 	t.Helper()
@@ -44,12 +44,12 @@ func startManager(t *testing.T, cfg tidb.Config, targets ...manager.Target) *tid
 	return m
 }
 
-// to returns the target for a real cluster; toFake does the same for a fake.
-func to(c *etcdtest.Cluster) manager.Target {
+// targetOf returns the target for a real cluster; fakeTarget does the same for a fake.
+func targetOf(c *etcdtest.Cluster) manager.Target {
 	return manager.Target{Cluster: c.Name, Endpoints: c.Hosts(), DialOptions: c.DialOptions()}
 }
 
-func toFake(c *etcdtest.Fake, name string) manager.Target {
+func fakeTarget(c *etcdtest.Fake, name string) manager.Target {
 	return manager.Target{Cluster: name, Endpoints: c.Endpoints(), DialOptions: c.DialOptions()}
 }
 

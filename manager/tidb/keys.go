@@ -26,26 +26,26 @@ var (
 type values[T any] struct {
 	// parse returns a key's parsed value, or nil for an unrelated key. before is the previous value, nil if the key is new.
 	parse func(watched guard.Snapshot, key string, before *T) (*T, error)
-	keys  map[string]said[T]
+	keys  map[string]keyState[T]
 	// history is the cluster history that the keys belong to.
 	history int
 }
 
-// said is the state of a key: its newest valid value since it was created, and the error for a later invalid write. Either may be nil.
-type said[T any] struct {
-	good    *T
-	refused *MalformedError
+// keyState is the state of a key: its newest valid value since it was created, and the error for a later invalid write. Either may be nil.
+type keyState[T any] struct {
+	valid     *T
+	malformed *MalformedError
 	// created and revision come from the write that was read last.
 	created, revision int64
 }
 
-// take parses the values written since the last call, and returns an error for each invalid value.
-func (v *values[T]) take(cluster string, watched guard.Snapshot) (refused []*MalformedError) {
+// update parses the values written since the last call, and returns an error for each invalid value.
+func (v *values[T]) update(cluster string, watched guard.Snapshot) (refused []*MalformedError) {
 	before := v.keys
 	if watched.History != v.history {
 		before, v.history = nil, watched.History // the same revisions now refer to different writes
 	}
-	v.keys = make(map[string]said[T])
+	v.keys = make(map[string]keyState[T])
 	for key, value := range watched.Values {
 		now := before[key]
 		if now.revision == value.ModRevision {
@@ -53,19 +53,19 @@ func (v *values[T]) take(cluster string, watched guard.Snapshot) (refused []*Mal
 			continue
 		}
 		if now.created != value.CreateRevision {
-			now.good = nil
+			now.valid = nil
 		}
 		now.created, now.revision = value.CreateRevision, value.ModRevision
-		good, err := v.parse(watched, key, now.good)
+		good, err := v.parse(watched, key, now.valid)
 		switch {
 		case err != nil:
 			where := guard.Where{Cluster: cluster, Endpoint: watched.Endpoint, Key: key}
-			now.refused = &MalformedError{Where: where, Revision: value.ModRevision, Err: err}
-			refused = append(refused, now.refused)
+			now.malformed = &MalformedError{Where: where, Revision: value.ModRevision, Err: err}
+			refused = append(refused, now.malformed)
 		case good == nil:
 			continue
 		default:
-			now.good, now.refused = good, nil
+			now.valid, now.malformed = good, nil
 		}
 		v.keys[key] = now
 	}

@@ -78,24 +78,24 @@ func New(cfg Config) (*Manager, error) {
 		cfg.StaleAfter = 5 * time.Second
 	}
 	m := &Manager{cfg: cfg, clusters: make(map[string]*cluster), changed: make(chan struct{})}
-	below := cfg.Manager
-	below.Prefixes = slices.Concat(cfg.backendPrefixes(), []string{checkpointPrefix}, below.Prefixes)
-	below.OnChange = func(cluster string, v manager.View) {
-		m.take(cluster, v)
+	base := cfg.Manager
+	base.Prefixes = slices.Concat(cfg.backendPrefixes(), []string{checkpointPrefix}, base.Prefixes)
+	base.OnChange = func(cluster string, v manager.View) {
+		m.update(cluster, v)
 		if cfg.Manager.OnChange != nil {
 			cfg.Manager.OnChange(cluster, v)
 		}
 	}
 	var err error
-	m.Manager, err = manager.New(below)
+	m.Manager, err = manager.New(base)
 	if err != nil {
 		return nil, err
 	}
 	return m, nil
 }
 
-// take updates a cluster's state from the manager's next view.
-func (m *Manager) take(name string, v manager.View) {
+// update updates a cluster's state from the manager's next view.
+func (m *Manager) update(name string, v manager.View) {
 	m.mu.Lock()
 	var next View
 	var gone *manager.ClusterGoneError
@@ -104,11 +104,11 @@ func (m *Manager) take(name string, v manager.View) {
 		next.Err = v.Err
 	} else {
 		c := m.clusters[name]
-		if c == nil || !c.belongs(v) {
+		if c == nil || !c.matches(v) {
 			c = newCluster(m.cfg, name, v)
 			m.clusters[name] = c
 		}
-		next = c.take(v)
+		next = c.update(v)
 	}
 	close(m.changed)
 	m.changed = make(chan struct{})
@@ -125,12 +125,12 @@ func (m *Manager) View(cluster string) (View, bool) {
 	if !ok {
 		return View{}, false
 	}
-	v, _ := m.look(cluster, tenure)
+	v, _ := m.viewInTenure(cluster, tenure)
 	return v, true
 }
 
-// look returns the view of a cluster in a tenure, and a channel that is closed when there is a newer one.
-func (m *Manager) look(cluster string, tenure uint64) (View, <-chan struct{}) {
+// viewInTenure returns the view of a cluster in a tenure, and a channel that is closed when there is a newer one.
+func (m *Manager) viewInTenure(cluster string, tenure uint64) (View, <-chan struct{}) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	if now, ok := m.clusters[cluster]; ok && now.tenure == tenure {

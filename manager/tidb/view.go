@@ -19,7 +19,7 @@ type View struct {
 	Err error
 
 	// checkpoints is indexed by key.
-	checkpoints map[string]said[Checkpoint]
+	checkpoints map[string]keyState[Checkpoint]
 }
 
 // Backend is a TiDB server as it announced itself.

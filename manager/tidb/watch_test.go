@@ -16,7 +16,7 @@ import (
 
 func TestABackendCountsOnlyWithInfoAndTTL(t *testing.T) {
 	alpha := etcdtest.StartCluster(t, "alpha", 1)
-	m := startManager(t, watching(brisk()), to(alpha))
+	m := startManager(t, configWith(fastOptions()), targetOf(alpha))
 	awaitHealthy(t, m, "alpha")
 
 	alpha.Put(t, topologyPrefix+"tidb-1:4000/info",
@@ -43,7 +43,7 @@ func TestABackendCountsOnlyWithInfoAndTTL(t *testing.T) {
 func TestACheckpointIsFollowedAndAMalformedOneIsReported(t *testing.T) {
 	alpha := etcdtest.StartCluster(t, "alpha", 1)
 	alpha.Put(t, checkpointKey, encode(100))
-	m := startManager(t, watching(brisk()), to(alpha))
+	m := startManager(t, configWith(fastOptions()), targetOf(alpha))
 	awaitHealthy(t, m, "alpha")
 	require.Equal(t, uint64(100), view(t, m, "alpha").Checkpoints["backup"])
 	require.NoError(t, view(t, m, "alpha").Err)
@@ -67,7 +67,7 @@ func TestAValueThatIsIgnoredIsLoggedWithItsPlace(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 1)
 		core, logs := observer.New(zap.WarnLevel)
 		cfg := tidb.Config{Manager: manager.Config{Logger: zap.New(core)}}
-		startManager(t, cfg, toFake(alpha, "alpha"))
+		startManager(t, cfg, fakeTarget(alpha, "alpha"))
 		synctest.Wait()
 		alpha.Put(checkpointKey, "short")
 		synctest.Wait()
@@ -88,12 +88,12 @@ func TestAValueThatIsIgnoredIsLoggedWithItsPlace(t *testing.T) {
 func TestAMalformedValueIsNoLossAcrossAChangeOfTarget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 2)
-		m := startManager(t, tidb.Config{}, toFake(alpha, "alpha"))
+		m := startManager(t, tidb.Config{}, fakeTarget(alpha, "alpha"))
 		alpha.Put(checkpointKey, encode(7))
 		time.Sleep(time.Second)
 		alpha.Put(checkpointKey, "short")
 		time.Sleep(time.Second)
-		target := toFake(alpha, "alpha")
+		target := fakeTarget(alpha, "alpha")
 		target.Endpoints = target.Endpoints[1:]
 		require.NoError(t, m.Apply(t.Context(), []manager.Target{target}))
 		time.Sleep(10 * time.Second)
@@ -109,10 +109,10 @@ func TestAnotherClusterAtTheTargetBeginsAnew(t *testing.T) {
 		other.ClusterID = 2
 		alpha.Put(checkpointKey, encode(7))
 		other.Put(checkpointKey, encode(3))
-		m := startManager(t, tidb.Config{}, toFake(alpha, "alpha"))
+		m := startManager(t, tidb.Config{}, fakeTarget(alpha, "alpha"))
 		time.Sleep(time.Second)
 		require.Equal(t, uint64(7), view(t, m, "alpha").Checkpoints["backup"])
-		target := toFake(other, "alpha")
+		target := fakeTarget(other, "alpha")
 		target.Endpoints = []string{"m0"}
 		require.NoError(t, m.Apply(t.Context(), []manager.Target{target}))
 		time.Sleep(time.Second)
@@ -137,7 +137,7 @@ func TestEveryViewIsToldWithWhatItMeans(t *testing.T) {
 				last = v.Err
 			},
 		}
-		m := startManager(t, cfg, toFake(alpha, "alpha"))
+		m := startManager(t, cfg, fakeTarget(alpha, "alpha"))
 		for i := range uint64(5) {
 			time.Sleep(time.Second)
 			alpha.Put(checkpointKey, encode(i))
