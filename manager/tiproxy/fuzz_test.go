@@ -33,7 +33,7 @@ func FuzzMetrics(f *testing.F) {
 	f.Add([]byte(`{"status":"success","data":{"resultType":"vector","result":[null]}}`))
 	f.Add([]byte(`{"status":"error","errorType":"t","error":"e"}`))
 	f.Fuzz(func(t *testing.T, body []byte) {
-		m, err := parseAnswer("alpha", body)
+		m, err := parseResponse("alpha", body)
 		if err != nil {
 			return
 		}

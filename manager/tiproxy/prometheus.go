@@ -58,7 +58,7 @@ func (e *AnnouncementError) Unwrap() error { return e.Err }
 // the errors of [manager.Cluster.Get].
 func FindPrometheus(ctx context.Context, c *manager.Cluster) (Prometheus, error) {
 	begun := time.Now()
-	response, err := askRounds(ctx, c)
+	response, err := getAnnouncement(ctx, c)
 	if err != nil {
 		return Prometheus{}, err
 	}
@@ -73,7 +73,7 @@ func FindPrometheus(ctx context.Context, c *manager.Cluster) (Prometheus, error)
 	return found, nil
 }
 
-func askRounds(ctx context.Context, c *manager.Cluster) (response *clientv3.GetResponse, err error) {
+func getAnnouncement(ctx context.Context, c *manager.Cluster) (response *clientv3.GetResponse, err error) {
 	for n := range prometheusTries {
 		if n > 0 && !guard.Pause(ctx, prometheusPause) {
 			break
@@ -95,14 +95,14 @@ func parsePrometheus(value []byte) (Prometheus, error) {
 	if p.Port < 1 || p.Port > 65535 {
 		return Prometheus{}, fmt.Errorf("port %d is not between 1 and 65535", p.Port)
 	}
-	if reason := hostFault(p.IP); reason != "" {
+	if reason := invalidHostReason(p.IP); reason != "" {
 		return Prometheus{}, fmt.Errorf("address %q: %s", p.IP, reason)
 	}
 	return p, nil
 }
 
-// hostFault says why something is not the name or address of a host.
-func hostFault(host string) string {
+// invalidHostReason says why something is not the name or address of a host.
+func invalidHostReason(host string) string {
 	if host == "" {
 		return "it is empty"
 	}

@@ -32,7 +32,7 @@ func startPrometheus(t *testing.T, c *etcdtest.Fake, answer http.HandlerFunc) {
 	c.Put("/topology/prometheus", fmt.Sprintf(`{"ip":%q,"binary_path":"/bin/prometheus","port":%s}`, host, port))
 }
 
-func answering(body string) http.HandlerFunc {
+func jsonHandler(body string) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		_, _ = w.Write([]byte(body))
@@ -40,11 +40,11 @@ func answering(body string) http.HandlerFunc {
 }
 
 func vector(samples string) http.HandlerFunc {
-	return answering(`{"status":"success","data":{"resultType":"vector","result":[` + samples + `]}}`)
+	return jsonHandler(`{"status":"success","data":{"resultType":"vector","result":[` + samples + `]}}`)
 }
 
-// brisk has short timeouts, for tests in real time.
-func brisk() manager.Config {
+// fastConfig has short timeouts, for tests in real time.
+func fastConfig() manager.Config {
 	return manager.Config{
 		Prefixes: []string{"/"},
 		Watch:    guard.Options{RequestTimeout: time.Second, BackoffCap: 300 * time.Millisecond},
@@ -53,7 +53,7 @@ func brisk() manager.Config {
 
 func startManager(t *testing.T, targets ...manager.Target) *manager.Manager {
 	t.Helper()
-	m, err := manager.New(brisk())
+	m, err := manager.New(fastConfig())
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, m.Close()) })
 	require.NoError(t, m.Apply(t.Context(), targets))
@@ -128,7 +128,7 @@ func TestAQueryIsMergedOverClustersAndLabelled(t *testing.T) {
 		vector(`{"metric":{"__name__":"up","instance":"a"},"value":[1700000000.5,"1"]}`)(w, r)
 	})
 	startPrometheus(t, fakes["beta"], vector(`{"metric":{"__name__":"up","cluster":"inner"},"value":[1700000000.5,"0"]}`))
-	startPrometheus(t, fakes["gamma"], answering(
+	startPrometheus(t, fakes["gamma"], jsonHandler(
 		`{"status":"success","warnings":["slow"],"data":{"resultType":"scalar","result":[1700000000.5,"7"]}}`))
 
 	got, err := tiproxy.Querier{Manager: m}.Query(t.Context(), "up", at)
@@ -145,7 +145,7 @@ func TestAQueryIsMergedOverClustersAndLabelled(t *testing.T) {
 
 func TestARangeVectorIsMergedToo(t *testing.T) {
 	m, fakes := startClusters(t, "alpha")
-	startPrometheus(t, fakes["alpha"], answering(`{"status":"success","data":{"resultType":"matrix","result":[
+	startPrometheus(t, fakes["alpha"], jsonHandler(`{"status":"success","data":{"resultType":"matrix","result":[
 		{"metric":{"__name__":"up"},"values":[[1,"1"],[2,"0"]]}]}}`))
 	got, err := tiproxy.Querier{Manager: m}.Query(t.Context(), "up[1m]", time.Now())
 	require.NoError(t, err)

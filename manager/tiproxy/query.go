@@ -25,8 +25,8 @@ const (
 	// formerClusterLabel, as in Prometheus when it scrapes another Prometheus.
 	clusterLabel       = "cluster"
 	formerClusterLabel = "exported_cluster"
-	// answerLimit is the maximum number of bytes read from a response.
-	answerLimit = 64 << 20
+	// maxResponseBytes is the maximum number of bytes read from a response.
+	maxResponseBytes = 64 << 20
 
 	defaultTimeout = 5 * time.Second
 )
@@ -82,12 +82,12 @@ func (q Querier) Query(ctx context.Context, expression string, at time.Time) (Me
 	if _, err := q.Manager.Cluster(""); err != nil {
 		return Metrics{}, err
 	}
-	answers, failures := make([]Metrics, len(handles)), make([]error, len(handles))
-	var asking sync.WaitGroup
+	results, failures := make([]Metrics, len(handles)), make([]error, len(handles))
+	var wg sync.WaitGroup
 	for i, c := range handles {
-		asking.Go(func() { answers[i], failures[i] = q.QueryCluster(ctx, c, expression, at) })
+		wg.Go(func() { results[i], failures[i] = q.QueryCluster(ctx, c, expression, at) })
 	}
-	asking.Wait()
+	wg.Wait()
 
 	merged := Metrics{Warnings: make(map[string][]string), Errors: make(map[string]error)}
 	for i, c := range handles {
@@ -95,10 +95,10 @@ func (q Querier) Query(ctx context.Context, expression string, at time.Time) (Me
 			merged.Errors[c.Name()] = failures[i]
 			continue
 		}
-		merged.Samples = append(merged.Samples, answers[i].Samples...)
-		merged.Series = append(merged.Series, answers[i].Series...)
-		if len(answers[i].Warnings) > 0 {
-			merged.Warnings[c.Name()] = answers[i].Warnings[c.Name()]
+		merged.Samples = append(merged.Samples, results[i].Samples...)
+		merged.Series = append(merged.Series, results[i].Series...)
+		if len(results[i].Warnings) > 0 {
+			merged.Warnings[c.Name()] = results[i].Warnings[c.Name()]
 		}
 	}
 	if len(handles) > 0 && len(merged.Errors) == len(handles) {
@@ -143,7 +143,7 @@ func query(ctx context.Context, c *manager.Cluster, base, expression string, at 
 		return Metrics{}, err
 	}
 	defer func() { _ = response.Body.Close() }()
-	body, err := io.ReadAll(io.LimitReader(response.Body, answerLimit))
+	body, err := io.ReadAll(io.LimitReader(response.Body, maxResponseBytes))
 	if err != nil {
 		return Metrics{}, err
 	}
@@ -152,11 +152,11 @@ func query(ctx context.Context, c *manager.Cluster, base, expression string, at 
 	if response.StatusCode/100 != 2 && kind != "application/json" {
 		return Metrics{}, fmt.Errorf("answered %s", response.Status)
 	}
-	return parseAnswer(c.Name(), body)
+	return parseResponse(c.Name(), body)
 }
 
-// parseAnswer parses a response of Prometheus and adds the cluster's label.
-func parseAnswer(cluster string, body []byte) (Metrics, error) {
+// parseResponse parses a response of Prometheus and adds the cluster's label.
+func parseResponse(cluster string, body []byte) (Metrics, error) {
 	var answer struct {
 		Status    string `json:"status"`
 		ErrorType string `json:"errorType"`
