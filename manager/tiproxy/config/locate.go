@@ -10,8 +10,8 @@ import (
 // token matches what matters for finding keys: strings and comments, whose contents are ignored, and the characters around keys and values.
 var token = regexp.MustCompile(`(?s)"""(?:\\.|[^\\])*?"{3,5}|'''.*?'{3,5}|"(?:\\.|[^"\\])*"|'[^']*'|#[^\n]*|[\[\]{}=\n]`)
 
-// place is where a key or a table appears in the file.
-type place struct {
+// keyPosition is where a key or a table appears in the file.
+type keyPosition struct {
 	// key is the whole key, such as proxy.backend-clusters.name.
 	key  string
 	line int
@@ -19,12 +19,12 @@ type place struct {
 	cluster int
 }
 
-type places []place
+type keyPositions []keyPosition
 
 // locate finds the lines of the keys in a valid text; the TOML library returns the keys in order, but without line numbers. A cluster in an
 // inline list has the key of the list.
-func locate(text string, keys []toml.Key) places {
-	var found places
+func locate(text string, keys []toml.Key) keyPositions {
+	var found keyPositions
 	line, depth, cluster := 1, 0, -1
 	list := -1 // the depth of the enclosing inline list of clusters
 	begins := true
@@ -43,10 +43,10 @@ func locate(text string, keys []toml.Key) places {
 			} else if depth <= list {
 				list = -1
 			}
-			found = append(found, place{key, line, cluster})
+			found = append(found, keyPosition{key, line, cluster})
 		case t == "{" && list >= 0 && depth == list+1:
 			cluster++
-			found = append(found, place{clustersKey, line, cluster})
+			found = append(found, keyPosition{clustersKey, line, cluster})
 		}
 		switch t {
 		case "[", "{":
@@ -61,7 +61,7 @@ func locate(text string, keys []toml.Key) places {
 }
 
 // line returns the line of a key, within the given cluster unless that is negative. It falls back to the enclosing table, then to 0.
-func (p places) line(cluster int, key string) int {
+func (p keyPositions) line(cluster int, key string) int {
 	for ; key != ""; key = parent(key) {
 		for _, at := range p {
 			if strings.EqualFold(at.key, key) && (cluster < 0 || at.cluster == cluster) {

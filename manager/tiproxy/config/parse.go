@@ -66,8 +66,8 @@ func Parse(name string, data []byte) ([]manager.Target, error) {
 	if err != nil {
 		return nil, decodeError(name, err)
 	}
-	p := parser{name: name, places: locate(content, meta.Keys())}
-	p.refuseUnknown()
+	p := parser{name: name, positions: locate(content, meta.Keys())}
+	p.rejectUnknownKeys()
 	shared := f.Security.ClusterTLS.shared()
 	if len(f.Proxy.BackendClusters) == 0 && strings.TrimSpace(f.Proxy.PDAddrs) != "" {
 		p.table, p.cluster = "proxy", -1
@@ -78,9 +78,9 @@ func Parse(name string, data []byte) ([]manager.Target, error) {
 		p.cluster = i
 		var c cluster
 		if err := meta.PrimitiveDecode(raw, &c); err != nil {
-			wrong := decodeError(name, err)
-			wrong.Line = cmp.Or(p.places.line(i, wrong.Key), wrong.Line)
-			p.errs = append(p.errs, wrong)
+			decodeErr := decodeError(name, err)
+			decodeErr.Line = cmp.Or(p.positions.line(i, decodeErr.Key), decodeErr.Line)
+			p.errs = append(p.errs, decodeErr)
 			continue
 		}
 		p.add(c, shared)
@@ -92,11 +92,11 @@ func Parse(name string, data []byte) ([]manager.Target, error) {
 }
 
 var (
-	// typeFault matches the TOML library's message for a value of a wrong type, which has the line and the key in its text only.
-	typeFault = regexp.MustCompile(`^toml: line (\d+) \(last key "([^"]*)"\): .*?(?:has type|found) ` +
+	// typeErrorPattern matches the TOML library's message for a value of a wrong type, which has the line and the key in its text only.
+	typeErrorPattern = regexp.MustCompile(`^toml: line (\d+) \(last key "([^"]*)"\): .*?(?:has type|found) ` +
 		`(\S+?)(?:; destination has type (\S+))?$`)
-	// kinds translates the Go types in that message into plain words. The message names no type for a table.
-	kinds = map[string]string{
+	// typeNames translates the Go types in that message into plain words. The message names no type for a table.
+	typeNames = map[string]string{
 		"string": "a quoted string", "int64": "a number", "float64": "a number", "bool": "true or false", "boolean": "true or false",
 		"time.Time": "a date",
 		"slice":     "a list", "[]any": "a list", "[]map[string]any": "a list of tables", "map[string]any": "a table", "": "a table",
@@ -108,17 +108,17 @@ func decodeError(name string, err error) *Error {
 	if errors.As(err, &syntax) {
 		return &Error{File: name, Line: syntax.Position.Line, Key: syntax.LastKey, Reason: syntax.Message, Err: err}
 	}
-	if m := typeFault.FindStringSubmatch(err.Error()); m != nil {
+	if m := typeErrorPattern.FindStringSubmatch(err.Error()); m != nil {
 		line, _ := strconv.Atoi(m[1])
-		return &Error{File: name, Line: line, Key: m[2], Reason: fmt.Sprintf("it is %s, want %s", kinds[m[3]], kinds[m[4]]), Err: err}
+		return &Error{File: name, Line: line, Key: m[2], Reason: fmt.Sprintf("it is %s, want %s", typeNames[m[3]], typeNames[m[4]]), Err: err}
 	}
 	return &Error{File: name, Reason: err.Error(), Err: err}
 }
 
 // parser collects the targets of a file and everything that is wrong with it.
 type parser struct {
-	name   string
-	places places
+	name      string
+	positions keyPositions
 	// table and cluster identify the table being read: proxy and -1, or an element of the list of clusters.
 	table   string
 	cluster int
@@ -126,7 +126,7 @@ type parser struct {
 	errs    []error
 }
 
-func (p *parser) refuse(cluster, key, format string, args ...any) {
+func (p *parser) errorf(cluster, key, format string, args ...any) {
 	err := fmt.Errorf(format, args...)
 	p.errs = append(p.errs, &Error{
 		File: p.name, Line: p.line(key), Cluster: cluster, Key: key, Reason: err.Error(), Err: errors.Unwrap(err),
@@ -136,9 +136,9 @@ func (p *parser) refuse(cluster, key, format string, args ...any) {
 // line returns the line of a key in the current table, or of a fully qualified key.
 func (p *parser) line(key string) int {
 	if strings.Contains(key, ".") {
-		return p.places.line(-1, key)
+		return p.positions.line(-1, key)
 	}
-	return p.places.line(p.cluster, p.table+"."+key)
+	return p.positions.line(p.cluster, p.table+"."+key)
 }
 
 // add adds the target of one cluster, or everything that is wrong with it.
@@ -151,11 +151,11 @@ func (p *parser) add(c cluster, shared tlsTable) {
 	}
 	shared.apply(&target)
 	if target.Cluster == "" {
-		p.refuse("", "name", "the name is empty")
+		p.errorf("", "name", "the name is empty")
 	}
 	for _, earlier := range p.targets {
 		if earlier.Cluster == target.Cluster {
-			p.refuse(target.Cluster, "name", "the name occurs twice")
+			p.errorf(target.Cluster, "name", "the name occurs twice")
 		}
 	}
 	for raw := range strings.SplitSeq(c.PDAddrs, ",") {
@@ -163,13 +163,13 @@ func (p *parser) add(c cluster, shared tlsTable) {
 		if address == "" {
 			continue
 		}
-		if reason := p.addressFault(address); reason != "" {
-			p.refuse(target.Cluster, "pd-addrs", "address %q: %s", address, reason)
+		if reason := p.invalidAddressReason(address); reason != "" {
+			p.errorf(target.Cluster, "pd-addrs", "address %q: %s", address, reason)
 		}
 		target.Endpoints = append(target.Endpoints, address)
 	}
 	if len(target.Endpoints) == 0 {
-		p.refuse(target.Cluster, "pd-addrs", "there is no address, want host:port")
+		p.errorf(target.Cluster, "pd-addrs", "there is no address, want host:port")
 	}
 	if len(p.errs) == before {
 		p.validate(target, tlsKey)
@@ -180,22 +180,22 @@ func (p *parser) add(c cluster, shared tlsTable) {
 
 // validate also checks what the manager requires of a target, whose certificates are under tlsKey.
 func (p *parser) validate(target manager.Target, tlsKey string) {
-	var wrong *manager.TargetError
+	var targetErr *manager.TargetError
 	err := target.Validate()
 	switch {
 	case err == nil:
-	case errors.As(err, &wrong) && wrong.NameServer != "":
-		p.refuse(target.Cluster, "ns-servers", "%q: %w", wrong.NameServer, err)
-	case errors.As(err, &wrong) && wrong.Endpoint != "":
-		p.refuse(target.Cluster, "pd-addrs", "%w", err)
+	case errors.As(err, &targetErr) && targetErr.NameServer != "":
+		p.errorf(target.Cluster, "ns-servers", "%q: %w", targetErr.NameServer, err)
+	case errors.As(err, &targetErr) && targetErr.Endpoint != "":
+		p.errorf(target.Cluster, "pd-addrs", "%w", err)
 	default:
-		p.refuse(target.Cluster, tlsKey, "%w", err)
+		p.errorf(target.Cluster, tlsKey, "%w", err)
 	}
 }
 
-// addressFault says why something is not the address of a PD, which unlike an endpoint of a manager always has a
+// invalidAddressReason says why something is not the address of a PD, which unlike an endpoint of a manager always has a
 // port.
-func (p *parser) addressFault(address string) string {
+func (p *parser) invalidAddressReason(address string) string {
 	rest := address
 	if scheme, host, ok := strings.Cut(address, "://"); ok {
 		if p.table == clustersKey {

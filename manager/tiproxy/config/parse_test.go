@@ -87,7 +87,7 @@ cert-allowed-cn = ["pd"]
 			"certificates without ca or skip-ca mean plain text", "security.cluster-tls = { cert = \"c\" }",
 			[]manager.Target{{Cluster: "default", Endpoints: []string{"127.0.0.1:2379"}}},
 		},
-		{"what does not concern us, or is new", rest + "[proxy]\npd-addrs = \"\"\n", nil},
+		{"what does not concern us, or is new", unrelatedKeys + "[proxy]\npd-addrs = \"\"\n", nil},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			got, err := config.Parse("", []byte(c.text))
@@ -97,8 +97,8 @@ cert-allowed-cn = ["pd"]
 	}
 }
 
-// rest has TiProxy keys that resemble cluster keys but are unrelated, and some keys that TiProxy may add one day.
-const rest = `
+// unrelatedKeys has TiProxy keys that resemble cluster keys but are unrelated, and some keys that TiProxy may add one day.
+const unrelatedKeys = `
 workdir = "work"
 [api]
 addr = "0.0.0.0:3080"

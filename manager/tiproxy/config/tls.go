@@ -29,7 +29,7 @@ func (t tlsTable) apply(target *manager.Target) {
 	if t == (tlsTable{MinVersion: t.MinVersion}) {
 		return
 	}
-	target.TLS = base(t.minVersion(), t.SkipCA && t.CA == "")
+	target.TLS = baseTLSConfig(t.minVersion(), t.SkipCA && t.CA == "")
 	target.TLSFiles = manager.TLSFiles{CA: t.CA, Cert: t.Cert, Key: t.Key, AnyName: t.CA != ""}
 }
 
@@ -43,11 +43,11 @@ func (t tlsTable) minVersion() uint16 {
 	return tls.VersionTLS12
 }
 
-var bases sync.Map // *tls.Config, keyed by the arguments of base
+var baseTLSConfigs sync.Map // *tls.Config, keyed by the arguments of base
 
-// base returns a target's TLS settings other than its files, or nil for the manager's default. It returns the same pointer each time, since
+// baseTLSConfig returns a target's TLS settings other than its files, or nil for the manager's default. It returns the same pointer each time, since
 // a manager treats a new pointer as a changed target.
-func base(minVersion uint16, skip bool) *tls.Config {
+func baseTLSConfig(minVersion uint16, skip bool) *tls.Config {
 	if minVersion == tls.VersionTLS12 && !skip {
 		return nil
 	}
@@ -55,6 +55,6 @@ func base(minVersion uint16, skip bool) *tls.Config {
 		minVersion uint16
 		skip       bool
 	}
-	made, _ := bases.LoadOrStore(key{minVersion, skip}, &tls.Config{MinVersion: minVersion, InsecureSkipVerify: skip})
-	return made.(*tls.Config)
+	config, _ := baseTLSConfigs.LoadOrStore(key{minVersion, skip}, &tls.Config{MinVersion: minVersion, InsecureSkipVerify: skip})
+	return config.(*tls.Config)
 }

@@ -14,24 +14,24 @@ import (
 	"github.com/stormwatch/stormwatch/manager/tiproxy/config"
 )
 
-// patience is how long a test waits for something that must happen. It is not a measurement: it is long, for slow machines.
-const patience = 20 * time.Second
+// waitTimeout is how long a test waits for something that must happen. It is not a measurement: it is long, for slow machines.
+const waitTimeout = 20 * time.Second
 
 const (
-	alphaOnly = "[[proxy.backend-clusters]]\nname = \"alpha\"\npd-addrs = \"127.0.0.1:1\"\n"
-	betaToo   = alphaOnly + "[[proxy.backend-clusters]]\nname = \"beta\"\npd-addrs = \"127.0.0.1:1,127.0.0.1:2\"\n"
+	alphaOnly    = "[[proxy.backend-clusters]]\nname = \"alpha\"\npd-addrs = \"127.0.0.1:1\"\n"
+	alphaAndBeta = alphaOnly + "[[proxy.backend-clusters]]\nname = \"beta\"\npd-addrs = \"127.0.0.1:1,127.0.0.1:2\"\n"
 )
 
-// following is a running watcher.
-type following struct {
+// runningWatcher is a running watcher.
+type runningWatcher struct {
 	updates chan []manager.Target
 	reports chan error
 	stop    func() error
 }
 
-func follow(t *testing.T, w config.Watcher) *following {
+func startWatcher(t *testing.T, w config.Watcher) *runningWatcher {
 	t.Helper()
-	f := &following{updates: make(chan []manager.Target), reports: make(chan error, 100)}
+	f := &runningWatcher{updates: make(chan []manager.Target), reports: make(chan error, 100)}
 	w.Settle = 20 * time.Millisecond
 	w.Report = func(err error) { f.reports <- err }
 	ctx, cancel := context.WithCancel(t.Context())
@@ -49,7 +49,7 @@ func follow(t *testing.T, w config.Watcher) *following {
 }
 
 // next returns the names of the next update's clusters.
-func (f *following) next(t *testing.T) string {
+func (f *runningWatcher) next(t *testing.T) string {
 	t.Helper()
 	select {
 	case targets, ok := <-f.updates:
@@ -59,20 +59,20 @@ func (f *following) next(t *testing.T) string {
 			names = append(names, target.Cluster)
 		}
 		return strings.Join(names, " ")
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		require.Fail(t, "no update came")
 		return ""
 	}
 }
 
-func (f *following) report(t *testing.T) error {
+func (f *runningWatcher) report(t *testing.T) error {
 	t.Helper()
 	select {
 	case err := <-f.reports:
 		return err
 	case targets := <-f.updates:
 		require.Fail(t, "an update came where a report was due", "%v", targets)
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		require.Fail(t, "no report came")
 	}
 	return nil
@@ -93,13 +93,13 @@ func replace(t *testing.T, file, text string) {
 func TestEveryWayOfChangingTheFileIsSeen(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "tiproxy.toml")
 	write(t, file, alphaOnly)
-	f := follow(t, config.Watcher{File: file, Recheck: time.Hour})
+	f := startWatcher(t, config.Watcher{File: file, Recheck: time.Hour})
 	require.Equal(t, "alpha", f.next(t))
-	write(t, file, betaToo)
+	write(t, file, alphaAndBeta)
 	require.Equal(t, "alpha beta", f.next(t))
 	replace(t, file, alphaOnly)
 	require.Equal(t, "alpha", f.next(t))
-	replace(t, file, betaToo)
+	replace(t, file, alphaAndBeta)
 	require.Equal(t, "alpha beta", f.next(t), "the new file must be watched like the old one")
 	replace(t, file, "proxy.pd-addrs = ''")
 	require.Empty(t, f.next(t), "no clusters are a legal configuration")
@@ -117,9 +117,9 @@ func TestAMountedConfigMapIsSeenToChange(t *testing.T) {
 	mount("..v1", alphaOnly)
 	file := filepath.Join(dir, "tiproxy.toml")
 	require.NoError(t, os.Symlink(filepath.Join("..data", "tiproxy.toml"), file))
-	f := follow(t, config.Watcher{File: file, Recheck: time.Hour})
+	f := startWatcher(t, config.Watcher{File: file, Recheck: time.Hour})
 	require.Equal(t, "alpha", f.next(t))
-	mount("..v2", betaToo)
+	mount("..v2", alphaAndBeta)
 	require.Equal(t, "alpha beta", f.next(t))
 }
 
@@ -128,20 +128,20 @@ func TestAFileBehindALinkIsLookedAtAgain(t *testing.T) {
 	write(t, elsewhere, alphaOnly)
 	file := filepath.Join(t.TempDir(), "tiproxy.toml")
 	require.NoError(t, os.Symlink(elsewhere, file))
-	f := follow(t, config.Watcher{File: file, Recheck: 30 * time.Millisecond})
+	f := startWatcher(t, config.Watcher{File: file, Recheck: 30 * time.Millisecond})
 	require.Equal(t, "alpha", f.next(t))
-	write(t, elsewhere, betaToo)
+	write(t, elsewhere, alphaAndBeta)
 	require.Equal(t, "alpha beta", f.next(t))
 }
 
 func TestAnInvalidFileDeliversNothingAndSaysWhy(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "tiproxy.toml")
-	f := follow(t, config.Watcher{File: file, Recheck: time.Hour})
+	f := startWatcher(t, config.Watcher{File: file, Recheck: time.Hour})
 	require.ErrorIs(t, f.report(t), os.ErrNotExist)
 	write(t, file, alphaOnly)
 	require.Equal(t, "alpha", f.next(t))
 
-	replace(t, file, betaToo+alphaOnly)
+	replace(t, file, alphaAndBeta+alphaOnly)
 	err := f.report(t)
 	var wrong *config.Error
 	require.ErrorAs(t, err, &wrong)
@@ -151,7 +151,7 @@ func TestAnInvalidFileDeliversNothingAndSaysWhy(t *testing.T) {
 
 	require.NoError(t, os.Remove(file))
 	require.ErrorIs(t, f.report(t), os.ErrNotExist)
-	replace(t, file, betaToo)
+	replace(t, file, alphaAndBeta)
 	require.Equal(t, "alpha beta", f.next(t))
 	select {
 	case err := <-f.reports:
@@ -161,17 +161,17 @@ func TestAnInvalidFileDeliversNothingAndSaysWhy(t *testing.T) {
 }
 
 func TestADirectoryThatIsNotThereIsAnError(t *testing.T) {
-	f := follow(t, config.Watcher{File: filepath.Join(t.TempDir(), "none", "tiproxy.toml")})
+	f := startWatcher(t, config.Watcher{File: filepath.Join(t.TempDir(), "none", "tiproxy.toml")})
 	require.ErrorContains(t, f.stop(), "tiproxy.toml")
 }
 
 func TestAManagerFollowsTheFile(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "tiproxy.toml")
-	write(t, file, betaToo)
+	write(t, file, alphaAndBeta)
 	m, err := manager.New(manager.Config{Prefixes: []string{"/topology/tidb/"}})
 	require.NoError(t, err)
 	defer func() { require.NoError(t, m.Close()) }()
-	f := follow(t, config.Watcher{File: file, Recheck: time.Hour})
+	f := startWatcher(t, config.Watcher{File: file, Recheck: time.Hour})
 	refused := make(chan error, 1)
 	followed := make(chan error, 1)
 	go func() { followed <- m.Follow(t.Context(), f.updates, func(err error) { refused <- err }) }()
@@ -179,7 +179,7 @@ func TestAManagerFollowsTheFile(t *testing.T) {
 		t.Helper()
 		require.Eventually(t, func() bool {
 			return strings.Join(m.Clusters(), " ") == strings.Join(want, " ")
-		}, patience, 5*time.Millisecond, "%v", want)
+		}, waitTimeout, 5*time.Millisecond, "%v", want)
 	}
 	managed("alpha", "beta")
 	beta, err := m.Cluster("beta")
