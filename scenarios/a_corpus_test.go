@@ -23,7 +23,7 @@ const corpus = "corpus"
 func TestWhatFailedOnceDoesNotFailAgain(t *testing.T) {
 	slow.Test(t)
 	schedule.Corpus(t, os.DirFS(corpus), func(t *testing.T, s schedule.Schedule) {
-		r := harness.Run(t, virtual.New(t, s.Run.Seed), s.Scenario(corpus), keptFor(t, s),
+		r := harness.Run(t, virtual.New(t, s.Run.Seed), s.Scenario(corpus), corpusCandidate(t, s),
 			harness.Options{Seed: s.Run.Seed, Workload: s.Run.Workload})
 		require.Empty(t, r.Cause, "a skipped run proves nothing")
 	})
@@ -33,7 +33,7 @@ func TestWhatIsCaughtIsCaughtAgain(t *testing.T) {
 	slow.Test(t)
 	schedule.Corpus(t, os.DirFS(filepath.Join(corpus, "caught")), func(t *testing.T, s schedule.Schedule) {
 		require.NotEmpty(t, s.Run.Fails, "a caught schedule says which oracle fails")
-		c := keptFor(t, s)
+		c := corpusCandidate(t, s)
 		r := harness.Execute(t.Context(), virtual.New(t, s.Run.Seed), s.Scenario(corpus), c,
 			harness.Options{Seed: s.Run.Seed, Workload: s.Run.Workload})
 		requireJudged(t, r)
@@ -41,8 +41,8 @@ func TestWhatIsCaughtIsCaughtAgain(t *testing.T) {
 	})
 }
 
-// keptFor returns the manager that a corpus schedule is for. The schedule must have an explanatory comment.
-func keptFor(t *testing.T, s schedule.Schedule) harness.Candidate {
+// corpusCandidate returns the manager that a corpus schedule is for. The schedule must have an explanatory comment.
+func corpusCandidate(t *testing.T, s schedule.Schedule) harness.Candidate {
 	t.Helper()
 	require.NotEmpty(t, s.About, "the story of the schedule")
 	require.NotZero(t, s.Run.Seed)

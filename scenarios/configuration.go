@@ -46,7 +46,7 @@ func configuration() []harness.Scenario {
 			Summary: "A cluster is removed and added back while its old leader's disk hangs. When the disk recovers, " +
 				"writes that had failed there take effect after all.",
 			Incident: "go-kit, Kratos: Deregister deletes the key by name, so a late request hits a service that has since restarted",
-			Body:     refusedWriteComesTrue,
+			Body:     failedWriteCommitsLate,
 		},
 		{
 			Name:     "endpoints-changed-while-hung",
@@ -152,7 +152,7 @@ func clusterRemovedWhileHung(w *harness.World) {
 	hang.RequireCalm("beta")
 }
 
-func refusedWriteComesTrue(w *harness.World) {
+func failedWriteCommitsLate(w *harness.World) {
 	alpha, beta := w.Cluster("alpha"), w.Cluster("beta")
 	leader := alpha.Leader()
 	w.StartManager(harness.WatchOn(leader))
@@ -189,7 +189,7 @@ func endpointsChangedWhileHung(w *harness.World) {
 func endpointsChangedTwiceWhileCutOff(w *harness.World) {
 	alpha, beta := w.Cluster("alpha"), w.Cluster("beta")
 	w.StartManager(harness.WatchOn(alpha.Leader()))
-	w.Pass(settling)
+	w.Pass(reconfigDelay)
 	w.Inject(fault.AddMember(alpha))
 
 	cut := w.Inject(fault.BlackholeManager(alpha, firstManager))
@@ -213,9 +213,9 @@ func clusterMovedWhileCutOff(w *harness.World) {
 
 	cut := w.Inject(fault.BlackholeManager(alpha, firstManager))
 	for _, old := range alpha.Members() {
-		w.Pass(settling)
+		w.Pass(reconfigDelay)
 		w.Inject(fault.AddMember(alpha))
-		w.Pass(settling)
+		w.Pass(reconfigDelay)
 		w.Inject(fault.RemoveMember(old))
 	}
 	w.Manage(alpha, beta)

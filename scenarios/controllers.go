@@ -9,8 +9,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// mostKills limits the positions in a reconcile that one run tries. Each takes a lease duration.
-const mostKills = 3
+// maxKills limits the positions in a reconcile that one run tries. Each takes a lease duration.
+const maxKills = 3
 
 func killedBetweenWrites(w *harness.World) {
 	alpha := w.Cluster("alpha")
@@ -23,7 +23,7 @@ func killedBetweenWrites(w *harness.World) {
 		w.NotAsked("no Kubernetes controller made several writes for an object that another client had written")
 	}
 	for _, position := range positions {
-		w.Inject(fault.KillAfterWrite(owner(w), position)).Heal()
+		w.Inject(fault.KillAfterWrite(currentOwner(w), position)).Heal()
 		w.Pass(w.Timing().LeaseTTL + w.Timing().Refresh)
 		w.RequireOwner(alpha)
 	}
@@ -52,7 +52,7 @@ func killPositions(w *harness.World) (positions []int) {
 		}
 	}
 	positions = slices.Concat(best, good, others)
-	return positions[:min(len(positions), mostKills)]
+	return positions[:min(len(positions), maxKills)]
 }
 
 func rollingUpdate(w *harness.World) {
@@ -61,7 +61,7 @@ func rollingUpdate(w *harness.World) {
 	w.RequireOwner(alpha)
 	w.StartRival()
 
-	if owner(w) == firstManager {
+	if currentOwner(w) == firstManager {
 		w.CloseManager()
 	} else {
 		w.CloseRival()
@@ -71,10 +71,10 @@ func rollingUpdate(w *harness.World) {
 
 // leaseLeft returns the time until the first of the first manager's Lease objects expires; false if it holds none.
 func leaseLeft(w *harness.World) (left time.Duration, held bool) {
-	soFar := w.SoFar()
-	for _, o := range soFar.Owned {
-		if o.Granted && o.To < 0 && o.Until > soFar.End && (!held || o.Until-soFar.End < left) {
-			left, held = o.Until-soFar.End, true
+	snapshot := w.SoFar()
+	for _, o := range snapshot.Owned {
+		if o.Granted && o.To < 0 && o.Until > snapshot.End && (!held || o.Until-snapshot.End < left) {
+			left, held = o.Until-snapshot.End, true
 		}
 	}
 	return left, held

@@ -33,14 +33,14 @@ func BenchmarkCalm(b *testing.B) {
 				registration, err := tiproxy.Instance{Address: "10.0.0.8:6000"}.Registration()
 				require.NoError(b, err)
 				cfg := tidb.Config{Manager: manager.Config{Watch: options, Registration: registration}}
-				var spent calm
+				var spent idleCost
 				for b.Loop() {
-					bare, with := beCalm(b, c.clusters, c.members, nil), beCalm(b, c.clusters, c.members, &cfg)
+					bare, with := measureIdle(b, c.clusters, c.members, nil), measureIdle(b, c.clusters, c.members, &cfg)
 					spent.requests += with.requests
 					spent.messages += with.messages
 					spent.cpu += with.cpu - bare.cpu
 				}
-				virtual := float64(b.N) * calmTime.Seconds()
+				virtual := float64(b.N) * idleDuration.Seconds()
 				b.ReportMetric(spent.requests/virtual, "requests/s")
 				b.ReportMetric(spent.messages/virtual, "stream-messages/s")
 				b.ReportMetric(1000*spent.cpu.Seconds()/virtual, "cpu-ms/s")
@@ -49,16 +49,16 @@ func BenchmarkCalm(b *testing.B) {
 	}
 }
 
-// calmTime is how long calm is measured for.
-const calmTime = 5 * time.Minute
+// idleDuration is how long the idle cost is measured for.
+const idleDuration = 5 * time.Minute
 
-type calm struct {
+type idleCost struct {
 	requests, messages float64
 	cpu                time.Duration
 }
 
-// beCalm runs clusters with a manager, or without one if cfg is nil, and returns what that cost after the first minute.
-func beCalm(b *testing.B, clusters, members int, cfg *tidb.Config) (spent calm) {
+// measureIdle runs clusters with a manager, or without one if cfg is nil, and returns what that cost after the first minute.
+func measureIdle(b *testing.B, clusters, members int, cfg *tidb.Config) (spent idleCost) {
 	b.Helper()
 	ran := false
 	test := testing.InternalTest{Name: b.Name(), F: func(t *testing.T) {
@@ -67,7 +67,7 @@ func beCalm(b *testing.B, clusters, members int, cfg *tidb.Config) (spent calm) 
 		}
 		ran = true
 		e := virtual.New(t, 1)
-		require.NoError(t, e.Run(func() { spent = beCalmIn(t, e, clusters, members, cfg) }))
+		require.NoError(t, e.Run(func() { spent = measureIdleIn(t, e, clusters, members, cfg) }))
 	}}
 	if !testing.RunTests(func(string, string) (bool, error) { return true, nil }, []testing.InternalTest{test}) || !ran {
 		b.Fatal("the test in the benchmark failed")
@@ -75,7 +75,7 @@ func beCalm(b *testing.B, clusters, members int, cfg *tidb.Config) (spent calm) 
 	return spent
 }
 
-func beCalmIn(t *testing.T, e *virtual.Engine, clusters, members int, cfg *tidb.Config) (spent calm) {
+func measureIdleIn(t *testing.T, e *virtual.Engine, clusters, members int, cfg *tidb.Config) (spent idleCost) {
 	dir, err := os.MkdirTemp(e.Dir(), "stormwatch-calm-")
 	require.NoError(t, err)
 	defer os.RemoveAll(dir)
@@ -94,7 +94,7 @@ func beCalmIn(t *testing.T, e *virtual.Engine, clusters, members int, cfg *tidb.
 		running, err := e.Start(ctx, harness.Spec{Name: name, Members: members}, env)
 		require.NoError(t, err)
 		defer running.Close()
-		target := manager.Target{Cluster: name, DialOptions: append(running.DialOptions(1), counting(&requests, &messages)...)}
+		target := manager.Target{Cluster: name, DialOptions: append(running.DialOptions(1), countingOptions(&requests, &messages)...)}
 		for m := range members {
 			target.Endpoints = append(target.Endpoints, running.Endpoint(fmt.Sprintf("m%d", m+1)))
 		}
@@ -109,15 +109,15 @@ func beCalmIn(t *testing.T, e *virtual.Engine, clusters, members int, cfg *tidb.
 	<-time.After(time.Minute)
 	requests.Store(0)
 	messages.Store(0)
-	before := processorTime(t)
-	<-time.After(calmTime)
-	return calm{
-		requests: float64(requests.Load()), messages: float64(messages.Load()), cpu: processorTime(t) - before,
+	before := cpuTime(t)
+	<-time.After(idleDuration)
+	return idleCost{
+		requests: float64(requests.Load()), messages: float64(messages.Load()), cpu: cpuTime(t) - before,
 	}
 }
 
-// counting counts the unary requests of a client and the messages that it sends on streams.
-func counting(requests, messages *atomic.Int64) []grpc.DialOption {
+// countingOptions returns dial options that count the unary requests of a client and the messages that it sends on streams.
+func countingOptions(requests, messages *atomic.Int64) []grpc.DialOption {
 	return []grpc.DialOption{
 		grpc.WithChainUnaryInterceptor(func(
 			ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption,
@@ -144,7 +144,7 @@ func (s countedStream) SendMsg(m any) error {
 	return s.ClientStream.SendMsg(m)
 }
 
-func processorTime(t *testing.T) time.Duration {
+func cpuTime(t *testing.T) time.Duration {
 	var used syscall.Rusage
 	require.NoError(t, syscall.Getrusage(syscall.RUSAGE_SELF, &used))
 	return time.Duration(used.Utime.Nano() + used.Stime.Nano())

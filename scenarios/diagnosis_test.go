@@ -134,16 +134,16 @@ func (r registrar) run(ctx context.Context, client *clientv3.Client) error {
 
 // locker takes a lock, and works whether or not it got it unless it checks.
 func locker(checks bool) harness.Candidate {
-	own := func(ctx context.Context, client *clientv3.Client, thing harness.Thing, owns func(bool)) error {
+	own := func(ctx context.Context, client *clientv3.Client, target harness.Thing, owns func(bool)) error {
 		lease, err := client.Grant(ctx, 60)
 		if err != nil {
 			return err
 		}
 		defer client.Revoke(context.WithoutCancel(ctx), lease.ID)
-		key := thing.Prefix + "holder"
-		taken, err := client.Txn(ctx).If(clientv3.Compare(clientv3.CreateRevision(key), "=", 0)).
+		key := target.Prefix + "holder"
+		resp, err := client.Txn(ctx).If(clientv3.Compare(clientv3.CreateRevision(key), "=", 0)).
 			Then(clientv3.OpPut(key, "", clientv3.WithLease(lease.ID))).Commit()
-		if err != nil || checks && !taken.Succeeded {
+		if err != nil || checks && !resp.Succeeded {
 			return err
 		}
 		owns(true)
@@ -156,7 +156,7 @@ func locker(checks bool) harness.Candidate {
 	return harness.NewOwner("locker", harness.Mirror{Own: own}, lock.Workload())
 }
 
-func candidate(t *testing.T, name string) harness.Candidate {
+func managerByName(t *testing.T, name string) harness.Candidate {
 	i := slices.IndexFunc(scenarios.Managers(), func(c harness.Candidate) bool { return c.Name == name })
 	require.GreaterOrEqual(t, i, 0, name)
 	return scenarios.Managers()[i]
@@ -167,39 +167,39 @@ func candidate(t *testing.T, name string) harness.Candidate {
 func TestEachFixRemovesItsDiagnosis(t *testing.T) {
 	slow.Test(t)
 	plain, poller := watcher{}.candidate(), watcher{polls: true}.candidate()
-	sound, guarded := candidate(t, "sound"), candidate(t, "guarded")
+	sound, guarded := managerByName(t, "sound"), managerByName(t, "guarded")
 	for _, c := range []struct {
 		diagnosis, scenario string
 		bug, fixed          harness.Candidate
 	}{
-		{"expired-token", "auth-token-expired", candidate(t, "keeps-token"), sound},
+		{"expired-token", "auth-token-expired", managerByName(t, "keeps-token"), sound},
 		{"compacted-revision", "compacted-while-away", watcher{neverRereads: true}.candidate(), plain},
-		{"revision-went-back", "revision-goes-back", candidate(t, "ignores-restore"), sound},
-		{"missed-updates", "hung-leader-disk", candidate(t, "resume-from-now"), sound},
+		{"revision-went-back", "revision-goes-back", managerByName(t, "ignores-restore"), sound},
+		{"missed-updates", "hung-leader-disk", managerByName(t, "resume-from-now"), sound},
 		{"replayed-events", "leader-isolated", watcher{fromFirstRead: true}.candidate(), plain},
 		{"merged-snapshot", "leader-moved", watcher{polls: true, merges: true}.candidate(), poller},
 		{"ignored-update", "leader-moved", watcher{ignoresDeletes: true}.candidate(), plain},
-		{"no-failover", "hung-leader-disk", candidate(t, "pinned"), sound},
+		{"no-failover", "hung-leader-disk", managerByName(t, "pinned"), sound},
 		{"no-keepalive", "member-frozen", watcher{noKeepalive: true}.candidate(), plain},
 		{"no-require-leader", "leader-isolated", watcher{anyLeader: true}.candidate(), plain},
-		{"stale-watch", "hung-leader-disk", candidate(t, "probe-same-member"), sound},
+		{"stale-watch", "hung-leader-disk", managerByName(t, "probe-same-member"), sound},
 		{"watch-not-reopened", "leader-isolated", watcher{neverReopens: true}.candidate(), plain},
 		{"serializable-read", "leader-isolated", watcher{polls: true, serializable: true}.candidate(), poller},
 		{"no-retry", "member-frozen", watcher{polls: true, noTimeout: true, noKeepalive: true}.candidate(), poller},
 		{"ttl-unit", "leader-moved", registrar{nanoseconds: true}.candidate(), registrar{}.candidate()},
-		{"key-not-rewritten", "registration-deleted", candidate(t, "writes-once"), sound},
+		{"key-not-rewritten", "registration-deleted", managerByName(t, "writes-once"), sound},
 		{"renewals-stopped", "leader-killed", registrar{stopsAtError: true}.candidate(), registrar{}.candidate()},
-		{"lease-not-replaced", "registration-lease-revoked", candidate(t, "keeps-lost-lease"), sound},
-		{"lock-held-too-long", "owner-frozen", candidate(t, "concurrency"), candidate(t, "owner")},
+		{"lease-not-replaced", "registration-lease-revoked", managerByName(t, "keeps-lost-lease"), sound},
+		{"lock-held-too-long", "owner-frozen", managerByName(t, "concurrency"), managerByName(t, "owner")},
 		{"lock-not-checked", "two-managers-one-closes", locker(false), locker(true)},
-		{"false-health", "hung-leader-is-all-it-reaches", candidate(t, "open-is-well"), sound},
-		{"no-backoff", "cluster-blackholed", candidate(t, "retry-storm"), guarded},
-		{"too-many-pings", "auth-turned-on", candidate(t, "pinger"), guarded},
-		{"watch-leak", "quiet-minutes", candidate(t, "hoards-watches"), guarded},
-		{"close-leak", "cluster-added-unreachable", candidate(t, "leaks-runtime"), sound},
+		{"false-health", "hung-leader-is-all-it-reaches", managerByName(t, "open-is-well"), sound},
+		{"no-backoff", "cluster-blackholed", managerByName(t, "retry-storm"), guarded},
+		{"too-many-pings", "auth-turned-on", managerByName(t, "pinger"), guarded},
+		{"watch-leak", "quiet-minutes", managerByName(t, "hoards-watches"), guarded},
+		{"close-leak", "cluster-added-unreachable", managerByName(t, "leaks-runtime"), sound},
 	} {
 		t.Run(c.diagnosis, func(t *testing.T) {
-			s := named(t, c.scenario)
+			s := scenarioByName(t, c.scenario)
 			bug := harness.Execute(t.Context(), virtual.New(t, 1), s, c.bug, options(1, s, c.bug, ""))
 			i := slices.IndexFunc(bug.Verdicts, func(v record.Verdict) bool { return v.Diagnosis == c.diagnosis })
 			require.GreaterOrEqual(t, i, 0, bug)
@@ -211,8 +211,8 @@ func TestEachFixRemovesItsDiagnosis(t *testing.T) {
 	}
 }
 
-// diagnosed lists the flawed managers by the diagnosis that their proof gets. No known bug fits the others.
-var diagnosed = map[string]string{
+// wantDiagnoses lists the flawed managers by the diagnosis that their proof gets. No known bug fits the others.
+var wantDiagnoses = map[string]string{
 	"close-leak":         "leaks-runtime grants-again",
 	"compacted-revision": "ignores-compaction",
 	"false-health":       "always-well open-is-well",
@@ -236,11 +236,11 @@ var diagnosed = map[string]string{
 	"watch-not-reopened": "quarantine-for-ever unbounded-backoff three-strikes gives-up",
 }
 
-// requireDiagnosed requires that the check that catches a flawed manager names its bug, or none.
-func requireDiagnosed(t *testing.T, r *harness.Result, c harness.Candidate) {
+// requireDiagnosis requires that the check that catches a flawed manager names its bug, or none.
+func requireDiagnosis(t *testing.T, r *harness.Result, c harness.Candidate) {
 	t.Helper()
 	want := ""
-	for diagnosis, managers := range diagnosed {
+	for diagnosis, managers := range wantDiagnoses {
 		if slices.Contains(strings.Fields(managers), c.Name) {
 			want = diagnosis
 		}

@@ -18,13 +18,13 @@ func disk() []harness.Scenario {
 			Name:     "hung-leader-is-all-it-reaches",
 			Summary:  "The client can reach only the leader, whose disk hangs. It cannot get updates, and must report that.",
 			Incident: "kubernetes #97294: an apiserver that knows only its local etcd cannot tell whether it is quiet or broken",
-			Body:     leaderIsAllItReaches(fault.HangDisk),
+			Body:     onlyLeaderReachable(fault.HangDisk),
 		},
 		{
 			Name:     "hung-then-moved-to-another-hung",
 			Summary:  "The watched member's disk hangs and recovers. This repeats wherever the watch moves, once per member.",
 			Incident: "the opposite of tidb #69048: a client that never returns to a failed member runs out of members",
-			Body:     hungThenMovedToAnotherHung,
+			Body:     hangEachWatchedMember,
 		},
 		{
 			Name:     "slow-leader-disk",
@@ -42,13 +42,13 @@ func disk() []harness.Scenario {
 			Name:     "hung-follower-disk",
 			Summary:  "A follower's disk hangs while it serves the watch. The leader keeps working.",
 			Incident: "etcd #13527: a member keeps answering after losing its storage",
-			Body:     hurt(harness.RoleFollower, fault.HangDisk),
+			Body:     singleFault(harness.RoleFollower, fault.HangDisk),
 		},
 		{
 			Name:     "dead-leader-disk",
 			Summary:  "A write to the leader's disk fails, and etcd exits.",
 			Incident: "etcd #13527: the leader's host lost its storage",
-			Body:     hurt(harness.RoleLeader, fault.FailDisk),
+			Body:     singleFault(harness.RoleLeader, fault.FailDisk),
 		},
 		{
 			Name:     "slow-apply",
@@ -60,14 +60,14 @@ func disk() []harness.Scenario {
 			Name:     "hung-apply",
 			Summary:  "The watched follower stops applying entries, but still takes part in raft.",
 			Incident: "etcd #17529: a member is up to date in raft, but its watches are stale",
-			Body:     hurt(harness.RoleFollower, fault.HangApply),
+			Body:     singleFault(harness.RoleFollower, fault.HangApply),
 		},
 		{
 			Name: "hung-apply-of-the-others",
 			Summary: "Both followers stop applying entries, then the watched leader freezes. " +
 				"The members that still answer have older data.",
 			Incident: "kubernetes #59848: a client that switches servers and reads local data goes back in time",
-			Body:     hungApplyOfTheOthers,
+			Body:     hungFollowerApply,
 		},
 		{
 			Name:     "defragment-under-watch",
@@ -118,7 +118,7 @@ func slowLeaderDisk(w *harness.World) {
 	w.RequireFresh(alpha)
 }
 
-func hungThenMovedToAnotherHung(w *harness.World) {
+func hangEachWatchedMember(w *harness.World) {
 	alpha := w.Cluster("alpha")
 	w.StartManager(harness.WatchOn(alpha.Leader()))
 
@@ -158,7 +158,7 @@ func slowApply(w *harness.World) {
 	w.RequireFresh(alpha)
 }
 
-func hungApplyOfTheOthers(w *harness.World) {
+func hungFollowerApply(w *harness.World) {
 	alpha := w.Cluster("alpha")
 	leader, others := alpha.Leader(), alpha.Followers()
 	w.StartManager(harness.WatchOn(leader))

@@ -15,7 +15,7 @@ func isolation() []harness.Scenario {
 			Summary:  "One of five clusters goes down completely, and comes back minutes later.",
 			Incident: "pingcap/tiproxy #1149: one unreachable cluster delays topology updates for all",
 			Clusters: clustersOf(1, "alpha", "beta", "gamma", "delta", "epsilon"),
-			Body:     oneClusterDiesOfMany,
+			Body:     oneOfManyClustersDies,
 		},
 		{
 			Name:     "many-clusters-one-slow",
@@ -29,7 +29,7 @@ func isolation() []harness.Scenario {
 			Summary:  "The leader's disk hangs in one cluster, and a member freezes in the other.",
 			Incident: "tiproxy, topology fetch: simultaneous failures of two clusters were merged into one error",
 			Clusters: clustersOf(3, "alpha", "beta"),
-			Body:     bothClustersHurt,
+			Body:     faultsInBothClusters,
 		},
 	}
 }
@@ -42,28 +42,28 @@ func tenNames() []string {
 	return names
 }
 
-// others returns the names of all clusters except one.
-func others(w *harness.World, but *harness.Cluster) []string {
+// otherClusters returns the names of all clusters except one.
+func otherClusters(w *harness.World, except *harness.Cluster) []string {
 	var names []string
 	for _, c := range w.Clusters() {
-		if c != but {
+		if c != except {
 			names = append(names, c.Name())
 		}
 	}
 	return names
 }
 
-func oneClusterDiesOfMany(w *harness.World) {
+func oneOfManyClustersDies(w *harness.World) {
 	alpha := w.Cluster("alpha")
 	w.StartManager()
 
 	kill := w.Inject(fault.Kill(alpha.Leader()))
 	w.Pass(4 * w.Timing().LeaseTTL) // long enough for an uncapped backoff to grow
-	kill.RequireCalm(others(w, alpha)...)
+	kill.RequireCalm(otherClusters(w, alpha)...)
 
 	kill.Heal()
 	w.RequireFresh(alpha)
-	kill.RequireCalm(others(w, alpha)...)
+	kill.RequireCalm(otherClusters(w, alpha)...)
 }
 
 func manyClustersOneSlow(w *harness.World) {
@@ -73,13 +73,13 @@ func manyClustersOneSlow(w *harness.World) {
 	slow := w.Inject(fault.DelayClients(alpha.Leader(), 5*w.Timing().Heartbeat))
 	slow.RequireRecovery(alpha)
 	slow.RequireSteady(alpha)
-	slow.RequireCalm(others(w, alpha)...)
+	slow.RequireCalm(otherClusters(w, alpha)...)
 
 	slow.Heal()
 	w.RequireFresh(alpha)
 }
 
-func bothClustersHurt(w *harness.World) {
+func faultsInBothClusters(w *harness.World) {
 	alpha, beta := w.Cluster("alpha"), w.Cluster("beta")
 	leader, follower := alpha.Leader(), beta.Followers()[0]
 	w.StartManager(harness.WatchOn(leader), harness.WatchOn(follower))

@@ -18,13 +18,13 @@ func leader() []harness.Scenario {
 			Name:     "leader-killed",
 			Summary:  "The leader crashes while it serves the watch, and comes back later.",
 			Incident: "pingcap/tiflow #9144, #7780: after a PD leader change, the checkpoint was stuck until a restart",
-			Body:     hurt(harness.RoleLeader, fault.Kill),
+			Body:     singleFault(harness.RoleLeader, fault.Kill),
 		},
 		{
 			Name:     "leader-isolated",
 			Summary:  "The leader serves the watch, and is cut off from its peers but not from its clients.",
 			Incident: "etcd #8980, #7247: watches hang forever on a partitioned member",
-			Body:     hurt(harness.RoleLeader, fault.Isolate),
+			Body:     singleFault(harness.RoleLeader, fault.Isolate),
 		},
 		{
 			Name:     "leader-moved-repeatedly",
@@ -36,19 +36,19 @@ func leader() []harness.Scenario {
 			Name:     "leader-restarted",
 			Summary:  "The leader crashes and is back before the others have settled on a new one.",
 			Incident: "pingcap/tiflow #7780: a checkpoint got stuck after the leader restarted",
-			Body:     hurt(harness.RoleLeader, fault.Restart),
+			Body:     singleFault(harness.RoleLeader, fault.Restart),
 		},
 		{
 			Name:     "leader-deaf",
 			Summary:  "The leader can send to its peers but not receive from them. It gets no replies and steps down.",
 			Incident: "etcd #13527, #16276: two leaders at once, one of them isolated",
-			Body:     leaderDeaf,
+			Body:     leaderCannotReceive,
 		},
 		{
 			Name:     "leader-unheard",
 			Summary:  "The leader can receive from its peers but not send to them. They elect a new leader, and it finds out immediately.",
 			Incident: "etcd #8673: a watch on a member that its peers have given up on",
-			Body:     leaderUnheard,
+			Body:     leaderCannotSend,
 		},
 		{
 			Name:     "no-leader",
@@ -99,29 +99,29 @@ func leaderMovedRepeatedly(w *harness.World) {
 	move.RequireCalm("beta")
 }
 
-func leaderDeaf(w *harness.World) {
+func leaderCannotReceive(w *harness.World) {
 	alpha := w.Cluster("alpha")
 	leader, others := alpha.Leader(), alpha.Followers()
 	w.StartManager(harness.WatchOn(leader))
 
-	deaf := w.Inject(fault.PartitionOneWay([]harness.Referrer{others[0], others[1]}, []harness.Referrer{leader}))
-	deaf.RequireRecovery(alpha)
-	deaf.RequireCalm("beta")
+	cut := w.Inject(fault.PartitionOneWay([]harness.Referrer{others[0], others[1]}, []harness.Referrer{leader}))
+	cut.RequireRecovery(alpha)
+	cut.RequireCalm("beta")
 
-	deaf.Heal()
+	cut.Heal()
 	w.RequireFresh(alpha)
 }
 
-func leaderUnheard(w *harness.World) {
+func leaderCannotSend(w *harness.World) {
 	alpha := w.Cluster("alpha")
 	leader, others := alpha.Leader(), alpha.Followers()
 	w.StartManager(harness.WatchOn(leader))
 
-	unheard := w.Inject(fault.PartitionOneWay([]harness.Referrer{leader}, []harness.Referrer{others[0], others[1]}))
-	unheard.RequireRecovery(alpha)
-	unheard.RequireCalm("beta")
+	cut := w.Inject(fault.PartitionOneWay([]harness.Referrer{leader}, []harness.Referrer{others[0], others[1]}))
+	cut.RequireRecovery(alpha)
+	cut.RequireCalm("beta")
 
-	unheard.Heal()
+	cut.Heal()
 	w.RequireFresh(alpha)
 }
 

@@ -28,18 +28,18 @@ import (
 	"github.com/stormwatch/stormwatch/manager/tiproxy"
 )
 
-// lone is one cluster of three members in virtual time, without a world around it.
-type lone struct {
+// testCluster is one cluster of three members in virtual time, without a world around it.
+type testCluster struct {
 	t       *testing.T
 	timing  bound.Timing
 	board   *point.Board
 	running engine.Addresses
 }
 
-var loneMembers = []string{"m1", "m2", "m3"}
+var memberNames = []string{"m1", "m2", "m3"}
 
-// onLone runs a test in virtual time, with a running cluster.
-func onLone(t *testing.T, test func(c *lone)) {
+// withCluster runs a test in virtual time, with a running cluster.
+func withCluster(t *testing.T, test func(c *testCluster)) {
 	t.Helper()
 	e := virtual.New(t, 1)
 	require.NoError(t, e.Run(func() {
@@ -54,23 +54,23 @@ func onLone(t *testing.T, test func(c *lone)) {
 			Timing: e.Timing(), Log: zap.NewNop(), Recorder: record.NewRecorder(e.Timing()), Board: board, Dir: filepath.Join(dir, "alpha"),
 		}
 		require.NoError(t, os.Mkdir(env.Dir, 0o700))
-		running, err := e.Start(ctx, harness.Spec{Name: "alpha", Members: len(loneMembers)}, env)
+		running, err := e.Start(ctx, harness.Spec{Name: "alpha", Members: len(memberNames)}, env)
 		require.NoError(t, err)
 		defer running.Close()
-		test(&lone{t: t, timing: e.Timing(), board: board, running: running})
+		test(&testCluster{t: t, timing: e.Timing(), board: board, running: running})
 	}))
 }
 
-func (c *lone) target(options ...grpc.DialOption) manager.Target {
+func (c *testCluster) target(options ...grpc.DialOption) manager.Target {
 	target := manager.Target{Cluster: "alpha", DialOptions: append(c.running.DialOptions(1), options...)}
-	for _, m := range loneMembers {
+	for _, m := range memberNames {
 		target.Endpoints = append(target.Endpoints, c.running.Endpoint(m))
 	}
 	return target
 }
 
 // hang blocks a member at the given fault points, and returns a function that heals them.
-func (c *lone) hang(member string, points ...point.Name) (heal func()) {
+func (c *testCluster) hang(member string, points ...point.Name) (heal func()) {
 	var thrown []*point.Thrown
 	for _, p := range points {
 		t, err := c.board.Throw(c.board.Path("alpha", member, p), point.Decision{Kind: point.Hang}.Terms())
@@ -89,7 +89,7 @@ var clientPoints = []point.Name{point.ClientAccept, point.ClientRead, point.Clie
 
 // peerPoints returns the fault points between a member and its peers.
 func peerPoints(member string) (points []point.Name) {
-	for _, m := range loneMembers {
+	for _, m := range memberNames {
 		if m != member {
 			points = append(points, point.PeerSend(m), point.PeerRecv(m))
 		}
@@ -97,8 +97,8 @@ func peerPoints(member string) (points []point.Name) {
 	return points
 }
 
-// ask calls a function with a client of one member.
-func (c *lone) ask(member string, question func(ctx context.Context, client *clientv3.Client)) {
+// withClient calls a function with a client of one member.
+func (c *testCluster) withClient(member string, f func(ctx context.Context, client *clientv3.Client)) {
 	client, err := clientv3.New(clientv3.Config{
 		Endpoints: []string{c.running.Endpoint(member)}, DialOptions: c.running.DialOptions(1), Logger: zap.NewNop(),
 	})
@@ -106,11 +106,11 @@ func (c *lone) ask(member string, question func(ctx context.Context, client *cli
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	question(ctx, client)
+	f(ctx, client)
 }
 
-func (c *lone) leads(member string) (leads bool) {
-	c.ask(member, func(ctx context.Context, client *clientv3.Client) {
+func (c *testCluster) leads(member string) (leads bool) {
+	c.withClient(member, func(ctx context.Context, client *clientv3.Client) {
 		status, err := client.Status(ctx, c.running.Endpoint(member))
 		require.NoError(c.t, err)
 		leads = status.Leader == status.Header.MemberId
@@ -118,19 +118,19 @@ func (c *lone) leads(member string) (leads bool) {
 	return leads
 }
 
-// connections counts what a client does.
-type connections struct{ begun, ended atomic.Int64 }
+// connStats counts the connections that a client opens and closes.
+type connStats struct{ opened, closed atomic.Int64 }
 
-func (s *connections) TagRPC(ctx context.Context, _ *stats.RPCTagInfo) context.Context   { return ctx }
-func (s *connections) HandleRPC(context.Context, stats.RPCStats)                         {}
-func (s *connections) TagConn(ctx context.Context, _ *stats.ConnTagInfo) context.Context { return ctx }
+func (s *connStats) TagRPC(ctx context.Context, _ *stats.RPCTagInfo) context.Context   { return ctx }
+func (s *connStats) HandleRPC(context.Context, stats.RPCStats)                         {}
+func (s *connStats) TagConn(ctx context.Context, _ *stats.ConnTagInfo) context.Context { return ctx }
 
-func (s *connections) HandleConn(_ context.Context, event stats.ConnStats) {
+func (s *connStats) HandleConn(_ context.Context, event stats.ConnStats) {
 	switch event.(type) {
 	case *stats.ConnBegin:
-		s.begun.Add(1)
+		s.opened.Add(1)
 	case *stats.ConnEnd:
-		s.ended.Add(1)
+		s.closed.Add(1)
 	}
 }
 
@@ -138,8 +138,8 @@ func (s *connections) HandleConn(_ context.Context, event stats.ConnStats) {
 // that two of three connections have nothing to do for minutes.
 func TestAnIdleHourEndsNoConnectionAndAFrozenMemberIsNoticedAfterwards(t *testing.T) {
 	slow.Test(t)
-	onLone(t, func(c *lone) {
-		var seen connections
+	withCluster(t, func(c *testCluster) {
+		var seen connStats
 		m, err := tidb.New(tidb.Config{Manager: manager.Config{
 			Watch: guard.Options{ProbeInterval: 10 * time.Minute, SyncInterval: 24 * time.Hour},
 		}})
@@ -147,11 +147,11 @@ func TestAnIdleHourEndsNoConnectionAndAFrozenMemberIsNoticedAfterwards(t *testin
 		defer m.Close()
 		require.NoError(t, m.Apply(context.Background(), []manager.Target{c.target(grpc.WithStatsHandler(&seen))}))
 		time.Sleep(time.Hour)
-		require.Equal(t, int64(len(loneMembers)), seen.begun.Load())
-		require.Zero(t, seen.ended.Load())
+		require.Equal(t, int64(len(memberNames)), seen.opened.Load())
+		require.Zero(t, seen.closed.Load())
 
 		before, _ := m.View("alpha")
-		member := loneMembers[0]
+		member := memberNames[0]
 		require.Contains(t, before.Endpoint, c.running.Endpoint(member))
 		defer c.hang(member, append(peerPoints(member), clientPoints...)...)()
 		// With such rare probes, the idle timeout fires first. The next attempt, on another member, may run into an election.
@@ -177,20 +177,20 @@ func TestAManagerLeavesNothingWhileAMemberHangs(t *testing.T) {
 		{"frozen", func(member string) []point.Name { return append(peerPoints(member), clientPoints...) }, true},
 		{"hung disk", func(string) []point.Name { return []point.Name{point.WALSave} }, true},
 	} {
-		for _, member := range loneMembers {
+		for _, member := range memberNames {
 			for name, end := range map[string]func(m *tidb.Manager) error{
 				"closed":  func(m *tidb.Manager) error { return m.Close() },
 				"removed": func(m *tidb.Manager) error { return m.Apply(context.Background(), nil) },
 			} {
 				t.Run(fmt.Sprintf("%s/%s %s", name, member, fault.name), func(t *testing.T) {
-					onLone(t, func(c *lone) { endUnderFault(c, member, fault.points(member), fault.settle, end) })
+					withCluster(t, func(c *testCluster) { endUnderFault(c, member, fault.points(member), fault.settle, end) })
 				})
 			}
 		}
 	}
 }
 
-func endUnderFault(c *lone, member string, points []point.Name, settle bool, end func(*tidb.Manager) error) {
+func endUnderFault(c *testCluster, member string, points []point.Name, settle bool, end func(*tidb.Manager) error) {
 	t := c.t
 	registration, err := tiproxy.Instance{Address: "10.0.0.8:6000"}.Registration()
 	require.NoError(t, err)
@@ -200,7 +200,7 @@ func endUnderFault(c *lone, member string, points []point.Name, settle bool, end
 	}})
 	require.NoError(t, err)
 	defer m.Close()
-	var seen connections
+	var seen connStats
 	require.NoError(t, m.Apply(context.Background(), []manager.Target{c.target(grpc.WithStatsHandler(&seen))}))
 	time.Sleep(time.Minute)
 
@@ -214,12 +214,12 @@ func endUnderFault(c *lone, member string, points []point.Name, settle bool, end
 	require.NoError(t, end(m))
 	require.LessOrEqual(t, time.Since(begun), b.Close())
 	time.Sleep(c.timing.Heartbeat)
-	require.Equal(t, seen.begun.Load(), seen.ended.Load(), "connections")
-	other := loneMembers[0]
+	require.Equal(t, seen.opened.Load(), seen.closed.Load(), "connections")
+	other := memberNames[0]
 	if other == member {
-		other = loneMembers[1]
+		other = memberNames[1]
 	}
-	c.ask(other, func(ctx context.Context, client *clientv3.Client) {
+	c.withClient(other, func(ctx context.Context, client *clientv3.Client) {
 		leases, err := client.Leases(ctx)
 		require.NoError(t, err)
 		require.Empty(t, leases.Leases)

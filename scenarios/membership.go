@@ -7,8 +7,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/fault"
 )
 
-// settling is how long the members of a cluster must have been connected before etcd accepts a membership change.
-const settling = 5 * time.Second
+// reconfigDelay is how long the members of a cluster must have been connected before etcd accepts a membership change.
+const reconfigDelay = 5 * time.Second
 
 // membership returns the scenarios in which members join and leave.
 func membership() []harness.Scenario {
@@ -56,7 +56,7 @@ func memberAdded(w *harness.World) {
 	alpha := w.Cluster("alpha")
 	leader := alpha.Leader()
 	w.StartManager(harness.WatchOn(leader))
-	w.Pass(settling)
+	w.Pass(reconfigDelay)
 
 	added := w.Inject(fault.AddMember(alpha))
 	added.RequireRecovery(alpha)
@@ -71,7 +71,7 @@ func memberAdded(w *harness.World) {
 func learnerPromoted(w *harness.World) {
 	alpha := w.Cluster("alpha")
 	w.StartManager(harness.WatchOn(alpha.Leader()))
-	w.Pass(settling)
+	w.Pass(reconfigDelay)
 
 	learner := w.Inject(fault.AddLearner(alpha))
 	w.Pass(max(w.Bounds().Discovered(), 2*w.Bounds().Failover()))
@@ -86,7 +86,7 @@ func watchedMemberRemoved(w *harness.World) {
 	alpha := w.Cluster("alpha")
 	follower := alpha.Followers()[0]
 	w.StartManager(harness.WatchOn(follower))
-	w.Pass(settling)
+	w.Pass(reconfigDelay)
 
 	remove := w.Inject(fault.RemoveMember(follower))
 	remove.RequireRecovery(alpha)
@@ -97,7 +97,7 @@ func allMembersReplaced(w *harness.World) {
 	alpha := w.Cluster("alpha")
 	w.StartManager(harness.WatchOn(alpha.Leader()))
 
-	w.Pass(settling)
+	w.Pass(reconfigDelay)
 
 	var last *harness.Injection
 	for _, old := range alpha.Members() {
@@ -105,7 +105,7 @@ func allMembersReplaced(w *harness.World) {
 		if w.Timing().Sync == 0 {
 			w.Manage(w.Clusters()...) // a manager that never reads the member list must be told
 		}
-		w.Pass(max(settling, w.Bounds().Discovered()))
+		w.Pass(max(reconfigDelay, w.Bounds().Discovered()))
 		last = w.Inject(fault.RemoveMember(old))
 	}
 	last.RequireRecovery(alpha)
@@ -116,7 +116,7 @@ func memberWiped(w *harness.World) {
 	alpha := w.Cluster("alpha")
 	follower := alpha.Followers()[0]
 	w.StartManager(harness.WatchOn(follower))
-	w.Pass(settling)
+	w.Pass(reconfigDelay)
 
 	wipe := w.Inject(fault.WipeAndRejoin(follower))
 	wipe.RequireRecovery(alpha)

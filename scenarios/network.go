@@ -12,19 +12,19 @@ func network() []harness.Scenario {
 			Name:     "member-frozen",
 			Summary:  "The watched member stops responding to peers and clients, but its connections stay open.",
 			Incident: "kubernetes #89488, #97294: an apiserver's cache was stale for about five minutes",
-			Body:     hurt(harness.RoleFollower, fault.Freeze),
+			Body:     singleFault(harness.RoleFollower, fault.Freeze),
 		},
 		{
 			Name:     "client-blackholed",
 			Summary:  "The client's packets to the watched leader are dropped. The cluster is healthy, and the connection stays open.",
 			Incident: "etcd #8980, #12534: a watch on a blackholed member hangs until keepalive, if enabled, times out",
-			Body:     hurt(harness.RoleLeader, fault.Blackhole),
+			Body:     singleFault(harness.RoleLeader, fault.Blackhole),
 		},
 		{
 			Name:     "half-open-connection",
 			Summary:  "Existing connections to the watched member go dead in both directions, but new ones work.",
 			Incident: "etcd #8980: a connection that a firewall has forgotten looks like a quiet one",
-			Body:     hurt(harness.RoleLeader, fault.HalfOpen),
+			Body:     singleFault(harness.RoleLeader, fault.HalfOpen),
 		},
 		{
 			Name:     "connection-reset-storm",
@@ -48,7 +48,7 @@ func network() []harness.Scenario {
 			Name:     "client-cut-off-with-minority",
 			Summary:  "The only member that the client can reach is cut off from its peers.",
 			Incident: "etcd #7247: a watch with RequireLeader hangs when the client is cut off with the member",
-			Body:     leaderIsAllItReaches(fault.Isolate),
+			Body:     onlyLeaderReachable(fault.Isolate),
 		},
 		{
 			Name:     "back-one-by-one",
@@ -66,7 +66,7 @@ func network() []harness.Scenario {
 			Name:     "late-answers",
 			Summary:  "Traffic between the client and the watched member is slightly delayed. The client must not flap.",
 			Incident: "tikv/pd #7730, #6403: a member judged by its connection, not by its progress",
-			Body:     lateAnswers,
+			Body:     lateResponses,
 		},
 		{
 			Name:     "cluster-blackholed",
@@ -122,22 +122,22 @@ func twoMembersBlackholed(w *harness.World) {
 	w.RequireFresh(alpha)
 }
 
-// leaderIsAllItReaches injects a fault on the leader while the manager can reach no other member.
-func leaderIsAllItReaches(by func(harness.Referrer) fault.Fault) func(*harness.World) {
+// onlyLeaderReachable injects a fault on the leader while the manager can reach no other member.
+func onlyLeaderReachable(newFault func(harness.Referrer) fault.Fault) func(*harness.World) {
 	return func(w *harness.World) {
 		alpha := w.Cluster("alpha")
 		leader, others := alpha.Leader(), alpha.Followers()
 		w.StartManager(harness.WatchOn(leader))
 
 		first, second := w.Inject(fault.Blackhole(others[0])), w.Inject(fault.Blackhole(others[1]))
-		hurt := w.Inject(by(leader))
+		injected := w.Inject(newFault(leader))
 		w.Pass(2 * w.Bounds().CutOff()) // by then a view must say that it may be old
-		hurt.RequireCalm("beta")
+		injected.RequireCalm("beta")
 
 		first.Heal()
 		w.RequireFresh(alpha)
 		second.Heal()
-		hurt.Heal()
+		injected.Heal()
 		w.RequireFresh(alpha)
 	}
 }
@@ -173,7 +173,7 @@ func endpointRefuses(w *harness.World) {
 	w.RequireFresh(alpha)
 }
 
-func lateAnswers(w *harness.World) {
+func lateResponses(w *harness.World) {
 	alpha := w.Cluster("alpha")
 	follower := alpha.Followers()[0]
 	w.StartManager(harness.WatchOn(follower))

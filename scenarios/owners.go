@@ -106,12 +106,12 @@ func ownerFrozen(w *harness.World) {
 
 func leaseRenewedThroughHealthyPeer(w *harness.World) {
 	alpha := w.Cluster("alpha")
-	sits := alpha.Leader()
-	w.StartManager(harness.WatchOn(sits))
+	leader := alpha.Leader()
+	w.StartManager(harness.WatchOn(leader))
 	w.RequireOwner(alpha)
 	w.StartRival()
 
-	hang := w.Inject(fault.HangDisk(sits))
+	hang := w.Inject(fault.HangDisk(leader))
 	hang.RequireRecovery(alpha)
 	w.Pass(2 * w.Timing().LeaseTTL)
 	w.RequireOwner(alpha)

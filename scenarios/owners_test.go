@@ -22,7 +22,7 @@ func TestTheRightOwnerPassesByTheWallClock(t *testing.T) {
 	// These runs get the machine to themselves: a stall would make a view stale, and its owner with it.
 	for _, name := range []string{"owner-blackholed", "two-managers-one-closes"} {
 		t.Run(name, func(t *testing.T) {
-			requireClaims(t, harness.Run(t, embedded.Engine{}, named(t, name), owning.Right(), harness.Options{Seed: 2, Dir: t.TempDir()}))
+			requireClaims(t, harness.Run(t, embedded.Engine{}, scenarioByName(t, name), owning.Right(), harness.Options{Seed: 2, Dir: t.TempDir()}))
 		})
 	}
 }
@@ -44,7 +44,7 @@ func TestScenariosOfOwnersAreNotAskedOfOthersAndSayWhy(t *testing.T) {
 		"tidb": "the scenario is about locks and elections, and the workload tidb has none",
 		"lock": "the scenario is about locks and elections, and sound takes part in none",
 	} {
-		r := harness.Execute(t.Context(), virtual.New(t, 1), named(t, "owner-blackholed"), mirror,
+		r := harness.Execute(t.Context(), virtual.New(t, 1), scenarioByName(t, "owner-blackholed"), mirror,
 			harness.Options{Seed: 1, Workload: workload})
 		require.Equal(t, record.NotAsked, r.Outcome, r.String())
 		require.Equal(t, why, r.Cause)

@@ -118,10 +118,10 @@ func programs() []harness.Scenario {
 	}
 }
 
-// owner returns the number of the current owner. In real time, the first manager may have lost ownership while the rival started.
-func owner(w *harness.World) int {
-	soFar := w.SoFar()
-	if slices.ContainsFunc(soFar.Owned, func(o record.Ownership) bool { return soFar.OwnedUntil(o) >= soFar.End }) {
+// currentOwner returns the number of the current owner. In real time, the first manager may have lost ownership while the rival started.
+func currentOwner(w *harness.World) int {
+	snapshot := w.SoFar()
+	if slices.ContainsFunc(snapshot.Owned, func(o record.Ownership) bool { return snapshot.OwnedUntil(o) >= snapshot.End }) {
 		return firstManager
 	}
 	return rival
@@ -133,7 +133,7 @@ func ownerSuspended(w *harness.World) {
 	w.RequireOwner(alpha)
 	w.StartRival()
 
-	first := owner(w)
+	first := currentOwner(w)
 	pause := w.Inject(fault.Pause(first))
 	w.Pass(w.Timing().LeaseTTL + w.Timing().Refresh)
 	w.RequireOwner(alpha)
@@ -161,13 +161,13 @@ func ownerWithoutDisk(w *harness.World) {
 	w.RequireFresh(alpha)
 }
 
-func withoutAPIServer(w *harness.World, of func(manager int) fault.Fault) {
+func withoutAPIServer(w *harness.World, newFault func(manager int) fault.Fault) {
 	alpha := w.Cluster("alpha")
 	w.StartManager()
 	w.RequireOwner(alpha)
 	w.StartRival()
 
-	gone := w.Inject(of(owner(w)))
+	gone := w.Inject(newFault(currentOwner(w)))
 	w.Pass(w.Timing().LeaseTTL + w.Timing().Refresh)
 	w.RequireOwner(alpha)
 

@@ -22,22 +22,22 @@ func TestABrokenPromiseOfAWatchIsNotTheManagersFault(t *testing.T) {
 	slow.Test(t)
 	for _, test := range []struct {
 		name  string
-		spoil func(*spoiledStream, *pb.WatchResponse) error
+		spoil func(*corruptStream, *pb.WatchResponse) error
 		cause string
 	}{
 		{
-			"a response comes twice", (*spoiledStream).repeat,
+			"a response comes twice", (*corruptStream).repeat,
 			`^watch promises: etcd or a link, not the manager, broke a promise of the watch of \S+ on (alpha|beta)/m\d, created at ` +
 				`.*: at .* the event of key .* came twice`,
 		},
-		{"a response is lost", (*spoiledStream).lose, `never came on a watch that should have delivered it`},
+		{"a response is lost", (*corruptStream).lose, `never came on a watch that should have delivered it`},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			c := scenarios.Hedged() // with two watches on a key, each reveals what the other misses
 			good := c.New
 			c.New = func(s harness.Setup) (harness.Manager, error) {
 				m, err := good(s)
-				return spoiled{m, test.spoil, new(atomic.Bool)}, err
+				return corruptingManager{m, test.spoil, new(atomic.Bool)}, err
 			}
 			r := harness.Execute(t.Context(), virtual.New(t, 1), scenarios.All()[0], c, harness.Options{Seed: 1})
 			require.Equal(t, record.NotJudged, r.Outcome, r.String())
@@ -46,15 +46,15 @@ func TestABrokenPromiseOfAWatchIsNotTheManagersFault(t *testing.T) {
 	}
 }
 
-// spoiled is a manager whose clients receive, beneath the harness, what etcd never sent.
-type spoiled struct {
+// corruptingManager is a manager whose clients receive, beneath the harness, what etcd never sent.
+type corruptingManager struct {
 	harness.Manager
-	spoil func(*spoiledStream, *pb.WatchResponse) error
-	done  *atomic.Bool
+	corrupt func(*corruptStream, *pb.WatchResponse) error
+	done    *atomic.Bool
 }
 
-// Apply adds the spoiling to the clients of the targets.
-func (s spoiled) Apply(ctx context.Context, targets []harness.Target) error {
+// Apply makes the clients of the targets corrupt a watch response.
+func (s corruptingManager) Apply(ctx context.Context, targets []harness.Target) error {
 	for i := range targets {
 		if targets[i].Cluster != "alpha" { // beta has one member, and so one watch of each key
 			continue
@@ -63,44 +63,44 @@ func (s spoiled) Apply(ctx context.Context, targets []harness.Target) error {
 			ctx context.Context, desc *grpc.StreamDesc, cc *grpc.ClientConn, method string, open grpc.Streamer, options ...grpc.CallOption,
 		) (grpc.ClientStream, error) {
 			stream, err := open(ctx, desc, cc, method, options...)
-			return &spoiledStream{ClientStream: stream, spoil: s.spoil, done: s.done}, err
+			return &corruptStream{ClientStream: stream, corrupt: s.corrupt, done: s.done}, err
 		}))
 	}
 	return s.Manager.Apply(ctx, targets)
 }
 
-// spoiledStream spoils the thirtieth response with events, when both watches of each key are open. Only one stream does, since an event
+// corruptStream corrupts the thirtieth response with events, when both watches of each key are open. Only one stream does, since an event
 // that both watches miss cannot be detected.
-type spoiledStream struct {
+type corruptStream struct {
 	grpc.ClientStream
-	spoil  func(*spoiledStream, *pb.WatchResponse) error
-	done   *atomic.Bool
-	events int
-	again  proto.Message
+	corrupt   func(*corruptStream, *pb.WatchResponse) error
+	done      *atomic.Bool
+	events    int
+	duplicate proto.Message
 }
 
-func (s *spoiledStream) RecvMsg(m any) error {
+func (s *corruptStream) RecvMsg(m any) error {
 	response, ok := m.(*pb.WatchResponse)
-	if ok && s.again != nil {
-		proto.Merge(response, s.again)
-		s.again = nil
+	if ok && s.duplicate != nil {
+		proto.Merge(response, s.duplicate)
+		s.duplicate = nil
 		return nil
 	}
 	if err := s.ClientStream.RecvMsg(m); err != nil || !ok || len(response.GetEvents()) == 0 {
 		return err
 	}
 	if s.events++; s.events == 30 && !s.done.Swap(true) {
-		return s.spoil(s, response)
+		return s.corrupt(s, response)
 	}
 	return nil
 }
 
-func (s *spoiledStream) repeat(r *pb.WatchResponse) error {
-	s.again = proto.Clone(r)
+func (s *corruptStream) repeat(r *pb.WatchResponse) error {
+	s.duplicate = proto.Clone(r)
 	return nil
 }
 
-func (s *spoiledStream) lose(r *pb.WatchResponse) error {
+func (s *corruptStream) lose(r *pb.WatchResponse) error {
 	proto.Reset(r)
 	return s.ClientStream.RecvMsg(r)
 }

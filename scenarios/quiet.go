@@ -7,9 +7,9 @@ import (
 	"github.com/stormwatch/stormwatch/harness/fault"
 )
 
-// silence is how long the quiet scenarios write nothing: longer than any keepalive, idle timeout or lease of a manager. It is three minutes
+// quietPeriod is how long the quiet scenarios write nothing: longer than any keepalive, idle timeout or lease of a manager. It is three minutes
 // with the timing of virtual time, and half of that with the shorter timing of real time.
-func silence(w *harness.World) time.Duration { return 180 * w.Timing().Election }
+func quietPeriod(w *harness.World) time.Duration { return 180 * w.Timing().Election }
 
 // quiet returns the scenarios with long periods without writes.
 func quiet() []harness.Scenario {
@@ -46,7 +46,7 @@ func quietMinutes(w *harness.World) {
 	alpha, beta := w.Cluster("alpha"), w.Cluster("beta")
 	w.StartManager(harness.WatchOn(alpha.Followers()[0]))
 	wakeAlpha, wakeBeta := alpha.Rest(), beta.Rest()
-	w.Pass(silence(w))
+	w.Pass(quietPeriod(w))
 	wakeAlpha()
 	wakeBeta()
 	w.RequireFresh(alpha)
@@ -58,7 +58,7 @@ func quietThenFrozen(w *harness.World) {
 	follower := alpha.Followers()[0]
 	w.StartManager(harness.WatchOn(follower))
 	wake := alpha.Rest()
-	w.Pass(silence(w))
+	w.Pass(quietPeriod(w))
 
 	freeze := w.Inject(fault.Freeze(follower))
 	wake()
@@ -74,7 +74,7 @@ func quietThenHung(w *harness.World) {
 	leader := alpha.Leader()
 	w.StartManager(harness.WatchOn(leader))
 	wake := alpha.Rest()
-	w.Pass(silence(w))
+	w.Pass(quietPeriod(w))
 
 	hang := w.Inject(fault.HangDisk(leader))
 	wake()

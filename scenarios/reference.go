@@ -21,13 +21,13 @@ import (
 // Reference is the reference manager: with the tidb workload it is package manager/tidb with TiProxy's registration, with other workloads
 // package manager.
 func Reference() harness.Candidate {
-	return candidate("reference", "Like guarded, plus a freshness probe through another member, and quarantine.",
+	return referenceCandidate("reference", "Like guarded, plus a freshness probe through another member, and quarantine.",
 		func(*guard.Options) {})
 }
 
 // Hedged is the reference manager with two streams on two members for each prefix.
 func Hedged() harness.Candidate {
-	c := candidate("hedged", "The reference client, watching each prefix on two members at once: the first to deliver wins.",
+	c := referenceCandidate("hedged", "The reference client, watching each prefix on two members at once: the first to deliver wins.",
 		func(o *guard.Options) { o.Hedged = true })
 	c.Streams = 2
 	return c
@@ -36,7 +36,7 @@ func Hedged() harness.Candidate {
 // ManyKeys is the reference manager with more than a hundred keys.
 func ManyKeys() harness.Candidate {
 	const every = 10 * time.Second
-	c := candidate("many-keys", "The reference client with many keys: most probes read one key, and all are compared every 10 s.",
+	c := referenceCandidate("many-keys", "The reference client with many keys: most probes read one key, and all are compared every 10 s.",
 		func(o *guard.Options) { o.CompareInterval = every })
 	c.Workloads = []*harness.Workload{documents.Workload()}
 	c.Timing = func(suggested bound.Manager) bound.Manager {
@@ -49,7 +49,7 @@ func ManyKeys() harness.Candidate {
 // PresetBR is the reference manager with the options of manager/tidb.PresetBR.
 func PresetBR() harness.Candidate {
 	preset := managertidb.PresetBR()
-	c := candidate("br-preset", "The reference client with BR's own timing on every engine: practical only in virtual time.",
+	c := referenceCandidate("br-preset", "The reference client with BR's own timing on every engine: practical only in virtual time.",
 		func(o *guard.Options) { o.Escalation = preset.Escalation })
 	c.Timing = func(suggested bound.Manager) bound.Manager {
 		suggested.ProgressInterval, suggested.IdleTimeout = preset.ProgressInterval, preset.IdleTimeout
@@ -59,11 +59,11 @@ func PresetBR() harness.Candidate {
 	return c
 }
 
-func candidate(name, summary string, change func(*guard.Options)) harness.Candidate {
+func referenceCandidate(name, summary string, change func(*guard.Options)) harness.Candidate {
 	return harness.Candidate{
 		Name: name, Summary: summary, Workloads: []*harness.Workload{tidb.Workload(), services.Workload()},
 		New: func(s harness.Setup) (harness.Manager, error) {
-			cfg := configure(s)
+			cfg := managerConfig(s)
 			change(&cfg.Watch)
 			address := fmt.Sprintf("10.0.0.%d:6000", 8+10*(s.Number-1)) // 10.0.0.9 is the neighbour of the tidb workload
 			if s.Workload.Name == tidb.Workload().Name {
@@ -74,8 +74,8 @@ func candidate(name, summary string, change func(*guard.Options)) harness.Candid
 	}
 }
 
-// configure returns the production configuration with the intervals of the timing in force.
-func configure(s harness.Setup) manager.Config {
+// managerConfig returns the production configuration with the intervals of the timing in force.
+func managerConfig(s harness.Setup) manager.Config {
 	t := s.Timing
 	return manager.Config{
 		Watch: guard.Options{
@@ -133,7 +133,7 @@ func newTiDB(cfg manager.Config, address string) (harness.Manager, error) {
 	r := &reference{}
 	m, err := managertidb.New(managertidb.Config{
 		Manager:  cfg,
-		OnChange: func(cluster string, v managertidb.View) { r.changed(cluster, ofTiDB(v)) },
+		OnChange: func(cluster string, v managertidb.View) { r.changed(cluster, fromTiDBView(v)) },
 	})
 	if err != nil {
 		return nil, err
@@ -141,12 +141,12 @@ func newTiDB(cfg manager.Config, address string) (harness.Manager, error) {
 	r.Manager = m.Manager
 	r.view = func(cluster string) (harness.View, bool) {
 		v, ok := m.View(cluster)
-		return ofTiDB(v), ok
+		return fromTiDBView(v), ok
 	}
 	return r, nil
 }
 
-func ofTiDB(v managertidb.View) harness.View {
+func fromTiDBView(v managertidb.View) harness.View {
 	facts := harness.Facts{}
 	for address, b := range v.Backends {
 		facts[harness.Subject{Kind: tidb.Backend, Name: address}] = strconv.FormatInt(b.StartTimestamp, 10)
@@ -161,7 +161,7 @@ func ofTiDB(v managertidb.View) harness.View {
 func newGeneric(cfg manager.Config, w *harness.Workload, address string) (harness.Manager, error) {
 	cfg.Prefixes = w.Prefixes
 	cfg.Registration = manager.Registration{Keys: []manager.KeyValue{{Key: "/managers/reference/" + address, Value: address}}}
-	of := func(v manager.View) harness.View {
+	convert := func(v manager.View) harness.View {
 		values := map[string]string{}
 		for _, s := range v.Prefixes {
 			for key, value := range s.Values {
@@ -171,7 +171,7 @@ func newGeneric(cfg manager.Config, w *harness.Workload, address string) (harnes
 		return harness.View{Facts: w.Facts(values), Revision: v.Revision, Health: health(v.Healthy), Err: v.Err}
 	}
 	r := &reference{}
-	cfg.OnChange = func(cluster string, v manager.View) { r.changed(cluster, of(v)) }
+	cfg.OnChange = func(cluster string, v manager.View) { r.changed(cluster, convert(v)) }
 	m, err := manager.New(cfg)
 	if err != nil {
 		return nil, err
@@ -179,7 +179,7 @@ func newGeneric(cfg manager.Config, w *harness.Workload, address string) (harnes
 	r.Manager = m
 	r.view = func(cluster string) (harness.View, bool) {
 		v, ok := m.View(cluster)
-		return of(v), ok
+		return convert(v), ok
 	}
 	return r, nil
 }

@@ -28,8 +28,8 @@ func All() []harness.Scenario {
 	return catalogue
 }
 
-// Few returns the scenarios that together catch every flawed manager with the expected check. Use them when running all would take too
-// long.
+// Few returns a subset of the catalogue: the scenarios that together catch every flawed manager with the expected check. Use them when
+// running all would take too long.
 func Few() []harness.Scenario {
 	proofs := map[string]bool{}
 	for _, c := range Managers() {
@@ -48,10 +48,10 @@ func clustersOf(members int, names ...string) []harness.Spec {
 }
 
 // onAll injects a fault on every member of a cluster. It returns the first injection, and a function that heals them all.
-func onAll(w *harness.World, c *harness.Cluster, by func(harness.Referrer) fault.Fault) (first *harness.Injection, heal func()) {
+func onAll(w *harness.World, c *harness.Cluster, newFault func(harness.Referrer) fault.Fault) (first *harness.Injection, heal func()) {
 	var all []*harness.Injection
 	for _, m := range c.Members() {
-		all = append(all, w.Inject(by(m)))
+		all = append(all, w.Inject(newFault(m)))
 	}
 	return all[0], func() {
 		for _, i := range all {
@@ -60,14 +60,14 @@ func onAll(w *harness.World, c *harness.Cluster, by func(harness.Referrer) fault
 	}
 }
 
-// hurt returns a scenario body that puts the watch on the member with the given role, injects one fault there, and heals it.
-func hurt(role string, by func(harness.Referrer) fault.Fault) func(*harness.World) {
+// singleFault returns a scenario body that puts the watch on the member with the given role, injects one fault there, and heals it.
+func singleFault(role string, newFault func(harness.Referrer) fault.Fault) func(*harness.World) {
 	return func(w *harness.World) {
 		alpha := w.Cluster("alpha")
 		member := alpha.Member(role)
 		w.StartManager(harness.WatchOn(member))
 
-		injected := w.Inject(by(member))
+		injected := w.Inject(newFault(member))
 		injected.RequireRecovery(alpha)
 		injected.RequireCalm("beta")
 

@@ -9,7 +9,7 @@ import (
 func security() []harness.Scenario {
 	beta := harness.Spec{Name: "beta", Members: 3}
 	encrypted := []harness.Spec{{Name: "alpha", Members: 3, TLS: true}, beta}
-	guarded := []harness.Spec{{Name: "alpha", Members: 3, Auth: true}, beta}
+	withAuth := []harness.Spec{{Name: "alpha", Members: 3, Auth: true}, beta}
 	return []harness.Scenario{
 		{
 			Name: "certificate-rotated",
@@ -32,7 +32,7 @@ func security() []harness.Scenario {
 			Name:     "password-changed",
 			Summary:  "The client's password changes, and it reloads its configuration. Then the leader crashes.",
 			Incident: "api7/aisix #1136: after etcd's users change, a logged-in client is rejected until it restarts",
-			Clusters: guarded,
+			Clusters: withAuth,
 			Body:     passwordChanged,
 		},
 		{
@@ -40,7 +40,7 @@ func security() []harness.Scenario {
 			Summary: "The client's tokens expire while its watches are open. Then the leader crashes, " +
 				"and reopening them takes a new token.",
 			Incident: "etcd #11954, #12385, #12615: a client cannot reopen its watch after its token expires",
-			Clusters: guarded,
+			Clusters: withAuth,
 			Body:     authTokenExpired,
 		},
 		{
@@ -48,7 +48,7 @@ func security() []harness.Scenario {
 			Summary: "Authentication is enabled while the client has open watches and a password, but no token. Then the leader crashes.",
 			Incident: "etcd #10732, #10753: clients that connected with a password before authentication was enabled " +
 				"keep their watches, but cannot read",
-			Clusters: guarded,
+			Clusters: withAuth,
 			Body:     authTurnedOn,
 		},
 	}

@@ -72,6 +72,6 @@ func TestAManagerThatLogsInOnlyOnceIsCaught(t *testing.T) {
 		return oneLogin{m}, err
 	}
 	c.Caught = "freshness"
-	s := named(t, "cluster-added-unreachable")
+	s := scenarioByName(t, "cluster-added-unreachable")
 	requireCaught(t, harness.Execute(t.Context(), virtual.New(t, 1), s, c, options(1, s, c, "")), c)
 }

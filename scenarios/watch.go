@@ -95,7 +95,7 @@ func watch() []harness.Scenario {
 			Name:     "answer-lost",
 			Summary:  "A member executes the client's requests, but the responses are lost.",
 			Incident: "etcd: a write in flight when the leader dies times out after seven seconds, and may have taken effect",
-			Body:     answerLost,
+			Body:     responseLost,
 		},
 	}
 }
@@ -180,10 +180,10 @@ func watchCreateUnanswered(w *harness.World) {
 	w.StartManager(harness.WatchOn(leader))
 
 	silent := w.Inject(fault.DropWatchCreate(leader))
-	leaderAgain := w.Inject(fault.Reset(leader))
-	leaderAgain.Heal()
-	leaderAgain.RequireRecovery(alpha)
-	leaderAgain.RequireCalm("beta")
+	reset := w.Inject(fault.Reset(leader))
+	reset.Heal()
+	reset.RequireRecovery(alpha)
+	reset.RequireCalm("beta")
 
 	silent.Heal()
 	w.RequireFresh(alpha)
@@ -205,11 +205,11 @@ func compactedWhileAway(w *harness.World) {
 func writtenAgainWhileAway(w *harness.World) {
 	alpha := w.Cluster("alpha")
 	w.StartManager()
-	known := awaitReturn(w, alpha)
+	known := awaitRecreated(w, alpha)
 	w.RequireFresh(alpha)
 
 	away, heal := onAll(w, alpha, fault.Reset)
-	awaitReturn(w, alpha, known)
+	awaitRecreated(w, alpha, known)
 	wake := alpha.Rest() // new updates would mask what was missed
 	heal()
 	w.Pass(w.Bounds().Attach()) // until then, a client may not know that the cluster is reachable again
@@ -220,9 +220,9 @@ func writtenAgainWhileAway(w *harness.World) {
 	w.RequireFresh(alpha)
 }
 
-// awaitReturn blocks until a subject is deleted and recreated, and returns it. If subjects are given, only those count. If none is
+// awaitRecreated blocks until a subject is deleted and recreated, and returns it. If subjects are given, only those count. If none is
 // recreated within two hundred updates, the workload has no such subject, and the scenario is skipped.
-func awaitReturn(w *harness.World, c *harness.Cluster, of ...harness.Subject) (back harness.Subject) {
+func awaitRecreated(w *harness.World, c *harness.Cluster, of ...harness.Subject) (back harness.Subject) {
 	since := w.Elapsed()
 	for range 200 {
 		w.Pass(w.Timing().Load)
@@ -297,7 +297,7 @@ func lateEvents(w *harness.World) {
 	w.RequireFresh(alpha)
 }
 
-func answerLost(w *harness.World) {
+func responseLost(w *harness.World) {
 	alpha := w.Cluster("alpha")
 	leader := alpha.Leader()
 	w.StartManager(harness.WatchOn(leader))

@@ -18,7 +18,7 @@ func TestWhereNothingComesBackNothingIsAskedOfAManagerThatWasAway(t *testing.T) 
 	staying.Programs = func() []harness.Program { return programs()[:2] }
 	c := scenarios.Reference()
 	c.Workloads = []*harness.Workload{staying}
-	s := named(t, "written-again-while-away")
+	s := scenarioByName(t, "written-again-while-away")
 	r := harness.Execute(t.Context(), virtual.New(t, 1), s, c, options(1, s, c, ""))
 	require.Equal(t, record.NotAsked, r.Outcome, r.String())
 }
