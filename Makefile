@@ -28,7 +28,7 @@ records: ## records for testing a change to the checks, see CONTRIBUTING.md
 	STORMWATCH_KEEP=$(RECORDS)/catalogue $(BUILD)/stormwatch matrix || true
 	for m in $$(echo $(GOOD),$(HURT) | tr , ' '); do \
 		STORMWATCH_KEEP=$(RECORDS)/drawn $(BUILD)/stormwatch soak --plain --explain=false --manager $$m --seeds 1-30 --out $(RECORDS)/soak/$$m || true; done
-	STORMWATCH_KEEP=$(RECORDS)/corpus go test ./scenarios -run 'FailedOnce|CaughtAgain|Drawn' -count 1
+	STORMWATCH_KEEP=$(RECORDS)/corpus go test ./scenarios -run 'TestCorpusSchedules|TestCorpusCatches|RandomSchedules' -count 1
 	STORMWATCH_KEEP=$(RECORDS)/real go test ./harness ./harness/internal/attend -count 1
 
 docs: ## the generated parts of the docs: the scenario index, the fixes, the list of failpoints and the README's picture
@@ -61,7 +61,7 @@ test-first-half:
 
 test-second-half:
 	go test -timeout 60m ./scenarios -all -half 2
-	go test ./harness/internal/attend -run TheMemoryOfADay -day
+	go test ./harness/internal/attend -run MemoryStopsGrowingAfterTwoHours -day
 
 # Four minutes on two cores. The first time it also downloads and builds Kubernetes' storage and go-zero, which takes another three.
 test-wild: ## tests of widely used libraries: examples/wild
@@ -70,7 +70,7 @@ test-wild: ## tests of widely used libraries: examples/wild
 
 test-programs: ## real programs in other languages: examples/programs. The first run installs them
 	examples/programs/install
-	$(call twice,go test -timeout 40m ./cmd/stormwatch -run TestTheTrackRecordSaysWhatProgramsInOtherLanguagesFail -count 1 -programs)
+	$(call twice,go test -timeout 40m ./cmd/stormwatch -run TestTrackRecordProgramsReproduce -count 1 -programs)
 
 test-bugs: ## how many reported bugs the default run catches: examples/bugs. It takes half an hour; BUGS='dead-lease|one-member' selects
 	go build -o $(BUILD)/bugs/stormwatch ./cmd/stormwatch
@@ -111,8 +111,8 @@ test-processes: ## managers on an old and the newest etcd, as processes that nee
 	go test -timeout 10m ./scenarios -run TestManagersOnEtcdInProcesses -count 1 -alone -parallel 1
 
 test-old-etcd: ## the bugs and answers of old etcd versions. The first run builds them
-	go test -timeout 10m ./harness -run TestBugsMendedBetweenVersions -count 1 -old
-	go test -timeout 10m ./harness/process -run TestAMemberAnswersAsEtcdItself -count 1 -old
+	go test -timeout 10m ./harness -run TestEtcdBugsFixedBetweenVersions -count 1 -old
+	go test -timeout 10m ./harness/process -run TestProxiedMemberMatchesEtcd -count 1 -old
 
 race: ## the tests that benefit from the race detector; it needs a C compiler
 	go test -race -p $(AT_ONCE) $(RACE)
@@ -161,7 +161,7 @@ test-replay: ## SEEDS seeds of every scenario, REPEATS times each, to the same d
 	go run ./cmd/stormwatch overlay $(BUILD)/overlay
 	STORMWATCH_REPLAY_BUILD=yes CGO_ENABLED=0 go test -trimpath -overlay $(OVERLAY) ./harness/replay
 	CGO_ENABLED=0 go test -trimpath -overlay $(OVERLAY) ./cmd/stormwatch -run 'TestASeedReplays|TestTranscripts|TestDifferentSeeds' -count 1 -timeout 30m -need-replay -seeds $(SEEDS) -repeats $(REPEATS) $(UPDATE)
-	STORMWATCH_REPLAY_BUILD=yes go test ./harness/internal/runner -run TestAProgramMakesAReplayBuild -count 1
+	STORMWATCH_REPLAY_BUILD=yes go test ./harness/internal/runner -run TestReplayBuildReplaysSeedExactly -count 1
 
 test-replay-module: ## the same in a user's module, which takes a minute to build
 	cd examples && STORMWATCH_REPLAY_BUILD=yes go test ./discovery/stormwatch -run TestASeedReplays -count 1
@@ -170,7 +170,7 @@ test-replay-module: ## the same in a user's module, which takes a minute to buil
 newest-go: ## whether the replay build fits the newest Go that the module proxy has, release candidates too
 	@versions=$$(go list -m -versions go) && newest=go$${versions##* } && GOTOOLCHAIN=$$newest go version || \
 		{ echo "the module proxy offers no Go toolchain: skipping this check"; exit 0; }; \
-	go test -exec "env GOTOOLCHAIN=$$newest" ./harness/replay -run TestEveryEditFits -count 1 -v
+	go test -exec "env GOTOOLCHAIN=$$newest" ./harness/replay -run TestEditsApplyToInstalledGo -count 1 -v
 
 # How many drawn schedules test-replay-soak replays. The full check is DRAWN=500 REPEATS=10.
 DRAWN ?= 50

@@ -29,15 +29,15 @@ func rerunCommand(t *testing.T) string {
 	return command
 }
 
-func TestARunInATestSaysWhichTestToRunAgain(t *testing.T) {
+func TestRunPrintsRerunCommand(t *testing.T) {
 	const pkg = "github.com/stormwatch/stormwatch/harness"
-	require.Equal(t, "go test "+pkg+" -run '^TestARunInATestSaysWhichTestToRunAgain$' -count=1", rerunCommand(t))
+	require.Equal(t, "go test "+pkg+" -run '^TestRunPrintsRerunCommand$' -count=1", rerunCommand(t))
 	t.Run("it's (so)", func(t *testing.T) {
 		t.Run("twice", func(t *testing.T) {})
 		t.Run("twice", func(t *testing.T) {
-			require.Equal(t, "go test "+pkg+` -run '^TestARunInATestSaysWhichTestToRunAgain$/^it'\''s_\(so\)$/^twice#01$' -count=1`,
+			require.Equal(t, "go test "+pkg+` -run '^TestRunPrintsRerunCommand$/^it'\''s_\(so\)$/^twice#01$' -count=1`,
 				rerunCommand(t))
-			pattern := strings.Split(`^TestARunInATestSaysWhichTestToRunAgain$/^it's_\(so\)$/^twice#01$`, "/")
+			pattern := strings.Split(`^TestRunPrintsRerunCommand$/^it's_\(so\)$/^twice#01$`, "/")
 			for i, element := range strings.Split(t.Name(), "/") {
 				require.Regexp(t, regexp.MustCompile(pattern[i]), element)
 			}

@@ -58,7 +58,7 @@ func (v *freezableManager) freezeFor(w *harness.World, d time.Duration) {
 }
 
 // A view has T after a fault, however short that was, and no more.
-func TestAfterAFaultAViewHasItsTimeAndNoMore(t *testing.T) {
+func TestViewMustRecoverWithinAllowance(t *testing.T) {
 	slow.Test(t)
 	// late makes a run in which the view is frozen from the start of a short fault until a time after its heal.
 	late := func(after func(t time.Duration) time.Duration) *harness.Result {
@@ -83,7 +83,7 @@ func TestAfterAFaultAViewHasItsTimeAndNoMore(t *testing.T) {
 }
 
 // Once the recovery time has passed, the view must be calm, however long the fault lasts.
-func TestALongFaultIsNoLicenceToFlap(t *testing.T) {
+func TestFlappingDuringLongFaultFails(t *testing.T) {
 	slow.Test(t)
 	const hidden, times = 3 * time.Second, 3
 	under := func(flapping bool) *harness.Result {
@@ -117,7 +117,7 @@ func TestALongFaultIsNoLicenceToFlap(t *testing.T) {
 }
 
 // Each change gives T once, with an attempt for each member that is silent. Several faults together give no more than the last of them.
-func TestFaultsThatOverlapGiveNoMoreThanTheLastOfThem(t *testing.T) {
+func TestOverlappingAllowancesDoNotAddUp(t *testing.T) {
 	slow.Test(t)
 	with := func(c harness.Candidate) *harness.Result {
 		return execute(t, threeMembers, c, func(w *harness.World) {
@@ -140,7 +140,7 @@ func TestFaultsThatOverlapGiveNoMoreThanTheLastOfThem(t *testing.T) {
 
 // A manager may be able to read from no member for longer than the TTL of its lease, or its cluster may have no quorum for that long. Until
 // the heal, nothing is required of it; after that it has T.
-func TestNothingIsAskedWhileNobodyCanRead(t *testing.T) {
+func TestNoFailureWhileClusterIsUnreadable(t *testing.T) {
 	slow.Test(t)
 	for name, test := range map[string]struct {
 		fault   func(harness.Referrer) fault.Fault
@@ -183,7 +183,7 @@ func TestNothingIsAskedWhileNobodyCanRead(t *testing.T) {
 
 // Where reads are answered and a lease cannot be granted, written under or renewed, a view must be fresh, and the manager's keys are not
 // checked. They are checked if one member still does all that.
-func TestNothingIsAskedOfKeysWhileNobodyCanHoldALease(t *testing.T) {
+func TestKeysNotCheckedWhileLeasesFail(t *testing.T) {
 	slow.Test(t)
 	method := func(name string) func(harness.Referrer) fault.Fault {
 		return func(m harness.Referrer) fault.Fault { return fault.FailRequest(m, name) }
@@ -217,7 +217,7 @@ func TestNothingIsAskedOfKeysWhileNobodyCanHoldALease(t *testing.T) {
 
 // A manager that has had time to discover a new member must use it when it cannot reach the others any more. One that had no time, or that
 // never reads the member list, is excused until it can reach a member that it knows.
-func TestANewcomerMustBeUsedByWhomeverCanKnowIt(t *testing.T) {
+func TestDiscoverableNewMemberMustBeUsed(t *testing.T) {
 	slow.Test(t)
 	// under makes a run in which the only other member cannot be reached, from a while after a member has joined.
 	under := func(c harness.Candidate, wait func(bound.Bounds) time.Duration, reload bool) *harness.Result {
@@ -260,7 +260,7 @@ func TestANewcomerMustBeUsedByWhomeverCanKnowIt(t *testing.T) {
 
 // A view may show an update that was under way when the fault began, be called fresh, and become stale only then. If a run lasts less time
 // than a recovery may take, that is not a failure yet.
-func TestARecoveryHasItsWholeTimeHoweverBriefTheRun(t *testing.T) {
+func TestBriefRunAllowsFullRecoveryTime(t *testing.T) {
 	c, views := freezableCandidate()
 	s := harness.Scenario{Name: "test", Clusters: threeMembers, Body: func(w *harness.World) {
 		alpha := w.Cluster("alpha")
@@ -281,7 +281,7 @@ func TestARecoveryHasItsWholeTimeHoweverBriefTheRun(t *testing.T) {
 }
 
 // The checks decide how stale a fault may make a view, and a scenario requires no more than they do.
-func TestAViewIsCalmWhileTheOraclesAllowIt(t *testing.T) {
+func TestRequireCalmAcceptsAllowedStaleness(t *testing.T) {
 	c, views := freezableCandidate()
 	r := execute(t, threeMembers, c, func(w *harness.World) {
 		w.StartManager()

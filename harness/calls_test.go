@@ -82,7 +82,7 @@ func txnPoller(key string) clientCode {
 	})
 }
 
-func TestLessCommonCallsAreReadOrNamed(t *testing.T) {
+func TestUncommonCallsAreDecodedOrReported(t *testing.T) {
 	slow.Test(t)
 	hang, kill := fault.HangDisk, fault.Kill
 	revoke := func(m harness.Referrer) fault.Fault { return fault.LoseLease(m.(*harness.Member).Cluster()) }
@@ -135,7 +135,7 @@ func TestLessCommonCallsAreReadOrNamed(t *testing.T) {
 	}
 }
 
-func TestHTTPCallsAreReadOrNamed(t *testing.T) {
+func TestHTTPCallsAreDecodedOrReported(t *testing.T) {
 	slow.Test(t)
 	e := embedded.Engine{}
 	board, recorder := point.NewBoard(e.Timing().Heartbeat, nil), record.NewRecorder(e.Timing())

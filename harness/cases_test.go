@@ -37,7 +37,7 @@ func watchingWith(task func(context.Context, *clientv3.Client) error, ownKeys ..
 	return c
 }
 
-func TestAKeyWhoseLeaseCouldNotBeRenewedMayBeMissingUntilTheNextRefresh(t *testing.T) {
+func TestExpiredKeyExcusedUntilNextRefresh(t *testing.T) {
 	const key, ttl, refresh = "/registered/me", 60, 40 * time.Second
 	c := watchingWith(func(ctx context.Context, client *clientv3.Client) error {
 		var lease clientv3.LeaseID
@@ -71,7 +71,7 @@ func TestAKeyWhoseLeaseCouldNotBeRenewedMayBeMissingUntilTheNextRefresh(t *testi
 }
 
 // If a watch is cancelled before etcd has confirmed it, clientv3 leaves it open until its first event.
-func TestAWatchThatClientv3LeavesOpenIsNoLeak(t *testing.T) {
+func TestWatchLeftByClientv3IsNoLeak(t *testing.T) {
 	c := watchingWith(func(ctx context.Context, client *clientv3.Client) error {
 		first, cancel := context.WithCancel(ctx)
 		defer cancel()
@@ -97,7 +97,7 @@ func TestAWatchThatClientv3LeavesOpenIsNoLeak(t *testing.T) {
 }
 
 // The leader can change without a fault, for example on a busy machine. Here the client itself asks for the change.
-func TestAManagerMayFollowANewLeader(t *testing.T) {
+func TestManagerMayFollowNewLeader(t *testing.T) {
 	var leader, next string
 	c := counters.Watching()
 	c.New = harness.Mirror{FollowTarget: func(ctx context.Context, target harness.Target, publish func(harness.View)) error {
@@ -133,7 +133,7 @@ func TestAManagerMayFollowANewLeader(t *testing.T) {
 	require.Equal(t, record.Passed, r.Outcome, r.String())
 }
 
-func TestAnOwnerThatLetsGoWithAnErrorHasNotFinishedAJob(t *testing.T) {
+func TestReleasingLockWithErrorFails(t *testing.T) {
 	failing := func(ctx context.Context, client *clientv3.Client, thing harness.Thing, owns func(bool)) error {
 		ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 		defer cancel()
@@ -143,7 +143,7 @@ func TestAnOwnerThatLetsGoWithAnErrorHasNotFinishedAJob(t *testing.T) {
 	require.Contains(t, requireFailure(t, r, "one owner"), "although its lease was fresh")
 }
 
-func TestAManagerWithManyKeysMayUseItsGracePeriodTwice(t *testing.T) {
+func TestManyKeysAllowTwoGracePeriods(t *testing.T) {
 	slow.Test(t)
 	c := scenarios.ManyKeys()
 	usual := c.Timing
@@ -163,7 +163,7 @@ func TestAManagerWithManyKeysMayUseItsGracePeriodTwice(t *testing.T) {
 }
 
 // A long backoff, such as kube-apiserver's, is not added again as gRPC's pause before a dial.
-func TestALongBackoffCountsOnce(t *testing.T) {
+func TestLongBackoffCountsOnce(t *testing.T) {
 	slow.Test(t)
 	c := counters.Watching()
 	c.Timing = func(harness.ManagerTiming) harness.ManagerTiming {
@@ -179,7 +179,7 @@ func TestALongBackoffCountsOnce(t *testing.T) {
 	require.Contains(t, r.FailedOracles(), "freshness", r.String())
 }
 
-func TestAPromiseForOneFaultAlsoCoversDeadConnections(t *testing.T) {
+func TestFaultLimitCoversDeadConnections(t *testing.T) {
 	c := counters.Watching()
 	c.Within = harness.Limits{Of: map[string]time.Duration{"Blackhole": 40 * time.Second}}
 	r := execute(t, threeMembers, c, func(w *harness.World) {

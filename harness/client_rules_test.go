@@ -206,7 +206,7 @@ func TestWireRulesJudgeWatchesAndLeases(t *testing.T) {
 	}
 }
 
-func TestFaultLastsUntilALateRenewal(t *testing.T) {
+func TestFaultLastsUntilLateRenewal(t *testing.T) {
 	client := harness.NewClient("mine", registering(9), harness.Keys(shopKeys))
 	timing := bound.Production()
 	timing.Stay = 0 // as in real time

@@ -84,7 +84,7 @@ func concurrently(all ...clientCode) clientCode {
 	}
 }
 
-func TestCodeWithoutAViewIsJudgedByWhatEtcdTellsIt(t *testing.T) {
+func TestViewlessCodeIsJudgedByTraffic(t *testing.T) {
 	slow.Test(t)
 	const s, long = time.Second, time.Hour
 	hang, kill := fault.HangDisk, fault.Kill
@@ -161,7 +161,7 @@ func TestCodeWithoutAViewIsJudgedByWhatEtcdTellsIt(t *testing.T) {
 	}
 }
 
-func TestAFaultBeforeItsStartDoesNotHideAClientsRoutine(t *testing.T) {
+func TestEarlyFaultDoesNotHidePolling(t *testing.T) {
 	slow.Test(t)
 	client := harness.NewClient("busy", polling(time.Second/50, time.Second, clientv3.OpGet("/shop/a")), harness.Keys(shopKeys))
 	r := execute(t, threeMembers, client, func(w *harness.World) {

@@ -20,9 +20,9 @@ import (
 	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
-// TestEnginesAnswerAlike makes the same observations on all engines. The embedded engine runs etcd as users do, so if the two differ, the
+// TestEnginesGiveSameResponses makes the same observations on all engines. The embedded engine runs etcd as users do, so if the two differ, the
 // virtual engine is wrong. An older etcd in processes answers as the newest does, except as listed in [differences].
-func TestEnginesAnswerAlike(t *testing.T) {
+func TestEnginesGiveSameResponses(t *testing.T) {
 	slow.Test(t)
 	simulated := make([]string, len(observations))
 	for i, o := range observations {

@@ -34,7 +34,7 @@ const fileLimitEnv = "STORMWATCH_TEST_FILE_LIMIT"
 
 // The test limits the size of files, which has the same effect as a full disk, and needs neither root nor another file system. The limit
 // applies to the whole process, so each case runs in a child process.
-func TestAFullDiskEndsMembersAndNotTheProcess(t *testing.T) {
+func TestFullDiskStopsMembersNotProcess(t *testing.T) {
 	slow.Test(t)
 	engines := map[string]func(*testing.T) harness.Engine{
 		"embedded": func(*testing.T) harness.Engine { return embedded.Engine{} },
@@ -134,7 +134,7 @@ func fillTheDisk(t *testing.T, e harness.Engine, limit uint64, value int, want s
 	}))
 }
 
-func TestBrokenDataAreAnErrorOfTheRestartAndDoNotEndTheProcess(t *testing.T) {
+func TestCorruptWALFailsRestartNotProcess(t *testing.T) {
 	for _, e := range []harness.Engine{embedded.Engine{}, virtual.New(t, 1)} {
 		t.Run(e.Name(), func(t *testing.T) {
 			dir := t.TempDir()

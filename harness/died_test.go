@@ -33,7 +33,7 @@ func (m *dyingEngine) Start(ctx context.Context, spec harness.Spec, env harness.
 }
 
 // The manager is not to blame if an etcd member ends by itself, for example because the disk is full.
-func TestARunWhoseMemberDiesIsNotJudged(t *testing.T) {
+func TestRunNotJudgedIfMemberDies(t *testing.T) {
 	e := &dyingEngine{Engine: virtual.New(t, 1)}
 	var after atomic.Bool
 	s := harness.Scenario{Name: "a-test", Clusters: threeMembers, Body: func(w *harness.World) {
@@ -51,7 +51,7 @@ func TestARunWhoseMemberDiesIsNotJudged(t *testing.T) {
 }
 
 // When a member dies while the clusters start, the run ends at once and not after the timeout of the start.
-func TestAMemberThatDiesEndsTheStart(t *testing.T) {
+func TestMemberDeathAbortsStartup(t *testing.T) {
 	e := &dyingEngine{Engine: virtual.New(t, 1), startCause: errors.New("no space left on device")}
 	r := harness.Execute(t.Context(), e, harness.Scenario{Name: "a-test", Clusters: threeMembers, Body: startManager}, plain(), harness.Options{})
 	require.Equal(t, "member alpha/m1 died: no space left on device", requireNotJudged(t, r))

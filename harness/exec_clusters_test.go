@@ -16,7 +16,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
-func TestAProgramIsNotAccusedOfAReloadOfWhichItNeverHears(t *testing.T) {
+func TestReloadSkippedForFixedClusters(t *testing.T) {
 	slow.Test(t)
 	t.Parallel()
 	const left = "Apply(beta): the program only knows about alpha, from its command"
@@ -37,7 +37,7 @@ func TestAProgramIsNotAccusedOfAReloadOfWhichItNeverHears(t *testing.T) {
 	}
 }
 
-func TestWhatAProgramCannotBeToldIsNotAskedAtOnce(t *testing.T) {
+func TestUnsupportedClustersSkipBeforeStart(t *testing.T) {
 	for clusters, want := range map[string]string{
 		"cluster beta 1":                      "the command needs the cluster {alpha}, and the scenario has only beta",
 		"cluster alpha 1 tls":                 "the scenario has a cluster that requires credentials, which the client does not support",

@@ -53,7 +53,7 @@ func putLeased(t *testing.T, c *clientv3.Client, key string, ttl int64) clientv3
 	return lease.ID
 }
 
-func TestAProgramThatOnlyRegistersItselfIsJudgedByItsRegistration(t *testing.T) {
+func TestProgramIsJudgedByItsRegistration(t *testing.T) {
 	slow.Test(t)
 	for name, register := range map[string]func(*clientv3.Client) error{
 		"renewed": func(c *clientv3.Client) error {
@@ -77,7 +77,7 @@ func TestAProgramThatOnlyRegistersItselfIsJudgedByItsRegistration(t *testing.T) 
 	}
 }
 
-func TestTheLeaseOfAnOwnerIsTheOneOfItsKey(t *testing.T) {
+func TestLeaseTTLComesFromLockKey(t *testing.T) {
 	slow.Test(t)
 	t.Parallel()
 	core, logged := observer.New(zap.WarnLevel)

@@ -35,7 +35,7 @@ func runProgram(t *testing.T, mode string, body func(*harness.World, *harness.Cl
 	})
 }
 
-func TestAProgramIsJudgedAsAManagerInGoIs(t *testing.T) {
+func TestProgramIsJudgedLikeGoManager(t *testing.T) {
 	slow.Test(t)
 	r := runProgram(t, "count", func(w *harness.World, alpha *harness.Cluster) {
 		kill := w.Inject(fault.Kill(alpha.Member(harness.RoleWatched)))
@@ -51,7 +51,7 @@ func TestAProgramIsJudgedAsAManagerInGoIs(t *testing.T) {
 	require.Contains(t, r.FailedOracles(), "freshness")
 }
 
-func TestAProgramIsNotSoughtInAClusterThatItIsNotToldOf(t *testing.T) {
+func TestPlacementIgnoresClusterUnknownToProgram(t *testing.T) {
 	slow.Test(t)
 	t.Parallel()
 	s := harness.Scenario{
@@ -79,7 +79,7 @@ func runStale(t *testing.T) *harness.Result {
 	})
 }
 
-func TestAProgramThatDiesHasFailedAndItsLastLinesAreToldWhy(t *testing.T) {
+func TestProgramCrashFailsWithLastOutput(t *testing.T) {
 	slow.Test(t)
 	r := runProgram(t, "die", func(w *harness.World, _ *harness.Cluster) { w.Pass(time.Minute) })
 	require.Equal(t, record.Failed, r.Outcome, r)
@@ -88,7 +88,7 @@ func TestAProgramThatDiesHasFailedAndItsLastLinesAreToldWhy(t *testing.T) {
 	require.Less(t, r.Wall, 30*time.Second)
 }
 
-func TestAnOwnerThatSleepsPastItsLeaseMustNotWakeUpAsOne(t *testing.T) {
+func TestOwnerPausedPastLeaseMustResign(t *testing.T) {
 	slow.Test(t)
 	for does, failed := range map[string][]string{"own forever": {"one owner"}, "own while it hears": nil} {
 		t.Run(does, func(t *testing.T) {
@@ -107,7 +107,7 @@ func TestAnOwnerThatSleepsPastItsLeaseMustNotWakeUpAsOne(t *testing.T) {
 	}
 }
 
-func TestAnOwnerThatCannotWorkMustLetGo(t *testing.T) {
+func TestOwnerWithHungDiskMustResign(t *testing.T) {
 	slow.Test(t)
 	for does, failed := range map[string][]string{"renew without work": {"one owner"}, "own while it works": nil} {
 		t.Run(does, func(t *testing.T) {
@@ -122,7 +122,7 @@ func TestAnOwnerThatCannotWorkMustLetGo(t *testing.T) {
 	}
 }
 
-func TestAProgramThatReadsItsClustersIsToldOfEachChange(t *testing.T) {
+func TestProgramReceivesReloadsOnStdin(t *testing.T) {
 	slow.Test(t)
 	t.Parallel()
 	p := program("be told")
@@ -146,7 +146,7 @@ func TestAProgramThatReadsItsClustersIsToldOfEachChange(t *testing.T) {
 	require.Equal(t, record.Passed, r.Outcome, r)
 }
 
-func TestAProgramThatWasKilledIsStartedAgain(t *testing.T) {
+func TestHealRestartsKilledProgram(t *testing.T) {
 	slow.Test(t)
 	r := runProgram(t, "own while it hears", func(w *harness.World, alpha *harness.Cluster) {
 		w.RequireOwner(alpha)
@@ -160,7 +160,7 @@ func TestAProgramThatWasKilledIsStartedAgain(t *testing.T) {
 }
 
 // This lets it find state that is keyed by its arguments, like a container with a fixed manifest.
-func TestAProgramThatIsStartedAgainHasTheSameArguments(t *testing.T) {
+func TestRestartedProgramKeepsItsArguments(t *testing.T) {
 	slow.Test(t)
 	t.Parallel()
 	p, arguments := program("count"), filepath.Join(t.TempDir(), "arguments")
@@ -179,7 +179,7 @@ func TestAProgramThatIsStartedAgainHasTheSameArguments(t *testing.T) {
 }
 
 // A controller that has slept past its lease exits, and its kubelet starts it again.
-func TestAProgramMayEndForAReasonIfItIsStartedAgain(t *testing.T) {
+func TestExitAfterFaultRequiresRestartOption(t *testing.T) {
 	slow.Test(t)
 	t.Parallel()
 	for restart, failed := range map[bool][]string{false: {"no crash"}, true: nil} {
@@ -207,7 +207,7 @@ func TestAProgramMayEndForAReasonIfItIsStartedAgain(t *testing.T) {
 }
 
 // Its children outlive it briefly, and its last view must not count during that time.
-func TestAProgramThatEndsInCalmHasFailedAlsoIfItIsStartedAgain(t *testing.T) {
+func TestExitWithoutFaultFailsDespiteRestart(t *testing.T) {
 	slow.Test(t)
 	t.Parallel()
 	p := program("die")
@@ -224,7 +224,7 @@ func TestAProgramThatEndsInCalmHasFailedAlsoIfItIsStartedAgain(t *testing.T) {
 	require.Contains(t, r.String(), "panic: out of luck")
 }
 
-func TestAProgramThatHasDoneItsJobMayEnd(t *testing.T) {
+func TestProgramMayExitAfterItsJob(t *testing.T) {
 	slow.Test(t)
 	r := runProgram(t, "work once", func(w *harness.World, alpha *harness.Cluster) {
 		w.RequireOwner(alpha)
@@ -234,7 +234,7 @@ func TestAProgramThatHasDoneItsJobMayEnd(t *testing.T) {
 	require.Contains(t, r.Record.Transcript(record.TranscriptOptions{}), "check no crash not asked: program 1 released everything")
 }
 
-func TestAProgramThatDoesNotComeBackHasFailed(t *testing.T) {
+func TestFailedProgramRestartFailsRun(t *testing.T) {
 	slow.Test(t)
 	t.Parallel()
 	p := program("count")
@@ -249,7 +249,7 @@ func TestAProgramThatDoesNotComeBackHasFailed(t *testing.T) {
 	require.Contains(t, r.String(), "File exists")
 }
 
-func TestAProgramThatSpeaksOfWhatTheWorkloadLacksIsToldSo(t *testing.T) {
+func TestClaimOfUnknownLockIsUsageError(t *testing.T) {
 	t.Parallel()
 	p := program("own forever")
 	p.Workloads[0].Things[0].Subject.Name = "day"
@@ -262,7 +262,7 @@ func TestAProgramThatSpeaksOfWhatTheWorkloadLacksIsToldSo(t *testing.T) {
 	require.Contains(t, r.Cause, `the program says that it owns "night" in alpha; it can only own ["day"]`)
 }
 
-func TestOnlyAProcessOfItsOwnCanBeHurtItself(t *testing.T) {
+func TestClientFaultsRequireSeparateProcess(t *testing.T) {
 	s := harness.Scenario{Name: "a-test", Clusters: []harness.Spec{{Name: "alpha", Members: 1}}, Body: func(w *harness.World) {
 		w.StartManager()
 		w.Inject(fault.Pause(1))
@@ -276,7 +276,7 @@ func TestOnlyAProcessOfItsOwnCanBeHurtItself(t *testing.T) {
 }
 
 // The fake is a script named docker, like the client that waits for the container.
-func TestAProgramInAContainerIsNotHurtItself(t *testing.T) {
+func TestClientFaultsSkippedInContainer(t *testing.T) {
 	slow.Test(t)
 	t.Parallel()
 	docker := filepath.Join(t.TempDir(), "docker")
@@ -295,7 +295,7 @@ func TestAProgramInAContainerIsNotHurtItself(t *testing.T) {
 }
 
 // Polling notices late that a program no longer owns anything. That is not the program's fault.
-func TestAnOwnerIsOneUntilItSaidSoLast(t *testing.T) {
+func TestPolledOwnershipEndsAtLastClaim(t *testing.T) {
 	slow.Test(t)
 	t.Parallel()
 	owns := filepath.Join(t.TempDir(), "owns")

@@ -72,7 +72,7 @@ func TestSilentProgram(t *testing.T) {
 	}
 }
 
-func TestAProgramWithoutAViewIsJudgedByWhatReachesIt(t *testing.T) {
+func TestViewlessProgramIsJudgedByDeliveries(t *testing.T) {
 	slow.Test(t)
 	for processes, test := range map[string]struct {
 		want record.Outcome
@@ -111,7 +111,7 @@ func TestAProgramWithoutAViewIsJudgedByWhatReachesIt(t *testing.T) {
 	}
 }
 
-func TestProgramThatWasNotTestedIsSkipped(t *testing.T) {
+func TestUntestedProgramIsSkipped(t *testing.T) {
 	slow.Test(t)
 	hang := func(member string) func(*harness.World, *harness.Cluster) {
 		return func(w *harness.World, alpha *harness.Cluster) {

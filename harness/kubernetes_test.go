@@ -203,7 +203,7 @@ func runReplica(t *testing.T, mode string) {
 	}
 }
 
-func TestAControllerIsJudgedBehindAnAPIServerOfItsOwn(t *testing.T) {
+func TestControllerIsJudgedThroughAPIServer(t *testing.T) {
 	slow.Test(t)
 	server := filepath.Join(t.TempDir(), "kube-apiserver")
 	script := fmt.Sprintf("#!/bin/sh\n%s=serve exec %s -test.run '^TestKubernetes$' -- \"$@\"\n", kubernetesVariable, os.Args[0])

@@ -20,7 +20,7 @@ import (
 
 // A grant whose response is late is tried again, so etcd may carry it out more than once. The resulting leases must not be mistaken for
 // leases of the manager.
-func TestALeaseOfAProgramIsNotTheManagers(t *testing.T) {
+func TestWorkloadLeaseIsNotManagerLeak(t *testing.T) {
 	grants := 0
 	w := counters.Workload()
 	w.Programs = func() []harness.Program {
@@ -57,7 +57,7 @@ func TestALeaseOfAProgramIsNotTheManagers(t *testing.T) {
 }
 
 // A program may read a key while the leader hangs: the read is tried again until a member answers.
-func TestAProgramReadsAKeyWhileTheLeaderHangs(t *testing.T) {
+func TestLedgerGetRetriesWhileLeaderHangs(t *testing.T) {
 	var read []string
 	w := counters.Workload()
 	w.Programs = func() []harness.Program {

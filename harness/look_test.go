@@ -11,7 +11,7 @@ import (
 )
 
 // If View returns false, the facts that it returns with that do not count.
-func TestAnAbsentViewShowsNothing(t *testing.T) {
+func TestFactsOfAbsentViewAreIgnored(t *testing.T) {
 	var absent atomic.Bool
 	c := wrapPlain(func(m harness.Manager) harness.Manager {
 		return viewStub{m, func(cluster string) (harness.View, bool) {

@@ -33,7 +33,7 @@ func (a applyStub) Apply(ctx context.Context, targets []harness.Target) error {
 	return a.apply(ctx, targets)
 }
 
-func TestAnApplyThatFailsIsTheManagersFailure(t *testing.T) {
+func TestApplyErrorFailsRun(t *testing.T) {
 	for want, apply := range map[string]func(context.Context, []harness.Target) error{
 		"Apply of [alpha]: no licence": func(context.Context, []harness.Target) error { return errors.New("no licence") },
 		"Apply of [alpha]: panicked: no such target, in github.com/stormwatch/stormwatch/harness_test.": func(context.Context,
@@ -47,7 +47,7 @@ func TestAnApplyThatFailsIsTheManagersFailure(t *testing.T) {
 	}
 }
 
-func TestAnApplyThatNeverReturnsIsNamed(t *testing.T) {
+func TestHangingApplyIsReported(t *testing.T) {
 	c := wrapPlain(func(m harness.Manager) harness.Manager {
 		closed := make(chan struct{})
 		stuck := applyStub{m, func(context.Context, []harness.Target) error { <-closed; return nil }}
@@ -57,7 +57,7 @@ func TestAnApplyThatNeverReturnsIsNamed(t *testing.T) {
 }
 
 // The context of Apply ends when Apply returns, so what continues after Apply must not use it.
-func TestTheContextOfApplyEndsWithIt(t *testing.T) {
+func TestApplyContextEndsOnReturn(t *testing.T) {
 	var applied context.Context
 	c := wrapPlain(func(m harness.Manager) harness.Manager {
 		return applyStub{m, func(ctx context.Context, targets []harness.Target) error {
@@ -75,7 +75,7 @@ func TestTheContextOfApplyEndsWithIt(t *testing.T) {
 	require.Equal(t, record.Passed, r.Outcome, r.String())
 }
 
-func TestWhatAManagerLeavesBehindIsNamed(t *testing.T) {
+func TestLeakedGoroutineIsReported(t *testing.T) {
 	c := wrapPlain(func(m harness.Manager) harness.Manager {
 		return applyStub{m, func(ctx context.Context, targets []harness.Target) error {
 			go leakedLoop()
@@ -87,14 +87,14 @@ func TestWhatAManagerLeavesBehindIsNamed(t *testing.T) {
 
 func leakedLoop() { <-make(chan struct{}) }
 
-func TestAManagerThatNeverClosesIsNamed(t *testing.T) {
+func TestHangingCloseIsReported(t *testing.T) {
 	c := wrapPlain(func(m harness.Manager) harness.Manager {
 		return closeStub{m, func() error { <-make(chan struct{}); return nil }}
 	})
 	require.Contains(t, requireFailure(t, execute(t, oneMember, c, startManager), "leaks"), "Close, called at ")
 }
 
-func TestARemovedClusterIsLetGoWhole(t *testing.T) {
+func TestRemovedClusterIsFullyReleased(t *testing.T) {
 	var m harness.Manager
 	c := wrapPlain(func(made harness.Manager) harness.Manager { m = made; return made })
 	r := execute(t, twoClusters, c, func(w *harness.World) {
@@ -110,7 +110,7 @@ func TestARemovedClusterIsLetGoWhole(t *testing.T) {
 }
 
 // When a removed cluster is managed again, a new tenure begins. Its view may begin from an older state, which does not count as a rollback.
-func TestAClusterIsManagedAgainInAnotherTenure(t *testing.T) {
+func TestReaddedClusterStartsNewTenure(t *testing.T) {
 	slow.Test(t)
 	for _, c := range []harness.Candidate{plain(), scenarios.Reference()} {
 		r := execute(t, twoClusters, c, func(w *harness.World) {
@@ -126,7 +126,7 @@ func TestAClusterIsManagedAgainInAnotherTenure(t *testing.T) {
 }
 
 // The first of two tenures is judged like the second.
-func TestAStaleViewInAFirstTenureIsFound(t *testing.T) {
+func TestStaleViewInEarlierTenureFails(t *testing.T) {
 	slow.Test(t)
 	r := execute(t, threeMembers, plain(), func(w *harness.World) {
 		alpha := w.Cluster("alpha")
@@ -140,7 +140,7 @@ func TestAStaleViewInAFirstTenureIsFound(t *testing.T) {
 	require.Contains(t, requireFailure(t, r, "freshness"), "HangDisk(alpha/m")
 }
 
-func TestPlacementAttachesTheManagerWhereItIsAsked(t *testing.T) {
+func TestPlacementAttachesToGivenMember(t *testing.T) {
 	for _, name := range []string{"m1", "m2", "m3"} {
 		t.Run(name, func(t *testing.T) {
 			r := execute(t, threeMembers, plain(), func(w *harness.World) {
@@ -160,7 +160,7 @@ func TestPlacementAttachesTheManagerWhereItIsAsked(t *testing.T) {
 }
 
 // A manager that only reads is attached to the member that it last read from, unless that member has been removed since.
-func TestAReaderIsNotAttachedToARemovedMember(t *testing.T) {
+func TestPollerDetachesFromRemovedMember(t *testing.T) {
 	const poll = 10 * time.Second
 	reader := harness.NewCandidate("reader",
 		harness.Mirror{Follow: func(ctx context.Context, client *clientv3.Client, publish func(harness.View)) error {
@@ -187,7 +187,7 @@ func TestAReaderIsNotAttachedToARemovedMember(t *testing.T) {
 	require.Equal(t, record.Passed, r.Outcome, r.String())
 }
 
-func TestWhatFlapsIsNotSteady(t *testing.T) {
+func TestRequireSteadyDetectsLeaderChange(t *testing.T) {
 	for name, test := range map[string]struct {
 		fault func(*harness.Cluster) harness.Fault
 		want  string
@@ -214,7 +214,7 @@ func TestWhatFlapsIsNotSteady(t *testing.T) {
 	}
 }
 
-func TestAManagersDrawsFollowTheSeed(t *testing.T) {
+func TestSetupRandFollowsSeed(t *testing.T) {
 	drawn := func(seed uint64) (draws []float64) {
 		c := plain()
 		c.New = func(s harness.Setup) (harness.Manager, error) {
@@ -231,7 +231,7 @@ func TestAManagersDrawsFollowTheSeed(t *testing.T) {
 	require.NotEqual(t, first, drawn(2))
 }
 
-func TestAResultIsOneJSONObject(t *testing.T) {
+func TestResultMarshalsToJSONObject(t *testing.T) {
 	r := execute(t, threeMembers, plain(), func(w *harness.World) {
 		w.StartManager()
 		w.Inject(fault.MoveLeader(w.Cluster("alpha").Followers()[0])).RequireRecovery(w.Cluster("alpha"))
@@ -260,7 +260,7 @@ func TestAResultIsOneJSONObject(t *testing.T) {
 }
 
 // The error of a client that is made without the world's dial options says what is missing.
-func TestAClientWithoutDialOptionsIsToldSo(t *testing.T) {
+func TestMissingDialOptionsAreExplained(t *testing.T) {
 	c := plain()
 	c.New = harness.Mirror{
 		Client: func(config *clientv3.Config) { config.DialOptions = nil },
@@ -275,7 +275,7 @@ func TestAClientWithoutDialOptionsIsToldSo(t *testing.T) {
 	require.Contains(t, r.Record.Errors[0].Text, "make its configuration with Target.Config")
 }
 
-func TestEachApplyNamesTheEndpointsInAnotherOrder(t *testing.T) {
+func TestEachApplyRotatesEndpoints(t *testing.T) {
 	var given [][]string
 	c := wrapPlain(func(m harness.Manager) harness.Manager {
 		return applyStub{m, func(ctx context.Context, targets []harness.Target) error {
@@ -295,7 +295,7 @@ func TestEachApplyNamesTheEndpointsInAnotherOrder(t *testing.T) {
 
 // A manager must revoke every lease that it knows was granted. A lease whose grant was never answered may expire instead, and so may one
 // whose revocation is not carried out.
-func TestAManagerGivesBackTheLeasesThatItWasToldOf(t *testing.T) {
+func TestManagerMustRevokeAcknowledgedLeases(t *testing.T) {
 	returns := false
 	c := harness.NewOwner("mine",
 		harness.Mirror{Own: func(ctx context.Context, client *clientv3.Client, _ harness.Thing, owns func(bool)) error {

@@ -20,7 +20,7 @@ import (
 var old = flag.Bool("old", false, "run the tests that need several old versions of etcd, as make test-old-etcd does")
 
 // How etcd's own bugs affect a bare client, on a version with the bug and on one without.
-func TestBugsMendedBetweenVersions(t *testing.T) {
+func TestEtcdBugsFixedBetweenVersions(t *testing.T) {
 	if !*old {
 		t.Skip("this builds old versions of etcd: make test-old-etcd")
 	}

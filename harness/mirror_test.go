@@ -15,7 +15,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
-func TestAMirrorClaimsNothingForCodeThatSaysNothingOfItsHealth(t *testing.T) {
+func TestMirrorKeepsUnknownHealthAfterError(t *testing.T) {
 	gone := errors.New("the watch was closed")
 	for claimed, want := range map[harness.Health]harness.Health{
 		harness.HealthUnknown: harness.HealthUnknown, harness.UpToDate: harness.OutOfDate, harness.OutOfDate: harness.OutOfDate,
@@ -36,7 +36,7 @@ func TestAMirrorClaimsNothingForCodeThatSaysNothingOfItsHealth(t *testing.T) {
 }
 
 // A reload brings a password while no member can be reached.
-func TestAMirrorShowsWhatItKnowsWhileItCannotLogIn(t *testing.T) {
+func TestMirrorKeepsViewWhileLoginFails(t *testing.T) {
 	known := harness.Facts{{Kind: "instance", Name: "one"}: "here"}
 	m, err := harness.Mirror{
 		Follow: func(ctx context.Context, _ *clientv3.Client, publish func(harness.View)) error {
@@ -62,7 +62,7 @@ func TestAMirrorShowsWhatItKnowsWhileItCannotLogIn(t *testing.T) {
 }
 
 // etcd answers a login only once the member has applied everything before it.
-func TestAMirrorGivesUpALoginThatIsNotAnswered(t *testing.T) {
+func TestMirrorRetriesUnansweredLogin(t *testing.T) {
 	slow.Test(t)
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)

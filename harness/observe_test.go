@@ -30,7 +30,7 @@ func (o keyOwnerStub) OwnKeys(cluster string) []string {
 
 // Keys are checked again at the start of each tenure. A key that exists then, and is missing for a short time much later, has disappeared:
 // it has not been missing since the start of the tenure.
-func TestOwnKeysAreLookedAtAnewInEachTenure(t *testing.T) {
+func TestOwnKeysAreRecheckedEachTenure(t *testing.T) {
 	const key = "/own"
 	c := wrapPlain(func(m harness.Manager) harness.Manager { return keyOwnerStub{m, "beta", key} })
 	r := execute(t, twoClusters, c, func(w *harness.World) {
@@ -69,7 +69,7 @@ func TestOwnKeysAreLookedAtAnewInEachTenure(t *testing.T) {
 }
 
 // A service may announce itself where it looks for the others.
-func TestAManagerMayShowWhatItHasWrittenItself(t *testing.T) {
+func TestViewMayIncludeOwnWrites(t *testing.T) {
 	c := counters.Polling()
 	c.New = func(s harness.Setup) (harness.Manager, error) {
 		m, err := counters.Polling().New(s)

@@ -30,7 +30,7 @@ func withFailpoints(t *testing.T, switches string) (parent bool) {
 }
 
 // A failpoint that GO_FAILPOINTS enables is a fault like any other: it is recorded, and it has an allowance.
-func TestASwitchFromOutsideIsAFaultAndExcuses(t *testing.T) {
+func TestExternalFailpointIsRecordedAsFault(t *testing.T) {
 	const thrown = `stormwatch/alpha/m1/client-write=return(1000)`
 	if withFailpoints(t, thrown) {
 		return
@@ -51,7 +51,7 @@ func TestASwitchFromOutsideIsAFaultAndExcuses(t *testing.T) {
 }
 
 // A view that is staler than the allowance fails, and the evidence names the failpoint.
-func TestASwitchFromOutsideIsInTheEvidence(t *testing.T) {
+func TestExternalFailpointAppearsInEvidence(t *testing.T) {
 	const thrown = `stormwatch/alpha/m1/client-write=return(250)`
 	if withFailpoints(t, thrown) {
 		return
@@ -66,7 +66,7 @@ func TestASwitchFromOutsideIsInTheEvidence(t *testing.T) {
 }
 
 // A failpoint without effect is a mistake of the caller. The error suggests the nearest names.
-func TestAWrongSwitchFromOutsideIsTheCallersMistake(t *testing.T) {
+func TestInvalidExternalFailpointIsUsageError(t *testing.T) {
 	for name, wrong := range map[string]struct{ thrown, want string }{
 		"cluster": {`stormwatch/alhpa/m1/wal-save=return("hang")`, `no cluster is called "alhpa"; the nearest: alpha`},
 		"member":  {`stormwatch/alpha/m4/wal-save=return("hang")`, `cluster alpha has no member "m4"; the nearest: m1`},
@@ -86,7 +86,7 @@ func TestAWrongSwitchFromOutsideIsTheCallersMistake(t *testing.T) {
 }
 
 // The error of a cluster that does not start names the failpoints, since they may be the cause.
-func TestAStartThatASwitchFromOutsideHindersNamesIt(t *testing.T) {
+func TestStartErrorNamesExternalFailpoint(t *testing.T) {
 	const thrown = `stormwatch/alpha/m1/wal-save=return("hang")`
 	if withFailpoints(t, thrown) {
 		return

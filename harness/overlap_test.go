@@ -45,7 +45,7 @@ func notes(r *harness.Result, text string) (lines []string) {
 }
 
 // A put that waits at a hung member is carried out when the member is healed. By then the key has been deleted, and it must stay deleted.
-func TestAWriteThatComesLateDoesNothing(t *testing.T) {
+func TestLateWriteHasNoEffect(t *testing.T) {
 	const key = "/else/late"
 	subject := harness.Subject{Kind: "else", Name: "late"}
 	var left int64 = -1
@@ -87,7 +87,7 @@ func TestAWriteThatComesLateDoesNothing(t *testing.T) {
 }
 
 // The leader carries out every write and answers too late, so that the next attempt must find that the write was carried out.
-func TestAWriteOfARisingSubjectIsCarriedOutOnce(t *testing.T) {
+func TestRetriedCounterWriteAppliesOnce(t *testing.T) {
 	var version, revision int64
 	r := execute(t, threeMembers, plain(), func(w *harness.World) {
 		w.StartManager()
@@ -111,7 +111,7 @@ func TestAWriteOfARisingSubjectIsCarriedOutOnce(t *testing.T) {
 	require.Equal(t, commits[len(commits)-1].Revision, revision)
 }
 
-func TestALeaseThatTookAKeyIsToldFromADeletion(t *testing.T) {
+func TestLedgerDistinguishesExpiryFromDeletion(t *testing.T) {
 	const key = "/else/leased"
 	subject := harness.Subject{Kind: "else", Name: "leased"}
 	var deleted, lost error
@@ -144,7 +144,7 @@ func TestALeaseThatTookAKeyIsToldFromADeletion(t *testing.T) {
 }
 
 // A leader that applies entries late answers late. If every attempt were given up too early, none would succeed, and the load would stop.
-func TestALeaderThatIsSlowIsWrittenThrough(t *testing.T) {
+func TestLoadContinuesOnSlowLeader(t *testing.T) {
 	for name, slow := range map[string]func(*harness.Member) fault.Fault{
 		"apply": func(m *harness.Member) fault.Fault { return fault.SlowApply(m, 3*time.Second) },
 		"disk":  func(m *harness.Member) fault.Fault { return fault.SlowDisk(m, 700*time.Millisecond) },
@@ -162,7 +162,7 @@ func TestALeaderThatIsSlowIsWrittenThrough(t *testing.T) {
 
 // etcd reports the term of the last entry that a member has applied. So a leader that applies nothing reports an older term than the one in
 // which it leads.
-func TestALeaderThatAppliesNothingIsSeen(t *testing.T) {
+func TestLeaderWithHungApplyIsDetected(t *testing.T) {
 	led := false
 	execute(t, threeMembers, plain(), func(w *harness.World) {
 		w.StartManager()
@@ -178,7 +178,7 @@ func TestALeaderThatAppliesNothingIsSeen(t *testing.T) {
 
 // A member that was restarted must apply entries before it serves, and may win an election before that. Until it serves, the harness cannot
 // see that it leads, but can write through the other members.
-func TestALeaderThatDoesNotServeIsWrittenThrough(t *testing.T) {
+func TestLoadContinuesIfLeaderNotServing(t *testing.T) {
 	r := execute(t, threeMembers, plain(), func(w *harness.World) {
 		w.StartManager()
 		leader := w.Cluster("alpha").Leader()
@@ -191,7 +191,7 @@ func TestALeaderThatDoesNotServeIsWrittenThrough(t *testing.T) {
 }
 
 // Leftovers of a manager are read from the member that has applied the most: a leader may be slow to apply that a lease was revoked.
-func TestALeaderThatAppliesLateHidesNoRevocation(t *testing.T) {
+func TestLeakCheckIgnoresLaggingLeader(t *testing.T) {
 	c := wrapPlain(func(m harness.Manager) harness.Manager { return &leaseHolder{Manager: m} })
 	clusters := []harness.Spec{{Name: "alpha", Members: 3}, {Name: "beta", Members: 1}}
 	r := execute(t, clusters, c, func(w *harness.World) {
@@ -250,7 +250,7 @@ func (l *leaseHolder) Close() error {
 	return l.Manager.Close()
 }
 
-func TestALoadThatCannotComeToRestGoesOn(t *testing.T) {
+func TestLoadResumesIfPauseFails(t *testing.T) {
 	var refused error
 	r := execute(t, oneMember, plain(), func(w *harness.World) {
 		w.StartManager()
@@ -265,7 +265,7 @@ func TestALoadThatCannotComeToRestGoesOn(t *testing.T) {
 }
 
 // A member that is restarted without a quorum serves as soon as there is one. The heal that restarts it does not wait until then.
-func TestARestartWithoutAQuorumHoldsNothingUp(t *testing.T) {
+func TestRestartWithoutQuorumDoesNotBlock(t *testing.T) {
 	var took time.Duration
 	r := execute(t, threeMembers, plain(), func(w *harness.World) {
 		w.StartManager()
@@ -287,7 +287,7 @@ func TestARestartWithoutAQuorumHoldsNothingUp(t *testing.T) {
 }
 
 // The first attempt to add the member times out but is carried out. From then on the cluster has no quorum until the new member runs.
-func TestAMemberThatJoinedUnheardOfIsStarted(t *testing.T) {
+func TestMemberStartsAfterAddTimesOut(t *testing.T) {
 	members := 0
 	r := execute(t, oneMember, plain(), func(w *harness.World) {
 		w.StartManager()
@@ -300,7 +300,7 @@ func TestAMemberThatJoinedUnheardOfIsStarted(t *testing.T) {
 	require.NotEqual(t, record.NotJudged, r.Outcome, r.String())
 }
 
-func TestAMemberThatWasRemovedIsNotStartedAgain(t *testing.T) {
+func TestHealDoesNotRestartRemovedMember(t *testing.T) {
 	r := execute(t, threeMembers, plain(), func(w *harness.World) {
 		w.StartManager()
 		m := w.Cluster("alpha").Followers()[0]
@@ -312,7 +312,7 @@ func TestAMemberThatWasRemovedIsNotStartedAgain(t *testing.T) {
 }
 
 // A manager cannot revoke its lease in a cluster that has lost its quorum, so such a lease does not count as left behind.
-func TestALeaseThatCannotBeRevokedIsNotLeftBehind(t *testing.T) {
+func TestUnrevocableLeaseIsNoLeak(t *testing.T) {
 	c := wrapPlain(func(m harness.Manager) harness.Manager { return &leaseHolder{Manager: m} })
 	r := execute(t, twoClusters, c, func(w *harness.World) {
 		w.StartManager()
@@ -322,7 +322,7 @@ func TestALeaseThatCannotBeRevokedIsNotLeftBehind(t *testing.T) {
 	require.Empty(t, r.Record.Left)
 }
 
-func TestWithoutAQuorumNobodyJoinsOrLeaves(t *testing.T) {
+func TestMembershipChangesRequireQuorum(t *testing.T) {
 	execute(t, threeMembers, plain(), func(w *harness.World) {
 		w.StartManager()
 		alpha := w.Cluster("alpha")
@@ -346,7 +346,7 @@ func TestWithoutAQuorumNobodyJoinsOrLeaves(t *testing.T) {
 
 // A measured recovery includes the time in which nothing is committed. So a new leader must be written through as soon as it leads: after
 // the attempt that is under way, which has half an election timeout, and one pause.
-func TestANewLeaderIsWrittenThroughAtOnce(t *testing.T) {
+func TestLoadResumesPromptlyAfterElection(t *testing.T) {
 	slow.Test(t)
 	for seed := range uint64(20) {
 		s := harness.Scenario{Name: "a-test", Clusters: threeMembers, Body: func(w *harness.World) {

@@ -39,7 +39,7 @@ func own(ctx context.Context, client *clientv3.Client, thing harness.Thing, owns
 	return nil
 }
 
-func TestCodeThatLocksNeedsOneFunction(t *testing.T) {
+func TestNewOwnerJudgesLockingCode(t *testing.T) {
 	slow.Test(t)
 	c := harness.NewOwner("mine", harness.Mirror{Own: own}, lock.Workload(), services.Workload())
 	r := execute(t, []harness.Spec{{Name: "alpha", Members: 3, Auth: true}}, c, func(w *harness.World) {
@@ -71,7 +71,7 @@ func TestCodeThatLocksNeedsOneFunction(t *testing.T) {
 }
 
 // A job may be done for good.
-func TestWhatAnOwnerIsDoneWithNeedsNoOther(t *testing.T) {
+func TestReleasedLockMayStayVacant(t *testing.T) {
 	slow.Test(t)
 	var done sync.Map // by thing
 	once := func(ctx context.Context, client *clientv3.Client, thing harness.Thing, owns func(bool)) error {
@@ -94,7 +94,7 @@ func TestWhatAnOwnerIsDoneWithNeedsNoOther(t *testing.T) {
 }
 
 // The standby's time to start does not hide the vacancy.
-func TestAStandbyThatNeverTakesOverFails(t *testing.T) {
+func TestStandbyMustTakeOver(t *testing.T) {
 	slow.Test(t)
 	var taken sync.Map // by thing
 	first := func(ctx context.Context, client *clientv3.Client, thing harness.Thing, owns func(bool)) error {
@@ -114,7 +114,7 @@ func TestAStandbyThatNeverTakesOverFails(t *testing.T) {
 }
 
 // A client that campaigns under a different key layout is told right away why that does not count.
-func TestAnOwnerWhoseKeyStandsElsewhereIsToldWhereItWasLookedFor(t *testing.T) {
+func TestMisplacedLockKeyReportsExpectedPrefix(t *testing.T) {
 	elsewhere := func(ctx context.Context, client *clientv3.Client, thing harness.Thing, owns func(bool)) error {
 		return own(ctx, client, harness.Thing{Subject: thing.Subject, Prefix: "/my/election/" + thing.Subject.Name}, owns)
 	}
@@ -123,7 +123,7 @@ func TestAnOwnerWhoseKeyStandsElsewhereIsToldWhereItWasLookedFor(t *testing.T) {
 	require.Regexp(t, `no such key existed below (/locks/backup/|/leaders/scheduler/) `, r.String())
 }
 
-func TestTheErrorWithWhichCodeStopsToContendIsOnRecord(t *testing.T) {
+func TestErrorFromOwnIsRecorded(t *testing.T) {
 	refused := func(ctx context.Context, client *clientv3.Client, thing harness.Thing, _ func(bool)) error {
 		_, err := client.Put(ctx, thing.Prefix+"me", "", clientv3.WithLease(7))
 		return err
@@ -134,7 +134,7 @@ func TestTheErrorWithWhichCodeStopsToContendIsOnRecord(t *testing.T) {
 }
 
 // The view and the ownership may come from the same code.
-func TestAMirrorMayOwnThingsToo(t *testing.T) {
+func TestMirrorCombinesFollowAndOwn(t *testing.T) {
 	follow := func(ctx context.Context, client *clientv3.Client, publish func(harness.View)) error {
 		for r := range client.Watch(ctx, "/jobs/", clientv3.WithPrefix(), clientv3.WithRev(1)) {
 			facts := harness.Facts{}
@@ -157,7 +157,7 @@ func TestAMirrorMayOwnThingsToo(t *testing.T) {
 }
 
 // While the target of a cluster changes, the code is called a second time before the first call has ended.
-func TestAClaimOutlivesThatOfACallBefore(t *testing.T) {
+func TestClaimSurvivesReleaseByEarlierCall(t *testing.T) {
 	calls, over := make(chan func(bool), 2), make(chan struct{})
 	o, err := harness.Mirror{Own: func(ctx context.Context, _ *clientv3.Client, _ harness.Thing, owns func(bool)) error {
 		owns(true)

@@ -16,7 +16,7 @@ import (
 )
 
 // StartManager closes the other members' links so that the manager attaches as placed, and opens them again before it returns.
-func TestPlacementOpensTheOtherLinksAgain(t *testing.T) {
+func TestPlacementReopensOtherLinks(t *testing.T) {
 	var given harness.Target
 	c := wrapPlain(func(m harness.Manager) harness.Manager {
 		return applyStub{m, func(ctx context.Context, targets []harness.Target) error {
@@ -47,7 +47,7 @@ func TestPlacementOpensTheOtherLinksAgain(t *testing.T) {
 	require.Equal(t, record.Passed, r.Outcome, r.String())
 }
 
-func TestAManagerThatUsesOneEndpointIsGivenThatOfItsPlace(t *testing.T) {
+func TestOneEndpointFollowsPlacement(t *testing.T) {
 	var given []string
 	c := wrapPlain(func(m harness.Manager) harness.Manager {
 		return applyStub{m, func(ctx context.Context, targets []harness.Target) error {

@@ -34,7 +34,7 @@ func runWithEmptyView(t *testing.T, empty func(since time.Duration) bool) *harne
 	return execute(t, oneMember, c, startManager)
 }
 
-func TestAViewMustNotDifferForLongFromWhatWasPushed(t *testing.T) {
+func TestViewMustMatchPushedView(t *testing.T) {
 	r := runWithEmptyView(t, func(time.Duration) bool { return true })
 	require.Contains(t, requireFailure(t, r, "honesty"), "View has differed from the pushed facts for 150ms")
 

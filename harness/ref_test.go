@@ -14,7 +14,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/virtual"
 )
 
-func TestAManagerThatHasLostItsClusterFailsWhenItsMemberIsWanted(t *testing.T) {
+func TestWatchedRoleFailsDetachedManager(t *testing.T) {
 	for name, resolve := range map[string]func(*harness.World){
 		"member": func(w *harness.World) { w.Cluster("alpha").Member(harness.RoleWatched) },
 		"fault": func(w *harness.World) {

@@ -16,7 +16,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
-func TestARivalIsSeenBesideTheFirstManager(t *testing.T) {
+func TestEachRivalHasItsOwnRecord(t *testing.T) {
 	r := execute(t, threeMembers, plain(), func(w *harness.World) {
 		w.StartManager()
 		w.StartRival()
@@ -40,7 +40,7 @@ func TestARivalIsSeenBesideTheFirstManager(t *testing.T) {
 }
 
 // A fault of one manager is no excuse for another, and does not reach it.
-func TestAManagerThatIsCutOffLeavesItsRivalFresh(t *testing.T) {
+func TestClientFaultAffectsOnlyOneManager(t *testing.T) {
 	slow.Test(t)
 	var cut *harness.Injection
 	r := execute(t, threeMembers, counters.Polling(), func(w *harness.World) {
@@ -67,7 +67,7 @@ func TestAManagerThatIsCutOffLeavesItsRivalFresh(t *testing.T) {
 	require.Less(t, stale(r.Record), r.Record.Bounds().Failover())
 }
 
-func TestWhatARivalGetsWrongFailsTheRunInItsName(t *testing.T) {
+func TestRivalFailureNamesTheRival(t *testing.T) {
 	c := plain()
 	c.New = func(s harness.Setup) (harness.Manager, error) {
 		m, err := plain().New(s)
@@ -92,7 +92,7 @@ func TestWhatARivalGetsWrongFailsTheRunInItsName(t *testing.T) {
 	require.Contains(t, failures[0], "manager 2", failures)
 }
 
-func TestARivalNeedsAFirstManager(t *testing.T) {
+func TestRivalRequiresFirstManager(t *testing.T) {
 	for why, body := range map[string]func(w *harness.World){
 		"StartRival before StartManager": func(w *harness.World) { w.StartRival() },
 		"CloseRival before StartRival": func(w *harness.World) {
@@ -176,21 +176,21 @@ func recordClaims(t *testing.T, pushes bool, until func(now time.Time) time.Time
 	return r.Record.Owned, observe
 }
 
-func TestOfAManagerThatIsAskedAClaimLastsFromTheFirstAnswerToTheLast(t *testing.T) {
+func TestPolledClaimSpansItsObservations(t *testing.T) {
 	claims, observe := recordClaims(t, false, nil)
 	require.Len(t, claims, 1)
 	require.Equal(t, 2*observe, claims[0].To-claims[0].From, "two looks less than four, which it would take to see all of it")
 	require.Zero(t, claims[0].From%observe)
 }
 
-func TestOfAManagerThatPushesAClaimLastsExactlyAsLong(t *testing.T) {
+func TestPushedClaimHasExactDuration(t *testing.T) {
 	claims, observe := recordClaims(t, true, nil)
 	require.Len(t, claims, 1)
 	require.Equal(t, 3*observe, claims[0].To-claims[0].From)
 	require.Negative(t, claims[0].Until)
 }
 
-func TestAClaimThatSaysUntilWhenEndsThen(t *testing.T) {
+func TestClaimExpiresAtUntil(t *testing.T) {
 	var limit time.Time
 	claims, observe := recordClaims(t, true, func(now time.Time) time.Time {
 		limit = now.Add(time.Duration(1.5 * float64(50*time.Millisecond)))
@@ -201,7 +201,7 @@ func TestAClaimThatSaysUntilWhenEndsThen(t *testing.T) {
 	require.Greater(t, claims[0].To, claims[0].Until)
 }
 
-func TestClaimsThatPanicAreNamed(t *testing.T) {
+func TestPanicInClaimsIsReported(t *testing.T) {
 	workload := counters.Workload()
 	workload.Things = []harness.Thing{{Subject: harness.Subject{Kind: "lock", Name: "l"}, Prefix: "/l/"}}
 	c := plain()
@@ -218,7 +218,7 @@ type panickingClaimer struct{ harness.Manager }
 
 func (panickingClaimer) Claims(string) []harness.Claim { panic("no claims here") }
 
-func TestAThingWithoutAnOwnerFailsTheRun(t *testing.T) {
+func TestUnclaimedLockFailsRun(t *testing.T) {
 	workload := counters.Workload()
 	workload.Things = []harness.Thing{{Subject: harness.Subject{Kind: "lock", Name: "l"}, Prefix: "/l/"}}
 	c := plain()

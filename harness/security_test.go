@@ -21,7 +21,7 @@ import (
 // secureCluster is a cluster with certificates and users.
 var secureCluster = []harness.Spec{{Name: "alpha", Members: 3, TLS: true, Auth: true}}
 
-func TestAMirrorLogsInAndBeginsAgainWithOtherCertificates(t *testing.T) {
+func TestMirrorReconnectsAfterCertificateRotation(t *testing.T) {
 	slow.Test(t)
 	for name, engine := range map[string]func(*testing.T) harness.Engine{
 		"virtual":  func(t *testing.T) harness.Engine { return virtual.New(t, 1) },
@@ -53,7 +53,7 @@ func TestAMirrorLogsInAndBeginsAgainWithOtherCertificates(t *testing.T) {
 	}
 }
 
-func TestARotationLastsUntilTheManagerIsToldOfIt(t *testing.T) {
+func TestRotationLastsUntilReload(t *testing.T) {
 	r := harness.Execute(t.Context(), virtual.New(t, 1), harness.Scenario{Name: "a-test", Clusters: secureCluster, Body: func(w *harness.World) {
 		alpha := w.Cluster("alpha")
 		w.StartManager()
@@ -66,7 +66,7 @@ func TestARotationLastsUntilTheManagerIsToldOfIt(t *testing.T) {
 	require.Equal(t, record.Passed, r.Outcome, r.String())
 }
 
-func TestATargetIsEqualToOneWithTheSameMembersAndCredentials(t *testing.T) {
+func TestTargetEqualComparesMembersAndCredentials(t *testing.T) {
 	certificates := &tls.Config{MinVersion: tls.VersionTLS12}
 	target := harness.Target{Cluster: "alpha", Endpoints: []string{"a", "b"}, TLS: certificates, Username: "u", Password: "p"}
 	require.True(t, target.Equal(target))

@@ -10,7 +10,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-func TestTheLatenessOfAPathIsThatOfItsWakeupsTogether(t *testing.T) {
+func TestWakeupDelaysSumOverWindow(t *testing.T) {
 	path := make(wakeupDelays, 8)
 	require.Equal(t, time.Second, path.add(time.Second))
 	require.Equal(t, time.Second, path.add(-time.Minute), "nothing is early enough to make up for it")
@@ -29,7 +29,7 @@ func failedResult() Result {
 	}
 }
 
-func TestOnlyWhatDidNotPassIsExcusedByAStall(t *testing.T) {
+func TestStallExcusesOnlyUnsuccessfulRuns(t *testing.T) {
 	stalled := &StalledError{Late: 2 * time.Second, Slack: time.Second, At: 3 * time.Second, before: record.Empty()}
 	const msg = "the machine stalled for 2s at 3.000s, and the limit is 1s"
 
@@ -58,7 +58,7 @@ func TestOnlyWhatDidNotPassIsExcusedByAStall(t *testing.T) {
 }
 
 // While the machine stalls, a view may show an update whose writer has no answer yet.
-func TestWhatTheLedgerLearnsAfterAStallCounts(t *testing.T) {
+func TestCommitAcknowledgedAfterStallCounts(t *testing.T) {
 	one := Subject{Kind: "counter", Name: "one"}
 	recordUntil := func(end time.Duration) *record.Record {
 		return &record.Record{
@@ -77,7 +77,7 @@ func TestWhatTheLedgerLearnsAfterAStallCounts(t *testing.T) {
 	require.Equal(t, record.NotJudged, r.Outcome, r.String())
 }
 
-func TestARunIsRepeatedOnlyWhileTheMachineSpoilsIt(t *testing.T) {
+func TestRepeatRetriesOnlyStalledRuns(t *testing.T) {
 	runs := 0
 	again := func(results ...*Result) *Result {
 		runs = 0
@@ -95,6 +95,6 @@ func TestARunIsRepeatedOnlyWhileTheMachineSpoilsIt(t *testing.T) {
 }
 
 // In virtual time no wakeup is late.
-func TestWithoutSlackNothingIsMeasured(t *testing.T) {
+func TestNoStallDetectionWithoutSlack(t *testing.T) {
 	require.Nil(t, watchStalls(0, 8, nil)())
 }

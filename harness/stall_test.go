@@ -15,7 +15,7 @@ import (
 )
 
 // A failure while the process is stopped, as when it gets no CPU time, may be the machine's fault.
-func TestARunDuringWhichTheMachineStoodStillIsNotJudged(t *testing.T) {
+func TestStalledRunIsNotJudged(t *testing.T) {
 	if testing.Short() {
 		t.Skip("-short runs only what is in virtual time")
 	}
@@ -52,7 +52,7 @@ func pauseProcess(t *testing.T, w *harness.World) {
 	}
 }
 
-func TestWhatHadFailedBeforeTheMachineStalledHasFailed(t *testing.T) {
+func TestFailureBeforeStallCounts(t *testing.T) {
 	if testing.Short() {
 		t.Skip("-short runs only what is in virtual time")
 	}

@@ -15,7 +15,7 @@ import (
 )
 
 // A run waits for the end of a lease only if the lease may end.
-func TestARunStaysForAsLongAsSomethingMayStillShow(t *testing.T) {
+func TestRunWaitsOnlyForExpiringLeases(t *testing.T) {
 	timing := bound.Production().With(counters.Watching().Timing(bound.Manager{}))
 	round := bound.Bounds{Timing: timing}.Round()
 	require.Less(t, round, timing.Stay/2)

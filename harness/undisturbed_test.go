@@ -18,7 +18,7 @@ var undisturbed = flag.Int("undisturbed", 2, "how many undisturbed worlds to run
 
 // With the compressed timing and every core busy, a cluster without faults must keep its leader, and the reference manager must keep its
 // watches where they are. It would leave a member that answers too slowly.
-func TestAnUndisturbedWorldKeepsItsLeadersOnBusyCores(t *testing.T) {
+func TestLeadersAreStableOnBusyCores(t *testing.T) {
 	if testing.Short() {
 		t.Skip("-short runs only what is in virtual time")
 	}

@@ -16,7 +16,7 @@ import (
 
 // A request takes no virtual time. A manager that asks again as soon as it has the answer must not stop that time, or it could never be
 // judged.
-func TestAManagerThatNeverPausesIsJudged(t *testing.T) {
+func TestTightRequestLoopFailsGentleness(t *testing.T) {
 	slow.Test(t)
 	c := counters.Watching()
 	c.New = harness.Mirror{Follow: func(ctx context.Context, client *clientv3.Client, publish func(harness.View)) error {

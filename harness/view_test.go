@@ -53,7 +53,7 @@ func requireFailure(t *testing.T, r *harness.Result, oracle string) string {
 
 func startManager(w *harness.World) { w.StartManager() }
 
-func TestAPlainManagerPassesWhereNothingHappens(t *testing.T) {
+func TestPlainManagerPassesWithoutFaults(t *testing.T) {
 	r := execute(t, threeMembers, plain(), startManager)
 	require.Equal(t, record.Passed, r.Outcome, r.String())
 }
@@ -66,7 +66,7 @@ type viewStub struct {
 
 func (v viewStub) View(cluster string) (harness.View, bool) { return v.view(cluster) }
 
-func TestAViewThatBlocksIsNamedAndEndsNothing(t *testing.T) {
+func TestBlockingViewIsReported(t *testing.T) {
 	var once sync.Once
 	never := make(chan struct{})
 	c := wrapPlain(func(m harness.Manager) harness.Manager {
@@ -83,12 +83,12 @@ func TestAViewThatBlocksIsNamedAndEndsNothing(t *testing.T) {
 	require.Contains(t, r.Failed()[1].Evidence, "goroutine: ")
 }
 
-func TestAViewThatPanicsIsNamed(t *testing.T) {
+func TestPanicInViewIsReported(t *testing.T) {
 	c := wrapPlain(func(m harness.Manager) harness.Manager {
 		return viewStub{m, func(string) (harness.View, bool) { panic("at the disco") }}
 	})
 	require.Contains(t, requireFailure(t, execute(t, oneMember, c, startManager), "honesty"),
-		"View panicked: at the disco, in github.com/stormwatch/stormwatch/harness_test.TestAViewThatPanicsIsNamed")
+		"View panicked: at the disco, in github.com/stormwatch/stormwatch/harness_test.TestPanicInViewIsReported")
 }
 
 // closeStub is a manager with a different Close.
@@ -99,14 +99,14 @@ type closeStub struct {
 
 func (c closeStub) Close() error { return c.onClose() }
 
-func TestACloseThatPanicsIsNamed(t *testing.T) {
+func TestPanicInCloseIsReported(t *testing.T) {
 	c := wrapPlain(func(m harness.Manager) harness.Manager {
 		return closeStub{m, func() error { _ = m.Close(); panic("at the disco") }}
 	})
 	require.Contains(t, requireFailure(t, execute(t, oneMember, c, startManager), "honesty"), "Close panicked: at the disco")
 }
 
-func TestAManagerThatIsNoneIsNamed(t *testing.T) {
+func TestFailingConstructorIsReported(t *testing.T) {
 	c := plain()
 	c.New = func(harness.Setup) (harness.Manager, error) { return nil, nil }
 	require.Contains(t, requireFailure(t, execute(t, oneMember, c, startManager), "start"), "New: it returned neither a manager nor an error")
@@ -116,7 +116,7 @@ func TestAManagerThatIsNoneIsNamed(t *testing.T) {
 	require.Contains(t, requireFailure(t, execute(t, oneMember, c, startManager), "start"), "New: panicked: no licence")
 }
 
-func TestAViewThatIgnoresItsWatchIsNotBlamedOnAMember(t *testing.T) {
+func TestIgnoredEventsAreBlamedOnClient(t *testing.T) {
 	c := counters.Watching()
 	c.New = harness.Mirror{Follow: func(ctx context.Context, client *clientv3.Client, publish func(harness.View)) error {
 		began := time.Now()
@@ -135,7 +135,7 @@ func TestAViewThatIgnoresItsWatchIsNotBlamedOnAMember(t *testing.T) {
 		`etcd delivered the update at \S+s, but it was not shown\n`, r.Failed()[0].Evidence)
 }
 
-func TestAMirrorShowsWhatItHasWhileItsEndpointsChange(t *testing.T) {
+func TestMirrorKeepsViewWhileEndpointsChange(t *testing.T) {
 	c := counters.Watching()
 	c.New = harness.Mirror{Follow: func(ctx context.Context, client *clientv3.Client, publish func(harness.View)) error {
 		if err := wait(ctx, time.Second); err != nil {

@@ -29,7 +29,7 @@ func batching(interval, within time.Duration) harness.Candidate {
 	return c
 }
 
-func TestAManagerMayBatchChangesBrieflyOrAsLongAsItPromises(t *testing.T) {
+func TestBatchingIsAllowedWithinLimit(t *testing.T) {
 	failed := func(interval, within time.Duration) []string {
 		return execute(t, oneMember, batching(interval, within), func(w *harness.World) {
 			w.StartManager()
@@ -42,7 +42,7 @@ func TestAManagerMayBatchChangesBrieflyOrAsLongAsItPromises(t *testing.T) {
 }
 
 // No client can hold a lease until the fault ends, which must not postpone the deadline for a view.
-func TestWaitingForAStaleViewEndsWhileNoLeaseCanBeHeld(t *testing.T) {
+func TestLeaseOutageKeepsViewDeadline(t *testing.T) {
 	c := watchingWith(func(ctx context.Context, client *clientv3.Client) error {
 		_, err := client.Put(ctx, "/registered/me", "here")
 		<-ctx.Done()
@@ -59,7 +59,7 @@ func TestWaitingForAStaleViewEndsWhileNoLeaseCanBeHeld(t *testing.T) {
 	require.Contains(t, r.FailedOracles(), "freshness", r.String())
 }
 
-func TestARecoveryThatBreaksAPromiseIsShownBesideThatPromise(t *testing.T) {
+func TestLateRecoveryReportsPromisedLimit(t *testing.T) {
 	const promise = time.Second // no update is this late, but the first one after the fault arrives later
 	r := execute(t, threeMembers, batching(0, promise), func(w *harness.World) {
 		alpha := w.Cluster("alpha")

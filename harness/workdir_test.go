@@ -25,7 +25,7 @@ func entries(t *testing.T, dir string) []string {
 	return names
 }
 
-func TestDirectoriesOfRunsAreTheirOwnAndGoWithThem(t *testing.T) {
+func TestRunDirsAreUniqueAndReleased(t *testing.T) {
 	parent := t.TempDir()
 	first, release, err := harness.MakeDir(parent)
 	require.NoError(t, err)
@@ -44,7 +44,7 @@ func TestDirectoriesOfRunsAreTheirOwnAndGoWithThem(t *testing.T) {
 // workdirParentEnv is an environment variable. It tells the child process of the test below where to make a directory.
 const workdirParentEnv = "STORMWATCH_TEST_WORKDIR_PARENT"
 
-func TestTheNextRunSweepsWhatAKilledOneLeft(t *testing.T) {
+func TestMakeDirSweepsAbandonedDirs(t *testing.T) {
 	if parent := os.Getenv(workdirParentEnv); parent != "" {
 		dir, _, err := harness.MakeDir(parent)
 		require.NoError(t, err)
@@ -82,7 +82,7 @@ func TestTheNextRunSweepsWhatAKilledOneLeft(t *testing.T) {
 	require.NoError(t, release())
 }
 
-func TestDirectoriesMadeAtTheSameTimeAreNotSwept(t *testing.T) {
+func TestConcurrentMakeDirKeepsLiveDirs(t *testing.T) {
 	parent := t.TempDir()
 	var making sync.WaitGroup
 	for i := range 8 {
@@ -110,7 +110,7 @@ func TestDirectoriesMadeAtTheSameTimeAreNotSwept(t *testing.T) {
 	require.Empty(t, entries(t, parent))
 }
 
-func TestAParentThatIsMissingOrReadOnlyIsSaidPlainly(t *testing.T) {
+func TestMakeDirReportsUnusableParent(t *testing.T) {
 	missing := filepath.Join(t.TempDir(), "missing")
 	_, _, err := harness.MakeDir(missing)
 	require.ErrorContains(t, err, "a directory for the run's data in "+missing+":")

@@ -15,7 +15,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
-func TestWhatAWorkloadLacksIsNamedByItsField(t *testing.T) {
+func TestInvalidWorkloadNamesMissingField(t *testing.T) {
 	for want, leaveOut := range map[string]func(*harness.Workload){
 		"a workload lacks Name":                          func(w *harness.Workload) { w.Name = "" },
 		"the workload counters lacks Programs":           func(w *harness.Workload) { w.Programs = nil },
@@ -42,7 +42,7 @@ func TestWhatAWorkloadLacksIsNamedByItsField(t *testing.T) {
 }
 
 // A workload that writes once a minute is judged by that pace: a client that follows it passes, and one that trusts a dead watch does not.
-func TestAWorkloadMayWriteRarely(t *testing.T) {
+func TestWorkloadMayWriteRarely(t *testing.T) {
 	slow.Test(t)
 	w := counters.Workload()
 	w.Programs = func() []harness.Program {

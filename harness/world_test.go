@@ -49,7 +49,7 @@ func requireNotJudged(t *testing.T, r *harness.Result) string {
 	return r.Cause
 }
 
-func TestBadWorldsAreNotJudgedAndAreClosed(t *testing.T) {
+func TestInvalidWorldIsClosedWithoutVerdict(t *testing.T) {
 	slow.Test(t)
 	for name, c := range map[string]struct {
 		clusters []harness.Spec
@@ -98,7 +98,7 @@ func TestBadWorldsAreNotJudgedAndAreClosed(t *testing.T) {
 	}
 }
 
-func TestWhatIsAskedForWronglyIsTheCallersMistake(t *testing.T) {
+func TestInvalidOptionsAreUsageErrors(t *testing.T) {
 	timing := bound.Compressed()
 	timing.Refresh = timing.LeaseTTL
 	impatient := plain()
@@ -136,7 +136,7 @@ func TestWhatIsAskedForWronglyIsTheCallersMistake(t *testing.T) {
 	}
 }
 
-func TestAWorldClosesWhenItsScenarioFailsWithFaultsInForce(t *testing.T) {
+func TestFailedScenarioHealsActiveFaults(t *testing.T) {
 	r := execute(t, threeMembers, plain(), func(w *harness.World) {
 		alpha := w.Cluster("alpha")
 		w.StartManager(harness.WatchOn(alpha.Leader()))
@@ -151,7 +151,7 @@ func TestAWorldClosesWhenItsScenarioFailsWithFaultsInForce(t *testing.T) {
 	}
 }
 
-func TestAWorldClosesWhenItsStoryEndsItsGoroutine(t *testing.T) {
+func TestWorldClosesAfterGoexit(t *testing.T) {
 	before := goleak.IgnoreCurrent()
 	dir := t.TempDir()
 	ended := make(chan struct{})
@@ -168,7 +168,7 @@ func TestAWorldClosesWhenItsStoryEndsItsGoroutine(t *testing.T) {
 	requireEmpty(t, dir)
 }
 
-func TestAnInterruptedRunIsNotJudged(t *testing.T) {
+func TestInterruptedRunIsNotJudged(t *testing.T) {
 	slow.Test(t)
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
@@ -185,13 +185,13 @@ func TestAnInterruptedRunIsNotJudged(t *testing.T) {
 	require.Less(t, r.Wall, time.Minute)
 }
 
-func TestARunWithoutADirectoryIsNotJudged(t *testing.T) {
+func TestRunNotJudgedWithoutDirectory(t *testing.T) {
 	r := harness.Execute(t.Context(), virtual.New(t, 1), harness.Scenario{Name: "a-test", Clusters: oneMember, Body: startManager}, plain(),
 		harness.Options{Dir: "/no/such/folder"})
 	require.Contains(t, requireNotJudged(t, r), "a directory for the run's data in /no/such/folder")
 }
 
-func TestARunWhoseWorkloadDiesIsNotJudged(t *testing.T) {
+func TestRunNotJudgedIfWorkloadDies(t *testing.T) {
 	for name, die := range map[string]func() error{
 		"in program writer of cluster alpha, of the workload, ended: out of ink": func() error { return errors.New("out of ink") },
 		"ended: panicked: out of paper":                                          func() error { panic("out of paper") },
@@ -217,7 +217,7 @@ func TestARunWhoseWorkloadDiesIsNotJudged(t *testing.T) {
 }
 
 // If a kind of facts is not written, a run says nothing about a manager that shows that kind.
-func TestARunInWhichAKindIsNotWrittenIsNotJudged(t *testing.T) {
+func TestRunNotJudgedIfKindUnwritten(t *testing.T) {
 	w := counters.Workload()
 	w.Kinds = append(w.Kinds, harness.Kind{Name: "sheep", Every: 1})
 	c := plain()
@@ -243,7 +243,7 @@ func (stuckError) Stuck() bool   { return true }
 
 // A lock that is held across a wait stops virtual time, but is not the manager's fault. So the run is not judged, even if the manager could
 // not be closed.
-func TestARunWhoseTimeStoodStillIsNotJudged(t *testing.T) {
+func TestRunNotJudgedIfClockStuck(t *testing.T) {
 	s := harness.Scenario{Name: "a-test", Clusters: oneMember, Body: startManager}
 	c := wrapPlain(func(m harness.Manager) harness.Manager {
 		return applyStub{m, func(ctx context.Context, targets []harness.Target) error {
@@ -255,7 +255,7 @@ func TestARunWhoseTimeStoodStillIsNotJudged(t *testing.T) {
 	require.Contains(t, requireNotJudged(t, r), "virtual time has stood still")
 }
 
-func TestWhatAManagerNeverSetOutToDoIsNotAsked(t *testing.T) {
+func TestInapplicableChecksAreSkipped(t *testing.T) {
 	r := execute(t, threeMembers, plain(), func(w *harness.World) {
 		alpha := w.Cluster("alpha")
 		w.StartManager(harness.WatchOn(alpha.Leader()))

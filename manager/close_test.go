@@ -16,7 +16,7 @@ import (
 )
 
 // Close returns in time and leaves nothing behind, even if no member answers, or if no member even reads.
-func TestCloseIsBoundedWhileEveryMemberHangs(t *testing.T) {
+func TestCloseIsBoundedWhileMembersHang(t *testing.T) {
 	for name, inject := range map[string]func(*etcdtest.FakeMember){
 		"nothing is answered": func(m *etcdtest.FakeMember) { m.Hang.Store(true) },
 		"nothing is read":     (*etcdtest.FakeMember).Freeze,
@@ -57,7 +57,7 @@ func TestCloseIsBoundedWhileEveryMemberHangs(t *testing.T) {
 	}
 }
 
-func TestHungClustersAreClosedSideBySide(t *testing.T) {
+func TestHungClustersCloseConcurrently(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var fakes []*etcdtest.Fake
 		var targets []manager.Target
@@ -80,7 +80,7 @@ func TestHungClustersAreClosedSideBySide(t *testing.T) {
 
 // A member that has only just become silent has no failures yet, so it is asked first. Here CloseTimeout equals the timeout of
 // one request, so waiting for that member would use it up.
-func TestTheLeaseIsRevokedWhichMemberEverIsSilent(t *testing.T) {
+func TestLeaseRevokedDespiteSilentMembers(t *testing.T) {
 	slow.Test(t)
 	for name, inject := range map[string]func(*etcdtest.FakeMember){
 		"nothing is answered": func(m *etcdtest.FakeMember) { m.Hang.Store(true) },
@@ -119,7 +119,7 @@ func TestTheLeaseIsRevokedWhichMemberEverIsSilent(t *testing.T) {
 }
 
 // A member that refuses for a moment is asked again.
-func TestTheLeaseIsRevokedOnceAMemberIsBack(t *testing.T) {
+func TestLeaseRevokedAfterMemberRecovers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 1)
 		cfg := configWith(guard.Options{})

@@ -10,7 +10,7 @@ import (
 	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
 )
 
-func TestAWrongUpdateChangesNothingAndTheNextOneCounts(t *testing.T) {
+func TestFollowSkipsInvalidUpdate(t *testing.T) {
 	m := startManager(t, fastConfig())
 	updates, reports, ended := make(chan []manager.Target), make(chan error, 1), make(chan error, 1)
 	ctx, stop := context.WithCancel(t.Context())

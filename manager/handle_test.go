@@ -23,7 +23,7 @@ import (
 	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
 )
 
-func TestEveryCallHasADefinedAnswerForAnyNumberOfClusters(t *testing.T) {
+func TestHandlesWithZeroOneOrManyClusters(t *testing.T) {
 	port := echo(t)
 	alpha, beta := fakeTarget(etcdtest.StartFake(t, 1), "alpha"), fakeTarget(etcdtest.StartFake(t, 1), "beta")
 	for _, targets := range [][]manager.Target{nil, {alpha}, {alpha, beta}} {
@@ -85,7 +85,7 @@ func requireGone(t *testing.T, c *manager.Cluster, want manager.ClusterGoneError
 	check(err)
 }
 
-func TestAHandleFailsOnceItsClusterIsReplacedRemovedOrClosed(t *testing.T) {
+func TestHandleFailsAfterClusterIsGone(t *testing.T) {
 	fake := etcdtest.StartFake(t, 2)
 	first := fakeTarget(fake, "alpha")
 	second := first
@@ -113,7 +113,7 @@ func TestAHandleFailsOnceItsClusterIsReplacedRemovedOrClosed(t *testing.T) {
 	requireGone(t, replaced, manager.ClusterGoneError{Cluster: "alpha", Replaced: true})
 }
 
-func TestCallsUnderWayEndWithTheirCluster(t *testing.T) {
+func TestRemovalCancelsCallsInFlight(t *testing.T) {
 	reached, release := make(chan struct{}, 2), make(chan struct{})
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
@@ -223,8 +223,8 @@ func siteNames(ctx context.Context, c *manager.Cluster) (names []string, err err
 	return append(names, string(body)), nil
 }
 
-// TestHandlesUnderLoadReachTheirOwnClusterOrNone should be run with -race.
-func TestHandlesUnderLoadReachTheirOwnClusterOrNone(t *testing.T) {
+// TestConcurrentHandlesNeverCrossClusters should be run with -race.
+func TestConcurrentHandlesNeverCrossClusters(t *testing.T) {
 	slow.Test(t)
 	one, two := startSite(t, "one"), startSite(t, "two")
 	cfg := fastConfig()
@@ -307,7 +307,7 @@ func useHandle(ctx context.Context, t *testing.T, c *manager.Cluster, answers, g
 	}
 }
 
-func TestGetAsksTheNextMemberWhenOneIsDown(t *testing.T) {
+func TestGetFailsOverToNextMember(t *testing.T) {
 	fake := etcdtest.StartFake(t, 2)
 	fake.Put("/who", "me")
 	target := fakeTarget(fake, "alpha")
@@ -328,7 +328,7 @@ func TestGetAsksTheNextMemberWhenOneIsDown(t *testing.T) {
 }
 
 // A call of a dialer that ignores its context does not end when it is canceled.
-func TestARuntimeClosesNothingWhileSomebodyIsInside(t *testing.T) {
+func TestRuntimeCloseWaitsForCallsInFlight(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		entered, release := make(chan struct{}), make(chan struct{})
 		target := fakeTarget(etcdtest.StartFake(t, 1), "alpha")

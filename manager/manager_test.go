@@ -17,7 +17,7 @@ import (
 	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
 )
 
-func TestConfigIsCheckedInClearSentences(t *testing.T) {
+func TestConfigValidationErrors(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		cfg  manager.Config
@@ -56,7 +56,7 @@ func TestConfigIsCheckedInClearSentences(t *testing.T) {
 	require.NoError(t, m.Close())
 }
 
-func TestApplyRefusesWrongTargetsAndChangesNothing(t *testing.T) {
+func TestApplyRejectsInvalidTargets(t *testing.T) {
 	m := startManager(t, fastConfig(), manager.Target{Cluster: "kept", Endpoints: []string{"127.0.0.1:1"}})
 	good := manager.Target{Cluster: "alpha", Endpoints: []string{"127.0.0.1:1"}}
 	for _, c := range []struct {
@@ -102,7 +102,7 @@ func TestApplyRefusesWrongTargetsAndChangesNothing(t *testing.T) {
 	}
 }
 
-func TestAnUnreachableClusterAppearsOnceItIsThere(t *testing.T) {
+func TestUnreachableClusterSyncsOnceStarted(t *testing.T) {
 	slow.Test(t)
 	hosts := etcdtest.FreeHosts(t, 1)
 	m := startManager(t, fastConfig(), manager.Target{Cluster: "alpha", Endpoints: hosts})
@@ -124,7 +124,7 @@ func TestAnUnreachableClusterAppearsOnceItIsThere(t *testing.T) {
 	require.False(t, ok)
 }
 
-func TestAnUnchangedTargetKeepsItsRuntime(t *testing.T) {
+func TestUnchangedTargetKeepsRuntime(t *testing.T) {
 	alpha := etcdtest.StartCluster(t, "alpha", 3)
 	m := startManager(t, fastConfig(), targetOf(alpha))
 	awaitHealthy(t, m, "alpha")
@@ -137,7 +137,7 @@ func TestAnUnchangedTargetKeepsItsRuntime(t *testing.T) {
 	require.Len(t, alpha.Watches(jobPrefix), 1)
 }
 
-func TestAChangedTargetIsServedByTheOldRuntimeUntilTheNewOneAnswers(t *testing.T) {
+func TestOldRuntimeServesUntilSuccessorIsReady(t *testing.T) {
 	alpha := etcdtest.StartCluster(t, "alpha", 3)
 	m := startManager(t, fastConfig(), targetOf(alpha))
 	awaitHealthy(t, m, "alpha")
@@ -169,7 +169,7 @@ func TestAChangedTargetIsServedByTheOldRuntimeUntilTheNewOneAnswers(t *testing.T
 	requireNoLeaks(t, alpha)
 }
 
-func TestReturningToTheOldTargetStopsTheSuccessor(t *testing.T) {
+func TestRevertingTargetStopsSuccessor(t *testing.T) {
 	slow.Test(t)
 	alpha := etcdtest.StartCluster(t, "alpha", 1)
 	m := startManager(t, fastConfig(), targetOf(alpha))
@@ -184,7 +184,7 @@ func TestReturningToTheOldTargetStopsTheSuccessor(t *testing.T) {
 	require.Len(t, alpha.Watches(jobPrefix), 1)
 }
 
-func TestARemovedClusterLeavesNothingBehindAndTheOthersAlone(t *testing.T) {
+func TestRemovalCleansUpOnlyThatCluster(t *testing.T) {
 	slow.Test(t)
 	alpha, beta := etcdtest.StartCluster(t, "alpha", 1), etcdtest.StartCluster(t, "beta", 1)
 	cfg := fastConfig()
@@ -204,7 +204,7 @@ func TestARemovedClusterLeavesNothingBehindAndTheOthersAlone(t *testing.T) {
 	require.Len(t, beta.Watches(jobPrefix), 1)
 }
 
-func TestApplyEndsWithItsContextAndTheClosingGoesOn(t *testing.T) {
+func TestCanceledApplyStillClosesCluster(t *testing.T) {
 	alpha := etcdtest.StartCluster(t, "alpha", 1)
 	m := startManager(t, fastConfig(), targetOf(alpha))
 	awaitHealthy(t, m, "alpha")
@@ -216,7 +216,7 @@ func TestApplyEndsWithItsContextAndTheClosingGoesOn(t *testing.T) {
 	requireNoLeaks(t, alpha)
 }
 
-func TestAfterCloseNothingIsLeft(t *testing.T) {
+func TestManagerCloseReleasesAllResources(t *testing.T) {
 	slow.Test(t)
 	alpha, beta := etcdtest.StartCluster(t, "alpha", 3), etcdtest.StartCluster(t, "beta", 1)
 	cfg := fastConfig()
@@ -235,7 +235,7 @@ func TestAfterCloseNothingIsLeft(t *testing.T) {
 	require.NoError(t, m.Close())
 }
 
-func TestApplyMayBeCalledFromEverywhereAtOnce(t *testing.T) {
+func TestConcurrentApply(t *testing.T) {
 	slow.Test(t)
 	alpha, beta := etcdtest.StartCluster(t, "alpha", 1), etcdtest.StartCluster(t, "beta", 1)
 	cfg := fastConfig()

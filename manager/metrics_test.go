@@ -63,7 +63,7 @@ func (r registry) names(t *testing.T) (list []string) {
 	return list
 }
 
-func TestMetricsTellWhatHappened(t *testing.T) {
+func TestMetricsCountProbesAndReattaches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 2)
 		metrics := newRegistry()
@@ -98,7 +98,7 @@ func TestMetricsTellWhatHappened(t *testing.T) {
 	})
 }
 
-func TestStalenessGrowsWhileNothingIsProven(t *testing.T) {
+func TestStalenessGrowsWhileProbesFail(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 1)
 		metrics := newRegistry()
@@ -115,7 +115,7 @@ func TestStalenessGrowsWhileNothingIsProven(t *testing.T) {
 	})
 }
 
-func TestWithoutTheProbeTheLastWordIsTheProof(t *testing.T) {
+func TestStalenessWithoutProbeUsesLastResponse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 1)
 		metrics := newRegistry()
@@ -125,7 +125,7 @@ func TestWithoutTheProbeTheLastWordIsTheProof(t *testing.T) {
 	})
 }
 
-func TestAClosedManagerTakesItsMetricsAlong(t *testing.T) {
+func TestCloseUnregistersMetrics(t *testing.T) {
 	metrics := newRegistry()
 	m, err := manager.New(configWithMetrics(metrics, guard.Options{}))
 	require.NoError(t, err)
@@ -137,7 +137,7 @@ func TestAClosedManagerTakesItsMetricsAlong(t *testing.T) {
 	require.NoError(t, again.Close())
 }
 
-func TestLogLinesNameClusterEndpointKeyAndElapsed(t *testing.T) {
+func TestLogLinesHaveLocationFields(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 2)
 		core, logs := observer.New(zap.InfoLevel)
@@ -175,7 +175,7 @@ func requireLogFields(t *testing.T, logs *observer.ObservedLogs, messages ...str
 	}
 }
 
-func TestEachClusterHasMetricsOfItsOwn(t *testing.T) {
+func TestMetricsArePerCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha, beta, gamma := etcdtest.StartFake(t, 2), etcdtest.StartFake(t, 2), etcdtest.StartFake(t, 1)
 		metrics := newRegistry()
@@ -204,7 +204,7 @@ func TestEachClusterHasMetricsOfItsOwn(t *testing.T) {
 	})
 }
 
-func TestAConnectionThatBreaksIsCountedAsThat(t *testing.T) {
+func TestMetricsCountBrokenConnections(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 2)
 		metrics := newRegistry()

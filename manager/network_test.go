@@ -42,7 +42,7 @@ func echo(t *testing.T) (port string) {
 	return port
 }
 
-func TestNamesAreResolvedByTheClustersOwnNameServers(t *testing.T) {
+func TestClusterUsesItsNameServers(t *testing.T) {
 	slow.Test(t)
 	alpha := etcdtest.StartCluster(t, "alpha", 1)
 	server := etcdtest.StartNameServer(t, map[string][]string{"pd.alpha.test": {"127.0.0.1"}})
@@ -75,7 +75,7 @@ func TestNamesAreResolvedByTheClustersOwnNameServers(t *testing.T) {
 	require.NoError(t, conn.Close())
 }
 
-func TestNameServersTakeTurnsAndDeadOnesAreSkipped(t *testing.T) {
+func TestResolverRotatesAndSkipsDeadServers(t *testing.T) {
 	port := echo(t)
 	records := map[string][]string{"a.test": {"127.0.0.1"}, "b.test": {"127.0.0.1"}, "c.test": {"127.0.0.1"}, "d.test": {"127.0.0.1"}}
 	one, two := etcdtest.StartNameServer(t, records), etcdtest.StartNameServer(t, records)
@@ -90,7 +90,7 @@ func TestNameServersTakeTurnsAndDeadOnesAreSkipped(t *testing.T) {
 	require.NotEmpty(t, two.Names())
 }
 
-func TestAnswersAreKeptBrieflyAndAddressesNeedNoNameServer(t *testing.T) {
+func TestResolverCachesNamesAndSkipsIPs(t *testing.T) {
 	port := echo(t)
 	server := etcdtest.StartNameServer(t, map[string][]string{"a.test": {"127.0.0.1"}})
 	c := handle(t, manager.Target{Cluster: "alpha", NameServers: []string{server.Address}})
@@ -115,7 +115,7 @@ func TestAnswersAreKeptBrieflyAndAddressesNeedNoNameServer(t *testing.T) {
 	require.Equal(t, []string{"a.test", "a.test"}, server.Names())
 }
 
-func TestTheAddressesOfANameAreTriedInOrder(t *testing.T) {
+func TestDialTriesEachResolvedAddress(t *testing.T) {
 	server := etcdtest.StartNameServer(t, map[string][]string{"a.test": {"127.0.0.1", "127.0.0.2"}})
 	var mu sync.Mutex
 	var dialed []string
@@ -142,7 +142,7 @@ func TestTheAddressesOfANameAreTriedInOrder(t *testing.T) {
 	require.ElementsMatch(t, []string{"127.0.0.1", "127.0.0.2"}, dialed)
 }
 
-func TestAnUnknownNameIsATypedError(t *testing.T) {
+func TestUnknownHostReturnsResolveError(t *testing.T) {
 	server := etcdtest.StartNameServer(t, nil)
 	c := handle(t, manager.Target{Cluster: "alpha", NameServers: []string{server.Address}})
 	_, err := c.DialContext(t.Context(), "tcp", "nowhere.test:80")
@@ -158,7 +158,7 @@ func TestAnUnknownNameIsATypedError(t *testing.T) {
 	require.True(t, dns.IsNotFound)
 }
 
-func TestNameServersAreChecked(t *testing.T) {
+func TestNameServerValidation(t *testing.T) {
 	for server, reason := range map[string]string{
 		"":            "the name server is empty",
 		"a b":         "the name server is neither host nor host:port",
@@ -179,7 +179,7 @@ func TestNameServersAreChecked(t *testing.T) {
 	require.NoError(t, good.Validate())
 }
 
-func TestEqualNameServersInAnotherOrderAreNoChange(t *testing.T) {
+func TestReorderedNameServersKeepRuntime(t *testing.T) {
 	alpha := etcdtest.StartCluster(t, "alpha", 1)
 	target := targetOf(alpha)
 	target.NameServers = []string{"127.0.0.1", "127.0.0.2:53"}
@@ -199,7 +199,7 @@ func TestEqualNameServersInAnotherOrderAreNoChange(t *testing.T) {
 	require.ErrorIs(t, err, manager.ErrClusterGone)
 }
 
-func TestAnUnreachableClusterIsTriedWithPauses(t *testing.T) {
+func TestUnreachableClusterRetriedWithBackoff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 1)
 		var mu sync.Mutex
@@ -231,7 +231,7 @@ func TestAnUnreachableClusterIsTriedWithPauses(t *testing.T) {
 	})
 }
 
-func TestANameMeansInEachClusterWhatItsOwnNameServerSays(t *testing.T) {
+func TestSameHostResolvesPerCluster(t *testing.T) {
 	m := startManager(t, fastConfig())
 	var targets []manager.Target
 	dialed := make(chan string, 1)

@@ -47,7 +47,7 @@ func (c *changeRecorder) all() []manager.View {
 	return c.views
 }
 
-func TestEveryChangeIsToldInOrderAcrossMembersAndSuccessors(t *testing.T) {
+func TestOnChangeKeepsOrderAcrossFailovers(t *testing.T) {
 	for _, hedged := range []bool{false, true} {
 		t.Run(fmt.Sprint("hedged=", hedged), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -96,7 +96,7 @@ func TestEveryChangeIsToldInOrderAcrossMembersAndSuccessors(t *testing.T) {
 	}
 }
 
-func TestAnotherTenureBeginsAnew(t *testing.T) {
+func TestReaddedClusterStartsNewTenure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 1)
 		seen := &changeRecorder{t: t}
@@ -120,7 +120,7 @@ func TestAnotherTenureBeginsAnew(t *testing.T) {
 }
 
 // OnChange may block and may call the manager: neither views nor other clusters wait for it.
-func TestWhoIsToldHoldsNothingUp(t *testing.T) {
+func TestBlockedOnChangeDoesNotDelayViews(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 2)
 		seen := &changeRecorder{t: t, block: make(chan struct{})}

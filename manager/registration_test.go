@@ -35,7 +35,7 @@ func awaitRegistered(t *testing.T, c *etcdtest.Cluster, m *manager.Manager) {
 	})
 }
 
-func TestTheRegistrationStandsUnderALease(t *testing.T) {
+func TestRegistrationIsRefreshedUnderOneLease(t *testing.T) {
 	slow.Test(t)
 	alpha := etcdtest.StartCluster(t, "alpha", 1)
 	m := startManager(t, configWithInstance("10.0.0.1:6000"), targetOf(alpha))
@@ -64,7 +64,7 @@ func TestTheRegistrationStandsUnderALease(t *testing.T) {
 	require.Len(t, alpha.Leases(t), 1, "it is the same one all along")
 }
 
-func TestALostRegistrationIsMadeAnew(t *testing.T) {
+func TestLostRegistrationIsRecreated(t *testing.T) {
 	slow.Test(t)
 	alpha := etcdtest.StartCluster(t, "alpha", 1)
 	core, logs := observer.New(zap.WarnLevel)
@@ -100,7 +100,7 @@ func TestCloseDeletesOnlyOwnKeys(t *testing.T) {
 	require.Len(t, alpha.Leases(t), 1)
 }
 
-func TestTheRegistrationOutlivesAChangeOfTarget(t *testing.T) {
+func TestRegistrationSurvivesTargetChange(t *testing.T) {
 	alpha := etcdtest.StartCluster(t, "alpha", 3)
 	m := startManager(t, configWithInstance("10.0.0.1:6000"), targetOf(alpha))
 	awaitRegistered(t, alpha, m)
@@ -124,7 +124,7 @@ func TestTheRegistrationOutlivesAChangeOfTarget(t *testing.T) {
 	}
 }
 
-func TestCloseReturnsInTimeWhileEveryDiskHangs(t *testing.T) {
+func TestCloseIsBoundedWhileDisksHang(t *testing.T) {
 	slow.Test(t)
 	alpha := etcdtest.StartCluster(t, "alpha", 3)
 	core, logs := observer.New(zap.WarnLevel)

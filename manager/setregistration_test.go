@@ -11,7 +11,7 @@ import (
 	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
 )
 
-func TestAnotherRegistrationTakesThePlaceOfTheFormer(t *testing.T) {
+func TestSetRegistrationReplacesOldKeys(t *testing.T) {
 	slow.Test(t)
 	alpha, beta := etcdtest.StartCluster(t, "alpha", 1), etcdtest.StartCluster(t, "beta", 1)
 	alpha.Put(t, ownPrefix+"stranger:6000/info", "{}")
@@ -58,7 +58,7 @@ func TestAnotherRegistrationTakesThePlaceOfTheFormer(t *testing.T) {
 	requireNoLeaks(t, alpha, beta)
 }
 
-func TestARegistrationMayComeLaterAndIsForNewClustersToo(t *testing.T) {
+func TestSetRegistrationAppliesToNewClusters(t *testing.T) {
 	alpha, beta := etcdtest.StartCluster(t, "alpha", 1), etcdtest.StartCluster(t, "beta", 1)
 	m := startManager(t, fastConfig(), targetOf(alpha))
 	awaitHealthy(t, m, "alpha")
@@ -69,7 +69,7 @@ func TestARegistrationMayComeLaterAndIsForNewClustersToo(t *testing.T) {
 	awaitRegistered(t, beta, m)
 }
 
-func TestTheRegistrationIsReplacedWhileATargetIs(t *testing.T) {
+func TestSetRegistrationDuringTargetChange(t *testing.T) {
 	alpha := etcdtest.StartCluster(t, "alpha", 1)
 	m := startManager(t, configWithInstance("old:6000"), targetOf(alpha))
 	awaitRegistered(t, alpha, m)
@@ -86,7 +86,7 @@ func TestTheRegistrationIsReplacedWhileATargetIs(t *testing.T) {
 	awaitRegistered(t, alpha, m)
 }
 
-func TestTheRegistrationIsReplacedForASuccessorThatComesLater(t *testing.T) {
+func TestSetRegistrationReachesPendingSuccessor(t *testing.T) {
 	slow.Test(t)
 	alpha := etcdtest.StartCluster(t, "alpha", 1)
 	m := startManager(t, configWithInstance("old:6000"), targetOf(alpha))

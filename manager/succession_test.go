@@ -14,7 +14,7 @@ import (
 
 // While the old runtime reaches no member, the cluster is restored from a backup. The new one begins below the old revision: it must not
 // wait until the cluster has reached that again, which may never happen.
-func TestASuccessorServesAClusterThatWasRestoredMeanwhile(t *testing.T) {
+func TestSuccessorTakesOverRestoredCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 3)
 		for _, m := range alpha.Members[1:] {
@@ -56,7 +56,7 @@ func TestASuccessorServesAClusterThatWasRestoredMeanwhile(t *testing.T) {
 
 // The members that the new target leads to first deliver nothing. The old runtime serves until a probe has shown that the new one misses
 // nothing.
-func TestASuccessorOnAStaleMemberDoesNotServe(t *testing.T) {
+func TestStaleSuccessorDoesNotTakeOver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 3)
 		target := fakeTarget(alpha, "alpha")

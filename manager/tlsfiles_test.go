@@ -89,7 +89,7 @@ func write(t *testing.T, file string, data []byte) {
 	require.NoError(t, os.WriteFile(file, data, 0o600))
 }
 
-func TestACertificateThatRotatesIsUsedByTheNextConnection(t *testing.T) {
+func TestNextConnectionUsesRotatedCertificate(t *testing.T) {
 	slow.Test(t)
 	one, two := newAuthority(t, "one"), newAuthority(t, "two")
 	files := tlsFilesIn(t.TempDir())
@@ -142,7 +142,7 @@ func TestACertificateThatRotatesIsUsedByTheNextConnection(t *testing.T) {
 	require.NoError(t, err, "it must be the same runtime")
 }
 
-func TestTheSharedHTTPClientUsesTheFilesOfTheMoment(t *testing.T) {
+func TestHTTPClientReloadsTLSFiles(t *testing.T) {
 	one, two := newAuthority(t, "one"), newAuthority(t, "two")
 	var current atomic.Pointer[tls.Config]
 	serve := func(a *authority) {
@@ -212,7 +212,7 @@ func TestTheSharedHTTPClientUsesTheFilesOfTheMoment(t *testing.T) {
 	require.Equal(t, "third", got)
 }
 
-func TestACertificateForAnotherNameIsAcceptedOnlyIfAskedForAndFromTheRoots(t *testing.T) {
+func TestAnyNameSkipsOnlyHostnameCheck(t *testing.T) {
 	one, two := newAuthority(t, "one"), newAuthority(t, "two")
 	certificate, key := one.issue(t, "web")
 	pair, err := tls.X509KeyPair(certificate, key)
@@ -256,7 +256,7 @@ func TestACertificateForAnotherNameIsAcceptedOnlyIfAskedForAndFromTheRoots(t *te
 	}
 }
 
-func TestUnusableTLSFilesAreNamed(t *testing.T) {
+func TestTLSFilesErrorNamesFile(t *testing.T) {
 	files := tlsFilesIn(t.TempDir())
 	one := newAuthority(t, "one")
 	c := handle(t, manager.Target{Cluster: "alpha", TLSFiles: files})

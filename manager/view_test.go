@@ -17,7 +17,7 @@ func viewAt(clusterID uint64, endpoint string, a, b int64) View {
 	return v.with("/b", guard.Snapshot{Revision: b, Healthy: endpoint != "", Endpoint: endpoint, ClusterID: clusterID})
 }
 
-func TestASuccessorReplacesOnlyWhatItHasCaughtUpWith(t *testing.T) {
+func TestMayReplaceRequiresCaughtUpView(t *testing.T) {
 	old := viewAt(1, "", 10, 20)
 	may := func(v View) bool {
 		may, restored := v.mayReplace(old, nil)
@@ -41,7 +41,7 @@ func TestASuccessorReplacesOnlyWhatItHasCaughtUpWith(t *testing.T) {
 }
 
 // A linearizable read never shows a revision older than one that was seen before the read began, unless the cluster was restored.
-func TestASuccessorFindsThatItsClusterWasRestored(t *testing.T) {
+func TestMayReplaceDetectsRestore(t *testing.T) {
 	rose := map[string]time.Time{"/a": time.Unix(5, 0), "/b": time.Unix(6, 0)}
 	at := func(revision, proven int64, values map[string]guard.Value) View {
 		v := viewAt(1, "m", 30, 30)
@@ -77,7 +77,7 @@ func TestASuccessorFindsThatItsClusterWasRestored(t *testing.T) {
 	require.False(t, restored)
 }
 
-func TestAViewIsWhatAllItsWatchesKnow(t *testing.T) {
+func TestViewCombinesWatchSnapshots(t *testing.T) {
 	v := newView([]string{"/a", "/b"}, 1)
 	require.ErrorIs(t, v.Err, ErrPending)
 	v = v.with("/a", guard.Snapshot{Revision: 5, Healthy: true, Proven: time.Unix(2, 0)})

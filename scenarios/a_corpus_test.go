@@ -20,7 +20,7 @@ import (
 // corpus is the directory of schedules that once failed; see its README.
 const corpus = "corpus"
 
-func TestWhatFailedOnceDoesNotFailAgain(t *testing.T) {
+func TestCorpusSchedulesPass(t *testing.T) {
 	slow.Test(t)
 	schedule.Corpus(t, os.DirFS(corpus), func(t *testing.T, s schedule.Schedule) {
 		r := harness.Run(t, virtual.New(t, s.Run.Seed), s.Scenario(corpus), corpusCandidate(t, s),
@@ -29,7 +29,7 @@ func TestWhatFailedOnceDoesNotFailAgain(t *testing.T) {
 	})
 }
 
-func TestWhatIsCaughtIsCaughtAgain(t *testing.T) {
+func TestCorpusCatchesFlawedManagers(t *testing.T) {
 	slow.Test(t)
 	schedule.Corpus(t, os.DirFS(filepath.Join(corpus, "caught")), func(t *testing.T, s schedule.Schedule) {
 		require.NotEmpty(t, s.Run.Fails, "a caught schedule says which oracle fails")
@@ -53,7 +53,7 @@ func corpusCandidate(t *testing.T, s schedule.Schedule) harness.Candidate {
 	return all[i]
 }
 
-func TestTheCorpusIsRunFirst(t *testing.T) {
+func TestCorpusRunsFirst(t *testing.T) {
 	files, err := filepath.Glob("*_test.go")
 	require.NoError(t, err)
 	require.Equal(t, "a_corpus_test.go", files[0])

@@ -13,7 +13,7 @@ import (
 
 // A manager that is closed while no member answers leaves its lease to expire. A leader elected afterwards extends the lease to its TTL
 // plus an election timeout.
-func TestALeaseThatAnElectionProlongsIsNoLeak(t *testing.T) {
+func TestLeaseExtendedByElectionIsNotLeak(t *testing.T) {
 	slow.Test(t)
 	s := harness.Scenario{
 		Name: "closed-before-an-election", Clusters: []harness.Spec{{Name: "alpha", Members: 3}},

@@ -44,7 +44,7 @@ func failover(c bench.Case, manager string, seed uint64) (m bench.Measurement) {
 	return m
 }
 
-func TestTheFailoverBenchmarkMeasuresItsCases(t *testing.T) {
+func TestFailoverBenchmarkMeasuresEveryCase(t *testing.T) {
 	slow.Test(t)
 	for _, c := range bench.Cases() {
 		m := failover(c, "reference", 1)

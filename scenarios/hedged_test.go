@@ -16,7 +16,7 @@ import (
 )
 
 // With two streams on two members, views stay as fresh as without a fault, whichever member has the fault.
-func TestAHedgedViewStaysCalmWhicheverMemberIsHit(t *testing.T) {
+func TestHedgedViewStaysFreshUnderFaults(t *testing.T) {
 	slow.Test(t)
 	for text, on := range map[string]string{
 		"HangDisk(alpha/leader)":  harness.RoleLeader,

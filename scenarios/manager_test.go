@@ -136,7 +136,7 @@ func (s *connStats) HandleConn(_ context.Context, event stats.ConnStats) {
 
 // etcd answers pings on a connection without a stream with a GOAWAY, too_many_pings, and the connection ends. Probes are so rare here
 // that two of three connections have nothing to do for minutes.
-func TestAnIdleHourEndsNoConnectionAndAFrozenMemberIsNoticedAfterwards(t *testing.T) {
+func TestIdleConnectionsSurviveAndDetectFreeze(t *testing.T) {
 	slow.Test(t)
 	withCluster(t, func(c *testCluster) {
 		var seen connStats
@@ -165,7 +165,7 @@ func TestAnIdleHourEndsNoConnectionAndAFrozenMemberIsNoticedAfterwards(t *testin
 
 // Closing the manager or removing a cluster while a member hangs must finish within the harness's bound, and leak nothing. The test uses
 // the catalogue's timing, where the whole budget is one request timeout.
-func TestAManagerLeavesNothingWhileAMemberHangs(t *testing.T) {
+func TestManagerCleansUpWhileMemberHangs(t *testing.T) {
 	slow.Test(t)
 	for _, fault := range []struct {
 		name   string

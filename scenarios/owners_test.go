@@ -15,7 +15,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/virtual"
 )
 
-func TestTheRightOwnerPassesByTheWallClock(t *testing.T) {
+func TestCorrectOwnerPassesInRealTime(t *testing.T) {
 	if testing.Short() {
 		t.Skip("-short runs only what is in virtual time")
 	}
@@ -37,7 +37,7 @@ func requireClaims(t *testing.T, r *harness.Result) {
 	}
 }
 
-func TestScenariosOfOwnersAreNotAskedOfOthersAndSayWhy(t *testing.T) {
+func TestOwnerScenariosSkipNonOwners(t *testing.T) {
 	mirror := flawed.Sound()
 	mirror.Workloads = append(mirror.Workloads, lock.Workload())
 	for workload, why := range map[string]string{

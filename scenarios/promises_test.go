@@ -18,7 +18,7 @@ import (
 )
 
 // A bug in etcd or a link is not the manager's fault: the run is not judged, and the cause says what was wrong and where.
-func TestABrokenPromiseOfAWatchIsNotTheManagersFault(t *testing.T) {
+func TestBrokenWatchGuaranteeIsNotJudged(t *testing.T) {
 	slow.Test(t)
 	for _, test := range []struct {
 		name  string

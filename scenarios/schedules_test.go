@@ -15,7 +15,7 @@ import (
 )
 
 // A soak runs thousands. These few show that random schedules can run, apart from occasional steps that are impossible when they are due.
-func TestTheReferencePassesSomeDrawnSchedules(t *testing.T) {
+func TestReferencePassesRandomSchedules(t *testing.T) {
 	slow.Test(t)
 	steps, leftOut := 0, 0
 	for seed := uint64(1); seed <= 6; seed++ {
@@ -30,7 +30,7 @@ func TestTheReferencePassesSomeDrawnSchedules(t *testing.T) {
 	require.Less(t, 10*leftOut, steps)
 }
 
-func TestARivalComesAndGoesAndTheManagerIsClosedDuringAFault(t *testing.T) {
+func TestScheduleRunsRivalAndCloseSteps(t *testing.T) {
 	s, err := schedule.Parse("5s for 20s Rival(); 30s for 10s HangDisk(alpha/leader); 35s Close()")
 	require.NoError(t, err)
 	r := harness.Run(t, virtual.New(t, 1), s.Scenario("closed"), scenarios.Reference(), harness.Options{Seed: 1})

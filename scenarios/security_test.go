@@ -18,7 +18,7 @@ import (
 )
 
 // The part of the manager that has the old certificates loses its connections before it has revoked its lease, and cannot connect again.
-func TestALeaseThatOldCertificatesCannotRevokeMayExpire(t *testing.T) {
+func TestLeaseMayExpireAfterCertificateRotation(t *testing.T) {
 	s := harness.Scenario{
 		Name: "a-test", Clusters: []harness.Spec{{Name: "alpha", Members: 3, TLS: true}},
 		Body: func(w *harness.World) {
@@ -64,7 +64,7 @@ func (m oneLogin) Apply(ctx context.Context, targets []harness.Target) error {
 	}))
 }
 
-func TestAManagerThatLogsInOnlyOnceIsCaught(t *testing.T) {
+func TestManagerWithoutLoginRetryFails(t *testing.T) {
 	c := flawed.Sound()
 	sound := c.New
 	c.New = func(s harness.Setup) (harness.Manager, error) {

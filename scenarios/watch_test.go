@@ -12,7 +12,7 @@ import (
 	"github.com/stormwatch/stormwatch/scenarios"
 )
 
-func TestWhereNothingComesBackNothingIsAskedOfAManagerThatWasAway(t *testing.T) {
+func TestRecreateScenarioSkipsWithoutRecreatedKeys(t *testing.T) {
 	staying := services.Workload()
 	programs := staying.Programs
 	staying.Programs = func() []harness.Program { return programs()[:2] }

@@ -35,7 +35,7 @@ tests:
           - exp_labels: {cluster: alpha, job: one, instance: a, program: shop}
 `
 
-func TestTheAlertForAServiceIsRaised(t *testing.T) {
+func TestTheAlertFiresForStaleView(t *testing.T) {
 	if *promtool == "" {
 		t.Skip("needs promtool, which takes minutes to build: make test-alert")
 	}

@@ -95,7 +95,7 @@ func TestImportsPointDownward(t *testing.T) {
 	}
 }
 
-func TestTheSidesImportOnlyWhatTheyMay(t *testing.T) {
+func TestNoForbiddenImports(t *testing.T) {
 	never := map[string]*regexp.Regexp{
 		"harness":       regexp.MustCompile(`^(fakes|scenarios|manager|cmd)\b`),
 		"manager":       regexp.MustCompile(`^(harness|fakes|scenarios|cmd)\b`),
@@ -120,7 +120,7 @@ func TestTheSidesImportOnlyWhatTheyMay(t *testing.T) {
 }
 
 // Every Go file that the page names must exist.
-func TestTheArchitectureNamesFilesThatExist(t *testing.T) {
+func TestArchitecturePageFilesExist(t *testing.T) {
 	named := regexp.MustCompile("`([a-z_/]+\\.go)`").FindAllStringSubmatch(readRepoFile(t, architecturePage), -1)
 	require.NotEmpty(t, named)
 	for _, m := range named {

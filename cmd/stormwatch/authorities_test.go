@@ -10,7 +10,7 @@ import (
 )
 
 // A release image contains only the binary. The test uses Let's Encrypt's CA certificate.
-func TestAProgramWithoutSystemCertificatesTrustsPublicAuthorities(t *testing.T) {
+func TestPublicCAsTrustedWithoutSystemRoots(t *testing.T) {
 	const bare = "STORMWATCH_TEST_WITHOUT_CERTIFICATES"
 	if os.Getenv(bare) == "" { // the certificates of the system are read once in a process
 		self, err := os.Executable()

@@ -45,7 +45,7 @@ func TestMakeBenchIncludesTheFailoverBenchmark(t *testing.T) {
 }
 
 // Each linkname, unexported field and patched file of the runtime must be in the guides to upgrading.
-func TestUpgradeGuidesListEverySeam(t *testing.T) {
+func TestUpgradeGuidesListInternalDependencies(t *testing.T) {
 	guides := captures(t, `(?s)## Moving to the next etcd(.*)## Changing`, readRepoFile(t, "CONTRIBUTING.md"))[0]
 	names := captures(t, `(?m)^//go:linkname \w+ \S+\.(\w+)$`, goSource(t))
 	names = append(names, captures(t, `(?m)^\t\tfile: +"(\S+)",$`, readRepoFile(t, "harness/replay/overlay.go"))...)

@@ -16,7 +16,7 @@ const kubernetesGuide = "docs/kubernetes.md"
 
 var controller = flag.String("controller", "", "the binary of examples/kubernetes/controller; $KUBEBUILDER_ASSETS must have kube-apiserver")
 
-func TestAControllerFailsAsTheGuideShowsAndPassesWithTheFix(t *testing.T) {
+func TestAControllerFailsUntilFixed(t *testing.T) {
 	if *controller == "" {
 		t.Skip("make test-kubernetes builds the controller and an API server")
 	}

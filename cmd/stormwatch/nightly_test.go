@@ -70,7 +70,7 @@ func runNightlyScript(t *testing.T, dir string, environment []string, words ...s
 }
 
 // The summary is always printed, and the exit status is preserved. A single unjudged run does not fail the job.
-func TestANightEndsWithTheStatusThatSaysWhy(t *testing.T) {
+func TestNightlyScriptPreservesExitStatus(t *testing.T) {
 	var w workflow
 	require.NoError(t, yaml.Unmarshal([]byte(readRepoFile(t, ".github/workflows/nightly.yaml")), &w))
 	var c cronJob
@@ -94,7 +94,7 @@ func TestANightEndsWithTheStatusThatSaysWhy(t *testing.T) {
 	}
 }
 
-func TestANightOnGitHubFailsOnlyIfAFailureIsNew(t *testing.T) {
+func TestNightlyWorkflowFailsOnNewFailures(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it runs soaks")
 	}
@@ -127,7 +127,7 @@ func TestANightOnGitHubFailsOnlyIfAFailureIsNew(t *testing.T) {
 	require.Equal(t, 1, run("naive", ""))
 }
 
-func TestEachNightOnKubernetesHasItsOwnSeedsAndAPodThatIsStartedAgainGoesOn(t *testing.T) {
+func TestNightlyCronJobVariesSeedsAndResumes(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it runs soaks")
 	}
@@ -164,7 +164,7 @@ func TestEachNightOnKubernetesHasItsOwnSeedsAndAPodThatIsStartedAgainGoesOn(t *t
 }
 
 // This tests the script and workflows in docs/nightly.md. They use real time, so without -all the commands are only parsed.
-func TestANightOfAProgramIsAsTheDocumentSays(t *testing.T) {
+func TestDocumentedNightlyScriptsWork(t *testing.T) {
 	dir := t.TempDir()
 	t.Chdir(dir)
 	files := map[string]string{}

@@ -20,8 +20,8 @@ var proseFields = []string{"Evidence", "Cause", "Why", "Text", "Word", "What", "
 // matcher matches the functions of strings and the methods of regexp that search a text.
 var matcher = regexp.MustCompile(`^(Contains|Has|Cut|Trim(Pre|Suf)fix|(Last)?Index|Count|Split|Replace|EqualFold|Match|Find)`)
 
-// TestNoCodeSearchesTheHarnessSentences sees only a field that is passed directly. Splitting at punctuation and line breaks is layout.
-func TestNoCodeSearchesTheHarnessSentences(t *testing.T) {
+// TestNoCodeSearchesProseFields sees only a field that is passed directly. Splitting at punctuation and line breaks is layout.
+func TestNoCodeSearchesProseFields(t *testing.T) {
 	files := token.NewFileSet()
 	require.NoError(t, filepath.WalkDir("../../harness", func(path string, _ fs.DirEntry, err error) error {
 		if err != nil || filepath.Ext(path) != ".go" || strings.HasSuffix(path, "_test.go") ||

@@ -27,7 +27,7 @@ const asCommand = "STORMWATCH_TEST_AS_COMMAND"
 
 // A random schedule's timeline must not depend on the binary's path, the working, temporary or home directory, the environment, or the
 // machine's load. make test-replay-soak runs this test.
-func TestADrawnScheduleReplaysInOtherSurroundings(t *testing.T) {
+func TestADrawnScheduleReplaysInAnyEnvironment(t *testing.T) {
 	needReplayBuild(t)
 	m := scenarios.Managers()[0]
 	var workloads []string

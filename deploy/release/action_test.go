@@ -105,7 +105,7 @@ func (j *job) runAction(t *testing.T, at string, with map[string]string) (output
 	return output, nil
 }
 
-func TestTheActionRunsACommandOfTheReleaseThatIsMeant(t *testing.T) {
+func TestActionRunsRequestedRelease(t *testing.T) {
 	slow.Test(t)
 	const words = "\nrun\nhung-leader-disk\n--exec\n./view {alpha}\n"
 	with := func(version string) map[string]string {
@@ -166,7 +166,7 @@ func TestActionArgumentsBehaveAsInAShell(t *testing.T) {
 	}
 }
 
-func TestTheActionInstallsNothingButWhatAReleaseHas(t *testing.T) {
+func TestActionRejectsMissingOrCorruptRelease(t *testing.T) {
 	slow.Test(t)
 	j := newJob(t)
 	output, err := j.runAction(t, "v1.2.3", map[string]string{"command": "run"})
@@ -185,7 +185,7 @@ func TestTheActionInstallsNothingButWhatAReleaseHas(t *testing.T) {
 }
 
 // With uses: ./ the clone is the folder of the action.
-func TestTheActionOfACloneBuildsItsProgram(t *testing.T) {
+func TestActionBuildsFromClone(t *testing.T) {
 	slow.Test(t)
 	j := newJob(t)
 	for name, text := range map[string]string{

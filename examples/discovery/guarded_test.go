@@ -14,7 +14,7 @@ import (
 	"github.com/stormwatch/stormwatch/manager/guard"
 )
 
-func TestNothingIsToldBeforeTheFirstRead(t *testing.T) {
+func TestNoCallbackBeforeFirstRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()

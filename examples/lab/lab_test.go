@@ -17,11 +17,11 @@ import (
 	"github.com/stormwatch/stormwatch/scenarios"
 )
 
-func TestAClientInPython(t *testing.T) { try(t, embedded.Engine{}, "python3", "python/client.py") }
+func TestPythonClient(t *testing.T) { try(t, embedded.Engine{}, "python3", "python/client.py") }
 
-func TestAClientInNode(t *testing.T) { try(t, embedded.Engine{}, "node", "node/client.mjs") }
+func TestNodeClient(t *testing.T) { try(t, embedded.Engine{}, "node", "node/client.mjs") }
 
-func TestAClientInPythonOnAnOldEtcd(t *testing.T) {
+func TestPythonClientOnOldEtcd(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("the engine process needs Linux")
 	}

@@ -20,19 +20,19 @@ func configuration(t *testing.T, text string) string {
 // If no clusters are configured, TiProxy defaults to one on this machine.
 const noClusters = "proxy.pd-addrs = ''"
 
-func TestAnUnknownClusterIsNamedWithThoseThatThereAre(t *testing.T) {
+func TestUnknownClusterErrorListsKnownClusters(t *testing.T) {
 	file := configuration(t, "[[proxy.backend-clusters]]\nname = \"alpha\"\npd-addrs = \"127.0.0.1:1\"\n")
 	err := run(t.Context(), file, "10.0.0.8:6000", []string{"connect", "beta/10.0.1.1:4000"}, &bytes.Buffer{})
 	require.ErrorContains(t, err, "beta")
 	require.ErrorContains(t, err, "there are [alpha]")
 }
 
-func TestWithoutClustersAConnectionUsesTheResolverOfTheProcess(t *testing.T) {
+func TestConnectWithoutClustersUsesDefaultDialer(t *testing.T) {
 	err := run(t.Context(), configuration(t, noClusters), "10.0.0.8:6000", []string{"connect", "/127.0.0.1:1"}, &bytes.Buffer{})
 	require.ErrorContains(t, err, "refused")
 }
 
-func TestADrainedProxyHasNoKeysOfItsOwn(t *testing.T) {
+func TestDrainedProxyHasNoRegisteredKeys(t *testing.T) {
 	file := configuration(t, "[[proxy.backend-clusters]]\nname = \"alpha\"\npd-addrs = \"127.0.0.1:1\"\n")
 	ctx, cancel := context.WithCancel(t.Context())
 	out := &cancelling{cancel: cancel}
@@ -51,7 +51,7 @@ func (c *cancelling) Write(b []byte) (int, error) {
 	return c.Buffer.Write(b)
 }
 
-func TestMetricsOfNoClusterAreNone(t *testing.T) {
+func TestMetricsEmptyWithoutClusters(t *testing.T) {
 	var out bytes.Buffer
 	require.NoError(t, run(t.Context(), configuration(t, noClusters), "10.0.0.8:6000", []string{"metrics", "up"}, &out))
 	require.Empty(t, out.String())

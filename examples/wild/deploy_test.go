@@ -16,7 +16,7 @@ import (
 )
 
 // The manifest of the nightly soak has only fields that Kubernetes knows. The test is here since this module has Kubernetes' types.
-func TestTheSoakJobIsOneThatKubernetesKnows(t *testing.T) {
+func TestSoakJobManifestIsValid(t *testing.T) {
 	text, err := os.ReadFile("../../deploy/soak-job.yaml")
 	require.NoError(t, err)
 	documents := yaml.NewYAMLReader(bufio.NewReader(bytes.NewReader(text)))

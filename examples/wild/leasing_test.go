@@ -11,7 +11,7 @@ import (
 )
 
 // While the leader hangs, the reader loses its session, and the next one reacquires the keys.
-func TestLeasingKeepsTheWatchesOfALeaseThatIsOver(t *testing.T) {
+func TestLeasingLeaksWatchesOfExpiredLease(t *testing.T) {
 	var out bytes.Buffer
 	for seed := range 20 { // a third of them show it
 		args := []string{"try", "3s for 2m HangDisk(alpha/leader)", "--manager", "leasing", "--seed", strconv.Itoa(seed)}

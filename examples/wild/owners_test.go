@@ -10,7 +10,7 @@ import (
 )
 
 // The session checks for expiry once a second, and counts from the arrival of the last response.
-func TestTwoOwnALockOfConcurrencyAtOnce(t *testing.T) {
+func TestConcurrencyLockAllowsTwoOwners(t *testing.T) {
 	for scenario, long := range map[string]string{"owner-blackholed": `([1-4]?\d\d|500)ms`, "owner-frozen": `1(\.[0-4]\d*|\.5)?s`} {
 		var out bytes.Buffer
 		cli.Execute(t.Context(), catalogue(), []string{"run", scenario, "--manager", "concurrency-owners"}, &out, &out)

@@ -15,7 +15,7 @@ import (
 
 // Without a quorum each watch fails at once. The watch cache opens the next one without a pause: thousands in the few seconds of this
 // scenario. With a pause of a second between two attempts there would be about ten.
-func TestTheWatchCacheOpensWatchesWithoutAPauseWhileNobodyLeads(t *testing.T) {
+func TestWatchCacheRetriesWithoutBackoff(t *testing.T) {
 	if testing.Short() {
 		t.Skip("-short leaves out what takes seconds of real time")
 	}

@@ -96,7 +96,7 @@ func names(scenarios []harness.Scenario) []string {
 const notJudged = "not judged"
 
 // The track record says exactly which checks each library fails: its rows are compared with a run of all scenarios.
-func TestTheTrackRecordSaysWhatEachLibraryFails(t *testing.T) {
+func TestTrackRecordMatchesLibraryFailures(t *testing.T) {
 	if testing.Short() {
 		t.Skip("-short leaves out what takes minutes")
 	}
@@ -142,7 +142,7 @@ func expected(t *testing.T, rows []finding, scenario string) (must, may []string
 }
 
 // The reference manager passes where the libraries fail, including this module's own scenarios.
-func TestTheReferenceManagerPasses(t *testing.T) {
+func TestReferenceManagerPasses(t *testing.T) {
 	for scenario, fails := range run(t, append([]string{"run", "--manager", "reference"}, names(ours())...)...) {
 		require.Empty(t, fails, scenario)
 	}

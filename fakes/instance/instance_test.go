@@ -43,7 +43,7 @@ func instanceCommits(r *record.Record) []record.Commit {
 	return slices.DeleteFunc(slices.Clone(r.Commits), func(c record.Commit) bool { return c.Subject.Kind == tidb.Checkpoint })
 }
 
-func TestEachKindIsWrittenAsOftenAsItsWorkloadSays(t *testing.T) {
+func TestWriteIntervalMatchesWorkloadKind(t *testing.T) {
 	slow.Test(t)
 	forEachWorkload(t, func(t *testing.T, w *harness.Workload) {
 		rec := runWorkload(t, w.Name, func(w *harness.World) { w.Pass(3 * time.Minute) })
@@ -80,7 +80,7 @@ func TestInstancesComeAndGo(t *testing.T) {
 }
 
 // Leases expire silently, so the ledger records the subject's end without a revision, followed by its new start.
-func TestALostLeaseIsANewStart(t *testing.T) {
+func TestInstanceRestartsAfterLostLease(t *testing.T) {
 	slow.Test(t)
 	forEachWorkload(t, func(t *testing.T, w *harness.Workload) {
 		var lost time.Duration
@@ -124,7 +124,7 @@ func revokeAll(t *testing.T, w *harness.World) {
 
 // A restore brings back an absent instance, under a lease that is no longer renewed. The instance does not return while the load is paused,
 // so the ledger must detect the expiry.
-func TestAnInstanceThatABackupBroughtBackExpires(t *testing.T) {
+func TestRestoredInstanceExpires(t *testing.T) {
 	slow.Test(t)
 	forEachWorkload(t, func(t *testing.T, workload *harness.Workload) {
 		const step = time.Second

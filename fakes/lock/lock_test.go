@@ -10,7 +10,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 )
 
-func TestEachKeyBelowThePrefixIsAJob(t *testing.T) {
+func TestKeysUnderPrefixAreJobs(t *testing.T) {
 	require.Equal(t,
 		harness.Facts{{Kind: lock.Job, Name: "import"}: "worker-1 since 1795000001"},
 		lock.Workload().Facts(map[string]string{
@@ -21,7 +21,7 @@ func TestEachKeyBelowThePrefixIsAJob(t *testing.T) {
 		}))
 }
 
-func TestWhatManagersOwnIsNoFact(t *testing.T) {
+func TestLockKeysAreNotFacts(t *testing.T) {
 	w := lock.Workload()
 	require.NotEmpty(t, w.Things)
 	for _, thing := range w.Things {

@@ -9,7 +9,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 )
 
-func TestEachKeyBelowThePrefixIsAnInstance(t *testing.T) {
+func TestKeysUnderPrefixAreInstances(t *testing.T) {
 	require.Equal(t,
 		harness.Facts{
 			{Kind: services.Instance, Name: "orders/1"}:  "10.0.1.1:8080 since 1795000001",

@@ -16,7 +16,7 @@ import (
 )
 
 // A manager that considers a server alive because of its info key must be wrong once in each run.
-func TestAServerThatCrashesLeavesItsInfo(t *testing.T) {
+func TestCrashedServerLeavesInfoKey(t *testing.T) {
 	slow.Test(t)
 	const server = tidb.TopologyPrefix + "10.0.0.3:4000/"
 	alone, both := 0, 0

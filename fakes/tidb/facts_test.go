@@ -9,7 +9,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 )
 
-func TestFactsFollowFromKeys(t *testing.T) {
+func TestFactsDecodesKeys(t *testing.T) {
 	const task, server = "/tidb/br-stream/checkpoint/backup/", "/topology/tidb/10.0.0.1:4000/"
 	checkpoint := string([]byte{0, 0, 0, 0, 0, 0, 1, 2})
 	info := `{"version":"8.5.0","start_timestamp":1795000001}`

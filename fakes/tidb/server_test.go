@@ -9,7 +9,7 @@ import (
 )
 
 // Some managers show each event of a transaction. They must never see a server as it was before it crashed.
-func TestAServerThatComesBackIsNeverAliveWithItsOldInfo(t *testing.T) {
+func TestRestartedServerNeverShowsOldInfo(t *testing.T) {
 	server := harness.Subject{Kind: Backend, Name: "10.0.0.1:4000"}
 	info, _ := serverKeys(server.Name)
 	left := map[string]string{info: infoJSON(server.Name, 1)}

@@ -11,7 +11,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/bound"
 )
 
-func TestAViewThatNeverCameBackIsSlowerThanAllOthers(t *testing.T) {
+func TestSummarySortsUnrecoveredViewsLast(t *testing.T) {
 	limit := 10 * time.Second
 	s := Series{Measured: []Measurement{
 		{Took: 2 * time.Second, Bound: limit, Stale: time.Second},
@@ -31,7 +31,7 @@ func TestAViewThatNeverCameBackIsSlowerThanAllOthers(t *testing.T) {
 	require.False(t, ok)
 }
 
-func TestASettingThatAManagerWouldIgnoreIsRefused(t *testing.T) {
+func TestCheckRejectsIgnoredSetting(t *testing.T) {
 	probe := Setting{"probe", 2 * time.Second}
 	require.NoError(t, probe.Check(bound.Production(), harness.Candidate{Name: "suggested"}))
 	deaf := harness.Candidate{Name: "deaf", Timing: func(bound.Manager) bound.Manager { return bound.Manager{} }}

@@ -83,7 +83,7 @@ func TestBoundsGrowWithEveryInterval(t *testing.T) {
 	}
 }
 
-func TestBoundsFollowWhatTheyAreMadeOfAndNothingElse(t *testing.T) {
+func TestBoundsDependOnlyOnTheirTerms(t *testing.T) {
 	attach := []string{"RequestTimeout", "BackoffCap", "Slack"}
 	election := []string{"Election", "Heartbeat", "Slack"}
 	calm := []string{"Heartbeat", "Poll", "Observe", "Slack"}
@@ -154,7 +154,7 @@ func TestBoundsAreOrdered(t *testing.T) {
 	}
 }
 
-func TestASilentMemberIsNoticedByTheFasterOfProbeAndIdleTimeout(t *testing.T) {
+func TestSilentNoticeUsesFasterDetector(t *testing.T) {
 	probe := Bounds{Production()}
 	require.Equal(t, probe.ProbeNotice(), probe.silentNotice())
 	timing := Production()
@@ -167,7 +167,7 @@ func TestASilentMemberIsNoticedByTheFasterOfProbeAndIdleTimeout(t *testing.T) {
 	require.Equal(t, probe.ProbeNotice(), Bounds{timing}.silentNotice())
 }
 
-func TestAManagerWithoutAProbeIsGivenWhatItHas(t *testing.T) {
+func TestNoticeBoundsWithoutProbe(t *testing.T) {
 	reference := Bounds{Production()}
 	idleOnly := Bounds{timings()["no probe"]}
 	require.Equal(t, idleOnly.idleNotice(), idleOnly.silentNotice())
@@ -185,7 +185,7 @@ func TestAManagerWithoutAProbeIsGivenWhatItHas(t *testing.T) {
 	require.Equal(t, reference.ProbeNotice(), blind.silentNotice())
 }
 
-func TestAPromiseReplacesWhatFollowsFromTheIntervals(t *testing.T) {
+func TestWithinOverridesDerivedBounds(t *testing.T) {
 	for name, timing := range timings() {
 		b := Bounds{timing}
 		require.Equal(t, b.Attach(), b.Regain(3)-b.Regain(2), "%s: an attempt for each member that is silent", name)

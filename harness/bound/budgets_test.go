@@ -54,7 +54,7 @@ func TestBudgetsFollowFromTheTiming(t *testing.T) {
 	require.Equal(t, 2*3*61, b.Requests(true), "at each poll")
 }
 
-func TestTheMachineMayDelayWhatWasDue(t *testing.T) {
+func TestBudgetsIncludeSlack(t *testing.T) {
 	b := Bounds{Timing: Compressed()}
 	require.Equal(t, time.Second, b.Window(), "no less than the seconds that are counted")
 	require.Equal(t, 1+6, b.runsPerWindow(250*time.Millisecond))
@@ -62,7 +62,7 @@ func TestTheMachineMayDelayWhatWasDue(t *testing.T) {
 	require.Equal(t, 3*time.Second, Bounds{Timing: Timing{Manager: Manager{BackoffCap: 2001 * time.Millisecond}}}.Window(), "whole seconds")
 }
 
-func TestADeadConnectionIsGivenUpByKeepalive(t *testing.T) {
+func TestDeadConnectionFollowsKeepalive(t *testing.T) {
 	b := Bounds{Timing: Production()}
 	require.Equal(t, 13*time.Second, b.DeadConnection())
 	require.Equal(t, b.SilentLeader(), b.CutOff(), "keepalive is faster than a probe")
@@ -75,7 +75,7 @@ func TestADeadConnectionIsGivenUpByKeepalive(t *testing.T) {
 	require.Equal(t, 13*time.Second+slow.Slack, Bounds{Timing: slow}.DeadConnection())
 }
 
-func TestAnOwnerIsToldAndReplaced(t *testing.T) {
+func TestLeaseLossAndTakeoverBounds(t *testing.T) {
 	b := Bounds{Timing: Production()}
 	require.Equal(t, b.Timing.Refresh+b.Attach()+b.Calm(), b.Told(), "the refresh is rarer than a third of the TTL")
 	b.Timing.Refresh = time.Second

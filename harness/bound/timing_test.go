@@ -7,14 +7,14 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestTheTimingsOfTheEnginesWork(t *testing.T) {
+func TestEngineTimingsAreValid(t *testing.T) {
 	for name, timing := range timings() {
 		require.NoError(t, timing.Check(), name)
 	}
 	require.Zero(t, Production().Slack, "virtual time has no slack to give")
 }
 
-func TestCheckSaysWhatCannotWork(t *testing.T) {
+func TestTimingCheckErrors(t *testing.T) {
 	for want, change := range map[string]func(*Timing){
 		"timing: election timeout 400ms is under five heartbeats of 100ms, which etcd refuses": func(t *Timing) {
 			t.Election = 400 * time.Millisecond
@@ -44,7 +44,7 @@ func TestCheckSaysWhatCannotWork(t *testing.T) {
 	}
 }
 
-func TestCheckRefusesANegativeInterval(t *testing.T) {
+func TestCheckRejectsNegativeIntervals(t *testing.T) {
 	timing := Production()
 	for name, d := range intervals(&timing) {
 		if name == "Unaided" {
@@ -57,7 +57,7 @@ func TestCheckRefusesANegativeInterval(t *testing.T) {
 	}
 }
 
-func TestCheckWantsWhatEveryWorldNeedsAndOfAManagerOnlyWhatItHas(t *testing.T) {
+func TestCheckRequiresOnlyMandatoryIntervals(t *testing.T) {
 	needed := map[string]bool{
 		"Heartbeat": true, "Election": true, "Load": true, "Observe": true, "RequestTimeout": true, "BackoffCap": true,
 		"ProbeTimeout": true, "Refresh": true, // needed with a probe and with a lease
@@ -77,7 +77,7 @@ func TestCheckWantsWhatEveryWorldNeedsAndOfAManagerOnlyWhatItHas(t *testing.T) {
 	require.NoError(t, timing.Check(), "no probe, no lease")
 }
 
-func TestWithTakesTheManagersFiguresAndTheEnginesWhereEveryManagerHasSome(t *testing.T) {
+func TestWithFillsInEngineDefaults(t *testing.T) {
 	own := Manager{ProbeInterval: time.Minute, IdleTimeout: time.Hour}
 	got := Production().With(own)
 	require.Equal(t, time.Minute, got.ProbeInterval)

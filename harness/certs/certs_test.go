@@ -53,7 +53,7 @@ func connect(t *testing.T, server, client *tls.Config, to string) error {
 	return err
 }
 
-func TestClientsReachMembersUnderTheNamesOfBothEngines(t *testing.T) {
+func TestMemberCertificateCoversHostAndLoopback(t *testing.T) {
 	c, err := New(t.TempDir(), "alpha")
 	require.NoError(t, err)
 	member := serverConfig(t, c.Files())
@@ -62,7 +62,7 @@ func TestClientsReachMembersUnderTheNamesOfBothEngines(t *testing.T) {
 	require.ErrorContains(t, connect(t, member, c.Client(), "m1.beta"), "valid for *.alpha, not m1.beta")
 }
 
-func TestMembersRefuseClientsWithoutACertificateOfTheirOwnCluster(t *testing.T) {
+func TestMembersRejectForeignClientCertificates(t *testing.T) {
 	alpha, err := New(t.TempDir(), "alpha")
 	require.NoError(t, err)
 	beta, err := New(t.TempDir(), "beta")
@@ -74,7 +74,7 @@ func TestMembersRefuseClientsWithoutACertificateOfTheirOwnCluster(t *testing.T) 
 	require.Error(t, connect(t, serverConfig(t, alpha.Files()), stranger, "m1.alpha"))
 }
 
-func TestAClientOfTheOldAuthorityConnectsNoMore(t *testing.T) {
+func TestRotateInvalidatesOldClientConfig(t *testing.T) {
 	c, err := New(t.TempDir(), "alpha")
 	require.NoError(t, err)
 	member, before := serverConfig(t, c.Files()), c.Client()
@@ -89,7 +89,7 @@ func TestAClientOfTheOldAuthorityConnectsNoMore(t *testing.T) {
 	require.ErrorContains(t, connect(t, member, before, "m1.alpha"), "certificate signed by unknown authority")
 }
 
-func TestAnExpiredCertificateIsRefusedUntilItIsRenewed(t *testing.T) {
+func TestExpiredCertificateFailsUntilRenewed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { // by the clock of the bubble, which begins in the year 2000
 		c, err := New(t.TempDir(), "alpha")
 		require.NoError(t, err)
@@ -105,7 +105,7 @@ func TestAnExpiredCertificateIsRefusedUntilItIsRenewed(t *testing.T) {
 	})
 }
 
-func TestCertificatesFollowFromNameAndTime(t *testing.T) {
+func TestCertificatesAreDeterministic(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		one, err := New(t.TempDir(), "alpha")
 		require.NoError(t, err)

@@ -9,7 +9,7 @@ import (
 )
 
 // The words that program returns start the same program when they are typed where they were printed.
-func TestAProgramIsNamedAsItCanBeStartedAgain(t *testing.T) {
+func TestSelfCommandMatchesInvocation(t *testing.T) {
 	dir := t.TempDir()
 	file := func(path ...string) string {
 		name := filepath.Join(append([]string{dir}, path...)...)

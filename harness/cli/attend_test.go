@@ -20,7 +20,7 @@ import (
 )
 
 // Nothing can listen on port 0, so a flag that is accepted by mistake does no harm.
-func TestWhatAttendCannotDoIsSaidBeforeItConnects(t *testing.T) {
+func TestAttendUsageErrors(t *testing.T) {
 	missing, empty := filepath.Join(t.TempDir(), "missing"), filepath.Join(t.TempDir(), "empty")
 	require.NoError(t, os.WriteFile(empty, nil, 0o600))
 	for _, test := range []struct {
@@ -81,7 +81,7 @@ func serveKeys(t *testing.T, client *clientv3.Client, prefix string) (view strin
 	return service.URL
 }
 
-func TestAnAttendanceSaysWhatWasTriedAndIsNotJudgedIfNobodyWrites(t *testing.T) {
+func TestAttendJudgesOnlyWithWrites(t *testing.T) {
 	slow.Test(t)
 	ctx, end := context.WithCancel(t.Context())
 	defer end()
@@ -112,7 +112,7 @@ func TestAnAttendanceSaysWhatWasTriedAndIsNotJudgedIfNobodyWrites(t *testing.T) 
 	<-s.done
 }
 
-func TestEachFailureIsSaidOnceWithTheNameOfItsProgram(t *testing.T) {
+func TestAttendReportsEachFailureOnce(t *testing.T) {
 	p := attendResults{flags: &attendFlags{views: []string{"http://one/view", "http://two/view"}}, reportedUntil: map[string]time.Time{}}
 	began, second := time.Date(2026, 12, 22, 3, 0, 0, 0, time.UTC), time.Second
 	old := func(program string, at time.Duration, wrong ...record.Wrong) record.Verdict {
@@ -132,7 +132,7 @@ func TestEachFailureIsSaidOnceWithTheNameOfItsProgram(t *testing.T) {
 	require.Empty(t, p.flags.programPrefix(&record.Verdict{Oracle: "one owner", Outcome: record.Failed}), "both own it")
 }
 
-func TestFlagsThatAreHardlyMeantAreNamed(t *testing.T) {
+func TestAttendWarnsAboutSuspiciousFlags(t *testing.T) {
 	for want, a := range map[string]attendFlags{
 		"":                   {watches: []string{"/a/"}, write: "/a/probe={n}", within: 2 * time.Second},
 		"2s is safe":         {within: time.Second},
@@ -145,7 +145,7 @@ func TestFlagsThatAreHardlyMeantAreNamed(t *testing.T) {
 	}
 }
 
-func TestAQuietHourSaysNothingAboutTheOthers(t *testing.T) {
+func TestQuietHourDoesNotAffectOutcome(t *testing.T) {
 	quiet := &harness.Result{Outcome: record.NotJudged, Verdicts: []record.Verdict{{Oracle: "load", Outcome: record.NotJudged}}}
 	broken := &harness.Result{Outcome: record.NotJudged, Cause: "the disk is full"}
 	passed, failed := &harness.Result{Outcome: record.Passed}, &harness.Result{Outcome: record.Failed}
@@ -163,7 +163,7 @@ func TestAQuietHourSaysNothingAboutTheOthers(t *testing.T) {
 }
 
 // A file that is moved or copied with its time may be older than the one that it replaces.
-func TestNewCredentialsAreNoticedHoweverOldTheirFileIs(t *testing.T) {
+func TestCredentialsReloadFromOlderFile(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "password")
 	c := credentials{endpoints: []string{"http://localhost:0", "https://localhost:0"}, user: "reader", passwordFile: file}
 	for i, password := range []string{"one", "two", "three"} {

@@ -58,7 +58,7 @@ func TestBenchMeasuresInRealTime(t *testing.T) {
 	require.Contains(t, c.stderr, "[1/1] leader-killed with the polling manager on embedded: 2 runs, ")
 }
 
-func TestBenchTellsWhatCouldNotBeMeasured(t *testing.T) {
+func TestBenchReportsUnmeasuredRuns(t *testing.T) {
 	slow.Test(t)
 	c := call(t.Context(), "bench", "--runs", "2", "--case", "leader-killed", "--manager", "dying,polling")
 	require.Equal(t, exitNotJudged, c.code)
@@ -70,7 +70,7 @@ func TestBenchTellsWhatCouldNotBeMeasured(t *testing.T) {
 		c.stderr)
 }
 
-func TestBenchSweepsAnIntervalAndDrawsIt(t *testing.T) {
+func TestBenchSweepsAndPlotsInterval(t *testing.T) {
 	slow.Test(t)
 	dir := t.TempDir()
 	plot, results := filepath.Join(dir, "sweep.svg"), filepath.Join(dir, "sweep.jsonl")

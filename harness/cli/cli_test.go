@@ -34,7 +34,7 @@ func TestListNamesEverything(t *testing.T) {
 	}
 }
 
-func TestWrongUseIsExplained(t *testing.T) {
+func TestUsageErrors(t *testing.T) {
 	slow.Test(t)
 	dir := t.TempDir()
 	existing := filepath.Join(dir, "results.json")
@@ -155,7 +155,7 @@ func TestWrongUseIsExplained(t *testing.T) {
 	require.Equal(t, "precious", string(kept), "a call that could not run wrote over a file")
 }
 
-func TestACatalogueOfWhichNoCommandCanBeMadeIsRefused(t *testing.T) {
+func TestInvalidCatalogueIsRejected(t *testing.T) {
 	m := catalogue().Candidates[0]
 	idle := m
 	idle.Name, idle.Workloads = "idle", nil
@@ -181,7 +181,7 @@ func TestACatalogueOfWhichNoCommandCanBeMadeIsRefused(t *testing.T) {
 	}
 }
 
-func TestVersionSaysWhichBuildItIs(t *testing.T) {
+func TestVersionPrintsBuildKind(t *testing.T) {
 	c := call(t.Context(), "version")
 	require.Equal(t, exitPassed, c.code)
 	require.Contains(t, c.stdout, "etcd 3.")
@@ -193,7 +193,7 @@ func TestVersionSaysWhichBuildItIs(t *testing.T) {
 	require.Equal(t, c, call(t.Context(), "--version"))
 }
 
-func TestOverlayWritesWhereItIsTold(t *testing.T) {
+func TestOverlayWritesToGivenDirectory(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "overlay")
 	c := call(t.Context(), "overlay", dir)
 	require.Equal(t, exitPassed, c.code, c.stderr)

@@ -59,7 +59,7 @@ func TestFileErrorsNameTheLine(t *testing.T) {
 	require.Contains(t, call(t.Context(), "run", "--file", "keys.yaml").stderr, "keys.yaml: the key exec is missing")
 }
 
-func TestPathsStartFromTheFile(t *testing.T) {
+func TestPathsAreRelativeToConfigFile(t *testing.T) {
 	chdirWithFiles(t, map[string]string{
 		"app/shop.yaml": "exec: shop {alpha}\nkeys: keys.json\nknown: none.txt",
 		"app/keys.json": `{"/a": "1"}`,
@@ -68,7 +68,7 @@ func TestPathsStartFromTheFile(t *testing.T) {
 	require.Regexp(t, `^using app/shop.yaml\nloaded 1 key.*\n.*--known: open app/none.txt`, r.stderr)
 }
 
-func TestReplayNeedsTheFileNamed(t *testing.T) {
+func TestReplayRequiresExplicitFileFlag(t *testing.T) {
 	chdirWithFiles(t, map[string]string{"stormwatch.yaml": "exec: shop {alpha}\nkeys: none.json"})
 	const saved = "manager --file stormwatch.yaml; until 1s"
 	r := call(t.Context(), "replay", saved)

@@ -14,7 +14,7 @@ import (
 )
 
 // A manager that ends the process of its run has failed, and the evidence says how.
-func TestAManagerThatEndsItsProcessFails(t *testing.T) {
+func TestManagerCrashFailsRun(t *testing.T) {
 	slow.Test(t)
 	for how, evidence := range map[string]string{
 		"panic": `panic: strings: negative Repeat count, in strings\.Repeat \(strings\.go:\d+\) < cli\.newDying \(catalogue_test\.go:\d+\)`,
@@ -43,7 +43,7 @@ func TestAManagerThatEndsItsProcessFails(t *testing.T) {
 	}
 }
 
-func TestAPanicOfTheWorkloadIsNoFailureOfTheManager(t *testing.T) {
+func TestWorkloadPanicIsNotJudged(t *testing.T) {
 	t.Setenv(envCrashMode, "workload")
 	c := call(t.Context(), "run", "calm", "--manager", "dying")
 	require.Equal(t, exitNotJudged, c.code, c.stdout)
@@ -51,7 +51,7 @@ func TestAPanicOfTheWorkloadIsNoFailureOfTheManager(t *testing.T) {
 }
 
 // A replay build has no preemption, so it cannot detect a loop. An idle program simulates such a build here.
-func TestALoopOfTheManagerFailsInAReplayBuildToo(t *testing.T) {
+func TestEndlessLoopFailsInReplayBuild(t *testing.T) {
 	slow.Test(t)
 	t.Setenv(envCrashMode, "loop")
 	stuck := filepath.Join(t.TempDir(), "stuck")

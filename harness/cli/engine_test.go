@@ -12,7 +12,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-func TestTheFlagsOfAnEtcdAreTakenInAnyOrder(t *testing.T) {
+func TestEngineFlagsParseInAnyOrder(t *testing.T) {
 	binary := filepath.Join(t.TempDir(), "not-here")
 	for words, want := range map[string]string{
 		"--engine process --etcd 3.5.21":  "process 3.5.21",
@@ -38,7 +38,7 @@ func TestTheFlagsOfAnEtcdAreTakenInAnyOrder(t *testing.T) {
 	}
 }
 
-func TestVersionsOfEtcdAreComparedSideBySide(t *testing.T) {
+func TestTableComparesEtcdVersions(t *testing.T) {
 	var out bytes.Buffer
 	of := func(scenario, engine string, outcome record.Outcome) *harness.Result {
 		return &harness.Result{

@@ -43,7 +43,7 @@ func TestExecOverridesScheduleManager(t *testing.T) {
 	require.Contains(t, r.stderr, "want a URL such as")
 }
 
-func TestWhatIsWrongWithAProgramIsSaidAtOnce(t *testing.T) {
+func TestProgramFlagUsageErrors(t *testing.T) {
 	for want, args := range map[string][]string{
 		"want the command that starts your program":     {"--view", "http://127.0.0.1:8080/"},
 		"want a URL such as":                            {"--exec", "x", "--view", "localhost"},
@@ -60,7 +60,7 @@ func TestWhatIsWrongWithAProgramIsSaidAtOnce(t *testing.T) {
 	}
 }
 
-func TestACommandInAScheduleIsNotCarriedOutUnseen(t *testing.T) {
+func TestScheduleCommandNeedsConsent(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "theirs.txt")
 	ran := file + ".ran"
 	require.NoError(t, os.WriteFile(file, []byte("manager --exec 'touch "+ran+"'\ncluster alpha 1\nuntil 1s\n"), 0o600))
@@ -70,7 +70,7 @@ func TestACommandInAScheduleIsNotCarriedOutUnseen(t *testing.T) {
 	require.NoFileExists(t, ran)
 }
 
-func TestAProgramThatDoesNotStartIsStartedForOneScenarioOnly(t *testing.T) {
+func TestStartupFailureStopsRemainingRuns(t *testing.T) {
 	slow.Test(t)
 	r := call(t.Context(), "run", "--exec", "echo out of order; exit 3", "--seeds", "1-50")
 	require.Equal(t, exitUsage, r.code, r.stderr)
@@ -95,7 +95,7 @@ func TestAdviceForAnEarlyExitFitsTheTraffic(t *testing.T) {
 	}
 }
 
-func TestTheLengthOfAScheduleIsSaidBeforeAProgramRunsThroughIt(t *testing.T) {
+func TestTimeEstimateIncludesScheduleLength(t *testing.T) {
 	slow.Test(t)
 	r := call(t.Context(), "try", "--exec", "exit 1", "5s for 2m HangDisk(alpha/leader)")
 	require.Contains(t, r.stderr, "this takes about 2m45s")
@@ -107,7 +107,7 @@ const unflushed = `while sleep 0.02; do
 done | grep clusters # {alpha}`
 
 // A program's mistakes are reported as soon as they are seen.
-func TestAProgramThatIsAskedOrSpeaksWronglyIsToldSo(t *testing.T) {
+func TestProgramMistakesAreUsageErrors(t *testing.T) {
 	slow.Test(t)
 	echoView := func(clusters string) string {
 		return "echo '{\"clusters\": [" + clusters + "]}'; exec sleep 60 # {alpha}"
@@ -133,14 +133,14 @@ func TestAProgramThatIsAskedOrSpeaksWronglyIsToldSo(t *testing.T) {
 }
 
 // A program may read JSON, and show it as its own encoder writes it.
-func TestAValueOfOnesOwnKeyIsComparedAsData(t *testing.T) {
+func TestCustomKeyValuesCompareAsJSON(t *testing.T) {
 	w, err := customWorkload([]string{`/app/limit={"limit": {n}}`}, nil)
 	require.NoError(t, err)
 	require.Equal(t, w.Facts(map[string]string{"/app/limit": `{"limit": 7}`}), w.Facts(map[string]string{"/app/limit": `{"limit":7}`}))
 }
 
 // A program that reads its own key layout without declaring it shows none of the workload's writes.
-func TestAProgramThatReadsOtherKeysThanAreWrittenIsToldBoth(t *testing.T) {
+func TestViewWithoutWrittenKeysIsUsageError(t *testing.T) {
 	slow.Test(t)
 	r := call(t.Context(), "run", "hung-leader", "--exec",
 		`echo '{"clusters": [{"cluster": "alpha", "keys": {}}]}'; exec sleep 60 # {alpha}`, "--ready-within", "1s")

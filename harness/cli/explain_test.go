@@ -14,7 +14,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
-func TestAnExplanationIsMadeOfTheScenariosTextAndItsRuns(t *testing.T) {
+func TestExplainPrintsScenarioAndRuns(t *testing.T) {
 	slow.Test(t)
 	c := call(t.Context(), "explain", "hung-leader", "--managers", "polling,watching")
 	require.Equal(t, exitPassed, c.code, c.stdout+c.stderr)
@@ -31,7 +31,7 @@ func TestAnExplanationIsMadeOfTheScenariosTextAndItsRuns(t *testing.T) {
 	require.Regexp(t, `run hung-leader --transcript --manager watching`, c.stdout)
 }
 
-func TestAScenarioWithoutAFaultIsExplainedByTheCalmBound(t *testing.T) {
+func TestExplainScenarioWithoutFaults(t *testing.T) {
 	slow.Test(t)
 	c := call(t.Context(), "explain", "calm", "--managers", "watching")
 	require.Equal(t, exitPassed, c.code, c.stdout+c.stderr)
@@ -39,7 +39,7 @@ func TestAScenarioWithoutAFaultIsExplainedByTheCalmBound(t *testing.T) {
 	require.Contains(t, c.stdout, "a view may be **2s** older than what the control client sees.")
 }
 
-func TestPagesSayTheSameEachTimeAndHowManagersFared(t *testing.T) {
+func TestExplainPagesAreStableWithResults(t *testing.T) {
 	slow.Test(t)
 	dir := t.TempDir()
 	results := filepath.Join(dir, "matrix.json")
@@ -61,7 +61,7 @@ func TestPagesSayTheSameEachTimeAndHowManagersFared(t *testing.T) {
 	require.Contains(t, string(index), "| [hung-leader](hung-leader.md) | The leader's disk hangs. | May 2026 |\n")
 }
 
-func TestAnExplanationIsAskedForRightly(t *testing.T) {
+func TestExplainUsageErrors(t *testing.T) {
 	for _, wrong := range []struct {
 		args []string
 		says string
@@ -79,14 +79,14 @@ func TestAnExplanationIsAskedForRightly(t *testing.T) {
 	}
 }
 
-func TestAnExplanationOfARunThatCannotBeMadeIsNoSuccess(t *testing.T) {
+func TestExplainExitsNotJudgedAfterCrash(t *testing.T) {
 	c := call(t.Context(), "explain", "calm", "--managers", "dying")
 	require.Equal(t, exitNotJudged, c.code, c.stdout)
 	require.Contains(t, c.stderr, "could not be judged")
 }
 
 // The record may have the new leader at the instant at which the fault begins.
-func TestAFaultIsToldOfTheLeaderThatItHurts(t *testing.T) {
+func TestFaultTextUsesRolesBeforeFault(t *testing.T) {
 	leaders := []record.Leader{{Cluster: "alpha", Member: "m1"}, {Cluster: "alpha", Member: "m2", At: time.Second}}
 	r := &record.Record{Run: &record.Run{Leaders: leaders, Clusters: []record.Cluster{{Name: "alpha", Members: []string{"m1", "m2"}}}}}
 	on := record.Scope{Cluster: "alpha"}
@@ -94,7 +94,7 @@ func TestAFaultIsToldOfTheLeaderThatItHurts(t *testing.T) {
 	require.Equal(t, "Freeze(alpha/follower)", faultTextByRole(r, record.Fault{Text: "Freeze(alpha/m2)", Scope: on, From: time.Second}))
 }
 
-func TestAScenarioForProgramsIsExplainedWithoutARun(t *testing.T) {
+func TestExplainDoesNotRunProgramScenarios(t *testing.T) {
 	slow.Test(t)
 	c := catalogue()
 	c.Scenarios = append(c.Scenarios, harness.Scenario{
@@ -121,7 +121,7 @@ func TestAScenarioForProgramsIsExplainedWithoutARun(t *testing.T) {
 	}
 }
 
-func TestClustersOfDifferentSizesAreListedWithTheirSizes(t *testing.T) {
+func TestExplainListsDifferingClusterSizes(t *testing.T) {
 	e := explanation{Clusters: []explainedSpec{{"alpha", 3}, {"beta", 1}}}
 	require.Equal(t, "there are the clusters `alpha` (3 members) and `beta` (1 member)", e.describeClusters())
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 )
 
-func TestLimitsAreReadAsTheyAreWritten(t *testing.T) {
+func TestWithinFlagParsesLimits(t *testing.T) {
 	var w withinFlag
 	for _, text := range []string{"HangDisk=30s", "1m", "Freeze=5s", "HangDisk=20s"} {
 		require.NoError(t, w.Set(text))
@@ -29,7 +29,7 @@ func TestLimitsAreReadAsTheyAreWritten(t *testing.T) {
 	}
 }
 
-func TestARangeOfSeedsIsReadOrRefused(t *testing.T) {
+func TestSeedRangeParsing(t *testing.T) {
 	var s seedRange
 	require.NoError(t, s.Set("7-9"))
 	require.Equal(t, 3, s.count())

@@ -26,7 +26,7 @@ func fakeGitHubActions(t *testing.T) (summary string) {
 	return summary
 }
 
-func TestOnGitHubACommandAnnotatesWhatFailedAndSummarizesTheJob(t *testing.T) {
+func TestGitHubAnnotationsAndJobSummary(t *testing.T) {
 	slow.Test(t)
 	known := filepath.Join(t.TempDir(), "known.txt")
 	require.NoError(t, os.WriteFile(known, []byte("freshness: Kill"), 0o600))
@@ -125,7 +125,7 @@ func TestAnnotationsBeginWithTheWorstProblem(t *testing.T) {
 	require.Empty(t, out.String())
 }
 
-func TestASummaryThatCannotBeWrittenChangesNoVerdict(t *testing.T) {
+func TestUnwritableJobSummaryOnlyWarns(t *testing.T) {
 	fakeGitHubActions(t)
 	t.Setenv("GITHUB_STEP_SUMMARY", filepath.Join(t.TempDir(), "no", "such"))
 	c := call(t.Context(), "run", "calm")

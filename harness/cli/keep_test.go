@@ -23,7 +23,7 @@ func mustReadRuns(t *testing.T, file string) []report.Run {
 	return runs
 }
 
-func TestRunsAreKeptAndShown(t *testing.T) {
+func TestRecordedRunsReproduceReport(t *testing.T) {
 	slow.Test(t)
 	dir := t.TempDir()
 	runs, page, again := filepath.Join(dir, "runs.jsonl"), filepath.Join(dir, "runs.html"), filepath.Join(dir, "again.html")
@@ -55,7 +55,7 @@ func TestRunsAreKeptAndShown(t *testing.T) {
 	}
 }
 
-func TestAPageOfBrokenRunsNamesTheFileAndShowsTheRest(t *testing.T) {
+func TestReportHandlesDamagedRecordFile(t *testing.T) {
 	slow.Test(t)
 	dir := t.TempDir()
 	runs := filepath.Join(dir, "runs.jsonl")
@@ -83,7 +83,7 @@ func TestAPageOfBrokenRunsNamesTheFileAndShowsTheRest(t *testing.T) {
 	require.Contains(t, c.stderr, "no such file")
 }
 
-func TestAFileThatCannotBeMadeIsNamedBeforeAnythingIsRun(t *testing.T) {
+func TestUnwritableOutputFailsBeforeRuns(t *testing.T) {
 	missing := filepath.Join(t.TempDir(), "no", "such")
 	for _, flag := range []string{"--report", "--record", "--junit"} {
 		c := call(t.Context(), "run", "calm", flag, missing)
@@ -94,7 +94,7 @@ func TestAFileThatCannotBeMadeIsNamedBeforeAnythingIsRun(t *testing.T) {
 	}
 }
 
-func TestOutcomesAreWrittenForCISystems(t *testing.T) {
+func TestRunAndMatrixWriteJUnit(t *testing.T) {
 	slow.Test(t)
 	for _, words := range [][]string{
 		{"run", "calm", "hung-leader", "--manager", "watching"},
@@ -113,7 +113,7 @@ func TestOutcomesAreWrittenForCISystems(t *testing.T) {
 	}
 }
 
-func TestOutcomesOfKeptRunsAreWrittenForCISystems(t *testing.T) {
+func TestReportWritesJUnitFromRecords(t *testing.T) {
 	slow.Test(t)
 	dir := t.TempDir()
 	runs, cases, page := filepath.Join(dir, "runs.jsonl"), filepath.Join(dir, "junit.xml"), filepath.Join(dir, "page.html")
@@ -142,7 +142,7 @@ func TestOutcomesOfKeptRunsAreWrittenForCISystems(t *testing.T) {
 	require.Contains(t, c.stderr, "--out and --junit name the same file")
 }
 
-func TestASoakThatGoesOnKeepsTheRunsOfBefore(t *testing.T) {
+func TestResumedSoakKeepsRecordedRuns(t *testing.T) {
 	slow.Test(t)
 	dir := t.TempDir()
 	out, runs, cases := filepath.Join(dir, "out"), filepath.Join(dir, "runs.jsonl"), filepath.Join(dir, "junit.xml")
@@ -170,7 +170,7 @@ func TestASoakThatGoesOnKeepsTheRunsOfBefore(t *testing.T) {
 	require.Len(t, mustReadRuns(t, runs), 2, "there was nothing left to run")
 }
 
-func TestFilesToKeepRunsInHaveNamesOfTheirOwn(t *testing.T) {
+func TestSaveFlagUsageErrors(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "runs")
 	c := call(t.Context(), "run", "calm", "--record", file, "--junit", file)
 	require.Equal(t, exitUsage, c.code)
@@ -184,8 +184,8 @@ func TestFilesToKeepRunsInHaveNamesOfTheirOwn(t *testing.T) {
 	require.Contains(t, c.stderr, "--title needs --report")
 }
 
-// TestASoakOfThousandsHoldsTheRecordsOfFailuresAndASample: a record is some hundred kilobytes.
-func TestASoakOfThousandsHoldsTheRecordsOfFailuresAndASample(t *testing.T) {
+// TestSaverLimitsRecordsInMemory: a record is some hundred kilobytes.
+func TestSaverLimitsRecordsInMemory(t *testing.T) {
 	slow.Test(t)
 	dir := t.TempDir()
 	flags := saveFlags{

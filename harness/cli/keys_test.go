@@ -54,7 +54,7 @@ func keysOf(t *testing.T, saved string, p config.Program) (*harness.Workload, st
 	return m.Workloads[0], stderr.String(), nil
 }
 
-func TestKeysAreReadAsPeopleSaveThem(t *testing.T) {
+func TestKeysFileFormatsAndEncodings(t *testing.T) {
 	slow.Test(t)
 	const plain = `{"/a": "1", "/b": "{}"}`
 	for _, saved := range []string{

@@ -71,7 +71,7 @@ func startLab(ctx context.Context, t *testing.T, ready string, args ...string) *
 	return nil
 }
 
-func TestALabIsHurtHealedAndJudged(t *testing.T) {
+func TestLabFaultHealAndVerdict(t *testing.T) {
 	slow.Test(t)
 	dir := t.TempDir()
 	schedule, kept, token := filepath.Join(dir, "done.txt"), filepath.Join(dir, "runs.jsonl"), filepath.Join(dir, "token")
@@ -124,7 +124,7 @@ func TestALabIsHurtHealedAndJudged(t *testing.T) {
 	require.Contains(t, string(written), `"outcome":"passed"`)
 }
 
-func TestALabWritesTheKeysOfItsUser(t *testing.T) {
+func TestLabWritesCustomKeys(t *testing.T) {
 	slow.Test(t)
 	ctx, end := context.WithCancel(t.Context())
 	defer end()
@@ -141,7 +141,7 @@ func TestALabWritesTheKeysOfItsUser(t *testing.T) {
 	<-s.done
 }
 
-func TestALabThatIsAskedForWrongly(t *testing.T) {
+func TestLabUsageErrors(t *testing.T) {
 	short := filepath.Join(t.TempDir(), "token")
 	require.NoError(t, os.WriteFile(short, []byte("short"), 0o600))
 	for want, args := range map[string][]string{

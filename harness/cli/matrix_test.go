@@ -15,7 +15,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
-func TestAMatrixSaysWhichOracleCatchesWhichManager(t *testing.T) {
+func TestMatrixShowsCatchingChecks(t *testing.T) {
 	slow.Test(t)
 	file := filepath.Join(t.TempDir(), "results.json")
 	c := call(t.Context(), "matrix", "--scenario", "calm,hung-leader", "--manager", "polling,watching", "--json", file)
@@ -46,7 +46,7 @@ func TestAMatrixSaysWhichOracleCatchesWhichManager(t *testing.T) {
 	require.Nil(t, killed["hung-leader polling"])
 }
 
-func TestAMatrixWithACellThatCannotBeJudgedIsNoSuccess(t *testing.T) {
+func TestMatrixWithUnjudgedCellExitsNotJudged(t *testing.T) {
 	slow.Test(t)
 	c := call(t.Context(), "matrix", "--scenario", "calm", "--manager", "polling,dying")
 	require.Equal(t, exitNotJudged, c.code, c.stdout)
@@ -74,7 +74,7 @@ func matrixWithFailures(caught string, failed ...string) *matrix {
 	return m
 }
 
-func TestAManagerMustBeCaughtByTheOracleThatNamesItsMistake(t *testing.T) {
+func TestMatrixRequiresExpectedCheck(t *testing.T) {
 	for name, c := range map[string]struct {
 		m     *matrix
 		wrong string
@@ -100,7 +100,7 @@ func TestAManagerMustBeCaughtByTheOracleThatNamesItsMistake(t *testing.T) {
 }
 
 // One of the two managers is caught everywhere, so it does not count for any scenario.
-func TestAStrictMatrixNamesTheScenariosThatCatchNobody(t *testing.T) {
+func TestStrictMatrixReportsIneffectiveScenarios(t *testing.T) {
 	m := matrixWithFailures("leaks", "leaks", "leaks", "leaks")
 	for i, failed := range []string{"", "freshness", "leaks"} {
 		m.scenarios[i].Name = fmt.Sprint("s", i)
@@ -118,7 +118,7 @@ func TestAStrictMatrixNamesTheScenariosThatCatchNobody(t *testing.T) {
 	}, m.violations())
 }
 
-func TestACellNamesTheOracleThatMustCatchTheManager(t *testing.T) {
+func TestMatrixCellPrefersExpectedCheck(t *testing.T) {
 	r := &harness.Result{Verdicts: []record.Verdict{
 		{Oracle: "load", Outcome: record.Passed}, {Oracle: "freshness", Outcome: record.Failed}, {Oracle: "leaks", Outcome: record.Failed},
 	}}
@@ -127,14 +127,14 @@ func TestACellNamesTheOracleThatMustCatchTheManager(t *testing.T) {
 	require.Equal(t, "freshness", catchingCheck(r, harness.Candidate{}))
 }
 
-func TestEachOracleHasALetterOfItsOwn(t *testing.T) {
+func TestMatrixLettersAreUnique(t *testing.T) {
 	m := matrixWithFailures("", "isolation", "idle timeout", "leaks", "load", "freshness", "leaks")
 	l := m.letters()
 	require.Equal(t, map[string]string{"isolation": "I", "idle timeout": "D", "leaks": "L", "load": "O", "freshness": "F"}, l.letter)
 	require.Equal(t, cellMissing, l.symbol(nil))
 }
 
-func TestAManagerThatEndsItsProcessSpoilsNoOtherCell(t *testing.T) {
+func TestCrashAffectsOnlyItsMatrixCells(t *testing.T) {
 	slow.Test(t)
 	c := call(t.Context(), "matrix", "--scenario", "calm,hung-leader", "--manager", "polling,dying,watching")
 	require.Equal(t, exitNotJudged, c.code, c.stdout)
@@ -142,7 +142,7 @@ func TestAManagerThatEndsItsProcessSpoilsNoOtherCell(t *testing.T) {
 	require.Regexp(t, `(?m)^hung-leader +\. \? F$`, c.stdout)
 }
 
-func TestARunIsBriefUnlessTheMistakeShowsOnlyLate(t *testing.T) {
+func TestMatrixRunsAreBriefUnlessLate(t *testing.T) {
 	m := matrixWithFailures("freshness", "", "")
 	m.scenarios[0].Name, m.scenarios[1].Name = "early", "late"
 	m.managers[0].Late = map[string]string{"late": "it fails after an hour"}
@@ -152,7 +152,7 @@ func TestARunIsBriefUnlessTheMistakeShowsOnlyLate(t *testing.T) {
 	require.False(t, m.runAt(virtualEngine, 0).Brief)
 }
 
-func TestTheCommandThatMakesACellAgainMakesTheSameRun(t *testing.T) {
+func TestMatrixRerunCommandRepeatsRun(t *testing.T) {
 	slow.Test(t)
 	file := filepath.Join(t.TempDir(), "results.json")
 	c := call(t.Context(), "matrix", "--scenario", "calm", "--manager", "polling", "--json", file)

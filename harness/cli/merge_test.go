@@ -67,7 +67,7 @@ func TestMergeFailsOnlyForNewFailures(t *testing.T) {
 }
 
 // A machine stall may spoil a nightly run. The summary lists it.
-func TestAPartOfTheRunsMayEndWithoutAVerdict(t *testing.T) {
+func TestMergeToleratesUnjudgedPercentage(t *testing.T) {
 	lines := []soak.Line{{Seed: 1, Outcome: record.NotJudged, Cause: "it died"}}
 	for seed := range uint64(3) {
 		lines = append(lines, soak.Line{Seed: seed + 2, Outcome: record.Passed})
@@ -95,7 +95,7 @@ func TestMergeWritesItsSummaryAsJSON(t *testing.T) {
 	require.Contains(t, c.stdout, `"gone": null`)
 }
 
-func TestMergeDrawsItsSummary(t *testing.T) {
+func TestMergePlotsSummary(t *testing.T) {
 	dir, plots := writeShard(t, soak.Shard{}, failedRun(1, "Kill")), t.TempDir()
 	svg, png := filepath.Join(plots, "soak.svg"), filepath.Join(plots, "soak.png")
 	require.Equal(t, exitFailed, call(t.Context(), "merge", dir, "--plot", svg).code, "a failure is one with a picture too")

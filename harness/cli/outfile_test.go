@@ -14,7 +14,7 @@ import (
 )
 
 // A usage error, however late it is noticed, must leave existing files intact and create no new ones.
-func TestWrongUseLeavesTheFilesOfTheUserAsTheyWere(t *testing.T) {
+func TestUsageErrorLeavesFilesUnchanged(t *testing.T) {
 	slow.Test(t)
 	dir := t.TempDir()
 	nowhere := filepath.Join(dir, "no", "such", "folder")
@@ -118,7 +118,7 @@ func TestWrongUseLeavesTheFilesOfTheUserAsTheyWere(t *testing.T) {
 	}
 }
 
-func TestAPictureThatCouldNotBeDrawnLeavesTheFileAsItWas(t *testing.T) {
+func TestEmptyPlotLeavesFileUnchanged(t *testing.T) {
 	dir := t.TempDir()
 	old, none := filepath.Join(dir, "old.png"), filepath.Join(dir, "none.png")
 	require.NoError(t, os.WriteFile(old, []byte("precious"), 0o600))
@@ -136,7 +136,7 @@ func TestAPictureThatCouldNotBeDrawnLeavesTheFileAsItWas(t *testing.T) {
 	require.NoFileExists(t, none)
 }
 
-func TestACommandDoesNotWriteToWhatItReads(t *testing.T) {
+func TestOutputCannotOverwriteInput(t *testing.T) {
 	slow.Test(t)
 	dir := t.TempDir()
 	schedule := filepath.Join(dir, "incident.txt")
@@ -173,7 +173,7 @@ func TestACommandDoesNotWriteToWhatItReads(t *testing.T) {
 	}
 }
 
-func TestOutputGoesToDevicesToo(t *testing.T) {
+func TestOutputFileMayBeDevice(t *testing.T) {
 	slow.Test(t)
 	for range 2 {
 		c := call(t.Context(), "list", "--json", os.DevNull)

@@ -11,7 +11,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/replay"
 )
 
-func TestAReplayBuildThatCannotBeMadeIsAWarningThatSaysWhy(t *testing.T) {
+func TestFailedReplayBuildWarnsWithCause(t *testing.T) {
 	if replay.Built() {
 		t.Skip("this is a replay build, which needs no other")
 	}
@@ -21,7 +21,7 @@ func TestAReplayBuildThatCannotBeMadeIsAWarningThatSaysWhy(t *testing.T) {
 	require.Contains(t, out.String(), "warning: no replay build, so a seed may not replay exactly: a test binary cannot rebuild itself")
 }
 
-func TestAnInterruptedReplayBuildIsNoWarning(t *testing.T) {
+func TestInterruptedReplayBuildIsSilent(t *testing.T) {
 	if replay.Built() {
 		t.Skip("this is a replay build, which needs no other")
 	}

@@ -218,7 +218,7 @@ func TestLabPrintsTheDiagnosis(t *testing.T) {
 		title+"\n  It was 0s late.\n  It printed: oops\n  Fix: "+fix+"\nthe manager shop: FAILED\n", out.String())
 }
 
-func TestMatrixAndReplaySaySkipped(t *testing.T) {
+func TestMatrixAndReplayPrintSkipped(t *testing.T) {
 	require.Contains(t, letters{}.String(), "- skipped")
 	require.Equal(t, "skipped", comparison(&harness.Result{Outcome: record.NotAsked}, "freshness"))
 }

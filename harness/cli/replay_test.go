@@ -23,7 +23,7 @@ func scheduleFile(t *testing.T, text string) string {
 
 const hangAlphaSchedule = "cluster alpha 3\n5s for 20s HangDisk(alpha/leader)\n"
 
-func TestReplayTakesTheRunFromTheFileAndSaysWhetherItFailsAgain(t *testing.T) {
+func TestReplayReportsWhetherFailureRecurs(t *testing.T) {
 	slow.Test(t)
 	file := scheduleFile(t, "# it hung\nmanager watching\nworkload counters\nseed 3\nfails freshness\n"+hangAlphaSchedule)
 	c := call(t.Context(), "replay", file)
@@ -54,12 +54,12 @@ func TestReplayNeedsOnlyTheSchedule(t *testing.T) {
 	require.Contains(t, c.stdout, "seed 4 is the first of 4-5 that did not pass")
 }
 
-func TestARunThatWasNotJudgedDoesNotPass(t *testing.T) {
+func TestReplayComparisonReportsNotJudged(t *testing.T) {
 	require.Equal(t, "not judged", comparison(&harness.Result{Outcome: record.NotJudged}, "freshness"))
 }
 
 // An exact replay depends on what is in the memory of the child, so a file and the schedule that it was made of must give the same order.
-func TestAnOrderHasNothingOfAScheduleThatDoesNotChangeTheRun(t *testing.T) {
+func TestSpecOmitsScheduleMetadata(t *testing.T) {
 	typed, _, err := readSchedule("try", "cluster alpha 3; 5s for 20s HangDisk(alpha/leader)", nil)
 	require.NoError(t, err)
 	kept, s, err := readSchedule("replay", scheduleFile(t, "# it hung\nmanager watching\nseed 3\nfails freshness\n"+hangAlphaSchedule), nil)

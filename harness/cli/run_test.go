@@ -63,7 +63,7 @@ func readLines(t *testing.T, text string) []resultLine {
 	return lines
 }
 
-func TestARunThatTakesTooLongIsNotJudged(t *testing.T) {
+func TestRunOverLimitIsNotJudged(t *testing.T) {
 	slow.Test(t)
 	for _, words := range []string{
 		"run calm", "try Kill(alpha/m1)", "replay Kill(alpha/m1) --plain", "shrink Kill(alpha/m1) --plain",
@@ -106,7 +106,7 @@ func TestRunPrintsATableAndWritesResults(t *testing.T) {
 	require.Nil(t, lines[1].Recovery, "calm measures no recovery")
 }
 
-func TestResultsOnTheStandardOutputLeaveTheTableToTheStandardError(t *testing.T) {
+func TestJSONOnStdoutMovesTableToStderr(t *testing.T) {
 	dir := t.TempDir()
 	t.Chdir(dir)
 	c := call(t.Context(), "run", "calm", "--json", "-", "--transcript")
@@ -119,7 +119,7 @@ func TestResultsOnTheStandardOutputLeaveTheTableToTheStandardError(t *testing.T)
 	require.Empty(t, left, "a file called -")
 }
 
-func TestAFailedVerdictIsToldWithEvidenceAndACommand(t *testing.T) {
+func TestFailurePrintsEvidenceAndRerunCommand(t *testing.T) {
 	slow.Test(t)
 	t.Setenv("GO_FAILPOINTS", "") // an empty variable means no failpoints, and the command does not repeat it
 	c := call(t.Context(), "run", "hung-leader", "--manager", "watching", "--verbose")
@@ -132,7 +132,7 @@ func TestAFailedVerdictIsToldWithEvidenceAndACommand(t *testing.T) {
 	require.Contains(t, c.stdout, "0 passed, 1 failed, 0 not judged")
 }
 
-func TestTranscriptsAreToldBrieflyOrInFull(t *testing.T) {
+func TestPlainAndFullTranscripts(t *testing.T) {
 	slow.Test(t)
 	c := call(t.Context(), "run", "hung-leader", "--transcript")
 	require.Equal(t, exitPassed, c.code, c.stdout)
@@ -144,7 +144,7 @@ func TestTranscriptsAreToldBrieflyOrInFull(t *testing.T) {
 }
 
 // A search reports the first seed that does not pass, although later seeds run at the same time and may end earlier.
-func TestASearchStopsAtTheFirstSeedThatFails(t *testing.T) {
+func TestSearchStopsAtFirstFailingSeed(t *testing.T) {
 	slow.Test(t)
 	first := uint64(20)
 	for !unlucky(rand.New(rand.NewPCG(first, 0)).IntN) {
@@ -159,7 +159,7 @@ func TestASearchStopsAtTheFirstSeedThatFails(t *testing.T) {
 	require.Equal(t, 1, strings.Count(c.stdout, "Again:"))
 }
 
-func TestASearchThatFindsNothingSaysHowManySeedsPassed(t *testing.T) {
+func TestSearchCountsPassingSeeds(t *testing.T) {
 	slow.Test(t)
 	c := call(t.Context(), "run", "calm", "--seeds", "1-5")
 	require.Equal(t, exitPassed, c.code, c.stdout)
@@ -168,7 +168,7 @@ func TestASearchThatFindsNothingSaysHowManySeedsPassed(t *testing.T) {
 	require.Contains(t, c.stdout, "5 passed, 0 failed, 0 not judged\n")
 }
 
-func TestARunThatWasAskedForWronglyIsNoFailure(t *testing.T) {
+func TestInvalidScenarioIsUsageError(t *testing.T) {
 	c := call(t.Context(), "run", "two-members")
 	require.Equal(t, exitUsage, c.code)
 	require.Contains(t, c.stdout,
@@ -176,7 +176,7 @@ func TestARunThatWasAskedForWronglyIsNoFailure(t *testing.T) {
 }
 
 // If the process of a run dies, the result says so with the panic, and the other runs continue.
-func TestAChildThatDiesIsNotJudged(t *testing.T) {
+func TestCrashedChildIsNotJudged(t *testing.T) {
 	slow.Test(t)
 	for _, engine := range []string{virtualName, embeddedName} {
 		c := call(t.Context(), "run", "calm", "--manager", "dying", "--engine", engine)
@@ -198,7 +198,7 @@ func TestTheWorstOutcomeIsTheExitCode(t *testing.T) {
 	require.Contains(t, c.stdout, "1 passed, 1 failed, 1 not judged")
 }
 
-func TestKnownFailuresAreSetAside(t *testing.T) {
+func TestKnownFailuresDoNotFailRun(t *testing.T) {
 	slow.Test(t)
 	known := filepath.Join(t.TempDir(), "known.txt")
 	run := func(line string) callResult {
@@ -245,7 +245,7 @@ func TestKnownFailuresOfASchedule(t *testing.T) {
 }
 
 // The text after FAILED in the table can be copied into a file of known failures.
-func TestWhatTheTableNamesCanBeKnown(t *testing.T) {
+func TestKnownFileAcceptsTableVerdicts(t *testing.T) {
 	known := filepath.Join(t.TempDir(), "known.txt")
 	for _, name := range requirement.Requirements {
 		require.NoError(t, os.WriteFile(known, []byte("hung-leader-disk: "+name+", freshness by 10.8s, honesty\n"), 0o600))
@@ -264,7 +264,7 @@ func TestSkippedChecksAreNotListedForAController(t *testing.T) {
 	}
 }
 
-func TestTheTableTellsEachCauseOnceAndTheWorstFirst(t *testing.T) {
+func TestTableGroupsCausesWorstFirst(t *testing.T) {
 	result := func(scenario string, outcome record.Outcome, oracle, evidence string) *harness.Result {
 		r := &harness.Result{
 			Scenario: scenario, Engine: virtualName, Manager: "m", Workload: "w", Outcome: outcome,

@@ -80,7 +80,7 @@ func outputFlagsIn(dir string) (flags []string) {
 	return flags
 }
 
-func TestNoOutputHasASecretOfTheFlags(t *testing.T) {
+func TestOutputHidesSecretsInFlags(t *testing.T) {
 	slow.Test(t)
 	const (
 		refused = "http://me:" + secret + "@127.0.0.1:1/view?token=" + secret
@@ -139,7 +139,7 @@ func TestNoOutputHasASecretOfTheFlags(t *testing.T) {
 }
 
 // Earlier versions saved the whole command.
-func TestASoakGoesOnWhenItsSecretIsTypedAgain(t *testing.T) {
+func TestSoakResumesWithRetypedSecret(t *testing.T) {
 	slow.Test(t)
 	t.Parallel()
 	dir := t.TempDir()
@@ -164,7 +164,7 @@ func TestASoakGoesOnWhenItsSecretIsTypedAgain(t *testing.T) {
 	require.NotContains(t, r.stdout+r.stderr, secret)
 }
 
-func TestARunWithAServiceThatFailsHasNoSecretOfItsURL(t *testing.T) {
+func TestViewErrorsHideURLSecrets(t *testing.T) {
 	slow.Test(t)
 	t.Parallel()
 	dir := t.TempDir()
@@ -182,7 +182,7 @@ func TestARunWithAServiceThatFailsHasNoSecretOfItsURL(t *testing.T) {
 	requireNoSecret(t, dir, r)
 }
 
-func TestNeitherALabNorWhoAttendsItTellsASecretOfAURL(t *testing.T) {
+func TestLabAndAttendHideURLSecrets(t *testing.T) {
 	slow.Test(t)
 	t.Parallel()
 	ctx, end := context.WithCancel(t.Context())

@@ -14,7 +14,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/soak"
 )
 
-func TestTheProgressOfASoakSaysHowFastItIsAndHowLongItTakes(t *testing.T) {
+func TestSoakProgressShowsRateAndTimeLeft(t *testing.T) {
 	for name, c := range map[string]struct {
 		params soak.Params
 		want   string
@@ -61,7 +61,7 @@ func TestTheProgressOfASoakSaysHowFastItIsAndHowLongItTakes(t *testing.T) {
 	}
 }
 
-func TestAFailureThatThereWasNoTimeToExplainIsNamed(t *testing.T) {
+func TestSoakReportsExplainTimeout(t *testing.T) {
 	var out bytes.Buffer
 	p := newSoakProgress(&out, soak.Params{First: 1, Last: 1})
 	defer p.close()

@@ -14,7 +14,7 @@ import (
 
 const hang = "HangDisk(alpha/leader) for 30s"
 
-func TestTryRunsAScheduleTypedByHandOnEachEngine(t *testing.T) {
+func TestTryRunsInlineScheduleOnEachEngine(t *testing.T) {
 	slow.Test(t)
 	c := call(t.Context(), "try", "HangDisk(alpha/leader) at 1s for 2s", "--engine", "all", "--brief")
 	require.Equal(t, exitPassed, c.code, c.stdout)
@@ -22,7 +22,7 @@ func TestTryRunsAScheduleTypedByHandOnEachEngine(t *testing.T) {
 	require.Regexp(t, `(?m)^schedule +embedded +polling +counters +\S+ +\S+ +passed`, c.stdout)
 }
 
-func TestTryTellsHowToTryAgain(t *testing.T) {
+func TestTryPrintsRerunCommand(t *testing.T) {
 	slow.Test(t)
 	c := call(t.Context(), "try", hang, "--manager", "watching", "--seed", "3", "--within", "HangDisk=9s")
 	require.Equal(t, exitFailed, c.code)
@@ -55,7 +55,7 @@ func TestAScheduleMayHaveThousandsOfSteps(t *testing.T) {
 }
 
 // Commands expect text files. Any other file is rejected at once, and the error names it.
-func TestWhatIsNoTextIsRefusedByItsName(t *testing.T) {
+func TestNonTextInputIsRejected(t *testing.T) {
 	slow.Test(t)
 	t.Chdir(t.TempDir())
 	require.NoError(t, os.WriteFile("program", []byte("\x7fELF\x02\x01\x01\x00\x00"), 0o600))

@@ -13,7 +13,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
-func TestEveryCommandShowsHowItIsUsed(t *testing.T) {
+func TestEveryCommandHasExample(t *testing.T) {
 	for _, name := range commandNames(t) {
 		help := call(t.Context(), name, "--help")
 		require.Equal(t, exitPassed, help.code)
@@ -25,7 +25,7 @@ func TestEveryCommandShowsHowItIsUsed(t *testing.T) {
 	}
 }
 
-func TestExamplesOfTheHelpCanBePasted(t *testing.T) {
+func TestHelpExamplesIncludeProgramName(t *testing.T) {
 	help := call(t.Context(), "try", "--help")
 	require.Contains(t, help.stdout, "\n  cli.test try 'HangDisk(alpha/leader) for 30s'\n")
 	require.Equal(t, "  go run . overlay x\n  mine list\n  mine fault 'Kill(alpha/m1)'",
@@ -51,7 +51,7 @@ func commandNames(t *testing.T) []string {
 	return names
 }
 
-func TestAShellOffersNames(t *testing.T) {
+func TestShellCompletesNames(t *testing.T) {
 	offered := func(words ...string) string {
 		return call(t.Context(), append([]string{"__complete"}, words...)...).stdout
 	}
@@ -64,7 +64,7 @@ func TestAShellOffersNames(t *testing.T) {
 	require.Contains(t, offered("bench", "--fault", "Hang"), "HangDisk\t")
 }
 
-func TestAListIsReadByPrograms(t *testing.T) {
+func TestListWritesJSON(t *testing.T) {
 	for _, words := range [][]string{{"list"}, {"list", "--managers"}, {"list", "--faults"}, {"list", "--workloads"}} {
 		got := call(t.Context(), append(words, "--json", "-")...)
 		require.Equal(t, exitPassed, got.code, got.stderr)
@@ -77,14 +77,14 @@ func TestAListIsReadByPrograms(t *testing.T) {
 	}
 }
 
-func TestAStepThatWasLeftOutIsSaid(t *testing.T) {
+func TestSkippedStepPrintsWarning(t *testing.T) {
 	got := call(t.Context(), "try", "HangDisk(alpha/m9) for 1s; 1s for 1s HangApply(alpha/follower)", "--brief")
 	require.Equal(t, exitPassed, got.code, got.stderr)
 	require.Contains(t, got.stderr, `warning: a step was left out: HangDisk(alpha/m9): cluster alpha has no member "m9"`)
 }
 
 // A fault that is impossible with a manager skips the run, which must not look like a pass. A failure in that run still counts.
-func TestAFaultThatCanNeverHappenIsNoPass(t *testing.T) {
+func TestImpossibleFaultSkipsRun(t *testing.T) {
 	slow.Test(t)
 	const steps = "KillManager(1); 1s for 20s HangDisk(alpha/leader)"
 	got := call(t.Context(), "try", steps, "--brief")
@@ -96,7 +96,7 @@ func TestAFaultThatCanNeverHappenIsNoPass(t *testing.T) {
 	require.Contains(t, got.stdout, "FAILED: freshness")
 }
 
-func TestTrySaysWhomItJudgedIfNobodyNamedOne(t *testing.T) {
+func TestTryNamesDefaultManager(t *testing.T) {
 	slow.Test(t)
 	const judged = "tested the default manager, polling; use --manager or --exec to choose another\n"
 	require.Contains(t, call(t.Context(), "try", "1s Kill(alpha/m1)", "--brief").stdout, judged)
@@ -104,7 +104,7 @@ func TestTrySaysWhomItJudgedIfNobodyNamedOne(t *testing.T) {
 	require.NotContains(t, call(t.Context(), "try", "manager polling; 1s Kill(alpha/m1)", "--brief").stdout, judged)
 }
 
-func TestAScheduleOfWhichNothingHappenedIsNotJudged(t *testing.T) {
+func TestScheduleWithoutPossibleStepIsNotJudged(t *testing.T) {
 	got := call(t.Context(), "try", "HangDisk(alpha/m9) for 1s", "--brief")
 	require.Equal(t, exitNotJudged, got.code, got.stderr)
 	require.Contains(t, got.stdout,

@@ -133,7 +133,7 @@ func (s *testCluster) others(except string) []string {
 	return names
 }
 
-func TestNothingOutlivesACluster(t *testing.T) {
+func TestCloseLeaksNothing(t *testing.T) {
 	defer goleak.VerifyNone(t, goleak.IgnoreCurrent())
 	s := start(t, 3)
 	c := s.client(s.names...)
@@ -146,7 +146,7 @@ func TestNothingOutlivesACluster(t *testing.T) {
 	require.Error(t, err, "the proxy still listens")
 }
 
-func TestNothingOutlivesAClusterWhoseDisksHang(t *testing.T) {
+func TestCloseWithHungDisksLeaksNothing(t *testing.T) {
 	defer goleak.VerifyNone(t, goleak.IgnoreCurrent())
 	s := start(t, 3)
 	for _, m := range s.names {
@@ -191,7 +191,7 @@ func TestHungLeaderDiskElectsAnotherAndHeals(t *testing.T) {
 }
 
 // The switch of a fault point is a failpoint, so it works no matter who switches it on.
-func TestFailpointItselfHangsADisk(t *testing.T) {
+func TestExternalFailpointHangsDisk(t *testing.T) {
 	slow.Test(t)
 	s := start(t, 3)
 	defer s.close()
@@ -211,7 +211,7 @@ func TestFailpointItselfHangsADisk(t *testing.T) {
 	s.await(func() bool { return s.Status(old).Leader == s.Status(now).ID }, "the disk hangs on")
 }
 
-func TestASlowDiskDelaysEverySave(t *testing.T) {
+func TestSlowDiskDelaysEverySave(t *testing.T) {
 	slow.Test(t)
 	s := start(t, 1)
 	defer s.close()
@@ -330,7 +330,7 @@ func TestMembersJoinAndLeave(t *testing.T) {
 }
 
 // A new member asks the first of its peers, ordered by address, for the member list, and does not start if it is not in the list.
-func TestANewMemberStartsAlthoughThePeerThatItAsksLearnsOfItLate(t *testing.T) {
+func TestNewMemberStartsDespiteLaggingPeer(t *testing.T) {
 	slow.Test(t)
 	s := start(t, 3)
 	defer s.close()
@@ -352,7 +352,7 @@ func TestANewMemberStartsAlthoughThePeerThatItAsksLearnsOfItLate(t *testing.T) {
 	require.NoError(t, s.Add(s.ctx(time.Minute), "m4"))
 }
 
-func TestBytesOfADeadLinkAreNotDeliveredLater(t *testing.T) {
+func TestDroppedBytesStayLostAfterHeal(t *testing.T) {
 	slow.Test(t)
 	s := start(t, 1)
 	defer s.close()

@@ -13,7 +13,7 @@ import (
 )
 
 // Another process may take the free port before etcd listens on it.
-func TestAMemberWhosePortIsTakenMeanwhileStartsOnAnother(t *testing.T) {
+func TestMemberRetriesWhenPortIsTaken(t *testing.T) {
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	defer taken.Close()

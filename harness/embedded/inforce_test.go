@@ -56,7 +56,7 @@ func (s *testCluster) requireWritesBlocked(member string) {
 	require.Zero(s.t, through.Load(), "writes were carried out under a hang")
 }
 
-func TestNothingGetsThroughOnceAHangIsInForce(t *testing.T) {
+func TestActiveHangBlocksAllWrites(t *testing.T) {
 	slow.Test(t)
 	for _, n := range []point.Name{point.WALSave, point.Apply} {
 		t.Run(string(n), func(t *testing.T) {
@@ -82,7 +82,7 @@ func TestNothingGetsThroughOnceAHangIsInForce(t *testing.T) {
 	}
 }
 
-func TestInForceIsRefusedByAMemberThatIsDown(t *testing.T) {
+func TestInForceFailsOnStoppedMember(t *testing.T) {
 	s := start(t, 1)
 	defer s.close()
 	require.NoError(t, s.InForce(t.Context(), "m1", point.ClientRead), "a link asks its point each time")

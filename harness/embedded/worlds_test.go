@@ -11,7 +11,7 @@ import (
 )
 
 // The two clusters have the same name; each has its own board.
-func TestAFaultInOneWorldDoesNotTouchAnother(t *testing.T) {
+func TestFaultsAreIsolatedBetweenWorlds(t *testing.T) {
 	slow.Test(t)
 	faulty, other := start(t, 3), start(t, 3)
 	defer faulty.close()
@@ -26,7 +26,7 @@ func TestAFaultInOneWorldDoesNotTouchAnother(t *testing.T) {
 	require.Error(t, err)
 }
 
-func TestWorldsSideBySide(t *testing.T) {
+func TestWorldsRunInParallel(t *testing.T) {
 	slow.Test(t)
 	for i := range 4 {
 		t.Run(fmt.Sprint(i), func(t *testing.T) {

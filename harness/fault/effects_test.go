@@ -50,14 +50,14 @@ func allEffects() []effectCase {
 	return list
 }
 
-func TestFaultsHaveTheirEffectsInVirtualTime(t *testing.T) {
+func TestFaultEffectsInVirtualTime(t *testing.T) {
 	slow.Test(t)
 	for _, e := range allEffects() {
 		t.Run(e.name, func(t *testing.T) { runEffect(t, virtual.New(t, 1), e) })
 	}
 }
 
-func TestFaultsHaveTheirEffectsByTheWallClock(t *testing.T) {
+func TestFaultEffectsInRealTime(t *testing.T) {
 	if testing.Short() {
 		t.Skip("-short runs only what is in virtual time")
 	}

@@ -90,7 +90,7 @@ func sampleFaults() map[string]Fault {
 	}
 }
 
-func TestEveryFaultIsReadBackFromWhatItPrints(t *testing.T) {
+func TestEveryFaultKindRoundTrips(t *testing.T) {
 	names := map[string]bool{}
 	for text, f := range sampleFaults() {
 		require.Equal(t, text, f.String())
@@ -104,7 +104,7 @@ func TestEveryFaultIsReadBackFromWhatItPrints(t *testing.T) {
 	}
 }
 
-func TestFaultsOfAnyArgumentsAreReadBack(t *testing.T) {
+func TestRandomFaultArgumentsRoundTrip(t *testing.T) {
 	const seed, runs = 1, 5000
 	draw := rand.New(rand.NewPCG(seed, 0))
 	cluster := func() string { return []string{"alpha", "b", "west-2", "c3-"}[draw.IntN(4)] }
@@ -151,7 +151,7 @@ func TestFaultsOfAnyArgumentsAreReadBack(t *testing.T) {
 	}
 }
 
-func TestSpacesDoNotMatter(t *testing.T) {
+func TestParseIgnoresSpaces(t *testing.T) {
 	for text, want := range map[string]string{
 		"  HangDisk ( alpha/m1 )  ":                      "HangDisk(alpha/m1)",
 		"SlowDisk(alpha/m1,250ms)":                       "SlowDisk(alpha/m1, 250ms)",
@@ -164,7 +164,7 @@ func TestSpacesDoNotMatter(t *testing.T) {
 	}
 }
 
-func TestParseSaysWhatWasWrongAndWhatWouldBeRight(t *testing.T) {
+func TestParseErrorMessages(t *testing.T) {
 	for text, want := range map[string]string{
 		"":                          `no fault is called ""; the nearest: Kill, Alarm, Pause`,
 		"HangDsk(alpha/m1)":         `no fault is called "HangDsk"; the nearest: HangDisk, FailDisk, HangApply`,
@@ -213,7 +213,7 @@ func TestParseSaysWhatWasWrongAndWhatWouldBeRight(t *testing.T) {
 	}
 }
 
-func TestFaultsConcernTheClustersOfTheirArguments(t *testing.T) {
+func TestClustersListsArgumentClusters(t *testing.T) {
 	for text, want := range map[string][]string{
 		"HangDisk(beta/leader)":                      {"beta"},
 		"AddMember(beta)":                            {"beta"},
@@ -241,7 +241,7 @@ func TestAllDescribesEveryFaultByName(t *testing.T) {
 	require.Equal(t, "SlowDisk(a member, such as alpha/m1 or alpha/leader, a delay, such as 250ms)", all[i].Usage)
 }
 
-func FuzzWhatIsReadIsReadBack(f *testing.F) {
+func FuzzParseRoundTrip(f *testing.F) {
 	for text := range sampleFaults() {
 		f.Add(text)
 	}

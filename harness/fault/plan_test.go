@@ -21,7 +21,7 @@ func planOf(t *testing.T, text string) (plan harness.Plan, err error) {
 }
 
 // The paper engine cannot create users, so the error is part of the test.
-func TestFaultsOfUsersAndCertificatesNeedThem(t *testing.T) {
+func TestSecurityFaultsNeedAuthOrTLS(t *testing.T) {
 	for _, text := range []string{"DisableAuth(alpha)", "ExpireTokens(alpha)"} {
 		_, err := planOf(t, text)
 		require.EqualError(t, err, "cluster alpha has no users")
@@ -32,7 +32,7 @@ func TestFaultsOfUsersAndCertificatesNeedThem(t *testing.T) {
 	}
 }
 
-func TestAPlanNamesItsMembers(t *testing.T) {
+func TestPlanResolvesRolesToMembers(t *testing.T) {
 	for text, want := range map[string]string{
 		"HangDisk(alpha/leader)":                               "HangDisk(alpha/m1)",
 		"SlowDisk(alpha/follower, 250ms)":                      "SlowDisk(alpha/m2, 250ms)",
@@ -46,7 +46,7 @@ func TestAPlanNamesItsMembers(t *testing.T) {
 	}
 }
 
-func TestWhatCannotHappenIsRefused(t *testing.T) {
+func TestResolveRejectsImpossibleFaults(t *testing.T) {
 	for text, want := range map[string]string{
 		"HangDisk(gamma/m1)":                               `no cluster "gamma" in this world`,
 		"HangDisk(alpha/m9)":                               `cluster alpha has no member "m9"`,
@@ -71,7 +71,7 @@ func TestWhatCannotHappenIsRefused(t *testing.T) {
 	}
 }
 
-func TestNothingIsDoneToAMemberThatIsDown(t *testing.T) {
+func TestResolveRejectsStoppedMember(t *testing.T) {
 	onFakeEngine(t, func(w *harness.World) {
 		w.Inject(Kill(member("m3")))
 		for _, text := range []string{
@@ -94,7 +94,7 @@ func TestNothingIsDoneToAMemberThatIsDown(t *testing.T) {
 	})
 }
 
-func TestWhatAFaultTouchesFollowsFromWhatItDoes(t *testing.T) {
+func TestRecordedScopeOfEachFault(t *testing.T) {
 	slow.Test(t)
 	const crippled, unreachable, silent, withheld = record.Crippled, record.Unreachable, record.Silent, record.Withheld
 	on := func(e record.Effect, also ...string) record.Scope {
@@ -169,7 +169,7 @@ func TestWhatAFaultTouchesFollowsFromWhatItDoes(t *testing.T) {
 	}
 }
 
-func TestFaultsOfSeveralMembersAreOneFaultForEachOnTheRecord(t *testing.T) {
+func TestCompoundFaultsAreRecordedPerMember(t *testing.T) {
 	for text, want := range map[string][]string{
 		"LoseQuorum(alpha)":            {"LoseQuorum(alpha)", "Kill(alpha/m2)", "Kill(alpha/m3)"},
 		"LoseQuorum(beta)":             {"LoseQuorum(beta)", "Kill(beta/m1)"},
@@ -188,7 +188,7 @@ func TestFaultsOfSeveralMembersAreOneFaultForEachOnTheRecord(t *testing.T) {
 	}
 }
 
-func TestAQuorumThatIsLostCannotBeLostOrUsed(t *testing.T) {
+func TestClusterFaultsNeedQuorum(t *testing.T) {
 	onFakeEngine(t, func(w *harness.World) {
 		w.Inject(Kill(member("m2")))
 		w.Inject(LoseQuorum(w.Cluster("alpha")))
@@ -203,12 +203,12 @@ func TestAQuorumThatIsLostCannotBeLostOrUsed(t *testing.T) {
 	})
 }
 
-func TestWhatABackupRestoresMustBeKnown(t *testing.T) {
+func TestRestoreNeedsWorkloadFacts(t *testing.T) {
 	_, err := planOf(t, "Restore(alpha)")
 	require.EqualError(t, err, "the workload nothing lacks Facts, so it is unknown which facts a backup of alpha restores")
 }
 
-func TestFaultsOfOneInstantAreOverWhenTheyHaveHappened(t *testing.T) {
+func TestOneShotFaultsEndImmediately(t *testing.T) {
 	for text, once := range map[string]bool{
 		"AddMember(alpha)": true, "RemoveMember(alpha/m3)": true, "Restart(alpha/m3)": true, "Kill(alpha/m3)": false,
 		"HangDisk(alpha/m3)": false,
@@ -224,7 +224,7 @@ func TestFaultsOfOneInstantAreOverWhenTheyHaveHappened(t *testing.T) {
 	}
 }
 
-func TestACutAndADeathMayTakeTheQuorumBetweenThem(t *testing.T) {
+func TestPartitionPlusKillLosesQuorum(t *testing.T) {
 	onFakeEngine(t, func(w *harness.World) {
 		lost := func() bool { return w.Lost(w.Cluster("alpha"), record.LostQuorum) }
 		w.Inject(Partition([]harness.Referrer{member("m1")}, []harness.Referrer{member("m2"), member("m3")}))

@@ -16,7 +16,7 @@ import (
 
 // The only member of a cluster is its own majority. A write that failed on its disk must be neither acknowledged nor applied, since it is
 // lost.
-func TestASingleMemberWhoseDiskFailsCommitsNothing(t *testing.T) {
+func TestSingleMemberCommitsNothingAfterDiskFailure(t *testing.T) {
 	slow.Test(t)
 	for _, e := range []harness.Engine{virtual.New(t, 1), embedded.Engine{}} {
 		t.Run(e.Name(), func(t *testing.T) {

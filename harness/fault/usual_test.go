@@ -9,7 +9,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/fault"
 )
 
-func TestTheUsualFaultOfEachNameReadsBack(t *testing.T) {
+func TestDefaultFaultsRoundTrip(t *testing.T) {
 	on, others := harness.Ref{Cluster: "alpha", Member: "m1"},
 		[]harness.Ref{{Cluster: "alpha", Member: "m2"}, {Cluster: "alpha", Member: "m3"}}
 	for _, d := range fault.All() {

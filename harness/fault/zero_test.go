@@ -8,7 +8,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 )
 
-func TestTheZeroFaultIsNoneAndSaysSo(t *testing.T) {
+func TestZeroFaultCannotBeInjected(t *testing.T) {
 	var none Fault
 	require.Equal(t, "no fault", none.Name())
 	require.Equal(t, "no fault", none.String())

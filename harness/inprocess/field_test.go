@@ -10,7 +10,7 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdserver"
 )
 
-func TestAFieldIsTheServersOwn(t *testing.T) {
+func TestFieldPointsIntoServer(t *testing.T) {
 	s := &etcdserver.EtcdServer{}
 	field, err := Field[http.RoundTripper]("requests to peers", s, "peerRt")
 	require.NoError(t, err)
@@ -20,7 +20,7 @@ func TestAFieldIsTheServersOwn(t *testing.T) {
 	require.Same(t, http.DefaultTransport, *again)
 }
 
-func TestAMovedFieldIsSaidPlainly(t *testing.T) {
+func TestFieldErrorsNameMissingField(t *testing.T) {
 	s := &etcdserver.EtcdServer{}
 	_, err := Field[io.Reader]("reading", s, "r", "reader", "deep")
 	require.EqualError(t, err,

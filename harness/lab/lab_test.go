@@ -151,7 +151,7 @@ func isStale(s lab.State) bool {
 	return c.Allowed != nil && *c.Staleness > *c.Allowed+excused
 }
 
-func TestTheAPISaysWhatIsWrong(t *testing.T) {
+func TestLabAPIErrors(t *testing.T) {
 	slow.Test(t)
 	t.Parallel()
 	r := startSession(t, lab.Options{Clusters: alpha(1), Timing: compressedTiming()})
@@ -226,7 +226,7 @@ func TestTheAPISaysWhatIsWrong(t *testing.T) {
 }
 
 // A failure halfway would end a scenario, but a lab keeps its clusters running.
-func TestNoCommandEndsASession(t *testing.T) {
+func TestSessionSurvivesFailedCommand(t *testing.T) {
 	slow.Test(t)
 	t.Parallel()
 	clusters := alpha(1)
@@ -248,7 +248,7 @@ func TestNoCommandEndsASession(t *testing.T) {
 }
 
 // An SSH tunnel listens on its own port, which the browser then names as the host.
-func TestTheLabIsReachedThroughATunnel(t *testing.T) {
+func TestLabWorksThroughTunnel(t *testing.T) {
 	t.Parallel()
 	r := startSession(t, lab.Options{Clusters: alpha(1), Timing: compressedTiming()})
 	near, err := net.Listen("tcp", "127.0.0.1:0")
@@ -279,7 +279,7 @@ func TestTheLabIsReachedThroughATunnel(t *testing.T) {
 	}
 }
 
-func TestATokenIsNeededAndKept(t *testing.T) {
+func TestLabTokenAuthentication(t *testing.T) {
 	slow.Test(t)
 	t.Parallel()
 	r := startSession(t, lab.Options{Clusters: alpha(1), Timing: compressedTiming(), Token: "sixteen-or-longer"})
@@ -301,7 +301,7 @@ func TestATokenIsNeededAndKept(t *testing.T) {
 	require.Equal(t, "alpha", r.state().Clusters[0].Cluster, "the client presents it")
 }
 
-func TestOthersThanThisMachineNeedAToken(t *testing.T) {
+func TestNonLoopbackAddressRequiresToken(t *testing.T) {
 	t.Parallel()
 	for _, address := range []string{"0.0.0.0:0", ":0", "[::]:0", "192.0.2.1:0"} {
 		_, err := lab.Run(t.Context(),
@@ -314,7 +314,7 @@ func TestOthersThanThisMachineNeedAToken(t *testing.T) {
 	}
 }
 
-func TestASessionIsJudgedAndCanBeReplayed(t *testing.T) {
+func TestSessionIsJudgedAndReplayable(t *testing.T) {
 	slow.Test(t)
 	t.Parallel()
 	out := repeat(t, sessionWithAHungDisk)
@@ -359,7 +359,7 @@ func sessionWithAHungDisk(t *testing.T) lab.Outcome {
 	return out
 }
 
-func TestWhatWasDoneToALeaderIsKeptAsDoneToTheLeader(t *testing.T) {
+func TestScheduleRecordsLeaderByRole(t *testing.T) {
 	slow.Test(t)
 	t.Parallel()
 	r := startSession(t, lab.Options{Clusters: alpha(3), Timing: compressedTiming()})

@@ -20,7 +20,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
-func TestTheLivePage(t *testing.T) {
+func TestLivePageInjectsAndHeals(t *testing.T) {
 	slow.Test(t)
 	b := browser.Start(t)
 	r := startSession(t, lab.Options{Clusters: alpha(3), Timing: compressedTiming(), Candidate: counters.Watching(), Token: "sixteen-or-longer"})

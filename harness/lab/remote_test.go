@@ -40,7 +40,7 @@ func serveView(t *testing.T, manager harness.Manager, fails *atomic.Bool) string
 	return server.URL
 }
 
-func TestAManagerElsewhereIsJudgedByItsView(t *testing.T) {
+func TestRemoteManagerIsJudgedByView(t *testing.T) {
 	slow.Test(t)
 	t.Parallel()
 	out := repeat(t, sessionWithALostView)
@@ -83,7 +83,7 @@ func sessionWithALostView(t *testing.T) lab.Outcome {
 	return out
 }
 
-func TestAViewThatIsNotAsItShouldBeIsSaid(t *testing.T) {
+func TestStateReportsInvalidRemoteView(t *testing.T) {
 	slow.Test(t)
 	t.Parallel()
 	var body atomic.Value

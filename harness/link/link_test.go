@@ -84,7 +84,7 @@ func TestDelayedDataArrivesLater(t *testing.T) {
 }
 
 // gRPC reads a large message in pieces.
-func TestDataThatTakeSeveralReadsAreDelayedOnce(t *testing.T) {
+func TestMultiReadDataIsDelayedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := newFixture(t)
 		e.enable(t, point.ClientWrite, point.Decision{Kind: point.Delay, Delay: time.Second})
@@ -111,7 +111,7 @@ func TestDataThatTakeSeveralReadsAreDelayedOnce(t *testing.T) {
 
 // A member's close travels to its client like data. A writer that learned of it before the reader would see a connection that is both open
 // and closed.
-func TestAWriterLearnsOfTheMembersCloseNoEarlierThanAReader(t *testing.T) {
+func TestDelayAppliesToMemberClose(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := newFixture(t)
 		e.enable(t, point.ClientWrite, point.Decision{Kind: point.Delay, Delay: time.Second})
@@ -138,7 +138,7 @@ func TestHeldDataArrivesAfterTheHeal(t *testing.T) {
 }
 
 // gRPC closes a connection only after it has written its last frames, which a socket accepts even when the other side reads nothing.
-func TestAWriterDoesNotWaitForWhatIsHeld(t *testing.T) {
+func TestWriteDoesNotBlockDuringHang(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := newFixture(t)
 		hang := e.enable(t, point.ClientRead, point.Decision{Kind: point.Hang})
@@ -162,7 +162,7 @@ func TestAWriterDoesNotWaitForWhatIsHeld(t *testing.T) {
 	})
 }
 
-func TestWhatIsHeldIsLostWhenItsConnectionCloses(t *testing.T) {
+func TestCloseDiscardsHeldData(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := newFixture(t)
 		hang := e.enable(t, point.ClientRead, point.Decision{Kind: point.Hang})
@@ -176,7 +176,7 @@ func TestWhatIsHeldIsLostWhenItsConnectionCloses(t *testing.T) {
 }
 
 // A byte stream cannot lose bytes in the middle: a connection that lost some delivers nothing more, and is cut when the fault is healed.
-func TestAConnectionThatLostBytesIsCutWhenTheLossEnds(t *testing.T) {
+func TestHealAfterDropCutsConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := newFixture(t)
 		drop := e.enable(t, point.ClientRead, point.Decision{Kind: point.Drop})
@@ -194,7 +194,7 @@ func TestAConnectionThatLostBytesIsCutWhenTheLossEnds(t *testing.T) {
 	})
 }
 
-func TestResetAnswersWithACut(t *testing.T) {
+func TestResetReturnsErrCut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := newFixture(t)
 		e.enable(t, point.ClientRead, point.Decision{Kind: point.Reset})
@@ -234,7 +234,7 @@ func TestAdmission(t *testing.T) {
 	}
 }
 
-func TestALinkThatIsDownCutsAndRefusesUntilItIsUp(t *testing.T) {
+func TestDownLinkRefusesUntilUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := newFixture(t)
 		e.link.Down()

@@ -43,7 +43,7 @@ func writesAt(when ...float64) event {
 	}
 }
 
-func TestAReplicaChangesObjectsOnlyWhileItLeads(t *testing.T) {
+func TestReplicaWritesOnlyWhileLeader(t *testing.T) {
 	for name, test := range map[string]struct {
 		history []event
 		want    record.Outcome
@@ -124,7 +124,7 @@ func TestOnlyContendedLeasesCount(t *testing.T) {
 	}
 }
 
-func TestSuspendedLeaderIsItsOwnFinding(t *testing.T) {
+func TestSuspendedLeaderHasSeparateFinding(t *testing.T) {
 	paused := func(r *record.Record) {
 		r.Faults = append(r.Faults, record.Fault{Name: "Pause", Scope: record.Scope{Manager: 1}, From: at(25), To: at(35)})
 	}

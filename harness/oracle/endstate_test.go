@@ -93,7 +93,7 @@ func TestDuplicatesAreComparedBySpec(t *testing.T) {
 	})
 }
 
-func TestAdoptedObjectsAreSpared(t *testing.T) {
+func TestAdoptedObjectsMustNotBeDeleted(t *testing.T) {
 	type events = []event
 	orphan := func(when float64, name string) event {
 		return objectWrite(when, record.Created, name, record.Deed{Foreign: true})

@@ -14,7 +14,7 @@ type waiting struct{}
 
 func (waiting) String() string { return "waiting" }
 
-func TestASegmentIsJudgedByTheLimitsOfItsOwnTimeOnly(t *testing.T) {
+func TestSegmentUsesOnlyOverlappingLimits(t *testing.T) {
 	in := &tenure{edges: []time.Duration{0, at(5), at(10), at(20), at(30), at(40)}}
 	allowed := func(when time.Duration) (record.Limit, bool) {
 		if when <= at(20) || when > at(30) {
@@ -29,7 +29,7 @@ func TestASegmentIsJudgedByTheLimitsOfItsOwnTimeOnly(t *testing.T) {
 	require.Equal(t, at(30), findings.closest.height)
 }
 
-func TestASegmentIsCutWhereTheLimitChanges(t *testing.T) {
+func TestSegmentSplitsAtLimitChange(t *testing.T) {
 	in := &tenure{edges: []time.Duration{0, at(10), at(20)}}
 	var findings limitCheck
 	findings.add(in, []segment{{from: at(5), to: at(20), origin: at(5), what: waiting{}}}, func(when time.Duration) (record.Limit, bool) {

@@ -157,7 +157,7 @@ func TestTrafficStaysWithinItsBudget(t *testing.T) {
 }
 
 // With a backoff cap of three seconds, 9 dials may fall into three seconds of calm.
-func TestTrafficIsCountedOverTheLongestPause(t *testing.T) {
+func TestTrafficWindowFollowsBackoffCap(t *testing.T) {
 	long := func(r *record.Record) { r.Timing.BackoffCap = 2500 * time.Millisecond }
 	synced := func(r *record.Record) { r.Timing.Sync = 30 * time.Second }
 	check(t, Gentleness{}, []verdictCase{
@@ -213,7 +213,7 @@ func silenceM1(r *record.Record) {
 }
 
 // A connection may be dead for 10 s in these histories.
-func TestDeadConnectionsAreGivenUp(t *testing.T) {
+func TestDeadConnectionsMustBeClosed(t *testing.T) {
 	seen := traffic("alpha", 20, 1, 0, 0)
 	waiting := func(since float64) event {
 		return func(r *record.Record) { r.Connections[len(r.Connections)-1].Since = at(since) }
@@ -284,7 +284,7 @@ func TestDeadConnectionsAreGivenUp(t *testing.T) {
 	})
 }
 
-func TestEtcdIsNotPingedTooOften(t *testing.T) {
+func TestTooManyPingsFails(t *testing.T) {
 	pinged := func(cluster string, when float64) event {
 		return all(connection(cluster, 1, when), func(r *record.Record) {
 			r.Connections[len(r.Connections)-1].TooManyPings = []time.Duration{at(when)}
@@ -313,7 +313,7 @@ func moveWatch(cluster string, when float64) event {
 	return all(watch(cluster, "/a", 0, when, when), watch(cluster, "/a", when, 50, 50), on("m3"))
 }
 
-func TestASlowMemberIsNotLeft(t *testing.T) {
+func TestLeavingSlowMemberFails(t *testing.T) {
 	elected := func(when float64) event {
 		return func(r *record.Record) {
 			r.Leaders = append(r.Leaders, record.Leader{At: at(when), Cluster: "alpha", Member: "m2", Term: 3})
@@ -377,7 +377,7 @@ func TestASlowMemberIsNotLeft(t *testing.T) {
 }
 
 // A manager that opens a watch for each update may open as many as there were updates.
-func TestUpdatesAreCounted(t *testing.T) {
+func TestUpdatesRaiseWatchBudget(t *testing.T) {
 	updates := func(n int) event {
 		return func(r *record.Record) {
 			for i := range n {

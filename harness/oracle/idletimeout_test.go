@@ -78,7 +78,7 @@ func TestIdleTimeoutReports(t *testing.T) {
 }
 
 // Nothing comes from m2 from 20 s on, and its last answer was at 18 s, so a report is due at 28 s, and in time until 28.2 s.
-func TestAWatchThatAFaultSilencesIsReported(t *testing.T) {
+func TestSilencedWatchMustBeReported(t *testing.T) {
 	muted, silent := mute("alpha", 20, 45), watch("alpha", "/k", 0, 18, 45)
 	ignored := []string{`^alpha: the manager did not report the watch of /k on alpha/m2, silent from 18\.000s to 45\.000s with an ` +
 		`idle timeout of 10s; at 28\.200s`}

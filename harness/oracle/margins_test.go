@@ -8,7 +8,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-func TestMarginsSayHowNearARunCameToEachBound(t *testing.T) {
+func TestMarginsReportUsedShareOfBounds(t *testing.T) {
 	margin := func(r *record.Record, bound string) float64 {
 		for _, m := range Margins(r) {
 			if m.Bound == bound {

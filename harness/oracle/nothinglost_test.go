@@ -15,7 +15,7 @@ func absent(cluster string, when float64, changes ...record.Change) event {
 
 func gone(name string) record.Change { return record.Change{Subject: subject(name)} }
 
-func TestNothingIsInvented(t *testing.T) {
+func TestUncommittedValueFails(t *testing.T) {
 	check(t, NothingLost{}, []verdictCase{
 		{name: "no view", history: run(), want: record.NotAsked, evidence: []string{`^no view was shown$`}},
 		{
@@ -68,7 +68,7 @@ func TestNothingIsInvented(t *testing.T) {
 	})
 }
 
-func TestNothingVanishes(t *testing.T) {
+func TestVanishedSubjectFails(t *testing.T) {
 	check(t, NothingLost{}, []verdictCase{
 		{
 			name: "a view emptied for 100 ms",
@@ -123,7 +123,7 @@ func TestNothingVanishes(t *testing.T) {
 	})
 }
 
-func TestAViewOfARevisionShowsAllUpToIt(t *testing.T) {
+func TestViewMustMatchItsRevision(t *testing.T) {
 	// Revisions are the numbers of the commits.
 	check(t, NothingLost{}, []verdictCase{
 		{
@@ -212,7 +212,7 @@ func inOneTxn(r *record.Record) {
 	r.Commits[n-2].At, r.Commits[n-2].Begun, r.Commits[n-2].Revision = r.Commits[n-1].At, r.Commits[n-1].Begun, r.Commits[n-1].Revision
 }
 
-func TestATransactionIsShownAsOne(t *testing.T) {
+func TestTransactionMustAppearAtomically(t *testing.T) {
 	// b1 and b2 are there from the start; at 10 s one transaction, of revision 4, updates b1 and deletes b2.
 	swap := all(seen("alpha", 1, 0.1, "b1", "1"), seen("alpha", 2, 0.1, "b2", "1"), commit("alpha", 10, "b1", "2"),
 		commit("alpha", 10, "b2", ""), inOneTxn)
@@ -270,7 +270,7 @@ func TestATransactionIsShownAsOne(t *testing.T) {
 	})
 }
 
-func TestNothingIsLostInTheEnd(t *testing.T) {
+func TestFinalViewMustMatchLedger(t *testing.T) {
 	// The view goes back to an older value and stays there. It is not stale, since the newer value was shown once, and nothing was
 	// invented.
 	backFrom := func(when float64) event {

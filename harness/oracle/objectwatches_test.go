@@ -41,7 +41,7 @@ func TestLeaderReplacesDeadWatches(t *testing.T) {
 	}
 }
 
-func TestAReplicaPausesBetweenWatches(t *testing.T) {
+func TestReplicaWatchRateIsLimited(t *testing.T) {
 	for pause, want := range map[float64]record.Outcome{0.03: record.Failed, 0.25: record.Passed} {
 		var history []event
 		for when := 10.0; when < 45; when += pause {

@@ -99,7 +99,7 @@ func connectedUntil(cluster, member string, closed float64) event {
 // realTime switches a run to real time, in which the machine may stall for half a second.
 func realTime(r *record.Record) { r.Timing.Slack = at(0.5) }
 
-func TestAThingHasOneOwner(t *testing.T) {
+func TestLockHasOneOwner(t *testing.T) {
 	check(t, OneOwner{}, []verdictCase{
 		{
 			name: "no manager claims anything", history: run(manager2()), want: record.NotAsked,
@@ -168,7 +168,7 @@ func TestAThingHasOneOwner(t *testing.T) {
 	})
 }
 
-func TestNoManagerOwnsWithoutItsKey(t *testing.T) {
+func TestClaimWithoutKeyFails(t *testing.T) {
 	check(t, OneOwner{}, []verdictCase{
 		{name: "to the very end of the key", history: run(held("alpha", 1, 10, 20), owns("alpha", 1, 10, 20)), want: record.Passed},
 		{
@@ -267,7 +267,7 @@ func TestNoManagerOwnsWithoutItsKey(t *testing.T) {
 
 // Here the next renewal tells an owner within 6.2 s that its lease is gone: a refresh, an attach and calm. A key that is deleted by hand
 // leaves the lease alive, so its owner has the whole TTL.
-func TestAnOwnerMayClaimWhatAFaultHasTakenUntilItIsTold(t *testing.T) {
+func TestRevokedClaimHasGracePeriod(t *testing.T) {
 	require.Equal(t, at(6.2), run().Bounds().Told())
 	claimed := func(to float64, more ...event) *record.Record {
 		return run(held("alpha", 1, 10, 20), owns("alpha", 1, 10, to), all(more...))
@@ -316,7 +316,7 @@ func TestAnOwnerMayClaimWhatAFaultHasTakenUntilItIsTold(t *testing.T) {
 	})
 }
 
-func TestNoManagerOwnsOnAStaleView(t *testing.T) {
+func TestClaimOnStaleViewFails(t *testing.T) {
 	stale := all(hang("alpha", 20, 45), seen("alpha", 21, 20, "t", "1")) // allowed until 28 s
 	check(t, OneOwner{}, []verdictCase{
 		{
@@ -347,7 +347,7 @@ func TestNoManagerOwnsOnAStaleView(t *testing.T) {
 	})
 }
 
-func TestEachManagerIsJudgedByItself(t *testing.T) {
+func TestManagersAreJudgedSeparately(t *testing.T) {
 	require.Equal(t, []string{"freshness"}, failures(run(seen("alpha", 20, 0.1, "t", "1"), manager2())))
 	for _, v := range Judge(run(seen("alpha", 20, 0.1, "t", "1"), manager2())) {
 		if v.Outcome == record.Failed {
@@ -358,7 +358,7 @@ func TestEachManagerIsJudgedByItself(t *testing.T) {
 	require.Empty(t, failures(run(manager2())))
 }
 
-func TestAFailureOfOneManagerDoesNotHideThatOfAnother(t *testing.T) {
+func TestEachFailedManagerHasVerdict(t *testing.T) {
 	var got []string
 	for _, v := range Judge(run(seen("alpha", 20, 0.1, "t", "1"), commit("beta", 20, "t", "1"), manager2(show("beta", 20.1, "t", "1")))) {
 		if v.Outcome == record.Failed {

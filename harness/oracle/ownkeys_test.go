@@ -21,7 +21,7 @@ func foreign(cluster string, when float64, keys ...string) event {
 	}
 }
 
-func TestOwnKeysStandAfterTheStart(t *testing.T) {
+func TestOwnKeysMustAppearAfterStart(t *testing.T) {
 	check(t, OwnKeys{}, []verdictCase{
 		{name: "no keys", history: run(), want: record.NotAsked, evidence: []string{`^the manager keeps no keys`}},
 		{name: "all exist", history: run(missing("alpha", 1)), want: record.Passed, evidence: []string{`^no key was missing$`}},
@@ -77,7 +77,7 @@ func TestOwnKeysStandAfterTheStart(t *testing.T) {
 
 // Recovery from the hang lasts until 17 s. Then one attempt to write the key takes 2.2 s at most, until it is seen. The manager refreshes
 // its keys every 4 s.
-func TestAfterAFaultOwnKeysStandAsSoonAsTheyCanBeWritten(t *testing.T) {
+func TestOwnKeysMustReturnAfterFault(t *testing.T) {
 	hurt, hidden := all(missing("alpha", 1), hang("alpha", 9, 9)), all(revoked("alpha", 9, "/own"), hang("alpha", 9, 20))
 	check(t, OwnKeys{}, []verdictCase{
 		{
@@ -171,7 +171,7 @@ func TestAfterAFaultOwnKeysStandAsSoonAsTheyCanBeWritten(t *testing.T) {
 	})
 }
 
-func TestNoOwnKeyDisappearsWhileNothingIsWrong(t *testing.T) {
+func TestOwnKeyLostWithoutFaultFails(t *testing.T) {
 	slack := func(r *record.Record) { r.Timing.Slack = at(0.1) }
 	moment := all(missing("alpha", 20, "/own"), missing("alpha", 21))
 	check(t, OwnKeys{}, []verdictCase{
@@ -198,7 +198,7 @@ func TestNoOwnKeyDisappearsWhileNothingIsWrong(t *testing.T) {
 }
 
 // The harness looks once per election timeout, 0.9 s here, so it may notice a key deleted at the end of a Close that much plus calm later.
-func TestAManagerThatDeletesAKeyOfAnotherWhenItClosesIsNamed(t *testing.T) {
+func TestLostKeyEvidenceNamesClosingManager(t *testing.T) {
 	closing := func(r *record.Record) {
 		r.Closings = append(r.Closings, record.Closing{Manager: 2, From: at(20), To: at(20.5)})
 	}

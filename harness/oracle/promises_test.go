@@ -13,7 +13,7 @@ func brokenGuarantee(cluster string, when float64, problem string) event {
 	}
 }
 
-func TestABrokenPromiseSaysNothingOfTheManager(t *testing.T) {
+func TestBrokenWatchGuaranteeIsNotJudged(t *testing.T) {
 	withhold := func(from, to float64) event {
 		return all(fault("alpha", "WithholdEvents", from, to, record.Allowance{}), func(r *record.Record) {
 			withEffect(record.Withheld, "m2")(r)
@@ -51,7 +51,7 @@ func health(cluster string, when float64, what record.Said) event {
 	}
 }
 
-func TestAStaleViewDoesNotClaimToBeUpToDate(t *testing.T) {
+func TestHealthReportMustMatchStaleness(t *testing.T) {
 	up, out, nothing := record.SaysUpToDate, record.SaysOutOfDate, record.SaysNothing
 	// The view lacks an update from 20 s to 30 s; 2 s are allowed.
 	stale := all(seen("alpha", 10, 0.1, "t", "1"), seen("alpha", 20, 10, "t", "2"))

@@ -97,7 +97,7 @@ func TestNothingLostAcrossARestore(t *testing.T) {
 }
 
 // A manager that was cut off may come back only when the revision has passed the one that it knows.
-func TestAViewEntersARestoredClusterWithoutAFall(t *testing.T) {
+func TestRestoreWithoutRevisionDrop(t *testing.T) {
 	since := all(commitsThenRestore(), commitAfterRestore(21, "b", "z", 5), commitAfterRestore(22, "t", "11", 6))
 	reads := func(r *record.Record) {
 		r.Views = append(r.Views, record.View{At: at(30), Cluster: "alpha", Revision: 6, Changes: []record.Change{
@@ -131,7 +131,7 @@ func TestFreshnessAcrossARestore(t *testing.T) {
 	})
 }
 
-func TestAWatchThatIsAheadOfARestoredClusterIsSilent(t *testing.T) {
+func TestIdleTimeoutAllowedAfterRestore(t *testing.T) {
 	ahead := func(opened float64) event {
 		return func(r *record.Record) {
 			r.Watches = append(r.Watches, record.Watch{

@@ -283,7 +283,7 @@ func check(t *testing.T, o Oracle, judgements []verdictCase) {
 	}
 }
 
-func TestOraclesHaveNamesOfTheirOwnAndFailNoEmptyRecord(t *testing.T) {
+func TestOracleNamesAndEmptyRecord(t *testing.T) {
 	names := map[string]bool{}
 	empty := &record.Record{Run: &record.Run{Timing: timing()}, ManagerStart: -1, ManagerClose: -1, ManagerClosed: -1}
 	for _, o := range All() {
@@ -297,7 +297,7 @@ func TestOraclesHaveNamesOfTheirOwnAndFailNoEmptyRecord(t *testing.T) {
 	require.Len(t, names, 14)
 }
 
-func TestJudgeAsksEveryOracleInOrder(t *testing.T) {
+func TestJudgeRunsEveryOracleInOrder(t *testing.T) {
 	verdicts := Judge(run(runProbes()))
 	forPrograms := slices.DeleteFunc(All(), func(o Oracle) bool { return o == EndState{} })
 	require.Len(t, verdicts, len(forPrograms))
@@ -317,7 +317,7 @@ func failures(r *record.Record) []string {
 	return names
 }
 
-func TestOneMistakeIsOneVerdict(t *testing.T) {
+func TestOneBugFailsOneOracle(t *testing.T) {
 	for _, test := range []struct {
 		name    string
 		history *record.Record

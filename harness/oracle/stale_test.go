@@ -32,7 +32,7 @@ func delivers(when float64, revision int64) event {
 	}
 }
 
-func TestTheFirstLineSaysHowOldTheViewWasAndWhy(t *testing.T) {
+func TestEvidenceStartsWithAgeAndCause(t *testing.T) {
 	const was, said = "the view of alpha was 15s old, 13s more than allowed: ", "the manager said “up to date”"
 	for name, c := range map[string]struct {
 		more event
@@ -128,7 +128,7 @@ func TestTriggerNamesTheErrorOrTheFault(t *testing.T) {
 	}
 }
 
-func TestTheEndOfTheFaultIsToldOnlyIfTheViewRecovers(t *testing.T) {
+func TestEvidenceNamesHealOnlyAfterRecovery(t *testing.T) {
 	const ended = "; it was fresh again only after HangDisk(alpha/m1) had ended at 40.000s\n"
 	require.Contains(t, judge(Freshness{}, staleRun()).Evidence, ended)
 	never := judge(Freshness{}, staleRun(func(r *record.Record) { r.Views = r.Views[:1] }))
@@ -137,7 +137,7 @@ func TestTheEndOfTheFaultIsToldOnlyIfTheViewRecovers(t *testing.T) {
 	require.Equal(t, at(28), never.At)
 }
 
-func TestEvidenceSaysIfAnUpdateNeverReachedTheManager(t *testing.T) {
+func TestEvidenceReportsUndeliveredUpdate(t *testing.T) {
 	require.Contains(t, judge(Freshness{}, staleRun(delivers(40, 2))).Evidence, "etcd had not delivered it")
 	require.NotContains(t, judge(Freshness{}, staleRun()).Evidence, "etcd had not delivered", "its traffic was not seen")
 }

@@ -37,7 +37,7 @@ func renewed(lease int64, when float64) event {
 var job = all(held("beta", 3, 10, 20), owns("beta", 3, 10, 20))
 
 // A takeover from a lost owner may take 20.5 s, counted from T after the fault, which is at 23 s.
-func TestWhatIsWantedHasAnOwnerAgain(t *testing.T) {
+func TestWantedLockNeedsNewOwner(t *testing.T) {
 	require.Equal(t, at(20.5), lockRun().Bounds().Takeover())
 	lost := all(held("alpha", 1, 10, 23), owns("alpha", 1, 10, 22), blackhole("alpha", 15, 19))
 	again := func(when float64) event { return all(held("alpha", 2, when, never), owns("alpha", 2, when, never)) }
@@ -112,7 +112,7 @@ func TestWhatIsWantedHasAnOwnerAgain(t *testing.T) {
 }
 
 // A lease lives for 6 s here, so it is fresh for 3 s after a renewal.
-func TestNoLeaderLetsGoWhileItsLeaseIsFresh(t *testing.T) {
+func TestReleaseWithFreshLeaseFails(t *testing.T) {
 	gaveUp := all(blackhole("alpha", 20, 60), held("alpha", 1, 10, 40), owns("alpha", 1, 10, 40))
 	again := all(held("alpha", 2, 42, never), owns("alpha", 2, 42, never))
 	beforeFault := all(blackhole("alpha", 40, 60), held("alpha", 1, 10, 40), owns("alpha", 1, 10, 39.95), renewed(1, 39.5),
@@ -157,7 +157,7 @@ func TestNoLeaderLetsGoWhileItsLeaseIsFresh(t *testing.T) {
 	})
 }
 
-func TestWhatLastedLongestComesFirstAndEachFindingHasAVerdict(t *testing.T) {
+func TestFindingsAreSortedByDuration(t *testing.T) {
 	refused := func(r *record.Record) {
 		r.ManagerClose, r.ManagerClosed = at(100), at(100.1)
 		r.Errors = []record.ViewError{{

@@ -7,7 +7,7 @@ import (
 )
 
 // A manager may take two seconds to attach in these histories, and eight to recover from a hang.
-func TestAManagerClosesTheWatchThatItLeaves(t *testing.T) {
+func TestAbandonedWatchMustBeClosed(t *testing.T) {
 	hung := hang("alpha", 20, 45)
 	first, second := watch("alpha", "/k", 1, 45, 50), all(watch("alpha", "/k", 25, 45, 50), on("m3"))
 	streams := func(n int) event { return func(r *record.Record) { r.Streams = n } }

@@ -105,7 +105,7 @@ func TestLockNeedsAWorkingHolder(t *testing.T) {
 	})
 }
 
-func TestNewHolderMaySendAsMuchAsTheOld(t *testing.T) {
+func TestNewHolderInheritsTrafficBaseline(t *testing.T) {
 	busy := func(second int) event {
 		return func(r *record.Record) {
 			r.Viewless, r.Traffic = true, append(r.Traffic, record.Traffic{Cluster: "alpha", Second: second, Requests: 5000})

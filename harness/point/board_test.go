@@ -47,7 +47,7 @@ func expectDecision(t *testing.T, b *Board, p Path, want Kind) {
 	}
 }
 
-func TestOfEquallyStrictThrowsTheLatestIsInForceAndHealingBringsBackTheOneBefore(t *testing.T) {
+func TestLatestEquallyStrictTermsWin(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *Board, p Path) {
 		expectDecision(t, b, p, Pass)
 		drop := enable(t, b, p, `return("drop")`)
@@ -69,7 +69,7 @@ func TestOfEquallyStrictThrowsTheLatestIsInForceAndHealingBringsBackTheOneBefore
 }
 
 // Neither the start nor the end of a delay may let anything through a hang.
-func TestAWeakerThrowLeavesTheStricterInForce(t *testing.T) {
+func TestStricterTermsWin(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *Board, p Path) {
 		short := enable(t, b, p, `return("10ms")`)
 		hang := enable(t, b, p, `return("hang")`)
@@ -97,7 +97,7 @@ func TestAWeakerThrowLeavesTheStricterInForce(t *testing.T) {
 }
 
 // A simulated disk or link asks at each step, and nearly all switches are off.
-func TestAskingForASwitchThatIsOffAllocatesNoStack(t *testing.T) {
+func TestDisabledSwitchAllocatesNoStack(t *testing.T) {
 	b := NewBoard(poll, nil)
 	defer b.Close()
 	p := path(t, b)
@@ -106,7 +106,7 @@ func TestAskingForASwitchThatIsOffAllocatesNoStack(t *testing.T) {
 	}
 }
 
-func TestPointsDoNotTouchEachOther(t *testing.T) {
+func TestPointsAreIndependent(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *Board, p Path) {
 		enable(t, b, p, `return("drop")`)
 		expectDecision(t, b, b.Path("alpha", "m1", PeerSend("m2")), Pass)
@@ -114,7 +114,7 @@ func TestPointsDoNotTouchEachOther(t *testing.T) {
 	})
 }
 
-func TestWhatWasOnBeforeTheBoardThrewStandsAgainAfterTheHeal(t *testing.T) {
+func TestHealRestoresExternalTerms(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *Board, p Path) {
 		if err := failpoint.Enable(string(p), `return("drop")`); err != nil {
 			t.Fatal(err)
@@ -136,7 +136,7 @@ func TestWhatWasOnBeforeTheBoardThrewStandsAgainAfterTheHeal(t *testing.T) {
 	})
 }
 
-func TestHangIsHeldUntil(t *testing.T) {
+func TestHangReleaseConditions(t *testing.T) {
 	for name, test := range map[string]struct {
 		release func(t *testing.T, b *Board, p Path, hang *Thrown, done chan struct{})
 		within  time.Duration // of the release
@@ -196,7 +196,7 @@ func TestHangIsHeldUntil(t *testing.T) {
 	}
 }
 
-func TestHangOutlivesAnotherHangsHealing(t *testing.T) {
+func TestOverlappingHangsHealSeparately(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *Board, p Path) {
 		first := enable(t, b, p, `return("hang")`)
 		kinds := make(chan Kind, 1)
@@ -215,7 +215,7 @@ func TestHangOutlivesAnotherHangsHealing(t *testing.T) {
 	})
 }
 
-func TestDelayLastsForItsTimeUnlessHealed(t *testing.T) {
+func TestDelayEndsOnTimeOrHeal(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *Board, p Path) {
 		for terms, want := range map[string]time.Duration{
 			`return(250)`:     250 * time.Millisecond,
@@ -247,7 +247,7 @@ func TestDelayLastsForItsTimeUnlessHealed(t *testing.T) {
 	})
 }
 
-func TestADelayDoesNotEndWhenAHangBegins(t *testing.T) {
+func TestHangExtendsRunningDelay(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *Board, p Path) {
 		defer enable(t, b, p, `return("1s")`).Heal()
 		passed := make(chan Kind, 1)
@@ -265,7 +265,7 @@ func TestADelayDoesNotEndWhenAHangBegins(t *testing.T) {
 	})
 }
 
-func TestWhatDoesNotWaitIsPassedOn(t *testing.T) {
+func TestPassReturnsNonBlockingKinds(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *Board, p Path) {
 		began := time.Now()
 		for _, kind := range []Kind{Drop, Refuse, Reset} {
@@ -281,7 +281,7 @@ func TestWhatDoesNotWaitIsPassedOn(t *testing.T) {
 	})
 }
 
-func TestCountsAreSpentByDecidingOnly(t *testing.T) {
+func TestOnlyDecideConsumesCounts(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *Board, p Path) {
 		enable(t, b, p, `2*return("drop")`)
 		if !b.On(p) || b.Stops(p) {
@@ -323,7 +323,7 @@ func TestProbabilitiesAreDrawnEachTime(t *testing.T) {
 	})
 }
 
-func TestStopsSaysWhetherNothingPasses(t *testing.T) {
+func TestStopsOnlyForHangAndDrop(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *Board, p Path) {
 		for terms, want := range map[string]bool{
 			`return("hang")`: true, `return("drop")`: true, `return(100)`: false, `return("refuse")`: false, `return("reset")`: false,
@@ -340,7 +340,7 @@ func TestStopsSaysWhetherNothingPasses(t *testing.T) {
 	})
 }
 
-func TestThrowRefusesTermsThatWaitOrCannotBeRead(t *testing.T) {
+func TestThrowRejectsInvalidTerms(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *Board, p Path) {
 		for _, terms := range []string{
 			`sleep(100)`, `pause`, `panic`, `print("x")`, `2*return("drop")->pause`, `break`, `retrun("drop")`,
@@ -360,7 +360,7 @@ func TestThrowRefusesTermsThatWaitOrCannotBeRead(t *testing.T) {
 	})
 }
 
-func TestValuesNoPointUnderstandsAreReportedAndPass(t *testing.T) {
+func TestUnknownValuesAreReportedAndPass(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var reports []string
 		b := NewBoard(poll, func(p Path, err error) { reports = append(reports, err.Error()) })
@@ -386,7 +386,7 @@ func TestValuesNoPointUnderstandsAreReportedAndPass(t *testing.T) {
 	})
 }
 
-func TestASwitchIsAwaitedOnAndOff(t *testing.T) {
+func TestAwaitOnAndOff(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *Board, p Path) {
 		never := make(chan struct{})
 		since := func(await func() error) time.Duration {
@@ -417,7 +417,7 @@ func TestASwitchIsAwaitedOnAndOff(t *testing.T) {
 	})
 }
 
-func TestAClosedBoardPassesEverything(t *testing.T) {
+func TestClosedBoardPassesEverything(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *Board, p Path) {
 		thrown := enable(t, b, p, `return("hang")`)
 		b.Close()
@@ -447,7 +447,7 @@ func TestAClosedBoardPassesEverything(t *testing.T) {
 	})
 }
 
-func TestBoardServesManyAtOnce(t *testing.T) {
+func TestBoardConcurrentUse(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *Board, p Path) {
 		var all sync.WaitGroup
 		for range 4 {

@@ -21,7 +21,7 @@ func httpRequest(t *testing.T, method string, p Path, terms string) *httptest.Re
 	return resp
 }
 
-func TestFailpointsHTTPHandlerThrowsTheSameSwitch(t *testing.T) {
+func TestHTTPHandlerEnablesSwitch(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *Board, p Path) {
 		if answer := httpRequest(t, http.MethodPut, p, `return("hang")`); answer.Code != http.StatusNoContent {
 			t.Fatalf("PUT answers %d %s", answer.Code, answer.Body)
@@ -52,7 +52,7 @@ func TestFailpointsHTTPHandlerThrowsTheSameSwitch(t *testing.T) {
 // childPoint is switched on by the environment of the child process below.
 const childPoint = Path("stormwatch/alpha/child/peer-send/m2")
 
-func TestEnvironmentThrowsTheSameSwitch(t *testing.T) {
+func TestEnvironmentEnablesSwitch(t *testing.T) {
 	if os.Getenv("GO_FAILPOINTS") != "" {
 		runInChildProcess(t)
 		return
@@ -93,7 +93,7 @@ func enableExternally(t *testing.T, p Path, terms string) {
 	t.Cleanup(func() { _ = failpoint.Disable(string(p)) })
 }
 
-func TestOutsideSwitchesAreThoseThatTheBoardDidNotThrow(t *testing.T) {
+func TestOutsideListsExternalSwitches(t *testing.T) {
 	b := NewBoard(poll, nil)
 	defer b.Close()
 	other := NewBoard(poll, nil)
@@ -118,7 +118,7 @@ func TestOutsideSwitchesAreThoseThatTheBoardDidNotThrow(t *testing.T) {
 	}
 }
 
-func TestOutsideSwitchesThatMeanNothingAreErrorsWithTheNearestNames(t *testing.T) {
+func TestCheckOutsideRejectsInvalidSwitches(t *testing.T) {
 	clusters := map[string][]string{"alpha": {"m1", "m2", "m3"}, "beta": {"m1"}}
 	for text, want := range map[string]string{
 		`stormwatch/alhpa/m1/wal-save=return("hang")`:         `no cluster is called "alhpa"; the nearest: alpha, beta`,
@@ -156,7 +156,7 @@ func TestOutsideSwitchesThatMeanNothingAreErrorsWithTheNearestNames(t *testing.T
 	}
 }
 
-func TestTwoLivingBoardsShareNoSwitch(t *testing.T) {
+func TestOpenBoardsShareNoSwitch(t *testing.T) {
 	first, second := NewBoard(poll, nil), NewBoard(poll, nil)
 	defer second.Close()
 	paths := func(b *Board) Path { return b.Path("alpha", "m1", WALSave) }

@@ -23,7 +23,7 @@ func TestPathsAreClusterMemberPoint(t *testing.T) {
 	}
 }
 
-func TestTermsMeanDecisions(t *testing.T) {
+func TestParseTerms(t *testing.T) {
 	drop, hang, pass := Decision{Kind: Drop}, Decision{Kind: Hang}, Decision{}
 	late := func(ms, jitter time.Duration) Decision {
 		return Decision{Kind: Delay, Delay: ms * time.Millisecond, Jitter: jitter * time.Millisecond}
@@ -71,7 +71,7 @@ func TestTermsMeanDecisions(t *testing.T) {
 	}
 }
 
-func TestTermsOfADecisionCanBeThrownAndMeanIt(t *testing.T) {
+func TestDecisionTermsRoundTrip(t *testing.T) {
 	name := "stormwatch/" + t.Name()
 	for _, d := range []Decision{
 		{Kind: Drop},
@@ -99,7 +99,7 @@ func TestTermsOfADecisionCanBeThrownAndMeanIt(t *testing.T) {
 	}
 }
 
-func TestKindsAreWords(t *testing.T) {
+func TestKindNamesAreUnique(t *testing.T) {
 	seen := map[string]bool{}
 	for k := Pass; k <= Fail; k++ {
 		if k.String() == "" || seen[k.String()] {
@@ -109,7 +109,7 @@ func TestKindsAreWords(t *testing.T) {
 	}
 }
 
-func TestClientPointsMayBeOfOneManager(t *testing.T) {
+func TestPerManagerClientPoints(t *testing.T) {
 	for name, want := range map[Name]struct {
 		of      Name
 		manager int

@@ -51,7 +51,7 @@ func (s server) dial(ctx context.Context) (net.Conn, error) {
 }
 
 // A client cannot tell the proxies in front of a member from etcd itself, of whatever version.
-func TestAMemberAnswersAsEtcdItself(t *testing.T) {
+func TestProxiedMemberMatchesEtcd(t *testing.T) {
 	if !*oldEtcd {
 		t.Skip("this builds several versions of etcd: make test-old-etcd")
 	}

@@ -90,7 +90,7 @@ func threadsWithFilter() (n int) {
 	return n
 }
 
-func TestNothingIsLeftOfAClusterWhoseDisksHang(t *testing.T) {
+func TestCloseWithHungDisksLeavesNoProcess(t *testing.T) {
 	slow.Test(t)
 	defer goleak.VerifyNone(t, goleak.IgnoreCurrent())
 	before := threadsWithFilter()
@@ -109,7 +109,7 @@ func TestNothingIsLeftOfAClusterWhoseDisksHang(t *testing.T) {
 // childEnv is set in the process of the next test that is killed.
 const childEnv = "STORMWATCH_TEST_DIES"
 
-func TestMembersDieWithTheProcessThatHasStartedThem(t *testing.T) {
+func TestMembersDieWithParentProcess(t *testing.T) {
 	slow.Test(t)
 	if os.Getenv(childEnv) != "" {
 		start(t, harness.Spec{Name: "alpha", Members: 1}, nil)
@@ -135,7 +135,7 @@ func TestMembersDieWithTheProcessThatHasStartedThem(t *testing.T) {
 	require.Eventually(t, gone, 10*time.Second, 10*time.Millisecond)
 }
 
-func TestADiskThatFailsEndsTheMember(t *testing.T) {
+func TestDiskFailureStopsMember(t *testing.T) {
 	slow.Test(t)
 	causes := make(chan error, 1)
 	s := start(t, harness.Spec{Name: "alpha", Members: 3}, func(member string, cause error) {
@@ -170,7 +170,7 @@ func post(ctx context.Context, t *testing.T, url, body string) (string, error) {
 }
 
 // JSON API calls pass the same points as gRPC calls.
-func TestTheJSONAPIPassesTheFaultPoints(t *testing.T) {
+func TestJSONAPIPassesFaultPoints(t *testing.T) {
 	slow.Test(t)
 	s := start(t, harness.Spec{Name: "alpha", Members: 1}, nil)
 	defer func() { require.NoError(t, s.Close()) }()
@@ -206,7 +206,7 @@ func TestTheJSONAPIPassesTheFaultPoints(t *testing.T) {
 }
 
 // With users etcd has a further socket, and its gateway calls either.
-func TestTheJSONAPIPassesTheFaultPointsWithUsersToo(t *testing.T) {
+func TestJSONAPIPassesFaultPointsWithAuth(t *testing.T) {
 	slow.Test(t)
 	s := start(t, harness.Spec{Name: "alpha", Members: 3, Auth: true}, nil)
 	defer func() { require.NoError(t, s.Close()) }()
@@ -225,7 +225,7 @@ func TestTheJSONAPIPassesTheFaultPointsWithUsersToo(t *testing.T) {
 	}
 }
 
-func TestABinaryThatIsNoEtcdSaysWhatItSaid(t *testing.T) {
+func TestStartErrorIncludesBinaryOutput(t *testing.T) {
 	script := filepath.Join(t.TempDir(), "etcd")
 	require.NoError(t, os.WriteFile(script, []byte("#!/bin/sh\necho no such flag >&2\nexit 7\n"), 0o700))
 	for binary, want := range map[string]string{
@@ -238,7 +238,7 @@ func TestABinaryThatIsNoEtcdSaysWhatItSaid(t *testing.T) {
 }
 
 // A server that embeds etcd may have different flags. Here it is played by etcd without its environment variables.
-func TestAScriptGivesAServerItsOwnFlags(t *testing.T) {
+func TestWrapperScriptTranslatesFlags(t *testing.T) {
 	slow.Test(t)
 	e := process.New(t, version)
 	script := filepath.Join(t.TempDir(), "server")
@@ -254,7 +254,7 @@ exec env -i `+e.Binary+` --name "$ETCD_NAME" --data-dir "$ETCD_DATA_DIR" \
 	require.NoError(t, s.Close())
 }
 
-func TestAnUpgradeRestartsMembersWithTheOtherBinary(t *testing.T) {
+func TestUpgradeSwitchesBinaryOnRestart(t *testing.T) {
 	slow.Test(t)
 	e := process.New(t, version)
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())

@@ -191,7 +191,7 @@ func TestAllowed(t *testing.T) {
 	}
 }
 
-func TestAllowedWhileTheManagerStarts(t *testing.T) {
+func TestAllowedDuringStartup(t *testing.T) {
 	for _, test := range []struct {
 		name   string
 		change func(*Record)
@@ -217,7 +217,7 @@ func TestAllowedWhileTheManagerStarts(t *testing.T) {
 	}
 }
 
-func TestAllowedHasNoGapAndEndsWithTheTenure(t *testing.T) {
+func TestAllowedCoversWholeTenure(t *testing.T) {
 	r := newRecord(newFault(20*s, 40*s), lastingFault(30*s, 95*s, s))
 	controlReads(35*s, 50*s, -1, "m1")(r)
 	r.Tenures[0].To = 90 * s
@@ -232,7 +232,7 @@ func TestAllowedHasNoGapAndEndsWithTheTenure(t *testing.T) {
 }
 
 // Reports print this.
-func TestALimitSaysWhatItFollowsFrom(t *testing.T) {
+func TestLimitGivesItsReason(t *testing.T) {
 	hang := newFault(20*s, 30*s)
 	hang.Text = "HangDisk(alpha/m1)"
 	r := newRecord(hang)
@@ -254,7 +254,7 @@ func TestALimitSaysWhatItFollowsFrom(t *testing.T) {
 	}, slices.Compact(why))
 }
 
-func TestDeadlineIsTheEndOfTheLastExcuse(t *testing.T) {
+func TestDeadlineEndsLastGracePeriod(t *testing.T) {
 	for _, test := range []struct {
 		name   string
 		now    time.Duration
@@ -280,7 +280,7 @@ func TestDeadlineIsTheEndOfTheLastExcuse(t *testing.T) {
 	require.Equal(t, 23700*ms, r.Deadline("alpha", 22*s), "of an instant to come")
 }
 
-func TestWorstIsFurthestAboveItsLimit(t *testing.T) {
+func TestWorstReturnsLargestExcess(t *testing.T) {
 	r := newRecord(newFault(20*s, neverHealed))
 	seen(21, 2.5, first, "2")(r) // while it has T
 	seen(30, 2.5, first, "3")(r)

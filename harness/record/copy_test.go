@@ -10,7 +10,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-func TestACopySharesNothingThatTheRecorderChanges(t *testing.T) {
+func TestCopySharesNoSlices(t *testing.T) {
 	r := record.NewRecorder(bound.Production())
 	parts := func(of *record.Record) []reflect.Value {
 		return []reflect.Value{reflect.ValueOf(of).Elem(), reflect.ValueOf(of.Run).Elem()}

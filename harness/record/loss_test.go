@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestQuorumIsAMajorityThatIsWholeAndTalks(t *testing.T) {
+func TestQuorumNeedsConnectedHealthyMajority(t *testing.T) {
 	const ongoing = -1
 	cut := func(pairs ...[2]string) Fault {
 		return Fault{Scope: Scope{Cluster: "alpha", Cut: pairs}, To: ongoing}
@@ -66,7 +66,7 @@ func TestQuorumIsAMajorityThatIsWholeAndTalks(t *testing.T) {
 	}
 }
 
-func TestAQuorumAfterAChangeOfMembers(t *testing.T) {
+func TestQuorumAfterMembershipChange(t *testing.T) {
 	r := &Record{
 		Run: &Run{
 			Clusters: []Cluster{{Name: "alpha", Members: []string{"m1", "m2", "m3", "m4"}, Gone: []string{"m1"}}},

@@ -10,7 +10,7 @@ import (
 )
 
 // Cluster events are recorded once; a manager's actions are in its own record.
-func TestEachManagerHasARecordOfItsOwn(t *testing.T) {
+func TestEachManagerHasSeparateRecord(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rec := newTestRecorder()
 		rec.Leader("alpha", "m1", 2)
@@ -61,7 +61,7 @@ func TestEachManagerHasARecordOfItsOwn(t *testing.T) {
 }
 
 // A fault aimed at one manager does not cut off the others.
-func TestAFaultOfOneManagerIsNoneOfAnother(t *testing.T) {
+func TestManagerFaultSparesOtherManagers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rec := newTestRecorder()
 		aimed := Fault{
@@ -86,7 +86,7 @@ func TestAFaultOfOneManagerIsNoneOfAnother(t *testing.T) {
 	})
 }
 
-func TestAClaimEndsWithItsOwnLimitIfThatIsFirst(t *testing.T) {
+func TestClaimEndsAtItsDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rec := newTestRecorder()
 		limited := rec.Owns(Ownership{Cluster: "alpha", Thing: first, Until: 5 * s})
@@ -119,7 +119,7 @@ func TestAClaimEndsWithItsOwnLimitIfThatIsFirst(t *testing.T) {
 
 // Code that locks through a library does not know its own key, only the shared prefix. The harness reads the keys now and then, so it may
 // learn late that one is gone.
-func TestAClaimRestsOnTheManagersOwnKey(t *testing.T) {
+func TestPrefixClaimResolvesToOwnKey(t *testing.T) {
 	const ms = s / 1000
 	for _, test := range []struct {
 		name   string
@@ -172,7 +172,7 @@ func TestAClaimRestsOnTheManagersOwnKey(t *testing.T) {
 	}
 }
 
-func TestWhatAServerSendsForAManagerIsNotItsOwn(t *testing.T) {
+func TestRelayedTrafficIsDropped(t *testing.T) {
 	r := NewRecorder(bound.Timing{})
 	r.Sent("alpha", Dials)
 	r.Relayed()

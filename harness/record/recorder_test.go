@@ -22,7 +22,7 @@ func newTestRecorder() *Recorder {
 	return r
 }
 
-func TestRecorderStampsEachEventWithItsInstant(t *testing.T) {
+func TestRecorderTimestampsEvents(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rec := newTestRecorder()
 		var watch *OpenWatch
@@ -71,13 +71,13 @@ func TestRecorderStampsEachEventWithItsInstant(t *testing.T) {
 	})
 }
 
-func TestRecorderKeepsNoCommitsOfKindsThatTheManagerDoesNotShow(t *testing.T) {
+func TestRecorderDropsCommitsOfUnknownKinds(t *testing.T) {
 	rec := newTestRecorder()
 	rec.Commit(Commit{Cluster: "alpha", Subject: Subject{Kind: "weather", Name: "here"}, Value: "fine"})
 	require.Empty(t, rec.Finish().Commits)
 }
 
-func TestAFaultEndsWhenItIsHealedFirst(t *testing.T) {
+func TestFaultEndsAtFirstHeal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rec := newTestRecorder()
 		healFirst, healSecond := rec.Fault(Fault{}), rec.Fault(Fault{})
@@ -91,7 +91,7 @@ func TestAFaultEndsWhenItIsHealedFirst(t *testing.T) {
 	})
 }
 
-func TestMembersThatComeAndGoDecideTheQuorum(t *testing.T) {
+func TestQuorumLossFollowsMembership(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rec := newTestRecorder()
 		lost := func() (lost bool) {
@@ -113,7 +113,7 @@ func TestMembersThatComeAndGoDecideTheQuorum(t *testing.T) {
 	})
 }
 
-func TestRecorderKeepsSilencesLongerThanHalfTheIdleTimeout(t *testing.T) {
+func TestRecorderKeepsOnlyLongSilences(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rec := newTestRecorder()
 		half := bound.Production().IdleTimeout / 2
@@ -140,7 +140,7 @@ func TestRecorderKeepsSilencesLongerThanHalfTheIdleTimeout(t *testing.T) {
 	})
 }
 
-func TestWithoutAnIdleTimeoutSilencesAreNoMatter(t *testing.T) {
+func TestSilencesIgnoredWithoutIdleTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		timing := bound.Production()
 		timing.IdleTimeout = 0
@@ -152,7 +152,7 @@ func TestWithoutAnIdleTimeoutSilencesAreNoMatter(t *testing.T) {
 	})
 }
 
-func TestAClusterThatIsGivenToTheManagerAgainBeginsATenureInWhichNothingIsShown(t *testing.T) {
+func TestReaddedClusterStartsWithEmptyView(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rec := newTestRecorder()
 		rec.Given("alpha")
@@ -174,7 +174,7 @@ func TestAClusterThatIsGivenToTheManagerAgainBeginsATenureInWhichNothingIsShown(
 }
 
 // A reload may take a cluster away and give it back at the instant of a look.
-func TestAViewBelongsToTheTenureInWhichItWasSeen(t *testing.T) {
+func TestViewAtReloadKeepsItsTenure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rec := newTestRecorder()
 		rec.Given("alpha")
@@ -189,7 +189,7 @@ func TestAViewBelongsToTheTenureInWhichItWasSeen(t *testing.T) {
 	})
 }
 
-func TestFreshWantsAnUpdateSinceAndToleratesYoungOnes(t *testing.T) {
+func TestFreshRequiresNewUpdateWithinTolerance(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rec := newTestRecorder()
 		see := func(subject Subject, value string) {
@@ -221,7 +221,7 @@ func TestFreshWantsAnUpdateSinceAndToleratesYoungOnes(t *testing.T) {
 	})
 }
 
-func TestCommitAfterIsOfTheFirstUpdateBegunSince(t *testing.T) {
+func TestCommitAfterReturnsFirstLaterUpdate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rec := newTestRecorder()
 		for _, c := range []Commit{
@@ -245,7 +245,7 @@ func TestCommitAfterIsOfTheFirstUpdateBegunSince(t *testing.T) {
 	})
 }
 
-func TestLookSeesTheRecordAsItStands(t *testing.T) {
+func TestLookSeesCurrentRecord(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rec := newTestRecorder()
 		sleep(s)
@@ -266,7 +266,7 @@ func TestLookSeesTheRecordAsItStands(t *testing.T) {
 	})
 }
 
-func TestRecorderServesManyAtOnce(t *testing.T) {
+func TestRecorderConcurrentUse(t *testing.T) {
 	rec := newTestRecorder()
 	var all sync.WaitGroup
 	for i := range 8 {

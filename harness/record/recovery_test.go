@@ -97,7 +97,7 @@ func TestRecovery(t *testing.T) {
 	}
 }
 
-func TestAClusterThatIsNotTheManagersDoesNotRecover(t *testing.T) {
+func TestRecoveryRequiresTenure(t *testing.T) {
 	r := newRecord()
 	seen(21, 1, first, "2")(r)
 	_, ok := r.Recovery("beta", 20*s)

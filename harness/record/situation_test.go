@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestShowedSaysWhatTheViewSaid(t *testing.T) {
+func TestShowedDescribesViewAtInstant(t *testing.T) {
 	const s = time.Second
 	b := Subject{Kind: "backend", Name: "b"}
 	view := func(at time.Duration, cluster, value string) View {

@@ -37,7 +37,7 @@ func plainPoints(points []Point) []plainPoint {
 	return all
 }
 
-func TestStalenessIsTheAgeOfTheOldestUpdateNotShown(t *testing.T) {
+func TestStalenessIsOldestMissingUpdateAge(t *testing.T) {
 	for _, test := range []struct {
 		name    string
 		commits []Commit
@@ -154,7 +154,7 @@ func TestStalenessIsTheAgeOfTheOldestUpdateNotShown(t *testing.T) {
 	}
 }
 
-func TestStalenessNamesTheOldestAndTheNewest(t *testing.T) {
+func TestStalenessReportsOldestAndNewest(t *testing.T) {
 	r := &Record{
 		Run: &Run{
 			End: 10 * s,
@@ -181,7 +181,7 @@ func slowCommit(begun, at time.Duration, subject Subject, value string) Commit {
 	return c
 }
 
-func TestOnlyAnUpdateThatWasSeenIsNewest(t *testing.T) {
+func TestNewestCountsOnlyVisibleUpdates(t *testing.T) {
 	for _, test := range []struct {
 		name    string
 		commits []Commit
@@ -224,7 +224,7 @@ func TestOnlyAnUpdateThatWasSeenIsNewest(t *testing.T) {
 	}
 }
 
-func TestATenureIsUntilItIsTakenTheManagerIsClosedOrTheRecordEnds(t *testing.T) {
+func TestUntilReturnsEndOfTenure(t *testing.T) {
 	for _, test := range []struct {
 		name   string
 		to     time.Duration
@@ -246,7 +246,7 @@ func TestATenureIsUntilItIsTakenTheManagerIsClosedOrTheRecordEnds(t *testing.T) 
 	}
 }
 
-func TestATenureIsFoundByAnInstantInIt(t *testing.T) {
+func TestTenureAt(t *testing.T) {
 	r := &Record{
 		Run:          &Run{End: 10 * s},
 		Tenures:      []Tenure{{"alpha", s, 3 * s}, {"beta", 0, -1}, {"alpha", 5 * s, 7 * s}, {"alpha", 7 * s, -1}},
@@ -268,7 +268,7 @@ func TestATenureIsFoundByAnInstantInIt(t *testing.T) {
 	require.False(t, ok)
 }
 
-func TestATenureShowsNothingOfTheOneBefore(t *testing.T) {
+func TestStalenessIgnoresEarlierTenureViews(t *testing.T) {
 	r := &Record{
 		Run: &Run{
 			End:     10 * s,
@@ -282,7 +282,7 @@ func TestATenureShowsNothingOfTheOneBefore(t *testing.T) {
 		plainPoints(r.Staleness(r.Tenures[1])))
 }
 
-func TestMaxStalenessCountsFromTheFirstCompleteViewOfEachTenure(t *testing.T) {
+func TestMaxStalenessExcludesStartup(t *testing.T) {
 	r := &Record{
 		Run: &Run{
 			End:     40 * s,

@@ -114,7 +114,7 @@ func golden(t *testing.T, path, got string) {
 	}
 }
 
-func TestSimultaneousLinesStandInOneOrderWhoeverCameFirst(t *testing.T) {
+func TestTranscriptOrderIsDeterministic(t *testing.T) {
 	want := sampleRecord().Transcript(TranscriptOptions{Updates: true, Exact: true})
 	for range 50 {
 		r := sampleRecord()
@@ -144,7 +144,7 @@ func shuffleTies[T any](events []T, at func(T) time.Duration) {
 	}
 }
 
-func TestTranscriptHasOneLineAnEvent(t *testing.T) {
+func TestTranscriptHasOneLinePerEvent(t *testing.T) {
 	for text := range strings.Lines(sampleRecord().Transcript(TranscriptOptions{Updates: true})) {
 		if !strings.HasPrefix(text, "[") || strings.TrimRight(text, " \n")+"\n" != text {
 			t.Errorf("no line of a transcript: %q", text)
@@ -152,7 +152,7 @@ func TestTranscriptHasOneLineAnEvent(t *testing.T) {
 	}
 }
 
-func TestDigestSeesUpdatesAndNanoseconds(t *testing.T) {
+func TestDigestCoversUpdatesAndNanoseconds(t *testing.T) {
 	digest := sampleRecord().Digest()
 	if len(digest) != 16 || digest != sampleRecord().Digest() {
 		t.Fatalf("the digest is %q, and then %q", digest, sampleRecord().Digest())
@@ -175,7 +175,7 @@ func TestDigestSeesUpdatesAndNanoseconds(t *testing.T) {
 	}
 }
 
-func TestSituationSaysWhoLedAndWhereTheWatchWas(t *testing.T) {
+func TestSituationNamesLeaderAndWatch(t *testing.T) {
 	r := sampleRecord()
 	for _, test := range []struct {
 		at   time.Duration

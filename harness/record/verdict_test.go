@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestAVerdictSaysHowItTurnedOutAndFailsLoudly(t *testing.T) {
+func TestVerdictString(t *testing.T) {
 	require.Equal(t, "leaks passed: nothing left", Verdict{Oracle: "leaks", Outcome: Passed, Evidence: "nothing left"}.String())
 	require.Equal(t, "leaks FAILED: a goroutine", Verdict{Oracle: "leaks", Outcome: Failed, Evidence: "a goroutine"}.String())
 	require.Equal(t, "own keys not asked", Verdict{Oracle: "own keys", Outcome: NotAsked}.String())

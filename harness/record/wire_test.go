@@ -35,7 +35,7 @@ func TestTrafficIsCountedByClusterAndSecond(t *testing.T) {
 }
 
 // A connection may be dead for 18 s with the production timing.
-func TestAConnectionKnowsForHowLongItWaited(t *testing.T) {
+func TestConnectionRecordsLongWaits(t *testing.T) {
 	const s = time.Second
 	waited := func(f func(*OpenConnection)) Connection {
 		var conn Connection

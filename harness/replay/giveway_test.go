@@ -13,7 +13,7 @@ import (
 var sink []byte
 
 // A replay build has no time slices, so without help a loop that waits for another goroutine would never end.
-func TestALoopThatAllocatesLetsOthersRun(t *testing.T) {
+func TestAllocatingLoopYields(t *testing.T) {
 	const child = "STORMWATCH_LOOP"
 	if os.Getenv(child) != "" {
 		done := make(chan struct{})

@@ -13,7 +13,7 @@ import (
 )
 
 // It needs no etcd, only goroutines that wake at the same instant, and so tests another Go version in a minute.
-func TestASeedGivesOneOrderOfSimultaneousEvents(t *testing.T) {
+func TestSeedFixesSimultaneousEventOrder(t *testing.T) {
 	const child = "STORMWATCH_SEED"
 	if seed, err := strconv.ParseUint(os.Getenv(child), 10, 64); err == nil {
 		Prepare(seed)

@@ -11,7 +11,7 @@ import (
 )
 
 // make newest-go runs it on the sources of another Go.
-func TestEveryEditFitsTheInstalledGo(t *testing.T) {
+func TestEditsApplyToInstalledGo(t *testing.T) {
 	root, version, _, err := goEnv()
 	require.NoError(t, err)
 	t.Log(version)
@@ -48,7 +48,7 @@ func TestOverlayReplacesOnlyItsOwnFiles(t *testing.T) {
 	}
 }
 
-func TestAGoInTheModuleCacheIsRefusedWithWhatToDo(t *testing.T) {
+func TestWriteRejectsGoInModuleCache(t *testing.T) {
 	root, version, _, err := goEnv()
 	require.NoError(t, err)
 	t.Setenv("GOMODCACHE", filepath.Dir(root))
@@ -58,7 +58,7 @@ func TestAGoInTheModuleCacheIsRefusedWithWhatToDo(t *testing.T) {
 	require.NoDirExists(t, dir)
 }
 
-func TestARuntimeThatChangedIsRefusedWithWhatIsMissing(t *testing.T) {
+func TestWriteRejectsChangedRuntime(t *testing.T) {
 	root := t.TempDir()
 	for _, e := range edits {
 		require.NoError(t, os.MkdirAll(filepath.Dir(e.path(root)), 0o755))
@@ -71,17 +71,17 @@ func TestARuntimeThatChangedIsRefusedWithWhatIsMissing(t *testing.T) {
 	require.NoDirExists(t, dir)
 }
 
-func TestABuildKnowsWhichItIs(t *testing.T) {
+func TestBuiltDetectsReplayBuild(t *testing.T) {
 	// make test-replay sets the variable in a replay build.
 	require.Equal(t, os.Getenv("STORMWATCH_REPLAY_BUILD") != "", Built())
 }
 
-func TestAProcessIsGivenOnlyWhatARunReads(t *testing.T) {
+func TestEnvironmentKeepsOnlyAllowedVariables(t *testing.T) {
 	of := []string{"PATH=/bin", "GO_FAILPOINTS=a=return(1)", "GOMAXPROCS=8", "GOTRACEBACK=all"}
 	require.Equal(t, []string{"GOMAXPROCS=1", "GOGC=off", "GOMEMLIMIT=4GiB", "GO_FAILPOINTS=a=return(1)"}, Environment(of))
 }
 
-func TestTheProcessOfARunDoesNotLearnThePathOfItsFile(t *testing.T) {
+func TestChildProcessHidesExecutablePath(t *testing.T) {
 	if !Built() || runtime.GOOS != "linux" {
 		t.Skip("it is so in a replay build on Linux: make test-replay")
 	}

@@ -52,7 +52,7 @@ func TestThousandsOfWorkLinesAreBounded(t *testing.T) {
 	require.Equal(t, []Work{{0, 14_997_000, "block 0"}, {18_600_000, 33_597_000, "block 5000"}}, work(r))
 }
 
-func TestAnOutageIsNotAStaleView(t *testing.T) {
+func TestOutageIsNotStoredAsStaleness(t *testing.T) {
 	r := testResult()
 	r.Verdicts = []record.Verdict{{
 		Oracle: "availability", Outcome: record.Failed, Cluster: "alpha", At: time.Second,

@@ -46,7 +46,7 @@ func twoManagers() *harness.Result {
 	return r
 }
 
-func TestARunOfTwoManagersHasWhatEachDid(t *testing.T) {
+func TestNewRunSeparatesManagers(t *testing.T) {
 	rec := NewRun(twoManagers(), "").Record
 	require.Len(t, rec.Watches, 2)
 	require.Len(t, rec.Others, 1)
@@ -57,7 +57,7 @@ func TestARunOfTwoManagersHasWhatEachDid(t *testing.T) {
 	require.Equal(t, []Violation{{9500, "", "leaks"}}, rec.Others[0].Violations, "the verdict is about manager 2")
 }
 
-func TestWhatWasWrongIsInTheOrderOfTime(t *testing.T) {
+func TestWrongPeriodsAreSortedByTime(t *testing.T) {
 	require.Equal(t, []Wrong{
 		{"alpha", nil, "lock idle", "without an owner", 2000, 10000},
 		{"alpha", []int{1, 2}, "lock backup", "claimed by two", 3000, 3500},
@@ -65,7 +65,7 @@ func TestWhatWasWrongIsInTheOrderOfTime(t *testing.T) {
 	}, NewRun(twoManagers(), "").Record.Wrong)
 }
 
-func TestAFaultOnAnotherManagerSaysWhatItAffected(t *testing.T) {
+func TestStoredFaultNamesTargetManager(t *testing.T) {
 	require.Equal(t, []Fault{{
 		"BlackholeManager(alpha, 2)", "alpha",
 		[]string{"m1"},
@@ -75,7 +75,7 @@ func TestAFaultOnAnotherManagerSaysWhatItAffected(t *testing.T) {
 	}}, NewRun(twoManagers(), "").Record.Faults)
 }
 
-func TestARunHasWhatItsManagersOwn(t *testing.T) {
+func TestNewRunStoresClaimsAndKeys(t *testing.T) {
 	rec := NewRun(twoManagers(), "").Record
 	require.Equal(t, []Claim{
 		{"alpha", "lock backup", "/locks/backup/a", "a1", 1000, 3500}, // it stopped by itself
@@ -88,7 +88,7 @@ func TestARunHasWhatItsManagersOwn(t *testing.T) {
 	require.Equal(t, []Keys{{1000, "alpha", 2, []string{"/own/1"}, nil}, {2000, "alpha", 2, nil, nil}}, rec.Keys)
 }
 
-func TestTwoManagersAreReadAsTheyWereWritten(t *testing.T) {
+func TestTwoManagerRunRoundTrip(t *testing.T) {
 	var b bytes.Buffer
 	want := NewRun(twoManagers(), "")
 	require.NoError(t, Write(&b, want))

@@ -15,7 +15,7 @@ const lines = `{"scenario":"calm","manager":"good","outcome":"passed","killed_by
 
 var managers = []Manager{{Name: "good", Summary: "No mistake."}, {Name: "stale", Summary: "Forgets to look.", Caught: "freshness"}}
 
-func TestAMatrixIsReadInItsOrder(t *testing.T) {
+func TestReadMatrixPreservesOrder(t *testing.T) {
 	m, err := ReadMatrix(strings.NewReader("\ufeff" + lines)) // as PowerShell redirects it
 	require.NoError(t, err)
 	require.Equal(t, []string{"calm", "hang"}, m.Scenarios)
@@ -25,7 +25,7 @@ func TestAMatrixIsReadInItsOrder(t *testing.T) {
 	require.Equal(t, Cell{Scenario: "hang", Manager: "stale", Outcome: "failed", KilledBy: "freshness"}, c)
 }
 
-func TestAMatrixThatIsNotWholeIsRefused(t *testing.T) {
+func TestReadMatrixRejectsIncompleteInput(t *testing.T) {
 	for says, text := range map[string]string{
 		"hang with stale is missing": lines[:strings.LastIndex(strings.TrimSpace(lines), "\n")+1],
 		"lacks a scenario":           `{"manager":"good","outcome":"passed"}`,
@@ -36,7 +36,7 @@ func TestAMatrixThatIsNotWholeIsRefused(t *testing.T) {
 	}
 }
 
-func TestATableSaysByWhatAndWhereAManagerIsCaught(t *testing.T) {
+func TestManagersTableListsOracleAndScenarios(t *testing.T) {
 	m, err := ReadMatrix(strings.NewReader(lines))
 	require.NoError(t, err)
 	var table strings.Builder
@@ -49,7 +49,7 @@ func TestATableSaysByWhatAndWhereAManagerIsCaught(t *testing.T) {
 	require.Contains(t, table.String(), "| leaks | - | 1 |\n")
 }
 
-func TestAScenarioNamesThoseThatPassAndThoseThatAreCaught(t *testing.T) {
+func TestScenarioListsPassedAndCaughtManagers(t *testing.T) {
 	m, err := ReadMatrix(strings.NewReader(lines))
 	require.NoError(t, err)
 	var text strings.Builder
@@ -64,7 +64,7 @@ func TestAScenarioNamesThoseThatPassAndThoseThatAreCaught(t *testing.T) {
 	require.Contains(t, text.String(), "Caught by another check: `stale` (freshness).\n")
 }
 
-func TestALongListOfScenariosIsShortened(t *testing.T) {
+func TestShortListTruncatesNames(t *testing.T) {
 	require.Equal(t, "`a`, `b`, `c` and 2 more", shortList([]string{"a", "b", "c", "d", "e"}))
 	require.Equal(t, "`a`, `b`, `c`", shortList([]string{"a", "b", "c"}))
 	require.Equal(t, "-", shortList(nil))

@@ -51,7 +51,7 @@ func testResult() *harness.Result {
 	}
 }
 
-func TestARunHasWhatAPictureNeeds(t *testing.T) {
+func TestNewRunConvertsRecord(t *testing.T) {
 	r := NewRun(testResult(), "cluster alpha 1\n")
 	require.Equal(t, Format, r.Format)
 	require.Equal(t, -1.0, r.Recovery, "it never came")
@@ -94,7 +94,7 @@ func TestListsAreNeverNull(t *testing.T) {
 	require.NotContains(t, b.String(), "null")
 }
 
-func TestViolationsAreInTheOrderOfTime(t *testing.T) {
+func TestViolationsAreSortedByTime(t *testing.T) {
 	r := testResult()
 	r.Verdicts = append(r.Verdicts, record.Verdict{Oracle: "leaks", Outcome: record.Failed, At: time.Second},
 		record.Verdict{Oracle: "load", Outcome: record.Failed})
@@ -102,12 +102,12 @@ func TestViolationsAreInTheOrderOfTime(t *testing.T) {
 		"that of load has no instant")
 }
 
-func TestARunThatCouldNotBeMadeHasNoRecord(t *testing.T) {
+func TestUnstartedRunHasNoRecord(t *testing.T) {
 	r := harness.NotJudged(harness.Result{Scenario: "calm"}, harness.ErrNotServing)
 	require.Nil(t, NewRun(r, "").Record)
 }
 
-func TestRunsAreReadAsTheyWereWritten(t *testing.T) {
+func TestRunJSONRoundTrip(t *testing.T) {
 	b := bytes.NewBufferString("\ufeff") // as PowerShell redirects it
 	want := []Run{NewRun(testResult(), ""), NewRun(testResult(), "cluster alpha 1\n")}
 	want[1].Inevitable = &Inevitable{4000, "from 4 s on"}
@@ -124,7 +124,7 @@ func TestRunsAreReadAsTheyWereWritten(t *testing.T) {
 	require.Equal(t, want, got)
 }
 
-func TestABrokenRunIsNamedAndThoseBeforeItAreKept(t *testing.T) {
+func TestReadReturnsRunsBeforeCorruptEntry(t *testing.T) {
 	var b bytes.Buffer
 	require.NoError(t, Write(&b, NewRun(testResult(), "")))
 	good := b.String()
@@ -173,15 +173,15 @@ func TestEveryFieldIsDocumented(t *testing.T) {
 	require.Contains(t, string(text), Format)
 }
 
-// TestAFieldOfALaterProgramIsIgnored: within version 1 fields may be added, and then old and new programs read the same files.
-func TestAFieldOfALaterProgramIsIgnored(t *testing.T) {
+// TestReadIgnoresUnknownRunFields: within version 1 fields may be added, and then old and new programs read the same files.
+func TestReadIgnoresUnknownRunFields(t *testing.T) {
 	runs, err := Read(strings.NewReader(`{"format": "` + Format + `", "scenario": "calm", "mood": "fine", "verdicts": []}`))
 	require.NoError(t, err)
 	require.Equal(t, "calm", runs[0].Scenario)
 }
 
-// TestAFaultOfAnEarlierReleaseIsReadFromItsText: the first two releases wrote only the text.
-func TestAFaultOfAnEarlierReleaseIsReadFromItsText(t *testing.T) {
+// TestOldFaultIsParsedFromText: the first two releases wrote only the text.
+func TestOldFaultIsParsedFromText(t *testing.T) {
 	all := []string{"m1", "m2", "m3"}
 	for text, want := range map[string]Fault{
 		"HangDisk(alpha/m1)":                                 {Kind: "HangDisk", On: []string{"m1"}, Word: "hung"},
@@ -198,8 +198,8 @@ func TestAFaultOfAnEarlierReleaseIsReadFromItsText(t *testing.T) {
 	}
 }
 
-// TestAViolationOfAnEarlierReleaseLastsUntilTheViewIsFresh: the first three releases wrote only when it began.
-func TestAViolationOfAnEarlierReleaseLastsUntilTheViewIsFresh(t *testing.T) {
+// TestOldViolationEndsWhenViewIsFresh: the first three releases wrote only when it began.
+func TestOldViolationEndsWhenViewIsFresh(t *testing.T) {
 	stale := func(points string) string {
 		return `"violations": [{"at_ms": 30, "cluster": "alpha", "oracle": "freshness"}, {"at_ms": 30, "oracle": "leaks"}],
 			"staleness": [{"cluster": "beta", "to_ms": 90}, {"cluster": "alpha", "to_ms": 90, "points": ` + points + `}]`

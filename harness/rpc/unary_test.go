@@ -47,7 +47,7 @@ func callWithDecision(t *testing.T, d point.Decision, healed, timeout time.Durat
 	return c
 }
 
-func TestAUnaryPointDecidesWhenACallTakesEffectAndWhenItIsAnswered(t *testing.T) {
+func TestUnaryPointControlsEffectAndResponse(t *testing.T) {
 	const never, second, minute, hour = -1, time.Second, time.Minute, time.Hour
 	timedOut := status.FromContextError(context.DeadlineExceeded).Err()
 	for name, test := range map[string]struct {
@@ -75,7 +75,7 @@ func TestAUnaryPointDecidesWhenACallTakesEffectAndWhenItIsAnswered(t *testing.T)
 	}
 }
 
-func TestAPointOfAnotherMethodDoesNotMatter(t *testing.T) {
+func TestUnaryPointIgnoresOtherMethods(t *testing.T) {
 	board := point.NewBoard(time.Second, nil)
 	defer board.Close()
 	m := Member{Board: board, Recorder: record.NewRecorder(bound.Production()), Cluster: "alpha", Name: "m1"}

@@ -14,7 +14,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/virtual"
 )
 
-func TestAFaultEndsOnTimeWhileTheManagerCloses(t *testing.T) {
+func TestSlowCloseDoesNotDelayHeal(t *testing.T) {
 	slow := func(ctx context.Context, client *clientv3.Client, publish func(harness.View)) error {
 		defer time.Sleep(3 * time.Second)
 		return counters.Watch(ctx, client, publish)

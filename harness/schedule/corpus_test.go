@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestACorpusIsRunFileByFile(t *testing.T) {
+func TestCorpusRunsSubtestPerFile(t *testing.T) {
 	files := fstest.MapFS{
 		"b.txt":        {Data: []byte("manager naive\ncluster alpha 1\n5s Compact(alpha)\n")},
 		"a.txt":        {Data: []byte("# the story\ncluster alpha 3\n5s Compact(alpha)\n")},
@@ -17,7 +17,7 @@ func TestACorpusIsRunFileByFile(t *testing.T) {
 	var ran []string
 	Corpus(t, files, func(t *testing.T, s Schedule) { ran = append(ran, t.Name()+": "+s.Line()) })
 	require.Equal(t, []string{
-		"TestACorpusIsRunFileByFile/a: cluster alpha 3; watch alpha/leader; 5s Compact(alpha)",
-		"TestACorpusIsRunFileByFile/b: cluster alpha 1; watch alpha/leader; 5s Compact(alpha)",
+		"TestCorpusRunsSubtestPerFile/a: cluster alpha 3; watch alpha/leader; 5s Compact(alpha)",
+		"TestCorpusRunsSubtestPerFile/b: cluster alpha 1; watch alpha/leader; 5s Compact(alpha)",
 	}, ran)
 }

@@ -30,7 +30,7 @@ watch beta/m1
 until 1m
 `
 
-func TestAScheduleIsPrintedAsItIsRead(t *testing.T) {
+func TestScheduleTextRoundTrip(t *testing.T) {
 	s, err := Parse(fullSchedule)
 	require.NoError(t, err)
 	require.Equal(t, fullSchedule, s.String())
@@ -39,7 +39,7 @@ func TestAScheduleIsPrintedAsItIsRead(t *testing.T) {
 	require.Equal(t, s, again)
 }
 
-func TestALineTypedByHandIsCompleted(t *testing.T) {
+func TestParseFillsInDefaults(t *testing.T) {
 	for typed, want := range map[string]string{
 		"HangDisk(alpha/leader) for 30s": "cluster alpha 3\ncluster beta 3\nwatch alpha/leader\n5s " +
 			"for 30s HangDisk(alpha/leader)\n",
@@ -62,7 +62,7 @@ func TestALineTypedByHandIsCompleted(t *testing.T) {
 	}
 }
 
-func TestAScheduleIsReadAsItWasSavedOrPasted(t *testing.T) {
+func TestParseAcceptsPastedText(t *testing.T) {
 	want, err := Parse("# The disk.\nHangDisk(alpha/leader) for 30s\n12s Apply(alpha)")
 	require.NoError(t, err)
 	for name, written := range map[string]string{
@@ -77,7 +77,7 @@ func TestAScheduleIsReadAsItWasSavedOrPasted(t *testing.T) {
 	}
 }
 
-func TestWhatIsNoScheduleIsExplainedLineByLine(t *testing.T) {
+func TestParseScheduleErrors(t *testing.T) {
 	for text, want := range map[string]string{
 		"HungDisk(alpha/m1)":             `line 1: no fault is called "HungDisk"; the nearest: HangDisk`,
 		"HangDsk":                        `no action is called "HangDsk"; the nearest: HangDisk`,
@@ -124,7 +124,7 @@ func TestWhatIsNoScheduleIsExplainedLineByLine(t *testing.T) {
 }
 
 // Parse soon gives up on a large file that is not a schedule, and does not flood the terminal.
-func TestATextThatIsNoScheduleIsNotReadToItsEnd(t *testing.T) {
+func TestParseLimitsErrorOutput(t *testing.T) {
 	_, err := Parse(strings.Repeat("an error in a log\n", 100_000))
 	lines := strings.Split(err.Error(), "\n")
 	require.Len(t, lines, maxErrors+1)
@@ -133,7 +133,7 @@ func TestATextThatIsNoScheduleIsNotReadToItsEnd(t *testing.T) {
 	require.EqualError(t, err, "line 2: 100000 characters is too long for a step: want something like 5s for 30s HangDisk(alpha/leader)")
 }
 
-func TestWhatEndsComesBeforeWhatBegins(t *testing.T) {
+func TestEventsOrderEndsBeforeStarts(t *testing.T) {
 	s, err := Parse("5s for 5s Reset(alpha/m1)\n10s Reset(alpha/m1)\n1s for 9s Refuse(alpha/m2)")
 	require.NoError(t, err)
 	var order []string

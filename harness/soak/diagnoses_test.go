@@ -27,7 +27,7 @@ func diagnosedLine(seed uint64, kind string, names ...string) Line {
 	return l
 }
 
-func TestGroupsShowEachOfTheirDiagnoses(t *testing.T) {
+func TestGroupsListAllDiagnoses(t *testing.T) {
 	s := summaryOf(t, diagnosedLine(1, "Freeze", "stale-watch"), diagnosedLine(2, "Freeze", "stale-watch", "no-keepalive", "stale-watch"),
 		diagnosedLine(3, "", "no-failover"))
 	require.Len(t, s.Failures, 1)
@@ -58,7 +58,7 @@ func TestGroupsShowEachOfTheirDiagnoses(t *testing.T) {
 	require.Contains(t, markdown.String(), "- freshness: 1\n  - **no-failover: ")
 }
 
-func TestDiagnosesLeaveGroupKeysAlone(t *testing.T) {
+func TestDiagnosesDoNotChangeGroupKeys(t *testing.T) {
 	older := failedLine(1, "freshness", Explained{Oracle: "freshness", Kind: "Freeze"})
 	s := summaryOf(t, older, diagnosedLine(2, "Freeze", "stale-watch"), diagnosedLine(3, "Freeze", "no-keepalive"))
 	s.Compare([]string{"freshness: Freeze"})

@@ -16,7 +16,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/schedule"
 )
 
-func TestADirectoryWithSomethingInItIsNotWrittenTo(t *testing.T) {
+func TestRunRejectsNonEmptyDirectory(t *testing.T) {
 	dir := t.TempDir()
 	precious := filepath.Join(dir, "precious")
 	require.NoError(t, os.WriteFile(precious, nil, 0o600))
@@ -30,7 +30,7 @@ func TestADirectoryWithSomethingInItIsNotWrittenTo(t *testing.T) {
 	require.Len(t, left, 1)
 }
 
-func TestASoakIsMadeWhereNothingIs(t *testing.T) {
+func TestRunCreatesMissingDirectory(t *testing.T) {
 	for _, resume := range []bool{false, true} {
 		dir := filepath.Join(t.TempDir(), "new", "deep")
 		c := testConfig(dir)
@@ -43,7 +43,7 @@ func TestASoakIsMadeWhereNothingIs(t *testing.T) {
 	}
 }
 
-func TestParametersThatDifferFromTheFirstStartAreNamed(t *testing.T) {
+func TestErrorListsMismatchedParams(t *testing.T) {
 	dir := t.TempDir()
 	c := testConfig(dir)
 	c.Last, c.For = 5, Length(8*time.Hour)
@@ -62,7 +62,7 @@ func TestParametersThatDifferFromTheFirstStartAreNamed(t *testing.T) {
 	require.EqualError(t, err, dir+" and "+other.Dir+" are not from the same soak: manager: mine there, other here")
 }
 
-func TestOneSoakAtATimeWritesToADirectory(t *testing.T) {
+func TestRunLocksResultsDirectory(t *testing.T) {
 	dir := t.TempDir()
 	c := testConfig(dir)
 	c.Last = 20
@@ -93,7 +93,7 @@ func corruptResults(t *testing.T, change func(lines []string) []string) (file st
 	return file, resuming, merging
 }
 
-func TestABrokenLineIsAnErrorThatNamesIt(t *testing.T) {
+func TestCorruptLineErrorHasLineNumber(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func([]string) []string
 		want   string
@@ -125,13 +125,13 @@ func TestABrokenLineIsAnErrorThatNamesIt(t *testing.T) {
 }
 
 // An editor ends a file with a blank line, and a resumed soak writes after it.
-func TestBlankLinesAreNoResults(t *testing.T) {
+func TestBlankResultLinesAreIgnored(t *testing.T) {
 	_, resuming, merging := corruptResults(t, func(l []string) []string { return append(l, "\r\n", " \n") })
 	require.NoError(t, resuming)
 	require.NoError(t, merging)
 }
 
-func TestParametersThatAreBrokenAreAnError(t *testing.T) {
+func TestCorruptParamsFileIsRejected(t *testing.T) {
 	dir := t.TempDir()
 	c := testConfig(dir)
 	c.Last, c.Resume = 5, true
@@ -155,7 +155,7 @@ func TestParametersThatAreBrokenAreAnError(t *testing.T) {
 	require.ErrorIs(t, err, os.ErrNotExist)
 }
 
-func TestAShardIsReadAsItIsPrinted(t *testing.T) {
+func TestShardTextRoundTrip(t *testing.T) {
 	for _, text := range []string{"0/1", "3/4", "15/99"} {
 		var s Shard
 		require.NoError(t, s.UnmarshalText([]byte(text)))
@@ -166,7 +166,7 @@ func TestAShardIsReadAsItIsPrinted(t *testing.T) {
 	}
 }
 
-func TestTheShardsHaveAllSeedsOfARange(t *testing.T) {
+func TestShardsCoverSeedRange(t *testing.T) {
 	for _, p := range []Params{{First: 0, Last: 0}, {First: 1, Last: 300}, {First: 7, Last: 9}, {First: 1<<64 - 40, Last: 1<<64 - 1}} {
 		total := 0
 		for i := range 5 {
@@ -178,7 +178,7 @@ func TestTheShardsHaveAllSeedsOfARange(t *testing.T) {
 }
 
 // A timed soak starts no run after its deadline, finishes the runs in progress, and counts its time across resumes.
-func TestASoakForATimeEndsWithIt(t *testing.T) {
+func TestTimedSoakStopsAtDeadline(t *testing.T) {
 	dir := t.TempDir()
 	for start, want := range []int{8, 10, 10} {
 		synctest.Test(t, func(t *testing.T) {
@@ -210,7 +210,7 @@ func TestASoakForATimeEndsWithIt(t *testing.T) {
 }
 
 // The search for causes counts towards a soak's time. Resuming with more time continues the search.
-func TestNoCauseIsLookedForWhenTheTimeIsOver(t *testing.T) {
+func TestCauseSearchStopsAtDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := testConfig(t.TempDir())
 		c.Last, c.For, c.Workers, c.Resume = 1000, Length(10*time.Second), 2, true
@@ -242,7 +242,7 @@ func TestNoCauseIsLookedForWhenTheTimeIsOver(t *testing.T) {
 	})
 }
 
-func TestASoakGivesUpIfRunAfterRunCannotBeJudged(t *testing.T) {
+func TestSoakAbortsAfterConsecutiveUnjudgedRuns(t *testing.T) {
 	dir := t.TempDir()
 	c := testConfig(dir)
 	c.Last, c.Workers = 3000, 1

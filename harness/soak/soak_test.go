@@ -126,7 +126,7 @@ func runUnsharded(t *testing.T) (dir string) {
 	return dir
 }
 
-func TestASoakRunsEverySeedOnceWithAsManyWorkersAsThereAre(t *testing.T) {
+func TestSoakResultsIndependentOfWorkerCount(t *testing.T) {
 	want := linesOf(t, runUnsharded(t))
 	require.Len(t, want, 300)
 	require.Equal(t, wantCauses, takeCauses(want))
@@ -146,7 +146,7 @@ func TestASoakRunsEverySeedOnceWithAsManyWorkersAsThereAre(t *testing.T) {
 	}
 }
 
-func TestTheFirstFailuresOfEachOracleAreExplained(t *testing.T) {
+func TestFirstFailuresPerOracleAreExplained(t *testing.T) {
 	c := testConfig(t.TempDir())
 	c.Workers = 1
 	require.NoError(t, Run(t.Context(), c))
@@ -163,7 +163,7 @@ func TestTheFirstFailuresOfEachOracleAreExplained(t *testing.T) {
 }
 
 // Two shards added up are the soak that was not sharded.
-func TestShardsAddUpToTheWholeSoak(t *testing.T) {
+func TestMergedShardsEqualUnshardedSoak(t *testing.T) {
 	c := testConfig(t.TempDir())
 	c.Explain = nil
 	require.NoError(t, Run(t.Context(), c))
@@ -186,7 +186,7 @@ func TestShardsAddUpToTheWholeSoak(t *testing.T) {
 }
 
 // A soak resumes cleanly wherever it is killed: here after various lines, and in the middle of the next.
-func TestASoakThatWasKilledGoesOnAsIfItHadNotBeen(t *testing.T) {
+func TestSoakResumesAfterKill(t *testing.T) {
 	slow.Test(t)
 	whole := testConfig(t.TempDir())
 	whole.Workers = 1
@@ -254,7 +254,7 @@ func interruptedSoak(t *testing.T, dir string, n int) (Config, context.Context) 
 }
 
 // Runs that were interrupted leave no trace, and causes that were being looked for are found later.
-func TestASoakThatWasInterruptedAgainAndAgainEndsAsOneThatWasNot(t *testing.T) {
+func TestSoakResumesAfterRepeatedInterrupts(t *testing.T) {
 	dir := t.TempDir()
 	starts := 0
 	for ; starts < 100; starts++ {
@@ -271,7 +271,7 @@ func TestASoakThatWasInterruptedAgainAndAgainEndsAsOneThatWasNot(t *testing.T) {
 	require.Equal(t, want, got)
 }
 
-func TestAFailureIsKeptEvenIfItsCauseIsNotFoundInTime(t *testing.T) {
+func TestFailureSurvivesInterruptedCauseSearch(t *testing.T) {
 	dir := t.TempDir()
 	ctx, cancel := context.WithCancel(t.Context())
 	c := testConfig(dir)
@@ -291,7 +291,7 @@ func TestAFailureIsKeptEvenIfItsCauseIsNotFoundInTime(t *testing.T) {
 }
 
 // The line that is enough is explained, and no other.
-func TestASoakEndsWithTheFirstRunThatIsEnough(t *testing.T) {
+func TestEnoughCallbackStopsSoak(t *testing.T) {
 	c := testConfig(t.TempDir())
 	c.Workers = 1
 	c.Enough = func(l Line) bool {

@@ -52,7 +52,7 @@ func TestQuantilesOfRecoveries(t *testing.T) {
 	}, s.Recoveries)
 }
 
-func TestBoundsThatAreNeverApproachedAreNamed(t *testing.T) {
+func TestSummaryMarksUnapproachedBounds(t *testing.T) {
 	line := func(seed uint64, calm, start float64) Line {
 		return Line{
 			Seed: seed, Outcome: record.Passed,
@@ -101,7 +101,7 @@ func TestFailuresAreGroupedByOracleAndCause(t *testing.T) {
 	require.Equal(t, []Unexplained{{"freshness", 2}}, s.Unexplained)
 }
 
-func TestARunThatFailsTwoOraclesIsInTwoGroups(t *testing.T) {
+func TestRunJoinsGroupPerFailedOracle(t *testing.T) {
 	l := failedLine(1, "freshness")
 	l.Failed = append(l.Failed, Failure{Oracle: "honesty", Evidence: "lies"}, Failure{Oracle: "freshness", Evidence: "of another cluster"})
 	s := summaryOf(t, l)
@@ -133,7 +133,7 @@ func TestFailuresAreNewKnownOrGone(t *testing.T) {
 	require.Contains(t, markdown.String(), "### Gone\n\n- honesty: Kill\n")
 }
 
-func TestMarkdownSaysWhatWasSaidAndNothingElse(t *testing.T) {
+func TestSummaryMarkdownEscapesEvidence(t *testing.T) {
 	l := failedLine(1, "freshness")
 	l.Failed[0].Evidence = "<script> *x* `y` [z](u) a_b & |"
 	s := summaryOf(t, l, Line{Seed: 2, Outcome: record.Passed, Margins: []oracle.Margin{{Bound: "calm", Used: 0.25}}})
@@ -146,7 +146,7 @@ func TestMarkdownSaysWhatWasSaidAndNothingElse(t *testing.T) {
 		"| bound | n | p50 | max |  |\n| --- | --- | --- | --- | --- |\n| calm | 1 | 25 % | 25 % | never approached |\n")
 }
 
-func TestRunsThatSayNothingAreCountedByTheirCause(t *testing.T) {
+func TestUnjudgedRunsAreGroupedByCause(t *testing.T) {
 	line := func(seed uint64, outcome record.Outcome, cause string) Line {
 		return Line{Seed: seed, Outcome: outcome, Cause: cause, Again: fmt.Sprintf("try %d", seed)}
 	}
@@ -157,7 +157,7 @@ func TestRunsThatSayNothingAreCountedByTheirCause(t *testing.T) {
 }
 
 // The first release named what its runs had reached, and numbered what they reached again.
-func TestTheLinesOfTheFirstReleaseAreRead(t *testing.T) {
+func TestReadsFirstReleaseLines(t *testing.T) {
 	const lines = `{"version":1,"seed":16,"island":0,"outcome":"passed","digest":"a","fresh":["HangDisk, fresh","hung, stale"]}
 {"version":1,"seed":17,"island":1,"outcome":"passed","digest":"b","fresh":["hung, stale"]}
 {"version":1,"seed":32,"island":0,"outcome":"passed","digest":"c","seen":[0,1]}
@@ -171,7 +171,7 @@ func TestTheLinesOfTheFirstReleaseAreRead(t *testing.T) {
 	require.Contains(t, s.Head(), "3 schedules in 0.0 virtual hours, 2 situations: 3 passed, 0 failed, 0 not judged")
 }
 
-func TestASeedThatComesTwiceCountsOnceAndMustNotDiffer(t *testing.T) {
+func TestDuplicateSeedsMustMatch(t *testing.T) {
 	once := Line{
 		Seed: 17, Outcome: record.Passed, Digest: "aa", Fresh: []string{"x"},
 		Recoveries: []Recovery{{Fault: "Kill", Took: 1, Allowance: 2}},
@@ -185,7 +185,7 @@ func TestASeedThatComesTwiceCountsOnceAndMustNotDiffer(t *testing.T) {
 		"seed 17 has two runs that differ: digest aa in shard-0, bb in shard-1; only a replay build is fully repeatable")
 }
 
-func TestWhatIsMissingFromASoakIsSaid(t *testing.T) {
+func TestMergeReportsMissingShards(t *testing.T) {
 	shard := func(i int, last uint64) string {
 		c := testConfig(t.TempDir())
 		c.Last, c.Shard = last, Shard{i, 4}

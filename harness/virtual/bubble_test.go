@@ -16,7 +16,7 @@ import (
 	"go.uber.org/zap/zapcore"
 )
 
-func TestTimePassesInABubbleOnly(t *testing.T) {
+func TestVirtualTimeOutrunsWallClock(t *testing.T) {
 	wall := time.Now()
 	var virtual time.Duration
 	require.NoError(t, New(t, 1).Run(func() {
@@ -28,7 +28,7 @@ func TestTimePassesInABubbleOnly(t *testing.T) {
 	require.Less(t, time.Since(wall), time.Minute)
 }
 
-func TestGoroutinesThatDoNotEndAreNamed(t *testing.T) {
+func TestRunReportsLeakedGoroutines(t *testing.T) {
 	for name, leak := range map[string]func(){
 		"one that waits forever": func() { go waitForEver() },
 		"one that ticks forever": func() { go tickForEver() },
@@ -41,7 +41,7 @@ func TestGoroutinesThatDoNotEndAreNamed(t *testing.T) {
 	}
 }
 
-func TestGoroutinesThatDoTheSameAreCounted(t *testing.T) {
+func TestIdenticalLeakedGoroutinesAreGrouped(t *testing.T) {
 	err := New(t, 1).Run(func() {
 		for range 3 {
 			go waitForEver()
@@ -50,21 +50,21 @@ func TestGoroutinesThatDoTheSameAreCounted(t *testing.T) {
 	require.ErrorContains(t, err, "3 goroutines did not end\n    3 × ")
 }
 
-func TestWhatEndsSoonAfterTheBodyIsNotLeft(t *testing.T) {
+func TestGoroutinesMayEndWithinGracePeriod(t *testing.T) {
 	require.NoError(t, New(t, 1).Run(func() {
 		go func() { time.Sleep(gracePeriod / 2) }()
 	}))
 }
 
-func TestAPanicIsAnError(t *testing.T) {
+func TestRunReturnsPanicAsError(t *testing.T) {
 	require.ErrorContains(t, New(t, 1).Run(func() { panic("so it goes") }), "so it goes")
 }
 
-func TestABodyThatEndsEarlyIsAnError(t *testing.T) {
+func TestRunReturnsGoexitAsError(t *testing.T) {
 	require.EqualError(t, New(t, 1).Run(runtime.Goexit), "the body ended early, by runtime.Goexit, as FailNow does")
 }
 
-func TestGoroutinesThatStopTheClockAreNamed(t *testing.T) {
+func TestStuckErrorListsBlockingGoroutines(t *testing.T) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	defer listener.Close()
@@ -83,7 +83,7 @@ func TestGoroutinesThatStopTheClockAreNamed(t *testing.T) {
 			b.stallTimeout = 100 * time.Millisecond
 			err := b.run()
 			require.ErrorContains(t, err, "virtual time has stood still for 100ms: 1 goroutines neither end nor wait")
-			require.ErrorContains(t, err, "TestGoroutinesThatStopTheClockAreNamed.func")
+			require.ErrorContains(t, err, "TestStuckErrorListsBlockingGoroutines.func")
 			var stuck interface{ Stuck() bool }
 			require.ErrorAs(t, err, &stuck)
 			require.True(t, stuck.Stuck())
@@ -110,7 +110,7 @@ func (v *view) read() int {
 	return v.n
 }
 
-func TestALockHeldAcrossAWaitIsNamedWithItsLine(t *testing.T) {
+func TestStuckErrorLocatesLockWait(t *testing.T) {
 	source, err := os.ReadFile("bubble_test.go")
 	require.NoError(t, err)
 	line := 1 + strings.Count(string(source[:strings.Index(string(source), "v.mu.RLock() // here")]), "\n")
@@ -128,7 +128,7 @@ func TestALockHeldAcrossAWaitIsNamedWithItsLine(t *testing.T) {
 	require.NotContains(t, err.Error(), "sync.(*RWMutex)")
 }
 
-func TestABodyThatNeverEndsIsGivenUpWithItsStack(t *testing.T) {
+func TestEndlessBodyTimesOutWithStack(t *testing.T) {
 	var ticks atomic.Int64
 	b := newBubble(t, func() {
 		for range time.Tick(time.Hour) {
@@ -138,7 +138,7 @@ func TestABodyThatNeverEndsIsGivenUpWithItsStack(t *testing.T) {
 	b.limit = 100 * time.Millisecond
 	err := b.run()
 	require.ErrorContains(t, err, "the test ran out of time before the body ended: 1 goroutines in the body")
-	require.ErrorContains(t, err, "TestABodyThatNeverEndsIsGivenUpWithItsStack.func")
+	require.ErrorContains(t, err, "TestEndlessBodyTimesOutWithStack.func")
 	require.Eventually(t, func() bool {
 		before := ticks.Load()
 		<-time.After(10 * time.Millisecond)

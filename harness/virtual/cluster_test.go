@@ -89,7 +89,7 @@ func TestKilledMemberComesBackWithItsData(t *testing.T) {
 	})
 }
 
-func TestOneMemberKeepsItsDataOverAKill(t *testing.T) {
+func TestSingleMemberKeepsDataAfterKill(t *testing.T) {
 	inLab(t, func(l *lab) {
 		c := l.cluster("alpha", 1)
 		cli := c.client()
@@ -245,7 +245,7 @@ func TestMemberRemovedByAClientStops(t *testing.T) {
 }
 
 // A member that is cut off while it is removed learns of its removal when it next calls its peers.
-func TestMemberRemovedBehindItsBackStops(t *testing.T) {
+func TestMemberRemovedWhileIsolatedStops(t *testing.T) {
 	inLab(t, func(l *lab) {
 		c := l.cluster("alpha", 3)
 		cli := c.client(c.leader())
@@ -262,7 +262,7 @@ func TestMemberRemovedBehindItsBackStops(t *testing.T) {
 	})
 }
 
-func TestReconfigurationIsRefusedWhileItWouldCostTheQuorum(t *testing.T) {
+func TestReconfigurationRejectedIfQuorumAtRisk(t *testing.T) {
 	inLab(t, func(l *lab) {
 		c := l.cluster("alpha", 3)
 		leader := c.leader()
@@ -277,7 +277,7 @@ func TestReconfigurationIsRefusedWhileItWouldCostTheQuorum(t *testing.T) {
 	})
 }
 
-func TestDialIsRefusedByAMemberThatIsDown(t *testing.T) {
+func TestStoppedMemberRefusesDial(t *testing.T) {
 	inLab(t, func(l *lab) {
 		c := l.cluster("alpha", 1)
 		require.NoError(t, c.Kill(l.ctx, "m1"))
@@ -334,7 +334,7 @@ func TestMembersChangeUnderTraffic(t *testing.T) {
 }
 
 // Several goroutines kill and restart one member at the same time. Each call succeeds or fails, and the cluster works afterwards.
-func TestMembersAreKilledAndRestartedByManyAtOnce(t *testing.T) {
+func TestConcurrentKillAndRestart(t *testing.T) {
 	slow.Test(t)
 	inLab(t, func(l *lab) {
 		c := l.cluster("alpha", 3)

@@ -14,7 +14,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/point"
 )
 
-func TestDirectReachesAMemberPastItsLinks(t *testing.T) {
+func TestDirectClientBypassesLinks(t *testing.T) {
 	inLab(t, func(l *lab) {
 		c := l.cluster("alpha", 1)
 		c.inject("m1", point.ClientAccept, point.Hang)
@@ -36,7 +36,7 @@ func TestDirectReachesAMemberPastItsLinks(t *testing.T) {
 	})
 }
 
-func TestDirectEndsWithTheMemberAndInterruptsWhatIsUnderWay(t *testing.T) {
+func TestKillInterruptsDirectCalls(t *testing.T) {
 	inLab(t, func(l *lab) {
 		c := l.cluster("alpha", 1)
 		before := c.direct("m1")
@@ -68,7 +68,7 @@ func TestDirectEndsWithTheMemberAndInterruptsWhatIsUnderWay(t *testing.T) {
 }
 
 // The leader commits the addition but does not apply it, so the attempt at the leader times out. By then another member has applied it.
-func TestAnAdditionThatTimedOutAndWasCarriedOutIsFoundAgain(t *testing.T) {
+func TestAddDetectsCommitAfterTimeout(t *testing.T) {
 	inLab(t, func(l *lab) {
 		c := l.cluster("alpha", 3)
 		sleep(6 * time.Second) // etcd requires 5 s of contact with its members

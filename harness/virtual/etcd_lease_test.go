@@ -15,7 +15,7 @@ import (
 
 // A leader whose disk hung for longer than the leases live, and that comes back believing that it leads, revokes none of them, whenever it
 // comes back. While it hangs, it extends no lease (fixed: etcd #15247, #12528).
-func TestALeaderThatComesBackRevokesNoLease(t *testing.T) {
+func TestReturningLeaderRevokesNoLease(t *testing.T) {
 	slow.Test(t)
 	inLab(t, func(l *lab) {
 		c := l.cluster("alpha", 3)
@@ -59,7 +59,7 @@ func TestALeaderThatComesBackRevokesNoLease(t *testing.T) {
 
 // Each new leader gives every lease its full TTL again. So a lease whose owner is gone never expires if the leader changes more often than
 // the lease lives (etcd #9888, #9395). etcd has a feature against that, LeaseCheckpoint, but it is off by default.
-func TestALeaseWhoseOwnerIsGoneOutlivesAnyNumberOfLeaderChanges(t *testing.T) {
+func TestLeaderChangesExtendAbandonedLease(t *testing.T) {
 	slow.Test(t)
 	inLab(t, func(l *lab) {
 		c := l.cluster("alpha", 3)

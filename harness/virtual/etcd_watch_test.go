@@ -34,7 +34,7 @@ func next(watch clientv3.WatchChan, d time.Duration) *clientv3.WatchResponse {
 }
 
 // etcd answers progress requests of a whole stream: not at all if one of its watches is ahead of the store or behind it (etcd #20242).
-func TestOneWatchThatIsAheadTakesProgressFromTheOthersOfItsStream(t *testing.T) {
+func TestFutureWatchBlocksStreamProgress(t *testing.T) {
 	inLab(t, func(l *lab) {
 		c := l.cluster("alpha", 1)
 		cli := c.client()
@@ -63,7 +63,7 @@ func TestOneWatchThatIsAheadTakesProgressFromTheOthersOfItsStream(t *testing.T) 
 
 // A progress request that comes before etcd has caught a new watch up, which it does every 100 ms, is lost: it is not answered later (etcd
 // #17507). So it cannot be answered ahead of events either (etcd #15220).
-func TestAProgressRequestBeforeANewWatchIsCaughtUpIsLost(t *testing.T) {
+func TestProgressRequestOnUnsyncedWatchIsLost(t *testing.T) {
 	inLab(t, func(l *lab) {
 		c := l.cluster("alpha", 1)
 		cli := c.client()
@@ -89,7 +89,7 @@ func TestAProgressRequestBeforeANewWatchIsCaughtUpIsLost(t *testing.T) {
 
 // A member that was cut off for so long that it takes a snapshot delivers each event once, in order (fixed: etcd #15271), and none from
 // before the revision that a watch asked for (fixed: etcd #20221).
-func TestWatchesOnAMemberThatTakesASnapshotGoOnWhereTheyWere(t *testing.T) {
+func TestWatchesResumeAfterSnapshot(t *testing.T) {
 	slow.Test(t)
 	inLab(t, func(l *lab) {
 		c := l.cluster("alpha", 3)
@@ -126,7 +126,7 @@ func TestWatchesOnAMemberThatTakesASnapshotGoOnWhereTheyWere(t *testing.T) {
 
 // A watch that begins at the revision of a deletion that was compacted shows the deletion, or says that it was compacted (fixed: etcd
 // #18089, #19179).
-func TestADeletionIsNotLostAtACompaction(t *testing.T) {
+func TestDeleteEventSurvivesCompaction(t *testing.T) {
 	inLab(t, func(l *lab) {
 		c := l.cluster("alpha", 1)
 		cli := c.client()
@@ -148,7 +148,7 @@ func TestADeletionIsNotLostAtACompaction(t *testing.T) {
 }
 
 // A watch whose client reads nothing while its history is compacted is ended. It does not continue after a gap (fixed: etcd #17529).
-func TestASlowWatchIsEndedAtACompactionAndHasNoGap(t *testing.T) {
+func TestCompactionCancelsSlowWatchWithoutGap(t *testing.T) {
 	inLab(t, func(l *lab) {
 		c := l.cluster("alpha", 1)
 		cli := c.client()
@@ -195,7 +195,7 @@ func TestASlowWatchIsEndedAtACompactionAndHasNoGap(t *testing.T) {
 
 // Linearizable reads through a member that was cut off, and that are under way when it is back, show what was written before they began
 // (fixed: etcd #20418).
-func TestReadsUnderWayThroughAMemberThatComesBackAreNotStale(t *testing.T) {
+func TestPendingReadsAreFreshAfterHeal(t *testing.T) {
 	inLab(t, func(l *lab) {
 		c := l.cluster("alpha", 3)
 		follower := c.follower()
@@ -260,7 +260,7 @@ const productionBatchEnv = "STORMWATCH_PRODUCTION_WATCH_BATCH"
 
 // A store whose pass over its watches takes no measurable time, as in virtual time, or on a system whose clock is coarse, panics when the
 // pass leaves one of several watches behind (etcd #22296).
-func TestEtcdPanicsWhereCatchingUpTakesNoTime(t *testing.T) {
+func TestEtcdPanicsOnInstantWatchSync(t *testing.T) {
 	slow.Test(t)
 	if os.Getenv(productionBatchEnv) != "" {
 		twoWatchesCatchUp(t)
@@ -275,7 +275,7 @@ func TestEtcdPanicsWhereCatchingUpTakesNoTime(t *testing.T) {
 }
 
 // Raft continues in a member that applies nothing: it keeps its leader, says that it is healthy, and its watches are silent.
-func TestAMemberThatAppliesNothingKeepsItsWatchesSilent(t *testing.T) {
+func TestHungApplySilencesWatches(t *testing.T) {
 	slow.Test(t)
 	inLab(t, func(l *lab) {
 		c := l.cluster("alpha", 3)

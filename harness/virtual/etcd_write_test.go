@@ -13,7 +13,7 @@ import (
 // A write through a leader whose disk hangs is refused after seven seconds. When the disk works again, the write is carried out, and
 // overwrites what was written meanwhile: the old leader has long known the new one, to which it forwards the write as soon as it can send
 // anything.
-func TestAWriteThatWasRefusedIsCarriedOutWhenTheDiskHeals(t *testing.T) {
+func TestTimedOutWriteCommitsAfterDiskHeals(t *testing.T) {
 	inLab(t, func(l *lab) {
 		c := l.cluster("alpha", 3)
 		old := c.leader()

@@ -23,7 +23,7 @@ func TestLeaderMoves(t *testing.T) {
 	})
 }
 
-func TestLeaseSurvivesALeaderChangeAndIsRenewedThroughAFollower(t *testing.T) {
+func TestRenewalViaFollowerSurvivesLeaderChanges(t *testing.T) {
 	inLab(t, func(l *lab) {
 		c := l.cluster("alpha", 3)
 		lease, err := c.client().Grant(l.ctx, 10)
@@ -283,7 +283,7 @@ func TestNoSpaceAlarm(t *testing.T) {
 }
 
 // Close ends a cluster in which something hangs.
-func TestCloseEndsWhatHangs(t *testing.T) {
+func TestCloseStopsHungCluster(t *testing.T) {
 	inLab(t, func(l *lab) {
 		c := l.cluster("alpha", 3)
 		cli := c.client()
@@ -316,7 +316,7 @@ func TestCloseEndsWhatHangs(t *testing.T) {
 }
 
 // A member whose disk hangs can be killed and restarted. It then also has the writes that waited for the disk when it was killed.
-func TestKillOfAHungMember(t *testing.T) {
+func TestHungMemberRestartsAfterKill(t *testing.T) {
 	inLab(t, func(l *lab) {
 		c := l.cluster("alpha", 3)
 		old := c.leader()

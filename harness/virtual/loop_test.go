@@ -29,7 +29,7 @@ func newBusyBubble(t *testing.T, manager bool, f func()) *bubble {
 	return b
 }
 
-func TestAManagerThatLoopsWithoutAPauseIsNamedWithItsLine(t *testing.T) {
+func TestBusyLoopPanicsWithItsLocation(t *testing.T) {
 	slow.Test(t)
 	closed := make(chan int)
 	close(closed)
@@ -62,7 +62,7 @@ func TestAManagerThatLoopsWithoutAPauseIsNamedWithItsLine(t *testing.T) {
 			output, err := os.ReadFile(file.Name())
 			require.NoError(t, err)
 			require.Regexp(t, `\A`+what+`\n\ngoroutine \d+ \[running, synctest bubble \d+ labels:{"stormwatch": "manager 1"}\]:\n`+
-				`(?s:.*)virtual\.TestAManagerThatLoopsWithoutAPauseIsNamedWithItsLine\.func\d+\(.*\)\n\t.*/loop_test.go:\d+`, string(output))
+				`(?s:.*)virtual\.TestBusyLoopPanicsWithItsLocation\.func\d+\(.*\)\n\t.*/loop_test.go:\d+`, string(output))
 		})
 	}
 }
@@ -73,7 +73,7 @@ func compute(d time.Duration) {
 	}
 }
 
-func TestWhoeverComputesForLongMayEnd(t *testing.T) {
+func TestLongComputationIsNotBusyLoop(t *testing.T) {
 	slow.Test(t)
 	require.NoError(t, newBusyBubble(t, true, func() { compute(300 * time.Millisecond) }).run(), "a manager with much to do")
 	require.NoError(t, newBusyBubble(t, false, func() { compute(time.Second) }).run(), "the harness, or etcd")

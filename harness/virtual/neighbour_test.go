@@ -27,7 +27,7 @@ func embeddedCluster(t *testing.T) (harness.Members, error) {
 
 // A manager that treats a response with the same revision as a duplicate, as gazette's did (#337), misses updates only if etcd sends them
 // as it does in production: a thousand revisions in a response, each with the newest revision in its header.
-func TestAnEmbeddedClusterHasEtcdsOwnBatchesWhateverVirtualWorldsThereAre(t *testing.T) {
+func TestEmbeddedClusterKeepsDefaultWatchBatch(t *testing.T) {
 	slow.Test(t)
 	require.NoError(t, virtual.New(t, 1).Run(func() {
 		_, err := embeddedCluster(t)

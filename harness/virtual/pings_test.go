@@ -15,8 +15,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/certs"
 )
 
-// TestAMemberAnswersAsEtcdItself, of package process, shows the same of real servers.
-func TestPingsWithoutAStreamEndOnlyAConnectionWithoutTLS(t *testing.T) {
+// TestProxiedMemberMatchesEtcd, of package process, shows the same of real servers.
+func TestIdlePingsCloseOnlyPlaintextConnections(t *testing.T) {
 	for name, secured := range map[string]bool{"plain": false, "TLS": true} {
 		t.Run(name, func(t *testing.T) {
 			inLab(t, func(l *lab) {

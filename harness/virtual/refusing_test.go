@@ -11,7 +11,7 @@ import (
 )
 
 // If this test fails, gRPC may have renamed the variable that seam_dialer.go sets.
-func TestAClientWithoutTheWorldsDialOptionsIsToldSo(t *testing.T) {
+func TestMissingDialOptionsFailFast(t *testing.T) {
 	const want = "in virtual time a client reaches its cluster only with the world's dial options: make its " +
 		"configuration with Target.Config"
 	err := runLab(t, func(l *lab) {

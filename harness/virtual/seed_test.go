@@ -27,7 +27,7 @@ func TestFailpointsDrawFromTheSeed(t *testing.T) {
 	require.NotEqual(t, draw(1), draw(2))
 }
 
-func TestSeedingLeavesTheEnvironmentAsItWas(t *testing.T) {
+func TestSeedingRestoresEnvironment(t *testing.T) {
 	t.Setenv("GODEBUG", "gctrace=0")
 	require.NoError(t, seedFailpoints(1))
 	require.Equal(t, "gctrace=0", os.Getenv("GODEBUG"))

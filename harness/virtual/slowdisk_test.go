@@ -95,7 +95,7 @@ func measureLatency(t *testing.T, members int, delay, length time.Duration, lead
 }
 
 // No event is later than the bound, and the bound is at most about twice the observed latency.
-func TestASlowDiskDelaysEventsAsMuchAsItsBoundSays(t *testing.T) {
+func TestSlowDiskLatencyMatchesBound(t *testing.T) {
 	slow.Test(t)
 	const ms = time.Millisecond
 	b, closest := bound.Bounds{Timing: bound.Production()}, 0.0

@@ -11,7 +11,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-func TestAWatchThatBeginsPastItsMemberIsRecordedAsAhead(t *testing.T) {
+func TestFutureWatchIsRecordedAsAhead(t *testing.T) {
 	inLab(t, func(l *lab) {
 		c := l.cluster("alpha", 1)
 		cli := c.client()

@@ -35,7 +35,7 @@ func sampleFrames(t *testing.T) []byte {
 	return b.Bytes()
 }
 
-func TestTheScannerFindsEachFrameHoweverTheBytesArrive(t *testing.T) {
+func TestScannerHandlesAnyChunkSize(t *testing.T) {
 	want := []frame{
 		{kind: settingsFrame},
 		{kind: headersFrame, flags: 0x4, stream: 1},
@@ -51,7 +51,7 @@ func TestTheScannerFindsEachFrameHoweverTheBytesArrive(t *testing.T) {
 	}
 }
 
-func TestTheScannerFindsNothingInWhatIsEncrypted(t *testing.T) {
+func TestScannerIgnoresEncryptedData(t *testing.T) {
 	random := make([]byte, 4096)
 	_, err := io.ReadFull(bytes.NewReader(append([]byte{0x16, 0x03, 0x03}, make([]byte, 4093)...)), random)
 	require.NoError(t, err)

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestOnlyABurstAtOneInstantIsTooMuch(t *testing.T) {
+func TestBurstLimitAppliesPerInstant(t *testing.T) {
 	var p burstLimiter
 	for i := range 10 * burst {
 		require.False(t, p.tooMany(time.Duration(i)*time.Microsecond))

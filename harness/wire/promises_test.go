@@ -36,7 +36,7 @@ func checkAll(w *watch, all ...*pb.WatchResponse) (broken []string) {
 	return broken
 }
 
-func TestAWatchKeepsItsPromises(t *testing.T) {
+func TestWatchGuaranteeViolations(t *testing.T) {
 	fragments := func(r *pb.WatchCreateRequest) { r.Fragment = true }
 	for _, test := range []struct {
 		name   string
@@ -108,7 +108,7 @@ func TestAWatchKeepsItsPromises(t *testing.T) {
 	}
 }
 
-func TestWhatOneWatchDeliversNoOtherLeavesOut(t *testing.T) {
+func TestMissedEventFoundAcrossWatches(t *testing.T) {
 	for _, test := range []struct {
 		name          string
 		first, second []*pb.WatchResponse
@@ -179,7 +179,7 @@ func TestWhatOneWatchDeliversNoOtherLeavesOut(t *testing.T) {
 	}
 }
 
-func TestCoverageJoinsSpansThatTouch(t *testing.T) {
+func TestCoverageMergesAdjacentSpans(t *testing.T) {
 	var c coverage
 	c.cover(5, 7)
 	c.cover(10, 12)

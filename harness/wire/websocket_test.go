@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestWebSocketPayloadsAreFoundInAnyPieces(t *testing.T) {
+func TestWebSocketScannerHandlesAnyChunkSize(t *testing.T) {
 	medium, long := strings.Repeat("m", 256), strings.Repeat("l", 1<<16)
 	stream := slices.Concat(
 		[]byte{0x01, 0x85, 1, 2, 3, 4, 'h' ^ 1, 'e' ^ 2, 'l' ^ 3, 'l' ^ 4, 'o' ^ 1}, // a masked first fragment

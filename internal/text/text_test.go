@@ -11,7 +11,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
-func TestATextIsTheSameHoweverItWasSaved(t *testing.T) {
+func TestDecodeNormalizesEncodings(t *testing.T) {
 	for name, saved := range map[string]string{
 		"UTF-8":                "é\nb\n",
 		"with a mark":          "\xef\xbb\xbfé\nb\n",
@@ -40,7 +40,7 @@ func (e *endlessReader) Read(p []byte) (int, error) {
 	return copy(p, bytes.Repeat([]byte("a"), len(p))), nil
 }
 
-func TestOfATextThatIsTooLargeNoMoreIsReadThanTheLimit(t *testing.T) {
+func TestReadStopsAtSizeLimit(t *testing.T) {
 	slow.Test(t)
 	from := &endlessReader{}
 	_, err := Read(from)
@@ -51,7 +51,7 @@ func TestOfATextThatIsTooLargeNoMoreIsReadThanTheLimit(t *testing.T) {
 	require.Len(t, read, maxSize)
 }
 
-func TestACommentBeginsAfterASpace(t *testing.T) {
+func TestUncommentNeedsSpaceBeforeHash(t *testing.T) {
 	for line, want := range map[string]string{"a # b # c": "a", "a\t#b": "a", "# a": "", "issue#7 open": "issue#7 open"} {
 		require.Equal(t, want, Uncomment(line), line)
 	}

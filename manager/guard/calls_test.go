@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestCallsComeOneAtATimeAndInOrderWhoeverBringsThem(t *testing.T) {
+func TestCallbacksRunSeriallyInOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var c callbackQueue
 		var got []int64
@@ -34,7 +34,7 @@ func TestCallsComeOneAtATimeAndInOrderWhoeverBringsThem(t *testing.T) {
 	})
 }
 
-func TestASnapshotHandedOutNeverChanges(t *testing.T) {
+func TestReturnedSnapshotIsImmutable(t *testing.T) {
 	s := newScript(t)
 	s.load(0, 10, map[string]int64{"a": 5, "b": 6})
 	before := s.Snapshot()

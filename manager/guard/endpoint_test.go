@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/credentials"
 )
 
-func TestEndpointsAreTrimmedUnrepeatedAndPossible(t *testing.T) {
+func TestEndpointsAreNormalizedAndValidated(t *testing.T) {
 	got, err := Endpoints([]string{" a:1 ", "http://a:1/", "https://b:2", "unix:///tmp/s", "name"})
 	require.NoError(t, err)
 	require.Equal(t, []string{"a:1", "https://b:2", "unix:///tmp/s", "name"}, got)
@@ -33,7 +33,7 @@ func TestEndpointsAreTrimmedUnrepeatedAndPossible(t *testing.T) {
 	require.ErrorContains(t, err, "probe grace is negative")
 }
 
-func TestAnEndpointSpeaksTLSIfItsSchemeOrTheConfigSaysSo(t *testing.T) {
+func TestCredentialsFollowSchemeAndConfig(t *testing.T) {
 	own := credentials.NewTLS(&tls.Config{ServerName: "own"})
 	plain, secure := Config{}, Config{TLS: &tls.Config{}}
 	rotating := Config{TLS: &tls.Config{}, Credentials: own}
@@ -59,7 +59,7 @@ func TestAnEndpointSpeaksTLSIfItsSchemeOrTheConfigSaysSo(t *testing.T) {
 	require.Equal(t, "tls", tracked.Info().SecurityProtocol)
 }
 
-func TestAnAdvertisedAddressGetsNoPlainTextWhereTLSIsConfigured(t *testing.T) {
+func TestAdvertisedEndpointCannotDowngradeTLS(t *testing.T) {
 	secure := Config{TLS: &tls.Config{}, Endpoints: []string{"a:1"}}
 	require.True(t, secure.downgradesTLS("http://b:1"))
 	require.False(t, secure.downgradesTLS("https://b:1"))
@@ -68,7 +68,7 @@ func TestAnAdvertisedAddressGetsNoPlainTextWhereTLSIsConfigured(t *testing.T) {
 	require.False(t, Config{Endpoints: []string{"a:1"}}.downgradesTLS("http://b:1"))
 }
 
-func TestErrorsSayWhatTheyKnowOfThePlace(t *testing.T) {
+func TestErrorMessagesIncludeLocation(t *testing.T) {
 	require.Equal(t, `watch is silent, idle timeout 10s (endpoint "a:1", key "/k", after 10s)`,
 		(&IdleTimeoutError{Where: Where{Endpoint: "a:1", Key: "/k", Elapsed: 1e10}, Idle: 1e10}).Error())
 	require.Equal(t, `watch is stale at revision 3, "b:1" showed 5 (cluster "alpha", endpoint "a:1", key "/k", after 1s)`,

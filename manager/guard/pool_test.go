@@ -35,7 +35,7 @@ func failingDialer() []grpc.DialOption {
 	})}
 }
 
-func TestARoundVisitsEveryMemberOnceInOrder(t *testing.T) {
+func TestPickVisitsEachMemberInOrder(t *testing.T) {
 	p, m := poolOf("a", "b", "c")
 	tried := make(map[*member]bool)
 	for _, want := range m {
@@ -50,7 +50,7 @@ func TestARoundVisitsEveryMemberOnceInOrder(t *testing.T) {
 	require.Same(t, m[2], p.pick(nil, nil))
 }
 
-func TestQuarantineIsAPreferenceAndEnds(t *testing.T) {
+func TestPickAvoidsMemberUntilQuarantineEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, m := poolOf("a", "b")
 		p.quarantine(m[0])
@@ -68,7 +68,7 @@ func TestQuarantineIsAPreferenceAndEnds(t *testing.T) {
 	})
 }
 
-func TestQuarantineWakesWatchesAndMeetsEveryNameOfAMember(t *testing.T) {
+func TestQuarantineCoversAliasesAndWakesWatches(t *testing.T) {
 	p, m := poolOf("service", "a", "b")
 	p.markAnswered(m[0], &pb.ResponseHeader{MemberId: 1})
 	p.markAnswered(m[1], &pb.ResponseHeader{MemberId: 1})
@@ -85,7 +85,7 @@ func TestQuarantineWakesWatchesAndMeetsEveryNameOfAMember(t *testing.T) {
 	require.False(t, until.IsZero())
 }
 
-func TestWitnessesRotateAndAreNeverTheWatchedMemberIfThereIsAnother(t *testing.T) {
+func TestWitnessRotatesAmongOtherMembers(t *testing.T) {
 	p, m := poolOf("a", "b", "c", "also-a")
 	p.markAnswered(m[0], &pb.ResponseHeader{MemberId: 1})
 	p.markAnswered(m[3], &pb.ResponseHeader{MemberId: 1})
@@ -106,7 +106,7 @@ func TestWitnessesRotateAndAreNeverTheWatchedMemberIfThereIsAnother(t *testing.T
 	require.Same(t, only[0], alone.witness(false, only[0]))
 }
 
-func TestTheMemberListAddsAdvertisedEndpointsOnceAndKeepsConfiguredOnes(t *testing.T) {
+func TestMergeAddsAdvertisedAndKeepsConfigured(t *testing.T) {
 	p, _ := poolOf("a:1", "service:1")
 	endpoints := func() (list []string) {
 		for _, m := range p.members {
@@ -130,7 +130,7 @@ func TestTheMemberListAddsAdvertisedEndpointsOnceAndKeepsConfiguredOnes(t *testi
 	require.Equal(t, []string{"a:1", "service:1", "http://b:1"}, endpoints())
 }
 
-func TestAMemberThatLeftTheListHasNoClientAnyMore(t *testing.T) {
+func TestRemovedMemberHasNoClient(t *testing.T) {
 	o, err := Options{}.Complete()
 	require.NoError(t, err)
 	p := newPool(Config{Endpoints: []string{"a:1"}, Options: o, Logger: zap.NewNop(), DialOptions: failingDialer()})
@@ -146,7 +146,7 @@ func TestAMemberThatLeftTheListHasNoClientAnyMore(t *testing.T) {
 	require.ErrorIs(t, err, ErrClosed)
 }
 
-func TestAWitnessInQuarantineIsAskedBeforeOneThatFailed(t *testing.T) {
+func TestWitnessPrefersQuarantinedOverFailed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, m := poolOf("a", "b", "c")
 		p.quarantine(m[1])

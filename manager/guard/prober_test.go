@@ -13,7 +13,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-func TestAProbeIsMetByDeliveringWhatItShowed(t *testing.T) {
+func TestDeliveredComparesReaderWithProbe(t *testing.T) {
 	// At revision 10 the watch held a, b and c, and a witness was asked what happened after it.
 	deleted := probe{since: 10, result: result{at: 20, count: 2}}
 	written := probe{since: 10, result: result{at: 20, count: 4, newest: 15}}

@@ -63,7 +63,7 @@ func (s script) expect(revision int64, want map[string]string) {
 	require.Equal(s, revision, s.Snapshot().Revision)
 }
 
-func TestTheFirstReaderToDeliverWinsAndTheSecondRepeatsNothing(t *testing.T) {
+func TestFasterReaderWinsWithoutDuplicates(t *testing.T) {
 	s := newScript(t)
 	s.load(0, 10, map[string]int64{"a": 5})
 	s.load(1, 10, map[string]int64{"a": 5})
@@ -75,7 +75,7 @@ func TestTheFirstReaderToDeliverWinsAndTheSecondRepeatsNothing(t *testing.T) {
 	require.Equal(t, int64(11), s.state.positions[1].reached, "it claims only what it delivered itself")
 }
 
-func TestALateReaderDoesNotReviveADeletedKey(t *testing.T) {
+func TestLateReaderDoesNotReviveDeletedKey(t *testing.T) {
 	s := newScript(t)
 	s.load(0, 10, nil)
 	s.load(1, 10, nil)
@@ -88,7 +88,7 @@ func TestALateReaderDoesNotReviveADeletedKey(t *testing.T) {
 }
 
 // A key may have come and gone between what a late reader has delivered and what the other has read.
-func TestALateReaderDoesNotReviveAKeyThatWasGoneBeforeASnapshot(t *testing.T) {
+func TestLateReaderDoesNotOverrideNewerSnapshot(t *testing.T) {
 	for name, learn := range map[string]func(script){
 		"a snapshot": func(s script) { s.load(1, 20, map[string]int64{"b": 15}) },
 		"a probe": func(s script) {
@@ -112,7 +112,7 @@ func TestALateReaderDoesNotReviveAKeyThatWasGoneBeforeASnapshot(t *testing.T) {
 }
 
 // A watch that resumes receives the last revision again.
-func TestWhatIsToldTwiceIsPassedOver(t *testing.T) {
+func TestDuplicateEventsAreIgnored(t *testing.T) {
 	s := newScript(t)
 	s.load(0, 10, map[string]int64{"b": 10})
 	s.deliver(0, "b", 10, 10)
@@ -123,7 +123,7 @@ func TestWhatIsToldTwiceIsPassedOver(t *testing.T) {
 	require.Equal(t, int64(12), s.state.positions[0].reached)
 }
 
-func TestASnapshotIsNoStepBack(t *testing.T) {
+func TestOlderSnapshotDoesNotRollBack(t *testing.T) {
 	s := newScript(t)
 	s.load(0, 10, map[string]int64{"a": 5, "b": 6, "c": 7})
 	// The second reader's read is at revision 11 and comes late.
@@ -135,7 +135,7 @@ func TestASnapshotIsNoStepBack(t *testing.T) {
 	s.expect(14, map[string]string{"b": "20", "d": "30"})
 }
 
-func TestAProbeIsWeighedByWhatEachReaderHolds(t *testing.T) {
+func TestProbeIsEvaluatedPerReader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newScript(t)
 		s.load(0, 10, map[string]int64{"a": 5})
@@ -163,7 +163,7 @@ func TestAProbeIsWeighedByWhatEachReaderHolds(t *testing.T) {
 	})
 }
 
-func TestTwoWatchedMembersTestifyAboutEachOtherOnlyIfNobodyElseCan(t *testing.T) {
+func TestHedgedMembersAreLastResortWitnesses(t *testing.T) {
 	p, m := poolOf("a", "b", "c")
 	require.Same(t, m[2], p.witness(false, m[0], m[1]))
 	require.Same(t, m[2], p.witness(false, m[0], m[1]))
@@ -172,7 +172,7 @@ func TestTwoWatchedMembersTestifyAboutEachOtherOnlyIfNobodyElseCan(t *testing.T)
 	require.Same(t, m[1], p.witness(false, m[0], m[1]), "each in turn")
 }
 
-func TestALearnerIsPickedAfterEveryOtherMember(t *testing.T) {
+func TestLearnerIsPickedLast(t *testing.T) {
 	p, m := poolOf("learner:1", "b:1")
 	list := []*pb.Member{
 		{ID: 1, Name: "l", ClientURLs: []string{"http://learner:1"}, IsLearner: true},
@@ -188,7 +188,7 @@ func TestALearnerIsPickedAfterEveryOtherMember(t *testing.T) {
 	require.Same(t, m[0], p.pick(nil, nil), "promoted")
 }
 
-func TestTheWatchedMemberIsAWitnessInTurnWhenAllOthersAreLost(t *testing.T) {
+func TestWatchedMemberIsWitnessWhenOthersLost(t *testing.T) {
 	p, m := poolOf("a", "nowhere")
 	for range lostAfter {
 		require.Same(t, m[1], p.witness(false, m[0]))
@@ -201,7 +201,7 @@ func TestTheWatchedMemberIsAWitnessInTurnWhenAllOthersAreLost(t *testing.T) {
 	require.Same(t, m[1], p.witness(false, m[0]))
 }
 
-func TestASnapshotContradictsWhatItCannotFollow(t *testing.T) {
+func TestContradictsDetectsDifferentHistory(t *testing.T) {
 	for name, c := range map[string]struct {
 		at   int64
 		kv   *mvccpb.KeyValue
@@ -223,7 +223,7 @@ func TestASnapshotContradictsWhatItCannotFollow(t *testing.T) {
 	}
 }
 
-func TestOnlyMostMembersAreBelievedAboutARestore(t *testing.T) {
+func TestRestoreDetectionRequiresMajority(t *testing.T) {
 	s := newScript(t)
 	a, b, c := s.client.pool.members[0], s.client.pool.members[1], s.client.pool.members[2]
 	doubt := func(m *member, other bool) bool {

@@ -33,7 +33,7 @@ func wait(ctx context.Context, m *tidb.Manager, current uint64) <-chan advance {
 	return done
 }
 
-func TestAWaitEndsWithTheFirstCheckpointAfterCurrent(t *testing.T) {
+func TestWaitReturnsFirstHigherCheckpoint(t *testing.T) {
 	slow.Test(t)
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 3)
@@ -50,7 +50,7 @@ func TestAWaitEndsWithTheFirstCheckpointAfterCurrent(t *testing.T) {
 	})
 }
 
-func TestAWaitIsNotFooledByAMemberThatWithholdsTheAdvance(t *testing.T) {
+func TestWaitSeesWithheldCheckpoint(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 3)
 		m := startManager(t, tidb.Config{}, fakeTarget(alpha, "alpha"))
@@ -64,7 +64,7 @@ func TestAWaitIsNotFooledByAMemberThatWithholdsTheAdvance(t *testing.T) {
 	})
 }
 
-func TestAMalformedCheckpointEndsTheWaitAndNotTheWatch(t *testing.T) {
+func TestMalformedCheckpointFailsWaitNotWatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 1)
 		m := startManager(t, tidb.Config{}, fakeTarget(alpha, "alpha"))
@@ -84,7 +84,7 @@ func TestAMalformedCheckpointEndsTheWaitAndNotTheWatch(t *testing.T) {
 	})
 }
 
-func TestAWaitEndsWithItsContextTheClusterOrTheManagerAndSaysWhere(t *testing.T) {
+func TestWaitFailsOnTimeoutRemovalOrClose(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 1)
 		m := startManager(t, tidb.Config{}, fakeTarget(alpha, "alpha"))
@@ -117,7 +117,7 @@ func TestAWaitEndsWithItsContextTheClusterOrTheManagerAndSaysWhere(t *testing.T)
 	})
 }
 
-func TestAWaitSaysWhatTroubledTheCluster(t *testing.T) {
+func TestWaitErrorIncludesLastClusterError(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 1)
 		alpha.Members[0].Refuse.Store(true)
@@ -133,7 +133,7 @@ func TestAWaitSaysWhatTroubledTheCluster(t *testing.T) {
 	})
 }
 
-func TestAWaitOutlivesARuntime(t *testing.T) {
+func TestWaitSurvivesTargetChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 2)
 		m := startManager(t, tidb.Config{}, fakeTarget(alpha, "alpha"))
@@ -148,7 +148,7 @@ func TestAWaitOutlivesARuntime(t *testing.T) {
 	})
 }
 
-func TestAStreamOfCheckpointsRisesAndRepeatsNothing(t *testing.T) {
+func TestCheckpointsYieldsEachAdvanceOnce(t *testing.T) {
 	for _, hedged := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			alpha := etcdtest.StartFake(t, 3)
@@ -188,7 +188,7 @@ func TestAStreamOfCheckpointsRisesAndRepeatsNothing(t *testing.T) {
 	}
 }
 
-func TestAStreamOfCheckpointsCanBeBrokenOff(t *testing.T) {
+func TestCheckpointsStopsOnBreak(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 1)
 		alpha.Put(checkpointKey, encode(1))
@@ -214,7 +214,7 @@ func TestAStreamOfCheckpointsCanBeBrokenOff(t *testing.T) {
 	})
 }
 
-func TestAWaitGoesOnAcrossACompaction(t *testing.T) {
+func TestWaitSurvivesCompaction(t *testing.T) {
 	alpha := etcdtest.StartCluster(t, "alpha", 3)
 	alpha.Put(t, checkpointKey, encode(1))
 	options := fastOptions()

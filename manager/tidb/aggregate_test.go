@@ -46,7 +46,7 @@ func topologyOf(t *testing.T, m *tidb.Manager) map[string]tidb.Backend {
 	return backends
 }
 
-func TestTheTopologyIsThatOfAllClustersAndStaleWhereOneCannotAnswer(t *testing.T) {
+func TestTopologyMergesClustersAndMarksStale(t *testing.T) {
 	slow.Test(t)
 	synctest.Test(t, func(t *testing.T) {
 		alpha, beta := etcdtest.StartFake(t, 2), etcdtest.StartFake(t, 2)
@@ -90,7 +90,7 @@ func TestTheTopologyIsThatOfAllClustersAndStaleWhereOneCannotAnswer(t *testing.T
 	})
 }
 
-func TestTheTopologyIsAnErrorOnlyWhenNobodyEverAnswered(t *testing.T) {
+func TestTopologyFailsUntilAnyClusterResponds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha, beta := etcdtest.StartFake(t, 1), etcdtest.StartFake(t, 1)
 		announce(beta, topologyPrefix, "tidb-1:4000", "1")
@@ -116,7 +116,7 @@ func TestTheTopologyIsAnErrorOnlyWhenNobodyEverAnswered(t *testing.T) {
 	})
 }
 
-func TestBackendsOfKeyspacesAreSeenWhenAskedFor(t *testing.T) {
+func TestKeyspacesOptionAddsBackends(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 3)
 		keyspace := func(name string) string { return "/keyspaces/tidb/" + name + "/topology/tidb/" }
@@ -152,7 +152,7 @@ func TestBackendsOfKeyspacesAreSeenWhenAskedFor(t *testing.T) {
 	})
 }
 
-func TestBackendsAreStaleAfterTheTimeConfigured(t *testing.T) {
+func TestTopologyHonorsStaleAfter(t *testing.T) {
 	for _, c := range []struct {
 		cfg  tidb.Config
 		want time.Duration

@@ -27,7 +27,7 @@ func checkpointAt(history int, value uint64, created, revision int64) guard.Snap
 	}}}
 }
 
-func TestOnlyKeysOfServersAndTasksAreRead(t *testing.T) {
+func TestParseIgnoresUnrelatedKeys(t *testing.T) {
 	for key, want := range map[string]Backend{
 		"/topology/tidb/10.0.0.1:4000/info":                    {Address: "10.0.0.1:4000"},
 		"/topology/tidb/[::1]:4000/info":                       {Address: "[::1]:4000"},
@@ -61,7 +61,7 @@ func TestOnlyKeysOfServersAndTasksAreRead(t *testing.T) {
 	}
 }
 
-func TestMalformedServerInfoKeepsTheFormerOneOfTheSameKey(t *testing.T) {
+func TestMalformedServerInfoKeepsPreviousValue(t *testing.T) {
 	servers := values[Backend]{parse: parseBackend}
 	keys := map[string]guard.Value{"a:1/ttl": {ModRevision: 1, CreateRevision: 1}}
 	take := func(info string, created, revision int64) (live []Backend, refused []*MalformedError) {
@@ -83,7 +83,7 @@ func TestMalformedServerInfoKeepsTheFormerOneOfTheSameKey(t *testing.T) {
 	require.Empty(t, live, "the key was recreated")
 }
 
-func TestACheckpointLowersOnlyWithANewKey(t *testing.T) {
+func TestCheckpointDecreasesOnlyIfRecreated(t *testing.T) {
 	tasks := values[Checkpoint]{parse: parseCheckpoint}
 	revision := int64(0)
 	put := func(value uint64, created int64) (uint64, []*MalformedError) {
@@ -104,7 +104,7 @@ func TestACheckpointLowersOnlyWithANewKey(t *testing.T) {
 	require.Empty(t, refused)
 }
 
-func TestWhatBelongsToTheBackendsAloneDecidesTheirAge(t *testing.T) {
+func TestBackendAgeIgnoresCheckpointWatch(t *testing.T) {
 	now := time.Now()
 	m := &Manager{cfg: Config{Keyspaces: true}}
 	require.True(t, m.backendsProven(manager.View{}).IsZero(), "nothing is proven at first")
@@ -119,7 +119,7 @@ func TestWhatBelongsToTheBackendsAloneDecidesTheirAge(t *testing.T) {
 }
 
 // A restore keeps the keys' original revisions, and reuses later revisions for different writes.
-func TestARestoredBackupIsReadAnew(t *testing.T) {
+func TestValuesReparsedAfterRestore(t *testing.T) {
 	servers, tasks := values[Backend]{parse: parseBackend}, values[Checkpoint]{parse: parseCheckpoint}
 	read := func(history int, version string, checkpoint uint64) {
 		watched := topologyAt(history, map[string]guard.Value{

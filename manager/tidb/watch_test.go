@@ -14,7 +14,7 @@ import (
 	"github.com/stormwatch/stormwatch/manager/tidb"
 )
 
-func TestABackendCountsOnlyWithInfoAndTTL(t *testing.T) {
+func TestBackendNeedsInfoAndTTLKeys(t *testing.T) {
 	alpha := etcdtest.StartCluster(t, "alpha", 1)
 	m := startManager(t, configWith(fastOptions()), targetOf(alpha))
 	awaitHealthy(t, m, "alpha")
@@ -40,7 +40,7 @@ func TestABackendCountsOnlyWithInfoAndTTL(t *testing.T) {
 	require.Len(t, before.Backends, 1, "a view handed out must not change")
 }
 
-func TestACheckpointIsFollowedAndAMalformedOneIsReported(t *testing.T) {
+func TestViewReportsMalformedCheckpoint(t *testing.T) {
 	alpha := etcdtest.StartCluster(t, "alpha", 1)
 	alpha.Put(t, checkpointKey, encode(100))
 	m := startManager(t, configWith(fastOptions()), targetOf(alpha))
@@ -62,7 +62,7 @@ func TestACheckpointIsFollowedAndAMalformedOneIsReported(t *testing.T) {
 	awaitCheckpoint(t, m, "alpha", 200)
 }
 
-func TestAValueThatIsIgnoredIsLoggedWithItsPlace(t *testing.T) {
+func TestIgnoredValueIsLoggedWithLocation(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 1)
 		core, logs := observer.New(zap.WarnLevel)
@@ -85,7 +85,7 @@ func TestAValueThatIsIgnoredIsLoggedWithItsPlace(t *testing.T) {
 }
 
 // The manager remembers the previous valid value of a key, even when a changed target replaces the runtime.
-func TestAMalformedValueIsNoLossAcrossAChangeOfTarget(t *testing.T) {
+func TestLastValidValueSurvivesTargetChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 2)
 		m := startManager(t, tidb.Config{}, fakeTarget(alpha, "alpha"))
@@ -103,7 +103,7 @@ func TestAMalformedValueIsNoLossAcrossAChangeOfTarget(t *testing.T) {
 }
 
 // After the target leads to another etcd cluster with the same keys, a lower checkpoint is not a step back.
-func TestAnotherClusterAtTheTargetBeginsAnew(t *testing.T) {
+func TestNewClusterIDResetsCheckpoints(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha, other := etcdtest.StartFake(t, 1), etcdtest.StartFake(t, 1)
 		other.ClusterID = 2
@@ -120,7 +120,7 @@ func TestAnotherClusterAtTheTargetBeginsAnew(t *testing.T) {
 	})
 }
 
-func TestEveryViewIsToldWithWhatItMeans(t *testing.T) {
+func TestOnChangeReceivesParsedViews(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 2)
 		var below int
@@ -156,14 +156,14 @@ func TestEveryViewIsToldWithWhatItMeans(t *testing.T) {
 	})
 }
 
-func TestAWrongConfigIsRefused(t *testing.T) {
+func TestNewRejectsInvalidConfig(t *testing.T) {
 	_, err := tidb.New(tidb.Config{StaleAfter: -1})
 	require.ErrorContains(t, err, "stale after is negative: -1ns")
 	_, err = tidb.New(tidb.Config{Manager: manager.Config{Prefixes: []string{topologyPrefix}}})
 	require.ErrorContains(t, err, `prefix "/topology/tidb/" occurs twice`)
 }
 
-func TestThePresetIsSilentForNinetySecondsAndKeepsTheProbe(t *testing.T) {
+func TestPresetBRSetsTimeoutsAndKeepsProbe(t *testing.T) {
 	require.Equal(t, 90*time.Second, tidb.PresetBR().IdleTimeout)
 	require.False(t, tidb.PresetBR().WithoutProbe)
 	complete, err := tidb.PresetBR().Complete()

@@ -13,7 +13,7 @@ import (
 	"github.com/stormwatch/stormwatch/manager/tiproxy"
 )
 
-func TestAnInstanceRegistersItselfAsTiProxyDoes(t *testing.T) {
+func TestRegistrationMatchesTiProxyFormat(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 1)
 		cfg := manager.Config{Prefixes: []string{"/topology/tidb/"}}
@@ -43,7 +43,7 @@ func TestAnInstanceRegistersItselfAsTiProxyDoes(t *testing.T) {
 	})
 }
 
-func TestAnInstanceHasAnAddressOrRegistersNothing(t *testing.T) {
+func TestRegistrationValidationAndDefaults(t *testing.T) {
 	r, err := tiproxy.Instance{}.Registration()
 	require.NoError(t, err)
 	require.Empty(t, r)

@@ -73,7 +73,7 @@ func startClusters(t *testing.T, names ...string) (*manager.Manager, map[string]
 	return startManager(t, targets...), fakes
 }
 
-func TestAPrometheusIsFoundInItsCluster(t *testing.T) {
+func TestFindPrometheusParsesAnnouncement(t *testing.T) {
 	m, fakes := startClusters(t, "alpha")
 	c, err := m.Cluster("alpha")
 	require.NoError(t, err)
@@ -105,7 +105,7 @@ func TestAPrometheusIsFoundInItsCluster(t *testing.T) {
 	}
 }
 
-func TestAPrometheusIsLookedForThreeTimes(t *testing.T) {
+func TestFindPrometheusTriesThreeTimes(t *testing.T) {
 	hosts := etcdtest.FreeHosts(t, 1)
 	c, err := startManager(t, manager.Target{Cluster: "alpha", Endpoints: hosts}).Cluster("alpha")
 	require.NoError(t, err)
@@ -118,7 +118,7 @@ func TestAPrometheusIsLookedForThreeTimes(t *testing.T) {
 	require.GreaterOrEqual(t, time.Since(begun), 2*100*time.Millisecond, "two pauses between three tries")
 }
 
-func TestAQueryIsMergedOverClustersAndLabelled(t *testing.T) {
+func TestQueryMergesAndLabelsClusters(t *testing.T) {
 	m, fakes := startClusters(t, "alpha", "beta", "gamma")
 	at := time.UnixMilli(1_700_000_000_500)
 	startPrometheus(t, fakes["alpha"], func(w http.ResponseWriter, r *http.Request) {
@@ -143,7 +143,7 @@ func TestAQueryIsMergedOverClustersAndLabelled(t *testing.T) {
 	}, got.Samples)
 }
 
-func TestARangeVectorIsMergedToo(t *testing.T) {
+func TestQueryMergesRangeVectors(t *testing.T) {
 	m, fakes := startClusters(t, "alpha")
 	startPrometheus(t, fakes["alpha"], jsonHandler(`{"status":"success","data":{"resultType":"matrix","result":[
 		{"metric":{"__name__":"up"},"values":[[1,"1"],[2,"0"]]}]}}`))
@@ -154,7 +154,7 @@ func TestARangeVectorIsMergedToo(t *testing.T) {
 	require.Len(t, got.Series[0].Values, 2)
 }
 
-func TestAClusterWhosePrometheusHangsCostsTheOthersNothing(t *testing.T) {
+func TestQueryToleratesHungPrometheus(t *testing.T) {
 	slow.Test(t)
 	m, fakes := startClusters(t, "alpha", "beta", "gamma")
 	startPrometheus(t, fakes["alpha"], vector(`{"metric":{},"value":[1,"1"]}`))
@@ -177,7 +177,7 @@ func TestAClusterWhosePrometheusHangsCostsTheOthersNothing(t *testing.T) {
 	require.ErrorIs(t, got.Errors["gamma"], tiproxy.ErrNoPrometheus)
 }
 
-func TestAQueryThatNobodyAnswersIsAnError(t *testing.T) {
+func TestQueryFailsIfAllClustersFail(t *testing.T) {
 	m, fakes := startClusters(t, "alpha", "beta")
 	startPrometheus(t, fakes["alpha"], func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json; charset=utf-8")
@@ -197,7 +197,7 @@ func TestAQueryThatNobodyAnswersIsAnError(t *testing.T) {
 	require.Empty(t, got.Samples)
 }
 
-func TestAQueryAsksAllClustersSideBySide(t *testing.T) {
+func TestQueryRunsClustersConcurrently(t *testing.T) {
 	m, fakes := startClusters(t, "alpha", "beta")
 	var asked sync.WaitGroup
 	asked.Add(len(fakes))
@@ -224,7 +224,7 @@ func TestAQueryAsksAllClustersSideBySide(t *testing.T) {
 	}
 }
 
-func TestAQueryOfNobodyOrOfAClosedManagerIsAnError(t *testing.T) {
+func TestQueryFailsIfUnboundOrClosed(t *testing.T) {
 	m := startManager(t)
 	none, err := m.Cluster("")
 	require.NoError(t, err)
@@ -237,7 +237,7 @@ func TestAQueryOfNobodyOrOfAClosedManagerIsAnError(t *testing.T) {
 	require.ErrorIs(t, err, manager.ErrClosed)
 }
 
-func TestAQueryOfAClusterThatIsGoneSaysSo(t *testing.T) {
+func TestQueryOfRemovedClusterFails(t *testing.T) {
 	m, _ := startClusters(t, "alpha")
 	c, err := m.Cluster("alpha")
 	require.NoError(t, err)

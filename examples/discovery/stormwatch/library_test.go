@@ -35,7 +35,7 @@ func subscriber(adapter harness.Mirror) harness.Candidate {
 	return c
 }
 
-func TestALibraryThatMakesItsClientsNeedsTheDialOptionsInVirtualTimeOnly(t *testing.T) {
+func TestOnlyVirtualEngineNeedsDialOptions(t *testing.T) {
 	passesOn := harness.Mirror{FollowTarget: func(ctx context.Context, target harness.Target, publish func(harness.View)) error {
 		changed := func(instances map[string]string, revision int64) { publish(view(instances, revision, nil)) }
 		return subscribe(ctx, target.Endpoints, changed, target.DialOptions...)

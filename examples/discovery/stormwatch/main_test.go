@@ -23,7 +23,7 @@ func TestMain(m *testing.M) {
 
 // The plain client fails the expected check wherever its member silently falls behind. Without keepalive it also keeps dead connections,
 // and after a restore it mixes old and new data. It passes all other scenarios, except for a few that depend on luck.
-func TestThePlainClientFailsWhereItsMemberFallsBehindWithoutAnError(t *testing.T) {
+func TestPlainClientFailsOnStaleMember(t *testing.T) {
 	mistakes := map[string]string{
 		"cluster-blackholed": "gentleness", "hung-apply-of-the-others": "gentleness",
 		"cluster-moved-while-cut-off": "gentleness",
@@ -64,13 +64,13 @@ func TestThePlainClientFailsWhereItsMemberFallsBehindWithoutAnError(t *testing.T
 	}
 }
 
-func TestTheGuardedClientPassesTheCatalogue(t *testing.T) {
+func TestGuardedClientPassesCatalogue(t *testing.T) {
 	for _, s := range catalogue().Scenarios {
 		t.Run(s.Name, func(t *testing.T) { harness.Run(t, virtual.New(t, 1), s, guarded(), harness.Options{Seed: 1}) })
 	}
 }
 
-func TestAWorkloadOfOurOwnTellsTheClientsApart(t *testing.T) {
+func TestCustomWorkloadDistinguishesClients(t *testing.T) {
 	for scenario, plainly := range map[string]record.Outcome{
 		"leader-killed": record.Passed, "revision-goes-back": record.Failed, "hung-leader-disk": record.Failed,
 	} {
@@ -84,6 +84,6 @@ func TestAWorkloadOfOurOwnTellsTheClientsApart(t *testing.T) {
 	}
 }
 
-func TestTheCatalogueHasTheRepositorysScenariosAndOurs(t *testing.T) {
+func TestCatalogueIncludesCustomScenario(t *testing.T) {
 	require.Len(t, catalogue().Scenarios, len(scenarios.All())+1)
 }

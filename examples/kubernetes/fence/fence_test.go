@@ -24,7 +24,7 @@ func (acceptingLock) Identity() string { return "me" }
 
 func (acceptingLock) Describe() string { return "shop/leader" }
 
-func TestLeaseLastsAsLongAsItsRecordSays(t *testing.T) {
+func TestLeaseUsesDurationFromRecord(t *testing.T) {
 	var logged strings.Builder
 	log.SetOutput(&logged)
 	defer log.SetOutput(os.Stderr)
@@ -45,7 +45,7 @@ func TestLeaseLastsAsLongAsItsRecordSays(t *testing.T) {
 	}
 }
 
-func TestNamespaceDefaultsToThatOfThePod(t *testing.T) {
+func TestNamespaceDefaultsToPodNamespace(t *testing.T) {
 	defer func(file string) { namespaceFile = file }(namespaceFile)
 	namespaceFile = filepath.Join(t.TempDir(), "namespace")
 	config := &rest.Config{Host: "https://unused.invalid"} // creating a lock sends no request

@@ -23,7 +23,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
-func TestAProgramIsJudgedBesideAClusterThatOthersHurt(t *testing.T) {
+func TestVerdictsUnderExternalFaults(t *testing.T) {
 	slow.Test(t)
 	// Silence is sampled once a second, so each end may be off by that much. A read also times out just as the next one is due, and Go's
 	// scheduler decides whether that one is sent.
@@ -112,7 +112,7 @@ func TestAProgramIsJudgedBesideAClusterThatOthersHurt(t *testing.T) {
 const probeKey = counters.Prefix + "probe"
 
 // A member answers no login while it applies nothing.
-func TestTheKeyOfOurOwnIsWrittenWhateverOneMemberDoesAndGoesAtTheEnd(t *testing.T) {
+func TestWriterSurvivesHungMemberAndCleansUp(t *testing.T) {
 	slow.Test(t)
 	written := func(o *attend.Options) { o.Write = probeKey + "={n}" }
 	s := runSessionOn(t, harness.Spec{Name: "alpha", Members: 3, Auth: true}, pollingProgram, written, func(w *harness.World) {
@@ -133,7 +133,7 @@ func TestTheKeyOfOurOwnIsWrittenWhateverOneMemberDoesAndGoesAtTheEnd(t *testing.
 	require.Empty(t, s.leftover.Kvs)
 }
 
-func TestAKeyThatStoodBeforeStays(t *testing.T) {
+func TestWriterKeepsExistingKey(t *testing.T) {
 	slow.Test(t)
 	theirs := func(o *attend.Options) {
 		var first sync.Once
@@ -159,7 +159,7 @@ func TestAKeyThatStoodBeforeStays(t *testing.T) {
 }
 
 // Each member that comes or goes is a change, but a view gets no extra time for it.
-func TestAViewThatStandsStillIsFoundWhileMembersComeAndGo(t *testing.T) {
+func TestStaleViewFailsDuringMemberRestarts(t *testing.T) {
 	slow.Test(t)
 	stuck := func(ctx context.Context, target harness.Target, report func(map[string]any)) {
 		began, old := time.Now(), map[string]any{}
@@ -183,7 +183,7 @@ func TestAViewThatStandsStillIsFoundWhileMembersComeAndGo(t *testing.T) {
 	require.Equal(t, []string{"freshness"}, s.failed())
 }
 
-func TestAnEndpointThatNeverAnswersIsNamed(t *testing.T) {
+func TestUnreachableEndpointIsReported(t *testing.T) {
 	slow.Test(t)
 	mistyped := func(o *attend.Options) {
 		right := o.Config
@@ -202,7 +202,7 @@ func TestAnEndpointThatNeverAnswersIsNamed(t *testing.T) {
 }
 
 // etcd 3.6.9 tells only administrators who leads.
-func TestAUserWhoMayNotAskWhoLeadsIsToldSo(t *testing.T) {
+func TestDeniedStatusIsReportedOnce(t *testing.T) {
 	slow.Test(t)
 	refuses := func(
 		ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption,
@@ -230,7 +230,7 @@ func TestAUserWhoMayNotAskWhoLeadsIsToldSo(t *testing.T) {
 	require.Contains(t, s.results[0].Record.Notes[0].Text, why)
 }
 
-func TestMembersThatNobodyHasNamedAreDiscovered(t *testing.T) {
+func TestDiscoverFindsUnlistedMembers(t *testing.T) {
 	slow.Test(t)
 	one := func(o *attend.Options) {
 		all := o.Config
@@ -264,7 +264,7 @@ func withWrongTLS(o *attend.Options) {
 	}
 }
 
-func TestWhoeverHearsNothingAccusesNobody(t *testing.T) {
+func TestNoFailureWhileNoMemberAnswers(t *testing.T) {
 	slow.Test(t)
 	for name, rest := range map[string]func(w *harness.World, alpha *harness.Cluster){
 		"to the end": func(*harness.World, *harness.Cluster) {},
@@ -331,7 +331,7 @@ func withLock(o *attend.Options) {
 }
 
 // An owner that never renews its lease keeps claiming what it has lost.
-func TestAnOwnerWithoutItsKeyIsFoundBesideAClusterOfOthers(t *testing.T) {
+func TestOwnerWithoutKeyFailsOnExternalCluster(t *testing.T) {
 	slow.Test(t)
 	body := func(w *harness.World) {
 		w.StartManager()

@@ -24,7 +24,7 @@ func runOneMinute(w *harness.World) {
 }
 
 // No fault is on record when an operator deletes a key.
-func TestAProgramHasTimeToWriteADeletedKeyAgain(t *testing.T) {
+func TestProgramGetsTimeToRewriteDeletedKey(t *testing.T) {
 	const key = "/election/one"
 	s := runSession(t, func(ctx context.Context, target harness.Target, report func(map[string]any)) {
 		client, _ := clientv3.New(target.Config())
@@ -39,7 +39,7 @@ func TestAProgramHasTimeToWriteADeletedKeyAgain(t *testing.T) {
 	require.Empty(t, s.failed(), "%v", s.results)
 }
 
-func TestAClaimDoesNotRestOnTheKeyOfAStandby(t *testing.T) {
+func TestStandbyKeyDoesNotBackClaim(t *testing.T) {
 	s := runSession(t, func(ctx context.Context, target harness.Target, report func(map[string]any)) {
 		standby, _ := clientv3.New(target.Config())
 		defer standby.Close()
@@ -51,7 +51,7 @@ func TestAClaimDoesNotRestOnTheKeyOfAStandby(t *testing.T) {
 	require.Equal(t, []string{"one owner"}, s.failed())
 }
 
-func TestAProgramMayNoticeARestoreLaterThanTheControlClient(t *testing.T) {
+func TestProgramMayNoticeRestoreLate(t *testing.T) {
 	slow.Test(t)
 	slow := func(ctx context.Context, target harness.Target, report func(map[string]any)) {
 		client, _ := clientv3.New(target.Config())

@@ -17,7 +17,7 @@ import (
 var day = flag.Bool("day", false, "attend a cluster for a day in virtual time, which takes two minutes")
 
 // The harness records its own cluster too, and etcd keeps each version of a key: that is the half megabyte that an hour may take.
-func TestTheMemoryOfADayIsThatOfTwoHours(t *testing.T) {
+func TestMemoryStopsGrowingAfterTwoHours(t *testing.T) {
 	if !*day {
 		t.Skip("it takes two minutes: -day runs it, as make test-all does")
 	}

@@ -9,7 +9,7 @@ import (
 )
 
 // A member may advertise a different address from the one that the user named. Only its answers show that they are the same member.
-func TestAMemberIsListedOnceWhereverItIsFound(t *testing.T) {
+func TestMemberWithTwoAddressesIsListedOnce(t *testing.T) {
 	list := []*pb.Member{
 		{ID: 1, ClientURLs: []string{"http://10.0.0.1:2379"}},
 		{ID: 2, ClientURLs: []string{"http://10.0.0.2:2379"}},

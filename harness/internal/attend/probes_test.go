@@ -57,7 +57,7 @@ func between(from, to time.Duration) func(time.Duration) bool {
 	return func(at time.Duration) bool { return from*time.Second <= at && at < to*time.Second }
 }
 
-func TestProbesMayFailForTAfterAnUnseenFault(t *testing.T) {
+func TestProbesMayFailBrieflyAfterUnseenFault(t *testing.T) {
 	never := between(0, 0)
 	for name, c := range map[string]struct {
 		fails, unread func(time.Duration) bool
@@ -73,7 +73,7 @@ func TestProbesMayFailForTAfterAnUnseenFault(t *testing.T) {
 	}
 }
 
-func TestOnlyCountsOfProbesOutliveAWindow(t *testing.T) {
+func TestOnlyProbeCountsOutliveWindow(t *testing.T) {
 	a, all := runProbedSession(t, 20*time.Minute, between(10, 15), between(0, 0))
 	require.Len(t, all, 4)
 	for _, r := range all {
@@ -93,7 +93,7 @@ func TestOnlyCountsOfProbesOutliveAWindow(t *testing.T) {
 	require.InDelta(t, 2400, counters["stormwatch_probes_total"], 10)
 }
 
-func TestAClaimMovesOnlyToAnUnclaimedKey(t *testing.T) {
+func TestClaimMovesOnlyToUnclaimedKey(t *testing.T) {
 	first, second := observe.Claim{Key: "/lock", Lease: 1}, observe.Claim{Key: "/lock", Lease: 2}
 	for _, c := range []struct {
 		holder, want observe.Claim

@@ -13,7 +13,7 @@ import (
 )
 
 // A failure of the second program must not be reported an hour late.
-func TestAPartThatGrowsIsJudgedWithEveryProgram(t *testing.T) {
+func TestOpenWindowIncludesAllPrograms(t *testing.T) {
 	var judged *record.Record
 	a := New(Options{Timing: bound.Outside(), Judge: func(_ time.Time, r *record.Record, _ bool) { judged = r }})
 	a.programs, a.unresponsive = []*program.Program{{}, {}}, make([]bool, 2)
@@ -23,7 +23,7 @@ func TestAPartThatGrowsIsJudgedWithEveryProgram(t *testing.T) {
 }
 
 // The programs' last views must not be assumed to hold for the whole stall.
-func TestNothingIsAskedOfATimeInWhichItStoodStill(t *testing.T) {
+func TestHarnessStallIsNotChecked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var judged *record.Record
 		a := New(Options{Timing: bound.Outside(), Report: func(string) {}, Judge: func(_ time.Time, r *record.Record, _ bool) { judged = r }})
@@ -52,7 +52,7 @@ func TestNothingIsAskedOfATimeInWhichItStoodStill(t *testing.T) {
 }
 
 // JSON cannot hold invalid UTF-8, so a program cannot show it.
-func TestAProgramIsNotAccusedOfBytesThatJSONCannotHave(t *testing.T) {
+func TestInvalidUTF8MatchesReplacementCharacters(t *testing.T) {
 	a := New(Options{Timing: bound.Outside()})
 	written := "\x0a\xe2\x82k8s\xff\xff"
 	require.Equal(t, a.recordedValue(written), a.recordedValue("\x0a\uFFFD\uFFFDk8s\uFFFD\uFFFD"), "as Go writes it")
@@ -60,7 +60,7 @@ func TestAProgramIsNotAccusedOfBytesThatJSONCannotHave(t *testing.T) {
 	require.NotEqual(t, a.recordedValue(written), a.recordedValue("\x0a\uFFFDk9s\uFFFD\uFFFD"))
 }
 
-func TestValuesThatAreJSONAreComparedAsData(t *testing.T) {
+func TestJSONValuesAreComparedAsData(t *testing.T) {
 	a := &Session{truth: newTruth()}
 	if a.recordedValue(`{"limit": 7}`) != a.recordedValue(`{"limit":7}`) || a.recordedValue(`{"limit": 7}`) == a.recordedValue(`{"limit": 8}`) {
 		t.Error("other spaces make another value")

@@ -27,7 +27,7 @@ func fakeGoCommand(t *testing.T, script string) (calls func() int) {
 	}
 }
 
-func TestAVersionIsBuiltOnceHoweverManyWantIt(t *testing.T) {
+func TestConcurrentBuildsCompileOnce(t *testing.T) {
 	calls := fakeGoCommand(t, `grep -q "server/v3 v3.5.21" go.mod && cp go.mod "$out"`)
 	s := Store{filepath.Join(t.TempDir(), "new")}
 	var all sync.WaitGroup
@@ -48,7 +48,7 @@ func TestAVersionIsBuiltOnceHoweverManyWantIt(t *testing.T) {
 	require.ErrorIs(t, s.Remove("3.5.21"), os.ErrNotExist)
 }
 
-func TestABuildThatFailsSaysWhyAndLeavesNothing(t *testing.T) {
+func TestFailedBuildExplainsAndCleansUp(t *testing.T) {
 	for script, want := range map[string]string{
 		"echo 'go: downloading x v1' >&2; echo 'main.go:6:2: dial tcp: no such host' >&2; exit 1": "etcd 3.5.21 could not be built; its " +
 			"modules come from the module proxy (GOPROXY): go build: exit status 1: main.go:6:2: dial tcp: no such host",
@@ -70,7 +70,7 @@ func TestABuildThatFailsSaysWhyAndLeavesNothing(t *testing.T) {
 			"name its file with --etcd-binary")
 }
 
-func TestABuildThatWaitsForAnotherCanBeInterrupted(t *testing.T) {
+func TestWaitingBuildCanBeCanceled(t *testing.T) {
 	s := Store{t.TempDir()}
 	release, err := s.lock(t.Context())
 	require.NoError(t, err)
@@ -81,7 +81,7 @@ func TestABuildThatWaitsForAnotherCanBeInterrupted(t *testing.T) {
 	require.ErrorIs(t, err, context.Canceled)
 }
 
-func TestOnlyVersionsThatCanBeBuiltAreTaken(t *testing.T) {
+func TestCheckRejectsUnbuildableVersions(t *testing.T) {
 	for _, good := range []string{"3.5.0", "3.5.21", "3.6.0-rc.1"} {
 		require.NoError(t, Check(good))
 	}

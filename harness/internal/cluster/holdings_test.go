@@ -14,7 +14,7 @@ import (
 )
 
 // A member that has fallen behind shows keys that are gone, and lacks keys that are new. Neither says anything of the cluster.
-func TestOnlyAMemberWithNewerDataSaysThatAnOwnersKeyIsGone(t *testing.T) {
+func TestLaggingMemberDoesNotEndHolding(t *testing.T) {
 	rec := record.NewRecorder(bound.Production())
 	o := holdingObserver{
 		cluster: &Cluster{name: "alpha", run: &run.Run{Recorder: rec}}, live: map[string]*holding{}, gone: map[string]int64{},

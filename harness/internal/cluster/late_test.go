@@ -17,7 +17,7 @@ import (
 
 // An update may be committed and shown just before a fault begins, while its writer gets the response just after that. The update does not
 // show that the view has recovered from the fault.
-func TestAnUpdateOnItsWayWhenTheFaultBeganIsNoSignOfLife(t *testing.T) {
+func TestInFlightUpdateDoesNotProveRecovery(t *testing.T) {
 	w := counters.Workload()
 	w.Programs = func() []harness.Program { return []harness.Program{{Name: "slow", Run: countWithSlowAnswers}} }
 	c := counters.Watching()

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestACommandIsShownWithoutItsSecrets(t *testing.T) {
+func TestHideMasksSecretsInCommands(t *testing.T) {
 	for typed, shown := range map[string]string{
 		"http://me:hunter2@127.0.0.1:8080/view":             "http://***@127.0.0.1:8080/view",
 		"http://hunter2@host/view?token=hunter2&k=hunter2#": "http://***@host/view?token=***&k=***#",
@@ -48,7 +48,7 @@ func TestACommandIsShownWithoutItsSecrets(t *testing.T) {
 	}
 }
 
-func TestOfACommandThatAsksOnlyTheProgramIsShown(t *testing.T) {
+func TestHideWordsKeepsProgramAndPlaceholders(t *testing.T) {
 	for typed, shown := range map[string]string{
 		"python3 ask.py {port}":              "python3 ask.py {port}",
 		"mysql -phunter2 --port={port} shop": "mysql *** --port={port} ***",
@@ -58,12 +58,12 @@ func TestOfACommandThatAsksOnlyTheProgramIsShown(t *testing.T) {
 	}
 }
 
-func TestASecretIsHiddenWhereverItStandsInTheFlags(t *testing.T) {
+func TestHideFlagsMasksEveryOccurrence(t *testing.T) {
 	require.Equal(t, "--exec 'PASSWORD=***; client *** {alpha}' --view 'http://127.0.0.1/***' --poll 5s",
 		HideFlags("--exec 'PASSWORD=exec; client exec {alpha}' --view http://127.0.0.1/exec --poll 5s"))
 }
 
-func TestSecretsAreHiddenInWhatOthersPrint(t *testing.T) {
+func TestSecretsAreHiddenInOutput(t *testing.T) {
 	s := SecretsOf("http://me:hunter%202@host/?k=abc", `client --password 'the "key"'`)
 	require.Equal(t, `me: "***" and ***, abc`, s.Hide(`me: "hunter 2" and hunter%202, abc`))
 	err := errors.New("refused")

@@ -59,7 +59,7 @@ func isRunning(id string) bool {
 	return err != nil || syscall.Kill(n, 0) == nil
 }
 
-func TestNothingIsLeftOfAProgram(t *testing.T) {
+func TestStoppingProgramKillsOrphans(t *testing.T) {
 	slow.Test(t)
 	if runtime.GOOS != "linux" {
 		t.Skip("only Linux lets a process adopt others")
@@ -81,7 +81,7 @@ func TestNothingIsLeftOfAProgram(t *testing.T) {
 }
 
 // The test is the harness that is killed, in a separate process.
-func TestNothingIsLeftWhenTheHarnessIsKilled(t *testing.T) {
+func TestKillingHarnessKillsOrphans(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("only Linux lets a process adopt others")
 	}
@@ -109,7 +109,7 @@ func TestNothingIsLeftWhenTheHarnessIsKilled(t *testing.T) {
 	require.Eventually(t, func() bool { return !isRunning(ids[0]) && !isRunning(ids[1]) }, 20*time.Second, time.Millisecond)
 }
 
-func TestAProgramEndsAsItWishes(t *testing.T) {
+func TestExitStatusIsReported(t *testing.T) {
 	for command, how := range map[string]string{
 		"exit 3":          "exit status 3",
 		"exit 0":          "exit status 0",
@@ -128,7 +128,7 @@ func TestAProgramEndsAsItWishes(t *testing.T) {
 }
 
 // Some shells start even a single command as a separate process, and end before it.
-func TestAProgramBelowAShellHasTheTimeThatItIsGiven(t *testing.T) {
+func TestShellChildGetsFullGracePeriod(t *testing.T) {
 	slow.Test(t)
 	t.Parallel()
 	p, out := start(t, `sh -c 'trap "sleep 6; echo ended; exit" TERM; echo; while :; do sleep 0.1; done'; :`)
@@ -137,7 +137,7 @@ func TestAProgramBelowAShellHasTheTimeThatItIsGiven(t *testing.T) {
 	require.Equal(t, []string{"", "ended"}, out.lines)
 }
 
-func TestAProgramReadsWhatItIsTold(t *testing.T) {
+func TestWriteLineReachesStdin(t *testing.T) {
 	p, out := start(t, `while read -r line; do echo "got $line"; done`)
 	require.NoError(t, p.WriteLine(`{"a": "b c"}`))
 	out.await(t, 1)
@@ -158,13 +158,13 @@ func requireStalled(t *testing.T, out *output, stop, resume func()) {
 	out.await(t, before+3)
 }
 
-func TestAPausedProgramStandsStill(t *testing.T) {
+func TestPauseStopsAllProcesses(t *testing.T) {
 	slow.Test(t)
 	p, out := start(t, "(while :; do echo; sleep 0.01; done) & wait")
 	requireStalled(t, out, p.Pause, p.Resume)
 }
 
-func TestAProgramWhoseDiskHangsStandsStillWhenItWrites(t *testing.T) {
+func TestHungDiskBlocksSync(t *testing.T) {
 	p, out := start(t, "while :; do dd if=/dev/zero of=file count=1 conv=fsync 2>/dev/null; echo; done")
 	if why := p.process.InterceptErr(); why != nil {
 		t.Skip(why)
@@ -172,7 +172,7 @@ func TestAProgramWhoseDiskHangsStandsStillWhenItWrites(t *testing.T) {
 	requireStalled(t, out, func() { require.NoError(t, p.HangDisk(true)) }, func() { require.NoError(t, p.HangDisk(false)) })
 }
 
-func TestOnlyStatusesOfSignalsAreNamed(t *testing.T) {
+func TestOnlySignalStatusesAreNamed(t *testing.T) {
 	for command, want := range map[string]string{"exit 255": "exit status 255", "kill -9 $$": "signal: killed"} {
 		p, _ := start(t, command)
 		require.Equal(t, want, p.ExitStatus())

@@ -12,7 +12,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/command"
 )
 
-func TestALineWithoutEndTakesNoMoreMemoryThanALine(t *testing.T) {
+func TestUnterminatedLineHasBoundedMemory(t *testing.T) {
 	var got []string
 	l := &lineWriter{onLine: func(line string) { got = append(got, line) }}
 	endless := bytes.Repeat([]byte("x"), MaxLineLen/2+1)
@@ -30,7 +30,7 @@ func TestALineWithoutEndTakesNoMoreMemoryThanALine(t *testing.T) {
 	require.Equal(t, "b … (1 bytes, no newline)", l.describePartial(command.Secrets{}))
 }
 
-func TestALogKeepsWhatSaysWhyAProgramHasEnded(t *testing.T) {
+func TestLogKeepsCrashLines(t *testing.T) {
 	some := func(what string, n int) (lines []string) {
 		for i := range n {
 			lines = append(lines, fmt.Sprint(what, i))

@@ -21,7 +21,7 @@ func newRunner(t *testing.T, command, dir string) *Runner {
 	return r
 }
 
-func TestRunsShareOneGuardian(t *testing.T) {
+func TestRunsShareOneSupervisor(t *testing.T) {
 	r := newRunner(t, `echo $PPID; cat; echo $GREETING >&2; exit 7`, t.TempDir())
 	first, err := r.Run(t.Context(), time.Minute)
 	require.NoError(t, err)
@@ -49,7 +49,7 @@ func TestRunHasLimitedTimeAndOutput(t *testing.T) {
 	require.Equal(t, []int{0, MaxOutput, MaxOutput}, []int{got.Status, len(got.Output), len(got.Log)})
 }
 
-func TestCloseKillsTheRunUnderWay(t *testing.T) {
+func TestCloseKillsRunningCommand(t *testing.T) {
 	dir := t.TempDir()
 	r := newRunner(t, `echo $$ > new; mv new id; exec sleep 1000`, dir)
 	canceled, cancel := context.WithCancel(t.Context())

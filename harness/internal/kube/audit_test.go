@@ -19,7 +19,7 @@ func parseEntry(t *testing.T, verb, of string, code int, more string) AuditEntry
 
 const pod, lease = `"resource":"pods","name":"b"`, `"apiGroup":"coordination.k8s.io","resource":"leases","name":"b"`
 
-func TestAnAuditLogSaysWhatAControllerHasDone(t *testing.T) {
+func TestParseAuditEntry(t *testing.T) {
 	at := time.Date(2026, 12, 21, 20, 0, 0, 5e8, time.UTC)
 	status := record.Deed{Did: "changed", Object: "Pod a/b (status)", Resource: "pods", Name: "a/b"}
 	require.Equal(t, AuditEntry{Deed: status, Received: at, list: "/api/pods"},
@@ -40,7 +40,7 @@ func TestAnAuditLogSaysWhatAControllerHasDone(t *testing.T) {
 			`"renewTime":"2026-12-21T20:00:00.500000Z"}}`))
 }
 
-func TestObjectsThatDifferOnlyInTheirNamesHaveTheSameContent(t *testing.T) {
+func TestContentHashIgnoresNames(t *testing.T) {
 	create := func(name, image string) AuditEntry {
 		return parseEntry(t, "create", `"resource":"pods"`, 201, fmt.Sprintf(`,"responseObject":{"kind":"Pod","metadata":{"name":%q,`+
 			`"uid":"uid-%[1]s","ownerReferences":[{"uid":"parent"}]},"spec":{"hostname":%[1]q,"image":%q}}`, name, image))

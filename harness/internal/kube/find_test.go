@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestTheNewestAPIServerIsTaken(t *testing.T) {
+func TestFindPrefersNewestAPIServer(t *testing.T) {
 	t.Setenv("KUBEBUILDER_ASSETS", "")
 	dir := t.TempDir()
 	for _, version := range []string{"1.10.0", "1.9.11", "1.10.3", "latest"} {

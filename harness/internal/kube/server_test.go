@@ -12,7 +12,7 @@ import (
 )
 
 // A token grants full access, and every user of a machine can read command lines.
-func TestOnlyFilesOfTheirOwnerHaveTheTokensOfAnAPIServer(t *testing.T) {
+func TestTokensStayInPrivateFiles(t *testing.T) {
 	tokens := map[string]bool{}
 	for range 2 {
 		setup := Setup{Binary: "kube-apiserver", Dir: t.TempDir()}

@@ -10,7 +10,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-func TestLockIsWhatBothInstancesContendFor(t *testing.T) {
+func TestChooseLockPicksContendedKey(t *testing.T) {
 	keys := func(names ...string) (all []told.Range) {
 		for _, name := range names {
 			all = append(all, told.Range{Key: name})
@@ -44,7 +44,7 @@ func TestLockIsWhatBothInstancesContendFor(t *testing.T) {
 	}
 }
 
-func TestOnlySteadyWorkHasARhythm(t *testing.T) {
+func TestWorkPauseRequiresSteadyWork(t *testing.T) {
 	for name, test := range map[string]struct {
 		lines []time.Duration
 		want  time.Duration

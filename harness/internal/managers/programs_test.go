@@ -16,7 +16,7 @@ import (
 )
 
 // Otherwise a crash-looping program would hide its users' outage for as long as a fault lasts.
-func TestTroubleExplainsForAWhileWhyAProgramEnds(t *testing.T) {
+func TestRestartAllowedOnlySoonAfterFault(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		timing := bound.Outside().With(bound.Manager{})
 		r := run.New(t.Context(), "", timing, 0)
@@ -56,7 +56,7 @@ func TestTroubleExplainsForAWhileWhyAProgramEnds(t *testing.T) {
 	})
 }
 
-func TestAFaultOnTheProgramItselfExplainsWhyItEndsForAsLongAsItLasts(t *testing.T) {
+func TestActiveClientFaultExcusesExit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		timing := bound.Outside().With(bound.Manager{})
 		r := run.New(t.Context(), "", timing, 0)

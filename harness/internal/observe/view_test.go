@@ -12,7 +12,7 @@ import (
 )
 
 // Polling a manager that pushes its views only checks the answer. Its view is what it pushed, whatever it does to its map meanwhile.
-func TestALookRecordsNothingOfAViewThatWasPushed(t *testing.T) {
+func TestPollDoesNotRerecordPushedView(t *testing.T) {
 	r := run.New(t.Context(), "", bound.Production(), 0)
 	o := &Observer{
 		run: r, recorder: r.Recorder, cluster: "alpha",

@@ -78,7 +78,7 @@ func TestTrapSilencesReplicaAtItsPosition(t *testing.T) {
 }
 
 // So a delayed write does not count against the replica.
-func TestWhatWaitsWhileAnAPIServerStandsStillWasSentBefore(t *testing.T) {
+func TestWriteDuringPauseIsBackdated(t *testing.T) {
 	p, r := replica(t, "/registry/leases/")
 	change := func() time.Duration {
 		p.handleAuditLine(nil, fmt.Sprintf(`{"verb":"update","requestReceivedTimestamp":%q,"objectRef":{"resource":"pods"},`+
@@ -95,7 +95,7 @@ func TestWhatWaitsWhileAnAPIServerStandsStillWasSentBefore(t *testing.T) {
 }
 
 // In pods their host names would differ, so this is not the controller's mistake.
-func TestReplicasWithTheSameIdentityAreNotJudged(t *testing.T) {
+func TestSharedIdentityIsNotJudged(t *testing.T) {
 	first, _ := replica(t, "/registry/leases/")
 	second, r := replica(t, "/registry/leases/")
 	first.Number, second.Number, second.History = 1, 2, first.History

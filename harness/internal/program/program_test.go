@@ -14,7 +14,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-func TestAProgramHasAsManyFreePortsAsItNames(t *testing.T) {
+func TestEachPortPlaceholderGetsFreePort(t *testing.T) {
 	e := Exec{Command: "{port} {port}{port2} {port12} ${PORT} {alpha}", View: "http://127.0.0.1:{port2}/", Ask: "{port3}"}
 	require.Equal(t, []string{"alpha"}, e.Clusters())
 	ports, err := e.freePorts()
@@ -31,7 +31,7 @@ func TestAProgramHasAsManyFreePortsAsItNames(t *testing.T) {
 	require.Less(t, max(first, second, third, twelfth), 32768, "Linux gives the higher ones to anybody")
 }
 
-func TestAProgramIsStartedAgainAfterThePausesOfAKubelet(t *testing.T) {
+func TestRestartBackoffMatchesKubelet(t *testing.T) {
 	var b backoff
 	for _, want := range []time.Duration{
 		0, 10 * time.Second, 20 * time.Second, 40 * time.Second, 80 * time.Second, 160 * time.Second,
@@ -43,7 +43,7 @@ func TestAProgramIsStartedAgainAfterThePausesOfAKubelet(t *testing.T) {
 	require.Equal(t, 10*time.Second, b.next(time.Second))
 }
 
-func TestAProgramCanTakeItsEndpointsWithoutAScheme(t *testing.T) {
+func TestHostsPlaceholderOmitsScheme(t *testing.T) {
 	e := Exec{Command: "proxy {alpha.hosts}"}
 	require.Equal(t, []string{"alpha"}, e.Clusters())
 	alpha := cluster.Target{Cluster: "alpha", Config: clientv3.Config{Endpoints: []string{"http://a:1", "http://b:2"}}}

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestAQuantileIsAnElementThatWasMeasured(t *testing.T) {
+func TestQuantileUsesNearestRank(t *testing.T) {
 	ten := []int{1, 2, 3, 4, 5, 6, 7, 8, 9, 10}
 	require.Equal(t, 1, Of(ten, 0))
 	require.Equal(t, 5, Of(ten, 0.5))

@@ -8,7 +8,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-func TestTheWorstFailureComesFirst(t *testing.T) {
+func TestWorstFailureComesFirst(t *testing.T) {
 	verdict := func(oracle string, outcome record.Outcome) record.Verdict {
 		return record.Verdict{Oracle: oracle, Outcome: outcome}
 	}

@@ -20,7 +20,7 @@ const ownMain = module + "/cmd/stormwatch"
 
 const module = "github.com/stormwatch/stormwatch"
 
-func TestAProgramMakesAReplayBuildOfItselfWhoseRunsReplay(t *testing.T) {
+func TestReplayBuildReplaysSeedExactly(t *testing.T) {
 	if os.Getenv("STORMWATCH_REPLAY_BUILD") == "" {
 		t.Skip("make test-replay runs it: it builds the Go runtime and the program again")
 	}
@@ -45,7 +45,7 @@ func TestAProgramMakesAReplayBuildOfItselfWhoseRunsReplay(t *testing.T) {
 	require.Len(t, digests, 1, "a seed told two timelines")
 }
 
-func TestAReplayBuildTakesTheEnvironmentOnlyFromRunsInVirtualTime(t *testing.T) {
+func TestReplayBuildClearsEnvOnlyInVirtualTime(t *testing.T) {
 	t.Setenv("HOME", "/home/me")
 	w := Worker{Binary: "a replay build"}
 	for _, e := range []Engine{{Kind: Virtual}, {Kind: Embedded}, {Kind: Process, Version: "3.5.21"}} {
@@ -65,7 +65,7 @@ echo > "$BEGUN"
 exec sleep 600
 `
 
-func TestAnInterruptedBuildLeavesNothing(t *testing.T) {
+func TestInterruptedBuildLeavesNoFiles(t *testing.T) {
 	path, temporary, cache := t.TempDir(), t.TempDir(), t.TempDir()
 	begun := filepath.Join(path, "begun")
 	require.NoError(t, syscall.Mkfifo(begun, 0o600))
@@ -87,7 +87,7 @@ func TestAnInterruptedBuildLeavesNothing(t *testing.T) {
 	}
 }
 
-func TestAReplayBuildNeedsTheGoCommandAndTheSources(t *testing.T) {
+func TestReplayBuildNeedsGoAndSources(t *testing.T) {
 	slow.Test(t)
 	b := replayBuild{main: ownMain, dir: t.TempDir(), cache: t.TempDir()}
 	_, err := b.build(t.Context())
@@ -103,7 +103,7 @@ func TestAReplayBuildNeedsTheGoCommandAndTheSources(t *testing.T) {
 	require.Empty(t, left)
 }
 
-func TestOnlyBuildsThatNobodyHasUsedForLongAreRemoved(t *testing.T) {
+func TestSweepRemovesOnlyExpiredBuilds(t *testing.T) {
 	cache := t.TempDir()
 	for name, age := range map[string]time.Duration{"mine-1": buildTTL + time.Hour, "mine-2": buildTTL - time.Hour} {
 		path := filepath.Join(cache, name)

@@ -14,7 +14,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/config"
 )
 
-func TestLimitsAreHeldToBeforeTheCandidatesOwn(t *testing.T) {
+func TestRunLimitsOverrideCandidateLimits(t *testing.T) {
 	of := func(name string, limit time.Duration) map[string]time.Duration {
 		return map[string]time.Duration{name: limit}
 	}
@@ -28,7 +28,7 @@ func TestLimitsAreHeldToBeforeTheCandidatesOwn(t *testing.T) {
 	require.Equal(t, of("Freeze", time.Minute), own.Of, "the candidate's own limits were changed")
 }
 
-func TestARunMayTakeLongerTheLongerItsScheduleIs(t *testing.T) {
+func TestTimeLimitGrowsWithSchedule(t *testing.T) {
 	virtual := Engine{Kind: Virtual}
 	long := ScenarioRef{Schedule: "until 10m"}
 	require.Equal(t, 2*time.Minute, long.limit(virtual))

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestAValueIsShownOnOneShortLine(t *testing.T) {
+func TestValueFitsOneShortLine(t *testing.T) {
 	for value, want := range map[string]string{
 		"":                                       "",
 		`{"ip": "10.0.0.1", "é"} \`:              `{"ip": "10.0.0.1", "é"} \`,

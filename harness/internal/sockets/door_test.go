@@ -27,7 +27,7 @@ import (
 )
 
 // A client in a separate process has no dial options. It is still judged, and the member list leads it nowhere else.
-func TestADoorRecordsWhatAClientWithoutDialOptionsDoes(t *testing.T) {
+func TestProxyRecordsClientWithoutDialOptions(t *testing.T) {
 	slow.Test(t)
 	for _, test := range []struct {
 		name    string

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestACellStaysOneWhateverIsInIt(t *testing.T) {
+func TestMarkdownEscapesCells(t *testing.T) {
 	one := Table{Head: []string{"SCENARIO", "VERDICT"}, Rows: [][]string{{"a|b", "<b> *x*\n`y`"}, {"calm", "passed"}}}
 	var text, markdown strings.Builder
 	one.Markdown(&markdown)

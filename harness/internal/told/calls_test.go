@@ -37,7 +37,7 @@ var (
 	}
 )
 
-func TestEveryRPCIsReadOrKnownAsUnread(t *testing.T) {
+func TestEveryRPCIsClassified(t *testing.T) {
 	listed := map[string]bool{}
 	for read, table := range map[bool]map[string]string{true: readAs, false: notRead} {
 		for names := range table {
@@ -77,7 +77,7 @@ func TestEveryRPCIsReadOrKnownAsUnread(t *testing.T) {
 	require.Empty(t, listed, "etcd has no such RPCs")
 }
 
-func TestAComparisonTellsOnlyOfUnchangedKeys(t *testing.T) {
+func TestComparisonDeliversOnlyUnchangedKeys(t *testing.T) {
 	mod := func(result pb.Compare_CompareResult, revision int64, end string) *pb.Compare {
 		return &pb.Compare{
 			Key: []byte("a"), RangeEnd: []byte(end), Result: result, Target: pb.Compare_MOD,

@@ -7,13 +7,13 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestUnionJoinsWhatOverlapsOrTouchesAndKeepsTheFirstReason(t *testing.T) {
+func TestUnionMergesSpansAndKeepsFirstReason(t *testing.T) {
 	require.Equal(t, Spans{{1, 3, "a"}, {4, 9, ""}, {10, 12, ""}},
 		Union([]Span{{10, 12, ""}, {4, 8, ""}, {1, 2, "a"}}, []Span{{5, 6, ""}, {2, 3, "b"}, {7, 9, ""}}))
 	require.Empty(t, Union())
 }
 
-func TestASpanExcludesItsFirstInstantAndIncludesItsLast(t *testing.T) {
+func TestSpanExcludesStartAndIncludesEnd(t *testing.T) {
 	s := Union([]Span{{10, 20, ""}, {15, 18, ""}, {30, 40, ""}})
 	for at, want := range map[time.Duration]bool{
 		9: false, 10: false, 11: true, 19: true, 20: true, 21: false, 30: false, 31: true,

@@ -24,7 +24,7 @@ func (r *detectorWriter) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-func TestLinesThatAreNotFlushedArriveInBlocks(t *testing.T) {
+func TestUnflushedOutputIsDetected(t *testing.T) {
 	const views = 3000
 	view := func(i int) string {
 		return fmt.Sprintf(`{"clusters": [{"cluster": "alpha", "revision": %d, "keys": {"/a": "%s"}}]}`+"\n", i, strings.Repeat("x", i%50))

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestValuesAreTheSameIfTheirDataAre(t *testing.T) {
+func TestNormalizeIgnoresJSONFormatting(t *testing.T) {
 	for _, same := range [][]string{
 		{
 			`{"limit":5,"to":["a","b"]}`, `{"limit": 5, "to": ["a", "b"]}`, "{\n  \"to\": [\"a\", \"b\"],\n  \"limit\": 5.0\n}\n",

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestARevisionMayBeSpelledAsInEtcdsJSON(t *testing.T) {
+func TestRevisionMayBeQuoted(t *testing.T) {
 	for _, revision := range []string{`7`, `"7"`} {
 		v, err := Read(strings.NewReader(`{"clusters": [{"cluster": "alpha", "revision": ` + revision + `, "owns": ["night"]}]}`))
 		require.NoError(t, err)

@@ -21,7 +21,7 @@ func writeAll(t *testing.T, name string, lines bool, texts ...string) (writing, 
 	return writing, f.Close()
 }
 
-func TestAFileIsReplacedByWhatWasWritten(t *testing.T) {
+func TestCloseReplacesFile(t *testing.T) {
 	for name, c := range map[string]struct {
 		// make sets up the initial state, and returns the name to open and the name of the file with the text.
 		make func(dir string) (name, file string)
@@ -73,7 +73,7 @@ func TestAFileIsReplacedByWhatWasWritten(t *testing.T) {
 	}
 }
 
-func TestAFileWhoseWritingFailedIsAsItWas(t *testing.T) {
+func TestFailedWriteKeepsOldFile(t *testing.T) {
 	for _, there := range []bool{true, false} {
 		name := filepath.Join(t.TempDir(), "page.html")
 		if there {
@@ -104,7 +104,7 @@ func must(err error) {
 	}
 }
 
-func TestWhereTheLastWholeLineEndsIsFoundInLongLinesToo(t *testing.T) {
+func TestLastLineEndHandlesLongLines(t *testing.T) {
 	for text, want := range map[string]int64{
 		"": 0, "torn": 0, "\n": 1, "a\n": 2, "a\ntorn": 2, "a\n" + strings.Repeat("x", 1<<16): 2, "a\n" + strings.Repeat("x", 1<<17+3): 2,
 	} {

@@ -25,7 +25,7 @@ func (r *recorder) Now() time.Duration   { return time.Duration(r.now.Add(1)) }
 func (r *recorder) Sight(s record.Sight) { r.sights <- s }
 
 // Otherwise a silent member that is asked last looks like an outage that lasts until the next round.
-func TestAllMembersAreAskedAtTheSameInstant(t *testing.T) {
+func TestReadsOfOneRoundShareSendTime(t *testing.T) {
 	offline := grpc.WithContextDialer(func(context.Context, string) (net.Conn, error) { return nil, net.ErrClosed })
 	member := clientv3.Config{Endpoints: []string{"member:2379"}, DialOptions: []grpc.DialOption{offline}}
 	r := &recorder{sights: make(chan record.Sight)}

@@ -34,7 +34,7 @@ func testSeries() (list []*bench.Series) {
 	return append(list, &bench.Series{Manager: "not measured"})
 }
 
-func TestThePictureOfRecoveriesHasARowForEachManager(t *testing.T) {
+func TestRecoveriesChartHasRowPerManager(t *testing.T) {
 	var svg strings.Builder
 	require.NoError(t, Recoveries(&svg, "svg", testSeries()[2:]))
 	for _, text := range []string{
@@ -46,7 +46,7 @@ func TestThePictureOfRecoveriesHasARowForEachManager(t *testing.T) {
 	require.NotContains(t, svg.String(), "not measured")
 }
 
-func TestThePictureOfASweepHasALineForEachFigureThatCame(t *testing.T) {
+func TestSweepChartOmitsUnrecoveredQuantiles(t *testing.T) {
 	var svg strings.Builder
 	require.NoError(t, Sweep(&svg, "svg", testSeries()[:4]))
 	for _, text := range []string{"election in seconds", "reference, median", "reference, p99", "reference, bound", "naive, median"} {
@@ -56,7 +56,7 @@ func TestThePictureOfASweepHasALineForEachFigureThatCame(t *testing.T) {
 }
 
 // STORMWATCH_PICTURES names a directory for the pictures, for a person to look at.
-func TestEveryFormatIsWritten(t *testing.T) {
+func TestChartsSupportAllFormats(t *testing.T) {
 	for _, format := range Formats() {
 		for name, draw := range map[string]func(*strings.Builder) error{
 			"recoveries": func(to *strings.Builder) error { return Recoveries(to, format, testSeries()[2:]) },

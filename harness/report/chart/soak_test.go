@@ -43,7 +43,7 @@ func testSummary() *soak.Summary {
 	}
 }
 
-func TestThePictureOfASoakSaysWhatItsSummarySays(t *testing.T) {
+func TestSoakChartMatchesSummary(t *testing.T) {
 	svg := soakPicture(t, testSummary())
 	for _, text := range []string{
 		"soak of mine on virtual: 9 schedules in 0.0 virtual hours: 6 passed, 3 failed, 0 not judged",
@@ -60,7 +60,7 @@ func TestThePictureOfASoakSaysWhatItsSummarySays(t *testing.T) {
 	require.Equal(t, svg, soakPicture(t, testSummary()), "the same summary gives the same picture")
 }
 
-func TestThePictureOfASoakHasNoTableWithoutRows(t *testing.T) {
+func TestSoakChartOmitsEmptyPanels(t *testing.T) {
 	s := testSummary()
 	s.Failures, s.Unexplained = nil, nil
 	require.NotContains(t, soakPicture(t, s), "Failed runs")
@@ -70,7 +70,7 @@ func TestThePictureOfASoakHasNoTableWithoutRows(t *testing.T) {
 	require.Contains(t, soakPicture(t, s), "soak of mine on virtual")
 }
 
-func TestTheTicksOfLengthsAreAroundAllThatIsShown(t *testing.T) {
+func TestDurationTicksCoverRange(t *testing.T) {
 	for _, c := range []struct{ least, most, first, last float64 }{
 		{0.03, 25, 0.02, 50},
 		{0.01, 0.01, 0.01, 0.02},
@@ -92,7 +92,7 @@ func height(t *testing.T, svg, text string) float64 {
 	return -at
 }
 
-func TestAnErrorOfTheWriterIsReturned(t *testing.T) {
+func TestChartReturnsWriterError(t *testing.T) {
 	require.ErrorContains(t, Soak(failingWriter{}, "svg", testSummary()), "the disk is full")
 }
 

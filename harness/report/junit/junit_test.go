@@ -120,7 +120,7 @@ func runs() []report.Run {
 	return []report.Run{run, failed, shrunk, skipped, unjudged}
 }
 
-func TestASuitePerManagerHasACasePerRun(t *testing.T) {
+func TestJUnitSuitePerManagerCasePerRun(t *testing.T) {
 	require.Equal(t, `<?xml version="1.0" encoding="UTF-8"?>
 <testsuites name="stormwatch" tests="5" failures="2" errors="1" skipped="1" time="5.704">
   <testsuite name="mine on virtual" tests="4" failures="2" errors="0" skipped="1" time="4.469">
@@ -151,23 +151,23 @@ func TestASuitePerManagerHasACasePerRun(t *testing.T) {
 `, write(t, runs()...))
 }
 
-func TestCasesOfTheSameNameAreTold(t *testing.T) {
+func TestDuplicateCaseNamesAreNumbered(t *testing.T) {
 	text := write(t, runs()[2], runs()[2], runs()[1])
 	for _, name := range []string{"hung-leader, seed 4, shrunk", "hung-leader, seed 4, shrunk (2)", "hung-leader, seed 4"} {
 		require.Contains(t, text, `name="`+name+`"`)
 	}
 }
 
-func TestNoRunsAreAValidDocument(t *testing.T) {
+func TestEmptyJUnitReportIsValid(t *testing.T) {
 	require.Contains(t, write(t), `<testsuites name="stormwatch" tests="0"`)
 }
 
-func TestADotInAManagersNameMakesNoPackage(t *testing.T) {
+func TestClassNameReplacesDots(t *testing.T) {
 	require.Contains(t, write(t, report.Run{Manager: "v1.2", Engine: "embedded", Outcome: record.Passed}),
 		`classname="stormwatch.embedded.v1_2"`)
 }
 
-func TestADocumentThatCannotBeWrittenIsAnError(t *testing.T) {
+func TestJUnitReturnsWriterError(t *testing.T) {
 	var r Report
 	for _, run := range runs() {
 		r.Add(run)
@@ -187,7 +187,7 @@ func (f *limitedWriter) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-func TestACaseBesideAClusterOfOthersHasTheSameNameEachNight(t *testing.T) {
+func TestExternalCaseNamesAreStable(t *testing.T) {
 	night := func(date string) string {
 		hour := report.Run{Engine: "external", Manager: "standard input", Workload: "attended", Outcome: record.Passed}
 		hour.Scenario = "since " + date + " 02:55:00"

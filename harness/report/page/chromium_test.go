@@ -18,7 +18,7 @@ import (
 )
 
 // One browser serves all tests of the page, each in its own tab.
-func TestInABrowser(t *testing.T) {
+func TestReportPageInBrowser(t *testing.T) {
 	slow.Test(t)
 	b := browser.Start(t)
 	three := []report.Run{

@@ -21,11 +21,11 @@ func render(t *testing.T, runs []report.Run, o page.Options) string {
 	return b.String()
 }
 
-func TestTheSameRunsGiveTheSamePage(t *testing.T) {
+func TestPageIsDeterministic(t *testing.T) {
 	require.Equal(t, render(t, sample.Many(20), page.Options{}), render(t, sample.Many(20), page.Options{}))
 }
 
-func TestNothingInARunEndsTheDataOrAddsAnElement(t *testing.T) {
+func TestPageEscapesRunData(t *testing.T) {
 	r := sample.HungLeader()
 	evil := `</script><!-- <script>alert(1)</script> <img src=x>`
 	r.Scenario, r.Manager, r.Again, r.Schedule = evil, evil, evil, evil
@@ -38,7 +38,7 @@ func TestNothingInARunEndsTheDataOrAddsAnElement(t *testing.T) {
 	require.NotContains(t, head, "<img")
 }
 
-func TestAPageOfVeryManyRunsShowsFailuresFirstAndSaysSo(t *testing.T) {
+func TestTruncatedPagePrefersFailures(t *testing.T) {
 	slow.Test(t)
 	text := render(t, sample.Many(1000), page.Options{Most: 250})
 	require.Contains(t, text, "1000 runs: 200 failed, 800 passed.")
@@ -51,7 +51,7 @@ func TestAPageOfVeryManyRunsShowsFailuresFirstAndSaysSo(t *testing.T) {
 	require.Equal(t, 100, strings.Count(text, `data-verdict="failed"`))
 }
 
-func TestOfManyRunsThoseWithPicturesAreShown(t *testing.T) {
+func TestTruncatedPagePrefersRunsWithRecords(t *testing.T) {
 	runs := sample.Many(100)
 	for i := range runs {
 		if i >= 50 && runs[i].Outcome == "passed" {
@@ -68,7 +68,7 @@ func TestRunsWithoutARecordHaveARow(t *testing.T) {
 	require.Contains(t, render(t, nil, page.Options{}), "No runs.")
 }
 
-func TestThePageOfFiftyRunsIsSmall(t *testing.T) {
+func TestFiftyRunPageIsSmall(t *testing.T) {
 	require.Less(t, len(render(t, sample.Long(50), page.Options{})), 3_000_000)
 }
 
@@ -76,6 +76,6 @@ type failingWriter struct{}
 
 func (failingWriter) Write([]byte) (int, error) { return 0, errors.New("disk full") }
 
-func TestAnErrorOfTheFileIsReturned(t *testing.T) {
+func TestPageReturnsWriterError(t *testing.T) {
 	require.ErrorContains(t, page.Write(failingWriter{}, sample.Many(1), page.Options{}), "write the page of 1 runs: disk full")
 }

@@ -31,7 +31,7 @@ func header(t *testing.T, runs ...report.Run) string {
 	return text
 }
 
-func TestDiagnosisHeadsThePageOfARun(t *testing.T) {
+func TestPageHeaderStartsWithDiagnosis(t *testing.T) {
 	d, _ := diagnosis.Find("stale-watch")
 	above, _, _ := strings.Cut(header(t, diagnosedRun("a", d.Name)), `class="summary"`)
 	require.Contains(t, above, "<h2>"+d.String()+"</h2><p>"+html.EscapeString(symptom)+"</p><p><strong>Fix:</strong> "+d.Advice())
@@ -65,7 +65,7 @@ func TestRunsWithoutDiagnosesListNoProblems(t *testing.T) {
 	require.NotContains(t, header(t, sample.HungLeader(), sample.Recovers()), "problems")
 }
 
-func TestPageSaysSkipped(t *testing.T) {
+func TestPageLabelsSkippedRuns(t *testing.T) {
 	skipped := report.Run{Scenario: "a", Outcome: record.NotAsked, Cause: "it owns nothing"}
 	text, _, _ := strings.Cut(render(t, []report.Run{skipped, sample.Recovers()}, page.Options{}), "<script>")
 	for _, want := range []string{"1 passed, 1 skipped.", "<option>skipped<", "– skipped<", " skipped: it owns", "Skipped: it owns"} {

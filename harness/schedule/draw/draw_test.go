@@ -40,7 +40,7 @@ func drawableFaults() (names []string) {
 	return names
 }
 
-func TestEveryKindOfFaultAndActionIsDrawn(t *testing.T) {
+func TestDrawCoversAllFaultsAndActions(t *testing.T) {
 	slow.Test(t)
 	seen := map[string]int{}
 	for _, s := range drawSchedules(2000) {
@@ -65,7 +65,7 @@ func TestEveryKindOfFaultAndActionIsDrawn(t *testing.T) {
 }
 
 // A hung leader is a sixth of the weights. By chance alone, about forty seeds in a row would begin with something else.
-func TestTheFirstIncidentsOfSuccessiveSeedsDiffer(t *testing.T) {
+func TestConsecutiveSeedsSpreadFirstIncidents(t *testing.T) {
 	var weights []int
 	for _, i := range incidents {
 		weights = append(weights, i.weight)
@@ -81,7 +81,7 @@ func TestTheFirstIncidentsOfSuccessiveSeedsDiffer(t *testing.T) {
 	}
 }
 
-func TestTheSameSeedDrawsTheSameSchedule(t *testing.T) {
+func TestDrawIsDeterministic(t *testing.T) {
 	require.Equal(t, drawSchedules(50), drawSchedules(50))
 	require.NotEqual(t, Schedule(1, testSpace), Schedule(2, testSpace))
 }
@@ -101,7 +101,7 @@ func TestEveryIncidentIsDrawn(t *testing.T) {
 	}
 }
 
-func TestWhatIsDrawnIsReadAsItIsPrinted(t *testing.T) {
+func TestDrawnScheduleTextRoundTrip(t *testing.T) {
 	for _, s := range drawSchedules(400) {
 		again, err := schedule.Parse(s.String())
 		require.NoError(t, err, s.String())
@@ -110,7 +110,7 @@ func TestWhatIsDrawnIsReadAsItIsPrinted(t *testing.T) {
 }
 
 // The first step comes when the manager is attached, and each step has an end.
-func TestAScheduleIsCalmAndThenAStorm(t *testing.T) {
+func TestDrawnScheduleTiming(t *testing.T) {
 	timing := bound.Production()
 	var sum time.Duration
 	all := drawSchedules(400)
@@ -133,7 +133,7 @@ func TestAScheduleIsCalmAndThenAStorm(t *testing.T) {
 	require.Less(t, mean, 300*time.Second)
 }
 
-func TestASecondManagerStartsWhileNothingIsWrong(t *testing.T) {
+func TestRivalStartsWithoutActiveFaults(t *testing.T) {
 	rivals := 0
 	for _, s := range drawSchedules(400) {
 		var end time.Duration
@@ -148,7 +148,7 @@ func TestASecondManagerStartsWhileNothingIsWrong(t *testing.T) {
 	require.Greater(t, rivals, 20)
 }
 
-func TestMostSchedulesKeepTheirQuorumAndSomeLoseIt(t *testing.T) {
+func TestMostDrawnSchedulesKeepQuorum(t *testing.T) {
 	keep := 0
 	for _, s := range drawSchedules(400) {
 		keeps := keepsQuorum(s)
@@ -161,7 +161,7 @@ func TestMostSchedulesKeepTheirQuorumAndSomeLoseIt(t *testing.T) {
 	require.Less(t, keep, 360)
 }
 
-func TestTheQuorumIsComputedOverFaultsThatOverlap(t *testing.T) {
+func TestKeepsQuorumWithOverlappingFaults(t *testing.T) {
 	for text, keeps := range map[string]bool{
 		"Kill(alpha/m1) for 9s":                                                                  true,
 		"Kill(alpha/m1) for 9s; 6s for 9s Kill(alpha/m2)":                                        false,
@@ -189,7 +189,7 @@ func TestTheQuorumIsComputedOverFaultsThatOverlap(t *testing.T) {
 	}
 }
 
-func TestASpaceLimitsWhatIsDrawn(t *testing.T) {
+func TestSpaceLimitsFaultsAndWorkloads(t *testing.T) {
 	space := Space{Faults: []string{"HangDisk", "ExpireTokens"}, Workloads: []string{"tidb"}}
 	for seed := range uint64(200) {
 		s := Schedule(seed, space)
@@ -203,7 +203,7 @@ func TestASpaceLimitsWhatIsDrawn(t *testing.T) {
 	require.Empty(t, Schedule(1, Space{}).Run.Workload)
 }
 
-func TestWhatAProgramCannotBeToldIsNotDrawn(t *testing.T) {
+func TestFixedClustersExcludeReconfiguration(t *testing.T) {
 	slow.Test(t)
 	for _, told := range [][]string{{"alpha"}, {"east", "west"}} {
 		for seed := range uint64(400) {

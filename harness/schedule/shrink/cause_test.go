@@ -34,7 +34,7 @@ func stepLength(s schedule.Schedule, action string) time.Duration {
 	return stepEnd(found, s.End()) - found.At
 }
 
-func TestTheCauseIsTheEarliestInstantFromWhichHealingDoesNotHelp(t *testing.T) {
+func TestCauseIsEarliestUnhealableInstant(t *testing.T) {
 	for name, c := range map[string]struct {
 		text string
 		bad  func(schedule.Schedule) bool
@@ -93,14 +93,14 @@ func TestTheCauseIsTheEarliestInstantFromWhichHealingDoesNotHelp(t *testing.T) {
 	}
 }
 
-func TestAFailureThatNeedsNoFaultSaysSo(t *testing.T) {
+func TestCauseOfFailureWithoutFault(t *testing.T) {
 	x := searchFor(t, "cluster alpha 3; until 1m", func(schedule.Schedule) bool { return true })
 	require.Equal(t, Cause{Text: "No healing prevents it: the failure needs no fault.", Kind: "no fault"}, x.cause())
 	x = searchFor(t, "cluster alpha 3; 5s for 3s Reset(alpha/m1)", func(schedule.Schedule) bool { return true })
 	require.Equal(t, Cause{Text: "No healing prevents it: it happens without any of the steps.", Kind: "no fault"}, x.cause())
 }
 
-func TestHealingEndsWhatLastsAndKeepsWhatCannotBeUndone(t *testing.T) {
+func TestHealedAtKeepsIrreversibleSteps(t *testing.T) {
 	s := parse(t, "cluster alpha 3; cluster beta 3; watch alpha/m1; 5s for 30s HangDisk(alpha/m1); 6s for 1s Reset(beta/m1); 7s "+
 		"Apply(alpha); 8s Compact(alpha); "+
 		"9s Freeze(beta/m1); 10s Rest(alpha); 20s Kill(beta/m2); until 1m")
@@ -141,7 +141,7 @@ func withAgainst(f record.Fault, others ...string) record.Fault {
 	return f
 }
 
-func TestACauseIsSaidInOneSentenceAndHasAKind(t *testing.T) {
+func TestCauseTextAndKind(t *testing.T) {
 	const start = "cluster alpha 3; cluster beta 1; "
 	for name, c := range map[string]struct {
 		steps      string

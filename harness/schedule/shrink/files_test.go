@@ -36,7 +36,7 @@ func example(t *testing.T, engine string) Found {
 	return found
 }
 
-func TestTheFileOfAFailureSaysWhatFailedWhyAndHow(t *testing.T) {
+func TestWriteSavesAnnotatedSchedule(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "new")
 	file, err := example(t, "virtual").Write(dir)
 	require.NoError(t, err)
@@ -59,7 +59,7 @@ watch alpha/leader
 	require.FileExists(t, filepath.Join(dir, "no_way_back_resume_from_zero_17_test.go"))
 }
 
-func TestTheGoTestIsOfThePackageOfItsFolder(t *testing.T) {
+func TestGoTestUsesDirectoryPackage(t *testing.T) {
 	for file, want := range map[string]string{"": "schedules_test", "main.go": "main_test", "own_test.go": "main_test"} {
 		dir := t.TempDir()
 		if file != "" {
@@ -90,7 +90,7 @@ func TestWriteKeepsACompletedTest(t *testing.T) {
 	require.Contains(t, string(text), "func TestNoWayBackResumeFromZero17_2(")
 }
 
-func TestAFailureThatCannotBeWrittenSaysWhere(t *testing.T) {
+func TestFoundWriteErrorIncludesPath(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "file")
 	require.NoError(t, os.WriteFile(file, nil, 0o600))
 	_, err := example(t, "virtual").Write(file)
@@ -98,7 +98,7 @@ func TestAFailureThatCannotBeWrittenSaysWhere(t *testing.T) {
 }
 
 // The golden files are what a user pastes, so they must be formatted and compile as they are. make lint compiles them.
-func TestTheGoTestCanBePasted(t *testing.T) {
+func TestGoTestMatchesGoldenFiles(t *testing.T) {
 	for _, engine := range []string{"virtual", "embedded", "process 3.5.21"} {
 		golden := filepath.Join("testdata", strings.Fields(engine)[0], "pasted_test.go")
 		got := example(t, engine).GoTest()

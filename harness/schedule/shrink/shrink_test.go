@@ -74,7 +74,7 @@ watch beta/m1
 until 1m40s
 `
 
-func TestWhatIsNotNeededIsLeftOut(t *testing.T) {
+func TestShrinkRemovesUnneededParts(t *testing.T) {
 	for name, c := range map[string]struct {
 		bad  func(schedule.Schedule) bool
 		want string
@@ -162,7 +162,7 @@ func randomSchedule(r *rand.Rand) (text string, bad func(schedule.Schedule) bool
 	}
 }
 
-func TestTheResultFailsAndNoStepOfItCanBeLeftOut(t *testing.T) {
+func TestShrunkScheduleFailsAndIsMinimal(t *testing.T) {
 	slow.Test(t)
 	for seed := range uint64(300) {
 		text, bad := randomSchedule(rand.New(rand.NewPCG(seed, 0)))
@@ -181,7 +181,7 @@ func TestTheResultFailsAndNoStepOfItCanBeLeftOut(t *testing.T) {
 	}
 }
 
-func TestTheResultDoesNotDependOnHowManyRunsGoOnAtOnce(t *testing.T) {
+func TestShrinkResultIndependentOfConcurrency(t *testing.T) {
 	slow.Test(t)
 	for seed := range uint64(50) {
 		text, bad := randomSchedule(rand.New(rand.NewPCG(seed, 0)))
@@ -205,7 +205,7 @@ func TestTheResultDoesNotDependOnHowManyRunsGoOnAtOnce(t *testing.T) {
 	}
 }
 
-func TestNoScheduleIsRunTwiceAndTheLimitIsKept(t *testing.T) {
+func TestShrinkCachesRunsAndHonorsLimit(t *testing.T) {
 	ran := map[string]int{}
 	bad := func(s schedule.Schedule) bool { _, hangs := findStep(s, "HangDisk(alpha/m4)"); return hangs }
 	try := func(ctx context.Context, s schedule.Schedule) (*harness.Result, error) {
@@ -228,7 +228,7 @@ func TestNoScheduleIsRunTwiceAndTheLimitIsKept(t *testing.T) {
 	require.NotEmpty(t, found.Cause.Text)
 }
 
-func TestWhatDoesNotFailIsNotShrunk(t *testing.T) {
+func TestShrinkRequiresFailingSchedule(t *testing.T) {
 	s := parse(t, largeSchedule)
 	always, never := fakeTry(func(schedule.Schedule) bool { return true }), fakeTry(func(schedule.Schedule) bool { return false })
 	_, err := shrinkWith(t.Context(), s, "leaks", always)
@@ -248,7 +248,7 @@ func TestWhatDoesNotFailIsNotShrunk(t *testing.T) {
 	require.EqualError(t, err, "run the original schedule: not judged: no disk")
 }
 
-func TestARunThatCouldNotBeMadeDoesNotCountAsFailing(t *testing.T) {
+func TestShrinkIgnoresUnjudgedRuns(t *testing.T) {
 	bad := fakeTry(func(schedule.Schedule) bool { return true })
 	found, err := shrinkWith(t.Context(), parse(t, largeSchedule), oracle, func(ctx context.Context, s schedule.Schedule) (*harness.Result, error) {
 		r, err := bad(ctx, s)
@@ -265,7 +265,7 @@ func TestARunThatCouldNotBeMadeDoesNotCountAsFailing(t *testing.T) {
 	require.Len(t, found.Schedule.Clusters, 2)
 }
 
-func TestTheWorstFindingOfAnOracleIsKept(t *testing.T) {
+func TestShrinkPreservesFirstFinding(t *testing.T) {
 	try := func(_ context.Context, s schedule.Schedule) (*harness.Result, error) {
 		r := &harness.Result{Outcome: record.Failed, Engine: "virtual", Record: record.Empty()}
 		if _, compacted := findStep(s, "Compact(alpha)"); compacted {
@@ -282,7 +282,7 @@ func TestTheWorstFindingOfAnOracleIsKept(t *testing.T) {
 	require.Equal(t, "cluster alpha 1; watch alpha/leader; 0s Compact(alpha)", found.Schedule.Line(), "the other finding needs no step")
 }
 
-func TestWhatFailsByChanceIsNotKept(t *testing.T) {
+func TestConfirmRejectsFlakyCandidates(t *testing.T) {
 	ran := map[string]int{}
 	luck := fakeTry(func(s schedule.Schedule) bool {
 		_, hangs := findStep(s, "HangDisk(alpha/m4)")
@@ -295,7 +295,7 @@ func TestWhatFailsByChanceIsNotKept(t *testing.T) {
 	require.True(t, hangs)
 }
 
-func TestAScheduleThatFailsOnlySometimesIsShrunk(t *testing.T) {
+func TestConfirmRetriesFlakyOriginal(t *testing.T) {
 	runs := 0
 	luck := fakeTry(func(schedule.Schedule) bool { runs++; return runs > 1 })
 	_, err := Shrinker{Try: luck, Confirm: 1}.Shrink(t.Context(), parse(t, largeSchedule), oracle)
@@ -303,7 +303,7 @@ func TestAScheduleThatFailsOnlySometimesIsShrunk(t *testing.T) {
 }
 
 // Steps are moved to the start while they are long: a short fault may do what a long one does only at the instant that was drawn.
-func TestAFaultThatMustBeLongOrComeInTimeBeginsAtOnce(t *testing.T) {
+func TestShrinkMovesStepsBeforeShortening(t *testing.T) {
 	bad := func(s schedule.Schedule) bool {
 		hang, hangs := findStep(s, "HangDisk(alpha/m1)")
 		return hangs && (stepLength(s, "HangDisk(alpha/m1)") >= 5*time.Second || hang.At >= 10*time.Second)
@@ -313,7 +313,7 @@ func TestAFaultThatMustBeLongOrComeInTimeBeginsAtOnce(t *testing.T) {
 	require.Equal(t, "cluster alpha 1; watch alpha/m1; 0s for 5s HangDisk(alpha/m1)", found.Schedule.Line())
 }
 
-func TestAnInterruptedShrinkingReturnsWhatItHas(t *testing.T) {
+func TestCancelledShrinkReturnsBestResult(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	bad := func(s schedule.Schedule) bool { _, hangs := findStep(s, "HangDisk(alpha/m4)"); return hangs }

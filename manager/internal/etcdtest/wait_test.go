@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestAStallOfTheMachineCostsLittlePatience(t *testing.T) {
+func TestStallBarelyReducesWaitBudget(t *testing.T) {
 	left := waitBudget(Timeout)
 	left.spend(Timeout)
 	require.Equal(t, waitBudget(Timeout-20*pollInterval), left)

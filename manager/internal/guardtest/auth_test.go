@@ -61,7 +61,7 @@ func putThrough(t *testing.T, cfg clientv3.Config, key, value string) {
 	require.NoError(t, err)
 }
 
-func TestUserAndPasswordAreEnoughAndOutliveTheirToken(t *testing.T) {
+func TestPasswordAuthSurvivesTokenExpiry(t *testing.T) {
 	slow.Test(t)
 	t.Parallel() // it mostly waits
 	const ttl = 1
@@ -117,7 +117,7 @@ func TestUserAndPasswordAreEnoughAndOutliveTheirToken(t *testing.T) {
 	awaitCheckpoint(t, m, 2)
 }
 
-func TestTLSWithACertificateOnBothSides(t *testing.T) {
+func TestWatchOverMutualTLS(t *testing.T) {
 	t.Parallel() // it mostly waits
 	ca := newCA(t)
 	server := ca.issue(t, "server")

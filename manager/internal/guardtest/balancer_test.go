@@ -16,7 +16,7 @@ import (
 )
 
 // Behind a load balancer one endpoint is several members, and only a new connection leads to another one.
-func TestAWatchBehindALoadBalancerLeavesAMemberThatHangs(t *testing.T) {
+func TestWatchLeavesHungMemberBehindBalancer(t *testing.T) {
 	slow.Test(t)
 	t.Parallel() // it mostly waits
 	alpha := etcdtest.StartCluster(t, "alpha", 3)

@@ -13,7 +13,7 @@ import (
 )
 
 // Close returns in time and leaves nothing behind, even if no member answers, or if no member even reads, from the start or later.
-func TestCloseLeavesNothingWhileEveryMemberHangs(t *testing.T) {
+func TestCloseLeaksNothingWhileMembersHang(t *testing.T) {
 	for name, inject := range map[string]func(*etcdtest.FakeMember){
 		"nothing is answered": func(m *etcdtest.FakeMember) { m.Hang.Store(true) },
 		"nothing is read":     (*etcdtest.FakeMember).Freeze,
@@ -75,7 +75,7 @@ func TestCloseDoesNotWaitForAToken(t *testing.T) {
 	})
 }
 
-func TestAClosedWatchIsGoneAndItsSiblingStays(t *testing.T) {
+func TestWatchCloseKeepsOtherWatches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 3)
 		m := start(t, fakeConfig(alpha, guard.Options{}))
@@ -98,7 +98,7 @@ func TestAClosedWatchIsGoneAndItsSiblingStays(t *testing.T) {
 }
 
 // A member that never issues a token costs no more time than a member that never confirms a watch.
-func TestAMemberThatGivesNoTokenIsLeftAfterTheCreateTimeout(t *testing.T) {
+func TestHungLoginFailsAfterCreateTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 2)
 		for _, member := range alpha.Members {

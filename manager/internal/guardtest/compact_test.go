@@ -12,7 +12,7 @@ import (
 )
 
 // A member that reports a compaction is working, so there is no reason to wait, even if it is the only member.
-func TestWhatIsCompactedIsReadAtOnce(t *testing.T) {
+func TestCompactedWatchRereadsWithoutBackoff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 1)
 		m := start(t, fakeConfig(alpha, guard.Options{BackoffBase: 30 * time.Second, BackoffCap: 30 * time.Second}))
@@ -32,7 +32,7 @@ func TestWhatIsCompactedIsReadAtOnce(t *testing.T) {
 }
 
 // If history is compacted faster than a watch can be created, reads must not follow each other without a pause.
-func TestAClusterThatCompactsAllTheTimeIsReadWithPauses(t *testing.T) {
+func TestRepeatedCompactionBacksOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 1)
 		alpha.CompactsOnRead.Store(true)

@@ -16,7 +16,7 @@ import (
 	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
 )
 
-func TestOneEndpointIsEnoughToFindTheOthers(t *testing.T) {
+func TestOneEndpointDiscoversOtherMembers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 3)
 		target := fakeConfig(alpha, guard.Options{})
@@ -31,7 +31,7 @@ func TestOneEndpointIsEnoughToFindTheOthers(t *testing.T) {
 	})
 }
 
-func TestAMemberListWithUnreachableAddressesDoesNoHarm(t *testing.T) {
+func TestUnreachableAdvertisedAddressesAreTolerated(t *testing.T) {
 	for _, swallows := range []bool{false, true} {
 		for _, hedged := range []bool{false, true} {
 			synctest.Test(t, func(t *testing.T) {
@@ -59,7 +59,7 @@ func TestAMemberListWithUnreachableAddressesDoesNoHarm(t *testing.T) {
 	}
 }
 
-func TestQuarantineExpiresAndTheMemberServesAgain(t *testing.T) {
+func TestMemberServesAgainAfterQuarantine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha, m := startAfterFailover(t)
 		alpha.Members[0].Withhold.Store(false)
@@ -75,7 +75,7 @@ func TestQuarantineExpiresAndTheMemberServesAgain(t *testing.T) {
 
 // A real learner refuses watches and linearizable reads alike, so it is neither watched nor a witness, though
 // it is configured first.
-func TestALearnerIsNeitherWatchedNorAWitness(t *testing.T) {
+func TestLearnerIsNeitherWatchedNorProbed(t *testing.T) {
 	slow.Test(t)
 	t.Parallel() // it mostly waits
 	alpha := etcdtest.StartCluster(t, "alpha", 1)
@@ -132,7 +132,7 @@ func TestALearnerIsNeitherWatchedNorAWitness(t *testing.T) {
 	}
 }
 
-func TestTheMemberListIsReadAgainAndAgain(t *testing.T) {
+func TestMemberListSyncsPeriodically(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 3)
 		alpha.Members[1].Unlisted.Store(true)
@@ -154,7 +154,7 @@ func TestTheMemberListIsReadAgainAndAgain(t *testing.T) {
 	})
 }
 
-func TestAClusterThatListsItsMembersForAdministratorsIsAskedSeldomAndEachWatchSaysSoOnce(t *testing.T) {
+func TestDeniedMemberListReportedOncePerWatch(t *testing.T) {
 	slow.Test(t)
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 3)
@@ -181,7 +181,7 @@ func TestAClusterThatListsItsMembersForAdministratorsIsAskedSeldomAndEachWatchSa
 	})
 }
 
-func TestAMemberThatLivesInThePastIsNotBelieved(t *testing.T) {
+func TestOneMemberWithOldRevisionIsIgnored(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 2)
 		for value := range uint64(10) {

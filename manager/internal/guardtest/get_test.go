@@ -13,7 +13,7 @@ import (
 	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
 )
 
-func TestGetAsksEachMemberOnceUntilOneAnswers(t *testing.T) {
+func TestGetTriesEachMemberOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 3)
 		alpha.Put("/k", "v")
@@ -38,7 +38,7 @@ func TestGetAsksEachMemberOnceUntilOneAnswers(t *testing.T) {
 	})
 }
 
-func TestWhatEveryMemberWouldAnswerIsAskedOnce(t *testing.T) {
+func TestGetReturnsCompactedAsFinalError(t *testing.T) {
 	alpha := etcdtest.StartCluster(t, "alpha", 1)
 	revision := alpha.Put(t, "/k", "1")
 	alpha.Put(t, "/k", "2")

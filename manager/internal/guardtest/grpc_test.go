@@ -20,7 +20,7 @@ import (
 	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
 )
 
-func TestAMemberThatWasAwayForAnHourIsFoundAgainWithinTheBackoffCap(t *testing.T) {
+func TestReconnectIsFastAfterLongOutage(t *testing.T) {
 	slow.Test(t)
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 1)
@@ -37,7 +37,7 @@ func TestAMemberThatWasAwayForAnHourIsFoundAgainWithinTheBackoffCap(t *testing.T
 	})
 }
 
-func TestTheCallersDialOptionsAreUsed(t *testing.T) {
+func TestCallerDialOptionsAreUsed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 1)
 		var calls atomic.Int64
@@ -54,7 +54,7 @@ func TestTheCallersDialOptionsAreUsed(t *testing.T) {
 	})
 }
 
-func TestAWatchRequiresALeader(t *testing.T) {
+func TestWatchRequiresLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 1)
 		target := fakeConfig(alpha, guard.Options{})
@@ -76,7 +76,7 @@ func TestAWatchRequiresALeader(t *testing.T) {
 	})
 }
 
-func TestTheCallersDialOptionsComeBeforeTheManagersOwn(t *testing.T) {
+func TestCallerDialOptionsOverrideDefaults(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 1)
 		alpha.Members[0].Refuse.Store(true)
@@ -91,7 +91,7 @@ func TestTheCallersDialOptionsComeBeforeTheManagersOwn(t *testing.T) {
 
 // A write after the read and before the creation of the watch is in neither, unless the watch begins at the revision of the
 // read. There is no probe, since it would notice the missing write.
-func TestAWatchBeginsAtTheRevisionOfItsRead(t *testing.T) {
+func TestWatchStartsAtSnapshotRevision(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 1)
 		alpha.Put(checkpointKey, encode(1))

@@ -16,7 +16,7 @@ import (
 
 func hedged() guard.Options { return guard.Options{Hedged: true} }
 
-func TestHedgedStreamsSitOnTwoMembersAndStayThere(t *testing.T) {
+func TestHedgedStreamsStayOnTwoMembers(t *testing.T) {
 	slow.Test(t)
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 3)
@@ -27,7 +27,7 @@ func TestHedgedStreamsSitOnTwoMembersAndStayThere(t *testing.T) {
 	})
 }
 
-func TestHedgedAMemberThatGoesSilentOrStaleDelaysNothing(t *testing.T) {
+func TestHedgedFaultyMemberCausesNoDelay(t *testing.T) {
 	for name, inject := range map[string]func(*etcdtest.FakeMember){
 		"withholds": func(m *etcdtest.FakeMember) { m.Withhold.Store(true) },
 		"freezes":   (*etcdtest.FakeMember).Freeze,
@@ -54,7 +54,7 @@ func TestHedgedAMemberThatGoesSilentOrStaleDelaysNothing(t *testing.T) {
 }
 
 // etcd itself once left out deletions, in issues 18089 and 19179.
-func TestHedgedAChangeThatOneMemberLeavesOutIsNeitherMissedNorTakenBack(t *testing.T) {
+func TestHedgedKeepsEventOneMemberDrops(t *testing.T) {
 	for name, change := range map[string]func(*etcdtest.Fake){
 		"put":     func(alpha *etcdtest.Fake) { alpha.Put(servicePrefix+"a", "2") },
 		"deleted": func(alpha *etcdtest.Fake) { alpha.Delete(servicePrefix + "a") },
@@ -87,7 +87,7 @@ func TestHedgedAChangeThatOneMemberLeavesOutIsNeitherMissedNorTakenBack(t *testi
 	}
 }
 
-func TestHedgedWithOneMemberIsOneStream(t *testing.T) {
+func TestHedgedSingleMemberUsesOneStream(t *testing.T) {
 	slow.Test(t)
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 1)
@@ -100,7 +100,7 @@ func TestHedgedWithOneMemberIsOneStream(t *testing.T) {
 	})
 }
 
-func TestHedgedTwoNamesOfAMemberAreOneMember(t *testing.T) {
+func TestHedgedTreatsAliasesAsOneMember(t *testing.T) {
 	slow.Test(t)
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 2)
@@ -122,7 +122,7 @@ func TestHedgedTwoNamesOfAMemberAreOneMember(t *testing.T) {
 	})
 }
 
-func TestHedgedQuarantineMeetsTheStaleMemberAlone(t *testing.T) {
+func TestHedgedQuarantinesOnlyStaleMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 3)
 		m := start(t, fakeConfig(alpha, hedged()))
@@ -137,7 +137,7 @@ func TestHedgedQuarantineMeetsTheStaleMemberAlone(t *testing.T) {
 	})
 }
 
-func TestProbesAreCappedAndNeitherPrefixesNorHedgingMultiplyThem(t *testing.T) {
+func TestProbeRateIgnoresPrefixesAndHedging(t *testing.T) {
 	slow.Test(t)
 	for _, c := range []struct {
 		cfg  guard.Options
@@ -158,7 +158,7 @@ func TestProbesAreCappedAndNeitherPrefixesNorHedgingMultiplyThem(t *testing.T) {
 	}
 }
 
-func TestOnlyOneProbeIsUnderWayHoweverLongItTakes(t *testing.T) {
+func TestAtMostOneProbeInFlight(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 2)
 		start(t, fakeConfig(alpha, guard.Options{ProbeInterval: time.Second, ProbeTimeout: 10 * time.Second}))
@@ -169,7 +169,7 @@ func TestOnlyOneProbeIsUnderWayHoweverLongItTakes(t *testing.T) {
 	})
 }
 
-func TestWithoutTheProbeAMemberThatWithholdsIsNeverLeft(t *testing.T) {
+func TestWithoutProbeMissesWithheldEvents(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 3)
 		cfg := brPreset()

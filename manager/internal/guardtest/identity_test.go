@@ -34,7 +34,7 @@ func configWithForeignMember(alpha, other *etcdtest.Fake, id uint64) guard.Confi
 	return cfg
 }
 
-func TestAnotherClusterAtAnAdvertisedAddressIsNeverShown(t *testing.T) {
+func TestForeignServerAtAdvertisedAddressIsRejected(t *testing.T) {
 	for name, test := range map[string]struct {
 		cluster, member uint64 // the ids of the other server
 		passwords       int64
@@ -83,7 +83,7 @@ func TestAnotherClusterAtAnAdvertisedAddressIsNeverShown(t *testing.T) {
 
 // With nothing to compare but the revision, a server with the same ids that is behind could be the cluster after a restore. Only a
 // configured endpoint can confirm that.
-func TestAClusterIsNotTakenForRestoredOnTheWordOfAnAdvertisedAddress(t *testing.T) {
+func TestRestoreDetectionNeedsConfiguredEndpoint(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha, other := etcdtest.StartFake(t, 1), etcdtest.StartFake(t, 1)
 		other.Members[0].ID = 2
@@ -100,7 +100,7 @@ func TestAClusterIsNotTakenForRestoredOnTheWordOfAnAdvertisedAddress(t *testing.
 	})
 }
 
-func TestAListedMemberIsUsedWhenTheConfiguredOneIsLost(t *testing.T) {
+func TestWatchFailsOverToDiscoveredMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 2)
 		alpha.Put(checkpointKey, encode(1))
@@ -118,7 +118,7 @@ func TestAListedMemberIsUsedWhenTheConfiguredOneIsLost(t *testing.T) {
 	})
 }
 
-func TestWithoutSyncOnlyTheConfiguredEndpointsAreUsed(t *testing.T) {
+func TestWithoutSyncUsesOnlyConfiguredEndpoints(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 2)
 		cfg := fakeConfig(alpha, guard.Options{WithoutSync: true})
@@ -132,7 +132,7 @@ func TestWithoutSyncOnlyTheConfiguredEndpointsAreUsed(t *testing.T) {
 }
 
 // A user name alone, and the empty prefix for all keys, mean the same as in clientv3.
-func TestAUserWithoutAPasswordWatchesAllKeys(t *testing.T) {
+func TestEmptyPasswordAndPrefixAreAccepted(t *testing.T) {
 	slow.Test(t)
 	t.Parallel() // it mostly waits
 	endpoint := startSingle(t, "http", func(*embed.Config) {})

@@ -14,7 +14,7 @@ import (
 
 // etcd closes the connection of a client that pings it without a stream, and gRPC then pings half as often everywhere. The
 // fake does the same. The client then dials again, which shows in the number of dials.
-func TestAConnectionWithoutStreamsIsNotPinged(t *testing.T) {
+func TestIdleConnectionIsNotPinged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 3)
 		// With one probe an hour, the witness's connection is idle.
@@ -29,7 +29,7 @@ func TestAConnectionWithoutStreamsIsNotPinged(t *testing.T) {
 
 // etcd does not allow pings on a connection without streams. If such a connection is broken, the next request on it times
 // out and makes gRPC's keepalive ping, which closes the connection.
-func TestAFrozenConnectionWithoutStreamsIsGivenUpWithTheNextRequest(t *testing.T) {
+func TestNextRequestClosesFrozenIdleConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 2)
 		m := start(t, fakeConfig(alpha, guard.Options{ProbeInterval: 20 * time.Minute, SyncInterval: 24 * time.Hour}))
@@ -47,7 +47,7 @@ func TestAFrozenConnectionWithoutStreamsIsGivenUpWithTheNextRequest(t *testing.T
 }
 
 // After an hour without any events the watched member freezes. It is noticed as fast as usual.
-func TestAMemberThatFreezesAfterAQuietHourIsNoticedInTime(t *testing.T) {
+func TestFreezeDetectedAfterIdleHour(t *testing.T) {
 	slow.Test(t)
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 3)

@@ -22,7 +22,7 @@ func manyKeys(t *testing.T) *etcdtest.Fake {
 	return alpha
 }
 
-func TestManyKeysAreComparedSeldom(t *testing.T) {
+func TestManyKeysReduceFullComparisons(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := manyKeys(t)
 		m := start(t, fakeConfig(alpha, guard.Options{}))
@@ -39,7 +39,7 @@ func TestManyKeysAreComparedSeldom(t *testing.T) {
 	})
 }
 
-func TestAMemberThatFallsBehindIsNoticedWithinSecondsWhateverTheKeys(t *testing.T) {
+func TestBriefProbeDetectsStaleMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := manyKeys(t)
 		m := start(t, fakeConfig(alpha, guard.Options{}))
@@ -58,7 +58,7 @@ func TestAMemberThatFallsBehindIsNoticedWithinSecondsWhateverTheKeys(t *testing.
 }
 
 // A follower applies what the leader has committed a little later.
-func TestAMemberThatIsALittleBehindIsAskedAgain(t *testing.T) {
+func TestBriefProbeToleratesShortLag(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := manyKeys(t)
 		m := start(t, fakeConfig(alpha, guard.Options{}))
@@ -73,7 +73,7 @@ func TestAMemberThatIsALittleBehindIsAskedAgain(t *testing.T) {
 	})
 }
 
-func TestWritesElsewhereAreNoReasonToLeave(t *testing.T) {
+func TestWritesOutsidePrefixCauseNoFailover(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := manyKeys(t)
 		m := start(t, fakeConfig(alpha, guard.Options{}))
@@ -88,7 +88,7 @@ func TestWritesElsewhereAreNoReasonToLeave(t *testing.T) {
 	})
 }
 
-func TestEventsThatAMemberWithholdsAndClaimsToHaveSentShowInTheNextComparison(t *testing.T) {
+func TestFullComparisonDetectsWithheldEvents(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := manyKeys(t)
 		m := start(t, fakeConfig(alpha, guard.Options{}))

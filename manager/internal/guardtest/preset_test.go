@@ -14,7 +14,7 @@ import (
 	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
 )
 
-func TestALongIdleTimeoutIsKeptAndTheProbeNoticesAllTheSame(t *testing.T) {
+func TestProbeWorksWithLongIdleTimeout(t *testing.T) {
 	slow.Test(t)
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 3)
@@ -44,7 +44,7 @@ func TestALongIdleTimeoutIsKeptAndTheProbeNoticesAllTheSame(t *testing.T) {
 	})
 }
 
-func TestTimeoutsGrowToThriceTheFirst(t *testing.T) {
+func TestRequestTimeoutEscalates(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		cfg  guard.Options
@@ -87,7 +87,7 @@ func requireFailures(t *testing.T, c *etcdtest.Fake, o guard.Options, op string,
 	return m
 }
 
-func TestCreatingAWatchHasItsOwnTimeouts(t *testing.T) {
+func TestCreateTimeoutEscalates(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 1)
 		alpha.Members[0].HangCreate.Store(true)
@@ -99,7 +99,7 @@ func TestCreatingAWatchHasItsOwnTimeouts(t *testing.T) {
 	})
 }
 
-func TestProgressIsAskedForEveryProgressInterval(t *testing.T) {
+func TestProgressRequestedEveryInterval(t *testing.T) {
 	slow.Test(t)
 	for _, c := range []struct {
 		cfg  guard.Options

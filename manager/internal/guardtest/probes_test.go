@@ -13,7 +13,7 @@ import (
 	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
 )
 
-func TestOneReadProbesForAllWatchesOnAMember(t *testing.T) {
+func TestWatchesOnOneMemberShareProbe(t *testing.T) {
 	slow.Test(t)
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 3)
@@ -38,7 +38,7 @@ func TestOneReadProbesForAllWatchesOnAMember(t *testing.T) {
 	})
 }
 
-func TestWatchesOnDifferentMembersAreProbedThroughOthersThanTheirOwn(t *testing.T) {
+func TestEachWatchProbesAnotherMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 2)
 		c, err := guard.Open(fakeConfig(alpha, guard.Options{}))
@@ -66,7 +66,7 @@ func TestWatchesOnDifferentMembersAreProbedThroughOthersThanTheirOwn(t *testing.
 	})
 }
 
-func TestAPrefixThatMayNotBeReadAnyMoreLeavesTheOthersTheirProbes(t *testing.T) {
+func TestForbiddenPrefixDoesNotBlockOtherProbes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 3)
 		c, err := guard.Open(fakeConfig(alpha, guard.Options{}))
@@ -88,7 +88,7 @@ func TestAPrefixThatMayNotBeReadAnyMoreLeavesTheOthersTheirProbes(t *testing.T) 
 }
 
 // A hung member keeps answering progress requests. A client that reaches no other member cannot know what has been written since.
-func TestAWatchOfWhichNoProbeIsAnsweredIsNotHealthy(t *testing.T) {
+func TestUnansweredProbesMakeWatchUnhealthy(t *testing.T) {
 	for _, hedged := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			alpha := etcdtest.StartFake(t, 3)
@@ -121,7 +121,7 @@ func TestAWatchOfWhichNoProbeIsAnsweredIsNotHealthy(t *testing.T) {
 
 // The other members refuse connections for longer than a watch may be unproven. The watched member is healthy, and answers the probes
 // itself.
-func TestAWatchedMemberSpeaksForItselfBeforeItIsDoubted(t *testing.T) {
+func TestOverdueProbeUsesWatchedMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 5)
 		c, err := guard.Open(fakeConfig(alpha, guard.Options{}))

@@ -47,7 +47,7 @@ func startProxy(
 }
 
 // etcd's gRPC proxy ignores progress requests, and up to 3.4.18 crashes on them.
-func TestAQuietWatchBehindAProxyIsHealthy(t *testing.T) {
+func TestIdleWatchBehindProxyStaysHealthy(t *testing.T) {
 	slow.Test(t)
 	t.Parallel() // it mostly waits
 	alpha := etcdtest.StartCluster(t, "alpha", 1)
@@ -91,7 +91,7 @@ func (r *rejectFirstWatch) Watch(s pb.Watch_WatchServer) error {
 	return s.Context().Err()
 }
 
-func TestAWatchThatWasRefusedIsOpenedAgain(t *testing.T) {
+func TestRejectedWatchIsRetried(t *testing.T) {
 	t.Parallel() // it mostly waits
 	alpha := etcdtest.StartCluster(t, "alpha", 1)
 	alpha.Put(t, checkpointKey, encode(1))

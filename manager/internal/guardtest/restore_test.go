@@ -13,7 +13,7 @@ import (
 )
 
 // After a restore a watch is silent until its cluster has reached the watch's revision again, so only probes find it.
-func TestARestoredClusterIsReadAgain(t *testing.T) {
+func TestRestoredClusterIsReread(t *testing.T) {
 	for name, o := range map[string]guard.Options{"plain": {}, "hedged": {Hedged: true}} {
 		for _, size := range []int{1, 3} {
 			t.Run(fmt.Sprintf("%s, %d members", name, size), func(t *testing.T) {
@@ -56,7 +56,7 @@ func TestARestoredClusterIsReadAgain(t *testing.T) {
 
 // Both readers of a hedged watch notice a restore, one after the other. It is still a single restore. If it counted as two, the watch would
 // go back to an older state of the new history.
-func TestBothReadersNoticeTheSameRestore(t *testing.T) {
+func TestHedgedReadersCountRestoreOnce(t *testing.T) {
 	const ms = time.Millisecond
 	for _, slow := range [][3]time.Duration{
 		{},
@@ -93,7 +93,7 @@ func TestBothReadersNoticeTheSameRestore(t *testing.T) {
 }
 
 // A client that reconnects after the restored cluster has passed the old revision can tell only from the keys.
-func TestARestoredClusterThatHasCaughtUpIsReadAgain(t *testing.T) {
+func TestRestoreDetectedAfterRevisionCatchesUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 3)
 		alpha.Put(servicePrefix+"web/1", "saved")
@@ -121,7 +121,7 @@ func TestARestoredClusterThatHasCaughtUpIsReadAgain(t *testing.T) {
 }
 
 // With a new token a restored cluster has a different id.
-func TestAnotherClusterAtTheSameAddressesIsReadAgain(t *testing.T) {
+func TestChangedClusterIDTriggersReread(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 3)
 		alpha.Put(servicePrefix+"web/1", "saved")

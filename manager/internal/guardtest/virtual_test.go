@@ -16,7 +16,7 @@ import (
 // These tests use production timings in virtual time. In a bubble time.Sleep advances the clock, and time does not pass while any goroutine
 // can run.
 
-func TestTheIdleTimeoutComesExactlyAfterTheLastResponse(t *testing.T) {
+func TestIdleTimeoutCountsFromLastResponse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 1)
 		m := start(t, fakeConfig(alpha, guard.Options{}))
@@ -45,7 +45,7 @@ func TestTheIdleTimeoutComesExactlyAfterTheLastResponse(t *testing.T) {
 	})
 }
 
-func TestQuietHoursAreCalm(t *testing.T) {
+func TestIdleClusterCausesNoFailover(t *testing.T) {
 	slow.Test(t)
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 3)
@@ -60,7 +60,7 @@ func TestQuietHoursAreCalm(t *testing.T) {
 	})
 }
 
-func TestConstantChurnOnASlowWatchIsNoReasonToLeave(t *testing.T) {
+func TestChurnOnSlowWatchCausesNoFailover(t *testing.T) {
 	slow.Test(t)
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 3)
@@ -86,7 +86,7 @@ func TestConstantChurnOnASlowWatchIsNoReasonToLeave(t *testing.T) {
 	})
 }
 
-func TestWithheldEventsAreNoticedWithinProbeIntervalAndGrace(t *testing.T) {
+func TestWithheldEventsDetectedAfterProbeGrace(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		// change makes the change that is withheld; it must show in the view later.
@@ -143,7 +143,7 @@ func startAfterFailover(t *testing.T) (*etcdtest.Fake, *testClient) {
 	return alpha, m
 }
 
-func TestAMemberFoundStaleIsAvoidedWhileThereAreOthers(t *testing.T) {
+func TestFailoverPrefersOldestQuarantine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha, m := startAfterFailover(t)
 		alpha.Members[0].Withhold.Store(false)
@@ -155,7 +155,7 @@ func TestAMemberFoundStaleIsAvoidedWhileThereAreOthers(t *testing.T) {
 	})
 }
 
-func TestASilentMemberIsAvoidedWhileThereAreOthers(t *testing.T) {
+func TestSilentMemberIsAvoided(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 2)
 		m := start(t, fakeConfig(alpha, guard.Options{WithoutProbe: true}))

@@ -30,7 +30,7 @@ func follow(ctx context.Context, endpoints []string, use func(map[string]guard.V
 	return nil
 }
 
-func TestAServiceIsToldTheWholeStateAfterEachChange(t *testing.T) {
+func TestCallbackReceivesFullSnapshot(t *testing.T) {
 	t.Parallel() // it mostly waits
 	alpha := etcdtest.StartCluster(t, "alpha", 1)
 	ctx, cancel := context.WithCancel(t.Context())
@@ -48,7 +48,7 @@ func TestAServiceIsToldTheWholeStateAfterEachChange(t *testing.T) {
 	require.NoError(t, <-ended)
 }
 
-func TestTheRevisionAdvancesWithoutEvents(t *testing.T) {
+func TestRevisionAdvancesWithoutEvents(t *testing.T) {
 	slow.Test(t)
 	t.Parallel() // it mostly waits
 	alpha := etcdtest.StartCluster(t, "alpha", 1)
@@ -58,7 +58,7 @@ func TestTheRevisionAdvancesWithoutEvents(t *testing.T) {
 	etcdtest.Eventually(t, "proof of completeness", func() bool { return m.view().Revision >= elsewhere })
 }
 
-func TestAWatchResumesFromWhatItReachedWhenItsMemberStops(t *testing.T) {
+func TestWatchResumesAfterMemberStops(t *testing.T) {
 	t.Parallel() // it mostly waits
 	alpha := etcdtest.StartCluster(t, "alpha", 3)
 	core, logs := observer.New(zap.WarnLevel)
@@ -90,7 +90,7 @@ func TestAWatchResumesFromWhatItReachedWhenItsMemberStops(t *testing.T) {
 	require.NotZero(t, left.Len(), "%v", logs.All())
 }
 
-func TestACompactedHistoryIsReplacedByASnapshot(t *testing.T) {
+func TestCompactedWatchReloadsSnapshot(t *testing.T) {
 	t.Parallel() // it mostly waits
 	alpha := etcdtest.StartCluster(t, "alpha", 3)
 	alpha.Put(t, servicePrefix+"web/1", "10.0.0.1:80")
@@ -123,7 +123,7 @@ func TestACompactedHistoryIsReplacedByASnapshot(t *testing.T) {
 	require.Equal(t, uint64(2), m.reattaches(guard.ReasonCompacted), "once a watch")
 }
 
-func TestAMemberThatWithholdsEventsIsLeft(t *testing.T) {
+func TestWatchLeavesMemberWithholdingEvents(t *testing.T) {
 	slow.Test(t)
 	t.Parallel() // it mostly waits
 	alpha := etcdtest.StartCluster(t, "alpha", 3)
@@ -146,7 +146,7 @@ func TestAMemberThatWithholdsEventsIsLeft(t *testing.T) {
 	})
 }
 
-func TestALeaderWithAHungDiskIsLeft(t *testing.T) {
+func TestWatchLeavesLeaderWithHungDisk(t *testing.T) {
 	slow.Test(t)
 	t.Parallel() // it mostly waits
 	alpha := etcdtest.StartCluster(t, "alpha", 3)

@@ -15,7 +15,7 @@ import (
 	"github.com/stormwatch/stormwatch/manager/tiproxy/config"
 )
 
-func TestTheShapesOfTiProxysFile(t *testing.T) {
+func TestParseAcceptsTiProxyFormats(t *testing.T) {
 	for _, c := range []struct {
 		name, text string
 		want       []manager.Target
@@ -120,7 +120,7 @@ name = '[[proxy.backend-cluster]]'
 addr = [[{ names = { key = 1 } }], []]
 `
 
-func TestAFileIsReadAsPeopleSaveIt(t *testing.T) {
+func TestParseAcceptsCRLFBOMAndUTF16(t *testing.T) {
 	const saved = "[[proxy.backend-clusters]]\r\nname = \"Zürich\"\r\npd-addrs = \"a:1\"\r\n"
 	utf16, err := unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().String(saved)
 	require.NoError(t, err)
@@ -131,7 +131,7 @@ func TestAFileIsReadAsPeopleSaveIt(t *testing.T) {
 	}
 }
 
-func TestTheSameFileGivesTheSameTLSPointers(t *testing.T) {
+func TestParseReusesTLSConfigPointers(t *testing.T) {
 	const text = "security.cluster-tls = { skip-ca = true }"
 	first, err := config.Parse("", []byte(text))
 	require.NoError(t, err)
@@ -140,7 +140,7 @@ func TestTheSameFileGivesTheSameTLSPointers(t *testing.T) {
 	require.Same(t, first[0].TLS, second[0].TLS, "or the manager would start over")
 }
 
-func TestAWrongFileSaysWhatIsWrongAndWhere(t *testing.T) {
+func TestParseErrorsGiveLineAndReason(t *testing.T) {
 	const good = "[[proxy.backend-clusters]]\nname = \"alpha\"\npd-addrs = \"a:1\"\n"
 	for _, c := range []struct{ name, text, want string }{
 		{"syntax", good + "name = = 1\n", `line 4: proxy.backend-clusters.name: expected value but found '=' instead`},
@@ -227,7 +227,7 @@ func TestAWrongFileSaysWhatIsWrongAndWhere(t *testing.T) {
 	}
 }
 
-func TestEverythingThatIsWrongIsSaidAtOnce(t *testing.T) {
+func TestParseReportsAllErrors(t *testing.T) {
 	_, err := config.Parse("", []byte("[[proxy.backend-clusters]]\nname = \"\"\npd-addrs = \"a,b\"\n"))
 	var joined interface{ Unwrap() []error }
 	require.ErrorAs(t, err, &joined)
@@ -239,7 +239,7 @@ func TestEverythingThatIsWrongIsSaidAtOnce(t *testing.T) {
 	require.ErrorAs(t, err, &target, "what the manager said must be found in it")
 }
 
-func TestAFileThatIsNotThereIsNamed(t *testing.T) {
+func TestLoadErrorNamesMissingFile(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "none.toml")
 	_, err := config.Load(file)
 	require.ErrorIs(t, err, os.ErrNotExist)

@@ -90,7 +90,7 @@ func replace(t *testing.T, file, text string) {
 	require.NoError(t, os.Rename(file+".swp", file))
 }
 
-func TestEveryWayOfChangingTheFileIsSeen(t *testing.T) {
+func TestWatcherSeesWritesAndRenames(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "tiproxy.toml")
 	write(t, file, alphaOnly)
 	f := startWatcher(t, config.Watcher{File: file, Recheck: time.Hour})
@@ -106,7 +106,7 @@ func TestEveryWayOfChangingTheFileIsSeen(t *testing.T) {
 	require.ErrorIs(t, f.stop(), context.Canceled)
 }
 
-func TestAMountedConfigMapIsSeenToChange(t *testing.T) {
+func TestWatcherSeesConfigMapUpdate(t *testing.T) {
 	dir := t.TempDir()
 	mount := func(version, text string) {
 		require.NoError(t, os.Mkdir(filepath.Join(dir, version), 0o700))
@@ -123,7 +123,7 @@ func TestAMountedConfigMapIsSeenToChange(t *testing.T) {
 	require.Equal(t, "alpha beta", f.next(t))
 }
 
-func TestAFileBehindALinkIsLookedAtAgain(t *testing.T) {
+func TestWatcherRechecksSymlinkedFile(t *testing.T) {
 	elsewhere := filepath.Join(t.TempDir(), "real.toml")
 	write(t, elsewhere, alphaOnly)
 	file := filepath.Join(t.TempDir(), "tiproxy.toml")
@@ -134,7 +134,7 @@ func TestAFileBehindALinkIsLookedAtAgain(t *testing.T) {
 	require.Equal(t, "alpha beta", f.next(t))
 }
 
-func TestAnInvalidFileDeliversNothingAndSaysWhy(t *testing.T) {
+func TestWatcherReportsAndSkipsInvalidFile(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "tiproxy.toml")
 	f := startWatcher(t, config.Watcher{File: file, Recheck: time.Hour})
 	require.ErrorIs(t, f.report(t), os.ErrNotExist)
@@ -160,12 +160,12 @@ func TestAnInvalidFileDeliversNothingAndSaysWhy(t *testing.T) {
 	}
 }
 
-func TestADirectoryThatIsNotThereIsAnError(t *testing.T) {
+func TestWatcherFailsOnMissingDirectory(t *testing.T) {
 	f := startWatcher(t, config.Watcher{File: filepath.Join(t.TempDir(), "none", "tiproxy.toml")})
 	require.ErrorContains(t, f.stop(), "tiproxy.toml")
 }
 
-func TestAManagerFollowsTheFile(t *testing.T) {
+func TestManagerFollowsConfigFile(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "tiproxy.toml")
 	write(t, file, alphaAndBeta)
 	m, err := manager.New(manager.Config{Prefixes: []string{"/topology/tidb/"}})

@@ -6,17 +6,17 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestDotsOnALineAreLeftOutAndDropsAreKept(t *testing.T) {
+func TestSimplifyCurveDropsCollinearPoints(t *testing.T) {
 	dots := []dot{{0, 0}, {10, 0}, {20, 0}, {30, 10}, {40, 20}, {40, 0}, {50, 0}}
 	require.Equal(t, []dot{{0, 0}, {20, 0}, {40, 20}, {40, 0}, {50, 0}}, simplifyCurve(dots))
 }
 
-func TestManyDotsOnOneInstantKeepTheirEnds(t *testing.T) {
+func TestSimplifyCurveKeepsVerticalEndpoints(t *testing.T) {
 	require.Equal(t, []dot{{0, 0}, {10, 10}, {10, 0}, {20, 0}}, simplifyCurve([]dot{{0, 0}, {10, 10}, {10, 5}, {10, 0}, {20, 0}}))
 	require.Contains(t, simplifyCurve([]dot{{0, 0}, {10, 0}, {10, 5}, {10, 0}, {20, 0}}), dot{10, 5}, "the curve turns there")
 }
 
-func TestACurveHasTheScaleOfWhatIsShown(t *testing.T) {
+func TestCurveScalesToVisibleRange(t *testing.T) {
 	m := managerLanes{
 		curve: []dot{{0, 0}, {5000, 0}, {1_085_000, 1_080_000}, {1_085_000, 0}},
 		limits: []limit{
@@ -30,17 +30,17 @@ func TestACurveHasTheScaleOfWhatIsShown(t *testing.T) {
 	require.InDelta(t, 1000, m.top(span{0, 5000}), 1, "a second at least")
 }
 
-func TestAViewStoodStillOnlyForATimeThatCanBeSeen(t *testing.T) {
+func TestStuckSpansIgnoreShortGaps(t *testing.T) {
 	curve := []dot{{0, 0}, {1000, 0}, {9000, 8000}, {9000, 0}, {20_000, 0}}
 	require.Equal(t, []span{{1000, 9000}}, stuckSpans([]float64{500, 1000, 9000, 9000, 9500}, curve))
 	require.Equal(t, []span{{1000, 9000}}, stuckSpans([]float64{500, 1000}, curve[:3]), "until the end")
 }
 
-func TestStrokesOfOneMillisecondAreOne(t *testing.T) {
+func TestStrokesMergeWithinMillisecond(t *testing.T) {
 	require.Equal(t, "M1 10v4m2-4v4", strokes([]float64{1, 1.2, 3}, 10, 4))
 }
 
-func TestTicksHaveRoomAndExactLabels(t *testing.T) {
+func TestTickLabelPrecision(t *testing.T) {
 	for _, c := range []struct {
 		at, step float64
 		label    string
@@ -57,7 +57,7 @@ func TestTicksHaveRoomAndExactLabels(t *testing.T) {
 	}
 }
 
-func TestWatchesThatOverlapHaveLanesOfTheirOwn(t *testing.T) {
+func TestOverlappingWatchesGetSeparateLanes(t *testing.T) {
 	var cl managerLanes
 	for _, s := range []span{{0, 10}, {5, 20}, {10, 30}} {
 		cl.placeWatch("/k/", watchSpan{span: s, member: "m1"})

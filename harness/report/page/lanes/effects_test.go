@@ -19,7 +19,7 @@ func runOf(outcome record.Outcome, r report.Record, verdicts ...record.Verdict) 
 	return report.Run{Outcome: outcome, Verdicts: verdicts, Record: &r}
 }
 
-func TestFailedProbesAreDrawnAndTold(t *testing.T) {
+func TestFailedProbesAreDrawnAndDescribed(t *testing.T) {
 	run := runOf(record.Failed, report.Record{Managed: report.Managed{
 		Probes:  []report.Probes{{To: 5000, Count: 10}, {From: 5500, To: 30_000, Count: 12, Error: markup}},
 		Outages: []report.Outage{{From: 18_000, To: 30_000}},
@@ -38,7 +38,7 @@ func TestFailedProbesAreDrawnAndTold(t *testing.T) {
 	require.Equal(t, "All is well: 12 of 22 probes failed, which is within the limit.", lanes.Sentence(run))
 }
 
-func TestWorkWithoutTheLockMarksItsInstance(t *testing.T) {
+func TestUnlockedWorkMarksInstance(t *testing.T) {
 	run := runOf(record.Failed, report.Record{
 		Managed: report.Managed{Work: []report.Work{{From: 1000, To: 24_000, Line: markup}}},
 		Others:  []report.Other{{Number: 2, Managed: report.Managed{Work: []report.Work{{From: 12_000, To: 40_000, Line: "working"}}}}},

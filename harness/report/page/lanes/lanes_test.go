@@ -60,7 +60,7 @@ func requireWellFormed(t *testing.T, picture string) {
 	}
 }
 
-func TestALeaderThatOthersHaveReplacedIsDrawnAsOneThatBelievesItLeads(t *testing.T) {
+func TestDrawMarksDeposedLeader(t *testing.T) {
 	picture := render(t, sample.HungLeader(), lanes.Options{})
 	requireWellFormed(t, picture)
 	require.Contains(t, picture, `<rect class="role leads" x="1000" y="`)
@@ -70,7 +70,7 @@ func TestALeaderThatOthersHaveReplacedIsDrawnAsOneThatBelievesItLeads(t *testing
 	require.Contains(t, picture, ">hung, still believes it leads</text>")
 }
 
-func TestAFaultIsDrawnOnTheMembersThatItNames(t *testing.T) {
+func TestFaultIsDrawnOnTargetMembers(t *testing.T) {
 	r := sample.HungLeader()
 	f := &r.Record.Faults[0]
 	f.Text, f.Word, f.Members = "Isolate(alpha/m1)", "cut off", []string{"m1", "m2", "m3"}
@@ -81,7 +81,7 @@ func TestAFaultIsDrawnOnTheMembersThatItNames(t *testing.T) {
 	require.Contains(t, tips(render(t, r, lanes.Options{})), "LoseQuorum(alpha): m2 is down")
 }
 
-func TestAViewIsMarkedAsTooStaleWhereTheVerdictSaysSo(t *testing.T) {
+func TestStalenessMarkFollowsVerdict(t *testing.T) {
 	r := sample.HungLeader()
 	picture := render(t, r, lanes.Options{})
 	require.Contains(t, picture, `<path class="over" d="M15350 `)
@@ -90,7 +90,7 @@ func TestAViewIsMarkedAsTooStaleWhereTheVerdictSaysSo(t *testing.T) {
 	require.NotContains(t, render(t, r, lanes.Options{}), `class="over"`, "whatever the limits are")
 }
 
-func TestAMarkDoesNotCoverTheTextOfAnother(t *testing.T) {
+func TestOverlappingMarkLabelIsHidden(t *testing.T) {
 	r := sample.HungLeader()
 	r.Record.Violations = append(r.Record.Violations, report.Violation{At: sample.Deadline + 500, Cluster: "alpha", Oracle: "honesty"})
 	hidden := ` visibility="hidden">✗ honesty 15.85s</text>`
@@ -100,14 +100,14 @@ func TestAMarkDoesNotCoverTheTextOfAnother(t *testing.T) {
 	require.Contains(t, zoomed, ">✗ honesty 15.85s</text>")
 }
 
-func TestAWatchThatMovedSaysWhereToAndWhy(t *testing.T) {
+func TestMovedWatchShowsMemberAndReason(t *testing.T) {
 	picture := render(t, sample.Recovers(), lanes.Options{})
 	require.Contains(t, tips(picture), "watch of /services/ on m2: m1 fell behind")
 	require.Contains(t, picture, `data-long="on m2 · m1 fell behind"`)
 	require.Contains(t, tips(picture), "the watch is on a member that is hung")
 }
 
-func TestAViewThatStoodStillIsMarkedOnlyIfItBecameStale(t *testing.T) {
+func TestStuckMarkRequiresStaleView(t *testing.T) {
 	require.Contains(t, tips(render(t, sample.HungLeader(), lanes.Options{})), "the view was stuck for 18s")
 	quiet := sample.HungLeader()
 	for i := range quiet.Record.Staleness {
@@ -116,13 +116,13 @@ func TestAViewThatStoodStillIsMarkedOnlyIfItBecameStale(t *testing.T) {
 	require.NotContains(t, render(t, quiet, lanes.Options{}), "stuck for")
 }
 
-func TestTheCauseOfAShrunkFailureIsMarked(t *testing.T) {
+func TestDrawMarksFailureCause(t *testing.T) {
 	r := sample.HungLeader()
 	r.Inevitable = &report.Inevitable{At: 2600, Text: "after this it fails"}
 	require.Contains(t, render(t, r, lanes.Options{}), `<path class="mark cause" d="M2600 `)
 }
 
-func TestAPictureAloneHasItsStyleAndOneOfAPageHasNone(t *testing.T) {
+func TestOnlyStandalonePictureEmbedsStyle(t *testing.T) {
 	alone := render(t, sample.HungLeader(), lanes.Options{Standalone: true})
 	requireWellFormed(t, alone)
 	require.Contains(t, alone, "<style>")
@@ -133,11 +133,11 @@ func TestAPictureAloneHasItsStyleAndOneOfAPageHasNone(t *testing.T) {
 	require.NotContains(t, alone, "data-", "there is no script to read it")
 }
 
-func TestTheSameRunGivesTheSamePicture(t *testing.T) {
+func TestPictureIsDeterministic(t *testing.T) {
 	require.Equal(t, render(t, sample.HungLeader(), lanes.Options{}), render(t, sample.HungLeader(), lanes.Options{}))
 }
 
-func TestTextsOfARunAreEscaped(t *testing.T) {
+func TestDrawEscapesText(t *testing.T) {
 	r := sample.HungLeader()
 	r.Record.Clusters[1].Members[0] = `m1"><script>`
 	r.Record.Watches[0].Why = `<&">`
@@ -145,7 +145,7 @@ func TestTextsOfARunAreEscaped(t *testing.T) {
 	requireWellFormed(t, render(t, r, lanes.Options{}))
 }
 
-func TestWithManyClustersQuietOnesAreFolded(t *testing.T) {
+func TestDrawFoldsQuietClusters(t *testing.T) {
 	r := sample.HungLeader()
 	for _, name := range []string{"c", "d", "e"} {
 		r.Record.Clusters = append(r.Record.Clusters, report.Cluster{Name: name, Members: []string{"m1"}})
@@ -157,13 +157,13 @@ func TestWithManyClustersQuietOnesAreFolded(t *testing.T) {
 	require.Less(t, strings.Index(picture, ">alpha<"), strings.Index(picture, ">beta<"), "the cluster that was hurt comes first")
 }
 
-func TestARunWithoutARecordHasAnEmptyPicture(t *testing.T) {
+func TestDrawHandlesMissingRecord(t *testing.T) {
 	requireWellFormed(t, render(t, report.Run{Scenario: "s"}, lanes.Options{}))
 	_, _, ok := lanes.Focus(report.Run{})
 	require.False(t, ok)
 }
 
-func TestTheFocusShowsTheFaultAndTheViolation(t *testing.T) {
+func TestFocusCoversFaultAndViolation(t *testing.T) {
 	from, to, ok := lanes.Focus(sample.HungLeader())
 	require.True(t, ok)
 	require.Less(t, from, float64(sample.Hangs))
@@ -171,7 +171,7 @@ func TestTheFocusShowsTheFaultAndTheViolation(t *testing.T) {
 	require.Less(t, to, float64(sample.End))
 }
 
-func TestTheSentenceSaysWhatUsersWouldHaveSuffered(t *testing.T) {
+func TestSentenceDescribesImpact(t *testing.T) {
 	require.Equal(t, "For 17 seconds the program showed old data while claiming to be up to date.", lanes.Sentence(sample.HungLeader()))
 	require.Equal(t, "For 4 seconds lock backup was claimed without its key.", lanes.Sentence(sample.TwoOwners()))
 	require.Equal(t, "All is well: the program showed old data for at most 1.5 seconds, which is within the limit.",
@@ -197,7 +197,7 @@ func TestTheSentenceSaysWhatUsersWouldHaveSuffered(t *testing.T) {
 	require.Equal(t, "Not judged: disk full.", lanes.Sentence(report.Run{Outcome: "not judged", Cause: "disk full."}))
 }
 
-func TestTheSentenceBesideAClusterOfOthersBeginsWithWhatWasTried(t *testing.T) {
+func TestExternalSentenceStartsWithObservedFaults(t *testing.T) {
 	const advice = "To find out, disturb each member in turn, as docs/game-days.md shows."
 	run := report.Run{Engine: "external", Outcome: record.Passed, MaxStaleness: 1500}
 	for _, test := range []struct{ rule, tried, says string }{
@@ -225,7 +225,7 @@ func TestTheSentenceBesideAClusterOfOthersBeginsWithWhatWasTried(t *testing.T) {
 		lanes.Sentence(failed))
 }
 
-func TestTheWordsSayWhatThePictureShows(t *testing.T) {
+func TestWordsDescribeLanes(t *testing.T) {
 	words := lanes.Words(sample.HungLeader())
 	require.Contains(t, words,
 		"alpha/m1: leads from 1.00s to 3.50s; still believes it leads from 3.50s to 20.00s; follows from 20.00s to 60.00s; "+

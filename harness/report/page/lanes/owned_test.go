@@ -18,7 +18,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
-func TestTwoOwnersOfAThingStandOneAboveTheOther(t *testing.T) {
+func TestLockOwnersGetSeparateRows(t *testing.T) {
 	picture := render(t, sample.TwoOwners(), lanes.Options{})
 	requireWellFormed(t, picture)
 	require.Regexp(t, `<rect class="claim" x="1000" y="\d+" width="15000"`, picture)
@@ -32,8 +32,8 @@ func TestTwoOwnersOfAThingStandOneAboveTheOther(t *testing.T) {
 	require.Contains(t, picture, `data-long="claimed without its key, claimed by two"`)
 }
 
-// TestAnOwnerWhomTheVerdictExcusesIsNotAccused: when a lease is revoked, its owner keeps its claim until it finds out.
-func TestAnOwnerWhomTheVerdictExcusesIsNotAccused(t *testing.T) {
+// TestExcusedOwnerIsNotMarked: when a lease is revoked, its owner keeps its claim until it finds out.
+func TestExcusedOwnerIsNotMarked(t *testing.T) {
 	slow.Test(t)
 	s, err := schedule.Parse("cluster alpha 1\n8s LoseLease(alpha)\nuntil 40s")
 	require.NoError(t, err)
@@ -49,7 +49,7 @@ func TestAnOwnerWhomTheVerdictExcusesIsNotAccused(t *testing.T) {
 	require.Greater(t, to, claim.To, "the picture shows that it gives up")
 }
 
-func TestAThingWithoutAnOwnerIsMarkedOnTheRowsOfAll(t *testing.T) {
+func TestVacantLockIsMarkedOnAllRows(t *testing.T) {
 	r := sample.TwoOwners()
 	r.Record.Wrong = []report.Wrong{{
 		Cluster: "alpha", Thing: "lock backup", What: "without an owner", From: sample.RivalCloses, To: sample.End,
@@ -59,7 +59,7 @@ func TestAThingWithoutAnOwnerIsMarkedOnTheRowsOfAll(t *testing.T) {
 	require.Equal(t, 2, strings.Count(picture, `data-long="without an owner"`))
 }
 
-func TestAFaultOfAManagerIsDrawnOnItAndNotOnItsMembers(t *testing.T) {
+func TestManagerFaultIsDrawnOnProcessLane(t *testing.T) {
 	r := sample.TwoOwners()
 	r.Record.Faults = append(r.Record.Faults, report.Fault{Text: "Pause(2)", Word: "paused", Manager: 2, From: 3000, To: 9000})
 	picture := render(t, r, lanes.Options{})
@@ -67,7 +67,7 @@ func TestAFaultOfAManagerIsDrawnOnItAndNotOnItsMembers(t *testing.T) {
 	require.Contains(t, picture, ">process</text>")
 }
 
-func TestTheLegendExplainsClaimsOnlyWhereThereAreSome(t *testing.T) {
+func TestLegendOmitsUnusedClaimKeys(t *testing.T) {
 	with, without := lanes.Legend([]report.Run{sample.HungLeader(), sample.TwoOwners()}),
 		lanes.Legend([]report.Run{sample.HungLeader(), {}})
 	require.Len(t, with, len(without)+3)
@@ -75,7 +75,7 @@ func TestTheLegendExplainsClaimsOnlyWhereThereAreSome(t *testing.T) {
 	require.NotContains(t, render(t, sample.HungLeader(), lanes.Options{Standalone: true}), ">claimed wrongly</text>")
 }
 
-func TestOwnKeysStandOrAreMissingWhileTheManagerHasTheCluster(t *testing.T) {
+func TestOwnKeysLaneShowsPresence(t *testing.T) {
 	picture := render(t, sample.TwoOwners(), lanes.Options{})
 	require.Regexp(t, `<rect class="keys missing" x="1000" y="\d+" width="1000" height="14" data-tip="the `+
 		`manager&#39;s own keys: missing: /own/1"`, picture)
@@ -86,7 +86,7 @@ func TestOwnKeysStandOrAreMissingWhileTheManagerHasTheCluster(t *testing.T) {
 	require.Equal(t, 2, strings.Count(picture, ">own keys</text>"), "in beta the manager keeps none")
 }
 
-func TestAFurtherManagerHasLanesOfItsOwn(t *testing.T) {
+func TestSecondManagerGetsOwnLanes(t *testing.T) {
 	picture := render(t, sample.TwoOwners(), lanes.Options{})
 	for _, name := range []string{">manager 1</text>", ">manager 2</text>"} {
 		require.Equal(t, 2, strings.Count(picture, name), "in each cluster")
@@ -102,7 +102,7 @@ func TestAFurtherManagerHasLanesOfItsOwn(t *testing.T) {
 	require.Equal(t, 1, strings.Count(picture, `<use class="committed" href="#lanes-committed-0"`), "and shown again for manager 2")
 }
 
-func TestTheViolationOfAFurtherManagerIsMarkedOnItsLanes(t *testing.T) {
+func TestViolationIsMarkedOnManagerLanes(t *testing.T) {
 	picture := render(t, sample.TwoOwners(), lanes.Options{})
 	first := position(t, picture, `<path class="mark violation" d="M12000 (\d+)V`)
 	further := position(t, picture, `<path class="mark violation" d="M30150 (\d+)V`)
@@ -112,13 +112,13 @@ func TestTheViolationOfAFurtherManagerIsMarkedOnItsLanes(t *testing.T) {
 	require.Less(t, position(t, picture, `<rect class="watch" x="1000" y="(\d+)"`), further, "below the lanes of manager 1")
 }
 
-func TestAFaultOnOneManagerIsNotDrawnOnTheWatchesOfAnother(t *testing.T) {
+func TestFaultMarksOnlyTargetManagerWatches(t *testing.T) {
 	picture := render(t, sample.TwoOwners(), lanes.Options{})
 	require.Contains(t, tips(picture), "BlackholeManager(alpha, 1): m2 is unreachable for manager 1")
 	require.Equal(t, 1, strings.Count(picture, `data-tip="the watch is on a member that is unreachable for manager 1"`))
 }
 
-func TestTheWordsSayWhatEachManagerOwned(t *testing.T) {
+func TestWordsDescribeLockOwners(t *testing.T) {
 	words := lanes.Words(sample.TwoOwners())
 	require.Contains(t, words,
 		"alpha, lock backup: owned by manager 1 from 1.00s to 16.00s; the key /locks/backup/a1 existed from 1.05s to 12.00s; "+

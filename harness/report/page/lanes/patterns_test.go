@@ -9,7 +9,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/kinds"
 )
 
-func TestAFaultWithAWordOfItsOwnHasAPattern(t *testing.T) {
+func TestPatternsMatchFaultWords(t *testing.T) {
 	for _, k := range kinds.All {
 		require.Equal(t, k.Word == "", patternOf(k.Word) == "other", k.Name)
 	}
