@@ -44,7 +44,7 @@ func documentedFigures(t *testing.T) map[string]figures {
 	attended := program
 	attended.Timing.Observe = in(attend, `Timing.Observe = @`).(time.Duration)
 	reads := in(attend, `Every: @`).(time.Duration)
-	polls := of("internal/told/hear", "polls").(int)
+	polls := of("internal/told/follow", "polls").(int)
 	goVersion := text("go.mod", `(?m)^go (\d+\.\d+)`)
 	megabytes := in("internal/text/text.go", `most = @`).(int) >> 20
 	deadConnection := in("harness/fault/api_server.go", `Recovery: @`)
@@ -76,11 +76,11 @@ func documentedFigures(t *testing.T) map[string]figures {
 			"lease of more than @":      of("internal/managers/leases", "longestLease"),
 			"nothing new for @":         program.Election(),
 			"gets @ that time":          in("harness/internal/managers/traffic.go", `return @ \* m.run.Bounds`),
-			"renewal in the first @ of": times(in("harness/stay.go", `f.From\+@\*r.Timing.Election`), program.Timing.Election),
+			"renewal in the first @ of": times(in("harness/hold.go", `f.From\+@\*r.Timing.Election`), program.Timing.Election),
 		},
 		"docs/any-program.md": {
 			"takes up to @ MB":             of("cli/keys", "maxKeysFile").(int) >> 20,
-			"includes the first @":         of("internal/program/says", "mostNotes"),
+			"includes the first @":         of("internal/program/output", "mostNotes"),
 			"quotes the first @":           of("internal/guardian/log", "mostLines"),
 			"`--ready-within` (default @)": byDefault("--ready-within"),
 			"`--stop-within` (default @)":  byDefault("--stop-within"),
@@ -222,8 +222,8 @@ func documentedFigures(t *testing.T) map[string]figures {
 			"| failed | @":                   of("cli/cli", "exitFailed"),
 			"| not judged | @":               of("cli/cli", "exitNotJudged"),
 			"usage error gives @":            of("cli/cli", "exitUsage"),
-			"at most @ runs":                 of("cli/keep", "withRecord"),
-			"more than @ clusters":           of("report/page/lanes/from", "manyClusters"),
+			"at most @ runs":                 of("cli/save", "withRecord"),
+			"more than @ clusters":           of("report/page/lanes/build", "manyClusters"),
 			"Fewer than @ of any":            of("internal/probes/probes", "Failures"),
 			"@ [probes":                      of("internal/probes/probes", "Window"),
 			"until @ probes":                 of("internal/probes/probes", "Window"),

@@ -75,7 +75,7 @@ function attachLanes(frame, tip, handlers) {
     handlers.moved?.(from, to);
   }
 
-  // stretch does for a curve what curve and top of below.go do.
+  // stretch does for a curve what curve and top of draw_manager.go do.
   function stretch(curve, i) {
     let top = Math.max(1000, height(curve, from), height(curve, to));
     for (const [at, stale] of curve.dots) if (at > from && at < to) top = Math.max(top, stale);
