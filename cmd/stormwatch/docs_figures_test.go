@@ -44,7 +44,7 @@ func documentedFigures(t *testing.T) map[string]figures {
 	attended := program
 	attended.Timing.Observe = in(attend, `Timing.Observe = @`).(time.Duration)
 	reads := in(attend, `Every: @`).(time.Duration)
-	polls := of("internal/told/follow", "polls").(int)
+	polls := of("internal/delivery/follow", "polls").(int)
 	goVersion := text("go.mod", `(?m)^go (\d+\.\d+)`)
 	megabytes := in("internal/text/text.go", `most = @`).(int) >> 20
 	deadConnection := in("harness/fault/api_server.go", `Recovery: @`)

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/run"
-	"github.com/stormwatch/stormwatch/harness/internal/told"
 	"github.com/stormwatch/stormwatch/harness/internal/trouble"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -24,8 +24,8 @@ func (m *Manager) Updated(c *cluster.Cluster, since time.Duration) bool {
 	})
 }
 
-func writeOf(c record.Commit) told.Write {
-	return told.Write{Key: c.Key, Revision: c.Revision, Begun: c.Begun}
+func writeOf(c record.Commit) delivery.Write {
+	return delivery.Write{Key: c.Key, Revision: c.Revision, Begun: c.Begun}
 }
 
 // HasSkippedUpdate reports whether a manager without a view lacks an update that one of its watches has skipped.
@@ -42,7 +42,7 @@ func (m *Manager) HasSkippedUpdate(c *cluster.Cluster) bool {
 				return false
 			}
 			_, until, skipped := deliveries.Skipped(writeOf(u))
-			return skipped && until == told.Never
+			return skipped && until == delivery.Never
 		})
 	})
 }
