@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/format"
 	"github.com/stormwatch/stormwatch/harness/internal/quantile"
-	"github.com/stormwatch/stormwatch/harness/internal/shown"
 )
 
 // Series are the measurements of one case with one manager on one engine, one for each seed.
@@ -120,11 +120,11 @@ func (s *Series) MarshalJSON() ([]byte, error) {
 	sum := s.Summary()
 	line := jsonSeries{
 		Format: Format, Case: s.Case.Name, Fault: s.Case.Fault, Engine: s.Engine, Manager: s.Manager, Workload: s.Workload,
-		Runs: len(sum.Took), Over: sum.Over, Never: sum.Never, Broken: sum.Broken, Bound: shown.Ms(sum.Bound),
+		Runs: len(sum.Took), Over: sum.Over, Never: sum.Never, Broken: sum.Broken, Bound: format.Ms(sum.Bound),
 		Took: sum.Took.json(), Stale: sum.Stale.json(), Samples: []jsonSample{},
 	}
 	if s.Set != nil {
-		line.Set = &jsonSetting{s.Set.Name, shown.Ms(s.Set.Value)}
+		line.Set = &jsonSetting{s.Set.Name, format.Ms(s.Set.Value)}
 	}
 	for _, m := range s.Measured {
 		one := jsonSample{Seed: m.Seed, Failure: m.Failure}
@@ -151,6 +151,6 @@ func milliseconds(d time.Duration) *float64 {
 	if d == Never {
 		return nil
 	}
-	ms := shown.Ms(d)
+	ms := format.Ms(d)
 	return &ms
 }

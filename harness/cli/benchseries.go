@@ -12,8 +12,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/internal/config"
+	"github.com/stormwatch/stormwatch/harness/internal/format"
 	"github.com/stormwatch/stormwatch/harness/internal/runner"
-	"github.com/stormwatch/stormwatch/harness/internal/shown"
 	"github.com/stormwatch/stormwatch/harness/names"
 )
 
@@ -32,7 +32,7 @@ func (s *series) hasRuns() bool {
 
 // title names the series in a line of progress or an error.
 func (s *series) title() string {
-	title := fmt.Sprintf("%s with %s", s.Case.Name, shown.Manager(s.Manager))
+	title := fmt.Sprintf("%s with %s", s.Case.Name, format.Manager(s.Manager))
 	if s.engine.Kind != runner.Virtual {
 		title += " on " + s.engine.String()
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/fault"
-	"github.com/stormwatch/stormwatch/harness/internal/shown"
+	"github.com/stormwatch/stormwatch/harness/internal/format"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -63,7 +63,7 @@ func (d milliseconds) String() string { return time.Duration(d).String() }
 
 // MarshalJSON writes the number.
 func (d milliseconds) MarshalJSON() ([]byte, error) {
-	return fmt.Appendf(nil, "%g", shown.Ms(time.Duration(d))), nil
+	return fmt.Appendf(nil, "%g", format.Ms(time.Duration(d))), nil
 }
 
 // explanationOf explains a scenario from one run of each manager. Without runs, it has only what the scenario declares.
@@ -183,7 +183,7 @@ func (e explanation) describeClusters() string {
 	switch {
 	case slices.ContainsFunc(e.Clusters, func(c explainedSpec) bool { return c.Members != e.Clusters[0].Members }):
 		for i, c := range e.Clusters {
-			names[i] += " (" + shown.Plural(c.Members, "member", "members") + ")"
+			names[i] += " (" + format.Plural(c.Members, "member", "members") + ")"
 		}
 		return fmt.Sprintf("there are the clusters %s and %s", strings.Join(names[:last], ", "), names[last])
 	case last == 0:

@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/format"
 	"github.com/stormwatch/stormwatch/harness/internal/rank"
-	"github.com/stormwatch/stormwatch/harness/internal/shown"
 )
 
 // In a workflow of GitHub Actions a command also shows its results where people look first, without a flag:
@@ -53,7 +53,7 @@ func problemFinding(p *problem) finding {
 }
 
 func runTitle(r *harness.Result) string {
-	return fmt.Sprintf("%s on %s with %s", r.Scenario, r.Engine, shown.Manager(r.Manager))
+	return fmt.Sprintf("%s on %s with %s", r.Scenario, r.Engine, format.Manager(r.Manager))
 }
 
 // withRerunCommand appends the command that repeats a run, if there is one.
@@ -86,7 +86,7 @@ func annotate(out io.Writer, err error, text string) {
 	printed := map[string]int{}
 	one := func(kind, title, text string) {
 		if printed[kind]++; printed[kind] <= maxAnnotations {
-			fmt.Fprintf(out, "::%s title=%s::%s\n", kind, escapeProperty(shown.Text(title)), escapeMessage(shown.Text(text)))
+			fmt.Fprintf(out, "::%s title=%s::%s\n", kind, escapeProperty(format.Text(title)), escapeMessage(format.Text(text)))
 		}
 	}
 	if text != "" {
@@ -125,7 +125,7 @@ func appendJobSummary(cmd *cobra.Command, print func(markdown io.Writer)) {
 		err = errors.Join(to.err, file.Close())
 	}
 	if err != nil {
-		message := escapeMessage(shown.Text(err.Error()))
+		message := escapeMessage(format.Text(err.Error()))
 		fmt.Fprintf(unescaped(cmd.ErrOrStderr()), "::warning title=no job summary::GITHUB_STEP_SUMMARY: %s\n", message)
 	}
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/format"
 	"github.com/stormwatch/stormwatch/harness/internal/runner"
-	"github.com/stormwatch/stormwatch/harness/internal/shown"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/schedule"
 )
@@ -108,7 +108,7 @@ func (j *job) print(out io.Writer, results []*harness.Result) {
 	for _, r := range results {
 		if j.transcript != "" {
 			full := j.transcript == transcriptFull
-			fmt.Fprintf(out, "%s on %s with %s, seed %d, digest %s\n%s\n", r.Scenario, r.Engine, shown.Manager(r.Manager), r.Seed,
+			fmt.Fprintf(out, "%s on %s with %s, seed %d, digest %s\n%s\n", r.Scenario, r.Engine, format.Manager(r.Manager), r.Seed,
 				r.Record.Digest(),
 				r.Record.Transcript(record.TranscriptOptions{Updates: full, Exact: full}))
 		}

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/format"
 	"github.com/stormwatch/stormwatch/harness/internal/rank"
-	"github.com/stormwatch/stormwatch/harness/internal/shown"
 	"github.com/stormwatch/stormwatch/harness/internal/table"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -31,7 +31,7 @@ func printProblems(out io.Writer, problems []*problem, verbose bool) {
 	if len(problems) == 0 {
 		return
 	}
-	fmt.Fprintf(out, "\n%s has %s:\n", problems[0].Worst.Manager, shown.Plural(len(problems), "problem", "problems"))
+	fmt.Fprintf(out, "\n%s has %s:\n", problems[0].Worst.Manager, format.Plural(len(problems), "problem", "problems"))
 	for i, p := range problems {
 		d := rank.Describe(p.Verdict)
 		if verbose && p.Verdict.Diagnosis == "" { // the evidence follows

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/format"
 	"github.com/stormwatch/stormwatch/harness/internal/rank"
-	"github.com/stormwatch/stormwatch/harness/internal/shown"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -90,7 +90,7 @@ func (p *progress) end(name, outcome string, r *harness.Result, brief bool) {
 	if p.colour {
 		outcome = coloured(r.Outcome, outcome)
 	}
-	fmt.Fprintf(p.out, "%s %s %s in %.1fs%s\n", p.count(), shown.Text(name), outcome, r.Wall.Seconds(), shown.Text(cause))
+	fmt.Fprintf(p.out, "%s %s %s in %.1fs%s\n", p.count(), format.Text(name), outcome, r.Wall.Seconds(), format.Text(cause))
 }
 
 // count formats the number of finished runs and the total.
@@ -109,7 +109,7 @@ func (p *progress) show(done int, now string, line bool) {
 	if p.terminal {
 		p.rewrite()
 	} else if line {
-		fmt.Fprintf(p.out, "%s %s\n", p.count(), shown.Text(now))
+		fmt.Fprintf(p.out, "%s %s\n", p.count(), format.Text(now))
 	}
 }
 
@@ -125,7 +125,7 @@ func (p *progress) report(text string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.clear()
-	fmt.Fprintln(p.out, shown.Text(text))
+	fmt.Fprintln(p.out, format.Text(text))
 }
 
 // tick overwrites the line, or prints the status, at short intervals until p.stop is closed.
@@ -159,7 +159,7 @@ func (p *progress) line() string {
 			text += ", "
 		}
 	}
-	return shown.Text(text + strings.Join(p.active, ", "))
+	return format.Text(text + strings.Join(p.active, ", "))
 }
 
 // rewrite overwrites the line. The caller holds p.mu.

@@ -3,14 +3,14 @@ package cli
 import (
 	"io"
 
-	"github.com/stormwatch/stormwatch/harness/internal/shown"
+	"github.com/stormwatch/stormwatch/harness/internal/format"
 )
 
 // textWriter is what commands print to. Their output quotes programs, keys and files, which must not control a terminal or a CI system.
 type textWriter struct{ to io.Writer }
 
 func (w textWriter) Write(b []byte) (int, error) {
-	if _, err := io.WriteString(w.to, shown.Text(string(b))); err != nil {
+	if _, err := io.WriteString(w.to, format.Text(string(b))); err != nil {
 		return 0, err
 	}
 	return len(b), nil
@@ -20,7 +20,7 @@ func (w textWriter) Write(b []byte) (int, error) {
 type jsonWriter struct{ to io.Writer }
 
 func (w jsonWriter) Write(b []byte) (int, error) {
-	if _, err := w.to.Write(shown.JSON(b)); err != nil {
+	if _, err := w.to.Write(format.JSON(b)); err != nil {
 		return 0, err
 	}
 	return len(b), nil

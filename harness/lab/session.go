@@ -15,7 +15,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/fault"
-	"github.com/stormwatch/stormwatch/harness/internal/shown"
+	"github.com/stormwatch/stormwatch/harness/internal/format"
 )
 
 // session is a running lab. Its body runs as the scenario, and takes commands from the HTTP server's goroutines.
@@ -193,7 +193,7 @@ func (s *session) inject(w *harness.World, f fault.Fault) (InForce, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.injected = append(s.injected, d)
-	d.InForce = InForce{ID: len(s.injected), Fault: f.String(), Text: injection.String(), At: shown.Ms(w.Elapsed())}
+	d.InForce = InForce{ID: len(s.injected), Fault: f.String(), Text: injection.String(), At: format.Ms(w.Elapsed())}
 	return d.InForce, nil
 }
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/shown"
+	"github.com/stormwatch/stormwatch/harness/internal/format"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -84,13 +84,13 @@ type InForce struct {
 func (s *session) state() State {
 	r := s.world.SoFar()
 	st := State{
-		Format: StateFormat, Now: shown.Ms(r.End), Manager: s.candidate.Name, Workload: s.workload().Name, Faults: []InForce{},
+		Format: StateFormat, Now: format.Ms(r.End), Manager: s.candidate.Name, Workload: s.workload().Name, Faults: []InForce{},
 		Switches: []string{},
 	}
 	s.mu.Lock()
 	st.Waiting = s.waiting
 	if s.joinedAt >= 0 {
-		at := shown.Ms(s.joinedAt)
+		at := format.Ms(s.joinedAt)
 		st.Joined = &at
 	}
 	for path := range s.enabledPoints {
@@ -152,14 +152,14 @@ func (st *ClusterState) setStaleness(r *record.Record) {
 	}
 	points, limits := r.Staleness(t), r.Allowed(t)
 	if len(points) > 0 {
-		now := shown.Ms(points[len(points)-1].Staleness)
+		now := format.Ms(points[len(points)-1].Staleness)
 		st.Staleness = &now
 	}
 	if len(limits) > 0 {
 		last := limits[len(limits)-1]
 		st.Why = last.Why
 		if !last.Any {
-			most := shown.Ms(last.Max)
+			most := format.Ms(last.Max)
 			st.Allowed = &most
 		}
 	}
@@ -175,7 +175,7 @@ func memberState(r *record.Record, m *harness.Member) MemberState {
 	for _, w := range r.WatchesAt(cluster, r.End) {
 		if w.Member == name {
 			st.Watches = append(st.Watches,
-				WatchState{Key: w.Key, Opened: shown.Ms(w.Opened), Silent: shown.Ms(r.End - max(w.Last, w.Opened))})
+				WatchState{Key: w.Key, Opened: format.Ms(w.Opened), Silent: format.Ms(r.End - max(w.Last, w.Opened))})
 		}
 	}
 	for _, f := range r.FaultsAt(r.End) {

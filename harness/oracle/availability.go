@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/format"
 	"github.com/stormwatch/stormwatch/harness/internal/probes"
-	"github.com/stormwatch/stormwatch/harness/internal/shown"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -36,7 +36,7 @@ func (o Availability) judge(m *manager) record.Verdict {
 	if n := len(probes.Since(counted, probes.FirstFault(m.Record))); n < probes.Window {
 		return skipped(o, fmt.Sprintf("it takes %d probes while the program has to answer, and there were %d", probes.Window, n))
 	}
-	return passed(o, "%d of %s failed", len(probes.Failed(counted)), shown.Plural(len(counted), "counted probe", "counted probes"))
+	return passed(o, "%d of %s failed", len(probes.Failed(counted)), format.Plural(len(counted), "counted probe", "counted probes"))
 }
 
 // outageVerdict returns the verdict on an outage. Its trigger is the kind of the last fault before it.

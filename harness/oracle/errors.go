@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/shown"
+	"github.com/stormwatch/stormwatch/harness/internal/format"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -62,7 +62,7 @@ func (m *manager) firstError(cluster string, since, at time.Duration) (first fir
 		}
 		refused := slices.IndexFunc(rejectionPatterns, func(r rejectionPattern) bool { return r.re.MatchString(l.text) })
 		text, _, _ := strings.Cut(l.text, "\n")
-		found := firstError{text: fmt.Sprintf("error at %s: %s", record.Stamp(l.at), shown.Error(text))}
+		found := firstError{text: fmt.Sprintf("error at %s: %s", record.Stamp(l.at), format.Error(text))}
 		if words := etcdError.FindStringSubmatch(text); words != nil {
 			found.kind = cmp.Or(words[1], words[2])
 		}

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/shown"
+	"github.com/stormwatch/stormwatch/harness/internal/format"
 	"github.com/stormwatch/stormwatch/harness/internal/trouble"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -52,7 +52,7 @@ func (o IdleTimeout) judge(m *manager) record.Verdict {
 	case watches == 0:
 		return skipped(o, "the manager had no watch")
 	case reports == 0:
-		return passed(o, "none reported, none due, on %s", shown.Plural(watches, "watch", "watches"))
+		return passed(o, "none reported, none due, on %s", format.Plural(watches, "watch", "watches"))
 	}
 	return passed(o, "%d reported, each during a fault", reports)
 }
@@ -138,5 +138,5 @@ func noticedSilence(m *manager, w record.Watch, from, idle time.Duration) bool {
 }
 
 func describeWatch(w record.Watch) string {
-	return fmt.Sprintf("the watch of %s on %s/%s", shown.Value(w.Key), w.Cluster, w.Member)
+	return fmt.Sprintf("the watch of %s on %s/%s", format.Value(w.Key), w.Cluster, w.Member)
 }

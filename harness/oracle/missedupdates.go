@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/delivery"
+	"github.com/stormwatch/stormwatch/harness/internal/format"
 	"github.com/stormwatch/stormwatch/harness/internal/rule"
-	"github.com/stormwatch/stormwatch/harness/internal/shown"
 	"github.com/stormwatch/stormwatch/harness/internal/trouble"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -84,7 +84,7 @@ func (g gap) describe(m *manager) string {
 		revisions = fmt.Sprintf("revision %d", first.Revision)
 	}
 	text := fmt.Sprintf("missed updates; it never got %s of %s, committed from %s on",
-		revisions, shown.Value(first.Key), record.Stamp(first.At))
+		revisions, format.Value(first.Key), record.Stamp(first.At))
 	if g.start != (delivery.Start{}) {
 		text += fmt.Sprintf("\nits new watch of %s began at revision %d, at %s", g.start.Range, g.start.Revision, record.Stamp(g.start.At))
 		if g.start.FromNow {

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/format"
 	"github.com/stormwatch/stormwatch/harness/internal/rule"
-	"github.com/stormwatch/stormwatch/harness/internal/shown"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -54,11 +54,11 @@ func (o NothingLost) judge(m *manager) record.Verdict {
 	case views == 0:
 		return skipped(o, "no view was shown")
 	case !claimed:
-		v := passed(o, "%s as committed; atomicity not checked: the manager reports no revision", shown.Plural(views, "view", "views"))
+		v := passed(o, "%s as committed; atomicity not checked: the manager reports no revision", format.Plural(views, "view", "views"))
 		v.Rule = rule.NoRevision
 		return v
 	}
-	return passed(o, "%s as committed", shown.Plural(views, "view", "views"))
+	return passed(o, "%s as committed", format.Plural(views, "view", "views"))
 }
 
 // checkView applies a view to the history, and returns a violation for each contradiction with the ledger.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strconv"
 
-	"github.com/stormwatch/stormwatch/harness/internal/shown"
+	"github.com/stormwatch/stormwatch/harness/internal/format"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -39,7 +39,7 @@ func (o NoWayBack) judge(m *manager) record.Verdict {
 	case len(wrong) > 0:
 		return worstVerdict(o, m, wrong)
 	}
-	return passed(o, "%s in order", shown.Plural(views, "view", "views"))
+	return passed(o, "%s in order", format.Plural(views, "view", "views"))
 }
 
 // rollback describes the rollback of a subject's value, or of the revision if s is nil, and what the ledger held at that instant.
@@ -58,7 +58,7 @@ func (h *history) rollback(v record.View, s *record.Subject, from, to string) vi
 
 // checkRollback applies a change of a view to the history, and returns a violation if the subject went back in time.
 func (h *history) checkRollback(v record.View, ch record.Change) []violation {
-	before, now := cmp.Or(h.visible[ch.Subject], "none"), shown.Value(ch.Value)
+	before, now := cmp.Or(h.visible[ch.Subject], "none"), format.Value(ch.Value)
 	if h.apply(v.At, ch) != matchOlder || ch.Value == "" {
 		return nil
 	}
@@ -67,5 +67,5 @@ func (h *history) checkRollback(v record.View, ch record.Change) []violation {
 	} else {
 		now += ", an older value,"
 	}
-	return []violation{h.rollback(v, &ch.Subject, shown.Value(before), now)}
+	return []violation{h.rollback(v, &ch.Subject, format.Value(before), now)}
 }

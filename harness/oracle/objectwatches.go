@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/format"
 	"github.com/stormwatch/stormwatch/harness/internal/rule"
-	"github.com/stormwatch/stormwatch/harness/internal/shown"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -59,7 +59,7 @@ func (o Gentleness) watchRate(m *manager) record.Verdict {
 		}
 	}
 	first := most[0]
-	text := fmt.Sprintf("replica %d opened %s of %s within %v, %d allowed", m.Manager, shown.Plural(len(most), "watch", "watches"),
+	text := fmt.Sprintf("replica %d opened %s of %s within %v, %d allowed", m.Manager, format.Plural(len(most), "watch", "watches"),
 		first.Key, watchWindow, maxWatches)
 	v := passed(o, "%s", text)
 	if len(most) > maxWatches {

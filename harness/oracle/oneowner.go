@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/format"
 	"github.com/stormwatch/stormwatch/harness/internal/rule"
-	"github.com/stormwatch/stormwatch/harness/internal/shown"
 	"github.com/stormwatch/stormwatch/harness/internal/trouble"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -57,7 +57,7 @@ func (o OneOwner) findings(m *manager) []record.Verdict {
 		if why := noWorkReason(m.all, all); why != "" {
 			return []record.Verdict{{Oracle: o.Name(), Outcome: record.NotJudged, Evidence: why}}
 		}
-		return []record.Verdict{passed(o, "%s, each with its key; %s%s", shown.Plural(len(all), "claim", "claims"), closestEnd(all),
+		return []record.Verdict{passed(o, "%s, each with its key; %s%s", format.Plural(len(all), "claim", "claims"), closestEnd(all),
 			excusedGap(all))}
 	}
 	slices.SortStableFunc(wrong, func(a, b violation) int { return cmp.Compare(b.excess, a.excess) })
@@ -175,9 +175,9 @@ func (o *ownership) String() string {
 
 func (o *ownership) describeKey() string {
 	if o.Lease == 0 {
-		return "key " + shown.Value(o.Key)
+		return "key " + format.Value(o.Key)
 	}
-	return fmt.Sprintf("key %s, lease %x", shown.Value(o.Key), o.Lease)
+	return fmt.Sprintf("key %s, lease %x", format.Value(o.Key), o.Lease)
 }
 
 // checkKey returns a violation for each part of a claim during which its key did not exist.

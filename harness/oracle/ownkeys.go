@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/format"
 	"github.com/stormwatch/stormwatch/harness/internal/rule"
-	"github.com/stormwatch/stormwatch/harness/internal/shown"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -38,14 +38,14 @@ func (o OwnKeys) judge(m *manager) record.Verdict {
 				closing = fmt.Sprintf(", after Close was called at %s", record.Stamp(m.ManagerClose))
 			}
 			return failed(o, "foreign key gone", k.Cluster, k.At, "%s: key %s, which is not the manager's, was gone at %s%s\n%s",
-				k.Cluster, shown.Value(k.Foreign[0]), record.Stamp(k.At), closing, m.Situation(k.Cluster, k.At))
+				k.Cluster, format.Value(k.Foreign[0]), record.Stamp(k.At), closing, m.Situation(k.Cluster, k.At))
 		}
 	}
 	for _, t := range m.tenures {
 		for _, s := range t.missingKeys() {
 			if !s.initial && m.Timing.Slack == 0 && t.isCalm(span{From: s.from - m.observeLag(), To: s.from}) {
 				return failed(o, "own key gone", t.cluster, s.from, "%s: own key %s disappeared at %s, when nothing was wrong%s\n%s",
-					t.cluster, shown.Value(s.key), record.Stamp(s.from), m.describeOtherClose(s.from), m.Situation(t.cluster, s.from))
+					t.cluster, format.Value(s.key), record.Stamp(s.from), m.describeOtherClose(s.from), m.Situation(t.cluster, s.from))
 			}
 		}
 	}
@@ -156,5 +156,5 @@ func (t *tenure) missingKeys() (absences []absence) {
 type missingKey string
 
 func (k missingKey) String() string {
-	return fmt.Sprintf("own key %s was missing", shown.Value(string(k)))
+	return fmt.Sprintf("own key %s was missing", format.Value(string(k)))
 }

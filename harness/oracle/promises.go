@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/shown"
+	"github.com/stormwatch/stormwatch/harness/internal/format"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -25,13 +25,13 @@ func (o Promises) judge(m *manager) record.Verdict {
 		b := unexplained[0]
 		evidence := fmt.Sprintf("etcd or a link, not the manager, broke a promise of the watch of %s on "+
 			"%s/%s, created at %s: at %s %s; %s",
-			shown.Value(b.Key), b.Cluster, b.Member, record.Stamp(b.Opened), record.Stamp(b.At), b.Problem, m.Situation(b.Cluster, b.At))
+			format.Value(b.Key), b.Cluster, b.Member, record.Stamp(b.Opened), record.Stamp(b.At), b.Problem, m.Situation(b.Cluster, b.At))
 		if n := len(unexplained); n > 1 {
 			evidence += fmt.Sprintf("; this is the first of %d violations", n)
 		}
 		return record.Verdict{Oracle: o.Name(), Outcome: record.NotJudged, Evidence: evidence}
 	case len(m.Broken) > 0:
-		return passed(o, "%s broken by %s, on purpose", shown.Plural(len(m.Broken), "promise", "promises"),
+		return passed(o, "%s broken by %s, on purpose", format.Plural(len(m.Broken), "promise", "promises"),
 			m.withholdingFault(m.Broken[0].Cluster, m.Broken[0].At))
 	case !slices.ContainsFunc(m.Traffic, func(t record.Traffic) bool { return t.Watches > 0 }):
 		return skipped(o, "no watch was seen on the wire")

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/format"
 	"github.com/stormwatch/stormwatch/harness/internal/rule"
-	"github.com/stormwatch/stormwatch/harness/internal/shown"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -42,7 +42,7 @@ func (f *limitCheck) staleVerdict(o Oracle, m *manager) record.Verdict {
 	}
 	switch {
 	case m.Viewless:
-		missing = fmt.Sprintf("revision %d of %s, committed at %s", u.Revision, shown.Value(u.Key), record.Stamp(u.At))
+		missing = fmt.Sprintf("revision %d of %s, committed at %s", u.Revision, format.Value(u.Key), record.Stamp(u.At))
 		if delivered {
 			parts = append(parts, "the update reached one of its processes, but not another")
 		}

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/shown"
+	"github.com/stormwatch/stormwatch/harness/internal/format"
 	"github.com/stormwatch/stormwatch/harness/internal/trouble"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -132,7 +132,7 @@ func checkVacancy(managers []*manager, all []*ownership) []violation {
 
 // vacancies returns the periods of a tenure in which the thing under a key prefix was wanted but had no owner.
 func (t *tenure) vacancies(all []*ownership, prefix string) (vacant []absence) {
-	name, owned, wanted := "the lock or leadership under "+shown.Value(prefix), []span{}, []span{}
+	name, owned, wanted := "the lock or leadership under "+format.Value(prefix), []span{}, []span{}
 	for _, o := range all {
 		if o.Cluster != t.cluster || !strings.HasPrefix(o.Key, prefix) {
 			continue

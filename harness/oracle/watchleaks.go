@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/format"
 	"github.com/stormwatch/stormwatch/harness/internal/rule"
-	"github.com/stormwatch/stormwatch/harness/internal/shown"
 	"github.com/stormwatch/stormwatch/harness/internal/trouble"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -55,7 +55,7 @@ func (t *tenure) checkWatchGrowth(key string) []violation {
 		if a < b && b < c {
 			return []violation{{rule: rule.GrowingWatches, cluster: t.cluster, at: calm.To, text: fmt.Sprintf(
 				"more and more watches of %s were open while nothing was wrong: up to %d from %s on, %d from %s on, and %d from %s to %s",
-				shown.Value(key), a, record.Stamp(calm.From), b, record.Stamp(second), c, record.Stamp(last), record.Stamp(calm.To))}}
+				format.Value(key), a, record.Stamp(calm.From), b, record.Stamp(second), c, record.Stamp(last), record.Stamp(calm.To))}}
 		}
 	}
 	return nil
@@ -138,13 +138,13 @@ func (t *tenure) checkExtraWatches(key string, most int, s span) []violation {
 			}
 		}
 		const listed = 5
-		open := shown.Plural(len(where), "watch", "watches")
+		open := format.Plural(len(where), "watch", "watches")
 		if len(where) > listed {
 			where = append(where[:listed], "…")
 		}
 		return []violation{{rule: rule.ExtraWatches, cluster: t.cluster, at: at, excess: left.To - left.From, text: fmt.Sprintf(
 			"%s of %s were open at once from %s to %s, although %d would do: %s", open,
-			shown.Value(key), record.Stamp(left.From), record.Stamp(left.To), most, strings.Join(where, ", "))}}
+			format.Value(key), record.Stamp(left.From), record.Stamp(left.To), most, strings.Join(where, ", "))}}
 	}
 	return nil
 }

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/shown"
+	"github.com/stormwatch/stormwatch/harness/internal/format"
 	"github.com/stormwatch/stormwatch/harness/internal/trouble"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -27,7 +27,7 @@ func (m *manager) needlessMoves() (wrong []violation) {
 				}
 				*to = append(*to, violation{rule: "needless move", cluster: t.cluster, at: w.Opened, text: fmt.Sprintf(
 					"the watch of %s moved to %s/%s at %s needlessly: the member that it left was at worst a little slow",
-					shown.Value(w.Key), w.Cluster, w.Member, record.Stamp(w.Opened))})
+					format.Value(w.Key), w.Cluster, w.Member, record.Stamp(w.Opened))})
 			}
 		}
 		for _, calm := range trouble.Union(slices.Concat(slow, reasons)).Without(t.span) {

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/shown"
+	"github.com/stormwatch/stormwatch/harness/internal/format"
 )
 
 // line is one event of a transcript.
@@ -206,9 +206,9 @@ func (r *Record) staleLeaders(leader Leader) []Belief {
 
 func (r *Record) watchLines(l *lines) {
 	for _, w := range r.Watches {
-		l.add(w.Opened, rankWatchOpened, w.Cluster, w.Member, "watch opened on "+shown.Value(w.Key))
+		l.add(w.Opened, rankWatchOpened, w.Cluster, w.Member, "watch opened on "+format.Value(w.Key))
 		if w.Closed >= 0 {
-			l.add(w.Closed, rankWatchClosed, w.Cluster, w.Member, "watch closed on "+shown.Value(w.Key))
+			l.add(w.Closed, rankWatchClosed, w.Cluster, w.Member, "watch closed on "+format.Value(w.Key))
 		}
 	}
 }
@@ -274,7 +274,7 @@ func (r *Record) ownerLines(l *lines) {
 func (r *Record) holdingLines(l *lines) {
 	for _, h := range r.Holdings {
 		if h.To >= 0 {
-			l.add(h.To, rankKeys, h.Cluster, h.Member, "owner's key "+shown.Value(h.Key)+" is gone"+leaseSuffix(h.Lease))
+			l.add(h.To, rankKeys, h.Cluster, h.Member, "owner's key "+format.Value(h.Key)+" is gone"+leaseSuffix(h.Lease))
 		}
 	}
 }
@@ -291,7 +291,7 @@ func (r *Record) errorLines(l *lines) {
 	for _, e := range r.Errors {
 		parts := strings.Split(e.Text, "\n")
 		for i, line := range parts {
-			parts[i] = shown.Error(line) // a manager may name keys and values in it
+			parts[i] = format.Error(line) // a manager may name keys and values in it
 		}
 		text := "error: " + strings.Join(parts, "\n")
 		if e.Idle > 0 {
@@ -307,7 +307,7 @@ func (r *Record) errorLines(l *lines) {
 func formatKeys(list []string) string {
 	list = slices.Sorted(slices.Values(list))
 	for i, key := range list {
-		list[i] = shown.Value(key)
+		list[i] = format.Value(key)
 	}
 	return strings.Join(list, ", ")
 }

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/shown"
+	"github.com/stormwatch/stormwatch/harness/internal/format"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -75,7 +75,7 @@ func probes(r *record.Record) (out []Probes) {
 		events = append(events, series{p.From, p.To, 1, p.Error})
 	}
 	for _, s := range condense(events, true) {
-		out = append(out, Probes{shown.Ms(s.from), shown.Ms(s.to), s.count, s.text})
+		out = append(out, Probes{format.Ms(s.from), format.Ms(s.to), s.count, s.text})
 	}
 	return out
 }
@@ -86,7 +86,7 @@ func work(r *record.Record) (out []Work) {
 		events = append(events, series{w.From, w.To, 1, w.Line})
 	}
 	for _, s := range condense(events, false) {
-		out = append(out, Work{shown.Ms(s.from), shown.Ms(s.to), s.text})
+		out = append(out, Work{format.Ms(s.from), format.Ms(s.to), s.text})
 	}
 	return out
 }

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/shown"
+	"github.com/stormwatch/stormwatch/harness/internal/format"
 	"github.com/stormwatch/stormwatch/harness/oracle"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -26,22 +26,22 @@ func newManaged(r *record.Record) Managed {
 				changes[i] = subject(c.Subject) + " gone"
 			}
 		}
-		out.Views = append(out.Views, View{shown.Ms(v.At), v.Cluster, v.Revision, changes})
+		out.Views = append(out.Views, View{format.Ms(v.At), v.Cluster, v.Revision, changes})
 	}
 	for _, c := range r.Commits {
 		if at, ok := r.ToldAt(c); ok {
-			out.Told = append(out.Told, Told{shown.Ms(at), c.Cluster, c.Key, c.Revision})
+			out.Told = append(out.Told, Told{format.Ms(at), c.Cluster, c.Key, c.Revision})
 		}
 	}
 	slices.SortStableFunc(out.Told, func(a, b Told) int { return cmp.Compare(a.At, b.At) })
 	for _, h := range r.Healths {
-		out.Healths = append(out.Healths, Health{shown.Ms(h.At), h.Cluster, string(h.Said)})
+		out.Healths = append(out.Healths, Health{format.Ms(h.At), h.Cluster, string(h.Said)})
 	}
 	for _, e := range r.Errors {
-		out.Errors = append(out.Errors, Error{shown.Ms(e.At), e.Cluster, e.Text, shown.Ms(e.Idle)})
+		out.Errors = append(out.Errors, Error{format.Ms(e.At), e.Cluster, e.Text, format.Ms(e.Idle)})
 	}
 	for _, k := range r.Keys {
-		out.Keys = append(out.Keys, Keys{shown.Ms(k.At), k.Cluster, k.Own, k.Missing, k.Foreign})
+		out.Keys = append(out.Keys, Keys{format.Ms(k.At), k.Cluster, k.Own, k.Missing, k.Foreign})
 	}
 	for _, t := range r.Tenures {
 		if r.Until(t) >= t.From {
@@ -61,12 +61,12 @@ func (r *Record) addViolation(v record.Verdict) {
 	if i := slices.IndexFunc(r.Others, func(o Other) bool { return o.Number == v.Manager }); i >= 0 {
 		managed = &r.Others[i].Managed
 	}
-	managed.Violations = append(managed.Violations, Violation{shown.Ms(v.At), v.Cluster, v.Oracle})
+	managed.Violations = append(managed.Violations, Violation{format.Ms(v.At), v.Cluster, v.Oracle})
 	slices.SortStableFunc(managed.Violations, func(a, b Violation) int { return cmp.Compare(a.At, b.At) })
 	for _, w := range v.Wrong {
 		switch {
 		case v.Oracle == oracle.Availability{}.Name():
-			managed.Outages = append(managed.Outages, Outage{shown.Ms(w.From), shown.Ms(w.To)})
+			managed.Outages = append(managed.Outages, Outage{format.Ms(w.From), format.Ms(w.To)})
 			continue
 		case v.Oracle == oracle.OwnKeys{}.Name(): // the lane of its keys shows that
 			continue
@@ -79,7 +79,7 @@ func (r *Record) addViolation(v record.Verdict) {
 		case len(w.Managers) > 0:
 			w.What = "claimed " + w.What
 		}
-		r.Wrong = append(r.Wrong, Wrong{w.Cluster, w.Managers, w.Thing, w.What, shown.Ms(w.From), shown.Ms(w.To)})
+		r.Wrong = append(r.Wrong, Wrong{w.Cluster, w.Managers, w.Thing, w.What, format.Ms(w.From), format.Ms(w.To)})
 	}
 	slices.SortStableFunc(r.Wrong, func(a, b Wrong) int { return cmp.Compare(a.From, b.From) })
 }
@@ -91,7 +91,7 @@ func claims(r *record.Record) (out []Claim) {
 		if to >= r.End {
 			to = -1
 		}
-		out = append(out, Claim{o.Cluster, subject(o.Thing), o.Key, lease(o.Lease), shown.Ms(o.From), shown.Ms(to)})
+		out = append(out, Claim{o.Cluster, subject(o.Thing), o.Key, lease(o.Lease), format.Ms(o.From), format.Ms(to)})
 	}
 	return out
 }
@@ -99,7 +99,7 @@ func claims(r *record.Record) (out []Claim) {
 // holdings returns the keys of owners and waiters, in the order in which they appeared.
 func holdings(r *record.Record) (out []Holding) {
 	for _, h := range r.Holdings {
-		out = append(out, Holding{h.Cluster, lockName(r, h.Key), h.Key, lease(h.Lease), shown.Ms(h.From), shown.Ms(h.To), h.Member})
+		out = append(out, Holding{h.Cluster, lockName(r, h.Key), h.Key, lease(h.Lease), format.Ms(h.From), format.Ms(h.To), h.Member})
 	}
 	return out
 }
@@ -129,7 +129,7 @@ func watches(r *record.Record) []Watch {
 	out := []Watch{}
 	sorted := slices.SortedStableFunc(slices.Values(r.Watches), func(a, b record.Watch) int { return cmp.Compare(a.Opened, b.Opened) })
 	for i, w := range sorted {
-		out = append(out, Watch{w.Cluster, w.Member, w.Key, shown.Ms(w.Opened), shown.Ms(w.Closed), reopenReason(r, sorted[:i], w)})
+		out = append(out, Watch{w.Cluster, w.Member, w.Key, format.Ms(w.Opened), format.Ms(w.Closed), reopenReason(r, sorted[:i], w)})
 	}
 	return out
 }
@@ -155,14 +155,14 @@ func reopenReason(r *record.Record, earlier []record.Watch, w record.Watch) (rea
 }
 
 func staleness(r *record.Record, t record.Tenure) Staleness {
-	out := Staleness{Cluster: t.Cluster, From: shown.Ms(t.From), To: shown.Ms(r.Until(t)), Points: [][2]float64{}, Limits: []Limit{}}
+	out := Staleness{Cluster: t.Cluster, From: format.Ms(t.From), To: format.Ms(r.Until(t)), Points: [][2]float64{}, Limits: []Limit{}}
 	for _, p := range r.Staleness(t) {
-		out.Points = append(out.Points, [2]float64{shown.Ms(p.At), shown.Ms(p.Staleness)})
+		out.Points = append(out.Points, [2]float64{format.Ms(p.At), format.Ms(p.Staleness)})
 	}
 	for _, l := range r.Allowed(t) {
-		limit := Limit{From: shown.Ms(l.From), To: shown.Ms(l.To), Any: l.Any, Why: l.Why}
+		limit := Limit{From: format.Ms(l.From), To: format.Ms(l.To), Any: l.Any, Why: l.Why}
 		if !l.Any {
-			limit.Max = shown.Ms(l.Max)
+			limit.Max = format.Ms(l.Max)
 		}
 		if n := len(out.Limits); n > 0 && out.Limits[n-1].Any == limit.Any && out.Limits[n-1].Max == limit.Max &&
 			out.Limits[n-1].Why == limit.Why {

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/shown"
+	"github.com/stormwatch/stormwatch/harness/internal/format"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -13,7 +13,7 @@ import (
 func NewRun(r *harness.Result, schedule string) Run {
 	run := Run{
 		Format: Format, Scenario: r.Scenario, Engine: r.Engine, Manager: r.Manager, Workload: r.Workload, Seed: r.Seed, Outcome: r.Outcome,
-		Cause: r.Cause, MaxStaleness: shown.Ms(r.MaxStaleness), Wall: shown.Ms(r.Wall), Virtual: shown.Ms(r.Virtual), Verdicts: r.Verdicts,
+		Cause: r.Cause, MaxStaleness: format.Ms(r.MaxStaleness), Wall: format.Ms(r.Wall), Virtual: format.Ms(r.Virtual), Verdicts: r.Verdicts,
 		Schedule: schedule,
 		Again:    r.Again,
 	}
@@ -21,9 +21,9 @@ func NewRun(r *harness.Result, schedule string) Run {
 		run.Verdicts = []record.Verdict{}
 	}
 	if r.Bound > 0 {
-		run.Recovery, run.Bound = -1, shown.Ms(r.Bound)
+		run.Recovery, run.Bound = -1, format.Ms(r.Bound)
 		if r.Recovery >= 0 {
-			run.Recovery = shown.Ms(r.Recovery)
+			run.Recovery = format.Ms(r.Recovery)
 		}
 	}
 	if r.Record != nil && len(r.Record.Clusters) > 0 {
@@ -40,7 +40,7 @@ func subject(s record.Subject) string { return strings.TrimPrefix(s.Kind+" "+s.N
 
 func newRecord(r *record.Record) *Record {
 	out := &Record{
-		End: shown.Ms(r.End), Clusters: []Cluster{}, Leaders: []Leader{}, Beliefs: []Belief{}, Faults: faults(r), Commits: []Commit{},
+		End: format.Ms(r.End), Clusters: []Cluster{}, Leaders: []Leader{}, Beliefs: []Belief{}, Faults: faults(r), Commits: []Commit{},
 		Managed: newManaged(r), Wrong: []Wrong{}, Holdings: holdings(r), Transcript: []Entry{}, Replicas: r.Replica, Viewless: r.Viewless,
 	}
 	for _, other := range r.Others {
@@ -50,16 +50,16 @@ func newRecord(r *record.Record) *Record {
 		out.Clusters = append(out.Clusters, Cluster{c.Name, c.Members})
 	}
 	for _, l := range r.Leaders {
-		out.Leaders = append(out.Leaders, Leader{shown.Ms(l.At), l.Cluster, l.Member, l.Term})
+		out.Leaders = append(out.Leaders, Leader{format.Ms(l.At), l.Cluster, l.Member, l.Term})
 	}
 	for _, b := range r.Beliefs {
-		out.Beliefs = append(out.Beliefs, Belief{shown.Ms(b.At), b.Cluster, b.Member, b.Leads, b.Down, b.Term})
+		out.Beliefs = append(out.Beliefs, Belief{format.Ms(b.At), b.Cluster, b.Member, b.Leads, b.Down, b.Term})
 	}
 	for _, c := range r.Commits {
-		out.Commits = append(out.Commits, Commit{shown.Ms(c.At), c.Cluster, subject(c.Subject), c.Value, c.Revision})
+		out.Commits = append(out.Commits, Commit{format.Ms(c.At), c.Cluster, subject(c.Subject), c.Value, c.Revision})
 	}
 	for _, e := range r.Events(record.TranscriptOptions{}) {
-		out.Transcript = append(out.Transcript, Entry{shown.Ms(e.At), e.Cluster, e.Member, e.Text})
+		out.Transcript = append(out.Transcript, Entry{format.Ms(e.At), e.Cluster, e.Member, e.Text})
 	}
 	return out
 }
@@ -76,8 +76,8 @@ func faults(r *record.Record) []Fault {
 			allowed.Name, allowed.Recovery = "T", r.Bounds().Regain(1)
 		}
 		out = append(out, Fault{
-			f.Text, f.Scope.Cluster, members, shown.Ms(f.From), shown.Ms(f.To), f.Scope.Manager, allowed.Name, shown.Ms(allowed.Recovery),
-			shown.Ms(allowed.Lasting),
+			f.Text, f.Scope.Cluster, members, format.Ms(f.From), format.Ms(f.To), f.Scope.Manager, allowed.Name, format.Ms(allowed.Recovery),
+			format.Ms(allowed.Lasting),
 			f.Name, on, f.Word,
 		})
 	}

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/shown"
+	"github.com/stormwatch/stormwatch/harness/internal/format"
 	"github.com/stormwatch/stormwatch/harness/oracle"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/schedule"
@@ -84,7 +84,7 @@ type Explained struct {
 func lineOf(seed uint64, s schedule.Schedule, r *harness.Result) Line {
 	l := Line{
 		Version: Version, Seed: seed, Schedule: s.String(), Manager: r.Manager, Workload: r.Workload, Engine: r.Engine,
-		Outcome: r.Outcome, Cause: r.Cause, Virtual: shown.Ms(r.Virtual), Wall: shown.Ms(r.Wall), Again: r.Again,
+		Outcome: r.Outcome, Cause: r.Cause, Virtual: format.Ms(r.Virtual), Wall: format.Ms(r.Wall), Again: r.Again,
 	}
 	for _, v := range r.Failed() {
 		l.Failed = append(l.Failed, Failure{v.Oracle, v.Evidence, v.Diagnosis, v.Symptom})
@@ -101,11 +101,11 @@ func lineOf(seed uint64, s schedule.Schedule, r *harness.Result) Line {
 		l.Margins = append(l.Margins, oracle.Margin{Bound: m.Bound, Used: math.Round(m.Used*1e4) / 1e4})
 	}
 	for _, one := range r.Record.Recoveries() {
-		took := shown.Ms(one.Took)
+		took := format.Ms(one.Took)
 		if one.Took < 0 {
 			took = -1
 		}
-		l.Recoveries = append(l.Recoveries, Recovery{one.Fault, one.Healed, took, shown.Ms(one.Allowed)})
+		l.Recoveries = append(l.Recoveries, Recovery{one.Fault, one.Healed, took, format.Ms(one.Allowed)})
 	}
 	return l
 }

@@ -5,7 +5,7 @@ import (
 	"io"
 	"strings"
 
-	"github.com/stormwatch/stormwatch/harness/internal/shown"
+	"github.com/stormwatch/stormwatch/harness/internal/format"
 	"github.com/stormwatch/stormwatch/harness/internal/table"
 )
 
@@ -33,7 +33,7 @@ func (s *Summary) Markdown(out io.Writer) {
 		})
 	writeList(out, "Gone", s.Gone, table.EscapeInline)
 	writeList(out, "Not judged", s.Unjudged, func(u Unjudged) string {
-		return fmt.Sprintf("%s, first with seed %d: %s", shown.Plural(u.Count, "run", "runs"), u.Seed, table.EscapeInline(u.Cause))
+		return fmt.Sprintf("%s, first with seed %d: %s", format.Plural(u.Count, "run", "runs"), u.Seed, table.EscapeInline(u.Cause))
 	})
 	for _, t := range []table.Table{s.recoveryTable(), s.boundTable()} {
 		if len(t.Rows) > 0 {

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/format"
 	"github.com/stormwatch/stormwatch/harness/internal/rank"
-	"github.com/stormwatch/stormwatch/harness/internal/shown"
 	"github.com/stormwatch/stormwatch/harness/internal/table"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -34,14 +34,14 @@ func (s *Summary) Print(out io.Writer) {
 		fmt.Fprintln(out)
 	}
 	for _, u := range s.Unexplained {
-		fmt.Fprintf(out, "%s of %s, not analysed\n", shown.Plural(u.Count, "further failure", "further failures"), u.Oracle)
+		fmt.Fprintf(out, "%s of %s, not analysed\n", format.Plural(u.Count, "further failure", "further failures"), u.Oracle)
 		s.printDiagnoses(out, Group{Key: u.Oracle})
 	}
 	for _, key := range s.Gone {
 		fmt.Fprintf(out, "gone: %s\n", key)
 	}
 	for _, u := range s.Unjudged {
-		fmt.Fprintf(out, "\nnot judged: %s, first with seed %d: %s\n  again: %s\n", shown.Plural(u.Count, "run", "runs"), u.Seed, u.Cause,
+		fmt.Fprintf(out, "\nnot judged: %s, first with seed %d: %s\n  again: %s\n", format.Plural(u.Count, "run", "runs"), u.Seed, u.Cause,
 			u.Again)
 	}
 	for _, t := range []table.Table{s.recoveryTable(), s.boundTable()} {
@@ -75,7 +75,7 @@ func (g Group) description() rank.Description {
 }
 
 func (g Group) runs() string {
-	return fmt.Sprintf("%s, first with seed %d", shown.Plural(g.Count, "run", "runs"), g.Seed)
+	return fmt.Sprintf("%s, first with seed %d", format.Plural(g.Count, "run", "runs"), g.Seed)
 }
 
 func statusPrefix(s Status) string {
@@ -97,9 +97,9 @@ func (s *Summary) counts() string {
 	if s.Engine == "embedded" || strings.HasPrefix(s.Engine, "process") {
 		unit = "hours"
 	}
-	text := fmt.Sprintf("%s in %.1f %s", shown.Plural(s.Schedules, "schedule", "schedules"), hours, unit)
+	text := fmt.Sprintf("%s in %.1f %s", format.Plural(s.Schedules, "schedule", "schedules"), hours, unit)
 	if s.Situations > 0 {
-		text += ", " + shown.Plural(s.Situations, "situation", "situations")
+		text += ", " + format.Plural(s.Situations, "situation", "situations")
 	}
 	text += fmt.Sprintf(": %d passed, %d failed, %d not judged", s.Outcomes.Passed, s.Outcomes.Failed, s.Outcomes.NotJudged)
 	if s.Outcomes.NotAsked > 0 {

@@ -20,7 +20,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/shown"
+	"github.com/stormwatch/stormwatch/harness/internal/format"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/schedule"
 )
@@ -198,7 +198,7 @@ func (r *runner) runSeed(ctx context.Context, seed uint64) error {
 func (r *runner) write(l Line) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	l.Elapsed = shown.Ms(r.elapsed())
+	l.Elapsed = format.Ms(r.elapsed())
 	return r.results.append(l)
 }
 

@@ -17,7 +17,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/stormwatch/stormwatch/harness/internal/delivery"
-	"github.com/stormwatch/stormwatch/harness/internal/shown"
+	"github.com/stormwatch/stormwatch/harness/internal/format"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -95,7 +95,7 @@ func (w *Wire) jsonCall(urlPath string) (delivery.Call, bool) {
 	case version == "v2":
 		w.log(func(l *delivery.Log) { l.Unread(delivery.V2) })
 	case strings.HasPrefix(version, "v3"):
-		w.log(func(l *delivery.Log) { l.Unread(shown.Value(urlPath)) })
+		w.log(func(l *delivery.Log) { l.Unread(format.Value(urlPath)) })
 	}
 	return delivery.Call{}, false
 }

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/shown"
+	"github.com/stormwatch/stormwatch/harness/internal/format"
 )
 
 // Log records what one cluster has delivered to one manager. A manager's processes are numbered from 1 in the order in which they appear;
@@ -57,9 +57,9 @@ func (r Range) Has(key string) bool {
 
 func (r Range) String() string {
 	if r.End == "" {
-		return shown.Value(r.Key)
+		return format.Value(r.Key)
 	}
-	return shown.Value(strings.TrimRight(r.Key, "\x00") + "*")
+	return format.Value(strings.TrimRight(r.Key, "\x00") + "*")
 }
 
 // Contains reports whether a key is in one of the ranges.

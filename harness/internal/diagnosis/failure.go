@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/delivery"
+	"github.com/stormwatch/stormwatch/harness/internal/format"
 	"github.com/stormwatch/stormwatch/harness/internal/rule"
-	"github.com/stormwatch/stormwatch/harness/internal/shown"
 	"github.com/stormwatch/stormwatch/harness/oracle"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -183,7 +183,7 @@ func (f *failure) firstError() string {
 	if first == "" {
 		return ""
 	}
-	return "It printed: " + shown.Value(first)
+	return "It printed: " + format.Value(first)
 }
 
 // seconds prints a duration with at most one decimal.

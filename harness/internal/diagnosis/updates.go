@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/delivery"
+	"github.com/stormwatch/stormwatch/harness/internal/format"
 	"github.com/stormwatch/stormwatch/harness/internal/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/run"
-	"github.com/stormwatch/stormwatch/harness/internal/shown"
 	"github.com/stormwatch/stormwatch/harness/oracle"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -134,9 +134,9 @@ func (f *failure) describeDelivery(source delivery.Source) (what string, at time
 		return "", 0
 	}
 	if c.Value == "" {
-		return "the deletion of " + shown.Value(c.Key), f.log.Updates[i].At
+		return "the deletion of " + format.Value(c.Key), f.log.Updates[i].At
 	}
-	return fmt.Sprintf("revision %d of %s", c.Revision, shown.Value(c.Key)), f.log.Updates[i].At
+	return fmt.Sprintf("revision %d of %s", c.Revision, format.Value(c.Key)), f.log.Updates[i].At
 }
 
 func mergedSnapshot(f *failure) string {

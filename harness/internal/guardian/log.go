@@ -10,7 +10,7 @@ import (
 	"sync"
 
 	"github.com/stormwatch/stormwatch/harness/internal/command"
-	"github.com/stormwatch/stormwatch/harness/internal/shown"
+	"github.com/stormwatch/stormwatch/harness/internal/format"
 )
 
 // MaxLineLen is the maximum length of a program's output line, in bytes. The rest of a longer one is dropped.
@@ -72,7 +72,7 @@ func (l *lineWriter) describePartial(secrets command.Secrets) string {
 		return ""
 	}
 	head := secrets.Excerpt(string(l.partial), 0, min(len(l.partial), 100))
-	return fmt.Sprintf("%s … (%d bytes, no newline)", shown.Text(shown.Value(head)), l.size)
+	return fmt.Sprintf("%s … (%d bytes, no newline)", format.Text(format.Value(head)), l.size)
 }
 
 // Log keeps the first and last lines of a program's log, which explain why it exited. The zero value is empty.

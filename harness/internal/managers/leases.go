@@ -13,9 +13,9 @@ import (
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/engine"
 	"github.com/stormwatch/stormwatch/harness/internal/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/format"
 	"github.com/stormwatch/stormwatch/harness/internal/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/run"
-	"github.com/stormwatch/stormwatch/harness/internal/shown"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -48,11 +48,11 @@ func (m *Manager) LearnTTL() error {
 				case ttl > absurdLease && all.everRenewed(c, l.ID):
 					absurd = fmt.Sprintf("%s: the client renews the lease of %s, but its TTL is %d seconds, so the key would outlive "+
 						"a crashed client by more than a year; etcd takes a TTL in seconds, not nanoseconds",
-						c, shown.Value(string(l.Keys[0])), l.GrantedTTL)
+						c, format.Value(string(l.Keys[0])), l.GrantedTTL)
 				case ttl > maxLease:
 					unexpiring = fmt.Sprintf("the lease of %s in %s lives for %v, so the key would outlive a crashed client for that "+
 						"long, and no run can wait for it; etcd takes a TTL in seconds, and %d milliseconds would be %v",
-						shown.Value(string(l.Keys[0])), c, ttl, l.GrantedTTL, ttl/1000)
+						format.Value(string(l.Keys[0])), c, ttl, l.GrantedTTL, ttl/1000)
 				case ttl > longest:
 					longest, key = ttl, string(l.Keys[0])
 				}
@@ -80,7 +80,7 @@ func (m *Manager) LearnTTL() error {
 	}
 	m.run.UpdateTiming(func(t *bound.Timing) { t.LeaseTTL, t.Refresh = longest, longest/3 })
 	if longest >= longLease {
-		m.warn(fmt.Sprintf("the lease of %s lives for %v, so the run may have to wait for it to expire", shown.Value(key), longest))
+		m.warn(fmt.Sprintf("the lease of %s lives for %v, so the run may have to wait for it to expire", format.Value(key), longest))
 	}
 	return nil
 }

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/format"
 	"github.com/stormwatch/stormwatch/harness/internal/run"
-	"github.com/stormwatch/stormwatch/harness/internal/shown"
 	"github.com/stormwatch/stormwatch/harness/internal/trouble"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -88,7 +88,7 @@ func (all *Group) leftovers(c *cluster.Cluster) (left []string) {
 		}
 		m.Recorder.Look(func(r *record.Record) {
 			for _, watch := range r.WatchesAt(c.Name(), r.End) {
-				left = append(left, fmt.Sprintf("watch %d of %s on %s/%s", watch.ID, shown.Value(watch.Key), c.Name(), watch.Member))
+				left = append(left, fmt.Sprintf("watch %d of %s on %s/%s", watch.ID, format.Value(watch.Key), c.Name(), watch.Member))
 			}
 		})
 	}

@@ -7,7 +7,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/stormwatch/stormwatch/harness/internal/shown"
+	"github.com/stormwatch/stormwatch/harness/internal/format"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -49,10 +49,10 @@ func (p *Program) printable(line string) string {
 	}
 	n := len(line)
 	if n <= maxNoteLen {
-		return shown.Text(p.secrets.Hide(line))
+		return format.Text(p.secrets.Hide(line))
 	}
 	head, tail := p.secrets.Excerpt(line, 0, headLength), p.secrets.Excerpt(line, n-tailLength, n)
-	return shown.Text(fmt.Sprintf("%s … %s (%d bytes)", strings.ToValidUTF8(head, ""), strings.ToValidUTF8(tail, ""), n))
+	return format.Text(fmt.Sprintf("%s … %s (%d bytes)", strings.ToValidUTF8(head, ""), strings.ToValidUTF8(tail, ""), n))
 }
 
 // describe appends the program's output to a message.

@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/format"
 	"github.com/stormwatch/stormwatch/harness/internal/guardian"
 	"github.com/stormwatch/stormwatch/harness/internal/observe"
 	"github.com/stormwatch/stormwatch/harness/internal/run"
-	"github.com/stormwatch/stormwatch/harness/internal/shown"
 	"github.com/stormwatch/stormwatch/harness/internal/views"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -34,7 +34,7 @@ const maxNotes = 1000
 func (p *Program) handleLine(text string) {
 	if len(text) == guardian.MaxLineLen && strings.HasPrefix(text, "{") {
 		p.rejectReport(fmt.Errorf("the program printed a line longer than the view limit of %d MiB: %s", guardian.MaxLineLen>>20,
-			shown.Value(p.secrets.Excerpt(text, 0, headLength))))
+			format.Value(p.secrets.Excerpt(text, 0, headLength))))
 		return
 	}
 	if !views.IsView(text) {

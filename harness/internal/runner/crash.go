@@ -7,8 +7,8 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/stormwatch/stormwatch/harness/internal/format"
 	requirement "github.com/stormwatch/stormwatch/harness/internal/run"
-	"github.com/stormwatch/stormwatch/harness/internal/shown"
 )
 
 // noCrash is the requirement that a manager violates by ending its run's process. The record is lost, so no other check can run.
@@ -45,7 +45,7 @@ func parseCrash(process *os.ProcessState, output string) error {
 	if code != 2 || match == nil { // a panic gives 2
 		output = strings.TrimSpace(output)
 		return &crashError{fmt.Sprintf("os.Exit(%d) ended the process; its last output: %s", code,
-			shown.Error(output[strings.LastIndex(output, "\n")+1:]))}
+			format.Error(output[strings.LastIndex(output, "\n")+1:]))}
 	}
 	labels, stack := match[2], match[3]
 	if harnessStack.MatchString(stack) || !strings.Contains(labels, `"stormwatch": `) &&
@@ -62,5 +62,5 @@ func parseCrash(process *os.ProcessState, output string) error {
 		named = named || moduleFunc.MatchString(f[1])
 		where = append(where[:min(len(where), maxFrames-1)], fmt.Sprintf("%s (%s)", path.Base(f[1]), path.Base(f[2])))
 	}
-	return &crashError{fmt.Sprintf("%s, in %s", shown.Value(match[1]), strings.Join(where, " < "))}
+	return &crashError{fmt.Sprintf("%s, in %s", format.Value(match[1]), strings.Join(where, " < "))}
 }

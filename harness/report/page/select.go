@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/stormwatch/stormwatch/harness/internal/format"
 	"github.com/stormwatch/stormwatch/harness/internal/rank"
-	"github.com/stormwatch/stormwatch/harness/internal/shown"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/report"
 	"github.com/stormwatch/stormwatch/harness/report/page/lanes"
@@ -57,7 +57,7 @@ func summary(runs []report.Run) string {
 	if len(parts) == 0 {
 		return "No runs."
 	}
-	return fmt.Sprintf("%s: %s.", shown.Plural(len(runs), "run", "runs"), strings.Join(parts, ", "))
+	return fmt.Sprintf("%s: %s.", format.Plural(len(runs), "run", "runs"), strings.Join(parts, ", "))
 }
 
 // leadingComment returns the leading comment of a schedule.

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/stormwatch/stormwatch/harness/internal/format"
 	"github.com/stormwatch/stormwatch/harness/internal/rank"
-	"github.com/stormwatch/stormwatch/harness/internal/shown"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/report"
 )
@@ -37,7 +37,7 @@ func table(groups [][]report.Run) []causeGroup {
 	list := make([]causeGroup, len(groups))
 	n := 0
 	for i, runs := range groups {
-		list[i].Count, list[i].Happened = shown.Plural(len(runs), "run", "runs"), heading(runs[0])
+		list[i].Count, list[i].Happened = format.Plural(len(runs), "run", "runs"), heading(runs[0])
 		for _, r := range runs {
 			one := row{
 				ID: id(n), Scenario: r.Scenario, Manager: r.Manager, Engine: r.Engine, Workload: r.Workload, Seed: r.Seed,

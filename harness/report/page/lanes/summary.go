@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/stormwatch/stormwatch/harness/internal/format"
 	"github.com/stormwatch/stormwatch/harness/internal/rank"
-	"github.com/stormwatch/stormwatch/harness/internal/shown"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/report"
 )
@@ -24,7 +24,7 @@ func Title(run report.Run) string {
 		title += " on " + run.Engine
 	}
 	if run.Manager != "" {
-		title += " with " + shown.Manager(run.Manager)
+		title += " with " + format.Manager(run.Manager)
 	}
 	return title
 }

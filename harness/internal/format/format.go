@@ -1,5 +1,5 @@
-// Package shown formats a workload's keys and values for evidence, transcripts and errors. Machine-readable formats keep the whole value.
-package shown
+// Package format formats a workload's keys and values for evidence, transcripts and errors. Machine-readable formats keep the whole value.
+package format
 
 import (
 	"fmt"
