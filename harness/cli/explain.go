@@ -15,9 +15,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/atomicfile"
 	"github.com/stormwatch/stormwatch/harness/internal/diagnosis"
 	"github.com/stormwatch/stormwatch/harness/internal/runner"
-	"github.com/stormwatch/stormwatch/harness/internal/whole"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/report"
 )
@@ -194,9 +194,9 @@ const (
 
 // checkDir returns an error if a page or the index would replace a file that explain did not write.
 func (a *explainFlags) checkDir(scenarios []harness.Scenario) error {
-	err := whole.CheckReplace(filepath.Join(a.dir, indexFile), isScenarioIndex)
+	err := atomicfile.CheckReplace(filepath.Join(a.dir, indexFile), isScenarioIndex)
 	for _, s := range scenarios {
-		err = cmp.Or(err, whole.CheckReplace(filepath.Join(a.dir, s.Name+".md"), func(page string) bool {
+		err = cmp.Or(err, atomicfile.CheckReplace(filepath.Join(a.dir, s.Name+".md"), func(page string) bool {
 			return strings.HasPrefix(page, "# "+s.Name) && strings.Contains(page, setupLabel)
 		}))
 	}
@@ -243,11 +243,11 @@ func (a *explainFlags) write(c Catalogue, scenarios []harness.Scenario, results 
 	index := bytes.NewBufferString(indexHead)
 	for i, s := range scenarios {
 		fmt.Fprintf(index, "| [%s](%s.md) | %s | %s |\n", s.Name, s.Name, s.Summary, s.Incident)
-		if err := whole.WriteFile(filepath.Join(a.dir, s.Name+".md"), c.page(s, results[i], matrix)); err != nil {
+		if err := atomicfile.WriteFile(filepath.Join(a.dir, s.Name+".md"), c.page(s, results[i], matrix)); err != nil {
 			return err
 		}
 	}
-	return whole.WriteFile(filepath.Join(a.dir, indexFile), index.Bytes())
+	return atomicfile.WriteFile(filepath.Join(a.dir, indexFile), index.Bytes())
 }
 
 // page returns the page for a scenario. matrix may be nil.

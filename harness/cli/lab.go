@@ -13,11 +13,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/atomicfile"
 	"github.com/stormwatch/stormwatch/harness/internal/command"
 	"github.com/stormwatch/stormwatch/harness/internal/config"
 	"github.com/stormwatch/stormwatch/harness/internal/rank"
 	"github.com/stormwatch/stormwatch/harness/internal/runner"
-	"github.com/stormwatch/stormwatch/harness/internal/whole"
 	"github.com/stormwatch/stormwatch/harness/lab"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/text"
@@ -276,10 +276,10 @@ func (a *labFlags) save(cmd *cobra.Command, to *outFile, session lab.Outcome) er
 	default:
 		base := time.Now().Format("lab-20060102-150405")
 		name = base + ".txt"
-		for n := 2; whole.Differs(name, []byte(text)); n++ { // another lab has ended in the same second
+		for n := 2; atomicfile.Differs(name, []byte(text)); n++ { // another lab has ended in the same second
 			name = fmt.Sprintf("%s-%d.txt", base, n)
 		}
-		err = whole.WriteFile(name, []byte(text))
+		err = atomicfile.WriteFile(name, []byte(text))
 	}
 	if err != nil {
 		return incompleteError{fmt.Errorf("save the schedule: %w; here it is:\n%s", err, text)}

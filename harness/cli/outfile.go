@@ -9,12 +9,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/stormwatch/stormwatch/harness/internal/whole"
+	"github.com/stormwatch/stormwatch/harness/internal/atomicfile"
 )
 
 // outFile is an output file named by a flag.
 type outFile struct {
-	*whole.File
+	*atomicfile.File
 	flag string
 }
 
@@ -36,7 +36,7 @@ type outputs struct {
 // open opens the file that a flag names. It returns a usage error if the file cannot be opened, another flag names it too, or the command
 // reads it.
 func (o *outputs) open(flag, name string) (*outFile, error) {
-	file, err := whole.Open(name)
+	file, err := atomicfile.Open(name)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", flag, err)
 	}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/stormwatch/stormwatch/harness/internal/whole"
+	"github.com/stormwatch/stormwatch/harness/internal/atomicfile"
 	"github.com/stormwatch/stormwatch/harness/report"
 )
 
@@ -43,7 +43,7 @@ func (a *reportFlags) run(cmd *cobra.Command, names []string) (err error) {
 		return errors.New("--out '' and no --junit: nothing would be written")
 	}
 	if !cmd.Flags().Changed("out") {
-		if err := whole.CheckReplace(a.out, isReportPage); err != nil {
+		if err := atomicfile.CheckReplace(a.out, isReportPage); err != nil {
 			return fmt.Errorf("%w: name the page with --out", err)
 		}
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/whole"
+	"github.com/stormwatch/stormwatch/harness/internal/atomicfile"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/report"
 	"github.com/stormwatch/stormwatch/internal/slow"
@@ -156,7 +156,7 @@ func TestResumedSoakKeepsRecordedRuns(t *testing.T) {
 	text, err := os.ReadFile(runs)
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(runs, append(text, text[:len(text)/2]...), 0o600))
-	f, err := whole.Open(runs)
+	f, err := atomicfile.Open(runs)
 	require.NoError(t, err)
 	require.NoError(t, f.SetAppend())
 	require.NoError(t, report.Write(f, report.Run{Format: report.Format, Seed: 7, Verdicts: []record.Verdict{}}))

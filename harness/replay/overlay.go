@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/stormwatch/stormwatch/harness/internal/whole"
+	"github.com/stormwatch/stormwatch/harness/internal/atomicfile"
 )
 
 // testedGoVersion is the Go version, including patch releases, that is known to replay seeds. Other versions are accepted if every edit applies.
@@ -235,7 +235,7 @@ func copyName(file string) string { return strings.ReplaceAll(file, "/", "-") }
 // checkReplace returns an error if the overlay file, or a copy beside it, exists and is not from an earlier call of [Write].
 func checkReplace(path string) error {
 	listed := map[string]bool{}
-	err := whole.CheckReplace(path, func(content string) bool {
+	err := atomicfile.CheckReplace(path, func(content string) bool {
 		var overlay struct{ Replace map[string]string }
 		ours := json.Unmarshal([]byte(content), &overlay) == nil && len(overlay.Replace) > 0
 		for source, edited := range overlay.Replace {
@@ -246,7 +246,7 @@ func checkReplace(path string) error {
 	})
 	for _, e := range edits {
 		if name := copyName(e.file); err == nil {
-			err = whole.CheckReplace(filepath.Join(filepath.Dir(path), name), func(string) bool { return listed[name] })
+			err = atomicfile.CheckReplace(filepath.Join(filepath.Dir(path), name), func(string) bool { return listed[name] })
 		}
 	}
 	return err

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/atomicfile"
 	"github.com/stormwatch/stormwatch/harness/internal/command"
-	"github.com/stormwatch/stormwatch/harness/internal/whole"
 )
 
 // Params determine which runs a soak executes. They are saved in its directory.
@@ -161,7 +161,7 @@ func (p Params) write(dir string) error {
 		return err
 	}
 	name := filepath.Join(dir, paramsFile)
-	if err := whole.WriteFile(name, append(text, '\n')); err != nil {
+	if err := atomicfile.WriteFile(name, append(text, '\n')); err != nil {
 		return &FileError{File: name, Err: err}
 	}
 	return nil

@@ -13,7 +13,7 @@ import (
 	"text/template"
 	"unicode"
 
-	"github.com/stormwatch/stormwatch/harness/internal/whole"
+	"github.com/stormwatch/stormwatch/harness/internal/atomicfile"
 	"github.com/stormwatch/stormwatch/harness/schedule"
 )
 
@@ -97,12 +97,12 @@ func (f Found) Write(dir string) (file string, err error) {
 	for base, n := f.baseName(), 2; ; base, n = fmt.Sprintf("%s-%d", f.baseName(), n), n+1 {
 		file = filepath.Join(dir, base+".txt")
 		testFile, test := filepath.Join(dir, strings.ReplaceAll(base, "-", "_")+"_test.go"), f.goTest(pkg, base)
-		if whole.Differs(file, text) || whole.Differs(testFile, test) {
+		if atomicfile.Differs(file, text) || atomicfile.Differs(testFile, test) {
 			continue
 		}
-		if err := whole.WriteFile(file, text); err != nil {
+		if err := atomicfile.WriteFile(file, text); err != nil {
 			return "", err
 		}
-		return file, whole.WriteFile(testFile, test)
+		return file, atomicfile.WriteFile(testFile, test)
 	}
 }

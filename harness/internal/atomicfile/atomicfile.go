@@ -1,7 +1,7 @@
-// Package whole writes files so that readers always see a complete file: either the old one or its replacement.
+// Package atomicfile writes files so that readers always see a complete file: either the old one or its replacement.
 //
 //	Open ──► as it was ──► Write … ──► a file beside it ──► Close ──► in its place
-package whole
+package atomicfile
 
 import (
 	"bytes"
