@@ -16,7 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness/cli"
-	"github.com/stormwatch/stormwatch/internal/kept"
+	"github.com/stormwatch/stormwatch/internal/archive"
 )
 
 // linkedPaths lists the parts of the repository that a page's clone has, as symbolic links.
@@ -215,7 +215,7 @@ func (s *shell) saveRecords(t *testing.T) {
 	t.Helper()
 	dir := filepath.Join(s.clone, ".build", "records", "catalogue")
 	require.NoError(t, os.MkdirAll(dir, 0o755))
-	output, code := runStormwatch(t, s.clone, []string{kept.EnvDir + "=" + dir}, "run", "leader-killed")
+	output, code := runStormwatch(t, s.clone, []string{archive.EnvDir + "=" + dir}, "run", "leader-killed")
 	require.Zero(t, code, output)
 }
 

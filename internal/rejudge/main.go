@@ -1,4 +1,4 @@
-// Command rejudge judges saved runs again, and prints each verdict that differs from the original. Package kept explains how to save runs.
+// Command rejudge judges saved runs again, and prints each verdict that differs from the original. Package archive explains how to save runs.
 package main
 
 import (
@@ -15,7 +15,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/oracle"
 	"github.com/stormwatch/stormwatch/harness/record"
-	"github.com/stormwatch/stormwatch/internal/kept"
+	"github.com/stormwatch/stormwatch/internal/archive"
 	"github.com/stormwatch/stormwatch/scenarios"
 )
 
@@ -42,7 +42,7 @@ func main() {
 		}
 		for _, name := range files {
 			var r harness.Result
-			if err = kept.Read(name, &r); err != nil {
+			if err = archive.Read(name, &r); err != nil {
 				break
 			}
 			if *byDelivery {
