@@ -26,10 +26,10 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/internal/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/control"
 	"github.com/stormwatch/stormwatch/harness/internal/poll"
 	"github.com/stormwatch/stormwatch/harness/internal/program"
 	"github.com/stormwatch/stormwatch/harness/internal/run"
-	"github.com/stormwatch/stormwatch/harness/internal/witness"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -246,8 +246,8 @@ func (a *Session) report(what string) {
 }
 
 // controlClient returns the control client. To keep the load on an external cluster low, it waits for a member's answer before asking it again.
-func (a *Session) controlClient() *witness.Client {
-	return &witness.Client{
+func (a *Session) controlClient() *control.Client {
+	return &control.Client{
 		Cluster: a.Cluster, Every: time.Second, Timeout: 2 * a.Timing.RequestTimeout, Prefixes: a.prefixes, Sequential: true, Recorder: a,
 		Epoch: a.generation, Members: a.memberConfigs, Read: a.pollMember, ResumeRevision: a.resumeRevision, OnWatch: a.handleWatch, OnError: a.handleError,
 	}

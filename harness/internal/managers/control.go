@@ -10,7 +10,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/internal/cluster"
-	"github.com/stormwatch/stormwatch/harness/internal/witness"
+	"github.com/stormwatch/stormwatch/harness/internal/control"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -28,7 +28,7 @@ func (m *Manager) startEtcdControl(ctx context.Context, c *cluster.Cluster) {
 	listed := map[string]time.Duration{}  // how long each member has been in a readable member list
 	known := map[string]clientv3.Config{} // the members that the manager could know, including those that have left since
 	history := 0
-	ctl := &witness.Client{
+	ctl := &control.Client{
 		Cluster: c.Name(), Every: every, Timeout: ControlTimeout(t), Prefixes: m.group.Workload.Prefixes, Recorder: m.Recorder,
 		Epoch: epoch, ExtraPrefixes: func() []string { return cluster.SampleRewrittenKey(c) },
 		Lease: int64(m.Number), NeedsLease: func() bool { return len(m.group.Workload.Things)+len(m.ownKeys(c)) > 0 },

@@ -1,9 +1,9 @@
-// Package witness implements the control client. It has the manager's endpoints, credentials, links and fault points, but its own
+// Package control implements the control client. It has the manager's endpoints, credentials, links and fault points, but its own
 // connection to each member. So the record shows what the manager could have known.
 //
 //	manager ──┬── links, fault points ── members
 //	witness ──┘
-package witness
+package control
 
 import (
 	"context"
