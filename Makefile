@@ -5,7 +5,7 @@ BUILD := .build
 OVERLAY := $(BUILD)/overlay/overlay.json
 
 # Packages with goroutines of our own on real sockets, disks and clocks, where the race detector finds what virtual time cannot show.
-RACE := ./harness/embedded ./harness/process ./harness/internal/guardian ./harness/point ./harness/link ./harness/rpc ./harness/record ./manager/...
+RACE := ./harness/embedded ./harness/process ./harness/internal/supervisor ./harness/point ./harness/link ./harness/rpc ./harness/record ./manager/...
 
 .PHONY: help upgrade-etcd records test-guard test-processes test-old-etcd test-programs test-bugs test-kubernetes test-alert test-patroni run matrix docs test test-all test-first-half test-second-half test-wild race race-all lint bench replay-build release test-replay test-replay-module newest-go test-replay-soak night
 

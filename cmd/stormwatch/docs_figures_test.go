@@ -81,7 +81,7 @@ func documentedFigures(t *testing.T) map[string]figures {
 		"docs/any-program.md": {
 			"takes up to @ MB":             of("cli/keys", "maxKeysFile").(int) >> 20,
 			"includes the first @":         of("internal/program/output", "mostNotes"),
-			"quotes the first @":           of("internal/guardian/log", "mostLines"),
+			"quotes the first @":           of("internal/supervisor/log", "mostLines"),
 			"`--ready-within` (default @)": byDefault("--ready-within"),
 			"`--stop-within` (default @)":  byDefault("--stop-within"),
 			"intervals over @":             of("internal/program/ready", "UsualReady").(time.Duration) / time.Duration(polls),

@@ -26,8 +26,8 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/command"
-	"github.com/stormwatch/stormwatch/harness/internal/guardian"
 	"github.com/stormwatch/stormwatch/harness/internal/sockets"
+	"github.com/stormwatch/stormwatch/harness/internal/supervisor"
 	"github.com/stormwatch/stormwatch/harness/link"
 )
 
@@ -48,8 +48,8 @@ type Server struct {
 	lag          atomic.Int64 // how long answers to the controller are delayed
 
 	mu      sync.Mutex // guards the fields below
-	process *guardian.Program
-	output  guardian.Log
+	process *supervisor.Program
+	output  supervisor.Log
 	served  bool // it has served once
 	closed  bool // it is not started again
 }
@@ -150,7 +150,7 @@ func (s *Server) writeFiles(setup Setup, linked string) error {
 }
 
 // run starts the process, and restarts it whenever it exits, like a kubelet. ended is the previous process, if any.
-func (s *Server) run(ended *guardian.Program) error {
+func (s *Server) run(ended *supervisor.Program) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed || s.process != nil && s.process != ended {
@@ -162,11 +162,11 @@ func (s *Server) run(ended *guardian.Program) error {
 		s.output.Add(line)
 	}
 	onAudit := func(line string) { s.onAudit(s, line) }
-	process, err := guardian.Start(guardian.Options{Command: s.command, Output: onAudit, Log: log, Copy: s.onOutput})
+	process, err := supervisor.Start(supervisor.Options{Command: s.command, Output: onAudit, Log: log, Copy: s.onOutput})
 	if err != nil {
 		return err
 	}
-	s.process, s.output = process, guardian.Log{}
+	s.process, s.output = process, supervisor.Log{}
 	go func() {
 		<-process.Ended()
 		<-time.After(time.Second)

@@ -11,9 +11,9 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/internal/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/format"
-	"github.com/stormwatch/stormwatch/harness/internal/guardian"
 	"github.com/stormwatch/stormwatch/harness/internal/observe"
 	"github.com/stormwatch/stormwatch/harness/internal/run"
+	"github.com/stormwatch/stormwatch/harness/internal/supervisor"
 	"github.com/stormwatch/stormwatch/harness/internal/views"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -32,8 +32,8 @@ const maxNotes = 1000
 
 // handleLine processes a line of the program's output: a view, or a line of its log.
 func (p *Program) handleLine(text string) {
-	if len(text) == guardian.MaxLineLen && strings.HasPrefix(text, "{") {
-		p.rejectReport(fmt.Errorf("the program printed a line longer than the view limit of %d MiB: %s", guardian.MaxLineLen>>20,
+	if len(text) == supervisor.MaxLineLen && strings.HasPrefix(text, "{") {
+		p.rejectReport(fmt.Errorf("the program printed a line longer than the view limit of %d MiB: %s", supervisor.MaxLineLen>>20,
 			format.Value(p.secrets.Excerpt(text, 0, headLength))))
 		return
 	}

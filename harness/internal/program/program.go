@@ -16,9 +16,9 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/internal/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/command"
-	"github.com/stormwatch/stormwatch/harness/internal/guardian"
 	"github.com/stormwatch/stormwatch/harness/internal/kube"
 	"github.com/stormwatch/stormwatch/harness/internal/run"
+	"github.com/stormwatch/stormwatch/harness/internal/supervisor"
 	"github.com/stormwatch/stormwatch/harness/internal/views"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -77,8 +77,8 @@ type Program struct {
 	lastValid    time.Time         // when the last valid view arrived
 	hasFacts     bool              // it has shown facts
 	hasOwned     bool              // it has owned something
-	process      *guardian.Program
-	output       guardian.Log
+	process      *supervisor.Program
+	output       supervisor.Log
 	lines        int    // how many lines its log has
 	printsViews  bool   // it has printed a view
 	everReported bool   // it has shown a view, possibly before a restart
@@ -122,7 +122,7 @@ func (p *Program) Start(ctx context.Context, targets []cluster.Target) error {
 	var work sync.WaitGroup
 	end := func() { stop(); work.Wait() }
 	ended := (<-chan struct{})(nil)
-	var process *guardian.Program
+	var process *supervisor.Program
 	if e.Command != "" {
 		if process, err = p.startProcess(pollCtx, e); err != nil {
 			stop()
@@ -149,7 +149,7 @@ func (p *Program) Start(ctx context.Context, targets []cluster.Target) error {
 		work.Go(func() { views.Poll(pollCtx, e.View, p.Run.Timing().Observe, p.readView, p.storeReport) })
 	case p.In != nil:
 		go func() { // runs until In ends; it cannot be interrupted
-			_, err := io.Copy(guardian.NewLineWriter(p.handleLine), p.In)
+			_, err := io.Copy(supervisor.NewLineWriter(p.handleLine), p.In)
 			p.OnInputEnd(err)
 		}()
 	}
@@ -175,9 +175,9 @@ func (p *Program) Start(ctx context.Context, targets []cluster.Target) error {
 }
 
 // startProcess starts the process of the program, unless until has ended.
-func (p *Program) startProcess(until context.Context, e Exec) (*guardian.Program, error) {
+func (p *Program) startProcess(until context.Context, e Exec) (*supervisor.Program, error) {
 	env := slices.Concat(p.environment(), unbuffered, e.variables())
-	options := guardian.Options{Command: e.Command, Dir: e.Dir, Env: env, Copy: p.logFile("program")}
+	options := supervisor.Options{Command: e.Command, Dir: e.Dir, Env: env, Copy: p.logFile("program")}
 	options.Output = func(line string) { p.recordWork(line); p.handleLine(line) }
 	options.Log = func(line string) { p.recordWork(line); p.log(line) }
 	if e.View+e.Ask == "" {
@@ -191,11 +191,11 @@ func (p *Program) startProcess(until context.Context, e Exec) (*guardian.Program
 	if options.Copy != nil {
 		options.Copy(fmt.Sprintf("stormwatch: started at %.3fs", p.Run.Elapsed().Seconds()))
 	}
-	process, err := guardian.Start(options)
+	process, err := supervisor.Start(options)
 	if err != nil {
 		return nil, err
 	}
-	p.process, p.output, p.printsViews = process, guardian.Log{}, false
+	p.process, p.output, p.printsViews = process, supervisor.Log{}, false
 	if !p.Exec.HasFixedClusters() {
 		_ = process.WriteLine(targetsLine(p.targets)) // fails if it has exited or does not read
 	}
@@ -203,7 +203,7 @@ func (p *Program) startProcess(until context.Context, e Exec) (*guardian.Program
 }
 
 // Process returns the process that was started last.
-func (p *Program) Process() *guardian.Program {
+func (p *Program) Process() *supervisor.Program {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.process
@@ -246,9 +246,9 @@ func targetsLine(targets []cluster.Target) string {
 // pollCommand repeatedly runs the user's command that queries the program.
 func (p *Program) pollCommand(ctx context.Context, e Exec) {
 	env := slices.Concat(unbuffered, e.variables())
-	options := guardian.Options{Command: e.Ask, Dir: e.Dir, Env: env, Output: p.handleLine, Log: p.log, Copy: p.logFile("ask")}
+	options := supervisor.Options{Command: e.Ask, Dir: e.Dir, Env: env, Output: p.handleLine, Log: p.log, Copy: p.logFile("ask")}
 	for ctx.Err() == nil {
-		process, err := guardian.Start(options)
+		process, err := supervisor.Start(options)
 		if err != nil {
 			p.storeReport(views.Views{}, err)
 			return
@@ -323,7 +323,7 @@ func (b *backoff) next(ran time.Duration) (pause time.Duration) {
 }
 
 // restartLoop waits until the program exits by itself, and restarts it if allowed.
-func (p *Program) restartLoop(until context.Context, e Exec, process *guardian.Program) {
+func (p *Program) restartLoop(until context.Context, e Exec, process *supervisor.Program) {
 	var next backoff
 	for {
 		began := time.Now()

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/guardian"
 	"github.com/stormwatch/stormwatch/harness/internal/probes"
+	"github.com/stormwatch/stormwatch/harness/internal/supervisor"
 )
 
 // commandTimeout is how long one run of a repeated command may take.
@@ -17,7 +17,7 @@ const commandTimeout = probes.Timeout
 // result is the outcome of one run of a repeated command.
 type result struct {
 	from, to time.Duration // instants of the run
-	// output is its standard output, up to guardian.MaxOutput bytes. It may contain secrets.
+	// output is its standard output, up to supervisor.MaxOutput bytes. It may contain secrets.
 	output string
 	// failure says how it ended and what it printed, without secrets. Empty: it exited with status 0 in time.
 	failure string
@@ -31,7 +31,7 @@ func (r result) cannotRun() bool { return r.status == 126 || r.status == 127 }
 // repeat runs a command of e, whose placeholders are filled in, until ctx ends. Runs never overlap, and start at least an interval apart.
 // begin is called before each run. each receives every result, except that of a run which ctx cuts short.
 func (p *Program) repeat(ctx context.Context, e Exec, command string, interval time.Duration, begin func(), each func(result)) {
-	var runner *guardian.Runner // nil before the first run, and after an error
+	var runner *supervisor.Runner // nil before the first run, and after an error
 	defer func() {
 		if runner != nil {
 			runner.Close()
@@ -39,10 +39,10 @@ func (p *Program) repeat(ctx context.Context, e Exec, command string, interval t
 	}()
 	for ctx.Err() == nil {
 		next, from := time.After(interval), p.Run.Elapsed()
-		var ran guardian.Result
+		var ran supervisor.Result
 		var err error
 		if runner == nil {
-			runner, err = guardian.NewRunner(command, e.Dir, slices.Concat(p.environment(), e.variables()))
+			runner, err = supervisor.NewRunner(command, e.Dir, slices.Concat(p.environment(), e.variables()))
 		}
 		if begin(); err == nil {
 			if ran, err = runner.Run(ctx, commandTimeout); err != nil {
@@ -50,7 +50,7 @@ func (p *Program) repeat(ctx context.Context, e Exec, command string, interval t
 			}
 		}
 		if err != nil {
-			runner, ran = nil, guardian.Result{Status: -1, Failure: err.Error()}
+			runner, ran = nil, supervisor.Result{Status: -1, Failure: err.Error()}
 		}
 		if ctx.Err() == nil {
 			each(result{from: from, to: p.Run.Elapsed(), output: string(ran.Output), failure: p.failure(ran), status: ran.Status})
@@ -63,7 +63,7 @@ func (p *Program) repeat(ctx context.Context, e Exec, command string, interval t
 }
 
 // failure says how a run failed, with the first lines that it printed. It is empty if the run succeeded.
-func (p *Program) failure(r guardian.Result) string {
+func (p *Program) failure(r supervisor.Result) string {
 	if r.Status == 0 {
 		return ""
 	}

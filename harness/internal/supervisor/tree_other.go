@@ -1,6 +1,6 @@
 //go:build unix && !linux
 
-package guardian
+package supervisor
 
 import (
 	"os/exec"

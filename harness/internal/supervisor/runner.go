@@ -1,6 +1,6 @@
 //go:build unix
 
-package guardian
+package supervisor
 
 import (
 	"bufio"

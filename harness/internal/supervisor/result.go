@@ -1,4 +1,4 @@
-package guardian
+package supervisor
 
 // MaxOutput is how many bytes of each stream a [Result] keeps. Both together fit into a line of [MaxLineLen] bytes as JSON.
 const MaxOutput = 4 << 20

@@ -1,13 +1,13 @@
 //go:build unix
 
-// Package guardian runs the user's programs, in any language, and makes sure that they leave no processes behind. A guardian process,
+// Package supervisor runs the user's programs, in any language, and makes sure that they leave no processes behind. A guardian process,
 // started from the same binary, sits between this process and the program:
 //
 //	this process ── pipe ──► guardian ──► sh -c COMMAND ──► whatever that starts
 //
 // It adopts the program's orphans, and stops everything on request, or when the pipe closes because this process has exited. Processes
 // survive only if the guardian is killed too.
-package guardian
+package supervisor
 
 import (
 	"fmt"
