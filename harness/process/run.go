@@ -26,9 +26,9 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/engine"
 	"github.com/stormwatch/stormwatch/harness/internal/disk"
-	"github.com/stormwatch/stormwatch/harness/internal/front"
 	"github.com/stormwatch/stormwatch/harness/internal/members"
 	"github.com/stormwatch/stormwatch/harness/internal/poll"
+	"github.com/stormwatch/stormwatch/harness/internal/proxy"
 	"github.com/stormwatch/stormwatch/harness/internal/sockets"
 	"github.com/stormwatch/stormwatch/harness/point"
 	"github.com/stormwatch/stormwatch/harness/rpc"
@@ -39,7 +39,7 @@ type run struct {
 	member    *member
 	process   *disk.Process
 	syncs     *syncHandler
-	grpcProxy *front.Server
+	grpcProxy *proxy.Server
 	log       *logTail
 	// workDir is the working directory of etcd, in which it makes its socket files.
 	workDir *os.File
@@ -161,7 +161,7 @@ func (r *run) dialer(socket string) func(context.Context, string) (net.Conn, err
 func (r *run) startProxy() (err error) {
 	m := r.member
 	intercepted := rpc.Member{Board: m.Env.Board, Recorder: m.Env.Recorder, Cluster: m.Cluster, Name: m.Name}
-	if r.grpcProxy, err = front.New(front.Options{
+	if r.grpcProxy, err = proxy.New(proxy.Options{
 		Certificates: m.Env.Certificates, Dial: r.dialer(etcdPrefix + clientSocket),
 		Server: members.Intercept(m.Env, intercepted.ServerOptions()),
 	}); err != nil {
@@ -218,7 +218,7 @@ func (r *run) direct() (engine.Direct, error) {
 	if root := r.member.cluster.root; root != nil {
 		socket, config.Endpoints, config.TLS = etcdPrefix+rootSocket, []string{"https://127.0.0.1"}, root.Client()
 	}
-	config.DialOptions = []grpc.DialOption{grpc.WithContextDialer(r.dialer(socket)), front.FastReconnect}
+	config.DialOptions = []grpc.DialOption{grpc.WithContextDialer(r.dialer(socket)), proxy.FastReconnect}
 	c, err := clientv3.New(config)
 	if err != nil {
 		return engine.Direct{}, err

@@ -12,8 +12,8 @@ import (
 
 	"google.golang.org/grpc"
 
-	"github.com/stormwatch/stormwatch/harness/internal/front"
 	"github.com/stormwatch/stormwatch/harness/internal/members"
+	"github.com/stormwatch/stormwatch/harness/internal/proxy"
 	"github.com/stormwatch/stormwatch/harness/wire"
 )
 
@@ -23,7 +23,7 @@ import (
 //	client ──► Proxy ═ the manager's own link ═ the link of all clients ═► front ── the manager's interceptors ──► member
 type managerProxy struct {
 	*Proxy
-	server *front.Server
+	server *proxy.Server
 }
 
 // ManagerEndpoints returns a function that opens a member's proxy for one manager, and returns the client URL to use. proxiesOf returns
@@ -58,7 +58,7 @@ func (p *Proxies) managerAddress(w *wire.Wire, advertise func(url string) string
 		return d.Address(), nil
 	}
 	d := &managerProxy{}
-	d.server, err = front.New(front.Options{
+	d.server, err = proxy.New(proxy.Options{
 		Certificates: p.member.Env.Certificates, Dial: p.dial, Client: w.Interceptors(), RoundTrip: w.RoundTrip, Advertise: advertise,
 		Server: []grpc.ServerOption{grpc.MaxRecvMsgSize(math.MaxInt32)}, // the member refuses large requests, so the wire sees it
 	})

@@ -1,8 +1,8 @@
-// Package front is a proxy in front of an etcd server. It terminates TLS and forwards every call and request.
+// Package proxy is a proxy in front of an etcd server. It terminates TLS and forwards every call and request.
 //
 //	client ──► Front ── gRPC, past interceptors on either side ──► etcd
 //	                 ── all else over HTTP ──► etcd
-package front
+package proxy
 
 import (
 	"context"

@@ -1,4 +1,4 @@
-package front
+package proxy
 
 import (
 	"google.golang.org/grpc/encoding"
