@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/stormwatch/stormwatch/harness/internal/clients"
 	"github.com/stormwatch/stormwatch/harness/internal/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/kinds"
-	"github.com/stormwatch/stormwatch/harness/internal/managers"
 	"github.com/stormwatch/stormwatch/harness/internal/run"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -22,7 +22,7 @@ func (w *World) noteUntested(format string, args ...any) {
 
 // noteUntestable records what cannot be checked about a manager that has just become ready. If that leaves the scenario nothing to test in
 // a program, it ends the scenario.
-func (w *World) noteUntestable(m *managers.Manager) {
+func (w *World) noteUntestable(m *clients.Manager) {
 	viewed := false
 	for _, c := range w.clusters {
 		if !m.Has(c) {

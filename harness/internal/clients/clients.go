@@ -1,11 +1,11 @@
-// Package managers handles the managers of a run, from startup to the leak check. It adds and removes their clusters, and records what
+// Package clients handles the managers of a run, from startup to the leak check. It adds and removes their clusters, and records what
 // happens.
 //
 // What differs between Go code, a program and a controller is behind one interface, see [Kind]. Where their views, keys and claims come
 // from is chosen in one place, see [Sources].
 //
 // Its functions return errors and know nothing about scenarios. The public API is in package harness.
-package managers
+package clients
 
 import (
 	"context"

@@ -1,4 +1,4 @@
-package managers
+package clients
 
 import (
 	"testing"
