@@ -98,7 +98,7 @@ func documentedFigures(t *testing.T) map[string]figures {
 		},
 		"docs/game-days.md": {
 			"@ for a program that watches": attended.Regain(1),
-			"no writes for @":              of("cli/attend", "part"),
+			"no writes for @":              of("cli/attend", "attendWindow"),
 			"writes a key @":               in("harness/internal/attend/write.go", `poll.Each\(ctx, @`),
 			"unresponsive for @":           of("internal/attend/window", "absent"),
 			"@ after a kill":               times(of("internal/attend/write", "leased"), time.Second),
@@ -110,7 +110,7 @@ func documentedFigures(t *testing.T) map[string]figures {
 			"is polled @":                  attended.Timing.Observe,
 			"new failures every @":         in(attend, `glance, share = @`),
 			"once they are @ old":          in("harness/cli/attend.go", `settled -= @`),
-			"first @ failed hours":         of("cli/attend", "mostKept"),
+			"first @ failed hours":         of("cli/attend", "maxFailedRecords"),
 			"exits with status @":          of("cli/cli", "exitNotJudged"),
 		},
 		"docs/kubernetes.md": {
@@ -181,12 +181,12 @@ func documentedFigures(t *testing.T) map[string]figures {
 		"docs/file-formats.md": {
 			"at most @ entries": of("report/effects", "mostSeries"),
 			"the number @ |":    soak.Version,
-			", @: `attended`":   of("cli/attend", "part"),
+			", @: `attended`":   of("cli/attend", "attendWindow"),
 			"and exits with @":  of("cli/cli", "exitUsage"),
 		},
 		"docs/regression-tests.md": {
 			"must fail @,":       1 + in("harness/cli/shrink.go", `Confirm = @`).(int),
-			"fails @ more times": of("cli/shrink", "further"),
+			"fails @ more times": of("cli/shrink", "confirmRuns"),
 			"bisects to @":       of("schedule/shrink/cause", "precision"),
 		},
 		"docs/schedules.md": {
@@ -222,7 +222,7 @@ func documentedFigures(t *testing.T) map[string]figures {
 			"| failed | @":                   of("cli/cli", "exitFailed"),
 			"| not judged | @":               of("cli/cli", "exitNotJudged"),
 			"usage error gives @":            of("cli/cli", "exitUsage"),
-			"at most @ runs":                 of("cli/save", "withRecord"),
+			"at most @ runs":                 of("cli/save", "maxFullRecords"),
 			"more than @ clusters":           of("report/page/lanes/build", "manyClusters"),
 			"Fewer than @ of any":            of("internal/probes/probes", "Failures"),
 			"@ [probes":                      of("internal/probes/probes", "Window"),

@@ -2,7 +2,7 @@
 //
 //	 a fault begins       T over      no client can learn anything      one can again       T over
 //	──────┼─────────────────┼────────────────────┼──────────────────────────┼─────────────────┼──────►
-//	      └──── Changed ────┘                    └───────── Unread ─────────┴───── Back ──────┘
+//	      └──── Changed ────┘                    └─────── Unreadable ───────┴─── Recovery ────┘
 //
 // It is computed once for each period in which a manager had a cluster, and all checks use that result.
 package trouble
