@@ -134,6 +134,8 @@ func TestRandomFaultArgumentsRoundTrip(t *testing.T) {
 				a.jitter = time.Duration(draw.Int64N(1 << draw.IntN(62)))
 			case managerParameter:
 				a.manager = 1 + draw.IntN(point.Managers)
+			case positionParameter:
+				a.position = 1 + draw.IntN(99)
 			case methodParameter:
 				a.method = point.Methods()[draw.IntN(len(point.Methods()))]
 			case versionParameter:
