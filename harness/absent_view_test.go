@@ -22,7 +22,7 @@ func TestFactsOfAbsentViewAreIgnored(t *testing.T) {
 	r := execute(t, oneMember, c, func(w *harness.World) {
 		w.StartManager()
 		absent.Store(true)
-		w.Pass(2 * w.Timing().Observe)
+		w.Sleep(2 * w.Timing().Observe)
 		absent.Store(false)
 		w.RequireFresh(w.Cluster("alpha"))
 	})

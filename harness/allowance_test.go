@@ -53,7 +53,7 @@ func (v *freezableManager) setFrozen(frozen bool) {
 // freezeFor freezes the views for d.
 func (v *freezableManager) freezeFor(w *harness.World, d time.Duration) {
 	v.setFrozen(true)
-	w.Pass(d)
+	w.Sleep(d)
 	v.setFrozen(false)
 }
 
@@ -68,10 +68,10 @@ func TestViewMustRecoverWithinAllowance(t *testing.T) {
 			w.StartManager(harness.WatchOn(alpha.Followers()[0]))
 			views.setFrozen(true)
 			hole := w.Inject(fault.Blackhole(harness.Ref{Cluster: "alpha", Member: harness.RoleWatched}))
-			w.Pass(2 * time.Second)
+			w.Sleep(2 * time.Second)
 			hole.Heal()
 			views.freezeFor(w, after(w.Bounds().Regain(1)))
-			w.Pass(w.Bounds().Failover())
+			w.Sleep(w.Bounds().Failover())
 		})
 	}
 	r := late(func(t time.Duration) time.Duration { return t - 3*time.Second })
@@ -92,12 +92,12 @@ func TestFlappingDuringLongFaultFails(t *testing.T) {
 			alpha := w.Cluster("alpha")
 			w.StartManager(harness.WatchOn(alpha.Followers()[0])) // there the fault costs the manager only the time of an election
 			hang := w.Inject(fault.HangDisk(alpha.Leader()))
-			w.Pass(2 * w.Bounds().Regain(1))
+			w.Sleep(2 * w.Bounds().Regain(1))
 			for range times {
 				if flapping {
 					views.freezeFor(w, hidden)
 				}
-				w.Pass(10 * time.Second)
+				w.Sleep(10 * time.Second)
 			}
 			hang.Heal()
 		})
@@ -125,7 +125,7 @@ func TestOverlappingAllowancesDoNotAddUp(t *testing.T) {
 			leader, follower := alpha.Leader(), alpha.Followers()[0]
 			w.StartManager(harness.WatchOn(leader))
 			w.Inject(fault.HangDisk(leader))
-			w.Pass(w.Timing().Election)
+			w.Sleep(w.Timing().Election)
 			hole := w.Inject(fault.Blackhole(follower))
 			hole.RequireRecovery(alpha)
 			hole.Heal()
@@ -159,13 +159,13 @@ func TestNoFailureWhileClusterIsUnreadable(t *testing.T) {
 				for _, m := range hurt {
 					faults = append(faults, w.Inject(test.fault(m)))
 				}
-				w.Pass(time.Minute)
+				w.Sleep(time.Minute)
 				require.True(t, w.Lost(alpha, record.LostReach))
 				for _, f := range faults {
 					f.Heal()
 				}
 				w.RequireFresh(alpha)
-				w.Pass(w.Timing().RequestTimeout)
+				w.Sleep(w.Timing().RequestTimeout)
 				require.False(t, w.Lost(alpha, record.LostReach))
 			})
 			require.Equal(t, record.Passed, r.Outcome, r.String())
@@ -198,7 +198,7 @@ func TestKeysNotCheckedWhileLeasesFail(t *testing.T) {
 					for _, m := range w.Cluster("alpha").Members()[:members] {
 						w.Inject(fails(m))
 					}
-					w.Pass(40 * time.Second)
+					w.Sleep(40 * time.Second)
 				})
 				require.Equal(t, record.Passed, r.Outcome, r.String())
 				var unheld time.Duration
@@ -225,12 +225,12 @@ func TestDiscoverableNewMemberMustBeUsed(t *testing.T) {
 			alpha := w.Cluster("alpha")
 			w.StartManager()
 			w.Inject(fault.AddMember(alpha))
-			w.Pass(wait(w.Bounds()))
+			w.Sleep(wait(w.Bounds()))
 			if reload {
 				w.Manage(alpha)
 			}
 			hole := w.Inject(fault.Blackhole(alpha.Member("m1")))
-			w.Pass(2 * w.Bounds().Failover())
+			w.Sleep(2 * w.Bounds().Failover())
 			hole.Heal()
 			w.RequireFresh(alpha)
 		})

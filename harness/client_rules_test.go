@@ -157,13 +157,13 @@ func TestWireRulesJudgeWatchesAndLeases(t *testing.T) {
 	}
 	outage := func(w *harness.World, alpha *harness.Cluster) {
 		cut := w.Inject(fault.BlackholeManager(alpha, 1))
-		w.Pass(7 * s)
+		w.Sleep(7 * s)
 		cut.Heal()
 	}
 	kill := func(w *harness.World, alpha *harness.Cluster) {
 		w.Inject(fault.Kill(alpha.Leader())).RequireRecovery(alpha)
 	}
-	calm := func(w *harness.World, _ *harness.Cluster) { w.Pass(20 * s) }
+	calm := func(w *harness.World, _ *harness.Cluster) { w.Sleep(20 * s) }
 	for name, test := range map[string]struct {
 		code  clientCode
 		story func(*harness.World, *harness.Cluster)

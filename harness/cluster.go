@@ -2,19 +2,37 @@ package harness
 
 import "github.com/stormwatch/stormwatch/harness/internal/cluster"
 
-// These are aliases. Package cluster documents their fields and methods, for example:
+// Cluster is a running etcd cluster. A scenario mostly calls Leader, Followers, Member and PauseLoad. For all methods:
 //
-//	go doc harness/internal/cluster.Ledger
+//	go doc github.com/stormwatch/stormwatch/harness/internal/cluster.Cluster
+type Cluster = cluster.Cluster
+
+// Member is one etcd server of a [Cluster]. A scenario mostly passes it to a fault, or calls Name, Leads and Status. For all methods:
+//
+//	go doc github.com/stormwatch/stormwatch/harness/internal/cluster.Member
+type Member = cluster.Member
+
+// Workload says what other clients write to each cluster, and which facts follow from those keys. For its fields:
+//
+//	go doc github.com/stormwatch/stormwatch/harness/internal/cluster.Workload
+type Workload = cluster.Workload
+
+// Ledger makes a workload's writes and records them as the truth. A workload mostly calls Write, Grant and Pace. For all methods:
+//
+//	go doc github.com/stormwatch/stormwatch/harness/internal/cluster.Ledger
+type Ledger = cluster.Ledger
+
 type (
-	Cluster  = cluster.Cluster
-	Member   = cluster.Member
-	Ref      = cluster.Ref
+	// Ref names a member by its Cluster, and its name or role as Member.
+	Ref = cluster.Ref
+	// Referrer is a [Ref] or a [Member].
 	Referrer = cluster.Referrer
-	Workload = cluster.Workload
-	Program  = cluster.Program
-	Thing    = cluster.Thing
-	Ledger   = cluster.Ledger
-	Pace     = cluster.Pace
+	// Program is one writer of a [Workload], with a Name and a function Run that gets a [Ledger].
+	Program = cluster.Program
+	// Lock is a lock or a leadership: a Subject, and the Prefix under which contenders put their keys.
+	Lock = cluster.Thing
+	// Pace spaces the writes of a [Program], and holds them while the load is paused.
+	Pace = cluster.Pace
 )
 
 // Roles select a member by what it does. They never collide with member names.

@@ -20,7 +20,7 @@ const (
 
 // warmUp waits until the checks have seen how a controller treats its objects without a fault.
 func (w *World) warmUp() {
-	w.Pass(quietTime)
+	w.Sleep(quietTime)
 	w.awaitRecord(warmUpTimeout-quietTime, func(r *record.Record) bool { return !objects.Of(r).Learning(quietTime) })
 }
 
@@ -35,7 +35,7 @@ func (w *World) settleController() {
 			last = max(last, o.From)
 		}
 	}
-	w.Pass(max(0, last+w.Bounds().Told()-w.Elapsed())) // a deposed leader needs time to show that it keeps working, a new one to start
+	w.Sleep(max(0, last+w.Bounds().Told()-w.Elapsed())) // a deposed leader needs time to show that it keeps working, a new one to start
 	w.awaitRecord(longestSettling, func(r *record.Record) bool { return !leaseVerdictPending(r) })
 	// A new leader may have a backlog. It has passed the remaining parents by once it has finished none of them for a while.
 	for pending := objects.Of(w.run.Recorder.Until(w.Elapsed())).Pending(); pending > 0; {
@@ -72,7 +72,7 @@ func leaseVerdictPending(r *record.Record) bool {
 
 // awaitRecord is await for a condition on the records of all managers. It copies them, so it looks only once per election timeout.
 func (w *World) awaitRecord(within time.Duration, holds func(*record.Record) bool) bool {
-	for until := w.Elapsed() + within; !holds(w.run.Recorder.Until(w.Elapsed())); w.Pass(w.Timing().Election) {
+	for until := w.Elapsed() + within; !holds(w.run.Recorder.Until(w.Elapsed())); w.Sleep(w.Timing().Election) {
 		if w.Elapsed() >= until {
 			return false
 		}

@@ -21,7 +21,7 @@ import (
 
 // runWithFixedView runs a program that always reports the same view of alpha. before writes the keys that the view mentions.
 func runWithFixedView(
-	t *testing.T, view string, locks []harness.Thing, log *zap.Logger, before func(*clientv3.Client), then func(*harness.World),
+	t *testing.T, view string, locks []harness.Lock, log *zap.Logger, before func(*clientv3.Client), then func(*harness.World),
 ) *harness.Result {
 	t.Helper()
 	w := *counters.Workload()
@@ -81,7 +81,7 @@ func TestLeaseTTLComesFromLockKey(t *testing.T) {
 	slow.Test(t)
 	t.Parallel()
 	core, logged := observer.New(zap.WarnLevel)
-	night := []harness.Thing{{Subject: harness.Subject{Name: "night"}, Prefix: "/jobs/night/"}}
+	night := []harness.Lock{{Subject: harness.Subject{Name: "night"}, Prefix: "/jobs/night/"}}
 	r := runWithFixedView(t, `"owns": ["night"]`, night, zap.New(core), func(c *clientv3.Client) {
 		putLeased(t, c, "/jobs/night/1", 90)
 		putLeased(t, c, "/something/else", 3600)

@@ -61,7 +61,7 @@ func runCache(t *testing.T, mode, probe string, ready time.Duration, body func(*
 
 func deleteKeys(w *harness.World, alpha *harness.Cluster) {
 	resume := alpha.DeleteKeys()
-	w.Pass(4 * w.Bounds().Usual()) // longer than two slow probes can excuse
+	w.Sleep(4 * w.Bounds().Usual()) // longer than two slow probes can excuse
 	resume()
 }
 

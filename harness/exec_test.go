@@ -81,7 +81,7 @@ func runStale(t *testing.T) *harness.Result {
 
 func TestProgramCrashFailsWithLastOutput(t *testing.T) {
 	slow.Test(t)
-	r := runProgram(t, "die", func(w *harness.World, _ *harness.Cluster) { w.Pass(time.Minute) })
+	r := runProgram(t, "die", func(w *harness.World, _ *harness.Cluster) { w.Sleep(time.Minute) })
 	require.Equal(t, record.Failed, r.Outcome, r)
 	require.Equal(t, []string{"no crash"}, r.FailedOracles(), r)
 	require.Contains(t, r.String(), "panic: out of luck")
@@ -97,10 +97,10 @@ func TestOwnerPausedPastLeaseMustResign(t *testing.T) {
 				require.Equal(t, 2*time.Second, w.Timing().LeaseTTL, "the TTL that the program asked for")
 				w.StartRival()
 				sleep := w.Inject(fault.Pause(1))
-				w.Pass(2 * w.Timing().LeaseTTL)
+				w.Sleep(2 * w.Timing().LeaseTTL)
 				w.RequireOwner(alpha)
 				sleep.Heal()
-				w.Pass(w.Timing().LeaseTTL)
+				w.Sleep(w.Timing().LeaseTTL)
 			})
 			require.Equal(t, failed, r.FailedOracles(), r)
 		})
@@ -115,7 +115,7 @@ func TestOwnerWithHungDiskMustResign(t *testing.T) {
 				w.RequireOwner(alpha)
 				w.StartRival()
 				w.Inject(fault.HangManagerDisk(1))
-				w.Pass(2 * w.Bounds().Takeover())
+				w.Sleep(2 * w.Bounds().Takeover())
 			})
 			require.Equal(t, failed, r.FailedOracles(), r)
 		})
@@ -151,7 +151,7 @@ func TestHealRestartsKilledProgram(t *testing.T) {
 	r := runProgram(t, "own while it hears", func(w *harness.World, alpha *harness.Cluster) {
 		w.RequireOwner(alpha)
 		kill := w.Inject(fault.KillManager(1))
-		w.Pass(time.Second)
+		w.Sleep(time.Second)
 		kill.Heal()
 		w.RequireFresh(alpha)
 		w.RequireOwner(alpha)
@@ -190,7 +190,7 @@ func TestExitAfterFaultRequiresRestartOption(t *testing.T) {
 			w.StartManager()
 			w.RequireOwner(alpha)
 			sleep := w.Inject(fault.Pause(1))
-			w.Pass(2 * w.Timing().LeaseTTL)
+			w.Sleep(2 * w.Timing().LeaseTTL)
 			sleep.Heal()
 			w.RequireFresh(alpha)
 			w.RequireOwner(alpha)
@@ -214,7 +214,7 @@ func TestExitWithoutFaultFailsDespiteRestart(t *testing.T) {
 	p.Command, p.Restart = `(trap "" TERM; exec sleep 5) & `+p.Command, true
 	s := harness.Scenario{Name: "a-test", Clusters: []harness.Spec{{Name: "alpha", Members: 1}}, Body: func(w *harness.World) {
 		w.StartManager()
-		w.Pass(time.Minute)
+		w.Sleep(time.Minute)
 	}}
 	r := harness.Repeat(t, func() *harness.Result {
 		return harness.Execute(t.Context(), embedded.Engine{}, s, p.Candidate(), harness.Options{})
@@ -228,7 +228,7 @@ func TestProgramMayExitAfterItsJob(t *testing.T) {
 	slow.Test(t)
 	r := runProgram(t, "work once", func(w *harness.World, alpha *harness.Cluster) {
 		w.RequireOwner(alpha)
-		w.Pass(5 * time.Second)
+		w.Sleep(5 * time.Second)
 	})
 	require.Equal(t, record.Passed, r.Outcome, r)
 	require.Contains(t, r.Record.Transcript(record.TranscriptOptions{}), "check no crash not asked: program 1 released everything")
@@ -255,7 +255,7 @@ func TestClaimOfUnknownLockIsUsageError(t *testing.T) {
 	p.Workloads[0].Things[0].Subject.Name = "day"
 	s := harness.Scenario{Name: "a-test", Clusters: []harness.Spec{{Name: "alpha", Members: 1}}, Body: func(w *harness.World) {
 		w.StartManager()
-		w.Pass(time.Minute)
+		w.Sleep(time.Minute)
 	}}
 	r := harness.Execute(t.Context(), embedded.Engine{}, s, p.Candidate(), harness.Options{})
 	require.True(t, r.Usage, r)
@@ -300,7 +300,7 @@ func TestPolledOwnershipEndsAtLastClaim(t *testing.T) {
 	t.Parallel()
 	owns := filepath.Join(t.TempDir(), "owns")
 	w := *counters.Workload()
-	w.Things = []harness.Thing{{Subject: harness.Subject{Name: "night"}, Prefix: "/jobs/night/"}}
+	w.Things = []harness.Lock{{Subject: harness.Subject{Name: "night"}, Prefix: "/jobs/night/"}}
 	asked := harness.Exec{
 		Command: `trap "" TERM; while :; do sleep 1; done`, End: time.Second, Workloads: []*harness.Workload{&w},
 		Kinds: []string{harness.NoKind},
@@ -319,7 +319,7 @@ func TestPolledOwnershipEndsAtLastClaim(t *testing.T) {
 		say("")
 		_, err = client.Delete(t.Context(), "/jobs/night/1")
 		require.NoError(t, err)
-		w.Pass(2 * time.Second)
+		w.Sleep(2 * time.Second)
 	}}
 	r := harness.Repeat(t, func() *harness.Result {
 		return harness.Execute(t.Context(), embedded.Engine{}, s, asked.Candidate(), harness.Options{Timing: &timing})

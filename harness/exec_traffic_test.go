@@ -95,8 +95,8 @@ func TestViewlessProgramIsJudgedByDeliveries(t *testing.T) {
 			s := harness.Scenario{Name: "a-test", Clusters: []harness.Spec{{Name: "alpha", Members: 3}}, Body: func(w *harness.World) {
 				alpha := w.Cluster("alpha")
 				w.StartManager(harness.WatchOn(alpha.Member("m2")))
-				for strings.Contains(processes, "watch") && len(w.SoFar().Watches) == 0 && w.Elapsed() < time.Minute {
-					w.Pass(w.Timing().Heartbeat) // the second process may start later
+				for strings.Contains(processes, "watch") && len(w.Snapshot().Watches) == 0 && w.Elapsed() < time.Minute {
+					w.Sleep(w.Timing().Heartbeat) // the second process may start later
 				}
 				// The member still sends its events, and the link holds them.
 				w.Inject(fault.Blackhole(alpha.Member(harness.RoleWatched))).RequireRecovery(alpha)

@@ -203,7 +203,7 @@ func (w *World) settle() {
 		w.settleController()
 	}
 	for _, c := range w.clusters {
-		c.Rest()
+		c.PauseLoad()
 	}
 	w.await(w.Bounds().Calm(), func() bool { return w.viewsComplete(running) })
 }

@@ -37,7 +37,7 @@ func TestExternalFailpointIsRecordedAsFault(t *testing.T) {
 	}
 	r := execute(t, oneMember, plain(), func(w *harness.World) {
 		w.StartManager()
-		w.Pass(w.Bounds().Failover())
+		w.Sleep(w.Bounds().Failover())
 	})
 	require.Equal(t, record.Passed, r.Outcome, r.String())
 	require.Len(t, r.Record.Faults, 1)
@@ -59,7 +59,7 @@ func TestExternalFailpointAppearsInEvidence(t *testing.T) {
 	c, views := freezableCandidate()
 	r := execute(t, oneMember, c, func(w *harness.World) {
 		w.StartManager()
-		w.Pass(w.Bounds().Failover())
+		w.Sleep(w.Bounds().Failover())
 		views.freezeFor(w, 5*time.Second)
 	})
 	require.Contains(t, requireFailure(t, r, "freshness"), "since GO_FAILPOINTS("+thrown+") began")

@@ -185,7 +185,7 @@ func (i *Injection) finish() {
 		i.recordEnd()
 		return
 	}
-	i.world.Later(func(ctx context.Context) {
+	i.world.Go(func(ctx context.Context) {
 		_ = poll.Until(ctx, i.world.Timing().Observe, func() bool { return !lingers() }) // the world closes
 		i.recordEnd()
 	})

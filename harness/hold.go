@@ -44,10 +44,10 @@ func (w *World) awaitDelayedEffects() {
 		w.must(m.LearnTTL()) // it may have registered late
 	}
 	began := w.Elapsed()
-	w.Pass(min(w.Timing().Stay, w.Bounds().Round()))
+	w.Sleep(min(w.Timing().Stay, w.Bounds().Round()))
 	until := began + w.Timing().Stay
 	for w.Elapsed() < until && slices.ContainsFunc(w.clusters, func(c *Cluster) bool { return !w.managers.Renewed(c, began) }) {
-		w.Pass(min(until-w.Elapsed(), w.Timing().Election))
+		w.Sleep(min(until-w.Elapsed(), w.Timing().Election))
 	}
 	for _, c := range w.clusters {
 		if w.managers.Kind.OnWire { // Stay is zero in real time

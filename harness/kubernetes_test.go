@@ -213,7 +213,7 @@ func TestControllerIsJudgedThroughAPIServer(t *testing.T) {
 			t.Parallel()
 			w := *counters.Workload()
 			w.Kinds, w.Prefixes, w.Programs = nil, nil, func() []harness.Program { return nil }
-			w.Things = []harness.Thing{{Subject: harness.Subject{Name: "leader"}, Prefix: "/registry/leases/"}}
+			w.Things = []harness.Lock{{Subject: harness.Subject{Name: "leader"}, Prefix: "/registry/leases/"}}
 			if does == modeExit {
 				w.Things[0].Prefix += "mine/operator"
 			}
@@ -229,13 +229,13 @@ func TestControllerIsJudgedThroughAPIServer(t *testing.T) {
 				require.Equal(t, 2*time.Second, w.Timing().LeaseTTL, "as the Lease object has it")
 				w.StartRival()
 				sleep := w.Inject(fault.Pause(1))
-				w.Pass(2 * w.Timing().LeaseTTL)
+				w.Sleep(2 * w.Timing().LeaseTTL)
 				w.RequireOwner(alpha)
 				cut := w.Inject(fault.BlackholeManager(alpha, 1))
 				sleep.Heal()
-				w.Pass(w.Timing().LeaseTTL)
+				w.Sleep(w.Timing().LeaseTTL)
 				cut.Heal()
-				w.Pass(w.Timing().LeaseTTL)
+				w.Sleep(w.Timing().LeaseTTL)
 			}}
 			timing := bound.Compressed()
 			r := harness.Repeat(t, func() *harness.Result {

@@ -48,7 +48,7 @@ func TestWorkloadLeaseIsNotManagerLeak(t *testing.T) {
 		alpha := w.Cluster("alpha")
 		w.StartManager(harness.WatchOn(alpha.Followers()[0])) // there the manager does not notice the fault
 		hang := w.Inject(fault.HangApply(alpha.Leader()))
-		w.Pass(10 * w.Timing().Election)
+		w.Sleep(10 * w.Timing().Election)
 		hang.Heal()
 	}}
 	r := harness.Execute(t.Context(), virtual.New(t, 1), s, c, harness.Options{Seed: 1, Timing: &timing})
@@ -90,7 +90,7 @@ func TestLedgerGetRetriesWhileLeaderHangs(t *testing.T) {
 		alpha := w.Cluster("alpha")
 		w.StartManager(harness.WatchOn(alpha.Followers()[0]))
 		hang := w.Inject(fault.HangDisk(alpha.Leader()))
-		w.Pass(10 * w.Timing().Election)
+		w.Sleep(10 * w.Timing().Election)
 		hang.Heal()
 	}}
 	r := harness.Execute(t.Context(), virtual.New(t, 1), s, c, harness.Options{Seed: 1})

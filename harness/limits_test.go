@@ -33,7 +33,7 @@ func TestBatchingIsAllowedWithinLimit(t *testing.T) {
 	failed := func(interval, within time.Duration) []string {
 		return execute(t, oneMember, batching(interval, within), func(w *harness.World) {
 			w.StartManager()
-			w.Pass(30 * time.Second)
+			w.Sleep(30 * time.Second)
 		}).FailedOracles()
 	}
 	require.Empty(t, failed(time.Second, 0))
@@ -64,7 +64,7 @@ func TestLateRecoveryReportsPromisedLimit(t *testing.T) {
 	r := execute(t, threeMembers, batching(0, promise), func(w *harness.World) {
 		alpha := w.Cluster("alpha")
 		w.StartManager(harness.WatchOn(alpha.Followers()[0]))
-		w.Pass(30 * time.Second)
+		w.Sleep(30 * time.Second)
 		w.Inject(fault.DelayWatch(alpha.Followers()[0], promise*5/6)).RequireRecovery(alpha)
 	})
 	require.Equal(t, []string{"freshness"}, r.FailedOracles(), r.String())

@@ -113,7 +113,7 @@ func TestProgramIsJudgedByItsWork(t *testing.T) {
 				w.StartManager()
 				w.StartRival()
 				cut := w.Inject(fault.BlackholeManager(alpha, 1))
-				w.Pass(2 * w.Timing().LeaseTTL)
+				w.Sleep(2 * w.Timing().LeaseTTL)
 				w.RequireOwner(alpha)
 				cut.Heal()
 			}}

@@ -45,7 +45,7 @@ func (w *World) StartManager(placements ...Placement) {
 	if w.managers.Sources().Keys == clients.Traffic {
 		if len(members) > 0 {
 			// While the other members were closed, gRPC's pause between dials has grown to as much as 3/4 of that time.
-			w.Pass((w.Elapsed()-closed)*3/4 - w.Timing().BackoffCap)
+			w.Sleep((w.Elapsed()-closed)*3/4 - w.Timing().BackoffCap)
 		}
 		w.await(2*w.Bounds().Election(), first.Settled) // shows the client's routine: further polls, short watches, refused requests
 		w.must(first.LearnTTL())
@@ -95,7 +95,7 @@ func (w *World) start() *clients.Manager {
 		}
 	}
 	if w.managers.Sources().View == clients.None {
-		w.Pass(w.Timing().Election) // by then its leases have been renewed once, as clientv3 does at once
+		w.Sleep(w.Timing().Election) // by then its leases have been renewed once, as clientv3 does at once
 	}
 	w.must(m.LearnTTL())
 	return m

@@ -67,7 +67,7 @@ func TestApplyContextEndsOnReturn(t *testing.T) {
 	})
 	r := execute(t, oneMember, c, func(w *harness.World) {
 		w.StartManager()
-		w.Pass(w.Timing().Heartbeat)
+		w.Sleep(w.Timing().Heartbeat)
 		if applied.Err() == nil {
 			w.Abort(errors.New("the context lives on"))
 		}
@@ -116,7 +116,7 @@ func TestReaddedClusterStartsNewTenure(t *testing.T) {
 		r := execute(t, twoClusters, c, func(w *harness.World) {
 			w.StartManager()
 			w.Manage(w.Cluster("alpha"))
-			w.Pass(w.Timing().Election)
+			w.Sleep(w.Timing().Election)
 			w.Manage(w.Clusters()...)
 			w.RequireFresh(w.Cluster("beta"))
 		})
@@ -132,10 +132,10 @@ func TestStaleViewInEarlierTenureFails(t *testing.T) {
 		alpha := w.Cluster("alpha")
 		w.StartManager(harness.WatchOn(alpha.Leader()))
 		w.Inject(fault.HangDisk(alpha.Leader()))
-		w.Pass(w.Bounds().Regain(2))
+		w.Sleep(w.Bounds().Regain(2))
 		w.Manage()
 		w.Manage(alpha)
-		w.Pass(w.Bounds().Regain(1))
+		w.Sleep(w.Bounds().Regain(1))
 	})
 	require.Contains(t, requireFailure(t, r, "freshness"), "HangDisk(alpha/m")
 }
@@ -199,9 +199,9 @@ func TestRequireSteadyDetectsLeaderChange(t *testing.T) {
 			r := execute(t, threeMembers, plain(), func(w *harness.World) {
 				alpha := w.Cluster("alpha")
 				w.StartManager(harness.WatchOn(alpha.Leader()))
-				w.Pass(5 * w.Timing().Election) // by then the manager can use the links again that StartManager had closed
+				w.Sleep(5 * w.Timing().Election) // by then the manager can use the links again that StartManager had closed
 				hurt := w.Inject(test.fault(alpha))
-				w.Pass(w.Timing().Election)
+				w.Sleep(w.Timing().Election)
 				hurt.RequireSteady(alpha)
 			})
 			if test.want == "" {
@@ -298,7 +298,7 @@ func TestEachApplyRotatesEndpoints(t *testing.T) {
 func TestManagerMustRevokeAcknowledgedLeases(t *testing.T) {
 	returns := false
 	c := harness.NewOwner("mine",
-		harness.Mirror{Own: func(ctx context.Context, client *clientv3.Client, _ harness.Thing, owns func(bool)) error {
+		harness.Mirror{Own: func(ctx context.Context, client *clientv3.Client, _ harness.Lock, owns func(bool)) error {
 			owns(true)
 			<-ctx.Done()
 			owns(false)

@@ -40,7 +40,7 @@ func TestRunNotJudgedIfMemberDies(t *testing.T) {
 		w.StartManager()
 		e.died("m2", errors.New("no space left on device"))
 		e.died("m3", errors.New("the same"))
-		w.Pass(time.Hour)
+		w.Sleep(time.Hour)
 		after.Store(true)
 	}}
 	r := harness.Execute(t.Context(), e, s, plain(), harness.Options{})

@@ -35,7 +35,7 @@ type Mirror struct {
 	// thing and returns. It calls owns(true) when it starts acting as the owner, and owns(false) before it stops. If it returns early, it
 	// is called again a second later. It runs once per thing, alongside Follow and with the same client; Follow may then be nil (see
 	// [NewOwner]). Nil: the code owns nothing.
-	Own func(ctx context.Context, client *clientv3.Client, thing Thing, owns func(bool)) error
+	Own func(ctx context.Context, client *clientv3.Client, thing Lock, owns func(bool)) error
 }
 
 // New creates the manager. It is a [NewManager], and fails only if there is no code to run.

@@ -49,12 +49,12 @@ func TestOwnKeysAreRecheckedEachTenure(t *testing.T) {
 
 		change(put)
 		w.StartManager()
-		w.Pass(2 * w.Timing().Election) // keys are checked once every election timeout
+		w.Sleep(2 * w.Timing().Election) // keys are checked once every election timeout
 		w.Manage(alpha)
 		w.Manage(alpha, beta)
-		w.Pass(time.Minute)
+		w.Sleep(time.Minute)
 		change(remove)
-		w.Pass(w.Bounds().Attach())
+		w.Sleep(w.Bounds().Attach())
 		change(put)
 	})
 	require.Len(t, r.Record.Tenures, 3)
@@ -87,7 +87,7 @@ func TestViewMayIncludeOwnWrites(t *testing.T) {
 		alpha := w.Cluster("alpha")
 		w.StartManager()
 		w.Inject(fault.Backup(alpha))
-		w.Pass(w.Timing().Election)
+		w.Sleep(w.Timing().Election)
 		w.Inject(fault.Restore(alpha)).RequireRecovery(alpha)
 	})
 	require.Equal(t, record.Passed, r.Outcome, r.String())

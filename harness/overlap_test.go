@@ -68,11 +68,11 @@ func TestLateWriteHasNoEffect(t *testing.T) {
 		// The first attempt goes to the leader, which answers slowly, the second to the first follower, whose disk hangs.
 		hang := w.Inject(fault.HangDisk(alpha.Followers()[0]))
 		slow := w.Inject(fault.SlowApply(alpha.Leader(), w.Timing().Election*9/10))
-		w.Pass(20 * time.Second)
+		w.Sleep(20 * time.Second)
 		slow.Heal()
-		w.Pass(5 * time.Second)
+		w.Sleep(5 * time.Second)
 		hang.Heal()
-		w.Pass(5 * time.Second)
+		w.Sleep(5 * time.Second)
 		direct, err := alpha.Leader().Direct()
 		if err != nil {
 			w.Abort(err)
@@ -93,8 +93,8 @@ func TestRetriedCounterWriteAppliesOnce(t *testing.T) {
 		w.StartManager()
 		alpha := w.Cluster("alpha")
 		w.Inject(fault.SlowApply(alpha.Leader(), w.Timing().Election*9/10))
-		w.Pass(20 * time.Second)
-		alpha.Rest()
+		w.Sleep(20 * time.Second)
+		alpha.PauseLoad()
 		direct, err := alpha.Followers()[0].Direct()
 		if err != nil {
 			w.Abort(err)
@@ -137,7 +137,7 @@ func TestLedgerDistinguishesExpiryFromDeletion(t *testing.T) {
 	})
 	execute(t, oneMember, c, func(w *harness.World) {
 		w.StartManager()
-		w.Pass(w.Timing().LeaseTTL + 2*time.Minute)
+		w.Sleep(w.Timing().LeaseTTL + 2*time.Minute)
 	})
 	require.NoError(t, deleted)
 	require.ErrorIs(t, lost, harness.ErrLeaseLost)
@@ -153,7 +153,7 @@ func TestLoadContinuesOnSlowLeader(t *testing.T) {
 			r := execute(t, oneMember, plain(), func(w *harness.World) {
 				w.StartManager()
 				w.Inject(slow(w.Cluster("alpha").Leader()))
-				w.Pass(time.Minute)
+				w.Sleep(time.Minute)
 			})
 			require.NotEqual(t, record.NotJudged, r.Outcome, r.String())
 		})
@@ -185,7 +185,7 @@ func TestLoadContinuesIfLeaderNotServing(t *testing.T) {
 		w.Inject(fault.HangApply(leader))
 		w.Inject(fault.Restart(leader))
 		w.Inject(fault.Freeze(w.Cluster("alpha").Leader()))
-		w.Pass(time.Minute)
+		w.Sleep(time.Minute)
 	})
 	require.NotEqual(t, record.NotJudged, r.Outcome, r.String())
 }
@@ -256,7 +256,7 @@ func TestLoadResumesIfPauseFails(t *testing.T) {
 		w.StartManager()
 		alpha := w.Cluster("alpha")
 		hang := w.Inject(fault.HangDisk(alpha.Leader()))
-		w.Pass(2 * w.Timing().Load)
+		w.Sleep(2 * w.Timing().Load)
 		_, refused = alpha.BringToRest()
 		hang.Heal()
 	})
@@ -352,7 +352,7 @@ func TestLoadResumesPromptlyAfterElection(t *testing.T) {
 		s := harness.Scenario{Name: "a-test", Clusters: threeMembers, Body: func(w *harness.World) {
 			w.StartManager()
 			w.Inject(fault.HangDisk(w.Cluster("alpha").Leader()))
-			w.Pass(10 * time.Second)
+			w.Sleep(10 * time.Second)
 		}}
 		r := harness.Execute(t.Context(), virtual.New(t, seed), s, plain(), harness.Options{Seed: seed})
 		timing := r.Record.Timing

@@ -27,7 +27,7 @@ func NewOwner(name string, code Mirror, workloads ...*Workload) Candidate {
 // ownerManager is the manager that Mirror creates for code that owns things.
 type ownerManager struct {
 	*mirrorManager
-	locks []Thing
+	locks []Lock
 
 	mu     sync.Mutex
 	claims map[string][]*Claim
@@ -70,7 +70,7 @@ func (o *ownerManager) contend(cluster string, follow followFunc) followFunc {
 
 // ownsFunc returns the owns callback for one call of Own. Two calls overlap while a cluster's target changes, and the old call may release
 // the thing after the new one has acquired it.
-func (o *ownerManager) ownsFunc(cluster string, lock Thing) func(owns bool) {
+func (o *ownerManager) ownsFunc(cluster string, lock Lock) func(owns bool) {
 	// The harness finds the owner's key and lease under this prefix.
 	claim := &Claim{Thing: lock.Subject, Key: lock.Prefix}
 	return func(owns bool) {

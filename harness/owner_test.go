@@ -21,7 +21,7 @@ import (
 )
 
 // own is the example function from the guide.
-func own(ctx context.Context, client *clientv3.Client, thing harness.Thing, owns func(bool)) error {
+func own(ctx context.Context, client *clientv3.Client, thing harness.Lock, owns func(bool)) error {
 	session, err := concurrency.NewSession(client)
 	if err != nil {
 		return err
@@ -59,7 +59,7 @@ func TestNewOwnerJudgesLockingCode(t *testing.T) {
 		w.StartManager()
 		w.StartRival()
 		w.Inject(fault.BlackholeManager(w.Cluster("alpha"), 1))
-		w.Pass(w.Timing().LeaseTTL + w.Bounds().Expiry())
+		w.Sleep(w.Timing().LeaseTTL + w.Bounds().Expiry())
 	}
 	r = execute(t, threeMembers, c, cutOff)
 	require.Contains(t, r.String(), "two managers owned ", "the session learns late that its lease has expired")
@@ -74,7 +74,7 @@ func TestNewOwnerJudgesLockingCode(t *testing.T) {
 func TestReleasedLockMayStayVacant(t *testing.T) {
 	slow.Test(t)
 	var done sync.Map // by thing
-	once := func(ctx context.Context, client *clientv3.Client, thing harness.Thing, owns func(bool)) error {
+	once := func(ctx context.Context, client *clientv3.Client, thing harness.Lock, owns func(bool)) error {
 		if _, over := done.Load(thing.Subject); over {
 			return nil
 		}
@@ -87,7 +87,7 @@ func TestReleasedLockMayStayVacant(t *testing.T) {
 	c := harness.NewOwner("once", harness.Mirror{Own: once}, lock.Workload())
 	r := execute(t, oneMember, c, func(w *harness.World) {
 		w.StartManager()
-		w.Pass(2 * time.Minute)
+		w.Sleep(2 * time.Minute)
 		w.RequireOwner(w.Cluster("alpha"))
 	})
 	require.Equal(t, record.Passed, r.Outcome, r.String())
@@ -97,7 +97,7 @@ func TestReleasedLockMayStayVacant(t *testing.T) {
 func TestStandbyMustTakeOver(t *testing.T) {
 	slow.Test(t)
 	var taken sync.Map // by thing
-	first := func(ctx context.Context, client *clientv3.Client, thing harness.Thing, owns func(bool)) error {
+	first := func(ctx context.Context, client *clientv3.Client, thing harness.Lock, owns func(bool)) error {
 		if _, late := taken.LoadOrStore(thing.Subject, true); late {
 			return nil
 		}
@@ -115,8 +115,8 @@ func TestStandbyMustTakeOver(t *testing.T) {
 
 // A client that campaigns under a different key layout is told right away why that does not count.
 func TestMisplacedLockKeyReportsExpectedPrefix(t *testing.T) {
-	elsewhere := func(ctx context.Context, client *clientv3.Client, thing harness.Thing, owns func(bool)) error {
-		return own(ctx, client, harness.Thing{Subject: thing.Subject, Prefix: "/my/election/" + thing.Subject.Name}, owns)
+	elsewhere := func(ctx context.Context, client *clientv3.Client, thing harness.Lock, owns func(bool)) error {
+		return own(ctx, client, harness.Lock{Subject: thing.Subject, Prefix: "/my/election/" + thing.Subject.Name}, owns)
 	}
 	r := execute(t, threeMembers, harness.NewOwner("mine", harness.Mirror{Own: elsewhere}, lock.Workload()), startManager)
 	require.Equal(t, []string{"one owner"}, r.FailedOracles(), r.String())
@@ -124,7 +124,7 @@ func TestMisplacedLockKeyReportsExpectedPrefix(t *testing.T) {
 }
 
 func TestErrorFromOwnIsRecorded(t *testing.T) {
-	refused := func(ctx context.Context, client *clientv3.Client, thing harness.Thing, _ func(bool)) error {
+	refused := func(ctx context.Context, client *clientv3.Client, thing harness.Lock, _ func(bool)) error {
 		_, err := client.Put(ctx, thing.Prefix+"me", "", clientv3.WithLease(7))
 		return err
 	}
@@ -159,7 +159,7 @@ func TestMirrorCombinesFollowAndOwn(t *testing.T) {
 // While the target of a cluster changes, the code is called a second time before the first call has ended.
 func TestClaimSurvivesReleaseByEarlierCall(t *testing.T) {
 	calls, over := make(chan func(bool), 2), make(chan struct{})
-	o, err := harness.Mirror{Own: func(ctx context.Context, _ *clientv3.Client, _ harness.Thing, owns func(bool)) error {
+	o, err := harness.Mirror{Own: func(ctx context.Context, _ *clientv3.Client, _ harness.Lock, owns func(bool)) error {
 		owns(true)
 		calls <- owns
 		<-over

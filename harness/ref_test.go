@@ -33,7 +33,7 @@ func TestWatchedRoleFailsDetachedManager(t *testing.T) {
 			}}.New
 			r := harness.Execute(t.Context(), e, harness.Scenario{Name: "a-test", Clusters: threeMembers, Body: func(w *harness.World) {
 				w.StartManager()
-				w.Pass(2 * lasts)
+				w.Sleep(2 * lasts)
 				resolve(w)
 			}}, c, harness.Options{})
 			require.Equal(t, record.Failed, r.Outcome, r.String())

@@ -35,7 +35,7 @@ func TestTightRequestLoopFailsGentleness(t *testing.T) {
 	timing := e.Timing().Brief()
 	s := harness.Scenario{Name: "a-test", Clusters: oneMember, Body: func(w *harness.World) {
 		w.StartManager()
-		w.Pass(time.Second)
+		w.Sleep(time.Second)
 	}}
 	r := harness.Execute(t.Context(), e, s, c, harness.Options{Seed: 1, Timing: &timing})
 	require.Regexp(t, `\d+ requests from \d+s to \d+s \(\d+ calls of Range\), while `, requireFailure(t, r, "gentleness"))

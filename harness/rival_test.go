@@ -48,7 +48,7 @@ func TestClientFaultAffectsOnlyOneManager(t *testing.T) {
 		w.StartManager()
 		w.StartRival()
 		cut = w.Inject(fault.BlackholeManager(alpha, 2))
-		w.Pass(10 * w.Bounds().Failover())
+		w.Sleep(10 * w.Bounds().Failover())
 		cut.RequireCalm("alpha")
 		require.True(t, !w.Lost(alpha, record.LostReach))
 	})
@@ -135,8 +135,8 @@ func (p claimPusherStub) PushClaims(f func(string, []harness.Claim)) { *p.push =
 func recordClaims(t *testing.T, pushes bool, until func(now time.Time) time.Time) (claimed []record.Ownership, observe time.Duration) {
 	t.Helper()
 	workload := counters.Workload()
-	thing := harness.Thing{Subject: harness.Subject{Kind: "lock", Name: "l"}, Prefix: "/l/"}
-	workload.Things = []harness.Thing{thing}
+	thing := harness.Lock{Subject: harness.Subject{Kind: "lock", Name: "l"}, Prefix: "/l/"}
+	workload.Things = []harness.Lock{thing}
 	var mu sync.Mutex
 	var claims []harness.Claim
 	var push func(string, []harness.Claim)
@@ -165,13 +165,13 @@ func recordClaims(t *testing.T, pushes bool, until func(now time.Time) time.Time
 		if until != nil {
 			claim.Until = until(time.Now())
 		}
-		w.Pass(observe / 2)
+		w.Sleep(observe / 2)
 		w.Note("begin")
 		set(claim)
-		w.Pass(observe * 3)
+		w.Sleep(observe * 3)
 		w.Note("end")
 		set()
-		w.Pass(observe * 3)
+		w.Sleep(observe * 3)
 	})
 	return r.Record.Owned, observe
 }
@@ -203,7 +203,7 @@ func TestClaimExpiresAtUntil(t *testing.T) {
 
 func TestPanicInClaimsIsReported(t *testing.T) {
 	workload := counters.Workload()
-	workload.Things = []harness.Thing{{Subject: harness.Subject{Kind: "lock", Name: "l"}, Prefix: "/l/"}}
+	workload.Things = []harness.Lock{{Subject: harness.Subject{Kind: "lock", Name: "l"}, Prefix: "/l/"}}
 	c := plain()
 	c.Workloads = []*harness.Workload{workload}
 	c.New = func(s harness.Setup) (harness.Manager, error) {
@@ -220,7 +220,7 @@ func (panickingClaimer) Claims(string) []harness.Claim { panic("no claims here")
 
 func TestUnclaimedLockFailsRun(t *testing.T) {
 	workload := counters.Workload()
-	workload.Things = []harness.Thing{{Subject: harness.Subject{Kind: "lock", Name: "l"}, Prefix: "/l/"}}
+	workload.Things = []harness.Lock{{Subject: harness.Subject{Kind: "lock", Name: "l"}, Prefix: "/l/"}}
 	c := plain()
 	c.Workloads = []*harness.Workload{workload}
 	c.New = func(s harness.Setup) (harness.Manager, error) {

@@ -20,15 +20,15 @@ func (w *World) Bounds() bound.Bounds { return w.run.Bounds() }
 // Elapsed returns the time since the world began. It may be called from any goroutine.
 func (w *World) Elapsed() time.Duration { return w.run.Elapsed() }
 
-// SoFar returns a copy of the first manager's record up to now. It may be called from any goroutine.
-func (w *World) SoFar() *record.Record { return w.run.Recorder.Copy() }
+// Snapshot returns a copy of the first manager's record up to now. It may be called from any goroutine.
+func (w *World) Snapshot() *record.Record { return w.run.Recorder.Copy() }
 
 // Note adds a line to the run's timeline. It may be called from any goroutine.
 func (w *World) Note(format string, args ...any) { w.run.Note(format, args...) }
 
-// Later calls f in a new goroutine, for work that a heal cannot finish now. f must return when its context ends, which is when the world
+// Go calls f in a new goroutine, for work that a heal cannot finish now. f must return when its context ends, which is when the world
 // closes.
-func (w *World) Later(f func(context.Context)) { w.run.Go(f) }
+func (w *World) Go(f func(context.Context)) { w.run.Go(f) }
 
 // Lost reports whether active faults have cost a cluster its quorum ([record.LostQuorum]) or its ability to accept writes
 // ([record.LostWrites]), or whether the first manager's control client has been unable to read from it for longer than a request may take
@@ -42,15 +42,15 @@ func (w *World) QuorumAfter(c *Cluster, joined, left []string) bool {
 	return run.FromRecord(w.run.Recorder, func(r *record.Record) bool { return r.QuorumAfter(c.Name(), joined, left) })
 }
 
-// Pass lets the world run for d on the engine's clock. It returns at once if d is zero or negative. If the run cannot be judged any more,
+// Sleep lets the world run for d on the engine's clock. It returns at once if d is zero or negative. If the run cannot be judged any more,
 // it ends the scenario.
-func (w *World) Pass(d time.Duration) { w.must(w.run.Sleep(d)) }
+func (w *World) Sleep(d time.Duration) { w.must(w.run.Sleep(d)) }
 
 // Abort ends the scenario, and the run is not judged because of err. It does not return.
 func (w *World) Abort(err error) { abortScenario(err) }
 
-// NotAsked skips the scenario because it does not apply to the manager, for the given reason. It does not return.
-func (w *World) NotAsked(why string) { abortScenario(run.SkipError(why)) }
+// Skip ends the scenario because it does not apply to the manager, for the given reason. It does not return.
+func (w *World) Skip(why string) { abortScenario(run.SkipError(why)) }
 
 // fail is Abort with a formatted error.
 func (w *World) fail(format string, args ...any) { abortScenario(fmt.Errorf(format, args...)) }

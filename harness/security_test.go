@@ -58,7 +58,7 @@ func TestRotationLastsUntilReload(t *testing.T) {
 		alpha := w.Cluster("alpha")
 		w.StartManager()
 		w.Inject(fault.RotateCertificates(alpha))
-		w.Pass(w.Timing().Election)
+		w.Sleep(w.Timing().Election)
 		require.True(t, alpha.Outdated())
 		w.Manage(alpha)
 		require.False(t, alpha.Outdated())

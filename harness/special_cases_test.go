@@ -63,9 +63,9 @@ func TestExpiredKeyExcusedUntilNextRefresh(t *testing.T) {
 	r := execute(t, oneMember, c, func(w *harness.World) {
 		w.StartManager()
 		dropped := w.Inject(fault.DropKeepAlives(w.Cluster("alpha").Leader()))
-		w.Pass(2*refresh + 2*time.Second)
+		w.Sleep(2*refresh + 2*time.Second)
 		dropped.Heal()
-		w.Pass(refresh)
+		w.Sleep(refresh)
 	})
 	require.Equal(t, record.Passed, r.Outcome, r.String())
 }
@@ -88,9 +88,9 @@ func TestWatchLeftByClientv3IsNoLeak(t *testing.T) {
 		r := execute(t, oneMember, c, func(w *harness.World) {
 			w.StartManager()
 			hole := w.Inject(fault.Blackhole(w.Cluster("alpha").Leader()))
-			w.Pass(8 * time.Second)
+			w.Sleep(8 * time.Second)
 			hole.Heal()
-			w.Pass(length)
+			w.Sleep(length)
 		})
 		require.Equal(t, record.Passed, r.Outcome, r.String())
 	}
@@ -134,7 +134,7 @@ func TestManagerMayFollowNewLeader(t *testing.T) {
 }
 
 func TestReleasingLockWithErrorFails(t *testing.T) {
-	failing := func(ctx context.Context, client *clientv3.Client, thing harness.Thing, owns func(bool)) error {
+	failing := func(ctx context.Context, client *clientv3.Client, thing harness.Lock, owns func(bool)) error {
 		ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 		defer cancel()
 		return errors.Join(own(ctx, client, thing, owns), ctx.Err())
@@ -154,9 +154,9 @@ func TestManyKeysAllowTwoGracePeriods(t *testing.T) {
 	r := execute(t, threeMembers, c, func(w *harness.World) {
 		follower := w.Cluster("alpha").Followers()[0]
 		w.StartManager(harness.WatchOn(follower))
-		w.Pass(5 * time.Second)
+		w.Sleep(5 * time.Second)
 		hang := w.Inject(fault.HangApply(follower))
-		w.Pass(time.Minute)
+		w.Sleep(time.Minute)
 		hang.Heal()
 	})
 	require.Equal(t, record.Passed, r.Outcome, r.String())
@@ -173,7 +173,7 @@ func TestLongBackoffCountsOnce(t *testing.T) {
 		leader := w.Cluster("alpha").Leader()
 		w.StartManager(harness.WatchOn(leader))
 		hang := w.Inject(fault.HangDisk(leader))
-		w.Pass(55 * time.Second)
+		w.Sleep(55 * time.Second)
 		hang.Heal()
 	})
 	require.Contains(t, r.FailedOracles(), "freshness", r.String())
@@ -186,7 +186,7 @@ func TestFaultLimitCoversDeadConnections(t *testing.T) {
 		leader := w.Cluster("alpha").Leader()
 		w.StartManager(harness.WatchOn(leader))
 		hole := w.Inject(fault.Blackhole(leader))
-		w.Pass(25 * time.Second)
+		w.Sleep(25 * time.Second)
 		hole.Heal()
 	})
 	require.Equal(t, record.Passed, r.Outcome, r.String())

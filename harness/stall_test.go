@@ -68,7 +68,7 @@ func TestFailureBeforeStallCounts(t *testing.T) {
 	r := executeEmbedded(t, oneMember, panicking, harness.Options{}, func(w *harness.World) {
 		w.StartManager()
 		panics.Store(true)
-		w.Pass(time.Second)
+		w.Sleep(time.Second)
 		panics.Store(false)
 		pauseProcess(t, w)
 	})

@@ -37,7 +37,7 @@ func TestLeadersAreStableOnBusyCores(t *testing.T) {
 		r := harness.Repeat(t, func() *harness.Result {
 			return executeEmbedded(t, clusters, scenarios.Reference(), harness.Options{}, func(w *harness.World) {
 				w.StartManager()
-				w.Pass(w.Bounds().Election())
+				w.Sleep(w.Bounds().Election())
 			})
 		})
 		require.Equal(t, record.Passed, r.Outcome, r.String())

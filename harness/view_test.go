@@ -128,7 +128,7 @@ func TestIgnoredEventsAreBlamedOnClient(t *testing.T) {
 	}}.New
 	r := execute(t, threeMembers, c, func(w *harness.World) {
 		w.StartManager()
-		w.Pass(20 * time.Second)
+		w.Sleep(20 * time.Second)
 	})
 	require.Equal(t, "freshness", r.FailedOracles()[0], r.String())
 	require.Regexp(t, `^the view of alpha was .* old, .* more than allowed: `+
@@ -146,7 +146,7 @@ func TestMirrorKeepsViewWhileEndpointsChange(t *testing.T) {
 	r := execute(t, threeMembers, c, func(w *harness.World) {
 		alpha := w.Cluster("alpha")
 		w.StartManager()
-		w.Pass(5 * time.Second) // etcd accepts a new member only after all have been connected for as long
+		w.Sleep(5 * time.Second) // etcd accepts a new member only after all have been connected for as long
 		w.Inject(fault.AddMember(alpha))
 		w.Manage(alpha)
 		w.RequireFresh(alpha)

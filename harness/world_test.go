@@ -177,7 +177,7 @@ func TestInterruptedRunIsNotJudged(t *testing.T) {
 	r := harness.Execute(ctx, embedded.Engine{}, harness.Scenario{Name: "a-test", Clusters: oneMember, Body: func(w *harness.World) {
 		w.StartManager()
 		interrupt()
-		w.Pass(time.Hour)
+		w.Sleep(time.Hour)
 	}}, plain(), harness.Options{Dir: dir})
 	goleak.VerifyNone(t, before)
 	requireEmpty(t, dir)
@@ -259,7 +259,7 @@ func TestInapplicableChecksAreSkipped(t *testing.T) {
 	r := execute(t, threeMembers, plain(), func(w *harness.World) {
 		alpha := w.Cluster("alpha")
 		w.StartManager(harness.WatchOn(alpha.Leader()))
-		resume := alpha.Rest()
+		resume := alpha.PauseLoad()
 		w.Inject(fault.DropProgress(alpha.Leader())).RequireIdleTimeout(alpha)
 		resume()
 	})

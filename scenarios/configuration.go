@@ -87,7 +87,7 @@ func clusterRemovedUnderLoad(w *harness.World) {
 	w.StartManager()
 
 	w.Manage(alpha)
-	w.Pass(w.Bounds().Attach())
+	w.Sleep(w.Bounds().Attach())
 
 	w.Manage(alpha, beta)
 	w.RequireFresh(alpha)
@@ -105,7 +105,7 @@ func clusterAddedUnreachable(w *harness.World) {
 
 	hole, heal := onAll(w, beta, fault.Blackhole)
 	w.Manage(alpha, beta)
-	w.Pass(2 * w.Bounds().Attach()) // long enough for a login attempt to time out
+	w.Sleep(2 * w.Bounds().Attach()) // long enough for a login attempt to time out
 	hole.RequireCalm("alpha")
 
 	heal()
@@ -118,9 +118,9 @@ func sameClustersReordered(w *harness.World) {
 
 	for range 5 {
 		w.Manage(beta, alpha)
-		w.Pass(w.Timing().Heartbeat)
+		w.Sleep(w.Timing().Heartbeat)
 		w.Manage(alpha, beta)
-		w.Pass(w.Timing().Heartbeat)
+		w.Sleep(w.Timing().Heartbeat)
 	}
 	w.RequireFresh(alpha)
 	w.RequireFresh(beta)
@@ -133,7 +133,7 @@ func reloadStorm(w *harness.World) {
 	for range 5 {
 		w.Manage(alpha)
 		w.Manage(alpha, beta)
-		w.Pass(w.Timing().Heartbeat)
+		w.Sleep(w.Timing().Heartbeat)
 	}
 	w.RequireFresh(alpha)
 	w.RequireFresh(beta)
@@ -162,18 +162,18 @@ func failedWriteCommitsLate(w *harness.World) {
 	w.Manage(beta)
 	w.Manage(alpha, beta)
 	w.RequireFresh(alpha)
-	w.Pass(2 * w.Timing().Election) // the harness looks at the keys once per election timeout
+	w.Sleep(2 * w.Timing().Election) // the harness looks at the keys once per election timeout
 	hang.RequireCalm("beta")
 
 	hang.Heal()
 	w.RequireFresh(alpha)
-	w.Pass(w.Bounds().Registered())
+	w.Sleep(w.Bounds().Registered())
 }
 
 func endpointsChangedWhileHung(w *harness.World) {
 	alpha, beta := w.Cluster("alpha"), w.Cluster("beta")
 	w.StartManager(harness.WatchOn(alpha.Leader()))
-	w.Pass(w.Bounds().Election()) // etcd accepts a new member only after all have been connected for five seconds
+	w.Sleep(w.Bounds().Election()) // etcd accepts a new member only after all have been connected for five seconds
 	added := w.Inject(fault.AddMember(alpha))
 
 	freeze := w.Inject(fault.Freeze(alpha.Leader()))
@@ -189,15 +189,15 @@ func endpointsChangedWhileHung(w *harness.World) {
 func endpointsChangedTwiceWhileCutOff(w *harness.World) {
 	alpha, beta := w.Cluster("alpha"), w.Cluster("beta")
 	w.StartManager(harness.WatchOn(alpha.Leader()))
-	w.Pass(reconfigDelay)
+	w.Sleep(reconfigDelay)
 	w.Inject(fault.AddMember(alpha))
 
 	cut := w.Inject(fault.BlackholeManager(alpha, firstManager))
 	w.Manage(alpha, beta)
-	w.Pass(w.Timing().Election)
+	w.Sleep(w.Timing().Election)
 	w.Inject(fault.RemoveMember(alpha.Followers()[0]))
 	w.Manage(alpha, beta)
-	w.Pass(w.Timing().Election)
+	w.Sleep(w.Timing().Election)
 	cut.RequireCalm("beta")
 
 	w.Manage(beta)
@@ -213,9 +213,9 @@ func clusterMovedWhileCutOff(w *harness.World) {
 
 	cut := w.Inject(fault.BlackholeManager(alpha, firstManager))
 	for _, old := range alpha.Members() {
-		w.Pass(reconfigDelay)
+		w.Sleep(reconfigDelay)
 		w.Inject(fault.AddMember(alpha))
-		w.Pass(reconfigDelay)
+		w.Sleep(reconfigDelay)
 		w.Inject(fault.RemoveMember(old))
 	}
 	w.Manage(alpha, beta)
@@ -223,7 +223,7 @@ func clusterMovedWhileCutOff(w *harness.World) {
 	w.RequireFresh(alpha)
 	cut.RequireCalm("beta")
 
-	w.Pass(w.Bounds().Expiry()) // the earlier lease cannot be revoked at endpoints that are gone
+	w.Sleep(w.Bounds().Expiry()) // the earlier lease cannot be revoked at endpoints that are gone
 }
 
 func endpointWithoutAddress(w *harness.World) {
@@ -248,6 +248,6 @@ func closeWhileEverythingHangs(w *harness.World) {
 			w.Inject(fault.Freeze(m))
 		}
 	}
-	w.Pass(w.Timing().Heartbeat)
+	w.Sleep(w.Timing().Heartbeat)
 	w.CloseManager()
 }

@@ -20,11 +20,11 @@ func killedBetweenWrites(w *harness.World) {
 
 	positions := killPositions(w)
 	if len(positions) == 0 {
-		w.NotAsked("no Kubernetes controller made several writes for an object that another client had written")
+		w.Skip("no Kubernetes controller made several writes for an object that another client had written")
 	}
 	for _, position := range positions {
 		w.Inject(fault.KillAfterWrite(currentOwner(w), position)).Heal()
-		w.Pass(w.Timing().LeaseTTL + w.Timing().Refresh)
+		w.Sleep(w.Timing().LeaseTTL + w.Timing().Refresh)
 		w.RequireOwner(alpha)
 	}
 }
@@ -34,7 +34,7 @@ func killedBetweenWrites(w *harness.World) {
 func killPositions(w *harness.World) (positions []int) {
 	var creations []int
 	reached := map[int]bool{}
-	for _, d := range w.SoFar().Deeds {
+	for _, d := range w.Snapshot().Deeds {
 		if reached[d.Step] = true; d.Did == record.Created && d.Step > 0 {
 			creations = append(creations, d.Step)
 		}
@@ -71,7 +71,7 @@ func rollingUpdate(w *harness.World) {
 
 // leaseLeft returns the time until the first of the first manager's Lease objects expires; false if it holds none.
 func leaseLeft(w *harness.World) (left time.Duration, held bool) {
-	snapshot := w.SoFar()
+	snapshot := w.Snapshot()
 	for _, o := range snapshot.Owned {
 		if o.Granted && o.To < 0 && o.Until > snapshot.End && (!held || o.Until-snapshot.End < left) {
 			left, held = o.Until-snapshot.End, true

@@ -134,7 +134,7 @@ func (r registrar) run(ctx context.Context, client *clientv3.Client) error {
 
 // locker takes a lock, and works whether or not it got it unless it checks.
 func locker(checks bool) harness.Candidate {
-	own := func(ctx context.Context, client *clientv3.Client, target harness.Thing, owns func(bool)) error {
+	own := func(ctx context.Context, client *clientv3.Client, target harness.Lock, owns func(bool)) error {
 		lease, err := client.Grant(ctx, 60)
 		if err != nil {
 			return err

@@ -110,7 +110,7 @@ func slowLeaderDisk(w *harness.World) {
 
 	slow := w.Inject(fault.SlowDisk(leader, w.Timing().Heartbeat))
 	slow.RequireRecovery(alpha)
-	w.Pass(w.Bounds().Election())
+	w.Sleep(w.Bounds().Election())
 	slow.RequireSteady(alpha)
 	slow.RequireCalm("alpha", "beta")
 
@@ -138,7 +138,7 @@ func hungLeaderDiskHeals(w *harness.World) {
 	w.StartManager(harness.WatchOn(leader))
 
 	hang := w.Inject(fault.HangDisk(leader))
-	w.Pass(w.Bounds().Election())
+	w.Sleep(w.Bounds().Election())
 	hang.Heal()
 	hang.RequireRecovery(alpha)
 	hang.RequireCalm("beta")
@@ -164,9 +164,9 @@ func hungFollowerApply(w *harness.World) {
 	w.StartManager(harness.WatchOn(leader))
 
 	first, second := w.Inject(fault.HangApply(others[0])), w.Inject(fault.HangApply(others[1]))
-	w.Pass(w.Bounds().Failover())
+	w.Sleep(w.Bounds().Failover())
 	freeze := w.Inject(fault.Freeze(leader))
-	w.Pass(2 * w.Bounds().Failover())
+	w.Sleep(2 * w.Bounds().Failover())
 	freeze.RequireCalm("beta")
 
 	first.Heal()
@@ -190,7 +190,7 @@ func noSpaceAlarm(w *harness.World) {
 	w.StartManager(harness.WatchOn(alpha.Leader()))
 
 	alarm := w.Inject(fault.Alarm(alpha))
-	w.Pass(w.Timing().LeaseTTL + w.Timing().Refresh)
+	w.Sleep(w.Timing().LeaseTTL + w.Timing().Refresh)
 	alarm.RequireCalm("beta")
 
 	alarm.Heal()

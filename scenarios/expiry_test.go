@@ -21,12 +21,12 @@ func TestLeaseExtendedByElectionIsNotLeak(t *testing.T) {
 			alpha := w.Cluster("alpha")
 			leader := alpha.Leader()
 			w.StartManager(harness.WatchOn(leader))
-			w.Pass(10 * time.Second)
+			w.Sleep(10 * time.Second)
 			w.Inject(fault.Reset(leader))
 			for _, m := range alpha.Followers() {
 				w.Inject(fault.Kill(m))
 			}
-			w.Pass(4 * w.Timing().Election)
+			w.Sleep(4 * w.Timing().Election)
 			w.CloseManager()
 		},
 	}

@@ -23,7 +23,7 @@ func TestFailpointDeposesTheLeader(t *testing.T) {
 		defer failpoint.Disable(path)
 		assert.NoError(t, w.FollowOutside()) // records the fault
 
-		w.Pass(w.Bounds().Failover())
+		w.Sleep(w.Bounds().Failover())
 		assert.NotEqual(t, leader.Name(), alpha.Leader().Name())
 		w.RequireFresh(alpha)
 	}

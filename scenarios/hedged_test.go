@@ -34,8 +34,8 @@ func TestHedgedViewStaysFreshUnderFaults(t *testing.T) {
 				Body: func(w *harness.World) {
 					w.StartManager(harness.WatchOn(harness.Ref{Cluster: "alpha", Member: on}))
 					// Links that were closed to place the manager are retried after gRPC's and the manager's backoff.
-					w.Pass(2*w.Timing().BackoffCap + w.Timing().RequestTimeout)
-					w.Pass(time.Duration(w.Rand.Int64N(int64(w.Timing().IdleTimeout))))
+					w.Sleep(2*w.Timing().BackoffCap + w.Timing().RequestTimeout)
+					w.Sleep(time.Duration(w.Rand.Int64N(int64(w.Timing().IdleTimeout))))
 					w.Inject(f).RequireRecovery(w.Cluster("alpha"))
 				},
 			}

@@ -58,7 +58,7 @@ func oneOfManyClustersDies(w *harness.World) {
 	w.StartManager()
 
 	kill := w.Inject(fault.Kill(alpha.Leader()))
-	w.Pass(4 * w.Timing().LeaseTTL) // long enough for an uncapped backoff to grow
+	w.Sleep(4 * w.Timing().LeaseTTL) // long enough for an uncapped backoff to grow
 	kill.RequireCalm(otherClusters(w, alpha)...)
 
 	kill.Heal()

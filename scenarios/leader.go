@@ -93,7 +93,7 @@ func leaderMovedRepeatedly(w *harness.World) {
 	var move *harness.Injection
 	for range 5 {
 		move = w.Inject(fault.MoveLeader(alpha.Followers()[0]))
-		w.Pass(w.Timing().Election)
+		w.Sleep(w.Timing().Election)
 	}
 	move.RequireRecovery(alpha)
 	move.RequireCalm("beta")
@@ -130,7 +130,7 @@ func noLeader(w *harness.World) {
 	w.StartManager(harness.WatchOn(alpha.Followers()[0]))
 
 	lost := w.Inject(fault.LoseQuorum(alpha))
-	w.Pass(w.Timing().LeaseTTL + w.Timing().Refresh)
+	w.Sleep(w.Timing().LeaseTTL + w.Timing().Refresh)
 	lost.RequireCalm("beta")
 
 	lost.Heal()
@@ -162,7 +162,7 @@ func electionStorm(w *harness.World) {
 	var cut *harness.Injection
 	for range 3 {
 		cut = w.Inject(fault.Isolate(alpha.Leader()))
-		w.Pass(w.Bounds().Election())
+		w.Sleep(w.Bounds().Election())
 		cut.Heal()
 	}
 	cut.RequireRecovery(alpha)

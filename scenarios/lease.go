@@ -32,7 +32,7 @@ func lease() []harness.Scenario {
 				alpha := w.Cluster("alpha")
 				w.StartManager()
 				deleted := w.Inject(fault.DeleteKeys(alpha))
-				w.Pass(w.Bounds().Registered())
+				w.Sleep(w.Bounds().Registered())
 				deleted.RequireCalm("alpha", "beta")
 			},
 		},
@@ -59,7 +59,7 @@ func registrationLeaseLost(w *harness.World) {
 	w.StartManager()
 
 	cut, heal := onAll(w, alpha, fault.Reset)
-	w.Pass(2 * w.Timing().LeaseTTL)
+	w.Sleep(2 * w.Timing().LeaseTTL)
 	cut.RequireCalm(beta.Name())
 
 	heal()
@@ -72,7 +72,7 @@ func registrationLeaseRevoked(w *harness.World) {
 
 	_, heal := onAll(w, alpha, func(m harness.Referrer) fault.Fault { return fault.DropAnswer(m, "LeaseGrant") })
 	lose := w.Inject(fault.LoseLease(alpha))
-	w.Pass(w.Timing().Refresh + w.Timing().RequestTimeout) // by then the manager has asked for another one
+	w.Sleep(w.Timing().Refresh + w.Timing().RequestTimeout) // by then the manager has asked for another one
 	heal()
 	lose.RequireRecovery(alpha)
 	lose.RequireCalm("alpha", "beta")
@@ -86,7 +86,7 @@ func keepaliveDropped(w *harness.World) {
 	for _, m := range []*harness.Member{alpha.Leader(), alpha.Followers()[0]} {
 		drops = append(drops, w.Inject(fault.DropKeepAlives(m)))
 	}
-	w.Pass(2 * w.Timing().LeaseTTL)
+	w.Sleep(2 * w.Timing().LeaseTTL)
 	drops[0].RequireCalm("alpha", "beta")
 
 	for _, drop := range drops {
@@ -102,7 +102,7 @@ func leasesRevokedByReturningLeader(w *harness.World) {
 
 	for _, m := range append([]*harness.Member{leader}, alpha.Followers()...) {
 		hang := w.Inject(fault.HangDisk(m))
-		w.Pass(2 * w.Timing().LeaseTTL)
+		w.Sleep(2 * w.Timing().LeaseTTL)
 		hang.Heal()
 		hang.RequireRecovery(alpha)
 		hang.RequireCalm("beta")

@@ -56,7 +56,7 @@ func memberAdded(w *harness.World) {
 	alpha := w.Cluster("alpha")
 	leader := alpha.Leader()
 	w.StartManager(harness.WatchOn(leader))
-	w.Pass(reconfigDelay)
+	w.Sleep(reconfigDelay)
 
 	added := w.Inject(fault.AddMember(alpha))
 	added.RequireRecovery(alpha)
@@ -71,10 +71,10 @@ func memberAdded(w *harness.World) {
 func learnerPromoted(w *harness.World) {
 	alpha := w.Cluster("alpha")
 	w.StartManager(harness.WatchOn(alpha.Leader()))
-	w.Pass(reconfigDelay)
+	w.Sleep(reconfigDelay)
 
 	learner := w.Inject(fault.AddLearner(alpha))
-	w.Pass(max(w.Bounds().Discovered(), 2*w.Bounds().Failover()))
+	w.Sleep(max(w.Bounds().Discovered(), 2*w.Bounds().Failover()))
 	learner.RequireRecovery(alpha)
 	learner.RequireCalm("beta")
 
@@ -86,7 +86,7 @@ func watchedMemberRemoved(w *harness.World) {
 	alpha := w.Cluster("alpha")
 	follower := alpha.Followers()[0]
 	w.StartManager(harness.WatchOn(follower))
-	w.Pass(reconfigDelay)
+	w.Sleep(reconfigDelay)
 
 	remove := w.Inject(fault.RemoveMember(follower))
 	remove.RequireRecovery(alpha)
@@ -97,7 +97,7 @@ func allMembersReplaced(w *harness.World) {
 	alpha := w.Cluster("alpha")
 	w.StartManager(harness.WatchOn(alpha.Leader()))
 
-	w.Pass(reconfigDelay)
+	w.Sleep(reconfigDelay)
 
 	var last *harness.Injection
 	for _, old := range alpha.Members() {
@@ -105,7 +105,7 @@ func allMembersReplaced(w *harness.World) {
 		if w.Timing().Sync == 0 {
 			w.Manage(w.Clusters()...) // a manager that never reads the member list must be told
 		}
-		w.Pass(max(reconfigDelay, w.Bounds().Discovered()))
+		w.Sleep(max(reconfigDelay, w.Bounds().Discovered()))
 		last = w.Inject(fault.RemoveMember(old))
 	}
 	last.RequireRecovery(alpha)
@@ -116,7 +116,7 @@ func memberWiped(w *harness.World) {
 	alpha := w.Cluster("alpha")
 	follower := alpha.Followers()[0]
 	w.StartManager(harness.WatchOn(follower))
-	w.Pass(reconfigDelay)
+	w.Sleep(reconfigDelay)
 
 	wipe := w.Inject(fault.WipeAndRejoin(follower))
 	wipe.RequireRecovery(alpha)
@@ -131,7 +131,7 @@ func advertisedUnreachable(w *harness.World) {
 		wrong := w.Inject(fault.MisadvertiseMember(m))
 		wrong.RequireRecovery(alpha)
 	}
-	w.Pass(w.Timing().Sync + w.Timing().RequestTimeout)
+	w.Sleep(w.Timing().Sync + w.Timing().RequestTimeout)
 	freeze := w.Inject(fault.Freeze(alpha.Member(harness.RoleWatched)))
 	freeze.RequireRecovery(alpha)
 	freeze.RequireCalm("beta")

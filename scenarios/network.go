@@ -84,9 +84,9 @@ func connectionResetStorm(w *harness.World) {
 	var storm *harness.Injection
 	for range 5 {
 		reset, heal := onAll(w, alpha, fault.Reset)
-		w.Pass(w.Timing().Election)
+		w.Sleep(w.Timing().Election)
 		heal()
-		w.Pass(w.Timing().Election)
+		w.Sleep(w.Timing().Election)
 		storm = reset
 	}
 	storm.RequireRecovery(alpha)
@@ -131,7 +131,7 @@ func onlyLeaderReachable(newFault func(harness.Referrer) fault.Fault) func(*harn
 
 		first, second := w.Inject(fault.Blackhole(others[0])), w.Inject(fault.Blackhole(others[1]))
 		injected := w.Inject(newFault(leader))
-		w.Pass(2 * w.Bounds().CutOff()) // by then a view must say that it may be old
+		w.Sleep(2 * w.Bounds().CutOff()) // by then a view must say that it may be old
 		injected.RequireCalm("beta")
 
 		first.Heal()
@@ -150,7 +150,7 @@ func backOneByOne(w *harness.World) {
 	for _, m := range alpha.Members() {
 		holes = append(holes, w.Inject(fault.Blackhole(m)))
 	}
-	w.Pass(2 * (w.Timing().LeaseTTL + w.Timing().Refresh))
+	w.Sleep(2 * (w.Timing().LeaseTTL + w.Timing().Refresh))
 	holes[0].RequireCalm("beta")
 
 	for _, hole := range holes {
@@ -192,7 +192,7 @@ func clusterBlackholed(w *harness.World) {
 	w.StartManager()
 
 	hole, heal := onAll(w, alpha, fault.Blackhole)
-	w.Pass(w.Bounds().CutOff() + w.Bounds().Election())
+	w.Sleep(w.Bounds().CutOff() + w.Bounds().Election())
 	hole.RequireCalm("beta")
 
 	heal()

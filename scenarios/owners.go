@@ -71,11 +71,11 @@ func ownerBlackholed(w *harness.World) {
 
 	cut := w.Inject(fault.BlackholeManager(alpha, firstManager))
 	if left, controller := leaseLeft(w); controller { // a longer fault would stop the writes of a leader that is slow to shut down
-		w.Pass(left)
+		w.Sleep(left)
 		cut.Heal()
-		w.Pass(w.Timing().Refresh)
+		w.Sleep(w.Timing().Refresh)
 	} else {
-		w.Pass(w.Timing().LeaseTTL + w.Timing().Refresh)
+		w.Sleep(w.Timing().LeaseTTL + w.Timing().Refresh)
 	}
 	w.RequireOwner(alpha)
 	cut.RequireCalm("beta")
@@ -93,9 +93,9 @@ func ownerFrozen(w *harness.World) {
 
 	// A response comes in two parts, and each may be delayed. Twice this delay is still within the request timeout.
 	late := w.Inject(fault.DelayManager(alpha, firstManager, w.Timing().RequestTimeout*2/5))
-	w.Pass(w.Timing().LeaseTTL / 2)
+	w.Sleep(w.Timing().LeaseTTL / 2)
 	freeze := w.Inject(fault.BlackholeManager(alpha, firstManager))
-	w.Pass(w.Timing().LeaseTTL + w.Timing().Refresh)
+	w.Sleep(w.Timing().LeaseTTL + w.Timing().Refresh)
 	w.RequireOwner(alpha)
 
 	freeze.Heal()
@@ -113,7 +113,7 @@ func leaseRenewedThroughHealthyPeer(w *harness.World) {
 
 	hang := w.Inject(fault.HangDisk(leader))
 	hang.RequireRecovery(alpha)
-	w.Pass(2 * w.Timing().LeaseTTL)
+	w.Sleep(2 * w.Timing().LeaseTTL)
 	w.RequireOwner(alpha)
 	hang.RequireCalm("beta")
 }
@@ -126,7 +126,7 @@ func ownerOnReturningLeader(w *harness.World) {
 	w.StartRival()
 
 	hang := w.Inject(fault.HangDisk(leader))
-	w.Pass(2 * w.Timing().LeaseTTL)
+	w.Sleep(2 * w.Timing().LeaseTTL)
 	hang.Heal()
 	w.RequireFresh(alpha)
 	w.RequireOwner(alpha)
@@ -138,13 +138,13 @@ func twoManagersOneCloses(w *harness.World) {
 	w.StartRival()
 
 	cut := w.Inject(fault.BlackholeManager(alpha, rival))
-	w.Pass(w.Timing().LeaseTTL * 4 / 3)
+	w.Sleep(w.Timing().LeaseTTL * 4 / 3)
 	cut.RequireCalm("alpha", "beta")
 	cut.Heal()
-	w.Pass(w.Bounds().Registered())
+	w.Sleep(w.Bounds().Registered())
 
 	w.CloseRival()
-	w.Pass(2 * w.Timing().Election) // the harness looks at the keys once per election timeout
+	w.Sleep(2 * w.Timing().Election) // the harness looks at the keys once per election timeout
 	w.RequireFresh(alpha)
 }
 
@@ -154,10 +154,10 @@ func standbyTakesOver(w *harness.World) {
 	w.StartRival()
 
 	cut := w.Inject(fault.BlackholeManager(alpha, rival))
-	w.Pass(w.Timing().LeaseTTL + w.Timing().Refresh)
+	w.Sleep(w.Timing().LeaseTTL + w.Timing().Refresh)
 	cut.RequireCalm("alpha", "beta")
 	cut.Heal()
-	w.Pass(w.Bounds().Registered())
+	w.Sleep(w.Bounds().Registered())
 
 	w.CloseManager()
 	w.RequireOwner(alpha)

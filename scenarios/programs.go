@@ -120,7 +120,7 @@ func programs() []harness.Scenario {
 
 // currentOwner returns the number of the current owner. In real time, the first manager may have lost ownership while the rival started.
 func currentOwner(w *harness.World) int {
-	snapshot := w.SoFar()
+	snapshot := w.Snapshot()
 	if slices.ContainsFunc(snapshot.Owned, func(o record.Ownership) bool { return snapshot.OwnedUntil(o) >= snapshot.End }) {
 		return firstManager
 	}
@@ -135,15 +135,15 @@ func ownerSuspended(w *harness.World) {
 
 	first := currentOwner(w)
 	pause := w.Inject(fault.Pause(first))
-	w.Pass(w.Timing().LeaseTTL + w.Timing().Refresh)
+	w.Sleep(w.Timing().LeaseTTL + w.Timing().Refresh)
 	w.RequireOwner(alpha)
 
 	// It wakes up before its network does, so only its clock can tell it that its lease is gone.
 	cut := w.Inject(fault.BlackholeManager(alpha, first))
 	pause.Heal()
-	w.Pass(w.Timing().RequestTimeout)
+	w.Sleep(w.Timing().RequestTimeout)
 	cut.Heal()
-	w.Pass(w.Timing().Refresh)
+	w.Sleep(w.Timing().Refresh)
 	w.RequireOwner(alpha)
 }
 
@@ -154,7 +154,7 @@ func ownerWithoutDisk(w *harness.World) {
 	w.StartRival()
 
 	hang := w.Inject(fault.HangManagerDisk(firstManager))
-	w.Pass(w.Bounds().LostMember() + w.Bounds().Takeover())
+	w.Sleep(w.Bounds().LostMember() + w.Bounds().Takeover())
 	w.RequireOwner(alpha)
 
 	hang.Heal()
@@ -168,22 +168,22 @@ func withoutAPIServer(w *harness.World, newFault func(manager int) fault.Fault) 
 	w.StartRival()
 
 	gone := w.Inject(newFault(currentOwner(w)))
-	w.Pass(w.Timing().LeaseTTL + w.Timing().Refresh)
+	w.Sleep(w.Timing().LeaseTTL + w.Timing().Refresh)
 	w.RequireOwner(alpha)
 
 	gone.Heal()
-	w.Pass(w.Timing().Refresh)
+	w.Sleep(w.Timing().Refresh)
 	w.RequireOwner(alpha)
 }
 
 func apiConnectionDead(w *harness.World) {
 	w.StartManager()
-	w.Pass(w.Bounds().Attach()) // a new leader opens its watches
+	w.Sleep(w.Bounds().Attach()) // a new leader opens its watches
 
 	w.Inject(fault.HalfOpenAPIServer(firstManager))
-	due := w.SoFar().Deadline("alpha", w.Elapsed()) + w.Bounds().Calm()
-	for w.Elapsed() < due && len(w.SoFar().FaultsAt(w.Elapsed())) > 0 { // the fault ends when the last dead connection is closed
-		w.Pass(w.Timing().Election)
+	due := w.Snapshot().Deadline("alpha", w.Elapsed()) + w.Bounds().Calm()
+	for w.Elapsed() < due && len(w.Snapshot().FaultsAt(w.Elapsed())) > 0 { // the fault ends when the last dead connection is closed
+		w.Sleep(w.Timing().Election)
 	}
 }
 
@@ -192,7 +192,7 @@ func managerKilled(w *harness.World) {
 	w.StartManager()
 
 	kill := w.Inject(fault.KillManager(firstManager))
-	w.Pass(w.Timing().Election)
+	w.Sleep(w.Timing().Election)
 	kill.Heal()
 	w.RequireFresh(alpha)
 }
@@ -202,7 +202,7 @@ func keyDeleted(w *harness.World) {
 	w.StartManager()
 
 	resume := alpha.DeleteKeys()
-	w.Pass(4 * w.Bounds().Usual()) // longer than two slow probes can excuse
+	w.Sleep(4 * w.Bounds().Usual()) // longer than two slow probes can excuse
 	resume()
 	w.RequireFresh(alpha)
 }
@@ -212,12 +212,12 @@ func keyDeletedWhileAway(w *harness.World) {
 	w.StartManager()
 
 	_, heal := onAll(w, alpha, fault.Reset)
-	w.Pass(4 * w.Timing().Load) // a watch can still resume at the compacted revision itself
+	w.Sleep(4 * w.Timing().Load) // a watch can still resume at the compacted revision itself
 	resume := alpha.DeleteKeys()
 	w.Inject(fault.Compact(alpha))
-	w.Pass(w.Timing().Load)
+	w.Sleep(w.Timing().Load)
 	heal()
-	w.Pass(w.SoFar().Deadline("alpha", w.Elapsed()) - w.Elapsed() + 4*w.Bounds().Usual()) // a new value would mask the old one
+	w.Sleep(w.Snapshot().Deadline("alpha", w.Elapsed()) - w.Elapsed() + 4*w.Bounds().Usual()) // a new value would mask the old one
 	resume()
 	w.RequireFresh(alpha)
 }

@@ -45,8 +45,8 @@ func quiet() []harness.Scenario {
 func quietMinutes(w *harness.World) {
 	alpha, beta := w.Cluster("alpha"), w.Cluster("beta")
 	w.StartManager(harness.WatchOn(alpha.Followers()[0]))
-	wakeAlpha, wakeBeta := alpha.Rest(), beta.Rest()
-	w.Pass(quietPeriod(w))
+	wakeAlpha, wakeBeta := alpha.PauseLoad(), beta.PauseLoad()
+	w.Sleep(quietPeriod(w))
 	wakeAlpha()
 	wakeBeta()
 	w.RequireFresh(alpha)
@@ -57,8 +57,8 @@ func quietThenFrozen(w *harness.World) {
 	alpha := w.Cluster("alpha")
 	follower := alpha.Followers()[0]
 	w.StartManager(harness.WatchOn(follower))
-	wake := alpha.Rest()
-	w.Pass(quietPeriod(w))
+	wake := alpha.PauseLoad()
+	w.Sleep(quietPeriod(w))
 
 	freeze := w.Inject(fault.Freeze(follower))
 	wake()
@@ -73,8 +73,8 @@ func quietThenHung(w *harness.World) {
 	alpha := w.Cluster("alpha")
 	leader := alpha.Leader()
 	w.StartManager(harness.WatchOn(leader))
-	wake := alpha.Rest()
-	w.Pass(quietPeriod(w))
+	wake := alpha.PauseLoad()
+	w.Sleep(quietPeriod(w))
 
 	hang := w.Inject(fault.HangDisk(leader))
 	wake()
@@ -91,7 +91,7 @@ func burstsThenSilence(w *harness.World) {
 
 	for range 3 { // a busy client may get the last update of a burst by luck
 		wake := alpha.Burst()
-		w.Pass(2 * w.Bounds().Usual())
+		w.Sleep(2 * w.Bounds().Usual())
 		wake()
 	}
 	w.RequireFresh(alpha)

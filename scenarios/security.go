@@ -59,11 +59,11 @@ func certificateRotated(w *harness.World) {
 	w.StartManager(harness.WatchOn(alpha.Leader()))
 
 	rotate := w.Inject(fault.RotateCertificates(alpha))
-	w.Pass(w.Bounds().Failover())
+	w.Sleep(w.Bounds().Failover())
 	rotate.RequireCalm("alpha", "beta") // open connections keep working
 
 	w.Manage(alpha, beta)
-	w.Pass(w.Bounds().Registered()) // the manager reconnects
+	w.Sleep(w.Bounds().Registered()) // the manager reconnects
 	w.RequireFresh(alpha)
 	restart := w.Inject(fault.RollingRestart(alpha))
 	restart.RequireRecovery(alpha)
@@ -75,11 +75,11 @@ func certificateExpired(w *harness.World) {
 	w.StartManager(harness.WatchOn(alpha.Leader()))
 
 	expire := w.Inject(fault.ExpireCertificates(alpha))
-	w.Pass(w.Bounds().Failover())
+	w.Sleep(w.Bounds().Failover())
 	expire.RequireCalm("alpha", "beta") // open connections keep working
 
 	w.Inject(fault.RollingRestart(alpha))
-	w.Pass(w.Bounds().Failover())
+	w.Sleep(w.Bounds().Failover())
 	expire.RequireCalm("beta")
 	expire.Heal()
 	w.RequireFresh(alpha)
@@ -90,7 +90,7 @@ func passwordChanged(w *harness.World) {
 	w.StartManager(harness.WatchOn(alpha.Leader()))
 
 	change := w.Inject(fault.ChangePassword(alpha))
-	w.Pass(w.Bounds().Failover())
+	w.Sleep(w.Bounds().Failover())
 	change.RequireCalm("beta")
 
 	w.Manage(alpha, beta)
@@ -103,14 +103,14 @@ func passwordChanged(w *harness.World) {
 func authTokenExpired(w *harness.World) {
 	alpha := w.Cluster("alpha")
 	w.StartManager(harness.WatchOn(alpha.Leader()))
-	w.Pass(w.Bounds().Calm()) // until its other watches are open too
+	w.Sleep(w.Bounds().Calm()) // until its other watches are open too
 
 	expire := w.Inject(fault.ExpireTokens(alpha))
 	quiet := w.Bounds().Failover()
 	if _, err := w.Process(firstManager); err == nil { // a program runs in real time, and the crash tests its token anyway
 		quiet = w.Bounds().Calm()
 	}
-	w.Pass(quiet)
+	w.Sleep(quiet)
 	expire.RequireCalm("alpha", "beta") // open watches keep working
 
 	kill := w.Inject(fault.Kill(alpha.Leader()))
@@ -126,7 +126,7 @@ func authTurnedOn(w *harness.World) {
 	w.StartManager(harness.WatchOn(alpha.Leader()))
 
 	off.Heal()
-	w.Pass(w.Bounds().Failover())
+	w.Sleep(w.Bounds().Failover())
 	off.RequireCalm("beta")
 	w.RequireFresh(alpha)
 

@@ -24,7 +24,7 @@ func TestLeaseMayExpireAfterCertificateRotation(t *testing.T) {
 		Body: func(w *harness.World) {
 			alpha := w.Cluster("alpha")
 			w.StartManager()
-			w.Pass(w.Bounds().Registered())
+			w.Sleep(w.Bounds().Registered())
 			w.Inject(fault.RotateCertificates(alpha))
 			var closed []*harness.Injection
 			for _, m := range alpha.Members() {

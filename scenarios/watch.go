@@ -104,11 +104,11 @@ func progressDropped(w *harness.World) {
 	alpha, beta := w.Cluster("alpha"), w.Cluster("beta")
 	follower := alpha.Followers()[0]
 	w.StartManager(harness.WatchOn(follower))
-	wakeAlpha, wakeBeta := alpha.Rest(), beta.Rest()
+	wakeAlpha, wakeBeta := alpha.PauseLoad(), beta.PauseLoad()
 
 	drop := w.Inject(fault.DropProgress(follower))
 	drop.RequireIdleTimeout(alpha)
-	w.Pass(w.Bounds().IdleLate())
+	w.Sleep(w.Bounds().IdleLate())
 
 	drop.Heal()
 	wakeAlpha()
@@ -123,7 +123,7 @@ func eventsWithheld(w *harness.World) {
 
 	const rounds = 4 // each starts at a different time before the next progress response, so that some response overtakes events
 	for i := range rounds {
-		w.Pass(time.Duration(i) * w.Timing().ProgressInterval / rounds)
+		w.Sleep(time.Duration(i) * w.Timing().ProgressInterval / rounds)
 		withhold := w.Inject(fault.WithholdEvents(alpha.Member(harness.RoleWatched)))
 		withhold.RequireRecovery(alpha)
 		withhold.RequireCalm("beta")
@@ -139,7 +139,7 @@ func oneWatchSilent(w *harness.World) {
 	w.StartManager(harness.WatchOn(follower))
 
 	silence := w.Inject(fault.SilenceWatch(follower))
-	w.Pass(w.Bounds().Failover()) // the silent watch's keys may change only rarely
+	w.Sleep(w.Bounds().Failover()) // the silent watch's keys may change only rarely
 	silence.RequireRecovery(alpha)
 	silence.RequireCalm("beta")
 
@@ -151,11 +151,11 @@ func resetWhileQuiet(w *harness.World) {
 	alpha := w.Cluster("alpha")
 	leader := alpha.Leader()
 	w.StartManager(harness.WatchOn(leader))
-	wake := alpha.Rest()
-	w.Pass(w.Timing().ProgressInterval)
+	wake := alpha.PauseLoad()
+	w.Sleep(w.Timing().ProgressInterval)
 
 	w.Inject(fault.Reset(leader)).Heal()
-	w.Pass(3 * w.Timing().IdleTimeout)
+	w.Sleep(3 * w.Timing().IdleTimeout)
 
 	wake()
 	w.RequireFresh(alpha)
@@ -194,9 +194,9 @@ func compactedWhileAway(w *harness.World) {
 	w.StartManager(harness.WatchOn(alpha.Leader()))
 
 	_, heal := onAll(w, alpha, fault.Reset)
-	w.Pass(10 * w.Timing().Load)
+	w.Sleep(10 * w.Timing().Load)
 	compact := w.Inject(fault.Compact(alpha))
-	w.Pass(w.Timing().Load)
+	w.Sleep(w.Timing().Load)
 	heal()
 	compact.RequireRecovery(alpha)
 	compact.RequireCalm("beta")
@@ -210,9 +210,9 @@ func writtenAgainWhileAway(w *harness.World) {
 
 	away, heal := onAll(w, alpha, fault.Reset)
 	awaitRecreated(w, alpha, known)
-	wake := alpha.Rest() // new updates would mask what was missed
+	wake := alpha.PauseLoad() // new updates would mask what was missed
 	heal()
-	w.Pass(w.Bounds().Attach()) // until then, a client may not know that the cluster is reachable again
+	w.Sleep(w.Bounds().Attach()) // until then, a client may not know that the cluster is reachable again
 	away.RequireRecovery(alpha)
 	away.RequireCalm("beta")
 
@@ -225,9 +225,9 @@ func writtenAgainWhileAway(w *harness.World) {
 func awaitRecreated(w *harness.World, c *harness.Cluster, of ...harness.Subject) (back harness.Subject) {
 	since := w.Elapsed()
 	for range 200 {
-		w.Pass(w.Timing().Load)
+		w.Sleep(w.Timing().Load)
 		gone := map[harness.Subject]bool{}
-		for _, commit := range w.SoFar().Commits {
+		for _, commit := range w.Snapshot().Commits {
 			switch s := commit.Subject; {
 			case commit.Cluster != c.Name() || commit.At < since || len(of) > 0 && !slices.Contains(of, s):
 			case commit.Value == "":
@@ -237,7 +237,7 @@ func awaitRecreated(w *harness.World, c *harness.Cluster, of ...harness.Subject)
 			}
 		}
 	}
-	w.NotAsked("no key in the client's view is deleted and recreated")
+	w.Skip("no key in the client's view is deleted and recreated")
 	return back
 }
 
@@ -256,17 +256,17 @@ func compactedThenReset(w *harness.World) {
 
 func revisionGoesBack(w *harness.World) {
 	alpha := w.Cluster("alpha")
-	w.Pass(w.Timing().Election)   // the workload has begun
+	w.Sleep(w.Timing().Election)  // the workload has begun
 	w.Inject(fault.Backup(alpha)) // without the manager's own keys
 	w.StartManager(harness.WatchOn(alpha.Leader()))
-	w.Pass(2 * w.Bounds().Failover())
+	w.Sleep(2 * w.Bounds().Failover())
 
 	restore := w.Inject(fault.Restore(alpha))
 	restore.RequireRecovery(alpha)
 	restore.RequireCalm("beta")
 	w.RequireFresh(alpha)
 
-	wake := alpha.Rest() // new updates would mask what was undone
+	wake := alpha.PauseLoad() // new updates would mask what was undone
 	restore = w.Inject(fault.Restore(alpha))
 	restore.RequireRecovery(alpha)
 	wake()
@@ -277,7 +277,7 @@ func restoredFromBackup(w *harness.World) {
 	alpha := w.Cluster("alpha")
 	w.StartManager()
 	w.Inject(fault.Backup(alpha))
-	w.Pass(4 * w.Timing().Load) // updates for the restore to undo
+	w.Sleep(4 * w.Timing().Load) // updates for the restore to undo
 
 	restore := w.Inject(fault.RestoreBumped(alpha))
 	restore.RequireRecovery(alpha)

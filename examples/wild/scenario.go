@@ -68,7 +68,7 @@ func strike(name, what string, f func(harness.Referrer) harness.Fault) harness.S
 				w.Inject(fault.MoveLeader(watched))
 				w.RequireFresh(alpha)
 			}
-			w.Pass(w.Timing().Election)
+			w.Sleep(w.Timing().Election)
 			broken := w.Inject(f(alpha.Leader()))
 			broken.RequireRecovery(alpha)
 			broken.RequireCalm("beta")
@@ -86,7 +86,7 @@ func ownerLosesLease(w *harness.World) {
 	w.StartRival()
 
 	w.Inject(fault.LoseLease(alpha))
-	w.Pass(w.Timing().LeaseTTL)
+	w.Sleep(w.Timing().LeaseTTL)
 	w.RequireOwner(alpha)
 }
 
@@ -95,7 +95,7 @@ func compactedWhileCutOff(w *harness.World) {
 	w.StartManager()
 
 	back := cutOff(w, alpha)
-	w.Pass(w.Timing().Election)
+	w.Sleep(w.Timing().Election)
 	if err := compact(w, alpha); err != nil {
 		w.Abort(err)
 	}
@@ -108,7 +108,7 @@ func cutOffAgainAndAgain(w *harness.World) {
 	w.StartManager()
 	for range 5 {
 		back := cutOff(w, alpha)
-		w.Pass(w.Timing().Election)
+		w.Sleep(w.Timing().Election)
 		back()
 		w.RequireFresh(alpha)
 	}
@@ -124,9 +124,9 @@ func cutOffTwiceWithoutQuorum(w *harness.World) {
 	}
 	for range 2 {
 		back := cutOff(w, alpha)
-		w.Pass(w.Timing().Election)
+		w.Sleep(w.Timing().Election)
 		back()
-		w.Pass(w.Bounds().Election()) // long enough to connect again, after gRPC's pause
+		w.Sleep(w.Bounds().Election()) // long enough to connect again, after gRPC's pause
 	}
 	for _, isolated := range apart {
 		isolated.Heal()
@@ -149,7 +149,7 @@ func cutOff(w *harness.World, c *harness.Cluster) (back func()) {
 
 // compact compacts a cluster up to its present revision.
 func compact(w *harness.World, c *harness.Cluster) error {
-	resume := c.Rest()
+	resume := c.PauseLoad()
 	defer resume()
 	leader, err := c.Leader().Direct()
 	if err != nil {

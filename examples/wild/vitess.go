@@ -19,7 +19,7 @@ import (
 func vitess() harness.Candidate {
 	elections := *lock.Workload()
 	elections.Name, elections.Summary = "elections", "A leadership below the prefix that Vitess uses, and jobs that workers hold."
-	elections.Things = []harness.Thing{
+	elections.Things = []harness.Lock{
 		{Subject: harness.Subject{Kind: lock.Leadership, Name: "scheduler"}, Prefix: "/vitess/elections/scheduler/locks/"},
 	}
 	c := harness.NewOwner("vitess-election", harness.Mirror{Own: lead}, &elections)
@@ -30,7 +30,7 @@ func vitess() harness.Candidate {
 }
 
 // lead waits for the leadership, and holds it until the context returned by WaitForLeadership ends.
-func lead(ctx context.Context, client *clientv3.Client, _ harness.Thing, owns func(bool)) error {
+func lead(ctx context.Context, client *clientv3.Client, _ harness.Lock, owns func(bool)) error {
 	var members []string
 	for _, endpoint := range client.Endpoints() {
 		at, err := url.Parse(endpoint)

@@ -46,7 +46,7 @@ func instanceCommits(r *record.Record) []record.Commit {
 func TestWriteIntervalMatchesWorkloadKind(t *testing.T) {
 	slow.Test(t)
 	forEachWorkload(t, func(t *testing.T, w *harness.Workload) {
-		rec := runWorkload(t, w.Name, func(w *harness.World) { w.Pass(3 * time.Minute) })
+		rec := runWorkload(t, w.Name, func(w *harness.World) { w.Sleep(3 * time.Minute) })
 		for _, k := range w.Kinds {
 			var last, longest time.Duration
 			for _, c := range rec.Commits {
@@ -66,7 +66,7 @@ func TestWriteIntervalMatchesWorkloadKind(t *testing.T) {
 func TestInstancesComeAndGo(t *testing.T) {
 	forEachWorkload(t, func(t *testing.T, w *harness.Workload) {
 		gone := map[record.Subject]int{}
-		for _, c := range instanceCommits(runWorkload(t, w.Name, func(w *harness.World) { w.Pass(time.Minute) })) {
+		for _, c := range instanceCommits(runWorkload(t, w.Name, func(w *harness.World) { w.Sleep(time.Minute) })) {
 			if c.Value == "" {
 				require.Positive(t, c.Revision, "%s was lost by accident", c.Subject)
 				gone[c.Subject]++
@@ -85,10 +85,10 @@ func TestInstanceRestartsAfterLostLease(t *testing.T) {
 	forEachWorkload(t, func(t *testing.T, w *harness.Workload) {
 		var lost time.Duration
 		rec := runWorkload(t, w.Name, func(w *harness.World) {
-			w.Pass(w.Timing().Election)
+			w.Sleep(w.Timing().Election)
 			lost = w.Elapsed()
 			revokeAll(t, w)
-			w.Pass(2 * w.Timing().Stay)
+			w.Sleep(2 * w.Timing().Stay)
 		})
 		again := map[record.Subject]string{}
 		commits := instanceCommits(rec)
@@ -134,13 +134,13 @@ func TestRestoredInstanceExpires(t *testing.T) {
 			s := harness.Scenario{Name: "restored", Clusters: []harness.Spec{{Name: "alpha", Members: 1}}, Body: func(w *harness.World) {
 				w.StartManager()
 				alpha := w.Cluster("alpha")
-				w.Pass(5*time.Second + later*step)
+				w.Sleep(5*time.Second + later*step)
 				w.Inject(fault.Backup(alpha))
-				w.Pass(4 * time.Second)
-				resume := alpha.Rest()
+				w.Sleep(4 * time.Second)
+				resume := alpha.PauseLoad()
 				w.Inject(fault.Restore(alpha))
 				restored = w.Elapsed()
-				w.Pass(2 * w.Timing().Stay)
+				w.Sleep(2 * w.Timing().Stay)
 				resume()
 			}}
 			// The manager does not notice that a cluster was restored; we look at the ledger alone.

@@ -32,7 +32,7 @@ func Workload() *harness.Workload {
 		Summary:  "A lock and a leadership to compete for, jobs that workers hold under leases, and another client's key.",
 		Kinds:    []harness.Kind{{Name: Job, Every: 1}},
 		Prefixes: []string{jobs.Prefix},
-		Things: []harness.Thing{
+		Things: []harness.Lock{
 			{Subject: harness.Subject{Kind: Lock, Name: "backup"}, Prefix: "/locks/backup/"},
 			{Subject: harness.Subject{Kind: Leadership, Name: "scheduler"}, Prefix: "/leaders/scheduler/"},
 		},

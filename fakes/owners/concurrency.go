@@ -14,7 +14,7 @@ import (
 // bySession takes ownership with a clientv3/concurrency session, as typical programs do. Code that ignores Session.Done keeps its claim
 // forever.
 func bySession(checksDone bool) func(harness.Setup) ownFunc {
-	own := func(ctx context.Context, client *clientv3.Client, thing harness.Thing, owns func(bool)) error {
+	own := func(ctx context.Context, client *clientv3.Client, thing harness.Lock, owns func(bool)) error {
 		s, err := concurrency.NewSession(client)
 		if err != nil {
 			return err

@@ -34,7 +34,7 @@ type traits struct {
 // byLease takes ownership through successive sessions. Each has its own lease, so a late revocation of the previous lease cannot affect it.
 func byLease(t traits) func(harness.Setup) ownFunc {
 	return func(setup harness.Setup) ownFunc {
-		return func(ctx context.Context, client *clientv3.Client, thing harness.Thing, owns func(bool)) error {
+		return func(ctx context.Context, client *clientv3.Client, thing harness.Lock, owns func(bool)) error {
 			for ctx.Err() == nil {
 				s := session{
 					traits: t, setup: setup, client: client, lock: thing, claim: owns,
@@ -57,7 +57,7 @@ type session struct {
 	traits traits
 	setup  harness.Setup
 	client *clientv3.Client
-	lock   harness.Thing
+	lock   harness.Lock
 	claim  func(bool)
 	id     clientv3.LeaseID
 	// until is the earliest time the lease may expire; zero until the grant is confirmed. gone means that the lease no longer exists.

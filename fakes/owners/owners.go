@@ -98,7 +98,7 @@ func Right() harness.Candidate { return All()[0] }
 func Concurrency() harness.Candidate { return All()[1] }
 
 // ownFunc is the type of [harness.Mirror]'s Own.
-type ownFunc = func(ctx context.Context, client *clientv3.Client, thing harness.Thing, owns func(bool)) error
+type ownFunc = func(ctx context.Context, client *clientv3.Client, thing harness.Lock, owns func(bool)) error
 
 // owner is a way to own things.
 type owner struct {

@@ -23,7 +23,7 @@ func TestCrashedServerLeavesInfoKey(t *testing.T) {
 	s := harness.Scenario{Name: "crash", Clusters: []harness.Spec{{Name: "alpha", Members: 1}}, Body: func(w *harness.World) {
 		w.StartManager()
 		for range 30 {
-			w.Pass(time.Second)
+			w.Sleep(time.Second)
 			member, err := w.Cluster("alpha").Leader().Direct()
 			require.NoError(t, err)
 			resp, err := member.Get(member.Ctx(), server, clientv3.WithPrefix(), clientv3.WithKeysOnly())

@@ -50,9 +50,9 @@ func (c Case) scenario() (harness.Scenario, error) {
 		// StartManager closes links to make the manager's watch begin on the wanted member. After that the manager may need this long to
 		// use those links again, since gRPC and the manager both wait between attempts.
 		t := w.Timing()
-		w.Pass(2*t.BackoffCap + t.RequestTimeout)
+		w.Sleep(2*t.BackoffCap + t.RequestTimeout)
 		// In production a fault can begin at any point between two probes or polls of the manager, so we draw the instant.
-		w.Pass(time.Duration(w.Rand.Int64N(int64(longestPeriod(t)))))
+		w.Sleep(time.Duration(w.Rand.Int64N(int64(longestPeriod(t)))))
 		w.Inject(f).Measure(w.Clusters()[0], Longest(t))
 	}
 	return s, nil

@@ -9,7 +9,7 @@ import (
 )
 
 // customWorkload builds a workload from the user's keys, for a program that reads none of the built-in workloads.
-func customWorkload(writes []string, locks []harness.Thing) (*harness.Workload, error) {
+func customWorkload(writes []string, locks []harness.Lock) (*harness.Workload, error) {
 	var templates []cluster.Template
 	for _, text := range writes {
 		key, value, _ := strings.Cut(text, "=")

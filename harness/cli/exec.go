@@ -42,7 +42,7 @@ func programWorkloads(p *config.Program, all []*harness.Workload, loader *keyLoa
 		return nil, errors.New("--leads and --works are about one lock: give --owns once, or not at all")
 	}
 	if p.Kubernetes && len(p.Write)+len(locks) == 0 { // the API server records which Lease object the controller uses
-		locks = []harness.Thing{{Subject: harness.Subject{Name: "leader"}, Prefix: kube.LeaseKey("")}}
+		locks = []harness.Lock{{Subject: harness.Subject{Name: "leader"}, Prefix: kube.LeaseKey("")}}
 	}
 	if p.Placeholders().ShowsWork() && len(p.Write) == 0 && p.Keys == "" {
 		own := harness.Keys(nil)
@@ -75,7 +75,7 @@ func programWorkloads(p *config.Program, all []*harness.Workload, loader *keyLoa
 }
 
 // parseOwns parses the values of --owns.
-func parseOwns(owns []string) (locks []harness.Thing, err error) {
+func parseOwns(owns []string) (locks []harness.Lock, err error) {
 	for _, text := range owns {
 		name, prefix, ok := strings.Cut(text, "=")
 		if !ok || name == "" || prefix == "" {
@@ -89,7 +89,7 @@ func parseOwns(owns []string) (locks []harness.Thing, err error) {
 			}
 			prefix = kube.LeaseKey(lease)
 		}
-		locks = append(locks, harness.Thing{Subject: harness.Subject{Name: name}, Prefix: prefix})
+		locks = append(locks, harness.Lock{Subject: harness.Subject{Name: name}, Prefix: prefix})
 	}
 	return locks, nil
 }

@@ -215,7 +215,7 @@ func (l *keyLoader) DataDir(engine runner.EngineKind, defaultDir string) string 
 // omit removes the keys that something else writes in a run. It returns their names, each with the reason.
 func (s *savedKeys) omit(own *harness.Workload) (omitted []string) {
 	for key := range s.Values {
-		owned := func(t harness.Thing) bool { return strings.HasPrefix(key, t.Prefix) }
+		owned := func(t harness.Lock) bool { return strings.HasPrefix(key, t.Prefix) }
 		var reason string
 		switch {
 		case slices.Contains(own.Prefixes, key):

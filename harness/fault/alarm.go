@@ -25,7 +25,7 @@ var alarm = define("Alarm", "the cluster's no-space alarm is raised, so it refus
 				return func(ctx context.Context) error {
 					undoWithRetry(ctx, w, "disarms the alarm of "+on.cluster.Name(), a.disarm)
 					if tries > 1 {
-						w.Later(a.keepDisarmed)
+						w.Go(a.keepDisarmed)
 					}
 					return nil
 				}, err

@@ -126,7 +126,7 @@ func clusterEffects() []effect {
 			_, err = b.Begin(fault.Restore(b.alpha))
 			require.EqualError(b.t, err, "cluster alpha has no backup")
 			b.inject(fault.Backup(b.alpha), "Backup(alpha)")
-			b.alpha.Rest() // otherwise the load would soon reach the old revision again
+			b.alpha.PauseLoad() // otherwise the load would soon reach the old revision again
 			undone := b.lease(before)
 			_, err = before.Put(ctx, "/more", "undone")
 			require.NoError(b.t, err)

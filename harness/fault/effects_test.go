@@ -171,7 +171,7 @@ func (b *fixture) inject(f harness.Fault, text string) *harness.Injection {
 func (b *fixture) stopWrites() {
 	b.t.Helper()
 	b.Manage()
-	b.alpha.Rest()
+	b.alpha.PauseLoad()
 	b.await(func() bool {
 		applied := b.alpha.Leader().Status().Applied
 		return !slices.ContainsFunc(b.alpha.Members(), func(m *harness.Member) bool { return m.Status().Applied != applied })

@@ -13,7 +13,7 @@ func undoWithRetry(ctx context.Context, w *harness.World, what string, do func(c
 		return
 	}
 	w.Note("the harness %s when it can: %v", what, err)
-	w.Later(func(ctx context.Context) {
+	w.Go(func(ctx context.Context) {
 		for ctx.Err() == nil && do(ctx) != nil {
 		}
 	})

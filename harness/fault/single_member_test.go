@@ -31,7 +31,7 @@ func TestSingleMemberCommitsNothingAfterDiskFailure(t *testing.T) {
 					alpha := w.Cluster("alpha")
 					// While the disk hangs, updates wait in the raft loop, which would commit them if it continued after the failure.
 					hang := w.Inject(fault.HangDisk(alpha.Member("m1")))
-					w.Pass(2 * w.Timing().Election)
+					w.Sleep(2 * w.Timing().Election)
 					fail := w.Inject(fault.FailDisk(alpha.Member("m1")))
 					died = alpha.Member("m1").Died()
 					fail.Heal()

@@ -16,7 +16,7 @@ var silenceWatch = define("SilenceWatch",
 	"of the client's watches on the member, the one whose key sorts last stops getting events; the others keep working",
 	func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
 		last := ""
-		for _, open := range w.SoFar().WatchesAt(on.member.Cluster().Name(), w.Elapsed()) {
+		for _, open := range w.Snapshot().WatchesAt(on.member.Cluster().Name(), w.Elapsed()) {
 			if open.Member == on.member.Name() {
 				last = max(last, open.Key)
 			}

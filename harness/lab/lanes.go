@@ -52,7 +52,7 @@ func queryInt(r *http.Request, name string, fallback, least, most int) (int, err
 func (s *session) snapshot() *harness.Result {
 	r := &harness.Result{
 		Scenario: "lab", Engine: "embedded", Manager: s.candidate.Name, Workload: s.workload().Name, Seed: s.options.Seed,
-		Record: s.world.SoFar(),
+		Record: s.world.Snapshot(),
 	}
 	r.Virtual = r.Record.End
 	r.Verdicts = oracle.JudgeBy(r.Record, oracle.Freshness{}, oracle.Isolation{})

@@ -91,7 +91,7 @@ func (s *session) body(w *harness.World) {
 				panic(s.panicValue)
 			}
 			if s.joinTime() < 0 {
-				w.NotAsked(s.skipReason())
+				w.Skip(s.skipReason())
 			}
 			return
 		case <-joining:
@@ -101,7 +101,7 @@ func (s *session) body(w *harness.World) {
 			c.done <- s.execute(w, c)
 		case <-ticker.C:
 			s.syncFailpoints(w)
-			w.Pass(0) // ends the session if the run cannot be judged any more
+			w.Sleep(0) // ends the session if the run cannot be judged any more
 		}
 	}
 }
@@ -137,7 +137,7 @@ func (s *session) managerReady() <-chan struct{} {
 		names = append(names, c.Name)
 	}
 	s.setWaiting("waiting for " + url)
-	s.world.Later(func(ctx context.Context) {
+	s.world.Go(func(ctx context.Context) {
 		awaitView(ctx, url, s.workload(), names, s.world.Timing().Heartbeat, func(why error) { s.setWaiting(why.Error()) })
 		close(ready)
 	})

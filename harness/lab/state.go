@@ -82,7 +82,7 @@ type InForce struct {
 
 // state returns the session's current state. It may be called from any goroutine.
 func (s *session) state() State {
-	r := s.world.SoFar()
+	r := s.world.Snapshot()
 	st := State{
 		Format: StateFormat, Now: format.Ms(r.End), Manager: s.candidate.Name, Workload: s.workload().Name, Faults: []InForce{},
 		Switches: []string{},

@@ -58,7 +58,7 @@ func (s Schedule) run(w *harness.World) {
 	undo := make([]func(), len(s.Steps))
 	var impossible []error
 	for _, e := range s.Events() {
-		w.Pass(began + e.At - w.Elapsed())
+		w.Sleep(began + e.At - w.Elapsed())
 		if !e.Undo {
 			var err error
 			at := w.Elapsed()
@@ -77,7 +77,7 @@ func (s Schedule) run(w *harness.World) {
 	if len(s.Steps) > 0 && len(impossible) == len(s.Steps) {
 		w.Abort(fmt.Errorf("no step of the schedule was possible: %w", errors.Join(impossible...)))
 	}
-	w.Pass(began + s.Until - w.Elapsed())
+	w.Sleep(began + s.Until - w.Elapsed())
 	for _, resume := range undo {
 		if resume != nil {
 			resume()

@@ -129,9 +129,9 @@ func hangAll(w *harness.World) {
 	alpha := w.Cluster("alpha")
 	w.StartManager()
 	for range 20 {
-		w.Pass(4 * time.Second)
+		w.Sleep(4 * time.Second)
 		hang := w.Inject(fault.HangDisk(alpha.Leader()))
-		w.Pass(6 * time.Second)
+		w.Sleep(6 * time.Second)
 		hang.Heal()
 	}
 }

@@ -36,13 +36,13 @@ func TestVerdictsUnderExternalFaults(t *testing.T) {
 	}{
 		"nothing": {
 			tried: "^no member was silent or behind for more than 2s$",
-			hurt:  func(w *harness.World, _ *harness.Cluster) { w.Pass(10 * time.Minute) },
+			hurt:  func(w *harness.World, _ *harness.Cluster) { w.Sleep(10 * time.Minute) },
 		},
 		"the leader's disk": {
 			fails: true, says: ".alpha answers again", tried: "^" + silentForAMinute + "$",
 			hurt: func(w *harness.World, alpha *harness.Cluster) {
 				hang := w.Inject(fault.HangDisk(alpha.Leader()))
-				w.Pass(time.Minute)
+				w.Sleep(time.Minute)
 				hang.Heal()
 			},
 		},
@@ -51,35 +51,35 @@ func TestVerdictsUnderExternalFaults(t *testing.T) {
 			hurt: func(w *harness.World, alpha *harness.Cluster) {
 				for _, m := range alpha.Members() {
 					hang := w.Inject(fault.HangDisk(m))
-					w.Pass(time.Minute)
+					w.Sleep(time.Minute)
 					hang.Heal()
-					w.Pass(30 * time.Second)
+					w.Sleep(30 * time.Second)
 				}
 			},
 		},
 		"late updates": {fails: true, tried: `^\S+ was behind for 1m\d+s$`, hurt: func(w *harness.World, alpha *harness.Cluster) {
 			late := w.Inject(fault.DelayWatch(alpha.Leader(), 30*time.Second))
-			w.Pass(time.Minute)
+			w.Sleep(time.Minute)
 			late.Heal()
 		}},
 		"each member restarts": {hurt: func(w *harness.World, alpha *harness.Cluster) {
 			for range 3 {
 				w.Inject(fault.RollingRestart(alpha)).Heal()
-				w.Pass(time.Minute)
+				w.Sleep(time.Minute)
 			}
 		}},
 		"a restore from a backup": {
 			fails: true, says: "the cluster was restored: its revision fell from",
 			hurt: func(w *harness.World, alpha *harness.Cluster) {
 				w.Inject(fault.Backup(alpha))
-				w.Pass(time.Minute)
+				w.Sleep(time.Minute)
 				w.Inject(fault.Restore(alpha))
-				w.Pass(time.Minute)
+				w.Sleep(time.Minute)
 			},
 		},
 		"a lost quorum": {tried: `^no member answered for (4m5[89]|5m\d+)s`, hurt: func(w *harness.World, alpha *harness.Cluster) {
 			lost := w.Inject(fault.LoseQuorum(alpha))
-			w.Pass(5 * time.Minute)
+			w.Sleep(5 * time.Minute)
 			lost.Heal()
 		}},
 	} {
@@ -88,7 +88,7 @@ func TestVerdictsUnderExternalFaults(t *testing.T) {
 				alpha := w.Cluster("alpha")
 				w.StartManager(harness.WatchOn(alpha.Leader()))
 				test.hurt(w, alpha)
-				w.Pass(30 * time.Second)
+				w.Sleep(30 * time.Second)
 			}
 			naive, good := runSession(t, watchingProgram, nil, body), runSession(t, pollingProgram, nil, body)
 			require.NoError(t, firstError(naive, good))
@@ -118,9 +118,9 @@ func TestWriterSurvivesHungMemberAndCleansUp(t *testing.T) {
 	s := runSessionOn(t, harness.Spec{Name: "alpha", Members: 3, Auth: true}, pollingProgram, written, func(w *harness.World) {
 		w.StartManager()
 		hang := w.Inject(fault.HangApply(w.Cluster("alpha").Followers()[0]))
-		w.Pass(5 * time.Minute)
+		w.Sleep(5 * time.Minute)
 		hang.Heal()
-		w.Pass(10 * time.Second)
+		w.Sleep(10 * time.Second)
 	})
 	require.NoError(t, s.err)
 	n := 0
@@ -150,7 +150,7 @@ func TestWriterKeepsExistingKey(t *testing.T) {
 	}
 	s := runSession(t, pollingProgram, theirs, func(w *harness.World) {
 		w.StartManager()
-		w.Pass(10 * time.Minute)
+		w.Sleep(10 * time.Minute)
 	})
 	require.NoError(t, s.err)
 	require.Len(t, s.leftover.Kvs, 1)
@@ -174,9 +174,9 @@ func TestStaleViewFailsDuringMemberRestarts(t *testing.T) {
 		w.StartManager()
 		for i := range 6 {
 			away := w.Inject(fault.Kill(w.Cluster("alpha").Members()[i%3]))
-			w.Pass(5 * time.Second)
+			w.Sleep(5 * time.Second)
 			away.Heal()
-			w.Pass(5 * time.Second)
+			w.Sleep(5 * time.Second)
 		}
 	})
 	require.NoError(t, s.err)
@@ -195,7 +195,7 @@ func TestUnreachableEndpointIsReported(t *testing.T) {
 	}
 	s := runSession(t, pollingProgram, mistyped, func(w *harness.World) {
 		w.StartManager()
-		w.Pass(time.Minute)
+		w.Sleep(time.Minute)
 	})
 	require.Empty(t, s.failed(), "%v", s.results)
 	require.Contains(t, strings.Join(s.reports, "\n"), "one endpoint has not answered yet: nobody: ")
@@ -221,7 +221,7 @@ func TestDeniedStatusIsReportedOnce(t *testing.T) {
 		}
 	}, func(w *harness.World) {
 		w.StartManager()
-		w.Pass(time.Minute)
+		w.Sleep(time.Minute)
 	})
 	require.NoError(t, s.err)
 	const why = "this version of etcd tells only administrators which member leads"
@@ -243,7 +243,7 @@ func TestDiscoverFindsUnlistedMembers(t *testing.T) {
 	s := runSession(t, pollingProgram, one, func(w *harness.World) {
 		w.StartManager()
 		w.Inject(fault.AddMember(w.Cluster("alpha")))
-		w.Pass(2 * time.Minute)
+		w.Sleep(2 * time.Minute)
 	})
 	require.NoError(t, s.err)
 	require.Len(t, s.results[0].Record.Clusters[0].Members, 4)
@@ -270,13 +270,13 @@ func TestNoFailureWhileNoMemberAnswers(t *testing.T) {
 		"to the end": func(*harness.World, *harness.Cluster) {},
 		"and what was written is compacted": func(w *harness.World, alpha *harness.Cluster) {
 			w.Inject(fault.Compact(alpha))
-			w.Pass(2 * time.Minute)
+			w.Sleep(2 * time.Minute)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			body := func(w *harness.World) {
 				w.StartManager()
-				w.Pass(3 * time.Minute)
+				w.Sleep(3 * time.Minute)
 				rest(w, w.Cluster("alpha"))
 			}
 			s := runSession(t, pollingProgram, withWrongTLS, body)
@@ -327,7 +327,7 @@ func owner(renews bool) func(context.Context, harness.Target, func(map[string]an
 }
 
 func withLock(o *attend.Options) {
-	o.ViewPrefixes, o.Locks = nil, []harness.Thing{{Subject: harness.Subject{Name: "leader"}, Prefix: "/election/"}}
+	o.ViewPrefixes, o.Locks = nil, []harness.Lock{{Subject: harness.Subject{Name: "leader"}, Prefix: "/election/"}}
 }
 
 // An owner that never renews its lease keeps claiming what it has lost.
@@ -335,7 +335,7 @@ func TestOwnerWithoutKeyFailsOnExternalCluster(t *testing.T) {
 	slow.Test(t)
 	body := func(w *harness.World) {
 		w.StartManager()
-		w.Pass(time.Minute)
+		w.Sleep(time.Minute)
 	}
 	require.Equal(t, []string{"one owner"}, runSession(t, owner(false), withLock, body).failed())
 	good := runSession(t, owner(true), withLock, body)

@@ -20,7 +20,7 @@ import (
 
 func runOneMinute(w *harness.World) {
 	w.StartManager()
-	w.Pass(time.Minute)
+	w.Sleep(time.Minute)
 }
 
 // No fault is on record when an operator deletes a key.
@@ -77,9 +77,9 @@ func TestProgramMayNoticeRestoreLate(t *testing.T) {
 		alpha := w.Cluster("alpha")
 		w.StartManager()
 		w.Inject(fault.Backup(alpha))
-		w.Pass(time.Minute)
+		w.Sleep(time.Minute)
 		w.Inject(fault.Restore(alpha))
-		w.Pass(time.Minute)
+		w.Sleep(time.Minute)
 	})
 	require.NoError(t, s.err)
 	require.Empty(t, s.failed(), "%v", s.results)

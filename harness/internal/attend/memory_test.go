@@ -37,10 +37,10 @@ func TestMemoryStopsGrowingAfterTwoHours(t *testing.T) {
 		}
 	}, func(w *harness.World) {
 		w.StartManager()
-		w.Cluster("alpha").Rest()
-		w.Pass(2 * time.Hour)
+		w.Cluster("alpha").PauseLoad()
+		w.Sleep(2 * time.Hour)
 		early := heap()
-		w.Pass(22 * time.Hour)
+		w.Sleep(22 * time.Hour)
 		late := heap()
 		t.Logf("after two hours %d.%d MB, after a day %d.%d MB", early/10, early%10, late/10, late%10)
 		require.Less(t, late-early, 22*6)

@@ -27,7 +27,7 @@ func TestInFlightUpdateDoesNotProveRecovery(t *testing.T) {
 		w.StartManager(harness.WatchOn(alpha.Leader()))
 		// A response was recorded at most one Observe ago. The next update is committed one load interval later, and its response follows
 		// after a heartbeat. So at this time an update has been committed whose response is still on its way.
-		w.Pass(w.Timing().Load - w.Timing().Heartbeat)
+		w.Sleep(w.Timing().Load - w.Timing().Heartbeat)
 		w.Inject(fault.WithholdEvents(alpha.Leader())).RequireRecovery(alpha)
 	}}
 	r := harness.Execute(t.Context(), virtual.New(t, 1), s, c, harness.Options{Seed: 1})

@@ -124,9 +124,12 @@ func (p *Pace) End() {
 	p.load.inFlight--
 }
 
-// Rest stops the cluster's load and blocks until no update is under way; resume lets the load continue. Programs still refresh their
+// Deprecated: Use [Cluster.PauseLoad].
+func (c *Cluster) Rest() (resume func()) { return c.PauseLoad() }
+
+// PauseLoad stops the cluster's load and blocks until no update is under way; resume lets the load continue. Programs still refresh their
 // leases. If an update is still under way after [bound.Bounds.LostLeader], the scenario ends and the run is not judged.
-func (c *Cluster) Rest() (resume func()) {
+func (c *Cluster) PauseLoad() (resume func()) {
 	resume, err := c.BringToRest()
 	if err != nil {
 		c.run.Abort(err)
@@ -134,7 +137,7 @@ func (c *Cluster) Rest() (resume func()) {
 	return resume
 }
 
-// BringToRest is Rest for a caller that can continue without it. If an update does not end, for example because the quorum is lost, it
+// BringToRest is PauseLoad for a caller that can continue without it. If an update does not end, for example because the quorum is lost, it
 // returns an error and the load continues.
 func (c *Cluster) BringToRest() (resume func(), err error) {
 	if !c.load.pause() {
@@ -156,7 +159,7 @@ func (c *Cluster) BringToRest() (resume func(), err error) {
 // burstFactor is how many times faster than usual the programs write during a burst.
 const burstFactor = 20
 
-// Burst makes the cluster's load twenty times faster for two load intervals, and then stops it as [Cluster.Rest] does. It blocks until the
+// Burst makes the cluster's load twenty times faster for two load intervals, and then stops it as [Cluster.PauseLoad] does. It blocks until the
 // load is at rest; resume lets it continue at its usual pace. A load that is at rest already writes nothing.
 func (c *Cluster) Burst() (resume func()) {
 	c.load.setBursting(true)
@@ -165,7 +168,7 @@ func (c *Cluster) Burst() (resume func()) {
 	if _, err := c.run.Await(2*c.load.every, func() bool { return false }); err != nil {
 		c.run.Abort(err)
 	}
-	return c.Rest()
+	return c.PauseLoad()
 }
 
 func (l *load) setBursting(on bool) {

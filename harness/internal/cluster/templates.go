@@ -85,7 +85,7 @@ func (t Template) write(ctx context.Context, l *Ledger) error {
 	return ctx.Err()
 }
 
-// DeleteKeys stops the cluster's load as [Cluster.Rest] does, and deletes the keys that the user's own workload writes. resume lets the
+// DeleteKeys stops the cluster's load as [Cluster.PauseLoad] does, and deletes the keys that the user's own workload writes. resume lets the
 // load write them again. With any other workload, or a client that shows no values, the scenario ends as skipped.
 func (c *Cluster) DeleteKeys() (resume func()) {
 	var viewless bool
@@ -93,7 +93,7 @@ func (c *Cluster) DeleteKeys() (resume func()) {
 	if len(c.ledger.workload.templates) == 0 || viewless {
 		c.run.Abort(run.SkipError("the scenario deletes a key whose value the program shows: add --write and --probe"))
 	}
-	resume = c.Rest()
+	resume = c.PauseLoad()
 	// The view gets time to show the last value, so that a failure is about the deletion.
 	if _, err := c.run.Await(c.run.Bounds().Usual(), func() bool { return c.run.Recorder.Complete(c.name) }); err != nil {
 		c.run.Abort(err)
