@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/format"
-	"github.com/stormwatch/stormwatch/harness/internal/quantile"
+	"github.com/stormwatch/stormwatch/harness/internal/rank"
 )
 
 // Series are the measurements of one case with one manager on one engine, one for each seed.
@@ -44,7 +44,7 @@ func (d Durations) Quantile(share float64) (took time.Duration, ok bool) {
 	if len(d) == 0 {
 		return 0, false
 	}
-	return quantile.Of(d, share), true
+	return rank.Quantile(d, share), true
 }
 
 // Summary summarizes the measurements so far.

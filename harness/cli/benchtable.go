@@ -10,6 +10,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/bench"
 	"github.com/stormwatch/stormwatch/harness/internal/runner"
+	"github.com/stormwatch/stormwatch/harness/record"
 )
 
 // printRecoveryTable prints a line for each series with measurements. It adds an engine column if any engine runs in real time, and a
@@ -40,7 +41,7 @@ func printRecoveryTable(out io.Writer, list []*series) {
 		s := row.Summary()
 		limit := "-"
 		if len(s.Took) > 0 {
-			limit = seconds(s.Bound)
+			limit = record.Stamp(s.Bound)
 		}
 		fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%s\t%s\t%d\t%d\t%s\t%s\t%s\n", len(s.Took),
 			quantile(s.Took, 0), quantile(s.Took, 0.5), quantile(s.Took, 0.99), quantile(s.Took, 1), limit, s.Over, s.Never,
@@ -58,7 +59,7 @@ func quantile(d bench.Durations, share float64) string {
 	case took == bench.Never:
 		return "never"
 	}
-	return seconds(took)
+	return record.Stamp(took)
 }
 
 // printBenchmarkLines prints one line for each run. Runs whose view never recovered have no figure; a comment line counts them.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/stormwatch/stormwatch/harness/internal/table"
+	"github.com/stormwatch/stormwatch/harness/internal/format"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -45,8 +45,8 @@ func (m *matrix) markdown(out io.Writer) {
 }
 
 // table has a row for each scenario, and a numbered column for each manager.
-func (m *matrix) table(letters letters) table.Table {
-	t := table.Table{Head: []string{"SCENARIO"}}
+func (m *matrix) table(letters letters) format.Table {
+	t := format.Table{Head: []string{"SCENARIO"}}
 	for i := range m.managers {
 		t.Head = append(t.Head, fmt.Sprint(i+1))
 	}
@@ -57,8 +57,8 @@ func (m *matrix) table(letters letters) table.Table {
 }
 
 // managersTable has a row for each manager: its number, its name, and how many scenarios each check caught it in.
-func (m *matrix) managersTable() table.Table {
-	t := table.Table{Head: []string{"", "MANAGER", "MUST BE CAUGHT BY", "CAUGHT BY"}}
+func (m *matrix) managersTable() format.Table {
+	t := format.Table{Head: []string{"", "MANAGER", "MUST BE CAUGHT BY", "CAUGHT BY"}}
 	for i, c := range m.managers {
 		times := map[string]int{}
 		var by []string

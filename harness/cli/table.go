@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/format"
 	"github.com/stormwatch/stormwatch/harness/internal/rank"
 	"github.com/stormwatch/stormwatch/harness/internal/rule"
 	runstate "github.com/stormwatch/stormwatch/harness/internal/run"
 	"github.com/stormwatch/stormwatch/harness/internal/runner"
-	"github.com/stormwatch/stormwatch/harness/internal/table"
 	"github.com/stormwatch/stormwatch/harness/oracle"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -162,18 +162,18 @@ func outcomeCounts(results []*harness.Result) string {
 
 // tableOf has a row for each scenario and engine, the worst first. If the runs compare versions of etcd, it has one for each scenario, with
 // a column for each engine.
-func tableOf(results []*harness.Result, search bool) table.Table {
+func tableOf(results []*harness.Result, search bool) format.Table {
 	all := rows(slices.Concat(byCause(results)...))
 	if comparesVersions(all) {
 		return tableOfVersions(all, results)
 	}
-	t := table.Table{Head: []string{"SCENARIO", "ENGINE", "MANAGER", "WORKLOAD", "RECOVERY", "BOUND", "VERDICT"}}
+	t := format.Table{Head: []string{"SCENARIO", "ENGINE", "MANAGER", "WORKLOAD", "RECOVERY", "BOUND", "VERDICT"}}
 	for _, one := range all {
 		recovery, bound := "-", "-"
 		if one.bound > 0 {
-			recovery, bound = ">"+seconds(one.waited), seconds(one.bound)
+			recovery, bound = ">"+record.Stamp(one.waited), record.Stamp(one.bound)
 			if one.recovery >= 0 {
-				recovery = seconds(one.recovery)
+				recovery = record.Stamp(one.recovery)
 			}
 		}
 		r := one.first
@@ -198,7 +198,7 @@ func comparesVersions(all []*row) bool {
 }
 
 // tableOfVersions has a row for each scenario, and a column for each engine in the order of the runs.
-func tableOfVersions(all []*row, results []*harness.Result) table.Table {
+func tableOfVersions(all []*row, results []*harness.Result) format.Table {
 	var engines, scenarios []string
 	for _, r := range results {
 		if !slices.Contains(engines, r.Engine) {
@@ -213,7 +213,7 @@ func tableOfVersions(all []*row, results []*harness.Result) table.Table {
 		}
 		verdicts[[2]string{r.Scenario, r.Engine}] = w.verdict()
 	}
-	t := table.Table{Head: append([]string{"SCENARIO"}, engines...)}
+	t := format.Table{Head: append([]string{"SCENARIO"}, engines...)}
 	for _, s := range scenarios {
 		row := mapSlice(engines, func(e string) string { return cmp.Or(verdicts[[2]string{s, e}], "-") })
 		t.Rows = append(t.Rows, append([]string{s}, row...))
@@ -298,5 +298,3 @@ func outcomeText(o record.Outcome) string {
 	}
 	return rank.OutcomeText(o)
 }
-
-func seconds(d time.Duration) string { return fmt.Sprintf("%.3fs", d.Seconds()) }

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/stormwatch/stormwatch/internal/edits"
+	"github.com/stormwatch/stormwatch/internal/text"
 )
 
 // Unknown returns the error for a name that does not exist. sort says what kind of thing it names, and all are the names that exist; the
@@ -35,7 +35,7 @@ func nearest[S ~string](name string, all []S) []S {
 	distance := map[S]int{}
 	for _, one := range all {
 		if name == "" || !strings.Contains(strings.ToLower(string(one)), strings.ToLower(name)) {
-			distance[one] = edits.Distance(name, string(one))
+			distance[one] = text.EditDistance(name, string(one))
 		}
 	}
 	near := slices.Clone(all)

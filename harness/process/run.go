@@ -30,6 +30,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/poll"
 	"github.com/stormwatch/stormwatch/harness/internal/proxy"
 	"github.com/stormwatch/stormwatch/harness/internal/sockets"
+	"github.com/stormwatch/stormwatch/harness/internal/supervisor"
 	"github.com/stormwatch/stormwatch/harness/point"
 	"github.com/stormwatch/stormwatch/harness/rpc"
 )
@@ -77,7 +78,8 @@ func (m *member) startProcess() (r *run, err error) {
 		return nil, errors.Join(err, r.workDir.Close())
 	}
 	cmd := exec.Command(*m.cluster.binary.Load())
-	cmd.Dir, cmd.Stdout, cmd.Stderr = home, r.log, r.log
+	output := supervisor.Lines(r.log.handleLine)
+	cmd.Dir, cmd.Stdout, cmd.Stderr = home, output, output
 	cmd.Env = append(slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "ETCD_") }), m.etcdEnv()...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL} // it dies with this process
 	if r.process, err = disk.Start(cmd); err != nil {

@@ -3,7 +3,6 @@
 package process
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
 	"strings"
@@ -19,9 +18,8 @@ import (
 type logTail struct {
 	log *zap.Logger
 
-	mu      sync.Mutex // guards what follows
-	partial []byte     // an unfinished line
-	last    string     // the last line
+	mu   sync.Mutex // guards what follows
+	last string     // the last line
 	// fatal is the first line that reports a fatal error.
 	fatal string
 }
@@ -34,25 +32,14 @@ type logEntry struct {
 	Panic   any           `json:"panic"` // why one of etcd's jobs panicked
 }
 
-func (t *logTail) Write(b []byte) (int, error) {
+// handleLine handles one line. It caps the level at error, since zap would exit this process on a fatal message.
+func (t *logTail) handleLine(output string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.partial = append(t.partial, b...)
-	for {
-		line, rest, ended := bytes.Cut(t.partial, []byte{'\n'})
-		if !ended {
-			return len(b), nil
-		}
-		t.handleLine(line)
-		t.partial = rest
-	}
-}
-
-// handleLine handles one line. It caps the level at error, since zap would exit this process on a fatal message.
-func (t *logTail) handleLine(line []byte) {
+	line := []byte(output)
 	e := logEntry{Level: zapcore.InfoLevel}
 	if json.Unmarshal(line, &e) != nil {
-		e = logEntry{Message: string(line)} // a panic, or a message from before the logger is made
+		e = logEntry{Message: output} // a panic, or a message from before the logger is made
 	}
 	if e.Panic != nil {
 		e.Error = fmt.Sprint(e.Panic)

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/stormwatch/stormwatch/harness/internal/format"
-	"github.com/stormwatch/stormwatch/harness/internal/table"
 )
 
 // Markdown prints the summary as Markdown, for the summary of a job. Write errors are ignored, as by Print.
@@ -35,7 +34,7 @@ func (s *Summary) Markdown(out io.Writer) {
 	writeList(out, "Not judged", s.Unjudged, func(u Unjudged) string {
 		return fmt.Sprintf("%s, first with seed %d: %s", format.Plural(u.Count, "run", "runs"), u.Seed, table.EscapeInline(u.Cause))
 	})
-	for _, t := range []table.Table{s.recoveryTable(), s.boundTable()} {
+	for _, t := range []format.Table{s.recoveryTable(), s.boundTable()} {
 		if len(t.Rows) > 0 {
 			fmt.Fprintln(out)
 			t.Markdown(out)

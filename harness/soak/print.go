@@ -10,7 +10,6 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/internal/format"
 	"github.com/stormwatch/stormwatch/harness/internal/rank"
-	"github.com/stormwatch/stormwatch/harness/internal/table"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -44,7 +43,7 @@ func (s *Summary) Print(out io.Writer) {
 		fmt.Fprintf(out, "\nnot judged: %s, first with seed %d: %s\n  again: %s\n", format.Plural(u.Count, "run", "runs"), u.Seed, u.Cause,
 			u.Again)
 	}
-	for _, t := range []table.Table{s.recoveryTable(), s.boundTable()} {
+	for _, t := range []format.Table{s.recoveryTable(), s.boundTable()} {
 		if len(t.Rows) > 0 {
 			fmt.Fprintln(out)
 			t.Text(out, 2)
@@ -113,19 +112,19 @@ func (s *Summary) speed() string {
 	return fmt.Sprintf("%s, %.1f schedules per second, %.1f per worker", elapsed, s.Speed.PerSecond, s.Speed.PerWorker)
 }
 
-func (s *Summary) recoveryTable() table.Table {
-	t := table.Table{Head: []string{"RECOVERY FROM", "N", "P50", "P90", "P99", "MAX", "ALLOWANCE", "USED", "LATE"}}
+func (s *Summary) recoveryTable() format.Table {
+	t := format.Table{Head: []string{"RECOVERY FROM", "N", "P50", "P90", "P99", "MAX", "ALLOWANCE", "USED", "LATE"}}
 	for _, r := range s.Recoveries {
 		t.Rows = append(t.Rows, []string{
-			r.Fault, fmt.Sprint(r.N), seconds(r.P50), seconds(r.P90), seconds(r.P99), seconds(r.Max), seconds(&r.Allowance),
+			r.Fault, fmt.Sprint(r.N), recoveryText(r.P50), recoveryText(r.P90), recoveryText(r.P99), recoveryText(r.Max), recoveryText(&r.Allowance),
 			percent(r.Used), fmt.Sprint(r.Late),
 		})
 	}
 	return t
 }
 
-func (s *Summary) boundTable() table.Table {
-	t := table.Table{Head: []string{"BOUND", "N", "P50", "MAX", ""}}
+func (s *Summary) boundTable() format.Table {
+	t := format.Table{Head: []string{"BOUND", "N", "P50", "MAX", ""}}
 	for _, b := range s.Bounds {
 		never := ""
 		if !b.Approached {
@@ -136,12 +135,12 @@ func (s *Summary) boundTable() table.Table {
 	return t
 }
 
-// seconds prints milliseconds as seconds; nil is a recovery that was late.
-func seconds(ms *float64) string {
+// recoveryText formats a recovery in milliseconds; nil is one that was late.
+func recoveryText(ms *float64) string {
 	if ms == nil {
 		return "late"
 	}
-	return fmt.Sprintf("%.3fs", *ms/1000)
+	return format.Seconds(*ms)
 }
 
 // percent formats a fraction, rounded down so that a value below a bound never shows as 100 %.

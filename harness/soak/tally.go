@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/stormwatch/stormwatch/harness/internal/quantile"
+	"github.com/stormwatch/stormwatch/harness/internal/rank"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -156,7 +156,7 @@ func (t *tally) summary() *Summary {
 		used := slices.Sorted(slices.Values(t.margins[bound]))
 		most := used[len(used)-1]
 		s.Bounds = append(s.Bounds,
-			BoundUse{Bound: bound, N: len(used), P50: quantile.Of(used, 0.5), Max: most, Approached: most >= approachThreshold})
+			BoundUse{Bound: bound, N: len(used), P50: rank.Quantile(used, 0.5), Max: most, Approached: most >= approachThreshold})
 	}
 	s.Speed.Busy = t.busy
 	if t.busy > 0 {
@@ -172,7 +172,7 @@ func (r *recoveries) summary(fault string) FaultRecovery {
 		sorted = append(sorted, math.Inf(1))
 	}
 	at := func(share float64) *float64 {
-		if took := quantile.Of(sorted, share); !math.IsInf(took, 1) {
+		if took := rank.Quantile(sorted, share); !math.IsInf(took, 1) {
 			return &took
 		}
 		return nil

@@ -152,16 +152,16 @@ func (f *failure) lateness() string {
 	}
 	switch {
 	case f.lastChange == 0 && f.v.Excess > 0:
-		return fmt.Sprintf("Its data was %s older than allowed, without any fault.", seconds(f.v.Excess))
+		return fmt.Sprintf("Its data was %s older than allowed, without any fault.", rounded(f.v.Excess))
 	case f.lastChange == 0 || f.violation.To == 0:
 		return ""
 	case took < 0:
 		if overtime := f.Bounds().Overtime(); limit < overtime {
 			waited = min(waited, overtime)
 		}
-		return fmt.Sprintf("It did not recover within %s; the limit is %s.", seconds(waited), seconds(limit))
+		return fmt.Sprintf("It did not recover within %s; the limit is %s.", rounded(waited), rounded(limit))
 	}
-	return fmt.Sprintf("It recovered after %s; the limit is %s.", seconds(took), seconds(limit))
+	return fmt.Sprintf("It recovered after %s; the limit is %s.", rounded(took), rounded(limit))
 }
 
 // An uncaught error ends with a line like exception. anyError matches other lines that report one.
@@ -186,7 +186,7 @@ func (f *failure) firstError() string {
 	return "It printed: " + format.Value(first)
 }
 
-// seconds prints a duration with at most one decimal.
-func seconds(d time.Duration) string {
+// rounded prints a duration with at most one decimal.
+func rounded(d time.Duration) string {
 	return fmt.Sprint(d.Round(100*time.Millisecond).Seconds(), " s")
 }

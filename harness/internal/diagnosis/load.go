@@ -43,5 +43,5 @@ func exitsOnError(f *failure) string {
 	if f.v.Oracle != run.NoCrash.String() || !f.Outlives || f.faultStart == 0 {
 		return ""
 	}
-	return fmt.Sprintf("It exited %s after the fault began.", seconds(f.v.At-f.faultStart))
+	return fmt.Sprintf("It exited %s after the fault began.", rounded(f.v.At-f.faultStart))
 }

@@ -111,11 +111,11 @@ func noKeepalive(f *failure) string {
 		switch {
 		case i >= 0:
 			return fmt.Sprintf("It pinged the silent connection to %s after %s, and kept it for another %s.",
-				c.Member, seconds(c.Pings[i]-fault.From), seconds(fault.From+silent-c.Pings[i]))
+				c.Member, rounded(c.Pings[i]-fault.From), rounded(fault.From+silent-c.Pings[i]))
 		case c.Since >= 0 || len(c.Waits) > 0: // otherwise its frames cannot be read
-			return fmt.Sprintf("It sent no ping on the silent connection to %s for %s.", c.Member, seconds(silent))
+			return fmt.Sprintf("It sent no ping on the silent connection to %s for %s.", c.Member, rounded(silent))
 		}
-		return fmt.Sprintf("It kept the silent connection to %s for %s.", c.Member, seconds(silent))
+		return fmt.Sprintf("It kept the silent connection to %s for %s.", c.Member, rounded(silent))
 	}
 	return byRule(rule.DeadConnection)(f)
 }

@@ -62,3 +62,6 @@ func Manager(name string) string {
 	}
 	return "the " + name + " manager"
 }
+
+// Seconds formats milliseconds as seconds, with three decimals.
+func Seconds(ms float64) string { return fmt.Sprintf("%.3fs", ms/1000) }

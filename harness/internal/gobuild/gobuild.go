@@ -9,6 +9,8 @@ import (
 	"os"
 	"os/exec"
 	"strings"
+
+	"github.com/stormwatch/stormwatch/harness/internal/supervisor"
 )
 
 // ErrNoGo is returned where there is no go command.
@@ -30,36 +32,20 @@ func (c Command) Run(ctx context.Context, args ...string) (string, error) {
 	}
 	cmd := exec.CommandContext(ctx, "go", args...)
 	cmd.Dir, cmd.Env = c.Dir, append(append(os.Environ(), "CGO_ENABLED=0"), c.Env...)
-	var out bytes.Buffer
-	stderr := progressWriter{onPackage: c.Compiled}
-	cmd.Stdout, cmd.Stderr = &out, &stderr
+	var out, problems bytes.Buffer
+	stderr := supervisor.Lines(func(line string) { // go build -v names each package there
+		switch {
+		case line == "" || strings.HasPrefix(line, "go: downloading "):
+		case strings.ContainsAny(line, " \t"):
+			fmt.Fprintln(&problems, line)
+		case c.Compiled != nil:
+			c.Compiled()
+		}
+	})
+	cmd.Stdout, cmd.Stderr = &out, stderr
 	if err := cmd.Run(); err != nil {
-		return "", fmt.Errorf("go %s: %w: %s", args[0], err, strings.TrimSpace(stderr.text.String()+stderr.line.String()))
+		fmt.Fprintln(stderr) // ends the last line
+		return "", fmt.Errorf("go %s: %w: %s", args[0], err, strings.TrimSpace(problems.String()))
 	}
 	return strings.TrimSpace(out.String()), nil
-}
-
-// progressWriter takes the standard error of go build -v. It calls onPackage for each package that is named there, and keeps the rest as
-// the error text.
-type progressWriter struct {
-	onPackage  func() // may be nil
-	line, text bytes.Buffer
-}
-
-func (p *progressWriter) Write(b []byte) (int, error) {
-	for _, c := range b {
-		p.line.WriteByte(c)
-		if c != '\n' {
-			continue
-		}
-		switch {
-		case bytes.HasPrefix(p.line.Bytes(), []byte("go: downloading ")):
-		case bytes.ContainsAny(p.line.Bytes(), " \t"):
-			p.text.Write(p.line.Bytes())
-		case p.onPackage != nil:
-			p.onPackage()
-		}
-		p.line.Reset()
-	}
-	return len(b), nil
 }

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/stormwatch/stormwatch/harness/internal/cluster"
-	"github.com/stormwatch/stormwatch/internal/edits"
+	"github.com/stormwatch/stormwatch/internal/text"
 )
 
 // braces matches a name in braces, which may be a placeholder. It also matches ${variable} and {{template}}, which never are.
@@ -117,10 +117,10 @@ func nearest(name string, valid []string) string {
 	sorted := func(s string) []byte { return slices.Sorted(slices.Values([]byte(s))) }
 	if head, _, dotted := strings.Cut(name, "."); dotted && !isInstanceName(head) && slices.Contains(valid, head) {
 		fields := slices.DeleteFunc(slices.Clone(valid), func(v string) bool { return !strings.HasPrefix(v, head+".") })
-		return slices.MinFunc(fields, func(a, b string) int { return edits.Distance(name, a) - edits.Distance(name, b) })
+		return slices.MinFunc(fields, func(a, b string) int { return text.EditDistance(name, a) - text.EditDistance(name, b) })
 	}
 	for _, v := range valid {
-		if d := edits.Distance(name, v); d <= 1 || d == 2 && slices.Equal(sorted(name), sorted(v)) {
+		if d := text.EditDistance(name, v); d <= 1 || d == 2 && slices.Equal(sorted(name), sorted(v)) {
 			return v
 		}
 	}

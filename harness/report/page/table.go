@@ -75,13 +75,11 @@ func (w *row) setRecovery(r report.Run) {
 	if w.RecoveryKey, w.BoundKey = -1, -1; r.Bound <= 0 {
 		return
 	}
-	w.Bound, w.BoundKey = seconds(r.Bound), r.Bound
-	if w.Recovery, w.RecoveryKey = seconds(r.Recovery), r.Recovery; r.Recovery < 0 {
+	w.Bound, w.BoundKey = format.Seconds(r.Bound), r.Bound
+	if w.Recovery, w.RecoveryKey = format.Seconds(r.Recovery), r.Recovery; r.Recovery < 0 {
 		w.Recovery, w.RecoveryKey = "never", 1e15
 	}
 }
-
-func seconds(ms float64) string { return fmt.Sprintf("%.3fs", ms/1000) }
 
 // failedOracles are the names of the checks that failed, each once.
 func failedOracles(r report.Run) (list []string) {

@@ -70,11 +70,11 @@ func explain(s schedule.Schedule, r *harness.Result, from time.Duration) Cause {
 		case justBegun(h.from, at):
 			what = append(what, h.text+" just begun")
 		case !over:
-			what = append(what, fmt.Sprintf("%s in force for %s", h.text, seconds(at-h.from)))
+			what = append(what, fmt.Sprintf("%s in force for %s", h.text, tenths(at-h.from)))
 		case h.to-h.from < precision:
-			what = append(what, fmt.Sprintf("%s %s before", h.text, seconds(at-h.from)))
+			what = append(what, fmt.Sprintf("%s %s before", h.text, tenths(at-h.from)))
 		default:
-			what = append(what, fmt.Sprintf("%s over for %s", h.text, seconds(at-h.to)))
+			what = append(what, fmt.Sprintf("%s over for %s", h.text, tenths(at-h.to)))
 		}
 		if !slices.Contains(kinds, h.kind) {
 			kinds = append(kinds, h.kind)
@@ -85,7 +85,7 @@ func explain(s schedule.Schedule, r *harness.Result, from time.Duration) Cause {
 		kinds = append(kinds, "no fault")
 	}
 	cause.Text = fmt.Sprintf("From %s on (%s in the transcript) healing everything no longer prevents it: %s.",
-		seconds(from), record.Stamp(at), strings.Join(append(situation, what...), ", "))
+		tenths(from), record.Stamp(at), strings.Join(append(situation, what...), ", "))
 	cause.Kind = strings.Join(kinds, " and ")
 	if over && len(relevant) > 0 {
 		cause.Kind = "after " + cause.Kind
@@ -177,5 +177,5 @@ func roleOf(rec *record.Record, cluster, member string, at time.Duration) string
 	return "a follower"
 }
 
-// seconds formats a duration to a tenth of a second.
-func seconds(d time.Duration) string { return fmt.Sprintf("%.1fs", d.Seconds()) }
+// tenths formats a duration to a tenth of a second.
+func tenths(d time.Duration) string { return fmt.Sprintf("%.1fs", d.Seconds()) }

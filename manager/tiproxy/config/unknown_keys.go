@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/stormwatch/stormwatch/internal/edits"
+	"github.com/stormwatch/stormwatch/internal/text"
 )
 
 // knownKeys are the keys that this package reads.
@@ -32,8 +32,8 @@ func closestKey(key string) string {
 	nearest, least := "", math.MaxInt
 	for _, known := range knownKeys {
 		knownName := strings.TrimPrefix(known, parent(known)+".")
-		distance, maxEdits := edits.Distance(key, known), min(2, (len(knownName)+1)/4)
-		misplaced := inProxy && slices.Contains(clusterKeyNames, knownName) && edits.Distance(name, knownName) <= maxEdits
+		distance, maxEdits := text.EditDistance(key, known), min(2, (len(knownName)+1)/4)
+		misplaced := inProxy && slices.Contains(clusterKeyNames, knownName) && text.EditDistance(name, knownName) <= maxEdits
 		if (strict || misplaced || distance <= maxEdits) && distance < least {
 			nearest, least = known, distance
 		}

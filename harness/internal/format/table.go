@@ -1,5 +1,4 @@
-// Package table prints tables, as text for a terminal and as Markdown.
-package table
+package format
 
 import (
 	"fmt"

@@ -1,8 +1,7 @@
-// Package edits measures how alike two names are.
-package edits
+package text
 
-// Distance returns the Levenshtein distance: how many letters must be added, removed or replaced to make one name of the other.
-func Distance(a, b string) int {
+// EditDistance returns the Levenshtein distance: how many letters must be added, removed or replaced to make one name of the other.
+func EditDistance(a, b string) int {
 	row := make([]int, len(b)+1)
 	for j := range row {
 		row[j] = j

@@ -1,11 +1,9 @@
-package edits_test
+package text_test
 
 import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/stormwatch/stormwatch/internal/edits"
 )
 
 func TestDistanceCountsChangedLetters(t *testing.T) {
@@ -23,7 +21,7 @@ func TestDistanceCountsChangedLetters(t *testing.T) {
 		{"abc", "ac", 1},
 		{"ab", "ba", 2},
 	} {
-		require.Equal(t, test.want, edits.Distance(test.a, test.b), "%q to %q", test.a, test.b)
-		require.Equal(t, test.want, edits.Distance(test.b, test.a), "%q to %q", test.b, test.a)
+		require.Equal(t, test.want, text.EditDistance(test.a, test.b), "%q to %q", test.a, test.b)
+		require.Equal(t, test.want, text.EditDistance(test.b, test.a), "%q to %q", test.b, test.a)
 	}
 }
