@@ -54,7 +54,10 @@ type Candidate struct {
 
 // NewCandidate describes a plain client: it has no probe, idle timeout, polling or own keys, unless you declare them in its Timing.
 func NewCandidate(name string, newManager NewManager, workloads ...*Workload) Candidate {
-	return Candidate{Name: name, New: newManager, Workloads: workloads, Timing: func(bound.Manager) bound.Manager { return bound.Manager{} }}
+	return Candidate{
+		Name: name, New: newManager, Workloads: workloads,
+		Timing: func(bound.Manager) bound.Manager { return bound.Manager{} },
+	}
 }
 
 // Limits say how long a view may take to be fresh again after a fault. The zero value sets no limits.
@@ -122,8 +125,8 @@ func (c Candidate) TimingOn(e Engine) bound.Timing {
 	return e.Timing()
 }
 
-// scaleLoadInterval adapts the timing and the kinds if none of the candidate's kinds is written at every load interval. Such a manager sees fewer
-// updates, so the bounds use the interval of its most frequently written kind.
+// scaleLoadInterval adapts the timing and the kinds if none of the candidate's kinds is written at every load interval. Such a manager sees
+// fewer updates, so the bounds use the interval of its most frequently written kind.
 func scaleLoadInterval(t bound.Timing, kinds []Kind) (bound.Timing, []Kind) {
 	minEvery := 0
 	for _, k := range kinds {

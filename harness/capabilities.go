@@ -67,8 +67,8 @@ var recordedHealth = map[Health]record.Said{
 	HealthUnknown: record.SaysNothing, UpToDate: record.SaysUpToDate, OutOfDate: record.SaysOutOfDate,
 }
 
-// newRandFunc returns a manager's source of random numbers. The scenario and each manager have separate sources, so that they do not affect each
-// other's numbers.
+// newRandFunc returns a manager's source of random numbers. The scenario and each manager have separate sources, so that they do not affect
+// each other's numbers.
 func newRandFunc(seed uint64, manager int) func() float64 {
 	var mu sync.Mutex
 	source := rand.New(rand.NewPCG(seed, uint64(manager)))

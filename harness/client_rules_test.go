@@ -181,15 +181,21 @@ func TestWireRulesJudgeWatchesAndLeases(t *testing.T) {
 		"watches pile up":       {pilesUp, kill, failed, "leaks"},
 		"they pile up anew":     {piledUp, outage, failed, "leaks"},
 
-		"an error ends renewals":   {renewing(fixedKey, onError), kill, failed, "own key /http/node"},
-		"a new session":            {renewing(sessionKey, never), outage, passed, ""},
-		"two new sessions":         {concurrently(renewing(sessionKey, never), renewing(sessionKey, never)), outage, passed, ""},
-		"one of two sessions":      {concurrently(renewing(sessionKey, never), renewing(sessionKey, onError)), outage, failed, "key /nodes/"},
-		"one of two similar keys":  {concurrently(renewing(fixedKey, onError), renewing(otherKey, never)), outage, failed, "key /http"},
-		"a marker left to expire":  {concurrently(renewing(fixedKey, after(10*s)), renewing(otherKey, never)), calm, passed, ""},
-		"a lost marker is let go":  {concurrently(marker, renewing(otherKey, never)), outage, passed, ""},
-		"its last lease lapses":    {renewing(fixedKey, after(10*s)), calm, failed, "own key /http/node"},
-		"both of its leases lapse": {concurrently(renewing(fixedKey, after(10*s)), renewing(otherKey, after(12*s))), calm, failed, "own key"},
+		"an error ends renewals": {renewing(fixedKey, onError), kill, failed, "own key /http/node"},
+		"a new session":          {renewing(sessionKey, never), outage, passed, ""},
+		"two new sessions":       {concurrently(renewing(sessionKey, never), renewing(sessionKey, never)), outage, passed, ""},
+		"one of two sessions": {
+			concurrently(renewing(sessionKey, never), renewing(sessionKey, onError)), outage, failed,
+			"key /nodes/",
+		},
+		"one of two similar keys": {concurrently(renewing(fixedKey, onError), renewing(otherKey, never)), outage, failed, "key /http"},
+		"a marker left to expire": {concurrently(renewing(fixedKey, after(10*s)), renewing(otherKey, never)), calm, passed, ""},
+		"a lost marker is let go": {concurrently(marker, renewing(otherKey, never)), outage, passed, ""},
+		"its last lease lapses":   {renewing(fixedKey, after(10*s)), calm, failed, "own key /http/node"},
+		"both of its leases lapse": {
+			concurrently(renewing(fixedKey, after(10*s)), renewing(otherKey, after(12*s))), calm, failed,
+			"own key",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			story := harness.Scenario{Name: "a-test", Clusters: threeMembers, Body: func(w *harness.World) {

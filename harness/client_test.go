@@ -137,7 +137,10 @@ func TestViewlessCodeIsJudgedByTraffic(t *testing.T) {
 			concurrently(watch, polling(s, s, clientv3.OpTxn(nil, slices.Repeat([]clientv3.Op{get()}, 129), nil))), kill, failed,
 			"while nothing was wrong: too many operations",
 		},
-		"too large": {concurrently(watch, polling(2*s, s, clientv3.OpPut("/big", strings.Repeat("x", 1600<<10)))), kill, failed, "too large"},
+		"too large": {
+			concurrently(watch, polling(2*s, s, clientv3.OpPut("/big", strings.Repeat("x", 1600<<10)))), kill, failed,
+			"too large",
+		},
 
 		"it reads once":         {once, kill, unjudged, "it has read /shop/*, but neither watches nor polls it"},
 		"it reads the last key": {polling(s, s, get(clientv3.WithLastRev()...)), kill, unjudged, "selections are ignored"},
@@ -147,11 +150,14 @@ func TestViewlessCodeIsJudgedByTraffic(t *testing.T) {
 		"it fails":              {func(context.Context, *clientv3.Client) error { return errors.New("oops") }, kill, unjudged, "oops"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			scenario := harness.Scenario{Name: "a-test", Clusters: []harness.Spec{{Name: "alpha", Members: 3}}, Body: func(w *harness.World) {
-				alpha := w.Cluster("alpha")
-				w.StartManager(harness.WatchOn(alpha.Leader()))
-				w.Inject(test.fault(alpha.Leader())).RequireRecovery(alpha)
-			}}
+			scenario := harness.Scenario{
+				Name: "a-test", Clusters: []harness.Spec{{Name: "alpha", Members: 3}},
+				Body: func(w *harness.World) {
+					alpha := w.Cluster("alpha")
+					w.StartManager(harness.WatchOn(alpha.Leader()))
+					w.Inject(test.fault(alpha.Leader())).RequireRecovery(alpha)
+				},
+			}
 			timing := bound.Production().Brief()
 			client := harness.NewClient("mine", test.code, harness.Keys(shopKeys))
 			r := harness.Execute(t.Context(), virtual.New(t, 1), scenario, client, harness.Options{Timing: &timing})

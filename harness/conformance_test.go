@@ -20,8 +20,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
-// TestEnginesGiveSameResponses makes the same observations on all engines. The embedded engine runs etcd as users do, so if the two differ, the
-// virtual engine is wrong. An older etcd in processes answers as the newest does, except as listed in [differences].
+// TestEnginesGiveSameResponses makes the same observations on all engines. The embedded engine runs etcd as users do, so if the two differ,
+// the virtual engine is wrong. An older etcd in processes answers as the newest does, except as listed in [differences].
 func TestEnginesGiveSameResponses(t *testing.T) {
 	slow.Test(t)
 	simulated := make([]string, len(observations))
@@ -42,7 +42,8 @@ func TestEnginesGiveSameResponses(t *testing.T) {
 				t.Parallel()
 				want := simulated[i]
 				if e.Name() != (embedded.Engine{}).Name() {
-					want = strings.NewReplacer(append(differences[o.name], "version "+version.Version, "version "+olderVersion)...).Replace(want)
+					want = strings.NewReplacer(append(differences[o.name], "version "+version.Version,
+						"version "+olderVersion)...).Replace(want)
 				}
 				requireObservation(t, e, o.name, o.look, want)
 			})
@@ -65,8 +66,8 @@ var differences = map[string][]string{
 	"a watch on keys that no longer change": {"(<nil>): nothing", "(<nil>): progress"},
 }
 
-// requireObservation fails the test unless an observation gives the expected result. It makes up to three attempts if the machine or an internal etcd
-// entry interferes.
+// requireObservation fails the test unless an observation gives the expected result. It makes up to three attempts if the machine or an
+// internal etcd entry interferes.
 func requireObservation(t *testing.T, e harness.Engine, name string, look func(*testCluster), want string) {
 	t.Helper()
 	for n := 1; ; n++ {

@@ -50,8 +50,8 @@ func (w *World) settleController() {
 	w.managers.ListObjects()
 }
 
-// leaseVerdictPending reports whether a finding about a write without the lease may still change: a former leader may not stop when client-go would,
-// or another replica may yet contend for a Lease object, which then counts.
+// leaseVerdictPending reports whether a finding about a write without the lease may still change: a former leader may not stop when
+// client-go would, or another replica may yet contend for a Lease object, which then counts.
 func leaseVerdictPending(r *record.Record) bool {
 	users := map[string]int{}
 	for _, m := range append(r.Others, r) {

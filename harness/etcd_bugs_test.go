@@ -186,8 +186,8 @@ func (l *testCluster) checkDeleteEvent(m string, revision int64) string {
 	return ""
 }
 
-// staleProgress watches a member that lags behind, from a revision that it does not have yet, and asks for progress. An answer says that the
-// watch has all events up to its revision.
+// staleProgress watches a member that lags behind, from a revision that it does not have yet, and asks for progress. An answer says that
+// the watch has all events up to its revision.
 func staleProgress(l *testCluster) string {
 	leader := l.leader()
 	lagging := l.others(leader)[0]

@@ -132,10 +132,13 @@ func TestUntestedProgramIsSkipped(t *testing.T) {
 				Command:   fmt.Sprintf("%s=watch-first@{alpha} %s -test.run '^TestSilentProgram$'", silentVariable, os.Args[0]),
 				Workloads: []*harness.Workload{harness.Keys(shopKeys)}, OneEndpoint: test.oneEndpoint,
 			}
-			s := harness.Scenario{Name: "a-test", Clusters: threeMembers, Leases: test.leases, SkipUntested: true, Body: func(w *harness.World) {
-				w.StartManager(harness.WatchOn(w.Cluster("alpha").Member("m2")))
-				test.story(w, w.Cluster("alpha"))
-			}}
+			s := harness.Scenario{
+				Name: "a-test", Clusters: threeMembers, Leases: test.leases, SkipUntested: true,
+				Body: func(w *harness.World) {
+					w.StartManager(harness.WatchOn(w.Cluster("alpha").Member("m2")))
+					test.story(w, w.Cluster("alpha"))
+				},
+			}
 			timing := bound.Compressed()
 			r := harness.Repeat(t, func() *harness.Result {
 				return harness.Execute(t.Context(), embedded.Engine{}, s, p.Candidate(), harness.Options{Timing: &timing})

@@ -21,15 +21,15 @@ var (
 	// valueOption matches the options of launchers whose value is the next word.
 	valueOption = regexp.MustCompile(`^(?:-[CWXepv]|-cp|-classpath|--(?:name|network|net|user|env|volume|require|import)|\d?[<>]+)$`)
 	// setupCommand matches the commands that prepare for a program, or wait for it.
-	setupCommand = regexp.MustCompile(`^(?:cd|export|set|unset|source|\.|:|\[+|test|true|false|for|trap|wait|sleep|exit|echo|printf|cat|tee|sed|` +
-		`grep|mkdir|cp|mv|rm|ln|touch|chmod|umask|ulimit|read)$`)
+	setupCommand = regexp.MustCompile(`^(?:cd|export|set|unset|source|\.|:|\[+|test|true|false|for|trap|wait|sleep|exit|echo|printf|cat|` +
+		`tee|sed|grep|mkdir|cp|mv|rm|ln|touch|chmod|umask|ulimit|read)$`)
 	programWord  = regexp.MustCompile(`^[\pL_][\pL\d_.+-]*$|^\d+[\pL_-][\w.-]*\.[a-z]+$`)
 	placeholder  = regexp.MustCompile(`(?:^|[^$])\{[a-z]`)
 	quoteRemover = strings.NewReplacer(`'`, "", `"`, "")
 )
 
-// programName returns the name of the program that a shell command starts, such as vault or client.py. Of several simple commands, it prefers
-// the last that is not setup, and among those one with exec, then one with a placeholder.
+// programName returns the name of the program that a shell command starts, such as vault or client.py. Of several simple commands, it
+// prefers the last that is not setup, and among those one with exec, then one with a placeholder.
 func programName(line string) (name string) {
 	best := -1
 	for _, words := range simpleCommands(line) {

@@ -106,8 +106,8 @@ func Execute(ctx context.Context, e Engine, s Scenario, c Candidate, o Options) 
 	return result
 }
 
-// engineError returns the error from Engine.Run if it is a reason not to judge the run. A leak by the manager is no such reason: it outlives the
-// world, and is already recorded as the manager's failure.
+// engineError returns the error from Engine.Run if it is a reason not to judge the run. A leak by the manager is no such reason: it
+// outlives the world, and is already recorded as the manager's failure.
 func engineError(rec *record.Record, runErr error) error {
 	var stuck interface{ Stuck() bool }
 	leaked := len(rec.Left) > 0 || rec.ManagerClose >= 0 && rec.ManagerClosed < 0

@@ -9,8 +9,9 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// recordExternalFaults checks the fault points that were switched on from outside, for example by GO_FAILPOINTS, and records each as a fault that
-// is active from the start. It is called before the clusters start. It returns an error for a switch that has no effect in this world.
+// recordExternalFaults checks the fault points that were switched on from outside, for example by GO_FAILPOINTS, and records each as a
+// fault that is active from the start. It is called before the clusters start. It returns an error for a switch that has no effect in this
+// world.
 func (w *World) recordExternalFaults() error {
 	if err := w.run.Board.CheckOutside(w.memberNames()); err != nil {
 		return run.Usage(err)
@@ -62,8 +63,8 @@ func (w *World) FollowOutside() error {
 	return errors.Join(errs...)
 }
 
-// externalFaultsSuffix names the fault points that were switched on from outside, for the error of a cluster that did not start, since they may be
-// the cause. It is empty if there are none.
+// externalFaultsSuffix names the fault points that were switched on from outside, for the error of a cluster that did not start, since they
+// may be the cause. It is empty if there are none.
 func (w *World) externalFaultsSuffix() string {
 	if on := w.run.Board.Outside(); len(on) > 0 {
 		return fmt.Sprintf(" with %v enabled externally", on)

@@ -91,5 +91,6 @@ func TestStartErrorNamesExternalFailpoint(t *testing.T) {
 	if withFailpoints(t, thrown) {
 		return
 	}
-	require.Contains(t, requireNotJudged(t, execute(t, oneMember, plain(), startManager)), "start cluster alpha with ["+thrown+"] enabled externally: ")
+	require.Contains(t, requireNotJudged(t, execute(t, oneMember, plain(), startManager)),
+		"start cluster alpha with ["+thrown+"] enabled externally: ")
 }

@@ -53,7 +53,8 @@ func (w *World) noteUntestable(m *clients.Manager) {
 func (i *Injection) noteUnreachable(c *Cluster) bool {
 	w := i.world
 	reachable := func() bool { return !w.Lost(c, record.LostReach) }
-	if !w.managers.Kind.OnWire || i.healed || w.await(i.startedAt+w.Bounds().Regain(1)-w.Elapsed(), reachable) { // an election is over by then
+	// an election is over by then
+	if !w.managers.Kind.OnWire || i.healed || w.await(i.startedAt+w.Bounds().Regain(1)-w.Elapsed(), reachable) {
 		return false
 	}
 	w.noteUntested("%s left the client no endpoint that works, so it could only recover after the fault", i)
@@ -79,8 +80,8 @@ func (r *Result) skipUntested() {
 	}
 }
 
-// noImpactVerdicts returns a verdict that names the faults that touched nothing, if there are any. A fault on the leader touches every client of
-// its cluster, unless it affects only the leader's own clients.
+// noImpactVerdicts returns a verdict that names the faults that touched nothing, if there are any. A fault on the leader touches every
+// client of its cluster, unless it affects only the leader's own clients.
 func noImpactVerdicts(rec *record.Record) []record.Verdict {
 	var idle []string
 	for _, f := range faultsAfterStart(rec) {

@@ -270,7 +270,8 @@ func TestMissingDialOptionsAreExplained(t *testing.T) {
 		},
 	}.New
 	r := execute(t, oneMember, c, startManager)
-	require.Contains(t, requireNotJudged(t, r), "pass on Target.DialOptions, or run code that makes its clients itself with --engine embedded")
+	require.Contains(t, requireNotJudged(t, r),
+		"pass on Target.DialOptions, or run code that makes its clients itself with --engine embedded")
 	require.NotEmpty(t, r.Record.Errors)
 	require.Contains(t, r.Record.Errors[0].Text, "make its configuration with Target.Config")
 }

@@ -53,7 +53,8 @@ func TestRunNotJudgedIfMemberDies(t *testing.T) {
 // When a member dies while the clusters start, the run ends at once and not after the timeout of the start.
 func TestMemberDeathAbortsStartup(t *testing.T) {
 	e := &dyingEngine{Engine: virtual.New(t, 1), startCause: errors.New("no space left on device")}
-	r := harness.Execute(t.Context(), e, harness.Scenario{Name: "a-test", Clusters: threeMembers, Body: startManager}, plain(), harness.Options{})
+	r := harness.Execute(t.Context(), e, harness.Scenario{Name: "a-test", Clusters: threeMembers, Body: startManager}, plain(),
+		harness.Options{})
 	require.Equal(t, "member alpha/m1 died: no space left on device", requireNotJudged(t, r))
 	require.Less(t, r.Virtual, time.Second)
 }

@@ -87,7 +87,9 @@ func lastProbeFailed(m *clients.Manager) bool {
 
 // isStandby reports whether a manager shows no view because its probe fails, while another instance answers.
 func (w *World) isStandby(m *clients.Manager) bool {
-	return m != nil && lastProbeFailed(m) && slices.ContainsFunc(w.managers.Running(), func(o *clients.Manager) bool { return !lastProbeFailed(o) })
+	return m != nil && lastProbeFailed(m) && slices.ContainsFunc(w.managers.Running(), func(o *clients.Manager) bool {
+		return !lastProbeFailed(o)
+	})
 }
 
 // shortFaultVerdicts returns a verdict that names the first fault that ended before a window of probes could count, if there is one.

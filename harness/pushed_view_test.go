@@ -15,7 +15,8 @@ type pushForwarder struct{ viewStub }
 
 func (p pushForwarder) Push(f func(string, harness.View)) { p.Manager.(harness.Pusher).Push(f) }
 
-// runWithEmptyView runs the plain manager, which pushes its views. Its View has no facts while empty returns true for the time since the first call.
+// runWithEmptyView runs the plain manager, which pushes its views. Its View has no facts while empty returns true for the time since the
+// first call.
 func runWithEmptyView(t *testing.T, empty func(since time.Duration) bool) *harness.Result {
 	t.Helper()
 	begun := time.Time{}

@@ -131,7 +131,8 @@ type claimPusherStub struct {
 
 func (p claimPusherStub) PushClaims(f func(string, []harness.Claim)) { *p.push = f }
 
-// recordClaims returns the recorded claims of a manager that claims something between two times, in steps of one and a half observation intervals.
+// recordClaims returns the recorded claims of a manager that claims something between two times, in steps of one and a half observation
+// intervals.
 func recordClaims(t *testing.T, pushes bool, until func(now time.Time) time.Time) (claimed []record.Ownership, observe time.Duration) {
 	t.Helper()
 	workload := counters.Workload()

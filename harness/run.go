@@ -72,8 +72,8 @@ func (w *World) await(within time.Duration, holds func() bool) bool {
 // expect records what the scenario has required. If the requirement failed, the scenario ends.
 func (w *World) expect(e record.Expectation) { w.must(w.run.Expect(e)) }
 
-// abortPanic is the panic value that ends a scenario. The layers below World return errors. Only here do they become panics, so that scenarios
-// need no error handling.
+// abortPanic is the panic value that ends a scenario. The layers below World return errors. Only here do they become panics, so that
+// scenarios need no error handling.
 type abortPanic struct{ cause error }
 
 func (e abortPanic) String() string { return e.cause.Error() }

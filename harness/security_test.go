@@ -54,15 +54,18 @@ func TestMirrorReconnectsAfterCertificateRotation(t *testing.T) {
 }
 
 func TestRotationLastsUntilReload(t *testing.T) {
-	r := harness.Execute(t.Context(), virtual.New(t, 1), harness.Scenario{Name: "a-test", Clusters: secureCluster, Body: func(w *harness.World) {
-		alpha := w.Cluster("alpha")
-		w.StartManager()
-		w.Inject(fault.RotateCertificates(alpha))
-		w.Sleep(w.Timing().Election)
-		require.True(t, alpha.Outdated())
-		w.Manage(alpha)
-		require.False(t, alpha.Outdated())
-	}}, counters.Watching(), harness.Options{Seed: 1})
+	r := harness.Execute(t.Context(), virtual.New(t, 1), harness.Scenario{
+		Name: "a-test", Clusters: secureCluster,
+		Body: func(w *harness.World) {
+			alpha := w.Cluster("alpha")
+			w.StartManager()
+			w.Inject(fault.RotateCertificates(alpha))
+			w.Sleep(w.Timing().Election)
+			require.True(t, alpha.Outdated())
+			w.Manage(alpha)
+			require.False(t, alpha.Outdated())
+		},
+	}, counters.Watching(), harness.Options{Seed: 1})
 	require.Equal(t, record.Passed, r.Outcome, r.String())
 }
 

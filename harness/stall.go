@@ -29,8 +29,8 @@ func (e *StalledError) Error() string {
 		e.Late.Round(time.Millisecond), e.At.Seconds(), e.Slack)
 }
 
-// pathLength returns roughly how many goroutines and threads an update passes through from its writer to the manager's view. Each may have to
-// wait for a CPU, and Timing.Slack limits the total wait. An engine whose members are processes declares a longer path.
+// pathLength returns roughly how many goroutines and threads an update passes through from its writer to the manager's view. Each may have
+// to wait for a CPU, and Timing.Slack limits the total wait. An engine whose members are processes declares a longer path.
 func pathLength(e Engine) int {
 	if e, ok := e.(engine.LongPaths); ok {
 		return e.PathLength()

@@ -109,7 +109,8 @@ func TestPanicInCloseIsReported(t *testing.T) {
 func TestFailingConstructorIsReported(t *testing.T) {
 	c := plain()
 	c.New = func(harness.Setup) (harness.Manager, error) { return nil, nil }
-	require.Contains(t, requireFailure(t, execute(t, oneMember, c, startManager), "start"), "New: it returned neither a manager nor an error")
+	require.Contains(t, requireFailure(t, execute(t, oneMember, c, startManager), "start"),
+		"New: it returned neither a manager nor an error")
 	c.New = func(harness.Setup) (harness.Manager, error) { return nil, errors.New("no licence") }
 	require.Contains(t, requireFailure(t, execute(t, oneMember, c, startManager), "start"), "New: no licence")
 	c.New = func(harness.Setup) (harness.Manager, error) { panic("no licence") }

@@ -22,7 +22,8 @@ func TestCorrectOwnerPassesInRealTime(t *testing.T) {
 	// These runs get the machine to themselves: a stall would make a view stale, and its owner with it.
 	for _, name := range []string{"owner-blackholed", "two-managers-one-closes"} {
 		t.Run(name, func(t *testing.T) {
-			requireClaims(t, harness.Run(t, embedded.Engine{}, scenarioByName(t, name), owning.Right(), harness.Options{Seed: 2, Dir: t.TempDir()}))
+			requireClaims(t, harness.Run(t, embedded.Engine{}, scenarioByName(t, name), owning.Right(),
+				harness.Options{Seed: 2, Dir: t.TempDir()}))
 		})
 	}
 }

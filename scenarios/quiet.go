@@ -7,8 +7,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/fault"
 )
 
-// quietPeriod is how long the quiet scenarios write nothing: longer than any keepalive, idle timeout or lease of a manager. It is three minutes
-// with the timing of virtual time, and half of that with the shorter timing of real time.
+// quietPeriod is how long the quiet scenarios write nothing: longer than any keepalive, idle timeout or lease of a manager. It is three
+// minutes with the timing of virtual time, and half of that with the shorter timing of real time.
 func quietPeriod(w *harness.World) time.Duration { return 180 * w.Timing().Election }
 
 // quiet returns the scenarios with long periods without writes.

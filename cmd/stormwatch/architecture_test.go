@@ -84,7 +84,8 @@ func TestImportsPointDownward(t *testing.T) {
 		if name == testOnlyPackage {
 			continue
 		}
-		require.Contains(t, level, name, "%s does not show this package: put it above what it imports, which is %v", architecturePage, imported)
+		require.Contains(t, level, name, "%s does not show this package: put it above what it imports, which is %v", architecturePage,
+			imported)
 		for _, other := range imported {
 			require.Contains(t, level, other, "%s does not show this package, which %s imports", architecturePage, name)
 			require.Less(t, level[name], level[other], "%s imports %s, which %s does not show below it", name, other, architecturePage)

@@ -52,7 +52,10 @@ func readUnwrapped(t *testing.T, page string) string {
 func TestDocumentedNamesOccurInTheSource(t *testing.T) {
 	// These names belong to other software.
 	const foreign = "setvbuf sudo chown CLOCK_BOOTTIME RenewDeadline generateName runAsGroup Cond create_revision kubernetes-server"
-	source := strings.Join([]string{goSource(t), readRepoFile(t, "deploy/soak-job.yaml"), readRepoFile(t, ".github/workflows/nightly.yaml"), foreign}, " ")
+	source := strings.Join([]string{
+		goSource(t), readRepoFile(t, "deploy/soak-job.yaml"), readRepoFile(t, ".github/workflows/nightly.yaml"),
+		foreign,
+	}, " ")
 	known := map[string]bool{}
 	separates := func(r rune) bool { return r != '-' && r != '_' && !unicode.IsLetter(r) && !unicode.IsDigit(r) }
 	for word := range strings.FieldsFuncSeq(source, separates) {

@@ -219,8 +219,8 @@ func (s *shell) saveRecords(t *testing.T) {
 	require.Zero(t, code, output)
 }
 
-// readOnlyCommand matches the commands that leave no file in the clone. They run in the repository itself: its packages are in the build cache,
-// and a pattern such as ./... does not follow symbolic links.
+// readOnlyCommand matches the commands that leave no file in the clone. They run in the repository itself: its packages are in the build
+// cache, and a pattern such as ./... does not follow symbolic links.
 var readOnlyCommand = regexp.MustCompile(`^go (install|list|test|-C examples run) |^go run \./cmd/stormwatch run [a-z-]+$`)
 
 // runOther runs a command line other than the installed stormwatch, and returns its exit status.

@@ -33,7 +33,8 @@ func TestControllerMistakesFailAndFixesPass(t *testing.T) {
 			t.Parallel()
 			run := func(flags string, more ...string) (string, int) {
 				command := "exec '" + *mistakes + "' --number {number} " + flags + " " + c.controller
-				return runStormwatch(t, t.TempDir(), nil, append([]string{"run", c.scenario, "--kubernetes", "--exec", command}, more...)...)
+				return runStormwatch(t, t.TempDir(), nil, append([]string{"run", c.scenario, "--kubernetes", "--exec", command},
+					more...)...)
 			}
 			output, _ := run("", "--known", known)
 			require.Regexp(t, c.want, output)

@@ -90,7 +90,8 @@ func (j *job) runAction(t *testing.T, at string, with map[string]string) (output
 		require.NoError(t, err)
 		c := exec.Command("bash", "--noprofile", "--norc", "-eo", "pipefail", "-c", s.Run)
 		c.Env = append(os.Environ(), "PATH="+strings.ReplaceAll(string(added), "\n", ":")+j.binDir+":"+os.Getenv("PATH"),
-			"RUNNER_TEMP="+j.dir, "RUNNER_OS="+j.runner[0], "RUNNER_ARCH="+j.runner[1], "GITHUB_PATH="+path, "GITHUB_ACTION_PATH="+j.releaseDir,
+			"RUNNER_TEMP="+j.dir, "RUNNER_OS="+j.runner[0], "RUNNER_ARCH="+j.runner[1], "GITHUB_PATH="+path,
+			"GITHUB_ACTION_PATH="+j.releaseDir,
 			"SERVED="+j.releaseDir)
 		for name, value := range s.Env {
 			value = values.Replace(value)

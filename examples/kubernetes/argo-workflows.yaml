@@ -1,10 +1,9 @@
-# Argo's workflow controller, given Workflows. It does not start without its ConfigMap, and creates no Pod without a service account.
+# Argo's workflow controller, given Workflows. It does not start without its ConfigMap.
 name: argo-workflows
 exec: |
   ./api {kubeconfig} /api/v1/namespaces/argo/configmaps --output /dev/null --data-binary '
     metadata: {name: workflow-controller-configmap}
     data: {metricsConfig: "{enabled: false}"}'
-  ./api {kubeconfig} /api/v1/namespaces/argo/serviceaccounts --output /dev/null --data-binary 'metadata: {name: default}'
   ./work {kubeconfig} /apis/argoproj.io/v1alpha1/namespaces/argo/workflows '
     apiVersion: argoproj.io/v1alpha1
     kind: Workflow

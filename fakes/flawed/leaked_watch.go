@@ -7,8 +7,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// leakedWatch is a second watch that is never closed. It simulates a manager that still listens to an abandoned watch: its events are applied
-// once the first watch is abandoned.
+// leakedWatch is a second watch that is never closed. It simulates a manager that still listens to an abandoned watch: its events are
+// applied once the first watch is abandoned.
 type leakedWatch struct{ abandoned atomic.Bool }
 
 func (l *leakedWatch) abandon() {

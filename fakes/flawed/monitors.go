@@ -53,8 +53,8 @@ func (h *watchMonitors) run(ctx context.Context, f func() error) {
 // wait blocks until the monitors have ended.
 func (h *watchMonitors) wait() { h.running.Wait() }
 
-// requestProgress requests progress periodically, until that fails or ctx ends. The context's metadata selects the stream, so a request with a
-// different context from the watch's goes to a different stream.
+// requestProgress requests progress periodically, until that fails or ctx ends. The context's metadata selects the stream, so a request
+// with a different context from the watch's goes to a different stream.
 func (f *follower) requestProgress(ctx, plain context.Context, w clientv3.Watcher) error {
 	ticking, stop := ticks(f.traits.progress)
 	defer stop()
@@ -75,7 +75,8 @@ func (f *follower) requestProgress(ctx, plain context.Context, w clientv3.Watche
 
 var errDisconnected = errors.New("the connection broke")
 
-// awaitDisconnect blocks until an open connection breaks. clientv3 itself would open the watch again, and wait for as long as the member is down.
+// awaitDisconnect blocks until an open connection breaks. clientv3 itself would open the watch again, and wait for as long as the member is
+// down.
 func (f *follower) awaitDisconnect(ctx context.Context, client *clientv3.Client) error {
 	conn := client.ActiveConnection()
 	for state := conn.GetState(); ; state = conn.GetState() {

@@ -66,8 +66,8 @@ func (i *Instance) runCycle(ctx context.Context, l *harness.Ledger, pace *harnes
 	return i.waitAbsent(ctx, l, pace)
 }
 
-// leaseLost reports whether the lease was lost since the last refresh, at the end of a run: etcd may have revoked it (up to 3.5.12 a leader did
-// that when its disk came back, etcd #15247), and the manager must not be blamed for a key that is gone.
+// leaseLost reports whether the lease was lost since the last refresh, at the end of a run: etcd may have revoked it (up to 3.5.12 a leader
+// did that when its disk came back, etcd #15247), and the manager must not be blamed for a key that is gone.
 func (i *Instance) leaseLost(ctx context.Context, l *harness.Ledger, lease clientv3.LeaseID) bool {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), l.RefreshInterval()/10)
 	defer cancel()

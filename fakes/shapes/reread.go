@@ -54,7 +54,8 @@ func rewatches(ctx context.Context, client *clientv3.Client, publish func(harnes
 	})
 }
 
-// readOnSignal treats every watch response, including creation, as a signal to read. Its watches are short-lived and have no start revision.
+// readOnSignal treats every watch response, including creation, as a signal to read. Its watches are short-lived and have no start
+// revision.
 func readOnSignal(ctx context.Context, client *clientv3.Client, publish func(harness.View)) error {
 	r := newReader(client)
 	refresh := func() bool {

@@ -38,9 +38,9 @@ func encodeCheckpoint(checkpoint uint64) string {
 	return string(binary.BigEndian.AppendUint64(nil, checkpoint))
 }
 
-// restartingTask returns the program of a log backup task that keeps being restarted from an earlier checkpoint. The checkpoint barely moves,
-// and is unreadable for a while. It is high only briefly, at the task's end: a restore must not bring a high value back during the next
-// task, since a task never lowers its own checkpoint.
+// restartingTask returns the program of a log backup task that keeps being restarted from an earlier checkpoint. The checkpoint barely
+// moves, and is unreadable for a while. It is high only briefly, at the task's end: a restore must not bring a high value back during the
+// next task, since a task never lowers its own checkpoint.
 func restartingTask(task string) harness.Program {
 	subject, key := harness.Subject{Kind: Checkpoint, Name: task}, checkpointKey(task)
 	run := func(ctx context.Context, l *harness.Ledger) error {

@@ -8,8 +8,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 )
 
-// invalidKeys returns a program that writes, once, watched keys that a manager must not treat as facts: a server whose info cannot be read, the
-// time to live of a server without any info, the checkpoint of a single store, and a task whose checkpoint is too short.
+// invalidKeys returns a program that writes, once, watched keys that a manager must not treat as facts: a server whose info cannot be read,
+// the time to live of a server without any info, the checkpoint of a single store, and a task whose checkpoint is too short.
 func invalidKeys(unreadable, unknown string) harness.Program {
 	info, ttl := serverKeys(unreadable)
 	_, lone := serverKeys(unknown)

@@ -41,8 +41,8 @@ func server(address string) harness.Program {
 	return harness.Program{Name: "tidb " + address, Run: one.Run}
 }
 
-// crashingServer returns the program of a TiDB server that is alternately up and down for period load intervals. It leaves its info key behind.
-// It never refreshes its ttl key, since a late refresh would bring the server back.
+// crashingServer returns the program of a TiDB server that is alternately up and down for period load intervals. It leaves its info key
+// behind. It never refreshes its ttl key, since a late refresh would bring the server back.
 func crashingServer(address string, period int) harness.Program {
 	one := newInstance(address)
 	_, ttl := serverKeys(address)

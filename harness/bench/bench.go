@@ -86,8 +86,8 @@ func Longest(t bound.Timing) time.Duration {
 	return maxWaitVirtual
 }
 
-// longestPeriod returns the longest period of the manager's recurring work, according to its timing. In virtual time, where waiting is cheap, it is
-// at least ten seconds, in case the manager has undeclared intervals.
+// longestPeriod returns the longest period of the manager's recurring work, according to its timing. In virtual time, where waiting is
+// cheap, it is at least ten seconds, in case the manager has undeclared intervals.
 func longestPeriod(t bound.Timing) time.Duration {
 	named := max(t.Poll, t.ProbeInterval, t.ProgressInterval, t.Load)
 	if isRealTime(t) {

@@ -28,8 +28,8 @@ func (b Bounds) Window() time.Duration {
 	return max(time.Second, (b.Timing.BackoffCap + time.Second - 1).Truncate(time.Second))
 }
 
-// runsPerWindow returns how often a periodic task can run in one window, or zero if the manager has no such interval. The machine may delay an
-// earlier run into the window, by up to Slack.
+// runsPerWindow returns how often a periodic task can run in one window, or zero if the manager has no such interval. The machine may delay
+// an earlier run into the window, by up to Slack.
 func (b Bounds) runsPerWindow(every time.Duration) int {
 	if every == 0 {
 		return 0
@@ -61,8 +61,8 @@ func (b Budgets) Dials(calm bool) int {
 	return clients * b.Members * b.attempts()
 }
 
-// opsPerWindow returns how often a manager may work on one item, such as a key that it follows, in a window: once per attempt, or after each
-// update and whenever one of its intervals elapses. While something is wrong, it may try each member in turn.
+// opsPerWindow returns how often a manager may work on one item, such as a key that it follows, in a window: once per attempt, or after
+// each update and whenever one of its intervals elapses. While something is wrong, it may try each member in turn.
 func (b Budgets) opsPerWindow(calm bool) int {
 	own := 0
 	for _, every := range []time.Duration{b.Timing.ProbeInterval, b.Timing.ProgressInterval, b.Timing.Poll, b.Timing.Refresh} {

@@ -140,8 +140,8 @@ func (b *batch) runOnEngine(e runner.Engine, each func(run, *harness.Result) (mo
 	})
 }
 
-// resultsError returns the errors of the runs that did not pass; nil if all passed or failed as known. Each problem has one error. The runs that
-// were not judged follow, the first of each cause before the others.
+// resultsError returns the errors of the runs that did not pass; nil if all passed or failed as known. Each problem has one error. The runs
+// that were not judged follow, the first of each cause before the others.
 func resultsError(results []*harness.Result, known knownFailures) error {
 	first := mapSlice(problemsOf(results, known), func(p *problem) error { return problemFinding(p) })
 	var others []error

@@ -52,7 +52,8 @@ func newBench(c Catalogue) *cobra.Command {
 			"a quarter of those timeouts (half for the election timeout).\n\n" +
 			"MIN to MAX are recovery times, counted from when the fault takes effect. BOUND is the limit for this fault and\n" +
 			"the client's timing. OVER counts the runs that took longer, and NEVER the runs whose view was still stale after\n" +
-			durationInWords(bench.Longest(bound.Production())) + " (" + durationInWords(bench.Longest(bound.Compressed())) + " in real time).\n" +
+			durationInWords(bench.Longest(bound.Production())) + " (" + durationInWords(bench.Longest(bound.Compressed())) +
+			" in real time).\n" +
 			"STALE is how old an update was when the view showed it. It excludes elections, since nothing is\n" +
 			"committed during them.\n\n" +
 			"A sweep measures once for each value of one interval, in virtual time:\n" + intervalsHelp() + "\n" +
@@ -136,8 +137,9 @@ func (b *benchmark) run(cmd *cobra.Command) error {
 	}
 	all := batch{
 		outputs: outputs{inputs: []string{b.clientFlags.file}},
-		worker:  runner.Worker{Keys: b.catalogue.keys}, engines: b.engines, runsPerChild: benchRunsPerChild, json: b.json, progressTotal: len(list),
-		numRuns: func(e runner.Engine) int { return len(runs[e]) }, run: func(e runner.Engine, i int) run { return runs[e][i] },
+		worker:  runner.Worker{Keys: b.catalogue.keys}, engines: b.engines, runsPerChild: benchRunsPerChild, json: b.json,
+		progressTotal: len(list),
+		numRuns:       func(e runner.Engine) int { return len(runs[e]) }, run: func(e runner.Engine, i int) run { return runs[e][i] },
 	}
 	plot, err := all.openPlot(b.plot)
 	if err != nil {

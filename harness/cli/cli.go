@@ -145,8 +145,8 @@ func (printedError) Error() string { return "" }
 // incompleteError is the error of a command that could not do all that was asked: it was interrupted, or could not write its output.
 type incompleteError struct{ error }
 
-// stickyWriter is the writer that a command prints to. It remembers the first write error for Execute, so that callers need not check each write,
-// and writes nothing after it.
+// stickyWriter is the writer that a command prints to. It remembers the first write error for Execute, so that callers need not check each
+// write, and writes nothing after it.
 type stickyWriter struct {
 	to  io.Writer
 	err error

@@ -99,8 +99,8 @@ func (a *explainFlags) managersFor(c Catalogue, s harness.Scenario) []string {
 	return c.exampleManagers(s)
 }
 
-// exampleManagers returns explain's default managers: the first in the catalogue, and the first with a known bug. For a scenario about owners, it
-// considers only managers whose workload has something to own.
+// exampleManagers returns explain's default managers: the first in the catalogue, and the first with a known bug. For a scenario about
+// owners, it considers only managers whose workload has something to own.
 func (c Catalogue) exampleManagers(s harness.Scenario) []string {
 	candidates := slices.DeleteFunc(slices.Clone(c.Candidates), func(m harness.Candidate) bool {
 		return s.Owners && !slices.ContainsFunc(m.Workloads, func(w *harness.Workload) bool { return len(w.Things) > 0 })

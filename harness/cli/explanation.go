@@ -92,8 +92,9 @@ func explanationOf(s harness.Scenario, runs []*harness.Result) explanation {
 			a.Name, a.Recovery = "T", b.Regain(1)
 		}
 		one := explainedFault{
-			name: f.Name, Fault: faultTextByRole(r, f), About: faultDescription(f.Name), Times: 1, Bound: a.Name, Recovery: milliseconds(a.Recovery),
-			Lasting: milliseconds(a.Lasting),
+			name: f.Name, Fault: faultTextByRole(r, f), About: faultDescription(f.Name), Times: 1, Bound: a.Name,
+			Recovery: milliseconds(a.Recovery),
+			Lasting:  milliseconds(a.Lasting),
 		}
 		for _, t := range b.Terms(a.Name) {
 			one.Terms = append(one.Terms, explainedTerm{t.What, milliseconds(t.Long)})
@@ -224,7 +225,8 @@ func (e explanation) printRuns(out io.Writer, c Catalogue) {
 		fmt.Fprintf(out, "- **%s** (%s) %s\n", r.Manager, strings.TrimSuffix(m.Summary, "."), outcomeLine(r))
 		last = r.Manager
 	}
-	fmt.Fprintf(out, "\nTo see it: `%s`\n\n", strings.Join(append(selfCommand(), "run", e.Scenario, "--transcript", "--manager", last), " "))
+	fmt.Fprintf(out, "\nTo see it: `%s`\n\n", strings.Join(append(selfCommand(), "run", e.Scenario, "--transcript", "--manager", last),
+		" "))
 }
 
 // printProgramUsage writes how to run a scenario that needs a program. self is the command that starts Stormwatch.

@@ -35,7 +35,8 @@ func readKnownLines(name string) ([]string, error) {
 // knownFailures maps a run's name in the table to the problems and checks that are known to fail. Those under "" are known in every run.
 type knownFailures map[string][]string
 
-// readKnownFailures reads a file of known failures. scenarios lists the valid names; nil allows any, since a schedule is named after its file.
+// readKnownFailures reads a file of known failures. scenarios lists the valid names; nil allows any, since a schedule is named after its
+// file.
 func readKnownFailures(name string, scenarios []string) (knownFailures, error) {
 	lines, err := readKnownLines(name)
 	if err != nil {

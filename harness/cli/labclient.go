@@ -57,7 +57,8 @@ func newHeal() *cobra.Command {
 func labCall(cmd *cobra.Command, done string, call func(context.Context, lab.Client, []string) ([]lab.InForce, error)) *cobra.Command {
 	var address, tokenFile string
 	cmd.Flags().StringVar(&address, "addr",
-		cmp.Or(os.Getenv(envLabAddress), fmt.Sprintf("http://127.0.0.1:%d", lab.DefaultPort)), "the `URL` of the lab; or set "+envLabAddress)
+		cmp.Or(os.Getenv(envLabAddress), fmt.Sprintf("http://127.0.0.1:%d", lab.DefaultPort)),
+		"the `URL` of the lab; or set "+envLabAddress)
 	cmd.Flags().StringVar(&tokenFile, "token-file", "", "a `file` with the lab's token (default: $"+envLabToken+")")
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		c := lab.Client{URL: address, Token: os.Getenv(envLabToken)}

@@ -119,9 +119,10 @@ func (m *matrix) run(cmd *cobra.Command, file string) error {
 		m.cells[i] = make([]*matrixCell, len(m.managers))
 	}
 	b := batch{
-		worker: runner.Worker{Keys: m.catalogue.keys}, engines: []runner.Engine{virtualEngine}, run: m.runAt, runsPerChild: matrixRunsPerChild,
-		numRuns: func(runner.Engine) int { return len(m.scenarios) * len(m.managers) },
-		json:    file, saveFlags: m.saveFlags, lean: true,
+		worker: runner.Worker{Keys: m.catalogue.keys}, engines: []runner.Engine{virtualEngine}, run: m.runAt,
+		runsPerChild: matrixRunsPerChild,
+		numRuns:      func(runner.Engine) int { return len(m.scenarios) * len(m.managers) },
+		json:         file, saveFlags: m.saveFlags, lean: true,
 	}
 	return b.execute(cmd, func(at run, r *harness.Result) bool {
 		row, column := at.row/len(m.managers), at.row%len(m.managers)
@@ -204,8 +205,8 @@ func (m *matrix) violations() (list []string) {
 	return list
 }
 
-// managerViolations returns the problems in a manager's column. A manager with a known bug must be caught by its check, which is only required if all
-// scenarios ran. Any other manager must pass.
+// managerViolations returns the problems in a manager's column. A manager with a known bug must be caught by its check, which is only
+// required if all scenarios ran. Any other manager must pass.
 func (m *matrix) managerViolations(i int, c harness.Candidate) []string {
 	var list []string
 	ran, caught := 0, false

@@ -54,7 +54,8 @@ func TestMatrixWithUnjudgedCellExitsNotJudged(t *testing.T) {
 	require.Contains(t, c.stdout, "at the disco")
 }
 
-// matrixWithFailures makes a matrix of one manager with the verdicts that failed in each scenario; "" is a passed run, "?" one that is missing.
+// matrixWithFailures makes a matrix of one manager with the verdicts that failed in each scenario; "" is a passed run, "?" one that is
+// missing.
 func matrixWithFailures(caught string, failed ...string) *matrix {
 	m := &matrix{managers: []harness.Candidate{{Name: "mine", Caught: caught, Workloads: []*harness.Workload{{Name: "w"}}}}}
 	for _, name := range failed {
@@ -79,12 +80,18 @@ func TestMatrixRequiresExpectedCheck(t *testing.T) {
 		m     *matrix
 		wrong string
 	}{
-		"a good manager that passes":         {matrixWithFailures("", "", ""), ""},
-		"a good manager that is caught":      {matrixWithFailures("", "", "freshness"), "mine should pass, but in s it was caught by freshness"},
-		"one that is caught by its oracle":   {matrixWithFailures("leaks", "freshness", "leaks"), ""},
-		"one that is caught by another only": {matrixWithFailures("leaks", "freshness", ""), "mine should be caught by leaks in some scenario"},
-		"one that passes":                    {matrixWithFailures("leaks", "", ""), "mine should be caught by leaks in some scenario"},
-		"one that did not run everywhere":    {matrixWithFailures("leaks", "", "?"), ""},
+		"a good manager that passes": {matrixWithFailures("", "", ""), ""},
+		"a good manager that is caught": {
+			matrixWithFailures("", "", "freshness"),
+			"mine should pass, but in s it was caught by freshness",
+		},
+		"one that is caught by its oracle": {matrixWithFailures("leaks", "freshness", "leaks"), ""},
+		"one that is caught by another only": {
+			matrixWithFailures("leaks", "freshness", ""),
+			"mine should be caught by leaks in some scenario",
+		},
+		"one that passes":                 {matrixWithFailures("leaks", "", ""), "mine should be caught by leaks in some scenario"},
+		"one that did not run everywhere": {matrixWithFailures("leaks", "", "?"), ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			wrong := strings.Join(c.m.managerViolations(0, c.m.managers[0]), "\n")

@@ -212,7 +212,8 @@ func TestSoakAnnotationNamesTheDiagnoses(t *testing.T) {
 
 func TestLabPrintsTheDiagnosis(t *testing.T) {
 	var out strings.Builder
-	printVerdicts(&out, resultOf("lab", failedVerdict("freshness", "stale-watch", 0), record.Verdict{Oracle: "leaks", Outcome: record.NotAsked}))
+	printVerdicts(&out, resultOf("lab", failedVerdict("freshness", "stale-watch", 0),
+		record.Verdict{Oracle: "leaks", Outcome: record.NotAsked}))
 	title, fix := describe(t, "stale-watch")
 	require.Equal(t, "leaks skipped\nFAILED freshness: evidence of freshness\n  figures\n"+
 		title+"\n  It was 0s late.\n  It printed: oops\n  Fix: "+fix+"\nthe manager shop: FAILED\n", out.String())

@@ -57,8 +57,8 @@ func programName() string {
 	return strings.TrimSuffix(filepath.Base(os.Args[0]), ".exe")
 }
 
-// selfCommand returns the first words of a command line that runs this program again in the same directory. They depend on how it was started:
-// by go run, by name through PATH, or by the path of a file.
+// selfCommand returns the first words of a command line that runs this program again in the same directory. They depend on how it was
+// started: by go run, by name through PATH, or by the path of a file.
 func selfCommand() []string {
 	self, err := os.Executable()
 	if err != nil {

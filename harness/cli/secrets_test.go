@@ -170,7 +170,8 @@ func TestViewErrorsHideURLSecrets(t *testing.T) {
 	dir := t.TempDir()
 	r := call(t.Context(), append(outputFlagsIn(dir), "try", "cluster alpha 1; until 3s",
 		"--exec", "PASSWORD="+secret+"; [ ${#PASSWORD} = 7 ] && exec sleep 600 # {alpha}",
-		"--view", serveFailingView(t, `{"clusters": [{"cluster": "alpha"}]}`, 20), "--kinds", "none", "--owns", "leader=/l/", "--transcript",
+		"--view", serveFailingView(t, `{"clusters": [{"cluster": "alpha"}]}`, 20), "--kinds", "none", "--owns", "leader=/l/",
+		"--transcript",
 		"--verbose")...)
 	require.Equal(t, exitFailed, r.code, r.stderr)
 	for _, kind := range []string{
@@ -187,7 +188,8 @@ func TestLabAndAttendHideURLSecrets(t *testing.T) {
 	t.Parallel()
 	ctx, end := context.WithCancel(t.Context())
 	defer end()
-	lab := startLab(ctx, t, "Ctrl-C ends", "--clusters", "alpha", "--members", "1", "--write", "/a={n}", "--view", serveFailingView(t, `{}`, 0))
+	lab := startLab(ctx, t, "Ctrl-C ends", "--clusters", "alpha", "--members", "1", "--write", "/a={n}", "--view",
+		serveFailingView(t, `{}`, 0))
 	at := regexp.MustCompile(`(?m)^alpha (http://\S+)\npage (http://\S+)$`).FindStringSubmatch(lab.stdout.String())
 	require.Len(t, at, 3, &lab.stdout)
 	free, err := net.Listen("tcp", "127.0.0.1:0")

@@ -332,8 +332,8 @@ func (s *percentage) set(text string) error {
 // allows reports whether part out of all is within the share.
 func (s percentage) allows(part, all int) bool { return 100*float64(part) <= float64(s)*float64(all) }
 
-// soakOutcomeError returns the error for a soak's runs, or nil if all passed. failed is set if there is a failure that counts. unjudged is the
-// share of runs that may lack a verdict.
+// soakOutcomeError returns the error for a soak's runs, or nil if all passed. failed is set if there is a failure that counts. unjudged is
+// the share of runs that may lack a verdict.
 func soakOutcomeError(s *soak.Summary, failed bool, unjudged percentage) error {
 	var errs []error
 	if failed {

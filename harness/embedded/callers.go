@@ -38,8 +38,8 @@ type callerTransport struct {
 	base *http.Transport
 }
 
-// installCallerTransport makes the server's requests to peers name the caller. It registers a callerTransport for the protocol "http" with the
-// server's own transport, which may be done at any time.
+// installCallerTransport makes the server's requests to peers name the caller. It registers a callerTransport for the protocol "http" with
+// the server's own transport, which may be done at any time.
 func installCallerTransport(s *etcdserver.EtcdServer) (*callerTransport, error) {
 	own, err := peerTransport(s)
 	if err != nil {

@@ -98,8 +98,8 @@ func (d *disk) holdLog() *sync.Mutex {
 	return log
 }
 
-// lockStorage takes the storage's lock for writing, after the save that holds it for reading. It calls then as soon as no further save can take
-// the lock first.
+// lockStorage takes the storage's lock for writing, after the save that holds it for reading. It calls then as soon as no further save can
+// take the lock first.
 func (d *disk) lockStorage(then func()) {
 	locked := make(chan struct{})
 	go func() {

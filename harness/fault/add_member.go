@@ -56,8 +56,8 @@ func membershipTimeout(w *harness.World) time.Duration {
 	return 5*time.Second + 2*w.Bounds().Election()
 }
 
-// checkMembershipChange returns an error if the cluster has lost its quorum, or would lose it through a membership change. The outcome of the change
-// would be unknown.
+// checkMembershipChange returns an error if the cluster has lost its quorum, or would lose it through a membership change. The outcome of
+// the change would be unknown.
 func checkMembershipChange(w *harness.World, c *harness.Cluster, joined, left []string) error {
 	switch {
 	case w.Lost(c, record.LostQuorum):

@@ -184,8 +184,8 @@ func (b *fixture) stopWrites() {
 // limit is how long the test waits for something that takes no time when nothing is wrong.
 func (b *fixture) limit() time.Duration { return b.Timing().Election + b.Timing().Slack }
 
-// maxElectionRounds is how many rounds an election may take. A round fails on a split vote, which happens at least half the time if all remaining
-// members must agree. This many failures in a row happen once in a million elections.
+// maxElectionRounds is how many rounds an election may take. A round fails on a split vote, which happens at least half the time if all
+// remaining members must agree. This many failures in a row happen once in a million elections.
 const maxElectionRounds = 20
 
 // awaitTimeout is how long a test waits for what must happen. It is not a bound that checks enforce: raft only promises a leader

@@ -17,8 +17,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// fakeEngine is an engine without any etcd. It is enough to find out what a fault would do, and to record which members the fault affects. The
-// first member of each cluster leads. Other tests show what faults do to a real etcd.
+// fakeEngine is an engine without any etcd. It is enough to find out what a fault would do, and to record which members the fault affects.
+// The first member of each cluster leads. Other tests show what faults do to a real etcd.
 type fakeEngine struct{ dir string }
 
 func (fakeEngine) Name() string          { return "paper" }

@@ -31,8 +31,8 @@ var kill = define("Kill", "the member's process dies; healing restarts it with i
 // Kill stops a member at once: its connections are reset, and it does not transfer its leadership. Healing restarts it with its data.
 func Kill(m harness.Referrer) Fault { return kill.onMember(m) }
 
-// restartMember starts a member that is down. If there is a quorum, it blocks until the member serves, for at most two elections: one that the
-// member may have to wait for, and one that its return may cause. Without a quorum the member serves as soon as there is one again. A
+// restartMember starts a member that is down. If there is a quorum, it blocks until the member serves, for at most two elections: one that
+// the member may have to wait for, and one that its return may cause. Without a quorum the member serves as soon as there is one again. A
 // member that was removed meanwhile is not started.
 func restartMember(ctx context.Context, w *harness.World, m *harness.Member) error {
 	if !slices.Contains(m.Cluster().Members(), m) {
@@ -41,8 +41,8 @@ func restartMember(ctx context.Context, w *harness.World, m *harness.Member) err
 	return startAndWait(ctx, w, m, 2*w.Bounds().Election(), m.Restart)
 }
 
-// startAndWait starts a member. It is not an error if the member does not serve in time, or dies of a failing disk: other faults may prevent it
-// until they are healed.
+// startAndWait starts a member. It is not an error if the member does not serve in time, or dies of a failing disk: other faults may
+// prevent it until they are healed.
 func startAndWait(ctx context.Context, w *harness.World, m fmt.Stringer, within time.Duration, start func(context.Context) error) error {
 	bounded, cancel := context.WithTimeout(ctx, within)
 	defer cancel()

@@ -14,9 +14,9 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// directConn is a client connection to a server without a network, and knows which calls are under way. They must end before a server that is
-// stopped closes its database, since etcd panics if a call uses a closed database. For calls over a network, the gRPC server takes care of
-// that.
+// directConn is a client connection to a server without a network, and knows which calls are under way. They must end before a server that
+// is stopped closes its database, since etcd panics if a call uses a closed database. For calls over a network, the gRPC server takes care
+// of that.
 type directConn struct {
 	auth    auth.AuthStore
 	methods []method

@@ -81,8 +81,8 @@ func (d *Death) awaitRelease() {
 	}
 }
 
-// raftLoopMessages are the messages of the raft loop. It must not end, since HardStop would then wait for it forever. Nor must it continue before
-// the server has begun to stop: a single member would commit and apply entries that are not in its raft log.
+// raftLoopMessages are the messages of the raft loop. It must not end, since HardStop would then wait for it forever. Nor must it continue
+// before the server has begun to stop: a single member would commit and apply entries that are not in its raft log.
 var raftLoopMessages = map[string]bool{
 	"failed to save Raft hard state and entries": true,
 	"failed to save Raft snapshot":               true,
@@ -90,9 +90,9 @@ var raftLoopMessages = map[string]bool{
 	"failed to release Raft wal":                 true,
 }
 
-// continueMessages are the messages after which the goroutine must not end either, since HardStop waits for it, or for a lock of the backend that
-// it holds. The goroutine can do no harm afterwards: the server is cut off, so its acknowledgments go nowhere. A backend transaction that
-// could not be committed is still in the raft log and is applied again after a restart.
+// continueMessages are the messages after which the goroutine must not end either, since HardStop waits for it, or for a lock of the
+// backend that it holds. The goroutine can do no harm afterwards: the server is cut off, so its acknowledgments go nowhere. A backend
+// transaction that could not be committed is still in the raft log and is applied again after a restart.
 var continueMessages = map[string]bool{
 	"failed to close Raft storage": true,
 	"failed to commit tx":          true,

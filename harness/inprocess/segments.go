@@ -11,6 +11,6 @@ import (
 // and no client can tell.
 const segmentSize = 1 << 18
 
-// setSegmentSize gives the segments that size. It is a variable of package wal, which etcd's own tests set too. It is set once, when the first
-// server starts, so that worlds in one process do not race for it.
+// setSegmentSize gives the segments that size. It is a variable of package wal, which etcd's own tests set too. It is set once, when the
+// first server starts, so that worlds in one process do not race for it.
 var setSegmentSize = sync.OnceFunc(func() { wal.SegmentSizeBytes = segmentSize })

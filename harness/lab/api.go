@@ -157,8 +157,8 @@ func (s *session) getFaults(w http.ResponseWriter, r *http.Request) {
 	writeJSON(w, http.StatusOK, s.faultOptions(c, member))
 }
 
-// faultOptions returns the faults available for a member, or for the cluster if member is empty. It omits faults that need TLS or authentication
-// if the cluster lacks it.
+// faultOptions returns the faults available for a member, or for the cluster if member is empty. It omits faults that need TLS or
+// authentication if the cluster lacks it.
 func (s *session) faultOptions(c *harness.Cluster, member string) []faultOption {
 	on, list := harness.Ref{Cluster: c.Name(), Member: member}, []faultOption{}
 	var others []harness.Ref

@@ -86,8 +86,8 @@ func (g *guard) wrap(next http.Handler) http.Handler {
 	})
 }
 
-// isOwnHost reports whether a request's host belongs to this server: an IP address, which another site cannot rebind, or one of the server's
-// names. Loopback may use any port, since the local end of a tunnel has its own.
+// isOwnHost reports whether a request's host belongs to this server: an IP address, which another site cannot rebind, or one of the
+// server's names. Loopback may use any port, since the local end of a tunnel has its own.
 func (g *guard) isOwnHost(hostport string) bool {
 	host, port, err := net.SplitHostPort(hostport)
 	if err != nil {

@@ -144,8 +144,8 @@ func repeat(t *testing.T, session func(*testing.T) lab.Outcome) (out lab.Outcome
 	return out
 }
 
-// isStale reports whether a view is staler than any verdict may allow. A silent member is only noticed once its answer is late, so it excuses
-// the view for longer than the state shows before that.
+// isStale reports whether a view is staler than any verdict may allow. A silent member is only noticed once its answer is late, so it
+// excuses the view for longer than the state shows before that.
 func isStale(s lab.State) bool {
 	c, excused := s.Clusters[0], bound.Bounds{Timing: *compressedTiming()}.Regain(3).Seconds()*1000
 	return c.Allowed != nil && *c.Staleness > *c.Allowed+excused

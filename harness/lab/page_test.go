@@ -23,7 +23,10 @@ import (
 func TestLivePageInjectsAndHeals(t *testing.T) {
 	slow.Test(t)
 	b := browser.Start(t)
-	r := startSession(t, lab.Options{Clusters: alpha(3), Timing: compressedTiming(), Candidate: counters.Watching(), Token: "sixteen-or-longer"})
+	r := startSession(t, lab.Options{
+		Clusters: alpha(3), Timing: compressedTiming(), Candidate: counters.Watching(),
+		Token: "sixteen-or-longer",
+	})
 	p := browser.NewTab(t, b)
 	p.Do(chromedp.Navigate(r.ready.URL + "/?token=" + r.token))
 	p.WaitFor(`document.body.dataset.state === "live" && document.querySelector("svg.lanes")`)

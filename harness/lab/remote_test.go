@@ -56,7 +56,8 @@ func sessionWithALostView(t *testing.T) lab.Outcome {
 	require.NoError(t, err)
 	var fails atomic.Bool
 	r := startSession(t, lab.Options{
-		Clusters: alpha(3), Timing: compressedTiming(), View: serveView(t, manager, &fails), Workloads: []*harness.Workload{counters.Workload()},
+		Clusters: alpha(3), Timing: compressedTiming(), View: serveView(t, manager, &fails),
+		Workloads: []*harness.Workload{counters.Workload()},
 	})
 	t.Cleanup(func() { require.NoError(t, manager.Close()) })
 	s := r.await("it is waited for", time.Minute, func(s lab.State) bool { return s.Waiting != "" })

@@ -26,8 +26,8 @@ type Conn struct {
 	stranded            atomic.Bool // by Link.Strand
 	uncounted           atomic.Bool // by Unseen
 
-	// bufferFilled means that the last read filled its buffer, so whatever the next read finds immediately is part of the same data. Only Read uses
-	// it.
+	// bufferFilled means that the last read filled its buffer, so whatever the next read finds immediately is part of the same data. Only
+	// Read uses it.
 	bufferFilled bool
 
 	mu     sync.Mutex
@@ -135,8 +135,8 @@ func (c *Conn) Read(b []byte) (int, error) {
 	}
 }
 
-// passPoints takes a piece of data through the points of one direction, and returns false if it is lost. A piece that continues earlier data is
-// not delayed again.
+// passPoints takes a piece of data through the points of one direction, and returns false if it is lost. A piece that continues earlier
+// data is not delayed again.
 func (c *Conn) passPoints(points []point.Path, lost *atomic.Bool, continued bool) (bool, error) {
 	if lost.Load() {
 		return false, nil

@@ -41,12 +41,18 @@ func TestAvailabilityCountsFailuresPerWindow(t *testing.T) {
 	check(t, Availability{}, []verdictCase{
 		{name: "two failures", history: run(runProbes(20, 21)), want: record.Passed, evidence: []string{"2 of 100 counted probes"}},
 		{name: "three in 21", history: run(runProbes(20, 25, 30)), want: record.Passed},
-		{name: "three in 20", history: run(runProbes(20, 25, 29.5)), evidence: []string{"3 of 20 probes failed while nothing", "status 22"}},
+		{
+			name: "three in 20", history: run(runProbes(20, 25, 29.5)),
+			evidence: []string{"3 of 20 probes failed while nothing", "status 22"},
+		},
 		{
 			name: "after T", history: run(blackhole("alpha", 10, 40), runProbes(15, 16, 17)),
 			evidence: []string{`3 of 5 probes failed 5s or more after Blackhole\(alpha/m1\) began`},
 		},
-		{name: "too few", history: run(noReads("alpha", 10, 42), runProbes()), want: record.NotAsked, evidence: []string{"takes 20 probes"}},
+		{
+			name: "too few", history: run(noReads("alpha", 10, 42), runProbes()), want: record.NotAsked,
+			evidence: []string{"takes 20 probes"},
+		},
 	})
 }
 

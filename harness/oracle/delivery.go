@@ -46,8 +46,8 @@ func (m *manager) stoppedFollowing() bool {
 		!m.followsFrom(disturbed)
 }
 
-// refusedRequests returns a violation for each kind of request that etcd refused again and again while nothing was wrong: three times or more, for
-// at least a second. That leaves room for a client that reacts to a refusal, for example with smaller batches.
+// refusedRequests returns a violation for each kind of request that etcd refused again and again while nothing was wrong: three times or
+// more, for at least a second. That leaves room for a client that reacts to a refusal, for example with smaller batches.
 func (m *manager) refusedRequests() (wrong []violation) {
 	for _, c := range m.Clusters {
 		if m.Told[c.Name] == nil || len(m.Told[c.Name].Refusals) == 0 {
@@ -75,8 +75,8 @@ func (m *manager) refusedRequests() (wrong []violation) {
 	return wrong
 }
 
-// baselineRate returns the most that a manager without a view sent in one second before the first fault. A whole service has other work too,
-// which no budget can foresee.
+// baselineRate returns the most that a manager without a view sent in one second before the first fault. A whole service has other work
+// too, which no budget can foresee.
 func (t *tenure) baselineRate(what trafficKind) (most int) {
 	if !t.Viewless {
 		return 0

@@ -59,8 +59,8 @@ func (o EndState) findings(m *manager) []record.Verdict {
 	return append(failures, skips...)
 }
 
-// revertingWrites returns the writes that have undone the leader's while their replica worked without the lease. Such a write counts even if it
-// may have been sent in time.
+// revertingWrites returns the writes that have undone the leader's while their replica worked without the lease. Such a write counts even
+// if it may have been sent in time.
 func revertingWrites(managers []*manager) (harm []objects.Violation) {
 	for _, l := range lateWrites(managers, ownerships(managers)) {
 		for _, d := range l.writer.Deeds {

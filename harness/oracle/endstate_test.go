@@ -87,9 +87,14 @@ func TestDuplicatesAreComparedBySpec(t *testing.T) {
 		"each parent gets two":       {twins, events{child(3, "a2")}, pass, ""},
 		"parents get more over time": {twins, events{child(30, "a2")}, skip, "no Database with the same spec"},
 		"the first child is gone":    {twins, events{objectWrite(23, record.Deleted, "b1", record.Deed{})}, pass, ""},
-		"the first child has failed": {twins, events{objectWrite(23, record.Changed, "b1", record.Deed{Foreign: true, Owner: "b"})}, pass, ""},
-		"a new spec":                 {twins, events{editParent(21.5, "b", 2)}, skip, "no Database with the same spec"},
-		"no children later":          {twins[:2], nil, skip, "no object got a child after"},
+		"the first child has failed": {
+			twins,
+			events{objectWrite(23, record.Changed, "b1", record.Deed{Foreign: true, Owner: "b"})},
+			pass,
+			"",
+		},
+		"a new spec":        {twins, events{editParent(21.5, "b", 2)}, skip, "no Database with the same spec"},
+		"no children later": {twins[:2], nil, skip, "no object got a child after"},
 	})
 }
 
@@ -152,7 +157,8 @@ func TestLateWriteMustNotUndo(t *testing.T) {
 }
 
 func TestLearningLastsUntilObjectsAreRelated(t *testing.T) {
-	orphans := all(objectWrite(1, record.Created, "x", record.Deed{Foreign: true}), objectWrite(2, record.Created, "y", record.Deed{Foreign: true}))
+	orphans := all(objectWrite(1, record.Created, "x", record.Deed{Foreign: true}),
+		objectWrite(2, record.Created, "y", record.Deed{Foreign: true}))
 	family := all(parent(1, "a", 1), secret(2, record.Created, "a1"))
 	for name, test := range map[string]struct {
 		history  event

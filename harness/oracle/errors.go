@@ -26,7 +26,8 @@ var rejectionPatterns = []rejectionPattern{
 }
 
 // transientError matches the transient errors that any client gets from a member that is down, slow or leaderless.
-var transientError = regexp.MustCompile(`(?i)unavailable|deadline.?exceeded|cancell?ed|timed out|no leader|leader changed|too many requests`)
+var transientError = regexp.MustCompile(
+	`(?i)unavailable|deadline.?exceeded|cancell?ed|timed out|no leader|leader changed|too many requests`)
 
 // etcdError matches the fixed words of an error of etcd.
 var etcdError = regexp.MustCompile(`etcdserver: (?:mvcc: )?([a-z]+(?: [a-z]+)*)|(no leader)`)

@@ -243,7 +243,8 @@ func TestDeadConnectionsMustBeClosed(t *testing.T) {
 			history: run(seen, blackhole("alpha", 20, 40), silenceM1, connection("alpha", 1, 40, 29, 39)), want: record.Passed,
 		},
 		{
-			name: "kept until the end", history: run(seen, blackhole("alpha", 20, never), silenceM1, connection("alpha", 1, never), waiting(21)),
+			name: "kept until the end", history: run(seen, blackhole("alpha", 20, never), silenceM1, connection("alpha", 1, never),
+				waiting(21)),
 			evidence: []string{`from 21\.000s to 50\.000s`},
 		},
 		{
@@ -352,10 +353,17 @@ func TestLeavingSlowMemberFails(t *testing.T) {
 			name: "it was slower than that", history: run(seen, slowApply("alpha", 20, 40, bearable+0.001), moveWatch("alpha", 30)),
 			want: record.Passed,
 		},
-		{name: "two faults together", history: run(seen, slow, slowApply("alpha", 29, 31, bearable), moveWatch("alpha", 30)), evidence: needless},
-		{name: "of two clusters", history: run(seen, slow, slowApply("beta", 29, 31, bearable), moveWatch("alpha", 30)), evidence: needless},
 		{
-			name: "its disk hung", history: run(seen, slow, hang("alpha", 29, 31), controlReads("alpha", 29, 31, -1), moveWatch("alpha", 30)),
+			name: "two faults together", history: run(seen, slow, slowApply("alpha", 29, 31, bearable), moveWatch("alpha", 30)),
+			evidence: needless,
+		},
+		{
+			name: "of two clusters", history: run(seen, slow, slowApply("beta", 29, 31, bearable), moveWatch("alpha", 30)),
+			evidence: needless,
+		},
+		{
+			name: "its disk hung", history: run(seen, slow, hang("alpha", 29, 31), controlReads("alpha", 29, 31, -1),
+				moveWatch("alpha", 30)),
 			want: record.Passed,
 		},
 		{name: "the leader changed", history: run(seen, slow, elected(29.5), moveWatch("alpha", 30)), want: record.Passed},

@@ -134,9 +134,9 @@ func (h *history) apply(at time.Duration, ch record.Change) match {
 	return found
 }
 
-// applyRevision notes the revision of the next view. It returns the revision that the view has fallen from, or zero. After a restore the view
-// enters the new history with a fall, or without one if its manager recovered only after the revision had passed the old value. From then
-// on it must show the backup's data.
+// applyRevision notes the revision of the next view. It returns the revision that the view has fallen from, or zero. After a restore the
+// view enters the new history with a fall, or without one if its manager recovered only after the revision had passed the old value. From
+// then on it must show the backup's data.
 func (h *history) applyRevision(v record.View) (before int64) {
 	fell := 0 < v.Revision && v.Revision < h.revision
 	l, limited := h.limitAt(v.At) // the first instant of a tenure has no limit
@@ -174,8 +174,8 @@ func (h *history) contradiction(v record.View) (update record.Commit, problem st
 	return record.Commit{}, ""
 }
 
-// lastIndexUpTo returns the index of a subject's last update up to a revision of the history that the view has entered, or -1. Revisions usually
-// rise from view to view, so the search begins where the last one ended.
+// lastIndexUpTo returns the index of a subject's last update up to a revision of the history that the view has entered, or -1. Revisions
+// usually rise from view to view, so the search begins where the last one ended.
 func (h *history) lastIndexUpTo(s record.Subject, revision int64) int {
 	updates := h.updates[s]
 	next := h.cursor[s] // where the previous search ended
@@ -192,8 +192,8 @@ func (h *history) lastIndexUpTo(s record.Subject, revision int64) int {
 	return -1
 }
 
-// splitTransaction returns two updates of one transaction if the view has just changed to show the first, and shows neither the second nor a later
-// update of that subject.
+// splitTransaction returns two updates of one transaction if the view has just changed to show the first, and shows neither the second nor
+// a later update of that subject.
 func (h *history) splitTransaction(v record.View) (visible, missing record.Commit, found bool) {
 	for _, ch := range v.Changes {
 		updates, reached := h.updates[ch.Subject], h.position[ch.Subject]

@@ -16,7 +16,8 @@ type segment struct {
 	what     fmt.Stringer // what has been waiting since origin; nil if flat
 }
 
-// limitFunc returns how high a segment may reach at an instant; false if there is no limit. The limit changes only at the edges of a tenure.
+// limitFunc returns how high a segment may reach at an instant; false if there is no limit. The limit changes only at the edges of a
+// tenure.
 type limitFunc func(at time.Duration) (record.Limit, bool)
 
 // limitCheck compares the waits in all clusters with their limits. It keeps the worst excess, and the wait that came closest to its limit.

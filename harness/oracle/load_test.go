@@ -76,9 +76,10 @@ func TestLoad(t *testing.T) {
 			want:    record.NotJudged, evidence: []string{`from 0\.000s to 10\.000s`},
 		},
 		{
-			name:    "at rest",
-			history: run(requireCheckpoints, oneCluster, steady("alpha", 1, 20, 0.1), pauseLoad("alpha", 21, 39), steady("alpha", 40, 50, 0.1)),
-			want:    record.Passed,
+			name: "at rest",
+			history: run(requireCheckpoints, oneCluster, steady("alpha", 1, 20, 0.1), pauseLoad("alpha", 21, 39),
+				steady("alpha", 40, 50, 0.1)),
+			want: record.Passed,
 		},
 		{
 			name:    "at rest until the end",
@@ -86,24 +87,28 @@ func TestLoad(t *testing.T) {
 			want:    record.Passed,
 		},
 		{
-			name:    "a rest does not count, what is before and after does",
-			history: run(requireCheckpoints, oneCluster, steady("alpha", 1, 20, 0.1), pauseLoad("alpha", 25, 26), steady("alpha", 36, 50, 0.1)),
-			want:    record.NotJudged, evidence: []string{`from 26\.000s to 36\.000s`},
+			name: "a rest does not count, what is before and after does",
+			history: run(requireCheckpoints, oneCluster, steady("alpha", 1, 20, 0.1), pauseLoad("alpha", 25, 26),
+				steady("alpha", 36, 50, 0.1)),
+			want: record.NotJudged, evidence: []string{`from 26\.000s to 36\.000s`},
 		},
 		{
-			name:    "too long before a rest",
-			history: run(requireCheckpoints, oneCluster, steady("alpha", 1, 20, 0.1), pauseLoad("alpha", 31, 32), steady("alpha", 33, 50, 0.1)),
-			want:    record.NotJudged, evidence: []string{`from 20\.000s to 31\.000s`},
+			name: "too long before a rest",
+			history: run(requireCheckpoints, oneCluster, steady("alpha", 1, 20, 0.1), pauseLoad("alpha", 31, 32),
+				steady("alpha", 33, 50, 0.1)),
+			want: record.NotJudged, evidence: []string{`from 20\.000s to 31\.000s`},
 		},
 		{
-			name:    "another cluster's rest",
-			history: run(requireCheckpoints, oneCluster, steady("alpha", 1, 20, 0.1), pauseLoad("beta", 21, 39), steady("alpha", 40, 50, 0.1)),
-			want:    record.NotJudged,
+			name: "another cluster's rest",
+			history: run(requireCheckpoints, oneCluster, steady("alpha", 1, 20, 0.1), pauseLoad("beta", 21, 39),
+				steady("alpha", 40, 50, 0.1)),
+			want: record.NotJudged,
 		},
 		{
-			name:    "without a quorum",
-			history: run(requireCheckpoints, oneCluster, steady("alpha", 1, 20, 0.1), noReads("alpha", 20, 35), steady("alpha", 44, 50, 0.1)),
-			want:    record.Passed,
+			name: "without a quorum",
+			history: run(requireCheckpoints, oneCluster, steady("alpha", 1, 20, 0.1), noReads("alpha", 20, 35),
+				steady("alpha", 44, 50, 0.1)),
+			want: record.Passed,
 		},
 		{
 			name: "while a fault refuses writes",
@@ -123,9 +128,10 @@ func TestLoad(t *testing.T) {
 			want:    record.NotJudged, evidence: []string{`from 30\.000s to 50\.000s`},
 		},
 		{
-			name:    "not between two tenures",
-			history: run(requireCheckpoints, oneCluster, steady("alpha", 1, 10, 0.1), tenures("alpha", 0, 15, 30, never), steady("alpha", 31, 50, 0.1)),
-			want:    record.Passed,
+			name: "not between two tenures",
+			history: run(requireCheckpoints, oneCluster, steady("alpha", 1, 10, 0.1), tenures("alpha", 0, 15, 30, never),
+				steady("alpha", 31, 50, 0.1)),
+			want: record.Passed,
 		},
 	})
 }

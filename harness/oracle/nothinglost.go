@@ -91,10 +91,12 @@ func (h *history) checkView(v record.View) []violation {
 		return wrong
 	}
 	if contradiction, problem := h.contradiction(v); problem != "" {
-		violated("wrong revision", "at %s %s and showed %s; etcd had %s", record.Stamp(v.At), problem, h.describeVisible(contradiction.Subject),
+		violated("wrong revision", "at %s %s and showed %s; etcd had %s", record.Stamp(v.At), problem,
+			h.describeVisible(contradiction.Subject),
 			formatCommit(contradiction))
 	} else if one, other, found := h.splitTransaction(v); found {
-		violated("split transaction", "at %s the view showed %s, but %s; one transaction wrote it and %s", record.Stamp(v.At), formatCommit(one),
+		violated("split transaction", "at %s the view showed %s, but %s; one transaction wrote it and %s", record.Stamp(v.At),
+			formatCommit(one),
 			h.describeVisible(other.Subject), formatCommit(other))
 	}
 	return wrong

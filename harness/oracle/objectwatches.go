@@ -30,9 +30,12 @@ func (m *manager) deadWatches() (wrong []violation) {
 				return resource(next) == resource(w) && f.From < next.Opened && next.Opened <= due
 			}
 			if w.Opened <= f.From && f.From < m.Ended(w.Closed) && !slices.ContainsFunc(m.ObjectWatches, replaces) {
-				wrong = append(wrong, violation{finding: rule.DeadWatch, cluster: w.Cluster, at: due, excess: due - f.From, text: fmt.Sprintf(
-					"replica %d still led %s after the connection of its watch of %s had died, and had not opened a new watch",
-					m.Manager, brief(f.Allowance.Recovery), w.Key)})
+				wrong = append(wrong, violation{
+					finding: rule.DeadWatch, cluster: w.Cluster, at: due, excess: due - f.From,
+					text: fmt.Sprintf(
+						"replica %d still led %s after the connection of its watch of %s had died, and had not opened a new watch",
+						m.Manager, brief(f.Allowance.Recovery), w.Key),
+				})
 			}
 		}
 	}

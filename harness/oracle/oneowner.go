@@ -252,7 +252,8 @@ func checkOverlap(a, b *ownership) []violation {
 	return []violation{{
 		rule:    rule.TwoOwners,
 		finding: findingFalseClaim, cluster: a.Cluster, at: from, excess: to - from, period: &record.Wrong{
-			Cluster: a.Cluster, Thing: a.Thing.String(), Managers: []int{a.owner.Manager, b.owner.Manager}, From: from, To: to, What: "by two",
+			Cluster: a.Cluster, Thing: a.Thing.String(), Managers: []int{a.owner.Manager, b.owner.Manager}, From: from, To: to,
+			What: "by two",
 		},
 		situation: strings.Join(append([]string{a.situation(from)}, b.connections(from)...), "; "), text: fmt.Sprintf(
 			"two %s for %s, from %s to %s\n%s\n%s",

@@ -335,9 +335,10 @@ func TestClaimOnStaleViewFails(t *testing.T) {
 		{name: "only afterwards", history: run(stale, held("alpha", 1, 41, never), owns("alpha", 1, 41, never)), want: record.Passed},
 		{name: "in another cluster", history: run(stale, held("beta", 1, 10, never), owns("beta", 1, 10, never)), want: record.Passed},
 		{
-			name:    "cut off from the cluster, which is no fault of the view",
-			history: run(noReads("alpha", 20, 45), seen("alpha", 21, 20, "t", "1"), held("alpha", 1, 10, never), owns("alpha", 1, 10, never)),
-			want:    record.Passed,
+			name: "cut off from the cluster, which is no fault of the view",
+			history: run(noReads("alpha", 20, 45), seen("alpha", 21, 20, "t", "1"), held("alpha", 1, 10, never),
+				owns("alpha", 1, 10, never)),
+			want: record.Passed,
 		},
 		{
 			name:     "of a second manager",

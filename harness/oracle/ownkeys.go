@@ -97,8 +97,8 @@ func judgeOwnKeys(m *manager) (f limitCheck) {
 	return f
 }
 
-// keyLossExcused reports whether a key may be gone through no fault of the manager and without notice: a fault removed it, or no client could renew a
-// lease before it expired.
+// keyLossExcused reports whether a key may be gone through no fault of the manager and without notice: a fault removed it, or no client
+// could renew a lease before it expired.
 func (t *tenure) keyLossExcused(s absence) bool {
 	return slices.ContainsFunc(t.Taken, func(k record.Taken) bool {
 		return k.Cluster == t.cluster && k.Key == s.key && t.From <= k.At && k.At <= s.to

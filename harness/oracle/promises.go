@@ -19,7 +19,9 @@ func (Promises) Name() string { return "watch promises" }
 
 // judge looks for a broken promise that no fault explains.
 func (o Promises) judge(m *manager) record.Verdict {
-	unexplained := slices.DeleteFunc(slices.Clone(m.Broken), func(b record.Broken) bool { return m.withholdingFault(b.Cluster, b.At) != "" })
+	unexplained := slices.DeleteFunc(slices.Clone(m.Broken), func(b record.Broken) bool {
+		return m.withholdingFault(b.Cluster, b.At) != ""
+	})
 	switch {
 	case len(unexplained) > 0:
 		b := unexplained[0]
@@ -39,8 +41,8 @@ func (o Promises) judge(m *manager) record.Verdict {
 	return passed(o, "what the watches received was ordered, unique, atomic and complete")
 }
 
-// withholdingFault returns the fault, if any, that may explain a broken watch promise found at an instant. Since all watches of a key are compared,
-// a gap may be found on a watch that came after the one with the gap, so any such fault in the cluster up to that instant counts.
+// withholdingFault returns the fault, if any, that may explain a broken watch promise found at an instant. Since all watches of a key are
+// compared, a gap may be found on a watch that came after the one with the gap, so any such fault in the cluster up to that instant counts.
 func (m *manager) withholdingFault(cluster string, at time.Duration) string {
 	for _, f := range m.FaultsOn(cluster) {
 		if f.From <= at && f.Scope.Does(record.Withheld) {

@@ -26,9 +26,10 @@ func TestBrokenWatchGuaranteeIsNotJudged(t *testing.T) {
 			evidence: []string{`ordered, unique, atomic and complete`},
 		},
 		{
-			name:    "one broken",
-			history: run(hang("alpha", 19, 21), brokenGuarantee("alpha", 20, "something came twice"), brokenGuarantee("alpha", 22, "again")),
-			want:    record.NotJudged,
+			name: "one broken",
+			history: run(hang("alpha", 19, 21), brokenGuarantee("alpha", 20, "something came twice"),
+				brokenGuarantee("alpha", 22, "again")),
+			want: record.NotJudged,
 			evidence: []string{
 				`^etcd or a link, not the manager, broke a promise of the watch of /k on alpha/m2, created at 3\.000s: at 20\.000s ` +
 					`something came twice; at 20\.000s alpha/m1 led, .*HangDisk\(alpha/m1\) in force; this is the first of 2 violations$`,
@@ -76,7 +77,8 @@ func TestHealthReportMustMatchStaleness(t *testing.T) {
 		},
 		{name: "it says no more", history: run(stale, health("alpha", 1, up), health("alpha", 22, nothing)), want: record.Passed},
 		{
-			name: "it claims again too early", history: run(stale, health("alpha", 1, up), health("alpha", 22, out), health("alpha", 29, up)),
+			name: "it claims again too early", history: run(stale, health("alpha", 1, up), health("alpha", 22, out),
+				health("alpha", 29, up)),
 			evidence: []string{`from 29\.000s to 30\.000s .*; at 29\.000s`},
 		},
 		{
@@ -92,15 +94,17 @@ func TestHealthReportMustMatchStaleness(t *testing.T) {
 			evidence: []string{`from 20\.000s to 28\.100s .* until 28\.000s to notice`},
 		},
 		{
-			name:    "cut off, it must notice",
-			history: run(seen("alpha", 10, 0.1, "t", "1"), noReads("alpha", 20, 45), seen("alpha", 21, 25, "t", "2"), health("alpha", 1, up)),
+			name: "cut off, it must notice",
+			history: run(seen("alpha", 10, 0.1, "t", "1"), noReads("alpha", 20, 45), seen("alpha", 21, 25, "t", "2"),
+				health("alpha", 1, up)),
 			evidence: []string{
 				`it had until 31\.200s to notice \(10\.2s allowed: cut off, since no client could read\)`,
 			},
 		},
 		{
 			name: "cut off, it notices",
-			history: run(seen("alpha", 10, 0.1, "t", "1"), noReads("alpha", 20, 45), seen("alpha", 21, 25, "t", "2"), health("alpha", 1, up),
+			history: run(seen("alpha", 10, 0.1, "t", "1"), noReads("alpha", 20, 45), seen("alpha", 21, 25, "t", "2"),
+				health("alpha", 1, up),
 				health("alpha", 31.2, out)),
 			want: record.Passed,
 		},

@@ -81,7 +81,8 @@ func TestNothingLostAcrossARestore(t *testing.T) {
 			commitsThenRestore(), showAt("alpha", 21, "t", "10", 4), showBackup(24),
 		)},
 		{
-			name: "a view of the new history shows nothing that was undone", history: run(commitsThenRestore(), showAt("alpha", 24, "t", "9", 2)),
+			name:    "a view of the new history shows nothing that was undone",
+			history: run(commitsThenRestore(), showAt("alpha", 24, "t", "9", 2)),
 			evidence: []string{
 				`^alpha: at 24\.000s the view claimed revision 2 and showed backend b = y; etcd had backend b = x ` +
 					`\(revision 2, committed at 20\.000s\)`,

@@ -23,8 +23,8 @@ func formatCommit(c record.Commit) string {
 	return fmt.Sprintf("%s (revision %d, committed at %s)", change, c.Revision, record.Stamp(c.At))
 }
 
-// staleVerdict returns the verdict on the worst stale view. The evidence gives its age, the excess and the cause. Further lines give the error
-// that started it, the missing update, and the limit.
+// staleVerdict returns the verdict on the worst stale view. The evidence gives its age, the excess and the cause. Further lines give the
+// error that started it, the missing update, and the limit.
 func (f *limitCheck) staleVerdict(o Oracle, m *manager) record.Verdict {
 	l := f.longest
 	u := (*record.Commit)(l.what.(*missingUpdate))
@@ -74,8 +74,8 @@ func (f *limitCheck) staleVerdict(o Oracle, m *manager) record.Verdict {
 	return v
 }
 
-// describeWatches describes what was wrong with the cluster and the watched members when the view became too stale. state names the first part
-// for [record.Verdict.Trigger]. If the update was delivered, healthy members are left out.
+// describeWatches describes what was wrong with the cluster and the watched members when the view became too stale. state names the first
+// part for [record.Verdict.Trigger]. If the update was delivered, healthy members are left out.
 func (m *manager) describeWatches(l waitResult, delivered bool) (parts []string, state string) {
 	add := func(name, part string) { parts, state = append(parts, part), cmp.Or(state, name) }
 	for _, r := range m.Restores {
@@ -102,7 +102,8 @@ func (m *manager) describeWatches(l waitResult, delivered bool) (parts []string,
 	return parts, state
 }
 
-// describeMember describes the fault on a member at an instant, and whether it wrongly believed it was the leader. name is the fault's kind.
+// describeMember describes the fault on a member at an instant, and whether it wrongly believed it was the leader. name is the fault's
+// kind.
 func (m *manager) describeMember(cluster, member string, at time.Duration) (name, wrong string) {
 	for _, f := range m.FaultsOn(cluster) {
 		if f.InForce(at) && slices.Contains(f.Hurt(), member) {

@@ -28,7 +28,10 @@ func delivers(when float64, revision int64) event {
 		for i := range r.Commits {
 			r.Commits[i].Key = "/k"
 		}
-		r.Told = map[string]*delivery.Log{"alpha": {Updates: []delivery.Update{{Range: delivery.Range{Key: "/k"}, At: at(when), Revision: revision}}}}
+		r.Told = map[string]*delivery.Log{"alpha": {Updates: []delivery.Update{{
+			Range: delivery.Range{Key: "/k"}, At: at(when),
+			Revision: revision,
+		}}}}
 	}
 }
 

@@ -12,8 +12,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// releaseTenure returns the tenure in which the owner voluntarily released the thing. It returns nil if the owner was closed, hit by a fault or
-// given a new target. The holder of a Lease object is assumed to want to keep it.
+// releaseTenure returns the tenure in which the owner voluntarily released the thing. It returns nil if the owner was closed, hit by a
+// fault or given a new target. The holder of a Lease object is assumed to want to keep it.
 func (o *ownership) releaseTenure() *tenure {
 	if o.Granted {
 		return nil
@@ -41,8 +41,8 @@ func (o *ownership) releasedCleanly() bool {
 	})
 }
 
-// checkEarlyRelease returns a violation if a leader gave the thing up while its lease was fresh: renewed within half of its TTL, and during a fault
-// long enough ago for a renewal to have failed.
+// checkEarlyRelease returns a violation if a leader gave the thing up while its lease was fresh: renewed within half of its TTL, and during
+// a fault long enough ago for a renewal to have failed.
 func (o *ownership) checkEarlyRelease(all []*ownership) []violation {
 	t := o.releaseTenure()
 	if t == nil || o.deletedAt >= 0 || !o.isLeader {
@@ -77,8 +77,8 @@ func (o *ownership) checkEarlyRelease(all []*ownership) []violation {
 	}}
 }
 
-// checkVacancy returns the worst period in which a thing that was wanted had no owner for longer than [bound.Bounds.Takeover], although a manager
-// could have held a lease.
+// checkVacancy returns the worst period in which a thing that was wanted had no owner for longer than [bound.Bounds.Takeover], although a
+// manager could have held a lease.
 func checkVacancy(managers []*manager, all []*ownership) []violation {
 	first := managers[0]
 	if first.Timing.LeaseTTL == 0 {

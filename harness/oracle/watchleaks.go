@@ -14,8 +14,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// allowedWatches is how many watches of a key the manager may have open at once: as many as it declares, or as it had before the first fault, which
-// may have begun an earlier tenure.
+// allowedWatches is how many watches of a key the manager may have open at once: as many as it declares, or as it had before the first
+// fault, which may have begun an earlier tenure.
 func (t *tenure) allowedWatches(key string) int {
 	from, before := t.From, t.To
 	if len(t.faults) > 0 {
@@ -41,8 +41,8 @@ func (t *tenure) maxOpen(key string, within span) (most int) {
 	return most
 }
 
-// checkWatchGrowth returns a violation if the number of watches on a key kept growing while nothing was wrong: each third of a calm period had more
-// than the one before.
+// checkWatchGrowth returns a violation if the number of watches on a key kept growing while nothing was wrong: each third of a calm period
+// had more than the one before.
 func (t *tenure) checkWatchGrowth(key string) []violation {
 	for _, calm := range trouble.Union(t.faults, t.excused).Without(t.span) {
 		third := (calm.To - calm.From) / 3
@@ -105,8 +105,8 @@ func (t *tenure) tooManyWatches() (wrong []violation) {
 	return wrong
 }
 
-// watchInUse reports whether a watch received something and stayed open. If the manager cancels a watch while disconnected, clientv3 may still
-// create it, and close it at the first event.
+// watchInUse reports whether a watch received something and stayed open. If the manager cancels a watch while disconnected, clientv3 may
+// still create it, and close it at the first event.
 func (t *tenure) watchInUse(w record.Watch) bool {
 	closed := t.Ended(w.Closed)
 	return w.Last > w.Opened && (closed >= t.To || closed-w.Last > t.Timing.Heartbeat/2)

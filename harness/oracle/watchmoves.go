@@ -49,9 +49,9 @@ func (t *tenure) reportedStale(at time.Duration) bool {
 	})
 }
 
-// moveReasons returns the periods in which members were only a little slow, and those in which a manager may have a reason to leave one: while
-// something worse is wrong with the cluster or a recovery from it may be under way, while several members are slow, around a leader change,
-// and after it was given a new target.
+// moveReasons returns the periods in which members were only a little slow, and those in which a manager may have a reason to leave one:
+// while something worse is wrong with the cluster or a recovery from it may be under way, while several members are slow, around a leader
+// change, and after it was given a new target.
 func (t *tenure) moveReasons() (slow []span, why spans) {
 	b := t.Bounds()
 	for _, fault := range t.times.Faults {

@@ -16,8 +16,8 @@ func (m *manager) usesLock() bool {
 	return slices.ContainsFunc(m.Clusters, func(c record.Cluster) bool { return m.Told[c.Name] != nil && len(m.Told[c.Name].Locks) > 0 })
 }
 
-// contenders returns the first tenure of the cluster for each other contender for the lock. A standby that takes over may do what the holder
-// did before it.
+// contenders returns the first tenure of the cluster for each other contender for the lock. A standby that takes over may do what the
+// holder did before it.
 func (t *tenure) contenders() (others []*tenure) {
 	for _, m := range t.all {
 		i := slices.IndexFunc(m.tenures, func(other *tenure) bool { return other.cluster == t.cluster })
@@ -28,7 +28,8 @@ func (t *tenure) contenders() (others []*tenure) {
 	return others
 }
 
-// checkUnlockedWork returns a violation for each period in which an instance of a program acted as the holder of a lock that it did not hold.
+// checkUnlockedWork returns a violation for each period in which an instance of a program acted as the holder of a lock that it did not
+// hold.
 func checkUnlockedWork(managers []*manager) (wrong []violation) {
 	turns := managers[0].Turns()
 	for _, m := range managers {
@@ -121,7 +122,8 @@ func (m *manager) unlockedViolation(turns []record.Turn, work []record.Work) vio
 		lock = m.all[0].Owned[0].Thing.String()
 	}
 	return violation{
-		finding: findingFalseClaim, rule: rule.WithoutLock, cluster: m.Lock.Cluster, at: first.To, excess: max(off, last.To-first.From), text: text,
+		finding: findingFalseClaim, rule: rule.WithoutLock, cluster: m.Lock.Cluster, at: first.To, excess: max(off, last.To-first.From),
+		text: text,
 		period: &record.Wrong{
 			Cluster: m.Lock.Cluster, Thing: lock, Managers: []int{m.Manager}, From: first.From, To: last.To, What: "without the lock",
 		},

@@ -73,7 +73,10 @@ func TestOnlyTheHolderMayWork(t *testing.T) {
 			evidence: []string{`7s after instance 2`},
 		},
 		{name: "it prints while it shuts down", history: run(handover, prints(51), rival), want: record.Passed},
-		{name: "it worked before the lock was found", history: run(handover, manager2(ownsPrefix(20, never), prints(0.5))), want: record.Passed},
+		{
+			name: "it worked before the lock was found", history: run(handover, manager2(ownsPrefix(20, never), prints(0.5))),
+			want: record.Passed,
+		},
 		{
 			name: "it retakes the lock", want: record.Passed,
 			history: run(withLock, queued(1, 1, 1, 20), queued(1, 2, 20, never), ownsPrefix(1, never), prints(19, 21, 40)),

@@ -14,8 +14,8 @@ import (
 // maxObjectFlags limits how many --any-replica flags the evidence suggests.
 const maxObjectFlags = 5
 
-// lateWriteViolations returns a violation for each period in which a replica of a Kubernetes controller changed objects although another one had taken the
-// lease, or its own had run out.
+// lateWriteViolations returns a violation for each period in which a replica of a Kubernetes controller changed objects although another
+// one had taken the lease, or its own had run out.
 func lateWriteViolations(managers []*manager, all []*ownership) (wrong []violation) {
 	for _, l := range lateWrites(managers, all) {
 		wrong = append(wrong, l.violation())
@@ -46,7 +46,8 @@ func lateWrites(managers []*manager, all []*ownership) (found []lateWriteGroup) 
 					now, first = l, false
 				}
 			}
-			if now.writer = m; now.delay <= m.Timing.Slack || !slices.ContainsFunc(managers, func(r *manager) bool { return r.runningAt(d.At) }) {
+			if now.writer = m; now.delay <= m.Timing.Slack ||
+				!slices.ContainsFunc(managers, func(r *manager) bool { return r.runningAt(d.At) }) {
 				continue
 			}
 			i := slices.IndexFunc(found, func(l lateWriteGroup) bool { return l.writer == m && l.since == now.since })
@@ -63,8 +64,8 @@ func lateWrites(managers []*manager, all []*ownership) (found []lateWriteGroup) 
 // runningAt reports whether the manager had not been closed by an instant.
 func (m *manager) runningAt(at time.Duration) bool { return m.ManagerClose < 0 || at <= m.ManagerClose }
 
-// noWorkReason returns why the run cannot show whether a replica keeps working after losing its lease: no replica had work after the takeover.
-// It returns "" if there was work, or no takeover.
+// noWorkReason returns why the run cannot show whether a replica keeps working after losing its lease: no replica had work after the
+// takeover. It returns "" if there was work, or no takeover.
 func noWorkReason(managers []*manager, all []*ownership) string {
 	var taken *ownership
 	first := map[string]*ownership{} // by key
@@ -84,7 +85,8 @@ func noWorkReason(managers []*manager, all []*ownership) string {
 		return ""
 	}
 	return fmt.Sprintf("replica %d took the lease at %s, and no replica has changed an object since, so it is unknown whether one "+
-		"works without the lease. Give them work: docs/kubernetes.md#work-for-the-controller", taken.owner.Manager, record.Stamp(taken.From))
+		"works without the lease. Give them work: docs/kubernetes.md#work-for-the-controller", taken.owner.Manager,
+		record.Stamp(taken.From))
 }
 
 // lateWriteGroup describes writes that came too late.

@@ -56,7 +56,9 @@ func TestReplicaWritesOnlyWhileLeader(t *testing.T) {
 			"replica 1 changed ConfigMap mine/tasks 4.3s after replica 2 had taken the lease\nthis is the last of 2 such changes",
 		},
 		"no client has taken it yet": {
-			[]event{leads(10, 30), writesAt(31), manager2(leads(32, 50), writesAt(33))}, record.Failed, "1s after its own lease had expired",
+			[]event{leads(10, 30), writesAt(31), manager2(leads(32, 50), writesAt(33))},
+			record.Failed,
+			"1s after its own lease had expired",
 		},
 		"it has given the lease back": {
 			[]event{leads(10, 40), releasesLease(30), writesAt(31), manager2(leads(32, 50), writesAt(33))},
@@ -66,7 +68,11 @@ func TestReplicaWritesOnlyWhileLeader(t *testing.T) {
 		"it gives an expired lease back": {
 			[]event{leads(10, 30), releasesLease(30.5), writesAt(31), manager2(leads(32, 50), writesAt(33))}, record.Failed, "had expired",
 		},
-		"within what a busy machine needs": {[]event{leads(10, 30), writesAt(30.4), manager2(leads(32, 50), writesAt(33))}, record.Passed, ""},
+		"within what a busy machine needs": {
+			[]event{leads(10, 30), writesAt(30.4), manager2(leads(32, 50), writesAt(33))},
+			record.Passed,
+			"",
+		},
 		"it leads again": {
 			[]event{leads(10, 30), leads(41, 50), writesAt(42), manager2(leads(32, 40), writesAt(33))}, record.Passed, "",
 		},
@@ -102,7 +108,8 @@ func TestReplicaWritesOnlyWhileLeader(t *testing.T) {
 func TestOnlyContendedLeasesCount(t *testing.T) {
 	writes := func(when float64, name string) event { return objectWrite(when, record.Changed, name, record.Deed{}) }
 	shards := []event{
-		killedAt20, holdsLease("a", 5, 50), usesLease("b"), writes(6, "x"), manager2(holdsLease("b", 8, 50), usesLease("a"), writes(9, "y")),
+		killedAt20, holdsLease("a", 5, 50), usesLease("b"), writes(6, "x"),
+		manager2(holdsLease("b", 8, 50), usesLease("a"), writes(9, "y")),
 	}
 	heartbeats := []event{
 		killedAt20, holdsLease("one", 5, 50), leads(10, 30), writesAt(11), manager2(holdsLease("two", 5, 50), leads(32, 50), writesAt(33)),

@@ -37,7 +37,8 @@ func NewBoard(poll time.Duration, unknown func(Path, error)) *Board {
 		unknown = func(Path, error) {}
 	}
 	return &Board{
-		pollInterval: poll, onUnknown: unknown, namespace: acquireNamespace(), stacks: map[Path][]*Thrown{}, gates: map[Path]chan struct{}{},
+		pollInterval: poll, onUnknown: unknown, namespace: acquireNamespace(), stacks: map[Path][]*Thrown{},
+		gates:  map[Path]chan struct{}{},
 		random: newRandom(0),
 	}
 }

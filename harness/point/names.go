@@ -26,8 +26,8 @@ var methods = sync.OnceValue(func() []string {
 	return all
 })
 
-// supportedKinds are the kinds of decisions that each fault point supports. Peer points are listed without their peer, unary points without their
-// method, and client points without a manager.
+// supportedKinds are the kinds of decisions that each fault point supports. Peer points are listed without their peer, unary points without
+// their method, and client points without a manager.
 var supportedKinds = map[Name][]Kind{
 	WALSave:          {Delay, Hang, Fail},
 	Apply:            {Delay, Hang},

@@ -20,7 +20,8 @@ var unquotedPattern = regexp.MustCompile(`^(?:0|[1-9]\d{0,8}|(?i:true|false))$`)
 // maxDelay is the maximum delay. Use a hang for anything longer.
 const maxDelay = 24 * time.Hour
 
-// parseTerms returns the decisions that failpoint's terms can yield, in their order. If possibly no term applies, the last decision is Pass.
+// parseTerms returns the decisions that failpoint's terms can yield, in their order. If possibly no term applies, the last decision is
+// Pass.
 func parseTerms(terms string) (all []Decision, err error) {
 	condition := ""
 	for one := range strings.SplitSeq(terms, "->") {
@@ -47,8 +48,8 @@ func parseTerms(terms string) (all []Decision, err error) {
 	return all, nil
 }
 
-// parseDecision parses the value of a return term: a delay (milliseconds, "250ms", or "250ms+50ms" with jitter), true for drop, or the name of a
-// decision.
+// parseDecision parses the value of a return term: a delay (milliseconds, "250ms", or "250ms+50ms" with jitter), true for drop, or the name
+// of a decision.
 func parseDecision(value string) (Decision, error) {
 	switch strings.ToLower(value) {
 	case "true":

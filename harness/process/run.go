@@ -78,7 +78,7 @@ func (m *member) startProcess() (r *run, err error) {
 		return nil, errors.Join(err, r.workDir.Close())
 	}
 	cmd := exec.Command(*m.cluster.binary.Load())
-	output := supervisor.Lines(r.log.handleLine)
+	output := supervisor.NewLineWriter(r.log.handleLine)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = home, output, output
 	cmd.Env = append(slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "ETCD_") }), m.etcdEnv()...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL} // it dies with this process
@@ -132,7 +132,8 @@ func (m *member) etcdEnv() []string {
 		"ETCD_NAME=" + m.Name, "ETCD_DATA_DIR=" + m.Dir,
 		"ETCD_LISTEN_CLIENT_URLS=" + listen, "ETCD_ADVERTISE_CLIENT_URLS=" + members.Scheme(m.Env.Certificates) + "://" + advertised,
 		"ETCD_LISTEN_PEER_URLS=unix://" + peerSocket, "ETCD_INITIAL_ADVERTISE_PEER_URLS=" + m.PeerURL,
-		"ETCD_INITIAL_CLUSTER=" + m.cluster.InitialCluster(), "ETCD_INITIAL_CLUSTER_STATE=" + state, "ETCD_INITIAL_CLUSTER_TOKEN=" + m.Cluster,
+		"ETCD_INITIAL_CLUSTER=" + m.cluster.InitialCluster(), "ETCD_INITIAL_CLUSTER_STATE=" + state,
+		"ETCD_INITIAL_CLUSTER_TOKEN=" + m.Cluster,
 		fmt.Sprintf("ETCD_HEARTBEAT_INTERVAL=%d", m.Env.Timing.Heartbeat.Milliseconds()),
 		fmt.Sprintf("ETCD_ELECTION_TIMEOUT=%d", m.Env.Timing.Election.Milliseconds()),
 		// Each entry is synced to the database, so that a hang there holds the next entry rather than only the last 100 ms batch.

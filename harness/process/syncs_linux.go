@@ -11,8 +11,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/point"
 )
 
-// syncHandler handles the intercepted syncs of a process. Each succeeds without touching the disk, unless a point delays, holds or fails it. A
-// point that is off adds a few microseconds per sync.
+// syncHandler handles the intercepted syncs of a process. Each succeeds without touching the disk, unless a point delays, holds or fails
+// it. A point that is off adds a few microseconds per sync.
 type syncHandler struct {
 	process *disk.Process
 	board   *point.Board
@@ -29,8 +29,8 @@ type syncHandler struct {
 	wg       sync.WaitGroup
 }
 
-// applyIdleTime is the time without a database sync after which a member must have nothing to apply: etcd syncs every 100 ms if anything was
-// written.
+// applyIdleTime is the time without a database sync after which a member must have nothing to apply: etcd syncs every 100 ms if anything
+// was written.
 const applyIdleTime = 300 * time.Millisecond
 
 // handleSyncs answers the syncs of a process until it has ended. Syncs of its data wait until begin is closed.

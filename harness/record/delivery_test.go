@@ -12,7 +12,10 @@ import (
 // A view that never showed a key is right again once the key is deleted, so the same holds without a view.
 func TestDeletionSupersedesUndeliveredUpdate(t *testing.T) {
 	r, a, b := Empty(), Subject{Name: "a"}, Subject{Name: "b"}
-	r.Told = map[string]*delivery.Log{"alpha": {Follows: []delivery.Following{{Range: delivery.Range{Key: "/", End: "0"}, To: delivery.Never}}}}
+	r.Told = map[string]*delivery.Log{"alpha": {Follows: []delivery.Following{{
+		Range: delivery.Range{Key: "/", End: "0"},
+		To:    delivery.Never,
+	}}}}
 	r.Commits = []Commit{
 		{At: time.Second, Cluster: "alpha", Subject: a, Value: "1", Revision: 2, Key: "/a"},
 		{At: time.Second, Cluster: "alpha", Subject: b, Value: "1", Revision: 3, Key: "/b"},

@@ -36,7 +36,8 @@ func (r *Record) Allowed(t Tenure) (limits []Limit) {
 	}
 	times, start, usual := r.Trouble(t.Cluster), r.startupSpan(t), r.Bounds().Usual()
 	edges := []time.Duration{t.From, until}
-	for _, s := range slices.Concat(times.Changed, times.Unreadable, times.Recovery, times.NoLease, lateSpans(times.Late), []trouble.Span{start}) {
+	for _, s := range slices.Concat(times.Changed, times.Unreadable, times.Recovery, times.NoLease, lateSpans(times.Late),
+		[]trouble.Span{start}) {
 		edges = append(edges, min(max(s.From, t.From), until), min(max(s.To, t.From), until))
 	}
 	slices.Sort(edges)
@@ -116,8 +117,8 @@ func (r *Record) calmLimit(cluster string) func(at time.Duration) time.Duration 
 	}
 }
 
-// startupSpan returns the period at the start of a tenure in which any staleness is allowed. It ends when the view shows an update that began
-// after the view was first complete, or at the start bound. Without a view there may be no updates, and a view from probes may
+// startupSpan returns the period at the start of a tenure in which any staleness is allowed. It ends when the view shows an update that
+// began after the view was first complete, or at the start bound. Without a view there may be no updates, and a view from probes may
 // always be one behind, so then it ends when the manager is ready.
 func (r *Record) startupSpan(t Tenure) trouble.Span {
 	start := trouble.Span{From: t.From, To: t.From + r.StartBound(t.Cluster), Why: "the manager has just been given the cluster"}

@@ -43,8 +43,8 @@ func lastingFault(from, to, lasting time.Duration) Fault {
 	return f
 }
 
-// formatLimits prints what a tenure is allowed: "0s any, 1s 2s" is anything up to 1 s, and then 2 s. While no client could hold a lease, it adds
-// "unheld".
+// formatLimits prints what a tenure is allowed: "0s any, 1s 2s" is anything up to 1 s, and then 2 s. While no client could hold a lease, it
+// adds "unheld".
 func formatLimits(r *Record, t Tenure) string {
 	var parts []string
 	last := ""
@@ -112,7 +112,11 @@ func TestAllowed(t *testing.T) {
 			[]func(*Record){withFault(newFault(20*s, neverHealed)), withFault(newFault(22*s, neverHealed))},
 			"0s any, 1s 2s, 20s 3.7s, 25.7s 2s",
 		},
-		{"a fault on another cluster, and one on another manager", []func(*Record){withFault(elsewhere), withFault(ofOther)}, "0s any, 1s 2s"},
+		{
+			"a fault on another cluster, and one on another manager",
+			[]func(*Record){withFault(elsewhere), withFault(ofOther)},
+			"0s any, 1s 2s",
+		},
 		{"less than T for one fault", []func(*Record){withFault(recovers(3 * s))}, "0s any, 1s 2s, 20s 3s, 23s 2s, 40s 3s, 43s 2s"},
 		{"more than T for one fault", []func(*Record){withFault(recovers(12 * s))}, "0s any, 1s 2s, 20s 12s, 32s 2s, 40s 12s, 52s 2s"},
 		{
@@ -143,7 +147,11 @@ func TestAllowed(t *testing.T) {
 			[]func(*Record){controlReads(20*s, 30*s, 0, all...), controlReads(30*s, 60*s, -1, all...), controlReads(60*s, 80*s, 0, all...)},
 			"0s any, 1s 2s, 30s any, 63.7s 2s",
 		},
-		{"also for good", []func(*Record){controlReads(20*s, 30*s, 0, all...), controlReads(30*s, 100*s, -1, all...)}, "0s any, 1s 2s, 30s any"},
+		{
+			"also for good",
+			[]func(*Record){controlReads(20*s, 30*s, 0, all...), controlReads(30*s, 100*s, -1, all...)},
+			"0s any, 1s 2s, 30s any",
+		},
 		{
 			"no more for one slow member beside quick ones",
 			[]func(*Record){controlReads(20*s, 40*s, 0, "m1", "m2"), controlReads(20*s, 40*s, 950*ms, "m3")},

@@ -77,9 +77,9 @@ func (r *Recorder) TakesKeys(cluster string, keys ...string) {
 	})
 }
 
-// resolveClaimKeys completes the claims of managers that name only the prefix of a thing. Each claim rests on the manager's longest-lived key under
-// that prefix that is not under another manager's lease. On an external cluster the owners of keys are unknown, so it rests on the oldest
-// surviving key, which the others wait for.
+// resolveClaimKeys completes the claims of managers that name only the prefix of a thing. Each claim rests on the manager's longest-lived
+// key under that prefix that is not under another manager's lease. On an external cluster the owners of keys are unknown, so it rests on
+// the oldest surviving key, which the others wait for.
 func resolveClaimKeys(managers ...*Record) {
 	grantee := map[Lease]int{}
 	for _, l := range managers[0].Leases {

@@ -28,8 +28,8 @@ func (r *Record) viewIsSampled() bool { return len(r.Probes) > 0 && r.Probes[0].
 // the next.
 const sampleAge = 750 * time.Millisecond
 
-// samplingLag returns by how much a view from probes may lag behind the program's data. A failed probe shows no value, old or new, so it does
-// not age the view.
+// samplingLag returns by how much a view from probes may lag behind the program's data. A failed probe shows no value, old or new, so it
+// does not age the view.
 func (r *Record) samplingLag() []trouble.Late {
 	if !r.viewIsSampled() {
 		return nil
@@ -52,8 +52,8 @@ func (r *Record) samplingLag() []trouble.Late {
 	return late
 }
 
-// pauseIsHarmless reports whether a pause of the load leaves a view from probes nothing to recover from: no fault and no deletion came before its
-// end. A dropped update then shows in every pause, and not only in the first.
+// pauseIsHarmless reports whether a pause of the load leaves a view from probes nothing to recover from: no fault and no deletion came
+// before its end. A dropped update then shows in every pause, and not only in the first.
 func (r *Record) pauseIsHarmless(rest Rest) bool {
 	return r.viewIsSampled() && r.Disturbed() > rest.To &&
 		!slices.ContainsFunc(r.Commits, func(c Commit) bool { return c.Value == "" && c.At <= rest.To })

@@ -36,7 +36,8 @@ func (r *Record) Recoveries() []Recovered {
 			if len(active) != 1 || at <= start.To || at >= r.Until(t) || active[0].From != at && active[0].To != at {
 				continue
 			}
-			f, allowed := active[0], times.Changed[slices.IndexFunc(times.Changed, func(s trouble.Span) bool { return s.From == at })].Length()
+			f, allowed := active[0], times.Changed[slices.IndexFunc(times.Changed,
+				func(s trouble.Span) bool { return s.From == at })].Length()
 			if took, known := r.measureRecovery(t, changes, at, allowed, lost); known {
 				all = append(all, Recovered{
 					Cluster: t.Cluster, Fault: f.Name, Healed: f.To == at, Bound: cmp.Or(f.Allowance.Name, "T"),

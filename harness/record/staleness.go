@@ -180,8 +180,8 @@ func (s *series) oldest() (Commit, bool) {
 	return oldest, found
 }
 
-// commitLess is a total order of commits. One transaction may commit several subjects at one instant and revision, and all runs with the same
-// history must name the same one in their evidence.
+// commitLess is a total order of commits. One transaction may commit several subjects at one instant and revision, and all runs with the
+// same history must name the same one in their evidence.
 func commitLess(a, b Commit) bool {
 	switch {
 	case a.At != b.At:

@@ -12,7 +12,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/atomicfile"
 )
 
-// testedGoVersion is the Go version, including patch releases, that is known to replay seeds. Other versions are accepted if every edit applies.
+// testedGoVersion is the Go version, including patch releases, that is known to replay seeds. Other versions are accepted if every edit
+// applies.
 const testedGoVersion = "Go 1.26"
 
 // edit is a change to one file of the runtime.

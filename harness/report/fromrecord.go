@@ -13,7 +13,8 @@ import (
 func NewRun(r *harness.Result, schedule string) Run {
 	run := Run{
 		Format: Format, Scenario: r.Scenario, Engine: r.Engine, Manager: r.Manager, Workload: r.Workload, Seed: r.Seed, Outcome: r.Outcome,
-		Cause: r.Cause, MaxStaleness: format.Ms(r.MaxStaleness), Wall: format.Ms(r.Wall), Virtual: format.Ms(r.Virtual), Verdicts: r.Verdicts,
+		Cause: r.Cause, MaxStaleness: format.Ms(r.MaxStaleness), Wall: format.Ms(r.Wall), Virtual: format.Ms(r.Virtual),
+		Verdicts: r.Verdicts,
 		Schedule: schedule,
 		Again:    r.Again,
 	}
@@ -76,7 +77,8 @@ func faults(r *record.Record) []Fault {
 			allowed.Name, allowed.Recovery = "T", r.Bounds().Regain(1)
 		}
 		out = append(out, Fault{
-			f.Text, f.Scope.Cluster, members, format.Ms(f.From), format.Ms(f.To), f.Scope.Manager, allowed.Name, format.Ms(allowed.Recovery),
+			f.Text, f.Scope.Cluster, members, format.Ms(f.From), format.Ms(f.To), f.Scope.Manager, allowed.Name,
+			format.Ms(allowed.Recovery),
 			format.Ms(allowed.Lasting),
 			f.Name, on, f.Word,
 		})

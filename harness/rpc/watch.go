@@ -141,8 +141,8 @@ func (w *watchStream) send(r *pb.WatchResponse) error {
 	return w.ServerStream.SendMsg(r)
 }
 
-// dropOrQueue drops a response with events, or queues it if it must wait, or must not overtake others that wait. It returns false if the response
-// can be sent now.
+// dropOrQueue drops a response with events, or queues it if it must wait, or must not overtake others that wait. It returns false if the
+// response can be sent now.
 func (w *watchStream) dropOrQueue(r *pb.WatchResponse) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -213,8 +213,8 @@ func (w *watchStream) recordOpenClose(r *pb.WatchResponse) {
 	}
 }
 
-// recordResponse records a response on the watches that it is for. A response to a progress request is for all watches of the stream (etcd's watch
-// id is then -1). A response that a link holds back is not recorded, since the client does not receive it.
+// recordResponse records a response on the watches that it is for. A response to a progress request is for all watches of the stream
+// (etcd's watch id is then -1). A response that a link holds back is not recorded, since the client does not receive it.
 func (w *watchStream) recordResponse(r *pb.WatchResponse) {
 	if w.member.Board.Stops(w.member.path(point.ClientWrite)) || w.member.Board.Stops(w.member.path(point.ClientWrite.Of(w.manager))) {
 		return

@@ -116,7 +116,8 @@ func (s *Summary) recoveryTable() format.Table {
 	t := format.Table{Head: []string{"RECOVERY FROM", "N", "P50", "P90", "P99", "MAX", "ALLOWANCE", "USED", "LATE"}}
 	for _, r := range s.Recoveries {
 		t.Rows = append(t.Rows, []string{
-			r.Fault, fmt.Sprint(r.N), recoveryText(r.P50), recoveryText(r.P90), recoveryText(r.P99), recoveryText(r.Max), recoveryText(&r.Allowance),
+			r.Fault, fmt.Sprint(r.N), recoveryText(r.P50), recoveryText(r.P90), recoveryText(r.P99), recoveryText(r.Max),
+			recoveryText(&r.Allowance),
 			percent(r.Used), fmt.Sprint(r.Late),
 		})
 	}

@@ -56,8 +56,8 @@ type Config struct {
 // ErrHopeless means that the soak was aborted because too many consecutive runs could not be judged.
 var ErrHopeless = errors.New("too many runs in a row could not be judged")
 
-// maxUnjudged is the number of consecutive unjudged runs that ends the soak. Otherwise a full disk, or a manager that never starts, would fill
-// the results with useless runs.
+// maxUnjudged is the number of consecutive unjudged runs that ends the soak. Otherwise a full disk, or a manager that never starts, would
+// fill the results with useless runs.
 const maxUnjudged = 100
 
 // runner holds the state of a running soak.
@@ -92,7 +92,8 @@ func Run(ctx context.Context, c Config) (err error) {
 	}
 	defer func() { err = errors.Join(err, results.close()) }()
 	r := &runner{
-		Config: c, results: results, start: time.Now(), completed: map[uint64]bool{}, failed: map[uint64]Line{}, explained: map[string]int{},
+		Config: c, results: results, start: time.Now(), completed: map[uint64]bool{}, failed: map[uint64]Line{},
+		explained: map[string]int{},
 	}
 	err = r.resume()
 	if err == nil {
@@ -245,7 +246,8 @@ func (r *runner) explain(ctx context.Context, l Line) error {
 	return r.write(l)
 }
 
-// shouldExplain reports whether a check's failure should be explained, and counts it. With Enough, only the final line's failures are explained.
+// shouldExplain reports whether a check's failure should be explained, and counts it. With Enough, only the final line's failures are
+// explained.
 func (r *runner) shouldExplain(oracle string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -101,8 +101,8 @@ func mergedJSON(t *testing.T, dirs ...string) string {
 	return string(text)
 }
 
-// takeCauses counts the failures that lines explain, by check, and takes the explanations out: which are the first depends on which runs end
-// first.
+// takeCauses counts the failures that lines explain, by check, and takes the explanations out: which are the first depends on which runs
+// end first.
 func takeCauses(lines map[uint64]Line) map[string]int {
 	counts := map[string]int{}
 	for seed, l := range lines {

@@ -14,13 +14,13 @@ import (
 	"github.com/stormwatch/stormwatch/harness/replay"
 )
 
-// gracePeriod is how long, in virtual time, goroutines may take to end after the body has returned. It is longer than any timeout that etcd or
-// gRPC waits for by itself.
+// gracePeriod is how long, in virtual time, goroutines may take to end after the body has returned. It is longer than any timeout that etcd
+// or gRPC waits for by itself.
 const gracePeriod = 30 * time.Second
 
 const (
-	// stallTimeout is how long, by the wall clock, virtual time may stall before the bubble counts as stuck. It stalls while a goroutine in the
-	// bubble waits for something outside it, such as a socket or a lock, or does not wait at all.
+	// stallTimeout is how long, by the wall clock, virtual time may stall before the bubble counts as stuck. It stalls while a goroutine in
+	// the bubble waits for something outside it, such as a socket or a lock, or does not wait at all.
 	stallTimeout = 30 * time.Second
 	// pulseInterval is how often, in virtual time, the bubble shows that its time is advancing.
 	pulseInterval = time.Second
@@ -65,8 +65,8 @@ func (e *Engine) Run(body func()) error {
 	return refusing.err()
 }
 
-// useOneProcessor sets GOMAXPROCS to 1 until restore is called. Most goroutines here pass something on and then wait, which takes 25% longer
-// with two processors. With one, simultaneous events also happen in fewer different orders.
+// useOneProcessor sets GOMAXPROCS to 1 until restore is called. Most goroutines here pass something on and then wait, which takes 25%
+// longer with two processors. With one, simultaneous events also happen in fewer different orders.
 func useOneProcessor() (restore func()) {
 	before := runtime.GOMAXPROCS(1)
 	return func() { runtime.GOMAXPROCS(before) }
@@ -88,7 +88,10 @@ type bubble struct {
 }
 
 func newBubble(t *testing.T, body func()) *bubble {
-	return &bubble{t: t, body: body, stallTimeout: stallTimeout, busyLoopLimit: busyLoopLimit, ended: make(chan error, 1), never: make(chan struct{})}
+	return &bubble{
+		t: t, body: body, stallTimeout: stallTimeout, busyLoopLimit: busyLoopLimit, ended: make(chan error, 1),
+		never: make(chan struct{}),
+	}
 }
 
 // run blocks until the bubble has ended, is stuck, or has reached its limit.

@@ -72,8 +72,8 @@ func parseGoroutines(dump string) []goroutine {
 	return all
 }
 
-// trimSyncFrames removes the innermost functions of packages sync and runtime from a stack. at is the position, as file:line, of the function
-// that called them.
+// trimSyncFrames removes the innermost functions of packages sync and runtime from a stack. at is the position, as file:line, of the
+// function that called them.
 func trimSyncFrames(frames string) (rest, at string) {
 	lines := strings.Split(frames, "\n")
 	for i := 0; i+1 < len(lines); i += 2 {

@@ -40,15 +40,16 @@ func (l *loopDetector) check(b *bubble) bool {
 		l.stack = at
 	}
 	if processorTime()-l.since >= b.busyLoopLimit { // printed like a fatal error of the Go runtime
-		what := fmt.Sprintf("fatal error: endless loop: the manager ran for %v without a pause, and virtual time stood still", b.busyLoopLimit)
+		what := fmt.Sprintf("fatal error: endless loop: the manager ran for %v without a pause, and virtual time stood still",
+			b.busyLoopLimit)
 		fmt.Fprintf(os.Stderr, "%s\n\n%s\n\n", what, strings.Replace(l.stack, "[runnable", "[running", 1))
 		panic(what)
 	}
 	return true
 }
 
-// runningManagerStack returns the shortest stack among the bubble's running and runnable goroutines. It returns "" if there are none, or if any of
-// them was not started by a manager.
+// runningManagerStack returns the shortest stack among the bubble's running and runnable goroutines. It returns "" if there are none, or if
+// any of them was not started by a manager.
 func (b *bubble) runningManagerStack() (shortest string) {
 	const debug, labels = "GODEBUG", "tracebacklabels=1" // without labels the runtime does not say what a manager has started
 	if set := os.Getenv(debug); !strings.Contains(set, labels) {

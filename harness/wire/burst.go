@@ -30,7 +30,8 @@ func (p *burstLimiter) tooMany(now time.Duration) bool {
 	return p.sent > burst
 }
 
-// recordSend records that a client is about to send something. After a burst it blocks for a moment, even if the client has canceled the call.
+// recordSend records that a client is about to send something. After a burst it blocks for a moment, even if the client has canceled the
+// call.
 func (w *Wire) recordSend(what record.Sending, method string) {
 	w.Recorder.Sent(w.Cluster, what, path.Base(method))
 	w.mu.Lock()

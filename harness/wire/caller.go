@@ -30,8 +30,8 @@ func (w *Wire) Relays(accepted, onward net.Conn) {
 	w.relayed.Store(ends, c)
 }
 
-// processNumber returns the number of the process that made a connection, or zero for a program that is judged in another way. A new process takes
-// the place of those that have exited.
+// processNumber returns the number of the process that made a connection, or zero for a program that is judged in another way. A new
+// process takes the place of those that have exited.
 func (w *Wire) processNumber(accepted net.Conn) int {
 	needed := false
 	w.Recorder.Look(func(r *record.Record) { needed = r.Viewless || !r.Replica && r.ManagerStart < 0 })

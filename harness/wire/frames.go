@@ -25,8 +25,8 @@ type frame struct {
 	code        uint32
 }
 
-// frameScanner finds the frames in one direction of a connection. If the first frame is not the SETTINGS frame with which each side must begin,
-// the connection is encrypted or not HTTP/2, and the scanner finds nothing in it.
+// frameScanner finds the frames in one direction of a connection. If the first frame is not the SETTINGS frame with which each side must
+// begin, the connection is encrypted or not HTTP/2, and the scanner finds nothing in it.
 type frameScanner struct {
 	onFrame func(frame)
 

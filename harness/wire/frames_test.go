@@ -47,7 +47,8 @@ func TestScannerHandlesAnyChunkSize(t *testing.T) {
 	all := sampleFrames(t)
 	for _, size := range []int{1, 2, 7, 9, 10, 64, len(all)} {
 		require.Equal(t, want, scanFrames(t, all, 0, size), "in pieces of %d", size)
-		require.Equal(t, want, scanFrames(t, append([]byte(preface), all...), len(preface), size), "behind the preface, in pieces of %d", size)
+		require.Equal(t, want, scanFrames(t, append([]byte(preface), all...), len(preface), size), "behind the preface, in pieces of %d",
+			size)
 	}
 }
 

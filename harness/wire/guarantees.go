@@ -33,7 +33,8 @@ func (w *watch) check(r *pb.WatchResponse) (problems []string) {
 		case revision == before && !w.fragments && len(revisions) == 0:
 			problems = append(problems, fmt.Sprintf("the events of revision %d came in more than one response", revision))
 		case revision <= from && revision > before:
-			problems = append(problems, fmt.Sprintf("an event of revision %d came after progress of revision %d was announced", revision, from))
+			problems = append(problems, fmt.Sprintf("an event of revision %d came after progress of revision %d was announced", revision,
+				from))
 		}
 		if revision > w.last {
 			w.last, w.keys = revision, map[string]bool{}

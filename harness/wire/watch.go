@@ -121,7 +121,10 @@ func (s *watchStream) onRecv(r *pb.WatchResponse) {
 		}
 		for _, problem := range w.check(r) {
 			member := s.caller.Named(r.GetHeader().GetMemberId())
-			s.caller.Recorder.Broken(record.Broken{Cluster: s.caller.Cluster, Member: member, Key: w.key, Opened: w.opened, Problem: problem})
+			s.caller.Recorder.Broken(record.Broken{
+				Cluster: s.caller.Cluster, Member: member, Key: w.key, Opened: w.opened,
+				Problem: problem,
+			})
 		}
 	}
 }

@@ -1,4 +1,5 @@
-// Command rejudge judges saved runs again, and prints each verdict that differs from the original. Package archive explains how to save runs.
+// Command rejudge judges saved runs again, and prints each verdict that differs from the original. Package archive explains how to save
+// runs.
 package main
 
 import (
@@ -19,7 +20,8 @@ import (
 	"github.com/stormwatch/stormwatch/scenarios"
 )
 
-// totals holds the totals: how many runs of flawed and of correct managers failed, before and now, and how long each limit applied to views.
+// totals holds the totals: how many runs of flawed and of correct managers failed, before and now, and how long each limit applied to
+// views.
 type totals struct {
 	runs, changed, flawed, caught, caughtNow, falseAlarms, falseAlarmsNow int
 	baseBound, longerBound, unjudged                                      time.Duration

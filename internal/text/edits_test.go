@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/internal/text"
 )
 
 func TestDistanceCountsChangedLetters(t *testing.T) {

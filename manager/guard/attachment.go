@@ -224,8 +224,8 @@ func (a *attachment) resetUnproven() {
 	}
 }
 
-// markUnproven records that no probe has been answered for too long. The watch stays attached: if the cluster has no quorum, no member can answer
-// a probe and no update is missed. But if the client reaches only a hung member, the others may have written while that member keeps
+// markUnproven records that no probe has been answered for too long. The watch stays attached: if the cluster has no quorum, no member can
+// answer a probe and no update is missed. But if the client reaches only a hung member, the others may have written while that member keeps
 // answering progress requests.
 func (a *attachment) markUnproven() {
 	err := &OpError{Where: a.watch.where(a.member, a.position.proven), Op: "probe watch", Err: ErrUnproven}

@@ -23,8 +23,8 @@ func (w *Watch) voteRestored(m *member, other bool) (majority bool) {
 	return w.client.pool.isMajority(w.votes)
 }
 
-// isMajority reports whether the set holds a majority of the members, ignoring lost members outside it. It must include a configured member,
-// since only the configuration defines which cluster is meant.
+// isMajority reports whether the set holds a majority of the members, ignoring lost members outside it. It must include a configured
+// member, since only the configuration defines which cluster is meant.
 func (p *pool) isMajority(votes restoreVotes) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -32,8 +32,8 @@ func (e *identityError) Error() string {
 // invoker makes a unary request on a connection, as [grpc.ClientConn.Invoke] does.
 type invoker func(ctx context.Context, method string, req, reply any, options ...grpc.CallOption) error
 
-// verifyIdentity asks a server for its ids, and fails if they are not the expected ones. Any member answers an empty transaction locally and
-// without a login.
+// verifyIdentity asks a server for its ids, and fails if they are not the expected ones. Any member answers an empty transaction locally
+// and without a login.
 func (m *memberClient) verifyIdentity(ctx context.Context, invoke invoker) error {
 	if m.expected == (identity{}) {
 		return nil

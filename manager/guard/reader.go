@@ -78,8 +78,8 @@ func (r *reader) choose(tried map[*member]bool) *member {
 	return r.position.member
 }
 
-// handleError updates the pool, the counts and the watch's error after an attachment has ended. The reader may resume only if its attachment
-// broke or was never established. Any other error casts doubt on its position.
+// handleError updates the pool, the counts and the watch's error after an attachment has ended. The reader may resume only if its
+// attachment broke or was never established. Any other error casts doubt on its position.
 func (r *reader) handleError(m *member, err error) {
 	w, pool := r.watch, r.watch.client.pool
 	before, reason := r.mustRead, ReasonBroken
@@ -163,8 +163,8 @@ func (r *reader) read(ctx context.Context, m *member, client *clientv3.Client) e
 	return nil
 }
 
-// checkHistory returns an error if a snapshot must not be used. It checks that the snapshot belongs to the history known when the read began,
-// which had reached revision floor.
+// checkHistory returns an error if a snapshot must not be used. It checks that the snapshot belongs to the history known when the read
+// began, which had reached revision floor.
 func (r *reader) checkHistory(m *member, begun time.Time, resp *pb.RangeResponse, history int, floor int64) error {
 	w := r.watch
 	w.mu.Lock()

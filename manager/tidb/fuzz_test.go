@@ -68,7 +68,8 @@ func FuzzTopology(f *testing.F) {
 		if !isInfo && len(refused) > 0 {
 			t.Fatalf("read the value of a key that is not its business: %v", refused)
 		}
-		if live := liveBackends(servers.keys, watched); len(live) != len(before) || len(live) == 1 && !strings.Contains(key, live[0].Address) {
+		if live := liveBackends(servers.keys, watched); len(live) != len(before) || len(live) == 1 &&
+			!strings.Contains(key, live[0].Address) {
 			t.Fatalf("%q is shown as %+v, was %+v", key, live, before)
 		}
 		if servers.update("alpha", guard.Snapshot{}); len(servers.keys) > 0 {

@@ -245,10 +245,12 @@ func (a *Session) report(what string) {
 	a.eachWindow(func(w *window) { w.run.Recorder.Note(what) })
 }
 
-// controlClient returns the control client. To keep the load on an external cluster low, it waits for a member's answer before asking it again.
+// controlClient returns the control client. To keep the load on an external cluster low, it waits for a member's answer before asking it
+// again.
 func (a *Session) controlClient() *control.Client {
 	return &control.Client{
 		Cluster: a.Cluster, Every: time.Second, Timeout: 2 * a.Timing.RequestTimeout, Prefixes: a.prefixes, Sequential: true, Recorder: a,
-		Epoch: a.generation, Members: a.memberConfigs, Read: a.pollMember, ResumeRevision: a.resumeRevision, OnWatch: a.handleWatch, OnError: a.handleError,
+		Epoch: a.generation, Members: a.memberConfigs, Read: a.pollMember, ResumeRevision: a.resumeRevision, OnWatch: a.handleWatch,
+		OnError: a.handleError,
 	}
 }

@@ -66,8 +66,8 @@ func (a *Session) holder() observe.Claim {
 	return claim
 }
 
-// claimsFunc returns the function that says what a program owns. A command does not name its key, so its claim rests on the key that held the
-// lock when it began.
+// claimsFunc returns the function that says what a program owns. A command does not name its key, so its claim rests on the key that held
+// the lock when it began.
 func (a *Session) claimsFunc(index int) func(string) ([]observe.Claim, time.Duration) {
 	p := a.programs[index]
 	if p.Exec.Leads == "" {

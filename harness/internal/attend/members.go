@@ -233,7 +233,8 @@ func (m *members) isConfigured(name string) bool {
 	return slices.ContainsFunc(m.config.Endpoints, func(e string) bool { return host(e) == name })
 }
 
-// handleError records why a member does not answer. Denied access is not an outage: it ends the session with an error that says what is missing.
+// handleError records why a member does not answer. Denied access is not an outage: it ends the session with an error that says what is
+// missing.
 func (a *Session) handleError(member string, err error) {
 	a.mu.Lock()
 	a.members.lastErr[member] = fmt.Errorf("%s: %w", member, err)

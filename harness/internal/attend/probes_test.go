@@ -15,8 +15,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// runProbedSession runs a session in which the second of two programs has a probe. fails and unread say when that fails, and when etcd does not
-// answer. It returns the records of the windows.
+// runProbedSession runs a session in which the second of two programs has a probe. fails and unread say when that fails, and when etcd does
+// not answer. It returns the records of the windows.
 func runProbedSession(t *testing.T, length time.Duration, fails, unread func(at time.Duration) bool) (a *Session, all []*record.Record) {
 	synctest.Test(t, func(*testing.T) {
 		a = New(Options{

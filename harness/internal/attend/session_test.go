@@ -58,9 +58,10 @@ func runSessionOn(
 	both := func(ctx context.Context, target harness.Target, publish func(harness.View)) error {
 		from, to := io.Pipe()
 		o := attend.Options{
-			Cluster: "staging", Config: func() (clientv3.Config, error) { return target.Config(), nil }, ViewPrefixes: []string{counters.Prefix},
-			In:       from,
-			Programs: []program.Exec{{}}, Timing: bound.Outside().With(bound.Manager{}), Window: time.Hour, Log: zap.NewNop(),
+			Cluster: "staging", Config: func() (clientv3.Config, error) { return target.Config(), nil },
+			ViewPrefixes: []string{counters.Prefix},
+			In:           from,
+			Programs:     []program.Exec{{}}, Timing: bound.Outside().With(bound.Manager{}), Window: time.Hour, Log: zap.NewNop(),
 			Report: func(what string) { s.mu.Lock(); defer s.mu.Unlock(); s.reports = append(s.reports, what) },
 			Judge: func(_ time.Time, r *record.Record, over bool) {
 				if over {

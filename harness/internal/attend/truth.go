@@ -73,8 +73,8 @@ func (a *Session) highestRevision() revisionSample {
 	return revisionSample{time.Now(), a.truth.revision, a.truth.generation}
 }
 
-// handleHeader processes the response header of a quorum read, given what was known when it was sent. A lower revision or a different cluster
-// invalidates the known state.
+// handleHeader processes the response header of a quorum read, given what was known when it was sent. A lower revision or a different
+// cluster invalidates the known state.
 func (a *Session) handleHeader(h *pb.ResponseHeader, before revisionSample, client *clientv3.Client) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -151,7 +151,10 @@ func (w *window) recordHolding(member, key string, revision int64) {
 		gone(member, revision)
 		delete(w.endHolding, key)
 	} else if gone == nil && exists {
-		w.endHolding[key] = w.run.Recorder.Held(record.Holding{Cluster: w.session.Cluster, Key: key, Lease: now.lease, Created: now.created})
+		w.endHolding[key] = w.run.Recorder.Held(record.Holding{
+			Cluster: w.session.Cluster, Key: key, Lease: now.lease,
+			Created: now.created,
+		})
 	}
 }
 

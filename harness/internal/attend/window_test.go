@@ -26,7 +26,10 @@ func TestOpenWindowIncludesAllPrograms(t *testing.T) {
 func TestHarnessStallIsNotChecked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var judged *record.Record
-		a := New(Options{Timing: bound.Outside(), Report: func(string) {}, Judge: func(_ time.Time, r *record.Record, _ bool) { judged = r }})
+		a := New(Options{
+			Timing: bound.Outside(), Report: func(string) {},
+			Judge: func(_ time.Time, r *record.Record, _ bool) { judged = r },
+		})
 		a.programs, a.unresponsive = []*program.Program{{}}, make([]bool, 1)
 		close(a.truth.loaded)
 		look := func(after time.Duration) {
@@ -62,7 +65,8 @@ func TestInvalidUTF8MatchesReplacementCharacters(t *testing.T) {
 
 func TestJSONValuesAreComparedAsData(t *testing.T) {
 	a := &Session{truth: newTruth()}
-	if a.recordedValue(`{"limit": 7}`) != a.recordedValue(`{"limit":7}`) || a.recordedValue(`{"limit": 7}`) == a.recordedValue(`{"limit": 8}`) {
+	if a.recordedValue(`{"limit": 7}`) != a.recordedValue(`{"limit":7}`) ||
+		a.recordedValue(`{"limit": 7}`) == a.recordedValue(`{"limit": 8}`) {
 		t.Error("other spaces make another value")
 	}
 }

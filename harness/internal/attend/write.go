@@ -27,7 +27,8 @@ type writer struct {
 	refused bool             // the cluster takes no writes
 }
 
-// writeLeaseTTL is how many seconds a key may outlive a killed session. The key gets a new lease after a third of that, so no renewals are needed.
+// writeLeaseTTL is how many seconds a key may outlive a killed session. The key gets a new lease after a third of that, so no renewals are
+// needed.
 const writeLeaseTTL = 180
 
 // write writes the key once a second, and deletes it at the end.

@@ -143,8 +143,8 @@ func (s Store) Build(ctx context.Context, version string, compiled func()) (path
 	return path, os.Rename(built, path)
 }
 
-// writeModule writes a module whose program is that version of etcd. etcd's own module cannot be built from outside, since it replaces other
-// modules with directories.
+// writeModule writes a module whose program is that version of etcd. etcd's own module cannot be built from outside, since it replaces
+// other modules with directories.
 func writeModule(dir, version string) error {
 	if err := errors.Join(os.RemoveAll(dir), os.Mkdir(dir, 0o755)); err != nil {
 		return err

@@ -11,8 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// fakeGoCommand puts a go command on the path that notes its calls in a file and then does what a script says. $out is the file that is to be
-// built.
+// fakeGoCommand puts a go command on the path that notes its calls in a file and then does what a script says. $out is the file that is to
+// be built.
 func fakeGoCommand(t *testing.T, script string) (calls func() int) {
 	t.Helper()
 	dir := t.TempDir()

@@ -124,7 +124,9 @@ func (all *Group) VacantLocks(c *cluster.Cluster) []cluster.Thing {
 		return nil
 	}
 	now := all.Run.Elapsed()
-	return slices.DeleteFunc(slices.Clone(all.Workload.Things), func(t cluster.Thing) bool { return claimedSince(all.managersOf(c), c, t, now) })
+	return slices.DeleteFunc(slices.Clone(all.Workload.Things), func(t cluster.Thing) bool {
+		return claimedSince(all.managersOf(c), c, t, now)
+	})
 }
 
 // HasAbandonedLock reports whether a lock in the cluster is unclaimed after a manager, even a closed one, has claimed it.
@@ -137,7 +139,8 @@ func claimedSince(managers []*Manager, c *cluster.Cluster, t cluster.Thing, sinc
 	return slices.ContainsFunc(managers, func(m *Manager) bool {
 		return run.FromRecord(m.Recorder, func(r *record.Record) bool {
 			return slices.ContainsFunc(r.Owned, func(o record.Ownership) bool {
-				return o.Cluster == c.Name() && (o.Thing == t.Subject || o.Granted && t.Prefix == kube.LeaseKey("")) && r.OwnedUntil(o) >= since
+				return o.Cluster == c.Name() && (o.Thing == t.Subject || o.Granted && t.Prefix == kube.LeaseKey("")) &&
+					r.OwnedUntil(o) >= since
 			})
 		})
 	})
@@ -188,7 +191,8 @@ var managerCount atomic.Uint64
 // created, the run has failed.
 func (all *Group) Start() (*Manager, []*cluster.Cluster, error) {
 	m := &Manager{
-		Number: len(all.list) + 1, Recorder: all.Run.Recorder, run: all.Run, group: all, label: fmt.Sprintf("manager %d", managerCount.Add(1)),
+		Number: len(all.list) + 1, Recorder: all.Run.Recorder, run: all.Run, group: all,
+		label:     fmt.Sprintf("manager %d", managerCount.Add(1)),
 		observers: map[*cluster.Cluster]*atomic.Pointer[observe.Observer]{}, dialOptions: map[*cluster.Cluster][]grpc.DialOption{},
 		lastTarget: map[*cluster.Cluster]cluster.Target{}, stopControl: map[*cluster.Cluster]context.CancelFunc{},
 	}

@@ -42,6 +42,8 @@ func (g *goClient) firstMember(c *cluster.Cluster) int {
 	return g.applies
 }
 
-func (g *goClient) endpoint(member *cluster.Member) (string, error)      { return member.Endpoint(), nil }
+func (g *goClient) endpoint(member *cluster.Member) (string, error) { return member.Endpoint(), nil }
+
 func (g *goClient) startControl(ctx context.Context, c *cluster.Cluster) { g.startEtcdControl(ctx, c) }
-func (g *goClient) process() (*Process, error)                           { return nil, errNoProcess }
+
+func (g *goClient) process() (*Process, error) { return nil, errNoProcess }

@@ -51,8 +51,8 @@ func (all *Group) Close() error {
 	})
 }
 
-// CheckRemoved records what is still left, after waiting up to within, on a cluster that was taken from a manager. If the cluster had a problem,
-// the check is postponed to the end.
+// CheckRemoved records what is still left, after waiting up to within, on a cluster that was taken from a manager. If the cluster had a
+// problem, the check is postponed to the end.
 func (all *Group) CheckRemoved(c *cluster.Cluster, within time.Duration) error {
 	if all.closedDuringFault(c) {
 		return nil
@@ -107,8 +107,8 @@ func (all *Group) leftovers(c *cluster.Cluster) (left []string) {
 	return append(left, cluster.RemainingLeases(c)...)
 }
 
-// closedDuringFault reports whether something was wrong with a cluster when a manager ended there, or replaced a part of itself because it was given
-// another target. It may then have been unable to revoke a lease, which expires, and to close its connections.
+// closedDuringFault reports whether something was wrong with a cluster when a manager ended there, or replaced a part of itself because it
+// was given another target. It may then have been unable to revoke a lease, which expires, and to close its connections.
 func (all *Group) closedDuringFault(c *cluster.Cluster) bool {
 	return c.Certificates() != nil && c.Certificates().Rotated() || slices.ContainsFunc(all.list, func(m *Manager) bool {
 		return run.FromRecord(m.Recorder, func(r *record.Record) bool {

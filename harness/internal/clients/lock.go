@@ -83,7 +83,9 @@ func (m *Manager) FindLock(rival *Manager) error {
 	all.holderHasMoreKeys.Store(rival.leasedKeys(c) < m.leasedKeys(c))
 
 	held, err := m.run.Await(m.run.Bounds().Election(), func() bool {
-		return delivery.Contains(m.locks(c), keys.Key) || run.FromRecord(m.Recorder, func(r *record.Record) bool { return len(r.Turns()) > 0 })
+		return delivery.Contains(m.locks(c), keys.Key) || run.FromRecord(m.Recorder, func(r *record.Record) bool {
+			return len(r.Turns()) > 0
+		})
 	})
 	if !held && err == nil {
 		err = run.Usage(fmt.Errorf("--owns: the program acts as the leader, and %s has no key %s under a lease%s", c, keys,
@@ -137,7 +139,8 @@ func chooseLock(prefix string, first, rival []delivery.Range) (delivery.Range, e
 	both := commonLocks(first, rival)
 	switch {
 	case len(first) == 0:
-		return delivery.Range{}, errors.New("the program acts as the leader, but has taken no lock in etcd: it has neither called Lock or " +
+		return delivery.Range{}, errors.New("the program acts as the leader, but has taken no lock in etcd: " +
+			"it has neither called Lock or " +
 			"Campaign, nor created a key under a lease if it was absent. If it elects its leader in another way, " + name + "/election/")
 	case len(both) == 1:
 		return both[0], nil

@@ -155,8 +155,8 @@ func (p *programClient) allowRestart(pause time.Duration) bool {
 	return true
 }
 
-// hasReasonToExit reports whether a program had a reason to give up: within the last takeover time, it may have been recovering, or was itself the
-// target of a fault.
+// hasReasonToExit reports whether a program had a reason to give up: within the last takeover time, it may have been recovering, or was
+// itself the target of a fault.
 func (p *programClient) hasReasonToExit() bool {
 	return run.FromRecord(p.Recorder, func(r *record.Record) bool {
 		lately := trouble.Span{From: r.End - r.Bounds().Takeover(), To: r.End + 1} // includes faults that begin now

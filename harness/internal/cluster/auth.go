@@ -66,12 +66,16 @@ func errOnly[T any](_ T, err error) error { return err }
 // EnableAuth turns authentication on. It blocks until the cluster has done it, or ctx ends. From then on requests of clients without a
 // valid token are refused; watches that are open continue.
 func (c *Cluster) EnableAuth(ctx context.Context) error {
-	return c.requestChange(ctx, "enable authentication", func(ctx context.Context, d engine.Direct) error { return errOnly(d.AuthEnable(ctx)) })
+	return c.requestChange(ctx, "enable authentication", func(ctx context.Context, d engine.Direct) error {
+		return errOnly(d.AuthEnable(ctx))
+	})
 }
 
 // DisableAuth turns authentication off. It blocks until the cluster has done it, or ctx ends. All tokens become invalid.
 func (c *Cluster) DisableAuth(ctx context.Context) error {
-	return c.requestChange(ctx, "disable authentication", func(ctx context.Context, d engine.Direct) error { return errOnly(d.AuthDisable(ctx)) })
+	return c.requestChange(ctx, "disable authentication", func(ctx context.Context, d engine.Direct) error {
+		return errOnly(d.AuthDisable(ctx))
+	})
 }
 
 // ExpireTokens invalidates all tokens of the manager's user by setting the same password again. It blocks until the cluster has done it, or

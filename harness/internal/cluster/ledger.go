@@ -211,8 +211,8 @@ func (l *Ledger) commit(
 	return revision, err
 }
 
-// finishCommit notes commits. It returns an error if the cluster was restored since the attempt was made, which has undone them unless they are
-// in the backup. Another attempt finds out.
+// finishCommit notes commits. It returns an error if the cluster was restored since the attempt was made, which has undone them unless they
+// are in the backup. Another attempt finds out.
 func (l *Ledger) finishCommit(restores int, trace string, revision int64, commits []record.Commit, onCommit func(...record.Commit)) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -159,8 +159,8 @@ func (c *Cluster) BringToRest() (resume func(), err error) {
 // burstFactor is how many times faster than usual the programs write during a burst.
 const burstFactor = 20
 
-// Burst makes the cluster's load twenty times faster for two load intervals, and then stops it as [Cluster.PauseLoad] does. It blocks until the
-// load is at rest; resume lets it continue at its usual pace. A load that is at rest already writes nothing.
+// Burst makes the cluster's load twenty times faster for two load intervals, and then stops it as [Cluster.PauseLoad] does. It blocks until
+// the load is at rest; resume lets it continue at its usual pace. A load that is at rest already writes nothing.
 func (c *Cluster) Burst() (resume func()) {
 	c.load.setBursting(true)
 	defer c.load.setBursting(false)

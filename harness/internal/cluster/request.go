@@ -76,9 +76,9 @@ func (c *Cluster) attempt(ctx context.Context, m *Member, n int, try func(contex
 	return err
 }
 
-// memberForAttempt returns the member through which attempt n is made; nil if there is no leader. If no leader has been seen for longer than an
-// election takes, the leader may be a member that runs but does not serve yet, because it must apply entries first. Then the other members
-// are tried.
+// memberForAttempt returns the member through which attempt n is made; nil if there is no leader. If no leader has been seen for longer
+// than an election takes, the leader may be a member that runs but does not serve yet, because it must apply entries first. Then the other
+// members are tried.
 func (c *Cluster) memberForAttempt(n int) *Member {
 	leader := c.currentLeader()
 	hidden := leader == nil && time.Duration(n)*c.run.Timing().Heartbeat > c.run.Bounds().Election()
@@ -103,8 +103,8 @@ func (m *Member) attempt(ctx context.Context, timeout time.Duration, try func(co
 	return try(ctx, d)
 }
 
-// mostApplied returns the member that has applied the most, the leader if several have; nil while there is no leader. It may be another member
-// than the leader, since a leader that applies late stays leader.
+// mostApplied returns the member that has applied the most, the leader if several have; nil while there is no leader. It may be another
+// member than the leader, since a leader that applies late stays leader.
 func (c *Cluster) mostApplied() *Member {
 	members, statuses := c.statuses()
 	best, _ := majorityLeader(members, statuses)

@@ -43,8 +43,8 @@ func (c *Cluster) putInitialKeys() error {
 	return nil
 }
 
-// RewritableKey returns the key of a range that Rewrite would update; empty if there is none. It avoids keys that a manager writes, and takes
-// the last one, which a client that reads in pages reaches last. written says that the workload's own programs write in the range.
+// RewritableKey returns the key of a range that Rewrite would update; empty if there is none. It avoids keys that a manager writes, and
+// takes the last one, which a client that reads in pages reaches last. written says that the workload's own programs write in the range.
 func RewritableKey(ctx context.Context, c *Cluster, r delivery.Range) (key string, written bool) {
 	var all *clientv3.GetResponse
 	if _, err := Read(ctx, c, func(ctx context.Context, d engine.Direct) (err error) {
@@ -138,7 +138,8 @@ func (l *Ledger) rewrite(ctx context.Context, keys []string, n int) (done []stri
 		for i, key := range keys {
 			if resp.Responses[i].GetResponseTxn().GetSucceeded() {
 				done, commits = append(done, key), append(commits, record.Commit{
-					Begun: begun, Cluster: l.cluster.name, Subject: record.Subject{Kind: RewriteKind.Name, Name: key}, Value: strconv.Itoa(n),
+					Begun: begun, Cluster: l.cluster.name, Subject: record.Subject{Kind: RewriteKind.Name, Name: key},
+					Value:    strconv.Itoa(n),
 					Revision: resp.Header.Revision, Key: key,
 				})
 			}

@@ -13,8 +13,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/delivery"
 )
 
-// savedLocks deletes the workload's [LeasedKeys] keys when they are in a client's way. Such a key may be a registration that the client needs,
-// or a lock whose owner will never release it. Only the client's requests show which.
+// savedLocks deletes the workload's [LeasedKeys] keys when they are in a client's way. Such a key may be a registration that the client
+// needs, or a lock whose owner will never release it. Only the client's requests show which.
 type savedLocks struct {
 	cluster *Cluster
 

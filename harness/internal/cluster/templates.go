@@ -85,8 +85,8 @@ func (t Template) write(ctx context.Context, l *Ledger) error {
 	return ctx.Err()
 }
 
-// DeleteKeys stops the cluster's load as [Cluster.PauseLoad] does, and deletes the keys that the user's own workload writes. resume lets the
-// load write them again. With any other workload, or a client that shows no values, the scenario ends as skipped.
+// DeleteKeys stops the cluster's load as [Cluster.PauseLoad] does, and deletes the keys that the user's own workload writes. resume lets
+// the load write them again. With any other workload, or a client that shows no values, the scenario ends as skipped.
 func (c *Cluster) DeleteKeys() (resume func()) {
 	var viewless bool
 	c.run.Recorder.Look(func(r *record.Record) { viewless = r.Viewless || len(r.Kinds) == 0 })

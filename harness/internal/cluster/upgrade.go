@@ -36,8 +36,8 @@ func (c *Cluster) Upgrade(ctx context.Context, version string) error {
 	return nil
 }
 
-// enableDowngrade lets a cluster go back to an earlier minor version, and blocks until all members have adapted their data, which takes a few
-// seconds.
+// enableDowngrade lets a cluster go back to an earlier minor version, and blocks until all members have adapted their data, which takes a
+// few seconds.
 func (c *Cluster) enableDowngrade(ctx context.Context, wanted *semver.Version) error {
 	back, minor := false, fmt.Sprintf("%d.%d.", wanted.Major, wanted.Minor)
 	err := c.Ask(ctx, func(ctx context.Context, d engine.Direct) error {

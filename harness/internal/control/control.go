@@ -40,8 +40,8 @@ type Client struct {
 	Prefixes []string
 	// ExtraPrefixes returns further prefixes to watch, which are not known at the start. Nil: there are none.
 	ExtraPrefixes func() []string
-	// NeedsLease says whether the manager needs a lease now. Then the control client tries to hold one too, with the ID Lease. Nil: it asks for
-	// none, and writes nothing.
+	// NeedsLease says whether the manager needs a lease now. Then the control client tries to hold one too, with the ID Lease. Nil: it asks
+	// for none, and writes nothing.
 	NeedsLease func() bool
 	Lease      int64
 	// Recorder receives what it learns: a [record.Recorder].
@@ -136,7 +136,8 @@ func (w *Client) connect(ctx context.Context, member string, config clientv3.Con
 	config.DialOptions = append(slices.Clone(config.DialOptions), grpc.WithConnectParams(again))
 	if !w.Sequential {
 		// gRPC widens the window with each large answer that it receives. A client that times out and starts over never gets that far.
-		config.DialOptions = append(config.DialOptions, grpc.WithInitialWindowSize(initialWindowSize), grpc.WithInitialConnWindowSize(initialWindowSize))
+		config.DialOptions = append(config.DialOptions, grpc.WithInitialWindowSize(initialWindowSize),
+			grpc.WithInitialConnWindowSize(initialWindowSize))
 	}
 	w.running.Go(func() {
 		for s.ctx.Err() == nil {
@@ -214,8 +215,8 @@ func (w *Client) reportError(member string, why error) {
 	}
 }
 
-// defaultRead makes a read that needs a quorum. The first one through a connection reads everything that the manager watches, as the manager must:
-// a large answer takes longer on a slow link. Later reads only count keys.
+// defaultRead makes a read that needs a quorum. The first one through a connection reads everything that the manager watches, as the
+// manager must: a large answer takes longer on a slow link. Later reads only count keys.
 func (s *memberClient) defaultRead(ctx context.Context, client *clientv3.Client) error {
 	kv := pb.NewKVClient(client.ActiveConnection())
 	if s.loaded.Load() || len(s.parent.Prefixes) == 0 {

@@ -136,7 +136,9 @@ func (l *Log) Kept(wrong trouble.Spans) (required []string) {
 			delete(l.keys, key)
 			continue
 		}
-		i := slices.IndexFunc(keys, func(other string) bool { return l.replaces(l.keys[other], k) && !slices.Contains(replacements, other) })
+		i := slices.IndexFunc(keys, func(other string) bool {
+			return l.replaces(l.keys[other], k) && !slices.Contains(replacements, other)
+		})
 		switch {
 		case i < 0:
 			required = append(required, key)

@@ -97,8 +97,8 @@ func (l *Log) recordWrite(request any) {
 	}
 }
 
-// releaseKeys releases the keys that a request deletes or revokes, even if it failed. But a client that cleans up a lease which it has already
-// lost does not give up its keys.
+// releaseKeys releases the keys that a request deletes or revokes, even if it failed. But a client that cleans up a lease which it has
+// already lost does not give up its keys.
 func (l *Log) releaseKeys(request any, failure string) {
 	switch r := request.(type) {
 	case *pb.DeleteRangeRequest:
@@ -117,8 +117,8 @@ func (l *Log) releaseKeys(request any, failure string) {
 }
 
 // permanentError matches the errors that a retry of the same request cannot cure.
-var permanentError = regexp.MustCompile(`request is too large|message larger than max|too many operations|duplicate key|permission denied|` +
-	`required revision has been compacted|RangeStream does not support[a-z ]*`)
+var permanentError = regexp.MustCompile(`request is too large|message larger than max|too many operations|duplicate key|` +
+	`permission denied|required revision has been compacted|RangeStream does not support[a-z ]*`)
 
 // Failed notes that a request, or a watch, ended with an error.
 func (l *Log) Failed(method string, request any, why string) {

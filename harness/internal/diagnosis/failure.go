@@ -123,7 +123,8 @@ func (f *failure) headline() string {
 
 // symptom returns the lines that describe a diagnosed failure: the facts, how late the client was, and its own error.
 func (f *failure) symptom(facts string) string {
-	return strings.Join(slices.DeleteFunc([]string{facts, f.lateness(), f.firstError()}, func(line string) bool { return line == "" }), "\n")
+	return strings.Join(slices.DeleteFunc([]string{facts, f.lateness(), f.firstError()}, func(line string) bool { return line == "" }),
+		"\n")
 }
 
 // lateness compares the time that the client took to recover with its limit. Both are those of the table, if it has them.

@@ -136,7 +136,8 @@ func (f *failure) lockLostAt() (lost time.Duration, ok bool) {
 	}
 	o, held := f.lastClaim()
 	for _, h := range f.Holdings {
-		if h.Cluster == o.Cluster && h.Key == o.Key && h.From < f.violation.From && 0 <= h.To && h.To <= f.violation.From+f.Bounds().Calm() {
+		if h.Cluster == o.Cluster && h.Key == o.Key && h.From < f.violation.From && 0 <= h.To &&
+			h.To <= f.violation.From+f.Bounds().Calm() {
 			lost, ok = h.To, held && f.hasRule(rule.WithoutKey, rule.TwoOwners)
 		}
 	}

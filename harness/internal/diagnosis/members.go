@@ -148,7 +148,8 @@ func watchNotReopened(f *failure) string {
 	connected := f.connected(f.v.At)
 	answered := f.received(quiet, false) || slices.ContainsFunc(f.leases(f.Manager), func(l record.Lease) bool { return l.Renewed > quiet })
 	moved := len(f.TargetChanges) > 0 || slices.ContainsFunc(f.Faults, func(fault record.Fault) bool { return fault.Name == "LoseName" })
-	if !answered && (moved || f.countSent(record.Requests, "", quiet, f.v.At) > 0 || !connected && f.countSent(record.Dials, "", quiet, f.v.At) > 0) {
+	if !answered && (moved || f.countSent(record.Requests, "", quiet, f.v.At) > 0 || !connected &&
+		f.countSent(record.Dials, "", quiet, f.v.At) > 0) {
 		return ""
 	}
 	return fmt.Sprintf("Its watch of %s ended at %s, and it asked for no new one although etcd was serving.", w.Range, record.Stamp(w.To))
@@ -169,7 +170,8 @@ func noRetry(f *failure) string {
 	bad, fault, _ := f.usedBadMember()
 	_, _, watches := f.lastWatch()
 	switch {
-	case f.hasRule(rule.OwnKeyLate) && !f.grantedSince(f.missingSince()) && f.countSent(record.Requests, "grant", f.missingSince(), f.v.At) > 0:
+	case f.hasRule(rule.OwnKeyLate) && !f.grantedSince(f.missingSince()) &&
+		f.countSent(record.Requests, "grant", f.missingSince(), f.v.At) > 0:
 		return "It asked for a new lease, and did not get one."
 	case bad == "" || !f.hasHealthyMember():
 	case f.hasRule(rule.OwnKeyLate) && f.renewsLostLease():

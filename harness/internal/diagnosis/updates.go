@@ -17,7 +17,8 @@ import (
 
 // lacksData reports whether the failure may come from data that the client did not get.
 func (f *failure) lacksData() bool {
-	return f.stale() || f.hasRule(rule.MissedUpdates, rule.RefusedRequest) || f.fromCheck(oracle.Availability{}) || f.v.Oracle == run.NoCrash.String()
+	return f.stale() || f.hasRule(rule.MissedUpdates, rule.RefusedRequest) || f.fromCheck(oracle.Availability{}) ||
+		f.v.Oracle == run.NoCrash.String()
 }
 
 // received reports whether the client got data between an instant and the failure, from a read or from anywhere.
@@ -49,7 +50,8 @@ func revisionWentBack(f *failure) string {
 	for _, restore := range f.Restores {
 		for _, w := range f.Watches {
 			waits := w.Cluster == restore.Cluster && w.Ahead && restore.At <= w.Opened && w.Opened <= f.v.At
-			if waits && restore.Cluster == f.v.Cluster && !f.received(restore.At, true) && (f.stale() || f.fromCheck(oracle.NothingLost{})) {
+			if waits && restore.Cluster == f.v.Cluster && !f.received(restore.At, true) &&
+				(f.stale() || f.fromCheck(oracle.NothingLost{})) {
 				return fmt.Sprintf("etcd went back to revision %d at %s, and its watch waited for a later one.",
 					restore.Revision, record.Stamp(restore.At))
 			}
@@ -96,8 +98,8 @@ func replayedEvents(f *failure) string {
 	return ""
 }
 
-// missingUpdate returns the update that a stale view lacked at the failure. If its subject has been deleted since, that is the deletion, with the
-// subject's key.
+// missingUpdate returns the update that a stale view lacked at the failure. If its subject has been deleted since, that is the deletion,
+// with the subject's key.
 func (f *failure) missingUpdate() (c record.Commit, ok bool) {
 	t, ok := f.TenureAt(f.v.Cluster, f.v.At)
 	if !ok || !f.stale() {

@@ -33,7 +33,7 @@ func (c Command) Run(ctx context.Context, args ...string) (string, error) {
 	cmd := exec.CommandContext(ctx, "go", args...)
 	cmd.Dir, cmd.Env = c.Dir, append(append(os.Environ(), "CGO_ENABLED=0"), c.Env...)
 	var out, problems bytes.Buffer
-	stderr := supervisor.Lines(func(line string) { // go build -v names each package there
+	stderr := supervisor.NewLineWriter(func(line string) { // go build -v names each package there
 		switch {
 		case line == "" || strings.HasPrefix(line, "go: downloading "):
 		case strings.ContainsAny(line, " \t"):

@@ -97,7 +97,8 @@ func (o object) isTerminating() bool {
 	return m.DeletionTimestamp != "" && (len(m.Finalizers) > 0 || m.DeletionGracePeriodSeconds > 0)
 }
 
-// ParseAuditEntry reads a line of an API server's audit log. ok is false for other lines, for dry runs, and for changes that the server refused.
+// ParseAuditEntry reads a line of an API server's audit log. ok is false for other lines, for dry runs, and for changes that the server
+// refused.
 func ParseAuditEntry(line string) (d AuditEntry, ok bool) {
 	var e event
 	if json.Unmarshal([]byte(line), &e) != nil || e.Verb == "" {

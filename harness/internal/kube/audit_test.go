@@ -12,7 +12,8 @@ import (
 
 func parseEntry(t *testing.T, verb, of string, code int, more string) AuditEntry {
 	t.Helper()
-	d, ok := ParseAuditEntry(fmt.Sprintf(`{"verb":%q,"objectRef":{"namespace":"a",%s},"responseStatus":{"code":%d}%s}`, verb, of, code, more))
+	d, ok := ParseAuditEntry(fmt.Sprintf(`{"verb":%q,"objectRef":{"namespace":"a",%s},"responseStatus":{"code":%d}%s}`, verb, of, code,
+		more))
 	require.True(t, ok)
 	return d
 }
@@ -35,7 +36,10 @@ func TestParseAuditEntry(t *testing.T) {
 		`,"auditID":"7","stage":"ResponseStarted","requestURI":"/api/v1/pods?labelSelector=app%3Dx&resourceVersion=9"`))
 	require.Equal(t, AuditEntry{Deed: record.Deed{Object: "leases a/b"}, Lease: LeaseKey("a/b")}, parseEntry(t, "get", lease, 404, ""))
 	require.Equal(t,
-		AuditEntry{Deed: record.Deed{Did: "changed", Object: "Lease a/b"}, Lease: LeaseKey("a/b"), Holder: "h", Renewed: at, Duration: 15 * time.Second},
+		AuditEntry{
+			Deed: record.Deed{Did: "changed", Object: "Lease a/b"}, Lease: LeaseKey("a/b"), Holder: "h", Renewed: at,
+			Duration: 15 * time.Second,
+		},
 		parseEntry(t, "update", lease, 200, `,"responseObject":{"kind":"Lease","spec":{"holderIdentity":"h","leaseDurationSeconds":15,`+
 			`"renewTime":"2026-12-21T20:00:00.500000Z"}}`))
 }

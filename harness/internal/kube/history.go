@@ -55,7 +55,8 @@ func (h *History) Add(replica int, d *AuditEntry) (change bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.objects == nil {
-		h.objects, h.byUID, h.lists, h.flapping = map[[2]string]*objectState{}, map[string]*objectState{}, map[string]string{}, map[[2]string]bool{}
+		h.objects, h.byUID, h.lists, h.flapping = map[[2]string]*objectState{}, map[string]*objectState{}, map[string]string{},
+			map[[2]string]bool{}
 	}
 	name := [2]string{d.Resource, d.Name}
 	o := h.objects[name]
@@ -117,8 +118,8 @@ func (h *History) root(o *objectState) *objectState {
 	return o
 }
 
-// updateFields updates an object's fields, and sets Undoes if the write has set one back that another replica had changed. That is no undoing if
-// another client has written since, or if the controller does it to its own writes too.
+// updateFields updates an object's fields, and sets Undoes if the write has set one back that another replica had changed. That is no
+// undoing if another client has written since, or if the controller does it to its own writes too.
 func (h *History) updateFields(replica int, d *AuditEntry, o *objectState) {
 	if d.fields == nil {
 		return

@@ -106,8 +106,9 @@ func Start(ctx context.Context, s Setup) (_ *Server, err error) {
 
 func newServer(s Setup) *Server {
 	return &Server{
-		Kubeconfig: filepath.Join(s.Dir, "kubeconfig"), url: fmt.Sprintf("https://127.0.0.1:%d", s.Port), token: rand.Text(), onAudit: s.OnAudit,
-		Link: link.Plain(nil), onOutput: s.Copy,
+		Kubeconfig: filepath.Join(s.Dir, "kubeconfig"), url: fmt.Sprintf("https://127.0.0.1:%d", s.Port), token: rand.Text(),
+		onAudit: s.OnAudit,
+		Link:    link.Plain(nil), onOutput: s.Copy,
 		// Its certificate is self-signed.
 		client: &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, MaxIdleConnsPerHost: 4}},
 	}
@@ -144,7 +145,8 @@ func (s *Server) writeFiles(setup Setup, linked string) error {
 	)
 	return errors.Join(os.MkdirAll(setup.Dir, 0o700),
 		os.WriteFile(in("key.pem"), pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: der}), 0o600),
-		os.WriteFile(in("tokens"), []byte(s.token+","+harnessUser+",1,system:masters\n"+password+","+controllerUser+",2,system:masters\n"), 0o600),
+		os.WriteFile(in("tokens"), []byte(s.token+","+harnessUser+",1,system:masters\n"+password+","+controllerUser+",2,system:masters\n"),
+			0o600),
 		os.WriteFile(in("policy"), []byte(auditPolicy), 0o600),
 		os.WriteFile(s.Kubeconfig, []byte(config), 0o600))
 }

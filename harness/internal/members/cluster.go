@@ -232,7 +232,8 @@ func Intercept(env engine.Env, options []grpc.ServerOption) []grpc.ServerOption 
 // Wire creates the recorder for a manager's client traffic.
 func (c *Cluster[M]) Wire(manager int) *wire.Wire {
 	recorded := &wire.Wire{
-		Manager: manager, Recorder: c.Env.Recorder.Of(manager), Board: c.Env.Board, Cluster: c.Name, Dial: c.Dial, At: c.NameByAddress, Named: c.NameByID,
+		Manager: manager, Recorder: c.Env.Recorder.Of(manager), Board: c.Env.Board, Cluster: c.Name, Dial: c.Dial, At: c.NameByAddress,
+		Named: c.NameByID,
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -48,13 +48,15 @@ func (s *Set) Duplicates() (harm []Violation, unchecked string) {
 	return harm, unchecked
 }
 
-// baselineCopies returns the most identical children that a parent had before the first fault, and the specs that this is known for. A parent
-// that still got children after that fault, without a new spec, may get ever more and does not count.
+// baselineCopies returns the most identical children that a parent had before the first fault, and the specs that this is known for. A
+// parent that still got children after that fault, without a new spec, may get ever more and does not count.
 func (s *Set) baselineCopies() (usual map[childKind]int, known map[uint64]bool) {
 	usual, known = map[childKind]int{}, map[uint64]bool{}
 	for _, parent := range s.all {
 		for _, p := range parent.specs {
-			growing := slices.ContainsFunc(parent.children, func(o *object) bool { return o.createdAsChild() && s.firstFault <= o.At && o.At < p.to })
+			growing := slices.ContainsFunc(parent.children, func(o *object) bool {
+				return o.createdAsChild() && s.firstFault <= o.At && o.At < p.to
+			})
 			if growing || p.from+reactionTime > s.firstFault {
 				continue
 			}

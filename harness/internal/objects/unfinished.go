@@ -57,7 +57,8 @@ func (s *Set) Pending() (n int) {
 	return n
 }
 
-// eachRequiredChild calls f with each spec that a parent got before the last fault ended, and an example of each kind of child that it requires.
+// eachRequiredChild calls f with each spec that a parent got before the last fault ended, and an example of each kind of child that it
+// requires.
 func (s *Set) eachRequiredChild(required map[uint64][]*object, f func(parent *object, p spec, example *object)) {
 	for _, parent := range s.all {
 		for _, p := range parent.specs {
@@ -70,8 +71,8 @@ func (s *Set) eachRequiredChild(required map[uint64][]*object, f func(parent *ob
 	}
 }
 
-// requiredChildren returns, for each spec, an example of each kind of child that every parent with that spec got before the first fault. A parent
-// does not count if it had less time than another one needed.
+// requiredChildren returns, for each spec, an example of each kind of child that every parent with that spec got before the first fault. A
+// parent does not count if it had less time than another one needed.
 func (s *Set) requiredChildren() map[uint64][]*object {
 	examples, slowest := map[childKind]*object{}, map[childKind]time.Duration{}
 	for _, o := range s.all {

@@ -141,8 +141,8 @@ func (o *Observer) recordProblem(unseen bool, format string, args ...any) {
 	}
 }
 
-// handleView records the answer of a call of View. The answer of a manager that pushes may be newer than the last pushed view, since the push may
-// still be on its way; so then the pushed view is recorded.
+// handleView records the answer of a call of View. The answer of a manager that pushes may be newer than the last pushed view, since the
+// push may still be on its way; so then the pushed view is recorded.
 func (o *Observer) handleView(v View, ok bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

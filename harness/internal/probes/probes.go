@@ -122,8 +122,8 @@ func slowReads(r *record.Record) (slow []trouble.Span) {
 	return slow
 }
 
-// unseenFaultSpans returns the time for recovery on an external cluster, where a fault may begin unseen. It starts with a failure that follows
-// a window without any.
+// unseenFaultSpans returns the time for recovery on an external cluster, where a fault may begin unseen. It starts with a failure that
+// follows a window without any.
 func unseenFaultSpans(r *record.Record) (recovering []trouble.Span) {
 	if r.Beside == 0 {
 		return nil
@@ -141,7 +141,8 @@ func unseenFaultSpans(r *record.Record) (recovering []trouble.Span) {
 	return recovering
 }
 
-// soleEndpointFaults returns when a fault was on the only member of a cluster that an instance knows. Its control client knows the same ones.
+// soleEndpointFaults returns when a fault was on the only member of a cluster that an instance knows. Its control client knows the same
+// ones.
 func soleEndpointFaults(r *record.Record, cluster string) (faults []trouble.Span) {
 	only := ""
 	for _, s := range r.Sights {

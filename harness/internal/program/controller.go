@@ -34,8 +34,9 @@ func (p *Program) startAPIServer(ctx context.Context, targets []cluster.Target) 
 		return err
 	}
 	setup := kube.Setup{
-		Binary: binary, CRDs: crds, Etcd: targets[0].Endpoints, Port: port[0], OnAudit: p.handleAuditLine, Copy: p.logFile("kube-apiserver"),
-		Dir: filepath.Join(p.Run.Dir, fmt.Sprintf("kubernetes-%d", p.Number)),
+		Binary: binary, CRDs: crds, Etcd: targets[0].Endpoints, Port: port[0], OnAudit: p.handleAuditLine,
+		Copy: p.logFile("kube-apiserver"),
+		Dir:  filepath.Join(p.Run.Dir, fmt.Sprintf("kubernetes-%d", p.Number)),
 	}
 	if setup.Dir, err = filepath.Abs(setup.Dir); err != nil {
 		return err
@@ -226,12 +227,13 @@ func (p *Program) SetPaused(paused bool) {
 	}
 }
 
-// earliestSend returns the earliest time at which the replica may have sent a request. A request held up by a pause of the replica or its API
-// server arrives only after both resume.
+// earliestSend returns the earliest time at which the replica may have sent a request. A request held up by a pause of the replica or its
+// API server arrives only after both resume.
 func (p *Program) earliestSend(arrived time.Time) time.Time {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if arrived.After(p.pausedAt) && (p.resumedAt.IsZero() || arrived.Before(p.resumedAt.Add(p.Run.Bounds().Calm()))) && !p.pausedAt.IsZero() {
+	if arrived.After(p.pausedAt) && (p.resumedAt.IsZero() || arrived.Before(p.resumedAt.Add(p.Run.Bounds().Calm()))) &&
+		!p.pausedAt.IsZero() {
 		return p.pausedAt
 	}
 	return arrived

@@ -41,8 +41,8 @@ type Program struct {
 	Monitor Monitor
 	// NoFacts means that it shows no facts, so the harness does not wait for any.
 	NoFacts atomic.Bool
-	// OnExit is called when the program has exited by itself, with the delay before a restart, and returns whether to restart it. how blocks
-	// until its children have exited too.
+	// OnExit is called when the program has exited by itself, with the delay before a restart, and returns whether to restart it. how
+	// blocks until its children have exited too.
 	OnExit func(how func() string, pause time.Duration) (again bool)
 	// ReadyWithoutView reports whether a program that started at an instant can be judged by its etcd traffic, and NotJudgedReason
 	// returns why it cannot. last means that its time to start is over. Nil: the program needs a view.

@@ -67,7 +67,8 @@ func TestOnlyFactsOutsideTheWorkloadAreHidden(t *testing.T) {
 		Facts: func(map[string]string) cluster.Facts { return nil },
 	}
 	p := Program{Workload: w, secrets: command.SecretsIn(w.Keys)}
-	now, err := p.convertReport(views.Cluster{Facts: map[string]map[string]string{"key": {"/db": "long-secret", "/copy": "long-secret"}}}, report{})
+	now, err := p.convertReport(views.Cluster{Facts: map[string]map[string]string{"key": {"/db": "long-secret", "/copy": "long-secret"}}},
+		report{})
 	require.NoError(t, err)
 	require.EqualValues(t, map[record.Subject]string{loaded: command.Hidden, written: "long-secret"}, now.view.Facts)
 }

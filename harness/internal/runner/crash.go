@@ -19,8 +19,8 @@ type crashError struct{ msg string }
 
 func (e *crashError) Error() string { return e.msg }
 
-// tracebackLabelsEnv makes the Go runtime print the labels of a goroutine that ends the process. Every goroutine that a manager starts has the
-// label "stormwatch", except for timer callbacks.
+// tracebackLabelsEnv makes the Go runtime print the labels of a goroutine that ends the process. Every goroutine that a manager starts has
+// the label "stormwatch", except for timer callbacks.
 const tracebackLabelsEnv = "GODEBUG=tracebacklabels=1,"
 
 var (

@@ -88,8 +88,8 @@ func (e Engine) Args() []string {
 	return args
 }
 
-// embeddedRunsPerCPU is how many embedded worlds one processor can run at the same time without missing their timeouts. Two API servers double
-// the cost of a world.
+// embeddedRunsPerCPU is how many embedded worlds one processor can run at the same time without missing their timeouts. Two API servers
+// double the cost of a world.
 const embeddedRunsPerCPU = 3
 
 // Parallelism returns the number of parallel runs: one per processor if a run keeps a processor busy, more if it mostly waits. It follows

@@ -128,8 +128,8 @@ func stalled(r *harness.Result) bool {
 	return r.Stalled != nil && r.Outcome == record.NotJudged && !r.Usage
 }
 
-// findBusyLoop returns an error that describes the manager's busy loop, or nil if it has none. It is for runs that timed out in a replay build,
-// which has no preemption and cannot detect a loop, so it repeats the run in this build.
+// findBusyLoop returns an error that describes the manager's busy loop, or nil if it has none. It is for runs that timed out in a replay
+// build, which has no preemption and cannot detect a loop, so it repeats the run in this build.
 func (w Worker) findBusyLoop(ctx context.Context, s Spec) error {
 	s.Limit = time.Minute // a loop shows after seconds of CPU time
 	_, err := Worker{Keys: w.Keys}.runChild(ctx, []Spec{s}, func(string) {})
@@ -139,8 +139,8 @@ func (w Worker) findBusyLoop(ctx context.Context, s Spec) error {
 	return nil
 }
 
-// runChild executes specs in one child process and waits for it to exit. It returns the results up to the first run that could not be judged.
-// If a result is missing, the error's first line says why. Each run's [Spec.Limit] counts from the previous result.
+// runChild executes specs in one child process and waits for it to exit. It returns the results up to the first run that could not be
+// judged. If a result is missing, the error's first line says why. Each run's [Spec.Limit] counts from the previous result.
 func (w Worker) runChild(ctx context.Context, specs []Spec, notify func(what string)) (results []*harness.Result, err error) {
 	if ctx.Err() != nil {
 		return nil, cmp.Or(timeoutCause(ctx), ErrInterrupted)
@@ -296,8 +296,8 @@ func killedBySignal(process *os.ProcessState) bool {
 		slices.Contains([]os.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP}, os.Signal(status.Signal()))
 }
 
-// canceledSoon reports whether ctx ends within signalTimeout. Right after the fork, a child is briefly in this process's group. A signal to the
-// group at that moment kills the child at once, and this process may see the child exit before it sees the signal.
+// canceledSoon reports whether ctx ends within signalTimeout. Right after the fork, a child is briefly in this process's group. A signal to
+// the group at that moment kills the child at once, and this process may see the child exit before it sees the signal.
 func canceledSoon(ctx context.Context) bool {
 	select {
 	case <-ctx.Done():

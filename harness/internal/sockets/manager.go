@@ -17,8 +17,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/wire"
 )
 
-// managerProxy is an extra address of a member, dedicated to one out-of-process manager. It records the traffic that the dialer and interceptors
-// record for an in-process manager:
+// managerProxy is an extra address of a member, dedicated to one out-of-process manager. It records the traffic that the dialer and
+// interceptors record for an in-process manager:
 //
 //	client ──► Proxy ═ the manager's own link ═ the link of all clients ═► front ── the manager's interceptors ──► member
 type managerProxy struct {
@@ -28,7 +28,9 @@ type managerProxy struct {
 
 // ManagerEndpoints returns a function that opens a member's proxy for one manager, and returns the client URL to use. proxiesOf returns
 // the proxies of a member.
-func ManagerEndpoints[M members.Host](c *members.Cluster[M], manager int, proxiesOf func(M) *Proxies) func(member string) (url string, err error) {
+func ManagerEndpoints[M members.Host](
+	c *members.Cluster[M], manager int, proxiesOf func(M) *Proxies,
+) func(member string) (url string, err error) {
 	w := c.Wire(manager)
 	scheme := members.Scheme(c.Env.Certificates) + "://"
 	var endpoint func(string) (string, error)
@@ -49,8 +51,8 @@ func ManagerEndpoints[M members.Host](c *members.Cluster[M], manager int, proxie
 	return endpoint
 }
 
-// managerAddress returns the address at which the member serves the manager of a wire. advertise returns what the manager is told in place of a
-// client URL in the member list.
+// managerAddress returns the address at which the member serves the manager of a wire. advertise returns what the manager is told in place
+// of a client URL in the member list.
 func (p *Proxies) managerAddress(w *wire.Wire, advertise func(url string) string) (address string, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -72,7 +74,9 @@ func (p *Proxies) managerAddress(w *wire.Wire, advertise func(url string) string
 		return "", fmt.Errorf("member %s: %w", p.member, err)
 	}
 	d.serve(func(c net.Conn) (net.Conn, io.Reader, error) {
-		member, err := w.Connect(p.member.Address, d.done, func() (net.Conn, error) { return d.dialOver(p.member.Clients, d.server.Address) })
+		member, err := w.Connect(p.member.Address, d.done, func() (net.Conn, error) {
+			return d.dialOver(p.member.Clients, d.server.Address)
+		})
 		if err == nil {
 			w.Relays(c, member)
 		}

@@ -25,7 +25,8 @@ func Dial(ctx context.Context, address string) (net.Conn, error) {
 	return (&net.Dialer{}).DialContext(ctx, "tcp", address)
 }
 
-// connectFunc opens the connection to the member for a caller. It may read from the caller; in still yields everything that the caller sends.
+// connectFunc opens the connection to the member for a caller. It may read from the caller; in still yields everything that the caller
+// sends.
 type connectFunc func(caller net.Conn) (member net.Conn, in io.Reader, err error)
 
 // Proxy forwards the connections to one of a member's advertised addresses, each over its link.

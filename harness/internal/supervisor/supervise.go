@@ -94,7 +94,8 @@ func supervise(command string, commands, alive *os.File) int {
 	}
 }
 
-// killForever kills all descendants repeatedly, since some may start more meanwhile. It does not return: the guardian ends when nothing is left.
+// killForever kills all descendants repeatedly, since some may start more meanwhile. It does not return: the guardian ends when nothing is
+// left.
 func killForever() {
 	for {
 		killAll()

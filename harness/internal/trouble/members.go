@@ -23,7 +23,8 @@ func (t Times) Members() (extent, text string) {
 		seen.End = min(seen.End, reads[m][len(reads[m])-1].Sent+seen.reopenDelay()) // it may have left the cluster
 		silent, _ := seen.Gaps(reads[m], "")
 		behind, _ := seen.Gaps(seen.expectedUpdates(reads[m], updates[m]), "")
-		was := append(t.describeSpans(m+" was silent", silent, unreadable), t.describeSpans(m+" was behind", behind, Union(unreadable, silent))...)
+		was := append(t.describeSpans(m+" was silent", silent, unreadable),
+			t.describeSpans(m+" was behind", behind, Union(unreadable, silent))...)
 		if len(was) > 0 {
 			troubled++
 		}
@@ -42,11 +43,12 @@ func (t Times) Members() (extent, text string) {
 	}
 }
 
-// reopenDelay returns how long after a failed read a member may have no watch: the next read may time out too, and then the watch is opened.
+// reopenDelay returns how long after a failed read a member may have no watch: the next read may time out too, and then the watch is
+// opened.
 func (s Observations) reopenDelay() time.Duration { return 4 * s.Timing.RequestTimeout }
 
-// expectedUpdates returns the updates that a member sent, plus, as unanswered, the updates that only others sent. Updates missed while its watch was
-// closed are excluded, since the watch does not catch up.
+// expectedUpdates returns the updates that a member sent, plus, as unanswered, the updates that only others sent. Updates missed while its
+// watch was closed are excluded, since the watch does not catch up.
 func (s Observations) expectedUpdates(reads, sent []Answer) []Answer {
 	var closed []Span
 	answered, broken := time.Duration(-1), true // when it last answered, and whether a read has failed since

@@ -73,8 +73,8 @@ func boundsPanel(list []soak.BoundUse) panel {
 	return p
 }
 
-// failuresPanel has a row for each check that failed, the most frequent first. A row gives the number of distinct causes, and how many failures
-// are known or unexplained.
+// failuresPanel has a row for each check that failed, the most frequent first. A row gives the number of distinct causes, and how many
+// failures are known or unexplained.
 func failuresPanel(s *soak.Summary) panel {
 	type failed struct{ kinds, count, known, remaining int }
 	all := map[string]failed{}

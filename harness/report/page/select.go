@@ -83,7 +83,8 @@ func omittedNote(runs, selected []report.Run) string {
 		}
 	}
 	if all > len(selected) {
-		return fmt.Sprintf("This page shows %d of the %d runs: the first of the %d that failed or were not judged.", len(selected), len(runs),
+		return fmt.Sprintf("This page shows %d of the %d runs: the first of the %d that failed or were not judged.", len(selected),
+			len(runs),
 			all)
 	}
 	return fmt.Sprintf("This page shows %d of the %d runs: every run that failed or was not judged (%d), and %d of the others.",

@@ -70,7 +70,8 @@ func heading(r report.Run) string {
 	return strings.TrimSuffix(rank.OutcomeText(r.Outcome)+": "+rank.Headline(r.Cause), ": ")
 }
 
-// setRecovery fills in the longest recovery and its bound. Runs without one are sorted before all others, and runs that never recovered last.
+// setRecovery fills in the longest recovery and its bound. Runs without one are sorted before all others, and runs that never recovered
+// last.
 func (w *row) setRecovery(r report.Run) {
 	if w.RecoveryKey, w.BoundKey = -1, -1; r.Bound <= 0 {
 		return

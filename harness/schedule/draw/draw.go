@@ -69,8 +69,8 @@ func Schedule(seed uint64, space Space) schedule.Schedule {
 // clusterNames are the names of the clusters that are drawn.
 var clusterNames = []string{"alpha", "beta", "gamma"}
 
-// drawClusters draws the clusters, where the manager is attached, and the workload. Most incidents are on the first cluster. The others are there
-// to stay fresh meanwhile, and to be removed and added back; a single member is enough for that, and cheaper.
+// drawClusters draws the clusters, where the manager is attached, and the workload. Most incidents are on the first cluster. The others are
+// there to stay fresh meanwhile, and to be removed and added back; a single member is enough for that, and cheaper.
 func (d *drawer) drawClusters() {
 	sizes, names, secured := []int{86, 6, 8}, d.space.Told, 0
 	if len(names) == 0 {

@@ -24,8 +24,8 @@ func drawSchedules(n uint64) []schedule.Schedule {
 	return all
 }
 
-// drawableFaults are the names of all faults that can be drawn. Drawn schedules are for every engine and every manager: only one engine has several
-// versions of etcd, only one has host names, and only some managers are processes. Drawing RestoreBumped would change the
+// drawableFaults are the names of all faults that can be drawn. Drawn schedules are for every engine and every manager: only one engine has
+// several versions of etcd, only one has host names, and only some managers are processes. Drawing RestoreBumped would change the
 // schedules of known seeds.
 func drawableFaults() (names []string) {
 	for _, d := range fault.All() {

@@ -231,8 +231,8 @@ func removeDuringFault(d *drawer, cluster string) {
 	d.add(at+d.length(), 0, schedule.Apply{Names: d.shuffled()})
 }
 
-// leaseDisruption disrupts the manager's lease, or the requests that maintain it, for longer than its TTL. Usually one member stays healthy. The
-// manager may then be told to drop the cluster while leases that it has lost track of are still alive.
+// leaseDisruption disrupts the manager's lease, or the requests that maintain it, for longer than its TTL. Usually one member stays
+// healthy. The manager may then be told to drop the cluster while leases that it has lost track of are still alive.
 func leaseDisruption(d *drawer, cluster string) {
 	t := d.space.timing()
 	at := d.at + d.between(0, t.Refresh)
@@ -323,7 +323,10 @@ func elections(d *drawer, cluster string) {
 		pause = d.between(2*t.Election, 8*t.Election)
 	}
 	for range 5 + d.IntN(4) {
-		d.inject(d.at, d.lengthOf(spanBrief), pick(d, []string{"MoveLeader", "MoveLeader", "MoveLeader", "MoveLeader", "MoveLeader", "Restart"}),
+		d.inject(d.at, d.lengthOf(spanBrief), pick(d, []string{
+			"MoveLeader", "MoveLeader", "MoveLeader", "MoveLeader", "MoveLeader",
+			"Restart",
+		}),
 			cluster, "")
 		d.at += pause
 	}

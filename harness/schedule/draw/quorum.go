@@ -44,8 +44,8 @@ func rejoinTime(step schedule.Step) time.Duration {
 	return step.At + step.For
 }
 
-// disabledMembers returns the members that a step takes out of a cluster's quorum. A role could be any member, so the step's index serves as its
-// name.
+// disabledMembers returns the members that a step takes out of a cluster's quorum. A role could be any member, so the step's index serves
+// as its name.
 func disabledMembers(step schedule.Step, number int, c harness.Spec) []string {
 	inject, ok := step.Action.(schedule.Inject)
 	if !ok || inject.Fault.Clusters()[0] != c.Name {

@@ -76,7 +76,8 @@ func (x *search) reportProgress(smaller bool) {
 	}
 }
 
-// evaluate returns the outcome of a schedule, running it if necessary. It returns nil if the schedule is invalid or the limit has been reached.
+// evaluate returns the outcome of a schedule, running it if necessary. It returns nil if the schedule is invalid or the limit has been
+// reached.
 func (x *search) evaluate(s schedule.Schedule) *outcome {
 	text, ok := validText(s)
 	if !ok || x.ctx.Err() != nil {

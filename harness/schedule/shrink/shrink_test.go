@@ -82,7 +82,8 @@ func TestShrinkRemovesUnneededParts(t *testing.T) {
 		"one fault, for long enough": {
 			func(s schedule.Schedule) bool {
 				for _, step := range s.Steps {
-					if strings.HasPrefix(step.Action.String(), "HangDisk(alpha/m") && stepEnd(step, s.End())-step.At >= 9300*time.Millisecond {
+					if strings.HasPrefix(step.Action.String(), "HangDisk(alpha/m") &&
+						stepEnd(step, s.End())-step.At >= 9300*time.Millisecond {
 						return true
 					}
 				}
@@ -250,16 +251,17 @@ func TestShrinkRequiresFailingSchedule(t *testing.T) {
 
 func TestShrinkIgnoresUnjudgedRuns(t *testing.T) {
 	bad := fakeTry(func(schedule.Schedule) bool { return true })
-	found, err := shrinkWith(t.Context(), parse(t, largeSchedule), oracle, func(ctx context.Context, s schedule.Schedule) (*harness.Result, error) {
-		r, err := bad(ctx, s)
-		switch {
-		case len(s.Steps) == 0:
-			return nil, errors.New("no disk")
-		case len(s.Clusters) == 1:
-			r.Outcome = record.NotJudged // although a verdict failed
-		}
-		return r, err
-	})
+	found, err := shrinkWith(t.Context(), parse(t, largeSchedule), oracle,
+		func(ctx context.Context, s schedule.Schedule) (*harness.Result, error) {
+			r, err := bad(ctx, s)
+			switch {
+			case len(s.Steps) == 0:
+				return nil, errors.New("no disk")
+			case len(s.Clusters) == 1:
+				r.Outcome = record.NotJudged // although a verdict failed
+			}
+			return r, err
+		})
 	require.NoError(t, err)
 	require.Len(t, found.Schedule.Steps, 1)
 	require.Len(t, found.Schedule.Clusters, 2)

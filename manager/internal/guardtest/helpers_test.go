@@ -69,8 +69,8 @@ func (w *testClient) recordErrors(before error) func(guard.Snapshot) {
 	}
 }
 
-// findError returns the first reported watch error of the given type that satisfies is; ok is false if no error does. It need not be the last
-// error: the next member may have had no leader yet, for example.
+// findError returns the first reported watch error of the given type that satisfies is; ok is false if no error does. It need not be the
+// last error: the next member may have had no leader yet, for example.
 func findError[E error](w *testClient, is func(E) bool) (found E, ok bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -66,8 +66,8 @@ func TestIdleWatchBehindProxyStaysHealthy(t *testing.T) {
 	awaitCheckpoint(t, m, 2)
 }
 
-// rejectFirstWatch refuses the first watch as a member does when the token has expired: the answer creates and cancels it, and the stream stays
-// open.
+// rejectFirstWatch refuses the first watch as a member does when the token has expired: the answer creates and cancels it, and the stream
+// stays open.
 type rejectFirstWatch struct {
 	pb.WatchServer
 	refused atomic.Bool

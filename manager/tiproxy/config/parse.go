@@ -110,7 +110,10 @@ func decodeError(name string, err error) *Error {
 	}
 	if m := typeErrorPattern.FindStringSubmatch(err.Error()); m != nil {
 		line, _ := strconv.Atoi(m[1])
-		return &Error{File: name, Line: line, Key: m[2], Reason: fmt.Sprintf("it is %s, want %s", typeNames[m[3]], typeNames[m[4]]), Err: err}
+		return &Error{
+			File: name, Line: line, Key: m[2], Reason: fmt.Sprintf("it is %s, want %s", typeNames[m[3]], typeNames[m[4]]),
+			Err: err,
+		}
 	}
 	return &Error{File: name, Reason: err.Error(), Err: err}
 }

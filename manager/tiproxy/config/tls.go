@@ -45,8 +45,8 @@ func (t tlsTable) minVersion() uint16 {
 
 var baseTLSConfigs sync.Map // *tls.Config, keyed by the arguments of base
 
-// baseTLSConfig returns a target's TLS settings other than its files, or nil for the manager's default. It returns the same pointer each time, since
-// a manager treats a new pointer as a changed target.
+// baseTLSConfig returns a target's TLS settings other than its files, or nil for the manager's default. It returns the same pointer each
+// time, since a manager treats a new pointer as a changed target.
 func baseTLSConfig(minVersion uint16, skip bool) *tls.Config {
 	if minVersion == tls.VersionTLS12 && !skip {
 		return nil

@@ -21,8 +21,8 @@ func tlsKeys(table string) []string {
 // clusterKeyNames lists the names that refer to clusters, whichever proxy table they appear in.
 var clusterKeyNames = []string{"backend-clusters", "pd-addrs", "ns-servers", "cluster-tls"}
 
-// closestKey returns the known key that a key in the file matches or was probably meant to be, or "" for an unrelated key. Most of TiProxy's
-// keys are unrelated, and newer versions have different ones.
+// closestKey returns the known key that a key in the file matches or was probably meant to be, or "" for an unrelated key. Most of
+// TiProxy's keys are unrelated, and newer versions have different ones.
 func closestKey(key string) string {
 	key = strings.ToLower(key)
 	table := parent(key)
@@ -49,7 +49,10 @@ func (p *parser) rejectUnknownKeys() {
 		}
 		if known := closestKey(at.key); known != "" && !strings.EqualFold(known, at.key) {
 			refused = at.key
-			p.errs = append(p.errs, &Error{File: p.name, Line: at.line, Key: at.key, Reason: "there is no such key; the nearest is " + known})
+			p.errs = append(p.errs, &Error{
+				File: p.name, Line: at.line, Key: at.key,
+				Reason: "there is no such key; the nearest is " + known,
+			})
 		}
 	}
 }

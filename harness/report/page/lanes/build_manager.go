@@ -113,7 +113,10 @@ func keysOf(all []report.Keys, cluster string, tenures []span, end float64) (lis
 		}
 		switch {
 		case len(k.Missing) > 0:
-			list = append(list, segment{span: during, class: "missing", text: "missing: " + strings.Join(k.Missing, ", "), short: "missing"})
+			list = append(list, segment{
+				span: during, class: "missing", text: "missing: " + strings.Join(k.Missing, ", "),
+				short: "missing",
+			})
 		case k.Own > 0:
 			list = append(list, segment{span: during, class: "stand", text: "present", short: "present"})
 		}

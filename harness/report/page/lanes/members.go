@@ -30,7 +30,8 @@ type segment struct {
 	short string
 }
 
-// splitSegments splits time at the given instants, and calls of for each piece. Equal neighbours are merged, and pieces without words are dropped.
+// splitSegments splits time at the given instants, and calls of for each piece. Equal neighbours are merged, and pieces without words are
+// dropped.
 func splitSegments(edges []float64, of func(span) segment) (list []segment) {
 	slices.Sort(edges)
 	edges = slices.Compact(edges)

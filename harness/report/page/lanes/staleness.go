@@ -15,8 +15,8 @@ func (cl *managerLanes) addStaleness(s report.Staleness) {
 // stuckThreshold is how stale a view must become before it counts as stuck, in milliseconds.
 const stuckThreshold = 1000
 
-// stuckSpans returns the periods in which a view was stuck: it showed nothing new and became stale. Each lasts from the last change of the view
-// before it.
+// stuckSpans returns the periods in which a view was stuck: it showed nothing new and became stale. Each lasts from the last change of the
+// view before it.
 func stuckSpans(seen []float64, curve []dot) (list []span) {
 	if len(seen) == 0 || len(curve) == 0 {
 		return nil
