@@ -1,6 +1,8 @@
 // Package documents is the workload of a configuration store: many documents, plus a large one that changes constantly. Together they fit
 // within gRPC's default message limit of 4 MiB. Half a minute of changes does not, and etcd sends those in one message when a watch
 // reconnects.
+//
+// This package serves the harness. Programs and tests rarely import it.
 package documents
 
 import (

@@ -5,6 +5,8 @@
 //
 // All are built from one small manager with switchable traits, which follows the workload's prefixes. Most share the design of [Sound]: one
 // client per member, and a registration key. In the simpler designs, a single client chooses the members.
+//
+// This package serves the harness. Programs and tests rarely import it.
 package flawed
 
 import (

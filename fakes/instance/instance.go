@@ -1,4 +1,6 @@
 // Package instance has a program that the workloads share: an instance of a service that announces itself under a lease.
+//
+// This package serves the harness. Programs and tests rarely import it.
 package instance
 
 import (

@@ -15,6 +15,8 @@
 // answered. So a renewed lease never expires before the send time plus the TTL. Counting from the response can overshoot by the response's
 // latency. No safety margin is subtracted. The two clocks need not agree, but they must run at the same speed, and a revoked lease ends
 // earlier.
+//
+// This package serves the harness. Programs and tests rarely import it.
 package owners
 
 import (

@@ -1,5 +1,7 @@
 // Package shapes has correct managers that work differently from the reference manager, each written directly on clientv3 as an application
 // would be. All notice a stale member. They test the harness, which must not fail them.
+//
+// This package serves the harness. Programs and tests rarely import it.
 package shapes
 
 import (

@@ -6,6 +6,8 @@
 //	                                             Measurement ─┘
 //
 // A measurement begins with the fault, which then lasts. It ends when the view is fresh again for good: see [harness.Injection.Measure].
+//
+// This package serves the harness. Programs and tests rarely import it.
 package bench
 
 import (

@@ -4,6 +4,8 @@
 //	authority of the clients ──► certificate of the clients, in their tls.Config
 //
 // Certificates are only checked when a connection is made, so changing them never affects open connections.
+//
+// This package serves the harness. Programs and tests rarely import it.
 package certs
 
 import (

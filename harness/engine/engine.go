@@ -1,5 +1,7 @@
 // Package engine defines what an engine provides: etcd clusters, and ways to reach, break and change their members. It relies only on what
 // every etcd server exposes, so members may run as separate processes or in this one.
+//
+// This package serves the harness. Programs and tests rarely import it.
 package engine
 
 import (

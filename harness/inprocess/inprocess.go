@@ -1,5 +1,7 @@
 // Package inprocess is shared by the engines that run etcd's server in this process. It reads unexported fields, calls a server without a
 // network, and keeps the process alive when a server exits.
+//
+// This package serves the harness. Programs and tests rarely import it.
 package inprocess
 
 import "sync"

@@ -8,6 +8,8 @@
 //
 // A session is a harness run whose scenario is the user's actions. It is recorded and judged like any run, and its steps are saved as a
 // schedule. [Run] runs a session, [Client] calls its API, and a manager serves [Views] to be judged.
+//
+// This package serves the harness. Programs and tests rarely import it.
 package lab
 
 import (

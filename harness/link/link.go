@@ -5,6 +5,8 @@
 //	caller ───┤ Admit ─► Conn.Write ── toward ──►        ├─── member
 //	       ◄──┤          Conn.Read  ◄─ back ───          │
 //	          └──────────── fault points ────────────────┘
+//
+// This package serves the harness. Programs and tests rarely import it.
 package link
 
 import (

@@ -1,4 +1,6 @@
 // Package names suggests the nearest known names for a name that does not exist.
+//
+// This package serves the harness. Programs and tests rarely import it.
 package names
 
 import (

@@ -11,6 +11,8 @@
 //
 // A verdict must make sense to a reader who has not seen the run. A failed one describes the worst violation, a passed one how close the
 // run came to a violation. If a run gives a check nothing to judge, the verdict is "not asked" and says why.
+//
+// This package serves the harness. Programs and tests rarely import it.
 package oracle
 
 import (

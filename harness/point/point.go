@@ -16,6 +16,8 @@
 //
 // The failpoint only decides; the code at the point then waits in [Board.Hold]. The terms sleep and pause are not allowed: failpoint holds
 // a lock while they wait, and a later Disable needs that lock. Terms here are return(...) and off.
+//
+// This package serves the harness. Programs and tests rarely import it.
 package point
 
 import (

@@ -8,6 +8,8 @@
 //
 // A process of such a build replays its first run only. It needs one processor and no garbage collection during the run; [Prepare] sets
 // both.
+//
+// This package serves the harness. Programs and tests rarely import it.
 package replay
 
 import (

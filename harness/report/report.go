@@ -4,6 +4,8 @@
 //	stormwatch matrix --json FILE ──► ReadMatrix ──► Matrix ──► tables in Markdown, and the picture of package report/chart
 //
 // docs/file-formats.md describes the fields of a [Run].
+//
+// This package serves the harness. Programs and tests rarely import it.
 package report
 
 import (

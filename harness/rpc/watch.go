@@ -1,5 +1,7 @@
 // Package rpc intercepts the calls of a member's gRPC server. Its interceptors evaluate the member's fault points on watches, on lease
 // keepalives and on unary calls, and record which watches the member serves. All engines give them to their servers.
+//
+// This package serves the harness. Programs and tests rarely import it.
 package rpc
 
 import (

@@ -6,6 +6,8 @@
 //
 // A result depends only on its seed. It does not matter how many workers there are, how the seeds are split across machines (see [Shard]),
 // or whether the soak was interrupted: it reads its lines and runs the missing seeds.
+//
+// This package serves the harness. Programs and tests rarely import it.
 package soak
 
 import (

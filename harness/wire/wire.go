@@ -6,6 +6,8 @@
 //	                        └────────────────────────────────┘
 //
 // All engines give its dial options to the manager's clients. A client that replaces the dialer or the interceptors is not recorded.
+//
+// This package serves the harness. Programs and tests rarely import it.
 package wire
 
 import (

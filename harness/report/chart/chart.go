@@ -6,6 +6,8 @@
 //	Soak         the results of a soak: recoveries, bounds, failures
 //
 // Each function turns its results into panels, which a shared painter draws.
+//
+// This package serves the harness. Programs and tests rarely import it.
 package chart
 
 import (

@@ -4,6 +4,8 @@
 //	  testsuite "mine on virtual"       one manager on one engine
 //	    testcase "hung-leader, seed 1"  one run
 //	      failure, error or skipped     why it did not pass: a verdict failed, it could not be judged, it did not apply
+//
+// This package serves the harness. Programs and tests rarely import it.
 package junit
 
 import (

@@ -5,6 +5,8 @@
 //
 // A content security policy allows only the page's own style sheet and script, by their hashes. The data of all runs is JSON in one script
 // element, and a run's elements are built when the reader opens it, so a page of fifty runs loads quickly.
+//
+// This package serves the harness. Programs and tests rarely import it.
 package page
 
 import (

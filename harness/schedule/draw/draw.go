@@ -16,6 +16,8 @@
 //
 // pgregory.net/rapid is not used: it is made for tests, registers flags, and prefers the first of equal choices, which would distort the
 // weights.
+//
+// This package serves the harness. Programs and tests rarely import it.
 package draw
 
 import (

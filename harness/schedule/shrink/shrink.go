@@ -7,6 +7,8 @@
 // Each candidate is run, and kept if the same check reports the same finding. The idea comes from QuickCheck and delta debugging: big cuts
 // come first, and the order is fixed, so the same runs give the same result. [Found] has the small schedule, its [Cause], and what to write
 // into files.
+//
+// This package serves the harness. Programs and tests rarely import it.
 package shrink
 
 import (

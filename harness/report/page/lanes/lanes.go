@@ -10,6 +10,8 @@
 //	 staleness  ____________⟋⟋⟋⟋⟋⟋⟋⟋⟋⟋⟋⟋⟋⟋⟋|________      under what is allowed
 //
 // The picture is a separate file or part of a page, where [Script] zooms it. It needs nothing but the run.
+//
+// This package serves the harness. Programs and tests rarely import it.
 package lanes
 
 import (
