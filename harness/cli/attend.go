@@ -148,7 +148,7 @@ func (a *attendFlags) run(cmd *cobra.Command) (err error) {
 		var tried strings.Builder
 		printMemberProblems(&tried, parts.results)
 		for line := range strings.Lines(tried.String()) {
-			fmt.Fprintln(markdown, table.EscapeInline(strings.TrimSuffix(line, "\n")))
+			fmt.Fprintln(markdown, format.EscapeInline(strings.TrimSuffix(line, "\n")))
 		}
 	})
 	appendJobSummary(cmd, func(markdown io.Writer) { external.markdown(markdown, parts.results) })

@@ -40,7 +40,7 @@ func (m *matrix) markdown(out io.Writer) {
 	letters := m.letters()
 	fmt.Fprintf(out, "## Stormwatch: %d scenarios with %d managers\n\n", len(m.scenarios), len(m.managers))
 	m.table(letters).Markdown(out)
-	fmt.Fprintf(out, "\n%s\n\n", table.EscapeInline(letters.String()))
+	fmt.Fprintf(out, "\n%s\n\n", format.EscapeInline(letters.String()))
 	m.managersTable().Markdown(out)
 }
 

@@ -47,15 +47,15 @@ func printProblems(out io.Writer, problems []*problem, verbose bool) {
 func printProblemsMarkdown(out io.Writer, problems []*problem) {
 	for i, p := range problems {
 		d := rank.Describe(p.Verdict)
-		fmt.Fprintf(out, "### %d. %s\n\n", i+1, table.EscapeInline(d.Title))
+		fmt.Fprintf(out, "### %d. %s\n\n", i+1, format.EscapeInline(d.Title))
 		if p.Verdict.Diagnosis == "" {
 			fmt.Fprintf(out, "%s\n\n", codeBlock(d.Symptom))
 		} else {
-			fmt.Fprintf(out, "Symptom: %s\n\n", table.EscapeInline(d.Symptom))
+			fmt.Fprintf(out, "Symptom: %s\n\n", format.EscapeInline(d.Symptom))
 		}
-		fmt.Fprintf(out, "%s\n\n", table.EscapeInline(seenIn(p)))
+		fmt.Fprintf(out, "%s\n\n", format.EscapeInline(seenIn(p)))
 		if d.Fix != "" {
-			fmt.Fprintf(out, "Fix: %s\n\n", table.EscapeInline(d.Fix))
+			fmt.Fprintf(out, "Fix: %s\n\n", format.EscapeInline(d.Fix))
 		}
 		fmt.Fprintf(out, "%s\n\n", codeBlock(p.Worst.Again))
 	}

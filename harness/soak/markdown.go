@@ -11,15 +11,15 @@ import (
 // Markdown prints the summary as Markdown, for the summary of a job. Write errors are ignored, as by Print.
 func (s *Summary) Markdown(out io.Writer) {
 	title := strings.ToUpper(s.title()[:1]) + s.title()[1:]
-	fmt.Fprintf(out, "## %s\n\n%s.\n\n%s.\n", table.EscapeInline(title), table.EscapeInline(s.counts()), s.speed())
+	fmt.Fprintf(out, "## %s\n\n%s.\n\n%s.\n", format.EscapeInline(title), format.EscapeInline(s.counts()), s.speed())
 	for _, g := range s.Failures {
-		fmt.Fprintf(out, "\n### %s%s\n", statusPrefix(g.Status), table.EscapeInline(g.Key))
+		fmt.Fprintf(out, "\n### %s%s\n", statusPrefix(g.Status), format.EscapeInline(g.Key))
 		if items := s.diagnosisItems(g.Key, ""); items != "" {
 			fmt.Fprintln(out, items)
 		}
-		fmt.Fprintf(out, "\n%s: %s\n", g.runs(), table.EscapeInline(g.Evidence))
+		fmt.Fprintf(out, "\n%s: %s\n", g.runs(), format.EscapeInline(g.Evidence))
 		if g.Cause != "" {
-			fmt.Fprintf(out, "\nCause: %s\n", table.EscapeInline(g.Cause))
+			fmt.Fprintf(out, "\nCause: %s\n", format.EscapeInline(g.Cause))
 		}
 		if g.File != "" {
 			fmt.Fprintf(out, "\nShrunk: `%s`, in the soak's directory.\n", g.File)
@@ -30,9 +30,9 @@ func (s *Summary) Markdown(out io.Writer) {
 		func(u Unexplained) string {
 			return fmt.Sprintf("%s: %d%s", u.Oracle, u.Count, s.diagnosisItems(u.Oracle, "  "))
 		})
-	writeList(out, "Gone", s.Gone, table.EscapeInline)
+	writeList(out, "Gone", s.Gone, format.EscapeInline)
 	writeList(out, "Not judged", s.Unjudged, func(u Unjudged) string {
-		return fmt.Sprintf("%s, first with seed %d: %s", format.Plural(u.Count, "run", "runs"), u.Seed, table.EscapeInline(u.Cause))
+		return fmt.Sprintf("%s, first with seed %d: %s", format.Plural(u.Count, "run", "runs"), u.Seed, format.EscapeInline(u.Cause))
 	})
 	for _, t := range []format.Table{s.recoveryTable(), s.boundTable()} {
 		if len(t.Rows) > 0 {
@@ -46,9 +46,9 @@ func (s *Summary) Markdown(out io.Writer) {
 func (s *Summary) diagnosisItems(key, indent string) (items string) {
 	for _, g := range s.diagnosesOf(key) {
 		d := g.description()
-		title := table.EscapeInline(d.Title)
+		title := format.EscapeInline(d.Title)
 		d.Title = ""
-		items += fmt.Sprintf("\n%s- **%s** (%s). %s", indent, title, g.runs(), table.EscapeInline(d.Text("")))
+		items += fmt.Sprintf("\n%s- **%s** (%s). %s", indent, title, g.runs(), format.EscapeInline(d.Text("")))
 	}
 	return items
 }
