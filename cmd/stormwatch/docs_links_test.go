@@ -20,6 +20,7 @@ func TestDocumentLinksResolve(t *testing.T) {
 		"docs/track-record.md", "CHANGELOG.md", "examples/wild/README.md", "examples/programs/README.md",
 		"docs/incidents.md", "examples/kubernetes/README.md", fixesPage, "examples/README.md", "examples/bugs/README.md",
 		"docs/track-record/go-libraries.md", "docs/track-record/other-programs.md", "docs/track-record/patroni.md",
+		"docs/track-record/kubernetes.md",
 	}, documents...) {
 		for _, m := range link.FindAllStringSubmatch(readRepoFile(t, name), -1) {
 			path, heading, _ := strings.Cut(m[1], "#")
