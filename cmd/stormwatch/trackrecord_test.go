@@ -18,7 +18,10 @@ import (
 )
 
 // trackRecord lists the pages whose rows are tested here. The rows for Go libraries are tested in examples/wild.
-var trackRecord = []string{"docs/track-record.md", "docs/incidents.md", "docs/track-record/other-programs.md", "docs/track-record/kubernetes.md"}
+var trackRecord = []string{
+	"docs/track-record.md", "docs/incidents.md", "docs/track-record/other-programs.md",
+	"docs/track-record/kubernetes.md",
+}
 
 // fromConda maps a program's file to the binary that it needs, if examples/programs/install can only get it with micromamba.
 var fromConda = map[string]string{

@@ -27,7 +27,7 @@ type traits struct {
 	idle time.Duration
 	// request is the timeout of a read and of the creation of a watch; zero: none.
 	request time.Duration
-	// retry is the pause after the first failure. It doubles up to mostRetry, or stays constant if mostRetry is smaller.
+	// retry is the pause after the first failure. It doubles up to maxRetry, or stays constant if maxRetry is smaller.
 	retry, maxRetry time.Duration
 	// probe is how often a watch is compared with a read through another member; zero: never. The read has the timeout probeTimeout, and
 	// the watch has probeGrace to show what was read.
@@ -62,7 +62,7 @@ type mistakes struct {
 	leave   time.Duration
 	settled time.Time
 
-	// probesSameMember probes through the watched member. oneSpeaksForAll probes no watch while any delivers.
+	// probesSameMember probes through the watched member. sharesLiveness probes no watch while any delivers.
 	probesSameMember, sharesLiveness bool
 	// pinned only ever uses the member that served its first watch.
 	pinned bool
@@ -92,8 +92,8 @@ type mistakes struct {
 	serializable bool
 	// clearsOnError removes the facts while reads fail, and reports no error.
 	clearsOnError bool
-	// dropsDeletes ignores deletions. lastEventOnly ignores all events of a response but the last. showsHalf shows a read before it is
-	// complete.
+	// dropsDeletes ignores deletions. lastEventOnly ignores all events of a response but the last. showsPartialRead shows a read before it
+	// is complete.
 	dropsDeletes, lastEventOnly, showsPartialRead bool
 	// stopsOnBadValue stops applying events after a malformed value. neverLower ignores a checkpoint that is lower than an earlier one.
 	stopsOnBadValue, neverLower bool
@@ -103,7 +103,8 @@ type mistakes struct {
 	showsEachEvent bool
 	// keepsRolledBack keeps what a restore from a backup has undone.
 	keepsRolledBack bool
-	// staysUnhealthy calls its view out of date from its first failure on. neverDoubts calls it up to date as long as its watch is open.
+	// staysUnhealthy calls its view out of date from its first failure on. trustsOpenWatch calls it up to date as long as its watch is
+	// open.
 	staysUnhealthy, trustsOpenWatch bool
 
 	// background runs in the background with each cluster's client, until the context ends. It may be nil.

@@ -96,7 +96,7 @@ func (o keywords) set(word, value, want string) error {
 	return nil
 }
 
-// parseLine parses one line. said holds the keywords of earlier lines.
+// parseLine parses one line. seen holds the keywords of earlier lines.
 func (s *Schedule) parseLine(words []string, seen keywords) (err error) {
 	value := strings.Join(words[1:], " ")
 	set := func(want string) error { return seen.set(words[0], value, want) }

@@ -148,7 +148,7 @@ func (r *resultsFile) close() error {
 	return nil
 }
 
-// readLines passes every complete line of a results file to each. whole is the offset after the last one, and torn is set if more data
+// readLines passes every complete line of a results file to each. offset is the offset after the last one, and torn is set if more data
 // follows. A damaged line or an error from each stops it; the error names the file and line.
 func readLines(from io.Reader, name string, each func(Line) error) (offset int64, torn bool, err error) {
 	in := bufio.NewReaderSize(from, 1<<16)

@@ -76,7 +76,7 @@ func New(r *run.Run, managers Managers, w *Workload, spec engine.Spec, timing bo
 	return c
 }
 
-// Start starts the members, and creates the users. It calls giveUp if a member dies before ctx ends.
+// Start starts the members, and creates the users. It calls release if a member dies before ctx ends.
 func Start(ctx context.Context, abort func(), c *Cluster, e engine.Engine, spec engine.Spec) (err error) {
 	dir := filepath.Join(c.run.Dir, c.name)
 	if err := os.Mkdir(dir, 0o700); err != nil {

@@ -72,7 +72,7 @@ type FakeMember struct {
 	// Refuse refuses connections, Refusals counts them.
 	Refuse   atomic.Bool
 	Refusals atomic.Int64
-	// Unlisted keeps the member out of the member list. Past is subtracted from the revisions in its responses.
+	// Unlisted keeps the member out of the member list. RevisionLag is subtracted from the revisions in its responses.
 	Unlisted    atomic.Bool
 	RevisionLag atomic.Int64
 	// Dials counts all connections ever made, Open the open ones, Probes and Snapshots the reads of each kind, and Compared the prefixes
