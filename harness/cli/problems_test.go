@@ -74,7 +74,7 @@ func TestProblemsAreListedOnceWorstFirst(t *testing.T) {
 1. `+stale+`
    It was 3s late.
    It printed: oops
-   Seen in: c, d
+   Seen in: d, c
    Fix: `+staleFix+`
 
 2. `+keepalive+`
