@@ -58,9 +58,8 @@ func TestSilentProgram(t *testing.T) {
 		time.Sleep(time.Hour) // it never watches again
 	case "watch-late": // it waits for longer than the limit before it watches on the next member
 		for member := 0; ; member++ {
-			post(urls[member%len(urls)]+"/v3/watch", `{"create_request": `+shop+`}`, 0)
+			post(urls[member%len(urls)]+"/v3/watch", `{"create_request": {"start_revision": 1, `+shop[1:]+`}`, 0)
 			time.Sleep(12 * time.Second)
-			post(urls[(member+1)%len(urls)]+"/v3/kv/range", shop, time.Second)
 		}
 	case "poll-json":
 		member := 0

@@ -23,7 +23,7 @@ func TestInvalidWorkloadNamesMissingField(t *testing.T) {
 		`program "idle" of the workload counters lacks Run`: func(w *harness.Workload) {
 			w.Programs = func() []harness.Program { return []harness.Program{{Name: "idle"}} }
 		},
-		"or does no program of the workload counters write?": func(w *harness.Workload) {
+		"the workload counters is paused or writes nothing": func(w *harness.Workload) {
 			w.Programs = func() []harness.Program { return nil }
 		},
 	} {
