@@ -42,7 +42,7 @@ func callEffects() []effect {
 			}()
 			b.await(func() bool { return b.value(c) == "v" }, "the transaction did not take effect")
 			drop.Heal()
-			b.Pass(b.limit())
+			b.Sleep(b.limit())
 			require.Empty(b.t, answered)
 			cancel()
 			require.ErrorIs(b.t, <-answered, context.Canceled)

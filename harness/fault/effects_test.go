@@ -202,7 +202,7 @@ func (b *fixture) await(cond func() bool, msg string) {
 		if time.Now().After(deadline) {
 			require.FailNow(b.t, msg)
 		}
-		b.Pass(b.Timing().Observe)
+		b.Sleep(b.Timing().Observe)
 	}
 }
 

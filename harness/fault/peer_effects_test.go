@@ -33,7 +33,7 @@ func peerEffects() []effect {
 			cut := b.Inject(fault.Partition(referrers(leader), referrers(others...)))
 			isolate.Heal()
 			b.awaitNewLeader(leader)
-			b.Pass(2 * b.Timing().Election)
+			b.Sleep(2 * b.Timing().Election)
 			require.Zero(b.t, leader.Status().Leader, "the partition was healed with the isolation")
 			cut.Heal()
 			b.awaitOneLeader()

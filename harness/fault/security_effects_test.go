@@ -160,7 +160,7 @@ func authEffects() []effect {
 			b.await(func() bool { _, err := b.put(nobody); return err == rpctypes.ErrUserEmpty }, "authentication stays off")
 		}},
 		{"the harness is root: it adds, removes and asks members, and refreshes leases", func(b *fixture) {
-			b.Pass(5 * time.Second) // etcd accepts a new member only after all have been connected for that long
+			b.Sleep(5 * time.Second) // etcd accepts a new member only after all have been connected for that long
 			add := b.Inject(fault.AddMember(b.alpha))
 			for _, m := range b.alpha.Members() {
 				require.NoError(b.t, b.exerciseDirect(m))
