@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/bound"
-	"github.com/stormwatch/stormwatch/harness/internal/clients"
 	"github.com/stormwatch/stormwatch/harness/internal/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/managers"
 	"github.com/stormwatch/stormwatch/harness/internal/program"
 )
 
@@ -92,11 +92,11 @@ func (c Candidate) workload(name string) (*Workload, error) {
 }
 
 // kind returns the kind of client that the candidate describes.
-func (c Candidate) kind() clients.Kind {
+func (c Candidate) kind() managers.Kind {
 	if c.exec != nil {
-		return clients.Program(*c.exec)
+		return managers.Program(*c.exec)
 	}
-	return clients.GoCode(c.viewless)
+	return managers.GoCode(c.viewless)
 }
 
 // skipReason returns why a scenario does not apply to the candidate with this workload, or "" if it applies.

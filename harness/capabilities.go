@@ -7,14 +7,14 @@ import (
 	"sync"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/clients"
 	"github.com/stormwatch/stormwatch/harness/internal/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/managers"
 	"github.com/stormwatch/stormwatch/harness/internal/observe"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
 // newManager creates a manager and describes it to the run. This is the only place that detects the optional interfaces of a [Manager].
-func (c Candidate) newManager(s Setup) (caps clients.Capabilities, err error) {
+func (c Candidate) newManager(s Setup) (caps managers.Capabilities, err error) {
 	m, err := c.New(s)
 	if err == nil && m == nil {
 		err = errors.New("it returned neither a manager nor an error")

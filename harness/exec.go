@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/bound"
-	"github.com/stormwatch/stormwatch/harness/internal/clients"
 	"github.com/stormwatch/stormwatch/harness/internal/command"
+	"github.com/stormwatch/stormwatch/harness/internal/managers"
 	"github.com/stormwatch/stormwatch/harness/internal/program"
 )
 
@@ -134,8 +134,8 @@ func (c Candidate) makeProgramsDir() (dir string, release func() error, err erro
 	return MakeDir(program.DirParent())
 }
 
-// ManagerProcess is a manager's process, as a target for faults. For its methods: go doc harness/internal/clients.Process
-type ManagerProcess = clients.Process
+// ManagerProcess is a manager's process, as a target for faults. For its methods: go doc harness/internal/managers.Process
+type ManagerProcess = managers.Process
 
 // Process is [ManagerProcess].
 //

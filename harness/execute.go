@@ -11,8 +11,8 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/stormwatch/stormwatch/harness/bound"
-	"github.com/stormwatch/stormwatch/harness/internal/clients"
 	"github.com/stormwatch/stormwatch/harness/internal/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/managers"
 	"github.com/stormwatch/stormwatch/harness/internal/run"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -199,7 +199,7 @@ func (w *World) settle() {
 	if running[0].HasLateView() {
 		w.expect(run.Expectation(run.Fresh, "", record.NotAsked, "the program's first view came too late to be used; raise --ready-within"))
 	}
-	if w.managers.Sources().Claims == clients.AuditLog {
+	if w.managers.Sources().Claims == managers.AuditLog {
 		w.settleController()
 	}
 	for _, c := range w.clusters {
@@ -209,8 +209,8 @@ func (w *World) settle() {
 }
 
 // viewsComplete reports whether every view of these managers shows all updates.
-func (w *World) viewsComplete(running []*clients.Manager) bool {
-	return !slices.ContainsFunc(running, func(m *clients.Manager) bool {
+func (w *World) viewsComplete(running []*managers.Manager) bool {
+	return !slices.ContainsFunc(running, func(m *managers.Manager) bool {
 		return slices.ContainsFunc(w.clusters, func(c *Cluster) bool { return m.Has(c) && !m.Recorder.Complete(c.Name()) })
 	})
 }

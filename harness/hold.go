@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/clients"
+	"github.com/stormwatch/stormwatch/harness/internal/managers"
 	"github.com/stormwatch/stormwatch/harness/oracle"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -14,7 +14,7 @@ import (
 func (i *Injection) hold(c *Cluster) {
 	w, m := i.world, i.world.managers.First()
 	busy := func() bool {
-		return w.managers.Sources().Keys != clients.Traffic || w.hasProbe() || !m.Has(c) ||
+		return w.managers.Sources().Keys != managers.Traffic || w.hasProbe() || !m.Has(c) ||
 			len(w.managers.OwnKeys(c)) > 0 || m.Updated(c, i.activeAt) ||
 			w.managers.Lock().Cluster == c.Name()
 	}
@@ -40,7 +40,7 @@ func (i *Injection) hold(c *Cluster) {
 //
 // A previously claimed thing may have no owner by then. If so, the run continues until it has one, or has had none for too long.
 func (w *World) awaitDelayedEffects() {
-	if m := w.managers.First(); m != nil && w.managers.Sources().Keys == clients.Traffic && w.Timing().LeaseTTL == 0 {
+	if m := w.managers.First(); m != nil && w.managers.Sources().Keys == managers.Traffic && w.Timing().LeaseTTL == 0 {
 		w.must(m.LearnTTL()) // it may have registered late
 	}
 	began := w.Elapsed()
@@ -114,6 +114,6 @@ func (w *World) failed() bool {
 	verdicts := oracle.JudgeBy(w.run.Recorder.Until(now),
 		oracle.Freshness{}, oracle.NothingLost{}, oracle.OwnKeys{}, oracle.OneOwner{}, oracle.Leaks{}, oracle.Availability{})
 	return slices.ContainsFunc(verdicts, func(v record.Verdict) bool {
-		return v.Outcome == record.Failed && v.At+clients.ControlTimeout(w.Timing()) < now
+		return v.Outcome == record.Failed && v.At+managers.ControlTimeout(w.Timing()) < now
 	})
 }

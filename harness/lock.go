@@ -1,17 +1,17 @@
 package harness
 
 import (
-	"github.com/stormwatch/stormwatch/harness/internal/clients"
+	"github.com/stormwatch/stormwatch/harness/internal/managers"
 	"github.com/stormwatch/stormwatch/harness/internal/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/run"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
 // judgesWork reports whether the program is judged by what it does with its lock: see [Exec.Leads] and [Exec.Works].
-func (w *World) judgesWork() bool { return w.managers.Sources().Claims == clients.Work }
+func (w *World) judgesWork() bool { return w.managers.Sources().Claims == managers.Work }
 
 // startStandby starts the rival of a program that is judged by its work, and finds the lock that both contend for.
-func (w *World) startStandby(first *clients.Manager) {
+func (w *World) startStandby(first *managers.Manager) {
 	w.must(first.ObserveLock())
 	rival := w.start()
 	w.must(first.FindLock(rival))

@@ -3,8 +3,8 @@ package harness
 import (
 	"slices"
 
-	"github.com/stormwatch/stormwatch/harness/internal/clients"
 	"github.com/stormwatch/stormwatch/harness/internal/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/managers"
 	"github.com/stormwatch/stormwatch/harness/internal/run"
 	"github.com/stormwatch/stormwatch/harness/point"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -42,7 +42,7 @@ func (w *World) StartManager(placements ...Placement) {
 		}
 	}
 	open()
-	if w.managers.Sources().Keys == clients.Traffic {
+	if w.managers.Sources().Keys == managers.Traffic {
 		if len(members) > 0 {
 			// While the other members were closed, gRPC's pause between dials has grown to as much as 3/4 of that time.
 			w.Sleep((w.Elapsed()-closed)*3/4 - w.Timing().BackoffCap)
@@ -53,7 +53,7 @@ func (w *World) StartManager(placements ...Placement) {
 	if w.judgesWork() {
 		w.startStandby(first)
 	}
-	if w.managers.Sources().Claims == clients.AuditLog {
+	if w.managers.Sources().Claims == managers.AuditLog {
 		w.warmUp()
 	}
 	first.Recorder.ManagerReady()
@@ -76,7 +76,7 @@ func (w *World) StartRival() {
 }
 
 // start starts another manager, and blocks until it shows each cluster that it can reach.
-func (w *World) start() *clients.Manager {
+func (w *World) start() *managers.Manager {
 	m, clusters, err := w.managers.Start()
 	w.must(err)
 	for _, c := range clusters {
@@ -94,7 +94,7 @@ func (w *World) start() *clients.Manager {
 			}
 		}
 	}
-	if w.managers.Sources().View == clients.None {
+	if w.managers.Sources().View == managers.None {
 		w.Sleep(w.Timing().Election) // by then its leases have been renewed once, as clientv3 does at once
 	}
 	w.must(m.LearnTTL())

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/clients"
 	"github.com/stormwatch/stormwatch/harness/internal/kinds"
+	"github.com/stormwatch/stormwatch/harness/internal/managers"
 	"github.com/stormwatch/stormwatch/harness/internal/probes"
 	"github.com/stormwatch/stormwatch/harness/internal/run"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -63,7 +63,7 @@ func (w *World) settleProbes() {
 	healed := w.Elapsed()
 	tested := func(r *record.Record) bool {
 		deleted := slices.ContainsFunc(r.Commits, func(c record.Commit) bool { return c.Value == "" })
-		return deleted && w.managers.Sources().View == clients.Probe || probeCount(r, probes.FirstFault(r)) >= probes.Window
+		return deleted && w.managers.Sources().View == managers.Probe || probeCount(r, probes.FirstFault(r)) >= probes.Window
 	}
 	answers := func(r *record.Record) bool {
 		recent := probes.Since(r.Probes, healed)
@@ -79,15 +79,15 @@ func (w *World) settleProbes() {
 }
 
 // lastProbeFailed reports whether a manager's view comes from its probe, and the latest one failed.
-func lastProbeFailed(m *clients.Manager) bool {
+func lastProbeFailed(m *managers.Manager) bool {
 	return run.FromRecord(m.Recorder, func(r *record.Record) bool {
 		return len(r.Probes) > 0 && r.Probes[len(r.Probes)-1].View && r.Probes[len(r.Probes)-1].Error != ""
 	})
 }
 
 // isStandby reports whether a manager shows no view because its probe fails, while another instance answers.
-func (w *World) isStandby(m *clients.Manager) bool {
-	return m != nil && lastProbeFailed(m) && slices.ContainsFunc(w.managers.Running(), func(o *clients.Manager) bool {
+func (w *World) isStandby(m *managers.Manager) bool {
+	return m != nil && lastProbeFailed(m) && slices.ContainsFunc(w.managers.Running(), func(o *managers.Manager) bool {
 		return !lastProbeFailed(o)
 	})
 }

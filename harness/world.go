@@ -11,8 +11,8 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/stormwatch/stormwatch/harness/internal/clients"
 	"github.com/stormwatch/stormwatch/harness/internal/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/managers"
 	"github.com/stormwatch/stormwatch/harness/internal/run"
 	"github.com/stormwatch/stormwatch/harness/point"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -34,7 +34,7 @@ type World struct {
 	clusters       []*Cluster
 	scenario       Scenario
 	candidate      Candidate
-	managers       *clients.Group
+	managers       *managers.Group
 	injected       []*Injection
 	externalFaults map[point.Switch]func() // externally enabled fault points, each with the function that records its end
 	skipped        error                   // steps skipped because the engine or the manager does not support them
@@ -129,14 +129,14 @@ func newWorld(ctx context.Context, e Engine, s Scenario, c Candidate, o Options)
 	}
 	var things []string
 	for _, t := range workload.Things {
-		if sources.Claims != clients.Work { // otherwise the lock has yet to be found
+		if sources.Claims != managers.Work { // otherwise the lock has yet to be found
 			things = append(things, t.Prefix)
 		}
 	}
 	r.Recorder.Watching(len(workload.Prefixes), c.Streams, things)
-	all := &clients.Group{
+	all := &managers.Group{
 		Run: r, Workload: workload, Name: c.Name, Kind: kind, OneEndpoint: c.OneEndpoint, Owners: s.Owners, ReadySet: c.readySet,
-		New: func(number int, log *zap.Logger) (clients.Capabilities, error) {
+		New: func(number int, log *zap.Logger) (managers.Capabilities, error) {
 			return c.newManager(Setup{Timing: r.Timing(), Workload: workload, Number: number, Log: log, Rand: newRandFunc(o.Seed, number)})
 		},
 	}
@@ -188,7 +188,7 @@ func (w *World) open(e Engine, specs []Spec) error {
 	if err := starting.Wait(); err != nil {
 		return err
 	}
-	holdings := w.managers.Sources().Claims != clients.AuditLog // which also shows who holds a Lease object
+	holdings := w.managers.Sources().Claims != managers.AuditLog // which also shows who holds a Lease object
 	for _, c := range w.clusters {
 		if err := cluster.StartWorkload(c, holdings, func(ctx context.Context) { w.managers.ObserveKeys(ctx, c) }); err != nil {
 			return err

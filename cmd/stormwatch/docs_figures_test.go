@@ -44,7 +44,7 @@ func documentedFigures(t *testing.T) map[string]figures {
 	attended := program
 	attended.Timing.Observe = in(attend, `Timing.Observe = @`).(time.Duration)
 	reads := in(attend, `Every: @`).(time.Duration)
-	polls := of("internal/delivery/follow", "minPollReads").(int)
+	polls := of("internal/told/follow", "minPollReads").(int)
 	goVersion := text("go.mod", `(?m)^go (\d+\.\d+)`)
 	megabytes := in("internal/text/text.go", `maxSize = @`).(int) >> 20
 	deadConnection := in("harness/fault/api_server.go", `Recovery: @`)
@@ -73,9 +73,9 @@ func documentedFigures(t *testing.T) map[string]figures {
 			"reads it @ times":          polls,
 			"@, Stormwatch rewrites":    program.Timing.Load,
 			"range (up to @)":           of("internal/cluster/rewrite", "maxRanges"),
-			"lease of more than @":      of("internal/clients/leases", "maxLease"),
+			"lease of more than @":      of("internal/managers/leases", "maxLease"),
 			"nothing new for @":         program.Election(),
-			"gets @ that time":          in("harness/internal/clients/traffic.go", `return @ \* m.run.Bounds`),
+			"gets @ that time":          in("harness/internal/managers/traffic.go", `return @ \* m.run.Bounds`),
 			"renewal in the first @ of": times(in("harness/hold.go", `f.From\+@\*r.Timing.Election`), program.Timing.Election),
 		},
 		"docs/any-program.md": {
@@ -191,7 +191,7 @@ func documentedFigures(t *testing.T) map[string]figures {
 		},
 		"docs/schedules.md": {
 			"with @ members each": in("harness/schedule/parse.go", `"alpha", Members: @`),
-			"comes within @":      of("internal/clients/controller", "reconcileTimeout"),
+			"comes within @":      of("internal/managers/controller", "reconcileTimeout"),
 			"starts at @":         of("schedule/parse", "defaultStart"),
 			"are @ steps":         of("schedule/check", "maxSteps"),
 			", @ clusters":        of("schedule/check", "maxClusters"),
@@ -210,7 +210,7 @@ func documentedFigures(t *testing.T) map[string]figures {
 		"docs/verdicts.md": {
 			"recovers, for up to @":          bound.Bounds{Timing: bound.Production()}.Overtime(),
 			"which starts @.":                of("internal/program/work", "leadsInterval"),
-			"silent for @ the longest pause": in("harness/internal/clients/work.go", `worked\(@\*pause`),
+			"silent for @ the longest pause": in("harness/internal/managers/work.go", `worked\(@\*pause`),
 			"An act may come @ before":       program.Calm(),
 			"must act within @ of its start": of("internal/program/ready", "DefaultReady").(time.Duration) / 2,
 			"real time tolerates @":          program.Timing.Slack,

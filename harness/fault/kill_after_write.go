@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/clients"
+	"github.com/stormwatch/stormwatch/harness/internal/managers"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -15,7 +15,7 @@ var killAfterWrite = define("KillAfterWrite",
 		return harness.Plan{
 			Scope: record.Scope{Manager: on.manager},
 			Do: func(ctx context.Context) (func(context.Context) error, error) {
-				return clients.KillAfterWrite(ctx, process, on.position)
+				return managers.KillAfterWrite(ctx, process, on.position)
 			},
 		}, err
 	})

@@ -5,18 +5,18 @@ import (
 	"slices"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/rule"
+	"github.com/stormwatch/stormwatch/harness/internal/told"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
 // followedRanges names the ranges that a manager has followed.
 func (m *manager) followedRanges() string {
-	var all []delivery.Range
+	var all []told.Range
 	for _, log := range m.Told {
 		all = append(all, log.Followed()...)
 	}
-	return delivery.List(all)
+	return told.List(all)
 }
 
 // noUpdates is why the checks of updates are skipped for a manager without a view.
@@ -54,10 +54,10 @@ func (m *manager) refusedRequests() (wrong []violation) {
 			continue
 		}
 		excused := m.Trouble(c.Name).Wrong()
-		left := slices.DeleteFunc(slices.Clone(m.Told[c.Name].Refusals), func(r delivery.Refusal) bool { return excused.Hold(r.At + 1) })
+		left := slices.DeleteFunc(slices.Clone(m.Told[c.Name].Refusals), func(r told.Refusal) bool { return excused.Hold(r.At + 1) })
 		for len(left) > 0 {
 			first, last, n := left[0], left[0], len(left)
-			left = slices.DeleteFunc(left, func(r delivery.Refusal) bool {
+			left = slices.DeleteFunc(left, func(r told.Refusal) bool {
 				if r.Method == first.Method && r.Why == first.Why {
 					last = r
 				}

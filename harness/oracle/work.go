@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/rule"
+	"github.com/stormwatch/stormwatch/harness/internal/told"
 	"github.com/stormwatch/stormwatch/harness/internal/trouble"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -73,7 +73,7 @@ func (m *manager) holderSpans(turns []record.Turn) spans {
 	}
 	if log := m.Told[lock.Cluster]; log != nil {
 		for _, put := range log.LockPuts { // a short turn may fall between two looks at the keys
-			if (delivery.Range{Key: lock.Key, End: lock.End}).Has(put.Key) {
+			if (told.Range{Key: lock.Key, End: lock.End}).Has(put.Key) {
 				held = append(held, span{From: put.At - b.Calm(), To: put.At + b.Calm()})
 			}
 		}

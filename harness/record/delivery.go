@@ -6,17 +6,17 @@ import (
 	"sync"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/delivery"
+	"github.com/stormwatch/stormwatch/harness/internal/told"
 	"github.com/stormwatch/stormwatch/harness/internal/trouble"
 )
 
 // Told calls f with the manager's delivery log for a cluster, unless the record is finished. f must not keep the log.
-func (r *Recorder) Told(cluster string, f func(*delivery.Log)) {
+func (r *Recorder) Told(cluster string, f func(*told.Log)) {
 	r.update(func(at time.Duration, rec *Record) {
 		if rec.Told[cluster] == nil {
-			rec.Told[cluster] = delivery.New()
+			rec.Told[cluster] = told.New()
 		}
-		rec.Told[cluster].Advance(at, len(rec.Faults), rec.Disturbed() == delivery.Never)
+		rec.Told[cluster].Advance(at, len(rec.Faults), rec.Disturbed() == told.Never)
 		f(rec.Told[cluster])
 	})
 }
@@ -24,7 +24,7 @@ func (r *Recorder) Told(cluster string, f func(*delivery.Log)) {
 // Disturbed returns when a fault first began or ended after the manager's start, or the longest duration if none did. Until then, the
 // manager's traffic is its routine.
 func (r *Record) Disturbed() time.Duration {
-	first := delivery.Never
+	first := told.Never
 	for _, f := range r.Faults {
 		for _, at := range []time.Duration{f.From, f.To} {
 			if 0 <= r.ManagerStart && r.ManagerStart < at {
@@ -44,11 +44,11 @@ func (r *Record) ToldAt(c Commit) (time.Duration, bool) {
 		return 0, false
 	}
 	at := r.Told[c.Cluster].First(c.write())
-	return at, at != delivery.Never
+	return at, at != told.Never
 }
 
-func (c Commit) write() delivery.Write {
-	return delivery.Write{Key: c.Key, Revision: c.Revision, Begun: c.Begun}
+func (c Commit) write() told.Write {
+	return told.Write{Key: c.Key, Revision: c.Revision, Begun: c.Begun}
 }
 
 // Arrivals returns a function that says when a commit in a cluster had reached all of the manager's processes that follow its key, and
@@ -60,7 +60,7 @@ func (r *Record) Arrivals(cluster string) func(Commit) (at time.Duration, follow
 	return func(c Commit) (at time.Duration, followed bool) {
 		if r.Told[cluster] != nil && c.Cluster == cluster && c.Revision > 0 {
 			at, followed = deliveries.Reached(c.write())
-			if delivery.Contains(r.Told[cluster].HolderOnly, c.Key) {
+			if told.Contains(r.Told[cluster].HolderOnly, c.Key) {
 				at = min(at, r.heldUntil(turns(), c.At))
 			}
 		}

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/bound"
-	"github.com/stormwatch/stormwatch/harness/internal/delivery"
+	"github.com/stormwatch/stormwatch/harness/internal/told"
 )
 
 // Recorder fills the Record of one manager while a world runs. It is safe for concurrent use, and its methods return at once.
@@ -43,7 +43,7 @@ func (w *sharedState) addRecorder() *Recorder {
 	}
 	w.recorders = append(w.recorders, m)
 	m.r = Record{Run: &w.run, Manager: len(w.recorders), ManagerStart: -1, ManagerReady: -1, ManagerClose: -1, ManagerClosed: -1}
-	m.r.Told = map[string]*delivery.Log{}
+	m.r.Told = map[string]*told.Log{}
 	return m
 }
 

@@ -1,0 +1,68 @@
+package managers
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/internal/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/kube"
+	"github.com/stormwatch/stormwatch/harness/internal/run"
+)
+
+// controllerClient is a replica of a Kubernetes controller: a program that reaches etcd through an API server of its own.
+type controllerClient struct{ *programClient }
+
+func newControllerClient(m *Manager) (client, error) {
+	m.Recorder.Relayed()
+	return controllerClient{newProgramClient(m)}, nil
+}
+
+// firstMember gives each replica a member of its own if it gets only one, as on the nodes of a control plane.
+func (r controllerClient) firstMember(c *cluster.Cluster) int {
+	if r.group.OneEndpoint {
+		return r.group.placedIndex(c) + r.Number - 1
+	}
+	return r.group.placedIndex(c)
+}
+
+func (r controllerClient) startControl(ctx context.Context, c *cluster.Cluster) {
+	t := r.run.Timing()
+	ctl := &kube.ControlClient{
+		Server: r.program.Server, Cluster: c.Name(), Number: r.Number, Every: controlInterval(t), Timeout: ControlTimeout(t),
+		Epoch: func() int { return r.Recorder.Doubtful(c.Name()) }, Recorder: r.Recorder, WrittenKeys: r.group.Workload.Prefixes,
+	}
+	r.run.Go(func(context.Context) { ctl.Run(ctx) })
+}
+
+// ListObjects records a controller's objects, as the first API server that answers has them.
+func (all *Group) ListObjects() {
+	for _, m := range all.Running() {
+		if replica, ok := m.client.(controllerClient); ok {
+			err := replica.program.ListObjects()
+			if err == nil {
+				return
+			}
+			all.Run.Note("the API server of replica %d did not list the objects: %v", m.Number, err)
+		}
+	}
+}
+
+// reconcileTimeout is how long KillAfterWrite waits for the write.
+const reconcileTimeout = 30 * time.Second
+
+// KillAfterWrite is [Process.Kill] right after a controller's write at a position of a reconcile.
+func KillAfterWrite(ctx context.Context, p *Process, position int) (undo func(context.Context) error, err error) {
+	if _, err := p.apiServer(); err != nil {
+		return nil, err
+	}
+	waiting, cancel := context.WithTimeout(ctx, reconcileTimeout)
+	defer cancel()
+	write := p.program.StopAfterWrite(waiting, position)
+	if write == "" {
+		return nil, run.SkipError(fmt.Sprintf("within %v, replica %d did not get to write %d for an object that another client had "+
+			"written", reconcileTimeout, p.manager.Number, position))
+	}
+	p.manager.run.Note("replica %d is killed after it has %s", p.manager.Number, write)
+	return p.Kill(ctx)
+}

@@ -1,0 +1,172 @@
+package managers
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/stormwatch/stormwatch/harness/bound"
+	"github.com/stormwatch/stormwatch/harness/engine"
+	"github.com/stormwatch/stormwatch/harness/internal/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/format"
+	"github.com/stormwatch/stormwatch/harness/internal/rule"
+	"github.com/stormwatch/stormwatch/harness/internal/run"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// A run looks stuck while it waits for a long lease to expire, which deserves a warning. It never waits for one beyond maxLease. A client
+// that renews a lease wants its key to expire after a crash, so a TTL beyond absurdLease is a mistake.
+const (
+	longLease   = time.Minute
+	maxLease    = 5 * time.Minute
+	absurdLease = 365 * 24 * time.Hour
+)
+
+func ttlOf(l *clientv3.LeaseTimeToLiveResponse) time.Duration {
+	return time.Duration(l.GrantedTTL) * time.Second
+}
+
+// LearnTTL derives the bounds from the longest TTL of a program's relevant leases, which only etcd knows. It sets [Group.LongLeaseReason]
+// if a lease is too long to wait for, and fails the run if a renewed lease has an absurd TTL.
+func (m *Manager) LearnTTL() error {
+	all := m.group
+	if all.Sources().Leases == Reported {
+		return nil
+	}
+	longest, key, unexpiring := time.Duration(0), "", ""
+	for _, c := range all.Clusters {
+		absurd := ""
+		_, err := m.run.Await(m.run.Bounds().Election(), func() bool { // skip a cluster that does not answer by then
+			return all.eachLease(c, func(l *clientv3.LeaseTimeToLiveResponse) {
+				switch ttl := ttlOf(l); {
+				case len(l.Keys) == 0:
+				case ttl > absurdLease && all.everRenewed(c, l.ID):
+					absurd = fmt.Sprintf("%s: the client renews the lease of %s, but its TTL is %d seconds, so the key would outlive "+
+						"a crashed client by more than a year; etcd takes a TTL in seconds, not nanoseconds",
+						c, format.Value(string(l.Keys[0])), l.GrantedTTL)
+				case ttl > maxLease:
+					unexpiring = fmt.Sprintf("the lease of %s in %s lives for %v, so the key would outlive a crashed client for that "+
+						"long, and no run can wait for it; etcd takes a TTL in seconds, and %d milliseconds would be %v",
+						format.Value(string(l.Keys[0])), c, ttl, l.GrantedTTL, ttl/1000)
+				case ttl > longest:
+					longest, key = ttl, string(l.Keys[0])
+				}
+			}, clientv3.WithAttachedKeys()) == nil
+		})
+		if err != nil {
+			return err
+		}
+		if absurd != "" && absurd != all.LongLeaseReason {
+			all.LongLeaseReason = absurd
+			e := run.Expectation(run.Owner, c.Name(), record.Failed, "%s", absurd)
+			e.Rule = rule.AbsurdTTL
+			return m.run.Expect(e)
+		}
+	}
+	if put := m.lastLockPut(); put.TTL > longest && put.TTL <= maxLease { // between two jobs, etcd has no key of the lock
+		longest, key = put.TTL, put.Key
+	}
+	if unexpiring != "" && all.LongLeaseReason == "" {
+		all.LongLeaseReason = unexpiring
+		m.warn(unexpiring)
+	}
+	if longest <= m.run.Timing().LeaseTTL {
+		return nil
+	}
+	m.run.UpdateTiming(func(t *bound.Timing) { t.LeaseTTL, t.Refresh = longest, longest/3 })
+	if longest >= longLease {
+		m.warn(fmt.Sprintf("the lease of %s lives for %v, so the run may have to wait for it to expire", format.Value(key), longest))
+	}
+	return nil
+}
+
+// everRenewed reports whether the wire has shown a renewal of a lease.
+func (all *Group) everRenewed(c *cluster.Cluster, id clientv3.LeaseID) bool {
+	return run.FromRecord(all.Run.Recorder, func(r *record.Record) bool {
+		return slices.ContainsFunc(r.Leases, func(l record.Lease) bool {
+			return l.Cluster == c.Name() && l.ID == int64(id) && l.Renewed > l.At
+		})
+	})
+}
+
+// warn tells the user something at once, and notes it in the timeline.
+func (m *Manager) warn(text string) {
+	m.run.Note("%s", text)
+	m.run.Log.Warn(text)
+}
+
+// eachLease calls f with each lease that counts for the managers in a cluster.
+func (all *Group) eachLease(c *cluster.Cluster, f func(*clientv3.LeaseTimeToLiveResponse), options ...clientv3.LeaseOption) error {
+	_, err := cluster.Read(all.Run.Context, c, func(ctx context.Context, d engine.Direct) error {
+		leases, err := all.leases(ctx, c, d)
+		for _, id := range leases {
+			l, failed := d.TimeToLive(ctx, id, options...)
+			if failed != nil {
+				return failed
+			}
+			f(l)
+		}
+		return err
+	})
+	for _, m := range all.Running() {
+		if m.caps.Leases != nil { // present a Kubernetes Lease object as an etcd lease
+			m.caps.Leases(func(key string, lives, left time.Duration) {
+				f(&clientv3.LeaseTimeToLiveResponse{
+					GrantedTTL: int64(lives / time.Second), TTL: int64(left / time.Second), Keys: [][]byte{[]byte(key)},
+				})
+			})
+		}
+	}
+	return err
+}
+
+// leases returns the managers' relevant leases in a cluster. A program, or code without a view, may have unrelated leases, so only two
+// kinds count for it: the leases of its own keys, and the lease of the owner's key, the oldest under each thing's prefix.
+func (all *Group) leases(ctx context.Context, c *cluster.Cluster, d engine.Direct) (ids []clientv3.LeaseID, err error) {
+	if all.Sources().Leases == Reported {
+		return cluster.Leases(ctx, c, d)
+	}
+	addLease := func(key string, options ...clientv3.OpOption) {
+		resp, failed := d.Get(ctx, key, append(options, clientv3.WithSerializable())...)
+		if failed != nil {
+			err = errors.Join(err, failed)
+			return
+		}
+		if i := slices.IndexFunc(resp.Kvs, func(kv *mvccpb.KeyValue) bool { return kv.GetLease() != 0 }); i >= 0 {
+			ids = append(ids, clientv3.LeaseID(resp.Kvs[i].GetLease()))
+		}
+	}
+	for _, key := range all.OwnKeys(c) {
+		addLease(key)
+	}
+	for _, t := range cluster.LockRanges(c) {
+		addLease(t.Key, clientv3.WithRange(t.End), clientv3.WithSort(clientv3.SortByCreateRevision, clientv3.SortAscend))
+	}
+	return ids, err
+}
+
+// Renewed reports whether all of the managers' own keys exist in the cluster, and the wire shows a renewal of each of their leases after
+// since. For a lease whose traffic does not pass the wire, etcd's remaining TTL has to do, although an election resets it too.
+func (all *Group) Renewed(c *cluster.Cluster, since time.Duration) bool {
+	renewed := true
+	err := all.eachLease(c, func(l *clientv3.LeaseTimeToLiveResponse) {
+		renewed = renewed && (ttlOf(l) > maxLease || run.FromRecord(all.Run.Recorder, func(r *record.Record) bool {
+			for _, seen := range slices.Backward(r.Leases) {
+				if seen.Cluster == c.Name() && seen.ID == int64(l.ID) {
+					return seen.Renewed > seen.At && seen.Renewed >= since
+				}
+			}
+			return ttlOf(l)-time.Duration(l.TTL)*time.Second <= r.End-since
+		}))
+	})
+	if err != nil || !renewed {
+		return false
+	}
+	missing, err := cluster.Missing(all.Run.Context, c, all.OwnKeys(c)) // last, since a lease that has just expired is not listed
+	return err == nil && len(missing) == 0
+}

@@ -1,0 +1,168 @@
+package managers
+
+import (
+	"bytes"
+	"fmt"
+	"runtime/pprof"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/internal/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/format"
+	"github.com/stormwatch/stormwatch/harness/internal/run"
+	"github.com/stormwatch/stormwatch/harness/internal/trouble"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// Close closes the managers that the scenario has not closed, the last first, and records what they leave behind. All faults have healed.
+func (all *Group) Close() error {
+	all.history.Close() // this shutdown is not part of the scenario
+	for _, m := range slices.Backward(all.Running()) {
+		m.Close()
+	}
+	if len(all.list) == 0 {
+		return nil
+	}
+	limit := all.Run.Bounds().Calm()
+	for _, c := range all.Clusters {
+		// Close may have deleted them
+		if gone, err := cluster.Missing(all.Run.Context, c, cluster.ForeignKeys(c)); err == nil && len(gone) > 0 {
+			all.Run.Recorder.Keys(record.Keys{Cluster: c.Name(), Foreign: gone})
+		}
+		if all.closedDuringFault(c) {
+			limit = all.Run.Bounds().Calm() + all.Run.Bounds().Expiry()
+		}
+	}
+	return all.recordLeftovers("Close", limit, func() (left, goroutines []string) {
+		for _, m := range all.list {
+			goroutines = append(goroutines, m.goroutines()...)
+		}
+		if slices.ContainsFunc(all.list, func(m *Manager) bool { return m.caps.Outlives }) {
+			return nil, goroutines // resources still in use cannot be told from leaks
+		}
+		for _, c := range all.Clusters {
+			left = append(left, all.leftovers(c)...)
+			for _, m := range all.list {
+				left = append(left, cluster.RemainingKeys(c, m.keysAtClose[c])...)
+			}
+		}
+		return left, goroutines
+	})
+}
+
+// CheckRemoved records what is still left, after waiting up to within, on a cluster that was taken from a manager. If the cluster had a
+// problem, the check is postponed to the end.
+func (all *Group) CheckRemoved(c *cluster.Cluster, within time.Duration) error {
+	if all.closedDuringFault(c) {
+		return nil
+	}
+	return all.recordLeftovers("Apply removed "+c.Name(), within, func() (left, goroutines []string) { return all.leftovers(c), nil })
+}
+
+// recordLeftovers waits until find finds nothing, for limit at most, and records what it still finds then.
+func (all *Group) recordLeftovers(after string, limit time.Duration, find func() (left, goroutines []string)) error {
+	var left, goroutines []string
+	_, err := all.Run.Await(limit, func() bool {
+		left, goroutines = find()
+		return len(left)+len(goroutines) == 0
+	})
+	if err != nil {
+		return err
+	}
+	for _, stack := range goroutines {
+		all.Run.Recorder.LeftGoroutine(after, stack)
+	}
+	for _, what := range left {
+		all.Run.Recorder.Left(after, what)
+	}
+	return nil
+}
+
+// leftovers describes the client connections, watches and leases on a cluster that do not belong to the workload, nor to a manager that has
+// it.
+func (all *Group) leftovers(c *cluster.Cluster) (left []string) {
+	for _, m := range all.list {
+		if m.Has(c) {
+			continue
+		}
+		m.Recorder.Look(func(r *record.Record) {
+			for _, watch := range r.WatchesAt(c.Name(), r.End) {
+				left = append(left, fmt.Sprintf("watch %d of %s on %s/%s", watch.ID, format.Value(watch.Key), c.Name(), watch.Member))
+			}
+		})
+	}
+	if len(all.managersOf(c)) > 0 {
+		return left // connections and leases cannot be attributed to one manager
+	}
+	for _, m := range c.Members() {
+		switch n := cluster.Servers(c).Connections(m.Name()); n {
+		case 0:
+		case 1:
+			left = append(left, fmt.Sprintf("a client connection to %s", m))
+		default:
+			left = append(left, fmt.Sprintf("%d client connections to %s", n, m))
+		}
+	}
+	return append(left, cluster.RemainingLeases(c)...)
+}
+
+// closedDuringFault reports whether something was wrong with a cluster when a manager ended there, or replaced a part of itself because it
+// was given another target. It may then have been unable to revoke a lease, which expires, and to close its connections.
+func (all *Group) closedDuringFault(c *cluster.Cluster) bool {
+	return c.Certificates() != nil && c.Certificates().Rotated() || slices.ContainsFunc(all.list, func(m *Manager) bool {
+		return run.FromRecord(m.Recorder, func(r *record.Record) bool {
+			var ends []time.Duration
+			for _, t := range r.Tenures {
+				if t.Cluster == c.Name() && (t.To >= 0 || r.ManagerClose >= 0) {
+					ends = append(ends, r.Until(t))
+				}
+			}
+			for _, move := range r.TargetChanges {
+				if move.Cluster == c.Name() {
+					ends = append(ends, move.At)
+				}
+			}
+			return slices.ContainsFunc(ends, func(at time.Duration) bool {
+				by := at + r.Bounds().Close()
+				was := r.Trouble(c.Name())
+				return trouble.Union(was.Faults, was.Unreadable, was.NoLease).Meet(trouble.Span{From: at, To: by}) ||
+					slices.ContainsFunc(r.Leaders, func(l record.Leader) bool {
+						return l.Cluster == c.Name() && at-r.Timing.Election <= l.At && l.At <= by
+					})
+			})
+		})
+	})
+}
+
+// goroutines returns the stacks of the goroutines that the manager has started, directly or through others. It knows them by a profiler
+// label, which a goroutine inherits from the one that starts it.
+func (m *Manager) goroutines() []string {
+	var profile bytes.Buffer
+	if err := pprof.Lookup("goroutine").WriteTo(&profile, 1); err != nil {
+		return []string{fmt.Sprintf("goroutines cannot be listed: %v", err)}
+	}
+	var left []string
+	for group := range strings.SplitSeq(profile.String(), "\n\n") {
+		if strings.Contains(group, fmt.Sprintf("%q:%q", managerLabel, m.label)) {
+			left = append(left, "goroutine: "+formatStack(group))
+		}
+	}
+	slices.Sort(left)
+	return left
+}
+
+// formatStack prints a group of the goroutine profile in one line: the number of goroutines and their functions, the innermost first.
+func formatStack(group string) string {
+	lines := strings.Split(group, "\n")
+	count, _, _ := strings.Cut(strings.TrimSpace(lines[0]), " ")
+	var functions []string
+	for _, line := range lines[1:] {
+		fields := strings.Fields(line)
+		if len(fields) >= 3 && strings.HasPrefix(fields[1], "0x") {
+			name, _, _ := strings.Cut(fields[2], "+")
+			functions = append(functions, name)
+		}
+	}
+	return count + " × " + strings.Join(functions, " < ")
+}

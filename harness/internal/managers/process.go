@@ -1,0 +1,129 @@
+package managers
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/stormwatch/stormwatch/harness/internal/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/kube"
+	"github.com/stormwatch/stormwatch/harness/internal/program"
+	"github.com/stormwatch/stormwatch/harness/internal/run"
+	"github.com/stormwatch/stormwatch/harness/link"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// Process is a manager's process, as a target for faults. Each method returns a function that undoes it.
+type Process struct {
+	manager *Manager
+	program *program.Program
+}
+
+// Process returns the process of the manager with this number. It fails for an in-process manager, which cannot be stopped separately.
+func (all *Group) Process(number int) (*Process, error) {
+	running := all.Running()
+	i := slices.IndexFunc(running, func(m *Manager) bool { return m.Number == number })
+	if i < 0 {
+		return nil, fmt.Errorf("there is no manager %d", number)
+	}
+	return running[i].client.process()
+}
+
+// Pause stops the whole process, as when its machine is suspended. A paused process can do no harm, so its reports count again only once it
+// resumes.
+func (p *Process) Pause(context.Context) (undo func(context.Context) error, err error) {
+	clusters := p.manager.pauseObserving()
+	p.program.SetPaused(true)
+	p.program.Process().Pause()
+	return func(context.Context) error {
+		p.program.Process().Resume()
+		p.program.SetPaused(false)
+		err := p.manager.run.Sleep(p.manager.run.Bounds().Calm()) // its view is on its way
+		p.manager.resumeObserving(clusters)
+		return err
+	}, nil
+}
+
+// Kill kills the process and everything it started. undo restarts it and waits until it shows data. If it shows none this time, it has
+// failed.
+func (p *Process) Kill(context.Context) (undo func(context.Context) error, err error) {
+	clusters := p.manager.pauseObserving()
+	p.program.Kill()
+	return func(ctx context.Context) error {
+		targets, err := p.manager.targets(clusters)
+		if err != nil {
+			return err
+		}
+		if err := p.program.Start(ctx, targets); err != nil {
+			p.manager.run.Fail(run.Expectation(run.Start, "", record.Failed, "killed, and started again: %v", err))
+			return nil
+		}
+		p.manager.resumeObserving(clusters)
+		return nil
+	}, nil
+}
+
+// HangDisk makes every sync of a file by the process hang.
+func (p *Process) HangDisk(context.Context) (undo func(context.Context) error, err error) {
+	disk := p.program.Process()
+	return func(context.Context) error { return disk.HangDisk(false) }, disk.HangDisk(true)
+}
+
+// apiServer returns a controller's API server.
+func (p *Process) apiServer() (*kube.Server, error) {
+	if p.program.Server == nil {
+		return nil, run.SkipError("only a Kubernetes controller has an API server: use --kubernetes if this is one")
+	}
+	return p.program.Server, nil
+}
+
+// HangAPIServer stops the controller's API server.
+func (p *Process) HangAPIServer(context.Context) (undo func(context.Context) error, err error) {
+	server, err := p.apiServer()
+	if err != nil {
+		return nil, err
+	}
+	p.program.SetPaused(true)
+	server.Hang(true)
+	return func(context.Context) error {
+		server.Hang(false)
+		p.program.SetPaused(false)
+		return nil
+	}, nil
+}
+
+// KillAPIServer kills the controller's API server. undo restarts it and waits until it serves.
+func (p *Process) KillAPIServer(context.Context) (undo func(context.Context) error, err error) {
+	server, err := p.apiServer()
+	if err != nil {
+		return nil, err
+	}
+	server.Kill()
+	return server.Restart, nil
+}
+
+// APILink returns the link between a controller and its API server.
+func APILink(p *Process) (*link.Link, error) {
+	server, err := p.apiServer()
+	if err != nil {
+		return nil, err
+	}
+	return server.Link, nil
+}
+
+// pauseObserving stops recording the manager's clusters and returns them; resumeObserving undoes that. A manager is not checked while its
+// process is not running.
+func (m *Manager) pauseObserving() (clusters []*cluster.Cluster) {
+	clusters = slices.DeleteFunc(slices.Clone(m.group.Clusters), func(c *cluster.Cluster) bool { return !m.Has(c) })
+	for _, c := range clusters {
+		m.Recorder.Taken(c.Name())
+		m.endTenure(c)
+	}
+	return clusters
+}
+
+func (m *Manager) resumeObserving(clusters []*cluster.Cluster) {
+	for _, c := range clusters {
+		m.beginTenure(c)
+	}
+}

@@ -1,0 +1,175 @@
+package managers
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/engine"
+	"github.com/stormwatch/stormwatch/harness/internal/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/command"
+	"github.com/stormwatch/stormwatch/harness/internal/observe"
+	"github.com/stormwatch/stormwatch/harness/internal/program"
+	"github.com/stormwatch/stormwatch/harness/internal/run"
+	"github.com/stormwatch/stormwatch/harness/internal/trouble"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// programClient is a separate process. The harness starts it if it has a command.
+type programClient struct {
+	*Manager
+	program        *program.Program
+	clusters       []*cluster.Cluster // those that it can be told about
+	proxyEndpoints map[*cluster.Cluster]func(member string) (url string, err error)
+}
+
+func newProgramClient(m *Manager) *programClient {
+	all, e := m.group, m.group.Kind.Exec
+	p := &programClient{Manager: m, proxyEndpoints: map[*cluster.Cluster]func(string) (string, error){}}
+	p.clusters = slices.DeleteFunc(slices.Clone(all.Clusters), func(c *cluster.Cluster) bool {
+		return e.HasFixedClusters() && !slices.Contains(e.Clusters(), c.Name())
+	})
+	all.valuesOnce.Do(func() { all.values = command.SecretsIn(all.Workload.Keys) })
+	p.program = &program.Program{
+		Exec: e, Run: m.run, Number: m.Number, Workload: all.Workload, Log: m.log, Recorder: m.Recorder, History: &all.history,
+		Values: all.values, OnExit: p.onExit, ProbeView: all.Sources().View == Probe,
+	}
+	sources := all.Sources()
+	if all.Kind.OnWire && all.Kind.Supervised && sources.View != Probe && (m.Number == 1 || sources.Keys == Traffic) {
+		p.program.NotJudgedReason = func() string { why, flag := m.notJudgedReason(p.clusters); return why + ". " + flag }
+		p.program.ReadyWithoutView = func(started time.Duration, last bool) bool { return m.readyWithoutView(p.clusters, started, last) }
+	}
+	p.program.NoFacts.Store(sources.View == None) // the first manager may have shown that there are none
+	return p
+}
+
+func (p *programClient) capabilities() Capabilities {
+	prog, claims := p.program, p.program.Claims
+	if p.group.Sources().Claims == Work {
+		claims = p.workClaims
+	}
+	return Capabilities{
+		Manager: observe.Manager{View: prog.View, Claims: claims}, Apply: prog.Apply, Close: prog.Close, OwnKeys: prog.OwnKeys,
+		Leases: prog.EachLease, HasShownView: prog.HasReported, Outlives: true,
+	}
+}
+
+// start blocks until the program has shown data from each of its clusters. The run counts from then on. If the program shows none, that is
+// a usage error.
+func (p *programClient) start() ([]*cluster.Cluster, error) {
+	targets, err := p.targets(p.clusters)
+	if err != nil {
+		return nil, err
+	}
+	started := p.run.Elapsed()
+	if err := p.program.Start(p.run.Context, targets); err != nil {
+		if over := p.run.Check(); over != nil {
+			return nil, over // it has been interrupted
+		}
+		return nil, run.Usage(p.explainStart(err))
+	}
+	if p.Number == 1 && p.group.Sources().Claims == Work {
+		if err := p.awaitFirstWork(started); err != nil {
+			return nil, err
+		}
+	}
+	shows := func(c *cluster.Cluster) bool { v, _ := p.program.View(c.Name()); return len(v.Facts) > 0 }
+	if p.Number == 1 && !slices.ContainsFunc(p.clusters, shows) {
+		p.group.dropView()
+	}
+	viewed := slices.ContainsFunc(p.clusters, func(c *cluster.Cluster) bool { return p.group.NoView(c) == "" })
+	p.program.NoFacts.Store(!viewed) // do not wait for facts after a restart
+	return p.clusters, p.firstApply(p.clusters)
+}
+
+// firstMember keeps the order fixed: a program may key its state by its arguments, and must find it after a restart. The member that it is
+// placed on comes first, since some programs cannot start without their first endpoint.
+func (p *programClient) firstMember(c *cluster.Cluster) int { return p.group.placedIndex(c) }
+
+// endpoint gives a program that the harness starts dedicated addresses, where its traffic is recorded transparently.
+func (p *programClient) endpoint(member *cluster.Member) (string, error) {
+	if !p.group.Kind.Supervised {
+		return member.Endpoint(), nil
+	}
+	c := member.Cluster()
+	if p.proxyEndpoints[c] == nil {
+		servers, ok := cluster.Servers(c).(engine.Doors)
+		if !ok {
+			return "", run.Usage(fmt.Errorf("a program needs a real-time engine, such as embedded; this one is %s", p.run.Engine))
+		}
+		p.proxyEndpoints[c] = servers.Doors(p.Number)
+	}
+	return p.proxyEndpoints[c](member.Name())
+}
+
+func (p *programClient) startControl(ctx context.Context, c *cluster.Cluster) {
+	p.startEtcdControl(ctx, c)
+}
+
+func (p *programClient) process() (*Process, error) {
+	if !p.group.Kind.Supervised {
+		return nil, errNoProcess
+	}
+	if engine := p.program.Process().Container(); engine != "" {
+		return nil, run.SkipError(fmt.Sprintf("%s runs the program in a container, where it can be neither stopped nor killed from "+
+			"here: run stormwatch in that container too, see docs/any-program.md", engine))
+	}
+	return &Process{p.Manager, p.program}, nil
+}
+
+// onExit records that the program has exited by itself, and reports whether to restart it. See [program.Program.OnExit].
+func (p *programClient) onExit(how func() string, pause time.Duration) (restart bool) {
+	if p.allowRestart(pause) {
+		p.run.Note("program %d ended by itself, and is restarted after %v", p.Number, pause)
+		return true
+	}
+	p.pauseObserving() // immediately, since its last view is aging
+	why, ended := "", how()
+	switch {
+	case p.program.HasReleased() && p.program.Process().Succeeded():
+		p.Recorder.Check(run.Expectation(run.NoCrash, "", record.NotAsked,
+			"program %d released everything it owned, and exited with status 0: its job may be done", p.Number))
+		return false
+	case p.program.Exec.Restart:
+		why = "no fault explains it: "
+	case p.hasReasonToExit():
+		ended += "\nif a supervisor restarts it in production, add --restart"
+	}
+	p.run.Fail(run.Expectation(run.NoCrash, "", record.Failed, "the program ended by itself: %s%s", why, ended))
+	return false
+}
+
+// selfExitFault names the fault that is recorded when a program has exited by itself and will be restarted.
+const selfExitFault = "EndedByItself"
+
+// allowRestart reports whether a program that exited may be restarted, and records how long its views may then be stale.
+func (p *programClient) allowRestart(pause time.Duration) bool {
+	if !p.program.Exec.Restart || !p.hasReasonToExit() {
+		return false
+	}
+	p.Recorder.Fault(record.Fault{
+		Name: selfExitFault, Text: fmt.Sprintf("%s(%d)", selfExitFault, p.Number), Word: "gone", Scope: record.Scope{Manager: p.Number},
+		Allowance: record.Allowance{Name: record.Promised, Recovery: pause + p.program.Exec.Ready},
+	})()
+	return true
+}
+
+// hasReasonToExit reports whether a program had a reason to give up: within the last takeover time, it may have been recovering, or was
+// itself the target of a fault.
+func (p *programClient) hasReasonToExit() bool {
+	return run.FromRecord(p.Recorder, func(r *record.Record) bool {
+		lately := trouble.Span{From: r.End - r.Bounds().Takeover(), To: r.End + 1} // includes faults that begin now
+		others, shared := *r, *r.Run                                               // earlier exits are no excuse
+		shared.Faults = slices.DeleteFunc(slices.Clone(r.Faults), func(f record.Fault) bool { return f.Name == selfExitFault })
+		others.Run = &shared
+		r = &others
+		return slices.ContainsFunc(p.clusters, func(c *cluster.Cluster) bool {
+			was := r.Trouble(c.Name())
+			if p.program.NoFacts.Load() { // it has no view that could go stale during a fault
+				return was.Wrong().Meet(lately)
+			}
+			return trouble.Union(was.Recovering(), was.ClientFaults).Meet(lately)
+		})
+	})
+}

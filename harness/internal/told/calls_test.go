@@ -1,0 +1,119 @@
+package told
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
+)
+
+// readAs says how each RPC is read, and notRead why the others are not.
+var (
+	readAs = map[string]string{
+		"Range RangeStream":         "a read, and a poll if it is repeated",
+		"Watch":                     "a watch and its events",
+		"Txn":                       "its operations, and a poll of the keys whose revision or version it compares",
+		"Put":                       "a put",
+		"Lock Campaign Proclaim":    "a put under the lease",
+		"DeleteRange Unlock Resign": "a deletion",
+		"LeaseGrant LeaseKeepAlive": "the time until which a lease lives",
+		"LeaseRevoke":               "a deletion of the lease's keys",
+	}
+	notRead = map[string]string{
+		"Leader Observe":              "they return only keys under leases, which the load cannot update",
+		"LeaseTimeToLive LeaseLeases": "they renew nothing and return no values",
+		"Snapshot Hash HashKV":        "they are about the whole database",
+
+		"Compact Alarm Status Defragment MoveLeader Downgrade":                                "maintenance",
+		"MemberAdd MemberRemove MemberUpdate MemberList MemberPromote":                        "membership",
+		"AuthEnable AuthDisable AuthStatus Authenticate":                                      "authentication",
+		"UserAdd UserGet UserList UserDelete UserChangePassword UserGrantRole UserRevokeRole": "users",
+		"RoleAdd RoleGet RoleList RoleDelete RoleGrantPermission RoleRevokePermission":        "roles",
+	}
+)
+
+func TestEveryRPCIsClassified(t *testing.T) {
+	listed := map[string]bool{}
+	for read, table := range map[bool]map[string]string{true: readAs, false: notRead} {
+		for names := range table {
+			for name := range strings.FieldsSeq(names) {
+				listed[name] = read
+			}
+		}
+	}
+	check := func(m protoreflect.MethodDescriptor) {
+		want, known := listed[string(m.Name())]
+		require.True(t, known, "%s is new: decide how it is read", m.FullName())
+		delete(listed, string(m.Name()))
+		call, read := CallOf(fmt.Sprintf("/%s/%s", m.Parent().FullName(), m.Name()))
+		require.Equal(t, want, read, m.FullName())
+		if !read {
+			return
+		}
+		require.Equal(t, m.Input().FullName(), call.Request.ProtoReflect().Descriptor().FullName())
+		require.Equal(t, m.Output().FullName(), call.Response.ProtoReflect().Descriptor().FullName())
+		var paths []string
+		for _, match := range regexp.MustCompile(`"/v3/([^"]+)"`).FindAllStringSubmatch(fmt.Sprint(m.Options()), -1) {
+			paths = append(paths, match[1])
+		}
+		require.ElementsMatch(t, paths, call.Paths, m.FullName())
+	}
+	for file := range protoregistry.GlobalFiles.RangeFiles {
+		if name := string(file.Package()); name != "etcdserverpb" && !strings.HasPrefix(name, "v3") {
+			continue
+		}
+		for i := range file.Services().Len() {
+			methods := file.Services().Get(i).Methods()
+			for j := range methods.Len() {
+				check(methods.Get(j))
+			}
+		}
+	}
+	require.Empty(t, listed, "etcd has no such RPCs")
+}
+
+func TestComparisonDeliversOnlyUnchangedKeys(t *testing.T) {
+	mod := func(result pb.Compare_CompareResult, revision int64, end string) *pb.Compare {
+		return &pb.Compare{
+			Key: []byte("a"), RangeEnd: []byte(end), Result: result, Target: pb.Compare_MOD,
+			TargetUnion: &pb.Compare_ModRevision{ModRevision: revision},
+		}
+	}
+	version := &pb.Compare{Key: []byte("a"), Target: pb.Compare_VERSION, TargetUnion: &pb.Compare_Version{Version: 2}}
+	created := &pb.Compare{Key: []byte("a"), Target: pb.Compare_CREATE, TargetUnion: &pb.Compare_CreateRevision{CreateRevision: 5}}
+	only := func(c ...*pb.Compare) *pb.TxnRequest { return &pb.TxnRequest{Compare: c} }
+	putting := func(key string) *pb.TxnRequest {
+		put := &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: []byte(key)}}}
+		return &pb.TxnRequest{Compare: []*pb.Compare{version}, Success: []*pb.RequestOp{put}}
+	}
+	for name, test := range map[string]struct {
+		txn                     *pb.TxnRequest
+		succeeded, tells, polls bool
+	}{
+		"the same revision":    {only(mod(pb.Compare_EQUAL, 5, "")), true, true, true},
+		"another revision":     {only(mod(pb.Compare_EQUAL, 5, "")), false, false, true},
+		"the same version":     {only(version), true, true, true},
+		"not newer":            {only(mod(pb.Compare_GREATER, 5, "")), false, true, true},
+		"newer":                {only(mod(pb.Compare_GREATER, 5, "")), true, false, true},
+		"one of two fails":     {only(mod(pb.Compare_GREATER, 5, ""), version), false, false, true},
+		"all keys are older":   {only(mod(pb.Compare_LESS, 5, "b")), true, true, true},
+		"some key is no newer": {only(mod(pb.Compare_GREATER, 5, "b")), false, false, false},
+		"it is absent":         {only(mod(pb.Compare_EQUAL, 0, "")), true, false, false},
+		"it exists":            {only(mod(pb.Compare_LESS, 1, "")), false, false, false},
+		"a lock is still held": {only(created), true, false, false},
+		"compare and swap":     {putting("a"), true, true, false},
+		"a guarded write":      {putting("b"), true, true, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			l := New()
+			l.Answered(1, test.txn, &pb.TxnResponse{Succeeded: test.succeeded})
+			require.Equal(t, test.tells, len(l.Updates) > 0, "tells")
+			require.Equal(t, test.polls, len(l.reads) > 0, "polls")
+		})
+	}
+}

@@ -1,0 +1,111 @@
+package told
+
+import (
+	"slices"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/server/v3/etcdserver/api/v3election/v3electionpb"
+	"go.etcd.io/etcd/server/v3/etcdserver/api/v3lock/v3lockpb"
+)
+
+// Queues records a call of Lock or Campaign when it is sent, since etcd answers it only once the client holds the lock.
+func (l *Log) Queues(request any) { l.addLocks(l.contender.Contended(request)) }
+
+// recordLockAttempts notes the locks that an answered request has tried to take. A lock needs a lease.
+func (l *Log) recordLockAttempts(request any) {
+	l.addLocks(slices.DeleteFunc(l.contender.Contended(request), func(r Range) bool { return !l.contender.hasKey(r) }))
+}
+
+// addLocks adds ranges to Locks. A key in a queue is a place there, and no lock itself.
+func (l *Log) addLocks(ranges []Range) {
+	for _, r := range ranges {
+		if !slices.ContainsFunc(l.Locks, func(known Range) bool { return known == r || r.End == "" && known.Has(r.Key) }) {
+			l.Locks = append(slices.DeleteFunc(l.Locks, func(known Range) bool { return known.End == "" && r.Has(known.Key) }), r)
+		}
+	}
+}
+
+// Contender recognises a client's attempts to take a lock. The zero value is ready to use.
+type Contender struct {
+	leased map[string]bool // the keys that it has tried to put under leases
+}
+
+// Contended returns the ranges in which a request creates a key if it is absent, or queues behind older keys.
+func (c *Contender) Contended(request any) (ranges []Range) {
+	switch r := request.(type) {
+	case *v3lockpb.LockRequest:
+		return []Range{queueOf(r.GetName())}
+	case *v3electionpb.CampaignRequest:
+		return []Range{queueOf(r.GetName())}
+	case *pb.PutRequest:
+		if r.GetLease() != 0 {
+			if c.leased == nil {
+				c.leased = map[string]bool{}
+			}
+			c.leased[string(r.GetKey())] = true
+		}
+	case *pb.RangeRequest:
+		// A contender looks for the owner or its predecessor. An observer may do the same, but has no key in the queue.
+		if r.GetMaxCreateRevision() == 0 && (r.GetSortTarget() != pb.RangeRequest_CREATE || r.GetLimit() != 1) {
+			return nil
+		}
+		if queue := (Range{Key: string(r.GetKey()), End: string(r.GetRangeEnd())}); c.hasKey(queue) {
+			return []Range{queue}
+		}
+	case *pb.TxnRequest:
+		for _, compare := range r.GetCompare() {
+			compared := Range{Key: string(compare.GetKey()), End: string(compare.GetRangeEnd())}
+			if puts(ifAbsent(r, compare), compared) {
+				ranges = append(ranges, compared)
+			}
+		}
+		for _, op := range slices.Concat(r.GetSuccess(), r.GetFailure()) {
+			for _, inner := range []any{op.GetRequestPut(), op.GetRequestRange(), op.GetRequestTxn()} {
+				ranges = append(ranges, c.Contended(inner)...)
+			}
+		}
+	}
+	return ranges
+}
+
+// hasKey reports whether the client has tried to put a key of a range under a lease.
+func (c *Contender) hasKey(r Range) bool {
+	if r.End == "" {
+		return c.leased[r.Key]
+	}
+	for key := range c.leased {
+		if r.Has(key) {
+			return true
+		}
+	}
+	return false
+}
+
+// queueOf returns the range in which the Lock and Election services queue the contenders for a name.
+func queueOf(name []byte) Range {
+	return Range{Key: string(name) + "/", End: string(name) + "0"}
+}
+
+// ifAbsent returns the branch of a transaction that a comparison selects only if its key is absent; nil if it tests something else.
+func ifAbsent(txn *pb.TxnRequest, c *pb.Compare) []*pb.RequestOp {
+	if c.GetTarget() == pb.Compare_VALUE || c.GetTarget() == pb.Compare_LEASE {
+		return nil
+	}
+	switch n, result := c.GetVersion()+c.GetCreateRevision()+c.GetModRevision(), c.GetResult(); { // at most one is set
+	case n == 0 && result == pb.Compare_EQUAL, n == 1 && result == pb.Compare_LESS:
+		return txn.GetSuccess()
+	case n == 0 && (result == pb.Compare_NOT_EQUAL || result == pb.Compare_GREATER):
+		return txn.GetFailure()
+	}
+	return nil
+}
+
+// puts reports whether operations may put a key in a range.
+func puts(ops []*pb.RequestOp, r Range) bool {
+	return slices.ContainsFunc(ops, func(op *pb.RequestOp) bool {
+		if txn := op.GetRequestTxn(); txn != nil {
+			return puts(txn.GetSuccess(), r) || puts(txn.GetFailure(), r)
+		}
+		return op.GetRequestPut() != nil && r.Has(string(op.GetRequestPut().GetKey()))
+	})
+}

@@ -1,0 +1,46 @@
+package told
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/server/v3/etcdserver/api/v3election/v3electionpb"
+	"go.etcd.io/etcd/server/v3/etcdserver/api/v3lock/v3lockpb"
+)
+
+func createIfAbsent(key string, lease int64) *pb.TxnRequest {
+	return &pb.TxnRequest{
+		Compare: []*pb.Compare{{Key: []byte(key), Target: pb.Compare_CREATE, Result: pb.Compare_EQUAL}},
+		Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: []byte(key), Lease: lease}}}},
+	}
+}
+
+func TestLockAttemptsAreRecognised(t *testing.T) {
+	queue := Range{"/job/", "/job0"}
+	oldest := &pb.RangeRequest{Key: []byte(queue.Key), RangeEnd: []byte(queue.End), SortTarget: pb.RangeRequest_CREATE, Limit: 1}
+	for name, test := range map[string]struct {
+		requests []any
+		want     []Range
+	}{
+		"one key, twice":         {[]any{createIfAbsent("/job", 1), createIfAbsent("/job", 2)}, []Range{{Key: "/job"}}},
+		"a key without a lease":  {[]any{createIfAbsent("/job", 0)}, nil},
+		"a plain registration":   {[]any{&pb.PutRequest{Key: []byte("/job"), Lease: 1}}, nil},
+		"places in a queue":      {[]any{createIfAbsent("/job/1", 1), oldest, createIfAbsent("/job/2", 2)}, []Range{queue}},
+		"an observer of a queue": {[]any{oldest}, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			l := New()
+			for _, request := range test.requests {
+				l.recordLockAttempts(request)
+			}
+			require.Equal(t, test.want, l.Locks)
+		})
+	}
+	for _, request := range []any{&v3lockpb.LockRequest{Name: []byte("/job")}, &v3electionpb.CampaignRequest{Name: []byte("/job")}} {
+		l := New()
+		l.Queues(request)
+		require.Equal(t, []Range{queue}, l.Locks)
+		require.False(t, Contains(l.Locks, "/job2/1"))
+	}
+}

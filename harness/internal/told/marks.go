@@ -1,0 +1,41 @@
+package told
+
+import (
+	"slices"
+	"strings"
+	"time"
+)
+
+// Mark is an error or a request that tells one bug from another. Each kind is noted at most once a second.
+type Mark struct {
+	At   time.Duration
+	What string
+}
+
+// The kinds of marks. Those for errors are the words by which etcd reports them.
+const (
+	TokenRefused     = "invalid auth token"
+	Compacted        = "required revision has been compacted"
+	LeaseNotFound    = "requested lease not found"
+	SerializableRead = "serializable read"
+)
+
+func (l *Log) mark(what string) {
+	for _, m := range slices.Backward(l.Marks) {
+		if m.At+time.Second <= l.now {
+			break
+		} else if m.What == what {
+			return
+		}
+	}
+	l.Marks = append(l.Marks, Mark{l.now, what})
+}
+
+// markError marks an error, if it is of a kind.
+func (l *Log) markError(text string) {
+	for _, what := range []string{TokenRefused, Compacted, LeaseNotFound} {
+		if strings.Contains(text, what) {
+			l.mark(what)
+		}
+	}
+}

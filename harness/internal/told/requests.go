@@ -1,0 +1,134 @@
+package told
+
+import (
+	"regexp"
+	"strings"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/server/v3/etcdserver/api/v3election/v3electionpb"
+	"go.etcd.io/etcd/server/v3/etcdserver/api/v3lock/v3lockpb"
+)
+
+// Answered notes the answer to a request.
+func (l *Log) Answered(process int, request, response any) {
+	l.Heard = l.now
+	l.recordLockAttempts(request)
+	switch r := response.(type) {
+	case *pb.RangeResponse:
+		l.recordRead(process, request.(*pb.RangeRequest), r, r.GetHeader().GetRevision())
+	case *pb.TxnResponse:
+		l.recordTxn(process, request.(*pb.TxnRequest), r, r.GetHeader().GetRevision())
+	case *pb.LeaseGrantResponse:
+		l.recordGrant(r.GetID(), r.GetTTL())
+	case *pb.LeaseKeepAliveResponse:
+		l.recordRenewal(r.GetID(), r.GetTTL())
+	case *v3lockpb.LockResponse:
+		l.recordPut(string(r.GetKey()), request.(*v3lockpb.LockRequest).GetLease())
+	case *v3electionpb.CampaignResponse:
+		l.recordPut(string(r.GetLeader().GetKey()), r.GetLeader().GetLease())
+	default:
+		l.recordWrite(request)
+	}
+}
+
+func (l *Log) recordTxn(process int, req *pb.TxnRequest, r *pb.TxnResponse, revision int64) {
+	l.recordCompares(process, req, r.GetSucceeded(), revision)
+	done := req.GetFailure()
+	if r.GetSucceeded() {
+		done = req.GetSuccess()
+	}
+	for i, answer := range r.GetResponses()[:min(len(done), len(r.GetResponses()))] {
+		switch op := done[i].GetRequest().(type) {
+		case *pb.RequestOp_RequestRange:
+			l.recordRead(process, op.RequestRange, answer.GetResponseRange(), revision)
+		case *pb.RequestOp_RequestTxn:
+			l.recordTxn(process, op.RequestTxn, answer.GetResponseTxn(), revision)
+		case *pb.RequestOp_RequestPut:
+			l.recordWrite(op.RequestPut)
+		case *pb.RequestOp_RequestDeleteRange:
+			l.recordWrite(op.RequestDeleteRange)
+		}
+	}
+}
+
+// recordRead records the response to a read. A count delivers nothing. A page delivers the range up to its last key. A selection, such as
+// the newest key of a range, delivers only the keys in it, and is not a poll, since the next response may select others. A sorted read is
+// a selection if its limit leaves keys out, or if it requests just one.
+func (l *Log) recordRead(process int, req *pb.RangeRequest, r *pb.RangeResponse, revision int64) {
+	requested, kvs, source := Range{string(req.GetKey()), string(req.GetRangeEnd())}, r.GetKvs(), Read
+	if req.GetSerializable() {
+		l.mark(SerializableRead)
+	}
+	if req.GetKeysOnly() {
+		source = KeysOnly
+	}
+	if req.GetRevision() > 0 {
+		revision = req.GetRevision()
+	}
+	sorted := req.GetSortTarget() != pb.RangeRequest_KEY || req.GetSortOrder() == pb.RangeRequest_DESCEND
+	if req.GetCountOnly() || sorted && (r.GetMore() || req.GetLimit() == 1) ||
+		req.GetMaxModRevision()|req.GetMinCreateRevision()|req.GetMaxCreateRevision() != 0 {
+		for _, kv := range kvs {
+			l.Tell(process, Range{Key: string(kv.GetKey())}, revision, source)
+		}
+		return
+	}
+	page := requested
+	if r.GetMore() && len(kvs) > 0 {
+		page.End = string(kvs[len(kvs)-1].GetKey()) + "\x00"
+	}
+	l.Tell(process, page, revision, source)
+	if req.GetRevision() <= 0 {
+		l.recordPoll(process, requested, page, source)
+	}
+}
+
+// recordWrite notes a write that etcd has carried out.
+func (l *Log) recordWrite(request any) {
+	switch r := request.(type) {
+	case *pb.PutRequest:
+		if !r.GetIgnoreLease() {
+			l.recordPut(string(r.GetKey()), r.GetLease())
+		}
+	case *v3electionpb.ProclaimRequest:
+		l.recordPut(string(r.GetLeader().GetKey()), r.GetLeader().GetLease())
+	default:
+		l.releaseKeys(request, "")
+	}
+}
+
+// releaseKeys releases the keys that a request deletes or revokes, even if it failed. But a client that cleans up a lease which it has
+// already lost does not give up its keys.
+func (l *Log) releaseKeys(request any, failure string) {
+	switch r := request.(type) {
+	case *pb.DeleteRangeRequest:
+		l.recordDelete(Range{string(r.GetKey()), string(r.GetRangeEnd())})
+	case *v3lockpb.UnlockRequest:
+		l.recordDelete(Range{Key: string(r.GetKey())})
+	case *v3electionpb.ResignRequest:
+		l.recordDelete(Range{Key: string(r.GetLeader().GetKey())})
+	case *pb.LeaseRevokeRequest:
+		if strings.Contains(failure, "not found") {
+			l.recordRenewal(r.GetID(), 0)
+		} else {
+			l.recordRevoke(r.GetID())
+		}
+	}
+}
+
+// permanentError matches the errors that a retry of the same request cannot cure.
+var permanentError = regexp.MustCompile(`request is too large|message larger than max|too many operations|duplicate key|` +
+	`permission denied|required revision has been compacted|RangeStream does not support[a-z ]*`)
+
+// Failed notes that a request, or a watch, ended with an error.
+func (l *Log) Failed(method string, request any, why string) {
+	l.releaseKeys(request, why)
+	l.markError(why)
+	switch request.(type) {
+	case *pb.RangeRequest, *pb.PutRequest, *pb.DeleteRangeRequest, *pb.TxnRequest, *pb.WatchCreateRequest,
+		*v3lockpb.LockRequest, *v3electionpb.CampaignRequest:
+		if why = permanentError.FindString(why); why != "" {
+			l.Refusals = append(l.Refusals, Refusal{l.now, method, why})
+		}
+	}
+}

@@ -1,0 +1,68 @@
+package told
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"go.etcd.io/etcd/api/v3/version"
+)
+
+// EndpointsHint is the advice for a program that does not know where etcd is.
+const EndpointsHint = "Pass it {alpha} for URLs, or {alpha.hosts} for host:port"
+
+// Dialed returns the members that the client has tried to connect to.
+func (l *Log) Dialed() []string { return slices.Collect(maps.Keys(l.used)) }
+
+// Refusal describes a request that etcd cannot serve or has refused. It is empty if there was none.
+func (l *Log) Refusal() string {
+	switch {
+	case slices.Contains(l.unknownCalls, V2) && l.Heard == 0:
+		return fmt.Sprintf("it calls %s, and etcd %s has no v2 API", V2, version.Cluster(version.Version))
+	case len(l.Refusals) > 0:
+		return fmt.Sprintf("etcd has refused its %s request: %s", l.Refusals[0].Method, l.Refusals[0].Why)
+	}
+	return ""
+}
+
+// Unjudged says why a client that follows no key with updates and keeps no key cannot be judged, and which flag helps a program. barred
+// says that the harness refuses connections to a member.
+func (l *Log) Unjudged(barred func(member string) bool) (why, flag string) {
+	if slices.Contains(l.unknownCalls, V2) && l.Heard == 0 {
+		return l.Refusal(), "Switch it to the v3 API"
+	}
+	why, flag = l.missingEvidence(barred)
+	if len(l.unknownCalls) > 0 {
+		why += "; Stormwatch does not read its calls to " + strings.Join(slices.Sorted(slices.Values(l.unknownCalls)), ", ")
+	}
+	return why, flag
+}
+
+// missingEvidence says what is missing from the calls that were read.
+func (l *Log) missingEvidence(barred func(member string) bool) (why, flag string) {
+	const probeHint = "If it reads on demand, add --probe with a command that sends it a request"
+	var read []Range
+	for r := range l.reads {
+		read = append(read, r.Range)
+	}
+	dialed := l.Dialed()
+	switch unrenewed := l.Unrenewed(); {
+	case len(dialed) == 0:
+		return "it has not connected to etcd", EndpointsHint + ". " + probeHint
+	case len(dialed) == 1 && barred(dialed[0]):
+		return "it has tried only one endpoint, which the scenario had closed", "If it uses only one, add --one-endpoint"
+	case len(l.Refusals) > 0:
+		return l.Refusal(), "Fix that first"
+	case len(l.Follows) > 0:
+		return "it follows " + List(l.Followed()) + ", where there is no key without a lease that could be updated",
+			"Add keys with --keys FILE, which takes the output of etcdctl get --prefix PREFIX -w json"
+	case len(unrenewed) > 0:
+		return fmt.Sprintf("it has put %s under a lease that it does not renew", Range{Key: unrenewed[0]}),
+			"If it renews later, raise --ready-within"
+	case len(read) > 0:
+		return "it has read " + List(read) + ", but neither watches nor polls it",
+			probeHint + "; if it polls slowly, give the interval with --poll"
+	}
+	return "it has read no range of keys (counts and selections are ignored)", probeHint
+}
