@@ -15,7 +15,7 @@ func TestLeasingLeaksWatchesOfExpiredLease(t *testing.T) {
 	var out bytes.Buffer
 	for seed := range 20 { // a third of them show it
 		args := []string{"try", "3s for 2m HangDisk(alpha/leader)", "--manager", "leasing", "--seed", strconv.Itoa(seed)}
-		cli.Execute(t.Context(), catalogue(), args, &out, &out)
+		cli.Execute(t.Context(), catalogue(), append(args, "--verbose"), &out, &out)
 	}
 	require.Regexp(t, `leaks: alpha: \d+ watches of /leasing/leased/\S+ were open at once from \S+ to \S+, although 1 would do`,
 		out.String())

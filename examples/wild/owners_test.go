@@ -13,7 +13,7 @@ import (
 func TestConcurrencyLockAllowsTwoOwners(t *testing.T) {
 	for scenario, long := range map[string]string{"owner-blackholed": `([1-4]?\d\d|500)ms`, "owner-frozen": `1(\.[0-4]\d*|\.5)?s`} {
 		var out bytes.Buffer
-		cli.Execute(t.Context(), catalogue(), []string{"run", scenario, "--manager", "concurrency-owners"}, &out, &out)
+		cli.Execute(t.Context(), catalogue(), []string{"run", scenario, "--manager", "concurrency-owners", "--verbose"}, &out, &out)
 		require.Regexp(t, `one owner: alpha: two managers owned (lock backup|leadership scheduler) for `+long+`, from `, out.String())
 	}
 }

@@ -162,6 +162,9 @@ func lockHeldTooLong(f *failure) string {
 }
 
 func lockNotChecked(f *failure) string {
+	if len(f.Taken) > 0 { // a fault may have taken its key before the harness saw it
+		return ""
+	}
 	if _, held := f.lockLostAt(); held || f.hasRule(rule.TwoOwners) && f.Replica { // replicas that overlap were both granted the lease
 		return ""
 	}

@@ -33,6 +33,9 @@ func (f *failure) lastWatch() (last told.Following, start told.Start, ok bool) {
 // it could not hear of its end.
 func (f *failure) badWatch() (member string, fault record.Fault, ok bool) {
 	w, _, watched := f.lastWatch()
+	if f.stale() && len(f.log.Starts) == 0 { // it makes its own clients, so only the members have seen its watches
+		w.To, watched = told.Never, true
+	}
 	for _, member := range f.WatchedAt(f.v.Cluster, f.v.At) {
 		fault, bad := f.faultOn(member)
 		if unheard := fault.From <= w.To && f.dropsTraffic(fault, member); watched && bad && (w.To > f.v.At || unheard) {
@@ -122,7 +125,8 @@ func noKeepalive(f *failure) string {
 
 func noRequireLeader(f *failure) string {
 	member, fault, ok := f.badWatch()
-	if _, start, _ := f.lastWatch(); !ok || start.RequireLeader || fault.Name != "Isolate" && fault.Name != "Partition" {
+	cutOff := fault.Name == "Isolate" || fault.Name == "Partition"
+	if _, start, seen := f.lastWatch(); !ok || !seen || start.RequireLeader || !cutOff {
 		return ""
 	}
 	return fmt.Sprintf("Its watch did not require a leader, and was on %s, which was cut off from the others.", member)
@@ -178,7 +182,7 @@ func noRetry(f *failure) string {
 		return fmt.Sprintf("Its lease expired while its renewals went to %s, which was %s.", bad, fault.Word)
 	case f.fromCheck(oracle.Availability{}):
 		return fmt.Sprintf("Its probes kept failing while it sent requests to %s, which was %s.", bad, fault.Word)
-	case f.stale() && !watches && len(f.log.Follows) > 0:
+	case f.stale() && !watches && len(f.log.Follows) > 0 && len(f.log.Starts) == 0:
 		return fmt.Sprintf("Its polls went to %s, which was %s.", bad, fault.Word)
 	}
 	return ""
