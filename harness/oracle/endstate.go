@@ -70,7 +70,7 @@ func revertingWrites(managers []*manager) (harm []objects.Violation) {
 			}
 			deposed := l.since.owner != l.writer && l.since.From < d.Done && d.At <= l.writes[len(l.writes)-1].At
 			if deposed && d.Undoes != "" && !d.Foreign {
-				harm = append(harm, objects.Violation{Cluster: d.Cluster, At: d.At, Text: fmt.Sprintf(
+				harm = append(harm, objects.Violation{Cluster: d.Cluster, At: d.Done, Text: fmt.Sprintf(
 					"replica %d %s without the lease, which undid a write of the leader", l.writer.Manager, what)})
 			}
 		}
