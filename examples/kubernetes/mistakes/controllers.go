@@ -102,7 +102,7 @@ func shards() {
 	for shard := 1; shard <= 2; shard++ {
 		go func() {
 			if shard != *number {
-				time.Sleep(25 * time.Second)
+				time.Sleep(25 * time.Second) // so that the replica that prefers this shard takes it first
 			}
 			began := time.Now()
 			election{lease: fmt.Sprint("shard-", shard)}.lead(func() {
