@@ -93,7 +93,6 @@ func TestWatchResumesAfterMemberStops(t *testing.T) {
 func TestCompactedWatchReloadsSnapshot(t *testing.T) {
 	t.Parallel() // it mostly waits
 	alpha := etcdtest.StartCluster(t, "alpha", 3)
-	alpha.Put(t, servicePrefix+"web/1", "10.0.0.1:80")
 	options := neverIdle()
 	options.WithoutProbe = true // otherwise a probe would notice the withheld events first
 	target := clusterConfig(alpha, options)
@@ -103,12 +102,15 @@ func TestCompactedWatchReloadsSnapshot(t *testing.T) {
 	m := start(t, target)
 	// Wait until both watches are attached; otherwise they would have nothing to resume.
 	awaitHealthy(t, m)
-	require.Len(t, m.view().Services, 1)
+	// etcd cancels a new watch that has not caught up when a compaction comes. An event shows that it has.
+	alpha.Put(t, servicePrefix+"web/1", "10.0.0.1:80")
+	alpha.Put(t, checkpointKey, encode(1))
+	etcdtest.Eventually(t, "the service", func() bool { return len(m.view().Services) == 1 })
+	awaitCheckpoint(t, m, 1)
 
 	watched := alpha.At(t, m.view().Endpoint)
 	watched.Withhold(t)
 	alpha.Delete(t, servicePrefix+"web/1")
-	alpha.Put(t, checkpointKey, encode(1))
 	revision := alpha.Put(t, checkpointKey, encode(2))
 	_, err := alpha.Admin.Compact(t.Context(), revision, clientv3.WithCompactPhysical())
 	require.NoError(t, err)
