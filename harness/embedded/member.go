@@ -33,12 +33,12 @@ type member struct {
 	// joining means that the member was added to a running cluster.
 	joining bool
 
-	mu  sync.Mutex // held while the member starts or stops, and guards run
-	run *run       // nil while the member is down
+	mu      sync.Mutex   // held while the member starts or stops, and guards current
+	current *incarnation // nil while the member is down
 }
 
-// run is a member from one start to the next stop.
-type run struct {
+// incarnation is a member from one start to the next stop.
+type incarnation struct {
 	etcd          *embed.Etcd
 	server        *inprocess.Server
 	death         *inprocess.Death
@@ -78,14 +78,14 @@ func (m *member) Join(uint64) error {
 func (m *member) Runs() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.run != nil
+	return m.current != nil
 }
 
 // Begin starts the member. serving blocks until it serves.
 func (m *member) Begin(context.Context) (serving func(context.Context) error, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.run != nil {
+	if m.current != nil {
 		return nil, fmt.Errorf("member %s is already running", m)
 	}
 	m.proxies.Up()
@@ -93,7 +93,7 @@ func (m *member) Begin(context.Context) (serving func(context.Context) error, er
 	if err != nil {
 		return nil, fmt.Errorf("member %s: %w", m, err)
 	}
-	m.run = r
+	m.current = r
 	if err := m.attach(r); err != nil {
 		return nil, errors.Join(fmt.Errorf("member %s: %w", m, err), m.stop())
 	}
@@ -102,7 +102,7 @@ func (m *member) Begin(context.Context) (serving func(context.Context) error, er
 }
 
 // serve publishes the server once it is ready.
-func (m *member) serve(r *run) {
+func (m *member) serve(r *incarnation) {
 	select {
 	case <-r.etcd.Server.ReadyNotify():
 	case <-r.etcd.Server.StopNotify():
@@ -110,7 +110,7 @@ func (m *member) serve(r *run) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.run != r {
+	if m.current != r {
 		return
 	}
 	m.Serving.Store(&r.server.Server)
@@ -120,7 +120,7 @@ func (m *member) serve(r *run) {
 	close(r.ready)
 }
 
-func (m *member) awaitServing(ctx context.Context, r *run) error {
+func (m *member) awaitServing(ctx context.Context, r *incarnation) error {
 	var err error
 	select {
 	case <-r.ready:
@@ -137,8 +137,8 @@ func (m *member) awaitServing(ctx context.Context, r *run) error {
 }
 
 // startServer starts the server.
-func (m *member) startServer() (*run, error) {
-	r := &run{ready: make(chan struct{})}
+func (m *member) startServer() (*incarnation, error) {
+	r := &incarnation{ready: make(chan struct{})}
 	r.death = inprocess.NewDeath(func(cause error) { m.onExit(r, cause) })
 	config, err := m.config(r.death)
 	if err != nil {
@@ -159,7 +159,7 @@ func (m *member) startServer() (*run, error) {
 }
 
 // attach connects the proxies to a server that was started, and starts the parts that its fault points need.
-func (m *member) attach(r *run) error {
+func (m *member) attach(r *incarnation) error {
 	m.proxies.Clients.SetUpstream(r.etcd.Clients[0].Addr().String())
 	m.proxies.Peers.SetUpstream(r.etcd.Peers[0].Addr().String())
 	server := r.etcd.Server
@@ -242,14 +242,14 @@ var freeAddress = func() (string, error) {
 	return l.Addr().String(), nil
 }
 
-// onExit is called when etcd exits in a run. It cuts the member off from clients and peers and starts a goroutine that stops it.
-func (m *member) onExit(r *run, cause error) {
+// onExit is called when etcd exits. It cuts the member off from clients and peers and starts a goroutine that stops it.
+func (m *member) onExit(r *incarnation, cause error) {
 	m.Serving.Store(nil)
 	m.proxies.Down()
 	m.cluster.Running.Go(func() {
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		if m.run != r {
+		if m.current != r {
 			return // it has been stopped
 		}
 		if err := m.stop(); err != nil {
@@ -270,11 +270,11 @@ func (m *member) Kill(context.Context) error {
 
 // stop implements Kill. The caller holds m.mu.
 func (m *member) stop() error {
-	r := m.run
+	r := m.current
 	if r == nil {
 		return nil
 	}
-	m.run = nil
+	m.current = nil
 	m.Serving.Store(nil)
 	// The connections are cut first, since Close would wait for the streams on them to end. The disk and the applier are released before
 	// the stop, since the raft loop cannot stop while it waits for them.

@@ -68,7 +68,7 @@ func (c *cluster) InForce(_ context.Context, name string, n point.Name) error {
 	if err != nil || n != point.WALSave && n != point.Apply {
 		return err
 	}
-	r := m.run.Load()
+	r := m.current.Load()
 	if r == nil {
 		return fmt.Errorf("member %s: %s has not taken effect: %w", m, n, members.ErrDown)
 	}

@@ -26,8 +26,8 @@ type member struct {
 	joining bool
 
 	lifecycleMu sync.Mutex // held while the member starts or stops
-	// run is nil while the member is down.
-	run atomic.Pointer[run]
+	// current is nil while the member is down.
+	current atomic.Pointer[incarnation]
 }
 
 func (c *cluster) newMember(name string) (*member, error) {
@@ -48,7 +48,7 @@ func (c *cluster) newMember(name string) (*member, error) {
 func (c *cluster) caller(conn net.Conn) (name string, in io.Reader, err error) {
 	socket := procs.Socket(conn)
 	for _, m := range c.Members() {
-		if r := m.run.Load(); r != nil && procs.HasSocket(r.process.PID(), socket) {
+		if r := m.current.Load(); r != nil && procs.HasSocket(r.process.PID(), socket) {
 			return m.Name, conn, nil
 		}
 	}
@@ -62,7 +62,7 @@ func (m *member) Join(uint64) error {
 }
 
 // Runs reports whether the member was started and not stopped since.
-func (m *member) Runs() bool { return m.run.Load() != nil }
+func (m *member) Runs() bool { return m.current.Load() != nil }
 
 // Begin starts the member. serving blocks until it serves.
 func (m *member) Begin(context.Context) (serving func(context.Context) error, err error) {
@@ -76,13 +76,13 @@ func (m *member) Begin(context.Context) (serving func(context.Context) error, er
 	if err != nil {
 		return nil, fmt.Errorf("member %s: %w", m, err)
 	}
-	m.run.Store(r)
+	m.current.Store(r)
 	m.proxies.Clients.SetUpstream(r.grpcProxy.Address())
 	m.cluster.Running.Go(func() { m.awaitExit(r) })
 	return func(ctx context.Context) error { return m.awaitServing(ctx, r) }, nil
 }
 
-func (m *member) awaitServing(ctx context.Context, r *run) error {
+func (m *member) awaitServing(ctx context.Context, r *incarnation) error {
 	select {
 	case <-r.ready:
 		return nil
@@ -93,8 +93,8 @@ func (m *member) awaitServing(ctx context.Context, r *run) error {
 	}
 }
 
-// awaitExit waits for the end of a run. If the member was neither killed nor removed from its cluster, etcd has died.
-func (m *member) awaitExit(r *run) {
+// awaitExit waits for the end of an incarnation. If the member was neither killed nor removed from its cluster, etcd has died.
+func (m *member) awaitExit(r *incarnation) {
 	<-r.process.Ended()
 	if r.killed.Load() {
 		return
@@ -106,7 +106,7 @@ func (m *member) awaitExit(r *run) {
 	}
 	m.lifecycleMu.Lock()
 	defer m.lifecycleMu.Unlock()
-	if m.run.Load() == r {
+	if m.current.Load() == r {
 		m.stop()
 	}
 }
@@ -121,7 +121,7 @@ func (m *member) Kill(context.Context) error {
 
 // stop implements Kill. The caller holds m.lifecycleMu.
 func (m *member) stop() {
-	r := m.run.Swap(nil)
+	r := m.current.Swap(nil)
 	if r == nil {
 		return
 	}

@@ -146,7 +146,7 @@ func TestEndlessBodyTimesOutWithStack(t *testing.T) {
 	}, time.Second, time.Millisecond, "its time stands still from then on")
 }
 
-func TestPacerPauses(t *testing.T) {
+func TestPacerPausesAfterFailedPublish(t *testing.T) {
 	require.NoError(t, New(t, 1).Run(func() {
 		log := zap.New(pacer{LevelEnabler: zapcore.WarnLevel, pause: time.Second})
 		start := time.Now()

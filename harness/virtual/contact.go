@@ -11,8 +11,8 @@ import (
 // followers, which have no raft messages for each other, know whether the other is up. Here no such heartbeats are sent: a peer is in
 // contact while they could reach the server.
 type contact struct {
-	peerRun *run // the run of the peer that the server is in contact with, nil if none
-	since   time.Time
+	peer  *incarnation // the incarnation of the peer that the server is in contact with, nil if none
+	since time.Time
 }
 
 // contactInterval is how often contacts are updated in the background. rafthttp closes a connection that was silent for this long.
@@ -47,15 +47,15 @@ func (t *transport) updateContacts() {
 
 // updateContact updates the contact of one peer. The caller holds t.mu.
 func (t *transport) updateContact(p *peer) {
-	current := t.connectedRun(p.id)
-	if current != p.peerRun {
-		p.contact = contact{peerRun: current, since: time.Now()}
+	current := t.connectedPeer(p.id)
+	if current != p.peer {
+		p.contact = contact{peer: current, since: time.Now()}
 	}
 }
 
-// connectedRun returns the current run of a member if its messages reach this server now, else nil.
-func (t *transport) connectedRun(id types.ID) *run {
-	me := t.run.member
+// connectedPeer returns the current incarnation of a member if its messages reach this server now, else nil.
+func (t *transport) connectedPeer(id types.ID) *incarnation {
+	me := t.owner.member
 	from := me.cluster.memberByID(id)
 	if from == nil {
 		return nil
@@ -77,7 +77,7 @@ func (t *transport) ActiveSince(id types.ID) time.Time {
 		return time.Time{}
 	}
 	t.updateContact(p)
-	if p.peerRun == nil {
+	if p.peer == nil {
 		return time.Time{}
 	}
 	return p.since
@@ -90,7 +90,7 @@ func (t *transport) ActivePeers() int {
 	active := 0
 	for _, p := range t.peers {
 		t.updateContact(p)
-		if p.peerRun != nil {
+		if p.peer != nil {
 			active++
 		}
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/slow"
 )
 
-func TestLeaderMoves(t *testing.T) {
+func TestMoveLeaderElectsTarget(t *testing.T) {
 	inLab(t, func(l *lab) {
 		c := l.cluster("alpha", 3)
 		leader, to := c.leader(), c.follower()
@@ -116,7 +116,7 @@ func TestHungLeaderForHours(t *testing.T) {
 	})
 }
 
-func TestIsolatedFollower(t *testing.T) {
+func TestIsolatedFollowerDoesNotDisturbLeader(t *testing.T) {
 	inLab(t, func(l *lab) {
 		c := l.cluster("alpha", 3)
 		leader, follower := c.leader(), c.follower()
@@ -141,7 +141,7 @@ func TestIsolatedFollower(t *testing.T) {
 }
 
 // A leader that can send but not receive steps down. A follower that can send but not receive asks for votes without success.
-func TestOneWayPartitions(t *testing.T) {
+func TestOnlyLeaderStepsDownInOneWayPartition(t *testing.T) {
 	inLab(t, func(l *lab) {
 		c := l.cluster("alpha", 3)
 		leader := c.leader()
@@ -163,7 +163,7 @@ func TestOneWayPartitions(t *testing.T) {
 	})
 }
 
-func TestFrozenMember(t *testing.T) {
+func TestFrozenMemberResumesItsWatch(t *testing.T) {
 	inLab(t, func(l *lab) {
 		c := l.cluster("alpha", 3)
 		leader := c.leader()
@@ -194,7 +194,7 @@ func TestFrozenMember(t *testing.T) {
 }
 
 // Entries that wait to be applied are committed all the same; only this member does not show them.
-func TestHungApply(t *testing.T) {
+func TestHungApplyAffectsOnlyItsMember(t *testing.T) {
 	inLab(t, func(l *lab) {
 		c := l.cluster("alpha", 3)
 		leader, follower := c.leader(), c.follower()
@@ -249,7 +249,7 @@ func TestDelayedPeerIsSlowAndKeepsItsOrder(t *testing.T) {
 }
 
 // raft and etcd still work when half of all messages are lost.
-func TestLossyNetwork(t *testing.T) {
+func TestClusterToleratesMessageLoss(t *testing.T) {
 	inLab(t, func(l *lab) {
 		c := l.cluster("alpha", 3)
 		for _, a := range c.names {

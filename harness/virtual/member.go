@@ -17,7 +17,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/point"
 )
 
-// member is a member of a cluster, running or not. While it runs, its server and all that ends with the server is a [run].
+// member is a member of a cluster, running or not. Its server, and all that ends with the server, is an [incarnation].
 type member struct {
 	members.Member
 	cluster *cluster
@@ -25,8 +25,8 @@ type member struct {
 
 	// lifecycleLock is held while the member starts or stops.
 	lifecycleLock chan struct{}
-	// current is the run that peers and clients reach, nil while the member is down.
-	current atomic.Pointer[run]
+	// current is the incarnation that peers and clients reach, nil while the member is down.
+	current atomic.Pointer[incarnation]
 }
 
 // newMember makes a member that is down. Its addresses contain the cluster's name, so a client that uses another cluster's address is
@@ -92,7 +92,7 @@ func (m *member) Begin(ctx context.Context) (serving func(context.Context) error
 	machine := m.cluster.machines.Add(1)
 	ip := fmt.Sprintf("10.244.%d.%d", machine/256, machine%256)
 	m.IP.Store(&ip)
-	r, err := newRun(m)
+	r, err := newIncarnation(m)
 	if err != nil {
 		return nil, fmt.Errorf("member %s: %w", m, err)
 	}
@@ -105,7 +105,7 @@ func (m *member) Begin(ctx context.Context) (serving func(context.Context) error
 // Runs reports whether the member was started and not stopped since.
 func (m *member) Runs() bool { return m.current.Load() != nil }
 
-// Kill ends the member's current run, if there is one, and blocks until it has ended.
+// Kill ends the member's current incarnation, if there is one, and blocks until it has ended.
 func (m *member) Kill(ctx context.Context) error {
 	release, err := m.lock(ctx)
 	if err != nil {
@@ -113,7 +113,7 @@ func (m *member) Kill(ctx context.Context) error {
 	}
 	defer release()
 	if r := m.current.Load(); r != nil {
-		return m.stopRun(r)
+		return m.stop(r)
 	}
 	return nil
 }
@@ -121,9 +121,9 @@ func (m *member) Kill(ctx context.Context) error {
 // Close does nothing: a member that is down holds nothing but its data.
 func (m *member) Close() {}
 
-// stopRun ends a run in this order: it cuts the member off from clients and peers, releases everything that faults hold in the run, since a
-// server with a hung disk never stops, and then stops the server.
-func (m *member) stopRun(r *run) error {
+// stop ends an incarnation in this order: it cuts the member off from clients and peers, releases everything that faults hold in it, since
+// a server with a hung disk never stops, and then stops the server.
+func (m *member) stop(r *incarnation) error {
 	m.Serving.Store(nil)
 	m.current.Store(nil)
 	m.Clients.Down()

@@ -19,14 +19,14 @@ import (
 // pipeLength is how many messages may be on the way from one member to another at once, as in rafthttp.
 const pipeLength = 4096
 
-// pipe carries the raft messages of one run to another member. One goroutine takes each message past the peer points:
+// pipe carries the raft messages of one incarnation to another member. One goroutine takes each message past the peer points:
 //
 //	raft loop ──► queue ──► peer-send ──► peer-recv ──► the other's raft
 //
 // A dropped message is lost. A delayed message arrives that much later, and the messages behind it not before it. A message that hangs
 // waits, and so do all behind it; when the queue is full, raft is told that the peer is unreachable.
 type pipe struct {
-	from   *run
+	from   *incarnation
 	to     *member
 	points []point.Path
 	// closed under the transport's lock; holds pointers, since a queue is as large as its capacity even while it is empty
@@ -38,10 +38,10 @@ type envelope struct {
 	message  *raftpb.Message
 	snapshot *snap.Message // the database that comes with a MsgSnap, else nil
 	sent     time.Time
-	to       *run // the run that it was sent to; if that run ends, the message is lost
+	to       *incarnation // the recipient; if it ends, the message is lost
 }
 
-func newPipe(from *run, to *member) *pipe {
+func newPipe(from *incarnation, to *member) *pipe {
 	return &pipe{
 		from:   from,
 		to:     to,
@@ -50,7 +50,7 @@ func newPipe(from *run, to *member) *pipe {
 	}
 }
 
-// run carries messages until the queue is closed. Messages that are still on the way when the sender's run ends are lost.
+// run carries messages until the queue is closed. Messages that are still on the way when the sender stops are lost.
 func (p *pipe) run() {
 	for e := range p.queue {
 		p.forward(e)
@@ -156,7 +156,7 @@ func clone(m *raftpb.Message) *raftpb.Message {
 }
 
 // saveSnapshot stores the database of a snapshot message where the server looks for it.
-func (r *run) saveSnapshot(s *snap.Message) error {
+func (r *incarnation) saveSnapshot(s *snap.Message) error {
 	index := s.GetSnapshot().GetMetadata().GetIndex()
 	if _, err := snap.New(r.server.Logger(), r.server.Cfg.SnapDir()).SaveDBFrom(s.ReadCloser, index); err != nil {
 		return fmt.Errorf("member %s: save a snapshot: %w", r.member, err)

@@ -13,7 +13,7 @@ import (
 
 // peerRequests carries the HTTP requests that a server makes to its peers besides raft messages: to renew a lease at the leader, to ask for
 // versions, to promote a learner. A request passes the same points as raft messages, and its response the points in the other direction.
-type peerRequests struct{ from *run }
+type peerRequests struct{ from *incarnation }
 
 var _ http.RoundTripper = (*peerRequests)(nil)
 
@@ -46,8 +46,8 @@ func (r *peerRequests) RoundTrip(request *http.Request) (*http.Response, error) 
 	return response, nil
 }
 
-// servePeerRequest serves a request with the run's own peer handler. It blocks until the response is ready, or ctx or the run ends.
-func (r *run) servePeerRequest(ctx context.Context, request *http.Request) (*http.Response, error) {
+// servePeerRequest serves a request with the server's peer handler. It blocks until the response is ready, ctx ends or the server stops.
+func (r *incarnation) servePeerRequest(ctx context.Context, request *http.Request) (*http.Response, error) {
 	ctx, cancel := mergeContexts(ctx, r.ctx)
 	defer cancel()
 	served := request.Clone(ctx)

@@ -14,7 +14,7 @@ import (
 )
 
 // An upgrade of etcd that renames or retypes a field that we replace must fail here and name the field.
-func TestSeams(t *testing.T) {
+func TestReplacedEtcdFieldsExist(t *testing.T) {
 	s := &etcdserver.EtcdServer{}
 	for name, find := range map[string]func() error{
 		"raft transport": func() error {

@@ -19,7 +19,7 @@ import (
 // transport carries a server's raft messages to its peers, in place of rafthttp. Messages to one peer go through one pipe: they arrive in
 // order or are lost. Sending never blocks.
 type transport struct {
-	run *run
+	owner *incarnation
 
 	mu      sync.Mutex
 	stopped bool
@@ -35,12 +35,12 @@ type peer struct {
 
 var _ rafthttp.Transporter = (*transport)(nil)
 
-func newTransport(r *run) *transport { return &transport{run: r} }
+func newTransport(r *incarnation) *transport { return &transport{owner: r} }
 
 // addPeers adds the peers that etcd had already added to the rafthttp transport.
 func (t *transport) addPeers(members []*membership.Member) {
 	for _, m := range members {
-		if m.ID != t.run.member.ID() {
+		if m.ID != t.owner.member.ID() {
 			t.AddPeer(m.ID, m.PeerURLs)
 		}
 	}
@@ -51,7 +51,7 @@ func (t *transport) Send(messages []*raftpb.Message) {
 	now := time.Now()
 	for _, m := range messages {
 		if m.GetTo() != 0 && !t.enqueue(&envelope{message: m, sent: now}) {
-			t.run.server.ReportUnreachable(m.GetTo())
+			t.owner.server.ReportUnreachable(m.GetTo())
 		}
 	}
 }
@@ -97,24 +97,24 @@ func (t *transport) pipe(id types.ID) *pipe {
 			return p
 		}
 	}
-	to := t.run.member.cluster.memberByID(id)
+	to := t.owner.member.cluster.memberByID(id)
 	if to == nil {
 		return nil
 	}
-	p := newPipe(t.run, to)
+	p := newPipe(t.owner, to)
 	t.pipes = append(t.pipes, p)
-	t.run.running.Go(p.run)
+	t.owner.running.Go(p.run)
 	return p
 }
 
 // reportSnapshot tells raft whether the snapshot was sent.
 func (t *transport) reportSnapshot(to uint64, err error) {
 	if err != nil {
-		t.run.server.ReportUnreachable(to)
-		t.run.server.ReportSnapshot(to, raft.SnapshotFailure)
+		t.owner.server.ReportUnreachable(to)
+		t.owner.server.ReportSnapshot(to, raft.SnapshotFailure)
 		return
 	}
-	t.run.server.ReportSnapshot(to, raft.SnapshotFinish)
+	t.owner.server.ReportSnapshot(to, raft.SnapshotFinish)
 }
 
 // AddPeer adds a peer. Its pipe is made when there is something to send.
@@ -166,8 +166,8 @@ func (t *transport) peer(id types.ID) *peer {
 // Start does nothing: the transport is ready when it is made.
 func (t *transport) Start() error { return nil }
 
-// Stop closes the pipes and cancels the run: etcd stops its transport when it stops itself. Stop does not wait for the pipes' goroutines;
-// run.end does.
+// Stop closes the pipes and ends the incarnation: etcd stops its transport when it stops itself. Stop does not wait for the pipes'
+// goroutines; incarnation.end does.
 func (t *transport) Stop() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -175,7 +175,7 @@ func (t *transport) Stop() {
 		return
 	}
 	t.stopped = true
-	t.run.cancel()
+	t.owner.cancel()
 	for _, p := range t.pipes {
 		close(p.queue)
 	}

@@ -30,8 +30,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/rpc"
 )
 
-// run is a member from one start to the next stop: an etcd server and the parts around it.
-type run struct {
+// incarnation is a member from one start to the next stop: an etcd server and the parts around it.
+type incarnation struct {
 	member      *member
 	server      *etcdserver.EtcdServer
 	tls         *tls.Config       // nil: clients are served without TLS
@@ -44,7 +44,7 @@ type run struct {
 	transport   *transport
 	disk        *disk
 
-	// ctx ends with the run. Everything that a fault holds in this run also waits for ctx.
+	// ctx ends with the incarnation. Everything that a fault holds in it also waits for ctx.
 	ctx     context.Context
 	cancel  context.CancelFunc
 	ready   chan struct{} // closed when the server takes clients
@@ -59,9 +59,9 @@ const (
 	connectionBuffer    = 1 << 15 // bytes that a connection holds in each direction before a writer waits
 )
 
-// newRun makes a member's server and replaces some parts of etcd with this package's versions. It does not start the server.
-func newRun(m *member) (*run, error) {
-	r := &run{
+// newIncarnation makes a member's server and replaces some parts of etcd with this package's versions. It does not start the server.
+func newIncarnation(m *member) (*incarnation, error) {
+	r := &incarnation{
 		member:    m,
 		listener:  bufconn.Listen(connectionBuffer),
 		ready:     make(chan struct{}),
@@ -95,7 +95,7 @@ func newRun(m *member) (*run, error) {
 }
 
 // replaceParts puts the parts of this package into the server (seam_*.go). It must be called before the server starts.
-func (r *run) replaceParts() error {
+func (r *incarnation) replaceParts() error {
 	m, board := r.member, r.member.Env.Board
 	r.disk = &disk{board: board, path: m.Point(point.WALSave), done: r.ctx.Done()}
 	return errors.Join(
@@ -107,7 +107,7 @@ func (r *run) replaceParts() error {
 }
 
 // start starts the server. From now on peers reach it; clients reach it once it is ready, as with package embed.
-func (r *run) start() {
+func (r *incarnation) start() {
 	r.transport.addPeers(r.server.Cluster().Members())
 	r.server.Start()
 	r.direct = inprocess.NewServer(r.server)
@@ -124,8 +124,8 @@ func (r *run) start() {
 	r.member.cluster.Running.Go(r.stopWhenDone)
 }
 
-// serve serves clients from the moment the server is ready until the run ends.
-func (r *run) serve() {
+// serve serves clients from the moment the server is ready until it stops.
+func (r *incarnation) serve() {
 	select {
 	case <-r.server.ReadyNotify():
 	case <-r.ctx.Done():
@@ -134,11 +134,11 @@ func (r *run) serve() {
 	r.member.Serving.Store(&r.direct.Server)
 	defer r.member.Serving.CompareAndSwap(&r.direct.Server, nil)
 	close(r.ready)
-	_ = r.grpc.Serve(r.listener) // the error only means that the run has ended
+	_ = r.grpc.Serve(r.listener) // the error only means that the server has stopped
 }
 
 // awaitServing blocks until the member serves. It returns an error if the member is stopped before that, or ctx ends.
-func (r *run) awaitServing(ctx context.Context) error {
+func (r *incarnation) awaitServing(ctx context.Context) error {
 	select {
 	case <-r.ready:
 		return nil
@@ -153,7 +153,7 @@ func (r *run) awaitServing(ctx context.Context) error {
 }
 
 // propose hands the proposals of other members to raft, which blocks until there is a leader.
-func (r *run) propose() {
+func (r *incarnation) propose() {
 	for {
 		select {
 		case m := <-r.proposals:
@@ -164,8 +164,8 @@ func (r *run) propose() {
 	}
 }
 
-// onExit is called when etcd exits. It cuts the member off from clients and peers; stopWhenDone then stops the rest of the run.
-func (r *run) onExit(cause error) {
+// onExit is called when etcd exits. It cuts the member off from clients and peers; stopWhenDone then stops the rest.
+func (r *incarnation) onExit(cause error) {
 	r.cancel()
 	if m := r.member; m.current.Load() == r {
 		m.Serving.Store(nil)
@@ -176,22 +176,22 @@ func (r *run) onExit(cause error) {
 	}
 }
 
-// stopWhenDone ends a run whose server died, or stopped by itself because it learnt that it was removed from its cluster. In the second
-// case etcd stops its transport, and our transport then cancels the run's context.
-func (r *run) stopWhenDone() {
+// stopWhenDone ends an incarnation whose server died, or stopped by itself because it learnt that it was removed from its cluster. In the
+// second case etcd stops its transport, and our transport then cancels its context.
+func (r *incarnation) stopWhenDone() {
 	<-r.ctx.Done()
 	r.stopIfCurrent()
 }
 
-// stopIfCurrent stops the run, unless another goroutine has stopped it.
-func (r *run) stopIfCurrent() {
+// stopIfCurrent stops the incarnation, unless another goroutine has stopped it.
+func (r *incarnation) stopIfCurrent() {
 	release, err := r.member.lock(context.Background())
 	if err != nil {
 		return
 	}
 	defer release()
 	if r.member.current.Load() == r {
-		if err := r.member.stopRun(r); err != nil {
+		if err := r.member.stop(r); err != nil {
 			r.member.cluster.RecordStopError(err)
 		}
 	}
@@ -199,7 +199,7 @@ func (r *run) stopIfCurrent() {
 
 // end stops the server and everything around it, and blocks until all of it has stopped. If a server that died cannot be stopped, the
 // error says so.
-func (r *run) end() error {
+func (r *incarnation) end() error {
 	r.cancel()
 	r.grpc.Stop()
 	_ = r.listener.Close()    // gRPC closes it only if it has served

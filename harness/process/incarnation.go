@@ -35,8 +35,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/rpc"
 )
 
-// run is a member from one start to the next stop.
-type run struct {
+// incarnation is a member from one start to the next stop.
+type incarnation struct {
 	member    *member
 	process   *disk.Process
 	syncs     *syncHandler
@@ -48,7 +48,7 @@ type run struct {
 	status  atomic.Pointer[engine.Status]
 	ready   chan struct{} // closed when etcd serves
 	killed  atomic.Bool
-	// alive ends with the process; wg is done when the rest of the run has ended.
+	// alive ends with the process; wg is done when the rest of the incarnation has ended.
 	alive context.Context
 	wg    sync.WaitGroup
 }
@@ -64,8 +64,8 @@ const (
 )
 
 // startProcess starts a process for the member.
-func (m *member) startProcess() (r *run, err error) {
-	r = &run{member: m, ready: make(chan struct{}), log: &logTail{log: m.Env.Log.Named(m.Name)}}
+func (m *member) startProcess() (r *incarnation, err error) {
+	r = &incarnation{member: m, ready: make(chan struct{}), log: &logTail{log: m.Env.Log.Named(m.Name)}}
 	home := m.Dir + ".run"
 	// etcd 3.4 cannot listen on a leftover socket file
 	if err := errors.Join(os.RemoveAll(home), os.MkdirAll(home, 0o700)); err != nil {
@@ -144,13 +144,13 @@ func (m *member) etcdEnv() []string {
 }
 
 // dialer connects to one of etcd's socket files.
-func (r *run) dialer(socket string) func(context.Context, string) (net.Conn, error) {
+func (r *incarnation) dialer(socket string) func(context.Context, string) (net.Conn, error) {
 	return func(ctx context.Context, _ string) (conn net.Conn, err error) {
 		home, err := r.workDir.SyscallConn()
 		if err != nil {
 			return nil, err
 		}
-		// gRPC may dial when the run has ended. The directory stays open meanwhile, or the path would lead to another one.
+		// gRPC may dial after the stop. The directory stays open meanwhile, or the path would lead to another one.
 		if ended := home.Control(func(fd uintptr) {
 			conn, err = (&net.Dialer{}).DialContext(ctx, "unix", shortPath(fd, socket))
 		}); ended != nil {
@@ -161,7 +161,7 @@ func (r *run) dialer(socket string) func(context.Context, string) (net.Conn, err
 }
 
 // startProxy starts the gRPC proxy. It also listens for etcd's gateway, which turns JSON API requests into gRPC calls.
-func (r *run) startProxy() (err error) {
+func (r *incarnation) startProxy() (err error) {
 	m := r.member
 	intercepted := rpc.Member{Board: m.Env.Board, Recorder: m.Env.Recorder, Cluster: m.Cluster, Name: m.Name}
 	if r.grpcProxy, err = proxy.New(proxy.Options{
@@ -196,7 +196,7 @@ func (m *member) clientSockets() []string {
 // swapSockets gives the gRPC proxy the names of etcd's client sockets as soon as etcd listens there, and then closes swapped. So the
 // gateway in etcd calls the proxy, and passes the fault points. It calls once etcd has opened its data, which takes syncs, and those wait
 // for swapped.
-func (r *run) swapSockets(swapped chan struct{}) {
+func (r *incarnation) swapSockets(swapped chan struct{}) {
 	defer close(swapped)
 	for _, socket := range r.member.clientSockets() {
 		if !r.pollUntil(func() bool {
@@ -211,12 +211,12 @@ func (r *run) swapSockets(swapped chan struct{}) {
 }
 
 // pollUntil polls until the condition holds. It returns false if the process ends first.
-func (r *run) pollUntil(cond func() bool) bool {
+func (r *incarnation) pollUntil(cond func() bool) bool {
 	return poll.Until(r.alive, 2*time.Millisecond, cond) == nil
 }
 
 // direct makes the client that bypasses the links.
-func (r *run) direct() (engine.Direct, error) {
+func (r *incarnation) direct() (engine.Direct, error) {
 	socket, config := etcdPrefix+clientSocket, clientv3.Config{Endpoints: []string{"http://" + r.member.Name}, Logger: zap.NewNop()}
 	if root := r.member.cluster.root; root != nil {
 		socket, config.Endpoints, config.TLS = etcdPrefix+rootSocket, []string{"https://127.0.0.1"}, root.Client()
@@ -232,7 +232,7 @@ func (r *run) direct() (engine.Direct, error) {
 
 // pollStatus asks etcd for its status until it has ended. While it does not answer, as when the sync of its database hangs, the last answer
 // stays valid.
-func (r *run) pollStatus() {
+func (r *incarnation) pollStatus() {
 	timing := r.member.Env.Timing
 	poll.Each(r.alive, timing.Heartbeat, func() {
 		ctx, cancel := context.WithTimeout(r.alive, timing.Election)
@@ -252,7 +252,7 @@ func (r *run) pollStatus() {
 
 // openToPeers lets peers reach etcd once it answers them. It listens earlier, and founding members ask one another for up to 1.5 s whether
 // the cluster exists already: members that start together would wait for each other.
-func (r *run) openToPeers() {
+func (r *incarnation) openToPeers() {
 	client := http.Client{Timeout: r.member.Env.Timing.Election, Transport: &http.Transport{
 		DisableKeepAlives: true,
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
@@ -275,8 +275,8 @@ func (r *run) openToPeers() {
 	}
 }
 
-// stop kills the process and blocks until nothing of the run is left.
-func (r *run) stop() {
+// stop kills the process and blocks until nothing of the incarnation is left.
+func (r *incarnation) stop() {
 	r.killed.Store(true)
 	r.process.Kill()
 	r.wg.Wait()
@@ -289,7 +289,7 @@ func (r *run) stop() {
 }
 
 // exitError returns why etcd exited.
-func (r *run) exitError() error {
+func (r *incarnation) exitError() error {
 	err := fmt.Errorf("etcd exited (%w): %s", r.process.ExitError(), r.log.exitReason())
 	if r.syncs.failed.Load() {
 		err = fmt.Errorf("%w: %w", err, point.ErrFailed)
