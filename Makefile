@@ -32,7 +32,7 @@ records: ## records for testing a change to the checks, see CONTRIBUTING.md
 	STORMWATCH_KEEP=$(RECORDS)/real go test ./harness ./harness/internal/attend -count 1
 
 docs: ## the generated parts of the docs: the scenario index, the fixes, the list of failpoints and the README's picture
-	go test ./cmd/stormwatch -run TestMade -update -count 1
+	go test ./cmd/stormwatch -run TestGenerated -update -count 1
 
 # Real-time tests mostly wait, so we test two more packages at once than there are processors. The slowest start first, and packages that
 # wait run alongside CPU-bound ones.

@@ -159,8 +159,8 @@ func TestHTTPCallsAreDecodedOrReported(t *testing.T) {
 	var updates []told.Update
 	look := func() {
 		recorder.Told("alpha", func(l *told.Log) {
-			why, _ = l.Unjudged(func(string) bool { return false })
-			leased, open, updates = l.Unrenewed(), l.Open(), l.Copy().Updates
+			why, _ = l.NotJudgedReason(func(string) bool { return false })
+			leased, open, updates = l.UnrenewedKeys(), l.Open(), l.Copy().Updates
 		})
 	}
 

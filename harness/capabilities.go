@@ -29,14 +29,14 @@ func (c Candidate) newManager(s Setup) (caps managers.Capabilities, err error) {
 		}
 		return m.Apply(ctx, converted)
 	}
-	caps.View = func(cluster string) (observe.View, bool) { v, ok := m.View(cluster); return toObservedView(v), ok }
+	caps.View = func(cluster string) (observe.Sample, bool) { v, ok := m.View(cluster); return toObservedView(v), ok }
 	caps.Close = m.Close
 	_, caps.Outlives = m.(Outliver)
 	if m, ok := m.(KeyOwner); ok {
 		caps.OwnKeys = m.OwnKeys
 	}
 	if m, ok := m.(Pusher); ok {
-		caps.Push = func(f func(string, observe.View)) {
+		caps.Push = func(f func(string, observe.Sample)) {
 			m.Push(func(cluster string, v View) { f(cluster, toObservedView(v)) })
 		}
 	}
@@ -59,8 +59,8 @@ func (c Candidate) newManager(s Setup) (caps managers.Capabilities, err error) {
 	return caps, nil
 }
 
-func toObservedView(v View) observe.View {
-	return observe.View{Facts: v.Facts, Revision: v.Revision, Health: recordedHealth[v.Health], Err: v.Err}
+func toObservedView(v View) observe.Sample {
+	return observe.Sample{Facts: v.Facts, Revision: v.Revision, Health: recordedHealth[v.Health], Err: v.Err}
 }
 
 var recordedHealth = map[Health]record.Said{

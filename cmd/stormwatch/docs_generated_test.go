@@ -30,7 +30,7 @@ Each scenario puts your client through one kind of failure, usually taken from a
 The *watched* member is the etcd member that serves the client's watch. The *owner* is the client that holds a lock or leadership.
 `
 
-func TestMadeScenarioIndexMatchesCatalogue(t *testing.T) {
+func TestGeneratedScenarioIndexMatchesCatalogue(t *testing.T) {
 	// The catalogue is ordered by theme, so each heading is keyed by its theme's first scenario.
 	headings := map[string]string{
 		"leader-moved":               "Leader changes",
@@ -75,7 +75,7 @@ etcd-client 0.19, client-go 0.37 and controller-runtime 0.25. Two fixes also com
 | --- | --- | --- |
 `
 
-func TestMadeFixesMatchExplain(t *testing.T) {
+func TestGeneratedFixesMatchExplain(t *testing.T) {
 	output := func(args ...string) string {
 		var out, errs strings.Builder
 		require.Zero(t, cli.Execute(t.Context(), catalogue(), args, &out, &errs), errs.String())
@@ -99,7 +99,7 @@ func TestMadeFixesMatchExplain(t *testing.T) {
 
 const failpointsPage = "docs/failpoints.md"
 
-func TestMadeFailpointListMatchesCode(t *testing.T) {
+func TestGeneratedFailpointListMatchesCode(t *testing.T) {
 	const head = "| point | decisions | evaluated |\n| --- | --- | --- |\n"
 	// How the name of a point goes on, and an example of that.
 	suffixes := map[string][2]string{"peer-send": {"/PEER", "/m2"}, "peer-recv": {"/PEER", "/m2"}, "unary": {"/METHOD", "/Txn"}}
@@ -123,7 +123,7 @@ func TestMadeFailpointListMatchesCode(t *testing.T) {
 
 // The picture shows a run in which a plain watch stays on a leader with a hung disk. The members involved are random, so the picture is not
 // compared byte for byte.
-func TestMadeReadmePictureMatchesScenario(t *testing.T) {
+func TestGeneratedReadmePictureMatchesScenario(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it runs a scenario")
 	}

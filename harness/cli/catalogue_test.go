@@ -63,7 +63,7 @@ func catalogue() Catalogue {
 			{
 				Name: "by-luck", Summary: "The leader's disk hangs, or not.", Clusters: oneCluster(3),
 				Body: func(w *harness.World) {
-					if unlucky(w.Rand.IntN) {
+					if drawsHang(w.Rand.IntN) {
 						hangLeader(w)
 						return
 					}
@@ -80,8 +80,8 @@ func catalogue() Catalogue {
 
 func oneCluster(members int) []harness.Spec { return []harness.Spec{{Name: "alpha", Members: members}} }
 
-// unlucky draws whether the leader's disk hangs in a run of the scenario by-luck.
-func unlucky(draw func(int) int) bool { return draw(4) == 0 }
+// drawsHang draws whether the leader's disk hangs in a run of the scenario by-luck.
+func drawsHang(draw func(int) int) bool { return draw(4) == 0 }
 
 func hangLeader(w *harness.World) {
 	alpha := w.Cluster("alpha")

@@ -147,7 +147,7 @@ func TestPlainAndFullTranscripts(t *testing.T) {
 func TestSearchStopsAtFirstFailingSeed(t *testing.T) {
 	slow.Test(t)
 	first := uint64(20)
-	for !unlucky(rand.New(rand.NewPCG(first, 0)).IntN) {
+	for !drawsHang(rand.New(rand.NewPCG(first, 0)).IntN) {
 		first++
 	}
 	c := call(t.Context(), "run", "by-luck", "--manager", "watching", "--seeds", "20-60")

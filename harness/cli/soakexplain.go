@@ -18,8 +18,8 @@ import (
 // failuresDir is the soak's subdirectory for shrunk schedules and their Go tests.
 const failuresDir = "failures"
 
-// inevitable returns when a failure became inevitable, for a page. Times in a schedule count from when the manager was ready.
-func inevitable(found shrink.Found) *report.Inevitable {
+// failurePoint returns when a failure became inevitable, for a page. Times in a schedule count from when the manager was ready.
+func failurePoint(found shrink.Found) *report.Inevitable {
 	at := found.Cause.From
 	if ready := found.Result.Record.ManagerReady; ready > 0 {
 		at += ready
@@ -52,7 +52,7 @@ func (a *soakCommand) explain(ctx context.Context, seed uint64, drawn schedule.S
 	if a.client.Program != nil {
 		found.Schedule.Run.Manager = managerLine(a.client) // its name could be that of a built-in client
 	}
-	a.saver.save(found.Result, found.Schedule.String(), inevitable(found))
+	a.saver.save(found.Result, found.Schedule.String(), failurePoint(found))
 	e := soak.Explained{Kind: found.Cause.Kind, Text: found.Cause.Text}
 	file, err := found.Write(filepath.Join(a.out, failuresDir))
 	if err != nil {

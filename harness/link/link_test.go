@@ -213,7 +213,7 @@ func TestCutReachesIdleConnections(t *testing.T) {
 	})
 }
 
-func TestAdmission(t *testing.T) {
+func TestAcceptPointControlsNewConnections(t *testing.T) {
 	for name, c := range map[string]struct {
 		decision point.Decision
 		want     error

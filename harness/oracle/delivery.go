@@ -54,7 +54,7 @@ func (m *manager) refusedRequests() (wrong []violation) {
 			continue
 		}
 		excused := m.Trouble(c.Name).Wrong()
-		left := slices.DeleteFunc(slices.Clone(m.Told[c.Name].Refusals), func(r told.Refusal) bool { return excused.Hold(r.At + 1) })
+		left := slices.DeleteFunc(slices.Clone(m.Told[c.Name].Refusals), func(r told.Refusal) bool { return excused.Contains(r.At + 1) })
 		for len(left) > 0 {
 			first, last, n := left[0], left[0], len(left)
 			left = slices.DeleteFunc(left, func(r told.Refusal) bool {

@@ -7,7 +7,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-func TestFreshness(t *testing.T) {
+func TestViewMustStayWithinStalenessLimit(t *testing.T) {
 	promised := fault("alpha", "Kill", 20, 30, record.Allowance{Name: record.Promised, Recovery: time.Second})
 	check(t, Freshness{}, []verdictCase{
 		{

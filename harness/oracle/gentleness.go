@@ -147,7 +147,7 @@ func (t *tenure) budgets() bound.Budgets {
 
 // isCalm reports whether the cluster has no fault and no recovery during s.
 func (t *tenure) isCalm(s span) bool {
-	return s.From >= t.From && !t.faults.Meet(s) && !t.excused.Meet(s)
+	return s.From >= t.From && !t.faults.Overlaps(s) && !t.excused.Overlaps(s)
 }
 
 // faultStarts counts how often within s the cluster went from healthy to faulty.
@@ -242,7 +242,7 @@ func (t *tenure) deadConnections() (wrong []violation) {
 			for _, cut := range t.times.Cut {
 				limit := max(t.Bounds().DeadConnection(), cut.Promised)
 				from, to := max(wait.From, cut.From, t.From), min(wait.To, cut.To, t.To)
-				if to-from > limit && cut.Member == conn.Member && cut.Unreachable && cut.Unheard {
+				if to-from > limit && cut.Member == conn.Member && cut.Unreachable && cut.DropsResponses {
 					wrong = append(wrong, violation{
 						rule: rule.DeadConnection, cluster: t.cluster, at: from + limit, excess: to - from, text: fmt.Sprintf(
 							"the connection to %s/%s, opened at %s, stayed open although it was silent from %s to %s; %s allowed",

@@ -12,7 +12,7 @@ func badCall(cluster string, when float64, problem string) event {
 	}
 }
 
-func TestHonesty(t *testing.T) {
+func TestHealthClaimsMustBeTrue(t *testing.T) {
 	check(t, Honesty{}, []verdictCase{
 		{name: "no cluster", history: run(tenures("alpha"), tenures("beta")), want: record.NotAsked},
 		{

@@ -71,9 +71,9 @@ func (t *tenure) falseTimeout(e record.ViewError) []violation {
 		text += "but its idle timeout is " + brief(set)
 	case e.At-set < t.From:
 		text += "but it only got the cluster at " + record.Stamp(t.From)
-	case !t.faults.Meet(lately):
+	case !t.faults.Overlaps(lately):
 		text += "but no fault was in force: a false alarm"
-	case !t.times.CutOff("").Meet(lately) && !t.hasSilentWatch(lately):
+	case !t.times.CutOff("").Overlaps(lately) && !t.hasSilentWatch(lately):
 		text += "but every watch had responded"
 	default:
 		return nil
@@ -118,7 +118,7 @@ func missedTimeout(m *manager, w record.Watch) []violation {
 			slices.ContainsFunc(times.Faults, func(s span) bool { return q.From-m.Timing.IdleTimeout <= s.To && s.To < idle }) {
 			continue
 		}
-		if times.CutOff(w.Member).Meet(span{From: q.From, To: due}) {
+		if times.CutOff(w.Member).Overlaps(span{From: q.From, To: due}) {
 			return []violation{{rule: "missed timeout", cluster: w.Cluster, at: due, excess: q.To - idle, text: fmt.Sprintf(
 				"the manager did not report %s, silent from %s to %s with an idle timeout of %s",
 				describeWatch(w), record.Stamp(q.From), record.Stamp(q.To), brief(m.Timing.IdleTimeout))}}

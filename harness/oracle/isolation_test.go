@@ -6,7 +6,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-func TestIsolation(t *testing.T) {
+func TestFaultMustNotAffectOtherClusters(t *testing.T) {
 	check(t, Isolation{}, []verdictCase{
 		{
 			name:    "no cluster has a fault",

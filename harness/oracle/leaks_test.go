@@ -25,7 +25,7 @@ func unreachable(from, to float64) event {
 	}
 }
 
-func TestLeaks(t *testing.T) {
+func TestCloseMustLeaveNothingBehind(t *testing.T) {
 	check(t, Leaks{}, []verdictCase{
 		{name: "nothing left", history: run(), want: record.Passed, evidence: []string{`^nothing left, Close took 100ms of 2s allowed$`}},
 		{

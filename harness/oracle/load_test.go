@@ -23,15 +23,15 @@ func pauseLoad(cluster string, from, to float64) event {
 // external makes the clusters external.
 func external(r *record.Record) { r.Beside = at(10) }
 
-func TestLoad(t *testing.T) {
+func TestWorkloadMustKeepWriting(t *testing.T) {
 	check(t, Load{}, []verdictCase{
 		{name: "no cluster", history: run(requireCheckpoints, tenures("alpha"), tenures("beta")), want: record.NotAsked},
 		{name: "no kind is due", history: run(oneCluster), want: record.Passed},
 		{
-			name: "beside others, who write nothing", history: run(oneCluster, external),
+			name: "external cluster without writes", history: run(oneCluster, external),
 			want: record.NotJudged, evidence: []string{`^nothing that the programs show was written`},
 		},
-		{name: "beside others, who write once", history: run(oneCluster, external, steady("alpha", 1, 2, 0.1)), want: record.Passed},
+		{name: "external cluster with one write", history: run(oneCluster, external, steady("alpha", 1, 2, 0.1)), want: record.Passed},
 		{name: "written all the time", history: run(requireCheckpoints, oneCluster, steady("alpha", 1, 50, 0.1)), want: record.Passed},
 		{
 			name:    "never written",

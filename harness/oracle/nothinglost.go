@@ -76,7 +76,7 @@ func (h *history) checkView(v record.View) []violation {
 		case ch.Value == "":
 		case m == matchTooEarly:
 			violated("shown too early", "%s was shown at %s, before its writer had begun to write it", ch, record.Stamp(v.At))
-		case m == matchUnknown && !h.uncertainSpans().Hold(v.At):
+		case m == matchUnknown && !h.uncertainSpans().Contains(v.At):
 			violated("never committed", "%s was shown at %s but never committed", ch, record.Stamp(v.At))
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-func TestNoWayBack(t *testing.T) {
+func TestViewMustNotRollBack(t *testing.T) {
 	check(t, NoWayBack{}, []verdictCase{
 		{name: "no view", history: run(), want: record.NotAsked, evidence: []string{`^no view was shown$`}},
 		{

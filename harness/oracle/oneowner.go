@@ -186,9 +186,9 @@ func (o *ownership) checkKey() (wrong []violation) {
 	for _, gap := range trouble.Union(o.keySpans, o.owner.leaderless(o.Cluster)).Without(span{From: o.From, To: o.to}) {
 		why, allowed := "no such key existed", b.Calm() // the harness may see a new key a little late
 		switch where := o.searchPrefixes(); {
-		case o.key == nil && o.keySpans.Hold(gap.From):
+		case o.key == nil && o.keySpans.Contains(gap.From):
 			why = "its lease had expired"
-		case o.keySpans.Hold(gap.From) || o.key != nil && o.key.To >= 0 && o.key.To <= gap.From:
+		case o.keySpans.Contains(gap.From) || o.key != nil && o.key.To >= 0 && o.key.To <= gap.From:
 			why = fmt.Sprintf("it was gone at %s, as %s/%s showed at revision %d",
 				record.Stamp(o.owner.Ended(o.key.To)), o.Cluster, o.key.Member, o.key.Gone)
 		case o.keyCreator != nil:

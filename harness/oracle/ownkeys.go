@@ -91,7 +91,7 @@ func judgeOwnKeys(m *manager) (f limitCheck) {
 			if s.initial {
 				allowed = record.Limit{Max: m.StartBound(t.cluster), Why: "to appear after the manager got the cluster"}
 			}
-			f.add(t, s.segments(t), func(at time.Duration) (record.Limit, bool) { return allowed, !t.excused.Hold(at) })
+			f.add(t, s.segments(t), func(at time.Duration) (record.Limit, bool) { return allowed, !t.excused.Contains(at) })
 		}
 	}
 	return f

@@ -21,7 +21,7 @@ func judgeStaleness(m *manager, isolation bool) (all limitCheck) {
 				if one.violations > 0 {
 					at = one.longest.until
 				}
-				return l, bounded && (t.otherFaults.Hold(at) && !t.faults.Hold(at)) == isolation
+				return l, bounded && (t.otherFaults.Contains(at) && !t.faults.Contains(at)) == isolation
 			})
 		}
 	}

@@ -26,7 +26,7 @@ func (o *ownership) releaseTenure() *tenure {
 		replaced := slices.ContainsFunc(t.TargetChanges, func(m record.TargetChange) bool {
 			return m.Cluster == t.cluster && o.From < m.At && m.At <= o.to+calm && o.to < m.At+t.StartBound(t.cluster)
 		})
-		if o.to+calm < t.To && !replaced && !trouble.Union(t.times.ClientFaults).Hold(o.to) {
+		if o.to+calm < t.To && !replaced && !trouble.Union(t.times.ClientFaults).Contains(o.to) {
 			return t
 		}
 	}
@@ -36,7 +36,7 @@ func (o *ownership) releaseTenure() *tenure {
 // releasedCleanly reports whether the owner released the thing while nothing was wrong, without reporting an error.
 func (o *ownership) releasedCleanly() bool {
 	t := o.releaseTenure()
-	return t != nil && !t.disrupted.Hold(o.to) && !slices.ContainsFunc(t.Errors, func(e record.ViewError) bool {
+	return t != nil && !t.disrupted.Contains(o.to) && !slices.ContainsFunc(t.Errors, func(e record.ViewError) bool {
 		return e.Cluster == o.Cluster && o.to <= e.At && e.At <= o.to+t.Bounds().Calm()
 	})
 }
@@ -55,7 +55,8 @@ func (o *ownership) checkEarlyRelease(all []*ownership) []violation {
 		}
 	}
 	since := o.to - renewed
-	troubled := t.disrupted.Hold(o.to) || t.disrupted.Hold(o.to+t.Timing.Slack) // in real time a claim ends a little after it was last seen
+	// In real time a claim ends a little after it was last seen.
+	troubled := t.disrupted.Contains(o.to) || t.disrupted.Contains(o.to+t.Timing.Slack)
 	if renewed < 0 || since > t.Timing.LeaseTTL/2 || troubled && since <= t.Timing.RequestTimeout {
 		return nil // renewals may have been failing for a long time, or none can have failed yet
 	}
@@ -92,7 +93,7 @@ func checkVacancy(managers []*manager, all []*ownership) []violation {
 		for _, t := range m.tenures {
 			for _, prefix := range m.Things {
 				for _, s := range t.vacancies(all, prefix) {
-					f.add(t, s.segments(t), func(at time.Duration) (record.Limit, bool) { return allowed, !t.excused.Hold(at) })
+					f.add(t, s.segments(t), func(at time.Duration) (record.Limit, bool) { return allowed, !t.excused.Contains(at) })
 				}
 			}
 		}

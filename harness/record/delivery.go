@@ -59,7 +59,7 @@ func (r *Record) Arrivals(cluster string) func(Commit) (at time.Duration, follow
 	turns := sync.OnceValue(r.Turns)
 	return func(c Commit) (at time.Duration, followed bool) {
 		if r.Told[cluster] != nil && c.Cluster == cluster && c.Revision > 0 {
-			at, followed = deliveries.Reached(c.write())
+			at, followed = deliveries.Arrival(c.write())
 			if told.Contains(r.Told[cluster].HolderOnly, c.Key) {
 				at = min(at, r.heldUntil(turns(), c.At))
 			}

@@ -12,7 +12,7 @@ import (
 // A view that never showed a key is right again once the key is deleted, so the same holds without a view.
 func TestDeletionSupersedesUndeliveredUpdate(t *testing.T) {
 	r, a, b := Empty(), Subject{Name: "a"}, Subject{Name: "b"}
-	r.Told = map[string]*told.Log{"alpha": {Follows: []told.Following{{
+	r.Told = map[string]*told.Log{"alpha": {Follows: []told.FollowPeriod{{
 		Range: told.Range{Key: "/", End: "0"},
 		To:    told.Never,
 	}}}}

@@ -59,7 +59,7 @@ func (r *Record) Allowed(t Tenure) (limits []Limit) {
 		}
 	}
 	for _, one := range times.Late {
-		during([]trouble.Span{one.Span}, func(l *Limit, s trouble.Span) { atMost(l, usual+one.By, s.Why) })
+		during([]trouble.Span{one.Span}, func(l *Limit, s trouble.Span) { atMost(l, usual+one.Delay, s.Why) })
 	}
 	for _, s := range times.Changed {
 		during([]trouble.Span{{From: s.To, To: until}}, func(l *Limit, _ trouble.Span) {
@@ -110,7 +110,7 @@ func (r *Record) calmLimit(cluster string) func(at time.Duration) time.Duration 
 		by := time.Duration(0)
 		for _, l := range times.Late {
 			if l.From <= at && at <= l.To {
-				by = max(by, l.By)
+				by = max(by, l.Delay)
 			}
 		}
 		return r.Bounds().Usual() + by

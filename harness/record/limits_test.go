@@ -84,7 +84,7 @@ func controlReads(from, to, lag time.Duration, members ...string) func(*Record) 
 
 // For T after a change, here 3.7 s, a view may be T old. From then on it may be 2 s older than what a client in its place gets. While no
 // such client can learn anything, and for T afterwards, it is not checked.
-func TestAllowed(t *testing.T) {
+func TestStalenessLimitFollowsControlClient(t *testing.T) {
 	all := []string{"m1", "m2", "m3"}
 	withFault := func(f Fault) func(*Record) { return func(r *Record) { r.Faults = append(r.Faults, f) } }
 	elsewhere, ofOther := newFault(20*s, 30*s), newFault(20*s, 30*s)

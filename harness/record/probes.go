@@ -34,12 +34,12 @@ func (r *Record) samplingLag() []trouble.Late {
 	if !r.viewIsSampled() {
 		return nil
 	}
-	late := []trouble.Late{{Span: trouble.Span{To: r.End, Why: "nothing was wrong, and probes sample the view"}, By: sampleAge}}
+	late := []trouble.Late{{Span: trouble.Span{To: r.End, Why: "nothing was wrong, and probes sample the view"}, Delay: sampleAge}}
 	last := time.Duration(0) // the start of the last probe that answered
 	gap := func(to time.Duration) {
 		if to-last > sampleAge {
 			to += r.Bounds().Calm()
-			late = append(late, trouble.Late{Span: trouble.Span{From: last, To: to, Why: "the probe was slow or failed"}, By: to - last})
+			late = append(late, trouble.Late{Span: trouble.Span{From: last, To: to, Why: "the probe was slow or failed"}, Delay: to - last})
 		}
 	}
 	for _, p := range r.Probes {

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestRecoveries(t *testing.T) {
+func TestRecoveriesMeasureEachChange(t *testing.T) {
 	hang := func(from, to float64) event {
 		return func(r *Record) {
 			f := newFault(seconds(from), seconds(to))

@@ -26,7 +26,7 @@ func commitOnly(at float64, subject Subject, value string) event {
 	return func(r *Record) { r.Commits = append(r.Commits, commitAt(seconds(at), subject, value)) }
 }
 
-func TestRecovery(t *testing.T) {
+func TestRecoveryEndsWhenViewIsFresh(t *testing.T) {
 	end := func(at float64) event { return func(r *Record) { r.End = seconds(at) } }
 	beat := func(r *Record) {
 		for i := range 20 {

@@ -87,7 +87,7 @@ func sampleRecord() *Record {
 	}
 }
 
-func TestTranscripts(t *testing.T) {
+func TestTranscriptsMatchGoldenFiles(t *testing.T) {
 	for file, options := range map[string]TranscriptOptions{
 		"transcript.txt":         {},
 		"transcript_updates.txt": {Updates: true},

@@ -39,7 +39,7 @@ func (r *Record) Trouble(cluster string) trouble.Times {
 		for _, m := range f.Scope.Members {
 			cut := trouble.Cut{
 				Span: during, Member: m.Member,
-				Unreachable: m.Effect&Unreachable != 0, Unheard: m.Effect&Silent != 0, Withheld: m.Effect&Withheld != 0,
+				Unreachable: m.Effect&Unreachable != 0, DropsResponses: m.Effect&Silent != 0, Withheld: m.Effect&Withheld != 0,
 			}
 			if f.Allowance.Name == Promised {
 				cut.Promised = f.Allowance.Recovery
@@ -61,13 +61,13 @@ func (r *Record) Trouble(cluster string) trouble.Times {
 	}
 	for _, u := range r.Unsure {
 		if u.Cluster == cluster {
-			input.Unsure = append(input.Unsure, trouble.Span{From: u.From, To: u.To, Why: "the true state is unknown"})
+			input.Unknown = append(input.Unknown, trouble.Span{From: u.From, To: u.To, Why: "the true state is unknown"})
 		}
 	}
 	times := trouble.Of(input)
 	for i, f := range r.FaultsOn(cluster) {
 		if f.Allowance.Lasting > 0 {
-			times.Late = append(times.Late, trouble.Late{Span: input.Faults[i], By: f.Allowance.Lasting})
+			times.Late = append(times.Late, trouble.Late{Span: input.Faults[i], Delay: f.Allowance.Lasting})
 		}
 	}
 	times.Late = append(times.Late, r.samplingLag()...)

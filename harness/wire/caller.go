@@ -50,7 +50,7 @@ func (w *Wire) processNumber(accepted net.Conn) int {
 		if procs.IsRunning(other) {
 			running[other] = n
 		} else {
-			w.log(func(l *told.Log) { l.Exited(n, w.processes) })
+			w.log(func(l *told.Log) { l.RecordExit(n, w.processes) })
 		}
 	}
 	w.running = running

@@ -69,7 +69,7 @@ func (w *Wire) RoundTrip(r *http.Request, next http.RoundTripper) (*http.Respons
 		}
 		switch m := decode(text, call.Response); {
 		case resp.StatusCode > http.StatusOK || outer.Error != nil || outer.Code != nil:
-			w.log(func(l *told.Log) { l.Failed(path.Base(call.Method), request.Load(), string(text)) })
+			w.log(func(l *told.Log) { l.RecordError(path.Base(call.Method), request.Load(), string(text)) })
 		case m == nil || request.Load() == nil:
 		case call.Method == pb.Watch_Watch_FullMethodName:
 			watches.onRecv(m.(*pb.WatchResponse))
@@ -93,9 +93,9 @@ func (w *Wire) jsonCall(urlPath string) (told.Call, bool) {
 	case known && (version == "v3" || version == "v3beta") && rest != call.Method:
 		return call, true
 	case version == "v2":
-		w.log(func(l *told.Log) { l.Unread(told.V2) })
+		w.log(func(l *told.Log) { l.RecordUnknownCall(told.V2) })
 	case strings.HasPrefix(version, "v3"):
-		w.log(func(l *told.Log) { l.Unread(format.Value(urlPath)) })
+		w.log(func(l *told.Log) { l.RecordUnknownCall(format.Value(urlPath)) })
 	}
 	return told.Call{}, false
 }

@@ -78,9 +78,9 @@ func (s *watchStream) closeWatch(id int64, why string) {
 	w := s.open[id]
 	delete(s.open, id)
 	s.caller.log(func(l *told.Log) {
-		l.Failed("Watch", (*pb.WatchCreateRequest)(nil), why)
+		l.RecordError("Watch", (*pb.WatchCreateRequest)(nil), why)
 		if w != nil && w.keyRange != nil {
-			l.Unwatch(s.caller.process, *w.keyRange, why != "")
+			l.RecordWatchEnd(s.caller.process, *w.keyRange, why != "")
 		}
 	})
 }
@@ -98,7 +98,7 @@ func (s *watchStream) onRecv(r *pb.WatchResponse) {
 			start := told.Start{
 				Range: *w.keyRange, Revision: w.start, FromNow: create.GetStartRevision() == 0, RequireLeader: s.requireLeader,
 			}
-			s.caller.log(func(l *told.Log) { l.Watch(s.caller.process, start) })
+			s.caller.log(func(l *told.Log) { l.RecordWatch(s.caller.process, start) })
 		}
 	}
 	switch {
@@ -111,7 +111,7 @@ func (s *watchStream) onRecv(r *pb.WatchResponse) {
 	case len(r.GetEvents()) > 0:
 		s.caller.logOnDelivery(func(l *told.Log) {
 			for _, e := range r.GetEvents() {
-				l.Tell(s.caller.process, told.Range{Key: string(e.GetKv().GetKey())}, e.GetKv().GetModRevision(), told.Event)
+				l.RecordDelivery(s.caller.process, told.Range{Key: string(e.GetKv().GetKey())}, e.GetKv().GetModRevision(), told.Event)
 			}
 		})
 	}

@@ -13,7 +13,7 @@ import (
 //go:embed corpus/*.txt
 var corpus embed.FS
 
-func TestWhatFailedOnceDoesNotFailAgain(t *testing.T) {
+func TestCorpusSchedulesPass(t *testing.T) {
 	files, _ := fs.Sub(corpus, "corpus")
 	schedule.Corpus(t, files, func(t *testing.T, s schedule.Schedule) {
 		harness.Run(t, virtual.New(t, s.Run.Seed), s.Scenario("corpus"), guarded(),

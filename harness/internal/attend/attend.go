@@ -88,7 +88,7 @@ type Session struct {
 	tasks    sync.WaitGroup
 
 	mu              sync.Mutex // guards what follows
-	truth           truth
+	state           clusterState
 	members         members
 	windows         []*window
 	monitors        []*monitor    // one for each program
@@ -105,7 +105,7 @@ type Session struct {
 func New(o Options) *Session {
 	o.Timing.Observe = time.Second
 	a := &Session{
-		Options: o, base: run.New(context.Background(), "attended", o.Timing, 0), truth: newTruth(), members: newMembers(),
+		Options: o, base: run.New(context.Background(), "attended", o.Timing, 0), state: newClusterState(), members: newMembers(),
 	}
 	if a.Within == 0 {
 		a.Within = a.base.Bounds().Regain(1)
@@ -185,7 +185,7 @@ var errInputEnded = errors.New("the standard input has ended")
 // soon as the cluster answers, since a program can show nothing where there are no keys.
 func (a *Session) start(ctx context.Context, write func()) error {
 	a.mu.Lock()
-	known := a.truth.loaded
+	known := a.state.loaded
 	a.mu.Unlock()
 	select {
 	case <-known:

@@ -58,7 +58,7 @@ func (a *Session) hasHolder() bool {
 func (a *Session) holder() observe.Claim {
 	lock := a.Locks[0]
 	claim, oldest := observe.Claim{Thing: lock.Subject}, int64(0)
-	for key, e := range a.truth.keys {
+	for key, e := range a.state.keys {
 		if strings.HasPrefix(key, lock.Prefix) && (claim.Key == "" || e.created < oldest) {
 			claim.Key, claim.Lease, oldest = key, clientv3.LeaseID(e.lease), e.created
 		}

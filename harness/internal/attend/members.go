@@ -116,7 +116,7 @@ func (a *Session) learnTTL(ctx context.Context, leases pb.LeaseClient) {
 	a.mu.Lock()
 	var unknown []int64
 	known := map[int64]bool{}
-	for key, now := range a.truth.keys {
+	for key, now := range a.state.keys {
 		switch {
 		case now.lease == 0 || !a.isLockKey(key):
 		case a.members.leases[now.lease]:

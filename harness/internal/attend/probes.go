@@ -45,7 +45,7 @@ func (m *monitor) Written(t cluster.Template) (writes int, deleted bool) {
 	a := m.session
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	_, exists := a.truth.keys[t.Key]
+	_, exists := a.state.keys[t.Key]
 	return int(a.writes.Load()), !exists && m.hasSucceeded() // before the first answer, the key may not have been written yet
 }
 

@@ -25,7 +25,7 @@ func runProbedSession(t *testing.T, length time.Duration, fails, unread func(at 
 		})
 		a.programs, a.unresponsive = []*program.Program{{}, {}}, make([]bool, 2)
 		a.members.config.Endpoints = []string{"http://m1", "http://m2"}
-		close(a.truth.loaded)
+		close(a.state.loaded)
 		for !a.finished() {
 			<-time.After(time.Second / 2)
 			now := a.Now()

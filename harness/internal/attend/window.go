@@ -69,7 +69,7 @@ func (a *Session) openWindow() {
 	}
 	w.commit(time.Time{}, a.staleValues())
 	var initial []record.Commit
-	for key := range a.truth.keys {
+	for key := range a.state.keys {
 		w.recordHolding("", key, 0)
 		if a.isCompared(key) {
 			initial = append(initial, a.commit(key, 0))
@@ -93,12 +93,12 @@ func (a *Session) staleValues() (all []record.Commit) {
 	for _, p := range a.programs {
 		view, _ := p.View(a.Cluster)
 		for s, value := range view.Facts {
-			if a.truth.keys[s.Name].value == value {
+			if a.state.keys[s.Name].value == value {
 				continue
 			}
 			c := a.commit(s.Name, 0)
 			c.Value = value
-			if all = append(all, c); a.truth.keys[s.Name].value == "" {
+			if all = append(all, c); a.state.keys[s.Name].value == "" {
 				all = append(all, a.commit(s.Name, 0)) // it was deleted
 			}
 		}
@@ -109,7 +109,7 @@ func (a *Session) staleValues() (all []record.Commit) {
 // recordRestore records that the cluster's contents differ from the known state, because it was restored or replaced.
 func (w *window) recordRestore(revision int64) {
 	facts := map[record.Subject]string{}
-	for key, now := range w.session.truth.keys {
+	for key, now := range w.session.state.keys {
 		w.recordHolding("", key, revision)
 		if w.session.isCompared(key) {
 			facts[subject(key)] = now.value
@@ -119,13 +119,13 @@ func (w *window) recordRestore(revision int64) {
 		w.recordHolding("", key, revision)
 	}
 	// A program may show what was written and replaced, or undone, before the keys could be read again.
-	w.recordUnsure(w.session.truth.unsureSince, w.session.Within)
+	w.recordUnknown(w.session.state.unknownSince, w.session.Within)
 	w.observe(false)
 	w.run.Recorder.Restored(w.session.Cluster, revision, facts)
 }
 
-// recordUnsure records that the true state is unknown from since until further from now.
-func (w *window) recordUnsure(since time.Time, further time.Duration) {
+// recordUnknown records that the true state is unknown from since until further from now.
+func (w *window) recordUnknown(since time.Time, further time.Duration) {
 	w.run.Recorder.Unsure(record.Unsure{Cluster: w.session.Cluster, From: since.Sub(w.began), To: w.run.Elapsed() + further})
 }
 
@@ -146,7 +146,7 @@ func (w *window) recordHolding(member, key string, revision int64) {
 	if !w.session.isLockKey(key) {
 		return
 	}
-	now, exists := w.session.truth.keys[key]
+	now, exists := w.session.state.keys[key]
 	if gone := w.endHolding[key]; gone != nil && !exists {
 		gone(member, revision)
 		delete(w.endHolding, key)
@@ -173,7 +173,7 @@ func (a *Session) Sight(s record.Sight) {
 	now, known := a.Now(), slices.Contains(a.members.known(), s.Member)
 	if s.Answered >= 0 && s.Revision == 0 {
 		if s.Sent-a.lastRead > maxSilence {
-			a.pendingRevision = a.truth.revision
+			a.pendingRevision = a.state.revision
 		}
 		if a.lastRead = max(a.lastRead, s.Sent); a.pendingRevision == 0 {
 			a.syncedUntil = a.lastRead
@@ -217,7 +217,7 @@ func (a *Session) tick() (over []*window, growing *window) {
 	if gap := now.Sub(before); !before.IsZero() && gap > maxSilence {
 		a.report(fmt.Sprintf("stormwatch itself stalled for %v, so that period is not checked", gap.Round(time.Second)))
 		a.eachWindow(func(w *window) {
-			w.recordUnsure(before, 0)
+			w.recordUnknown(before, 0)
 			w.observe(false)
 		})
 		return nil, nil
@@ -269,7 +269,7 @@ func (a *Session) tick() (over []*window, growing *window) {
 		}
 	}
 	select {
-	case <-a.truth.loaded:
+	case <-a.state.loaded:
 		if growing == nil && !a.closed {
 			a.openWindow()
 		}
@@ -333,7 +333,7 @@ func (a *Session) ownKeys(p *program.Program) (own, missing []string) {
 			continue
 		}
 		own = append(own, key)
-		if _, exists := a.truth.keys[key]; !exists {
+		if _, exists := a.state.keys[key]; !exists {
 			missing = append(missing, key)
 		}
 	}

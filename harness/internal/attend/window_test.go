@@ -31,7 +31,7 @@ func TestHarnessStallIsNotChecked(t *testing.T) {
 			Judge: func(_ time.Time, r *record.Record, _ bool) { judged = r },
 		})
 		a.programs, a.unresponsive = []*program.Program{{}}, make([]bool, 1)
-		close(a.truth.loaded)
+		close(a.state.loaded)
 		look := func(after time.Duration) {
 			<-time.After(after)
 			a.Sight(record.Sight{Sent: a.Now(), Answered: a.Now()})
@@ -64,7 +64,7 @@ func TestInvalidUTF8MatchesReplacementCharacters(t *testing.T) {
 }
 
 func TestJSONValuesAreComparedAsData(t *testing.T) {
-	a := &Session{truth: newTruth()}
+	a := &Session{state: newClusterState()}
 	if a.recordedValue(`{"limit": 7}`) != a.recordedValue(`{"limit":7}`) ||
 		a.recordedValue(`{"limit": 7}`) == a.recordedValue(`{"limit": 8}`) {
 		t.Error("other spaces make another value")

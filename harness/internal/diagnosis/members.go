@@ -14,7 +14,7 @@ import (
 // This file has the facts about how a client deals with a bad member.
 
 // lastWatch returns the client's last watch of the key that its stale view lacked.
-func (f *failure) lastWatch() (last told.Following, start told.Start, ok bool) {
+func (f *failure) lastWatch() (last told.FollowPeriod, start told.Start, ok bool) {
 	c, known := f.missingUpdate()
 	for _, w := range f.log.Follows {
 		if f.stale() && w.Every == 0 && w.From <= f.v.At && (!known || w.Has(c.Key)) && (!ok || w.To >= last.To) {

@@ -126,7 +126,7 @@ func (all *Group) closedDuringFault(c *cluster.Cluster) bool {
 			return slices.ContainsFunc(ends, func(at time.Duration) bool {
 				by := at + r.Bounds().Close()
 				was := r.Trouble(c.Name())
-				return trouble.Union(was.Faults, was.Unreadable, was.NoLease).Meet(trouble.Span{From: at, To: by}) ||
+				return trouble.Union(was.Faults, was.Unreadable, was.NoLease).Overlaps(trouble.Span{From: at, To: by}) ||
 					slices.ContainsFunc(r.Leaders, func(l record.Leader) bool {
 						return l.Cluster == c.Name() && at-r.Timing.Election <= l.At && l.At <= by
 					})

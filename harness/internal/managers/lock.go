@@ -110,7 +110,7 @@ func (m *Manager) lastLockPut() (last told.Put) {
 
 // leasedKeys counts the manager's keys under leases, apart from those of locks.
 func (m *Manager) leasedKeys(c *cluster.Cluster) int {
-	locks, keys := m.locks(c), slices.Concat(m.maintainedKeys(c), queryLog(m, c, (*told.Log).Unrenewed))
+	locks, keys := m.locks(c), slices.Concat(m.maintainedKeys(c), queryLog(m, c, (*told.Log).UnrenewedKeys))
 	return len(slices.DeleteFunc(keys, func(key string) bool { return told.Contains(locks, key) }))
 }
 

@@ -225,7 +225,7 @@ func (m *Manager) firstApply(clusters []*cluster.Cluster) error {
 		m.Recorder.OutlivesRun()
 	}
 	if m.caps.Push != nil && all.Sources().View != Traffic {
-		m.caps.Push(func(cluster string, v observe.View) {
+		m.caps.Push(func(cluster string, v observe.Sample) {
 			if o := m.observer(cluster, "view"); o != nil {
 				o.Push(v)
 			}

@@ -167,9 +167,9 @@ func (p *programClient) hasReasonToExit() bool {
 		return slices.ContainsFunc(p.clusters, func(c *cluster.Cluster) bool {
 			was := r.Trouble(c.Name())
 			if p.program.NoFacts.Load() { // it has no view that could go stale during a fault
-				return was.Wrong().Meet(lately)
+				return was.Wrong().Overlaps(lately)
 			}
-			return trouble.Union(was.Recovering(), was.ClientFaults).Meet(lately)
+			return trouble.Union(was.Recovering(), was.ClientFaults).Overlaps(lately)
 		})
 	})
 }

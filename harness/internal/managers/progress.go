@@ -19,7 +19,7 @@ func (m *Manager) Updated(c *cluster.Cluster, since time.Duration) bool {
 	return run.FromRecord(m.Recorder, func(r *record.Record) bool {
 		log := r.Told[c.Name()]
 		return log != nil && slices.ContainsFunc(r.Commits, func(u record.Commit) bool {
-			return u.Cluster == c.Name() && u.Begun > since && u.Key != "" && log.Noticed(writeOf(u))
+			return u.Cluster == c.Name() && u.Begun > since && u.Key != "" && log.HasSeen(writeOf(u))
 		})
 	})
 }

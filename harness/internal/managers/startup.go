@@ -14,7 +14,7 @@ func (p *programClient) explainStart(err error) error {
 	_, exited := errors.AsType[*program.EarlyExitError](err)
 	connected := false
 	for _, c := range p.clusters {
-		dialed := queryLog(p.Manager, c, (*told.Log).Dialed)
+		dialed := queryLog(p.Manager, c, (*told.Log).DialedMembers)
 		connected = connected || len(dialed) > 0
 		if refusal := queryLog(p.Manager, c, (*told.Log).Refusal); exited && refusal != "" {
 			err = fmt.Errorf("%w\nin %s, %s", err, c, refusal)

@@ -26,11 +26,11 @@ func queryLog[T any](m *Manager, c *cluster.Cluster, f func(*told.Log) T) (found
 
 // maintainedKeys returns the keys that the manager keeps under leases.
 func (m *Manager) maintainedKeys(c *cluster.Cluster) []string {
-	if !queryLog(m, c, (*told.Log).Leased) {
+	if !queryLog(m, c, (*told.Log).HasLeasedKeys) {
 		return nil
 	}
 	wrong := run.FromRecord(m.Recorder, func(r *record.Record) trouble.Spans { return r.Trouble(c.Name()).Wrong() })
-	return queryLog(m, c, func(l *told.Log) []string { return l.Kept(wrong) })
+	return queryLog(m, c, func(l *told.Log) []string { return l.RequiredKeys(wrong) })
 }
 
 // follows reports whether the manager follows a key of a cluster that can get updates, and whether the workload itself writes to one.
@@ -80,7 +80,7 @@ func (m *Manager) readyWithoutView(clusters []*cluster.Cluster, started time.Dur
 		if follows || keeps || byEffects {
 			used = append(used, c)
 		}
-		renewing = renewing || !keeps && sources.Claims != Work && len(queryLog(m, c, (*told.Log).Unrenewed)) > 0
+		renewing = renewing || !keeps && sources.Claims != Work && len(queryLog(m, c, (*told.Log).UnrenewedKeys)) > 0
 		mayShow = mayShow || written && sources.View == Reported && (len(all.Workload.Keys) == 0 || all.ReadySet)
 	}
 	if len(used) == 0 {
@@ -129,7 +129,7 @@ func (m *Manager) notJudgedReason(clusters []*cluster.Cluster) (why, flag string
 	c := clusters[max(0, slices.IndexFunc(clusters, answered))]
 	on := m.group.Placement[c]
 	barred := func(member string) bool { return on != nil && on.Name() != member }
-	m.Recorder.Told(c.Name(), func(l *told.Log) { why, flag = l.Unjudged(barred) })
+	m.Recorder.Told(c.Name(), func(l *told.Log) { why, flag = l.NotJudgedReason(barred) })
 	return fmt.Sprintf("in %s, %s", c, why), flag
 }
 
@@ -148,9 +148,9 @@ func (m *Manager) awaitTraffic(clusters []*cluster.Cluster) error {
 }
 
 // deliveredView returns the view of a manager that shows none: all commits up to the first one that has not reached it yet.
-func (m *Manager) deliveredView() func(cluster string) (observe.View, bool) {
+func (m *Manager) deliveredView() func(cluster string) (observe.Sample, bool) {
 	facts, next := cluster.Facts{}, 0
-	return func(name string) (observe.View, bool) {
+	return func(name string) (observe.Sample, bool) {
 		var poll time.Duration
 		m.Recorder.Look(func(r *record.Record) {
 			for reached := r.Arrivals(name); next < len(r.Commits); next++ {
@@ -171,6 +171,6 @@ func (m *Manager) deliveredView() func(cluster string) (observe.View, bool) {
 			m.run.UpdateTiming(func(t *bound.Timing) { t.Poll = max(t.Poll, poll, t.Unaided-t.RequestTimeout-t.Slack) })
 		}
 		own, _ := m.caps.View(name)
-		return observe.View{Facts: facts, Err: own.Err}, true
+		return observe.Sample{Facts: facts, Err: own.Err}, true
 	}
 }

@@ -20,10 +20,10 @@ import (
 
 // Manager is the observable side of a manager. A nil function means that it lacks the ability.
 type Manager struct {
-	View func(cluster string) (View, bool)
+	View func(cluster string) (Sample, bool)
 	// Push makes it call f with each new view, see [Observer.Push]. These count as what it shows; the calls of View then only check that
 	// the manager answers, and that it does not keep answering with facts that it did not push.
-	Push func(f func(cluster string, v View))
+	Push func(f func(cluster string, v Sample))
 	// Claims returns what it owns, and how long it has been silent. It is not called if PushClaims makes the manager call f whenever its
 	// claims change.
 	Claims     func(cluster string) (claims []Claim, silent time.Duration)
@@ -36,8 +36,8 @@ type Manager struct {
 	Own func() cluster.Facts
 }
 
-// View is what a manager shows of a cluster, see harness.View.
-type View struct {
+// Sample is one observation of what a manager shows of a cluster: a harness.View, a line of a program, or the deliveries so far.
+type Sample struct {
 	Facts    cluster.Facts
 	Revision int64
 	Health   record.Said
@@ -56,7 +56,7 @@ type Observer struct {
 
 	mu           sync.Mutex
 	stopped      bool
-	pushed       View      // the last view that was pushed
+	pushed       Sample    // the last view that was pushed
 	differsSince time.Time // since when View has differed from the pushed facts; zero while they match
 	facts        map[record.Subject]string
 	revision     int64
@@ -99,7 +99,7 @@ func (o *Observer) ended() bool {
 }
 
 // Push records a view that the manager pushed.
-func (o *Observer) Push(v View) {
+func (o *Observer) Push(v Sample) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.pushed = v
@@ -108,7 +108,7 @@ func (o *Observer) Push(v View) {
 
 // pollView calls View once and records the answer.
 func (o *Observer) pollView() {
-	var view View
+	var view Sample
 	var ok bool
 	began := time.Now()
 	o.callStart.Store(&began)
@@ -143,7 +143,7 @@ func (o *Observer) recordProblem(unseen bool, format string, args ...any) {
 
 // handleView records the answer of a call of View. The answer of a manager that pushes may be newer than the last pushed view, since the
 // push may still be on its way; so then the pushed view is recorded.
-func (o *Observer) handleView(v View, ok bool) {
+func (o *Observer) handleView(v Sample, ok bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	switch {
@@ -157,7 +157,7 @@ func (o *Observer) handleView(v View, ok bool) {
 }
 
 // compare records a problem if View returns facts that it did not push for longer than calm. The caller holds o.mu.
-func (o *Observer) compare(v View) {
+func (o *Observer) compare(v Sample) {
 	switch limit := o.run.Bounds().Calm(); {
 	case maps.Equal(v.Facts, o.pushed.Facts):
 		o.differsSince = time.Time{}
@@ -172,7 +172,7 @@ func (o *Observer) compare(v View) {
 }
 
 // recordView records the difference between a view and the one before. The caller holds o.mu.
-func (o *Observer) recordView(v View, ok bool) {
+func (o *Observer) recordView(v Sample, ok bool) {
 	if o.stopped {
 		return
 	}

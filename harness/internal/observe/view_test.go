@@ -16,14 +16,14 @@ func TestPollDoesNotRerecordPushedView(t *testing.T) {
 	r := run.New(t.Context(), "", bound.Production(), 0)
 	o := &Observer{
 		run: r, recorder: r.Recorder, cluster: "alpha",
-		manager: Manager{Push: func(func(string, View)) {}, Kinds: []record.Kind{{Name: "counter"}}},
+		manager: Manager{Push: func(func(string, Sample)) {}, Kinds: []record.Kind{{Name: "counter"}}},
 		facts:   map[record.Subject]string{}, absent: true,
 	}
 
 	one := record.Subject{Kind: "counter", Name: "one"}
 	facts := cluster.Facts{one: "1"}
-	o.Push(View{Facts: facts})
+	o.Push(Sample{Facts: facts})
 	facts[one] = "2"
-	o.handleView(View{Facts: facts}, true)
+	o.handleView(Sample{Facts: facts}, true)
 	require.Len(t, r.Recorder.Finish().Views, 1)
 }

@@ -36,7 +36,7 @@ func Counted(r *record.Record, all []*record.Record) []record.Probe {
 	excused := trouble.Union(exemptSpans(r), standbySpans(r, all))
 	return slices.DeleteFunc(slices.Clone(r.Probes[first:]), func(p record.Probe) bool {
 		running := slices.ContainsFunc(r.Tenures, func(t record.Tenure) bool { return t.From <= p.From && p.To <= r.Until(t) })
-		return !running || p.From < r.ManagerReady || excused.Meet(span(p))
+		return !running || p.From < r.ManagerReady || excused.Overlaps(span(p))
 	})
 }
 
@@ -93,7 +93,7 @@ func exemptSpans(r *record.Record) trouble.Spans {
 		was := unsampled.Trouble(c.Name)
 		all = slices.Concat(all, was.Recovering(), was.ClientFaults, was.ReadOnly, soleEndpointFaults(r, c.Name))
 		for _, late := range was.Late {
-			if late.By > Interval && r.Beside == 0 { // an answer may take several requests
+			if late.Delay > Interval && r.Beside == 0 { // an answer may take several requests
 				all = append(all, late.Span)
 			}
 		}

@@ -20,7 +20,7 @@ import (
 
 // report is the program's report on a cluster.
 type report struct {
-	view    observe.View
+	view    observe.Sample
 	claims  []observe.Claim
 	ownKeys []string
 	at      time.Time
@@ -110,7 +110,7 @@ func (p *Program) HasReleased() bool {
 // convertReport converts the program's report on a cluster to the harness's form, given the previous report.
 func (p *Program) convertReport(c views.Cluster, before report) (report, error) {
 	w := p.Workload
-	now := report{view: observe.View{Revision: c.Revision}, ownKeys: c.Keeps, at: time.Now()}
+	now := report{view: observe.Sample{Revision: c.Revision}, ownKeys: c.Keeps, at: time.Now()}
 	now.since = cmp.Or(before.since, now.at)
 	facts, err := c.Known(w.Kinds, func(keys map[string]string) map[record.Subject]string { return w.Facts(keys) })
 	if err != nil {
@@ -207,11 +207,11 @@ func (p *Program) lastReport(cluster string) (report, bool) {
 }
 
 // View returns what the program last showed.
-func (p *Program) View(cluster string) (observe.View, bool) {
+func (p *Program) View(cluster string) (observe.Sample, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.ProbeView {
-		return observe.View{Facts: p.probes.facts}, true
+		return observe.Sample{Facts: p.probes.facts}, true
 	}
 	if r, ok := p.oldReports[cluster]; ok {
 		return r.view, true

@@ -48,7 +48,7 @@ func findValue(t cluster.Template, output string, writes int) (string, error) {
 		}
 		return "", nil
 	}
-	switch found := numbers(t, output); {
+	switch found := findCounterValues(t, output); {
 	case len(found) > 1:
 		return "", fmt.Errorf("the probe prints both %d and %d, and either could be the value of %s: write {id} instead of {n}, or print "+
 			"only the value", found[0], found[1], t.Key)
@@ -79,8 +79,8 @@ func newestID(t cluster.Template, output string, writes int) int {
 	return newest
 }
 
-// numbers returns the first two different values of {n} in the output. Each stands in the same word as in the template.
-func numbers(t cluster.Template, output string) (found []int) {
+// findCounterValues returns the first two different values of {n} in the output. Each stands in the same word as in the template.
+func findCounterValues(t cluster.Template, output string) (found []int) {
 	around := numberWord.FindStringSubmatch(t.Value)
 	for len(found) < 2 {
 		at := word.FindStringIndex(output)

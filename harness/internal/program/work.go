@@ -78,7 +78,7 @@ func (p *Program) repeatLeads(ctx context.Context, e Exec, targets []cluster.Tar
 	}
 	prompted := func(is bool) {
 		for _, t := range targets {
-			p.Recorder.Told(t.Cluster, func(l *told.Log) { l.Prompted(is) })
+			p.Recorder.Told(t.Cluster, func(l *told.Log) { l.SetProbing(is) })
 		}
 	}
 	defer prompted(false)

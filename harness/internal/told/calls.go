@@ -60,8 +60,8 @@ func CallOf(name string) (Call, bool) {
 // V2 is the name of any call to etcd's v2 API.
 const V2 = "the v2 API"
 
-// Unread records that the client makes a call that the log does not decode. Only the first few are named.
-func (l *Log) Unread(name string) {
+// RecordUnknownCall records that the client makes a call that the log does not decode. Only the first few are named.
+func (l *Log) RecordUnknownCall(name string) {
 	const most = 8
 	if (len(l.unknownCalls) < most || name == V2) && !slices.Contains(l.unknownCalls, name) {
 		l.unknownCalls = append(l.unknownCalls, name)

@@ -111,7 +111,7 @@ func TestComparisonDeliversOnlyUnchangedKeys(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			l := New()
-			l.Answered(1, test.txn, &pb.TxnResponse{Succeeded: test.succeeded})
+			l.RecordResponse(1, test.txn, &pb.TxnResponse{Succeeded: test.succeeded})
 			require.Equal(t, test.tells, len(l.Updates) > 0, "tells")
 			require.Equal(t, test.polls, len(l.reads) > 0, "polls")
 		})

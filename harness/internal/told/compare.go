@@ -16,7 +16,7 @@ func (l *Log) recordCompares(process int, req *pb.TxnRequest, succeeded bool, re
 		}
 		keys := Range{string(c.GetKey()), string(c.GetRangeEnd())}
 		if succeeded == unchangedIf && (succeeded || len(req.GetCompare()) == 1) { // a failure does not say which comparison failed
-			l.Tell(process, keys, revision, Read)
+			l.RecordDelivery(process, keys, revision, Read)
 		}
 		if !writesTo(req, keys) {
 			l.recordPoll(process, keys, keys, Read)

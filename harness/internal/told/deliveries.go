@@ -13,11 +13,11 @@ import (
 // It needs them afterwards too, unless it cancelled the watch while nothing was wrong, or the watch was a short one, such as one per task.
 type Deliveries struct {
 	log     *Log
-	periods func() []period // one for each of Log.Follows
+	periods func() []periodEnd // one for each of Log.Follows
 }
 
-// period is what follows from the end of a Following.
-type period struct {
+// periodEnd is what follows from the end of a FollowPeriod.
+type periodEnd struct {
 	age       time.Duration // how long the range had been followed by then while nothing was wrong, earlier periods included
 	cancelled bool          // the process ended it while nothing was wrong
 	stray     bool          // it is a read after the end of a poll, and no poll itself
@@ -26,24 +26,24 @@ type period struct {
 
 // Deliveries returns the deliveries up to an instant. wrong returns when something was wrong, and is only called if a period has ended.
 func (l *Log) Deliveries(end time.Duration, wrong func() trouble.Spans) Deliveries {
-	return Deliveries{l, sync.OnceValue(func() []period { return l.periods(end, wrong()) })}
+	return Deliveries{l, sync.OnceValue(func() []periodEnd { return l.periods(end, wrong()) })}
 }
 
 // reopenWindow is how soon a watch must follow a cancelled one to count as its continuation.
 const reopenWindow = 2 * time.Second
 
-func (l *Log) periods(end time.Duration, disturbed trouble.Spans) []period {
-	all := make([]period, len(l.Follows))
+func (l *Log) periods(end time.Duration, disturbed trouble.Spans) []periodEnd {
+	all := make([]periodEnd, len(l.Follows))
 	var finished []int // the watches that the client has ended for good
 	for i, f := range l.Follows {
 		p := &all[i]
 		for _, calm := range disturbed.Without(trouble.Span{From: f.From - f.Learning, To: min(f.To, end)}) {
 			p.age += calm.Length()
 		}
-		p.cancelled = f.To <= end && !f.Lost && !disturbed.Hold(f.To+1) // a watch may end at the very instant at which a fault begins
+		p.cancelled = f.To <= end && !f.Lost && !disturbed.Contains(f.To+1) // a watch may end at the very instant at which a fault begins
 		switch {
 		case f.Next > 0 && f.Every > 0:
-			all[f.Next] = period{age: p.age, stray: p.stray || p.cancelled}
+			all[f.Next] = periodEnd{age: p.age, stray: p.stray || p.cancelled}
 		case f.Next > 0 && (!p.cancelled || l.Follows[f.Next].From-f.To <= reopenWindow):
 			all[f.Next].age = p.age
 		case p.cancelled && f.Every == 0 && end-f.To > reopenWindow:
@@ -60,13 +60,13 @@ func (l *Log) periods(end time.Duration, disturbed trouble.Spans) []period {
 }
 
 // First returns when a write, or a later one, first reached any process.
-func (l *Log) First(w Write) time.Duration { return l.first(w, Following{}, false) }
+func (l *Log) First(w Write) time.Duration { return l.first(w, FollowPeriod{}, false) }
 
-// Noticed reports whether any process has learned of a write, if only from a list of keys.
-func (l *Log) Noticed(w Write) bool { return l.first(w, Following{KeysOnly: true}, false) != Never }
+// HasSeen reports whether any process has learned of a write, if only from a list of keys.
+func (l *Log) HasSeen(w Write) bool { return l.first(w, FollowPeriod{KeysOnly: true}, false) != Never }
 
 // first returns when a write first reached the process of a period. Unless exact, the event of a later write counts too.
-func (l *Log) first(w Write, f Following, exact bool) time.Duration {
+func (l *Log) first(w Write, f FollowPeriod, exact bool) time.Duration {
 	for _, u := range l.Updates[sort.Search(len(l.Updates), func(i int) bool { return l.Updates[i].At >= w.Begun }):] {
 		same := f.Process == u.Process || f.Process == 0 || u.Process == 0 || f.Heirs > 0 && u.Process >= f.Heirs
 		covers := u.Revision == w.Revision || u.Revision > w.Revision && !(exact && u.Source == Event)
@@ -77,18 +77,18 @@ func (l *Log) first(w Write, f Following, exact bool) time.Duration {
 	return Never
 }
 
-// Reached returns when a write, or a later one, had reached all processes that need it, and whether there are any.
-func (d Deliveries) Reached(w Write) (at time.Duration, followed bool) { return d.reached(w, false) }
+// Arrival returns when a write, or a later one, had reached all processes that need it, and whether there are any.
+func (d Deliveries) Arrival(w Write) (at time.Duration, followed bool) { return d.arrival(w, false) }
 
 // Skipped reports whether a process that needed a write got the event of a later one instead. The write was then missing from one instant
 // to another: until the process read the key again, or stopped following it.
 func (d Deliveries) Skipped(w Write) (from, to time.Duration, skipped bool) {
-	from, _ = d.reached(w, false)
-	to, _ = d.reached(w, true)
+	from, _ = d.arrival(w, false)
+	to, _ = d.arrival(w, true)
 	return from, to, from < to
 }
 
-func (d Deliveries) reached(w Write, exact bool) (at time.Duration, followed bool) {
+func (d Deliveries) arrival(w Write, exact bool) (at time.Duration, followed bool) {
 	follows := d.log.Follows
 	for i, f := range follows {
 		if w.Key == "" || !f.Has(w.Key) || f.From > w.Begun || f.Next > 0 && follows[f.Next].From <= w.Begun {

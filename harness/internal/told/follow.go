@@ -35,24 +35,24 @@ func (l *Log) Advance(now time.Duration, faults int, learning bool) {
 	l.now, l.faults, l.learning = now, faults, learning
 }
 
-// Prompted sets whether the harness is sending the client a request. Its reads may then serve that request, so they reveal no poll.
-func (l *Log) Prompted(on bool) { l.prompted = on }
+// SetProbing sets whether the harness is sending the client a request. Its reads may then serve that request, so they reveal no poll.
+func (l *Log) SetProbing(on bool) { l.probing = on }
 
-// Use notes that the client dials a member, or sends it something.
-func (l *Log) Use(member string) {
+// RecordUse notes that the client dials a member, or sends it something.
+func (l *Log) RecordUse(member string) {
 	if l.used[member] < l.faults {
 		l.Uses = append(l.Uses, Use{member, l.now})
 	}
 	l.used[member] = l.faults
 }
 
-// Tell records a delivery: a process has received the state of some keys as of a revision.
-func (l *Log) Tell(process int, keys Range, revision int64, source Source) {
+// RecordDelivery records a delivery: a process has received the state of some keys as of a revision.
+func (l *Log) RecordDelivery(process int, keys Range, revision int64, source Source) {
 	l.Updates = append(l.Updates, Update{keys, l.now, process, revision, source})
 }
 
-// Watch notes that etcd has created a watch. It sets start.At.
-func (l *Log) Watch(process int, start Start) {
+// RecordWatch notes that etcd has created a watch. It sets start.At.
+func (l *Log) RecordWatch(process int, start Start) {
 	l.Heard, start.At = l.now, l.now
 	l.Starts = append(l.Starts, start)
 	by := reader{Range: start.Range, process: process}
@@ -64,15 +64,15 @@ func (l *Log) Watch(process int, start Start) {
 		l.Follows[w.period].Next = len(l.Follows)
 	}
 	if w.open++; w.open == 1 {
-		w.period, l.Follows = len(l.Follows), append(l.Follows, Following{Range: start.Range, Process: process, From: l.now, To: Never})
+		w.period, l.Follows = len(l.Follows), append(l.Follows, FollowPeriod{Range: start.Range, Process: process, From: l.now, To: Never})
 	}
 	if w.open > w.most {
 		w.most, l.changed = w.open, l.now
 	}
 }
 
-// Unwatch notes the end of a watch. lost says that etcd has cancelled it.
-func (l *Log) Unwatch(process int, keys Range, lost bool) {
+// RecordWatchEnd notes the end of a watch. lost says that etcd has cancelled it.
+func (l *Log) RecordWatchEnd(process int, keys Range, lost bool) {
 	w := l.watches[reader{Range: keys, process: process}]
 	if w.open--; w.open > 0 {
 		return
@@ -83,8 +83,8 @@ func (l *Log) Unwatch(process int, keys Range, lost bool) {
 	}
 }
 
-// Exited notes that a process is gone, and that the processes from heirs on take its place.
-func (l *Log) Exited(process, heirs int) {
+// RecordExit notes that a process is gone, and that the processes from heirs on take its place.
+func (l *Log) RecordExit(process, heirs int) {
 	for i, f := range l.Follows {
 		if f.Process == process {
 			l.Follows[i].Heirs = heirs
@@ -108,11 +108,11 @@ func (l *Log) countRead(by reader, page Range) {
 	r := l.reads[by]
 	overdue := r != nil && r.count >= minPollReads && l.Follows[r.period].To < l.now
 	begin := func(learning time.Duration) {
-		f := Following{Process: by.process, From: l.now, Learning: learning, KeysOnly: by.keysOnly}
+		f := FollowPeriod{Process: by.process, From: l.now, Learning: learning, KeysOnly: by.keysOnly}
 		r.period, l.Follows = len(l.Follows), append(l.Follows, f)
 	}
 	switch {
-	case l.prompted && (r == nil || r.count < minPollReads):
+	case l.probing && (r == nil || r.count < minPollReads):
 		return
 	case r == nil:
 		r = &readState{count: 1, first: l.now, last: l.now}

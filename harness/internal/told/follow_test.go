@@ -7,10 +7,10 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestPromptedReadsBeginNoPoll(t *testing.T) {
+func TestReadsDuringProbeBeginNoPoll(t *testing.T) {
 	for prompted, follows := range map[bool]bool{false: true, true: false} {
 		l, key := New(), Range{Key: "/cluster/info"}
-		l.Prompted(prompted)
+		l.SetProbing(prompted)
 		for i := range 2 * minPollReads {
 			l.Advance(time.Duration(i)*time.Second, 0, true)
 			l.recordPoll(1, key, key, 0)

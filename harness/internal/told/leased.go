@@ -111,16 +111,16 @@ func (l *Log) recordRevoke(id int64) {
 	delete(l.leases, id)
 }
 
-// Unrenewed returns the keys under leases that the client has never renewed.
-func (l *Log) Unrenewed() []string {
+// UnrenewedKeys returns the keys under leases that the client has never renewed.
+func (l *Log) UnrenewedKeys() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(l.keys)), func(key string) bool { return l.keys[key].required })
 }
 
-// Leased reports whether the client has a key under a lease.
-func (l *Log) Leased() bool { return len(l.keys) > 0 }
+// HasLeasedKeys reports whether the client has a key under a lease.
+func (l *Log) HasLeasedKeys() bool { return len(l.keys) > 0 }
 
-// Kept returns the keys that must exist now, such as registrations and locks. wrong is when something was wrong.
-func (l *Log) Kept(wrong trouble.Spans) (required []string) {
+// RequiredKeys returns the keys that must exist now, such as registrations and locks. wrong is when something was wrong.
+func (l *Log) RequiredKeys(wrong trouble.Spans) (required []string) {
 	keys := slices.Sorted(maps.Keys(l.keys))
 	var replacements []string // new keys whose first renewal is not due yet
 	for _, key := range keys {
@@ -132,7 +132,7 @@ func (l *Log) Kept(wrong trouble.Spans) (required []string) {
 			required = append(required, key)
 			continue
 		}
-		if silence, stopped := k.lease.stopped(l.now); stopped && !wrong.Meet(silence) && l.renewsAnother(k.lease) {
+		if silence, stopped := k.lease.stopped(l.now); stopped && !wrong.Overlaps(silence) && l.renewsAnother(k.lease) {
 			delete(l.keys, key)
 			continue
 		}

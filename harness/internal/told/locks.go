@@ -8,8 +8,8 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3lock/v3lockpb"
 )
 
-// Queues records a call of Lock or Campaign when it is sent, since etcd answers it only once the client holds the lock.
-func (l *Log) Queues(request any) { l.addLocks(l.contender.Contended(request)) }
+// RecordLockRequest records a call of Lock or Campaign when it is sent, since etcd answers it only once the client holds the lock.
+func (l *Log) RecordLockRequest(request any) { l.addLocks(l.contender.Contended(request)) }
 
 // recordLockAttempts notes the locks that an answered request has tried to take. A lock needs a lease.
 func (l *Log) recordLockAttempts(request any) {

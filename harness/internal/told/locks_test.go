@@ -39,7 +39,7 @@ func TestLockAttemptsAreRecognised(t *testing.T) {
 	}
 	for _, request := range []any{&v3lockpb.LockRequest{Name: []byte("/job")}, &v3electionpb.CampaignRequest{Name: []byte("/job")}} {
 		l := New()
-		l.Queues(request)
+		l.RecordLockRequest(request)
 		require.Equal(t, []Range{queue}, l.Locks)
 		require.False(t, Contains(l.Locks, "/job2/1"))
 	}

@@ -18,7 +18,7 @@ import (
 // 0 stands for any of them.
 type Log struct {
 	Updates  []Update // in the order of their arrival
-	Follows  []Following
+	Follows  []FollowPeriod
 	Starts   []Start
 	Refusals []Refusal
 	Uses     []Use
@@ -36,7 +36,7 @@ type Log struct {
 
 	now          time.Duration
 	learning     bool
-	prompted     bool          // see Prompted
+	probing      bool          // see SetProbing
 	faults       int           // how many faults have begun
 	changed      time.Duration // when the client last did something new, see Settled
 	watches      map[reader]*watchState
@@ -108,8 +108,8 @@ type Use struct {
 	At     time.Duration
 }
 
-// Following is a period in which a process watched or polled a range.
-type Following struct {
+// FollowPeriod is a period in which a process watched or polled a range.
+type FollowPeriod struct {
 	Range
 	// Process is the process that follows the range. Once it has exited, the processes from Heirs on take its place.
 	Process, Heirs int
@@ -173,7 +173,7 @@ func (l *Log) Open() (ranges []Range) {
 // Poll returns the longest interval at which a process polls a key that it does not watch; zero if no process does.
 func (l *Log) Poll(key string) (every time.Duration) {
 	for _, f := range l.Follows {
-		watches := func(w Following) bool {
+		watches := func(w FollowPeriod) bool {
 			return w.To == Never && w.Has(key) && (w.Process == f.Process || f.Process == 0)
 		}
 		if f.Every > every && f.Has(key) && !slices.ContainsFunc(l.Follows, watches) {

@@ -9,8 +9,8 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3lock/v3lockpb"
 )
 
-// Answered notes the answer to a request.
-func (l *Log) Answered(process int, request, response any) {
+// RecordResponse notes the answer to a request.
+func (l *Log) RecordResponse(process int, request, response any) {
 	l.Heard = l.now
 	l.recordLockAttempts(request)
 	switch r := response.(type) {
@@ -69,7 +69,7 @@ func (l *Log) recordRead(process int, req *pb.RangeRequest, r *pb.RangeResponse,
 	if req.GetCountOnly() || sorted && (r.GetMore() || req.GetLimit() == 1) ||
 		req.GetMaxModRevision()|req.GetMinCreateRevision()|req.GetMaxCreateRevision() != 0 {
 		for _, kv := range kvs {
-			l.Tell(process, Range{Key: string(kv.GetKey())}, revision, source)
+			l.RecordDelivery(process, Range{Key: string(kv.GetKey())}, revision, source)
 		}
 		return
 	}
@@ -77,7 +77,7 @@ func (l *Log) recordRead(process int, req *pb.RangeRequest, r *pb.RangeResponse,
 	if r.GetMore() && len(kvs) > 0 {
 		page.End = string(kvs[len(kvs)-1].GetKey()) + "\x00"
 	}
-	l.Tell(process, page, revision, source)
+	l.RecordDelivery(process, page, revision, source)
 	if req.GetRevision() <= 0 {
 		l.recordPoll(process, requested, page, source)
 	}
@@ -120,8 +120,8 @@ func (l *Log) releaseKeys(request any, failure string) {
 var permanentError = regexp.MustCompile(`request is too large|message larger than max|too many operations|duplicate key|` +
 	`permission denied|required revision has been compacted|RangeStream does not support[a-z ]*`)
 
-// Failed notes that a request, or a watch, ended with an error.
-func (l *Log) Failed(method string, request any, why string) {
+// RecordError notes that a request, or a watch, ended with an error.
+func (l *Log) RecordError(method string, request any, why string) {
 	l.releaseKeys(request, why)
 	l.markError(why)
 	switch request.(type) {

@@ -12,8 +12,8 @@ import (
 // EndpointsHint is the advice for a program that does not know where etcd is.
 const EndpointsHint = "Pass it {alpha} for URLs, or {alpha.hosts} for host:port"
 
-// Dialed returns the members that the client has tried to connect to.
-func (l *Log) Dialed() []string { return slices.Collect(maps.Keys(l.used)) }
+// DialedMembers returns the members that the client has tried to connect to.
+func (l *Log) DialedMembers() []string { return slices.Collect(maps.Keys(l.used)) }
 
 // Refusal describes a request that etcd cannot serve or has refused. It is empty if there was none.
 func (l *Log) Refusal() string {
@@ -26,9 +26,9 @@ func (l *Log) Refusal() string {
 	return ""
 }
 
-// Unjudged says why a client that follows no key with updates and keeps no key cannot be judged, and which flag helps a program. barred
-// says that the harness refuses connections to a member.
-func (l *Log) Unjudged(barred func(member string) bool) (why, flag string) {
+// NotJudgedReason says why a client that follows no key with updates and keeps no key cannot be judged, and which flag helps a program.
+// barred says that the harness refuses connections to a member.
+func (l *Log) NotJudgedReason(barred func(member string) bool) (why, flag string) {
 	if slices.Contains(l.unknownCalls, V2) && l.Heard == 0 {
 		return l.Refusal(), "Switch it to the v3 API"
 	}
@@ -46,8 +46,8 @@ func (l *Log) missingEvidence(barred func(member string) bool) (why, flag string
 	for r := range l.reads {
 		read = append(read, r.Range)
 	}
-	dialed := l.Dialed()
-	switch unrenewed := l.Unrenewed(); {
+	dialed := l.DialedMembers()
+	switch unrenewed := l.UnrenewedKeys(); {
 	case len(dialed) == 0:
 		return "it has not connected to etcd", EndpointsHint + ". " + probeHint
 	case len(dialed) == 1 && barred(dialed[0]):

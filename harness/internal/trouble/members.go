@@ -66,7 +66,7 @@ func (s Observations) expectedUpdates(reads, sent []Answer) []Answer {
 	}
 	all := slices.Clone(sent)
 	for _, u := range s.Updates {
-		if !by[u.Sent] && u.Sent <= answered && !mayMiss.Hold(u.Sent) {
+		if !by[u.Sent] && u.Sent <= answered && !mayMiss.Contains(u.Sent) {
 			by[u.Sent] = true
 			all = append(all, Answer{u.Member, u.Sent, -1})
 		}

@@ -43,14 +43,14 @@ func (s Spans) At(at time.Duration) (Span, bool) {
 	return s[i], true
 }
 
-// Hold reports whether one of the spans contains an instant.
-func (s Spans) Hold(at time.Duration) bool {
+// Contains reports whether one of the spans contains an instant.
+func (s Spans) Contains(at time.Duration) bool {
 	_, held := s.At(at)
 	return held
 }
 
-// Meet reports whether one of the spans overlaps whole.
-func (s Spans) Meet(whole Span) bool {
+// Overlaps reports whether one of the spans overlaps whole.
+func (s Spans) Overlaps(whole Span) bool {
 	left := s.Without(whole)
 	return len(left) != 1 || left[0] != whole
 }

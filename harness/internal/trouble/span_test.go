@@ -19,6 +19,6 @@ func TestSpanExcludesStartAndIncludesEnd(t *testing.T) {
 		9: false, 10: false, 11: true, 19: true, 20: true, 21: false, 30: false, 31: true,
 		40: true, 41: false,
 	} {
-		require.Equal(t, want, s.Hold(at), "at %d", at)
+		require.Equal(t, want, s.Contains(at), "at %d", at)
 	}
 }

@@ -26,7 +26,7 @@ type Observations struct {
 	Reads, Updates, Leases         []Answer
 	// Restored are the instants after which everything must be read again, and Unsure the times in which the true state is unknown.
 	Restored []time.Duration
-	Unsure   []Span
+	Unknown  []Span
 }
 
 // Change is an instant at which something changed, so that a view may have to recover. Duration is how long that may take; zero: T.
@@ -64,23 +64,23 @@ type Times struct {
 // only updates were withheld. A nonzero Promised is the manager's promised recovery time.
 type Cut struct {
 	Span
-	Member                         string
-	Unreachable, Unheard, Withheld bool
-	Promised                       time.Duration
+	Member                                string
+	Unreachable, DropsResponses, Withheld bool
+	Promised                              time.Duration
 }
 
 // Late is a time in which a client had to wait.
 type Late struct {
 	Span
-	By time.Duration
+	Delay time.Duration
 }
 
 // Recovering returns when a manager may be recovering, and Wrong when anything was wrong.
 func (t Times) Recovering() Spans { return Union(t.Changed, t.Unreadable, t.Recovery, t.NoLease) }
 func (t Times) Wrong() Spans      { return Union(t.Faults, t.Recovering()) }
 
-// Alone returns when at most one of several members answered without delay.
-func (t Times) Alone() (alone []Span) {
+// OneMemberLeft returns when at most one of several members answered without delay.
+func (t Times) OneMemberLeft() (alone []Span) {
 	whole, answering := Span{To: t.observed.End}, map[string][]Span{}
 	for member, reads := range byMember(t.observed.Reads) {
 		waited, late := t.observed.Gaps(reads, "")
@@ -110,7 +110,7 @@ func byMember(answers []Answer) map[string][]Answer {
 func (t Times) CutOff(member string) Spans {
 	var cut []Span
 	for _, c := range t.Cut {
-		if (member == "" || c.Member == member) && (c.Unreachable || c.Unheard) {
+		if (member == "" || c.Member == member) && (c.Unreachable || c.DropsResponses) {
 			cut = append(cut, c.Span)
 		}
 	}
@@ -142,7 +142,7 @@ func Of(s Observations) (t Times) {
 	for _, at := range s.Restored { // a watch may resume past the newest revision: its silence shows that, and it must attach again
 		t.Recovery = append(t.Recovery, after(at, s.Regain(1)+s.Attach(), "the cluster was restored"))
 	}
-	t.Recovery = append(t.Recovery, s.Unsure...)
+	t.Recovery = append(t.Recovery, s.Unknown...)
 	for _, spans := range [][]Span{t.Changed, t.Unreadable, t.NoLease} {
 		slices.SortStableFunc(spans, func(a, b Span) int { return cmp.Compare(a.To, b.To) })
 	}
@@ -199,7 +199,7 @@ func (s Observations) Gaps(answers []Answer, why string) (lost []Span, late []La
 		default:
 			to := known + s.Usual()
 			if n := len(late); n > 0 && late[n-1].From <= to {
-				late[n-1].From, late[n-1].By = a.Sent, max(late[n-1].By, by)
+				late[n-1].From, late[n-1].Delay = a.Sent, max(late[n-1].Delay, by)
 			} else {
 				late = append(late, Late{Span{a.Sent, to, "a client in its place had to wait"}, by})
 			}
@@ -211,7 +211,9 @@ func (s Observations) Gaps(answers []Answer, why string) (lost []Span, late []La
 // Slow reports whether members were merely slow during a span: the control client could always read, and every member answered, but later
 // than usual. A span shorter than the request timeout proves neither.
 func (t Times) Slow(during Span) (slow bool) {
-	if slices.ContainsFunc(t.Cut, func(c Cut) bool { return (c.Withheld || c.Unheard) && c.From <= during.From && during.To <= c.To }) {
+	if slices.ContainsFunc(t.Cut, func(c Cut) bool {
+		return (c.Withheld || c.DropsResponses) && c.From <= during.From && during.To <= c.To
+	}) {
 		return false // reads do not show that a watch is silent
 	}
 	// A manager may leave a member whose updates outlast its probe's grace period. Half of that period counts, since on the manager's own
@@ -229,5 +231,5 @@ func (t Times) Slow(during Span) (slow bool) {
 			slow = slow || by > t.observed.Timing.Heartbeat/2
 		}
 	}
-	return slow && during.Length() >= t.observed.Timing.RequestTimeout && !Union(t.Unreadable).Meet(during)
+	return slow && during.Length() >= t.observed.Timing.RequestTimeout && !Union(t.Unreadable).Overlaps(during)
 }

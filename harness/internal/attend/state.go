@@ -25,21 +25,21 @@ var keyKinds = []record.Kind{{Name: "key"}}
 
 func subject(key string) record.Subject { return record.Subject{Kind: keyKinds[0].Name, Name: key} }
 
-// truth is what the cluster holds under the prefixes. It is read once, then updated by whichever member's watch delivers first. a.mu guards
-// all fields but salt.
-type truth struct {
+// clusterState is what the cluster holds under the prefixes. It is read once, then updated by whichever member's watch delivers first. a.mu
+// guards all fields but salt.
+type clusterState struct {
 	salt       []byte
 	loaded     chan struct{} // closed when the keys were read
 	generation int           // how many times they were read; the watches restart each time
 	keys       map[string]entry
 	next       map[string]int64 // by prefix, the first revision not yet seen
 
-	cluster     uint64
-	revision    int64            // the highest that any member has shown
-	reads       []revisionSample // the latest, each with the revision that it showed
-	loading     bool
-	unsureSince time.Time      // up to when all writes were known, before the keys had to be reloaded
-	missed      revisionSample // seen by a read but not yet by a watch; zero: nothing
+	cluster      uint64
+	revision     int64            // the highest that any member has shown
+	reads        []revisionSample // the latest, each with the revision that it showed
+	loading      bool
+	unknownSince time.Time      // up to when all writes were known, before the keys had to be reloaded
+	missed       revisionSample // seen by a read but not yet by a watch; zero: nothing
 }
 
 // entry is an existing key. Its value is kept in the form used in records.
@@ -51,26 +51,26 @@ type entry struct {
 type revisionSample struct {
 	at         time.Time
 	revision   int64
-	generation int // truth.round at the time
+	generation int // clusterState.generation at the time
 }
 
-func newTruth() truth {
+func newClusterState() clusterState {
 	salt := make([]byte, sha256.Size)
 	_, _ = rand.Read(salt) // never fails
-	return truth{salt: salt, loaded: make(chan struct{}), generation: 1}
+	return clusterState{salt: salt, loaded: make(chan struct{}), generation: 1}
 }
 
 // generation changes when the watches must restart.
 func (a *Session) generation() int {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.truth.generation
+	return a.state.generation
 }
 
 func (a *Session) highestRevision() revisionSample {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return revisionSample{time.Now(), a.truth.revision, a.truth.generation}
+	return revisionSample{time.Now(), a.state.revision, a.state.generation}
 }
 
 // handleHeader processes the response header of a quorum read, given what was known when it was sent. A lower revision or a different
@@ -78,7 +78,7 @@ func (a *Session) highestRevision() revisionSample {
 func (a *Session) handleHeader(h *pb.ResponseHeader, before revisionSample, client *clientv3.Client) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	t := &a.truth
+	t := &a.state
 	switch {
 	case before.generation != t.generation:
 		return // the answer predates the reload
@@ -108,13 +108,13 @@ func (a *Session) handleHeader(h *pb.ResponseHeader, before revisionSample, clie
 
 // invalidate discards the known state and starts over. The caller holds a.mu.
 func (a *Session) invalidate(why string) {
-	t := &a.truth
+	t := &a.state
 	select {
 	case <-t.loaded:
-		t.loaded, t.unsureSince = make(chan struct{}), time.Now()
+		t.loaded, t.unknownSince = make(chan struct{}), time.Now()
 		for _, next := range t.next {
-			if at := a.earliestCommit(next); at.Before(t.unsureSince) {
-				t.unsureSince = at
+			if at := a.earliestCommit(next); at.Before(t.unknownSince) {
+				t.unknownSince = at
 			}
 		}
 	default: // already starting over
@@ -132,7 +132,7 @@ func (a *Session) load(client *clientv3.Client) {
 	held, revision, err := a.readKeys(client)
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	t := &a.truth
+	t := &a.state
 	if t.loading = false; err != nil {
 		a.tasks.Go(func() { a.handleError("the keys", err) })
 		return // the next answer triggers a retry
@@ -171,7 +171,7 @@ func (a *Session) readKeys(client *clientv3.Client) (held map[string]entry, revi
 // resumeRevision returns the revision from which a watch of a prefix resumes. It blocks until that is known.
 func (a *Session) resumeRevision(ctx context.Context, prefix string) int64 {
 	a.mu.Lock()
-	known := a.truth.loaded
+	known := a.state.loaded
 	a.mu.Unlock()
 	select {
 	case <-known:
@@ -180,7 +180,7 @@ func (a *Session) resumeRevision(ctx context.Context, prefix string) int64 {
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.truth.next[prefix]
+	return a.state.next[prefix]
 }
 
 // handleWatch processes a watch response, unless another watch delivered it first.
@@ -191,7 +191,7 @@ func (a *Session) handleWatch(member, prefix string, resp clientv3.WatchResponse
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	t := &a.truth
+	t := &a.state
 	select {
 	case <-t.loaded:
 	default:
@@ -229,12 +229,12 @@ func (a *Session) handleWatch(member, prefix string, resp clientv3.WatchResponse
 
 // commit returns the update that gave a key its current value.
 func (a *Session) commit(key string, revision int64) record.Commit {
-	return record.Commit{Cluster: a.Cluster, Subject: subject(key), Value: a.truth.keys[key].value, Revision: revision}
+	return record.Commit{Cluster: a.Cluster, Subject: subject(key), Value: a.state.keys[key].value, Revision: revision}
 }
 
 // earliestCommit returns the earliest time at which a revision can have been committed: when the last read that did not see it was sent.
 func (a *Session) earliestCommit(revision int64) (at time.Time) {
-	for _, r := range a.truth.reads {
+	for _, r := range a.state.reads {
 		if r.revision < revision && r.at.After(at) {
 			at = r.at
 		}
@@ -247,7 +247,7 @@ func (a *Session) checkMissedEvents(ctx context.Context, kv pb.KVClient, upTo in
 	complete := true
 	for _, prefix := range a.prefixes {
 		a.mu.Lock()
-		next := a.truth.next[prefix]
+		next := a.state.next[prefix]
 		a.mu.Unlock()
 		r, err := kv.Range(ctx, &pb.RangeRequest{
 			Key: []byte(prefix), RangeEnd: []byte(clientv3.GetPrefixRangeEnd(prefix)), MinModRevision: next, MaxModRevision: upTo,
@@ -257,8 +257,8 @@ func (a *Session) checkMissedEvents(ctx context.Context, kv pb.KVClient, upTo in
 			continue
 		}
 		a.mu.Lock()
-		if a.truth.missed.revision == 0 {
-			a.truth.missed = revisionSample{at: time.Now(), revision: r.Kvs[0].ModRevision}
+		if a.state.missed.revision == 0 {
+			a.state.missed = revisionSample{at: time.Now(), revision: r.Kvs[0].ModRevision}
 		}
 		a.mu.Unlock()
 	}
@@ -300,6 +300,6 @@ func (a *Session) recordedValue(text string) string {
 	if a.Values && text != "" {
 		return text
 	}
-	hash := sha256.Sum256(append(a.truth.salt[:sha256.Size:sha256.Size], text...))
+	hash := sha256.Sum256(append(a.state.salt[:sha256.Size:sha256.Size], text...))
 	return "#" + hex.EncodeToString(hash[:4])
 }
