@@ -21,8 +21,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/embedded"
 	"github.com/stormwatch/stormwatch/harness/engine"
 	"github.com/stormwatch/stormwatch/harness/fault"
+	"github.com/stormwatch/stormwatch/harness/internal/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/poll"
-	"github.com/stormwatch/stormwatch/harness/internal/told"
 	"github.com/stormwatch/stormwatch/harness/point"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
@@ -155,10 +155,10 @@ func TestHTTPCallsAreDecodedOrReported(t *testing.T) {
 	}
 	var why string
 	var leased []string
-	var open []told.Range
-	var updates []told.Update
+	var open []delivery.Range
+	var updates []delivery.Update
 	look := func() {
-		recorder.Told("alpha", func(l *told.Log) {
+		recorder.UpdateDeliveryLog("alpha", func(l *delivery.Log) {
 			why, _ = l.NotJudgedReason(func(string) bool { return false })
 			leased, open, updates = l.UnrenewedKeys(), l.Open(), l.Copy().Updates
 		})
@@ -186,7 +186,7 @@ func TestHTTPCallsAreDecodedOrReported(t *testing.T) {
 	post("/v3/kv/put", `{"key": "aw=="}`)
 	require.NoError(t, websocket.Message.Receive(socket, &message))
 	look()
-	require.Equal(t, []told.Range{{Key: "k"}}, open)
+	require.Equal(t, []delivery.Range{{Key: "k"}}, open)
 	require.Len(t, updates, 1)
 	require.NoError(t, socket.Close())
 	require.Eventually(t, func() bool { look(); return len(open) == 0 }, 10*time.Second, time.Millisecond)

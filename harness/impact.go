@@ -5,10 +5,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/stormwatch/stormwatch/harness/internal/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/kinds"
 	"github.com/stormwatch/stormwatch/harness/internal/managers"
 	"github.com/stormwatch/stormwatch/harness/internal/run"
-	"github.com/stormwatch/stormwatch/harness/internal/told"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -31,7 +31,7 @@ func (w *World) noteUntestable(m *managers.Manager) {
 		viewed = viewed || w.managers.NoView(c) == ""
 		if prefixes := m.UncheckedPrefixes(c); len(prefixes) > 0 {
 			w.expect(run.Expectation(run.Fresh, c.Name(), record.NotAsked, "under %s in %s there is no key without a lease that could be "+
-				"updated; add one that the client accepts, with --keys", told.List(prefixes), c))
+				"updated; add one that the client accepts, with --keys", delivery.List(prefixes), c))
 		}
 	}
 	why, leased := w.managers.LongLeaseReason, w.Timing().LeaseTTL > 0
@@ -137,7 +137,7 @@ func noImpactReason(rec *record.Record, f record.Fault) string {
 		return ""
 	case kind.Is(kinds.Watches):
 		return "the client had no watch on " + members
-	case rec.Told[cluster] != nil && slices.ContainsFunc(rec.Told[cluster].Uses, func(u told.Use) bool {
+	case rec.DeliveryLog(cluster) != nil && slices.ContainsFunc(rec.DeliveryLog(cluster).Uses, func(u delivery.Use) bool {
 		return on(cluster, u.Member) && f.From <= u.At && u.At <= to
 	}), slices.ContainsFunc(rec.Connections, func(c record.Connection) bool {
 		return on(c.Cluster, c.Member) && c.Opened < f.From && f.From <= c.Closed && c.Closed <= to

@@ -44,7 +44,7 @@ func documentedFigures(t *testing.T) map[string]figures {
 	attended := program
 	attended.Timing.Observe = in(attend, `Timing.Observe = @`).(time.Duration)
 	reads := in(attend, `Every: @`).(time.Duration)
-	polls := of("internal/told/follow", "minPollReads").(int)
+	polls := of("internal/delivery/follow", "minPollReads").(int)
 	goVersion := text("go.mod", `(?m)^go (\d+\.\d+)`)
 	megabytes := in("internal/text/text.go", `maxSize = @`).(int) >> 20
 	deadConnection := in("harness/fault/api_server.go", `Recovery: @`)

@@ -5,18 +5,18 @@ import (
 	"slices"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/rule"
-	"github.com/stormwatch/stormwatch/harness/internal/told"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
 // followedRanges names the ranges that a manager has followed.
 func (m *manager) followedRanges() string {
-	var all []told.Range
-	for _, log := range m.Told {
-		all = append(all, log.Followed()...)
+	var all []delivery.Range
+	for cluster := range m.Told {
+		all = append(all, m.DeliveryLog(cluster).Followed()...)
 	}
-	return told.List(all)
+	return delivery.List(all)
 }
 
 // noUpdates is why the checks of updates are skipped for a manager without a view.
@@ -50,14 +50,14 @@ func (m *manager) stoppedFollowing() bool {
 // more, for at least a second. That leaves room for a client that reacts to a refusal, for example with smaller batches.
 func (m *manager) refusedRequests() (wrong []violation) {
 	for _, c := range m.Clusters {
-		if m.Told[c.Name] == nil || len(m.Told[c.Name].Refusals) == 0 {
+		if m.DeliveryLog(c.Name) == nil || len(m.DeliveryLog(c.Name).Refusals) == 0 {
 			continue
 		}
 		excused := m.Trouble(c.Name).Wrong()
-		left := slices.DeleteFunc(slices.Clone(m.Told[c.Name].Refusals), func(r told.Refusal) bool { return excused.Contains(r.At + 1) })
+		left := slices.DeleteFunc(slices.Clone(m.DeliveryLog(c.Name).Refusals), func(r delivery.Refusal) bool { return excused.Contains(r.At + 1) })
 		for len(left) > 0 {
 			first, last, n := left[0], left[0], len(left)
-			left = slices.DeleteFunc(left, func(r told.Refusal) bool {
+			left = slices.DeleteFunc(left, func(r delivery.Refusal) bool {
 				if r.Method == first.Method && r.Why == first.Why {
 					last = r
 				}

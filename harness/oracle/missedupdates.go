@@ -5,16 +5,16 @@ import (
 	"slices"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/format"
 	"github.com/stormwatch/stormwatch/harness/internal/rule"
-	"github.com/stormwatch/stormwatch/harness/internal/told"
 	"github.com/stormwatch/stormwatch/harness/internal/trouble"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
 // gap is a series of updates that one watch has left out, and that the manager did not make up for in time.
 type gap struct {
-	start   told.Start // zero if no watch began after them
+	start   delivery.Start // zero if no watch began after them
 	updates []record.Commit
 	at, to  time.Duration // when the first had been missing for too long, and until when it was missing
 }
@@ -42,7 +42,7 @@ func (o NothingLost) judgeDeliveries(m *manager) record.Verdict {
 }
 
 func (t *tenure) gaps() (gaps []gap) {
-	log := t.Told[t.cluster]
+	log := t.DeliveryLog(t.cluster)
 	if log == nil {
 		return nil
 	}
@@ -52,7 +52,7 @@ func (t *tenure) gaps() (gaps []gap) {
 		if c.Cluster != t.cluster || c.Begun < t.From || c.Revision == 0 {
 			continue
 		}
-		write := told.Write{Key: c.Key, Revision: c.Revision, Begun: c.Begun}
+		write := delivery.Write{Key: c.Key, Revision: c.Revision, Begun: c.Begun}
 		from, to, ok := deliveries.Skipped(write)
 		if !ok {
 			continue
@@ -85,7 +85,7 @@ func (g gap) describe(m *manager) string {
 	}
 	text := fmt.Sprintf("missed updates; it never got %s of %s, committed from %s on",
 		revisions, format.Value(first.Key), record.Stamp(first.At))
-	if g.start != (told.Start{}) {
+	if g.start != (delivery.Start{}) {
 		text += fmt.Sprintf("\nits new watch of %s began at revision %d, at %s", g.start.Range, g.start.Revision, record.Stamp(g.start.At))
 		if g.start.FromNow {
 			text += ", since it asked for no start revision"

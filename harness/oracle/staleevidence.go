@@ -49,7 +49,7 @@ func (f *limitCheck) staleVerdict(o Oracle, m *manager) record.Verdict {
 	case delivered:
 		parts, since = append(parts, fmt.Sprintf("etcd delivered the update at %s, but it was not shown", record.Stamp(when))), when
 		ruleName = rule.NotShown
-	case m.Told[l.cluster] != nil && u.Key != "":
+	case m.DeliveryLog(l.cluster) != nil && u.Key != "":
 		missing += "; etcd had not delivered it"
 	}
 	tenure, _ := m.TenureAt(l.cluster, l.at)

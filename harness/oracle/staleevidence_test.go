@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/stormwatch/stormwatch/harness/internal/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/told"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -28,8 +29,8 @@ func delivers(when float64, revision int64) event {
 		for i := range r.Commits {
 			r.Commits[i].Key = "/k"
 		}
-		r.Told = map[string]*told.Log{"alpha": {Updates: []told.Update{{
-			Range: told.Range{Key: "/k"}, At: at(when),
+		r.Told = map[string]*told.Log{"alpha": {Updates: []delivery.Update{{
+			Range: delivery.Range{Key: "/k"}, At: at(when),
 			Revision: revision,
 		}}}}
 	}

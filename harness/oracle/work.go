@@ -5,15 +5,17 @@ import (
 	"slices"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/rule"
-	"github.com/stormwatch/stormwatch/harness/internal/told"
 	"github.com/stormwatch/stormwatch/harness/internal/trouble"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
 // usesLock reports whether the manager has tried to take a lock.
 func (m *manager) usesLock() bool {
-	return slices.ContainsFunc(m.Clusters, func(c record.Cluster) bool { return m.Told[c.Name] != nil && len(m.Told[c.Name].Locks) > 0 })
+	return slices.ContainsFunc(m.Clusters, func(c record.Cluster) bool {
+		return m.DeliveryLog(c.Name) != nil && len(m.DeliveryLog(c.Name).Locks) > 0
+	})
 }
 
 // contenders returns the first tenure of the cluster for each other contender for the lock. A standby that takes over may do what the
@@ -71,9 +73,9 @@ func (m *manager) holderSpans(turns []record.Turn) spans {
 		}
 		held = append(held, span{From: t.From - b.Calm(), To: to})
 	}
-	if log := m.Told[lock.Cluster]; log != nil {
+	if log := m.DeliveryLog(lock.Cluster); log != nil {
 		for _, put := range log.LockPuts { // a short turn may fall between two looks at the keys
-			if (told.Range{Key: lock.Key, End: lock.End}).Has(put.Key) {
+			if (delivery.Range{Key: lock.Key, End: lock.End}).Has(put.Key) {
 				held = append(held, span{From: put.At - b.Calm(), To: put.At + b.Calm()})
 			}
 		}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/stormwatch/stormwatch/harness/internal/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/told"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -84,7 +85,7 @@ func TestOnlyTheHolderMayWork(t *testing.T) {
 		{
 			name: "its turn falls between two looks", want: record.Passed,
 			history: run(withLock, prints(30), func(r *record.Record) {
-				r.Told = map[string]*told.Log{"alpha": {LockPuts: []told.Put{{Key: key(1), At: at(29.99)}}}}
+				r.Told = map[string]*told.Log{"alpha": {LockPuts: []delivery.Put{{Key: key(1), At: at(29.99)}}}}
 			}),
 		},
 		{

@@ -6,25 +6,29 @@ import (
 	"sync"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/told"
 	"github.com/stormwatch/stormwatch/harness/internal/trouble"
 )
 
-// Told calls f with the manager's delivery log for a cluster, unless the record is finished. f must not keep the log.
-func (r *Recorder) Told(cluster string, f func(*told.Log)) {
+// DeliveryLog returns what a cluster has delivered to the manager, or nil if its traffic was not seen.
+func (r *Record) DeliveryLog(cluster string) *delivery.Log { return (*delivery.Log)(r.Told[cluster]) }
+
+// UpdateDeliveryLog calls f with the manager's delivery log for a cluster, unless the record is finished. f must not keep the log.
+func (r *Recorder) UpdateDeliveryLog(cluster string, f func(*delivery.Log)) {
 	r.update(func(at time.Duration, rec *Record) {
-		if rec.Told[cluster] == nil {
-			rec.Told[cluster] = told.New()
+		if rec.DeliveryLog(cluster) == nil {
+			rec.Told[cluster] = (*told.Log)(delivery.New())
 		}
-		rec.Told[cluster].Advance(at, len(rec.Faults), rec.Disturbed() == told.Never)
-		f(rec.Told[cluster])
+		rec.DeliveryLog(cluster).Advance(at, len(rec.Faults), rec.Disturbed() == delivery.Never)
+		f(rec.DeliveryLog(cluster))
 	})
 }
 
 // Disturbed returns when a fault first began or ended after the manager's start, or the longest duration if none did. Until then, the
 // manager's traffic is its routine.
 func (r *Record) Disturbed() time.Duration {
-	first := told.Never
+	first := delivery.Never
 	for _, f := range r.Faults {
 		for _, at := range []time.Duration{f.From, f.To} {
 			if 0 <= r.ManagerStart && r.ManagerStart < at {
@@ -40,27 +44,27 @@ func (r *Recorder) Viewless() { r.update(func(_ time.Duration, rec *Record) { re
 
 // ToldAt returns when a commit was first delivered to the manager; false if it never was, or if that is unknown.
 func (r *Record) ToldAt(c Commit) (time.Duration, bool) {
-	if r.Told[c.Cluster] == nil || c.Key == "" || c.Revision == 0 {
+	if r.DeliveryLog(c.Cluster) == nil || c.Key == "" || c.Revision == 0 {
 		return 0, false
 	}
-	at := r.Told[c.Cluster].First(c.write())
-	return at, at != told.Never
+	at := r.DeliveryLog(c.Cluster).First(c.write())
+	return at, at != delivery.Never
 }
 
-func (c Commit) write() told.Write {
-	return told.Write{Key: c.Key, Revision: c.Revision, Begun: c.Begun}
+func (c Commit) write() delivery.Write {
+	return delivery.Write{Key: c.Key, Revision: c.Revision, Begun: c.Begun}
 }
 
 // Arrivals returns a function that says when a commit in a cluster had reached all of the manager's processes that follow its key, and
 // whether there are any. The instant is after the end of the record if that has not happened. A commit that a restore or a deletion undoes
 // is not needed from then on. Nor is one that only the holder of the lock follows, once the lock is lost.
 func (r *Record) Arrivals(cluster string) func(Commit) (at time.Duration, followed bool) {
-	deliveries := r.Told[cluster].Deliveries(r.Until(Tenure{To: -1}), func() trouble.Spans { return r.Trouble(cluster).Wrong() })
+	deliveries := r.DeliveryLog(cluster).Deliveries(r.Until(Tenure{To: -1}), func() trouble.Spans { return r.Trouble(cluster).Wrong() })
 	turns := sync.OnceValue(r.Turns)
 	return func(c Commit) (at time.Duration, followed bool) {
-		if r.Told[cluster] != nil && c.Cluster == cluster && c.Revision > 0 {
+		if r.DeliveryLog(cluster) != nil && c.Cluster == cluster && c.Revision > 0 {
 			at, followed = deliveries.Arrival(c.write())
-			if told.Contains(r.Told[cluster].HolderOnly, c.Key) {
+			if delivery.Contains(r.DeliveryLog(cluster).HolderOnly, c.Key) {
 				at = min(at, r.heldUntil(turns(), c.At))
 			}
 		}

@@ -6,15 +6,16 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/stormwatch/stormwatch/harness/internal/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/told"
 )
 
 // A view that never showed a key is right again once the key is deleted, so the same holds without a view.
 func TestDeletionSupersedesUndeliveredUpdate(t *testing.T) {
 	r, a, b := Empty(), Subject{Name: "a"}, Subject{Name: "b"}
-	r.Told = map[string]*told.Log{"alpha": {Follows: []told.FollowPeriod{{
-		Range: told.Range{Key: "/", End: "0"},
-		To:    told.Never,
+	r.Told = map[string]*told.Log{"alpha": {Follows: []delivery.FollowPeriod{{
+		Range: delivery.Range{Key: "/", End: "0"},
+		To:    delivery.Never,
 	}}}}
 	r.Commits = []Commit{
 		{At: time.Second, Cluster: "alpha", Subject: a, Value: "1", Revision: 2, Key: "/a"},
@@ -22,7 +23,7 @@ func TestDeletionSupersedesUndeliveredUpdate(t *testing.T) {
 		{At: 2 * time.Second, Cluster: "beta", Subject: b, Revision: 2},
 		{At: 3 * time.Second, Cluster: "alpha", Subject: a, Revision: 4},
 	}
-	for i, want := range []time.Duration{3 * time.Second, told.Never} {
+	for i, want := range []time.Duration{3 * time.Second, delivery.Never} {
 		at, _ := r.Arrivals("alpha")(r.Commits[i])
 		require.Equal(t, want, at)
 	}

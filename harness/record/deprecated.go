@@ -1,6 +1,11 @@
 package record
 
-import "time"
+import (
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/internal/delivery"
+	"github.com/stormwatch/stormwatch/harness/internal/told"
+)
 
 // Deprecated: use [Said], [TargetChange] and [Record.SaidAt].
 type (
@@ -44,3 +49,10 @@ func (w *OpenWatch) Delivers(int64) {}
 //
 // Deprecated: it is a field.
 func (f Fault) Kind() string { return f.Name }
+
+// Told is UpdateDeliveryLog.
+//
+// Deprecated: only the harness writes the log.
+func (r *Recorder) Told(cluster string, f func(*told.Log)) {
+	r.UpdateDeliveryLog(cluster, func(l *delivery.Log) { f((*told.Log)(l)) })
+}

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/told"
+	"github.com/stormwatch/stormwatch/harness/internal/delivery"
 )
 
 // Work is a sign that a program acted as the holder of its lock, at some instant from From to To: a line of its output that is the holder's
@@ -28,7 +28,7 @@ type Lock struct {
 	From time.Duration
 }
 
-func (l Lock) keys() told.Range { return told.Range{Key: l.Key, End: l.End} }
+func (l Lock) keys() delivery.Range { return delivery.Range{Key: l.Key, End: l.End} }
 
 // String names the lock's keys.
 func (l Lock) String() string { return l.keys().String() }
@@ -81,7 +81,7 @@ func (r *Record) heldUntil(turns []Turn, at time.Duration) time.Duration {
 		switch {
 		case t.Manager != r.Manager || t.From > at:
 		case t.To < 0:
-			return told.Never
+			return delivery.Never
 		case t.To > at:
 			return t.To
 		}

@@ -9,8 +9,8 @@ import (
 
 	"google.golang.org/grpc/peer"
 
+	"github.com/stormwatch/stormwatch/harness/internal/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/procs"
-	"github.com/stormwatch/stormwatch/harness/internal/told"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -50,7 +50,7 @@ func (w *Wire) processNumber(accepted net.Conn) int {
 		if procs.IsRunning(other) {
 			running[other] = n
 		} else {
-			w.log(func(l *told.Log) { l.RecordExit(n, w.processes) })
+			w.log(func(l *delivery.Log) { l.RecordExit(n, w.processes) })
 		}
 	}
 	w.running = running
@@ -73,10 +73,10 @@ func (w *Wire) callerByAddr(from, to string) caller {
 	return caller{Wire: w}
 }
 
-func (w *Wire) log(f func(*told.Log)) { w.Recorder.Told(w.Cluster, f) }
+func (w *Wire) log(f func(*delivery.Log)) { w.Recorder.UpdateDeliveryLog(w.Cluster, f) }
 
 // logOnDelivery logs an answer when it reaches the client: for a program, when its connection next delivers data.
-func (c caller) logOnDelivery(f func(*told.Log)) {
+func (c caller) logOnDelivery(f func(*delivery.Log)) {
 	if c.conn == nil {
 		c.log(f)
 		return

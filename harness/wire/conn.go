@@ -6,7 +6,7 @@ import (
 	"net"
 	"sync"
 
-	"github.com/stormwatch/stormwatch/harness/internal/told"
+	"github.com/stormwatch/stormwatch/harness/internal/delivery"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -20,7 +20,7 @@ func (w *Wire) dial(ctx context.Context, address string) (net.Conn, error) {
 func (w *Wire) Connect(address string, done <-chan struct{}, dial func() (net.Conn, error)) (net.Conn, error) {
 	w.recordSend(record.Dials, "dial")
 	member := w.At(address)
-	use := func() { w.log(func(l *told.Log) { l.RecordUse(member) }) }
+	use := func() { w.log(func(l *delivery.Log) { l.RecordUse(member) }) }
 	use()
 	own := w.linkTo(member)
 	if err := own.Admit(done); err != nil {

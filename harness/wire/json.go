@@ -16,8 +16,8 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/stormwatch/stormwatch/harness/internal/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/format"
-	"github.com/stormwatch/stormwatch/harness/internal/told"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -69,7 +69,7 @@ func (w *Wire) RoundTrip(r *http.Request, next http.RoundTripper) (*http.Respons
 		}
 		switch m := decode(text, call.Response); {
 		case resp.StatusCode > http.StatusOK || outer.Error != nil || outer.Code != nil:
-			w.log(func(l *told.Log) { l.RecordError(path.Base(call.Method), request.Load(), string(text)) })
+			w.log(func(l *delivery.Log) { l.RecordError(path.Base(call.Method), request.Load(), string(text)) })
 		case m == nil || request.Load() == nil:
 		case call.Method == pb.Watch_Watch_FullMethodName:
 			watches.onRecv(m.(*pb.WatchResponse))
@@ -86,18 +86,18 @@ func (w *Wire) RoundTrip(r *http.Request, next http.RoundTripper) (*http.Respons
 }
 
 // jsonCall returns the call that a URL path stands for. If the harness cannot decode the call, it records that for a later warning.
-func (w *Wire) jsonCall(urlPath string) (told.Call, bool) {
+func (w *Wire) jsonCall(urlPath string) (delivery.Call, bool) {
 	version, rest, _ := strings.Cut(strings.TrimPrefix(urlPath, "/"), "/")
-	call, known := told.CallOf(rest)
+	call, known := delivery.CallOf(rest)
 	switch {
 	case known && (version == "v3" || version == "v3beta") && rest != call.Method:
 		return call, true
 	case version == "v2":
-		w.log(func(l *told.Log) { l.RecordUnknownCall(told.V2) })
+		w.log(func(l *delivery.Log) { l.RecordUnknownCall(delivery.V2) })
 	case strings.HasPrefix(version, "v3"):
-		w.log(func(l *told.Log) { l.RecordUnknownCall(format.Value(urlPath)) })
+		w.log(func(l *delivery.Log) { l.RecordUnknownCall(format.Value(urlPath)) })
 	}
-	return told.Call{}, false
+	return delivery.Call{}, false
 }
 
 // decode returns a new message of the same type as like; nil if the text is not one.

@@ -9,7 +9,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 
-	"github.com/stormwatch/stormwatch/harness/internal/told"
+	"github.com/stormwatch/stormwatch/harness/internal/delivery"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -77,7 +77,7 @@ func (s *watchStream) closeAll() {
 func (s *watchStream) closeWatch(id int64, why string) {
 	w := s.open[id]
 	delete(s.open, id)
-	s.caller.log(func(l *told.Log) {
+	s.caller.log(func(l *delivery.Log) {
 		l.RecordError("Watch", (*pb.WatchCreateRequest)(nil), why)
 		if w != nil && w.keyRange != nil {
 			l.RecordWatchEnd(s.caller.process, *w.keyRange, why != "")
@@ -94,11 +94,11 @@ func (s *watchStream) onRecv(r *pb.WatchResponse) {
 		w := s.caller.newWatch(create, r, s.caller.Recorder.Now())
 		s.open[r.GetWatchId()], s.pending = w, s.pending[1:]
 		if !r.GetCanceled() && !slices.Contains(create.GetFilters(), pb.WatchCreateRequest_NOPUT) {
-			w.keyRange = &told.Range{Key: w.key, End: string(create.GetRangeEnd())}
-			start := told.Start{
+			w.keyRange = &delivery.Range{Key: w.key, End: string(create.GetRangeEnd())}
+			start := delivery.Start{
 				Range: *w.keyRange, Revision: w.start, FromNow: create.GetStartRevision() == 0, RequireLeader: s.requireLeader,
 			}
-			s.caller.log(func(l *told.Log) { l.RecordWatch(s.caller.process, start) })
+			s.caller.log(func(l *delivery.Log) { l.RecordWatch(s.caller.process, start) })
 		}
 	}
 	switch {
@@ -109,9 +109,9 @@ func (s *watchStream) onRecv(r *pb.WatchResponse) {
 		s.closeWatch(r.GetWatchId(), r.GetCancelReason())
 		return
 	case len(r.GetEvents()) > 0:
-		s.caller.logOnDelivery(func(l *told.Log) {
+		s.caller.logOnDelivery(func(l *delivery.Log) {
 			for _, e := range r.GetEvents() {
-				l.RecordDelivery(s.caller.process, told.Range{Key: string(e.GetKv().GetKey())}, e.GetKv().GetModRevision(), told.Event)
+				l.RecordDelivery(s.caller.process, delivery.Range{Key: string(e.GetKv().GetKey())}, e.GetKv().GetModRevision(), delivery.Event)
 			}
 		})
 	}
@@ -162,8 +162,8 @@ type watch struct {
 	key      string
 	opened   time.Duration
 	start    int64
-	keyRange *told.Range // nil for a watch that receives no puts
-	coverage *coverage   // nil for a watch that asked for some events only
+	keyRange *delivery.Range // nil for a watch that receives no puts
+	coverage *coverage       // nil for a watch that asked for some events only
 
 	// reached is the revision up to which everything has arrived: it comes from the start, the last event or the last progress response.
 	reached   int64

@@ -28,7 +28,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 
-	"github.com/stormwatch/stormwatch/harness/internal/told"
+	"github.com/stormwatch/stormwatch/harness/internal/delivery"
 	"github.com/stormwatch/stormwatch/harness/link"
 	"github.com/stormwatch/stormwatch/harness/point"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -122,7 +122,7 @@ func (w *Wire) interceptUnary(
 	from := w.caller(ctx)
 	err := invoke(withManager(ctx, w.Manager), method, request, response, cc, options...)
 	if err != nil {
-		w.log(func(l *told.Log) { l.RecordError(path.Base(method), request, err.Error()) })
+		w.log(func(l *delivery.Log) { l.RecordError(path.Base(method), request, err.Error()) })
 		return err
 	}
 	from.recordResponse(request, response)
@@ -131,8 +131,8 @@ func (w *Wire) interceptUnary(
 
 // recordUnknownCall records a gRPC call that the harness cannot decode, for a later warning.
 func (w *Wire) recordUnknownCall(method string) {
-	if _, known := told.CallOf(method); !known {
-		w.log(func(l *told.Log) { l.RecordUnknownCall(path.Base(method)) })
+	if _, known := delivery.CallOf(method); !known {
+		w.log(func(l *delivery.Log) { l.RecordUnknownCall(path.Base(method)) })
 	}
 }
 
@@ -146,7 +146,7 @@ func (c caller) recordResponse(request, response any) {
 			c.Recorder.Renewed(c.Cluster, r.GetID())
 		}
 	}
-	c.logOnDelivery(func(l *told.Log) { l.RecordResponse(c.process, request, response) })
+	c.logOnDelivery(func(l *delivery.Log) { l.RecordResponse(c.process, request, response) })
 }
 
 // recordWrites records the keys that a request puts, the lease that it revokes, or the queue that it joins.
@@ -157,7 +157,7 @@ func (w *Wire) recordWrites(request any) {
 	case *pb.LeaseRevokeRequest:
 		w.Recorder.Returns(w.Cluster, r.GetID())
 	case *v3lockpb.LockRequest, *v3electionpb.CampaignRequest:
-		w.log(func(l *told.Log) { l.RecordLockRequest(r) })
+		w.log(func(l *delivery.Log) { l.RecordLockRequest(r) })
 	case *pb.TxnRequest:
 		for _, op := range slices.Concat(r.GetSuccess(), r.GetFailure()) {
 			w.recordWrites(op.GetRequestPut())
@@ -208,7 +208,7 @@ func (s *requestStream) RecvMsg(m any) error {
 	} else if err == nil {
 		s.caller.recordResponse(nil, m)
 	} else if read := s.rangeRequest.Load(); read != nil && !errors.Is(err, io.EOF) {
-		s.caller.log(func(l *told.Log) { l.RecordError(path.Base(s.method), read, err.Error()) })
+		s.caller.log(func(l *delivery.Log) { l.RecordError(path.Base(s.method), read, err.Error()) })
 	}
 	return err
 }

@@ -8,24 +8,24 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/stormwatch/stormwatch/harness/engine"
+	"github.com/stormwatch/stormwatch/harness/internal/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/poll"
 	"github.com/stormwatch/stormwatch/harness/internal/run"
-	"github.com/stormwatch/stormwatch/harness/internal/told"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
 // LockRanges returns the keys of each lock in a cluster. A program that is judged by its work has only one lock, which has no keys until
 // it is found.
-func LockRanges(c *Cluster) (ranges []told.Range) {
+func LockRanges(c *Cluster) (ranges []delivery.Range) {
 	if c.ledger.workload.findsLock {
 		lock := run.FromRecord(c.run.Recorder, func(r *record.Record) record.Lock { return r.Lock })
 		if lock.Cluster != c.name {
 			return nil
 		}
-		return []told.Range{{Key: lock.Key, End: cmp.Or(lock.End, lock.Key+"\x00")}} // in process, an empty end means no end at all
+		return []delivery.Range{{Key: lock.Key, End: cmp.Or(lock.End, lock.Key+"\x00")}} // in process, an empty end means no end at all
 	}
 	for _, t := range c.ledger.workload.Things {
-		ranges = append(ranges, told.Range{Key: t.Prefix, End: clientv3.GetPrefixRangeEnd(t.Prefix)})
+		ranges = append(ranges, delivery.Range{Key: t.Prefix, End: clientv3.GetPrefixRangeEnd(t.Prefix)})
 	}
 	return ranges
 }
@@ -86,7 +86,7 @@ func (o *holdingObserver) rewind(from *Member, revision int64) {
 }
 
 // update compares what a member shows with what was known. A lagging member may lack new keys and still show deleted ones.
-func (o *holdingObserver) update(from *Member, keys told.Range, revision int64, kvs []*mvccpb.KeyValue) {
+func (o *holdingObserver) update(from *Member, keys delivery.Range, revision int64, kvs []*mvccpb.KeyValue) {
 	present := map[string]int64{}
 	for _, kv := range kvs {
 		key, created := string(kv.Key), kv.CreateRevision

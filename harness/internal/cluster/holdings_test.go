@@ -8,8 +8,8 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
 	"github.com/stormwatch/stormwatch/harness/bound"
+	"github.com/stormwatch/stormwatch/harness/internal/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/run"
-	"github.com/stormwatch/stormwatch/harness/internal/told"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -34,7 +34,7 @@ func TestLaggingMemberDoesNotEndHolding(t *testing.T) {
 		return keys
 	}
 	take := func(from *Member, revision int64, kvs ...*mvccpb.KeyValue) {
-		o.update(from, told.Range{Key: "/l/", End: "/l0"}, revision, kvs)
+		o.update(from, delivery.Range{Key: "/l/", End: "/l0"}, revision, kvs)
 		<-time.After(time.Microsecond)
 	}
 
@@ -42,7 +42,7 @@ func TestLaggingMemberDoesNotEndHolding(t *testing.T) {
 	require.Equal(t, []string{"/l/a", "/l/b"}, standing())
 	take(m2, 6, kv("/l/a", 5, 1)) // before b was created
 	require.Equal(t, []string{"/l/a", "/l/b"}, standing())
-	o.update(m1, told.Range{Key: "/other"}, 11, nil) // another thing
+	o.update(m1, delivery.Range{Key: "/other"}, 11, nil) // another thing
 	require.Equal(t, []string{"/l/a", "/l/b"}, standing())
 	take(m1, 12, kv("/l/b", 7, 2))
 	require.Equal(t, []string{"/l/b"}, standing())

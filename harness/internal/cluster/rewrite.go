@@ -12,7 +12,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/stormwatch/stormwatch/harness/engine"
-	"github.com/stormwatch/stormwatch/harness/internal/told"
+	"github.com/stormwatch/stormwatch/harness/internal/delivery"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -45,7 +45,7 @@ func (c *Cluster) putInitialKeys() error {
 
 // RewritableKey returns the key of a range that Rewrite would update; empty if there is none. It avoids keys that a manager writes, and
 // takes the last one, which a client that reads in pages reaches last. written says that the workload's own programs write in the range.
-func RewritableKey(ctx context.Context, c *Cluster, r told.Range) (key string, written bool) {
+func RewritableKey(ctx context.Context, c *Cluster, r delivery.Range) (key string, written bool) {
 	var all *clientv3.GetResponse
 	if _, err := Read(ctx, c, func(ctx context.Context, d engine.Direct) (err error) {
 		end := cmp.Or(r.End, r.Key+"\x00") // an in-process server takes an empty end for no end at all
@@ -71,7 +71,7 @@ func RewritableKey(ctx context.Context, c *Cluster, r told.Range) (key string, w
 }
 
 // tailStart returns the key from which a range holds about a megabyte of the workload's Keys. Reading all of a large range would time out.
-func (c *Cluster) tailStart(r told.Range) string {
+func (c *Cluster) tailStart(r delivery.Range) string {
 	const perKey = 100 // a read costs time per key, too
 	size := 0
 	for _, key := range slices.Backward(keysInRange(c.initialKeys, r)) {
@@ -87,14 +87,14 @@ const maxRanges = 64
 
 // Rewrite starts a load that writes one key of each followed range again, with the value that it has at that moment. That makes a new
 // revision, and nothing that a client's parser could reject.
-func Rewrite(c *Cluster, followed func() []told.Range) {
-	chosen := map[told.Range]string{}
+func Rewrite(c *Cluster, followed func() []delivery.Range) {
+	chosen := map[delivery.Range]string{}
 	program := Program{Name: "rewrite", Run: func(ctx context.Context, l *Ledger) error {
 		pace := l.Pace()
 		defer pace.End()
 		for n := 1; pace.Next(ctx); n++ {
 			before := chosen
-			chosen = map[told.Range]string{}
+			chosen = map[delivery.Range]string{}
 			for _, r := range followed() {
 				if len(chosen) == maxRanges {
 					break
@@ -109,7 +109,7 @@ func Rewrite(c *Cluster, followed func() []told.Range) {
 			}
 			if len(chosen) > 0 {
 				done := l.rewrite(ctx, slices.Compact(slices.Sorted(maps.Values(chosen))), n)
-				maps.DeleteFunc(chosen, func(_ told.Range, key string) bool { return !slices.Contains(done, key) })
+				maps.DeleteFunc(chosen, func(_ delivery.Range, key string) bool { return !slices.Contains(done, key) })
 			}
 		}
 		return ctx.Err()

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/stormwatch/stormwatch/harness/engine"
-	"github.com/stormwatch/stormwatch/harness/internal/told"
+	"github.com/stormwatch/stormwatch/harness/internal/delivery"
 )
 
 // savedLocks deletes the workload's [LeasedKeys] keys when they are in a client's way. Such a key may be a registration that the client
@@ -19,7 +19,7 @@ type savedLocks struct {
 	cluster *Cluster
 
 	mu        sync.Mutex
-	contender told.Contender
+	contender delivery.Contender
 	deleted   map[string]int // by key, 1 + the number of restores before its deletion; a restore may bring it back
 }
 
@@ -79,7 +79,7 @@ func (s *savedLocks) delete(ctx context.Context, keys []string) {
 }
 
 // keysInRange returns the part of sorted keys that is in a range.
-func keysInRange(sorted []string, r told.Range) []string {
+func keysInRange(sorted []string, r delivery.Range) []string {
 	from, _ := slices.BinarySearch(sorted, r.Key)
 	sorted = sorted[from:]
 	return sorted[:sort.Search(len(sorted), func(i int) bool { return !r.Has(sorted[i]) })]

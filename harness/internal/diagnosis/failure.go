@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/format"
 	"github.com/stormwatch/stormwatch/harness/internal/rule"
-	"github.com/stormwatch/stormwatch/harness/internal/told"
 	"github.com/stormwatch/stormwatch/harness/oracle"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -19,7 +19,7 @@ type failure struct {
 	*record.Record
 	v   record.Verdict
 	all []*record.Record // of all clients
-	log *told.Log        // of the verdict's cluster; never nil
+	log *delivery.Log    // of the verdict's cluster; never nil
 	// faultStart is when a fault last began before the failure, and lastChange when one last began or ended.
 	faultStart, lastChange time.Duration
 	// unrecovered means that the client had not recovered by the end of the run.
@@ -43,8 +43,8 @@ func newFailure(r *record.Record, v record.Verdict) *failure {
 	if f.v.Cluster == "" && len(f.Tenures) > 0 {
 		f.v.Cluster = f.Tenures[0].Cluster
 	}
-	if f.log = f.Told[f.v.Cluster]; f.log == nil {
-		f.log = told.New()
+	if f.log = f.DeliveryLog(f.v.Cluster); f.log == nil {
+		f.log = delivery.New()
 	}
 	for _, fault := range f.FaultsOn(f.v.Cluster) {
 		if fault.From <= v.At {

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/rule"
-	"github.com/stormwatch/stormwatch/harness/internal/told"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -56,7 +56,7 @@ func (f *failure) lostLease() (lost record.Lease, ok bool) {
 func (f *failure) renewsLostLease() bool {
 	l, lost := f.lostLease()
 	renewals := f.countSent(record.Requests, "keepalive", f.missingSince()+time.Second, max(f.v.At, f.violation.To))
-	return lost && renewals > 0 && len(f.markTimes(told.LeaseNotFound, l.Renewed)) == 0
+	return lost && renewals > 0 && len(f.markTimes(delivery.LeaseNotFound, l.Renewed)) == 0
 }
 
 func keyNotRewritten(f *failure) string {
@@ -98,12 +98,12 @@ func leaseNotReplaced(f *failure) string {
 		return fmt.Sprintf("Its key was gone with its lease at %s, and it asked for no new lease.", record.Stamp(f.missingSince()))
 	}
 	for _, m := range f.all {
-		leases, log := f.leases(m.Manager), m.Told[f.v.Cluster]
+		leases, log := f.leases(m.Manager), m.DeliveryLog(f.v.Cluster)
 		if !f.hasRule(rule.Ownerless) || len(leases) == 0 || log == nil {
 			continue
 		}
-		refused := slices.DeleteFunc(slices.Clone(log.Marks), func(mark told.Mark) bool {
-			return mark.What != told.LeaseNotFound || mark.At < leases[len(leases)-1].At || mark.At > f.v.At
+		refused := slices.DeleteFunc(slices.Clone(log.Marks), func(mark delivery.Mark) bool {
+			return mark.What != delivery.LeaseNotFound || mark.At < leases[len(leases)-1].At || mark.At > f.v.At
 		})
 		if len(refused) > 1 {
 			return fmt.Sprintf("From %s on, it kept using a lease that etcd said was gone, so the lock had no holder.",

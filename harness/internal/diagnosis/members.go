@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/rule"
-	"github.com/stormwatch/stormwatch/harness/internal/told"
 	"github.com/stormwatch/stormwatch/harness/oracle"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -14,7 +14,7 @@ import (
 // This file has the facts about how a client deals with a bad member.
 
 // lastWatch returns the client's last watch of the key that its stale view lacked.
-func (f *failure) lastWatch() (last told.FollowPeriod, start told.Start, ok bool) {
+func (f *failure) lastWatch() (last delivery.FollowPeriod, start delivery.Start, ok bool) {
 	c, known := f.missingUpdate()
 	for _, w := range f.log.Follows {
 		if f.stale() && w.Every == 0 && w.From <= f.v.At && (!known || w.Has(c.Key)) && (!ok || w.To >= last.To) {
@@ -34,7 +34,7 @@ func (f *failure) lastWatch() (last told.FollowPeriod, start told.Start, ok bool
 func (f *failure) badWatch() (member string, fault record.Fault, ok bool) {
 	w, _, watched := f.lastWatch()
 	if f.stale() && len(f.log.Starts) == 0 { // it makes its own clients, so only the members have seen its watches
-		w.To, watched = told.Never, true
+		w.To, watched = delivery.Never, true
 	}
 	for _, member := range f.WatchedAt(f.v.Cluster, f.v.At) {
 		fault, bad := f.faultOn(member)
@@ -162,7 +162,7 @@ func watchNotReopened(f *failure) string {
 func serializableRead(f *failure) string {
 	bad, fault, _ := f.usedBadMember()
 	_, _, watches := f.lastWatch()
-	reads := f.markTimes(told.SerializableRead, f.v.At-f.Bounds().Failover())
+	reads := f.markTimes(delivery.SerializableRead, f.v.At-f.Bounds().Failover())
 	if !f.stale() && !f.fromCheck(oracle.NoWayBack{}) || watches || bad == "" || len(reads) == 0 ||
 		fault.Touches(f.v.Cluster, bad, record.Unreachable) {
 		return ""

@@ -5,10 +5,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/format"
 	"github.com/stormwatch/stormwatch/harness/internal/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/run"
-	"github.com/stormwatch/stormwatch/harness/internal/told"
 	"github.com/stormwatch/stormwatch/harness/oracle"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -23,13 +23,13 @@ func (f *failure) lacksData() bool {
 
 // received reports whether the client got data between an instant and the failure, from a read or from anywhere.
 func (f *failure) received(since time.Duration, read bool) bool {
-	return slices.ContainsFunc(f.log.Updates, func(u told.Update) bool {
-		return since <= u.At && u.At <= f.v.At && (!read || u.Source == told.Read)
+	return slices.ContainsFunc(f.log.Updates, func(u delivery.Update) bool {
+		return since <= u.At && u.At <= f.v.At && (!read || u.Source == delivery.Read)
 	})
 }
 
 func expiredToken(f *failure) string {
-	refused := f.markTimes(told.TokenRefused, 0)
+	refused := f.markTimes(delivery.TokenRefused, 0)
 	if !f.lacksData() && !f.hasRule(rule.OwnKeyLate) || len(refused) == 0 || f.received(refused[len(refused)-1], false) ||
 		f.countSent(record.Requests, "authenticate", refused[0], f.v.At) > 0 {
 		return ""
@@ -38,7 +38,7 @@ func expiredToken(f *failure) string {
 }
 
 func compactedRevision(f *failure) string {
-	refused := f.markTimes(told.Compacted, 0)
+	refused := f.markTimes(delivery.Compacted, 0)
 	i := slices.IndexFunc(refused, func(at time.Duration) bool { return !f.received(at, true) })
 	if !f.lacksData() || i < 0 {
 		return ""
@@ -61,9 +61,9 @@ func revisionWentBack(f *failure) string {
 }
 
 // newestRevision returns the highest revision of a range that the client had from events before an instant, or from reads before another.
-func (f *failure) newestRevision(keys told.Range, events, reads time.Duration) (revision int64) {
+func (f *failure) newestRevision(keys delivery.Range, events, reads time.Duration) (revision int64) {
 	for _, u := range f.log.Updates {
-		if (u.At < events || u.Source != told.Event && u.At <= reads) && (keys.Has(u.Key) || u.Has(keys.Key)) {
+		if (u.At < events || u.Source != delivery.Event && u.At <= reads) && (keys.Has(u.Key) || u.Has(keys.Key)) {
 			revision = max(revision, u.Revision)
 		}
 	}
@@ -127,10 +127,10 @@ func (f *failure) missingUpdate() (c record.Commit, ok bool) {
 }
 
 // describeDelivery describes the update that a stale view lacked, if etcd had delivered it from a source in good time.
-func (f *failure) describeDelivery(source told.Source) (what string, at time.Duration) {
+func (f *failure) describeDelivery(source delivery.Source) (what string, at time.Duration) {
 	c, ok := f.missingUpdate()
-	i := slices.IndexFunc(f.log.Updates, func(u told.Update) bool {
-		return u.Has(c.Key) && u.At >= c.Begun && (u.Revision == c.Revision || u.Source == told.Read && u.Revision > c.Revision)
+	i := slices.IndexFunc(f.log.Updates, func(u delivery.Update) bool {
+		return u.Has(c.Key) && u.At >= c.Begun && (u.Revision == c.Revision || u.Source == delivery.Read && u.Revision > c.Revision)
 	})
 	if !ok || f.Viewless || i < 0 || f.log.Updates[i].Source != source || f.log.Updates[i].At+f.Bounds().Calm() > f.v.At {
 		return "", 0
@@ -142,7 +142,7 @@ func (f *failure) describeDelivery(source told.Source) (what string, at time.Dur
 }
 
 func mergedSnapshot(f *failure) string {
-	what, at := f.describeDelivery(told.Read)
+	what, at := f.describeDelivery(delivery.Read)
 	c, _ := f.missingUpdate()
 	// A put that a read has delivered may be missing for any reason. A key that stays although the read lacks it shows a merge.
 	if what == "" || c.Value != "" {
@@ -152,7 +152,7 @@ func mergedSnapshot(f *failure) string {
 }
 
 func ignoredUpdate(f *failure) string {
-	what, at := f.describeDelivery(told.Event)
+	what, at := f.describeDelivery(delivery.Event)
 	if what == "" {
 		return ""
 	}

@@ -9,8 +9,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/stormwatch/stormwatch/harness/internal/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/run"
-	"github.com/stormwatch/stormwatch/harness/internal/told"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -21,8 +21,8 @@ func (all *Group) Lock() record.Lock {
 	return run.FromRecord(all.Run.Recorder, func(r *record.Record) record.Lock { return r.Lock })
 }
 
-func (m *Manager) locks(c *cluster.Cluster) []told.Range {
-	return queryLog(m, c, func(l *told.Log) []told.Range { return slices.Clone(l.Locks) })
+func (m *Manager) locks(c *cluster.Cluster) []delivery.Range {
+	return queryLog(m, c, func(l *delivery.Log) []delivery.Range { return slices.Clone(l.Locks) })
 }
 
 // lockCluster returns the first cluster in which the manager has tried to take a lock, or else the first that has answered it.
@@ -31,7 +31,7 @@ func (m *Manager) lockCluster() *cluster.Cluster {
 	i := slices.IndexFunc(clusters, func(c *cluster.Cluster) bool { return len(m.locks(c)) > 0 })
 	if i < 0 {
 		i = slices.IndexFunc(clusters, func(c *cluster.Cluster) bool {
-			return queryLog(m, c, func(l *told.Log) bool { return l.Heard > 0 })
+			return queryLog(m, c, func(l *delivery.Log) bool { return l.Heard > 0 })
 		})
 	}
 	return clusters[max(i, 0)]
@@ -55,10 +55,10 @@ func (m *Manager) ObserveLock() error {
 // instance does is the holder's business, and is not required of a standby.
 func (m *Manager) FindLock(rival *Manager) error {
 	all, c, started := m.group, m.lockCluster(), m.run.Elapsed()
-	unfollowed := func() []told.Range {
-		followed := queryLog(rival, c, (*told.Log).Followed)
-		return slices.DeleteFunc(queryLog(m, c, (*told.Log).Open), func(r told.Range) bool {
-			return slices.Contains(followed, r) || told.Contains(m.locks(c), r.Key)
+	unfollowed := func() []delivery.Range {
+		followed := queryLog(rival, c, (*delivery.Log).Followed)
+		return slices.DeleteFunc(queryLog(m, c, (*delivery.Log).Open), func(r delivery.Range) bool {
+			return slices.Contains(followed, r) || delivery.Contains(m.locks(c), r.Key)
 		})
 	}
 	if _, err := m.run.Await(m.settleTimeout(), func() bool {
@@ -78,12 +78,12 @@ func (m *Manager) FindLock(rival *Manager) error {
 	}
 	holderOnly := unfollowed()
 	for _, one := range []*Manager{m, rival} {
-		one.Recorder.Told(c.Name(), func(l *told.Log) { l.HolderOnly = holderOnly })
+		one.Recorder.UpdateDeliveryLog(c.Name(), func(l *delivery.Log) { l.HolderOnly = holderOnly })
 	}
 	all.holderHasMoreKeys.Store(rival.leasedKeys(c) < m.leasedKeys(c))
 
 	held, err := m.run.Await(m.run.Bounds().Election(), func() bool {
-		return told.Contains(m.locks(c), keys.Key) || run.FromRecord(m.Recorder, func(r *record.Record) bool {
+		return delivery.Contains(m.locks(c), keys.Key) || run.FromRecord(m.Recorder, func(r *record.Record) bool {
 			return len(r.Turns()) > 0
 		})
 	})
@@ -95,11 +95,11 @@ func (m *Manager) FindLock(rival *Manager) error {
 }
 
 // lastLockPut returns the manager's latest write to the lock; zero if there is none.
-func (m *Manager) lastLockPut() (last told.Put) {
+func (m *Manager) lastLockPut() (last delivery.Put) {
 	m.Recorder.Look(func(r *record.Record) {
-		if l := r.Told[r.Lock.Cluster]; l != nil {
+		if l := r.DeliveryLog(r.Lock.Cluster); l != nil {
 			for _, put := range l.LockPuts {
-				if (told.Range{Key: r.Lock.Key, End: r.Lock.End}).Has(put.Key) {
+				if (delivery.Range{Key: r.Lock.Key, End: r.Lock.End}).Has(put.Key) {
 					last = put
 				}
 			}
@@ -110,8 +110,8 @@ func (m *Manager) lastLockPut() (last told.Put) {
 
 // leasedKeys counts the manager's keys under leases, apart from those of locks.
 func (m *Manager) leasedKeys(c *cluster.Cluster) int {
-	locks, keys := m.locks(c), slices.Concat(m.maintainedKeys(c), queryLog(m, c, (*told.Log).UnrenewedKeys))
-	return len(slices.DeleteFunc(keys, func(key string) bool { return told.Contains(locks, key) }))
+	locks, keys := m.locks(c), slices.Concat(m.maintainedKeys(c), queryLog(m, c, (*delivery.Log).UnrenewedKeys))
+	return len(slices.DeleteFunc(keys, func(key string) bool { return delivery.Contains(locks, key) }))
 }
 
 // withoutLock removes the keys that an instance needs only while it holds the lock. If the holder has more keys than a standby, it is
@@ -121,25 +121,25 @@ func (all *Group) withoutLock(c *cluster.Cluster, keys []string) []string {
 		return nil
 	}
 	lock := cluster.LockRanges(c)
-	return slices.DeleteFunc(keys, func(key string) bool { return told.Contains(lock, key) })
+	return slices.DeleteFunc(keys, func(key string) bool { return delivery.Contains(lock, key) })
 }
 
 // chooseLock returns the lock's keys, given the prefix that the user has named, if any, and what each instance has tried to take. A
 // standby may only read a lock while it is held.
-func chooseLock(prefix string, first, rival []told.Range) (told.Range, error) {
+func chooseLock(prefix string, first, rival []delivery.Range) (delivery.Range, error) {
 	if prefix != "" {
 		for _, key := range []string{prefix, prefix + "/"} {
-			if i := slices.IndexFunc(first, func(r told.Range) bool { return r.Key == key }); i >= 0 {
+			if i := slices.IndexFunc(first, func(r delivery.Range) bool { return r.Key == key }); i >= 0 {
 				return first[i], nil
 			}
 		}
-		return told.Range{Key: prefix, End: clientv3.GetPrefixRangeEnd(prefix)}, nil
+		return delivery.Range{Key: prefix, End: clientv3.GetPrefixRangeEnd(prefix)}, nil
 	}
 	const name = "name the lock with --owns, such as --owns leader="
 	both := commonLocks(first, rival)
 	switch {
 	case len(first) == 0:
-		return told.Range{}, errors.New("the program acts as the leader, but has taken no lock in etcd: " +
+		return delivery.Range{}, errors.New("the program acts as the leader, but has taken no lock in etcd: " +
 			"it has neither called Lock or " +
 			"Campaign, nor created a key under a lease if it was absent. If it elects its leader in another way, " + name + "/election/")
 	case len(both) == 1:
@@ -147,24 +147,24 @@ func chooseLock(prefix string, first, rival []told.Range) (told.Range, error) {
 	case len(first) == 1 && len(rival) == 0:
 		return first[0], nil
 	case len(both) > 1:
-		return told.Range{}, fmt.Errorf("both instances contend for several keys, %s: %s%s", told.List(both), name,
-			strings.Trim(told.Range{Key: both[0].Key}.String(), `"`))
+		return delivery.Range{}, fmt.Errorf("both instances contend for several keys, %s: %s%s", delivery.List(both), name,
+			strings.Trim(delivery.Range{Key: both[0].Key}.String(), `"`))
 	}
-	return told.Range{}, fmt.Errorf("the two instances contend for no key, and any of %s could be the lock: %s/election/",
-		told.List(slices.Concat(first, rival)), name)
+	return delivery.Range{}, fmt.Errorf("the two instances contend for no key, and any of %s could be the lock: %s/election/",
+		delivery.List(slices.Concat(first, rival)), name)
 }
 
 // commonLocks returns the locks of a that b has tried to take too. A place in a queue looks like a lock of its own until the queue is read.
-func commonLocks(a, b []told.Range) []told.Range {
-	return slices.DeleteFunc(slices.Clone(a), func(r told.Range) bool {
-		return !slices.ContainsFunc(b, func(other told.Range) bool { return r.Has(other.Key) })
+func commonLocks(a, b []delivery.Range) []delivery.Range {
+	return slices.DeleteFunc(slices.Clone(a), func(r delivery.Range) bool {
+		return !slices.ContainsFunc(b, func(other delivery.Range) bool { return r.Has(other.Key) })
 	})
 }
 
 // attemptsSuffix lists the locks that a program has tried to take, as the end of a sentence.
-func attemptsSuffix(locks []told.Range) string {
+func attemptsSuffix(locks []delivery.Range) string {
 	if len(locks) == 0 {
 		return ""
 	}
-	return "; it has tried to take " + told.List(locks)
+	return "; it has tried to take " + delivery.List(locks)
 }

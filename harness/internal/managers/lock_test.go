@@ -6,21 +6,21 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/stormwatch/stormwatch/harness/internal/told"
+	"github.com/stormwatch/stormwatch/harness/internal/delivery"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
 func TestChooseLockPicksContendedKey(t *testing.T) {
-	keys := func(names ...string) (all []told.Range) {
+	keys := func(names ...string) (all []delivery.Range) {
 		for _, name := range names {
-			all = append(all, told.Range{Key: name})
+			all = append(all, delivery.Range{Key: name})
 		}
 		return all
 	}
-	queue := []told.Range{{Key: "/job/", End: "/job0"}, {Key: "/job2/", End: "/job20"}}
+	queue := []delivery.Range{{Key: "/job/", End: "/job0"}, {Key: "/job2/", End: "/job20"}}
 	for name, test := range map[string]struct {
 		owns         string
-		first, rival []told.Range
+		first, rival []delivery.Range
 		want, err    string
 	}{
 		"next to a registration": {first: keys("/up/1", "/job"), rival: keys("/up/2", "/job"), want: "/job"},

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/run"
-	"github.com/stormwatch/stormwatch/harness/internal/told"
 	"github.com/stormwatch/stormwatch/harness/internal/trouble"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -17,32 +17,32 @@ import (
 // Updated reports whether an update that began after an instant has reached the manager.
 func (m *Manager) Updated(c *cluster.Cluster, since time.Duration) bool {
 	return run.FromRecord(m.Recorder, func(r *record.Record) bool {
-		log := r.Told[c.Name()]
+		log := r.DeliveryLog(c.Name())
 		return log != nil && slices.ContainsFunc(r.Commits, func(u record.Commit) bool {
 			return u.Cluster == c.Name() && u.Begun > since && u.Key != "" && log.HasSeen(writeOf(u))
 		})
 	})
 }
 
-func writeOf(c record.Commit) told.Write {
-	return told.Write{Key: c.Key, Revision: c.Revision, Begun: c.Begun}
+func writeOf(c record.Commit) delivery.Write {
+	return delivery.Write{Key: c.Key, Revision: c.Revision, Begun: c.Begun}
 }
 
 // HasSkippedUpdate reports whether a manager without a view lacks an update that one of its watches has skipped.
 func (m *Manager) HasSkippedUpdate(c *cluster.Cluster) bool {
 	return run.FromRecord(m.Recorder, func(r *record.Record) bool {
 		t, ok := r.TenureAt(c.Name(), r.End)
-		if !ok || !r.Viewless || r.Told[c.Name()] == nil {
+		if !ok || !r.Viewless || r.DeliveryLog(c.Name()) == nil {
 			return false
 		}
-		deliveries := r.Told[c.Name()].Deliveries(r.End, func() trouble.Spans { return r.Trouble(c.Name()).Wrong() })
+		deliveries := r.DeliveryLog(c.Name()).Deliveries(r.End, func() trouble.Spans { return r.Trouble(c.Name()).Wrong() })
 		history := r.History(c.Name(), r.End)
 		return slices.ContainsFunc(r.Commits, func(u record.Commit) bool {
 			if u.Cluster != c.Name() || u.Begun < t.From || u.History != history || u.Revision == 0 {
 				return false
 			}
 			_, until, skipped := deliveries.Skipped(writeOf(u))
-			return skipped && until == told.Never
+			return skipped && until == delivery.Never
 		})
 	})
 }

@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"github.com/stormwatch/stormwatch/harness/internal/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/observe"
 	"github.com/stormwatch/stormwatch/harness/internal/program"
-	"github.com/stormwatch/stormwatch/harness/internal/told"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -107,9 +107,9 @@ func (all *Group) useTraffic(clusters []*cluster.Cluster, first *clusterUsage) {
 	s.View, s.Kinds = Traffic, withRewritten(s.Kinds)
 	all.SetSources(s)
 	for _, c := range clusters {
-		cluster.Rewrite(c, func() (followed []told.Range) {
+		cluster.Rewrite(c, func() (followed []delivery.Range) {
 			for _, m := range all.Running() {
-				followed = append(followed, queryLog(m, c, (*told.Log).Followed)...)
+				followed = append(followed, queryLog(m, c, (*delivery.Log).Followed)...)
 			}
 			return followed
 		})

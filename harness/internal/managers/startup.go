@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/stormwatch/stormwatch/harness/internal/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/program"
-	"github.com/stormwatch/stormwatch/harness/internal/told"
 )
 
 // explainStart adds to a program's startup error the possible causes that its traffic shows.
@@ -14,9 +14,9 @@ func (p *programClient) explainStart(err error) error {
 	_, exited := errors.AsType[*program.EarlyExitError](err)
 	connected := false
 	for _, c := range p.clusters {
-		dialed := queryLog(p.Manager, c, (*told.Log).DialedMembers)
+		dialed := queryLog(p.Manager, c, (*delivery.Log).DialedMembers)
 		connected = connected || len(dialed) > 0
-		if refusal := queryLog(p.Manager, c, (*told.Log).Refusal); exited && refusal != "" {
+		if refusal := queryLog(p.Manager, c, (*delivery.Log).Refusal); exited && refusal != "" {
 			err = fmt.Errorf("%w\nin %s, %s", err, c, refusal)
 		}
 		on := p.group.Placement[c]
@@ -29,7 +29,7 @@ func (p *programClient) explainStart(err error) error {
 		}
 	}
 	if e := p.program.Exec; exited && !connected && !e.HasFixedClusters() && !e.Kubernetes {
-		err = fmt.Errorf("%w\nit has not connected to etcd, and was given no endpoints. %s", err, told.EndpointsHint)
+		err = fmt.Errorf("%w\nit has not connected to etcd, and was given no endpoints. %s", err, delivery.EndpointsHint)
 	}
 	return err
 }

@@ -8,10 +8,10 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/internal/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/observe"
 	"github.com/stormwatch/stormwatch/harness/internal/program"
 	"github.com/stormwatch/stormwatch/harness/internal/run"
-	"github.com/stormwatch/stormwatch/harness/internal/told"
 	"github.com/stormwatch/stormwatch/harness/internal/trouble"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -19,18 +19,18 @@ import (
 // A manager that shows no view is judged by what etcd has told it, and by the keys that it keeps under leases.
 
 // queryLog returns what f finds in the log of a cluster's deliveries to the manager.
-func queryLog[T any](m *Manager, c *cluster.Cluster, f func(*told.Log) T) (found T) {
-	m.Recorder.Told(c.Name(), func(l *told.Log) { found = f(l) })
+func queryLog[T any](m *Manager, c *cluster.Cluster, f func(*delivery.Log) T) (found T) {
+	m.Recorder.UpdateDeliveryLog(c.Name(), func(l *delivery.Log) { found = f(l) })
 	return found
 }
 
 // maintainedKeys returns the keys that the manager keeps under leases.
 func (m *Manager) maintainedKeys(c *cluster.Cluster) []string {
-	if !queryLog(m, c, (*told.Log).HasLeasedKeys) {
+	if !queryLog(m, c, (*delivery.Log).HasLeasedKeys) {
 		return nil
 	}
 	wrong := run.FromRecord(m.Recorder, func(r *record.Record) trouble.Spans { return r.Trouble(c.Name()).Wrong() })
-	return queryLog(m, c, func(l *told.Log) []string { return l.RequiredKeys(wrong) })
+	return queryLog(m, c, func(l *delivery.Log) []string { return l.RequiredKeys(wrong) })
 }
 
 // follows reports whether the manager follows a key of a cluster that can get updates, and whether the workload itself writes to one.
@@ -38,7 +38,7 @@ func (m *Manager) follows(c *cluster.Cluster) (follows, written bool) {
 	if m.group.Sources().View == None {
 		return false, false
 	}
-	for _, r := range queryLog(m, c, (*told.Log).Followed) {
+	for _, r := range queryLog(m, c, (*delivery.Log).Followed) {
 		key, ofWorkload := cluster.RewritableKey(m.run.Context, c, r)
 		if follows = follows || key != ""; ofWorkload {
 			return true, true
@@ -55,7 +55,7 @@ func (m *Manager) settleTimeout() time.Duration { return 2 * m.run.Bounds().Elec
 // Settled reports whether the manager's traffic has shown its routine, or has had the time to.
 func (m *Manager) Settled() bool {
 	return !slices.ContainsFunc(m.group.Clusters, func(c *cluster.Cluster) bool {
-		return !queryLog(m, c, func(l *told.Log) bool { return l.Settled(m.run.Bounds().Election()) })
+		return !queryLog(m, c, func(l *delivery.Log) bool { return l.Settled(m.run.Bounds().Election()) })
 	}) || m.activeSince > 0 && m.run.Elapsed()-m.activeSince >= m.settleTimeout()
 }
 
@@ -69,7 +69,7 @@ func (m *Manager) readyWithoutView(clusters []*cluster.Cluster, started time.Dur
 	var used, followed []*cluster.Cluster
 	renewing, mayShow := false, false
 	for _, c := range clusters {
-		if queryLog(m, c, func(l *told.Log) bool { return l.Heard < started }) {
+		if queryLog(m, c, func(l *delivery.Log) bool { return l.Heard < started }) {
 			continue
 		}
 		follows, written := m.follows(c)
@@ -80,7 +80,7 @@ func (m *Manager) readyWithoutView(clusters []*cluster.Cluster, started time.Dur
 		if follows || keeps || byEffects {
 			used = append(used, c)
 		}
-		renewing = renewing || !keeps && sources.Claims != Work && len(queryLog(m, c, (*told.Log).UnrenewedKeys)) > 0
+		renewing = renewing || !keeps && sources.Claims != Work && len(queryLog(m, c, (*delivery.Log).UnrenewedKeys)) > 0
 		mayShow = mayShow || written && sources.View == Reported && (len(all.Workload.Keys) == 0 || all.ReadySet)
 	}
 	if len(used) == 0 {
@@ -108,12 +108,12 @@ func (m *Manager) HasLateView() bool {
 }
 
 // UncheckedPrefixes returns the prefixes that a manager without a view follows in a cluster, and under which no key can be updated.
-func (m *Manager) UncheckedPrefixes(c *cluster.Cluster) []told.Range {
+func (m *Manager) UncheckedPrefixes(c *cluster.Cluster) []delivery.Range {
 	if m.group.Sources().View != Traffic {
 		return nil
 	}
-	return slices.DeleteFunc(queryLog(m, c, (*told.Log).Open), func(r told.Range) bool {
-		if r.End == "" || told.Contains(cluster.LockRanges(c), r.Key) {
+	return slices.DeleteFunc(queryLog(m, c, (*delivery.Log).Open), func(r delivery.Range) bool {
+		if r.End == "" || delivery.Contains(cluster.LockRanges(c), r.Key) {
 			return true
 		}
 		key, written := cluster.RewritableKey(m.run.Context, c, r)
@@ -124,12 +124,12 @@ func (m *Manager) UncheckedPrefixes(c *cluster.Cluster) []told.Range {
 // notJudgedReason returns why a manager cannot be judged by its traffic, and which flag helps a program.
 func (m *Manager) notJudgedReason(clusters []*cluster.Cluster) (why, flag string) {
 	answered := func(c *cluster.Cluster) bool {
-		return queryLog(m, c, func(l *told.Log) bool { return l.Heard > 0 })
+		return queryLog(m, c, func(l *delivery.Log) bool { return l.Heard > 0 })
 	}
 	c := clusters[max(0, slices.IndexFunc(clusters, answered))]
 	on := m.group.Placement[c]
 	barred := func(member string) bool { return on != nil && on.Name() != member }
-	m.Recorder.Told(c.Name(), func(l *told.Log) { why, flag = l.NotJudgedReason(barred) })
+	m.Recorder.UpdateDeliveryLog(c.Name(), func(l *delivery.Log) { why, flag = l.NotJudgedReason(barred) })
 	return fmt.Sprintf("in %s, %s", c, why), flag
 }
 
@@ -157,7 +157,7 @@ func (m *Manager) deliveredView() func(cluster string) (observe.Sample, bool) {
 				c := r.Commits[next]
 				at, followed := reached(c)
 				if followed {
-					poll = max(poll, r.Told[name].Poll(c.Key))
+					poll = max(poll, r.DeliveryLog(name).Poll(c.Key))
 				}
 				if at > r.End {
 					return

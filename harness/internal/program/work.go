@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/observe"
-	"github.com/stormwatch/stormwatch/harness/internal/told"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -78,7 +78,7 @@ func (p *Program) repeatLeads(ctx context.Context, e Exec, targets []cluster.Tar
 	}
 	prompted := func(is bool) {
 		for _, t := range targets {
-			p.Recorder.Told(t.Cluster, func(l *told.Log) { l.SetProbing(is) })
+			p.Recorder.UpdateDeliveryLog(t.Cluster, func(l *delivery.Log) { l.SetProbing(is) })
 		}
 	}
 	defer prompted(false)

@@ -28,8 +28,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/stormwatch/stormwatch/harness/certs"
+	"github.com/stormwatch/stormwatch/harness/internal/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/members"
-	"github.com/stormwatch/stormwatch/harness/internal/told"
 )
 
 // Dialer connects to the etcd server, to speak a protocol: h2 for gRPC, or http/1.1.
@@ -216,7 +216,7 @@ func (f *Server) rewriteMemberList(answer *frame) (*frame, error) {
 
 // messageConstructors returns constructors for a method's messages: typed if an interceptor reads them, frames otherwise.
 func messageConstructors(method string) (request, answer func() any) {
-	call, read := told.CallOf(method)
+	call, read := delivery.CallOf(method)
 	if !read {
 		raw := func() any { return new(frame) }
 		return raw, raw

@@ -1,9 +1,9 @@
-// Package told keeps what etcd has told a client, which keys the client follows, and which keys it keeps under leases.
+// Package delivery records what etcd has delivered to a client, which keys the client follows, and which keys it keeps under leases.
 //
 //	answers and events, past the faulty links ──► Log ──► when did an update reach every process that follows its key?
 //
-// A client cannot know more than it was told, so its data is at least as stale as the log says. Every doubt is resolved in its favour.
-package told
+// A client cannot know more than it has received, so its data is at least as stale as the log says. Every doubt is resolved in its favour.
+package delivery
 
 import (
 	"math"
