@@ -14,7 +14,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/fault"
-	"github.com/stormwatch/stormwatch/harness/internal/poll"
+	"github.com/stormwatch/stormwatch/harness/internal/run"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
 	"github.com/stormwatch/stormwatch/internal/slow"
@@ -43,7 +43,7 @@ func reopening(resume func(ctx context.Context, c *clientv3.Client, last int64) 
 func renewing(key string, stop func(elapsed time.Duration, err error) bool) clientCode {
 	return func(ctx context.Context, c *clientv3.Client) error {
 		began, lease := time.Now(), clientv3.NoLease
-		_ = poll.Until(ctx, time.Second, func() bool {
+		_ = run.PollUntil(ctx, time.Second, func() bool {
 			ctx, cancel := context.WithTimeout(ctx, time.Second)
 			defer cancel()
 			var err error
@@ -118,7 +118,7 @@ func TestWireRulesJudgeWatchesAndLeases(t *testing.T) {
 		return nil
 	}
 	pilesUp := func(ctx context.Context, c *clientv3.Client) error {
-		poll.Each(ctx, 2*s, func() {
+		run.Poll(ctx, 2*s, func() {
 			go func() { _ = watching("/shop/", time.Hour)(ctx, c) }()
 		})
 		return nil
@@ -138,7 +138,7 @@ func TestWireRulesJudgeWatchesAndLeases(t *testing.T) {
 			return err
 		}
 		_, err = c.Put(job, "/jobs/running", "", clientv3.WithLease(lease.ID))
-		poll.Each(job, s, func() { _, _ = c.KeepAliveOnce(job, lease.ID) })
+		run.Poll(job, s, func() { _, _ = c.KeepAliveOnce(job, lease.ID) })
 		return err
 	}
 	lasting := func(ttl int64) clientCode {
@@ -148,7 +148,7 @@ func TestWireRulesJudgeWatchesAndLeases(t *testing.T) {
 				return err
 			}
 			_, err = c.Put(ctx, "/nodes/lasting", "", clientv3.WithLease(lease.ID))
-			poll.Each(ctx, s, func() { _, _ = c.KeepAliveOnce(ctx, lease.ID) })
+			run.Poll(ctx, s, func() { _, _ = c.KeepAliveOnce(ctx, lease.ID) })
 			last, cancel := context.WithTimeout(context.WithoutCancel(ctx), s)
 			defer cancel()
 			_, _ = c.Revoke(last, lease.ID)

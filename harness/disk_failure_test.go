@@ -22,7 +22,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/embedded"
 	"github.com/stormwatch/stormwatch/harness/engine"
-	"github.com/stormwatch/stormwatch/harness/internal/poll"
+	"github.com/stormwatch/stormwatch/harness/internal/run"
 	"github.com/stormwatch/stormwatch/harness/point"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
@@ -164,7 +164,7 @@ func TestCorruptWALFailsRestartNotProcess(t *testing.T) {
 				require.Equal(t, harness.Status{}, members.Status("m1"))
 				require.NoError(t, members.Close())
 				// The log that etcd had opened creates its next segment in the background, which would race with the folder's removal.
-				require.NoError(t, poll.Until(ctx, e.Timing().Observe, func() bool {
+				require.NoError(t, run.PollUntil(ctx, e.Timing().Observe, func() bool {
 					next, _ := filepath.Glob(filepath.Join(filepath.Dir(logs[0]), "*.tmp"))
 					return len(next) > 0
 				}))

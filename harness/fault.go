@@ -9,7 +9,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/engine"
 	"github.com/stormwatch/stormwatch/harness/internal/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/kinds"
-	"github.com/stormwatch/stormwatch/harness/internal/poll"
+	"github.com/stormwatch/stormwatch/harness/internal/run"
 	"github.com/stormwatch/stormwatch/harness/point"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -186,7 +186,7 @@ func (i *Injection) finish() {
 		return
 	}
 	i.world.Go(func(ctx context.Context) {
-		_ = poll.Until(ctx, i.world.Timing().Observe, func() bool { return !lingers() }) // the world closes
+		_ = run.PollUntil(ctx, i.world.Timing().Observe, func() bool { return !lingers() }) // the world closes
 		i.recordEnd()
 	})
 }

@@ -11,7 +11,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/stormwatch/stormwatch/harness/internal/poll"
+	"github.com/stormwatch/stormwatch/harness/internal/run"
 )
 
 // Mirror turns code that mirrors one cluster's keys into a [Manager]: you write one function, Mirror does the rest.
@@ -183,7 +183,7 @@ func (m *mirrorManager) open(t Target, v View) (*clusterMirror, error) {
 // logIn makes a client that must log in. clientv3.New blocks until a member answers, so it is called here and not in Apply. It calls failed
 // with the error of each attempt, until one succeeds. It returns the error of ctx if that ends first.
 func (c *clusterMirror) logIn(ctx context.Context, config clientv3.Config, failed func(error)) error {
-	return poll.Until(ctx, time.Second, func() bool {
+	return run.PollUntil(ctx, time.Second, func() bool {
 		// The client itself outlives ctx: the code may have something to revoke.
 		clientCtx, cancel := context.WithCancel(context.Background())
 		detach := context.AfterFunc(ctx, cancel)

@@ -11,7 +11,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/stormwatch/stormwatch/harness/bound"
-	"github.com/stormwatch/stormwatch/harness/internal/poll"
+	"github.com/stormwatch/stormwatch/harness/internal/run"
 )
 
 // Membership changes the member list of a cluster in the same way on every engine: through the members' direct clients, as etcdctl would.
@@ -77,7 +77,7 @@ func (m Membership) Expel(ctx context.Context, name string, id uint64) error {
 // believe that they lead first. Each attempt has a timeout of two election timeouts, since a member may be hung.
 func (m Membership) change(ctx context.Context, leaving string, request func(context.Context, Direct) error) error {
 	err := errors.New("no other member is running")
-	waitErr := poll.Until(ctx, m.Timing.Heartbeat, func() bool {
+	waitErr := run.PollUntil(ctx, m.Timing.Heartbeat, func() bool {
 		for _, leads := range []bool{true, false} {
 			for _, name := range m.Names {
 				direct, downErr := m.Members.Direct(name)
@@ -105,7 +105,7 @@ func (m Membership) change(ctx context.Context, leaving string, request func(con
 func (m Membership) awaitListed(ctx context.Context, id uint64) {
 	ctx, cancel := context.WithTimeout(ctx, 2*m.Timing.Election)
 	defer cancel()
-	_ = poll.Until(ctx, m.Timing.Observe, func() bool {
+	_ = run.PollUntil(ctx, m.Timing.Observe, func() bool {
 		return !slices.ContainsFunc(m.Names, func(name string) bool { return !m.listsMember(ctx, name, id) })
 	})
 }

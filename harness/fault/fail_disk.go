@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/poll"
+	"github.com/stormwatch/stormwatch/harness/internal/run"
 	"github.com/stormwatch/stormwatch/harness/point"
 )
 
@@ -31,7 +31,7 @@ func FailDisk(m harness.Referrer) Fault { return failDisk.onMember(m) }
 func awaitDeath(ctx context.Context, w *harness.World, m *harness.Member) error {
 	limited, cancel := context.WithTimeout(ctx, 2*w.Timing().Load+w.Bounds().Calm())
 	defer cancel()
-	_ = poll.Until(limited, w.Timing().Observe, m.Died)
+	_ = run.PollUntil(limited, w.Timing().Observe, m.Died)
 	return ctx.Err()
 }
 

@@ -54,7 +54,9 @@ func (m *manager) refusedRequests() (wrong []violation) {
 			continue
 		}
 		excused := m.Trouble(c.Name).Wrong()
-		left := slices.DeleteFunc(slices.Clone(m.DeliveryLog(c.Name).Refusals), func(r delivery.Refusal) bool { return excused.Contains(r.At + 1) })
+		left := slices.DeleteFunc(slices.Clone(m.DeliveryLog(c.Name).Refusals), func(r delivery.Refusal) bool {
+			return excused.Contains(r.At + 1)
+		})
 		for len(left) > 0 {
 			first, last, n := left[0], left[0], len(left)
 			left = slices.DeleteFunc(left, func(r delivery.Refusal) bool {

@@ -27,8 +27,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/engine"
 	"github.com/stormwatch/stormwatch/harness/internal/disk"
 	"github.com/stormwatch/stormwatch/harness/internal/members"
-	"github.com/stormwatch/stormwatch/harness/internal/poll"
 	"github.com/stormwatch/stormwatch/harness/internal/proxy"
+	"github.com/stormwatch/stormwatch/harness/internal/run"
 	"github.com/stormwatch/stormwatch/harness/internal/sockets"
 	"github.com/stormwatch/stormwatch/harness/internal/supervisor"
 	"github.com/stormwatch/stormwatch/harness/point"
@@ -212,7 +212,7 @@ func (r *incarnation) swapSockets(swapped chan struct{}) {
 
 // pollUntil polls until the condition holds. It returns false if the process ends first.
 func (r *incarnation) pollUntil(cond func() bool) bool {
-	return poll.Until(r.alive, 2*time.Millisecond, cond) == nil
+	return run.PollUntil(r.alive, 2*time.Millisecond, cond) == nil
 }
 
 // direct makes the client that bypasses the links.
@@ -234,7 +234,7 @@ func (r *incarnation) direct() (engine.Direct, error) {
 // stays valid.
 func (r *incarnation) pollStatus() {
 	timing := r.member.Env.Timing
-	poll.Each(r.alive, timing.Heartbeat, func() {
+	run.Poll(r.alive, timing.Heartbeat, func() {
 		ctx, cancel := context.WithTimeout(r.alive, timing.Election)
 		s, err := r.server.Direct.Maintenance.Status(ctx, &pb.StatusRequest{}, grpc.WaitForReady(true))
 		cancel()

@@ -111,7 +111,8 @@ func (s *watchStream) onRecv(r *pb.WatchResponse) {
 	case len(r.GetEvents()) > 0:
 		s.caller.logOnDelivery(func(l *delivery.Log) {
 			for _, e := range r.GetEvents() {
-				l.RecordDelivery(s.caller.process, delivery.Range{Key: string(e.GetKv().GetKey())}, e.GetKv().GetModRevision(), delivery.Event)
+				key := delivery.Range{Key: string(e.GetKv().GetKey())}
+				l.RecordDelivery(s.caller.process, key, e.GetKv().GetModRevision(), delivery.Event)
 			}
 		})
 	}

@@ -27,7 +27,6 @@ import (
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/internal/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/control"
-	"github.com/stormwatch/stormwatch/harness/internal/poll"
 	"github.com/stormwatch/stormwatch/harness/internal/program"
 	"github.com/stormwatch/stormwatch/harness/internal/run"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -165,13 +164,13 @@ func (a *Session) Run(ctx context.Context, onStart func()) error {
 		}
 		return a.finished()
 	}
-	_ = poll.Until(runCtx, time.Second, step)
+	_ = run.PollUntil(runCtx, time.Second, step)
 	cause := context.Cause(runCtx)
 	if errors.Is(cause, errInputEnded) {
 		a.Report(errInputEnded.Error())
 	}
 	a.close()
-	_ = poll.Until(work, time.Second, step) // earlier writes may still be in flight
+	_ = run.PollUntil(work, time.Second, step) // earlier writes may still be in flight
 	if ctx.Err() == nil && !errors.Is(cause, errInputEnded) {
 		return cause
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/internal/counters"
-	"github.com/stormwatch/stormwatch/harness/internal/poll"
+	"github.com/stormwatch/stormwatch/harness/internal/run"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/slow"
 )
@@ -30,7 +30,7 @@ func TestProgramGetsTimeToRewriteDeletedKey(t *testing.T) {
 		client, _ := clientv3.New(target.Config())
 		defer client.Close()
 		time.AfterFunc(41*time.Second, func() { _, _ = client.Delete(ctx, key) })
-		poll.Each(ctx, 4*time.Second, func() {
+		run.Poll(ctx, 4*time.Second, func() {
 			_, _ = client.Put(ctx, key, "me")
 			report(map[string]any{"keeps": []string{key}, "owns": []string{"leader"}})
 		})
@@ -57,7 +57,7 @@ func TestProgramMayNoticeRestoreLate(t *testing.T) {
 		client, _ := clientv3.New(target.Config())
 		defer client.Close()
 		var revision int64
-		poll.Each(ctx, time.Second, func() {
+		run.Poll(ctx, time.Second, func() {
 			read, err := client.Get(ctx, counters.Prefix, clientv3.WithPrefix())
 			if err != nil {
 				return

@@ -10,7 +10,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/stormwatch/stormwatch/harness/internal/observe"
-	"github.com/stormwatch/stormwatch/harness/internal/poll"
+	"github.com/stormwatch/stormwatch/harness/internal/run"
 )
 
 // awaitLeader blocks until a program's Leads has succeeded, so that a wrong command or prefix is not taken for a vacant lock.
@@ -22,7 +22,7 @@ func (a *Session) awaitLeader(ctx context.Context) error {
 	var leads, broken bool
 	waiting, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
-	_ = poll.Until(waiting, 100*time.Millisecond, func() bool {
+	_ = run.PollUntil(waiting, 100*time.Millisecond, func() bool {
 		failures = nil
 		for i, p := range a.programs {
 			ended, cannotRun, failure := p.LastLeads()

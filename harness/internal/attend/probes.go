@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/cluster"
-	"github.com/stormwatch/stormwatch/harness/internal/poll"
+	"github.com/stormwatch/stormwatch/harness/internal/run"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -55,7 +55,7 @@ func (a *Session) awaitProbes(ctx context.Context) error {
 	var failures []error
 	waiting, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
-	if poll.Until(waiting, 100*time.Millisecond, func() bool {
+	if run.PollUntil(waiting, 100*time.Millisecond, func() bool {
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		failures = nil

@@ -17,8 +17,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/internal/attend"
 	"github.com/stormwatch/stormwatch/harness/internal/counters"
-	"github.com/stormwatch/stormwatch/harness/internal/poll"
 	"github.com/stormwatch/stormwatch/harness/internal/program"
+	"github.com/stormwatch/stormwatch/harness/internal/run"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
 )
@@ -116,7 +116,7 @@ func runSessionOn(
 func watchingProgram(ctx context.Context, target harness.Target, report func(map[string]any)) {
 	client, _ := clientv3.New(target.Config())
 	defer client.Close()
-	poll.Each(ctx, time.Second, func() {
+	run.Poll(ctx, time.Second, func() {
 		read, err := client.Get(ctx, counters.Prefix, clientv3.WithPrefix())
 		if err != nil {
 			return
@@ -146,7 +146,7 @@ func pollingProgram(ctx context.Context, target harness.Target, report func(map[
 		clients = append(clients, client)
 	}
 	at := 0
-	poll.Each(ctx, time.Second, func() {
+	run.Poll(ctx, time.Second, func() {
 		readCtx, cancel := context.WithTimeout(ctx, time.Second)
 		defer cancel()
 		read, err := clients[at].Get(readCtx, counters.Prefix, clientv3.WithPrefix())

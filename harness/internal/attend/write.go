@@ -12,7 +12,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/stormwatch/stormwatch/harness/internal/cluster"
-	"github.com/stormwatch/stormwatch/harness/internal/poll"
+	"github.com/stormwatch/stormwatch/harness/internal/run"
 )
 
 // writer writes the key that the user has allowed. It goes through one member, and after an error through the next one, perhaps with other
@@ -34,7 +34,7 @@ const writeLeaseTTL = 180
 // write writes the key once a second, and deletes it at the end.
 func (a *Session) write(ctx context.Context) {
 	w := &writer{session: a, Template: cluster.Templates(a.workload)[0]}
-	poll.Each(ctx, time.Second, func() {
+	run.Poll(ctx, time.Second, func() {
 		w.n = int(a.writes.Add(1))
 		err := w.put(ctx)
 		if errors.Is(err, rpctypes.ErrPermissionDenied) {

@@ -19,7 +19,7 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/fileutil"
 
 	"github.com/stormwatch/stormwatch/harness/internal/gobuild"
-	"github.com/stormwatch/stormwatch/harness/internal/poll"
+	"github.com/stormwatch/stormwatch/harness/internal/run"
 )
 
 // Store is a directory of etcd binaries, each named after its version.
@@ -172,7 +172,7 @@ func buildError(version string, err error) error {
 // lock blocks until no other process builds.
 func (s Store) lock(ctx context.Context) (release func(), err error) {
 	var lock *fileutil.LockedFile
-	ended := poll.Until(ctx, 100*time.Millisecond, func() bool {
+	ended := run.PollUntil(ctx, 100*time.Millisecond, func() bool {
 		lock, err = fileutil.TryLockFile(filepath.Join(s.Dir, "lock"), os.O_RDWR|os.O_CREATE, 0o600)
 		return !errors.Is(err, fileutil.ErrLocked)
 	})

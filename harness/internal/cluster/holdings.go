@@ -9,7 +9,6 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/engine"
 	"github.com/stormwatch/stormwatch/harness/internal/delivery"
-	"github.com/stormwatch/stormwatch/harness/internal/poll"
 	"github.com/stormwatch/stormwatch/harness/internal/run"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -34,7 +33,7 @@ func LockRanges(c *Cluster) (ranges []delivery.Range) {
 // cluster: by its owner, or because its lease expired or was revoked.
 func (c *Cluster) observeHoldings(ctx context.Context) {
 	o := holdingObserver{cluster: c, live: map[string]*holding{}, gone: map[string]int64{}, byLease: c.ledger.workload.findsLock}
-	poll.Each(ctx, c.run.Timing().Observe, func() {
+	run.Poll(ctx, c.run.Timing().Observe, func() {
 		ranges := LockRanges(c)
 		if len(ranges) == 0 {
 			return

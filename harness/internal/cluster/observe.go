@@ -3,7 +3,7 @@ package cluster
 import (
 	"context"
 
-	"github.com/stormwatch/stormwatch/harness/internal/poll"
+	"github.com/stormwatch/stormwatch/harness/internal/run"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -15,7 +15,7 @@ func (c *Cluster) observe(ctx context.Context) {
 	}
 	var last *leadership // what was recorded last
 	beliefs := map[*Member]record.Belief{}
-	poll.Each(ctx, c.run.Timing().Observe, func() {
+	run.Poll(ctx, c.run.Timing().Observe, func() {
 		members, statuses := c.statuses()
 		var now leadership
 		if leader, term := majorityLeader(members, statuses); leader != nil {

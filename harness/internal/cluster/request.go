@@ -11,7 +11,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/stormwatch/stormwatch/harness/engine"
-	"github.com/stormwatch/stormwatch/harness/internal/poll"
+	"github.com/stormwatch/stormwatch/harness/internal/run"
 )
 
 // Ask sends a request from the harness to the cluster, bypassing the links. It tries the leader, then other members, until an attempt
@@ -68,7 +68,7 @@ func (c *Cluster) attempt(ctx context.Context, m *Member, n int, try func(contex
 		defer close(ended)
 		defer cancel()
 		// the attempt is over
-		_ = poll.Until(ctx, c.run.Timing().Heartbeat, func() bool { now := c.currentLeader(); return now != nil && now != before })
+		_ = run.PollUntil(ctx, c.run.Timing().Heartbeat, func() bool { now := c.currentLeader(); return now != nil && now != before })
 	}()
 	err := m.attempt(ctx, timeout<<min(n/2, 4), try)
 	cancel()

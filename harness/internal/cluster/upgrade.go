@@ -11,7 +11,6 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/stormwatch/stormwatch/harness/engine"
-	"github.com/stormwatch/stormwatch/harness/internal/poll"
 	"github.com/stormwatch/stormwatch/harness/internal/run"
 )
 
@@ -56,7 +55,7 @@ func (c *Cluster) enableDowngrade(ctx context.Context, wanted *semver.Version) e
 	}
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
-	err = poll.Until(ctx, time.Second, func() bool {
+	err = run.PollUntil(ctx, time.Second, func() bool {
 		return !slices.ContainsFunc(c.Members(), func(m *Member) bool {
 			d, err := m.Direct()
 			if err != nil {

@@ -20,7 +20,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
 
-	"github.com/stormwatch/stormwatch/harness/internal/poll"
+	"github.com/stormwatch/stormwatch/harness/internal/run"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -72,7 +72,7 @@ type Client struct {
 // Run runs the control client until ctx ends.
 func (w *Client) Run(ctx context.Context) {
 	w.members = map[string]*memberClient{}
-	poll.Each(ctx, w.Every, func() {
+	run.Poll(ctx, w.Every, func() {
 		served := len(w.members) == 0 || w.Recorder.Now()-time.Duration(w.lastAnswer.Load()) < w.Timeout+w.Every
 		configs := w.Members(served)
 		epoch := w.Epoch()
@@ -276,7 +276,7 @@ func ignoreError(err, expected error) error {
 
 // watch records when updates arrive through the member.
 func (s *memberClient) watch(client *clientv3.Client, prefix string) {
-	poll.Each(s.ctx, s.parent.Every, func() { // etcd ends a watch whose member has lost its leader
+	run.Poll(s.ctx, s.parent.Every, func() { // etcd ends a watch whose member has lost its leader
 		from := int64(0)
 		if s.parent.ResumeRevision != nil {
 			from = s.parent.ResumeRevision(s.ctx, prefix)

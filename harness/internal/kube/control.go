@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/poll"
+	"github.com/stormwatch/stormwatch/harness/internal/run"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -28,7 +28,7 @@ type ControlClient struct {
 func (w *ControlClient) Run(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
-	poll.Each(ctx, w.Every, func() {
+	run.Poll(ctx, w.Every, func() {
 		if w.Epoch() > 0 {
 			running.Go(func() { w.check(ctx) })
 		}

@@ -24,7 +24,6 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/command"
 	"github.com/stormwatch/stormwatch/harness/internal/kube"
 	"github.com/stormwatch/stormwatch/harness/internal/observe"
-	"github.com/stormwatch/stormwatch/harness/internal/poll"
 	"github.com/stormwatch/stormwatch/harness/internal/run"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -93,7 +92,7 @@ func (all *Group) OwnKeys(c *cluster.Cluster) (own []string) {
 // ObserveKeys checks once every election timeout which of the keys that must exist in a cluster are missing, for each of its managers. It
 // runs in its own goroutine, since it waits for responses of etcd.
 func (all *Group) ObserveKeys(ctx context.Context, c *cluster.Cluster) {
-	poll.Each(ctx, all.Run.Timing().Election, func() {
+	run.Poll(ctx, all.Run.Timing().Election, func() {
 		for _, m := range all.Running() {
 			o := m.observers[c].Load()
 			if o == nil {

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/cluster"
-	"github.com/stormwatch/stormwatch/harness/internal/poll"
 	"github.com/stormwatch/stormwatch/harness/internal/run"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -77,8 +76,8 @@ func Begin(r *run.Run, to *record.Recorder, cluster string, m Manager) *Observer
 	to.Given(cluster)
 	// View is called in its own goroutine, since it may block or panic. One that never returns keeps only that goroutine, and is not called
 	// again.
-	go m.Do(func() { poll.Each(ctx, r.Timing().Observe, o.pollView) })
-	r.Go(func(context.Context) { poll.Each(ctx, r.Timing().Election, o.checkAnswered) })
+	go m.Do(func() { run.Poll(ctx, r.Timing().Observe, o.pollView) })
+	r.Go(func(context.Context) { run.Poll(ctx, r.Timing().Election, o.checkAnswered) })
 	return o
 }
 

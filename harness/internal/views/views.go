@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/command"
-	"github.com/stormwatch/stormwatch/harness/internal/poll"
+	"github.com/stormwatch/stormwatch/harness/internal/run"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -146,7 +146,7 @@ func Poll(ctx context.Context, address string, every time.Duration, read func(io
 	}
 	defer client.CloseIdleConnections()
 	secrets := command.SecretsOf(address) // the service may repeat them
-	poll.Each(ctx, every, func() {
+	run.Poll(ctx, every, func() {
 		if v, err := fetch(ctx, client, address, read); ctx.Err() == nil {
 			handle(v, secrets.HideError(err))
 		}
