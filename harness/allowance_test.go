@@ -12,7 +12,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/scenarios"
 )
 
@@ -59,7 +59,7 @@ func (v *freezableManager) freezeFor(w *harness.World, d time.Duration) {
 
 // A view has T after a fault, however short that was, and no more.
 func TestViewMustRecoverWithinAllowance(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	// late makes a run in which the view is frozen from the start of a short fault until a time after its heal.
 	late := func(after func(t time.Duration) time.Duration) *harness.Result {
 		c, views := freezableCandidate()
@@ -84,7 +84,7 @@ func TestViewMustRecoverWithinAllowance(t *testing.T) {
 
 // Once the recovery time has passed, the view must be calm, however long the fault lasts.
 func TestFlappingDuringLongFaultFails(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	const hidden, times = 3 * time.Second, 3
 	under := func(flapping bool) *harness.Result {
 		c, views := freezableCandidate()
@@ -118,7 +118,7 @@ func TestFlappingDuringLongFaultFails(t *testing.T) {
 
 // Each change gives T once, with an attempt for each member that is silent. Several faults together give no more than the last of them.
 func TestOverlappingAllowancesDoNotAddUp(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	with := func(c harness.Candidate) *harness.Result {
 		return execute(t, threeMembers, c, func(w *harness.World) {
 			alpha := w.Cluster("alpha")
@@ -141,7 +141,7 @@ func TestOverlappingAllowancesDoNotAddUp(t *testing.T) {
 // A manager may be able to read from no member for longer than the TTL of its lease, or its cluster may have no quorum for that long. Until
 // the heal, nothing is required of it; after that it has T.
 func TestNoFailureWhileClusterIsUnreadable(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	for name, test := range map[string]struct {
 		fault   func(harness.Referrer) fault.Fault
 		members int
@@ -184,7 +184,7 @@ func TestNoFailureWhileClusterIsUnreadable(t *testing.T) {
 // Where reads are answered and a lease cannot be granted, written under or renewed, a view must be fresh, and the manager's keys are not
 // checked. They are checked if one member still does all that.
 func TestKeysNotCheckedWhileLeasesFail(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	method := func(name string) func(harness.Referrer) fault.Fault {
 		return func(m harness.Referrer) fault.Fault { return fault.FailRequest(m, name) }
 	}
@@ -218,7 +218,7 @@ func TestKeysNotCheckedWhileLeasesFail(t *testing.T) {
 // A manager that has had time to discover a new member must use it when it cannot reach the others any more. One that had no time, or that
 // never reads the member list, is excused until it can reach a member that it knows.
 func TestDiscoverableNewMemberMustBeUsed(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	// under makes a run in which the only other member cannot be reached, from a while after a member has joined.
 	under := func(c harness.Candidate, wait func(bound.Bounds) time.Duration, reload bool) *harness.Result {
 		return execute(t, oneMember, c, func(w *harness.World) {

@@ -26,7 +26,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/point"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 // lockHolder takes a lock once with the Lock or the Election service, and keeps renewing its lease even if it releases the lock.
@@ -83,7 +83,7 @@ func txnPoller(key string) clientCode {
 }
 
 func TestUncommonCallsAreDecodedOrReported(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	hang, kill := fault.HangDisk, fault.Kill
 	revoke := func(m harness.Referrer) fault.Fault { return fault.LoseLease(m.(*harness.Member).Cluster()) }
 	watch, newest := watching("/shop/", time.Hour), clientv3.WithSort(clientv3.SortByModRevision, clientv3.SortDescend)
@@ -136,7 +136,7 @@ func TestUncommonCallsAreDecodedOrReported(t *testing.T) {
 }
 
 func TestHTTPCallsAreDecodedOrReported(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	e := embedded.Engine{}
 	board, recorder := point.NewBoard(e.Timing().Heartbeat, nil), record.NewRecorder(e.Timing())
 	defer board.Close()

@@ -17,7 +17,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/run"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 // reopening watches /shop/, and opens a new watch after a silence. resume returns its options, given the last revision.
@@ -82,7 +82,7 @@ func thenWait(code clientCode) clientCode {
 }
 
 func TestWireRulesJudgeWatchesAndLeases(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	const s, passed, failed = time.Second, record.Passed, record.Failed
 	const fixedKey, otherKey, sessionKey = "/http/node", "/grpc/node", "/nodes/{lease}"
 	never := func(time.Duration, error) bool { return false }
@@ -228,7 +228,7 @@ func TestFaultLastsUntilLateRenewal(t *testing.T) {
 }
 
 func TestPassNamesFaultsThatTouchedNothing(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	client := harness.NewClient("mine", watching("/shop/", time.Hour), harness.Keys(shopKeys))
 	var other *harness.Member
 	r := execute(t, threeMembers, client, func(w *harness.World) {

@@ -20,7 +20,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/run"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 type clientCode = func(context.Context, *clientv3.Client) error
@@ -85,7 +85,7 @@ func concurrently(all ...clientCode) clientCode {
 }
 
 func TestViewlessCodeIsJudgedByTraffic(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	const s, long = time.Second, time.Hour
 	hang, kill := fault.HangDisk, fault.Kill
 	revoke := func(m harness.Referrer) fault.Fault { return fault.LoseLease(m.(*harness.Member).Cluster()) }
@@ -168,7 +168,7 @@ func TestViewlessCodeIsJudgedByTraffic(t *testing.T) {
 }
 
 func TestEarlyFaultDoesNotHidePolling(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	client := harness.NewClient("busy", polling(time.Second/50, time.Second, clientv3.OpGet("/shop/a")), harness.Keys(shopKeys))
 	r := execute(t, threeMembers, client, func(w *harness.World) {
 		alpha := w.Cluster("alpha")

@@ -17,13 +17,13 @@ import (
 	"github.com/stormwatch/stormwatch/harness/point"
 	"github.com/stormwatch/stormwatch/harness/process"
 	"github.com/stormwatch/stormwatch/harness/virtual"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 // TestEnginesGiveSameResponses makes the same observations on all engines. The embedded engine runs etcd as users do, so if the two differ,
 // the virtual engine is wrong. An older etcd in processes answers as the newest does, except as listed in [differences].
 func TestEnginesGiveSameResponses(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	simulated := make([]string, len(observations))
 	for i, o := range observations {
 		t.Run("virtual/"+o.name, func(t *testing.T) {

@@ -26,7 +26,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/point"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 // fileLimitEnv is an environment variable. A process in which it is set is a child of the test below.
@@ -35,7 +35,7 @@ const fileLimitEnv = "STORMWATCH_TEST_FILE_LIMIT"
 // The test limits the size of files, which has the same effect as a full disk, and needs neither root nor another file system. The limit
 // applies to the whole process, so each case runs in a child process.
 func TestFullDiskStopsMembersNotProcess(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	engines := map[string]func(*testing.T) harness.Engine{
 		"embedded": func(*testing.T) harness.Engine { return embedded.Engine{} },
 		"virtual":  func(t *testing.T) harness.Engine { return virtual.New(t, 1) },

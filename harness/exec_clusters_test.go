@@ -13,11 +13,11 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/schedule"
 	"github.com/stormwatch/stormwatch/harness/virtual"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 func TestReloadSkippedForFixedClusters(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	const left = "Apply(beta): the program only knows about alpha, from its command"
 	for _, steps := range []string{"0s Apply(beta); 1s Compact(alpha)", "0s Apply(beta)"} {

@@ -16,7 +16,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/embedded"
 	"github.com/stormwatch/stormwatch/harness/internal/counters"
 	"github.com/stormwatch/stormwatch/harness/record"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 // runWithFixedView runs a program that always reports the same view of alpha. before writes the keys that the view mentions.
@@ -54,7 +54,7 @@ func putLeased(t *testing.T, c *clientv3.Client, key string, ttl int64) clientv3
 }
 
 func TestProgramIsJudgedByItsRegistration(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	for name, register := range map[string]func(*clientv3.Client) error{
 		"renewed": func(c *clientv3.Client) error {
 			_, err := c.KeepAlive(t.Context(), putLeased(t, c, "/nodes/1", 5))
@@ -78,7 +78,7 @@ func TestProgramIsJudgedByItsRegistration(t *testing.T) {
 }
 
 func TestLeaseTTLComesFromLockKey(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	core, logged := observer.New(zap.WarnLevel)
 	night := []harness.Lock{{Subject: harness.Subject{Name: "night"}, Prefix: "/jobs/night/"}}

@@ -17,7 +17,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/embedded"
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/record"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 // TestCacheProgram is a program that copies the values under /app/ to a file. In the mode "keeps" it ignores deletions.
@@ -42,7 +42,7 @@ func TestCacheProgram(t *testing.T) {
 
 // runCache runs TestCacheProgram with a probe.
 func runCache(t *testing.T, mode, probe string, ready time.Duration, body func(*harness.World, *harness.Cluster)) *harness.Result {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	e := harness.Exec{
 		Command: fmt.Sprintf("exec %s -test.run '^TestCacheProgram$'", os.Args[0]), Probe: probe, Ready: ready,

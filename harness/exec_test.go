@@ -19,7 +19,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/counters"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 // runProgram runs a program through a body, on one cluster.
@@ -36,7 +36,7 @@ func runProgram(t *testing.T, mode string, body func(*harness.World, *harness.Cl
 }
 
 func TestProgramIsJudgedLikeGoManager(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	r := runProgram(t, "count", func(w *harness.World, alpha *harness.Cluster) {
 		kill := w.Inject(fault.Kill(alpha.Member(harness.RoleWatched)))
 		kill.RequireRecovery(alpha)
@@ -52,7 +52,7 @@ func TestProgramIsJudgedLikeGoManager(t *testing.T) {
 }
 
 func TestPlacementIgnoresClusterUnknownToProgram(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	s := harness.Scenario{
 		Name: "a-test", Clusters: []harness.Spec{{Name: "alpha", Members: 1}, {Name: "beta", Members: 1}},
@@ -80,7 +80,7 @@ func runStale(t *testing.T) *harness.Result {
 }
 
 func TestProgramCrashFailsWithLastOutput(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	r := runProgram(t, "die", func(w *harness.World, _ *harness.Cluster) { w.Sleep(time.Minute) })
 	require.Equal(t, record.Failed, r.Outcome, r)
 	require.Equal(t, []string{"no crash"}, r.FailedOracles(), r)
@@ -89,7 +89,7 @@ func TestProgramCrashFailsWithLastOutput(t *testing.T) {
 }
 
 func TestOwnerPausedPastLeaseMustResign(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	for does, failed := range map[string][]string{"own forever": {"one owner"}, "own while it hears": nil} {
 		t.Run(does, func(t *testing.T) {
 			r := runProgram(t, does, func(w *harness.World, alpha *harness.Cluster) {
@@ -108,7 +108,7 @@ func TestOwnerPausedPastLeaseMustResign(t *testing.T) {
 }
 
 func TestOwnerWithHungDiskMustResign(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	for does, failed := range map[string][]string{"renew without work": {"one owner"}, "own while it works": nil} {
 		t.Run(does, func(t *testing.T) {
 			r := runProgram(t, does, func(w *harness.World, alpha *harness.Cluster) {
@@ -123,7 +123,7 @@ func TestOwnerWithHungDiskMustResign(t *testing.T) {
 }
 
 func TestProgramReceivesReloadsOnStdin(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	p := program("be told")
 	p.Command = strings.ReplaceAll(p.Command, "alpha={alpha}", "")
@@ -147,7 +147,7 @@ func TestProgramReceivesReloadsOnStdin(t *testing.T) {
 }
 
 func TestHealRestartsKilledProgram(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	r := runProgram(t, "own while it hears", func(w *harness.World, alpha *harness.Cluster) {
 		w.RequireOwner(alpha)
 		kill := w.Inject(fault.KillManager(1))
@@ -161,7 +161,7 @@ func TestHealRestartsKilledProgram(t *testing.T) {
 
 // This lets it find state that is keyed by its arguments, like a container with a fixed manifest.
 func TestRestartedProgramKeepsItsArguments(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	p, arguments := program("count"), filepath.Join(t.TempDir(), "arguments")
 	p.Command = "echo {alpha} >> " + arguments + " && " + p.Command
@@ -180,7 +180,7 @@ func TestRestartedProgramKeepsItsArguments(t *testing.T) {
 
 // A controller that has slept past its lease exits, and its kubelet starts it again.
 func TestExitAfterFaultRequiresRestartOption(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	for restart, failed := range map[bool][]string{false: {"no crash"}, true: nil} {
 		p := program("exit without its lease")
@@ -208,7 +208,7 @@ func TestExitAfterFaultRequiresRestartOption(t *testing.T) {
 
 // Its children outlive it briefly, and its last view must not count during that time.
 func TestExitWithoutFaultFailsDespiteRestart(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	p := program("die")
 	p.Command, p.Restart = `(trap "" TERM; exec sleep 5) & `+p.Command, true
@@ -225,7 +225,7 @@ func TestExitWithoutFaultFailsDespiteRestart(t *testing.T) {
 }
 
 func TestProgramMayExitAfterItsJob(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	r := runProgram(t, "work once", func(w *harness.World, alpha *harness.Cluster) {
 		w.RequireOwner(alpha)
 		w.Sleep(5 * time.Second)
@@ -235,7 +235,7 @@ func TestProgramMayExitAfterItsJob(t *testing.T) {
 }
 
 func TestFailedProgramRestartFailsRun(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	p := program("count")
 	p.Command = "mkdir " + filepath.Join(t.TempDir(), "lock") + " && " + p.Command
@@ -277,7 +277,7 @@ func TestClientFaultsRequireSeparateProcess(t *testing.T) {
 
 // The fake is a script named docker, like the client that waits for the container.
 func TestClientFaultsSkippedInContainer(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	docker := filepath.Join(t.TempDir(), "docker")
 	require.NoError(t, os.WriteFile(docker, []byte("#!/bin/sh\nshift 2\n\"$@\"\n"), 0o700))
@@ -296,7 +296,7 @@ func TestClientFaultsSkippedInContainer(t *testing.T) {
 
 // Polling notices late that a program no longer owns anything. That is not the program's fault.
 func TestPolledOwnershipEndsAtLastClaim(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	owns := filepath.Join(t.TempDir(), "owns")
 	w := *counters.Workload()

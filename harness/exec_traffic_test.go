@@ -20,7 +20,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/embedded"
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/record"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 const silentVariable = "STORMWATCH_TEST_SILENT"
@@ -72,7 +72,7 @@ func TestSilentProgram(t *testing.T) {
 }
 
 func TestViewlessProgramIsJudgedByDeliveries(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	for processes, test := range map[string]struct {
 		want record.Outcome
 		says string
@@ -111,7 +111,7 @@ func TestViewlessProgramIsJudgedByDeliveries(t *testing.T) {
 }
 
 func TestUntestedProgramIsSkipped(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	hang := func(member string) func(*harness.World, *harness.Cluster) {
 		return func(w *harness.World, alpha *harness.Cluster) {
 			w.Inject(fault.Blackhole(alpha.Member(member))).RequireRecovery(alpha)
@@ -149,7 +149,7 @@ func TestUntestedProgramIsSkipped(t *testing.T) {
 }
 
 func TestFailingRunSkipsNeedlessWaits(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	p := harness.Exec{
 		Command:   fmt.Sprintf("%s=watch-services@{alpha} %s -test.run '^TestSilentProgram$'", silentVariable, os.Args[0]),
@@ -171,7 +171,7 @@ func TestFailingRunSkipsNeedlessWaits(t *testing.T) {
 }
 
 func TestFailedProgramIsMeasuredUntilItRecovers(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	for does, says := range map[string]string{"watch-late": "It recovered after 1", "watch-json": "It did not recover within 22.5 s"} {
 		t.Run(does, func(t *testing.T) {

@@ -30,7 +30,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/internal/counters"
 	"github.com/stormwatch/stormwatch/harness/record"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 // kubernetesVariable selects this test binary's role in a child process: a small API server, which keeps objects in etcd where
@@ -204,7 +204,7 @@ func runReplica(t *testing.T, mode string) {
 }
 
 func TestControllerIsJudgedThroughAPIServer(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	server := filepath.Join(t.TempDir(), "kube-apiserver")
 	script := fmt.Sprintf("#!/bin/sh\n%s=serve exec %s -test.run '^TestKubernetes$' -- \"$@\"\n", kubernetesVariable, os.Args[0])
 	require.NoError(t, os.WriteFile(server, []byte(script), 0o700))

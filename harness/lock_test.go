@@ -21,7 +21,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/embedded"
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/record"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 const lockVariable = "STORMWATCH_TEST_LOCK"
@@ -83,7 +83,7 @@ func TestLockProgram(t *testing.T) {
 }
 
 func TestProgramIsJudgedByItsWork(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	const leads = "test -f {dir}/leads"
 	for name, test := range map[string]struct {
 		does string

@@ -17,7 +17,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/counters"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/scenarios"
 )
 
@@ -111,7 +111,7 @@ func TestRemovedClusterIsFullyReleased(t *testing.T) {
 
 // When a removed cluster is managed again, a new tenure begins. Its view may begin from an older state, which does not count as a rollback.
 func TestReaddedClusterStartsNewTenure(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	for _, c := range []harness.Candidate{plain(), scenarios.Reference()} {
 		r := execute(t, twoClusters, c, func(w *harness.World) {
 			w.StartManager()
@@ -127,7 +127,7 @@ func TestReaddedClusterStartsNewTenure(t *testing.T) {
 
 // The first of two tenures is judged like the second.
 func TestStaleViewInEarlierTenureFails(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	r := execute(t, threeMembers, plain(), func(w *harness.World) {
 		alpha := w.Cluster("alpha")
 		w.StartManager(harness.WatchOn(alpha.Leader()))

@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 func TestMirrorKeepsUnknownHealthAfterError(t *testing.T) {
@@ -63,7 +63,7 @@ func TestMirrorKeepsViewWhileLoginFails(t *testing.T) {
 
 // etcd answers a login only once the member has applied everything before it.
 func TestMirrorRetriesUnansweredLogin(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	logins, over := make(chan struct{}, 9), make(chan struct{})

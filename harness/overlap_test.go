@@ -16,7 +16,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/counters"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 // The tests in this file are about the effects of overlapping faults on the harness itself. Random schedules found each of them: they
@@ -347,7 +347,7 @@ func TestMembershipChangesRequireQuorum(t *testing.T) {
 // A measured recovery includes the time in which nothing is committed. So a new leader must be written through as soon as it leads: after
 // the attempt that is under way, which has half an election timeout, and one pause.
 func TestLoadResumesPromptlyAfterElection(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	for seed := range uint64(20) {
 		s := harness.Scenario{Name: "a-test", Clusters: threeMembers, Body: func(w *harness.World) {
 			w.StartManager()

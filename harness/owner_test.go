@@ -17,7 +17,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 // own is the example function from the guide.
@@ -40,7 +40,7 @@ func own(ctx context.Context, client *clientv3.Client, thing harness.Lock, owns 
 }
 
 func TestNewOwnerJudgesLockingCode(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	c := harness.NewOwner("mine", harness.Mirror{Own: own}, lock.Workload(), services.Workload())
 	r := execute(t, []harness.Spec{{Name: "alpha", Members: 3, Auth: true}}, c, func(w *harness.World) {
 		alpha := w.Cluster("alpha")
@@ -72,7 +72,7 @@ func TestNewOwnerJudgesLockingCode(t *testing.T) {
 
 // A job may be done for good.
 func TestReleasedLockMayStayVacant(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	var done sync.Map // by thing
 	once := func(ctx context.Context, client *clientv3.Client, thing harness.Lock, owns func(bool)) error {
 		if _, over := done.Load(thing.Subject); over {
@@ -95,7 +95,7 @@ func TestReleasedLockMayStayVacant(t *testing.T) {
 
 // The standby's time to start does not hide the vacancy.
 func TestStandbyMustTakeOver(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	var taken sync.Map // by thing
 	first := func(ctx context.Context, client *clientv3.Client, thing harness.Lock, owns func(bool)) error {
 		if _, late := taken.LoadOrStore(thing.Subject, true); late {

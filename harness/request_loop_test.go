@@ -11,13 +11,13 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/internal/counters"
 	"github.com/stormwatch/stormwatch/harness/virtual"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 // A request takes no virtual time. A manager that asks again as soon as it has the answer must not stop that time, or it could never be
 // judged.
 func TestTightRequestLoopFailsGentleness(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	c := counters.Watching()
 	c.New = harness.Mirror{Follow: func(ctx context.Context, client *clientv3.Client, publish func(harness.View)) error {
 		asking := make(chan struct{})

@@ -13,7 +13,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/internal/counters"
 	"github.com/stormwatch/stormwatch/harness/record"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 func TestEachRivalHasItsOwnRecord(t *testing.T) {
@@ -41,7 +41,7 @@ func TestEachRivalHasItsOwnRecord(t *testing.T) {
 
 // A fault of one manager is no excuse for another, and does not reach it.
 func TestClientFaultAffectsOnlyOneManager(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	var cut *harness.Injection
 	r := execute(t, threeMembers, counters.Polling(), func(w *harness.World) {
 		alpha := w.Cluster("alpha")

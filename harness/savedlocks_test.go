@@ -15,7 +15,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/internal/cluster"
 	"github.com/stormwatch/stormwatch/harness/record"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 const savedLock = "/job/17"
@@ -23,7 +23,7 @@ const savedLock = "/job/17"
 type lockAttempt = func(context.Context, *concurrency.Session) error
 
 func TestSavedKeyNeverBlocksLock(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	txn := func(condition clientv3.Cmp, want bool) lockAttempt {
 		return func(ctx context.Context, s *concurrency.Session) error {
 			put := clientv3.OpPut(savedLock, "mine", clientv3.WithLease(s.Lease()))
@@ -72,7 +72,7 @@ func TestSavedKeyNeverBlocksLock(t *testing.T) {
 
 // Programs run on the embedded engine, which sets up its own servers.
 func TestEmbeddedMemberDeletesSavedLock(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	requireLockAcquired(t, tryMutex, func(c harness.Candidate) *harness.Result {
 		return executeEmbedded(t, oneMember, c, harness.Options{}, startManager)
 	})

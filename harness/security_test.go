@@ -15,14 +15,14 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/counters"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 // secureCluster is a cluster with certificates and users.
 var secureCluster = []harness.Spec{{Name: "alpha", Members: 3, TLS: true, Auth: true}}
 
 func TestMirrorReconnectsAfterCertificateRotation(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	for name, engine := range map[string]func(*testing.T) harness.Engine{
 		"virtual":  func(t *testing.T) harness.Engine { return virtual.New(t, 1) },
 		"embedded": func(*testing.T) harness.Engine { return embedded.Engine{} },

@@ -16,7 +16,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/counters"
 	"github.com/stormwatch/stormwatch/harness/internal/run"
 	"github.com/stormwatch/stormwatch/harness/record"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/scenarios"
 )
 
@@ -144,7 +144,7 @@ func TestReleasingLockWithErrorFails(t *testing.T) {
 }
 
 func TestManyKeysAllowTwoGracePeriods(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	c := scenarios.ManyKeys()
 	usual := c.Timing
 	c.Timing = func(suggested harness.ManagerTiming) harness.ManagerTiming {
@@ -164,7 +164,7 @@ func TestManyKeysAllowTwoGracePeriods(t *testing.T) {
 
 // A long backoff, such as kube-apiserver's, is not added again as gRPC's pause before a dial.
 func TestLongBackoffCountsOnce(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	c := counters.Watching()
 	c.Timing = func(harness.ManagerTiming) harness.ManagerTiming {
 		return harness.ManagerTiming{BackoffCap: 30 * time.Second}

@@ -12,13 +12,12 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 // A failure while the process is stopped, as when it gets no CPU time, may be the machine's fault.
 func TestStalledRunIsNotJudged(t *testing.T) {
-	if testing.Short() {
-		t.Skip("-short runs only what is in virtual time")
-	}
+	testutil.SkipIfShort(t)
 	panicking := wrapPlain(func(m harness.Manager) harness.Manager {
 		return closeStub{m, func() error { _ = m.Close(); panic("at the disco") }}
 	})
@@ -53,9 +52,7 @@ func pauseProcess(t *testing.T, w *harness.World) {
 }
 
 func TestFailureBeforeStallCounts(t *testing.T) {
-	if testing.Short() {
-		t.Skip("-short runs only what is in virtual time")
-	}
+	testutil.SkipIfShort(t)
 	var panics atomic.Bool
 	panicking := wrapPlain(func(m harness.Manager) harness.Manager {
 		return viewStub{m, func(cluster string) (harness.View, bool) {

@@ -12,7 +12,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/internal/counters"
 	"github.com/stormwatch/stormwatch/harness/record"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 func TestInvalidWorkloadNamesMissingField(t *testing.T) {
@@ -43,7 +43,7 @@ func TestInvalidWorkloadNamesMissingField(t *testing.T) {
 
 // A workload that writes once a minute is judged by that pace: a client that follows it passes, and one that trusts a dead watch does not.
 func TestWorkloadMayWriteRarely(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	w := counters.Workload()
 	w.Programs = func() []harness.Program {
 		return []harness.Program{{Name: "rare", Run: func(ctx context.Context, l *harness.Ledger) error {
@@ -79,7 +79,7 @@ func TestWorkloadMayWriteRarely(t *testing.T) {
 
 // The pace of this workload is quick, but most of its writes change no fact.
 func TestWorkloadMayPauseBetweenFacts(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	w := counters.Workload()
 	w.Kinds = []harness.Kind{{Name: "counter"}}
 	w.Programs = func() []harness.Program {

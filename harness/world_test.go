@@ -18,7 +18,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/counters"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 // executeEmbedded runs a scenario of this body on embedded etcd. It requires that afterwards no goroutine and no directory is left.
@@ -50,7 +50,7 @@ func requireNotJudged(t *testing.T, r *harness.Result) string {
 }
 
 func TestInvalidWorldIsClosedWithoutVerdict(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	for name, c := range map[string]struct {
 		clusters []harness.Spec
 		body     func(*harness.World)
@@ -169,7 +169,7 @@ func TestWorldClosesAfterGoexit(t *testing.T) {
 }
 
 func TestInterruptedRunIsNotJudged(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
 	before := goleak.IgnoreCurrent()

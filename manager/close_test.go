@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/manager"
 	"github.com/stormwatch/stormwatch/manager/guard"
 	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
@@ -81,7 +81,7 @@ func TestHungClustersCloseConcurrently(t *testing.T) {
 // A member that has only just become silent has no failures yet, so it is asked first. Here CloseTimeout equals the timeout of
 // one request, so waiting for that member would use it up.
 func TestLeaseRevokedDespiteSilentMembers(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	for name, inject := range map[string]func(*etcdtest.FakeMember){
 		"nothing is answered": func(m *etcdtest.FakeMember) { m.Hang.Store(true) },
 		"nothing is read":     (*etcdtest.FakeMember).Freeze,

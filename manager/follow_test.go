@@ -6,8 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/manager"
-	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
 )
 
 func TestFollowSkipsInvalidUpdate(t *testing.T) {
@@ -24,7 +24,7 @@ func TestFollowSkipsInvalidUpdate(t *testing.T) {
 	require.ErrorIs(t, <-reports, manager.ErrInvalidTarget)
 	require.Equal(t, []string{"alpha"}, m.Clusters())
 	updates <- []manager.Target{target("beta")}
-	etcdtest.Eventually(t, "beta", func() bool { c := m.Clusters(); return len(c) == 1 && c[0] == "beta" })
+	testutil.Eventually(t, "beta", func() bool { c := m.Clusters(); return len(c) == 1 && c[0] == "beta" })
 	stop()
 	require.ErrorIs(t, <-ended, context.Canceled)
 

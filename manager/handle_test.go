@@ -17,7 +17,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc/test/bufconn"
 
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/manager"
 	"github.com/stormwatch/stormwatch/manager/guard"
 	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
@@ -99,7 +99,7 @@ func TestHandleFailsAfterClusterIsGone(t *testing.T) {
 	}
 	replaced := get()
 	require.NoError(t, m.Apply(t.Context(), []manager.Target{second}))
-	etcdtest.Eventually(t, "the successor", func() bool { _, err := replaced.View(); return err != nil })
+	testutil.Eventually(t, "the successor", func() bool { _, err := replaced.View(); return err != nil })
 	requireGone(t, replaced, manager.ClusterGoneError{Cluster: "alpha", Replaced: true})
 
 	removed := get()
@@ -159,7 +159,7 @@ func TestRemovalCancelsCallsInFlight(t *testing.T) {
 	require.NoError(t, answered.Body.Close())
 	require.Equal(t, int64(3), open.Load())
 	require.NoError(t, m.Apply(t.Context(), nil))
-	etcdtest.Eventually(t, "no connection, used or idle", func() bool { return open.Load() == 0 })
+	testutil.Eventually(t, "no connection, used or idle", func() bool { return open.Load() == 0 })
 	require.ErrorIs(t, <-unanswered, manager.ErrClusterGone)
 	_, err = io.ReadAll(response.Body)
 	require.ErrorIs(t, err, manager.ErrClusterGone)
@@ -225,7 +225,7 @@ func siteNames(ctx context.Context, c *manager.Cluster) (names []string, err err
 
 // TestConcurrentHandlesNeverCrossClusters should be run with -race.
 func TestConcurrentHandlesNeverCrossClusters(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	one, two := startSite(t, "one"), startSite(t, "two")
 	cfg := fastConfig()
 	cfg.Watch.BackoffCap = 100 * time.Millisecond
@@ -258,11 +258,11 @@ func TestConcurrentHandlesNeverCrossClusters(t *testing.T) {
 			break
 		}
 		for _, target := range targets {
-			etcdtest.Eventually(t, "a healthy "+target.Cluster, func() bool { return view(t, m, target.Cluster).Healthy })
+			testutil.Eventually(t, "a healthy "+target.Cluster, func() bool { return view(t, m, target.Cluster).Healthy })
 		}
 		served := answers.Load()
 		if len(targets) > 0 {
-			etcdtest.Eventually(t, "answers", func() bool { return answers.Load() > served+3 || t.Failed() })
+			testutil.Eventually(t, "answers", func() bool { return answers.Load() > served+3 || t.Failed() })
 		}
 	}
 	stop()

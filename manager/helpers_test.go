@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/manager"
 	"github.com/stormwatch/stormwatch/manager/guard"
 	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
@@ -83,18 +84,18 @@ func job(v manager.View) string { return v.Prefixes[jobPrefix].Values[jobKey].Va
 
 func awaitHealthy(t *testing.T, m *manager.Manager, cluster string) {
 	t.Helper()
-	etcdtest.Eventually(t, cluster+" healthy", func() bool { return view(t, m, cluster).Healthy })
+	testutil.Eventually(t, cluster+" healthy", func() bool { return view(t, m, cluster).Healthy })
 }
 
 func awaitJob(t *testing.T, m *manager.Manager, cluster, want string) {
 	t.Helper()
-	etcdtest.Eventually(t, "job "+want+" of "+cluster, func() bool { return job(view(t, m, cluster)) == want })
+	testutil.Eventually(t, "job "+want+" of "+cluster, func() bool { return job(view(t, m, cluster)) == want })
 }
 
 func requireNoLeaks(t *testing.T, clusters ...*etcdtest.Cluster) {
 	t.Helper()
 	// A goroutine may still be ending after it has closed its last channel.
-	etcdtest.Eventually(t, "no goroutine", func() bool { return len(etcdtest.Goroutines()) == 0 })
+	testutil.Eventually(t, "no goroutine", func() bool { return len(etcdtest.Goroutines()) == 0 })
 	for _, c := range clusters {
 		require.Zero(t, c.Network.Open(), "open connections to %s", c.Name)
 	}

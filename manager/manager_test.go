@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/manager"
 	"github.com/stormwatch/stormwatch/manager/guard"
 	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
@@ -103,7 +103,7 @@ func TestApplyRejectsInvalidTargets(t *testing.T) {
 }
 
 func TestUnreachableClusterSyncsOnceStarted(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	hosts := etcdtest.FreeHosts(t, 1)
 	m := startManager(t, fastConfig(), manager.Target{Cluster: "alpha", Endpoints: hosts})
 	v, ok := m.View("alpha")
@@ -112,7 +112,7 @@ func TestUnreachableClusterSyncsOnceStarted(t *testing.T) {
 	require.Error(t, v.Err)
 	require.NotNil(t, v.Prefixes[servicePrefix].Values)
 	require.NotNil(t, v.Prefixes[jobPrefix].Values)
-	etcdtest.Eventually(t, "a refusal", func() bool { return view(t, m, "alpha").Err != manager.ErrPending })
+	testutil.Eventually(t, "a refusal", func() bool { return view(t, m, "alpha").Err != manager.ErrPending })
 	var refused *guard.OpError
 	require.ErrorAs(t, view(t, m, "alpha").Err, &refused)
 	require.Equal(t, hosts[0], refused.Endpoint)
@@ -155,7 +155,7 @@ func TestOldRuntimeServesUntilSuccessorIsReady(t *testing.T) {
 	elsewhere.Endpoints = elsewhere.Endpoints[1:]
 	revision := view(t, m, "alpha").Revision
 	require.NoError(t, m.Apply(t.Context(), []manager.Target{elsewhere}))
-	etcdtest.Eventually(t, "the successor", func() bool {
+	testutil.Eventually(t, "the successor", func() bool {
 		v := view(t, m, "alpha")
 		require.Equal(t, "2", job(v))
 		require.GreaterOrEqual(t, v.Revision, revision)
@@ -170,7 +170,7 @@ func TestOldRuntimeServesUntilSuccessorIsReady(t *testing.T) {
 }
 
 func TestRevertingTargetStopsSuccessor(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	alpha := etcdtest.StartCluster(t, "alpha", 1)
 	m := startManager(t, fastConfig(), targetOf(alpha))
 	awaitHealthy(t, m, "alpha")
@@ -185,14 +185,14 @@ func TestRevertingTargetStopsSuccessor(t *testing.T) {
 }
 
 func TestRemovalCleansUpOnlyThatCluster(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	alpha, beta := etcdtest.StartCluster(t, "alpha", 1), etcdtest.StartCluster(t, "beta", 1)
 	cfg := fastConfig()
 	cfg.Registration = instance("one")
 	m := startManager(t, cfg, targetOf(alpha), targetOf(beta))
 	awaitHealthy(t, m, "alpha")
 	awaitHealthy(t, m, "beta")
-	etcdtest.Eventually(t, "the registration", func() bool { return len(alpha.Keys(t, ownPrefix)) == 2 })
+	testutil.Eventually(t, "the registration", func() bool { return len(alpha.Keys(t, ownPrefix)) == 2 })
 
 	require.NoError(t, m.Apply(t.Context(), []manager.Target{targetOf(beta)}))
 	_, ok := m.View("alpha")
@@ -217,7 +217,7 @@ func TestCanceledApplyStillClosesCluster(t *testing.T) {
 }
 
 func TestManagerCloseReleasesAllResources(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	alpha, beta := etcdtest.StartCluster(t, "alpha", 3), etcdtest.StartCluster(t, "beta", 1)
 	cfg := fastConfig()
 	cfg.Registration = instance("one")
@@ -236,7 +236,7 @@ func TestManagerCloseReleasesAllResources(t *testing.T) {
 }
 
 func TestConcurrentApply(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	alpha, beta := etcdtest.StartCluster(t, "alpha", 1), etcdtest.StartCluster(t, "beta", 1)
 	cfg := fastConfig()
 	cfg.Registration = instance("one")
@@ -264,7 +264,7 @@ func TestConcurrentApply(t *testing.T) {
 	require.NoError(t, m.Apply(t.Context(), sets[2]))
 	awaitHealthy(t, m, "alpha")
 	awaitHealthy(t, m, "beta")
-	etcdtest.Eventually(t, "the registration", func() bool { return len(alpha.Keys(t, ownPrefix)) == 2 })
+	testutil.Eventually(t, "the registration", func() bool { return len(alpha.Keys(t, ownPrefix)) == 2 })
 	require.NoError(t, m.Close())
 	requireNoLeaks(t, alpha, beta)
 	require.Empty(t, alpha.Leases(t))

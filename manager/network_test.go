@@ -14,7 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/manager"
 	"github.com/stormwatch/stormwatch/manager/guard"
 	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
@@ -43,7 +43,7 @@ func echo(t *testing.T) (port string) {
 }
 
 func TestClusterUsesItsNameServers(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	alpha := etcdtest.StartCluster(t, "alpha", 1)
 	server := etcdtest.StartNameServer(t, map[string][]string{"pd.alpha.test": {"127.0.0.1"}})
 	_, port, err := net.SplitHostPort(alpha.Hosts()[0])
@@ -194,7 +194,7 @@ func TestReorderedNameServersKeepRuntime(t *testing.T) {
 	require.NoError(t, err)
 	target.NameServers = []string{"127.0.0.1"}
 	require.NoError(t, m.Apply(t.Context(), []manager.Target{target}))
-	etcdtest.Eventually(t, "the replacement", func() bool { _, err := c.View(); return err != nil })
+	testutil.Eventually(t, "the replacement", func() bool { _, err := c.View(); return err != nil })
 	_, err = c.View()
 	require.ErrorIs(t, err, manager.ErrClusterGone)
 }

@@ -11,7 +11,7 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
 
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/manager"
 	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
 )
@@ -24,7 +24,7 @@ func configWithInstance(name string) manager.Config {
 
 func awaitRegistered(t *testing.T, c *etcdtest.Cluster, m *manager.Manager) {
 	t.Helper()
-	etcdtest.Eventually(t, "the registration", func() bool {
+	testutil.Eventually(t, "the registration", func() bool {
 		keys := c.Keys(t, ownPrefix)
 		for _, key := range m.OwnKeys(c.Name) {
 			if !slices.Contains(keys, key) {
@@ -36,7 +36,7 @@ func awaitRegistered(t *testing.T, c *etcdtest.Cluster, m *manager.Manager) {
 }
 
 func TestRegistrationIsRefreshedUnderOneLease(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	alpha := etcdtest.StartCluster(t, "alpha", 1)
 	m := startManager(t, configWithInstance("10.0.0.1:6000"), targetOf(alpha))
 	require.Equal(t, []string{ownPrefix + "10.0.0.1:6000/info", ownPrefix + "10.0.0.1:6000/ttl"},
@@ -50,22 +50,22 @@ func TestRegistrationIsRefreshedUnderOneLease(t *testing.T) {
 	require.Equal(t, "I am 10.0.0.1:6000", string(resp.Kvs[0].Value))
 	beat, err := strconv.ParseInt(string(resp.Kvs[1].Value), 10, 64)
 	require.NoError(t, err)
-	require.WithinDuration(t, time.Now(), time.Unix(0, beat), etcdtest.Timeout)
+	require.WithinDuration(t, time.Now(), time.Unix(0, beat), testutil.Timeout)
 	require.NotZero(t, resp.Kvs[0].Lease)
 	require.Equal(t, resp.Kvs[0].Lease, resp.Kvs[1].Lease)
 
 	first := resp.Kvs[1].ModRevision
-	etcdtest.Eventually(t, "a refresh", func() bool {
+	testutil.Eventually(t, "a refresh", func() bool {
 		resp, err := alpha.Admin.Get(t.Context(), m.OwnKeys("alpha")[1])
 		return err == nil && resp.Kvs[0].ModRevision > first
 	})
 	kept := alpha.KeepAlives()
-	etcdtest.Eventually(t, "the lease to be kept alive", func() bool { return alpha.KeepAlives() > kept+1 })
+	testutil.Eventually(t, "the lease to be kept alive", func() bool { return alpha.KeepAlives() > kept+1 })
 	require.Len(t, alpha.Leases(t), 1, "it is the same one all along")
 }
 
 func TestLostRegistrationIsRecreated(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	alpha := etcdtest.StartCluster(t, "alpha", 1)
 	core, logs := observer.New(zap.WarnLevel)
 	cfg := configWithInstance("10.0.0.1:6000")
@@ -112,7 +112,7 @@ func TestRegistrationSurvivesTargetChange(t *testing.T) {
 	changed := targetOf(alpha)
 	changed.Endpoints = changed.Endpoints[2:]
 	require.NoError(t, m.Apply(t.Context(), []manager.Target{changed}))
-	etcdtest.Eventually(t, "the new lease alone", func() bool {
+	testutil.Eventually(t, "the new lease alone", func() bool {
 		leases := alpha.Leases(t)
 		return len(leases) == 1 && leases[0] != old[0]
 	})
@@ -125,7 +125,7 @@ func TestRegistrationSurvivesTargetChange(t *testing.T) {
 }
 
 func TestCloseIsBoundedWhileDisksHang(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	alpha := etcdtest.StartCluster(t, "alpha", 3)
 	core, logs := observer.New(zap.WarnLevel)
 	cfg := configWithInstance("10.0.0.1:6000")

@@ -6,18 +6,18 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
 
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/manager"
 	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
 )
 
 func TestSetRegistrationReplacesOldKeys(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	alpha, beta := etcdtest.StartCluster(t, "alpha", 1), etcdtest.StartCluster(t, "beta", 1)
 	alpha.Put(t, ownPrefix+"stranger:6000/info", "{}")
 	cfg := configWithInstance("10.0.0.1:6000")
 	// Old keys must be deleted: no lease expires within the test.
-	cfg.LeaseTTL = 2 * etcdtest.Timeout
+	cfg.LeaseTTL = 2 * testutil.Timeout
 	m := startManager(t, cfg, targetOf(alpha), targetOf(beta))
 	awaitRegistered(t, alpha, m)
 	awaitRegistered(t, beta, m)
@@ -26,10 +26,10 @@ func TestSetRegistrationReplacesOldKeys(t *testing.T) {
 	require.Equal(t, []string{ownPrefix + "10.0.0.2:6000/info", ownPrefix + "10.0.0.2:6000/ttl"}, m.OwnKeys("alpha"))
 	standing := func(c *etcdtest.Cluster, want ...string) {
 		t.Helper()
-		etcdtest.Eventually(t, "the moved registration", func() bool { return len(c.Leases(t)) == min(1, len(m.OwnKeys(c.Name))) })
+		testutil.Eventually(t, "the moved registration", func() bool { return len(c.Leases(t)) == min(1, len(m.OwnKeys(c.Name))) })
 		require.Equal(t, append(m.OwnKeys(c.Name), want...), c.Keys(t, ownPrefix))
 	}
-	etcdtest.Eventually(t, "the new keys", func() bool {
+	testutil.Eventually(t, "the new keys", func() bool {
 		return len(alpha.Keys(t, ownPrefix+"10.0.0.2")) == 2 && len(beta.Keys(t, ownPrefix+"10.0.0.2")) == 2
 	})
 	standing(alpha, ownPrefix+"stranger:6000/info")
@@ -40,7 +40,7 @@ func TestSetRegistrationReplacesOldKeys(t *testing.T) {
 
 	require.NoError(t, m.SetRegistration(manager.Registration{}))
 	require.Nil(t, m.OwnKeys("alpha"))
-	etcdtest.Eventually(t, "no registration", func() bool { return len(alpha.Leases(t)) == 0 && len(beta.Leases(t)) == 0 })
+	testutil.Eventually(t, "no registration", func() bool { return len(alpha.Leases(t)) == 0 && len(beta.Leases(t)) == 0 })
 	require.Equal(t, []string{ownPrefix + "stranger:6000/info"}, alpha.Keys(t, ownPrefix))
 
 	// Change it back and forth faster than it can be written.
@@ -49,7 +49,7 @@ func TestSetRegistrationReplacesOldKeys(t *testing.T) {
 	}
 	awaitRegistered(t, alpha, m)
 	awaitRegistered(t, beta, m)
-	etcdtest.Eventually(t, "one lease each", func() bool { return len(alpha.Leases(t)) == 1 && len(beta.Leases(t)) == 1 })
+	testutil.Eventually(t, "one lease each", func() bool { return len(alpha.Leases(t)) == 1 && len(beta.Leases(t)) == 1 })
 	require.Len(t, alpha.Keys(t, ownPrefix+"a:1"), 2)
 	require.Empty(t, alpha.Keys(t, ownPrefix+"b:1"))
 	require.NoError(t, m.Close())
@@ -80,14 +80,14 @@ func TestSetRegistrationDuringTargetChange(t *testing.T) {
 	awaitRegistered(t, alpha, m)
 	changed.Endpoints = append(changed.Endpoints, alpha.Hosts()...)
 	require.NoError(t, m.Apply(t.Context(), []manager.Target{changed}))
-	etcdtest.Eventually(t, "the successor's lease alone", func() bool {
+	testutil.Eventually(t, "the successor's lease alone", func() bool {
 		return len(alpha.Leases(t)) == 1 && len(alpha.Keys(t, ownPrefix)) == 2
 	})
 	awaitRegistered(t, alpha, m)
 }
 
 func TestSetRegistrationReachesPendingSuccessor(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	alpha := etcdtest.StartCluster(t, "alpha", 1)
 	m := startManager(t, configWithInstance("old:6000"), targetOf(alpha))
 	awaitRegistered(t, alpha, m)
@@ -99,11 +99,11 @@ func TestSetRegistrationReachesPendingSuccessor(t *testing.T) {
 	require.NoError(t, m.Apply(t.Context(), []manager.Target{changed}))
 	require.NoError(t, m.SetRegistration(instance("new:6000")))
 	awaitRegistered(t, alpha, m)
-	etcdtest.Eventually(t, "the old keys' end", func() bool { return len(alpha.Keys(t, ownPrefix)) == 2 })
+	testutil.Eventually(t, "the old keys' end", func() bool { return len(alpha.Keys(t, ownPrefix)) == 2 })
 	before := alpha.Leases(t)
 
 	way.Restore()
-	etcdtest.Eventually(t, "the successor's lease alone", func() bool {
+	testutil.Eventually(t, "the successor's lease alone", func() bool {
 		leases := alpha.Leases(t)
 		return len(leases) == 1 && leases[0] != before[0]
 	})

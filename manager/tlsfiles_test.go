@@ -26,7 +26,7 @@ import (
 	"go.etcd.io/etcd/server/v3/embed"
 	"google.golang.org/grpc"
 
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/manager"
 	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
 )
@@ -90,7 +90,7 @@ func write(t *testing.T, file string, data []byte) {
 }
 
 func TestNextConnectionUsesRotatedCertificate(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	one, two := newAuthority(t, "one"), newAuthority(t, "two")
 	files := tlsFilesIn(t.TempDir())
 	own := tlsFilesIn(t.TempDir())
@@ -121,7 +121,7 @@ func TestNextConnectionUsesRotatedCertificate(t *testing.T) {
 		Cluster: "alpha", Endpoints: []string{hosts[1]}, TLSFiles: files,
 		DialOptions: []grpc.DialOption{grpc.WithContextDialer(network.Dial)},
 	})
-	etcdtest.Eventually(t, "a failure", func() bool { return view(t, m, "alpha").Err != manager.ErrPending })
+	testutil.Eventually(t, "a failure", func() bool { return view(t, m, "alpha").Err != manager.ErrPending })
 	require.ErrorContains(t, view(t, m, "alpha").Err, files.CA, "the error must name the file that is missing")
 
 	certificate, key := one.issue(t, "manager")
@@ -133,7 +133,7 @@ func TestNextConnectionUsesRotatedCertificate(t *testing.T) {
 	serve(two)
 	network.Cut()
 	network.Restore()
-	etcdtest.Eventually(t, "distrust", func() bool { return !view(t, m, "alpha").Healthy })
+	testutil.Eventually(t, "distrust", func() bool { return !view(t, m, "alpha").Healthy })
 	write(t, files.CA, two.pem)
 	awaitHealthy(t, m, "alpha")
 	c, err := m.Cluster("alpha")

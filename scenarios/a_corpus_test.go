@@ -11,7 +11,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/schedule"
 	"github.com/stormwatch/stormwatch/harness/virtual"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/scenarios"
 )
 
@@ -21,7 +21,7 @@ import (
 const corpus = "corpus"
 
 func TestCorpusSchedulesPass(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	schedule.Corpus(t, os.DirFS(corpus), func(t *testing.T, s schedule.Schedule) {
 		r := harness.Run(t, virtual.New(t, s.Run.Seed), s.Scenario(corpus), corpusCandidate(t, s),
 			harness.Options{Seed: s.Run.Seed, Workload: s.Run.Workload})
@@ -30,7 +30,7 @@ func TestCorpusSchedulesPass(t *testing.T) {
 }
 
 func TestCorpusCatchesFlawedManagers(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	schedule.Corpus(t, os.DirFS(filepath.Join(corpus, "caught")), func(t *testing.T, s schedule.Schedule) {
 		require.NotEmpty(t, s.Run.Fails, "a caught schedule says which oracle fails")
 		c := corpusCandidate(t, s)

@@ -15,7 +15,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/scenarios"
 )
 
@@ -165,7 +165,7 @@ func managerByName(t *testing.T, name string) harness.Candidate {
 // Each pair of clients differs only in the fix. A flawed manager differs from its design in one trait. Package harness proves the fix of
 // exits-on-error, and TestControllerMistakesFailAndFixesPass those for controllers.
 func TestEachFixRemovesItsDiagnosis(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	plain, poller := watcher{}.candidate(), watcher{polls: true}.candidate()
 	sound, guarded := managerByName(t, "sound"), managerByName(t, "guarded")
 	for _, c := range []struct {

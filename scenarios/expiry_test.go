@@ -7,14 +7,14 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/virtual"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/scenarios"
 )
 
 // A manager that is closed while no member answers leaves its lease to expire. A leader elected afterwards extends the lease to its TTL
 // plus an election timeout.
 func TestLeaseExtendedByElectionIsNotLeak(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	s := harness.Scenario{
 		Name: "closed-before-an-election", Clusters: []harness.Spec{{Name: "alpha", Members: 3}},
 		Body: func(w *harness.World) {

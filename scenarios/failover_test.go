@@ -9,7 +9,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/bench"
 	"github.com/stormwatch/stormwatch/harness/virtual"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/scenarios"
 )
 
@@ -45,7 +45,7 @@ func failover(c bench.Case, manager string, seed uint64) (m bench.Measurement) {
 }
 
 func TestFailoverBenchmarkMeasuresEveryCase(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	for _, c := range bench.Cases() {
 		m := failover(c, "reference", 1)
 		require.Empty(t, m.Failure)

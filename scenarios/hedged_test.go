@@ -11,13 +11,13 @@ import (
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/scenarios"
 )
 
 // With two streams on two members, views stay as fresh as without a fault, whichever member has the fault.
 func TestHedgedViewStaysFreshUnderFaults(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	for text, on := range map[string]string{
 		"HangDisk(alpha/leader)":  harness.RoleLeader,
 		"Isolate(alpha/leader)":   harness.RoleLeader,

@@ -21,7 +21,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/point"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/manager"
 	"github.com/stormwatch/stormwatch/manager/guard"
 	"github.com/stormwatch/stormwatch/manager/tidb"
@@ -137,7 +137,7 @@ func (s *connStats) HandleConn(_ context.Context, event stats.ConnStats) {
 // etcd answers pings on a connection without a stream with a GOAWAY, too_many_pings, and the connection ends. Probes are so rare here
 // that two of three connections have nothing to do for minutes.
 func TestIdleConnectionsSurviveAndDetectFreeze(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	withCluster(t, func(c *testCluster) {
 		var seen connStats
 		m, err := tidb.New(tidb.Config{Manager: manager.Config{
@@ -166,7 +166,7 @@ func TestIdleConnectionsSurviveAndDetectFreeze(t *testing.T) {
 // Closing the manager or removing a cluster while a member hangs must finish within the harness's bound, and leak nothing. The test uses
 // the catalogue's timing, where the whole budget is one request timeout.
 func TestManagerCleansUpWhileMemberHangs(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	for _, fault := range []struct {
 		name   string
 		points func(member string) []point.Name

@@ -13,12 +13,11 @@ import (
 	"github.com/stormwatch/stormwatch/harness/oracle"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 func TestCorrectOwnerPassesInRealTime(t *testing.T) {
-	if testing.Short() {
-		t.Skip("-short runs only what is in virtual time")
-	}
+	testutil.SkipIfShort(t)
 	// These runs get the machine to themselves: a stall would make a view stale, and its owner with it.
 	for _, name := range []string{"owner-blackholed", "two-managers-one-closes"} {
 		t.Run(name, func(t *testing.T) {

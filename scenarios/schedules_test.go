@@ -10,13 +10,13 @@ import (
 	"github.com/stormwatch/stormwatch/harness/schedule"
 	"github.com/stormwatch/stormwatch/harness/schedule/draw"
 	"github.com/stormwatch/stormwatch/harness/virtual"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/scenarios"
 )
 
 // A soak runs thousands. These few show that random schedules can run, apart from occasional steps that are impossible when they are due.
 func TestReferencePassesRandomSchedules(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	steps, leftOut := 0, 0
 	for seed := uint64(1); seed <= 6; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

@@ -13,13 +13,13 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/scenarios"
 )
 
 // A bug in etcd or a link is not the manager's fault: the run is not judged, and the cause says what was wrong and where.
 func TestBrokenWatchGuaranteeIsNotJudged(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	for _, test := range []struct {
 		name  string
 		spoil func(*corruptStream, *pb.WatchResponse) error

@@ -16,6 +16,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/point"
 	"github.com/stormwatch/stormwatch/harness/report"
 	"github.com/stormwatch/stormwatch/harness/report/page/lanes"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/scenarios"
 )
 
@@ -124,9 +125,7 @@ func TestGeneratedFailpointListMatchesCode(t *testing.T) {
 // The picture shows a run in which a plain watch stays on a leader with a hung disk. The members involved are random, so the picture is not
 // compared byte for byte.
 func TestGeneratedReadmePictureMatchesScenario(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it runs a scenario")
-	}
+	testutil.SkipIfShort(t)
 	const name = "docs/page-hung-leader.svg"
 	kept := filepath.Join(t.TempDir(), "runs.jsonl")
 	var printed bytes.Buffer

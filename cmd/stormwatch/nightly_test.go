@@ -9,6 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
+
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 // workflow holds the tested parts of .github/workflows/nightly.yaml.
@@ -95,9 +97,7 @@ func TestNightlyScriptPreservesExitStatus(t *testing.T) {
 }
 
 func TestNightlyWorkflowFailsOnNewFailures(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it runs soaks")
-	}
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	var w workflow
 	require.NoError(t, yaml.Unmarshal([]byte(readRepoFile(t, ".github/workflows/nightly.yaml")), &w))
@@ -128,9 +128,7 @@ func TestNightlyWorkflowFailsOnNewFailures(t *testing.T) {
 }
 
 func TestNightlyCronJobVariesSeedsAndResumes(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it runs soaks")
-	}
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	var c cronJob
 	_, document, _ := strings.Cut(readRepoFile(t, "deploy/soak-job.yaml"), "\n---\n")

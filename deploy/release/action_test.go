@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 // step is a step of action.yml.
@@ -107,7 +107,7 @@ func (j *job) runAction(t *testing.T, at string, with map[string]string) (output
 }
 
 func TestActionRunsRequestedRelease(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	const words = "\nrun\nhung-leader-disk\n--exec\n./view {alpha}\n"
 	with := func(version string) map[string]string {
 		return map[string]string{"version": version, "command": "run", "args": "hung-leader-disk\n--exec './view {alpha}'\n"}
@@ -142,7 +142,7 @@ func TestActionRunsRequestedRelease(t *testing.T) {
 }
 
 func TestActionArgumentsBehaveAsInAShell(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	j := newJob(t)
 	j.serve(t, "v1.2.3", "linux", "amd64")
 	for args, want := range map[string]string{
@@ -168,7 +168,7 @@ func TestActionArgumentsBehaveAsInAShell(t *testing.T) {
 }
 
 func TestActionRejectsMissingOrCorruptRelease(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	j := newJob(t)
 	output, err := j.runAction(t, "v1.2.3", map[string]string{"command": "run"})
 	require.Error(t, err)
@@ -187,7 +187,7 @@ func TestActionRejectsMissingOrCorruptRelease(t *testing.T) {
 
 // With uses: ./ the clone is the folder of the action.
 func TestActionBuildsFromClone(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	j := newJob(t)
 	for name, text := range map[string]string{
 		"go.mod": "module example.com/clone\n",

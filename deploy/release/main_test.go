@@ -14,7 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 func untar(t *testing.T, archive io.Reader) map[string]file {
@@ -43,7 +43,7 @@ func gunzip(t *testing.T, content []byte) []byte {
 
 // The test binary serves as the program.
 func TestArchiveAndImageHoldTheProgram(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	self, err := os.Executable()
 	require.NoError(t, err)
 	program, err := os.ReadFile(self)

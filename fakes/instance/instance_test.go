@@ -16,7 +16,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 // runWorkload runs a workload in virtual time and returns the record. Its manager is a simple one, which suffices without faults.
@@ -44,7 +44,7 @@ func instanceCommits(r *record.Record) []record.Commit {
 }
 
 func TestWriteIntervalMatchesWorkloadKind(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	forEachWorkload(t, func(t *testing.T, w *harness.Workload) {
 		rec := runWorkload(t, w.Name, func(w *harness.World) { w.Sleep(3 * time.Minute) })
 		for _, k := range w.Kinds {
@@ -81,7 +81,7 @@ func TestInstancesComeAndGo(t *testing.T) {
 
 // Leases expire silently, so the ledger records the subject's end without a revision, followed by its new start.
 func TestInstanceRestartsAfterLostLease(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	forEachWorkload(t, func(t *testing.T, w *harness.Workload) {
 		var lost time.Duration
 		rec := runWorkload(t, w.Name, func(w *harness.World) {
@@ -125,7 +125,7 @@ func revokeAll(t *testing.T, w *harness.World) {
 // A restore brings back an absent instance, under a lease that is no longer renewed. The instance does not return while the load is paused,
 // so the ledger must detect the expiry.
 func TestRestoredInstanceExpires(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	forEachWorkload(t, func(t *testing.T, workload *harness.Workload) {
 		const step = time.Second
 		expired, ttl := 0, bound.Production().LeaseTTL

@@ -12,12 +12,12 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 // A manager that considers a server alive because of its info key must be wrong once in each run.
 func TestCrashedServerLeavesInfoKey(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	const server = tidb.TopologyPrefix + "10.0.0.3:4000/"
 	alone, both := 0, 0
 	s := harness.Scenario{Name: "crash", Clusters: []harness.Spec{{Name: "alpha", Members: 1}}, Body: func(w *harness.World) {

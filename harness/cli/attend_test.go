@@ -16,7 +16,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/record"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 // Nothing can listen on port 0, so a flag that is accepted by mistake does no harm.
@@ -82,7 +82,7 @@ func serveKeys(t *testing.T, client *clientv3.Client, prefix string) (view strin
 }
 
 func TestAttendJudgesOnlyWithWrites(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	ctx, end := context.WithCancel(t.Context())
 	defer end()
 	s := startLab(ctx, t, "Ctrl-C ends", "--clusters", "alpha", "--members", "1", "--write", "/app/limit={n}")

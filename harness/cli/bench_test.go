@@ -8,11 +8,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 func TestBenchMeasuresAndPrintsATable(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	c := call(t.Context(), "bench", "--runs", "3", "--case", "member-frozen", "--manager", "polling,watching")
 	require.Equal(t, exitPassed, c.code, c.stderr)
 	lines := strings.Split(strings.TrimSpace(c.stdout), "\n")
@@ -29,7 +29,7 @@ func TestBenchMeasuresAndPrintsATable(t *testing.T) {
 }
 
 func TestBenchMeasuresAnyFault(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	slow := "SlowDisk(alpha/leader, 250ms)"
 	c := call(t.Context(), "bench", "--runs", "2", "--fault", slow, "--case", "leader-killed", "--manager", "polling", "--within",
 		"SlowDisk=1m")
@@ -39,7 +39,7 @@ func TestBenchMeasuresAnyFault(t *testing.T) {
 }
 
 func TestBenchPrintsLinesForBenchstat(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	c := call(t.Context(), "bench", "--runs", "2", "--case", "leader-killed", "--fault", "Isolate(alpha/leader)", "--manager", "polling",
 		"--gobench")
 	require.Equal(t, exitPassed, c.code, c.stderr)
@@ -49,7 +49,7 @@ func TestBenchPrintsLinesForBenchstat(t *testing.T) {
 }
 
 func TestBenchMeasuresInRealTime(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	c := call(t.Context(), "bench", "--engine", embeddedName, "--runs", "2", "--seed", "7", "--case", "leader-killed", "--manager",
 		"polling", "--gobench")
 	require.Equal(t, exitPassed, c.code, c.stderr)
@@ -59,7 +59,7 @@ func TestBenchMeasuresInRealTime(t *testing.T) {
 }
 
 func TestBenchReportsUnmeasuredRuns(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	c := call(t.Context(), "bench", "--runs", "2", "--case", "leader-killed", "--manager", "dying,polling")
 	require.Equal(t, exitNotJudged, c.code)
 	require.Regexp(t, `(?m)^leader-killed +dying +0( +-){5} +0 +0( +-){3}$`, c.stdout)
@@ -71,7 +71,7 @@ func TestBenchReportsUnmeasuredRuns(t *testing.T) {
 }
 
 func TestBenchSweepsAndPlotsInterval(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	dir := t.TempDir()
 	plot, results := filepath.Join(dir, "sweep.svg"), filepath.Join(dir, "sweep.jsonl")
 	c := call(t.Context(), "bench", "--runs", "2", "--case", "leader-killed", "--manager", "polling", "--sweep", "election=500ms,2s",

@@ -11,7 +11,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/replay"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 func TestListNamesEverything(t *testing.T) {
@@ -35,7 +35,7 @@ func TestListNamesEverything(t *testing.T) {
 }
 
 func TestUsageErrors(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	dir := t.TempDir()
 	existing := filepath.Join(dir, "results.json")
 	require.NoError(t, os.WriteFile(existing, []byte("precious"), 0o600))

@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 // shopFile describes a program that logs its secrets and exits.
@@ -78,7 +78,7 @@ func TestReplayRequiresExplicitFileFlag(t *testing.T) {
 }
 
 func TestRunFromFileHidesSecrets(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	chdirWithFiles(t, map[string]string{"app/shop.yaml": shopFile})
 	const flags = "--file app/shop.yaml --env GREETING=hi --seed 1 --within 9s"
 	r := call(t.Context(), slices.Concat([]string{"try", "cluster alpha 1; until 1s", "--json", "-"}, strings.Fields(flags))...)
@@ -91,7 +91,7 @@ func TestRunFromFileHidesSecrets(t *testing.T) {
 }
 
 func TestSoakResumesOnlyTheSameFile(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	chdirWithFiles(t, map[string]string{"stormwatch.yaml": shopFile})
 	r := call(t.Context(), "soak", "--seeds", "1-1")
 	require.Contains(t, r.stdout, "soak of my shop on embedded")

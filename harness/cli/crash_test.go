@@ -10,12 +10,12 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/internal/runner"
 	"github.com/stormwatch/stormwatch/harness/record"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 // A manager that ends the process of its run has failed, and the evidence says how.
 func TestManagerCrashFailsRun(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	for how, evidence := range map[string]string{
 		"panic": `panic: strings: negative Repeat count, in strings\.Repeat \(strings\.go:\d+\) < cli\.newDying \(catalogue_test\.go:\d+\)`,
 		"timer": `panic: strings: negative Repeat count, in strings\.Repeat \(strings\.go:\d+\) < cli\.newDying\.func\d+ ` +
@@ -52,7 +52,7 @@ func TestWorkloadPanicIsNotJudged(t *testing.T) {
 
 // A replay build has no preemption, so it cannot detect a loop. An idle program simulates such a build here.
 func TestEndlessLoopFailsInReplayBuild(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	t.Setenv(envCrashMode, "loop")
 	stuck := filepath.Join(t.TempDir(), "stuck")
 	require.NoError(t, os.WriteFile(stuck, []byte("#!/bin/sh\nexec sleep 600\n"), 0o700))

@@ -12,7 +12,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/config"
 	"github.com/stormwatch/stormwatch/harness/internal/runner"
 	"github.com/stormwatch/stormwatch/harness/schedule"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 func TestProgramSurvivesScheduleAndBecomesCandidate(t *testing.T) {
@@ -71,7 +71,7 @@ func TestScheduleCommandNeedsConsent(t *testing.T) {
 }
 
 func TestStartupFailureStopsRemainingRuns(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	r := call(t.Context(), "run", "--exec", "echo out of order; exit 3", "--seeds", "1-50")
 	require.Equal(t, exitUsage, r.code, r.stderr)
 	require.Contains(t, r.stdout, "the program exited before it was ready: exit status 3; it has printed:\nout of order")
@@ -79,7 +79,7 @@ func TestStartupFailureStopsRemainingRuns(t *testing.T) {
 }
 
 func TestAdviceForAnEarlyExitFitsTheTraffic(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	const placeholder, placement = "Pass it {alpha}", "accepts its connections"
 	for command, advice := range map[string]string{
 		"echo bad flag; exit 1 # {alpha}": "",
@@ -96,7 +96,7 @@ func TestAdviceForAnEarlyExitFitsTheTraffic(t *testing.T) {
 }
 
 func TestTimeEstimateIncludesScheduleLength(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	r := call(t.Context(), "try", "--exec", "exit 1", "5s for 2m HangDisk(alpha/leader)")
 	require.Contains(t, r.stderr, "this takes about 2m45s")
 }
@@ -108,7 +108,7 @@ done | grep clusters # {alpha}`
 
 // A program's mistakes are reported as soon as they are seen.
 func TestProgramMistakesAreUsageErrors(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	echoView := func(clusters string) string {
 		return "echo '{\"clusters\": [" + clusters + "]}'; exec sleep 60 # {alpha}"
 	}
@@ -141,7 +141,7 @@ func TestCustomKeyValuesCompareAsJSON(t *testing.T) {
 
 // A program that reads its own key layout without declaring it shows none of the workload's writes.
 func TestViewWithoutWrittenKeysIsUsageError(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	r := call(t.Context(), "run", "hung-leader", "--exec",
 		`echo '{"clusters": [{"cluster": "alpha", "keys": {}}]}'; exec sleep 60 # {alpha}`, "--ready-within", "1s")
 	require.Equal(t, exitUsage, r.code, r.stderr)

@@ -11,11 +11,11 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/record"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 func TestExplainPrintsScenarioAndRuns(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	c := call(t.Context(), "explain", "hung-leader", "--managers", "polling,watching")
 	require.Equal(t, exitPassed, c.code, c.stdout+c.stderr)
 	require.Contains(t, c.stdout, "# hung-leader\n")
@@ -32,7 +32,7 @@ func TestExplainPrintsScenarioAndRuns(t *testing.T) {
 }
 
 func TestExplainScenarioWithoutFaults(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	c := call(t.Context(), "explain", "calm", "--managers", "watching")
 	require.Equal(t, exitPassed, c.code, c.stdout+c.stderr)
 	require.Contains(t, c.stdout, "The clusters have no fault.")
@@ -40,7 +40,7 @@ func TestExplainScenarioWithoutFaults(t *testing.T) {
 }
 
 func TestExplainPagesAreStableWithResults(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	dir := t.TempDir()
 	results := filepath.Join(dir, "matrix.json")
 	c := call(t.Context(), "matrix", "--scenario", "calm,hung-leader", "--manager", "polling,watching", "--json", results)
@@ -95,7 +95,7 @@ func TestFaultTextUsesRolesBeforeFault(t *testing.T) {
 }
 
 func TestExplainDoesNotRunProgramScenarios(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	c := catalogue()
 	c.Scenarios = append(c.Scenarios, harness.Scenario{
 		Name: "paused", Summary: "The owner is paused.", Clusters: []harness.Spec{{Name: "alpha", Members: 3}},
@@ -127,7 +127,7 @@ func TestExplainListsDifferingClusterSizes(t *testing.T) {
 }
 
 func TestExplainKeepsFilesItDidNotWrite(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	for _, name := range []string{"README.md", "calm.md"} {
 		dir := t.TempDir()
 		file := filepath.Join(dir, name)

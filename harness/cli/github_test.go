@@ -13,7 +13,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/soak"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 // fakeGitHubActions pretends that a step runs the test, and returns the file for the summary of the job, which has some text.
@@ -27,7 +27,7 @@ func fakeGitHubActions(t *testing.T) (summary string) {
 }
 
 func TestGitHubAnnotationsAndJobSummary(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	known := filepath.Join(t.TempDir(), "known.txt")
 	require.NoError(t, os.WriteFile(known, []byte("freshness: Kill"), 0o600))
 	merged := writeShard(t, soak.Shard{}, failedRun(1, "Kill"), failedRun(2, "Freeze"),

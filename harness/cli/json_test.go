@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness/replay"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 func TestVersionsAreWrittenAsJSON(t *testing.T) {
@@ -34,7 +34,7 @@ func TestVersionsAreWrittenAsJSON(t *testing.T) {
 }
 
 func TestExplanationsAreWrittenAsJSON(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	c := call(t.Context(), "explain", "hung-leader", "calm", "--managers", "watching", "--json", "-")
 	require.Equal(t, exitPassed, c.code, c.stderr)
 	require.Contains(t, c.stderr, "# hung-leader\n", "the text is on the standard error then")

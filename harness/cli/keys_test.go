@@ -17,7 +17,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/config"
 	"github.com/stormwatch/stormwatch/harness/internal/runner"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 // The entries of an export: /a=1 with a lease, /b={}, and the lock /l/ff.
@@ -55,7 +55,7 @@ func keysOf(t *testing.T, saved string, p config.Program) (*harness.Workload, st
 }
 
 func TestKeysFileFormatsAndEncodings(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	const plain = `{"/a": "1", "/b": "{}"}`
 	for _, saved := range []string{
 		export("", entryA, entryB), export("", entryA) + export("", entryB), plain, "\ufeff{\r\n\"/a\": 1,\r\n\"/b\": {}}\r\n",

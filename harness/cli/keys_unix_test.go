@@ -10,12 +10,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 // A shell passes such a name for <(COMMAND). The run can mask the value only if it has received the keys.
 func TestPipedKeysReachTheRun(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	reader, writer, err := os.Pipe()
 	require.NoError(t, err)
 	defer reader.Close()

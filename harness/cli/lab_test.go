@@ -17,7 +17,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/internal/config"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 // syncBuffer is what a command has written so far. It may be read while the command runs.
@@ -72,7 +72,7 @@ func startLab(ctx context.Context, t *testing.T, ready string, args ...string) *
 }
 
 func TestLabFaultHealAndVerdict(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	dir := t.TempDir()
 	schedule, kept, token := filepath.Join(dir, "done.txt"), filepath.Join(dir, "runs.jsonl"), filepath.Join(dir, "token")
 	outcome := filepath.Join(dir, "outcome.json")
@@ -125,7 +125,7 @@ func TestLabFaultHealAndVerdict(t *testing.T) {
 }
 
 func TestLabWritesCustomKeys(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	ctx, end := context.WithCancel(t.Context())
 	defer end()
 	s := startLab(ctx, t, "Ctrl-C ends", "--clusters", "alpha", "--members", "1", "--write", "/app/limit={n}")

@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 func TestLogsNeedRealTime(t *testing.T) {
@@ -20,7 +20,7 @@ func TestLogsNeedRealTime(t *testing.T) {
 }
 
 func TestLogsKeepOutputWithMistypedPlaceholder(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	dir := t.TempDir()
 	r := call(t.Context(), "try", "cluster beta2 1; until 1s", "--logs", dir, "--exec", ": {beta2}; seq 99; printf {dri}")

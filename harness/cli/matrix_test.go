@@ -12,11 +12,11 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/record"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 func TestMatrixShowsCatchingChecks(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	file := filepath.Join(t.TempDir(), "results.json")
 	c := call(t.Context(), "matrix", "--scenario", "calm,hung-leader", "--manager", "polling,watching", "--json", file)
 	require.Equal(t, exitPassed, c.code, c.stdout+c.stderr)
@@ -47,7 +47,7 @@ func TestMatrixShowsCatchingChecks(t *testing.T) {
 }
 
 func TestMatrixWithUnjudgedCellExitsNotJudged(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	c := call(t.Context(), "matrix", "--scenario", "calm", "--manager", "polling,dying")
 	require.Equal(t, exitNotJudged, c.code, c.stdout)
 	require.Regexp(t, `(?m)^calm +\. \?$`, c.stdout)
@@ -142,7 +142,7 @@ func TestMatrixLettersAreUnique(t *testing.T) {
 }
 
 func TestCrashAffectsOnlyItsMatrixCells(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	c := call(t.Context(), "matrix", "--scenario", "calm,hung-leader", "--manager", "polling,dying,watching")
 	require.Equal(t, exitNotJudged, c.code, c.stdout)
 	require.Regexp(t, `(?m)^calm +\. \? \.$`, c.stdout)
@@ -160,7 +160,7 @@ func TestMatrixRunsAreBriefUnlessLate(t *testing.T) {
 }
 
 func TestMatrixRerunCommandRepeatsRun(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	file := filepath.Join(t.TempDir(), "results.json")
 	c := call(t.Context(), "matrix", "--scenario", "calm", "--manager", "polling", "--json", file)
 	require.Equal(t, exitPassed, c.code, c.stdout+c.stderr)

@@ -10,12 +10,12 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/soak"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 // A usage error, however late it is noticed, must leave existing files intact and create no new ones.
 func TestUsageErrorLeavesFilesUnchanged(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	dir := t.TempDir()
 	nowhere := filepath.Join(dir, "no", "such", "folder")
 	merged := writeShard(t, soak.Shard{}, soak.Line{Seed: 2, Outcome: record.Passed})
@@ -137,7 +137,7 @@ func TestEmptyPlotLeavesFileUnchanged(t *testing.T) {
 }
 
 func TestOutputCannotOverwriteInput(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	dir := t.TempDir()
 	schedule := filepath.Join(dir, "incident.txt")
 	require.NoError(t, os.WriteFile(schedule, []byte("HangDisk(alpha/leader) for 2s\n"), 0o600))
@@ -174,7 +174,7 @@ func TestOutputCannotOverwriteInput(t *testing.T) {
 }
 
 func TestOutputFileMayBeDevice(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	for range 2 {
 		c := call(t.Context(), "list", "--json", os.DevNull)
 		require.Equal(t, exitPassed, c.code, c.stderr)

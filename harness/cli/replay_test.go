@@ -10,7 +10,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/schedule"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 // scheduleFile writes a schedule into a file.
@@ -24,7 +24,7 @@ func scheduleFile(t *testing.T, text string) string {
 const hangAlphaSchedule = "cluster alpha 3\n5s for 20s HangDisk(alpha/leader)\n"
 
 func TestReplayReportsWhetherFailureRecurs(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	file := scheduleFile(t, "# it hung\nmanager watching\nworkload counters\nseed 3\nfails freshness\n"+hangAlphaSchedule)
 	c := call(t.Context(), "replay", file)
 	require.Equal(t, exitFailed, c.code, c.stderr)
@@ -43,7 +43,7 @@ func TestReplayReportsWhetherFailureRecurs(t *testing.T) {
 }
 
 func TestReplayNeedsOnlyTheSchedule(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	c := call(t.Context(), "replay", scheduleFile(t, hangAlphaSchedule))
 	require.Equal(t, exitPassed, c.code, c.stderr)
 	require.Regexp(t, `(?m)^last-night +virtual +polling +counters +- +- +passed`, c.stdout)

@@ -17,7 +17,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	requirement "github.com/stormwatch/stormwatch/harness/internal/run"
 	"github.com/stormwatch/stormwatch/harness/record"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 // resultLine has the fields that each line of --json must have, as the documentation promises. A pointer shows whether the field is there.
@@ -64,7 +64,7 @@ func readLines(t *testing.T, text string) []resultLine {
 }
 
 func TestRunOverLimitIsNotJudged(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	for _, words := range []string{
 		"run calm", "try Kill(alpha/m1)", "replay Kill(alpha/m1) --plain", "shrink Kill(alpha/m1) --plain",
 		"matrix --scenario calm --manager polling",
@@ -79,7 +79,7 @@ func TestRunOverLimitIsNotJudged(t *testing.T) {
 }
 
 func TestRunPrintsATableAndWritesResults(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	file := filepath.Join(t.TempDir(), "results.json")
 	c := call(t.Context(), "run", "hung-leader", "calm", "hung-leader", "--engine", "both", "--seed", "7", "--within", "1m", "--json", file,
 		"--verbose")
@@ -120,7 +120,7 @@ func TestJSONOnStdoutMovesTableToStderr(t *testing.T) {
 }
 
 func TestFailurePrintsEvidenceAndRerunCommand(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	t.Setenv("GO_FAILPOINTS", "") // an empty variable means no failpoints, and the command does not repeat it
 	c := call(t.Context(), "run", "hung-leader", "--manager", "watching", "--verbose")
 	require.Equal(t, exitFailed, c.code)
@@ -133,7 +133,7 @@ func TestFailurePrintsEvidenceAndRerunCommand(t *testing.T) {
 }
 
 func TestPlainAndFullTranscripts(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	c := call(t.Context(), "run", "hung-leader", "--transcript")
 	require.Equal(t, exitPassed, c.code, c.stdout)
 	require.Regexp(t, `hung-leader on virtual with the polling manager, seed 1, digest [0-9a-f]{16}`, c.stdout)
@@ -145,7 +145,7 @@ func TestPlainAndFullTranscripts(t *testing.T) {
 
 // A search reports the first seed that does not pass, although later seeds run at the same time and may end earlier.
 func TestSearchStopsAtFirstFailingSeed(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	first := uint64(20)
 	for !drawsHang(rand.New(rand.NewPCG(first, 0)).IntN) {
 		first++
@@ -160,7 +160,7 @@ func TestSearchStopsAtFirstFailingSeed(t *testing.T) {
 }
 
 func TestSearchCountsPassingSeeds(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	c := call(t.Context(), "run", "calm", "--seeds", "1-5")
 	require.Equal(t, exitPassed, c.code, c.stdout)
 	require.Regexp(t, `(?m)^SCENARIO +ENGINE +MANAGER +WORKLOAD +SEEDS +RECOVERY`, c.stdout)
@@ -177,7 +177,7 @@ func TestInvalidScenarioIsUsageError(t *testing.T) {
 
 // If the process of a run dies, the result says so with the panic, and the other runs continue.
 func TestCrashedChildIsNotJudged(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	for _, engine := range []string{virtualName, embeddedName} {
 		c := call(t.Context(), "run", "calm", "--manager", "dying", "--engine", engine)
 		require.Equal(t, exitNotJudged, c.code)
@@ -192,14 +192,14 @@ func TestCrashedChildIsNotJudged(t *testing.T) {
 
 // Failed comes before not judged, and not judged before passed.
 func TestTheWorstOutcomeIsTheExitCode(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	c := call(t.Context(), "run", "two-members", "hung-leader", "calm", "--manager", "watching")
 	require.Equal(t, exitFailed, c.code)
 	require.Contains(t, c.stdout, "1 passed, 1 failed, 1 not judged")
 }
 
 func TestKnownFailuresDoNotFailRun(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	known := filepath.Join(t.TempDir(), "known.txt")
 	run := func(line string) callResult {
 		t.Helper()
@@ -232,7 +232,7 @@ func TestKnownFailuresDoNotFailRun(t *testing.T) {
 }
 
 func TestKnownFailuresOfASchedule(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	dir := t.TempDir()
 	known, file := filepath.Join(dir, "known.txt"), filepath.Join(dir, "last-night.txt")
 	require.NoError(t, os.WriteFile(file, []byte("manager watching\ncluster alpha 3\n5s for 20s HangDisk(alpha/leader)\n"), 0o600))

@@ -12,7 +12,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/atomicfile"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/report"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 // mustReadRuns returns the runs of a file that --record has written.
@@ -24,7 +24,7 @@ func mustReadRuns(t *testing.T, file string) []report.Run {
 }
 
 func TestRecordedRunsReproduceReport(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	dir := t.TempDir()
 	runs, page, again := filepath.Join(dir, "runs.jsonl"), filepath.Join(dir, "runs.html"), filepath.Join(dir, "again.html")
 	for _, words := range [][]string{
@@ -56,7 +56,7 @@ func TestRecordedRunsReproduceReport(t *testing.T) {
 }
 
 func TestReportHandlesDamagedRecordFile(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	dir := t.TempDir()
 	runs := filepath.Join(dir, "runs.jsonl")
 	require.Equal(t, exitPassed, call(t.Context(), "run", "calm", "--record", runs).code)
@@ -95,7 +95,7 @@ func TestUnwritableOutputFailsBeforeRuns(t *testing.T) {
 }
 
 func TestRunAndMatrixWriteJUnit(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	for _, words := range [][]string{
 		{"run", "calm", "hung-leader", "--manager", "watching"},
 		{"matrix", "--scenario", "calm,hung-leader", "--manager", "watching"},
@@ -114,7 +114,7 @@ func TestRunAndMatrixWriteJUnit(t *testing.T) {
 }
 
 func TestReportWritesJUnitFromRecords(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	dir := t.TempDir()
 	runs, cases, page := filepath.Join(dir, "runs.jsonl"), filepath.Join(dir, "junit.xml"), filepath.Join(dir, "page.html")
 	direct := filepath.Join(dir, "direct.xml")
@@ -143,7 +143,7 @@ func TestReportWritesJUnitFromRecords(t *testing.T) {
 }
 
 func TestResumedSoakKeepsRecordedRuns(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	dir := t.TempDir()
 	out, runs, cases := filepath.Join(dir, "out"), filepath.Join(dir, "runs.jsonl"), filepath.Join(dir, "junit.xml")
 	page := filepath.Join(dir, "runs.html")
@@ -186,7 +186,7 @@ func TestSaveFlagUsageErrors(t *testing.T) {
 
 // TestSaverLimitsRecordsInMemory: a record is some hundred kilobytes.
 func TestSaverLimitsRecordsInMemory(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	dir := t.TempDir()
 	flags := saveFlags{
 		page: filepath.Join(dir, "runs.html"), runs: filepath.Join(dir, "runs.jsonl"),
@@ -231,7 +231,7 @@ func TestSaverLimitsRecordsInMemory(t *testing.T) {
 }
 
 func TestReportReplacesOnlyItsOwnDefaultPage(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	t.Chdir(t.TempDir())
 	require.NoError(t, os.WriteFile("runs.jsonl", []byte(`{"format":"`+report.Format+`","outcome":"passed"}`+"\n"), 0o600))
 	require.NoError(t, os.WriteFile("report.html", []byte("<p>coverage"), 0o600))

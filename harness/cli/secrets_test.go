@@ -19,7 +19,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 // secret must not appear in any output.
@@ -81,7 +81,7 @@ func outputFlagsIn(dir string) (flags []string) {
 }
 
 func TestOutputHidesSecretsInFlags(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	const (
 		refused = "http://me:" + secret + "@127.0.0.1:1/view?token=" + secret
 		client  = "echo cannot log in with " + secret + " >&2; sleep 600 # --password " + secret + " {alpha}"
@@ -140,7 +140,7 @@ func TestOutputHidesSecretsInFlags(t *testing.T) {
 
 // Earlier versions saved the whole command.
 func TestSoakResumesWithRetypedSecret(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	dir := t.TempDir()
 	program := []string{"--exec", "exit 1 # --password " + secret + " {alpha}"}
@@ -165,7 +165,7 @@ func TestSoakResumesWithRetypedSecret(t *testing.T) {
 }
 
 func TestViewErrorsHideURLSecrets(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	dir := t.TempDir()
 	r := call(t.Context(), append(outputFlagsIn(dir), "try", "cluster alpha 1; until 3s",
@@ -184,7 +184,7 @@ func TestViewErrorsHideURLSecrets(t *testing.T) {
 }
 
 func TestLabAndAttendHideURLSecrets(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	ctx, end := context.WithCancel(t.Context())
 	defer end()

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 func TestErrorsCannotIssueWorkflowCommands(t *testing.T) {
@@ -22,9 +24,7 @@ func TestErrorsCannotIssueWorkflowCommands(t *testing.T) {
 }
 
 func TestUnreadyProgramLeavesFilesWithItsEscapedLog(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it starts a cluster in real time")
-	}
+	testutil.SkipIfShort(t)
 	in, out := t.TempDir(), t.TempDir()
 	keys, script := filepath.Join(in, "keys.json"), filepath.Join(in, "dies.sh")
 	require.NoError(t, os.WriteFile(keys, []byte(`{"/db": {"password": "`+secret+`-of-db"}}`), 0o600))

@@ -9,13 +9,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 const hang = "HangDisk(alpha/leader) for 30s"
 
 func TestTryRunsInlineScheduleOnEachEngine(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	c := call(t.Context(), "try", "HangDisk(alpha/leader) at 1s for 2s", "--engine", "all", "--brief")
 	require.Equal(t, exitPassed, c.code, c.stdout)
 	require.Regexp(t, `(?m)^schedule +virtual +polling +counters +\S+ +\S+ +passed`, c.stdout)
@@ -23,7 +23,7 @@ func TestTryRunsInlineScheduleOnEachEngine(t *testing.T) {
 }
 
 func TestTryPrintsRerunCommand(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	c := call(t.Context(), "try", hang, "--manager", "watching", "--seed", "3", "--within", "HangDisk=9s")
 	require.Equal(t, exitFailed, c.code)
 	require.Contains(t, c.stdout, " try '"+hang+"' --engine virtual --manager watching --workload counters --seed 3 --within HangDisk=9s\n")
@@ -56,7 +56,7 @@ func TestAScheduleMayHaveThousandsOfSteps(t *testing.T) {
 
 // Commands expect text files. Any other file is rejected at once, and the error names it.
 func TestNonTextInputIsRejected(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	t.Chdir(t.TempDir())
 	require.NoError(t, os.WriteFile("program", []byte("\x7fELF\x02\x01\x01\x00\x00"), 0o600))
 	require.NoError(t, os.Mkdir("folder", 0o700))

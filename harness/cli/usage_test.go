@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness/record"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 func TestEveryCommandHasExample(t *testing.T) {
@@ -85,7 +85,7 @@ func TestSkippedStepPrintsWarning(t *testing.T) {
 
 // A fault that is impossible with a manager skips the run, which must not look like a pass. A failure in that run still counts.
 func TestImpossibleFaultSkipsRun(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	const steps = "KillManager(1); 1s for 20s HangDisk(alpha/leader)"
 	got := call(t.Context(), "try", steps, "--brief")
 	require.Contains(t, got.stdout,
@@ -97,7 +97,7 @@ func TestImpossibleFaultSkipsRun(t *testing.T) {
 }
 
 func TestTryNamesDefaultManager(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	const judged = "tested the default manager, polling; use --manager or --exec to choose another\n"
 	require.Contains(t, call(t.Context(), "try", "1s Kill(alpha/m1)", "--brief").stdout, judged)
 	require.NotContains(t, call(t.Context(), "try", "1s Kill(alpha/m1)", "--brief", "--manager", "polling").stdout, judged)

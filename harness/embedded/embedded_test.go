@@ -22,7 +22,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/embedded"
 	"github.com/stormwatch/stormwatch/harness/point"
 	"github.com/stormwatch/stormwatch/harness/record"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 const cluster = "alpha"
@@ -176,7 +176,7 @@ func TestAdvertisedAddressesAreLinks(t *testing.T) {
 }
 
 func TestHungLeaderDiskElectsAnotherAndHeals(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	s := start(t, 3)
 	defer s.close()
 	old := s.leader()
@@ -192,7 +192,7 @@ func TestHungLeaderDiskElectsAnotherAndHeals(t *testing.T) {
 
 // The switch of a fault point is a failpoint, so it works no matter who switches it on.
 func TestExternalFailpointHangsDisk(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	s := start(t, 3)
 	defer s.close()
 	old := s.leader()
@@ -212,7 +212,7 @@ func TestExternalFailpointHangsDisk(t *testing.T) {
 }
 
 func TestSlowDiskDelaysEverySave(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	s := start(t, 1)
 	defer s.close()
 	c := s.client("m1")
@@ -236,7 +236,7 @@ func TestSlowDiskDelaysEverySave(t *testing.T) {
 }
 
 func TestIsolatedLeaderStepsDown(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	s := start(t, 3)
 	defer s.close()
 	old := s.leader()
@@ -264,7 +264,7 @@ func TestIsolatedLeaderStepsDown(t *testing.T) {
 
 // A leader that can send but not receive steps down. A leader that can receive but not send is replaced.
 func TestOneWayCutsReplaceTheLeader(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	for name, cut := range map[string]func(s *testCluster, leader, peer string){
 		"can send, cannot receive": func(s *testCluster, leader, peer string) {
 			s.inject(peer, point.PeerSend(leader), point.Decision{Kind: point.Drop})
@@ -293,7 +293,7 @@ func TestOneWayCutsReplaceTheLeader(t *testing.T) {
 }
 
 func TestKilledMemberComesBackWithItsData(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	s := start(t, 3)
 	defer s.close()
 	c := s.client(s.names...)
@@ -312,7 +312,7 @@ func TestKilledMemberComesBackWithItsData(t *testing.T) {
 }
 
 func TestMembersJoinAndLeave(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	s := start(t, 3)
 	defer s.close()
 	require.NoError(t, s.Add(s.ctx(time.Minute), "m4"))
@@ -331,7 +331,7 @@ func TestMembersJoinAndLeave(t *testing.T) {
 
 // A new member asks the first of its peers, ordered by address, for the member list, and does not start if it is not in the list.
 func TestNewMemberStartsDespiteLaggingPeer(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	s := start(t, 3)
 	defer s.close()
 	leader := s.direct(s.leader())
@@ -353,7 +353,7 @@ func TestNewMemberStartsDespiteLaggingPeer(t *testing.T) {
 }
 
 func TestDroppedBytesStayLostAfterHeal(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	s := start(t, 1)
 	defer s.close()
 	c := s.client("m1")

@@ -11,7 +11,7 @@ import (
 	"go.etcd.io/etcd/api/v3/version"
 
 	"github.com/stormwatch/stormwatch/harness/point"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 // startWriter puts keys one after the other until the returned function is called, so that there is always a save or an apply under way.
@@ -57,7 +57,7 @@ func (s *testCluster) requireWritesBlocked(member string) {
 }
 
 func TestActiveHangBlocksAllWrites(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	for _, n := range []point.Name{point.WALSave, point.Apply} {
 		t.Run(string(n), func(t *testing.T) {
 			s := start(t, 1)

@@ -7,12 +7,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness/point"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 // The two clusters have the same name; each has its own board.
 func TestFaultsAreIsolatedBetweenWorlds(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	faulty, other := start(t, 3), start(t, 3)
 	defer faulty.close()
 	defer other.close()
@@ -27,7 +27,7 @@ func TestFaultsAreIsolatedBetweenWorlds(t *testing.T) {
 }
 
 func TestWorldsRunInParallel(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	for i := range 4 {
 		t.Run(fmt.Sprint(i), func(t *testing.T) {
 			t.Parallel()

@@ -15,7 +15,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/embedded"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/scenarios"
 )
 
@@ -51,16 +51,14 @@ func allEffects() []effectCase {
 }
 
 func TestFaultEffectsInVirtualTime(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	for _, e := range allEffects() {
 		t.Run(e.name, func(t *testing.T) { runEffect(t, virtual.New(t, 1), e) })
 	}
 }
 
 func TestFaultEffectsInRealTime(t *testing.T) {
-	if testing.Short() {
-		t.Skip("-short runs only what is in virtual time")
-	}
+	testutil.SkipIfShort(t)
 	for _, e := range allEffects() {
 		t.Run(e.name, func(t *testing.T) {
 			t.Parallel()

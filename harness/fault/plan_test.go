@@ -8,7 +8,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/record"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 // planOf is what injecting a fault would do.
@@ -95,7 +95,7 @@ func TestResolveRejectsStoppedMember(t *testing.T) {
 }
 
 func TestRecordedScopeOfEachFault(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	const crippled, unreachable, silent, withheld = record.Crippled, record.Unreachable, record.Silent, record.Withheld
 	on := func(e record.Effect, also ...string) record.Scope {
 		s := record.ScopeOf("alpha", e, "m1")

@@ -10,14 +10,14 @@ import (
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/scenarios"
 )
 
 // The only member of a cluster is its own majority. A write that failed on its disk must be neither acknowledged nor applied, since it is
 // lost.
 func TestSingleMemberCommitsNothingAfterDiskFailure(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	for _, e := range []harness.Engine{virtual.New(t, 1), embedded.Engine{}} {
 		t.Run(e.Name(), func(t *testing.T) {
 			if e.Name() == "embedded" && testing.Short() {

@@ -18,7 +18,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/lab"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/schedule"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 // testSession is a session that runs beside a test.
@@ -152,7 +152,7 @@ func isStale(s lab.State) bool {
 }
 
 func TestLabAPIErrors(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	r := startSession(t, lab.Options{Clusters: alpha(1), Timing: compressedTiming()})
 	host := strings.TrimPrefix(r.ready.URL, "http://")
@@ -227,7 +227,7 @@ func TestLabAPIErrors(t *testing.T) {
 
 // A failure halfway would end a scenario, but a lab keeps its clusters running.
 func TestSessionSurvivesFailedCommand(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	clusters := alpha(1)
 	clusters[0].Auth = true
@@ -280,7 +280,7 @@ func TestLabWorksThroughTunnel(t *testing.T) {
 }
 
 func TestLabTokenAuthentication(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	r := startSession(t, lab.Options{Clusters: alpha(1), Timing: compressedTiming(), Token: "sixteen-or-longer"})
 	status, text := r.request("GET", "/api/state", "")
@@ -315,7 +315,7 @@ func TestNonLoopbackAddressRequiresToken(t *testing.T) {
 }
 
 func TestSessionIsJudgedAndReplayable(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	out := repeat(t, sessionWithAHungDisk)
 	require.Equal(t, record.Failed, out.Result.Outcome, out.Result)
@@ -360,7 +360,7 @@ func sessionWithAHungDisk(t *testing.T) lab.Outcome {
 }
 
 func TestScheduleRecordsLeaderByRole(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	r := startSession(t, lab.Options{Clusters: alpha(3), Timing: compressedTiming()})
 	leader := r.await("a leader", time.Minute, func(s lab.State) bool { return s.Clusters[0].Leader != "" }).Clusters[0].Leader

@@ -17,11 +17,11 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/browser"
 	"github.com/stormwatch/stormwatch/harness/internal/counters"
 	"github.com/stormwatch/stormwatch/harness/lab"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 func TestLivePageInjectsAndHeals(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	b := browser.Start(t)
 	r := startSession(t, lab.Options{
 		Clusters: alpha(3), Timing: compressedTiming(), Candidate: counters.Watching(),

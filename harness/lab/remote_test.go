@@ -16,7 +16,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/counters"
 	"github.com/stormwatch/stormwatch/harness/lab"
 	"github.com/stormwatch/stormwatch/harness/record"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 // serveView is a manager in a separate process, as far as the lab can tell: it has its own client, and serves its view over HTTP.
@@ -41,7 +41,7 @@ func serveView(t *testing.T, manager harness.Manager, fails *atomic.Bool) string
 }
 
 func TestRemoteManagerIsJudgedByView(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	out := repeat(t, sessionWithALostView)
 	require.Equal(t, record.Failed, out.Result.Outcome, out.Result)
@@ -85,7 +85,7 @@ func sessionWithALostView(t *testing.T) lab.Outcome {
 }
 
 func TestStateReportsInvalidRemoteView(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	var body atomic.Value
 	body.Store("{")

@@ -18,7 +18,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/schedule"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 // fakeDraw draws a schedule that says its seed.
@@ -187,7 +187,7 @@ func TestMergedShardsEqualUnshardedSoak(t *testing.T) {
 
 // A soak resumes cleanly wherever it is killed: here after various lines, and in the middle of the next.
 func TestSoakResumesAfterKill(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	whole := testConfig(t.TempDir())
 	whole.Workers = 1
 	require.NoError(t, Run(t.Context(), whole))

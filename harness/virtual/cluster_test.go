@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/health/grpc_health_v1"
 
 	"github.com/stormwatch/stormwatch/harness/point"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 func TestClusterStartsWithOneThreeAndFiveMembers(t *testing.T) {
@@ -142,7 +142,7 @@ func TestAllMembersKilledComeBackTogether(t *testing.T) {
 }
 
 func TestLaggingFollowerCatchesUpBySnapshot(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	inLab(t, func(l *lab) {
 		c := l.cluster("alpha", 3)
 		follower := c.follower()
@@ -199,7 +199,7 @@ func TestMembersCanBeAddedAndRemoved(t *testing.T) {
 }
 
 func TestJoiningMemberTakesASnapshot(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	inLab(t, func(l *lab) {
 		c := l.cluster("alpha", 1)
 		cli := c.client()
@@ -291,7 +291,7 @@ func TestStoppedMemberRefusesDial(t *testing.T) {
 
 // Members are killed and restarted, added and removed, while clients write, read and watch.
 func TestMembersChangeUnderTraffic(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	inLab(t, func(l *lab) {
 		c := l.cluster("alpha", 3)
 		var stops []func()
@@ -335,7 +335,7 @@ func TestMembersChangeUnderTraffic(t *testing.T) {
 
 // Several goroutines kill and restart one member at the same time. Each call succeeds or fails, and the cluster works afterwards.
 func TestConcurrentKillAndRestart(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	inLab(t, func(l *lab) {
 		c := l.cluster("alpha", 3)
 		var stops []func()

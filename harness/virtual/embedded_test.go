@@ -13,7 +13,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/point"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 // embeddedCluster starts a cluster of one member on the embedded engine.
@@ -28,7 +28,7 @@ func embeddedCluster(t *testing.T) (harness.Members, error) {
 // A manager that treats a response with the same revision as a duplicate, as gazette's did (#337), misses updates only if etcd sends them
 // as it does in production: a thousand revisions in a response, each with the newest revision in its header.
 func TestEmbeddedClusterKeepsDefaultWatchBatch(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	require.NoError(t, virtual.New(t, 1).Run(func() {
 		_, err := embeddedCluster(t)
 		require.ErrorContains(t, err, "a virtual world is running in this process")

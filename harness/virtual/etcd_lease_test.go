@@ -10,13 +10,13 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/stormwatch/stormwatch/harness/point"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 // A leader whose disk hung for longer than the leases live, and that comes back believing that it leads, revokes none of them, whenever it
 // comes back. While it hangs, it extends no lease (fixed: etcd #15247, #12528).
 func TestReturningLeaderRevokesNoLease(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	inLab(t, func(l *lab) {
 		c := l.cluster("alpha", 3)
 		const ttl = 10
@@ -60,7 +60,7 @@ func TestReturningLeaderRevokesNoLease(t *testing.T) {
 // Each new leader gives every lease its full TTL again. So a lease whose owner is gone never expires if the leader changes more often than
 // the lease lives (etcd #9888, #9395). etcd has a feature against that, LeaseCheckpoint, but it is off by default.
 func TestLeaderChangesExtendAbandonedLease(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	inLab(t, func(l *lab) {
 		c := l.cluster("alpha", 3)
 		const ttl = 60 * time.Second

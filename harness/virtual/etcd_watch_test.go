@@ -18,7 +18,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/point"
 	"github.com/stormwatch/stormwatch/harness/virtual"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 // The tests here and in etcd_lease_test.go show how our version of etcd behaves in known etcd issues. The track record refers to them.
@@ -90,7 +90,7 @@ func TestProgressRequestOnUnsyncedWatchIsLost(t *testing.T) {
 // A member that was cut off for so long that it takes a snapshot delivers each event once, in order (fixed: etcd #15271), and none from
 // before the revision that a watch asked for (fixed: etcd #20221).
 func TestWatchesResumeAfterSnapshot(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	inLab(t, func(l *lab) {
 		c := l.cluster("alpha", 3)
 		follower := c.follower()
@@ -261,7 +261,7 @@ const productionBatchEnv = "STORMWATCH_PRODUCTION_WATCH_BATCH"
 // A store whose pass over its watches takes no measurable time, as in virtual time, or on a system whose clock is coarse, panics when the
 // pass leaves one of several watches behind (etcd #22296).
 func TestEtcdPanicsOnInstantWatchSync(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	if os.Getenv(productionBatchEnv) != "" {
 		twoWatchesCatchUp(t)
 		return
@@ -276,7 +276,7 @@ func TestEtcdPanicsOnInstantWatchSync(t *testing.T) {
 
 // Raft continues in a member that applies nothing: it keeps its leader, says that it is healthy, and its watches are silent.
 func TestHungApplySilencesWatches(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	inLab(t, func(l *lab) {
 		c := l.cluster("alpha", 3)
 		follower := c.follower()

@@ -11,7 +11,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/stormwatch/stormwatch/harness/point"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 func TestMoveLeaderElectsTarget(t *testing.T) {
@@ -80,7 +80,7 @@ func TestPartitionStopsLeaseForwardingToo(t *testing.T) {
 
 // A leader whose disk hangs becomes a stale leader: the others elect another, and the old one does not notice it, for hours.
 func TestHungLeaderForHours(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	inLab(t, func(l *lab) {
 		c := l.cluster("alpha", 3)
 		old := c.leader()

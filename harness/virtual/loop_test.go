@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 // newBusyBubble makes a bubble in which f runs, as a manager or not, while the body waits for an hour. There, half a second
@@ -30,7 +30,7 @@ func newBusyBubble(t *testing.T, manager bool, f func()) *bubble {
 }
 
 func TestBusyLoopPanicsWithItsLocation(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	closed := make(chan int)
 	close(closed)
 	for shape, loop := range map[string]func(stop *atomic.Bool){
@@ -74,7 +74,7 @@ func compute(d time.Duration) {
 }
 
 func TestLongComputationIsNotBusyLoop(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	require.NoError(t, newBusyBubble(t, true, func() { compute(300 * time.Millisecond) }).run(), "a manager with much to do")
 	require.NoError(t, newBusyBubble(t, false, func() { compute(time.Second) }).run(), "the harness, or etcd")
 }

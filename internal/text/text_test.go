@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 func TestDecodeNormalizesEncodings(t *testing.T) {
@@ -41,7 +41,7 @@ func (e *endlessReader) Read(p []byte) (int, error) {
 }
 
 func TestReadStopsAtSizeLimit(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	from := &endlessReader{}
 	_, err := Read(from)
 	require.EqualError(t, err, "it is too large: want at most 16 MB of text")

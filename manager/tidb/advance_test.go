@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/manager"
 	"github.com/stormwatch/stormwatch/manager/guard"
 	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
@@ -34,7 +34,7 @@ func wait(ctx context.Context, m *tidb.Manager, current uint64) <-chan advance {
 }
 
 func TestWaitReturnsFirstHigherCheckpoint(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 3)
 		alpha.Put(checkpointKey, encode(7))
@@ -227,7 +227,7 @@ func TestWaitSurvivesCompaction(t *testing.T) {
 	m := startManager(t, cfg, target)
 	awaitCheckpoint(t, m, "alpha", 1)
 	awaitHealthy(t, m, "alpha")
-	ctx, cancel := context.WithTimeout(t.Context(), etcdtest.Timeout)
+	ctx, cancel := context.WithTimeout(t.Context(), testutil.Timeout)
 	defer cancel()
 	waiting := wait(ctx, m, 1)
 	watched := alpha.At(t, view(t, m, "alpha").Endpoint)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/manager"
 	"github.com/stormwatch/stormwatch/manager/guard"
 	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
@@ -62,12 +63,12 @@ func view(t *testing.T, m *tidb.Manager, cluster string) tidb.View {
 
 func awaitHealthy(t *testing.T, m *tidb.Manager, cluster string) {
 	t.Helper()
-	etcdtest.Eventually(t, cluster+" healthy", func() bool { return view(t, m, cluster).Healthy })
+	testutil.Eventually(t, cluster+" healthy", func() bool { return view(t, m, cluster).Healthy })
 }
 
 func awaitCheckpoint(t *testing.T, m *tidb.Manager, cluster string, want uint64) {
 	t.Helper()
-	etcdtest.Eventually(t, fmt.Sprintf("checkpoint %d of %s", want, cluster), func() bool {
+	testutil.Eventually(t, fmt.Sprintf("checkpoint %d of %s", want, cluster), func() bool {
 		return view(t, m, cluster).Checkpoints["backup"] == want
 	})
 }

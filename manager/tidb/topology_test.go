@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
 
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/manager"
 	"github.com/stormwatch/stormwatch/manager/guard"
 	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
@@ -47,7 +47,7 @@ func topologyOf(t *testing.T, m *tidb.Manager) map[string]tidb.Backend {
 }
 
 func TestTopologyMergesClustersAndMarksStale(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	synctest.Test(t, func(t *testing.T) {
 		alpha, beta := etcdtest.StartFake(t, 2), etcdtest.StartFake(t, 2)
 		for _, c := range []*etcdtest.Fake{alpha, beta} {

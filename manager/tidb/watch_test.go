@@ -9,6 +9,7 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
 
+	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/manager"
 	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
 	"github.com/stormwatch/stormwatch/manager/tidb"
@@ -23,11 +24,11 @@ func TestBackendNeedsInfoAndTTLKeys(t *testing.T) {
 		`{"version":"8.5.0","git_hash":"abc","ip":"tidb-1","status_port":10080,"start_timestamp":7,"labels":{"zone":"a"}}`)
 	alpha.Put(t, topologyPrefix+"tidb-2:4000/ttl", "1")
 	last := alpha.Put(t, topologyPrefix+"unrelated", "x")
-	etcdtest.Eventually(t, "the last write", func() bool { return view(t, m, "alpha").Revision >= last })
+	testutil.Eventually(t, "the last write", func() bool { return view(t, m, "alpha").Revision >= last })
 	require.Empty(t, view(t, m, "alpha").Backends)
 
 	alpha.Put(t, topologyPrefix+"tidb-1:4000/ttl", "1")
-	etcdtest.Eventually(t, "the backend", func() bool { return len(view(t, m, "alpha").Backends) == 1 })
+	testutil.Eventually(t, "the backend", func() bool { return len(view(t, m, "alpha").Backends) == 1 })
 	require.Equal(t, tidb.Backend{
 		Address: "tidb-1:4000", Version: "8.5.0", GitHash: "abc", IP: "tidb-1",
 		StatusPort: 10080, StartTimestamp: 7, Labels: map[string]string{"zone": "a"},
@@ -36,7 +37,7 @@ func TestBackendNeedsInfoAndTTLKeys(t *testing.T) {
 
 	before := view(t, m, "alpha")
 	alpha.Delete(t, topologyPrefix+"tidb-1:4000/ttl")
-	etcdtest.Eventually(t, "the backend's end", func() bool { return len(view(t, m, "alpha").Backends) == 0 })
+	testutil.Eventually(t, "the backend's end", func() bool { return len(view(t, m, "alpha").Backends) == 0 })
 	require.Len(t, before.Backends, 1, "a view handed out must not change")
 }
 
@@ -49,7 +50,7 @@ func TestViewReportsMalformedCheckpoint(t *testing.T) {
 	require.NoError(t, view(t, m, "alpha").Err)
 
 	malformed := alpha.Put(t, checkpointKey, "seven b")
-	etcdtest.Eventually(t, "an error", func() bool { return view(t, m, "alpha").Err != nil })
+	testutil.Eventually(t, "an error", func() bool { return view(t, m, "alpha").Err != nil })
 	v := view(t, m, "alpha")
 	var err *tidb.MalformedError
 	require.ErrorAs(t, v.Err, &err)

@@ -15,7 +15,7 @@ import (
 	"github.com/prometheus/common/model"
 	"github.com/stretchr/testify/require"
 
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/manager"
 	"github.com/stormwatch/stormwatch/manager/guard"
 	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
@@ -109,7 +109,7 @@ func TestFindPrometheusTriesThreeTimes(t *testing.T) {
 	hosts := etcdtest.FreeHosts(t, 1)
 	c, err := startManager(t, manager.Target{Cluster: "alpha", Endpoints: hosts}).Cluster("alpha")
 	require.NoError(t, err)
-	ctx, cancel := context.WithTimeout(t.Context(), etcdtest.Timeout)
+	ctx, cancel := context.WithTimeout(t.Context(), testutil.Timeout)
 	defer cancel()
 	begun := time.Now()
 	_, err = tiproxy.FindPrometheus(ctx, c)
@@ -155,7 +155,7 @@ func TestQueryMergesRangeVectors(t *testing.T) {
 }
 
 func TestQueryToleratesHungPrometheus(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	m, fakes := startClusters(t, "alpha", "beta", "gamma")
 	startPrometheus(t, fakes["alpha"], vector(`{"metric":{},"value":[1,"1"]}`))
 	startPrometheus(t, fakes["beta"], func(_ http.ResponseWriter, r *http.Request) {
@@ -166,7 +166,7 @@ func TestQueryToleratesHungPrometheus(t *testing.T) {
 	begun := time.Now()
 	got, err := tiproxy.Querier{Manager: m, Timeout: 500 * time.Millisecond}.Query(t.Context(), "up", time.Now())
 	require.NoError(t, err)
-	require.Less(t, time.Since(begun), etcdtest.Timeout/2)
+	require.Less(t, time.Since(begun), testutil.Timeout/2)
 	require.Len(t, got.Samples, 1)
 	require.Len(t, got.Errors, 2)
 	require.ErrorIs(t, got.Errors["beta"], context.DeadlineExceeded)
@@ -218,7 +218,7 @@ func TestQueryRunsClustersConcurrently(t *testing.T) {
 	case got := <-answered:
 		require.Empty(t, got.Errors)
 		require.Len(t, got.Samples, 2)
-	case <-time.After(etcdtest.Timeout):
+	case <-time.After(testutil.Timeout):
 		asked.Done()
 		require.Fail(t, "one waits for the other")
 	}

@@ -20,11 +20,11 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/attend"
 	"github.com/stormwatch/stormwatch/harness/internal/counters"
 	"github.com/stormwatch/stormwatch/harness/record"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 func TestVerdictsUnderExternalFaults(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	// Silence is sampled once a second, so each end may be off by that much. A read also times out just as the next one is due, and Go's
 	// scheduler decides whether that one is sent.
 	const silentForAMinute = `\S+ was silent for (5[89]|1m[0-2])s`
@@ -113,7 +113,7 @@ const probeKey = counters.Prefix + "probe"
 
 // A member answers no login while it applies nothing.
 func TestWriterSurvivesHungMemberAndCleansUp(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	written := func(o *attend.Options) { o.Write = probeKey + "={n}" }
 	s := runSessionOn(t, harness.Spec{Name: "alpha", Members: 3, Auth: true}, pollingProgram, written, func(w *harness.World) {
 		w.StartManager()
@@ -134,7 +134,7 @@ func TestWriterSurvivesHungMemberAndCleansUp(t *testing.T) {
 }
 
 func TestWriterKeepsExistingKey(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	theirs := func(o *attend.Options) {
 		var first sync.Once
 		right := o.Config
@@ -160,7 +160,7 @@ func TestWriterKeepsExistingKey(t *testing.T) {
 
 // Each member that comes or goes is a change, but a view gets no extra time for it.
 func TestStaleViewFailsDuringMemberRestarts(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	stuck := func(ctx context.Context, target harness.Target, report func(map[string]any)) {
 		began, old := time.Now(), map[string]any{}
 		pollingProgram(ctx, target, func(view map[string]any) {
@@ -184,7 +184,7 @@ func TestStaleViewFailsDuringMemberRestarts(t *testing.T) {
 }
 
 func TestUnreachableEndpointIsReported(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	mistyped := func(o *attend.Options) {
 		right := o.Config
 		o.Config = func() (clientv3.Config, error) {
@@ -203,7 +203,7 @@ func TestUnreachableEndpointIsReported(t *testing.T) {
 
 // etcd 3.6.9 tells only administrators who leads.
 func TestDeniedStatusIsReportedOnce(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	refuses := func(
 		ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption,
 	) error {
@@ -231,7 +231,7 @@ func TestDeniedStatusIsReportedOnce(t *testing.T) {
 }
 
 func TestDiscoverFindsUnlistedMembers(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	one := func(o *attend.Options) {
 		all := o.Config
 		o.Discover, o.Config = true, func() (clientv3.Config, error) {
@@ -265,7 +265,7 @@ func withWrongTLS(o *attend.Options) {
 }
 
 func TestNoFailureWhileNoMemberAnswers(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	for name, rest := range map[string]func(w *harness.World, alpha *harness.Cluster){
 		"to the end": func(*harness.World, *harness.Cluster) {},
 		"and what was written is compacted": func(w *harness.World, alpha *harness.Cluster) {
@@ -332,7 +332,7 @@ func withLock(o *attend.Options) {
 
 // An owner that never renews its lease keeps claiming what it has lost.
 func TestOwnerWithoutKeyFailsOnExternalCluster(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	body := func(w *harness.World) {
 		w.StartManager()
 		w.Sleep(time.Minute)

@@ -13,7 +13,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/counters"
 	"github.com/stormwatch/stormwatch/harness/internal/run"
 	"github.com/stormwatch/stormwatch/harness/record"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 // Each run in this file gets the wrong verdict without one special case of the judge.
@@ -52,7 +52,7 @@ func TestStandbyKeyDoesNotBackClaim(t *testing.T) {
 }
 
 func TestProgramMayNoticeRestoreLate(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	slow := func(ctx context.Context, target harness.Target, report func(map[string]any)) {
 		client, _ := clientv3.New(target.Config())
 		defer client.Close()

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness/record"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 // The repository's program, which the tests compile as a replay build.
@@ -88,7 +88,7 @@ func TestInterruptedBuildLeavesNoFiles(t *testing.T) {
 }
 
 func TestReplayBuildNeedsGoAndSources(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	b := replayBuild{main: ownMain, dir: t.TempDir(), cache: t.TempDir()}
 	_, err := b.build(t.Context())
 	require.ErrorContains(t, err, "the sources of "+ownMain+" are not available in this directory: go list:")

@@ -23,12 +23,12 @@ import (
 	"github.com/stormwatch/stormwatch/harness/point"
 	"github.com/stormwatch/stormwatch/harness/process"
 	"github.com/stormwatch/stormwatch/harness/record"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 // A client in a separate process has no dial options. It is still judged, and the member list leads it nowhere else.
 func TestProxyRecordsClientWithoutDialOptions(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	for _, test := range []struct {
 		name    string
 		engine  func(t *testing.T) harness.Engine

@@ -16,7 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 // output is what a program has printed.
@@ -60,7 +60,7 @@ func isRunning(id string) bool {
 }
 
 func TestStoppingProgramKillsOrphans(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	if runtime.GOOS != "linux" {
 		t.Skip("only Linux lets a process adopt others")
 	}
@@ -129,7 +129,7 @@ func TestExitStatusIsReported(t *testing.T) {
 
 // Some shells start even a single command as a separate process, and end before it.
 func TestShellChildGetsFullGracePeriod(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	p, out := start(t, `sh -c 'trap "sleep 6; echo ended; exit" TERM; echo; while :; do sleep 0.1; done'; :`)
 	out.await(t, 1)
@@ -159,7 +159,7 @@ func requireStalled(t *testing.T, out *output, stop, resume func()) {
 }
 
 func TestPauseStopsAllProcesses(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	p, out := start(t, "(while :; do echo; sleep 0.01; done) & wait")
 	requireStalled(t, out, p.Pause, p.Resume)
 }

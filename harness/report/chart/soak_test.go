@@ -1,7 +1,6 @@
 package chart
 
 import (
-	"errors"
 	"regexp"
 	"strconv"
 	"strings"
@@ -10,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness/soak"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 func soakPicture(t *testing.T, s *soak.Summary) string {
@@ -93,9 +93,5 @@ func height(t *testing.T, svg, text string) float64 {
 }
 
 func TestChartReturnsWriterError(t *testing.T) {
-	require.ErrorContains(t, Soak(failingWriter{}, "svg", testSummary()), "the disk is full")
+	require.ErrorContains(t, Soak(&testutil.FullDisk{}, "svg", testSummary()), "disk full")
 }
-
-type failingWriter struct{}
-
-func (failingWriter) Write([]byte) (int, error) { return 0, errors.New("the disk is full") }

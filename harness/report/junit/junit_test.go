@@ -15,6 +15,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/diagnosis"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/report"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 // schema is what the schema of Jenkins (junit-10.xsd) allows in each element: attributes, required attributes, and children. Extensions of
@@ -144,7 +145,7 @@ func TestJUnitSuitePerManagerCasePerRun(t *testing.T) {
   </testsuite>
   <testsuite name="other on virtual" tests="1" failures="0" errors="1" skipped="0" time="1.235">
     <testcase classname="stormwatch.virtual.other" name="hung-leader, seed 3" time="1.235">
-      <error message="the disk is full" type="not judged">the disk is full&#xA;write: no space&#xA;again: stormwatch run</error>
+      <error message="disk full" type="not judged">the disk is full&#xA;write: no space&#xA;again: stormwatch run</error>
     </testcase>
   </testsuite>
 </testsuites>
@@ -173,18 +174,8 @@ func TestJUnitReturnsWriterError(t *testing.T) {
 		r.Add(run)
 	}
 	for room := range 3 {
-		require.ErrorContains(t, r.Write(&limitedWriter{room: 50 * room}), "write the runs as JUnit XML: no space")
+		require.ErrorContains(t, r.Write(&testutil.FullDisk{Room: 50 * room}), "write the runs as JUnit XML: disk full")
 	}
-}
-
-// limitedWriter is a writer that has little room.
-type limitedWriter struct{ room int }
-
-func (f *limitedWriter) Write(b []byte) (int, error) {
-	if f.room -= len(b); f.room < 0 {
-		return 0, errors.New("no space")
-	}
-	return len(b), nil
 }
 
 func TestExternalCaseNamesAreStable(t *testing.T) {

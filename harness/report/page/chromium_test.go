@@ -14,12 +14,12 @@ import (
 	"github.com/stormwatch/stormwatch/harness/report"
 	"github.com/stormwatch/stormwatch/harness/report/page"
 	"github.com/stormwatch/stormwatch/harness/report/page/internal/sample"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 // One browser serves all tests of the page, each in its own tab.
 func TestReportPageInBrowser(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	b := browser.Start(t)
 	three := []report.Run{
 		sample.Recovers(), sample.HungLeader(),

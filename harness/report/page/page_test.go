@@ -2,7 +2,6 @@ package page_test
 
 import (
 	"bytes"
-	"errors"
 	"strings"
 	"testing"
 
@@ -11,7 +10,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/report"
 	"github.com/stormwatch/stormwatch/harness/report/page"
 	"github.com/stormwatch/stormwatch/harness/report/page/internal/sample"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 func render(t *testing.T, runs []report.Run, o page.Options) string {
@@ -39,7 +38,7 @@ func TestPageEscapesRunData(t *testing.T) {
 }
 
 func TestTruncatedPagePrefersFailures(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	text := render(t, sample.Many(1000), page.Options{Most: 250})
 	require.Contains(t, text, "1000 runs: 200 failed, 800 passed.")
 	require.Contains(t, text, "This page shows 250 of the 1000 runs: every run that failed or was not judged (200), and 50 of the others.")
@@ -72,10 +71,6 @@ func TestFiftyRunPageIsSmall(t *testing.T) {
 	require.Less(t, len(render(t, sample.Long(50), page.Options{})), 3_000_000)
 }
 
-type failingWriter struct{}
-
-func (failingWriter) Write([]byte) (int, error) { return 0, errors.New("disk full") }
-
 func TestPageReturnsWriterError(t *testing.T) {
-	require.ErrorContains(t, page.Write(failingWriter{}, sample.Many(1), page.Options{}), "write the page of 1 runs: disk full")
+	require.ErrorContains(t, page.Write(&testutil.FullDisk{}, sample.Many(1), page.Options{}), "write the page of 1 runs: disk full")
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/schedule"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 // testSpace are two workloads, as a soak names them.
@@ -41,7 +41,7 @@ func drawableFaults() (names []string) {
 }
 
 func TestDrawCoversAllFaultsAndActions(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	seen := map[string]int{}
 	for _, s := range drawSchedules(2000) {
 		for _, step := range s.Steps {
@@ -204,7 +204,7 @@ func TestSpaceLimitsFaultsAndWorkloads(t *testing.T) {
 }
 
 func TestFixedClustersExcludeReconfiguration(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	for _, told := range [][]string{{"alpha"}, {"east", "west"}} {
 		for seed := range uint64(400) {
 			s := Schedule(seed, Space{Told: told})

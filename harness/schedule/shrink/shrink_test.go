@@ -16,7 +16,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/schedule"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 const oracle = "freshness"
@@ -164,7 +164,7 @@ func randomSchedule(r *rand.Rand) (text string, bad func(schedule.Schedule) bool
 }
 
 func TestShrunkScheduleFailsAndIsMinimal(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	for seed := range uint64(300) {
 		text, bad := randomSchedule(rand.New(rand.NewPCG(seed, 0)))
 		s := parse(t, text)
@@ -183,7 +183,7 @@ func TestShrunkScheduleFailsAndIsMinimal(t *testing.T) {
 }
 
 func TestShrinkResultIndependentOfConcurrency(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	for seed := range uint64(50) {
 		text, bad := randomSchedule(rand.New(rand.NewPCG(seed, 0)))
 		var results []string

@@ -14,6 +14,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/engine"
 	"github.com/stormwatch/stormwatch/harness/point"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 // Cluster adapts a cluster of the embedded engine to the manager's tests.
@@ -96,7 +97,7 @@ func (c *Cluster) At(t testing.TB, endpoint string) *Member {
 func (c *Cluster) Leader(t testing.TB) *Member {
 	t.Helper()
 	var leader *Member
-	Eventually(t, "a leader", func() bool {
+	testutil.Eventually(t, "a leader", func() bool {
 		i := slices.IndexFunc(c.Members, func(m *Member) bool { return c.running.Status(m.name).Leads() })
 		if i >= 0 {
 			leader = c.Members[i]
@@ -109,7 +110,7 @@ func (c *Cluster) Leader(t testing.TB) *Member {
 // Put returns the revision of the write.
 func (c *Cluster) Put(t testing.TB, key, value string) int64 {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), Timeout)
+	ctx, cancel := context.WithTimeout(t.Context(), testutil.Timeout)
 	defer cancel()
 	resp, err := c.Admin.Put(ctx, key, value)
 	require.NoError(t, err)
@@ -119,7 +120,7 @@ func (c *Cluster) Put(t testing.TB, key, value string) int64 {
 // Delete deletes a key.
 func (c *Cluster) Delete(t testing.TB, key string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), Timeout)
+	ctx, cancel := context.WithTimeout(t.Context(), testutil.Timeout)
 	defer cancel()
 	_, err := c.Admin.Delete(ctx, key)
 	require.NoError(t, err)
@@ -128,7 +129,7 @@ func (c *Cluster) Delete(t testing.TB, key string) {
 // Keys returns the keys under a prefix.
 func (c *Cluster) Keys(t testing.TB, prefix string) []string {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), Timeout)
+	ctx, cancel := context.WithTimeout(t.Context(), testutil.Timeout)
 	defer cancel()
 	resp, err := c.Admin.Get(ctx, prefix, clientv3.WithPrefix(), clientv3.WithKeysOnly())
 	require.NoError(t, err)
@@ -142,7 +143,7 @@ func (c *Cluster) Keys(t testing.TB, prefix string) []string {
 // Leases returns all leases of the cluster.
 func (c *Cluster) Leases(t testing.TB) []clientv3.LeaseStatus {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), Timeout)
+	ctx, cancel := context.WithTimeout(t.Context(), testutil.Timeout)
 	defer cancel()
 	resp, err := c.Admin.Leases(ctx)
 	require.NoError(t, err)

@@ -25,7 +25,7 @@ import (
 	"go.etcd.io/etcd/server/v3/embed"
 	"golang.org/x/crypto/bcrypt"
 
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/manager/guard"
 	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
 )
@@ -55,14 +55,14 @@ func putThrough(t *testing.T, cfg clientv3.Config, key, value string) {
 	client, err := clientv3.New(cfg)
 	require.NoError(t, err)
 	defer client.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), etcdtest.Timeout)
+	ctx, cancel := context.WithTimeout(t.Context(), testutil.Timeout)
 	defer cancel()
 	_, err = client.Put(ctx, key, value)
 	require.NoError(t, err)
 }
 
 func TestPasswordAuthSurvivesTokenExpiry(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	t.Parallel() // it mostly waits
 	const ttl = 1
 	endpoint := startSingle(t, "http", func(cfg *embed.Config) {
@@ -93,7 +93,7 @@ func TestPasswordAuthSurvivesTokenExpiry(t *testing.T) {
 
 	target := guard.Config{Endpoints: []string{endpoint}, Options: neverIdle()}
 	anonymous := start(t, target)
-	etcdtest.Eventually(t, "a refusal", func() bool {
+	testutil.Eventually(t, "a refusal", func() bool {
 		var op *guard.OpError
 		err := anonymous.view().Err
 		return errors.As(err, &op) && errors.Is(rpctypes.Error(op.Err), rpctypes.ErrUserEmpty)
@@ -108,7 +108,7 @@ func TestPasswordAuthSurvivesTokenExpiry(t *testing.T) {
 	target.Options.SyncInterval = time.Minute
 	m := start(t, target)
 	awaitCheckpoint(t, m, 1)
-	etcdtest.Eventually(t, "probes with expired tokens", func() bool {
+	testutil.Eventually(t, "probes with expired tokens", func() bool {
 		return m.probes(guard.ProbeComplete) >= 4
 	})
 	require.Zero(t, m.probes(guard.ProbeUnanswered))
@@ -134,7 +134,7 @@ func TestWatchOverMutualTLS(t *testing.T) {
 	stranger := start(t, guard.Config{
 		Endpoints: []string{endpoint}, TLS: &tls.Config{RootCAs: x509.NewCertPool()}, Options: fastOptions(),
 	})
-	etcdtest.Eventually(t, "a refusal", func() bool { return stranger.view().Err != guard.ErrPending })
+	testutil.Eventually(t, "a refusal", func() bool { return stranger.view().Err != guard.ErrPending })
 	require.ErrorContains(t, stranger.view().Err, "certificate signed by unknown authority")
 
 	m := start(t, guard.Config{Endpoints: []string{endpoint}, TLS: mutual, Options: fastOptions()})

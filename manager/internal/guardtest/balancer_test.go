@@ -10,14 +10,14 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
 
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/manager/guard"
 	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
 )
 
 // Behind a load balancer one endpoint is several members, and only a new connection leads to another one.
 func TestWatchLeavesHungMemberBehindBalancer(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	t.Parallel() // it mostly waits
 	alpha := etcdtest.StartCluster(t, "alpha", 3)
 	leader := alpha.Leader(t)
@@ -42,7 +42,7 @@ func TestWatchLeavesHungMemberBehindBalancer(t *testing.T) {
 	require.Equal(t, int64(1), dialed.Load())
 
 	leader.HangDisk(t)
-	etcdtest.Eventually(t, "another leader", func() bool {
+	testutil.Eventually(t, "another leader", func() bool {
 		_, err := alpha.Admin.Put(t.Context(), checkpointKey, encode(2))
 		return err == nil
 	})

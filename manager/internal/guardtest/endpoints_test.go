@@ -11,7 +11,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"go.etcd.io/etcd/server/v3/embed"
 
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/manager/guard"
 	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
 )
@@ -76,7 +76,7 @@ func TestMemberServesAgainAfterQuarantine(t *testing.T) {
 // A real learner refuses watches and linearizable reads alike, so it is neither watched nor a witness, though
 // it is configured first.
 func TestLearnerIsNeitherWatchedNorProbed(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	t.Parallel() // it mostly waits
 	alpha := etcdtest.StartCluster(t, "alpha", 1)
 	hosts := etcdtest.FreeHosts(t, 2)
@@ -96,14 +96,14 @@ func TestLearnerIsNeitherWatchedNorProbed(t *testing.T) {
 	}
 	var learner *embed.Etcd
 	// etcd asks its peer for its version, and gives up at once if a busy machine does not answer within a second.
-	etcdtest.Eventually(t, "the learner", func() bool {
+	testutil.Eventually(t, "the learner", func() bool {
 		if learner, err = embed.StartEtcd(cfg); err != nil {
 			t.Logf("start the learner: %v", err)
 		}
 		return err == nil
 	})
 	t.Cleanup(learner.Close)
-	etcdtest.Eventually(t, "the learner's name in the member list", func() bool {
+	testutil.Eventually(t, "the learner's name in the member list", func() bool {
 		list, err := alpha.Admin.MemberList(t.Context())
 		return err == nil && len(list.Members) == 2 && list.Members[0].Name != "" && list.Members[1].Name != ""
 	})
@@ -116,7 +116,7 @@ func TestLearnerIsNeitherWatchedNorProbed(t *testing.T) {
 		awaitHealthy(t, m)
 		require.Equal(t, alpha.Members[0].Host, m.view().Endpoint)
 		begun := m.probes(guard.ProbeComplete)
-		etcdtest.Eventually(t, "proofs", func() bool {
+		testutil.Eventually(t, "proofs", func() bool {
 			return m.probes(guard.ProbeComplete) > begun+4
 		})
 		value := uint64(1)
@@ -155,7 +155,7 @@ func TestMemberListSyncsPeriodically(t *testing.T) {
 }
 
 func TestDeniedMemberListReportedOncePerWatch(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 3)
 		alpha.DenyMemberList.Store(true)

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/manager/guard"
 	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
 )
@@ -46,7 +46,7 @@ func TestIdleTimeoutCountsFromLastResponse(t *testing.T) {
 }
 
 func TestIdleClusterCausesNoFailover(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 3)
 		alpha.Put(checkpointKey, encode(1))
@@ -61,7 +61,7 @@ func TestIdleClusterCausesNoFailover(t *testing.T) {
 }
 
 func TestChurnOnSlowWatchCausesNoFailover(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 3)
 		for _, member := range alpha.Members {

@@ -15,13 +15,13 @@ import (
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/metadata"
 
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/manager/guard"
 	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
 )
 
 func TestReconnectIsFastAfterLongOutage(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 1)
 		alpha.Members[0].Refuse.Store(true)

@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/manager/guard"
 	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
 )
@@ -17,7 +17,7 @@ import (
 func hedged() guard.Options { return guard.Options{Hedged: true} }
 
 func TestHedgedStreamsStayOnTwoMembers(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 3)
 		m := start(t, fakeConfig(alpha, hedged()))
@@ -88,7 +88,7 @@ func TestHedgedKeepsEventOneMemberDrops(t *testing.T) {
 }
 
 func TestHedgedSingleMemberUsesOneStream(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 1)
 		m := start(t, fakeConfig(alpha, hedged()))
@@ -101,7 +101,7 @@ func TestHedgedSingleMemberUsesOneStream(t *testing.T) {
 }
 
 func TestHedgedTreatsAliasesAsOneMember(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 2)
 		alpha.Members[1].ID = alpha.Members[0].ID
@@ -138,7 +138,7 @@ func TestHedgedQuarantinesOnlyStaleMember(t *testing.T) {
 }
 
 func TestProbeRateIgnoresPrefixesAndHedging(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	for _, c := range []struct {
 		cfg  guard.Options
 		want float64

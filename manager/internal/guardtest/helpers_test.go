@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/manager/guard"
 	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
 )
@@ -147,18 +148,18 @@ func brPreset() guard.Options {
 // leave.
 func neverIdle() guard.Options {
 	o := fastOptions()
-	o.IdleTimeout = etcdtest.Timeout
+	o.IdleTimeout = testutil.Timeout
 	return o
 }
 
 func awaitHealthy(t *testing.T, w *testClient) {
 	t.Helper()
-	etcdtest.Eventually(t, "a healthy watch", func() bool { return w.view().Healthy })
+	testutil.Eventually(t, "a healthy watch", func() bool { return w.view().Healthy })
 }
 
 func awaitCheckpoint(t *testing.T, w *testClient, want uint64) {
 	t.Helper()
-	etcdtest.Eventually(t, fmt.Sprintf("checkpoint %d", want), func() bool { return w.view().Checkpoints["backup"] == want })
+	testutil.Eventually(t, fmt.Sprintf("checkpoint %d", want), func() bool { return w.view().Checkpoints["backup"] == want })
 }
 
 func encode(checkpoint uint64) string {

@@ -14,7 +14,7 @@ import (
 	"go.etcd.io/etcd/server/v3/embed"
 	"google.golang.org/grpc"
 
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/manager/guard"
 	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
 )
@@ -133,7 +133,7 @@ func TestWithoutSyncUsesOnlyConfiguredEndpoints(t *testing.T) {
 
 // A user name alone, and the empty prefix for all keys, mean the same as in clientv3.
 func TestEmptyPasswordAndPrefixAreAccepted(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	t.Parallel() // it mostly waits
 	endpoint := startSingle(t, "http", func(*embed.Config) {})
 	putThrough(t, clientv3.Config{Endpoints: []string{endpoint}}, "a", "1")
@@ -141,8 +141,8 @@ func TestEmptyPasswordAndPrefixAreAccepted(t *testing.T) {
 	require.NoError(t, err)
 	defer c.Close()
 	w := c.Watch("", nil)
-	etcdtest.Eventually(t, "the key", func() bool { return w.Snapshot().Values["a"].Value == "1" })
+	testutil.Eventually(t, "the key", func() bool { return w.Snapshot().Values["a"].Value == "1" })
 	putThrough(t, clientv3.Config{Endpoints: []string{endpoint}}, "\xff", "2")
-	etcdtest.Eventually(t, "an event of the last key", func() bool { return w.Snapshot().Values["\xff"].Value == "2" })
-	etcdtest.Eventually(t, "a probe", func() bool { return w.Snapshot().Confirmed })
+	testutil.Eventually(t, "an event of the last key", func() bool { return w.Snapshot().Values["\xff"].Value == "2" })
+	testutil.Eventually(t, "a probe", func() bool { return w.Snapshot().Confirmed })
 }

@@ -14,7 +14,7 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 	"google.golang.org/grpc"
 
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/manager/guard"
 	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
 )
@@ -48,7 +48,7 @@ func startProxy(
 
 // etcd's gRPC proxy ignores progress requests, and up to 3.4.18 crashes on them.
 func TestIdleWatchBehindProxyStaysHealthy(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	t.Parallel() // it mostly waits
 	alpha := etcdtest.StartCluster(t, "alpha", 1)
 	alpha.Put(t, checkpointKey, encode(1))
@@ -58,7 +58,7 @@ func TestIdleWatchBehindProxyStaysHealthy(t *testing.T) {
 	m := start(t, guard.Config{Endpoints: []string{address}, Options: options})
 	awaitCheckpoint(t, m, 1)
 	proven := m.probes(guard.ProbeComplete)
-	etcdtest.Eventually(t, "probes for four idle timeouts", func() bool { return m.probes(guard.ProbeComplete) > proven+20 })
+	testutil.Eventually(t, "probes for four idle timeouts", func() bool { return m.probes(guard.ProbeComplete) > proven+20 })
 	require.Zero(t, m.reattaches(guard.ReasonIdle))
 	require.True(t, m.view().Healthy)
 	require.Empty(t, errorLogs.All())
@@ -100,6 +100,6 @@ func TestRejectedWatchIsRetried(t *testing.T) {
 	options.WithoutSync = true
 	m := start(t, guard.Config{Endpoints: []string{address}, Options: options})
 	awaitCheckpoint(t, m, 1)
-	etcdtest.Eventually(t, "both watches", func() bool { return m.view().Healthy })
+	testutil.Eventually(t, "both watches", func() bool { return m.view().Healthy })
 	require.Equal(t, uint64(1), m.reattaches(guard.ReasonNotAttached))
 }

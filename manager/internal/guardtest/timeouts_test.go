@@ -9,13 +9,13 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
 
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/manager/guard"
 	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
 )
 
 func TestProbeWorksWithLongIdleTimeout(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 3)
 		m := start(t, fakeConfig(alpha, brPreset()))
@@ -100,7 +100,7 @@ func TestCreateTimeoutEscalates(t *testing.T) {
 }
 
 func TestProgressRequestedEveryInterval(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	for _, c := range []struct {
 		cfg  guard.Options
 		want time.Duration

@@ -13,7 +13,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/manager/guard"
 	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
 )
@@ -39,7 +39,7 @@ func TestCallbackReceivesFullSnapshot(t *testing.T) {
 	go func() { ended <- follow(ctx, alpha.Hosts(), func(now map[string]guard.Value) { latest.Store(now) }) }()
 	for n := 1; n <= 2; n++ {
 		alpha.Put(t, fmt.Sprintf("/services/web/%d", n), "10.0.0.1:80")
-		etcdtest.Eventually(t, fmt.Sprintf("%d services", n), func() bool {
+		testutil.Eventually(t, fmt.Sprintf("%d services", n), func() bool {
 			now, _ := latest.Load().(map[string]guard.Value)
 			return len(now) == n
 		})
@@ -49,13 +49,13 @@ func TestCallbackReceivesFullSnapshot(t *testing.T) {
 }
 
 func TestRevisionAdvancesWithoutEvents(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	t.Parallel() // it mostly waits
 	alpha := etcdtest.StartCluster(t, "alpha", 1)
 	m := start(t, clusterConfig(alpha, fastOptions()))
 	awaitHealthy(t, m)
 	elsewhere := alpha.Put(t, "/elsewhere", "x")
-	etcdtest.Eventually(t, "proof of completeness", func() bool { return m.view().Revision >= elsewhere })
+	testutil.Eventually(t, "proof of completeness", func() bool { return m.view().Revision >= elsewhere })
 }
 
 func TestWatchResumesAfterMemberStops(t *testing.T) {
@@ -105,7 +105,7 @@ func TestCompactedWatchReloadsSnapshot(t *testing.T) {
 	// etcd cancels a new watch that has not caught up when a compaction comes. An event shows that it has.
 	alpha.Put(t, servicePrefix+"web/1", "10.0.0.1:80")
 	alpha.Put(t, checkpointKey, encode(1))
-	etcdtest.Eventually(t, "the service", func() bool { return len(m.view().Services) == 1 })
+	testutil.Eventually(t, "the service", func() bool { return len(m.view().Services) == 1 })
 	awaitCheckpoint(t, m, 1)
 
 	watched := alpha.At(t, m.view().Endpoint)
@@ -118,7 +118,7 @@ func TestCompactedWatchReloadsSnapshot(t *testing.T) {
 	watched.Kill(t)
 
 	awaitCheckpoint(t, m, 2)
-	etcdtest.Eventually(t, "the service's end", func() bool { return len(m.view().Services) == 0 })
+	testutil.Eventually(t, "the service's end", func() bool { return len(m.view().Services) == 0 })
 	_, compacted := findError(m, func(*guard.CompactedError) bool { return true })
 	require.True(t, compacted, "%v", m.view().Err)
 	require.Equal(t, 2, alpha.Snapshots(checkpointPrefix))
@@ -126,7 +126,7 @@ func TestCompactedWatchReloadsSnapshot(t *testing.T) {
 }
 
 func TestWatchLeavesMemberWithholdingEvents(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	t.Parallel() // it mostly waits
 	alpha := etcdtest.StartCluster(t, "alpha", 3)
 	m := start(t, clusterConfig(alpha, neverIdle()))
@@ -142,14 +142,14 @@ func TestWatchLeavesMemberWithholdingEvents(t *testing.T) {
 	require.NotNil(t, stale, "%v", m.view().Err)
 	require.NotEqual(t, endpoint, stale.Witness)
 	require.Less(t, stale.Seen, stale.Shown)
-	etcdtest.Eventually(t, "the topology watch to leave too", func() bool {
+	testutil.Eventually(t, "the topology watch to leave too", func() bool {
 		v := m.view()
 		return v.Healthy && v.Endpoint != endpoint
 	})
 }
 
 func TestWatchLeavesLeaderWithHungDisk(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	t.Parallel() // it mostly waits
 	alpha := etcdtest.StartCluster(t, "alpha", 3)
 	leader := alpha.Leader(t)
@@ -170,7 +170,7 @@ func TestWatchLeavesLeaderWithHungDisk(t *testing.T) {
 		}
 	}
 	alpha.Admin.SetEndpoints(others...)
-	etcdtest.Eventually(t, "a write", func() bool { // the hung leader may have taken the first
+	testutil.Eventually(t, "a write", func() bool { // the hung leader may have taken the first
 		_, err := alpha.Admin.Put(t.Context(), checkpointKey, encode(2))
 		return err == nil
 	})
@@ -180,5 +180,5 @@ func TestWatchLeavesLeaderWithHungDisk(t *testing.T) {
 	heal()
 	last := alpha.Put(t, checkpointKey, encode(3))
 	awaitCheckpoint(t, m, 3)
-	etcdtest.Eventually(t, "both watches", func() bool { return m.view().Revision >= last })
+	testutil.Eventually(t, "both watches", func() bool { return m.view().Revision >= last })
 }

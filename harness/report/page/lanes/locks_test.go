@@ -15,7 +15,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/report/page/lanes"
 	"github.com/stormwatch/stormwatch/harness/schedule"
 	"github.com/stormwatch/stormwatch/harness/virtual"
-	"github.com/stormwatch/stormwatch/internal/slow"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 func TestLockOwnersGetSeparateRows(t *testing.T) {
@@ -34,7 +34,7 @@ func TestLockOwnersGetSeparateRows(t *testing.T) {
 
 // TestExcusedOwnerIsNotMarked: when a lease is revoked, its owner keeps its claim until it finds out.
 func TestExcusedOwnerIsNotMarked(t *testing.T) {
-	slow.Test(t)
+	testutil.SkipIfShort(t)
 	s, err := schedule.Parse("cluster alpha 1\n8s LoseLease(alpha)\nuntil 40s")
 	require.NoError(t, err)
 	r := report.NewRun(harness.Run(t, virtual.New(t, 1), s.Scenario("lease-revoked"), owners.Right(), harness.Options{}), "")

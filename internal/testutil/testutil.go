@@ -1,13 +1,21 @@
-package etcdtest
+// Package testutil has helpers that the tests of several packages share. Only tests may import it.
+package testutil
 
 import (
-	"runtime"
-	"strings"
+	"errors"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 )
+
+// SkipIfShort skips a test under -short. Use it for a test that takes more than a fraction of a second.
+func SkipIfShort(t testing.TB) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("-short leaves out slow tests")
+	}
+}
 
 // Timeout is how long a test waits for something that must happen. It is not a measurement: it is long, for slow machines.
 const Timeout = 20 * time.Second
@@ -35,24 +43,12 @@ func Eventually(t testing.TB, what string, condition func() bool) {
 	}
 }
 
-// Goroutines returns the stacks of all goroutines that run code of the manager's packages, excluding tests.
-func Goroutines() (stacks []string) {
-	buffer := make([]byte, 1<<20)
-	for {
-		n := runtime.Stack(buffer, true)
-		if n < len(buffer) {
-			buffer = buffer[:n]
-			break
-		}
-		buffer = make([]byte, 2*len(buffer))
+// FullDisk is a writer that fails once its room is used up.
+type FullDisk struct{ Room int }
+
+func (d *FullDisk) Write(b []byte) (int, error) {
+	if d.Room -= len(b); d.Room < 0 {
+		return 0, errors.New("disk full")
 	}
-	for stack := range strings.SplitSeq(string(buffer), "\n\n") {
-		for _, own := range []string{"manager.(*", "guard.(*", "tidb.(*", "tiproxy.(*"} {
-			if strings.Contains(stack, "/"+own) {
-				stacks = append(stacks, stack)
-				break
-			}
-		}
-	}
-	return stacks
+	return len(b), nil
 }
