@@ -148,7 +148,7 @@ func TestNoFailureWhileClusterIsUnreadable(t *testing.T) {
 		commits bool
 	}{
 		"from any member":      {fault.Blackhole, 3, true},
-		"for want of a quorum": {fault.HangDisk, 2, false},
+		"without a quorum": {fault.HangDisk, 2, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := execute(t, threeMembers, scenarios.Reference(), func(w *harness.World) {
@@ -243,10 +243,10 @@ func TestDiscoverableNewMemberMustBeUsed(t *testing.T) {
 	}
 
 	for name, r := range map[string]*harness.Result{
-		"it joined too lately":                         under(scenarios.Reference(), atOnce, false),
+		"it joined too recently":                         under(scenarios.Reference(), atOnce, false),
 		"the reference manager has found it":           under(scenarios.Reference(), inTime, false),
-		"the reference manager was told of it":         under(scenarios.Reference(), atOnce, true),
-		"a manager that knows only what it is told of": under(plain(), inTime, false),
+		"the reference manager was given it":         under(scenarios.Reference(), atOnce, true),
+		"a manager without discovery": under(plain(), inTime, false),
 	} {
 		for _, v := range r.Failed() { // the plain client also keeps a dead connection
 			require.Equal(t, "gentleness", v.Oracle, "%s: %s", name, r)

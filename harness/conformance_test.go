@@ -179,7 +179,7 @@ var observations = []struct {
 		l.board.Close()
 		l.awaitHealed(follower)
 	}},
-	{"a leader that is not heard", func(l *testCluster) {
+	{"a leader that cannot send", func(l *testCluster) {
 		old := l.leader()
 		l.watchOn(old)
 		l.sleep(l.timing.Election) // a member opens the stream on which it hears another: after the fault it could not

@@ -90,5 +90,5 @@ func TestLeaseTTLComesFromLockKey(t *testing.T) {
 		require.Equal(t, bound.Compressed().Unaided, w.Timing().Unaided, "a lease does not shorten the time to notice a fault")
 	})
 	require.Equal(t, record.Passed, r.Outcome, r)
-	require.Equal(t, 1, logged.FilterMessageSnippet("the lease of /jobs/night/1 lives for 1m30s").Len(), "whoever waits for it is told")
+	require.Equal(t, 1, logged.FilterMessageSnippet("the lease of /jobs/night/1 lives for 1m30s").Len(), "the wait is explained")
 }

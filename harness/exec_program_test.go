@@ -48,7 +48,7 @@ func TestProgram(t *testing.T) {
 	}
 	fmt.Fprintln(os.Stderr, "it is to", mode)
 	ctx, _ := signal.NotifyContext(context.Background(), syscall.SIGTERM)
-	if mode == "be told" {
+	if mode == "reload" {
 		mirrorStdinClusters(t)
 	}
 	name, endpoints, _ := strings.Cut(flag.Arg(0), "=")
@@ -82,7 +82,7 @@ func TestProgram(t *testing.T) {
 		<-ctx.Done()
 	case "die":
 		time.AfterFunc(3*time.Second, func() { panic("out of luck") })
-	case "own forever", "own while it hears", "own while it works", "renew without work", "exit without its lease", "work once":
+	case "own forever", "own while connected", "own while it works", "renew without work", "exit without its lease", "work once":
 		go ownJob(ctx, c, mode, func(now bool) { owns.Store(now); show(harness.View{}) })
 	}
 	_ = counters.Watch(ctx, c, show)

@@ -90,7 +90,7 @@ func TestProgramCrashFailsWithLastOutput(t *testing.T) {
 
 func TestOwnerPausedPastLeaseMustResign(t *testing.T) {
 	testutil.SkipIfShort(t)
-	for does, failed := range map[string][]string{"own forever": {"one owner"}, "own while it hears": nil} {
+	for does, failed := range map[string][]string{"own forever": {"one owner"}, "own while connected": nil} {
 		t.Run(does, func(t *testing.T) {
 			r := runProgram(t, does, func(w *harness.World, alpha *harness.Cluster) {
 				w.RequireOwner(alpha)
@@ -125,7 +125,7 @@ func TestOwnerWithHungDiskMustResign(t *testing.T) {
 func TestProgramReceivesReloadsOnStdin(t *testing.T) {
 	testutil.SkipIfShort(t)
 	t.Parallel()
-	p := program("be told")
+	p := program("reload")
 	p.Command = strings.ReplaceAll(p.Command, "alpha={alpha}", "")
 	s := harness.Scenario{Name: "a-test", Clusters: []harness.Spec{
 		{Name: "alpha", Members: 1, TLS: true, Auth: true},
@@ -148,7 +148,7 @@ func TestProgramReceivesReloadsOnStdin(t *testing.T) {
 
 func TestHealRestartsKilledProgram(t *testing.T) {
 	testutil.SkipIfShort(t)
-	r := runProgram(t, "own while it hears", func(w *harness.World, alpha *harness.Cluster) {
+	r := runProgram(t, "own while connected", func(w *harness.World, alpha *harness.Cluster) {
 		w.RequireOwner(alpha)
 		kill := w.Inject(fault.KillManager(1))
 		w.Sleep(time.Second)

@@ -23,7 +23,7 @@ func (d *recordingTB) Errorf(format string, args ...any) { d.output += fmt.Sprin
 // rerunCommand returns the command that a failed run in this test prints for running it again.
 func rerunCommand(t *testing.T) string {
 	d := &recordingTB{TB: t}
-	harness.Run(d, embedded.Engine{}, harness.Scenario{Name: "never-told"}, harness.Candidate{Name: "none"}, harness.Options{})
+	harness.Run(d, embedded.Engine{}, harness.Scenario{Name: "never-run"}, harness.Candidate{Name: "none"}, harness.Options{})
 	_, command, found := strings.Cut(d.output, "\n  again: ")
 	require.True(t, found, d.output)
 	return command

@@ -137,7 +137,7 @@ func TestBlockedOnChangeDoesNotDelayViews(t *testing.T) {
 		close(seen.block)
 		require.NoError(t, m.Close())
 		views := seen.all()
-		require.True(t, errors.Is(views[len(views)-1].Err, manager.ErrClosed), "Close waits until the last change was told")
+		require.True(t, errors.Is(views[len(views)-1].Err, manager.ErrClosed), "Close waits for the last callback")
 		require.Equal(t, "4", job(views[len(views)-2]))
 	})
 }

@@ -234,7 +234,7 @@ func TestAnyNameSkipsOnlyHostnameCheck(t *testing.T) {
 		{name: "any name", ca: one, anyName: true},
 		{name: "any name, other roots", ca: two, anyName: true, want: "unknown authority"},
 		{
-			name: "any name, and the caller's word", ca: one, anyName: true, want: refused.Error(),
+			name: "any name, with the caller's verifier", ca: one, anyName: true, want: refused.Error(),
 			own: &tls.Config{VerifyConnection: func(tls.ConnectionState) error { return refused }},
 		},
 	} {

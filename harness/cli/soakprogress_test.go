@@ -44,7 +44,7 @@ func TestSoakProgressShowsRateAndTimeLeft(t *testing.T) {
 				for range 28 {
 					p.done(soak.Line{Outcome: record.Passed})
 				}
-				require.Empty(t, out.String(), "what passes is told by the status only")
+				require.Empty(t, out.String(), "passing runs appear only in the status")
 				p.done(soak.Line{
 					Seed: 7, Outcome: record.Failed,
 					Failed: []soak.Failure{{Oracle: "freshness"}, {Oracle: "freshness"}, {Oracle: "leaks"}}, Wall: 1500,

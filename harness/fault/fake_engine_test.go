@@ -118,6 +118,6 @@ func onFakeEngine(t *testing.T, body func(*harness.World)) *record.Record {
 		Name:      "nobody",
 		Workloads: []*harness.Workload{{Name: "nothing", Programs: func() []harness.Program { return nil }}},
 	}, harness.Options{})
-	require.True(t, completed, "the story was not told to its end: %s", result)
+	require.True(t, completed, "the scenario did not finish: %s", result)
 	return result.Record
 }

@@ -39,7 +39,7 @@ func memberEffects() []effect {
 			require.NotSame(b.t, before.Client, after.Client)
 			b.awaitOneLeader()
 		}},
-		{"the leader moves where it is told", func(b *fixture) {
+		{"the leader moves to the target", func(b *fixture) {
 			to := b.alpha.Followers()[1]
 			b.inject(fault.MoveLeader(to), fmt.Sprintf("MoveLeader(%s)", to))
 			b.awaitOneLeader()

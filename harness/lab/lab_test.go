@@ -184,7 +184,7 @@ func TestLabAPIErrors(t *testing.T) {
 		"unknown member":     {"POST", "/api/fault", `{"fault":"HangDisk(alpha/m7)"}`, nil, 409, `no member \"m7\"`},
 		"nothing to heal":    {"POST", "/api/heal", `{"id":7}`, nil, 404, "no such fault is in force"},
 		"heal no fault":      {"POST", "/api/heal", `{"fault":"HungDisk"}`, nil, 400, "no fault is called"},
-		"faults of nobody":   {"GET", "/api/faults?cluster=alpha&member=m9", "", nil, 404, `no member \"m9\"`},
+		"faults of an unknown member":   {"GET", "/api/faults?cluster=alpha&member=m9", "", nil, 404, `no member \"m9\"`},
 		"lanes of no time":   {"GET", "/api/lanes?last=0", "", nil, 400, "want a number from 5"},
 		"endless lanes":      {"GET", "/api/lanes?width=1000000", "", nil, 400, "want a number from 300"},
 		"another name":       {"GET", "/api/state", "", []string{"Host", "evil.example:" + port}, 421, "belong to this server"},
@@ -199,7 +199,7 @@ func TestLabAPIErrors(t *testing.T) {
 		"another origin":      {"POST", "/api/heal", "{}", []string{"Origin", "http://evil.example"}, 403, "another origin"},
 		"no origin":           {"POST", "/api/heal", "{}", []string{"Origin", "null"}, 403, "another origin"},
 		"another site":        {"GET", "/api/state", "", []string{"Sec-Fetch-Site", "cross-site"}, 403, "another origin"},
-		"failpoint of nobody": {"PUT", points + "alpha/m7/wal-save", `return("hang")`, nil, 400, `has no member`},
+		"failpoint of an unknown member": {"PUT", points + "alpha/m7/wal-save", `return("hang")`, nil, 400, `has no member`},
 		"failpoint that ends": {"PUT", points + "alpha/m1/wal-save", `panic`, nil, 400, "panic"},
 		"failpoint unquoted": {
 			"PUT", points + "alpha/m1/watch-event", `return(drop)`, nil, 400, `want return(\"drop\"), with the double quotes`,

@@ -30,7 +30,7 @@ func TestViewMustStayWithinStalenessLimit(t *testing.T) {
 			},
 		},
 		{
-			name: "less than a millisecond over is told to the nanosecond",
+			name: "a tiny excess is printed in nanoseconds",
 			history: run(commit("alpha", 10, "t", "7"), func(r *record.Record) {
 				r.Views = []record.View{{At: at(12) + 5, Cluster: "alpha", Changes: []record.Change{{Subject: subject("t"), Value: "7"}}}}
 			}),
@@ -48,14 +48,14 @@ func TestViewMustStayWithinStalenessLimit(t *testing.T) {
 			evidence: []string{`was 3s old, 1s more than allowed`, `from 47\.000s to the end at 50\.000s it lacked`},
 		},
 		{
-			name:    "what was excused for long is said",
+			name:    "a long excused period is reported",
 			history: run(noReads("alpha", 15, 40), seen("alpha", 16, 20, "t", "1")),
 			want:    record.Passed,
 			evidence: []string{`^worst 0s of 2s allowed \(\w+\); a view of alpha was 20s old, which ` +
 				`was excused \(no client could read\)$`},
 		},
 		{
-			name:    "anything goes while the manager starts",
+			name:    "not checked while the manager starts",
 			history: run(seen("alpha", 0.5, 5.7, "t", "1")),
 			want:    record.Passed, evidence: []string{`^worst 0s of 2s allowed \(alpha\)$`},
 		},
@@ -80,7 +80,7 @@ func TestViewMustStayWithinStalenessLimit(t *testing.T) {
 			evidence: []string{`^the view of alpha was 2\.1s old, 100ms more than allowed`},
 		},
 		{
-			name:     "a view that was complete is not so in the next tenure",
+			name:     "a view starts incomplete in the next tenure",
 			history:  run(seen("alpha", 10, 0.1, "t", "1"), tenures("alpha", 0, 20, 30, never)),
 			evidence: []string{`it lacked checkpoint t = 1 .* allowed from 36\.200s on`},
 		},
@@ -135,7 +135,7 @@ func TestViewMustStayWithinStalenessLimit(t *testing.T) {
 				`despite the manager's promise$`},
 		},
 		{
-			name:    "while no client can read anything goes, and for T afterwards",
+			name:    "not checked while no client can read, and for T afterwards",
 			history: run(noReads("alpha", 20, 35), seen("alpha", 20, 19, "t", "1")),
 			want:    record.Passed,
 		},
@@ -150,22 +150,22 @@ func TestViewMustStayWithinStalenessLimit(t *testing.T) {
 			evidence: []string{`^the view of alpha `},
 		},
 		{
-			name:    "a cluster without a fault is for isolation while another has one",
+			name:    "isolation checks a cluster while only another has a fault",
 			history: run(hang("alpha", 19, 30), seen("beta", 25, 3, "t", "1")),
 			want:    record.Passed,
 		},
 		{
-			name:     "and for freshness when both have one",
+			name:     "freshness checks it when both have a fault",
 			history:  run(hang("alpha", 19, 30), blackhole("beta", 19, 30), seen("beta", 25, 3, "t", "1")),
 			evidence: []string{`^the view of beta `},
 		},
 		{
-			name:    "a manager that never had a cluster is not asked",
+			name:    "skipped for a manager that never had a cluster",
 			history: run(commit("alpha", 20, "t", "1"), tenures("alpha"), tenures("beta")),
 			want:    record.NotAsked, evidence: []string{`^the manager never had a cluster except while starting`},
 		},
 		{
-			name:    "nor is one that was always excused",
+			name:    "skipped for a manager that was always excused",
 			history: run(tenures("beta"), noReads("alpha", 0, never), commit("alpha", 20, "t", "1")),
 			want:    record.NotAsked,
 		},

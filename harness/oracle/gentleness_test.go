@@ -145,7 +145,7 @@ func TestTrafficStaysWithinItsBudget(t *testing.T) {
 			want: record.Passed,
 		},
 		{
-			name: "a loop is told with its curve, and how many there are",
+			name: "evidence describes a loop and its count",
 			history: run(watch("alpha", "/a", 0, 50, 50), traffic("alpha", 19, 0, 1, 0), traffic("alpha", 21, 0, 300, 0),
 				traffic("alpha", 22, 0, 400, 0), traffic("alpha", 23, 0, 200, 0),
 				traffic("beta", 21, 10, 0, 0)),
@@ -255,7 +255,7 @@ func TestDeadConnectionsMustBeClosed(t *testing.T) {
 			name:    "closed in time by the manager's end",
 			history: run(seen, blackhole("alpha", 41, never), silenceM1, connection("alpha", 1, 55, 40, 55)), want: record.Passed,
 		},
-		{name: "without a fault silence is no death", history: run(seen, connection("alpha", 1, 45, 15, 45)), want: record.Passed},
+		{name: "silence without a fault is allowed", history: run(seen, connection("alpha", 1, 45, 15, 45)), want: record.Passed},
 		{
 			name: "another cluster's fault", history: run(seen, blackhole("beta", 20, 40), silenceM1, connection("alpha", 1, 45, 15, 45)),
 			want: record.Passed,
@@ -331,7 +331,7 @@ func TestLeavingSlowMemberFails(t *testing.T) {
 		`at worst a little slow; at 30\.000s`}
 	check(t, Gentleness{}, []verdictCase{
 		{name: "it was only slow", history: run(seen, slow, moveWatch("alpha", 30)), evidence: needless},
-		{name: "nothing was wrong: that is its way of working", history: run(seen, moveWatch("alpha", 30)), want: record.Passed},
+		{name: "it moves routinely, without a fault", history: run(seen, moveWatch("alpha", 30)), want: record.Passed},
 		{
 			name:    "nothing was wrong, and its view claims to be out of date",
 			history: run(seen, health("alpha", 29.9, record.SaysOutOfDate), moveWatch("alpha", 30)), evidence: needless,

@@ -26,7 +26,7 @@ func TestHealthClaimsMustBeTrue(t *testing.T) {
 				`HangDisk\(alpha/m1\) in force$`},
 		},
 		{
-			name:     "of several the first is told, and how many there are",
+			name:     "evidence names the first and the count",
 			history:  run(badCall("alpha", 20, "View panicked: no"), badCall("beta", 21, "View panicked: yes")),
 			evidence: []string{`^alpha: at 20\.000s: View panicked: no; .*; this is the first of 2 such answers$`},
 		},

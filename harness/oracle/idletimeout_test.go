@@ -26,7 +26,7 @@ func TestIdleTimeoutReports(t *testing.T) {
 	quiet := fault("alpha", "Reset", 25, 26, record.Allowance{}) // touches m1
 	check(t, IdleTimeout{}, []verdictCase{
 		{
-			name:    "a manager that has no idle timeout is not asked",
+			name:    "skipped for a manager without an idle timeout",
 			history: run(muted, silent, func(r *record.Record) { r.Timing.IdleTimeout = 0 }),
 			want:    record.NotAsked, evidence: []string{`^the manager has no idle timeout$`},
 		},
@@ -97,7 +97,7 @@ func TestSilencedWatchMustBeReported(t *testing.T) {
 		{name: "it had opened that before", history: run(muted, silent, watch("alpha", "/k", 19, 49, 50), on("m3")), want: record.Passed},
 		{name: "and closed it before", history: run(muted, silent, watch("alpha", "/k", 10, 15, 17), on("m3")), evidence: ignored},
 		{name: "the fault is on another member", history: run(muted, silent, on("m1")), want: record.Passed},
-		{name: "nobody minds a silence without a fault", history: run(silent), want: record.Passed},
+		{name: "silence without a fault is allowed", history: run(silent), want: record.Passed},
 		{name: "another fault delays what arrives", history: run(muted, silent, slowApply("alpha", 10, 45, 0.5)), want: record.Passed},
 		{name: "it is healed in time", history: run(mute("alpha", 20, 27.9), silent), want: record.Passed},
 		{name: "the watch is closed before", history: run(muted, watch("alpha", "/k", 0, 18, 27.9)), want: record.Passed},

@@ -48,7 +48,7 @@ func TestFaultMustNotAffectOtherClusters(t *testing.T) {
 			evidence: []string{`was 13s old, .* from 12\.000s to 25\.000s it lacked checkpoint t = 1 .* from 14\.000s on`},
 		},
 		{
-			name:    "a view that was too stale before is for freshness",
+			name:    "earlier staleness is left to freshness",
 			history: run(seen("beta", 7.9, 3, "t", "1"), hang("alpha", 10, 20)),
 			want:    record.Passed,
 		},
@@ -58,17 +58,17 @@ func TestFaultMustNotAffectOtherClusters(t *testing.T) {
 			evidence: []string{`allowed from 10\.100s on`},
 		},
 		{
-			name:    "stale only after the fault on the other is for freshness",
+			name:    "later staleness is left to freshness",
 			history: run(hang("alpha", 10, 20), seen("beta", 20, 3, "t", "1")),
 			want:    record.Passed,
 		},
 		{
-			name:    "too stale only after the fault on the other is so too",
+			name:    "a later excess is left to freshness",
 			history: run(hang("alpha", 10, 20), seen("beta", 18, 3, "t", "1")),
 			want:    record.Passed,
 		},
 		{
-			name:    "anything goes while the manager starts",
+			name:    "not checked while the manager starts",
 			history: run(hang("alpha", 1, 20), seen("beta", 2, 4.2, "t", "1")),
 			want:    record.Passed, evidence: []string{`^worst 0s`},
 		},
@@ -83,7 +83,7 @@ func TestFaultMustNotAffectOtherClusters(t *testing.T) {
 			evidence: []string{`beta was 3\.1s old, .* allowed from 18\.000s on`},
 		},
 		{
-			name: "a fault on no cluster in particular hurts none",
+			name: "a fault without a cluster affects none",
 			history: run(func(r *record.Record) {
 				r.Faults = append(r.Faults, record.Fault{Text: "Reload()", From: at(10), To: at(20)})
 			}, seen("beta", 12, 3, "t", "1")),

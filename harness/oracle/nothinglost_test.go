@@ -35,7 +35,7 @@ func TestUncommittedValueFails(t *testing.T) {
 			evidence: []string{`^alpha: checkpoint t = 1 was shown at 12\.000s but never committed`},
 		},
 		{
-			name:     "of several the first is told, and how many there are",
+			name:     "evidence names the first and the count",
 			history:  run(show("alpha", 13, "t", "6"), show("beta", 12, "t", "5")),
 			evidence: []string{`^beta: checkpoint t = 5 .*; this is the first of 2 violations$`},
 		},
@@ -142,7 +142,7 @@ func TestViewMustMatchItsRevision(t *testing.T) {
 			},
 		},
 		{
-			name: "a member has kept it back, and said that it had sent all",
+			name: "a member withheld it and reported progress",
 			history: run(fault("alpha", "WithholdEvents", 9, 20, record.Allowance{}), withEffect(record.Withheld, "m2"),
 				commit("alpha", 10, "t", "1"), commit("alpha", 11, "u", "1"), showAt("alpha", 11.1, "u", "1", 2),
 				showAt("alpha", 11.15, "t", "1", 2)),
@@ -166,13 +166,13 @@ func TestViewMustMatchItsRevision(t *testing.T) {
 			evidence: []string{`claimed revision 3 and showed backend b = 1; etcd had backend b gone \(revision 2`},
 		},
 		{
-			name: "what ran out with its lease has no revision and is not contradiction",
+			name: "an expired key has no revision to contradict",
 			history: run(commit("alpha", 10, "b", "1"), commit("alpha", 11, "b", ""), func(r *record.Record) { r.Commits[1].Revision = 0 },
 				showAt("alpha", 11.05, "b", "1", 7), show("alpha", 11.1, "b", "")),
 			want: record.Passed,
 		},
 		{
-			name:     "a view that keeps no revision owes nothing by it",
+			name:     "a view without a revision cannot contradict it",
 			history:  run(commit("alpha", 10, "t", "1"), seen("alpha", 11, 0.1, "u", "1"), show("alpha", 11.15, "t", "1")),
 			want:     record.Passed,
 			evidence: []string{`2 views`},
@@ -193,12 +193,12 @@ func TestViewMustMatchItsRevision(t *testing.T) {
 			want:    record.Passed,
 		},
 		{
-			name:    "of a subject whose first commit came later nothing is contradiction",
+			name:    "a subject committed later is no contradiction",
 			history: run(commit("alpha", 10, "t", "1"), showAt("alpha", 10.1, "t", "1", 1), seen("alpha", 11, 0.1, "u", "1")),
 			want:    record.Passed,
 		},
 		{
-			name: "of another cluster's commits nothing is contradiction",
+			name: "another cluster's commits are no contradiction",
 			history: run(commit("beta", 10, "t", "1"), show("beta", 10.1, "t", "1"), seen("alpha", 11, 0.1, "u", "1"),
 				showAt("alpha", 11.2, "u", "1", 2)),
 			want: record.Passed,
@@ -262,7 +262,7 @@ func TestTransactionMustAppearAtomically(t *testing.T) {
 			want: record.Passed,
 		},
 		{
-			name: "two transactions are none",
+			name: "separate transactions may appear separately",
 			history: run(commit("alpha", 10, "b1", "2"), commit("alpha", 10, "b2", "1"), showAt("alpha", 10.05, "b1", "2", 1),
 				showAt("alpha", 10.1, "b2", "1", 2)),
 			want: record.Passed,
@@ -302,13 +302,13 @@ func TestFinalViewMustMatchLedger(t *testing.T) {
 			name: "another cluster's fault is no excuse", history: run(back, hang("beta", 40, 45)),
 			evidence: []string{`^alpha: the view ended`},
 		},
-		{name: "a view that is too stale is for freshness", history: run(back, commit("alpha", 47.9, "t", "1")), want: record.Passed},
+		{name: "a stale view is left to freshness", history: run(back, commit("alpha", 47.9, "t", "1")), want: record.Passed},
 		{
 			name: "an update of the last 2 s may be under way", history: run(backFrom(48)), want: record.Passed,
 		},
 		{name: "and none before", history: run(backFrom(47.75)), evidence: []string{`^alpha: the view ended`}},
 		{
-			name:     "what is lost beside it is lost all the same",
+			name:     "other lost updates still fail",
 			history:  run(back, commit("alpha", 48, "t", "2")),
 			evidence: []string{`^alpha: the view ended with backend b = 1`},
 		},

@@ -121,7 +121,7 @@ func TestViewMustNotRollBack(t *testing.T) {
 			evidence: []string{`^alpha: the revision went back from 12 to 11 at 32\.000s; etcd had no update yet; at 32\.000s [^;]*$`},
 		},
 		{
-			name: "what is shown of a cluster that is nobody's is not judged",
+			name: "a view of an unmanaged cluster is not judged",
 			history: run(showAt("alpha", 10, "t", "9", 9), tenures("alpha", 0, 20, 30, never), showAt("alpha", 20, "t", "1", 1),
 				showAt("alpha", 25, "t", "1", 1)),
 			want: record.Passed, evidence: []string{`^1 view in order$`},

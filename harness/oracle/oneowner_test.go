@@ -201,7 +201,7 @@ func TestClaimWithoutKeyFails(t *testing.T) {
 		},
 		{name: "a key that never existed", history: run(owns("alpha", 1, 10, 20)), evidence: []string{`no such key existed`}},
 		{
-			name:     "a key below no prefix of an owner's",
+			name:     "a key outside every lock prefix",
 			history:  run(owns("alpha", 1, 10, 20), func(r *record.Record) { r.Things = []string{"/leaders/l/", "/locks/m/"} }),
 			evidence: []string{`no such key existed below /leaders/l/ or /locks/m/ `},
 		},
@@ -227,7 +227,7 @@ func TestClaimWithoutKeyFails(t *testing.T) {
 			evidence: []string{`no such key existed`},
 		},
 		{
-			name: "the closest end is told",
+			name: "evidence names the closest end",
 			history: run(held("alpha", 1, 10, 20), owns("alpha", 1, 10, 17), held("alpha", 2, 20, 30), owns("alpha", 2, 20, 29),
 				held("alpha", 3, 30, 40), owns("alpha", 3, 30, 38)),
 			want: record.Passed, evidence: []string{`^3 claims, each with its key; the closest ended 1s before its key$`},

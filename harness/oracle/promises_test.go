@@ -114,28 +114,28 @@ func TestHealthReportMustMatchStaleness(t *testing.T) {
 			history: run(stale, tenures("alpha", 0, 5, 8, never), health("alpha", 1, up), show("alpha", 8, "t", "1")), want: record.Passed,
 		},
 		{
-			name:    "it never is well",
+			name:    "never healthy",
 			history: run(seen("alpha", 10, 0.1, "t", "1"), health("alpha", 1, out)),
 			evidence: []string{`^alpha: from 6\.200s to the end at 50\.000s the view claimed to be out of date, although it was fresh ` +
 				`and nothing was wrong; at 50\.000s`},
 		},
-		{name: "it never is well, and rightly", history: run(commit("alpha", 7, "t", "1"), health("alpha", 1, out)), want: record.Passed},
+		{name: "never healthy, and really stale", history: run(commit("alpha", 7, "t", "1"), health("alpha", 1, out)), want: record.Passed},
 		{
 			name:     "it was stale before it was calm",
 			history:  run(hang("alpha", 10, 20), seen("alpha", 11, 12, "t", "1"), health("alpha", 1, out)),
 			evidence: []string{`from 28\.000s to the end at 50\.000s`},
 		},
 		{
-			name:     "it never is well again after a recovery",
+			name:     "never healthy again after a recovery",
 			history:  run(hang("alpha", 10, 20), seen("alpha", 11, 1, "t", "1"), health("alpha", 1, up), health("alpha", 11, out)),
 			evidence: []string{`from 28\.000s to the end at 50\.000s`},
 		},
 		{
-			name: "it is well again in time",
+			name: "healthy again in time",
 			history: run(hang("alpha", 10, 20), seen("alpha", 11, 1, "t", "1"), health("alpha", 1, up), health("alpha", 11, out),
 				health("alpha", 36, up)), want: record.Passed,
 		},
-		{name: "it had no time to be", history: run(health("alpha", 1, out), tenures("alpha", 0, 14.2)), want: record.Passed},
+		{name: "no time to become healthy", history: run(health("alpha", 1, out), tenures("alpha", 0, 14.2)), want: record.Passed},
 		{
 			name: "it had a moment more than a failover takes", history: run(health("alpha", 1, out), tenures("alpha", 0, 14.201)),
 			evidence: []string{`from 6\.200s to 14\.201s`},

@@ -77,7 +77,7 @@ func TestNothingLostAcrossARestore(t *testing.T) {
 		{name: "what the backup has is shown again", want: record.Passed, history: run(
 			commitsThenRestore(), showBackup(24), commitAfterRestore(25, "t", "11", 3), showAt("alpha", 25, "t", "11", 3),
 		)},
-		{name: "a view that still is of the history before", want: record.Passed, history: run(
+		{name: "a view from before the restore", want: record.Passed, history: run(
 			commitsThenRestore(), showAt("alpha", 21, "t", "10", 4), showBackup(24),
 		)},
 		{
@@ -88,7 +88,7 @@ func TestNothingLostAcrossARestore(t *testing.T) {
 					`\(revision 2, committed at 20\.000s\)`,
 			},
 		},
-		{name: "and what was committed at a revision that there were two of", history: run(
+		{name: "a commit at a reused revision", history: run(
 			commitsThenRestore(), showBackup(24), commitAfterRestore(25, "t", "11", 3), showAt("alpha", 26, "b", "x", 3),
 		), evidence: []string{`at 26\.000s the view claimed revision 3 and showed checkpoint t = 9; etcd had checkpoint t = 11`}},
 		{name: "a key that the backup does not have vanishes rightly", want: record.Passed, history: run(
@@ -111,7 +111,7 @@ func TestRestoreWithoutRevisionDrop(t *testing.T) {
 			`^alpha: at 30\.000s the view claimed revision 5 and showed checkpoint t = 10; etcd had checkpoint t = 9`,
 		}},
 		{
-			name: "nobody knows yet of which history it is", want: record.Passed,
+			name: "its history is still unknown", want: record.Passed,
 			history: run(since, showAt("alpha", 24, "b", "z", 5), reads),
 		},
 	})

@@ -54,13 +54,13 @@ func TestEvidenceStartsWithAgeAndCause(t *testing.T) {
 			all(on("m2"), func(r *record.Record) { r.Restores = []record.Restore{{Cluster: "alpha", At: at(26)}} }),
 			"the cluster was restored from a backup at 26.000s; its watch was on m2, which was healthy; ",
 		},
-		"it was told": {
+		"the update was delivered": {
 			all(on("m2"), delivers(25.1, 2)),
 			"etcd delivered the update at 25.100s, but it was not shown; ",
 		},
-		"it was told only of an older update":   {all(on("m2"), delivers(27, 1)), "its watch was on m2, which was healthy; "},
-		"it was told only after it was stale":   {all(on("m2"), delivers(40, 2)), "its watch was on m2, which was healthy; "},
-		"it was told of one before the restore": {all(on("m2"), delivers(15, 2)), "its watch was on m2, which was healthy; "},
+		"only an older update was delivered":   {all(on("m2"), delivers(27, 1)), "its watch was on m2, which was healthy; "},
+		"delivered after the view was stale":   {all(on("m2"), delivers(40, 2)), "its watch was on m2, which was healthy; "},
+		"delivered before the restore": {all(on("m2"), delivers(15, 2)), "its watch was on m2, which was healthy; "},
 	} {
 		t.Run(name, func(t *testing.T) {
 			first, _, _ := strings.Cut(judge(Freshness{}, staleRun(c.more)).Evidence, "\n")

@@ -140,7 +140,7 @@ func TestReleaseWithFreshLeaseFails(t *testing.T) {
 		{name: "last seen just before a fault, in real time", history: lockRun(beforeFault, realTime), want: record.Passed},
 		{name: "just before a fault, in virtual time", history: lockRun(beforeFault), evidence: []string{`gave up lock l at 39\.950s`}},
 		{
-			name:     "by one that let go last as it was told to end",
+			name:     "by the last owner, at its shutdown",
 			history:  lockRun(gaveUp, renewed(1, 37), held("alpha", 2, 42, never), owns("alpha", 2, 42, 99.9)),
 			evidence: []string{`gave up lock l at 40\.000s`},
 		},

@@ -79,7 +79,7 @@ func TestAbandonedWatchMustBeClosed(t *testing.T) {
 			history: run(first, watch("alpha", "/k", 25, 45, 50), watch("alpha", "/k", 30, 45, 50)), want: record.Passed,
 		},
 		{
-			name:    "two at the instant of a change are none",
+			name:    "two at the instant of a change are allowed",
 			history: run(first, watch("alpha", "/j", 1, 20, 30), watch("alpha", "/j", 30, 45, 50)), want: record.Passed,
 		},
 		{

@@ -103,12 +103,12 @@ func TestStalenessLimitFollowsControlClient(t *testing.T) {
 	}{
 		{"nothing wrong", nil, "0s any, 1s 2s"},
 		{
-			"T from the begin of a fault on, and from its end",
+			"T from the start of a fault, and from its end",
 			[]func(*Record){withFault(newFault(20*s, 40*s))},
 			"0s any, 1s 2s, 20s 3.7s, 23.7s 2s, 40s 3.7s, 43.7s 2s",
 		},
 		{
-			"a second fault gives no more than T from its begin on, however long both last",
+			"a second fault gives only T from its start",
 			[]func(*Record){withFault(newFault(20*s, neverHealed)), withFault(newFault(22*s, neverHealed))},
 			"0s any, 1s 2s, 20s 3.7s, 25.7s 2s",
 		},
@@ -133,7 +133,7 @@ func TestStalenessLimitFollowsControlClient(t *testing.T) {
 			r.Rests = []Rest{{"alpha", 15 * s, 40 * s}, {"beta", 15 * s, 60 * s}}
 		}}, "0s any, 1s 2s, 40s 3.7s, 43.7s 2s"},
 		{
-			"anything for T after a restore, and for one more attempt",
+			"no limit for T after a restore, plus one attempt",
 			[]func(*Record){func(r *Record) { r.Restores = []Restore{{"alpha", 40 * s, 1}} }},
 			"0s any, 1s 2s, 40s any, 46.7s 2s",
 		},
@@ -143,7 +143,7 @@ func TestStalenessLimitFollowsControlClient(t *testing.T) {
 			"0s any, 1s 2s",
 		},
 		{
-			"anything while no client can read, and for T afterwards",
+			"no limit while no client can read, and for T afterwards",
 			[]func(*Record){controlReads(20*s, 30*s, 0, all...), controlReads(30*s, 60*s, -1, all...), controlReads(60*s, 80*s, 0, all...)},
 			"0s any, 1s 2s, 30s any, 63.7s 2s",
 		},
@@ -157,18 +157,18 @@ func TestStalenessLimitFollowsControlClient(t *testing.T) {
 			[]func(*Record){controlReads(20*s, 40*s, 0, "m1", "m2"), controlReads(20*s, 40*s, 950*ms, "m3")},
 			"0s any, 1s 2s",
 		},
-		{"as much more as all are slow", []func(*Record){controlReads(20*s, 40*s, 950*ms, all...)}, "0s any, 1s 2s, 20s 2.95s, 42.45s 2s"},
+		{"extended by the latency of all members", []func(*Record){controlReads(20*s, 40*s, 950*ms, all...)}, "0s any, 1s 2s, 20s 2.95s, 42.45s 2s"},
 		{
-			"anything while all are slower than a request may be",
+			"no limit while all requests time out",
 			[]func(*Record){controlReads(20*s, 40*s, 1100*ms, all...)},
 			"0s any, 1s 2s, 20s any, 44.3s 2s",
 		},
-		{"as much more as an update is late", []func(*Record){func(r *Record) {
+		{"extended by the delay of an update", []func(*Record){func(r *Record) {
 			r.Commits = append(r.Commits, commitAt(40*s, first, "2"))
 			r.Sights = []Sight{{Cluster: "alpha", Member: "m1", Answered: 40400 * ms, Revision: 40000}}
 		}}, "0s any, 1s 2s, 40s 2.4s, 42.4s 2s"},
 		{
-			"anything while each member withholds updates",
+			"no limit while each member withholds updates",
 			[]func(*Record){withFault(withheld), controlReads(20*s, 60*s, 0, all...)},
 			"0s any, 1s 2s, 20s any, 43.7s 2s",
 		},
@@ -273,7 +273,7 @@ func TestDeadlineEndsLastGracePeriod(t *testing.T) {
 		{"the manager starts", 500 * ms, func(r *Record) { r.Views = nil }, 9200 * ms},
 		{"a fault has begun", 21 * s, func(r *Record) { r.Faults = []Fault{newFault(20*s, -1)} }, 23700 * ms},
 		{"T is over", 50 * s, func(r *Record) { r.Faults = []Fault{newFault(20*s, -1)} }, 50 * s},
-		{"no client can read: nobody knows until when", 50 * s, controlReads(20*s, 50*s, -1, "m1"), 50 * s},
+		{"no deadline while no client can read", 50 * s, controlReads(20*s, 50*s, -1, "m1"), 50 * s},
 		{"the cluster is not the manager's", 50 * s, func(r *Record) { r.Tenures = nil; r.Faults = []Fault{newFault(49*s, -1)} }, 50 * s},
 	} {
 		t.Run(test.name, func(t *testing.T) {

@@ -33,7 +33,7 @@ func TestQuorumNeedsConnectedHealthyMajority(t *testing.T) {
 		{"one alone, crippled", []string{"m1"}, []Fault{cripple("m1")}, false},
 		{"one pair cut", []string{"m1", "m2", "m3"}, []Fault{cut([2]string{"m1", "m2"})}, true},
 		{
-			"a pair cut one way, its common friend crippled",
+			"a pair cut one way, their common peer crippled",
 			[]string{"m1", "m2", "m3"},
 			[]Fault{cut([2]string{"m2", "m1"}), cripple("m3")},
 			false,
@@ -45,7 +45,7 @@ func TestQuorumNeedsConnectedHealthyMajority(t *testing.T) {
 			false,
 		},
 		{
-			"a ring of five has no three that all talk",
+			"a ring of five has no connected majority",
 			[]string{"m1", "m2", "m3", "m4", "m5"},
 			[]Fault{cut([2]string{"m1", "m3"}, [2]string{"m2", "m4"}, [2]string{"m3", "m5"}, [2]string{"m4", "m1"}, [2]string{"m5", "m2"})},
 			false,

@@ -131,15 +131,15 @@ func TestPrefixClaimResolvesToOwnKey(t *testing.T) {
 		{name: "the only one", keys: []Holding{{Lease: 1, From: 9 * s}}, own: []int64{1}, want: 1},
 		{name: "seen long after it was claimed", keys: []Holding{{Lease: 1, From: 20 * s}}, own: []int64{1}, want: 1},
 		{
-			name: "one that it owned by before was gone when it claimed",
+			name: "its earlier key was gone when it claimed",
 			keys: []Holding{{Lease: 1, To: 10*s + 50*ms}, {Lease: 2, From: 10*s + 50*ms}}, own: []int64{1, 2}, want: 2,
 		},
 		{name: "one for which another waits", keys: []Holding{{Lease: 1}, {Lease: 9}}, own: []int64{1}, want: 1},
 		{name: "for which another was first", keys: []Holding{{Lease: 9}, {Lease: 1, From: 9 * s}}, own: []int64{1}, want: 1},
 		{name: "none of its own", keys: []Holding{{Lease: 9}}, own: []int64{1}},
-		{name: "no record says whose", keys: []Holding{{Lease: 9}, {Lease: 5}}, want: 5},
+		{name: "unknown owner", keys: []Holding{{Lease: 9}, {Lease: 5}}, want: 5},
 		{
-			name: "no record says whose, so the first in line", keys: []Holding{{Lease: 5, Created: 3, To: 30 * s}, {Lease: 6, Created: 4}},
+			name: "unknown owner, so the first in line", keys: []Holding{{Lease: 5, Created: 3, To: 30 * s}, {Lease: 6, Created: 4}},
 			beside: true, want: 5,
 		},
 		{

@@ -31,7 +31,7 @@ func TestRecoveriesMeasureEachChange(t *testing.T) {
 		events []event
 		want   []Recovered
 	}{
-		{"from the begin and from the end", []event{
+		{"from the start and from the end", []event{
 			hang(20, 50), seen(21, 3, first, "2"), seen(51, 1, first, "3"), seen(60, 0.1, first, "4"),
 		}, []Recovered{took(begun, 4), took(healed, 2)}},
 		{

@@ -30,7 +30,7 @@ func TestMissingDialOptionsFailFast(t *testing.T) {
 		watched, ok := <-cli.Watch(ctx, "k")
 		require.True(t, ok)
 		require.ErrorContains(t, watched.Err(), want)
-		require.NoError(t, ctx.Err(), "it is told at once")
+		require.NoError(t, ctx.Err(), "it fails at once")
 		c.put(c.client(), "k", "with them it works")
 	})
 	require.ErrorContains(t, err, "pass on Target.DialOptions")

@@ -18,7 +18,7 @@ func TestDecodeNormalizesEncodings(t *testing.T) {
 		"Notepad":              "\xef\xbb\xbfé\r\nb\r\n",
 		"PowerShell":           "\xff\xfe\xe9\x00\r\x00\n\x00b\x00\r\x00\n\x00",
 		"UTF-16 in big endian": "\xfe\xff\x00\xe9\x00\n\x00b\x00\n",
-		"as old Macs did":      "é\rb\r",
+		"CR line endings":      "é\rb\r",
 	} {
 		t.Run(name, func(t *testing.T) {
 			require.Equal(t, "é\nb\n", Decode([]byte(saved)))

@@ -86,7 +86,7 @@ func TestFailedWriteKeepsOldFile(t *testing.T) {
 		require.NoError(t, f.temp.Close()) // the next write fails, as on a full disk
 		_, err = f.Write([]byte(" a page"))
 		require.ErrorContains(t, err, "write "+name+": ")
-		require.NoError(t, f.Close(), "the write has told it")
+		require.NoError(t, f.Close(), "the write has reported it")
 		text, err := os.ReadFile(name)
 		require.Equal(t, there, err == nil)
 		if there {

@@ -42,7 +42,7 @@ func TestReplayBuildReplaysSeedExactly(t *testing.T) {
 		require.Equal(t, record.Passed, r.Outcome, r.String())
 		digests[r.Record.Digest()] = true
 	}
-	require.Len(t, digests, 1, "a seed told two timelines")
+	require.Len(t, digests, 1, "a seed gave two timelines")
 }
 
 func TestReplayBuildClearsEnvOnlyInVirtualTime(t *testing.T) {

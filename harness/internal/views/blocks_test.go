@@ -43,7 +43,7 @@ func TestUnflushedOutputIsDetected(t *testing.T) {
 			_, _ = out.WriteString(view(i))
 		}, true},
 		"one that flushes": {8192, func(out *bufio.Writer, i int) { _, _ = out.WriteString(view(i)); _ = out.Flush() }, false},
-		"one that flushes, and has much to say after a silence": {8192, func(out *bufio.Writer, i int) {
+		"one that flushes, with much output after a pause": {8192, func(out *bufio.Writer, i int) {
 			_, _ = out.WriteString(view(i))
 			if i < 10 || i%50 == 0 {
 				_ = out.Flush()

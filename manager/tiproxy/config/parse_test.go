@@ -87,7 +87,7 @@ cert-allowed-cn = ["pd"]
 			"certificates without ca or skip-ca mean plain text", "security.cluster-tls = { cert = \"c\" }",
 			[]manager.Target{{Cluster: "default", Endpoints: []string{"127.0.0.1:2379"}}},
 		},
-		{"what does not concern us, or is new", unrelatedKeys + "[proxy]\npd-addrs = \"\"\n", nil},
+		{"unrelated and newer keys", unrelatedKeys + "[proxy]\npd-addrs = \"\"\n", nil},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			got, err := config.Parse("", []byte(c.text))
