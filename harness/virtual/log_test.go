@@ -21,7 +21,7 @@ func TestMemberThatCannotPublishPauses(t *testing.T) {
 		}
 		require.ErrorContains(t, c.Restart(l.ctx, "m1"), "but not serving yet")
 		require.NotZero(t, log.FilterMessage("failed to publish local member to cluster through raft").Len(),
-			"etcd calls a failure to publish something else now: harness/virtual/log.go must be told")
+			"etcd calls a failure to publish something else now: update harness/virtual/log.go")
 		sleep(time.Second)
 	})
 }

@@ -1,0 +1,19 @@
+package bound_test
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/bound"
+)
+
+// A client that probes less often gets more time to leave a stale member.
+func ExampleTiming_With() {
+	for _, every := range []time.Duration{time.Second, 10 * time.Second} {
+		timing := bound.Production().With(bound.Manager{ProbeInterval: every, ProbeTimeout: time.Second, ProbeGrace: time.Second})
+		fmt.Println(bound.Bounds{Timing: timing}.Failover())
+	}
+	// Output:
+	// 17.05s
+	// 26.05s
+}
