@@ -102,7 +102,7 @@ func Concurrency() harness.Candidate { return All()[1] }
 // ownFunc is the type of [harness.Mirror]'s Own.
 type ownFunc = func(ctx context.Context, client *clientv3.Client, thing harness.Lock, owns func(bool)) error
 
-// owner is a way to own things.
+// owner is a way to hold a lock.
 type owner struct {
 	name, summary string
 	own           func(harness.Setup) ownFunc

@@ -39,7 +39,7 @@ type Group struct {
 	New  func(number int, log *zap.Logger) (Capabilities, error)
 
 	OneEndpoint bool // each is given one endpoint of a cluster
-	Owners      bool // the scenario is about managers that own things
+	Owners      bool // the scenario is about managers that hold locks
 	// LongLeaseReason describes a lease that is too long for a run to wait for; empty if there is none.
 	LongLeaseReason string
 	// Placement is where the scenario wants the first manager.

@@ -163,3 +163,19 @@ func sortSteps(steps []schedule.Step) []schedule.Step {
 	slices.SortStableFunc(steps, func(a, b schedule.Step) int { return int(a.At - b.At) })
 	return steps
 }
+
+// subset draws clusters for an Apply.
+func (d *drawer) subset(without string) []string {
+	names := d.shuffled()
+	if len(names) > 1 && d.chance(60) {
+		names = slices.DeleteFunc(names, func(n string) bool { return n == without })
+	}
+	return names
+}
+
+// shuffled returns all clusters in a drawn order.
+func (d *drawer) shuffled() []string {
+	names := d.names()
+	d.Shuffle(len(names), func(i, j int) { names[i], names[j] = names[j], names[i] })
+	return names
+}

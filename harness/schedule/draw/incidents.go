@@ -195,22 +195,6 @@ func reload(d *drawer, cluster string) {
 	d.add(at+d.gap(), 0, schedule.Apply{Names: d.shuffled()})
 }
 
-// subset draws clusters for an Apply.
-func (d *drawer) subset(without string) []string {
-	names := d.shuffled()
-	if len(names) > 1 && d.chance(60) {
-		names = slices.DeleteFunc(names, func(n string) bool { return n == without })
-	}
-	return names
-}
-
-// shuffled returns all clusters in a drawn order.
-func (d *drawer) shuffled() []string {
-	names := d.names()
-	d.Shuffle(len(names), func(i, j int) { names[i], names[j] = names[j], names[i] })
-	return names
-}
-
 // removeDuringFault removes a cluster from the manager during a fault, and adds it back before or after the fault ends.
 func removeDuringFault(d *drawer, cluster string) {
 	length := d.lengthOf(spanRecovery + d.weighted(40, 40, 20))
