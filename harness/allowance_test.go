@@ -147,7 +147,7 @@ func TestNoFailureWhileClusterIsUnreadable(t *testing.T) {
 		members int
 		commits bool
 	}{
-		"from any member":      {fault.Blackhole, 3, true},
+		"from any member":  {fault.Blackhole, 3, true},
 		"without a quorum": {fault.HangDisk, 2, false},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -201,14 +201,14 @@ func TestKeysNotCheckedWhileLeasesFail(t *testing.T) {
 					w.Sleep(40 * time.Second)
 				})
 				require.Equal(t, record.Passed, r.Outcome, r.String())
-				var unheld time.Duration
+				var vacant time.Duration
 				for _, s := range r.Record.Trouble("alpha").NoLease {
-					unheld += s.Length()
+					vacant += s.Length()
 				}
 				if members < 3 {
-					require.Zero(t, unheld)
+					require.Zero(t, vacant)
 				} else {
-					require.Greater(t, unheld, 20*time.Second)
+					require.Greater(t, vacant, 20*time.Second)
 				}
 			}
 		})
@@ -243,10 +243,10 @@ func TestDiscoverableNewMemberMustBeUsed(t *testing.T) {
 	}
 
 	for name, r := range map[string]*harness.Result{
-		"it joined too recently":                         under(scenarios.Reference(), atOnce, false),
-		"the reference manager has found it":           under(scenarios.Reference(), inTime, false),
-		"the reference manager was given it":         under(scenarios.Reference(), atOnce, true),
-		"a manager without discovery": under(plain(), inTime, false),
+		"it joined too recently":             under(scenarios.Reference(), atOnce, false),
+		"the reference manager has found it": under(scenarios.Reference(), inTime, false),
+		"the reference manager was given it": under(scenarios.Reference(), atOnce, true),
+		"a manager without discovery":        under(plain(), inTime, false),
 	} {
 		for _, v := range r.Failed() { // the plain client also keeps a dead connection
 			require.Equal(t, "gentleness", v.Oracle, "%s: %s", name, r)

@@ -103,10 +103,10 @@ func TestUncommonCallsAreDecodedOrReported(t *testing.T) {
 	})
 	const passed, failed, unjudged = record.Passed, record.Failed, record.NotJudged
 	for name, test := range map[string]struct {
-		code  clientCode
-		fault func(harness.Referrer) fault.Fault
-		want  record.Outcome
-		says  string
+		code     clientCode
+		fault    func(harness.Referrer) fault.Fault
+		want     record.Outcome
+		wantText string
 	}{
 		"a lock stays lost":        {lockHolder("lock", false), revoke, failed, "own key /jobs/night/"},
 		"a leadership stays lost":  {lockHolder("election", false), revoke, failed, "own key /jobs/night/"},
@@ -121,16 +121,16 @@ func TestUncommonCallsAreDecodedOrReported(t *testing.T) {
 		"a call is not read":       {asksForLeader, kill, unjudged, "Stormwatch does not read its calls to Leader"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			story := harness.Scenario{Name: "a-test", Clusters: []harness.Spec{{Name: "alpha", Members: 3}}, Body: func(w *harness.World) {
+			scenario := harness.Scenario{Name: "a-test", Clusters: threeMembers, Body: func(w *harness.World) {
 				alpha := w.Cluster("alpha")
 				w.StartManager(harness.WatchOn(alpha.Leader()))
 				w.Inject(test.fault(alpha.Leader())).RequireRecovery(alpha)
 			}}
 			timing := bound.Production().Brief()
 			client := harness.NewClient("mine", test.code, harness.Keys(shopKeys))
-			r := harness.Execute(t.Context(), virtual.New(t, 1), story, client, harness.Options{Timing: &timing})
+			r := harness.Execute(t.Context(), virtual.New(t, 1), scenario, client, harness.Options{Timing: &timing})
 			require.Equal(t, test.want, r.Outcome, r)
-			require.Contains(t, r.String(), test.says)
+			require.Contains(t, r.String(), test.wantText)
 		})
 	}
 }

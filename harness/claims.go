@@ -20,9 +20,9 @@ type ClaimPusher interface {
 	PushClaims(f func(cluster string, claims []Claim))
 }
 
-// Claim is a thing that a manager believes it owns.
+// Claim is a lock that a manager believes it owns.
 type Claim struct {
-	// Thing is the subject of the thing.
+	// Thing is the subject of the lock.
 	Thing Subject
 	// Key is the key that makes the manager the owner, and Lease is that key's lease.
 	Key   string

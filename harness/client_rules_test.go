@@ -165,10 +165,10 @@ func TestWireRulesJudgeWatchesAndLeases(t *testing.T) {
 	}
 	calm := func(w *harness.World, _ *harness.Cluster) { w.Sleep(20 * s) }
 	for name, test := range map[string]struct {
-		code  clientCode
-		story func(*harness.World, *harness.Cluster)
-		want  record.Outcome
-		says  string
+		code     clientCode
+		steps    func(*harness.World, *harness.Cluster)
+		want     record.Outcome
+		wantText string
 	}{
 		"resumes from now":      {reopening(fromNow), outage, failed, "FAILED\n  nothing lost: alpha: missed updates"},
 		"resumes where it was":  {reopening(fromLast), outage, passed, ""},
@@ -198,16 +198,16 @@ func TestWireRulesJudgeWatchesAndLeases(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			story := harness.Scenario{Name: "a-test", Clusters: threeMembers, Body: func(w *harness.World) {
+			steps := harness.Scenario{Name: "a-test", Clusters: threeMembers, Body: func(w *harness.World) {
 				alpha := w.Cluster("alpha")
 				w.StartManager(harness.WatchOn(alpha.Leader()))
-				test.story(w, alpha)
+				test.steps(w, alpha)
 			}}
 			timing := bound.Production().Brief()
 			client := harness.NewClient("mine", thenWait(test.code), harness.Keys(shopKeys))
-			r := harness.Execute(t.Context(), virtual.New(t, 1), story, client, harness.Options{Timing: &timing})
+			r := harness.Execute(t.Context(), virtual.New(t, 1), steps, client, harness.Options{Timing: &timing})
 			require.Equal(t, test.want, r.Outcome, r)
-			require.Contains(t, r.String(), test.says)
+			require.Contains(t, r.String(), test.wantText)
 		})
 	}
 }

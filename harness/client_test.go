@@ -106,10 +106,10 @@ func TestViewlessCodeIsJudgedByTraffic(t *testing.T) {
 	}
 	const passed, failed, unjudged = record.Passed, record.Failed, record.NotJudged
 	for name, test := range map[string]struct {
-		code  clientCode
-		fault func(harness.Referrer) fault.Fault
-		want  record.Outcome
-		says  string
+		code     clientCode
+		fault    func(harness.Referrer) fault.Fault
+		want     record.Outcome
+		wantText string
 	}{
 		"a watch on a hung leader": {watch, hang, failed, "of /shop/c, committed at"},
 		"a watch that resumes":     {watch, kill, passed, ""},
@@ -162,7 +162,7 @@ func TestViewlessCodeIsJudgedByTraffic(t *testing.T) {
 			client := harness.NewClient("mine", test.code, harness.Keys(shopKeys))
 			r := harness.Execute(t.Context(), virtual.New(t, 1), scenario, client, harness.Options{Timing: &timing})
 			require.Equal(t, test.want, r.Outcome, r)
-			require.Contains(t, r.String(), test.says)
+			require.Contains(t, r.String(), test.wantText)
 		})
 	}
 }

@@ -25,9 +25,9 @@ func TestEtcdBugsFixedBetweenVersions(t *testing.T) {
 		t.Skip("this builds old versions of etcd: make test-old-etcd")
 	}
 	for _, bug := range []struct {
-		issue      string
-		on, mended string                    // versions with and without the bug; empty if none is known
-		suffers    func(*testCluster) string // the symptom; empty: none
+		issue       string
+		on, fixedIn string                    // versions with and without the bug; empty if none is known
+		symptom     func(*testCluster) string // the symptom; empty: none
 	}{
 		{"15247", "3.5.12", olderVersion, revokedByTheOldLeader},
 		{"17529", "3.5.12", olderVersion, lostBySlowWatches},
@@ -36,14 +36,14 @@ func TestEtcdBugsFixedBetweenVersions(t *testing.T) {
 		{"20221", olderVersion, version.Version, staleProgress},
 		{"a-refused-write", olderVersion, "", refusedWriteApplied},
 	} {
-		for number, suffered := range map[string]bool{bug.on: true, bug.mended: false} {
+		for number, affected := range map[string]bool{bug.on: true, bug.fixedIn: false} {
 			if number == "" {
 				continue
 			}
 			t.Run(bug.issue+"/"+number, func(t *testing.T) {
-				found := observe(t, process.New(t, number), func(l *testCluster) { l.note("%s", bug.suffers(l)) })
+				found := observe(t, process.New(t, number), func(l *testCluster) { l.note("%s", bug.symptom(l)) })
 				t.Log(found)
-				require.Equal(t, suffered, found != "", found)
+				require.Equal(t, affected, found != "", found)
 			})
 		}
 	}

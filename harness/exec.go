@@ -46,11 +46,11 @@ type Exec struct {
 	// Leads is a command that exits with status 0 while this instance acts as the leader.
 	Leads string
 	// Works is a regular expression for the lines of its output that only the holder of its lock may print. With Leads or Works, every
-	// scenario has a rival, and the lock is found in the traffic of the two. A workload with one thing says where it is.
+	// scenario has a rival, and the lock is found in the traffic of the two. A workload with one lock says where it is.
 	Works string
 	// Workloads are the workloads that it supports, the default first.
 	Workloads []*Workload
-	// Kinds are the kinds of facts that it shows. Empty: all of the workload's kinds. [NoKind] alone: none, since it only owns things.
+	// Kinds are the kinds of facts that it shows. Empty: all of the workload's kinds. [NoKind] alone: none, since it only holds locks.
 	Kinds []string
 	// Poll is how often it reads, if it polls instead of watching. Zero: it watches.
 	Poll time.Duration

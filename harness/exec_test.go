@@ -306,7 +306,7 @@ func TestPolledOwnershipEndsAtLastClaim(t *testing.T) {
 		Kinds: []string{harness.NoKind},
 		Ask:   `while sleep 1; do echo "{\"clusters\": [{\"cluster\": \"alpha\", \"owns\": [$(cat '` + owns + `')]}]}"; done`,
 	}
-	say := func(text string) { require.NoError(t, os.WriteFile(owns, []byte(text), 0o600)) }
+	writeView := func(text string) { require.NoError(t, os.WriteFile(owns, []byte(text), 0o600)) }
 	timing := bound.Compressed()
 	s := harness.Scenario{Name: "a-test", Clusters: []harness.Spec{{Name: "alpha", Members: 1}}, Body: func(w *harness.World) {
 		client, err := clientv3.New(clientv3.Config{Endpoints: []string{w.Cluster("alpha").Leader().Endpoint()}})
@@ -314,9 +314,9 @@ func TestPolledOwnershipEndsAtLastClaim(t *testing.T) {
 		defer client.Close()
 		_, err = client.Put(t.Context(), "/jobs/night/1", "")
 		require.NoError(t, err)
-		say(`"night"`)
+		writeView(`"night"`)
 		w.StartManager()
-		say("")
+		writeView("")
 		_, err = client.Delete(t.Context(), "/jobs/night/1")
 		require.NoError(t, err)
 		w.Sleep(2 * time.Second)

@@ -74,8 +74,8 @@ func TestSilentProgram(t *testing.T) {
 func TestViewlessProgramIsJudgedByDeliveries(t *testing.T) {
 	testutil.SkipIfShort(t)
 	for processes, test := range map[string]struct {
-		want record.Outcome
-		says string
+		want     record.Outcome
+		wantText string
 	}{
 		"watch-json":      {record.Failed, "freshness: its data from alpha was at least"},
 		"poll-json":       {record.Passed, ""},
@@ -105,7 +105,7 @@ func TestViewlessProgramIsJudgedByDeliveries(t *testing.T) {
 				return harness.Execute(t.Context(), embedded.Engine{}, s, p.Candidate(), harness.Options{Timing: &timing})
 			})
 			require.Equal(t, test.want, r.Outcome, r)
-			require.Contains(t, r.String(), test.says)
+			require.Contains(t, r.String(), test.wantText)
 		})
 	}
 }
@@ -119,11 +119,11 @@ func TestUntestedProgramIsSkipped(t *testing.T) {
 	}
 	for why, test := range map[string]struct {
 		leases, oneEndpoint bool
-		story               func(*harness.World, *harness.Cluster)
+		body                func(*harness.World, *harness.Cluster)
 	}{
-		"the client was not using m1":        {story: hang("m1")},
-		"no endpoint that works":             {story: hang("m2"), oneEndpoint: true},
-		"the program keeps no key under one": {story: hang("m2"), leases: true},
+		"the client was not using m1":        {body: hang("m1")},
+		"no endpoint that works":             {body: hang("m2"), oneEndpoint: true},
+		"the program keeps no key under one": {body: hang("m2"), leases: true},
 	} {
 		t.Run(why, func(t *testing.T) {
 			t.Parallel()
@@ -135,7 +135,7 @@ func TestUntestedProgramIsSkipped(t *testing.T) {
 				Name: "a-test", Clusters: threeMembers, Leases: test.leases, SkipUntested: true,
 				Body: func(w *harness.World) {
 					w.StartManager(harness.WatchOn(w.Cluster("alpha").Member("m2")))
-					test.story(w, w.Cluster("alpha"))
+					test.body(w, w.Cluster("alpha"))
 				},
 			}
 			timing := bound.Compressed()
@@ -173,7 +173,7 @@ func TestFailingRunSkipsNeedlessWaits(t *testing.T) {
 func TestFailedProgramIsMeasuredUntilItRecovers(t *testing.T) {
 	testutil.SkipIfShort(t)
 	t.Parallel()
-	for does, says := range map[string]string{"watch-late": "It recovered after 1", "watch-json": "It did not recover within 22.5 s"} {
+	for does, wantText := range map[string]string{"watch-late": "It recovered after 1", "watch-json": "It did not recover within 22.5 s"} {
 		t.Run(does, func(t *testing.T) {
 			t.Parallel()
 			p := harness.Exec{
@@ -191,7 +191,7 @@ func TestFailedProgramIsMeasuredUntilItRecovers(t *testing.T) {
 			})
 			require.Equal(t, []string{"freshness"}, r.FailedOracles(), r)
 			require.Equal(t, does == "watch-late", r.Recovery > r.Bound, r)
-			require.Contains(t, r.String(), says)
+			require.Contains(t, r.String(), wantText)
 		})
 	}
 }

@@ -31,8 +31,8 @@ func withFailpoints(t *testing.T, switches string) (parent bool) {
 
 // A failpoint that GO_FAILPOINTS enables is a fault like any other: it is recorded, and it has an allowance.
 func TestExternalFailpointIsRecordedAsFault(t *testing.T) {
-	const thrown = `stormwatch/alpha/m1/client-write=return(1000)`
-	if withFailpoints(t, thrown) {
+	const failpoints = `stormwatch/alpha/m1/client-write=return(1000)`
+	if withFailpoints(t, failpoints) {
 		return
 	}
 	r := execute(t, oneMember, plain(), func(w *harness.World) {
@@ -42,7 +42,7 @@ func TestExternalFailpointIsRecordedAsFault(t *testing.T) {
 	require.Equal(t, record.Passed, r.Outcome, r.String())
 	require.Len(t, r.Record.Faults, 1)
 	f := r.Record.Faults[0]
-	require.Equal(t, "GO_FAILPOINTS("+thrown+")", f.Text)
+	require.Equal(t, "GO_FAILPOINTS("+failpoints+")", f.Text)
 	want := record.ScopeOf("alpha", 0, "m1")
 	want.Slow = time.Second
 	require.Equal(t, want, f.Scope)
@@ -52,8 +52,8 @@ func TestExternalFailpointIsRecordedAsFault(t *testing.T) {
 
 // A view that is staler than the allowance fails, and the evidence names the failpoint.
 func TestExternalFailpointAppearsInEvidence(t *testing.T) {
-	const thrown = `stormwatch/alpha/m1/client-write=return(250)`
-	if withFailpoints(t, thrown) {
+	const failpoints = `stormwatch/alpha/m1/client-write=return(250)`
+	if withFailpoints(t, failpoints) {
 		return
 	}
 	c, views := freezableCandidate()
@@ -62,23 +62,23 @@ func TestExternalFailpointAppearsInEvidence(t *testing.T) {
 		w.Sleep(w.Bounds().Failover())
 		views.freezeFor(w, 5*time.Second)
 	})
-	require.Contains(t, requireFailure(t, r, "freshness"), "since GO_FAILPOINTS("+thrown+") began")
+	require.Contains(t, requireFailure(t, r, "freshness"), "since GO_FAILPOINTS("+failpoints+") began")
 }
 
 // A failpoint without effect is a mistake of the caller. The error suggests the nearest names.
 func TestInvalidExternalFailpointIsUsageError(t *testing.T) {
-	for name, wrong := range map[string]struct{ thrown, want string }{
+	for name, wrong := range map[string]struct{ failpoints, want string }{
 		"cluster": {`stormwatch/alhpa/m1/wal-save=return("hang")`, `no cluster is called "alhpa"; the nearest: alpha`},
 		"member":  {`stormwatch/alpha/m4/wal-save=return("hang")`, `cluster alpha has no member "m4"; the nearest: m1`},
 		"point":   {`stormwatch/alpha/m1/wal-svae=return("hang")`, `member alpha/m1 has no point "wal-svae"; the nearest: wal-save`},
 		"value":   {`stormwatch/alpha/m1/wal-save=return("hagn")`, `the nearest: hang`},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if withFailpoints(t, wrong.thrown) {
+			if withFailpoints(t, wrong.failpoints) {
 				return
 			}
 			r := execute(t, oneMember, plain(), startManager)
-			require.Contains(t, requireNotJudged(t, r), "fault point "+wrong.thrown+", enabled externally: ")
+			require.Contains(t, requireNotJudged(t, r), "fault point "+wrong.failpoints+", enabled externally: ")
 			require.Contains(t, r.Cause, wrong.want)
 			require.True(t, r.Usage)
 		})
@@ -87,10 +87,10 @@ func TestInvalidExternalFailpointIsUsageError(t *testing.T) {
 
 // The error of a cluster that does not start names the failpoints, since they may be the cause.
 func TestStartErrorNamesExternalFailpoint(t *testing.T) {
-	const thrown = `stormwatch/alpha/m1/wal-save=return("hang")`
-	if withFailpoints(t, thrown) {
+	const failpoints = `stormwatch/alpha/m1/wal-save=return("hang")`
+	if withFailpoints(t, failpoints) {
 		return
 	}
 	require.Contains(t, requireNotJudged(t, execute(t, oneMember, plain(), startManager)),
-		"start cluster alpha with ["+thrown+"] enabled externally: ")
+		"start cluster alpha with ["+failpoints+"] enabled externally: ")
 }

@@ -38,7 +38,7 @@ func (i *Injection) hold(c *Cluster) {
 // After one round, each of the manager's recurring tasks has run once. Only a lease that is not renewed takes longer: it expires a TTL
 // later, and the key must be back one refresh after that. So a run waits for a lease only if it may expire.
 //
-// A previously claimed thing may have no owner by then. If so, the run continues until it has one, or has had none for too long.
+// A previously claimed lock may have no owner by then. If so, the run continues until it has one, or has had none for too long.
 func (w *World) awaitDelayedEffects() {
 	if m := w.managers.First(); m != nil && w.managers.Sources().Keys == managers.Traffic && w.Timing().LeaseTTL == 0 {
 		w.must(m.LearnTTL()) // it may have registered late

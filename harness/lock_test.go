@@ -89,8 +89,8 @@ func TestProgramIsJudgedByItsWork(t *testing.T) {
 		does string
 		exec harness.Exec
 		// want is empty for a usage error.
-		want record.Outcome
-		says string
+		want     record.Outcome
+		wantText string
 	}{
 		"stops in time":   {"careful", harness.Exec{Works: "^working", Leads: leads}, record.Passed, "without the lock /job/*"},
 		"takes turns":     {"jobs", harness.Exec{Works: "^working"}, record.Passed, "without the lock /job/*"},
@@ -123,12 +123,12 @@ func TestProgramIsJudgedByItsWork(t *testing.T) {
 			})
 			if test.want == "" {
 				require.True(t, r.Usage, r)
-				require.Contains(t, r.Cause, test.says)
+				require.Contains(t, r.Cause, test.wantText)
 				return
 			}
 			require.Equal(t, test.want, r.Outcome, r)
 			require.Len(t, r.Record.Others, 1)
-			require.Contains(t, fmt.Sprint(r.Verdicts), test.says)
+			require.Contains(t, fmt.Sprint(r.Verdicts), test.wantText)
 		})
 	}
 }

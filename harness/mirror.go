@@ -32,10 +32,10 @@ type Mirror struct {
 	// OwnKeys are the keys that the code keeps in each cluster, see [KeyOwner].
 	OwnKeys []string
 	// Own competes for one of the workload's locks or leaderships, for example with clientv3/concurrency. When ctx ends, it releases the
-	// thing and returns. It calls owns(true) when it starts acting as the owner, and owns(false) before it stops. If it returns early, it
-	// is called again a second later. It runs once per thing, alongside Follow and with the same client; Follow may then be nil (see
+	// lock and returns. It calls owns(true) when it starts acting as the owner, and owns(false) before it stops. If it returns early, it
+	// is called again a second later. It runs once per lock, alongside Follow and with the same client; Follow may then be nil (see
 	// [NewOwner]). Nil: the code owns nothing.
-	Own func(ctx context.Context, client *clientv3.Client, thing Lock, owns func(bool)) error
+	Own func(ctx context.Context, client *clientv3.Client, lock Lock, owns func(bool)) error
 }
 
 // New creates the manager. It is a [NewManager], and fails only if there is no code to run.

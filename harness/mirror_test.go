@@ -49,8 +49,8 @@ func TestMirrorKeepsViewWhileLoginFails(t *testing.T) {
 	require.NoError(t, err)
 	views := make(chan harness.View, 9)
 	m.(harness.Pusher).Push(func(_ string, v harness.View) { views <- v })
-	nobody := grpc.WithContextDialer(func(context.Context, string) (net.Conn, error) { return nil, errors.New("refused") })
-	target := harness.Target{Cluster: "alpha", Endpoints: []string{"http://alpha"}, DialOptions: []grpc.DialOption{nobody}}
+	refusing := grpc.WithContextDialer(func(context.Context, string) (net.Conn, error) { return nil, errors.New("refused") })
+	target := harness.Target{Cluster: "alpha", Endpoints: []string{"http://alpha"}, DialOptions: []grpc.DialOption{refusing}}
 	require.NoError(t, m.Apply(t.Context(), []harness.Target{target}))
 	require.Equal(t, known, (<-views).Facts)
 	target.Username, target.Password = "somebody", "new"

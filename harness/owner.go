@@ -11,7 +11,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/bound"
 )
 
-// NewOwner describes code that only owns things, such as locks or leaderships: a [Mirror] with Own but no Follow. Its views are not
+// NewOwner describes code that only holds locks or leaderships: a [Mirror] with Own but no Follow. Its views are not
 // checked.
 //
 //	candidate := harness.NewOwner("mine", harness.Mirror{Own: own}, lock.Workload())
@@ -24,7 +24,7 @@ func NewOwner(name string, code Mirror, workloads ...*Workload) Candidate {
 	return c
 }
 
-// ownerManager is the manager that Mirror creates for code that owns things.
+// ownerManager is the manager that Mirror creates for code that holds locks.
 type ownerManager struct {
 	*mirrorManager
 	locks []Lock
@@ -37,7 +37,7 @@ type ownerManager struct {
 // followFunc is the type of Mirror.Follow.
 type followFunc = func(ctx context.Context, client *clientv3.Client, publish func(View)) error
 
-// contend follows a cluster, if there is code for that, and contends for each thing there meanwhile.
+// contend follows a cluster, if there is code for that, and contends for each lock there meanwhile.
 func (o *ownerManager) contend(cluster string, follow followFunc) followFunc {
 	return func(ctx context.Context, client *clientv3.Client, publish func(View)) error {
 		var contending sync.WaitGroup
@@ -69,7 +69,7 @@ func (o *ownerManager) contend(cluster string, follow followFunc) followFunc {
 }
 
 // ownsFunc returns the owns callback for one call of Own. Two calls overlap while a cluster's target changes, and the old call may release
-// the thing after the new one has acquired it.
+// the lock after the new one has acquired it.
 func (o *ownerManager) ownsFunc(cluster string, lock Lock) func(owns bool) {
 	// The harness finds the owner's key and lease under this prefix.
 	claim := &Claim{Thing: lock.Subject, Key: lock.Prefix}

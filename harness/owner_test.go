@@ -21,13 +21,13 @@ import (
 )
 
 // own is the example function from the guide.
-func own(ctx context.Context, client *clientv3.Client, thing harness.Lock, owns func(bool)) error {
+func own(ctx context.Context, client *clientv3.Client, lock harness.Lock, owns func(bool)) error {
 	session, err := concurrency.NewSession(client)
 	if err != nil {
 		return err
 	}
 	defer session.Close()
-	if err := concurrency.NewMutex(session, strings.TrimSuffix(thing.Prefix, "/")).Lock(ctx); err != nil {
+	if err := concurrency.NewMutex(session, strings.TrimSuffix(lock.Prefix, "/")).Lock(ctx); err != nil {
 		return err
 	}
 	owns(true)
@@ -74,14 +74,14 @@ func TestNewOwnerJudgesLockingCode(t *testing.T) {
 func TestReleasedLockMayStayVacant(t *testing.T) {
 	testutil.SkipIfShort(t)
 	var done sync.Map // by thing
-	once := func(ctx context.Context, client *clientv3.Client, thing harness.Lock, owns func(bool)) error {
-		if _, over := done.Load(thing.Subject); over {
+	once := func(ctx context.Context, client *clientv3.Client, lock harness.Lock, owns func(bool)) error {
+		if _, over := done.Load(lock.Subject); over {
 			return nil
 		}
 		working, stop := context.WithTimeout(ctx, time.Minute)
 		defer stop()
-		err := own(working, client, thing, owns)
-		done.Store(thing.Subject, err)
+		err := own(working, client, lock, owns)
+		done.Store(lock.Subject, err)
 		return err
 	}
 	c := harness.NewOwner("once", harness.Mirror{Own: once}, lock.Workload())
@@ -97,11 +97,11 @@ func TestReleasedLockMayStayVacant(t *testing.T) {
 func TestStandbyMustTakeOver(t *testing.T) {
 	testutil.SkipIfShort(t)
 	var taken sync.Map // by thing
-	first := func(ctx context.Context, client *clientv3.Client, thing harness.Lock, owns func(bool)) error {
-		if _, late := taken.LoadOrStore(thing.Subject, true); late {
+	first := func(ctx context.Context, client *clientv3.Client, lock harness.Lock, owns func(bool)) error {
+		if _, late := taken.LoadOrStore(lock.Subject, true); late {
 			return nil
 		}
-		return own(ctx, client, thing, owns)
+		return own(ctx, client, lock, owns)
 	}
 	r := execute(t, threeMembers, harness.NewOwner("first", harness.Mirror{Own: first}, lock.Workload()), func(w *harness.World) {
 		w.StartManager()
@@ -115,8 +115,8 @@ func TestStandbyMustTakeOver(t *testing.T) {
 
 // A client that campaigns under a different key layout is told right away why that does not count.
 func TestMisplacedLockKeyReportsExpectedPrefix(t *testing.T) {
-	elsewhere := func(ctx context.Context, client *clientv3.Client, thing harness.Lock, owns func(bool)) error {
-		return own(ctx, client, harness.Lock{Subject: thing.Subject, Prefix: "/my/election/" + thing.Subject.Name}, owns)
+	elsewhere := func(ctx context.Context, client *clientv3.Client, lock harness.Lock, owns func(bool)) error {
+		return own(ctx, client, harness.Lock{Subject: lock.Subject, Prefix: "/my/election/" + lock.Subject.Name}, owns)
 	}
 	r := execute(t, threeMembers, harness.NewOwner("mine", harness.Mirror{Own: elsewhere}, lock.Workload()), startManager)
 	require.Equal(t, []string{"one owner"}, r.FailedOracles(), r.String())
@@ -124,8 +124,8 @@ func TestMisplacedLockKeyReportsExpectedPrefix(t *testing.T) {
 }
 
 func TestErrorFromOwnIsRecorded(t *testing.T) {
-	refused := func(ctx context.Context, client *clientv3.Client, thing harness.Lock, _ func(bool)) error {
-		_, err := client.Put(ctx, thing.Prefix+"me", "", clientv3.WithLease(7))
+	refused := func(ctx context.Context, client *clientv3.Client, lock harness.Lock, _ func(bool)) error {
+		_, err := client.Put(ctx, lock.Prefix+"me", "", clientv3.WithLease(7))
 		return err
 	}
 	r := execute(t, oneMember, harness.NewOwner("mine", harness.Mirror{Own: refused}, lock.Workload()), startManager)

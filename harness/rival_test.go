@@ -136,8 +136,8 @@ func (p claimPusherStub) PushClaims(f func(string, []harness.Claim)) { *p.push =
 func recordClaims(t *testing.T, pushes bool, until func(now time.Time) time.Time) (claimed []record.Ownership, observe time.Duration) {
 	t.Helper()
 	workload := counters.Workload()
-	thing := harness.Lock{Subject: harness.Subject{Kind: "lock", Name: "l"}, Prefix: "/l/"}
-	workload.Things = []harness.Lock{thing}
+	lock := harness.Lock{Subject: harness.Subject{Kind: "lock", Name: "l"}, Prefix: "/l/"}
+	workload.Things = []harness.Lock{lock}
 	var mu sync.Mutex
 	var claims []harness.Claim
 	var push func(string, []harness.Claim)
@@ -162,7 +162,7 @@ func recordClaims(t *testing.T, pushes bool, until func(now time.Time) time.Time
 				push("alpha", all)
 			}
 		}
-		claim := harness.Claim{Thing: thing.Subject, Key: "/l/1", Lease: 1}
+		claim := harness.Claim{Thing: lock.Subject, Key: "/l/1", Lease: 1}
 		if until != nil {
 			claim.Until = until(time.Now())
 		}

@@ -134,10 +134,10 @@ func TestManagerMayFollowNewLeader(t *testing.T) {
 }
 
 func TestReleasingLockWithErrorFails(t *testing.T) {
-	failing := func(ctx context.Context, client *clientv3.Client, thing harness.Lock, owns func(bool)) error {
+	failing := func(ctx context.Context, client *clientv3.Client, lock harness.Lock, owns func(bool)) error {
 		ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 		defer cancel()
-		return errors.Join(own(ctx, client, thing, owns), ctx.Err())
+		return errors.Join(own(ctx, client, lock, owns), ctx.Err())
 	}
 	r := execute(t, oneMember, harness.NewOwner("failing", harness.Mirror{Own: failing}, lock.Workload()), startManager)
 	require.Contains(t, requireFailure(t, r, "one owner"), "although its lease was fresh")

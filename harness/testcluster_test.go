@@ -79,9 +79,9 @@ func (l *testCluster) inject(member string, n point.Name, k point.Kind) {
 
 // injectDecision is like inject, for a fault that is healed before the end.
 func (l *testCluster) injectDecision(member string, n point.Name, d point.Decision) *point.Thrown {
-	thrown, err := l.board.Throw(l.board.Path("alpha", member, n), d.Terms())
+	enabled, err := l.board.Throw(l.board.Path("alpha", member, n), d.Terms())
 	require.NoError(l.t, err)
-	return thrown
+	return enabled
 }
 
 // direct is a client that no fault point affects.

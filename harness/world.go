@@ -127,13 +127,13 @@ func newWorld(ctx context.Context, e Engine, s Scenario, c Candidate, o Options)
 	if o.Log != nil {
 		r.Log = o.Log
 	}
-	var things []string
+	var locks []string
 	for _, t := range workload.Things {
 		if sources.Claims != managers.Work { // otherwise the lock has yet to be found
-			things = append(things, t.Prefix)
+			locks = append(locks, t.Prefix)
 		}
 	}
-	r.Recorder.Watching(len(workload.Prefixes), c.Streams, things)
+	r.Recorder.Watching(len(workload.Prefixes), c.Streams, locks)
 	all := &managers.Group{
 		Run: r, Workload: workload, Name: c.Name, Kind: kind, OneEndpoint: c.OneEndpoint, Owners: s.Owners, ReadySet: c.readySet,
 		New: func(number int, log *zap.Logger) (managers.Capabilities, error) {

@@ -108,8 +108,8 @@ func TestInvalidOptionsAreUsageErrors(t *testing.T) {
 	}
 	foreign := plain()
 	foreign.Kinds = []string{"cuonter"}
-	homeless := plain()
-	homeless.Workloads = nil
+	noWorkload := plain()
+	noWorkload.Workloads = nil
 	for want, run := range map[string]func() *harness.Result{
 		"is too slow for a lease of 3s": func() *harness.Result {
 			return executeEmbedded(t, oneMember, plain(), harness.Options{Timing: &timing}, startManager)
@@ -121,7 +121,7 @@ func TestInvalidOptionsAreUsageErrors(t *testing.T) {
 			return executeEmbedded(t, oneMember, foreign, harness.Options{}, startManager)
 		},
 		"candidate watching names no workload": func() *harness.Result {
-			return executeEmbedded(t, oneMember, homeless, harness.Options{}, startManager)
+			return executeEmbedded(t, oneMember, noWorkload, harness.Options{}, startManager)
 		},
 		`cannot be run with the workload "sheep"; it supports counters`: func() *harness.Result {
 			return executeEmbedded(t, oneMember, plain(), harness.Options{Workload: "sheep"}, startManager)

@@ -104,8 +104,8 @@ func TestResolverCachesNamesAndSkipsIPs(t *testing.T) {
 	require.Equal(t, []string{"a.test"}, server.Names())
 
 	// A DNS answer whose addresses were unreachable is not used again.
-	nobody := etcdtest.FreeHosts(t, 1)[0]
-	_, refused, err := net.SplitHostPort(nobody)
+	unused := etcdtest.FreeHosts(t, 1)[0]
+	_, refused, err := net.SplitHostPort(unused)
 	require.NoError(t, err)
 	_, err = c.DialContext(t.Context(), "tcp", "a.test:"+refused)
 	require.Error(t, err)

@@ -71,14 +71,14 @@ func (c *testCluster) target(options ...grpc.DialOption) manager.Target {
 
 // hang blocks a member at the given fault points, and returns a function that heals them.
 func (c *testCluster) hang(member string, points ...point.Name) (heal func()) {
-	var thrown []*point.Thrown
+	var enabled []*point.Thrown
 	for _, p := range points {
 		t, err := c.board.Throw(c.board.Path("alpha", member, p), point.Decision{Kind: point.Hang}.Terms())
 		require.NoError(c.t, err)
-		thrown = append(thrown, t)
+		enabled = append(enabled, t)
 	}
 	return func() {
-		for _, t := range thrown {
+		for _, t := range enabled {
 			t.Heal()
 		}
 	}

@@ -21,9 +21,9 @@ import (
 func TestBrokenWatchGuaranteeIsNotJudged(t *testing.T) {
 	testutil.SkipIfShort(t)
 	for _, test := range []struct {
-		name  string
-		spoil func(*corruptStream, *pb.WatchResponse) error
-		cause string
+		name    string
+		corrupt func(*corruptStream, *pb.WatchResponse) error
+		cause   string
 	}{
 		{
 			"a response comes twice", (*corruptStream).repeat,
@@ -37,7 +37,7 @@ func TestBrokenWatchGuaranteeIsNotJudged(t *testing.T) {
 			good := c.New
 			c.New = func(s harness.Setup) (harness.Manager, error) {
 				m, err := good(s)
-				return corruptingManager{m, test.spoil, new(atomic.Bool)}, err
+				return corruptingManager{m, test.corrupt, new(atomic.Bool)}, err
 			}
 			r := harness.Execute(t.Context(), virtual.New(t, 1), scenarios.All()[0], c, harness.Options{Seed: 1})
 			require.Equal(t, record.NotJudged, r.Outcome, r.String())

@@ -15,7 +15,7 @@ import (
 // Job is the kind of fact: a named job, whose value is the worker that holds it.
 const Job = "job"
 
-// The kinds of things that a manager can own.
+// The kinds of locks that a manager can hold.
 const (
 	Lock       = "lock"
 	Leadership = "leadership"

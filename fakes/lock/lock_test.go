@@ -24,8 +24,8 @@ func TestKeysUnderPrefixAreJobs(t *testing.T) {
 func TestLockKeysAreNotFacts(t *testing.T) {
 	w := lock.Workload()
 	require.NotEmpty(t, w.Things)
-	for _, thing := range w.Things {
-		require.True(t, strings.HasSuffix(thing.Prefix, "/"), thing.Prefix)
-		require.Empty(t, w.Facts(map[string]string{thing.Prefix + "1f": "manager 1"}))
+	for _, l := range w.Things {
+		require.True(t, strings.HasSuffix(l.Prefix, "/"), l.Prefix)
+		require.Empty(t, w.Facts(map[string]string{l.Prefix + "1f": "manager 1"}))
 	}
 }

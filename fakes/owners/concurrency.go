@@ -14,14 +14,14 @@ import (
 // bySession takes ownership with a clientv3/concurrency session, as typical programs do. Code that ignores Session.Done keeps its claim
 // forever.
 func bySession(checksDone bool) func(harness.Setup) ownFunc {
-	own := func(ctx context.Context, client *clientv3.Client, thing harness.Lock, owns func(bool)) error {
+	own := func(ctx context.Context, client *clientv3.Client, l harness.Lock, owns func(bool)) error {
 		s, err := concurrency.NewSession(client)
 		if err != nil {
 			return err
 		}
 		defer s.Close() // revokes the lease, which releases ownership
-		prefix := strings.TrimSuffix(thing.Prefix, "/")
-		if thing.Subject.Kind == lock.Leadership {
+		prefix := strings.TrimSuffix(l.Prefix, "/")
+		if l.Subject.Kind == lock.Leadership {
 			err = concurrency.NewElection(s, prefix).Campaign(ctx, "me")
 		} else {
 			err = concurrency.NewMutex(s, prefix).Lock(ctx)

@@ -23,7 +23,7 @@ type traits struct {
 	waitsWithoutLease bool
 	// skipsQueue claims as soon as its key is written, even if an older key exists.
 	skipsQueue bool
-	// keepsClaim keeps claiming when its session has ended, until it owns the thing again.
+	// keepsClaim keeps claiming when its session has ended, until it owns the lock again.
 	keepsClaim bool
 	// contendsOnce does not contend again when a session has ended.
 	contendsOnce bool
@@ -34,10 +34,10 @@ type traits struct {
 // byLease takes ownership through successive sessions. Each has its own lease, so a late revocation of the previous lease cannot affect it.
 func byLease(t traits) func(harness.Setup) ownFunc {
 	return func(setup harness.Setup) ownFunc {
-		return func(ctx context.Context, client *clientv3.Client, thing harness.Lock, owns func(bool)) error {
+		return func(ctx context.Context, client *clientv3.Client, l harness.Lock, owns func(bool)) error {
 			for ctx.Err() == nil {
 				s := session{
-					traits: t, setup: setup, client: client, lock: thing, claim: owns,
+					traits: t, setup: setup, client: client, lock: l, claim: owns,
 					id: clientv3.LeaseID(setup.Rand()*(1<<62)) + 1,
 				}
 				s.hold(ctx)
@@ -68,7 +68,7 @@ type session struct {
 
 func (s *session) key() string { return fmt.Sprintf("%s%x", s.lock.Prefix, int64(s.id)) }
 
-// hold creates the lease and keeps it; it writes the key, waits until it is the oldest, and then claims the thing. It returns when the
+// hold creates the lease and keeps it; it writes the key, waits until it is the oldest, and then claims the lock. It returns when the
 // lease may have expired or is gone, or ctx has ended.
 func (s *session) hold(ctx context.Context) {
 	t := s.setup.Timing

@@ -1,7 +1,7 @@
 // Package owners has managers that compete for the lock and the leadership of package lock: a correct one, one that uses stock
 // clientv3/concurrency, and several with one known mistake each.
 //
-// The correct manager owns a thing while its key is the oldest under the thing's prefix. The key disappears when its lease expires, and
+// The correct manager owns a lock while its key is the oldest under the lock's prefix. The key disappears when its lease expires, and
 // another client then takes over without notice. So the manager must work out the earliest possible expiry, using only its own clock and
 // the responses to its own requests:
 //
@@ -100,7 +100,7 @@ func Right() harness.Candidate { return All()[0] }
 func Concurrency() harness.Candidate { return All()[1] }
 
 // ownFunc is the type of [harness.Mirror]'s Own.
-type ownFunc = func(ctx context.Context, client *clientv3.Client, thing harness.Lock, owns func(bool)) error
+type ownFunc = func(ctx context.Context, client *clientv3.Client, l harness.Lock, owns func(bool)) error
 
 // owner is a way to hold a lock.
 type owner struct {
@@ -150,7 +150,7 @@ func (o owner) newManager(s harness.Setup) (harness.Manager, error) {
 	return harness.Mirror{Own: o.own(s), Client: etcd.DialConfig(3 * time.Second)}.New(s)
 }
 
-// combined combines a manager that mirrors the facts with one that owns things.
+// combined combines a manager that mirrors the facts with one that holds locks.
 type combined struct {
 	harness.Manager
 	owner harness.Manager

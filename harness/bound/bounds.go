@@ -173,7 +173,7 @@ func (b Bounds) Expiry() time.Duration {
 	return b.Election() + b.Timing.LeaseTTL + b.Timing.Election + expiryInterval
 }
 
-// Takeover is how long a thing may be without an owner when its owner is lost. The lease of the lost owner lives for its TTL after the last
+// Takeover is how long a lock may be without an owner when its owner is lost. The lease of the lost owner lives for its TTL after the last
 // renewal. If etcd changes its leader just before that, the lease lives on as Expiry says, and etcd revokes it with a commit. Then the next
 // in line, which checks at least once per election timeout, asks a member, and perhaps a second one.
 func (b Bounds) Takeover() time.Duration {

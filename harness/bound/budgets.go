@@ -11,7 +11,7 @@ type Budgets struct {
 	// Members is how many members the cluster has, Keys how many keys or prefixes the manager follows there, and Streams how many watches
 	// of each it keeps open at once. Each is at least 1.
 	Members, Keys, Streams int
-	// Things is how many things the manager can own there.
+	// Things is how many locks the manager can own there.
 	Things int
 	// Clients is how many clients of the cluster the manager may have at once: one more for each time it was given a new target, until the
 	// new client has taken over. Zero counts as one.
@@ -49,7 +49,7 @@ func (b Budgets) clients() int { return max(1, b.Clients) }
 // Dials is how many connections a manager may try to make in a window: while something is wrong, one after another to each member, with
 // pauses that grow; in calm periods, one to each member for each backoff cap.
 //
-// A manager that owns things may use a second client for them.
+// A manager that holds locks may use a second client for them.
 func (b Budgets) Dials(calm bool) int {
 	clients := b.clients()
 	if b.Things > 0 {
@@ -75,14 +75,14 @@ func (b Budgets) opsPerWindow(calm bool) int {
 	return turns
 }
 
-// Watches is how many watches a manager may create in a window: one per turn for each key in each stream, and for each thing that it waits
+// Watches is how many watches a manager may create in a window: one per turn for each key in each stream, and for each lock that it waits
 // to own.
 func (b Budgets) Watches(calm bool) int {
 	return (b.clients()*b.Keys*b.Streams + b.Things) * b.opsPerWindow(calm)
 }
 
 // Requests is how many other requests a manager may send in a window: a read and a write, or two reads, per turn for each key in each
-// stream, for each thing that can be owned, and for everything else, such as its own keys and the member list. While something is wrong,
+// stream, for each lock, and for everything else, such as its own keys and the member list. While something is wrong,
 // clientv3 may retry each request every 25 ms.
 func (b Budgets) Requests(calm bool) int {
 	most := 2 * b.clients() * (b.Keys*b.Streams + b.Things + 1) * b.opsPerWindow(calm)

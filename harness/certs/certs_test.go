@@ -67,11 +67,11 @@ func TestMembersRejectForeignClientCertificates(t *testing.T) {
 	require.NoError(t, err)
 	beta, err := New(t.TempDir(), "beta")
 	require.NoError(t, err)
-	stranger := alpha.Client().Clone()
-	stranger.Certificates = nil
-	require.Error(t, connect(t, serverConfig(t, alpha.Files()), stranger, "m1.alpha"))
-	stranger.Certificates = beta.Client().Certificates
-	require.Error(t, connect(t, serverConfig(t, alpha.Files()), stranger, "m1.alpha"))
+	unauthorized := alpha.Client().Clone()
+	unauthorized.Certificates = nil
+	require.Error(t, connect(t, serverConfig(t, alpha.Files()), unauthorized, "m1.alpha"))
+	unauthorized.Certificates = beta.Client().Certificates
+	require.Error(t, connect(t, serverConfig(t, alpha.Files()), unauthorized, "m1.alpha"))
 }
 
 func TestRotateInvalidatesOldClientConfig(t *testing.T) {

@@ -110,9 +110,9 @@ func (a *attendFlags) run(cmd *cobra.Command) (err error) {
 	}}
 	a.warn(parts.report)
 	o.Report, o.Judge = parts.report, parts.judge
-	attendance := attend.New(o)
+	session := attend.New(o)
 	if a.metrics != "" {
-		stop, err := attendance.Serve(a.metrics)
+		stop, err := session.Serve(a.metrics)
 		if err != nil {
 			return err
 		}
@@ -121,7 +121,7 @@ func (a *attendFlags) run(cmd *cobra.Command) (err error) {
 	ctx, stop := context.WithCancel(cmd.Context())
 	defer stop()
 	began := time.Now()
-	cause := attendance.Run(ctx, func() {
+	cause := session.Run(ctx, func() {
 		parts.report("attending " + a.subject())
 		if a.duration > 0 {
 			time.AfterFunc(a.duration, stop)

@@ -24,8 +24,8 @@ func TestAttendUsageErrors(t *testing.T) {
 	missing, empty := filepath.Join(t.TempDir(), "missing"), filepath.Join(t.TempDir(), "empty")
 	require.NoError(t, os.WriteFile(empty, nil, 0o600))
 	for _, test := range []struct {
-		flags []string
-		says  string
+		flags    []string
+		wantText string
 	}{
 		{nil, "want --endpoints"},
 		{[]string{"--endpoints", "http://localhost:0"}, "want --watches"},
@@ -61,7 +61,7 @@ func TestAttendUsageErrors(t *testing.T) {
 	} {
 		got := call(t.Context(), append([]string{"attend"}, test.flags...)...)
 		require.Equal(t, exitUsage, got.code, test.flags)
-		require.Contains(t, got.stderr, test.says, test.flags)
+		require.Contains(t, got.stderr, test.wantText, test.flags)
 	}
 }
 

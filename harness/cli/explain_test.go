@@ -63,8 +63,8 @@ func TestExplainPagesAreStableWithResults(t *testing.T) {
 
 func TestExplainUsageErrors(t *testing.T) {
 	for _, wrong := range []struct {
-		args []string
-		says string
+		args     []string
+		wantText string
 	}{
 		{[]string{"explain"}, "name a problem (see list --problems) or a scenario (see list)"},
 		{[]string{"explain", "calm", "--all"}, "cannot be combined with scenario names"},
@@ -75,7 +75,7 @@ func TestExplainUsageErrors(t *testing.T) {
 	} {
 		c := call(t.Context(), wrong.args...)
 		require.Equal(t, exitUsage, c.code, c.stdout)
-		require.Contains(t, c.stderr, wrong.says)
+		require.Contains(t, c.stderr, wrong.wantText)
 	}
 }
 

@@ -111,8 +111,8 @@ var (
 	escapeProperty = strings.NewReplacer("%", "%25", "\r", "%0D", "\n", "%0A", ":", "%3A", ",", "%2C").Replace
 )
 
-// appendJobSummary appends print's output to the job summary. A write error causes a warning, and does not change the verdict.
-func appendJobSummary(cmd *cobra.Command, print func(markdown io.Writer)) {
+// appendJobSummary appends write's output to the job summary. A write error causes a warning, and does not change the verdict.
+func appendJobSummary(cmd *cobra.Command, write func(markdown io.Writer)) {
 	name := os.Getenv("GITHUB_STEP_SUMMARY")
 	if !onGitHub() || name == "" {
 		return
@@ -120,7 +120,7 @@ func appendJobSummary(cmd *cobra.Command, print func(markdown io.Writer)) {
 	file, err := os.OpenFile(name, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o644)
 	if err == nil {
 		to := &stickyWriter{to: file}
-		print(textWriter{to})
+		write(textWriter{to})
 		fmt.Fprintln(to) // so that the next command starts a new paragraph
 		err = errors.Join(to.err, file.Close())
 	}

@@ -88,8 +88,8 @@ func TestOutputHidesSecretsInFlags(t *testing.T) {
 	)
 	short := []string{"--ready-within", "1s"}
 	for name, test := range map[string]struct {
-		args []string // {dir} is a new directory
-		says string   // what is still there to recognise
+		args     []string // {dir} is a new directory
+		wantText string   // what is still there to recognise
 	}{
 		"refused": {
 			append([]string{"run", "calm", "--exec", client, "--view", refused}, short...),
@@ -132,7 +132,7 @@ func TestOutputHidesSecretsInFlags(t *testing.T) {
 			}
 			r := call(t.Context(), test.args...)
 			require.NotEqual(t, exitPassed, r.code)
-			require.Contains(t, r.stdout+r.stderr, test.says)
+			require.Contains(t, r.stdout+r.stderr, test.wantText)
 			requireNoSecret(t, dir, r)
 		})
 	}

@@ -91,9 +91,9 @@ func (s *testCluster) await(cond func() bool, msg string) {
 
 func (s *testCluster) inject(member string, n point.Name, d point.Decision) *point.Thrown {
 	s.t.Helper()
-	thrown, err := s.board.Throw(s.board.Path(cluster, member, n), d.Terms())
+	enabled, err := s.board.Throw(s.board.Path(cluster, member, n), d.Terms())
 	require.NoError(s.t, err)
-	return thrown
+	return enabled
 }
 
 func (s *testCluster) client(members ...string) *clientv3.Client {

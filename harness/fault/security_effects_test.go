@@ -134,15 +134,15 @@ func authEffects() []effect {
 			m := b.alpha.Leader()
 			anonymous := b.target
 			anonymous.Username, anonymous.Password = "", ""
-			nobody := b.clientFor(anonymous, m)
-			_, err := b.put(nobody)
+			noLogin := b.clientFor(anonymous, m)
+			_, err := b.put(noLogin)
 			require.ErrorIs(b.t, err, rpctypes.ErrUserEmpty)
 			off := b.inject(fault.DisableAuth(b.alpha), "DisableAuth(alpha)")
-			_, err = b.put(nobody)
+			_, err = b.put(noLogin)
 			require.NoError(b.t, err)
 			watch := b.openWatch(m)
 			off.Heal()
-			_, err = b.put(nobody)
+			_, err = b.put(noLogin)
 			require.ErrorIs(b.t, err, rpctypes.ErrUserEmpty)
 			_, err = b.put(watch.client) // which has never had a token
 			require.NoError(b.t, err)
@@ -156,8 +156,8 @@ func authEffects() []effect {
 			quorum.Heal()
 			anonymous := b.target
 			anonymous.Username, anonymous.Password = "", ""
-			nobody := b.clientFor(anonymous, b.alpha.Leader())
-			b.await(func() bool { _, err := b.put(nobody); return err == rpctypes.ErrUserEmpty }, "authentication stays off")
+			noLogin := b.clientFor(anonymous, b.alpha.Leader())
+			b.await(func() bool { _, err := b.put(noLogin); return err == rpctypes.ErrUserEmpty }, "authentication stays off")
 		}},
 		{"the harness is root: it adds, removes and asks members, and refreshes leases", func(b *fixture) {
 			b.Sleep(5 * time.Second) // etcd accepts a new member only after all have been connected for that long

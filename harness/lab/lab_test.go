@@ -162,7 +162,7 @@ func TestLabAPIErrors(t *testing.T) {
 		method, path, body string
 		headers            []string
 		status             int
-		says               string
+		wantText           string
 	}{
 		"no such page":          {"GET", "/api/nothing", "", nil, 404, "there is nothing at /api/nothing"},
 		"wrong method":          {"GET", "/api/fault", "", nil, 405, "want POST"},
@@ -184,7 +184,7 @@ func TestLabAPIErrors(t *testing.T) {
 		"unknown member":     {"POST", "/api/fault", `{"fault":"HangDisk(alpha/m7)"}`, nil, 409, `no member \"m7\"`},
 		"nothing to heal":    {"POST", "/api/heal", `{"id":7}`, nil, 404, "no such fault is in force"},
 		"heal no fault":      {"POST", "/api/heal", `{"fault":"HungDisk"}`, nil, 400, "no fault is called"},
-		"faults of an unknown member":   {"GET", "/api/faults?cluster=alpha&member=m9", "", nil, 404, `no member \"m9\"`},
+		"faults of m9":       {"GET", "/api/faults?cluster=alpha&member=m9", "", nil, 404, `no member \"m9\"`},
 		"lanes of no time":   {"GET", "/api/lanes?last=0", "", nil, 400, "want a number from 5"},
 		"endless lanes":      {"GET", "/api/lanes?width=1000000", "", nil, 400, "want a number from 300"},
 		"another name":       {"GET", "/api/state", "", []string{"Host", "evil.example:" + port}, 421, "belong to this server"},
@@ -199,7 +199,7 @@ func TestLabAPIErrors(t *testing.T) {
 		"another origin":      {"POST", "/api/heal", "{}", []string{"Origin", "http://evil.example"}, 403, "another origin"},
 		"no origin":           {"POST", "/api/heal", "{}", []string{"Origin", "null"}, 403, "another origin"},
 		"another site":        {"GET", "/api/state", "", []string{"Sec-Fetch-Site", "cross-site"}, 403, "another origin"},
-		"failpoint of an unknown member": {"PUT", points + "alpha/m7/wal-save", `return("hang")`, nil, 400, `has no member`},
+		"failpoint of m7":     {"PUT", points + "alpha/m7/wal-save", `return("hang")`, nil, 400, `has no member`},
 		"failpoint that ends": {"PUT", points + "alpha/m1/wal-save", `panic`, nil, 400, "panic"},
 		"failpoint unquoted": {
 			"PUT", points + "alpha/m1/watch-event", `return(drop)`, nil, 400, `want return(\"drop\"), with the double quotes`,
@@ -212,7 +212,7 @@ func TestLabAPIErrors(t *testing.T) {
 			require.Equal(t, c.status, status, text)
 			var problem struct{ Error string }
 			require.NoError(t, json.Unmarshal([]byte(text), &problem), text)
-			require.Contains(t, text, c.says)
+			require.Contains(t, text, c.wantText)
 		})
 	}
 	require.Empty(t, r.state().Faults, "nothing of that was done")
@@ -308,9 +308,9 @@ func TestNonLoopbackAddressRequiresToken(t *testing.T) {
 			lab.Options{Clusters: alpha(1), Listen: address, Workloads: []*harness.Workload{counters.Workload()}})
 		require.ErrorContains(t, err, "must present a token", address)
 	}
-	for address, says := range map[string]string{"localhost": "want HOST:PORT", "localhost:http": "want a number"} {
+	for address, wantText := range map[string]string{"localhost": "want HOST:PORT", "localhost:http": "want a number"} {
 		_, err := lab.Run(t.Context(), lab.Options{Clusters: alpha(1), Listen: address})
-		require.ErrorContains(t, err, says)
+		require.ErrorContains(t, err, wantText)
 	}
 }
 

@@ -60,9 +60,9 @@ func TestLivePageInjectsAndHeals(t *testing.T) {
 	p.Do(runJS(`document.querySelector("#fault").value = ""`), chromedp.Focus(chromedp.CSS("#fault")),
 		chromedp.KeyEvent("HungDisk(alpha/m1)"), chromedp.KeyEvent(kb.Enter))
 	p.WaitFor(`document.querySelector(".said.bad")?.textContent.includes("the nearest: HangDisk")`)
-	complaints := p.Problems()
-	require.Len(t, complaints, 1, "the browser says that the answer was 400, and nothing else: %v", complaints)
-	require.Contains(t, complaints[0], "400")
+	problems := p.Problems()
+	require.Len(t, problems, 1, "the browser says that the answer was 400, and nothing else: %v", problems)
+	require.Contains(t, problems[0], "400")
 
 	p.Do(chromedp.Focus(chromedp.CSS("#force button")), chromedp.KeyEvent(kb.Enter))
 	p.WaitFor(`document.querySelector(".said").textContent === "Heal: ` + hang + `" && !document.querySelector("#force button")`)

@@ -94,7 +94,7 @@ func TestStateReportsInvalidRemoteView(t *testing.T) {
 	}))
 	defer server.Close()
 	r := startSession(t, lab.Options{Clusters: alpha(1), Timing: compressedTiming(), View: server.URL})
-	for text, says := range map[string]string{
+	for text, wantText := range map[string]string{
 		`{`: "the view is malformed",
 		`{"clusters":[{"cluster":"alpha","Facts_":{}}]}`: "unknown field",
 		`{"format":"stormwatch.view/2","clusters":[]}`:   `want "stormwatch.view/1"`,
@@ -104,7 +104,7 @@ func TestStateReportsInvalidRemoteView(t *testing.T) {
 		`{"clusters":[{"cluster":"alpha","facts":{"x":{"y":"z"}}}]}`: `facts of the kind "x"; the workload has counter`,
 	} {
 		body.Store(text)
-		r.await(text, time.Minute, func(s lab.State) bool { return strings.Contains(s.Waiting, says) })
+		r.await(text, time.Minute, func(s lab.State) bool { return strings.Contains(s.Waiting, wantText) })
 	}
 	out := r.finish()
 	require.Equal(t, record.NotAsked, out.Result.Outcome)

@@ -40,9 +40,9 @@ func newFixture(t *testing.T) *fixture {
 
 func (e *fixture) enable(t *testing.T, n point.Name, d point.Decision) *point.Thrown {
 	t.Helper()
-	thrown, err := e.board.Throw(e.board.Path("link", "m1", n), d.Terms())
+	enabled, err := e.board.Throw(e.board.Path("link", "m1", n), d.Terms())
 	require.NoError(t, err)
-	return thrown
+	return enabled
 }
 
 // receive reads n bytes in the background.

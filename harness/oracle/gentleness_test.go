@@ -325,8 +325,8 @@ func TestLeavingSlowMemberFails(t *testing.T) {
 			r.Rests = append(r.Rests, record.Rest{Cluster: "alpha", From: at(from), To: at(to)})
 		}
 	}
-	const bearable = 1
-	seen, slow := traffic("alpha", 20, 1, 1, 1), slowApply("alpha", 20, 40, bearable)
+	const toleratedDelay = 1
+	seen, slow := traffic("alpha", 20, 1, 1, 1), slowApply("alpha", 20, 40, toleratedDelay)
 	needless := []string{`^alpha: the watch of /a moved to alpha/m3 at 30\.000s needlessly: the member that it left was ` +
 		`at worst a little slow; at 30\.000s`}
 	check(t, Gentleness{}, []verdictCase{
@@ -350,15 +350,15 @@ func TestLeavingSlowMemberFails(t *testing.T) {
 			want: record.Passed,
 		},
 		{
-			name: "it was slower than that", history: run(seen, slowApply("alpha", 20, 40, bearable+0.001), moveWatch("alpha", 30)),
+			name: "it was slower than that", history: run(seen, slowApply("alpha", 20, 40, toleratedDelay+0.001), moveWatch("alpha", 30)),
 			want: record.Passed,
 		},
 		{
-			name: "two faults together", history: run(seen, slow, slowApply("alpha", 29, 31, bearable), moveWatch("alpha", 30)),
+			name: "two faults together", history: run(seen, slow, slowApply("alpha", 29, 31, toleratedDelay), moveWatch("alpha", 30)),
 			evidence: needless,
 		},
 		{
-			name: "of two clusters", history: run(seen, slow, slowApply("beta", 29, 31, bearable), moveWatch("alpha", 30)),
+			name: "of two clusters", history: run(seen, slow, slowApply("beta", 29, 31, toleratedDelay), moveWatch("alpha", 30)),
 			evidence: needless,
 		},
 		{

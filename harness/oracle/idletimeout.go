@@ -19,7 +19,7 @@ import (
 // Also, a watch that a fault keeps silent for as long as the timeout needs a report, within [bound.Bounds.IdleLate], unless the manager has
 // already noticed the fault: it reported a different error for the cluster, or has another watch on the key.
 //
-// A watch that only waits for a thing's owner does not count, since it does not feed the view.
+// A watch that only waits for a lock's owner does not count, since it does not feed the view.
 type IdleTimeout struct{}
 
 // Name is "idle timeout".
@@ -66,14 +66,14 @@ func silences(m *manager, w record.Watch) []record.Silence {
 func (t *tenure) falseTimeout(e record.ViewError) []violation {
 	text := fmt.Sprintf("at %s the manager said that %s had passed without an answer, ", record.Stamp(e.At), brief(e.Idle))
 	set := t.Timing.IdleTimeout
-	switch lately := (span{From: e.At - set, To: e.At}); {
+	switch recent := (span{From: e.At - set, To: e.At}); {
 	case e.Idle != set:
 		text += "but its idle timeout is " + brief(set)
 	case e.At-set < t.From:
 		text += "but it only got the cluster at " + record.Stamp(t.From)
-	case !t.faults.Overlaps(lately):
+	case !t.faults.Overlaps(recent):
 		text += "but no fault was in force: a false alarm"
-	case !t.times.CutOff("").Overlaps(lately) && !t.hasSilentWatch(lately):
+	case !t.times.CutOff("").Overlaps(recent) && !t.hasSilentWatch(recent):
 		text += "but every watch had responded"
 	default:
 		return nil

@@ -25,7 +25,7 @@ func TestLeaderReplacesDeadWatches(t *testing.T) {
 	watch := events{leads(1, 50), watchesPods(2, -1)}
 	for name, test := range map[string]struct {
 		history, more events
-		says          string // empty: nothing is wrong
+		wantText      string // empty: nothing is wrong
 	}{
 		"a dead watch is kept":   {watch, nil, "replica 1 still led 10s after the connection of its watch of pods had died"},
 		"it is replaced in time": {watch, events{watchesPods(29, -1)}, ""},
@@ -35,8 +35,8 @@ func TestLeaderReplacesDeadWatches(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			v := JudgeBy(run(slices.Concat(events{dead}, test.history, test.more)...), Freshness{})[0]
-			require.Equal(t, test.says != "", v.Outcome == record.Failed, v)
-			require.Contains(t, v.Evidence, test.says)
+			require.Equal(t, test.wantText != "", v.Outcome == record.Failed, v)
+			require.Contains(t, v.Evidence, test.wantText)
 		})
 	}
 }

@@ -13,12 +13,12 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// OneOwner checks things that can be owned, such as locks:
+// OneOwner checks locks and leaderships:
 //
-//   - No two managers own a thing at once, and none owns it without its key.
-//   - A wanted thing has an owner again within [bound.Bounds.Takeover], as long as a lease can be held. A thing is wanted once a leader has
+//   - No two managers own a lock at once, and none owns it without its key.
+//   - A wanted lock has an owner again within [bound.Bounds.Takeover], as long as a lease can be held. A lock is wanted once a leader has
 //     owned it, and while a waiter's key exists.
-//   - A leader does not let go while its lease is fresh. A manager counts as a leader unless it releases things while nothing is wrong, as
+//   - A leader does not let go while its lease is fresh. A manager counts as a leader unless it releases locks while nothing is wrong, as
 //     after a job.
 //   - An owner does not act on a view that is staler than allowed.
 //   - A replica of a Kubernetes controller changes objects only while it holds the Lease object.
@@ -229,7 +229,7 @@ func (m *manager) leaderless(cluster string) (all []span) {
 	return all
 }
 
-// searchPrefixes returns the prefixes under which the harness looks for the key: the thing's prefix, or all prefixes if none matches.
+// searchPrefixes returns the prefixes under which the harness looks for the key: the lock's prefix, or all prefixes if none matches.
 func (o *ownership) searchPrefixes() []string {
 	for _, prefix := range o.owner.Things {
 		if strings.HasPrefix(o.Key, prefix) {
@@ -239,7 +239,7 @@ func (o *ownership) searchPrefixes() []string {
 	return o.owner.Things
 }
 
-// checkOverlap returns a violation if two managers claimed the same thing at once.
+// checkOverlap returns a violation if two managers claimed the same lock at once.
 func checkOverlap(a, b *ownership) []violation {
 	from, to := max(a.From, b.From), min(a.exclusiveUntil(), b.exclusiveUntil())
 	if a.owner == b.owner || a.Cluster != b.Cluster || a.Thing != b.Thing || to-from <= a.owner.Timing.Slack {
@@ -339,7 +339,7 @@ func (o *ownership) connections(at time.Duration) []string {
 	return []string{fmt.Sprintf("%s had connections to %s", o.owner.Who(), strings.Join(to, ", "))}
 }
 
-// excusedGap describes the longest gap between two owners of a thing, if it was longer than a takeover may take.
+// excusedGap describes the longest gap between two owners of a lock, if it was longer than a takeover may take.
 func excusedGap(all []*ownership) (text string) {
 	if len(all) == 0 {
 		return ""

@@ -37,7 +37,7 @@ func delivers(when float64, revision int64) event {
 }
 
 func TestEvidenceStartsWithAgeAndCause(t *testing.T) {
-	const was, said = "the view of alpha was 15s old, 13s more than allowed: ", "the manager said “up to date”"
+	const was, health = "the view of alpha was 15s old, 13s more than allowed: ", "the manager said “up to date”"
 	for name, c := range map[string]struct {
 		more event
 		want string
@@ -58,13 +58,13 @@ func TestEvidenceStartsWithAgeAndCause(t *testing.T) {
 			all(on("m2"), delivers(25.1, 2)),
 			"etcd delivered the update at 25.100s, but it was not shown; ",
 		},
-		"only an older update was delivered":   {all(on("m2"), delivers(27, 1)), "its watch was on m2, which was healthy; "},
-		"delivered after the view was stale":   {all(on("m2"), delivers(40, 2)), "its watch was on m2, which was healthy; "},
-		"delivered before the restore": {all(on("m2"), delivers(15, 2)), "its watch was on m2, which was healthy; "},
+		"only an older update was delivered": {all(on("m2"), delivers(27, 1)), "its watch was on m2, which was healthy; "},
+		"delivered after the view was stale": {all(on("m2"), delivers(40, 2)), "its watch was on m2, which was healthy; "},
+		"delivered before the restore":       {all(on("m2"), delivers(15, 2)), "its watch was on m2, which was healthy; "},
 	} {
 		t.Run(name, func(t *testing.T) {
 			first, _, _ := strings.Cut(judge(Freshness{}, staleRun(c.more)).Evidence, "\n")
-			require.Equal(t, was+c.want+said, first)
+			require.Equal(t, was+c.want+health, first)
 		})
 	}
 }
@@ -110,9 +110,9 @@ func TestEvidenceQuotesTheFirstError(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			evidence := judge(Freshness{}, staleRun(c.more)).Evidence
-			_, said, _ := strings.Cut(evidence, "\nit began with the manager's error at ")
-			said, _, _ = strings.Cut(said, "\n")
-			require.Equal(t, c.want, said)
+			_, health, _ := strings.Cut(evidence, "\nit began with the manager's error at ")
+			health, _, _ = strings.Cut(health, "\n")
+			require.Equal(t, c.want, health)
 		})
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// releaseTenure returns the tenure in which the owner voluntarily released the thing. It returns nil if the owner was closed, hit by a
+// releaseTenure returns the tenure in which the owner voluntarily released the lock. It returns nil if the owner was closed, hit by a
 // fault or given a new target. The holder of a Lease object is assumed to want to keep it.
 func (o *ownership) releaseTenure() *tenure {
 	if o.Granted {
@@ -33,7 +33,7 @@ func (o *ownership) releaseTenure() *tenure {
 	return nil
 }
 
-// releasedCleanly reports whether the owner released the thing while nothing was wrong, without reporting an error.
+// releasedCleanly reports whether the owner released the lock while nothing was wrong, without reporting an error.
 func (o *ownership) releasedCleanly() bool {
 	t := o.releaseTenure()
 	return t != nil && !t.disrupted.Contains(o.to) && !slices.ContainsFunc(t.Errors, func(e record.ViewError) bool {
@@ -41,7 +41,7 @@ func (o *ownership) releasedCleanly() bool {
 	})
 }
 
-// checkEarlyRelease returns a violation if a leader gave the thing up while its lease was fresh: renewed within half of its TTL, and during
+// checkEarlyRelease returns a violation if a leader gave the lock up while its lease was fresh: renewed within half of its TTL, and during
 // a fault long enough ago for a renewal to have failed.
 func (o *ownership) checkEarlyRelease(all []*ownership) []violation {
 	t := o.releaseTenure()
@@ -78,7 +78,7 @@ func (o *ownership) checkEarlyRelease(all []*ownership) []violation {
 	}}
 }
 
-// checkVacancy returns the worst period in which a thing that was wanted had no owner for longer than [bound.Bounds.Takeover], although a
+// checkVacancy returns the worst period in which a lock that was wanted had no owner for longer than [bound.Bounds.Takeover], although a
 // manager could have held a lease.
 func checkVacancy(managers []*manager, all []*ownership) []violation {
 	first := managers[0]
@@ -131,7 +131,7 @@ func checkVacancy(managers []*manager, all []*ownership) []violation {
 	}}
 }
 
-// vacancies returns the periods of a tenure in which the thing under a key prefix was wanted but had no owner.
+// vacancies returns the periods of a tenure in which the lock under a key prefix was wanted but had no owner.
 func (t *tenure) vacancies(all []*ownership, prefix string) (vacant []absence) {
 	name, owned, wanted := "the lock or leadership under "+format.Value(prefix), []span{}, []span{}
 	for _, o := range all {

@@ -44,7 +44,7 @@ func TestWantedLockNeedsNewOwner(t *testing.T) {
 	closed := all(held("alpha", 1, 10, 30), owns("alpha", 1, 10, 30), func(r *record.Record) {
 		r.ManagerClose, r.ManagerClosed = at(30), at(30.1)
 	})
-	amid := all(blackhole("alpha", 5, 90), held("alpha", 1, 10, 50), owns("alpha", 1, 10, 50))
+	duringFault := all(blackhole("alpha", 5, 90), held("alpha", 1, 10, 50), owns("alpha", 1, 10, 50))
 	lives := func(r *record.Record) { r.ManagerClose, r.ManagerClosed = at(100), at(100.1) }
 	check(t, OneOwner{}, []verdictCase{
 		{name: "lost, and owned again in time", history: lockRun(lost, again(43.5)), want: record.Passed},
@@ -100,10 +100,10 @@ func TestWantedLockNeedsNewOwner(t *testing.T) {
 			history: lockRun(held("alpha", 1, 10, 25), owns("alpha", 1, 10, 24), held("alpha", 2, 50, 70)), want: record.Passed,
 		},
 		{
-			name: "let go amid trouble, by a leader", history: lockRun(amid),
+			name: "let go amid trouble, by a leader", history: lockRun(duringFault),
 			evidence: []string{`no client owned lock l for 50s, from 50\.000s`},
 		},
-		{name: "let go amid trouble, by a manager that does jobs", history: lockRun(amid, job), want: record.Passed},
+		{name: "let go amid trouble, by a manager that does jobs", history: lockRun(duringFault, job), want: record.Passed},
 		{
 			name:    "it is not known how long its lease lives",
 			history: lockRun(lost, func(r *record.Record) { r.Timing.LeaseTTL = 0 }), want: record.Passed,

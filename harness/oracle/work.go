@@ -35,13 +35,13 @@ func (t *tenure) contenders() (others []*tenure) {
 func checkUnlockedWork(managers []*manager) (wrong []violation) {
 	turns := managers[0].Turns()
 	for _, m := range managers {
-		entitled := m.holderSpans(turns)
+		holding := m.holderSpans(turns)
 		// A tenure leaves out the time in which the program was suspended, and the moment after it in which earlier output may arrive.
 		for _, t := range m.tenures {
 			if t.cluster != m.Lock.Cluster {
 				continue
 			}
-			for _, gap := range entitled.Without(span{From: max(t.From, m.Lock.From), To: t.To}) {
+			for _, gap := range holding.Without(span{From: max(t.From, m.Lock.From), To: t.To}) {
 				var work []record.Work
 				for _, w := range m.Work {
 					if gap.From < w.From && w.To < gap.To {

@@ -20,12 +20,12 @@ func usesLease(name string) event {
 func holdsLease(name string, from, until float64) event {
 	return func(r *record.Record) {
 		usesLease(name)(r)
-		thing := testLock
+		lock := testLock
 		if name != "operator" {
-			thing.Name = name
+			lock.Name = name
 		}
 		r.Owned = append(r.Owned, record.Ownership{
-			Cluster: "alpha", Thing: thing, Key: "/registry/leases/mine/" + name, From: at(from), To: -1, Until: at(until), Granted: true,
+			Cluster: "alpha", Thing: lock, Key: "/registry/leases/mine/" + name, From: at(from), To: -1, Until: at(until), Granted: true,
 		})
 	}
 }
@@ -45,9 +45,9 @@ func writesAt(when ...float64) event {
 
 func TestReplicaWritesOnlyWhileLeader(t *testing.T) {
 	for name, test := range map[string]struct {
-		history []event
-		want    record.Outcome
-		says    string
+		history  []event
+		want     record.Outcome
+		wantText string
 	}{
 		"each while it leads": {[]event{leads(10, 30), writesAt(11, 29), manager2(leads(32, 50), writesAt(33))}, record.Passed, ""},
 		"another one has taken the lease": {
@@ -100,7 +100,7 @@ func TestReplicaWritesOnlyWhileLeader(t *testing.T) {
 			r := run(append([]event{realTime}, test.history...)...)
 			v := JudgeBy(r, OneOwner{})[0]
 			require.Equal(t, test.want, v.Outcome, v)
-			require.Contains(t, v.Evidence, test.says)
+			require.Contains(t, v.Evidence, test.wantText)
 		})
 	}
 }
@@ -115,9 +115,9 @@ func TestOnlyContendedLeasesCount(t *testing.T) {
 		killedAt20, holdsLease("one", 5, 50), leads(10, 30), writesAt(11), manager2(holdsLease("two", 5, 50), leads(32, 50), writesAt(33)),
 	}
 	for name, test := range map[string]struct {
-		history []event
-		more    event
-		says    string // empty: it passes
+		history  []event
+		more     event
+		wantText string // empty: it passes
 	}{
 		"each writes its shard":        {shards, writes(30, "x"), ""},
 		"a new object is in any shard": {shards, writes(30, "z"), ""},
@@ -126,8 +126,9 @@ func TestOnlyContendedLeasesCount(t *testing.T) {
 		"a heartbeat covers no write":  {heartbeats, writesAt(36), "4s after replica 2 had taken the lease"},
 	} {
 		v := JudgeBy(run(append(test.history, realTime, test.more)...), OneOwner{})[0]
-		require.Equal(t, map[bool]record.Outcome{true: record.Passed, false: record.Failed}[test.says == ""], v.Outcome, "%s: %v", name, v)
-		require.Contains(t, v.Evidence, test.says, name)
+		want := map[bool]record.Outcome{true: record.Passed, false: record.Failed}[test.wantText == ""]
+		require.Equal(t, want, v.Outcome, "%s: %v", name, v)
+		require.Contains(t, v.Evidence, test.wantText, name)
 	}
 }
 

@@ -33,11 +33,11 @@ func inBubble(t *testing.T, test func(t *testing.T, b *Board, p Path)) {
 
 func enable(t *testing.T, b *Board, p Path, terms string) *Thrown {
 	t.Helper()
-	thrown, err := b.Throw(p, terms)
+	enabled, err := b.Throw(p, terms)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return thrown
+	return enabled
 }
 
 func expectDecision(t *testing.T, b *Board, p Path, want Kind) {
@@ -269,11 +269,11 @@ func TestPassReturnsNonBlockingKinds(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *Board, p Path) {
 		began := time.Now()
 		for _, kind := range []Kind{Drop, Refuse, Reset} {
-			thrown := enable(t, b, p, Decision{Kind: kind}.Terms())
+			enabled := enable(t, b, p, Decision{Kind: kind}.Terms())
 			if got := b.Pass(nil, p); got != kind {
 				t.Errorf("%v is passed on as %v", kind, got)
 			}
-			thrown.Heal()
+			enabled.Heal()
 		}
 		if time.Since(began) != 0 {
 			t.Errorf("it took %v", time.Since(began))
@@ -300,7 +300,7 @@ func TestOnlyDecideConsumesCounts(t *testing.T) {
 
 func TestProbabilitiesAreDrawnEachTime(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *Board, p Path) {
-		struck := func(terms string) int {
+		hits := func(terms string) int {
 			defer enable(t, b, p, terms).Heal()
 			n := 0
 			for range 400 {
@@ -310,14 +310,14 @@ func TestProbabilitiesAreDrawnEachTime(t *testing.T) {
 			}
 			return n
 		}
-		if n := struck(`100%return("drop")`); n != 400 {
+		if n := hits(`100%return("drop")`); n != 400 {
 			t.Errorf("100%% struck %d times of 400", n)
 		}
-		if n := struck(`0%return("drop")`); n != 0 {
+		if n := hits(`0%return("drop")`); n != 0 {
 			t.Errorf("0%% struck %d times of 400", n)
 		}
 		// The bounds are twelve standard deviations from the mean.
-		if n := struck(`50%return("drop")`); n < 80 || n > 320 {
+		if n := hits(`50%return("drop")`); n < 80 || n > 320 {
 			t.Errorf("50%% struck %d times of 400", n)
 		}
 	})
@@ -328,11 +328,11 @@ func TestStopsOnlyForHangAndDrop(t *testing.T) {
 		for terms, want := range map[string]bool{
 			`return("hang")`: true, `return("drop")`: true, `return(100)`: false, `return("refuse")`: false, `return("reset")`: false,
 		} {
-			thrown := enable(t, b, p, terms)
+			enabled := enable(t, b, p, terms)
 			if b.Stops(p) != want {
 				t.Errorf("%s stops is %v, want %v", terms, !want, want)
 			}
-			thrown.Heal()
+			enabled.Heal()
 		}
 		if b.Stops(p) || b.On(p) {
 			t.Error("a switch that is off stops nothing")
@@ -346,9 +346,9 @@ func TestThrowRejectsInvalidTerms(t *testing.T) {
 			`sleep(100)`, `pause`, `panic`, `print("x")`, `2*return("drop")->pause`, `break`, `retrun("drop")`,
 			`30return("drop")`, `return("dorp")`,
 		} {
-			thrown, err := b.Throw(p, terms)
+			enabled, err := b.Throw(p, terms)
 			if err == nil {
-				thrown.Heal()
+				enabled.Heal()
 				t.Errorf("terms %q were taken", terms)
 				continue
 			}
@@ -419,7 +419,7 @@ func TestAwaitOnAndOff(t *testing.T) {
 
 func TestClosedBoardPassesEverything(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *Board, p Path) {
-		thrown := enable(t, b, p, `return("hang")`)
+		enabled := enable(t, b, p, `return("hang")`)
 		b.Close()
 		if _, err := failpoint.Status(string(p)); err == nil {
 			t.Error("the switch is still on in failpoint's registry")
@@ -427,7 +427,7 @@ func TestClosedBoardPassesEverything(t *testing.T) {
 		if _, err := b.Throw(p, `return("drop")`); !errors.Is(err, errClosed) {
 			t.Errorf("Throw after Close says %v, want %v", err, errClosed)
 		}
-		thrown.Heal()
+		enabled.Heal()
 		if err := failpoint.Enable(string(p), `return("drop")`); err != nil {
 			t.Fatal(err)
 		}
@@ -453,13 +453,13 @@ func TestBoardConcurrentUse(t *testing.T) {
 		for range 4 {
 			all.Go(func() {
 				for range 50 {
-					thrown, err := b.Throw(p, `return("hang")`)
+					enabled, err := b.Throw(p, `return("hang")`)
 					if err != nil {
 						t.Error(err)
 						return
 					}
 					<-time.After(poll)
-					thrown.Heal()
+					enabled.Heal()
 				}
 			})
 			all.Go(func() {
@@ -482,9 +482,9 @@ func TestJitterFollowsTheSeed(t *testing.T) {
 		b := NewBoard(poll, nil)
 		defer b.Close()
 		b.Seed(seed)
-		thrown, err := b.Throw(path, Decision{Kind: Delay, Delay: time.Second, Jitter: time.Millisecond}.Terms())
+		enabled, err := b.Throw(path, Decision{Kind: Delay, Delay: time.Second, Jitter: time.Millisecond}.Terms())
 		require.NoError(t, err)
-		defer thrown.Heal()
+		defer enabled.Heal()
 		for range 100 {
 			d := b.Decide(path)
 			require.Equal(t, Decision{Kind: Delay, Delay: d.Delay}, d)

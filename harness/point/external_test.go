@@ -38,11 +38,11 @@ func TestHTTPHandlerEnablesSwitch(t *testing.T) {
 			t.Errorf("let go to %v after %v, want pass within %v", kind, time.Since(began), poll)
 		}
 
-		thrown := enable(t, b, p, `return("drop")`)
+		enabled := enable(t, b, p, `return("drop")`)
 		if answer := httpRequest(t, http.MethodGet, p, ""); !strings.Contains(answer.Body.String(), `return("drop")`) {
 			t.Errorf("of a switch thrown by the board GET answers %d %s", answer.Code, answer.Body)
 		}
-		thrown.Heal()
+		enabled.Heal()
 		if answer := httpRequest(t, http.MethodGet, p, ""); answer.Code != http.StatusNotFound {
 			t.Errorf("of a healed switch GET answers %d %s", answer.Code, answer.Body)
 		}

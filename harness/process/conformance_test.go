@@ -296,8 +296,8 @@ func pingResult(t *testing.T, s server) string {
 	last := next(func(f http2.Frame) bool {
 		return f.Header().Type == http2.FrameGoAway || f.Header().Type == http2.FrameSettings
 	})
-	if bye, closed := last.(*http2.GoAwayFrame); closed {
-		return fmt.Sprintf("closed: %v, %s", bye.ErrCode, bye.DebugData())
+	if goAway, closed := last.(*http2.GoAwayFrame); closed {
+		return fmt.Sprintf("closed: %v, %s", goAway.ErrCode, goAway.DebugData())
 	}
 	return "open"
 }

@@ -33,7 +33,7 @@ func (l Lock) keys() delivery.Range { return delivery.Range{Key: l.Key, End: l.E
 // String names the lock's keys.
 func (l Lock) String() string { return l.keys().String() }
 
-// Lock sets [Run.Lock] and its From. The lock is the only thing that the managers can own.
+// Lock sets [Run.Lock] and its From. The managers contend for no other lock.
 func (r *Recorder) Lock(l Lock) {
 	r.update(func(at time.Duration, rec *Record) {
 		l.From = at

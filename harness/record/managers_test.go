@@ -122,11 +122,11 @@ func TestClaimEndsAtItsDeadline(t *testing.T) {
 func TestPrefixClaimResolvesToOwnKey(t *testing.T) {
 	const ms = s / 1000
 	for _, test := range []struct {
-		name   string
-		keys   []Holding // To is zero while the key exists
-		own    []int64   // the leases of the manager that claims at 10 s; lease 9 is another one's
-		beside bool      // an external cluster
-		want   int64     // the lease of the key
+		name     string
+		keys     []Holding // To is zero while the key exists
+		own      []int64   // the leases of the manager that claims at 10 s; lease 9 is another one's
+		external bool      // an external cluster
+		want     int64     // the lease of the key
 	}{
 		{name: "the only one", keys: []Holding{{Lease: 1, From: 9 * s}}, own: []int64{1}, want: 1},
 		{name: "seen long after it was claimed", keys: []Holding{{Lease: 1, From: 20 * s}}, own: []int64{1}, want: 1},
@@ -140,11 +140,11 @@ func TestPrefixClaimResolvesToOwnKey(t *testing.T) {
 		{name: "unknown owner", keys: []Holding{{Lease: 9}, {Lease: 5}}, want: 5},
 		{
 			name: "unknown owner, so the first in line", keys: []Holding{{Lease: 5, Created: 3, To: 30 * s}, {Lease: 6, Created: 4}},
-			beside: true, want: 5,
+			external: true, want: 5,
 		},
 		{
 			name: "and not the one that it has followed", keys: []Holding{{Lease: 5, Created: 3, To: 10*s + 50*ms}, {Lease: 6, Created: 4}},
-			beside: true, want: 6,
+			external: true, want: 6,
 		},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -152,7 +152,7 @@ func TestPrefixClaimResolvesToOwnKey(t *testing.T) {
 				Run:     &Run{Timing: bound.Production(), End: 60 * s, Leases: []Lease{{Cluster: "alpha", ID: 9, Manager: 2}}},
 				Manager: 1, ManagerClose: -1,
 			}
-			if test.beside {
+			if test.external {
 				r.Beside = 10 * s
 			}
 			for _, id := range test.own {

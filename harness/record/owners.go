@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Ownership is a period in which a manager claimed to own a thing, for example a lock: from the first to the last instant at which the
+// Ownership is a period in which a manager claimed to hold a lock: from the first to the last instant at which the
 // claim was seen. To is negative while the claim lasts.
 type Ownership struct {
 	Cluster string
@@ -17,7 +17,7 @@ type Ownership struct {
 	Lease int64
 	From  time.Duration
 	To    time.Duration
-	// Until is the last instant for which the manager claims the thing unless it hears from the cluster again. Negative: it names none.
+	// Until is the last instant for which the manager claims the lock unless it hears from the cluster again. Negative: it names none.
 	Until time.Duration
 	// Granted means that the manager did not report this itself: a replica of a Kubernetes controller holds a Lease object, as its API
 	// server noted.
@@ -77,7 +77,7 @@ func (r *Recorder) TakesKeys(cluster string, keys ...string) {
 	})
 }
 
-// resolveClaimKeys completes the claims of managers that name only the prefix of a thing. Each claim rests on the manager's longest-lived
+// resolveClaimKeys completes the claims of managers that name only the prefix of a lock. Each claim rests on the manager's longest-lived
 // key under that prefix that is not under another manager's lease. On an external cluster the owners of keys are unknown, so it rests on
 // the oldest surviving key, which the others wait for.
 func resolveClaimKeys(managers ...*Record) {
@@ -107,7 +107,7 @@ func resolveClaimKeys(managers ...*Record) {
 	}
 }
 
-// Owns records that the manager claims a thing from now on. The caller sets all fields except To and From; for a granted claim it sets From
+// Owns records that the manager claims a lock from now on. The caller sets all fields except To and From; for a granted claim it sets From
 // too.
 func (r *Recorder) Owns(o Ownership) *OpenOwnership {
 	open := &OpenOwnership{recorder: r, index: -1}
@@ -127,7 +127,7 @@ type OpenOwnership struct {
 	index    int
 }
 
-// Until records for how long the manager claims the thing unless it hears from the cluster again; negative: it does not say.
+// Until records for how long the manager claims the lock unless it hears from the cluster again; negative: it does not say.
 func (o *OpenOwnership) Until(until time.Duration) {
 	o.change(func(own *Ownership) { own.Until = until })
 }

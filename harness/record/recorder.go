@@ -163,8 +163,8 @@ func (r *Recorder) Kinds(kinds []Kind) {
 }
 
 // Watching sets Record.Prefixes, Record.Streams and Record.Things.
-func (r *Recorder) Watching(prefixes, streams int, things []string) {
-	r.update(func(_ time.Duration, rec *Record) { rec.Prefixes, rec.Streams, rec.Things = prefixes, streams, things })
+func (r *Recorder) Watching(prefixes, streams int, locks []string) {
+	r.update(func(_ time.Duration, rec *Record) { rec.Prefixes, rec.Streams, rec.Things = prefixes, streams, locks })
 }
 
 // Beside records that the clusters are external, and how stale a view may therefore be. See [Run.Beside].

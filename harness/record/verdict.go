@@ -48,7 +48,7 @@ type Verdict struct {
 // Wrong is a period in which something was wrong.
 type Wrong struct {
 	Cluster string
-	// Thing is the owned or ownerless thing, if any. Managers are the numbers of the managers that claimed it.
+	// Thing is the owned or ownerless lock, if any. Managers are the numbers of the managers that claimed it.
 	Thing    string
 	Managers []int
 	From, To time.Duration

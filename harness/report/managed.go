@@ -99,8 +99,8 @@ type Violation struct {
 	Oracle  string  `json:"oracle"`
 }
 
-// Claim is a period in which a manager claimed to own a thing. Key is its key that makes it the owner, Lease the lease of that key, in
-// hexadecimal digits. To is negative if it claimed the thing until the end.
+// Claim is a period in which a manager claimed to own a lock. Key is its key that makes it the owner, Lease the lease of that key, in
+// hexadecimal digits. To is negative if it claimed the lock until the end.
 type Claim struct {
 	Cluster string  `json:"cluster"`
 	Thing   string  `json:"thing"`

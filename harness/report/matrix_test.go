@@ -26,13 +26,13 @@ func TestReadMatrixPreservesOrder(t *testing.T) {
 }
 
 func TestReadMatrixRejectsIncompleteInput(t *testing.T) {
-	for says, text := range map[string]string{
+	for wantText, text := range map[string]string{
 		"hang with stale is missing": lines[:strings.LastIndex(strings.TrimSpace(lines), "\n")+1],
 		"lacks a scenario":           `{"manager":"good","outcome":"passed"}`,
 		"read the results":           lines + "{",
 	} {
 		_, err := ReadMatrix(strings.NewReader(text))
-		require.ErrorContains(t, err, says)
+		require.ErrorContains(t, err, wantText)
 	}
 }
 

@@ -69,9 +69,9 @@ type Record struct {
 	Replicas bool `json:"replicas,omitempty"`
 }
 
-// Wrong is a period in which something was wrong with a thing that can be owned, or if Thing is empty, in which a view was staler than
-// allowed. Managers are the numbers of the managers at fault; there are none if the thing had no owner. What says in a few words what was
-// wrong with the thing, such as "claimed without its key".
+// Wrong is a period in which something was wrong with a lock, or if Thing is empty, in which a view was staler than
+// allowed. Managers are the numbers of the managers at fault; there are none if the lock had no owner. What says in a few words what was
+// wrong with the lock, such as "claimed without its key".
 type Wrong struct {
 	Cluster  string  `json:"cluster"`
 	Managers []int   `json:"managers,omitempty"`

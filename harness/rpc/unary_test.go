@@ -29,9 +29,9 @@ func callWithDecision(t *testing.T, d point.Decision, healed, timeout time.Durat
 		board := point.NewBoard(time.Second, nil)
 		defer board.Close()
 		m := Member{Board: board, Recorder: record.NewRecorder(bound.Production()), Cluster: "alpha", Name: "m1"}
-		thrown, err := board.Throw(m.path(point.Unary("Put")), d.Terms())
+		enabled, err := board.Throw(m.path(point.Unary("Put")), d.Terms())
 		require.NoError(t, err)
-		time.AfterFunc(healed, thrown.Heal)
+		time.AfterFunc(healed, enabled.Heal)
 		ctx, cancel := context.WithTimeout(t.Context(), timeout)
 		defer cancel()
 		began := time.Now()
@@ -79,9 +79,9 @@ func TestUnaryPointIgnoresOtherMethods(t *testing.T) {
 	board := point.NewBoard(time.Second, nil)
 	defer board.Close()
 	m := Member{Board: board, Recorder: record.NewRecorder(bound.Production()), Cluster: "alpha", Name: "m1"}
-	thrown, err := board.Throw(m.path(point.Unary("Txn")), point.Decision{Kind: point.Fail}.Terms())
+	enabled, err := board.Throw(m.path(point.Unary("Txn")), point.Decision{Kind: point.Fail}.Terms())
 	require.NoError(t, err)
-	defer thrown.Heal()
+	defer enabled.Heal()
 	answer, err := m.interceptUnary(t.Context(), nil, &grpc.UnaryServerInfo{FullMethod: "/etcdserverpb.KV/Put"},
 		func(context.Context, any) (any, error) {
 			return "answer", nil

@@ -108,9 +108,9 @@ type labCluster struct {
 // inject switches a fault point of a member on until the returned function is called.
 func (c *labCluster) inject(member string, n point.Name, kind point.Kind) (heal func()) {
 	c.lab.t.Helper()
-	thrown, err := c.lab.env.Board.Throw(c.lab.env.Board.Path(c.name, member, n), point.Decision{Kind: kind}.Terms())
+	enabled, err := c.lab.env.Board.Throw(c.lab.env.Board.Path(c.name, member, n), point.Decision{Kind: kind}.Terms())
 	require.NoError(c.lab.t, err)
-	return thrown.Heal
+	return enabled.Heal
 }
 
 // isolate cuts a member off from the others.

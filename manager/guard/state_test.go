@@ -226,20 +226,20 @@ func TestContradictsDetectsDifferentHistory(t *testing.T) {
 func TestRestoreDetectionRequiresMajority(t *testing.T) {
 	s := newScript(t)
 	a, b, c := s.client.pool.members[0], s.client.pool.members[1], s.client.pool.members[2]
-	doubt := func(m *member, other bool) bool {
+	vote := func(m *member, other bool) bool {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		return s.voteRestored(m, other)
 	}
-	require.False(t, doubt(a, true))
-	require.False(t, doubt(a, true), "the same member again")
-	require.False(t, doubt(b, false))
-	require.False(t, doubt(b, true), "a member that disagrees resets the count")
-	require.True(t, doubt(a, true))
-	require.False(t, doubt(c, false))
+	require.False(t, vote(a, true))
+	require.False(t, vote(a, true), "the same member again")
+	require.False(t, vote(b, false))
+	require.False(t, vote(b, true), "a member that disagrees resets the count")
+	require.True(t, vote(a, true))
+	require.False(t, vote(c, false))
 	for range lostAfter {
 		s.client.pool.markFailed(b)
 		s.client.pool.markFailed(c)
 	}
-	require.True(t, doubt(a, true), "members that are lost have no say")
+	require.True(t, vote(a, true), "members that are lost have no say")
 }

@@ -39,7 +39,7 @@ func TestPlainClientFailsOnStaleMember(t *testing.T) {
 	} {
 		mistakes[stale] = "freshness"
 	}
-	besides := map[string]string{
+	otherFailures := map[string]string{
 		"two-members-blackholed": "gentleness", "back-one-by-one": "gentleness", "both-clusters-hurt": "gentleness",
 		"advertised-address-unreachable": "gentleness", "member-frozen": "gentleness", "client-blackholed": "gentleness",
 		"quiet-then-frozen": "gentleness", "revision-goes-back": "nothing lost",
@@ -56,7 +56,7 @@ func TestPlainClientFailsOnStaleMember(t *testing.T) {
 			}
 			require.Equal(t, record.Failed, r.Outcome, r.String())
 			want := []string{cmp.Or(mistake, "freshness")}
-			if second := besides[s.Name]; second != "" {
+			if second := otherFailures[s.Name]; second != "" {
 				want = append(want, second)
 			}
 			require.ElementsMatch(t, want, r.FailedOracles(), r.String())

@@ -24,8 +24,8 @@ func writeAll(t *testing.T, name string, lines bool, texts ...string) (writing, 
 func TestCloseReplacesFile(t *testing.T) {
 	for name, c := range map[string]struct {
 		// make sets up the initial state, and returns the name to open and the name of the file with the text.
-		make func(dir string) (name, file string)
-		mode os.FileMode
+		create func(dir string) (name, file string)
+		mode   os.FileMode
 	}{
 		"nothing": {func(dir string) (string, string) { return dir + "/new", dir + "/new" }, 0},
 		"a file": {func(dir string) (string, string) {
@@ -45,7 +45,7 @@ func TestCloseReplacesFile(t *testing.T) {
 		for _, lines := range []bool{false, true} {
 			t.Run(name, func(t *testing.T) {
 				dir := t.TempDir()
-				name, file := c.make(dir)
+				name, file := c.create(dir)
 				before, err := os.ReadDir(dir)
 				require.NoError(t, err)
 				writing, closing := writeAll(t, name, lines)

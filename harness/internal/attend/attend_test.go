@@ -29,17 +29,17 @@ func TestVerdictsUnderExternalFaults(t *testing.T) {
 	// scheduler decides whether that one is sent.
 	const silentForAMinute = `\S+ was silent for (5[89]|1m[0-2])s`
 	for name, test := range map[string]struct {
-		hurt  func(w *harness.World, alpha *harness.Cluster)
-		fails bool // whether a program that trusts its watch fails
-		says  string
-		tried string
+		hurt     func(w *harness.World, alpha *harness.Cluster)
+		fails    bool // whether a program that trusts its watch fails
+		wantText string
+		tried    string
 	}{
 		"nothing": {
 			tried: "^no member was silent or behind for more than 2s$",
 			hurt:  func(w *harness.World, _ *harness.Cluster) { w.Sleep(10 * time.Minute) },
 		},
 		"the leader's disk": {
-			fails: true, says: ".alpha answers again", tried: "^" + silentForAMinute + "$",
+			fails: true, wantText: ".alpha answers again", tried: "^" + silentForAMinute + "$",
 			hurt: func(w *harness.World, alpha *harness.Cluster) {
 				hang := w.Inject(fault.HangDisk(alpha.Leader()))
 				w.Sleep(time.Minute)
@@ -69,7 +69,7 @@ func TestVerdictsUnderExternalFaults(t *testing.T) {
 			}
 		}},
 		"a restore from a backup": {
-			fails: true, says: "the cluster was restored: its revision fell from",
+			fails: true, wantText: "the cluster was restored: its revision fell from",
 			hurt: func(w *harness.World, alpha *harness.Cluster) {
 				w.Inject(fault.Backup(alpha))
 				w.Sleep(time.Minute)
@@ -98,7 +98,7 @@ func TestVerdictsUnderExternalFaults(t *testing.T) {
 			} else {
 				require.Empty(t, naive.failed(), "%v", naive.results)
 			}
-			require.Contains(t, strings.Join(good.reports, "\n"), test.says)
+			require.Contains(t, strings.Join(good.reports, "\n"), test.wantText)
 			for _, v := range good.results[0].Verdicts {
 				if v.Oracle == "load" {
 					require.Regexp(t, test.tried, v.Evidence)

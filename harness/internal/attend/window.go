@@ -49,15 +49,15 @@ func (a *Session) openWindow() {
 		silent: map[string]func(){}, endHolding: map[string]func(string, int64){}, observers: make([]*observe.Observer, len(a.programs)),
 	}
 	r := w.run.Recorder
-	var things []string
+	var locks []string
 	for _, t := range a.Locks {
-		things = append(things, t.Prefix)
+		locks = append(locks, t.Prefix)
 	}
 	r.Beside(a.Within)
 	w.members = a.members.known()
 	r.Cluster(a.Cluster, w.members)
 	r.Kinds(a.factKinds())
-	r.Watching(len(a.ViewPrefixes), 0, things)
+	r.Watching(len(a.ViewPrefixes), 0, locks)
 	for _, b := range a.members.beliefs {
 		r.Belief(b)
 	}

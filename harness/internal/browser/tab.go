@@ -53,9 +53,9 @@ func (p *Tab) handleEvent(event any) {
 func (p *Tab) Problems() []string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	complaints := p.problems
+	problems := p.problems
 	p.problems = nil
-	return complaints
+	return problems
 }
 
 // Requests returns the addresses that the tab has asked for.

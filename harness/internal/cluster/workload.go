@@ -37,7 +37,7 @@ type Workload struct {
 	findsLock bool       // see WithLock
 }
 
-// WithLock returns a copy of a workload whose only thing is a lock that is found during the run. If the workload has a thing, its prefix
+// WithLock returns a copy of a workload whose only lock is found during the run. If the workload has a lock, its prefix
 // says where.
 func WithLock(w *Workload) (*Workload, error) {
 	with := *w

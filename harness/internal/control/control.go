@@ -60,7 +60,7 @@ type Client struct {
 	OnError func(member string, why error)
 	// ResumeRevision is the revision from which the watch of a prefix resumes, and OnWatch receives what it delivers. Nil: it begins now.
 	ResumeRevision func(ctx context.Context, prefix string) int64
-	OnWatch        func(member, prefix string, said clientv3.WatchResponse)
+	OnWatch        func(member, prefix string, response clientv3.WatchResponse)
 
 	members    map[string]*memberClient
 	lastEpoch  int // the last result of Wanted

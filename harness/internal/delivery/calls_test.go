@@ -92,8 +92,8 @@ func TestComparisonDeliversOnlyUnchangedKeys(t *testing.T) {
 		return &pb.TxnRequest{Compare: []*pb.Compare{version}, Success: []*pb.RequestOp{put}}
 	}
 	for name, test := range map[string]struct {
-		txn                     *pb.TxnRequest
-		succeeded, tells, polls bool
+		txn                        *pb.TxnRequest
+		succeeded, delivers, polls bool
 	}{
 		"the same revision":    {only(mod(pb.Compare_EQUAL, 5, "")), true, true, true},
 		"another revision":     {only(mod(pb.Compare_EQUAL, 5, "")), false, false, true},
@@ -112,7 +112,7 @@ func TestComparisonDeliversOnlyUnchangedKeys(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			l := New()
 			l.RecordResponse(1, test.txn, &pb.TxnResponse{Succeeded: test.succeeded})
-			require.Equal(t, test.tells, len(l.Updates) > 0, "tells")
+			require.Equal(t, test.delivers, len(l.Updates) > 0, "tells")
 			require.Equal(t, test.polls, len(l.reads) > 0, "polls")
 		})
 	}

@@ -38,7 +38,7 @@ func (f *failure) badWatch() (member string, fault record.Fault, ok bool) {
 	}
 	for _, member := range f.WatchedAt(f.v.Cluster, f.v.At) {
 		fault, bad := f.faultOn(member)
-		if unheard := fault.From <= w.To && f.dropsTraffic(fault, member); watched && bad && (w.To > f.v.At || unheard) {
+		if dropped := fault.From <= w.To && f.dropsTraffic(fault, member); watched && bad && (w.To > f.v.At || dropped) {
 			return member, fault, true
 		}
 	}

@@ -126,7 +126,7 @@ func (all *Group) eachLease(c *cluster.Cluster, f func(*clientv3.LeaseTimeToLive
 }
 
 // leases returns the managers' relevant leases in a cluster. A program, or code without a view, may have unrelated leases, so only two
-// kinds count for it: the leases of its own keys, and the lease of the owner's key, the oldest under each thing's prefix.
+// kinds count for it: the leases of its own keys, and the lease of the owner's key, the oldest under each lock's prefix.
 func (all *Group) leases(ctx context.Context, c *cluster.Cluster, d engine.Direct) (ids []clientv3.LeaseID, err error) {
 	if all.Sources().Leases == Reported {
 		return cluster.Leases(ctx, c, d)

@@ -159,7 +159,7 @@ func (p *programClient) allowRestart(pause time.Duration) bool {
 // itself the target of a fault.
 func (p *programClient) hasReasonToExit() bool {
 	return run.FromRecord(p.Recorder, func(r *record.Record) bool {
-		lately := trouble.Span{From: r.End - r.Bounds().Takeover(), To: r.End + 1} // includes faults that begin now
+		recent := trouble.Span{From: r.End - r.Bounds().Takeover(), To: r.End + 1} // includes faults that begin now
 		others, shared := *r, *r.Run                                               // earlier exits are no excuse
 		shared.Faults = slices.DeleteFunc(slices.Clone(r.Faults), func(f record.Fault) bool { return f.Name == selfExitFault })
 		others.Run = &shared
@@ -167,9 +167,9 @@ func (p *programClient) hasReasonToExit() bool {
 		return slices.ContainsFunc(p.clusters, func(c *cluster.Cluster) bool {
 			was := r.Trouble(c.Name())
 			if p.program.NoFacts.Load() { // it has no view that could go stale during a fault
-				return was.Wrong().Overlaps(lately)
+				return was.Wrong().Overlaps(recent)
 			}
-			return trouble.Union(was.Recovering(), was.ClientFaults).Overlaps(lately)
+			return trouble.Union(was.Recovering(), was.ClientFaults).Overlaps(recent)
 		})
 	})
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// Claim is a thing that a manager believes it owns, see harness.Claim.
+// Claim is a lock that a manager believes it owns, see harness.Claim.
 type Claim struct {
 	Thing record.Subject
 	Key   string
@@ -18,9 +18,9 @@ type Claim struct {
 	Until time.Time
 }
 
-// claimID tells claims apart: a thing that is owned again, under another lease, is another claim.
+// claimID tells claims apart: a lock that is owned again, under another lease, is another claim.
 type claimID struct {
-	thing record.Subject
+	lock  record.Subject
 	key   string
 	lease clientv3.LeaseID
 }

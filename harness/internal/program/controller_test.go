@@ -87,11 +87,11 @@ func TestWriteDuringPauseIsBackdated(t *testing.T) {
 		return run.FromRecord(r.Recorder, func(rec *record.Record) time.Duration { return rec.Deeds[len(rec.Deeds)-1].At })
 	}
 	p.SetPaused(true)
-	stood := r.Elapsed()
+	pausedAt := r.Elapsed()
 	p.SetPaused(false)
-	require.InDelta(t, stood, change(), float64(time.Millisecond))
+	require.InDelta(t, pausedAt, change(), float64(time.Millisecond))
 	p.resumedAt = p.resumedAt.Add(-r.Bounds().Calm())
-	require.Greater(t, change(), stood)
+	require.Greater(t, change(), pausedAt)
 }
 
 // In pods their host names would differ, so this is not the controller's mistake.

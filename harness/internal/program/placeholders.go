@@ -94,8 +94,8 @@ func (e Exec) Warning() string {
 		if isInstanceName(name) || slices.Contains(valid, name) {
 			continue
 		}
-		if meant := nearest(name, valid); meant != "" {
-			misses = append(misses, fmt.Sprintf("{%s} is not a placeholder and stays as it is: did you mean {%s}?", name, meant))
+		if suggestion := nearest(name, valid); suggestion != "" {
+			misses = append(misses, fmt.Sprintf("{%s} is not a placeholder and stays as it is: did you mean {%s}?", name, suggestion))
 		}
 	}
 	return strings.Join(misses, " ")

@@ -49,13 +49,13 @@ func TestClusterNamesDependOnTheRun(t *testing.T) {
 }
 
 func TestWarningNamesTheNearestPlaceholder(t *testing.T) {
-	for typed, meant := range map[string]string{
+	for typed, suggestion := range map[string]string{
 		"{aplha}": "{alpha}", "{alpha.host}": "{alpha.hosts}", "{Port}": "{port}", "{dri}": "{dir}", "{port1}": "{port}",
 		"{port_2}": "{port2}", "{alpah.user}": "{alpha.user}", "{beta.CACert}": "{beta.cacert}", "{prdo}": "{prod}",
 	} {
 		e := Exec{Files: map[string]string{"a": typed + typed}}.WithClusters("prod")
 		require.NoError(t, e.Check())
-		require.Equal(t, typed+" is not a placeholder and stays as it is: did you mean "+meant+"?", e.Warning())
+		require.Equal(t, typed+" is not a placeholder and stays as it is: did you mean "+suggestion+"?", e.Warning())
 	}
 }
 

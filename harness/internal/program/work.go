@@ -108,7 +108,7 @@ func (p *Program) recordLeads(r result) {
 	}
 }
 
-// leadsClaims returns a claim on the workload's first thing if the last run of Leads has succeeded, and how long ago that run began.
+// leadsClaims returns a claim on the workload's first lock if the last run of Leads has succeeded, and how long ago that run began.
 func (p *Program) leadsClaims() (owns []observe.Claim, silent time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

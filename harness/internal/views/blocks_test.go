@@ -31,7 +31,7 @@ func TestUnflushedOutputIsDetected(t *testing.T) {
 	}
 	for name, test := range map[string]struct {
 		buffer int
-		print  func(out *bufio.Writer, i int)
+		write  func(out *bufio.Writer, i int)
 		blocks bool
 	}{
 		"a C program":     {4096, func(out *bufio.Writer, i int) { _, _ = out.WriteString(view(i)) }, true},
@@ -59,7 +59,7 @@ func TestUnflushedOutputIsDetected(t *testing.T) {
 		out := bufio.NewWriterSize(r, test.buffer)
 		for i := range views {
 			r.now = r.now.Add(200 * time.Millisecond)
-			test.print(out, i)
+			test.write(out, i)
 		}
 		if test.blocks {
 			require.ErrorContains(t, r.err, "it must flush each line", name)

@@ -41,7 +41,7 @@ type Cluster struct {
 	// Keys are the keys and values of the workload's prefixes, for a manager that mirrors them as they are. The harness derives facts from
 	// them.
 	Keys map[string]string `json:"keys,omitempty"`
-	// Owns are the names of the things that the manager owns now, such as locks: it acts as their owner.
+	// Owns are the names of the locks that the manager holds now: it acts as their owner.
 	Owns []string `json:"owns,omitempty"`
 	// Keeps are its own keys that must exist in the cluster now, such as a registration under a lease.
 	Keeps []string `json:"keeps,omitempty"`

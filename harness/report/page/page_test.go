@@ -26,11 +26,11 @@ func TestPageIsDeterministic(t *testing.T) {
 
 func TestPageEscapesRunData(t *testing.T) {
 	r := sample.HungLeader()
-	evil := `</script><!-- <script>alert(1)</script> <img src=x>`
-	r.Scenario, r.Manager, r.Again, r.Schedule = evil, evil, evil, evil
-	r.Record.Transcript[0].Text = evil
-	r.Record.Clusters[0].Name = evil
-	text := render(t, []report.Run{r}, page.Options{Title: evil})
+	markup := `</script><!-- <script>alert(1)</script> <img src=x>`
+	r.Scenario, r.Manager, r.Again, r.Schedule = markup, markup, markup, markup
+	r.Record.Transcript[0].Text = markup
+	r.Record.Clusters[0].Name = markup
+	text := render(t, []report.Run{r}, page.Options{Title: markup})
 	require.Equal(t, 2, strings.Count(text, "</script>"), "the data and the script")
 	require.NotContains(t, text, "<!--")
 	head, _, _ := strings.Cut(text, `<script type="application/json"`)

@@ -205,16 +205,16 @@ func TestSpaceLimitsFaultsAndWorkloads(t *testing.T) {
 
 func TestFixedClustersExcludeReconfiguration(t *testing.T) {
 	testutil.SkipIfShort(t)
-	for _, told := range [][]string{{"alpha"}, {"east", "west"}} {
+	for _, clusters := range [][]string{{"alpha"}, {"east", "west"}} {
 		for seed := range uint64(400) {
-			s := Schedule(seed, Space{Told: told})
+			s := Schedule(seed, Space{Told: clusters})
 			require.NotEmpty(t, s.Steps, "seed %d", seed)
 			var names []string
 			for _, c := range s.Clusters {
 				names = append(names, c.Name)
 				require.False(t, c.TLS || c.Auth, s.String())
 			}
-			require.Equal(t, told, names)
+			require.Equal(t, clusters, names)
 			for _, step := range s.Steps {
 				_, reload := step.Action.(schedule.Apply)
 				require.False(t, reload, s.String())

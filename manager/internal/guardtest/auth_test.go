@@ -131,11 +131,11 @@ func TestWatchOverMutualTLS(t *testing.T) {
 	mutual := &tls.Config{RootCAs: ca.pool, Certificates: []tls.Certificate{pair}}
 	putThrough(t, clientv3.Config{Endpoints: []string{endpoint}, TLS: mutual}, checkpointKey, encode(1))
 
-	stranger := start(t, guard.Config{
+	unauthorized := start(t, guard.Config{
 		Endpoints: []string{endpoint}, TLS: &tls.Config{RootCAs: x509.NewCertPool()}, Options: fastOptions(),
 	})
-	testutil.Eventually(t, "a refusal", func() bool { return stranger.view().Err != guard.ErrPending })
-	require.ErrorContains(t, stranger.view().Err, "certificate signed by unknown authority")
+	testutil.Eventually(t, "a refusal", func() bool { return unauthorized.view().Err != guard.ErrPending })
+	require.ErrorContains(t, unauthorized.view().Err, "certificate signed by unknown authority")
 
 	m := start(t, guard.Config{Endpoints: []string{endpoint}, TLS: mutual, Options: fastOptions()})
 	awaitCheckpoint(t, m, 1)

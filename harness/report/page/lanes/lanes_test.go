@@ -184,13 +184,13 @@ func TestSentenceDescribesImpact(t *testing.T) {
 	require.Equal(t, "All is well: lock backup had one owner at a time.", lanes.Sentence(owner))
 	owner.Record.Claims[0].To = sample.RivalOwns - 8000
 	require.Equal(t, "All is well: lock backup had one owner at a time, with gaps of at most 8 seconds.", lanes.Sentence(owner))
-	nobody := sample.TwoOwners()
-	nobody.Verdicts = []record.Verdict{{
+	vacant := sample.TwoOwners()
+	vacant.Verdicts = []record.Verdict{{
 		Oracle: "one owner", Outcome: record.Failed, Cluster: "alpha", Finding: "without an owner",
 		Evidence: "alpha: no client owned lock backup for 45s",
 	}}
-	nobody.Record.Wrong = append(nobody.Record.Wrong, report.Wrong{Cluster: "alpha", Thing: "lock backup", From: 52_000, To: 58_000})
-	require.Equal(t, "No client owned lock backup for 6 seconds longer than allowed.", lanes.Sentence(nobody),
+	vacant.Record.Wrong = append(vacant.Record.Wrong, report.Wrong{Cluster: "alpha", Thing: "lock backup", From: 52_000, To: 58_000})
+	require.Equal(t, "No client owned lock backup for 6 seconds longer than allowed.", lanes.Sentence(vacant),
 		"and not that it was claimed wrongly for 4 seconds")
 	other.Record.Staleness[1].Points[2][1], other.Verdicts, other.Outcome = 18*60_000, nil, ""
 	require.Equal(t, "So far the program's data has been at most 18 minutes old.", lanes.Sentence(other), "it has no verdict yet")
@@ -200,7 +200,7 @@ func TestSentenceDescribesImpact(t *testing.T) {
 func TestExternalSentenceStartsWithObservedFaults(t *testing.T) {
 	const advice = "To find out, disturb each member in turn, as docs/game-days.md shows."
 	run := report.Run{Engine: "external", Outcome: record.Passed, MaxStaleness: 1500}
-	for _, test := range []struct{ rule, tried, says string }{
+	for _, test := range []struct{ rule, tried, wantText string }{
 		{
 			rule.SomeMembers, "m2 was silent for 24s",
 			"m2 was silent for 24s. The programs passed: either they cope with that, or they were connected to other members. " + advice,
@@ -216,7 +216,8 @@ func TestExternalSentenceStartsWithObservedFaults(t *testing.T) {
 		},
 	} {
 		run.Verdicts = []record.Verdict{{Oracle: "load", Outcome: record.Passed, Rule: test.rule, Evidence: test.tried}}
-		require.Equal(t, test.says+" The program showed old data for at most 1.5 seconds, which is within the limit.", lanes.Sentence(run))
+		require.Equal(t, test.wantText+" The program showed old data for at most 1.5 seconds, which is within the limit.",
+			lanes.Sentence(run))
 	}
 	failed := sample.HungLeader()
 	failed.Engine = "external"

@@ -122,7 +122,7 @@ func (s scene) impacts() map[string]string {
 	return harm
 }
 
-// lockSummary returns a sentence about the thing with the longest gap between owners, or "" if there is nothing to own.
+// lockSummary returns a sentence about the lock with the longest gap between owners, or "" if there is nothing to own.
 func (s scene) lockSummary() (text string) {
 	longest := -1.0
 	for _, cl := range s.clusters {
