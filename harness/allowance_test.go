@@ -34,27 +34,27 @@ func freezableCandidate() (harness.Candidate, *freezableManager) {
 	}), v
 }
 
-func (v *freezableManager) View(cluster string) (harness.View, bool) {
-	now, ok := v.Manager.View(cluster)
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	if !v.frozen {
-		v.before = now
+func (m *freezableManager) View(cluster string) (harness.View, bool) {
+	now, ok := m.Manager.View(cluster)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if !m.frozen {
+		m.before = now
 	}
-	return v.before, ok
+	return m.before, ok
 }
 
-func (v *freezableManager) setFrozen(frozen bool) {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	v.frozen = frozen
+func (m *freezableManager) setFrozen(frozen bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.frozen = frozen
 }
 
 // freezeFor freezes the views for d.
-func (v *freezableManager) freezeFor(w *harness.World, d time.Duration) {
-	v.setFrozen(true)
+func (m *freezableManager) freezeFor(w *harness.World, d time.Duration) {
+	m.setFrozen(true)
 	w.Sleep(d)
-	v.setFrozen(false)
+	m.setFrozen(false)
 }
 
 // A view has T after a fault, however short that was, and no more.

@@ -178,9 +178,9 @@ func lostByAnInterruptedCompaction(l *testCluster) string {
 }
 
 // checkDeleteEvent watches a key from its deletion on, and says whether that is missing.
-func (l *testCluster) checkDeleteEvent(m string, revision int64) string {
-	w := l.client(m).Watch(l.ctx, "/deleted", clientv3.WithRev(revision))
-	if given := l.next(w, 2*l.timing.Election); given != "1 event" {
+func (tc *testCluster) checkDeleteEvent(m string, revision int64) string {
+	w := tc.client(m).Watch(tc.ctx, "/deleted", clientv3.WithRev(revision))
+	if given := tc.next(w, 2*tc.timing.Election); given != "1 event" {
 		return "the watch from a deletion on gives " + given
 	}
 	return ""

@@ -22,12 +22,12 @@ type dyingEngine struct {
 	died func(member string, cause error)
 }
 
-func (m *dyingEngine) Start(ctx context.Context, spec harness.Spec, env harness.Env) (harness.Members, error) {
-	m.died = env.Died
-	if m.startCause == nil {
-		return m.Engine.Start(ctx, spec, env)
+func (e *dyingEngine) Start(ctx context.Context, spec harness.Spec, env harness.Env) (harness.Members, error) {
+	e.died = env.Died
+	if e.startCause == nil {
+		return e.Engine.Start(ctx, spec, env)
 	}
-	m.died("m1", m.startCause)
+	e.died("m1", e.startCause)
 	<-ctx.Done()
 	return nil, ctx.Err()
 }

@@ -18,7 +18,7 @@ type recordingTB struct {
 	output string
 }
 
-func (d *recordingTB) Errorf(format string, args ...any) { d.output += fmt.Sprintf(format, args...) }
+func (t *recordingTB) Errorf(format string, args ...any) { t.output += fmt.Sprintf(format, args...) }
 
 // rerunCommand returns the command that a failed run in this test prints for running it again.
 func rerunCommand(t *testing.T) string {

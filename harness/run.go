@@ -76,7 +76,7 @@ func (w *World) expect(e record.Expectation) { w.must(w.run.Expect(e)) }
 // scenarios need no error handling.
 type abortPanic struct{ cause error }
 
-func (e abortPanic) String() string { return e.cause.Error() }
+func (p abortPanic) String() string { return p.cause.Error() }
 
 func abortScenario(why error) { panic(abortPanic{why}) }
 

@@ -13,62 +13,62 @@ import (
 )
 
 // probeServices reports which of the gRPC services linked into this binary, which includes etcd's server, a member offers.
-func (l *testCluster) probeServices() {
-	m := l.leader()
-	l.put(m, "/conformance", "connects the client")
-	connection := l.client(m).ActiveConnection()
+func (tc *testCluster) probeServices() {
+	m := tc.leader()
+	tc.put(m, "/conformance", "connects the client")
+	connection := tc.client(m).ActiveConnection()
 	var served []string
 	protoregistry.GlobalFiles.RangeFiles(func(file protoreflect.FileDescriptor) bool {
 		for i := range file.Services().Len() {
 			name := string(file.Services().Get(i).FullName())
-			err := connection.Invoke(l.ctx, "/"+name+"/Nothing", &pb.RangeRequest{}, &pb.RangeResponse{})
+			err := connection.Invoke(tc.ctx, "/"+name+"/Nothing", &pb.RangeRequest{}, &pb.RangeResponse{})
 			if err != nil && strings.Contains(err.Error(), "unknown method") {
 				served = append(served, name)
 				continue
 			}
-			require.ErrorContains(l.t, err, "unknown service")
+			require.ErrorContains(tc.t, err, "unknown service")
 		}
 		return true
 	})
 	slices.Sort(served)
-	require.Contains(l.t, served, "etcdserverpb.KV")
-	l.note("%v", served)
+	require.Contains(tc.t, served, "etcdserverpb.KV")
+	tc.note("%v", served)
 }
 
 // probeLocks uses the server's lock and election services, like clients that do not implement them.
-func (l *testCluster) probeLocks() {
-	member := l.others(l.leader())[0]
-	client := l.client(member)
+func (tc *testCluster) probeLocks() {
+	member := tc.others(tc.leader())[0]
+	client := tc.client(member)
 	lease := func() int64 {
-		granted, err := client.Grant(l.ctx, 60)
-		require.NoError(l.t, err)
+		granted, err := client.Grant(tc.ctx, 60)
+		require.NoError(tc.t, err)
 		return int64(granted.ID)
 	}
 	leases := []int64{lease(), lease()}
 	locks := v3lockpb.NewLockClient(client.ActiveConnection())
-	held, err := locks.Lock(l.ctx, &v3lockpb.LockRequest{Name: []byte("/lock"), Lease: leases[0]})
-	require.NoError(l.t, err)
+	held, err := locks.Lock(tc.ctx, &v3lockpb.LockRequest{Name: []byte("/lock"), Lease: leases[0]})
+	require.NoError(tc.t, err)
 	next := make(chan error, 1)
 	wait := func(lease int64) {
-		_, err := locks.Lock(l.ctx, &v3lockpb.LockRequest{Name: []byte("/lock"), Lease: lease})
+		_, err := locks.Lock(tc.ctx, &v3lockpb.LockRequest{Name: []byte("/lock"), Lease: lease})
 		next <- err
 	}
 	go wait(leases[1])
-	l.sleep(l.timing.Election)
-	l.note("another gets the lock while it is held: %v", len(next) > 0)
-	_, err = locks.Unlock(l.ctx, &v3lockpb.UnlockRequest{Key: held.Key})
-	require.NoError(l.t, err)
-	l.note("and afterwards: %v", <-next)
+	tc.sleep(tc.timing.Election)
+	tc.note("another gets the lock while it is held: %v", len(next) > 0)
+	_, err = locks.Unlock(tc.ctx, &v3lockpb.UnlockRequest{Key: held.Key})
+	require.NoError(tc.t, err)
+	tc.note("and afterwards: %v", <-next)
 
 	elections := v3electionpb.NewElectionClient(client.ActiveConnection())
-	_, err = elections.Campaign(l.ctx, &v3electionpb.CampaignRequest{Name: []byte("/election"), Lease: leases[0], Value: []byte("first")})
-	require.NoError(l.t, err)
-	leader, err := elections.Leader(l.ctx, &v3electionpb.LeaderRequest{Name: []byte("/election")})
-	require.NoError(l.t, err)
-	l.note("%s leads", leader.Kv.Value)
+	_, err = elections.Campaign(tc.ctx, &v3electionpb.CampaignRequest{Name: []byte("/election"), Lease: leases[0], Value: []byte("first")})
+	require.NoError(tc.t, err)
+	leader, err := elections.Leader(tc.ctx, &v3electionpb.LeaderRequest{Name: []byte("/election")})
+	require.NoError(tc.t, err)
+	tc.note("%s leads", leader.Kv.Value)
 
 	go wait(leases[0])
-	l.sleep(l.timing.Election)
-	require.NoError(l.t, l.members.Kill(l.ctx, member))
-	l.note("a member that dies gives no lock: %v", <-next != nil)
+	tc.sleep(tc.timing.Election)
+	require.NoError(tc.t, tc.members.Kill(tc.ctx, member))
+	tc.note("a member that dies gives no lock: %v", <-next != nil)
 }

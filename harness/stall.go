@@ -83,10 +83,10 @@ func hasTenure(r *record.Recorder) bool {
 type wakeupDelays []time.Duration
 
 // add replaces the oldest wakeup with a new one, and returns the total delay.
-func (l wakeupDelays) add(late time.Duration) (total time.Duration) {
-	copy(l, l[1:])
-	l[len(l)-1] = max(late, 0)
-	for _, d := range l {
+func (w wakeupDelays) add(late time.Duration) (total time.Duration) {
+	copy(w, w[1:])
+	w[len(w)-1] = max(late, 0)
+	for _, d := range w {
 		total += d
 	}
 	return total

@@ -69,46 +69,46 @@ func observe(t testing.TB, e harness.Engine, look func(*testCluster)) string {
 	return strings.Join(l.notes, "\n")
 }
 
-func (l *testCluster) note(format string, args ...any) {
-	l.notes = append(l.notes, fmt.Sprintf(format, args...))
+func (tc *testCluster) note(format string, args ...any) {
+	tc.notes = append(tc.notes, fmt.Sprintf(format, args...))
 }
 
-func (l *testCluster) inject(member string, n point.Name, k point.Kind) {
-	l.injectDecision(member, n, point.Decision{Kind: k})
+func (tc *testCluster) inject(member string, n point.Name, k point.Kind) {
+	tc.injectDecision(member, n, point.Decision{Kind: k})
 }
 
 // injectDecision is like inject, for a fault that is healed before the end.
-func (l *testCluster) injectDecision(member string, n point.Name, d point.Decision) *point.Thrown {
-	enabled, err := l.board.Throw(l.board.Path("alpha", member, n), d.Terms())
-	require.NoError(l.t, err)
+func (tc *testCluster) injectDecision(member string, n point.Name, d point.Decision) *point.Thrown {
+	enabled, err := tc.board.Throw(tc.board.Path("alpha", member, n), d.Terms())
+	require.NoError(tc.t, err)
 	return enabled
 }
 
 // direct is a client that no fault point affects.
-func (l *testCluster) direct(member string) harness.Direct {
-	d, err := l.members.Direct(member)
-	require.NoError(l.t, err)
+func (tc *testCluster) direct(member string) harness.Direct {
+	d, err := tc.members.Direct(member)
+	require.NoError(tc.t, err)
 	return d
 }
 
 // putAsync makes a member write something, and does not wait for it.
-func (l *testCluster) putAsync(member string) {
-	c := l.client(member)
-	ctx, cancel := context.WithCancel(l.ctx)
-	l.cleanups = append(l.cleanups, cancel)
+func (tc *testCluster) putAsync(member string) {
+	c := tc.client(member)
+	ctx, cancel := context.WithCancel(tc.ctx)
+	tc.cleanups = append(tc.cleanups, cancel)
 	go func() { _, _ = c.Put(ctx, "/nudge", "v") }()
 }
 
-func (l *testCluster) isolate(member string) {
-	for _, m := range l.others(member) {
-		l.inject(member, point.PeerSend(m), point.Drop)
-		l.inject(m, point.PeerSend(member), point.Drop)
+func (tc *testCluster) isolate(member string) {
+	for _, m := range tc.others(member) {
+		tc.inject(member, point.PeerSend(m), point.Drop)
+		tc.inject(m, point.PeerSend(member), point.Drop)
 	}
 }
 
-func (l *testCluster) others(but string) []string {
+func (tc *testCluster) others(but string) []string {
 	var names []string
-	for _, m := range l.names {
+	for _, m := range tc.names {
 		if m != but {
 			names = append(names, m)
 		}
@@ -117,26 +117,26 @@ func (l *testCluster) others(but string) []string {
 }
 
 // sleep blocks for d.
-func (l *testCluster) sleep(d time.Duration) { <-time.After(d) }
+func (tc *testCluster) sleep(d time.Duration) { <-time.After(d) }
 
-func (l *testCluster) await(what string, holds func() bool) time.Duration {
-	l.t.Helper()
+func (tc *testCluster) await(what string, holds func() bool) time.Duration {
+	tc.t.Helper()
 	began := time.Now()
 	for !holds() {
-		require.Less(l.t, time.Since(began), 10*l.timing.Election+l.timing.Slack, what)
-		l.sleep(l.timing.Heartbeat / 10)
+		require.Less(tc.t, time.Since(began), 10*tc.timing.Election+tc.timing.Slack, what)
+		tc.sleep(tc.timing.Heartbeat / 10)
 	}
 	return time.Since(began)
 }
 
 // leader waits until all running members, except but, follow the same leader, and returns it.
-func (l *testCluster) leader(but ...string) (leader string) {
-	l.t.Helper()
-	l.await("a leader", func() bool {
+func (tc *testCluster) leader(but ...string) (leader string) {
+	tc.t.Helper()
+	tc.await("a leader", func() bool {
 		leader = ""
 		agreed := map[uint64]bool{}
-		for _, m := range l.names {
-			s := l.members.Status(m)
+		for _, m := range tc.names {
+			s := tc.members.Status(m)
 			if !s.Up || len(but) > 0 && m == but[0] {
 				continue
 			}
@@ -151,37 +151,37 @@ func (l *testCluster) leader(but ...string) (leader string) {
 }
 
 // newLeader waits until the other members have elected a leader to replace old, and checks that the election took as long as it should.
-func (l *testCluster) newLeader(old string) string {
-	l.t.Helper()
+func (tc *testCluster) newLeader(old string) string {
+	tc.t.Helper()
 	began := time.Now()
-	leader := l.leader(old)
+	leader := tc.leader(old)
 	took := time.Since(began)
 	// A follower's election timeout counts from the last heartbeat that it received, not from the fault. In real time that heartbeat is
 	// older by however long the machine kept the leader waiting, so only virtual time shows the lower bound exactly.
-	early := l.timing.Election - 2*l.timing.Heartbeat - l.timing.Slack
-	late := bound.Bounds{Timing: l.timing}.Election()
-	if took > late || took < early && l.members.Status(old).Up {
-		l.t.Errorf("the election took %v, want %v to %v", took, early, late)
+	early := tc.timing.Election - 2*tc.timing.Heartbeat - tc.timing.Slack
+	late := bound.Bounds{Timing: tc.timing}.Election()
+	if took > late || took < early && tc.members.Status(old).Up {
+		tc.t.Errorf("the election took %v, want %v to %v", took, early, late)
 	}
 	return leader
 }
 
-func (l *testCluster) client(member string) *clientv3.Client {
+func (tc *testCluster) client(member string) *clientv3.Client {
 	c, err := clientv3.New(clientv3.Config{
-		Endpoints: []string{l.members.Endpoint(member)}, DialOptions: l.members.DialOptions(1),
+		Endpoints: []string{tc.members.Endpoint(member)}, DialOptions: tc.members.DialOptions(1),
 		Logger: zap.NewNop(),
 	})
-	require.NoError(l.t, err)
-	l.cleanups = append(l.cleanups, func() { _ = c.Close() })
+	require.NoError(tc.t, err)
+	tc.cleanups = append(tc.cleanups, func() { _ = c.Close() })
 	return c
 }
 
 // put writes through a member until it succeeds.
-func (l *testCluster) put(member, key, value string) {
-	l.t.Helper()
-	c := l.client(member)
-	l.await("a write", func() bool {
-		ctx, cancel := context.WithTimeout(l.ctx, l.timing.Election)
+func (tc *testCluster) put(member, key, value string) {
+	tc.t.Helper()
+	c := tc.client(member)
+	tc.await("a write", func() bool {
+		ctx, cancel := context.WithTimeout(tc.ctx, tc.timing.Election)
 		defer cancel()
 		_, err := c.Put(ctx, key, value)
 		return err == nil
@@ -189,10 +189,10 @@ func (l *testCluster) put(member, key, value string) {
 }
 
 // read returns the value, or the kind of error, of a linearizable read through a member.
-func (l *testCluster) read(member, key string) string {
-	ctx, cancel := context.WithTimeout(l.ctx, 4*l.timing.Election)
+func (tc *testCluster) read(member, key string) string {
+	ctx, cancel := context.WithTimeout(tc.ctx, 4*tc.timing.Election)
 	defer cancel()
-	resp, err := l.client(member).Get(ctx, key)
+	resp, err := tc.client(member).Get(ctx, key)
 	switch {
 	case err != nil:
 		return errorKind(err)
@@ -216,27 +216,27 @@ func errorKind(err error) string {
 }
 
 // watchOn opens a watch on a member before anything happens to it.
-func (l *testCluster) watchOn(m string) {
-	l.t.Helper()
-	ctx, cancel := context.WithCancel(clientv3.WithRequireLeader(l.ctx))
-	l.cleanups = append(l.cleanups, cancel)
-	c := l.client(m)
-	l.earlierWatch = c.Watch(ctx, "/conformance", clientv3.WithCreatedNotify())
-	require.Equal(l.t, "created", l.next(l.earlierWatch, l.timing.Election))
-	l.progress = func() error { return c.RequestProgress(ctx) }
+func (tc *testCluster) watchOn(m string) {
+	tc.t.Helper()
+	ctx, cancel := context.WithCancel(clientv3.WithRequireLeader(tc.ctx))
+	tc.cleanups = append(tc.cleanups, cancel)
+	c := tc.client(m)
+	tc.earlierWatch = c.Watch(ctx, "/conformance", clientv3.WithCreatedNotify())
+	require.Equal(tc.t, "created", tc.next(tc.earlierWatch, tc.timing.Election))
+	tc.progress = func() error { return c.RequestProgress(ctx) }
 }
 
 // probe writes through another member, then makes every kind of request to this one, and notes the responses.
-func (l *testCluster) probe(m string) {
-	l.t.Helper()
-	limit := 2 * l.timing.Election
+func (tc *testCluster) probe(m string) {
+	tc.t.Helper()
+	limit := 2 * tc.timing.Election
 	within := func() context.Context {
-		ctx, cancel := context.WithTimeout(l.ctx, limit)
-		l.cleanups = append(l.cleanups, cancel)
+		ctx, cancel := context.WithTimeout(tc.ctx, limit)
+		tc.cleanups = append(tc.cleanups, cancel)
 		return ctx
 	}
-	c := l.client(m)
-	ctx, cancel := context.WithCancel(clientv3.WithRequireLeader(l.ctx))
+	c := tc.client(m)
+	ctx, cancel := context.WithCancel(clientv3.WithRequireLeader(tc.ctx))
 	defer cancel()
 	// Watch blocks until there is a connection, so it is called in a goroutine.
 	opened := make(chan clientv3.WatchChan, 1)
@@ -245,72 +245,72 @@ func (l *testCluster) probe(m string) {
 	var watch clientv3.WatchChan
 	select {
 	case watch = <-opened:
-		created = l.next(watch, limit)
+		created = tc.next(watch, limit)
 	case <-time.After(limit):
 		cancel()
 		<-opened
 	}
-	l.note("creating a watch: %s", created)
-	value := fmt.Sprintf("asked after %d", len(l.notes))
-	l.put(l.others(m)[0], "/conformance", value)
-	if l.earlierWatch != nil {
-		given := l.next(l.earlierWatch, limit)
-		l.note("the watch from before gives: %s", given)
-		err := l.progress()
+	tc.note("creating a watch: %s", created)
+	value := fmt.Sprintf("asked after %d", len(tc.notes))
+	tc.put(tc.others(m)[0], "/conformance", value)
+	if tc.earlierWatch != nil {
+		given := tc.next(tc.earlierWatch, limit)
+		tc.note("the watch from before gives: %s", given)
+		err := tc.progress()
 		if reason, ended := strings.CutPrefix(given, "error: "); ended && err != nil {
 			// After a stream has ended, clientv3 may return the stream's error here, or open a new stream and return none. That depends on
 			// timing in the client and not on the member, so the two count as the same.
-			require.Equal(l.t, reason, rpctypes.Error(err).Error())
+			require.Equal(tc.t, reason, rpctypes.Error(err).Error())
 			err = nil
 		}
-		l.note("asked for progress (%v): %s", err, l.next(l.earlierWatch, limit))
+		tc.note("asked for progress (%v): %s", err, tc.next(tc.earlierWatch, limit))
 	}
 	if created == "created" {
-		l.note("the watch gives: %s", l.next(watch, limit))
+		tc.note("the watch gives: %s", tc.next(watch, limit))
 		err := c.RequestProgress(ctx)
-		l.note("asked for progress (%v): %s", err, l.next(watch, limit))
+		tc.note("asked for progress (%v): %s", err, tc.next(watch, limit))
 	}
 	serializable, err := c.Get(within(), "/conformance", clientv3.WithSerializable())
 	switch {
 	case err != nil:
-		l.note("serializable read: %s", errorKind(err))
+		tc.note("serializable read: %s", errorKind(err))
 	default:
-		l.note("serializable read: up to date %v", len(serializable.Kvs) > 0 && string(serializable.Kvs[0].Value) == value)
+		tc.note("serializable read: up to date %v", len(serializable.Kvs) > 0 && string(serializable.Kvs[0].Value) == value)
 	}
 	linearizable, err := c.Get(within(), "/conformance")
 	switch {
 	case err != nil:
-		l.note("linearizable read: %s", errorKind(err))
+		tc.note("linearizable read: %s", errorKind(err))
 	default:
-		l.note("linearizable read: up to date %v", string(linearizable.Kvs[0].Value) == value)
+		tc.note("linearizable read: up to date %v", string(linearizable.Kvs[0].Value) == value)
 	}
 	_, err = c.Put(within(), "/other", "v")
 	if err != nil {
-		l.note("write: %s", errorKind(err))
+		tc.note("write: %s", errorKind(err))
 	} else {
-		l.note("write: done")
+		tc.note("write: done")
 	}
-	st, err := c.Status(within(), l.members.Endpoint(m))
+	st, err := c.Status(within(), tc.members.Endpoint(m))
 	if err != nil {
-		l.note("status: %s", errorKind(err))
+		tc.note("status: %s", errorKind(err))
 	} else {
-		l.note("status: leads itself %v, has a leader %v, version %s, errors %v", st.Leader == st.Header.MemberId, st.Leader != 0,
+		tc.note("status: leads itself %v, has a leader %v, version %s, errors %v", st.Leader == st.Header.MemberId, st.Leader != 0,
 			st.Version, st.Errors)
 	}
-	conn, err := grpc.NewClient("passthrough:///"+strings.TrimPrefix(l.members.Endpoint(m), "http://"),
-		append([]grpc.DialOption{grpc.WithTransportCredentials(insecure.NewCredentials())}, l.members.DialOptions(1)...)...)
-	require.NoError(l.t, err)
+	conn, err := grpc.NewClient("passthrough:///"+strings.TrimPrefix(tc.members.Endpoint(m), "http://"),
+		append([]grpc.DialOption{grpc.WithTransportCredentials(insecure.NewCredentials())}, tc.members.DialOptions(1)...)...)
+	require.NoError(tc.t, err)
 	health, err := healthpb.NewHealthClient(conn).Check(within(), &healthpb.HealthCheckRequest{})
 	if err != nil {
-		l.note("health: %s", errorKind(err))
+		tc.note("health: %s", errorKind(err))
 	} else {
-		l.note("health: %s", health.Status)
+		tc.note("health: %s", health.Status)
 	}
-	require.NoError(l.t, conn.Close())
+	require.NoError(tc.t, conn.Close())
 }
 
 // next describes the next response of a watch, or returns "nothing" if there is none within the limit.
-func (l *testCluster) next(watch clientv3.WatchChan, limit time.Duration) string {
+func (tc *testCluster) next(watch clientv3.WatchChan, limit time.Duration) string {
 	timer := time.NewTimer(limit)
 	defer timer.Stop()
 	select {
@@ -332,11 +332,11 @@ func (l *testCluster) next(watch clientv3.WatchChan, limit time.Duration) string
 }
 
 // awaitHealed waits until a member has the data of the others again, and notes that.
-func (l *testCluster) awaitHealed(m string) {
-	l.t.Helper()
-	l.leader()
-	value := fmt.Sprintf("after %d", len(l.notes))
-	l.put(l.leader(), "/conformance", value)
-	l.await("a healed member", func() bool { return l.read(m, "/conformance") == value })
-	l.note("healed")
+func (tc *testCluster) awaitHealed(m string) {
+	tc.t.Helper()
+	tc.leader()
+	value := fmt.Sprintf("after %d", len(tc.notes))
+	tc.put(tc.leader(), "/conformance", value)
+	tc.await("a healed member", func() bool { return tc.read(m, "/conformance") == value })
+	tc.note("healed")
 }

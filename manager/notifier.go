@@ -19,32 +19,32 @@ type notification struct {
 	view    View
 }
 
-func (a *notifier) add(cluster string, v View) {
-	if a.call == nil {
+func (n *notifier) add(cluster string, v View) {
+	if n.call == nil {
 		return
 	}
-	a.mu.Lock()
-	defer a.mu.Unlock()
+	n.mu.Lock()
+	defer n.mu.Unlock()
 	next := notification{cluster, v}
-	a.pending = append(a.pending, next)
-	if len(a.pending) == 1 {
-		a.wg.Go(func() { a.run(next) })
+	n.pending = append(n.pending, next)
+	if len(n.pending) == 1 {
+		n.wg.Go(func() { n.run(next) })
 	}
 }
 
-func (a *notifier) run(next notification) {
-	for more := true; more; next, more = a.pop() {
-		a.call(next.cluster, next.view)
+func (n *notifier) run(next notification) {
+	for more := true; more; next, more = n.pop() {
+		n.call(next.cluster, next.view)
 	}
 }
 
 // pop drops the change just announced and returns the next one, if any.
-func (a *notifier) pop() (next notification, more bool) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.pending = a.pending[1:]
-	if len(a.pending) == 0 {
+func (n *notifier) pop() (next notification, more bool) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.pending = n.pending[1:]
+	if len(n.pending) == 0 {
 		return notification{}, false
 	}
-	return a.pending[0], true
+	return n.pending[0], true
 }

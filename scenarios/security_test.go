@@ -49,8 +49,8 @@ func TestLeaseMayExpireAfterCertificateRotation(t *testing.T) {
 // oneLogin is a manager that gives up on a cluster for good if its first login fails.
 type oneLogin struct{ harness.Manager }
 
-func (m oneLogin) Apply(ctx context.Context, targets []harness.Target) error {
-	return m.Manager.Apply(ctx, slices.DeleteFunc(targets, func(t harness.Target) bool {
+func (l oneLogin) Apply(ctx context.Context, targets []harness.Target) error {
+	return l.Manager.Apply(ctx, slices.DeleteFunc(targets, func(t harness.Target) bool {
 		if t.Username == "" {
 			return false
 		}

@@ -54,7 +54,7 @@ type corruptingManager struct {
 }
 
 // Apply makes the clients of the targets corrupt a watch response.
-func (s corruptingManager) Apply(ctx context.Context, targets []harness.Target) error {
+func (m corruptingManager) Apply(ctx context.Context, targets []harness.Target) error {
 	for i := range targets {
 		if targets[i].Cluster != "alpha" { // beta has one member, and so one watch of each key
 			continue
@@ -63,10 +63,10 @@ func (s corruptingManager) Apply(ctx context.Context, targets []harness.Target) 
 			ctx context.Context, desc *grpc.StreamDesc, cc *grpc.ClientConn, method string, open grpc.Streamer, options ...grpc.CallOption,
 		) (grpc.ClientStream, error) {
 			stream, err := open(ctx, desc, cc, method, options...)
-			return &corruptStream{ClientStream: stream, corrupt: s.corrupt, done: s.done}, err
+			return &corruptStream{ClientStream: stream, corrupt: m.corrupt, done: m.done}, err
 		}))
 	}
-	return s.Manager.Apply(ctx, targets)
+	return m.Manager.Apply(ctx, targets)
 }
 
 // corruptStream corrupts the thirtieth response with events, when both watches of each key are open. Only one stream does, since an event

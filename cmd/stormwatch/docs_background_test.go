@@ -168,7 +168,7 @@ func (b *background) start(t *testing.T, dir, program string, words []string) st
 }
 
 // await waits until a text has been printed.
-func (p *backgroundCommand) await(t *testing.T, want string, in fmt.Stringer) {
+func (c *backgroundCommand) await(t *testing.T, want string, in fmt.Stringer) {
 	t.Helper()
 	timeout := time.After(time.Minute)
 	ticker := time.NewTicker(10 * time.Millisecond)
@@ -176,11 +176,11 @@ func (p *backgroundCommand) await(t *testing.T, want string, in fmt.Stringer) {
 	for !strings.Contains(in.String(), want) {
 		select {
 		case <-ticker.C:
-		case <-p.done:
-			require.Contains(t, in.String(), want, "%v has ended: %s", p.command.Args, p.output)
+		case <-c.done:
+			require.Contains(t, in.String(), want, "%v has ended: %s", c.command.Args, c.output)
 			return
 		case <-timeout:
-			require.FailNow(t, "late", "%v: %q was not printed in a minute: %s", p.command.Args, want, p.output)
+			require.FailNow(t, "late", "%v: %q was not printed in a minute: %s", c.command.Args, want, c.output)
 		}
 	}
 }
@@ -234,8 +234,8 @@ func (b *background) close() {
 // outputFile is the file that a command prints to. It may be read while the command runs.
 type outputFile struct{ *os.File }
 
-func (p outputFile) String() string {
-	text, err := os.ReadFile(p.Name())
+func (f outputFile) String() string {
+	text, err := os.ReadFile(f.Name())
 	if err != nil {
 		return err.Error()
 	}

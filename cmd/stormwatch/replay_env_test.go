@@ -107,10 +107,10 @@ func newProcessEnv(t *testing.T, i int) processEnv {
 }
 
 // run runs the command there.
-func (s processEnv) run(args []string) (timeline, error) {
-	words := append(append([]string(nil), s.words...), args...)
+func (e processEnv) run(args []string) (timeline, error) {
+	words := append(append([]string(nil), e.words...), args...)
 	cmd := exec.Command(words[0], words[1:]...)
-	cmd.Dir, cmd.Env = s.dir, s.env
+	cmd.Dir, cmd.Env = e.dir, e.env
 	var stdout, stderr bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	failed := cmd.Run() // a manager that fails has a timeline too

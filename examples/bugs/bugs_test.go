@@ -150,10 +150,10 @@ type tally struct {
 	counts map[string]int
 }
 
-func (s *tally) add(p program, variant, word string, r result) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.counts[word]++
+func (t *tally) add(p program, variant, word string, r result) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.counts[word]++
 	fmt.Printf("%-22s %-6s %-12s %s\n", p.name, variant, word, r)
 }
 

@@ -59,9 +59,9 @@ type filteredManager struct {
 }
 
 // View returns the manager's view, changed.
-func (c filteredManager) View(cluster string) (harness.View, bool) {
-	v, ok := c.Manager.View(cluster)
-	return c.filter(cluster, v, ok)
+func (m filteredManager) View(cluster string) (harness.View, bool) {
+	v, ok := m.Manager.View(cluster)
+	return m.filter(cluster, v, ok)
 }
 
 // withHealth makes a manager that claims the same health whatever happens.

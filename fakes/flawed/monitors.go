@@ -39,11 +39,11 @@ func (f *follower) startMonitors(ctx, plain context.Context, m *member, client *
 	return h
 }
 
-func (h *watchMonitors) run(ctx context.Context, f func() error) {
-	h.running.Go(func() {
+func (m *watchMonitors) run(ctx context.Context, f func() error) {
+	m.running.Go(func() {
 		if err := f(); ctx.Err() == nil {
 			select {
-			case h.errs <- err:
+			case m.errs <- err:
 			default: // there is a reason already
 			}
 		}
@@ -51,7 +51,7 @@ func (h *watchMonitors) run(ctx context.Context, f func() error) {
 }
 
 // wait blocks until the monitors have ended.
-func (h *watchMonitors) wait() { h.running.Wait() }
+func (m *watchMonitors) wait() { m.running.Wait() }
 
 // requestProgress requests progress periodically, until that fails or ctx ends. The context's metadata selects the stream, so a request
 // with a different context from the watch's goes to a different stream.

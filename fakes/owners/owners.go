@@ -157,14 +157,14 @@ type combined struct {
 }
 
 // Apply gives the clusters to both.
-func (b combined) Apply(ctx context.Context, targets []harness.Target) error {
-	return errors.Join(b.Manager.Apply(ctx, targets), b.owner.Apply(ctx, targets))
+func (c combined) Apply(ctx context.Context, targets []harness.Target) error {
+	return errors.Join(c.Manager.Apply(ctx, targets), c.owner.Apply(ctx, targets))
 }
 
 // Close closes both at the same time.
-func (b combined) Close() error {
+func (c combined) Close() error {
 	var closing errgroup.Group
-	closing.Go(b.Manager.Close)
-	closing.Go(b.owner.Close)
+	closing.Go(c.Manager.Close)
+	closing.Go(c.owner.Close)
 	return closing.Wait()
 }

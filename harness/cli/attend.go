@@ -210,40 +210,40 @@ type attendResults struct {
 }
 
 // judge judges a part and reports new failures at once. If the part is over, it keeps the result.
-func (p *attendResults) judge(began time.Time, r *record.Record, over bool) {
-	if names := p.flags.names(); len(names) > 1 {
+func (a *attendResults) judge(began time.Time, r *record.Record, over bool) {
+	if names := a.flags.names(); len(names) > 1 {
 		for i, program := range append([]*record.Record{r}, r.Others...) {
 			program.Name = names[i]
 		}
 	}
-	result := harness.Judged(p.flags.emptyResult(began, r.End), r)
+	result := harness.Judged(a.flags.emptyResult(began, r.End), r)
 	settled := r.End
 	if !over { // a program may see an update before the control client does
 		settled -= 10 * time.Second
 	}
 	for _, v := range result.Verdicts {
-		for _, what := range p.newFailures(began, v, settled) {
-			p.report("FAILED: " + v.Oracle + ": " + what)
+		for _, what := range a.newFailures(began, v, settled) {
+			a.report("FAILED: " + v.Oracle + ": " + what)
 		}
 	}
 	if !over {
 		return
 	}
 	if result.Outcome == record.Failed {
-		p.failed++
+		a.failed++
 	}
 	saved := result
-	if len(p.results) > 0 && result.Outcome != record.Failed || p.failed > maxFailedRecords { // so that the memory is bounded
+	if len(a.results) > 0 && result.Outcome != record.Failed || a.failed > maxFailedRecords { // so that the memory is bounded
 		lean := *result
 		lean.Record, saved = nil, &lean
 	}
-	p.saver.save(saved, "", nil)
+	a.saver.save(saved, "", nil)
 	result.Digest, result.Record = r.Digest(), nil
-	p.results = append(p.results, result)
+	a.results = append(a.results, result)
 }
 
 // newFailures returns a verdict's unreported failures that began before settled. One failure may span two parts.
-func (p *attendResults) newFailures(began time.Time, v record.Verdict, settled time.Duration) (all []string) {
+func (a *attendResults) newFailures(began time.Time, v record.Verdict, settled time.Duration) (all []string) {
 	if v.Outcome != record.Failed {
 		return nil
 	}
@@ -257,15 +257,15 @@ func (p *attendResults) newFailures(began time.Time, v record.Verdict, settled t
 			continue
 		}
 		from, to := began.Add(w.From), began.Add(w.To)
-		if known := p.reportedUntil[key]; from.After(known.Add(time.Second)) {
+		if known := a.reportedUntil[key]; from.After(known.Add(time.Second)) {
 			what, _, _ := strings.Cut(v.Evidence, "\n")
 			if v.At < w.From || v.At > w.To { // the evidence describes only the longest failure
-				what = p.flags.programPrefix(&v) + "again since " + from.Format(time.TimeOnly)
+				what = a.flags.programPrefix(&v) + "again since " + from.Format(time.TimeOnly)
 			}
 			all = append(all, what)
 		}
-		if to.After(p.reportedUntil[key]) {
-			p.reportedUntil[key] = to
+		if to.After(a.reportedUntil[key]) {
+			a.reportedUntil[key] = to
 		}
 	}
 	return all

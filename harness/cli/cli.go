@@ -152,11 +152,11 @@ type stickyWriter struct {
 	err error
 }
 
-func (o *stickyWriter) Write(b []byte) (int, error) {
-	if o.err != nil {
-		return 0, o.err
+func (w *stickyWriter) Write(b []byte) (int, error) {
+	if w.err != nil {
+		return 0, w.err
 	}
-	n, err := o.to.Write(b)
-	o.err = err
+	n, err := w.to.Write(b)
+	w.err = err
 	return n, err
 }

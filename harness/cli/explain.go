@@ -63,18 +63,18 @@ func newExplain(c Catalogue) *cobra.Command {
 }
 
 // subjects returns the problems and the scenarios to explain.
-func (a *explainFlags) subjects(c Catalogue, names []string) (problems []diagnosis.Diagnosis, list []harness.Scenario, err error) {
+func (ef *explainFlags) subjects(c Catalogue, names []string) (problems []diagnosis.Diagnosis, list []harness.Scenario, err error) {
 	switch {
-	case a.all && len(names) > 0:
+	case ef.all && len(names) > 0:
 		return nil, nil, errors.New("--all cannot be combined with scenario names or problems")
-	case a.all:
+	case ef.all:
 		names = c.scenarioNames()
 	case len(names) == 0:
 		return nil, nil, errors.New("name a problem (see list --problems) or a scenario (see list) to explain, or use --all")
-	case a.dir == "" && a.matrix != "":
+	case ef.dir == "" && ef.matrix != "":
 		return nil, nil, errors.New("--results needs --dir")
 	default:
-		if problems, names, err = a.split(c, names); err != nil || len(names) == 0 {
+		if problems, names, err = ef.split(c, names); err != nil || len(names) == 0 {
 			return problems, nil, err
 		}
 	}
@@ -87,14 +87,14 @@ func (a *explainFlags) subjects(c Catalogue, names []string) (problems []diagnos
 }
 
 // managersFor returns the managers to run a scenario with: none if it needs a program.
-func (a *explainFlags) managersFor(c Catalogue, s harness.Scenario) []string {
+func (ef *explainFlags) managersFor(c Catalogue, s harness.Scenario) []string {
 	switch {
 	case s.Programs:
 		return nil
-	case a.dir != "":
+	case ef.dir != "":
 		return c.exampleManagers(s)[:1]
-	case len(a.managers) > 0:
-		return a.managers
+	case len(ef.managers) > 0:
+		return ef.managers
 	}
 	return c.exampleManagers(s)
 }
@@ -116,8 +116,8 @@ func (c Catalogue) exampleManagers(s harness.Scenario) []string {
 }
 
 // run explains the problems. It runs the scenarios with the managers, and prints an explanation of each or writes its page.
-func (a *explainFlags) run(cmd *cobra.Command, c Catalogue, names []string) error {
-	problems, scenarios, err := a.subjects(c, names)
+func (ef *explainFlags) run(cmd *cobra.Command, c Catalogue, names []string) error {
+	problems, scenarios, err := ef.subjects(c, names)
 	if err != nil {
 		return err
 	}
@@ -127,25 +127,25 @@ func (a *explainFlags) run(cmd *cobra.Command, c Catalogue, names []string) erro
 	}
 	var runs []run
 	for i, s := range scenarios {
-		for _, name := range a.managersFor(c, s) {
+		for _, name := range ef.managersFor(c, s) {
 			m, err := c.candidate(name)
 			if err != nil {
 				return err
 			}
 			runs = append(runs, run{row: i, name: s.Name + " with " + name, Spec: runner.Spec{
 				Scenario: runner.ScenarioRef{Name: s.Name}, Engine: virtualEngine, Client: runner.Client{Name: name},
-				Workload: m.Workloads[0].Name, Seed: 1, Brief: a.dir != "", Limit: a.limit,
+				Workload: m.Workloads[0].Name, Seed: 1, Brief: ef.dir != "", Limit: ef.limit,
 			}})
 		}
 	}
 	var matrix *report.Matrix
-	if a.dir != "" {
-		if matrix, err = a.prepare(scenarios); err != nil {
+	if ef.dir != "" {
+		if matrix, err = ef.prepare(scenarios); err != nil {
 			return err
 		}
 	}
 	b := batch{
-		worker: runner.Worker{Keys: c.keys}, engines: []runner.Engine{virtualEngine}, json: a.json, records: true,
+		worker: runner.Worker{Keys: c.keys}, engines: []runner.Engine{virtualEngine}, json: ef.json, records: true,
 		numRuns: func(runner.Engine) int { return len(runs) }, run: func(_ runner.Engine, i int) run { return runs[i] },
 	}
 	results := make([][]*harness.Result, len(scenarios))
@@ -163,12 +163,12 @@ func (a *explainFlags) run(cmd *cobra.Command, c Catalogue, names []string) erro
 		}
 		return true
 	}, func(out io.Writer) error {
-		if a.dir != "" && finished == len(runs) && missing == nil {
-			return a.write(c, scenarios, results, matrix)
+		if ef.dir != "" && finished == len(runs) && missing == nil {
+			return ef.write(c, scenarios, results, matrix)
 		}
 		explainProblems(out, problems)
 		for i, s := range scenarios {
-			if a.dir != "" || len(results[i]) < len(a.managersFor(c, s)) {
+			if ef.dir != "" || len(results[i]) < len(ef.managersFor(c, s)) {
 				break
 			}
 			e := explanationOf(s, results[i])
@@ -193,10 +193,10 @@ const (
 )
 
 // checkDir returns an error if a page or the index would replace a file that explain did not write.
-func (a *explainFlags) checkDir(scenarios []harness.Scenario) error {
-	err := atomicfile.CheckReplace(filepath.Join(a.dir, indexFile), isScenarioIndex)
+func (ef *explainFlags) checkDir(scenarios []harness.Scenario) error {
+	err := atomicfile.CheckReplace(filepath.Join(ef.dir, indexFile), isScenarioIndex)
 	for _, s := range scenarios {
-		err = cmp.Or(err, atomicfile.CheckReplace(filepath.Join(a.dir, s.Name+".md"), func(page string) bool {
+		err = cmp.Or(err, atomicfile.CheckReplace(filepath.Join(ef.dir, s.Name+".md"), func(page string) bool {
 			return strings.HasPrefix(page, "# "+s.Name) && strings.Contains(page, setupLabel)
 		}))
 	}
@@ -216,12 +216,12 @@ func isScenarioIndex(content string) bool {
 }
 
 // prepare makes the directory for the pages, and reads how managers fared.
-func (a *explainFlags) prepare(scenarios []harness.Scenario) (matrix *report.Matrix, err error) {
-	if err := a.checkDir(scenarios); err != nil {
+func (ef *explainFlags) prepare(scenarios []harness.Scenario) (matrix *report.Matrix, err error) {
+	if err := ef.checkDir(scenarios); err != nil {
 		return nil, err
 	}
-	if a.matrix != "" {
-		f, err := os.Open(a.matrix)
+	if ef.matrix != "" {
+		f, err := os.Open(ef.matrix)
 		if err != nil {
 			return nil, err
 		}
@@ -232,22 +232,22 @@ func (a *explainFlags) prepare(scenarios []harness.Scenario) (matrix *report.Mat
 		}
 		matrix = &m
 	}
-	if err := os.MkdirAll(a.dir, 0o755); err != nil {
+	if err := os.MkdirAll(ef.dir, 0o755); err != nil {
 		return nil, fmt.Errorf("--dir: %w", err)
 	}
 	return matrix, nil
 }
 
 // write writes the pages and their index.
-func (a *explainFlags) write(c Catalogue, scenarios []harness.Scenario, results [][]*harness.Result, matrix *report.Matrix) error {
+func (ef *explainFlags) write(c Catalogue, scenarios []harness.Scenario, results [][]*harness.Result, matrix *report.Matrix) error {
 	index := bytes.NewBufferString(indexHead)
 	for i, s := range scenarios {
 		fmt.Fprintf(index, "| [%s](%s.md) | %s | %s |\n", s.Name, s.Name, s.Summary, s.Incident)
-		if err := atomicfile.WriteFile(filepath.Join(a.dir, s.Name+".md"), c.page(s, results[i], matrix)); err != nil {
+		if err := atomicfile.WriteFile(filepath.Join(ef.dir, s.Name+".md"), c.page(s, results[i], matrix)); err != nil {
 			return err
 		}
 	}
-	return atomicfile.WriteFile(filepath.Join(a.dir, indexFile), index.Bytes())
+	return atomicfile.WriteFile(filepath.Join(ef.dir, indexFile), index.Bytes())
 }
 
 // page returns the page for a scenario. matrix may be nil.

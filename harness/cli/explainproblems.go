@@ -13,8 +13,8 @@ import (
 
 // split divides explain's arguments into problems and the names of scenarios. A user's scenario may have the name of a problem: then both
 // are explained, or only the scenario if the output is a file.
-func (a *explainFlags) split(c Catalogue, args []string) (problems []diagnosis.Diagnosis, scenarios []string, err error) {
-	toFile := a.json != "" || a.dir != ""
+func (ef *explainFlags) split(c Catalogue, args []string) (problems []diagnosis.Diagnosis, scenarios []string, err error) {
+	toFile := ef.json != "" || ef.dir != ""
 	for i, name := range args {
 		d, isProblem := diagnosis.Find(name)
 		isScenario := slices.Contains(c.scenarioNames(), name)
@@ -30,7 +30,7 @@ func (a *explainFlags) split(c Catalogue, args []string) (problems []diagnosis.D
 			scenarios = append(scenarios, name)
 		}
 	}
-	if len(problems) > 0 && len(scenarios) == 0 && len(a.managers) > 0 {
+	if len(problems) > 0 && len(scenarios) == 0 && len(ef.managers) > 0 {
 		return nil, nil, fmt.Errorf("--managers applies only to scenarios, and %s is a problem: explain it without the flag", args[0])
 	}
 	return problems, scenarios, nil

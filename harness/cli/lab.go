@@ -86,37 +86,37 @@ func newLab(c Catalogue) *cobra.Command {
 }
 
 // chooseClient sets client and running from the flags.
-func (a *labFlags) chooseClient(cmd *cobra.Command) (err error) {
-	a.client, err = a.clientFlags.resolve(cmd)
-	warnPlaceholders(cmd, a.client, a.clusters...)
-	switch p := a.client.Program; {
+func (f *labFlags) chooseClient(cmd *cobra.Command) (err error) {
+	f.client, err = f.clientFlags.resolve(cmd)
+	warnPlaceholders(cmd, f.client, f.clusters...)
+	switch p := f.client.Program; {
 	case p == nil:
-		a.running = &config.Program{}
+		f.running = &config.Program{}
 	case p.Exec == "":
-		a.client, a.running = runner.Client{Name: a.clientFlags.manager}, p
+		f.client, f.running = runner.Client{Name: f.clientFlags.manager}, p
 	}
 	return err
 }
 
-func (a *labFlags) startsClient() bool { return a.client != runner.Client{} }
+func (f *labFlags) startsClient() bool { return f.client != runner.Client{} }
 
 // options checks the flags and makes the options of a session.
-func (a *labFlags) options(c Catalogue) (lab.Options, error) {
+func (f *labFlags) options(c Catalogue) (lab.Options, error) {
 	o := lab.Options{
-		Port: a.port, Listen: a.listen, Workloads: c.workloads(), Workload: a.workload, Seed: a.seed,
+		Port: f.port, Listen: f.listen, Workloads: c.workloads(), Workload: f.workload, Seed: f.seed,
 	}
-	for _, name := range a.clusters {
-		o.Clusters = append(o.Clusters, harness.Spec{Name: name, Members: a.members})
+	for _, name := range f.clusters {
+		o.Clusters = append(o.Clusters, harness.Spec{Name: name, Members: f.members})
 	}
-	if a.port < 1 {
-		return o, fmt.Errorf("--port %d: want a port", a.port)
+	if f.port < 1 {
+		return o, fmt.Errorf("--port %d: want a port", f.port)
 	}
 	var err error
-	if p := a.running; p != nil {
-		if a.client.Name != "" && len(p.Write)+len(p.Owns) > 0 {
+	if p := f.running; p != nil {
+		if f.client.Name != "" && len(p.Write)+len(p.Owns) > 0 {
 			return o, errors.New("--write and --owns cannot be combined with --manager, since built-in clients have their own keys")
 		}
-		o.View, o.Promises = p.View, lab.Promises{Within: a.within.limits, Poll: p.Poll, Kinds: p.Kinds}
+		o.View, o.Promises = p.View, lab.Promises{Within: f.within.limits, Poll: p.Poll, Kinds: p.Kinds}
 		if p.View != "" { // it has the same default as a program that the lab starts
 			others := slices.DeleteFunc(o.Workloads, func(w *harness.Workload) bool {
 				return slices.ContainsFunc(c.workloadsForPrograms(), func(first *harness.Workload) bool { return first.Name == w.Name })
@@ -127,33 +127,33 @@ func (a *labFlags) options(c Catalogue) (lab.Options, error) {
 			return o, err
 		}
 	}
-	if a.startsClient() {
-		m, err := c.candidateFor(a.client)
+	if f.startsClient() {
+		m, err := c.candidateFor(f.client)
 		if err != nil {
 			return o, err
 		}
-		m.Within = runner.OverrideLimits(m.Within, a.within.limits)
+		m.Within = runner.OverrideLimits(m.Within, f.within.limits)
 		o.Candidate = m
 	}
 	if err := config.CheckView(o.View); err != nil {
 		return o, err
 	}
 	kind := runner.Embedded
-	if len(a.engineFlags.etcds) > 0 {
+	if len(f.engineFlags.etcds) > 0 {
 		kind = runner.Process
 	}
 	o.Dir = c.keys.DataDir(kind, o.Dir)
-	o.Token, err = a.token()
+	o.Token, err = f.token()
 	return o, err
 }
 
 // token returns the token that callers must present: from the file, or a new one if other machines can reach the API.
-func (a *labFlags) token() (string, error) {
-	if a.tokenFile != "" {
-		return readToken(a.tokenFile)
+func (f *labFlags) token() (string, error) {
+	if f.tokenFile != "" {
+		return readToken(f.tokenFile)
 	}
-	host, _, err := net.SplitHostPort(a.listen)
-	if ip := net.ParseIP(host); a.listen == "" || err != nil || host == "localhost" || ip != nil && ip.IsLoopback() {
+	host, _, err := net.SplitHostPort(f.listen)
+	if ip := net.ParseIP(host); f.listen == "" || err != nil || host == "localhost" || ip != nil && ip.IsLoopback() {
 		return "", nil // only local callers can connect; an invalid address is reported later
 	}
 	return rand.Text(), nil
@@ -173,15 +173,15 @@ func readToken(file string) (string, error) {
 }
 
 // run runs the session and prints the results.
-func (a *labFlags) run(cmd *cobra.Command, c Catalogue) (err error) {
-	if err := a.chooseClient(cmd); err != nil {
+func (f *labFlags) run(cmd *cobra.Command, c Catalogue) (err error) {
+	if err := f.chooseClient(cmd); err != nil {
 		return err
 	}
-	o, err := a.options(c)
+	o, err := f.options(c)
 	if err != nil {
 		return err
 	}
-	if engines := a.engineFlags.etcds; len(engines) > 0 {
+	if engines := f.engineFlags.etcds; len(engines) > 0 {
 		if len(engines) > 1 {
 			return errors.New("--etcd: a lab runs only one version")
 		}
@@ -190,25 +190,25 @@ func (a *labFlags) run(cmd *cobra.Command, c Catalogue) (err error) {
 		}
 		o.Etcd = engines[0].Etcd()
 	}
-	files := outputs{inputs: []string{a.tokenFile, a.clientFlags.file}}
+	files := outputs{inputs: []string{f.tokenFile, f.clientFlags.file}}
 	defer files.close(&err)
 	var scheduleOut *outFile
-	if a.schedule != "" { // detect an unwritable file before the session, not after it
-		if scheduleOut, err = files.open("--schedule", a.schedule); err != nil {
+	if f.schedule != "" { // detect an unwritable file before the session, not after it
+		if scheduleOut, err = files.open("--schedule", f.schedule); err != nil {
 			return err
 		}
 	}
-	results, out, err := files.openJSON(cmd, a.json)
+	results, out, err := files.openJSON(cmd, f.json)
 	if err != nil {
 		return err
 	}
-	saver, err := a.saveFlags.open(&files)
+	saver, err := f.saveFlags.open(&files)
 	if err != nil {
 		return err
 	}
 	defer saver.close(&err)
 	stderr := cmd.ErrOrStderr()
-	o.Ready = func(r lab.Ready) { a.print(out, stderr, r, o.Token) }
+	o.Ready = func(r lab.Ready) { f.print(out, stderr, r, o.Token) }
 	o.Joined = func() { fmt.Fprintln(stderr, "The client has joined.") }
 	fmt.Fprintln(stderr, "Starting the clusters …")
 	session, err := lab.Run(cmd.Context(), o)
@@ -224,12 +224,12 @@ func (a *labFlags) run(cmd *cobra.Command, c Catalogue) (err error) {
 	case err != nil:
 		return incompleteError{err}
 	}
-	if a.startsClient() {
-		session.Done.Run.Manager, session.Done.Run.Seed = managerLine(a.client), a.seed
+	if f.startsClient() {
+		session.Done.Run.Manager, session.Done.Run.Seed = managerLine(f.client), f.seed
 	}
-	saveErr := a.save(cmd, scheduleOut, session)
+	saveErr := f.save(cmd, scheduleOut, session)
 	saver.save(session.Result, session.Done.String(), nil)
-	if a.transcript {
+	if f.transcript {
 		fmt.Fprintln(out, session.Result.Record.Transcript(record.TranscriptOptions{}))
 	}
 	r := session.Result
@@ -243,30 +243,30 @@ func (a *labFlags) run(cmd *cobra.Command, c Catalogue) (err error) {
 }
 
 // print says where the session can be reached.
-func (a *labFlags) print(out, stderr io.Writer, r lab.Ready, token string) {
+func (f *labFlags) print(out, stderr io.Writer, r lab.Ready, token string) {
 	for _, e := range r.Endpoints {
 		fmt.Fprintf(out, "%s %s\n", e.Cluster, strings.Join(e.URLs, ","))
 	}
 	switch {
-	case a.tokenFile != "":
+	case f.tokenFile != "":
 		fmt.Fprintf(out, "page %s\n", r.URL)
-		fmt.Fprintf(stderr, "In a browser, append /?token= and the token from %s. API callers need the same token.\n", a.tokenFile)
+		fmt.Fprintf(stderr, "In a browser, append /?token= and the token from %s. API callers need the same token.\n", f.tokenFile)
 	case token != "":
 		fmt.Fprintf(out, "page %s/?token=%s\n", r.URL, token)
 		fmt.Fprintf(stderr, "API callers must send the token: Authorization: Bearer %s\n", token)
 	default:
 		fmt.Fprintf(out, "page %s\n", r.URL)
 	}
-	if a.running != nil && a.running.View != "" {
-		fmt.Fprintf(stderr, "Waiting for the client at %s to show a view of every cluster.\n", command.Hide(a.running.View))
+	if f.running != nil && f.running.View != "" {
+		fmt.Fprintf(stderr, "Waiting for the client at %s to show a view of every cluster.\n", command.Hide(f.running.View))
 	}
 	fmt.Fprintln(stderr, "Ctrl-C ends the session and prints the verdicts.")
 }
 
 // save writes the session's steps to the --schedule file, and prints how to replay them. Without the flag, it creates a new file if there
 // were any steps.
-func (a *labFlags) save(cmd *cobra.Command, to *outFile, session lab.Outcome) error {
-	name, text := a.schedule, session.Done.String()
+func (f *labFlags) save(cmd *cobra.Command, to *outFile, session lab.Outcome) error {
+	name, text := f.schedule, session.Done.String()
 	var err error
 	switch {
 	case to != nil:
@@ -285,10 +285,10 @@ func (a *labFlags) save(cmd *cobra.Command, to *outFile, session lab.Outcome) er
 		return incompleteError{fmt.Errorf("save the schedule: %w; here it is:\n%s", err, text)}
 	}
 	again := ""
-	if !a.startsClient() {
+	if !f.startsClient() {
 		again = " --manager NAME"
-	} else if a.client.HasFile() {
-		again = " " + a.client.String()
+	} else if f.client.HasFile() {
+		again = " " + f.client.String()
 	}
 	fmt.Fprintf(cmd.ErrOrStderr(), "The schedule is saved in %s; to run it again: %s replay %s%s\n", name, programName(), name, again)
 	return nil

@@ -38,12 +38,12 @@ func newReport() *cobra.Command {
 }
 
 // run reads the runs of the files and writes what the flags name.
-func (a *reportFlags) run(cmd *cobra.Command, names []string) (err error) {
-	if a.out == "" && a.junit == "" {
+func (f *reportFlags) run(cmd *cobra.Command, names []string) (err error) {
+	if f.out == "" && f.junit == "" {
 		return errors.New("--out '' and no --junit: nothing would be written")
 	}
 	if !cmd.Flags().Changed("out") {
-		if err := atomicfile.CheckReplace(a.out, isReportPage); err != nil {
+		if err := atomicfile.CheckReplace(f.out, isReportPage); err != nil {
 			return fmt.Errorf("%w: name the page with --out", err)
 		}
 	}
@@ -62,20 +62,20 @@ func (a *reportFlags) run(cmd *cobra.Command, names []string) (err error) {
 	}
 	files := outputs{inputs: names}
 	defer files.close(&err)
-	s := &saver{title: a.title, pageRuns: all}
-	switch a.out {
+	s := &saver{title: f.title, pageRuns: all}
+	switch f.out {
 	case "":
 	case "-":
 		s.page = unescaped(cmd.OutOrStdout())
 	default:
-		page, err := files.open("--out", a.out)
+		page, err := files.open("--out", f.out)
 		if err != nil {
 			return errors.Join(append(readErrs, err)...)
 		}
 		s.page = page
 	}
-	if a.junit != "" {
-		if s.junit, err = files.open("--junit", a.junit); err != nil {
+	if f.junit != "" {
+		if s.junit, err = files.open("--junit", f.junit); err != nil {
 			return errors.Join(append(readErrs, err)...)
 		}
 		for _, r := range all {
@@ -85,8 +85,8 @@ func (a *reportFlags) run(cmd *cobra.Command, names []string) (err error) {
 	if err := s.write(); err != nil {
 		return errors.Join(append(readErrs, err)...)
 	}
-	if a.out != "" && a.out != "-" {
-		fmt.Fprintf(cmd.ErrOrStderr(), "wrote %d runs to %s\n", len(all), a.out)
+	if f.out != "" && f.out != "-" {
+		fmt.Fprintf(cmd.ErrOrStderr(), "wrote %d runs to %s\n", len(all), f.out)
 	}
 	return errors.Join(readErrs...)
 }

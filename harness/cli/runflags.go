@@ -37,43 +37,43 @@ const (
 )
 
 // add defines the flags on a command.
-func (a *runFlags) add(c *cobra.Command, catalogue Catalogue) {
-	a.addRun(c, catalogue)
-	a.engineFlags.add(c, runner.AllEngines)
+func (rf *runFlags) add(c *cobra.Command, catalogue Catalogue) {
+	rf.addRun(c, catalogue)
+	rf.engineFlags.add(c, runner.AllEngines)
 	f := c.Flags()
-	f.Func("seeds", "search a `range` of seeds, such as 1-100, for the first that does not pass, and stop there", a.seeds.Set)
+	f.Func("seeds", "search a `range` of seeds, such as 1-100, for the first that does not pass, and stop there", rf.seeds.Set)
 	c.MarkFlagsMutuallyExclusive("seed", "seeds")
-	f.StringVar(&a.json, "json", "",
+	f.StringVar(&rf.json, "json", "",
 		"write the results to this `file`, one JSON object per line; - means stdout, and moves the table to stderr")
-	a.saveFlags.add(f)
-	f.StringVar(&a.logs, "logs", "",
+	rf.saveFlags.add(f)
+	f.StringVar(&rf.logs, "logs", "",
 		"keep the complete output of the program and the etcd members in this `directory`, in a folder for each run in real time")
-	f.BoolVar(&a.verbose, "verbose", false, "print the evidence of each failure, and the checks that did not apply")
-	f.StringVar(&a.known, "known", "", "a `file` of known failures; only new failures then cause exit status 1")
-	f.StringVar(&a.transcript, "transcript", "",
+	f.BoolVar(&rf.verbose, "verbose", false, "print the evidence of each failure, and the checks that did not apply")
+	f.StringVar(&rf.known, "known", "", "a `file` of known failures; only new failures then cause exit status 1")
+	f.StringVar(&rf.transcript, "transcript", "",
 		"print the timeline of each run; --transcript="+transcriptFull+" adds every update, and times in nanoseconds")
 	f.Lookup("transcript").NoOptDefVal = transcriptPlain
 }
 
 // addRun defines the flags that describe a run, regardless of the engine.
-func (a *runFlags) addRun(c *cobra.Command, catalogue Catalogue) {
+func (rf *runFlags) addRun(c *cobra.Command, catalogue Catalogue) {
 	f := c.Flags()
-	a.clientFlags.add(c, catalogue)
-	addWorkload(c, &a.workload)
-	f.Uint64Var(&a.seed, "seed", 1, "the seed for all random choices")
-	a.within.add(f)
-	f.BoolVar(&a.brief, "brief", false, "end a run in virtual time soon after the views have recovered, as matrix does")
-	addLimit(c, &a.limit)
+	rf.clientFlags.add(c, catalogue)
+	addWorkload(c, &rf.workload)
+	f.Uint64Var(&rf.seed, "seed", 1, "the seed for all random choices")
+	rf.within.add(f)
+	f.BoolVar(&rf.brief, "brief", false, "end a run in virtual time soon after the views have recovered, as matrix does")
+	addLimit(c, &rf.limit)
 }
 
 // applySchedule applies a schedule's workload and seed where no flag overrides them.
-func (a *runFlags) applySchedule(c *cobra.Command, r schedule.Run) {
+func (rf *runFlags) applySchedule(c *cobra.Command, r schedule.Run) {
 	given := c.Flags().Changed
 	if r.Workload != "" && !given("workload") {
-		a.workload = r.Workload
+		rf.workload = r.Workload
 	}
 	if r.Seed > 0 && !given("seed") && !given("seeds") {
-		a.seed = r.Seed
+		rf.seed = r.Seed
 	}
 }
 
@@ -94,11 +94,11 @@ func addLimit(c *cobra.Command, limit *time.Duration) {
 }
 
 // job checks the flags and makes a job. scenarios are the names that a file of known failures may have; nil: any.
-func (a runFlags) job(c Catalogue, client runner.Client, tasks []run, scenarios []string) (*job, error) {
-	if !a.seeds.given {
-		a.seeds = seedRange{first: a.seed, last: a.seed}
+func (rf runFlags) job(c Catalogue, client runner.Client, tasks []run, scenarios []string) (*job, error) {
+	if !rf.seeds.given {
+		rf.seeds = seedRange{first: rf.seed, last: rf.seed}
 	}
-	engines, err := a.engineFlags.engines(client)
+	engines, err := rf.engineFlags.engines(client)
 	if err != nil {
 		return nil, err
 	}
@@ -106,19 +106,19 @@ func (a runFlags) job(c Catalogue, client runner.Client, tasks []run, scenarios 
 	if err != nil {
 		return nil, err
 	}
-	if err := checkWorkload(m, a.workload); err != nil {
+	if err := checkWorkload(m, rf.workload); err != nil {
 		return nil, err
 	}
-	if a.transcript != "" && a.transcript != transcriptPlain && a.transcript != transcriptFull {
-		return nil, fmt.Errorf("--transcript=%s: want no value, or %s", a.transcript, transcriptFull)
+	if rf.transcript != "" && rf.transcript != transcriptPlain && rf.transcript != transcriptFull {
+		return nil, fmt.Errorf("--transcript=%s: want no value, or %s", rf.transcript, transcriptFull)
 	}
-	known, err := readKnownFailures(a.known, scenarios)
+	known, err := readKnownFailures(rf.known, scenarios)
 	if err != nil {
 		return nil, err
 	}
-	a.workload = cmp.Or(a.workload, m.Workloads[0].Name)
+	rf.workload = cmp.Or(rf.workload, m.Workloads[0].Name)
 	return &job{
-		runFlags: a, client: client, worker: runner.Worker{Keys: c.keys}, engines: engines,
-		tasks: tasks, known: known, inputs: []string{a.known, a.clientFlags.file},
+		runFlags: rf, client: client, worker: runner.Worker{Keys: c.keys}, engines: engines,
+		tasks: tasks, known: known, inputs: []string{rf.known, rf.clientFlags.file},
 	}, nil
 }

@@ -25,12 +25,12 @@ type saveFlags struct {
 // titleUsage describes the flag --title.
 const titleUsage = "the heading of the page (default: Stormwatch, or the name of the run if there is only one)"
 
-func (a *saveFlags) add(f *pflag.FlagSet) {
-	f.StringVar(&a.page, "report", "", "write an HTML report of the runs to this `file`; it works offline")
-	f.StringVar(&a.title, "title", "", titleUsage)
-	f.StringVar(&a.runs, "record", "",
+func (s *saveFlags) add(f *pflag.FlagSet) {
+	f.StringVar(&s.page, "report", "", "write an HTML report of the runs to this `file`; it works offline")
+	f.StringVar(&s.title, "title", "", titleUsage)
+	f.StringVar(&s.runs, "record", "",
 		"save the full record of each run to this `file`, one JSON object per line; report turns it into a page")
-	f.StringVar(&a.junit, "junit", "", "write the outcomes to this `file` as JUnit XML, for CI")
+	f.StringVar(&s.junit, "junit", "", "write the outcomes to this `file` as JUnit XML, for CI")
 }
 
 // maxFullRecords is how many runs a page can show in full. The saver holds full records for that many runs, and for as many later ones
@@ -53,19 +53,19 @@ type saver struct {
 }
 
 // open opens the files that the flags name. Any error is a usage error.
-func (a *saveFlags) open(o *outputs) (*saver, error) {
-	if a.title != "" && a.page == "" {
+func (s *saveFlags) open(o *outputs) (*saver, error) {
+	if s.title != "" && s.page == "" {
 		return nil, errors.New("--title needs --report, since it sets the heading of that page")
 	}
-	if a.page == "" && a.runs == "" && a.junit == "" {
+	if s.page == "" && s.runs == "" && s.junit == "" {
 		return nil, nil
 	}
-	k := &saver{title: a.title}
+	k := &saver{title: s.title}
 	var page *outFile
 	for _, one := range []struct {
 		flag, name string
 		file       **outFile
-	}{{"--record", a.runs, &k.runs}, {"--report", a.page, &page}, {"--junit", a.junit, &k.junit}} {
+	}{{"--record", s.runs, &k.runs}, {"--report", s.page, &page}, {"--junit", s.junit, &k.junit}} {
 		switch one.name {
 		case "":
 			continue
@@ -83,7 +83,7 @@ func (a *saveFlags) open(o *outputs) (*saver, error) {
 	}
 	if k.runs != nil {
 		k.runs.Lines = true
-		if a.appendRuns {
+		if s.appendRuns {
 			if err := k.runs.SetAppend(); err != nil {
 				return nil, fmt.Errorf("--record: %w", err)
 			}
@@ -93,7 +93,7 @@ func (a *saveFlags) open(o *outputs) (*saver, error) {
 }
 
 // needsRecords reports whether any output needs the runs' records.
-func (k *saver) needsRecords() bool { return k != nil && (k.page != nil || k.runs != nil) }
+func (s *saver) needsRecords() bool { return s != nil && (s.page != nil || s.runs != nil) }
 
 // hasOutcome reports whether a run belongs in the output files: all do, unless a usage error ended them before any cluster had a leader.
 // So the run of a program that never became ready does.
@@ -103,56 +103,56 @@ func hasOutcome(r *harness.Result) bool {
 
 // save saves a run that has an outcome. schedule is the text of its schedule, empty for a scenario; inevitable may be nil. Call it before
 // dropping the record.
-func (k *saver) save(r *harness.Result, schedule string, inevitable *report.Inevitable) {
-	if k == nil || !hasOutcome(r) {
+func (s *saver) save(r *harness.Result, schedule string, inevitable *report.Inevitable) {
+	if s == nil || !hasOutcome(r) {
 		return
 	}
-	if !k.needsRecords() {
+	if !s.needsRecords() {
 		outcome := *r
 		outcome.Record, r = nil, &outcome
 	}
 	run := report.NewRun(r, schedule)
 	run.Inevitable = inevitable
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.count++
-	if k.runs != nil && k.writeErr == nil {
-		k.writeErr = report.Write(k.runs, run)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.count++
+	if s.runs != nil && s.writeErr == nil {
+		s.writeErr = report.Write(s.runs, run)
 	}
-	if k.junit != nil {
-		k.cases.Add(run)
+	if s.junit != nil {
+		s.cases.Add(run)
 	}
-	if k.page == nil {
+	if s.page == nil {
 		return
 	}
-	if len(k.pageRuns) >= maxFullRecords {
-		if notable := run.Outcome == record.Failed || run.Outcome == record.NotJudged; notable && k.extraRecords < maxFullRecords {
-			k.extraRecords++
+	if len(s.pageRuns) >= maxFullRecords {
+		if notable := run.Outcome == record.Failed || run.Outcome == record.NotJudged; notable && s.extraRecords < maxFullRecords {
+			s.extraRecords++
 		} else {
 			run.Record = nil
 		}
 	}
-	k.pageRuns = append(k.pageRuns, run)
+	s.pageRuns = append(s.pageRuns, run)
 }
 
 // close writes the page and the JUnit XML, and adds any write errors to the command's error. If the command failed before it
 // had anything to keep, nothing is written.
-func (k *saver) close(err *error) {
-	if k != nil && (k.count > 0 || *err == nil) {
-		*err = errors.Join(*err, k.write())
+func (s *saver) close(err *error) {
+	if s != nil && (s.count > 0 || *err == nil) {
+		*err = errors.Join(*err, s.write())
 	}
 }
 
 // write writes the page and the JUnit XML. The error says what could not be written.
-func (k *saver) write() error {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	err := k.writeErr
-	if k.page != nil {
-		err = errors.Join(err, page.Write(k.page, k.pageRuns, page.Options{Title: k.title, Most: maxFullRecords}))
+func (s *saver) write() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	err := s.writeErr
+	if s.page != nil {
+		err = errors.Join(err, page.Write(s.page, s.pageRuns, page.Options{Title: s.title, Most: maxFullRecords}))
 	}
-	if k.junit != nil {
-		err = errors.Join(err, k.cases.Write(k.junit))
+	if s.junit != nil {
+		err = errors.Join(err, s.cases.Write(s.junit))
 	}
 	if err != nil {
 		return incompleteError{err}

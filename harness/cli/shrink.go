@@ -66,34 +66,34 @@ func newShrink(c Catalogue) *cobra.Command {
 }
 
 // shrink shrinks the schedule of a job and prints what it found, even if the user interrupts it.
-func (a *shrinkFlags) shrink(cmd *cobra.Command, c Catalogue, j *job, s schedule.Schedule) (err error) {
+func (f *shrinkFlags) shrink(cmd *cobra.Command, c Catalogue, j *job, s schedule.Schedule) (err error) {
 	if len(j.engines) != 1 {
-		return fmt.Errorf("--engine %s: want one engine", &a.engineFlags)
+		return fmt.Errorf("--engine %s: want one engine", &f.engineFlags)
 	}
-	if a.tries < 1 {
-		return fmt.Errorf("--tries %d: want at least 1", a.tries)
+	if f.tries < 1 {
+		return fmt.Errorf("--tries %d: want at least 1", f.tries)
 	}
 	if err := prepareEngines(cmd, j.engines); err != nil {
 		return err
 	}
-	if a.out != "" {
-		if err := os.MkdirAll(a.out, 0o755); err != nil {
+	if f.out != "" {
+		if err := os.MkdirAll(f.out, 0o755); err != nil {
 			return fmt.Errorf("--out: %w", err)
 		}
 	}
 	files := outputs{inputs: j.inputs}
 	defer files.close(&err)
-	results, out, err := files.openJSON(cmd, a.results)
+	results, out, err := files.openJSON(cmd, f.results)
 	if err != nil {
 		return err
 	}
-	j.worker = a.plain.worker(cmd.Context(), c, j.engines, cmd.ErrOrStderr())
+	j.worker = f.plain.worker(cmd.Context(), c, j.engines, cmd.ErrOrStderr())
 	e, spec := j.engines[0], j.runAt(j.engines[0], 0).Spec
 	if e.Kind != runner.Virtual {
 		fmt.Fprintf(cmd.ErrOrStderr(),
-			"running in real time: up to %d tries, each as long as a run; Ctrl-C stops with the smallest schedule so far\n", a.tries)
+			"running in real time: up to %d tries, each as long as a run; Ctrl-C stops with the smallest schedule so far\n", f.tries)
 	}
-	p := newProgress(cmd.ErrOrStderr(), a.tries)
+	p := newProgress(cmd.ErrOrStderr(), f.tries)
 	defer p.close()
 	try := func(ctx context.Context, s schedule.Schedule) (*harness.Result, error) {
 		o := spec
@@ -101,7 +101,7 @@ func (a *shrinkFlags) shrink(cmd *cobra.Command, c Catalogue, j *job, s schedule
 		return j.worker.Run(ctx, o), nil
 	}
 	shrinker := shrink.Shrinker{
-		AtOnce: e.Parallelism(), Limit: a.tries, Try: try,
+		AtOnce: e.Parallelism(), Limit: f.tries, Try: try,
 		Progress: func(now shrink.Progress) {
 			text := describeSize(now.Best)
 			if now.Cause {
@@ -114,7 +114,7 @@ func (a *shrinkFlags) shrink(cmd *cobra.Command, c Catalogue, j *job, s schedule
 	if !exact {
 		shrinker.Confirm = 1 // two runs of a schedule may differ
 	}
-	found, err := shrinker.Shrink(cmd.Context(), s, a.oracle)
+	found, err := shrinker.Shrink(cmd.Context(), s, f.oracle)
 	p.close()
 	var passes *shrink.DoesNotFailError
 	switch {
@@ -130,7 +130,7 @@ func (a *shrinkFlags) shrink(cmd *cobra.Command, c Catalogue, j *job, s schedule
 	}
 	fmt.Fprintf(out, "# %s\n# %s, after %d tries\n", describeSize(s), describeSize(found.Schedule), found.Tries)
 	fmt.Fprint(out, found.Schedule)
-	line, file, writeErr := a.write(out, spec, found)
+	line, file, writeErr := f.write(out, spec, found)
 	object := newShrinkResult(found, e, line, file)
 	object.Interrupted = err != nil
 	if writeErr := errors.Join(writeErr, results.writeIndented(object)); writeErr != nil {
@@ -140,7 +140,7 @@ func (a *shrinkFlags) shrink(cmd *cobra.Command, c Catalogue, j *job, s schedule
 		return incompleteError{fmt.Errorf("interrupted after %d tries: the schedule may not be as small as it could be", found.Tries)}
 	}
 	if found.Limited {
-		fmt.Fprintf(cmd.ErrOrStderr(), "%d tries were not enough: the schedule may not be as small as it could be, see --tries\n", a.tries)
+		fmt.Fprintf(cmd.ErrOrStderr(), "%d tries were not enough: the schedule may not be as small as it could be, see --tries\n", f.tries)
 	}
 	if exact {
 		return nil
@@ -173,13 +173,13 @@ func countFailures(ctx context.Context, e runner.Engine, found shrink.Found, try
 
 // write prints the command that runs the schedule again, and the Go test, or writes it into files if the user wants that. It returns the
 // command, and the file of the schedule if there is one.
-func (a *shrinkFlags) write(out io.Writer, o runner.Spec, found shrink.Found) (again, file string, err error) {
-	if a.out == "" {
+func (f *shrinkFlags) write(out io.Writer, o runner.Spec, found shrink.Found) (again, file string, err error) {
+	if f.out == "" {
 		again = rerunCommand(o, "try", found.Schedule.Line())
 		fmt.Fprintf(out, "\n%s\n\n%s", again, found.GoTest())
 		return again, "", nil
 	}
-	if file, err = found.Write(a.out); err != nil {
+	if file, err = found.Write(f.out); err != nil {
 		return "", "", fmt.Errorf("write the schedule: %w", err)
 	}
 	words := []string{"replay", file, "--engine", o.Engine.String()}

@@ -86,43 +86,43 @@ func newSoak(c Catalogue) *cobra.Command {
 }
 
 // run checks the flags, runs the soak and prints its summary.
-func (a *soakCommand) run(cmd *cobra.Command, c Catalogue) (err error) {
+func (s *soakCommand) run(cmd *cobra.Command, c Catalogue) (err error) {
 	if cmd.Flags().Changed("blind") {
 		fmt.Fprintln(cmd.ErrOrStderr(), "warning: --blind is deprecated and has no effect: every schedule depends only on its seed")
 	}
-	if a.client, err = a.clientFlags.resolve(cmd); err != nil {
+	if s.client, err = s.clientFlags.resolve(cmd); err != nil {
 		return err
 	}
-	if err := a.applyDefaults(cmd); err != nil {
+	if err := s.applyDefaults(cmd); err != nil {
 		return err
 	}
-	if err := a.resolve(c); err != nil {
+	if err := s.resolve(c); err != nil {
 		return err
 	}
-	warnPlaceholders(cmd, a.client, a.manager.Told()...)
-	if err := prepareEngines(cmd, []runner.Engine{a.engine}); err != nil {
+	warnPlaceholders(cmd, s.client, s.manager.Told()...)
+	if err := prepareEngines(cmd, []runner.Engine{s.engine}); err != nil {
 		return err
 	}
-	config := a.config()
+	config := s.config()
 	if err := config.Check(); err != nil { // before the build, which may take minutes
 		return wrapSoakError(err)
 	}
-	a.saveFlags.appendRuns = a.resume
-	files := outputs{inputs: append(soak.Files(a.out), a.clientFlags.file)}
+	s.saveFlags.appendRuns = s.resume
+	files := outputs{inputs: append(soak.Files(s.out), s.clientFlags.file)}
 	defer files.close(&err)
-	if a.saver, err = a.saveFlags.open(&files); err != nil {
+	if s.saver, err = s.saveFlags.open(&files); err != nil {
 		return err
 	}
-	defer a.saver.close(&err)
-	a.worker = a.plain.worker(cmd.Context(), c, []runner.Engine{a.engine}, cmd.ErrOrStderr())
-	fmt.Fprintf(cmd.ErrOrStderr(), "the results are in %s\n", a.out)
-	a.progress = newSoakProgress(cmd.ErrOrStderr(), a.params)
+	defer s.saver.close(&err)
+	s.worker = s.plain.worker(cmd.Context(), c, []runner.Engine{s.engine}, cmd.ErrOrStderr())
+	fmt.Fprintf(cmd.ErrOrStderr(), "the results are in %s\n", s.out)
+	s.progress = newSoakProgress(cmd.ErrOrStderr(), s.params)
 	runErr := wrapSoakError(soak.Run(cmd.Context(), config))
-	a.progress.close()
-	if _, err := soak.ReadParams(a.out); err != nil && runErr != nil {
+	s.progress.close()
+	if _, err := soak.ReadParams(s.out); err != nil && runErr != nil {
 		return runErr // the soak never started
 	}
-	summary, notes, err := soak.Merge(a.out)
+	summary, notes, err := soak.Merge(s.out)
 	if err != nil {
 		return errors.Join(runErr, wrapSoakError(err))
 	}
@@ -131,44 +131,44 @@ func (a *soakCommand) run(cmd *cobra.Command, c Catalogue) (err error) {
 	for _, note := range notes {
 		fmt.Fprintln(cmd.ErrOrStderr(), note)
 	}
-	outcomeErr := soakOutcomeError(summary, summary.Outcomes.Failed > 0, a.unjudged)
-	return errors.Join(soakInterruptError(cmd.Context(), a.params, summary), runErr, outcomeErr)
+	outcomeErr := soakOutcomeError(summary, summary.Outcomes.Failed > 0, s.unjudged)
+	return errors.Join(soakInterruptError(cmd.Context(), s.params, summary), runErr, outcomeErr)
 }
 
 var unsafeDirChars = regexp.MustCompile(`[^\pL\d._-]+`)
 
 // applyDefaults fills in missing flags. A resumed soak takes them from its original parameters.
-func (a *soakCommand) applyDefaults(cmd *cobra.Command) error {
+func (s *soakCommand) applyDefaults(cmd *cobra.Command) error {
 	given := cmd.Flags().Changed
-	a.params.Manager = a.client.String()
-	if a.client.HasFile() {
-		a.params.Digest = a.client.Program.Digest()
+	s.params.Manager = s.client.String()
+	if s.client.HasFile() {
+		s.params.Digest = s.client.Program.Digest()
 	}
-	if a.out == "" {
-		a.out = "soak-" + unsafeDirChars.ReplaceAllString(a.client.Title(), "-")
-		if !a.params.Shard.Whole() {
-			a.out += fmt.Sprintf("-%d-of-%d", a.params.Shard.Index, a.params.Shard.Of)
+	if s.out == "" {
+		s.out = "soak-" + unsafeDirChars.ReplaceAllString(s.client.Title(), "-")
+		if !s.params.Shard.Whole() {
+			s.out += fmt.Sprintf("-%d-of-%d", s.params.Shard.Index, s.params.Shard.Of)
 		}
 	}
-	a.params.Version, a.params.For = soak.Version, soak.Length(a.duration)
-	a.params.First, a.params.Last = a.seeds.first, a.seeds.last
-	if given("for") && a.duration <= 0 {
-		return fmt.Errorf("--for %s: want a positive duration", a.duration)
+	s.params.Version, s.params.For = soak.Version, soak.Length(s.duration)
+	s.params.First, s.params.Last = s.seeds.first, s.seeds.last
+	if given("for") && s.duration <= 0 {
+		return fmt.Errorf("--for %s: want a positive duration", s.duration)
 	}
-	if original, err := soak.ReadParams(a.out); a.resume && err == nil {
+	if original, err := soak.ReadParams(s.out); s.resume && err == nil {
 		for flag, take := range map[string]func(){
-			"seeds":    func() { a.params.First, a.params.Last = original.First, original.Last },
-			"for":      func() { a.params.For = original.For },
-			"engine":   func() { a.engineFlags = engineFlags{kind: &original.Engine} },
-			"workload": func() { a.params.Workload = cmp.Or(a.params.Workload, original.Workload) }, // the file may set it
-			"shard":    func() { a.params.Shard = original.Shard },
+			"seeds":    func() { s.params.First, s.params.Last = original.First, original.Last },
+			"for":      func() { s.params.For = original.For },
+			"engine":   func() { s.engineFlags = engineFlags{kind: &original.Engine} },
+			"workload": func() { s.params.Workload = cmp.Or(s.params.Workload, original.Workload) }, // the file may set it
+			"shard":    func() { s.params.Shard = original.Shard },
 		} {
 			if !given(flag) {
 				take()
 			}
 		}
-		if !given("manager") && !given("exec") && !a.client.HasFile() || a.client.Matches(original.Manager) {
-			a.params.Manager = original.Manager
+		if !given("manager") && !given("exec") && !s.client.HasFile() || s.client.Matches(original.Manager) {
+			s.params.Manager = original.Manager
 		}
 		return nil
 	}
@@ -176,36 +176,36 @@ func (a *soakCommand) applyDefaults(cmd *cobra.Command) error {
 	case !given("seeds") && !given("for"):
 		return errors.New("say how much to run: --seeds 1-1000, or --for 8h, or both")
 	case !given("seeds"):
-		a.params.First, a.params.Last = 1, maxSeeds
+		s.params.First, s.params.Last = 1, maxSeeds
 	}
 	return nil
 }
 
 // resolve looks up the soak's engine and manager.
-func (a *soakCommand) resolve(c Catalogue) error {
-	engines, err := a.engineFlags.engines(a.client)
+func (s *soakCommand) resolve(c Catalogue) error {
+	engines, err := s.engineFlags.engines(s.client)
 	if err != nil {
 		return err
 	}
 	if len(engines) != 1 {
-		return fmt.Errorf("--engine %s: want one engine", &a.engineFlags)
+		return fmt.Errorf("--engine %s: want one engine", &s.engineFlags)
 	}
-	a.engine, a.params.Engine = engines[0], engines[0].String()
-	if !a.client.Matches(a.params.Manager) { // the flags do not repeat the original client
-		if a.client, err = resumedClient(a.params.Manager, a.clientFlags.program.Keys); err != nil {
+	s.engine, s.params.Engine = engines[0], engines[0].String()
+	if !s.client.Matches(s.params.Manager) { // the flags do not repeat the original client
+		if s.client, err = resumedClient(s.params.Manager, s.clientFlags.program.Keys); err != nil {
 			return err
 		}
 	}
-	if a.manager, err = c.candidateFor(a.client); err != nil {
+	if s.manager, err = c.candidateFor(s.client); err != nil {
 		return err
 	}
-	if a.client.Program != nil {
-		a.params.Program = a.manager.Name
+	if s.client.Program != nil {
+		s.params.Program = s.manager.Name
 	}
-	if a.workers < 0 {
-		return fmt.Errorf("--workers %d: want a positive number", a.workers)
+	if s.workers < 0 {
+		return fmt.Errorf("--workers %d: want a positive number", s.workers)
 	}
-	return checkWorkload(a.manager, a.params.Workload)
+	return checkWorkload(s.manager, s.params.Workload)
 }
 
 // resumedClient returns the client that soak.json names. If its keys came from a pipe, it reads them from keys instead.
@@ -224,23 +224,23 @@ func resumedClient(saved, keys string) (runner.Client, error) {
 }
 
 // config makes the configuration of the soak.
-func (a *soakCommand) config() soak.Config {
+func (s *soakCommand) config() soak.Config {
 	c := soak.Config{
-		Params: a.params, Dir: a.out, Resume: a.resume, Workers: cmp.Or(a.workers, a.engine.Parallelism()),
-		Draw: func(seed uint64) schedule.Schedule { return draw.Schedule(seed, a.space()) }, Run: a.runAndSave,
-		Begun: func(l soak.Line) { a.progress.resumed(l) }, Done: func(l soak.Line) { a.progress.done(l) },
+		Params: s.params, Dir: s.out, Resume: s.resume, Workers: cmp.Or(s.workers, s.engine.Parallelism()),
+		Draw: func(seed uint64) schedule.Schedule { return draw.Schedule(seed, s.space()) }, Run: s.runAndSave,
+		Begun: func(l soak.Line) { s.progress.resumed(l) }, Done: func(l soak.Line) { s.progress.done(l) },
 		Torn: func(file string) {
-			a.progress.report(file +
+			s.progress.report(file +
 				": the last line was incomplete because the soak was killed while writing it; dropping the line and repeating its run")
 		},
 	}
-	if a.causes {
-		c.Explain = a.explain
+	if s.causes {
+		c.Explain = s.explain
 	}
-	if a.first { // for a manager with a known bug, only the expected check counts
+	if s.first { // for a manager with a known bug, only the expected check counts
 		c.Enough = func(l soak.Line) bool {
 			return slices.ContainsFunc(l.Failed, func(f soak.Failure) bool {
-				return a.manager.Caught == "" || f.Oracle == a.manager.Caught
+				return s.manager.Caught == "" || f.Oracle == s.manager.Caught
 			})
 		}
 	}
@@ -248,38 +248,38 @@ func (a *soakCommand) config() soak.Config {
 }
 
 // space is what the schedules are drawn from.
-func (a *soakCommand) space() draw.Space {
-	all := workloadNames(a.manager)
-	if a.client.Program != nil {
+func (s *soakCommand) space() draw.Space {
+	all := workloadNames(s.manager)
+	if s.client.Program != nil {
 		all = all[:1] // a program is only known to read one key layout
 	}
-	if a.params.Workload != "" {
-		all = []string{a.params.Workload}
+	if s.params.Workload != "" {
+		all = []string{s.params.Workload}
 	}
-	return draw.Space{Workloads: all, Told: a.manager.Told()}
+	return draw.Space{Workloads: all, Told: s.manager.Told()}
 }
 
 // spec returns the spec for a schedule. It matches try's spec, so that try replays the run.
-func (a *soakCommand) spec(seed uint64, drawn schedule.Schedule) runner.Spec {
+func (s *soakCommand) spec(seed uint64, drawn schedule.Schedule) runner.Spec {
 	return runner.Spec{
-		Scenario: scheduleRef(drawn), Engine: a.engine, Client: a.client, Seed: seed,
-		Workload: cmp.Or(drawn.Run.Workload, a.manager.Workloads[0].Name), Limit: a.limit,
+		Scenario: scheduleRef(drawn), Engine: s.engine, Client: s.client, Seed: seed,
+		Workload: cmp.Or(drawn.Run.Workload, s.manager.Workloads[0].Name), Limit: s.limit,
 	}
 }
 
 // runAndSave runs a random schedule, and saves the run for the page.
-func (a *soakCommand) runAndSave(ctx context.Context, seed uint64, drawn schedule.Schedule) *harness.Result {
-	r := a.execute(ctx, seed, drawn)
+func (s *soakCommand) runAndSave(ctx context.Context, seed uint64, drawn schedule.Schedule) *harness.Result {
+	r := s.execute(ctx, seed, drawn)
 	if r.Outcome != record.NotJudged || ctx.Err() == nil { // an interrupted run is dropped, and repeated on resume
-		a.saver.save(r, drawn.String(), nil)
+		s.saver.save(r, drawn.String(), nil)
 	}
 	return r
 }
 
 // execute executes one run in a child process.
-func (a *soakCommand) execute(ctx context.Context, seed uint64, drawn schedule.Schedule) *harness.Result {
-	o := a.spec(seed, drawn)
-	r := a.worker.Run(ctx, o)
+func (s *soakCommand) execute(ctx context.Context, seed uint64, drawn schedule.Schedule) *harness.Result {
+	o := s.spec(seed, drawn)
+	r := s.worker.Run(ctx, o)
 	r.Again = rerunCommand(o, "try", drawn.Line())
 	return r
 }
@@ -314,23 +314,23 @@ func soakInterruptError(ctx context.Context, p soak.Params, s *soak.Summary) err
 type percentage float64
 
 // add defines --unjudged.
-func (s *percentage) add(f *pflag.FlagSet) {
+func (p *percentage) add(f *pflag.FlagSet) {
 	f.Func("unjudged",
-		"the `percentage` of runs, such as 1%, that may end without a verdict before the exit status is 3 (default: none)", s.set)
+		"the `percentage` of runs, such as 1%, that may end without a verdict before the exit status is 3 (default: none)", p.set)
 }
 
-func (s *percentage) set(text string) error {
+func (p *percentage) set(text string) error {
 	number, percent := strings.CutSuffix(text, "%")
 	part, err := strconv.ParseFloat(number, 64)
 	if err != nil || !percent || !(part >= 0 && part < 100) {
 		return errors.New("want a percentage of all runs, such as 1%")
 	}
-	*s = percentage(part)
+	*p = percentage(part)
 	return nil
 }
 
 // allows reports whether part out of all is within the share.
-func (s percentage) allows(part, all int) bool { return 100*float64(part) <= float64(s)*float64(all) }
+func (p percentage) allows(part, all int) bool { return 100*float64(part) <= float64(p)*float64(all) }
 
 // soakOutcomeError returns the error for a soak's runs, or nil if all passed. failed is set if there is a failure that counts. unjudged is
 // the share of runs that may lack a verdict.

@@ -28,17 +28,17 @@ func failurePoint(found shrink.Found) *report.Inevitable {
 }
 
 // explain shrinks a schedule that fails, looks for the cause, and writes both into files.
-func (a *soakCommand) explain(ctx context.Context, seed uint64, drawn schedule.Schedule, oracle string) soak.Explained {
-	defer a.progress.beginExplain(ctx, seed, oracle)()
-	workload := a.spec(seed, drawn).Workload // shrinking drops the schedule's workload
+func (s *soakCommand) explain(ctx context.Context, seed uint64, drawn schedule.Schedule, oracle string) soak.Explained {
+	defer s.progress.beginExplain(ctx, seed, oracle)()
+	workload := s.spec(seed, drawn).Workload // shrinking drops the schedule's workload
 	shrinker := shrink.Shrinker{
 		AtOnce: 1, // the other workers are still running
 		Try: func(ctx context.Context, smaller schedule.Schedule) (*harness.Result, error) {
 			smaller.Run.Workload = workload
-			return a.execute(ctx, seed, smaller), nil
+			return s.execute(ctx, seed, smaller), nil
 		},
 	}
-	if a.engine.Kind != runner.Virtual || !a.worker.Replays() {
+	if s.engine.Kind != runner.Virtual || !s.worker.Replays() {
 		shrinker.Confirm = 1 // two runs of a schedule may differ
 	}
 	found, err := shrinker.Shrink(ctx, drawn, oracle)
@@ -49,15 +49,15 @@ func (a *soakCommand) explain(ctx context.Context, seed uint64, drawn schedule.S
 	case err != nil:
 		return soak.Explained{Problem: err.Error()}
 	}
-	if a.client.Program != nil {
-		found.Schedule.Run.Manager = managerLine(a.client) // its name could be that of a built-in client
+	if s.client.Program != nil {
+		found.Schedule.Run.Manager = managerLine(s.client) // its name could be that of a built-in client
 	}
-	a.saver.save(found.Result, found.Schedule.String(), failurePoint(found))
+	s.saver.save(found.Result, found.Schedule.String(), failurePoint(found))
 	e := soak.Explained{Kind: found.Cause.Kind, Text: found.Cause.Text}
-	file, err := found.Write(filepath.Join(a.out, failuresDir))
+	file, err := found.Write(filepath.Join(s.out, failuresDir))
 	if err != nil {
 		// The cause is in the results all the same.
-		a.progress.report(fmt.Sprintf("seed %d: write the shrunk schedule: %v", seed, err))
+		s.progress.report(fmt.Sprintf("seed %d: write the shrunk schedule: %v", seed, err))
 		return e
 	}
 	e.File = path.Join(failuresDir, filepath.Base(file))

@@ -30,38 +30,38 @@ type row struct {
 }
 
 // add adds a run to the row. The first one is the worst, and the row shows the slowest recovery of all.
-func (w *row) add(r *harness.Result) {
-	w.runs++
-	w.hasNewFailure = w.hasNewFailure || r.Outcome == record.Failed && !r.Known
+func (rw *row) add(r *harness.Result) {
+	rw.runs++
+	rw.hasNewFailure = rw.hasNewFailure || r.Outcome == record.Failed && !r.Known
 	for _, v := range r.Failed() {
-		if !slices.Contains(w.failed, v.Oracle) {
-			w.failed = append(w.failed, v.Oracle)
+		if !slices.Contains(rw.failed, v.Oracle) {
+			rw.failed = append(rw.failed, v.Oracle)
 		}
-		if w.excess == nil {
-			w.excess = map[string]time.Duration{}
+		if rw.excess == nil {
+			rw.excess = map[string]time.Duration{}
 		}
-		w.excess[v.Oracle] = max(w.excess[v.Oracle], v.Excess)
+		rw.excess[v.Oracle] = max(rw.excess[v.Oracle], v.Excess)
 	}
-	if r.Bound > 0 && w.recovery >= 0 && (r.Recovery < 0 || r.Recovery >= w.recovery) {
-		w.recovery, w.bound, w.waited = r.Recovery, r.Bound, max(r.Waited, r.Bound)
+	if r.Bound > 0 && rw.recovery >= 0 && (r.Recovery < 0 || r.Recovery >= rw.recovery) {
+		rw.recovery, rw.bound, rw.waited = r.Recovery, r.Bound, max(r.Waited, r.Bound)
 	}
 }
 
 // verdict returns the outcome, and what failed.
-func (w *row) verdict() string {
-	failed := mapSlice(w.failed, func(oracle string) string {
-		if by := w.excess[oracle]; by > 0 {
+func (rw *row) verdict() string {
+	failed := mapSlice(rw.failed, func(oracle string) string {
+		if by := rw.excess[oracle]; by > 0 {
 			return fmt.Sprintf("%s by %.1fs", oracle, by.Seconds())
 		}
 		return oracle
 	})
 	switch {
 	case len(failed) == 0:
-		return outcomeText(w.first.Outcome)
-	case w.hasNewFailure:
+		return outcomeText(rw.first.Outcome)
+	case rw.hasNewFailure:
 		return outcomeText(record.Failed) + ": " + strings.Join(failed, ", ")
 	default:
-		return "known: " + strings.Join(w.failed, ", ")
+		return "known: " + strings.Join(rw.failed, ", ")
 	}
 }
 

@@ -47,8 +47,8 @@ const scheduleArgHelp = "a schedule file, - for standard input, or a schedule su
 const exitStatusHelp = "Exit status: 0 if every check passed, 1 if one failed, 2 on a usage error, 3 if a run could not be judged."
 
 // scheduleJob reads the schedule in a command's argument and returns the job that runs it. Flags override the schedule's settings.
-func (a *runFlags) scheduleJob(cmd *cobra.Command, c Catalogue, name, argument string) (*job, schedule.Schedule, error) {
-	client, err := a.clientFlags.resolve(cmd)
+func (rf *runFlags) scheduleJob(cmd *cobra.Command, c Catalogue, name, argument string) (*job, schedule.Schedule, error) {
+	client, err := rf.clientFlags.resolve(cmd)
 	if err != nil {
 		return nil, schedule.Schedule{}, err
 	}
@@ -70,8 +70,8 @@ func (a *runFlags) scheduleJob(cmd *cobra.Command, c Catalogue, name, argument s
 	if !chosen && saved.Name != "" {
 		client = saved
 	}
-	a.applySchedule(cmd, s.Run)
-	j, err := a.job(c, client, []run{t}, nil)
+	rf.applySchedule(cmd, s.Run)
+	j, err := rf.job(c, client, []run{t}, nil)
 	if err != nil {
 		return nil, s, err
 	}

@@ -50,10 +50,10 @@ func installCallerTransport(s *etcdserver.EtcdServer) (*callerTransport, error) 
 	return l, nil
 }
 
-func (l *callerTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+func (t *callerTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	r = r.Clone(r.Context())
-	r.Header.Set(serverFromHeader, l.from)
-	return l.base.RoundTrip(r)
+	r.Header.Set(serverFromHeader, t.from)
+	return t.base.RoundTrip(r)
 }
 
-func (l *callerTransport) close() { l.base.CloseIdleConnections() }
+func (t *callerTransport) close() { t.base.CloseIdleConnections() }

@@ -52,20 +52,20 @@ func start(t testing.TB, members int) *testCluster {
 }
 
 // close ends the cluster the way a world does.
-func (s *testCluster) close() {
-	s.board.Close()
-	require.NoError(s.t, s.Close())
+func (tc *testCluster) close() {
+	tc.board.Close()
+	require.NoError(tc.t, tc.Close())
 }
 
 // leader returns the member that all members, except the given ones, follow. It blocks until there is one.
-func (s *testCluster) leader(except ...string) string {
-	s.t.Helper()
+func (tc *testCluster) leader(except ...string) string {
+	tc.t.Helper()
 	var name string
-	s.await(func() bool {
+	tc.await(func() bool {
 		name = ""
 		var leads uint64
-		for _, m := range s.names {
-			status := s.Status(m)
+		for _, m := range tc.names {
+			status := tc.Status(m)
 			if !status.Up || strings.Contains(strings.Join(except, " "), m) {
 				continue
 			}
@@ -84,48 +84,48 @@ func (s *testCluster) leader(except ...string) string {
 	return name
 }
 
-func (s *testCluster) await(cond func() bool, msg string) {
-	s.t.Helper()
-	require.Eventually(s.t, cond, bound.Bounds{Timing: s.timing}.Failover(), s.timing.Observe, msg)
+func (tc *testCluster) await(cond func() bool, msg string) {
+	tc.t.Helper()
+	require.Eventually(tc.t, cond, bound.Bounds{Timing: tc.timing}.Failover(), tc.timing.Observe, msg)
 }
 
-func (s *testCluster) inject(member string, n point.Name, d point.Decision) *point.Thrown {
-	s.t.Helper()
-	enabled, err := s.board.Throw(s.board.Path(cluster, member, n), d.Terms())
-	require.NoError(s.t, err)
+func (tc *testCluster) inject(member string, n point.Name, d point.Decision) *point.Thrown {
+	tc.t.Helper()
+	enabled, err := tc.board.Throw(tc.board.Path(cluster, member, n), d.Terms())
+	require.NoError(tc.t, err)
 	return enabled
 }
 
-func (s *testCluster) client(members ...string) *clientv3.Client {
-	s.t.Helper()
+func (tc *testCluster) client(members ...string) *clientv3.Client {
+	tc.t.Helper()
 	var endpoints []string
 	for _, m := range members {
-		endpoints = append(endpoints, s.Endpoint(m))
+		endpoints = append(endpoints, tc.Endpoint(m))
 	}
 	c, err := clientv3.New(clientv3.Config{Endpoints: endpoints, Logger: zap.NewNop()})
-	require.NoError(s.t, err)
-	s.t.Cleanup(func() { _ = c.Close() })
+	require.NoError(tc.t, err)
+	tc.t.Cleanup(func() { _ = c.Close() })
 	return c
 }
 
-func (s *testCluster) ctx(d time.Duration) context.Context {
-	ctx, cancel := context.WithTimeout(s.t.Context(), d)
-	s.t.Cleanup(cancel)
+func (tc *testCluster) ctx(d time.Duration) context.Context {
+	ctx, cancel := context.WithTimeout(tc.t.Context(), d)
+	tc.t.Cleanup(cancel)
 	return ctx
 }
 
 // direct is the client that calls a member without a network.
-func (s *testCluster) direct(member string) harness.Direct {
-	s.t.Helper()
-	d, err := s.Direct(member)
-	require.NoError(s.t, err)
+func (tc *testCluster) direct(member string) harness.Direct {
+	tc.t.Helper()
+	d, err := tc.Direct(member)
+	require.NoError(tc.t, err)
 	return d
 }
 
 // others are all members but one.
-func (s *testCluster) others(except string) []string {
+func (tc *testCluster) others(except string) []string {
 	var names []string
-	for _, m := range s.names {
+	for _, m := range tc.names {
 		if m != except {
 			names = append(names, m)
 		}

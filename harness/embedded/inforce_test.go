@@ -15,9 +15,9 @@ import (
 )
 
 // startWriter puts keys one after the other until the returned function is called, so that there is always a save or an apply under way.
-func (s *testCluster) startWriter(member string) (stop func()) {
-	ctx, cancel := context.WithCancel(s.t.Context())
-	direct, ended := s.direct(member), make(chan struct{})
+func (tc *testCluster) startWriter(member string) (stop func()) {
+	ctx, cancel := context.WithCancel(tc.t.Context())
+	direct, ended := tc.direct(member), make(chan struct{})
 	go func() {
 		defer close(ended)
 		for ctx.Err() == nil {
@@ -29,20 +29,20 @@ func (s *testCluster) startWriter(member string) (stop func()) {
 
 // awaitVersion waits until a member has learnt the cluster's version. If the entry that sets the version waited for the applier, it would
 // hold a lock that every call takes.
-func (s *testCluster) awaitVersion(member string) {
-	s.t.Helper()
+func (tc *testCluster) awaitVersion(member string) {
+	tc.t.Helper()
 	want := version.Cluster(version.Version) + ".0"
 	// etcd checks the version every four seconds.
-	require.Eventually(s.t, func() bool {
-		resp, err := s.direct(member).Client.Status(s.t.Context(), "")
+	require.Eventually(tc.t, func() bool {
+		resp, err := tc.direct(member).Client.Status(tc.t.Context(), "")
 		return err == nil && resp.StorageVersion == want
-	}, time.Minute, s.timing.Observe, "no cluster version")
+	}, time.Minute, tc.timing.Observe, "no cluster version")
 }
 
 // requireWritesBlocked begins some writes without waiting for one another and requires that none succeeds.
-func (s *testCluster) requireWritesBlocked(member string) {
-	s.t.Helper()
-	direct, ctx := s.direct(member), s.ctx(s.timing.Heartbeat)
+func (tc *testCluster) requireWritesBlocked(member string) {
+	tc.t.Helper()
+	direct, ctx := tc.direct(member), tc.ctx(tc.timing.Heartbeat)
 	var through atomic.Int32
 	var writing sync.WaitGroup
 	for range 20 {
@@ -53,7 +53,7 @@ func (s *testCluster) requireWritesBlocked(member string) {
 		})
 	}
 	writing.Wait()
-	require.Zero(s.t, through.Load(), "writes were carried out under a hang")
+	require.Zero(tc.t, through.Load(), "writes were carried out under a hang")
 }
 
 func TestActiveHangBlocksAllWrites(t *testing.T) {

@@ -85,12 +85,12 @@ func callEffects() []effect {
 }
 
 // value is the value of the key that put writes; empty if it does not exist.
-func (b *fixture) value(c *clientv3.Client) string {
-	b.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), b.limit())
+func (fx *fixture) value(c *clientv3.Client) string {
+	fx.t.Helper()
+	ctx, cancel := context.WithTimeout(context.Background(), fx.limit())
 	defer cancel()
 	r, err := c.Get(ctx, "/test")
-	require.NoError(b.t, err)
+	require.NoError(fx.t, err)
 	if len(r.Kvs) == 0 {
 		return ""
 	}
@@ -98,16 +98,16 @@ func (b *fixture) value(c *clientv3.Client) string {
 }
 
 // lease grants a lease with the TTL of the timing in force.
-func (b *fixture) lease(c *clientv3.Client) *clientv3.LeaseGrantResponse {
-	b.t.Helper()
-	granted, err := c.Grant(context.Background(), int64(b.Timing().LeaseTTL/time.Second))
-	require.NoError(b.t, err)
+func (fx *fixture) lease(c *clientv3.Client) *clientv3.LeaseGrantResponse {
+	fx.t.Helper()
+	granted, err := c.Grant(context.Background(), int64(fx.Timing().LeaseTTL/time.Second))
+	require.NoError(fx.t, err)
 	return granted
 }
 
 // keepAlive asks once to keep a lease alive.
-func (b *fixture) keepAlive(c *clientv3.Client, id clientv3.LeaseID) error {
-	ctx, cancel := context.WithTimeout(context.Background(), b.Timing().Election)
+func (fx *fixture) keepAlive(c *clientv3.Client, id clientv3.LeaseID) error {
+	ctx, cancel := context.WithTimeout(context.Background(), fx.Timing().Election)
 	defer cancel()
 	_, err := c.KeepAliveOnce(ctx, id)
 	if ctx.Err() != nil || status.Code(err) == codes.DeadlineExceeded {

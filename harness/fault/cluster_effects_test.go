@@ -189,28 +189,28 @@ func clusterEffects() []effect {
 }
 
 // fill writes and deletes so much that most of a member's database is free, and returns its size.
-func (b *fixture) fill(c *clientv3.Client, m *harness.Member) (size int64) {
-	b.t.Helper()
+func (fx *fixture) fill(c *clientv3.Client, m *harness.Member) (size int64) {
+	fx.t.Helper()
 	value := string(make([]byte, 1<<17))
 	for range 16 {
 		_, err := c.Put(context.Background(), "/fill", value)
-		require.NoError(b.t, err)
+		require.NoError(fx.t, err)
 	}
-	b.Inject(fault.Compact(b.alpha))
-	b.await(func() bool { // etcd compacts in the background, and commits from time to time
+	fx.Inject(fault.Compact(fx.alpha))
+	fx.await(func() bool { // etcd compacts in the background, and commits from time to time
 		var used int64
-		size, used = b.size(m)
+		size, used = fx.size(m)
 		return size > 1<<20 && used < size/2
 	}, "the database is not full of holes")
 	return size
 }
 
 // size is the size of a member's database, and how much of it is in use.
-func (b *fixture) size(m *harness.Member) (size, used int64) {
-	b.t.Helper()
+func (fx *fixture) size(m *harness.Member) (size, used int64) {
+	fx.t.Helper()
 	d, err := m.Direct()
-	require.NoError(b.t, err)
+	require.NoError(fx.t, err)
 	s, err := d.Client.Status(context.Background(), m.Endpoint())
-	require.NoError(b.t, err)
+	require.NoError(fx.t, err)
 	return s.DbSize, s.DbSizeInUse
 }

@@ -144,43 +144,43 @@ type targetRecorder struct {
 	fixture *fixture
 }
 
-func (m targetRecorder) Apply(ctx context.Context, targets []harness.Target) error {
+func (r targetRecorder) Apply(ctx context.Context, targets []harness.Target) error {
 	if len(targets) > 0 {
-		m.fixture.target = targets[0]
+		r.fixture.target = targets[0]
 	}
-	return m.Manager.Apply(ctx, targets)
+	return r.Manager.Apply(ctx, targets)
 }
 
-func (b *fixture) close() {
-	for _, c := range slices.Backward(b.cleanups) {
+func (fx *fixture) close() {
+	for _, c := range slices.Backward(fx.cleanups) {
 		c()
 	}
 }
 
 // inject injects a fault, checks how it prints, and returns it for healing.
-func (b *fixture) inject(f harness.Fault, text string) *harness.Injection {
-	b.t.Helper()
-	require.Equal(b.t, text, f.String())
-	return b.Inject(f)
+func (fx *fixture) inject(f harness.Fault, text string) *harness.Injection {
+	fx.t.Helper()
+	require.Equal(fx.t, text, f.String())
+	return fx.Inject(f)
 }
 
 // stopWrites stops everything that writes: the load and the manager. A member may apply an entry before it has saved that the entry is
 // committed, but it answers a read only afterwards.
-func (b *fixture) stopWrites() {
-	b.t.Helper()
-	b.Manage()
-	b.alpha.PauseLoad()
-	b.await(func() bool {
-		applied := b.alpha.Leader().Status().Applied
-		return !slices.ContainsFunc(b.alpha.Members(), func(m *harness.Member) bool { return m.Status().Applied != applied })
+func (fx *fixture) stopWrites() {
+	fx.t.Helper()
+	fx.Manage()
+	fx.alpha.PauseLoad()
+	fx.await(func() bool {
+		applied := fx.alpha.Leader().Status().Applied
+		return !slices.ContainsFunc(fx.alpha.Members(), func(m *harness.Member) bool { return m.Status().Applied != applied })
 	}, "a member has not applied everything")
-	for _, m := range b.alpha.Members() {
-		b.value(b.client(m))
+	for _, m := range fx.alpha.Members() {
+		fx.value(fx.client(m))
 	}
 }
 
 // limit is how long the test waits for something that takes no time when nothing is wrong.
-func (b *fixture) limit() time.Duration { return b.Timing().Election + b.Timing().Slack }
+func (fx *fixture) limit() time.Duration { return fx.Timing().Election + fx.Timing().Slack }
 
 // maxElectionRounds is how many rounds an election may take. A round fails on a split vote, which happens at least half the time if all
 // remaining members must agree. This many failures in a row happen once in a million elections.
@@ -188,40 +188,40 @@ const maxElectionRounds = 20
 
 // awaitTimeout is how long a test waits for what must happen. It is not a bound that checks enforce: raft only promises a leader
 // eventually.
-func (b *fixture) awaitTimeout() time.Duration {
-	return b.Bounds().Failover() + maxElectionRounds*2*b.Timing().Election
+func (fx *fixture) awaitTimeout() time.Duration {
+	return fx.Bounds().Failover() + maxElectionRounds*2*fx.Timing().Election
 }
 
 // await fails the attempt unless the condition eventually holds.
-func (b *fixture) await(cond func() bool, msg string) {
-	b.t.Helper()
-	deadline := time.Now().Add(b.awaitTimeout())
+func (fx *fixture) await(cond func() bool, msg string) {
+	fx.t.Helper()
+	deadline := time.Now().Add(fx.awaitTimeout())
 	for !cond() {
 		if time.Now().After(deadline) {
-			require.FailNow(b.t, msg)
+			require.FailNow(fx.t, msg)
 		}
-		b.Sleep(b.Timing().Observe)
+		fx.Sleep(fx.Timing().Observe)
 	}
 }
 
 // client is a client of one member.
-func (b *fixture) client(m *harness.Member) *clientv3.Client {
-	return b.clientOf([]string{m.Endpoint()})
+func (fx *fixture) client(m *harness.Member) *clientv3.Client {
+	return fx.clientOf([]string{m.Endpoint()})
 }
 
 // clientOf is a client of the given endpoints.
-func (b *fixture) clientOf(endpoints []string) *clientv3.Client {
-	config := b.target.Config()
+func (fx *fixture) clientOf(endpoints []string) *clientv3.Client {
+	config := fx.target.Config()
 	config.Endpoints = endpoints
 	c, err := clientv3.New(config)
-	require.NoError(b.t, err)
-	b.cleanups = append(b.cleanups, func() { _ = c.Close() })
+	require.NoError(fx.t, err)
+	fx.cleanups = append(fx.cleanups, func() { _ = c.Close() })
 	return c
 }
 
 // put writes through a member and says how long it took.
-func (b *fixture) put(c *clientv3.Client) (time.Duration, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), b.limit())
+func (fx *fixture) put(c *clientv3.Client) (time.Duration, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), fx.limit())
 	defer cancel()
 	began := time.Now()
 	_, err := c.Put(ctx, "/test", "v")
@@ -229,8 +229,8 @@ func (b *fixture) put(c *clientv3.Client) (time.Duration, error) {
 }
 
 // read reads from a member's own copy and says how long it took.
-func (b *fixture) read(c *clientv3.Client) (time.Duration, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), b.limit())
+func (fx *fixture) read(c *clientv3.Client) (time.Duration, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), fx.limit())
 	defer cancel()
 	began := time.Now()
 	_, err := c.Get(ctx, "/test", clientv3.WithSerializable())
@@ -247,15 +247,15 @@ type watch struct {
 }
 
 // openWatch opens a watch on a member.
-func (b *fixture) openWatch(m *harness.Member) *watch {
-	b.t.Helper()
+func (fx *fixture) openWatch(m *harness.Member) *watch {
+	fx.t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
-	w := &watch{fixture: b, client: b.client(m), ctx: ctx}
-	b.cleanups = append(b.cleanups, cancel)
+	w := &watch{fixture: fx, client: fx.client(m), ctx: ctx}
+	fx.cleanups = append(fx.cleanups, cancel)
 	w.channel = w.client.Watch(ctx, "/test", clientv3.WithCreatedNotify())
 	r, err := w.next()
-	require.NoError(b.t, err)
-	require.True(b.t, r.Created)
+	require.NoError(fx.t, err)
+	require.True(fx.t, r.Created)
 	return w
 }
 
@@ -302,10 +302,10 @@ func (w *watch) requireProgress() {
 }
 
 // awaitNewLeader waits for a leader other than old that the others follow.
-func (b *fixture) awaitNewLeader(old *harness.Member) {
-	b.t.Helper()
-	b.await(func() bool {
-		for _, m := range b.alpha.Members() {
+func (fx *fixture) awaitNewLeader(old *harness.Member) {
+	fx.t.Helper()
+	fx.await(func() bool {
+		for _, m := range fx.alpha.Members() {
 			s := m.Status()
 			if m != old && s.Up && (s.Leader == 0 || s.Leader == old.Status().ID) {
 				return false
@@ -316,25 +316,25 @@ func (b *fixture) awaitNewLeader(old *harness.Member) {
 }
 
 // awaitOneLeader waits until all members follow one leader.
-func (b *fixture) awaitOneLeader() {
-	b.t.Helper()
-	b.await(func() bool {
-		leader := b.alpha.Members()[0].Status().Leader
-		return leader != 0 && !slices.ContainsFunc(b.alpha.Members(), func(m *harness.Member) bool { return m.Status().Leader != leader })
+func (fx *fixture) awaitOneLeader() {
+	fx.t.Helper()
+	fx.await(func() bool {
+		leader := fx.alpha.Members()[0].Status().Leader
+		return leader != 0 && !slices.ContainsFunc(fx.alpha.Members(), func(m *harness.Member) bool { return m.Status().Leader != leader })
 	}, "the members do not agree on a leader")
 }
 
 // awaitWritable waits until a client can write.
-func (b *fixture) awaitWritable(c *clientv3.Client) {
-	b.t.Helper()
-	b.await(func() bool { _, err := b.put(c); return err == nil }, "the client is still stuck")
+func (fx *fixture) awaitWritable(c *clientv3.Client) {
+	fx.t.Helper()
+	fx.await(func() bool { _, err := fx.put(c); return err == nil }, "the client is still stuck")
 }
 
 // awaitFastWrites waits until a client's writes take less than a limit.
-func (b *fixture) awaitFastWrites(c *clientv3.Client, limit time.Duration) {
-	b.t.Helper()
-	b.await(func() bool {
-		took, err := b.put(c)
+func (fx *fixture) awaitFastWrites(c *clientv3.Client, limit time.Duration) {
+	fx.t.Helper()
+	fx.await(func() bool {
+		took, err := fx.put(c)
 		return err == nil && took < limit
 	}, "writes are slow after the heal")
 }

@@ -23,7 +23,7 @@ type fakeEngine struct{ dir string }
 
 func (fakeEngine) Name() string          { return "paper" }
 func (fakeEngine) Timing() bound.Timing  { return bound.Production() }
-func (p fakeEngine) Dir() string         { return p.dir }
+func (e fakeEngine) Dir() string         { return e.dir }
 func (fakeEngine) Run(body func()) error { body(); return nil }
 
 func (fakeEngine) Start(_ context.Context, spec harness.Spec, _ harness.Env) (harness.Members, error) {

@@ -166,16 +166,16 @@ func (f Fault) Resolve(w *harness.World) (harness.Plan, error) {
 }
 
 // arguments returns the arguments with names in place of the members and the cluster.
-func (s resolvedArgs) arguments() arguments {
+func (r resolvedArgs) arguments() arguments {
 	a := arguments{
-		group: refs(s.group), others: refs(s.others), manager: s.manager, delay: s.delay, jitter: s.jitter, method: s.method,
-		version: s.version, position: s.position,
+		group: refs(r.group), others: refs(r.others), manager: r.manager, delay: r.delay, jitter: r.jitter, method: r.method,
+		version: r.version, position: r.position,
 	}
-	if s.member != nil {
-		a.member = s.member.Ref()
+	if r.member != nil {
+		a.member = r.member.Ref()
 	}
-	if s.cluster != nil {
-		a.cluster = s.cluster.Name()
+	if r.cluster != nil {
+		a.cluster = r.cluster.Name()
 	}
 	return a
 }

@@ -67,12 +67,12 @@ func peerEffects() []effect {
 }
 
 // requireLeaderReplaced requires that a fault costs a leader its place, and that the cluster is whole again after the heal.
-func (b *fixture) requireLeaderReplaced(old *harness.Member, f harness.Fault, text string) {
-	b.t.Helper()
-	cut := b.inject(f, text)
-	b.awaitNewLeader(old)
+func (fx *fixture) requireLeaderReplaced(old *harness.Member, f harness.Fault, text string) {
+	fx.t.Helper()
+	cut := fx.inject(f, text)
+	fx.awaitNewLeader(old)
 	cut.Heal()
-	b.awaitOneLeader()
+	fx.awaitOneLeader()
 }
 
 func referrers(members ...*harness.Member) []harness.Referrer {

@@ -177,20 +177,20 @@ func authEffects() []effect {
 }
 
 // connect makes a new connection to a member and a request on it. It fails at once if the member cannot be reached.
-func (b *fixture) connect(m *harness.Member) error {
-	ctx, cancel := context.WithTimeout(context.Background(), b.limit())
+func (fx *fixture) connect(m *harness.Member) error {
+	ctx, cancel := context.WithTimeout(context.Background(), fx.limit())
 	defer cancel()
-	_, err := pb.NewKVClient(b.client(m).ActiveConnection()).Range(ctx, &pb.RangeRequest{Key: []byte("/test")})
+	_, err := pb.NewKVClient(fx.client(m).ActiveConnection()).Range(ctx, &pb.RangeRequest{Key: []byte("/test")})
 	return err
 }
 
 // exerciseDirect uses a member's Direct client in each way that needs a permission.
-func (b *fixture) exerciseDirect(m *harness.Member) error {
+func (fx *fixture) exerciseDirect(m *harness.Member) error {
 	d, err := m.Direct()
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), b.Bounds().Failover())
+	ctx, cancel := context.WithTimeout(context.Background(), fx.Bounds().Failover())
 	defer cancel()
 	granted, err := d.Grant(ctx, 60)
 	if err != nil {
@@ -217,26 +217,26 @@ func (b *fixture) exerciseDirect(m *harness.Member) error {
 }
 
 // tokenClient is a client of a member with a token that it was given once.
-func (b *fixture) tokenClient(m *harness.Member) *clientv3.Client {
-	b.t.Helper()
-	c := b.client(m)
-	login, err := c.Authenticate(context.Background(), b.target.Username, b.target.Password)
-	require.NoError(b.t, err)
-	config := b.target.Config()
+func (fx *fixture) tokenClient(m *harness.Member) *clientv3.Client {
+	fx.t.Helper()
+	c := fx.client(m)
+	login, err := c.Authenticate(context.Background(), fx.target.Username, fx.target.Password)
+	require.NoError(fx.t, err)
+	config := fx.target.Config()
 	config.Endpoints, config.Username, config.Password, config.Token = []string{m.Endpoint()}, "", "", login.Token
 	token, err := clientv3.New(config)
-	require.NoError(b.t, err)
-	b.cleanups = append(b.cleanups, func() { _ = token.Close() })
+	require.NoError(fx.t, err)
+	fx.cleanups = append(fx.cleanups, func() { _ = token.Close() })
 	return token
 }
 
 // clientFor is a client of one member of a target.
-func (b *fixture) clientFor(t harness.Target, m *harness.Member) *clientv3.Client {
-	b.t.Helper()
+func (fx *fixture) clientFor(t harness.Target, m *harness.Member) *clientv3.Client {
+	fx.t.Helper()
 	config := t.Config()
 	config.Endpoints = []string{m.Endpoint()}
 	c, err := clientv3.New(config)
-	require.NoError(b.t, err)
-	b.cleanups = append(b.cleanups, func() { _ = c.Close() })
+	require.NoError(fx.t, err)
+	fx.cleanups = append(fx.cleanups, func() { _ = c.Close() })
 	return c
 }

@@ -79,14 +79,14 @@ func watchEffects() []effect {
 }
 
 // requireProgressDropped requires that a watch on a member gets events but no progress until the fault is healed.
-func (b *fixture) requireProgressDropped(drop func(harness.Referrer) fault.Fault, name string) {
-	m := b.alpha.Leader()
-	watch := b.openWatch(m)
-	injection := b.inject(drop(m), fmt.Sprintf("%s(%s)", name, m))
-	require.NoError(b.t, watch.client.RequestProgress(watch.ctx))
+func (fx *fixture) requireProgressDropped(drop func(harness.Referrer) fault.Fault, name string) {
+	m := fx.alpha.Leader()
+	watch := fx.openWatch(m)
+	injection := fx.inject(drop(m), fmt.Sprintf("%s(%s)", name, m))
+	require.NoError(fx.t, watch.client.RequestProgress(watch.ctx))
 	watch.requireSilent("progress was answered")
-	_, err := b.put(watch.client)
-	require.NoError(b.t, err)
+	_, err := fx.put(watch.client)
+	require.NoError(fx.t, err)
 	watch.requireEvent()
 	injection.Heal()
 	watch.requireProgress()

@@ -50,8 +50,8 @@ func (d *Death) Logger(log *zap.Logger) *zap.Logger {
 type exitHook Death
 
 // OnWrite ends the calling goroutine, or lets it continue if the server could not be stopped otherwise.
-func (l *exitHook) OnWrite(entry *zapcore.CheckedEntry, fields []zapcore.Field) {
-	d := (*Death)(l)
+func (h *exitHook) OnWrite(entry *zapcore.CheckedEntry, fields []zapcore.Field) {
+	d := (*Death)(h)
 	d.once.Do(func() {
 		cause := fmt.Errorf("etcd exited: %s", entry.Message)
 		for _, f := range fields {

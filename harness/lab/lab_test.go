@@ -61,48 +61,48 @@ func startSession(t testing.TB, o lab.Options) *testSession {
 }
 
 // finish ends the session and returns its outcome.
-func (r *testSession) finish() lab.Outcome {
-	r.cancel()
-	<-r.ended
-	return r.out
+func (ts *testSession) finish() lab.Outcome {
+	ts.cancel()
+	<-ts.ended
+	return ts.out
 }
 
-func (r *testSession) client() lab.Client { return lab.Client{URL: r.ready.URL, Token: r.token} }
+func (ts *testSession) client() lab.Client { return lab.Client{URL: ts.ready.URL, Token: ts.token} }
 
 // state returns the session's current state.
-func (r *testSession) state() lab.State {
-	r.t.Helper()
-	s, err := r.client().State(r.t.Context())
-	require.NoError(r.t, err)
+func (ts *testSession) state() lab.State {
+	ts.t.Helper()
+	s, err := ts.client().State(ts.t.Context())
+	require.NoError(ts.t, err)
 	return s
 }
 
 // await waits until the state is as wanted, at most for within.
-func (r *testSession) await(what string, within time.Duration, wanted func(lab.State) bool) lab.State {
-	r.t.Helper()
+func (ts *testSession) await(what string, within time.Duration, wanted func(lab.State) bool) lab.State {
+	ts.t.Helper()
 	deadline := time.Now().Add(within)
 	for {
-		s := r.state()
+		s := ts.state()
 		if wanted(s) {
 			return s
 		}
 		if time.Now().After(deadline) {
 			text, _ := json.MarshalIndent(s, "", " ")
-			r.t.Fatalf("%s: not after %v: %s", what, within, text)
+			ts.t.Fatalf("%s: not after %v: %s", what, within, text)
 		}
 		select {
 		case <-time.After(bound.Production().Observe):
-		case <-r.ended:
-			r.t.Fatalf("%s: the session has ended: %v %v", what, r.out.Result, r.err)
+		case <-ts.ended:
+			ts.t.Fatalf("%s: the session has ended: %v %v", what, ts.out.Result, ts.err)
 		}
 	}
 }
 
 // request makes a request and returns the status and the body of the answer.
-func (r *testSession) request(method, path, body string, headers ...string) (int, string) {
-	r.t.Helper()
-	request, err := http.NewRequestWithContext(r.t.Context(), method, r.ready.URL+path, strings.NewReader(body))
-	require.NoError(r.t, err)
+func (ts *testSession) request(method, path, body string, headers ...string) (int, string) {
+	ts.t.Helper()
+	request, err := http.NewRequestWithContext(ts.t.Context(), method, ts.ready.URL+path, strings.NewReader(body))
+	require.NoError(ts.t, err)
 	request.Header.Set("Content-Type", "application/json")
 	for i := 0; i < len(headers); i += 2 {
 		request.Header.Set(headers[i], headers[i+1])
@@ -112,18 +112,18 @@ func (r *testSession) request(method, path, body string, headers ...string) (int
 	}
 	client := http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	response, err := client.Do(request)
-	require.NoError(r.t, err)
+	require.NoError(ts.t, err)
 	defer func() { _ = response.Body.Close() }()
 	text, err := io.ReadAll(response.Body)
-	require.NoError(r.t, err)
+	require.NoError(ts.t, err)
 	return response.StatusCode, string(text)
 }
 
 // pointPrefix is what the paths of the session's fault points begin with. Sessions side by side in one process have different ones.
-func (r *testSession) pointPrefix() string {
-	_, text := r.request("PUT", "/failpoints/github.com/x/y", "return(1)")
+func (ts *testSession) pointPrefix() string {
+	_, text := ts.request("PUT", "/failpoints/github.com/x/y", "return(1)")
 	_, prefix, ok := strings.Cut(text, "want a path that begins with ")
-	require.True(r.t, ok, text)
+	require.True(ts.t, ok, text)
 	return strings.TrimSuffix(prefix, "\"}\n")
 }
 

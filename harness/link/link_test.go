@@ -38,9 +38,9 @@ func newFixture(t *testing.T) *fixture {
 	return e
 }
 
-func (e *fixture) enable(t *testing.T, n point.Name, d point.Decision) *point.Thrown {
+func (f *fixture) enable(t *testing.T, n point.Name, d point.Decision) *point.Thrown {
 	t.Helper()
-	enabled, err := e.board.Throw(e.board.Path("link", "m1", n), d.Terms())
+	enabled, err := f.board.Throw(f.board.Path("link", "m1", n), d.Terms())
 	require.NoError(t, err)
 	return enabled
 }

@@ -41,15 +41,15 @@ type waitResult struct {
 	what     fmt.Stringer
 }
 
-func (f waitResult) ratio() float64 { return float64(f.height) / float64(f.limit.Max) }
+func (r waitResult) ratio() float64 { return float64(r.height) / float64(r.limit.Max) }
 
 // length formats the length of the wait, and excess the amount by which it exceeded its limit.
-func (f waitResult) length() string { return f.formatDuration(f.to - f.from) }
-func (f waitResult) excess() string { return f.formatDuration(f.over) }
+func (r waitResult) length() string { return r.formatDuration(r.to - r.from) }
+func (r waitResult) excess() string { return r.formatDuration(r.over) }
 
 // formatDuration formats a duration precisely enough to show that the limit was exceeded.
-func (f waitResult) formatDuration(d time.Duration) string {
-	if f.over < time.Millisecond {
+func (r waitResult) formatDuration(d time.Duration) string {
+	if r.over < time.Millisecond {
 		return d.String()
 	}
 	return brief(d)
@@ -57,7 +57,7 @@ func (f waitResult) formatDuration(d time.Duration) string {
 
 // add compares the segments of one wait with their limits. It cuts each segment where the limit may change. A segment rises with time, so
 // between two cuts it is highest at the end.
-func (f *limitCheck) add(t *tenure, segments []segment, allowed limitFunc) {
+func (lc *limitCheck) add(t *tenure, segments []segment, allowed limitFunc) {
 	edges := t.edges
 	var broken waitResult
 	judge := func(s segment, during span) {
@@ -65,8 +65,8 @@ func (f *limitCheck) add(t *tenure, segments []segment, allowed limitFunc) {
 		if !ok {
 			return
 		}
-		if !f.checked || found.ratio() > f.closest.ratio() {
-			f.checked, f.closest = true, found
+		if !lc.checked || found.ratio() > lc.closest.ratio() {
+			lc.checked, lc.closest = true, found
 		}
 		if found.over <= broken.over {
 			return
@@ -98,9 +98,9 @@ func (f *limitCheck) add(t *tenure, segments []segment, allowed limitFunc) {
 		return
 	}
 	broken.from, broken.to = segments[0].origin, segments[len(segments)-1].to
-	f.periods = append(f.periods, record.Wrong{Cluster: t.cluster, From: broken.at, To: broken.to})
-	if f.violations++; f.violations == 1 || broken.over > f.longest.over {
-		f.longest = broken
+	lc.periods = append(lc.periods, record.Wrong{Cluster: t.cluster, From: broken.at, To: broken.to})
+	if lc.violations++; lc.violations == 1 || broken.over > lc.longest.over {
+		lc.longest = broken
 	}
 }
 
@@ -116,22 +116,22 @@ func (t *tenure) measure(s segment, during span, allowed limitFunc) (waitResult,
 }
 
 // evidence describes the worst wait and its limit.
-func (f *limitCheck) evidence(m *manager) string {
-	l := f.longest
+func (lc *limitCheck) evidence(m *manager) string {
+	l := lc.longest
 	if start := l.until - l.height; start > l.from {
 		l.limit.Why += ", counted from " + record.Stamp(start) + " after a grace period"
 	}
 	return fmt.Sprintf("%s: %s for %s, %s longer than allowed, from %s to %s (it had %s %s)\n%s%s",
 		l.cluster, l.what, l.length(), l.excess(), record.Stamp(l.from), m.formatTime(l.to), brief(l.limit.Max), l.limit.Why,
-		m.Situation(l.cluster, l.at), f.countLine())
+		m.Situation(l.cluster, l.at), lc.countLine())
 }
 
 // countLine returns a line with the number of violations, if there were several.
-func (f *limitCheck) countLine() string {
-	if f.violations == 1 {
+func (lc *limitCheck) countLine() string {
+	if lc.violations == 1 {
 		return ""
 	}
-	return fmt.Sprintf("\nthis is the longest of %d violations", f.violations)
+	return fmt.Sprintf("\nthis is the longest of %d violations", lc.violations)
 }
 
 // formatTime prints an instant, and says so if it is the end of what is judged.
@@ -143,6 +143,6 @@ func (m *manager) formatTime(at time.Duration) string {
 }
 
 // margin describes what came closest to its limit.
-func (f *limitCheck) margin() string {
-	return fmt.Sprintf("worst %s (%s)", formatUsage(f.closest.height, f.closest.limit.Max), f.closest.cluster)
+func (lc *limitCheck) margin() string {
+	return fmt.Sprintf("worst %s (%s)", formatUsage(lc.closest.height, lc.closest.limit.Max), lc.closest.cluster)
 }

@@ -114,17 +114,17 @@ type absence struct {
 }
 
 // segments splits the period into segments: a new one, with height zero, begins at the end of each excused period.
-func (s absence) segments(t *tenure) []segment {
-	piece := segment{from: s.from, origin: s.from, what: s.what}
+func (a absence) segments(t *tenure) []segment {
+	piece := segment{from: a.from, origin: a.from, what: a.what}
 	var pieces []segment
 	for _, e := range t.excused {
-		if s.from < e.To && e.To < s.to {
+		if a.from < e.To && e.To < a.to {
 			piece.to = e.To
 			pieces = append(pieces, piece)
 			piece.from, piece.origin = e.To, e.To
 		}
 	}
-	piece.to = s.to
+	piece.to = a.to
 	return append(pieces, piece)
 }
 

@@ -25,8 +25,8 @@ func formatCommit(c record.Commit) string {
 
 // staleVerdict returns the verdict on the worst stale view. The evidence gives its age, the excess and the cause. Further lines give the
 // error that started it, the missing update, and the limit.
-func (f *limitCheck) staleVerdict(o Oracle, m *manager) record.Verdict {
-	l := f.longest
+func (lc *limitCheck) staleVerdict(o Oracle, m *manager) record.Verdict {
+	l := lc.longest
 	u := (*record.Commit)(l.what.(*missingUpdate))
 	since := m.lastChange(l.cluster, u.Subject, l.at)
 	when, delivered := m.ToldAt(*u)
@@ -69,8 +69,8 @@ func (f *limitCheck) staleVerdict(o Oracle, m *manager) record.Verdict {
 		text += "\nit began with the manager's " + first.text
 	}
 	v := failed(o, ruleName, l.cluster, l.at, "%s\nfrom %s to %s it lacked %s%s\n%s allowed from %s on: %s%s", text, record.Stamp(l.from),
-		m.formatTime(l.to), missing, m.describeHeal(l), brief(l.worst.Max), record.Stamp(l.worst.From), l.worst.Why, f.countLine())
-	v.Trigger, v.Excess, v.Wrong = cmp.Or(first.kind, state), l.over, f.periods
+		m.formatTime(l.to), missing, m.describeHeal(l), brief(l.worst.Max), record.Stamp(l.worst.From), l.worst.Why, lc.countLine())
+	v.Trigger, v.Excess, v.Wrong = cmp.Or(first.kind, state), l.over, lc.periods
 	return v
 }
 

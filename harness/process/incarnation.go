@@ -144,9 +144,9 @@ func (m *member) etcdEnv() []string {
 }
 
 // dialer connects to one of etcd's socket files.
-func (r *incarnation) dialer(socket string) func(context.Context, string) (net.Conn, error) {
+func (i *incarnation) dialer(socket string) func(context.Context, string) (net.Conn, error) {
 	return func(ctx context.Context, _ string) (conn net.Conn, err error) {
-		home, err := r.workDir.SyscallConn()
+		home, err := i.workDir.SyscallConn()
 		if err != nil {
 			return nil, err
 		}
@@ -161,26 +161,26 @@ func (r *incarnation) dialer(socket string) func(context.Context, string) (net.C
 }
 
 // startProxy starts the gRPC proxy. It also listens for etcd's gateway, which turns JSON API requests into gRPC calls.
-func (r *incarnation) startProxy() (err error) {
-	m := r.member
+func (i *incarnation) startProxy() (err error) {
+	m := i.member
 	intercepted := rpc.Member{Board: m.Env.Board, Recorder: m.Env.Recorder, Cluster: m.Cluster, Name: m.Name}
-	if r.grpcProxy, err = proxy.New(proxy.Options{
-		Certificates: m.Env.Certificates, Dial: r.dialer(etcdPrefix + clientSocket),
+	if i.grpcProxy, err = proxy.New(proxy.Options{
+		Certificates: m.Env.Certificates, Dial: i.dialer(etcdPrefix + clientSocket),
 		Server: members.Intercept(m.Env, intercepted.ServerOptions()),
 	}); err != nil {
 		return err
 	}
 	for _, socket := range m.clientSockets() {
-		l, err := net.Listen("unix", shortPath(r.workDir.Fd(), proxyPrefix+socket))
+		l, err := net.Listen("unix", shortPath(i.workDir.Fd(), proxyPrefix+socket))
 		if err == nil && socket == rootSocket {
 			files := m.cluster.root.Files()
 			l, err = transport.NewTLSListener(l, &transport.TLSInfo{CertFile: files.Certificate, KeyFile: files.Key})
 		}
 		if err != nil {
-			r.grpcProxy.Close()
+			i.grpcProxy.Close()
 			return fmt.Errorf("listen for etcd's gateway: %w", err)
 		}
-		r.grpcProxy.Serve(l)
+		i.grpcProxy.Serve(l)
 	}
 	return nil
 }
@@ -196,32 +196,32 @@ func (m *member) clientSockets() []string {
 // swapSockets gives the gRPC proxy the names of etcd's client sockets as soon as etcd listens there, and then closes swapped. So the
 // gateway in etcd calls the proxy, and passes the fault points. It calls once etcd has opened its data, which takes syncs, and those wait
 // for swapped.
-func (r *incarnation) swapSockets(swapped chan struct{}) {
+func (i *incarnation) swapSockets(swapped chan struct{}) {
 	defer close(swapped)
-	for _, socket := range r.member.clientSockets() {
-		if !r.pollUntil(func() bool {
-			return os.Rename(shortPath(r.workDir.Fd(), socket), shortPath(r.workDir.Fd(), etcdPrefix+socket)) == nil
+	for _, socket := range i.member.clientSockets() {
+		if !i.pollUntil(func() bool {
+			return os.Rename(shortPath(i.workDir.Fd(), socket), shortPath(i.workDir.Fd(), etcdPrefix+socket)) == nil
 		}) {
 			return
 		}
-		if err := os.Rename(shortPath(r.workDir.Fd(), proxyPrefix+socket), shortPath(r.workDir.Fd(), socket)); err != nil {
+		if err := os.Rename(shortPath(i.workDir.Fd(), proxyPrefix+socket), shortPath(i.workDir.Fd(), socket)); err != nil {
 			panic(err) // impossible: startProxy has made the file, and the directory is ours
 		}
 	}
 }
 
 // pollUntil polls until the condition holds. It returns false if the process ends first.
-func (r *incarnation) pollUntil(cond func() bool) bool {
-	return run.PollUntil(r.alive, 2*time.Millisecond, cond) == nil
+func (i *incarnation) pollUntil(cond func() bool) bool {
+	return run.PollUntil(i.alive, 2*time.Millisecond, cond) == nil
 }
 
 // direct makes the client that bypasses the links.
-func (r *incarnation) direct() (engine.Direct, error) {
-	socket, config := etcdPrefix+clientSocket, clientv3.Config{Endpoints: []string{"http://" + r.member.Name}, Logger: zap.NewNop()}
-	if root := r.member.cluster.root; root != nil {
+func (i *incarnation) direct() (engine.Direct, error) {
+	socket, config := etcdPrefix+clientSocket, clientv3.Config{Endpoints: []string{"http://" + i.member.Name}, Logger: zap.NewNop()}
+	if root := i.member.cluster.root; root != nil {
 		socket, config.Endpoints, config.TLS = etcdPrefix+rootSocket, []string{"https://127.0.0.1"}, root.Client()
 	}
-	config.DialOptions = []grpc.DialOption{grpc.WithContextDialer(r.dialer(socket)), proxy.FastReconnect}
+	config.DialOptions = []grpc.DialOption{grpc.WithContextDialer(i.dialer(socket)), proxy.FastReconnect}
 	c, err := clientv3.New(config)
 	if err != nil {
 		return engine.Direct{}, err
@@ -232,19 +232,19 @@ func (r *incarnation) direct() (engine.Direct, error) {
 
 // pollStatus asks etcd for its status until it has ended. While it does not answer, as when the sync of its database hangs, the last answer
 // stays valid.
-func (r *incarnation) pollStatus() {
-	timing := r.member.Env.Timing
-	run.Poll(r.alive, timing.Heartbeat, func() {
-		ctx, cancel := context.WithTimeout(r.alive, timing.Election)
-		s, err := r.server.Direct.Maintenance.Status(ctx, &pb.StatusRequest{}, grpc.WaitForReady(true))
+func (i *incarnation) pollStatus() {
+	timing := i.member.Env.Timing
+	run.Poll(i.alive, timing.Heartbeat, func() {
+		ctx, cancel := context.WithTimeout(i.alive, timing.Election)
+		s, err := i.server.Direct.Maintenance.Status(ctx, &pb.StatusRequest{}, grpc.WaitForReady(true))
 		cancel()
 		if err == nil {
-			first := r.status.Swap(&engine.Status{
+			first := i.status.Swap(&engine.Status{
 				Up: true, ID: s.Header.GetMemberId(), Leader: s.GetLeader(), Term: s.GetRaftTerm(), Applied: s.GetRaftAppliedIndex(),
 			}) == nil
 			if first {
-				r.member.Serving.Store(&r.server)
-				close(r.ready)
+				i.member.Serving.Store(&i.server)
+				close(i.ready)
 			}
 		}
 	})
@@ -252,15 +252,15 @@ func (r *incarnation) pollStatus() {
 
 // openToPeers lets peers reach etcd once it answers them. It listens earlier, and founding members ask one another for up to 1.5 s whether
 // the cluster exists already: members that start together would wait for each other.
-func (r *incarnation) openToPeers() {
-	client := http.Client{Timeout: r.member.Env.Timing.Election, Transport: &http.Transport{
+func (i *incarnation) openToPeers() {
+	client := http.Client{Timeout: i.member.Env.Timing.Election, Transport: &http.Transport{
 		DisableKeepAlives: true,
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-			return r.dialer(peerSocket)(ctx, "")
+			return i.dialer(peerSocket)(ctx, "")
 		},
 	}}
 	answers := func() bool {
-		request, err := http.NewRequestWithContext(r.alive, http.MethodGet, "http://peer/version", nil)
+		request, err := http.NewRequestWithContext(i.alive, http.MethodGet, "http://peer/version", nil)
 		if err != nil {
 			panic(err) // the request is a constant
 		}
@@ -270,28 +270,28 @@ func (r *incarnation) openToPeers() {
 		}
 		return err == nil
 	}
-	if r.pollUntil(answers) {
-		r.member.proxies.Peers.SetUpstream(shortPath(r.workDir.Fd(), peerSocket))
+	if i.pollUntil(answers) {
+		i.member.proxies.Peers.SetUpstream(shortPath(i.workDir.Fd(), peerSocket))
 	}
 }
 
 // stop kills the process and blocks until nothing of the incarnation is left.
-func (r *incarnation) stop() {
-	r.killed.Store(true)
-	r.process.Kill()
-	r.wg.Wait()
-	r.syncs.wait()
-	r.grpcProxy.Close()
-	if r.server.Direct.Client != nil {
-		_ = r.server.Direct.Close() // the error only means that its context has ended
+func (i *incarnation) stop() {
+	i.killed.Store(true)
+	i.process.Kill()
+	i.wg.Wait()
+	i.syncs.wait()
+	i.grpcProxy.Close()
+	if i.server.Direct.Client != nil {
+		_ = i.server.Direct.Close() // the error only means that its context has ended
 	}
-	_ = r.workDir.Close()
+	_ = i.workDir.Close()
 }
 
 // exitError returns why etcd exited.
-func (r *incarnation) exitError() error {
-	err := fmt.Errorf("etcd exited (%w): %s", r.process.ExitError(), r.log.exitReason())
-	if r.syncs.failed.Load() {
+func (i *incarnation) exitError() error {
+	err := fmt.Errorf("etcd exited (%w): %s", i.process.ExitError(), i.log.exitReason())
+	if i.syncs.failed.Load() {
 		err = fmt.Errorf("%w: %w", err, point.ErrFailed)
 	}
 	return err

@@ -57,11 +57,11 @@ func start(t testing.TB, spec harness.Spec, died func(member string, cause error
 	return s
 }
 
-func (s testCluster) inject(t testing.TB, member string, n point.Name, d point.Decision) {
+func (c testCluster) inject(t testing.TB, member string, n point.Name, d point.Decision) {
 	t.Helper()
-	_, err := s.board.Throw(s.board.Path("alpha", member, n), d.Terms())
+	_, err := c.board.Throw(c.board.Path("alpha", member, n), d.Terms())
 	require.NoError(t, err)
-	require.NoError(t, s.InForce(t.Context(), member, n))
+	require.NoError(t, c.InForce(t.Context(), member, n))
 }
 
 // childPIDs returns the running child processes of this process.

@@ -37,12 +37,12 @@ func NewRecorder(t bound.Timing) *Recorder {
 	return (&sharedState{start: now, run: Run{Timing: t}, discard: discard, lastValues: map[[2]string]string{}}).addRecorder()
 }
 
-func (w *sharedState) addRecorder() *Recorder {
+func (s *sharedState) addRecorder() *Recorder {
 	m := &Recorder{
-		sharedState: w, live: map[string]*series{}, traffic: map[[2]string]int{}, lastMember: map[string]string{},
+		sharedState: s, live: map[string]*series{}, traffic: map[[2]string]int{}, lastMember: map[string]string{},
 	}
-	w.recorders = append(w.recorders, m)
-	m.r = Record{Run: &w.run, Manager: len(w.recorders), ManagerStart: -1, ManagerReady: -1, ManagerClose: -1, ManagerClosed: -1}
+	s.recorders = append(s.recorders, m)
+	m.r = Record{Run: &s.run, Manager: len(s.recorders), ManagerStart: -1, ManagerReady: -1, ManagerClose: -1, ManagerClosed: -1}
 	m.r.Told = map[string]*told.Log{}
 	return m
 }

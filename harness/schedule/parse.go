@@ -84,15 +84,15 @@ const defaultStart = 5 * time.Second
 type keywords map[string]string
 
 // set records a keyword. It returns an error if the value is missing or the keyword is repeated.
-func (o keywords) set(word, value, want string) error {
-	first, twice := o[word]
+func (k keywords) set(word, value, want string) error {
+	first, twice := k[word]
 	switch {
 	case value == "":
 		return fmt.Errorf("want: %s %s", word, want)
 	case twice:
 		return fmt.Errorf("%s is given twice: %s and %s", word, first, value)
 	}
-	o[word] = value
+	k[word] = value
 	return nil
 }
 

@@ -95,122 +95,122 @@ func newIncarnation(m *member) (*incarnation, error) {
 }
 
 // replaceParts puts the parts of this package into the server (seam_*.go). It must be called before the server starts.
-func (r *incarnation) replaceParts() error {
-	m, board := r.member, r.member.Env.Board
-	r.disk = &disk{board: board, path: m.Point(point.WALSave), done: r.ctx.Done()}
+func (i *incarnation) replaceParts() error {
+	m, board := i.member, i.member.Env.Board
+	i.disk = &disk{board: board, path: m.Point(point.WALSave), done: i.ctx.Done()}
 	return errors.Join(
-		replaceTransport(r.server, r.transport),
-		wrapStorage(r.server, r.disk),
-		wrapApplier(r.server, &applyGate{board: board, path: m.Point(point.Apply), done: r.ctx.Done(), committed: r.server.CommittedIndex}),
-		replacePeerRequests(r.server, &peerRequests{from: r}),
+		replaceTransport(i.server, i.transport),
+		wrapStorage(i.server, i.disk),
+		wrapApplier(i.server, &applyGate{board: board, path: m.Point(point.Apply), done: i.ctx.Done(), committed: i.server.CommittedIndex}),
+		replacePeerRequests(i.server, &peerRequests{from: i}),
 	)
 }
 
 // start starts the server. From now on peers reach it; clients reach it once it is ready, as with package embed.
-func (r *incarnation) start() {
-	r.transport.addPeers(r.server.Cluster().Members())
-	r.server.Start()
-	r.direct = inprocess.NewServer(r.server)
-	r.peerHandler = etcdhttp.NewPeerHandler(r.server.Logger(), r.server)
-	m := r.member
+func (i *incarnation) start() {
+	i.transport.addPeers(i.server.Cluster().Members())
+	i.server.Start()
+	i.direct = inprocess.NewServer(i.server)
+	i.peerHandler = etcdhttp.NewPeerHandler(i.server.Logger(), i.server)
+	m := i.member
 	intercepted := rpc.Member{Board: m.Env.Board, Recorder: m.Env.Recorder, Cluster: m.Cluster, Name: m.Name}
-	options := append(keepalive(r.tls != nil), members.Intercept(m.Env, intercepted.ServerOptions())...)
-	r.grpc = v3rpc.Server(r.server, r.tls, nil, options...)
-	r.localClient = v3client.New(r.server)
-	v3electionpb.RegisterElectionServer(r.grpc, v3election.NewElectionServer(r.localClient))
-	v3lockpb.RegisterLockServer(r.grpc, v3lock.NewLockServer(r.localClient))
-	r.running.Go(r.propose)
-	r.running.Go(r.serve)
-	r.member.cluster.Running.Go(r.stopWhenDone)
+	options := append(keepalive(i.tls != nil), members.Intercept(m.Env, intercepted.ServerOptions())...)
+	i.grpc = v3rpc.Server(i.server, i.tls, nil, options...)
+	i.localClient = v3client.New(i.server)
+	v3electionpb.RegisterElectionServer(i.grpc, v3election.NewElectionServer(i.localClient))
+	v3lockpb.RegisterLockServer(i.grpc, v3lock.NewLockServer(i.localClient))
+	i.running.Go(i.propose)
+	i.running.Go(i.serve)
+	i.member.cluster.Running.Go(i.stopWhenDone)
 }
 
 // serve serves clients from the moment the server is ready until it stops.
-func (r *incarnation) serve() {
+func (i *incarnation) serve() {
 	select {
-	case <-r.server.ReadyNotify():
-	case <-r.ctx.Done():
+	case <-i.server.ReadyNotify():
+	case <-i.ctx.Done():
 		return
 	}
-	r.member.Serving.Store(&r.direct.Server)
-	defer r.member.Serving.CompareAndSwap(&r.direct.Server, nil)
-	close(r.ready)
-	_ = r.grpc.Serve(r.listener) // the error only means that the server has stopped
+	i.member.Serving.Store(&i.direct.Server)
+	defer i.member.Serving.CompareAndSwap(&i.direct.Server, nil)
+	close(i.ready)
+	_ = i.grpc.Serve(i.listener) // the error only means that the server has stopped
 }
 
 // awaitServing blocks until the member serves. It returns an error if the member is stopped before that, or ctx ends.
-func (r *incarnation) awaitServing(ctx context.Context) error {
+func (i *incarnation) awaitServing(ctx context.Context) error {
 	select {
-	case <-r.ready:
+	case <-i.ready:
 		return nil
-	case <-r.ctx.Done():
-		if cause := r.death.Cause(); cause != nil {
-			return fmt.Errorf("member %s: %w", r.member, cause)
+	case <-i.ctx.Done():
+		if cause := i.death.Cause(); cause != nil {
+			return fmt.Errorf("member %s: %w", i.member, cause)
 		}
-		return fmt.Errorf("member %s was stopped before it served", r.member)
+		return fmt.Errorf("member %s was stopped before it served", i.member)
 	case <-ctx.Done():
-		return fmt.Errorf("member %s: %w: %w", r.member, engine.ErrNotServing, ctx.Err())
+		return fmt.Errorf("member %s: %w: %w", i.member, engine.ErrNotServing, ctx.Err())
 	}
 }
 
 // propose hands the proposals of other members to raft, which blocks until there is a leader.
-func (r *incarnation) propose() {
+func (i *incarnation) propose() {
 	for {
 		select {
-		case m := <-r.proposals:
-			_ = r.server.Process(r.ctx, m) // on an error the proposal is lost, as on a network; the proposer times out and may retry
-		case <-r.ctx.Done():
+		case m := <-i.proposals:
+			_ = i.server.Process(i.ctx, m) // on an error the proposal is lost, as on a network; the proposer times out and may retry
+		case <-i.ctx.Done():
 			return
 		}
 	}
 }
 
 // onExit is called when etcd exits. It cuts the member off from clients and peers; stopWhenDone then stops the rest.
-func (r *incarnation) onExit(cause error) {
-	r.cancel()
-	if m := r.member; m.current.Load() == r {
+func (i *incarnation) onExit(cause error) {
+	i.cancel()
+	if m := i.member; m.current.Load() == i {
 		m.Serving.Store(nil)
 		m.Clients.Down()
 	}
-	if died := r.member.Env.Died; died != nil {
-		died(r.member.Name, cause)
+	if died := i.member.Env.Died; died != nil {
+		died(i.member.Name, cause)
 	}
 }
 
 // stopWhenDone ends an incarnation whose server died, or stopped by itself because it learnt that it was removed from its cluster. In the
 // second case etcd stops its transport, and our transport then cancels its context.
-func (r *incarnation) stopWhenDone() {
-	<-r.ctx.Done()
-	r.stopIfCurrent()
+func (i *incarnation) stopWhenDone() {
+	<-i.ctx.Done()
+	i.stopIfCurrent()
 }
 
 // stopIfCurrent stops the incarnation, unless another goroutine has stopped it.
-func (r *incarnation) stopIfCurrent() {
-	release, err := r.member.lock(context.Background())
+func (i *incarnation) stopIfCurrent() {
+	release, err := i.member.lock(context.Background())
 	if err != nil {
 		return
 	}
 	defer release()
-	if r.member.current.Load() == r {
-		if err := r.member.stop(r); err != nil {
-			r.member.cluster.RecordStopError(err)
+	if i.member.current.Load() == i {
+		if err := i.member.stop(i); err != nil {
+			i.member.cluster.RecordStopError(err)
 		}
 	}
 }
 
 // end stops the server and everything around it, and blocks until all of it has stopped. If a server that died cannot be stopped, the
 // error says so.
-func (r *incarnation) end() error {
-	r.cancel()
-	r.grpc.Stop()
-	_ = r.listener.Close()    // gRPC closes it only if it has served
-	_ = r.localClient.Close() // the error only means that its context has ended
-	r.direct.CloseDirect()
+func (i *incarnation) end() error {
+	i.cancel()
+	i.grpc.Stop()
+	_ = i.listener.Close()    // gRPC closes it only if it has served
+	_ = i.localClient.Close() // the error only means that its context has ended
+	i.direct.CloseDirect()
 	// Calls that were interrupted must end before the database is closed: etcd panics if a call uses a closed database.
 	settle()
-	if err := r.death.AwaitStop(r.server.HardStop, r.server.StoppingNotify(), r.disk.Storage); err != nil {
-		return fmt.Errorf("member %s: %w", r.member, err)
+	if err := i.death.AwaitStop(i.server.HardStop, i.server.StoppingNotify(), i.disk.Storage); err != nil {
+		return fmt.Errorf("member %s: %w", i.member, err)
 	}
-	r.running.Wait()
+	i.running.Wait()
 	return nil
 }
 

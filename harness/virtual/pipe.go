@@ -156,10 +156,10 @@ func clone(m *raftpb.Message) *raftpb.Message {
 }
 
 // saveSnapshot stores the database of a snapshot message where the server looks for it.
-func (r *incarnation) saveSnapshot(s *snap.Message) error {
+func (i *incarnation) saveSnapshot(s *snap.Message) error {
 	index := s.GetSnapshot().GetMetadata().GetIndex()
-	if _, err := snap.New(r.server.Logger(), r.server.Cfg.SnapDir()).SaveDBFrom(s.ReadCloser, index); err != nil {
-		return fmt.Errorf("member %s: save a snapshot: %w", r.member, err)
+	if _, err := snap.New(i.server.Logger(), i.server.Cfg.SnapDir()).SaveDBFrom(s.ReadCloser, index); err != nil {
+		return fmt.Errorf("member %s: save a snapshot: %w", i.member, err)
 	}
 	return nil
 }

@@ -47,8 +47,8 @@ func (r *peerRequests) RoundTrip(request *http.Request) (*http.Response, error) 
 }
 
 // servePeerRequest serves a request with the server's peer handler. It blocks until the response is ready, ctx ends or the server stops.
-func (r *incarnation) servePeerRequest(ctx context.Context, request *http.Request) (*http.Response, error) {
-	ctx, cancel := mergeContexts(ctx, r.ctx)
+func (i *incarnation) servePeerRequest(ctx context.Context, request *http.Request) (*http.Response, error) {
+	ctx, cancel := mergeContexts(ctx, i.ctx)
 	defer cancel()
 	served := request.Clone(ctx)
 	if served.Body == nil {
@@ -58,14 +58,14 @@ func (r *incarnation) servePeerRequest(ctx context.Context, request *http.Reques
 	// The handler ends within etcd's request timeout or with its server. A response that arrives after ctx has ended is discarded.
 	go func() {
 		recorder := httptest.NewRecorder()
-		r.peerHandler.ServeHTTP(recorder, served)
+		i.peerHandler.ServeHTTP(recorder, served)
 		answer <- recorder.Result()
 	}()
 	select {
 	case a := <-answer:
 		return a, nil
 	case <-ctx.Done():
-		return nil, fmt.Errorf("no answer from member %s: %w", r.member, ctx.Err())
+		return nil, fmt.Errorf("no answer from member %s: %w", i.member, ctx.Err())
 	}
 }
 

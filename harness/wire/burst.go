@@ -22,12 +22,12 @@ type burstLimiter struct {
 }
 
 // tooMany counts a message that is sent at an instant, and says whether it is past the burst.
-func (p *burstLimiter) tooMany(now time.Duration) bool {
-	if now != p.instant {
-		p.instant, p.sent = now, 0
+func (l *burstLimiter) tooMany(now time.Duration) bool {
+	if now != l.instant {
+		l.instant, l.sent = now, 0
 	}
-	p.sent++
-	return p.sent > burst
+	l.sent++
+	return l.sent > burst
 }
 
 // recordSend records that a client is about to send something. After a burst it blocks for a moment, even if the client has canceled the

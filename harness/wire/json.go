@@ -116,14 +116,14 @@ type jsonScanner struct {
 }
 
 // scan takes the next piece of the stream.
-func (v *jsonScanner) scan(b []byte) {
-	v.buf = append(v.buf, b...)
+func (s *jsonScanner) scan(b []byte) {
+	s.buf = append(s.buf, b...)
 	for complete := bytes.Contains(b, []byte("\n")) || bytes.HasSuffix(bytes.TrimSpace(b), []byte("}")); complete; {
 		var text json.RawMessage
-		values := json.NewDecoder(bytes.NewReader(v.buf))
+		values := json.NewDecoder(bytes.NewReader(s.buf))
 		if complete = values.Decode(&text) == nil; complete {
-			v.buf = v.buf[values.InputOffset():]
-			v.onValue(text)
+			s.buf = s.buf[values.InputOffset():]
+			s.onValue(text)
 		}
 	}
 }

@@ -15,34 +15,34 @@ type agreement map[string]int
 
 const onlyDelivery = "stale only by what it was told"
 
-func (t agreement) add(r *harness.Result) {
+func (a agreement) add(r *harness.Result) {
 	stale := func(of *record.Record) bool {
 		return len(evidence(oracle.JudgeBy(of, oracle.Freshness{}, oracle.Isolation{}), record.Failed)) > 0
 	}
 	arrival := r.Record.Arrivals(r.Record.Clusters[0].Name)
 	switch view, delivered := stale(r.Record), stale(r.Record.AsTold()); {
 	case r.Outcome == record.NotJudged:
-		t["not judged"]++
+		a["not judged"]++
 	case r.Record.Viewless || len(r.Record.Kinds) == 0:
-		t["shows no facts"]++
+		a["shows no facts"]++
 	case delivered && !view:
-		t[onlyDelivery]++
+		a[onlyDelivery]++
 		fmt.Printf("%s, %s, seed %d: %s\n", r.Scenario, r.Manager, r.Seed, onlyDelivery)
 	case !slices.ContainsFunc(r.Record.Commits, func(c record.Commit) bool { _, followed := arrival(c); return followed }):
-		t["was not seen to follow keys"]++
+		a["was not seen to follow keys"]++
 	case delivered:
-		t["stale by both"]++
+		a["stale by both"]++
 	case view:
-		t["stale only by its view"]++
+		a["stale only by its view"]++
 	default:
-		t["fresh by both"]++
+		a["fresh by both"]++
 	}
 }
 
 // print prints the counts. It returns the exit status, which is 1 if a manager with a fresh view was accused.
-func (t agreement) print() int {
-	for _, what := range slices.Sorted(maps.Keys(t)) {
-		fmt.Printf("%6d %s\n", t[what], what)
+func (a agreement) print() int {
+	for _, what := range slices.Sorted(maps.Keys(a)) {
+		fmt.Printf("%6d %s\n", a[what], what)
 	}
-	return min(1, t[onlyDelivery])
+	return min(1, a[onlyDelivery])
 }

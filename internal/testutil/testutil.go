@@ -28,7 +28,7 @@ const pollInterval = 5 * time.Millisecond
 type waitBudget time.Duration
 
 // spend deducts the time between two polls.
-func (p *waitBudget) spend(between time.Duration) { *p -= waitBudget(min(between, 20*pollInterval)) }
+func (b *waitBudget) spend(between time.Duration) { *b -= waitBudget(min(between, 20*pollInterval)) }
 
 // Eventually waits for a condition, and on timeout fails the test with the description what. It waits for Timeout, not counting time when
 // the process was stalled.

@@ -57,19 +57,19 @@ type knownWrite struct {
 
 // verify reads the write from a server, and fails if the server has a different history. Two cases prove nothing: a server that has not
 // reached the revision yields an ordinary error, and a server that has compacted it is accepted, since a retry would not help.
-func (l knownWrite) verify(ctx context.Context, client *clientv3.Client) error {
-	if l.revision == 0 {
+func (w knownWrite) verify(ctx context.Context, client *clientv3.Client) error {
+	if w.revision == 0 {
 		return nil
 	}
 	resp, err := pb.NewKVClient(client.ActiveConnection()).Range(ctx,
-		&pb.RangeRequest{Key: []byte(l.key), Revision: l.revision, Serializable: true})
+		&pb.RangeRequest{Key: []byte(w.key), Revision: w.revision, Serializable: true})
 	switch {
 	case errors.Is(rpctypes.Error(err), rpctypes.ErrCompacted):
 		return nil
 	case err != nil:
 		return fmt.Errorf("read a known key: %w", err)
-	case len(resp.Kvs) != 1 || resp.Kvs[0].ModRevision != l.revision || string(resp.Kvs[0].Value) != l.value:
-		return &identityError{fmt.Sprintf("it does not have the value written to %q at revision %d", l.key, l.revision)}
+	case len(resp.Kvs) != 1 || resp.Kvs[0].ModRevision != w.revision || string(resp.Kvs[0].Value) != w.value:
+		return &identityError{fmt.Sprintf("it does not have the value written to %q at revision %d", w.key, w.revision)}
 	}
 	return nil
 }

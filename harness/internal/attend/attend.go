@@ -134,27 +134,27 @@ func New(o Options) *Session {
 }
 
 // Run monitors the cluster until ctx ends. The error says why it could not start or continue. It calls begun once it has started.
-func (a *Session) Run(ctx context.Context, onStart func()) error {
+func (sess *Session) Run(ctx context.Context, onStart func()) error {
 	runCtx, fail := context.WithCancelCause(ctx)
-	a.fail = fail
-	defer a.fail(nil)
+	sess.fail = fail
+	defer sess.fail(nil)
 	work, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer func() {
 		stop()
-		a.tasks.Wait()
-		for _, p := range a.programs {
+		sess.tasks.Wait()
+		for _, p := range sess.programs {
 			_ = p.Close()
 		}
-		a.base.End()
+		sess.base.End()
 	}()
-	a.tasks.Go(func() { a.controlClient().Run(work) })
-	if err := a.start(runCtx, func() { a.write(work) }); err != nil {
+	sess.tasks.Go(func() { sess.controlClient().Run(work) })
+	if err := sess.start(runCtx, func() { sess.write(work) }); err != nil {
 		return err
 	}
 	onStart()
 	nextJudge := time.Time{}
 	step := func() bool {
-		over, growing := a.tick()
+		over, growing := sess.tick()
 		for _, w := range over {
 			w.judge(true)
 		}
@@ -162,14 +162,14 @@ func (a *Session) Run(ctx context.Context, onStart func()) error {
 			growing.judge(false)
 			nextJudge = time.Now().Add(max(judgeInterval, judgeCostFactor*time.Since(began)))
 		}
-		return a.finished()
+		return sess.finished()
 	}
 	_ = run.PollUntil(runCtx, time.Second, step)
 	cause := context.Cause(runCtx)
 	if errors.Is(cause, errInputEnded) {
-		a.Report(errInputEnded.Error())
+		sess.Report(errInputEnded.Error())
 	}
-	a.close()
+	sess.close()
 	_ = run.PollUntil(work, time.Second, step) // earlier writes may still be in flight
 	if ctx.Err() == nil && !errors.Is(cause, errInputEnded) {
 		return cause
@@ -182,74 +182,75 @@ var errInputEnded = errors.New("the standard input has ended")
 
 // start waits until the cluster has answered and each program has reported its state. If there is something to write, it starts write as
 // soon as the cluster answers, since a program can show nothing where there are no keys.
-func (a *Session) start(ctx context.Context, write func()) error {
-	a.mu.Lock()
-	known := a.state.loaded
-	a.mu.Unlock()
+func (sess *Session) start(ctx context.Context, write func()) error {
+	sess.mu.Lock()
+	known := sess.state.loaded
+	sess.mu.Unlock()
 	select {
 	case <-known:
 	case <-time.After(answerTimeout):
-		if a.highestRevision().revision > 0 {
+		if sess.highestRevision().revision > 0 {
 			break // there are many keys
 		}
-		a.mu.Lock()
-		defer a.mu.Unlock()
-		return fmt.Errorf("no endpoint has answered within %v: %w", answerTimeout, a.members.err())
+		sess.mu.Lock()
+		defer sess.mu.Unlock()
+		return fmt.Errorf("no endpoint has answered within %v: %w", answerTimeout, sess.members.err())
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
-	if a.Write != "" {
-		a.tasks.Go(write)
+	if sess.Write != "" {
+		sess.tasks.Go(write)
 	}
-	for i, e := range a.Programs {
+	for i, e := range sess.Programs {
 		e.Ready = startTimeout
-		p := &program.Program{Exec: e, Run: a.base, Number: i + 1, Workload: a.workload, Log: a.Log, ClusterName: a.Cluster}
-		p.Monitor, p.ProbeView = a.monitors[i], a.ProbeView
+		p := &program.Program{Exec: e, Run: sess.base, Number: i + 1, Workload: sess.workload, Log: sess.Log, ClusterName: sess.Cluster}
+		p.Monitor, p.ProbeView = sess.monitors[i], sess.ProbeView
 		if e.View+e.Ask+e.Probe+e.Leads == "" {
-			p.In, p.OnInputEnd = a.In, func(err error) { a.fail(errors.Join(errInputEnded, err)) }
+			p.In, p.OnInputEnd = sess.In, func(err error) { sess.fail(errors.Join(errInputEnded, err)) }
 		}
-		a.programs, a.unresponsive = append(a.programs, p), append(a.unresponsive, false)
-		if err := p.Start(ctx, []cluster.Target{{Cluster: a.Cluster}}); err != nil {
+		sess.programs, sess.unresponsive = append(sess.programs, p), append(sess.unresponsive, false)
+		if err := p.Start(ctx, []cluster.Target{{Cluster: sess.Cluster}}); err != nil {
 			if err = cmp.Or(context.Cause(ctx), err); p.In != nil {
 				err = fmt.Errorf("expected the program's state from --view, --ask or the standard input: %w", err)
 			}
 			return err
 		}
 	}
-	if err := a.awaitLeader(ctx); err != nil {
+	if err := sess.awaitLeader(ctx); err != nil {
 		return err
 	}
-	return a.awaitProbes(ctx)
+	return sess.awaitProbes(ctx)
 }
 
 // factKinds returns the kinds of facts that the programs show.
-func (a *Session) factKinds() []record.Kind {
-	if len(a.ViewPrefixes) == 0 {
+func (sess *Session) factKinds() []record.Kind {
+	if len(sess.ViewPrefixes) == 0 {
 		return nil
 	}
 	return keyKinds
 }
 
 // readKey returns the key that the control client reads. Without a prefix, it is the one that etcdctl endpoint health reads.
-func (a *Session) readKey() string {
-	if len(a.prefixes) == 0 {
+func (sess *Session) readKey() string {
+	if len(sess.prefixes) == 0 {
 		return "health"
 	}
-	return a.prefixes[0]
+	return sess.prefixes[0]
 }
 
-// report reports an event to the user and records it. The caller holds a.mu.
-func (a *Session) report(what string) {
-	a.Report(what)
-	a.eachWindow(func(w *window) { w.run.Recorder.Note(what) })
+// report reports an event to the user and records it. The caller holds sess.mu.
+func (sess *Session) report(what string) {
+	sess.Report(what)
+	sess.eachWindow(func(w *window) { w.run.Recorder.Note(what) })
 }
 
 // controlClient returns the control client. To keep the load on an external cluster low, it waits for a member's answer before asking it
 // again.
-func (a *Session) controlClient() *control.Client {
+func (sess *Session) controlClient() *control.Client {
 	return &control.Client{
-		Cluster: a.Cluster, Every: time.Second, Timeout: 2 * a.Timing.RequestTimeout, Prefixes: a.prefixes, Sequential: true, Recorder: a,
-		Epoch: a.generation, Members: a.memberConfigs, Read: a.pollMember, ResumeRevision: a.resumeRevision, OnWatch: a.handleWatch,
-		OnError: a.handleError,
+		Cluster: sess.Cluster, Every: time.Second, Timeout: 2 * sess.Timing.RequestTimeout, Prefixes: sess.prefixes, Sequential: true,
+		Recorder: sess, Epoch: sess.generation, Members: sess.memberConfigs, Read: sess.pollMember, ResumeRevision: sess.resumeRevision,
+		OnWatch: sess.handleWatch,
+		OnError: sess.handleError,
 	}
 }

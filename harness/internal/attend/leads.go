@@ -14,8 +14,8 @@ import (
 )
 
 // awaitLeader blocks until a program's Leads has succeeded, so that a wrong command or prefix is not taken for a vacant lock.
-func (a *Session) awaitLeader(ctx context.Context) error {
-	if a.Programs[0].Leads == "" {
+func (sess *Session) awaitLeader(ctx context.Context) error {
+	if sess.Programs[0].Leads == "" {
 		return nil
 	}
 	var failures []error
@@ -24,7 +24,7 @@ func (a *Session) awaitLeader(ctx context.Context) error {
 	defer cancel()
 	_ = run.PollUntil(waiting, 100*time.Millisecond, func() bool {
 		failures = nil
-		for i, p := range a.programs {
+		for i, p := range sess.programs {
 			ended, cannotRun, failure := p.LastLeads()
 			if !ended {
 				return false
@@ -33,7 +33,7 @@ func (a *Session) awaitLeader(ctx context.Context) error {
 				failures = append(failures, fmt.Errorf("--leads of program %d: %s", i+1, failure))
 			}
 		}
-		return broken || leads && a.hasHolder()
+		return broken || leads && sess.hasHolder()
 	})
 	switch {
 	case ctx.Err() != nil:
@@ -42,23 +42,23 @@ func (a *Session) awaitLeader(ctx context.Context) error {
 		return errors.Join(failures...)
 	case !leads:
 		return fmt.Errorf("no program has led within %v; give one --leads for each instance\n%w", startTimeout, errors.Join(failures...))
-	case !a.hasHolder():
-		return fmt.Errorf("a program leads, but there is no key under %s: check the prefix of --owns", a.Locks[0].Prefix)
+	case !sess.hasHolder():
+		return fmt.Errorf("a program leads, but there is no key under %s: check the prefix of --owns", sess.Locks[0].Prefix)
 	}
 	return nil
 }
 
-func (a *Session) hasHolder() bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.holder().Key != ""
+func (sess *Session) hasHolder() bool {
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	return sess.holder().Key != ""
 }
 
-// holder returns a claim with the oldest key of the lock. Its key is empty if there is none. The caller holds a.mu.
-func (a *Session) holder() observe.Claim {
-	lock := a.Locks[0]
+// holder returns a claim with the oldest key of the lock. Its key is empty if there is none. The caller holds sess.mu.
+func (sess *Session) holder() observe.Claim {
+	lock := sess.Locks[0]
 	claim, oldest := observe.Claim{Thing: lock.Subject}, int64(0)
-	for key, e := range a.state.keys {
+	for key, e := range sess.state.keys {
 		if strings.HasPrefix(key, lock.Prefix) && (claim.Key == "" || e.created < oldest) {
 			claim.Key, claim.Lease, oldest = key, clientv3.LeaseID(e.lease), e.created
 		}
@@ -68,8 +68,8 @@ func (a *Session) holder() observe.Claim {
 
 // claimsFunc returns the function that says what a program owns. A command does not name its key, so its claim rests on the key that held
 // the lock when it began.
-func (a *Session) claimsFunc(index int) func(string) ([]observe.Claim, time.Duration) {
-	p := a.programs[index]
+func (sess *Session) claimsFunc(index int) func(string) ([]observe.Claim, time.Duration) {
+	p := sess.programs[index]
 	if p.Exec.Leads == "" {
 		return p.Claims
 	}
@@ -81,14 +81,14 @@ func (a *Session) claimsFunc(index int) func(string) ([]observe.Claim, time.Dura
 			return nil, silent
 		}
 		alone := true
-		for _, other := range a.programs {
+		for _, other := range sess.programs {
 			if its, _ := other.Claims(cluster); other != p && len(its) > 0 {
 				alone = false
 			}
 		}
-		a.mu.Lock()
-		defer a.mu.Unlock()
-		if claim := choice.next(a.holder(), alone); claim.Key != "" {
+		sess.mu.Lock()
+		defer sess.mu.Unlock()
+		if claim := choice.next(sess.holder(), alone); claim.Key != "" {
 			claims[0] = claim
 		}
 		return claims, silent

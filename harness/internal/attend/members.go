@@ -25,7 +25,7 @@ const (
 	readsForCheck  = 60
 )
 
-// members tracks the members that are queried, each named by its endpoint's host and port. a.mu guards all fields.
+// members tracks the members that are queried, each named by its endpoint's host and port. sess.mu guards all fields.
 type members struct {
 	config       clientv3.Config
 	discovered   map[uint64]string // by ID, endpoints from the member list that the user did not name
@@ -48,19 +48,19 @@ func newMembers() members {
 }
 
 // memberConfigs returns the control client's configuration for each member.
-func (a *Session) memberConfigs(bool) map[string]clientv3.Config {
-	config, err := a.Config()
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if m := &a.members; err == nil {
+func (sess *Session) memberConfigs(bool) map[string]clientv3.Config {
+	config, err := sess.Config()
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	if m := &sess.members; err == nil {
 		if m.config.TLS != nil && m.config.TLS != config.TLS || m.config.Username != "" && m.config.Password != config.Password {
-			a.report("the credentials have changed, and are used from now on")
+			sess.report("the credentials have changed, and are used from now on")
 		}
 		m.config = config
 	}
 	all := map[string]clientv3.Config{}
-	for _, endpoint := range slices.Concat(a.members.config.Endpoints, slices.Collect(maps.Values(a.members.discovered))) {
-		one := a.members.config
+	for _, endpoint := range slices.Concat(sess.members.config.Endpoints, slices.Collect(maps.Values(sess.members.discovered))) {
+		one := sess.members.config
 		one.Endpoints = []string{endpoint}
 		all[host(endpoint)] = one
 	}
@@ -76,117 +76,117 @@ func host(endpoint string) string {
 }
 
 // pollMember makes the small read that proves a member can answer for the cluster, and occasionally makes further requests.
-func (a *Session) pollMember(ctx context.Context, member string, client *clientv3.Client) error {
-	before := a.highestRevision()
+func (sess *Session) pollMember(ctx context.Context, member string, client *clientv3.Client) error {
+	before := sess.highestRevision()
 	kv := pb.NewKVClient(client.ActiveConnection())
-	read, err := kv.Range(ctx, &pb.RangeRequest{Key: []byte(a.readKey()), KeysOnly: true})
+	read, err := kv.Range(ctx, &pb.RangeRequest{Key: []byte(sess.readKey()), KeysOnly: true})
 	if err != nil {
 		return err
 	}
-	a.mu.Lock()
-	a.members.recordAnswer(member, read.Header.MemberId, a.Now())
-	n, behind := a.members.reads[member], a.pendingRevision
-	a.mu.Unlock()
-	a.handleHeader(read.Header, before, client)
+	sess.mu.Lock()
+	sess.members.recordAnswer(member, read.Header.MemberId, sess.Now())
+	n, behind := sess.members.reads[member], sess.pendingRevision
+	sess.mu.Unlock()
+	sess.handleHeader(read.Header, before, client)
 	if n%readsForStatus == 1 {
 		status, err := pb.NewMaintenanceClient(client.ActiveConnection()).Status(ctx, &pb.StatusRequest{})
 		switch {
 		case err == nil:
-			a.recordLeader(member, status)
+			sess.recordLeader(member, status)
 		case errors.Is(rpctypes.Error(err), rpctypes.ErrPermissionDenied):
-			a.reportStatusDenied()
+			sess.reportStatusDenied()
 		}
 	}
 	if n%readsForCheck == 1 {
-		if a.Discover {
-			a.discover(ctx, client)
+		if sess.Discover {
+			sess.discover(ctx, client)
 		}
 	}
 	if n%readsForCheck == 1 || behind > 0 {
-		a.checkMissedEvents(ctx, kv, behind)
+		sess.checkMissedEvents(ctx, kv, behind)
 	}
 	if n%readsForStatus == 1 {
-		a.learnTTL(ctx, pb.NewLeaseClient(client.ActiveConnection()))
+		sess.learnTTL(ctx, pb.NewLeaseClient(client.ActiveConnection()))
 	}
 	return nil
 }
 
 // learnTTL derives the bounds from the longest TTL of an owner's lease, which only etcd knows.
-func (a *Session) learnTTL(ctx context.Context, leases pb.LeaseClient) {
-	a.mu.Lock()
+func (sess *Session) learnTTL(ctx context.Context, leases pb.LeaseClient) {
+	sess.mu.Lock()
 	var unknown []int64
 	known := map[int64]bool{}
-	for key, now := range a.state.keys {
+	for key, now := range sess.state.keys {
 		switch {
-		case now.lease == 0 || !a.isLockKey(key):
-		case a.members.leases[now.lease]:
+		case now.lease == 0 || !sess.isLockKey(key):
+		case sess.members.leases[now.lease]:
 			known[now.lease] = true
 		default:
 			unknown = append(unknown, now.lease)
 		}
 	}
-	a.members.leases = known
-	a.mu.Unlock()
+	sess.members.leases = known
+	sess.mu.Unlock()
 	for _, id := range unknown {
 		answer, err := leases.LeaseTimeToLive(ctx, &pb.LeaseTimeToLiveRequest{ID: id})
 		if err != nil {
 			return
 		}
-		a.mu.Lock()
-		if ttl := time.Duration(answer.GrantedTTL) * time.Second; ttl > a.base.Timing().LeaseTTL {
+		sess.mu.Lock()
+		if ttl := time.Duration(answer.GrantedTTL) * time.Second; ttl > sess.base.Timing().LeaseTTL {
 			longer := func(t *bound.Timing) { t.LeaseTTL, t.Refresh = ttl, ttl/3 }
-			a.base.UpdateTiming(longer)
-			a.eachWindow(func(w *window) { w.run.UpdateTiming(longer) })
+			sess.base.UpdateTiming(longer)
+			sess.eachWindow(func(w *window) { w.run.UpdateTiming(longer) })
 		}
-		a.members.leases[id] = true
-		a.mu.Unlock()
+		sess.members.leases[id] = true
+		sess.mu.Unlock()
 	}
 }
 
 // statusDeniedNote explains why no leader is shown.
 const statusDeniedNote = "this version of etcd tells only administrators which member leads, so reports show no leader"
 
-func (a *Session) reportStatusDenied() {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if !a.members.statusDenied {
-		a.members.statusDenied = true
-		a.report(statusDeniedNote)
+func (sess *Session) reportStatusDenied() {
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	if !sess.members.statusDenied {
+		sess.members.statusDenied = true
+		sess.report(statusDeniedNote)
 	}
 }
 
 // recordLeader records which leader a member follows. The member has just answered a read that needs a quorum, so it follows the true one.
-func (a *Session) recordLeader(member string, status *pb.StatusResponse) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	m := &a.members
+func (sess *Session) recordLeader(member string, status *pb.StatusResponse) {
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	m := &sess.members
 	if !slices.Contains(m.known(), member) {
 		return
 	}
-	b := record.Belief{Cluster: a.Cluster, Member: member, Leads: status.Leader == status.Header.MemberId, Term: status.RaftTerm}
+	b := record.Belief{Cluster: sess.Cluster, Member: member, Leads: status.Leader == status.Header.MemberId, Term: status.RaftTerm}
 	if m.beliefs[member] != b {
 		m.beliefs[member] = b
-		a.eachWindow(func(w *window) { w.run.Recorder.Belief(b) })
+		sess.eachWindow(func(w *window) { w.run.Recorder.Belief(b) })
 	}
-	l := record.Leader{Cluster: a.Cluster, Member: m.names[status.Leader], Term: status.RaftTerm}
+	l := record.Leader{Cluster: sess.Cluster, Member: m.names[status.Leader], Term: status.RaftTerm}
 	if l.Member != "" && l.Term >= m.leader.Term && l != m.leader {
 		m.leader = l
-		a.eachWindow(func(w *window) { w.run.Recorder.Leader(l.Cluster, l.Member, l.Term) })
+		sess.eachWindow(func(w *window) { w.run.Recorder.Leader(l.Cluster, l.Member, l.Term) })
 	}
 }
 
 // discover finds members whose endpoints the user did not name.
-func (a *Session) discover(ctx context.Context, client *clientv3.Client) {
+func (sess *Session) discover(ctx context.Context, client *clientv3.Client) {
 	list, err := pb.NewClusterClient(client.ActiveConnection()).MemberList(ctx, &pb.MemberListRequest{})
 	if errors.Is(rpctypes.Error(err), rpctypes.ErrPermissionDenied) {
-		a.fail(errors.New("--discover: this version of etcd shows the member list only to administrators; name all endpoints instead"))
+		sess.fail(errors.New("--discover: this version of etcd shows the member list only to administrators; name all endpoints instead"))
 	}
 	if err != nil {
 		return // retried later
 	}
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.members.setMemberList(list.Members)
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	sess.members.setMemberList(list.Members)
 }
 
 // setMemberList stores the member list.
@@ -235,20 +235,20 @@ func (m *members) isConfigured(name string) bool {
 
 // handleError records why a member does not answer. Denied access is not an outage: it ends the session with an error that says what is
 // missing.
-func (a *Session) handleError(member string, err error) {
-	a.mu.Lock()
-	a.members.lastErr[member] = fmt.Errorf("%s: %w", member, err)
-	user := a.members.config.Username
-	a.mu.Unlock()
+func (sess *Session) handleError(member string, err error) {
+	sess.mu.Lock()
+	sess.members.lastErr[member] = fmt.Errorf("%s: %w", member, err)
+	user := sess.members.config.Username
+	sess.mu.Unlock()
 	switch err := rpctypes.Error(err); {
 	case errors.Is(err, rpctypes.ErrPermissionDenied):
-		a.fail(fmt.Errorf("the user %q may not read everything under %s: grant the permission to one of its roles, for example with\n"+
-			"  etcdctl role grant-permission ROLE read %s --prefix", user, cmp.Or(strings.Join(a.prefixes, " and "), a.readKey()),
-			a.readKey()))
+		sess.fail(fmt.Errorf("the user %q may not read everything under %s: grant the permission to one of its roles, for example with\n"+
+			"  etcdctl role grant-permission ROLE read %s --prefix", user, cmp.Or(strings.Join(sess.prefixes, " and "), sess.readKey()),
+			sess.readKey()))
 	case errors.Is(err, rpctypes.ErrUserEmpty):
-		a.fail(errors.New("the cluster requires authentication: use --user"))
-	case errors.Is(err, rpctypes.ErrAuthFailed) && a.highestRevision().revision == 0: // later, a password change may be in progress
-		a.fail(fmt.Errorf("the cluster does not know the user %q with this password", user))
+		sess.fail(errors.New("the cluster requires authentication: use --user"))
+	case errors.Is(err, rpctypes.ErrAuthFailed) && sess.highestRevision().revision == 0: // later, a password change may be in progress
+		sess.fail(fmt.Errorf("the cluster does not know the user %q with this password", user))
 	}
 }
 

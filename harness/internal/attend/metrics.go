@@ -27,63 +27,63 @@ func metric(name, about string, labels ...string) *prometheus.Desc {
 }
 
 // Describe implements [prometheus.Collector].
-func (a *Session) Describe(to chan<- *prometheus.Desc) {
+func (sess *Session) Describe(to chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{viewAge, knowableAge, answering, owners, allowedAge, probesRun, probesFailed} {
 		to <- d
 	}
 }
 
 // Collect implements [prometheus.Collector].
-func (a *Session) Collect(to chan<- prometheus.Metric) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
+func (sess *Session) Collect(to chan<- prometheus.Metric) {
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
 	gauge := func(d *prometheus.Desc, value float64, labels ...string) {
-		to <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, append([]string{a.Cluster}, labels...)...)
+		to <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, append([]string{sess.Cluster}, labels...)...)
 	}
-	gauge(allowedAge, a.Within.Seconds())
-	old := a.Now() - a.lastRead
+	gauge(allowedAge, sess.Within.Seconds())
+	old := sess.Now() - sess.lastRead
 	if old < 2*time.Second { // it reads once a second
 		old = 0
 	}
 	gauge(knowableAge, old.Seconds())
-	for i, m := range a.monitors {
-		if a.Programs[i].Probe != "" {
-			to <- prometheus.MustNewConstMetric(probesRun, prometheus.CounterValue, float64(m.probes), a.Cluster, strconv.Itoa(i+1))
-			to <- prometheus.MustNewConstMetric(probesFailed, prometheus.CounterValue, float64(m.failed), a.Cluster, strconv.Itoa(i+1))
+	for i, m := range sess.monitors {
+		if sess.Programs[i].Probe != "" {
+			to <- prometheus.MustNewConstMetric(probesRun, prometheus.CounterValue, float64(m.probes), sess.Cluster, strconv.Itoa(i+1))
+			to <- prometheus.MustNewConstMetric(probesFailed, prometheus.CounterValue, float64(m.failed), sess.Cluster, strconv.Itoa(i+1))
 		}
 	}
-	if len(a.windows) == 0 {
+	if len(sess.windows) == 0 {
 		return
 	}
-	w := a.windows[len(a.windows)-1]
+	w := sess.windows[len(sess.windows)-1]
 	claims := map[string]float64{}
-	for i, p := range a.programs {
+	for i, p := range sess.programs {
 		name, answers := strconv.Itoa(i+1), 0.0
-		if !a.unresponsive[i] {
-			if a.monitors[i].last.Error == "" {
+		if !sess.unresponsive[i] {
+			if sess.monitors[i].last.Error == "" {
 				answers = 1
 			}
-			gauge(viewAge, w.managers[i].Age(a.Cluster).Seconds(), name)
-			owns, _ := p.Claims(a.Cluster)
+			gauge(viewAge, w.managers[i].Age(sess.Cluster).Seconds(), name)
+			owns, _ := p.Claims(sess.Cluster)
 			for _, o := range owns {
 				claims[o.Thing.Name]++
 			}
 		}
 		gauge(answering, answers, name)
 	}
-	for _, t := range a.Locks {
+	for _, t := range sess.Locks {
 		gauge(owners, claims[t.Subject.Name], t.Subject.Name)
 	}
 }
 
 // Serve serves the metrics at an address until stop is called.
-func (a *Session) Serve(address string) (stop func(), err error) {
+func (sess *Session) Serve(address string) (stop func(), err error) {
 	listener, err := net.Listen("tcp", address)
 	if err != nil {
 		return nil, fmt.Errorf("--metrics: %w", err)
 	}
 	registry := prometheus.NewRegistry()
-	registry.MustRegister(a)
+	registry.MustRegister(sess)
 	mux := http.NewServeMux()
 	mux.Handle("/metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{}))
 	server := &http.Server{Handler: mux, ReadHeaderTimeout: 5 * time.Second}

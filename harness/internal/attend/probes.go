@@ -12,7 +12,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// monitor is the [program.Monitor] of one program. It keeps only counts, and forwards each probe to the windows. a.mu guards it.
+// monitor is the [program.Monitor] of one program. It keeps only counts, and forwards each probe to the windows. sess.mu guards it.
 type monitor struct {
 	session        *Session
 	index          int
@@ -51,21 +51,21 @@ func (m *monitor) Written(t cluster.Template) (writes int, deleted bool) {
 
 // awaitProbes blocks until the probe of each program has succeeded. If the programs have a lock, one is enough, since the probe of a
 // standby may always fail.
-func (a *Session) awaitProbes(ctx context.Context) error {
+func (sess *Session) awaitProbes(ctx context.Context) error {
 	var failures []error
 	waiting, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	if run.PollUntil(waiting, 100*time.Millisecond, func() bool {
-		a.mu.Lock()
-		defer a.mu.Unlock()
+		sess.mu.Lock()
+		defer sess.mu.Unlock()
 		failures = nil
-		for i, m := range a.monitors {
-			if a.Programs[i].Probe != "" && !m.hasSucceeded() {
+		for i, m := range sess.monitors {
+			if sess.Programs[i].Probe != "" && !m.hasSucceeded() {
 				failures = append(failures, fmt.Errorf("the probe of program %d has not succeeded within %v: %s", i+1, startTimeout,
 					m.last.Error))
 			}
 		}
-		return len(failures) == 0 || len(a.Locks) > 0 && slices.ContainsFunc(a.monitors, (*monitor).hasSucceeded)
+		return len(failures) == 0 || len(sess.Locks) > 0 && slices.ContainsFunc(sess.monitors, (*monitor).hasSucceeded)
 	}) == nil {
 		return nil
 	}

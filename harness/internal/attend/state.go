@@ -25,8 +25,8 @@ var keyKinds = []record.Kind{{Name: "key"}}
 
 func subject(key string) record.Subject { return record.Subject{Kind: keyKinds[0].Name, Name: key} }
 
-// clusterState is what the cluster holds under the prefixes. It is read once, then updated by whichever member's watch delivers first. a.mu
-// guards all fields but salt.
+// clusterState is what the cluster holds under the prefixes. It is read once, then updated by whichever member's watch delivers first.
+// sess.mu guards all fields but salt.
 type clusterState struct {
 	salt       []byte
 	loaded     chan struct{} // closed when the keys were read
@@ -61,34 +61,34 @@ func newClusterState() clusterState {
 }
 
 // generation changes when the watches must restart.
-func (a *Session) generation() int {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.state.generation
+func (sess *Session) generation() int {
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	return sess.state.generation
 }
 
-func (a *Session) highestRevision() revisionSample {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return revisionSample{time.Now(), a.state.revision, a.state.generation}
+func (sess *Session) highestRevision() revisionSample {
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	return revisionSample{time.Now(), sess.state.revision, sess.state.generation}
 }
 
 // handleHeader processes the response header of a quorum read, given what was known when it was sent. A lower revision or a different
 // cluster invalidates the known state.
-func (a *Session) handleHeader(h *pb.ResponseHeader, before revisionSample, client *clientv3.Client) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	t := &a.state
+func (sess *Session) handleHeader(h *pb.ResponseHeader, before revisionSample, client *clientv3.Client) {
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	t := &sess.state
 	switch {
 	case before.generation != t.generation:
 		return // the answer predates the reload
 	case t.cluster != 0 && h.ClusterId != t.cluster:
-		a.invalidate(fmt.Sprintf("another cluster answers, with the id %x instead of %x", h.ClusterId, t.cluster))
+		sess.invalidate(fmt.Sprintf("another cluster answers, with the id %x instead of %x", h.ClusterId, t.cluster))
 	case h.Revision < before.revision:
-		a.invalidate(fmt.Sprintf("the cluster was restored: its revision fell from %d to %d", before.revision, h.Revision))
-	case t.missed.revision > 0 && time.Since(t.missed.at) > a.Within:
-		if missed := t.missed.revision; slices.ContainsFunc(a.prefixes, func(p string) bool { return t.next[p] <= missed }) {
-			a.invalidate(fmt.Sprintf("no watch has delivered revision %d, which a read has shown", missed))
+		sess.invalidate(fmt.Sprintf("the cluster was restored: its revision fell from %d to %d", before.revision, h.Revision))
+	case t.missed.revision > 0 && time.Since(t.missed.at) > sess.Within:
+		if missed := t.missed.revision; slices.ContainsFunc(sess.prefixes, func(p string) bool { return t.next[p] <= missed }) {
+			sess.invalidate(fmt.Sprintf("no watch has delivered revision %d, which a read has shown", missed))
 		}
 		t.missed = revisionSample{}
 	}
@@ -101,19 +101,19 @@ func (a *Session) handleHeader(h *pb.ResponseHeader, before revisionSample, clie
 	default:
 		if !t.loading {
 			t.loading = true
-			a.tasks.Go(func() { a.load(client) })
+			sess.tasks.Go(func() { sess.load(client) })
 		}
 	}
 }
 
-// invalidate discards the known state and starts over. The caller holds a.mu.
-func (a *Session) invalidate(why string) {
-	t := &a.state
+// invalidate discards the known state and starts over. The caller holds sess.mu.
+func (sess *Session) invalidate(why string) {
+	t := &sess.state
 	select {
 	case <-t.loaded:
 		t.loaded, t.unknownSince = make(chan struct{}), time.Now()
 		for _, next := range t.next {
-			if at := a.earliestCommit(next); at.Before(t.unknownSince) {
+			if at := sess.earliestCommit(next); at.Before(t.unknownSince) {
 				t.unknownSince = at
 			}
 		}
@@ -121,35 +121,35 @@ func (a *Session) invalidate(why string) {
 	}
 	t.generation++
 	t.cluster, t.revision, t.reads, t.missed = 0, 0, nil, revisionSample{}
-	a.report(why)
+	sess.report(why)
 }
 
 // pageSize is how many keys one request reads.
 const pageSize = 1000
 
 // load reads all keys below the prefixes, at one revision.
-func (a *Session) load(client *clientv3.Client) {
-	held, revision, err := a.readKeys(client)
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	t := &a.state
+func (sess *Session) load(client *clientv3.Client) {
+	held, revision, err := sess.readKeys(client)
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	t := &sess.state
 	if t.loading = false; err != nil {
-		a.tasks.Go(func() { a.handleError("the keys", err) })
+		sess.tasks.Go(func() { sess.handleError("the keys", err) })
 		return // the next answer triggers a retry
 	}
 	t.keys, t.next = held, map[string]int64{}
-	for _, prefix := range a.prefixes {
+	for _, prefix := range sess.prefixes {
 		t.next[prefix] = revision + 1
 	}
-	a.eachWindow(func(w *window) { w.recordRestore(revision) })
+	sess.eachWindow(func(w *window) { w.recordRestore(revision) })
 	close(t.loaded)
 }
 
-func (a *Session) readKeys(client *clientv3.Client) (held map[string]entry, revision int64, err error) {
+func (sess *Session) readKeys(client *clientv3.Client) (held map[string]entry, revision int64, err error) {
 	held = map[string]entry{}
 	ctx, cancel := context.WithTimeout(client.Ctx(), startTimeout)
 	defer cancel()
-	for _, prefix := range a.prefixes {
+	for _, prefix := range sess.prefixes {
 		for from, more := prefix, true; more; {
 			end := clientv3.WithRange(clientv3.GetPrefixRangeEnd(prefix))
 			resp, err := client.Get(ctx, from, end, clientv3.WithLimit(pageSize), clientv3.WithRev(revision))
@@ -157,7 +157,7 @@ func (a *Session) readKeys(client *clientv3.Client) (held map[string]entry, revi
 				return nil, 0, err
 			}
 			for _, kv := range resp.Kvs {
-				held[string(kv.Key)] = entry{a.recordedValue(string(kv.Value)), kv.Lease, kv.CreateRevision}
+				held[string(kv.Key)] = entry{sess.recordedValue(string(kv.Value)), kv.Lease, kv.CreateRevision}
 				from = string(kv.Key) + "\x00"
 			}
 			if more = resp.More; revision == 0 {
@@ -169,36 +169,36 @@ func (a *Session) readKeys(client *clientv3.Client) (held map[string]entry, revi
 }
 
 // resumeRevision returns the revision from which a watch of a prefix resumes. It blocks until that is known.
-func (a *Session) resumeRevision(ctx context.Context, prefix string) int64 {
-	a.mu.Lock()
-	known := a.state.loaded
-	a.mu.Unlock()
+func (sess *Session) resumeRevision(ctx context.Context, prefix string) int64 {
+	sess.mu.Lock()
+	known := sess.state.loaded
+	sess.mu.Unlock()
 	select {
 	case <-known:
 	case <-ctx.Done():
 		return 0
 	}
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.state.next[prefix]
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	return sess.state.next[prefix]
 }
 
 // handleWatch processes a watch response, unless another watch delivered it first.
-func (a *Session) handleWatch(member, prefix string, resp clientv3.WatchResponse) {
+func (sess *Session) handleWatch(member, prefix string, resp clientv3.WatchResponse) {
 	if err := resp.Err(); err != nil && resp.CompactRevision == 0 {
-		a.handleError(member, err)
+		sess.handleError(member, err)
 		return
 	}
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	t := &a.state
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	t := &sess.state
 	select {
 	case <-t.loaded:
 	default:
 		return
 	}
 	if resp.CompactRevision > t.next[prefix] {
-		a.invalidate(fmt.Sprintf("updates under %s were compacted before they were received", prefix))
+		sess.invalidate(fmt.Sprintf("updates under %s were compacted before they were received", prefix))
 		return
 	}
 	var commits []record.Commit // the updates of one transaction
@@ -210,14 +210,14 @@ func (a *Session) handleWatch(member, prefix string, resp clientv3.WatchResponse
 		if e.Type == clientv3.EventTypeDelete {
 			delete(t.keys, key)
 		} else {
-			t.keys[key] = entry{a.recordedValue(string(e.Kv.Value)), e.Kv.Lease, e.Kv.CreateRevision}
+			t.keys[key] = entry{sess.recordedValue(string(e.Kv.Value)), e.Kv.Lease, e.Kv.CreateRevision}
 		}
-		a.eachWindow(func(w *window) { w.recordHolding(member, key, revision) })
-		if a.isCompared(key) {
-			commits = append(commits, a.commit(key, revision))
+		sess.eachWindow(func(w *window) { w.recordHolding(member, key, revision) })
+		if sess.isCompared(key) {
+			commits = append(commits, sess.commit(key, revision))
 		}
 		if i+1 == len(resp.Events) || resp.Events[i+1].Kv.ModRevision > revision {
-			a.eachWindow(func(w *window) { w.commit(a.earliestCommit(revision), commits) })
+			sess.eachWindow(func(w *window) { w.commit(sess.earliestCommit(revision), commits) })
 			commits = nil
 		}
 	}
@@ -228,13 +228,13 @@ func (a *Session) handleWatch(member, prefix string, resp clientv3.WatchResponse
 }
 
 // commit returns the update that gave a key its current value.
-func (a *Session) commit(key string, revision int64) record.Commit {
-	return record.Commit{Cluster: a.Cluster, Subject: subject(key), Value: a.state.keys[key].value, Revision: revision}
+func (sess *Session) commit(key string, revision int64) record.Commit {
+	return record.Commit{Cluster: sess.Cluster, Subject: subject(key), Value: sess.state.keys[key].value, Revision: revision}
 }
 
 // earliestCommit returns the earliest time at which a revision can have been committed: when the last read that did not see it was sent.
-func (a *Session) earliestCommit(revision int64) (at time.Time) {
-	for _, r := range a.state.reads {
+func (sess *Session) earliestCommit(revision int64) (at time.Time) {
+	for _, r := range sess.state.reads {
 		if r.revision < revision && r.at.After(at) {
 			at = r.at
 		}
@@ -243,12 +243,12 @@ func (a *Session) earliestCommit(revision int64) (at time.Time) {
 }
 
 // checkMissedEvents asks the member for writes that the watches should have delivered, up to a revision. Zero means no limit.
-func (a *Session) checkMissedEvents(ctx context.Context, kv pb.KVClient, upTo int64) {
+func (sess *Session) checkMissedEvents(ctx context.Context, kv pb.KVClient, upTo int64) {
 	complete := true
-	for _, prefix := range a.prefixes {
-		a.mu.Lock()
-		next := a.state.next[prefix]
-		a.mu.Unlock()
+	for _, prefix := range sess.prefixes {
+		sess.mu.Lock()
+		next := sess.state.next[prefix]
+		sess.mu.Unlock()
 		r, err := kv.Range(ctx, &pb.RangeRequest{
 			Key: []byte(prefix), RangeEnd: []byte(clientv3.GetPrefixRangeEnd(prefix)), MinModRevision: next, MaxModRevision: upTo,
 			KeysOnly: true, Limit: 1,
@@ -256,33 +256,33 @@ func (a *Session) checkMissedEvents(ctx context.Context, kv pb.KVClient, upTo in
 		if complete = complete && err == nil && len(r.Kvs) == 0; err != nil || len(r.Kvs) == 0 {
 			continue
 		}
-		a.mu.Lock()
-		if a.state.missed.revision == 0 {
-			a.state.missed = revisionSample{at: time.Now(), revision: r.Kvs[0].ModRevision}
+		sess.mu.Lock()
+		if sess.state.missed.revision == 0 {
+			sess.state.missed = revisionSample{at: time.Now(), revision: r.Kvs[0].ModRevision}
 		}
-		a.mu.Unlock()
+		sess.mu.Unlock()
 	}
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if complete && a.pendingRevision == upTo {
-		a.pendingRevision = 0
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	if complete && sess.pendingRevision == upTo {
+		sess.pendingRevision = 0
 	}
 }
 
 // isCompared reports whether the programs should show a key.
-func (a *Session) isCompared(key string) bool {
-	if a.ProbeView {
-		return key == a.ViewPrefixes[0]
+func (sess *Session) isCompared(key string) bool {
+	if sess.ProbeView {
+		return key == sess.ViewPrefixes[0]
 	}
-	return slices.ContainsFunc(a.ViewPrefixes, func(prefix string) bool { return strings.HasPrefix(key, prefix) })
+	return slices.ContainsFunc(sess.ViewPrefixes, func(prefix string) bool { return strings.HasPrefix(key, prefix) })
 }
 
 // facts returns the facts for the keys that a program shows.
-func (a *Session) facts(keys map[string]string) cluster.Facts {
+func (sess *Session) facts(keys map[string]string) cluster.Facts {
 	facts := cluster.Facts{}
 	for key, value := range keys {
-		if a.isCompared(key) {
-			facts[subject(key)] = a.recordedValue(value)
+		if sess.isCompared(key) {
+			facts[subject(key)] = sess.recordedValue(value)
 		}
 	}
 	return facts
@@ -292,14 +292,14 @@ func (a *Session) facts(keys map[string]string) cluster.Facts {
 var replacementChars = regexp.MustCompile("\uFFFD+")
 
 // recordedValue returns a key's value as recorded. Values may be secrets, so by default this is a hash with a secret salt.
-func (a *Session) recordedValue(text string) string {
+func (sess *Session) recordedValue(text string) string {
 	if strings.ContainsRune(text, utf8.RuneError) { // also matches invalid UTF-8
 		text = replacementChars.ReplaceAllString(strings.ToValidUTF8(text, "\uFFFD"), "\uFFFD")
 	}
 	text = views.Normalize(text)
-	if a.Values && text != "" {
+	if sess.Values && text != "" {
 		return text
 	}
-	hash := sha256.Sum256(append(a.state.salt[:sha256.Size:sha256.Size], text...))
+	hash := sha256.Sum256(append(sess.state.salt[:sha256.Size:sha256.Size], text...))
 	return "#" + hex.EncodeToString(hash[:4])
 }

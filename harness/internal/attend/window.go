@@ -14,7 +14,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// window is a part of a session that is judged separately, so that its record stays small. a.mu guards it.
+// window is a part of a session that is judged separately, so that its record stays small. sess.mu guards it.
 type window struct {
 	session    *Session
 	run        *run.Run
@@ -35,49 +35,49 @@ const (
 	lateWriteGrace = 3 * time.Second
 )
 
-// eachWindow calls f with each window. The caller holds a.mu.
-func (a *Session) eachWindow(f func(*window)) {
-	for _, w := range a.windows {
+// eachWindow calls f with each window. The caller holds sess.mu.
+func (sess *Session) eachWindow(f func(*window)) {
+	for _, w := range sess.windows {
 		f(w)
 	}
 }
 
-// openWindow begins a window with the cluster's current keys. The caller holds a.mu.
-func (a *Session) openWindow() {
+// openWindow begins a window with the cluster's current keys. The caller holds sess.mu.
+func (sess *Session) openWindow() {
 	w := &window{
-		session: a, run: run.New(context.Background(), "attended", a.base.Timing(), 0), began: time.Now(),
-		silent: map[string]func(){}, endHolding: map[string]func(string, int64){}, observers: make([]*observe.Observer, len(a.programs)),
+		session: sess, run: run.New(context.Background(), "attended", sess.base.Timing(), 0), began: time.Now(),
+		silent: map[string]func(){}, endHolding: map[string]func(string, int64){}, observers: make([]*observe.Observer, len(sess.programs)),
 	}
 	r := w.run.Recorder
 	var locks []string
-	for _, t := range a.Locks {
+	for _, t := range sess.Locks {
 		locks = append(locks, t.Prefix)
 	}
-	r.Beside(a.Within)
-	w.members = a.members.known()
-	r.Cluster(a.Cluster, w.members)
-	r.Kinds(a.factKinds())
-	r.Watching(len(a.ViewPrefixes), 0, locks)
-	for _, b := range a.members.beliefs {
+	r.Beside(sess.Within)
+	w.members = sess.members.known()
+	r.Cluster(sess.Cluster, w.members)
+	r.Kinds(sess.factKinds())
+	r.Watching(len(sess.ViewPrefixes), 0, locks)
+	for _, b := range sess.members.beliefs {
 		r.Belief(b)
 	}
-	if l := a.members.leader; l.Member != "" {
+	if l := sess.members.leader; l.Member != "" {
 		r.Leader(l.Cluster, l.Member, l.Term)
 	}
-	if a.members.statusDenied {
+	if sess.members.statusDenied {
 		r.Note(statusDeniedNote)
 	}
-	w.commit(time.Time{}, a.staleValues())
+	w.commit(time.Time{}, sess.staleValues())
 	var initial []record.Commit
-	for key := range a.state.keys {
+	for key := range sess.state.keys {
 		w.recordHolding("", key, 0)
-		if a.isCompared(key) {
-			initial = append(initial, a.commit(key, 0))
+		if sess.isCompared(key) {
+			initial = append(initial, sess.commit(key, 0))
 		}
 	}
 	w.commit(time.Time{}, initial)
 	w.events = 0 // the initial keys do not count
-	for i := range a.programs {
+	for i := range sess.programs {
 		if i > 0 {
 			r = w.run.Recorder.Fork()
 		}
@@ -85,21 +85,21 @@ func (a *Session) openWindow() {
 		r.ManagerReady()
 		w.managers = append(w.managers, r)
 	}
-	a.windows = append(a.windows, w)
+	sess.windows = append(sess.windows, w)
 }
 
 // staleValues returns the values that the programs show and the cluster no longer has. They count as earlier writes.
-func (a *Session) staleValues() (all []record.Commit) {
-	for _, p := range a.programs {
-		view, _ := p.View(a.Cluster)
+func (sess *Session) staleValues() (all []record.Commit) {
+	for _, p := range sess.programs {
+		view, _ := p.View(sess.Cluster)
 		for s, value := range view.Facts {
-			if a.state.keys[s.Name].value == value {
+			if sess.state.keys[s.Name].value == value {
 				continue
 			}
-			c := a.commit(s.Name, 0)
+			c := sess.commit(s.Name, 0)
 			c.Value = value
-			if all = append(all, c); a.state.keys[s.Name].value == "" {
-				all = append(all, a.commit(s.Name, 0)) // it was deleted
+			if all = append(all, c); sess.state.keys[s.Name].value == "" {
+				all = append(all, sess.commit(s.Name, 0)) // it was deleted
 			}
 		}
 	}
@@ -159,27 +159,27 @@ func (w *window) recordHolding(member, key string, revision int64) {
 }
 
 // isLockKey reports whether a key belongs to a contender for a lock or leadership.
-func (a *Session) isLockKey(key string) bool {
-	return slices.ContainsFunc(a.Locks, func(t cluster.Thing) bool { return strings.HasPrefix(key, t.Prefix) })
+func (sess *Session) isLockKey(key string) bool {
+	return slices.ContainsFunc(sess.Locks, func(t cluster.Thing) bool { return strings.HasPrefix(key, t.Prefix) })
 }
 
 // Now and Sight implement the control client's recorder, which forwards observations to each window.
-func (a *Session) Now() time.Duration { return a.base.Elapsed() }
+func (sess *Session) Now() time.Duration { return sess.base.Elapsed() }
 
 // Sight forwards an observation by the control client.
-func (a *Session) Sight(s record.Sight) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	now, known := a.Now(), slices.Contains(a.members.known(), s.Member)
+func (sess *Session) Sight(s record.Sight) {
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	now, known := sess.Now(), slices.Contains(sess.members.known(), s.Member)
 	if s.Answered >= 0 && s.Revision == 0 {
-		if s.Sent-a.lastRead > maxSilence {
-			a.pendingRevision = a.state.revision
+		if s.Sent-sess.lastRead > maxSilence {
+			sess.pendingRevision = sess.state.revision
 		}
-		if a.lastRead = max(a.lastRead, s.Sent); a.pendingRevision == 0 {
-			a.syncedUntil = a.lastRead
+		if sess.lastRead = max(sess.lastRead, s.Sent); sess.pendingRevision == 0 {
+			sess.syncedUntil = sess.lastRead
 		}
 	}
-	a.eachWindow(func(w *window) {
+	sess.eachWindow(func(w *window) {
 		if !known {
 			return
 		}
@@ -199,7 +199,7 @@ func (a *Session) Sight(s record.Sight) {
 		case s.Answered < 0 && healed == nil:
 			w.silent[s.Member] = w.run.Recorder.Fault(record.Fault{
 				Name: "Silent", Text: "the silence of " + s.Member, Word: "silent", On: []string{s.Member},
-				Scope: record.ScopeOf(a.Cluster, 0, s.Member),
+				Scope: record.ScopeOf(sess.Cluster, 0, s.Member),
 			})
 		case s.Answered >= 0 && healed != nil:
 			healed()
@@ -209,59 +209,59 @@ func (a *Session) Sight(s record.Sight) {
 }
 
 // tick does what is due once a second. It returns the windows that are over, and the newest one that is not.
-func (a *Session) tick() (over []*window, growing *window) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	now, before := time.Now(), a.lastTick
-	a.lastTick = now
+func (sess *Session) tick() (over []*window, growing *window) {
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	now, before := time.Now(), sess.lastTick
+	sess.lastTick = now
 	if gap := now.Sub(before); !before.IsZero() && gap > maxSilence {
-		a.report(fmt.Sprintf("stormwatch itself stalled for %v, so that period is not checked", gap.Round(time.Second)))
-		a.eachWindow(func(w *window) {
+		sess.report(fmt.Sprintf("stormwatch itself stalled for %v, so that period is not checked", gap.Round(time.Second)))
+		sess.eachWindow(func(w *window) {
 			w.recordUnknown(before, 0)
 			w.observe(false)
 		})
 		return nil, nil
 	}
-	lost := a.Now()-a.lastRead > maxSilence
+	lost := sess.Now()-sess.lastRead > maxSilence
 	switch {
-	case lost && !a.unreachable:
+	case lost && !sess.unreachable:
 		what := "no member answers, so checks are paused until one does"
-		if err := a.members.err(); err != nil {
+		if err := sess.members.err(); err != nil {
 			why, _, _ := strings.Cut(err.Error(), "\n")
 			what += ": " + why
 		}
-		a.report(what)
-	case !lost && a.unreachable:
-		a.report("the cluster answers again")
+		sess.report(what)
+	case !lost && sess.unreachable:
+		sess.report("the cluster answers again")
 	}
-	a.unreachable = lost
-	known := a.members.known()
+	sess.unreachable = lost
+	known := sess.members.known()
 	if !lost { // otherwise the outage was already reported
 		for _, m := range known {
-			if what := a.members.statusChange(m, a.Now()); what != "" {
-				a.report(what)
+			if what := sess.members.statusChange(m, sess.Now()); what != "" {
+				sess.report(what)
 			}
 		}
 	}
-	for i, p := range a.programs {
+	for i, p := range sess.programs {
 		switch silent := p.SilentFor(); {
-		case silent > maxSilence && !a.unresponsive[i]:
-			a.report(fmt.Sprintf("program %d does not answer, and is not checked until it does: %v", i+1, p.ReportErr()))
-		case silent == 0 && a.unresponsive[i]:
-			a.report(fmt.Sprintf("program %d answers again", i+1))
+		case silent > maxSilence && !sess.unresponsive[i]:
+			sess.report(fmt.Sprintf("program %d does not answer, and is not checked until it does: %v", i+1, p.ReportErr()))
+		case silent == 0 && sess.unresponsive[i]:
+			sess.report(fmt.Sprintf("program %d answers again", i+1))
 		default:
 			continue
 		}
-		a.unresponsive[i] = !a.unresponsive[i]
+		sess.unresponsive[i] = !sess.unresponsive[i]
 	}
-	for _, w := range a.windows {
+	for _, w := range sess.windows {
 		for _, m := range known {
 			if !slices.Contains(w.members, m) {
 				w.members = append(w.members, m)
-				w.run.Recorder.Joined(a.Cluster, m)
+				w.run.Recorder.Joined(sess.Cluster, m)
 			}
 		}
-		if w.ends.IsZero() && (now.Sub(w.began) > a.Window || w.events > maxEvents) {
+		if w.ends.IsZero() && (now.Sub(w.began) > sess.Window || w.events > maxEvents) {
 			w.ends = now.Add(overlap)
 		}
 		if w.observe(w.ends.IsZero() || now.Before(w.ends)); w.ends.IsZero() {
@@ -269,13 +269,13 @@ func (a *Session) tick() (over []*window, growing *window) {
 		}
 	}
 	select {
-	case <-a.state.loaded:
-		if growing == nil && !a.closed {
-			a.openWindow()
+	case <-sess.state.loaded:
+		if growing == nil && !sess.closed {
+			sess.openWindow()
 		}
 	default: // a new window opens once the cluster's contents are known
 	}
-	a.windows = slices.DeleteFunc(a.windows, func(w *window) bool {
+	sess.windows = slices.DeleteFunc(sess.windows, func(w *window) bool {
 		done := !w.ends.IsZero() && now.Sub(w.ends) > lateWriteGrace
 		if done {
 			over = append(over, w)
@@ -286,21 +286,21 @@ func (a *Session) tick() (over []*window, growing *window) {
 }
 
 // close ends all windows and prevents new ones.
-func (a *Session) close() {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.closed = true
-	a.eachWindow(func(w *window) {
+func (sess *Session) close() {
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	sess.closed = true
+	sess.eachWindow(func(w *window) {
 		w.ends = time.Now()
 		w.observe(false)
 	})
 }
 
 // finished reports whether the last window has ended.
-func (a *Session) finished() bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.closed && len(a.windows) == 0
+func (sess *Session) finished() bool {
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	return sess.closed && len(sess.windows) == 0
 }
 
 // observe observes each responsive program while the window is open. An unresponsive program, such as one that is restarting, is not
@@ -327,13 +327,13 @@ func (w *window) observe(on bool) {
 }
 
 // ownKeys returns a program's own keys under the watched prefixes, and which of them are missing.
-func (a *Session) ownKeys(p *program.Program) (own, missing []string) {
-	for _, key := range p.OwnKeys(a.Cluster) {
-		if !slices.ContainsFunc(a.prefixes, func(prefix string) bool { return strings.HasPrefix(key, prefix) }) {
+func (sess *Session) ownKeys(p *program.Program) (own, missing []string) {
+	for _, key := range p.OwnKeys(sess.Cluster) {
+		if !slices.ContainsFunc(sess.prefixes, func(prefix string) bool { return strings.HasPrefix(key, prefix) }) {
 			continue
 		}
 		own = append(own, key)
-		if _, exists := a.state.keys[key]; !exists {
+		if _, exists := sess.state.keys[key]; !exists {
 			missing = append(missing, key)
 		}
 	}

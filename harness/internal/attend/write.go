@@ -32,13 +32,13 @@ type writer struct {
 const writeLeaseTTL = 180
 
 // write writes the key once a second, and deletes it at the end.
-func (a *Session) write(ctx context.Context) {
-	w := &writer{session: a, Template: cluster.Templates(a.workload)[0]}
+func (sess *Session) write(ctx context.Context) {
+	w := &writer{session: sess, Template: cluster.Templates(sess.workload)[0]}
 	run.Poll(ctx, time.Second, func() {
-		w.n = int(a.writes.Add(1))
+		w.n = int(sess.writes.Add(1))
 		err := w.put(ctx)
 		if errors.Is(err, rpctypes.ErrPermissionDenied) {
-			a.fail(fmt.Errorf("the user may not write %s", w.Key))
+			sess.fail(fmt.Errorf("the user may not write %s", w.Key))
 		}
 		w.reportNoSpace(err)
 		if err != nil {
@@ -46,7 +46,7 @@ func (a *Session) write(ctx context.Context) {
 		}
 	})
 	if w.client != nil && !w.foreign {
-		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), a.Timing.RequestTimeout)
+		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), sess.Timing.RequestTimeout)
 		_, _ = w.client.Delete(last, w.Key) // or its lease ends
 		cancel()
 	}

@@ -34,47 +34,47 @@ func NewTab(t testing.TB, browser context.Context) *Tab {
 	return p
 }
 
-func (p *Tab) handleEvent(event any) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
+func (t *Tab) handleEvent(event any) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	switch e := event.(type) {
 	case *log.EventEntryAdded:
-		p.problems = append(p.problems, e.Entry.Text)
+		t.problems = append(t.problems, e.Entry.Text)
 	case *runtime.EventExceptionThrown:
-		p.problems = append(p.problems, e.ExceptionDetails.Text)
+		t.problems = append(t.problems, e.ExceptionDetails.Text)
 	case *runtime.EventConsoleAPICalled:
-		p.problems = append(p.problems, fmt.Sprint("console.", e.Type))
+		t.problems = append(t.problems, fmt.Sprint("console.", e.Type))
 	case *network.EventRequestWillBeSent:
-		p.requests = append(p.requests, e.Request.URL)
+		t.requests = append(t.requests, e.Request.URL)
 	}
 }
 
 // Problems returns the browser's log entries, exceptions and console calls since the last call.
-func (p *Tab) Problems() []string {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	problems := p.problems
-	p.problems = nil
+func (t *Tab) Problems() []string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	problems := t.problems
+	t.problems = nil
 	return problems
 }
 
 // Requests returns the addresses that the tab has asked for.
-func (p *Tab) Requests() []string {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return append([]string(nil), p.requests...)
+func (t *Tab) Requests() []string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return append([]string(nil), t.requests...)
 }
 
 // Do carries out actions.
-func (p *Tab) Do(actions ...chromedp.Action[chromedp.Void]) {
-	p.Helper()
-	require.NoError(p, chromedp.Do(p.Context, actions...))
+func (t *Tab) Do(actions ...chromedp.Action[chromedp.Void]) {
+	t.Helper()
+	require.NoError(t, chromedp.Do(t.Context, actions...))
 }
 
 // WaitFor waits until a JavaScript expression is true. It fails the test after half a minute.
-func (p *Tab) WaitFor(expression string) {
-	p.Helper()
-	p.Do(chromedp.Poll[chromedp.Void](expression, chromedp.WithPollingTimeout(30*time.Second)))
+func (t *Tab) WaitFor(expression string) {
+	t.Helper()
+	t.Do(chromedp.Poll[chromedp.Void](expression, chromedp.WithPollingTimeout(30*time.Second)))
 }
 
 // Eval evaluates a JavaScript expression.

@@ -40,9 +40,9 @@ func newIndex(secrets []string) *index {
 }
 
 // longestPrefix returns the length of the longest secret that text begins with, or 0.
-func (x *index) longestPrefix(text string) int {
-	for len(text) >= minSecretLen && x.starts[text[:minSecretLen]] {
-		i, equal := slices.BinarySearch(x.sorted, text)
+func (idx *index) longestPrefix(text string) int {
+	for len(text) >= minSecretLen && idx.starts[text[:minSecretLen]] {
+		i, equal := slices.BinarySearch(idx.sorted, text)
 		if equal {
 			return len(text)
 		}
@@ -50,7 +50,7 @@ func (x *index) longestPrefix(text string) int {
 			break
 		}
 		// A secret that text begins with sorts no later than its predecessor, so the predecessor begins with that secret too.
-		before, common := x.sorted[i-1], 0
+		before, common := idx.sorted[i-1], 0
 		for common < len(before) && before[common] == text[common] {
 			common++
 		}
@@ -67,12 +67,12 @@ var base64Word = regexp.MustCompile(`[A-Za-z0-9+/_-]{6,}={0,2}`)
 var standardBase64 = strings.NewReplacer("-", "+", "_", "/", "=", "").Replace
 
 // find returns the positions of the secrets in a text, under at most the given number of encodings. They may overlap.
-func (x *index) find(text string, encodings int) (spans []span) {
-	if len(x.sorted) == 0 {
+func (idx *index) find(text string, encodings int) (spans []span) {
+	if len(idx.sorted) == 0 {
 		return nil
 	}
 	for i := range len(text) {
-		if n := x.longestPrefix(text[i:]); n > 0 {
+		if n := idx.longestPrefix(text[i:]); n > 0 {
 			spans = append(spans, span{i, i + n})
 		}
 	}
@@ -81,7 +81,7 @@ func (x *index) find(text string, encodings int) (spans []span) {
 	}
 	for _, mark := range []byte{'\\', '%'} {
 		if plain, offsets := unescape(text, mark); len(plain) < len(text) {
-			for _, at := range x.find(plain, encodings-1) {
+			for _, at := range idx.find(plain, encodings-1) {
 				spans = append(spans, span{offsets[at[0]], offsets[at[1]]})
 			}
 		}
@@ -90,7 +90,7 @@ func (x *index) find(text string, encodings int) (spans []span) {
 		word := standardBase64(text[at[0]:at[1]])
 		for skip := range 4 { // the encoded text may begin anywhere in the word
 			plain, _ := base64.RawStdEncoding.DecodeString(word[skip:]) // an error leaves what was decoded before it
-			if len(x.find(string(plain), encodings-1)) > 0 {
+			if len(idx.find(string(plain), encodings-1)) > 0 {
 				spans = append(spans, span{at[0], at[1]})
 				break
 			}

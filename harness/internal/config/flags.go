@@ -104,26 +104,26 @@ func ParseArgs(args []string) (Program, error) {
 // keyValues is the value of a repeated flag of the form NAME=VALUE.
 type keyValues map[string]string
 
-func (m *keyValues) Set(text string) error {
+func (v *keyValues) Set(text string) error {
 	name, value, ok := strings.Cut(text, "=")
 	if !ok || name == "" {
 		return errors.New("want NAME=VALUE")
 	}
-	if *m == nil {
-		*m = keyValues{}
+	if *v == nil {
+		*v = keyValues{}
 	}
-	(*m)[name] = value
+	(*v)[name] = value
 	return nil
 }
 
-func (m *keyValues) String() string { return strings.Join(m.list(), ",") }
+func (v *keyValues) String() string { return strings.Join(v.list(), ",") }
 
 func (*keyValues) Type() string { return "stringArray" }
 
 // list returns NAME=VALUE for each pair, sorted by name.
-func (m keyValues) list() (list []string) {
-	for _, name := range slices.Sorted(maps.Keys(m)) {
-		list = append(list, name+"="+m[name])
+func (v keyValues) list() (list []string) {
+	for _, name := range slices.Sorted(maps.Keys(v)) {
+		list = append(list, name+"="+v[name])
 	}
 	return list
 }

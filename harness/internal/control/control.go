@@ -70,41 +70,41 @@ type Client struct {
 }
 
 // Run runs the control client until ctx ends.
-func (w *Client) Run(ctx context.Context) {
-	w.members = map[string]*memberClient{}
-	run.Poll(ctx, w.Every, func() {
-		served := len(w.members) == 0 || w.Recorder.Now()-time.Duration(w.lastAnswer.Load()) < w.Timeout+w.Every
-		configs := w.Members(served)
-		epoch := w.Epoch()
+func (c *Client) Run(ctx context.Context) {
+	c.members = map[string]*memberClient{}
+	run.Poll(ctx, c.Every, func() {
+		served := len(c.members) == 0 || c.Recorder.Now()-time.Duration(c.lastAnswer.Load()) < c.Timeout+c.Every
+		configs := c.Members(served)
+		epoch := c.Epoch()
 		if epoch == 0 {
 			clear(configs)
 		}
-		for name, s := range w.members {
-			if config, still := configs[name]; !still || epoch != w.lastEpoch || !s.matches(config) {
+		for name, s := range c.members {
+			if config, still := configs[name]; !still || epoch != c.lastEpoch || !s.matches(config) {
 				s.reconnecting.Store(still)
 				s.cancel()
-				delete(w.members, name)
+				delete(c.members, name)
 			}
 		}
-		w.lastEpoch = epoch
-		w.round++
-		needsLease := w.NeedsLease != nil && len(configs) > 0 && w.round%leaseRounds == 0 && w.NeedsLease()
-		sent := w.Recorder.Now() // one instant for all members, so that any member's answer counts for the whole round
+		c.lastEpoch = epoch
+		c.round++
+		needsLease := c.NeedsLease != nil && len(configs) > 0 && c.round%leaseRounds == 0 && c.NeedsLease()
+		sent := c.Recorder.Now() // one instant for all members, so that any member's answer counts for the whole round
 		for name, config := range configs {
-			if w.members[name] == nil {
-				w.members[name] = w.connect(ctx, name, config)
+			if c.members[name] == nil {
+				c.members[name] = c.connect(ctx, name, config)
 			}
-			s := w.members[name]
-			w.running.Go(func() { s.read(sent) })
+			s := c.members[name]
+			c.running.Go(func() { s.read(sent) })
 			if needsLease {
-				w.running.Go(func() { s.measure(sent, true, s.tryLease) })
+				c.running.Go(func() { s.measure(sent, true, s.tryLease) })
 			}
 		}
 	})
-	for _, s := range w.members {
+	for _, s := range c.members {
 		s.cancel()
 	}
-	w.running.Wait()
+	c.running.Wait()
 }
 
 // initialWindowSize is HTTP/2's initial flow control window.
@@ -127,35 +127,35 @@ type memberClient struct {
 }
 
 // connect connects to a member. With a password that takes a login, which is tried until it succeeds.
-func (w *Client) connect(ctx context.Context, member string, config clientv3.Config) *memberClient {
-	s := &memberClient{parent: w, member: member, config: config, client: make(chan *clientv3.Client, 1)}
+func (c *Client) connect(ctx context.Context, member string, config clientv3.Config) *memberClient {
+	s := &memberClient{parent: c, member: member, config: config, client: make(chan *clientv3.Client, 1)}
 	s.ctx, s.cancel = context.WithCancel(ctx)
-	config.Context, config.DialTimeout = s.ctx, w.Timeout
+	config.Context, config.DialTimeout = s.ctx, c.Timeout
 	// Reconnect immediately, to be the first to know when a member is back.
-	again := grpc.ConnectParams{Backoff: backoff.Config{BaseDelay: w.Every, Multiplier: 1, MaxDelay: w.Every}, MinConnectTimeout: w.Timeout}
+	again := grpc.ConnectParams{Backoff: backoff.Config{BaseDelay: c.Every, Multiplier: 1, MaxDelay: c.Every}, MinConnectTimeout: c.Timeout}
 	config.DialOptions = append(slices.Clone(config.DialOptions), grpc.WithConnectParams(again))
-	if !w.Sequential {
+	if !c.Sequential {
 		// gRPC widens the window with each large answer that it receives. A client that times out and starts over never gets that far.
 		config.DialOptions = append(config.DialOptions, grpc.WithInitialWindowSize(initialWindowSize),
 			grpc.WithInitialConnWindowSize(initialWindowSize))
 	}
-	w.running.Go(func() {
+	c.running.Go(func() {
 		for s.ctx.Err() == nil {
 			client, err := clientv3.New(config)
 			if err != nil {
-				w.reportError(member, err)
+				c.reportError(member, err)
 				select {
-				case <-time.After(w.Timeout):
+				case <-time.After(c.Timeout):
 				case <-s.ctx.Done():
 				}
 				continue
 			}
-			prefixes := w.Prefixes
-			if w.ExtraPrefixes != nil {
-				prefixes = slices.Concat(prefixes, w.ExtraPrefixes())
+			prefixes := c.Prefixes
+			if c.ExtraPrefixes != nil {
+				prefixes = slices.Concat(prefixes, c.ExtraPrefixes())
 			}
 			for _, prefix := range prefixes {
-				w.running.Go(func() { s.watch(client, prefix) })
+				c.running.Go(func() { s.watch(client, prefix) })
 			}
 			s.client <- client
 			<-s.ctx.Done()
@@ -166,80 +166,80 @@ func (w *Client) connect(ctx context.Context, member string, config clientv3.Con
 }
 
 // matches reports whether the client has the credentials and the endpoint of another configuration.
-func (s *memberClient) matches(c clientv3.Config) bool {
-	return s.config.TLS == c.TLS && s.config.Username == c.Username && s.config.Password == c.Password &&
-		s.config.Endpoints[0] == c.Endpoints[0]
+func (m *memberClient) matches(c clientv3.Config) bool {
+	return m.config.TLS == c.TLS && m.config.Username == c.Username && m.config.Password == c.Password &&
+		m.config.Endpoints[0] == c.Endpoints[0]
 }
 
 // read makes one read that needs a quorum.
-func (s *memberClient) read(sent time.Duration) {
-	if s.reading.Swap(true) && s.parent.Sequential {
+func (m *memberClient) read(sent time.Duration) {
+	if m.reading.Swap(true) && m.parent.Sequential {
 		return
 	}
-	defer s.reading.Store(false)
-	s.measure(sent, false, func(ctx context.Context, client *clientv3.Client) (err error) {
-		if s.parent.Read != nil {
-			err = s.parent.Read(ctx, s.member, client)
+	defer m.reading.Store(false)
+	m.measure(sent, false, func(ctx context.Context, client *clientv3.Client) (err error) {
+		if m.parent.Read != nil {
+			err = m.parent.Read(ctx, m.member, client)
 		} else {
-			err = s.defaultRead(ctx, client)
+			err = m.defaultRead(ctx, client)
 		}
 		if err != nil {
-			s.parent.reportError(s.member, err)
+			m.parent.reportError(m.member, err)
 		}
 		return err
 	})
 }
 
 // measure sends the member a request, and records whether and when it was answered.
-func (s *memberClient) measure(sent time.Duration, lease bool, request func(context.Context, *clientv3.Client) error) {
-	sight := record.Sight{Cluster: s.parent.Cluster, Member: s.member, Sent: sent, Answered: -1, Lease: lease}
-	ctx, cancel := context.WithTimeout(s.ctx, s.parent.Timeout)
+func (m *memberClient) measure(sent time.Duration, lease bool, request func(context.Context, *clientv3.Client) error) {
+	sight := record.Sight{Cluster: m.parent.Cluster, Member: m.member, Sent: sent, Answered: -1, Lease: lease}
+	ctx, cancel := context.WithTimeout(m.ctx, m.parent.Timeout)
 	defer cancel()
 	select {
-	case client := <-s.client:
-		s.client <- client
+	case client := <-m.client:
+		m.client <- client
 		if request(ctx, client) == nil {
-			sight.Answered = s.parent.Recorder.Now()
-			s.parent.lastAnswer.Store(int64(sight.Answered))
+			sight.Answered = m.parent.Recorder.Now()
+			m.parent.lastAnswer.Store(int64(sight.Answered))
 		}
 	case <-ctx.Done():
 	}
-	if s.ctx.Err() == nil || s.reconnecting.Load() {
-		s.parent.Recorder.Sight(sight)
+	if m.ctx.Err() == nil || m.reconnecting.Load() {
+		m.parent.Recorder.Sight(sight)
 	}
 }
 
-func (w *Client) reportError(member string, why error) {
-	if w.OnError != nil {
-		w.OnError(member, why)
+func (c *Client) reportError(member string, why error) {
+	if c.OnError != nil {
+		c.OnError(member, why)
 	}
 }
 
 // defaultRead makes a read that needs a quorum. The first one through a connection reads everything that the manager watches, as the
 // manager must: a large answer takes longer on a slow link. Later reads only count keys.
-func (s *memberClient) defaultRead(ctx context.Context, client *clientv3.Client) error {
+func (m *memberClient) defaultRead(ctx context.Context, client *clientv3.Client) error {
 	kv := pb.NewKVClient(client.ActiveConnection())
-	if s.loaded.Load() || len(s.parent.Prefixes) == 0 {
+	if m.loaded.Load() || len(m.parent.Prefixes) == 0 {
 		_, err := kv.Range(ctx, &pb.RangeRequest{Key: []byte{0}, CountOnly: true})
 		return err
 	}
-	for _, prefix := range s.parent.Prefixes {
+	for _, prefix := range m.parent.Prefixes {
 		read := &pb.RangeRequest{Key: []byte(prefix), RangeEnd: []byte(clientv3.GetPrefixRangeEnd(prefix))}
 		if _, err := kv.Range(ctx, read, grpc.MaxCallRecvMsgSize(math.MaxInt32)); err != nil {
 			return err
 		}
 	}
-	s.loaded.Store(true)
+	m.loaded.Store(true)
 	return nil
 }
 
 // tryLease concurrently makes every request needed to keep a key under a lease. It leaves no key behind: it puts a nonexistent key with
 // IgnoreValue, which etcd processes like any other write before answering that the key is missing.
-func (s *memberClient) tryLease(ctx context.Context, client *clientv3.Client) error {
+func (m *memberClient) tryLease(ctx context.Context, client *clientv3.Client) error {
 	kv, leases := pb.NewKVClient(client.ActiveConnection()), pb.NewLeaseClient(client.ActiveConnection())
 	var all errgroup.Group
 	all.Go(func() error {
-		_, err := leases.LeaseGrant(ctx, &pb.LeaseGrantRequest{ID: s.parent.Lease, TTL: int64(s.parent.Timeout / time.Second)})
+		_, err := leases.LeaseGrant(ctx, &pb.LeaseGrantRequest{ID: m.parent.Lease, TTL: int64(m.parent.Timeout / time.Second)})
 		return ignoreError(err, rpctypes.ErrGRPCLeaseExist)
 	})
 	all.Go(func() error {
@@ -247,7 +247,7 @@ func (s *memberClient) tryLease(ctx context.Context, client *clientv3.Client) er
 		if err != nil {
 			return err
 		}
-		if err := stream.Send(&pb.LeaseKeepAliveRequest{ID: s.parent.Lease}); err != nil {
+		if err := stream.Send(&pb.LeaseKeepAliveRequest{ID: m.parent.Lease}); err != nil {
 			return err
 		}
 		_, err = stream.Recv()
@@ -275,20 +275,20 @@ func ignoreError(err, expected error) error {
 }
 
 // watch records when updates arrive through the member.
-func (s *memberClient) watch(client *clientv3.Client, prefix string) {
-	run.Poll(s.ctx, s.parent.Every, func() { // etcd ends a watch whose member has lost its leader
+func (m *memberClient) watch(client *clientv3.Client, prefix string) {
+	run.Poll(m.ctx, m.parent.Every, func() { // etcd ends a watch whose member has lost its leader
 		from := int64(0)
-		if s.parent.ResumeRevision != nil {
-			from = s.parent.ResumeRevision(s.ctx, prefix)
+		if m.parent.ResumeRevision != nil {
+			from = m.parent.ResumeRevision(m.ctx, prefix)
 		}
-		for answer := range client.Watch(clientv3.WithRequireLeader(s.ctx), prefix, clientv3.WithPrefix(), clientv3.WithRev(from)) {
-			if s.parent.OnWatch != nil {
-				s.parent.OnWatch(s.member, prefix, answer)
+		for answer := range client.Watch(clientv3.WithRequireLeader(m.ctx), prefix, clientv3.WithPrefix(), clientv3.WithRev(from)) {
+			if m.parent.OnWatch != nil {
+				m.parent.OnWatch(m.member, prefix, answer)
 			}
-			if n := len(answer.Events); n > 0 && s.ctx.Err() == nil {
-				now := s.parent.Recorder.Now()
-				s.parent.Recorder.Sight(record.Sight{
-					Cluster: s.parent.Cluster, Member: s.member, Sent: now, Answered: now,
+			if n := len(answer.Events); n > 0 && m.ctx.Err() == nil {
+				now := m.parent.Recorder.Now()
+				m.parent.Recorder.Sight(record.Sight{
+					Cluster: m.parent.Cluster, Member: m.member, Sent: now, Answered: now,
 					Revision: answer.Events[n-1].Kv.ModRevision,
 				})
 			}

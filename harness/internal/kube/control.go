@@ -25,58 +25,58 @@ type ControlClient struct {
 }
 
 // Run runs the control client until ctx ends.
-func (w *ControlClient) Run(ctx context.Context) {
+func (c *ControlClient) Run(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
-	run.Poll(ctx, w.Every, func() {
-		if w.Epoch() > 0 {
-			running.Go(func() { w.check(ctx) })
+	run.Poll(ctx, c.Every, func() {
+		if c.Epoch() > 0 {
+			running.Go(func() { c.check(ctx) })
 		}
 	})
 }
 
 // check tries what a controller does: it renews a lease, and then reads from the server's cache, which feeds informers.
-func (w *ControlClient) check(ctx context.Context) {
-	sent := w.Recorder.Now()
-	requestCtx, cancel := context.WithTimeout(ctx, w.Timeout)
+func (c *ControlClient) check(ctx context.Context) {
+	sent := c.Recorder.Now()
+	requestCtx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	report := func(lease bool, err error) {
-		s := record.Sight{Cluster: w.Cluster, Member: "kube-apiserver", Sent: sent, Answered: -1, Lease: lease}
+		s := record.Sight{Cluster: c.Cluster, Member: "kube-apiserver", Sent: sent, Answered: -1, Lease: lease}
 		if err == nil {
-			s.Answered = w.Recorder.Now()
+			s.Answered = c.Recorder.Now()
 		}
 		if ctx.Err() == nil {
-			w.Recorder.Sight(s)
+			c.Recorder.Sight(s)
 		}
 	}
-	err := w.renew(requestCtx)
+	err := c.renew(requestCtx)
 	report(true, err)
-	if len(w.WrittenKeys) > 0 && err == nil {
-		err = w.read(requestCtx, ConfigMapPath(w.WrittenKeys[0]))
+	if len(c.WrittenKeys) > 0 && err == nil {
+		err = c.read(requestCtx, ConfigMapPath(c.WrittenKeys[0]))
 	}
 	report(false, err)
 }
 
 // renew writes the control client's own Lease object.
-func (w *ControlClient) renew(ctx context.Context) error {
+func (c *ControlClient) renew(ctx context.Context) error {
 	const all = "/apis/coordination.k8s.io/v1/namespaces/default/leases/"
-	name := fmt.Sprintf("stormwatch-%d", w.Number)
-	return w.Server.do(ctx, http.MethodPatch, all+name+"?fieldManager=stormwatch", fmt.Sprintf(
+	name := fmt.Sprintf("stormwatch-%d", c.Number)
+	return c.Server.do(ctx, http.MethodPatch, all+name+"?fieldManager=stormwatch", fmt.Sprintf(
 		`{"apiVersion":"coordination.k8s.io/v1","kind":"Lease","metadata":{"name":%q},`+
 			`"spec":{"holderIdentity":"stormwatch","renewTime":%q}}`,
 		name, time.Now().UTC().Format("2006-01-02T15:04:05.000000Z")), nil)
 }
 
 // read reads an object from etcd, and blocks until the server's cache has caught up with it.
-func (w *ControlClient) read(ctx context.Context, path string) error {
+func (c *ControlClient) read(ctx context.Context, path string) error {
 	var object struct {
 		Metadata struct{ ResourceVersion string }
 	}
-	if err := w.Server.do(ctx, http.MethodGet, path, "", &object); err != nil {
+	if err := c.Server.do(ctx, http.MethodGet, path, "", &object); err != nil {
 		return err
 	}
 	for {
-		err := w.Server.do(ctx, http.MethodGet, path+"?resourceVersion="+object.Metadata.ResourceVersion, "", nil)
+		err := c.Server.do(ctx, http.MethodGet, path+"?resourceVersion="+object.Metadata.ResourceVersion, "", nil)
 		if r, late := err.(statusError); !late || r.status != http.StatusGatewayTimeout {
 			return err
 		}

@@ -18,7 +18,7 @@ type statusError struct {
 	message string
 }
 
-func (r statusError) Error() string { return r.message }
+func (e statusError) Error() string { return e.message }
 
 // do makes a request and reads the answer into the value that answer points to, unless that is nil. body is JSON or YAML: an object to be
 // created or, with PATCH, its desired state.

@@ -19,31 +19,31 @@ func newControllerClient(m *Manager) (client, error) {
 }
 
 // firstMember gives each replica a member of its own if it gets only one, as on the nodes of a control plane.
-func (r controllerClient) firstMember(c *cluster.Cluster) int {
-	if r.group.OneEndpoint {
-		return r.group.placedIndex(c) + r.Number - 1
+func (cc controllerClient) firstMember(c *cluster.Cluster) int {
+	if cc.group.OneEndpoint {
+		return cc.group.placedIndex(c) + cc.Number - 1
 	}
-	return r.group.placedIndex(c)
+	return cc.group.placedIndex(c)
 }
 
-func (r controllerClient) startControl(ctx context.Context, c *cluster.Cluster) {
-	t := r.run.Timing()
+func (cc controllerClient) startControl(ctx context.Context, c *cluster.Cluster) {
+	t := cc.run.Timing()
 	ctl := &kube.ControlClient{
-		Server: r.program.Server, Cluster: c.Name(), Number: r.Number, Every: controlInterval(t), Timeout: ControlTimeout(t),
-		Epoch: func() int { return r.Recorder.Doubtful(c.Name()) }, Recorder: r.Recorder, WrittenKeys: r.group.Workload.Prefixes,
+		Server: cc.program.Server, Cluster: c.Name(), Number: cc.Number, Every: controlInterval(t), Timeout: ControlTimeout(t),
+		Epoch: func() int { return cc.Recorder.Doubtful(c.Name()) }, Recorder: cc.Recorder, WrittenKeys: cc.group.Workload.Prefixes,
 	}
-	r.run.Go(func(context.Context) { ctl.Run(ctx) })
+	cc.run.Go(func(context.Context) { ctl.Run(ctx) })
 }
 
 // ListObjects records a controller's objects, as the first API server that answers has them.
-func (all *Group) ListObjects() {
-	for _, m := range all.Running() {
+func (g *Group) ListObjects() {
+	for _, m := range g.Running() {
 		if replica, ok := m.client.(controllerClient); ok {
 			err := replica.program.ListObjects()
 			if err == nil {
 				return
 			}
-			all.Run.Note("the API server of replica %d did not list the objects: %v", m.Number, err)
+			g.Run.Note("the API server of replica %d did not list the objects: %v", m.Number, err)
 		}
 	}
 }

@@ -86,8 +86,8 @@ func (m *Manager) LearnTTL() error {
 }
 
 // everRenewed reports whether the wire has shown a renewal of a lease.
-func (all *Group) everRenewed(c *cluster.Cluster, id clientv3.LeaseID) bool {
-	return run.FromRecord(all.Run.Recorder, func(r *record.Record) bool {
+func (g *Group) everRenewed(c *cluster.Cluster, id clientv3.LeaseID) bool {
+	return run.FromRecord(g.Run.Recorder, func(r *record.Record) bool {
 		return slices.ContainsFunc(r.Leases, func(l record.Lease) bool {
 			return l.Cluster == c.Name() && l.ID == int64(id) && l.Renewed > l.At
 		})
@@ -101,9 +101,9 @@ func (m *Manager) warn(text string) {
 }
 
 // eachLease calls f with each lease that counts for the managers in a cluster.
-func (all *Group) eachLease(c *cluster.Cluster, f func(*clientv3.LeaseTimeToLiveResponse), options ...clientv3.LeaseOption) error {
-	_, err := cluster.Read(all.Run.Context, c, func(ctx context.Context, d engine.Direct) error {
-		leases, err := all.leases(ctx, c, d)
+func (g *Group) eachLease(c *cluster.Cluster, f func(*clientv3.LeaseTimeToLiveResponse), options ...clientv3.LeaseOption) error {
+	_, err := cluster.Read(g.Run.Context, c, func(ctx context.Context, d engine.Direct) error {
+		leases, err := g.leases(ctx, c, d)
 		for _, id := range leases {
 			l, failed := d.TimeToLive(ctx, id, options...)
 			if failed != nil {
@@ -113,7 +113,7 @@ func (all *Group) eachLease(c *cluster.Cluster, f func(*clientv3.LeaseTimeToLive
 		}
 		return err
 	})
-	for _, m := range all.Running() {
+	for _, m := range g.Running() {
 		if m.caps.Leases != nil { // present a Kubernetes Lease object as an etcd lease
 			m.caps.Leases(func(key string, lives, left time.Duration) {
 				f(&clientv3.LeaseTimeToLiveResponse{
@@ -127,8 +127,8 @@ func (all *Group) eachLease(c *cluster.Cluster, f func(*clientv3.LeaseTimeToLive
 
 // leases returns the managers' relevant leases in a cluster. A program, or code without a view, may have unrelated leases, so only two
 // kinds count for it: the leases of its own keys, and the lease of the owner's key, the oldest under each lock's prefix.
-func (all *Group) leases(ctx context.Context, c *cluster.Cluster, d engine.Direct) (ids []clientv3.LeaseID, err error) {
-	if all.Sources().Leases == Reported {
+func (g *Group) leases(ctx context.Context, c *cluster.Cluster, d engine.Direct) (ids []clientv3.LeaseID, err error) {
+	if g.Sources().Leases == Reported {
 		return cluster.Leases(ctx, c, d)
 	}
 	addLease := func(key string, options ...clientv3.OpOption) {
@@ -141,7 +141,7 @@ func (all *Group) leases(ctx context.Context, c *cluster.Cluster, d engine.Direc
 			ids = append(ids, clientv3.LeaseID(resp.Kvs[i].GetLease()))
 		}
 	}
-	for _, key := range all.OwnKeys(c) {
+	for _, key := range g.OwnKeys(c) {
 		addLease(key)
 	}
 	for _, t := range cluster.LockRanges(c) {
@@ -152,10 +152,10 @@ func (all *Group) leases(ctx context.Context, c *cluster.Cluster, d engine.Direc
 
 // Renewed reports whether all of the managers' own keys exist in the cluster, and the wire shows a renewal of each of their leases after
 // since. For a lease whose traffic does not pass the wire, etcd's remaining TTL has to do, although an election resets it too.
-func (all *Group) Renewed(c *cluster.Cluster, since time.Duration) bool {
+func (g *Group) Renewed(c *cluster.Cluster, since time.Duration) bool {
 	renewed := true
-	err := all.eachLease(c, func(l *clientv3.LeaseTimeToLiveResponse) {
-		renewed = renewed && (ttlOf(l) > maxLease || run.FromRecord(all.Run.Recorder, func(r *record.Record) bool {
+	err := g.eachLease(c, func(l *clientv3.LeaseTimeToLiveResponse) {
+		renewed = renewed && (ttlOf(l) > maxLease || run.FromRecord(g.Run.Recorder, func(r *record.Record) bool {
 			for _, seen := range slices.Backward(r.Leases) {
 				if seen.Cluster == c.Name() && seen.ID == int64(l.ID) {
 					return seen.Renewed > seen.At && seen.Renewed >= since
@@ -167,6 +167,6 @@ func (all *Group) Renewed(c *cluster.Cluster, since time.Duration) bool {
 	if err != nil || !renewed {
 		return false
 	}
-	missing, err := cluster.Missing(all.Run.Context, c, all.OwnKeys(c)) // last, since a lease that has just expired is not listed
+	missing, err := cluster.Missing(g.Run.Context, c, g.OwnKeys(c)) // last, since a lease that has just expired is not listed
 	return err == nil && len(missing) == 0
 }

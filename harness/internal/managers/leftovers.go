@@ -16,34 +16,34 @@ import (
 )
 
 // Close closes the managers that the scenario has not closed, the last first, and records what they leave behind. All faults have healed.
-func (all *Group) Close() error {
-	all.history.Close() // this shutdown is not part of the scenario
-	for _, m := range slices.Backward(all.Running()) {
+func (g *Group) Close() error {
+	g.history.Close() // this shutdown is not part of the scenario
+	for _, m := range slices.Backward(g.Running()) {
 		m.Close()
 	}
-	if len(all.list) == 0 {
+	if len(g.list) == 0 {
 		return nil
 	}
-	limit := all.Run.Bounds().Calm()
-	for _, c := range all.Clusters {
+	limit := g.Run.Bounds().Calm()
+	for _, c := range g.Clusters {
 		// Close may have deleted them
-		if gone, err := cluster.Missing(all.Run.Context, c, cluster.ForeignKeys(c)); err == nil && len(gone) > 0 {
-			all.Run.Recorder.Keys(record.Keys{Cluster: c.Name(), Foreign: gone})
+		if gone, err := cluster.Missing(g.Run.Context, c, cluster.ForeignKeys(c)); err == nil && len(gone) > 0 {
+			g.Run.Recorder.Keys(record.Keys{Cluster: c.Name(), Foreign: gone})
 		}
-		if all.closedDuringFault(c) {
-			limit = all.Run.Bounds().Calm() + all.Run.Bounds().Expiry()
+		if g.closedDuringFault(c) {
+			limit = g.Run.Bounds().Calm() + g.Run.Bounds().Expiry()
 		}
 	}
-	return all.recordLeftovers("Close", limit, func() (left, goroutines []string) {
-		for _, m := range all.list {
+	return g.recordLeftovers("Close", limit, func() (left, goroutines []string) {
+		for _, m := range g.list {
 			goroutines = append(goroutines, m.goroutines()...)
 		}
-		if slices.ContainsFunc(all.list, func(m *Manager) bool { return m.caps.Outlives }) {
+		if slices.ContainsFunc(g.list, func(m *Manager) bool { return m.caps.Outlives }) {
 			return nil, goroutines // resources still in use cannot be told from leaks
 		}
-		for _, c := range all.Clusters {
-			left = append(left, all.leftovers(c)...)
-			for _, m := range all.list {
+		for _, c := range g.Clusters {
+			left = append(left, g.leftovers(c)...)
+			for _, m := range g.list {
 				left = append(left, cluster.RemainingKeys(c, m.keysAtClose[c])...)
 			}
 		}
@@ -53,17 +53,17 @@ func (all *Group) Close() error {
 
 // CheckRemoved records what is still left, after waiting up to within, on a cluster that was taken from a manager. If the cluster had a
 // problem, the check is postponed to the end.
-func (all *Group) CheckRemoved(c *cluster.Cluster, within time.Duration) error {
-	if all.closedDuringFault(c) {
+func (g *Group) CheckRemoved(c *cluster.Cluster, within time.Duration) error {
+	if g.closedDuringFault(c) {
 		return nil
 	}
-	return all.recordLeftovers("Apply removed "+c.Name(), within, func() (left, goroutines []string) { return all.leftovers(c), nil })
+	return g.recordLeftovers("Apply removed "+c.Name(), within, func() (left, goroutines []string) { return g.leftovers(c), nil })
 }
 
 // recordLeftovers waits until find finds nothing, for limit at most, and records what it still finds then.
-func (all *Group) recordLeftovers(after string, limit time.Duration, find func() (left, goroutines []string)) error {
+func (g *Group) recordLeftovers(after string, limit time.Duration, find func() (left, goroutines []string)) error {
 	var left, goroutines []string
-	_, err := all.Run.Await(limit, func() bool {
+	_, err := g.Run.Await(limit, func() bool {
 		left, goroutines = find()
 		return len(left)+len(goroutines) == 0
 	})
@@ -71,18 +71,18 @@ func (all *Group) recordLeftovers(after string, limit time.Duration, find func()
 		return err
 	}
 	for _, stack := range goroutines {
-		all.Run.Recorder.LeftGoroutine(after, stack)
+		g.Run.Recorder.LeftGoroutine(after, stack)
 	}
 	for _, what := range left {
-		all.Run.Recorder.Left(after, what)
+		g.Run.Recorder.Left(after, what)
 	}
 	return nil
 }
 
 // leftovers describes the client connections, watches and leases on a cluster that do not belong to the workload, nor to a manager that has
 // it.
-func (all *Group) leftovers(c *cluster.Cluster) (left []string) {
-	for _, m := range all.list {
+func (g *Group) leftovers(c *cluster.Cluster) (left []string) {
+	for _, m := range g.list {
 		if m.Has(c) {
 			continue
 		}
@@ -92,7 +92,7 @@ func (all *Group) leftovers(c *cluster.Cluster) (left []string) {
 			}
 		})
 	}
-	if len(all.managersOf(c)) > 0 {
+	if len(g.managersOf(c)) > 0 {
 		return left // connections and leases cannot be attributed to one manager
 	}
 	for _, m := range c.Members() {
@@ -109,8 +109,8 @@ func (all *Group) leftovers(c *cluster.Cluster) (left []string) {
 
 // closedDuringFault reports whether something was wrong with a cluster when a manager ended there, or replaced a part of itself because it
 // was given another target. It may then have been unable to revoke a lease, which expires, and to close its connections.
-func (all *Group) closedDuringFault(c *cluster.Cluster) bool {
-	return c.Certificates() != nil && c.Certificates().Rotated() || slices.ContainsFunc(all.list, func(m *Manager) bool {
+func (g *Group) closedDuringFault(c *cluster.Cluster) bool {
+	return c.Certificates() != nil && c.Certificates().Rotated() || slices.ContainsFunc(g.list, func(m *Manager) bool {
 		return run.FromRecord(m.Recorder, func(r *record.Record) bool {
 			var ends []time.Duration
 			for _, t := range r.Tenures {

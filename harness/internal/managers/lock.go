@@ -17,8 +17,8 @@ import (
 // The lock of a program that is judged by its work is found on the wire: it is what two instances both try to take.
 
 // Lock returns the lock; zero until it is found.
-func (all *Group) Lock() record.Lock {
-	return run.FromRecord(all.Run.Recorder, func(r *record.Record) record.Lock { return r.Lock })
+func (g *Group) Lock() record.Lock {
+	return run.FromRecord(g.Run.Recorder, func(r *record.Record) record.Lock { return r.Lock })
 }
 
 func (m *Manager) locks(c *cluster.Cluster) []delivery.Range {
@@ -116,8 +116,8 @@ func (m *Manager) leasedKeys(c *cluster.Cluster) int {
 
 // withoutLock removes the keys that an instance needs only while it holds the lock. If the holder has more keys than a standby, it is
 // unknown which those are, so none remains.
-func (all *Group) withoutLock(c *cluster.Cluster, keys []string) []string {
-	if all.holderHasMoreKeys.Load() {
+func (g *Group) withoutLock(c *cluster.Cluster, keys []string) []string {
+	if g.holderHasMoreKeys.Load() {
 		return nil
 	}
 	lock := cluster.LockRanges(c)

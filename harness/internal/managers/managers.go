@@ -59,31 +59,31 @@ type Group struct {
 }
 
 // Started returns how many managers there have been.
-func (all *Group) Started() int { return len(all.list) }
+func (g *Group) Started() int { return len(g.list) }
 
 // Running returns the managers that have been made and not closed, in the order of their numbers.
-func (all *Group) Running() []*Manager {
-	all.mu.Lock()
-	defer all.mu.Unlock()
-	return slices.DeleteFunc(slices.Clone(all.list), func(m *Manager) bool { return m.closed.Load() })
+func (g *Group) Running() []*Manager {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return slices.DeleteFunc(slices.Clone(g.list), func(m *Manager) bool { return m.closed.Load() })
 }
 
 // First returns the first manager; nil before its start and after its Close.
-func (all *Group) First() *Manager {
-	if running := all.Running(); len(running) > 0 && running[0].Number == 1 {
+func (g *Group) First() *Manager {
+	if running := g.Running(); len(running) > 0 && running[0].Number == 1 {
 		return running[0]
 	}
 	return nil
 }
 
 // managersOf returns the managers that have a cluster.
-func (all *Group) managersOf(c *cluster.Cluster) []*Manager {
-	return slices.DeleteFunc(all.Running(), func(m *Manager) bool { return !m.Has(c) })
+func (g *Group) managersOf(c *cluster.Cluster) []*Manager {
+	return slices.DeleteFunc(g.Running(), func(m *Manager) bool { return !m.Has(c) })
 }
 
 // OwnKeys returns the keys that the managers of a cluster say must exist there.
-func (all *Group) OwnKeys(c *cluster.Cluster) (own []string) {
-	for _, m := range all.managersOf(c) {
+func (g *Group) OwnKeys(c *cluster.Cluster) (own []string) {
+	for _, m := range g.managersOf(c) {
 		own = append(own, m.ownKeys(c)...)
 	}
 	return own
@@ -91,9 +91,9 @@ func (all *Group) OwnKeys(c *cluster.Cluster) (own []string) {
 
 // ObserveKeys checks once every election timeout which of the keys that must exist in a cluster are missing, for each of its managers. It
 // runs in its own goroutine, since it waits for responses of etcd.
-func (all *Group) ObserveKeys(ctx context.Context, c *cluster.Cluster) {
-	run.Poll(ctx, all.Run.Timing().Election, func() {
-		for _, m := range all.Running() {
+func (g *Group) ObserveKeys(ctx context.Context, c *cluster.Cluster) {
+	run.Poll(ctx, g.Run.Timing().Election, func() {
+		for _, m := range g.Running() {
 			o := m.observers[c].Load()
 			if o == nil {
 				continue
@@ -108,9 +108,9 @@ func (all *Group) ObserveKeys(ctx context.Context, c *cluster.Cluster) {
 }
 
 // Outdated reports whether a manager manages the cluster with a TLS configuration or a password that was replaced since.
-func (all *Group) Outdated(c *cluster.Cluster) bool {
+func (g *Group) Outdated(c *cluster.Cluster) bool {
 	_, password := cluster.Login(c)
-	return slices.ContainsFunc(all.managersOf(c), func(m *Manager) bool {
+	return slices.ContainsFunc(g.managersOf(c), func(m *Manager) bool {
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		return c.Certificates() != nil && m.lastTarget[c].TLS != c.Certificates().Client() || m.lastTarget[c].Password != password
@@ -118,19 +118,19 @@ func (all *Group) Outdated(c *cluster.Cluster) bool {
 }
 
 // VacantLocks returns the locks in a cluster that no manager claims now.
-func (all *Group) VacantLocks(c *cluster.Cluster) []cluster.Thing {
+func (g *Group) VacantLocks(c *cluster.Cluster) []cluster.Thing {
 	if len(cluster.LockRanges(c)) == 0 {
 		return nil
 	}
-	now := all.Run.Elapsed()
-	return slices.DeleteFunc(slices.Clone(all.Workload.Things), func(t cluster.Thing) bool {
-		return claimedSince(all.managersOf(c), c, t, now)
+	now := g.Run.Elapsed()
+	return slices.DeleteFunc(slices.Clone(g.Workload.Things), func(t cluster.Thing) bool {
+		return claimedSince(g.managersOf(c), c, t, now)
 	})
 }
 
 // HasAbandonedLock reports whether a lock in the cluster is unclaimed after a manager, even a closed one, has claimed it.
-func (all *Group) HasAbandonedLock(c *cluster.Cluster) bool {
-	return slices.ContainsFunc(all.VacantLocks(c), func(t cluster.Thing) bool { return claimedSince(all.list, c, t, 0) })
+func (g *Group) HasAbandonedLock(c *cluster.Cluster) bool {
+	return slices.ContainsFunc(g.VacantLocks(c), func(t cluster.Thing) bool { return claimedSince(g.list, c, t, 0) })
 }
 
 // claimedSince reports whether one of the managers claimed a lock in a cluster at an instant or later.
@@ -188,30 +188,30 @@ var managerCount atomic.Uint64
 
 // Start creates another manager, gives it every cluster that it can be told about, and returns those clusters. If the manager cannot be
 // created, the run has failed.
-func (all *Group) Start() (*Manager, []*cluster.Cluster, error) {
+func (g *Group) Start() (*Manager, []*cluster.Cluster, error) {
 	m := &Manager{
-		Number: len(all.list) + 1, Recorder: all.Run.Recorder, run: all.Run, group: all,
+		Number: len(g.list) + 1, Recorder: g.Run.Recorder, run: g.Run, group: g,
 		label:     fmt.Sprintf("manager %d", managerCount.Add(1)),
 		observers: map[*cluster.Cluster]*atomic.Pointer[observe.Observer]{}, dialOptions: map[*cluster.Cluster][]grpc.DialOption{},
 		lastTarget: map[*cluster.Cluster]cluster.Target{}, stopControl: map[*cluster.Cluster]context.CancelFunc{},
 	}
 	name := "manager"
 	if m.Number > 1 {
-		m.Recorder = all.Run.Recorder.Fork()
+		m.Recorder = g.Run.Recorder.Fork()
 		name = fmt.Sprintf("manager%d", m.Number)
 	}
-	m.log = all.Run.Log.Named(name)
-	for _, c := range all.Clusters {
+	m.log = g.Run.Log.Named(name)
+	for _, c := range g.Clusters {
 		m.observers[c] = &atomic.Pointer[observe.Observer]{}
 	}
 	var err error
-	if m.client, err = all.Kind.create(m); err != nil {
+	if m.client, err = g.Kind.create(m); err != nil {
 		return nil, nil, m.run.Expect(run.Expectation(run.Start, "", record.Failed, "New: %v", err))
 	}
 	m.caps = m.client.capabilities()
-	all.mu.Lock()
-	all.list = append(all.list, m)
-	all.mu.Unlock()
+	g.mu.Lock()
+	g.list = append(g.list, m)
+	g.mu.Unlock()
 	clusters, err := m.client.start()
 	return m, clusters, err
 }

@@ -20,8 +20,8 @@ type Process struct {
 }
 
 // Process returns the process of the manager with this number. It fails for an in-process manager, which cannot be stopped separately.
-func (all *Group) Process(number int) (*Process, error) {
-	running := all.Running()
+func (g *Group) Process(number int) (*Process, error) {
+	running := g.Running()
 	i := slices.IndexFunc(running, func(m *Manager) bool { return m.Number == number })
 	if i < 0 {
 		return nil, fmt.Errorf("there is no manager %d", number)

@@ -87,28 +87,28 @@ func withRewritten(kinds []record.Kind) []record.Kind {
 }
 
 // SetSources sets the sources, and records the kinds of facts in the view. It must be called before any other method.
-func (all *Group) SetSources(s Sources) {
-	all.sources.Store(&s)
-	all.Run.Recorder.Kinds(s.Kinds)
+func (g *Group) SetSources(s Sources) {
+	g.sources.Store(&s)
+	g.Run.Recorder.Kinds(s.Kinds)
 }
 
 // Sources returns the sources in use. Any goroutine may call it.
-func (all *Group) Sources() Sources { return *all.sources.Load() }
+func (g *Group) Sources() Sources { return *g.sources.Load() }
 
 // useTraffic judges the managers by their traffic from now on. The keys that they follow in the clusters get updates.
-func (all *Group) useTraffic(clusters []*cluster.Cluster, first *clusterUsage) {
-	s := all.Sources()
+func (g *Group) useTraffic(clusters []*cluster.Cluster, first *clusterUsage) {
+	s := g.Sources()
 	s.Keys, s.first = Traffic, first
-	all.Run.Recorder.Viewless()
+	g.Run.Recorder.Viewless()
 	if s.View == None {
-		all.SetSources(s)
+		g.SetSources(s)
 		return
 	}
 	s.View, s.Kinds = Traffic, withRewritten(s.Kinds)
-	all.SetSources(s)
+	g.SetSources(s)
 	for _, c := range clusters {
 		cluster.Rewrite(c, func() (followed []delivery.Range) {
-			for _, m := range all.Running() {
+			for _, m := range g.Running() {
 				followed = append(followed, queryLog(m, c, (*delivery.Log).Followed)...)
 			}
 			return followed
@@ -117,16 +117,16 @@ func (all *Group) useTraffic(clusters []*cluster.Cluster, first *clusterUsage) {
 }
 
 // dropView turns off the view checks, since the first program has reported no facts. A view that comes from its traffic stays.
-func (all *Group) dropView() {
-	if s := all.Sources(); s.View == Reported {
+func (g *Group) dropView() {
+	if s := g.Sources(); s.View == Reported {
 		s.View, s.Kinds, s.NoView = None, nil, "the program shows no facts, only what it owns or keeps"
-		all.SetSources(s)
+		g.SetSources(s)
 	}
 }
 
 // NoView says why there is no view of a cluster to check; empty if there is one.
-func (all *Group) NoView(c *cluster.Cluster) string {
-	s := all.Sources()
+func (g *Group) NoView(c *cluster.Cluster) string {
+	s := g.Sources()
 	if s.View == Traffic && s.first != nil && !slices.Contains(s.first.followed, c) && len(cluster.SampleRewrittenKey(c)) == 0 {
 		return fmt.Sprintf("the client follows no key in %s that could be updated", c)
 	}

@@ -74,8 +74,8 @@ func (m *Manager) Apply(oracle run.Requirement, clusters []*cluster.Cluster) err
 }
 
 // placedIndex returns the index of the member that the manager is placed on, or else 0.
-func (all *Group) placedIndex(c *cluster.Cluster) int {
-	return max(slices.Index(c.Members(), all.Placement[c]), 0)
+func (g *Group) placedIndex(c *cluster.Cluster) int {
+	return max(slices.Index(c.Members(), g.Placement[c]), 0)
 }
 
 // targets creates the targets for the manager's next Apply, and records which members they name.

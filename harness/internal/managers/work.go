@@ -78,8 +78,8 @@ func holdsLock(r *record.Record) bool {
 }
 
 // Handover returns when the lock in a cluster last changed hands; false if it never has, or if it has no holder now.
-func (all *Group) Handover(c *cluster.Cluster) (at time.Duration, changed bool) {
-	all.Run.Recorder.Look(func(r *record.Record) {
+func (g *Group) Handover(c *cluster.Cluster) (at time.Duration, changed bool) {
+	g.Run.Recorder.Look(func(r *record.Record) {
 		if turns := r.Turns(); r.Lock.Cluster == c.Name() && len(turns) > 1 {
 			at, changed = turns[len(turns)-1].From, turns[len(turns)-1].To < 0
 		}
@@ -88,8 +88,8 @@ func (all *Group) Handover(c *cluster.Cluster) (at time.Duration, changed bool) 
 }
 
 // WorkedSince reports whether any instance has acted as the leader after an instant.
-func (all *Group) WorkedSince(at time.Duration) bool {
-	return slices.ContainsFunc(all.list, func(m *Manager) bool {
+func (g *Group) WorkedSince(at time.Duration) bool {
+	return slices.ContainsFunc(g.list, func(m *Manager) bool {
 		return run.FromRecord(m.Recorder, func(r *record.Record) bool { return len(r.Work) > 0 && r.Work[len(r.Work)-1].To > at })
 	})
 }

@@ -13,19 +13,19 @@ import (
 )
 
 // httpHandler forwards what etcd serves besides gRPC: the JSON API, /version, /health and the like. So etcd determines the responses.
-func (f *Server) httpHandler() http.Handler {
+func (s *Server) httpHandler() http.Handler {
 	return &httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.Out.URL.Scheme, r.Out.URL.Host, r.Out.URL.RawQuery = "http", "etcd", r.In.URL.RawQuery
 		},
-		Transport: forwarder{f, &http.Transport{
+		Transport: forwarder{s, &http.Transport{
 			// Each request gets its own connection. DisableKeepAlives would announce that, and etcd would then answer before reading the
 			// whole request.
 			MaxIdleConnsPerHost: -1,
 			DisableCompression:  true, // otherwise it requests compression and decompresses
-			DialContext:         func(ctx context.Context, _, _ string) (net.Conn, error) { return f.options.Dial(ctx, "http/1.1") },
+			DialContext:         func(ctx context.Context, _, _ string) (net.Conn, error) { return s.options.Dial(ctx, "http/1.1") },
 		}},
-		ModifyResponse: f.rewriteJSONMemberList,
+		ModifyResponse: s.rewriteJSONMemberList,
 		// an etcd that has died answers nothing
 		ErrorHandler: func(http.ResponseWriter, *http.Request, error) { panic(http.ErrAbortHandler) },
 		ErrorLog:     discardLog,
@@ -51,8 +51,8 @@ var discardLog = log.New(io.Discard, "", 0)
 var urlPattern = regexp.MustCompile(`https?://[^"]+`)
 
 // rewriteJSONMemberList is rewriteMemberList for the JSON API.
-func (f *Server) rewriteJSONMemberList(r *http.Response) error {
-	if f.options.Advertise == nil || r.StatusCode != http.StatusOK || !strings.HasSuffix(r.Request.URL.Path, "/cluster/member/list") {
+func (s *Server) rewriteJSONMemberList(r *http.Response) error {
+	if s.options.Advertise == nil || r.StatusCode != http.StatusOK || !strings.HasSuffix(r.Request.URL.Path, "/cluster/member/list") {
 		return nil
 	}
 	text, err := io.ReadAll(r.Body)
@@ -60,7 +60,7 @@ func (f *Server) rewriteJSONMemberList(r *http.Response) error {
 		return err
 	}
 	_ = r.Body.Close()
-	text = urlPattern.ReplaceAllFunc(text, func(url []byte) []byte { return []byte(f.options.Advertise(string(url))) })
+	text = urlPattern.ReplaceAllFunc(text, func(url []byte) []byte { return []byte(s.options.Advertise(string(url))) })
 	r.Body = io.NopCloser(bytes.NewReader(text))
 	r.Header.Del("Content-Length") // the server recomputes it
 	return nil

@@ -111,61 +111,61 @@ func New(o Options) (*Server, error) {
 
 // servePlain and serveTLS tell gRPC from other requests where etcd does, so that clients meet the same limits. Without TLS all of HTTP/2 is
 // gRPC, whose server closes the connection of a client that pings too often.
-func (f *Server) servePlain() {
-	both := cmux.New(f.listener)
+func (s *Server) servePlain() {
+	both := cmux.New(s.listener)
 	requests, calls := both.Match(cmux.HTTP1()), both.Match(cmux.HTTP2())
-	f.Serve(calls)
+	s.Serve(calls)
 	// Each Serve returns when the front is closed, with an uninformative error.
-	f.wg.Go(func() { _ = f.http.Serve(requests) })
-	f.wg.Go(func() { _ = both.Serve() })
+	s.wg.Go(func() { _ = s.http.Serve(requests) })
+	s.wg.Go(func() { _ = both.Serve() })
 }
 
 // serveTLS serves both over HTTP/1 and HTTP/2, with the server of package http, which takes any number of pings.
-func (f *Server) serveTLS() error {
-	info := members.TLSInfo(f.options.Certificates)
+func (s *Server) serveTLS() error {
+	info := members.TLSInfo(s.options.Certificates)
 	config, err := info.ServerConfig()
 	if err != nil {
 		return err
 	}
-	listener, err := transport.NewTLSListener(f.listener, &info)
+	listener, err := transport.NewTLSListener(s.listener, &info)
 	if err != nil {
 		return err
 	}
-	others := f.http.Handler
-	f.http.TLSConfig, f.http.HTTP2 = config, &http.HTTP2Config{MaxConcurrentStreams: math.MaxInt32}
-	f.http.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	others := s.http.Handler
+	s.http.TLSConfig, s.http.HTTP2 = config, &http.HTTP2Config{MaxConcurrentStreams: math.MaxInt32}
+	s.http.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.ProtoMajor == 2 && strings.Contains(r.Header.Get("Content-Type"), "application/grpc") {
-			f.grpcServer.ServeHTTP(w, r)
+			s.grpcServer.ServeHTTP(w, r)
 		} else {
 			others.ServeHTTP(w, r)
 		}
 	})
-	f.wg.Go(func() { _ = f.http.Serve(listener) })
+	s.wg.Go(func() { _ = s.http.Serve(listener) })
 	return nil
 }
 
 // Serve accepts gRPC calls from another listener, until the front is closed.
-func (f *Server) Serve(calls net.Listener) { f.wg.Go(func() { _ = f.grpcServer.Serve(calls) }) }
+func (s *Server) Serve(calls net.Listener) { s.wg.Go(func() { _ = s.grpcServer.Serve(calls) }) }
 
 // Address returns where the front listens.
-func (f *Server) Address() string { return f.listener.Addr().String() }
+func (s *Server) Address() string { return s.listener.Addr().String() }
 
 // Close ends all connections, and blocks until the front has fully stopped.
-func (f *Server) Close() {
-	_ = f.listener.Close()
-	_ = f.http.Close()
-	f.grpcServer.Stop()
-	_ = f.etcd.Close()
-	f.wg.Wait()
+func (s *Server) Close() {
+	_ = s.listener.Close()
+	_ = s.http.Close()
+	s.grpcServer.Stop()
+	_ = s.etcd.Close()
+	s.wg.Wait()
 }
 
 // register routes a service's unary methods through the unary interceptor. Streams need no separate handler.
-func (f *Server) register(service grpc.ServiceDesc) {
+func (s *Server) register(service grpc.ServiceDesc) {
 	unary := grpc.ServiceDesc{ServiceName: service.ServiceName}
 	for _, m := range service.Methods {
 		method := "/" + service.ServiceName + "/" + m.MethodName
 		newRequest, _ := messageConstructors(method)
-		forward := func(ctx context.Context, request any) (any, error) { return f.forward(ctx, method, request) }
+		forward := func(ctx context.Context, request any) (any, error) { return s.forward(ctx, method, request) }
 		handle := func(_ any, ctx context.Context, decode func(any) error, intercept grpc.UnaryServerInterceptor) (any, error) {
 			request := newRequest()
 			if err := decode(request); err != nil {
@@ -178,35 +178,35 @@ func (f *Server) register(service grpc.ServiceDesc) {
 		}
 		unary.Methods = append(unary.Methods, grpc.MethodDesc{MethodName: m.MethodName, Handler: handle})
 	}
-	f.grpcServer.RegisterService(&unary, nil)
+	s.grpcServer.RegisterService(&unary, nil)
 }
 
 // forward makes a unary call to etcd.
-func (f *Server) forward(ctx context.Context, method string, request any) (any, error) {
+func (s *Server) forward(ctx context.Context, method string, request any) (any, error) {
 	_, newAnswer := messageConstructors(method)
 	answer := newAnswer()
 	var header, trailer metadata.MD
-	err := f.etcd.Invoke(outgoingContext(ctx), method, request, answer, grpc.Header(&header), grpc.Trailer(&trailer))
+	err := s.etcd.Invoke(outgoingContext(ctx), method, request, answer, grpc.Header(&header), grpc.Trailer(&trailer))
 	_ = grpc.SetHeader(ctx, header) // it fails only after the answer
 	_ = grpc.SetTrailer(ctx, trailer)
 	if err != nil {
 		return nil, err
 	}
-	if method == pb.Cluster_MemberList_FullMethodName && f.options.Advertise != nil {
-		return f.rewriteMemberList(answer.(*frame))
+	if method == pb.Cluster_MemberList_FullMethodName && s.options.Advertise != nil {
+		return s.rewriteMemberList(answer.(*frame))
 	}
 	return answer, nil
 }
 
 // rewriteMemberList returns the member list with the addresses that clients are to use.
-func (f *Server) rewriteMemberList(answer *frame) (*frame, error) {
+func (s *Server) rewriteMemberList(answer *frame) (*frame, error) {
 	var list pb.MemberListResponse
 	if err := proto.Unmarshal(answer.bytes, &list); err != nil {
 		return nil, err
 	}
 	for _, m := range list.GetMembers() {
 		for i, url := range m.ClientURLs {
-			m.ClientURLs[i] = f.options.Advertise(url)
+			m.ClientURLs[i] = s.options.Advertise(url)
 		}
 	}
 	var err error
@@ -226,12 +226,12 @@ func messageConstructors(method string) (request, answer func() any) {
 }
 
 // forwardStream relays messages between a client and etcd until one of them ends the stream.
-func (f *Server) forwardStream(_ any, client grpc.ServerStream) error {
+func (s *Server) forwardStream(_ any, client grpc.ServerStream) error {
 	method, _ := grpc.MethodFromServerStream(client) // always set on a server stream
 	newRequest, newAnswer := messageConstructors(method)
 	ctx, cancel := context.WithCancel(outgoingContext(client.Context()))
 	defer cancel()
-	etcd, err := f.etcd.NewStream(ctx, &grpc.StreamDesc{ClientStreams: true, ServerStreams: true}, method)
+	etcd, err := s.etcd.NewStream(ctx, &grpc.StreamDesc{ClientStreams: true, ServerStreams: true}, method)
 	if err != nil {
 		return err
 	}

@@ -284,9 +284,9 @@ type notifyingReader struct {
 	onRead func()
 }
 
-func (h notifyingReader) Read(b []byte) (int, error) {
-	defer h.onRead()
-	return h.Reader.Read(b)
+func (r notifyingReader) Read(b []byte) (int, error) {
+	defer r.onRead()
+	return r.Reader.Read(b)
 }
 
 // killedBySignal reports whether a process was killed by SIGINT, SIGTERM or SIGHUP.

@@ -102,7 +102,7 @@ func (p *Proxies) dial(ctx context.Context, protocol string) (net.Conn, error) {
 	return tls.Client(conn, config), nil
 }
 
-func (d *managerProxy) close() {
-	d.Proxy.close()
-	d.server.Close()
+func (p *managerProxy) close() {
+	p.Proxy.close()
+	p.server.Close()
 }

@@ -25,21 +25,21 @@ type output struct {
 	lines []string
 }
 
-func (s *output) add(line string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.lines = append(s.lines, line)
+func (o *output) add(line string) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.lines = append(o.lines, line)
 }
 
-func (s *output) count() int {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return len(s.lines)
+func (o *output) count() int {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return len(o.lines)
 }
 
-func (s *output) await(t *testing.T, n int) {
+func (o *output) await(t *testing.T, n int) {
 	t.Helper()
-	require.Eventually(t, func() bool { return s.count() >= n }, 20*time.Second, time.Millisecond)
+	require.Eventually(t, func() bool { return o.count() >= n }, 20*time.Second, time.Millisecond)
 }
 
 func start(t *testing.T, command string) (*Program, *output) {

@@ -45,16 +45,16 @@ func (t Times) Members() (extent, text string) {
 
 // reopenDelay returns how long after a failed read a member may have no watch: the next read may time out too, and then the watch is
 // opened.
-func (s Observations) reopenDelay() time.Duration { return 4 * s.Timing.RequestTimeout }
+func (o Observations) reopenDelay() time.Duration { return 4 * o.Timing.RequestTimeout }
 
 // expectedUpdates returns the updates that a member sent, plus, as unanswered, the updates that only others sent. Updates missed while its
 // watch was closed are excluded, since the watch does not catch up.
-func (s Observations) expectedUpdates(reads, sent []Answer) []Answer {
+func (o Observations) expectedUpdates(reads, sent []Answer) []Answer {
 	var closed []Span
 	answered, broken := time.Duration(-1), true // when it last answered, and whether a read has failed since
 	for _, r := range reads {
 		if broken || r.Answered < 0 {
-			closed = append(closed, Span{From: answered, To: r.Sent + s.reopenDelay()})
+			closed = append(closed, Span{From: answered, To: r.Sent + o.reopenDelay()})
 		}
 		if broken = r.Answered < 0; !broken {
 			answered = r.Sent
@@ -65,7 +65,7 @@ func (s Observations) expectedUpdates(reads, sent []Answer) []Answer {
 		by[a.Sent] = true
 	}
 	all := slices.Clone(sent)
-	for _, u := range s.Updates {
+	for _, u := range o.Updates {
 		if !by[u.Sent] && u.Sent <= answered && !mayMiss.Contains(u.Sent) {
 			by[u.Sent] = true
 			all = append(all, Answer{u.Member, u.Sent, -1})

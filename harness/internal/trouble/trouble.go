@@ -150,17 +150,17 @@ func Of(s Observations) (t Times) {
 }
 
 // withheldSpans returns when no member sent updates, because faults withheld them on every member that answered.
-func (s Observations) withheldSpans() (spans []Span) {
+func (o Observations) withheldSpans() (spans []Span) {
 	var all []Span
 	withheld := map[string][]Span{} // by member
-	for _, c := range s.Cut {
+	for _, c := range o.Cut {
 		if c.Withheld {
 			all, withheld[c.Member] = append(all, c.Span), append(withheld[c.Member], c.Span)
 		}
 	}
 	for _, during := range Union(all) {
 		reads := map[string][]Answer{}
-		for _, a := range s.Reads {
+		for _, a := range o.Reads {
 			if during.From <= a.Sent && a.Sent <= during.To {
 				reads[a.Member] = append(reads[a.Member], a)
 			}
@@ -168,7 +168,7 @@ func (s Observations) withheldSpans() (spans []Span) {
 		var sends []Span
 		for member, answers := range reads {
 			if slices.ContainsFunc(answers, func(a Answer) bool { return a.Answered >= 0 }) {
-				silent, _ := s.Gaps(answers, "")
+				silent, _ := o.Gaps(answers, "")
 				sends = append(sends, Union(silent, withheld[member]).Without(during)...)
 			}
 		}
@@ -182,22 +182,22 @@ func (s Observations) withheldSpans() (spans []Span) {
 
 // Gaps returns the periods in which a client had to wait for an answer from any member. Waits longer than the request timeout are lost. The
 // others are late, and include the time that an update needs to reach a view.
-func (s Observations) Gaps(answers []Answer, why string) (lost []Span, late []Late) {
-	known := s.End // the first answer to anything sent at this instant or later
+func (o Observations) Gaps(answers []Answer, why string) (lost []Span, late []Late) {
+	known := o.End // the first answer to anything sent at this instant or later
 	for _, a := range slices.Backward(answers) {
 		if a.Answered >= 0 {
 			known = min(known, a.Answered)
 		}
 		switch by := known - a.Sent; {
-		case by <= s.Timing.Heartbeat:
-		case by > s.Timing.RequestTimeout:
+		case by <= o.Timing.Heartbeat:
+		case by > o.Timing.RequestTimeout:
 			if n := len(lost); n > 0 && lost[n-1].From <= known {
 				lost[n-1].From = a.Sent
 			} else {
 				lost = append(lost, Span{a.Sent, known, why})
 			}
 		default:
-			to := known + s.Usual()
+			to := known + o.Usual()
 			if n := len(late); n > 0 && late[n-1].From <= to {
 				late[n-1].From, late[n-1].Delay = a.Sent, max(late[n-1].Delay, by)
 			} else {

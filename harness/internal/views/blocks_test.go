@@ -17,9 +17,9 @@ type detectorWriter struct {
 	err    error
 }
 
-func (r *detectorWriter) Write(b []byte) (int, error) {
-	if err := r.blocks.Read(r.now, b, time.Second); r.err == nil {
-		r.err = err
+func (w *detectorWriter) Write(b []byte) (int, error) {
+	if err := w.blocks.Read(w.now, b, time.Second); w.err == nil {
+		w.err = err
 	}
 	return len(b), nil
 }

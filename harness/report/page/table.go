@@ -72,13 +72,13 @@ func heading(r report.Run) string {
 
 // setRecovery fills in the longest recovery and its bound. Runs without one are sorted before all others, and runs that never recovered
 // last.
-func (w *row) setRecovery(r report.Run) {
-	if w.RecoveryKey, w.BoundKey = -1, -1; r.Bound <= 0 {
+func (rw *row) setRecovery(r report.Run) {
+	if rw.RecoveryKey, rw.BoundKey = -1, -1; r.Bound <= 0 {
 		return
 	}
-	w.Bound, w.BoundKey = format.Seconds(r.Bound), r.Bound
-	if w.Recovery, w.RecoveryKey = format.Seconds(r.Recovery), r.Recovery; r.Recovery < 0 {
-		w.Recovery, w.RecoveryKey = "never", 1e15
+	rw.Bound, rw.BoundKey = format.Seconds(r.Bound), r.Bound
+	if rw.Recovery, rw.RecoveryKey = format.Seconds(r.Recovery), r.Recovery; r.Recovery < 0 {
+		rw.Recovery, rw.RecoveryKey = "never", 1e15
 	}
 }
 

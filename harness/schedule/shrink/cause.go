@@ -32,33 +32,33 @@ const epsilon = time.Millisecond
 // edge before, until healing prevents the failure. Between those two edges it assumes that there is one change, and bisects. Both sides of
 // the result were run: the failure happens if everything is healed at From, and does not 100 ms before or, if From is just after the start
 // of a step, without that step.
-func (x *search) cause() Cause {
-	x.unlimited = true
-	late := x.best.End() + epsilon // everything has ended by then, so the failure happens
+func (sr *search) cause() Cause {
+	sr.unlimited = true
+	late := sr.best.End() + epsilon // everything has ended by then, so the failure happens
 	early := time.Duration(-1)
-	for _, edge := range slices.Backward(edges(x.best)) {
-		if !x.stillFails(healedAt(x.best, edge)) {
+	for _, edge := range slices.Backward(edges(sr.best)) {
+		if !sr.stillFails(healedAt(sr.best, edge)) {
 			early = edge
 			break
 		}
 		late = edge
 	}
-	for early >= 0 && late-early > precision && x.ctx.Err() == nil {
+	for early >= 0 && late-early > precision && sr.ctx.Err() == nil {
 		middle := ((early + late) / 2).Round(precision / 10)
-		x.prefetch(healedAt(x.best, middle), healedAt(x.best, (early+middle)/2), healedAt(x.best, (middle+late)/2))
-		if x.stillFails(healedAt(x.best, middle)) {
+		sr.prefetch(healedAt(sr.best, middle), healedAt(sr.best, (early+middle)/2), healedAt(sr.best, (middle+late)/2))
+		if sr.stillFails(healedAt(sr.best, middle)) {
 			late = middle
 		} else {
 			early = middle
 		}
 	}
 	switch {
-	case x.ctx.Err() != nil:
+	case sr.ctx.Err() != nil:
 		return Cause{}
 	case early < 0:
-		return noFaultCause(x.best)
+		return noFaultCause(sr.best)
 	}
-	return explain(x.best, x.result, late)
+	return explain(sr.best, sr.result, late)
 }
 
 // edges returns the instants at which steps begin, have just begun, and end, in order.

@@ -12,21 +12,21 @@ import (
 
 // dropSteps leaves out steps: all, then halves, quarters and so on, then adjacent pairs, then single ones. Afterwards no single step can be
 // left out.
-func (x *search) dropSteps() {
-	none := withoutSteps(x.best, 0, len(x.best.Steps))
+func (sr *search) dropSteps() {
+	none := withoutSteps(sr.best, 0, len(sr.best.Steps))
 	none.Until = max(none.Until, minRunLength)
 	asLong := none
-	asLong.Until = x.best.End()
-	if len(x.best.Steps) > 0 && x.tryFirst(none, asLong) >= 0 {
+	asLong.Until = sr.best.End()
+	if len(sr.best.Steps) > 0 && sr.tryFirst(none, asLong) >= 0 {
 		return
 	}
-	for size := (len(x.best.Steps) + 1) / 2; size > 2; size = (size + 1) / 2 {
-		x.dropWindows(size, size)
+	for size := (len(sr.best.Steps) + 1) / 2; size > 2; size = (size + 1) / 2 {
+		sr.dropWindows(size, size)
 	}
-	x.dropWindows(2, 1)
-	for before := -1; before != len(x.best.Steps) && !x.stopped(); {
-		before = len(x.best.Steps)
-		x.dropWindows(1, 1)
+	sr.dropWindows(2, 1)
+	for before := -1; before != len(sr.best.Steps) && !sr.stopped(); {
+		before = len(sr.best.Steps)
+		sr.dropWindows(1, 1)
 	}
 }
 
@@ -34,13 +34,13 @@ func (x *search) dropSteps() {
 const minRunLength = time.Second
 
 // dropWindows tries to remove size consecutive steps, starting at every stride-th step.
-func (x *search) dropWindows(size, stride int) {
-	for from := 0; from < len(x.best.Steps); {
+func (sr *search) dropWindows(size, stride int) {
+	for from := 0; from < len(sr.best.Steps); {
 		var candidates []schedule.Schedule
-		for i := from; i < len(x.best.Steps); i += stride {
-			candidates = append(candidates, withoutSteps(x.best, i, min(i+size, len(x.best.Steps))))
+		for i := from; i < len(sr.best.Steps); i += stride {
+			candidates = append(candidates, withoutSteps(sr.best, i, min(i+size, len(sr.best.Steps))))
 		}
-		i := x.tryFirst(candidates...)
+		i := sr.tryFirst(candidates...)
 		if i < 0 {
 			return
 		}
@@ -55,10 +55,10 @@ func withoutSteps(s schedule.Schedule, from, to int) schedule.Schedule {
 }
 
 // dropClusters leaves out clusters, with the steps on them.
-func (x *search) dropClusters() {
-	for i := len(x.best.Clusters) - 1; i >= 0; i-- {
-		if len(x.best.Clusters) > 1 {
-			x.tryCandidate(withoutCluster(x.best, x.best.Clusters[i].Name))
+func (sr *search) dropClusters() {
+	for i := len(sr.best.Clusters) - 1; i >= 0; i-- {
+		if len(sr.best.Clusters) > 1 {
+			sr.tryCandidate(withoutCluster(sr.best, sr.best.Clusters[i].Name))
 		}
 	}
 }
@@ -87,31 +87,31 @@ func withoutCluster(s schedule.Schedule, name string) schedule.Schedule {
 }
 
 // simplifyClusters leaves out placements of the watch, members, TLS and authentication.
-func (x *search) simplifyClusters() {
-	for i := len(x.best.Watch) - 1; i >= 0 && len(x.best.Watch) > 1; i-- {
-		s := x.best
+func (sr *search) simplifyClusters() {
+	for i := len(sr.best.Watch) - 1; i >= 0 && len(sr.best.Watch) > 1; i-- {
+		s := sr.best
 		s.Watch = slices.Delete(slices.Clone(s.Watch), i, i+1)
-		x.tryCandidate(s)
+		sr.tryCandidate(s)
 	}
-	for i := range x.best.Clusters {
+	for i := range sr.best.Clusters {
 		var fewer []schedule.Schedule
-		for n := 1; n < x.best.Clusters[i].Members; n += 2 {
-			fewer = append(fewer, withClusterSize(x.best, i, n))
+		for n := 1; n < sr.best.Clusters[i].Members; n += 2 {
+			fewer = append(fewer, withClusterSize(sr.best, i, n))
 		}
-		x.tryFirst(fewer...)
-		x.tryClusterChange(i, func(c *harness.Spec) { c.TLS, c.Auth = false, false })
-		x.tryClusterChange(i, func(c *harness.Spec) { c.TLS = false })
-		x.tryClusterChange(i, func(c *harness.Spec) { c.Auth = false })
+		sr.tryFirst(fewer...)
+		sr.tryClusterChange(i, func(c *harness.Spec) { c.TLS, c.Auth = false, false })
+		sr.tryClusterChange(i, func(c *harness.Spec) { c.TLS = false })
+		sr.tryClusterChange(i, func(c *harness.Spec) { c.Auth = false })
 	}
 }
 
 // tryClusterChange tries a change to a cluster.
-func (x *search) tryClusterChange(i int, to func(*harness.Spec)) {
-	s := x.best
+func (sr *search) tryClusterChange(i int, to func(*harness.Spec)) {
+	s := sr.best
 	s.Clusters = slices.Clone(s.Clusters)
 	to(&s.Clusters[i])
-	if s.Clusters[i] != x.best.Clusters[i] {
-		x.tryCandidate(s)
+	if s.Clusters[i] != sr.best.Clusters[i] {
+		sr.tryCandidate(s)
 	}
 }
 

@@ -34,13 +34,13 @@ type outcome struct {
 }
 
 // stopped reports whether the search must stop.
-func (x *search) stopped() bool { return x.ctx.Err() != nil || x.limited && !x.unlimited }
+func (sr *search) stopped() bool { return sr.ctx.Err() != nil || sr.limited && !sr.unlimited }
 
 // tryFirst returns the index of the first of several candidates that fails, and makes it the best; -1 if none fails.
-func (x *search) tryFirst(candidates ...schedule.Schedule) int {
+func (sr *search) tryFirst(candidates ...schedule.Schedule) int {
 	for i := range candidates {
-		x.prefetch(candidates[i:]...)
-		if x.tryCandidate(candidates[i]) {
+		sr.prefetch(candidates[i:]...)
+		if sr.tryCandidate(candidates[i]) {
 			return i
 		}
 	}
@@ -48,50 +48,50 @@ func (x *search) tryFirst(candidates ...schedule.Schedule) int {
 }
 
 // tryCandidate reports whether a candidate fails, and makes it the best if it does.
-func (x *search) tryCandidate(candidate schedule.Schedule) bool {
-	o := x.evaluate(candidate)
+func (sr *search) tryCandidate(candidate schedule.Schedule) bool {
+	o := sr.evaluate(candidate)
 	if o == nil {
 		return false
 	}
 	took := o.fails && o.result != nil
 	if took {
-		x.best, x.result = candidate, o.result
+		sr.best, sr.result = candidate, o.result
 		o.result = nil
 	}
-	x.reportProgress(took)
+	sr.reportProgress(took)
 	return took
 }
 
 // stillFails reports whether a schedule fails. Unlike smaller, it changes nothing.
-func (x *search) stillFails(s schedule.Schedule) bool {
-	o := x.evaluate(s)
-	x.reportProgress(false)
+func (sr *search) stillFails(s schedule.Schedule) bool {
+	o := sr.evaluate(s)
+	sr.reportProgress(false)
 	return o != nil && o.fails
 }
 
 // reportProgress reports the progress.
-func (x *search) reportProgress(smaller bool) {
-	if x.Progress != nil {
-		x.Progress(Progress{Tries: x.tries, Best: x.best, Smaller: smaller, Cause: x.unlimited})
+func (sr *search) reportProgress(smaller bool) {
+	if sr.Progress != nil {
+		sr.Progress(Progress{Tries: sr.tries, Best: sr.best, Smaller: smaller, Cause: sr.unlimited})
 	}
 }
 
 // evaluate returns the outcome of a schedule, running it if necessary. It returns nil if the schedule is invalid or the limit has been
 // reached.
-func (x *search) evaluate(s schedule.Schedule) *outcome {
+func (sr *search) evaluate(s schedule.Schedule) *outcome {
 	text, ok := validText(s)
-	if !ok || x.ctx.Err() != nil {
+	if !ok || sr.ctx.Err() != nil {
 		return nil
 	}
-	if o := x.cache[text]; o == nil || !o.counted {
-		if x.tries >= x.Limit && !x.unlimited {
-			x.limited = true
+	if o := sr.cache[text]; o == nil || !o.counted {
+		if sr.tries >= sr.Limit && !sr.unlimited {
+			sr.limited = true
 			return nil
 		}
-		x.tries++
+		sr.tries++
 	}
-	x.prefetch(s)
-	o := x.cache[text]
+	sr.prefetch(s)
+	o := sr.cache[text]
 	if o != nil {
 		o.counted = true
 	}
@@ -109,8 +109,8 @@ func validText(s schedule.Schedule) (string, bool) {
 }
 
 // prefetch runs the first schedules whose outcomes are not known, up to AtOnce of them. It blocks until they are done.
-func (x *search) prefetch(candidates ...schedule.Schedule) {
-	if x.stopped() {
+func (sr *search) prefetch(candidates ...schedule.Schedule) {
+	if sr.stopped() {
 		return
 	}
 	type running struct {
@@ -120,33 +120,33 @@ func (x *search) prefetch(candidates ...schedule.Schedule) {
 	}
 	var now []*running
 	begun := map[string]bool{}
-	for _, s := range candidates[:min(len(candidates), x.AtOnce)] {
-		if text, ok := validText(s); ok && x.cache[text] == nil && !begun[text] {
+	for _, s := range candidates[:min(len(candidates), sr.AtOnce)] {
+		if text, ok := validText(s); ok && sr.cache[text] == nil && !begun[text] {
 			begun[text] = true
 			now = append(now, &running{text: text, s: s})
 		}
 	}
 	var all sync.WaitGroup
 	for _, r := range now {
-		all.Go(func() { r.o = x.run(r.s) })
+		all.Go(func() { r.o = sr.run(r.s) })
 	}
 	all.Wait()
 	for _, r := range now {
 		if r.o != nil {
-			x.cache[r.text] = r.o
+			sr.cache[r.text] = r.o
 		}
 	}
 }
 
 // run runs a schedule, and repeats a failing run Confirm times. It returns nil if ctx has ended.
-func (x *search) run(s schedule.Schedule) *outcome {
+func (sr *search) run(s schedule.Schedule) *outcome {
 	o := &outcome{}
-	for range 1 + x.Confirm {
-		r, err := x.Try(x.ctx, s)
-		if x.ctx.Err() != nil {
+	for range 1 + sr.Confirm {
+		r, err := sr.Try(sr.ctx, s)
+		if sr.ctx.Err() != nil {
 			return nil
 		}
-		if err != nil || !x.fails(r) {
+		if err != nil || !sr.fails(r) {
 			return &outcome{}
 		}
 		o.fails, o.result = true, r

@@ -92,9 +92,9 @@ const defaultLimit = 400
 // first check that fails. The check's first finding is the one preserved. Shrink blocks until it is done or ctx ends. If the check does not
 // fail to begin with, the error is a [DoesNotFailError]. If ctx ends, Shrink returns ctx's error and the best result so far, which may be
 // empty.
-func (h Shrinker) Shrink(ctx context.Context, s schedule.Schedule, oracle string) (Found, error) {
-	h.AtOnce, h.Limit = max(h.AtOnce, 1), cmp.Or(h.Limit, defaultLimit)
-	first, err := h.runOriginal(ctx, s, oracle)
+func (sh Shrinker) Shrink(ctx context.Context, s schedule.Schedule, oracle string) (Found, error) {
+	sh.AtOnce, sh.Limit = max(sh.AtOnce, 1), cmp.Or(sh.Limit, defaultLimit)
+	first, err := sh.runOriginal(ctx, s, oracle)
 	switch {
 	case ctx.Err() != nil:
 		return Found{}, ctx.Err()
@@ -112,7 +112,7 @@ func (h Shrinker) Shrink(ctx context.Context, s schedule.Schedule, oracle string
 	}
 	found := Found{Oracle: oracle}
 	found.Finding = found.verdict(first).Finding
-	x := &search{Shrinker: h, ctx: ctx, fails: found.Fails, cache: map[string]*outcome{}}
+	x := &search{Shrinker: sh, ctx: ctx, fails: found.Fails, cache: map[string]*outcome{}}
 	s.About, s.Run.Fails = nil, oracle
 	x.best, x.result, x.tries = s, first, 1
 	x.cache[s.String()] = &outcome{fails: true, counted: true}
@@ -125,9 +125,9 @@ func (h Shrinker) Shrink(ctx context.Context, s schedule.Schedule, oracle string
 }
 
 // runOriginal runs the original schedule until it fails, at most 1+Confirm times.
-func (h Shrinker) runOriginal(ctx context.Context, s schedule.Schedule, oracle string) (r *harness.Result, err error) {
-	for range 1 + h.Confirm {
-		r, err = h.Try(ctx, s)
+func (sh Shrinker) runOriginal(ctx context.Context, s schedule.Schedule, oracle string) (r *harness.Result, err error) {
+	for range 1 + sh.Confirm {
+		r, err = sh.Try(ctx, s)
 		if err != nil || fails(r, oracle) || oracle == "" && r.Outcome == record.Failed {
 			break
 		}
@@ -158,14 +158,14 @@ func fails(r *harness.Result, oracle string) bool {
 }
 
 // shrink makes the schedule smaller until no pass finds anything more.
-func (x *search) shrink() {
+func (sr *search) shrink() {
 	for {
-		before := x.best.String()
-		x.dropSteps()
-		x.dropClusters()
-		x.simplifyClusters()
-		x.shorten()
-		if x.best.String() == before || x.stopped() {
+		before := sr.best.String()
+		sr.dropSteps()
+		sr.dropClusters()
+		sr.simplifyClusters()
+		sr.shorten()
+		if sr.best.String() == before || sr.stopped() {
 			return
 		}
 	}

@@ -8,19 +8,19 @@ import (
 )
 
 // shorten makes the run end earlier, and the steps earlier and shorter, with round times where that is possible.
-func (x *search) shorten() {
+func (sr *search) shorten() {
 	least := time.Duration(0)
-	if len(x.best.Steps) == 0 {
+	if len(sr.best.Steps) == 0 {
 		least = minRunLength
 	}
-	x.minimize(least, func(s schedule.Schedule) time.Duration { return s.Until },
+	sr.minimize(least, func(s schedule.Schedule) time.Duration { return s.Until },
 		func(s schedule.Schedule, to time.Duration) schedule.Schedule {
 			s.Until = to
 			return s
 		})
 	// A long fault has the same effect at most start times, but a short one may not. So move steps before shortening them.
-	for i := range x.best.Steps {
-		x.minimize(0, func(s schedule.Schedule) time.Duration { return s.Steps[i].At - previousStart(s, i) },
+	for i := range sr.best.Steps {
+		sr.minimize(0, func(s schedule.Schedule) time.Duration { return s.Steps[i].At - previousStart(s, i) },
 			func(s schedule.Schedule, to time.Duration) schedule.Schedule {
 				earlier := s.Steps[i].At - previousStart(s, i) - to
 				s.Steps = slices.Clone(s.Steps)
@@ -31,12 +31,12 @@ func (x *search) shorten() {
 				return s
 			})
 	}
-	for i := range x.best.Steps {
-		if !hasDuration(x.best.Steps[i].Action) {
-			x.tryLength(i, 0)
+	for i := range sr.best.Steps {
+		if !hasDuration(sr.best.Steps[i].Action) {
+			sr.tryLength(i, 0)
 			continue
 		}
-		x.minimize(minStepLength, func(s schedule.Schedule) time.Duration { return stepEnd(s.Steps[i], s.End()) - s.Steps[i].At },
+		sr.minimize(minStepLength, func(s schedule.Schedule) time.Duration { return stepEnd(s.Steps[i], s.End()) - s.Steps[i].At },
 			func(s schedule.Schedule, to time.Duration) schedule.Schedule { return withLength(s, i, to) })
 	}
 }
@@ -53,9 +53,9 @@ func previousStart(s schedule.Schedule, i int) time.Duration {
 }
 
 // tryLength tries a new length for step i.
-func (x *search) tryLength(i int, length time.Duration) {
-	if x.best.Steps[i].For != length {
-		x.tryCandidate(withLength(x.best, i, length))
+func (sr *search) tryLength(i int, length time.Duration) {
+	if sr.best.Steps[i].For != length {
+		sr.tryCandidate(withLength(sr.best, i, length))
 	}
 }
 
@@ -87,29 +87,29 @@ func stepEnd(step schedule.Step, run time.Duration) time.Duration {
 // minimize reduces one of the schedule's times to the smallest round value, not below least, that still fails. It tries the next smaller
 // value, then the smallest, then bisects, assuming that all larger values fail too. If they do not, the result may not be minimal, but it
 // still fails.
-func (x *search) minimize(
+func (sr *search) minimize(
 	least time.Duration, of func(schedule.Schedule) time.Duration, with func(schedule.Schedule, time.Duration) schedule.Schedule,
 ) {
 	// with changes the schedule as it is now, whatever the value is by then.
-	set := func(to time.Duration) schedule.Schedule { return with(x.best, to) }
-	if now := of(x.best); now <= least || !x.tryCandidate(set(max(least, roundDown(now)))) {
+	set := func(to time.Duration) schedule.Schedule { return with(sr.best, to) }
+	if now := of(sr.best); now <= least || !sr.tryCandidate(set(max(least, roundDown(now)))) {
 		return
 	}
 	var values []time.Duration
-	for v := of(x.best); v > least; values = append(values, v) {
+	for v := of(sr.best); v > least; values = append(values, v) {
 		v = max(least, roundDown(v))
 	}
 	slices.Reverse(values)
 	from, to := 0, len(values)
-	for mid := 0; from < to && !x.stopped(); mid = (from + to) / 2 {
+	for mid := 0; from < to && !sr.stopped(); mid = (from + to) / 2 {
 		likely := []schedule.Schedule{set(values[mid])}
 		for _, next := range []int{(from + mid) / 2, (mid + 1 + to) / 2} { // for either outcome of the first
 			if next != mid && next < to {
 				likely = append(likely, set(values[next]))
 			}
 		}
-		x.prefetch(likely...)
-		if x.tryCandidate(likely[0]) {
+		sr.prefetch(likely...)
+		if sr.tryCandidate(likely[0]) {
 			to = mid
 		} else {
 			from = mid + 1

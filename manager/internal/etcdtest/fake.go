@@ -84,8 +84,8 @@ type FakeMember struct {
 func (m *FakeMember) Freeze() { m.frozen.Store(true) }
 
 // Dial connects to a member by name, like a gRPC dialer.
-func (c *Fake) Dial(ctx context.Context, name string) (net.Conn, error) {
-	for _, m := range c.Members {
+func (f *Fake) Dial(ctx context.Context, name string) (net.Conn, error) {
+	for _, m := range f.Members {
 		if m.Name != name {
 			continue
 		}
@@ -100,12 +100,12 @@ func (c *Fake) Dial(ctx context.Context, name string) (net.Conn, error) {
 		m.Dials.Add(1)
 		m.Open.Add(1)
 		fake := &fakeConn{Conn: conn, member: m, closed: make(chan struct{})}
-		c.mu.Lock()
-		c.conns[fake] = true
-		c.mu.Unlock()
+		f.mu.Lock()
+		f.conns[fake] = true
+		f.mu.Unlock()
 		return fake, nil
 	}
-	if c.DialsHang {
+	if f.DialsHang {
 		<-ctx.Done()
 		return nil, ctx.Err()
 	}
@@ -145,74 +145,74 @@ func StartFake(t testing.TB, size int) *Fake {
 }
 
 // Endpoints returns the endpoints of all members.
-func (c *Fake) Endpoints() (endpoints []string) {
-	for _, m := range c.Members {
+func (f *Fake) Endpoints() (endpoints []string) {
+	for _, m := range f.Members {
 		endpoints = append(endpoints, "http://"+m.Name)
 	}
 	return endpoints
 }
 
 // DialOptions make a client dial the fake.
-func (c *Fake) DialOptions() []grpc.DialOption {
-	return []grpc.DialOption{grpc.WithContextDialer(c.Dial)}
+func (f *Fake) DialOptions() []grpc.DialOption {
+	return []grpc.DialOption{grpc.WithContextDialer(f.Dial)}
 }
 
 // Creates counts the watches that each member was asked for.
-func (c *Fake) Creates() (list []int64) {
-	for _, m := range c.Members {
+func (f *Fake) Creates() (list []int64) {
+	for _, m := range f.Members {
 		list = append(list, m.Creates.Load())
 	}
 	return list
 }
 
 // Probes counts the freshness probes that any member answered.
-func (c *Fake) Probes() (n int64) {
-	for _, m := range c.Members {
+func (f *Fake) Probes() (n int64) {
+	for _, m := range f.Members {
 		n += m.Probes.Load()
 	}
 	return n
 }
 
 // Put writes a key, Delete deletes one. They do not block.
-func (c *Fake) Put(key, value string) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.set(&mvccpb.KeyValue{Key: []byte(key), Value: []byte(value)})
+func (f *Fake) Put(key, value string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.set(&mvccpb.KeyValue{Key: []byte(key), Value: []byte(value)})
 }
 
-func (c *Fake) Delete(key string) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.remove(key)
+func (f *Fake) Delete(key string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.remove(key)
 }
 
 // Compact compacts the history up to now. As etcd does with slow watches, it cancels all watches that began before.
-func (c *Fake) Compact() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.compacted.Store(c.revision.Load())
-	close(c.changed)
-	c.changed = make(chan struct{})
+func (f *Fake) Compact() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.compacted.Store(f.revision.Load())
+	close(f.changed)
+	f.changed = make(chan struct{})
 }
 
 // Cut cuts all connections.
-func (c *Fake) Cut() {
-	c.mu.Lock()
-	open := slices.Collect(maps.Keys(c.conns))
-	c.mu.Unlock()
+func (f *Fake) Cut() {
+	f.mu.Lock()
+	open := slices.Collect(maps.Keys(f.conns))
+	f.mu.Unlock()
 	for _, conn := range open {
 		_ = conn.Close()
 	}
 }
 
 // Stop cuts all connections and refuses new ones until resume is called.
-func (c *Fake) Stop() (resume func()) {
-	for _, m := range c.Members {
+func (f *Fake) Stop() (resume func()) {
+	for _, m := range f.Members {
 		m.Refuse.Store(true)
 	}
-	c.Cut()
+	f.Cut()
 	return func() {
-		for _, m := range c.Members {
+		for _, m := range f.Members {
 			m.Refuse.Store(false)
 		}
 	}
@@ -220,42 +220,42 @@ func (c *Fake) Stop() (resume func()) {
 
 // Backup saves the keys and the revision, and restore brings them back. Watches stay open, and are silent until the cluster has reached
 // their revision again.
-func (c *Fake) Backup() (restore func()) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	keys, history, revision := maps.Clone(c.keys), slices.Clone(c.history), c.revision.Load()
+func (f *Fake) Backup() (restore func()) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	keys, history, revision := maps.Clone(f.keys), slices.Clone(f.history), f.revision.Load()
 	return func() {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		c.keys, c.history = maps.Clone(keys), slices.Clone(history)
-		c.revision.Store(revision)
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		f.keys, f.history = maps.Clone(keys), slices.Clone(history)
+		f.revision.Store(revision)
 	}
 }
 
 // set writes a key at the next revision. The caller holds the lock.
-func (c *Fake) set(kv *mvccpb.KeyValue) {
-	kv.ModRevision = c.revision.Add(1)
+func (f *Fake) set(kv *mvccpb.KeyValue) {
+	kv.ModRevision = f.revision.Add(1)
 	kv.CreateRevision = kv.ModRevision
-	if old, ok := c.keys[string(kv.Key)]; ok {
+	if old, ok := f.keys[string(kv.Key)]; ok {
 		kv.CreateRevision = old.CreateRevision
 	}
-	c.keys[string(kv.Key)] = kv
-	c.appendEvent(&mvccpb.Event{Type: mvccpb.Event_PUT, Kv: kv})
+	f.keys[string(kv.Key)] = kv
+	f.appendEvent(&mvccpb.Event{Type: mvccpb.Event_PUT, Kv: kv})
 }
 
 // remove deletes a key, if it exists, at the next revision. The caller holds the lock.
-func (c *Fake) remove(key string) {
-	if c.keys[key] == nil {
+func (f *Fake) remove(key string) {
+	if f.keys[key] == nil {
 		return
 	}
-	delete(c.keys, key)
-	c.appendEvent(&mvccpb.Event{Type: mvccpb.Event_DELETE, Kv: &mvccpb.KeyValue{Key: []byte(key), ModRevision: c.revision.Add(1)}})
+	delete(f.keys, key)
+	f.appendEvent(&mvccpb.Event{Type: mvccpb.Event_DELETE, Kv: &mvccpb.KeyValue{Key: []byte(key), ModRevision: f.revision.Add(1)}})
 }
 
-func (c *Fake) appendEvent(event *mvccpb.Event) {
-	c.history = append(c.history, event)
-	close(c.changed)
-	c.changed = make(chan struct{})
+func (f *Fake) appendEvent(event *mvccpb.Event) {
+	f.history = append(f.history, event)
+	close(f.changed)
+	f.changed = make(chan struct{})
 }
 
 func (m *FakeMember) header() *pb.ResponseHeader {
@@ -347,9 +347,9 @@ func (m *FakeMember) read(r *pb.RangeRequest) *pb.RangeResponse {
 }
 
 // keysAt returns the keys as they were at a revision. The caller holds the lock.
-func (c *Fake) keysAt(revision int64) map[string]*mvccpb.KeyValue {
+func (f *Fake) keysAt(revision int64) map[string]*mvccpb.KeyValue {
 	keys := make(map[string]*mvccpb.KeyValue)
-	for _, event := range c.history {
+	for _, event := range f.history {
 		switch key := string(event.Kv.Key); {
 		case event.Kv.ModRevision > revision:
 		case event.Type == mvccpb.Event_DELETE:

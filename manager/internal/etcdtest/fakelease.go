@@ -11,17 +11,17 @@ import (
 // The fake's leases never expire; they last until revoked.
 
 // Leases counts the leases granted and not revoked.
-func (c *Fake) Leases() int {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return len(c.leases)
+func (f *Fake) Leases() int {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return len(f.leases)
 }
 
 // Key returns the value of a key, and whether it exists.
-func (c *Fake) Key(key string) (string, bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	kv, ok := c.keys[key]
+func (f *Fake) Key(key string) (string, bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	kv, ok := f.keys[key]
 	if !ok {
 		return "", false
 	}

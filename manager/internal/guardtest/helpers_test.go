@@ -58,13 +58,13 @@ func start(t *testing.T, cfg guard.Config) *testClient {
 }
 
 // recordErrors keeps the last error of a watch.
-func (w *testClient) recordErrors(before error) func(guard.Snapshot) {
+func (t *testClient) recordErrors(before error) func(guard.Snapshot) {
 	return func(s guard.Snapshot) {
-		w.mu.Lock()
-		defer w.mu.Unlock()
+		t.mu.Lock()
+		defer t.mu.Unlock()
 		if s.Err != nil && s.Err != before {
-			w.last = s.Err
-			w.errs = append(w.errs, s.Err)
+			t.last = s.Err
+			t.errs = append(t.errs, s.Err)
 		}
 		before = s.Err
 	}
@@ -84,15 +84,15 @@ func findError[E error](w *testClient, is func(E) bool) (found E, ok bool) {
 }
 
 // stale returns the error that reported a stale watch on the given endpoint, or nil.
-func (w *testClient) stale(endpoint string) *guard.StaleError {
-	if err, ok := findError(w, func(e *guard.StaleError) bool { return e.Endpoint == endpoint }); ok {
+func (t *testClient) stale(endpoint string) *guard.StaleError {
+	if err, ok := findError(t, func(e *guard.StaleError) bool { return e.Endpoint == endpoint }); ok {
 		return err
 	}
 	return nil
 }
 
-func (w *testClient) view() watchView {
-	s, c := w.services.Snapshot(), w.checkpoint.Snapshot()
+func (t *testClient) view() watchView {
+	s, c := t.services.Snapshot(), t.checkpoint.Snapshot()
 	l := watchView{
 		Healthy: s.Healthy && c.Healthy, Endpoint: s.Endpoint, Revision: min(s.Revision, c.Revision),
 		Services: s.Values, Checkpoints: make(map[string]uint64),
@@ -100,18 +100,18 @@ func (w *testClient) view() watchView {
 	for key, value := range c.Values {
 		l.Checkpoints[key[len(checkpointPrefix):]] = binary.BigEndian.Uint64([]byte(value.Value))
 	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	l.Err = w.last
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	l.Err = t.last
 	if l.Healthy && l.Err == guard.ErrPending {
 		l.Err = nil
 	}
 	return l
 }
 
-func (w *testClient) reattaches(reason string) uint64 { return w.stats.Counts().Reattaches[reason] }
+func (t *testClient) reattaches(reason string) uint64 { return t.stats.Counts().Reattaches[reason] }
 
-func (w *testClient) probes(outcome string) uint64 { return w.stats.Counts().Probes[outcome] }
+func (t *testClient) probes(outcome string) uint64 { return t.stats.Counts().Probes[outcome] }
 
 // fakeConfig is a config for a fake.
 func fakeConfig(c *etcdtest.Fake, o guard.Options) guard.Config {

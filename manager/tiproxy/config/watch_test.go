@@ -49,10 +49,10 @@ func startWatcher(t *testing.T, w config.Watcher) *runningWatcher {
 }
 
 // next returns the names of the next update's clusters.
-func (f *runningWatcher) next(t *testing.T) string {
+func (w *runningWatcher) next(t *testing.T) string {
 	t.Helper()
 	select {
-	case targets, ok := <-f.updates:
+	case targets, ok := <-w.updates:
 		require.True(t, ok, "the watcher ended")
 		var names []string
 		for _, target := range targets {
@@ -65,12 +65,12 @@ func (f *runningWatcher) next(t *testing.T) string {
 	}
 }
 
-func (f *runningWatcher) report(t *testing.T) error {
+func (w *runningWatcher) report(t *testing.T) error {
 	t.Helper()
 	select {
-	case err := <-f.reports:
+	case err := <-w.reports:
 		return err
-	case targets := <-f.updates:
+	case targets := <-w.updates:
 		require.Fail(t, "an update came where a report was due", "%v", targets)
 	case <-time.After(waitTimeout):
 		require.Fail(t, "no report came")

@@ -41,19 +41,19 @@ func (c *canvas) lock(t lockLane) {
 }
 
 // labels are the texts on a row of claims: who claims, and when that is wrong.
-func (t lockLane) labels(row lockRow) []segment {
+func (l lockLane) labels(row lockRow) []segment {
 	var edges []float64
 	for _, claim := range row.claims {
 		edges = append(edges, claim.from, claim.to)
 	}
-	for _, w := range t.violations {
+	for _, w := range l.violations {
 		if w.appliesTo(row) {
 			edges = append(edges, w.from, w.to)
 		}
 	}
 	return splitSegments(edges, func(piece span) segment {
 		var wrong []string
-		for _, w := range t.violations {
+		for _, w := range l.violations {
 			if w.appliesTo(row) && w.overlap(piece).length() > 0 {
 				wrong = append(wrong, w.What)
 			}

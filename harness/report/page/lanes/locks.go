@@ -33,8 +33,8 @@ type keySpan struct {
 }
 
 // appliesTo reports whether w is drawn on a row: the row of a manager that claimed the lock wrongly, or every row if it had no owner.
-func (w violation) appliesTo(row lockRow) bool {
-	return row.manager != unclaimed && (len(w.Managers) == 0 || slices.Contains(w.Managers, max(row.manager, 1)))
+func (v violation) appliesTo(row lockRow) bool {
+	return row.manager != unclaimed && (len(v.Managers) == 0 || slices.Contains(v.Managers, max(row.manager, 1)))
 }
 
 // locksOf builds the lanes of the locks in a cluster.
@@ -86,23 +86,23 @@ func managerName(r *report.Record, number int) string {
 }
 
 // row is the row of a manager, or of unclaimed keys.
-func (t *lockLane) row(manager int) *lockRow {
-	i := slices.IndexFunc(t.rows, func(r lockRow) bool { return r.manager == manager })
+func (l *lockLane) row(manager int) *lockRow {
+	i := slices.IndexFunc(l.rows, func(r lockRow) bool { return r.manager == manager })
 	if i < 0 {
-		i = len(t.rows)
-		t.rows = append(t.rows, lockRow{manager: manager})
+		i = len(l.rows)
+		l.rows = append(l.rows, lockRow{manager: manager})
 	}
-	return &t.rows[i]
+	return &l.rows[i]
 }
 
 // addKey adds a key to the row of the manager that claimed the lock with it, or to the row of unclaimed keys.
-func (t *lockLane) addKey(key keySpan) {
+func (l *lockLane) addKey(key keySpan) {
 	manager := unclaimed
-	for _, row := range t.rows {
+	for _, row := range l.rows {
 		if slices.ContainsFunc(row.claims, func(c keySpan) bool { return c.key == key.key && c.lease == key.lease }) {
 			manager = row.manager
 		}
 	}
-	row := t.row(manager)
+	row := l.row(manager)
 	row.keys = append(row.keys, key)
 }

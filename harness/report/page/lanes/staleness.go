@@ -3,12 +3,12 @@ package lanes
 import "github.com/stormwatch/stormwatch/harness/report"
 
 // addStaleness adds the staleness of a tenure, and what was allowed.
-func (cl *managerLanes) addStaleness(s report.Staleness) {
+func (m *managerLanes) addStaleness(s report.Staleness) {
 	for _, p := range s.Points {
-		cl.curve = append(cl.curve, dot{p[0], p[1]})
+		m.curve = append(m.curve, dot{p[0], p[1]})
 	}
 	for _, l := range s.Limits {
-		cl.limits = append(cl.limits, limit{span: span{l.From, l.To}, any: l.Any, max: l.Max, why: l.Why})
+		m.limits = append(m.limits, limit{span: span{l.From, l.To}, any: l.Any, max: l.Max, why: l.Why})
 	}
 }
 

@@ -169,10 +169,10 @@ func longTime(ms float64) string {
 }
 
 // settled is the curve from the instant at which the view was first complete.
-func (cl managerLanes) settled() []dot {
-	for i, d := range cl.curve {
+func (m managerLanes) settled() []dot {
+	for i, d := range m.curve {
 		if d.stale == 0 && i > 0 {
-			return cl.curve[i:]
+			return m.curve[i:]
 		}
 	}
 	return nil

@@ -32,9 +32,9 @@ func Words(run report.Run) []string {
 }
 
 // describe lists the owners of a lock, its keys, and when it was claimed wrongly.
-func (t lockLane) describe(cluster string) []string {
+func (l lockLane) describe(cluster string) []string {
 	var parts []string
-	for _, row := range t.rows {
+	for _, row := range l.rows {
 		for _, c := range row.claims {
 			parts = append(parts, "owned by "+row.name+" "+spanText(c.span))
 		}
@@ -42,10 +42,10 @@ func (t lockLane) describe(cluster string) []string {
 			parts = append(parts, "the key "+k.key+" existed "+spanText(k.span))
 		}
 	}
-	for _, w := range t.violations {
+	for _, w := range l.violations {
 		parts = append(parts, w.What+" "+spanText(w.span))
 	}
-	return []string{fmt.Sprintf("%s, %s: %s.", cluster, t.name, strings.Join(parts, "; "))}
+	return []string{fmt.Sprintf("%s, %s: %s.", cluster, l.name, strings.Join(parts, "; "))}
 }
 
 // describe says what a manager did and showed in a cluster.
