@@ -145,7 +145,7 @@ func TestJUnitSuitePerManagerCasePerRun(t *testing.T) {
   </testsuite>
   <testsuite name="other on virtual" tests="1" failures="0" errors="1" skipped="0" time="1.235">
     <testcase classname="stormwatch.virtual.other" name="hung-leader, seed 3" time="1.235">
-      <error message="disk full" type="not judged">the disk is full&#xA;write: no space&#xA;again: stormwatch run</error>
+      <error message="the disk is full" type="not judged">the disk is full&#xA;write: no space&#xA;again: stormwatch run</error>
     </testcase>
   </testsuite>
 </testsuites>
