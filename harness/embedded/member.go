@@ -107,6 +107,8 @@ func (m *member) serve(r *incarnation) {
 	case <-r.etcd.Server.ReadyNotify():
 	case <-r.etcd.Server.StopNotify():
 		return
+	case <-r.death.Done(): // it may be unable to stop
+		return
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
