@@ -105,7 +105,7 @@ func documentedFigures(t *testing.T) map[string]figures {
 			"single-key read @":            reads,
 			"status request every @":       times(of("internal/attend/members", "readsForStatus"), reads),
 			"@, one member scans":          times(of("internal/attend/members", "readsForCheck"), reads),
-			"batches of @":                 of("internal/attend/truth", "pageSize"),
+			"batches of @":                 of("internal/attend/state", "pageSize"),
 			"responds or @ have passed":    times(in(attend, `Timeout: @ \* sess.Timing.RequestTimeout`), program.Timing.RequestTimeout),
 			"is polled @":                  attended.Timing.Observe,
 			"new failures every @":         in(attend, `judgeInterval, judgeCostFactor = @`),
