@@ -1,10 +1,13 @@
 package harness_test
 
 import (
+	"context"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/pingcap/failpoint"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness"
@@ -114,6 +117,40 @@ func TestFlappingDuringLongFaultFails(t *testing.T) {
 		}
 	}
 	require.GreaterOrEqual(t, stale, times)
+}
+
+// An overloaded link serves clients only now and then. Each time they can read again, the view gets another T.
+func TestWaitEndsIfClusterKeepsDroppingOut(t *testing.T) {
+	testutil.SkipIfShort(t)
+	const link, flaps = "stormwatch/alpha/m1/client-write", 100
+	c, views := freezableCandidate()
+	r := execute(t, oneMember, c, func(w *harness.World) {
+		alpha := w.Cluster("alpha")
+		w.StartManager()
+		views.setFrozen(true)
+		slow := w.Inject(fault.SlowDisk(alpha.Leader(), time.Millisecond))
+		stop, stopped := make(chan struct{}), make(chan struct{})
+		w.Go(func(context.Context) {
+			defer close(stopped)
+			for range flaps {
+				select {
+				case <-stop:
+					return
+				case <-time.After(w.Bounds().Regain(1) / 2):
+				}
+				assert.NoError(t, failpoint.Enable(link, `return("hang")`))
+				<-time.After(w.Timing().RequestTimeout + time.Second)
+				assert.NoError(t, failpoint.Disable(link))
+			}
+		})
+		slow.RequireRecovery(alpha)
+		close(stop)
+		<-stopped
+		views.setFrozen(false)
+	})
+	require.Equal(t, record.Passed, r.Outcome, r.String())
+	require.Contains(t, r.Record.Checks[len(r.Record.Checks)-1].Evidence, "can read from it for long")
+	require.Less(t, r.Record.End, 20*r.Record.Bounds().Regain(1))
 }
 
 // Each change gives T once, with an attempt for each member that is silent. Several faults together give no more than the last of them.

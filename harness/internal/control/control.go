@@ -50,8 +50,6 @@ type Client struct {
 		Sight(s record.Sight)
 	}
 
-	// The remaining fields are for external clusters, where load matters and no ledger records the writes.
-
 	// The remaining fields are for external clusters, where load matters and no ledger records the writes. Sequential makes the control
 	// client wait for a member's answer before it sends the next request.
 	Sequential bool
