@@ -86,7 +86,7 @@ func ownerLosesLease(w *harness.World) {
 	w.StartRival()
 
 	w.Inject(fault.LoseLease(alpha))
-	w.Sleep(w.Timing().LeaseTTL)
+	w.Sleep(w.Timing().LeaseTTL + w.Bounds().Failover()) // an owner has a TTL to notice, and the rival may lose its lease too
 	w.RequireOwner(alpha)
 }
 
