@@ -25,7 +25,7 @@ func TestFactsDecodesKeys(t *testing.T) {
 		"a checkpoint is eight bytes, big endian": {
 			map[string]string{task + "central_global": checkpoint}, harness.Facts{{Kind: tidb.Checkpoint, Name: "backup"}: "258"},
 		},
-		"seven bytes are invalid":            {map[string]string{task + "central_global": checkpoint[1:]}, harness.Facts{}},
+		"seven bytes are invalid":         {map[string]string{task + "central_global": checkpoint[1:]}, harness.Facts{}},
 		"nor is a store's":                {map[string]string{task + "store/1": checkpoint}, harness.Facts{}},
 		"keys elsewhere mean nothing":     {map[string]string{"/topology/tiproxy/10.0.0.9:6000/info": info}, harness.Facts{}},
 		"a server's key and nothing more": {map[string]string{"/topology/tidb/": info}, harness.Facts{}},

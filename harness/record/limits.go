@@ -125,6 +125,11 @@ func (r *Record) startupSpan(t Tenure) trouble.Span {
 	if (r.Viewless || r.viewIsSampled()) && r.ManagerReady > t.From {
 		start.To = min(start.To, r.ManagerReady)
 	}
+	restarted := slices.ContainsFunc(r.Faults, func(f Fault) bool { return f.Scope.Itself() })
+	if r.Viewless && 0 <= r.ManagerReady && r.ManagerReady < t.From && !restarted {
+		// After a reload, deliveries do not show when the manager follows: any read counts, and so does an update that it does not need.
+		return start
+	}
 	complete := time.Duration(-1)
 	for _, p := range r.stalenessUntil(t, min(start.To, r.Until(t))) {
 		switch {

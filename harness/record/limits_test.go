@@ -157,7 +157,7 @@ func TestStalenessLimitFollowsControlClient(t *testing.T) {
 			[]func(*Record){controlReads(20*s, 40*s, 0, "m1", "m2"), controlReads(20*s, 40*s, 950*ms, "m3")},
 			"0s any, 1s 2s",
 		},
-		{"extended by the latency of all members", []func(*Record){controlReads(20*s, 40*s, 950*ms, all...)}, "0s any, 1s 2s, 20s 2.95s, 42.45s 2s"},
+		{"all members are slow", []func(*Record){controlReads(20*s, 40*s, 950*ms, all...)}, "0s any, 1s 2s, 20s 2.95s, 42.45s 2s"},
 		{
 			"no limit while all requests time out",
 			[]func(*Record){controlReads(20*s, 40*s, 1100*ms, all...)},
@@ -200,6 +200,7 @@ func TestStalenessLimitFollowsControlClient(t *testing.T) {
 }
 
 func TestAllowedDuringStartup(t *testing.T) {
+	reloaded := func(r *Record) { r.Tenures[0].From = 100 * ms }
 	for _, test := range []struct {
 		name   string
 		change func(*Record)
@@ -216,6 +217,8 @@ func TestAllowedDuringStartup(t *testing.T) {
 			r.Views = nil
 		}, "0s any, 15.2s 2s"},
 		{"a later tenure begins with a start of its own", func(r *Record) { r.Tenures[0].From = 50 * s }, "50s any, 59.2s 2s"},
+		{"a reload ends when the view follows", reloaded, "0.1s any, 1s 2s"},
+		{"without a view it gets the whole bound", func(r *Record) { reloaded(r); r.Viewless = true }, "0.1s any, 9.3s 2s"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			r := newRecord()
