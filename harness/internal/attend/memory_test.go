@@ -16,35 +16,41 @@ import (
 
 var day = flag.Bool("day", false, "attend a cluster for a day in virtual time, which takes two minutes")
 
-// The harness records its own cluster too, and etcd keeps each version of a key: that is the half megabyte that an hour may take.
 func TestMemoryStopsGrowingAfterTwoHours(t *testing.T) {
 	if !*day {
 		t.Skip("it takes two minutes: -day runs it, as make test-all does")
 	}
-	heap := func() int {
+	early, late := sessionMemory(t, 2), sessionMemory(t, 24)
+	t.Logf("after two hours %.1f MB, after a day %.1f MB", early, late)
+	require.Less(t, late, early*1.25)
+}
+
+// sessionMemory returns how many megabytes a session holds after some hours. That is what its end frees: the rest of the heap grows too,
+// since the surrounding run records every request, and etcd keeps each version of a key.
+func sessionMemory(t *testing.T, hours int) (held float64) {
+	heap := func() float64 {
 		runtime.GC()
 		var m runtime.MemStats
 		runtime.ReadMemStats(&m)
-		return int(m.HeapAlloc / 1e5)
+		return float64(m.HeapAlloc) / 1e6
 	}
-	hours := 0
+	judged := 0
 	s := runSession(t, pollingProgram, func(o *attend.Options) {
 		o.Write = counters.Prefix + "probe={n}"
 		o.Judge = func(_ time.Time, _ *record.Record, over bool) {
 			if over {
-				hours++
+				judged++
 			}
 		}
 	}, func(w *harness.World) {
 		w.StartManager()
 		w.Cluster("alpha").PauseLoad()
-		w.Sleep(2 * time.Hour)
-		early := heap()
-		w.Sleep(22 * time.Hour)
-		late := heap()
-		t.Logf("after two hours %d.%d MB, after a day %d.%d MB", early/10, early%10, late/10, late%10)
-		require.Less(t, late-early, 22*6)
+		w.Sleep(time.Duration(hours) * time.Hour)
+		held = heap()
+		w.CloseManager()
+		held -= heap()
 	})
 	require.NoError(t, s.err)
-	require.GreaterOrEqual(t, hours, 24)
+	require.GreaterOrEqual(t, judged, hours)
+	return held
 }
