@@ -194,7 +194,7 @@ NIGHT += test-replay-module # a seed that replays here but not in a user's modul
 NIGHT += release     # a program that no longer builds for another system; the first time takes ten minutes
 NIGHT += test-old-etcd # a bug of etcd that a test no longer shows on the version that has it
 
-night: ## all of that, on two cores in an hour or so; a step that fails does not keep the others from running
+night: ## all of that, which takes about three hours on two cores; a step that fails does not keep the others from running
 	@failed=; for step in $(NIGHT); do \
 		echo "== make $$step, $$(date +%T)"; $(MAKE) $$step || failed="$$failed $$step"; \
 	done; \
