@@ -65,13 +65,14 @@ func readLines(t *testing.T, text string) []resultLine {
 
 func TestRunOverLimitIsNotJudged(t *testing.T) {
 	testutil.SkipIfShort(t)
+	t.Setenv(envCrashMode, "hang") // the run never ends, however fast the machine is
 	for _, words := range []string{
-		"run calm", "try Kill(alpha/m1)", "replay Kill(alpha/m1) --plain", "shrink Kill(alpha/m1) --plain",
-		"matrix --scenario calm --manager polling",
-		"bench --case leader-killed --runs 2", "explain calm",
+		"run calm --manager", "try Kill(alpha/m1) --manager", "replay Kill(alpha/m1) --plain --manager",
+		"shrink Kill(alpha/m1) --plain --manager", "matrix --scenario calm --manager", "bench --case leader-killed --runs 2 --manager",
+		"explain calm --managers",
 	} {
 		for _, limit := range []string{"1ns", "50ms"} { // over before the run has a process, and after that
-			c := call(t.Context(), append(strings.Fields(words), "--limit", limit)...)
+			c := call(t.Context(), append(strings.Fields(words), "dying", "--limit", limit)...)
 			require.Equal(t, exitNotJudged, c.code, words)
 			require.Contains(t, c.stdout+c.stderr, "no result after "+limit, words)
 		}
