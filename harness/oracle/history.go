@@ -136,13 +136,17 @@ func (h *history) apply(at time.Duration, ch record.Change) match {
 
 // applyRevision notes the revision of the next view. It returns the revision that the view has fallen from, or zero. After a restore the
 // view enters the new history with a fall, or without one if its manager recovered only after the revision had passed the old value. From
-// then on it must show the backup's data.
+// then on it must show the backup's data. Until the manager has had time to recover, a fall proves only that it has followed one more
+// restore, not all of them.
 func (h *history) applyRevision(v record.View) (before int64) {
 	fell := 0 < v.Revision && v.Revision < h.revision
 	l, limited := h.limitAt(v.At) // the first instant of a tenure has no limit
 	switch latest := h.History(h.cluster, v.At); {
-	case latest > h.generation && (fell || limited && !l.Any):
+	case latest > h.generation && limited && !l.Any:
 		h.generation, h.revision = latest, v.Revision
+		clear(h.cursor)
+	case latest > h.generation && fell:
+		h.generation, h.revision = h.generation+1, v.Revision
 		clear(h.cursor)
 	case fell:
 		return h.revision

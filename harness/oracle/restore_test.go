@@ -117,6 +117,25 @@ func TestRestoreWithoutRevisionDrop(t *testing.T) {
 	})
 }
 
+// A cluster may be restored again before the manager has followed the first restore with all its watches.
+func TestViewFollowsRestoresOneByOne(t *testing.T) {
+	first := all(
+		commitsThenRestore(), commitAfterRestore(21, "t", "11", 3),
+		restored(22, 2, map[string]string{"t": "9", "b": "x"}), fault("alpha", "Restore", 22, 22, record.Allowance{Recovery: at(5)}),
+		func(r *record.Record) {
+			r.Views = append(r.Views, record.View{At: at(23), Cluster: "alpha", Revision: 3, Changes: []record.Change{
+				{Subject: subject("b"), Value: "x"}, {Subject: subject("t"), Value: "11"},
+			}})
+		},
+	)
+	follows := verdictCase{name: "it follows both", want: record.Passed, history: run(first, showAt("alpha", 24, "t", "9", 2))}
+	check(t, NoWayBack{}, []verdictCase{follows})
+	check(t, NothingLost{}, []verdictCase{follows, {
+		name: "it follows only the first", history: run(first, showAt("alpha", 30, "b", "x", 3)),
+		evidence: []string{`^alpha: at 30\.000s the view claimed revision 3 and showed checkpoint t = 11; etcd had checkpoint t = 9`},
+	}})
+}
+
 func TestFreshnessAcrossARestore(t *testing.T) {
 	check(t, Freshness{}, []verdictCase{
 		{name: "what was undone need not be shown", want: record.Passed, history: run(
