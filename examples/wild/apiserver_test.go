@@ -25,8 +25,8 @@ func TestWatchCacheRetriesWithoutBackoff(t *testing.T) {
 		m, err := apiserver().New(s)
 		return counted{m, &opened}, err
 	}
-	i := slices.IndexFunc(ours(), func(s harness.Scenario) bool { return s.Name == "cut-off-twice-without-quorum" })
-	harness.Run(t, embedded.Engine{}, ours()[i], c, harness.Options{Seed: 1})
+	i := slices.IndexFunc(extraScenarios(), func(s harness.Scenario) bool { return s.Name == "cut-off-twice-without-quorum" })
+	harness.Run(t, embedded.Engine{}, extraScenarios()[i], c, harness.Options{Seed: 1})
 	t.Logf("%d watch streams opened", opened.Load())
 	require.Greater(t, opened.Load(), int64(1000))
 }

@@ -23,14 +23,14 @@ func library(
 	return harness.Candidate{
 		Name: name, Summary: summary, Workloads: []*harness.Workload{keys}, Timing: plain,
 		New: harness.Mirror{Follow: func(ctx context.Context, client *clientv3.Client, publish func(harness.View)) error {
-			return again(ctx, publish, func(ctx context.Context, show func(harness.Facts)) error { return follow(ctx, client, show) })
+			return retry(ctx, publish, func(ctx context.Context, show func(harness.Facts)) error { return follow(ctx, client, show) })
 		}}.New,
 	}
 }
 
-// again calls follow until ctx ends, with a pause after each call. In the pauses the view keeps its facts and shows the error. Views have
+// retry calls follow until ctx ends, with a pause after each call. In the pauses the view keeps its facts and shows the error. Views have
 // no revision and no health status, since most of these libraries report neither.
-func again(ctx context.Context, publish func(harness.View), follow func(context.Context, func(harness.Facts)) error) error {
+func retry(ctx context.Context, publish func(harness.View), follow func(context.Context, func(harness.Facts)) error) error {
 	var last harness.Facts
 	for {
 		err := follow(ctx, func(facts harness.Facts) {

@@ -24,7 +24,7 @@ func electionObserve() harness.Candidate {
 		Name: "election-observe", Summary: "go.etcd.io/etcd/client/v3/concurrency, Election.Observe",
 		Workloads: []*harness.Workload{election()}, Timing: plain,
 		New: harness.Mirror{FollowTarget: func(ctx context.Context, target harness.Target, publish func(harness.View)) error {
-			return again(ctx, publish, func(ctx context.Context, show func(harness.Facts)) error { return observe(ctx, target, show) })
+			return retry(ctx, publish, func(ctx context.Context, show func(harness.Facts)) error { return observe(ctx, target, show) })
 		}}.New,
 	}
 }

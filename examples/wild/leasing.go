@@ -31,7 +31,7 @@ func leasingKV() harness.Candidate {
 		},
 		New: func(s harness.Setup) (harness.Manager, error) {
 			return harness.Mirror{Follow: func(ctx context.Context, client *clientv3.Client, publish func(harness.View)) error {
-				return again(ctx, publish, func(ctx context.Context, show func(harness.Facts)) error {
+				return retry(ctx, publish, func(ctx context.Context, show func(harness.Facts)) error {
 					return readLeased(ctx, client, s.Timing.Manager, show)
 				})
 			}}.New(s)

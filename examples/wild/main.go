@@ -16,13 +16,13 @@ func main() { cli.Main(catalogue()) }
 func catalogue() cli.Catalogue {
 	return cli.Catalogue{
 		Candidates: append(libraries(), scenarios.Reference()),
-		Scenarios:  append(shared(), ours()...),
+		Scenarios:  append(catalogueScenarios(), extraScenarios()...),
 	}
 }
 
-// shared returns the catalogue scenarios that these libraries run through, in catalogue order. They cover leader, member and watch faults.
-// The rest would take too long: each adds half a minute to this module's tests, since every library runs it, go-zero in real time.
-func shared() []harness.Scenario {
+// catalogueScenarios returns the scenarios that these libraries run through, in catalogue order. They cover leader, member and watch
+// faults. The rest would take too long: each adds half a minute to this module's tests, since every library runs it, go-zero in real time.
+func catalogueScenarios() []harness.Scenario {
 	names := []string{
 		"leader-moved", "leader-killed", "leader-isolated", "hung-leader-disk", "slow-leader-disk",
 		"member-frozen", "client-blackholed", "progress-dropped", "progress-answered-events-withheld",

@@ -8,8 +8,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/fault"
 )
 
-// ours returns the scenarios that are not in the catalogue.
-func ours() []harness.Scenario {
+// extraScenarios returns the scenarios that are not in the catalogue.
+func extraScenarios() []harness.Scenario {
 	list := []harness.Scenario{
 		{
 			Name:     "compacted-while-cut-off",

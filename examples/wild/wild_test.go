@@ -111,7 +111,7 @@ func TestTrackRecordMatchesLibraryFailures(t *testing.T) {
 			for scenario, failed := range run(t, "run", "--manager", c.Name, "--engine", rows[0].engine) {
 				must, may := expected(t, rows, scenario)
 				// If a run can only sometimes be judged, one of these retries must be.
-				for again := 0; again < 8 && slices.Contains(failed, notJudged) && slices.Contains(may, notJudged); again++ {
+				for try := 0; try < 8 && slices.Contains(failed, notJudged) && slices.Contains(may, notJudged); try++ {
 					failed = run(t, "run", scenario, "--manager", c.Name, "--engine", rows[0].engine)[scenario]
 				}
 				require.Subset(t, failed, must, scenario)
@@ -143,7 +143,7 @@ func expected(t *testing.T, rows []finding, scenario string) (must, may []string
 
 // The reference manager passes where the libraries fail, including this module's own scenarios.
 func TestReferenceManagerPasses(t *testing.T) {
-	for scenario, fails := range run(t, append([]string{"run", "--manager", "reference"}, names(ours())...)...) {
+	for scenario, fails := range run(t, append([]string{"run", "--manager", "reference"}, names(extraScenarios())...)...) {
 		require.Empty(t, fails, scenario)
 	}
 }
@@ -154,7 +154,7 @@ func run(t *testing.T, args ...string) map[string][]string {
 	t.Helper()
 	failed, stalled := once(t, args...)
 	flags := slices.DeleteFunc(slices.Clone(args), func(word string) bool { return slices.Contains(names(catalogue().Scenarios), word) })
-	for again := 0; again < 2 && len(stalled) > 0; again++ {
+	for try := 0; try < 2 && len(stalled) > 0; try++ {
 		t.Logf("repeated, since the machine stalled: %v", stalled)
 		var repeated map[string][]string
 		repeated, stalled = once(t, append(slices.Clone(flags), stalled...)...)

@@ -41,7 +41,7 @@ func (cl *clusterLanes) lanesFor(manager report.Other, end float64) managerLanes
 	}
 	for _, v := range manager.Views {
 		if v.Cluster == cl.name {
-			m.seen = append(m.seen, v.At)
+			m.changes = append(m.changes, v.At)
 		}
 	}
 	for _, t := range manager.Told {
@@ -50,7 +50,7 @@ func (cl *clusterLanes) lanesFor(manager report.Other, end float64) managerLanes
 		}
 	}
 	m.keys = keysOf(manager.Keys, cl.name, tenures, end)
-	m.stuck = stuckSpans(m.seen, m.curve)
+	m.stuck = stuckSpans(m.changes, m.curve)
 	if hasProbes(manager) && len(m.tooStale) == 0 { // probes only sample the view, so it always seems stuck between them
 		m.stuck = nil
 	}

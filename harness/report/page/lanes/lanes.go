@@ -124,7 +124,7 @@ func (c *canvas) manager(cl clusterLanes, m managerLanes, committed string, agai
 		c.watch(w)
 	}
 	c.health(m.health)
-	if len(cl.commits) > 0 || len(m.seen) > 0 {
+	if len(cl.commits) > 0 || len(m.changes) > 0 {
 		c.committed(cl.commits, committed, again)
 		name := "seen ▼"
 		if m.viewless {
@@ -132,7 +132,7 @@ func (c *canvas) manager(cl clusterLanes, m managerLanes, committed string, agai
 		} else if len(m.delivered) > 0 && len(m.tooStale) > 0 { // it shows whether a stale view is due to the connection or to the program
 			c.updates("told ▼", m.delivered, nil)
 		}
-		c.updates(name, m.seen, m.stuck)
+		c.updates(name, m.changes, m.stuck)
 	}
 	if len(m.curve) == 0 {
 		return

@@ -31,7 +31,7 @@ type violation struct {
 // managerLanes are the lanes of what one manager did and showed in a cluster.
 type managerLanes struct {
 	delivered []float64 // when updates reached it
-	viewless  bool      // seen has what it was told
+	viewless  bool      // it has no view, so changes has the deliveries
 	name      string
 	number    int         // zero if there is only one manager
 	faults    []faultSpan // the faults of the manager itself
@@ -39,7 +39,7 @@ type managerLanes struct {
 	keys      []segment
 	watches   []watchLane
 	health    []segment // the manager's health reports
-	seen      []float64
+	changes   []float64 // when its view changed
 	curve     []dot
 	limits    []limit
 	stuck     []span // the view showed nothing new although something was committed

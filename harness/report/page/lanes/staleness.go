@@ -17,12 +17,12 @@ const stuckThreshold = 1000
 
 // stuckSpans returns the periods in which a view was stuck: it showed nothing new and became stale. Each lasts from the last change of the
 // view before it.
-func stuckSpans(seen []float64, curve []dot) (list []span) {
-	if len(seen) == 0 || len(curve) == 0 {
+func stuckSpans(changes []float64, curve []dot) (list []span) {
+	if len(changes) == 0 || len(curve) == 0 {
 		return nil
 	}
-	last := seen[0]
-	for _, at := range append(seen[1:len(seen):len(seen)], curve[len(curve)-1].at) {
+	last := changes[0]
+	for _, at := range append(changes[1:len(changes):len(changes)], curve[len(curve)-1].at) {
 		if at-last >= stuckThreshold && staleAt(curve, at) >= stuckThreshold {
 			list = append(list, span{last, at})
 		}
