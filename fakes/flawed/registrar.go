@@ -43,35 +43,52 @@ func (r *registrar) run(ctx context.Context) {
 	r.withdraw()
 }
 
-// refresh extends the lease and writes the key, through one member.
+// refresh extends the lease and writes the key, through one member. Each request has its own timeout, since a slow member may answer each
+// in time but not all together.
 func (r *registrar) refresh(ctx context.Context) error {
 	t := r.cluster.traits
 	if t.waitsForLease && !r.granted {
 		t.request = 0
 	}
-	ctx, cancel := withTimeout(ctx, t.request)
-	defer cancel()
-	client, err := r.client(ctx)
-	if err != nil {
-		return err
+	send := func(request func(context.Context, *clientv3.Client) error) error {
+		ctx, cancel := withTimeout(ctx, t.request)
+		defer cancel()
+		client, err := r.client(ctx)
+		if err != nil {
+			return err
+		}
+		return request(ctx, client)
 	}
 	if r.lease == 0 || t.grantsAgain {
 		r.lease, r.granted = clientv3.LeaseID(rand.Int64N(1<<62)+1), false
 	}
 	if !r.granted {
-		if err := etcd.Grant(ctx, client, r.lease, t.leaseTTL); err != nil {
+		if err := send(r.grant); err != nil {
 			return err
 		}
 		r.granted = true
 	}
 	// Write first: the write is rejected if the lease is gone, even when renewals go unanswered.
 	if !t.writesOnce || r.written != r.lease {
-		if _, err := client.Put(ctx, r.cluster.manager.ownKey(), "10.0.0.8:6000", clientv3.WithLease(r.lease)); err != nil {
+		if err := send(r.put); err != nil {
 			return err
 		}
 		r.written = r.lease
 	}
-	_, err = etcd.KeepAliveOnce(ctx, client, r.lease)
+	return send(r.renew)
+}
+
+func (r *registrar) grant(ctx context.Context, client *clientv3.Client) error {
+	return etcd.Grant(ctx, client, r.lease, r.cluster.traits.leaseTTL)
+}
+
+func (r *registrar) put(ctx context.Context, client *clientv3.Client) error {
+	_, err := client.Put(ctx, r.cluster.manager.ownKey(), "10.0.0.8:6000", clientv3.WithLease(r.lease))
+	return err
+}
+
+func (r *registrar) renew(ctx context.Context, client *clientv3.Client) error {
+	_, err := etcd.KeepAliveOnce(ctx, client, r.lease)
 	return err
 }
 
