@@ -2,8 +2,8 @@ package config
 
 import (
 	"errors"
+	"fmt"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -13,8 +13,20 @@ import (
 
 // decoder stores YAML values in options.
 type decoder struct {
-	size int // of the text so far; an alias counts each time it is used
+	lines    []string // of the file
+	size     int      // of the text so far; an alias counts each time it is used
+	warnings []string // each begins with a line number
 }
+
+// warn records a warning. Like an error, it must not show a value.
+func (d *decoder) warn(line int, format string, args ...any) {
+	if warning := fmt.Sprintf("%d: %s", line, fmt.Sprintf(format, args...)); len(d.warnings) < maxWarnings &&
+		!slices.Contains(d.warnings, warning) {
+		d.warnings = append(d.warnings, warning)
+	}
+}
+
+const maxWarnings = 20
 
 const quoteHint = "put the value in single quotes"
 
@@ -25,10 +37,22 @@ func (d *decoder) decode(o option, n *yaml.Node) (err error) {
 	}
 	switch v := o.value.(type) {
 	case *string:
+		if slices.Contains(commandKeys, o.name) {
+			*v, err = d.command(o.name, n)
+			break
+		}
 		*v, err = d.text(o.name, n)
 		*v = strings.TrimRight(*v, "\n") // a block ends with a line break
+		if symbol := unexpanded(*v); symbol != "" && slices.Contains(pathKeys, o.name) {
+			d.warn(n.Line, "%s: %s is not expanded here; write a path that starts from this file's folder, or use --%[1]s", o.name, symbol)
+		}
 	case *bool:
-		if n = resolveAlias(n); n.Kind != yaml.ScalarNode || n.Decode(v) != nil {
+		n = resolveAlias(n)
+		if o.name == "restart" && slices.Contains(restartPolicies, n.Value) {
+			*v = true
+		} else if n.Value == "true" || n.Value == "false" { // also in quotes
+			*v = n.Value == "true"
+		} else if n.Kind != yaml.ScalarNode || n.Decode(v) != nil {
 			return lineError(n.Line, "%s: want true or false", o.name)
 		}
 	case *time.Duration:
@@ -44,6 +68,13 @@ func (d *decoder) decode(o option, n *yaml.Node) (err error) {
 		*v, err = d.mapping(o.name, n)
 	}
 	return err
+}
+
+// restartPolicies are the values with which Compose restarts a service.
+var restartPolicies = []string{"always", "on-failure", "unless-stopped"}
+
+func tooLargeError(line int, key string) error {
+	return lineError(line, "%s: the aliases make the file too large: want at most %d MB of text", key, maxSize>>20)
 }
 
 // resolveAlias returns the node that an alias refers to, or else n.
@@ -65,7 +96,7 @@ func (d *decoder) text(key string, n *yaml.Node) (string, error) {
 	d.size += len(n.Value) + 1
 	switch {
 	case d.size > maxSize:
-		return "", lineError(line, "%s: the aliases make the file too large: want at most %d MB of text", key, maxSize>>20)
+		return "", tooLargeError(line, key)
 	case n.Kind == yaml.MappingNode && n.Style&yaml.FlowStyle != 0:
 		return "", lineError(line, "%s: want text, but YAML reads braces as a mapping; %s", key, quoteHint)
 	case n.Kind == yaml.MappingNode:
@@ -101,16 +132,26 @@ func (d *decoder) list(key string, n *yaml.Node) (list []string, err error) {
 
 // mapping returns the entries of env or files.
 func (d *decoder) mapping(key string, n *yaml.Node) (map[string]string, error) {
-	if n = resolveAlias(n); n.Kind != yaml.MappingNode {
-		return nil, lineError(n.Line, "%s: want names and values, one NAME: VALUE on each line", key)
+	var list []entry
+	var err error
+	switch n = resolveAlias(n); {
+	case n.Kind == yaml.MappingNode:
+		list, err = d.entries(n, 0)
+	case n.Kind == yaml.SequenceNode && key == "env":
+		list, err = d.envEntries(n)
+	default:
+		err = lineError(n.Line, "%s: want names and values, one NAME: VALUE on each line", key)
+	}
+	if err != nil {
+		return nil, err
 	}
 	entries, lines := map[string]string{}, map[string]int{}
-	for pair := range slices.Chunk(n.Content, 2) {
-		line := pair[0].Line
-		if n.Style&yaml.FlowStyle != 0 && isNull(pair[1]) && pair[1].Value == "" { // it may be the rest of a secret
+	for _, e := range list {
+		line := e.key.Line
+		if e.inBraces && isNull(e.value) && e.value.Value == "" { // it may be the rest of a secret
 			return nil, lineError(line, "%s: an entry has no value; want NAME: VALUE, and if it has a comma, %s", key, quoteHint)
 		}
-		name, err := d.text(key, pair[0])
+		name, err := d.text(key, e.key)
 		if err != nil {
 			return nil, err
 		}
@@ -121,8 +162,11 @@ func (d *decoder) mapping(key string, n *yaml.Node) (map[string]string, error) {
 			return nil, lineError(line, "%s: %s is already on line %d", key, name, lines[name])
 		}
 		lines[name] = line
-		if entries[name], err = d.text(key+": "+name, pair[1]); err != nil {
+		if entries[name], err = d.text(key+": "+name, e.value); err != nil {
 			return nil, err
+		}
+		if key == "env" {
+			d.warnAboutVariable(name, e.value)
 		}
 	}
 	return entries, nil
@@ -130,15 +174,6 @@ func (d *decoder) mapping(key string, n *yaml.Node) (map[string]string, error) {
 
 // entryNameParsers has a function for each mapping, which checks the name of an entry and returns it in its shortest form.
 var entryNameParsers = map[string]func(string) (string, error){"env": parseVariableName, "files": parseFileName}
-
-var variablePattern = regexp.MustCompile(`^[\w.-]+$`)
-
-func parseVariableName(name string) (string, error) {
-	if !variablePattern.MatchString(name) {
-		return "", errors.New("want a variable's name of letters, digits and underscores")
-	}
-	return name, nil
-}
 
 func parseFileName(name string) (string, error) {
 	if !filepath.IsLocal(name) || filepath.Clean(name) == "." || strings.HasSuffix(name, "/") {

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -18,15 +19,14 @@ import (
 	"github.com/stormwatch/stormwatch/internal/text"
 )
 
-// DefaultFile is the file that commands look for in the current folder.
-const DefaultFile = "stormwatch.yaml"
-
 // maxSize is the size limit of a file in bytes, before and after its aliases are expanded.
 const maxSize = 1 << 20
 
 // File is the content of a stormwatch.yaml.
 type File struct {
 	Program Program
+	// Warnings name the lines that may not mean what their author expects.
+	Warnings []string
 
 	within          []string
 	known, workload string
@@ -96,6 +96,12 @@ var printableKey = regexp.MustCompile(`^[\w.-]{1,60}$`)
 
 func (f *File) decode(content string) error {
 	const want = "want keys and values, such as exec: ./shop --etcd {alpha}"
+	content, converted := toUTF8(content)
+	content = asVersion11(content)
+	d := &decoder{lines: slices.Collect(strings.Lines(content + "\n"))}
+	if converted > 0 {
+		d.warn(converted, "the line is not UTF-8, so it is read as Windows-1252; save the file as UTF-8")
+	}
 	documents, err := parse(content)
 	switch {
 	case err != nil:
@@ -107,26 +113,51 @@ func (f *File) decode(content string) error {
 	}
 	root := documents[0].Content[0]
 	if root.Kind != yaml.MappingNode {
-		return lineError(root.Line, "%s, with a space after the colon", want)
+		return cmp.Or(spaceError(d.lines, root.Line), lineError(root.Line, "%s, with a space after the colon", want))
 	}
-	options, d := f.options(), &decoder{}
-	for pair := range slices.Chunk(root.Content, 2) {
-		key, line := pair[0].Value, pair[0].Line
+	entries, err := d.entries(root, 0)
+	if err != nil {
+		return err
+	}
+	options := f.options()
+	for _, e := range entries {
+		key, line := e.key.Value, e.key.Line
 		i := slices.IndexFunc(options, func(o option) bool { return o.name == key })
 		switch {
+		case strings.HasPrefix(key, "x-"): // as in Compose, a place for anchors
+			continue
 		case !printableKey.MatchString(key):
-			return lineError(line, "this is not a key; %s", want)
+			return cmp.Or(spaceError(d.lines, line), lineError(line, "this is not a key; %s", want))
+		case composeKeys[key] != "":
+			return lineError(line, "%s is a key of Compose; %s", key, composeKeys[key])
 		case i < 0:
 			return lineError(line, "%w", names.Unknown("key", key, Keys()))
 		case f.lines[key] > 0:
 			return lineError(line, "%s: the key is already on line %d", key, f.lines[key])
 		}
 		f.lines[key] = line
-		if err := d.decode(options[i], pair[1]); err != nil {
+		if err := d.decode(options[i], e.value); err != nil {
 			return err
 		}
 	}
+	for _, warning := range d.warnings {
+		f.Warnings = append(f.Warnings, f.Program.File+":"+warning)
+	}
 	return nil
+}
+
+// composeKeys has advice for the keys of Compose that do not exist here.
+var composeKeys = map[string]string{
+	"command":           "use exec",
+	"entrypoint":        "use exec",
+	"environment":       "use env",
+	"env_file":          "use env, or read the file in exec, as in exec: set -a; . ./.env; ./shop",
+	"working_dir":       "the program runs in this file's folder, so begin exec with cd",
+	"healthcheck":       "use probe, with the command as its value",
+	"stop_grace_period": "use stop-within",
+	"image":             "use exec, with the command that starts the program",
+	"services":          "this file describes one program, so put exec and the other keys at the top level",
+	"version":           "remove it",
 }
 
 // HasProgram reports whether the file has a key that describes a program, and not only its test.

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -42,6 +43,11 @@ func TestReadKeepsTextInEveryEncoding(t *testing.T) {
 
 func TestReadErrorsNameLineAndKey(t *testing.T) {
 	aliases := "name: &a " + strings.Repeat("x", 100_000) + "\nwrite: [" + strings.Repeat("*a, ", 20) + "]"
+	merges := "x-all: [&m0 {A: b}"
+	for i := range 30 {
+		merges += fmt.Sprintf(", &m%d {<<: [*m%d, *m%[2]d]}", i+1, i)
+	}
+	merges += "]\nenv: *m30"
 	for _, test := range [][2]string{
 		{"name: a\nexce: hunter2", `:2: no key is called "exce"; the nearest: exec`},
 		{"name: a\nready_within: 1s", `:2: no key is called "ready_within"; the nearest: ready-within`},
@@ -61,13 +67,31 @@ func TestReadErrorsNameLineAndKey(t *testing.T) {
 		{"name: a\nexec: curl -H Token: hunter2\npoll: 1s", ":2: exec: mapping values are not allowed"},
 		{"name: a\nexec: 'app hunter2\npoll: 1s", ":2: exec: found unexpected end of stream"},
 		{"env:\n  ETCD: {alpha}", ":2: env: ETCD: want text, but YAML reads braces"},
-		{"env:\n  A: b\n  PASSWORD: *hunter2", ":3: env: unknown anchor; check"},
+		{"env:\n  A: b\n  PASSWORD: *hunter2", ":3: env: unknown anchor; define"},
 		{"env:\n  PASSWORD: !hunter2", ":2: env: PASSWORD: YAML gives a leading"},
 		{"env:\n  PASSWORD: &hunter2", ":2: env: PASSWORD: YAML gives a leading"},
 		{"env: {PASSWORD: a,hunter2}", ":1: env: an entry has no value"},
-		{"env: [PASSWORD=hunter2]", ":1: env: want names and values"},
+		{"env: PASSWORD=hunter2", ":1: env: want names and values"},
+		{"env:\n- PASSWORD: hunter2", ":2: env: want - NAME=VALUE"},
+		{"env:\n- A=hunter2\n- A=b", ":3: env: A is already on line 2"},
 		{"env:\n  PASSWORD=hunter2: x", ":2: env: want a variable's name"},
-		{"exec: [app, hunter2]", ":1: exec: want text, not a list"},
+		{"name: [app, hunter2]", ":1: name: want text, not a list"},
+		{"exec: [app hunter2]", ":1: exec: want a list with the program and one item per argument"},
+		{"probe: [ -f hunter2 ]", ":1: probe: want a list with the program"},
+		{"exec: []", ":1: exec: want a list with the program"},
+		{"exec:\n- app\n- {alpha}", ":3: exec: want text, but YAML reads braces"},
+		{"exec: app \\\n--password hunter2\nname: a", ":2: exec: YAML does not continue the line above"},
+		{"exec: app \\ # why\n  hunter2\nname: a", ":2: exec: YAML does not continue the line above"},
+		{`works: "hunter2 \d+"`, ":1: works: in double quotes, YAML gives a backslash a meaning"},
+		{"name: a\nexec: app hunter2\x1b", ":2: exec: the line has a control character"},
+		{"exec:\u00a0app hunter2", ":1: the line has a no-break space"},
+		{"env:\n\u00a0\u00a0A: hunter2", ":2: the line has a no-break space"},
+		{"%YAML 2.0\n---\nexec: a", ":1: want %YAML 1.1 or 1.2"},
+		{"%YAML 1.2\nexec: a", ":1: want a line with ---"},
+		{"name: a\ncommand: app hunter2", ":2: command is a key of Compose; use exec"},
+		{"name: a\n<<: hunter2", ":2: <<: want the alias of a mapping"},
+		{"env: &a\n  <<: *a", ":2: <<: the mapping is merged into itself"},
+		{merges, ":1: <<: the aliases make the file too large"},
 		{"owns:\n  leader: /l/", ":2: owns: want a value as for --owns"},
 		{"write:\n- /a={\"token\": hunter2}", `:2: write: want text, but YAML reads ": "`},
 		{"restart: hunter2", ":1: restart: want true or false"},

@@ -32,7 +32,19 @@ var (
 	errorNoise = regexp.MustCompile(`^yaml: (line \d+: )?| '.*' referenced$`)
 	topKey     = regexp.MustCompile(`^\t*([\w-]{1,60}):(\s|$)`)
 	tabIndent  = regexp.MustCompile(`^[ -]*\t`)
+	// oddSpace matches a line that has another kind of space where YAML needs a plain one, as text from a web page may.
+	oddSpace = regexp.MustCompile(`^[ -]*([\w.-]+:)?[^\P{Zs} ]`)
+	// continued matches a line that ends with a backslash, and perhaps a comment.
+	continued = regexp.MustCompile(`\\\s*(\s#.*)?\n`)
 )
+
+// spaceError returns an error if a line has a space that YAML takes for text.
+func spaceError(lines []string, line int) error {
+	if line > len(lines) || !oddSpace.MatchString(lines[line-1]) {
+		return nil
+	}
+	return lineError(line, "the line has a no-break space or a similar character; YAML needs plain spaces")
+}
 
 // syntaxError explains the parser's error. The parser often names the line where the enclosing mapping begins, so the faulty line is
 // taken to be the last of the fewest lines that have the same problem.
@@ -49,8 +61,25 @@ func syntaxError(content string, err error) error {
 			key = found[1] + ": "
 		}
 	}
-	if tabIndent.MatchString(lines[at]) {
+	if err := spaceError(lines, at+1); err != nil {
+		return err
+	}
+	switch problem := problem(err); {
+	case strings.Contains(problem, "control characters"):
+		return lineError(at+1, "%sthe line has a control character, which may be invisible; remove it", key)
+	case strings.Contains(problem, "incompatible YAML"):
+		return lineError(at+1, "want %%YAML 1.1 or 1.2, or no such line")
+	case strings.HasPrefix(lines[0], "%") && !strings.Contains(content, "\n---"):
+		return lineError(1, "want a line with --- after this directive")
+	case tabIndent.MatchString(lines[at]):
 		return lineError(at+1, "%sthe line is indented with a tab; YAML needs spaces", key)
+	case strings.Contains(problem, "unknown anchor"):
+		return lineError(at+1, "%sunknown anchor; define &NAME above *NAME, or if the text begins with *, %s", key, quoteHint)
+	case strings.Contains(problem, "escape") || strings.Contains(problem, "hexdecimal"):
+		return lineError(at+1, "%sin double quotes, YAML gives a backslash a meaning; %s", key, quoteHint)
+	case at > 0 && continued.MatchString(lines[at-1]):
+		return lineError(at+1, `%sYAML does not continue the line above here; begin the value with |, indent all its lines, and put `+
+			"no comment after a backslash", key)
 	}
 	return lineError(at+1, `%s%s; check the indentation, and if the text has ": ", braces or quotes, or begins with a symbol, %s`,
 		key, problem(err), quoteHint)
