@@ -9,8 +9,8 @@ inputs:
       commit. A local path in "uses:", such as ./ or ./.github/stormwatch, builds from that copy, so the job needs Go.
   command:
     description: >-
-      A command to run, such as run. It uses the stormwatch.yaml in the root of the repository, if there is one. Without a command, stormwatch
-      is only installed for the steps that follow.
+      A command to run, such as run. It uses the stormwatch.yaml in the root of the repository. Without that file, run, try and soak need --exec,
+      --file or --manager. Without a command, stormwatch is only installed for the steps that follow.
   args:
     description: The arguments of the command, as in a shell. They may span several lines, with or without backslashes, and have comments.
 
@@ -89,8 +89,34 @@ runs:
         done
 
         parses || fail "command and args are not a valid command line: is a quote left open?"
-        client='--(exec|manager)'
+        client='--(exec|file|manager)'
         if [[ $comments =~ $client && ! $line =~ $client ]]; then
-          fail "a comment hides --exec or --manager, so the built-in client would be tested; write 'args: |' to keep line breaks"
+          fail "a comment hides --exec, --file or --manager, so another client would be tested; write 'args: |' to keep line breaks"
         fi
+
+        # Whether a file has a word outside its comments, in any encoding and with any line endings.
+        has() { [ -f "$2" ] && LC_ALL=C tr -d '\000' < "$2" | LC_ALL=C tr '\r' '\n' | LC_ALL=C grep -aE "^[^#]*$1" > /dev/null; }
+        # Without a program, stormwatch tests a built-in client, and the job would pass whatever the repository's code does.
+        tests_what_was_asked() {
+          local file=stormwatch.yaml previous= word
+          [ -e "$file" ] || [ ! -e stormwatch.yml ] || file=stormwatch.yml
+          case $1 in run | try | soak) ;; *) return 0 ;; esac
+          for word; do
+            if [ "$previous" = --file ]; then word=--file=$word; fi
+            case $1:$word in
+              *:--exec | *:--exec=* | *:--manager | *:--manager=* | *:--help | *:-h) return 0 ;;
+              *:--file=*) file=${word#*=} ;;
+              try:- | try:*manager[[:space:]]*) return 0 ;;
+              try:*) if has 'manager[[:space:]]' "$word"; then return 0; fi ;;
+              soak:*) if [ -f "${word#--out=}/soak.json" ]; then return 0; fi ;;
+            esac
+            previous=$word
+          done
+          has exec "$file" || { [ -n "$file" ] && [ "$file" != stormwatch.yaml ] && [ ! -f "$file" ]; } # stormwatch reports a missing file
+        }
+        stormwatch() {
+          tests_what_was_asked "$@" ||
+            fail "no program to test: check out a stormwatch.yaml with exec, or pass --exec or --file; --manager selects a built-in client"
+          command stormwatch "$@"
+        }
         eval "$line"

@@ -27,6 +27,7 @@ type job struct {
 	dir        string // for temporary files
 	binDir     string // a folder with fake programs
 	releaseDir string // a folder with fake GitHub releases
+	workspace  string // the repository, in which the steps run
 	runner     []string
 }
 
@@ -51,6 +52,8 @@ func newJob(t *testing.T) *job {
 	var action struct{ Runs struct{ Steps []step } }
 	require.NoError(t, yaml.Unmarshal(text, &action))
 	j := &job{steps: action.Runs.Steps, dir: t.TempDir(), binDir: t.TempDir(), releaseDir: t.TempDir(), runner: []string{"Linux", "X64"}}
+	j.workspace = t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(j.workspace, "stormwatch.yaml"), []byte("exec: shop"), 0o600))
 	require.NoError(t, os.WriteFile(filepath.Join(j.binDir, "curl"), []byte(fakeCurl), 0o700))
 	return j
 }
@@ -89,6 +92,7 @@ func (j *job) runAction(t *testing.T, at string, with map[string]string) (output
 		added, err := os.ReadFile(path)
 		require.NoError(t, err)
 		c := exec.Command("bash", "--noprofile", "--norc", "-eo", "pipefail", "-c", s.Run)
+		c.Dir = j.workspace
 		c.Env = append(os.Environ(), "PATH="+strings.ReplaceAll(string(added), "\n", ":")+j.binDir+":"+os.Getenv("PATH"),
 			"RUNNER_TEMP="+j.dir, "RUNNER_OS="+j.runner[0], "RUNNER_ARCH="+j.runner[1], "GITHUB_PATH="+path,
 			"GITHUB_ACTION_PATH="+j.releaseDir,
@@ -157,13 +161,58 @@ func TestActionArgumentsBehaveAsInAShell(t *testing.T) {
 		require.Equal(t, "v1.2.3-linux-amd64\nrun\n"+want+"\n", output)
 	}
 	for want, with := range map[string]map[string]string{
-		"a comment hides --exec": {"command": "run", "args": "calm # folded by YAML --exec x"},
-		"is a quote left open":   {"command": "run", "args": "--exec 'x"},
-		"args needs a command":   {"args": "run --exec x"},
+		"a comment hides --exec":         {"command": "run", "args": "calm # folded by YAML --exec x"},
+		"a comment hides --exec, --file": {"command": "run", "args": "calm # folded by YAML --file other.yaml"},
+		"is a quote left open":           {"command": "run", "args": "--exec 'x"},
+		"args needs a command":           {"args": "run --exec x"},
 	} {
 		output, err := j.runAction(t, "v1.2.3", with)
 		require.EqualError(t, err, "exit status 2")
 		require.Contains(t, output, want)
+	}
+}
+
+func TestActionRefusesUnaskedBuiltInClient(t *testing.T) {
+	testutil.SkipIfShort(t)
+	j := newJob(t)
+	j.steps = j.steps[1:]
+	require.NoError(t, os.WriteFile(filepath.Join(j.binDir, "stormwatch"), echoScript("ran"), 0o700))
+	for _, test := range []struct {
+		command, file, content string
+		runs                   bool
+	}{
+		{"run", "", "", false},
+		{"run --file ''", "stormwatch.yaml", "exec: shop", false},
+		{"run --file=$UNSET", "stormwatch.yaml", "exec: shop", false},
+		{"run", "stormwatch.yaml", "# exec: shop\nwithin: 1s", false},
+		{"run --file a.yaml", "a.yaml", "within: 1s", false},
+		{"run", "app/stormwatch.yaml", "exec: shop", false},
+		{"soak --for 1h --out night --resume", "", "", false},
+		{"try s.txt", "s.txt", "until 1s", false},
+		{"run", "stormwatch.yml", "# shop\rexec: shop", true},
+		{"run", "stormwatch.yaml", "\xff\xfee\x00x\x00e\x00c\x00:\x00", true},
+		{"run --file 'a b.yaml'", "a b.yaml", "exec: shop", true},
+		{"run --file missing.yaml", "", "", true},
+		{"run --manager=reference", "", "", true},
+		{"run $(echo --exec shop)", "", "", true},
+		{"soak --out night --resume", "night/soak.json", "{}", true},
+		{"try s.txt", "s.txt", "manager naive\nuntil 1s", true},
+		{"try 'manager naive; until 1s'", "", "", true},
+		{"matrix", "", "", true},
+	} {
+		j.workspace = t.TempDir()
+		if name := filepath.Join(j.workspace, test.file); test.file != "" {
+			require.NoError(t, os.MkdirAll(filepath.Dir(name), 0o700))
+			require.NoError(t, os.WriteFile(name, []byte(test.content), 0o600))
+		}
+		output, err := j.runAction(t, "v1.2.3", map[string]string{"command": test.command})
+		if test.runs {
+			require.NoError(t, err, "%+v: %s", test, output)
+			require.Regexp(t, "^ran\n", output, test)
+		} else {
+			require.EqualError(t, err, "exit status 2", test)
+			require.Regexp(t, "^::error title=Stormwatch::no program to test.*\n$", output, test)
+		}
 	}
 }
 
