@@ -44,6 +44,9 @@ type batch struct {
 	// records is set if the command prints from the runs' records, and lean if it never reads them.
 	records, lean bool
 	progressTotal int // the total for the progress display, if it does not count runs
+	// omitted, if not nil, returns a result for run i of an engine, which did not take place because an earlier result ended the batch. If
+	// it returns nil, that run and the engine's later ones get none.
+	omitted func(one run, i int) *harness.Result
 
 	ctx      context.Context
 	jsonOut  *jsonOutput
@@ -75,21 +78,30 @@ func (b *batch) execute(cmd *cobra.Command, each func(run, *harness.Result) (mor
 	b.progress = newProgress(cmd.ErrOrStderr(), cmp.Or(b.progressTotal, total))
 	defer b.progress.close()
 	for _, e := range b.engines {
-		if !more || b.ctx.Err() != nil {
-			break
-		}
-		b.runOnEngine(e, func(one run, r *harness.Result) bool {
+		next := 0
+		add := func(one run, r *harness.Result) bool {
 			r.Scenario, r.Again = one.scenario(), rerunCommand(one.Spec, one.words...)
-			if !b.interrupted(r) {
+			if next++; !b.interrupted(r) {
 				done++
 			}
-			more = each(one, r) && b.writeErr == nil
+			more = each(one, r) && more && b.writeErr == nil
 			saver.save(r, one.Scenario.Schedule, nil)
 			if !b.records {
 				r.Record = nil // records are large, and a command may make many runs
 			}
 			return more
-		})
+		}
+		if more && b.ctx.Err() == nil {
+			b.runOnEngine(e, add)
+		}
+		for b.omitted != nil && b.ctx.Err() == nil && next < b.numRuns(e) {
+			one := b.run(e, next)
+			r := b.omitted(one, next)
+			if r == nil {
+				break
+			}
+			add(one, r)
+		}
 	}
 	b.progress.close()
 	printErr := print(out)

@@ -63,7 +63,13 @@ func (j *job) run(cmd *cobra.Command) (err error) {
 		fmt.Fprintln(cmd.ErrOrStderr(), j.timeEstimate())
 	}
 	var results []*harness.Result
-	found := false
+	var found, unusable *harness.Result // the result that ended a search, and the usage error that ended the job
+	b.omitted = func(one run, i int) *harness.Result {
+		if unusable == nil || i >= len(j.tasks) {
+			return nil
+		}
+		return omittedResult(one, unusable)
+	}
 	return b.execute(cmd, func(one run, r *harness.Result) bool {
 		r.Known = j.known.has(r)
 		b.progress.end(one.name, outcomeText(r.Outcome), r, j.isSearch() && r.Outcome == record.Passed)
@@ -76,16 +82,23 @@ func (j *job) run(cmd *cobra.Command) (err error) {
 			b.write(r)
 		}
 		results = append(results, r)
+		if found != nil || unusable != nil {
+			return false
+		}
 		// A run that the user has interrupted is not judged, but it is not what the search looks for.
-		found = j.isSearch() && (r.Outcome == record.Failed && !r.Known || r.Outcome == record.NotJudged && !b.interrupted(r))
-		return !found && !(r.Usage && j.client.Program != nil) // it would not start the next time either
+		if j.isSearch() && (r.Outcome == record.Failed && !r.Known || r.Outcome == record.NotJudged && !b.interrupted(r)) {
+			found = r
+		}
+		if r.Usage && j.client.Program != nil && (found != nil || neverStarts(results, one.Engine.Parallelism())) {
+			unusable = new(*r) // with its record, which the batch drops
+		}
+		return found == nil && unusable == nil
 	}, func(out io.Writer) error {
 		j.print(out, results)
 		appendJobSummary(cmd, func(markdown io.Writer) { j.printer().markdown(markdown, results) })
-		if found {
-			last := results[len(results)-1]
-			fmt.Fprintf(out, "seed %d is the first of %s that did not pass, with %s on %s\n", last.Seed, &j.seeds, last.Scenario,
-				last.Engine)
+		if found != nil {
+			fmt.Fprintf(out, "seed %d is the first of %s that did not pass, with %s on %s\n", found.Seed, &j.seeds, found.Scenario,
+				found.Engine)
 		}
 		applies := func(r *harness.Result) bool {
 			return r.Outcome != record.NotAsked || slices.ContainsFunc(r.Verdicts, isImpactVerdict)
@@ -97,6 +110,20 @@ func (j *job) run(cmd *cobra.Command) (err error) {
 		}
 		return resultsError(results, j.known)
 	})
+}
+
+// neverStarts reports whether no run of a program has had a verdict, although those that began together are over. One failed start may be
+// bad luck.
+func neverStarts(results []*harness.Result, parallelism int) bool {
+	return len(results) >= parallelism && !slices.ContainsFunc(results, func(r *harness.Result) bool { return len(r.Verdicts) > 0 })
+}
+
+// omittedResult returns the result of a run that did not take place because of another run's usage error.
+func omittedResult(one run, cause *harness.Result) *harness.Result {
+	r := harness.NotJudged(harness.Result{Engine: one.Engine.String(), Manager: cause.Manager, Workload: one.Workload, Seed: one.Seed},
+		fmt.Errorf("not run, since the program could not be tested in %s", cause.Scenario))
+	r.Usage = !hasOutcome(cause) // then the output files stay as they are
+	return r
 }
 
 func (j *job) printer() printer {
