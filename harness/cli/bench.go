@@ -128,6 +128,7 @@ func (b *benchmark) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
+	b.clientFlags.announceFallback(cmd, client)
 	warnPlaceholders(cmd, client)
 	runs := map[runner.Engine][]run{}
 	for row, s := range list {

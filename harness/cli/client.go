@@ -43,6 +43,14 @@ func (f *clientFlags) addProgram(cmd *cobra.Command) {
 // resolve returns the client that the parsed flags and the file choose. It is a program if either describes one. Each command calls it
 // once, before it uses --within, --known or --workload, which the file may set.
 func (f *clientFlags) resolve(cmd *cobra.Command) (runner.Client, error) {
+	client, err := f.client(cmd)
+	if err == nil && cmd.Name() == "soak" {
+		err = f.announceSoak(cmd, client)
+	}
+	return client, err
+}
+
+func (f *clientFlags) client(cmd *cobra.Command) (runner.Client, error) {
 	file, err := f.readFile(cmd)
 	switch byFlags := slices.ContainsFunc(f.programFlags, cmd.Flags().Changed); {
 	case err != nil:

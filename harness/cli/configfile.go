@@ -2,7 +2,6 @@ package cli
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
@@ -17,29 +16,37 @@ func (f *clientFlags) addFile(cmd *cobra.Command) {
 	switch cmd.Name() {
 	case "replay":
 	case "soak":
-		usage += " (default: " + config.DefaultFile + " in the current folder, except with --resume)"
+		usage += " (default: " + config.DefaultFile + " in the current folder, unless --resume continues a soak)"
 	default:
 		usage += " (default: " + config.DefaultFile + " in the current folder)"
 	}
 	cmd.Flags().StringVar(&f.file, "file", "", usage)
 }
 
-// hasDefaultFile reports whether the current folder has a stormwatch.yaml. A broken link counts, so that it is reported.
-func hasDefaultFile() bool {
-	_, err := os.Lstat(config.DefaultFile)
-	return err == nil
+// defaultFile returns the name of the current folder's stormwatch.yaml or stormwatch.yml, or "" if it has neither.
+func defaultFile() string {
+	if found := config.FilesIn("."); len(found) > 0 {
+		return found[0]
+	}
+	return ""
 }
+
+func hasDefaultFile() bool { return defaultFile() != "" }
 
 // readFile reads the file that applies to the command, if any, says so, and sets the flags of the test from it.
 func (f *clientFlags) readFile(cmd *cobra.Command) (*config.File, error) {
 	flags, out := cmd.Flags(), cmd.ErrOrStderr()
-	if !flags.Changed("file") && hasDefaultFile() {
+	var found []string
+	if !flags.Changed("file") {
+		found = config.FilesIn(".")
+	}
+	if len(found) > 0 {
 		// These commands are run in folders from other people, and the file holds a command.
-		if resume, _ := flags.GetBool("resume"); resume || cmd.Name() == "replay" {
-			fmt.Fprintf(out, "ignoring %s: replay and soak --resume use it only with --file %[1]s\n", config.DefaultFile)
+		if cmd.Name() == "replay" || isResume(cmd) && (flags.Changed("exec") || flags.Changed("manager") || !f.beginsSoak(cmd)) {
+			fmt.Fprintf(out, "ignoring %s: replay and soak --resume use it only with --file %[1]s\n", found[0])
 			return nil, nil
 		}
-		f.file = config.DefaultFile
+		f.file = found[0]
 	}
 	if f.file == "" {
 		return nil, nil
@@ -53,6 +60,12 @@ func (f *clientFlags) readFile(cmd *cobra.Command) (*config.File, error) {
 		return nil, nil
 	}
 	fmt.Fprintf(out, "using %s\n", f.file)
+	if len(found) > 1 {
+		fmt.Fprintf(out, "warning: ignoring %s, since %s exists too; remove one, or choose with --file\n", found[1], found[0])
+	}
+	for _, warning := range file.Warnings {
+		fmt.Fprintln(out, "warning:", warning)
+	}
 	return file, file.SetFlags(flags)
 }
 
@@ -61,6 +74,6 @@ func (f *clientFlags) fileClient(cmd *cobra.Command, file *config.File) (runner.
 	given := cmd.Flags().Changed
 	p, err := file.Program.Override(f.program, given)
 	return runner.Client{Program: &p, Implied: runner.Implied{
-		File: filepath.Clean(p.File) == config.DefaultFile, Within: !given("within"), Workload: !given("workload"),
+		File: filepath.Clean(p.File) == defaultFile(), Within: !given("within"), Workload: !given("workload"),
 	}}, err
 }

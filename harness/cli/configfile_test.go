@@ -46,6 +46,18 @@ func TestCommandsUseTheFileInTheFolder(t *testing.T) {
 	}
 }
 
+func TestBothEndingsWorkAndYamlWins(t *testing.T) {
+	chdirWithFiles(t, map[string]string{"stormwatch.yml": "exec: shop {alpha}\nkeys: ~/yml.json"})
+	require.Regexp(t, `^using stormwatch.yml\nwarning: stormwatch.yml:2: keys: ~ is not .*\n.*--keys ~/yml.json: no such file`,
+		call(t.Context(), "run", "calm").stderr)
+	require.Contains(t, call(t.Context(), "replay", "manager none; until 1s").stderr, "only with --file stormwatch.yml\n")
+
+	require.NoError(t, os.WriteFile("stormwatch.yaml", []byte("exec: shop {alpha}\nkeys: yaml.json"), 0o600))
+	require.Regexp(t, `^using stormwatch.yaml\nwarning: ignoring stormwatch.yml, .*\n.*--keys yaml.json: no such file`,
+		call(t.Context(), "run", "calm").stderr)
+	require.NotContains(t, call(t.Context(), "run", "calm", "--file", "stormwatch.yml").stderr, "ignoring")
+}
+
 func TestManagerIgnoresTheFilesProgram(t *testing.T) {
 	chdirWithFiles(t, map[string]string{"stormwatch.yaml": "exec: shop {alpha}\nworkload: none\nknown: none.txt"})
 	r := call(t.Context(), "run", "calm", "--manager", "none")

@@ -114,6 +114,9 @@ func (m *matrix) choose(scenarios, managers []string) error {
 
 // run executes all runs and prints the matrix. file is the value of --json.
 func (m *matrix) run(cmd *cobra.Command, file string) error {
+	if hasDefaultFile() {
+		fmt.Fprintf(cmd.ErrOrStderr(), "ignoring %s: matrix tests only the built-in clients; run tests a program\n", defaultFile())
+	}
 	m.cells = make([][]*matrixCell, len(m.scenarios))
 	for i := range m.cells {
 		m.cells[i] = make([]*matrixCell, len(m.managers))

@@ -39,8 +39,8 @@ func replayBinary(ctx context.Context, progress io.Writer) string {
 	if replay.Built() || ctx.Err() != nil {
 		return ""
 	}
-	fmt.Fprintln(progress,
-		"recompiling this program so that a seed replays exactly: minutes the first time, then seconds; --plain skips this")
+	fmt.Fprintln(progress, "recompiling this program so that a seed replays exactly, from this folder's Go module: minutes the first "+
+		"time, then seconds; --plain skips this")
 	began := time.Now()
 	p := newStatus(progress, 0, func(int) string { return fmt.Sprintf("packages compiled in %.0fs", time.Since(began).Seconds()) })
 	path, err := runner.BuildReplay(ctx, p.skip)

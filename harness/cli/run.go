@@ -39,6 +39,7 @@ func newRun(c Catalogue) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			a.clientFlags.announceFallback(cmd, client)
 			warnPlaceholders(cmd, client, c.clustersOf(tasks)...)
 			return j.run(cmd)
 		},

@@ -75,6 +75,20 @@ func (rf *runFlags) scheduleJob(cmd *cobra.Command, c Catalogue, name, argument 
 	if err != nil {
 		return nil, s, err
 	}
+	switch out := cmd.ErrOrStderr(); {
+	case !chosen && saved.Name != "":
+		announceSaved(out, "the schedule", client)
+	case client.HasFile() && !flags.Changed("file"):
+		if s.Run.Manager != "" && s.Run.Manager != client.String() {
+			fmt.Fprintf(out, "warning: the schedule was made with %s, but %s is tested\n", command.HideArgs(saved.Args()),
+				client.Program.File)
+		}
+		if name == "shrink" || !isInlineSchedule(argument) || t.displayName != scheduleName { // its folder may be someone else's
+			announceCommands(out, client.Program)
+		}
+	default:
+		rf.clientFlags.announceFallback(cmd, client)
+	}
 	warnPlaceholders(cmd, client, c.clustersOf(j.tasks)...)
 	j.inputs = append(j.inputs, argument) // if there is no such file, the argument is the schedule itself
 	j.defaultManager = s.Run.Manager == "" && !chosen

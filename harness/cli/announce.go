@@ -1,0 +1,72 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/stormwatch/stormwatch/harness/internal/command"
+	"github.com/stormwatch/stormwatch/harness/internal/config"
+	"github.com/stormwatch/stormwatch/harness/internal/runner"
+)
+
+// A command prints what it tests before it starts, unless the command line says so already. Otherwise a built-in client could pass in
+// place of the user's program, and a file from someone else could run commands unnoticed.
+
+// announceFallback prints that a built-in client is tested for lack of a program, and why.
+func (f *clientFlags) announceFallback(cmd *cobra.Command, client runner.Client) {
+	if client.Program != nil || cmd.Flags().Changed("manager") {
+		return
+	}
+	why := "this folder has no " + config.DefaultFile + "; use --exec or --file to test one"
+	switch {
+	case f.file != "":
+		why = f.file + " has no key exec"
+	case cmd.Flags().Changed("file"):
+		why = "--file is empty"
+	case hasDefaultFile():
+		why = "add --file " + defaultFile() + " to test one"
+	default:
+		if nearby := config.NearbyFile(); nearby != "" {
+			why = "this folder has no " + config.DefaultFile + "; did you mean --file " + command.Quote(nearby) + "?"
+		}
+	}
+	what := "the built-in client " + client.Name
+	if client.Name == "" {
+		what = "the built-in clients"
+	}
+	fmt.Fprintf(cmd.ErrOrStderr(), "testing %s, not a program: %s\n", what, why)
+}
+
+// announceSaved prints the client that a schedule or a soak has chosen.
+func announceSaved(out io.Writer, source string, client runner.Client) {
+	switch {
+	case client.Program == nil:
+		fmt.Fprintf(out, "testing the built-in client %s, which %s names\n", client.Name, source)
+	case !client.HasFile(): // a saved file runs only with --file
+		fmt.Fprintf(out, "%s will run: %s\n", source, client)
+	}
+}
+
+// announceCommands prints what a program's file will run, without secrets.
+func announceCommands(out io.Writer, p *config.Program) {
+	fmt.Fprintf(out, "%s will run:\n", p.File)
+	secrets := p.Placeholders().Secrets()
+	for _, setting := range [][2]string{
+		{"exec", p.Exec},
+		{"ask", p.Ask},
+		{"probe", p.Probe},
+		{"leads", p.Leads},
+		{"kube-apiserver", p.APIServer},
+		{"with the variables", strings.Join(slices.Sorted(maps.Keys(p.Env)), ", ")},
+		{"with the files", strings.Join(slices.Sorted(maps.Keys(p.Files)), ", ")},
+	} {
+		if text := secrets.Hide(command.Hide(setting[1])); text != "" {
+			fmt.Fprintf(out, "  %s: %s\n", setting[0], strings.ReplaceAll(text, "\n", "\n    "))
+		}
+	}
+}
