@@ -44,8 +44,8 @@ type batch struct {
 	// records is set if the command prints from the runs' records, and lean if it never reads them.
 	records, lean bool
 	progressTotal int // the total for the progress display, if it does not count runs
-	// omitted, if not nil, returns a result for run i of an engine, which did not take place because an earlier result ended the batch. If
-	// it returns nil, that run and the engine's later ones get none.
+	// omitted, if not nil, returns a result for run i of an engine, which did not take place because an earlier result ended the batch.
+	// If it returns nil, that run and the engine's later ones get none.
 	omitted func(one run, i int) *harness.Result
 
 	ctx      context.Context

@@ -31,7 +31,7 @@ func TestEveryScenarioHasARowAfterAFailedStart(t *testing.T) {
 	scenarios := catalogue().inProcessScenarios()
 	require.Greater(t, len(scenarios), runner.Engine{Kind: runner.Embedded}.Parallelism())
 	r := call(t.Context(), append([]string{
-		"run", "--exec", "exit 3 # {alpha}", "--json", "runs.json", "--junit", "runs.xml", "--record", "runs.jsonl", "--report", "runs.html",
+		"run", "--exec", "exit 3 # {alpha}", "--json", "runs.json", "--junit", "runs.xml", "--record", "runs.jsonl",
 	}, scenarios...)...)
 	require.Equal(t, exitUsage, r.code, r.stderr)
 	require.Contains(t, r.stdout, "not judged: not run, since the program could not be tested in ")

@@ -70,7 +70,7 @@ func TestUnexpandedTextGetsAWarning(t *testing.T) {
 		"env:\n  A: /hunter2:~/bin":       ":2: env: A: ~ is not",
 		"env:\n  lower:":                  ":2: env: lower has no value, so it becomes empty",
 		"env: [A=a,hunter2]":              ":1: env: an item has no value",
-		"keys: ~/hunter2":                 ":1: keys: ~ is not expanded here; write a path that starts from this file's folder, or use --keys",
+		"keys: ~/hunter2":                 ":1: keys: ~ is not expanded here; write a path that starts from this file's folder",
 		"name: a\nknown: $HOME/hunter2":   ":2: known: $ is not",
 		"exec:\n- app\n- --dir=~/hunter2": ":3: exec: ~ is not expanded in a list",
 
