@@ -128,10 +128,13 @@ func serveObjects(t *testing.T) {
 }
 
 // After losing its lease, a replica exits when its clock says so, keeps working, or keeps working only on objects that it wrote itself.
+// The last two modes have a slow standby: the old leader keeps working and wins the next election, or it exits before the standby leads.
 const (
 	modeExit          = "end"
 	modeKeepWorking   = "work on"
 	modePreconditions = "change what it has written"
+	modeCampaignAgain = "campaign again"
+	modeExitLate      = "end late"
 )
 
 // runReplica leads by a Lease object, and counts up a ConfigMap meanwhile.
@@ -174,13 +177,18 @@ func runReplica(t *testing.T, mode string) {
 	}
 	const lease, tasks = "/apis/coordination.k8s.io/v1/namespaces/mine/leases/operator", "/api/v1/namespaces/mine/configmaps/tasks"
 	me, until := strconv.Itoa(os.Getpid()), atomic.Int64{} // when its lease expires, in nanoseconds
+	expiredFor := func(d time.Duration) bool { return until.Load() > 0 && time.Now().Add(-d).UnixNano() > until.Load() }
+	patience := ttl // how long after its last renewal a standby takes another's lease
+	if mode == modeCampaignAgain || mode == modeExitLate {
+		patience = 2 * ttl
+	}
 	work := func() {
 		read := ""
 		if mode == modePreconditions {
 			read, _ = call(http.MethodGet, tasks, "", &object{})
 		}
 		for ; ; time.Sleep(ttl / 40) {
-			if mode == modeExit && time.Now().UnixNano() > until.Load() {
+			if mode == modeExit && expiredFor(0) || mode == modeExitLate && expiredFor(ttl*9/10) {
 				os.Exit(1)
 			}
 			if written, ok := call(http.MethodPut, tasks, read, &object{Kind: "ConfigMap"}); ok {
@@ -192,7 +200,10 @@ func runReplica(t *testing.T, mode string) {
 		_, _ = call(http.MethodPut, "/api/v1/namespaces/mine/configmaps/beat-"+me, "", &object{Kind: "ConfigMap"}) // leader or not
 		began, now := time.Now(), object{}
 		tag, ok := call(http.MethodGet, lease, "", &now)
-		if s := now.Spec; !ok || s.HolderIdentity != me && began.Before(s.RenewTime.Add(ttl)) {
+		if s := now.Spec; !ok || s.HolderIdentity != me && began.Before(s.RenewTime.Add(patience)) {
+			continue
+		}
+		if mode == modeExitLate && expiredFor(-ttl/4) { // it has given up, and is shutting down
 			continue
 		}
 		if _, ok := call(http.MethodPut, lease, tag, &object{"Lease", spec{me, int(ttl / time.Second), began}}); ok {
@@ -203,25 +214,32 @@ func runReplica(t *testing.T, mode string) {
 	}
 }
 
-func TestControllerIsJudgedThroughAPIServer(t *testing.T) {
-	testutil.SkipIfShort(t)
+// fakeController returns a controller that runs runReplica against serveObjects. lease names its Lease object; empty: any.
+func fakeController(t *testing.T, mode, lease string) harness.Exec {
+	t.Helper()
 	server := filepath.Join(t.TempDir(), "kube-apiserver")
 	script := fmt.Sprintf("#!/bin/sh\n%s=serve exec %s -test.run '^TestKubernetes$' -- \"$@\"\n", kubernetesVariable, os.Args[0])
 	require.NoError(t, os.WriteFile(server, []byte(script), 0o700))
+	w := *counters.Workload()
+	w.Kinds, w.Prefixes, w.Programs = nil, nil, func() []harness.Program { return nil }
+	w.Things = []harness.Lock{{Subject: harness.Subject{Name: "leader"}, Prefix: "/registry/leases/" + lease}}
+	return harness.Exec{
+		Name: "controller", Workloads: []*harness.Workload{&w}, Kubernetes: true, APIServer: server,
+		AnyReplica: []string{"ConfigMap mine/beat-*"},
+		Command:    fmt.Sprintf("%s='%s' exec %s -test.run '^TestKubernetes$'", kubernetesVariable, mode, os.Args[0]),
+	}
+}
+
+func TestControllerIsJudgedThroughAPIServer(t *testing.T) {
+	testutil.SkipIfShort(t)
 	for does, failed := range map[string][]string{modeExit: nil, modeKeepWorking: {"one owner"}, modePreconditions: nil} {
 		t.Run(does, func(t *testing.T) {
 			t.Parallel()
-			w := *counters.Workload()
-			w.Kinds, w.Prefixes, w.Programs = nil, nil, func() []harness.Program { return nil }
-			w.Things = []harness.Lock{{Subject: harness.Subject{Name: "leader"}, Prefix: "/registry/leases/"}}
+			lease := ""
 			if does == modeExit {
-				w.Things[0].Prefix += "mine/operator"
+				lease = "mine/operator"
 			}
-			controller := harness.Exec{
-				Name: "controller", Workloads: []*harness.Workload{&w}, Kubernetes: true, APIServer: server,
-				AnyReplica: []string{"ConfigMap mine/beat-*"},
-				Command:    fmt.Sprintf("%s='%s' exec %s -test.run '^TestKubernetes$'", kubernetesVariable, does, os.Args[0]),
-			}
+			controller := fakeController(t, does, lease)
 			s := harness.Scenario{Name: "a-test", Clusters: []harness.Spec{{Name: "alpha", Members: 3}}, Body: func(w *harness.World) {
 				alpha := w.Cluster("alpha")
 				w.StartManager()

@@ -20,8 +20,10 @@ func (w *World) Bounds() bound.Bounds { return w.run.Bounds() }
 // Elapsed returns the time since the world began. It may be called from any goroutine.
 func (w *World) Elapsed() time.Duration { return w.run.Elapsed() }
 
-// Snapshot returns a copy of the first manager's record up to now. It may be called from any goroutine.
-func (w *World) Snapshot() *record.Record { return w.run.Recorder.Copy() }
+// Snapshot returns a copy of the first manager's record up to now, with its rivals' in Others. It may be called from any goroutine.
+func (w *World) Snapshot() *record.Record {
+	return w.run.Recorder.Until(run.FromRecord(w.run.Recorder, func(r *record.Record) time.Duration { return r.End }))
+}
 
 // Note adds a line to the run's timeline. It may be called from any goroutine.
 func (w *World) Note(format string, args ...any) { w.run.Note(format, args...) }

@@ -2,7 +2,6 @@ package scenarios
 
 import (
 	"slices"
-	"time"
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/fault"
@@ -61,21 +60,11 @@ func rollingUpdate(w *harness.World) {
 	w.RequireOwner(alpha)
 	w.StartRival()
 
-	if currentOwner(w) == firstManager {
+	owner := currentOwner(w)
+	if owner == firstManager {
 		w.CloseManager()
 	} else {
 		w.CloseRival()
 	}
-	w.RequireOwner(alpha)
-}
-
-// leaseLeft returns the time until the first of the first manager's Lease objects expires; false if it holds none.
-func leaseLeft(w *harness.World) (left time.Duration, held bool) {
-	snapshot := w.Snapshot()
-	for _, o := range snapshot.Owned {
-		if o.Granted && o.To < 0 && o.Until > snapshot.End && (!held || o.Until-snapshot.End < left) {
-			left, held = o.Until-snapshot.End, true
-		}
-	}
-	return left, held
+	w.RequireTakeover(alpha, owner)
 }

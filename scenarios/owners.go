@@ -69,15 +69,23 @@ func ownerBlackholed(w *harness.World) {
 	w.RequireOwner(alpha)
 	w.StartRival()
 
-	cut := w.Inject(fault.BlackholeManager(alpha, firstManager))
-	if left, controller := leaseLeft(w); controller { // a longer fault would stop the writes of a leader that is slow to shut down
+	owner := currentOwner(w)
+	cut := w.Inject(fault.BlackholeManager(alpha, owner))
+	// The fault also stops a controller's writes. So it first ends with the lease, while a leader that is slow to shut down still writes.
+	// If that leader then gets its lease back before the standby, it is cut off again.
+	if left, controller := leaseLeft(w, owner); controller {
 		w.Sleep(left)
 		cut.Heal()
 		w.Sleep(w.Timing().Refresh)
+		w.RequireOwner(alpha)
+		if currentOwner(w) == owner {
+			cut = w.Inject(fault.BlackholeManager(alpha, owner))
+			w.Sleep(w.Timing().LeaseTTL)
+		}
 	} else {
 		w.Sleep(w.Timing().LeaseTTL + w.Timing().Refresh)
 	}
-	w.RequireOwner(alpha)
+	w.RequireTakeover(alpha, owner)
 	cut.RequireCalm("beta")
 
 	cut.Heal()
@@ -91,12 +99,13 @@ func ownerFrozen(w *harness.World) {
 	w.RequireOwner(alpha)
 	w.StartRival()
 
+	owner := currentOwner(w)
 	// A response comes in two parts, and each may be delayed. Twice this delay is still within the request timeout.
-	late := w.Inject(fault.DelayManager(alpha, firstManager, w.Timing().RequestTimeout*2/5))
+	late := w.Inject(fault.DelayManager(alpha, owner, w.Timing().RequestTimeout*2/5))
 	w.Sleep(w.Timing().LeaseTTL / 2)
-	freeze := w.Inject(fault.BlackholeManager(alpha, firstManager))
+	freeze := w.Inject(fault.BlackholeManager(alpha, owner))
 	w.Sleep(w.Timing().LeaseTTL + w.Timing().Refresh)
-	w.RequireOwner(alpha)
+	w.RequireTakeover(alpha, owner)
 
 	freeze.Heal()
 	late.Heal()
@@ -160,5 +169,5 @@ func standbyTakesOver(w *harness.World) {
 	w.Sleep(w.Bounds().Registered())
 
 	w.CloseManager()
-	w.RequireOwner(alpha)
+	w.RequireTakeover(alpha, firstManager)
 }

@@ -1,15 +1,12 @@
 package scenarios
 
 import (
-	"slices"
-
 	"github.com/stormwatch/stormwatch/fakes/documents"
 	"github.com/stormwatch/stormwatch/fakes/lock"
 	"github.com/stormwatch/stormwatch/fakes/services"
 	"github.com/stormwatch/stormwatch/fakes/tidb"
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/fault"
-	"github.com/stormwatch/stormwatch/harness/record"
 )
 
 // ForPrograms returns the names of the default scenarios for a manager in a separate process. Those run in real time, so the list has only
@@ -118,15 +115,6 @@ func programs() []harness.Scenario {
 	}
 }
 
-// currentOwner returns the number of the current owner. In real time, the first manager may have lost ownership while the rival started.
-func currentOwner(w *harness.World) int {
-	snapshot := w.Snapshot()
-	if slices.ContainsFunc(snapshot.Owned, func(o record.Ownership) bool { return snapshot.OwnedUntil(o) >= snapshot.End }) {
-		return firstManager
-	}
-	return rival
-}
-
 func ownerSuspended(w *harness.World) {
 	alpha := w.Cluster("alpha")
 	w.StartManager()
@@ -136,7 +124,7 @@ func ownerSuspended(w *harness.World) {
 	first := currentOwner(w)
 	pause := w.Inject(fault.Pause(first))
 	w.Sleep(w.Timing().LeaseTTL + w.Timing().Refresh)
-	w.RequireOwner(alpha)
+	w.RequireTakeover(alpha, first)
 
 	// It wakes up before its network does, so only its clock can tell it that its lease is gone.
 	cut := w.Inject(fault.BlackholeManager(alpha, first))
@@ -167,9 +155,10 @@ func withoutAPIServer(w *harness.World, newFault func(manager int) fault.Fault) 
 	w.RequireOwner(alpha)
 	w.StartRival()
 
-	gone := w.Inject(newFault(currentOwner(w)))
+	owner := currentOwner(w)
+	gone := w.Inject(newFault(owner))
 	w.Sleep(w.Timing().LeaseTTL + w.Timing().Refresh)
-	w.RequireOwner(alpha)
+	w.RequireTakeover(alpha, owner)
 
 	gone.Heal()
 	w.Sleep(w.Timing().Refresh)
