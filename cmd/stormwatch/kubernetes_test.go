@@ -25,6 +25,7 @@ func TestControllerMistakesFailAndFixesPass(t *testing.T) {
 		{"copies", "owner-suspended", `undone-write: .*\n.*set data.limit of ConfigMap default/copy back`},
 		{"drains", "rolling-update", `early-release: .*\n.*default/ticks \S+ after replica 2 had taken the lease`},
 		{"drains", "owner-blackholed", `lock-held-too-long: .*\n.*changed ConfigMap default/ticks`},
+		{"campaigns", "owner-blackholed", `lock-held-too-long: .*\n.*default/ticks \S+ after replica 2 had taken the lease`},
 		{"shards", "api-server-killed", `changed ConfigMap default/shard-\d \S+ after`},
 		{"heartbeat", "owner-suspended", `known: one owner`},
 		{"applies", "rolling-update", `lock-not-checked: (?s:.*)--any-replica 'ConfigMap default/shared'`},

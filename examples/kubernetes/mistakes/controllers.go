@@ -16,7 +16,7 @@ import (
 
 var controllers = map[string]func(){
 	"unfinished": unfinished, "duplicates": duplicates, "copies": copies, "drains": drains, "shards": shards, "heartbeat": heartbeat,
-	"applies": applies, "collects": collects,
+	"applies": applies, "collects": collects, "campaigns": campaigns,
 }
 
 var apply = metav1.ApplyOptions{FieldManager: "mistakes", Force: true}
@@ -94,6 +94,12 @@ func drains() {
 	if !*fixed {
 		e.drain = 7 * time.Second
 	}
+	e.lead(func() { set(client, "ticks", "at", time.Now()) })
+}
+
+// campaigns runs for election again when it has lost its lease. Its mistake is to ignore the election's context, and so to keep working.
+func campaigns() {
+	e := election{lease: "leader", unfenced: true, again: true, stopsWork: *fixed}
 	e.lead(func() { set(client, "ticks", "at", time.Now()) })
 }
 

@@ -66,12 +66,14 @@ func configOf(context string) *rest.Config {
 
 // election describes how a controller leads.
 type election struct {
-	lease    string
-	unfenced bool
-	drain    time.Duration // how long it keeps working once it has stopped leading
+	lease     string
+	unfenced  bool
+	drain     time.Duration // how long it keeps working once it has stopped leading
+	again     bool          // it campaigns again instead of exiting, and never releases the lease
+	stopsWork bool          // its work ends with the election's context
 }
 
-// lead calls task repeatedly while this replica holds the lease, and then exits. It releases the lease on SIGTERM.
+// lead calls task repeatedly once this replica holds the lease. By default it exits when it has lost the lease, and releases it on SIGTERM.
 func (e election) lead(task func()) {
 	identity := resourcelock.ResourceLockConfig{Identity: fmt.Sprint("pid-", os.Getpid())}
 	lock, err := resourcelock.NewFromKubeconfig(resourcelock.LeasesResourceLock, namespace, e.lease, identity, config, 10*time.Second)
@@ -83,13 +85,24 @@ func (e election) lead(task func()) {
 	}
 	running, stop := signal.NotifyContext(ctx, syscall.SIGTERM)
 	defer stop()
-	leaderelection.RunOrDie(running, leaderelection.LeaderElectionConfig{
-		Lock: lock, LeaseDuration: 15 * time.Second, RenewDeadline: 10 * time.Second, RetryPeriod: 2 * time.Second, ReleaseOnCancel: true,
+	settings := leaderelection.LeaderElectionConfig{
+		Lock: lock, LeaseDuration: 15 * time.Second, RenewDeadline: 10 * time.Second, RetryPeriod: 2 * time.Second,
+		ReleaseOnCancel: !e.again,
 		Callbacks: leaderelection.LeaderCallbacks{
-			OnStartedLeading: func(context.Context) { every(250*time.Millisecond, task) },
-			OnStoppedLeading: func() { time.Sleep(e.drain); os.Exit(1) },
+			OnStartedLeading: func(leading context.Context) {
+				for ; !e.stopsWork || leading.Err() == nil; time.Sleep(250 * time.Millisecond) {
+					task()
+				}
+			},
+			OnStoppedLeading: func() {},
 		},
-	})
+	}
+	leaderelection.RunOrDie(running, settings)
+	for e.again && running.Err() == nil {
+		leaderelection.RunOrDie(running, settings)
+	}
+	time.Sleep(e.drain)
+	os.Exit(1)
 }
 
 func every(pause time.Duration, f func()) {
