@@ -20,7 +20,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// TestCacheProgram is a program that copies the values under /app/ to a file. In the mode "keeps" it ignores deletions.
+// TestCacheProgram is a program that copies the values under /app/ to a file. In the mode "keeps" it ignores deletions, and in
+// "edits" it adds a word to /app/a and resets /app/b after each update.
 func TestCacheProgram(t *testing.T) {
 	mode, file := os.Getenv("CACHE_MODE"), os.Getenv("CACHE_FILE")
 	if mode == "" {
@@ -33,6 +34,11 @@ func TestCacheProgram(t *testing.T) {
 		for _, e := range response.Events {
 			if e.Type == clientv3.EventTypePut || mode != "keeps" {
 				values[string(e.Kv.Key)] = string(e.Kv.Value)
+			}
+			if value := string(e.Kv.Value); mode == "edits" && value != "" && !strings.HasSuffix(value, "done") {
+				edited := map[string]string{"/app/a": value + " done", "/app/b": "done"}[string(e.Kv.Key)]
+				unchanged := clientv3.Compare(clientv3.ModRevision(string(e.Kv.Key)), "=", e.Kv.ModRevision)
+				_, _ = c.Txn(t.Context()).If(unchanged).Then(clientv3.OpPut(string(e.Kv.Key), edited)).Commit()
 			}
 		}
 		require.NoError(t, os.WriteFile(file+".new", fmt.Append(nil, values), 0o600))
@@ -67,6 +73,11 @@ func deleteKeys(w *harness.World, alpha *harness.Cluster) {
 
 func TestProbeSeesDeletedKeysDisappear(t *testing.T) {
 	r := runCache(t, "correct", "cat {dir}/cache", 0, deleteKeys)
+	require.Equal(t, record.Passed, r.Outcome, r)
+}
+
+func TestProbeMayShowTheProgramsOwnValues(t *testing.T) {
+	r := runCache(t, "edits", "cat {dir}/cache", 0, deleteKeys)
 	require.Equal(t, record.Passed, r.Outcome, r)
 }
 

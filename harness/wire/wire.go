@@ -149,11 +149,16 @@ func (c caller) recordResponse(request, response any) {
 	c.logOnDelivery(func(l *delivery.Log) { l.RecordResponse(c.process, request, response) })
 }
 
-// recordWrites records the keys that a request puts, the lease that it revokes, or the queue that it joins.
+// recordWrites records the keys that a request puts or deletes, the lease that it revokes, or the queue that it joins.
 func (w *Wire) recordWrites(request any) {
 	switch r := request.(type) {
 	case *pb.PutRequest:
 		w.Recorder.Writes(w.Cluster, string(r.GetKey()), string(r.GetValue()))
+		if !r.GetIgnoreValue() {
+			w.recordOwnWrite(r.GetKey(), r.GetValue())
+		}
+	case *pb.DeleteRangeRequest:
+		w.recordOwnWrite(r.GetKey(), nil)
 	case *pb.LeaseRevokeRequest:
 		w.Recorder.Returns(w.Cluster, r.GetID())
 	case *v3lockpb.LockRequest, *v3electionpb.CampaignRequest:
@@ -161,8 +166,16 @@ func (w *Wire) recordWrites(request any) {
 	case *pb.TxnRequest:
 		for _, op := range slices.Concat(r.GetSuccess(), r.GetFailure()) {
 			w.recordWrites(op.GetRequestPut())
+			w.recordWrites(op.GetRequestDeleteRange())
 			w.recordWrites(op.GetRequestTxn())
 		}
+	}
+}
+
+// recordOwnWrite records a write in the first manager's log, since any manager may show the value.
+func (w *Wire) recordOwnWrite(key, value []byte) {
+	if len(key) > 0 { // an operation of a transaction has only one kind of request
+		w.Recorder.Of(1).UpdateDeliveryLog(w.Cluster, func(l *delivery.Log) { l.RecordOwnWrite(string(key), string(value)) })
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
 
@@ -21,6 +22,7 @@ import (
 type backup struct {
 	path     string // the file with etcd's snapshot
 	password string // of the manager's user
+	history  int    // how often the cluster had been restored
 	revision int64
 	keys     map[string]*mvccpb.KeyValue
 }
@@ -28,7 +30,7 @@ type backup struct {
 // Backup saves a backup of the cluster, as etcdctl's snapshot save does, in place of an earlier one. It blocks until it is saved, or ctx
 // ends.
 func (c *Cluster) Backup(ctx context.Context) error {
-	saved := &backup{path: filepath.Join(c.run.Dir, c.name+".backup"), password: c.password()}
+	saved := &backup{path: filepath.Join(c.run.Dir, c.name+".backup"), password: c.password(), history: c.ledger.Restores()}
 	err := c.Ask(ctx, func(ctx context.Context, d engine.Direct) error { return saved.save(ctx, c, d) })
 	if err != nil {
 		return fmt.Errorf("back cluster %s up: %w", c.name, err)
@@ -88,15 +90,17 @@ func (b *backup) readRevision() error {
 	}), db.Close())
 }
 
-// facts returns the facts derived from what is in the backup, without the keys that managers have written.
-func (b *backup) facts(w *Workload, written map[string]string) Facts {
-	keys := map[string]string{}
+// facts returns the facts derived from what is in the backup, without the values that managers have written.
+func (b *backup) facts(c *Cluster) Facts {
+	keys, written := map[string]string{}, c.run.Recorder.Written(c.name)
 	for key, kv := range b.keys {
 		if _, own := written[key]; !own {
 			keys[key] = string(kv.Value)
 		}
 	}
-	return w.deriveFacts(keys)
+	facts := c.sharedFacts(b)
+	maps.Copy(facts, c.ledger.workload.deriveFacts(keys))
+	return facts
 }
 
 // Restorable returns an error if Restore is not possible: there is no backup, or the workload has no Facts function.
@@ -177,8 +181,8 @@ func (l *Ledger) rewind(to *backup) {
 	for trace := range l.traces {
 		l.traces[trace] = to.keys[trace].GetModRevision()
 	}
-	l.cluster.run.Recorder.Restored(l.cluster.name, to.revision, to.facts(l.workload, l.cluster.run.Recorder.Written(l.cluster.name)),
-		l.unresolved()...)
+	l.cluster.run.Recorder.Restored(l.cluster.name, to.revision, to.facts(l.cluster), l.unresolved()...)
+	l.cluster.restoreOwnWrites(to)
 }
 
 // Restores returns how often the cluster was restored from a backup. A program that has deleted its key may then find it again.

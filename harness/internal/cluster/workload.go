@@ -93,7 +93,7 @@ func (w *Workload) deriveFacts(keys map[string]string) Facts {
 }
 
 // OwnFacts returns the facts derived from the managers' own writes to a cluster. They are not in the ledger, so they are not checked.
-func OwnFacts(c *Cluster) Facts { return c.ledger.workload.deriveFacts(c.run.Recorder.Written(c.name)) }
+func OwnFacts(c *Cluster) Facts { return c.ledger.workload.deriveFacts(c.ownValues()) }
 
 // checkKinds returns an error unless Kinds has the kinds of all changes.
 func (w *Workload) checkKinds(changes []record.Change) error {
@@ -125,6 +125,7 @@ type Thing struct {
 // StartWorkload starts the observers of a running cluster, the function background, and then the workload's programs. holdings turns on
 // the observer of the keys of the workload's locks.
 func StartWorkload(c *Cluster, holdings bool, background func(context.Context)) error {
+	c.shareKeys()
 	c.run.Go(c.observe)
 	c.run.Go(background)
 	if len(c.ledger.workload.Things) > 0 && holdings {

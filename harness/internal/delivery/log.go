@@ -43,8 +43,9 @@ type Log struct {
 	reads        map[reader]*readState
 	keys         map[string]*leasedKey
 	leases       map[int64]*lease
-	used         map[string]int // by member, the value of faults at its last use
-	unknownCalls []string       // the calls that it has made and that are not read
+	ownWrites    map[string][]OwnWrite // by shared key
+	used         map[string]int        // by member, the value of faults at its last use
+	unknownCalls []string              // the calls that it has made and that are not read
 }
 
 // Range is a range of keys as in etcd: an empty End means one key, and a zero byte means all keys from Key on.

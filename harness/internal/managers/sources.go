@@ -142,5 +142,8 @@ func (m *Manager) observerHooks(c *cluster.Cluster) observe.Manager {
 	} else {
 		o.Own = func() cluster.Facts { return cluster.OwnFacts(c) }
 	}
+	if s.View == Reported {
+		o.Ledger = func(facts cluster.Facts) cluster.Facts { return cluster.LedgerFacts(c, facts) }
+	}
 	return o
 }

@@ -33,6 +33,8 @@ type Manager struct {
 	Kinds []record.Kind
 	// Own are facts that it need not show, since they follow from what managers have written.
 	Own func() cluster.Facts
+	// Ledger exchanges the values that it has written itself for those of the ledger.
+	Ledger func(cluster.Facts) cluster.Facts
 }
 
 // Sample is one observation of what a manager shows of a cluster: a harness.View, a line of a program, or the deliveries so far.
@@ -178,6 +180,8 @@ func (o *Observer) recordView(v Sample, ok bool) {
 	rec, name := o.recorder, o.cluster
 	if !ok {
 		v.Facts = nil // facts of a cluster that the manager says it does not manage do not count
+	} else if o.manager.Ledger != nil {
+		v.Facts = o.manager.Ledger(v.Facts)
 	}
 	changes := o.changes(v.Facts)
 	if ok && v.Revision != o.revision || len(changes) > 0 || !ok && !o.absent {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/internal/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/probes"
+	"github.com/stormwatch/stormwatch/harness/internal/views"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -59,10 +60,14 @@ func (p *Program) readValues(r result, name string) (facts cluster.Facts, failur
 		if r.failure == "" {
 			value, err = findValue(t, r.output, writes+1) // one more may be under way
 		}
+		replaced, own := p.replacedValue(t, name, value, writes+1, r.failure != "")
 		switch {
 		case err != nil:
 			p.rejectReport(err)
 			return nil, err.Error()
+		case own && replaced == "" && (value != "" || deleted):
+		case own && replaced != "":
+			values[t.Key] = replaced
 		case value != "":
 			values[t.Key] = value
 		case deleted:
@@ -75,6 +80,26 @@ func (p *Program) readValues(r result, name string) (facts cluster.Facts, failur
 		}
 	}
 	return p.Workload.Facts(values), ""
+}
+
+// replacedValue is [cluster.Replaced] for the value that a probe shows. Only a deletion explains a probe that failed.
+func (p *Program) replacedValue(t cluster.Template, name, value string, writes int, failed bool) (replaced string, own bool) {
+	if p.Monitor != nil {
+		return "", false
+	}
+	p.mu.Lock()
+	previous := p.probes.facts[t.Subject()]
+	p.mu.Unlock()
+	p.Run.Recorder.Look(func(r *record.Record) {
+		replaced, own = cluster.Replaced(r, name, t, views.Normalize(value), previous, func(written string) string {
+			if failed {
+				return written
+			}
+			found, _ := findValue(t, written, writes)
+			return views.Normalize(found)
+		})
+	})
+	return replaced, own
 }
 
 // writeCount returns an upper bound on how often a key has been written, and whether it is deleted now.

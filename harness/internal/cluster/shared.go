@@ -1,0 +1,99 @@
+package cluster
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/stormwatch/stormwatch/harness/internal/delivery"
+	"github.com/stormwatch/stormwatch/harness/internal/views"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// A program may write the keys that the user's workload writes, for example to add its status to a document. Its own values are not in the
+// ledger. A view that shows one is as fresh as the ledger's value that the program replaced with it.
+
+// shareKeys starts recording the managers' writes to the keys of the workload's templates.
+func (c *Cluster) shareKeys() {
+	for _, t := range c.ledger.workload.templates {
+		c.run.Recorder.UpdateDeliveryLog(c.name, func(l *delivery.Log) { l.Share(t.Key) })
+	}
+}
+
+// ownValues returns the values of the keys that only managers write.
+func (c *Cluster) ownValues() map[string]string {
+	own := c.run.Recorder.Written(c.name)
+	for _, t := range c.ledger.workload.templates {
+		delete(own, t.Key)
+	}
+	return own
+}
+
+// Replaced returns the ledger's value that a manager has replaced with the value that a view shows of a key, and false if no manager has
+// written that value since the ledger wrote the previously shown one. r is the first manager's record. show returns how the view would
+// show a value, and empty for none.
+func Replaced(r *record.Record, cluster string, t Template, shown, previous string, show func(string) string) (value string, ok bool) {
+	log := r.DeliveryLog(cluster)
+	if log == nil || len(log.OwnWrites(t.Key)) == 0 {
+		return "", false
+	}
+	commits := slices.DeleteFunc(slices.Clone(r.Commits), func(c record.Commit) bool {
+		return c.Cluster != cluster || c.Subject != t.Subject()
+	})
+	for _, own := range slices.Backward(log.OwnWrites(t.Key)) {
+		if show(own.Value) != shown {
+			continue
+		}
+		written := false // the ledger has the shown value too
+		for _, c := range commits {
+			switch {
+			case c.Begun <= own.At:
+				value, written = c.Value, written || c.Value == shown && shown != ""
+			case c.Value == shown || c.Value == previous && shown == "":
+				return "", false
+			}
+		}
+		// To put an old value over a newer one is a bug. To restore a deleted key from a cache is not.
+		return value, !written || value == ""
+	}
+	return "", false
+}
+
+// LedgerFacts returns the facts of a view, with each value that a manager has written itself exchanged for the one that it replaced.
+func LedgerFacts(c *Cluster, facts Facts) Facts {
+	for _, t := range c.ledger.workload.templates {
+		c.run.Recorder.Look(func(r *record.Record) {
+			shown := facts[t.Subject()]
+			if value, ok := Replaced(r, c.name, t, shown, shown, views.Normalize); ok && facts != nil {
+				facts = maps.Clone(facts)
+				facts[t.Subject()] = value
+			}
+		})
+	}
+	return facts
+}
+
+// sharedFacts returns what the ledger had committed up to a backup, for the keys of its templates that managers have written too.
+func (c *Cluster) sharedFacts(b *backup) Facts {
+	facts := Facts{}
+	c.run.Recorder.Look(func(r *record.Record) {
+		log := r.DeliveryLog(c.name)
+		for _, commit := range r.Commits {
+			saved := commit.Cluster == c.name && commit.History == b.history && 0 < commit.Revision && commit.Revision <= b.revision
+			if saved && log != nil && len(log.OwnWrites(commit.Subject.Name)) > 0 {
+				facts[commit.Subject] = commit.Value
+			}
+		}
+	})
+	return facts
+}
+
+// restoreOwnWrites records that a restore has put the values of a backup back, as if the managers had written them again.
+func (c *Cluster) restoreOwnWrites(b *backup) {
+	for _, t := range c.ledger.workload.templates {
+		c.run.Recorder.UpdateDeliveryLog(c.name, func(l *delivery.Log) {
+			if len(l.OwnWrites(t.Key)) > 0 {
+				l.RecordOwnWrite(t.Key, string(b.keys[t.Key].GetValue()))
+			}
+		})
+	}
+}
