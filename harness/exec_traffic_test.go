@@ -148,6 +148,26 @@ func TestUntestedProgramIsSkipped(t *testing.T) {
 	}
 }
 
+func TestWatchScenarioSkipsProgramWithoutUpdates(t *testing.T) {
+	testutil.SkipIfShort(t)
+	t.Parallel()
+	p := harness.Exec{
+		Command: fmt.Sprintf("%s=watch@{alpha} %s -test.run '^TestSilentProgram$'", silentVariable, os.Args[0]), Probe: "true",
+		Workloads: []*harness.Workload{harness.Keys(map[string]string{"/other": ""})},
+	}
+	s := harness.Scenario{
+		Name: "a-test", Clusters: []harness.Spec{{Name: "alpha", Members: 1}}, Watches: true, SkipUntested: true,
+		Body: func(w *harness.World) { w.StartManager() },
+	}
+	timing := bound.Compressed()
+	r := harness.Repeat(t, func() *harness.Result {
+		return harness.Execute(t.Context(), embedded.Engine{}, s, p.Candidate(), harness.Options{Timing: &timing})
+	})
+	require.Equal(t, record.NotAsked, r.Outcome, r)
+	require.Contains(t, r.Cause, "the scenario is about watches")
+	require.Contains(t, fmt.Sprint(r.NotAsked()), "/shop/* got no update")
+}
+
 func TestFailingRunSkipsNeedlessWaits(t *testing.T) {
 	testutil.SkipIfShort(t)
 	t.Parallel()

@@ -34,6 +34,8 @@ type Scenario struct {
 	Programs bool
 	// Leases marks a scenario about the manager's own lease. It is skipped for a program that keeps no key under one.
 	Leases bool
+	// Watches marks a scenario about watches and polls. It has tested nothing in a program that follows no key with updates.
+	Watches bool
 	// SkipUntested makes the run of a program skipped instead of passed if it has tested nothing, for example because no fault hit a member
 	// that the program was using. Either way the result says so. The built-in scenarios set it.
 	SkipUntested bool
@@ -197,8 +199,9 @@ func (w *World) settle() {
 	w.awaitWatchAnomalies()
 	w.settleProbes()
 	if running[0].HasLateView() {
-		w.expect(run.Expectation(run.Fresh, "", record.NotAsked, "the program's first view came too late to be used; raise --ready-within"))
+		w.noteGap(run.Start, "its first view came too late to be used; raise --ready-within")
 	}
+	w.noteUnwatched()
 	if w.managers.Sources().Claims == managers.AuditLog {
 		w.settleController()
 	}

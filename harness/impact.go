@@ -25,29 +25,28 @@ func (w *World) noteUntested(format string, args ...any) {
 func (w *World) noteUntestable(m *managers.Manager) {
 	viewed := false
 	for _, c := range w.clusters {
-		if !m.Has(c) {
-			continue
-		}
-		viewed = viewed || w.managers.NoView(c) == ""
-		if prefixes := m.UncheckedPrefixes(c); len(prefixes) > 0 {
-			w.expect(run.Expectation(run.Fresh, c.Name(), record.NotAsked, "under %s in %s there is no key without a lease that could be "+
-				"updated; add one that the client accepts, with --keys", delivery.List(prefixes), c))
-		}
+		viewed = viewed || m.Has(c) && w.managers.NoView(c) == ""
 	}
-	why, leased := w.managers.LongLeaseReason, w.Timing().LeaseTTL > 0
+	unrenewed, long := m.UnrenewedKey(), w.managers.LongLeaseReason
+	why, leased := "the scenario is about leases, and the program keeps no key under one", w.Timing().LeaseTTL > 0
 	switch {
-	case !w.managers.Kind.Separate || leased || !w.scenario.Leases && (viewed || why == ""):
-		if why != "" {
-			w.expect(run.Expectation(run.Owner, "", record.NotAsked, "%s", why))
-		}
+	case long != "":
+		why = longLeaseSkip
+		w.expect(run.Expectation(run.Owner, "", record.NotAsked, "%s", long))
+	case unrenewed != "" && !leased:
+		why = "the scenario is about leases, and the program has not renewed one"
+		w.noteGap(run.Owner, "it has not renewed the lease of %s; if it does so later, raise --ready-within", unrenewed)
+	}
+	if !w.managers.Kind.Separate || leased || !w.scenario.Leases && (viewed || long == "" || w.hasProbe()) {
 		return
-	case why == "":
-		why = "the scenario is about leases, and the program keeps no key under one"
 	}
 	if w.noteUntested("%s", why); w.scenario.SkipUntested {
 		w.Abort(run.ErrOver)
 	}
 }
+
+// longLeaseSkip is the reason to skip a program for [managers.Group.LongLeaseReason], which has the details and is printed as a warning.
+const longLeaseSkip = "the program's only lease lives too long for a run to wait for it"
 
 // noteUnreachable reports whether a fault has left a program no member to turn to, and if so records that its recovery is untested.
 func (i *Injection) noteUnreachable(c *Cluster) bool {

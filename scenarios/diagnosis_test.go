@@ -2,6 +2,7 @@ package scenarios_test
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -24,7 +25,7 @@ type watcher struct {
 	polls bool
 
 	noKeepalive, anyLeader, neverReopens, neverRereads, fromFirstRead bool
-	ignoresDeletes, merges, serializable, noTimeout                   bool
+	ignoresDeletes, merges, keepsValues, serializable, noTimeout      bool
 }
 
 func (w watcher) candidate() harness.Candidate {
@@ -46,11 +47,15 @@ func (w watcher) follow(ctx context.Context, client *clientv3.Client, publish fu
 			if err != nil {
 				continue
 			}
+			old := maps.Clone(keys)
 			if !w.merges {
 				clear(keys)
 			}
 			for _, kv := range response.Kvs {
 				keys[string(kv.Key)] = string(kv.Value)
+				if value, known := old[string(kv.Key)]; known && w.keepsValues {
+					keys[string(kv.Key)] = value
+				}
 			}
 			revision, read = response.Header.Revision, w.polls
 			show()
@@ -178,6 +183,8 @@ func TestEachFixRemovesItsDiagnosis(t *testing.T) {
 		{"missed-updates", "hung-leader-disk", managerByName(t, "resume-from-now"), sound},
 		{"replayed-events", "leader-isolated", watcher{fromFirstRead: true}.candidate(), plain},
 		{"merged-snapshot", "leader-moved", watcher{polls: true, merges: true}.candidate(), poller},
+		{"merged-snapshot", "compacted-while-away", watcher{keepsValues: true}.candidate(), plain},
+		{"merged-snapshot", "restored-from-backup", watcher{keepsValues: true}.candidate(), plain},
 		{"ignored-update", "leader-moved", watcher{ignoresDeletes: true}.candidate(), plain},
 		{"no-failover", "hung-leader-disk", managerByName(t, "pinned"), sound},
 		{"no-keepalive", "member-frozen", watcher{noKeepalive: true}.candidate(), plain},

@@ -37,6 +37,7 @@ func quiet() []harness.Scenario {
 			Summary: "Writes come in bursts, each followed by a silence longer than a view may be stale. " +
 				"No later write hides a dropped one.",
 			Incident: "any rollout: a client drops an update while it is busy with earlier ones, and stays stale until the next change",
+			Watches:  true,
 			Body:     burstsThenSilence,
 		},
 	}

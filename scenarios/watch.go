@@ -16,18 +16,21 @@ func watch() []harness.Scenario {
 			Summary: "There are no writes, and progress requests go unanswered. The client must report this at its idle timeout, " +
 				"neither early nor late.",
 			Incident: "tidb #69047: the idle timeout added by that change, tested there with a failpoint that skips the request",
+			Watches:  true,
 			Body:     progressDropped,
 		},
 		{
 			Name:     "progress-answered-events-withheld",
 			Summary:  "The watched member answers every progress request, but withholds events.",
 			Incident: "etcd #15220: progress notifications overtake events; to an idle timeout, a hung leader looks the same",
+			Watches:  true,
 			Body:     eventsWithheld,
 		},
 		{
 			Name:     "one-watch-silent",
 			Summary:  "One watch silently stops receiving events, while the client's other watches on that member keep working.",
 			Incident: "etcd #17529, #8899: a few of the many watches on one stream received nothing for days",
+			Watches:  true,
 			Body:     oneWatchSilent,
 		},
 		{
@@ -36,30 +39,35 @@ func watch() []harness.Scenario {
 				"The client must not raise a false alarm.",
 			Incident: "tidb #69047, quiet clusters: etcd ignores progress requests on a watch that starts at a future revision, " +
 				"so idle timeouts fire every 90 s",
-			Body: resetWhileQuiet,
+			Watches: true,
+			Body:    resetWhileQuiet,
 		},
 		{
 			Name:     "progress-requests-dropped",
 			Summary:  "Progress requests never reach the watched member, but events still arrive.",
 			Incident: "tidb #69047: the failpoint added by that change skips the request",
+			Watches:  true,
 			Body:     progressRequestsDropped,
 		},
 		{
 			Name:     "watch-create-unanswered",
 			Summary:  "The client's watch is cut, and the member does not answer requests to create a new one.",
 			Incident: "tikv/pd #6961: silent watches are recreated and stay silent",
+			Watches:  true,
 			Body:     watchCreateUnanswered,
 		},
 		{
 			Name:     "compacted-while-away",
 			Summary:  "The cluster is written to and compacted while the client is cut off, so its watch cannot resume.",
 			Incident: "etcd #18089, #19179: deletes missing after a compaction",
+			Watches:  true,
 			Body:     compactedWhileAway,
 		},
 		{
 			Name:     "written-again-while-away",
 			Summary:  "A key is deleted and recreated while the client is cut off, then writes stop. The new key looks like the old one.",
 			Incident: "kubernetes #133565: an object deleted and recreated while an informer was disconnected looked like an update",
+			Watches:  true,
 			Body:     writtenAgainWhileAway,
 		},
 		{
@@ -67,7 +75,8 @@ func watch() []harness.Scenario {
 			Summary: "Connections to the watched member are reset right after a compaction, so a watch on quiet keys cannot resume.",
 			Incident: "kubernetes/enhancements #819 (watch bookmarks): " +
 				"watches on rarely changing resources reconnect with a revision that is too old",
-			Body: compactedThenReset,
+			Watches: true,
+			Body:    compactedThenReset,
 		},
 		{
 			Name: "revision-goes-back",
@@ -75,7 +84,8 @@ func watch() []harness.Scenario {
 				"Then it is restored again with writes paused.",
 			Incident: "etcd's disaster recovery guide: watches waiting at a revision from before the restore receive " +
 				"nothing (hence etcdutl's --bump-revision)",
-			Body: revisionGoesBack,
+			Watches: true,
+			Body:    revisionGoesBack,
 		},
 		{
 			Name: "restored-from-backup",
@@ -83,12 +93,14 @@ func watch() []harness.Scenario {
 				"Watches that resume are cancelled, and the client must read again.",
 			Incident: "kubernetes #118501: caches stayed stale after a restore, so etcd's recovery guide recommends " +
 				"--bump-revision and --mark-compacted",
-			Body: restoredFromBackup,
+			Watches: true,
+			Body:    restoredFromBackup,
 		},
 		{
 			Name:     "late-events",
 			Summary:  "Events reach the client late, in bursts.",
 			Incident: "etcd #17507, #20242: one slow stream starves the watches on it",
+			Watches:  true,
 			Body:     lateEvents,
 		},
 		{
@@ -195,9 +207,11 @@ func compactedWhileAway(w *harness.World) {
 
 	_, heal := onAll(w, alpha, fault.Reset)
 	w.Sleep(10 * w.Timing().Load)
+	release := w.HoldValues(alpha)
 	compact := w.Inject(fault.Compact(alpha))
 	w.Sleep(w.Timing().Load)
 	heal()
+	release()
 	compact.RequireRecovery(alpha)
 	compact.RequireCalm("beta")
 }
@@ -279,7 +293,9 @@ func restoredFromBackup(w *harness.World) {
 	w.Inject(fault.Backup(alpha))
 	w.Sleep(4 * w.Timing().Load) // updates for the restore to undo
 
+	release := w.HoldValues(alpha)
 	restore := w.Inject(fault.RestoreBumped(alpha))
+	release()
 	restore.RequireRecovery(alpha)
 	restore.RequireCalm("beta")
 }

@@ -18,8 +18,17 @@ func printLock(out io.Writer, results []*harness.Result) {
 	}
 }
 
-// printUnchecked prints one line with the flags that would test more of a program, if there are any.
+// printUnchecked prints a line for each kind of thing that the runs did not test, and one with the flags that would test more of a program.
 func printUnchecked(out io.Writer, p *config.Program, results []*harness.Result) {
+	printed := map[string]bool{} // by check, since the names of keys may differ from run to run
+	for _, r := range results {
+		for _, v := range r.Verdicts {
+			if v.Rule == rule.Untested && !printed[v.Oracle] {
+				printed[v.Oracle] = true
+				fmt.Fprintln(out, "not tested:", v.Evidence)
+			}
+		}
+	}
 	var advice []string
 	if p != nil && p.Ask != "" && p.Probe == "" {
 		advice = append(advice, "reads on demand, so add --probe to check that it answers")

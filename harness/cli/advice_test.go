@@ -6,7 +6,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/internal/config"
+	"github.com/stormwatch/stormwatch/harness/internal/rule"
+	"github.com/stormwatch/stormwatch/harness/record"
 )
 
 func TestOnDemandProgramIsAdvisedToProbe(t *testing.T) {
@@ -17,4 +20,13 @@ func TestOnDemandProgramIsAdvisedToProbe(t *testing.T) {
 	}
 	require.Contains(t, advice(&config.Program{Ask: "curl"}), "add --probe")
 	require.Empty(t, advice(&config.Program{Ask: "curl", Probe: "curl"})+advice(&config.Program{})+advice(nil))
+}
+
+func TestUntestedPartIsPrintedOnce(t *testing.T) {
+	run := func(evidence string) *harness.Result {
+		return &harness.Result{Verdicts: []record.Verdict{{Oracle: "fresh", Outcome: record.NotAsked, Rule: rule.Untested, Evidence: evidence}}}
+	}
+	var out strings.Builder
+	printUnchecked(&out, nil, []*harness.Result{run("/peers/1"), run("/peers/2")})
+	require.Equal(t, "not tested: /peers/1\n", out.String())
 }

@@ -8,7 +8,6 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/stormwatch/stormwatch/harness/engine"
 	"github.com/stormwatch/stormwatch/harness/internal/run"
 	"github.com/stormwatch/stormwatch/harness/internal/views"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -105,12 +104,16 @@ func (c *Cluster) DeleteKeys() (resume func()) {
 			c.run.Abort(err)
 		}
 	}
-	// A watch can start at the compacted revision itself, so only a later revision lets a compaction remove the deletion.
-	if err := c.Ask(ctx, func(ctx context.Context, d engine.Direct) error {
-		_, err := d.Put(ctx, tracePrefix, "")
-		return err
-	}); err != nil {
+	if err := AddRevision(c); err != nil {
 		c.run.Abort(err)
 	}
 	return resume
+}
+
+// AddRevision makes a revision that changes no fact. A watch can start at the compacted revision itself, so only a later revision lets a
+// compaction remove the last update.
+func AddRevision(c *Cluster) error {
+	ctx, cancel := context.WithTimeout(c.run.Context, c.run.Bounds().LostLeader())
+	defer cancel()
+	return c.ledger.Put(ctx, clientv3.OpPut(tracePrefix, ""))
 }

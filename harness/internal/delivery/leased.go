@@ -116,6 +116,14 @@ func (l *Log) UnrenewedKeys() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(l.keys)), func(key string) bool { return l.keys[key].required })
 }
 
+// TTL returns the TTL of a key's lease; zero if it has none.
+func (l *Log) TTL(key string) time.Duration {
+	if k := l.keys[key]; k != nil {
+		return k.lease.ttl
+	}
+	return 0
+}
+
 // HasLeasedKeys reports whether the client has a key under a lease.
 func (l *Log) HasLeasedKeys() bool { return len(l.keys) > 0 }
 

@@ -141,14 +141,27 @@ func (f *failure) describeDelivery(source delivery.Source) (what string, at time
 	return fmt.Sprintf("revision %d of %s", c.Revision, format.Value(c.Key)), f.log.Updates[i].At
 }
 
+// neverShown reports whether the view stayed too stale until the end of the run.
+func (f *failure) neverShown() bool { return f.violation.To >= f.Until(record.Tenure{To: -1}) }
+
 func mergedSnapshot(f *failure) string {
 	what, at := f.describeDelivery(delivery.Read)
 	c, _ := f.missingUpdate()
-	// A put that a read has delivered may be missing for any reason. A key that stays although the read lacks it shows a merge.
-	if what == "" || c.Value != "" {
+	switch {
+	case what == "":
+		return ""
+	case c.Value == "":
+		return fmt.Sprintf("It read its keys at %s, after %s, and still showed the key.", record.Stamp(at), what)
+	}
+	// The read may have been a health check, unless a watch continued from it.
+	continued := slices.ContainsFunc(f.log.Starts, func(s delivery.Start) bool {
+		return s.Has(c.Key) && at <= s.At && s.At <= f.v.At && s.Revision > c.Revision
+	})
+	if !continued || !f.neverShown() {
 		return ""
 	}
-	return fmt.Sprintf("It read its keys at %s, after %s, and still showed the key.", record.Stamp(at), what)
+	return fmt.Sprintf("It read its keys at %s, after the last write of %s, and still showed the old value.", record.Stamp(at),
+		format.Value(c.Key))
 }
 
 func ignoredUpdate(f *failure) string {

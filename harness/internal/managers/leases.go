@@ -13,6 +13,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/engine"
 	"github.com/stormwatch/stormwatch/harness/internal/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/format"
 	"github.com/stormwatch/stormwatch/harness/internal/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/run"
@@ -50,9 +51,7 @@ func (m *Manager) LearnTTL() error {
 						"a crashed client by more than a year; etcd takes a TTL in seconds, not nanoseconds",
 						c, format.Value(string(l.Keys[0])), l.GrantedTTL)
 				case ttl > maxLease:
-					unexpiring = fmt.Sprintf("the lease of %s in %s lives for %v, so the key would outlive a crashed client for that "+
-						"long, and no run can wait for it; etcd takes a TTL in seconds, and %d milliseconds would be %v",
-						format.Value(string(l.Keys[0])), c, ttl, l.GrantedTTL, ttl/1000)
+					unexpiring = describeLongLease(c, string(l.Keys[0]), ttl)
 				case ttl > longest:
 					longest, key = ttl, string(l.Keys[0])
 				}
@@ -60,6 +59,9 @@ func (m *Manager) LearnTTL() error {
 		})
 		if err != nil {
 			return err
+		}
+		if _, long := m.unrenewedKeys(c); len(long) > 0 && unexpiring == "" { // its first renewal may be hours away
+			unexpiring = describeLongLease(c, long[0], queryLog(m, c, func(l *delivery.Log) time.Duration { return l.TTL(long[0]) }))
 		}
 		if absurd != "" && absurd != all.LongLeaseReason {
 			all.LongLeaseReason = absurd
@@ -73,16 +75,22 @@ func (m *Manager) LearnTTL() error {
 	}
 	if unexpiring != "" && all.LongLeaseReason == "" {
 		all.LongLeaseReason = unexpiring
-		m.warn(unexpiring)
+		m.warn("untested lease: " + unexpiring)
 	}
 	if longest <= m.run.Timing().LeaseTTL {
 		return nil
 	}
 	m.run.UpdateTiming(func(t *bound.Timing) { t.LeaseTTL, t.Refresh = longest, longest/3 })
 	if longest >= longLease {
-		m.warn(fmt.Sprintf("the lease of %s lives for %v, so the run may have to wait for it to expire", format.Value(key), longest))
+		m.warn(fmt.Sprintf("long lease: the lease of %s lives for %v, so a run may have to wait for it to expire, within its --limit",
+			format.Value(key), longest))
 	}
 	return nil
+}
+
+func describeLongLease(c *cluster.Cluster, key string, ttl time.Duration) string {
+	return fmt.Sprintf("the lease of %s in %s lives for %v, so the key would outlive a crashed client for that long, and no run can wait "+
+		"for it; etcd takes a TTL in seconds, and %d milliseconds would be %v", format.Value(key), c, ttl, ttl/time.Second, ttl/1000)
 }
 
 // everRenewed reports whether the wire has shown a renewal of a lease.
@@ -94,7 +102,7 @@ func (g *Group) everRenewed(c *cluster.Cluster, id clientv3.LeaseID) bool {
 	})
 }
 
-// warn tells the user something at once, and notes it in the timeline.
+// warn logs a warning, and notes it in the timeline. The text up to the first colon names its kind; a command prints each kind once.
 func (m *Manager) warn(text string) {
 	m.run.Note("%s", text)
 	m.run.Log.Warn(text)

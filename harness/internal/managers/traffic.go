@@ -9,6 +9,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/internal/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/delivery"
+	"github.com/stormwatch/stormwatch/harness/internal/format"
 	"github.com/stormwatch/stormwatch/harness/internal/observe"
 	"github.com/stormwatch/stormwatch/harness/internal/program"
 	"github.com/stormwatch/stormwatch/harness/internal/run"
@@ -77,10 +78,11 @@ func (m *Manager) readyWithoutView(clusters []*cluster.Cluster, started time.Dur
 		if follows {
 			followed = append(followed, c)
 		}
-		if follows || keeps || byEffects {
+		unrenewed, longLived := m.unrenewedKeys(c)
+		if follows || keeps || byEffects || len(longLived) > 0 && last {
 			used = append(used, c)
 		}
-		renewing = renewing || !keeps && sources.Claims != Work && len(queryLog(m, c, (*delivery.Log).UnrenewedKeys)) > 0
+		renewing = renewing || !keeps && sources.Claims != Work && len(unrenewed) > 0
 		mayShow = mayShow || written && sources.View == Reported && (len(all.Workload.Keys) == 0 || all.ReadySet)
 	}
 	if len(used) == 0 {
@@ -107,18 +109,28 @@ func (m *Manager) HasLateView() bool {
 	return s.Keys == Traffic && s.View != Probe && !cluster.HasConstantValues(m.group.Workload) && m.hasShownView()
 }
 
-// UncheckedPrefixes returns the prefixes that a manager without a view follows in a cluster, and under which no key can be updated.
-func (m *Manager) UncheckedPrefixes(c *cluster.Cluster) []delivery.Range {
-	if m.group.Sources().View != Traffic {
-		return nil
-	}
-	return slices.DeleteFunc(queryLog(m, c, (*delivery.Log).Open), func(r delivery.Range) bool {
-		if r.End == "" || delivery.Contains(cluster.LockRanges(c), r.Key) {
-			return true
+// unrenewedKeys returns the manager's keys under leases that it has never renewed: those that a run can wait for, and the others.
+func (m *Manager) unrenewedKeys(c *cluster.Cluster) (short, long []string) {
+	m.Recorder.UpdateDeliveryLog(c.Name(), func(l *delivery.Log) {
+		for _, key := range l.UnrenewedKeys() {
+			if l.TTL(key) > maxLease {
+				long = append(long, key)
+			} else {
+				short = append(short, key)
+			}
 		}
-		key, written := cluster.RewritableKey(m.run.Context, c, r)
-		return key != "" || written
 	})
+	return short, long
+}
+
+// UnrenewedKey returns a printable key whose lease a manager without a view has never renewed; empty if there is none.
+func (m *Manager) UnrenewedKey() string {
+	for _, c := range m.group.Clusters {
+		if short, _ := m.unrenewedKeys(c); len(short) > 0 && m.group.Sources().Keys == Traffic {
+			return format.Value(short[0])
+		}
+	}
+	return ""
 }
 
 // notJudgedReason returns why a manager cannot be judged by its traffic, and which flag helps a program.

@@ -11,6 +11,9 @@ const (
 	LockUnchecked = "lock unchecked"
 )
 
+// Untested is the rule of a skipped verdict that names an untested part of the client, and what the user can add to test it.
+const Untested = "untested"
+
 // The rules of failures that have a diagnosis.
 const (
 	StaleView            = "stale view"

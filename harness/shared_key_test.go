@@ -1,0 +1,75 @@
+package harness_test
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/fault"
+	"github.com/stormwatch/stormwatch/harness/internal/run"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+const sharedKey = "/shop/document"
+
+// editor polls the written key and shows its value, until it has done so a number of times. It answers each value that it has not written
+// itself with an operation.
+func editor(views int, edit func(value string) clientv3.Op) harness.Candidate {
+	workload := harness.Writes(map[string]string{sharedKey: "{id}"})
+	follow := func(ctx context.Context, c *clientv3.Client, publish func(harness.View)) error {
+		run.Poll(ctx, 200*time.Millisecond, func() {
+			ctx, cancel := context.WithTimeout(ctx, time.Second)
+			defer cancel()
+			read, err := c.Get(ctx, sharedKey)
+			if err != nil {
+				return
+			}
+			values := map[string]string{}
+			for _, kv := range read.Kvs {
+				if values[sharedKey] = string(kv.Value); !strings.HasSuffix(values[sharedKey], "done") {
+					unchanged := clientv3.Compare(clientv3.ModRevision(sharedKey), "=", kv.ModRevision)
+					_, _ = c.Txn(ctx).If(unchanged).Then(edit(values[sharedKey])).Commit()
+				}
+			}
+			if views--; views >= 0 {
+				publish(harness.View{Facts: workload.Facts(values)})
+			}
+		})
+		return nil
+	}
+	return harness.NewCandidate("editor", harness.Mirror{Follow: follow}.New, workload)
+}
+
+func TestClientMayWriteTheWrittenKey(t *testing.T) {
+	const always = 1 << 30
+	annotate := func(value string) clientv3.Op { return clientv3.OpPut(sharedKey, value+" done") }
+	for name, test := range map[string]struct {
+		client harness.Candidate
+		failed []string
+	}{
+		"it adds its status":    {editor(always, annotate), nil},
+		"it replaces the value": {editor(always, func(string) clientv3.Op { return clientv3.OpPut(sharedKey, "done") }), nil},
+		"it consumes the key":   {editor(always, func(string) clientv3.Op { return clientv3.OpDelete(sharedKey) }), nil},
+		"its view stops":        {editor(20, annotate), []string{"freshness"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := execute(t, []harness.Spec{{Name: "alpha", Members: 1}}, test.client, func(w *harness.World) {
+				alpha := w.Cluster("alpha")
+				w.StartManager()
+				w.Sleep(1300 * time.Millisecond) // the client has edited the last value
+				w.Inject(fault.Backup(alpha))
+				w.Sleep(2 * time.Second)
+				release := w.HoldValues(alpha)
+				w.Inject(fault.RestoreBumped(alpha))
+				release()
+			})
+			require.Equal(t, test.failed, r.FailedOracles(), r)
+			require.NotEqual(t, record.NotJudged, r.Outcome, r)
+		})
+	}
+}

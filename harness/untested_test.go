@@ -1,0 +1,68 @@
+package harness_test
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// leasing puts a key under a lease with a TTL in seconds, and revokes the lease at the end. It never renews it.
+func leasing(ttl int64) clientCode {
+	return func(ctx context.Context, c *clientv3.Client) error {
+		lease, err := c.Grant(ctx, ttl)
+		if err != nil {
+			return err
+		}
+		defer c.Revoke(context.WithoutCancel(ctx), lease.ID)
+		_, err = c.Put(ctx, "/subnets/1", "", clientv3.WithLease(lease.ID))
+		<-ctx.Done()
+		return err
+	}
+}
+
+func repeating(code clientCode) clientCode {
+	return func(ctx context.Context, c *clientv3.Client) (err error) {
+		for ctx.Err() == nil && err == nil {
+			err = code(ctx, c)
+		}
+		return err
+	}
+}
+
+func TestPassNamesUntestedParts(t *testing.T) {
+	for name, test := range map[string]struct {
+		code clientCode
+		want string // empty: everything was tested
+	}{
+		"a reopened watch": {repeating(watching("/peers/", 3*time.Second)), "its watch or poll of /peers/* got no update; add a key"},
+		"a missing key":    {polling(time.Second, time.Second, clientv3.OpGet("/flag")), "its watch or poll of /flag got no update"},
+		"a slow renewal":   {leasing(200), "it has not renewed the lease of /subnets/1; if it does so later, raise --ready-within"},
+		"a finished watch": {watching("/task/", time.Second), ""},
+		"an updated range": {watching("/other/", time.Hour), ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			client := harness.NewClient("mine", concurrently(watching("/shop/", time.Hour), test.code), harness.Keys(shopKeys))
+			r := execute(t, []harness.Spec{{Name: "alpha", Members: 1}}, client, func(w *harness.World) { w.StartManager() })
+			require.Equal(t, record.Passed, r.Outcome, r)
+			if test.want == "" {
+				require.NotContains(t, r.String(), "not tested")
+			} else {
+				require.Contains(t, r.String(), "not tested: "+test.want)
+			}
+		})
+	}
+}
+
+func TestLongLeaseIsReportedBeforeItsFirstRenewal(t *testing.T) {
+	client := harness.NewClient("mine", concurrently(watching("/shop/", time.Hour), leasing(24*60*60)), harness.Keys(shopKeys))
+	r := execute(t, []harness.Spec{{Name: "alpha", Members: 1}}, client, func(w *harness.World) { w.StartManager() })
+	require.Equal(t, record.Passed, r.Outcome, r)
+	require.Contains(t, r.Record.Transcript(record.TranscriptOptions{}), "the lease of /subnets/1 in alpha lives for 24h0m0s")
+	require.Less(t, r.Record.ManagerReady, 15*time.Second, "the run has waited for a renewal")
+}

@@ -1,0 +1,37 @@
+package harness
+
+import (
+	"slices"
+
+	"github.com/stormwatch/stormwatch/harness/internal/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/managers"
+	"github.com/stormwatch/stormwatch/harness/internal/run"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// HoldValues pauses a cluster's load, so that no later write repairs an update that the manager loses in the next fault. release blocks
+// until the views show every update, and then lets the load continue. If a check fails first, the scenario ends. Both do nothing for a
+// manager that shows no values.
+func (w *World) HoldValues(c *Cluster) (release func()) {
+	if view := w.managers.Sources().View; view == managers.Traffic || view == managers.None {
+		return func() {}
+	}
+	resume := c.PauseLoad()
+	w.must(cluster.AddRevision(c))
+	complete := func() bool {
+		return !slices.ContainsFunc(w.managers.Running(), func(m *managers.Manager) bool {
+			return m.Has(c) && !m.Recorder.Complete(c.Name()) && !w.isStandby(m)
+		})
+	}
+	return func() {
+		since, margin := w.Elapsed(), w.Bounds().Usual()+2*managers.ControlTimeout(w.Timing())
+		w.awaitRecord(recoveryDeadline(w.run.Recorder, c)-since+w.Bounds().Overtime(), func(r *record.Record) bool {
+			return complete() || r.End > r.Deadline(c.Name(), since)+margin
+		})
+		if !complete() && w.failed() {
+			w.awaitLateRecovery()
+			w.Abort(run.ErrOver)
+		}
+		resume()
+	}
+}
