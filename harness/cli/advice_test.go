@@ -9,6 +9,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/internal/config"
 	"github.com/stormwatch/stormwatch/harness/internal/rule"
+	"github.com/stormwatch/stormwatch/harness/internal/runner"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -24,9 +25,18 @@ func TestOnDemandProgramIsAdvisedToProbe(t *testing.T) {
 
 func TestUntestedPartIsPrintedOnce(t *testing.T) {
 	run := func(evidence string) *harness.Result {
-		return &harness.Result{Verdicts: []record.Verdict{{Oracle: "fresh", Outcome: record.NotAsked, Rule: rule.Untested, Evidence: evidence}}}
+		return &harness.Result{Verdicts: []record.Verdict{{Oracle: "fresh", Rule: rule.Untested, Evidence: evidence}}}
 	}
 	var out strings.Builder
 	printUnchecked(&out, nil, []*harness.Result{run("/peers/1"), run("/peers/2")})
 	require.Equal(t, "not tested: /peers/1\n", out.String())
+}
+
+func TestEachKindOfWarningIsPrintedOnce(t *testing.T) {
+	var out strings.Builder
+	p := newProgress(&out, 2)
+	for _, warning := range []string{"long lease: /a", "long lease: /b", "untested lease: /c"} {
+		p.notify("a run", runner.Warns+warning)
+	}
+	require.Equal(t, "warning: long lease: /a\nwarning: untested lease: /c\n", out.String())
 }

@@ -138,7 +138,7 @@ func (b *batch) runOnEngine(e runner.Engine, each func(run, *harness.Result) (mo
 		}
 		name := b.run(e, part*perChild).name
 		defer b.progress.begin(name)()
-		return b.worker.RunAll(ctx, specs, func(what string) { b.progress.report(name + " " + what) })
+		return b.worker.RunAll(ctx, specs, func(what string) { b.progress.notify(name, what) })
 	}
 	i := 0
 	runner.ParallelInOrder(b.ctx, e.Parallelism(), (n+perChild-1)/perChild, do, func(_ int, results []*harness.Result) bool {

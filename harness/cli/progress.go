@@ -12,6 +12,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/internal/format"
 	"github.com/stormwatch/stormwatch/harness/internal/rank"
+	"github.com/stormwatch/stormwatch/harness/internal/runner"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -32,6 +33,7 @@ type progress struct {
 	mu     sync.Mutex // guards the fields below, and out
 	done   int
 	active []string // the runs under way, in the order in which they began
+	warned []string // the kinds of warnings that were printed
 }
 
 // newProgress starts a progress display for total runs. The caller must close it.
@@ -126,6 +128,25 @@ func (p *progress) report(text string) {
 	defer p.mu.Unlock()
 	p.clear()
 	fmt.Fprintln(p.out, format.Text(text))
+}
+
+// notify prints news of a run. Every run of a program has the same warnings, so it prints only the first of each kind.
+func (p *progress) notify(name, what string) {
+	warning, isWarning := strings.CutPrefix(what, runner.Warns)
+	if !isWarning {
+		p.report(name + " " + what)
+		return
+	}
+	kind, _, _ := strings.Cut(warning, ":")
+	p.mu.Lock()
+	first := !slices.Contains(p.warned, kind)
+	if first {
+		p.warned = append(p.warned, kind)
+	}
+	p.mu.Unlock()
+	if first {
+		p.report("warning: " + warning)
+	}
 }
 
 // tick overwrites the line, or prints the status, at short intervals until p.stop is closed.

@@ -85,6 +85,9 @@ func (w Worker) Run(ctx context.Context, s Spec) *harness.Result {
 	return w.RunAll(ctx, []Spec{s}, func(string) {})[0]
 }
 
+// Warns begins a warning that [Worker.RunAll] passes on. The warning's kind follows, up to a colon.
+const Warns = "warns: "
+
 // RunAll executes specs in sequence and returns a result for each. They share one child, since a process costs about a third of a brief
 // run. After a run that could not be judged, a new child takes over, so that one run cannot harm the next. If a child dies, its current run
 // is retried alone in a new child, unless it timed out. A run during which the machine stalled is retried too. notify reports these stalls,
@@ -191,7 +194,7 @@ func (w Worker) runChild(ctx context.Context, specs []Spec, notify func(what str
 			break
 		}
 		if a.Waits != "" {
-			notify(fmt.Sprintf("warns: %s (a run may take %v; --limit changes that)", a.Waits, limit))
+			notify(Warns + a.Waits)
 			continue
 		}
 		results = append(results, a.Result)
