@@ -15,7 +15,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/stormwatch/stormwatch/harness"
@@ -37,6 +36,8 @@ type Shrinker struct {
 	// Confirm is how many further runs of a candidate must fail too. It is useful where two runs of one schedule may differ, as they do
 	// without the replay build. Zero: none.
 	Confirm int
+	// Match narrows the failures of the check that count, for example to those with one diagnosis. Nil: all count.
+	Match func(record.Verdict) bool
 	// Progress is called after each schedule that was tried, by one goroutine at a time. It may be nil.
 	Progress func(Progress)
 }
@@ -65,6 +66,8 @@ type Found struct {
 	// Limited means that the limit was reached: the schedule may not be as small as it could be.
 	Limited bool
 	Cause   Cause
+
+	match func(record.Verdict) bool // the Shrinker's Match
 }
 
 // DoesNotFailError means that the schedule to be shrunk does not fail, or that only other checks fail.
@@ -107,10 +110,10 @@ func (sh Shrinker) Shrink(ctx context.Context, s schedule.Schedule, oracle strin
 	if oracle == "" && len(failed) > 0 {
 		oracle = failed[0]
 	}
-	if !fails(first, oracle) {
+	found := Found{Oracle: oracle, match: sh.Match}
+	if !found.Fails(first) {
 		return Found{}, &DoesNotFailError{oracle, failed}
 	}
-	found := Found{Oracle: oracle}
 	found.Finding = found.verdict(first).Finding
 	x := &search{Shrinker: sh, ctx: ctx, fails: found.Fails, cache: map[string]*outcome{}}
 	s.About, s.Run.Fails = nil, oracle
@@ -128,7 +131,7 @@ func (sh Shrinker) Shrink(ctx context.Context, s schedule.Schedule, oracle strin
 func (sh Shrinker) runOriginal(ctx context.Context, s schedule.Schedule, oracle string) (r *harness.Result, err error) {
 	for range 1 + sh.Confirm {
 		r, err = sh.Try(ctx, s)
-		if err != nil || fails(r, oracle) || oracle == "" && r.Outcome == record.Failed {
+		if err != nil || (Found{Oracle: oracle, match: sh.Match}).Fails(r) || oracle == "" && r.Outcome == record.Failed {
 			break
 		}
 	}
@@ -145,16 +148,11 @@ func (f Found) Verdict() record.Verdict { return f.verdict(f.Result) }
 
 func (f Found) verdict(r *harness.Result) record.Verdict {
 	for _, v := range r.Failed() {
-		if v.Oracle == f.Oracle && (f.Finding == "" || v.Finding == f.Finding) {
+		if v.Oracle == f.Oracle && (f.Finding == "" || v.Finding == f.Finding) && (f.match == nil || f.match(v)) {
 			return v
 		}
 	}
 	return record.Verdict{}
-}
-
-// fails reports whether a check failed. A run that was not judged does not count.
-func fails(r *harness.Result, oracle string) bool {
-	return r != nil && r.Outcome == record.Failed && slices.Contains(r.FailedOracles(), oracle)
 }
 
 // shrink makes the schedule smaller until no pass finds anything more.

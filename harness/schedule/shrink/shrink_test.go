@@ -333,3 +333,20 @@ func TestCancelledShrinkReturnsBestResult(t *testing.T) {
 	require.ErrorIs(t, err, context.Canceled)
 	require.Nil(t, found.Result)
 }
+
+func TestMatchKeepsTheProblem(t *testing.T) {
+	const hang = "HangDisk(alpha/m4)"
+	try := func(ctx context.Context, s schedule.Schedule) (*harness.Result, error) {
+		r, err := fakeTry(func(schedule.Schedule) bool { return true })(ctx, s)
+		if _, ok := findStep(s, hang); ok {
+			r.Verdicts = append(r.Verdicts, record.Verdict{Oracle: oracle, Outcome: record.Failed, Diagnosis: "stale-watch"})
+		}
+		return r, err
+	}
+	shrinker := Shrinker{Try: try, Match: func(v record.Verdict) bool { return v.Diagnosis == "stale-watch" }}
+	found, err := shrinker.Shrink(t.Context(), parse(t, largeSchedule), oracle)
+	require.NoError(t, err)
+	require.Len(t, found.Schedule.Steps, 1)
+	require.Equal(t, hang, found.Schedule.Steps[0].Action.String())
+	require.Equal(t, "stale-watch", found.Verdict().Diagnosis)
+}
