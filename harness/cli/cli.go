@@ -104,7 +104,7 @@ func (c Catalogue) command(program string) *cobra.Command {
 	}
 	c.keys = &keyLoader{command: root}
 	root.SetVersionTemplate("{{.Version}}")
-	root.AddCommand(newList(c), newRun(c), newTry(c), newReplay(c), newShrink(c), newSoak(c), newMerge(), newReport(), newMatrix(c),
+	root.AddCommand(newList(c), newRun(c), newTry(c), newReplay(c), newShrink(c), newSoak(c), newMerge(c), newReport(), newMatrix(c),
 		newExplain(c), newBench(c))
 	root.AddCommand(newAttend(), newLab(c), newFault(), newHeal(), newEtcd(), newOverlay(), newVersion(program))
 	root.SetFlagErrorFunc(flagError)

@@ -5,17 +5,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/rank"
+	"github.com/stormwatch/stormwatch/harness/internal/known"
 	"github.com/stormwatch/stormwatch/harness/internal/runner"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/schedule"
@@ -33,7 +32,7 @@ type soakCommand struct {
 	out           string
 	resume, first bool
 	causes        bool // whether to look for causes
-	unjudged      percentage
+	summaryFlags  summaryFlags
 	plain         plainFlag
 	saveFlags     saveFlags
 	engineFlags   engineFlags
@@ -53,12 +52,14 @@ func newSoak(c Catalogue) *cobra.Command {
 		Use:   "soak",
 		Short: "Run thousands of random schedules, and save the results",
 		Long: "Generate a schedule from each seed, run it with the client, and write one line of JSON per run to a directory. soak\n" +
-			"shrinks the first failures of each check and looks for their causes. At the end, or after Ctrl-C, it prints a\n" +
+			"shrinks the first failures of each problem and looks for their causes. At the end, or after Ctrl-C, it prints a\n" +
 			"summary of all runs in the directory. merge prints that summary again, and combines shards.\n" +
-			"Exit status: 0 if every run passed, 1 if one failed, 2 on a usage error, 3 if more runs were not judged than\n" +
-			"--unjudged allows, the results could not be written, or the soak was interrupted.",
+			knownHelp +
+			"Exit status: 0 if every run passed or failed as known, 1 if a failure is new, 2 on a usage error, 3 if more runs were\n" +
+			"not judged than --unjudged allows, the results could not be written, or the soak was interrupted.",
 		Example: "  soak --seeds 1-1000\n  soak --for 8h --manager naive --out night\n  soak --seeds 1-2000 --manager naive --first\n" +
-			"  soak --for 8h --out night --resume\n  soak --seeds 1-10000 --shard 0/4 --out shard-0",
+			"  soak --for 8h --out night --resume\n  soak --seeds 1-10000 --shard 0/4 --out shard-0\n" +
+			"  soak --for 4h --known known-failures.txt --json summary.json",
 		Args: noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.run(cmd, c) },
 	}
@@ -75,9 +76,9 @@ func newSoak(c Catalogue) *cobra.Command {
 	f.Bool("blind", false, "deprecated, and ignored with a warning: every schedule depends only on its seed")
 	f.BoolVar(&a.causes, "explain", true, "shrink failures and look for their cause; --explain=false turns this off")
 	f.BoolVar(&a.first, "first", false,
-		"stop at the first failure; for a client with a known bug, at the first failure of the check that should catch it")
+		"stop at the first new failure; for a client with a known bug, at the first failure of the check that should catch it")
 	addLimit(cmd, &a.limit)
-	a.unjudged.add(f)
+	a.summaryFlags.add(f)
 	f.StringVar(&a.out, "out", "", "a `directory` for the results (default: soak- and the client's name, plus the shard)")
 	f.BoolVar(&a.resume, "resume", false, "continue the soak in the directory; you need not repeat its original flags")
 	a.saveFlags.add(f)
@@ -99,6 +100,9 @@ func (s *soakCommand) run(cmd *cobra.Command, c Catalogue) (err error) {
 	if err := s.resolve(c); err != nil {
 		return err
 	}
+	if err := s.summaryFlags.readKnown(cmd, c); err != nil {
+		return err
+	}
 	warnPlaceholders(cmd, s.client, s.manager.Told()...)
 	if err := prepareEngines(cmd, []runner.Engine{s.engine}); err != nil {
 		return err
@@ -108,12 +112,21 @@ func (s *soakCommand) run(cmd *cobra.Command, c Catalogue) (err error) {
 		return wrapSoakError(err)
 	}
 	s.saveFlags.appendRuns = s.resume
-	files := outputs{inputs: append(soak.Files(s.out), s.clientFlags.file)}
+	files := outputs{inputs: append(soak.Files(s.out), s.clientFlags.file, s.summaryFlags.known)}
 	defer files.close(&err)
 	if s.saver, err = s.saveFlags.open(&files); err != nil {
 		return err
 	}
 	defer s.saver.close(&err)
+	// A file among the results has to wait, since the soak needs an empty directory. Any other is checked before hours are spent.
+	jsonInResults := s.isInResults(s.summaryFlags.json)
+	var results *jsonOutput
+	var out io.Writer
+	if !jsonInResults {
+		if results, out, err = files.openJSON(cmd, s.summaryFlags.json); err != nil {
+			return err
+		}
+	}
 	s.worker = s.plain.worker(cmd.Context(), c, []runner.Engine{s.engine}, cmd.ErrOrStderr())
 	fmt.Fprintf(cmd.ErrOrStderr(), "the results are in %s\n", s.out)
 	s.progress = newSoakProgress(cmd.ErrOrStderr(), s.params)
@@ -126,13 +139,23 @@ func (s *soakCommand) run(cmd *cobra.Command, c Catalogue) (err error) {
 	if err != nil {
 		return errors.Join(runErr, wrapSoakError(err))
 	}
-	summary.Print(cmd.OutOrStdout())
-	appendJobSummary(cmd, summary.Markdown)
+	if jsonInResults {
+		if results, out, err = files.openJSON(cmd, s.summaryFlags.json); err != nil {
+			out, runErr = cmd.OutOrStdout(), errors.Join(runErr, err)
+		}
+	}
+	outcomeErr := s.summaryFlags.report(cmd, summary, results, out)
 	for _, note := range notes {
 		fmt.Fprintln(cmd.ErrOrStderr(), note)
 	}
-	outcomeErr := soakOutcomeError(summary, summary.Outcomes.Failed > 0, s.unjudged)
 	return errors.Join(soakInterruptError(cmd.Context(), s.params, summary), runErr, outcomeErr)
+}
+
+// isInResults reports whether --json names a file in the soak's directory.
+func (s *soakCommand) isInResults(file string) bool {
+	dir, dirErr := filepath.Abs(filepath.Dir(file))
+	out, outErr := filepath.Abs(s.out)
+	return file != "" && file != "-" && dirErr == nil && outErr == nil && dir == out
 }
 
 var unsafeDirChars = regexp.MustCompile(`[^\pL\d._-]+`)
@@ -235,12 +258,15 @@ func (s *soakCommand) config() soak.Config {
 		},
 	}
 	if s.causes {
-		c.Explain = s.explain
+		c.ExplainFailure = s.explain
 	}
 	if s.first { // for a manager with a known bug, only the expected check counts
+		entries := known.Parse(s.summaryFlags.knownLines)
 		c.Enough = func(l soak.Line) bool {
 			return slices.ContainsFunc(l.Failed, func(f soak.Failure) bool {
-				return s.manager.Caught == "" || f.Oracle == s.manager.Caught
+				failure := known.Failure{Verdict: record.Verdict{Oracle: f.Oracle, Finding: f.Finding, Diagnosis: f.Diagnosis}}
+				isKnown := slices.ContainsFunc(entries, func(e known.Entry) bool { return e.Accepts(failure) })
+				return !isKnown && (s.manager.Caught == "" || f.Oracle == s.manager.Caught)
 			})
 		}
 	}
@@ -308,62 +334,4 @@ func soakInterruptError(ctx context.Context, p soak.Params, s *soak.Summary) err
 		return incompleteError{fmt.Errorf("interrupted after %d of %d runs; continue with %s", s.Schedules, total, resume)}
 	}
 	return nil
-}
-
-// percentage is a percentage of a soak's runs.
-type percentage float64
-
-// add defines --unjudged.
-func (p *percentage) add(f *pflag.FlagSet) {
-	f.Func("unjudged",
-		"the `percentage` of runs, such as 1%, that may end without a verdict before the exit status is 3 (default: none)", p.set)
-}
-
-func (p *percentage) set(text string) error {
-	number, percent := strings.CutSuffix(text, "%")
-	part, err := strconv.ParseFloat(number, 64)
-	if err != nil || !percent || !(part >= 0 && part < 100) {
-		return errors.New("want a percentage of all runs, such as 1%")
-	}
-	*p = percentage(part)
-	return nil
-}
-
-// allows reports whether part out of all is within the share.
-func (p percentage) allows(part, all int) bool { return 100*float64(part) <= float64(p)*float64(all) }
-
-// soakOutcomeError returns the error for a soak's runs, or nil if all passed. failed is set if there is a failure that counts. unjudged is
-// the share of runs that may lack a verdict.
-func soakOutcomeError(s *soak.Summary, failed bool, unjudged percentage) error {
-	var errs []error
-	if failed {
-		errs = append(errs, errFailed)
-		for _, g := range s.Failures {
-			if g.Status == soak.Known {
-				continue
-			}
-			title, text := "soak: "+g.Key, g.Evidence
-			if g.Cause != "" {
-				text += "\n  cause: " + g.Cause
-			}
-			var names, diagnoses []string
-			for _, d := range s.Diagnoses {
-				if d.Key == g.Key {
-					names = append(names, d.Diagnosis)
-					diagnoses = append(diagnoses, rank.Describe(record.Verdict{Diagnosis: d.Diagnosis, Symptom: d.Symptom}).Text("  "))
-				}
-			}
-			if len(names) > 0 {
-				title, text = strings.Join(names, ", ")+" in "+title, strings.Join(diagnoses, "\n")+"\n"+text
-			}
-			errs = append(errs, finding{errFailed, title, text + "\n  again: " + g.Again})
-		}
-	}
-	if !unjudged.allows(s.Outcomes.NotJudged, s.Schedules) {
-		errs = append(errs, errNotJudged)
-		for _, u := range s.Unjudged {
-			errs = append(errs, finding{errNotJudged, "soak: not judged", u.Cause + "\n  again: " + u.Again})
-		}
-	}
-	return errors.Join(errs...)
 }

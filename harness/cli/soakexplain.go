@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"path"
 	"path/filepath"
+	"slices"
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/internal/runner"
+	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/report"
 	"github.com/stormwatch/stormwatch/harness/schedule"
 	"github.com/stormwatch/stormwatch/harness/schedule/shrink"
@@ -27,12 +29,19 @@ func failurePoint(found shrink.Found) *report.Inevitable {
 	return &report.Inevitable{At: float64(at.Milliseconds()), Text: found.Cause.Text}
 }
 
-// explain shrinks a schedule that fails, looks for the cause, and writes both into files.
-func (s *soakCommand) explain(ctx context.Context, seed uint64, drawn schedule.Schedule, oracle string) soak.Explained {
-	defer s.progress.beginExplain(ctx, seed, oracle)()
+// explain shrinks a schedule while it fails with the same problem, looks for the cause, and writes both into files.
+func (s *soakCommand) explain(ctx context.Context, seed uint64, drawn schedule.Schedule, f soak.Failure) soak.Explained {
+	name := f.Oracle
+	if f.Diagnosis != "" {
+		name += " (" + f.Diagnosis + ")"
+	}
+	defer s.progress.beginExplain(ctx, seed, name)()
 	workload := s.spec(seed, drawn).Workload // shrinking drops the schedule's workload
 	shrinker := shrink.Shrinker{
 		AtOnce: 1, // the other workers are still running
+		Match: func(v record.Verdict) bool {
+			return v.Diagnosis == f.Diagnosis && (f.Finding == "" || v.Finding == f.Finding)
+		},
 		Try: func(ctx context.Context, smaller schedule.Schedule) (*harness.Result, error) {
 			smaller.Run.Workload = workload
 			return s.execute(ctx, seed, smaller), nil
@@ -41,9 +50,11 @@ func (s *soakCommand) explain(ctx context.Context, seed uint64, drawn schedule.S
 	if s.engine.Kind != runner.Virtual || !s.worker.Replays() {
 		shrinker.Confirm = 1 // two runs of a schedule may differ
 	}
-	found, err := shrinker.Shrink(ctx, drawn, oracle)
+	found, err := shrinker.Shrink(ctx, drawn, f.Oracle)
 	var passes *shrink.DoesNotFailError
 	switch {
+	case errors.As(err, &passes) && slices.Contains(passes.Others, f.Oracle):
+		return soak.Explained{Problem: "it failed with another problem when rerun"}
 	case errors.As(err, &passes):
 		return soak.Explained{Problem: "it did not fail when rerun"}
 	case err != nil:

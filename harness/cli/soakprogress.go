@@ -79,8 +79,8 @@ func (s *soakProgress) count(l soak.Line) {
 }
 
 // beginExplain shows a search for a failure's cause until end is called. end prints a message if time ran out.
-func (s *soakProgress) beginExplain(ctx context.Context, seed uint64, oracle string) (end func()) {
-	failed := fmt.Sprintf("seed %d failed %s: ", seed, oracle)
+func (s *soakProgress) beginExplain(ctx context.Context, seed uint64, failure string) (end func()) {
+	failed := fmt.Sprintf("seed %d failed %s: ", seed, failure)
 	if ctx.Err() == nil {
 		s.report(failed + "looking for the cause")
 	}

@@ -6,48 +6,26 @@ import (
 	"slices"
 )
 
-// groups returns the failure groups, largest first. A failure that was not analysed goes into its check's group, unless another failure of
-// that check was explained; then it is in no group.
-func (t *tally) groups() ([]Group, []Unexplained) {
-	groups := map[string]*Group{}
-	rest := map[string]*Group{} // the failures that were not analysed, by check
-	explained := map[string]bool{}
-	for _, seed := range slices.Sorted(maps.Keys(t.failures)) {
-		f := t.failures[seed]
-		for i, v := range f.failed {
-			switch g := f.group(seed, v); {
-			case slices.ContainsFunc(f.failed[:i], func(o Failure) bool { return o.Oracle == v.Oracle }): // a run counts once
-			case g.Key == v.Oracle:
-				addToGroup(rest, g.Key, g)
-			default:
-				explained[v.Oracle] = true
-				addToGroup(groups, g.Key, g)
-			}
-		}
-	}
-	unexplained := []Unexplained{}
-	for _, oracle := range slices.Sorted(maps.Keys(rest)) {
-		if explained[oracle] {
-			unexplained = append(unexplained, Unexplained{oracle, rest[oracle].Count})
-		} else {
-			groups[oracle] = rest[oracle]
-		}
-	}
-	return largestFirst(groups), unexplained
+// noCause is the Kind of failures whose cause was not found.
+const noCause = "no cause found"
+
+// failureCase is one failure of one run.
+type failureCase struct {
+	group   Group // the group that it would begin
+	failure Failure
 }
 
-// diagnoses returns a group for each key and diagnosis, largest first.
-func (t *tally) diagnoses() []Group {
-	groups := map[string]*Group{}
+func (c failureCase) isShrunk() bool { return c.group.Key != c.group.Oracle }
+
+// cases returns all failures, by seed.
+func (t *tally) cases() (all []failureCase) {
 	for _, seed := range slices.Sorted(maps.Keys(t.failures)) {
 		f := t.failures[seed]
 		for _, v := range f.failed {
-			if g := f.group(seed, v); g.Diagnosis != "" {
-				addToGroup(groups, g.Key+"\n"+g.Diagnosis, g)
-			}
+			all = append(all, failureCase{f.group(seed, v), v})
 		}
 	}
-	return largestFirst(groups)
+	return all
 }
 
 // group returns the group that one of a run's failures would begin.
@@ -55,11 +33,10 @@ func (f failure) group(seed uint64, v Failure) Group {
 	g := Group{
 		Key: v.Oracle, Oracle: v.Oracle, Seed: seed, Evidence: v.Evidence, Diagnosis: v.Diagnosis, Symptom: v.Symptom, Again: f.again,
 	}
-	i := slices.IndexFunc(f.explained, func(e Explained) bool { return e.Oracle == v.Oracle })
-	if i < 0 {
+	e, found := v.explanation(f.explained)
+	if !found {
 		return g
 	}
-	e := f.explained[i]
 	g.Kind, g.Cause, g.File = e.Kind, e.Text, e.File
 	if e.Problem != "" {
 		g.Kind, g.Cause = noCause, "none was found: "+firstLine(e.Problem)
@@ -68,24 +45,46 @@ func (f failure) group(seed uint64, v Failure) Group {
 	return g
 }
 
-func largestFirst(groups map[string]*Group) []Group {
+// groups returns the failure groups, largest first. A failure that was not analysed goes into its check's group, unless another failure of
+// that check was explained; then it is in no group.
+func groups(cases []failureCase) ([]Group, []Unexplained) {
+	all := groupBy(cases, func(g Group) string { return g.Key })
+	grouped, unexplained := []Group{}, []Unexplained{}
+	for _, g := range all {
+		if g.Key == g.Oracle && slices.ContainsFunc(all, func(other Group) bool { return other.Oracle == g.Oracle && other.Key != g.Key }) {
+			unexplained = append(unexplained, Unexplained{g.Oracle, g.Count})
+		} else {
+			grouped = append(grouped, g)
+		}
+	}
+	slices.SortFunc(unexplained, func(a, b Unexplained) int { return cmp.Compare(a.Oracle, b.Oracle) })
+	return grouped, unexplained
+}
+
+// diagnoses returns a group for each key and diagnosis, largest first.
+func diagnoses(cases []failureCase) []Group {
+	return slices.DeleteFunc(groupBy(cases, keyAndDiagnosis), func(g Group) bool { return g.Diagnosis == "" })
+}
+
+func keyAndDiagnosis(g Group) string { return g.Key + "\n" + g.Diagnosis }
+
+// groupBy returns a group for each value of key, largest first. A run counts once in a group.
+func groupBy(cases []failureCase, key func(Group) string) []Group {
 	list := []Group{}
-	for _, g := range groups {
-		list = append(list, *g)
+	index, lastSeed := map[string]int{}, map[string]uint64{}
+	for _, c := range cases {
+		k := key(c.group)
+		_, begun := index[k]
+		if !begun {
+			index[k], list = len(list), append(list, c.group)
+		}
+		if !begun || lastSeed[k] != c.group.Seed {
+			list[index[k]].Count++
+		}
+		lastSeed[k] = c.group.Seed
 	}
 	slices.SortFunc(list, func(a, b Group) int {
 		return cmp.Or(b.Count-a.Count, cmp.Compare(a.Key, b.Key), cmp.Compare(a.Diagnosis, b.Diagnosis))
 	})
 	return list
-}
-
-// noCause is the Kind of failures whose cause was not found.
-const noCause = "no cause found"
-
-// addToGroup counts a failure in its group, and begins the group with it if it is the first.
-func addToGroup(groups map[string]*Group, key string, g Group) {
-	if groups[key] == nil {
-		groups[key] = &g
-	}
-	groups[key].Count++
 }

@@ -3,17 +3,20 @@ package soak
 import (
 	"fmt"
 	"io"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/stormwatch/stormwatch/harness/internal/known"
+	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/text"
 )
 
 // colorCodes matches terminal colour codes in saved output.
 var colorCodes = regexp.MustCompile(`\x1b\[[0-9;]*m`)
 
-// ReadKnown reads the keys of known failure groups, one per line. It ignores empty lines and comments after #, and the colour codes and
+// ReadKnown reads the lines of a file of known failures. It ignores empty lines and comments after #, and the colour codes and
 // non-breaking spaces in text copied from a terminal or a web page.
 func ReadKnown(from io.Reader) (keys []string, err error) {
 	saved, err := text.Read(from)
@@ -28,20 +31,97 @@ func ReadKnown(from io.Reader) (keys []string, err error) {
 	return keys, nil
 }
 
-// Compare marks each failure group as known or new, and lists the known groups that are gone.
-func (s *Summary) Compare(known []string) {
-	s.Gone = []string{}
-	isKnown := map[string]bool{}
-	for _, key := range known {
-		if !isKnown[key] && !slices.ContainsFunc(s.Failures, func(g Group) bool { return g.Key == key }) {
-			s.Gone = append(s.Gone, key)
-		}
-		isKnown[key] = true
-	}
-	for i := range s.Failures {
-		s.Failures[i].Status = New
-		if isKnown[s.Failures[i].Key] {
-			s.Failures[i].Status = Known
+// Compare compares the failures with the lines of a file of known failures. It marks each group as known or new, and sets NewFailures, Gone
+// and Replacements. A failure is known if a line accepts it or, if it was not shrunk, a shrunk failure with the same check and problem.
+func (s *Summary) Compare(lines []string) {
+	cases := s.cases
+	if cases == nil { // the summary was read from JSON, and has only the first failure of each group
+		for _, g := range slices.Concat(s.Failures, s.Diagnoses) {
+			cases = append(cases, failureCase{g, Failure{Oracle: g.Oracle, Diagnosis: g.Diagnosis}})
 		}
 	}
+	accepted := s.applyEntries(known.Parse(lines), cases)
+	shrunk, shrunkKnown := map[problem]bool{}, map[problem]bool{}
+	for i, c := range cases {
+		if p := c.failure.problem(); c.isShrunk() {
+			shrunk[p], shrunkKnown[p] = true, shrunkKnown[p] || accepted[i]
+		}
+	}
+	var newCases []failureCase
+	isNew := map[string]bool{} // by key, and by key and diagnosis
+	for i, c := range cases {
+		p := c.failure.problem()
+		if accepted[i] || !c.isShrunk() && shrunkKnown[p] {
+			continue
+		}
+		isNew[c.group.Key], isNew[keyAndDiagnosis(c.group)] = true, true
+		if c.isShrunk() || !shrunk[p] { // otherwise a shrunk failure is new too, and shows the problem better
+			c.group.Status, c.group.Count = New, 0
+			newCases = append(newCases, c)
+		}
+	}
+	s.NewFailures = groupBy(newCases, keyAndDiagnosis)
+	status := map[bool]Status{true: New, false: Known}
+	for i, g := range s.Failures {
+		s.Failures[i].Status = status[isNew[g.Key]]
+	}
+	for i, g := range s.Diagnoses {
+		s.Diagnoses[i].Status = status[isNew[keyAndDiagnosis(g)]]
+	}
+}
+
+// applyEntries returns which failures the entries accept, and sets Gone and Replacements.
+func (s *Summary) applyEntries(entries []known.Entry, cases []failureCase) (accepted []bool) {
+	accepted = make([]bool, len(cases))
+	s.Gone, s.Replacements = []string{}, map[string][]string{}
+	for _, e := range entries {
+		problems := map[string]bool{}
+		for i, c := range cases {
+			v := record.Verdict{Oracle: c.failure.Oracle, Finding: c.failure.Finding, Diagnosis: c.failure.Diagnosis}
+			if e.Accepts(known.Failure{Verdict: v, Cause: c.group.Kind}) {
+				accepted[i], problems[known.Narrowest(v.Oracle, v.Diagnosis).String()] = true, true
+			}
+		}
+		switch {
+		case len(problems) == 0 && !e.IsOfScenario():
+			s.Gone = append(s.Gone, e.String())
+		case len(problems) > 1 && !e.IsProblem():
+			s.Replacements[e.String()] = slices.Sorted(maps.Keys(problems))
+		}
+	}
+	return accepted
+}
+
+// advice is a sentence, and the lines for the file of known failures that follow it.
+type advice struct {
+	text  string
+	lines []string
+}
+
+// knownAdvice says which lines hide several problems, and which lines would accept the new failures.
+func (s *Summary) knownAdvice() (all []advice) {
+	for _, line := range slices.Sorted(maps.Keys(s.Replacements)) {
+		lines := s.Replacements[line]
+		all = append(all, advice{fmt.Sprintf("The known line %q hides %d problems, and would hide a new one. Use these lines instead:",
+			line, len(lines)), lines})
+	}
+	var lines []string
+	for _, g := range s.NewFailures {
+		if g.Diagnosis == "" && g.Kind != "" && g.Kind != noCause { // its cause says more than "undiagnosed"
+			lines = append(lines, g.Key)
+		} else {
+			lines = append(lines, known.Narrowest(g.Oracle, g.Diagnosis).String())
+		}
+	}
+	if slices.Sort(lines); len(lines) > 0 {
+		all = append(all, advice{"To accept the new failures, add these lines to the known failures:", slices.Compact(lines)})
+	}
+	return all
+}
+
+// newUndiagnosed returns the new failures that neither a group nor a diagnosis shows.
+func (s *Summary) newUndiagnosed() []Group {
+	return slices.DeleteFunc(slices.Clone(s.NewFailures), func(g Group) bool {
+		return g.Diagnosis != "" || slices.Contains(s.Failures, g)
+	})
 }

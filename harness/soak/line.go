@@ -1,11 +1,13 @@
 package soak
 
 import (
+	"cmp"
 	"math"
 	"slices"
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/internal/format"
+	"github.com/stormwatch/stormwatch/harness/internal/known"
 	"github.com/stormwatch/stormwatch/harness/oracle"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/schedule"
@@ -57,6 +59,20 @@ type Failure struct {
 	// Diagnosis and Symptom are those of the [record.Verdict].
 	Diagnosis string `json:"diagnosis,omitempty"`
 	Symptom   string `json:"symptom,omitempty"`
+	// Finding, Rule and Trigger are those of the [record.Verdict] too. They tell failures without a diagnosis apart.
+	Finding string `json:"finding,omitempty"`
+	Rule    string `json:"rule,omitempty"`
+	Trigger string `json:"trigger,omitempty"`
+}
+
+// problem is equal for failures with the same check and the same problem.
+type problem struct{ oracle, diagnosis, finding, rule, trigger string }
+
+func (f Failure) problem() problem {
+	if f.Diagnosis != "" {
+		return problem{oracle: f.Oracle, diagnosis: f.Diagnosis}
+	}
+	return problem{oracle: f.Oracle, finding: f.Finding, rule: f.Rule, trigger: f.Trigger}
 }
 
 // Recovery is a recovery from the start of a fault or, if Healed is set, from its end. Took is negative if the view was not fresh again
@@ -71,6 +87,8 @@ type Recovery struct {
 // Explained is what was found about a failure.
 type Explained struct {
 	Oracle string `json:"oracle"`
+	// Diagnosis is that of the failure, or "undiagnosed". Empty: the explanation is for all of the run's failures of the check.
+	Diagnosis string `json:"diagnosis,omitempty"`
 	// Kind is the kind of the cause, by which failures are grouped. Text is the cause in a sentence.
 	Kind string `json:"kind,omitempty"`
 	Text string `json:"text,omitempty"`
@@ -87,7 +105,7 @@ func lineOf(seed uint64, s schedule.Schedule, r *harness.Result) Line {
 		Outcome: r.Outcome, Cause: r.Cause, Virtual: format.Ms(r.Virtual), Wall: format.Ms(r.Wall), Again: r.Again,
 	}
 	for _, v := range r.Failed() {
-		l.Failed = append(l.Failed, Failure{v.Oracle, v.Evidence, v.Diagnosis, v.Symptom})
+		l.Failed = append(l.Failed, Failure{v.Oracle, v.Evidence, v.Diagnosis, v.Symptom, v.Finding, v.Rule, v.Trigger})
 	}
 	if r.Record == nil || r.Outcome == record.NotJudged {
 		return l
@@ -110,13 +128,13 @@ func lineOf(seed uint64, s schedule.Schedule, r *harness.Result) Line {
 	return l
 }
 
-// unexplained returns the failed checks that the line has no explanation for.
-func (l Line) unexplained() (oracles []string) {
-	for _, f := range l.Failed {
-		explained := slices.ContainsFunc(l.Explained, func(e Explained) bool { return e.Oracle == f.Oracle })
-		if !explained && !slices.Contains(oracles, f.Oracle) { // it may have failed for several managers
-			oracles = append(oracles, f.Oracle)
-		}
+// explanation returns the one of a run's explanations that is about the failure.
+func (f Failure) explanation(all []Explained) (e Explained, found bool) {
+	i := slices.IndexFunc(all, func(e Explained) bool {
+		return e.Oracle == f.Oracle && (e.Diagnosis == "" || e.Diagnosis == cmp.Or(f.Diagnosis, known.Undiagnosed))
+	})
+	if i < 0 {
+		return Explained{}, false
 	}
-	return oracles
+	return all[i], true
 }

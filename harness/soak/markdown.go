@@ -30,6 +30,16 @@ func (s *Summary) Markdown(out io.Writer) {
 		func(u Unexplained) string {
 			return fmt.Sprintf("%s: %d%s", u.Oracle, u.Count, s.diagnosisItems(u.Oracle, "  "))
 		})
+	for _, g := range s.newUndiagnosed() {
+		fmt.Fprintf(out, "\n### new: %s, and no known bug fits\n\n%s: %s\n\n%s\n", format.EscapeInline(g.Key), g.runs(),
+			format.EscapeInline(g.Evidence), codeBlock(g.Again))
+	}
+	if all := s.knownAdvice(); len(all) > 0 {
+		fmt.Fprint(out, "\n### Known failures\n")
+		for _, a := range all {
+			fmt.Fprintf(out, "\n%s\n\n%s\n", format.EscapeInline(a.text), codeBlock(strings.Join(a.lines, "\n")))
+		}
+	}
 	writeList(out, "Gone", s.Gone, format.EscapeInline)
 	writeList(out, "Not judged", s.Unjudged, func(u Unjudged) string {
 		return fmt.Sprintf("%s, first with seed %d: %s", format.Plural(u.Count, "run", "runs"), u.Seed, format.EscapeInline(u.Cause))
@@ -48,7 +58,7 @@ func (s *Summary) diagnosisItems(key, indent string) (items string) {
 		d := g.description()
 		title := format.EscapeInline(d.Title)
 		d.Title = ""
-		items += fmt.Sprintf("\n%s- **%s** (%s). %s", indent, title, g.runs(), format.EscapeInline(d.Text("")))
+		items += fmt.Sprintf("\n%s- %s**%s** (%s). %s", indent, statusPrefix(g.Status), title, g.runs(), format.EscapeInline(d.Text("")))
 	}
 	return items
 }

@@ -36,6 +36,9 @@ func (s *Summary) Print(out io.Writer) {
 		fmt.Fprintf(out, "%s of %s, not analysed\n", format.Plural(u.Count, "further failure", "further failures"), u.Oracle)
 		s.printDiagnoses(out, Group{Key: u.Oracle})
 	}
+	for _, g := range s.newUndiagnosed() {
+		fmt.Fprintf(out, "new: %s, and no known bug fits: %s\n  evidence: %s\n  again: %s\n", g.Key, g.runs(), g.Evidence, g.Again)
+	}
 	for _, key := range s.Gone {
 		fmt.Fprintf(out, "gone: %s\n", key)
 	}
@@ -49,6 +52,9 @@ func (s *Summary) Print(out io.Writer) {
 			t.Text(out, 2)
 		}
 	}
+	for _, a := range s.knownAdvice() {
+		fmt.Fprintf(out, "\n%s\n  %s\n", a.text, strings.Join(a.lines, "\n  "))
+	}
 }
 
 // printDiagnoses prints the diagnoses of a group, with their runs and their command where those differ from the group's.
@@ -61,7 +67,7 @@ func (s *Summary) printDiagnoses(out io.Writer, g Group) {
 		if d.Again != g.Again {
 			notes = append(notes, "Again: "+d.Again)
 		}
-		fmt.Fprintf(out, "  %s\n", d.description().Text("    ", notes...))
+		fmt.Fprintf(out, "  %s%s\n", statusPrefix(d.Status), d.description().Text("    ", notes...))
 	}
 }
 

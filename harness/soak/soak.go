@@ -11,6 +11,7 @@
 package soak
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,12 +24,13 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/internal/format"
+	"github.com/stormwatch/stormwatch/harness/internal/known"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/schedule"
 )
 
-// Explanations is how many failures of each check a soak explains, starting with the first. More would mostly repeat the same cause, and
-// each costs dozens of runs.
+// Explanations is how many failures with the same check and problem a soak explains, starting with the first. More would mostly repeat the
+// same cause, and each costs dozens of runs.
 const Explanations = 5
 
 // Config says what a soak does.
@@ -46,6 +48,8 @@ type Config struct {
 	// Explain, if not nil, looks for the cause of a failed check. It must return promptly when ctx ends, and its result is then ignored.
 	// When the soak's time is up, ctx's error is [context.DeadlineExceeded], possibly from the start.
 	Explain func(ctx context.Context, seed uint64, s schedule.Schedule, oracle string) Explained
+	// ExplainFailure, if not nil, is called instead of Explain, and in the same way. It can tell a check's problems in one run apart.
+	ExplainFailure func(ctx context.Context, seed uint64, s schedule.Schedule, f Failure) Explained
 	// Enough, if not nil, reports whether a line ends the soak. Runs in progress are then dropped, and only that line's failures are
 	// explained.
 	Enough func(Line) bool
@@ -72,10 +76,10 @@ type runner struct {
 	completed map[uint64]bool
 	failed    map[uint64]Line
 
-	mu        sync.Mutex     // guards results, the calls of Done, and what follows
-	explained map[string]int // by check, how many failures are explained or being explained
-	finalLine *Line          // the line that was enough
-	unjudged  int            // how many runs in a row could not be judged
+	mu        sync.Mutex      // guards results, the calls of Done, and what follows
+	explained map[problem]int // how many failures are explained or being explained
+	finalLine *Line           // the line that was enough
+	unjudged  int             // how many runs in a row could not be judged
 }
 
 // errEnough ends the workers after a line that was enough.
@@ -95,7 +99,7 @@ func Run(ctx context.Context, c Config) (err error) {
 	defer func() { err = errors.Join(err, results.close()) }()
 	r := &runner{
 		Config: c, results: results, start: time.Now(), completed: map[uint64]bool{}, failed: map[uint64]Line{},
-		explained: map[string]int{},
+		explained: map[problem]int{},
 	}
 	err = r.resume()
 	if err == nil {
@@ -133,8 +137,12 @@ func (r *runner) resume() error {
 		r.Torn(r.results.name)
 	}
 	for _, l := range r.failed {
-		for _, e := range l.Explained {
-			r.explained[e.Oracle]++
+		counted := map[problem]bool{} // it may have failed for several managers
+		for _, f := range l.Failed {
+			if _, found := f.explanation(l.Explained); found && !counted[f.problem()] {
+				counted[f.problem()] = true
+				r.explained[f.problem()]++
+			}
 		}
 	}
 	if r.finalLine != nil {
@@ -232,13 +240,14 @@ func (r *runner) explain(ctx context.Context, l Line) error {
 	deadlineCtx, cancel := r.withDeadline(ctx)
 	defer cancel()
 	before := len(l.Explained)
-	for _, oracle := range l.unexplained() {
-		if ctx.Err() != nil || !r.shouldExplain(oracle) {
+	tried := slices.Clone(l.Explained)
+	for _, f := range l.Failed {
+		if _, found := f.explanation(tried); found || ctx.Err() != nil || !r.shouldExplain(f.problem()) {
 			continue
 		}
-		e := r.Explain(deadlineCtx, l.Seed, r.Draw(l.Seed), oracle)
+		e := r.explainFailure(deadlineCtx, l.Seed, f)
+		tried = append(tried, e)
 		if deadlineCtx.Err() == nil {
-			e.Oracle = oracle
 			l.Explained = append(l.Explained, e)
 		}
 	}
@@ -248,14 +257,26 @@ func (r *runner) explain(ctx context.Context, l Line) error {
 	return r.write(l)
 }
 
-// shouldExplain reports whether a check's failure should be explained, and counts it. With Enough, only the final line's failures are
+// explainFailure looks for the cause of one failure.
+func (r *runner) explainFailure(ctx context.Context, seed uint64, f Failure) (e Explained) {
+	if r.ExplainFailure != nil {
+		e = r.ExplainFailure(ctx, seed, r.Draw(seed), f)
+		e.Diagnosis = cmp.Or(f.Diagnosis, known.Undiagnosed)
+	} else {
+		e = r.Explain(ctx, seed, r.Draw(seed), f.Oracle)
+	}
+	e.Oracle = f.Oracle
+	return e
+}
+
+// shouldExplain reports whether a problem's failure should be explained, and counts it. With Enough, only the final line's failures are
 // explained.
-func (r *runner) shouldExplain(oracle string) bool {
+func (r *runner) shouldExplain(p problem) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.Explain == nil || r.explained[oracle] == Explanations || r.Enough != nil && r.finalLine == nil {
+	if r.Explain == nil && r.ExplainFailure == nil || r.explained[p] >= Explanations || r.Enough != nil && r.finalLine == nil {
 		return false
 	}
-	r.explained[oracle]++
+	r.explained[p]++
 	return true
 }

@@ -1,5 +1,7 @@
 package soak
 
+import "slices"
+
 // Summary is the result of a soak, or of several shards of one. Except for Speed it depends on the runs alone, and not on how they were
 // shared among machines. Times are in milliseconds.
 type Summary struct {
@@ -13,19 +15,26 @@ type Summary struct {
 	Situations int      `json:"situations"`
 	Outcomes   Outcomes `json:"outcomes"`
 	// Failures are grouped by check and kind of cause. Unexplained counts the remaining failures, which were not analysed because enough
-	// failures of the same check were.
+	// failures with the same check and problem were, or because time ran out.
 	Failures    []Group       `json:"failures"`
 	Unexplained []Unexplained `json:"unexplained"`
 	// Diagnoses splits the failures by their diagnosis, leaving out those that have none. Key is that of the group or, for failures that
 	// were not analysed, the check.
 	Diagnoses []Group `json:"diagnoses"`
-	// Gone are the groups that are known and did not occur. It is nil unless [Summary.Compare] was called.
+	// Gone are the known lines that accepted no failure. It is nil unless [Summary.Compare] was called, as are the next two.
 	Gone []string `json:"gone"`
+	// NewFailures are the failures that are not known, by key and diagnosis. Those that were not analysed are left out if a failure with
+	// the same check and problem was.
+	NewFailures []Group `json:"new_failures"`
+	// Replacements has each known line that hides several problems, with the lines to use instead.
+	Replacements map[string][]string `json:"replacements"`
 	// Unjudged are the runs that were not judged, or skipped, by the first line of the cause.
 	Unjudged   []Unjudged      `json:"unjudged"`
 	Recoveries []FaultRecovery `json:"recoveries"`
 	Bounds     []BoundUse      `json:"bounds"`
 	Speed      Speed           `json:"speed"`
+
+	cases []failureCase // for Compare
 }
 
 // Outcomes count the runs by outcome.
@@ -67,7 +76,7 @@ type Group struct {
 	Status Status `json:"status,omitempty"`
 }
 
-// Status says whether a group of failures is known.
+// Status says whether a group of failures is known. It is new if any of its failures is.
 type Status string
 
 // The statuses. A group has none until [Summary.Compare] is called.
@@ -121,10 +130,10 @@ type BoundUse struct {
 // approachThreshold is the fraction of a bound at which it counts as approached.
 const approachThreshold = 0.5
 
-// New returns the keys of the groups that are not known.
+// New returns the keys of the groups that are not known, and the checks of new failures that are in no group.
 func (s *Summary) New() (keys []string) {
-	for _, g := range s.Failures {
-		if g.Status == New {
+	for _, g := range slices.Concat(s.Failures, s.NewFailures) {
+		if g.Status == New && !slices.Contains(keys, g.Key) {
 			keys = append(keys, g.Key)
 		}
 	}

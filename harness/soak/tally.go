@@ -30,7 +30,7 @@ type source struct{ digest, dir string }
 
 // failure is what the summary needs of a run that failed.
 type failure struct {
-	failed    []Failure // the first of each check and diagnosis
+	failed    []Failure // with the first line of the evidence
 	explained []Explained
 	again     string
 }
@@ -107,10 +107,8 @@ func (t *tally) count(l Line) {
 func failureOf(l Line) failure {
 	f := failure{explained: l.Explained, again: l.Again}
 	for _, v := range l.Failed {
-		if !slices.ContainsFunc(f.failed, func(o Failure) bool { return o.Oracle == v.Oracle && o.Diagnosis == v.Diagnosis }) {
-			v.Evidence = firstLine(v.Evidence)
-			f.failed = append(f.failed, v)
-		}
+		v.Evidence = firstLine(v.Evidence)
+		f.failed = append(f.failed, v)
 	}
 	return f
 }
@@ -143,8 +141,9 @@ func (t *tally) summary() *Summary {
 		Outcomes: t.outcomes,
 		Unjudged: []Unjudged{}, Recoveries: []FaultRecovery{}, Bounds: []BoundUse{},
 	}
-	s.Failures, s.Unexplained = t.groups()
-	s.Diagnoses = t.diagnoses()
+	s.cases = t.cases()
+	s.Failures, s.Unexplained = groups(s.cases)
+	s.Diagnoses = diagnoses(s.cases)
 	for _, u := range t.unjudged {
 		s.Unjudged = append(s.Unjudged, *u)
 	}

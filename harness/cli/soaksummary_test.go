@@ -1,0 +1,81 @@
+package cli
+
+import (
+	"encoding/json"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"golang.org/x/text/encoding/unicode"
+
+	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/soak"
+	"github.com/stormwatch/stormwatch/internal/testutil"
+)
+
+func unshrunkRun(seed uint64, diagnosis string) soak.Line {
+	return soak.Line{Seed: seed, Outcome: record.Failed, Failed: []soak.Failure{{Oracle: "freshness", Diagnosis: diagnosis}}}
+}
+
+func TestRunAndMergeReadOneFile(t *testing.T) {
+	const lines = "stale-watch # May\r\nleaks\r\nhonesty: Kill\r\nhung-leader: no-keepalive\r\n"
+	saved, err := unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().String(lines)
+	require.NoError(t, err)
+	chdirWithFiles(t, map[string]string{"known.txt": saved, "typo.txt": "stale-wach"})
+	known, err := readKnownFailures("known.txt", []string{"hung-leader"})
+	require.NoError(t, err)
+	require.True(t, known.has(resultOf("calm", failedVerdict("freshness", "stale-watch", 0), failedVerdict("leaks", "", 0))))
+	require.False(t, known.has(resultOf("calm", failedVerdict("honesty", "", 0))))
+
+	dir := writeShard(t, soak.Shard{}, unshrunkRun(1, "stale-watch"))
+	c := call(t.Context(), "merge", dir, "--known", "known.txt")
+	require.Equal(t, exitPassed, c.code, c.stderr)
+	require.NotContains(t, c.stderr, "warning")
+	require.Contains(t, c.stdout, "\ngone: leaks\ngone: honesty: Kill\n")
+	require.NotContains(t, c.stdout, "hung-leader")
+
+	c = call(t.Context(), "merge", dir, "--known", "typo.txt")
+	require.Equal(t, exitFailed, c.code)
+	require.Regexp(t, `warning: --known: "stale-wach" .* the nearest: stale-watch`, c.stderr)
+}
+
+func TestOnlyNewProblemsAreAnnotated(t *testing.T) {
+	fakeGitHubActions(t)
+	chdirWithFiles(t, map[string]string{"known.txt": "freshness: Kill\nstale-watch"})
+	dir := writeShard(t, soak.Shard{}, failedRun(1, "Kill"), unshrunkRun(2, "stale-watch"), unshrunkRun(3, "no-keepalive"))
+	c := call(t.Context(), "merge", dir, "--known", "known.txt")
+	require.Equal(t, exitFailed, c.code)
+	require.Equal(t, 1, strings.Count(c.stderr, "::error "), c.stderr)
+	require.Contains(t, c.stderr, "::error title=no-keepalive in soak%3A freshness::")
+}
+
+func TestSoakFailsOnlyForNewProblems(t *testing.T) {
+	testutil.SkipIfShort(t)
+	chdirWithFiles(t, map[string]string{"known.txt": "", "stormwatch.yaml": "known: known.txt"})
+	args := []string{"soak", "--seeds", "5-5", "--manager", "watching", "--explain=false", "--out", "night"}
+	c := call(t.Context(), append(args, "--json", "known.txt")...)
+	require.Equal(t, exitUsage, c.code)
+	require.Contains(t, c.stderr, "known.txt is a file that the command reads")
+	require.NoDirExists(t, "night")
+
+	c = call(t.Context(), append(args, "--json", "night/summary.json")...)
+	require.Equal(t, exitFailed, c.code, c.stdout+c.stderr)
+	require.FileExists(t, "night/summary.json")
+	_, lines, found := strings.Cut(c.stdout, "add these lines to the known failures:\n")
+	require.True(t, found, c.stdout)
+	require.NoError(t, os.WriteFile("known.txt", []byte(lines), 0o600))
+
+	c = call(t.Context(), append(args, "--resume", "--known", "known.txt", "--json", "-", "--markdown")...)
+	require.Equal(t, exitPassed, c.code, c.stderr)
+	require.Contains(t, c.stderr, "### known: ")
+	var s soak.Summary
+	require.NoError(t, json.Unmarshal([]byte(c.stdout), &s))
+	require.Equal(t, soak.Known, s.Failures[0].Status)
+}
+
+func TestSoakFirstSkipsKnownProblems(t *testing.T) {
+	s := soakCommand{first: true, engine: virtualEngine, summaryFlags: summaryFlags{knownLines: []string{"stale-watch"}}}
+	require.False(t, s.config().Enough(unshrunkRun(1, "stale-watch")))
+	require.True(t, s.config().Enough(unshrunkRun(1, "no-keepalive")))
+}
