@@ -44,8 +44,8 @@ spec:
             - name: soak
               image: registry.example.com/stormwatch:latest
               # Kubernetes ends the Job's name with a number based on the scheduled time. The night's seeds start with that number, and the
-              # log shows them. merge judges the failures in everything that the shards have written so far. soak exits with 1 if a run
-              # failed; any other status becomes the pod's status.
+              # log shows them. The pod exits with the status of its own shard. merge only adds to the log what all shards have
+              # written so far.
               command: [sh, -exc]
               args:
                 - |
@@ -56,9 +56,9 @@ spec:
                   find "$RESULTS" -maxdepth 1 -name 'stormwatch-soak-*' -mtime +14 -exec rm -rf {} + || true
                   night=${JOB##*-}
                   status=0
-                  stormwatch soak --for 4h --workers 2 --seeds "${night}000000-${night}999999" --shard "$JOB_COMPLETION_INDEX/4" --out "$RESULTS/$JOB/shard-$JOB_COMPLETION_INDEX" --resume --unjudged 1% || status=$?
-                  stormwatch merge "$RESULTS/$JOB"/shard-* --known /known-failures.txt --unjudged 1%
-                  test $status -eq 1 || exit $status
+                  stormwatch soak --for 4h --workers 2 --seeds "${night}000000-${night}999999" --shard "$JOB_COMPLETION_INDEX/4" --out "$RESULTS/$JOB/shard-$JOB_COMPLETION_INDEX" --resume --known /known-failures.txt --unjudged 1% || status=$?
+                  stormwatch merge "$RESULTS/$JOB"/shard-* --known /known-failures.txt --unjudged 1% || true
+                  exit $status
               env:
                 - name: RESULTS
                   value: /results

@@ -38,14 +38,10 @@ jobs:
         with:
           go-version: 1.26.x
       - uses: ./
-      # soak exits with 1 if a run failed. merge decides whether the failure is new and annotates it, so soak runs without GITHUB_ACTIONS.
-      # Any other status becomes the job's status.
       - name: Soak
         run: |
-          status=0
-          GITHUB_ACTIONS= stormwatch soak --for "$LENGTH" --seeds "$SEEDS" --shard "$SHARD" --manager "$MANAGER" --out night --unjudged 1% || status=$?
-          stormwatch merge night --known .ci/known-failures.txt --unjudged 1%
-          test $status -eq 1 || exit $status
+          stormwatch soak --for "$LENGTH" --seeds "$SEEDS" --shard "$SHARD" --manager "$MANAGER" --out night \
+            --known .ci/known-failures.txt --unjudged 1%
       - name: Keep the results
         if: always()
         uses: actions/upload-artifact@v7

@@ -71,7 +71,7 @@ func runNightlyScript(t *testing.T, dir string, environment []string, words ...s
 	return execute(t, dir, append(environment, asCommand+"=yes", "PATH="+dir+":"+os.Getenv("PATH")), words[0], words[1:]...)
 }
 
-// The summary is always printed, and the exit status is preserved. A single unjudged run does not fail the job.
+// The job exits with the status of soak. A known failure or a single unjudged run does not fail it.
 func TestNightlyScriptPreservesExitStatus(t *testing.T) {
 	var w workflow
 	require.NoError(t, yaml.Unmarshal([]byte(readRepoFile(t, ".github/workflows/nightly.yaml")), &w))
@@ -80,18 +80,13 @@ func TestNightlyScriptPreservesExitStatus(t *testing.T) {
 	require.NoError(t, yaml.Unmarshal([]byte(document), &c))
 	pod := c.Spec.JobTemplate.Spec.Template.Spec.Containers[0]
 	for _, words := range [][]string{{"bash", "-ec", w.script()}, append(pod.Command, pod.Args...)} {
-		for _, test := range []struct{ soak, merge, night int }{
-			{0, 0, 0}, {1, 0, 0}, {1, 1, 1}, {2, 0, 2}, {3, 0, 3}, {3, 1, 1}, {137, 0, 137}, {137, 1, 1},
-		} {
+		for _, status := range []int{0, 1, 2, 3, 137} {
 			dir := t.TempDir()
-			pretend := fmt.Sprintf("#!/bin/sh\necho $1\ncase \"$*\" in *'--unjudged 1%%'*) ;; *) exit 3;; esac\n"+
-				"test $1 = merge && exit %d\nexit %d\n", test.merge, test.soak)
+			pretend := fmt.Sprintf("#!/bin/sh\ncase \"$*\" in soak*--known*'--unjudged 1%%'*) exit %d;; esac\nexit 4\n", status)
 			require.NoError(t, os.WriteFile(filepath.Join(dir, "stormwatch"), []byte(pretend), 0o755))
-			environment := []string{"RESULTS=" + dir, "JOB=stormwatch-soak-1", "JOB_COMPLETION_INDEX=0", "GITHUB_STEP_SUMMARY=summary.md"}
+			environment := []string{"RESULTS=" + dir, "JOB=stormwatch-soak-1", "JOB_COMPLETION_INDEX=0"}
 			output, code := runNightlyScript(t, dir, environment, words...)
-			require.Equal(t, test.night, code, "%+v %s", test, output)
-			summary, _ := os.ReadFile(filepath.Join(dir, "summary.md"))
-			require.Contains(t, "\n"+output+string(summary), "\nmerge\n")
+			require.Equal(t, status, code, output)
 		}
 	}
 }
@@ -117,7 +112,7 @@ func TestNightlyWorkflowFailsOnNewFailures(t *testing.T) {
 		}, "bash", "-ec", script)
 		summary, err := os.ReadFile(filepath.Join(dir, "summary.md"))
 		require.NoError(t, err, output)
-		require.Equal(t, 1, strings.Count(string(summary), "## Soak of "+manager), "merge alone says what is new")
+		require.Equal(t, 1, strings.Count(string(summary), "## Soak of "+manager))
 		require.Equal(t, code == 1, strings.Contains(output, "\n::error "), output)
 		return code
 	}
@@ -198,6 +193,7 @@ func TestDocumentedNightlyScriptsWork(t *testing.T) {
 		output, code := runNightlyScript(t, dir, nil, "sh", "-c", files["night.sh"])
 		require.Contains(t, []int{0, 1}, code, output)
 		require.Contains(t, output, ": 1 schedule in ")
+		require.Contains(t, output, "using stormwatch.yaml")
 		return
 	}
 	require.NoError(t, os.WriteFile("stormwatch", []byte("#!/bin/sh\nprintf '%s\\n' \"$@\" '' >> said\n"), 0o700))
@@ -206,7 +202,8 @@ func TestDocumentedNightlyScriptsWork(t *testing.T) {
 	logged, err := os.ReadFile("said")
 	require.NoError(t, err)
 	commands := strings.Split(strings.TrimSpace(string(logged)), "\n\n")
-	require.Len(t, commands, 2)
+	require.Len(t, commands, 1)
+	require.Contains(t, commands[0], "--file\nstormwatch.yaml\n", "with --resume, the soak would otherwise test a built-in client")
 	for _, c := range commands {
 		requireValidArgs(t, strings.Split(c, "\n"))
 	}
