@@ -107,7 +107,7 @@ func TestFailingProbeFailsOnlyAvailability(t *testing.T) {
 func TestProbeThatNeverSucceedsIsUsageError(t *testing.T) {
 	for probe, want := range map[string]string{
 		"no-such-command":                   "the probe cannot be run: exit status 127",
-		`printf "\033[2J$API_TOKEN"; false`: `exit status 1: \x1b[2J***`,
+		`printf "\033[2J$API_TOKEN"; false`: `exit status 1: ***`,
 		"echo ok":                           "it printed no value that was written to /app/a: ok",
 		"yes":                               "no answer within 2s: y y",
 	} {

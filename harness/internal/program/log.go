@@ -2,13 +2,13 @@ package program
 
 import (
 	"fmt"
-	"regexp"
 	"strings"
 
 	"go.uber.org/zap"
 
 	"github.com/stormwatch/stormwatch/harness/internal/format"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/text"
 )
 
 // A line longer than maxNoteLen bytes is shortened to its head and its tail.
@@ -19,19 +19,19 @@ const (
 )
 
 // log processes a line of the program's log. The program waits meanwhile, so only lines that are shown are searched for secrets.
-func (p *Program) log(text string) {
+func (p *Program) log(line string) {
 	p.mu.Lock()
-	p.output.Add(text)
+	p.output.Add(text.WithoutEscapes(line))
 	p.lines++
 	recorded := p.lines <= maxNotes
 	p.mu.Unlock()
 	if !recorded && !p.Log.Core().Enabled(zap.InfoLevel) {
 		return
 	}
-	text = p.printable(text)
-	p.Log.Info(text)
+	line = p.printable(line)
+	p.Log.Info(line)
 	if recorded {
-		p.Run.Recorder.AddNote(record.Note{Text: text, Program: p.Number})
+		p.Run.Recorder.AddNote(record.Note{Text: line, Program: p.Number})
 	}
 }
 
@@ -40,13 +40,9 @@ func (p *Program) logFile(process string) func(line string) {
 	return p.Run.Logs.Lines(fmt.Sprintf("%s-%d", process, p.Number))
 }
 
-var colours = regexp.MustCompile(`\x1b\[[0-9;]*m`)
-
-// printable returns a line of the program's output as it may be shown: short, without secrets or colours, and escaped.
+// printable returns a line of the program's output as it may be shown: short, without secrets or escape sequences, and escaped.
 func (p *Program) printable(line string) string {
-	if strings.Contains(line, "\x1b[") {
-		line = colours.ReplaceAllString(line, "")
-	}
+	line = text.WithoutEscapes(line)
 	n := len(line)
 	if n <= maxNoteLen {
 		return format.Text(p.secrets.Hide(line))

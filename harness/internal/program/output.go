@@ -16,6 +16,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/supervisor"
 	"github.com/stormwatch/stormwatch/harness/internal/views"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/text"
 )
 
 // report is the program's report on a cluster.
@@ -31,20 +32,20 @@ type report struct {
 const maxNotes = 1000
 
 // handleLine processes a line of the program's output: a view, or a line of its log.
-func (p *Program) handleLine(text string) {
-	if len(text) == supervisor.MaxLineLen && strings.HasPrefix(text, "{") {
+func (p *Program) handleLine(line string) {
+	if len(line) == supervisor.MaxLineLen && strings.HasPrefix(line, "{") {
 		p.rejectReport(fmt.Errorf("the program printed a line longer than the view limit of %d MiB: %s", supervisor.MaxLineLen>>20,
-			format.Value(p.secrets.Excerpt(text, 0, headLength))))
+			format.Value(p.secrets.Excerpt(line, 0, headLength))))
 		return
 	}
-	if !views.IsView(text) {
-		p.log(text)
+	if line = text.WithoutEscapes(line); !views.IsView(line) {
+		p.log(line)
 		return
 	}
 	p.mu.Lock()
 	p.printsViews = true
 	p.mu.Unlock()
-	parsed, err := views.Read(strings.NewReader(text))
+	parsed, err := views.Read(strings.NewReader(line))
 	p.storeReport(parsed, err)
 	if err != nil {
 		p.rejectReport(err)

@@ -11,6 +11,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/probes"
 	"github.com/stormwatch/stormwatch/harness/internal/views"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/text"
 )
 
 // Monitor receives the probes of a program, and knows how often a key has been written and whether it is deleted now.
@@ -58,7 +59,7 @@ func (p *Program) readValues(r result, name string) (facts cluster.Facts, failur
 		writes, deleted := p.writeCount(t, name)
 		value, err := "", error(nil)
 		if r.failure == "" {
-			value, err = findValue(t, r.output, writes+1) // one more may be under way
+			value, err = findValue(t, text.WithoutEscapes(r.output), writes+1) // one more may be under way
 		}
 		replaced, own := p.replacedValue(t, name, value, writes+1, r.failure != "")
 		switch {

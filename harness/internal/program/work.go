@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/observe"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/text"
 )
 
 // leadsInterval is how often Exec.Leads runs.
@@ -53,10 +55,9 @@ func (p *Program) recordWork(line string) {
 	if p.works == nil {
 		return
 	}
-	if strings.Contains(line, "\x1b[") {
-		line = colours.ReplaceAllString(line, "")
-	}
-	if line = strings.TrimSuffix(line, "\r"); !p.works.MatchString(line) {
+	// After a carriage return, as at the end of a progress bar, a terminal shows the rest at the start of the line.
+	line = strings.Trim(text.WithoutEscapes(line), "\r")
+	if !slices.ContainsFunc(strings.Split(line, "\r"), p.works.MatchString) {
 		return
 	}
 	now := p.Run.Elapsed()
