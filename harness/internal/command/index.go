@@ -8,6 +8,8 @@ import (
 	"strings"
 	"unicode/utf16"
 	"unicode/utf8"
+
+	textutil "github.com/stormwatch/stormwatch/internal/text"
 )
 
 // span is the start and the end of a secret in a text.
@@ -79,13 +81,16 @@ func (idx *index) find(text string, encodings int) (spans []span) {
 	if encodings == 0 {
 		return spans
 	}
-	for _, mark := range []byte{'\\', '%'} {
-		if plain, offsets := unescape(text, mark); len(plain) < len(text) {
+	findIn := func(plain string, offsets []int) {
+		if len(plain) < len(text) {
 			for _, at := range idx.find(plain, encodings-1) {
 				spans = append(spans, span{offsets[at[0]], offsets[at[1]]})
 			}
 		}
 	}
+	findIn(unescape(text, '\\'))
+	findIn(unescape(text, '%'))
+	findIn(withoutColours(text))
 	for _, at := range base64Word.FindAllStringIndex(text, -1) {
 		word := standardBase64(text[at[0]:at[1]])
 		for skip := range 4 { // the encoded text may begin anywhere in the word
@@ -97,6 +102,23 @@ func (idx *index) find(text string, encodings int) (spans []span) {
 		}
 	}
 	return spans
+}
+
+// withoutColours is like unescape for a terminal's escape sequences, which may highlight a part of a secret.
+func withoutColours(text string) (plain string, offsets []int) {
+	escapes := textutil.Escapes(text)
+	if escapes == nil {
+		return text, nil
+	}
+	var out []byte
+	from := 0
+	for _, at := range append(escapes, []int{len(text), len(text)}) {
+		for i := from; i < at[0]; i++ {
+			out, offsets = append(out, text[i]), append(offsets, i)
+		}
+		from = at[1]
+	}
+	return string(out), append(offsets, len(text))
 }
 
 // unescape undoes the escapes that begin with mark: a backslash in JSON and string literals, a percent sign in URLs. offsets has the

@@ -20,7 +20,7 @@ var secretPatterns = []*regexp.Regexp{
 	// mysql -pSECRET, redis-cli -a SECRET, curl -b SECRET and vault login SECRET
 	regexp.MustCompile(`\b(?:mysql|mariadb)\w*` + otherWords + `-p` + shellWord("")),
 	regexp.MustCompile(`\b(?:(?:redis|valkey)-cli` + otherWords + `-a|curl` + otherWords + `(?:-b|--cookie|--oauth2-bearer)|` +
-		`(?:sshpass|mongo(?:sh)?|cqlsh)` + otherWords + `-p)\s+` + shellWord("-")),
+		`(?:sshpass|mongo(?:sh)?|cqlsh)` + otherWords + `-p)` + gap + shellWord("-")),
 	regexp.MustCompile(`\b(?:vault login|operator unseal)\s+(?:-\S+\s+)*` + shellWord("-")),
 	// -H 'Authorization: Bearer SECRET'
 	regexp.MustCompile(`(?i)(?:authorization|cookie):\s*(?:(?:basic|bearer)\s+)?([^\s'"$][^'"]*)`),
@@ -29,39 +29,75 @@ var secretPatterns = []*regexp.Regexp{
 	// UNSEAL_KEY_1=SECRET
 	regexp.MustCompile(`(?:^|[\s'"])[A-Z0-9_]*(?:KEY|UNSEAL|TOKEN|SECRET|PASSWORD)(?:_?\d+)?=` + shellWord("/.")),
 	// --db-password SECRET
-	regexp.MustCompile(`(?i)(?:^|[\s'"])-[\w.-]*` + secretSuffix + `\s+` + shellWord("-")),
+	regexp.MustCompile(`(?i)(?:^|[\s'"])-[\w.-]*` + secretSuffix + gap + shellWord("-")),
+	// 'PASSWORD=TWO WORDS' and "X-Api-Key: TWO WORDS", but neither a script after -c nor a list of settings
+	regexp.MustCompile(wholeWord + `'[\w.-]*` + secretSuffix + `(?:=|: +)([^'"=;&|]+)'`),
+	regexp.MustCompile(wholeWord + `"[\w.-]*` + secretSuffix + `(?:=|: +)([^'"=;&|$]+)"`),
 	// -u NAME:PASSWORD, --etcd-user NAME:PASSWORD and ETCDCTL_USER=NAME:PASSWORD, bare and in either kind of quotes
 	regexp.MustCompile(userOption + userName + shellWord("/")),
-	regexp.MustCompile(userOption + `'` + userName + `([^'/][^']*)`),
-	regexp.MustCompile(userOption + `"` + userName + `([^"$/](?:\\.|[^"\\])*)`),
+	regexp.MustCompile(userOption + userName + `(/[^\s'"/&;|][^\s'"&;|]*)`),
+	regexp.MustCompile(userOption + `['"]?\d+:(\d*[^\s\d'"$&;|][^\s'"&;|]*)`), // not USER-ID:GROUP-ID
+	regexp.MustCompile(userOption + `'` + userName + `((?:[^'/]|/[^'/])[^']*)`),
+	regexp.MustCompile(userOption + `"` + userName + `((?:[^"$/]|/[^"/])(?:\\.|[^"\\])*)`),
 	// NAME:PASSWORD@tcp(host)/db, where the password may have any character, and NAME:PASSWORD@host
-	regexp.MustCompile(dsnUser + `([^\s'"$/][^\s'"]*)@(?:tcp[46]?|unix)\(`),
-	regexp.MustCompile(dsnUser + `([^\s'"$/][^\s'"/]*)@(?:[^s\s]|s[^h]|sh[^a]|sha\D)`), // not IMAGE:TAG@sha256:DIGEST
+	regexp.MustCompile(dsnUser + `(` + dsnStart + `[^\s'"]*)@(?:tcp[46]?|unix)\(`),
+	regexp.MustCompile(dsnUser + `(` + dsnStart + `[^\s'"/]*)` + atHost),
 }
 
+// ambiguousPatterns match NAME:PASSWORD@host with characters in the password that a URL should escape. The first group is the secret. They
+// also match an address with an @ in its path, which hostAndPort tells apart.
+var ambiguousPatterns = []*regexp.Regexp{
+	regexp.MustCompile(`://([^/?#\s'":@]*:[^\s'"]*)@`),
+	regexp.MustCompile(`"[^\s"']*://([^/?#\s'":@]*:[^"@]*)@`),
+	regexp.MustCompile(`'[^\s"']*://([^/?#\s'":@]*:[^'@]*)@`),
+	regexp.MustCompile(dsnUser + `(` + dsnStart + `[^\s'"]*)` + atHost),
+}
+
+// hostAndPort matches text before an @ that is an address and not a login: it has an IPv6 host, or a port and a sign that a URL goes on.
+var hostAndPort = regexp.MustCompile(`(?:^|//)\[|:\d+(?:[,; ].*://|[/?](?:.*[/=])?$|[/?].*=[^=/]*$)|` +
+	`(?:localhost|\w\.[\w-]+):\d+[/?#, ]`)
+
 const (
+	// gap matches the space between two words, which may continue on the next line.
+	gap = `(?:\s|\\\n)+`
+	// wholeWord matches the end of the previous word, unless that is an option such as -c.
+	wholeWord = `(?i)(?:^|[^c\s]\s+)`
 	// otherWords matches the words between a program and one of its options.
 	otherWords = `\s+(?:[^\s;&|]+\s+)*?`
 	// userOption matches an option or a variable that names a user, up to its value.
-	userOption = `(?i)(?:(?:^|[\s'"])-u[=\s]+|curl` + otherWords + `-[a-z]*u\s*|(?:^|[\s'"])-[\w.-]*` +
-		`(?:user|username|login)\s+|(?:user|username|login)=)`
-	// userName matches the name before a password. Numbers are user and group IDs.
-	userName = `[^\s:'"\d][^\s:'"]*:`
+	userOption = `(?i)(?:(?:^|[\s'"])-u(?:=|` + gap + `)|curl` + otherWords + `-[a-z]*u\s*|(?:^|[\s'"])-[\w.-]*` +
+		`(?:user|username|login)` + gap + `|(?:user|username|login)=)`
+	// userName matches the name before a password. It is not a number.
+	userName = `\d*[^\s:'"\d][^\s:'"]*:`
 	// dsnUser matches the name at the start of a data source name without a scheme.
 	dsnUser = `(?:^|[\s='",])[\w.${}-]+:`
+	// dsnStart matches the start of its password, which is neither a variable nor the slashes after a scheme.
+	dsnStart = `(?:[^\s'"$/]|\$[a-z\d$])`
+	// atHost matches the start of the host after a password, but not IMAGE:TAG@sha256:DIGEST.
+	atHost = `@(?:[^s\s]|s[^h]|sh[^a]|sha\D)`
 )
 
 // secretSuffix matches the end of the name of a secret.
 const secretSuffix = `(?:pass|passwd|password|passphrase|pwd|secret|token|creds|credentials?|` +
-	`(?:api|access|secret|auth|private|unseal)[_-]?key|auth)`
+	`(?:api|access|secret|auth|private|unseal|encryption|signing|master|license|account|hmac)[_-]?key|secret[_-]?id|auth|` +
+	`(?:\b|_)(?:pw|pin))`
 
-// shellWord matches one shell word, quoted or not, unless it begins with a variable or with a character in others.
+// shellWord matches one shell word, quoted or not, unless it begins with a variable or with a character in others. A quote that follows
+// its first part may be the end of an enclosing string, so later parts in quotes count only if they have no separators.
 func shellWord(others string) string {
-	return `((?:'[^']*'|\\')+|"(?:\\.|[^"\\$])(?:\\.|[^"\\])*"|(?:\\.|[^\s'"\\&;|$` + others + `])(?:\\.|[^\s'"\\&;|])*)`
+	const bare = `(?:\\.|[^\s'"\\&;|])*`
+	first := `(?:'[^']*'|\\')+|"(?:\\.|[^"\\$])(?:\\.|[^"\\])*"|(?:\\.|[^\s'"\\&;|$` + others + `])` + bare
+	return `((?:` + first + `)(?:'[^\s',:;]+'|"[^\s",:;]+"|\w` + bare + `)*)`
 }
 
 // placeholder matches our placeholders, such as {port} and {alpha.password}.
 var placeholder = regexp.MustCompile(`\{[a-z][a-z0-9-]*(?:\.[a-z]+)?\}`)
+
+// usualPlaceholder matches a text that is a placeholder, or has one with a usual name. A password may have other letters in braces.
+var usualPlaceholder = regexp.MustCompile(`(?:^|[\s'"=:/,@])\{[a-z][a-z0-9-]*\}(?:$|[\s'":/,@])|` +
+	`\{(?:port\d*|dir|number|kubeconfig|alpha|beta|gamma|delta|epsilon|zeta|[a-z][a-z0-9-]*\.[a-z]+)\}|\$\{[a-z]`)
+
+func hasPlaceholder(text string) bool { return usualPlaceholder.MatchString(text) }
 
 // boolValue matches an on/off value, as in --auth=true.
 var boolValue = regexp.MustCompile(`(?i)^(?:true|false|yes|no|on|off|none)$`)
@@ -69,13 +105,13 @@ var boolValue = regexp.MustCompile(`(?i)^(?:true|false|yes|no|on|off|none)$`)
 // findSecrets returns the positions of the secrets in a command or a URL, in order.
 func findSecrets(text string) []span {
 	var all []span
-	for _, one := range secretPatterns {
+	for i, one := range slices.Concat(secretPatterns, ambiguousPatterns) {
 		for _, at := range one.FindAllStringSubmatchIndex(text, -1) {
-			if at[2] < 0 {
+			if at[2] < 0 || i >= len(secretPatterns) && hostAndPort.MatchString(text[at[0]:at[3]]) {
 				continue
 			}
 			secret := text[at[2]:at[3]]
-			if !placeholder.MatchString(secret) && !boolValue.MatchString(secret) && !strings.HasPrefix(secret, Hidden) {
+			if !hasPlaceholder(secret) && !boolValue.MatchString(secret) && !strings.HasPrefix(secret, Hidden) {
 				all = append(all, span{at[2], at[3]})
 			}
 		}
@@ -147,15 +183,38 @@ func SecretsOf(texts ...string) Secrets { return newSecrets(secretsOf(texts...))
 func secretsOf(texts ...string) (all []string) {
 	for _, text := range texts {
 		for _, at := range findSecrets(text) {
-			secret := strings.NewReplacer(`'\''`, `'`, `'`, "", `"`, "", `\`, "").Replace(text[at[0]:at[1]])
-			_, password, _ := strings.Cut(secret, ":")
-			for _, one := range []string{secret, password} {
-				plain, _ := url.QueryUnescape(one)
-				all = append(all, one, plain)
+			typed := text[at[0]:at[1]]
+			for _, secret := range []string{typed, unquote(typed), withoutQuotes(typed)} { // it may be inside other quotes
+				_, password, _ := strings.Cut(secret, ":")
+				for _, one := range []string{secret, password} {
+					query, _ := url.QueryUnescape(one)
+					path, _ := url.PathUnescape(one)
+					all = append(all, one, query, path)
+				}
 			}
 		}
 	}
 	return all
+}
+
+var (
+	withoutQuotes = strings.NewReplacer(`'\''`, `'`, `'`, "", `"`, "", `\`, "").Replace
+	// quotedPart matches a part of a shell word that is in quotes or escaped, and quotedEscape an escape in double quotes.
+	quotedPart   = regexp.MustCompile(`'[^']*'|"(?:\\.|[^"\\])*"|\\.`)
+	quotedEscape = regexp.MustCompile("\\\\([$`\"\\\\])")
+)
+
+// unquote returns a shell word as the program receives it.
+func unquote(word string) string {
+	return quotedPart.ReplaceAllStringFunc(word, func(part string) string {
+		switch part[0] {
+		case '\\':
+			return part[1:]
+		case '"':
+			part = quotedEscape.ReplaceAllString(part, "$1")
+		}
+		return part[1 : len(part)-1]
+	})
 }
 
 func newSecrets(all []string) Secrets {

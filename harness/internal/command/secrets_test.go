@@ -5,6 +5,7 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -87,4 +88,43 @@ func TestHideFlagsHidesOnlySecrets(t *testing.T) {
 	} {
 		require.Equal(t, cmp.Or(shown, typed), HideFlags(typed))
 	}
+}
+
+func TestUnusualPasswordsInCommandsAreHidden(t *testing.T) {
+	for _, test := range []struct{ typed, shown, received string }{
+		{"app postgres://u:Pa/Wo@db/x {alpha}", "app postgres://***@db/x {alpha}", "Pa/Wo"},
+		{"app 'amqp://u:a#b?c@d/e@mq'", "app 'amqp://***@mq'", "a#b?c@d/e"},
+		{"app redis://:12/ab+c@cache", "app redis://***@cache", "12/ab+c"},
+		{`app "postgres://u:it's me@db"`, `app "postgres://***@db"`, "it's me"},
+		{"app u:Pa/Wo@db:3306/x", "app u:***@db:3306/x", "Pa/Wo"},
+		{"app 'u:$ecret@tcp(db)/x'", "app 'u:***@tcp(db)/x'", "$ecret"},
+		{"app --user 1app:hunter2", "app --user 1app:***", "hunter2"},
+		{"app --user 1001:hunter2", "app --user 1001:***", "hunter2"},
+		{"app --user app:/hunter2", "app --user app:***", "/hunter2"},
+		{"app --user \\\n  app:hunter2", "app --user \\\n  app:***", "hunter2"},
+		{"app --password \\\n  hunter2", "app --password \\\n  ***", "hunter2"},
+		{`app --password ab'$c'de x`, "app --password *** x", "ab$cde"},
+		{`app --password 'a"b\c'`, "app --password ***", `a"b\c`},
+		{"app --password 'ab{cd}ef'", "app --password ***", "ab{cd}ef"},
+		{"app '--password=correct horse' x", "app '--password=***' x", "correct horse"},
+		{`curl -H "X-Token: correct horse" x`, `curl -H "X-Token: ***" x`, "correct horse"},
+		{"app --db-pw hunter2 --encryption-key=hunter3", "app --db-pw *** --encryption-key=***", "hunter3"},
+	} {
+		assert.Equal(t, test.shown, Hide(test.typed))
+		assert.Equal(t, test.shown, Hide(test.shown))
+		assert.Equal(t, "got *** here", SecretsOf(test.typed).Hide("got "+test.received+" here"), test.typed)
+	}
+	for _, harmless := range []string{
+		"curl http://web:8080/users/@me http://127.0.0.1:80/a@b http://[::1]:80/a@b localhost:80/a@b http://127.0.0.1:{port}/a@b",
+		"docker run registry:5000/image@sha256:0a1b --spin 1000 --user 1000:1000",
+		"scp host:/a/b@c .",
+	} {
+		assert.Equal(t, harmless, Hide(harmless))
+	}
+	assert.Equal(t, "app http://a:2379,http://***@b:2379", Hide("app http://a:2379,http://u:hunter2@b:2379"))
+	assert.Equal(t, "sh -c 'TOKEN=*** app run'", Hide("sh -c 'TOKEN=hunter2 app run'"))
+}
+
+func TestHighlightedSecretIsHidden(t *testing.T) {
+	require.Equal(t, "got ***.", SecretsOf("--token hunter2").Hide("got hu\x1b[01;31m\x1b[Knt\x1b[m\x1b[Ker2."))
 }

@@ -1,54 +1,89 @@
 package command
 
-import "strings"
+import (
+	"regexp"
+	"strings"
+)
 
 // minValueLen is the minimum length of a value that is taken for a secret. Shorter ones are mostly numbers and switches.
 const minValueLen = 8
 
-// SecretsIn takes the values of keys for secrets, and also the parts of a value that a program may log by themselves.
+// SecretsIn takes the values of keys for secrets, and also the parts of a value that a program may log by themselves. A plain word is a
+// secret only if its key or its field is named like one, since any log may have that word for other reasons.
 func SecretsIn(keys map[string]string) Secrets {
 	all := make([]string, 0, len(keys))
-	for _, value := range keys {
-		all = appendParts(all, value)
+	for key, value := range keys {
+		all = appendParts(all, key, value)
 	}
 	return Secrets{[]*index{newIndex(all)}}
 }
 
-// appendParts appends a value and its parts: each line, the fields of JSON, the value of a setting, and the password of a DSN.
-func appendParts(all []string, value string) []string {
+// appendParts appends a value and its parts: each line, the fields of JSON, the value of a setting, and the password of a DSN. name is the
+// path to the value, with slashes between the names of a key and its nested fields.
+func appendParts(all []string, name, value string) []string {
+	type section struct {
+		name   string
+		indent int
+	}
+	sections := []section{{name, -1}} // the lines that enclose the current one, as in YAML and indented JSON
 	for line := range strings.Lines(value) {
-		if line = strings.TrimSpace(line); len(line) < minValueLen {
+		indent := len(line) - len(strings.TrimLeft(line, " \t-"))
+		if line = strings.TrimSpace(line); line == "" {
 			continue
 		}
-		all = append(all, line)
-		if strings.Contains(line, `"`) {
-			all = appendFields(all, line)
-			continue
+		for sections[len(sections)-1].indent >= indent {
+			sections = sections[:len(sections)-1]
 		}
-		for _, separator := range []string{"=", ": "} {
-			_, setting, _ := strings.Cut(line, separator)
-			all = appendIfLong(all, strings.Trim(setting, " '"))
+		parent := sections[len(sections)-1].name
+		all = appendLine(all, parent, line)
+		if before, _, ok := strings.Cut(line, ":"); ok {
+			parent = childName(parent, before)
 		}
-		if at := strings.LastIndexByte(line, '@'); at > 0 {
-			user := line[:at]
-			if _, afterScheme, ok := strings.Cut(user, "://"); ok {
-				user = afterScheme
-			}
-			_, password, _ := strings.Cut(user, ":")
-			decoded, _ := unescape(password, '%')
-			all = appendIfLong(appendIfLong(all, password), decoded)
+		sections = append(sections, section{parent, indent})
+	}
+	if strings.Contains(strings.TrimSpace(value), "\n") { // its lines may be too short
+		all = appendPart(all, name, value)
+	}
+	return all
+}
+
+// childName returns the path to a field. Only its end is kept, which bounds the cost of deep nesting.
+func childName(parent, field string) string {
+	name := parent + "/" + strings.Trim(field, " \t\"'=")
+	return name[max(0, len(name)-pieceLength):]
+}
+
+func appendLine(all []string, name, line string) []string {
+	if len(line) < minValueLen {
+		return all
+	}
+	all = appendPart(all, name, line)
+	if strings.Contains(line, `"`) {
+		return appendFields(all, name, line)
+	}
+	all = appendPart(all, name, strings.TrimPrefix(line, "- "))
+	for _, separator := range []string{"=", ": "} {
+		if field, setting, ok := strings.Cut(line, separator); ok {
+			all = appendPart(all, childName(name, field), strings.Trim(setting, " '"))
 		}
 	}
-	if strings.Contains(value, "\n") { // its lines may be too short
-		all = appendIfLong(all, value)
+	if at := strings.LastIndexByte(line, '@'); at > 0 {
+		user := line[:at]
+		if _, afterScheme, ok := strings.Cut(user, "://"); ok {
+			user = afterScheme
+		}
+		_, password, _ := strings.Cut(user, ":")
+		decoded, _ := unescape(password, '%')
+		all = appendPart(appendPart(all, "password", password), "password", decoded)
 	}
 	return all
 }
 
 // appendFields appends the quoted strings of a line, except the names of fields, and the numbers that follow a name.
-func appendFields(all []string, line string) []string {
+func appendFields(all []string, name, line string) []string {
+	objects := []string{name} // the names of the objects that are open
 	for {
-		_, rest, _ := strings.Cut(line, `"`)
+		before, rest, _ := strings.Cut(line, `"`)
 		end := 0
 		for end < len(rest) && rest[end] != '"' {
 			if rest[end] == '\\' {
@@ -59,21 +94,43 @@ func appendFields(all []string, line string) []string {
 		if end >= len(rest) {
 			return all
 		}
+		for _, c := range before {
+			if last := len(objects) - 1; c == '{' {
+				objects = append(objects, name)
+			} else if c == '}' && last > 0 {
+				name, objects = objects[last], objects[:last]
+			}
+		}
+		parent := objects[len(objects)-1]
+		if at := strings.LastIndexAny(before, "=:"); at > 0 { // a name without quotes
+			name = childName(parent, before[:at])
+		}
 		field := rest[:end]
 		line = strings.TrimLeft(rest[end+1:], " \t")
 		if value, isName := strings.CutPrefix(line, ":"); isName {
-			value = strings.TrimLeft(value, " \t")
-			all = appendIfLong(all, value[:len(value)-len(strings.TrimLeft(value, "0123456789"))])
+			name, value = childName(parent, field), strings.TrimLeft(value, " \t")
+			all = appendPart(all, name, value[:len(value)-len(strings.TrimLeft(value, "0123456789"))])
 			continue
 		}
 		field, _ = unescape(field, '\\')
-		all = appendParts(all, field)
+		all = appendParts(all, name, field)
 	}
 }
 
-func appendIfLong(all []string, part string) []string {
-	if len(part) < minValueLen {
+func appendPart(all []string, name, part string) []string {
+	if len(part) < minValueLen || isPlainWord(part) && !isSecretName(name) {
 		return all
 	}
 	return append(all, part)
+}
+
+var (
+	// plainWord matches a single word, and the local address, which every log of a run has.
+	plainWord = regexp.MustCompile(`^(?:[A-Za-z][a-z]{1,14}|[A-Z]{2,15}|127\.0\.0\.1)$`)
+	// consonants matches a run of letters that is usual in a generated password, and rare in a word.
+	consonants = regexp.MustCompile(`(?i)[b-df-hj-np-tv-xz]{5}`)
+)
+
+func isPlainWord(text string) bool {
+	return plainWord.MatchString(text) && !consonants.MatchString(text)
 }

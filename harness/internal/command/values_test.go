@@ -37,12 +37,12 @@ func TestValuesAreHiddenInEveryEncoding(t *testing.T) {
 
 func TestPartsOfValuesAreHidden(t *testing.T) {
 	s := SecretsIn(map[string]string{
-		"/json":   `{"database": {"password": "in\u002da-field", "pin": 123456789, "inner": "{\"key\": \"in-a-string\"}"}, "mode": "fast"}`,
-		"/lines":  "BEGIN\r\nin-the-first-line\r\ntoken: 'in-a-setting'\r\nKEY=in-a-variable",
-		"/url":    "postgres://app:in%2Fa-url@db/shop",
-		"/dsn":    "app:in-a-dsn@tcp(db)/shop",
-		"/short":  "1234567",
-		"/prefix": "overlapping", "/longer": "overlapping-values", "/shifted": "values-overlap",
+		"/json":  `{"database": {"password": "in\u002da-field", "pin": 123456789, "inner": "{\"key\": \"in-a-string\"}"}, "mode": "fast"}`,
+		"/lines": "BEGIN\r\nin-the-first-line\r\ntoken: 'in-a-setting'\r\nKEY=in-a-variable",
+		"/url":   "postgres://app:in%2Fa-url@db/shop",
+		"/dsn":   "app:in-a-dsn@tcp(db)/shop",
+		"/short": "1234567",
+		"/token": "overlapping", "/longer": "overlapping-values", "/shifted": "values-overlap",
 	})
 	for _, part := range []string{
 		"in-a-field", "123456789", "in-a-string", "in-the-first-line", "in-a-setting", "in-a-variable", "in/a-url", "in-a-dsn",
@@ -50,7 +50,7 @@ func TestPartsOfValuesAreHidden(t *testing.T) {
 	} {
 		require.Equal(t, "got ***.", s.Hide("got "+part+"."), part)
 	}
-	const harmless = "the database password of /prefix is fast, 1234567 overlap"
+	const harmless = "the database password of /token is fast, 1234567 overlap"
 	require.Equal(t, harmless, s.Hide(harmless))
 }
 
@@ -74,5 +74,24 @@ func TestManyValuesAreAllHidden(t *testing.T) {
 	s := SecretsIn(keys)
 	for i := 0; i < len(keys); i += 7 {
 		require.Equal(t, "got ***, secret-x", s.Hide(fmt.Sprintf("got secret-%d, secret-x", i)))
+	}
+}
+
+func TestPlainWordIsSecretOnlyByName(t *testing.T) {
+	s := SecretsIn(map[string]string{
+		"/net/config":    `{"Data":{"PublicKey":"a2V5a2V5a2V5"},"Backend":{"Type":"wireguard"},"Bind":"127.0.0.1"}`,
+		"/app/mode":      "Production\n",
+		"/app/yaml":      "passwords:\n  alice: sunflower\nstore: registry\nauth:\n  type: kerberos\ntokens:\n- moonlight\n",
+		"/app/json":      `{"secrets": {"a": "butterfly", "b": ["chocolate"]}, "level": "CRITICAL"}`,
+		"/app/toml":      "password = \"pineapple\"\nrole = \"follower\"",
+		"/app/dsn":       "app:trombone@db",
+		"/db/password":   "swordfish",
+		"/secrets/db":    "elephants",
+		"/app/generated": "qzxkvbwa",
+	})
+	const log = "wireguard.go:88] registry on 127.0.0.1: Production, kerberos, CRITICAL, follower"
+	require.Equal(t, log, s.Hide(log))
+	for _, secret := range strings.Fields("sunflower moonlight butterfly chocolate pineapple trombone swordfish elephants qzxkvbwa") {
+		require.Equal(t, "got ***", s.Hide("got "+secret))
 	}
 }
