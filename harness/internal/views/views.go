@@ -88,11 +88,25 @@ func Read(r io.Reader) (Views, error) {
 	return v, nil
 }
 
-// IsView reports whether a line that a program prints is a view, or meant to be one, and not its log.
+// IsView reports whether a line that a program prints is a view, or meant to be one, and not its log: it names the format, or its clusters
+// are a list of objects. A log may have an empty list too, so a line without any cluster is a view only if it is valid.
 func IsView(line string) bool {
 	var fields struct{ Format, Clusters json.RawMessage }
-	return strings.HasPrefix(line, "{") && json.Unmarshal([]byte(line), &fields) == nil &&
-		(fields.Clusters != nil || strings.Contains(string(fields.Format), "stormwatch"))
+	if !strings.HasPrefix(line, "{") || json.Unmarshal([]byte(line), &fields) != nil {
+		return false
+	}
+	if bytes.HasPrefix(fields.Format, []byte(`"stormwatch`)) {
+		return true
+	}
+	var clusters []*struct{}
+	if json.Unmarshal(fields.Clusters, &clusters) != nil {
+		return false
+	}
+	if len(clusters) == 0 {
+		_, err := Read(strings.NewReader(line))
+		return err == nil
+	}
+	return slices.ContainsFunc(clusters, func(c *struct{}) bool { return c != nil })
 }
 
 // Of finds the view of a cluster.
