@@ -1,31 +1,43 @@
 package program
 
 import (
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/stormwatch/stormwatch/harness/internal/cluster"
-	"github.com/stormwatch/stormwatch/harness/internal/command"
 )
 
-// NeedsDir reports whether each instance of the program gets its own folder.
+// NeedsDir reports whether the program needs a directory in [DirParent]: for the folder of each instance, or for links to files whose
+// paths would need quotes.
 func (e Exec) NeedsDir() bool {
+	return e.hasFolder() || !isPlainPath(os.TempDir()) && slices.ContainsFunc(namesIn(e.texts()...), isFileName)
+}
+
+// hasFolder reports whether each instance of the program gets its own folder.
+func (e Exec) hasFolder() bool {
 	return len(e.Files) > 0 || slices.Contains(namesIn(e.texts()...), "dir")
 }
+
+// isPlainPath reports whether a path is absolute and needs no quotes or escapes, also in a list, a URL or a configuration file.
+func isPlainPath(path string) bool { return plainPath.MatchString(path) }
+
+var plainPath = regexp.MustCompile(`^/[\w./+-]*$`)
 
 // maxParentLen leaves about 45 of the 104 bytes of a unix socket's path to the program.
 const maxParentLen = 32
 
 // DirParent returns where the folders of programs are made: in the directory for temporary files, if its path is short and needs no quotes.
 func DirParent() string {
-	if dir := os.TempDir(); filepath.IsAbs(dir) && len(dir) <= maxParentLen && command.Quote(dir) == dir {
+	if dir := os.TempDir(); len(dir) <= maxParentLen && isPlainPath(dir) {
 		return dir
 	}
 	return "/tmp"
@@ -62,7 +74,7 @@ func (p *Program) prepare(targets []cluster.Target) (e Exec, err error) {
 		if p.instance.ports, err = p.Exec.freePorts(); err != nil {
 			return e, err
 		}
-		if p.Run.ProgramsDir != "" {
+		if p.instance.links = p.Run.ProgramsDir; p.Run.ProgramsDir != "" && p.Exec.hasFolder() {
 			p.instance.dir = filepath.Join(p.Run.ProgramsDir, strconv.Itoa(p.Number))
 			if err := os.Mkdir(p.instance.dir, 0o700); err != nil {
 				return e, err
@@ -85,6 +97,21 @@ func (p *Program) prepare(targets []cluster.Target) (e Exec, err error) {
 	}
 	p.files = e.Files
 	return e, nil
+}
+
+// plainPathTo returns an absolute path to a file that needs no quotes, through a link to its folder if necessary. Quoting would not do: a
+// placeholder may be in a nested shell command, a variable that is split, or a file of any format.
+func (inst instance) plainPathTo(file string) (string, error) {
+	file, err := filepath.Abs(file) // the program may run in another directory
+	if err != nil || isPlainPath(file) || inst.links == "" {
+		return file, err
+	}
+	folder := filepath.Dir(file)
+	link := filepath.Join(inst.links, fmt.Sprintf("%.6x", sha256.Sum256([]byte(folder))))
+	if err := os.Symlink(folder, link); err != nil && !errors.Is(err, fs.ErrExist) {
+		return "", err
+	}
+	return filepath.Join(link, filepath.Base(file)), nil
 }
 
 // writeFile writes a private file in dir. It follows no link out of dir.

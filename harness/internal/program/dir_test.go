@@ -4,6 +4,7 @@ package program
 
 import (
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -62,5 +63,31 @@ func TestDirParentIsShortAndPlain(t *testing.T) {
 	for tmp, want := range map[string]string{"/var/tmp": "/var/tmp", "/my tmp": "/tmp", "tmp": "/tmp", long: "/tmp"} {
 		t.Setenv("TMPDIR", tmp)
 		require.Equal(t, want, DirParent())
+	}
+}
+
+func TestFilePlaceholdersNeedNoQuotes(t *testing.T) {
+	links, tmp := t.TempDir(), filepath.Join(t.TempDir(), `it's "my" $tmp, 100%`)
+	require.NoError(t, os.Mkdir(tmp, 0o700))
+	t.Setenv("TMPDIR", tmp)
+	targets := alphaAt("https://a")
+	targets[0].Files[0] = filepath.Join(tmp, "cert.pem")
+	require.NoError(t, os.WriteFile(targets[0].Files[0], []byte("x"), 0o600))
+	const script = `cat {alpha.cert} '{alpha.cert}' "{alpha.cert}" $CERT "$CERT" && sh -c 'cat {alpha.cert}' # {alpha}`
+	p := Program{
+		Exec: Exec{Command: script, Probe: script, Leads: script, Ask: script, Env: map[string]string{"CERT": "{alpha.cert}"}},
+		Run:  &run.Run{ProgramsDir: links},
+	}
+	require.True(t, p.Exec.NeedsDir())
+	for range 2 { // as after a restart
+		e, err := p.prepare(targets)
+		require.NoError(t, err)
+		for _, line := range []string{e.Command, e.Probe, e.Leads, e.Ask} {
+			cmd := exec.Command("sh", "-c", line)
+			cmd.Env = append(os.Environ(), e.variables()...)
+			out, err := cmd.CombinedOutput()
+			require.NoError(t, err, "%s", out)
+			require.Equal(t, "xxxxxx", string(out))
+		}
 	}
 }

@@ -46,6 +46,12 @@ func isInstanceName(name string) bool {
 	return slices.Contains(instanceNames, name) || portName.MatchString(name)
 }
 
+// isFileName reports whether a placeholder stands for the path of a file.
+func isFileName(name string) bool {
+	_, field, _ := strings.Cut(name, ".")
+	return name == "kubeconfig" || slices.Contains(fileFields, field)
+}
+
 // knownClusters returns the names that stand for a cluster: the usual ones, and those of the run.
 func (e Exec) knownClusters() []string { return slices.Concat(defaultClusters, e.clusters) }
 
@@ -131,6 +137,7 @@ func nearest(name string, valid []string) string {
 type instance struct {
 	number          int
 	dir, kubeconfig string
+	links           string         // the directory for links to files; empty if there is none
 	ports           map[string]int // by the name of the placeholder
 }
 
@@ -155,14 +162,18 @@ func placeholderValues(inst instance, targets []cluster.Target) (map[string]stri
 		values[t.Cluster], values[t.Cluster+".hosts"] = urls, withoutSchemes.Replace(urls)
 		values[t.Cluster+".user"], values[t.Cluster+".password"] = t.Username, t.Password
 		for i, field := range fileFields {
-			file, err := filepath.Abs(t.Files[i]) // the program may run in another directory
-			if err != nil {
-				return nil, err
-			}
-			values[t.Cluster+"."+field] = file
+			values[t.Cluster+"."+field] = t.Files[i]
 		}
 	}
 	values["number"], values["kubeconfig"] = strconv.Itoa(inst.number), inst.kubeconfig
+	for name, file := range values {
+		if isFileName(name) && file != "" {
+			var err error
+			if values[name], err = inst.plainPathTo(file); err != nil {
+				return nil, fmt.Errorf("{%s}: %w", name, err)
+			}
+		}
+	}
 	if inst.dir != "" {
 		values["dir"] = inst.dir
 	}
