@@ -27,6 +27,10 @@ const (
 	entryLock = `{"key":"L2wvZmY=","lease":255}`
 )
 
+// warning is what etcdctl prints to its standard error before it repeats a request.
+const warning = `{"level":"warn","ts":"2026-01-02T03:04:05.678Z","logger":"etcd-client","caller":"v3/retry_interceptor.go:65",` +
+	`"msg":"retrying of unary invoker failed","target":"etcd-endpoints://0xc0/127.0.0.1:2379","attempt":0,"error":"rpc error"}` + "\n"
+
 func export(rest string, kvs ...string) string {
 	return `{"header":{"revision":9},"kvs":[` + strings.Join(kvs, ",") + "]" + rest + "}\n"
 }
@@ -61,6 +65,7 @@ func TestKeysFileFormatsAndEncodings(t *testing.T) {
 		export("", entryA, entryB), export("", entryA) + export("", entryB), plain, "\ufeff{\r\n\"/a\": 1,\r\n\"/b\": {}}\r\n",
 		"\xff\xfe" + strings.Join(strings.Split(plain, ""), "\x00") + "\x00",
 		export(`,"more":true,"count":"2"`, entryA) + export(`,"count":"1"`, entryB),
+		warning + export("", entryA) + warning + export("", entryB),
 		strings.Repeat(" ", 17<<20) + plain,
 	} {
 		w, _, err := keysOf(t, saved, config.Program{})
@@ -87,6 +92,13 @@ func TestBadKeysAreRefusedWithCause(t *testing.T) {
 		{export(`,"more":true,"count":5`, entryA), "lacks 4 of its keys"},
 		{export(`,"more":true,"count":5`, entryA) + export(`,"count":1`, entryB), "--limit"},
 		{`{"key": "/a", "value": "1"}`, "jq"},
+		{warning, "line 1: it is a message of etcdctl, so the export failed"},
+		{export("", entryA) + warning + "Error: context deadline exceeded\n", "line 3: it is a message of etcdctl"},
+		{export("", entryA) + warning, "line 2: it is a message of etcdctl"},
+		{`{"header":{"cluster_id":1},"members":[]}`, "member list"},
+		{`{"cluster_id":1,"member_id":2,"revision":3,"raft_term":4,"leases":[]}`, "etcdctl lease"},
+		{`{"hash":1,"revision":2,"totalKey":3,"totalSize":4}`, "snapshot"},
+		{`{"result":{"header":{"revision":"1"},"created":true}}`, "watch"},
 		{`{"code":3, "message":"etcdserver: key is not provided"}`, "error message"},
 	} {
 		_, _, err := keysOf(t, test[0], config.Program{})

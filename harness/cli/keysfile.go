@@ -35,6 +35,8 @@ type keysParser struct {
 	missing int64
 	// exported counts the entries of all exports: valued those with a value, and paths those whose encoded key begins with a slash.
 	exported, valued, paths int
+	// logged means that the last object was a line of etcdctl's log.
+	logged bool
 }
 
 // parseKeys reads one or more JSON objects, each printed by etcdctl or etcd's JSON API, or with plain keys and values.
@@ -50,6 +52,8 @@ func parseKeys(content string) (*savedKeys, error) {
 		var object jsonObject
 		err := objects.Decode(&object)
 		switch syntax, invalid := errors.AsType[*json.SyntaxError](err); {
+		case strings.HasPrefix(content[p.start:], "Error: "), errors.Is(err, io.EOF) && p.logged:
+			return nil, p.errorAt(min(p.start, len(content)-1), "it is a message of etcdctl, so the export failed")
 		case errors.Is(err, io.EOF):
 			return &p.savedKeys, p.check()
 		case invalid:
@@ -58,6 +62,7 @@ func parseKeys(content string) (*savedKeys, error) {
 			return nil, p.errorAt(len(content)-1, "the file is cut off: %v", err)
 		case err != nil:
 			return nil, p.errorAt(p.start, "it is not a JSON object")
+		case object.isLogLine(): // 2>&1 and docker exec -t mix warnings into an export that succeeds
 		case strings.HasPrefix(string(object["kvs"]), "[") || strings.Contains(string(object["header"]), `"revision"`):
 			err = p.addExport(object)
 		default:
@@ -66,7 +71,14 @@ func parseKeys(content string) (*savedKeys, error) {
 		if err != nil {
 			return nil, err
 		}
+		p.logged = object.isLogLine()
 	}
+}
+
+// isLogLine reports whether the object is a line of the log of etcd's tools.
+func (o jsonObject) isLogLine() bool {
+	levels := []string{`"debug"`, `"info"`, `"warn"`, `"error"`, `"dpanic"`, `"panic"`, `"fatal"`}
+	return slices.Contains(levels, string(o["level"])) && o["ts"] != nil && o["msg"] != nil
 }
 
 // errorAt returns an error that names the line of an offset.
@@ -97,6 +109,9 @@ var otherOutputs = []struct{ required, optional, cause string }{
 	{"errorCode message", "cause index", "it is an error message of etcd's v2 API, so the export failed"},
 	{"action node", "prevNode", "it is a response of etcd's v2 API"},
 	{"Header Events", "CompactRevision Canceled Created CancelReason", "it is the output of etcdctl watch"},
+	{"header members", "", "it is the output of etcdctl member list"},
+	{"cluster_id member_id raft_term", "revision leases id ttl granted-ttl keys ID TTL Error", "it is the output of etcdctl lease"},
+	{"hash revision totalKey totalSize", "version", "it is the status of a snapshot"},
 	{"key value", "create_revision mod_revision version lease", singleEntry},
 	{"Key Value", "CreateRevision ModRevision Version Lease", singleEntry},
 	{"key mod_revision", "create_revision version lease", singleEntry},
@@ -110,6 +125,9 @@ func (p *keysParser) addPlain(object jsonObject) error {
 		if object.hasOnly(strings.Fields(other.required), strings.Fields(other.optional)) {
 			return p.errorAt(p.start, "%s", other.cause)
 		}
+	}
+	if len(object) == 1 && strings.HasPrefix(string(object["result"]), `{"header":`) {
+		return p.errorAt(p.start, "it is a message of a watch of etcd's JSON API")
 	}
 	for key, raw := range object {
 		value := string(raw) // anything but a string is stored as JSON
