@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/engine"
 	"github.com/stormwatch/stormwatch/harness/virtual"
 )
 
@@ -47,6 +48,21 @@ func TestRunNotJudgedIfMemberDies(t *testing.T) {
 	require.Equal(t, "member alpha/m2 died: no space left on device", requireNotJudged(t, r), "the first cause counts")
 	require.False(t, r.Usage)
 	require.False(t, after.Load(), "the scenario continued")
+	require.Less(t, r.Virtual, time.Minute)
+}
+
+func TestMemberDeathEndsPendingRequests(t *testing.T) {
+	e := &dyingEngine{Engine: virtual.New(t, 1)}
+	s := harness.Scenario{Name: "a-test", Clusters: threeMembers, Body: func(w *harness.World) {
+		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+		defer cancel()
+		_ = w.Cluster("alpha").Ask(ctx, func(context.Context, engine.Direct) error {
+			e.died("m1", errors.New("no space left on device"))
+			return errors.New("the member is down")
+		})
+	}}
+	r := harness.Execute(t.Context(), e, s, plain(), harness.Options{})
+	require.Equal(t, "member alpha/m1 died: no space left on device", requireNotJudged(t, r))
 	require.Less(t, r.Virtual, time.Minute)
 }
 

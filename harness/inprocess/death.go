@@ -100,6 +100,8 @@ var continueMessages = map[string]bool{
 
 // Start calls f, which starts a server, and blocks until it returns. It returns f's error, an error made from f's panic, or the cause of
 // the server's death if that made f fail. Files that a server opened before it died in f stay open: etcd offers no way to close them.
+//
+// etcd opens its database in another goroutine. If the server dies there, f never returns, and Start leaves it behind.
 func (d *Death) Start(f func() error) error {
 	setSegmentSize()
 	ended := make(chan error, 1)
@@ -114,12 +116,24 @@ func (d *Death) Start(f func() error) error {
 		}()
 		err = f()
 	}()
-	err := <-ended
+	var err error
+	select {
+	case err = <-ended:
+	case <-d.done:
+		select {
+		case err = <-ended:
+		case <-time.After(abandonTimeout):
+			return d.Cause()
+		}
+	}
 	if cause := d.Cause(); err != nil && cause != nil {
 		return cause
 	}
 	return err
 }
+
+// abandonTimeout is how long Start waits for a server that died while it started.
+const abandonTimeout = time.Second
 
 // stopTimeout is how long AwaitStop waits for a server that died.
 const stopTimeout = 10 * time.Second

@@ -1,6 +1,7 @@
 package virtual
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -79,7 +80,8 @@ func newIncarnation(m *member) (*incarnation, error) {
 		r.server, err = etcdserver.NewServer(m.config(m.logger(r.death)))
 		return err
 	})
-	if err != nil {
+	// A server that outlived a failed commit lacks parts of its database. Stopping it would block on a mutex, and so stop virtual time.
+	if err = cmp.Or(err, r.death.Cause()); err != nil {
 		r.cancel()
 		return nil, err
 	}

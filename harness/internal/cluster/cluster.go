@@ -39,6 +39,8 @@ type Cluster struct {
 	initialKeys []string
 	// passwords counts the password changes of the manager's user.
 	passwords atomic.Int64
+	// broken means that a member has died without a fault, which ends the run.
+	broken atomic.Bool
 	// certificates are for its members and clients; nil if the members serve without TLS.
 	certificates *certs.Certificates
 
@@ -93,6 +95,7 @@ func Start(ctx context.Context, abort func(), c *Cluster, e engine.Engine, spec 
 		Died: func(member string, cause error) {
 			if started := ctx.Err() != nil; !started || !errors.Is(cause, point.ErrFailed) {
 				c.run.Invalidate(fmt.Errorf("member %s/%s died: %w", c.name, member, cause))
+				c.broken.Store(true)
 				abort()
 				return
 			}

@@ -15,8 +15,8 @@ import (
 )
 
 // Ask sends a request from the harness to the cluster, bypassing the links. It tries the leader, then other members, until an attempt
-// succeeds. It returns [ErrLeaseLost] if the lease is gone, and wraps the last attempt's error if ctx ends first. A failed attempt may
-// still have taken effect.
+// succeeds. It returns [ErrLeaseLost] if the lease is gone, and wraps the last attempt's error if ctx ends first. It gives up once a
+// member has died without a fault. A failed attempt may still have taken effect.
 func (c *Cluster) Ask(ctx context.Context, try func(context.Context, engine.Direct) error) error {
 	// Every second attempt goes to a follower, since the leader may carry out a request and be unable to answer. A new leader resets the
 	// count, so that it gets the next attempt.
@@ -49,6 +49,9 @@ func (c *Cluster) Ask(ctx context.Context, try func(context.Context, engine.Dire
 			}
 			return fmt.Errorf("cluster %s: %w", c.name, ctx.Err())
 		case <-timer.C:
+		}
+		if c.broken.Load() {
+			return c.run.Cause()
 		}
 	}
 }
