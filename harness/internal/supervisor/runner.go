@@ -114,7 +114,7 @@ func reapAll() {
 		case err == syscall.ECHILD:
 			return
 		case id == 0:
-			killAll()
+			new(family).kill()
 		}
 	}
 }

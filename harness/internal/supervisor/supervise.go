@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
-	"strconv"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -39,7 +39,7 @@ func init() {
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT)
 	syscall.CloseOnExec(int(orders.Fd()))
 	syscall.CloseOnExec(int(alive.Fd()))
-	adopt()
+	system.adopt()
 	if mode == runnerMode {
 		serve(os.Args[1], orders)
 		os.Exit(0)
@@ -59,16 +59,18 @@ func supervise(command string, commands, alive *os.File) int {
 		fmt.Fprintln(os.Stderr, err)
 		return signalBase - 1
 	}
+	all := &family{groups: []int{program.Pid}}
 	var exited, stopping atomic.Bool // the program itself has ended; it was asked to
 	go func() {
 		for from := bufio.NewScanner(commands); from.Scan(); { // the order to stop, with its grace period
 			if within, err := time.ParseDuration(from.Text()); err == nil && !exited.Load() {
+				all.list() // while their parents still show which groups belong to the program
 				stopping.Store(true)
-				_ = syscall.Kill(program.Pid, syscall.SIGTERM)
-				time.AfterFunc(within, killForever)
+				_ = syscall.Kill(-program.Pid, syscall.SIGTERM) // the whole group, since a script does not pass signals on
+				time.AfterFunc(within, all.killForever)
 			}
 		}
-		killForever()
+		all.killForever()
 	}()
 	status := 0
 	for {
@@ -76,46 +78,62 @@ func supervise(command string, commands, alive *os.File) int {
 		id, err := syscall.Wait4(-1, &waitStatus, 0, nil)
 		switch {
 		case err == syscall.EINTR:
-		case err != nil: // there is no child left
-			return status
+		case err != nil: // there is no child left, but there may be orphans that could not be adopted
+			if len(all.list()) == 0 {
+				return status
+			}
+			<-time.After(exitInterval)
 		case id == program.Pid:
 			exited.Store(true)
 			_ = alive.Close()
 			if status = waitStatus.ExitStatus(); waitStatus.Signaled() {
 				status = signalBase + int(waitStatus.Signal())
 			}
-			for _, left := range descendants(os.Getpid()) {
-				_ = syscall.Kill(left, syscall.SIGTERM)
+			for _, left := range all.list() {
+				if left.group != program.Pid || !stopping.Load() { // many programs take a second SIGTERM for an order to exit at once
+					_ = syscall.Kill(left.id, syscall.SIGTERM)
+				}
 			}
 			if !stopping.Load() { // otherwise a timer is running, and perhaps only the shell around the real program has exited
-				time.AfterFunc(leftoverTimeout, killForever)
+				time.AfterFunc(leftoverTimeout, all.killForever)
 			}
 		}
 	}
 }
 
-// killForever kills all descendants repeatedly, since some may start more meanwhile. It does not return: the guardian ends when nothing is
+// exitInterval is how often a guardian looks whether processes have ended.
+const exitInterval = 10 * time.Millisecond
+
+// family is the processes under this guardian. It remembers their groups, since an orphan keeps its group.
+type family struct {
+	mu     sync.Mutex
+	groups []int
+}
+
+// list returns the processes. It forgets empty groups, whose ids the system may reuse.
+func (f *family) list() []process {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	found := programProcesses(os.Getpid(), f.groups...)
+	f.groups = nil
+	for _, p := range found {
+		f.groups = append(f.groups, p.group)
+	}
+	return found
+}
+
+// killForever kills the processes repeatedly, since some may start more meanwhile. It does not return: the guardian ends when nothing is
 // left.
-func killForever() {
+func (f *family) killForever() {
 	for {
-		killAll()
+		f.kill()
 	}
 }
 
-// killAll kills all descendants, and gives them a moment to end.
-func killAll() {
-	for _, id := range descendants(os.Getpid()) {
-		_ = syscall.Kill(id, syscall.SIGKILL)
+// kill kills the processes, and gives them a moment to end.
+func (f *family) kill() {
+	for _, p := range f.list() {
+		_ = syscall.Kill(p.id, syscall.SIGKILL)
 	}
-	<-time.After(10 * time.Millisecond)
-}
-
-// descendants returns the children of a process, recursively.
-func descendants(of int) (list []int) {
-	all := children()
-	for next := all[strconv.Itoa(of)]; len(next) > 0; next = next[1:] {
-		id, _ := strconv.Atoi(next[0])
-		list, next = append(list, id), append(next, all[next[0]]...)
-	}
-	return list
+	<-time.After(exitInterval)
 }

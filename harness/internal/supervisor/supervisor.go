@@ -5,8 +5,9 @@
 //
 //	this process ── pipe ──► guardian ──► sh -c COMMAND ──► whatever that starts
 //
-// It adopts the program's orphans, and stops everything on request, or when the pipe closes because this process has exited. Processes
-// survive only if the guardian is killed too.
+// It stops everything on request, or when the pipe closes because this process has exited. On Linux it adopts the program's orphans, so
+// processes survive only if the guardian is killed too. Elsewhere it finds orphans by their process group, and misses a daemon that has
+// left both its parent and its group.
 package supervisor
 
 import (
@@ -127,7 +128,8 @@ func (p *Program) ExitStatus() string {
 // Succeeded blocks until the program has ended, and reports whether it exited with status 0.
 func (p *Program) Succeeded() bool { return p.process.ExitCode() == 0 }
 
-// End asks the program to end, with SIGTERM, and kills what is left of it after a while. It blocks until it has fully stopped.
+// End asks the program to end, with SIGTERM to its process group, and kills what is left of it after a while. It blocks until it has fully
+// stopped.
 func (p *Program) End(within time.Duration) {
 	p.Resume() // a program that is stopped does not end
 	p.HangDisk(false)
@@ -154,10 +156,10 @@ func (p *Program) signal(s syscall.Signal) {
 	done := map[int]bool{}
 	for more := true; more; {
 		more = false
-		for _, id := range descendants(p.process.PID()) {
-			if !done[id] {
-				done[id], more = true, true
-				_ = syscall.Kill(id, s) // it may have ended
+		for _, one := range programProcesses(p.process.PID()) {
+			if !done[one.id] {
+				done[one.id], more = true, true
+				_ = syscall.Kill(one.id, s) // it may have ended
 			}
 		}
 	}
@@ -168,8 +170,8 @@ var containerEngines = []string{"docker", "docker-compose", "nerdctl", "podman",
 
 // Container returns the container engine that runs the program, or "". In a container, the program gets only signals that can be forwarded.
 func (p *Program) Container() string {
-	for _, id := range descendants(p.process.PID()) {
-		if engine := name(id); slices.Contains(containerEngines, engine) {
+	for _, one := range programProcesses(p.process.PID()) {
+		if engine := system.name(one.id); slices.Contains(containerEngines, engine) {
 			return engine
 		}
 	}
