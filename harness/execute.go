@@ -128,7 +128,7 @@ func execute(
 	if err != nil {
 		return record.Empty(), nil, nil, err
 	}
-	stopWatch := watchStalls(w.Timing().Slack, pathLength(e), w.run.Recorder)
+	stopWatch := watchStalls(w.Timing().Slack, pathLength(e), w.run)
 	// Deferred, since the scenario's body may also end in runtime.Goexit, as it does when it calls FailNow of a test.
 	defer func() {
 		w.run.IgnoreCancel()

@@ -1,12 +1,14 @@
 package harness
 
 import (
-	"github.com/stormwatch/stormwatch/harness/record"
+	"context"
+
+	"github.com/stormwatch/stormwatch/harness/internal/run"
 )
 
 // Stall calls f, and returns an error if the machine stalled meanwhile.
 func Stall(e Engine, f func()) error {
-	stop := watchStalls(e.Timing().Slack, pathLength(e), record.NewRecorder(e.Timing()))
+	stop := watchStalls(e.Timing().Slack, pathLength(e), run.New(context.Background(), e.Name(), e.Timing(), 0))
 	f()
 	if stalled := stop(); stalled != nil {
 		return stalled

@@ -38,12 +38,14 @@ func pathLength(e Engine) int {
 	return 8
 }
 
-// watchStalls measures scheduling delay: it wakes up regularly and sums the delays of the last path wakeups. stop ends the measurement, and
-// returns an error if the sum ever exceeded slack. Without slack, as in virtual time, there is nothing to measure.
-func watchStalls(slack time.Duration, path int, r *record.Recorder) (stop func() *StalledError) {
+// watchStalls measures scheduling delay: it wakes up regularly and sums the delays of the last path wakeups, or those that the run's own
+// code has reported. stop ends the measurement, and returns an error if the sum ever exceeded slack. Without slack, as in virtual time,
+// there is nothing to measure.
+func watchStalls(slack time.Duration, path int, of *run.Run) (stop func() *StalledError) {
 	if slack <= 0 {
 		return func() *StalledError { return nil }
 	}
+	r := of.Recorder
 	worst := StalledError{Slack: slack}
 	quit := make(chan struct{})
 	var measuring sync.WaitGroup
@@ -56,7 +58,8 @@ func watchStalls(slack time.Duration, path int, r *record.Recorder) (stop func()
 				return
 			case <-time.After(every):
 			}
-			if late := last.add(time.Since(due)); late > worst.Late && hasTenure(r) {
+			counts := hasTenure(r) // the wait for the record is a delay too: the proxies and the observers wait for it as well
+			if late := last.add(max(time.Since(due), of.TakeDelay())); late > worst.Late && counts {
 				worst.Late, worst.At = late, r.Now()
 				if late > slack && worst.before == nil {
 					worst.before = r.Until(r.Now() - late - time.Duration(path)*every)

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness/bound"
+	"github.com/stormwatch/stormwatch/harness/internal/run"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -92,6 +93,22 @@ func TestRepeatRetriesOnlyStalledRuns(t *testing.T) {
 	require.Equal(t, 3, runs)
 	passed := &Result{Outcome: record.Passed, Stalled: &StalledError{}}
 	require.Equal(t, passed, again(passed), "it has passed all the same")
+}
+
+// The proxies and the observers wait for the record too, so a program would look slow.
+func TestOwnDelayIsStall(t *testing.T) {
+	const slack = 100 * time.Millisecond
+	for name, delay := range map[string]func(*run.Run){
+		"a locked record": func(r *run.Run) { r.Recorder.Look(func(*record.Record) { <-time.After(3 * slack) }) },
+		"a slow observer": func(r *run.Run) { r.ReportDelay(3 * slack); <-time.After(slack) },
+	} {
+		r := run.New(t.Context(), "", bound.Compressed(), 0)
+		r.Recorder.Given("alpha")
+		stop := watchStalls(slack, 8, r)
+		delay(r)
+		require.NotNil(t, stop(), name)
+		r.End()
+	}
 }
 
 // In virtual time no wakeup is late.

@@ -312,7 +312,7 @@ func (w *window) observe(on bool) {
 		switch answers := on && !w.session.unresponsive[i]; {
 		case answers && w.observers[i] == nil:
 			w.observers[i] = observe.Begin(w.run, r, w.session.Cluster, observe.Manager{
-				View: p.View, Claims: w.session.claimsFunc(i), Do: func(f func()) { f() }, Kinds: w.session.factKinds(),
+				View: p.View, Internal: true, Claims: w.session.claimsFunc(i), Do: func(f func()) { f() }, Kinds: w.session.factKinds(),
 			})
 		case !answers && w.observers[i] != nil:
 			w.observers[i].End()

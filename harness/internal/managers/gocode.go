@@ -23,7 +23,11 @@ func newGoClient(m *Manager) (client, error) {
 	})
 }
 
-func (g *goClient) capabilities() Capabilities { return g.goCaps }
+func (g *goClient) capabilities() Capabilities {
+	caps := g.goCaps
+	caps.Internal = g.group.Sources().View == Traffic
+	return caps
+}
 
 func (g *goClient) start() ([]*cluster.Cluster, error) {
 	clusters := g.group.Clusters

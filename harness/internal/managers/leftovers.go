@@ -36,7 +36,9 @@ func (g *Group) Close() error {
 	}
 	return g.recordLeftovers("Close", limit, func() (left, goroutines []string) {
 		for _, m := range g.list {
-			goroutines = append(goroutines, m.goroutines()...)
+			if !g.Kind.Separate { // a program has no goroutines in this process: those with its label are the harness's
+				goroutines = append(goroutines, m.goroutines()...)
+			}
 		}
 		if slices.ContainsFunc(g.list, func(m *Manager) bool { return m.caps.Outlives }) {
 			return nil, goroutines // resources still in use cannot be told from leaks

@@ -20,6 +20,8 @@ import (
 // Manager is the observable side of a manager. A nil function means that it lacks the ability.
 type Manager struct {
 	View func(cluster string) (Sample, bool)
+	// Internal means that View is the harness's own code, as for a program. The manager is then not to blame for how long it takes.
+	Internal bool
 	// Push makes it call f with each new view, see [Observer.Push]. These count as what it shows; the calls of View then only check that
 	// the manager answers, and that it does not keep answering with facts that it did not push.
 	Push func(f func(cluster string, v Sample))
@@ -114,13 +116,16 @@ func (o *Observer) pollView() {
 	began := time.Now()
 	o.callStart.Store(&began)
 	err := run.Catch(func() error { view, ok = o.manager.View(o.cluster); return nil })
+	took := time.Since(began)
 	o.callStart.Store(nil)
 	o.pollClaims()
 	if err != nil {
 		o.recordProblem(true, "View %v", err)
 		return
 	}
-	if took, limit := time.Since(began), o.run.Bounds().Look(); took > limit {
+	if limit := o.run.Bounds().Look(); took > limit && o.manager.Internal {
+		o.run.ReportDelay(took) // the view is recorded late, so the manager would look slow
+	} else if took > limit {
 		o.recordProblem(false, "View took %v, allowed %v", took, limit)
 	}
 	o.handleView(view, ok)
@@ -130,7 +135,7 @@ func (o *Observer) pollView() {
 // long no view was seen.
 func (o *Observer) checkAnswered() {
 	limit := o.run.Bounds().Look()
-	if asked := o.callStart.Load(); asked != nil && time.Since(*asked) > limit {
+	if asked := o.callStart.Load(); asked != nil && time.Since(*asked) > limit && !o.manager.Internal {
 		o.recordProblem(true, "View has not answered after %v, allowed %v", time.Since(*asked), limit)
 	}
 }

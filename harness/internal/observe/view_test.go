@@ -2,6 +2,8 @@ package observe
 
 import (
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -26,4 +28,35 @@ func TestPollDoesNotRerecordPushedView(t *testing.T) {
 	facts[one] = "2"
 	o.handleView(Sample{Facts: facts}, true)
 	require.Len(t, r.Recorder.Finish().Views, 1)
+}
+
+func TestOnlyManagersOwnCodeCanBeSlow(t *testing.T) {
+	for name, test := range map[string]struct {
+		manager Manager
+		blamed  bool
+	}{
+		"its View":           {Manager{View: slowView}, true},
+		"the harness's View": {Manager{View: slowView, Internal: true}, false},
+		"the claims after it": {Manager{
+			View:   func(string) (Sample, bool) { return Sample{}, true },
+			Claims: func(string) ([]Claim, time.Duration) { <-time.After(3 * time.Second); return nil, 0 },
+		}, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			r := run.New(t.Context(), "", bound.Outside(), 0)
+			test.manager.Do = func(f func()) { f() }
+			o := Begin(r, r.Recorder, "alpha", test.manager)
+			<-time.After(5 * time.Second)
+			o.End()
+			r.End()
+			<-time.After(time.Minute) // the last call returns
+			require.Equal(t, test.blamed, len(r.Recorder.Finish().Answers) > 0, name)
+			require.Equal(t, test.manager.Internal, r.TakeDelay() == 3*time.Second, name)
+		})
+	}
+}
+
+func slowView(string) (Sample, bool) {
+	<-time.After(3 * time.Second)
+	return Sample{}, true
 }

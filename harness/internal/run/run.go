@@ -34,6 +34,7 @@ type Run struct {
 
 	timing atomic.Pointer[bound.Timing]
 	outer  atomic.Pointer[context.Context] // the caller's; only Err is called, since a wait for its Done channel would stop virtual time
+	delay  atomic.Int64                    // the longest that was reported since TakeDelay
 	cancel context.CancelFunc
 	tasks  sync.WaitGroup // the goroutines that end with Context
 
@@ -71,6 +72,18 @@ func (r *Run) Bounds() bound.Bounds { return bound.Bounds{Timing: r.Timing()} }
 
 // Elapsed returns the time since the run began.
 func (r *Run) Elapsed() time.Duration { return r.Recorder.Now() }
+
+// ReportDelay reports that the harness's own code has kept it from observing a manager for so long. That counts as a stall of the machine.
+func (r *Run) ReportDelay(d time.Duration) {
+	for {
+		if longest := r.delay.Load(); int64(d) <= longest || r.delay.CompareAndSwap(longest, int64(d)) {
+			return
+		}
+	}
+}
+
+// TakeDelay returns the longest delay that was reported since its last call.
+func (r *Run) TakeDelay() time.Duration { return time.Duration(r.delay.Swap(0)) }
 
 // Note adds a line to the run's timeline.
 func (r *Run) Note(format string, args ...any) { r.Recorder.Note(fmt.Sprintf(format, args...)) }
