@@ -18,6 +18,7 @@ import (
 //   - In each [bound.Bounds.Window] it sends a cluster no more dials, watches and other requests than [bound.Budgets] allows. The calm
 //     budget applies while nothing is wrong with the cluster, and the fault budget while a fault is in force, a recovery from one is
 //     allowed, or the manager is not ready yet: the harness may let it reach only some members at its start, to place it.
+//     Traffic that the harness's own probes and updates cause is added to the budget.
 //   - If the client waits on a connection whose member cannot be heard because of a fault, the connection is closed within
 //     [bound.Bounds.DeadConnection], or within the time that the manager promised for that fault.
 //   - etcd never closes a connection because the manager pings it too often (GOAWAY too_many_pings).
@@ -95,11 +96,12 @@ func (t *tenure) busiestWindows() (all []window) {
 	for _, what := range trafficKinds {
 		var most window
 		sent := t.countsPerSecond(what)
+		caused := t.causedTraffic(what, sent)
 		routine := t.baselineRate(what) * length * budgets.Members
 		for from := int(t.From / time.Second); from <= min(int(t.To/time.Second)-length, len(sent)-1); from++ {
 			w := window{cluster: t.cluster, kind: what, from: from}
-			for _, n := range sent[from:min(from+length, len(sent))] {
-				w.sent += n
+			for s := from; s < min(from+length, len(sent)); s++ {
+				w.sent, w.allowed = w.sent+sent[s], w.allowed+caused[s]
 			}
 			if w.sent == 0 {
 				continue
@@ -107,7 +109,7 @@ func (t *tenure) busiestWindows() (all []window) {
 			during := span{From: time.Duration(from) * time.Second, To: time.Duration(from+length) * time.Second}
 			w.calm = t.isCalm(during) && during.From >= t.ManagerReady
 			budgets.Faults, budgets.Clients, budgets.Updates = t.faultStarts(during), 1+t.targetChangeCount(during), t.updateCount(during)
-			w.allowed = what.allowed(budgets, w.calm) + routine
+			w.allowed += what.allowed(budgets, w.calm) + routine
 			if w.ratio() > most.ratio() {
 				most = w
 			}
@@ -118,9 +120,11 @@ func (t *tenure) busiestWindows() (all []window) {
 }
 
 // countsPerSecond returns the counts of a kind of traffic by second.
-func (t *tenure) countsPerSecond(what trafficKind) []int {
+func (t *tenure) countsPerSecond(what trafficKind) []int { return t.perSecond(t.Traffic, what) }
+
+func (t *tenure) perSecond(traffic []record.Traffic, what trafficKind) []int {
 	var counts []int
-	for _, sent := range t.Traffic {
+	for _, sent := range traffic {
 		if sent.Cluster != t.cluster {
 			continue
 		}

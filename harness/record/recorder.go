@@ -28,6 +28,7 @@ type sharedState struct {
 	recorders  []*Recorder
 	discard    *Recorder            // records nothing
 	lastValues map[[2]string]string // by cluster and key, what managers have written last
+	prompts    []*prompt            // those under way, and some that are over
 }
 
 // NewRecorder starts the record of a world and its first manager. Its instants count from now.

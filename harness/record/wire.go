@@ -73,6 +73,7 @@ func (r *Recorder) Sent(cluster string, what Sending, method ...string) {
 			rec.Traffic = append(rec.Traffic, Traffic{Cluster: cluster, Second: second, Method: of[1]})
 		}
 		*rec.Traffic[i].count(what)++
+		r.countPrompted(at, cluster, what)
 	})
 }
 

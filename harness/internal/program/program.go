@@ -44,6 +44,8 @@ type Program struct {
 	// OnExit is called when the program has exited by itself, with the delay before a restart, and returns whether to restart it. how
 	// blocks until its children have exited too.
 	OnExit func(how func() string, pause time.Duration) (again bool)
+	// StartDeadline is called when the time to start is over. It may return a later instant, to extend that time. It may be nil.
+	StartDeadline func() time.Duration
 	// ReadyWithoutView reports whether a program that started at an instant can be judged by its etcd traffic, and NotJudgedReason
 	// returns why it cannot. last means that its time to start is over. Nil: the program needs a view.
 	ReadyWithoutView func(started time.Duration, last bool) bool
@@ -116,7 +118,7 @@ func (p *Program) Start(ctx context.Context, targets []cluster.Target) error {
 	p.targets, p.reports, p.oldReports, p.changed = targets, map[string]report{}, map[string]report{}, make(chan struct{})
 	p.mu.Unlock()
 	started := p.Run.Elapsed()
-	ctx, cancel := context.WithTimeout(ctx, e.Ready)
+	ctx, cancel := p.startContext(ctx, started+e.Ready)
 	defer cancel()
 	pollCtx, stop := context.WithCancel(context.Background())
 	var work sync.WaitGroup
@@ -146,7 +148,7 @@ func (p *Program) Start(ctx context.Context, targets []cluster.Target) error {
 	case e.Ask != "":
 		work.Go(func() { p.pollCommand(pollCtx, e) })
 	case e.View != "":
-		work.Go(func() { views.Poll(pollCtx, e.View, p.Run.Timing().Observe, p.readView, p.storeReport) })
+		work.Go(func() { p.pollView(pollCtx, e) })
 	case p.In != nil:
 		go func() { // runs until In ends; it cannot be interrupted
 			_, err := io.Copy(supervisor.NewLineWriter(p.handleLine), p.In)
@@ -172,6 +174,22 @@ func (p *Program) Start(ctx context.Context, targets []cluster.Target) error {
 		work.Go(func() { p.restartLoop(pollCtx, e, process) })
 	}
 	return nil
+}
+
+// startContext returns a context that ends when the time to start is over, or the scenario is.
+func (p *Program) startContext(ctx context.Context, deadline time.Duration) (context.Context, func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var waiting sync.WaitGroup
+	waiting.Go(func() {
+		defer cancel()
+		_ = run.PollUntil(ctx, p.Run.Timing().Observe, func() bool { // the start has ended
+			if p.Run.Elapsed() >= deadline && p.StartDeadline != nil {
+				deadline = p.StartDeadline()
+			}
+			return p.Run.Elapsed() >= deadline || p.Run.Check() != nil
+		})
+	})
+	return ctx, func() { cancel(); waiting.Wait() }
 }
 
 // startProcess starts the process of the program, unless until has ended.
@@ -243,25 +261,6 @@ func targetsLine(targets []cluster.Target) string {
 	return string(line)
 }
 
-// pollCommand repeatedly runs the user's command that queries the program.
-func (p *Program) pollCommand(ctx context.Context, e Exec) {
-	env := slices.Concat(unbuffered, e.variables())
-	options := supervisor.Options{Command: e.Ask, Dir: e.Dir, Env: env, Output: p.handleLine, Log: p.log, Copy: p.logFile("ask")}
-	for ctx.Err() == nil {
-		process, err := supervisor.Start(options)
-		if err != nil {
-			p.storeReport(views.Views{}, err)
-			return
-		}
-		select {
-		case <-process.Ended():
-			<-time.After(p.Run.Timing().Observe)
-		case <-ctx.Done():
-		}
-		process.Kill()
-	}
-}
-
 // Apply tells the program a new set of clusters.
 func (p *Program) Apply(_ context.Context, targets []cluster.Target) error {
 	p.mu.Lock()
@@ -303,9 +302,9 @@ func (p *Program) Kill() {
 	p.end()
 }
 
-// backoff is the delay before the next restart of a program. It follows the kubelet (doBackOff in package kuberuntime): none at first, then
+// Backoff is the delay before the next restart of a program. It follows the kubelet (doBackOff in package kuberuntime): none at first, then
 // longer each time, until a long run resets it.
-type backoff time.Duration
+type Backoff time.Duration
 
 const (
 	initialBackoff = 10 * time.Second
@@ -313,22 +312,22 @@ const (
 	backoffReset   = 10 * time.Minute
 )
 
-// next returns the restart delay for a program that ran for the given time.
-func (b *backoff) next(ran time.Duration) (pause time.Duration) {
+// Next returns the restart delay for a program that ran for the given time.
+func (b *Backoff) Next(ran time.Duration) (pause time.Duration) {
 	if ran <= backoffReset {
 		pause = time.Duration(*b)
 	}
-	*b = backoff(min(max(2*pause, initialBackoff), maxBackoff))
+	*b = Backoff(min(max(2*pause, initialBackoff), maxBackoff))
 	return pause
 }
 
 // restartLoop waits until the program exits by itself, and restarts it if allowed.
 func (p *Program) restartLoop(until context.Context, e Exec, process *supervisor.Program) {
-	var next backoff
+	var backoff Backoff
 	for {
 		began := time.Now()
 		process.Await()
-		pause := next.next(time.Since(began))
+		pause := backoff.Next(time.Since(began))
 		if until.Err() != nil || !p.OnExit(func() string { return p.describe(process.ExitStatus()) }, pause) {
 			return
 		}

@@ -32,15 +32,15 @@ func TestEachPortPlaceholderGetsFreePort(t *testing.T) {
 }
 
 func TestRestartBackoffMatchesKubelet(t *testing.T) {
-	var b backoff
+	var b Backoff
 	for _, want := range []time.Duration{
 		0, 10 * time.Second, 20 * time.Second, 40 * time.Second, 80 * time.Second, 160 * time.Second,
 		5 * time.Minute, 5 * time.Minute,
 	} {
-		require.Equal(t, want, b.next(time.Second))
+		require.Equal(t, want, b.Next(time.Second))
 	}
-	require.Zero(t, b.next(11*time.Minute))
-	require.Equal(t, 10*time.Second, b.next(time.Second))
+	require.Zero(t, b.Next(11*time.Minute))
+	require.Equal(t, 10*time.Second, b.Next(time.Second))
 }
 
 func TestHostsPlaceholderOmitsScheme(t *testing.T) {

@@ -45,7 +45,10 @@ func (p *Program) repeat(ctx context.Context, e Exec, command string, interval t
 			runner, err = supervisor.NewRunner(command, e.Dir, slices.Concat(p.environment(), e.variables()))
 		}
 		if begin(); err == nil {
-			if ran, err = runner.Run(ctx, commandTimeout); err != nil {
+			answered := p.Run.Recorder.Prompt()
+			ran, err = runner.Run(ctx, commandTimeout)
+			answered(p.Run.Timing().Heartbeat) // a service may finish its work after it has answered
+			if err != nil {
 				runner.Close()
 			}
 		}
