@@ -122,6 +122,8 @@ func (w *World) Begin(f Fault) (*Injection, error) {
 	if plan.Once {
 		_ = i.End() // there is nothing to undo
 	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
 	w.injected = append(w.injected, i)
 	return i, nil
 }
@@ -191,11 +193,16 @@ func (i *Injection) finish() {
 	})
 }
 
-// healAll heals all faults that are active, the newest first.
+// healAll heals all faults that are active, the newest first. Faults on a program come last, since it needs its clusters to start.
 func (w *World) healAll() {
-	for _, i := range slices.Backward(w.injected) {
-		if err := i.End(); err != nil {
-			w.run.Invalidate(fmt.Errorf("heal %w", err))
+	for _, onProgram := range []bool{false, true} {
+		for _, i := range slices.Backward(w.injected) {
+			if i.plan.Scope.Itself() != onProgram {
+				continue
+			}
+			if err := i.End(); err != nil {
+				w.run.Invalidate(fmt.Errorf("heal %w", err))
+			}
 		}
 	}
 }

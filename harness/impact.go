@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/kinds"
@@ -146,9 +147,12 @@ func noImpactReason(rec *record.Record, f record.Fault) string {
 	return "the client was not using " + members
 }
 
-// managedDuring reports whether the manager had a fault's cluster during the fault.
+// managedDuring reports whether the manager had a fault's cluster during the fault, or dialed it, as a program does while it starts.
 func managedDuring(rec *record.Record, f record.Fault) bool {
 	return slices.ContainsFunc(rec.Tenures, func(t record.Tenure) bool {
 		return t.Cluster == f.Scope.Cluster && t.From <= rec.Ended(f.To) && f.From <= rec.Ended(t.To)
+	}) || slices.ContainsFunc(rec.Traffic, func(t record.Traffic) bool {
+		at := time.Duration(t.Second) * time.Second
+		return t.Cluster == f.Scope.Cluster && t.Dials > 0 && f.From < at+time.Second && at <= rec.Ended(f.To)
 	})
 }

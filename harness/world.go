@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"sync"
 	"time"
 
 	"go.uber.org/zap"
@@ -35,11 +36,13 @@ type World struct {
 	scenario       Scenario
 	candidate      Candidate
 	managers       *managers.Group
-	injected       []*Injection
 	externalFaults map[point.Switch]func() // externally enabled fault points, each with the function that records its end
 	skipped        error                   // steps skipped because the engine or the manager does not support them
 	standby        bool                    // the rival runs, and the scenario has yet to ask for it
 	handover       time.Duration           // the last change of the lock's holder after which the run has waited for work
+
+	mu       sync.Mutex // guards injected, since the steps of a schedule may overlap
+	injected []*Injection
 }
 
 // LeaveOut notes that the scenario continues without a step that failed with err. If this engine or manager can never perform the step, the

@@ -2,8 +2,6 @@ package schedule
 
 import (
 	"cmp"
-	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -11,9 +9,10 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// Scenario turns the schedule into a scenario. A step that is impossible when it is due, for example because its member is down, is left
-// out with a note in the transcript. If the engine or the manager does not support a step at all, the run counts as skipped, unless it
-// fails. If no step is possible, the run is not judged, since nothing happened to the manager.
+// Scenario turns the schedule into a scenario. Each step begins and ends at its time, even while an earlier one is still under way, unless
+// it depends on that one. A step that is impossible, for example because its member is down, is left out with a note in the transcript. If
+// the engine or the manager does not support a step at all, the run counts as skipped, unless it fails. If no step is possible, the run is
+// not judged, since nothing happened to the manager.
 func (s Schedule) Scenario(name string) harness.Scenario {
 	return harness.Scenario{Name: name, Summary: "a schedule", Clusters: s.Clusters, Body: s.run}
 }
@@ -54,45 +53,7 @@ func (s Schedule) run(w *harness.World) {
 		placements[i] = harness.WatchOn(m)
 	}
 	w.StartManager(placements...)
-	began := w.Elapsed()
-	undo := make([]func(), len(s.Steps))
-	var impossible []error
-	for _, e := range s.Events() {
-		w.Sleep(began + e.At - w.Elapsed())
-		if !e.Undo {
-			var err error
-			at := w.Elapsed()
-			if undo[e.Step], err = s.begin(w, s.Steps[e.Step]); err != nil {
-				impossible = append(impossible, err)
-			}
-			// In real time a program may be slow to start. The schedule pauses meanwhile, or its faults would be over before they began.
-			if _, starts := s.Steps[e.Step].Action.(Rival); starts && w.Timing().Slack > 0 {
-				began += w.Elapsed() - at
-			}
-		} else if undo[e.Step] != nil {
-			undo[e.Step]()
-			undo[e.Step] = nil
-		}
-	}
-	if len(s.Steps) > 0 && len(impossible) == len(s.Steps) {
-		w.Abort(fmt.Errorf("no step of the schedule was possible: %w", errors.Join(impossible...)))
-	}
-	w.Sleep(began + s.Until - w.Elapsed())
-	for _, resume := range undo {
-		if resume != nil {
-			resume()
-		}
-	}
-}
-
-// begin begins a step. If it is not possible now, begin leaves it out with a note, and returns an error that says why.
-func (s Schedule) begin(w *harness.World, step Step) (undo func(), err error) {
-	undo, err = step.Action.begin(w)
-	if err != nil {
-		err = fmt.Errorf("%s: %w", step.Action, err)
-		w.LeaveOut(err)
-	}
-	return undo, err
+	newPlayer(w, s).play()
 }
 
 // LeftOut returns the steps of a run that were left out, each with the reason why it was not possible, such as that its member did not

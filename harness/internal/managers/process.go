@@ -10,13 +10,13 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/program"
 	"github.com/stormwatch/stormwatch/harness/internal/run"
 	"github.com/stormwatch/stormwatch/harness/link"
-	"github.com/stormwatch/stormwatch/harness/record"
 )
 
 // Process is a manager's process, as a target for faults. Each method returns a function that undoes it.
 type Process struct {
 	manager *Manager
 	program *program.Program
+	client  *programClient
 }
 
 // Process returns the process of the manager with this number. It fails for an in-process manager, which cannot be stopped separately.
@@ -32,34 +32,29 @@ func (g *Group) Process(number int) (*Process, error) {
 // Pause stops the whole process, as when its machine is suspended. A paused process can do no harm, so its reports count again only once it
 // resumes.
 func (p *Process) Pause(context.Context) (undo func(context.Context) error, err error) {
-	clusters := p.manager.pauseObserving()
+	resumeChecks := p.client.suspendChecks()
 	p.program.SetPaused(true)
 	p.program.Process().Pause()
 	return func(context.Context) error {
 		p.program.Process().Resume()
 		p.program.SetPaused(false)
 		err := p.manager.run.Sleep(p.manager.run.Bounds().Calm()) // its view is on its way
-		p.manager.resumeObserving(clusters)
+		resumeChecks()
 		return err
 	}, nil
 }
 
-// Kill kills the process and everything it started. undo restarts it and waits until it shows data. If it shows none this time, it has
-// failed.
+// Kill kills the process and everything it started, even while it is starting. undo restarts it and waits until it shows data. If it shows
+// none this time, it has failed. Its time to start does not run while other faults keep it from its clusters.
 func (p *Process) Kill(context.Context) (undo func(context.Context) error, err error) {
-	clusters := p.manager.pauseObserving()
-	p.program.Kill()
+	resumeChecks := p.client.suspendChecks()
+	p.client.kill()
 	return func(ctx context.Context) error {
-		targets, err := p.manager.targets(clusters)
-		if err != nil {
-			return err
+		ended, err := p.client.restart(ctx)
+		if ended {
+			resumeChecks()
 		}
-		if err := p.program.Start(ctx, targets); err != nil {
-			p.manager.run.Fail(run.Expectation(run.Start, "", record.Failed, "killed, and started again: %v", err))
-			return nil
-		}
-		p.manager.resumeObserving(clusters)
-		return nil
+		return err
 	}, nil
 }
 
@@ -124,6 +119,8 @@ func (m *Manager) pauseObserving() (clusters []*cluster.Cluster) {
 
 func (m *Manager) resumeObserving(clusters []*cluster.Cluster) {
 	for _, c := range clusters {
-		m.beginTenure(c)
+		if !m.Has(c) { // a reload may have given it the cluster meanwhile
+			m.beginTenure(c)
+		}
 	}
 }

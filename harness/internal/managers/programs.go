@@ -22,6 +22,7 @@ type programClient struct {
 	program        *program.Program
 	clusters       []*cluster.Cluster // those that it can be told about
 	proxyEndpoints map[*cluster.Cluster]func(member string) (url string, err error)
+	down           downtime
 }
 
 func newProgramClient(m *Manager) *programClient {
@@ -35,6 +36,7 @@ func newProgramClient(m *Manager) *programClient {
 		Exec: e, Run: m.run, Number: m.Number, Workload: all.Workload, Log: m.log, Recorder: m.Recorder, History: &all.history,
 		Values: all.values, OnExit: p.onExit, ProbeView: all.Sources().View == Probe,
 	}
+	p.program.StartDeadline = p.startDeadline
 	sources := all.Sources()
 	if all.Kind.OnWire && all.Kind.Supervised && sources.View != Probe && (m.Number == 1 || sources.Keys == Traffic) {
 		p.program.NotJudgedReason = func() string { why, flag := m.notJudgedReason(p.clusters); return why + ". " + flag }
@@ -50,8 +52,8 @@ func (p *programClient) capabilities() Capabilities {
 		claims = p.workClaims
 	}
 	return Capabilities{
-		Manager: observe.Manager{View: prog.View, Claims: claims}, Apply: prog.Apply, Close: prog.Close, OwnKeys: prog.OwnKeys,
-		Leases: prog.EachLease, HasShownView: prog.HasReported, Outlives: true,
+		Manager: observe.Manager{View: prog.View, Internal: true, Claims: claims}, Apply: prog.Apply, Close: prog.Close,
+		OwnKeys: prog.OwnKeys, Leases: prog.EachLease, HasShownView: prog.HasReported, Outlives: true,
 	}
 }
 
@@ -115,7 +117,7 @@ func (p *programClient) process() (*Process, error) {
 		return nil, run.SkipError(fmt.Sprintf("%s runs the program in a container, where it can be neither stopped nor killed from "+
 			"here: run stormwatch in that container too, see docs/any-program.md", engine))
 	}
-	return &Process{p.Manager, p.program}, nil
+	return &Process{p.Manager, p.program, p}, nil
 }
 
 // onExit records that the program has exited by itself, and reports whether to restart it. See [program.Program.OnExit].
@@ -134,11 +136,13 @@ func (p *programClient) onExit(how func() string, pause time.Duration) (restart 
 	case p.program.Exec.Restart:
 		why = "no fault explains it: "
 	case p.hasReasonToExit():
-		ended += "\nif a supervisor restarts it in production, add --restart"
+		ended += restartHint
 	}
 	p.run.Fail(run.Expectation(run.NoCrash, "", record.Failed, "the program ended by itself: %s%s", why, ended))
 	return false
 }
+
+const restartHint = "\nif a supervisor restarts it in production, add --restart"
 
 // selfExitFault names the fault that is recorded when a program has exited by itself and will be restarted.
 const selfExitFault = "EndedByItself"

@@ -1,0 +1,88 @@
+package schedule
+
+import (
+	"slices"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/kinds"
+)
+
+// rebuilds are the faults that change a cluster's members or their data. If another fault began meanwhile, nobody could tell the outcome.
+var rebuilds = []string{"AddLearner", "AddMember", "Backup", "RemoveMember", "Restore", "RestoreBumped", "RestoreMember", "WipeAndRejoin"}
+
+// restarts are the other faults that stop and start members.
+var restarts = []string{"FailDisk", "Kill", "LoseQuorum", "MisadvertiseMember", "Restart", "RollingRestart", "Upgrade"}
+
+// dependsOn reports whether a task must wait for an earlier one that is still under way. The end of a fault that only blocks or delays
+// something waits for nothing but its own beginning, since any other task may be waiting for it.
+func (t *task) dependsOn(earlier *task) bool {
+	switch {
+	case t.Step == earlier.Step:
+		return true
+	case t.isOnProgram() && t.Undo:
+		return false
+	case earlier.startsRival():
+		return !t.Undo
+	case t.isReload():
+		return earlier.isReload() || earlier.isOnProgram() || earlier.is(rebuilds) || earlier.isOnCredentials()
+	case t.isOnProgram():
+		return earlier.isReload()
+	case earlier.isReload() || !t.sharesCluster(earlier):
+		return false
+	case !t.Undo && (t.is(rebuilds) || earlier.is(rebuilds)):
+		return true
+	case t.isOnCredentials():
+		return earlier.isOnCredentials()
+	}
+	stops := slices.Concat(rebuilds, restarts)
+	return t.is(stops) && earlier.is(stops) && !t.isOnOtherMember(earlier)
+}
+
+// kind returns the kind of the task's fault; the zero kind if it is another action.
+func (t *task) kind() kinds.Kind {
+	if inject, ok := t.action.(Inject); ok {
+		return kinds.Of(inject.Fault.Name())
+	}
+	return kinds.Kind{}
+}
+
+func (t *task) is(names []string) bool { return slices.Contains(names, t.kind().Name) }
+
+func (t *task) isOnCredentials() bool { return t.kind().Is(kinds.Auth | kinds.TLS) }
+
+// isOnProgram reports whether the task is about a fault on a program's own process, or on its API server.
+func (t *task) isOnProgram() bool { return t.kind().Name != "" && len(t.action.Clusters()) == 0 }
+
+func (t *task) startsRival() bool { return t.action == Action(Rival{}) && !t.Undo }
+
+// isReload reports whether the task changes which clusters a manager has: it reloads the manager, or closes it.
+func (t *task) isReload() bool {
+	switch t.action.(type) {
+	case Apply:
+		return !t.Undo
+	case Close:
+		return true
+	case Rival:
+		return t.Undo
+	}
+	return false
+}
+
+func (t *task) sharesCluster(other *task) bool {
+	return slices.ContainsFunc(t.action.Clusters(), func(name string) bool { return slices.Contains(other.action.Clusters(), name) })
+}
+
+// isOnOtherMember reports whether two tasks restart one member each, and name different ones. A role may stand for any member.
+func (t *task) isOnOtherMember(other *task) bool {
+	one, two := t.memberName(), other.memberName()
+	return one != "" && two != "" && one != two
+}
+
+func (t *task) memberName() string {
+	inject, _ := t.action.(Inject)
+	m, ok := inject.Fault.Member()
+	if !ok || !t.is(restarts) || slices.Contains([]string{harness.RoleLeader, harness.RoleFollower, harness.RoleWatched}, m.Member) {
+		return ""
+	}
+	return m.Member
+}
