@@ -137,7 +137,7 @@ func (f *File) decode(content string) error {
 		}
 		f.lines[key] = line
 		if err := d.decode(options[i], e.value); err != nil {
-			return err
+			return cmp.Or(spaceError(d.lines, e.value.Line), err)
 		}
 	}
 	for _, warning := range d.warnings {

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"slices"
 
 	"go.yaml.in/yaml/v3"
@@ -36,7 +37,9 @@ func (d *decoder) entries(n *yaml.Node, depth int) (list []entry, err error) {
 	for _, source := range sources {
 		switch d.size++; {
 		case resolveAlias(source).Kind != yaml.MappingNode:
-			return nil, lineError(source.Line, "<<: want the alias of a mapping, such as *defaults, or a list of them")
+			anchor := resolveAlias(source).Line
+			return nil, cmp.Or(spaceError(d.lines, anchor), spaceError(d.lines, anchor+1),
+				lineError(source.Line, "<<: want the alias of a mapping, such as *defaults, or a list of them"))
 		case depth == maxMergeDepth:
 			return nil, lineError(source.Line, "<<: the mapping is merged into itself, or through more than %d others", maxMergeDepth)
 		}

@@ -33,7 +33,7 @@ var (
 	topKey     = regexp.MustCompile(`^\t*([\w-]{1,60}):(\s|$)`)
 	tabIndent  = regexp.MustCompile(`^[ -]*\t`)
 	// oddSpace matches a line that has another kind of space where YAML needs a plain one, as text from a web page may.
-	oddSpace = regexp.MustCompile(`^[ -]*([\w.-]+:)?[^\P{Zs} ]`)
+	oddSpace = regexp.MustCompile(`^[ -]*([\w.<-]+:)?[^\P{Zs} ]`)
 	// continued matches a line that ends with a backslash, and perhaps a comment.
 	continued = regexp.MustCompile(`\\\s*(\s#.*)?\n`)
 )
@@ -65,6 +65,8 @@ func syntaxError(content string, err error) error {
 		return err
 	}
 	switch problem := problem(err); {
+	case strings.HasPrefix(lines[at], "```"):
+		return lineError(at+1, "the line is a code fence of Markdown; remove it")
 	case strings.Contains(problem, "control characters"):
 		return lineError(at+1, "%sthe line has a control character, which may be invisible; remove it", key)
 	case strings.Contains(problem, "incompatible YAML"):
