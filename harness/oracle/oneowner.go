@@ -262,11 +262,16 @@ func checkOverlap(a, b *ownership) []violation {
 }
 
 // exclusiveUntil returns the end of the claim, or when a fault removed its key: after that, both this owner and the next may be right.
+// A replica that is shutting down may release its Lease object unrecorded, by exiting before the response.
 func (o *ownership) exclusiveUntil() time.Duration {
+	to := o.to
 	if o.deletedAt >= 0 {
-		return min(o.to, o.deletedAt)
+		to = min(to, o.deletedAt)
 	}
-	return o.to
+	if o.Granted {
+		to = min(to, o.owner.Ended(o.owner.ManagerClose))
+	}
+	return to
 }
 
 // describeWithKey describes the claim and how long its key existed.

@@ -84,6 +84,11 @@ func TestReplicaWritesOnlyWhileLeader(t *testing.T) {
 			record.Failed,
 			"two replicas held the lease for 10s",
 		},
+		"it exits before its release is answered": {
+			[]event{leads(10, 30), func(r *record.Record) { r.ManagerClose = at(19) }, manager2(leads(20, 50), writesAt(21))},
+			record.Passed,
+			"",
+		},
 		"every replica has been closed": {
 			[]event{leads(10, 30), writesAt(52), manager2(leads(32, 50), writesAt(33))}, record.Passed, "",
 		},
