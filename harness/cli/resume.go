@@ -23,10 +23,7 @@ func resumedParams(cmd *cobra.Command, title string) (soak.Params, error) {
 	if dir == "" {
 		var shard soak.Shard
 		_ = cmd.Flags().GetText("shard", &shard) // soak has the flag
-		dir = "soak-" + unsafeDirChars.ReplaceAllString(title, "-")
-		if !shard.Whole() {
-			dir += fmt.Sprintf("-%d-of-%d", shard.Index, shard.Of)
-		}
+		dir = defaultSoakDir(title, shard)
 	}
 	return soak.ReadParams(dir)
 }

@@ -160,6 +160,15 @@ func (s *soakCommand) isInResults(file string) bool {
 
 var unsafeDirChars = regexp.MustCompile(`[^\pL\d._-]+`)
 
+// defaultSoakDir returns the directory of a soak without --out.
+func defaultSoakDir(title string, shard soak.Shard) string {
+	dir := "soak-" + unsafeDirChars.ReplaceAllString(title, "-")
+	if !shard.Whole() {
+		dir += fmt.Sprintf("-%d-of-%d", shard.Index, shard.Of)
+	}
+	return dir
+}
+
 // applyDefaults fills in missing flags. A resumed soak takes them from its original parameters.
 func (s *soakCommand) applyDefaults(cmd *cobra.Command) error {
 	given := cmd.Flags().Changed
@@ -168,10 +177,7 @@ func (s *soakCommand) applyDefaults(cmd *cobra.Command) error {
 		s.params.Digest = s.client.Program.Digest()
 	}
 	if s.out == "" {
-		s.out = "soak-" + unsafeDirChars.ReplaceAllString(s.client.Title(), "-")
-		if !s.params.Shard.Whole() {
-			s.out += fmt.Sprintf("-%d-of-%d", s.params.Shard.Index, s.params.Shard.Of)
-		}
+		s.out = defaultSoakDir(s.client.Title(), s.params.Shard)
 	}
 	s.params.Version, s.params.For = soak.Version, soak.Length(s.duration)
 	s.params.First, s.params.Last = s.seeds.first, s.seeds.last

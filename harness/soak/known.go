@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -13,9 +12,6 @@ import (
 	"github.com/stormwatch/stormwatch/internal/text"
 )
 
-// colorCodes matches terminal colour codes in saved output.
-var colorCodes = regexp.MustCompile(`\x1b\[[0-9;]*m`)
-
 // ReadKnown reads the lines of a file of known failures. It ignores empty lines and comments after #, and the colour codes and
 // non-breaking spaces in text copied from a terminal or a web page.
 func ReadKnown(from io.Reader) (keys []string, err error) {
@@ -23,7 +19,7 @@ func ReadKnown(from io.Reader) (keys []string, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the known failures: %w", err)
 	}
-	for line := range strings.Lines(colorCodes.ReplaceAllString(saved, "")) {
+	for line := range strings.Lines(text.WithoutEscapes(saved)) {
 		if key := text.Uncomment(strings.Join(strings.Fields(line), " ")); key != "" {
 			keys = append(keys, key)
 		}
