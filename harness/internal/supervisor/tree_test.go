@@ -72,7 +72,7 @@ func TestOrphanInGroupIsKilled(t *testing.T) {
 
 func TestPauseStopsOrphanInGroup(t *testing.T) {
 	onEachSystem(t, func(t *testing.T) {
-		p, out := start(t, "(while echo; do sleep 0.01; done &); sleep 20")
+		p, out := start(t, "(for i in $(seq 1000); do echo; sleep 0.01; done &); sleep 20")
 		requireStalled(t, out, p.Pause, p.Resume)
 	})
 }

@@ -1,0 +1,28 @@
+package managers
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/harness/bound"
+	"github.com/stormwatch/stormwatch/harness/internal/run"
+)
+
+// The harness observes a program, and stops it, in goroutines that have the program's label.
+func TestOnlyGoCodeLeaksGoroutines(t *testing.T) {
+	for separate, leaks := range map[bool]int{false: 1, true: 0} {
+		synctest.Test(t, func(t *testing.T) {
+			r := run.New(t.Context(), "", bound.Outside(), 0)
+			defer r.End()
+			m := &Manager{Recorder: r.Recorder, label: t.Name()}
+			m.closed.Store(true)
+			r.Go(func(ctx context.Context) { m.withLabel(func() { <-ctx.Done() }) })
+			synctest.Wait()
+			require.NoError(t, (&Group{Run: r, Kind: Kind{Separate: separate}, list: []*Manager{m}}).Close())
+			require.Len(t, r.Recorder.Finish().Left, leaks)
+		})
+	}
+}
