@@ -1,7 +1,6 @@
 package diagnosis
 
 import (
-	"regexp"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -10,11 +9,13 @@ import (
 )
 
 func TestEachDiagnosisHasOneExplanation(t *testing.T) {
-	var sections []string
-	for _, m := range regexp.MustCompile(`(?m)^#+ (\S+)`).FindAllStringSubmatch(explanations, -1) {
-		sections = append(sections, m[1])
+	files, err := explanations.ReadDir("explain")
+	require.NoError(t, err)
+	var explained []string
+	for _, file := range files {
+		explained = append(explained, strings.TrimSuffix(file.Name(), ".md"))
 	}
-	require.ElementsMatch(t, Names(), sections, "explain.md needs a section for each row of the table, and no other")
+	require.ElementsMatch(t, Names(), explained, "the folder explain needs a file for each row of the table, and no other")
 	for _, d := range All() {
 		require.Equal(t, 1, strings.Count(d.Explanation(), "\n\nFix: "), "%s needs a cause, and then one fix", d.Name)
 	}
