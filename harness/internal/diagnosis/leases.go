@@ -183,3 +183,10 @@ func (f *failure) flagHint() string {
 	}
 	return ""
 }
+
+func closeLeak(f *failure) string {
+	if !f.hasRule(rule.LeftInCluster) || f.unrecovered { // it may have been unable to clean up
+		return ""
+	}
+	return f.headline()
+}

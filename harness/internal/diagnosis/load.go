@@ -32,13 +32,6 @@ func noBackoff(f *failure) string {
 	return fmt.Sprintf("It made up to %d %s a second, from %s on.", most, what[kind], record.Stamp(f.v.At))
 }
 
-func closeLeak(f *failure) string {
-	if !f.hasRule(rule.LeftInCluster) || f.unrecovered { // it may have been unable to clean up
-		return ""
-	}
-	return f.headline()
-}
-
 func exitsOnError(f *failure) string {
 	if f.v.Oracle != run.NoCrash.String() || !f.Outlives || f.faultStart == 0 {
 		return ""
