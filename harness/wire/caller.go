@@ -39,8 +39,11 @@ func (w *Wire) processNumber(accepted net.Conn) int {
 		return 0
 	}
 	w.mu.Lock()
+	likely := slices.Collect(maps.Keys(w.running))
+	w.mu.Unlock()
+	pid := procs.PeerPID(accepted, likely) // without the lock, which every new connection needs
+	w.mu.Lock()
 	defer w.mu.Unlock()
-	pid := procs.PeerPID(accepted, slices.Collect(maps.Keys(w.running)))
 	if n, known := w.running[pid]; known || pid == 0 {
 		return n
 	}

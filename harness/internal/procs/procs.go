@@ -42,19 +42,51 @@ func HasSocket(pid int, socket string) bool {
 	})
 }
 
-// PeerPID returns the id of the process that made an accepted connection; zero if it is unknown. It tries the likely processes first.
+// PeerPID returns the id of the process that made an accepted connection; zero if it is unknown. It tries the likely processes first, and
+// then the descendants of this one. On a busy machine, a search of all processes takes longer than a client waits for its answer.
 func PeerPID(accepted net.Conn, likely []int) int {
 	socket := Socket(accepted)
-	if i := slices.IndexFunc(likely, func(pid int) bool { return HasSocket(pid, socket) }); i >= 0 {
-		return likely[i]
+	if socket == "" {
+		return 0
 	}
-	all, _ := os.ReadDir("/proc")
-	for _, entry := range slices.Backward(all) { // it is usually one of the newest
-		if pid, err := strconv.Atoi(entry.Name()); err == nil && socket != "" && HasSocket(pid, socket) {
-			return pid
+	for _, candidates := range []func() []int{
+		func() []int { return likely },
+		func() []int { return descendants(os.Getpid()) },
+		all,
+	} {
+		for _, pid := range slices.Backward(candidates()) { // it is usually one of the newest
+			if HasSocket(pid, socket) {
+				return pid
+			}
 		}
 	}
 	return 0
+}
+
+// descendants returns the processes below one, each before its own descendants.
+func descendants(pid int) (pids []int) {
+	lists, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", pid))
+	for _, list := range lists {
+		text, _ := os.ReadFile(list) // empty if the thread has ended
+		for field := range strings.FieldsSeq(string(text)) {
+			if child, err := strconv.Atoi(field); err == nil {
+				pids = append(append(pids, child), descendants(child)...)
+			}
+		}
+	}
+	return pids
+}
+
+// all returns every process, in the order of their ids.
+func all() (pids []int) {
+	entries, _ := os.ReadDir("/proc")
+	for _, entry := range entries {
+		if pid, err := strconv.Atoi(entry.Name()); err == nil {
+			pids = append(pids, pid)
+		}
+	}
+	slices.Sort(pids)
+	return pids
 }
 
 // IsRunning reports whether a process is still running.

@@ -1,8 +1,11 @@
 package procs
 
 import (
+	"errors"
+	"fmt"
 	"net"
 	"os"
+	"os/exec"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -21,4 +24,21 @@ func TestPeerPIDFindsDialingProcess(t *testing.T) {
 	require.Equal(t, os.Getpid(), PeerPID(accepted, []int{os.Getppid()}))
 	require.NoError(t, dialed.Close())
 	require.Zero(t, PeerPID(accepted, nil))
+}
+
+func TestDescendantsIncludeGrandchildren(t *testing.T) {
+	if _, err := os.Stat(fmt.Sprintf("/proc/self/task/%d/children", os.Getpid())); err != nil {
+		t.Skip("this kernel does not list children:", err)
+	}
+	shell := exec.Command("sh", "-c", `sh -c 'echo $$; read line'; true`)
+	in, err := shell.StdinPipe()
+	require.NoError(t, err)
+	out, err := shell.StdoutPipe()
+	require.NoError(t, err)
+	require.NoError(t, shell.Start())
+	var grandchild int
+	_, err = fmt.Fscan(out, &grandchild)
+	require.NoError(t, err)
+	require.Equal(t, []int{shell.Process.Pid, grandchild}, descendants(os.Getpid()))
+	require.NoError(t, errors.Join(in.Close(), shell.Wait()))
 }
