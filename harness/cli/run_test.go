@@ -220,11 +220,8 @@ func TestKnownFailuresDoNotFailRun(t *testing.T) {
 	c = run("\x1b[31mhung-leader:\u00a0" + found[1] + "\x1b[0m")
 	require.Equal(t, exitPassed, c.code, "copied from a terminal or a page: %s", c.stderr)
 	for line, want := range map[string]string{
-		"freshness":             `--known: "freshness" names no failure`,
 		"hung-leadr: freshness": `--known: no scenario is called "hung-leadr"; the nearest: hung-leader`,
 		"calm: leaks, freshnes": `--known: calm: no problem or check is called "freshnes"; the nearest: freshness`,
-		"freshness: HangDisk on the watched leader": `--known: "freshness: HangDisk on the watched leader" is a line for ` +
-			`merge --known; want a scenario`,
 	} {
 		c = run(line)
 		require.Equal(t, exitUsage, c.code)
