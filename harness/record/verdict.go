@@ -35,7 +35,7 @@ type Verdict struct {
 	Rule    string `json:"rule,omitempty"`
 	Trigger string `json:"trigger,omitempty"`
 	// Diagnosis names the known bug behind a failure, such as "stale-watch", and Symptom gives the facts that show it, a sentence on each
-	// line. Both are empty if no known bug fits.
+	// line. If no known bug fits, Diagnosis is empty, and Symptom only says what went wrong; it may then be empty too.
 	Diagnosis string        `json:"diagnosis,omitempty"`
 	Symptom   string        `json:"symptom,omitempty"`
 	At        time.Duration `json:"-"`

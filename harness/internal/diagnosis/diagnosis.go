@@ -41,6 +41,11 @@ func Find(name string) (Diagnosis, bool) {
 	return Diagnosis{}, false
 }
 
+// AboutFailover reports whether a diagnosis is about leaving a bad member. Most clients have these, and one change can fix them all.
+func AboutFailover(name string) bool {
+	return slices.Contains([]string{"stale-watch", "no-keepalive", "no-require-leader", "no-failover", "no-retry"}, name)
+}
+
 // String returns the name and the summary.
 func (d Diagnosis) String() string { return d.Name + ": " + d.Summary }
 
@@ -57,7 +62,7 @@ func Of(verdicts []record.Verdict) (all []Diagnosis) {
 	return all
 }
 
-// Apply sets Diagnosis and Symptom in each failed verdict on a run that a row fits.
+// Apply sets Symptom in the failed verdicts on a run, and Diagnosis in those that a row fits.
 func Apply(r *record.Record, verdicts []record.Verdict) {
 	cutOff := slices.ContainsFunc(verdicts, func(v record.Verdict) bool {
 		return slices.ContainsFunc(v.Wrong, func(w record.Wrong) bool { return w.To >= r.Until(record.Tenure{To: -1}) })
@@ -68,6 +73,7 @@ func Apply(r *record.Record, verdicts []record.Verdict) {
 		}
 		f := newFailure(r, v)
 		f.unrecovered = cutOff
+		verdicts[i].Symptom = f.plainSymptom()
 		for _, d := range table {
 			if facts := d.facts(f); facts != "" {
 				verdicts[i].Diagnosis, verdicts[i].Symptom = d.Name, f.symptom(facts)

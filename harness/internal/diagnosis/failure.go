@@ -2,13 +2,11 @@ package diagnosis
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/delivery"
-	"github.com/stormwatch/stormwatch/harness/internal/format"
 	"github.com/stormwatch/stormwatch/harness/internal/rule"
 	"github.com/stormwatch/stormwatch/harness/oracle"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -119,72 +117,6 @@ func (f *failure) headline() string {
 	}
 	line = strings.TrimPrefix(line, f.v.Cluster+": ")
 	return strings.ToUpper(line[:1]) + line[1:] + "."
-}
-
-// symptom returns the lines that describe a diagnosed failure: the facts, how late the client was, and its own error.
-func (f *failure) symptom(facts string) string {
-	return strings.Join(slices.DeleteFunc([]string{facts, f.lateness(), f.firstError()}, func(line string) bool { return line == "" }),
-		"\n")
-}
-
-// lateness compares the time that the client took to recover with its limit. Both are those of the table, if it has them.
-func (f *failure) lateness() string {
-	if !f.stale() && !f.hasRule(rule.OwnKeyLate) {
-		return ""
-	}
-	since := f.lastChange
-	if f.hasRule(rule.OwnKeyLate) {
-		since = max(since, f.missingSince())
-	}
-	t, _ := f.TenureAt(f.v.Cluster, f.v.At) // it ends early if the program exits
-	limit, took, waited := f.v.At-since, f.violation.To-since, f.Until(t)-since
-	if took >= waited {
-		took = -1
-	}
-	for _, e := range f.Checks {
-		if e.Outcome == record.Failed && e.Bound > 0 && e.Cluster == f.v.Cluster && f.Manager == 1 && f.stale() {
-			limit, took, waited = e.Bound, e.Took, e.Waited
-		}
-	}
-	for _, fault := range f.FaultsOn(f.v.Cluster) {
-		if fault.InForce(f.v.At) && fault.To >= 0 && (took < 0 || fault.To <= since+took) {
-			took, waited = -1, min(waited, fault.To-since)
-		}
-	}
-	switch {
-	case f.lastChange == 0 && f.v.Excess > 0:
-		return fmt.Sprintf("Its data was %s older than allowed, without any fault.", rounded(f.v.Excess))
-	case f.lastChange == 0 || f.violation.To == 0:
-		return ""
-	case took < 0:
-		if overtime := f.Bounds().Overtime(); limit < overtime {
-			waited = min(waited, overtime)
-		}
-		return fmt.Sprintf("It did not recover within %s; the limit is %s.", rounded(waited), rounded(limit))
-	}
-	return fmt.Sprintf("It recovered after %s; the limit is %s.", rounded(took), rounded(limit))
-}
-
-// An uncaught error ends with a line like exception. anyError matches other lines that report one.
-var (
-	exception = regexp.MustCompile(`^([\w.]*(Error|Exception)\b|panic:|fatal error:)`)
-	anyError  = regexp.MustCompile(`(?i)\b(error|fatal|failed)\b`)
-)
-
-// firstError quotes a program's first uncaught error between the fault and the failure, or else its first error.
-func (f *failure) firstError() string {
-	first := ""
-	for _, n := range f.Notes {
-		switch line := strings.TrimSpace(n.Text); {
-		case n.Program != f.Manager || n.At < f.faultStart || n.At > f.v.At || f.Replica:
-		case exception.MatchString(line) && !exception.MatchString(first), first == "" && anyError.MatchString(line):
-			first = line
-		}
-	}
-	if first == "" {
-		return ""
-	}
-	return "It printed: " + format.Value(first)
 }
 
 // rounded prints a duration with at most one decimal.

@@ -48,9 +48,6 @@ func ByCause[T any](runs []T, of func(T) Run) [][]T {
 	return sorted
 }
 
-// errorRequirements are the requirements whose evidence is an error of the client.
-var errorRequirements = []string{run.Start.String(), run.Apply.String(), run.NoCrash.String()}
-
 func causeOf(r Run) cause {
 	severity := len(checksBySeverity) + 1 + slices.Index(otherOutcomes, r.Outcome)
 	i := slices.IndexFunc(r.Verdicts, func(v record.Verdict) bool { return v.Outcome == record.Failed })
@@ -73,7 +70,7 @@ func verdictCause(v record.Verdict) cause {
 		return cause{diagnosis: v.Diagnosis}
 	}
 	c := cause{oracle: v.Oracle, finding: v.Finding, rule: v.Rule, trigger: v.Trigger}
-	if slices.Contains(errorRequirements, v.Oracle) {
+	if slices.Contains(run.ErrorRequirements, v.Oracle) {
 		c.errText = Headline(v.Evidence)
 	}
 	return c

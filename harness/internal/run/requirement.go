@@ -29,6 +29,9 @@ var Requirements = [...]string{
 	"start", "recovery", "fresh", "calm", "steady", "owner", "apply", "idle timeout said", "no crash", "measured", "impact",
 }
 
+// ErrorRequirements are the names of the requirements whose evidence is an error of the client.
+var ErrorRequirements = []string{Start.String(), Apply.String(), NoCrash.String()}
+
 func (r Requirement) String() string { return Requirements[r] }
 
 // Expectation is a requirement with its outcome. cluster is empty if it is not about one.

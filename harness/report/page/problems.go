@@ -24,7 +24,7 @@ func problemsOf(runs ...report.Run) []problem {
 	severalManagers := slices.ContainsFunc(runs, func(r report.Run) bool { return r.Manager != runs[0].Manager })
 	for _, p := range all {
 		one := problem{Description: rank.Describe(p.Verdict)}
-		if p.Verdict.Diagnosis == "" { // the run's verdicts have the rest
+		if p.Verdict.Symptom == "" { // the run's verdicts have the rest
 			one.Symptom = rank.Headline(one.Symptom)
 		}
 		if len(runs) > 1 {

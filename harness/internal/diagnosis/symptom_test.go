@@ -1,0 +1,57 @@
+package diagnosis
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/harness/internal/rule"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// symptomOf returns the symptom of a failure at 20 s that no row fits. The program has printed some lines before.
+func symptomOf(t *testing.T, v record.Verdict, lines ...string) string {
+	r := record.Empty()
+	r.End, r.Tenures = time.Minute, []record.Tenure{{Cluster: "alpha", To: -1}}
+	r.Faults = []record.Fault{{From: 5 * time.Second, To: -1, Scope: record.Scope{Cluster: "alpha"}}}
+	for _, line := range lines {
+		r.Notes = append(r.Notes, record.Note{At: 10 * time.Second, Program: 1, Text: line})
+	}
+	v.Outcome, v.Cluster, v.At = record.Failed, "alpha", 20*time.Second
+	verdicts := []record.Verdict{v}
+	Apply(r, verdicts)
+	require.Empty(t, verdicts[0].Diagnosis)
+	return verdicts[0].Symptom
+}
+
+func TestSymptomWithoutDiagnosisIsOneSentence(t *testing.T) {
+	const stale = "the view of alpha was 9s old, 7s more than allowed: its watch was on m1\nfrom 5.000s to 14.000s it lacked a key"
+	until := func(to time.Duration) []record.Wrong { return []record.Wrong{{From: 20 * time.Second, To: to}} }
+	for want, v := range map[string]record.Verdict{
+		"Its data went stale, and it recovered after 25 s; the limit is 15 s.": {
+			Oracle: "freshness", Rule: rule.StaleView, Evidence: stale, Wrong: until(30 * time.Second),
+		},
+		"Its key was gone, and it did not recover within 55 s; the limit is 15 s.": {
+			Oracle: "own keys", Rule: rule.OwnKeyLate, Evidence: "alpha: details", Wrong: until(time.Minute),
+		},
+		"The view of alpha was 9s old, 7s more than allowed.": {Oracle: "freshness", Rule: rule.StaleView, Evidence: stale},
+		"A key went back.": {Oracle: "no way back", Evidence: "alpha: a key went back; etcd had another\nat 20.000s m1 led"},
+		"":                 {Oracle: "start", Evidence: "its own error\nand its log"},
+	} {
+		require.Equal(t, want, symptomOf(t, v))
+	}
+}
+
+func TestOwnErrorIsQuotedBeforeRetryWarnings(t *testing.T) {
+	const retry = `{"level":"warn","logger":"etcd-client","msg":"retrying of unary invoker failed"}`
+	v := record.Verdict{Oracle: "no way back", Evidence: "it went back"}
+	for want, lines := range map[string][]string{
+		"could not renew the lease": {"started", retry, "could not renew the lease", "another error"},
+		"E1226 10:00:00 watch.go":   {retry, "E1226 10:00:00 watch.go:12] watch closed"},
+		"ValueError: no":            {retry, "an error", "ValueError: no"},
+		`{"level":"warn"`:           {"started", retry},
+	} {
+		require.Contains(t, symptomOf(t, v, lines...), "It went back.\nIt printed: "+want)
+	}
+}
