@@ -127,7 +127,9 @@ func omittedResult(one run, cause *harness.Result) *harness.Result {
 }
 
 func (j *job) printer() printer {
-	return printer{known: j.known, search: j.isSearch(), verbose: j.verbose, controller: j.client.IsController()}
+	return printer{
+		known: j.known, search: j.isSearch(), verbose: j.verbose, program: j.client.Program != nil, controller: j.client.IsController(),
+	}
 }
 
 // print prints the transcripts, the table, and whether j.failingCheck failed again.

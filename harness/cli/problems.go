@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/diagnosis"
 	"github.com/stormwatch/stormwatch/harness/internal/format"
 	"github.com/stormwatch/stormwatch/harness/internal/rank"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -25,40 +26,91 @@ func problemsOf(results []*harness.Result, known knownFailures) []*problem {
 	})
 }
 
-// printProblems names each problem once, with its fix. A problem without a diagnosis gets the evidence instead.
-func printProblems(out io.Writer, problems []*problem, verbose bool) {
+// printProblems names each problem once, with its fix. The client's own bugs come first, and those about failover follow as one block.
+func (p printer) printProblems(out io.Writer, problems []*problem) {
 	if len(problems) == 0 {
 		return
 	}
 	fmt.Fprintf(out, "\n%s has %s:\n", problems[0].Worst.Manager, format.Plural(len(problems), "problem", "problems"))
-	for i, p := range problems {
-		d := rank.Describe(p.Verdict)
-		if verbose && p.Verdict.Diagnosis == "" { // the evidence follows
+	own, failover := p.splitProblems(problems)
+	for i, one := range own {
+		d := rank.Describe(one.Verdict)
+		if p.verbose && one.Verdict.Diagnosis == "" { // the evidence follows
 			d.Symptom = ""
 		}
-		fmt.Fprintf(out, "\n%d. %s\n", i+1, d.Text("   ", seenIn(p)))
+		fmt.Fprintf(out, "\n%d. %s\n", i+1, d.Text("   ", seenIn(one)))
 	}
-	if !verbose {
+	if len(failover) > 0 {
+		fmt.Fprintf(out, "\n%s:\n", failoverTitle)
+		for i, one := range failover {
+			fmt.Fprintf(out, "%d. %s\n", len(own)+i+1, failoverLine(one))
+		}
+		fmt.Fprintf(out, "   %s\n", strings.Join(p.failoverFixes(failover), "\n   "))
+	}
+	if !p.verbose {
 		fmt.Fprintf(out, "\nDetails: add --verbose, or --report page.html. Again: %s\n", problems[0].Worst.Again)
 	}
 }
 
 // printProblemsMarkdown is like printProblems, for the summary of a job. Evidence and commands are blocks of code.
-func printProblemsMarkdown(out io.Writer, problems []*problem) {
-	for i, p := range problems {
-		d := rank.Describe(p.Verdict)
+func (p printer) printProblemsMarkdown(out io.Writer, problems []*problem) {
+	own, failover := p.splitProblems(problems)
+	for i, one := range own {
+		d := rank.Describe(one.Verdict)
 		fmt.Fprintf(out, "### %d. %s\n\n", i+1, format.EscapeInline(d.Title))
-		if p.Verdict.Diagnosis == "" {
+		if one.Verdict.Symptom == "" {
 			fmt.Fprintf(out, "%s\n\n", codeBlock(d.Symptom))
 		} else {
 			fmt.Fprintf(out, "Symptom: %s\n\n", format.EscapeInline(d.Symptom))
 		}
-		fmt.Fprintf(out, "%s\n\n", format.EscapeInline(seenIn(p)))
+		fmt.Fprintf(out, "%s\n\n", format.EscapeInline(seenIn(one)))
 		if d.Fix != "" {
 			fmt.Fprintf(out, "Fix: %s\n\n", format.EscapeInline(d.Fix))
 		}
-		fmt.Fprintf(out, "%s\n\n", codeBlock(p.Worst.Again))
+		fmt.Fprintf(out, "%s\n\n", codeBlock(one.Worst.Again))
 	}
+	if len(failover) == 0 {
+		return
+	}
+	fmt.Fprintf(out, "### %s\n\n", failoverTitle)
+	for i, one := range failover {
+		fmt.Fprintf(out, "%d. %s\n", len(own)+i+1, format.EscapeInline(failoverLine(one)))
+	}
+	fixes := mapSlice(p.failoverFixes(failover), format.EscapeInline)
+	fmt.Fprintf(out, "\n%s\n\n%s\n\n", strings.Join(fixes, "\n\n"), codeBlock(failover[0].Worst.Again))
+}
+
+// splitProblems separates the problems about failover from the others. A controller has no connection to etcd, so all are its own.
+func (p printer) splitProblems(problems []*problem) (own, failover []*problem) {
+	i := slices.IndexFunc(problems, func(one *problem) bool { return diagnosis.AboutFailover(one.Verdict.Diagnosis) })
+	if i < 0 || p.controller {
+		return problems, nil
+	}
+	return problems[:i], problems[i:]
+}
+
+const failoverTitle = "It does not leave a bad member in time"
+
+func failoverLine(p *problem) string {
+	return fmt.Sprintf("%s (%s)", rank.Describe(p.Verdict).Title, scenariosOf(p.Runs))
+}
+
+// failoverFixes returns the ways to fix the problems about failover, the cheapest first.
+func (p printer) failoverFixes(problems []*problem) []string {
+	var names, changes []string
+	for _, one := range problems {
+		d, _ := diagnosis.Find(one.Verdict.Diagnosis)
+		names, changes = append(names, d.Name), append(changes, d.Fix)
+	}
+	inClient := fmt.Sprintf("Fix in the client: %s (stormwatch explain %s)", strings.Join(changes, "; "), strings.Join(names, " "))
+	proxy := "Fix without a code change: put HAProxy in front of etcd (stormwatch explain haproxy)"
+	switch {
+	case p.haproxy:
+		proxy = "HAProxy has not removed these: stormwatch explain haproxy says where it does not help"
+	case p.program:
+		proxy += ". Add --haproxy to see what that removes"
+	}
+	return []string{proxy, inClient}
 }
 
 func codeBlock(text string) string { return "    " + strings.ReplaceAll(text, "\n", "\n    ") }

@@ -59,40 +59,43 @@ func parseKnown(t *testing.T, text string) knownFailures {
 	return known
 }
 
-func TestProblemsAreListedOnceWorstFirst(t *testing.T) {
-	got := belowTable(printer{},
+func TestOwnBugsComeBeforeFailover(t *testing.T) {
+	got := belowTable(printer{program: true},
 		resultOf("a", failedVerdict("gentleness", "no-backoff", time.Minute)),
 		resultOf("b", failedVerdict("freshness", "no-keepalive", 2*time.Second), failedVerdict("gentleness", "no-backoff", 0)),
 		resultOf("c", failedVerdict("freshness", "stale-watch", time.Second)),
 		resultOf("d", failedVerdict("freshness", "stale-watch", 3*time.Second), failedVerdict("isolation", "stale-watch", time.Hour)),
 	)
-	stale, staleFix := describe(t, "stale-watch")
-	keepalive, keepaliveFix := describe(t, "no-keepalive")
+	stale, _ := describe(t, "stale-watch")
+	keepalive, _ := describe(t, "no-keepalive")
 	backoff, backoffFix := describe(t, "no-backoff")
+	staleFix, _ := diagnosis.Find("stale-watch")
+	keepaliveFix, _ := diagnosis.Find("no-keepalive")
 	require.Equal(t, `shop has 3 problems:
 
-1. `+stale+`
-   It was 3s late.
-   It printed: oops
-   Seen in: d, c
-   Fix: `+staleFix+`
-
-2. `+keepalive+`
-   It was 2s late.
-   It printed: oops
-   Seen in: b
-   Fix: `+keepaliveFix+`
-
-3. `+backoff+`
+1. `+backoff+`
    It was 1m0s late.
    It printed: oops
    Seen in: a, b
    Fix: `+backoffFix+`
 
-Details: add --verbose, or --report page.html. Again: run d
+It does not leave a bad member in time:
+2. `+stale+` (d, c)
+3. `+keepalive+` (b)
+   Fix without a code change: put HAProxy in front of etcd (stormwatch explain haproxy). Add --haproxy to see what that removes
+   Fix in the client: `+staleFix.Fix+"; "+keepaliveFix.Fix+` (stormwatch explain stale-watch no-keepalive)
+
+Details: add --verbose, or --report page.html. Again: run a
 
 0 passed, 4 failed, 0 not judged
 `, got)
+}
+
+func TestHAProxyIsOfferedOnlyWhereItApplies(t *testing.T) {
+	run := resultOf("a", failedVerdict("freshness", "no-keepalive", 0))
+	require.NotContains(t, belowTable(printer{program: true, controller: true}, run), "HAProxy")
+	require.NotContains(t, belowTable(printer{}, run), "--haproxy")
+	require.Contains(t, belowTable(printer{program: true, haproxy: true}, run), "HAProxy has not removed these")
 }
 
 func TestFailureWithoutDiagnosisPrintsItsEvidence(t *testing.T) {
@@ -114,7 +117,7 @@ func TestVerboseAddsEvidenceAndSkippedChecks(t *testing.T) {
 		require.NotContains(t, brief, detail)
 		require.Contains(t, verbose, detail)
 	}
-	require.Contains(t, verbose, "\n1. stale-watch: ")
+	require.Contains(t, verbose, "\n2. stale-watch: ")
 	require.NotContains(t, verbose, "add --verbose")
 	require.Equal(t, 1, strings.Count(verbose, "evidence of leaks"), "only the second run of the cause has this problem")
 }
@@ -142,7 +145,7 @@ func TestKnownProblemHidesNoOther(t *testing.T) {
 		require.False(t, known.has(resultOf("a", failedVerdict("freshness", "", 0))), text)
 		both := resultOf("a", stale, keepalive)
 		require.False(t, known.has(both), text)
-		require.Contains(t, belowTable(printer{known: known}, both), "shop has 1 problem:\n\n1. no-keepalive: ")
+		require.Contains(t, belowTable(printer{known: known}, both), "shop has 1 problem:\n\n"+failoverTitle+":\n1. no-keepalive: ")
 		found := findings(resultsError([]*harness.Result{both}, known))
 		require.Len(t, found, 1)
 		require.Contains(t, found[0].title, "no-keepalive")
@@ -174,11 +177,11 @@ const markup = "<img src=x> [a](b) 100%\n::error::forged\n# heading"
 
 func TestGitHubGetsOneAnnotationPerProblem(t *testing.T) {
 	t.Setenv("GITHUB_ACTIONS", "true")
-	stale := failedVerdict("freshness", "stale-watch", 0)
-	stale.Symptom = markup
+	compacted := failedVerdict("freshness", "compacted-revision", 0)
+	compacted.Symptom = markup
 	var out strings.Builder
-	annotate(&out, resultsError([]*harness.Result{resultOf("a", stale, failedVerdict("leaks", "", 0)), resultOf("b", stale)}, nil), "")
-	title, fix := describe(t, "stale-watch")
+	annotate(&out, resultsError([]*harness.Result{resultOf("a", compacted, failedVerdict("leaks", "", 0)), resultOf("b", compacted)}, nil), "")
+	title, fix := describe(t, "compacted-revision")
 	require.Equal(t, "::error title="+escapeProperty(title)+`::<img src=x> [a](b) 100%25%0A  \::error::forged%0A  # heading%0A`+
 		"  Seen in: a, b%0A  Fix: "+fix+"%0A  again: run a\n"+
 		"::error title=a on virtual with the shop manager::leaks: evidence of leaks%0A  figures%0A  Seen in: a%0A  again: run a\n",
@@ -186,16 +189,24 @@ func TestGitHubGetsOneAnnotationPerProblem(t *testing.T) {
 }
 
 func TestJobSummaryBeginsWithTheProblems(t *testing.T) {
-	stale, leak := failedVerdict("freshness", "stale-watch", 0), failedVerdict("leaks", "", 0)
-	stale.Symptom, leak.Evidence = markup, markup
+	compacted, leak := failedVerdict("freshness", "compacted-revision", 0), failedVerdict("leaks", "", 0)
+	compacted.Symptom, leak.Evidence = markup, markup
 	var out strings.Builder
-	printer{}.markdown(&out, []*harness.Result{resultOf("a", stale, leak)})
-	title, fix := describe(t, "stale-watch")
+	printer{}.markdown(&out, []*harness.Result{resultOf("a", compacted, leak)})
+	title, fix := describe(t, "compacted-revision")
 	head, _, _ := strings.Cut(out.String(), "| scenario |")
 	require.Equal(t, "## Stormwatch: 0 passed, 1 failed, 0 not judged\n\n### 1. "+title+"\n\n"+
 		`Symptom: &lt;img src=x&gt; \[a\](b) 100% ::error::forged # heading`+"\n\nSeen in: a\n\nFix: "+fix+"\n\n    run a\n\n"+
 		"### 2. leaks failed, and no known bug fits\n\n    <img src=x> [a](b) 100%\n    ::error::forged\n    # heading\n\n"+
 		"Seen in: a\n\n    run a\n\n", head)
+}
+
+func TestJobSummaryHasOneBlockAboutFailover(t *testing.T) {
+	var out strings.Builder
+	run := resultOf("a", failedVerdict("freshness", "stale-watch", 0), failedVerdict("gentleness", "no-keepalive", 0))
+	printer{}.markdown(&out, []*harness.Result{run})
+	require.Regexp(t, "### "+failoverTitle+`\n\n1\. stale-watch: .*\n2\. no-keepalive: .*\n\nFix without .*\n\nFix in the client: `,
+		out.String())
 }
 
 func TestSoakAnnotationNamesTheDiagnoses(t *testing.T) {

@@ -85,8 +85,10 @@ type printer struct {
 	known knownFailures
 	// search adds a column that counts the seeds, and verbose the evidence of the failures and the checks that did not apply.
 	search, verbose bool
-	controller      bool // the client is a Kubernetes controller
-	external        bool // its traffic is unknown, so there are no diagnoses
+	// program means that the client is a separate process, and haproxy that it ran behind HAProxy.
+	program, haproxy bool
+	controller       bool // the client is a Kubernetes controller
+	external         bool // its traffic is unknown, so there are no diagnoses
 }
 
 // print prints a line for each scenario and engine, worst first. The client's problems follow, and then the runs without a verdict,
@@ -94,7 +96,7 @@ type printer struct {
 func (p printer) print(out io.Writer, results []*harness.Result) {
 	tableOf(results, p.search).Text(out, 2)
 	problems := p.problems(results)
-	printProblems(out, problems, p.verbose)
+	p.printProblems(out, problems)
 	for _, group := range byCause(results) {
 		group = slices.DeleteFunc(group, func(r *harness.Result) bool { return r.Known || r.Outcome == record.Passed })
 		switch {
@@ -121,7 +123,7 @@ func (p printer) print(out io.Writer, results []*harness.Result) {
 // markdown prints the count, the client's problems and the table, for the summary of a job.
 func (p printer) markdown(out io.Writer, results []*harness.Result) {
 	fmt.Fprintf(out, "## Stormwatch: %s\n\n", outcomeCounts(results))
-	printProblemsMarkdown(out, p.problems(results))
+	p.printProblemsMarkdown(out, p.problems(results))
 	tableOf(results, p.search).Markdown(out)
 }
 

@@ -19,8 +19,8 @@ type Problem[T any] struct {
 	Runs []T
 }
 
-// Problems returns the problems of some runs, ordered by their check and then by how far they exceeded its limit. failed returns the
-// failures of a run that count.
+// Problems returns the problems of some runs, ordered by their check and then by how far they exceeded its limit. Those about failover come
+// last. failed returns the failures of a run that count.
 func Problems[T any](runs []T, failed func(T) []record.Verdict) (all []*Problem[T]) {
 	worse := func(a, b record.Verdict) int {
 		return cmp.Or(severityOf(a)-severityOf(b), cmp.Compare(b.Excess, a.Excess))
@@ -41,7 +41,13 @@ func Problems[T any](runs []T, failed func(T) []record.Verdict) (all []*Problem[
 			}
 		}
 	}
-	slices.SortStableFunc(all, func(a, b *Problem[T]) int { return worse(a.Verdict, b.Verdict) })
+	group := func(p *Problem[T]) int {
+		if diagnosis.AboutFailover(p.Verdict.Diagnosis) {
+			return 1
+		}
+		return 0
+	}
+	slices.SortStableFunc(all, func(a, b *Problem[T]) int { return cmp.Or(group(a)-group(b), worse(a.Verdict, b.Verdict)) })
 	return all
 }
 
@@ -52,10 +58,10 @@ type Description struct {
 	Fix     string `json:"fix,omitempty"`
 }
 
-// Describe returns the diagnosis of a failure. Without one, the evidence is the symptom and there is no fix.
+// Describe returns the diagnosis of a failure. Without one there is no fix, and the evidence stands in for a missing symptom.
 func Describe(v record.Verdict) Description {
 	if v.Diagnosis == "" {
-		return Description{Title: v.Oracle + " failed, and no known bug fits", Symptom: v.Evidence}
+		return Description{Title: v.Oracle + " failed, and no known bug fits", Symptom: cmp.Or(v.Symptom, v.Evidence)}
 	}
 	if d, ok := diagnosis.Find(v.Diagnosis); ok {
 		return Description{d.String(), v.Symptom, d.Advice()}

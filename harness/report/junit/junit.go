@@ -107,7 +107,7 @@ func failure(run report.Run) *outcome {
 		return []record.Verdict{v}
 	})
 	if len(problems) > 0 {
-		out.Type, out.Message = failed[0].Oracle, message(problems[0].Verdict)
+		out.Type, out.Message = problems[0].Verdict.Oracle, message(problems[0].Verdict)
 	}
 	if len(problems) > 1 {
 		out.Message += fmt.Sprintf(" (and %d more)", len(problems)-1)

@@ -192,12 +192,12 @@ func TestExternalCaseNamesAreStable(t *testing.T) {
 
 func TestDiagnosisIsTheMessage(t *testing.T) {
 	run := runs()[1]
-	run.Verdicts[1].Diagnosis, run.Verdicts[1].Symptom = "stale-watch", "It stayed.\nIt printed: \"]]><x>"
+	run.Verdicts[1].Diagnosis, run.Verdicts[1].Symptom = "compacted-revision", "It stayed.\nIt printed: \"]]><x>"
 	var got struct {
 		Failure outcome `xml:"testsuite>testcase>failure"`
 	}
 	require.NoError(t, xml.Unmarshal([]byte(write(t, run)), &got))
-	d, _ := diagnosis.Find("stale-watch")
+	d, _ := diagnosis.Find("compacted-revision")
 	require.Equal(t, "freshness", got.Failure.Type)
 	require.Equal(t, d.String()+`. It stayed. It printed: "]]><x> Fix: `+d.Advice()+" (and 1 more)", got.Failure.Message)
 	head, _, _ := strings.Cut(got.Failure.Text, "freshness: alpha was stale")
