@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/delivery"
+	"github.com/stormwatch/stormwatch/harness/internal/format"
 	"github.com/stormwatch/stormwatch/harness/internal/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/trouble"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -87,7 +88,11 @@ func (m *manager) holderSpans(turns []record.Turn) spans {
 func (m *manager) unlockedViolation(turns []record.Turn, work []record.Work) violation {
 	first, last := work[0], work[len(work)-1]
 	own, other := record.Turn{From: -1}, record.Turn{From: -1} // its last turn, and the first of another instance since then
+	holder := 0
 	for _, t := range turns {
+		if t.From <= last.From && last.From <= m.Ended(t.To) {
+			holder = t.Manager
+		}
 		switch {
 		case t.From > last.From:
 		case t.Manager == m.Manager:
@@ -98,11 +103,14 @@ func (m *manager) unlockedViolation(turns []record.Turn, work []record.Work) vio
 	}
 	var when string
 	var off time.Duration
+	unleased := m.unleasedLockKey(last.From)
 	switch {
-	case own.From < 0 && other.From < 0:
+	case unleased != "":
+		when = fmt.Sprintf("while its key %s had no lease", format.Value(unleased))
+	case own.From < 0 && holder == 0:
 		when = "while no instance held the lock"
 	case own.From < 0:
-		when = fmt.Sprintf("while instance %d held the lock", other.Manager)
+		when = fmt.Sprintf("while instance %d held the lock", holder)
 	case other.From < 0:
 		off = last.From - own.To
 		when = brief(off) + " after its key was gone"
@@ -116,7 +124,7 @@ func (m *manager) unlockedViolation(turns []record.Turn, work []record.Work) vio
 	}
 	text := fmt.Sprintf("instance %d %s %s\nit acted without the lock %s from %s to %s",
 		m.Manager, did, when, m.Lock, record.Stamp(first.From), record.Stamp(last.To))
-	if own.From < 0 {
+	if own.From < 0 && unleased == "" && !m.silentAsStandby(first.From) {
 		text += "\nit has not held the lock before; " + advice
 	}
 	lock := "the lock"
@@ -130,4 +138,27 @@ func (m *manager) unlockedViolation(turns []record.Turn, work []record.Work) vio
 			Cluster: m.Lock.Cluster, Thing: lock, Managers: []int{m.Manager}, From: first.From, To: last.To, What: "without the lock",
 		},
 	}
+}
+
+// unleasedLockKey returns a key of the lock that existed at an instant, and whose lease the manager had removed; empty if there is none.
+func (m *manager) unleasedLockKey(at time.Duration) string {
+	log := m.DeliveryLog(m.Lock.Cluster)
+	for _, h := range m.Holdings {
+		if log != nil && h.Cluster == m.Lock.Cluster && h.Lease == 0 && h.From <= at && at <= m.Ended(h.To) {
+			if _, removed := log.LeaseRemoved(h.Key, at); removed {
+				return h.Key
+			}
+		}
+	}
+	return ""
+}
+
+// silentAsStandby reports whether the manager has had a key in the lock's queue, and lost it before it first worked. Then its work is not
+// something that it does as a standby.
+func (m *manager) silentAsStandby(firstWork time.Duration) bool {
+	return m.Work[0].From == firstWork && slices.ContainsFunc(m.Holdings, func(h record.Holding) bool {
+		return h.Cluster == m.Lock.Cluster && 0 <= h.To && h.To <= firstWork && slices.ContainsFunc(m.Leases, func(l record.Lease) bool {
+			return l.ID == h.Lease && l.Manager == m.Manager && h.To-h.From > m.Timing.LeaseTTL/2
+		})
+	})
 }

@@ -29,7 +29,7 @@ type Deed struct {
 	// have the same Content if they differ only in name, metadata and status.
 	UID, Owner string
 	Content    uint64
-	// Checked means that a deletion required a certain version of the object.
+	// Checked means that the request required a certain version of the object.
 	Checked bool
 	// Step is the position of a replica's change in a reconcile. It counts the replicas' changes of an object and its descendants since
 	// another client last wrote that object. Zero: no other client has.

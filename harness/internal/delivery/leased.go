@@ -14,6 +14,19 @@ import (
 //   - stops renewing it while nothing is wrong, and still renews another lease; or
 //   - stops renewing it after a fault, and puts a new key in its place. Each new key replaces one old key.
 
+// The marks about leases.
+const (
+	// LongLease is the grant of a lease that no run can wait for.
+	LongLease = "long lease"
+	// TTLInMilliseconds is a renewal that came as soon as if the lease's TTL were a number of milliseconds.
+	TTLInMilliseconds = "TTL in milliseconds"
+	// putWithoutLease, followed by a key, is a put without a lease of a key that had one, or that is a lock's.
+	putWithoutLease = "put without a lease: "
+)
+
+// MaxLease is the longest TTL that a run waits for.
+const MaxLease = 5 * time.Minute
+
 // leasedKey is a key under a lease.
 type leasedKey struct {
 	lease    *lease
@@ -65,6 +78,9 @@ func (l *Log) lease(id int64) *lease {
 
 func (l *Log) recordGrant(id, ttl int64) {
 	*l.lease(id) = lease{ttl: time.Duration(ttl) * time.Second, last: l.now} // a client may choose the ID of a lease that it has lost
+	if ttl > int64(MaxLease/time.Second) {
+		l.mark(LongLease)
+	}
 }
 
 // recordRenewal notes the answer to a renewal. Without a TTL, the lease is gone.
@@ -74,6 +90,10 @@ func (l *Log) recordRenewal(id, ttl int64) {
 		l.mark(LeaseNotFound)
 		one.refusals, one.lastRefusal = one.refusals+1, l.now
 		return
+	}
+	// Some libraries send the first renewal right after the grant.
+	if ttl%1000 == 0 && one.renewals > 0 && l.now-one.last <= time.Duration(ttl)*time.Millisecond {
+		l.mark(TTLInMilliseconds)
 	}
 	if l.learning && one.renewals > 0 {
 		one.every = max(one.every, l.now-one.last)
@@ -87,6 +107,9 @@ func (l *Log) recordRenewal(id, ttl int64) {
 // recordPut notes that the client has put a key, under a lease unless that is zero.
 func (l *Log) recordPut(key string, id int64) {
 	if id == 0 {
+		if l.keys[key] != nil || Contains(l.Locks, key) {
+			l.mark(putWithoutLease + key)
+		}
 		delete(l.keys, key)
 		return
 	}
@@ -100,6 +123,16 @@ func (l *Log) recordPut(key string, id int64) {
 	}
 	k.lease = l.lease(id)
 	k.required = k.required || k.lease.renewals > 0
+}
+
+// LeaseRemoved returns when the client removed the lease from a key by putting it without one, if that was its last put up to an instant.
+func (l *Log) LeaseRemoved(key string, by time.Duration) (at time.Duration, ok bool) {
+	for _, m := range l.Marks {
+		if m.What == putWithoutLease+key && m.At <= by {
+			at, ok = m.At, true
+		}
+	}
+	return at, ok && !slices.ContainsFunc(l.LockPuts, func(p Put) bool { return p.Key == key && at < p.At && p.At <= by })
 }
 
 func (l *Log) recordDelete(r Range) {

@@ -1,6 +1,7 @@
 package diagnosis
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,7 +12,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// This file has the facts about leases, and the keys and locks under them.
+// This file has the facts about leases, and the keys under them.
 
 // missingSince returns since when one of the client's own keys had been missing at the failure.
 func (f *failure) missingSince() (from time.Duration) {
@@ -59,16 +60,104 @@ func (f *failure) renewsLostLease() bool {
 	return lost && renewals > 0 && len(f.markTimes(delivery.LeaseNotFound, l.Renewed)) == 0
 }
 
+// tenureEnd returns until when the run observed the process that failed.
+func (f *failure) tenureEnd() time.Duration {
+	if t, ok := f.TenureAt(f.v.Cluster, f.v.At); ok {
+		return f.Until(t)
+	}
+	return f.v.At
+}
+
+// missingUntil returns for how long the run saw the client do without its key: until its tenure ended, or until a later fault that may
+// have made it start over. ok is false if the key came back before that, so that the client was only late.
+func (f *failure) missingUntil() (until time.Duration, ok bool) {
+	until = f.tenureEnd()
+	i := slices.IndexFunc(f.Keys, func(k record.Keys) bool {
+		return k.Cluster == f.v.Cluster && f.v.At < k.At && k.At < until && len(k.Missing) == 0
+	})
+	if i < 0 {
+		return until, true
+	}
+	for _, fault := range f.FaultsOn(f.v.Cluster) {
+		if f.v.At < fault.From && fault.From < f.Keys[i].At {
+			return fault.From, true
+		}
+	}
+	return until, false
+}
+
+// mayBeStuck reports whether the client may have been waiting for a bad member during a period. With unsent, only a request counts that
+// could not reach the member, since the others are seen.
+func (f *failure) mayBeStuck(from, to time.Duration, unsent bool) bool {
+	return slices.ContainsFunc(f.FaultsOn(f.v.Cluster), func(fault record.Fault) bool {
+		inForce := fault.From < to && from < f.Ended(fault.To)
+		// What these faults have swallowed stays unanswered after they end.
+		lasting := fault.From < to && slices.Contains([]string{"HalfOpen", "DropAnswer", "DropKeepAlives"}, fault.Name)
+		return inForce && fault.Scope.Itself() || slices.ContainsFunc(f.Connections, func(c record.Connection) bool {
+			open := c.Cluster == f.v.Cluster && c.Opened < min(to, f.Ended(fault.To)) && from < f.Ended(c.Closed)
+			return open && (inForce || lasting) && slices.Contains(fault.Hurt(), c.Member) && (!unsent || f.dropsTraffic(fault, c.Member))
+		})
+	})
+}
+
+// mayBackOff reports whether the client may have been waiting to dial again at an instant. A backoff that doubles never pauses for longer
+// than it has been failing.
+func (f *failure) mayBackOff(since, at time.Duration) bool {
+	return !f.connected(at) && f.countSent(record.Dials, "", (since+at)/2, at) > 0
+}
+
+// couldAct reports whether the client was free to send a request to etcd for a while before an instant. since is when it last succeeded.
+func (f *failure) couldAct(since, until time.Duration, unsent bool) bool {
+	return !f.mayBeStuck(until-f.Timing.RequestTimeout, until, unsent) && (unsent || !f.mayBackOff(since, until))
+}
+
+// marked reports whether any client's log has a mark.
+func (f *failure) marked(what string) bool {
+	return slices.ContainsFunc(f.all, func(m *record.Record) bool {
+		return slices.ContainsFunc(m.Clusters, func(c record.Cluster) bool {
+			log := m.DeliveryLog(c.Name)
+			return log != nil && slices.ContainsFunc(log.Marks, func(mark delivery.Mark) bool { return mark.What == what })
+		})
+	})
+}
+
+// of returns the same failure with the record of another client.
+func (f *failure) of(m *record.Record) *failure {
+	other := *f
+	if other.Record, other.log = m, m.DeliveryLog(f.v.Cluster); other.log == nil {
+		other.log = delivery.New()
+	}
+	return &other
+}
+
+func ttlUnit(f *failure) string {
+	if f.hasRule(rule.LeftInCluster) && f.marked(delivery.TTLInMilliseconds) && slices.ContainsFunc(f.Left, isLease) {
+		return "It renewed a lease as often as if its TTL were in milliseconds, and left a lease that will not expire for a long time."
+	}
+	return byRule(rule.AbsurdTTL)(f)
+}
+
 func keyNotRewritten(f *failure) string {
 	from, leases := f.missingSince(), f.leases(f.Manager)
-	if !f.hasRule(rule.OwnKeyLate) || len(leases) == 0 {
+	until, stayed := f.missingUntil()
+	if !f.hasRule(rule.OwnKeyLate) || len(leases) == 0 || !stayed || !f.couldAct(from, until, true) {
 		return ""
 	}
-	switch last := leases[len(leases)-1]; {
+	last, deleted := leases[len(leases)-1], false
+	for _, fault := range f.FaultsOn(f.v.Cluster) {
+		deleted = deleted || fault.Name == "DeleteKeys" && last.At < fault.From && fault.From <= from
+		// A write during a fault may have been the key's.
+		start, end := max(fault.From, last.At, from-f.Timing.Election), min(f.Ended(fault.To), until)
+		if len(fault.Hurt()) > 0 && start < end &&
+			f.countSent(record.Requests, "put", start, end)+f.countSent(record.Requests, "txn", start, end) > 0 {
+			return ""
+		}
+	}
+	switch {
 	case last.Renewed < f.v.At-f.Timing.LeaseTTL || last.Renewed <= max(from, last.At):
 	case last.At > from && last.At < f.v.At-f.Bounds().Attach():
 		return fmt.Sprintf("It got a new lease at %s and kept renewing it, but did not put its key again.", record.Stamp(last.At))
-	case last.At < from && slices.ContainsFunc(f.Faults, func(fault record.Fault) bool { return fault.Name == "DeleteKeys" }):
+	case deleted:
 		return fmt.Sprintf("Its key was deleted at %s, and it kept renewing the lease.", record.Stamp(from))
 	}
 	return ""
@@ -76,117 +165,73 @@ func keyNotRewritten(f *failure) string {
 
 func renewalsStopped(f *failure) string {
 	l, ok := f.lostLease()
+	until, stayed := f.missingUntil()
 	from, to := l.Renewed+f.Timing.LeaseTTL*2/3, l.Renewed+f.Timing.LeaseTTL
-	// A renewal that waits on a connection to a bad member is not seen.
-	waits := slices.ContainsFunc(f.FaultsOn(f.v.Cluster), func(fault record.Fault) bool {
-		return fault.From < to && from < f.Ended(fault.To) && slices.ContainsFunc(f.Connections, func(c record.Connection) bool {
-			return c.Cluster == f.v.Cluster && slices.Contains(fault.Hurt(), c.Member) && c.Opened < to && from < f.Ended(c.Closed)
-		})
-	})
-	tries := f.countSent(record.Requests, "keepalive", from, to)
+	// A client that tries again after the expiry renews too rarely, but has not stopped.
+	tries := f.countSent(record.Requests, "keepalive", from, max(to, until))
 	if !f.connected(to) { // otherwise it is gRPC that dials, by itself
 		tries += f.countSent(record.Dials, "", from, to)
 	}
-	if !ok || f.v.Trigger == rule.LeaseLost || waits || tries > 0 {
+	if !ok || !stayed || f.v.Trigger == rule.LeaseLost || f.mayBeStuck(from, to, false) || tries > 0 {
 		return ""
 	}
 	return fmt.Sprintf("It last renewed its lease at %s, although etcd was serving, and its key expired.", record.Stamp(l.Renewed))
 }
 
 func leaseNotReplaced(f *failure) string {
-	if _, ok := f.lostLease(); ok && !f.renewsLostLease() {
+	if l, ok := f.lostLease(); ok && !f.renewsLostLease() {
+		until, stayed := f.missingUntil()
+		// A client that etcd has not told may still be waiting for the answer to a renewal.
+		told := len(f.markTimes(delivery.LeaseNotFound, l.Renewed)) > 0
+		if !stayed || f.asksForLease(l.Renewed, until) || !f.couldAct(l.Renewed, until, told) {
+			return ""
+		}
 		return fmt.Sprintf("Its key was gone with its lease at %s, and it asked for no new lease.", record.Stamp(f.missingSince()))
 	}
 	for _, m := range f.all {
-		leases, log := f.leases(m.Manager), m.DeliveryLog(f.v.Cluster)
-		if !f.hasRule(rule.Ownerless) || len(leases) == 0 || log == nil {
+		client, leases := f.of(m), f.leases(m.Manager)
+		if !f.hasRule(rule.Ownerless) || len(leases) == 0 {
 			continue
 		}
-		refused := slices.DeleteFunc(slices.Clone(log.Marks), func(mark delivery.Mark) bool {
-			return mark.What != delivery.LeaseNotFound || mark.At < leases[len(leases)-1].At || mark.At > f.v.At
-		})
-		if len(refused) > 1 {
+		renewed := slices.MaxFunc(leases, func(a, b record.Lease) int { return cmp.Compare(a.Renewed, b.Renewed) }).Renewed
+		refused, until := client.markTimes(delivery.LeaseNotFound, renewed), client.tenureEnd()
+		if len(refused) > 1 && !client.asksForLease(renewed, until) && client.couldAct(renewed, until, true) {
 			return fmt.Sprintf("From %s on, it kept using a lease that etcd said was gone, so the lock had no holder.",
-				record.Stamp(refused[0].At))
+				record.Stamp(refused[0]))
 		}
 	}
 	return ""
 }
 
-// lastClaim returns the client's last claim that had begun before it acted without the lock.
-func (f *failure) lastClaim() (held record.Ownership, ok bool) {
-	for _, o := range f.Owned {
-		if o.Cluster == f.v.Cluster && o.From+f.Bounds().Calm() < f.violation.From && (o.Granted || f.violation.From <= f.OwnedUntil(o)) {
-			held, ok = o, true
-		}
-	}
-	return held, ok
-}
-
-// lockLostAt returns when the client lost the lock, if it acted on one that it had held rightly, and not on a new attempt to take it.
-func (f *failure) lockLostAt() (lost time.Duration, ok bool) {
-	if f.hasRule(rule.WithoutLock) {
-		own := slices.DeleteFunc(f.Turns(), func(t record.Turn) bool { return t.Manager != f.Manager || t.From > f.violation.From })
-		if len(own) == 0 {
-			return 0, false
-		}
-		last := own[len(own)-1]
-		return last.To, slices.ContainsFunc(f.Work, func(w record.Work) bool { return w.From <= last.To }) &&
-			!slices.ContainsFunc(f.leases(f.Manager), func(l record.Lease) bool { return last.To < l.At && l.At < f.violation.From })
-	}
-	o, held := f.lastClaim()
-	for _, h := range f.Holdings {
-		if h.Cluster == o.Cluster && h.Key == o.Key && h.From < f.violation.From && 0 <= h.To &&
-			h.To <= f.violation.From+f.Bounds().Calm() {
-			lost, ok = h.To, held && f.hasRule(rule.WithoutKey, rule.TwoOwners)
-		}
-	}
-	return lost, ok
-}
-
-func earlyRelease(f *failure) string {
-	if o, ok := f.lastClaim(); !ok || o.To < 0 || o.To > o.Until {
-		return ""
-	}
-	return byRule(rule.WithoutLease)(f)
-}
-
-func lockHeldTooLong(f *failure) string {
-	// If its lease lived on, another client has deleted or overwritten the key.
-	if lost, ok := f.lockLostAt(); ok && !slices.ContainsFunc(f.leases(f.Manager), func(l record.Lease) bool {
-		return l.At < lost && l.Renewed > lost+f.Bounds().Calm()
-	}) {
-		return f.headline()
-	}
-	return byRule(rule.WithoutLease)(f)
-}
-
-func lockNotChecked(f *failure) string {
-	if len(f.Taken) > 0 { // a fault may have taken its key before the harness saw it
-		return ""
-	}
-	if _, held := f.lockLostAt(); held || f.hasRule(rule.TwoOwners) && f.Replica { // replicas that overlap were both granted the lease
-		return ""
-	}
-	if !f.hasRule(rule.WithoutLock, rule.WithoutKey, rule.TwoOwners, rule.NeverLed) {
-		return ""
-	}
-	return f.headline() + f.flagHint()
-}
-
-// flagHint returns the line of the evidence that says how to excuse a client that has never held the lock, if it has one.
-func (f *failure) flagHint() string {
-	for _, line := range strings.Split(f.v.Evidence, "\n")[1:] {
-		if strings.Contains(line, " --") {
-			return "\n" + strings.ToUpper(line[:1]) + line[1:]
-		}
-	}
-	return ""
+// asksForLease reports whether the client requested a lease in a period. Traffic is counted by the second, so the first one is left out.
+func (f *failure) asksForLease(from, to time.Duration) bool {
+	return f.countSent(record.Requests, "grant", from+time.Second, to) > 0
 }
 
 func closeLeak(f *failure) string {
 	if !f.hasRule(rule.LeftInCluster) || f.unrecovered { // it may have been unable to clean up
 		return ""
 	}
-	return f.headline()
+	for _, line := range strings.Split(f.v.Evidence, "\n") {
+		i := slices.IndexFunc(f.Left, func(l record.Leftover) bool { return !l.Goroutine && strings.HasPrefix(line, l.What+" still") })
+		if i >= 0 && f.leaked(f.Left[i]) {
+			return strings.ToUpper(line[:1]) + line[1:] + "."
+		}
+	}
+	return ""
+}
+
+func isLease(l record.Leftover) bool { return strings.HasPrefix(l.What, "lease ") }
+
+// leaked reports whether the client could have removed a leftover. A key says nothing by itself: it stays after a revocation has failed.
+// And a client may have to give a lease up during a fault, and leave it to expire.
+func (f *failure) leaked(left record.Leftover) bool {
+	if !isLease(left) {
+		return strings.HasPrefix(left.What, "watch ") || strings.Contains(left.What, "client connection")
+	}
+	return !f.marked(delivery.LongLease) && slices.ContainsFunc(f.Leases, func(l record.Lease) bool {
+		return left.What == fmt.Sprintf("lease %x in %s", l.ID, l.Cluster) && !slices.ContainsFunc(f.Faults, func(fault record.Fault) bool {
+			return fault.Scope.Cluster == l.Cluster && fault.From < l.Renewed+f.Timing.LeaseTTL && l.Renewed < f.Ended(fault.To)
+		})
+	})
 }

@@ -43,18 +43,23 @@ var table = []Diagnosis{
 	},
 
 	// Leases and locks:
-	{"ttl-unit", "its lease lives for years", "give the TTL in seconds", byRule(rule.AbsurdTTL)},
+	{"ttl-unit", "its lease lives far too long", "give the TTL in seconds", ttlUnit},
+	{"lock-without-lease", "its lock's key has no lease", "name the lease in every put of that key", lockWithoutLease},
 	{"key-not-rewritten", "it does not put its key back", "put it again with each new lease, and if it is deleted", keyNotRewritten},
 	{"renewals-stopped", "it stops renewing its lease", "keep renewing after an error", renewalsStopped},
 	{"lease-not-replaced", "it does not replace a lost lease", "grant a new lease when the old one is gone", leaseNotReplaced},
 	{
 		rule.SuspendedLeader, "client-go's known limitation: a suspended leader works on until RenewDeadline",
-		"add a fence, or accept it by listing this name in --known", byRule(rule.SuspendedLeader),
+		"add a fence, or accept it by listing this name in --known", suspendedLeader,
 	},
 	{"early-release", "it releases its lease before it has stopped working", "stop all work first", earlyRelease},
 	{
 		"lock-held-too-long", "it keeps working after its lease has expired",
 		"stop one TTL after sending the last successful renewal", lockHeldTooLong,
+	},
+	{
+		"expired-waiter", "it takes the lock although its lease expired while it waited",
+		"after the wait, check that your key still exists", expiredWaiter,
 	},
 	{"lock-not-checked", "it works without having taken the lock", "work only after etcd has confirmed the lock", lockNotChecked},
 
@@ -63,11 +68,11 @@ var table = []Diagnosis{
 		"deleted-in-use", "it deletes an object that is in use", "delete with a precondition on the resourceVersion",
 		byRule(rule.DeletedInUse),
 	},
-	{"duplicate-child", "it creates a child twice", "derive the child's name from the parent's", byRule(rule.Duplicate)},
-	{"unfinished-object", "an interrupted reconcile is never finished", "check each child in every reconcile", byRule(rule.Unfinished)},
+	{"duplicate-child", "it creates a child twice", "derive the child's name from the parent's", duplicateChild},
+	{"unfinished-object", "an interrupted reconcile is never finished", "check each child in every reconcile", unfinishedObject},
 	{
 		"undone-write", "a former leader undoes the new leader's write", "send the resourceVersion that you read, or add a fence",
-		byRule(rule.Undone),
+		undoneWrite,
 	},
 
 	// Health, load and leftovers:

@@ -138,7 +138,8 @@ func ParseAuditEntry(line string) (d AuditEntry, ok bool) {
 	case code == http.StatusCreated: // by a server-side apply, perhaps
 		d.Did = record.Created
 	}
-	d.Resource, d.Name, d.Checked = ref.Resource, name, sent.Preconditions.ResourceVersion != ""
+	d.Resource, d.Name = ref.Resource, name
+	d.Checked = sent.Preconditions.ResourceVersion != "" || sent.Metadata.ResourceVersion != ""
 	if d.list = path.Join("/apis", ref.APIGroup, ref.APIVersion, ref.Resource); ref.APIGroup == "" {
 		d.list = path.Join("/api", ref.APIVersion, ref.Resource)
 	}

@@ -24,7 +24,7 @@ import (
 // that renews a lease wants its key to expire after a crash, so a TTL beyond absurdLease is a mistake.
 const (
 	longLease   = time.Minute
-	maxLease    = 5 * time.Minute
+	maxLease    = delivery.MaxLease
 	absurdLease = 365 * 24 * time.Hour
 )
 
