@@ -83,9 +83,8 @@ func (w *World) Begin(f Fault) (*Injection, error) {
 	if err != nil {
 		return nil, err
 	}
-	if within, promised := w.candidate.Within.forFault(f.Name()); promised {
-		plan.Allowance = record.Allowance{Name: record.Promised, Recovery: within, Lasting: plan.Allowance.Lasting}
-	}
+	scope := scopeOf(w.Bounds(), plan.Switches, plan.Scope)
+	plan.Allowance = w.allowance(f.Name(), plan, scope)
 	for _, s := range plan.Switches {
 		if !cluster.Servers(s.Member.Cluster()).Supports(s.Point) {
 			e := &UnsupportedError{Point: s.Point, On: s.Member, engine: w.run.Engine}
@@ -99,7 +98,7 @@ func (w *World) Begin(f Fault) (*Injection, error) {
 	// The fault is recorded before it begins: killing a member takes a while, and has effects before it is done.
 	i.recordEnd = w.run.Recorder.Fault(record.Fault{
 		Name: f.Name(), Text: plan.Text, Word: kinds.Of(f.Name()).Word, On: plan.On, Against: plan.Against,
-		Scope: scopeOf(w.Bounds(), plan.Switches, plan.Scope), Allowance: plan.Allowance,
+		Scope: scope, Allowance: plan.Allowance,
 	})
 	// Bounds count from the time in the record: a clock that is read a second time has moved on.
 	w.run.Recorder.Look(func(r *record.Record) {

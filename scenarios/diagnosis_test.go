@@ -31,7 +31,7 @@ type watcher struct {
 func (w watcher) candidate() harness.Candidate {
 	mirror := harness.Mirror{Follow: w.follow, Client: func(c *clientv3.Config) {
 		if !w.noKeepalive {
-			c.DialKeepAliveTime, c.DialKeepAliveTimeout = 10*time.Second, time.Second
+			c.DialKeepAliveTime, c.DialKeepAliveTimeout = 10*time.Second, 3*time.Second
 		}
 	}}
 	return harness.NewCandidate("watcher", mirror.New, services.Workload())

@@ -40,7 +40,7 @@ func (r *Record) Recoveries() []Recovered {
 				func(s trouble.Span) bool { return s.From == at })].Length()
 			if took, known := r.measureRecovery(t, changes, at, allowed, lost); known {
 				all = append(all, Recovered{
-					Cluster: t.Cluster, Fault: f.Name, Healed: f.To == at, Bound: cmp.Or(f.Allowance.Name, "T"),
+					Cluster: t.Cluster, Fault: f.Name, Healed: f.To == at, Bound: cmp.Or(r.allowanceAt(f, at).Name, "T"),
 					At: at, Took: took, Allowed: allowed,
 				})
 			}

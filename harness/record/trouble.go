@@ -41,13 +41,16 @@ func (r *Record) Trouble(cluster string) trouble.Times {
 				Span: during, Member: m.Member,
 				Unreachable: m.Effect&Unreachable != 0, DropsResponses: m.Effect&Silent != 0, Withheld: m.Effect&Withheld != 0,
 			}
-			if f.Allowance.Name == Promised {
+			switch f.Allowance.Name {
+			case Promised:
 				cut.Promised = f.Allowance.Recovery
+			case trouble.Keepalive: // the keepalive that we advise takes all of DeadConnection
+				cut.Promised = input.DeadConnection() + input.Timing.RequestTimeout
 			}
 			input.Cut = append(input.Cut, cut)
 		}
-		changed(f.From, f.Allowance.Recovery, f.Text+" began")
-		changed(f.To, f.Allowance.Recovery, f.Text+" ended")
+		changed(f.From, r.allowanceAt(f, f.From).Recovery, f.Text+" began")
+		changed(f.To, r.allowanceAt(f, f.To).Recovery, f.Text+" ended")
 	}
 	for _, rest := range r.Rests {
 		if rest.Cluster == cluster && !r.pauseIsHarmless(rest) {
@@ -72,6 +75,18 @@ func (r *Record) Trouble(cluster string) trouble.Times {
 	}
 	times.Late = append(times.Late, r.samplingLag()...)
 	return times
+}
+
+// allowanceAt returns the allowance for the start or the end of a fault. A client waits for its keepalive only while the fault lasts.
+func (r *Record) allowanceAt(f Fault, at time.Duration) Allowance {
+	a, b := f.Allowance, r.Bounds()
+	if a.Name != trouble.Keepalive || f.To < 0 {
+		return a
+	}
+	if a.Recovery = min(a.Recovery, f.To-at+b.Attach()+b.Calm()); a.Recovery <= b.Regain(1) {
+		return Allowance{}
+	}
+	return a
 }
 
 // observations returns what a cluster's control client observed through its reads, watches and leases.

@@ -29,7 +29,7 @@ var table = []Diagnosis{
 	{"no-failover", "it keeps returning to a bad member", "move to the next endpoint after each failure", noFailover},
 	{
 		"no-keepalive", "it is slow to leave a dead connection",
-		"set keepalive to 10 s with a timeout of 1 s, or a read timeout", noKeepalive,
+		"set keepalive to 10 s with a timeout of 3 s, or a read timeout", noKeepalive,
 	},
 	{"no-require-leader", "it stays on a member that has lost its leader", "make the watch require a leader", noRequireLeader},
 	{"stale-watch", "it stays on a member that sends no updates", "check the watch against another member", staleWatch},

@@ -16,6 +16,9 @@ import (
 	"github.com/stormwatch/stormwatch/harness/bound"
 )
 
+// Keepalive names the allowance for a fault that the client can detect only by an unanswered ping.
+const Keepalive = "keepalive"
+
 // Observations are what happened in one cluster, as far as it concerns one manager. Answers are in the order in which they were sent.
 type Observations struct {
 	bound.Bounds
@@ -61,7 +64,7 @@ type Times struct {
 }
 
 // Cut is a period with a fault between the manager and a member: the member might be unreachable, its watch responses might be lost, or
-// only updates were withheld. A nonzero Promised is the manager's promised recovery time.
+// only updates were withheld. A nonzero Promised is how long the manager may keep a dead connection because of its allowance.
 type Cut struct {
 	Span
 	Member                                string
