@@ -4,6 +4,7 @@ import (
 	"path"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/delivery"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -37,7 +38,12 @@ func (w *Wire) recordSend(what record.Sending, method string) {
 	w.mu.Lock()
 	wait := w.limiter.tooMany(w.Recorder.Now())
 	w.mu.Unlock()
+	var held time.Duration
 	if wait {
-		<-time.After(burstPause)
+		held = burstPause
+	}
+	w.log(func(l *delivery.Log) { l.RecordSend(int(what), held) })
+	if wait {
+		<-time.After(held)
 	}
 }

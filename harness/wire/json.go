@@ -2,6 +2,7 @@ package wire
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"io"
 	"net"
@@ -41,8 +42,14 @@ func (w *Wire) Request(r *http.Request) {
 func (w *Wire) RoundTrip(r *http.Request, next http.RoundTripper) (*http.Response, error) {
 	w.Request(r)
 	call, known := w.jsonCall(r.URL.Path)
+	send := func() (*http.Response, error) {
+		end := w.beginCall(cmp.Or(call.Method, "other"))
+		resp, err := next.RoundTrip(r)
+		end(err != nil || resp.StatusCode >= http.StatusBadRequest)
+		return resp, err
+	}
 	if !known {
-		return next.RoundTrip(r)
+		return send()
 	}
 	from := w.callerByAddr(r.RemoteAddr, r.Context().Value(http.LocalAddrContextKey).(net.Addr).String())
 	requireLeader := r.Header.Get("Grpc-Metadata-"+rpctypes.MetadataRequireLeaderKey) == rpctypes.MetadataHasLeader
@@ -58,8 +65,9 @@ func (w *Wire) RoundTrip(r *http.Request, next http.RoundTripper) (*http.Respons
 	if r.Body != nil {
 		r.Body = &jsonBody{r.Body, sent, func() {}}
 	}
-	resp, err := next.RoundTrip(r)
+	resp, err := send()
 	if err != nil {
+		watches.closeAll()
 		return nil, err
 	}
 	received := &jsonScanner{onValue: func(text []byte) {

@@ -20,8 +20,14 @@ type watchStream struct {
 	requireLeader bool
 
 	mu      sync.Mutex
-	pending []*pb.WatchCreateRequest // without a response yet, in order
-	open    map[int64]*watch         // by etcd's id
+	pending []pendingWatch   // in order
+	open    map[int64]*watch // by etcd's id
+}
+
+// pendingWatch is a request for a watch that has no response yet.
+type pendingWatch struct {
+	create  *pb.WatchCreateRequest
+	endCall func(failed bool)
 }
 
 // OfNothing reports whether a request is for a watch on an empty key range. etcd refuses it immediately, so clients can use it to see which
@@ -48,7 +54,7 @@ func (s *watchStream) onSend(m any) *pb.WatchCreateRequest {
 	if create != nil {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.pending = append(s.pending, create)
+		s.pending = append(s.pending, pendingWatch{create, s.caller.beginCall(pb.Watch_Watch_FullMethodName)})
 	}
 	return create
 }
@@ -71,6 +77,10 @@ func (s *watchStream) closeAll() {
 	for id := range s.open {
 		s.closeWatch(id, "")
 	}
+	for _, p := range s.pending {
+		p.endCall(true)
+	}
+	s.pending = nil
 }
 
 // closeWatch records the end of a watch, and why etcd has cancelled it if it has. The caller holds s.mu.
@@ -90,7 +100,8 @@ func (s *watchStream) onRecv(r *pb.WatchResponse) {
 	defer s.mu.Unlock()
 	if r.GetCreated() && len(s.pending) > 0 {
 		// etcd answers create requests in order.
-		create := s.pending[0]
+		create := s.pending[0].create
+		s.pending[0].endCall(r.GetCanceled() && !OfNothing(create))
 		w := s.caller.newWatch(create, r, s.caller.Recorder.Now())
 		s.open[r.GetWatchId()], s.pending = w, s.pending[1:]
 		if !r.GetCanceled() && !slices.Contains(create.GetFilters(), pb.WatchCreateRequest_NOPUT) {

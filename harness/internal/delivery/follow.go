@@ -25,7 +25,7 @@ type (
 func New() *Log {
 	return &Log{
 		watches: map[reader]*watchState{}, reads: map[reader]*readState{}, keys: map[string]*leasedKey{}, leases: map[int64]*lease{},
-		used: map[string]int{}, ownWrites: map[string][]OwnWrite{},
+		used: map[string]int{}, ownWrites: map[string][]OwnWrite{}, streaks: map[int]streak{},
 	}
 }
 
@@ -48,7 +48,7 @@ func (l *Log) RecordUse(member string) {
 
 // RecordDelivery records a delivery: a process has received the state of some keys as of a revision.
 func (l *Log) RecordDelivery(process int, keys Range, revision int64, source Source) {
-	l.Updates = append(l.Updates, Update{keys, l.now, process, revision, source})
+	l.Updates = append(l.Updates, Update{Range: keys, At: l.now, Process: process, Revision: revision, Source: source})
 }
 
 // RecordWatch notes that etcd has created a watch. It sets start.At.

@@ -23,6 +23,7 @@ type Log struct {
 	Refusals []Refusal
 	Uses     []Use
 	Marks    []Mark
+	Waits    []Wait        // in the order of their start
 	Heard    time.Duration // when the last watch was created, or the last request answered
 
 	// Locks are the keys that it has tried to create under a lease if they are absent, and the queues that it has joined. LockPuts are its
@@ -45,6 +46,8 @@ type Log struct {
 	leases       map[int64]*lease
 	ownWrites    map[string][]OwnWrite // by shared key
 	used         map[string]int        // by member, the value of faults at its last use
+	lastCall     int                   // the number of the last call, see BeginCall
+	streaks      map[int]streak        // by the kind of traffic
 	unknownCalls []string              // the calls that it has made and that are not read
 }
 
@@ -75,6 +78,8 @@ type Update struct {
 	Process  int
 	Revision int64
 	Source   Source
+	// Serializable means that a member answered a read from its own copy of the data.
+	Serializable bool
 }
 
 // Source is the kind of response that carried an update.
@@ -144,7 +149,7 @@ func (l *Log) Copy() *Log {
 	return &Log{
 		Updates: slices.Clip(l.Updates), Follows: slices.Clone(l.Follows), Starts: slices.Clip(l.Starts), Refusals: slices.Clip(l.Refusals),
 		Uses: slices.Clip(l.Uses), Locks: slices.Clone(l.Locks), LockPuts: slices.Clip(l.LockPuts), HolderOnly: l.HolderOnly,
-		Marks: slices.Clip(l.Marks),
+		Marks: slices.Clip(l.Marks), Waits: slices.Clone(l.Waits),
 	}
 }
 

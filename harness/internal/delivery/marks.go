@@ -2,6 +2,7 @@ package delivery
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -14,11 +15,13 @@ type Mark struct {
 
 // The kinds of marks. Those for errors are the words by which etcd reports them.
 const (
-	TokenRefused     = "invalid auth token"
-	Compacted        = "required revision has been compacted"
-	LeaseNotFound    = "requested lease not found"
-	SerializableRead = "serializable read"
+	TokenRefused  = "invalid auth token"
+	Compacted     = "required revision has been compacted"
+	LeaseNotFound = "requested lease not found"
 )
+
+// BusyLoop returns the mark for sending one kind of traffic without a pause.
+func BusyLoop(kind int) string { return "busy loop " + strconv.Itoa(kind) }
 
 func (l *Log) mark(what string) {
 	for _, m := range slices.Backward(l.Marks) {

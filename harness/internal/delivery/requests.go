@@ -56,9 +56,6 @@ func (l *Log) recordTxn(process int, req *pb.TxnRequest, r *pb.TxnResponse, revi
 // a selection if its limit leaves keys out, or if it requests just one.
 func (l *Log) recordRead(process int, req *pb.RangeRequest, r *pb.RangeResponse, revision int64) {
 	requested, kvs, source := Range{string(req.GetKey()), string(req.GetRangeEnd())}, r.GetKvs(), Read
-	if req.GetSerializable() {
-		l.mark(SerializableRead)
-	}
 	if req.GetKeysOnly() {
 		source = KeysOnly
 	}
@@ -79,6 +76,7 @@ func (l *Log) recordRead(process int, req *pb.RangeRequest, r *pb.RangeResponse,
 	}
 	l.RecordDelivery(process, page, revision, source)
 	if req.GetRevision() <= 0 {
+		l.Updates[len(l.Updates)-1].Serializable = req.GetSerializable()
 		l.recordPoll(process, requested, page, source)
 	}
 }

@@ -18,6 +18,7 @@ var table = []Diagnosis{
 	// Updates:
 	{"missed-updates", "a new watch skips the updates since the last one", "resume at the revision after the last event", missedUpdates},
 	{"replayed-events", "a new watch delivers old events again", "resume at the revision after the last event", replayedEvents},
+	{"late-update", "it shows updates late", "apply them sooner, or accept the delay with --within", lateUpdate},
 	{"merged-snapshot", "it keeps old data after reading its keys again", "replace the cache with each full read", mergedSnapshot},
 	{
 		"ignored-update", "it does not show an update that etcd has delivered",
@@ -76,7 +77,7 @@ var table = []Diagnosis{
 	},
 
 	// Health, load and leftovers:
-	{"false-health", "it reports a stale view as up to date", "report it only after a recent check", byRule(rule.FalseClaim)},
+	{"false-health", "it reports a stale view as up to date", "report it only after a recent check", falseHealth},
 	{"no-backoff", "it retries without a pause", "back off between attempts", noBackoff},
 	{
 		"too-many-pings", "it pings more often than etcd allows", "ping every 10 s, and only while a stream is open",

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/delivery"
-	"github.com/stormwatch/stormwatch/harness/internal/format"
 	"github.com/stormwatch/stormwatch/harness/internal/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/run"
 	"github.com/stormwatch/stormwatch/harness/oracle"
@@ -17,8 +16,7 @@ import (
 
 // lacksData reports whether the failure may come from data that the client did not get.
 func (f *failure) lacksData() bool {
-	return f.stale() || f.hasRule(rule.MissedUpdates, rule.RefusedRequest) || f.fromCheck(oracle.Availability{}) ||
-		f.v.Oracle == run.NoCrash.String()
+	return f.stale() || f.hasRule(rule.MissedUpdates, rule.RefusedRequest) || f.fromCheck(oracle.Availability{}) || f.crashed()
 }
 
 // received reports whether the client got data between an instant and the failure, from a read or from anywhere.
@@ -28,30 +26,61 @@ func (f *failure) received(since time.Duration, read bool) bool {
 	})
 }
 
+// crashed reports whether the failure is an exit of the program.
+func (f *failure) crashed() bool { return f.v.Oracle == run.NoCrash.String() }
+
+// mishandled reports whether the failure can be put down to an error that etcd returned at some instants: the client exited because of it,
+// ran into it again, or had the time and the means to react.
+func (f *failure) mishandled(errors []time.Duration) bool {
+	first, last := errors[0], errors[len(errors)-1]
+	if f.crashed() {
+		return f.v.At-last < f.Bounds().Attach()
+	}
+	return len(errors) > 1 || first+prompt < f.v.At && !f.hindered(first)
+}
+
+// readAgain reports whether the client read keys between an instant and the end of the violation.
+func (f *failure) readAgain(since time.Duration) bool {
+	return slices.ContainsFunc(f.log.Updates, func(u delivery.Update) bool {
+		return u.Source == delivery.Read && since <= u.At && u.At <= max(f.v.At, f.violation.To)
+	})
+}
+
+// triedToRead reports whether a read of the client failed or had to wait, between an instant and the failure.
+func (f *failure) triedToRead(since time.Duration) bool {
+	return slices.ContainsFunc(f.waits(since, "range"), func(w delivery.Wait) bool { return w.Failed || f.lasted(w) > prompt })
+}
+
 func expiredToken(f *failure) string {
 	refused := f.markTimes(delivery.TokenRefused, 0)
 	if !f.lacksData() && !f.hasRule(rule.OwnKeyLate) || len(refused) == 0 || f.received(refused[len(refused)-1], false) ||
-		f.countSent(record.Requests, "authenticate", refused[0], f.v.At) > 0 {
+		f.countSent(record.Requests, "authenticate", refused[0], f.v.At) > 0 || !f.mishandled(refused) {
 		return ""
 	}
 	return fmt.Sprintf("etcd refused its token from %s on, and it did not log in again.", record.Stamp(refused[0]))
 }
 
 func compactedRevision(f *failure) string {
-	refused := f.markTimes(delivery.Compacted, 0)
-	i := slices.IndexFunc(refused, func(at time.Duration) bool { return !f.received(at, true) })
-	if !f.lacksData() || i < 0 {
+	refused := slices.DeleteFunc(f.markTimes(delivery.Compacted, 0), f.readAgain)
+	if !f.lacksData() || len(refused) == 0 || !f.mishandled(refused) {
 		return ""
 	}
-	return fmt.Sprintf("etcd refused its revision as compacted at %s, and it did not read its keys again.", record.Stamp(refused[i]))
+	last := refused[len(refused)-1]
+	c, known := f.missingUpdate()
+	w, _, watched := f.lastWatch()
+	movedOn := known && watched && last < w.From && last < c.Begun // the update was due on a later watch
+	if movedOn || f.triedToRead(last+1) && !f.hasRule(rule.RefusedRequest) {
+		return ""
+	}
+	return fmt.Sprintf("etcd refused its revision as compacted at %s, and it did not read its keys again.", record.Stamp(refused[0]))
 }
 
 func revisionWentBack(f *failure) string {
 	for _, restore := range f.Restores {
 		for _, w := range f.Watches {
 			waits := w.Cluster == restore.Cluster && w.Ahead && restore.At <= w.Opened && w.Opened <= f.v.At
-			if waits && restore.Cluster == f.v.Cluster && !f.received(restore.At, true) &&
-				(f.stale() || f.fromCheck(oracle.NothingLost{})) {
+			if waits && restore.Cluster == f.v.Cluster && (f.stale() || f.fromCheck(oracle.NothingLost{})) &&
+				!f.readAgain(restore.At) && !f.triedToRead(w.Opened) {
 				return fmt.Sprintf("etcd went back to revision %d at %s, and its watch waited for a later one.",
 					restore.Revision, record.Stamp(restore.At))
 			}
@@ -80,18 +109,37 @@ func missedUpdates(f *failure) string {
 		skipped := func(c record.Commit) bool {
 			return c.Cluster == f.v.Cluster && s.Has(c.Key) && had < c.Revision && c.Revision < s.Revision && (!f.stale() || c == missing)
 		}
-		if s.At <= f.v.At && had > 0 && slices.ContainsFunc(f.Commits, skipped) {
-			return fmt.Sprintf("It had revision %d of %s, and its new watch began at %d.", had, s.Range, s.Revision)
+		if s.At > f.v.At || had == 0 || !slices.ContainsFunc(f.Commits, skipped) {
+			continue
 		}
+		if f.triedToRead(s.At) { // a client may watch first, and read afterwards
+			return ""
+		}
+		return fmt.Sprintf("It had revision %d of %s, and its new watch began at %d.", had, s.Range, s.Revision)
 	}
 	return byRule(rule.MissedUpdates)(f)
 }
 
 func replayedEvents(f *failure) string {
+	if !f.fromCheck(oracle.NoWayBack{}) || len(f.Restores) > 0 {
+		return ""
+	}
 	for _, s := range f.log.Starts {
-		had := f.newestRevision(s.Range, s.At, s.At)
-		recent := s.At <= f.v.At && f.v.At < s.At+f.Bounds().Usual()
-		if recent && s.Revision < had && f.fromCheck(oracle.NoWayBack{}) && len(f.Restores) == 0 {
+		if s.At > f.v.At || s.At+f.Bounds().Usual() <= f.v.At {
+			continue
+		}
+		var last int64 // the revision of what it had received last
+		had, replayed := f.newestRevision(s.Range, s.At, s.At), false
+		for _, u := range f.log.Updates {
+			switch event := u.Source == delivery.Event; {
+			case !s.Has(u.Key) && !u.Has(s.Key):
+			case u.At < s.At || u.At == s.At && !event:
+				last = u.Revision
+			case event && u.At <= f.v.At+prompt && u.Revision < had:
+				replayed = true
+			}
+		}
+		if replayed && s.Revision < last { // otherwise it resumed where it was, and a read had taken it back
 			return fmt.Sprintf("It had revision %d of %s, and its new watch began at %d.", had, s.Range, s.Revision)
 		}
 	}
@@ -102,7 +150,7 @@ func replayedEvents(f *failure) string {
 // with the subject's key.
 func (f *failure) missingUpdate() (c record.Commit, ok bool) {
 	t, ok := f.TenureAt(f.v.Cluster, f.v.At)
-	if !ok || !f.stale() {
+	if !ok || !f.stale() && !f.hasRule(rule.FalseClaim) {
 		return c, false
 	}
 	points := f.Staleness(t)
@@ -124,50 +172,4 @@ func (f *failure) missingUpdate() (c record.Commit, ok bool) {
 	}
 	c.Key = key
 	return c, c.Key != "" && c.Revision > 0
-}
-
-// describeDelivery describes the update that a stale view lacked, if etcd had delivered it from a source in good time.
-func (f *failure) describeDelivery(source delivery.Source) (what string, at time.Duration) {
-	c, ok := f.missingUpdate()
-	i := slices.IndexFunc(f.log.Updates, func(u delivery.Update) bool {
-		return u.Has(c.Key) && u.At >= c.Begun && (u.Revision == c.Revision || u.Source == delivery.Read && u.Revision > c.Revision)
-	})
-	if !ok || f.Viewless || i < 0 || f.log.Updates[i].Source != source || f.log.Updates[i].At+f.Bounds().Calm() > f.v.At {
-		return "", 0
-	}
-	if c.Value == "" {
-		return "the deletion of " + format.Value(c.Key), f.log.Updates[i].At
-	}
-	return fmt.Sprintf("revision %d of %s", c.Revision, format.Value(c.Key)), f.log.Updates[i].At
-}
-
-// neverShown reports whether the view stayed too stale until the end of the run.
-func (f *failure) neverShown() bool { return f.violation.To >= f.Until(record.Tenure{To: -1}) }
-
-func mergedSnapshot(f *failure) string {
-	what, at := f.describeDelivery(delivery.Read)
-	c, _ := f.missingUpdate()
-	switch {
-	case what == "":
-		return ""
-	case c.Value == "":
-		return fmt.Sprintf("It read its keys at %s, after %s, and still showed the key.", record.Stamp(at), what)
-	}
-	// The read may have been a health check, unless a watch continued from it.
-	continued := slices.ContainsFunc(f.log.Starts, func(s delivery.Start) bool {
-		return s.Has(c.Key) && at <= s.At && s.At <= f.v.At && s.Revision > c.Revision
-	})
-	if !continued || !f.neverShown() {
-		return ""
-	}
-	return fmt.Sprintf("It read its keys at %s, after the last write of %s, and still showed the old value.", record.Stamp(at),
-		format.Value(c.Key))
-}
-
-func ignoredUpdate(f *failure) string {
-	what, at := f.describeDelivery(delivery.Event)
-	if what == "" {
-		return ""
-	}
-	return fmt.Sprintf("Its watch delivered %s at %s, and it still showed the old value.", what, record.Stamp(at))
 }

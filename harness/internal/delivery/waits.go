@@ -1,0 +1,79 @@
+package delivery
+
+import (
+	"slices"
+	"strings"
+	"time"
+)
+
+// Wait is a call that has failed, or was not answered at once. It shows that the client tried to act. To is Never while it lasts.
+type Wait struct {
+	Method   string // in lower case, such as "range"; "watch" is the creation of one
+	From, To time.Duration
+	// Retried means that the client made the same kind of call again right after this one had failed.
+	Failed, Retried bool
+
+	id int
+}
+
+const (
+	// atOnce is how soon a healthy member answers, and how soon a client that does not pause calls again.
+	atOnce = 100 * time.Millisecond
+	// A client is in a busy loop if it sends for loopTime, and never pauses for minPause, which is just below the shortest usual backoff.
+	loopTime, minPause = 500 * time.Millisecond, 80 * time.Millisecond
+)
+
+// BeginCall notes that the client makes a call, and returns the number for EndCall.
+func (l *Log) BeginCall(method string) (id int) {
+	method = strings.ToLower(method)
+	if w := l.lastFailure(method); w != nil && l.now-w.To <= atOnce {
+		w.Retried = true
+	}
+	l.lastCall++
+	l.Waits = append(l.Waits, Wait{Method: method, From: l.now, To: Never, id: l.lastCall})
+	return l.lastCall
+}
+
+// EndCall notes the end of a call. Of the calls that fail at once, it keeps one a second for each method.
+func (l *Log) EndCall(id int, failed bool) {
+	for i, w := range slices.Backward(l.Waits) {
+		if w.id != id {
+			continue
+		}
+		last := l.lastFailure(w.Method)
+		if l.now-w.From <= atOnce && (!failed || last != nil && l.now-last.To < time.Second) {
+			l.Waits = slices.Delete(l.Waits, i, i+1)
+		} else {
+			l.Waits[i].To, l.Waits[i].Failed = l.now, failed
+		}
+		return
+	}
+}
+
+// lastFailure returns the last failed call of a method among the recent waits, or nil.
+func (l *Log) lastFailure(method string) *Wait {
+	const recent = 64
+	for i := len(l.Waits) - 1; i >= max(0, len(l.Waits)-recent); i-- {
+		if w := &l.Waits[i]; w.Failed && w.Method == method {
+			return w
+		}
+	}
+	return nil
+}
+
+// streak is a period in which a client sent without a pause.
+type streak struct{ from, to time.Duration }
+
+// RecordSend notes that the client sends something of a kind, and marks a busy loop. held is how long the harness then holds the client
+// back, which is no pause of its own.
+func (l *Log) RecordSend(kind int, held time.Duration) {
+	s, known := l.streaks[kind]
+	if !known || l.now-s.to >= minPause {
+		s.from = l.now
+	}
+	s.to = max(s.to, l.now+held)
+	l.streaks[kind] = s
+	if l.now-s.from >= loopTime {
+		l.mark(BusyLoop(kind))
+	}
+}
