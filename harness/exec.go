@@ -56,6 +56,9 @@ type Exec struct {
 	Poll time.Duration
 	// OneEndpoint means that it uses a single endpoint per cluster, as in [Candidate].
 	OneEndpoint bool
+	// HAProxy starts the haproxy on the PATH between each instance and each cluster, with the configuration of docs/haproxy.md. Its address
+	// is then the program's only endpoint. It does not work with Kubernetes.
+	HAProxy bool
 	// Within are limits that it promises, as in [Candidate].
 	Within Limits
 	// Ready is how long it may take after starting to show data from every cluster. Zero: 30 s plus two polls.
@@ -82,7 +85,7 @@ const NoKind = "none"
 func (e Exec) Candidate() Candidate {
 	p := program.Exec{
 		Command: e.Command, Dir: e.Dir, View: e.View, Ask: e.Ask, Env: e.Env, Files: e.Files, Restart: e.Restart || e.Kubernetes,
-		Probe: e.Probe, Leads: e.Leads, Works: e.Works,
+		Probe: e.Probe, Leads: e.Leads, Works: e.Works, HAProxy: e.HAProxy,
 		Kubernetes: e.Kubernetes, APIServer: e.APIServer, CRDs: e.CRDs, AnyReplica: e.AnyReplica,
 		Ready: cmp.Or(e.Ready, program.DefaultReady+2*e.Poll), End: cmp.Or(e.End, 10*time.Second),
 	}

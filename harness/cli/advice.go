@@ -7,6 +7,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/internal/config"
+	"github.com/stormwatch/stormwatch/harness/internal/managers"
 	"github.com/stormwatch/stormwatch/harness/internal/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -23,8 +24,12 @@ func printUnchecked(out io.Writer, p *config.Program, results []*harness.Result)
 	printed := map[string]bool{} // by check, since the names of keys may differ from run to run
 	for _, r := range results {
 		for _, v := range r.Verdicts {
-			if v.Rule == rule.Untested && !printed[v.Oracle] {
-				printed[v.Oracle] = true
+			kind := v.Oracle
+			if v.Evidence == managers.BypassMessage {
+				kind = haproxyTopic
+			}
+			if v.Rule == rule.Untested && !printed[kind] {
+				printed[kind] = true
 				fmt.Fprintln(out, "not tested:", v.Evidence)
 			}
 		}

@@ -25,7 +25,7 @@ func (c Catalogue) programCandidate(p *config.Program) (harness.Candidate, error
 	}
 	return harness.Exec{
 		Name: p.Name, Command: p.Exec, Env: p.Env, Files: p.Files, Dir: p.Dir, View: p.View, Ask: p.Ask,
-		Probe: p.Probe, Leads: p.Leads, Works: p.Works,
+		Probe: p.Probe, Leads: p.Leads, Works: p.Works, HAProxy: p.HAProxy,
 		Workloads: workloads, Kinds: p.Kinds, Poll: p.Poll,
 		OneEndpoint: p.OneEndpoint, Ready: p.ReadyWithin, End: p.StopWithin, Restart: p.Restart,
 		Kubernetes: p.Kubernetes, APIServer: p.APIServer, CRDs: p.CRDs, AnyReplica: p.AnyReplica,

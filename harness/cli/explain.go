@@ -38,14 +38,15 @@ func newExplain(c Catalogue) *cobra.Command {
 		Use:   "explain problem|scenario...",
 		Short: "Explain how to fix a problem that a run has found, or what happens in a scenario and what is allowed",
 		Long: "Explain the named problems and scenarios in Markdown.\n\n" +
-			"For a problem (see list --problems), it prints the cause, the fix, and the settings of each client library.\n\n" +
+			"For a problem (see list --problems), it prints the cause, the fix, and the settings of each client library.\n" +
+			"For haproxy, it prints a configuration that fixes several problems without a change to the program.\n\n" +
 			"The flags are for scenarios. Each runs in virtual time with every client in --managers, and the text\n" +
 			"includes the results. A scenario that needs a program (--exec) is described without a run.\n" +
 			"--dir writes one page per scenario, and an index. Pages have no timestamps, so they are the same after every run.\n" +
 			"It replaces only pages that it wrote itself. --results adds the outcomes of all clients.\n" +
 			"Exit status: 0, even if a client fails; 2 on a usage error; 3 if a run could not be completed.",
-		Example: "  explain stale-watch\n  explain hung-leader-disk\n  explain hung-leader-disk --managers br,reference\n" +
-			"  explain --all --dir pages",
+		Example: "  explain stale-watch\n  explain haproxy\n  explain hung-leader-disk\n" +
+			"  explain hung-leader-disk --managers br,reference\n  explain --all --dir pages",
 		ValidArgsFunction: completeWith(append(c.scenarioCompletions(), problemCompletions()...)...),
 		RunE:              func(cmd *cobra.Command, names []string) error { return a.run(cmd, c, names) },
 	}

@@ -17,10 +17,13 @@ func (ef *explainFlags) split(c Catalogue, args []string) (problems []diagnosis.
 	toFile := ef.json != "" || ef.dir != ""
 	for i, name := range args {
 		d, isProblem := diagnosis.Find(name)
+		if name == haproxyTopic {
+			d, isProblem = diagnosis.Diagnosis{Name: name}, true
+		}
 		isScenario := slices.Contains(c.scenarioNames(), name)
 		switch {
 		case !isProblem && !isScenario:
-			return nil, nil, names.Unknown("problem or scenario", name, append(c.scenarioNames(), diagnosis.Names()...))
+			return nil, nil, names.Unknown("problem or scenario", name, slices.Concat(c.scenarioNames(), diagnosis.Names(), []string{haproxyTopic}))
 		case !isScenario && toFile:
 			return nil, nil, fmt.Errorf("--json and --dir apply only to scenarios, and %s is a problem: explain it without them", name)
 		case isProblem && !toFile && !slices.Contains(args[:i], name):
@@ -39,10 +42,15 @@ func (ef *explainFlags) split(c Catalogue, args []string) (problems []diagnosis.
 // explainProblems prints the cause and the fix of each problem.
 func explainProblems(out io.Writer, problems []diagnosis.Diagnosis) {
 	for _, d := range problems {
+		if d.Name == haproxyTopic {
+			explainHAProxy(out)
+			continue
+		}
 		fmt.Fprintf(out, "# %s\n\n%s\n\n", d, d.Explanation())
 	}
 }
 
 func problemCompletions() []cobra.Completion {
-	return mapSlice(diagnosis.All(), func(d diagnosis.Diagnosis) cobra.Completion { return cobra.CompletionWithDesc(d.Name, d.Summary) })
+	all := mapSlice(diagnosis.All(), func(d diagnosis.Diagnosis) cobra.Completion { return cobra.CompletionWithDesc(d.Name, d.Summary) })
+	return append(all, cobra.CompletionWithDesc(haproxyTopic, "leave a bad member without changing the program"))
 }

@@ -103,4 +103,9 @@ func (c *cluster) Doors(manager int) func(member string) (url string, err error)
 	return sockets.ManagerEndpoints(&c.Cluster, manager, proxies)
 }
 
+// BalancerDoors opens addresses of the members for a manager's load balancer; see [sockets.BalancerEndpoints].
+func (c *cluster) BalancerDoors(manager int, onBypass func()) sockets.BalancerFunc {
+	return sockets.BalancerEndpoints(&c.Cluster, manager, proxies, onBypass)
+}
+
 func proxies(m *member) *sockets.Proxies { return m.proxies }

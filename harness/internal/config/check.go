@@ -66,7 +66,7 @@ func hiddenError(args []string) error {
 func (p Program) Placeholders() program.Exec {
 	return program.Exec{
 		Command: p.Exec, View: p.View, Ask: p.Ask, Probe: p.Probe, Leads: p.Leads, Works: p.Works,
-		Env: p.Env, Files: p.Files, Kubernetes: p.Kubernetes,
+		Env: p.Env, Files: p.Files, Kubernetes: p.Kubernetes, HAProxy: p.HAProxy,
 	}
 }
 

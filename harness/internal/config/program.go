@@ -35,6 +35,7 @@ type Program struct {
 	APIServer   string            `json:"apiServer,omitempty"`
 	CRDs        string            `json:"crds,omitempty"`
 	AnyReplica  []string          `json:"anyReplica,omitempty"`
+	HAProxy     bool              `json:"haproxy,omitempty"`
 
 	// Dir is the folder that the program runs in, and that relative paths start from. Empty: the current folder.
 	Dir string `json:"dir,omitempty"`
@@ -103,5 +104,7 @@ func (p *Program) options() []option {
 			"with --write, it must also print the current value"},
 		{"leads", &p.Leads, "a `command` that exits with status 0 while this instance of the program acts as the leader"},
 		{"works", &p.Works, "a `regexp` for the lines of the program's output that only the holder of its lock may print"},
+		{"haproxy", &p.HAProxy, "run HAProxy between each instance of the program and etcd, to see which problems that fixes; see " +
+			"explain haproxy"},
 	}
 }

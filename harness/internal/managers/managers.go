@@ -177,6 +177,7 @@ type Manager struct {
 	observers   map[*cluster.Cluster]*atomic.Pointer[observe.Observer]
 	stopControl map[*cluster.Cluster]context.CancelFunc // stops each cluster's control client
 	dialOptions map[*cluster.Cluster][]grpc.DialOption
+	balancers   map[*cluster.Cluster]*balancer
 	keysAtClose map[*cluster.Cluster][]string // its own keys when its Close was called
 
 	mu         sync.Mutex
@@ -194,6 +195,7 @@ func (g *Group) Start() (*Manager, []*cluster.Cluster, error) {
 		label:     fmt.Sprintf("manager %d", managerCount.Add(1)),
 		observers: map[*cluster.Cluster]*atomic.Pointer[observe.Observer]{}, dialOptions: map[*cluster.Cluster][]grpc.DialOption{},
 		lastTarget: map[*cluster.Cluster]cluster.Target{}, stopControl: map[*cluster.Cluster]context.CancelFunc{},
+		balancers: map[*cluster.Cluster]*balancer{},
 	}
 	name := "manager"
 	if m.Number > 1 {

@@ -90,7 +90,7 @@ func (m *Manager) targets(clusters []*cluster.Cluster) ([]cluster.Target, error)
 		}}
 		members, first := c.Members(), m.client.firstMember(c)
 		count := len(members)
-		if m.group.OneEndpoint {
+		if m.group.OneEndpoint && !m.group.Kind.Exec.HAProxy {
 			count = 1
 		}
 		for i := range count {
@@ -117,6 +117,12 @@ func (m *Manager) targets(clusters []*cluster.Cluster) ([]cluster.Target, error)
 		m.mu.Unlock()
 		if known && !t.Equal(before) {
 			m.Recorder.TargetChanged(c.Name())
+		}
+		if m.group.Kind.Exec.HAProxy {
+			var err error
+			if t, err = m.balancedTarget(c, t); err != nil {
+				return nil, err
+			}
 		}
 		targets[i] = t
 	}

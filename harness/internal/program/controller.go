@@ -29,7 +29,7 @@ func (p *Program) startAPIServer(ctx context.Context, targets []cluster.Target) 
 	if crds != "" && !filepath.IsAbs(crds) {
 		crds = filepath.Join(p.Exec.Dir, crds)
 	}
-	port, err := freePorts(1)
+	port, err := FreePorts(1)
 	if err != nil {
 		return err
 	}

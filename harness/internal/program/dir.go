@@ -16,10 +16,10 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/cluster"
 )
 
-// NeedsDir reports whether the program needs a directory in [DirParent]: for the folder of each instance, or for links to files whose
-// paths would need quotes.
+// NeedsDir reports whether the program needs a directory in [DirParent]: for the folder of each instance, for HAProxy, or for links to
+// files whose paths would need quotes.
 func (e Exec) NeedsDir() bool {
-	return e.hasFolder() || !isPlainPath(os.TempDir()) && slices.ContainsFunc(namesIn(e.texts()...), isFileName)
+	return e.hasFolder() || e.HAProxy || !isPlainPath(os.TempDir()) && slices.ContainsFunc(namesIn(e.texts()...), isFileName)
 }
 
 // hasFolder reports whether each instance of the program gets its own folder.

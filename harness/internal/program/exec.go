@@ -2,6 +2,7 @@ package program
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"net"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/command"
+	"github.com/stormwatch/stormwatch/harness/internal/haproxy"
 )
 
 // Exec is the user's description of a program. Its exported fields match harness.Exec.
@@ -21,6 +23,7 @@ type Exec struct {
 	Env, Files              map[string]string
 	Ready, End              time.Duration
 	Restart                 bool
+	HAProxy                 bool
 	Kubernetes              bool
 	APIServer, CRDs         string
 	AnyReplica              []string
@@ -80,7 +83,21 @@ func (e Exec) Check() error {
 	if err := checkFiles(e.Files); err != nil {
 		return err
 	}
-	return cmp.Or(e.checkWork(), e.checkCredentials())
+	return cmp.Or(e.checkWork(), e.checkCredentials(), e.checkHAProxy())
+}
+
+// checkHAProxy returns an error if the program is to run behind HAProxy, and cannot.
+func (e Exec) checkHAProxy() error {
+	switch {
+	case !e.HAProxy:
+		return nil
+	case e.Kubernetes:
+		return errors.New("--haproxy does not work with --kubernetes: a controller talks to its API server, not to etcd")
+	case e.Command == "":
+		return errors.New("--haproxy needs the command that starts the program")
+	}
+	_, err := haproxy.Find()
+	return err
 }
 
 // Secrets returns the secrets that the user typed into the description, and those in the environment.
@@ -105,8 +122,8 @@ const (
 
 var portsTried atomic.Int64
 
-// freePorts returns n distinct unused ports.
-func freePorts(n int) (ports []int, err error) {
+// FreePorts returns n distinct unused ports.
+func FreePorts(n int) (ports []int, err error) {
 	for range portCount {
 		if len(ports) == n {
 			return ports, nil

@@ -144,7 +144,7 @@ type instance struct {
 // freePorts finds a port for each port placeholder.
 func (e Exec) freePorts() (map[string]int, error) {
 	names := slices.DeleteFunc(namesIn(e.texts()...), func(name string) bool { return !portName.MatchString(name) })
-	free, err := freePorts(len(names))
+	free, err := FreePorts(len(names))
 	ports := map[string]int{}
 	for i, port := range free {
 		ports[names[i]] = port

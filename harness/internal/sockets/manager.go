@@ -24,6 +24,8 @@ import (
 type managerProxy struct {
 	*Proxy
 	server *proxy.Server
+	// balancer has the addresses for the manager's load balancer, if it has one: for its traffic, and for health checks.
+	balancer []*Proxy
 }
 
 // ManagerEndpoints returns a function that opens a member's proxy for one manager, and returns the client URL to use. proxiesOf returns
@@ -31,7 +33,13 @@ type managerProxy struct {
 func ManagerEndpoints[M members.Host](
 	c *members.Cluster[M], manager int, proxiesOf func(M) *Proxies,
 ) func(member string) (url string, err error) {
-	w := c.Wire(manager)
+	return wireEndpoints(c, c.Wire(manager), proxiesOf, func() {})
+}
+
+// wireEndpoints does the work of ManagerEndpoints. onConnect is called for each connection to one of the endpoints.
+func wireEndpoints[M members.Host](
+	c *members.Cluster[M], w *wire.Wire, proxiesOf func(M) *Proxies, onConnect func(),
+) func(member string) (url string, err error) {
 	scheme := members.Scheme(c.Env.Certificates) + "://"
 	var endpoint func(string) (string, error)
 	endpoint = func(name string) (string, error) {
@@ -39,7 +47,7 @@ func ManagerEndpoints[M members.Host](
 		if err != nil {
 			return "", err
 		}
-		address, err := proxiesOf(m).managerAddress(w, func(advertised string) string {
+		address, err := proxiesOf(m).managerAddress(w, onConnect, func(advertised string) string {
 			// A client may follow the member list, so the list must point to doors. Dead URLs stay unchanged.
 			if own, err := endpoint(c.NameByAddress(strings.TrimPrefix(advertised, scheme))); err == nil {
 				return own
@@ -53,7 +61,7 @@ func ManagerEndpoints[M members.Host](
 
 // managerAddress returns the address at which the member serves the manager of a wire. advertise returns what the manager is told in place
 // of a client URL in the member list.
-func (p *Proxies) managerAddress(w *wire.Wire, advertise func(url string) string) (address string, err error) {
+func (p *Proxies) managerAddress(w *wire.Wire, onConnect func(), advertise func(url string) string) (address string, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if d := p.managers[w]; d != nil {
@@ -74,16 +82,23 @@ func (p *Proxies) managerAddress(w *wire.Wire, advertise func(url string) string
 		return "", fmt.Errorf("member %s: %w", p.member, err)
 	}
 	d.serve(func(c net.Conn) (net.Conn, io.Reader, error) {
-		member, err := w.Connect(p.member.Address, d.done, func() (net.Conn, error) {
-			return d.dialOver(p.member.Clients, d.server.Address)
-		})
-		if err == nil {
-			w.Relays(c, member)
-		}
+		onConnect()
+		member, err := p.connectManager(w, d, c)
 		return member, c, err
 	})
 	p.managers[w] = d
 	return d.Address(), nil
+}
+
+// connectManager opens the recorded connection to the member for a connection that a manager has made.
+func (p *Proxies) connectManager(w *wire.Wire, d *managerProxy, accepted net.Conn) (net.Conn, error) {
+	member, err := w.Connect(p.member.Address, d.done, func() (net.Conn, error) {
+		return d.dialOver(p.member.Clients, d.server.Address)
+	})
+	if err == nil {
+		w.Relays(accepted, member)
+	}
+	return member, err
 }
 
 // dial connects to the member itself, bypassing all links.
@@ -104,5 +119,8 @@ func (p *Proxies) dial(ctx context.Context, protocol string) (net.Conn, error) {
 
 func (p *managerProxy) close() {
 	p.Proxy.close()
+	for _, extra := range p.balancer {
+		extra.close()
+	}
 	p.server.Close()
 }
