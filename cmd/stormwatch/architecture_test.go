@@ -42,7 +42,7 @@ func importLevels(t *testing.T) map[string]int {
 func imports(t *testing.T) map[string][]string {
 	t.Helper()
 	all := map[string][]string{}
-	for _, top := range []string{"cmd", "fakes", "harness", "internal", "manager", "scenarios"} {
+	for _, top := range []string{"cmd", "deploy", "fakes", "harness", "internal", "manager", "scenarios"} {
 		require.NoError(t, filepath.WalkDir(filepath.Join(root, top), func(path string, d os.DirEntry, err error) error {
 			if err != nil || d.IsDir() || filepath.Ext(path) != ".go" || strings.HasSuffix(path, "_test.go") ||
 				strings.Contains(path, "testdata") {

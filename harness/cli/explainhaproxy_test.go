@@ -21,7 +21,8 @@ func TestHAProxyUsageErrors(t *testing.T) {
 	t.Setenv("PATH", t.TempDir())
 	for flag, want := range map[string]string{"--restart": "brew install haproxy", "--kubernetes": "does not work with --kubernetes"} {
 		var out, errs strings.Builder
-		require.Equal(t, exitUsage, Execute(t.Context(), catalogue(), []string{"run", "--exec", "app {alpha}", "--haproxy", flag}, &out, &errs))
+		args := []string{"run", "--exec", "app {alpha}", "--haproxy", flag}
+		require.Equal(t, exitUsage, Execute(t.Context(), catalogue(), args, &out, &errs))
 		require.Contains(t, errs.String(), want)
 	}
 }

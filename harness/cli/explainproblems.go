@@ -23,7 +23,8 @@ func (ef *explainFlags) split(c Catalogue, args []string) (problems []diagnosis.
 		isScenario := slices.Contains(c.scenarioNames(), name)
 		switch {
 		case !isProblem && !isScenario:
-			return nil, nil, names.Unknown("problem or scenario", name, slices.Concat(c.scenarioNames(), diagnosis.Names(), []string{haproxyTopic}))
+			valid := slices.Concat(c.scenarioNames(), diagnosis.Names(), []string{haproxyTopic})
+			return nil, nil, names.Unknown("problem or scenario", name, valid)
 		case !isScenario && toFile:
 			return nil, nil, fmt.Errorf("--json and --dir apply only to scenarios, and %s is a problem: explain it without them", name)
 		case isProblem && !toFile && !slices.Contains(args[:i], name):
