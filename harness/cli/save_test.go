@@ -86,7 +86,7 @@ func TestReportHandlesDamagedRecordFile(t *testing.T) {
 func TestUnwritableOutputFailsBeforeRuns(t *testing.T) {
 	missing := filepath.Join(t.TempDir(), "no", "such")
 	for _, flag := range []string{"--report", "--record", "--junit"} {
-		c := call(t.Context(), "run", "calm", flag, missing)
+		c := call(t.Context(), "run", "calm", "--manager", "polling", flag, missing)
 		require.Equal(t, exitUsage, c.code)
 		require.True(t, strings.HasPrefix(c.stderr, programName()+": "+flag+": open "+missing), c.stderr)
 		require.Contains(t, c.stderr, "name a file in an existing, writable folder")
