@@ -130,6 +130,32 @@ func (f *failure) of(m *record.Record) *failure {
 	return &other
 }
 
+// leaseOnDeadConnection returns the facts of no-keepalive for a client that has lost its lease, and whose only connections lead nowhere.
+func leaseOnDeadConnection(f *failure) (text string) {
+	if _, lost := f.lostLease(); !lost || f.renewsLostLease() {
+		return ""
+	}
+	for _, c := range f.Connections {
+		if c.Cluster != f.v.Cluster || c.Opened > f.v.At || f.Ended(c.Closed) < f.v.At {
+			continue
+		}
+		waits := append(slices.Clone(c.Waits), record.Silence{From: c.Since, To: f.End})
+		i := slices.IndexFunc(waits, func(w record.Silence) bool {
+			return 0 <= w.From && w.From+f.Bounds().DeadConnection() < f.v.At && f.v.At <= w.To
+		})
+		dead := slices.ContainsFunc(f.FaultsOn(f.v.Cluster), func(fault record.Fault) bool {
+			return c.Opened < fault.From && fault.From < f.v.At && slices.Contains(fault.Hurt(), c.Member) &&
+				f.dropsTraffic(fault, c.Member) && (fault.InForce(f.v.At) || fault.Name == "HalfOpen")
+		})
+		if !dead || i < 0 || slices.ContainsFunc(c.Pings, func(at time.Duration) bool { return at > waits[i].From }) {
+			return ""
+		}
+		text = fmt.Sprintf("Its lease expired while it waited on the silent connection to %s, where it sent no ping for %s.",
+			c.Member, rounded(f.v.At-waits[i].From))
+	}
+	return text
+}
+
 func ttlUnit(f *failure) string {
 	if f.hasRule(rule.LeftInCluster) && f.marked(delivery.TTLInMilliseconds) && slices.ContainsFunc(f.Left, isLease) {
 		return "It renewed a lease as often as if its TTL were in milliseconds, and left a lease that will not expire for a long time."

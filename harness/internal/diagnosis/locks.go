@@ -143,7 +143,7 @@ func lockWithoutLease(f *failure) string {
 			writer := f.of(m)
 			put, removed := writer.log.LeaseRemoved(h.Key, at)
 			// A client that does not work after such a put has released the lock with it.
-			if removed && put >= h.From-f.Timing.Election && writer.actedIn(put+f.Bounds().Calm(), f.End) {
+			if removed && (h.Lease == 0 || put >= h.From-f.Bounds().Calm()) && writer.actedIn(put+f.Bounds().Calm(), f.End) {
 				return fmt.Sprintf("At %s it put the lock's key %s without a lease.", record.Stamp(put), format.Value(h.Key))
 			}
 			if f.hasRule(rule.Ownerless) && h.Lease == 0 &&

@@ -79,13 +79,13 @@ func TestWorkWithoutTheLockIsDiagnosedByItsKey(t *testing.T) {
 			h.work(h.second, 31, 35)
 		}},
 		{"it removed its key's lease", "lock-without-lease", "while its key /l/1 had no lease", false, func(h twoInstances) {
-			h.first.Holdings = []record.Holding{{Cluster: "alpha", Key: "/l/1", Created: 1, From: second(1), To: -1}}
+			h.first.Holdings = []record.Holding{{Cluster: "alpha", Key: "/l/1", Created: 1, From: second(3), To: -1}}
 			log := delivery.New()
 			log.Locks = []delivery.Range{{Key: "/l/", End: "/l0"}}
 			log.RecordResponse(1, &pb.PutRequest{Key: []byte("/l/1")}, &pb.PutResponse{})
-			log.Marks[0].At = second(1)
+			log.Marks[0].At = second(1) // before the lock was found
 			h.first.Told = map[string]*told.Log{"alpha": (*told.Log)(log)}
-			h.work(h.first, 2, 25)
+			h.work(h.first, 4, 25)
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -110,23 +110,27 @@ func TestWorkWithoutTheLockIsDiagnosedByItsKey(t *testing.T) {
 func TestLeaseRequestMayBeOnItsWay(t *testing.T) {
 	dies := func(name string, to int) func(*record.Record) {
 		return func(r *record.Record) {
-			r.Connections = []record.Connection{{Cluster: "alpha", Member: "m1", Closed: -1}}
+			r.Connections = []record.Connection{{Cluster: "alpha", Member: "m1", Closed: -1, Since: second(10)}}
 			r.Faults[0] = record.Fault{Name: name, From: second(11), To: second(to), Scope: record.Scope{
 				Cluster: "alpha", Members: []record.Touched{{Member: "m1", Effect: record.Unreachable | record.Silent}},
 			}}
 		}
 	}
+	pings := func(r *record.Record) {
+		dies("HalfOpen", 30)(r)
+		r.Connections[0].Pings = []time.Duration{second(20)}
+	}
+	dials := func(r *record.Record) { r.Traffic = []record.Traffic{{Cluster: "alpha", Second: 40, Dials: 1}} }
 	for name, c := range map[string]struct {
-		history     func(*record.Record)
-		notReplaced bool
+		history func(*record.Record)
+		want    string
 	}{
-		"it is idle":                     {func(*record.Record) {}, true},
-		"its connection works again":     {dies("Blackhole", 30), true},
-		"its connection is still dead":   {dies("Blackhole", -1), false},
-		"its connection stays half-open": {dies("HalfOpen", 30), false},
-		"it backs off between dials": {func(r *record.Record) {
-			r.Traffic = []record.Traffic{{Cluster: "alpha", Second: 40, Dials: 1}}
-		}, false},
+		"it is idle":                     {func(*record.Record) {}, "lease-not-replaced"},
+		"its connection works again":     {dies("Blackhole", 30), "lease-not-replaced"},
+		"its connection is still dead":   {dies("Blackhole", -1), "no-keepalive"},
+		"its connection stays half-open": {dies("HalfOpen", 30), "no-keepalive"},
+		"it pings its dead connection":   {pings, ""},
+		"it backs off between dials":     {dials, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newTwoInstances().first
@@ -138,7 +142,7 @@ func TestLeaseRequestMayBeOnItsWay(t *testing.T) {
 				Outcome: record.Failed, Rule: rule.OwnKeyLate, Trigger: rule.LeaseLost, Cluster: "alpha", At: second(42), Evidence: "missing",
 			}}
 			Apply(r, verdicts)
-			require.Equal(t, c.notReplaced, verdicts[0].Diagnosis == "lease-not-replaced", verdicts[0].Diagnosis)
+			require.Equal(t, c.want, verdicts[0].Diagnosis)
 		})
 	}
 }

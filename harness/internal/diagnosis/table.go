@@ -1,6 +1,10 @@
 package diagnosis
 
-import "github.com/stormwatch/stormwatch/harness/internal/rule"
+import (
+	"cmp"
+
+	"github.com/stormwatch/stormwatch/harness/internal/rule"
+)
 
 // table has the diagnoses. The first that fits wins, so an error that etcd returned comes before what the client did next.
 var table = []Diagnosis{
@@ -30,7 +34,8 @@ var table = []Diagnosis{
 	{"no-failover", "it keeps returning to a bad member", "move to the next endpoint after each failure", noFailover},
 	{
 		"no-keepalive", "it is slow to leave a dead connection",
-		"set keepalive to 10 s with a timeout of 3 s, or a read timeout", noKeepalive,
+		"set keepalive to 10 s with a timeout of 3 s, or a read timeout",
+		func(f *failure) string { return cmp.Or(noKeepalive(f), leaseOnDeadConnection(f)) },
 	},
 	{"no-require-leader", "it stays on a member that has lost its leader", "make the watch require a leader", noRequireLeader},
 	{"stale-watch", "it stays on a member that sends no updates", "check the watch against another member", staleWatch},
