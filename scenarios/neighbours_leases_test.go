@@ -120,7 +120,8 @@ func (c contender) own(ctx context.Context, client *clientv3.Client, target harn
 	defer owns(false)
 	for renewed := time.Now(); ctx.Err() == nil && time.Since(renewed) < shortTTL/2; pause(ctx, time.Second) {
 		sent := time.Now()
-		if _, err := attempt(ctx, func(ctx context.Context) (any, error) { return client.KeepAliveOnce(ctx, session.Lease()) }); err == nil {
+		_, err := attempt(ctx, func(ctx context.Context) (any, error) { return client.KeepAliveOnce(ctx, session.Lease()) })
+		if err == nil {
 			renewed = sent
 		}
 	}

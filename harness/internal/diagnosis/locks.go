@@ -176,10 +176,13 @@ func lockHeldTooLong(f *failure) string {
 func expiredWaiter(f *failure) string {
 	return f.firstSuspect(func(s suspect) string {
 		waited := s.lostKey() && s.queuedAt(s.key.To) && !s.actedIn(s.key.From, s.key.To)
-		if !waited || !s.expired() || s.queuedAt(s.began) || s.startedOver() {
+		queuedAgain := slices.ContainsFunc(s.log.LockPuts, func(p delivery.Put) bool {
+			return p.Key != s.key.Key && s.key.To < p.At && p.At <= s.began
+		})
+		if !waited || !s.expired() || s.queuedAt(s.began) || queuedAgain {
 			return ""
 		}
-		return fmt.Sprintf("Its key expired at %s, while it waited for the lock. It began to work at %s, when the keys before it were gone.",
+		return fmt.Sprintf("Its key expired in the queue at %s, and it began to work at %s, when the keys before it were gone.",
 			record.Stamp(s.key.To), record.Stamp(s.began))
 	})
 }
@@ -188,7 +191,7 @@ func lockNotChecked(f *failure) string {
 	if f.hasRule(rule.NeverLed) {
 		return f.headline() + f.flagHint()
 	}
-	if len(f.Taken) > 0 { // a fault may have taken its key before the harness saw it
+	if len(f.Taken)+len(f.Restores) > 0 { // a fault may have taken its key before the harness saw it, or brought an older one back
 		return ""
 	}
 	return f.firstSuspect(func(s suspect) string {

@@ -1,6 +1,7 @@
 package diagnosis
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -76,7 +77,13 @@ func TestWorkWithoutTheLockIsDiagnosedByItsKey(t *testing.T) {
 		{"its lease expired in the queue", "expired-waiter", "while no instance held the lock", false, func(h twoInstances) {
 			h.queue(h.first, "/l/1", 1, 29, 30)
 			h.queue(h.second, "/l/2", 3, 10, 20)
+			h.first.Leases = append(h.first.Leases, record.Lease{Cluster: "alpha", ID: 9, Manager: 2, At: second(25)}) // for another key
 			h.work(h.second, 31, 35)
+		}},
+		{"a restore brought an older key back", "", "while instance 1 held the lock", true, func(h twoInstances) {
+			h.first.Restores = []record.Restore{{Cluster: "alpha", At: second(20)}}
+			h.queue(h.first, "/l/1", 20, 20, 30)
+			h.work(h.second, 21, 25)
 		}},
 		{"it removed its key's lease", "lock-without-lease", "while its key /l/1 had no lease", false, func(h twoInstances) {
 			h.first.Holdings = []record.Holding{{Cluster: "alpha", Key: "/l/1", Created: 1, From: second(3), To: -1}}
@@ -97,11 +104,7 @@ func TestWorkWithoutTheLockIsDiagnosedByItsKey(t *testing.T) {
 			v := verdicts[0]
 			require.Equal(t, c.want, v.Diagnosis, v)
 			require.Contains(t, v.Evidence, c.evidence)
-			if c.hint {
-				require.Contains(t, v.Symptom, "narrow --works")
-			} else {
-				require.NotContains(t, v.Evidence, "narrow --works")
-			}
+			require.Equal(t, c.hint, strings.Contains(v.Evidence, "narrow --works"), v)
 		})
 	}
 }
@@ -139,7 +142,7 @@ func TestLeaseRequestMayBeOnItsWay(t *testing.T) {
 			r.Keys = []record.Keys{{Cluster: "alpha", At: second(20), Missing: []string{"/key"}}}
 			c.history(r)
 			verdicts := []record.Verdict{{
-				Outcome: record.Failed, Rule: rule.OwnKeyLate, Trigger: rule.LeaseLost, Cluster: "alpha", At: second(42), Evidence: "missing",
+				Outcome: record.Failed, Rule: rule.OwnKeyLate, Trigger: rule.LeaseLost, Cluster: "alpha", At: second(42), Evidence: "gone",
 			}}
 			Apply(r, verdicts)
 			require.Equal(t, c.want, verdicts[0].Diagnosis)
