@@ -253,7 +253,8 @@ func noRetry(f *failure) string {
 		return fmt.Sprintf("It asked for a new lease in vain, and used %s, which was %s.", bad, fault.Word)
 	case f.hasRule(rule.OwnKeyLate) && f.renewsLostLease():
 		return fmt.Sprintf("Its lease expired while its renewals went to %s, which was %s.", bad, fault.Word)
-	case f.fromCheck(oracle.Availability{}) && f.asksEtcd() && stuck(fault.From, "range", "txn", "put", "deleterange", "leasegrant"):
+	case f.fromCheck(oracle.Availability{}) && f.probesWaited(fault.From) &&
+		stuck(fault.From, "range", "rangestream", "txn", "put", "deleterange", "leasegrant"):
 		return fmt.Sprintf("Its probes kept failing while it sent requests to %s, which was %s.", bad, fault.Word)
 	case f.stale() && delivered && f.waitedToShow(u):
 		return fmt.Sprintf("It had %s, but showed it only after a request had waited while %s was %s.", u, bad, fault.Word)
@@ -266,7 +267,12 @@ func noRetry(f *failure) string {
 	return ""
 }
 
-// asksEtcd reports whether the program sends requests while it is probed.
-func (f *failure) asksEtcd() bool {
-	return slices.ContainsFunc(f.Prompted, func(t record.Traffic) bool { return t.Cluster == f.v.Cluster && t.Requests > 0 })
+// probesWaited reports whether the program sends requests while it is probed, and a probe has failed since an instant that either waited,
+// or ended with a failed call. Otherwise the program refuses for a reason of its own.
+func (f *failure) probesWaited(since time.Duration) bool {
+	asks := slices.ContainsFunc(f.Prompted, func(t record.Traffic) bool { return t.Cluster == f.v.Cluster && t.Requests > 0 })
+	return asks && slices.ContainsFunc(f.Probes, func(p record.Probe) bool {
+		refused := func(w delivery.Wait) bool { return w.Failed && p.From <= w.From && w.To <= p.To }
+		return p.Error != "" && p.To > since && (p.To-p.From > prompt/3 || slices.ContainsFunc(f.log.Waits, refused))
+	})
 }

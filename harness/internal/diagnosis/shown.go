@@ -140,13 +140,19 @@ func (f *failure) dropped(u unshown) bool {
 	at, shown := f.shownAt(u.commit)
 	t, _ := f.TenureAt(f.v.Cluster, f.v.At)
 	usual := f.Bounds().Usual()
-	switch {
-	case f.hindered(u.At) || at != delivery.Never && shown.Revision == u.commit.Revision && u.commit.Value == "":
+	same := at != delivery.Never && shown.Revision == u.commit.Revision
+	switch last := f.lastDelivery(u.commit.Key, at); {
+	case f.hindered(u.At):
 		return false
-	case f.overtaken(u, at) && shown.Revision != u.commit.Revision:
+	case !same && f.overtaken(u, at):
 		return true
 	case at == delivery.Never:
 		return f.Until(t)-u.At > 10*usual
+	case last.Source == delivery.Read && u.At < last.At && at-last.At <= prompt:
+		// A client may also wait, and then read. If it polls, some read always comes just before.
+		return f.keptUp(u.At) && (!same || f.lastDelivery(u.commit.Key, last.At-prompt).At < last.At-usual)
+	case same && u.commit.Value == "": // it may keep a deleted key for a while on purpose
+		return false
 	}
 	woken := f.wakings()
 	i := slices.IndexFunc(woken, func(w waking) bool { return w.at <= at && at <= w.at+prompt })
@@ -154,6 +160,28 @@ func (f *failure) dropped(u unshown) bool {
 		return false
 	}
 	return woken[i].at-u.At > 3*usual || len(woken) > 1 // once, a timer may fire right after a write by chance
+}
+
+// keptUp reports whether, before an instant, the view followed a series of writes closely, which a client that throttles cannot do.
+func (f *failure) keptUp(before time.Duration) bool {
+	const series = 4
+	var first, last time.Duration
+	count := 0
+	for _, v := range f.Views {
+		if v.Cluster != f.v.Cluster || v.At > before || len(v.Changes) == 0 {
+			continue
+		}
+		if count == 0 || v.At-last > prompt {
+			first, count = v.At, 0
+		}
+		if last, count = v.At, count+1; count >= series && last-first > prompt {
+			if f.freshAt(last) {
+				return true
+			}
+			count = 0
+		}
+	}
+	return false
 }
 
 // overtaken reports whether, before an instant, the view showed an update that was written well after the delivery of the missing one.
@@ -184,10 +212,13 @@ func (f *failure) wakings() (all []waking) {
 		if u.Source != delivery.Event {
 			continue
 		}
-		if last < u.At-f.Bounds().Usual() && u.At+prompt < f.End && !f.freshAt(u.At-prompt/2) {
-			all = append(all, waking{u.At, slices.ContainsFunc(f.Views, func(v record.View) bool {
+		if last < u.At-f.Bounds().Usual() && !f.freshAt(u.At-prompt/2) {
+			changed := slices.ContainsFunc(f.Views, func(v record.View) bool {
 				return v.Cluster == f.v.Cluster && u.At <= v.At && v.At <= u.At+prompt
-			})})
+			})
+			if changed || u.At+prompt < f.Until(record.Tenure{To: -1}) {
+				all = append(all, waking{u.At, changed})
+			}
 		}
 		last = u.At
 	}
