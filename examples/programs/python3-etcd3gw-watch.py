@@ -7,4 +7,4 @@ key = "/app/limit"
 member = urllib.parse.urlsplit(sys.argv[1].split(",")[0])
 events, cancel = Etcd3Client(member.hostname, member.port, api_path="/v3/").watch(key)
 for event in events:
-    print(json.dumps({"clusters": [{"cluster": "alpha", "keys": {key: event["kv"]["value"].decode()}}]}))
+    print(json.dumps({"clusters": [{"cluster": "alpha", "keys": {key: event["kv"].get("value", b"").decode()}}]}))

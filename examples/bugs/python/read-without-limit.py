@@ -11,7 +11,7 @@ def lookup(key):
         member = etcd.members[0]
         try:
             response = next(etcd.stream("kv/range", {"key": key}, None if etcd.BUG else etcd.TIMEOUT))
-            return response["kvs"][0]["value"] if "kvs" in response else None
+            return response["kvs"][0].get("value", "") if "kvs" in response else None
         except etcd.FAILURES:
             with moving:
                 if etcd.members[0] == member:  # no other request has moved on yet

@@ -29,7 +29,7 @@ def b64(text):
 
 
 def decoded(text):
-    return base64.b64decode(text).decode()
+    return base64.b64decode(text).decode(errors="replace")
 
 
 def prefix_range(prefix):
