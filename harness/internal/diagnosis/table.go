@@ -45,7 +45,7 @@ var table = []Diagnosis{
 	},
 	{
 		"no-retry", "its requests wait for a bad member, or fail there",
-		"give each request a short timeout, and retry it on another member", noRetry,
+		"time out each attempt, and retry on another member with a longer timeout", noRetry,
 	},
 
 	// Leases and locks:
