@@ -7,7 +7,7 @@ OVERLAY := $(BUILD)/overlay/overlay.json
 # Packages with goroutines of our own on real sockets, disks and clocks, where the race detector finds what virtual time cannot show.
 RACE := ./harness/embedded ./harness/process ./harness/internal/supervisor ./harness/point ./harness/link ./harness/rpc ./harness/record ./manager/...
 
-.PHONY: help upgrade-etcd records test-guard test-processes test-old-etcd test-programs test-bugs test-kubernetes test-alert test-patroni run matrix docs test test-all test-first-half test-second-half test-wild race race-all lint bench replay-build release test-replay test-replay-module newest-go test-replay-soak night
+.PHONY: help upgrade-etcd records test-guard test-processes test-old-etcd test-programs test-settings test-bugs test-kubernetes test-alert test-patroni run matrix docs test test-all test-first-half test-second-half test-wild race race-all lint bench replay-build release test-replay test-replay-module newest-go test-replay-soak night
 
 run: ## the main job: every scenario on both engines against the reference manager
 	go run ./cmd/stormwatch run --engine all
@@ -46,7 +46,7 @@ test: ## all tests except the nightly ones, including the separate examples modu
 	@echo "This takes about ten minutes on two cores. go test prints the results in package order, so the first ones take a while."
 	go test -p $(AT_ONCE) -timeout 30m $(LONGEST) ./...
 	cd examples && go test ./discovery/... -run '/($(FEW))'
-	cd examples && go test -parallel 4 ./bugs ./lab ./proxy
+	cd examples && go test -parallel 4 ./bugs ./lab ./proxy ./settings
 
 # twice runs tests, and judges their runs again by what etcd told each client. That must not fail a client whose own view was fresh.
 twice = kept=$$(mktemp -d) && STORMWATCH_KEEP=$$kept $(1) && go run ./internal/rejudge -told $$kept && rm -r $$kept
@@ -71,6 +71,10 @@ test-wild: ## tests of widely used libraries: examples/wild
 test-programs: ## real programs in other languages: examples/programs. The first run installs them
 	examples/programs/install
 	$(call twice,go test -timeout 40m ./cmd/stormwatch -run TestTrackRecordProgramsReproduce -count 1 -programs)
+
+test-settings: ## the settings that explain gives for etcdctl, Python and Node, with the effects that it claims; about four minutes
+	examples/programs/install
+	go -C examples test -count 1 -timeout 20m -parallel 4 ./settings -run 'TestScripts|TestAdvised' -programs $(abspath $(BUILD))/programs
 
 test-bugs: ## how many reported bugs the default run catches: examples/bugs. It takes half an hour; BUGS='dead-lease|one-member' selects
 	go build -o $(BUILD)/bugs/stormwatch ./cmd/stormwatch
@@ -185,6 +189,7 @@ NIGHT += test-all    # a mistake that shows late, with another workload or anoth
 NIGHT += race        # a data race, which three minutes per change would rarely find
 NIGHT += test-wild   # a row of the track record that no longer holds for its library; Kubernetes' modules take minutes to build
 NIGHT += test-programs # the same for a program in another language; each runs in real time for up to a minute
+NIGHT += test-settings # advice that does not work with the library that it names
 NIGHT += test-bugs   # a reported bug that the default run no longer catches, and a correct program that it accuses
 NIGHT += test-patroni # the same for a database that people trust with their data
 NIGHT += test-kubernetes # a verdict that only a real API server shows to be wrong

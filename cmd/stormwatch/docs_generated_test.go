@@ -70,7 +70,8 @@ const fixesIntroduction = `# Problems and fixes
 A run names each known bug that it finds in your client. ` + "`stormwatch explain NAME`" + ` prints that problem's section of this page.
 
 The settings are those of clientv3 3.7, etcdctl 3.4, jetcd as of June 2026, Python's etcd3 0.12 and etcd3gw 2.0, Node's etcd3 1.1, Rust's
-etcd-client 0.19, client-go 0.37 and controller-runtime 0.25. Two fixes also come as [complete programs](fixed-clients.md).
+etcd-client 0.19, client-go 0.37 and controller-runtime 0.25. [Tests](../examples/settings) run the settings for clientv3, etcdctl,
+Python, Node and the JSON API. The others are taken from the library's source. Two fixes also come as [complete programs](fixed-clients.md).
 
 | problem | mistake | fix |
 | --- | --- | --- |
@@ -91,6 +92,7 @@ func TestGeneratedFixesMatchExplain(t *testing.T) {
 		require.NotContains(t, output("list", "--json", "-"), `"`+p.Name+`"`, "a scenario has the name of a problem")
 		fmt.Fprintf(page, "| [`%s`](#%[1]s) | %s | %s |\n", p.Name, p.Summary, p.Fix)
 		_, text, _ := strings.Cut(output("explain", p.Name), "\n\n")
+		text, _, _ = strings.Cut(text, "\nTaken from the library's source") // the introduction says so once
 		sections += fmt.Sprintf("\n## %s\n\n%s\n", p.Name, strings.TrimSpace(text))
 	}
 	page.WriteString(path.ReplaceAllString(sections, "[`$1`](../$1)"))

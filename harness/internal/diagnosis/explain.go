@@ -2,6 +2,8 @@ package diagnosis
 
 import (
 	"embed"
+	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -11,8 +13,15 @@ import (
 //go:embed explain/*.md
 var explanations embed.FS
 
+// untested matches the libraries whose settings examples/settings does not run.
+var untested = regexp.MustCompile(`jetcd|Rust|client-go|controller-runtime`)
+
 // Explanation returns the cause and the fix in plain Markdown, with the settings of each library.
 func (d Diagnosis) Explanation() string {
-	text, _ := explanations.ReadFile("explain/" + d.Name + ".md")            // a test checks that each exists
-	return strings.TrimSpace(strings.ReplaceAll(string(text), "\r\n", "\n")) // Git may have converted the file
+	file, _ := explanations.ReadFile("explain/" + d.Name + ".md")             // a test checks that each exists
+	text := strings.TrimSpace(strings.ReplaceAll(string(file), "\r\n", "\n")) // Git may have converted the file
+	if names := slices.Compact(slices.Sorted(slices.Values(untested.FindAllString(text, -1)))); len(names) > 0 {
+		text += "\n\nTaken from the library's source, and not run: " + strings.Join(names, ", ") + "."
+	}
+	return text
 }
