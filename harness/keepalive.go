@@ -8,9 +8,14 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// pingTimeout is the shortest keepalive timeout that is safe in production. grpc-go also uses it as TCP_USER_TIMEOUT, so with a shorter
-// one a brief loss of packets closes healthy connections.
-const pingTimeout = 3 * time.Second
+const (
+	// pingTime and pingTimeout are the shortest keepalive that is safe in production. grpc-go also uses the timeout as TCP_USER_TIMEOUT, so
+	// with a shorter one a brief loss of packets closes healthy connections.
+	pingTime, pingTimeout = 10 * time.Second, 3 * time.Second
+	// keepaliveRecovery is how long a client with that keepalive takes to watch another member. Its idle connections to two more members
+	// may be dead too, and it pings them only when it tries them. The attempt that succeeds gets 2 s.
+	keepaliveRecovery = pingTime + 3*pingTimeout + 2*time.Second
+)
 
 // allowance returns how stale a view may be because of a fault. The client's promise comes first. Without one, a client that has only its
 // keepalive to detect a dead connection gets the time that this takes.
@@ -23,8 +28,7 @@ func (w *World) allowance(fault string, plan Plan, scope record.Scope) record.Al
 	if own.ProbeInterval > 0 || own.IdleTimeout > 0 || own.Poll > 0 || !killsConnections(fault, scope) {
 		return plan.Allowance
 	}
-	// Its idle connections to the other two members may be dead too, and it pings them only when it tries them.
-	needed := b.Timing.Load + b.DeadConnection() + max(b.Attach(), 2*pingTimeout) + b.Calm()
+	needed := b.Timing.Load + keepaliveRecovery + b.Calm()
 	if needed <= max(plan.Allowance.Recovery, b.Regain(1)) {
 		return plan.Allowance
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
 	"github.com/stormwatch/stormwatch/internal/testutil"
@@ -42,6 +43,13 @@ func TestMissingKeepaliveFails(t *testing.T) {
 		r := runWithSeed(t, scenario, watcher{noKeepalive: true}.candidate(), 1)
 		require.True(t, slices.ContainsFunc(r.Failed(), func(v record.Verdict) bool { return v.Diagnosis == "no-keepalive" }), r)
 	}
+}
+
+func TestSlowKeepaliveGetsNoLongerLimit(t *testing.T) {
+	testutil.SkipIfShort(t)
+	c := watcher{}.candidate()
+	c.Timing = func(bound.Manager) bound.Manager { return bound.Manager{KeepAlive: time.Minute} }
+	require.Equal(t, 21650*time.Millisecond, runWithSeed(t, "client-blackholed", c, 1).Bound)
 }
 
 func TestPromiseReplacesKeepaliveLimit(t *testing.T) {

@@ -40,7 +40,7 @@ func TestPlainClientFailsOnStaleMember(t *testing.T) {
 		mistakes[stale] = "freshness"
 	}
 	otherFailures := map[string]string{
-		"two-members-blackholed": "gentleness", "back-one-by-one": "gentleness", "both-clusters-hurt": "gentleness",
+		"two-members-blackholed": "gentleness", "back-one-by-one": "gentleness",
 		"advertised-address-unreachable": "gentleness", "member-frozen": "gentleness", "client-blackholed": "gentleness",
 		"quiet-then-frozen": "gentleness", "revision-goes-back": "nothing lost",
 	}
