@@ -54,10 +54,17 @@ func (f *failure) hadErrors(at time.Duration) bool {
 }
 
 func falseHealth(f *failure) string {
-	if d, ok := f.delivered(); ok && d.Source == delivery.Event { // no check against etcd shows that
+	if !f.hasRule(rule.FalseClaim) {
 		return ""
 	}
-	return byRule(rule.FalseClaim)(f)
+	// A recent read may have been the check. And no check against etcd shows that the client has mishandled what it got.
+	since := f.v.At - f.Bounds().Usual()
+	local := slices.ContainsFunc(f.log.Updates, func(u delivery.Update) bool { return u.Serializable && since <= u.At && u.At <= f.v.At })
+	checked := f.countSent(record.Requests, "range", since, f.v.At) > 0 && len(f.waits(since, "range")) == 0 && !local
+	if _, delivered := f.delivered(); delivered || checked {
+		return ""
+	}
+	return f.headline()
 }
 
 func exitsOnError(f *failure) string {

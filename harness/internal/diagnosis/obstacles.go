@@ -36,14 +36,19 @@ func (f *failure) hidesCalls(fault record.Fault, member string) bool {
 	return f.dropsTraffic(fault, member) || fault.Name == "DropAnswer" || fault.Name == "DropWatchCreate"
 }
 
-// hindered reports whether the client may have been waiting for etcd between an instant and the failure.
+// hindered reports whether the client may have been waiting for etcd, in any cluster, between an instant and the failure.
 func (f *failure) hindered(since time.Duration) bool {
-	return slices.ContainsFunc(f.waits(since, ""), func(w delivery.Wait) bool { return min(w.To, f.v.At)-max(w.From, since) > prompt }) ||
-		slices.ContainsFunc(f.FaultsOn(f.v.Cluster), func(fault record.Fault) bool {
-			return fault.From <= f.v.At && slices.ContainsFunc(fault.Hurt(), func(member string) bool {
-				return f.hidesCalls(fault, member) && f.exposed(fault, member, since)
-			})
+	long := func(w delivery.Wait) bool { return min(w.To, f.v.At)-max(w.From, since) > prompt }
+	for _, log := range f.Told {
+		if slices.ContainsFunc(log.Waits, long) {
+			return true
+		}
+	}
+	return slices.ContainsFunc(f.FaultsOn(f.v.Cluster), func(fault record.Fault) bool {
+		return fault.From <= f.v.At && slices.ContainsFunc(fault.Hurt(), func(member string) bool {
+			return f.hidesCalls(fault, member) && f.exposed(fault, member, since)
 		})
+	})
 }
 
 // exposed reports whether the client used a member during its fault, and could still have been waiting for it at an instant.
