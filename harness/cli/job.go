@@ -127,8 +127,10 @@ func omittedResult(one run, cause *harness.Result) *harness.Result {
 }
 
 func (j *job) printer() printer {
+	p := j.client.Program
 	return printer{
-		known: j.known, search: j.isSearch(), verbose: j.verbose, program: j.client.Program != nil, controller: j.client.IsController(),
+		known: j.known, search: j.isSearch(), verbose: j.verbose, program: p != nil, haproxy: p != nil && p.HAProxy,
+		controller: j.client.IsController(),
 	}
 }
 
