@@ -25,7 +25,7 @@ func (w *World) allowance(fault string, plan Plan, scope record.Scope) record.Al
 	}
 	b := w.Bounds()
 	own := w.candidate.timing(b.Timing) // without a poll that was seen on the wire: the client may watch other keys
-	if own.ProbeInterval > 0 || own.IdleTimeout > 0 || own.Poll > 0 || !killsConnections(fault, scope) {
+	if own.ProbeInterval > 0 || own.IdleTimeout > 0 || own.Poll > 0 || !w.keepaliveHelps(fault, scope) {
 		return plan.Allowance
 	}
 	needed := b.Timing.Load + keepaliveRecovery + b.Calm()
@@ -35,8 +35,9 @@ func (w *World) allowance(fault string, plan Plan, scope record.Scope) record.Al
 	return record.Allowance{Name: trouble.Keepalive, Recovery: needed, Lasting: plan.Allowance.Lasting}
 }
 
-// killsConnections reports whether a fault leaves client connections open, but lets nothing through.
-func killsConnections(fault string, scope record.Scope) bool {
+// keepaliveHelps reports whether a fault leaves client connections open and silent, while a new connection may work.
+func (w *World) keepaliveHelps(fault string, scope record.Scope) bool {
 	const dead = record.Unreachable | record.Silent
-	return fault == "HalfOpen" || slices.ContainsFunc(scope.Members, func(m record.Touched) bool { return m.Effect&dead == dead })
+	silent := slices.ContainsFunc(scope.Members, func(m record.Touched) bool { return m.Effect&dead == dead })
+	return fault == "HalfOpen" || silent && !w.candidate.OneEndpoint
 }
