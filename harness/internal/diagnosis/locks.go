@@ -133,7 +133,10 @@ func lockWithoutLease(f *failure) string {
 	if f.Replica || !f.hasRule(rule.WithoutLock, rule.WithoutKey, rule.TwoOwners, rule.Ownerless) {
 		return ""
 	}
-	at := f.v.At + f.Bounds().Calm() // the harness sees a key a little late
+	at := f.v.At
+	if !f.hasRule(rule.Ownerless) { // the harness may see the key only after the first work
+		at = max(at, f.violation.To)
+	}
 	for _, h := range f.lockKeys() {
 		for _, m := range f.all {
 			// The key explains a lock without a holder, or else what its own writer did.

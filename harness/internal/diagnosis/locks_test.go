@@ -86,7 +86,7 @@ func TestWorkWithoutTheLockIsDiagnosedByItsKey(t *testing.T) {
 			h.work(h.second, 21, 25)
 		}},
 		{"it removed its key's lease", "lock-without-lease", "while its key /l/1 had no lease", false, func(h twoInstances) {
-			h.first.Holdings = []record.Holding{{Cluster: "alpha", Key: "/l/1", Created: 1, From: second(3), To: -1}}
+			h.first.Holdings = []record.Holding{{Cluster: "alpha", Key: "/l/1", Created: 1, From: second(6), To: -1}}
 			log := delivery.New()
 			log.Locks = []delivery.Range{{Key: "/l/", End: "/l0"}}
 			log.RecordResponse(1, &pb.PutRequest{Key: []byte("/l/1")}, &pb.PutResponse{})
