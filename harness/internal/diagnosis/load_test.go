@@ -23,7 +23,8 @@ func TestExitIsBlamedOnAnErrorOnlyNearAFault(t *testing.T) {
 		{"although it is restarted", "no fault explains it: status 1", 7 * time.Second, ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			kill := record.Fault{Name: "Kill", Scope: record.ScopeOf("alpha", record.Crippled, "m1"), From: 5 * time.Second, To: 9 * time.Second}
+			scope := record.ScopeOf("alpha", record.Crippled, "m1")
+			kill := record.Fault{Name: "Kill", Scope: scope, From: 5 * time.Second, To: 9 * time.Second}
 			r := &record.Record{
 				Run:     &record.Run{Timing: bound.Production(), End: 100 * time.Second, Faults: []record.Fault{kill}},
 				Manager: 1, Outlives: true, ManagerClose: -1, Tenures: []record.Tenure{{Cluster: "alpha", To: -1}},

@@ -47,7 +47,8 @@ func (f *failure) delivered() (unshown, bool) {
 func (f *failure) shownAt(c record.Commit) (time.Duration, record.Commit) {
 	t, _ := f.TenureAt(f.v.Cluster, f.v.At)
 	later := slices.DeleteFunc(slices.Clone(f.Commits), func(other record.Commit) bool {
-		return other.Cluster != c.Cluster || other.Subject != c.Subject || other.At < c.At || other.At == c.At && other.Revision < c.Revision
+		earlier := other.At < c.At || other.At == c.At && other.Revision < c.Revision
+		return other.Cluster != c.Cluster || other.Subject != c.Subject || earlier
 	})
 	for _, v := range f.Views {
 		if v.Cluster != c.Cluster || v.At < f.v.At || v.At > f.Until(t) {
