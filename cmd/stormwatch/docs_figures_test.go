@@ -73,7 +73,7 @@ func documentedFigures(t *testing.T) map[string]figures {
 			"reads it @ times":          polls,
 			"@, Stormwatch rewrites":    program.Timing.Load,
 			"range (up to @)":           of("internal/cluster/rewrite", "maxRanges"),
-			"lease of more than @":      of("internal/managers/leases", "maxLease"),
+			"lease of more than @":      of("internal/delivery/leased", "MaxLease"),
 			"nothing new for @":         program.Election(),
 			"gets @ that time":          in("harness/internal/managers/traffic.go", `return @ \* m.run.Bounds`),
 			"renewal in the first @ of": times(in("harness/hold.go", `f.From\+@\*r.Timing.Election`), program.Timing.Election),

@@ -20,11 +20,10 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// A run looks stuck while it waits for a long lease to expire, which deserves a warning. It never waits for one beyond maxLease. A client
+// A run looks stuck while it waits for a long lease to expire, which deserves a warning. It never waits for one beyond MaxLease. A client
 // that renews a lease wants its key to expire after a crash, so a TTL beyond absurdLease is a mistake.
 const (
 	longLease   = time.Minute
-	maxLease    = delivery.MaxLease
 	absurdLease = 365 * 24 * time.Hour
 )
 
@@ -50,7 +49,7 @@ func (m *Manager) LearnTTL() error {
 					absurd = fmt.Sprintf("%s: the client renews the lease of %s, but its TTL is %d seconds, so the key would outlive "+
 						"a crashed client by more than a year; etcd takes a TTL in seconds, not nanoseconds",
 						c, format.Value(string(l.Keys[0])), l.GrantedTTL)
-				case ttl > maxLease:
+				case ttl > delivery.MaxLease:
 					unexpiring = describeLongLease(c, string(l.Keys[0]), ttl)
 				case ttl > longest:
 					longest, key = ttl, string(l.Keys[0])
@@ -70,7 +69,7 @@ func (m *Manager) LearnTTL() error {
 			return m.run.Expect(e)
 		}
 	}
-	if put := m.lastLockPut(); put.TTL > longest && put.TTL <= maxLease { // between two jobs, etcd has no key of the lock
+	if put := m.lastLockPut(); put.TTL > longest && put.TTL <= delivery.MaxLease { // between two jobs, etcd has no key of the lock
 		longest, key = put.TTL, put.Key
 	}
 	if unexpiring != "" && all.LongLeaseReason == "" {
@@ -163,7 +162,7 @@ func (g *Group) leases(ctx context.Context, c *cluster.Cluster, d engine.Direct)
 func (g *Group) Renewed(c *cluster.Cluster, since time.Duration) bool {
 	renewed := true
 	err := g.eachLease(c, func(l *clientv3.LeaseTimeToLiveResponse) {
-		renewed = renewed && (ttlOf(l) > maxLease || run.FromRecord(g.Run.Recorder, func(r *record.Record) bool {
+		renewed = renewed && (ttlOf(l) > delivery.MaxLease || run.FromRecord(g.Run.Recorder, func(r *record.Record) bool {
 			for _, seen := range slices.Backward(r.Leases) {
 				if seen.Cluster == c.Name() && seen.ID == int64(l.ID) {
 					return seen.Renewed > seen.At && seen.Renewed >= since

@@ -113,7 +113,7 @@ func (m *Manager) HasLateView() bool {
 func (m *Manager) unrenewedKeys(c *cluster.Cluster) (short, long []string) {
 	m.Recorder.UpdateDeliveryLog(c.Name(), func(l *delivery.Log) {
 		for _, key := range l.UnrenewedKeys() {
-			if l.TTL(key) > maxLease {
+			if l.TTL(key) > delivery.MaxLease {
 				long = append(long, key)
 			} else {
 				short = append(short, key)
