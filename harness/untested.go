@@ -58,6 +58,9 @@ func idleRanges(rec *record.Record, cluster string) (idle []delivery.Range) {
 	locks := append(slices.Clip(log.Locks), delivery.Range{Key: rec.Lock.Key, End: rec.Lock.End})
 	early := map[delivery.Range]bool{}
 	for _, f := range log.Follows {
+		if f.Every > 0 && !rec.Viewless { // the probe, or a query of its view, may cause these reads
+			continue
+		}
 		early[f.Range] = early[f.Range] || f.From-f.Learning+while < until
 		if !early[f.Range] || f.From > until || f.To < until-while/2 || slices.Contains(locks, f.Range) ||
 			f.End == "" && delivery.Contains(locks, f.Key) {
