@@ -76,7 +76,7 @@ func Apply(r *record.Record, verdicts []record.Verdict) {
 		verdicts[i].Symptom = f.plainSymptom()
 		for _, d := range table {
 			if facts := d.facts(f); facts != "" {
-				verdicts[i].Diagnosis, verdicts[i].Symptom = d.Name, f.symptom(facts)
+				verdicts[i].Diagnosis, verdicts[i].Symptom = d.Name, f.symptom(d, facts)
 				break
 			}
 		}

@@ -116,6 +116,9 @@ func (f *failure) headline() string {
 		line, _, _ = strings.Cut(line, details)
 	}
 	line = strings.TrimPrefix(line, f.v.Cluster+": ")
+	if strings.HasPrefix(line, f.v.Cluster+"/") || line == "" { // a member's name keeps its case
+		return line + "."
+	}
 	return strings.ToUpper(line[:1]) + line[1:] + "."
 }
 

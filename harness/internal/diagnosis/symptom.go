@@ -13,7 +13,10 @@ import (
 )
 
 // symptom returns the lines that describe a diagnosed failure: the facts, how late the client was, and its own error.
-func (f *failure) symptom(facts string) string {
+func (f *failure) symptom(d Diagnosis, facts string) string {
+	if d.Name == "late-update" { // its facts say how late, and no error caused it
+		return facts
+	}
 	return joinLines(facts, f.lateness(), f.firstError())
 }
 
@@ -100,11 +103,11 @@ func errorRank(line string) int {
 	return 2
 }
 
-// firstError quotes the first of the most telling errors that a program printed between the fault and the failure.
+// firstError quotes the first of the most telling errors that a program printed between the fault, or else its start, and the failure.
 func (f *failure) firstError() string {
 	first, best := "", 0
 	for _, n := range f.Notes {
-		if n.Program != f.Manager || n.At < f.faultStart || n.At > f.v.At || f.Replica {
+		if n.Program != f.Manager || n.At < max(f.faultStart, f.ManagerReady) || n.At > f.v.At || f.Replica {
 			continue
 		}
 		if line := strings.TrimSpace(n.Text); errorRank(line) > best {

@@ -36,8 +36,9 @@ func TestSymptomWithoutDiagnosisIsOneSentence(t *testing.T) {
 			Oracle: "own keys", Rule: rule.OwnKeyLate, Evidence: "alpha: details", Wrong: until(time.Minute),
 		},
 		"The view of alpha was 9s old, 7s more than allowed.": {Oracle: "freshness", Rule: rule.StaleView, Evidence: stale},
-		"A key went back.": {Oracle: "no way back", Evidence: "alpha: a key went back; etcd had another\nat 20.000s m1 led"},
-		"":                 {Oracle: "start", Evidence: "its own error\nand its log"},
+		"alpha/m1 closed it.": {Oracle: "gentleness", Evidence: "alpha: alpha/m1 closed it"},
+		"A key went back.":    {Oracle: "no way back", Evidence: "alpha: a key went back; etcd had another\nat 20.000s m1 led"},
+		"":                    {Oracle: "start", Evidence: "its own error\nand its log"},
 	} {
 		require.Equal(t, want, symptomOf(t, v))
 	}
