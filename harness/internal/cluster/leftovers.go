@@ -10,6 +10,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/stormwatch/stormwatch/harness/engine"
+	"github.com/stormwatch/stormwatch/harness/internal/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/run"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -22,7 +23,7 @@ func RemainingLeases(c *Cluster) (left []string) {
 		return err
 	})
 	for _, id := range leases {
-		left = append(left, fmt.Sprintf("lease %x in %s", int64(id), c.name))
+		left = append(left, delivery.LeaseName(int64(id), c.name))
 	}
 	slices.Sort(left)
 	return append(left, c.describeReadError("leases", err)...)

@@ -1,6 +1,7 @@
 package delivery
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -26,6 +27,9 @@ const (
 
 // MaxLease is the longest TTL that a run waits for.
 const MaxLease = 5 * time.Minute
+
+// LeaseName names a lease among a client's leftovers.
+func LeaseName(id int64, cluster string) string { return fmt.Sprintf("lease %x in %s", id, cluster) }
 
 // leasedKey is a key under a lease.
 type leasedKey struct {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/delivery"
@@ -157,6 +156,7 @@ func leaseOnDeadConnection(f *failure) (text string) {
 }
 
 func ttlUnit(f *failure) string {
+	isLease := func(left record.Leftover) bool { _, ok := f.leftLease(left); return ok }
 	if f.hasRule(rule.LeftInCluster) && f.marked(delivery.TTLInMilliseconds) && slices.ContainsFunc(f.Left, isLease) {
 		return "It renewed a lease as often as if its TTL were in milliseconds, and left a lease that will not expire for a long time."
 	}
@@ -234,30 +234,48 @@ func (f *failure) asksForLease(from, to time.Duration) bool {
 	return f.countSent(record.Requests, "grant", from+time.Second, to) > 0
 }
 
+// closeLeak names a leftover that the client could have removed. A key says nothing by itself: it stays after a revocation has failed.
 func closeLeak(f *failure) string {
 	if !f.hasRule(rule.LeftInCluster) || f.unrecovered { // it may have been unable to clean up
 		return ""
 	}
-	for _, line := range strings.Split(f.v.Evidence, "\n") {
-		i := slices.IndexFunc(f.Left, func(l record.Leftover) bool { return !l.Goroutine && strings.HasPrefix(line, l.What+" still") })
-		if i >= 0 && f.leaked(f.Left[i]) {
-			return strings.ToUpper(line[:1]) + line[1:] + "."
+	for _, left := range f.Left {
+		if what := cmp.Or(f.leakedLease(left), f.leakedConnection(left.At)); what != "" && !left.Goroutine {
+			return fmt.Sprintf("%s was still there at %s, after %s.", what, record.Stamp(left.At), left.After)
 		}
 	}
 	return ""
 }
 
-func isLease(l record.Leftover) bool { return strings.HasPrefix(l.What, "lease ") }
-
-// leaked reports whether the client could have removed a leftover. A key says nothing by itself: it stays after a revocation has failed.
-// And a client may have to give a lease up during a fault, and leave it to expire.
-func (f *failure) leaked(left record.Leftover) bool {
-	if !isLease(left) {
-		return strings.HasPrefix(left.What, "watch ") || strings.Contains(left.What, "client connection")
+// leftLease returns the lease that a leftover names.
+func (f *failure) leftLease(left record.Leftover) (record.Lease, bool) {
+	for _, l := range f.Leases {
+		if left.What == delivery.LeaseName(l.ID, l.Cluster) {
+			return l, true
+		}
 	}
-	return !f.marked(delivery.LongLease) && slices.ContainsFunc(f.Leases, func(l record.Lease) bool {
-		return left.What == fmt.Sprintf("lease %x in %s", l.ID, l.Cluster) && !slices.ContainsFunc(f.Faults, func(fault record.Fault) bool {
-			return fault.Scope.Cluster == l.Cluster && fault.From < l.Renewed+f.Timing.LeaseTTL && l.Renewed < f.Ended(fault.To)
-		})
-	})
+	return record.Lease{}, false
+}
+
+// leakedLease describes a leftover if it is a lease. It is empty after a fault, when a client may have to leave its lease to expire.
+func (f *failure) leakedLease(left record.Leftover) string {
+	l, ok := f.leftLease(left)
+	if !ok || f.marked(delivery.LongLease) || slices.ContainsFunc(f.Faults, func(fault record.Fault) bool {
+		return fault.Scope.Cluster == l.Cluster && fault.From < l.Renewed+f.Timing.LeaseTTL && l.Renewed < f.Ended(fault.To)
+	}) {
+		return ""
+	}
+	return "Its " + left.What
+}
+
+// leakedConnection describes a connection that was open at an instant, to a cluster that the client did not have just before.
+func (f *failure) leakedConnection(at time.Duration) string {
+	for _, m := range f.all {
+		for _, c := range m.Connections {
+			if _, managed := m.TenureAt(c.Cluster, at-1); !managed && c.Opened <= at && at <= m.Ended(c.Closed) {
+				return fmt.Sprintf("Its connection to %s/%s", c.Cluster, c.Member)
+			}
+		}
+	}
+	return ""
 }

@@ -3,7 +3,6 @@ package diagnosis
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/delivery"
@@ -72,7 +71,7 @@ func exitsOnError(f *failure) string {
 	recent := slices.ContainsFunc(f.FaultsOn(f.v.Cluster), func(fault record.Fault) bool {
 		return fault.From <= f.v.At && f.v.At <= f.Ended(fault.To)+f.Bounds().Failover()
 	})
-	if !f.crashed() || !f.Outlives || f.faultStart == 0 || !recent || strings.Contains(f.v.Evidence, "no fault explains it") {
+	if !f.crashed() || !f.Outlives || f.faultStart == 0 || !recent || f.v.Trigger == rule.Supervised {
 		return ""
 	}
 	return fmt.Sprintf("It exited %s after the fault began.", rounded(f.v.At-f.faultStart))

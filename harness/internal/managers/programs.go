@@ -11,6 +11,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/command"
 	"github.com/stormwatch/stormwatch/harness/internal/observe"
 	"github.com/stormwatch/stormwatch/harness/internal/program"
+	"github.com/stormwatch/stormwatch/harness/internal/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/run"
 	"github.com/stormwatch/stormwatch/harness/internal/trouble"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -127,18 +128,20 @@ func (p *programClient) onExit(how func() string, pause time.Duration) (restart 
 		return true
 	}
 	p.pauseObserving() // immediately, since its last view is aging
-	why, ended := "", how()
+	why, trigger, ended := "", "", how()
 	switch {
 	case p.program.HasReleased() && p.program.Process().Succeeded():
 		p.Recorder.Check(run.Expectation(run.NoCrash, "", record.NotAsked,
 			"program %d released everything it owned, and exited with status 0: its job may be done", p.Number))
 		return false
 	case p.program.Exec.Restart:
-		why = "no fault explains it: "
+		why, trigger = "no fault explains it: ", rule.Supervised
 	case p.hasReasonToExit():
 		ended += restartHint
 	}
-	p.run.Fail(run.Expectation(run.NoCrash, "", record.Failed, "the program ended by itself: %s%s", why, ended))
+	e := run.Expectation(run.NoCrash, "", record.Failed, "the program ended by itself: %s%s", why, ended)
+	e.Trigger = trigger
+	p.run.Fail(e)
 	return false
 }
 

@@ -45,6 +45,9 @@ const (
 // LeaseLost is the trigger of a missing key whose loss the client could not prevent.
 const LeaseLost = "lease lost"
 
+// Supervised is the trigger of an exit that fails although the program is restarted after faults.
+const Supervised = "despite restart"
+
 // The findings of "end state".
 const (
 	DeletedInUse = "deletes what was adopted"
