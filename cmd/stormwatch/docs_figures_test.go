@@ -58,6 +58,10 @@ func documentedFigures(t *testing.T) map[string]figures {
 	preset := func(field string) any { return in("manager/config.go", `&c.`+field+`, @`) }
 
 	return map[string]figures{
+		"docs/haproxy.md": {
+			"failed its check for @": times(in("deploy/haproxy.cfg", `inter 500ms fall @`).(int)-1, 500*time.Millisecond),
+			"A check may take @":     times(in("deploy/haproxy.cfg", `timeout check @s`), time.Second),
+		},
 		"docs/stormwatch-yaml.md": {"at most @ MB": of("internal/config/file", "maxSize").(int) >> 20},
 		"README.md": {
 			"The built-in etcd is @;": version.Version,

@@ -103,7 +103,7 @@ func (p printer) failoverFixes(problems []*problem) []string {
 		names, changes = append(names, d.Name), append(changes, d.Fix)
 	}
 	inClient := fmt.Sprintf("Fix in the client: %s (stormwatch explain %s)", strings.Join(changes, "; "), strings.Join(names, " "))
-	proxy := "Fix without a code change: put HAProxy in front of etcd (stormwatch explain haproxy)"
+	proxy := "Fix without a code change, in most cases: put HAProxy in front of etcd (stormwatch explain haproxy)"
 	switch {
 	case p.haproxy:
 		proxy = "HAProxy has not removed these: stormwatch explain haproxy says where it does not help"

@@ -82,7 +82,7 @@ func TestOwnBugsComeBeforeFailover(t *testing.T) {
 It does not leave a bad member in time:
 2. `+stale+` (d, c)
 3. `+keepalive+` (b)
-   Fix without a code change: put HAProxy in front of etcd (stormwatch explain haproxy). Add --haproxy to see what that removes
+   Fix without a code change, in most cases: put HAProxy in front of etcd (stormwatch explain haproxy). Add --haproxy to see what that removes
    Fix in the client: `+staleFix.Fix+"; "+keepaliveFix.Fix+` (stormwatch explain stale-watch no-keepalive)
 
 Details: add --verbose, or --report page.html. Again: run a
