@@ -193,7 +193,7 @@ func TestFailingRunSkipsNeedlessWaits(t *testing.T) {
 func TestFailedProgramIsMeasuredUntilItRecovers(t *testing.T) {
 	testutil.SkipIfShort(t)
 	t.Parallel()
-	for does, wantText := range map[string]string{"watch-late": "It recovered after 1", "watch-json": "It did not recover within 22.5 s"} {
+	for does, wantText := range map[string]string{"watch-late": "recovered after 1", "watch-json": "did not recover within 22.5 s"} {
 		t.Run(does, func(t *testing.T) {
 			t.Parallel()
 			p := harness.Exec{
@@ -211,7 +211,7 @@ func TestFailedProgramIsMeasuredUntilItRecovers(t *testing.T) {
 			})
 			require.Equal(t, []string{"freshness"}, r.FailedOracles(), r)
 			require.Equal(t, does == "watch-late", r.Recovery > r.Bound, r)
-			require.Contains(t, r.String(), wantText)
+			require.Contains(t, r.Failed()[0].Symptom, wantText)
 		})
 	}
 }

@@ -83,8 +83,7 @@ func (w *World) Begin(f Fault) (*Injection, error) {
 	if err != nil {
 		return nil, err
 	}
-	scope := scopeOf(w.Bounds(), plan.Switches, plan.Scope)
-	plan.Allowance = w.allowance(f.Name(), plan, scope)
+	plan.Allowance = w.allowance(f.Name(), plan)
 	for _, s := range plan.Switches {
 		if !cluster.Servers(s.Member.Cluster()).Supports(s.Point) {
 			e := &UnsupportedError{Point: s.Point, On: s.Member, engine: w.run.Engine}
@@ -98,7 +97,7 @@ func (w *World) Begin(f Fault) (*Injection, error) {
 	// The fault is recorded before it begins: killing a member takes a while, and has effects before it is done.
 	i.recordEnd = w.run.Recorder.Fault(record.Fault{
 		Name: f.Name(), Text: plan.Text, Word: kinds.Of(f.Name()).Word, On: plan.On, Against: plan.Against,
-		Scope: scope, Allowance: plan.Allowance,
+		Scope: scopeOf(w.Bounds(), plan.Switches, plan.Scope), Allowance: plan.Allowance,
 	})
 	// Bounds count from the time in the record: a clock that is read a second time has moved on.
 	w.run.Recorder.Look(func(r *record.Record) {

@@ -19,13 +19,13 @@ const (
 
 // allowance returns how stale a view may be because of a fault. The client's promise comes first. Without one, a client that has only its
 // keepalive to detect a dead connection gets the time that this takes.
-func (w *World) allowance(fault string, plan Plan, scope record.Scope) record.Allowance {
+func (w *World) allowance(fault string, plan Plan) record.Allowance {
 	if within, promised := w.candidate.Within.forFault(fault); promised {
 		return record.Allowance{Name: record.Promised, Recovery: within, Lasting: plan.Allowance.Lasting}
 	}
 	b := w.Bounds()
 	own := w.candidate.timing(b.Timing) // without a poll that was seen on the wire: the client may watch other keys
-	if own.ProbeInterval > 0 || own.IdleTimeout > 0 || own.Poll > 0 || !w.keepaliveHelps(fault, scope) {
+	if own.ProbeInterval > 0 || own.IdleTimeout > 0 || own.Poll > 0 || !w.keepaliveHelps(fault, plan) {
 		return plan.Allowance
 	}
 	needed := b.Timing.Load + keepaliveRecovery + b.Calm()
@@ -36,7 +36,8 @@ func (w *World) allowance(fault string, plan Plan, scope record.Scope) record.Al
 }
 
 // keepaliveHelps reports whether a fault leaves client connections open and silent, while a new connection may work.
-func (w *World) keepaliveHelps(fault string, scope record.Scope) bool {
+func (w *World) keepaliveHelps(fault string, plan Plan) bool {
+	scope := scopeOf(w.Bounds(), plan.Switches, record.Scope{}) // a member that is down is silent too, but resets its connections
 	const dead = record.Unreachable | record.Silent
 	silent := slices.ContainsFunc(scope.Members, func(m record.Touched) bool { return m.Effect&dead == dead })
 	return fault == "HalfOpen" || silent && !w.candidate.OneEndpoint
