@@ -20,7 +20,7 @@ import (
 )
 
 // linkedPaths lists the parts of the repository that a page's clone has, as symbolic links.
-var linkedPaths = []string{"go.mod", "go.sum", "cmd", "examples", "fakes", "harness", "internal", "manager", "scenarios"}
+var linkedPaths = []string{"go.mod", "go.sum", "cmd", "deploy", "examples", "fakes", "harness", "internal", "manager", "scenarios"}
 
 // linkClone makes a folder that acts as a clone. New files stay in it.
 func linkClone(t *testing.T, dir string) {
