@@ -108,7 +108,7 @@ func (p printer) failoverFixes(problems []*problem) []string {
 	case p.haproxy:
 		proxy = "HAProxy has not removed these: stormwatch explain haproxy says where it does not help"
 	case p.program:
-		proxy += ". Add --haproxy to see what that removes"
+		proxy += ". Add --haproxy to test that"
 	}
 	return []string{proxy, inClient}
 }

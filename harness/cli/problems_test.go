@@ -82,7 +82,7 @@ func TestOwnBugsComeBeforeFailover(t *testing.T) {
 It does not leave a bad member in time:
 2. `+stale+` (d, c)
 3. `+keepalive+` (b)
-   Fix without a code change, in most cases: put HAProxy in front of etcd (stormwatch explain haproxy). Add --haproxy to see what that removes
+   Fix without a code change, in most cases: put HAProxy in front of etcd (stormwatch explain haproxy). Add --haproxy to test that
    Fix in the client: `+staleFix.Fix+"; "+keepaliveFix.Fix+` (stormwatch explain stale-watch no-keepalive)
 
 Details: add --verbose, or --report page.html. Again: run a
@@ -180,7 +180,8 @@ func TestGitHubGetsOneAnnotationPerProblem(t *testing.T) {
 	compacted := failedVerdict("freshness", "compacted-revision", 0)
 	compacted.Symptom = markup
 	var out strings.Builder
-	annotate(&out, resultsError([]*harness.Result{resultOf("a", compacted, failedVerdict("leaks", "", 0)), resultOf("b", compacted)}, nil), "")
+	runs := []*harness.Result{resultOf("a", compacted, failedVerdict("leaks", "", 0)), resultOf("b", compacted)}
+	annotate(&out, resultsError(runs, nil), "")
 	title, fix := describe(t, "compacted-revision")
 	require.Equal(t, "::error title="+escapeProperty(title)+`::<img src=x> [a](b) 100%25%0A  \::error::forged%0A  # heading%0A`+
 		"  Seen in: a, b%0A  Fix: "+fix+"%0A  again: run a\n"+
