@@ -7,7 +7,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/kinds"
 )
 
-// rebuilds are the faults that change a cluster's members or their data. If another fault began meanwhile, nobody could tell the outcome.
+// rebuilds are the faults that change a cluster's members or their data. Another fault would make their outcome unpredictable.
 var rebuilds = []string{"AddLearner", "AddMember", "Backup", "RemoveMember", "Restore", "RestoreBumped", "RestoreMember", "WipeAndRejoin"}
 
 // restarts are the other faults that stop and start members.
