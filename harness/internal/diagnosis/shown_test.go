@@ -16,7 +16,7 @@ import (
 )
 
 // One key is written twice a second, and deleted at 6 s. Then etcd is silent. A watch delivers each change at once.
-func TestWhatFollowsTellsLateFromIgnored(t *testing.T) {
+func TestLateUpdateIsNotCalledIgnored(t *testing.T) {
 	const s, deleted, writes = time.Second, 6 * time.Second, 12
 	for _, c := range []struct {
 		name       string
