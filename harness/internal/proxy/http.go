@@ -17,6 +17,9 @@ func (s *Server) httpHandler() http.Handler {
 	return &httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.Out.URL.Scheme, r.Out.URL.Host, r.Out.URL.RawQuery = "http", "etcd", r.In.URL.RawQuery
+			if r.Out.ContentLength > 0 {
+				r.Out.Body = sizedBody{io.LimitReader(r.Out.Body, r.Out.ContentLength), r.Out.Body}
+			}
 		},
 		Transport: forwarder{s, &http.Transport{
 			// Each request gets its own connection. DisableKeepAlives would announce that, and etcd would then answer before reading the
@@ -30,6 +33,13 @@ func (s *Server) httpHandler() http.Handler {
 		ErrorHandler: func(http.ResponseWriter, *http.Request, error) { panic(http.ErrAbortHandler) },
 		ErrorLog:     discardLog,
 	}
+}
+
+// sizedBody is a request's body that knows its own end. The transport reads once more after it has sent the last byte. By then etcd may
+// have answered, which makes our server close the original body. The transport would take that for an error and hang up, ending a watch.
+type sizedBody struct {
+	io.Reader
+	io.Closer
 }
 
 // forwarder passes requests through Options.RoundTrip.
