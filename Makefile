@@ -5,9 +5,10 @@ BUILD := .build
 OVERLAY := $(BUILD)/overlay/overlay.json
 
 # Packages with goroutines of our own on real sockets, disks and clocks, where the race detector finds what virtual time cannot show.
-RACE := ./harness/embedded ./harness/process ./harness/internal/supervisor ./harness/point ./harness/link ./harness/rpc ./harness/record ./manager/...
+RACE := ./harness/embedded ./harness/process ./harness/internal/supervisor ./harness/point ./harness/link ./harness/rpc ./harness/record ./harness/schedule ./manager/...
 
-.PHONY: help upgrade-etcd records test-guard test-processes test-old-etcd test-programs test-settings test-bugs test-kubernetes test-alert test-patroni run matrix docs test test-all test-first-half test-second-half test-wild race race-all lint bench replay-build release test-replay test-replay-module newest-go test-replay-soak night
+.PHONY: help upgrade-etcd records test-guard test-processes test-old-etcd test-programs test-settings test-bugs test-kubernetes test-alert test-patroni run matrix docs test test-all test-first-half test-second-half test-wild race race-all lint bench replay-build release test-replay test-replay-module newest-go test-replay-soak
+.PHONY: test-scenarios test-discovery test-memory test-docs test-bugs-caught test-bugs-fixed night night-steps
 
 run: ## the main job: every scenario on both engines against the reference manager
 	go run ./cmd/stormwatch run --engine all
@@ -51,17 +52,27 @@ test: ## all tests except the nightly ones, including the separate examples modu
 # twice runs tests, and judges their runs again by what etcd told each client. That must not fail a client whose own view was fresh.
 twice = kept=$$(mktemp -d) && STORMWATCH_KEEP=$$kept $(1) && go run ./internal/rejudge -told $$kept && rm -r $$kept
 
-test-all: ## every good manager through every scenario, several seeds, full-length runs; every command of every document
-	$(MAKE) -j 2 test-first-half test-second-half
-	$(call twice,go -C examples test -count 1 -timeout 30m ./discovery/...)
+test-all: test-first-half test-second-half test-scenarios test-discovery test-memory test-docs ## the next six targets
 
-test-first-half:
-	go test -timeout 60m ./scenarios -run 'TestGoodManagersPass$$' -all -half 1
-	go test -timeout 2h ./cmd/stormwatch -all
+# These runs are in virtual time, and only compute. Their timeouts allow for make night, where they get what processor time is left.
+# The tests in real time that they skip would starve there, and make test runs those in full.
+test-first-half: ## every good manager through the scenarios from a to l: all workloads, several seeds, full-length runs
+	go test -count 1 -timeout 3h ./scenarios -run 'TestGoodManagersPass$$///^[a-l]' -all
 
-test-second-half:
-	go test -timeout 60m ./scenarios -all -half 2
-	go test ./harness/internal/attend -run MemoryStopsGrowingAfterTwoHours -day
+test-second-half: ## the same for the other scenarios
+	go test -count 1 -timeout 3h ./scenarios -run 'TestGoodManagersPass$$///^[^a-l]' -all
+
+test-scenarios: ## the other tests of the scenarios, with several seeds and full-length runs
+	go test -count 1 -timeout 3h ./scenarios -skip 'TestGoodManagersPass$$|InRealTime$$' -all
+
+test-discovery: ## the clients of examples/discovery through every scenario
+	$(call twice,go -C examples test -count 1 -timeout 3h ./discovery/... -skip TestOnlyVirtualEngineNeedsDialOptions)
+
+test-memory: ## attend for a simulated day
+	go test -count 1 -timeout 3h ./harness/internal/attend -run MemoryStopsGrowingAfterTwoHours -day
+
+test-docs: ## every command of every document, as typed
+	go test -count 1 -timeout 2h ./cmd/stormwatch -all
 
 # Four minutes on two cores. The first time it also downloads and builds Kubernetes' storage and go-zero, which takes another three.
 test-wild: ## tests of widely used libraries: examples/wild
@@ -77,8 +88,15 @@ test-settings: ## the settings that explain gives for etcdctl, Python and Node, 
 	go -C examples test -count 1 -timeout 20m -parallel 4 ./settings -run 'TestScripts|TestAdvised' -programs $(abspath $(BUILD))/programs
 
 test-bugs: ## how many reported bugs the default run catches: examples/bugs. It takes half an hour; BUGS='dead-lease|one-member' selects
+test-bugs-caught: ## its half with the bugs
+test-bugs-fixed: ## its half with their fixed twins
+test-bugs test-bugs-caught test-bugs-fixed:
 	go build -o $(BUILD)/bugs/stormwatch ./cmd/stormwatch
-	go -C examples/bugs test -count 1 -timeout 2h -parallel 2 -run 'TestDefaultRun/($(BUGS))' -stormwatch $(abspath $(BUILD))/bugs/stormwatch
+	go -C examples/bugs test -count 1 -timeout 2h -parallel 2 -run 'TestDefaultRun/($(BUGS))/$(VARIANT)' \
+		-stormwatch $(abspath $(BUILD))/bugs/stormwatch
+
+test-bugs-caught: VARIANT := bug
+test-bugs-fixed: VARIANT := fixed
 
 KUBERNETES := $(abspath $(BUILD))/kubernetes
 KUBEBUILDER_ASSETS ?= $(KUBERNETES)
@@ -164,7 +182,7 @@ REPEATS ?= 5
 test-replay: ## SEEDS seeds of every scenario, REPEATS times each, to the same digest; UPDATE=-update regenerates golden transcripts
 	go run ./cmd/stormwatch overlay $(BUILD)/overlay
 	STORMWATCH_REPLAY_BUILD=yes CGO_ENABLED=0 go test -trimpath -overlay $(OVERLAY) ./harness/replay
-	CGO_ENABLED=0 go test -trimpath -overlay $(OVERLAY) ./cmd/stormwatch -run 'TestASeedReplays|TestTranscripts|TestDifferentSeeds' -count 1 -timeout 30m -need-replay -seeds $(SEEDS) -repeats $(REPEATS) $(UPDATE)
+	CGO_ENABLED=0 go test -trimpath -overlay $(OVERLAY) ./cmd/stormwatch -run 'TestASeedReplays|TestTranscripts|TestDifferentSeeds' -count 1 -timeout 3h -need-replay -seeds $(SEEDS) -repeats $(REPEATS) $(UPDATE)
 	STORMWATCH_REPLAY_BUILD=yes go test ./harness/internal/runner -run TestReplayBuildReplaysSeedExactly -count 1
 
 test-replay-module: ## the same in a user's module, which takes a minute to build
@@ -183,24 +201,37 @@ test-replay-soak: ## DRAWN drawn schedules, REPEATS times each, each time in a d
 	go run ./cmd/stormwatch overlay $(BUILD)/overlay
 	CGO_ENABLED=0 go test -trimpath -overlay $(OVERLAY) ./cmd/stormwatch -run TestADrawnScheduleReplays -count 1 -timeout 12h -need-replay -drawn $(DRAWN) -repeats $(REPEATS)
 
-# Steps that are too slow for every change, and what only they find.
-NIGHT += matrix      # a flawed manager that no scenario catches any more, and a scenario that catches no manager
-NIGHT += test-all    # a mistake that shows late, with another workload or another seed; a document that says what no longer happens
-NIGHT += race        # a data race, which three minutes per change would rarely find
-NIGHT += test-wild   # a row of the track record that no longer holds for its library; Kubernetes' modules take minutes to build
-NIGHT += test-programs # the same for a program in another language; each runs in real time for up to a minute
-NIGHT += test-settings # advice that does not work with the library that it names
-NIGHT += test-bugs   # a reported bug that the default run no longer catches, and a correct program that it accuses
-NIGHT += test-patroni # the same for a database that people trust with their data
-NIGHT += test-kubernetes # a verdict that only a real API server shows to be wrong
-NIGHT += test-alert  # a rule that Prometheus no longer accepts
-NIGHT += test-replay # a seed that replays four times and not the fifth
-NIGHT += test-replay-module # a seed that replays here but not in a user's module
-NIGHT += release     # a program that no longer builds for another system; the first time takes ten minutes
-NIGHT += test-old-etcd # a bug of etcd that a test no longer shows on the version that has it
+# Steps that are too slow for every change, and what only they find. Each should take less than half an hour on two idle cores.
+# They run in three lanes side by side. Steps that write the same files, or that would crowd each other, belong in one lane.
 
-night: ## all of that, which takes about three hours on two cores; a step that fails does not keep the others from running
-	@failed=; for step in $(NIGHT); do \
-		echo "== make $$step, $$(date +%T)"; $(MAKE) $$step || failed="$$failed $$step"; \
-	done; \
-	echo "== the end, $$(date +%T)"; test -z "$$failed" || { echo "failed:$$failed"; exit 1; }
+# These steps only compute, and run at the lowest priority. None may depend on real time.
+COMPUTING += matrix             # a flawed manager that no scenario catches any more, and a scenario that catches no manager
+COMPUTING += test-scenarios     # a mistake that shows late or with another seed
+COMPUTING += test-first-half    # the same, or with another workload, in a good manager
+COMPUTING += test-second-half
+COMPUTING += test-discovery     # a scenario that the guarded example no longer passes
+COMPUTING += test-memory        # memory that grows for as long as attend runs
+COMPUTING += test-alert         # a rule that Prometheus no longer accepts
+COMPUTING += test-replay-module # a seed that replays here but not in a user's module
+COMPUTING += release            # a program that no longer builds for another system; the first time takes ten minutes
+COMPUTING += test-replay        # a seed that replays four times and not the fifth
+
+# These run many clusters at once in real time. Those that also compute come last, when the next lane has ended.
+CROWDED += test-bugs-caught     # a reported bug that the default run no longer catches
+CROWDED += test-bugs-fixed      # a correct program that it accuses
+CROWDED += test-kubernetes      # a verdict that only a real API server shows to be wrong
+CROWDED += test-wild            # a row of the track record that no longer holds for its library
+CROWDED += race                 # a data race, which three minutes per change would rarely find
+CROWDED += test-docs            # a document that says what no longer happens
+
+# These run few clusters in real time, and mostly wait.
+WAITING += test-programs        # a row of the track record that no longer holds for a program in another language
+WAITING += test-patroni         # the same for a database that people trust with their data
+WAITING += test-settings        # advice that does not work with the library that it names
+WAITING += test-old-etcd        # a bug of etcd that a test no longer shows on the version that has it
+
+night: ## the slow steps that have not passed for this code yet, so it can be stopped and continued; STEPS='matrix race' selects
+	@.ci/night $(BUILD)/night '$(strip $(STEPS))' '$(COMPUTING)' '$(CROWDED)' '$(WAITING)'
+
+night-steps: ## the steps of make night
+	@printf '%s\n' $(COMPUTING) $(CROWDED) $(WAITING)
