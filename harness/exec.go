@@ -83,12 +83,9 @@ const NoKind = "none"
 
 // Candidate describes the program as a client under test.
 func (e Exec) Candidate() Candidate {
-	p := program.Exec{
-		Command: e.Command, Dir: e.Dir, View: e.View, Ask: e.Ask, Env: e.Env, Files: e.Files, Restart: e.Restart || e.Kubernetes,
-		Probe: e.Probe, Leads: e.Leads, Works: e.Works, HAProxy: e.HAProxy,
-		Kubernetes: e.Kubernetes, APIServer: e.APIServer, CRDs: e.CRDs, AnyReplica: e.AnyReplica,
-		Ready: cmp.Or(e.Ready, program.DefaultReady+2*e.Poll), End: cmp.Or(e.End, 10*time.Second),
-	}
+	p := program.ExecOf(e)
+	p.Restart = e.Restart || e.Kubernetes
+	p.Ready, p.End = cmp.Or(e.Ready, program.DefaultReady+2*e.Poll), cmp.Or(e.End, 10*time.Second)
 	c := Candidate{
 		Name:    cmp.Or(e.Name, programName(command.Hide(e.Command)), "the one at "+command.Hide(e.View)),
 		Summary: "A program in a separate process.",

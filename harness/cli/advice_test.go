@@ -19,8 +19,8 @@ func TestOnDemandProgramIsAdvisedToProbe(t *testing.T) {
 		printUnchecked(&out, p, nil)
 		return out.String()
 	}
-	require.Contains(t, advice(&config.Program{Ask: "curl"}), "add --probe")
-	require.Empty(t, advice(&config.Program{Ask: "curl", Probe: "curl"})+advice(&config.Program{})+advice(nil))
+	require.Contains(t, advice(&config.Program{Exec: harness.Exec{Ask: "curl"}}), "add --probe")
+	require.Empty(t, advice(&config.Program{Exec: harness.Exec{Ask: "curl", Probe: "curl"}})+advice(&config.Program{})+advice(nil))
 }
 
 func TestUntestedPartIsPrintedOnce(t *testing.T) {

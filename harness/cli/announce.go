@@ -56,15 +56,11 @@ func announceSaved(out io.Writer, source string, client runner.Client) {
 func announceCommands(out io.Writer, p *config.Program) {
 	fmt.Fprintf(out, "%s will run:\n", p.File)
 	secrets := p.Placeholders().Secrets()
-	for _, setting := range [][2]string{
-		{"exec", p.Exec},
-		{"ask", p.Ask},
-		{"probe", p.Probe},
-		{"leads", p.Leads},
+	for _, setting := range append(p.Commands(), [][2]string{
 		{"kube-apiserver", p.APIServer},
 		{"with the variables", strings.Join(slices.Sorted(maps.Keys(p.Env)), ", ")},
 		{"with the files", strings.Join(slices.Sorted(maps.Keys(p.Files)), ", ")},
-	} {
+	}...) {
 		if text := secrets.Hide(command.Hide(setting[1])); text != "" {
 			fmt.Fprintf(out, "  %s: %s\n", setting[0], strings.ReplaceAll(text, "\n", "\n    "))
 		}

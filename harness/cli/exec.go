@@ -19,17 +19,12 @@ func (c Catalogue) programCandidate(p *config.Program) (harness.Candidate, error
 	if err := p.Check(); err != nil {
 		return harness.Candidate{}, err
 	}
-	workloads, err := programWorkloads(p, c.workloadsForPrograms(), c.keys)
-	if err != nil {
+	e := p.Exec
+	var err error
+	if e.Workloads, err = programWorkloads(p, c.workloadsForPrograms(), c.keys); err != nil {
 		return harness.Candidate{}, err
 	}
-	return harness.Exec{
-		Name: p.Name, Command: p.Exec, Env: p.Env, Files: p.Files, Dir: p.Dir, View: p.View, Ask: p.Ask,
-		Probe: p.Probe, Leads: p.Leads, Works: p.Works, HAProxy: p.HAProxy,
-		Workloads: workloads, Kinds: p.Kinds, Poll: p.Poll,
-		OneEndpoint: p.OneEndpoint, Ready: p.ReadyWithin, End: p.StopWithin, Restart: p.Restart,
-		Kubernetes: p.Kubernetes, APIServer: p.APIServer, CRDs: p.CRDs, AnyReplica: p.AnyReplica,
-	}.Candidate(), nil
+	return e.Candidate(), nil
 }
 
 // programWorkloads returns the workloads that a program can run with. The first is the default, and uses its own keys if it has any.

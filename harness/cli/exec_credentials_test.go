@@ -24,7 +24,7 @@ func TestDefaultScenariosFollowTheNamedCredentials(t *testing.T) {
 		"x {alpha} {alpha.cert} {alpha.key}":             {"plain", "tls"},
 		"x {alpha} {beta} {beta.password}":               {"plain"},
 	} {
-		names, err := c.defaultScenarios(&config.Program{Exec: line}, "")
+		names, err := c.defaultScenarios(&config.Program{Exec: harness.Exec{Command: line}}, "")
 		require.NoError(t, err)
 		require.Equal(t, want, names, line)
 	}
@@ -37,6 +37,6 @@ func TestUnfillablePlaceholderIsAUsageError(t *testing.T) {
 }
 
 func TestKubeconfigShellVariableNeedsNoKubernetes(t *testing.T) {
-	require.NoError(t, config.Program{Exec: "x ${kubeconfig} {alpha}"}.Check())
-	require.ErrorContains(t, config.Program{Exec: "x ${kubeconfig} {kubeconfig}"}.Check(), "needs --kubernetes")
+	require.NoError(t, config.Program{Exec: harness.Exec{Command: "x ${kubeconfig} {alpha}"}}.Check())
+	require.ErrorContains(t, config.Program{Exec: harness.Exec{Command: "x ${kubeconfig} {kubeconfig}"}}.Check(), "needs --kubernetes")
 }

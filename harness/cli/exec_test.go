@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/internal/config"
 	"github.com/stormwatch/stormwatch/harness/internal/runner"
 	"github.com/stormwatch/stormwatch/harness/schedule"
@@ -17,9 +18,11 @@ import (
 
 func TestProgramSurvivesScheduleAndBecomesCandidate(t *testing.T) {
 	given := runner.Client{Program: &config.Program{
-		Exec: `python3 "my client.py" alpha={alpha}`, View: "http://127.0.0.1:{port}/", Owns: []string{"leader=/it's/"},
-		Write: []string{"/app/limit={n}", `/x={"n": {n}}`}, Kinds: []string{"key"}, Poll: time.Second, ReadyWithin: time.Minute,
-		OneEndpoint: true, Restart: true,
+		Exec: harness.Exec{
+			Command: `python3 "my client.py" alpha={alpha}`, View: "http://127.0.0.1:{port}/", Kinds: []string{"key"}, Poll: time.Second,
+			Ready: time.Minute, OneEndpoint: true, Restart: true,
+		},
+		Owns: []string{"leader=/it's/"}, Write: []string{"/app/limit={n}", `/x={"n": {n}}`},
 	}}
 	line := schedule.Schedule{Run: schedule.Run{Manager: given.String()}, Until: time.Second}
 	parsed, err := schedule.Parse(line.String())

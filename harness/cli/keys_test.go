@@ -50,7 +50,7 @@ func withInput(ctx context.Context, input io.Reader) (Catalogue, *bytes.Buffer) 
 func keysOf(t *testing.T, saved string, p config.Program) (*harness.Workload, string, error) {
 	t.Helper()
 	c, stderr := withInput(t.Context(), strings.NewReader(saved))
-	p.Exec, p.Keys = "x", standardInput
+	p.Command, p.Keys = "x", standardInput
 	m, err := c.programCandidate(&p)
 	if err != nil {
 		return nil, "", err
@@ -124,7 +124,7 @@ func TestWrittenAndOwnedKeysAreLeftOut(t *testing.T) {
 
 func TestKeysAreReadOnceAndReachChild(t *testing.T) {
 	c, stderr := withInput(t.Context(), nil)
-	p := config.Program{Exec: "x", Keys: filepath.Join(t.TempDir(), "keys.json")}
+	p := config.Program{Exec: harness.Exec{Command: "x"}, Keys: filepath.Join(t.TempDir(), "keys.json")}
 	require.NoError(t, os.WriteFile(p.Keys, []byte(export("", entryA)), 0o600))
 	_, err := c.programCandidate(&p)
 	require.NoError(t, errors.Join(err, os.Remove(p.Keys)))
@@ -157,14 +157,14 @@ func TestWaitForKeysCanBeInterrupted(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	c, _ := withInput(ctx, silent)
-	_, err := c.programCandidate(&config.Program{Exec: "x", Keys: standardInput})
+	_, err := c.programCandidate(&config.Program{Exec: harness.Exec{Command: "x"}, Keys: standardInput})
 	require.EqualError(t, err, "interrupted")
 }
 
 func TestPipedKeysStayInMemory(t *testing.T) {
 	c, stderr := withInput(t.Context(), strings.NewReader(`{"/a": "1"}`))
 	require.Equal(t, "disk", c.keys.DataDir(runner.Embedded, "disk"))
-	_, err := c.programCandidate(&config.Program{Exec: "x", Keys: standardInput})
+	_, err := c.programCandidate(&config.Program{Exec: harness.Exec{Command: "x"}, Keys: standardInput})
 	require.NoError(t, err)
 
 	defer func(real func() (string, uint64)) { memoryDir = real }(memoryDir)

@@ -92,7 +92,7 @@ func (f *labFlags) chooseClient(cmd *cobra.Command) (err error) {
 	switch p := f.client.Program; {
 	case p == nil:
 		f.running = &config.Program{}
-	case p.Exec == "":
+	case p.Command == "":
 		f.client, f.running = runner.Client{Name: f.clientFlags.manager}, p
 	}
 	return err

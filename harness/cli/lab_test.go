@@ -170,7 +170,7 @@ func TestLabViewDefaultsToTheProgramsWorkload(t *testing.T) {
 	builtIn, usual := &harness.Workload{Name: "built-in"}, &harness.Workload{Name: "usual"}
 	c := Catalogue{Candidates: []harness.Candidate{{Workloads: []*harness.Workload{builtIn, usual}}}, Workloads: []*harness.Workload{usual}}
 	c.keys = &keyLoader{}
-	a := labFlags{port: 1, running: &config.Program{View: "http://127.0.0.1:8080/view"}}
+	a := labFlags{port: 1, running: &config.Program{Exec: harness.Exec{View: "http://127.0.0.1:8080/view"}}}
 	o, err := a.options(c)
 	require.NoError(t, err)
 	require.Equal(t, []*harness.Workload{usual, builtIn}, o.Workloads)

@@ -10,7 +10,6 @@ import (
 	"unicode"
 
 	"github.com/stormwatch/stormwatch/harness/internal/command"
-	"github.com/stormwatch/stormwatch/harness/internal/program"
 )
 
 // Check returns an error for a setting that is missing or invalid, or that contradicts another.
@@ -24,24 +23,24 @@ func (p Program) Check() error {
 
 func (p Program) check() error {
 	switch {
-	case strings.TrimSpace(p.Exec) == "" && p.File != "":
+	case strings.TrimSpace(p.Command) == "" && p.File != "":
 		return errors.New("the key exec is missing; want the command that starts your program, such as exec: ./shop --etcd {alpha}")
-	case strings.TrimSpace(p.Exec) == "":
+	case strings.TrimSpace(p.Command) == "":
 		return errors.New("--exec: want the command that starts your program, such as 'python3 client.py alpha={alpha}'; use lab for " +
 			"a program that is already running")
 	case p.View != "" && p.Ask != "":
 		return errors.New("--view and --ask cannot be combined")
-	case !p.Kubernetes && strings.Contains(strings.ReplaceAll(p.Exec, "${", ""), "{kubeconfig}"):
+	case !p.Kubernetes && strings.Contains(strings.ReplaceAll(p.Command, "${", ""), "{kubeconfig}"):
 		return errors.New("--exec: {kubeconfig} needs --kubernetes, which starts the API server")
 	case !p.Kubernetes && p.APIServer+p.CRDs+strings.Join(p.AnyReplica, "") != "":
 		return errors.New("--kube-apiserver, --crds and --any-replica need --kubernetes")
 	case p.Kubernetes && p.Keys != "":
 		return errors.New("--keys does not work with --kubernetes: create objects as docs/kubernetes.md#work-for-the-controller shows")
-	case p.ReadyWithin < 0, p.StopWithin < 0, p.Poll < 0:
+	case p.Ready < 0, p.End < 0, p.Poll < 0:
 		return errors.New("--ready-within, --stop-within and --poll must not be negative")
 	case strings.ContainsFunc(p.Name, unicode.IsControl):
 		return errors.New("--name: want one line of text")
-	case p.File == "" && strings.Contains(p.Exec+p.View+p.Ask+p.Probe+p.Leads+strings.Join(keyValues(p.Env).list(), " "), command.Hidden):
+	case p.File == "" && strings.Contains(fmt.Sprint(p.Commands(), p.View, p.Env), command.Hidden):
 		return hiddenError(p.Args())
 	case strings.Contains(strings.Join(p.Overrides, " "), command.Hidden):
 		return hiddenError(p.Overrides)
@@ -60,14 +59,6 @@ func (p Program) check() error {
 // hiddenError returns the error for flags that were pasted with a secret still hidden.
 func hiddenError(args []string) error {
 	return fmt.Errorf("%s: %s hides a secret or a word that was not saved; type it again", command.HideArgs(args), command.Hidden)
-}
-
-// Placeholders returns the part of the description that determines the program's placeholders.
-func (p Program) Placeholders() program.Exec {
-	return program.Exec{
-		Command: p.Exec, View: p.View, Ask: p.Ask, Probe: p.Probe, Leads: p.Leads, Works: p.Works,
-		Env: p.Env, Files: p.Files, Kubernetes: p.Kubernetes, HAProxy: p.HAProxy,
-	}
 }
 
 // portPlaceholder matches the placeholder for a free port.

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/harness"
 )
 
 func TestBackslashContinuesACommand(t *testing.T) {
@@ -25,21 +27,21 @@ func TestBackslashContinuesACommand(t *testing.T) {
 		for _, key := range commandKeys {
 			f, err := read(t, strings.Replace(content, "exec:", key+":", 1))
 			require.NoError(t, err, content)
-			require.Equal(t, want, f.Program.Exec+f.Program.Ask+f.Program.Probe+f.Program.Leads, content)
+			require.Equal(t, want, f.Program.Command+f.Program.Ask+f.Program.Probe+f.Program.Leads, content)
 		}
 	}
 }
 
 func TestFormsOfComposeAreRead(t *testing.T) {
-	for content, want := range map[string]Program{
-		`exec: [./app, "a b", "it's", "", 010, "--etcd={alpha}", ";"]`: {Exec: `./app 'a b' 'it'\''s' '' 010 '--etcd={alpha}' ';'`},
+	for content, want := range map[string]harness.Exec{
+		`exec: [./app, "a b", "it's", "", 010, "--etcd={alpha}", ";"]`: {Command: `./app 'a b' 'it'\''s' '' 010 '--etcd={alpha}' ';'`},
 
 		"probe: [CMD, curl, -f]":                        {Probe: "curl -f"},
 		"env:\n- A=b=c\n- B=\n- PATH":                   {Env: map[string]string{"A": "b=c", "B": ""}},
 		"restart: unless-stopped\nkubernetes: 'true'":   {Restart: true, Kubernetes: true},
 		"restart: \"no\"":                               {},
 		"# shop\n%YAML 1.2\n---\nname: no\n...\n":       {Name: "no"},
-		"x-a: &a {name: a, exec: a}\n<<: *a\nexec: b":   {Name: "a", Exec: "b"},
+		"x-a: &a {name: a, exec: a}\n<<: *a\nexec: b":   {Name: "a", Command: "b"},
 		"x-a: &a {name: a}\nname:\n<<: *a":              {},
 		"x-a: &a {a: x}\nfiles:\n  <<: *a\n  '<<': 'y'": {Files: map[string]string{"a": "x", "<<": "y"}},
 		"x-a: &a {A: 1, B: 1}\nx-b: &b {<<: {D: 4}, B: 2, C: 2}\nenv:\n  A: 3\n  <<: [*a, *b]": {
@@ -48,8 +50,7 @@ func TestFormsOfComposeAreRead(t *testing.T) {
 	} {
 		f, err := read(t, content)
 		require.NoError(t, err, content)
-		want.File = "s.yaml"
-		require.Equal(t, want, f.Program, content)
+		require.Equal(t, Program{Exec: want, File: "s.yaml"}, f.Program, content)
 		require.Empty(t, f.Warnings, content)
 	}
 }
@@ -57,7 +58,7 @@ func TestFormsOfComposeAreRead(t *testing.T) {
 func TestWindows1252IsReadWithAWarning(t *testing.T) {
 	f, err := read(t, "exec: né \ufffd\nname: caf\xe9 \x80")
 	require.NoError(t, err)
-	require.Equal(t, Program{Exec: "né \ufffd", Name: "café €", File: "s.yaml"}, f.Program)
+	require.Equal(t, Program{Exec: harness.Exec{Command: "né \ufffd", Name: "café €"}, File: "s.yaml"}, f.Program)
 	require.Equal(t, []string{"s.yaml:2: the line is not UTF-8, so it is read as Windows-1252; save the file as UTF-8"}, f.Warnings)
 }
 
@@ -89,5 +90,5 @@ func TestUnexpandedTextGetsAWarning(t *testing.T) {
 	}
 	f, err := read(t, "env: {A: $HOME}\nkeys: ~/k")
 	require.NoError(t, err)
-	require.Equal(t, Program{Env: map[string]string{"A": "$HOME"}, Keys: "~/k", File: "s.yaml"}, f.Program)
+	require.Equal(t, Program{Exec: harness.Exec{Env: map[string]string{"A": "$HOME"}}, Keys: "~/k", File: "s.yaml"}, f.Program)
 }

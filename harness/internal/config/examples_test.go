@@ -19,8 +19,8 @@ func TestExampleFilesDescribeTheirPrograms(t *testing.T) {
 			require.NoError(t, err)
 			require.Equal(t, strings.TrimSuffix(filepath.Base(file), ".yaml"), f.Program.Name)
 			require.Equal(t, folder == "kubernetes", f.Program.Kubernetes, file)
-			require.NotEmpty(t, f.Program.Exec, file)
-			output, err := exec.Command("sh", "-n", "-c", f.Program.Exec).CombinedOutput()
+			require.NotEmpty(t, f.Program.Command, file)
+			output, err := exec.Command("sh", "-n", "-c", f.Program.Command).CombinedOutput()
 			require.NoError(t, err, "%s: %s", file, output)
 		}
 	}

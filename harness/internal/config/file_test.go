@@ -12,6 +12,8 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/text/encoding/unicode"
+
+	"github.com/stormwatch/stormwatch/harness"
 )
 
 // read reads content as a file called s.yaml in the current folder.
@@ -27,9 +29,12 @@ func TestReadKeepsTextInEveryEncoding(t *testing.T) {
 		"files:\n  ./conf/Makefile: |\n    all:\n    \techo {dir}\n  empty:\nowns: leader=/l/\nwrite: [/a=1, /b=2]\nkinds: a, b\n" +
 		"poll: 2s\nrestart: yes\nkeys:\n---\n"
 	want := Program{
-		Name: "café", Exec: "app {alpha}", Env: map[string]string{"PORT": "8080", "DEBUG": "yes", "ID": "0123", "V": "1.10", "N": "null"},
-		Files: map[string]string{"conf/Makefile": "all:\n\techo {dir}\n", "empty": ""}, Owns: []string{"leader=/l/"},
-		Write: []string{"/a=1", "/b=2"}, Kinds: []string{"a", "b"}, Poll: 2 * time.Second, Restart: true, File: "s.yaml",
+		Exec: harness.Exec{
+			Name: "café", Command: "app {alpha}", Kinds: []string{"a", "b"}, Poll: 2 * time.Second, Restart: true,
+			Env:   map[string]string{"PORT": "8080", "DEBUG": "yes", "ID": "0123", "V": "1.10", "N": "null"},
+			Files: map[string]string{"conf/Makefile": "all:\n\techo {dir}\n", "empty": ""},
+		},
+		Owns: []string{"leader=/l/"}, Write: []string{"/a=1", "/b=2"}, File: "s.yaml",
 	}
 	windows := strings.ReplaceAll(content, "\n", "\r\n")
 	wide, err := unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().String(windows)
@@ -141,8 +146,8 @@ func TestFlagsOverrideTheFile(t *testing.T) {
 	keys, err := filepath.Abs("k.json")
 	require.NoError(t, err)
 	require.Equal(t, Program{
-		Exec: "app", Env: map[string]string{"A": "1", "B": "3"}, Owns: []string{"b=/b"}, Keys: keys, CRDs: "crds",
-		Dir: filepath.Dir(name), File: name,
+		Exec: harness.Exec{Command: "app", Env: map[string]string{"A": "1", "B": "3"}, CRDs: "crds", Dir: filepath.Dir(name)},
+		Owns: []string{"b=/b"}, Keys: keys, File: name,
 		Overrides: strings.Fields("--keys k.json --owns b=/b --restart=false --env B=3"),
 	}, p)
 }

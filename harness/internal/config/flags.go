@@ -38,7 +38,7 @@ func (p *Program) AddFlags(flags *pflag.FlagSet) {
 // and File have no flag.
 func (p Program) Args() []string {
 	var args []string
-	if p.Exec == "" {
+	if p.Command == "" {
 		args = []string{"--exec", ""}
 	}
 	for _, o := range p.options() {

@@ -1,49 +1,34 @@
 // Package config holds the user's description of a program, and reads it from flags or from stormwatch.yaml.
 //
-// A setting is a field of [Program] and a row of its options. The flag, the key of the file and [Program.Args] all come from that row.
+// A setting is a field of [harness.Exec] or [Program], and a row of the options. The flag, the key of the file and [Program.Args] all come
+// from that row.
 package config
 
 import (
 	"crypto/sha256"
 	"fmt"
-	"time"
 
+	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/internal/command"
+	"github.com/stormwatch/stormwatch/harness/internal/program"
 )
 
 // Program describes a program under test, as the user typed it. It includes secrets, so it must not be printed or saved as it is.
 type Program struct {
-	Name        string            `json:"name,omitempty"`
-	Exec        string            `json:"exec,omitempty"`
-	Env         map[string]string `json:"env,omitempty"`
-	Files       map[string]string `json:"files,omitempty"`
-	Keys        string            `json:"keys,omitempty"`
-	View        string            `json:"view,omitempty"`
-	Ask         string            `json:"ask,omitempty"`
-	Probe       string            `json:"probe,omitempty"`
-	Leads       string            `json:"leads,omitempty"`
-	Works       string            `json:"works,omitempty"`
-	Owns        []string          `json:"owns,omitempty"`
-	Write       []string          `json:"write,omitempty"`
-	Kinds       []string          `json:"kinds,omitempty"`
-	Poll        time.Duration     `json:"poll,omitempty"`
-	OneEndpoint bool              `json:"oneEndpoint,omitempty"`
-	ReadyWithin time.Duration     `json:"readyWithin,omitempty"`
-	StopWithin  time.Duration     `json:"stopWithin,omitempty"`
-	Restart     bool              `json:"restart,omitempty"`
-	Kubernetes  bool              `json:"kubernetes,omitempty"`
-	APIServer   string            `json:"apiServer,omitempty"`
-	CRDs        string            `json:"crds,omitempty"`
-	AnyReplica  []string          `json:"anyReplica,omitempty"`
-	HAProxy     bool              `json:"haproxy,omitempty"`
+	// Exec lacks Workloads and Within, which the command adds. Relative paths start from its Dir.
+	harness.Exec
+	// Keys, Owns and Write describe its workload.
+	Keys        string
+	Owns, Write []string
 
-	// Dir is the folder that the program runs in, and that relative paths start from. Empty: the current folder.
-	Dir string `json:"dir,omitempty"`
 	// File is the YAML file that the description came from. Empty: it came from flags.
-	File string `json:"file,omitempty"`
+	File string
 	// Overrides are the flags that were applied to the file's settings.
 	Overrides []string `json:"-"`
 }
+
+// Placeholders returns the description with the methods that examine its commands.
+func (p Program) Placeholders() program.Exec { return program.ExecOf(p.Exec) }
 
 // Digest returns a short hash of the settings. It leaves out secrets, since a weak one could be guessed from its hash.
 func (p Program) Digest() string {
@@ -70,7 +55,7 @@ type commaList []string
 // options returns the settings of p, in the order of [Program.Args]. Saved soaks depend on that order, so new rows go last.
 func (p *Program) options() []option {
 	return []option{
-		{"exec", &p.Exec, "the `command` that starts your program, unmodified and in any language; it may print a view, but does not " +
+		{"exec", &p.Command, "the `command` that starts your program, unmodified and in any language; it may print a view, but does not " +
 			"have to. {alpha} becomes the URLs of cluster alpha, {alpha.hosts} the same as host:port, {dir} an empty folder, and {port}, " +
 			"{port2} and so on free ports; {alpha.user}, {alpha.password}, {alpha.cacert}, {alpha.cert} and {alpha.key} become " +
 			"credentials, which alpha then requires"},
@@ -87,9 +72,9 @@ func (p *Program) options() []option {
 		{"poll", &p.Poll, "how often the program polls, if it does not watch; without a view, only needed for intervals over 10s"},
 		{"one-endpoint", &p.OneEndpoint, "the program uses one endpoint per cluster: it gets only one, and is not checked while that " +
 			"member cannot serve it"},
-		{"ready-within", &p.ReadyWithin, "how long the program may take to show its first view, or with --keys to start following keys " +
+		{"ready-within", &p.Ready, "how long the program may take to show its first view, or with --keys to start following keys " +
 			"(default 30s)"},
-		{"stop-within", &p.StopWithin, "how long the program may take to exit after SIGTERM before it is killed (default 10s)"},
+		{"stop-within", &p.End, "how long the program may take to exit after SIGTERM before it is killed (default 10s)"},
 		{"restart", &p.Restart, "let the program exit when something is wrong, and restart it as a kubelet would"},
 		{"kubernetes", &p.Kubernetes, "the program is a Kubernetes controller: {kubeconfig} becomes the kubeconfig file for its own API " +
 			"server, backed by cluster alpha"},

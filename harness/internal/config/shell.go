@@ -17,6 +17,16 @@ var (
 	pathKeys    = []string{"keys", "known", "crds", "kube-apiserver"}
 )
 
+// Commands returns the key and the value of each setting that a shell runs.
+func (p Program) Commands() (commands [][2]string) {
+	for _, o := range p.options() {
+		if slices.Contains(commandKeys, o.name) {
+			commands = append(commands, [2]string{o.name, *o.value.(*string)})
+		}
+	}
+	return commands
+}
+
 // command returns a shell command, from text or from a list of arguments.
 func (d *decoder) command(key string, n *yaml.Node) (string, error) {
 	if resolveAlias(n).Kind != yaml.SequenceNode {

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net"
 	"os"
+	"reflect"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -16,7 +17,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/haproxy"
 )
 
-// Exec is the user's description of a program. Its exported fields match harness.Exec.
+// Exec is the part of the user's description that it takes to run a program. harness.Exec has each exported field, and explains it.
 type Exec struct {
 	Command, Dir, View, Ask string
 	Probe, Leads, Works     string
@@ -29,6 +30,16 @@ type Exec struct {
 	AnyReplica              []string
 
 	clusters []string // those of the run; nil outside a run
+}
+
+// ExecOf returns the fields of a harness.Exec, a type that this package cannot import. It panics if one is missing or has another type.
+func ExecOf(description any) (e Exec) {
+	for field, value := range reflect.ValueOf(&e).Elem().Fields() {
+		if field.IsExported() {
+			value.Set(reflect.ValueOf(description).FieldByName(field.Name))
+		}
+	}
+	return e
 }
 
 // WithClusters returns the program as it is in a run with these clusters.

@@ -66,7 +66,7 @@ func (c Client) Title() string {
 	if c.Program == nil {
 		return c.Name
 	}
-	return harness.Exec{Name: c.Program.Name, Command: c.Program.Exec}.Candidate().Name
+	return harness.Exec{Name: c.Program.Name, Command: c.Program.Command}.Candidate().Name
 }
 
 // HasFile reports whether the client is a program that a file describes.

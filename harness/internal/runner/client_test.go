@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/internal/config"
 )
 
@@ -13,7 +14,9 @@ func TestClientTextParsesBack(t *testing.T) {
 	for text, want := range map[string]Client{
 		"naive": {Name: "naive"},
 		`--exec 'app {alpha}' --owns 'leader=/it'\''s/' --poll 1s --restart`: {
-			Program: &config.Program{Exec: "app {alpha}", Owns: []string{"leader=/it's/"}, Poll: time.Second, Restart: true},
+			Program: &config.Program{
+				Exec: harness.Exec{Command: "app {alpha}", Poll: time.Second, Restart: true}, Owns: []string{"leader=/it's/"},
+			},
 		},
 	} {
 		got, err := ParseClient(text)
@@ -24,7 +27,7 @@ func TestClientTextParsesBack(t *testing.T) {
 }
 
 func TestClientArgsOmitSecretsAndDescriptors(t *testing.T) {
-	c := Client{Program: &config.Program{Exec: "app --password hunter2", Keys: "/dev/fd/63"}}
+	c := Client{Program: &config.Program{Exec: harness.Exec{Command: "app --password hunter2"}, Keys: "/dev/fd/63"}}
 	require.Equal(t, []string{"--exec", "app --password ***", "--keys", "-"}, c.Args())
 }
 

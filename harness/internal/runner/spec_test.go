@@ -39,7 +39,7 @@ func TestTimeLimitGrowsWithSchedule(t *testing.T) {
 
 func TestChildGetsAbsoluteProgramDir(t *testing.T) {
 	t.Chdir(t.TempDir())
-	specs := []Spec{{Client: Client{Program: &config.Program{Exec: "x --password hunter2", Dir: "app"}}}}
+	specs := []Spec{{Client: Client{Program: &config.Program{Exec: harness.Exec{Command: "x --password hunter2", Dir: "app"}}}}}
 	require.NoError(t, writeSpecs(specFile, specs))
 	text, err := os.ReadFile(specFile)
 	require.NoError(t, err)
@@ -47,6 +47,7 @@ func TestChildGetsAbsoluteProgramDir(t *testing.T) {
 	require.NoError(t, json.Unmarshal(text, &read))
 	dir, err := os.Getwd()
 	require.NoError(t, err)
-	require.Equal(t, &config.Program{Exec: "x --password hunter2", Dir: filepath.Join(dir, "app")}, read[0].Client.Program)
+	want := harness.Exec{Command: "x --password hunter2", Dir: filepath.Join(dir, "app")}
+	require.Equal(t, &config.Program{Exec: want}, read[0].Client.Program)
 	require.Equal(t, "app", specs[0].Client.Program.Dir, "other runs share the program")
 }
