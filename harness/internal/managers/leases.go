@@ -122,11 +122,11 @@ func (g *Group) eachLease(c *cluster.Cluster, f func(*clientv3.LeaseTimeToLiveRe
 	})
 	for _, m := range g.Running() {
 		if m.caps.Leases != nil { // present a Kubernetes Lease object as an etcd lease
-			m.caps.Leases(func(key string, lives, left time.Duration) {
+			for _, l := range m.caps.Leases() {
 				f(&clientv3.LeaseTimeToLiveResponse{
-					GrantedTTL: int64(lives / time.Second), TTL: int64(left / time.Second), Keys: [][]byte{[]byte(key)},
+					GrantedTTL: int64(l.Duration / time.Second), TTL: int64(l.Left / time.Second), Keys: [][]byte{[]byte(l.Key)},
 				})
-			})
+			}
 		}
 	}
 	return err

@@ -24,6 +24,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/command"
 	"github.com/stormwatch/stormwatch/harness/internal/kube"
 	"github.com/stormwatch/stormwatch/harness/internal/observe"
+	"github.com/stormwatch/stormwatch/harness/internal/program"
 	"github.com/stormwatch/stormwatch/harness/internal/run"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -151,8 +152,8 @@ type Capabilities struct {
 	Apply   func(ctx context.Context, targets []cluster.Target) error
 	Close   func() error
 	OwnKeys func(cluster string) []string
-	// Leases calls f with each Kubernetes Lease object that it has held.
-	Leases func(f func(key string, lives, left time.Duration))
+	// Leases returns the Kubernetes Lease objects that it holds.
+	Leases func() []program.Lease
 	// HasShownView reports whether a program has ever shown a view.
 	HasShownView func() bool
 	// Outlives means that it continues after its Close.

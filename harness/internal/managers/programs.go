@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/engine"
@@ -24,6 +25,8 @@ type programClient struct {
 	clusters       []*cluster.Cluster // those that it can be told about
 	proxyEndpoints map[*cluster.Cluster]func(member string) (url string, err error)
 	down           downtime
+	mayLackView    bool           // it may be judged by its traffic
+	supervising    sync.WaitGroup // see supervise
 }
 
 func newProgramClient(m *Manager) *programClient {
@@ -35,14 +38,10 @@ func newProgramClient(m *Manager) *programClient {
 	all.valuesOnce.Do(func() { all.values = command.SecretsIn(all.Workload.Keys) })
 	p.program = &program.Program{
 		Exec: e, Run: m.run, Number: m.Number, Workload: all.Workload, Log: m.log, Recorder: m.Recorder, History: &all.history,
-		Values: all.values, OnExit: p.onExit, ProbeView: all.Sources().View == Probe,
+		Values: all.values, ProbeView: all.Sources().View == Probe,
 	}
-	p.program.StartDeadline = p.startDeadline
 	sources := all.Sources()
-	if all.Kind.OnWire && all.Kind.Supervised && sources.View != Probe && (m.Number == 1 || sources.Keys == Traffic) {
-		p.program.NotJudgedReason = func() string { why, flag := m.notJudgedReason(p.clusters); return why + ". " + flag }
-		p.program.ReadyWithoutView = func(started time.Duration, last bool) bool { return m.readyWithoutView(p.clusters, started, last) }
-	}
+	p.mayLackView = all.Kind.OnWire && all.Kind.Supervised && sources.View != Probe && (m.Number == 1 || sources.Keys == Traffic)
 	p.program.NoFacts.Store(sources.View == None) // the first manager may have shown that there are none
 	return p
 }
@@ -53,8 +52,8 @@ func (p *programClient) capabilities() Capabilities {
 		claims = p.workClaims
 	}
 	return Capabilities{
-		Manager: observe.Manager{View: prog.View, Internal: true, Claims: claims}, Apply: prog.Apply, Close: prog.Close,
-		OwnKeys: prog.OwnKeys, Leases: prog.EachLease, HasShownView: prog.HasReported, Outlives: true,
+		Manager: observe.Manager{View: prog.View, Internal: true, Claims: claims}, Apply: prog.Apply, Close: p.close,
+		OwnKeys: prog.OwnKeys, Leases: prog.Leases, HasShownView: prog.HasReported, Outlives: true,
 	}
 }
 
@@ -66,7 +65,7 @@ func (p *programClient) start() ([]*cluster.Cluster, error) {
 		return nil, err
 	}
 	started := p.run.Elapsed()
-	if err := p.program.Start(p.run.Context, targets); err != nil {
+	if err := p.launch(p.run.Context, targets); err != nil {
 		if over := p.run.Check(); over != nil {
 			return nil, over // it has been interrupted
 		}
@@ -121,14 +120,29 @@ func (p *programClient) process() (*Process, error) {
 	return &Process{p.Manager, p.program, p}, nil
 }
 
-// onExit records that the program has exited by itself, and reports whether to restart it. See [program.Program.OnExit].
-func (p *programClient) onExit(how func() string, pause time.Duration) (restart bool) {
+func (p *programClient) close() error {
+	defer p.supervising.Wait()
+	return p.program.Close()
+}
+
+// supervise restarts the program whenever it exits by itself, if that is allowed. It returns once the program is killed or closed.
+func (p *programClient) supervise(l *program.Launch) {
+	var backoff program.Backoff
+	for began := time.Now(); l.AwaitExit(); began = time.Now() {
+		if pause := backoff.Next(time.Since(began)); !p.onExit(pause) || !l.Restart(pause) {
+			return
+		}
+	}
+}
+
+// onExit records that the program has exited by itself, and reports whether to restart it after the pause.
+func (p *programClient) onExit(pause time.Duration) (restart bool) {
 	if p.allowRestart(pause) {
 		p.run.Note("program %d ended by itself, and is restarted after %v", p.Number, pause)
 		return true
 	}
 	p.pauseObserving() // immediately, since its last view is aging
-	why, trigger, ended := "", "", how()
+	why, trigger, ended := "", "", p.program.DescribeExit()
 	switch {
 	case p.program.HasReleased() && p.program.Process().Succeeded():
 		p.Recorder.Check(run.Expectation(run.NoCrash, "", record.NotAsked,

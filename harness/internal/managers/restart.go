@@ -67,6 +67,7 @@ func (p *programClient) kill() {
 		<-start.done
 	}
 	p.program.Kill()
+	p.supervising.Wait()
 }
 
 // restart undoes kill. It blocks until the program is ready or killed again, and reports whether that kill has ended. If the program does
@@ -115,7 +116,7 @@ func (p *programClient) startDuringFaults(ctx context.Context, targets []cluster
 	var backoff program.Backoff
 	for {
 		began := p.run.Elapsed()
-		err := p.program.Start(ctx, targets)
+		err := p.launch(ctx, targets)
 		if err == nil || ctx.Err() != nil || !p.hasExited() || !p.hadOtherFault(began) {
 			return err
 		}

@@ -1,13 +1,89 @@
 package managers
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
+	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/program"
+	"github.com/stormwatch/stormwatch/harness/internal/run"
 )
+
+// launch starts the program, blocks until it is ready, and supervises it from then on. The error says why it is not ready.
+func (p *programClient) launch(ctx context.Context, targets []cluster.Target) error {
+	l, err := p.program.Launch(ctx, targets)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := p.startContext(ctx, l.At+p.program.Exec.Ready)
+	defer cancel()
+	if err = l.AwaitProbe(ctx); err == nil {
+		err = p.awaitReady(ctx, l)
+	}
+	if err != nil {
+		return p.program.Exec.ExplainBraces(err)
+	}
+	p.supervising.Go(func() { p.supervise(l) })
+	return nil
+}
+
+// startContext returns a context that ends when the time to start is over, or the scenario is. Faults may extend that time.
+func (p *programClient) startContext(ctx context.Context, deadline time.Duration) (context.Context, func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var waiting sync.WaitGroup
+	waiting.Go(func() {
+		defer cancel()
+		_ = run.PollUntil(ctx, p.run.Timing().Observe, func() bool { // the start has ended
+			if p.run.Elapsed() >= deadline {
+				deadline = p.startDeadline()
+			}
+			return p.run.Elapsed() >= deadline || p.run.Check() != nil
+		})
+	})
+	return ctx, func() { cancel(); waiting.Wait() }
+}
+
+// awaitReady blocks until the program has shown data from each cluster, or can be judged without a view.
+func (p *programClient) awaitReady(ctx context.Context, l *program.Launch) error {
+	for {
+		last := ctx.Err() != nil
+		if l.HasData() || p.viewOptional() && p.readyWithoutView(p.clusters, l.At, last) {
+			return nil
+		}
+		if last {
+			return l.NoDataError(p.missingViewSuffix())
+		}
+		if err := l.AwaitReport(ctx); err != nil {
+			return err
+		}
+	}
+}
+
+// viewOptional reports whether the program may be judged by what etcd tells it. An owner must still show when it leads.
+func (p *programClient) viewOptional() bool {
+	e, w := p.program.Exec, p.group.Workload
+	if p.program.HasReported() {
+		return p.mayLackView && cluster.HasConstantValues(w)
+	}
+	return p.mayLackView && e.View == "" && (len(w.Things) == 0 || e.ShowsWork())
+}
+
+// missingViewSuffix says why a program that has shown no view cannot be judged by its traffic either, as the end of a sentence.
+func (p *programClient) missingViewSuffix() string {
+	switch {
+	case p.viewOptional():
+		why, flag := p.notJudgedReason(p.clusters)
+		return fmt.Sprintf(", and cannot be judged without one: %s. %s", why, flag)
+	case p.mayLackView && !p.program.HasReported() && len(p.group.Workload.Things) > 0:
+		return ": --owns needs --leads or --works, or a view that says what it owns"
+	}
+	return ""
+}
 
 // explainStart adds to a program's startup error the possible causes that its traffic shows.
 func (p *programClient) explainStart(err error) error {

@@ -207,15 +207,22 @@ func (p *Program) recordLease(d kube.AuditEntry) (relevant bool, err error) {
 // leaseName returns the namespace and the name of a Lease object.
 func leaseName(key string) string { name, _ := kube.LeaseName(key); return name }
 
-// EachLease calls f with each Lease object by which the replica leads: its key, its duration, and the time left.
-func (p *Program) EachLease(f func(key string, duration, left time.Duration)) {
+// Lease is a Lease object by which a replica leads.
+type Lease struct {
+	Key            string
+	Duration, Left time.Duration
+}
+
+// Leases returns the Lease objects by which the replica leads now.
+func (p *Program) Leases() (held []Lease) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for key, g := range p.grants {
 		if left := time.Until(g.until); left > 0 {
-			f(key, g.duration, left)
+			held = append(held, Lease{key, g.duration, left})
 		}
 	}
+	return held
 }
 
 // SetPaused notes that the replica or its API server has been paused or resumed.

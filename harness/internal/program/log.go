@@ -51,6 +51,9 @@ func (p *Program) printable(line string) string {
 	return format.Text(fmt.Sprintf("%s … %s (%d bytes)", strings.ToValidUTF8(head, ""), strings.ToValidUTF8(tail, ""), n))
 }
 
+// DescribeExit says how the process has exited, and what it has printed. It blocks until its children have exited too.
+func (p *Program) DescribeExit() string { return p.describe(p.Process().ExitStatus()) }
+
 // describe appends the program's output to a message.
 func (p *Program) describe(what string) string {
 	p.mu.Lock()

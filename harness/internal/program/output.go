@@ -92,8 +92,10 @@ func (p *Program) storeReport(all views.Views, err error) {
 	}
 	p.hasOwned = p.hasOwned || p.holdsLock()
 	maps.DeleteFunc(p.oldReports, func(cluster string, _ report) bool { return p.hasData(cluster) })
-	close(p.changed)
-	p.changed = make(chan struct{})
+	select {
+	case p.changed <- struct{}{}:
+	default:
+	}
 }
 
 // holdsLock reports whether the program says that it owns something. The caller holds p.mu.

@@ -210,8 +210,8 @@ func (e Exec) expand(inst instance, targets []cluster.Target) (Exec, error) {
 	return e, err
 }
 
-// explainBraces adds a possible cause to a startup error: the command names a cluster that the run does not have.
-func (e Exec) explainBraces(err error) error {
+// ExplainBraces adds a possible cause to a startup error: the command names a cluster that the run does not have.
+func (e Exec) ExplainBraces(err error) error {
 	if names := possibleClusters(e.Command); len(names) > 0 && !e.HasFixedClusters() {
 		return fmt.Errorf("%w\n{%s} stayed as it is, since the scenario has only %s", err, names[0], strings.Join(e.clusters, ", "))
 	}

@@ -43,7 +43,7 @@ func TestClusterNamesDependOnTheRun(t *testing.T) {
 	require.Equal(t, []string{"prod"}, own.Clusters(), "a soak draws schedules with this name")
 	require.Equal(t, []string{"prod"}, own.WithClusters("prod").Clusters())
 	require.Empty(t, own.WithClusters("alpha").Clusters())
-	require.ErrorContains(t, own.WithClusters("alpha").explainBraces(errors.New("it ended")), "{prod} stayed as it is")
+	require.ErrorContains(t, own.WithClusters("alpha").ExplainBraces(errors.New("it ended")), "{prod} stayed as it is")
 	require.Equal(t, []string{"alpha"}, Exec{Command: "app {alpha} | awk '{print}'"}.Clusters())
 	require.Equal(t, []string{"beta"}, Exec{Command: "app {beta}"}.WithClusters("alpha").Clusters(), "the scenario is skipped")
 }

@@ -118,12 +118,13 @@ func (p *Program) writeCount(t cluster.Template, name string) (writes int, delet
 	return writes, deleted
 }
 
-// awaitProbe blocks until the probe has succeeded. It does not wait for an instance that may be a standby, whose probe may always fail.
-func (p *Program) awaitProbe(ctx context.Context, ended <-chan struct{}) error {
+// AwaitProbe blocks until the probe has succeeded. It does not wait for an instance that may be a standby, whose probe may always fail.
+func (l *Launch) AwaitProbe(ctx context.Context) error {
+	p := l.program
 	p.mu.Lock()
 	later := p.Number > 1 || p.probes.everSucceeded
 	p.mu.Unlock()
-	if p.Exec.Probe == "" || p.Monitor != nil || later && (len(p.Workload.Things) > 0 || p.Exec.ShowsWork()) {
+	if p.Exec.Probe == "" || later && (len(p.Workload.Things) > 0 || p.Exec.ShowsWork()) {
 		return nil
 	}
 	for {
@@ -138,8 +139,8 @@ func (p *Program) awaitProbe(ctx context.Context, ended <-chan struct{}) error {
 		}
 		select {
 		case <-time.After(p.Run.Timing().Observe):
-		case <-ended:
-			return fmt.Errorf("the program exited before its probe succeeded: %s", p.describe(process.ExitStatus()))
+		case <-l.ended:
+			return fmt.Errorf("the program exited before its probe succeeded: %s", p.DescribeExit())
 		case <-ctx.Done():
 			if p.Number > 1 {
 				return nil

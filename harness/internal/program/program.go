@@ -1,4 +1,5 @@
 // Package program runs a manager that is a separate process: it starts the program, tells it its clusters, and keeps its latest report.
+// The caller decides how long to wait for it, and whether to restart it.
 package program
 
 import (
@@ -23,7 +24,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// Program is a manager that runs as a child process. Its exported fields are set before Start.
+// Program is a manager that runs as a child process. Its exported fields are set before it is launched.
 type Program struct {
 	Exec     Exec
 	Run      *run.Run
@@ -37,20 +38,11 @@ type Program struct {
 	OnInputEnd func(error)
 	// ProbeView means that its facts come from the output of its probe.
 	ProbeView bool
-	// Monitor replaces Recorder for the probes of a program on an external cluster. Start then waits only for a view, if there is one.
+	// Monitor replaces Recorder for the probes of a program on an external cluster.
 	Monitor Monitor
 	// NoFacts means that it shows no facts, so the harness does not wait for any.
 	NoFacts atomic.Bool
-	// OnExit is called when the program has exited by itself, with the delay before a restart, and returns whether to restart it. how
-	// blocks until its children have exited too.
-	OnExit func(how func() string, pause time.Duration) (again bool)
-	// StartDeadline is called when the time to start is over. It may return a later instant, to extend that time. It may be nil.
-	StartDeadline func() time.Duration
-	// ReadyWithoutView reports whether a program that started at an instant can be judged by its etcd traffic, and NotJudgedReason
-	// returns why it cannot. last means that its time to start is over. Nil: the program needs a view.
-	ReadyWithoutView func(started time.Duration, last bool) bool
-	NotJudgedReason  func() string
-	// Server is the API server of a controller, from Start on, and Recorder receives its audit events. Nil: the program reaches etcd
+	// Server is the API server of a controller, from its first launch on, and Recorder receives its audit events. Nil: the program reaches etcd
 	// itself.
 	Server   *kube.Server
 	Recorder *record.Recorder
@@ -74,7 +66,7 @@ type Program struct {
 	targets      []cluster.Target
 	reports      map[string]report
 	oldReports   map[string]report // its reports before a restart, until it shows data from the cluster again
-	changed      chan struct{}     // closed when said changes
+	changed      chan struct{}     // gets a signal when reports changes
 	reportErr    error             // what was wrong with the latest view
 	lastValid    time.Time         // when the last valid view arrived
 	hasFacts     bool              // it has shown facts
@@ -96,100 +88,6 @@ type Program struct {
 	grants              map[string]*grant
 	otherLease          string
 	pausedAt, resumedAt time.Time
-}
-
-// Start starts the program with its clusters, and blocks until it has reported on each. The error says why it has not.
-func (p *Program) Start(ctx context.Context, targets []cluster.Target) error {
-	p.secrets = p.Exec.Secrets().Union(p.Values)
-	if p.Exec.Kubernetes && p.Server == nil {
-		if err := p.startAPIServer(ctx, targets); err != nil {
-			return err
-		}
-	}
-	e, err := p.prepare(targets)
-	if err != nil {
-		return err
-	}
-	if p.works, err = p.Exec.workPattern(); err != nil {
-		return err
-	}
-	p.mu.Lock()
-	p.leads, p.probes.succeeded = nil, false
-	p.targets, p.reports, p.oldReports, p.changed = targets, map[string]report{}, map[string]report{}, make(chan struct{})
-	p.mu.Unlock()
-	started := p.Run.Elapsed()
-	ctx, cancel := p.startContext(ctx, started+e.Ready)
-	defer cancel()
-	pollCtx, stop := context.WithCancel(context.Background())
-	var work sync.WaitGroup
-	end := func() { stop(); work.Wait() }
-	ended := (<-chan struct{})(nil)
-	var process *supervisor.Program
-	if e.Command != "" {
-		if process, err = p.startProcess(pollCtx, e); err != nil {
-			stop()
-			return err
-		}
-		ended = process.Ended()
-		end = func() {
-			stop()
-			began := time.Now()
-			p.Process().End(e.End)
-			if time.Since(began) >= e.End {
-				p.Run.Note("program %d: it did not end within %v of SIGTERM, and was killed", p.Number, e.End)
-			}
-			work.Wait()
-		}
-	}
-	p.mu.Lock()
-	p.stopPolling, p.stop = stop, end
-	p.mu.Unlock()
-	switch {
-	case e.Ask != "":
-		work.Go(func() { p.pollCommand(pollCtx, e) })
-	case e.View != "":
-		work.Go(func() { p.pollView(pollCtx, e) })
-	case p.In != nil:
-		go func() { // runs until In ends; it cannot be interrupted
-			_, err := io.Copy(supervisor.NewLineWriter(p.handleLine), p.In)
-			p.OnInputEnd(err)
-		}()
-	}
-	if e.Leads != "" {
-		work.Go(func() { p.repeatLeads(pollCtx, e, targets) })
-	}
-	if e.Probe != "" {
-		work.Go(func() { p.probe(pollCtx, e, targets[0].Cluster) })
-	}
-	if p.Monitor != nil && e.View+e.Ask == "" && p.In == nil {
-		return nil
-	}
-	if err := p.awaitProbe(ctx, ended); err != nil {
-		return p.Exec.explainBraces(err)
-	}
-	if err := p.awaitReady(ctx, ended, targets, started); err != nil {
-		return p.Exec.explainBraces(err)
-	}
-	if ended != nil {
-		work.Go(func() { p.restartLoop(pollCtx, e, process) })
-	}
-	return nil
-}
-
-// startContext returns a context that ends when the time to start is over, or the scenario is.
-func (p *Program) startContext(ctx context.Context, deadline time.Duration) (context.Context, func()) {
-	ctx, cancel := context.WithCancel(ctx)
-	var waiting sync.WaitGroup
-	waiting.Go(func() {
-		defer cancel()
-		_ = run.PollUntil(ctx, p.Run.Timing().Observe, func() bool { // the start has ended
-			if p.Run.Elapsed() >= deadline && p.StartDeadline != nil {
-				deadline = p.StartDeadline()
-			}
-			return p.Run.Elapsed() >= deadline || p.Run.Check() != nil
-		})
-	})
-	return ctx, func() { cancel(); waiting.Wait() }
 }
 
 // startProcess starts the process of the program, unless until has ended.
@@ -319,33 +217,6 @@ func (b *Backoff) Next(ran time.Duration) (pause time.Duration) {
 	}
 	*b = Backoff(min(max(2*pause, initialBackoff), maxBackoff))
 	return pause
-}
-
-// restartLoop waits until the program exits by itself, and restarts it if allowed.
-func (p *Program) restartLoop(until context.Context, e Exec, process *supervisor.Program) {
-	var backoff Backoff
-	for {
-		began := time.Now()
-		process.Await()
-		pause := backoff.Next(time.Since(began))
-		if until.Err() != nil || !p.OnExit(func() string { return p.describe(process.ExitStatus()) }, pause) {
-			return
-		}
-		p.clearReports()
-		<-process.Ended()
-		select {
-		case <-time.After(pause):
-		case <-until.Done():
-			return
-		}
-		var err error
-		if process, err = p.startProcess(until, e); err != nil {
-			if until.Err() == nil {
-				p.rejectReport(err)
-			}
-			return
-		}
-	}
 }
 
 // clearReports notes that the program has ended: it owns nothing, and its users see what it last showed.
