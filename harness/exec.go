@@ -128,7 +128,7 @@ func (c Candidate) forClusters(clusters []Spec) Candidate {
 // makeProgramsDir creates the directory for each {dir}, if the candidate needs it. The path of the run's own directory may be too long, and
 // its file system may not allow executables.
 func (c Candidate) makeProgramsDir() (dir string, release func() error, err error) {
-	if c.exec == nil || !c.exec.NeedsDir() {
+	if !c.kind().Exec.NeedsDir() {
 		return "", func() error { return nil }, nil
 	}
 	return MakeDir(program.DirParent())

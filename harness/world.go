@@ -91,10 +91,9 @@ func newWorld(ctx context.Context, e Engine, s Scenario, c Candidate, o Options)
 		return nil, run.Usage(err)
 	}
 	kind := c.kind()
-	if kind.Supervised && kind.Exec.ShowsWork() {
-		if workload, err = cluster.WithLock(workload); err != nil {
-			return nil, run.Usage(err)
-		}
+	workload, locks, err := kind.Locks(workload)
+	if err != nil {
+		return nil, run.Usage(err)
 	}
 	sources, err := kind.Sources(workload, c.Kinds, c.noViewReason)
 	if err != nil {
@@ -129,12 +128,6 @@ func newWorld(ctx context.Context, e Engine, s Scenario, c Candidate, o Options)
 	r.Dir, r.ProgramsDir, r.Logs, r.Abort = dir, programsDir, logs, abortScenario
 	if o.Log != nil {
 		r.Log = o.Log
-	}
-	var locks []string
-	for _, t := range workload.Things {
-		if sources.Claims != managers.Work { // otherwise the lock has yet to be found
-			locks = append(locks, t.Prefix)
-		}
 	}
 	r.Recorder.Watching(len(workload.Prefixes), c.Streams, locks)
 	all := &managers.Group{

@@ -95,10 +95,10 @@ func (b *benchmark) chosenManagers(program *config.Program) ([]harness.Candidate
 		}
 		list = append(list, m)
 	}
-	for _, m := range b.catalogue.Candidates {
-		if program == nil && len(b.managers) == 0 && m.Caught == "" && checkWorkload(m, b.workload) == nil {
-			list = append(list, m)
-		}
+	if len(list) == 0 {
+		list = slices.DeleteFunc(slices.Clone(b.catalogue.Candidates), func(m harness.Candidate) bool {
+			return m.Caught != "" || checkWorkload(m, b.workload) != nil
+		})
 	}
 	if len(list) == 0 {
 		list = b.catalogue.Candidates

@@ -125,9 +125,7 @@ func (f *shrinkFlags) shrink(cmd *cobra.Command, c Catalogue, j *job, s schedule
 	case found.Result == nil:
 		return incompleteError{errors.New("interrupted before the schedule was seen to fail")}
 	}
-	if j.client.Program != nil {
-		found.Schedule.Run.Manager = managerLine(j.client) // the name that replay looks up
-	}
+	found.Schedule.Run.Manager = managerLine(j.client) // the name that replay looks up
 	fmt.Fprintf(out, "# %s\n# %s, after %d tries\n", describeSize(s), describeSize(found.Schedule), found.Tries)
 	fmt.Fprint(out, found.Schedule)
 	line, file, writeErr := f.write(out, spec, found)

@@ -130,7 +130,7 @@ func (s suspect) startedOver() bool {
 }
 
 func lockWithoutLease(f *failure) string {
-	if f.Replica || !f.hasRule(rule.WithoutLock, rule.WithoutKey, rule.TwoOwners, rule.Ownerless) {
+	if !f.hasRule(rule.WithoutLock, rule.WithoutKey, rule.TwoOwners, rule.Ownerless) {
 		return ""
 	}
 	at := f.v.At

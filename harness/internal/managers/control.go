@@ -20,8 +20,8 @@ func ControlTimeout(t bound.Timing) time.Duration { return 2 * t.RequestTimeout 
 // controlInterval returns the time between two requests of a control client.
 func controlInterval(t bound.Timing) time.Duration { return t.RequestTimeout / 2 }
 
-// startEtcdControl starts a control client that reaches the cluster's members directly, and runs until ctx ends.
-func (m *Manager) startEtcdControl(ctx context.Context, c *cluster.Cluster) {
+// startControl starts a control client that reaches the cluster's members directly, and runs until ctx ends.
+func (m *Manager) startControl(ctx context.Context, c *cluster.Cluster) {
 	t := m.run.Timing()
 	every, epoch := controlInterval(t), func() int { return m.Recorder.Doubtful(c.Name()) }
 	options := cluster.Servers(c).DialOptions(-m.Number)

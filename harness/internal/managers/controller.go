@@ -58,11 +58,11 @@ func KillAfterWrite(ctx context.Context, p *Process, position int) (undo func(co
 	}
 	waiting, cancel := context.WithTimeout(ctx, reconcileTimeout)
 	defer cancel()
-	write := p.program.StopAfterWrite(waiting, position)
+	write := p.client.program.StopAfterWrite(waiting, position)
 	if write == "" {
 		return nil, run.SkipError(fmt.Sprintf("within %v, replica %d did not get to write %d for an object that another client had "+
-			"written", reconcileTimeout, p.manager.Number, position))
+			"written", reconcileTimeout, p.client.Number, position))
 	}
-	p.manager.run.Note("replica %d is killed after it has %s", p.manager.Number, write)
+	p.client.run.Note("replica %d is killed after it has %s", p.client.Number, write)
 	return p.Kill(ctx)
 }

@@ -1,8 +1,6 @@
 package managers
 
 import (
-	"context"
-
 	"github.com/stormwatch/stormwatch/harness/internal/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/run"
 )
@@ -15,7 +13,7 @@ type goClient struct {
 
 var errNoProcess = run.SkipError("this fault needs a program that Stormwatch started as a separate process")
 
-func newGoClient(m *Manager) (client, error) {
+func newGoClient(m *Manager) (*goClient, error) {
 	g := &goClient{Manager: m}
 	return g, run.Catch(func() (err error) {
 		m.withLabel(func() { g.goCaps, err = m.group.New(m.Number, m.log) })
@@ -23,19 +21,10 @@ func newGoClient(m *Manager) (client, error) {
 	})
 }
 
-func (g *goClient) capabilities() Capabilities {
-	caps := g.goCaps
-	caps.Internal = g.group.Sources().View == Traffic
-	return caps
-}
+func (g *goClient) capabilities() Capabilities { return g.goCaps }
 
 func (g *goClient) start() ([]*cluster.Cluster, error) {
-	clusters := g.group.Clusters
-	err := g.firstApply(clusters)
-	if err == nil && g.Number == 1 && g.group.Sources().View == Traffic {
-		err = g.awaitTraffic(clusters)
-	}
-	return clusters, err
+	return g.group.Clusters, g.firstApply(g.group.Clusters)
 }
 
 // firstMember rotates the endpoints with each Apply, like DNS answers.
@@ -48,6 +37,23 @@ func (g *goClient) firstMember(c *cluster.Cluster) int {
 
 func (g *goClient) endpoint(member *cluster.Member) (string, error) { return member.Endpoint(), nil }
 
-func (g *goClient) startControl(ctx context.Context, c *cluster.Cluster) { g.startEtcdControl(ctx, c) }
+func (g *goClient) adapt(_ *cluster.Cluster, t cluster.Target) (cluster.Target, error) { return t, nil }
 
 func (g *goClient) process() (*Process, error) { return nil, errNoProcess }
+
+// viewlessClient is Go code that is judged by its traffic.
+type viewlessClient struct{ *goClient }
+
+func (v viewlessClient) capabilities() Capabilities {
+	caps := v.goCaps
+	caps.Internal, caps.Push = true, nil
+	return caps
+}
+
+func (v viewlessClient) start() ([]*cluster.Cluster, error) {
+	clusters, err := v.goClient.start()
+	if err == nil && v.Number == 1 {
+		err = v.awaitTraffic(clusters)
+	}
+	return clusters, err
+}

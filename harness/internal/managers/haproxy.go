@@ -33,14 +33,14 @@ type balancer struct {
 }
 
 // balancedTarget returns a target with the address of the manager's HAProxy as its only endpoint. t names the members behind it.
-func (m *Manager) balancedTarget(c *cluster.Cluster, t cluster.Target) (cluster.Target, error) {
-	b := m.balancers[c]
+func (p *programClient) balancedTarget(c *cluster.Cluster, t cluster.Target) (cluster.Target, error) {
+	b := p.balancers[c]
 	if b == nil {
 		var err error
-		if b, err = newBalancer(m, c); err != nil {
+		if b, err = newBalancer(p.Manager, c, len(p.balancers)); err != nil {
 			return t, err
 		}
-		m.balancers[c] = b
+		p.balancers[c] = b
 	}
 	scheme := "http"
 	if t.TLS != nil {
@@ -50,7 +50,7 @@ func (m *Manager) balancedTarget(c *cluster.Cluster, t cluster.Target) (cluster.
 	return t, b.apply(t)
 }
 
-func newBalancer(m *Manager, c *cluster.Cluster) (*balancer, error) {
+func newBalancer(m *Manager, c *cluster.Cluster, index int) (*balancer, error) {
 	servers, ok := cluster.Servers(c).(balancerDoors)
 	if !ok {
 		return nil, run.Usage(fmt.Errorf("HAProxy needs the engine embedded or process; this one is %s", m.run.Engine))
@@ -60,7 +60,7 @@ func newBalancer(m *Manager, c *cluster.Cluster) (*balancer, error) {
 		return nil, err
 	}
 	name := fmt.Sprintf("haproxy-%d-%s", m.Number, c.Name())
-	dir := filepath.Join(m.run.ProgramsDir, fmt.Sprintf("haproxy-%d-%d", m.Number, len(m.balancers)))
+	dir := filepath.Join(m.run.ProgramsDir, fmt.Sprintf("haproxy-%d-%d", m.Number, index))
 	b := &balancer{manager: m, cluster: c, doors: servers.BalancerDoors(m.Number, sync.OnceFunc(m.recordBypass))}
 	b.options = haproxy.Options{Dir: dir, Port: ports[0], CheckPort: ports[1], Log: m.run.Logs.Lines(name), OnChange: b.noteChange}
 	return b, os.Mkdir(dir, 0o700)

@@ -9,7 +9,10 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/program"
 )
 
-// client is the part of a manager that depends on its kind: [goClient], [programClient] or [controllerClient].
+// client is the part of a manager that depends on its kind. [GoCode] and [Program] choose the implementation:
+//
+//	goClient ◄─────── viewlessClient
+//	programClient ◄── externalClient, controllerClient
 type client interface {
 	// capabilities returns how it is observed, reloaded and stopped.
 	capabilities() Capabilities
@@ -19,10 +22,14 @@ type client interface {
 	firstMember(*cluster.Cluster) int
 	// endpoint returns where it reaches a member.
 	endpoint(*cluster.Member) (string, error)
+	// adapt completes the target that it gets for a cluster.
+	adapt(*cluster.Cluster, cluster.Target) (cluster.Target, error)
 	// startControl starts a control client that reaches the cluster the same way, and runs until ctx ends.
 	startControl(ctx context.Context, c *cluster.Cluster)
 	// process returns its process as a target for faults.
 	process() (*Process, error)
+	// goroutines returns the stacks of its goroutines in this process.
+	goroutines() []string
 }
 
 // Kind describes a kind of client before any is started. [GoCode] and [Program] return one.
@@ -42,28 +49,31 @@ type Kind struct {
 
 // GoCode returns the kind of a client that runs in this process.
 func GoCode(viewless bool) Kind {
-	if viewless {
-		return Kind{OnWire: true, sources: Sources{View: Traffic, Keys: Traffic, Leases: Traffic}, create: newGoClient}
+	if !viewless {
+		return Kind{create: func(m *Manager) (client, error) { return newGoClient(m) }}
 	}
-	return Kind{create: newGoClient}
+	return Kind{OnWire: true, sources: Sources{View: Traffic, Keys: Traffic, Leases: Traffic}, create: func(m *Manager) (client, error) {
+		g, err := newGoClient(m)
+		return viewlessClient{g}, err
+	}}
 }
 
 // Program returns the kind of a client that runs as a separate process.
 func Program(e program.Exec) Kind {
-	k := Kind{Exec: e, Separate: true, Supervised: e.Command != "", OnWire: true, sources: Sources{Leases: Traffic}}
+	k := Kind{Exec: e, Separate: true, Supervised: true, OnWire: true, sources: Sources{Leases: Traffic}}
 	k.create = func(m *Manager) (client, error) { return newProgramClient(m), nil }
-	if e.ShowsWork() && k.Supervised {
-		k.sources.Claims = Work
-	}
-	if e.Kubernetes { // it has no connection to etcd
-		k.OnWire, k.sources.Claims, k.create = false, AuditLog, newControllerClient
-	}
-	switch {
-	case !k.Supervised:
-		k.NoReload = "the program was started externally, so its clusters cannot be changed"
-	case e.HasFixedClusters():
+	if e.HasFixedClusters() {
 		k.NoReload = fmt.Sprintf("the program only knows about %s, from its command; reloads need a command that names no cluster",
 			strings.Join(e.Clusters(), ", "))
+	}
+	switch {
+	case e.Command == "":
+		k.Supervised, k.NoReload = false, "the program was started externally, so its clusters cannot be changed"
+		k.create = func(m *Manager) (client, error) { return externalClient{newProgramClient(m)}, nil }
+	case e.Kubernetes: // it has no connection to etcd
+		k.OnWire, k.sources.Claims, k.create = false, AuditLog, newControllerClient
+	case e.ShowsWork():
+		k.sources.Claims = Work
 	}
 	return k
 }

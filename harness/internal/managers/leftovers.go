@@ -36,9 +36,7 @@ func (g *Group) Close() error {
 	}
 	return g.recordLeftovers("Close", limit, func() (left, goroutines []string) {
 		for _, m := range g.list {
-			if !g.Kind.Separate { // a program has no goroutines in this process: those with its label are the harness's
-				goroutines = append(goroutines, m.goroutines()...)
-			}
+			goroutines = append(goroutines, m.client.goroutines()...)
 		}
 		if slices.ContainsFunc(g.list, func(m *Manager) bool { return m.caps.Outlives }) {
 			return nil, goroutines // resources still in use cannot be told from leaks
@@ -139,14 +137,14 @@ func (g *Group) closedDuringFault(c *cluster.Cluster) bool {
 
 // goroutines returns the stacks of the goroutines that the manager has started, directly or through others. It knows them by a profiler
 // label, which a goroutine inherits from the one that starts it.
-func (m *Manager) goroutines() []string {
+func (g *goClient) goroutines() []string {
 	var profile bytes.Buffer
 	if err := pprof.Lookup("goroutine").WriteTo(&profile, 1); err != nil {
 		return []string{fmt.Sprintf("goroutines cannot be listed: %v", err)}
 	}
 	var left []string
 	for group := range strings.SplitSeq(profile.String(), "\n\n") {
-		if strings.Contains(group, fmt.Sprintf("%q:%q", managerLabel, m.label)) {
+		if strings.Contains(group, fmt.Sprintf("%q:%q", managerLabel, g.label)) {
 			left = append(left, "goroutine: "+formatStack(group))
 		}
 	}

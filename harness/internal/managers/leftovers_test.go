@@ -18,10 +18,13 @@ func TestOnlyGoCodeLeaksGoroutines(t *testing.T) {
 			r := run.New(t.Context(), "", bound.Outside(), 0)
 			defer r.End()
 			m := &Manager{Recorder: r.Recorder, label: t.Name()}
+			if m.client = (&goClient{Manager: m}); separate {
+				m.client = &programClient{Manager: m}
+			}
 			m.closed.Store(true)
 			r.Go(func(ctx context.Context) { m.withLabel(func() { <-ctx.Done() }) })
 			synctest.Wait()
-			require.NoError(t, (&Group{Run: r, Kind: Kind{Separate: separate}, list: []*Manager{m}}).Close())
+			require.NoError(t, (&Group{Run: r, list: []*Manager{m}}).Close())
 			require.Len(t, r.Recorder.Finish().Left, leaks)
 		})
 	}

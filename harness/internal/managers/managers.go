@@ -178,7 +178,6 @@ type Manager struct {
 	observers   map[*cluster.Cluster]*atomic.Pointer[observe.Observer]
 	stopControl map[*cluster.Cluster]context.CancelFunc // stops each cluster's control client
 	dialOptions map[*cluster.Cluster][]grpc.DialOption
-	balancers   map[*cluster.Cluster]*balancer
 	keysAtClose map[*cluster.Cluster][]string // its own keys when its Close was called
 
 	mu         sync.Mutex
@@ -196,7 +195,6 @@ func (g *Group) Start() (*Manager, []*cluster.Cluster, error) {
 		label:     fmt.Sprintf("manager %d", managerCount.Add(1)),
 		observers: map[*cluster.Cluster]*atomic.Pointer[observe.Observer]{}, dialOptions: map[*cluster.Cluster][]grpc.DialOption{},
 		lastTarget: map[*cluster.Cluster]cluster.Target{}, stopControl: map[*cluster.Cluster]context.CancelFunc{},
-		balancers: map[*cluster.Cluster]*balancer{},
 	}
 	name := "manager"
 	if m.Number > 1 {
@@ -226,7 +224,7 @@ func (m *Manager) firstApply(clusters []*cluster.Cluster) error {
 	if m.caps.Outlives {
 		m.Recorder.OutlivesRun()
 	}
-	if m.caps.Push != nil && all.Sources().View != Traffic {
+	if m.caps.Push != nil {
 		m.caps.Push(func(cluster string, v observe.Sample) {
 			if o := m.observer(cluster, "view"); o != nil {
 				o.Push(v)

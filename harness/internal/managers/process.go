@@ -7,17 +7,12 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/internal/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/kube"
-	"github.com/stormwatch/stormwatch/harness/internal/program"
 	"github.com/stormwatch/stormwatch/harness/internal/run"
 	"github.com/stormwatch/stormwatch/harness/link"
 )
 
 // Process is a manager's process, as a target for faults. Each method returns a function that undoes it.
-type Process struct {
-	manager *Manager
-	program *program.Program
-	client  *programClient
-}
+type Process struct{ client *programClient }
 
 // Process returns the process of the manager with this number. It fails for an in-process manager, which cannot be stopped separately.
 func (g *Group) Process(number int) (*Process, error) {
@@ -33,12 +28,12 @@ func (g *Group) Process(number int) (*Process, error) {
 // resumes.
 func (p *Process) Pause(context.Context) (undo func(context.Context) error, err error) {
 	resumeChecks := p.client.suspendChecks()
-	p.program.SetPaused(true)
-	p.program.Process().Pause()
+	p.client.program.SetPaused(true)
+	p.client.program.Process().Pause()
 	return func(context.Context) error {
-		p.program.Process().Resume()
-		p.program.SetPaused(false)
-		err := p.manager.run.Sleep(p.manager.run.Bounds().Calm()) // its view is on its way
+		p.client.program.Process().Resume()
+		p.client.program.SetPaused(false)
+		err := p.client.run.Sleep(p.client.run.Bounds().Calm()) // its view is on its way
 		resumeChecks()
 		return err
 	}, nil
@@ -60,16 +55,16 @@ func (p *Process) Kill(context.Context) (undo func(context.Context) error, err e
 
 // HangDisk makes every sync of a file by the process hang.
 func (p *Process) HangDisk(context.Context) (undo func(context.Context) error, err error) {
-	disk := p.program.Process()
+	disk := p.client.program.Process()
 	return func(context.Context) error { return disk.HangDisk(false) }, disk.HangDisk(true)
 }
 
 // apiServer returns a controller's API server.
 func (p *Process) apiServer() (*kube.Server, error) {
-	if p.program.Server == nil {
+	if p.client.program.Server == nil {
 		return nil, run.SkipError("only a Kubernetes controller has an API server: use --kubernetes if this is one")
 	}
-	return p.program.Server, nil
+	return p.client.program.Server, nil
 }
 
 // HangAPIServer stops the controller's API server.
@@ -78,11 +73,11 @@ func (p *Process) HangAPIServer(context.Context) (undo func(context.Context) err
 	if err != nil {
 		return nil, err
 	}
-	p.program.SetPaused(true)
+	p.client.program.SetPaused(true)
 	server.Hang(true)
 	return func(context.Context) error {
 		server.Hang(false)
-		p.program.SetPaused(false)
+		p.client.program.SetPaused(false)
 		return nil
 	}, nil
 }

@@ -1,7 +1,7 @@
 package managers
 
 import (
-	"context"
+	"cmp"
 	"fmt"
 	"slices"
 	"sync"
@@ -18,12 +18,13 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// programClient is a separate process. The harness starts it if it has a command.
+// programClient is a separate process that the harness starts.
 type programClient struct {
 	*Manager
 	program        *program.Program
 	clusters       []*cluster.Cluster // those that it can be told about
 	proxyEndpoints map[*cluster.Cluster]func(member string) (url string, err error)
+	balancers      map[*cluster.Cluster]*balancer
 	down           downtime
 	mayLackView    bool           // it may be judged by its traffic
 	supervising    sync.WaitGroup // see supervise
@@ -31,16 +32,18 @@ type programClient struct {
 
 func newProgramClient(m *Manager) *programClient {
 	all, e := m.group, m.group.Kind.Exec
-	p := &programClient{Manager: m, proxyEndpoints: map[*cluster.Cluster]func(string) (string, error){}}
+	p := &programClient{
+		Manager: m, proxyEndpoints: map[*cluster.Cluster]func(string) (string, error){}, balancers: map[*cluster.Cluster]*balancer{},
+	}
 	p.clusters = slices.DeleteFunc(slices.Clone(all.Clusters), func(c *cluster.Cluster) bool {
 		return e.HasFixedClusters() && !slices.Contains(e.Clusters(), c.Name())
 	})
 	all.valuesOnce.Do(func() { all.values = command.SecretsIn(all.Workload.Keys) })
+	sources := all.Sources()
 	p.program = &program.Program{
 		Exec: e, Run: m.run, Number: m.Number, Workload: all.Workload, Log: m.log, Recorder: m.Recorder, History: &all.history,
-		Values: all.values, ProbeView: all.Sources().View == Probe,
+		Values: all.values, ProbeView: sources.View == Probe,
 	}
-	sources := all.Sources()
 	p.mayLackView = all.Kind.OnWire && all.Kind.Supervised && sources.View != Probe && (m.Number == 1 || sources.Keys == Traffic)
 	p.program.NoFacts.Store(sources.View == None) // the first manager may have shown that there are none
 	return p
@@ -66,10 +69,7 @@ func (p *programClient) start() ([]*cluster.Cluster, error) {
 	}
 	started := p.run.Elapsed()
 	if err := p.launch(p.run.Context, targets); err != nil {
-		if over := p.run.Check(); over != nil {
-			return nil, over // it has been interrupted
-		}
-		return nil, run.Usage(p.explainStart(err))
+		return nil, cmp.Or(p.run.Check(), run.Usage(p.explainStart(err))) // it may have been interrupted
 	}
 	if p.Number == 1 && p.group.Sources().Claims == Work {
 		if err := p.awaitFirstWork(started); err != nil {
@@ -89,11 +89,8 @@ func (p *programClient) start() ([]*cluster.Cluster, error) {
 // placed on comes first, since some programs cannot start without their first endpoint.
 func (p *programClient) firstMember(c *cluster.Cluster) int { return p.group.placedIndex(c) }
 
-// endpoint gives a program that the harness starts dedicated addresses, where its traffic is recorded transparently.
+// endpoint gives the program dedicated addresses, where its traffic is recorded transparently.
 func (p *programClient) endpoint(member *cluster.Member) (string, error) {
-	if !p.group.Kind.Supervised {
-		return member.Endpoint(), nil
-	}
 	c := member.Cluster()
 	if p.proxyEndpoints[c] == nil {
 		servers, ok := cluster.Servers(c).(engine.Doors)
@@ -105,19 +102,26 @@ func (p *programClient) endpoint(member *cluster.Member) (string, error) {
 	return p.proxyEndpoints[c](member.Name())
 }
 
-func (p *programClient) startControl(ctx context.Context, c *cluster.Cluster) {
-	p.startEtcdControl(ctx, c)
+// adapt adds the certificates as files, and puts HAProxy in front of the members if the user wants it.
+func (p *programClient) adapt(c *cluster.Cluster, t cluster.Target) (_ cluster.Target, err error) {
+	if c.Certificates() != nil {
+		t.Files[0], t.Files[1], t.Files[2], err = c.Certificates().ClientFiles()
+	}
+	if err != nil || !p.program.Exec.HAProxy {
+		return t, err
+	}
+	return p.balancedTarget(c, t)
 }
 
+// goroutines returns none: those with its label are the harness's.
+func (p *programClient) goroutines() []string { return nil }
+
 func (p *programClient) process() (*Process, error) {
-	if !p.group.Kind.Supervised {
-		return nil, errNoProcess
-	}
 	if engine := p.program.Process().Container(); engine != "" {
 		return nil, run.SkipError(fmt.Sprintf("%s runs the program in a container, where it can be neither stopped nor killed from "+
 			"here: run stormwatch in that container too, see docs/any-program.md", engine))
 	}
-	return &Process{p.Manager, p.program, p}, nil
+	return &Process{p}, nil
 }
 
 func (p *programClient) close() error {
@@ -194,3 +198,10 @@ func (p *programClient) hasReasonToExit() bool {
 		})
 	})
 }
+
+// externalClient is a program that is running already. It connects to the members directly, and cannot be stopped.
+type externalClient struct{ *programClient }
+
+func (externalClient) endpoint(m *cluster.Member) (string, error) { return m.Endpoint(), nil }
+
+func (externalClient) process() (*Process, error) { return nil, errNoProcess }

@@ -44,6 +44,18 @@ type Sources struct {
 // clusterUsage lists the clusters in which the first manager followed or kept keys when it was ready, and those in which it followed some.
 type clusterUsage struct{ clusters, followed []*cluster.Cluster }
 
+// Locks returns the workload with the locks that the client can hold, and the prefixes of those whose keys are known before the run.
+func (k Kind) Locks(w *cluster.Workload) (_ *cluster.Workload, prefixes []string, err error) {
+	if k.sources.Claims == Work { // its lock has yet to be found
+		w, err = cluster.WithLock(w)
+		return w, nil, err
+	}
+	for _, t := range w.Things {
+		prefixes = append(prefixes, t.Prefix)
+	}
+	return w, prefixes, nil
+}
+
 // Sources returns the sources with which a run begins. shown names the kinds of facts that the client shows; empty: all of the workload's.
 // noView says why it shows none; empty if it does.
 func (k Kind) Sources(w *cluster.Workload, shown []string, noView string) (Sources, error) {
@@ -138,7 +150,7 @@ func (m *Manager) observerHooks(c *cluster.Cluster) observe.Manager {
 	s, o := m.group.Sources(), m.caps.Manager
 	o.Do, o.Kinds = m.withLabel, s.Kinds
 	if s.Keys == Traffic && s.View != Probe { // even if View is None, the deliveries show how often it polls
-		o.View, o.Push = m.deliveredView(), nil
+		o.View = m.deliveredView()
 	} else {
 		o.Own = func() cluster.Facts { return cluster.OwnFacts(c) }
 	}

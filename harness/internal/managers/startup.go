@@ -104,7 +104,7 @@ func (p *programClient) explainStart(err error) error {
 			}
 		}
 	}
-	if e := p.program.Exec; exited && !connected && !e.HasFixedClusters() && !e.Kubernetes {
+	if exited && !connected && !p.program.Exec.HasFixedClusters() {
 		err = fmt.Errorf("%w\nit has not connected to etcd, and was given no endpoints. %s", err, delivery.EndpointsHint)
 	}
 	return err

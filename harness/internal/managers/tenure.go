@@ -104,12 +104,6 @@ func (m *Manager) targets(clusters []*cluster.Cluster) ([]cluster.Target, error)
 		t.Username, t.Password = cluster.Login(c)
 		if c.Certificates() != nil {
 			t.TLS = c.Certificates().Client()
-			if m.group.Kind.Separate {
-				var err error
-				if t.Files[0], t.Files[1], t.Files[2], err = c.Certificates().ClientFiles(); err != nil {
-					return nil, err
-				}
-			}
 		}
 		m.mu.Lock()
 		before, known := m.lastTarget[c]
@@ -118,13 +112,10 @@ func (m *Manager) targets(clusters []*cluster.Cluster) ([]cluster.Target, error)
 		if known && !t.Equal(before) {
 			m.Recorder.TargetChanged(c.Name())
 		}
-		if m.group.Kind.Exec.HAProxy {
-			var err error
-			if t, err = m.balancedTarget(c, t); err != nil {
-				return nil, err
-			}
+		var err error
+		if targets[i], err = m.client.adapt(c, t); err != nil {
+			return nil, err
 		}
-		targets[i] = t
 	}
 	return targets, nil
 }

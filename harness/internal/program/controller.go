@@ -42,23 +42,22 @@ func (p *Program) startAPIServer(ctx context.Context, targets []cluster.Target) 
 		return err
 	}
 	p.grants = map[string]*grant{}
-	p.Server, err = kube.Start(ctx, setup)
-	return err
+	if p.Server, err = kube.Start(ctx, setup); err != nil {
+		return err
+	}
+	p.instance.kubeconfig = p.Server.Kubeconfig
+	p.env = []string{"KUBECONFIG=" + p.Server.Kubeconfig, "POD_NAMESPACE=" + p.namespace()} // as in a real cluster
+	return nil
 }
 
-// environment returns a controller's environment variables. In a real cluster it would get its namespace that way too.
-func (p *Program) environment() []string {
-	if p.Server == nil {
-		return nil
-	}
-	namespace := "default"
+// namespace returns the namespace of a controller's Lease object.
+func (p *Program) namespace() string {
 	for _, t := range p.Workload.Things {
 		if lease, ok := kube.LeaseName(t.Prefix); ok && lease != "" {
-			namespace = path.Dir(lease)
-			break
+			return path.Dir(lease)
 		}
 	}
-	return []string{"KUBECONFIG=" + p.Server.Kubeconfig, "POD_NAMESPACE=" + namespace}
+	return "default"
 }
 
 // grant is a Lease object that the replica holds, or has held.

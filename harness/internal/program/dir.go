@@ -81,9 +81,6 @@ func (p *Program) prepare(targets []cluster.Target) (e Exec, err error) {
 			}
 		}
 	}
-	if p.Server != nil {
-		p.instance.kubeconfig = p.Server.Kubeconfig
-	}
 	if e, err = p.Exec.expand(p.instance, targets); err != nil {
 		return e, err
 	}

@@ -117,10 +117,7 @@ func (e Exec) Secrets() command.Secrets {
 	for _, text := range e.commands() {
 		texts = append(texts, *text)
 	}
-	env := os.Environ() // the program inherits it
-	for name, value := range e.Env {
-		env = append(env, name+"="+value)
-	}
+	env := append(os.Environ(), e.variables()...) // the program inherits ours
 	return command.SecretsOf(texts...).Union(command.SecretsOfSettings(env, e.Files))
 }
 

@@ -85,9 +85,6 @@ func (p *Program) readValues(r result, name string) (facts cluster.Facts, failur
 
 // replacedValue is [cluster.Replaced] for the value that a probe shows. Only a deletion explains a probe that failed.
 func (p *Program) replacedValue(t cluster.Template, name, value string, writes int, failed bool) (replaced string, own bool) {
-	if p.Monitor != nil {
-		return "", false
-	}
 	p.mu.Lock()
 	previous := p.probes.facts[t.Subject()]
 	p.mu.Unlock()

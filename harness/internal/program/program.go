@@ -42,8 +42,7 @@ type Program struct {
 	Monitor Monitor
 	// NoFacts means that it shows no facts, so the harness does not wait for any.
 	NoFacts atomic.Bool
-	// Server is the API server of a controller, from its first launch on, and Recorder receives its audit events. Nil: the program reaches etcd
-	// itself.
+	// Server is the API server of a launched controller, and Recorder receives its audit events. Nil: the program reaches etcd itself.
 	Server   *kube.Server
 	Recorder *record.Recorder
 	// History is shared by all replicas of a controller.
@@ -55,6 +54,7 @@ type Program struct {
 
 	works    *regexp.Regexp // Exec.Works; nil if there is none
 	instance instance
+	env      []string          // the variables that the harness sets
 	files    map[string]string // as they were last written
 
 	trap    atomic.Pointer[trap] // see StopAfterWrite
@@ -92,7 +92,7 @@ type Program struct {
 
 // startProcess starts the process of the program, unless until has ended.
 func (p *Program) startProcess(until context.Context, e Exec) (*supervisor.Program, error) {
-	env := slices.Concat(p.environment(), unbuffered, e.variables())
+	env := slices.Concat(p.env, unbuffered, e.variables())
 	options := supervisor.Options{Command: e.Command, Dir: e.Dir, Env: env, Copy: p.logFile("program")}
 	options.Output = func(line string) { p.recordWork(line); p.handleLine(line) }
 	options.Log = func(line string) { p.recordWork(line); p.log(line) }

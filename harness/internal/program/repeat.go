@@ -42,7 +42,7 @@ func (p *Program) repeat(ctx context.Context, e Exec, command string, interval t
 		var ran supervisor.Result
 		var err error
 		if runner == nil {
-			runner, err = supervisor.NewRunner(command, e.Dir, slices.Concat(p.environment(), e.variables()))
+			runner, err = supervisor.NewRunner(command, e.Dir, slices.Concat(p.env, e.variables()))
 		}
 		if begin(); err == nil {
 			answered := p.Run.Recorder.Prompt()
