@@ -10,6 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/backoff"
 
 	"github.com/stormwatch/stormwatch/fakes/services"
 	"github.com/stormwatch/stormwatch/harness"
@@ -42,6 +44,11 @@ func (f follower) candidate() harness.Candidate {
 func (f follower) run(ctx context.Context, target harness.Target, publish func(harness.View)) error {
 	config := target.Config()
 	config.DialKeepAliveTime, config.DialKeepAliveTimeout = 10*time.Second, 3*time.Second
+	steady := backoff.DefaultConfig
+	steady.Jitter = 0 // no seed decides gRPC's jitter
+	config.DialOptions = append(config.DialOptions, grpc.WithConnectParams(grpc.ConnectParams{
+		Backoff: steady, MinConnectTimeout: 20 * time.Second,
+	}))
 	var background sync.WaitGroup
 	defer background.Wait()
 	c := &followerCache{show: f.publisher(ctx, &background, publish)}
@@ -192,7 +199,7 @@ func TestClientWithAFixDoesNotGetItsDiagnosis(t *testing.T) {
 		not, reason string
 		client      follower
 		scenario    string
-		want        string // the diagnosis that it gets instead, if any
+		want        string // the diagnosis that it gets instead, if any; | separates those that the scheduler chooses from
 	}{
 		{"expired-token", "drops deletions", follower{dropsDeletes: true}, "auth-token-expired", "ignored-update"},
 		{
@@ -213,7 +220,8 @@ func TestClientWithAFixDoesNotGetItsDiagnosis(t *testing.T) {
 		},
 		{"merged-snapshot", "polls, and throttles", follower{polls: true, throttle: 5 * s}, "until 20s", ""},
 		{"ignored-update", "throttles", follower{throttle: 3 * s}, "bursts-then-silence", "late-update"},
-		{"ignored-update", "throttles for longer than a silence", follower{throttle: 5 * s}, "bursts-then-silence", ""},
+		// Its timer fires at the instant of the next write. Only if the timer wins has it provably caught up by itself.
+		{"ignored-update", "throttles for longer than a silence", follower{throttle: 5 * s}, "bursts-then-silence", "|late-update"},
 		{"ignored-update", "throttles under steady writes", follower{throttle: 7 * s}, "until 25s", ""},
 		{"ignored-update", "waits for another request", follower{asksFirst: true}, otherStuck, "no-retry"},
 		{"ignored-update", "queues", follower{delay: 3 * s}, "until 15s", "late-update"},
@@ -223,7 +231,8 @@ func TestClientWithAFixDoesNotGetItsDiagnosis(t *testing.T) {
 		{"no-keepalive", "pings, and pauses long", follower{backoff: 20 * s, watchFor: 19 * s}, frozen, ""},
 		{"no-require-leader", "pauses long", follower{backoff: 25 * s}, "leader-isolated", ""},
 		{"stale-watch", "throttles", follower{throttle: 7 * s}, "watch alpha/m1; 1s for 30s DelayWatch(alpha/m1, 50ms)", ""},
-		{"watch-not-reopened", "waits in gRPC's backoff", follower{}, onAllMembers("5s for 90s Reset($)") + "until 125s", ""},
+		// It dials 43 s and 70 s after the reset.
+		{"watch-not-reopened", "waits in gRPC's backoff", follower{}, onAllMembers("5s for 45s Reset($)") + "until 80s", ""},
 		{"watch-not-reopened", "its watch is not confirmed", follower{}, unconfirmed, ""},
 		{
 			"watch-not-reopened", "its read gets no answer",
@@ -249,7 +258,7 @@ func TestClientWithAFixDoesNotGetItsDiagnosis(t *testing.T) {
 					got = append(got, v.Diagnosis)
 				}
 			}
-			require.Equal(t, c.want, strings.Join(got, " "), r)
+			require.Contains(t, strings.Split(c.want, "|"), strings.Join(got, " "), r)
 		})
 	}
 }
