@@ -19,6 +19,10 @@ import (
 // for each member, by default 10 GB.
 const quota = 1 << 30
 
+// commitInterval is how often a member commits its database, by default every 100 ms. No client can tell: reads include the writes that are
+// not committed, and a member that is killed commits first.
+const commitInterval = 5 * time.Second
+
 // config returns the server configuration that package embed derives from its defaults, with the member's addresses.
 func (m *member) config(log *zap.Logger) config.ServerConfig {
 	d, timing, client := embed.NewConfig(), m.Env.Timing, m.Address
@@ -45,7 +49,7 @@ func (m *member) config(log *zap.Logger) config.ServerConfig {
 		MaxSnapFiles:                d.MaxSnapFiles,
 		MaxWALFiles:                 d.MaxWalFiles,
 		QuotaBackendBytes:           quota,
-		BackendBatchInterval:        d.BackendBatchInterval,
+		BackendBatchInterval:        commitInterval,
 		BackendBatchLimit:           d.BackendBatchLimit,
 		BackendFreelistType:         bolt.FreelistMapType,
 		MaxTxnOps:                   d.MaxTxnOps,

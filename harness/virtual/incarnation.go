@@ -58,6 +58,7 @@ type incarnation struct {
 const (
 	maxPendingProposals = 4096    // as in rafthttp
 	connectionBuffer    = 1 << 15 // bytes that a connection holds in each direction before a writer waits
+	streamWorkers       = 8       // goroutines that serve call after call; a new one spends a third of its time on growing its stack
 )
 
 // newIncarnation makes a member's server and replaces some parts of etcd with this package's versions. It does not start the server.
@@ -117,7 +118,7 @@ func (i *incarnation) start() {
 	m := i.member
 	intercepted := rpc.Member{Board: m.Env.Board, Recorder: m.Env.Recorder, Cluster: m.Cluster, Name: m.Name}
 	options := append(keepalive(i.tls != nil), members.Intercept(m.Env, intercepted.ServerOptions())...)
-	i.grpc = v3rpc.Server(i.server, i.tls, nil, options...)
+	i.grpc = v3rpc.Server(i.server, i.tls, nil, append(options, grpc.NumStreamWorkers(streamWorkers))...)
 	i.localClient = v3client.New(i.server)
 	v3electionpb.RegisterElectionServer(i.grpc, v3election.NewElectionServer(i.localClient))
 	v3lockpb.RegisterLockServer(i.grpc, v3lock.NewLockServer(i.localClient))
