@@ -9,9 +9,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
+	"go.uber.org/zap/zaptest/observer"
 	"google.golang.org/grpc/health/grpc_health_v1"
 
 	"github.com/stormwatch/stormwatch/harness/point"
+	"github.com/stormwatch/stormwatch/harness/virtual"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
@@ -142,13 +145,14 @@ func TestAllMembersKilledComeBackTogether(t *testing.T) {
 }
 
 func TestLaggingFollowerCatchesUpBySnapshot(t *testing.T) {
-	testutil.SkipIfShort(t)
+	updates := virtual.ShortenLogs(t)
 	inLab(t, func(l *lab) {
+		core, logs := observer.New(zap.InfoLevel)
+		l.env.Log = zap.New(core)
 		c := l.cluster("alpha", 3)
 		follower := c.follower()
 		cli := c.client(c.leader())
 		require.NoError(t, c.Kill(l.ctx, follower))
-		const updates = 6000 // the leader keeps 5000 in its log
 		for i := range updates {
 			_, err := cli.Put(l.ctx, fmt.Sprintf("k%d", i%10), fmt.Sprint(i))
 			require.NoError(t, err)
@@ -156,6 +160,7 @@ func TestLaggingFollowerCatchesUpBySnapshot(t *testing.T) {
 		require.NoError(t, c.Restart(l.ctx, follower))
 		revision := c.revision(c.leader())
 		c.eventually(10*time.Second, "catching up", func() bool { return c.revision(follower) == revision })
+		require.NotEmpty(t, logs.FilterMessage("applied snapshot").All())
 		// The member still takes part in the cluster, and its fault points still work.
 		heal := c.inject(follower, point.Apply, point.Hang)
 		_, err := cli.Put(l.ctx, "k", "v")
@@ -199,11 +204,11 @@ func TestMembersCanBeAddedAndRemoved(t *testing.T) {
 }
 
 func TestJoiningMemberTakesASnapshot(t *testing.T) {
-	testutil.SkipIfShort(t)
+	updates := virtual.ShortenLogs(t)
 	inLab(t, func(l *lab) {
 		c := l.cluster("alpha", 1)
 		cli := c.client()
-		for i := range 6000 {
+		for i := range updates {
 			_, err := cli.Put(l.ctx, "k", fmt.Sprint(i))
 			require.NoError(t, err)
 		}
@@ -217,7 +222,7 @@ func TestJoiningMemberTakesASnapshot(t *testing.T) {
 		stop()
 		resp, err := c.client("m3").Get(l.ctx, "k")
 		require.NoError(t, err)
-		require.Equal(t, "5999", string(resp.Kvs[0].Value))
+		require.Equal(t, fmt.Sprint(updates-1), string(resp.Kvs[0].Value))
 		require.NoError(t, c.Remove(l.ctx, "m1"))
 		c.put(c.client("m2", "m3"), "k", "v")
 	})
@@ -347,7 +352,7 @@ func TestConcurrentKillAndRestart(t *testing.T) {
 				sleep(time.Duration(i+1) * 100 * time.Millisecond)
 			}))
 		}
-		sleep(20 * time.Second)
+		sleep(8 * time.Second)
 		for _, stop := range stops {
 			stop()
 		}

@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/types"
 	"go.etcd.io/etcd/server/v3/config"
 	"go.etcd.io/etcd/server/v3/embed"
+	"go.etcd.io/etcd/server/v3/etcdserver"
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
 	grpckeepalive "google.golang.org/grpc/keepalive"
@@ -22,6 +23,9 @@ const quota = 1 << 30
 // commitInterval is how often a member commits its database, by default every 100 ms. No client can tell: reads include the writes that are
 // not committed, and a member that is killed commits first.
 const commitInterval = 5 * time.Second
+
+// catchUpEntries is how many entries a member keeps for those that are behind. Only tests change etcd's default.
+var catchUpEntries = etcdserver.DefaultSnapshotCatchUpEntries
 
 // config returns the server configuration that package embed derives from its defaults, with the member's addresses.
 func (m *member) config(log *zap.Logger) config.ServerConfig {
@@ -45,7 +49,7 @@ func (m *member) config(log *zap.Logger) config.ServerConfig {
 		ElectionTicks:               int(timing.Election / timing.Heartbeat),
 		InitialElectionTickAdvance:  d.InitialElectionTickAdvance,
 		SnapshotCount:               d.SnapshotCount,
-		SnapshotCatchUpEntries:      d.SnapshotCatchUpEntries,
+		SnapshotCatchUpEntries:      catchUpEntries,
 		MaxSnapFiles:                d.MaxSnapFiles,
 		MaxWALFiles:                 d.MaxWalFiles,
 		QuotaBackendBytes:           quota,

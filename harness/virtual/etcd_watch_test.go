@@ -90,7 +90,7 @@ func TestProgressRequestOnUnsyncedWatchIsLost(t *testing.T) {
 // A member that was cut off for so long that it takes a snapshot delivers each event once, in order (fixed: etcd #15271), and none from
 // before the revision that a watch asked for (fixed: etcd #20221).
 func TestWatchesResumeAfterSnapshot(t *testing.T) {
-	testutil.SkipIfShort(t)
+	updates := int64(virtual.ShortenLogs(t))
 	inLab(t, func(l *lab) {
 		c := l.cluster("alpha", 3)
 		follower := c.follower()
@@ -100,14 +100,13 @@ func TestWatchesResumeAfterSnapshot(t *testing.T) {
 		c.put(cli, "k", "before")
 		last := (<-watch).Events[0].Kv.ModRevision
 		heal := c.isolate(follower)
-		const updates = 6000 // the leader keeps 5000 in its log
 		future := last + updates/2
 		later := own.Watch(l.ctx, "k", clientv3.WithRev(future), clientv3.WithCreatedNotify())
 		require.True(t, (<-later).Created)
 		for i := range updates {
 			_, err := cli.Put(l.ctx, "k", fmt.Sprint(i))
 			require.NoError(t, err)
-			sleep(time.Millisecond)
+			sleep(15 * time.Millisecond)
 		}
 		heal()
 		for end := last + updates; last < end; {

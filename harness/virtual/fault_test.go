@@ -95,8 +95,12 @@ func TestHungLeaderForHours(t *testing.T) {
 		require.Less(t, time.Since(start), 4*time.Second)
 		c.put(rest, "k", "written without it")
 
+		wait := 5 * time.Minute
+		if *all {
+			wait = time.Hour
+		}
 		for range 2 {
-			sleep(time.Hour)
+			sleep(wait)
 			require.True(t, c.Status(old).Leads(), "it still believes in itself")
 			require.NoError(t, own.RequestProgress(watching))
 			progress := <-watch

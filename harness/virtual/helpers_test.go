@@ -2,6 +2,7 @@ package virtual_test
 
 import (
 	"context"
+	"flag"
 	"os"
 	"path/filepath"
 	"testing"
@@ -17,6 +18,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
 )
+
+var all = flag.Bool("all", false, "let a leader hang for hours, and repeat more scenarios")
 
 // lab is a world without a manager: clusters of an engine, their fault points, and clients.
 type lab struct {

@@ -162,8 +162,8 @@ func TestDeniedMemberListReportedOncePerWatch(t *testing.T) {
 		target := fakeConfig(alpha, guard.Options{})
 		target.Endpoints = target.Endpoints[:1]
 		m := start(t, target)
-		time.Sleep(time.Hour + time.Second)
-		require.Equal(t, int64(time.Hour/(30*time.Second))+1, alpha.Members[0].Lists.Load(), "as often as a list that is given")
+		time.Sleep(longTime() + time.Second)
+		require.Equal(t, int64(longTime()/(30*time.Second))+1, alpha.Members[0].Lists.Load(), "as often as a list that is given")
 		require.True(t, m.view().Healthy)
 		require.ErrorContains(t, m.view().Err, "configure the endpoints of all members")
 		require.ErrorIs(t, m.view().Err, rpctypes.ErrPermissionDenied)

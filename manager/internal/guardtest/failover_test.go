@@ -51,7 +51,7 @@ func TestIdleClusterCausesNoFailover(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 3)
 		alpha.Put(checkpointKey, encode(1))
 		m := start(t, fakeConfig(alpha, guard.Options{}))
-		time.Sleep(2 * time.Hour)
+		time.Sleep(2 * longTime())
 		v := m.view()
 		require.NoError(t, v.Err)
 		require.True(t, v.Healthy)
@@ -68,7 +68,8 @@ func TestChurnOnSlowWatchCausesNoFailover(t *testing.T) {
 			member.Lag = 90 * time.Millisecond
 		}
 		m := start(t, fakeConfig(alpha, guard.Options{}))
-		for i := range 60_000 {
+		const every = 11 * time.Millisecond
+		for i := range int(longTime() / 5 / every) {
 			key := fmt.Sprintf("%stidb-%d:4000/info", servicePrefix, i%37)
 			switch {
 			case i%3 == 0:
@@ -78,7 +79,7 @@ func TestChurnOnSlowWatchCausesNoFailover(t *testing.T) {
 			default:
 				alpha.Put(key, "{}")
 			}
-			time.Sleep(11 * time.Millisecond)
+			time.Sleep(every)
 		}
 		v := m.view()
 		require.NoError(t, v.Err)

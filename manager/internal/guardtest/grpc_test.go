@@ -26,7 +26,7 @@ func TestReconnectIsFastAfterLongOutage(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 1)
 		alpha.Members[0].Refuse.Store(true)
 		m := start(t, fakeConfig(alpha, guard.Options{}))
-		time.Sleep(time.Hour)
+		time.Sleep(longTime())
 		before := alpha.Members[0].Refusals.Load()
 		time.Sleep(10 * time.Minute)
 		require.InDelta(t, 600/1.5, alpha.Members[0].Refusals.Load()-before, 40, "gRPC tries every 1.5 s, 10 % more or less")
@@ -84,8 +84,8 @@ func TestCallerDialOptionsOverrideDefaults(t *testing.T) {
 		minute := backoff.Config{BaseDelay: time.Minute, Multiplier: 1, MaxDelay: time.Minute}
 		target.DialOptions = append(target.DialOptions, grpc.WithConnectParams(grpc.ConnectParams{Backoff: minute}))
 		start(t, target)
-		time.Sleep(time.Hour + time.Second)
-		require.Equal(t, int64(61), alpha.Members[0].Refusals.Load())
+		time.Sleep(longTime() + time.Second)
+		require.Equal(t, int64(longTime().Minutes())+1, alpha.Members[0].Refusals.Load())
 	})
 }
 

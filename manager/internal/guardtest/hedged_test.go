@@ -21,7 +21,7 @@ func TestHedgedStreamsStayOnTwoMembers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 3)
 		m := start(t, fakeConfig(alpha, hedged()))
-		time.Sleep(time.Hour)
+		time.Sleep(longTime())
 		require.Equal(t, []int64{2, 2, 0}, alpha.Creates())
 		require.NoError(t, m.view().Err)
 	})
@@ -92,7 +92,7 @@ func TestHedgedSingleMemberUsesOneStream(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 1)
 		m := start(t, fakeConfig(alpha, hedged()))
-		time.Sleep(time.Hour)
+		time.Sleep(longTime())
 		alpha.Put(checkpointKey, encode(1))
 		synctest.Wait()
 		require.Equal(t, uint64(1), m.view().Checkpoints["backup"])
@@ -113,7 +113,7 @@ func TestHedgedTreatsAliasesAsOneMember(t *testing.T) {
 		for _, n := range alpha.Creates() {
 			total += n
 		}
-		time.Sleep(time.Hour)
+		time.Sleep(longTime())
 		var later int64
 		for _, n := range alpha.Creates() {
 			later += n
@@ -140,20 +140,21 @@ func TestHedgedQuarantinesOnlyStaleMember(t *testing.T) {
 func TestProbeRateIgnoresPrefixesAndHedging(t *testing.T) {
 	testutil.SkipIfShort(t)
 	for _, c := range []struct {
-		cfg  guard.Options
-		want float64
+		cfg       guard.Options
+		perSecond float64
 	}{
-		{guard.Options{}, 3600},
-		{hedged(), 3600},
-		{guard.Options{ProbeInterval: 10 * time.Second}, 360},
+		{guard.Options{}, 1},
+		{hedged(), 1},
+		{guard.Options{ProbeInterval: 10 * time.Second}, 0.1},
 		{guard.Options{WithoutProbe: true}, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			alpha := etcdtest.StartFake(t, 3)
 			start(t, fakeConfig(alpha, c.cfg))
-			time.Sleep(time.Hour)
-			require.LessOrEqual(t, float64(alpha.Probes()), c.want)
-			require.GreaterOrEqual(t, float64(alpha.Probes()), 0.99*c.want-2)
+			time.Sleep(longTime())
+			want := c.perSecond * longTime().Seconds()
+			require.LessOrEqual(t, float64(alpha.Probes()), want)
+			require.GreaterOrEqual(t, float64(alpha.Probes()), 0.99*want-2)
 		})
 	}
 }
@@ -178,7 +179,7 @@ func TestWithoutProbeMissesWithheldEvents(t *testing.T) {
 		time.Sleep(time.Minute)
 		alpha.Members[0].Withhold.Store(true)
 		alpha.Put(checkpointKey, encode(1))
-		time.Sleep(time.Hour)
+		time.Sleep(longTime())
 		require.Empty(t, m.view().Checkpoints)
 	})
 }

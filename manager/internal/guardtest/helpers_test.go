@@ -3,6 +3,7 @@ package guard_test
 import (
 	"encoding/binary"
 	"errors"
+	"flag"
 	"fmt"
 	"sync"
 	"testing"
@@ -20,6 +21,16 @@ const (
 	checkpointPrefix = "/checkpoints/"
 	checkpointKey    = checkpointPrefix + "backup"
 )
+
+var all = flag.Bool("all", false, "let the tests in which nothing may happen last an hour")
+
+// longTime is how long a test waits to see that nothing happens: at least ten times the longest default interval of a client.
+func longTime() time.Duration {
+	if *all {
+		return time.Hour
+	}
+	return 5 * time.Minute
+}
 
 // testClient is a client with two watches, like a service that watches two prefixes.
 type testClient struct {

@@ -46,13 +46,13 @@ func TestNextRequestClosesFrozenIdleConnection(t *testing.T) {
 	})
 }
 
-// After an hour without any events the watched member freezes. It is noticed as fast as usual.
-func TestFreezeDetectedAfterIdleHour(t *testing.T) {
+// After a long time without any events the watched member freezes. It is noticed as fast as usual.
+func TestFreezeDetectedAfterLongSilence(t *testing.T) {
 	testutil.SkipIfShort(t)
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 3)
 		m := start(t, fakeConfig(alpha, guard.Options{}))
-		time.Sleep(time.Hour)
+		time.Sleep(longTime())
 		alpha.Members[0].Freeze()
 		alpha.Put(checkpointKey, encode(1))
 		time.Sleep(time.Second + 300*time.Millisecond + 10*time.Millisecond)

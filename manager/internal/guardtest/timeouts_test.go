@@ -19,7 +19,7 @@ func TestProbeWorksWithLongIdleTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := etcdtest.StartFake(t, 3)
 		m := start(t, fakeConfig(alpha, brPreset()))
-		time.Sleep(time.Hour)
+		time.Sleep(longTime())
 		require.NoError(t, m.view().Err)
 		for _, member := range alpha.Members {
 			member.DropProgress.Store(true)
@@ -112,8 +112,8 @@ func TestProgressRequestedEveryInterval(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			alpha := etcdtest.StartFake(t, 1)
 			start(t, fakeConfig(alpha, c.cfg))
-			time.Sleep(time.Hour + time.Second/2)
-			require.Equal(t, 2*int64(time.Hour/c.want), alpha.Members[0].ProgressRequests.Load(), "each of two watches, every %v", c.want)
+			time.Sleep(longTime() + time.Second/2)
+			require.Equal(t, 2*int64(longTime()/c.want), alpha.Members[0].ProgressRequests.Load(), "each of two watches, every %v", c.want)
 		})
 	}
 }
