@@ -23,8 +23,11 @@ const corpus = "corpus"
 func TestCorpusSchedulesPass(t *testing.T) {
 	testutil.SkipIfShort(t)
 	schedule.Corpus(t, os.DirFS(corpus), func(t *testing.T, s schedule.Schedule) {
-		r := harness.Run(t, virtual.New(t, s.Run.Seed), s.Scenario(corpus), corpusCandidate(t, s),
-			harness.Options{Seed: s.Run.Seed, Workload: s.Run.Workload})
+		if testutil.Delegated(t) {
+			return
+		}
+		scenario, c := s.Scenario(corpus), corpusCandidate(t, s)
+		r := harness.Run(t, virtual.New(t, s.Run.Seed), scenario, c, options(s.Run.Seed, scenario, c, s.Run.Workload))
 		require.Empty(t, r.Cause, "a skipped run proves nothing")
 	})
 }
@@ -32,6 +35,9 @@ func TestCorpusSchedulesPass(t *testing.T) {
 func TestCorpusCatchesFlawedManagers(t *testing.T) {
 	testutil.SkipIfShort(t)
 	schedule.Corpus(t, os.DirFS(filepath.Join(corpus, "caught")), func(t *testing.T, s schedule.Schedule) {
+		if testutil.Delegated(t) {
+			return
+		}
 		require.NotEmpty(t, s.Run.Fails, "a caught schedule says which oracle fails")
 		c := corpusCandidate(t, s)
 		r := harness.Execute(t.Context(), virtual.New(t, s.Run.Seed), s.Scenario(corpus), c,

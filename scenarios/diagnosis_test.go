@@ -15,7 +15,6 @@ import (
 	"github.com/stormwatch/stormwatch/fakes/services"
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/record"
-	"github.com/stormwatch/stormwatch/harness/virtual"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/scenarios"
 )
@@ -171,6 +170,7 @@ func managerByName(t *testing.T, name string) harness.Candidate {
 // exits-on-error, and TestControllerMistakesFailAndFixesPass those for controllers.
 func TestEachFixRemovesItsDiagnosis(t *testing.T) {
 	testutil.SkipIfShort(t)
+	testutil.Parallel(t)
 	plain, poller := watcher{}.candidate(), watcher{polls: true}.candidate()
 	sound, guarded := managerByName(t, "sound"), managerByName(t, "guarded")
 	for _, c := range []struct {
@@ -206,14 +206,21 @@ func TestEachFixRemovesItsDiagnosis(t *testing.T) {
 		{"close-leak", "cluster-added-unreachable", managerByName(t, "leaks-runtime"), sound},
 	} {
 		t.Run(c.diagnosis, func(t *testing.T) {
+			if testutil.Delegated(t) {
+				return
+			}
 			s := scenarioByName(t, c.scenario)
-			bug := harness.Execute(t.Context(), virtual.New(t, 1), s, c.bug, options(1, s, c.bug, ""))
-			i := slices.IndexFunc(bug.Verdicts, func(v record.Verdict) bool { return v.Diagnosis == c.diagnosis })
-			require.GreaterOrEqual(t, i, 0, bug)
+			check := c.bug.Caught // TestFlawedManagersFailExpectedCheck runs a flawed manager in its proof
+			if c.bug.Proof != s.Name || !slices.Contains(strings.Fields(wantDiagnoses[c.diagnosis]), c.bug.Name) {
+				bug := execute(t, s, c.bug)
+				i := slices.IndexFunc(bug.Verdicts, func(v record.Verdict) bool { return v.Diagnosis == c.diagnosis })
+				require.GreaterOrEqual(t, i, 0, bug)
+				check = bug.Verdicts[i].Oracle
+			}
 
-			fixed := harness.Execute(t.Context(), virtual.New(t, 1), s, c.fixed, options(1, s, c.fixed, ""))
+			fixed := execute(t, s, c.fixed)
 			require.Contains(t, []record.Outcome{record.Passed, record.Failed}, fixed.Outcome, fixed)
-			require.NotContains(t, fixed.FailedOracles(), bug.Verdicts[i].Oracle, fixed)
+			require.NotContains(t, fixed.FailedOracles(), check, fixed)
 		})
 	}
 }

@@ -15,6 +15,9 @@ import (
 // plus an election timeout.
 func TestLeaseExtendedByElectionIsNotLeak(t *testing.T) {
 	testutil.SkipIfShort(t)
+	if testutil.Delegated(t) {
+		return
+	}
 	s := harness.Scenario{
 		Name: "closed-before-an-election", Clusters: []harness.Spec{{Name: "alpha", Members: 3}},
 		Body: func(w *harness.World) {

@@ -46,6 +46,9 @@ func failover(c bench.Case, manager string, seed uint64) (m bench.Measurement) {
 
 func TestFailoverBenchmarkMeasuresEveryCase(t *testing.T) {
 	testutil.SkipIfShort(t)
+	if testutil.Delegated(t) {
+		return
+	}
 	for _, c := range bench.Cases() {
 		m := failover(c, "reference", 1)
 		require.Empty(t, m.Failure)

@@ -18,6 +18,7 @@ import (
 // With two streams on two members, views stay as fresh as without a fault, whichever member has the fault.
 func TestHedgedViewStaysFreshUnderFaults(t *testing.T) {
 	testutil.SkipIfShort(t)
+	testutil.Parallel(t)
 	for text, on := range map[string]string{
 		"HangDisk(alpha/leader)":  harness.RoleLeader,
 		"Isolate(alpha/leader)":   harness.RoleLeader,
@@ -26,6 +27,9 @@ func TestHedgedViewStaysFreshUnderFaults(t *testing.T) {
 		"Freeze(alpha/follower)":  harness.RoleFollower,
 	} {
 		t.Run(text, func(t *testing.T) {
+			if testutil.Delegated(t) {
+				return
+			}
 			f, err := fault.Parse(text)
 			require.NoError(t, err)
 			s := harness.Scenario{

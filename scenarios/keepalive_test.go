@@ -25,9 +25,13 @@ func runWithSeed(t *testing.T, scenario string, c harness.Candidate, seed uint64
 
 func TestAdvisedKeepalivePassesWithMargin(t *testing.T) {
 	testutil.SkipIfShort(t)
+	testutil.Parallel(t)
 	for _, scenario := range deadConnectionScenarios {
-		for seed := uint64(1); seed <= max(2, lastSeed()); seed++ {
+		for seed := uint64(1); seed <= lastSeed(); seed++ {
 			t.Run(fmt.Sprint(scenario, "/", seed), func(t *testing.T) {
+				if testutil.Delegated(t) {
+					return
+				}
 				r := runWithSeed(t, scenario, watcher{}.candidate(), seed)
 				require.Equal(t, record.Passed, r.Outcome, r)
 				require.Greater(t, r.MaxStaleness, 10*time.Second, "only the keepalive can have ended the connection")
@@ -39,6 +43,9 @@ func TestAdvisedKeepalivePassesWithMargin(t *testing.T) {
 
 func TestMissingKeepaliveFails(t *testing.T) {
 	testutil.SkipIfShort(t)
+	if testutil.Delegated(t) {
+		return
+	}
 	for _, scenario := range append(deadConnectionScenarios, "cluster-blackholed") {
 		r := runWithSeed(t, scenario, watcher{noKeepalive: true}.candidate(), 1)
 		require.True(t, slices.ContainsFunc(r.Failed(), func(v record.Verdict) bool { return v.Diagnosis == "no-keepalive" }), r)
@@ -47,6 +54,9 @@ func TestMissingKeepaliveFails(t *testing.T) {
 
 func TestSlowKeepaliveGetsNoLongerLimit(t *testing.T) {
 	testutil.SkipIfShort(t)
+	if testutil.Delegated(t) {
+		return
+	}
 	c := watcher{}.candidate()
 	c.Timing = func(bound.Manager) bound.Manager { return bound.Manager{KeepAlive: time.Minute} }
 	require.Equal(t, 21650*time.Millisecond, runWithSeed(t, "client-blackholed", c, 1).Bound)
@@ -54,6 +64,9 @@ func TestSlowKeepaliveGetsNoLongerLimit(t *testing.T) {
 
 func TestPromiseReplacesKeepaliveLimit(t *testing.T) {
 	testutil.SkipIfShort(t)
+	if testutil.Delegated(t) {
+		return
+	}
 	for _, within := range []harness.Limits{{Any: 8 * time.Second}, {Of: map[string]time.Duration{"Freeze": 8 * time.Second}}} {
 		c := watcher{}.candidate()
 		c.Within = within
@@ -64,6 +77,9 @@ func TestPromiseReplacesKeepaliveLimit(t *testing.T) {
 
 func TestOnlyDeadConnectionsGetKeepaliveLimit(t *testing.T) {
 	testutil.SkipIfShort(t)
+	if testutil.Delegated(t) {
+		return
+	}
 	for scenario, c := range map[string]harness.Candidate{
 		"leader-isolated":   watcher{}.candidate(),
 		"endpoint-refuses":  watcher{}.candidate(),

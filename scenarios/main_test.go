@@ -6,6 +6,8 @@ import (
 	"os"
 	"runtime"
 	"testing"
+
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 // Runs in real time mostly wait, so more of them can run in parallel than there are processors.
@@ -14,5 +16,5 @@ func TestMain(m *testing.M) {
 	if err := flag.Set("test.parallel", fmt.Sprint(2*runtime.GOMAXPROCS(0))); err != nil {
 		panic(err)
 	}
-	os.Exit(m.Run())
+	os.Exit(testutil.RunWithWorkers(m))
 }

@@ -138,6 +138,9 @@ func (s *connStats) HandleConn(_ context.Context, event stats.ConnStats) {
 // that two of three connections have nothing to do for minutes.
 func TestIdleConnectionsSurviveAndDetectFreeze(t *testing.T) {
 	testutil.SkipIfShort(t)
+	if testutil.Delegated(t) {
+		return
+	}
 	withCluster(t, func(c *testCluster) {
 		var seen connStats
 		m, err := tidb.New(tidb.Config{Manager: manager.Config{
@@ -146,7 +149,11 @@ func TestIdleConnectionsSurviveAndDetectFreeze(t *testing.T) {
 		require.NoError(t, err)
 		defer m.Close()
 		require.NoError(t, m.Apply(context.Background(), []manager.Target{c.target(grpc.WithStatsHandler(&seen))}))
-		time.Sleep(time.Hour)
+		idle := 21 * time.Minute // a probe has then used each of the other members
+		if *all {
+			idle = time.Hour
+		}
+		time.Sleep(idle)
 		require.Equal(t, int64(len(memberNames)), seen.opened.Load())
 		require.Zero(t, seen.closed.Load())
 
@@ -167,6 +174,7 @@ func TestIdleConnectionsSurviveAndDetectFreeze(t *testing.T) {
 // the catalogue's timing, where the whole budget is one request timeout.
 func TestManagerCleansUpWhileMemberHangs(t *testing.T) {
 	testutil.SkipIfShort(t)
+	testutil.Parallel(t)
 	for _, fault := range []struct {
 		name   string
 		points func(member string) []point.Name
@@ -183,6 +191,9 @@ func TestManagerCleansUpWhileMemberHangs(t *testing.T) {
 				"removed": func(m *tidb.Manager) error { return m.Apply(context.Background(), nil) },
 			} {
 				t.Run(fmt.Sprintf("%s/%s %s", name, member, fault.name), func(t *testing.T) {
+					if testutil.Delegated(t) {
+						return
+					}
 					withCluster(t, func(c *testCluster) { endUnderFault(c, member, fault.points(member), fault.settle, end) })
 				})
 			}

@@ -212,6 +212,7 @@ func execute(t *testing.T, s harness.Scenario, c harness.Candidate) *harness.Res
 // Package diagnosis has such rows for controllers, and for programs that are judged by their work.
 func TestLeaseDiagnosesSpareTheirNeighbours(t *testing.T) {
 	testutil.SkipIfShort(t)
+	testutil.Parallel(t)
 	putsFail := afterStart(func(w *harness.World, alpha *harness.Cluster) {
 		w.Inject(fault.LoseLease(alpha))
 		failing := w.Inject(fault.FailRequest(alpha.Leader(), "Put"))
@@ -251,6 +252,9 @@ func TestLeaseDiagnosesSpareTheirNeighbours(t *testing.T) {
 		{"lock-without-lease", "it does not wait", rivalStarts, locker(false), "one owner", "lock-not-checked"},
 	} {
 		t.Run("not "+c.not+" if "+c.why, func(t *testing.T) {
+			if testutil.Delegated(t) {
+				return
+			}
 			r := execute(t, c.scenario, c.client)
 			require.Contains(t, r.FailedOracles(), c.check, r)
 			for _, v := range r.Failed() {
@@ -266,6 +270,7 @@ func TestLeaseDiagnosesSpareTheirNeighbours(t *testing.T) {
 // These are the settings that the explanations of lock-without-lease and expired-waiter give.
 func TestAdviceForLocksWorks(t *testing.T) {
 	testutil.SkipIfShort(t)
+	testutil.Parallel(t)
 	withLease := func(s *concurrency.Session) []clientv3.OpOption {
 		return []clientv3.OpOption{clientv3.WithLease(s.Lease())}
 	}
@@ -285,6 +290,9 @@ func TestAdviceForLocksWorks(t *testing.T) {
 		{"Mutex", waiterCutOff, contender{mutex: true}.candidate()},
 	} {
 		t.Run(c.name, func(t *testing.T) {
+			if testutil.Delegated(t) {
+				return
+			}
 			r := execute(t, c.scenario, c.client)
 			require.Contains(t, []record.Outcome{record.Passed, record.Failed}, r.Outcome, r)
 			require.NotContains(t, r.FailedOracles(), "one owner", r)

@@ -190,6 +190,7 @@ func runFollower(t *testing.T, c harness.Candidate, scenario string) *harness.Re
 // Each client has the fix of a diagnosis, and fails for a reason that looks alike. Package diagnosis has the case of exits-on-error.
 func TestClientWithAFixDoesNotGetItsDiagnosis(t *testing.T) {
 	testutil.SkipIfShort(t)
+	testutil.Parallel(t)
 	const s, ms = time.Second, time.Millisecond
 	const restore = "1s Backup(alpha); 6s Restore(alpha); 7s for 25s Rest(alpha); until 32s"
 	const otherStuck = "watch alpha/m1; 5s for 19s HangApply(alpha/m2); until 30s"
@@ -250,6 +251,9 @@ func TestClientWithAFixDoesNotGetItsDiagnosis(t *testing.T) {
 		{"watch-leak", "replaces its watch all the time", follower{watchFor: 100 * ms, backoff: 100 * ms}, "until 25s", ""},
 	} {
 		t.Run(c.not+"/"+c.reason, func(t *testing.T) {
+			if testutil.Delegated(t) {
+				return
+			}
 			r := runFollower(t, c.client.candidate(), c.scenario)
 			require.NotEmpty(t, r.Failed(), r)
 			var got []string

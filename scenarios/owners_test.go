@@ -18,7 +18,8 @@ import (
 
 func TestCorrectOwnerPassesInRealTime(t *testing.T) {
 	testutil.SkipIfShort(t)
-	// These runs get the machine to themselves: a stall would make a view stale, and its owner with it.
+	besideWorkers(t)
+	// One run at a time: a stall would make a view stale, and its owner with it.
 	for _, name := range []string{"owner-blackholed", "two-managers-one-closes"} {
 		t.Run(name, func(t *testing.T) {
 			requireClaims(t, harness.Run(t, embedded.Engine{}, scenarioByName(t, name), owning.Right(),

@@ -17,8 +17,11 @@ import (
 // A soak runs thousands. These few show that random schedules can run, apart from occasional steps that are impossible when they are due.
 func TestReferencePassesRandomSchedules(t *testing.T) {
 	testutil.SkipIfShort(t)
+	if testutil.Delegated(t) {
+		return
+	}
 	steps, leftOut := 0, 0
-	for seed := uint64(1); seed <= 6; seed++ {
+	for seed := uint64(1); seed <= 2*lastSeed(); seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			s := draw.Schedule(seed, draw.Space{Workloads: []string{"tidb", "services"}})
 			r := harness.Run(t, virtual.New(t, seed), s.Scenario("drawn"), scenarios.Reference(),
@@ -31,6 +34,9 @@ func TestReferencePassesRandomSchedules(t *testing.T) {
 }
 
 func TestScheduleRunsRivalAndCloseSteps(t *testing.T) {
+	if testutil.Delegated(t) {
+		return
+	}
 	s, err := schedule.Parse("5s for 20s Rival(); 30s for 10s HangDisk(alpha/leader); 35s Close()")
 	require.NoError(t, err)
 	r := harness.Run(t, virtual.New(t, 1), s.Scenario("closed"), scenarios.Reference(), harness.Options{Seed: 1})

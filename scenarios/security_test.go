@@ -14,11 +14,15 @@ import (
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/scenarios"
 )
 
 // The part of the manager that has the old certificates loses its connections before it has revoked its lease, and cannot connect again.
 func TestLeaseMayExpireAfterCertificateRotation(t *testing.T) {
+	if testutil.Delegated(t) {
+		return
+	}
 	s := harness.Scenario{
 		Name: "a-test", Clusters: []harness.Spec{{Name: "alpha", Members: 3, TLS: true}},
 		Body: func(w *harness.World) {
@@ -65,6 +69,9 @@ func (l oneLogin) Apply(ctx context.Context, targets []harness.Target) error {
 }
 
 func TestManagerWithoutLoginRetryFails(t *testing.T) {
+	if testutil.Delegated(t) {
+		return
+	}
 	c := flawed.Sound()
 	sound := c.New
 	c.New = func(s harness.Setup) (harness.Manager, error) {

@@ -20,6 +20,7 @@ import (
 // A bug in etcd or a link is not the manager's fault: the run is not judged, and the cause says what was wrong and where.
 func TestBrokenWatchGuaranteeIsNotJudged(t *testing.T) {
 	testutil.SkipIfShort(t)
+	testutil.Parallel(t)
 	for _, test := range []struct {
 		name    string
 		corrupt func(*corruptStream, *pb.WatchResponse) error
@@ -33,6 +34,9 @@ func TestBrokenWatchGuaranteeIsNotJudged(t *testing.T) {
 		{"a response is lost", (*corruptStream).lose, `never came on a watch that should have delivered it`},
 	} {
 		t.Run(test.name, func(t *testing.T) {
+			if testutil.Delegated(t) {
+				return
+			}
 			c := scenarios.Hedged() // with two watches on a key, each reveals what the other misses
 			good := c.New
 			c.New = func(s harness.Setup) (harness.Manager, error) {
