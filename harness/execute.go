@@ -12,8 +12,10 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/internal/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/evidence"
 	"github.com/stormwatch/stormwatch/harness/internal/managers"
 	"github.com/stormwatch/stormwatch/harness/internal/run"
+	"github.com/stormwatch/stormwatch/harness/oracle"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -85,6 +87,9 @@ func Execute(ctx context.Context, e Engine, s Scenario, c Candidate, o Options) 
 	if w, err := c.workload(o.Workload); err == nil {
 		result.Workload = w.Name
 	}
+	if !c.kind().Separate { // Go code declares what it does, so no scenario has to find out whether it applies
+		s.Leases, s.Watches, s.SkipUntested = false, false, false
+	}
 	began := time.Now()
 	rec, cause := record.Empty(), error(nil)
 	var skipped error
@@ -98,7 +103,7 @@ func Execute(ctx context.Context, e Engine, s Scenario, c Candidate, o Options) 
 	if skipped != nil && result.Outcome == record.Passed {
 		result.Outcome, result.Cause = record.NotAsked, "left out: "+skipped.Error()
 	}
-	if s.SkipUntested && c.kind().Separate {
+	if s.SkipUntested {
 		result.skipUntested()
 	}
 	if stalled != nil && ctx.Err() == nil {
@@ -168,8 +173,8 @@ func (w *World) runScenario(e Engine, s Scenario) {
 	w.run.Invalidate(catchAbort(w.settle))
 }
 
-// settle heals all faults, waits until each view is fresh again or its deadline has passed, and waits for delayed problems. Then it stops
-// the load and waits until all views are complete, so that the checks can compare them with the ledger. It makes no verdict itself.
+// settle heals all faults, waits until each view is fresh again or its deadline has passed, and collects what the checks need. Then it
+// stops the load and waits until all views are complete, so that the checks can compare them with the ledger.
 func (w *World) settle() {
 	w.healAll()
 	w.must(w.run.Check())
@@ -177,9 +182,11 @@ func (w *World) settle() {
 	if len(running) == 0 {
 		return
 	}
-	if w.managers.Kind.OnWire && w.Timing().Slack > 0 && w.failed() { // a user is waiting, and the outcome is certain
-		w.await(w.Bounds().Calm(), func() bool { return w.viewsComplete(running) })
-		return
+	if w.Timing().Slack > 0 {
+		if _, failed := oracle.Needs(w.Snapshot(), w.newWait(evidence.End, nil)); failed { // a user is waiting, and the outcome is certain
+			w.await(w.Bounds().Calm(), func() bool { return w.viewsComplete(running) })
+			return
+		}
 	}
 	since := w.Elapsed()
 	for _, m := range running {
@@ -192,19 +199,16 @@ func (w *World) settle() {
 			}
 		}
 	}
-	w.awaitDelayedEffects()
+	w.must(w.managers.LearnLateTTL())
+	w.collect(w.newWait(evidence.End, nil), nil)
 	if w.scenario.SkipUntested { // a schedule takes no longer than it says
-		w.awaitLateRecovery()
+		w.collect(w.newWait(evidence.Overtime, nil), nil)
 	}
-	w.awaitWatchAnomalies()
-	w.settleProbes()
 	if running[0].HasLateView() {
 		w.noteGap(run.Start, "its first view came too late to be used; raise --ready-within")
 	}
 	w.noteUnwatched()
-	if w.managers.Sources().Claims == managers.AuditLog {
-		w.settleController()
-	}
+	w.managers.ListObjects()
 	for _, c := range w.clusters {
 		c.PauseLoad()
 	}

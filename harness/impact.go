@@ -9,6 +9,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/kinds"
 	"github.com/stormwatch/stormwatch/harness/internal/managers"
+	"github.com/stormwatch/stormwatch/harness/internal/probes"
 	"github.com/stormwatch/stormwatch/harness/internal/run"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -38,7 +39,7 @@ func (w *World) noteUntestable(m *managers.Manager) {
 		why = "the scenario is about leases, and the program has not renewed one"
 		w.noteGap(run.Owner, "it has not renewed the lease of %s; if it does so later, raise --ready-within", unrenewed)
 	}
-	if !w.managers.Kind.Separate || leased || !w.scenario.Leases && (viewed || long == "" || w.hasProbe()) {
+	if leased || !w.scenario.Leases && (viewed || long == "" || hasProbes(m)) {
 		return
 	}
 	if w.noteUntested("%s", why); w.scenario.SkipUntested {
@@ -48,18 +49,6 @@ func (w *World) noteUntestable(m *managers.Manager) {
 
 // longLeaseSkip is the reason to skip a program for [managers.Group.LongLeaseReason], which has the details and is printed as a warning.
 const longLeaseSkip = "the program's only lease lives too long for a run to wait for it"
-
-// noteUnreachable reports whether a fault has left a program no member to turn to, and if so records that its recovery is untested.
-func (i *Injection) noteUnreachable(c *Cluster) bool {
-	w := i.world
-	reachable := func() bool { return !w.Lost(c, record.LostReach) }
-	// an election is over by then
-	if !w.managers.Kind.OnWire || i.healed || w.await(i.startedAt+w.Bounds().Regain(1)-w.Elapsed(), reachable) {
-		return false
-	}
-	w.noteUntested("%s left the client no endpoint that works, so it could only recover after the fault", i)
-	return true
-}
 
 // skipUntested turns a pass into a skip if the run has tested nothing: the scenario found that, or no fault hit the manager directly.
 func (r *Result) skipUntested() {
@@ -95,6 +84,25 @@ func noImpactVerdicts(rec *record.Record) []record.Verdict {
 		return nil
 	}
 	return []record.Verdict{{Oracle: run.Impact.String(), Outcome: record.NotAsked, Evidence: strings.Join(idle, "; ")}}
+}
+
+// shortFaultVerdicts returns a verdict that names the first fault that ended before a window of probes could count, if there is one.
+func shortFaultVerdicts(rec *record.Record) []record.Verdict {
+	if len(rec.Probes) == 0 {
+		return nil
+	}
+	needed := rec.Bounds().Regain(1) + (probes.Window-1)*probes.Interval // from the first probe of a window to its last
+	for _, f := range faultsAfterStart(rec) {
+		length := rec.Ended(f.To) - f.From
+		unreadable := slices.ContainsFunc(rec.Losses, func(l record.Loss) bool { return l.From <= rec.Ended(f.To) && f.From <= l.To })
+		if length >= needed || len(f.Hurt()) == 0 || kinds.Of(f.Name).Is(kinds.Once) || unreadable {
+			continue
+		}
+		return []record.Verdict{{Oracle: run.Impact.String(), Outcome: record.NotAsked, Evidence: fmt.Sprintf(
+			"%s lasted %v, too short to test availability during it: that takes %v", f.Text, length.Round(time.Second),
+			(needed + probes.Interval + time.Second).Truncate(time.Second))}}
+	}
+	return nil
 }
 
 // faultsAfterStart returns the faults that the manager could have met. It omits the steps of another fault, such as a rolling restart.
@@ -155,4 +163,8 @@ func managedDuring(rec *record.Record, f record.Fault) bool {
 		at := time.Duration(t.Second) * time.Second
 		return t.Cluster == f.Scope.Cluster && t.Dials > 0 && f.From < at+time.Second && at <= rec.Ended(f.To)
 	})
+}
+
+func hasProbes(m *managers.Manager) bool {
+	return run.FromRecord(m.Recorder, func(r *record.Record) bool { return len(r.Probes) > 0 })
 }

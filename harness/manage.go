@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/stormwatch/stormwatch/harness/internal/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/evidence"
 	"github.com/stormwatch/stormwatch/harness/internal/managers"
 	"github.com/stormwatch/stormwatch/harness/internal/run"
 	"github.com/stormwatch/stormwatch/harness/point"
@@ -53,9 +54,7 @@ func (w *World) StartManager(placements ...Placement) {
 	if w.judgesWork() {
 		w.startStandby(first)
 	}
-	if w.managers.Sources().Claims == managers.AuditLog {
-		w.warmUp()
-	}
+	w.collect(w.newWait(evidence.Start, nil), nil)
 	first.Recorder.ManagerReady()
 	w.noteUntestable(first)
 }

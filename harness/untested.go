@@ -78,7 +78,7 @@ func idleRanges(rec *record.Record, cluster string) (idle []delivery.Range) {
 // noteUnwatched records that a scenario about watches has tested nothing, if a program gets no updates in any cluster.
 func (w *World) noteUnwatched() {
 	first := w.managers.First()
-	if !w.scenario.Watches || !w.managers.Kind.Separate || first == nil ||
+	if !w.scenario.Watches || first == nil ||
 		slices.ContainsFunc(w.clusters, func(c *Cluster) bool { return first.Has(c) && w.managers.NoView(c) == "" }) {
 		return
 	}

@@ -4,8 +4,10 @@ import (
 	"slices"
 
 	"github.com/stormwatch/stormwatch/harness/internal/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/evidence"
 	"github.com/stormwatch/stormwatch/harness/internal/managers"
 	"github.com/stormwatch/stormwatch/harness/internal/run"
+	"github.com/stormwatch/stormwatch/harness/oracle"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -24,12 +26,10 @@ func (w *World) HoldValues(c *Cluster) (release func()) {
 		})
 	}
 	return func() {
-		since, margin := w.Elapsed(), w.Bounds().Usual()+2*managers.ControlTimeout(w.Timing())
-		w.awaitRecord(recoveryDeadline(w.run.Recorder, c)-since+w.Bounds().Overtime(), func(r *record.Record) bool {
-			return complete() || r.End > r.Deadline(c.Name(), since)+margin
-		})
-		if !complete() && w.failed() {
-			w.awaitLateRecovery()
+		w.collect(w.newWait(evidence.Values, c), complete)
+		failed := func(v record.Verdict) bool { return v.Outcome == record.Failed }
+		if !complete() && slices.ContainsFunc(oracle.Judge(w.Snapshot()), failed) {
+			w.collect(w.newWait(evidence.Overtime, c), nil)
 			w.Abort(run.ErrOver)
 		}
 		resume()

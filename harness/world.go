@@ -7,7 +7,6 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
-	"time"
 
 	"go.uber.org/zap"
 	"golang.org/x/sync/errgroup"
@@ -39,7 +38,7 @@ type World struct {
 	externalFaults map[point.Switch]func() // externally enabled fault points, each with the function that records its end
 	skipped        error                   // steps skipped because the engine or the manager does not support them
 	standby        bool                    // the rival runs, and the scenario has yet to ask for it
-	handover       time.Duration           // the last change of the lock's holder after which the run has waited for work
+	unmet          []string                // the kinds of evidence whose lack is on record
 
 	mu       sync.Mutex // guards injected, since the steps of a schedule may overlap
 	injected []*Injection

@@ -5,8 +5,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/evidence"
 	"github.com/stormwatch/stormwatch/harness/internal/format"
 	"github.com/stormwatch/stormwatch/harness/internal/probes"
+	"github.com/stormwatch/stormwatch/harness/internal/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -23,13 +25,11 @@ type Availability struct{}
 // Name is "availability".
 func (Availability) Name() string { return "availability" }
 
+func (Availability) applies(m *manager) bool { return hasProbes(m.all) }
+
 // judge looks for a window with too many failures.
 func (o Availability) judge(m *manager) record.Verdict {
-	var all []*record.Record
-	for _, one := range m.all {
-		all = append(all, one.Record)
-	}
-	counted := probes.Counted(m.Record, all)
+	counted := m.countedProbes()
 	if outage := probes.Outage(counted); outage != nil {
 		return o.outageVerdict(m, outage)
 	}
@@ -70,4 +70,58 @@ func (o Availability) outageVerdict(m *manager, outage []record.Probe) record.Ve
 // hasProbes reports whether any manager of a run has a probe.
 func hasProbes(all []*manager) bool {
 	return slices.ContainsFunc(all, func(m *manager) bool { return len(m.Probes) > 0 })
+}
+
+func (m *manager) countedProbes() []record.Probe {
+	var all []*record.Record
+	for _, one := range m.all {
+		all = append(all, one.Record)
+	}
+	return probes.Counted(m.Record, all)
+}
+
+// probesSince returns the most probes of one instance that have counted since an instant.
+func (m *manager) probesSince(at time.Duration) (most int) {
+	for _, one := range m.all {
+		most = max(most, len(probes.Since(one.countedProbes(), at)))
+	}
+	return most
+}
+
+// needs makes a fault last until a window of probes has counted, unless none can. After the faults, a program that has had its window
+// only has to answer again. So does one whose probe was shown a deletion, or that the run has failed to test for another reason.
+func (Availability) needs(m *manager, w evidence.Wait) []evidence.Need {
+	if !hasProbes(m.all) {
+		return nil
+	}
+	need := evidence.Need{
+		What:  fmt.Sprintf("%d probes", probes.Window),
+		Until: latestDue(m.current(""), w) + (probes.Window+1)*probes.Timeout,
+	}
+	enough := true
+	switch w.Stage {
+	case evidence.Update: // a stale view may be an outage, which takes several failures to show
+		i := slices.IndexFunc(m.all, func(one *manager) bool { return one.Manager == w.Manager })
+		enough = i < 0 || !probes.ViewFails(m.all[i].Record) || m.all[i].Deadline(w.Cluster, w.From) >= m.End ||
+			slices.ContainsFunc(m.current(""), func(t *tenure) bool { return !probes.ViewFails(t.Record) })
+	case evidence.Fault:
+		count := m.probesSince(w.Active)
+		enough = count >= probes.Window || count == 0 && m.End > m.Deadline(w.Cluster, w.Active)+2*probes.Timeout ||
+			m.Lost(w.Cluster, record.LostReach)
+	case evidence.End:
+		deleted := slices.ContainsFunc(m.Commits, func(c record.Commit) bool { return c.Value == "" })
+		tested := deleted && len(m.Probes) > 0 && m.Probes[0].View || m.probesSince(probes.FirstFault(m.Record)) >= probes.Window
+		untested := slices.ContainsFunc(m.Checks, func(e record.Expectation) bool { return e.Oracle == rule.Impact })
+		answers := slices.ContainsFunc(m.all, func(one *manager) bool {
+			recent := probes.Since(one.Probes, w.From)
+			return len(recent) >= probes.Window/2 && len(probes.Failed(recent[len(recent)-probes.Window/2:])) == 0
+		})
+		if enough = (tested || untested) && answers || m.probesSince(w.From) >= probes.Window; !tested && !untested {
+			need.Untested = fmt.Sprintf("fewer than %d probes ran while the program had to answer", probes.Window)
+		}
+	}
+	if enough {
+		return nil
+	}
+	return []evidence.Need{need}
 }

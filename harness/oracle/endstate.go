@@ -3,7 +3,9 @@ package oracle
 import (
 	"fmt"
 	"strings"
+	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/evidence"
 	"github.com/stormwatch/stormwatch/harness/internal/objects"
 	"github.com/stormwatch/stormwatch/harness/internal/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -20,6 +22,8 @@ type EndState struct{}
 
 // Name is "end state".
 func (EndState) Name() string { return "end state" }
+
+func (EndState) applies(m *manager) bool { return m.Replica }
 
 // judge returns the worst verdict.
 func (o EndState) judge(m *manager) record.Verdict { return o.findings(m)[0] }
@@ -76,4 +80,27 @@ func revertingWrites(managers []*manager) (harm []objects.Violation) {
 		}
 	}
 	return harm
+}
+
+const (
+	// quietTime is how long a controller must do nothing new to count as finished.
+	quietTime = 5 * time.Second
+	// warmUpTimeout is how long it may take to show how it treats its objects without a fault.
+	warmUpTimeout = 30 * time.Second
+)
+
+// needs waits for a baseline before the first fault. After the last one, a new leader may have a backlog. It has passed the remaining
+// parents by once it has finished none of them for a while.
+func (o EndState) needs(m *manager, w evidence.Wait) []evidence.Need {
+	switch {
+	case !o.applies(m):
+	case w.Stage == evidence.Start && (m.End < w.From+quietTime || objects.Of(m.Record).Learning(quietTime)):
+		return []evidence.Need{{What: "the controller's routine", Until: w.From + warmUpTimeout}}
+	case w.Stage == evidence.End:
+		if pending, finished := objects.Of(m.Record).Backlog(); pending {
+			until := max(m.replicasSettle(w), finished) + 2*objects.Overdue + quietTime
+			return []evidence.Need{{What: "the controller's backlog", Until: until}}
+		}
+	}
+	return nil
 }

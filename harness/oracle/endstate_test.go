@@ -142,7 +142,6 @@ func TestParentsGetEveryKindOfChild(t *testing.T) {
 		"the objects were not listed":   {unfinishedParent[:5], unfinishedParent[6:], skip, "could not be listed"},
 		"no parent got a child earlier": {unfinishedParent[5:], nil, skip, "no object got a child before"},
 	})
-	require.Equal(t, 1, objects.Of(run(append(events{killedAt20}, unfinishedParent...)...)).Pending())
 }
 
 func TestLateWriteMustNotUndo(t *testing.T) {

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/evidence"
+	"github.com/stormwatch/stormwatch/harness/internal/trouble"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -74,4 +76,61 @@ func (m *manager) describeChange(cluster string, at time.Duration) string {
 		}
 	}
 	return "a change"
+}
+
+// needs waits for a late view until it is staler than allowed, and keeps a fault active until it has put the manager to the test.
+func (o Freshness) needs(m *manager, w evidence.Wait) []evidence.Need {
+	var needs []evidence.Need
+	if isSettling(w) { // by then each of the manager's recurring tasks has run once
+		round := min(m.Timing.Stay, m.Bounds().Round())
+		needs = append(needs, evidence.Need{What: "a round of the manager's tasks", Until: w.From + round, Fixed: true})
+	}
+	for _, t := range m.current(w.Cluster) {
+		switch {
+		case w.Stage == evidence.Update && t.Manager == w.Manager:
+			needs = append(needs, evidence.Need{What: "an update to be shown", Until: t.staleAt(w), Fixed: true})
+		case w.Stage == evidence.Fault && t.manager == m && !t.isBusy(w.Active):
+			need := evidence.Need{What: "an update to be delivered", Until: t.due(w), Always: true}
+			if !t.isUnreachable() {
+				need.Untested = fmt.Sprintf("after %s began, the client kept no key in %s and got no update, nor did it have to",
+					w.Fault.Text, t.cluster)
+			}
+			needs = append(needs, need)
+		case w.Stage == evidence.Overtime && t.manager == m && w.Fault.To < 0 && m.isOnWire() && t.isUnreachable():
+			needs = append(needs, evidence.Need{
+				What: "a member that answers", Until: w.Fault.From + m.Bounds().Regain(1), Always: true, // an election is over by then
+				Untested: w.Fault.Text + " left the client no endpoint that works, so it could only recover after the fault",
+			})
+		}
+	}
+	return append(needs, overtime(o, m, w, "a late recovery")...)
+}
+
+// maxPostponements is how many recoveries a run waits for in a row. On an overloaded link, the control client loses and regains the cluster
+// again and again.
+const maxPostponements = 8
+
+// staleAt returns when a view that shows no more updates is certainly staler than allowed.
+func (t *tenure) staleAt(w evidence.Wait) time.Duration {
+	margin := t.CalmAt(t.cluster, t.End) + t.Timing.Load
+	if t.Timing.Slack > 0 { // in real time, the control client may still have requests in flight
+		margin = max(margin, trouble.ControlTimeout(t.Timing))
+	}
+	deadline := t.Deadline(t.cluster, w.From)
+	if deadline == t.End { // no client can read, or no member sends updates
+		deadline = t.due(w)
+	}
+	return min(deadline, t.due(w)+maxPostponements*t.Bounds().Regain(1)) + margin
+}
+
+// isBusy reports whether a fault that took effect at an instant has something to disturb. Without a view or a probe, that takes a lock, a
+// key that is kept, or an update.
+func (t *tenure) isBusy(since time.Duration) bool {
+	if !t.Viewless || hasProbes(t.all) || t.Lock.Cluster == t.cluster || t.upkeep().Keys > 0 {
+		return true
+	}
+	log := t.DeliveryLog(t.cluster)
+	return log != nil && slices.ContainsFunc(t.Commits, func(c record.Commit) bool {
+		return c.Cluster == t.cluster && c.Begun > since && c.Key != "" && log.HasSeen(writeOf(c))
+	})
 }

@@ -14,11 +14,14 @@ import (
 // isExplicit reports whether the user specified the claim, as opposed to a Lease object that was found in the audit log.
 func (o *ownership) isExplicit() bool { return !o.Granted || slices.Contains(o.owner.Things, o.Key) }
 
+// hasRivalFor reports whether another replica has used a Lease object.
+func (m *manager) hasRivalFor(key string) bool {
+	return slices.ContainsFunc(m.all, func(other *manager) bool { return other != m && slices.Contains(other.LeaseObjects, key) })
+}
+
 // dropUncontended drops the Lease objects that only one replica uses, if replicas contend for any other.
-func dropUncontended(managers []*manager, all []*ownership) []*ownership {
-	alone := func(o *ownership) bool {
-		return !slices.ContainsFunc(managers, func(m *manager) bool { return m != o.owner && slices.Contains(m.LeaseObjects, o.Key) })
-	}
+func dropUncontended(all []*ownership) []*ownership {
+	alone := func(o *ownership) bool { return !o.owner.hasRivalFor(o.Key) }
 	if !slices.ContainsFunc(all, func(o *ownership) bool { return o.Granted && !alone(o) }) {
 		return all
 	}

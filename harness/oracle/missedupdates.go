@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/delivery"
+	"github.com/stormwatch/stormwatch/harness/internal/evidence"
 	"github.com/stormwatch/stormwatch/harness/internal/format"
 	"github.com/stormwatch/stormwatch/harness/internal/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/trouble"
@@ -52,7 +53,7 @@ func (t *tenure) gaps() (gaps []gap) {
 		if c.Cluster != t.cluster || c.Begun < t.From || c.Revision == 0 {
 			continue
 		}
-		write := delivery.Write{Key: c.Key, Revision: c.Revision, Begun: c.Begun}
+		write := writeOf(*c)
 		from, to, ok := deliveries.Skipped(write)
 		if !ok {
 			continue
@@ -92,4 +93,39 @@ func (g gap) describe(m *manager) string {
 		}
 	}
 	return text + fmt.Sprintf("\nit received later events, but had not read the key again until %s", m.formatTime(g.to))
+}
+
+func writeOf(c record.Commit) delivery.Write {
+	return delivery.Write{Key: c.Key, Revision: c.Revision, Begun: c.Begun}
+}
+
+// needs waits for an update that a view lacks, or that a watch has skipped, until it counts as lost.
+func (NothingLost) needs(m *manager, w evidence.Wait) (needs []evidence.Need) {
+	b := m.Bounds()
+	for _, t := range m.current(w.Cluster) {
+		switch {
+		case w.Stage == evidence.Values:
+			lost := t.Deadline(t.cluster, w.From) + b.Usual() + 2*trouble.ControlTimeout(m.Timing)
+			needs = append(needs, evidence.Need{What: "every update to be shown", Until: min(lost, t.due(w)+b.Overtime()), Fixed: true})
+		case w.Stage == evidence.End && t.lacksSkippedUpdate():
+			needs = append(needs, evidence.Need{What: "a skipped update to be read", Until: t.due(w) + b.Usual() + b.Attach()})
+		}
+	}
+	return needs
+}
+
+// lacksSkippedUpdate reports whether a manager without a view lacks an update that one of its watches has skipped.
+func (t *tenure) lacksSkippedUpdate() bool {
+	log := t.DeliveryLog(t.cluster)
+	if !t.Viewless || log == nil {
+		return false
+	}
+	deliveries, history := log.Deliveries(t.End, func() trouble.Spans { return t.disrupted }), t.History(t.cluster, t.End)
+	return slices.ContainsFunc(t.Commits, func(c record.Commit) bool {
+		if c.Cluster != t.cluster || c.Begun < t.From || c.History != history || c.Revision == 0 {
+			return false
+		}
+		_, until, skipped := deliveries.Skipped(writeOf(c))
+		return skipped && until == delivery.Never
+	})
 }

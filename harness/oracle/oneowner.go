@@ -126,7 +126,7 @@ func ownerships(managers []*manager) (all []*ownership) {
 			}
 		}
 	}
-	all = dropUncontended(managers, all)
+	all = dropUncontended(all)
 	slices.SortStableFunc(all, func(a, b *ownership) int { return cmp.Compare(a.From, b.From) })
 	jobs := map[*manager]bool{}
 	for _, o := range all {

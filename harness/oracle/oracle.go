@@ -9,6 +9,8 @@
 // A check is a pure function of a finished [record.Record], and of shared data derived from it (manager.go). It does not look at the
 // running world, so it cannot race with it, and it can be tested with histories written by hand. Time limits come from the record's bounds.
 //
+// While a run is under way, a check also says what evidence it still needs, and until when (needs.go).
+//
 // A verdict must make sense to a reader who has not seen the run. A failed one describes the worst violation, a passed one how close the
 // run came to a violation. If a run gives a check nothing to judge, the verdict is "not asked" and says why.
 //
@@ -57,19 +59,22 @@ func Judge(r *record.Record) []record.Verdict { return JudgeBy(r, All()...) }
 
 // JudgeBy is like Judge, but runs only the given checks, which is faster.
 func JudgeBy(r *record.Record, oracles ...Oracle) []record.Verdict {
-	all := newManagers(r)
+	return judgeAll(newManagers(r), oracles)
+}
+
+// optional is a check that only some runs have a verdict of.
+type optional interface{ applies(*manager) bool }
+
+func judgeAll(all []*manager, oracles []Oracle) []record.Verdict {
 	var verdicts []record.Verdict
 	for _, o := range oracles {
-		if _, needsReplica := o.(EndState); needsReplica && !r.Replica {
+		if o, ok := o.(optional); ok && !o.applies(all[0]) {
 			continue
 		}
 		if joint, ok := o.(interface {
 			findings(*manager) []record.Verdict
 		}); ok {
 			verdicts = append(verdicts, joint.findings(all[0])...)
-			continue
-		}
-		if _, needsProbe := o.(Availability); needsProbe && !hasProbes(all) {
 			continue
 		}
 		worst := []record.Verdict{all[0].attribute(o.judge(all[0]))}

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/delivery"
+	"github.com/stormwatch/stormwatch/harness/internal/evidence"
 	"github.com/stormwatch/stormwatch/harness/internal/format"
 	"github.com/stormwatch/stormwatch/harness/internal/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -61,6 +63,44 @@ func (o OwnKeys) judge(m *manager) record.Verdict {
 		return passed(o, "no key was missing")
 	}
 	return passed(o, "%s", f.margin())
+}
+
+// needs waits until each own key exists, and each lease of such a key or of a lock was renewed. A key exists for as long as its lease
+// lives, so it takes until then to see that renewals have stopped. For a manager that declares its timing, that is [bound.Timing.Stay].
+// For one on the wire, it follows from the TTL that etcd has granted.
+func (o OwnKeys) needs(m *manager, w evidence.Wait) []evidence.Need {
+	const what = "a renewal of each lease"
+	if !isSettling(w) {
+		return overtime(o, m, w, "a missing key to return")
+	}
+	var needs []evidence.Need
+	for _, t := range m.current("") {
+		upkeep := t.upkeep()
+		if upkeep.Renewed < w.From {
+			needs = append(needs, evidence.Need{What: what, Until: w.From + m.Timing.Stay, Always: true})
+		}
+		since, due := w.From, t.due(w)
+		if w.Stage == evidence.Fault && m.Lock.Cluster == w.Cluster { // the leader has until then to give up
+			since = due
+		}
+		for _, f := range t.FaultsOn(t.cluster) {
+			if f.To < 0 { // an etcd leader that is cut off still answers renewals for a few election timeouts
+				since = max(since, f.From+5*m.Timing.Election)
+			}
+		}
+		if m.isOnWire() && upkeep.Keys+len(m.Things) > 0 && upkeep.Renewed < since && (m.End <= due || !t.isUnreachable()) {
+			needs = append(needs, evidence.Need{What: what, Until: due + m.Bounds().Expiry() + m.Bounds().Registered()})
+		}
+	}
+	return needs
+}
+
+// upkeep returns what the managers keep in the cluster now.
+func (t *tenure) upkeep() delivery.Upkeep {
+	if log := t.DeliveryLog(t.cluster); log != nil && log.Upkeep != nil {
+		return *log.Upkeep
+	}
+	return delivery.Upkeep{Renewed: delivery.Never}
 }
 
 // observeLag returns how late the harness may see a key change: it looks once per election timeout.

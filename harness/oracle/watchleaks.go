@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/evidence"
 	"github.com/stormwatch/stormwatch/harness/internal/format"
 	"github.com/stormwatch/stormwatch/harness/internal/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/trouble"
@@ -147,4 +148,39 @@ func (t *tenure) checkExtraWatches(key string, most int, s span) []violation {
 			format.Value(key), record.Stamp(left.From), record.Stamp(left.To), most, strings.Join(where, ", "))}}
 	}
 	return nil
+}
+
+// needs waits while a manager on the wire has more watches than before the first fault. If they grew before that fault, which may have
+// closed them, it waits for a calm period whose thirds can be compared.
+func (Leaks) needs(m *manager, w evidence.Wait) (needs []evidence.Need) {
+	if w.Stage != evidence.End || !m.isOnWire() {
+		return nil
+	}
+	b := m.Bounds()
+	for _, t := range m.current("") {
+		calm, start, routine := t.due(w)+b.Usual(), t.ManagerStart, min(t.Disturbed()-1, t.End)
+		if t.watchesIncrease(routine, t.End) {
+			needs = append(needs, evidence.Need{What: "extra watches to be closed", Until: calm + b.Attach()})
+		}
+		if third := (routine - start) / 3; t.watchesIncrease(start+third, start+2*third, start+3*third) {
+			needs = append(needs, evidence.Need{What: "the number of watches to level off", Until: calm + 3*b.Attach()})
+		}
+	}
+	return needs
+}
+
+// watchesIncrease reports whether some key was watched at the first instant, and had more watches open at each later one than before.
+func (t *tenure) watchesIncrease(instants ...time.Duration) bool {
+	var before map[string]int
+	for _, at := range instants {
+		open := map[string]int{}
+		for _, w := range t.WatchesAt(t.cluster, at) {
+			open[w.Key]++
+		}
+		if before != nil {
+			maps.DeleteFunc(open, func(key string, n int) bool { return before[key] == 0 || n <= before[key] })
+		}
+		before = open
+	}
+	return len(before) > 0
 }

@@ -161,6 +161,14 @@ func (l *Log) TTL(key string) time.Duration {
 	return 0
 }
 
+// Upkeep is the state of what all managers of a cluster have to keep there: their own keys, and the leases of those and of their locks.
+type Upkeep struct {
+	Keys int
+	// Renewed is the earliest of the leases' last renewals, and [Never] without a lease that a run can wait for. It is negative if a key is
+	// missing, a lease was never renewed, or etcd did not answer.
+	Renewed time.Duration
+}
+
 // HasLeasedKeys reports whether the client has a key under a lease.
 func (l *Log) HasLeasedKeys() bool { return len(l.keys) > 0 }
 

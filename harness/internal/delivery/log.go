@@ -32,6 +32,8 @@ type Log struct {
 	LockPuts []Put
 	// HolderOnly are the ranges that a program follows only while it holds its lock.
 	HolderOnly []Range
+	// Upkeep is what the run found when it last asked etcd; nil until then.
+	Upkeep *Upkeep
 
 	contender Contender
 
@@ -149,7 +151,7 @@ func (l *Log) Copy() *Log {
 	return &Log{
 		Updates: slices.Clip(l.Updates), Follows: slices.Clone(l.Follows), Starts: slices.Clip(l.Starts), Refusals: slices.Clip(l.Refusals),
 		Uses: slices.Clip(l.Uses), Locks: slices.Clone(l.Locks), LockPuts: slices.Clip(l.LockPuts), HolderOnly: l.HolderOnly,
-		Marks: slices.Clip(l.Marks), Waits: slices.Clone(l.Waits),
+		Marks: slices.Clip(l.Marks), Waits: slices.Clone(l.Waits), Upkeep: l.Upkeep,
 	}
 }
 

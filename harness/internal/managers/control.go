@@ -11,11 +11,9 @@ import (
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/internal/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/control"
+	"github.com/stormwatch/stormwatch/harness/internal/trouble"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
-
-// ControlTimeout returns how long a control client waits for an answer: longer than the manager does, to tell late answers from lost ones.
-func ControlTimeout(t bound.Timing) time.Duration { return 2 * t.RequestTimeout }
 
 // controlInterval returns the time between two requests of a control client.
 func controlInterval(t bound.Timing) time.Duration { return t.RequestTimeout / 2 }
@@ -29,7 +27,7 @@ func (m *Manager) startControl(ctx context.Context, c *cluster.Cluster) {
 	known := map[string]clientv3.Config{} // the members that the manager could know, including those that have left since
 	history := 0
 	ctl := &control.Client{
-		Cluster: c.Name(), Every: every, Timeout: ControlTimeout(t), Prefixes: m.group.Workload.Prefixes, Recorder: m.Recorder,
+		Cluster: c.Name(), Every: every, Timeout: trouble.ControlTimeout(t), Prefixes: m.group.Workload.Prefixes, Recorder: m.Recorder,
 		Epoch: epoch, ExtraPrefixes: func() []string { return cluster.SampleRewrittenKey(c) },
 		Lease: int64(m.Number), NeedsLease: func() bool { return len(m.group.Workload.Things)+len(m.ownKeys(c)) > 0 },
 		Members: func(served bool) map[string]clientv3.Config {

@@ -8,6 +8,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/kube"
 	"github.com/stormwatch/stormwatch/harness/internal/run"
+	"github.com/stormwatch/stormwatch/harness/internal/trouble"
 )
 
 // controllerClient is a replica of a Kubernetes controller: a program that reaches etcd through an API server of its own.
@@ -29,7 +30,7 @@ func (cc controllerClient) firstMember(c *cluster.Cluster) int {
 func (cc controllerClient) startControl(ctx context.Context, c *cluster.Cluster) {
 	t := cc.run.Timing()
 	ctl := &kube.ControlClient{
-		Server: cc.program.Server, Cluster: c.Name(), Number: cc.Number, Every: controlInterval(t), Timeout: ControlTimeout(t),
+		Server: cc.program.Server, Cluster: c.Name(), Number: cc.Number, Every: controlInterval(t), Timeout: trouble.ControlTimeout(t),
 		Epoch: func() int { return cc.Recorder.Doubtful(c.Name()) }, Recorder: cc.Recorder, WrittenKeys: cc.group.Workload.Prefixes,
 	}
 	cc.run.Go(func(context.Context) { ctl.Run(ctx) })

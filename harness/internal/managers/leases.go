@@ -157,23 +157,46 @@ func (g *Group) leases(ctx context.Context, c *cluster.Cluster, d engine.Direct)
 	return ids, err
 }
 
-// Renewed reports whether all of the managers' own keys exist in the cluster, and the wire shows a renewal of each of their leases after
-// since. For a lease whose traffic does not pass the wire, etcd's remaining TTL has to do, although an election resets it too.
-func (g *Group) Renewed(c *cluster.Cluster, since time.Duration) bool {
-	renewed := true
-	err := g.eachLease(c, func(l *clientv3.LeaseTimeToLiveResponse) {
-		renewed = renewed && (ttlOf(l) > delivery.MaxLease || run.FromRecord(g.Run.Recorder, func(r *record.Record) bool {
-			for _, seen := range slices.Backward(r.Leases) {
-				if seen.Cluster == c.Name() && seen.ID == int64(l.ID) {
-					return seen.Renewed > seen.At && seen.Renewed >= since
-				}
-			}
-			return ttlOf(l)-time.Duration(l.TTL)*time.Second <= r.End-since
-		}))
-	})
-	if err != nil || !renewed {
-		return false
+// LearnLateTTL is [Manager.LearnTTL] for a first manager that is judged by its traffic, and had no lease when it started.
+func (g *Group) LearnLateTTL() error {
+	if m := g.First(); m != nil && g.Sources().Keys == Traffic && g.Run.Timing().LeaseTTL == 0 {
+		return m.LearnTTL()
 	}
-	missing, err := cluster.Missing(g.Run.Context, c, g.OwnKeys(c)) // last, since a lease that has just expired is not listed
-	return err == nil && len(missing) == 0
+	return nil
+}
+
+// RecordUpkeep asks each cluster for the managers' keys and leases, and records what it finds.
+func (g *Group) RecordUpkeep() {
+	for _, c := range g.Clusters {
+		own, renewed := g.OwnKeys(c), delivery.Never
+		err := g.eachLease(c, func(l *clientv3.LeaseTimeToLiveResponse) {
+			if ttlOf(l) <= delivery.MaxLease {
+				renewed = min(renewed, g.lastRenewal(c, l))
+			}
+		})
+		missing, failed := cluster.Missing(g.Run.Context, c, own) // last, since a lease that has just expired is not listed
+		if err != nil || failed != nil || len(missing) > 0 {
+			renewed = -1
+		}
+		for _, m := range g.managersOf(c) {
+			m.Recorder.UpdateDeliveryLog(c.Name(), func(l *delivery.Log) { l.Upkeep = &delivery.Upkeep{Keys: len(own), Renewed: renewed} })
+		}
+	}
+}
+
+// lastRenewal returns when the wire last showed a renewal of a lease; negative if it never did. For a lease whose traffic does not pass the
+// wire, etcd's remaining TTL has to do, although an election resets it too.
+func (g *Group) lastRenewal(c *cluster.Cluster, l *clientv3.LeaseTimeToLiveResponse) time.Duration {
+	return run.FromRecord(g.Run.Recorder, func(r *record.Record) time.Duration {
+		for _, seen := range slices.Backward(r.Leases) {
+			switch {
+			case seen.Cluster != c.Name() || seen.ID != int64(l.ID):
+			case seen.Renewed > seen.At:
+				return seen.Renewed
+			default:
+				return -1
+			}
+		}
+		return r.End - (ttlOf(l) - time.Duration(l.TTL)*time.Second)
+	})
 }

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/observe"
 	"github.com/stormwatch/stormwatch/harness/internal/program"
 	"github.com/stormwatch/stormwatch/harness/internal/run"
@@ -75,21 +74,4 @@ func workPause(r *record.Record) (longest time.Duration) {
 // holdsLock reports whether etcd has the manager as the holder of the lock.
 func holdsLock(r *record.Record) bool {
 	return slices.ContainsFunc(r.Turns(), func(t record.Turn) bool { return t.To < 0 && t.Manager == r.Manager })
-}
-
-// Handover returns when the lock in a cluster last changed hands; false if it never has, or if it has no holder now.
-func (g *Group) Handover(c *cluster.Cluster) (at time.Duration, changed bool) {
-	g.Run.Recorder.Look(func(r *record.Record) {
-		if turns := r.Turns(); r.Lock.Cluster == c.Name() && len(turns) > 1 {
-			at, changed = turns[len(turns)-1].From, turns[len(turns)-1].To < 0
-		}
-	})
-	return at, changed
-}
-
-// WorkedSince reports whether any instance has acted as the leader after an instant.
-func (g *Group) WorkedSince(at time.Duration) bool {
-	return slices.ContainsFunc(g.list, func(m *Manager) bool {
-		return run.FromRecord(m.Recorder, func(r *record.Record) bool { return len(r.Work) > 0 && r.Work[len(r.Work)-1].To > at })
-	})
 }

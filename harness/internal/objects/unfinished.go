@@ -47,14 +47,16 @@ func (s *Set) Unfinished() (harm []Violation, unchecked string) {
 	return harm, unchecked
 }
 
-// Pending counts the children that [Set.Unfinished] may miss unless the controller still creates them.
-func (s *Set) Pending() (n int) {
+// Backlog reports whether [Set.Unfinished] may miss a child unless the controller still creates it, and when it last created such a child.
+func (s *Set) Backlog() (pending bool, finished time.Duration) {
 	s.eachRequiredChild(s.requiredChildren(), func(parent *object, p spec, example *object) {
-		if p.to == forever && parent.child(example.Resource) == nil {
-			n++
+		if child := parent.child(example.Resource); child != nil {
+			finished = max(finished, child.At)
+		} else if p.to == forever {
+			pending = true
 		}
 	})
-	return n
+	return pending, finished
 }
 
 // eachRequiredChild calls f with each spec that a parent got before the last fault ended, and an example of each kind of child that it

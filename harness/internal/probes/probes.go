@@ -69,6 +69,11 @@ func Failed(all []record.Probe) []record.Probe {
 	return slices.DeleteFunc(slices.Clone(all), succeeded)
 }
 
+// ViewFails reports whether an instance's view comes from its probe, and the latest one failed.
+func ViewFails(r *record.Record) bool {
+	return len(r.Probes) > 0 && r.Probes[len(r.Probes)-1].View && !succeeded(r.Probes[len(r.Probes)-1])
+}
+
 // FirstFault returns when a fault first began or ended after an instance had started; zero if none did. Earlier probes test no fault.
 func FirstFault(r *record.Record) time.Duration {
 	if at := r.Disturbed(); at <= r.End {

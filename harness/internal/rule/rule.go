@@ -14,6 +14,9 @@ const (
 // Untested is the rule of a skipped verdict that names an untested part of the client, and what the user can add to test it.
 const Untested = "untested"
 
+// Impact is the name of the skipped verdict that says why a run has tested nothing.
+const Impact = "impact"
+
 // The rules of failures that have a diagnosis.
 const (
 	StaleView            = "stale view"

@@ -3,6 +3,7 @@ package run
 import (
 	"fmt"
 
+	"github.com/stormwatch/stormwatch/harness/internal/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -26,7 +27,7 @@ const (
 
 // Requirements are the names under which they fail, in verdicts and in files of known failures.
 var Requirements = [...]string{
-	"start", "recovery", "fresh", "calm", "steady", "owner", "apply", "idle timeout said", "no crash", "measured", "impact",
+	"start", "recovery", "fresh", "calm", "steady", "owner", "apply", "idle timeout said", "no crash", "measured", rule.Impact,
 }
 
 // ErrorRequirements are the names of the requirements whose evidence is an error of the client.

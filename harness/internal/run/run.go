@@ -17,6 +17,9 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
+// ProgressLogger is the name of the logger that says what a long wait is for.
+const ProgressLogger = "progress"
+
 // Run is one run, from before its clusters start until its world is closed. Its methods may be called from any goroutine.
 type Run struct {
 	Engine   string // its name

@@ -17,14 +17,15 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/bench"
+	"github.com/stormwatch/stormwatch/harness/internal/run"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/replay"
 )
 
-// childMessage is a message from a child: a run's result or, before that, what the run is waiting for.
+// childMessage is a message from a child: a run's result or, before that, a warning or what the run is waiting for.
 type childMessage struct {
 	Result *harness.Result
-	Waits  string
+	News   string
 }
 
 // Catalogue looks up the names in a [Spec].
@@ -63,7 +64,7 @@ func Child(open func(keys io.Reader) (Catalogue, error)) {
 			if stopped {
 				return
 			}
-			r := spec.execute(t, c, func(what string) { _ = pipe.Encode(childMessage{Waits: what}) }) // without a parent the run soon ends
+			r := spec.execute(t, c, func(what string) { _ = pipe.Encode(childMessage{News: what}) }) // without a parent the run soon ends
 			stopped = r.Outcome == record.NotJudged
 			if err := pipe.Encode(childMessage{Result: r}); err != nil {
 				panic(err) // FailNow would look like a manager calling os.Exit
@@ -114,12 +115,15 @@ func (s Spec) execute(t *testing.T, c Catalogue, notify func(what string)) *harn
 	return r
 }
 
-// harnessLog returns a logger that forwards only the harness's warnings, which have no logger name.
-func harnessLog(warn func(text string)) *zap.Logger {
-	core := zapcore.NewCore(zapcore.NewJSONEncoder(zapcore.EncoderConfig{}), zapcore.AddSync(io.Discard), zap.WarnLevel)
+// harnessLog returns a logger that forwards only the harness's progress and its warnings, which have no logger name.
+func harnessLog(notify func(what string)) *zap.Logger {
+	core := zapcore.NewCore(zapcore.NewJSONEncoder(zapcore.EncoderConfig{}), zapcore.AddSync(io.Discard), zap.InfoLevel)
 	return zap.New(core, zap.Hooks(func(e zapcore.Entry) error {
-		if e.LoggerName == "" {
-			warn(e.Message)
+		switch {
+		case e.LoggerName == run.ProgressLogger:
+			notify(e.Message)
+		case e.LoggerName == "" && e.Level >= zap.WarnLevel:
+			notify(Warns + e.Message)
 		}
 		return nil
 	}))

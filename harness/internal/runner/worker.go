@@ -188,16 +188,18 @@ func (w Worker) runChild(ctx context.Context, specs []Spec, notify func(what str
 	_ = write.Close() // the child has its own copy
 	decoder := gob.NewDecoder(notifyingReader{read, func() { timer.Reset(limit) }})
 	var decodeErr error
+	began := time.Now()
 	for len(results) < len(specs) && (len(results) == 0 || results[len(results)-1].Outcome != record.NotJudged) {
 		var a childMessage
 		if decodeErr = decoder.Decode(&a); decodeErr != nil {
 			break
 		}
-		if a.Waits != "" {
-			notify(Warns + a.Waits)
+		if a.News != "" {
+			timer.Reset(limit - time.Since(began)) // news buy a run no time
+			notify(a.News)
 			continue
 		}
-		results = append(results, a.Result)
+		results, began = append(results, a.Result), time.Now()
 	}
 	waitErr := cmd.Wait()
 	if p := specs[0].Client.Program; waitErr != nil && p != nil && p.Placeholders().NeedsDir() {

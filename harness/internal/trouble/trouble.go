@@ -19,6 +19,9 @@ import (
 // Keepalive names the allowance for a fault that the client can detect only by an unanswered ping.
 const Keepalive = "keepalive"
 
+// ControlTimeout returns how long a control client waits for an answer: longer than the manager does, to tell late answers from lost ones.
+func ControlTimeout(t bound.Timing) time.Duration { return 2 * t.RequestTimeout }
+
 // Observations are what happened in one cluster, as far as it concerns one manager. Answers are in the order in which they were sent.
 type Observations struct {
 	bound.Bounds

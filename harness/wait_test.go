@@ -7,10 +7,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
+	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/internal/counters"
+	"github.com/stormwatch/stormwatch/harness/internal/run"
 	"github.com/stormwatch/stormwatch/harness/virtual"
 )
 
@@ -51,6 +54,19 @@ func TestRunWaitsOnlyForExpiringLeases(t *testing.T) {
 			require.InDelta(t, c.want.Seconds(), (r.Record.ManagerClose - over).Seconds(), 2, "%s", r)
 		})
 	}
+}
+
+func TestLongWaitSaysWhatItIsFor(t *testing.T) {
+	candidate, e := counters.Watching(), virtual.New(t, 1)
+	candidate.New = registeringMirror(false).New
+	timing := e.Timing()
+	timing.Slack = bound.Outside().Slack // as in real time
+	core, logs := observer.New(zap.InfoLevel)
+	s := harness.Scenario{Name: "a-test", Clusters: oneMember, Body: func(w *harness.World) { w.StartManager() }}
+	harness.Execute(t.Context(), e, s, candidate, harness.Options{Seed: 1, Timing: &timing, Log: zap.New(core)})
+	lines := logs.FilterLoggerName(run.ProgressLogger).All()
+	require.Len(t, lines, 1)
+	require.Equal(t, "waits up to 1m0s more for a renewal of each lease (own keys)", lines[0].Message)
 }
 
 // registeringMirror writes its own key under a lease before it watches, and may renew that lease.

@@ -1,0 +1,83 @@
+package oracle
+
+import (
+	"testing"
+
+	"github.com/stormwatch/stormwatch/harness/internal/evidence"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+func contested(r *record.Record) { r.Things = []string{"/locks/l/"} }
+
+func TestOneOwnerWaitsForASuccessor(t *testing.T) {
+	active := all(contested, blackhole("alpha", 10, never))
+	lost, job := owns("alpha", 1, 1, 16), all(contested, owns("alpha", 1, 7, 8))
+	owner := inStage(evidence.Owner, holding)
+	checkNeeds(t, OneOwner{}, map[string]needCase{
+		"it has an owner":        {history: ongoing(17, active, owns("alpha", 1, 1, never)), wait: holding},
+		"it has lost its owner":  {history: ongoing(17, active, lost), wait: holding, what: "new owner", until: 36.7},
+		"another has claimed it": {history: ongoing(19, active, lost, manager2(owns("alpha", 2, 18, never))), wait: holding},
+		"owners come and go": {
+			history: ongoing(51, active, lost, owns("alpha", 2, 18, 50)), wait: holding, what: "new owner", until: 52.3,
+		},
+		"no job since":          {history: ongoing(21, job), wait: ending, what: "new owner", until: 40.7},
+		"between two jobs":      {history: ongoing(23, job, owns("alpha", 2, 21, 22)), wait: ending},
+		"a first owner":         {history: ongoing(11, active), wait: owner, what: "an owner", until: 30.5},
+		"an owner after a loss": {history: ongoing(17, active, lost), wait: owner, what: "an owner", until: 34.7},
+	})
+}
+
+func TestOneOwnerWaitsForATakeover(t *testing.T) {
+	active, takeover := all(contested, blackhole("alpha", 10, never)), inStage(evidence.Takeover, holding)
+	takeover.Manager = 1
+	claims := func(formerUntil, otherFrom float64, more ...event) *record.Record {
+		return ongoing(40, active, owns("alpha", 1, 0, formerUntil), manager2(owns("alpha", 2, otherFrom, 30), all(more...)))
+	}
+	const untested = "no standby had taken over from instance 1 by 40"
+	checkNeeds(t, OneOwner{}, map[string]needCase{
+		"not yet": {
+			history: ongoing(12, active, owns("alpha", 1, 0, never)), wait: takeover, what: "standby", until: 34.7,
+		},
+		"takeover":                     {history: claims(20, 22), wait: takeover},
+		"next job":                     {history: claims(8, 12), wait: takeover},
+		"short turns":                  {history: claims(11, 1), wait: takeover},
+		"own heartbeat":                {history: claims(20, 12, otherLock), wait: takeover, untested: untested},
+		"shard moved before the fault": {history: claims(5, 6), wait: takeover, untested: untested},
+	})
+}
+
+func TestOneOwnerWaitsForWork(t *testing.T) {
+	leader := all(asProgram, withLock, blackhole("alpha", 10, never), queued(1, 1, 1, never), ownsPrefix(1, never))
+	handover := func(work ...float64) event {
+		return all(asProgram, withLock, queued(1, 1, 1, 20), ownsPrefix(1, 20), prints(2), queued(2, 2, 5, never),
+			manager2(ownsPrefix(20, never), prints(work...)))
+	}
+	takeover := inStage(evidence.Takeover, ending)
+	checkNeeds(t, OneOwner{}, map[string]needCase{
+		"the leader may give up": {history: ongoing(13, leader, prints(2)), wait: holding, what: "time to recover", until: 14},
+		"it has not":             {history: ongoing(15, leader, prints(2)), wait: holding},
+		"--leads is outdated":    {history: ongoing(15, leader, leadsSucceeds(9, 9)), wait: holding, what: "--leads", until: 18},
+		"--leads has answered":   {history: ongoing(15, leader, leadsSucceeds(14, 14.2)), wait: holding},
+		"no work yet":            {history: ongoing(25, handover()), wait: takeover, what: "to work", until: 40.5},
+		"no work in time":        {history: ongoing(41, handover()), wait: takeover, untested: `changed hands at 20\.000s`},
+		"the work is too fresh":  {history: ongoing(20.5, handover(20.1)), wait: takeover, what: "to work", until: 40.5},
+		"it has worked":          {history: ongoing(21, handover(20.1)), wait: takeover},
+		"short turns": {
+			history: ongoing(21.1, withLock, queued(1, 1, 1, 20), queued(2, 2, 5, 21), queued(1, 3, 20.5, never), prints(2, 21.05)),
+			wait:    takeover,
+		},
+	})
+}
+
+func TestOneOwnerWaitsForReplicas(t *testing.T) {
+	healed := evidence.Wait{Stage: evidence.End, From: at(24)}
+	late := all(killedAt20, leads(1, 22), writesAt(5, 30))
+	checkNeeds(t, OneOwner{}, map[string]needCase{
+		"after a fault":      {history: ongoing(25, killedAt20), wait: healed, what: "settle", until: 30.2},
+		"after a new leader": {history: ongoing(29, killedAt20, manager2(leads(28, 43))), wait: healed, what: "settle", until: 34.2},
+		"settled":            {history: ongoing(35, killedAt20, manager2(leads(28, 43))), wait: healed},
+		"a rival may still contend": {
+			history: ongoing(35, late, manager2()), wait: healed, what: "without the lease", until: 75.2,
+		},
+	})
+}
