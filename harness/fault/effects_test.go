@@ -3,6 +3,7 @@ package fault_test
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"slices"
 	"testing"
@@ -57,9 +58,35 @@ func TestFaultEffectsInVirtualTime(t *testing.T) {
 	}
 }
 
+var all = flag.Bool("all", false, "test every effect in real time too")
+
+// embeddedEffects need code of the embedded engine that its own tests do not reach. The other effects are the same code on all engines.
+var embeddedEffects = []string{
+	"a failed write ends the member, and its data are good",
+	"a member that starts while its disk fails dies again, until the heal",
+	"a hung apply stops events and not the rest",
+	"a slow apply delays the answer to a write",
+	"a slow link delays commits and keeps the leader",
+	"refusal turns away new connections only",
+	"a reset cuts what is open and what comes",
+	"half-open connections carry nothing for good, and new ones work",
+	"a write whose answer is dropped took effect",
+	"a member that lost its disk comes back under its name with another id and all data",
+	"a member list names an address at which nothing listens, until the heal",
+	"a learner refuses clients until it is promoted",
+	"a restored cluster has the keys, the revision and the leases of its backup",
+	"expired certificates turn away new connections until they are renewed, and leave open ones",
+	"expired tokens are refused, passwords are not, and open watches continue",
+}
+
 func TestFaultEffectsInRealTime(t *testing.T) {
 	testutil.SkipIfShort(t)
-	for _, e := range allEffects() {
+	cases := allEffects()
+	if !*all {
+		cases = slices.DeleteFunc(cases, func(e effectCase) bool { return !slices.Contains(embeddedEffects, e.name) })
+		require.Len(t, cases, len(embeddedEffects), "an effect was renamed")
+	}
+	for _, e := range cases {
 		t.Run(e.name, func(t *testing.T) {
 			t.Parallel()
 			runEffect(t, embedded.Engine{}, e)
