@@ -34,12 +34,9 @@ func (g *Group) Close() error {
 			limit = g.Run.Bounds().Calm() + g.Run.Bounds().Expiry()
 		}
 	}
-	return g.recordLeftovers("Close", limit, func() (left, goroutines []string) {
-		for _, m := range g.list {
-			goroutines = append(goroutines, m.client.goroutines()...)
-		}
+	return g.recordLeftovers("Close", limit, g.list, func() (left []string) {
 		if slices.ContainsFunc(g.list, func(m *Manager) bool { return m.caps.Outlives }) {
-			return nil, goroutines // resources still in use cannot be told from leaks
+			return nil // resources still in use cannot be told from leaks
 		}
 		for _, c := range g.Clusters {
 			left = append(left, g.leftovers(c)...)
@@ -47,7 +44,7 @@ func (g *Group) Close() error {
 				left = append(left, cluster.RemainingKeys(c, m.keysAtClose[c])...)
 			}
 		}
-		return left, goroutines
+		return left
 	})
 }
 
@@ -57,20 +54,26 @@ func (g *Group) CheckRemoved(c *cluster.Cluster, within time.Duration) error {
 	if g.closedDuringFault(c) {
 		return nil
 	}
-	return g.recordLeftovers("Apply removed "+c.Name(), within, func() (left, goroutines []string) { return g.leftovers(c), nil })
+	return g.recordLeftovers("Apply removed "+c.Name(), within, nil, func() []string { return g.leftovers(c) })
 }
 
-// recordLeftovers waits until find finds nothing, for limit at most, and records what it still finds then.
-func (g *Group) recordLeftovers(after string, limit time.Duration, find func() (left, goroutines []string)) error {
-	var left, goroutines []string
-	_, err := g.Run.Await(limit, func() bool {
-		left, goroutines = find()
-		return len(left)+len(goroutines) == 0
+// recordLeftovers waits until find finds nothing and the closed managers have no goroutines, for limit at most, and records what is left.
+func (g *Group) recordLeftovers(after string, limit time.Duration, closed []*Manager, find func() []string) error {
+	goroutines := func() (stacks []string) {
+		for _, m := range closed {
+			stacks = append(stacks, m.client.goroutines()...)
+		}
+		return stacks
+	}
+	var left []string
+	clean, err := g.Run.Await(limit, func() bool {
+		left = find()
+		return len(left) == 0 && len(goroutines()) == 0 // a list of goroutines is expensive, and a lease may take a minute to expire
 	})
-	if err != nil {
+	if clean || err != nil {
 		return err
 	}
-	for _, stack := range goroutines {
+	for _, stack := range goroutines() {
 		g.Run.Recorder.LeftGoroutine(after, stack)
 	}
 	for _, what := range left {
