@@ -8,7 +8,7 @@ OVERLAY := $(BUILD)/overlay/overlay.json
 RACE := ./harness/embedded ./harness/process ./harness/internal/supervisor ./harness/point ./harness/link ./harness/rpc ./harness/record ./harness/schedule ./manager/...
 
 .PHONY: help upgrade-etcd records test-guard test-processes test-old-etcd test-programs test-settings test-bugs test-kubernetes test-alert test-patroni run matrix docs test test-all test-first-half test-second-half test-wild race race-all lint bench replay-build release test-replay test-replay-module newest-go test-replay-soak
-.PHONY: test-scenarios test-discovery test-memory test-docs test-bugs-caught test-bugs-fixed night night-steps
+.PHONY: test-scenarios test-discovery test-memory test-docs test-bugs-caught test-bugs-fixed test-replay-a-k test-replay-l-z night night-steps
 
 run: ## the main job: every scenario on both engines against the reference manager
 	go run ./cmd/stormwatch run --engine all
@@ -52,15 +52,15 @@ test: ## all tests except the nightly ones, including the separate examples modu
 # twice runs tests, and judges their runs again by what etcd told each client. That must not fail a client whose own view was fresh.
 twice = kept=$$(mktemp -d) && STORMWATCH_KEEP=$$kept $(1) && go run ./internal/rejudge -told $$kept && rm -r $$kept
 
-test-all: test-first-half test-second-half test-scenarios test-discovery test-memory test-docs ## the next six targets
+test-all: test-first-half test-second-half test-scenarios test-discovery test-memory test-docs ## the next six targets, one after the other
 
 # These runs are in virtual time, and only compute. Their timeouts allow for make night, where they get what processor time is left.
 # The tests in real time that they skip would starve there, and make test runs those in full.
-test-first-half: ## every good manager through the scenarios from a to l: all workloads, several seeds, full-length runs
-	go test -count 1 -timeout 3h ./scenarios -run 'TestGoodManagersPass$$///^[a-l]' -all
+test-first-half: ## every good manager through the scenarios from a to k: all workloads, full-length runs, three seeds or only GOOD_SEED
+	go test -count 1 -timeout 3h ./scenarios -run 'TestGoodManagersPass$$///^[a-k]/$(GOOD_SEED)' -all
 
 test-second-half: ## the same for the other scenarios
-	go test -count 1 -timeout 3h ./scenarios -run 'TestGoodManagersPass$$///^[^a-l]' -all
+	go test -count 1 -timeout 3h ./scenarios -run 'TestGoodManagersPass$$///^[^a-k]/$(GOOD_SEED)' -all
 
 test-scenarios: ## the other tests of the scenarios, with several seeds and full-length runs
 	go test -count 1 -timeout 3h ./scenarios -skip 'TestGoodManagersPass$$|InRealTime$$' -all
@@ -180,10 +180,16 @@ SEEDS ?= 10
 REPEATS ?= 5
 
 test-replay: ## SEEDS seeds of every scenario, REPEATS times each, to the same digest; UPDATE=-update regenerates golden transcripts
+test-replay-a-k: ## its half with the scenarios from a to k
+test-replay-l-z: ## its other half
+test-replay test-replay-a-k test-replay-l-z:
 	go run ./cmd/stormwatch overlay $(BUILD)/overlay
 	STORMWATCH_REPLAY_BUILD=yes CGO_ENABLED=0 go test -trimpath -overlay $(OVERLAY) ./harness/replay
-	CGO_ENABLED=0 go test -trimpath -overlay $(OVERLAY) ./cmd/stormwatch -run 'TestASeedReplays|TestTranscripts|TestDifferentSeeds' -count 1 -timeout 3h -need-replay -seeds $(SEEDS) -repeats $(REPEATS) $(UPDATE)
+	CGO_ENABLED=0 go test -trimpath -overlay $(OVERLAY) ./cmd/stormwatch -run 'TestASeedReplays|TestTranscripts|TestDifferentSeeds' -count 1 -timeout 3h -need-replay -seeds $(SEEDS) -repeats $(REPEATS) $(UPDATE) $(SKIP)
 	STORMWATCH_REPLAY_BUILD=yes go test ./harness/internal/runner -run TestReplayBuildReplaysSeedExactly -count 1
+
+test-replay-a-k: SKIP := -skip 'TestASeedReplays/^[^a-k]'
+test-replay-l-z: SKIP := -skip 'TestASeedReplays/^[a-k]'
 
 test-replay-module: ## the same in a user's module, which takes a minute to build
 	cd examples && STORMWATCH_REPLAY_BUILD=yes go test ./discovery/stormwatch -run TestASeedReplays -count 1
@@ -214,7 +220,8 @@ COMPUTING += test-memory        # memory that grows for as long as attend runs
 COMPUTING += test-alert         # a rule that Prometheus no longer accepts
 COMPUTING += test-replay-module # a seed that replays here but not in a user's module
 COMPUTING += release            # a program that no longer builds for another system; the first time takes ten minutes
-COMPUTING += test-replay        # a seed that replays four times and not the fifth
+COMPUTING += test-replay-a-k    # a seed that replays four times and not the fifth
+COMPUTING += test-replay-l-z
 
 # These run many clusters at once in real time. Those that also compute come last, when the next lane has ended.
 CROWDED += test-bugs-caught     # a reported bug that the default run no longer catches
