@@ -128,8 +128,10 @@ func clusterEffects() []effect {
 			b.inject(fault.Backup(b.alpha), "Backup(alpha)")
 			b.alpha.PauseLoad() // otherwise the load would soon reach the old revision again
 			undone := b.lease(before)
-			_, err = before.Put(ctx, "/more", "undone")
-			require.NoError(b.t, err)
+			for range 100 { // refreshes of leases write too, also after the restore
+				_, err = before.Put(ctx, "/more", "undone")
+				require.NoError(b.t, err)
+			}
 			last, err := before.Put(ctx, "/test", "undone")
 			require.NoError(b.t, err)
 

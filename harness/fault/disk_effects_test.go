@@ -48,38 +48,6 @@ func diskEffects() []effect {
 			require.Equal(b.t, "v", b.value(b.client(m)))
 			b.awaitWritable(b.client(m))
 		}},
-		{"a disk that failed nothing is repaired by the heal", func(b *fixture) {
-			b.stopWrites()
-			m := b.alpha.Followers()[0]
-			fail := b.inject(fault.FailDisk(m), fmt.Sprintf("FailDisk(%s)", m))
-			require.True(b.t, m.Status().Up, "it had nothing to write")
-			fail.Heal()
-			b.awaitWritable(b.client(m))
-			require.True(b.t, m.Status().Up)
-		}},
-		{"a member that starts while its disk fails dies again, until the heal", func(b *fixture) {
-			b.stopWrites()
-			m := b.alpha.Followers()[0]
-			fail := b.Inject(fault.FailDisk(m))
-			kill := b.Inject(fault.Kill(m))
-			b.Inject(fault.WipeAndRejoin(m)) // the new disk is no better
-			b.await(m.Died, "it has written its data")
-			kill.Heal()
-			require.False(b.t, m.Status().Up)
-			fail.Heal()
-			b.awaitOneLeader()
-			b.awaitWritable(b.client(m))
-		}},
-		{"a member that was killed meanwhile stays down when its disk is repaired", func(b *fixture) {
-			b.stopWrites()
-			m := b.alpha.Followers()[0]
-			fail := b.Inject(fault.FailDisk(m))
-			kill := b.Inject(fault.Kill(m))
-			fail.Heal()
-			require.False(b.t, m.Status().Up)
-			kill.Heal()
-			require.True(b.t, m.Status().Up)
-		}},
 		{"a hung apply stops events and not the rest", func(b *fixture) {
 			leader, follower := b.alpha.Leader(), b.alpha.Followers()[0]
 			watch := b.openWatch(follower)
@@ -112,6 +80,44 @@ func diskEffects() []effect {
 			}, "entries are applied as before")
 			slow.Heal()
 			b.awaitFastWrites(c, delay/2)
+		}},
+	}
+}
+
+// idleDiskEffects need a cluster in which nothing writes after stopWrites.
+func idleDiskEffects() []effect {
+	return []effect{
+		{"a disk that failed nothing is repaired by the heal", func(b *fixture) {
+			b.stopWrites()
+			m := b.alpha.Followers()[0]
+			fail := b.inject(fault.FailDisk(m), fmt.Sprintf("FailDisk(%s)", m))
+			require.True(b.t, m.Status().Up, "it had nothing to write")
+			fail.Heal()
+			b.awaitWritable(b.client(m))
+			require.True(b.t, m.Status().Up)
+		}},
+		{"a member that starts while its disk fails dies again, until the heal", func(b *fixture) {
+			b.stopWrites()
+			m := b.alpha.Followers()[0]
+			fail := b.Inject(fault.FailDisk(m))
+			kill := b.Inject(fault.Kill(m))
+			b.Inject(fault.WipeAndRejoin(m)) // the new disk is no better
+			b.await(m.Died, "it has written its data")
+			kill.Heal()
+			require.False(b.t, m.Status().Up)
+			fail.Heal()
+			b.awaitOneLeader()
+			b.awaitWritable(b.client(m))
+		}},
+		{"a member that was killed meanwhile stays down when its disk is repaired", func(b *fixture) {
+			b.stopWrites()
+			m := b.alpha.Followers()[0]
+			fail := b.Inject(fault.FailDisk(m))
+			kill := b.Inject(fault.Kill(m))
+			fail.Heal()
+			require.False(b.t, m.Status().Up)
+			kill.Heal()
+			require.True(b.t, m.Status().Up)
 		}},
 	}
 }

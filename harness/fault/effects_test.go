@@ -6,12 +6,14 @@ import (
 	"flag"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/stormwatch/stormwatch/fakes/tidb"
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/embedded"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -35,6 +37,7 @@ func effects() []effect {
 type effectCase struct {
 	effect
 	cluster harness.Spec
+	idle    bool // the workload writes nothing while the load is paused
 }
 
 // allEffects are the effects of all faults.
@@ -42,12 +45,15 @@ func allEffects() []effectCase {
 	var list []effectCase
 	add := func(cluster harness.Spec, effects []effect) {
 		for _, e := range effects {
-			list = append(list, effectCase{e, cluster})
+			list = append(list, effectCase{effect: e, cluster: cluster})
 		}
 	}
 	add(harness.Spec{Name: "alpha", Members: 3}, effects())
 	add(harness.Spec{Name: "alpha", Members: 3, TLS: true}, certificateEffects())
 	add(harness.Spec{Name: "alpha", Members: 3, Auth: true}, authEffects())
+	for _, e := range idleDiskEffects() {
+		list = append(list, effectCase{effect: e, cluster: harness.Spec{Name: "alpha", Members: 3}, idle: true})
+	}
 	return list
 }
 
@@ -147,6 +153,12 @@ func (a *attempt) run(t *testing.T, e harness.Engine, tc effectCase) *harness.Re
 	candidate.New = func(s harness.Setup) (harness.Manager, error) {
 		m, err := scenarios.Reference().New(s)
 		return targetRecorder{m, b}, err
+	}
+	if tc.idle { // the other programs write whenever they refresh a lease
+		w := candidate.Workloads[0]
+		advancer := slices.DeleteFunc(w.Programs(), func(p harness.Program) bool { return !strings.HasPrefix(p.Name, "advancer") })
+		w.Programs, candidate.Kinds = func() []harness.Program { return advancer }, []string{tidb.Checkpoint}
+		candidate.Workloads = []*harness.Workload{w}
 	}
 	dir := t.TempDir()
 	if e.Dir() != "" {
