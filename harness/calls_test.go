@@ -137,6 +137,7 @@ func TestUncommonCallsAreDecodedOrReported(t *testing.T) {
 
 func TestHTTPCallsAreDecodedOrReported(t *testing.T) {
 	testutil.SkipIfShort(t)
+	t.Parallel()
 	e := embedded.Engine{}
 	board, recorder := point.NewBoard(e.Timing().Heartbeat, nil), record.NewRecorder(e.Timing())
 	defer board.Close()

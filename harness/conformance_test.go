@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 
@@ -36,12 +37,16 @@ func TestEnginesGiveSameResponses(t *testing.T) {
 		real = append(real, process.New(t, olderVersion))
 	}
 	// Their clusters mostly wait, so they are observed in parallel, and after the virtual engine, which needs its process to itself.
+	t.Parallel()
 	for _, e := range real {
 		for i, o := range observations {
 			t.Run(e.Name()+"/"+o.name, func(t *testing.T) {
 				t.Parallel()
 				want := simulated[i]
 				if e.Name() != (embedded.Engine{}).Name() {
+					if !slices.Contains(quickInProcesses, o.name) {
+						skipUnlessAll(t)
+					}
 					want = strings.NewReplacer(append(differences[o.name], "version "+version.Version,
 						"version "+olderVersion)...).Replace(want)
 				}
@@ -53,6 +58,9 @@ func TestEnginesGiveSameResponses(t *testing.T) {
 
 // olderVersion is a version before the newest.
 const olderVersion = "3.5.21"
+
+// quickInProcesses lists the observations that are made of the older version even without -all.
+var quickInProcesses = []string{"a leader whose disk hangs", "a leader that is isolated", "a member that was killed and is back"}
 
 // differences maps the other engines' answers to the older version's answers.
 var differences = map[string][]string{

@@ -8,8 +8,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/bound"
-	"github.com/stormwatch/stormwatch/harness/embedded"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/schedule"
 	"github.com/stormwatch/stormwatch/harness/virtual"
@@ -24,11 +22,7 @@ func TestReloadSkippedForFixedClusters(t *testing.T) {
 		t.Run(steps, func(t *testing.T) {
 			s, err := schedule.Parse("cluster alpha 1; cluster beta 1; until 2s; " + steps)
 			require.NoError(t, err)
-			timing := bound.Compressed()
-			r := harness.Repeat(t, func() *harness.Result {
-				return harness.Execute(t.Context(), embedded.Engine{}, s.Scenario("a-test"), program("count").Candidate(),
-					harness.Options{Timing: &timing})
-			})
+			r := runCompressed(t, s.Scenario("a-test"), program("count"))
 			require.Equal(t, record.NotAsked, r.Outcome, r)
 			require.Contains(t, r.Cause, left)
 			require.Len(t, schedule.LeftOut(r.Record), 1)

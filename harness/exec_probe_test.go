@@ -13,8 +13,6 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/bound"
-	"github.com/stormwatch/stormwatch/harness/embedded"
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/testutil"
@@ -59,10 +57,7 @@ func runCache(t *testing.T, mode, probe string, ready time.Duration, body func(*
 		w.StartManager()
 		body(w, w.Cluster("alpha"))
 	}}
-	timing := bound.Compressed()
-	return harness.Repeat(t, func() *harness.Result {
-		return harness.Execute(t.Context(), embedded.Engine{}, s, e.Candidate(), harness.Options{Timing: &timing})
-	})
+	return runCompressed(t, s, e)
 }
 
 func deleteKeys(w *harness.World, alpha *harness.Cluster) {
@@ -105,6 +100,7 @@ func TestFailingProbeFailsOnlyAvailability(t *testing.T) {
 }
 
 func TestProbeThatNeverSucceedsIsUsageError(t *testing.T) {
+	t.Parallel()
 	for probe, want := range map[string]string{
 		"no-such-command":                   "the probe cannot be run: exit status 127",
 		`printf "\033[2J$API_TOKEN"; false`: `exit status 1: ***`,

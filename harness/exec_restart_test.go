@@ -4,15 +4,12 @@ package harness_test
 
 import (
 	"fmt"
-	"path/filepath"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/bound"
-	"github.com/stormwatch/stormwatch/harness/embedded"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/schedule"
 	"github.com/stormwatch/stormwatch/internal/testutil"
@@ -24,10 +21,7 @@ func runSteps(t *testing.T, p harness.Exec, steps string) *harness.Result {
 	t.Parallel()
 	s, err := schedule.Parse("cluster alpha 1; " + steps)
 	require.NoError(t, err)
-	timing := bound.Compressed()
-	return harness.Repeat(t, func() *harness.Result {
-		return harness.Execute(t.Context(), embedded.Engine{}, s.Scenario("a-test"), p.Candidate(), harness.Options{Timing: &timing})
-	})
+	return runCompressed(t, s.Scenario("a-test"), p)
 }
 
 // The outage is longer than the program's time to start, and the program is killed again in the middle of it.
@@ -44,23 +38,23 @@ func TestProgramStartsWhileEtcdIsUnreachable(t *testing.T) {
 }
 
 // exitsAtSecondStart returns a program that exits at once when it is started for the second time.
-func exitsAtSecondStart(t *testing.T) harness.Exec {
-	p, starts := program("count"), filepath.Join(t.TempDir(), "starts")
-	p.Command = "echo >> " + starts + "; [ $(wc -l < " + starts + ") -ne 2 ] && " + p.Command
+func exitsAtSecondStart() harness.Exec {
+	p := program("count")
+	p.Command = "echo >> {dir}/starts; [ $(wc -l < {dir}/starts) -ne 2 ] && " + p.Command
 	return p
 }
 
 const startInOutage = "0s for 1s KillManager(1); 500ms for 2s BlackholeManager(alpha, 1)"
 
 func TestExitAtStartInOutageIsRestarted(t *testing.T) {
-	p := exitsAtSecondStart(t)
+	p := exitsAtSecondStart()
 	p.Restart = true
 	r := runSteps(t, p, startInOutage)
 	require.Equal(t, record.Passed, r.Outcome, r)
 }
 
 func TestExitAtStartInOutageSuggestsRestart(t *testing.T) {
-	r := runSteps(t, exitsAtSecondStart(t), startInOutage)
+	r := runSteps(t, exitsAtSecondStart(), startInOutage)
 	require.Equal(t, []string{"start"}, r.FailedOracles(), r)
 	require.Contains(t, r.String(), "add --restart")
 }

@@ -22,33 +22,47 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// runProgram runs a program through a body, on one cluster.
+// runCompressed runs a program through a scenario in real time, with the compressed timing. A stall may change more than the outcome,
+// such as how long a fault lasts. So a run that stalled is repeated even if it was judged, and counts only if no better one follows.
+func runCompressed(t *testing.T, s harness.Scenario, p harness.Exec) *harness.Result {
+	t.Helper()
+	timing := bound.Compressed()
+	run := func() *harness.Result {
+		return harness.Execute(t.Context(), embedded.Engine{}, s, p.Candidate(), harness.Options{Timing: &timing})
+	}
+	r := harness.Repeat(t, run)
+	if r.Stalled != nil {
+		t.Logf("repeated, since %v", r.Stalled)
+		if again := harness.Repeat(t, run); again.Stalled == nil || r.Outcome == record.NotJudged {
+			return again
+		}
+	}
+	return r
+}
+
+// runProgram runs a program through a body, on a cluster of one member.
 func runProgram(t *testing.T, mode string, body func(*harness.World, *harness.Cluster)) *harness.Result {
 	t.Parallel()
-	s := harness.Scenario{Name: "a-test", Clusters: []harness.Spec{{Name: "alpha", Members: 3}}, Body: func(w *harness.World) {
+	s := harness.Scenario{Name: "a-test", Clusters: oneMember, Body: func(w *harness.World) {
 		w.StartManager()
 		body(w, w.Cluster("alpha"))
 	}}
-	timing := bound.Compressed()
-	return harness.Repeat(t, func() *harness.Result {
-		return harness.Execute(t.Context(), embedded.Engine{}, s, program(mode).Candidate(), harness.Options{Timing: &timing})
-	})
+	return runCompressed(t, s, program(mode))
 }
 
 func TestProgramIsJudgedLikeGoManager(t *testing.T) {
 	testutil.SkipIfShort(t)
-	r := runProgram(t, "count", func(w *harness.World, alpha *harness.Cluster) {
-		kill := w.Inject(fault.Kill(alpha.Member(harness.RoleWatched)))
-		kill.RequireRecovery(alpha)
-	})
+	t.Parallel()
+	s := harness.Scenario{Name: "a-test", Clusters: threeMembers, Body: func(w *harness.World) {
+		alpha := w.Cluster("alpha")
+		w.StartManager()
+		w.Inject(fault.Kill(alpha.Member(harness.RoleWatched))).RequireRecovery(alpha)
+	}}
+	r := runCompressed(t, s, program("count"))
 	require.Equal(t, record.Passed, r.Outcome, r)
 	require.NotEmpty(t, r.Record.Watches, "its watches are on record")
 	require.NotEmpty(t, r.Record.Connections)
 	require.Contains(t, r.Record.Transcript(record.TranscriptOptions{}), "program 1: it is to count")
-
-	r = runStale(t)
-	require.Equal(t, record.Failed, r.Outcome, r)
-	require.Contains(t, r.FailedOracles(), "freshness")
 }
 
 func TestPlacementIgnoresClusterUnknownToProgram(t *testing.T) {
@@ -60,23 +74,21 @@ func TestPlacementIgnoresClusterUnknownToProgram(t *testing.T) {
 			w.StartManager(harness.WatchOn(w.Cluster("beta").Leader()))
 		},
 	}
-	timing := bound.Compressed()
-	r := harness.Repeat(t, func() *harness.Result {
-		return harness.Execute(t.Context(), embedded.Engine{}, s, program("count").Candidate(), harness.Options{Timing: &timing})
-	})
+	r := runCompressed(t, s, program("count"))
 	require.Equal(t, record.Passed, r.Outcome, r)
 }
 
-func runStale(t *testing.T) *harness.Result {
-	timing := bound.Compressed()
-	s := harness.Scenario{Name: "a-test", Clusters: []harness.Spec{{Name: "alpha", Members: 3}}, Body: func(w *harness.World) {
+func TestProgramOnHungLeaderIsStale(t *testing.T) {
+	testutil.SkipIfShort(t)
+	t.Parallel()
+	s := harness.Scenario{Name: "a-test", Clusters: threeMembers, Body: func(w *harness.World) {
 		leader := w.Cluster("alpha").Leader()
 		w.StartManager(harness.WatchOn(leader))
 		w.Inject(fault.HangDisk(leader)).RequireRecovery(w.Cluster("alpha"))
 	}}
-	return harness.Repeat(t, func() *harness.Result {
-		return harness.Execute(t.Context(), embedded.Engine{}, s, program("count").Candidate(), harness.Options{Timing: &timing})
-	})
+	r := runCompressed(t, s, program("count"))
+	require.Equal(t, record.Failed, r.Outcome, r)
+	require.Contains(t, r.FailedOracles(), "freshness")
 }
 
 func TestProgramCrashFailsWithLastOutput(t *testing.T) {
@@ -90,6 +102,7 @@ func TestProgramCrashFailsWithLastOutput(t *testing.T) {
 
 func TestOwnerPausedPastLeaseMustResign(t *testing.T) {
 	testutil.SkipIfShort(t)
+	t.Parallel()
 	for does, failed := range map[string][]string{"own forever": {"one owner"}, "own while connected": nil} {
 		t.Run(does, func(t *testing.T) {
 			r := runProgram(t, does, func(w *harness.World, alpha *harness.Cluster) {
@@ -109,6 +122,7 @@ func TestOwnerPausedPastLeaseMustResign(t *testing.T) {
 
 func TestOwnerWithHungDiskMustResign(t *testing.T) {
 	testutil.SkipIfShort(t)
+	t.Parallel()
 	for does, failed := range map[string][]string{"renew without work": {"one owner"}, "own while it works": nil} {
 		t.Run(does, func(t *testing.T) {
 			r := runProgram(t, does, func(w *harness.World, alpha *harness.Cluster) {
@@ -139,10 +153,7 @@ func TestProgramReceivesReloadsOnStdin(t *testing.T) {
 		w.Manage(alpha, beta)
 		w.RequireFresh(alpha)
 	}}
-	timing := bound.Compressed()
-	r := harness.Repeat(t, func() *harness.Result {
-		return harness.Execute(t.Context(), embedded.Engine{}, s, p.Candidate(), harness.Options{Timing: &timing})
-	})
+	r := runCompressed(t, s, p)
 	require.Equal(t, record.Passed, r.Outcome, r)
 }
 
@@ -170,7 +181,10 @@ func TestRestartedProgramKeepsItsArguments(t *testing.T) {
 		w.Inject(fault.KillManager(1)).Heal()
 	}}
 	timing := bound.Compressed()
-	r := harness.Execute(t.Context(), embedded.Engine{}, s, p.Candidate(), harness.Options{Timing: &timing})
+	r := harness.Repeat(t, func() *harness.Result {
+		require.NoError(t, os.RemoveAll(arguments))
+		return harness.Execute(t.Context(), embedded.Engine{}, s, p.Candidate(), harness.Options{Timing: &timing})
+	})
 	written, err := os.ReadFile(arguments)
 	require.NoError(t, err, r)
 	starts := strings.Fields(string(written))
@@ -195,10 +209,7 @@ func TestExitAfterFaultRequiresRestartOption(t *testing.T) {
 			w.RequireFresh(alpha)
 			w.RequireOwner(alpha)
 		}}
-		timing := bound.Compressed()
-		r := harness.Repeat(t, func() *harness.Result {
-			return harness.Execute(t.Context(), embedded.Engine{}, s, p.Candidate(), harness.Options{Timing: &timing})
-		})
+		r := runCompressed(t, s, p)
 		require.Equal(t, failed, r.FailedOracles(), r)
 		require.Equal(t, !restart, strings.Contains(r.String(), "exits-on-error"), r)
 		require.Equal(t, restart,
@@ -238,13 +249,13 @@ func TestFailedProgramRestartFailsRun(t *testing.T) {
 	testutil.SkipIfShort(t)
 	t.Parallel()
 	p := program("count")
-	p.Command = "mkdir " + filepath.Join(t.TempDir(), "lock") + " && " + p.Command
+	p.Command = "mkdir {dir}/lock && " + p.Command
 	s := harness.Scenario{Name: "a-test", Clusters: []harness.Spec{{Name: "alpha", Members: 1}}, Body: func(w *harness.World) {
 		w.StartManager()
 		w.Inject(fault.KillManager(1)).Heal()
 		w.RequireFresh(w.Cluster("alpha"))
 	}}
-	r := harness.Execute(t.Context(), embedded.Engine{}, s, p.Candidate(), harness.Options{})
+	r := runCompressed(t, s, p)
 	require.Equal(t, []string{"start"}, r.FailedOracles(), r)
 	require.Contains(t, r.String(), "File exists")
 }
@@ -288,7 +299,7 @@ func TestClientFaultsSkippedInContainer(t *testing.T) {
 			w.StartManager()
 			w.Inject(fault.Pause(1))
 		}}
-		r := harness.Execute(t.Context(), embedded.Engine{}, s, p.Candidate(), harness.Options{})
+		r := runCompressed(t, s, p)
 		require.Equal(t, record.NotAsked, r.Outcome, r)
 		require.Contains(t, r.Cause, "docker runs the program in a container")
 	}
@@ -307,7 +318,6 @@ func TestPolledOwnershipEndsAtLastClaim(t *testing.T) {
 		Ask:   `while sleep 1; do echo "{\"clusters\": [{\"cluster\": \"alpha\", \"owns\": [$(cat '` + owns + `')]}]}"; done`,
 	}
 	writeView := func(text string) { require.NoError(t, os.WriteFile(owns, []byte(text), 0o600)) }
-	timing := bound.Compressed()
 	s := harness.Scenario{Name: "a-test", Clusters: []harness.Spec{{Name: "alpha", Members: 1}}, Body: func(w *harness.World) {
 		client, err := clientv3.New(clientv3.Config{Endpoints: []string{w.Cluster("alpha").Leader().Endpoint()}})
 		require.NoError(t, err)
@@ -321,9 +331,7 @@ func TestPolledOwnershipEndsAtLastClaim(t *testing.T) {
 		require.NoError(t, err)
 		w.Sleep(2 * time.Second)
 	}}
-	r := harness.Repeat(t, func() *harness.Result {
-		return harness.Execute(t.Context(), embedded.Engine{}, s, asked.Candidate(), harness.Options{Timing: &timing})
-	})
+	r := runCompressed(t, s, asked)
 	require.Equal(t, record.Passed, r.Outcome, r)
 	require.Len(t, r.Record.Owned, 1)
 	require.Contains(t, r.Record.Transcript(record.TranscriptOptions{}), "program 1: it did not end within 1s of SIGTERM, and was killed")

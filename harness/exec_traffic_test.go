@@ -16,8 +16,6 @@ import (
 
 	"github.com/stormwatch/stormwatch/fakes/services"
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/bound"
-	"github.com/stormwatch/stormwatch/harness/embedded"
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/testutil"
@@ -73,6 +71,7 @@ func TestSilentProgram(t *testing.T) {
 
 func TestViewlessProgramIsJudgedByDeliveries(t *testing.T) {
 	testutil.SkipIfShort(t)
+	t.Parallel()
 	for processes, test := range map[string]struct {
 		want     record.Outcome
 		wantText string
@@ -100,10 +99,7 @@ func TestViewlessProgramIsJudgedByDeliveries(t *testing.T) {
 				// The member still sends its events, and the link holds them.
 				w.Inject(fault.Blackhole(alpha.Member(harness.RoleWatched))).RequireRecovery(alpha)
 			}}
-			timing := bound.Compressed()
-			r := harness.Repeat(t, func() *harness.Result {
-				return harness.Execute(t.Context(), embedded.Engine{}, s, p.Candidate(), harness.Options{Timing: &timing})
-			})
+			r := runCompressed(t, s, p)
 			require.Equal(t, test.want, r.Outcome, r)
 			require.Contains(t, r.String(), test.wantText)
 		})
@@ -112,6 +108,7 @@ func TestViewlessProgramIsJudgedByDeliveries(t *testing.T) {
 
 func TestUntestedProgramIsSkipped(t *testing.T) {
 	testutil.SkipIfShort(t)
+	t.Parallel()
 	hang := func(member string) func(*harness.World, *harness.Cluster) {
 		return func(w *harness.World, alpha *harness.Cluster) {
 			w.Inject(fault.Blackhole(alpha.Member(member))).RequireRecovery(alpha)
@@ -138,10 +135,7 @@ func TestUntestedProgramIsSkipped(t *testing.T) {
 					test.body(w, w.Cluster("alpha"))
 				},
 			}
-			timing := bound.Compressed()
-			r := harness.Repeat(t, func() *harness.Result {
-				return harness.Execute(t.Context(), embedded.Engine{}, s, p.Candidate(), harness.Options{Timing: &timing})
-			})
+			r := runCompressed(t, s, p)
 			require.Equal(t, record.NotAsked, r.Outcome, r)
 			require.Contains(t, r.Cause, why)
 		})
@@ -159,10 +153,7 @@ func TestWatchScenarioSkipsProgramWithoutUpdates(t *testing.T) {
 		Name: "a-test", Clusters: []harness.Spec{{Name: "alpha", Members: 1}}, Watches: true, SkipUntested: true,
 		Body: func(w *harness.World) { w.StartManager() },
 	}
-	timing := bound.Compressed()
-	r := harness.Repeat(t, func() *harness.Result {
-		return harness.Execute(t.Context(), embedded.Engine{}, s, p.Candidate(), harness.Options{Timing: &timing})
-	})
+	r := runCompressed(t, s, p)
 	require.Equal(t, record.NotAsked, r.Outcome, r)
 	require.Contains(t, r.Cause, "the scenario is about watches")
 	require.Contains(t, fmt.Sprint(r.NotAsked()), "/shop/* got no update")
@@ -180,10 +171,7 @@ func TestFailingRunSkipsNeedlessWaits(t *testing.T) {
 		w.StartManager(harness.WatchOn(alpha.Member("m2")))
 		w.Inject(fault.Kill(alpha.Member("m2"))).RequireRecovery(alpha)
 	}}
-	timing := bound.Compressed()
-	r := harness.Repeat(t, func() *harness.Result {
-		return harness.Execute(t.Context(), embedded.Engine{}, s, p.Candidate(), harness.Options{Timing: &timing})
-	})
+	r := runCompressed(t, s, p)
 	require.Equal(t, record.Failed, r.Outcome, r)
 	kill := r.Record.Faults[0]
 	require.Less(t, kill.From, 30*time.Second, "it has waited for a view until the program's time to start was over")
@@ -205,10 +193,7 @@ func TestFailedProgramIsMeasuredUntilItRecovers(t *testing.T) {
 				w.StartManager(harness.WatchOn(alpha.Member("m2")))
 				w.Inject(fault.Kill(alpha.Member("m2"))).RequireRecovery(alpha)
 			}}
-			timing := bound.Compressed()
-			r := harness.Repeat(t, func() *harness.Result {
-				return harness.Execute(t.Context(), embedded.Engine{}, s, p.Candidate(), harness.Options{Timing: &timing})
-			})
+			r := runCompressed(t, s, p)
 			require.Equal(t, []string{"freshness"}, r.FailedOracles(), r)
 			require.Equal(t, does == "watch-late", r.Recovery > r.Bound, r)
 			require.Contains(t, r.Failed()[0].Symptom, wantText)

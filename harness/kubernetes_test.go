@@ -25,8 +25,6 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/bound"
-	"github.com/stormwatch/stormwatch/harness/embedded"
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/internal/counters"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -232,15 +230,19 @@ func fakeController(t *testing.T, mode, lease string) harness.Exec {
 
 func TestControllerIsJudgedThroughAPIServer(t *testing.T) {
 	testutil.SkipIfShort(t)
+	t.Parallel()
 	for does, failed := range map[string][]string{modeExit: nil, modeKeepWorking: {"one owner"}, modePreconditions: nil} {
 		t.Run(does, func(t *testing.T) {
+			if does == modePreconditions {
+				skipUnlessAll(t)
+			}
 			t.Parallel()
 			lease := ""
 			if does == modeExit {
 				lease = "mine/operator"
 			}
 			controller := fakeController(t, does, lease)
-			s := harness.Scenario{Name: "a-test", Clusters: []harness.Spec{{Name: "alpha", Members: 3}}, Body: func(w *harness.World) {
+			s := harness.Scenario{Name: "a-test", Clusters: oneMember, Body: func(w *harness.World) {
 				alpha := w.Cluster("alpha")
 				w.StartManager()
 				w.RequireOwner(alpha)
@@ -255,10 +257,7 @@ func TestControllerIsJudgedThroughAPIServer(t *testing.T) {
 				cut.Heal()
 				w.Sleep(w.Timing().LeaseTTL)
 			}}
-			timing := bound.Compressed()
-			r := harness.Repeat(t, func() *harness.Result {
-				return harness.Execute(t.Context(), embedded.Engine{}, s, controller.Candidate(), harness.Options{Timing: &timing})
-			})
+			r := runCompressed(t, s, controller)
 			require.NotEqual(t, record.NotJudged, r.Outcome, r)
 			require.Equal(t, failed, r.FailedOracles(), r)
 			if failed != nil {

@@ -17,8 +17,6 @@ import (
 	"go.etcd.io/etcd/client/v3/concurrency"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/bound"
-	"github.com/stormwatch/stormwatch/harness/embedded"
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/testutil"
@@ -84,6 +82,7 @@ func TestLockProgram(t *testing.T) {
 
 func TestProgramIsJudgedByItsWork(t *testing.T) {
 	testutil.SkipIfShort(t)
+	t.Parallel()
 	const leads = "test -f {dir}/leads"
 	for name, test := range map[string]struct {
 		does string
@@ -117,10 +116,7 @@ func TestProgramIsJudgedByItsWork(t *testing.T) {
 				w.RequireOwner(alpha)
 				cut.Heal()
 			}}
-			timing := bound.Compressed()
-			r := harness.Repeat(t, func() *harness.Result {
-				return harness.Execute(t.Context(), embedded.Engine{}, s, p.Candidate(), harness.Options{Timing: &timing})
-			})
+			r := runCompressed(t, s, p)
 			if test.want == "" {
 				require.True(t, r.Usage, r)
 				require.Contains(t, r.Cause, test.wantText)

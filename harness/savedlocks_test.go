@@ -74,7 +74,7 @@ func TestSavedKeyNeverBlocksLock(t *testing.T) {
 func TestEmbeddedMemberDeletesSavedLock(t *testing.T) {
 	testutil.SkipIfShort(t)
 	requireLockAcquired(t, tryMutex, func(c harness.Candidate) *harness.Result {
-		return executeEmbedded(t, oneMember, c, harness.Options{}, startManager)
+		return harness.Repeat(t, func() *harness.Result { return executeEmbedded(t, oneMember, c, harness.Options{}, startManager) })
 	})
 }
 

@@ -18,7 +18,6 @@ import (
 	"github.com/stormwatch/stormwatch/fakes/lock"
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/bound"
-	"github.com/stormwatch/stormwatch/harness/embedded"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
 	"github.com/stormwatch/stormwatch/internal/testutil"
@@ -35,14 +34,14 @@ func takeoverScenario(name string) harness.Scenario {
 
 func TestBlackholedLeaderIsCaughtWorking(t *testing.T) {
 	testutil.SkipIfShort(t)
+	t.Parallel()
 	for _, mode := range []string{modeCampaignAgain, modeExitLate} {
 		t.Run(mode, func(t *testing.T) {
+			if mode == modeExitLate {
+				skipUnlessAll(t)
+			}
 			t.Parallel()
-			controller, timing := fakeController(t, mode, "").Candidate(), bound.Compressed()
-			r := harness.Repeat(t, func() *harness.Result {
-				s := takeoverScenario("owner-blackholed")
-				return harness.Execute(t.Context(), embedded.Engine{}, s, controller, harness.Options{Timing: &timing})
-			})
+			r := runCompressed(t, takeoverScenario("owner-blackholed"), fakeController(t, mode, ""))
 			require.Equal(t, []string{"one owner"}, r.FailedOracles(), r)
 			require.Contains(t, r.String(), "replica 1 changed ConfigMap mine/tasks")
 		})
