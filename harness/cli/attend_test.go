@@ -83,6 +83,7 @@ func serveKeys(t *testing.T, client *clientv3.Client, prefix string) (view strin
 
 func TestAttendJudgesOnlyWithWrites(t *testing.T) {
 	testutil.SkipIfShort(t)
+	t.Parallel()
 	ctx, end := context.WithCancel(t.Context())
 	defer end()
 	s := startLab(ctx, t, "Ctrl-C ends", "--clusters", "alpha", "--members", "1", "--write", "/app/limit={n}")

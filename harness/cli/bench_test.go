@@ -50,6 +50,7 @@ func TestBenchPrintsLinesForBenchstat(t *testing.T) {
 
 func TestBenchMeasuresInRealTime(t *testing.T) {
 	testutil.SkipIfShort(t)
+	t.Parallel()
 	c := call(t.Context(), "bench", "--engine", embeddedName, "--runs", "2", "--seed", "7", "--case", "leader-killed", "--manager",
 		"polling", "--gobench")
 	require.Equal(t, exitPassed, c.code, c.stderr)

@@ -3,13 +3,16 @@ package cli
 import (
 	"bytes"
 	"context"
+	"flag"
 	"fmt"
 	"io"
 	"log"
 	"math/rand"
 	"os"
 	"os/exec"
+	"runtime"
 	"runtime/pprof"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -32,6 +35,16 @@ const (
 	embeddedName = "embedded"
 )
 
+var all = flag.Bool("all", false, "also run the slow tests, as make test-real-time does")
+
+// skipUnlessAll skips a slow test whose code a quicker one covers.
+func skipUnlessAll(t *testing.T) {
+	t.Helper()
+	if !*all {
+		t.Skip("it is slow: -all runs it, as make test-real-time does")
+	}
+}
+
 func TestMain(m *testing.M) {
 	if os.Getenv(envAsCommand) == "" {
 		os.Unsetenv("GITHUB_ACTIONS") // the output is the same wherever the tests run
@@ -39,6 +52,10 @@ func TestMain(m *testing.M) {
 		Main(catalogue())
 	}
 	Child(catalogue())
+	// The parallel tests run in real time, and mostly wait. -parallel overrides this.
+	if err := flag.Set("test.parallel", strconv.Itoa(2*runtime.GOMAXPROCS(0))); err != nil {
+		panic(err)
+	}
 	os.Exit(m.Run())
 }
 

@@ -26,6 +26,9 @@ func TestManagerCrashFailsRun(t *testing.T) {
 		"exit": `os\.Exit\(1\) ended the process; its last output: .* the session is lost`,
 	} {
 		t.Run(how, func(t *testing.T) {
+			if how == "loop" {
+				skipUnlessAll(t)
+			}
 			t.Setenv(envCrashMode, how)
 			runs := filepath.Join(t.TempDir(), "runs.jsonl")
 			c := call(t.Context(), "run", "calm", "--manager", "dying", "--record", runs, "--json", runs+".json", "--verbose")

@@ -75,6 +75,7 @@ func TestScheduleCommandNeedsConsent(t *testing.T) {
 
 func TestStartupFailureStopsRemainingRuns(t *testing.T) {
 	testutil.SkipIfShort(t)
+	t.Parallel()
 	r := call(t.Context(), "run", "--exec", "echo out of order; exit 3", "--seeds", "1-50")
 	require.Equal(t, exitUsage, r.code, r.stderr)
 	require.Contains(t, r.stdout, "the program exited before it was ready: exit status 3; it has printed:\nout of order")
@@ -83,6 +84,7 @@ func TestStartupFailureStopsRemainingRuns(t *testing.T) {
 
 func TestAdviceForAnEarlyExitFitsTheTraffic(t *testing.T) {
 	testutil.SkipIfShort(t)
+	t.Parallel()
 	const placeholder, placement = "Pass it {alpha}", "accepts its connections"
 	for command, advice := range map[string]string{
 		"echo bad flag; exit 1 # {alpha}": "",
@@ -100,6 +102,7 @@ func TestAdviceForAnEarlyExitFitsTheTraffic(t *testing.T) {
 
 func TestTimeEstimateIncludesScheduleLength(t *testing.T) {
 	testutil.SkipIfShort(t)
+	t.Parallel()
 	r := call(t.Context(), "try", "--exec", "exit 1", "5s for 2m HangDisk(alpha/leader)")
 	require.Contains(t, r.stderr, "this takes about 2m45s")
 }
@@ -112,6 +115,7 @@ done | grep clusters # {alpha}`
 // A program's mistakes are reported as soon as they are seen.
 func TestProgramMistakesAreUsageErrors(t *testing.T) {
 	testutil.SkipIfShort(t)
+	t.Parallel()
 	echoView := func(clusters string) string {
 		return "echo '{\"clusters\": [" + clusters + "]}'; exec sleep 60 # {alpha}"
 	}
@@ -145,6 +149,7 @@ func TestCustomKeyValuesCompareAsJSON(t *testing.T) {
 // A program that reads its own key layout without declaring it shows none of the workload's writes.
 func TestViewWithoutWrittenKeysIsUsageError(t *testing.T) {
 	testutil.SkipIfShort(t)
+	t.Parallel()
 	r := call(t.Context(), "run", "hung-leader", "--exec",
 		`echo '{"clusters": [{"cluster": "alpha", "keys": {}}]}'; exec sleep 60 # {alpha}`, "--ready-within", "1s")
 	require.Equal(t, exitUsage, r.code, r.stderr)

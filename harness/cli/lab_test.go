@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -45,10 +46,14 @@ type runningLab struct {
 	done           chan struct{}
 }
 
+// labsStarted lets labs that start side by side try different ports.
+var labsStarted atomic.Int32
+
 // startLab starts a lab on free ports, and waits for the expected output. Cancelling ctx stops it.
 func startLab(ctx context.Context, t *testing.T, ready string, args ...string) *runningLab {
 	const taken = "address already in use"
-	for port := 24100; port < 25000; port += 20 {
+	for range 45 {
+		port := 24100 + int(labsStarted.Add(1))%45*20
 		s := &runningLab{done: make(chan struct{})}
 		go func() {
 			defer close(s.done)
@@ -126,6 +131,7 @@ func TestLabFaultHealAndVerdict(t *testing.T) {
 
 func TestLabWritesCustomKeys(t *testing.T) {
 	testutil.SkipIfShort(t)
+	t.Parallel()
 	ctx, end := context.WithCancel(t.Context())
 	defer end()
 	s := startLab(ctx, t, "Ctrl-C ends", "--clusters", "alpha", "--members", "1", "--write", "/app/limit={n}")

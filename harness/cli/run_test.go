@@ -81,6 +81,7 @@ func TestRunOverLimitIsNotJudged(t *testing.T) {
 
 func TestRunPrintsATableAndWritesResults(t *testing.T) {
 	testutil.SkipIfShort(t)
+	t.Parallel()
 	file := filepath.Join(t.TempDir(), "results.json")
 	c := call(t.Context(), "run", "hung-leader", "calm", "hung-leader", "--engine", "both", "--seed", "7", "--within", "1m", "--json", file,
 		"--verbose")

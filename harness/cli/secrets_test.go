@@ -82,6 +82,7 @@ func outputFlagsIn(dir string) (flags []string) {
 
 func TestOutputHidesSecretsInFlags(t *testing.T) {
 	testutil.SkipIfShort(t)
+	t.Parallel()
 	const (
 		refused = "http://me:" + secret + "@127.0.0.1:1/view?token=" + secret
 		client  = "echo cannot log in with " + secret + " >&2; sleep 600 # --password " + secret + " {alpha}"

@@ -16,6 +16,7 @@ const hang = "HangDisk(alpha/leader) for 30s"
 
 func TestTryRunsInlineScheduleOnEachEngine(t *testing.T) {
 	testutil.SkipIfShort(t)
+	t.Parallel()
 	c := call(t.Context(), "try", "HangDisk(alpha/leader) at 1s for 2s", "--engine", "all", "--brief")
 	require.Equal(t, exitPassed, c.code, c.stdout)
 	require.Regexp(t, `(?m)^schedule +virtual +polling +counters +\S+ +\S+ +passed`, c.stdout)
