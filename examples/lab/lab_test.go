@@ -2,6 +2,7 @@
 package lab_test
 
 import (
+	"flag"
 	"os/exec"
 	"runtime"
 	"slices"
@@ -17,11 +18,16 @@ import (
 	"github.com/stormwatch/stormwatch/scenarios"
 )
 
+var all = flag.Bool("all", false, "also run a client on an old etcd")
+
 func TestPythonClient(t *testing.T) { try(t, embedded.Engine{}, "python3", "python/client.py") }
 
 func TestNodeClient(t *testing.T) { try(t, embedded.Engine{}, "node", "node/client.mjs") }
 
 func TestPythonClientOnOldEtcd(t *testing.T) {
+	if !*all {
+		t.Skip("it is slow: -all runs it, as make test-real-time does")
+	}
 	if runtime.GOOS != "linux" {
 		t.Skip("the engine process needs Linux")
 	}
@@ -33,8 +39,8 @@ func try(t *testing.T, e harness.Engine, interpreter, file string) {
 	if _, err := exec.LookPath(interpreter); err != nil {
 		t.Skipf("%s is not installed, so the client in it cannot be run: %v", interpreter, err)
 	}
-	all := scenarios.All()
-	hung := all[slices.IndexFunc(all, func(s harness.Scenario) bool { return s.Name == "hung-leader-disk" })]
+	builtIn := scenarios.All()
+	hung := builtIn[slices.IndexFunc(builtIn, func(s harness.Scenario) bool { return s.Name == "hung-leader-disk" })]
 	run := func(t *testing.T, flag string) *harness.Result {
 		t.Parallel()
 		client := harness.Exec{
