@@ -7,6 +7,7 @@ OVERLAY := $(BUILD)/overlay/overlay.json
 # Packages with goroutines of our own on real sockets, disks and clocks, where the race detector finds what virtual time cannot show.
 RACE := ./harness/embedded ./harness/process ./harness/internal/supervisor ./harness/point ./harness/link ./harness/rpc ./harness/record ./harness/schedule ./manager/...
 
+.PHONY: test-module test-examples test-real-time
 .PHONY: help upgrade-etcd records test-guard test-processes test-old-etcd test-programs test-settings test-bugs test-kubernetes test-alert test-patroni run matrix docs test test-all test-first-half test-second-half test-wild race race-all lint bench replay-build release test-replay test-replay-module newest-go test-replay-soak
 .PHONY: test-scenarios test-discovery test-memory test-docs test-bugs-caught test-bugs-fixed test-replay-a-k test-replay-l-z night night-steps
 
@@ -35,19 +36,32 @@ records: ## records for testing a change to the checks, see CONTRIBUTING.md
 docs: ## the generated parts of the docs: the scenario index, the fixes, the list of failpoints and the README's picture
 	go test ./cmd/stormwatch -run TestGenerated -update -count 1
 
-# Real-time tests mostly wait, so we test two more packages at once than there are processors. The slowest start first, and packages that
-# wait run alongside CPU-bound ones.
-AT_ONCE := $(shell expr $$(getconf _NPROCESSORS_ONLN) + 2)
-LONGEST := ./scenarios ./harness/cli ./manager ./harness/fault ./harness/virtual ./harness/embedded ./manager/internal/guardtest ./harness
+# Real-time tests mostly wait, so we test more packages at once than there are processors. The slowest start first, and packages that wait
+# run alongside CPU-bound ones.
+AT_ONCE := $(shell expr $$(getconf _NPROCESSORS_ONLN) + 3)
+LONGEST := ./scenarios ./harness ./harness/cli ./cmd/stormwatch ./harness/fault ./harness/lab ./harness/virtual ./harness/internal/attend
+
+# The compiler and the linker get a lower priority, so that they do not stall the tests that already run.
+GO_TEST := go test -toolexec 'nice -n 5' -timeout 30m
 
 # The scenarios in which the clients of examples/discovery are tested: some of each theme.
 FEW := killed|isolated|hung-leader|frozen|client-blackholed|answered|compacted|goes-back|member-added|rotated
 
-test: ## all tests except the nightly ones, including the separate examples module; about ten minutes on two cores
-	@echo "This takes about ten minutes on two cores. go test prints the results in package order, so the first ones take a while."
-	go test -p $(AT_ONCE) -timeout 30m $(LONGEST) ./...
-	cd examples && go test ./discovery/... -run '/($(FEW))'
-	cd examples && go test -parallel 4 ./bugs ./lab ./proxy ./settings
+test: ## all tests except the nightly ones, including the separate examples module; about five minutes on two cores
+	@echo "This takes about five minutes on two cores. go test prints the results in package order, so the first ones take a while."
+	go build ./... # otherwise both modules would compile it
+	$(MAKE) --no-print-directory -j 2 test-module test-examples
+
+test-module:
+	$(GO_TEST) -p $(AT_ONCE) $(LONGEST) ./...
+
+test-examples:
+	cd examples && $(GO_TEST) -p 1 ./bugs ./lab ./proxy ./settings
+	cd examples && $(GO_TEST) ./discovery/... -run '/($(FEW))'
+
+test-real-time: ## the tests in real time, with the slow ones that make test skips
+	go test -count 1 -timeout 30m -p 1 ./harness ./harness/cli -all
+	go -C examples test -count 1 ./lab -all
 
 # twice runs tests, and judges their runs again by what etcd told each client. That must not fail a client whose own view was fresh.
 twice = kept=$$(mktemp -d) && STORMWATCH_KEEP=$$kept $(1) && go run ./internal/rejudge -told $$kept && rm -r $$kept
@@ -228,6 +242,7 @@ CROWDED += test-bugs-caught     # a reported bug that the default run no longer 
 CROWDED += test-bugs-fixed      # a correct program that it accuses
 CROWDED += test-kubernetes      # a verdict that only a real API server shows to be wrong
 CROWDED += test-wild            # a row of the track record that no longer holds for its library
+CROWDED += test-real-time       # an answer of an old etcd, or a program's mistake, that the quick cases do not show
 CROWDED += race                 # a data race, which three minutes per change would rarely find
 CROWDED += test-docs            # a document that says what no longer happens
 
