@@ -80,7 +80,7 @@ func documentedFigures(t *testing.T) map[string]figures {
 			"lease of more than @":      of("internal/delivery/leased", "MaxLease"),
 			"nothing new for @":         program.Election(),
 			"gets @ that time":          in("harness/internal/managers/traffic.go", `return @ \* m.run.Bounds`),
-			"renewal in the first @ of": times(in("harness/hold.go", `f.From\+@\*r.Timing.Election`), program.Timing.Election),
+			"renewal in the first @ of": times(in("harness/oracle/ownkeys.go", `f.From\+@\*m.Timing.Election`), program.Timing.Election),
 		},
 		"docs/any-program.md": {
 			"takes up to @ MB":             of("cli/keys", "maxKeysFile").(int) >> 20,
