@@ -101,12 +101,15 @@ test-settings: ## the settings that explain gives for etcdctl, Python and Node, 
 	examples/programs/install
 	go -C examples test -count 1 -timeout 20m -parallel 4 ./settings -run 'TestScripts|TestAdvised' -programs $(abspath $(BUILD))/programs
 
+# A default run keeps about a third of a core busy.
+BUGS_AT_ONCE ?= 2
+
 test-bugs: ## how many reported bugs the default run catches: examples/bugs. It takes half an hour; BUGS='dead-lease|one-member' selects
 test-bugs-caught: ## its half with the bugs
 test-bugs-fixed: ## its half with their fixed twins
 test-bugs test-bugs-caught test-bugs-fixed:
 	go build -o $(BUILD)/bugs/stormwatch ./cmd/stormwatch
-	go -C examples/bugs test -count 1 -timeout 2h -parallel 2 -run 'TestDefaultRun/($(BUGS))/$(VARIANT)' \
+	go -C examples/bugs test -count 1 -timeout 2h -parallel $(BUGS_AT_ONCE) -run 'TestDefaultRun/($(BUGS))/$(VARIANT)' \
 		-stormwatch $(abspath $(BUILD))/bugs/stormwatch
 
 test-bugs-caught: VARIANT := bug
