@@ -248,7 +248,8 @@ func TestClientWithAFixDoesNotGetItsDiagnosis(t *testing.T) {
 			onAllMembers("5s for 20s Reset($)") + "until 27s", "",
 		},
 		{"too-many-pings", "keeps its watch", follower{}, "quiet-then-hung", "stale-watch"},
-		{"watch-leak", "replaces its watch all the time", follower{watchFor: 100 * ms, backoff: 100 * ms}, "until 25s", ""},
+		// etcd catches a new watch up within 100 ms. A watch that ended at that very instant could lose the same events again and again.
+		{"watch-leak", "replaces its watch all the time", follower{watchFor: 150 * ms, backoff: 50 * ms}, "until 25s", ""},
 	} {
 		t.Run(c.not+"/"+c.reason, func(t *testing.T) {
 			if testutil.Delegated(t) {
