@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/evidence"
+	"github.com/stormwatch/stormwatch/harness/internal/probes"
 	"github.com/stormwatch/stormwatch/harness/internal/trouble"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -112,7 +113,10 @@ const maxPostponements = 8
 
 // staleAt returns when a view that shows no more updates is certainly staler than allowed.
 func (t *tenure) staleAt(w evidence.Wait) time.Duration {
-	margin := t.CalmAt(t.cluster, t.End) + t.Timing.Load
+	margin := t.Bounds().Usual() + t.Timing.Load
+	if !probes.ViewFails(t.Record) { // a failing probe excuses the view for as long as it fails, and [Availability] waits for that
+		margin = t.CalmAt(t.cluster, t.End) + t.Timing.Load
+	}
 	if t.Timing.Slack > 0 { // in real time, the control client may still have requests in flight
 		margin = max(margin, trouble.ControlTimeout(t.Timing))
 	}

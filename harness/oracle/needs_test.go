@@ -135,6 +135,26 @@ func TestOwnKeysWaitsForARenewal(t *testing.T) {
 	})
 }
 
+func TestEveryWaitEnds(t *testing.T) {
+	active := all(asProgram, blackhole("alpha", 10, never))
+	for name, history := range map[string]event{
+		"the probe keeps failing":  all(active, runProbes(probeTimes(10, 50)...), viewFromProbes),
+		"the view stays stale":     all(active, commit("alpha", 11, "t", "1")),
+		"no member answers":        all(asProgram, withoutView, noReads("alpha", 10, never), keeps(never), runProbes()),
+		"the lock stays vacant":    all(active, withLock, queued(1, 1, 1, 12), ownsPrefix(1, 12), leadsSucceeds(2, 2)),
+		"a child is never created": all(killedAt20, all(unfinishedParent[:5]...), leads(1, 22), writesAt(5, 30), manager2()),
+	} {
+		r := ongoing(600, history)
+		for stage := range evidence.End + 1 {
+			wait := inStage(stage, holding)
+			wait.Manager = 1
+			needs, _ := Needs(r, wait)
+			last, pending := evidence.Last(needs, r.End)
+			require.False(t, pending, "%s: %+v", name, last)
+		}
+	}
+}
+
 func TestFailureOnTheWireEndsMostWaits(t *testing.T) {
 	stale := all(blackhole("alpha", 10, never), keeps(9), commit("alpha", 11, "t", "1"))
 	for name, test := range map[string]struct {
