@@ -45,6 +45,34 @@ func editor(views int, edit func(value string) clientv3.Op) harness.Candidate {
 	return harness.NewCandidate("editor", harness.Mirror{Follow: follow}.New, workload)
 }
 
+// The client answers each event a second late, so it writes while the ledger is two values ahead of what it shows next.
+func TestLaggingWriterDoesNotGoBack(t *testing.T) {
+	workload := harness.Writes(map[string]string{sharedKey: "{id}"})
+	follow := func(ctx context.Context, c *clientv3.Client, publish func(harness.View)) error {
+		var backlog []string
+		for response := range c.Watch(ctx, sharedKey) {
+			for _, e := range response.Events {
+				if value := string(e.Kv.Value); value != "done" {
+					backlog = append(backlog, value)
+				}
+			}
+			for ; len(backlog) > 2; backlog = backlog[1:] {
+				if _, err := c.Put(ctx, sharedKey, "done"); err != nil {
+					return err
+				}
+				for _, value := range []string{backlog[0], "done"} {
+					publish(harness.View{Facts: workload.Facts(map[string]string{sharedKey: value})})
+					time.Sleep(100 * time.Millisecond)
+				}
+			}
+		}
+		return nil
+	}
+	client := harness.NewCandidate("lagging", harness.Mirror{Follow: follow}.New, workload)
+	r := execute(t, oneMember, client, func(w *harness.World) { w.StartManager() })
+	require.Equal(t, record.Passed, r.Outcome, r)
+}
+
 func TestClientMayWriteTheWrittenKey(t *testing.T) {
 	const always = 1 << 30
 	annotate := func(value string) clientv3.Op { return clientv3.OpPut(sharedKey, value+" done") }

@@ -36,9 +36,7 @@ func Replaced(r *record.Record, cluster string, t Template, shown, previous stri
 	if log == nil || len(log.OwnWrites(t.Key)) == 0 {
 		return "", false
 	}
-	commits := slices.DeleteFunc(slices.Clone(r.Commits), func(c record.Commit) bool {
-		return c.Cluster != cluster || c.Subject != t.Subject()
-	})
+	commits := commitsOf(r, cluster, t)
 	for _, own := range slices.Backward(log.OwnWrites(t.Key)) {
 		if show(own.Value) != shown {
 			continue
@@ -58,12 +56,44 @@ func Replaced(r *record.Record, cluster string, t Template, shown, previous stri
 	return "", false
 }
 
+// CatchesUp reports whether a view shows an older value than the previous one, but that one may only have stood for a manager's own
+// value. A manager that is behind replaces values that it has yet to show. The arguments are those of [Replaced].
+func CatchesUp(r *record.Record, cluster string, t Template, shown, previous string, show func(string) string) bool {
+	log := r.DeliveryLog(cluster)
+	if log == nil || len(log.OwnWrites(t.Key)) == 0 || shown == "" || previous == "" {
+		return false
+	}
+	commits := commitsOf(r, cluster, t)
+	index := func(value string) int {
+		return slices.IndexFunc(commits, func(c record.Commit) bool { return c.Value == value && value != "" })
+	}
+	older, newer := index(shown), index(previous)
+	if older < 0 || newer <= older || commits[newer].History != r.History(cluster, r.End) { // a restore does take a view back
+		return false
+	}
+	return slices.ContainsFunc(log.OwnWrites(t.Key), func(own delivery.OwnWrite) bool {
+		replaced := commits[newer].Begun <= own.At && (newer+1 == len(commits) || own.At < commits[newer+1].Begun)
+		return replaced && index(show(own.Value)) < 0
+	})
+}
+
+func commitsOf(r *record.Record, cluster string, t Template) []record.Commit {
+	return slices.DeleteFunc(slices.Clone(r.Commits), func(c record.Commit) bool {
+		return c.Cluster != cluster || c.Subject != t.Subject()
+	})
+}
+
 // LedgerFacts returns the facts of a view, with each value that a manager has written itself exchanged for the one that it replaced.
-func LedgerFacts(c *Cluster, facts Facts) Facts {
+// previous is its result for the view before.
+func LedgerFacts(c *Cluster, facts, previous Facts) Facts {
 	for _, t := range c.ledger.workload.templates {
 		c.run.Recorder.Look(func(r *record.Record) {
-			shown := facts[t.Subject()]
-			if value, ok := Replaced(r, c.name, t, shown, shown, views.Normalize); ok && facts != nil {
+			shown, before := facts[t.Subject()], previous[t.Subject()]
+			value, ok := Replaced(r, c.name, t, shown, shown, views.Normalize)
+			if !ok && CatchesUp(r, c.name, t, shown, before, views.Normalize) {
+				value, ok = before, true
+			}
+			if ok && facts != nil {
 				facts = maps.Clone(facts)
 				facts[t.Subject()] = value
 			}

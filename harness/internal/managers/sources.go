@@ -155,7 +155,7 @@ func (m *Manager) observerHooks(c *cluster.Cluster) observe.Manager {
 		o.Own = func() cluster.Facts { return cluster.OwnFacts(c) }
 	}
 	if s.View == Reported {
-		o.Ledger = func(facts cluster.Facts) cluster.Facts { return cluster.LedgerFacts(c, facts) }
+		o.Ledger = func(shown, previous cluster.Facts) cluster.Facts { return cluster.LedgerFacts(c, shown, previous) }
 	}
 	return o
 }

@@ -36,7 +36,7 @@ type Manager struct {
 	// Own are facts that it need not show, since they follow from what managers have written.
 	Own func() cluster.Facts
 	// Ledger exchanges the values that it has written itself for those of the ledger.
-	Ledger func(cluster.Facts) cluster.Facts
+	Ledger func(shown, previous cluster.Facts) cluster.Facts
 }
 
 // Sample is one observation of what a manager shows of a cluster: a harness.View, a line of a program, or the deliveries so far.
@@ -186,7 +186,7 @@ func (o *Observer) recordView(v Sample, ok bool) {
 	if !ok {
 		v.Facts = nil // facts of a cluster that the manager says it does not manage do not count
 	} else if o.manager.Ledger != nil {
-		v.Facts = o.manager.Ledger(v.Facts)
+		v.Facts = o.manager.Ledger(v.Facts, o.facts)
 	}
 	changes := o.changes(v.Facts)
 	if ok && v.Revision != o.revision || len(changes) > 0 || !ok && !o.absent {

@@ -88,14 +88,18 @@ func (p *Program) replacedValue(t cluster.Template, name, value string, writes i
 	p.mu.Lock()
 	previous := p.probes.facts[t.Subject()]
 	p.mu.Unlock()
+	shown, show := views.Normalize(value), func(written string) string {
+		if failed {
+			return written
+		}
+		found, _ := findValue(t, written, writes)
+		return views.Normalize(found)
+	}
 	p.Run.Recorder.Look(func(r *record.Record) {
-		replaced, own = cluster.Replaced(r, name, t, views.Normalize(value), previous, func(written string) string {
-			if failed {
-				return written
-			}
-			found, _ := findValue(t, written, writes)
-			return views.Normalize(found)
-		})
+		replaced, own = cluster.Replaced(r, name, t, shown, previous, show)
+		if !own && cluster.CatchesUp(r, name, t, shown, previous, show) {
+			replaced, own = previous, true
+		}
 	})
 	return replaced, own
 }
