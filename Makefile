@@ -61,6 +61,7 @@ test-examples:
 
 test-real-time: ## the tests in real time, with the slow ones that make test skips
 	go test -count 1 -timeout 30m -p 1 ./harness ./harness/cli -all
+	go test -count 1 -timeout 30m -p 1 ./scenarios ./harness/fault -run 'InRealTime$$' -all
 	go -C examples test -count 1 ./lab -all
 
 # twice runs tests, and judges their runs again by what etcd told each client. That must not fail a client whose own view was fresh.
@@ -78,6 +79,7 @@ test-second-half: ## the same for the other scenarios
 
 test-scenarios: ## the other tests of the scenarios, with several seeds and full-length runs
 	go test -count 1 -timeout 3h ./scenarios -skip 'TestGoodManagersPass$$|InRealTime$$' -all
+	go test -count 1 -timeout 3h ./harness/virtual ./manager/internal/guardtest -all
 
 test-discovery: ## the clients of examples/discovery through every scenario
 	$(call twice,go -C examples test -count 1 -timeout 3h ./discovery/... -skip TestOnlyVirtualEngineNeedsDialOptions)
