@@ -20,10 +20,6 @@ import (
 // for each member, by default 10 GB.
 const quota = 1 << 30
 
-// commitInterval is how often a member commits its database, by default every 100 ms. No client can tell: reads include the writes that are
-// not committed, and a member that is killed commits first.
-const commitInterval = 5 * time.Second
-
 // catchUpEntries is how many entries a member keeps for those that are behind. Only tests change etcd's default.
 var catchUpEntries = etcdserver.DefaultSnapshotCatchUpEntries
 
@@ -53,7 +49,7 @@ func (m *member) config(log *zap.Logger) config.ServerConfig {
 		MaxSnapFiles:                d.MaxSnapFiles,
 		MaxWALFiles:                 d.MaxWalFiles,
 		QuotaBackendBytes:           quota,
-		BackendBatchInterval:        commitInterval,
+		BackendBatchInterval:        d.BackendBatchInterval,
 		BackendBatchLimit:           d.BackendBatchLimit,
 		BackendFreelistType:         bolt.FreelistMapType,
 		MaxTxnOps:                   d.MaxTxnOps,
