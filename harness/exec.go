@@ -49,7 +49,7 @@ type Exec struct {
 	// scenario has a rival, and the lock is found in the traffic of the two. A workload with one lock says where it is.
 	Works string
 	// Workloads are the workloads that it supports, the default first.
-	Workloads []*Workload
+	Workloads []*Workload `json:"-"`
 	// Kinds are the kinds of facts that it shows. Empty: all of the workload's kinds. [NoKind] alone: none, since it only holds locks.
 	Kinds []string
 	// Poll is how often it reads, if it polls instead of watching. Zero: it watches.
