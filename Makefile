@@ -4,6 +4,9 @@ TOOL := go tool -modfile=.ci/tools.mod
 BUILD := .build
 OVERLAY := $(BUILD)/overlay/overlay.json
 
+# Virtual runs and the compiler have small heaps and make much garbage. Collecting it less often saves a sixth of their time.
+export GOGC ?= 400
+
 # Packages with goroutines of our own on real sockets, disks and clocks, where the race detector finds what virtual time cannot show.
 RACE := ./harness/embedded ./harness/process ./harness/internal/supervisor ./harness/point ./harness/link ./harness/rpc ./harness/record ./harness/schedule ./manager/...
 
