@@ -27,17 +27,18 @@ var stormwatch = flag.String("stormwatch", "", "run the benchmark with the comma
 // program is a row of the table in README.md.
 type program struct {
 	name, language, given string
-	diagnosis             string // "no" if the bug is missed
+	diagnosis             string // "no" if the bug is missed, and "not run" until that is known
 }
 
 // flags are what an operator tells Stormwatch, by the table's column "given".
 var flags = map[string][]string{
 	"probe": {"--env", "PORT={port}", "--probe", "curl -sf 127.0.0.1:{port}/app/limit", "--write", "/app/limit={id}"},
-	"works": {"--works", "working as the leader"},
+	"works": {"--env", "NAME=shop-{number}", "--works", "working as the leader"},
 }
 
 var row = regexp.MustCompile(
-	"^\\| `([a-z-]+)` \\| (Python|Node|Go) \\| [\\w.-]+/[\\w.-]+ #\\d+ \\| [^|]+ \\| (nothing|probe|works) \\| ([a-z-]+) \\|$")
+	"^\\| `([a-z-]+)` \\| (Python|Node|Go) \\| [\\w.-]+/[\\w.-]+ (?:#\\d+|[0-9a-f]{7,}) \\| [^|]+ \\| " +
+		"(nothing|probe|works) \\| ([a-z-]+|not run) \\|$")
 
 func readTable(t *testing.T) []program {
 	t.Helper()
@@ -47,7 +48,7 @@ func readTable(t *testing.T) []program {
 	for line := range strings.Lines(string(readme)) {
 		if strings.HasPrefix(line, "| `") {
 			cells := row.FindStringSubmatch(strings.TrimSpace(line))
-			require.NotNil(t, cells, "want a name, a language, owner/repo #number, the bug, what is given, and a problem or no: %s", line)
+			require.NotNil(t, cells, "want a name, a language, a report, the bug, what is given, and a problem, no or not run: %s", line)
 			programs = append(programs, program{name: cells[1], language: cells[2], given: cells[3], diagnosis: cells[4]})
 		}
 	}
@@ -180,7 +181,7 @@ func TestDefaultRunCatchesBugsOnly(t *testing.T) {
 			} else {
 				total.add(p, "bug", "missed", r)
 			}
-			if p.diagnosis != "no" {
+			if p.diagnosis != "no" && p.diagnosis != "not run" {
 				assert.Contains(t, r.diagnoses, p.diagnosis, r.output)
 			}
 		})

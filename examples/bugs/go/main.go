@@ -17,6 +17,7 @@ var programs = map[string]func(e *etcd, bug bool){
 	"registers-once":        registersOnce,
 	"trusts-require-leader": trustsRequireLeader,
 	"ttl-in-nanoseconds":    ttlInNanoseconds,
+	"used-before-connected": usedBeforeConnected,
 	"wins-without-key":      winsWithoutKey,
 	"works-while-cut-off":   worksWhileCutOff,
 }

@@ -12,6 +12,7 @@ export const BUG = twin === 'bug'
 export const TIMEOUT = 2, SILENCE = 4, TTL = 10 // seconds
 export const settings = new Map()
 export const encode = text => Buffer.from(text).toString('base64')
+export const folder = name => ({ key: encode(`${name}/`), range_end: encode(`${name}0`) })
 export const now = () => performance.now() / 1000
 
 // Compacted says that the revision that a watch needs is gone.
@@ -23,11 +24,12 @@ export class Compacted extends Error {
 }
 
 const members = urls.split(',') // the first is in use
-const prefix = { key: encode('/app/'), range_end: encode('/app0') }
+const PAUSE = 0.75 / members.length // after a failure, so that each member gets the same rate of retries in any cluster
+const prefix = folder('/app')
 
 // stream yields the messages of a response. Each may take timeout seconds; 0 is no limit.
-async function* stream(path, body, timeout) {
-  const request = http.request(`${members[0]}/v3/${path}`, { method: 'POST', agent: false, timeout: timeout * 1000 })
+async function* stream(path, body, timeout, signal) {
+  const request = http.request(`${members[0]}/v3/${path}`, { method: 'POST', agent: false, timeout: timeout * 1000, signal })
   request.on('timeout', () => request.destroy(new Error('timed out')))
   try {
     const response = await new Promise((resolve, reject) => request.on('response', resolve).on('error', reject).end(JSON.stringify(body)))
@@ -49,30 +51,30 @@ async function* stream(path, body, timeout) {
   }
 }
 
-export async function call(path, body, timeout = TIMEOUT) {
-  for await (const message of stream(path, body, timeout)) return message
+export async function call(path, body, timeout = TIMEOUT, signal) {
+  for await (const message of stream(path, body, timeout, signal)) return message
 }
 
 // read replaces the settings, and returns their revision.
-export async function read(options = {}) {
-  const { header, kvs = [] } = await call('kv/range', { ...prefix, ...options })
+export async function read(options = {}, signal) {
+  const { header, kvs = [] } = await call('kv/range', { ...prefix, ...options }, TIMEOUT, signal)
   settings.clear()
   for (const kv of kvs) settings.set(kv.key, kv.value)
   return Number(header.revision)
 }
 
 // watch yields the responses that have events, from revision start on. It only ends with an exception.
-export async function* watch(start, silence = SILENCE) {
-  for await (const response of stream('watch', { create_request: { ...prefix, start_revision: start } }, silence)) {
+export async function* watch(start, silence = SILENCE, { range = prefix, signal } = {}) {
+  for await (const response of stream('watch', { create_request: { ...range, start_revision: start } }, silence, signal)) {
     if (response.canceled) throw response.compact_revision ? new Compacted(response.compact_revision) : new Error(response.cancel_reason)
     if (response.events) yield response
   }
 }
 
-export function apply(events) {
+export function apply(events, cache = settings) {
   for (const { type, kv } of events) {
-    if (type === 'DELETE') settings.delete(kv.key)
-    else settings.set(kv.key, kv.value)
+    if (type === 'DELETE') cache.delete(kv.key)
+    else cache.set(kv.key, kv.value)
   }
 }
 
@@ -81,15 +83,17 @@ export const grant = async timeout => (await call('lease/grant', { TTL }, timeou
 // renew reports whether the lease still exists.
 export const renew = async ID => 'TTL' in await call('lease/keepalive', { ID })
 
-// repeat calls step for ever, every interval seconds. After a failure it pauses, and moves to the next member.
-export async function repeat(step, { interval = 0, pause = 0.25 } = {}) {
-  for (;;) {
+// repeat calls step every interval seconds, until the signal. After a failure it pauses, and moves to the next member.
+export async function repeat(step, { interval = 0, pause = PAUSE, signal } = {}) {
+  while (!signal?.aborted) {
+    const member = members[0]
     try {
       await step()
       await sleep(interval * 1000)
     } catch (error) {
-      console.error(members[0], error.message)
-      members.push(members.shift())
+      if (signal?.aborted) return
+      console.error(member, error.message)
+      if (member === members[0]) members.push(members.shift()) // unless another loop has moved on already
       if (pause) await sleep(pause * 1000)
     }
   }

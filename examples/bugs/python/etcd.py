@@ -10,12 +10,19 @@ if len(sys.argv) < 3 or sys.argv[1] not in ("bug", "fixed"):
 BUG = sys.argv[1] == "bug"
 TIMEOUT, SILENCE, TTL = 2, 4, 10  # seconds
 members = sys.argv[2].split(",")  # the first is in use
+PAUSE = 0.75 / len(members)  # after a failure, so that each member gets the same rate of retries in any cluster
 headers = {}
 settings = {}
 
 
 class Refused(Exception):
     """etcd answered with an error."""
+
+    @property
+    def code(self):
+        """The gRPC code. An error in a stream has it one level down."""
+        message = self.args[0]
+        return message.get("code") or message.get("error", {}).get("code")
 
 
 class Compacted(Refused):
@@ -78,6 +85,25 @@ def follow(start):
         pass
 
 
+def grant():
+    return call("lease/grant", {"TTL": TTL})["ID"]
+
+
+def renew(lease):
+    """Reports whether the lease still exists."""
+    return "TTL" in call("lease/keepalive", {"ID": lease})
+
+
+def acquire(key, value, lease):
+    """Creates the key if it is absent, and reports whether it has this lease."""
+    response = call("kv/txn", {
+        "compare": [{"key": key, "target": "CREATE", "create_revision": 0}],
+        "success": [{"request_put": {"key": key, "value": value, "lease": lease}}],
+        "failure": [{"request_range": {"key": key}}],
+    })
+    return response.get("succeeded") or response["responses"][0]["response_range"]["kvs"][0].get("lease") == lease
+
+
 def next_member():
     members.append(members.pop(0))
 
@@ -91,7 +117,7 @@ def repeat(step, interval=0, on_failure=next_member):
         except FAILURES as error:
             print(members[0], repr(error), file=sys.stderr)
             on_failure()
-            time.sleep(0.25)
+            time.sleep(PAUSE)
 
 
 def serve(lookup=lambda key: settings.get(key)):
