@@ -22,7 +22,7 @@ import (
 type Exec struct {
 	// Name is what it is called in results. Empty: the program or script that the command runs.
 	Name string
-	// Command is the shell command that starts it. In Command, Env, Files, View, Ask, Probe and Leads, {alpha} expands to the
+	// Command is the shell command that starts it. In Command, Env, Files, View, Ask, Probe, Leads and Check, {alpha} expands to the
 	// comma-separated client URLs of cluster alpha, and {alpha.hosts} to the same as host:port; {port}, {port2}, {port3} and so on to free
 	// ports; {number} to the manager's number, since a scenario may start a second one; and {dir} to a folder of its own, which survives a
 	// restart and is removed when the run ends. Other text in braces stays as it is. If no cluster is named, the program gets its clusters
@@ -31,7 +31,7 @@ type Exec struct {
 	// {alpha.cert} and {alpha.key} expand to the paths of PEM files, and turn on TLS.
 	// Empty: the program is already running, and the harness does not stop it.
 	Command string
-	// Env holds additional environment variables for Command, Ask, Probe and Leads.
+	// Env holds additional environment variables for Command, Ask, Probe, Leads and Check.
 	Env map[string]string
 	// Files are written into {dir} before it starts: their contents by their relative paths. A file that begins with #! is executable.
 	Files map[string]string
@@ -48,6 +48,9 @@ type Exec struct {
 	// Works is a regular expression for the lines of its output that only the holder of its lock may print. With Leads or Works, every
 	// scenario has a rival, and the lock is found in the traffic of the two. A workload with one lock says where it is.
 	Works string
+	// Check is a command that exits with status 0 if the state is right. It is run like [Candidate.Check], and its placeholders give it the
+	// control client's endpoints. With several instances, it has to pass for one of them.
+	Check string
 	// Workloads are the workloads that it supports, the default first.
 	Workloads []*Workload `json:"-"`
 	// Kinds are the kinds of facts that it shows. Empty: all of the workload's kinds. [NoKind] alone: none, since it only holds locks.

@@ -173,11 +173,17 @@ func (w *World) runScenario(e Engine, s Scenario) {
 	w.run.Invalidate(catchAbort(w.settle))
 }
 
-// settle heals all faults, waits until each view is fresh again or its deadline has passed, and collects what the checks need. Then it
-// stops the load and waits until all views are complete, so that the checks can compare them with the ledger.
+// settle heals all faults, lets the managers recover, and runs the user's check.
 func (w *World) settle() {
 	w.healAll()
 	w.must(w.run.Check())
+	w.awaitViews()
+	w.checkEndState()
+}
+
+// awaitViews waits until each view is fresh again or its deadline has passed, and collects what the checks need. Then it stops the load and
+// waits until all views are complete, so that the checks can compare them with the ledger.
+func (w *World) awaitViews() {
 	running := w.managers.Running()
 	if len(running) == 0 {
 		return

@@ -55,6 +55,7 @@ func (w *World) StartManager(placements ...Placement) {
 		w.startStandby(first)
 	}
 	w.collect(w.newWait(evidence.Start, nil), nil)
+	w.checkBeforeFaults()
 	first.Recorder.ManagerReady()
 	w.noteUntestable(first)
 }

@@ -39,6 +39,7 @@ type World struct {
 	skipped        error                   // steps skipped because the engine or the manager does not support them
 	standby        bool                    // the rival runs, and the scenario has yet to ask for it
 	unmet          []string                // the kinds of evidence whose lack is on record
+	check          checkState
 
 	mu       sync.Mutex // guards injected, since the steps of a schedule may overlap
 	injected []*Injection
@@ -100,7 +101,7 @@ func newWorld(ctx context.Context, e Engine, s Scenario, c Candidate, o Options)
 	}
 	timing, kinds := scaleLoadInterval(c.timing(suggested), sources.Kinds)
 	sources.Kinds = kinds
-	if err := errors.Join(err, kind.Exec.Check(), suggested.Check(), timing.Check(), checkSpecs(s.Clusters)); err != nil {
+	if err := errors.Join(err, kind.Exec.Validate(), suggested.Check(), timing.Check(), checkSpecs(s.Clusters)); err != nil {
 		return nil, run.Usage(err)
 	}
 	if why := c.skipReason(s, workload); why != "" {

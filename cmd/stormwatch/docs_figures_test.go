@@ -213,6 +213,7 @@ func documentedFigures(t *testing.T) map[string]figures {
 		},
 		"docs/verdicts.md": {
 			"recovers, for up to @":          bound.Bounds{Timing: bound.Production()}.Overtime(),
+			"if it has not passed @":         production.Overtime(),
 			"which starts @.":                of("internal/program/work", "leadsInterval"),
 			"silent for @ the longest pause": in("harness/internal/managers/work.go", `worked\(@\*pause`),
 			"An act may come @ before":       program.Calm(),

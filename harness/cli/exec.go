@@ -16,7 +16,7 @@ import (
 
 // programCandidate returns the candidate for a program.
 func (c Catalogue) programCandidate(p *config.Program) (harness.Candidate, error) {
-	if err := p.Check(); err != nil {
+	if err := p.Validate(); err != nil {
 		return harness.Candidate{}, err
 	}
 	e := p.Exec

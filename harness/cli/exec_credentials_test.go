@@ -37,6 +37,6 @@ func TestUnfillablePlaceholderIsAUsageError(t *testing.T) {
 }
 
 func TestKubeconfigShellVariableNeedsNoKubernetes(t *testing.T) {
-	require.NoError(t, config.Program{Exec: harness.Exec{Command: "x ${kubeconfig} {alpha}"}}.Check())
-	require.ErrorContains(t, config.Program{Exec: harness.Exec{Command: "x ${kubeconfig} {kubeconfig}"}}.Check(), "needs --kubernetes")
+	require.NoError(t, config.Program{Exec: harness.Exec{Command: "x ${kubeconfig} {alpha}"}}.Validate())
+	require.ErrorContains(t, config.Program{Exec: harness.Exec{Command: "x ${kubeconfig} {kubeconfig}"}}.Validate(), "needs --kubernetes")
 }

@@ -116,6 +116,9 @@ func (f *labFlags) options(c Catalogue) (lab.Options, error) {
 		if f.client.Name != "" && len(p.Write)+len(p.Owns) > 0 {
 			return o, errors.New("--write and --owns cannot be combined with --manager, since built-in clients have their own keys")
 		}
+		if p.Check != "" {
+			return o, errors.New("--check needs --exec; if you start the program yourself, run the check yourself, with the lab's endpoints")
+		}
 		o.View, o.Promises = p.View, lab.Promises{Within: f.within.limits, Poll: p.Poll, Kinds: p.Kinds}
 		if p.View != "" { // it has the same default as a program that the lab starts
 			others := slices.DeleteFunc(o.Workloads, func(w *harness.Workload) bool {

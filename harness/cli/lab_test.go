@@ -159,6 +159,7 @@ func TestLabUsageErrors(t *testing.T) {
 		"want at most 65515":                       {"--port", "65530"},
 		"want HOST:PORT":                           {"--listen", "everywhere"},
 		"cannot be combined with --manager":        {"--manager", "polling", "--write", "/limit={n}"},
+		"--check needs --exec":                     {"--check", "true"},
 		"want 1, 3 or 5":                           {"--members", "2", "--port", "25100"},
 		"two clusters are called":                  {"--clusters", "alpha,alpha", "--port", "25100"},
 		"cannot be run with the workload":          {"--workload", "none", "--port", "25100"},

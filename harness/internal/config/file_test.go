@@ -167,5 +167,5 @@ func TestManualListsEveryKey(t *testing.T) {
 	example := strings.Split(string(page), "```")[1]
 	f, err := read(t, strings.TrimPrefix(example, "yaml"))
 	require.NoError(t, err)
-	require.NoError(t, f.Program.Check())
+	require.NoError(t, f.Program.Validate())
 }

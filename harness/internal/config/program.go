@@ -91,5 +91,7 @@ func (p *Program) options() []option {
 		{"works", &p.Works, "a `regexp` for the lines of the program's output that only the holder of its lock may print"},
 		{"haproxy", &p.HAProxy, "run HAProxy between each instance of the program and etcd, to see which problems that fixes; see " +
 			"explain haproxy"},
+		{"check", &p.Check, "a `command` that exits with status 0 if the state is right, such as './verify {alpha}'; it must pass once " +
+			"the faults have ended"},
 	}
 }

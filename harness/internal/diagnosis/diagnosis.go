@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/stormwatch/stormwatch/harness/internal/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -69,6 +70,9 @@ func Apply(r *record.Record, verdicts []record.Verdict) {
 	})
 	for i, v := range verdicts {
 		if v.Outcome != record.Failed || r.Beside > 0 { // on an external cluster, the faults and the traffic are unknown
+			continue
+		}
+		if v.Rule == rule.Check { // only its author knows what it tests
 			continue
 		}
 		f := newFailure(r, v)

@@ -33,8 +33,9 @@ import (
 
 // Server is the API server of one controller. It serves on a loopback port, and its token grants full access.
 type Server struct {
-	// Kubeconfig is the file for connecting as the controller or, in the context "work", as another user.
-	Kubeconfig string
+	// Kubeconfig is the file for connecting as the controller or, in the context "work", as another user. WorkKubeconfig is the same with
+	// "work" as the current context.
+	Kubeconfig, WorkKubeconfig string
 	// Link carries the controller's connections.
 	Link   *link.Link
 	unlink func()
@@ -106,9 +107,9 @@ func Start(ctx context.Context, s Setup) (_ *Server, err error) {
 
 func newServer(s Setup) *Server {
 	return &Server{
-		Kubeconfig: filepath.Join(s.Dir, "kubeconfig"), url: fmt.Sprintf("https://127.0.0.1:%d", s.Port), token: rand.Text(),
-		onAudit: s.OnAudit,
-		Link:    link.Plain(nil), onOutput: s.Copy,
+		Kubeconfig: filepath.Join(s.Dir, "kubeconfig"), WorkKubeconfig: filepath.Join(s.Dir, "kubeconfig-work"),
+		url: fmt.Sprintf("https://127.0.0.1:%d", s.Port), token: rand.Text(), onAudit: s.OnAudit,
+		Link: link.Plain(nil), onOutput: s.Copy,
 		// Its certificate is self-signed.
 		client: &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, MaxIdleConnsPerHost: 4}},
 	}
@@ -126,12 +127,15 @@ func (s *Server) writeFiles(setup Setup, linked string) error {
 	}
 	in := func(name string) string { return filepath.Join(setup.Dir, name) }
 	password := rand.Text()
-	config := fmt.Sprintf(`{"apiVersion":"v1","kind":"Config","current-context":"controller","contexts":[`+
+	contexts := fmt.Sprintf(`"contexts":[`+
 		`{"name":"controller","context":{"cluster":"it","user":"controller"}},{"name":"work","context":{"cluster":"work","user":"work"}}],`+
 		`"clusters":[{"name":"it","cluster":{"server":%q,"insecure-skip-tls-verify":true}},`+
 		`{"name":"work","cluster":{"server":%q,"insecure-skip-tls-verify":true}}],`+
-		`"users":[{"name":"controller","user":{"token":%q}},{"name":"work","user":{"token":%q}}]}`,
+		`"users":[{"name":"controller","user":{"token":%q}},{"name":"work","user":{"token":%q}}]`,
 		"https://"+linked, s.url, password, s.token)
+	config := func(current string) []byte {
+		return fmt.Appendf(nil, `{"apiVersion":"v1","kind":"Config","current-context":%q,%s}`, current, contexts)
+	}
 	s.command = command.Line(setup.Binary,
 		"--etcd-servers="+strings.Join(setup.Etcd, ","), "--bind-address=127.0.0.1", fmt.Sprintf("--secure-port=%d", setup.Port),
 		"--cert-dir="+setup.Dir,
@@ -148,7 +152,8 @@ func (s *Server) writeFiles(setup Setup, linked string) error {
 		os.WriteFile(in("tokens"), []byte(s.token+","+harnessUser+",1,system:masters\n"+password+","+controllerUser+",2,system:masters\n"),
 			0o600),
 		os.WriteFile(in("policy"), []byte(auditPolicy), 0o600),
-		os.WriteFile(s.Kubeconfig, []byte(config), 0o600))
+		os.WriteFile(s.Kubeconfig, config("controller"), 0o600),
+		os.WriteFile(s.WorkKubeconfig, config("work"), 0o600))
 }
 
 // run starts the process, and restarts it whenever it exits, like a kubelet. ended is the previous process, if any.

@@ -30,7 +30,7 @@ func TestTokensStayInPrivateFiles(t *testing.T) {
 		config, err := os.ReadFile(s.Kubeconfig)
 		require.NoError(t, err)
 		require.Contains(t, string(config), `{"name":"controller","user":{"token":"`+users[1][1])
-		for _, name := range []string{s.Kubeconfig, filepath.Join(setup.Dir, "tokens")} {
+		for _, name := range []string{s.Kubeconfig, s.WorkKubeconfig, filepath.Join(setup.Dir, "tokens")} {
 			info, err := os.Stat(name)
 			require.NoError(t, err)
 			require.Equal(t, os.FileMode(0o600), info.Mode())

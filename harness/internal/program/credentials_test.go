@@ -11,7 +11,7 @@ import (
 
 func TestCredentialPlaceholdersAreFilledIn(t *testing.T) {
 	e := Exec{Command: "{alpha.hosts} {alpha.user}:{alpha.password} {alpha.cacert} {alpha.cert} {alpha.key} ${alpha.key} {self.name}"}
-	require.NoError(t, e.Check())
+	require.NoError(t, e.Validate())
 	e, err := e.expand(instance{number: 1}, []cluster.Target{{
 		Cluster: "alpha", Files: [3]string{"/cert", "/key", "/ca"},
 		Config: clientv3.Config{Endpoints: []string{"https://a:1", "https://b:2"}, Username: "me", Password: "word"},
@@ -35,6 +35,6 @@ func TestCheckNamesTheWrongPlaceholder(t *testing.T) {
 		"{alpha.key} is not for a Kubernetes":       {Command: "{alpha.key}", Kubernetes: true},
 		"needs {alpha.cert} and {alpha.key}":        {Command: "{alpha} {alpha.cacert}"},
 	} {
-		require.ErrorContains(t, e.Check(), want)
+		require.ErrorContains(t, e.Validate(), want)
 	}
 }

@@ -16,11 +16,11 @@ import (
 
 func TestCheckRejectsBadFilesAndVariables(t *testing.T) {
 	for _, name := range []string{"", ".", "../a", "a/../../b", "/etc/a", "a/"} {
-		require.ErrorContains(t, Exec{Files: map[string]string{name: ""}}.Check(), "inside {dir}", name)
+		require.ErrorContains(t, Exec{Files: map[string]string{name: ""}}.Validate(), "inside {dir}", name)
 	}
-	require.ErrorContains(t, Exec{Files: map[string]string{"a": "", "./a": ""}}.Check(), "the same file")
-	require.ErrorContains(t, Exec{Files: map[string]string{"a": "", "a/b/c": ""}}.Check(), "needs a folder")
-	require.ErrorContains(t, Exec{Env: map[string]string{"A=B": ""}}.Check(), "the name of a variable")
+	require.ErrorContains(t, Exec{Files: map[string]string{"a": "", "./a": ""}}.Validate(), "the same file")
+	require.ErrorContains(t, Exec{Files: map[string]string{"a": "", "a/b/c": ""}}.Validate(), "needs a folder")
+	require.ErrorContains(t, Exec{Env: map[string]string{"A=B": ""}}.Validate(), "the name of a variable")
 }
 
 func TestRestartKeepsFolderAndPorts(t *testing.T) {

@@ -21,6 +21,7 @@ import (
 type Exec struct {
 	Command, Dir, View, Ask string
 	Probe, Leads, Works     string
+	Check                   string
 	Env, Files              map[string]string
 	Ready, End              time.Duration
 	Restart                 bool
@@ -50,7 +51,7 @@ func (e Exec) WithClusters(clusters ...string) Exec {
 
 // commands lists the fields that hold a command or a URL. The first starts the program, and the others query it.
 func (e *Exec) commands() []*string {
-	return []*string{&e.Command, &e.View, &e.Ask, &e.Probe, &e.Leads}
+	return []*string{&e.Command, &e.View, &e.Ask, &e.Probe, &e.Leads, &e.Check}
 }
 
 // startTexts returns the texts that the program itself receives.
@@ -81,8 +82,8 @@ func (e Exec) variables() (all []string) {
 	return all
 }
 
-// Check returns an error for a variable or a file that cannot be created, or a placeholder that cannot be filled in.
-func (e Exec) Check() error {
+// Validate returns an error for a variable or a file that cannot be created, or a placeholder that cannot be filled in.
+func (e Exec) Validate() error {
 	for _, name := range slices.Sorted(maps.Keys(e.Env)) {
 		if name == "" || strings.ContainsAny(name, "=\x00") {
 			return fmt.Errorf("env %q: want the name of a variable, such as LOG_LEVEL", command.Hide(name))
@@ -94,7 +95,7 @@ func (e Exec) Check() error {
 	if err := checkFiles(e.Files); err != nil {
 		return err
 	}
-	return cmp.Or(e.checkWork(), e.checkCredentials(), e.checkHAProxy())
+	return cmp.Or(e.validateCheck(), e.checkWork(), e.checkCredentials(), e.checkHAProxy())
 }
 
 // checkHAProxy returns an error if the program is to run behind HAProxy, and cannot.

@@ -16,7 +16,7 @@ func alphaAt(endpoint string) []cluster.Target {
 
 func TestPlaceholdersWorkInEnvAndFiles(t *testing.T) {
 	e := Exec{Command: "app", Env: map[string]string{"PW": "{alpha.password}"}, Files: map[string]string{"a": `{"at":{alpha}}`}}
-	require.NoError(t, e.Check())
+	require.NoError(t, e.Validate())
 	require.Equal(t, []string{"alpha"}, e.Clusters())
 	auth, _ := e.Credentials("alpha")
 	require.True(t, auth)
@@ -30,7 +30,7 @@ func TestPlaceholdersWorkInEnvAndFiles(t *testing.T) {
 func TestOtherBracesStayWithoutWarning(t *testing.T) {
 	const text = `awk '{print}' {"a":1} ${x} ${port} {{template}} {{port}} {{alpha}} {name} {portal} {item.key} {a,b} {} {0} `
 	e := Exec{Command: text + "${at:-{alpha}}"}.WithClusters("alpha")
-	require.NoError(t, e.Check())
+	require.NoError(t, e.Validate())
 	require.Empty(t, e.Warning())
 	require.Equal(t, []string{"alpha"}, e.Clusters())
 	filled, err := e.expand(instance{}, alphaAt("http://a"))
@@ -54,7 +54,7 @@ func TestWarningNamesTheNearestPlaceholder(t *testing.T) {
 		"{port_2}": "{port2}", "{alpah.user}": "{alpha.user}", "{beta.CACert}": "{beta.cacert}", "{prdo}": "{prod}",
 	} {
 		e := Exec{Files: map[string]string{"a": typed + typed}}.WithClusters("prod")
-		require.NoError(t, e.Check())
+		require.NoError(t, e.Validate())
 		require.Equal(t, typed+" is not a placeholder and stays as it is: did you mean "+suggestion+"?", e.Warning())
 	}
 }

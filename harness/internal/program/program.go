@@ -60,6 +60,8 @@ type Program struct {
 	trap    atomic.Pointer[trap] // see StopAfterWrite
 	watches sync.Map             // for each open watch of a controller, the function that records its end
 
+	inLeads, inCheck atomic.Bool // Exec.Leads or Exec.Check is running
+
 	reportMu sync.Mutex // held while a report is processed, which may take a while
 
 	mu           sync.Mutex // guards the fields below

@@ -31,37 +31,54 @@ func (r result) cannotRun() bool { return r.status == 126 || r.status == 127 }
 // repeat runs a command of e, whose placeholders are filled in, until ctx ends. Runs never overlap, and start at least an interval apart.
 // begin is called before each run. each receives every result, except that of a run which ctx cuts short.
 func (p *Program) repeat(ctx context.Context, e Exec, command string, interval time.Duration, begin func(), each func(result)) {
-	var runner *supervisor.Runner // nil before the first run, and after an error
-	defer func() {
-		if runner != nil {
-			runner.Close()
-		}
-	}()
+	r := commandRunner{program: p, command: command, dir: e.Dir, env: slices.Concat(p.env, e.variables())}
+	defer r.close()
 	for ctx.Err() == nil {
-		next, from := time.After(interval), p.Run.Elapsed()
-		var ran supervisor.Result
-		var err error
-		if runner == nil {
-			runner, err = supervisor.NewRunner(command, e.Dir, slices.Concat(p.env, e.variables()))
-		}
-		if begin(); err == nil {
-			answered := p.Run.Recorder.Prompt()
-			ran, err = runner.Run(ctx, commandTimeout)
-			answered(p.Run.Timing().Heartbeat) // a service may finish its work after it has answered
-			if err != nil {
-				runner.Close()
-			}
-		}
-		if err != nil {
-			runner, ran = nil, supervisor.Result{Status: -1, Failure: err.Error()}
-		}
-		if ctx.Err() == nil {
-			each(result{from: from, to: p.Run.Elapsed(), output: string(ran.Output), failure: p.failure(ran), status: ran.Status})
+		next := time.After(interval)
+		if ran := r.run(ctx, begin); ctx.Err() == nil {
+			each(ran)
 		}
 		select {
 		case <-next:
 		case <-ctx.Done():
 		}
+	}
+}
+
+// commandRunner runs a command that queries a program, any number of times.
+type commandRunner struct {
+	program      *Program
+	command, dir string
+	env          []string
+	runner       *supervisor.Runner // nil before the first run, and after an error
+}
+
+// run runs the command once, for at most commandTimeout. begin is called right before.
+func (r *commandRunner) run(ctx context.Context, begin func()) result {
+	p := r.program
+	from := p.Run.Elapsed()
+	var ran supervisor.Result
+	var err error
+	if r.runner == nil {
+		r.runner, err = supervisor.NewRunner(r.command, r.dir, r.env)
+	}
+	if begin(); err == nil {
+		answered := p.Run.Recorder.Prompt()
+		ran, err = r.runner.Run(ctx, commandTimeout)
+		answered(p.Run.Timing().Heartbeat) // a service may finish its work after it has answered
+		if err != nil {
+			r.runner.Close()
+		}
+	}
+	if err != nil {
+		r.runner, ran = nil, supervisor.Result{Status: -1, Failure: err.Error()}
+	}
+	return result{from: from, to: p.Run.Elapsed(), output: string(ran.Output), failure: p.failure(ran), status: ran.Status}
+}
+
+func (r *commandRunner) close() {
+	if r.runner != nil {
+		r.runner.Close()
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/cluster"
@@ -72,21 +73,24 @@ func (p *Program) recordWork(line string) {
 	}
 }
 
-// repeatLeads runs Leads until ctx ends. A health check may make the program read from etcd, which must not be taken for a poll.
+// repeatLeads runs Leads until ctx ends.
 func (p *Program) repeatLeads(ctx context.Context, e Exec, targets []cluster.Target) {
-	if e.Command == "" { // its traffic is not seen
-		targets = nil
-	}
-	prompted := func(is bool) {
-		for _, t := range targets {
-			p.Recorder.UpdateDeliveryLog(t.Cluster, func(l *delivery.Log) { l.SetProbing(is) })
-		}
-	}
-	defer prompted(false)
-	p.repeat(ctx, e, e.Leads, leadsInterval, func() { prompted(true) }, func(r result) {
-		prompted(false)
+	defer p.setProbing(&p.inLeads, false, targets)
+	p.repeat(ctx, e, e.Leads, leadsInterval, func() { p.setProbing(&p.inLeads, true, targets) }, func(r result) {
+		p.setProbing(&p.inLeads, false, targets)
 		p.recordLeads(r)
 	})
+}
+
+// setProbing notes whether Leads or Check is running. Either may make the program read from etcd, which must not be taken for a poll.
+func (p *Program) setProbing(command *atomic.Bool, running bool, targets []cluster.Target) {
+	if p.Exec.Command == "" { // its traffic is not seen
+		return
+	}
+	command.Store(running)
+	for _, t := range targets {
+		p.Recorder.UpdateDeliveryLog(t.Cluster, func(l *delivery.Log) { l.SetProbing(p.inLeads.Load() || p.inCheck.Load()) })
+	}
 }
 
 // recordLeads takes the result of a run of Leads. A program that has exited does not lead, whatever it has left behind.

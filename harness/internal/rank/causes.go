@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/stormwatch/stormwatch/harness/internal/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/run"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -68,6 +69,9 @@ func causeOf(r Run) cause {
 func verdictCause(v record.Verdict) cause {
 	if v.Diagnosis != "" {
 		return cause{diagnosis: v.Diagnosis}
+	}
+	if v.Rule == rule.Check { // with or without a fault
+		return cause{oracle: v.Oracle, rule: v.Rule}
 	}
 	c := cause{oracle: v.Oracle, finding: v.Finding, rule: v.Rule, trigger: v.Trigger}
 	if slices.Contains(run.ErrorRequirements, v.Oracle) {

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/stormwatch/stormwatch/harness/internal/diagnosis"
+	"github.com/stormwatch/stormwatch/harness/internal/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -22,8 +23,14 @@ type Problem[T any] struct {
 // Problems returns the problems of some runs, ordered by their check and then by how far they exceeded its limit. Those about failover come
 // last. failed returns the failures of a run that count.
 func Problems[T any](runs []T, failed func(T) []record.Verdict) (all []*Problem[T]) {
+	needsFault := func(v record.Verdict) int { // a check that fails without a fault says nothing about the faults of other runs
+		if v.Trigger == rule.NoFault {
+			return 0
+		}
+		return 1
+	}
 	worse := func(a, b record.Verdict) int {
-		return cmp.Or(severityOf(a)-severityOf(b), cmp.Compare(b.Excess, a.Excess))
+		return cmp.Or(severityOf(a)-severityOf(b), needsFault(a)-needsFault(b), cmp.Compare(b.Excess, a.Excess))
 	}
 	byCause := map[cause]*Problem[T]{}
 	for _, r := range runs {
@@ -60,7 +67,12 @@ type Description struct {
 
 // Describe returns the diagnosis of a failure. Without one there is no fix, and the evidence stands in for a missing symptom.
 func Describe(v record.Verdict) Description {
-	if v.Diagnosis == "" {
+	switch {
+	case v.Rule == rule.Check && v.Trigger == rule.NoFault:
+		return Description{Title: "your check fails even without a fault", Symptom: v.Evidence}
+	case v.Rule == rule.Check:
+		return Description{Title: "your check fails after a fault", Symptom: v.Evidence}
+	case v.Diagnosis == "":
 		return Description{Title: v.Oracle + " failed, and no known bug fits", Symptom: cmp.Or(v.Symptom, v.Evidence)}
 	}
 	if d, ok := diagnosis.Find(v.Diagnosis); ok {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/stormwatch/stormwatch/harness/internal/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -48,4 +49,13 @@ func TestRunsAreGroupedByRuleAndTrigger(t *testing.T) {
 	}
 	got := ByCause([]int{0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13}, func(i int) Run { return runs[i] })
 	require.Equal(t, [][]int{{5, 6}, {4}, {9, 10}, {3}, {11}, {2, 7}, {12, 13}, {1, 8}, {0}}, got)
+}
+
+func TestCheckThatFailsWithoutAFaultIsOneProblem(t *testing.T) {
+	triggers := []string{"", rule.NoFault, ""}
+	problems := Problems([]int{0, 1, 2}, func(i int) []record.Verdict {
+		return []record.Verdict{{Oracle: "end state", Outcome: record.Failed, Rule: rule.Check, Trigger: triggers[i]}}
+	})
+	require.Len(t, problems, 1)
+	require.Equal(t, "your check fails even without a fault", Describe(problems[0].Verdict).Title)
 }

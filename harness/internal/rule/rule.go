@@ -59,6 +59,12 @@ const (
 	Undone       = "undoes a write"
 )
 
+// Check is the finding and the rule of "end state" for the user's own check. NoFault is its trigger if it fails without a fault.
+const (
+	Check   = "check"
+	NoFault = "no fault"
+)
+
 // SuspendedLeader is the finding of "one owner" for client-go's known limitation.
 const SuspendedLeader = "suspended-leader"
 

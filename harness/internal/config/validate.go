@@ -12,16 +12,16 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/command"
 )
 
-// Check returns an error for a setting that is missing or invalid, or that contradicts another.
-func (p Program) Check() error {
-	err := p.check()
+// Validate returns an error for a setting that is missing or invalid, or that contradicts another.
+func (p Program) Validate() error {
+	err := p.validate()
 	if err != nil && p.File != "" {
 		return fmt.Errorf("%s: %w", p.File, err)
 	}
 	return err
 }
 
-func (p Program) check() error {
+func (p Program) validate() error {
 	switch {
 	case strings.TrimSpace(p.Command) == "" && p.File != "":
 		return errors.New("the key exec is missing; want the command that starts your program, such as exec: ./shop --etcd {alpha}")
@@ -50,7 +50,7 @@ func (p Program) check() error {
 			return fmt.Errorf("--any-replica %q: want an object as named in a verdict, such as 'ConfigMap default/heartbeat-*'", object)
 		}
 	}
-	if err := p.Placeholders().Check(); err != nil {
+	if err := p.Placeholders().Validate(); err != nil {
 		return err
 	}
 	return CheckView(p.View)

@@ -1,0 +1,136 @@
+package harness
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/internal/probes"
+	"github.com/stormwatch/stormwatch/harness/internal/program"
+	"github.com/stormwatch/stormwatch/harness/internal/rule"
+	"github.com/stormwatch/stormwatch/harness/internal/run"
+	"github.com/stormwatch/stormwatch/harness/oracle"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// The user's check ([Candidate.Check], [Exec.Check]) runs before the first fault and after the last. Only the second result decides, since
+// a check may be about work that is not done at the start. The first shows whether a fault is to blame.
+
+// checkState is what a run has done with the user's check.
+type checkState struct {
+	failedEarly bool // it failed before the first fault
+	judged      bool // its verdict is on record
+}
+
+func (w *World) hasCheck() bool { return w.candidate.Check != nil || w.managers.Kind.Exec.Check != "" }
+
+// checkBeforeFaults runs the user's check, unless there has been a fault. A check that cannot be run is a usage error.
+func (w *World) checkBeforeFaults() {
+	if !w.hasCheck() || run.FromRecord(w.run.Recorder, func(r *record.Record) bool { return len(r.Faults) > 0 }) {
+		return
+	}
+	switch result, skip := w.awaitCheck(w.Elapsed() + w.Bounds().Regain(1)); {
+	case skip != "":
+	case result.Broken:
+		w.Abort(run.Usage(fmt.Errorf("the check cannot be run: %s", result.Failure)))
+	case result.Failure == "":
+		w.Note("your check passes before the first fault")
+	default:
+		w.check.failedEarly = !result.Unfinished
+		w.Note("your check does not pass before the first fault: %s", result.Failure)
+	}
+}
+
+// checkEndState runs the user's check, if there is one, and records its verdict. It blocks, with the load paused, until the check passes or
+// the manager has had time to catch up. The caller has healed all faults. Only the first call does anything.
+func (w *World) checkEndState() {
+	if !w.hasCheck() || w.check.judged {
+		return
+	}
+	w.check.judged = true
+	v := w.checkVerdict()
+	v.Oracle, v.Finding, v.Rule = oracle.EndState{}.Name(), rule.Check, rule.Check
+	w.run.Recorder.Check(record.Expectation{Verdict: v})
+}
+
+// checkVerdict returns the outcome, the evidence and the trigger of the user's check.
+func (w *World) checkVerdict() record.Verdict {
+	verdict := func(outcome record.Outcome, format string, args ...any) record.Verdict {
+		return record.Verdict{Outcome: outcome, Evidence: fmt.Sprintf(format, args...)}
+	}
+	const skipped = "your check, since %v"
+	r := w.Snapshot()
+	if len(r.Restores) > 0 {
+		return verdict(record.NotAsked, skipped, "a restore has undone writes")
+	}
+	for _, c := range w.clusters {
+		if w.Lost(c, record.LostQuorum) || w.Lost(c, record.LostWrites) {
+			return verdict(record.NotAsked, skipped, c.Name()+" has not recovered")
+		}
+		resume, err := c.BringToRest() // the check may compare states that it reads one after the other
+		if err != nil {
+			return verdict(record.NotAsked, skipped, err)
+		}
+		defer resume()
+	}
+	healed, deadline := catchUpPeriod(r)
+	result, skip := w.awaitCheck(max(deadline, w.Elapsed()+w.Bounds().Regain(1)))
+	switch {
+	case skip != "":
+		return verdict(record.NotAsked, skipped, skip)
+	case result.Failure == "":
+		return verdict(record.Passed, "your check passes")
+	case result.Broken:
+		return verdict(record.NotJudged, "the check cannot be run: %s", result.Failure)
+	case result.Unfinished:
+		return verdict(record.NotJudged, "the check did not finish, so the state is unknown: %s", result.Failure)
+	case len(r.Faults) > 0 && !w.check.failedEarly:
+		return verdict(record.Failed, "the check still failed %v after the last fault: %s", (w.Elapsed() - healed).Round(time.Second),
+			result.Failure)
+	}
+	when := "before the first fault too"
+	if len(r.Faults) == 0 {
+		when = "in a run without faults"
+	}
+	v := verdict(record.Failed, "the check failed %s, so either the check or the program is wrong: %s", when, result.Failure)
+	v.Trigger = rule.NoFault
+	return v
+}
+
+// catchUpPeriod returns when the last fault ended, and until when a manager may be catching up with its work. That takes longer than a
+// fresh view: a lock may have to change hands, and a retry that doubles its pause may wait for as long as the fault has lasted.
+func catchUpPeriod(r *record.Record) (from, to time.Duration) {
+	from, length := r.ManagerStart, max(r.Bounds().Overtime(), r.Bounds().Takeover())
+	for _, f := range r.Faults {
+		from, length = max(from, r.Ended(f.To)), max(length, r.Ended(f.To)-f.From)
+	}
+	to = from + length
+	for _, m := range append(slices.Clip(r.Others), r) {
+		for _, c := range r.Clusters {
+			to = max(to, m.Deadline(c.Name, r.End))
+		}
+	}
+	return from, to
+}
+
+// awaitCheck runs the user's check until it passes or cannot be run, or a run that began at the deadline or later has failed. skip says why
+// the check does not apply; empty if it does.
+func (w *World) awaitCheck(deadline time.Duration) (last program.CheckResult, skip run.SkipError) {
+	check, err := w.managers.NewCheck(w.candidate.Check)
+	if errors.As(err, &skip) {
+		return last, skip
+	}
+	w.must(err)
+	defer check.Close()
+	for began, logged := w.Elapsed(), false; ; w.Sleep(probes.Interval) {
+		from := w.Elapsed()
+		if last = check.Run(w.run.Context); last.Failure == "" || last.Broken || from >= deadline {
+			return last, ""
+		}
+		if left := (deadline - from).Round(time.Second); !logged && w.Timing().Slack > 0 && from-began >= longWait && left >= longWait/3 {
+			logged = true
+			w.run.Log.Named(run.ProgressLogger).Info(fmt.Sprintf("waits up to %v more for your check to pass (end state)", left))
+		}
+	}
+}

@@ -1,0 +1,32 @@
+//go:build unix
+
+package harness_test
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/internal/testutil"
+)
+
+func TestCheckCommandGetsTheControlEndpoints(t *testing.T) {
+	testutil.SkipIfShort(t)
+	t.Parallel()
+	var endpoint string
+	s := harness.Scenario{Name: "a-test", Clusters: oneMember, Body: func(w *harness.World) {
+		endpoint = w.Cluster("alpha").Members()[0].Endpoint()
+		w.StartManager()
+	}}
+	file, e := filepath.Join(t.TempDir(), "endpoints"), program("count")
+	e.Check, e.Env = "echo {alpha} >$FILE", map[string]string{"FILE": file}
+	r := runCompressed(t, s, e)
+	require.Contains(t, fmt.Sprint(r.Verdicts), "end state passed", r)
+	given, err := os.ReadFile(file)
+	require.NoError(t, err)
+	require.Equal(t, endpoint+"\n", string(given))
+}
