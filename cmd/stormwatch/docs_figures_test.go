@@ -74,6 +74,8 @@ func documentedFigures(t *testing.T) map[string]figures {
 			"at most @ columns": in("Makefile", `longer than @ columns`),
 		},
 		"docs/traffic.md": {
+			"once @ of the old leases":  of("internal/delivery/abandoned", "minPile"),
+			"expire within @":           of("internal/delivery/abandoned", "shortIdle"),
 			"reads it @ times":          polls,
 			"@, Stormwatch rewrites":    program.Timing.Load,
 			"range (up to @)":           of("internal/cluster/rewrite", "maxRanges"),
@@ -236,6 +238,7 @@ func documentedFigures(t *testing.T) map[string]figures {
 			"@. It fails if":                 of("internal/probes/probes", "Timeout"),
 			"waits more than @":              of("internal/probes/probes", "Interval"),
 			"it may be @ older than usual":   of("record/probes", "sampleAge"),
+			"@ or more values side by side":  of("oracle/growth", "minOldValues").(int) + 1,
 			"@ and up":                       of("internal/cluster/templates", "firstID"),
 		},
 		"docs/go-service.md": {

@@ -11,14 +11,15 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// Leaks requires three things:
+// Leaks requires four things:
 //
 //   - Nothing is left of the manager after its Close, nor of a cluster after its removal.
 //   - Close returns within [bound.Bounds.Close].
 //   - While the manager runs, it keeps no more watches of a key open at once than it declares, or than it had before the first fault: a
 //     manager that moves to another member closes the watch that it leaves. Nor does their number keep growing while nothing is wrong.
+//   - Neither leases without a key pile up, nor old values in the output of its probe.
 //
-// Only the last rule applies to a separate process: it declares how long it may take to exit, and a killed process leaves its leases to
+// Only the last two rules apply to a separate process: it declares how long it may take to exit, and a killed process leaves its leases to
 // expire.
 //
 // The evidence lists everything, since each item may have a different cause.
@@ -47,12 +48,16 @@ func (o Leaks) judge(m *manager) record.Verdict {
 			m.InForce(m.ManagerClose)))
 		broken, instants = "slow close", append(instants, m.ManagerClose)
 	}
-	for _, t := range m.tenures {
-		for _, v := range t.tooManyWatches() {
-			wrong = append(wrong, fmt.Sprintf("%s: %s\n%s", v.cluster, v.text, m.Situation(v.cluster, v.at)))
-			broken, instants = cmp.Or(broken, v.rule), append(instants, v.at)
+	list := func(find func(*tenure) []violation) (items []string) {
+		for _, t := range m.tenures {
+			for _, v := range find(t) {
+				items = append(items, fmt.Sprintf("%s: %s\n%s", v.cluster, v.text, m.Situation(v.cluster, v.at)))
+				broken, instants = cmp.Or(broken, v.rule), append(instants, v.at)
+			}
 		}
+		return items
 	}
+	wrong = append(wrong, list((*tenure).tooManyWatches)...)
 	var left, goroutines []string
 	for _, l := range m.Left {
 		instants = append(instants, l.At)
@@ -65,8 +70,9 @@ func (o Leaks) judge(m *manager) record.Verdict {
 	}
 	slices.Sort(left)
 	slices.Sort(goroutines)
+	piles := list((*tenure).growth)
 	// Goroutines come last: their stacks are long, and the other leftovers are what keeps them alive.
-	broken, wrong = cmp.Or(broken, "goroutine left"), slices.Concat(wrong, left, goroutines)
+	broken, wrong = cmp.Or(broken, "goroutine left"), slices.Concat(wrong, left, piles, goroutines)
 	switch {
 	case len(wrong) > 0:
 		return failed(o, broken, "", slices.Min(instants), "%s", strings.Join(wrong, "\n"))

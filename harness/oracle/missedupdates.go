@@ -21,12 +21,11 @@ type gap struct {
 }
 
 // judgeDeliveries requires that a manager without a view reads a key again if a watch has skipped one of its updates. A skipped update may
-// be as old as one that is late.
-func (o NothingLost) judgeDeliveries(m *manager) record.Verdict {
-	if !m.followsFrom(0) || m.stoppedFollowing() {
+// be as old as one that is late. wrong are the violations of other rules.
+func (o NothingLost) judgeDeliveries(m *manager, wrong []violation) record.Verdict {
+	if len(wrong) == 0 && (!m.followsFrom(0) || m.stoppedFollowing()) {
 		return skipped(o, "the client followed no key that could be updated")
 	}
-	var wrong []violation
 	for _, t := range m.tenures {
 		for _, g := range t.gaps() {
 			wrong = append(wrong, violation{

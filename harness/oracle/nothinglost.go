@@ -24,6 +24,8 @@ import (
 //
 // A client without a view must not skip updates: if a watch delivers a later event in place of one, the client must read the key again.
 //
+// No client may lose an update in etcd itself, by writing back what it has read without a comparison (overwrites.go).
+//
 // Each tenure is judged separately. After a restore from a backup, a view that still claims a revision from before is compared with what
 // was committed before.
 type NothingLost struct{}
@@ -33,11 +35,14 @@ func (NothingLost) Name() string { return "nothing lost" }
 
 // judge compares the views with the ledger.
 func (o NothingLost) judge(m *manager) record.Verdict {
+	var wrong []violation
+	for _, t := range m.tenures {
+		wrong = append(wrong, t.overwrites()...)
+	}
 	if m.Viewless && len(m.Kinds) > 0 {
-		return o.judgeDeliveries(m)
+		return o.judgeDeliveries(m, wrong)
 	}
 	views, claimed := 0, false
-	var wrong []violation
 	for _, t := range m.tenures {
 		h := newHistory(t)
 		for _, v := range h.views() {

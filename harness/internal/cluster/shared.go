@@ -15,7 +15,8 @@ import (
 // shareKeys starts recording the managers' writes to the keys of the workload's templates.
 func (c *Cluster) shareKeys() {
 	for _, t := range c.ledger.workload.templates {
-		c.run.Recorder.UpdateDeliveryLog(c.name, func(l *delivery.Log) { l.Share(t.Key) })
+		base := func(value string) string { return baseValue(t, value) }
+		c.run.Recorder.UpdateDeliveryLog(c.name, func(l *delivery.Log) { l.Share(t.Key, base) })
 	}
 }
 
@@ -50,8 +51,10 @@ func Replaced(r *record.Record, cluster string, t Template, shown, previous stri
 				return "", false
 			}
 		}
-		// To put an old value over a newer one is a bug. To restore a deleted key from a cache is not.
-		return value, !written || value == ""
+		// A stale client may try to put its old value, and fail. A deleted key may be restored from a cache.
+		if !written || own.Applied || value == "" {
+			return value, true
+		}
 	}
 	return "", false
 }
@@ -73,7 +76,8 @@ func CatchesUp(r *record.Record, cluster string, t Template, shown, previous str
 	}
 	return slices.ContainsFunc(log.OwnWrites(t.Key), func(own delivery.OwnWrite) bool {
 		replaced := commits[newer].Begun <= own.At && (newer+1 == len(commits) || own.At < commits[newer+1].Begun)
-		return replaced && index(show(own.Value)) < 0
+		base := index(show(own.Value))
+		return replaced && (base < 0 || own.Applied && base < newer)
 	})
 }
 

@@ -25,7 +25,7 @@ type (
 func New() *Log {
 	return &Log{
 		watches: map[reader]*watchState{}, reads: map[reader]*readState{}, keys: map[string]*leasedKey{}, leases: map[int64]*lease{},
-		used: map[string]int{}, ownWrites: map[string][]OwnWrite{}, streaks: map[int]streak{},
+		used: map[string]int{}, shared: map[string]*sharedKey{}, streaks: map[int]streak{}, Listings: map[string][]Listing{},
 	}
 }
 

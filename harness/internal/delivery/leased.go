@@ -2,6 +2,7 @@ package delivery
 
 import (
 	"fmt"
+	"hash/crc32"
 	"maps"
 	"slices"
 	"time"
@@ -36,7 +37,9 @@ type leasedKey struct {
 	lease    *lease
 	required bool
 	added    time.Duration
-	spare    bool // it was added after a fault, and has replaced no key yet
+	spare    bool          // it was added after a fault, and has replaced no key yet
+	put      time.Duration // when it was last put
+	value    uint32        // a checksum
 }
 
 // lease is a lease of the client. ttl is zero until a response has named it.
@@ -47,6 +50,8 @@ type lease struct {
 	renewals    int
 	refusals    int           // how often etcd has said since then that it does not exist
 	lastRefusal time.Duration // when it last did
+	granted     time.Duration
+	abandoned   int // its position in Log.Abandoned, from 1; zero if it has none
 }
 
 // renewalTimeout returns how long after one renewal the next is overdue. That is before the lease expires.
@@ -81,7 +86,8 @@ func (l *Log) lease(id int64) *lease {
 }
 
 func (l *Log) recordGrant(id, ttl int64) {
-	*l.lease(id) = lease{ttl: time.Duration(ttl) * time.Second, last: l.now} // a client may choose the ID of a lease that it has lost
+	// A client may choose the ID of a lease that it has lost.
+	*l.lease(id) = lease{ttl: time.Duration(ttl) * time.Second, last: l.now, granted: l.now}
 	if ttl > int64(MaxLease/time.Second) {
 		l.mark(LongLease)
 	}
@@ -103,13 +109,16 @@ func (l *Log) recordRenewal(id, ttl int64) {
 		one.every = max(one.every, l.now-one.last)
 	}
 	one.ttl, one.last, one.renewals, one.refusals = time.Duration(ttl)*time.Second, l.now, one.renewals+1, 0
+	if one.abandoned > 0 {
+		l.Abandoned[one.abandoned-1].To = one.last + one.ttl
+	}
 	for _, k := range l.keys {
 		k.required = k.required || k.lease == one
 	}
 }
 
 // recordPut notes that the client has put a key, under a lease unless that is zero.
-func (l *Log) recordPut(key string, id int64) {
+func (l *Log) recordPut(key string, id int64, value []byte) {
 	if id == 0 {
 		if l.keys[key] != nil || Contains(l.Locks, key) {
 			l.mark(putWithoutLease + key)
@@ -120,12 +129,15 @@ func (l *Log) recordPut(key string, id int64) {
 	if Contains(l.Locks, key) {
 		l.LockPuts = append(l.LockPuts, Put{key, l.now, l.lease(id).ttl})
 	}
-	k := l.keys[key]
+	k, sum := l.keys[key], crc32.ChecksumIEEE(value)
 	if k == nil {
 		k = &leasedKey{added: l.now, spare: !l.learning}
 		l.keys[key], l.changed = k, l.now
+	} else if k.value == sum {
+		l.recordMove(key, k, l.lease(id))
 	}
-	k.lease = l.lease(id)
+	k.lease, k.put, k.value = l.lease(id), l.now, sum
+	l.reclaim(k.lease)
 	k.required = k.required || k.lease.renewals > 0
 }
 
@@ -145,6 +157,7 @@ func (l *Log) recordDelete(r Range) {
 
 func (l *Log) recordRevoke(id int64) {
 	maps.DeleteFunc(l.keys, func(_ string, k *leasedKey) bool { return k.lease == l.leases[id] })
+	l.reclaim(l.leases[id])
 	delete(l.leases, id)
 }
 

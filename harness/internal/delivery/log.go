@@ -6,6 +6,7 @@
 package delivery
 
 import (
+	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -35,6 +36,10 @@ type Log struct {
 	// Upkeep is what the run found when it last asked etcd; nil until then.
 	Upkeep *Upkeep
 
+	WriteBacks []WriteBack
+	Abandoned  []AbandonedLease
+	Listings   map[string][]Listing // by key
+
 	contender Contender
 
 	now          time.Duration
@@ -46,11 +51,11 @@ type Log struct {
 	reads        map[reader]*readState
 	keys         map[string]*leasedKey
 	leases       map[int64]*lease
-	ownWrites    map[string][]OwnWrite // by shared key
-	used         map[string]int        // by member, the value of faults at its last use
-	lastCall     int                   // the number of the last call, see BeginCall
-	streaks      map[int]streak        // by the kind of traffic
-	unknownCalls []string              // the calls that it has made and that are not read
+	shared       map[string]*sharedKey
+	used         map[string]int // by member, the value of faults at its last use
+	lastCall     int            // the number of the last call, see BeginCall
+	streaks      map[int]streak // by the kind of traffic
+	unknownCalls []string       // the calls that it has made and that are not read
 }
 
 // Range is a range of keys as in etcd: an empty End means one key, and a zero byte means all keys from Key on.
@@ -152,6 +157,7 @@ func (l *Log) Copy() *Log {
 		Updates: slices.Clip(l.Updates), Follows: slices.Clone(l.Follows), Starts: slices.Clip(l.Starts), Refusals: slices.Clip(l.Refusals),
 		Uses: slices.Clip(l.Uses), Locks: slices.Clone(l.Locks), LockPuts: slices.Clip(l.LockPuts), HolderOnly: l.HolderOnly,
 		Marks: slices.Clip(l.Marks), Waits: slices.Clone(l.Waits), Upkeep: l.Upkeep,
+		WriteBacks: slices.Clip(l.WriteBacks), Abandoned: slices.Clone(l.Abandoned), Listings: maps.Clone(l.Listings),
 	}
 }
 

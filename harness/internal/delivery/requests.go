@@ -17,21 +17,26 @@ func (l *Log) RecordResponse(process int, request, response any) {
 	case *pb.RangeResponse:
 		l.recordRead(process, request.(*pb.RangeRequest), r, r.GetHeader().GetRevision())
 	case *pb.TxnResponse:
-		l.recordTxn(process, request.(*pb.TxnRequest), r, r.GetHeader().GetRevision())
+		l.recordTxn(process, request.(*pb.TxnRequest), r, r.GetHeader().GetRevision(), false)
+	case *pb.PutResponse:
+		l.recordSharedPut(request.(*pb.PutRequest), r.GetHeader().GetRevision(), false)
+		l.recordWrite(request)
 	case *pb.LeaseGrantResponse:
 		l.recordGrant(r.GetID(), r.GetTTL())
 	case *pb.LeaseKeepAliveResponse:
 		l.recordRenewal(r.GetID(), r.GetTTL())
 	case *v3lockpb.LockResponse:
-		l.recordPut(string(r.GetKey()), request.(*v3lockpb.LockRequest).GetLease())
+		l.recordPut(string(r.GetKey()), request.(*v3lockpb.LockRequest).GetLease(), nil)
 	case *v3electionpb.CampaignResponse:
-		l.recordPut(string(r.GetLeader().GetKey()), r.GetLeader().GetLease())
+		l.recordPut(string(r.GetLeader().GetKey()), r.GetLeader().GetLease(), nil)
 	default:
 		l.recordWrite(request)
 	}
 }
 
-func (l *Log) recordTxn(process int, req *pb.TxnRequest, r *pb.TxnResponse, revision int64) {
+// recordTxn records the response to a transaction. compared says that it is nested in one with a comparison.
+func (l *Log) recordTxn(process int, req *pb.TxnRequest, r *pb.TxnResponse, revision int64, compared bool) {
+	compared = compared || len(req.GetCompare()) > 0
 	l.recordCompares(process, req, r.GetSucceeded(), revision)
 	done := req.GetFailure()
 	if r.GetSucceeded() {
@@ -42,8 +47,9 @@ func (l *Log) recordTxn(process int, req *pb.TxnRequest, r *pb.TxnResponse, revi
 		case *pb.RequestOp_RequestRange:
 			l.recordRead(process, op.RequestRange, answer.GetResponseRange(), revision)
 		case *pb.RequestOp_RequestTxn:
-			l.recordTxn(process, op.RequestTxn, answer.GetResponseTxn(), revision)
+			l.recordTxn(process, op.RequestTxn, answer.GetResponseTxn(), revision, compared)
 		case *pb.RequestOp_RequestPut:
+			l.recordSharedPut(op.RequestPut, revision, compared)
 			l.recordWrite(op.RequestPut)
 		case *pb.RequestOp_RequestDeleteRange:
 			l.recordWrite(op.RequestDeleteRange)
@@ -86,10 +92,10 @@ func (l *Log) recordWrite(request any) {
 	switch r := request.(type) {
 	case *pb.PutRequest:
 		if !r.GetIgnoreLease() {
-			l.recordPut(string(r.GetKey()), r.GetLease())
+			l.recordPut(string(r.GetKey()), r.GetLease(), r.GetValue())
 		}
 	case *v3electionpb.ProclaimRequest:
-		l.recordPut(string(r.GetLeader().GetKey()), r.GetLeader().GetLease())
+		l.recordPut(string(r.GetLeader().GetKey()), r.GetLeader().GetLease(), r.GetValue())
 	default:
 		l.releaseKeys(request, "")
 	}

@@ -8,6 +8,11 @@ import (
 
 // table has the diagnoses. The first that fits wins, so an error that etcd returned comes before what the client did next.
 var table = []Diagnosis{
+	// Bugs that need no fault, whatever errors the client had:
+	{"lost-update", "it overwrites a change that it has not seen", "compare the key's revision when you put it", byRule(rule.LostUpdate)},
+	{"old-values-kept", "it lists old values beside the current one", "replace a key's value on each put", byRule(rule.GrowingValues)},
+	{"lease-leak", "its leases pile up", "renew one lease, or revoke the old one", byRule(rule.GrowingLeases)},
+
 	// Errors that a retry cannot cure:
 	{"expired-token", "it does not log in again when its token has expired", "log in again after “invalid auth token”", expiredToken},
 	{

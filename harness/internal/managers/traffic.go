@@ -74,7 +74,7 @@ func (m *Manager) readyWithoutView(clusters []*cluster.Cluster, started time.Dur
 			continue
 		}
 		follows, written := m.follows(c)
-		keeps := len(m.maintainedKeys(c)) > 0
+		keeps := len(m.maintainedKeys(c)) > 0 || queryLog(m, c, (*delivery.Log).HasLeasePile) // then no renewal will come
 		if follows {
 			followed = append(followed, c)
 		}

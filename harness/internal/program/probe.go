@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/probes"
 	"github.com/stormwatch/stormwatch/harness/internal/views"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -38,6 +39,7 @@ func (p *Program) probe(ctx context.Context, e Exec, name string) {
 		var facts cluster.Facts
 		if p.ProbeView {
 			facts, r.failure = p.readValues(r, name)
+			p.recordListings(r, name)
 		}
 		onProbe(record.Probe{From: r.from, To: r.to, Error: r.failure, View: p.ProbeView})
 		p.mu.Lock()
@@ -81,6 +83,21 @@ func (p *Program) readValues(r result, name string) (facts cluster.Facts, failur
 		}
 	}
 	return p.Workload.Facts(values), ""
+}
+
+// recordListings records which values of each key a probe lists, unless the cluster is external, where no reload would be seen.
+func (p *Program) recordListings(r result, name string) {
+	if p.Monitor != nil {
+		return
+	}
+	for _, t := range cluster.Templates(p.Workload) {
+		var list delivery.Listing
+		if writes, _ := p.writeCount(t, name); r.failure == "" {
+			list = findListing(t, text.WithoutEscapes(r.output), writes+1)
+		}
+		list.From, list.To = r.from, r.to
+		p.Recorder.UpdateDeliveryLog(name, func(l *delivery.Log) { l.RecordListing(t.Key, list) })
+	}
 }
 
 // replacedValue is [cluster.Replaced] for the value that a probe shows. Only a deletion explains a probe that failed.

@@ -2,13 +2,13 @@ package program
 
 import (
 	"fmt"
-	"math"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/stormwatch/stormwatch/harness/internal/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/delivery"
 )
 
 // A probe's output may have any format. This file finds the written values in it.
@@ -17,17 +17,13 @@ var (
 	// numberWord matches {n} with the rest of its word, as in 10.0.0.{n}.
 	numberWord = regexp.MustCompile(`([\w.-]*)\{n\}([\w.-]*)`)
 	word       = regexp.MustCompile(`[\w.-]+`)
-	// scientific matches an id as Prometheus and some JSON encoders print it: 7.30000001e+08.
-	scientific = regexp.MustCompile(`^\d\.\d{1,16}[eE]\+?0?8`)
 )
-
-func hasID(t cluster.Template) bool { return strings.Contains(t.Value, "{id}") }
 
 // CheckTemplates returns an error unless the values of all keys can be told apart in a probe's output.
 func CheckTemplates(templates []cluster.Template) error {
 	keys := map[string]string{} // by the word around {n}
 	for _, t := range templates {
-		if hasID(t) {
+		if cluster.HasID(t) {
 			continue
 		}
 		word := numberWord.FindString(t.Value)
@@ -42,8 +38,8 @@ func CheckTemplates(templates []cluster.Template) error {
 // findValue returns the value of a key in a probe's output, out of the first writes of its template; empty if there is none. The error says
 // that the output is ambiguous.
 func findValue(t cluster.Template, output string, writes int) (string, error) {
-	if hasID(t) {
-		if i := newestID(t, output, writes); i >= 0 {
+	if cluster.HasID(t) {
+		if i := cluster.NewestID(t, output, writes); i >= 0 {
 			return t.Fill(i), nil
 		}
 		return "", nil
@@ -58,25 +54,22 @@ func findValue(t cluster.Template, output string, writes int) (string, error) {
 	return "", nil
 }
 
-// newestID returns the number of the latest write whose {id} is anywhere in the output, or -1.
-func newestID(t cluster.Template, output string, writes int) int {
-	first, newest := strconv.Itoa(t.FirstID), -1
-	for at := range len(output) {
-		if output[at] != first[0] {
-			continue
-		}
-		text := output[at:min(at+len(first), len(output))]
-		if len(text) > 1 && text[1] == '.' {
-			text = scientific.FindString(output[at:])
-		} else if !strings.HasPrefix(text, first[:3]) {
-			continue
-		}
-		id, _ := strconv.ParseFloat(text, 64)
-		if i := math.Round(id) - float64(t.FirstID); 0 <= i && i < float64(writes) {
-			newest = max(newest, int(i))
-		}
+// findListing returns which values of a key an output lists side by side: each once, and with the same text between them. In any other
+// form, such as a current value and a history, or lines with times, the output says more than that the key has these values.
+func findListing(t cluster.Template, output string, writes int) delivery.Listing {
+	ids := cluster.FindIDs(t, output, writes)
+	if len(ids) == 0 || !cluster.HasID(t) {
+		return delivery.Listing{}
 	}
-	return newest
+	before := func(i int) string { return output[min(ids[i-1].End, ids[i].Start):ids[i].Start] }
+	list, seen := delivery.Listing{Count: len(ids), Oldest: ids[0].Write}, map[int]bool{}
+	for i, id := range ids {
+		if seen[id.Write] || i > 1 && before(i) != before(1) {
+			return delivery.Listing{}
+		}
+		seen[id.Write], list.Oldest, list.Newest = true, min(list.Oldest, id.Write), max(list.Newest, id.Write)
+	}
+	return list
 }
 
 // findCounterValues returns the first two different values of {n} in the output. Each stands in the same word as in the template.

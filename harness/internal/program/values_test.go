@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness/internal/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/delivery"
 )
 
 func TestFindValueInAnyFormat(t *testing.T) {
@@ -35,4 +36,18 @@ func TestAmbiguousNumbersAreErrors(t *testing.T) {
 	require.ErrorContains(t, err, "both 3 and 100")
 	require.ErrorContains(t, CheckTemplates([]cluster.Template{{Key: "/a", Value: "{n}"}, {Key: "/b", Value: "[{n}]"}}), "/a and /b")
 	require.NoError(t, CheckTemplates([]cluster.Template{{Key: "/a", Value: "a{n}"}, {Key: "/b", Value: "b{n}"}}))
+}
+
+func TestOnlyValuesListedAlikeAreCounted(t *testing.T) {
+	for output, want := range map[string]delivery.Listing{
+		"730000002":                       {Count: 1, Oldest: 1, Newest: 1},
+		"730000003\n730000001\n730000004": {Count: 3, Oldest: 0, Newest: 3},
+		`[{"a":730000002},{"a":730000003},{"a":730000004}]`:   {Count: 3, Oldest: 1, Newest: 3},
+		`{"limit":730000004,"history":[730000002,730000003]}`: {},
+		"1s 730000002\n2s 730000003\n3s 730000004":            {},
+		"730000003 730000002 730000003":                       {},
+		"none":                                                {},
+	} {
+		require.Equal(t, want, findListing(cluster.Template{Value: "{id}", FirstID: 730000001}, output, 10), output)
+	}
 }

@@ -1,0 +1,100 @@
+package harness_test
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/client/v3/concurrency"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/run"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// document is the shared key as a client has read it.
+type document struct {
+	value    string
+	revision int64
+}
+
+// reviser reads the shared key every 430 ms, takes 200 ms to decide, and then calls write with all that it has read, the latest last. It
+// shows each value that it reads.
+func reviser(write func(context.Context, *clientv3.Client, []document) error) harness.Candidate {
+	workload := harness.Writes(map[string]string{sharedKey: "{id}"})
+	follow := func(ctx context.Context, c *clientv3.Client, publish func(harness.View)) error {
+		var read []document
+		run.Poll(ctx, 430*time.Millisecond, func() {
+			if r, err := c.Get(ctx, sharedKey); err == nil && len(r.Kvs) > 0 {
+				read = append(read, document{string(r.Kvs[0].Value), r.Kvs[0].ModRevision})
+				publish(harness.View{Facts: workload.Facts(map[string]string{sharedKey: read[len(read)-1].value})})
+				time.Sleep(200 * time.Millisecond)
+				_ = write(ctx, c, read)
+			}
+		})
+		return nil
+	}
+	return harness.NewCandidate("reviser", harness.Mirror{Follow: follow}.New, workload)
+}
+
+func TestOnlyABlindWriteBackLosesAnUpdate(t *testing.T) {
+	type client = *clientv3.Client
+	annotate := func(read []document) clientv3.Op {
+		return clientv3.OpPut(sharedKey, strings.TrimSuffix(read[len(read)-1].value, " ok")+" ok")
+	}
+	do := func(ctx context.Context, c client, op clientv3.Op) error {
+		_, err := c.Do(ctx, op)
+		return err
+	}
+	for name, test := range map[string]struct {
+		write func(context.Context, client, []document) error
+		loses bool
+	}{
+		"a put": {func(ctx context.Context, c client, read []document) error { return do(ctx, c, annotate(read)) }, true},
+		"a transaction without a comparison": {func(ctx context.Context, c client, read []document) error {
+			return do(ctx, c, clientv3.OpTxn(nil, []clientv3.Op{annotate(read)}, nil))
+		}, true},
+		"a comparison around a transaction": {func(ctx context.Context, c client, read []document) error {
+			unchanged := clientv3.Compare(clientv3.ModRevision(sharedKey), "=", read[len(read)-1].revision)
+			inner := clientv3.OpTxn(nil, []clientv3.Op{annotate(read)}, nil)
+			return do(ctx, c, clientv3.OpTxn([]clientv3.Cmp{unchanged}, []clientv3.Op{inner}, nil))
+		}, false},
+		"it rolls every third value back": {func(ctx context.Context, c client, read []document) error {
+			if n := len(read); n%3 == 0 && read[n-2].value < read[n-1].value {
+				return do(ctx, c, clientv3.OpPut(sharedKey, read[n-2].value))
+			}
+			return nil
+		}, false},
+		"it owns the key, and keeps putting its first value": {func(ctx context.Context, c client, read []document) error {
+			return do(ctx, c, annotate(read[:1]))
+		}, false},
+		"it holds a lock": {func(ctx context.Context, c client, read []document) error {
+			session, err := concurrency.NewSession(c)
+			if err != nil {
+				return err
+			}
+			defer session.Close()
+			if err := concurrency.NewMutex(session, "/locks/document").Lock(ctx); err != nil {
+				return err
+			}
+			return do(ctx, c, annotate(read))
+		}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := execute(t, oneMember, reviser(test.write), func(w *harness.World) {
+				w.StartManager()
+				w.Sleep(10 * time.Second)
+			})
+			if !test.loses {
+				require.Equal(t, record.Passed, r.Outcome, r)
+				return
+			}
+			require.Regexp(t, `put an older value of /shop/document over a newer one .*\n.* based on 7300000\d\d, but another`,
+				requireFailure(t, r, "nothing lost"))
+			require.Equal(t, "lost-update", r.Failed()[0].Diagnosis)
+		})
+	}
+}

@@ -1,0 +1,66 @@
+package oracle
+
+import (
+	"testing"
+
+	"github.com/stormwatch/stormwatch/harness/internal/delivery"
+	"github.com/stormwatch/stormwatch/harness/internal/told"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// logged changes the delivery log of alpha.
+func logged(change func(*delivery.Log)) event {
+	return func(r *record.Record) {
+		if r.Told == nil {
+			r.Told = map[string]*told.Log{"alpha": (*told.Log)(delivery.New())}
+		}
+		change(r.DeliveryLog("alpha"))
+	}
+}
+
+// lists is a probe in each second of a period. Key b gets a value every second, and the probe lists at most some of those from oldest on.
+func lists(from, to, oldest, most int) event {
+	return logged(func(l *delivery.Log) {
+		for s := from; s <= to; s++ {
+			count, begun := min(s-oldest+1, most), at(float64(s))
+			l.RecordListing("b", delivery.Listing{From: begun, To: begun + at(0.1), Count: count, Oldest: s - count + 1, Newest: s})
+		}
+	})
+}
+
+func TestOldValuesFailOnlyIfAReloadClearsThem(t *testing.T) {
+	const unbounded = 100
+	key := delivery.Range{Key: "b"}
+	read := logged(func(l *delivery.Log) { l.Updates = append(l.Updates, delivery.Update{Range: key, At: at(20.5)}) })
+	reload := all(read, logged(func(l *delivery.Log) { l.Starts = append(l.Starts, delivery.Start{Range: key, At: at(20.6)}) }))
+	grown, cleared := lists(10, 20, 10, unbounded), lists(21, 30, 21, unbounded)
+	check(t, Leaks{}, []verdictCase{
+		{
+			name: "a reload clears them", history: run(grown, reload, cleared),
+			evidence: []string{`^alpha: its probe listed 11 values of b side by side at 20\.100s, and dropped .*; it listed 1 at 21\.100s`},
+		},
+		{name: "only a few", history: run(lists(17, 20, 17, unbounded), reload, cleared), want: record.Passed},
+		{name: "an audit log", history: run(lists(10, 30, 10, unbounded), reload), want: record.Passed},
+		{name: "a bounded history that a reload clears", history: run(lists(10, 20, 10, 8), reload, cleared), want: record.Passed},
+		{name: "a bounded history that a replay fills", history: run(grown, reload, lists(35, 35, 10, 12)), want: record.Passed},
+		{name: "a poller's log is rotated", history: run(grown, read, cleared), want: record.Passed},
+		{name: "one rotation meets a reload", history: run(grown, reload, cleared, lists(31, 35, 31, unbounded)), want: record.Passed},
+		{name: "a history ends with its key", history: run(grown, commit("alpha", 20.3, "b", ""), reload, cleared), want: record.Passed},
+		{name: "a restart", history: run(tenures("alpha", 0, 20.2, 20.4, never), grown, reload, cleared), want: record.Passed},
+		{name: "a probe fails between", history: run(grown, lists(20, 20, 0, 0), reload, cleared), want: record.Passed},
+	})
+}
+
+func TestLeasesAbandonedInAFaultDoNotCount(t *testing.T) {
+	pile := logged(func(l *delivery.Log) {
+		for s := 20.0; s < 25; s++ {
+			l.Abandoned = append(l.Abandoned, delivery.AbandonedLease{Key: "b", From: at(s), To: at(s + 9)})
+		}
+	})
+	check(t, Leaks{}, []verdictCase{
+		{name: "without a fault", history: run(pile), evidence: []string{`5 of its leases were alive without a key at 24\.000s`}},
+		{name: "before it was ready", history: run(pile, tenures("beta"), tenures("alpha", 25, never))},
+		{name: "between two starts", history: run(pile, tenures("alpha", 0, 19, 25, never)), want: record.Passed},
+		{name: "in a fault", history: run(pile, hang("alpha", 22, 30)), want: record.Passed},
+	})
+}
