@@ -117,7 +117,7 @@ func (f *labFlags) options(c Catalogue) (lab.Options, error) {
 			return o, errors.New("--write and --owns cannot be combined with --manager, since built-in clients have their own keys")
 		}
 		if p.Check != "" {
-			return o, errors.New("--check needs --exec; if you start the program yourself, run the check yourself, with the lab's endpoints")
+			return o, errors.New("--check needs --exec; if you start the program yourself, run the check with the lab's endpoints")
 		}
 		o.View, o.Promises = p.View, lab.Promises{Within: f.within.limits, Poll: p.Poll, Kinds: p.Kinds}
 		if p.View != "" { // it has the same default as a program that the lab starts
