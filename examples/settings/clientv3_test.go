@@ -21,6 +21,7 @@ func TestClientv3(t *testing.T) {
 	for name, run := range map[string]func(context.Context, *goFixture){
 		"watch": watchEvents, "keepalive": keepalive, "require-leader": requireLeader, "token": expiredToken, "reads": reads,
 		"restore": restore, "lease": leaseLifetime, "lock": lockOwner, "waiter": expiredWaiter, "lock-key": lockKeyLease,
+		"compare": compareAndPut,
 	} {
 		t.Run(name, func(t *testing.T) {
 			inCluster(t, virtual.New(t, 1), bound.Production().Brief(), name, func(base *fixture) {
@@ -307,4 +308,13 @@ func lockKeyLease(ctx context.Context, f *goFixture) {
 	require.True(f, leasedAfterPut(clientv3.WithIgnoreLease()))
 	require.True(f, leasedAfterPut(clientv3.WithLease(session.Lease())))
 	require.False(f, leasedAfterPut())
+}
+
+func compareAndPut(ctx context.Context, f *goFixture) {
+	f.put("read")
+	kv := must(f.healthy.Get(ctx, key)).Kvs[0]
+	for _, first := range []bool{true, false} {
+		txn := f.healthy.Txn(ctx).If(clientv3.Compare(clientv3.ModRevision(key), "=", kv.ModRevision)).Then(clientv3.OpPut(key, value))
+		require.Equal(f, first, must(txn.Commit()).Succeeded)
+	}
 }

@@ -39,12 +39,14 @@ async function case_killed_member() {
   options.faultHandling.watchBackoff = new ConstantBackoff(500)
   const watchers = await Promise.all([connect(options), connect()].map(client => client.watch().key(key).create())), attempts = [0, 0]
   watchers.forEach((watcher, i) => watcher.on('disconnected', () => attempts[i]++))
+  const began = Date.now()
   await fault('Kill(first)')
   await put('missed')
   for (let i = 0; i < 6; i++) assert.equal(await all.get(key), 'missed')
   await assert.rejects(connect().get(key).string())
   await sleep(20000)
-  assert.ok(attempts[0] > attempts[1] && attempts[0] < 80, `attempts with a constant and a growing pause: ${attempts}`)
+  const most = 2 * (1 + (Date.now() - began) / 500) // a failed attempt is reported twice, as an error and as the end of its stream
+  assert.ok(attempts[0] > attempts[1] && attempts[0] <= most, `attempts with a constant and a growing pause: ${attempts}`)
   const update = event(watchers[0], 'put')
   await fault('heal')
   await happens(15, update)
@@ -113,6 +115,16 @@ async function case_lock() {
   await happens(10, failed)
 }
 
+async function case_compare() {
+  const client = connect(), v = 'changed'
+  await put('read')
+  const [kv] = (await client.get(key).exec()).kvs
+  for (const first of [true, false]) {
+    const { succeeded } = await client.if(key, "Mod", "==", kv.mod_revision).then(client.put(key).value(v)).commit()
+    assert.equal(succeeded, first)
+  }
+}
+
 async function case_token() {
   const options = { auth: { username: process.env.LOGIN, password: process.env.PASSWORD } }
   const [client, watching] = [connect(options), connect(options)]
@@ -132,5 +144,5 @@ async function case_token() {
   await happens(10, update)
 }
 
-const cases = { case_watch, case_killed_member, case_reads, case_keepalive, case_lease, case_lock, case_token }
+const cases = { case_watch, case_killed_member, case_reads, case_keepalive, case_lease, case_lock, case_compare, case_token }
 cases[process.argv[2]]().then(() => process.exit(0), error => { console.error(error); process.exit(1) })

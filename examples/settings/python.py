@@ -166,6 +166,11 @@ def case_lock():
         except TypeError:  # etcd3 0.12 cannot wait for a lock with tenacity 7 or later
             assert isinstance(client, etcd3.Etcd3Client)
 
+def case_compare():
+    client, old, new = etcd3.client(**first), "read", "changed"
+    put(old)
+    assert [client.replace(key, old, new) for _ in range(2)] == [True, False]
+
 def case_token():
     login = dict(user=os.environ["LOGIN"], password=os.environ["PASSWORD"])
     authenticate = lambda: post("/v3/auth/authenticate", {"name": login["user"], "password": login["password"]}).json()["token"]
