@@ -32,6 +32,9 @@ func (c Candidate) newManager(s Setup) (caps managers.Capabilities, err error) {
 	caps.View = func(cluster string) (observe.Sample, bool) { v, ok := m.View(cluster); return toObservedView(v), ok }
 	caps.Close = m.Close
 	_, caps.Outlives = m.(Outliver)
+	if m, ok := m.(interface{ returned() error }); ok {
+		caps.Returned = m.returned
+	}
 	if m, ok := m.(KeyOwner); ok {
 		caps.OwnKeys = m.OwnKeys
 	}

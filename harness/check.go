@@ -23,11 +23,12 @@ type checkState struct {
 	judged      bool // its verdict is on record
 }
 
-func (w *World) hasCheck() bool { return w.candidate.Check != nil || w.managers.Kind.Exec.Check != "" }
+func (c Candidate) hasCheck() bool { return c.Check != nil || c.kind().Exec.Check != "" }
 
-// checkBeforeFaults runs the user's check, unless there has been a fault. A check that cannot be run is a usage error.
+// checkBeforeFaults runs the user's check, unless there has been a fault. A check that cannot be run is a usage error. A healthy run
+// before trials goes without, since the check's requests would count as the program's.
 func (w *World) checkBeforeFaults() {
-	if !w.hasCheck() || run.FromRecord(w.run.Recorder, func(r *record.Record) bool { return len(r.Faults) > 0 }) {
+	if r := w.Snapshot(); !w.candidate.hasCheck() || len(r.Faults) > 0 || r.Trial != nil {
 		return
 	}
 	switch result, skip := w.awaitCheck(w.Elapsed() + w.Bounds().Regain(1)); {
@@ -45,7 +46,7 @@ func (w *World) checkBeforeFaults() {
 // checkEndState runs the user's check, if there is one, and records its verdict. It blocks, with the load paused, until the check passes or
 // the manager has had time to catch up. The caller has healed all faults. Only the first call does anything.
 func (w *World) checkEndState() {
-	if !w.hasCheck() || w.check.judged {
+	if !w.candidate.hasCheck() || w.check.judged {
 		return
 	}
 	w.check.judged = true

@@ -44,6 +44,14 @@ type Scenario struct {
 	// Body is called on the engine's clock with all clusters running. It must call [World.StartManager]. When it returns, the world heals
 	// all faults, waits until the views should be fresh again, and closes the manager.
 	Body func(*World)
+	// Trial means that Body injects one fault that ends by itself, before or after StartManager. The manager is then only required to get
+	// back to what it has in healthy runs, which are made first. See docs/request-faults.md.
+	Trial bool
+	// Trials, if not nil, replaces Body with one trial for each kind of request that the manager makes and each fault that can hit it. It
+	// makes the scenario of a trial from its schedule. Clusters after the first are started only for a program that names them.
+	Trials func(schedule string) (Scenario, error)
+
+	trial *trialRun // nil unless the run is part of a series
 }
 
 // Options configure a run. The zero value is a run with seed 0, the engine's timing, the candidate's default workload, and no log.
@@ -56,6 +64,8 @@ type Options struct {
 	// Logs is a directory in which a run in real time creates a folder with the complete output of each program and etcd member. The folder
 	// is named after the scenario, the engine and the seed. Empty: none is kept.
 	Logs string
+	// Trials is how many trials a scenario with [Scenario.Trials] runs at most. Zero: 40 for a program, and all for Go code.
+	Trials int
 	// Again is the command that repeats the run, printed with the result. Empty: [Run] generates one, [Execute] prints none.
 	Again string
 }
@@ -83,6 +93,12 @@ func Run(t testing.TB, e Engine, s Scenario, c Candidate, o Options) *Result {
 // Execute runs a scenario and judges the manager. It always closes the world before it returns. A run is not judged if it cannot continue,
 // panics outside the manager, is canceled through ctx, or fails after a machine stall (see [StalledError]). The result then says why.
 func Execute(ctx context.Context, e Engine, s Scenario, c Candidate, o Options) *Result {
+	began := time.Now()
+	if s.Trial || s.Trials != nil {
+		result := (&series{ctx: ctx, engine: e, scenario: s, candidate: c, options: o}).execute()
+		result.Wall = time.Since(began)
+		return result
+	}
 	result := &Result{Scenario: s.Name, Engine: e.Name(), Manager: c.Name, Seed: o.Seed, Again: o.Again}
 	if w, err := c.workload(o.Workload); err == nil {
 		result.Workload = w.Name
@@ -90,7 +106,6 @@ func Execute(ctx context.Context, e Engine, s Scenario, c Candidate, o Options) 
 	if !c.kind().Separate { // Go code declares what it does, so no scenario has to find out whether it applies
 		s.Leases, s.Watches, s.SkipUntested = false, false, false
 	}
-	began := time.Now()
 	rec, cause := record.Empty(), error(nil)
 	var skipped error
 	var stalled *StalledError
@@ -133,7 +148,7 @@ func execute(
 	if err != nil {
 		return record.Empty(), nil, nil, err
 	}
-	stopWatch := watchStalls(w.Timing().Slack, pathLength(e), w.run)
+	stopWatch := watchStalls(w.toleratedStall(), pathLength(e), w.run)
 	// Deferred, since the scenario's body may also end in runtime.Goexit, as it does when it calls FailNow of a test.
 	defer func() {
 		w.run.IgnoreCancel()
@@ -154,6 +169,10 @@ func execute(
 func (w *World) runScenario(e Engine, s Scenario) {
 	if err := w.open(e, s.Clusters); err != nil {
 		w.run.Invalidate(err)
+		return
+	}
+	if s.trial != nil {
+		w.run.Invalidate(catchAbort(w.runTrial))
 		return
 	}
 	cause := catchAbort(func() {

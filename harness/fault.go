@@ -58,6 +58,7 @@ type Switch struct {
 // Injection is a fault that was injected.
 type Injection struct {
 	world *World
+	name  string
 	plan  Plan
 	// startedAt is when the fault began, and activeAt when its fault points were active: until then a cluster works as before.
 	startedAt, activeAt time.Duration
@@ -93,7 +94,7 @@ func (w *World) Begin(f Fault) (*Injection, error) {
 			return nil, e
 		}
 	}
-	i := &Injection{world: w, plan: plan}
+	i := &Injection{world: w, name: f.Name(), plan: plan}
 	// The fault is recorded before it begins: killing a member takes a while, and has effects before it is done.
 	i.recordEnd = w.run.Recorder.Fault(record.Fault{
 		Name: f.Name(), Text: plan.Text, Word: kinds.Of(f.Name()).Word, On: plan.On, Against: plan.Against,
@@ -193,6 +194,9 @@ func (i *Injection) finish() {
 
 // healAll heals all faults that are active, the newest first. Faults on a program come last, since it needs its clusters to start.
 func (w *World) healAll() {
+	for _, c := range w.clusters {
+		cluster.Heal(c)
+	}
 	for _, onProgram := range []bool{false, true} {
 		for _, i := range slices.Backward(w.injected) {
 			if i.plan.Scope.Itself() != onProgram {

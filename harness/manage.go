@@ -25,6 +25,10 @@ func (w *World) StartManager(placements ...Placement) {
 	if w.managers.Started() > 0 {
 		w.fail("the scenario starts its manager twice")
 	}
+	if t := w.scenario.trial; t != nil && !t.healthy {
+		w.startTrial()
+		return
+	}
 	placed := map[*Cluster]*Member{}
 	var members []*Member
 	for _, p := range placements {
@@ -77,7 +81,7 @@ func (w *World) StartRival() {
 
 // start starts another manager, and blocks until it shows each cluster that it can reach.
 func (w *World) start() *managers.Manager {
-	m, clusters, err := w.managers.Start()
+	m, clusters, err := w.startManager()
 	w.must(err)
 	for _, c := range clusters {
 		// No view can be fresh while the cluster has no quorum or is unreachable. The checks cover what the manager shows after the heal.

@@ -1,12 +1,14 @@
 package harness
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -58,6 +60,7 @@ type mirrorManager struct {
 	contend func(cluster string, follow followFunc) followFunc // nil if the code owns nothing
 
 	requestTimeout time.Duration // how long a request may take
+	lastReturned   atomic.Pointer[error]
 
 	mu       sync.Mutex
 	clusters map[string]*clusterMirror
@@ -175,6 +178,7 @@ func (m *mirrorManager) open(t Target, v View) (*clusterMirror, error) {
 		defer close(c.done)
 		if err := follow(); err != nil {
 			failed(err)
+			m.lastReturned.Store(&err)
 		}
 	}()
 	return c, nil
@@ -245,6 +249,9 @@ func (c *clusterMirror) currentView() View {
 	defer c.mu.Unlock()
 	return c.view
 }
+
+// returned returns the error with which the code has last stopped following a cluster; nil if it has not.
+func (m *mirrorManager) returned() error { return *cmp.Or(m.lastReturned.Load(), new(error)) }
 
 // Push makes the manager call f with every view that is published.
 func (m *mirrorManager) Push(f func(cluster string, v View)) {

@@ -1,6 +1,7 @@
 package harness
 
 import (
+	"cmp"
 	"fmt"
 	"sync"
 	"testing"
@@ -36,6 +37,14 @@ func pathLength(e Engine) int {
 		return e.PathLength()
 	}
 	return 8
+}
+
+// toleratedStall returns the longest stall that leaves a failure valid. The limit of a trial is long, unless the user has shortened it.
+func (w *World) toleratedStall() time.Duration {
+	if within := w.candidate.Within; w.scenario.trial != nil && w.Timing().Slack > 0 && len(within.Of) == 0 {
+		return max(w.Timing().Slack, cmp.Or(within.Any, recoveryLimit)/10)
+	}
+	return w.Timing().Slack
 }
 
 // watchStalls measures scheduling delay: it wakes up regularly and sums the delays of the last path wakeups, or those that the run's own

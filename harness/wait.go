@@ -20,7 +20,8 @@ func (w *World) collect(wait evidence.Wait, done func() bool) {
 	if done == nil {
 		done = func() bool { return false }
 	}
-	for began, logged := w.Elapsed(), false; !done(); {
+	logged := w.scenario.trial != nil && w.scenario.trial.repeat
+	for began := w.Elapsed(); !done(); {
 		if wait.Stage == evidence.Fault || wait.Stage == evidence.End {
 			w.managers.RecordUpkeep()
 		}

@@ -229,6 +229,7 @@ func TestEachFixRemovesItsDiagnosis(t *testing.T) {
 var wantDiagnoses = map[string]string{
 	"close-leak":         "leaks-runtime grants-again",
 	"compacted-revision": "ignores-compaction",
+	"error-not-retried":  "stops-when-refused",
 	"false-health":       "always-well open-is-well",
 	"ignored-update":     "drops-while-busy",
 	"key-not-rewritten":  "writes-once",

@@ -13,9 +13,9 @@ import (
 // the most revealing scenarios of each theme. The longest come first, since several run at once in this order.
 func ForPrograms() []string {
 	return []string{
-		"registration-lease-lost", "owner-without-disk", "owner-blackholed", "lease-renewed-through-healthy-peer", "owner-suspended",
-		"standby-takes-over", "hung-leader-disk", "member-frozen", "client-blackholed", "leader-isolated", "auth-token-expired",
-		"restored-from-backup", "compacted-while-away", "leader-killed", "manager-killed",
+		"request-faults", "registration-lease-lost", "owner-without-disk", "owner-blackholed", "lease-renewed-through-healthy-peer",
+		"owner-suspended", "standby-takes-over", "hung-leader-disk", "member-frozen", "client-blackholed", "leader-isolated",
+		"auth-token-expired", "restored-from-backup", "compacted-while-away", "leader-killed", "manager-killed",
 	}
 }
 

@@ -17,7 +17,7 @@ import (
 func All() []harness.Scenario {
 	catalogue := slices.Concat(
 		leader(), disk(), network(), watch(), quiet(), lease(), owners(), programs(), configuration(), isolation(), membership(),
-		security(),
+		security(), requests(),
 	)
 	for i := range catalogue {
 		catalogue[i].SkipUntested = true

@@ -132,7 +132,7 @@ func TestDocumentedSchedulesAreCompleteAndParse(t *testing.T) {
 	for _, f := range fault.All() {
 		want = append(want, f.Name)
 	}
-	firstColumn := strings.Join(captures(t, `(?m)^\|([^|]+)\|`, readRepoFile(t, page)), "")
+	firstColumn := strings.Join(captures(t, `(?m)^\|([^|]+)\|`, readRepoFile(t, page)+readRepoFile(t, "docs/request-faults.md")), "")
 	require.ElementsMatch(t, want, captures(t, "`(\\w+)\\(", firstColumn))
 	for _, b := range blocks(t, page) {
 		if b.language == "text" {

@@ -195,6 +195,16 @@ func documentedFigures(t *testing.T) map[string]figures {
 			"fails @ more times": of("cli/shrink", "confirmRuns"),
 			"bisects to @":       of("schedule/shrink/cause", "precision"),
 		},
+		"docs/request-faults.md": {
+			"etcd's own @":        5*time.Second + 2*production.Timing.Election,
+			"unreachable for @":   of("internal/traps/outage", "outage"),
+			"takes more than @":   of("trial", "recoveryLimit"),
+			"lives longer than @": of("trial", "recoveryLimit").(time.Duration) - of("trial", "afterExpiry").(time.Duration),
+			"its TTL and @":       of("trial", "afterExpiry"),
+			"gets @ trials":       of("trials", "defaultTrials"),
+			"and @ run at once":   of("trials", "trialsAtOnce"),
+			"runs last @":         of("trial", "steadyTime"),
+		},
 		"docs/schedules.md": {
 			"with @ members each": in("harness/schedule/parse.go", `"alpha", Members: @`),
 			"comes within @":      of("internal/managers/controller", "reconcileTimeout"),

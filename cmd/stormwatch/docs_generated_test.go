@@ -105,7 +105,9 @@ const failpointsPage = "docs/failpoints.md"
 func TestGeneratedFailpointListMatchesCode(t *testing.T) {
 	const head = "| point | decisions | evaluated |\n| --- | --- | --- |\n"
 	// How the name of a point goes on, and an example of that.
-	suffixes := map[string][2]string{"peer-send": {"/PEER", "/m2"}, "peer-recv": {"/PEER", "/m2"}, "unary": {"/METHOD", "/Txn"}}
+	suffixes := map[string][2]string{
+		"peer-send": {"/PEER", "/m2"}, "peer-recv": {"/PEER", "/m2"}, "unary": {"/METHOD", "/Txn"}, "request": {"/N/KIND", "/1/Put"},
+	}
 	table := bytes.NewBufferString(head)
 	names := captures(t, `(?s)// The fault points\..*?const \((.*?)\n\)`, readRepoFile(t, "harness/point/point.go"))[0]
 	declarations := regexp.MustCompile(`(?s)// \w+ is evaluated (.*?)\n\t\w+ (?:Name )?= "([\w-]+)"`).FindAllStringSubmatch(names, -1)

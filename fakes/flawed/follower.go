@@ -86,7 +86,9 @@ func (f *follower) readAndWatch(ctx context.Context, m *member) error {
 		case err != nil:
 			return fmt.Errorf("read %s: %w", f.prefix, err)
 		}
-		f.mustRead, from = false, f.state.revision(f.prefix)
+		if f.mustRead, from = false, f.state.revision(f.prefix); f.traits.watchesFromNow {
+			from = 0
+		}
 	} else {
 		from = f.resumeAt(from)
 	}

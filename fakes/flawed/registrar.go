@@ -31,6 +31,8 @@ func (r *registrar) run(ctx context.Context) {
 		case errors.Is(err, rpctypes.ErrLeaseNotFound) && !r.cluster.traits.keepsLostLease:
 			r.lease, r.granted = 0, false
 			continue
+		case errors.Is(err, rpctypes.ErrTooManyRequests) && r.cluster.traits.stopsWhenRefused:
+			<-ctx.Done()
 		case err != nil && !errors.Is(err, rpctypes.ErrLeaseNotFound):
 			r.next++
 			etcd.Pause(ctx, wait)

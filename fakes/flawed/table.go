@@ -398,6 +398,19 @@ func table() []row {
 			mutate:  func(t *traits) { t.grantsAgain = true },
 		},
 
+		// Single requests:
+		{
+			name: "watches-from-now", caught: oracle.Recovery{}, proof: "request-faults",
+			summary:   "Opens its watch without the revision of the read before it, and misses a change in between.",
+			mutate:    func(t *traits) { t.watchesFromNow = true },
+			workloads: servicesFirst,
+		},
+		{
+			name: "stops-when-refused", caught: oracle.Recovery{}, proof: "request-faults",
+			summary: "Retries its registration after timeouts, but not after \"too many requests\" (sensu/sensu-go #4501).",
+			mutate:  func(t *traits) { t.stopsWhenRefused = true },
+		},
+
 		// Connections:
 		{
 			name: "dead-connection", caught: oracle.Gentleness{}, proof: "cluster-blackholed",

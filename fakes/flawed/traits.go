@@ -80,6 +80,8 @@ type mistakes struct {
 
 	// resumesFromZero opens the next watch at the first revision and shows each event again. resumesFromNow opens it without a revision.
 	resumesFromZero, resumesFromNow bool
+	// watchesFromNow opens the watch after a read without a revision.
+	watchesFromNow bool
 	// ignoresCompaction resumes at the same revision again after it was compacted.
 	ignoresCompaction bool
 	// ignoresRestore resumes at a revision that its cluster does not have any more, since it was restored from a backup.
@@ -134,6 +136,8 @@ type mistakes struct {
 	// needsPrimary looks at the only cluster, which is nil if there are two.
 	needsPrimary bool
 
+	// stopsWhenRefused gives up its key after "too many requests", which is not among the errors that it retries.
+	stopsWhenRefused bool
 	// keepsLostLease keeps refreshing a lease that is gone. deletesPrefix deletes the keys of other managers too when it withdraws its own.
 	// neverRegisters writes no key. registersAtOne uses the member of its first watch for its key, whatever happens, and registersAtFirst
 	// uses the first endpoint. grantsAgain asks for another lease at each refresh. waitsForLease asks for a lease without a timeout.

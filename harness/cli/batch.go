@@ -81,6 +81,9 @@ func (b *batch) execute(cmd *cobra.Command, each func(run, *harness.Result) (mor
 		next := 0
 		add := func(one run, r *harness.Result) bool {
 			r.Scenario, r.Again = one.scenario(), rerunCommand(one.Spec, one.words...)
+			if failed := r.Failed(); len(failed) > 0 && failed[0].Trial != "" { // the result has the record of that trial
+				r.Again = rerunCommand(one.Spec, "try", failed[0].Trial)
+			}
 			if next++; !b.interrupted(r) {
 				done++
 			}

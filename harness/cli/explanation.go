@@ -30,6 +30,7 @@ type explanation struct {
 	Runs []*harness.Result `json:"runs"`
 
 	bounds bound.Bounds
+	trials bool // the scenario's faults depend on the client
 }
 
 type explainedSpec struct {
@@ -74,6 +75,10 @@ func explanationOf(s harness.Scenario, runs []*harness.Result) explanation {
 		Clusters: mapSlice(s.Clusters, func(spec harness.Spec) explainedSpec { return explainedSpec{spec.Name, spec.Members} }),
 	}
 	if len(runs) == 0 {
+		return e
+	}
+	if s.Trials != nil {
+		e.Runs, e.trials = runs, true
 		return e
 	}
 	r := runs[0].Record
@@ -142,6 +147,11 @@ func (e explanation) print(out io.Writer) {
 		return
 	}
 	fmt.Fprintf(out, "\n## Timeline\n\n")
+	if e.trials {
+		fmt.Fprintln(out, "Two healthy runs show which requests the client makes. Each trial then starts it afresh, with one fault at one "+
+			"request.\n\n## Limits\n\nThe client must get back to what it had in the healthy runs; see docs/request-faults.md.")
+		return
+	}
 	if len(e.Faults) == 0 {
 		fmt.Fprintf(out, "The clusters have no fault. Only the client's configuration or the workload changes, as described above.\n")
 	}

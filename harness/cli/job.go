@@ -35,7 +35,7 @@ type job struct {
 func (j *job) runAt(e runner.Engine, i int) run {
 	r := j.tasks[i%len(j.tasks)]
 	r.Engine, r.Client, r.Workload, r.Seed = e, j.client, j.workload, j.seeds.first+uint64(i/len(j.tasks))
-	r.Within, r.Brief, r.Limit = j.within.limits, j.brief, j.limit
+	r.Within, r.Brief, r.Limit, r.Trials = j.within.limits, j.brief, j.limit, j.trials
 	if e.Kind != runner.Virtual {
 		r.Logs = j.logs
 	}

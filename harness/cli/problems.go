@@ -115,7 +115,12 @@ func (p printer) failoverFixes(problems []*problem) []string {
 
 func codeBlock(text string) string { return "    " + strings.ReplaceAll(text, "\n", "\n    ") }
 
-func seenIn(p *problem) string { return "Seen in: " + scenariosOf(p.Runs) }
+func seenIn(p *problem) string {
+	if p.Verdict.Trial != "" {
+		return fmt.Sprintf("Seen in: %s (try '%s')", scenariosOf(p.Runs), p.Verdict.Trial)
+	}
+	return "Seen in: " + scenariosOf(p.Runs)
+}
 
 // scenariosOf lists the scenarios of some runs, with the engine if it is not that of the first.
 func scenariosOf(runs []*harness.Result) string {

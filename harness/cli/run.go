@@ -1,7 +1,10 @@
 package cli
 
 import (
+	"errors"
+	"math"
 	"slices"
+	"strconv"
 
 	"github.com/spf13/cobra"
 
@@ -45,6 +48,15 @@ func newRun(c Catalogue) *cobra.Command {
 		},
 	}
 	a.add(run, c)
+	run.Flags().Func("trials", "the `limit` on the trials of request-faults, or all (default: 40 for a program, else all)",
+		func(text string) (err error) {
+			if text == "all" {
+				a.trials = math.MaxInt32
+			} else if a.trials, err = strconv.Atoi(text); err != nil || a.trials < 1 {
+				return errors.New("want a number above zero, or all")
+			}
+			return nil
+		})
 	return run
 }
 

@@ -28,6 +28,7 @@ type runFlags struct {
 	saveFlags   saveFlags
 	known       string
 	logs        string
+	trials      int // only run has the flag
 }
 
 // The values of --transcript.

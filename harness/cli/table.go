@@ -245,12 +245,14 @@ func printCause(out io.Writer, group []*harness.Result, problems []*problem) {
 	}
 }
 
-// printUntested prints, for the runs that passed, which of their faults did not put the manager to the test. Each line appears once.
+// printUntested prints, for the runs that passed, which of their faults did not put the manager to the test, and what trials have
+// covered. Each line appears once.
 func printUntested(out io.Writer, results []*harness.Result) {
 	var lines []string
 	for _, r := range results {
 		for _, v := range r.Verdicts {
-			if line := r.Scenario + ": " + v.Evidence; r.Outcome == record.Passed && isImpactVerdict(v) && !slices.Contains(lines, line) {
+			line := r.Scenario + ": " + v.Evidence
+			if (r.Outcome == record.Passed && isImpactVerdict(v) || v.Rule == rule.Trials) && !slices.Contains(lines, line) {
 				lines = append(lines, line)
 			}
 		}

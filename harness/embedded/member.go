@@ -227,7 +227,7 @@ func (m *member) config(d *inprocess.Death) (*embed.Config, error) {
 	c.AdvertiseClientUrls = []url.URL{{Scheme: scheme, Host: client}}
 	c.AdvertisePeerUrls = []url.URL{{Scheme: "http", Host: m.proxies.Peers.Address()}}
 	intercepted := rpc.Member{Board: m.Env.Board, Recorder: m.Env.Recorder, Cluster: m.Cluster, Name: m.Name}
-	c.GRPCAdditionalServerOptions = members.Intercept(m.Env, intercepted.ServerOptions())
+	c.GRPCAdditionalServerOptions = members.Intercept(m.Env, m.Name, intercepted.ServerOptions())
 	// Slow disks are injected as faults; the machine's real disk would only add noise.
 	c.UnsafeNoFsync = true
 	c.BcryptCost = members.BcryptCost

@@ -67,6 +67,8 @@ type (
 		Died func(member string, cause error)
 		// Interceptor receives the unary calls of clients at each member, after its fault points. Nil: there is none.
 		Interceptor grpc.UnaryServerInterceptor
+		// ServerOptions returns further options for a member's gRPC server, whose interceptors come last. Nil: there are none.
+		ServerOptions func(member string) []grpc.ServerOption
 	}
 
 	// Members is a running cluster as its engine provides it. Members have the names of the [Spec]. The methods are safe for concurrent

@@ -19,6 +19,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/internal/kinds"
+	"github.com/stormwatch/stormwatch/harness/internal/request"
 	"github.com/stormwatch/stormwatch/harness/point"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -41,6 +42,7 @@ type arguments struct {
 	delay, jitter time.Duration
 	method        string
 	version       string
+	request       request.Kind
 }
 
 // kind is a fault without its arguments.
@@ -74,6 +76,7 @@ type resolvedArgs struct {
 	delay, jitter time.Duration
 	method        string
 	version       string
+	request       request.Kind
 }
 
 // zeroKind is the kind of the zero value.
@@ -169,7 +172,7 @@ func (f Fault) Resolve(w *harness.World) (harness.Plan, error) {
 func (r resolvedArgs) arguments() arguments {
 	a := arguments{
 		group: refs(r.group), others: refs(r.others), manager: r.manager, delay: r.delay, jitter: r.jitter, method: r.method,
-		version: r.version, position: r.position,
+		version: r.version, position: r.position, request: r.request,
 	}
 	if r.member != nil {
 		a.member = r.member.Ref()

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/internal/binaries"
+	"github.com/stormwatch/stormwatch/harness/internal/request"
 	"github.com/stormwatch/stormwatch/harness/names"
 	"github.com/stormwatch/stormwatch/harness/point"
 )
@@ -42,6 +43,9 @@ var parameters = map[string][]parameter{
 	"CLUSTER": {clusterParameter{}}, "MEMBER": {memberParameter{}}, "GROUPS": {groupParameter{}, groupParameter{other: true}},
 	"MANAGER": {managerParameter{}}, "POSITION": {positionParameter{}},
 	"METHOD": {methodParameter{}}, "VERSION": {versionParameter{}}, "DELAY": {delayParameter{}}, "JITTER": {jitterParameter{}},
+	"REQUEST": {requestParameter{request.Write | request.Swap | request.Lease, "Put"}}, "READ": {requestParameter{request.Read, "Range"}},
+	"WRITE": {requestParameter{request.Write | request.Swap, "Delete"}}, "SWAP": {requestParameter{request.Swap, "CompareAndPut"}},
+	"WATCH": {requestParameter{request.Watch, "Watch"}},
 }
 
 func (memberParameter) usage() string            { return "a member, such as alpha/m1 or alpha/leader" }

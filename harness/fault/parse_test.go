@@ -11,6 +11,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/internal/kinds"
+	"github.com/stormwatch/stormwatch/harness/internal/request"
 	"github.com/stormwatch/stormwatch/harness/point"
 )
 
@@ -21,7 +22,20 @@ func member(name string) harness.Ref { return harness.Ref{Cluster: "alpha", Memb
 func sampleFaults() map[string]Fault {
 	leader, m2 := member(harness.RoleLeader), member("m2")
 	group := []harness.Referrer{member("m1"), member(harness.RoleFollower)}
+	atRequest := func(name, method, key string) Fault {
+		return Fault{registry[name], arguments{cluster: "alpha", manager: 1, request: request.Kind{Method: method, Key: key}}}
+	}
 	return map[string]Fault{
+		"RefuseRequest(alpha, 1, LeaseGrant)":       atRequest("RefuseRequest", "LeaseGrant", ""),
+		"LoseResponse(alpha, 1, CompareAndPut:/a)":  atRequest("LoseResponse", "CompareAndPut", "/a"),
+		"StallRead(alpha, 1, Range:/a%2Cb/*)":       atRequest("StallRead", "Range", "/a,b/*"),
+		"EndWatch(alpha, 1, Watch)":                 atRequest("EndWatch", "Watch", ""),
+		"CompactWatch(alpha, 1, Watch)":             atRequest("CompactWatch", "Watch", ""),
+		"ChangeAfterRead(alpha, 1, Range)":          atRequest("ChangeAfterRead", "Range", ""),
+		"ChangeAfterReadBusy(alpha, 1, TxnRange:/)": atRequest("ChangeAfterReadBusy", "TxnRange", "/"),
+		"HoldWrite(alpha, 1, Delete:/a)":            atRequest("HoldWrite", "Delete", "/a"),
+		"RefuseConnections(alpha, 1)":               atRequest("RefuseConnections", "", ""),
+
 		"AddLearner(alpha)":          {addLearner, arguments{cluster: "alpha"}},
 		"AddMember(alpha)":           {addMember, arguments{cluster: "alpha"}},
 		"Alarm(alpha)":               {alarm, arguments{cluster: "alpha"}},
@@ -140,6 +154,8 @@ func TestRandomFaultArgumentsRoundTrip(t *testing.T) {
 				a.method = point.Methods()[draw.IntN(len(point.Methods()))]
 			case versionParameter:
 				a.version = fmt.Sprintf("3.%d.%d", 5+draw.IntN(9), draw.IntN(99))
+			case requestParameter:
+				a.request.Method = p.classes.Methods()[draw.IntN(len(p.classes.Methods()))]
 			case groupParameter:
 				*p.field(&a) = group()
 			default:

@@ -49,6 +49,7 @@ func All() []Oracle {
 		Leaks{},
 		Gentleness{},
 		Honesty{},
+		Recovery{},
 	}
 }
 
@@ -65,10 +66,19 @@ func JudgeBy(r *record.Record, oracles ...Oracle) []record.Verdict {
 // optional is a check that only some runs have a verdict of.
 type optional interface{ applies(*manager) bool }
 
+// isJudgedBy reports whether the run has a verdict of a check. A trial is too short for any check but its own.
+func (m *manager) isJudgedBy(o Oracle) bool {
+	if m.Trial != nil {
+		return o == Recovery{}
+	}
+	one, isOptional := o.(optional)
+	return !isOptional || one.applies(m)
+}
+
 func judgeAll(all []*manager, oracles []Oracle) []record.Verdict {
 	var verdicts []record.Verdict
 	for _, o := range oracles {
-		if o, ok := o.(optional); ok && !o.applies(all[0]) {
+		if !all[0].isJudgedBy(o) {
 			continue
 		}
 		if joint, ok := o.(interface {

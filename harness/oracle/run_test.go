@@ -294,12 +294,12 @@ func TestOracleNamesAndEmptyRecord(t *testing.T) {
 		require.Contains(t, []record.Outcome{record.Passed, record.NotAsked}, v.Outcome, "of a record of nothing: %s", v)
 		require.NotEmpty(t, v.Evidence, o.Name())
 	}
-	require.Len(t, names, 14)
+	require.Len(t, names, 15)
 }
 
 func TestJudgeRunsEveryOracleInOrder(t *testing.T) {
 	verdicts := Judge(run(runProbes()))
-	forPrograms := slices.DeleteFunc(All(), func(o Oracle) bool { return o == EndState{} })
+	forPrograms := slices.DeleteFunc(All(), func(o Oracle) bool { return o == EndState{} || o == Recovery{} })
 	require.Len(t, verdicts, len(forPrograms))
 	for i, o := range forPrograms {
 		require.Equal(t, judge(o, run(runProbes())), verdicts[i])

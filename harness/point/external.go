@@ -108,7 +108,11 @@ func (s Switch) check(clusters map[string][]string) error {
 		return fmt.Errorf("cluster %s has no member %q; %s", s.Cluster, s.Member, names.Offer(s.Member, members))
 	}
 	peers := slices.DeleteFunc(slices.Clone(members), func(m string) bool { return m == s.Member })
-	if points := memberPoints(peers); !slices.Contains(points, s.Name) && !strings.HasPrefix(string(s.Name), string(WatchEvent.OfKey(""))) {
+	base, _, _ := strings.Cut(string(s.Name), "/")
+	switch points := memberPoints(peers); {
+	case base == request && s.Name.Kinds() == nil:
+		return fmt.Errorf("there is no point %q: want a client's number and a kind of request, such as request/1/Put:/shop/*", s.Name)
+	case base != request && base != string(WatchEvent) && !slices.Contains(points, s.Name):
 		return fmt.Errorf("member %s/%s has no point %q; %s", s.Cluster, s.Member, s.Name, names.Offer(string(s.Name), points))
 	}
 	if _, err := parseTerms(s.Terms); err != nil {

@@ -2,11 +2,14 @@ package point
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
+
+	requests "github.com/stormwatch/stormwatch/harness/internal/request"
 )
 
 // Methods returns etcd's unary gRPC methods, sorted: "Range", "Put", "Txn", "LeaseGrant" and so on. No two services have methods of the
@@ -55,6 +58,8 @@ func (n Name) Kinds() []Kind {
 		if of == "" {
 			return nil
 		}
+	case request:
+		return requestKinds(of)
 	case unary:
 		if !slices.Contains(Methods(), of) {
 			return nil
@@ -65,6 +70,24 @@ func (n Name) Kinds() []Kind {
 		}
 	}
 	return slices.Clone(supportedKinds[Name(base)])
+}
+
+// requestKinds returns the kinds of decisions for the end of a request's point: a manager's number and a kind of request.
+func requestKinds(text string) []Kind {
+	number, text, _ := strings.Cut(text, "/")
+	manager, _ := strconv.Atoi(number)
+	kind, err := requests.Parse(text, ^requests.Class(0))
+	switch {
+	case err != nil || kind.String() != text || manager < 1 || manager > Managers:
+		return nil
+	case kind.Class() == requests.Watch:
+		return []Kind{Reset, Fail}
+	case kind.Class() == requests.Read:
+		return []Kind{Delay, Hang, Fail}
+	case kind.Method == "LeaseKeepAlive":
+		return []Kind{Delay, Hang, Refuse}
+	}
+	return []Kind{Drop, Delay, Hang, Refuse, Fail}
 }
 
 // memberPoints returns all fault points of a member with these peers, sorted.

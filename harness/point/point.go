@@ -68,6 +68,10 @@ const (
 	// unary is evaluated for each call of a unary gRPC method. A delay or a hang holds the request, fail refuses it, and drop loses the
 	// answer after the member has carried it out.
 	unary = "unary"
+	// request is evaluated for one manager's requests of one kind. Refuse refuses the request, drop applies it and answers with a timeout,
+	// fail lets it time out, and a delay or a hang applies it late. For a watch it is evaluated for each response with events: reset ends
+	// the stream, and fail compacts the cluster and cancels the watch.
+	request = "request"
 )
 
 // Of returns the client point of a single manager (numbered from 1): only its connections pass it. They pass the point of all clients too.

@@ -166,7 +166,7 @@ func (i *incarnation) startProxy() (err error) {
 	intercepted := rpc.Member{Board: m.Env.Board, Recorder: m.Env.Recorder, Cluster: m.Cluster, Name: m.Name}
 	if i.grpcProxy, err = proxy.New(proxy.Options{
 		Certificates: m.Env.Certificates, Dial: i.dialer(etcdPrefix + clientSocket),
-		Server: members.Intercept(m.Env, intercepted.ServerOptions()),
+		Server: members.Intercept(m.Env, m.Name, intercepted.ServerOptions()),
 	}); err != nil {
 		return err
 	}

@@ -36,9 +36,11 @@ type Verdict struct {
 	Trigger string `json:"trigger,omitempty"`
 	// Diagnosis names the known bug behind a failure, such as "stale-watch", and Symptom gives the facts that show it, a sentence on each
 	// line. If no known bug fits, Diagnosis is empty, and Symptom only says what went wrong; it may then be empty too.
-	Diagnosis string        `json:"diagnosis,omitempty"`
-	Symptom   string        `json:"symptom,omitempty"`
-	At        time.Duration `json:"-"`
+	Diagnosis string `json:"diagnosis,omitempty"`
+	Symptom   string `json:"symptom,omitempty"`
+	// Trial is the schedule of the trial that has failed, if the verdict is on a scenario that runs many.
+	Trial string        `json:"trial,omitempty"`
+	At    time.Duration `json:"-"`
 	// Excess is the amount by which a limit was exceeded, if the property is a limit.
 	Excess time.Duration `json:"-"`
 	// Wrong are the periods in which the property was violated, for pictures. It is empty if a violation has no length.

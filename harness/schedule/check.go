@@ -60,7 +60,7 @@ func (s Schedule) Check() error {
 			has(step, name)
 		}
 	}
-	return errors.Join(append(errs, s.checkManagers())...)
+	return errors.Join(append(errs, s.checkManagers(), s.checkTrial())...)
 }
 
 // checkManagers returns an error if there are two rivals, or a step uses the manager after its Close.

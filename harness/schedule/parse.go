@@ -22,12 +22,13 @@ import (
 //	[INSTANT] [for TIME] ACTION
 //	ACTION [for TIME] [at INSTANT]
 //	until TIME
+//	trial startup|running
 //	manager NAME
 //	workload NAME
 //	seed NUMBER
 //	fails ORACLE
 //
-// The last five may appear once each; the last four describe the run that the schedule was saved from (see [Run]). A comment may also end a
+// The last six may appear once each; the last four describe the run that the schedule was saved from (see [Run]). A comment may also end a
 // line. The text may come from any editor or be quoted from an issue: leading "> " and code fences are ignored. tls makes a cluster serve
 // clients over TLS, and auth enables authentication (see [harness.Spec]). An action is a fault, Apply(CLUSTER, …), Rest(CLUSTER), Rival()
 // or Close(). A step starts at 5 s by default. The default clusters are alpha and beta, with three members each and whatever TLS or
@@ -119,6 +120,8 @@ func (s *Schedule) parseLine(words []string, seen keywords) (err error) {
 		if err = set("TIME, such as until 1m"); err == nil {
 			s.Until, err = parseLength(value)
 		}
+	case "trial":
+		s.Trial, err = value, set(atStartup+", or trial "+whileRunning)
 	case "manager":
 		s.Run.Manager, err = value, set("NAME, such as manager reference")
 	case "workload":
@@ -277,6 +280,10 @@ func unknownActionError(name string) error {
 
 // setDefaults fills in the clusters and the watched member if they were left out.
 func (s *Schedule) setDefaults() {
+	if s.Trial != "" {
+		s.setTrialDefaults()
+		return
+	}
 	if len(s.Clusters) == 0 {
 		s.Clusters = []harness.Spec{{Name: "alpha", Members: 3}, {Name: "beta", Members: 3}}
 		for i := range s.Clusters {

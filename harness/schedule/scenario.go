@@ -14,6 +14,9 @@ import (
 // the engine or the manager does not support a step at all, the run counts as skipped, unless it fails. If no step is possible, the run is
 // not judged, since nothing happened to the manager.
 func (s Schedule) Scenario(name string) harness.Scenario {
+	if s.Trial != "" {
+		return harness.Scenario{Name: name, Summary: "a trial", Clusters: s.Clusters, Body: s.runTrial, Trial: true}
+	}
 	return harness.Scenario{Name: name, Summary: "a schedule", Clusters: s.Clusters, Body: s.run}
 }
 

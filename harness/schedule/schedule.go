@@ -37,6 +37,9 @@ type Schedule struct {
 	Steps []Step
 	// Until is the minimum length of the run. Zero: until the last step has ended.
 	Until time.Duration
+	// Trial makes the schedule a trial (see [harness.Scenario.Trial]), whose only step begins before the manager starts ("startup") or
+	// after ("running"). Empty: it is no trial.
+	Trial string
 	// Run is the run that the schedule was saved from.
 	Run Run
 }
@@ -111,6 +114,9 @@ func (s Schedule) String() string {
 	}
 	for _, m := range s.Watch {
 		fmt.Fprintf(&b, "watch %s\n", m)
+	}
+	if s.Trial != "" {
+		fmt.Fprintf(&b, "trial %s\n", s.Trial)
 	}
 	for _, step := range s.Steps {
 		fmt.Fprintln(&b, step)

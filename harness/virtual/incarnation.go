@@ -117,7 +117,7 @@ func (i *incarnation) start() {
 	i.peerHandler = etcdhttp.NewPeerHandler(i.server.Logger(), i.server)
 	m := i.member
 	intercepted := rpc.Member{Board: m.Env.Board, Recorder: m.Env.Recorder, Cluster: m.Cluster, Name: m.Name}
-	options := append(keepalive(i.tls != nil), members.Intercept(m.Env, intercepted.ServerOptions())...)
+	options := append(keepalive(i.tls != nil), members.Intercept(m.Env, m.Name, intercepted.ServerOptions())...)
 	i.grpc = v3rpc.Server(i.server, i.tls, nil, append(options, grpc.NumStreamWorkers(streamWorkers))...)
 	i.localClient = v3client.New(i.server)
 	v3electionpb.RegisterElectionServer(i.grpc, v3election.NewElectionServer(i.localClient))

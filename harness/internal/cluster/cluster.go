@@ -19,6 +19,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/certs"
 	"github.com/stormwatch/stormwatch/harness/engine"
+	"github.com/stormwatch/stormwatch/harness/internal/intercept"
 	"github.com/stormwatch/stormwatch/harness/internal/run"
 	"github.com/stormwatch/stormwatch/harness/point"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -43,8 +44,10 @@ type Cluster struct {
 	broken atomic.Bool
 	// certificates are for its members and clients; nil if the members serve without TLS.
 	certificates *certs.Certificates
+	requests     *intercept.Requests
 
 	mu      sync.Mutex
+	onHeal  []func()
 	members []*Member
 	added   int // the number of members that the cluster has ever had
 }
@@ -72,6 +75,7 @@ type Managers interface {
 func New(r *run.Run, managers Managers, w *Workload, spec engine.Spec, timing bound.Timing) *Cluster {
 	c := &Cluster{run: r, managers: managers, name: spec.Name, load: newLoad(timing.Load), auth: spec.Auth, added: spec.Members}
 	c.ledger, c.initialKeys = newLedger(c, w, timing), slices.Sorted(maps.Keys(w.Keys))
+	c.requests = &intercept.Requests{Run: r, Cluster: c.name, Compact: c.compactAhead}
 	for _, name := range spec.Names() {
 		c.members = append(c.members, &Member{cluster: c, name: name})
 	}
@@ -91,7 +95,7 @@ func Start(ctx context.Context, abort func(), c *Cluster, e engine.Engine, spec 
 	}
 	c.servers, err = e.Start(ctx, spec, engine.Env{
 		Timing: c.run.Timing(), Board: c.run.Board, Recorder: c.run.Recorder, Dir: dir, Log: c.run.Logs.Members(c.run.Log, c.name),
-		Certificates: c.certificates, Interceptor: c.savedLocksInterceptor(),
+		Certificates: c.certificates, Interceptor: c.savedLocksInterceptor(), ServerOptions: c.requests.ServerOptions,
 		Died: func(member string, cause error) {
 			if started := ctx.Err() != nil; !started || !errors.Is(cause, point.ErrFailed) {
 				c.run.Invalidate(fmt.Errorf("member %s/%s died: %w", c.name, member, cause))

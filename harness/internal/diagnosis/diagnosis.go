@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/stormwatch/stormwatch/harness/internal/rule"
+	"github.com/stormwatch/stormwatch/harness/oracle"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -78,6 +79,11 @@ func Apply(r *record.Record, verdicts []record.Verdict) {
 		f := newFailure(r, v)
 		f.unrecovered = cutOff
 		verdicts[i].Symptom = f.plainSymptom()
+		if r.Trial != nil && f.fromCheck(oracle.Recovery{}) {
+			name, fact := f.trialDiagnosis()
+			verdicts[i].Diagnosis, verdicts[i].Symptom = name, joinLines(f.headline(), fact, f.firstError())
+			continue
+		}
 		for _, d := range table {
 			if facts := d.facts(f); facts != "" {
 				verdicts[i].Diagnosis, verdicts[i].Symptom = d.Name, f.symptom(d, facts)

@@ -35,6 +35,9 @@ func newFailure(r *record.Record, v record.Verdict) *failure {
 	if len(f.violation.Managers) > 0 {
 		number = f.violation.Managers[0]
 	}
+	if r.Trial != nil && f.fromCheck(oracle.Recovery{}) { // it judges all clients together
+		number = r.Trial.Manager
+	}
 	if i := slices.IndexFunc(f.all, func(m *record.Record) bool { return m.Manager == number }); i >= 0 {
 		f.Record = f.all[i]
 	}

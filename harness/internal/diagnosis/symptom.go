@@ -1,6 +1,7 @@
 package diagnosis
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -83,6 +84,7 @@ func (f *failure) lateness() string {
 }
 
 var (
+	digits = regexp.MustCompile(`\d+`)
 	// exception matches the last line of an uncaught error, and anyError other lines that report an error.
 	exception = regexp.MustCompile(`^([\w.]*(Error|Exception)\b|panic:|fatal error:)`)
 	anyError  = regexp.MustCompile(`(?i:\b(err|error|fatal|failed|cannot|could not|unable to|timed out|deadline exceeded)\b)|^[EF]\d{4} `)
@@ -105,9 +107,16 @@ func errorRank(line string) int {
 
 // firstError quotes the first of the most telling errors that a program printed between the fault, or else its start, and the failure.
 func (f *failure) firstError() string {
-	first, best := "", 0
+	first, best, since := "", 0, max(f.faultStart, f.ManagerReady)
+	usual := map[string]bool{} // what it printed before a trial's fault too, apart from times and other numbers
+	if f.Trial != nil {
+		since = cmp.Or(f.Trial.HitAt, f.faultStart)
+	}
 	for _, n := range f.Notes {
-		if n.Program != f.Manager || n.At < max(f.faultStart, f.ManagerReady) || n.At > f.v.At || f.Replica {
+		if f.Trial != nil && n.At < since {
+			usual[digits.ReplaceAllString(n.Text, "")] = true
+		}
+		if n.Program != f.Manager || n.At < since || n.At > f.v.At || f.Replica || usual[digits.ReplaceAllString(n.Text, "")] {
 			continue
 		}
 		if line := strings.TrimSpace(n.Text); errorRank(line) > best {

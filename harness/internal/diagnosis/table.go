@@ -74,6 +74,11 @@ var table = []Diagnosis{
 	},
 	{"lock-not-checked", "it works without having taken the lock", "work only after etcd has confirmed the lock", lockNotChecked},
 
+	// Single requests:
+	{"watch-gap", "it misses a change between its read and its watch", "watch from the revision after that of the read", trialsOnly},
+	{"error-not-retried", "it runs on after a failed request, and does not retry", "retry with a backoff, or exit", trialsOnly},
+	{"leak-after-error", "an error leaves a watch or a lease behind", "release what the failed attempt had opened", trialsOnly},
+
 	// Kubernetes objects:
 	{
 		"deleted-in-use", "it deletes an object that is in use", "delete with a precondition on the resourceVersion",

@@ -19,6 +19,7 @@ const (
 	Fault                 // a fault stays active
 	Overtime              // the verdict on a change may be in, and the run could go on
 	End                   // all faults are healed
+	Recovery              // the fault of a trial has ended
 )
 
 // Wait is one stay of a run in a stage.

@@ -7,14 +7,14 @@ import "slices"
 type Kind struct {
 	Name string
 	// Arguments are the parameters of its expression: a CLUSTER, a MEMBER, GROUPS of members, a MANAGER, a METHOD, a VERSION, a DELAY, a
-	// JITTER, a POSITION.
+	// JITTER, a POSITION, or a kind of request: any REQUEST that can be refused, a READ, a WRITE, a SWAP, a WATCH.
 	Arguments string
 	Traits    Trait
 	// Word describes an affected member or manager: "hung".
 	Word string
 	// Weight is its relative frequency among random faults. Heavier kinds silently leave a manager on a member that is no longer in charge.
-	// Zero: it is never drawn, because some engine or manager does not support it, or to keep the schedules of known
-	// seeds.
+	// Zero: it is never drawn, because some engine or manager does not support it, or to keep the schedules of known seeds. Faults at one
+	// request are drawn apart from the others.
 	Weight int
 	// QuorumLoss is how many members take no part in the quorum because of it.
 	QuorumLoss Share
@@ -24,7 +24,8 @@ type Kind struct {
 type Trait uint8
 
 // Once means that a fault is over as soon as it has happened, TLS and Auth that its cluster needs TLS, or authentication. Watches and
-// Leases mean that it affects only those, and Wide that it affects the whole cluster although it names a member.
+// Leases mean that it affects only those, and Wide that it affects the whole cluster although it names a member. Trial means that only a
+// trial can judge it.
 const (
 	Once Trait = 1 << iota
 	TLS
@@ -32,6 +33,7 @@ const (
 	Watches
 	Leases
 	Wide
+	Trial
 )
 
 // Is reports whether the kind has a trait.
@@ -67,8 +69,11 @@ var All = []Kind{
 	{"Backup", "CLUSTER", Once, "", 1, NoMember},
 	{"Blackhole", "MEMBER", 0, "unreachable", 6, NoMember},
 	{"BlackholeManager", "CLUSTER MANAGER", 0, "unreachable", 4, NoMember},
+	{"ChangeAfterRead", "CLUSTER MANAGER READ", Once | Trial, "", 0, NoMember},
+	{"ChangeAfterReadBusy", "CLUSTER MANAGER READ", Once | Trial, "", 0, NoMember},
 	{"ChangePassword", "CLUSTER", Once | Auth, "", 1, NoMember},
 	{"Compact", "CLUSTER", Once, "", 4, NoMember},
+	{"CompactWatch", "CLUSTER MANAGER WATCH", Once, "", 0, NoMember},
 	{"Defragment", "MEMBER DELAY", Once, "stalled", 4, OneMember},
 	{"DelayClients", "MEMBER DELAY", 0, "slow", 4, NoMember},
 	{"DelayManager", "CLUSTER MANAGER DELAY", 0, "slow", 2, NoMember},
@@ -80,6 +85,7 @@ var All = []Kind{
 	{"DropProgress", "MEMBER", Watches, "silent", 3, NoMember},
 	{"DropProgressRequests", "MEMBER", Watches, "silent", 3, NoMember},
 	{"DropWatchCreate", "MEMBER", 0, "ignoring new watches", 3, NoMember},
+	{"EndWatch", "CLUSTER MANAGER WATCH", Once, "", 0, NoMember},
 	{"ExpireCertificates", "CLUSTER", TLS, "", 2, NoMember},
 	{"ExpireTokens", "CLUSTER", Once | Auth, "", 2, NoMember},
 	{"FailDisk", "MEMBER", 0, "dead", 3, OneMember},
@@ -91,6 +97,7 @@ var All = []Kind{
 	{"HangApply", "MEMBER", 0, "stuck", 5, OneMember},
 	{"HangDisk", "MEMBER", 0, "hung", 14, OneMember},
 	{"HangManagerDisk", "MANAGER", 0, "without its disk", 0, NoMember},
+	{"HoldWrite", "CLUSTER MANAGER WRITE", Once | Trial, "", 0, NoMember},
 	{"Isolate", "MEMBER", 0, "cut off", 8, OneMember},
 	{"Kill", "MEMBER", 0, "killed", 5, OneMember},
 	{"KillAPIServer", "MANAGER", 0, "its API server gone", 0, NoMember},
@@ -99,12 +106,15 @@ var All = []Kind{
 	{"LoseLease", "CLUSTER", Once | Leases, "", 4, NoMember},
 	{"LoseName", "MEMBER", 0, "", 0, NoMember},
 	{"LoseQuorum", "CLUSTER", 0, "down", 6, AllMembers},
+	{"LoseResponse", "CLUSTER MANAGER SWAP", Once, "", 0, NoMember},
 	{"MisadvertiseMember", "MEMBER", Wide, "wrongly advertised", 2, OneMember},
 	{"MoveLeader", "MEMBER", Once | Wide, "", 4, NoMember},
 	{"Partition", "GROUPS", 0, "cut off", 6, OneMember},
 	{"PartitionOneWay", "GROUPS", 0, "cut off one way", 5, OneMember},
 	{"Pause", "MANAGER", 0, "paused", 0, NoMember},
 	{"Refuse", "MEMBER", 0, "refusing", 3, NoMember},
+	{"RefuseConnections", "CLUSTER MANAGER", Once | Trial, "", 0, NoMember},
+	{"RefuseRequest", "CLUSTER MANAGER REQUEST", Once, "", 0, NoMember},
 	{"RemoveMember", "MEMBER", Once, "", 2, OneMember},
 	{"Reset", "MEMBER", 0, "reset", 5, NoMember},
 	{"Restart", "MEMBER", Once, "", 3, OneMember},
@@ -117,6 +127,7 @@ var All = []Kind{
 	{"SlowApply", "MEMBER DELAY", 0, "slow", 4, NoMember},
 	{"SlowDisk", "MEMBER DELAY", 0, "slow", 5, OneMember},
 	{"SlowLink", "MEMBER DELAY JITTER", 0, "slow", 4, OneMember},
+	{"StallRead", "CLUSTER MANAGER READ", Once, "", 0, NoMember},
 	{"Upgrade", "CLUSTER VERSION", Once, "", 0, NoMember},
 	{"WipeAndRejoin", "MEMBER", Once, "", 2, OneMember},
 	{"WithholdEvents", "MEMBER", Watches, "withholding events", 6, NoMember},

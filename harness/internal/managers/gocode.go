@@ -52,7 +52,7 @@ func (v viewlessClient) capabilities() Capabilities {
 
 func (v viewlessClient) start() ([]*cluster.Cluster, error) {
 	clusters, err := v.goClient.start()
-	if err == nil && v.Number == 1 {
+	if err == nil && v.Number == 1 && v.group.adopted == nil {
 		err = v.awaitTraffic(clusters)
 	}
 	return clusters, err

@@ -47,6 +47,10 @@ type Group struct {
 	Placement map[*cluster.Cluster]*cluster.Member
 	ReadySet  bool // the user has given a program time to start, so it may begin to follow keys late
 
+	// Starting means that the fault of a trial disturbs their start.
+	Starting atomic.Bool
+
+	adopted *Setup // nil unless the run is a trial
 	sources atomic.Pointer[Sources]
 	// holderHasMoreKeys means that the holder of the lock keeps more keys than a standby.
 	holderHasMoreKeys atomic.Bool
@@ -156,6 +160,8 @@ type Capabilities struct {
 	Leases func() []program.Lease
 	// HasShownView reports whether a program has ever shown a view.
 	HasShownView func() bool
+	// Returned returns the error with which Go code has stopped following a cluster; nil if it has not.
+	Returned func() error
 	// Outlives means that it continues after its Close.
 	Outlives bool
 }

@@ -67,6 +67,9 @@ func (p *programClient) start() ([]*cluster.Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
+	if p.group.adopted != nil {
+		return p.clusters, p.startTrial(targets)
+	}
 	started := p.run.Elapsed()
 	if err := p.launch(p.run.Context, targets); err != nil {
 		return nil, cmp.Or(p.run.Check(), run.Usage(p.explainStart(err))) // it may have been interrupted
@@ -141,6 +144,9 @@ func (p *programClient) supervise(l *program.Launch) {
 
 // onExit records that the program has exited by itself, and reports whether to restart it after the pause.
 func (p *programClient) onExit(pause time.Duration) (restart bool) {
+	if p.group.Starting.Load() {
+		return p.onExitWhileStarting(pause)
+	}
 	if p.allowRestart(pause) {
 		p.run.Note("program %d ended by itself, and is restarted after %v", p.Number, pause)
 		return true
@@ -168,16 +174,21 @@ const restartHint = "\nif a supervisor restarts it in production, add --restart"
 // selfExitFault names the fault that is recorded when a program has exited by itself and will be restarted.
 const selfExitFault = "EndedByItself"
 
-// allowRestart reports whether a program that exited may be restarted, and records how long its views may then be stale.
+// allowRestart reports whether a program that exited may be restarted, and if so records its exit.
 func (p *programClient) allowRestart(pause time.Duration) bool {
-	if !p.program.Exec.Restart || !p.hasReasonToExit() {
-		return false
+	allowed := p.program.Exec.Restart && p.hasReasonToExit()
+	if allowed {
+		p.recordExit(pause)
 	}
+	return allowed
+}
+
+// recordExit records that a program has exited and will be restarted after a pause, and so how long its views may be stale.
+func (p *programClient) recordExit(pause time.Duration) {
 	p.Recorder.Fault(record.Fault{
 		Name: selfExitFault, Text: fmt.Sprintf("%s(%d)", selfExitFault, p.Number), Word: "gone", Scope: record.Scope{Manager: p.Number},
 		Allowance: record.Allowance{Name: record.Promised, Recovery: pause + p.program.Exec.Ready},
 	})()
-	return true
 }
 
 // hasReasonToExit reports whether a program had a reason to give up: within the last takeover time, it may have been recovering, or was

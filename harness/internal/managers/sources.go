@@ -119,12 +119,7 @@ func (g *Group) useTraffic(clusters []*cluster.Cluster, first *clusterUsage) {
 	s.View, s.Kinds = Traffic, withRewritten(s.Kinds)
 	g.SetSources(s)
 	for _, c := range clusters {
-		cluster.Rewrite(c, func() (followed []delivery.Range) {
-			for _, m := range g.Running() {
-				followed = append(followed, queryLog(m, c, (*delivery.Log).Followed)...)
-			}
-			return followed
-		})
+		cluster.Rewrite(c, func() []delivery.Range { return g.followed(c) })
 	}
 }
 

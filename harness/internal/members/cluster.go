@@ -221,12 +221,15 @@ func (c *Cluster[M]) DialOptions(manager int) []grpc.DialOption {
 	return w.WitnessOptions()
 }
 
-// Intercept adds the environment's interceptor, if it has one, to the options of a member's gRPC server.
-func Intercept(env engine.Env, options []grpc.ServerOption) []grpc.ServerOption {
-	if env.Interceptor == nil {
-		return options
+// Intercept adds the environment's interceptors to the options of a member's gRPC server.
+func Intercept(env engine.Env, member string, options []grpc.ServerOption) []grpc.ServerOption {
+	if env.Interceptor != nil {
+		options = append(options, grpc.ChainUnaryInterceptor(env.Interceptor))
 	}
-	return append(options, grpc.ChainUnaryInterceptor(env.Interceptor))
+	if env.ServerOptions != nil {
+		options = append(options, env.ServerOptions(member)...)
+	}
+	return options
 }
 
 // Wire creates the recorder for a manager's client traffic.

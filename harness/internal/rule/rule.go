@@ -48,6 +48,14 @@ const (
 	AbsurdTTL       = "absurd TTL"
 )
 
+// The rules of "recovery" in a trial. Trials is the rule of the skipped verdicts that say what the trials have covered.
+const (
+	NotBack   = "not back"
+	Excess    = "more than before"
+	LateWrite = "late write"
+	Trials    = "trials"
+)
+
 // LeaseLost is the trigger of a missing key whose loss the client could not prevent.
 const LeaseLost = "lease lost"
 

@@ -97,7 +97,7 @@ func (s Spec) execute(t *testing.T, c Catalogue, notify func(what string)) *harn
 	if err != nil {
 		return s.errorResult(err)
 	}
-	options := harness.Options{Seed: s.Seed, Workload: s.Workload, Dir: ".", Logs: s.Logs}
+	options := harness.Options{Seed: s.Seed, Workload: s.Workload, Dir: ".", Logs: s.Logs, Trials: s.Trials}
 	if s.Brief {
 		timing := m.TimingOn(eng).Brief()
 		options.Timing = &timing

@@ -25,6 +25,8 @@ type Spec struct {
 	Within   harness.Limits
 	// Brief makes the run with [bound.Timing.Brief].
 	Brief bool `json:",omitempty"`
+	// Trials is [harness.Options.Trials].
+	Trials int `json:",omitempty"`
 	// Lean leaves the record out of the result.
 	Lean bool `json:",omitempty"`
 	// Logs is [harness.Options.Logs], as an absolute path.
@@ -59,9 +61,9 @@ func (s ScenarioRef) limit(e Engine) time.Duration {
 	virtual := e.Kind == Virtual
 	parsed, err := schedule.Parse(s.Schedule)
 	switch {
-	case s.Schedule == "" && virtual: // only its code knows how long a scenario is
+	case (s.Schedule == "" || parsed.Trial != "") && virtual: // only its code knows how long a scenario is
 		return 5 * time.Minute
-	case s.Schedule == "" || err != nil:
+	case s.Schedule == "" || parsed.Trial != "" || err != nil:
 		return 15 * time.Minute
 	case virtual:
 		return time.Minute + (parsed.End() / 10).Round(time.Second) + time.Duration(len(parsed.Steps))*100*time.Millisecond

@@ -150,6 +150,7 @@ func (w Worker) runChild(ctx context.Context, specs []Spec, notify func(what str
 	}
 	e := specs[0].Engine
 	limit, parent := specs[0].Scenario.limit(e), e.dir()
+	limit += time.Duration(min(specs[0].Trials, 1000)) * 15 * time.Second // the default allows for the default number of trials
 	if w.Keys != nil {
 		limit, parent = limit+w.Keys.FillTime(), w.Keys.DataDir(e.Kind, parent)
 	}

@@ -26,13 +26,14 @@ func drawSchedules(n uint64) []schedule.Schedule {
 
 // drawableFaults are the names of all faults that can be drawn. Drawn schedules are for every engine and every manager: only one engine has
 // several versions of etcd, only one has host names, and only some managers are processes. Drawing RestoreBumped would change the
-// schedules of known seeds.
+// schedules of known seeds. The last four belong to trials, since they need what the healthy runs have shown.
 func drawableFaults() (names []string) {
 	for _, d := range fault.All() {
 		if !slices.Contains([]string{
 			"KillAfterWrite",
 			"Upgrade", "LoseName", "Pause", "KillManager", "HangManagerDisk", "HangAPIServer", "KillAPIServer", "HalfOpenAPIServer",
 			"RestoreBumped",
+			"ChangeAfterRead", "ChangeAfterReadBusy", "HoldWrite", "RefuseConnections",
 		}, d.Name) {
 			names = append(names, d.Name)
 		}

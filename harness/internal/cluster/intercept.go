@@ -1,0 +1,48 @@
+package cluster
+
+import (
+	"context"
+
+	"github.com/stormwatch/stormwatch/harness/engine"
+	"github.com/stormwatch/stormwatch/harness/internal/intercept"
+)
+
+// Requests returns the interceptor of the managers' requests to a cluster.
+func Requests(c *Cluster) *intercept.Requests { return c.requests }
+
+// OnHeal registers a function for [Heal]. A fault that ends by itself uses it to stop waiting.
+func OnHeal(c *Cluster, f func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.onHeal = append(c.onHeal, f)
+}
+
+// Heal calls the functions of [OnHeal], in order and once each.
+func Heal(c *Cluster) {
+	c.mu.Lock()
+	all := c.onHeal
+	c.onHeal = nil
+	c.mu.Unlock()
+	for _, f := range all {
+		f()
+	}
+}
+
+// compactAhead makes two revisions and compacts the history up to them, so that no watch can resume where it was.
+func (c *Cluster) compactAhead(ctx context.Context) (revision int64, err error) {
+	ctx, cancel := context.WithTimeout(ctx, c.run.Bounds().LostLeader())
+	defer cancel()
+	const key = tracePrefix + "/compaction"
+	err = c.requestChange(ctx, "compact the history", func(ctx context.Context, d engine.Direct) error {
+		if _, err := d.Put(ctx, key, ""); err != nil {
+			return err
+		}
+		deleted, err := d.Delete(ctx, key)
+		if err != nil {
+			return err
+		}
+		revision = deleted.Header.Revision
+		return errOnly(d.Compact(ctx, revision))
+	})
+	return revision, err
+}

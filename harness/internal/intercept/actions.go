@@ -1,0 +1,37 @@
+package intercept
+
+import (
+	"time"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"go.etcd.io/etcd/server/v3/lease"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// Refuse refuses a request as an overloaded member does, or a renewal as a member does that has just lost its leadership. etcd gives
+// neither error a gRPC status, so both arrive with the code Unknown.
+func Refuse(c Call) (any, error) {
+	if c.Method == "LeaseKeepAlive" {
+		return nil, status.Error(codes.Unknown, lease.ErrNotPrimary.Error())
+	}
+	return nil, rpctypes.ErrTooManyRequests
+}
+
+// LoseResponse applies a request, and answers as a member does whose leader failed before it learned the outcome.
+func LoseResponse(c Call) (any, error) {
+	_, _ = c.Apply(c.Context)
+	return nil, rpctypes.ErrGRPCTimeoutDueToLeaderFail
+}
+
+// Stall leaves a request unanswered until etcd's own timeout, as during an election, or until the client gives up.
+func (r *Requests) Stall(c Call) (any, error) {
+	timer := time.NewTimer(r.Timeout())
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+		return nil, rpctypes.ErrGRPCTimeout
+	case <-c.Context.Done():
+		return nil, status.FromContextError(c.Context.Err()).Err()
+	}
+}

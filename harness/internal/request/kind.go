@@ -1,0 +1,111 @@
+package request
+
+import (
+	"fmt"
+	"maps"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/stormwatch/stormwatch/harness/internal/delivery"
+	"github.com/stormwatch/stormwatch/harness/names"
+)
+
+// Kind is a method and the [Pattern] of its keys. The requests about leases have no key.
+type Kind struct{ Method, Key string }
+
+// Class is a set of methods that can go wrong in the same ways.
+type Class uint8
+
+// A Swap is a write with a comparison. Lease stands for grants, renewals and revocations.
+const (
+	Read Class = 1 << iota
+	Write
+	Swap
+	Lease
+	Watch
+)
+
+var classes = map[string]Class{
+	"Range": Read, "PartialRange": Read, "TxnRange": Read, "Watch": Watch,
+	"Put": Write, "Delete": Write, "TxnPut": Write, "TxnDelete": Write, "CompareAndPut": Swap, "CompareAndDelete": Swap,
+	"Lock": Write, "Unlock": Write, "Campaign": Write, "Proclaim": Write, "Resign": Write,
+	"LeaseGrant": Lease, "LeaseKeepAlive": Lease, "LeaseRevoke": Lease,
+}
+
+// Class returns the class of the kind's method.
+func (k Kind) Class() Class { return classes[k.Method] }
+
+// Methods returns the methods of some classes, sorted.
+func (c Class) Methods() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(classes)), func(method string) bool { return classes[method]&c == 0 })
+}
+
+// Includes reports whether a request of another kind counts as one of k. Without a key, k stands for all requests of its method.
+func (k Kind) Includes(other Kind) bool { return k == other || k == Kind{Method: other.Method} }
+
+// Phrase names the kind in a sentence: "Put of /shop/limit".
+func (k Kind) Phrase() string {
+	if k.Key == "" {
+		return k.Method
+	}
+	return k.Method + " of " + k.Key
+}
+
+// reserved matches the characters that may have a meaning in a schedule, in GO_FAILPOINTS or in a shell.
+var reserved = regexp.MustCompile(`[^\w/*.:@~+-]`)
+
+// String returns the kind as [Parse] reads it: "Put:/shop/limit". Reserved characters are escaped as in a URL.
+func (k Kind) String() string {
+	if k.Key == "" {
+		return k.Method
+	}
+	return k.Method + ":" + reserved.ReplaceAllStringFunc(k.Key, func(char string) string { return fmt.Sprintf("%%%02X", char) })
+}
+
+// Parse reads a kind whose method is of one of some classes.
+func Parse(text string, of Class) (Kind, error) {
+	method, escaped, _ := strings.Cut(text, ":")
+	key, err := url.PathUnescape(escaped)
+	k := Kind{method, Pattern(delivery.Range{Key: key})}
+	switch {
+	case k.Class() == 0:
+		return Kind{}, names.Unknown("method", method, of.Methods())
+	case k.Class()&of == 0:
+		return Kind{}, fmt.Errorf("it cannot hit a %s, only %s", method, strings.Join(of.Methods(), ", "))
+	case err != nil:
+		return Kind{}, fmt.Errorf("%q has an invalid escape: write %% as %%25", escaped)
+	case k.Class() == Lease && key != "":
+		return Kind{}, fmt.Errorf("a %s has no key", method)
+	}
+	return k, nil
+}
+
+var (
+	uuid     = regexp.MustCompile(`(?i)[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}`)
+	longWord = regexp.MustCompile(`[0-9A-Za-z]{8,}`)
+	variable = regexp.MustCompile(`(\*|[0-9]{3,}|[^ -~])+`)
+)
+
+// maxPattern is the length at which a pattern is cut off.
+const maxPattern = 120
+
+// Pattern returns a key or a prefix with * in place of whatever may differ between runs: UUIDs, long numbers, long words with a digit, and
+// bytes that are not printable ASCII. A prefix ends in * too.
+func Pattern(keys delivery.Range) string {
+	text := keys.Key
+	if keys.End != "" {
+		text += "*"
+	}
+	text = longWord.ReplaceAllStringFunc(uuid.ReplaceAllString(text, "*"), func(word string) string {
+		if strings.ContainsAny(word, "0123456789") {
+			return "*"
+		}
+		return word
+	})
+	if text = variable.ReplaceAllString(text, "*"); len(text) > maxPattern+1 {
+		return strings.TrimSuffix(text[:maxPattern], "*") + "*"
+	}
+	return text
+}

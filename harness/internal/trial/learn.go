@@ -1,0 +1,61 @@
+package trial
+
+import "maps"
+
+// Learn returns the baseline of one healthy run, from the states of its steady phase. They count proof from the start of that phase. late
+// is the last state again, with only the proof of the second half.
+func Learn(states []State, late State) Baseline {
+	middle, last := states[len(states)/2], states[len(states)-1]
+	lowest := func(item Item) int {
+		n := last[item]
+		for _, s := range states {
+			n = min(n, s[item])
+		}
+		return n
+	}
+	b := Baseline{State{}, State{}}
+	for item, n := range last {
+		switch item.Fact {
+		case Leaders, Watches, Keys:
+			n = lowest(item)
+		case LiveKeys, RenewedKeys: // a key that comes and goes, such as the lock of a job, is not required
+			n = min(n, lowest(Item{Keys, item.Cluster, item.Name}))
+		case Writes: // one write may be the last step of the start
+			n = min(middle[item], late[item])
+		case AllWatches, RenewedLeases:
+			n = 0
+		}
+		if n > 0 {
+			b.Least[item] = n
+		}
+	}
+	for _, item := range []Item{{Fact: Leaders}, {Fact: AllWatches}, {Fact: RenewedLeases}} {
+		// A count that still rises has no known peak. The first renewal of a lease may come late, which is no rise.
+		if most := highest(states, item); most > 0 && (most == highest(states[:len(states)/2], item) || most == 1) {
+			b.Most[item] = most
+		}
+	}
+	return b
+}
+
+func highest(states []State, item Item) (n int) {
+	for _, s := range states {
+		n = max(n, s[item])
+	}
+	return n
+}
+
+// Common returns what two baselines both require.
+func Common(a, b Baseline) Baseline {
+	both := Baseline{State{}, State{}}
+	for item, n := range a.Least {
+		both.Least[item] = min(n, b.Least[item])
+	}
+	maps.DeleteFunc(both.Least, func(_ Item, n int) bool { return n == 0 })
+	for item, n := range a.Most {
+		if other, limited := b.Most[item]; limited {
+			both.Most[item] = max(n, other)
+		}
+	}
+	return both
+}

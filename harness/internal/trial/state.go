@@ -1,0 +1,117 @@
+// Package trial holds the data of trials. A trial is a short run with one fault, after which a client has to get back to the state that it
+// had in healthy runs.
+//
+//	two healthy runs ──► Baseline ──► a trial without a fault drops what it does not reach
+//	        └──────────► Plan ──────► one trial for each kind of request and fault ──► Record
+package trial
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// Fact is a kind of thing that a client has, or does.
+type Fact int
+
+// The facts, the most telling first. Those marked as proof count only if they happened after the fault.
+const (
+	Leaders       Fact = iota // claims to a lock
+	Watches                   // open watches of a range
+	Change                    // proof: instances that have received the key that a fault has changed
+	Updates                   // proof: instances that have received an update of a range
+	Keys                      // keys under its leases
+	LiveKeys                  // proof: those whose lease was granted or renewed
+	RenewedKeys               // proof: those whose lease was renewed
+	Probes                    // proof: instances whose last probe has succeeded
+	Views                     // proof: instances that show current values
+	Writes                    // proof: 1 if a kind of write has succeeded
+	AllWatches                // open watches
+	RenewedLeases             // leases that it has recently renewed
+)
+
+// Item is a fact about a key, a range or a kind of request, which Name gives. Instances are not told apart, since they may swap roles.
+type Item struct {
+	Fact          Fact
+	Cluster, Name string
+}
+
+func (i Item) compare(other Item) int {
+	return cmp.Or(cmp.Compare(i.Fact, other.Fact), cmp.Compare(i.Cluster, other.Cluster), cmp.Compare(i.Name, other.Name))
+}
+
+// IsSlow reports whether the item only comes with the client's next heartbeat.
+func (i Item) IsSlow() bool { return i.Fact == LiveKeys || i.Fact == RenewedKeys || i.Fact == Writes }
+
+// State counts the items that a client has at an instant.
+type State map[Item]int
+
+// Baseline is the state that a client has to get back to: at least Least of some items, and at most Most of others.
+type Baseline struct{ Least, Most State }
+
+// Gap is an item of which a client has too few or too many.
+type Gap struct {
+	Item
+	Has, Limit int
+}
+
+// Gaps returns how a state differs from the baseline, the most telling first.
+func (b Baseline) Gaps(s State) (gaps []Gap) {
+	for item, least := range b.Least {
+		// A client that gets the updates of a range in another way, or with fewer watches, has lost nothing.
+		updates := Item{Updates, item.Cluster, item.Name}
+		waived := item.Fact == Watches && b.Least[updates] > 0 && s[updates] >= b.Least[updates]
+		if s[item] < least && !waived {
+			gaps = append(gaps, Gap{item, s[item], least})
+		}
+	}
+	for item, most := range b.Most {
+		if s[item] > most {
+			gaps = append(gaps, Gap{item, s[item], most})
+		}
+	}
+	slices.SortFunc(gaps, func(a, b Gap) int { return a.compare(b.Item) })
+	return gaps
+}
+
+// Without returns the baseline without the items that drop selects.
+func (b Baseline) Without(drop func(Item) bool) Baseline {
+	rest := Baseline{maps.Clone(b.Least), maps.Clone(b.Most)}
+	for _, s := range []State{rest.Least, rest.Most} {
+		maps.DeleteFunc(s, func(item Item, _ int) bool { return drop(item) })
+	}
+	return rest
+}
+
+// IsExcess reports whether the client has too many.
+func (g Gap) IsExcess() bool { return g.Has > g.Limit }
+
+var nouns = [...]string{
+	Leaders: "leader", Watches: "watch of %s", Change: "delivery of the change", Updates: "new update of %s",
+	Keys: "key %s under a lease", LiveKeys: "new or renewed lease for %s", RenewedKeys: "renewal of the lease of %s",
+	Probes: "successful probe", Views: "current view", Writes: "further %s", AllWatches: "open watches", RenewedLeases: "renewed leases",
+}
+
+// String names the item: "watch of /shop/*".
+func (i Item) String() string { return strings.Replace(nouns[i.Fact], "%s", cmp.Or(i.Name, "…"), 1) }
+
+// String completes "it": "had no watch of /shop/*".
+func (g Gap) String() string {
+	switch {
+	case g.IsExcess() && g.Fact == Leaders:
+		return fmt.Sprintf("had %d leaders", g.Has)
+	case g.IsExcess():
+		return fmt.Sprintf("had %d %s (at most %d without a fault)", g.Has, g.Item, g.Limit)
+	case g.Has > 0:
+		return fmt.Sprintf("lacked a %s (%d of the usual %d)", g.Item, g.Has, g.Limit)
+	case g.Fact == Change:
+		return "had not received that change"
+	case g.Fact == Updates:
+		return "had received no " + g.Item.String()
+	case g.Fact == Writes || g.Fact == RenewedKeys:
+		return "had made no " + g.Item.String()
+	}
+	return "had no " + g.Item.String()
+}

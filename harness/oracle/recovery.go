@@ -1,0 +1,84 @@
+package oracle
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/internal/evidence"
+	"github.com/stormwatch/stormwatch/harness/internal/rule"
+	"github.com/stormwatch/stormwatch/harness/internal/trial"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// Recovery judges a trial, and is the only check that does. After the trial's fault, the client must get back to what it had in healthy
+// runs, for a second: updates of each range, its leased keys and their renewals, its regular writes, a current probe or view, and its
+// leaders. It must then have no more watches or renewed leases than it had there. A delayed write must not harm its rival's keys.
+type Recovery struct{}
+
+// Name is "recovery".
+func (Recovery) Name() string { return "recovery" }
+
+func (Recovery) applies(m *manager) bool { return m.Trial != nil }
+
+// judge returns the verdict on all managers.
+func (o Recovery) judge(m *manager) record.Verdict { return o.findings(m)[0] }
+
+func (o Recovery) findings(m *manager) []record.Verdict { return []record.Verdict{o.verdict(m)} }
+
+func (o Recovery) verdict(m *manager) record.Verdict {
+	t, end := m.Trial, m.Until(record.Tenure{To: -1})
+	if t == nil {
+		return skipped(o, "the run is no trial")
+	}
+	at, recovered := t.Recovery(end, nil)
+	gaps := t.LastGaps()
+	switch {
+	case t.Harm != "":
+		return failed(o, rule.LateWrite, "", t.From, "after %s, that write %s", t.Event, t.Harm)
+	case t.Untested != "":
+		return skipped(o, t.Untested)
+	case recovered:
+		return passed(o, "%s", formatUsage(at-t.From, t.Limit))
+	case t.From == 0 || end < t.From+t.Limit || len(gaps) == 0:
+		return skipped(o, "the trial ended early")
+	}
+	var texts []string
+	for i, g := range gaps {
+		if len(texts) < 3 && !slices.ContainsFunc(gaps[:i], func(other trial.Gap) bool { return implies(other, g) }) {
+			texts = append(texts, g.String())
+		}
+	}
+	by := rule.NotBack
+	if gaps[0].IsExcess() {
+		by = rule.Excess
+	}
+	v := failed(o, by, gaps[0].Cluster, t.From+t.Limit, "after %s, it %s after %v s", t.Event, texts[0], t.Limit.Seconds())
+	if len(texts) > 1 {
+		v.Evidence += fmt.Sprintf("\nit also %s", strings.Join(texts[1:], ", and "))
+	}
+	v.Trigger = trial.Item{Fact: gaps[0].Fact}.String()
+	v.Wrong = []record.Wrong{{Cluster: gaps[0].Cluster, From: t.From, To: end, What: "it " + texts[0]}}
+	return v
+}
+
+// implies reports whether one gap makes it needless to name a later one.
+func implies(a, b trial.Gap) bool { return a.Name == b.Name && a.Name != "" }
+
+// needs waits until the client has recovered. A recovery that begins just in time gets the second that it takes to count.
+func (Recovery) needs(m *manager, _ evidence.Wait) []evidence.Need {
+	t := m.Trial
+	if t == nil || t.From == 0 || t.Harm+t.Untested != "" {
+		return nil
+	}
+	at, recovered := t.Recovery(m.End, nil)
+	if recovered {
+		return nil
+	}
+	need := evidence.Need{What: "the client, after " + t.Event, Until: t.From + t.Limit, Always: true}
+	if at >= 0 && at <= need.Until {
+		need.Until = at + trial.Hold + time.Millisecond
+	}
+	return []evidence.Need{need}
+}

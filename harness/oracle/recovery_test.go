@@ -1,0 +1,70 @@
+package oracle
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/harness/internal/evidence"
+	"github.com/stormwatch/stormwatch/harness/internal/trial"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+var (
+	shopWatch   = trial.Item{Fact: trial.Watches, Name: "/shop/*"}
+	shopUpdates = trial.Item{Fact: trial.Updates, Name: "/shop/*"}
+	allWatches  = trial.Item{Fact: trial.AllWatches}
+	healthy     = trial.State{shopWatch: 1, shopUpdates: 1, allWatches: 1}
+)
+
+// trialWith makes the run a trial whose fault ended at 10 s, with a limit of 30 s. The client has nothing then.
+func trialWith(samples ...trial.Sample) event {
+	return func(r *record.Record) {
+		r.Trial = &trial.Record{
+			Baseline: trial.Baseline{Least: trial.State{shopWatch: 1, shopUpdates: 1}, Most: trial.State{allWatches: 1}},
+			Hit:      trial.Hit{Event: "a fault"}, From: at(10), Limit: at(30), Samples: append([]trial.Sample{{At: at(10)}}, samples...),
+		}
+	}
+}
+
+func sample(from float64, s trial.State) trial.Sample { return trial.Sample{At: at(from), State: s} }
+
+func TestRecoveryRequiresTheHealthyState(t *testing.T) {
+	check(t, Recovery{}, []verdictCase{
+		{name: "back", history: run(trialWith(sample(12, healthy))), want: record.Passed, evidence: []string{"2s of 30s allowed"}},
+		{name: "not back", history: run(trialWith()), evidence: []string{`^after a fault, it had no watch of /shop/\* after 30 s$`}},
+		{name: "back for a second", history: run(trialWith(sample(12, healthy), sample(13, nil))), want: record.Passed},
+		{name: "back for less", history: run(trialWith(sample(12, healthy), sample(12.5, nil))), evidence: []string{"had no watch"}},
+		{name: "polls instead", history: run(trialWith(sample(12, trial.State{shopUpdates: 1}))), want: record.Passed},
+		{
+			name: "a silent watch", history: run(trialWith(sample(12, trial.State{shopWatch: 1, allWatches: 1}))),
+			evidence: []string{"had received no new update of /shop/"},
+		},
+		{
+			name: "a watch too many", history: run(trialWith(sample(12, trial.State{shopWatch: 2, shopUpdates: 1, allWatches: 2}))),
+			evidence: []string{`had 2 open watches \(at most 1 without a fault\)`},
+		},
+		{
+			name: "a flicker", history: run(trialWith(sample(12, trial.State{shopUpdates: 1, allWatches: 2}), sample(39.5, nil))),
+			evidence: []string{"it had 2 open watches"},
+		},
+	})
+}
+
+func TestRecoveryWaitsUntilItsLimit(t *testing.T) {
+	until := func(now float64, samples ...trial.Sample) (needs []evidence.Need) {
+		r := run(trialWith(samples...))
+		r.End, r.ManagerClose, r.ManagerClosed = at(now), -1, -1
+		needs, _ = Needs(r, evidence.Wait{Stage: evidence.Recovery})
+		return needs
+	}
+	require.Equal(t, at(40), until(20)[0].Until)
+	require.Empty(t, until(20, sample(19, healthy)))
+	require.Greater(t, until(40, sample(39.9, healthy))[0].Until, at(40.9), "a recovery that has begun in time gets its second")
+}
+
+func TestOnlyRecoveryJudgesATrial(t *testing.T) {
+	verdicts := Judge(run(trialWith(), runProbes(20, 21, 22)))
+	require.Len(t, verdicts, 1)
+	require.Equal(t, "recovery", verdicts[0].Oracle)
+}

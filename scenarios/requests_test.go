@@ -1,0 +1,414 @@
+package scenarios_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/pingcap/failpoint"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/client/v3/concurrency"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/bound"
+	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/schedule"
+	"github.com/stormwatch/stormwatch/harness/virtual"
+	"github.com/stormwatch/stormwatch/internal/testutil"
+)
+
+// shop creates its own key, and then follows its settings. The zero value has no bug.
+type shop struct {
+	returnsErrors     bool // no bug: it leaves a failed start to its supervisor
+	waitsForOwnKey    bool // it takes an existing key for another instance's
+	watchesFromNow    bool
+	rereadsWhenSilent bool
+	stopsAfter        string // the step whose failure ends it: "create", "read" or "watch"
+	watchesFirst      bool   // no bug, unless it leaksWatch
+	leaksWatch        bool   // it does not cancel its watch if the read fails
+	ignoresCompaction bool
+}
+
+func (s shop) candidate() harness.Candidate {
+	return harness.NewClient("shop", s.run, harness.Keys(map[string]string{"/shop/currency": "EUR", "/shop/limit": "17"}))
+}
+
+func (s shop) run(ctx context.Context, client *clientv3.Client) error {
+	for err := s.create(ctx, client); err != nil && ctx.Err() == nil; err = s.create(ctx, client) {
+		if s.returnsErrors {
+			return err
+		}
+		if s.stopsAfter == "create" {
+			<-ctx.Done()
+		}
+		pause(ctx, time.Second)
+	}
+	for ; ctx.Err() == nil; pause(ctx, time.Second) {
+		if s.follow(ctx, client) == s.stopsAfter {
+			<-ctx.Done()
+		}
+	}
+	return nil
+}
+
+func (s shop) create(ctx context.Context, client *clientv3.Client) error {
+	response, err := attempt(ctx, func(ctx context.Context) (*clientv3.TxnResponse, error) {
+		return client.Txn(ctx).If(clientv3.Compare(clientv3.CreateRevision("/owner"), "=", 0)).Then(clientv3.OpPut("/owner", "me")).Commit()
+	})
+	if err == nil && !response.Succeeded && s.waitsForOwnKey {
+		return errors.New("the key exists")
+	}
+	return err
+}
+
+// follow reads and watches, and returns the step that has failed.
+func (s shop) follow(parent context.Context, client *clientv3.Client) (step string) {
+	ctx, cancel := context.WithCancel(parent)
+	defer cancel()
+	var events clientv3.WatchChan
+	if s.leaksWatch {
+		ctx = parent
+	}
+	if s.watchesFirst {
+		events = client.Watch(ctx, "/shop/", clientv3.WithPrefix())
+	}
+	read, err := attempt(ctx, func(ctx context.Context) (*clientv3.GetResponse, error) {
+		return client.Get(ctx, "/shop/", clientv3.WithPrefix())
+	})
+	if err != nil {
+		return "read"
+	}
+	from := read.Header.Revision + 1
+	if s.watchesFromNow {
+		from = 0
+	}
+	for ; ctx.Err() == nil; events = nil {
+		if events == nil {
+			events = client.Watch(clientv3.WithRequireLeader(ctx), "/shop/", clientv3.WithPrefix(), clientv3.WithRev(from))
+		}
+		if compacted, silent := s.drain(events); silent {
+			return "silence"
+		} else if !compacted || !s.ignoresCompaction {
+			break
+		}
+		pause(ctx, time.Second)
+	}
+	return "watch"
+}
+
+func (s shop) drain(events clientv3.WatchChan) (compacted, silent bool) {
+	for {
+		var silence <-chan time.Time
+		if s.rereadsWhenSilent {
+			silence = time.After(4 * time.Second)
+		}
+		select {
+		case response, open := <-events:
+			if !open || response.Err() != nil {
+				return response.CompactRevision > 0, false
+			}
+		case <-silence:
+			return false, true
+		}
+	}
+}
+
+// publisher holds a lock, and meanwhile keeps withdrawing and publishing a key under its lease. With fenced, it withdraws only its own.
+func publisher(fenced bool) harness.Candidate {
+	own := func(ctx context.Context, client *clientv3.Client, l harness.Lock, owns func(bool)) error {
+		session, err := concurrency.NewSession(client, concurrency.WithTTL(10))
+		if err != nil {
+			return err
+		}
+		defer session.Close()
+		if err := concurrency.NewMutex(session, strings.TrimSuffix(l.Prefix, "/")).Lock(ctx); err != nil {
+			return err
+		}
+		owns(true)
+		for {
+			var mine []clientv3.Cmp
+			if fenced {
+				mine = append(mine, clientv3.Compare(clientv3.LeaseValue("/primary"), "=", session.Lease()))
+			}
+			withdraw := func(ctx context.Context) (*clientv3.TxnResponse, error) {
+				return client.Txn(ctx).If(mine...).Then(clientv3.OpDelete("/primary")).Commit()
+			}
+			if _, err := attempt(ctx, withdraw); err != nil {
+				return err
+			}
+			if _, err := client.Put(ctx, "/primary", "me", clientv3.WithLease(session.Lease())); err != nil {
+				return err
+			}
+			pause(ctx, 3*time.Second)
+		}
+	}
+	c := harness.NewOwner("publisher", harness.Mirror{Own: own}, oneLock())
+	c.Timing = func(bound.Manager) bound.Manager { return bound.Manager{LeaseTTL: 10 * time.Second} }
+	return c
+}
+
+func oneLock() *harness.Workload {
+	w := harness.Keys(nil)
+	w.Things = []harness.Lock{{Subject: harness.Subject{Name: "primary"}, Prefix: "/lock/"}}
+	return w
+}
+
+func runTrial(t *testing.T, text string, c harness.Candidate) *harness.Result {
+	t.Helper()
+	s, err := schedule.Parse(text)
+	require.NoError(t, err)
+	return execute(t, s.Scenario("trial"), c)
+}
+
+func TestEachRequestFaultFindsItsBug(t *testing.T) {
+	testutil.SkipIfShort(t)
+	testutil.Parallel(t)
+	for _, c := range []struct {
+		name, trial        string
+		bug                shop
+		diagnosis, symptom string
+	}{
+		{
+			"refused", "trial startup; RefuseRequest(alpha, 1, CompareAndPut:/owner)",
+			shop{stopsAfter: "create"},
+			"error-not-retried",
+			"After etcd refused one CompareAndPut of /owner at startup, it had no watch of /shop/* after 75 s.",
+		},
+		{
+			"lost response", "trial startup; LoseResponse(alpha, 1, CompareAndPut)", shop{waitsForOwnKey: true}, "", // it does retry
+			"After etcd lost the response to one CompareAndPut of /owner at startup, it had no watch of /shop/*",
+		},
+		{"stalled", "trial startup; StallRead(alpha, 1, Range)", shop{stopsAfter: "read"}, "error-not-retried", "/shop/* time out"},
+		{
+			"leak", "trial startup; StallRead(alpha, 1, Range)",
+			shop{watchesFirst: true, leaksWatch: true},
+			"leak-after-error",
+			"it had 2 open watches (at most 1 without a fault)",
+		},
+		{
+			"gap", "trial startup; ChangeAfterRead(alpha, 1, Range)",
+			shop{watchesFromNow: true},
+			"watch-gap",
+			"After /shop/limit changed between its read and its watch of /shop/* at startup, it had not received that change",
+		},
+		{
+			"busy gap", "trial startup; ChangeAfterReadBusy(alpha, 1, Range)",
+			shop{watchesFromNow: true, rereadsWhenSilent: true},
+			"watch-gap", "its watch of the busy range /shop/*",
+		},
+		{"ended", "trial running; EndWatch(alpha, 1, Watch)", shop{stopsAfter: "watch"}, "watch-not-reopened", "etcd ended its watch"},
+		{"compacted", "trial running; CompactWatch(alpha, 1, Watch)", shop{ignoresCompaction: true}, "compacted-revision", "kept asking"},
+		{"unreachable", "trial startup; RefuseConnections(alpha, 1)", shop{stopsAfter: "create"}, "", "etcd was unreachable for 7 s"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			if testutil.Delegated(t) {
+				return
+			}
+			r := runTrial(t, c.trial, c.bug.candidate())
+			require.Equal(t, []string{"recovery"}, r.FailedOracles(), r)
+			require.Equal(t, c.diagnosis, r.Failed()[0].Diagnosis, r)
+			require.Contains(t, r.Failed()[0].Symptom, c.symptom)
+		})
+	}
+}
+
+func TestDelayedWriteMustSpareTheRival(t *testing.T) {
+	testutil.SkipIfShort(t)
+	if testutil.Delegated(t) {
+		return
+	}
+	r := runTrial(t, "trial running; HoldWrite(alpha, 1, TxnDelete:/primary)", publisher(false))
+	require.Equal(t, record.Failed, r.Outcome, r)
+	require.Contains(t, r.Failed()[0].Symptom, "that write removed the rival's key /primary")
+
+	r = runTrial(t, "trial running; HoldWrite(alpha, 1, CompareAndDelete:/primary)", publisher(true))
+	require.Equal(t, record.Passed, r.Outcome, r)
+}
+
+// jobs takes a new lease and a lock for each job, at irregular times, and keeps a watch only during the job.
+func jobs(ctx context.Context, client *clientv3.Client) error {
+	var background sync.WaitGroup
+	defer background.Wait()
+	background.Go(func() { _ = shop{}.run(ctx, client) })
+	for random := rand.New(rand.NewPCG(1, 2)); ctx.Err() == nil; pause(ctx, time.Duration(random.IntN(3000))*time.Millisecond) {
+		job, cancel := context.WithTimeout(ctx, 2*time.Second)
+		if session, err := concurrency.NewSession(client, concurrency.WithTTL(20)); err == nil {
+			client.Watch(job, fmt.Sprint("/jobs/", random.Uint64()))
+			if concurrency.NewMutex(session, "/jobs/lock").Lock(job) == nil {
+				pause(job, time.Second)
+			}
+			_ = session.Close() // if that fails, the lease expires
+		}
+		cancel()
+	}
+	return nil
+}
+
+// fallsBack watches until its first error, and polls from then on.
+func fallsBack(ctx context.Context, client *clientv3.Client) error {
+	for (shop{}).follow(ctx, client); ctx.Err() == nil; pause(ctx, 20*time.Second) {
+		_, _ = attempt(ctx, func(ctx context.Context) (*clientv3.GetResponse, error) {
+			return client.Get(ctx, "/shop/", clientv3.WithPrefix())
+		})
+	}
+	return nil
+}
+
+// listens only wants the events from its start on, and reads nothing.
+func listens(ctx context.Context, client *clientv3.Client) error {
+	for ; ctx.Err() == nil; pause(ctx, time.Second) {
+		for range client.Watch(clientv3.WithRequireLeader(ctx), "/shop/", clientv3.WithPrefix()) {
+		}
+	}
+	return nil
+}
+
+func TestCorrectClientsPassAllTrials(t *testing.T) {
+	testutil.SkipIfShort(t)
+	testutil.Parallel(t)
+	workload := shop{}.candidate().Workloads[0]
+	for name, c := range map[string]struct {
+		client harness.Candidate
+		note   string
+	}{
+		"plain":          {shop{}.candidate(), "8 trials passed, 0 failed"},
+		"watches first":  {shop{watchesFirst: true}.candidate(), "trials passed, 0 failed"},
+		"returns errors": {shop{returnsErrors: true}.candidate(), "it needs a supervisor"},
+		"a lock per job": {harness.NewClient("jobs", jobs, workload), "trials passed, 0 failed"},
+		"falls back":     {harness.NewClient("falls-back", fallsBack, workload), "slow: it took 20s to recover after etcd ended its watch"},
+		"listens":        {harness.NewClient("listens", listens, workload), "3 trials passed, 0 failed"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			if testutil.Delegated(t) {
+				return
+			}
+			r := execute(t, scenarioByName(t, "request-faults"), c.client)
+			require.Equal(t, record.Passed, r.Outcome, r)
+			require.Contains(t, r.String(), c.note)
+			require.NotContains(t, r.String(), "failed once")
+		})
+	}
+}
+
+func TestFailedTrialNamesItsSchedule(t *testing.T) {
+	testutil.SkipIfShort(t)
+	if testutil.Delegated(t) {
+		return
+	}
+	bug := shop{stopsAfter: "watch"}.candidate()
+	bug.Within.Any = 20 * time.Second
+	r := execute(t, scenarioByName(t, "request-faults"), bug)
+	require.Len(t, r.Failed(), 2, r)
+	for _, v := range r.Failed() {
+		require.Contains(t, v.Symptom, "after 20 s")
+		require.Equal(t, v.Symptom, runTrial(t, v.Trial, bug).Failed()[0].Symptom)
+	}
+}
+
+func TestCheckRunsAfterEachTrial(t *testing.T) {
+	testutil.SkipIfShort(t)
+	if testutil.Delegated(t) {
+		return
+	}
+	// After an error it counts again, although the increment may have been applied.
+	counter := harness.NewClient("counter", func(ctx context.Context, client *clientv3.Client) error {
+		for count := true; count && ctx.Err() == nil; pause(ctx, time.Second) {
+			_, err := attempt(ctx, func(ctx context.Context) (*clientv3.TxnResponse, error) {
+				return client.Txn(ctx).If(clientv3.Compare(clientv3.Version("/count"), "<", 9)).Then(clientv3.OpPut("/count", "")).Commit()
+			})
+			count = err != nil
+		}
+		return shop{}.run(ctx, client)
+	}, shop{}.candidate().Workloads[0])
+	counter.Check = func(ctx context.Context, _ string, client *clientv3.Client) error {
+		read, err := client.Get(ctx, "/count")
+		if err == nil && (len(read.Kvs) == 0 || read.Kvs[0].Version != 1) {
+			err = errors.New("it has not counted exactly once")
+		}
+		return err
+	}
+	require.Equal(t, record.Passed, runTrial(t, "trial startup; RefuseRequest(alpha, 1, CompareAndPut:/count)", counter).Outcome)
+	r := runTrial(t, "trial startup; LoseResponse(alpha, 1, CompareAndPut:/count)", counter)
+	require.Equal(t, []string{"end state"}, r.FailedOracles(), r)
+	require.Contains(t, r.String(), "it has not counted exactly once")
+}
+
+func TestTrialsAreBounded(t *testing.T) {
+	testutil.SkipIfShort(t)
+	if testutil.Delegated(t) {
+		return
+	}
+	s := scenarioByName(t, "request-faults")
+	r := harness.Execute(t.Context(), virtual.New(t, 1), s, shop{}.candidate(), harness.Options{Trials: 3})
+	require.Contains(t, r.String(), "3 trials passed, 0 failed, and 5 were left out; --trials all runs them")
+}
+
+func TestFailpointHitsOneRequestOfOneClient(t *testing.T) {
+	var errs []string
+	writer := harness.NewClient("writer", func(ctx context.Context, client *clientv3.Client) error {
+		for _, key := range []string{"/other", "/orders/1001", "/orders/1002", "/orders/1003"} {
+			_, err := client.Put(ctx, key, "")
+			read, _ := client.Get(ctx, key)
+			errs = append(errs, fmt.Sprint(read.Count, " ", err))
+		}
+		return shop{}.run(ctx, client)
+	}, shop{}.candidate().Workloads[0])
+	body := func(w *harness.World) {
+		const path = "stormwatch/alpha/m1/request/1/Put:/orders/*"
+		assert.NoError(t, w.CheckSwitch(path, `return("refuse")`))
+		assert.ErrorContains(t, w.CheckSwitch("stormwatch/alpha/m1/request/Put", `return("refuse")`), "such as request/1/Put")
+		assert.NoError(t, failpoint.Enable(path, `1*return("refuse")->1*return("drop")`))
+		defer failpoint.Disable(path)
+		w.StartManager()
+	}
+	execute(t, harness.Scenario{Name: "failpoint", Clusters: []harness.Spec{{Name: "alpha", Members: 1}}, Body: body}, writer)
+	require.Equal(t, []string{
+		"1 <nil>", "0 etcdserver: too many requests", "1 etcdserver: request timed out, possibly due to previous leader failure", "1 <nil>",
+	}, errs)
+}
+
+func TestPromiseLeavesTimeForTheNextRenewal(t *testing.T) {
+	testutil.SkipIfShort(t)
+	if testutil.Delegated(t) {
+		return
+	}
+	sound := managerByName(t, "sound") // it renews its lease every 30 s
+	sound.Within.Any = 5 * time.Second
+	r := runTrial(t, "trial running; EndWatch(alpha, 1, Watch)", sound)
+	require.Equal(t, record.Passed, r.Outcome, r)
+	require.Greater(t, r.Recovery, sound.Within.Any)
+}
+
+// A client that has the fix, and fails for another reason, must not be told to apply it.
+func TestTrialDiagnosesSpareTheirNeighbours(t *testing.T) {
+	testutil.SkipIfShort(t)
+	if testutil.Delegated(t) {
+		return
+	}
+	// It replaces a lost lease and retries a refused grant, but puts its key only under the first lease that it asks for.
+	putsOnce := harness.NewClient("puts-once", func(ctx context.Context, client *clientv3.Client) error {
+		for first := true; ctx.Err() == nil; first = false {
+			if session, err := concurrency.NewSession(client, concurrency.WithTTL(10), concurrency.WithContext(ctx)); err == nil {
+				if first {
+					_, _ = client.Put(ctx, "/owner", "me", clientv3.WithLease(session.Lease()))
+				}
+				<-session.Done()
+			}
+			pause(ctx, time.Second)
+		}
+		return nil
+	}, harness.Keys(nil))
+	for _, trial := range []string{"trial running; LoseLease(alpha)", "trial startup; RefuseRequest(alpha, 1, LeaseGrant)"} {
+		r := runTrial(t, trial, putsOnce)
+		require.Equal(t, record.Failed, r.Outcome, r)
+		require.Contains(t, r.Failed()[0].Symptom, "it had no key /owner under a lease")
+		require.Empty(t, r.Failed()[0].Diagnosis, r)
+	}
+}
