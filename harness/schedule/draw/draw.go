@@ -65,6 +65,7 @@ func Schedule(seed uint64, space Space) schedule.Schedule {
 	d := newDrawer(seed, space)
 	d.drawClusters()
 	d.drawIncidents()
+	d.drawRequestFault()
 	return d.finish()
 }
 

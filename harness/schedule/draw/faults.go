@@ -2,12 +2,14 @@ package draw
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/internal/kinds"
+	"github.com/stormwatch/stormwatch/harness/schedule"
 )
 
 // methods are the requests whose answers or errors matter to a manager, in the order of their weights.
@@ -40,6 +42,32 @@ func (d *drawer) fault(k kinds.Kind, cluster string, on string) fault.Fault {
 		}
 	}
 	return mustParseFault(k.Name, words...)
+}
+
+// requestFaults are the faults at one request that any schedule may have, each with a method that many managers use.
+var requestFaults = [][2]string{
+	{"RefuseRequest", "Put"},
+	{"RefuseRequest", "LeaseGrant"},
+	{"RefuseRequest", "LeaseKeepAlive"},
+	{"RefuseRequest", "CompareAndPut"},
+	{"LoseResponse", "CompareAndPut"},
+	{"StallRead", "Range"},
+	{"EndWatch", "Watch"},
+	{"CompactWatch", "Watch"},
+}
+
+// drawRequestFault sometimes adds a fault at one request, before another step, whose recovery causes requests. It draws last, so that a
+// seed keeps its other steps.
+func (d *drawer) drawRequestFault() {
+	allowed := slices.DeleteFunc(slices.Clone(requestFaults), func(f [2]string) bool { return !d.space.hasFault(f[0]) })
+	if len(allowed) == 0 || len(d.s.Steps) > 0 && !d.chance(20) {
+		return
+	}
+	f, at := pick(d, allowed), d.at
+	if len(d.s.Steps) > 0 {
+		at = pick(d, d.s.Steps).At
+	}
+	d.add(at, 0, schedule.Inject{Fault: mustParseFault(f[0], d.s.Clusters[0].Name, d.manager(), f[1])})
 }
 
 // mustParseFault builds a fault from its name and arguments.
