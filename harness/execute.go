@@ -48,7 +48,8 @@ type Scenario struct {
 	// back to what it has in healthy runs, which are made first. See docs/request-faults.md.
 	Trial bool
 	// Trials, if not nil, replaces Body with one trial for each kind of request that the manager makes and each fault that can hit it. It
-	// makes the scenario of a trial from its schedule. Clusters after the first are started only for a program that names them.
+	// makes the scenario of a trial from its schedule. Clusters after the first are started only for a program that names them. A
+	// Kubernetes controller gets no trials, and runs Body.
 	Trials func(schedule string) (Scenario, error)
 
 	trial *trialRun // nil unless the run is part of a series
@@ -94,7 +95,7 @@ func Run(t testing.TB, e Engine, s Scenario, c Candidate, o Options) *Result {
 // panics outside the manager, is canceled through ctx, or fails after a machine stall (see [StalledError]). The result then says why.
 func Execute(ctx context.Context, e Engine, s Scenario, c Candidate, o Options) *Result {
 	began := time.Now()
-	if s.Trial || s.Trials != nil {
+	if s.Trial || s.Trials != nil && !c.kind().Exec.Kubernetes {
 		result := (&series{ctx: ctx, engine: e, scenario: s, candidate: c, options: o}).execute()
 		result.Wall = time.Since(began)
 		return result
@@ -109,7 +110,8 @@ func Execute(ctx context.Context, e Engine, s Scenario, c Candidate, o Options) 
 	rec, cause := record.Empty(), error(nil)
 	var skipped error
 	var stalled *StalledError
-	runErr := e.Run(func() { rec, skipped, stalled, cause = execute(ctx, e, s, c, o) })
+	var hits hitReport
+	runErr := e.Run(func() { rec, skipped, hits, stalled, cause = execute(ctx, e, s, c, o) })
 	result.Wall = time.Since(began)
 	if cause == nil {
 		cause = engineError(rec, runErr)
@@ -124,6 +126,7 @@ func Execute(ctx context.Context, e Engine, s Scenario, c Candidate, o Options) 
 	if stalled != nil && ctx.Err() == nil {
 		result.applyStall(stalled)
 	}
+	hits.apply(result)
 	result.saveToArchive()
 	return result
 }
@@ -143,10 +146,10 @@ func engineError(rec *record.Record, runErr error) error {
 // skipped steps, see [World.LeaveOut], and stalled is nil if the machine kept up.
 func execute(
 	ctx context.Context, e Engine, s Scenario, c Candidate, o Options,
-) (rec *record.Record, skipped error, stalled *StalledError, cause error) {
+) (rec *record.Record, skipped error, hits hitReport, stalled *StalledError, cause error) {
 	w, err := newWorld(ctx, e, s, c, o)
 	if err != nil {
-		return record.Empty(), nil, nil, err
+		return record.Empty(), nil, hits, nil, err
 	}
 	stopWatch := watchStalls(w.toleratedStall(), pathLength(e), w.run)
 	// Deferred, since the scenario's body may also end in runtime.Goexit, as it does when it calls FailNow of a test.
@@ -159,10 +162,11 @@ func execute(
 		if err := w.stop(); err != nil {
 			w.run.Invalidate(fmt.Errorf("close the world: %w", err))
 		}
-		rec, skipped, stalled, cause = w.run.Recorder.Finish(), w.skipped, stopWatch(), w.run.Cause()
+		w.hits.checkOutput = w.managers.CheckFailure
+		rec, skipped, hits, stalled, cause = w.run.Recorder.Finish(), w.skipped, w.hits, stopWatch(), w.run.Cause()
 	}()
 	w.runScenario(e, s)
-	return nil, nil, nil, nil
+	return nil, nil, hits, nil, nil
 }
 
 // runScenario starts the clusters, calls the scenario's body, and lets the world settle after it.
@@ -195,6 +199,7 @@ func (w *World) runScenario(e Engine, s Scenario) {
 // settle heals all faults, lets the managers recover, and runs the user's check.
 func (w *World) settle() {
 	w.healAll()
+	w.noteHits()
 	w.must(w.run.Check())
 	w.awaitViews()
 	w.checkEndState()

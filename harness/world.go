@@ -40,6 +40,7 @@ type World struct {
 	standby        bool                    // the rival runs, and the scenario has yet to ask for it
 	unmet          []string                // the kinds of evidence whose lack is on record
 	check          checkState
+	hits           hitReport
 
 	mu       sync.Mutex // guards injected, since the steps of a schedule may overlap
 	injected []*Injection
@@ -132,6 +133,7 @@ func newWorld(ctx context.Context, e Engine, s Scenario, c Candidate, o Options)
 	r.Recorder.Watching(len(workload.Prefixes), c.Streams, locks)
 	all := &managers.Group{
 		Run: r, Workload: workload, Name: c.Name, Kind: kind, OneEndpoint: c.OneEndpoint, Owners: s.Owners, ReadySet: c.readySet,
+		Seed: o.Seed,
 		New: func(number int, log *zap.Logger) (managers.Capabilities, error) {
 			return c.newManager(Setup{Timing: r.Timing(), Workload: workload, Number: number, Log: log, Rand: newRandFunc(o.Seed, number)})
 		},

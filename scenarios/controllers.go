@@ -1,15 +1,97 @@
 package scenarios
 
 import (
-	"slices"
+	"fmt"
+	"time"
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/fault"
-	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// maxKills limits the positions in a reconcile that one run tries. Each takes a lease duration.
-const maxKills = 3
+// These limits keep the default run short. A kill costs a lease duration, and any other fault the time until the next parent comes.
+const (
+	maxKills      = 4
+	failingPeriod = 60 * time.Second
+	deletePeriod  = 20 * time.Second
+	lagPeriod     = 40 * time.Second
+)
+
+// cacheLag is long enough for any reconcile to finish on the old data.
+const cacheLag = 3 * time.Second
+
+// begin injects a fault. The error says why it has nothing to try. Otherwise the injection is nil if the fault has hit nothing, which the
+// result says.
+func begin(w *harness.World, format string, args ...any) (*harness.Injection, error) {
+	f, err := fault.Parse(fmt.Sprintf(format, args...))
+	if err != nil {
+		w.Abort(err)
+	}
+	if _, err := f.Resolve(w); err != nil {
+		return nil, err
+	}
+	injection, _ := w.Begin(f)
+	w.Sleep(0) // ends a run that was interrupted meanwhile
+	return injection, nil
+}
+
+// repeat calls try until it has nothing more to try, or a period is over. It returns the error of the first call.
+func repeat(w *harness.World, period time.Duration, try func() error) error {
+	end := w.Elapsed() + period
+	first := try()
+	for err := first; err == nil && w.Elapsed() < end; {
+		err = try()
+	}
+	return first
+}
+
+// failedWrites has one replica and never restarts it, since a new leader would repair what the old one has given up on.
+func failedWrites(w *harness.World) {
+	w.StartManager()
+	if err := repeat(w, failingPeriod, func() error {
+		_, noRefusal := begin(w, "RefuseRequest(alpha, 1, untried)")
+		if _, noLoss := begin(w, "LoseResponse(alpha, 1, untried)"); noLoss == nil {
+			return nil
+		}
+		return noRefusal
+	}); err != nil {
+		w.Abort(err)
+	}
+}
+
+func cacheLags(w *harness.World) {
+	w.StartManager()
+	if err := repeat(w, lagPeriod, func() error {
+		lag, err := begin(w, "DelayCache(1, untried, %v)", cacheLag)
+		if lag != nil {
+			w.Sleep(2 * cacheLag)
+			lag.Heal()
+		}
+		return err
+	}); err != nil {
+		w.Abort(err)
+	}
+}
+
+// parentDeleted kills first, since a restart would repair the harm of the other deletions.
+func parentDeleted(w *harness.World) {
+	alpha := w.Cluster("alpha")
+	w.StartManager()
+	w.RequireOwner(alpha)
+	if !w.Snapshot().Replica {
+		w.Skip("only a Kubernetes controller has parents: use --kubernetes if this is one")
+	}
+
+	kill := w.Inject(fault.KillManager(firstManager))
+	_, _ = begin(w, "DeleteParent(alpha)") // the result says so if there is none
+	kill.Heal()
+	w.Sleep(w.Timing().LeaseTTL + w.Timing().Refresh)
+	w.RequireOwner(alpha)
+
+	_ = repeat(w, deletePeriod, func() error {
+		_, err := begin(w, "DeleteAfterWrite(1, untried)")
+		return err
+	})
+}
 
 func killedBetweenWrites(w *harness.World) {
 	alpha := w.Cluster("alpha")
@@ -17,41 +99,19 @@ func killedBetweenWrites(w *harness.World) {
 	w.RequireOwner(alpha)
 	w.StartRival()
 
-	positions := killPositions(w)
-	if len(positions) == 0 {
-		w.Skip("no Kubernetes controller made several writes for an object that another client had written")
-	}
-	for _, position := range positions {
-		w.Inject(fault.KillAfterWrite(currentOwner(w), position)).Heal()
-		w.Sleep(w.Timing().LeaseTTL + w.Timing().Refresh)
-		w.RequireOwner(alpha)
-	}
-}
-
-// killPositions draws positions from the controller's reconciles so far. It prefers those next to the creation of an object, since a
-// missing or a second child is the harm that the checks can see.
-func killPositions(w *harness.World) (positions []int) {
-	var creations []int
-	reached := map[int]bool{}
-	for _, d := range w.Snapshot().Deeds {
-		if reached[d.Step] = true; d.Did == record.Created && d.Step > 0 {
-			creations = append(creations, d.Step)
+	for n := range maxKills {
+		kill, err := begin(w, "KillAfterWrite(%d, untried)", currentOwner(w))
+		switch {
+		case err != nil && n == 0:
+			w.Abort(err)
+		case err != nil:
+			return
+		case kill != nil:
+			kill.Heal()
+			w.Sleep(w.Timing().LeaseTTL + w.Timing().Refresh)
+			w.RequireOwner(alpha)
 		}
 	}
-	var best, good, others []int
-	for _, position := range w.Rand.Perm(len(reached) + 1) {
-		switch before, after := slices.Contains(creations, position), slices.Contains(creations, position+1); {
-		case position == 0 || !reached[position+1]:
-		case before && after:
-			best = append(best, position)
-		case before || after:
-			good = append(good, position)
-		default:
-			others = append(others, position)
-		}
-	}
-	positions = slices.Concat(best, good, others)
-	return positions[:min(len(positions), maxKills)]
 }
 
 func rollingUpdate(w *harness.World) {

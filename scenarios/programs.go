@@ -22,8 +22,8 @@ func ForPrograms() []string {
 // ForControllers returns the names of the default scenarios for a Kubernetes controller.
 func ForControllers() []string {
 	return []string{
-		"killed-between-writes", "owner-suspended", "owner-blackholed", "lease-renewed-through-healthy-peer", "api-server-hung",
-		"api-server-killed", "api-connection-dead", "rolling-update",
+		"killed-between-writes", "request-faults", "lease-renewed-through-healthy-peer", "owner-blackholed", "owner-suspended",
+		"parent-deleted", "api-connection-dead", "cache-lags", "rolling-update",
 	}
 }
 
@@ -100,10 +100,26 @@ func programs() []harness.Scenario {
 		},
 		{
 			Name:     "killed-between-writes",
-			Summary:  "The leading controller is killed right after one of its writes, at up to three positions in a reconcile.",
+			Summary:  "The leading controller is killed right after one of its writes, for up to four kinds of write.",
 			Incident: "rabbitmq/cluster-operator #782: after a crash between two writes, the second was never made",
 			Owners:   true, Programs: true,
 			Body: killedBetweenWrites,
+		},
+		{
+			Name:     "cache-lags",
+			Summary:  "The watch events of one resource at a time reach a controller 3 s late, while its writes go through.",
+			Incident: "ray-project/kuberay #715: the operator counted Pods in its cache, and created those that it had just created again",
+			Owners:   true, Programs: true,
+			Clusters: clustersOf(1, "alpha", "beta"),
+			Body:     cacheLags,
+		},
+		{
+			Name:     "parent-deleted",
+			Summary:  "A controller's oldest object is deleted while no replica runs, and others right after a write for them.",
+			Incident: "zalando/postgres-operator #941: what belonged to a cluster stayed if it was deleted while the operator was down",
+			Owners:   true, Programs: true,
+			Clusters: clustersOf(1, "alpha", "beta"),
+			Body:     parentDeleted,
 		},
 		{
 			Name:     "rolling-update",

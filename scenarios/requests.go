@@ -13,7 +13,7 @@ func requests() []harness.Scenario {
 			"a watch ends; a key changes between a read and a watch.",
 		Incident: "MinIO runs on without its access policies after one refused put",
 		Clusters: clustersOf(1, "alpha", "beta"),
-		Body:     func(w *harness.World) { w.StartManager() },
+		Body:     failedWrites,
 		Trials: func(text string) (harness.Scenario, error) {
 			s, err := schedule.Parse(text)
 			return s.Scenario("trial"), err

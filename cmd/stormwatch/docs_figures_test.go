@@ -125,7 +125,8 @@ func documentedFigures(t *testing.T) map[string]figures {
 			"in @ fails":              of("oracle/objectwatches", "watchWindow"),
 			"nothing new for @":       of("oracle/endstate", "quietTime"),
 			"or after @.":             of("oracle/endstate", "warmUpTimeout"),
-			"up to @ positions":       of("../scenarios/controllers", "maxKills"),
+			"up to @ kinds":           of("../scenarios/controllers", "maxKills"),
+			"come @ late":             of("../scenarios/controllers", "cacheLag"),
 			"one that is @ younger":   of("internal/objects/unfinished", "Overdue"),
 			"still leads @ after":     deadConnection,
 			"allows more than @":      deadConnection,
@@ -207,7 +208,7 @@ func documentedFigures(t *testing.T) map[string]figures {
 		},
 		"docs/schedules.md": {
 			"with @ members each": in("harness/schedule/parse.go", `"alpha", Members: @`),
-			"comes within @":      of("internal/managers/controller", "reconcileTimeout"),
+			"come within @":       of("internal/managers/hits", "reconcileTimeout"),
 			"starts at @":         of("schedule/parse", "defaultStart"),
 			"are @ steps":         of("schedule/check", "maxSteps"),
 			", @ clusters":        of("schedule/check", "maxClusters"),

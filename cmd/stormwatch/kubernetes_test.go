@@ -21,6 +21,9 @@ func TestControllerMistakesFailAndFixesPass(t *testing.T) {
 	for _, c := range []struct{ controller, scenario, want string }{
 		{"unfinished", "killed-between-writes", `unfinished-object: .*\n.*ConfigMap default/parent-\w+ never got its ServiceAccount`},
 		{"duplicates", "killed-between-writes", `duplicate-child: .*\n.*had 2 identical children`},
+		{"unfinished", "request-faults", `unfinished-object: .*\n.*After the API server .* for the new ConfigMap default/parent-\w+:`},
+		{"duplicates", "request-faults", `duplicate-child: (?s:.*)try 'cluster alpha 1; 0s (RefuseRequest|LoseResponse)\(alpha, 1, \w+:`},
+		{"counts", "cache-lags", `duplicate-child: .*\n.*After the watch events of Secret came 3s late`},
 		{"collects", "owner-blackholed", `deleted-in-use: .*\n.*deleted Secret default/wanted-`},
 		{"copies", "owner-suspended", `undone-write: .*\n.*set data.limit of ConfigMap default/copy back`},
 		{"drains", "rolling-update", `early-release: .*\n.*default/ticks \S+ after replica 2 had taken the lease`},

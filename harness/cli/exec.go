@@ -147,8 +147,12 @@ func (j *job) timeEstimate() string {
 	e := j.engines[0]
 	runs := len(j.tasks) * j.seeds.count() * len(j.engines)
 	rounds := (runs + e.Parallelism() - 1) / e.Parallelism()
-	perRun := 40 * time.Second                                   // three elections, a start and twice the time that a watch may be stale
-	if j.client.IsController() || j.client.Program.Probe != "" { // API servers start slowly, and probes are counted after that time
+	perRun := 40 * time.Second // three elections, a start and twice the time that a watch may be stale
+	more := ", plus two TTLs if the program owns anything under a lease"
+	switch {
+	case j.client.IsController(): // API servers start slowly, and a lease of 15 s changes hands
+		perRun, more = 100*time.Second, ""
+	case j.client.Program.Probe != "": // probes are counted after that time
 		perRun *= 2
 	}
 	longest := time.Duration(0)
@@ -157,6 +161,5 @@ func (j *job) timeEstimate() string {
 			longest = max(longest, s.End().Round(time.Second))
 		}
 	}
-	return fmt.Sprintf("running in real time: this takes about %v, plus two TTLs if the program owns anything under a lease",
-		time.Duration(rounds)*(perRun+longest))
+	return fmt.Sprintf("running in real time: this takes about %v%s", time.Duration(rounds)*(perRun+longest), more)
 }

@@ -36,7 +36,6 @@ func Usual(name string, on harness.Ref, others []harness.Ref) (Fault, error) {
 	return Parse(k.print(arguments{
 		member: on, cluster: on.Cluster, group: []harness.Ref{on}, others: others,
 		manager: defaultManager, delay: defaultDelay, jitter: defaultJitter, method: defaultMethod, version: defaultVersion,
-		position: 1,
 	}))
 }
 

@@ -20,6 +20,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/internal/kinds"
 	"github.com/stormwatch/stormwatch/harness/internal/request"
+	"github.com/stormwatch/stormwatch/harness/internal/writes"
 	"github.com/stormwatch/stormwatch/harness/point"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -38,11 +39,11 @@ type arguments struct {
 	group, others []harness.Ref
 	cluster       string
 	manager       int
-	position      int
 	delay, jitter time.Duration
 	method        string
 	version       string
 	request       request.Kind
+	target        string // of a fault on a controller: a kind of write, or a resource
 }
 
 // kind is a fault without its arguments.
@@ -72,11 +73,12 @@ type resolvedArgs struct {
 	group, others []*harness.Member
 	cluster       *harness.Cluster
 	manager       int
-	position      int
 	delay, jitter time.Duration
 	method        string
 	version       string
 	request       request.Kind
+	target        string
+	write         writes.Kind // the target, if it is a kind of write
 }
 
 // zeroKind is the kind of the zero value.
@@ -156,6 +158,9 @@ func (f Fault) Resolve(w *harness.World) (harness.Plan, error) {
 			return harness.Plan{}, err
 		}
 	}
+	if err := resolveTarget(w, k.Name, &on); err != nil {
+		return harness.Plan{}, err
+	}
 	plan, err := k.plan(w, on)
 	plan.Text, plan.Once = k.print(on.arguments()), k.Is(kinds.Once)
 	plan.On, plan.Against = memberNames(on.group), memberNames(on.others)
@@ -172,7 +177,7 @@ func (f Fault) Resolve(w *harness.World) (harness.Plan, error) {
 func (r resolvedArgs) arguments() arguments {
 	a := arguments{
 		group: refs(r.group), others: refs(r.others), manager: r.manager, delay: r.delay, jitter: r.jitter, method: r.method,
-		version: r.version, position: r.position, request: r.request,
+		version: r.version, target: r.target, request: r.request,
 	}
 	if r.member != nil {
 		a.member = r.member.Ref()

@@ -26,14 +26,13 @@ type parameter interface {
 }
 
 type (
-	memberParameter   struct{}
-	clusterParameter  struct{}
-	delayParameter    struct{}
-	jitterParameter   struct{}
-	methodParameter   struct{}
-	managerParameter  struct{}
-	versionParameter  struct{}
-	positionParameter struct{}
+	memberParameter  struct{}
+	clusterParameter struct{}
+	delayParameter   struct{}
+	jitterParameter  struct{}
+	methodParameter  struct{}
+	managerParameter struct{}
+	versionParameter struct{}
 	// groupParameter is the first group of members, or the second if other is set.
 	groupParameter struct{ other bool }
 )
@@ -41,11 +40,12 @@ type (
 // parameters maps the argument words in the table in package kinds to their parameters.
 var parameters = map[string][]parameter{
 	"CLUSTER": {clusterParameter{}}, "MEMBER": {memberParameter{}}, "GROUPS": {groupParameter{}, groupParameter{other: true}},
-	"MANAGER": {managerParameter{}}, "POSITION": {positionParameter{}},
+	"MANAGER": {managerParameter{}}, "POSITION": {positionParameter{}}, "RESOURCE": {resourceParameter{}},
 	"METHOD": {methodParameter{}}, "VERSION": {versionParameter{}}, "DELAY": {delayParameter{}}, "JITTER": {jitterParameter{}},
-	"REQUEST": {requestParameter{request.Write | request.Swap | request.Lease, "Put"}}, "READ": {requestParameter{request.Read, "Range"}},
-	"WRITE": {requestParameter{request.Write | request.Swap, "Delete"}}, "SWAP": {requestParameter{request.Swap, "CompareAndPut"}},
-	"WATCH": {requestParameter{request.Watch, "Watch"}},
+	"REQUEST": {requestParameter{request.Write | request.Swap | request.Lease, "Put", true}},
+	"SWAP":    {requestParameter{request.Swap, "CompareAndPut", true}},
+	"WRITE":   {requestParameter{request.Write | request.Swap, "Delete", false}},
+	"READ":    {requestParameter{request.Read, "Range", false}}, "WATCH": {requestParameter{request.Watch, "Watch", false}},
 }
 
 func (memberParameter) usage() string            { return "a member, such as alpha/m1 or alpha/leader" }
@@ -150,25 +150,6 @@ func (p managerParameter) resolve(_ *harness.World, a arguments, into *resolvedA
 }
 
 func (managerParameter) clusters(arguments) []string { return nil }
-
-func (positionParameter) usage() string {
-	return "the position of a write in a reconcile, such as 1 for the first"
-}
-func (positionParameter) print(a arguments) string { return strconv.Itoa(a.position) }
-
-func (positionParameter) parse(text string, into *arguments) (err error) {
-	if into.position, err = strconv.Atoi(text); err != nil || into.position < 1 {
-		return fmt.Errorf("%q is not a position", text)
-	}
-	return nil
-}
-
-func (p positionParameter) resolve(_ *harness.World, a arguments, into *resolvedArgs) error {
-	into.position = a.position
-	return p.parse(p.print(a), &a)
-}
-
-func (positionParameter) clusters(arguments) []string { return nil }
 
 func (methodParameter) usage() string            { return "one of etcd's gRPC methods, such as Txn" }
 func (methodParameter) print(a arguments) string { return a.method }

@@ -25,6 +25,9 @@ func sampleFaults() map[string]Fault {
 	atRequest := func(name, method, key string) Fault {
 		return Fault{registry[name], arguments{cluster: "alpha", manager: 1, request: request.Kind{Method: method, Key: key}}}
 	}
+	atWrite := func(name, cluster, kind string) Fault {
+		return Fault{registry[name], arguments{cluster: cluster, manager: 1, target: kind}}
+	}
 	return map[string]Fault{
 		"RefuseRequest(alpha, 1, LeaseGrant)":       atRequest("RefuseRequest", "LeaseGrant", ""),
 		"LoseResponse(alpha, 1, CompareAndPut:/a)":  atRequest("LoseResponse", "CompareAndPut", "/a"),
@@ -35,6 +38,14 @@ func sampleFaults() map[string]Fault {
 		"ChangeAfterReadBusy(alpha, 1, TxnRange:/)": atRequest("ChangeAfterReadBusy", "TxnRange", "/"),
 		"HoldWrite(alpha, 1, Delete:/a)":            atRequest("HoldWrite", "Delete", "/a"),
 		"RefuseConnections(alpha, 1)":               atRequest("RefuseConnections", "", ""),
+
+		"RefuseRequest(alpha, 1, create:pods)":              atWrite("RefuseRequest", "alpha", "create:pods"),
+		"LoseResponse(alpha, 1, untried)":                   atWrite("LoseResponse", "alpha", "untried"),
+		"KillAfterWrite(1, update:configmaps:edited)":       atWrite("KillAfterWrite", "", "update:configmaps:edited"),
+		"DeleteAfterWrite(1, update:jobs/status:created:2)": atWrite("DeleteAfterWrite", "", "update:jobs/status:created:2"),
+
+		"DelayCache(1, pods, 3s)": {registry["DelayCache"], arguments{manager: 1, target: "pods", delay: 3 * time.Second}},
+		"DeleteParent(alpha)":     {registry["DeleteParent"], arguments{cluster: "alpha"}},
 
 		"AddLearner(alpha)":          {addLearner, arguments{cluster: "alpha"}},
 		"AddMember(alpha)":           {addMember, arguments{cluster: "alpha"}},
@@ -149,7 +160,9 @@ func TestRandomFaultArgumentsRoundTrip(t *testing.T) {
 			case managerParameter:
 				a.manager = 1 + draw.IntN(point.Managers)
 			case positionParameter:
-				a.position = 1 + draw.IntN(99)
+				a.target = fmt.Sprint(1 + draw.IntN(99))
+			case resourceParameter:
+				a.target = "pods"
 			case methodParameter:
 				a.method = point.Methods()[draw.IntN(len(point.Methods()))]
 			case versionParameter:

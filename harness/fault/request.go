@@ -9,8 +9,10 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/internal/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/kinds"
+	"github.com/stormwatch/stormwatch/harness/internal/managers"
 	"github.com/stormwatch/stormwatch/harness/internal/request"
 	"github.com/stormwatch/stormwatch/harness/internal/traps"
+	"github.com/stormwatch/stormwatch/harness/internal/writes"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -30,9 +32,15 @@ var (
 		(*traps.Trap).RefuseConnections)
 )
 
+// writeFaults are those that can also hit a write of a Kubernetes controller, such as create:pods.
+var writeFaults = map[string]writeFault{"RefuseRequest": managers.RefuseWrite, "LoseResponse": managers.LoseWriteResponse}
+
 // defineTrap makes a kind of fault that sets a trap. The record shows it as active until the trap has dealt with its request.
 func defineTrap(name, about string, set func(*traps.Trap)) *kind {
 	return define(name, about, func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
+		if on.target != "" {
+			return writePlan(w, on, writeFaults[name])
+		}
 		trap := &traps.Trap{Name: name, Cluster: on.cluster, Manager: on.manager, Kind: on.request}
 		if kinds.Of(name).Is(kinds.Trial) && !trap.InTrial() {
 			return harness.Plan{}, errors.New("only a trial can judge it: add the line \"trial startup\" or \"trial running\"")
@@ -50,21 +58,28 @@ func defineTrap(name, about string, set func(*traps.Trap)) *kind {
 type requestParameter struct {
 	classes request.Class
 	usual   string
+	// ofControllers means that it may also be a kind of write of a Kubernetes controller.
+	ofControllers bool
 }
 
 func (p requestParameter) usage() string {
 	return fmt.Sprintf("a kind of request, such as %[1]s or %[1]s:/shop/*", p.usual)
 }
 
-func (p requestParameter) print(a arguments) string { return cmp.Or(a.request.String(), p.usual) }
+func (p requestParameter) print(a arguments) string {
+	return cmp.Or(a.target, a.request.String(), p.usual)
+}
 
 func (p requestParameter) parse(text string, into *arguments) (err error) {
+	if p.ofControllers && (text == writes.Untried || writes.HasVerb(text)) {
+		return positionParameter{}.parse(text, into)
+	}
 	into.request, err = request.Parse(text, p.classes)
 	return err
 }
 
 func (requestParameter) resolve(_ *harness.World, a arguments, into *resolvedArgs) error {
-	into.request = a.request
+	into.request, into.target = a.request, a.target
 	return nil
 }
 

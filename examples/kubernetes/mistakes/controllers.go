@@ -16,7 +16,7 @@ import (
 
 var controllers = map[string]func(){
 	"unfinished": unfinished, "duplicates": duplicates, "copies": copies, "drains": drains, "shards": shards, "heartbeat": heartbeat,
-	"applies": applies, "collects": collects, "campaigns": campaigns,
+	"applies": applies, "collects": collects, "campaigns": campaigns, "counts": counts,
 }
 
 var apply = metav1.ApplyOptions{FieldManager: "mistakes", Force: true}
@@ -72,6 +72,23 @@ func duplicates() {
 		}
 		_, err := client.CoreV1().Secrets(namespace).Create(ctx, child, metav1.CreateOptions{})
 		return ignoreExisting(err)
+	})
+}
+
+// counts creates a child for each parent that has none in its cache.
+func counts() {
+	go createParents()
+	election{lease: "leader"}.lead(func() {
+		parents, _ := cache.Core().V1().ConfigMaps().Lister().List(labels.Everything())
+		for _, parent := range parents {
+			child := &corev1.Secret{ObjectMeta: childOf(parent)}
+			if child.Labels = map[string]string{"parent": parent.Name}; !*fixed {
+				child.Name, child.GenerateName = "", parent.Name+"-"
+			}
+			if found, _ := cache.Core().V1().Secrets().Lister().List(labels.SelectorFromSet(child.Labels)); len(found) == 0 {
+				_, _ = client.CoreV1().Secrets(namespace).Create(ctx, child, metav1.CreateOptions{})
+			}
+		}
 	})
 }
 

@@ -7,7 +7,7 @@ import "slices"
 type Kind struct {
 	Name string
 	// Arguments are the parameters of its expression: a CLUSTER, a MEMBER, GROUPS of members, a MANAGER, a METHOD, a VERSION, a DELAY, a
-	// JITTER, a POSITION, or a kind of request: any REQUEST that can be refused, a READ, a WRITE, a SWAP, a WATCH.
+	// JITTER, a POSITION, a RESOURCE, or a kind of request: any REQUEST that can be refused, a READ, a WRITE, a SWAP, a WATCH.
 	Arguments string
 	Traits    Trait
 	// Word describes an affected member or manager: "hung".
@@ -75,10 +75,13 @@ var All = []Kind{
 	{"Compact", "CLUSTER", Once, "", 4, NoMember},
 	{"CompactWatch", "CLUSTER MANAGER WATCH", Once, "", 0, NoMember},
 	{"Defragment", "MEMBER DELAY", Once, "stalled", 4, OneMember},
+	{"DelayCache", "MANAGER RESOURCE DELAY", 0, "slow", 0, NoMember},
 	{"DelayClients", "MEMBER DELAY", 0, "slow", 4, NoMember},
 	{"DelayManager", "CLUSTER MANAGER DELAY", 0, "slow", 2, NoMember},
 	{"DelayWatch", "MEMBER DELAY", Watches, "slow", 4, NoMember},
+	{"DeleteAfterWrite", "MANAGER POSITION", Once, "", 0, NoMember},
 	{"DeleteKeys", "CLUSTER", Once, "", 2, NoMember},
+	{"DeleteParent", "CLUSTER", Once, "", 0, NoMember},
 	{"DisableAuth", "CLUSTER", Auth, "", 4, NoMember},
 	{"DropAnswer", "MEMBER METHOD", 0, "dropping answers", 4, NoMember},
 	{"DropKeepAlives", "MEMBER", Leases, "not renewing leases", 3, NoMember},

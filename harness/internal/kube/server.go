@@ -1,8 +1,8 @@
 // Package kube runs Kubernetes' API server between a controller and the etcd under test. Each controller has its own, like each control
 // plane node:
 //
-//	controller ═ link ═► kube-apiserver ──► etcd
-//	witness, work ─────┘
+//	controller ═ link ═► Proxy ──► kube-apiserver ──► etcd
+//	control client, work ────────┘
 //
 // This package reads what the controller does from the server's audit log.
 package kube
@@ -36,8 +36,9 @@ type Server struct {
 	// Kubeconfig is the file for connecting as the controller or, in the context "work", as another user. WorkKubeconfig is the same with
 	// "work" as the current context.
 	Kubeconfig, WorkKubeconfig string
-	// Link carries the controller's connections.
+	// Link carries the controller's connections to Proxy.
 	Link   *link.Link
+	Proxy  *Proxy
 	unlink func()
 
 	url, command string
@@ -45,8 +46,8 @@ type Server struct {
 	client       *http.Client
 	onAudit      func(s *Server, line string)
 	onOutput     func(line string)
-	kinds        sync.Map     // by the API path that lists the resource
-	lag          atomic.Int64 // how long answers to the controller are delayed
+	kinds        sync.Map // by the API path that lists the resource
+	hung         atomic.Bool
 
 	mu      sync.Mutex // guards the fields below
 	process *supervisor.Program
@@ -82,10 +83,13 @@ func Start(ctx context.Context, s Setup) (_ *Server, err error) {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	server := newServer(s)
-	linked, unlink, err := sockets.Forward(server.Link, strings.TrimPrefix(server.url, "https://"), func() time.Duration {
-		return time.Duration(server.lag.Load())
-	})
+	if server.Proxy, err = startProxy(strings.TrimPrefix(server.url, "https://")); err != nil {
+		return nil, err
+	}
+	// While the server hangs, the proxy must not answer pings and handshakes in its place.
+	linked, unlink, err := sockets.Forward(server.Link, server.Proxy.address, server.hung.Load)
 	if err != nil {
+		server.Proxy.close()
 		return nil, err
 	}
 	server.unlink = unlink
@@ -221,6 +225,8 @@ func (s *Server) Kill() {
 	process := s.process
 	s.process = nil
 	s.mu.Unlock()
+	s.Link.Down()
+	s.hung.Store(false)
 	if process != nil {
 		process.Kill()
 	}
@@ -233,16 +239,15 @@ func (s *Server) Restart(ctx context.Context) error {
 	if err := s.run(nil); err != nil {
 		return err
 	}
+	s.Link.Up()
 	return s.await(ctx)
 }
-
-// SetLag delays the answers to the controller from now on.
-func (s *Server) SetLag(d time.Duration) { s.lag.Store(int64(d)) }
 
 // Hang pauses or resumes the process.
 func (s *Server) Hang(hangs bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.hung.Store(hangs && s.process != nil)
 	switch {
 	case s.process == nil:
 	case hangs:
@@ -259,5 +264,6 @@ func (s *Server) End() {
 	s.mu.Unlock()
 	s.Kill()
 	s.unlink()
+	s.Proxy.close()
 	s.client.CloseIdleConnections()
 }

@@ -86,6 +86,7 @@ func (m *Manager) controlTarget(c *cluster.Cluster) (t cluster.Target, err error
 
 // Run runs the check once. The function has to pass for each cluster, and the command for one instance, since a standby may not answer.
 func (c *Check) Run(ctx context.Context) (result program.CheckResult) {
+	defer func() { c.first.group.CheckFailure = result.Failure }()
 	for i, t := range c.targets {
 		if c.function != nil && c.first.Has(c.first.group.Clusters[i]) {
 			if result = c.call(ctx, t); result.Failure != "" {

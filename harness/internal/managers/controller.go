@@ -2,12 +2,9 @@ package managers
 
 import (
 	"context"
-	"fmt"
-	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/kube"
-	"github.com/stormwatch/stormwatch/harness/internal/run"
 	"github.com/stormwatch/stormwatch/harness/internal/trouble"
 )
 
@@ -47,23 +44,4 @@ func (g *Group) ListObjects() {
 			g.Run.Note("the API server of replica %d did not list the objects: %v", m.Number, err)
 		}
 	}
-}
-
-// reconcileTimeout is how long KillAfterWrite waits for the write.
-const reconcileTimeout = 30 * time.Second
-
-// KillAfterWrite is [Process.Kill] right after a controller's write at a position of a reconcile.
-func KillAfterWrite(ctx context.Context, p *Process, position int) (undo func(context.Context) error, err error) {
-	if _, err := p.apiServer(); err != nil {
-		return nil, err
-	}
-	waiting, cancel := context.WithTimeout(ctx, reconcileTimeout)
-	defer cancel()
-	write := p.client.program.StopAfterWrite(waiting, position)
-	if write == "" {
-		return nil, run.SkipError(fmt.Sprintf("within %v, replica %d did not get to write %d for an object that another client had "+
-			"written", reconcileTimeout, p.client.Number, position))
-	}
-	p.client.run.Note("replica %d is killed after it has %s", p.client.Number, write)
-	return p.Kill(ctx)
 }

@@ -39,10 +39,13 @@ type Group struct {
 	Kind Kind
 	New  func(number int, log *zap.Logger) (Capabilities, error)
 
-	OneEndpoint bool // each is given one endpoint of a cluster
-	Owners      bool // the scenario is about managers that hold locks
+	Seed        uint64 // the run's
+	OneEndpoint bool   // each is given one endpoint of a cluster
+	Owners      bool   // the scenario is about managers that hold locks
 	// LongLeaseReason describes a lease that is too long for a run to wait for; empty if there is none.
 	LongLeaseReason string
+	// CheckFailure is how the last run of the user's check has failed; empty if it has not.
+	CheckFailure string
 	// Placement is where the scenario wants the first manager.
 	Placement map[*cluster.Cluster]*cluster.Member
 	ReadySet  bool // the user has given a program time to start, so it may begin to follow keys late
@@ -55,6 +58,7 @@ type Group struct {
 	// holderHasMoreKeys means that the holder of the lock keeps more keys than a standby.
 	holderHasMoreKeys atomic.Bool
 	history           kube.History // of the replicas of a controller
+	hits              hitList
 
 	valuesOnce sync.Once
 	values     command.Secrets // see program.Program.Values

@@ -84,10 +84,6 @@ func (p *Program) handleAuditLine(server *kube.Server, line string) {
 
 // recordWrite records a change of an object.
 func (p *Program) recordWrite(server *kube.Server, d kube.AuditEntry) {
-	if t := p.trap.Load(); t != nil && d.Step == t.position && p.trap.CompareAndSwap(t, nil) {
-		server.Link.Strand()
-		t.fired <- d.Did + " " + d.Object
-	}
 	ctx, cancel := context.WithTimeout(p.Run.Context, p.Run.Timing().RequestTimeout)
 	defer cancel()
 	server.ResolveKind(ctx, &d)
@@ -98,33 +94,6 @@ func (p *Program) recordWrite(server *kube.Server, d kube.AuditEntry) {
 		return byKind || byResource
 	})
 	p.Recorder.Deed(d.Deed)
-}
-
-// trap waits for the write at a position of a reconcile.
-type trap struct {
-	position int
-	fired    chan string
-}
-
-// trapLag delays the answers to a replica while a trap is set, so that the audit log shows a write before the replica can make the next.
-const trapLag = 100 * time.Millisecond
-
-// StopAfterWrite blocks until the replica has made the write at a position of a reconcile, and silences its connections at once. It returns
-// a description of the write, or "" if ctx ends first.
-func (p *Program) StopAfterWrite(ctx context.Context, position int) string {
-	p.Server.SetLag(trapLag)
-	defer p.Server.SetLag(0)
-	t := &trap{position, make(chan string, 1)}
-	p.trap.Store(t)
-	select {
-	case write := <-t.fired:
-		return write
-	case <-ctx.Done():
-		if p.trap.CompareAndSwap(t, nil) {
-			return ""
-		}
-		return <-t.fired
-	}
 }
 
 // ListObjects records the objects that exist now, of the resources that a replica has created.

@@ -2,7 +2,6 @@ package program
 
 import (
 	"fmt"
-	"net"
 	"testing"
 	"time"
 
@@ -13,7 +12,6 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/kube"
 	"github.com/stormwatch/stormwatch/harness/internal/run"
-	"github.com/stormwatch/stormwatch/harness/link"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -52,29 +50,6 @@ func TestOwnsSelectsAmongLeaseObjects(t *testing.T) {
 		}
 		require.Equal(t, want, held)
 	}
-}
-
-func TestTrapSilencesReplicaAtItsPosition(t *testing.T) {
-	p, _ := replica(t, "/registry/leases/")
-	p.Server = &kube.Server{Link: link.Plain(nil)}
-	toServer, _ := net.Pipe()
-	_, err := p.Server.Link.Wrap(toServer)
-	require.NoError(t, err)
-	write := func(user, metadata string) {
-		p.handleAuditLine(p.Server, fmt.Sprintf(`{"verb":"create","user":{"username":%q},"objectRef":{"resource":"pods"},`+
-			`"stageTimestamp":"2026-12-21T20:00:00Z","responseStatus":{"code":201},`+
-			`"responseObject":{"kind":"Pod","metadata":{%s}}}`, user, metadata))
-	}
-	stopped := make(chan string)
-	go func() { stopped <- p.StopAfterWrite(t.Context(), 2) }()
-	require.Eventually(t, func() bool { return p.trap.Load() != nil }, time.Minute, time.Millisecond)
-
-	write("stormwatch", `"name":"parent","uid":"1"`)
-	write("controller", `"name":"first","uid":"2","ownerReferences":[{"uid":"1"}]`)
-	require.Zero(t, p.Server.Link.Stranded())
-	write("controller", `"name":"second","uid":"3","ownerReferences":[{"uid":"1"}]`)
-	require.Equal(t, 1, p.Server.Link.Stranded())
-	require.Equal(t, "created Pod second", <-stopped)
 }
 
 // So a delayed write does not count against the replica.

@@ -57,8 +57,7 @@ type Program struct {
 	env      []string          // the variables that the harness sets
 	files    map[string]string // as they were last written
 
-	trap    atomic.Pointer[trap] // see StopAfterWrite
-	watches sync.Map             // for each open watch of a controller, the function that records its end
+	watches sync.Map // for each open watch of a controller, the function that records its end
 
 	inLeads, inCheck atomic.Bool // Exec.Leads or Exec.Check is running
 

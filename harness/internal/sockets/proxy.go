@@ -157,27 +157,29 @@ func (p *Proxy) close() {
 	p.running.Wait()
 }
 
-// Forward opens a proxy on a free port that forwards connections to an address over a link. Answers are delayed by lag. stop closes it.
-func Forward(l *link.Link, to string, lag func() time.Duration) (address string, stop func(), err error) {
+// Forward opens a proxy on a free port that forwards connections to an address over a link, until stop. Answers wait while held is true.
+func Forward(l *link.Link, to string, held func() bool) (address string, stop func(), err error) {
 	p, err := listen(AnyPort)
 	if err != nil {
 		return "", nil, err
 	}
 	p.serve(func(c net.Conn) (net.Conn, io.Reader, error) {
 		server, err := p.dialOver(l, func() string { return to })
-		return delayedConn{server, lag}, c, err
+		return heldConn{server, held}, c, err
 	})
 	return p.Address(), sync.OnceFunc(p.close), nil
 }
 
-// delayedConn is a connection whose reads are delayed.
-type delayedConn struct {
+// heldConn is a connection whose reads can be held up.
+type heldConn struct {
 	net.Conn
-	lag func() time.Duration
+	held func() bool
 }
 
-func (c delayedConn) Read(b []byte) (int, error) {
+func (c heldConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
-	time.Sleep(c.lag())
+	for c.held() {
+		time.Sleep(10 * time.Millisecond)
+	}
 	return n, err
 }

@@ -30,7 +30,7 @@ func drawSchedules(n uint64) []schedule.Schedule {
 func drawableFaults() (names []string) {
 	for _, d := range fault.All() {
 		if !slices.Contains([]string{
-			"KillAfterWrite",
+			"KillAfterWrite", "DeleteAfterWrite", "DeleteParent", "DelayCache",
 			"Upgrade", "LoseName", "Pause", "KillManager", "HangManagerDisk", "HangAPIServer", "KillAPIServer", "HalfOpenAPIServer",
 			"RestoreBumped",
 			"ChangeAfterRead", "ChangeAfterReadBusy", "HoldWrite", "RefuseConnections",

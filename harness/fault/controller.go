@@ -1,0 +1,111 @@
+package fault
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/managers"
+	"github.com/stormwatch/stormwatch/harness/internal/writes"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// These faults hit the parents or the cache of a Kubernetes controller. [Parse] makes them.
+var (
+	_ = define("DeleteParent", "the oldest object that a Kubernetes controller has worked for is deleted",
+		func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
+			process, err := w.Process(defaultManager)
+			return harness.Plan{Do: func(ctx context.Context) (func(context.Context) error, error) {
+				return nil, managers.DeleteParent(ctx, process)
+			}}, err
+		})
+	_ = define("DeleteAfterWrite", "an object is deleted right after a Kubernetes controller has made a write for it",
+		func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
+			return writePlan(w, on, managers.DeleteAfterWrite)
+		})
+	_ = define("DelayCache", "the watch events of one resource reach a Kubernetes controller late, while its writes go through",
+		func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
+			return controllerPlan(w, on, func(ctx context.Context, p *harness.ManagerProcess) (func(context.Context) error, error) {
+				return managers.DelayCache(ctx, p, on.target, on.delay)
+			})
+		})
+)
+
+// controllerPlan returns the plan of a fault on one replica.
+func controllerPlan(
+	w *harness.World, on resolvedArgs, do func(context.Context, *harness.ManagerProcess) (func(context.Context) error, error),
+) (harness.Plan, error) {
+	process, err := w.Process(on.manager)
+	return harness.Plan{
+		Scope: record.Scope{Manager: on.manager},
+		Do:    func(ctx context.Context) (func(context.Context) error, error) { return do(ctx, process) },
+	}, err
+}
+
+// writeFault blocks until it has hit a write of a kind.
+type writeFault func(context.Context, *harness.ManagerProcess, writes.Kind) error
+
+// writePlan returns the plan of a fault that is over once it has hit a write.
+func writePlan(w *harness.World, on resolvedArgs, hit writeFault) (harness.Plan, error) {
+	return controllerPlan(w, on, func(ctx context.Context, p *harness.ManagerProcess) (func(context.Context) error, error) {
+		return nil, hit(ctx, p, on.write)
+	})
+}
+
+// resolveTarget replaces the target "untried" of a fault with the one that it stands for now.
+func resolveTarget(w *harness.World, fault string, on *resolvedArgs) error {
+	if on.target == writes.Untried {
+		process, err := w.Process(on.manager)
+		if err != nil {
+			return err
+		}
+		if on.target, err = managers.UntriedTarget(process, fault); err != nil {
+			return err
+		}
+	}
+	on.write, _ = writes.Parse(on.target) // a resource is none
+	return nil
+}
+
+type (
+	// positionParameter is a kind of write of a controller, or its number in a reconcile.
+	positionParameter struct{}
+	resourceParameter struct{}
+)
+
+func (positionParameter) usage() string {
+	return "a kind of write or its position in a reconcile, such as create:pods or 1"
+}
+
+func (positionParameter) print(a arguments) string { return cmp.Or(a.target, "1") }
+
+func (positionParameter) parse(text string, into *arguments) error {
+	kind, err := writes.Parse(text)
+	into.target = kind.String()
+	return err
+}
+
+func (p positionParameter) resolve(_ *harness.World, a arguments, into *resolvedArgs) error {
+	into.target = a.target
+	return p.parse(a.target, &a)
+}
+
+func (positionParameter) clusters(arguments) []string { return nil }
+
+func (resourceParameter) usage() string            { return "a Kubernetes resource, such as pods" }
+func (resourceParameter) print(a arguments) string { return cmp.Or(a.target, "pods") }
+
+func (resourceParameter) parse(text string, into *arguments) error {
+	if into.target = text; !writes.IsResource(text) {
+		return fmt.Errorf("%q is not a resource, which is plural and in lower case", text)
+	}
+	return nil
+}
+
+func (resourceParameter) resolve(_ *harness.World, a arguments, into *resolvedArgs) error {
+	into.target = a.target
+	return nil
+}
+
+func (resourceParameter) clusters(arguments) []string { return nil }

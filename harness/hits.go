@@ -1,0 +1,113 @@
+package harness
+
+import (
+	"fmt"
+	"path"
+	"regexp"
+	"slices"
+
+	"github.com/stormwatch/stormwatch/harness/internal/format"
+	"github.com/stormwatch/stormwatch/harness/internal/managers"
+	"github.com/stormwatch/stormwatch/harness/internal/rule"
+	"github.com/stormwatch/stormwatch/harness/internal/writes"
+	"github.com/stormwatch/stormwatch/harness/oracle"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// A controller starts too slowly for trials. So the faults on its writes, parents and cache share a run, and each hits another parent.
+
+// hitReport is what those faults have done in a run.
+type hitReport struct {
+	hits []managers.Hit
+	// omitted counts the targets that the faults had no time for.
+	omitted int
+	// inScenario means that the run is a built-in scenario, and no schedule.
+	inScenario bool
+	// checkOutput is how the user's check has last failed.
+	checkOutput string
+}
+
+// noteHits keeps what the faults have done once the scenario's body is over.
+func (w *World) noteHits() {
+	w.hits = hitReport{hits: w.managers.Hits(), inScenario: w.scenario.SkipUntested}
+	counted := map[string]bool{}
+	for _, h := range w.hits.hits {
+		if !counted[h.Fault] && w.hits.inScenario {
+			counted[h.Fault], w.hits.omitted = true, w.hits.omitted+len(w.managers.UntriedTargets(h.Fault))
+		}
+	}
+}
+
+// apply traces each harm in a result to its fault, and says what the faults of a scenario have covered.
+func (h hitReport) apply(r *Result) {
+	if len(h.hits) == 0 || len(r.Verdicts) == 0 {
+		return
+	}
+	hits := slices.DeleteFunc(slices.Clone(h.hits), func(hit managers.Hit) bool { return hit.Untested != "" })
+	for i := range r.Verdicts {
+		v := &r.Verdicts[i]
+		if v.Outcome != record.Failed || v.Oracle != (oracle.EndState{}).Name() || v.Trigger == rule.NoFault {
+			continue
+		}
+		if hit, ok := h.causeOf(*v, r.Record); ok {
+			if v.Evidence = fmt.Sprintf("after %s, %s", hit.Event, v.Evidence); v.Symptom != "" {
+				v.Symptom = "After " + hit.Event + ":\n" + v.Symptom
+			}
+			if h.inScenario {
+				v.Trial = "cluster alpha 1; " + hit.Steps
+			}
+		}
+	}
+	if !h.inScenario {
+		return
+	}
+	if len(hits) == 0 && r.Outcome == record.Passed {
+		r.Outcome, r.Cause = record.NotAsked, h.hits[0].Untested
+		return
+	}
+	for _, note := range h.notes(len(hits)) {
+		r.Verdicts = append(r.Verdicts, record.Verdict{Oracle: rule.Impact, Outcome: record.NotAsked, Rule: rule.Trials, Evidence: note})
+	}
+}
+
+func (h hitReport) notes(hits int) []string {
+	notes := []string{format.Plural(hits, "fault", "faults") + " hit the controller"}
+	if h.omitted > 0 {
+		notes[0] += fmt.Sprintf(", and there was no time for %d more; another --seed may choose others", h.omitted)
+	}
+	for _, hit := range h.hits {
+		if hit.Untested != "" {
+			notes = append(notes, fmt.Sprintf("tested nothing: %s: %s", hit.Fault, hit.Untested))
+		}
+	}
+	return notes
+}
+
+// causeOf returns the hit on the parent that a failure is about. Of several on that parent, it returns the last one before the failure.
+func (h hitReport) causeOf(v record.Verdict, r *record.Record) (cause managers.Hit, ok bool) {
+	parent := writes.Of(r).RootAt(v.At) // harm is dated by a write to its object
+	if v.Rule == rule.Check {
+		parent = h.firstNamedParent()
+	}
+	for _, hit := range h.hits {
+		isHit := slices.ContainsFunc(hit.Parents, func(o *writes.Object) bool { return parent != nil && o.UID == parent.UID })
+		if isHit && (!ok || hit.At <= v.At) {
+			cause, ok = hit, true
+		}
+	}
+	return cause, ok
+}
+
+// firstNamedParent returns the first parent with a hit whose name or UID the user's check has printed; nil if there is none.
+func (h hitReport) firstNamedParent() (parent *writes.Object) {
+	first := len(h.checkOutput)
+	for _, hit := range h.hits {
+		for _, o := range hit.Parents {
+			names := regexp.QuoteMeta(path.Base(o.Name)) + "|" + regexp.QuoteMeta(o.UID)
+			if at := regexp.MustCompile(`\b(` + names + `)\b`).FindStringIndex(h.checkOutput); at != nil && at[0] < first && o.UID != "" {
+				parent, first = o, at[0]
+			}
+		}
+	}
+	return parent
+}

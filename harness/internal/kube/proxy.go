@@ -1,0 +1,170 @@
+package kube
+
+import (
+	"bytes"
+	"context"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"io"
+	"log"
+	"net"
+	"net/http"
+	"net/http/httputil"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/internal/sockets"
+)
+
+// Proxy stands between a controller and its API server, where faults can hit single writes and watches. It passes the rest on unchanged,
+// in the controller's version of HTTP.
+type Proxy struct {
+	address, upstream string
+	server            *http.Server
+	http1, http2      *http.Transport
+	serving           sync.WaitGroup
+
+	mu     sync.Mutex // guards the fields below
+	traps  []*Trap
+	lags   []*lag
+	groups map[string][]string // by resource, the paths of the API groups in which the controller has used it
+}
+
+// Trap is a fault that waits for a write. Either function may be nil. They may be called concurrently, and may block.
+type Trap struct {
+	// Before reports whether to refuse a write.
+	Before func(Request) (refuse bool)
+	// After is called when the server has accepted a write, and before the controller knows. It reports whether to lose the response.
+	After func(Request) (lose bool)
+}
+
+// connectionKey is the context key of a request's connection.
+type connectionKey struct{}
+
+// startProxy starts a proxy for the server at an address.
+func startProxy(upstream string) (*Proxy, error) {
+	certificate, err := selfSigned()
+	if err != nil {
+		return nil, err
+	}
+	listener, err := net.Listen("tcp", sockets.AnyPort)
+	if err != nil {
+		return nil, err
+	}
+	transport := func(http2 bool) *http.Transport {
+		return &http.Transport{
+			TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, ForceAttemptHTTP2: http2,
+			DisableCompression: true, MaxIdleConnsPerHost: 16,
+		}
+	}
+	p := &Proxy{
+		address: listener.Addr().String(), upstream: upstream, http1: transport(false), http2: transport(true),
+		groups: map[string][]string{},
+	}
+	silent := log.New(io.Discard, "", 0) // faults break connections all the time
+	p.server = &http.Server{
+		TLSConfig: &tls.Config{Certificates: []tls.Certificate{certificate}}, ErrorLog: silent,
+		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
+			return context.WithValue(ctx, connectionKey{}, c)
+		},
+		Handler: &httputil.ReverseProxy{
+			Transport: p, FlushInterval: -1, ErrorLog: silent, ErrorHandler: abort,
+			Rewrite: func(r *httputil.ProxyRequest) {
+				r.Out.URL.Scheme, r.Out.URL.Host, r.Out.URL.RawQuery = "https", upstream, r.In.URL.RawQuery
+			},
+		},
+	}
+	p.serving.Go(func() { _ = p.server.ServeTLS(listener, "", "") })
+	return p, nil
+}
+
+// abort ends a request that got no answer. The controller sees what it would without a proxy: a broken connection, and no 502.
+func abort(_ http.ResponseWriter, r *http.Request, _ error) {
+	if r.Context().Err() == nil {
+		_ = r.Context().Value(connectionKey{}).(net.Conn).Close()
+	}
+	panic(http.ErrAbortHandler)
+}
+
+func selfSigned() (tls.Certificate, error) {
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	template := &x509.Certificate{
+		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().AddDate(1, 0, 0), IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
+	}
+	template.Subject.CommonName = "kube-apiserver" // Java rejects a certificate without an issuer
+	der, err := x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key)
+	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, err
+}
+
+func (p *Proxy) close() {
+	_ = p.server.Close()
+	p.serving.Wait()
+	p.http1.CloseIdleConnections()
+	p.http2.CloseIdleConnections()
+}
+
+// SetTrap shows the controller's writes to a trap, until remove is called.
+func (p *Proxy) SetTrap(t Trap) (remove func()) { return addTo(p, &p.traps, &t) }
+
+// addTo adds a fault to one of the proxy's lists. Requests that are under way keep the list that they have read.
+func addTo[T comparable](p *Proxy, list *[]T, fault T) (remove func()) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	*list = append(slices.Clip(*list), fault)
+	return func() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		*list = slices.DeleteFunc(slices.Clone(*list), func(other T) bool { return other == fault })
+	}
+}
+
+// RoundTrip passes a request of the controller through the faults and on to the server.
+func (p *Proxy) RoundTrip(r *http.Request) (*http.Response, error) {
+	transport, request := p.http1, parseRequest(r)
+	if r.ProtoMajor == 2 {
+		transport = p.http2
+	}
+	p.mu.Lock()
+	traps := p.traps
+	if known := p.groups[request.Resource]; request.Resource != "" && !slices.Contains(known, request.group) {
+		p.groups[request.Resource] = append(known, request.group)
+	}
+	p.mu.Unlock()
+	if request.isWrite && len(traps) > 0 {
+		return sendThrough(traps, transport, r, request)
+	}
+	response, err := transport.RoundTrip(r)
+	if err == nil && request.isWatch && response.StatusCode < http.StatusMultipleChoices {
+		response.Body = newLaggingBody(response.Body, func() time.Duration { return p.delayEvent(request.Resource) })
+	}
+	return response, err
+}
+
+// sendThrough sends a write, unless one of the traps refuses it.
+func sendThrough(traps []*Trap, transport http.RoundTripper, r *http.Request, write Request) (_ *http.Response, err error) {
+	if r.Body != nil {
+		if write.Body, err = io.ReadAll(r.Body); err != nil {
+			return nil, err
+		}
+		r.Body = io.NopCloser(bytes.NewReader(write.Body))
+	}
+	if slices.ContainsFunc(traps, func(t *Trap) bool { return t.Before != nil && t.Before(write) }) {
+		return errorResponse(r, refusedMessage), nil
+	}
+	response, err := transport.RoundTrip(r)
+	if err != nil || response.StatusCode >= http.StatusMultipleChoices {
+		return response, err
+	}
+	if slices.ContainsFunc(traps, func(t *Trap) bool { return t.After != nil && t.After(write) }) {
+		_ = response.Body.Close()
+		return errorResponse(r, lostMessage), nil
+	}
+	return response, nil
+}

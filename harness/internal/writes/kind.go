@@ -1,0 +1,103 @@
+// Package writes sorts the writes of a Kubernetes controller into kinds, and chooses those that faults should hit.
+//
+// A parent is an object without an owner that another client has written. A reconcile is the controller's writes to a parent and its
+// descendants, until another client writes the parent again.
+package writes
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// Kind selects writes. Its text is a verb and a resource as in RBAC, then what had happened to the parent, and then which such write of the
+// reconcile it is: update:stores/status:edited:2.
+type Kind struct {
+	Verb     string // Create, Update or Delete
+	Resource string // with its subresource, if any
+	// After is Created, Edited or Deleted, and Nth counts from 1. If both are zero, the write may be for any parent, or for none.
+	After string
+	Nth   int
+	// Position, if not zero, selects the write with that record.Deed.Step instead.
+	Position int
+}
+
+// The verbs. A patch is an update, unless it creates the object.
+const (
+	Create = "create"
+	Update = "update"
+	Delete = "delete"
+)
+
+// What another client has last done to a parent.
+const (
+	Created = "created"
+	Edited  = "edited"
+	Deleted = "deleted"
+)
+
+// Untried is the text of the zero kind. Like a member's role, it is resolved when a fault begins: to the most promising kind that this
+// fault has not tried in the run.
+const Untried = "untried"
+
+const resourcePattern = `[a-z][a-z0-9-]*`
+
+var (
+	resourceSyntax = regexp.MustCompile(`^` + resourcePattern + `$`)
+	kindSyntax     = regexp.MustCompile(
+		`^(create|update|delete):(` + resourcePattern + `(?:/[a-z]+)?)(?::(created|edited|deleted)(?::([1-9]\d{0,3}))?)?$`)
+)
+
+// IsResource reports whether a text can be the name of a resource.
+func IsResource(text string) bool { return resourceSyntax.MatchString(text) }
+
+// HasVerb reports whether a text is meant as a kind of write, even if Parse rejects it.
+func HasVerb(text string) bool {
+	verb, _, ok := strings.Cut(text, ":")
+	return ok && slices.Contains([]string{Create, Update, Delete, "patch", "apply"}, verb)
+}
+
+// Parse reads what [Kind.String] prints.
+func Parse(text string) (Kind, error) {
+	if position, err := strconv.Atoi(text); err == nil && position > 0 || text == Untried {
+		return Kind{Position: position}, nil
+	}
+	part := kindSyntax.FindStringSubmatch(text)
+	if part == nil {
+		return Kind{}, fmt.Errorf("%q is neither a position nor a kind of write: that is create, update or delete, a resource in "+
+			"lower case, and optionally created, edited or deleted, as in update:configmaps:edited", text)
+	}
+	k := Kind{Verb: part[1], Resource: part[2], After: part[3]}
+	if k.After != "" {
+		k.Nth, _ = strconv.Atoi(cmp.Or(part[4], "1"))
+	}
+	return k, nil
+}
+
+func (k Kind) String() string {
+	switch {
+	case k.Position != 0:
+		return strconv.Itoa(k.Position)
+	case k.Verb == "":
+		return Untried
+	case k.After == "":
+		return k.Verb + ":" + k.Resource
+	case k.Nth == 1:
+		return k.Verb + ":" + k.Resource + ":" + k.After
+	}
+	return fmt.Sprintf("%s:%s:%s:%d", k.Verb, k.Resource, k.After, k.Nth)
+}
+
+// Includes reports whether a write is of this kind.
+func (k Kind) Includes(w *Write) bool {
+	if k.Position != 0 {
+		return w.Step == k.Position
+	}
+	return k == w.Kind || k == w.Kind.general()
+}
+
+// general returns the kind that includes k's writes for any parent.
+func (k Kind) general() Kind { return Kind{Verb: k.Verb, Resource: k.Resource} }

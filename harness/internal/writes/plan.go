@@ -1,0 +1,122 @@
+package writes
+
+import (
+	"cmp"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// maxNth is how many writes of a reconcile with the same verb and resource count as different kinds.
+const maxNth = 3
+
+// A Ranking says how promising a write is for a fault. The lowest rank is the best, and a negative one rules the write out.
+type Ranking func(*History, *Write) int
+
+// ForFailure ranks the writes that may fail. Each has an error path of its own, but repeated writes often share theirs.
+func ForFailure(_ *History, w *Write) int {
+	if w.Reconcile == nil {
+		return 1
+	}
+	return 2 * (w.Kind.Nth - 1)
+}
+
+// ForKill ranks the writes that another one follows. The first change of a child leaves the most undone, with the least to show for it.
+func ForKill(_ *History, w *Write) int {
+	if w.Reconcile == nil || w == w.Reconcile.writes[len(w.Reconcile.writes)-1] {
+		return -1
+	}
+	isOfChild := func(w *Write) bool { return w.object != w.Reconcile.Parent }
+	if first := slices.IndexFunc(w.Reconcile.writes, isOfChild); first >= 0 && w.Reconcile.writes[first] == w {
+		return 0
+	}
+	return w.Kind.Nth
+}
+
+// ForDeletion ranks the writes after which the parent may be deleted. Those to the parent itself come first, since one may add a finalizer.
+func ForDeletion(h *History, w *Write) int {
+	switch {
+	case w.Reconcile == nil || !h.IsExpendable(w.Reconcile.Parent):
+		return -1
+	case w.object == w.Reconcile.Parent:
+		return 2 * (w.Kind.Nth - 1)
+	}
+	return 2*w.Kind.Nth - 1
+}
+
+// Kinds returns the kinds of the writes since an instant, the most promising first. Those that were seen only once may never come again,
+// and are last. The seed decides between equals.
+func (h *History) Kinds(since time.Duration, rank Ranking, seed uint64) (kinds []Kind) {
+	const once = 1000
+	ranks, first, recurs := map[Kind]int{}, map[Kind]time.Duration{}, map[Kind]bool{}
+	for _, w := range h.Writes {
+		k, r := w.Kind, rank(h, w)
+		if r < 0 {
+			continue
+		}
+		if k.Nth > maxNth {
+			k = k.general()
+		}
+		if _, seen := first[k]; !seen {
+			first[k] = w.At
+		}
+		recurs[k] = w.At-first[k] > time.Second // not only in one burst, as at the start
+		if w.At < since {
+			continue
+		}
+		if _, seen := ranks[k]; !seen {
+			kinds, ranks[k] = append(kinds, k), r
+		}
+		ranks[k] = min(ranks[k], r)
+	}
+	for _, k := range kinds {
+		if !recurs[k] {
+			ranks[k] += once
+		}
+	}
+	slices.SortFunc(kinds, func(a, b Kind) int { return strings.Compare(a.String(), b.String()) })
+	rand.New(rand.NewPCG(seed, 0)).Shuffle(len(kinds), func(i, j int) { kinds[i], kinds[j] = kinds[j], kinds[i] })
+	slices.SortStableFunc(kinds, func(a, b Kind) int { return cmp.Compare(ranks[a], ranks[b]) })
+	return kinds
+}
+
+// Resources returns the watched resources that the controller has written since an instant, and then those of their parents.
+func (h *History) Resources(since time.Duration, watches []record.Watch) []string {
+	var written, parents, all []string
+	for _, w := range h.Writes {
+		if w.At >= since && w.Reconcile != nil {
+			parents = append(parents, w.Reconcile.Parent.Resource)
+		}
+		if w.At >= since && (w.Reconcile == nil || w.object != w.Reconcile.Parent) {
+			written = append(written, w.Resource)
+		}
+	}
+	for _, resource := range append(written, parents...) {
+		if !slices.Contains(all, resource) && slices.ContainsFunc(watches, func(w record.Watch) bool {
+			return strings.HasPrefix(w.Key+" ", resource+" ")
+		}) {
+			all = append(all, resource)
+		}
+	}
+	return all
+}
+
+// IsExpendable reports whether a fault may delete an object: it is a parent that another client has created, and the controller has worked
+// for others like it. A single one may be a setting that all the rest depends on.
+func (h *History) IsExpendable(o *Object) bool {
+	isWork := func(o *Object) bool { return o.Foreign && o.Did == record.Created && o.Owner == "" && o.served }
+	return isWork(o) && !o.deleted && slices.ContainsFunc(h.Objects, func(other *Object) bool {
+		return other != o && isWork(other) && other.Resource == o.Resource && (other.At-o.At).Abs() > time.Second
+	})
+}
+
+// Oldest returns the oldest expendable parent; nil if there is none.
+func (h *History) Oldest() *Object {
+	if i := slices.IndexFunc(h.Objects, h.IsExpendable); i >= 0 {
+		return h.Objects[i]
+	}
+	return nil
+}

@@ -1,0 +1,124 @@
+package writes
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// history reads lines such as "work created Store a" and "replica changed Store a status", one every 400 ms. A Pod or a ConfigMap
+// belongs to the Store with its name.
+func history(lines ...string) *History {
+	r := &record.Record{}
+	for i, line := range lines {
+		word := append(strings.Fields(line), "")
+		d := record.Deed{
+			At: time.Duration(i) * 400 * time.Millisecond, Foreign: word[0] == "work", Did: word[1], Object: word[2] + " ns/" + word[3],
+			Resource: strings.ToLower(word[2]) + "s", Name: "ns/" + word[3], UID: uidOf(word[2], word[3]),
+		}
+		if word[2] == "Pod" || word[2] == "ConfigMap" {
+			d.Owner = uidOf("Store", word[3])
+		}
+		if word[4] != "" {
+			d.Object += " (" + word[4] + ")"
+		}
+		r.Deeds = append(r.Deeds, d)
+	}
+	return Of(r)
+}
+
+func uidOf(kind, name string) string {
+	return fmt.Sprintf("%08x-0000-0000-0000-%012x", kind[:3], name)
+}
+
+// lifeOf returns the writes for a Store that is created and then edited.
+func lifeOf(name string) []string {
+	return strings.Split(strings.ReplaceAll("work created Store @, replica changed Store @, replica created ConfigMap @, "+
+		"replica created Pod @, work changed Store @, replica changed ConfigMap @, replica changed Store @ status, "+
+		"replica changed Store @ status", "@", name), ", ")
+}
+
+func texts(kinds []Kind) (list []string) {
+	for _, k := range kinds {
+		list = append(list, k.String())
+	}
+	return list
+}
+
+func TestKindsNameWhatHappenedToTheParent(t *testing.T) {
+	h := history(append(lifeOf("a"), "replica created Secret a", "work deleted Store a", "replica changed Store a",
+		"work created Store b", "work changed Store b", "replica created Pod b")...)
+	var kinds []Kind
+	for _, w := range h.Writes {
+		kinds = append(kinds, w.Kind)
+		read, err := Parse(w.Kind.String())
+		require.NoError(t, err)
+		require.Equal(t, w.Kind, read)
+	}
+	require.Equal(t, []string{
+		"update:stores:created", "create:configmaps:created", "create:pods:created", "update:configmaps:edited",
+		"update:stores/status:edited", "update:stores/status:edited:2", "create:secrets", "update:stores:deleted", "create:pods:created",
+	}, texts(kinds))
+	require.Equal(t, "update of ConfigMap for the edited Store ns/a", h.Phrase(h.Writes[3]))
+	require.Equal(t, "update of Store/status (number 2) for the edited Store ns/a", h.Phrase(h.Writes[5]))
+	require.Equal(t, "creation of Secret", h.Phrase(h.Writes[6]))
+	require.True(t, Kind{Verb: Update, Resource: "configmaps"}.Includes(h.Writes[3]))
+	require.False(t, Kind{Verb: Update, Resource: "stores"}.Includes(h.Writes[4]), "a subresource is another kind")
+}
+
+func TestParseRejectsOtherTexts(t *testing.T) {
+	for _, text := range []string{"", "0", "-1", "create", "patch:pods", "create:Pod", "create:pods:new", "create:pods:created:0"} {
+		_, err := Parse(text)
+		require.ErrorContains(t, err, "as in update:configmaps:edited", text)
+	}
+}
+
+func TestPreviewFindsTheParentInAnyEncoding(t *testing.T) {
+	binary := []byte("k8s\x00\x12$" + uidOf("Other", "x") + "\"$" + uidOf("Store", "a") + "0\x01")
+	for want, request := range map[string][3]string{
+		"create:secrets:edited":         {Create, "secrets", "ns"},
+		"create:services:edited":        {"", "services", "ns/a"},
+		"update:pods:edited":            {"", "pods", "ns/a"},
+		"update:stores/status:edited:3": {Update, "stores/status", "ns/a"},
+		"delete:pods:edited":            {Delete, "pods", "ns/a"},
+		"create:pods/eviction:edited":   {Create, "pods/eviction", "ns/a"},
+		"update:secrets":                {Update, "secrets", "ns/unknown"},
+	} {
+		require.Equal(t, want, history(lifeOf("a")...).Preview(request[0], request[1], request[2], binary).Kind.String())
+	}
+}
+
+func TestKillsBeginWithTheFirstChildOfEachReconcile(t *testing.T) {
+	h := history(append(lifeOf("a"), lifeOf("b")...)...)
+	for seed := range uint64(10) {
+		kinds := texts(h.Kinds(0, ForKill, seed))
+		require.ElementsMatch(t, []string{"create:configmaps:created", "update:configmaps:edited"}, kinds[:2])
+		require.ElementsMatch(t, []string{"update:stores:created", "update:stores/status:edited"}, kinds[2:], "no last write")
+	}
+}
+
+func TestWritesThatMayNotRecurComeLast(t *testing.T) {
+	start := []string{"replica created Secret x", "replica created Secret y"}
+	h := history(append(append(start, lifeOf("a")...), lifeOf("b")...)...)
+	kinds := texts(h.Kinds(0, ForFailure, 1))
+	require.Equal(t, []string{"update:stores/status:edited:2", "create:secrets"}, kinds[5:])
+	require.NotContains(t, texts(h.Kinds(time.Second, ForFailure, 1)), "create:secrets")
+}
+
+func TestOnlyOneOfSeveralParentsIsDeleted(t *testing.T) {
+	setting := []string{"work created Setting main", "replica changed Setting main status"}
+	require.Nil(t, history(append(setting, lifeOf("a")...)...).Oldest())
+	all := append(append(append(setting, lifeOf("a")...), lifeOf("b")...), lifeOf("c")...)
+	require.Equal(t, "Store ns/a", history(all...).Oldest().Object)
+	require.Equal(t, "Store ns/b", history(append(all, "work deleted Store a")...).Oldest().Object)
+}
+
+func TestOnlyWatchedResourcesLag(t *testing.T) {
+	watches := []record.Watch{{Key: "stores"}, {Key: "pods ns app=store"}, {Key: "configmapsets"}, {Key: "nodes"}}
+	require.Equal(t, []string{"pods", "stores"}, history(lifeOf("a")...).Resources(0, watches))
+}
