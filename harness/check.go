@@ -77,6 +77,9 @@ func (w *World) checkVerdict() record.Verdict {
 	}
 	healed, deadline := catchUpPeriod(r)
 	result, skip := w.awaitCheck(max(deadline, w.Elapsed()+w.Bounds().Regain(1)))
+	if r.Replica && skip == "" {
+		result, skip = w.awaitCheckOfController(result)
+	}
 	switch {
 	case skip != "":
 		return verdict(record.NotAsked, skipped, skip)

@@ -203,6 +203,7 @@ func (w *World) settle() {
 	w.must(w.run.Check())
 	w.awaitViews()
 	w.checkEndState()
+	w.annotateStuck()
 }
 
 // awaitViews waits until each view is fresh again or its deadline has passed, and collects what the checks need. Then it stops the load and
@@ -238,7 +239,7 @@ func (w *World) awaitViews() {
 		w.noteGap(run.Start, "its first view came too late to be used; raise --ready-within")
 	}
 	w.noteUnwatched()
-	w.managers.ListObjects()
+	w.drainBacklog()
 	for _, c := range w.clusters {
 		c.PauseLoad()
 	}

@@ -270,11 +270,18 @@ func isImpactVerdict(v record.Verdict) bool { return v.Oracle == runstate.Impact
 func (p printer) printSkipped(out io.Writer, results []*harness.Result) {
 	type check struct{ name, finding string }
 	var first []record.Verdict
-	runs := map[check]int{}
+	runs, doubted := map[check]int{}, map[check]bool{}
 	for _, r := range results {
 		seen := map[check]bool{}
 		for _, v := range slices.DeleteFunc(r.NotAsked(), isImpactVerdict) {
 			c := check{v.Oracle, v.Finding}
+			if v.Rule == rule.Doubt { // another run cannot dispel it
+				if !doubted[c] {
+					fmt.Fprintf(out, "%s not checked in %s: %s\n", v.Oracle, r.Scenario, v.Evidence)
+				}
+				doubted[c] = true
+				continue
+			}
 			requested := v.Oracle == (oracle.EndState{}).Name() || v.Oracle == (oracle.Availability{}).Name()
 			passed := slices.ContainsFunc(r.Verdicts, func(other record.Verdict) bool {
 				return other.Outcome != record.NotAsked && c == check{other.Oracle, other.Finding}

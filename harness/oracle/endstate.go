@@ -11,11 +11,12 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// EndState requires that a Kubernetes controller harms no object. Compared with what it did before the first fault, it:
+// EndState requires that a Kubernetes controller harms no object. Compared with what it does for other objects, it:
 //
 //   - gives no parent more identical children,
 //   - deletes no object that another client has adopted,
-//   - leaves no parent without one of its children.
+//   - leaves no parent without one of its children, or with a status that says it has failed,
+//   - forgets no finalizer.
 //
 // And a replica that has lost its lease does not undo a write of the new leader.
 type EndState struct{}
@@ -40,15 +41,24 @@ func (o EndState) findings(m *manager) []record.Verdict {
 		{rule.DeletedInUse, "deleted objects that were in use", set.DeletedInUse},
 		{rule.Duplicate, "duplicates", set.Duplicates},
 		{rule.Unfinished, "unfinished objects", set.Unfinished},
+		{rule.FailedStatus, "failed objects", set.Failed},
+		{rule.Finalizer, "forgotten finalizers", set.ForgottenFinalizers},
 		{rule.Undone, "", func() ([]objects.Violation, string) { return revertingWrites(m.all), "" }},
 	} {
-		switch harm, unchecked := search.find(); {
-		case len(harm) > 0:
-			var wrong []violation
-			for _, h := range harm {
+		harm, unchecked := search.find()
+		var wrong []violation
+		for _, h := range harm {
+			if !h.Doubtful {
 				wrong = append(wrong, violation{finding: search.finding, cluster: h.Cluster, at: h.At, text: h.Text})
 			}
+		}
+		switch {
+		case len(wrong) > 0:
 			failures = append(failures, worstVerdict(o, m, wrong))
+		case len(harm) > 0:
+			v := skipped(o, fmt.Sprintf("%s, since %s", search.what, harm[0].Text))
+			v.Finding, v.Rule = search.finding, rule.Doubt
+			skips = append(skips, v)
 		case unchecked != "":
 			v := skipped(o, fmt.Sprintf("%s, since %s", search.what, unchecked))
 			v.Finding = search.finding
@@ -89,18 +99,19 @@ const (
 	warmUpTimeout = 30 * time.Second
 )
 
-// needs waits for a baseline before the first fault. After the last one, a new leader may have a backlog. It has passed the remaining
-// parents by once it has finished none of them for a while.
+// needs waits for a baseline before the first fault. After the last one, it waits for parents to compare a suspect with, and then for
+// the controller to work off its backlog.
 func (o EndState) needs(m *manager, w evidence.Wait) []evidence.Need {
 	switch {
 	case !o.applies(m):
 	case w.Stage == evidence.Start && (m.End < w.From+quietTime || objects.Of(m.Record).Learning(quietTime)):
 		return []evidence.Need{{What: "the controller's routine", Until: w.From + warmUpTimeout}}
 	case w.Stage == evidence.End:
-		if pending, finished := objects.Of(m.Record).Backlog(); pending {
-			until := max(m.replicasSettle(w), finished) + 2*objects.Overdue + quietTime
-			return []evidence.Need{{What: "the controller's backlog", Until: until}}
+		if since, ok := objects.Of(m.Record).YoungestSuspect(); ok {
+			return []evidence.Need{{What: "younger objects to compare with", Until: since + objects.Overdue + quietTime}}
 		}
+	case w.Stage == evidence.Drain:
+		return []evidence.Need{{What: "the controller's backlog", Until: objects.Of(m.Record).Drained(w.From)}}
 	}
 	return nil
 }

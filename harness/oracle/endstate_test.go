@@ -1,6 +1,7 @@
 package oracle
 
 import (
+	"maps"
 	"slices"
 	"testing"
 
@@ -40,12 +41,41 @@ func child(when float64, name string) event {
 	return objectWrite(when, record.Created, name, record.Deed{Owner: name[:1]})
 }
 
-// killedAt20 is a replica's fault, and finalList the list of its objects at the end.
+// killedAt20 is a replica's fault.
 func killedAt20(r *record.Record) {
 	r.Replica, r.Faults = true, append(r.Faults, record.Fault{Scope: record.Scope{Manager: 1}, From: at(20), To: at(24)})
 }
 
-var finalList = objectWrite(49, record.Found, "a", record.Deed{Resource: "Database", Foreign: true})
+// endsAt ends a run. Only the first one counts.
+func endsAt(when float64) event {
+	return func(r *record.Record) {
+		if r.ManagerClose == at(50) {
+			r.ManagerClose, r.ManagerClosed, r.End = at(when+10), at(when+10), at(when+10)
+		}
+	}
+}
+
+// listedAt lists the objects that the events before it have left, except those named, unless the run has ended.
+func listedAt(when float64, gone ...string) event {
+	return func(r *record.Record) {
+		if r.ManagerClose != at(50) {
+			return
+		}
+		endsAt(when)(r)
+		last := map[string]record.Deed{}
+		for _, d := range slices.SortedStableFunc(slices.Values(r.Deeds), func(a, b record.Deed) int { return int(a.Done - b.Done) }) {
+			if d.UID != "" || d.Did == record.Deleted {
+				last[d.Name] = d
+			}
+		}
+		for _, name := range slices.Sorted(maps.Keys(last)) {
+			if d := last[name]; d.UID != "" && (!d.Terminating || d.Finalizers != "") && !slices.Contains(gone, name) {
+				d.Did, d.Foreign, d.At, d.Done = record.Found, true, at(when), at(when)
+				r.Deeds = append(r.Deeds, d)
+			}
+		}
+	}
+}
 
 type endStateCase struct {
 	history, more []event
@@ -57,7 +87,7 @@ type endStateCase struct {
 func checkEndState(t *testing.T, finding string, cases map[string]endStateCase) {
 	for name, test := range cases {
 		t.Run(name, func(t *testing.T) {
-			verdicts := JudgeBy(run(slices.Concat([]event{killedAt20}, test.history, test.more)...), EndState{})
+			verdicts := JudgeBy(run(slices.Concat([]event{killedAt20}, test.history, test.more, []event{listedAt(150)})...), EndState{})
 			v := record.Verdict{Outcome: record.Passed}
 			if i := slices.IndexFunc(verdicts, func(v record.Verdict) bool { return v.Finding == finding }); i >= 0 {
 				v = verdicts[i]
@@ -118,6 +148,61 @@ func TestAdoptedObjectsMustNotBeDeleted(t *testing.T) {
 	})
 }
 
+// touched is another client's change of a child, as a kubelet makes.
+func touched(when float64, name string) event {
+	return objectWrite(when, record.Changed, name, record.Deed{Foreign: true, Owner: name[:1]})
+}
+
+// scaled is another client's write through a subresource.
+func scaled(when float64, resource, name string) event {
+	return func(r *record.Record) {
+		objectWrite(when, record.Changed, name, record.Deed{Resource: resource, Foreign: true, Partial: true})(r)
+		r.Deeds[len(r.Deeds)-1].UID = ""
+	}
+}
+
+func TestDuplicatesSpareScalingAndDemand(t *testing.T) {
+	type events = []event
+	twins := events{parent(1, "a", 1), child(2, "a1"), parent(21, "b", 1), child(22, "b1")}
+	checkEndState(t, "too many children", map[string]endStateCase{
+		"a kubelet changed an earlier child": {
+			twins, events{touched(2.5, "a1"), child(3, "a2"), child(25, "b2")}, pass, "",
+		},
+		"the parent was scaled": {twins, events{scaled(24, "Database", "b"), child(25, "b2")}, pass, ""},
+		"a patch of its metadata": {
+			twins,
+			events{objectWrite(23, record.Changed, "b", record.Deed{Resource: "Database", Partial: true}), child(25, "b2")},
+			fail, "b2",
+		},
+		"demand rises later":          {twins, events{child(40, "b2")}, skip, "adds some without a fault too"},
+		"a later parent has demand":   {twins, events{child(25, "b2"), parent(60, "c", 1), child(61, "c1"), child(61, "c2")}, skip, "too"},
+		"the next leader creates one": {twins, events{leads(39, 160), child(40, "b2")}, fail, "created b2"},
+	})
+}
+
+func TestDuplicatesAreComparedWithMostParents(t *testing.T) {
+	type events = []event
+	deletes := func(when float64, name string) event { return objectWrite(when, record.Deleted, name, record.Deed{}) }
+	history := events{child(2, "a2")} // the first parent raises the highest number
+	for i, name := range []string{"a", "b", "c", "d", "e", "f"} {
+		history = append(history, parent(float64(i), name, 1), child(float64(i)+0.5, name+"1"))
+	}
+	history = append(history, parent(60, "x", 1), child(61, "x1"))
+	checkEndState(t, "too many children", map[string]endStateCase{
+		"it takes a surplus back": {history, events{child(61.5, "x2"), deletes(62, "x2")}, fail, "most older parents with its spec got 1"},
+		"too few older parents":   {history[5:], events{child(61.5, "x2"), deletes(62, "x2")}, skip, "adds some without a fault"},
+		"the demand stays":        {history, events{child(61.5, "x2")}, skip, "it may have needed them"},
+		"the demand lasts":        {history, events{child(61.5, "x2"), deletes(75, "x2")}, skip, "it may have needed them"},
+		"all workers finish":      {history, events{child(61.5, "x2"), deletes(62, "x1"), deletes(63, "x2")}, skip, "may have needed"},
+		"it rotates a child":      {history, events{child(80, "x2"), deletes(81, "x1")}, skip, "it may have needed them"},
+		"it replaces a failed one": {
+			history,
+			events{touched(61.2, "x1"), child(61.5, "x2"), deletes(62, "x1")},
+			pass, "",
+		},
+	})
+}
+
 // secret is a second kind of child.
 func secret(when float64, verb, name string) event {
 	return objectWrite(when, verb, name, record.Deed{Resource: "Secret", Owner: name[:1], Foreign: verb == record.Found})
@@ -125,22 +210,48 @@ func secret(when float64, verb, name string) event {
 
 // unfinishedParent has a finished parent before the fault, one that the fault interrupts, and a finished younger one.
 var unfinishedParent = []event{
-	parent(1, "a", 1), child(2, "a1"), secret(3, record.Created, "a2"), parent(19, "b", 1), child(19.5, "b1"), finalList,
+	parent(1, "a", 1), child(2, "a1"), secret(3, record.Created, "a2"), parent(19, "b", 1), child(19.5, "b1"),
 	parent(30, "c", 1), child(36, "c1"), secret(37, record.Created, "c2"),
 }
 
 func TestParentsGetEveryKindOfChild(t *testing.T) {
 	type events = []event
+	childless := slices.Concat(unfinishedParent[:4], unfinishedParent[5:])
 	checkEndState(t, "unfinished", map[string]endStateCase{
 		"a child is missing":            {unfinishedParent, nil, fail, "Database b never got its Secret"},
 		"it comes after a backlog":      {unfinishedParent, events{secret(45, record.Created, "b2")}, pass, ""},
-		"no log shows its creation":     {unfinishedParent, events{secret(49, record.Found, "b2")}, pass, ""},
+		"no log shows its creation":     {unfinishedParent, events{listedAt(150), secret(150, record.Found, "b2")}, pass, ""},
 		"the parent was deleted":        {unfinishedParent, events{deleteParent(40, "b")}, pass, ""},
 		"the parent got another spec":   {unfinishedParent, events{editParent(22, "b", 2)}, pass, ""},
 		"not every parent gets one":     {unfinishedParent, events{parent(5, "d", 1), child(6, "d1")}, pass, ""},
-		"no younger parent":             {unfinishedParent[:6], nil, skip, "keep creating objects"},
-		"the objects were not listed":   {unfinishedParent[:5], unfinishedParent[6:], skip, "could not be listed"},
+		"no younger parent":             {unfinishedParent[:5], nil, skip, "keep creating objects"},
+		"the objects were not listed":   {unfinishedParent, events{endsAt(150)}, skip, "could not be listed"},
 		"no parent got a child earlier": {unfinishedParent[5:], nil, skip, "no object got a child before"},
+		"no log shows its deletion":     {unfinishedParent, events{listedAt(150, "b")}, pass, ""},
+		"the leader is still busy": {
+			unfinishedParent, events{parent(40, "d", 1), child(140, "d1")}, skip, "its Secret, but the controller had not worked",
+		},
+		"it may retry after a minute": {unfinishedParent, events{listedAt(75)}, skip, "may still retry"},
+		"a heartbeat is no backlog": {
+			unfinishedParent, events{setStatus(5, "a", ""), setStatus(149, "a", "")}, fail, "never got",
+		},
+		"the child was scaled": {
+			unfinishedParent, events{secret(21, record.Created, "b2"), scaled(25, "Secret", "b2")}, pass, "",
+		},
+		"the parent was scaled": {unfinishedParent, events{scaled(21, "Database", "b")}, pass, ""},
+		"it is rejected": {
+			childless, events{setStatus(20, "b", "phase Rejected")}, skip, "may have rejected",
+		},
+		"it stays as others began": {
+			childless,
+			events{setStatus(1.5, "a", "phase New"), setStatus(20, "b", "phase New")},
+			fail, "never got",
+		},
+		"its first child has failed": {
+			unfinishedParent,
+			events{objectWrite(21, record.Changed, "b1", record.Deed{Foreign: true, Owner: "b", Status: "phase Failed"})},
+			skip, "treated its children differently",
+		},
 	})
 }
 

@@ -230,14 +230,21 @@ func TestEndStateWaitsForTheController(t *testing.T) {
 	replica, start := func(r *record.Record) { r.Replica = true }, evidence.Wait{Stage: evidence.Start, From: at(1)}
 	routine := all(replica, parent(1, "a", 1), child(4, "a1"))
 	backlog, healed := all(killedAt20, all(unfinishedParent[:5]...)), evidence.Wait{Stage: evidence.End, From: at(24)}
+	drain := evidence.Wait{Stage: evidence.Drain, From: at(35)}
 	checkNeeds(t, EndState{}, map[string]needCase{
 		"no controller":       {history: ongoing(2), wait: start},
 		"a new kind of child": {history: ongoing(8, routine), wait: start, what: "routine", until: 31},
 		"nothing new":         {history: ongoing(9, routine), wait: start},
-		"a child is missing":  {history: ongoing(25, backlog), wait: healed, what: "backlog", until: 55.2},
+		"a child is missing":  {history: ongoing(25, backlog), wait: healed, what: "younger", until: 34},
 		"the backlog moves": {
-			history: ongoing(41, backlog, parent(21, "c", 1), child(40, "c1")), wait: healed, what: "backlog", until: 65,
+			history: ongoing(41, backlog, parent(21, "c", 1), child(40, "c1")), wait: drain, what: "backlog", until: 65,
 		},
+		"a parent was passed by": {history: ongoing(41, killedAt20, all(unfinishedParent...)), wait: drain, what: "backlog", until: 84.5},
+		"a finalizer stays": {
+			history: ongoing(41, killedAt20, finalized(1, "a"), deleting(21, "a")), wait: drain, what: "backlog", until: 86,
+		},
+		"all is done":          {history: ongoing(41, backlog, secret(40, record.Created, "b2")), wait: drain, what: "backlog", until: 43},
+		"work without end":     {history: ongoing(154, backlog, child(153, "a3")), wait: drain, what: "backlog", until: 155},
 		"the backlog is empty": {history: ongoing(41, backlog, secret(40, record.Created, "b2")), wait: healed},
 	})
 }

@@ -29,6 +29,15 @@ type Deed struct {
 	// have the same Content if they differ only in name, metadata and status.
 	UID, Owner string
 	Content    uint64
+	// Partial means that the answer lacked Content and Status. It had only metadata or, if UID is empty, a subresource such as scale.
+	Partial bool
+	// Metadata is a hash of the object's labels and annotations.
+	Metadata uint64
+	// Status has the object's phase and conditions, such as "phase Running, Ready, not Synced (Timeout)".
+	Status string
+	// Finalizers are separated by spaces. Terminating means that the object has been deleted.
+	Finalizers  string
+	Terminating bool
 	// Checked means that the request required a certain version of the object.
 	Checked bool
 	// Step is the position of a replica's change in a reconcile. It counts the replicas' changes of an object and its descendants since
@@ -45,6 +54,8 @@ const (
 	Deleted    = "deleted"
 	DeletedAll = "deleted all"
 	Found      = "found" // no change: the object existed at the end of the run
+	// Annotated means that the harness has made the controller look at a stuck object. The deed describes the object a moment later.
+	Annotated = "annotated"
 )
 
 // Deed records a write to a Kubernetes object.

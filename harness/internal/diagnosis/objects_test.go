@@ -9,8 +9,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// Each row has a controller with the bug, and one that has the fix and fails by the same rule at 30 s. deleted-in-use has no row: its check
-// does not count a deletion with a precondition.
+// Each row has a controller with the bug, and one that has the fix and fails by the same rule at 30 s. deleted-in-use, failed-for-good and
+// forgotten-finalizer have no row: their checks spare a controller that has the fix.
 func TestControllerDiagnosesSpareTheirNeighbours(t *testing.T) {
 	type history func(*record.Record, *record.Verdict)
 	deeds := func(all ...record.Deed) history {

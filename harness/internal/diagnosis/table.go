@@ -87,6 +87,14 @@ var table = []Diagnosis{
 	{"duplicate-child", "it creates a child twice", "derive the child's name from the parent's", duplicateChild},
 	{"unfinished-object", "an interrupted reconcile is never finished", "check each child in every reconcile", unfinishedObject},
 	{
+		"failed-for-good", "it gives up on an object that is like the others",
+		"retry after an error, or accept an intended failure by listing this name in --known", byRule(rule.FailedStatus),
+	},
+	{
+		"forgotten-finalizer", "it leaves its finalizer on a deleted object",
+		"handle deletions in every reconcile, and retry after an error", byRule(rule.Finalizer),
+	},
+	{
 		"undone-write", "a former leader undoes the new leader's write", "send the resourceVersion that you read, or add a fence",
 		undoneWrite,
 	},

@@ -19,6 +19,7 @@ const (
 	Fault                 // a fault stays active
 	Overtime              // the verdict on a change may be in, and the run could go on
 	End                   // all faults are healed
+	Drain                 // a controller gets no more work
 	Recovery              // the fault of a trial has ended
 )
 

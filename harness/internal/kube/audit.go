@@ -3,7 +3,6 @@ package kube
 import (
 	"cmp"
 	"encoding/json"
-	"hash/fnv"
 	"net/http"
 	"net/url"
 	"path"
@@ -50,6 +49,8 @@ type AuditEntry struct {
 	list    string            // the API path that lists the resource
 	version int64             // the resource version after a write; zero if the write has certainly changed something
 	fields  map[string]uint64 // hashes of the object's values after the write, by path; nil if the answer does not show them
+	// releases means that the request removes a finalizer, or all of them, from an object that has been deleted.
+	releases bool
 }
 
 // event is a line of the audit log.
@@ -60,41 +61,6 @@ type event struct {
 	ObjectRef                                struct{ APIGroup, APIVersion, Resource, Subresource, Namespace, Name string }
 	ResponseStatus                           struct{ Code int }
 	RequestObject, ResponseObject            json.RawMessage
-}
-
-// object has the fields that matter here, of an object or of the options of a deletion.
-type object struct {
-	Kind     string
-	Metadata struct {
-		Namespace, Name, UID, ResourceVersion string
-		OwnerReferences                       []struct{ UID string }
-		Finalizers                            []string
-		DeletionTimestamp                     string
-		DeletionGracePeriodSeconds            int64
-	}
-	Spec struct {
-		HolderIdentity       string
-		RenewTime            time.Time
-		LeaseDurationSeconds int64
-	}
-	Items         []struct{} // of a deleted collection
-	Preconditions struct{ ResourceVersion string }
-	DryRun        []string
-	DeleteOptions struct{ DryRun []string } // of an eviction
-}
-
-// owner returns the UID of the object's first owner.
-func (o object) owner() string {
-	if len(o.Metadata.OwnerReferences) == 0 {
-		return ""
-	}
-	return o.Metadata.OwnerReferences[0].UID
-}
-
-// isTerminating reports whether the object has been deleted, but is kept for a finalizer or a grace period.
-func (o object) isTerminating() bool {
-	m := o.Metadata
-	return m.DeletionTimestamp != "" && (len(m.Finalizers) > 0 || m.DeletionGracePeriodSeconds > 0)
 }
 
 // ParseAuditEntry reads a line of an API server's audit log. ok is false for other lines, for dry runs, and for changes that the server
@@ -112,14 +78,19 @@ func ParseAuditEntry(line string) (d AuditEntry, ok bool) {
 	}
 	ref, code := e.ObjectRef, e.ResponseStatus.Code
 	name, kind := path.Join(ref.Namespace, cmp.Or(ref.Name, now.Metadata.Name)), now.Kind
+	subresource := ref.Subresource != "" && ref.Subresource != "status" // it answers with an object of its own, such as a Scale
 	if kind == "Status" || e.Verb == "deletecollection" {
 		kind = ""
 	}
 	d.Received, d.Answered, d.Did = e.RequestReceivedTimestamp, e.StageTimestamp, pastTense[e.Verb]
-	d.Object, d.Foreign = strings.TrimSpace(cmp.Or(kind, ref.Resource)+" "+name), e.User.Username == harnessUser
 	if removed := e.Verb == "delete" || now.Metadata.DeletionTimestamp != ""; kind != "" && (!removed || now.isTerminating()) {
 		d.version, _ = strconv.ParseInt(now.Metadata.ResourceVersion, 10, 64) // the answer to a removal has the last version
 	}
+	partial := subresource || kind == "PartialObjectMetadata" || kind == "Table"
+	if partial {
+		kind = ""
+	}
+	d.Object, d.Foreign = strings.TrimSpace(cmp.Or(kind, ref.Resource)+" "+name), e.User.Username == harnessUser
 	switch {
 	case e.Verb == "watch":
 		d.Watch, d.Ended, d.Object = e.AuditID, e.Stage != "ResponseStarted", d.Object+selectors(e.RequestURI)
@@ -147,14 +118,17 @@ func ParseAuditEntry(line string) (d AuditEntry, ok bool) {
 		d.Foreign = true
 		return d, d.Did != ""
 	}
+	if d.Partial = partial; now.Metadata.UID != "" && !subresource && (d.Did != record.Deleted || now.isTerminating()) {
+		describe(&d.Deed, e.ResponseObject)
+	}
 	switch {
 	case d.Did == record.Deleted:
 		d.fields = map[string]uint64{}
-	case now.Metadata.UID != "" && now.Metadata.DeletionTimestamp == "" && (ref.Subresource == "" || ref.Subresource == "status"):
+	case d.Terminating:
+		d.releases = ref.Subresource == "" && d.Finalizers != "" && (e.Verb == "patch" && removesFinalizers(e.RequestObject) ||
+			e.Verb == "update" && sent.Metadata.Name != "" && len(sent.Metadata.Finalizers) == 0)
+	case d.UID != "" && !partial:
 		d.fields = fieldHashes(e.ResponseObject)
-		fallthrough
-	case now.Metadata.UID != "":
-		d.UID, d.Owner, d.Content = now.Metadata.UID, now.owner(), contentHash(e.ResponseObject, now)
 	}
 	return d, code/100 == 2 && d.Did != "" && (d.Did != record.DeletedAll || len(now.Items) > 0)
 }
@@ -167,40 +141,4 @@ func selectors(uri string) (text string) {
 		text += " " + selector
 	}
 	return text
-}
-
-// contentHash returns a hash of an object without its metadata and status, and without its own name and UID wherever they occur.
-func contentHash(raw json.RawMessage, o object) uint64 {
-	var fields map[string]any
-	_ = json.Unmarshal(raw, &fields) // o was read from it
-	delete(fields, "metadata")
-	delete(fields, "status")
-	sorted, _ := json.Marshal(fields)
-	hash := fnv.New64a()
-	_, _ = strings.NewReplacer(o.Metadata.UID, "", o.Metadata.Name, "").WriteString(hash, string(sorted))
-	return hash.Sum64()
-}
-
-// fieldHashes returns a hash of each value of an object outside its metadata, by path. A list is one value.
-func fieldHashes(raw json.RawMessage) map[string]uint64 {
-	hashes := map[string]uint64{existenceField: 1}
-	var walk func(prefix string, fields map[string]any)
-	walk = func(prefix string, fields map[string]any) {
-		for name, value := range fields {
-			if nested, ok := value.(map[string]any); ok {
-				walk(prefix+name+".", nested)
-				continue
-			}
-			hash := fnv.New64a()
-			_ = json.NewEncoder(hash).Encode(value) // it was read from JSON
-			hashes[prefix+name] = hash.Sum64()
-		}
-	}
-	var fields map[string]any
-	_ = json.Unmarshal(raw, &fields)
-	for _, name := range []string{"apiVersion", "kind", "metadata"} {
-		delete(fields, name)
-	}
-	walk("", fields)
-	return hashes
 }

@@ -18,7 +18,7 @@ type History struct {
 	versions []versionTime              // in the order of their versions
 	objects  map[[2]string]*objectState // by resource and name
 	byUID    map[string]*objectState
-	lists    map[string]string // the resources that replicas have created, by the path that lists them
+	lists    map[string]string // the resources of which any client has created an object, by the path that lists them
 	// flapping has the fields, by resource, that a replica has set back after it had changed them itself.
 	flapping map[[2]string]bool
 }
@@ -60,12 +60,16 @@ func (h *History) Add(replica int, d *AuditEntry) (change bool) {
 	}
 	name := [2]string{d.Resource, d.Name}
 	o := h.objects[name]
+	if d.releases && o != nil && d.version <= o.version {
+		d.version, d.Finalizers = 0, "" // the answer to the removal of the last finalizer may show the object as it was before
+	}
 	if h.isNoOp(d) || d.Lease != "" || h.closed || o != nil && d.version != 0 && d.version == o.version {
 		return false
 	}
 	if d.Foreign {
 		replica = 0
-	} else if d.Did == record.Created && d.UID != "" {
+	}
+	if d.Did == record.Created && d.UID != "" {
 		h.lists[d.list] = d.Resource
 	}
 	if o == nil || d.Did == record.Created && d.UID != "" && (d.Owner == "" || d.Owner != o.owner) {
@@ -121,6 +125,9 @@ func (h *History) root(o *objectState) *objectState {
 // updateFields updates an object's fields, and sets Undoes if the write has set one back that another replica had changed. That is no
 // undoing if another client has written since, or if the controller does it to its own writes too.
 func (h *History) updateFields(replica int, d *AuditEntry, o *objectState) {
+	if d.Partial { // any field may have changed
+		maps.DeleteFunc(o.fields, func(path string, _ *field) bool { return path != existenceField })
+	}
 	if d.fields == nil {
 		return
 	}

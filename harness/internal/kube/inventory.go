@@ -2,37 +2,50 @@ package kube
 
 import (
 	"context"
+	"encoding/json"
+	"errors"
 	"maps"
 	"net/http"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// Inventory lists the objects of each resource that a replica has created. An audit log may lack one, since a request that fails or is cut
-// short can still take effect.
+// Inventory lists the objects of each resource that a client has created. An audit log may lack a write, since a request that fails or is
+// cut short can still take effect.
 func (s *Server) Inventory(ctx context.Context, h *History) (found []record.Deed, err error) {
-	h.mu.Lock()
-	lists := maps.Clone(h.lists)
-	h.mu.Unlock()
-	for list, resource := range lists {
+	lists := h.resources()
+	for _, list := range slices.Sorted(maps.Keys(lists)) {
 		var all struct {
 			Kind  string
-			Items []object
+			Items []json.RawMessage
 		}
-		if err := s.do(ctx, http.MethodGet, list, "", &all); err != nil {
+		if err := s.do(ctx, http.MethodGet, list, "", &all); err != nil && !isNotFound(err) { // its definition may be gone
 			return nil, err
 		}
-		for _, o := range all.Items {
-			name := path.Join(o.Metadata.Namespace, o.Metadata.Name)
-			found = append(found, record.Deed{
-				Did: record.Found, Object: strings.TrimSuffix(all.Kind, "List") + " " + name, Foreign: true,
-				Resource: resource, Name: name, UID: o.Metadata.UID, Owner: o.owner(),
-			})
+		for _, item := range all.Items {
+			d := record.Deed{Did: record.Found, Foreign: true, Resource: lists[list]}
+			o := describe(&d, item)
+			d.Name = path.Join(o.Metadata.Namespace, o.Metadata.Name)
+			d.Object = strings.TrimSuffix(all.Kind, "List") + " " + d.Name
+			found = append(found, d)
 		}
 	}
 	return found, nil
+}
+
+// resources returns the resources of which an object has been created, by the path that lists them.
+func (h *History) resources() map[string]string {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return maps.Clone(h.lists)
+}
+
+func isNotFound(err error) bool {
+	r, ok := errors.AsType[statusError](err)
+	return ok && r.status == http.StatusNotFound
 }
 
 // ResolveKind gives a log entry the kind of its object, which the answer to a deletion usually lacks.

@@ -40,6 +40,7 @@ type Server struct {
 	Link   *link.Link
 	Proxy  *Proxy
 	unlink func()
+	work   workProxy
 
 	url, command string
 	token        string // for the harness and the context "work"; the controller has its own. Both are kept only in private files
@@ -93,6 +94,11 @@ func Start(ctx context.Context, s Setup) (_ *Server, err error) {
 		return nil, err
 	}
 	server.unlink = unlink
+	if err = server.work.open(server.url, server.client.Transport); err != nil {
+		unlink()
+		server.Proxy.close()
+		return nil, err
+	}
 	if err = server.writeFiles(s, linked); err == nil {
 		err = server.run(nil)
 	}
@@ -131,14 +137,14 @@ func (s *Server) writeFiles(setup Setup, linked string) error {
 	}
 	in := func(name string) string { return filepath.Join(setup.Dir, name) }
 	password := rand.Text()
-	contexts := fmt.Sprintf(`"contexts":[`+
-		`{"name":"controller","context":{"cluster":"it","user":"controller"}},{"name":"work","context":{"cluster":"work","user":"work"}}],`+
-		`"clusters":[{"name":"it","cluster":{"server":%q,"insecure-skip-tls-verify":true}},`+
-		`{"name":"work","cluster":{"server":%q,"insecure-skip-tls-verify":true}}],`+
-		`"users":[{"name":"controller","user":{"token":%q}},{"name":"work","user":{"token":%q}}]`,
-		"https://"+linked, s.url, password, s.token)
-	config := func(current string) []byte {
-		return fmt.Appendf(nil, `{"apiVersion":"v1","kind":"Config","current-context":%q,%s}`, current, contexts)
+	const format = `{"apiVersion":"v1","kind":"Config","current-context":%q,"contexts":[` +
+		`{"name":"controller","context":{"cluster":"it","user":"controller"}},` +
+		`{"name":"work","context":{"cluster":"work","user":"work"}}],` +
+		`"clusters":[{"name":"it","cluster":{"server":%q,"insecure-skip-tls-verify":true}},` +
+		`{"name":"work","cluster":{"server":%q,"insecure-skip-tls-verify":true}}],` +
+		`"users":[{"name":"controller","user":{"token":%q}},{"name":"work","user":{"token":%q}}]}`
+	config := func(current, work string) []byte {
+		return fmt.Appendf(nil, format, current, "https://"+linked, work, password, s.token)
 	}
 	s.command = command.Line(setup.Binary,
 		"--etcd-servers="+strings.Join(setup.Etcd, ","), "--bind-address=127.0.0.1", fmt.Sprintf("--secure-port=%d", setup.Port),
@@ -156,8 +162,8 @@ func (s *Server) writeFiles(setup Setup, linked string) error {
 		os.WriteFile(in("tokens"), []byte(s.token+","+harnessUser+",1,system:masters\n"+password+","+controllerUser+",2,system:masters\n"),
 			0o600),
 		os.WriteFile(in("policy"), []byte(auditPolicy), 0o600),
-		os.WriteFile(s.Kubeconfig, config("controller"), 0o600),
-		os.WriteFile(s.WorkKubeconfig, config("work"), 0o600))
+		os.WriteFile(s.Kubeconfig, config("controller", s.work.url), 0o600),
+		os.WriteFile(s.WorkKubeconfig, config("work", s.url), 0o600))
 }
 
 // run starts the process, and restarts it whenever it exits, like a kubelet. ended is the previous process, if any.
@@ -265,5 +271,6 @@ func (s *Server) End() {
 	s.Kill()
 	s.unlink()
 	s.Proxy.close()
+	s.work.close()
 	s.client.CloseIdleConnections()
 }

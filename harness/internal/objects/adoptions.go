@@ -28,9 +28,9 @@ func (s *Set) DeletedInUse() (harm []Violation, unchecked string) {
 		case !spared:
 			unchecked = fmt.Sprintf("the controller deletes an adopted %s without a fault too", o.kind())
 		case overlooked(o):
-			harm = append(harm, Violation{o.Cluster, o.deleted.At, fmt.Sprintf(
+			harm = append(harm, o.violation(o.deleted.At,
 				"replica %d deleted %s %s after another client had adopted it; before the first fault it left adopted objects alone",
-				o.deleted.replica, o.Object, formatDuration(o.deleted.At-o.adopted))})
+				o.deleted.replica, o.Object, formatDuration(o.deleted.At-o.adopted)))
 		}
 		compared = compared || spared
 	}

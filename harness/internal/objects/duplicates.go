@@ -2,6 +2,7 @@ package objects
 
 import (
 	"fmt"
+	"path"
 	"slices"
 	"time"
 )
@@ -15,31 +16,54 @@ type childKind struct {
 // reactionTime is how long a controller may take to give a parent the children that a new spec calls for.
 const reactionTime = 2 * time.Second
 
-// Duplicates returns the children beyond the number of identical ones that parents with the same spec got before the first fault. unchecked
-// says why no child could be compared; empty if one could.
+// correctionTime is how soon a controller deletes a child that it has created by mistake: once its cache shows the others.
+const correctionTime = 5 * time.Second
+
+// Duplicates returns the children beyond the number of identical ones that most older parents with the same spec got, or that any got
+// before the first fault. unchecked says why no child could be compared; empty if one could.
+//
+// A controller may also create children on a demand that no object shows. So a surplus counts only if the controller takes it back at once,
+// or if every surplus of its kind came with a fault.
 func (s *Set) Duplicates() (harm []Violation, unchecked string) {
-	usual, known := s.baselineCopies()
+	baseline, known := s.baselineCopies()
 	unchecked = "no object got a child after the first fault"
 	compared := false
+	var surplus []*object
+	allowed, onDemand := map[*object]int{}, map[[2]string]bool{}
 	for _, o := range s.all {
-		if !o.createdAsChild() || o.parent == nil || o.At < s.firstFault {
+		if !o.createdAsChild() || o.parent == nil {
 			continue
 		}
 		// The controller may have acted on any spec that the parent has had.
-		most, unknown := 0, false
+		most, isKnown := 0, true
 		for _, p := range o.parent.specs {
 			if p.from <= o.At {
-				most, unknown = max(most, usual[childKind{p.content, o.Resource}]), unknown || !known[p.content]
+				most, isKnown = max(most, baseline[childKind{p.content, o.Resource}]), isKnown && known[p.content]
 			}
 		}
-		if unknown || most == 0 {
+		isKnown = isKnown && most > 0 && s.firstFault <= o.At
+		if compared = compared || isKnown; !isKnown && s.firstFault <= o.At {
 			unchecked = fmt.Sprintf("no %s with the same spec had all its children before the first fault", o.parent.kind())
-			continue
 		}
-		if compared = true; o.copies > most {
-			harm = append(harm, Violation{o.Cluster, o.At, fmt.Sprintf(
-				"replica %d created %s, so %s had %d identical children; before the first fault such a parent got %d",
-				o.replica, o.Object, o.parent.Object, o.copies, most)})
+		n, exceeds := s.exceedsUsual(o)
+		switch {
+		case exceeds && o.isTakenBack(n):
+			harm = append(harm, o.violation(o.At, "%s; most older parents with its spec got %d", o.surplusText(), n))
+		case isKnown && o.copies > most:
+			surplus, allowed[o] = append(surplus, o), most
+			kind := [2]string{o.parent.Resource, o.Resource}
+			onDemand[kind] = onDemand[kind] || !s.cameWithFault(o)
+		case exceeds:
+			harm = append(harm, o.doubt("%s had %d identical children and most such parents %d, but it may have needed them",
+				o.parent.Object, o.copies, n))
+		}
+	}
+	for _, o := range surplus {
+		if onDemand[[2]string{o.parent.Resource, o.Resource}] {
+			harm = append(harm, o.doubt("%s had %d identical children instead of %d, but the controller adds some without a fault too",
+				o.parent.Object, o.copies, allowed[o]))
+		} else {
+			harm = append(harm, o.violation(o.At, "%s; before the first fault such a parent got %d", o.surplusText(), allowed[o]))
 		}
 	}
 	if compared {
@@ -48,25 +72,77 @@ func (s *Set) Duplicates() (harm []Violation, unchecked string) {
 	return harm, unchecked
 }
 
+func (o *object) surplusText() string {
+	return fmt.Sprintf("replica %d created %s, so %s had %d identical children", o.replica, o.Object, o.parent.Object, o.copies)
+}
+
+// exceedsUsual returns how many identical children most older parents had at most, and whether a child is beyond that. These parents must
+// have had the same specs in the same order.
+func (s *Set) exceedsUsual(o *object) (n int, exceeds bool) {
+	specs := slices.DeleteFunc(slices.Clone(o.parent.specs), func(p spec) bool { return p.from > o.At })
+	if o.copies == 1 || len(specs) == 0 || slices.ContainsFunc(specs, func(p spec) bool { return p.content == unknown }) {
+		return 0, false
+	}
+	var votes []int
+	for _, peer := range s.all {
+		if peer.At >= o.parent.At || len(peer.specs) < len(specs) || path.Dir(peer.Name) != path.Dir(o.parent.Name) ||
+			!slices.EqualFunc(peer.specs[:len(specs)], specs, func(a, b spec) bool { return a.content == b.content }) {
+			continue
+		}
+		most := 0
+		for _, child := range peer.children {
+			if child.Resource == o.Resource && child.At < peer.specs[len(specs)-1].to {
+				most = max(most, len(child.twins))
+			}
+		}
+		if most > 0 {
+			votes = append(votes, most)
+		}
+	}
+	n, ok := usual(votes)
+	return n, ok && o.copies > n
+}
+
+// isTakenBack reports whether a child came with its first twins, and the controller then deleted one that is just like it, but kept n.
+func (o *object) isTakenBack(n int) bool {
+	kept, corrected := 0, false
+	for _, twin := range o.parent.children {
+		switch d := twin.deleted; {
+		case twin.Resource != o.Resource || twin.Content != o.Content:
+		case d == nil || d.replica == 0 || o.parent.deletedAt() <= d.At:
+			kept++
+		case o.At <= d.At && d.At-o.At <= correctionTime && twin.Metadata == o.Metadata:
+			corrected = true
+		}
+	}
+	return corrected && kept >= n && o.At-o.twins[0].At <= correctionTime
+}
+
+// cameWithFault reports whether a child was created near a fault, and before the controller had been done with its parent for a while.
+func (s *Set) cameWithFault(o *object) bool {
+	last, _ := s.lastUpset(o.At)
+	return s.isNearFault(o.At) && o.At-max(last, o.twins[len(o.twins)-2].At) <= Overdue
+}
+
 // baselineCopies returns the most identical children that a parent had before the first fault, and the specs that this is known for. A
 // parent that still got children after that fault, without a new spec, may get ever more and does not count.
-func (s *Set) baselineCopies() (usual map[childKind]int, known map[uint64]bool) {
-	usual, known = map[childKind]int{}, map[uint64]bool{}
+func (s *Set) baselineCopies() (most map[childKind]int, known map[uint64]bool) {
+	most, known = map[childKind]int{}, map[uint64]bool{}
 	for _, parent := range s.all {
 		for _, p := range parent.specs {
 			growing := slices.ContainsFunc(parent.children, func(o *object) bool {
 				return o.createdAsChild() && s.firstFault <= o.At && o.At < p.to
 			})
-			if growing || p.from+reactionTime > s.firstFault {
+			if growing || p.content == unknown || p.from+reactionTime > s.firstFault {
 				continue
 			}
 			known[p.content] = true
 			for _, o := range parent.children {
 				if f := (childKind{p.content, o.Resource}); o.At < p.to {
-					usual[f] = max(usual[f], o.copies)
+					most[f] = max(most[f], len(o.twins))
 				}
 			}
 		}
 	}
-	return usual, known
+	return most, known
 }

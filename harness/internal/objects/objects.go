@@ -1,10 +1,12 @@
 // Package objects follows the Kubernetes objects of a run through the replicas' audit logs, and finds those that ended up wrong.
 //
-// Correct behaviour differs between controllers, so each search compares a controller with what it did before the first fault.
+// Correct behaviour differs between controllers, so each search compares a controller with itself: with what it did before the
+// first fault, or with what it did for most parents of the same spec.
 package objects
 
 import (
 	"cmp"
+	"fmt"
 	"math"
 	"slices"
 	"strings"
@@ -16,6 +18,15 @@ import (
 // forever is the end of a period that has not ended.
 const forever = time.Duration(math.MaxInt64)
 
+// unknown is the content of an object after a write whose answer did not show it.
+const unknown = 0
+
+// notListed is why most searches cannot judge without a listing.
+const notListed = "the objects could not be listed at the end"
+
+// minPeers is how many parents must agree on what is usual. They must also be the majority.
+const minPeers = 5
+
 // Set has the objects of a run.
 type Set struct {
 	all []*object // in the order in which they appeared
@@ -23,13 +34,21 @@ type Set struct {
 	firstFault, lastHeal time.Duration
 	end, slack           time.Duration
 	listed               bool // the objects were listed at the end
+	// faults are the periods of all faults, and takeovers the instants at which a replica got a lease.
+	faults    []period
+	takeovers []time.Duration
+	progress  time.Duration // when a replica last made progress with any object before the listing
 }
+
+type period struct{ from, to time.Duration }
 
 // Violation is an object that ended up wrong.
 type Violation struct {
 	Cluster string
 	At      time.Duration
 	Text    string
+	// Doubtful means that a correct controller may have done this. Text then completes "not checked, since".
+	Doubtful bool
 }
 
 // object is the history of one object.
@@ -43,9 +62,19 @@ type object struct {
 	// is deleted or another client changes it, since it may need a replacement then.
 	copies   int
 	replaced bool
+	// twins are those children, including the ones that another client has changed.
+	twins []*object
 	// adopted is when another client gave it an owner; zero if none did, or if a replica has seen the object since.
 	adopted time.Duration
 	deleted *write
+	found   bool // the listing has it
+	// annotated is the harness's annotation; nil if it got none.
+	annotated *write
+
+	statusHistory
+	finalizerHistory
+	root   *object // its topmost owner, or itself
+	family         // only of a root
 }
 
 // write is a change of an object. replica is zero if the change is foreign.
@@ -81,15 +110,18 @@ func FirstFault(r *record.Record) time.Duration {
 }
 
 // Of returns the objects in the record of a run's first replica, which includes the others.
-func Of(r *record.Record) *Set {
+func Of(r *record.Record) *Set { return of(r, true) }
+
+// of is like Of. Unless toListing, the set ends with the record.
+func of(r *record.Record, toListing bool) *Set {
 	s := &Set{firstFault: FirstFault(r), end: r.End, slack: r.Timing.Slack}
 	var writes []write
 	for _, m := range append([]*record.Record{r}, r.Others...) {
 		for _, d := range m.Deeds {
-			if d.Did != record.Deleted { // a replacement may be created before the deletion is answered
+			if d.Did != record.Deleted && d.Did != record.Annotated { // a replacement may be created before the deletion is answered
 				d.At = d.Done
 			}
-			if d.Did == record.Found {
+			if d.Did == record.Found && toListing {
 				s.listed, s.end = true, d.At
 			}
 			if writes = append(writes, write{Deed: d}); !d.Foreign {
@@ -98,12 +130,20 @@ func Of(r *record.Record) *Set {
 		}
 	}
 	for _, f := range r.Faults {
-		s.lastHeal = max(s.lastHeal, r.Ended(f.To))
+		s.faults = append(s.faults, period{f.From, r.Ended(f.To)})
 	}
 	for _, m := range append([]*record.Record{r}, r.Others...) {
-		if m.ManagerClose < s.end {
-			s.lastHeal = max(s.lastHeal, m.ManagerClosed)
+		if 0 <= m.ManagerClose && m.ManagerClose < s.end {
+			s.faults = append(s.faults, period{m.ManagerClose, max(m.ManagerClose, m.ManagerClosed)})
 		}
+		for _, o := range m.Owned {
+			if s.firstFault <= o.From && o.From < s.end {
+				s.takeovers = append(s.takeovers, o.From)
+			}
+		}
+	}
+	for _, f := range s.faults {
+		s.lastHeal = max(s.lastHeal, f.to)
 	}
 	slices.SortStableFunc(writes, func(a, b write) int { return cmp.Compare(a.At, b.At) })
 	s.replay(writes)
@@ -114,7 +154,7 @@ func (s *Set) replay(writes []write) {
 	byUID, byName, created := map[string]*object{}, map[[2]string]*object{}, map[string][]*object{}
 	for _, w := range writes {
 		name := [2]string{w.Resource, w.Name}
-		o := byName[name]
+		o := cmp.Or(byUID[w.UID], byName[name])
 		switch {
 		case w.Did == record.DeletedAll:
 			for _, o := range s.all {
@@ -123,23 +163,41 @@ func (s *Set) replay(writes []write) {
 			continue
 		case w.UID != "" && byUID[w.UID] == nil:
 			o = &object{write: w, specs: []spec{{w.Content, w.At, forever}}}
+			if w.Did == record.Found { // an item of a list has no kind, so its content differs
+				o.specs[0].content = unknown
+			}
 			s.all, byUID[w.UID], byName[name] = append(s.all, o), o, o
 			if w.Did == record.Created && w.Owner != "" && w.replica != 0 {
 				created[w.Owner] = append(created[w.Owner], o)
-				for _, twin := range created[w.Owner] {
-					if twin.Content == o.Content && !twin.replaced {
-						o.copies++
-					}
-				}
+				o.countTwins(created[w.Owner])
 			}
-		case o == nil || o.deleted != nil || w.Did == record.Found:
+			if w.Did == record.Deleted {
+				o.apply(w)
+			}
+		case o == nil:
 			continue
-		default:
+		case w.Did == record.Found:
+			o.Owner = cmp.Or(o.Owner, w.Owner) // no log may show its adoption
+		case w.Did == record.Annotated:
+			o.annotated = &w
+		case o.deleted == nil:
 			o.apply(w)
 		}
+		o.found = o.found || w.Did == record.Found
 		if w.replica != 0 {
 			cmp.Or(byUID[o.Owner], o).last = w
 		}
+		root := o
+		for range len(byUID) { // owners may form a cycle
+			if byUID[root.Owner] == nil {
+				break
+			}
+			root = byUID[root.Owner]
+		}
+		o.root = root
+		s.noteProgress(o, w)
+		o.noteStatus(w)
+		o.noteFinalizers(w)
 	}
 	for _, o := range s.all {
 		if o.parent = byUID[o.Owner]; o.parent != nil {
@@ -148,19 +206,40 @@ func (s *Set) replay(writes []write) {
 	}
 }
 
+// countTwins compares a new child with those that replicas have created for its parent, including itself.
+func (o *object) countTwins(siblings []*object) {
+	for _, twin := range siblings {
+		if twin == o || twin.Resource == o.Resource && twin.Content == o.Content && !o.Partial && twin.deleted == nil {
+			if o.twins = append(o.twins, twin); !twin.replaced {
+				o.copies++
+			}
+		}
+	}
+}
+
 // apply applies a later write to the object.
 func (o *object) apply(w write) {
 	current := &o.specs[len(o.specs)-1]
 	switch {
-	case w.Did == record.Deleted:
+	case w.Did == record.Deleted || w.Terminating: // no log may show the deletion itself
+		if w.Did != record.Deleted {
+			w.replica = 0
+		}
 		o.deleted, o.replaced, current.to = &w, true, w.At
 		return
-	case w.UID == "": // the answer does not show the object
+	case w.UID == "" && !w.Partial: // the request has failed, and may have been applied
 		o.replaced = true
 		return
+	case w.Partial && w.UID != "" && !w.Foreign: // a controller's client for metadata changes nothing else
 	case w.Content != current.content:
 		current.to = w.At
 		o.specs = append(o.specs, spec{w.Content, w.At, forever})
+	}
+	if w.UID == "" { // a subresource shows no owner
+		if o.replaced = true; !w.Foreign {
+			o.adopted = 0
+		}
+		return
 	}
 	o.replaced = o.replaced || w.Foreign || w.Owner != o.Owner
 	if !w.Foreign || w.Owner == "" {
@@ -194,6 +273,51 @@ func (s *Set) Learning(quiet time.Duration) bool {
 		}
 	}
 	return false
+}
+
+// lastUpset returns when a fault last began or ended, or a replica took over, up to an instant, and whether a fault was active
+// then. Before the first fault it returns a time long ago.
+func (s *Set) lastUpset(at time.Duration) (last time.Duration, inFault bool) {
+	last = -time.Hour
+	for _, f := range s.faults {
+		if f.to <= at {
+			last = max(last, f.to)
+		} else if f.from <= at {
+			last, inFault = max(last, f.from), true
+		}
+	}
+	for _, takeover := range s.takeovers {
+		if takeover <= at {
+			last = max(last, takeover)
+		}
+	}
+	return last, inFault
+}
+
+// isNearFault reports whether a fault may explain what happened at an instant. A takeover and its backlog follow a fault.
+func (s *Set) isNearFault(at time.Duration) bool {
+	last, inFault := s.lastUpset(at)
+	return inFault || at-last <= 2*Overdue
+}
+
+// usual returns the value that at least minPeers votes and more than half of them have.
+func usual[T comparable](votes []T) (value T, ok bool) {
+	counts := map[T]int{}
+	for _, v := range votes {
+		if counts[v]++; counts[v] >= minPeers && 2*counts[v] > len(votes) {
+			return v, true
+		}
+	}
+	return value, false
+}
+
+// violation returns harm to an object, and doubt what may be harm.
+func (o *object) violation(at time.Duration, format string, args ...any) Violation {
+	return Violation{Cluster: o.Cluster, At: at, Text: fmt.Sprintf(format, args...)}
+}
+
+func (o *object) doubt(format string, args ...any) Violation {
+	return Violation{Cluster: o.Cluster, Text: fmt.Sprintf(format, args...), Doubtful: true}
 }
 
 func formatDuration(d time.Duration) string { return d.Round(time.Millisecond).String() }

@@ -1,6 +1,7 @@
 package objects
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -9,8 +10,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// Overdue is how much younger a parent must be to show that the controller has passed an older one by. The older one then gets that time
-// again, since a new leader works off its backlog in any order.
+// Overdue is how much younger a parent must be to show that the controller has passed an older one by.
 const Overdue = 10 * time.Second
 
 // Unfinished returns the parents that never got a kind of child that every parent with the same spec got before the first fault, although
@@ -21,42 +21,59 @@ func (s *Set) Unfinished() (harm []Violation, unchecked string) {
 	case len(required) == 0:
 		return nil, "no object got a child before the first fault"
 	case !s.listed:
-		return nil, "the objects could not be listed at the end"
+		return nil, notListed
 	}
 	unchecked = fmt.Sprintf("no parent stayed until one that was %v younger had its children; keep creating objects", Overdue)
 	reported := map[*object]bool{}
 	s.eachRequiredChild(required, func(parent *object, p spec, example *object) {
 		younger, at := s.youngerParent(p, example.Resource)
-		if younger == nil || at+Overdue > min(p.to, s.end) && parent.child(example.Resource) == nil {
+		if younger == nil || at+Overdue > p.to && parent.child(example.Resource) == nil {
 			return
 		}
 		if s.firstFault <= at {
 			unchecked = ""
 		}
-		if parent.child(example.Resource) != nil || reported[parent] {
+		if parent.child(example.Resource) != nil || reported[parent] || p.to == forever && (!parent.found || parent.terminating > 0) {
 			return
 		}
 		reported[parent] = true
+		if why := cmp.Or(s.whyChildless(parent, example.Resource), s.whyUnsettled(parent, min(p.to, s.end))); why != "" {
+			if p.to == forever {
+				harm = append(harm, parent.doubt("%s still lacks its %s, but %s", parent.Object, example.kind(), why))
+			}
+			return
+		}
 		text := fmt.Sprintf("%s never got its %s, as every such parent did before the first fault; the younger %s got one at %s",
 			parent.Object, example.kind(), younger.Object, record.Stamp(at))
 		if w := parent.last; w.replica != 0 {
 			text += fmt.Sprintf("\nthe last change for it: replica %d %s %s at %s", w.replica, w.Did, w.Object, record.Stamp(w.At))
 		}
-		harm = append(harm, Violation{parent.Cluster, p.from, text})
+		harm = append(harm, parent.violation(p.from, "%s", text))
 	})
 	return harm, unchecked
 }
 
-// Backlog reports whether [Set.Unfinished] may miss a child unless the controller still creates it, and when it last created such a child.
-func (s *Set) Backlog() (pending bool, finished time.Duration) {
+// whyChildless returns why a correct controller may give a parent no child of a resource, or "" if nothing recorded explains it.
+func (s *Set) whyChildless(parent *object, resource string) string {
+	didWell := func(o *object) bool { return o.Resource == parent.Resource && o.child(resource) != nil }
+	if len(parent.children) == 0 && parent.reconciled &&
+		!slices.ContainsFunc(s.all, func(o *object) bool { return didWell(o) && slices.Contains(o.statuses, parent.status()) }) {
+		return mayBeRejected
+	}
+	return s.outsideCause(parent, func(root *object) bool {
+		return didWell(root) || slices.ContainsFunc(root.children, didWell)
+	})
+}
+
+// childless returns the parents that lack a child for no known reason.
+func (s *Set) childless() (all []suspect) {
 	s.eachRequiredChild(s.requiredChildren(), func(parent *object, p spec, example *object) {
-		if child := parent.child(example.Resource); child != nil {
-			finished = max(finished, child.At)
-		} else if p.to == forever {
-			pending = true
+		if p.to == forever && parent.child(example.Resource) == nil && s.whyChildless(parent, example.Resource) == "" {
+			younger, _ := s.youngerParent(p, example.Resource)
+			all = append(all, suspect{parent, p.from, younger != nil})
 		}
 	})
-	return pending, finished
+	return all
 }
 
 // eachRequiredChild calls f with each spec that a parent got before the last fault ended, and an example of each kind of child that it
@@ -82,7 +99,8 @@ func (s *Set) requiredChildren() map[uint64][]*object {
 			continue
 		}
 		for _, p := range o.parent.specs {
-			if f := (childKind{p.content, o.Resource}); o.At < p.to && p.from < s.firstFault && o.parent.child(o.Resource) == o {
+			if f := (childKind{p.content, o.Resource}); o.At < p.to && p.from < s.firstFault && o.parent.child(o.Resource) == o &&
+				p.content != unknown {
 				examples[f], slowest[f] = o, max(slowest[f], o.At-p.from)
 			}
 		}

@@ -68,7 +68,12 @@ const (
 	Duplicate    = "too many children"
 	Unfinished   = "unfinished"
 	Undone       = "undoes a write"
+	FailedStatus = "failed status"
+	Finalizer    = "keeps a finalizer"
 )
+
+// Doubt is the rule of a skipped verdict of "end state" that names an object which may have been harmed.
+const Doubt = "doubt"
 
 // Check is the finding and the rule of "end state" for the user's own check. NoFault is its trigger if it fails without a fault.
 const (

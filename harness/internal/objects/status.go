@@ -1,0 +1,250 @@
+package objects
+
+import (
+	"cmp"
+	"fmt"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// statusHistory is what other clients have asked of an object, and what has become of it.
+type statusHistory struct {
+	statuses []string // each differs from the one before
+	// request has the contents and metadata that other clients have given it, in order. requested is when they last did.
+	request   string
+	requested time.Duration
+	// content and metadata are the latest that an answer has shown.
+	content, metadata uint64
+	// given has what other clients have done to it since its creation, such as the statuses that a kubelet has reported.
+	given []string
+	// reported means that another client has written its status, and reconciled that a replica has.
+	reported, reconciled bool
+}
+
+// isEdit reports whether a write is another client's change of the object's content or metadata, before the listing.
+func (o *object) isEdit(w write) bool {
+	return w.Foreign && !o.found && (w.Partial || w.UID != "" && (w.Content != o.content || w.Metadata != o.metadata))
+}
+
+func (o *object) status() string {
+	if len(o.statuses) == 0 {
+		return ""
+	}
+	return o.statuses[len(o.statuses)-1]
+}
+
+// noteStatus notes a write to the object.
+func (o *object) noteStatus(w write) {
+	if w.Did == record.Annotated { // the logs show what follows from it
+		return
+	}
+	given := ""
+	if o.isEdit(w) {
+		o.request, o.requested, given = fmt.Sprint(o.request, " ", w.Content, w.Metadata), w.At, "edited"
+	}
+	if w.Did == record.Deleted && w.Foreign {
+		given = "deleted"
+	}
+	if w.UID != "" && !w.Partial && (len(o.statuses) == 0 || w.Status != o.status()) {
+		if len(o.statuses) > 0 && w.Did == record.Changed {
+			if o.reconciled = o.reconciled || !w.Foreign; w.Foreign {
+				o.reported, given = true, w.Status
+			}
+		}
+		o.statuses = append(o.statuses, w.Status)
+	}
+	if given != "" && !slices.Contains(o.given, given) {
+		o.given = append(o.given, given)
+	}
+	if w.UID != "" && (w.Did == record.Found || !o.found) {
+		if o.metadata = w.Metadata; !w.Partial {
+			o.content = w.Content
+		}
+	}
+}
+
+// failure matches a phase, a condition or a reason that admits a failure. Other endings, such as Completed or Rejected, are decisions.
+var failure = regexp.MustCompile(
+	`(?i)fail(ed|ure|ing)|error|abort|degraded|broken|\bstalled|stuck|crash|fatal|unhealthy|alreadyexists`)
+
+// negation matches a name such as NoErrors.
+var negation = regexp.MustCompile(`^No[A-Z]`)
+
+// parseStatus returns the phase and the true conditions of a status, and whether it admits a failure.
+func parseStatus(status string) (holds []string, failed bool) {
+	for item := range strings.SplitSeq(status, ", ") {
+		if condition, isFalse := strings.CutPrefix(item, "not "); isFalse {
+			kind, reason, _ := strings.Cut(condition, " (")
+			failed = failed || failure.MatchString(reason) && !negation.MatchString(reason) && !failure.MatchString(kind)
+		} else if item != "" {
+			holds, failed = append(holds, item), failed || failure.MatchString(item) && !negation.MatchString(item)
+		}
+	}
+	return holds, failed
+}
+
+// satisfies reports whether a status has the phase and the true conditions of another.
+func satisfies(status, other string) bool {
+	holds, _ := parseStatus(status)
+	wanted, _ := parseStatus(other)
+	return !slices.ContainsFunc(wanted, func(item string) bool { return !slices.Contains(holds, item) })
+}
+
+func (o *object) hasFailed() bool { _, failed := parseStatus(o.status()); return failed }
+
+// peers are the parents of which other clients have asked the same.
+type peers struct {
+	all   []*object
+	usual string // the phase and true conditions that most end with; empty if there are none
+}
+
+// peerGroups returns the parents that other clients have created and not deleted, and whose status only the controller writes.
+func (s *Set) peerGroups() (groups []*peers) {
+	type key struct {
+		resource, namespace, request string
+		content                      uint64
+	}
+	byKey := map[key]*peers{}
+	for _, o := range s.all {
+		if o.Did != record.Created || !o.Foreign || o.root != o || o.deleted != nil || o.reported || s.listed && !o.found {
+			continue
+		}
+		k := key{o.Resource, path.Dir(o.Name), o.request, o.content}
+		if byKey[k] == nil {
+			byKey[k] = &peers{}
+			groups = append(groups, byKey[k])
+		}
+		byKey[k].all = append(byKey[k].all, o)
+	}
+	for _, g := range groups {
+		var votes []string
+		for _, o := range g.all {
+			// Faults may have hit most of the parents.
+			if holds, failed := parseStatus(o.status()); o.reconciled && (!failed || !s.isNearFault(o.progress)) {
+				votes = append(votes, strings.Join(holds, ", "))
+			}
+		}
+		g.usual, _ = usual(votes)
+	}
+	return groups
+}
+
+// isPassedBy reports whether both an older and a much younger peer have the usual status. Otherwise age or a quota may explain a parent's.
+func (g *peers) isPassedBy(o *object) bool {
+	older, younger := false, false
+	for _, peer := range g.all {
+		if satisfies(peer.status(), g.usual) {
+			older, younger = older || peer.requested < o.requested, younger || peer.requested >= o.requested+Overdue
+		}
+	}
+	return g.usual != "" && older && younger && !satisfies(o.status(), g.usual)
+}
+
+// excuse returns why a correct controller may leave a parent with its status, or "" if nothing recorded explains it.
+func (s *Set) excuse(g *peers, o *object) string {
+	hasUsual := func(status string) bool { return g.usual != "" && satisfies(status, g.usual) }
+	switch {
+	case slices.ContainsFunc(g.all, func(peer *object) bool {
+		i := slices.Index(peer.statuses, o.status())
+		return i >= 0 && slices.ContainsFunc(peer.statuses[i:], hasUsual)
+	}):
+		return "others have had that status for a while"
+	case !o.hasFailed():
+		return "that need not be a failure"
+	case len(o.children) == 0 && !slices.ContainsFunc(o.statuses, hasUsual):
+		return mayBeRejected
+	}
+	return s.outsideCause(o, func(root *object) bool { return hasUsual(root.status()) && slices.Contains(g.all, root) })
+}
+
+const mayBeRejected = "it got no child, so the controller may have rejected it"
+
+// outsideCause returns an excuse if other clients have failed one of a parent's descendants, or have not treated them like those of most
+// parents that did well, as when a kubelet never starts a Pod. Otherwise it returns "".
+func (s *Set) outsideCause(parent *object, didWell func(root *object) bool) string {
+	type treatment struct{ resource, given string } // given is empty if the descendant was left alone
+	var own []treatment
+	ordinary, touched, well := map[treatment]map[*object]bool{}, map[string]bool{}, map[*object]bool{}
+	for _, o := range s.all {
+		if o.root == o {
+			continue
+		}
+		all := o.given
+		if touched[o.Resource] = touched[o.Resource] || len(all) > 0; len(all) == 0 {
+			all = []string{""}
+		}
+		for _, given := range all {
+			switch t := (treatment{o.Resource, given}); {
+			case o.root == parent.root:
+				own = append(own, t)
+			case didWell(o.root):
+				if ordinary[t] == nil {
+					ordinary[t] = map[*object]bool{}
+				}
+				ordinary[t][o.root], well[o.root] = true, true
+			}
+		}
+	}
+	for _, t := range own {
+		if _, failed := parseStatus(t.given); failed || touched[t.resource] && 2*len(ordinary[t]) <= len(well) {
+			return "another client has treated its children differently"
+		}
+	}
+	return ""
+}
+
+// failing returns the parents whose status admits a failure that nothing explains, oldest first.
+func (s *Set) failing() (all []suspect) {
+	for _, g := range s.peerGroups() {
+		for _, o := range g.all {
+			if o.hasFailed() && (g.usual == "" || s.excuse(g, o) == "") {
+				all = append(all, suspect{o, o.requested, g.isPassedBy(o)})
+			}
+		}
+	}
+	slices.SortStableFunc(all, func(a, b suspect) int { return cmp.Compare(a.progress, b.progress) })
+	return all
+}
+
+// Failed returns the parents that end with a status that admits a failure, even after an annotation, although most parents with the same
+// spec end well. unchecked says why no parent could be compared; empty if one could.
+func (s *Set) Failed() (harm []Violation, unchecked string) {
+	if !s.listed {
+		return nil, notListed
+	}
+	unchecked = fmt.Sprintf("the controller gave no %d objects with the same spec the same phase or conditions", minPeers)
+	for _, g := range s.peerGroups() {
+		if g.usual == "" {
+			continue
+		}
+		unchecked = ""
+		for _, o := range g.all {
+			if o.annotated != nil && satisfies(o.status(), g.usual) {
+				harm = append(harm, o.doubt("%s had failed, and recovered only after an annotation", o.Object))
+			}
+			if !g.isPassedBy(o) && (!o.hasFailed() || satisfies(o.status(), g.usual)) {
+				continue
+			}
+			text := fmt.Sprintf("%s ends with %q, while others with its spec end with %q", o.Object, o.status(), g.usual)
+			why := cmp.Or(s.excuse(g, o), s.whyUnsettled(o, s.end))
+			switch {
+			case why != "":
+			case !g.isPassedBy(o):
+				why = "not both an older and a younger one do"
+			case o.annotated == nil:
+				why = "it got no annotation to make the controller retry"
+			default:
+				harm = append(harm, o.violation(o.progress, "%s; an annotation %s later changed nothing\n"+
+					"if that failure is intended, accept it with --known", text, formatDuration(o.annotated.At-o.progress)))
+				continue
+			}
+			harm = append(harm, o.doubt("%s, but %s", text, why))
+		}
+	}
+	return harm, unchecked
+}
