@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/run"
 	"github.com/stormwatch/stormwatch/harness/internal/trial"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -168,10 +169,27 @@ func (s *series) runTrial(one Scenario, part string) *Result {
 		return first
 	}
 	second := s.run(one, part+"-again", &trialRun{lesson: s.lesson, skipCheck: s.skipCheck, repeat: true})
-	if second.Outcome != record.Failed {
+	switch {
+	case confirms(first, second):
+	case confirms(second, first):
+		return first
+	default:
 		second.Outcome, second.Cause = record.NotAsked, "it failed once, and not again: "+first.Failed()[0].Evidence
 	}
 	return second
+}
+
+// confirms reports whether one run of a trial has the failure that another would be reported for.
+func confirms(one, other *Result) bool {
+	if one.Outcome != record.Failed || other.Outcome != record.Failed {
+		return false
+	}
+	reported := other.Failed()[0]
+	if reported.Rule == rule.NotBack || reported.Rule == rule.Excess {
+		item := other.Record.Trial.LastGaps()[0].Item
+		return slices.ContainsFunc(one.Record.Trial.LastGaps(), func(g trial.Gap) bool { return g.Item == item })
+	}
+	return slices.ContainsFunc(one.Failed(), func(v record.Verdict) bool { return v.Oracle == reported.Oracle && v.Rule == reported.Rule })
 }
 
 // In real time, a few trials start at once. One that takes long mostly waits, so it gives its place to the next, up to a limit.

@@ -412,3 +412,31 @@ func TestTrialDiagnosesSpareTheirNeighbours(t *testing.T) {
 		require.Empty(t, r.Failed()[0].Diagnosis, r)
 	}
 }
+
+func TestTrialFailsOnlyIfTheSameFailureRepeats(t *testing.T) {
+	testutil.SkipIfShort(t)
+	if testutil.Delegated(t) {
+		return
+	}
+	// After a lost lease it puts only one of its keys again: the other one each time, if step is 1.
+	for step, want := range []record.Outcome{record.Failed, record.NotAsked} {
+		next := 0
+		fickle := harness.NewClient("fickle", func(ctx context.Context, client *clientv3.Client) error {
+			for keys := []string{"/a", "/b"}; ctx.Err() == nil; pause(ctx, time.Second) {
+				session, err := concurrency.NewSession(client, concurrency.WithTTL(10), concurrency.WithContext(ctx))
+				if err != nil {
+					continue
+				}
+				for _, key := range keys {
+					_, _ = client.Put(ctx, key, "me", clientv3.WithLease(session.Lease()))
+				}
+				if <-session.Done(); ctx.Err() == nil && len(keys) > 1 {
+					keys, next = keys[next:next+1], next+step
+				}
+			}
+			return nil
+		}, harness.Keys(nil))
+		r := runTrial(t, "trial running; LoseLease(alpha)", fickle)
+		require.Equal(t, want, r.Outcome, r)
+	}
+}
