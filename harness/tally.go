@@ -71,8 +71,12 @@ func (t *tally) add(schedule string, r *Result) {
 	case r.Outcome == record.Failed:
 		for _, v := range r.Failed() {
 			if v.Oracle != (oracle.Recovery{}).Name() {
+				if v.Symptom == "" {
+					v.Symptom = fmt.Sprintf("After %s, %s", hit.Event, v.Evidence)
+				} else {
+					v.Symptom = fmt.Sprintf("After %s:\n%s", hit.Event, v.Symptom)
+				}
 				v.Evidence = fmt.Sprintf("after %s, %s", hit.Event, v.Evidence)
-				v.Symptom = "After " + hit.Event + ":\n" + cmp.Or(v.Symptom, r.Failed()[0].Evidence)
 			}
 			v.Trial = schedule
 			t.failures = append(t.failures, failure{v, r})

@@ -337,7 +337,7 @@ func TestCheckRunsAfterEachTrial(t *testing.T) {
 	require.Equal(t, record.Passed, runTrial(t, "trial startup; RefuseRequest(alpha, 1, CompareAndPut:/count)", counter).Outcome)
 	r := runTrial(t, "trial startup; LoseResponse(alpha, 1, CompareAndPut:/count)", counter)
 	require.Equal(t, []string{"end state"}, r.FailedOracles(), r)
-	require.Contains(t, r.String(), "it has not counted exactly once")
+	require.Regexp(t, `(?s)^After etcd lost the response .* it has not counted exactly once`, r.Failed()[0].Symptom)
 }
 
 func TestTrialsAreBounded(t *testing.T) {

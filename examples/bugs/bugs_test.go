@@ -27,7 +27,7 @@ var stormwatch = flag.String("stormwatch", "", "run the benchmark with the comma
 // program is a row of the table in README.md.
 type program struct {
 	name, language, given string
-	diagnosis             string // "no" if the bug is missed, and "not run" until that is known
+	diagnosis             string // "yes" if the bug is caught without one, "no" if it is missed, and "not run" until that is known
 }
 
 // flags are what an operator tells Stormwatch, by the table's column "given".
@@ -48,7 +48,7 @@ func readTable(t *testing.T) []program {
 	for line := range strings.Lines(string(readme)) {
 		if strings.HasPrefix(line, "| `") {
 			cells := row.FindStringSubmatch(strings.TrimSpace(line))
-			require.NotNil(t, cells, "want a name, a language, a report, the bug, what is given, and a problem, no or not run: %s", line)
+			require.NotNil(t, cells, "want a name, a language, a report, the bug, what is given, and a problem, yes, no or not run: %s", line)
 			programs = append(programs, program{name: cells[1], language: cells[2], given: cells[3], diagnosis: cells[4]})
 		}
 	}
@@ -104,7 +104,7 @@ func (r result) failed() bool { return r.outcomes[record.Failed] > 0 }
 func (r result) String() string {
 	return strings.TrimSpace(fmt.Sprintf("%4.0f s  %d passed, %d failed, %d skipped, %d not judged  %s", r.wall.Seconds(),
 		r.outcomes[record.Passed], r.outcomes[record.Failed], r.outcomes[record.NotAsked], r.outcomes[record.NotJudged],
-		strings.Join(r.failures, "; ")))
+		strings.Join(slices.Concat(r.failures, slices.Compact(slices.Sorted(slices.Values(r.diagnoses)))), "; ")))
 }
 
 func (p program) run(t *testing.T, goPrograms, variant string) result {
@@ -181,7 +181,11 @@ func TestDefaultRunCatchesBugsOnly(t *testing.T) {
 			} else {
 				total.add(p, "bug", "missed", r)
 			}
-			if p.diagnosis != "no" && p.diagnosis != "not run" {
+			switch p.diagnosis {
+			case "no", "not run":
+			case "yes":
+				assert.True(t, r.failed(), r.output)
+			default:
 				assert.Contains(t, r.diagnoses, p.diagnosis, r.output)
 			}
 		})

@@ -22,9 +22,9 @@ func (f *failure) symptom(d Diagnosis, facts string) string {
 }
 
 // plainSymptom describes a failure without a diagnosis in one sentence, and adds the client's own error. It is empty if the evidence is an
-// error of the client already.
+// error of the client already, or the output of the user's check.
 func (f *failure) plainSymptom() string {
-	if f.v.Evidence == "" || slices.Contains(run.ErrorRequirements, f.v.Oracle) {
+	if f.v.Evidence == "" || f.hasRule(rule.Check) || slices.Contains(run.ErrorRequirements, f.v.Oracle) {
 		return ""
 	}
 	sentence := f.headline()

@@ -71,7 +71,7 @@ func Describe(v record.Verdict) Description {
 	case v.Rule == rule.Check && v.Trigger == rule.NoFault:
 		return Description{Title: "your check fails even without a fault", Symptom: v.Evidence}
 	case v.Rule == rule.Check:
-		return Description{Title: "your check fails after a fault", Symptom: v.Evidence}
+		return Description{Title: "your check fails after a fault", Symptom: cmp.Or(v.Symptom, v.Evidence)}
 	case v.Diagnosis == "":
 		return Description{Title: v.Oracle + " failed, and no known bug fits", Symptom: cmp.Or(v.Symptom, v.Evidence)}
 	}
