@@ -217,7 +217,11 @@ var unfinishedParent = []event{
 func TestParentsGetEveryKindOfChild(t *testing.T) {
 	type events = []event
 	childless := slices.Concat(unfinishedParent[:4], unfinishedParent[5:])
+	edits := events{editParent(4, "a", 2), editParent(22, "b", 2), editParent(39, "c", 2)}
 	checkEndState(t, "unfinished", map[string]endStateCase{
+		"every parent is edited":        {unfinishedParent, edits, fail, "Database b never got its Secret"},
+		"it saw only the new spec":      {childless, edits, pass, ""},
+		"the next leader saw only that": {unfinishedParent, append(events{leads(35, 160)}, edits...), pass, ""},
 		"a child is missing":            {unfinishedParent, nil, fail, "Database b never got its Secret"},
 		"it comes after a backlog":      {unfinishedParent, events{secret(45, record.Created, "b2")}, pass, ""},
 		"no log shows its creation":     {unfinishedParent, events{listedAt(150), secret(150, record.Found, "b2")}, pass, ""},

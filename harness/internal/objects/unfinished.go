@@ -26,7 +26,7 @@ func (s *Set) Unfinished() (harm []Violation, unchecked string) {
 	unchecked = fmt.Sprintf("no parent stayed until one that was %v younger had its children; keep creating objects", Overdue)
 	reported := map[*object]bool{}
 	s.eachRequiredChild(required, func(parent *object, p spec, example *object) {
-		younger, at := s.youngerParent(p, example.Resource)
+		younger, at := s.youngerParent(parent, p, example.Resource)
 		if younger == nil || at+Overdue > p.to && parent.child(example.Resource) == nil {
 			return
 		}
@@ -69,7 +69,7 @@ func (s *Set) whyChildless(parent *object, resource string) string {
 func (s *Set) childless() (all []suspect) {
 	s.eachRequiredChild(s.requiredChildren(), func(parent *object, p spec, example *object) {
 		if p.to == forever && parent.child(example.Resource) == nil && s.whyChildless(parent, example.Resource) == "" {
-			younger, _ := s.youngerParent(p, example.Resource)
+			younger, _ := s.youngerParent(parent, p, example.Resource)
 			all = append(all, suspect{parent, p.from, younger != nil})
 		}
 	})
@@ -120,13 +120,21 @@ func (s *Set) requiredChildren() map[uint64][]*object {
 	return required
 }
 
-// youngerParent returns the first parent that got the same spec much later than p began and then got such a child, and when it did.
-func (s *Set) youngerParent(p spec, resource string) (parent *object, at time.Duration) {
+// youngerParent returns the first parent that got the same spec much later than an older one and has such a child, and since when.
+//
+// A child that came before that spec may be one that only the earlier spec calls for. So it counts only if the leader had begun with the
+// older parent before its edit too, and has led ever since.
+func (s *Set) youngerParent(older *object, p spec, resource string) (parent *object, at time.Duration) {
+	begun := len(older.children) > 0 && older.children[0].At < p.from &&
+		!slices.ContainsFunc(s.takeovers, func(at time.Duration) bool { return at > older.At })
 	for _, o := range s.all {
-		if o.createdAsChild() && o.Resource == resource && o.parent != nil && slices.ContainsFunc(o.parent.specs, func(q spec) bool {
-			return q.content == p.content && p.from+Overdue <= q.from && q.from <= o.At
-		}) {
-			return o.parent, o.At
+		if !o.createdAsChild() || o.Resource != resource || o.parent == nil {
+			continue
+		}
+		for _, q := range o.parent.specs {
+			if q.content == p.content && p.from+Overdue <= q.from && (q.from <= o.At || begun && o.deleted == nil) {
+				return o.parent, max(o.At, q.from)
+			}
 		}
 	}
 	return nil, 0
