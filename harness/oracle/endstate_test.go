@@ -218,6 +218,8 @@ func TestParentsGetEveryKindOfChild(t *testing.T) {
 	type events = []event
 	childless := slices.Concat(unfinishedParent[:4], unfinishedParent[5:])
 	edits := events{editParent(4, "a", 2), editParent(22, "b", 2), editParent(39, "c", 2)}
+	edited := JudgeBy(run(killedAt20, all(unfinishedParent...), all(edits...), listedAt(150)), EndState{})
+	require.Equal(t, at(19), edited[0].At, "the diagnosis looks for a reconcile from then on")
 	checkEndState(t, "unfinished", map[string]endStateCase{
 		"every parent is edited":        {unfinishedParent, edits, fail, "Database b never got its Secret"},
 		"it saw only the new spec":      {childless, edits, pass, ""},

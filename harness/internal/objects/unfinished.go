@@ -48,7 +48,10 @@ func (s *Set) Unfinished() (harm []Violation, unchecked string) {
 		if w := parent.last; w.replica != 0 {
 			text += fmt.Sprintf("\nthe last change for it: replica %d %s %s at %s", w.replica, w.Did, w.Object, record.Stamp(w.At))
 		}
-		harm = append(harm, parent.violation(p.from, "%s", text))
+		first := slices.IndexFunc(parent.specs, func(q spec) bool { // the reconcile that lacks the child may precede an edit
+			return slices.ContainsFunc(required[q.content], func(o *object) bool { return o.Resource == example.Resource })
+		})
+		harm = append(harm, parent.violation(parent.specs[first].from, "%s", text))
 	})
 	return harm, unchecked
 }
