@@ -8,9 +8,9 @@ import (
 	"github.com/stormwatch/stormwatch/harness/fault"
 )
 
-// These limits keep the default run short. A kill costs a lease duration, and any other fault the time until the next parent comes.
+// A scenario begins faults for this long. A kill costs a lease duration, and any other fault the time until the next parent comes.
 const (
-	maxKills      = 4
+	killPeriod    = 70 * time.Second
 	failingPeriod = 60 * time.Second
 	deletePeriod  = 20 * time.Second
 	lagPeriod     = 40 * time.Second
@@ -99,18 +99,16 @@ func killedBetweenWrites(w *harness.World) {
 	w.RequireOwner(alpha)
 	w.StartRival()
 
-	for n := range maxKills {
+	if err := repeat(w, killPeriod, func() error {
 		kill, err := begin(w, "KillAfterWrite(%d, untried)", currentOwner(w))
-		switch {
-		case err != nil && n == 0:
-			w.Abort(err)
-		case err != nil:
-			return
-		case kill != nil:
+		if kill != nil {
 			kill.Heal()
 			w.Sleep(w.Timing().LeaseTTL + w.Timing().Refresh)
 			w.RequireOwner(alpha)
 		}
+		return err
+	}); err != nil {
+		w.Abort(err)
 	}
 }
 

@@ -100,10 +100,11 @@ func programs() []harness.Scenario {
 		},
 		{
 			Name:     "killed-between-writes",
-			Summary:  "The leading controller is killed right after one of its writes, for up to four kinds of write.",
+			Summary:  "The leading controller is killed right after one of its writes, for one kind of write after the other.",
 			Incident: "rabbitmq/cluster-operator #782: after a crash between two writes, the second was never made",
 			Owners:   true, Programs: true,
-			Body: killedBetweenWrites,
+			Clusters: clustersOf(1, "alpha", "beta"),
+			Body:     killedBetweenWrites,
 		},
 		{
 			Name:     "cache-lags",

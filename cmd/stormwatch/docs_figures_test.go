@@ -125,7 +125,6 @@ func documentedFigures(t *testing.T) map[string]figures {
 			"in @ fails":                    of("oracle/objectwatches", "watchWindow"),
 			"nothing new for @":             of("oracle/endstate", "quietTime"),
 			"or after @.":                   of("oracle/endstate", "warmUpTimeout"),
-			"up to @ kinds":                 of("../scenarios/controllers", "maxKills"),
 			"come @ late":                   of("../scenarios/controllers", "cacheLag"),
 			"one that is @ younger":         of("internal/objects/unfinished", "Overdue"),
 			"still leads @ after":           deadConnection,
