@@ -151,7 +151,7 @@ func execute(
 	if err != nil {
 		return record.Empty(), nil, hits, nil, err
 	}
-	stopWatch := watchStalls(w.toleratedStall(), pathLength(e), w.run)
+	stopWatch := watchStalls(w.Timing().Slack, w.toleratedStalls(), pathLength(e), w.run)
 	// Deferred, since the scenario's body may also end in runtime.Goexit, as it does when it calls FailNow of a test.
 	defer func() {
 		w.run.IgnoreCancel()

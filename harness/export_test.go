@@ -8,7 +8,7 @@ import (
 
 // Stall calls f, and returns an error if the machine stalled meanwhile.
 func Stall(e Engine, f func()) error {
-	stop := watchStalls(e.Timing().Slack, pathLength(e), run.New(context.Background(), e.Name(), e.Timing(), 0))
+	stop := watchStalls(e.Timing().Slack, 0, pathLength(e), run.New(context.Background(), e.Name(), e.Timing(), 0))
 	f()
 	if stalled := stop(); stalled != nil {
 		return stalled

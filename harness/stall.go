@@ -39,18 +39,19 @@ func pathLength(e Engine) int {
 	return 8
 }
 
-// toleratedStall returns the longest stall that leaves a failure valid. The limit of a trial is long, unless the user has shortened it.
-func (w *World) toleratedStall() time.Duration {
-	if within := w.candidate.Within; w.scenario.trial != nil && w.Timing().Slack > 0 && len(within.Of) == 0 {
-		return max(w.Timing().Slack, cmp.Or(within.Any, recoveryLimit)/10)
+// toleratedStalls returns how much of the run may pass in stalls, and leave a failure valid. The limit of a trial is long, so one stall does
+// no harm there. But on a machine that is slow throughout, a client's own timeouts may keep it from ever recovering.
+func (w *World) toleratedStalls() time.Duration {
+	if within := w.candidate.Within; w.scenario.trial != nil && len(within.Of) == 0 {
+		return cmp.Or(within.Any, recoveryLimit) / 10
 	}
-	return w.Timing().Slack
+	return 0
 }
 
 // watchStalls measures scheduling delay: it wakes up regularly and sums the delays of the last path wakeups, or those that the run's own
-// code has reported. stop ends the measurement, and returns an error if the sum ever exceeded slack. Without slack, as in virtual time,
-// there is nothing to measure.
-func watchStalls(slack time.Duration, path int, of *run.Run) (stop func() *StalledError) {
+// code has reported. stop ends the measurement, and returns an error if the sum exceeded slack for longer than tolerated. Without slack,
+// as in virtual time, there is nothing to measure.
+func watchStalls(slack, tolerated time.Duration, path int, of *run.Run) (stop func() *StalledError) {
 	if slack <= 0 {
 		return func() *StalledError { return nil }
 	}
@@ -68,18 +69,23 @@ func watchStalls(slack time.Duration, path int, of *run.Run) (stop func() *Stall
 			case <-time.After(every):
 			}
 			counts := hasTenure(r) // the wait for the record is a delay too: the proxies and the observers wait for it as well
-			if late := last.add(max(time.Since(due), of.TakeDelay())); late > worst.Late && counts {
+			delay := max(time.Since(due), of.TakeDelay())
+			late := last.add(delay)
+			if late <= slack || !counts {
+				continue
+			}
+			if late > worst.Late {
 				worst.Late, worst.At = late, r.Now()
-				if late > slack && worst.before == nil {
-					worst.before = r.Until(r.Now() - late - time.Duration(path)*every)
-				}
+			}
+			if tolerated -= every + delay; tolerated < 0 && worst.before == nil {
+				worst.before = r.Until(r.Now() - late - time.Duration(path)*every)
 			}
 		}
 	})
 	return func() *StalledError {
 		close(quit)
 		measuring.Wait()
-		if worst.Late <= slack {
+		if worst.before == nil {
 			return nil
 		}
 		return &worst

@@ -2,6 +2,7 @@ package harness
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -104,7 +105,7 @@ func TestOwnDelayIsStall(t *testing.T) {
 	} {
 		r := run.New(t.Context(), "", bound.Compressed(), 0)
 		r.Recorder.Given("alpha")
-		stop := watchStalls(slack, 8, r)
+		stop := watchStalls(slack, 0, 8, r)
 		delay(r)
 		require.NotNil(t, stop(), name)
 		r.End()
@@ -113,5 +114,21 @@ func TestOwnDelayIsStall(t *testing.T) {
 
 // In virtual time no wakeup is late.
 func TestNoStallDetectionWithoutSlack(t *testing.T) {
-	require.Nil(t, watchStalls(0, 8, nil)())
+	require.Nil(t, watchStalls(0, 0, 8, nil)())
+}
+
+func TestShortStallsAddUp(t *testing.T) {
+	for stalls, spoiled := range map[int]bool{2: false, 10: true} {
+		synctest.Test(t, func(t *testing.T) {
+			r := run.New(t.Context(), "", bound.Compressed(), 0)
+			defer r.End()
+			r.Recorder.Given("alpha")
+			stop := watchStalls(time.Second/2, 7*time.Second, 8, r)
+			for range stalls {
+				r.ReportDelay(time.Second)
+				time.Sleep(time.Second)
+			}
+			require.Equal(t, spoiled, stop() != nil)
+		})
+	}
 }
