@@ -16,7 +16,6 @@ import (
 	"go.etcd.io/etcd/api/v3/version"
 
 	"github.com/stormwatch/stormwatch/harness/bound"
-	"github.com/stormwatch/stormwatch/harness/lab"
 	"github.com/stormwatch/stormwatch/harness/point"
 	"github.com/stormwatch/stormwatch/harness/soak"
 	"github.com/stormwatch/stormwatch/manager/guard"
@@ -53,6 +52,7 @@ func documentedFigures(t *testing.T) map[string]figures {
 		require.NoError(t, err)
 		return d.Round(100 * time.Millisecond)
 	}
+	const hung, missed, moved = 5 * time.Second, 7 * time.Second, 20 * time.Second // the example of the staleness rule
 	watch, err := guard.Options{}.Complete()
 	require.NoError(t, err)
 	preset := func(field string) any { return in("manager/config.go", `&c.`+field+`, @`) }
@@ -84,13 +84,35 @@ func documentedFigures(t *testing.T) map[string]figures {
 			"gets @ that time":          in("harness/internal/managers/traffic.go", `return @ \* m.run.Bounds`),
 			"renewal in the first @ of": times(in("harness/oracle/ownkeys.go", `f.From\+@\*m.Timing.Election`), program.Timing.Election),
 		},
-		"docs/any-program.md": {
+		"docs/troubleshooting.md": {
+			"intervals over @": of("internal/program/ready", "DefaultReady").(time.Duration) / time.Duration(polls),
+			"more than @ late": program.Timing.Slack,
+			"retry the run @":  of("stall", "maxAttempts").(int) - 1,
+		},
+		"docs/probes.md": {
+			"once @ of any":                 of("internal/probes/probes", "FailureThreshold"),
+			"@ probes in a row":             of("internal/probes/probes", "Window"),
+			"until @ probes":                of("internal/probes/probes", "Window"),
+			"runs @, for at most":           "twice a second",
+			"@. It fails if":                of("internal/probes/probes", "Timeout"),
+			"waits more than @":             of("internal/probes/probes", "Interval"),
+			"it may be @ older than usual":  of("record/probes", "sampleAge"),
+			"@ or more values side by side": of("oracle/growth", "minOldValues").(int) + 1,
+			"@ and up":                      of("internal/cluster/templates", "firstID"),
+		},
+		"docs/locks.md": {
+			"which starts @.":                of("internal/program/work", "leadsInterval"),
+			"silent for @ the longest pause": in("harness/internal/managers/work.go", `worked\(@\*pause`),
+			"An act may come @ before":       program.Calm(),
+			"must act within @ of its start": of("internal/program/ready", "DefaultReady").(time.Duration) / 2,
+			"real time tolerates @":          program.Timing.Slack,
+		},
+		"docs/programs.md": {
 			"takes up to @ MB":             of("cli/keys", "maxKeysFile").(int) >> 20,
 			"includes the first @":         of("internal/program/output", "maxNotes"),
 			"quotes the first @":           of("internal/supervisor/log", "maxLines"),
 			"`--ready-within` (default @)": byDefault("--ready-within"),
 			"`--stop-within` (default @)":  byDefault("--stop-within"),
-			"intervals over @":             of("internal/program/ready", "DefaultReady").(time.Duration) / time.Duration(polls),
 			"not checked for @":            program.Calm(),
 			"then after @":                 of("internal/program/program", "initialBackoff"),
 			"doubling up to @":             of("internal/program/program", "maxBackoff"),
@@ -108,15 +130,7 @@ func documentedFigures(t *testing.T) map[string]figures {
 			"writes a key @":               in("harness/internal/attend/write.go", `run.Poll\(ctx, @`),
 			"unresponsive for @":           of("internal/attend/window", "maxSilence"),
 			"@ after a kill":               times(of("internal/attend/write", "writeLeaseTTL"), time.Second),
-			"single-key read @":            reads,
-			"status request every @":       times(of("internal/attend/members", "readsForStatus"), reads),
-			"@, one member scans":          times(of("internal/attend/members", "readsForCheck"), reads),
-			"batches of @":                 of("internal/attend/state", "pageSize"),
-			"responds or @ have passed":    times(in(attend, `Timeout: @ \* sess.Timing.RequestTimeout`), program.Timing.RequestTimeout),
-			"is polled @":                  attended.Timing.Observe,
-			"new failures every @":         in(attend, `judgeInterval, judgeCostFactor = @`),
-			"once they are @ old":          in("harness/cli/attend.go", `settled -= @`),
-			"first @ failed hours":         of("cli/attend", "maxFailedRecords"),
+			"recent changes @":             times(of("internal/attend/members", "readsForCheck"), reads),
 			"exits with status @":          of("cli/cli", "exitNotJudged"),
 		},
 		"docs/kubernetes.md": {
@@ -135,17 +149,12 @@ func documentedFigures(t *testing.T) map[string]figures {
 			"the surplus within @":          of("internal/objects/duplicates", "correctionTime"),
 		},
 		"docs/lab.md": {
-			"heartbeat @":          production.Timing.Heartbeat,
-			"election timeout @":   production.Timing.Election,
-			"refreshes @":          times(in("harness/report/page/page.js", `setTimeout\(done, @`), time.Millisecond),
-			"shows the last @":     times(of("report/page/data", "liveWindow"), time.Millisecond),
-			"keeps @":              times(of("report/page/data", "liveHistory"), time.Millisecond),
-			"`--port` (default @)": lab.DefaultPort,
-			"the next @ ports":     of("lab/lab", "portsPerCluster"),
-			"| @, once the fault":  status(`(\w+), injected`),
-			"Status @ means":       status(`return http.(\w+)\n}`),
-			"@ that the session":   status(`errEnded\):\s+return http.(\w+)`),
-			"the @ after that":     of("lab/lab", "portsPerCluster"),
+			"heartbeat @":         production.Timing.Heartbeat,
+			"election timeout @":  production.Timing.Election,
+			"keeps @":             times(of("report/page/data", "liveHistory"), time.Millisecond),
+			"| @, once the fault": status(`(\w+), injected`),
+			"Status @ means":      status(`return http.(\w+)\n}`),
+			"@ that the session":  status(`errEnded\):\s+return http.(\w+)`),
 		},
 		"docs/reference-manager.md": {
 			"`ProbeInterval` | @":      watch.ProbeInterval,
@@ -180,7 +189,7 @@ func documentedFigures(t *testing.T) map[string]figures {
 			"compared every @":                  in("manager/guard/options.go", `few, seldom = \d+, @`),
 		},
 		"docs/fixed-clients.md": {
-			"another member @": times(in("docs/fixed-clients.md", `cycle\(others\):\s+time.sleep\(@`), time.Second),
+			"another member @": times(in("examples/programs/checked.py", `cycle\(others\):\s+time.sleep\(@`), time.Second),
 		},
 		"docs/nightly.md": {
 			"with @ in parallel": of("internal/runner/engine", "embeddedRunsPerCPU"),
@@ -193,11 +202,6 @@ func documentedFigures(t *testing.T) map[string]figures {
 			"the number @ |":    soak.Version,
 			", @: `attended`":   of("cli/attend", "attendWindow"),
 			"and exits with @":  of("cli/cli", "exitUsage"),
-		},
-		"docs/regression-tests.md": {
-			"must fail @,":       1 + in("harness/cli/shrink.go", `Confirm = @`).(int),
-			"fails @ more times": of("cli/shrink", "confirmRuns"),
-			"bisects to @":       of("schedule/shrink/cause", "precision"),
 		},
 		"docs/request-faults.md": {
 			"etcd's own @":        5*time.Second + 2*production.Timing.Election,
@@ -220,42 +224,30 @@ func documentedFigures(t *testing.T) map[string]figures {
 		},
 		"docs/soak.md": {
 			"@ such runs in a row": of("soak/soak", "maxUnjudged"),
-			"run may take @":       in("harness/internal/runner/spec.go", `return @ \+ \(parsed`),
-			"plus 1/@ of":          in("harness/internal/runner/spec.go", `End\(\) / @`),
-			"plus @ per step":      in("harness/internal/runner/spec.go", `Steps\)\)\*@`),
 			"the first @ failures": soak.Explanations,
 			"used @ of a limit":    of("soak/summary", "approachThreshold"),
-			"up to @ MB":           megabytes,
 		},
 		"docs/verdicts.md": {
-			"A controller gets @":            of("internal/objects/backlog", "RetryTime"),
-			"still busy @ later":             of("internal/objects/backlog", "DrainTimeout"),
-			"recovers, for up to @":          bound.Bounds{Timing: bound.Production()}.Overtime(),
-			"if it has not passed @":         production.Overtime(),
-			"which starts @.":                of("internal/program/work", "leadsInterval"),
-			"silent for @ the longest pause": in("harness/internal/managers/work.go", `worked\(@\*pause`),
-			"An act may come @ before":       program.Calm(),
-			"must act within @ of its start": of("internal/program/ready", "DefaultReady").(time.Duration) / 2,
-			"real time tolerates @":          program.Timing.Slack,
-			"T is @":                         production.Regain(1),
-			"may be @ older":                 production.Usual(),
-			"T and the @":                    production.Usual(),
-			"an extra @ poll intervals":      (poller.Usual() - program.Usual()).Seconds(),
-			"| passed | @":                   of("cli/cli", "exitPassed"),
-			"| failed | @":                   of("cli/cli", "exitFailed"),
-			"| not judged | @":               of("cli/cli", "exitNotJudged"),
-			"usage error gives @":            of("cli/cli", "exitUsage"),
-			"at most @ runs":                 of("cli/save", "maxFullRecords"),
-			"more than @ clusters":           of("report/page/lanes/build", "maxFullClusters"),
-			"Fewer than @ of any":            of("internal/probes/probes", "FailureThreshold"),
-			"@ [probes":                      of("internal/probes/probes", "Window"),
-			"until @ probes":                 of("internal/probes/probes", "Window"),
-			"runs @, for at most":            "twice a second",
-			"@. It fails if":                 of("internal/probes/probes", "Timeout"),
-			"waits more than @":              of("internal/probes/probes", "Interval"),
-			"it may be @ older than usual":   of("record/probes", "sampleAge"),
-			"@ or more values side by side":  of("oracle/growth", "minOldValues").(int) + 1,
-			"@ and up":                       of("internal/cluster/templates", "firstID"),
+			"A controller gets @":       of("internal/objects/backlog", "RetryTime"),
+			"still busy @ later":        of("internal/objects/backlog", "DrainTimeout"),
+			"recovers, for up to @":     bound.Bounds{Timing: bound.Production()}.Overtime(),
+			"if it has not passed @":    production.Overtime(),
+			"hangs at @":                hung,
+			"next update at @":          missed,
+			"T is over at @":            hung + production.Regain(1),
+			"limit drops to @":          production.Usual(),
+			"that member at @":          moved,
+			"a view that is @ old":      moved - missed,
+			"*freshness* by @":          moved - missed - production.Usual(),
+			"T is @":                    production.Regain(1),
+			"may be @ older":            production.Usual(),
+			"T and the @":               production.Usual(),
+			"an extra @ poll intervals": (poller.Usual() - program.Usual()).Seconds(),
+			"| passed | @":              of("cli/cli", "exitPassed"),
+			"| failed | @":              of("cli/cli", "exitFailed"),
+			"| not judged | @":          of("cli/cli", "exitNotJudged"),
+			"usage error gives @":       of("cli/cli", "exitUsage"),
+			"at most @ runs":            of("cli/save", "maxFullRecords"),
 		},
 		"docs/go-service.md": {
 			"@ FAILED":               fmt.Sprintf("%.3fs", program.Regain(1).Seconds()),
@@ -263,11 +255,7 @@ func documentedFigures(t *testing.T) map[string]figures {
 			"etcd client @ or later": text("Makefile", `CLIENTS := (\S+)`),
 		},
 		managerGuide: {
-			"@ keys, large values":  in("fakes/documents/documents.go", `archiveSize += @`),
-			"1/@ of a heartbeat":    int(production.Timing.Heartbeat / production.Look()),
-			"After @, the evidence": of("virtual/loop", "busyLoopLimit"),
-			"more than @ late":      program.Timing.Slack,
-			"retry the run @":       of("stall", "maxAttempts").(int) - 1,
+			"@ keys, large values": in("fakes/documents/documents.go", `archiveSize += @`),
 		},
 	}
 }
@@ -283,8 +271,8 @@ var notFromCode = []string{
 	// Facts about other software.
 	"May 2026", `#\d+`, "48 minutes", "gRPC backs off for up to two minutes", "10,000 writes",
 	// Examples, and counts of what the page itself shows.
-	"three( things| ways| questions| versions| more rules| years|\\.)", "read twice", "after two hours", "in turn for five minutes",
-	"configuration for 8 s", "18 minutes have shrunk", "helps at 10 s.*? after 10 s", "the last 60 seconds",
+	"three( things| ways| questions| versions| more rules| years|\\.)", "read twice", "in turn for five minutes",
+	"18 minutes have shrunk", "the last 60 seconds",
 }
 
 // Every figure in a page's prose must be in one of the two lists above, so a new one cannot go untested.

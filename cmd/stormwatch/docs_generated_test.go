@@ -25,10 +25,14 @@ import (
 const scenariosIntroduction = `# Scenarios
 
 Each scenario puts your client through one kind of failure, usually taken from a real incident. ` + "`stormwatch run NAME`" + ` runs it.
-` + "`stormwatch explain NAME`" + ` describes the incident, the faults, the limits and their reasons, and how the built-in clients do.
-[Incidents](incidents.md) lists the production failures that these scenarios reproduce.
+` + "`stormwatch list`" + ` describes each in a sentence, and ` + "`stormwatch explain NAME`" + ` gives the incident, the faults, the
+limits and their reasons, and how the built-in clients do. The [source](../scenarios) of a scenario is about ten lines.
+[Incidents](incidents.md) lists the production failures that they reproduce.
 
 The *watched* member is the etcd member that serves the client's watch. The *owner* is the client that holds a lock or leadership.
+
+| theme | scenarios |
+| --- | --- |
 `
 
 func TestGeneratedScenarioIndexMatchesCatalogue(t *testing.T) {
@@ -47,27 +51,56 @@ func TestGeneratedScenarioIndexMatchesCatalogue(t *testing.T) {
 		"one-cluster-dies-of-many":   "Multiple clusters",
 		"member-added-under-watch":   "Membership changes",
 		"certificate-rotated":        "Certificates and authentication",
+		"request-faults":             "[Single requests](request-faults.md)",
 	}
 	all := scenarios.All()
 	require.Contains(t, headings, all[0].Name, "the first scenario needs a heading")
-	index := bytes.NewBufferString(scenariosIntroduction)
+	var rows []string
 	for _, s := range all {
 		if heading, ok := headings[s.Name]; ok {
-			fmt.Fprintf(index, "\n## %s\n\n| scenario | description |\n| --- | --- |\n", heading)
+			rows = append(rows, fmt.Sprintf("| %s | `%s`", heading, s.Name))
 			delete(headings, s.Name)
+		} else {
+			rows[len(rows)-1] += ", `" + s.Name + "`"
 		}
-		fmt.Fprintf(index, "| `%s` | %s |\n", s.Name, s.Summary)
 	}
+	index := bytes.NewBufferString(scenariosIntroduction + strings.Join(rows, " |\n") + " |\n")
 	require.Empty(t, headings, "these scenarios are not in the catalogue")
 	updateFile(t, "docs/scenarios.md", index.Bytes())
 	require.Equal(t, index.String(), readRepoFile(t, "docs/scenarios.md"), "run make docs to regenerate it")
 }
 
-const fixesPage = "docs/fixes.md"
+const (
+	fixesPage       = "docs/fixes.md"
+	explanationsDir = "harness/internal/diagnosis/explain"
+)
+
+// explanations returns the files with the texts of the problems.
+func explanations(t *testing.T) (names []string) {
+	t.Helper()
+	files, err := os.ReadDir(filepath.Join(root, explanationsDir))
+	require.NoError(t, err)
+	for _, f := range files {
+		names = append(names, explanationsDir+"/"+f.Name())
+	}
+	return names
+}
+
+func TestPathsInExplanationsExist(t *testing.T) {
+	var all strings.Builder
+	for _, name := range explanations(t) {
+		all.WriteString(readUnwrapped(t, name))
+	}
+	for _, path := range captures(t, "`([^`]+)` in Stormwatch's repository", all.String()) {
+		_, err := os.Stat(filepath.Join(root, path))
+		require.NoError(t, err)
+	}
+}
 
 const fixesIntroduction = `# Problems and fixes
 
-A run names each known bug that it finds in your client. ` + "`stormwatch explain NAME`" + ` prints that problem's section of this page.
+A run names each known bug that it finds in your client. ` + "`stormwatch explain NAME`" + ` prints its cause, and the fix for
+each library. The names below link to the same texts.
 
 The settings are those of clientv3 3.7, etcdctl 3.4, jetcd as of June 2026, Python's etcd3 0.12 and etcd3gw 2.0, Node's etcd3 1.1, Rust's
 etcd-client 0.19, client-go 0.37 and controller-runtime 0.25. [Tests](../examples/settings) run the settings for clientv3, etcdctl,
@@ -83,19 +116,13 @@ func TestGeneratedFixesMatchExplain(t *testing.T) {
 		require.Zero(t, cli.Execute(t.Context(), catalogue(), args, &out, &errs), errs.String())
 		return out.String()
 	}
-	// As links, the paths are checked with those of the other pages.
-	path := regexp.MustCompile("`([^`]+)`\\s+in\\s+Stormwatch's\\s+repository")
-	page, sections := bytes.NewBufferString(fixesIntroduction), ""
+	page := bytes.NewBufferString(fixesIntroduction)
 	for line := range strings.Lines(output("list", "--problems", "--json", "-")) {
 		var p struct{ Name, Summary, Fix string }
 		require.NoError(t, json.Unmarshal([]byte(line), &p))
 		require.NotContains(t, output("list", "--json", "-"), `"`+p.Name+`"`, "a scenario has the name of a problem")
-		fmt.Fprintf(page, "| [`%s`](#%[1]s) | %s | %s |\n", p.Name, p.Summary, p.Fix)
-		_, text, _ := strings.Cut(output("explain", p.Name), "\n\n")
-		text, _, _ = strings.Cut(text, "\nTaken from the library's source") // the introduction says so once
-		sections += fmt.Sprintf("\n## %s\n\n%s\n", p.Name, strings.TrimSpace(text))
+		fmt.Fprintf(page, "| <a id=%q></a>[`%[1]s`](../%[2]s/%[1]s.md) | %[3]s | %[4]s |\n", p.Name, explanationsDir, p.Summary, p.Fix)
 	}
-	page.WriteString(path.ReplaceAllString(sections, "[`$1`](../$1)"))
 	updateFile(t, fixesPage, page.Bytes())
 	require.Equal(t, page.String(), readRepoFile(t, fixesPage), "run make docs to regenerate it")
 }

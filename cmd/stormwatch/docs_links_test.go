@@ -11,6 +11,7 @@ import (
 )
 
 var (
+	anchor  = regexp.MustCompile(`<a id="([^"]+)"`)
 	link    = regexp.MustCompile(`\]\(([^)\s]+)\)`)
 	notSlug = regexp.MustCompile(`[^\p{L}\p{N} _-]`)
 )
@@ -51,9 +52,8 @@ func readRepoFile(t *testing.T, name string) string {
 func headings(text string) []string {
 	var list []string
 	for line := range strings.Lines(text) {
-		if rest, ok := strings.CutPrefix(line, `<a id="`); ok {
-			id, _, _ := strings.Cut(rest, `"`)
-			list = append(list, id)
+		if m := anchor.FindStringSubmatch(line); m != nil {
+			list = append(list, m[1])
 		}
 		if heading := strings.TrimLeft(line, "#"); heading != line {
 			slug := notSlug.ReplaceAllString(strings.ToLower(strings.TrimSpace(heading)), "")

@@ -35,7 +35,7 @@ func TestDocumentedClientsSurviveOddValues(t *testing.T) {
 	if _, err := exec.LookPath("python3"); err != nil {
 		t.Skipf("the clients need Python: %v", err)
 	}
-	sources := []string{documentedClient(t, "fixed-clients.md"), documentedClient(t, "view-format.md")}
+	sources := []string{read(t, "../programs/checked.py"), documentedClient(t, "view-format.md")}
 	inCluster(t, embedded.Engine{}, bound.Outside(), "values", func(f *fixture) {
 		etcd := must(clientv3.New(f.target.Config()))
 		defer etcd.Close()

@@ -157,9 +157,8 @@ func TestManualListsEveryKey(t *testing.T) {
 	require.NoError(t, err)
 	var listed []string
 	for line := range strings.Lines(string(page)) {
-		if row, ok := strings.CutPrefix(line, "| `"); ok {
-			key, _, _ := strings.Cut(row, "`")
-			listed = append(listed, key)
+		if _, keys, ok := strings.Cut(line, " | `"); ok {
+			listed = append(listed, strings.Split(strings.TrimSuffix(keys, "` |\n"), "`, `")...)
 		}
 	}
 	require.Equal(t, slices.Sorted(slices.Values(Keys())), slices.Sorted(slices.Values(listed)))

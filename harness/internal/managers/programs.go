@@ -122,7 +122,7 @@ func (p *programClient) goroutines() []string { return nil }
 func (p *programClient) process() (*Process, error) {
 	if engine := p.program.Process().Container(); engine != "" {
 		return nil, run.SkipError(fmt.Sprintf("%s runs the program in a container, where it can be neither stopped nor killed from "+
-			"here: run stormwatch in that container too, see docs/any-program.md", engine))
+			"here: run stormwatch in that container too", engine))
 	}
 	return &Process{p}, nil
 }
