@@ -144,6 +144,7 @@ func (a *attendFlags) run(cmd *cobra.Command) (err error) {
 	printMemberProblems(out, parts.results)
 	external := printer{verbose: true, external: true}
 	external.print(out, parts.results)
+	printLinks(out, false, parts.results...)
 	appendJobSummary(cmd, func(markdown io.Writer) {
 		var tried strings.Builder
 		printMemberProblems(&tried, parts.results)

@@ -147,10 +147,14 @@ func (b *benchmark) run(cmd *cobra.Command) error {
 		return err
 	}
 	finished := 0
+	var unusable []*harness.Result
 	return all.execute(cmd, func(one run, r *harness.Result) bool {
 		s := list[one.row]
 		if all.interrupted(r) {
 			return true
+		}
+		if r.Usage {
+			unusable = append(unusable, r)
 		}
 		if s.Measured = append(s.Measured, bench.Of(r)); len(s.Measured) == s.runs {
 			finished++
@@ -171,6 +175,7 @@ func (b *benchmark) run(cmd *cobra.Command) error {
 				all.write(&s.Series)
 			}
 		}
+		printLinks(cmd.ErrOrStderr(), client.Program != nil, unusable...)
 		return errors.Join(append(errs, plot.draw(b.plotter(list)))...)
 	})
 }

@@ -100,6 +100,7 @@ func (j *job) run(cmd *cobra.Command) (err error) {
 			fmt.Fprintf(out, "seed %d is the first of %s that did not pass, with %s on %s\n", found.Seed, &j.seeds, found.Scenario,
 				found.Engine)
 		}
+		printLinks(out, j.client.Program != nil, results...)
 		applies := func(r *harness.Result) bool {
 			return r.Outcome != record.NotAsked || slices.ContainsFunc(r.Verdicts, isImpactVerdict)
 		}

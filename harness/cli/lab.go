@@ -216,6 +216,7 @@ func (f *labFlags) run(cmd *cobra.Command, c Catalogue) (err error) {
 	fmt.Fprintln(stderr, "Starting the clusters …")
 	session, err := lab.Run(cmd.Context(), o)
 	if err != nil && session.Result != nil {
+		printLinks(stderr, f.client.Program != nil, session.Result)
 		saver.save(session.Result, "", nil)
 		if hasOutcome(session.Result) {
 			err = errors.Join(err, results.write(session.Result))
@@ -242,6 +243,7 @@ func (f *labFlags) run(cmd *cobra.Command, c Catalogue) (err error) {
 		return saveErr
 	}
 	printVerdicts(out, r)
+	printLinks(out, false, r)
 	return errors.Join(resultsError([]*harness.Result{r}, nil), saveErr)
 }
 

@@ -45,7 +45,7 @@ func TestMergeFailsOnlyForNewFailures(t *testing.T) {
 	second := writeShard(t, soak.Shard{Index: 0, Of: 2}, passed, failedRun(4, "Freeze"))
 	c := call(t.Context(), "merge", first, second)
 	require.Equal(t, exitFailed, c.code, c.stderr)
-	require.Empty(t, c.stderr)
+	require.Equal(t, verdictLink+"\n", c.stderr)
 	require.Contains(t, c.stdout, "4 schedules in 0.0 virtual hours: 1 passed, 3 failed, 0 not judged\n")
 	require.Contains(t, c.stdout,
 		"FAILED freshness: Kill: 2 runs, first with seed 1\n  evidence: stale\n  cause: because\n  again: try it\n")

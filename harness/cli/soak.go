@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -42,6 +43,7 @@ type soakCommand struct {
 	engine   runner.Engine
 	client   runner.Client
 	manager  harness.Candidate
+	unusable atomic.Pointer[harness.Result] // a run that ended in a usage error
 	progress *soakProgress
 	saver    *saver
 }
@@ -147,6 +149,9 @@ func (s *soakCommand) run(cmd *cobra.Command, c Catalogue) (err error) {
 	outcomeErr := s.summaryFlags.report(cmd, summary, results, out)
 	for _, note := range notes {
 		fmt.Fprintln(cmd.ErrOrStderr(), note)
+	}
+	if r := s.unusable.Load(); r != nil {
+		printLinks(cmd.ErrOrStderr(), s.client.Program != nil, r)
 	}
 	return errors.Join(soakInterruptError(cmd.Context(), s.params, summary), runErr, outcomeErr)
 }
@@ -302,6 +307,9 @@ func (s *soakCommand) spec(seed uint64, drawn schedule.Schedule) runner.Spec {
 // runAndSave runs a random schedule, and saves the run for the page.
 func (s *soakCommand) runAndSave(ctx context.Context, seed uint64, drawn schedule.Schedule) *harness.Result {
 	r := s.execute(ctx, seed, drawn)
+	if r.Usage {
+		s.unusable.Store(r)
+	}
 	if r.Outcome != record.NotJudged || ctx.Err() == nil { // an interrupted run is dropped, and repeated on resume
 		s.saver.save(r, drawn.String(), nil)
 	}

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"slices"
 	"strconv"
@@ -51,6 +52,9 @@ func (sf *summaryFlags) report(cmd *cobra.Command, s *soak.Summary, results *jso
 	} else {
 		s.Print(out)
 		appendJobSummary(cmd, s.Markdown)
+	}
+	if len(failed) > 0 {
+		fmt.Fprintln(cmd.ErrOrStderr(), verdictLink) // the summary ends with lines to paste
 	}
 	errs := []error{results.writeIndented(s)}
 	for _, g := range failed {
