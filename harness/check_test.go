@@ -119,7 +119,7 @@ func TestCheckIsSkippedAfterRestoreOrClose(t *testing.T) {
 			addDuplicate(w)
 			step(w)
 		})
-		require.Equal(t, "end state not asked: your check, since "+want, v.String())
+		require.Equal(t, "end state skipped: your check, since "+want, v.String())
 	}
 }
 

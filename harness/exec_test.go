@@ -242,7 +242,7 @@ func TestProgramMayExitAfterItsJob(t *testing.T) {
 		w.Sleep(5 * time.Second)
 	})
 	require.Equal(t, record.Passed, r.Outcome, r)
-	require.Contains(t, r.Record.Transcript(record.TranscriptOptions{}), "check no crash not asked: program 1 released everything")
+	require.Contains(t, r.Record.Transcript(record.TranscriptOptions{}), "check no crash skipped: program 1 released everything")
 }
 
 func TestFailedProgramRestartFailsRun(t *testing.T) {

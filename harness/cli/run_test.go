@@ -314,6 +314,6 @@ a on virtual with the m manager: FAILED
 b on virtual with the m manager: skipped: it owns nothing
   again: run b
 
-1 passed, 4 failed, 0 not judged, 1 not asked
+1 passed, 4 failed, 0 not judged, 1 skipped
 `, out.String())
 }

@@ -154,7 +154,7 @@ func outcomeCounts(results []*harness.Result) string {
 	}
 	text := fmt.Sprintf("%d passed, %d failed, %d not judged", counts[record.Passed], counts[record.Failed], counts[record.NotJudged])
 	if n := counts[record.NotAsked]; n > 0 {
-		text += fmt.Sprintf(", %d not asked", n)
+		text += fmt.Sprintf(", %d skipped", n)
 	}
 	if known > 0 {
 		text += fmt.Sprintf(", %d failed as known", known)

@@ -90,7 +90,7 @@ func TestImpossibleFaultSkipsRun(t *testing.T) {
 	got := call(t.Context(), "try", steps, "--brief")
 	require.Contains(t, got.stdout,
 		"skipped schedule: left out: KillManager(1): this fault needs a program that Stormwatch started as a separate process\n")
-	require.Contains(t, got.stdout, "0 passed, 0 failed, 0 not judged, 1 not asked\n")
+	require.Contains(t, got.stdout, "0 passed, 0 failed, 0 not judged, 1 skipped\n")
 	got = call(t.Context(), "try", steps, "--brief", "--manager", "watching")
 	require.Equal(t, exitFailed, got.code, got.stdout)
 	require.Contains(t, got.stdout, "FAILED: freshness")
@@ -118,7 +118,7 @@ func TestOnlyTerminalsAreColoured(t *testing.T) {
 	defer write.Close()
 	require.False(t, useColour(write))
 	require.Equal(t, "\x1b[31mFAILED\x1b[0m", coloured(record.Failed, "FAILED"))
-	require.Equal(t, "not asked", coloured(record.NotAsked, "not asked"))
+	require.Equal(t, "skipped", coloured(record.NotAsked, "skipped"))
 }
 
 // The help prints the backquoted word of a usage text as the flag's placeholder.

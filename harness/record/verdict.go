@@ -14,7 +14,8 @@ const (
 	Passed Outcome = "passed"
 	// Failed means that the manager violated the property.
 	Failed Outcome = "failed"
-	// NotAsked means that the property does not apply to this manager, or that nothing in the run put it to the test.
+	// NotAsked means that the property does not apply to this manager, or that nothing in the run put it to the test. Text for people
+	// calls it "skipped".
 	NotAsked Outcome = "not asked"
 	// NotJudged means that the run could not be completed, or that the manager cannot be judged by it because nothing was written.
 	NotJudged Outcome = "not judged"
@@ -59,8 +60,11 @@ type Wrong struct {
 
 func (v Verdict) String() string {
 	word := string(v.Outcome)
-	if v.Outcome == Failed {
+	switch v.Outcome {
+	case Failed:
 		word = "FAILED"
+	case NotAsked:
+		word = "skipped"
 	}
 	if v.Evidence == "" {
 		return fmt.Sprintf("%s %s", v.Oracle, word)

@@ -108,7 +108,7 @@ func (s *Summary) counts() string {
 	}
 	text += fmt.Sprintf(": %d passed, %d failed, %d not judged", s.Outcomes.Passed, s.Outcomes.Failed, s.Outcomes.NotJudged)
 	if s.Outcomes.NotAsked > 0 {
-		text += fmt.Sprintf(", %d not asked", s.Outcomes.NotAsked)
+		text += fmt.Sprintf(", %d skipped", s.Outcomes.NotAsked)
 	}
 	return text
 }

@@ -169,6 +169,8 @@ func TestReadsFirstReleaseLines(t *testing.T) {
 	s := y.summary()
 	require.Equal(t, 2, s.Situations)
 	require.Contains(t, s.Head(), "3 schedules in 0.0 virtual hours, 2 situations: 3 passed, 0 failed, 0 not judged")
+	s.Outcomes.NotAsked = 2
+	require.Contains(t, s.Head(), "0 not judged, 2 skipped")
 }
 
 func TestDuplicateSeedsMustMatch(t *testing.T) {

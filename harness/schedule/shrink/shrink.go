@@ -18,6 +18,7 @@ import (
 	"strings"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/rank"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/schedule"
 )
@@ -104,7 +105,7 @@ func (sh Shrinker) Shrink(ctx context.Context, s schedule.Schedule, oracle strin
 	case err != nil:
 		return Found{}, fmt.Errorf("run the original schedule: %w", err)
 	case first.Outcome != record.Failed && first.Outcome != record.Passed:
-		return Found{}, fmt.Errorf("run the original schedule: %s: %s", first.Outcome, first.Cause)
+		return Found{}, fmt.Errorf("run the original schedule: %s: %s", rank.OutcomeText(first.Outcome), first.Cause)
 	}
 	failed := first.FailedOracles()
 	if oracle == "" && len(failed) > 0 {

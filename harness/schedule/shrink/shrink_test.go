@@ -247,6 +247,10 @@ func TestShrinkRequiresFailingSchedule(t *testing.T) {
 		return harness.NotJudged(harness.Result{}, errors.New("no disk")), nil
 	})
 	require.EqualError(t, err, "run the original schedule: not judged: no disk")
+	_, err = shrinkWith(t.Context(), s, "", func(context.Context, schedule.Schedule) (*harness.Result, error) {
+		return &harness.Result{Outcome: record.NotAsked, Cause: "no lock"}, nil
+	})
+	require.EqualError(t, err, "run the original schedule: skipped: no lock")
 }
 
 func TestShrinkIgnoresUnjudgedRuns(t *testing.T) {
