@@ -15,6 +15,12 @@ import (
 	"github.com/stormwatch/stormwatch/harness/names"
 )
 
+// The descriptions of --json.
+const (
+	jsonLinesUsage  = "write the results to this `file`, one JSON object per line; - means stdout"
+	jsonObjectUsage = "write the result to this `file` as one JSON object; - means stdout"
+)
+
 // withinFlag is the value of the flag --within, the limits that override a candidate's own. The flag may be repeated.
 type withinFlag struct{ limits harness.Limits }
 
@@ -56,9 +62,8 @@ func (w *withinFlag) args() (list []string) {
 }
 
 func (w *withinFlag) add(f *pflag.FlagSet) {
-	f.Func("within",
-		"hold the client to this `limit` instead of the one derived from its timing: 30s, or HangDisk=30s for one fault; may "+
-			"be repeated", w.Set)
+	f.Func("within", "your own `limit` on stale data and on recovery: 30s, or HangDisk=30s for one fault; may be repeated "+
+		"(default: derived from the client's timing)", w.Set)
 }
 
 // seedRange is the value of the flag --seeds: the first and the last seed to search, or one seed.

@@ -3,6 +3,7 @@ package cli
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"text/tabwriter"
 
@@ -17,9 +18,14 @@ func newList(c Catalogue) *cobra.Command {
 	var managers, faults, workloads, problems bool
 	var results string
 	list := &cobra.Command{
-		Use:     "list",
-		Short:   "List the scenarios, or the built-in clients, faults, workloads or problems",
-		Example: "  list\n  list --managers\n  list --faults\n  list --problems\n  list --json -",
+		Use:   "list",
+		Short: "List the scenarios, problems, faults, built-in clients or workloads",
+		Long: "List the scenarios, each with the incident that it reproduces, or print another list.\n\n" +
+			"Marks show the scenarios that run if you name none:\n" +
+			"programs\tfor --exec; some only if the program takes a lock, or its command names credentials\n" +
+			"probes\tin addition, for a program with --probe and --write\n" +
+			"controllers\tinstead, for --kubernetes",
+		Example: "  list\n  list | grep 'default for'\n  list --problems\n  list --faults",
 		Args:    noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			entries := c.listScenarios()
@@ -58,8 +64,7 @@ func newList(c Catalogue) *cobra.Command {
 	f.BoolVar(&faults, "faults", false, "list the faults that a schedule can contain")
 	f.BoolVar(&workloads, "workloads", false, "list the workloads that clients can run with")
 	f.BoolVar(&problems, "problems", false, "list the known bugs that a run can name, for explain and --known")
-	f.StringVar(&results, "json", "",
-		"write the list to this `file`, one JSON object per line; - means stdout, with no other output")
+	f.StringVar(&results, "json", "", jsonLinesUsage)
 	list.MarkFlagsMutuallyExclusive("managers", "faults", "workloads", "problems")
 	return list
 }
@@ -75,15 +80,51 @@ func (c Catalogue) listScenarios() (list []listEntry) {
 		Name     string `json:"name"`
 		Summary  string `json:"summary"`
 		Incident string `json:"incident,omitempty"`
+		// DefaultFor has the kinds of client whose default scenarios include this one.
+		DefaultFor []string `json:"default_for,omitempty"`
 	}
 	for _, s := range c.Scenarios {
-		text := s.Name + "\t" + s.Summary
+		defaultFor := c.defaultFor(s)
+		text := s.Name + "\t" + defaultMark(s, defaultFor) + s.Summary
 		if s.Incident != "" {
 			text += "\n\t(" + s.Incident + ")"
 		}
-		list = append(list, listEntry{text, scenario{s.Name, s.Summary, s.Incident}})
+		list = append(list, listEntry{text, scenario{s.Name, s.Summary, s.Incident, defaultFor}})
 	}
 	return list
+}
+
+// defaultFor returns the kinds of client for which [Catalogue.defaultScenarios] may choose a scenario. It returns none if the catalogue
+// makes no choice.
+func (c Catalogue) defaultFor(s harness.Scenario) (clients []string) {
+	if len(c.ForPrograms)+len(c.ForControllers) == 0 {
+		return nil
+	}
+	forPrograms := slices.Contains(c.ForPrograms, s.Name) || len(c.ForPrograms) == 0 && !s.Programs
+	if forPrograms {
+		clients = append(clients, "programs")
+	} else if len(c.ForPrograms) > 0 && slices.Contains(c.ForProbes, s.Name) {
+		clients = append(clients, "probes")
+	}
+	if slices.Contains(c.ForControllers, s.Name) || len(c.ForControllers) == 0 && forPrograms {
+		clients = append(clients, "controllers")
+	}
+	return clients
+}
+
+// defaultMark returns the mark of a default scenario, with what a program needs to get it.
+func defaultMark(s harness.Scenario, clients []string) string {
+	if len(clients) == 0 {
+		return ""
+	}
+	programs := "programs"
+	switch {
+	case s.Owners:
+		programs += " with a lock"
+	case slices.ContainsFunc(s.Clusters, func(c harness.Spec) bool { return c.Auth || c.TLS }):
+		programs += " with credentials"
+	}
+	return "[default for " + strings.Replace(strings.Join(clients, ", "), "programs", programs, 1) + "] "
 }
 
 func (c Catalogue) listManagers() (list []listEntry) {

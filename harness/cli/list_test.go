@@ -1,0 +1,45 @@
+package cli
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/harness"
+)
+
+func TestListMarksDefaultScenarios(t *testing.T) {
+	scenarios := []harness.Scenario{
+		{Name: "plain"},
+		{Name: "lock", Owners: true},
+		{Name: "login", Clusters: []harness.Spec{{Auth: true}}},
+		{Name: "deleted"},
+		{Name: "api", Programs: true},
+	}
+	for name, test := range map[string]struct {
+		catalogue Catalogue
+		want      []string
+	}{
+		"all lists": {
+			Catalogue{
+				ForPrograms: []string{"plain", "lock", "login"}, ForProbes: []string{"deleted"}, ForControllers: []string{"lock", "api"},
+			},
+			[]string{"programs", "programs with a lock, controllers", "programs with credentials", "probes", "controllers"},
+		},
+		"controllers like programs": {Catalogue{ForPrograms: []string{"plain"}}, []string{"programs, controllers", "", "", "", ""}},
+		"programs get all": {
+			Catalogue{ForControllers: []string{"api"}, ForProbes: []string{"deleted"}},
+			[]string{"programs", "programs with a lock", "programs with credentials", "programs", "controllers"},
+		},
+		"no choice": {Catalogue{}, []string{"", "", "", "", ""}},
+	} {
+		test.catalogue.Scenarios = scenarios
+		for i, entry := range test.catalogue.listScenarios() {
+			want := scenarios[i].Name + "\t"
+			if test.want[i] != "" {
+				want += "[default for " + test.want[i] + "] "
+			}
+			require.Equal(t, want, entry.text, name)
+		}
+	}
+}
