@@ -36,8 +36,8 @@ records: ## records for testing a change to the checks, see CONTRIBUTING.md
 	STORMWATCH_KEEP=$(RECORDS)/corpus go test ./scenarios -run 'TestCorpusSchedules|TestCorpusCatches|RandomSchedules' -count 1
 	STORMWATCH_KEEP=$(RECORDS)/real go test ./harness ./harness/internal/attend -count 1
 
-docs: ## the generated parts of the docs: the scenario index, the fixes, the list of failpoints and the README's picture
-	go test ./cmd/stormwatch -run TestGenerated -update -count 1
+docs: ## the generated parts of the docs: the commands, the scenario index, the fixes, the list of failpoints and the README's picture
+	go test ./cmd/stormwatch ./harness/cli -run TestGenerated -update -count 1
 
 # Real-time tests mostly wait, so we test more packages at once than there are processors. The slowest start first, and packages that wait
 # run alongside CPU-bound ones.

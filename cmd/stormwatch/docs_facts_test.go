@@ -35,13 +35,6 @@ func captures(t *testing.T, pattern, text string) []string {
 	return list
 }
 
-func helpOf(t *testing.T, command string) string {
-	t.Helper()
-	var out bytes.Buffer
-	require.Zero(t, cli.Execute(t.Context(), catalogue(), []string{command, "--help"}, &out, &out), command)
-	return out.String()
-}
-
 // readUnwrapped returns a page as one line with single spaces.
 func readUnwrapped(t *testing.T, page string) string {
 	t.Helper()
@@ -100,7 +93,9 @@ func TestDocumentedCommandsTakeTheirFlag(t *testing.T) {
 		{"docs/file-formats.md", `([^.]+) can save whole runs`, "--record"},
 	} {
 		for _, command := range captures(t, inlineCode.String(), captures(t, f.list, readUnwrapped(t, f.page))[0]) {
-			require.Contains(t, helpOf(t, command), "  "+f.flag+" ", "%s lists %s", f.page, command)
+			var out bytes.Buffer
+			cli.Execute(t.Context(), catalogue(), []string{command, f.flag}, &out, &out)
+			require.Contains(t, out.String(), "flag needs an argument", "%s lists %s", f.page, command)
 		}
 	}
 }

@@ -31,7 +31,7 @@ func documentedFigures(t *testing.T) map[string]figures {
 	in := func(file, pattern string) any { return valueIn(t, file, pattern) }
 	of := func(file, name string) any { return in("harness/"+file+".go", `\b`+name+` += @`) } // an unexported constant
 	text := func(file, pattern string) string { return captures(t, pattern, readRepoFile(t, file))[0] }
-	byDefault := func(flag string) string { return captures(t, flag+` .*\(default (\w+)\)`, helpOf(t, "run"))[0] }
+	byDefault := func(flag string) string { return text(commandsPage, flag+` .*\(default: (\w+)`) }
 	statuses := map[string]int{"StatusCreated": 201, "StatusConflict": 409, "StatusServiceUnavailable": 503}
 	status := func(pattern string) int { return statuses[text("harness/lab/api.go", pattern)] }
 	times := func(n any, d time.Duration) time.Duration { return time.Duration(n.(int)) * d }

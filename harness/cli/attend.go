@@ -36,15 +36,15 @@ func newAttend() *cobra.Command {
 	var a attendFlags
 	cmd := &cobra.Command{
 		Use:   "attend",
-		Short: "Monitor your services while others break etcd, such as in staging on a game day",
-		Long: "Monitor running programs on an existing cluster, which others may be breaking. attend starts nothing there, injects\n" +
-			"no faults, and writes nothing without --write. It compares what others write below --watches with each program's\n" +
-			"view, which it reads from --view, --ask or standard input. A program without a view needs --probe or --leads.\n" +
-			"Exit status: 0 if every check passed, 1 if one failed, 2 on a usage error, 3 if the programs could not be judged.",
-		Example: "  attend --endpoints https://etcd-1:2379,https://etcd-2:2379 --cacert ca.pem --cert client.pem --key client-key.pem " +
-			"--watches /services/ --view http://my-service:8080/view --for 1h --report night.html\n" +
-			"  attend --endpoints http://etcd-1:2379 --watches /services/ --view http://my-service:8080/view --metrics 127.0.0.1:9847\n" +
-			"  attend --endpoints http://etcd-1:2379 --probe 'curl -sf my-service:8080/limit' --write '/shop/limit={id}'",
+		Short: "Monitor your services while others break etcd, as on a game day",
+		Long: "Monitor running services on your own cluster while others break it, as on a game day. attend starts nothing there, " +
+			"injects no faults, and writes nothing without --write.\n\n" +
+			"attend compares what others write below --watches with each program's view, which it reads from --view, --ask or " +
+			"standard input. A program without a view needs --probe or --leads. See docs/game-days.md.\n\n" +
+			"Exit status: 0 if no check failed; 1 if one failed; 2 on a usage error; 3 if the programs could not be judged.",
+		Example: "  attend --endpoints http://etcd-1:2379 --probe 'curl -sf shop:8080/limit' --write '/shop/limit={id}'\n" +
+			"  attend --endpoints https://etcd-1:2379 --cacert ca.pem --watches /services/ --view http://shop:8080/view --for 1h " +
+			"--report night.html",
 		Args: noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.run(cmd) },
 	}
@@ -72,11 +72,10 @@ func newAttend() *cobra.Command {
 		"a `key` to write once a second and its value, such as '/services/probe={n}', where {n} or {id} counts up (default: no writes)")
 	f.BoolVar(&a.values, "values", false, "show values in reports instead of their hashes")
 	f.DurationVar(&a.poll, "poll", 0, "how often the programs read, if they poll instead of watching")
-	f.DurationVar(&a.within, "within", 0, "how old a view may be while newer data is available (default: T, see docs/verdicts.md)")
+	f.DurationVar(&a.within, "within", 0, "how old a view may be while newer data is available (default: see docs/game-days.md)")
 	f.DurationVar(&a.duration, "for", 0, "how long to run (default: until Ctrl-C)")
 	f.StringVar(&a.metrics, "metrics", "", "serve Prometheus metrics at this `address`, such as 127.0.0.1:9847")
-	f.StringVar(&a.json, "json", "",
-		"write the results to this `file`, one JSON object per line; - means stdout, and moves the table to stderr")
+	f.StringVar(&a.json, "json", "", jsonLinesUsage)
 	a.save.add(f)
 	return cmd
 }

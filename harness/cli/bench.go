@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -45,46 +44,46 @@ func newBench(c Catalogue) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "bench",
 		Short: "Measure how long clients take to recover from faults",
-		Long: "Measure, over many seeds, how long a client's view takes to become fresh again during a lasting fault.\n" +
-			"The fault hits the member that serves the client's watch, after the client has had time to settle.\n\n" +
+		Long: "Measure, over many seeds, how long your program or the built-in clients take to get fresh data again during a lasting " +
+			"fault. The fault hits the member that serves the client's watch.\n\n" +
 			"Cases:\n" + benchCasesHelp() + "\n" +
-			"The virtual engine uses production timeouts. The embedded engine runs several clusters at once in real time, with\n" +
-			"a quarter of those timeouts (half for the election timeout).\n\n" +
-			"MIN to MAX are recovery times, counted from when the fault takes effect. BOUND is the limit for this fault and\n" +
-			"the client's timing. OVER counts the runs that took longer, and NEVER the runs whose view was still stale after\n" +
-			durationInWords(bench.Longest(bound.Production())) + " (" + durationInWords(bench.Longest(bound.Compressed())) +
-			" in real time).\n" +
-			"STALE is how old an update was when the view showed it. It excludes elections, since nothing is\n" +
-			"committed during them.\n\n" +
-			"A sweep measures once for each value of one interval, in virtual time:\n" + intervalsHelp() + "\n" +
-			"If interrupted, bench still prints, writes and plots its results so far.\n" +
-			"Exit status: 0 if every run was measured; 1 if a client failed and left nothing to measure; 2 on a usage error;\n" +
-			"3 if a run could not be completed or was interrupted.",
-		Example: "  bench --manager reference,naive --plot recovery.svg\n" +
-			"  bench --engine embedded --case hung-leader-disk --runs 40\n" +
+			"Intervals for --sweep:\n" + intervalsHelp() + "\n" +
+			"etcd has its production timeouts. Only built-in clients in real time get a quarter of them (half for the election " +
+			"timeout).\n\n" +
+			"Columns:\n" +
+			"MIN to MAX\tthe recovery times, counted from when the fault takes effect\n" +
+			"BOUND\tthe limit for this fault and the client's timing\n" +
+			"OVER\tthe runs that took longer\n" +
+			"NEVER\tthe runs that were still stale after " + durationInWords(bench.Longest(bound.Production())) + ", or " +
+			durationInWords(bench.Longest(bound.Compressed())) + " in real time\n" +
+			"STALE\thow old an update was when the client showed it; this excludes elections, which commit nothing\n\n" +
+			"Exit status: 0 if every run was measured; 1 if a client failed and left nothing to measure; 2 on a usage error; 3 if a " +
+			"run could not be completed. After Ctrl-C it is 3 too, and bench still writes its results so far.",
+		Example: "  bench --case leader-killed --runs 5\n" +
+			"  bench --manager reference,naive --plot recovery.svg\n" +
 			"  bench --fault 'SlowDisk(alpha/leader, 250ms)' --json results.jsonl\n" +
-			"  bench --sweep election=500ms,1s,2s --case leader-killed --plot election.png\n" +
-			"  bench --gobench > old.txt\n  git switch faster\n  bench --gobench > new.txt\n  benchstat old.txt new.txt",
+			"  bench --sweep election=500ms,1s,2s --manager reference",
 		Args: noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return b.run(cmd) },
 	}
 	f := cmd.Flags()
 	b.engineFlags.add(cmd, runner.AllEngines)
 	f.IntVar(&b.runs, "runs", 0,
-		fmt.Sprintf("how many seeds to measure for each case and client (default %d in virtual time, %d in real time)", runsInVirtualTime,
-			runsInRealTime))
-	f.Uint64Var(&b.seed, "seed", 1, "the first seed")
-	f.StringSliceVar(&b.cases, "case", nil, "the cases to measure (default: all, unless --fault is given)")
+		fmt.Sprintf("the `number` of seeds for each case and client (default: %d in real time, %d in virtual time)", runsInRealTime,
+			runsInVirtualTime))
+	f.Uint64Var(&b.seed, "seed", 1, "the `number` of the first seed")
+	f.StringSliceVar(&b.cases, "case", nil, "the `names` of the cases to measure (default: all, unless --fault is given)")
 	f.StringArrayVar(&b.faults, "fault", nil, "a `fault` to measure, see list --faults; may be repeated")
-	f.StringSliceVar(&b.managers, "manager", nil, "the clients to measure (default: all without a known bug)")
+	f.StringSliceVar(&b.managers, "manager", nil,
+		"the `names` of the built-in clients to measure (default: all without a known bug, if there is no program)")
 	b.clientFlags.addProgram(cmd)
 	addWorkload(cmd, &b.workload)
 	b.within.add(f)
 	addLimit(cmd, &b.limit)
-	f.Func("sweep", "measure with each of these values of an `interval`, such as election=500ms,1s,2s", b.sweep.Set)
+	f.Func("sweep", "measure each value of an `interval`, such as election=500ms,1s,2s; in virtual time, so not for programs",
+		b.sweep.Set)
 	f.BoolVar(&b.goBench, "gobench", false, "print one Go benchmark line per run, for benchstat, instead of a table")
-	f.StringVar(&b.json, "json", "",
-		"write the table to this `file`, one JSON object per row; - means stdout, and moves the table to stderr")
+	f.StringVar(&b.json, "json", "", jsonLinesUsage)
 	f.StringVar(&b.plot, "plot", "", "plot the recovery times to this `file`; "+plotFormatsHelp())
 	return cmd
 }
@@ -92,18 +91,16 @@ func newBench(c Catalogue) *cobra.Command {
 func benchCasesHelp() string {
 	var text strings.Builder
 	for _, one := range bench.Cases() {
-		fmt.Fprintf(&text, "  %-18s %s\n", one.Name, one.Fault)
+		fmt.Fprintf(&text, "%s\t%s\n", one.Name, one.Fault)
 	}
 	return text.String()
 }
 
 func intervalsHelp() string {
 	var text strings.Builder
-	w := tabwriter.NewWriter(&text, 0, 0, 1, ' ', 0)
 	for _, i := range bench.Intervals() {
-		fmt.Fprintf(w, "  %s\t%s\n", i.Name, i.About)
+		fmt.Fprintf(&text, "%s\t%s\n", i.Name, i.About)
 	}
-	_ = w.Flush() // a strings.Builder returns no error
 	return text.String()
 }
 

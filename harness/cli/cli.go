@@ -90,13 +90,14 @@ func Execute(ctx context.Context, c Catalogue, args []string, stdout, stderr io.
 func (c Catalogue) command(program string) *cobra.Command {
 	root := &cobra.Command{
 		Use:   program,
-		Short: "Find stale-leader bugs: break real etcd clusters and see whether your client notices",
-		Long: "Find stale-leader bugs: break real etcd clusters and see whether your client notices.\n" +
-			"\n" +
-			"Exit status: 0 if every check passed, 1 if one failed, 2 on a usage error, 3 if something could not be judged.",
-		Example: "  " + program + " run hung-leader-disk --manager naive --transcript\n  " + program +
-			" try 'HangDisk(alpha/leader) for 30s'\n" +
-			"  " + program + " explain hung-leader-disk",
+		Short: "Test how your program copes when etcd fails",
+		Long: "Run your program against real etcd, break etcd, and see what goes wrong. In its command, {alpha} becomes the URLs of " +
+			"the test cluster.\n\n" +
+			"More: '" + program + " COMMAND --help', docs/commands.md, docs/troubleshooting.md",
+		Example: "  etcdctl get --prefix /shop/ -w json > keys.json    # the keys that it needs\n" +
+			"  run --exec './shop --etcd {alpha}' --keys keys.json\n" +
+			"  run --kubernetes --exec './bin/manager --leader-elect'\n" +
+			"  run    # with the same settings in stormwatch.yaml",
 		Version: versionText(program),
 		// Execute prints the errors itself, all in one form. After a wrong flag a page of help would hide the error.
 		SilenceErrors: true,
@@ -108,6 +109,7 @@ func (c Catalogue) command(program string) *cobra.Command {
 		newExplain(c), newBench(c))
 	root.AddCommand(newAttend(), newLab(c), newFault(), newHeal(), newEtcd(), newOverlay(), newVersion(program))
 	root.SetFlagErrorFunc(flagError)
+	root.SetHelpFunc(printHelp)
 	for _, command := range root.Commands() {
 		addFlagCompletions(c, command)
 	}

@@ -26,7 +26,8 @@ func (f *clientFlags) add(cmd *cobra.Command, c Catalogue) {
 	if len(c.Candidates) > 0 {
 		defaultName = c.Candidates[0].Name
 	}
-	cmd.Flags().StringVar(&f.manager, "manager", defaultName, "the built-in client to run, see list --managers")
+	cmd.Flags().StringVar(&f.manager, "manager", defaultName,
+		"test the built-in client with this `name`, see list --managers (default: "+defaultName+", if there is no program)")
 	f.addProgram(cmd)
 }
 

@@ -9,6 +9,26 @@ import (
 
 // Shell completion.
 
+// describeCompletion replaces the help of cobra's command completion, whose texts cannot be wrapped.
+func describeCompletion(cmd *cobra.Command) {
+	const hint = " Add the example to your shell's startup file. bash needs the package bash-completion, and zsh needs compinit."
+	cmd.Use, cmd.Short, cmd.DisableFlagsInUseLine = "completion SHELL", "Print the script that completes commands in a shell", true
+	cmd.Long = cmd.Short + "." + hint
+	cmd.Example = "  source <(" + cmd.CommandPath() + " bash)"
+	for _, shell := range cmd.Commands() {
+		shell.Short = "Print the completion script for " + shell.Name()
+		shell.Long = shell.Short + "." + hint
+		switch call := shell.CommandPath(); shell.Name() {
+		case "fish":
+			shell.Example = "  " + call + " | source"
+		case "powershell":
+			shell.Example = "  " + call + " | Out-String | Invoke-Expression"
+		default:
+			shell.Example = "  source <(" + call + ")"
+		}
+	}
+}
+
 // completeWith returns a function that completes a fixed list of names, each with an optional description.
 func completeWith(list ...cobra.Completion) cobra.CompletionFunc {
 	return cobra.FixedCompletions(list, cobra.ShellCompDirectiveNoFileComp)

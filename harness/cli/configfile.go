@@ -12,13 +12,14 @@ import (
 
 // addFile defines --file.
 func (f *clientFlags) addFile(cmd *cobra.Command) {
-	usage := "a YAML `file` that describes the program, see docs/stormwatch-yaml.md; flags override it"
+	usage := "a YAML `file` that describes the program; its keys are named like the flags, which override them"
 	switch cmd.Name() {
 	case "replay":
+		usage += " (default: none)"
 	case "soak":
-		usage += " (default: " + config.DefaultFile + " in the current folder, unless --resume continues a soak)"
+		usage += " (default: " + config.DefaultFile + ", unless --resume continues a soak)"
 	default:
-		usage += " (default: " + config.DefaultFile + " in the current folder)"
+		usage += " (default: " + config.DefaultFile + ")"
 	}
 	cmd.Flags().StringVar(&f.file, "file", "", usage)
 }

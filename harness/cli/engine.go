@@ -7,7 +7,6 @@ import (
 	"io"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -26,16 +25,16 @@ type engineFlags struct {
 // add defines the flags. more are additional values of --engine that the command accepts.
 func (f *engineFlags) add(c *cobra.Command, more ...string) {
 	names := append([]string{string(runner.Virtual), string(runner.Embedded), string(runner.Process)}, more...)
-	last := len(names) - 1
-	c.Flags().Var(f, "engine", "how members run: "+strings.Join(names[:last], ", ")+" or "+names[last])
+	c.Flags().Var(f, "engine", "the `engine` that runs etcd: embedded (real time), virtual (simulated time, not for programs) or "+
+		"process; except in soak and shrink, all runs the first two (default: embedded for a program, else virtual)")
 	f.addEtcd(c.Flags())
 	_ = c.RegisterFlagCompletionFunc("engine", completeWith(names...)) // the flag exists, and has no completion yet
 }
 
 // addEtcd defines the flags that choose an etcd.
 func (f *engineFlags) addEtcd(flags *pflag.FlagSet) {
-	flags.Func("etcd", "the released etcd `version` to run as processes, such as 3.5.21, built on first use; run can "+
-		"compare several, such as 3.5.21,3.6.17 (Linux only)", f.setVersions)
+	flags.Func("etcd", "test with this released `version` of etcd, such as 3.5.21, built on first use; run can compare several, such as "+
+		"3.5.21,3.6.17 (Linux only)", f.setVersions)
 	flags.Func("etcd-binary", "run this `file` as etcd: a binary, or a script that execs one (Linux only)", f.setBinary)
 }
 

@@ -14,7 +14,7 @@ import (
 
 func newEtcd() *cobra.Command {
 	root := &cobra.Command{
-		Use:   "etcd",
+		Use:   "etcd COMMAND",
 		Short: "List, build and remove the versions of etcd that --etcd runs",
 		Long: "List, build and remove the versions of etcd that --etcd runs. Each version is built once, on first use or by etcd\n" +
 			"build. Sources come from the Go module proxy, and binaries go to your cache directory. --etcd needs Linux.",

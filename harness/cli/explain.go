@@ -16,7 +16,6 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/internal/atomicfile"
-	"github.com/stormwatch/stormwatch/harness/internal/diagnosis"
 	"github.com/stormwatch/stormwatch/harness/internal/runner"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/report"
@@ -35,48 +34,49 @@ type explainFlags struct {
 func newExplain(c Catalogue) *cobra.Command {
 	var a explainFlags
 	explain := &cobra.Command{
-		Use:   "explain problem|scenario...",
-		Short: "Explain how to fix a problem that a run has found, or what happens in a scenario and what is allowed",
-		Long: "Explain the named problems and scenarios in Markdown.\n\n" +
-			"For a problem (see list --problems), it prints the cause, the fix, and the settings of each client library.\n" +
-			"For haproxy, it prints a configuration that fixes several problems without a change to the program.\n\n" +
-			"The flags are for scenarios. Each runs in virtual time with every client in --managers, and the text\n" +
-			"includes the results. A scenario that needs a program (--exec) is described without a run.\n" +
-			"--dir writes one page per scenario, and an index. Pages have no timestamps, so they are the same after every run.\n" +
-			"It replaces only pages that it wrote itself. --results adds the outcomes of all clients.\n" +
-			"Exit status: 0, even if a client fails; 2 on a usage error; 3 if a run could not be completed.",
-		Example: "  explain stale-watch\n  explain haproxy\n  explain hung-leader-disk\n" +
-			"  explain hung-leader-disk --managers br,reference\n  explain --all --dir pages",
-		ValidArgsFunction: completeWith(append(c.scenarioCompletions(), problemCompletions()...)...),
+		Use:   "explain NAME...",
+		Short: "Explain a problem and its fix, a check, a fault or a scenario",
+		Long: "Explain any name that a run prints: a problem and its fix, a check, a fault or a scenario. The output is Markdown.\n\n" +
+			"Names:\n" +
+			"a problem\tits cause, its fix, and the settings of each client library; see list --problems\n" +
+			"haproxy\ta configuration that fixes several problems without a change to the program\n" +
+			"a fault\twhat it does, and how to write it; see list --faults\n" +
+			"a scenario\twhat happens, what is allowed, and how built-in clients do in virtual time; see list\n" +
+			"a check\twhat it requires: " + strings.Join(checkNames(), ", ") + "\n\n" +
+			"Exit status: 0, even if a built-in client fails; 2 on a usage error; 3 if a run could not be completed.",
+		Example: "  explain stale-watch\n" +
+			"  explain freshness\n" +
+			"  explain HangDisk\n" +
+			"  explain hung-leader-disk",
+		ValidArgsFunction: completeWith(append(c.scenarioCompletions(), topicCompletions()...)...),
 		RunE:              func(cmd *cobra.Command, names []string) error { return a.run(cmd, c, names) },
 	}
 	f := explain.Flags()
 	f.StringSliceVar(&a.managers, "managers", nil,
-		"the clients to run, see list --managers (default: one without a known bug, and one with)")
+		"the `names` of the built-in clients to run, see list --managers (default: one without a known bug, and one with)")
 	addLimit(explain, &a.limit)
 	f.BoolVar(&a.all, "all", false, "explain every scenario")
-	f.StringVar(&a.json, "json", "",
-		"write the explanations to this `file`, one JSON object per line; - means stdout, and moves the text to stderr")
-	f.StringVar(&a.dir, "dir", "", "write one page per scenario to this `directory`, with README.md as the index")
-	f.StringVar(&a.matrix, "results", "", "a `file` written by matrix --json, so that the pages can show the outcomes")
+	f.StringVar(&a.json, "json", "", jsonLinesUsage)
+	f.StringVar(&a.dir, "dir", "", "write a page per scenario and an index to this `directory`; it replaces only its own pages")
+	f.StringVar(&a.matrix, "results", "", "a `file` from matrix --json, whose outcomes the pages of --dir show")
 	explain.MarkFlagsMutuallyExclusive("json", "dir")
 	return explain
 }
 
-// subjects returns the problems and the scenarios to explain.
-func (ef *explainFlags) subjects(c Catalogue, names []string) (problems []diagnosis.Diagnosis, list []harness.Scenario, err error) {
+// subjects returns the topics and the scenarios to explain.
+func (ef *explainFlags) subjects(c Catalogue, names []string) (topics []topic, list []harness.Scenario, err error) {
 	switch {
 	case ef.all && len(names) > 0:
 		return nil, nil, errors.New("--all cannot be combined with scenario names or problems")
 	case ef.all:
 		names = c.scenarioNames()
 	case len(names) == 0:
-		return nil, nil, errors.New("name a problem (see list --problems) or a scenario (see list) to explain, or use --all")
+		return nil, nil, errors.New("name a problem (see list --problems), a check, a fault or a scenario (see list) to explain")
 	case ef.dir == "" && ef.matrix != "":
 		return nil, nil, errors.New("--results needs --dir")
 	default:
-		if problems, names, err = ef.split(c, names); err != nil || len(names) == 0 {
-			return problems, nil, err
+		if topics, names, err = ef.split(c, names); err != nil || len(names) == 0 {
+			return topics, nil, err
 		}
 	}
 	tasks, err := scenarioTasks(c, names)
@@ -84,7 +84,7 @@ func (ef *explainFlags) subjects(c Catalogue, names []string) (problems []diagno
 		s, _ := c.scenario(t.Scenario.Name) // chosen has found it
 		list = append(list, s)
 	}
-	return problems, list, err
+	return topics, list, err
 }
 
 // managersFor returns the managers to run a scenario with: none if it needs a program.
@@ -116,14 +116,14 @@ func (c Catalogue) exampleManagers(s harness.Scenario) []string {
 	return list
 }
 
-// run explains the problems. It runs the scenarios with the managers, and prints an explanation of each or writes its page.
+// run explains the topics. It runs the scenarios with the managers, and prints an explanation of each or writes its page.
 func (ef *explainFlags) run(cmd *cobra.Command, c Catalogue, names []string) error {
-	problems, scenarios, err := ef.subjects(c, names)
+	topics, scenarios, err := ef.subjects(c, names)
 	if err != nil {
 		return err
 	}
 	if len(scenarios) == 0 {
-		explainProblems(cmd.OutOrStdout(), problems)
+		explainTopics(cmd.OutOrStdout(), topics)
 		return nil
 	}
 	var runs []run
@@ -167,7 +167,7 @@ func (ef *explainFlags) run(cmd *cobra.Command, c Catalogue, names []string) err
 		if ef.dir != "" && finished == len(runs) && missing == nil {
 			return ef.write(c, scenarios, results, matrix)
 		}
-		explainProblems(out, problems)
+		explainTopics(out, topics)
 		for i, s := range scenarios {
 			if ef.dir != "" || len(results[i]) < len(ef.managersFor(c, s)) {
 				break

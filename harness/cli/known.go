@@ -14,8 +14,8 @@ import (
 )
 
 // knownHelp describes the --known file.
-const knownHelp = "A --known file has one problem per line, such as \"stale-watch\", or \"hung-leader-disk: stale-watch\" for one\n" +
-	"scenario or schedule. Comments start with #. run, soak and merge read the same file; docs/nightly.md has all forms.\n"
+const knownHelp = "A --known file has one problem per line, such as \"stale-watch\", or \"hung-leader-disk: stale-watch\" for one " +
+	"scenario or schedule. Comments start with #. docs/nightly.md has all forms.\n\n"
 
 // readKnownLines reads the file of known failures; no name means that there is none.
 func readKnownLines(name string) ([]string, error) {

@@ -48,37 +48,38 @@ func newLab(c Catalogue) *cobra.Command {
 	var a labFlags
 	cmd := &cobra.Command{
 		Use:   "lab",
-		Short: "Run clusters on fixed ports, and break and heal them by hand while any client uses them",
-		Long: "Run clusters on fixed ports until Ctrl-C, with production timings and a workload that writes to them. Break them by\n" +
-			"hand: with fault and heal, through an HTTP API, or on a live page. Point a client in any language at the printed\n" +
-			"endpoints. If it serves its view as JSON (--view), it gets the same checks as in any other run. Your steps are saved\n" +
-			"as a schedule for replay.\n" +
-			"Exit status: 0 if every check passed or there was no client to judge, 1 if a check failed, 2 on a usage error, 3 if\n" +
-			"the client could not be judged.",
-		Example: "  lab --clusters alpha,beta --members 3\n  lab --clusters alpha --view http://127.0.0.1:8080/view --within 10s\n" +
-			"  fault 'HangDisk(alpha/leader)'\n  heal",
+		Short: "Run clusters on fixed ports, to break and heal them by hand",
+		Long: "Run clusters on fixed ports until Ctrl-C, and point any client at the printed endpoints. Break and heal them with the " +
+			"commands fault and heal, on a live page, or through an HTTP API.\n\n" +
+			"The clusters have production timings, and a workload writes to them. The lab judges a client that it starts, or one " +
+			"that serves its view as JSON at the URL of --view. Your steps are saved as a schedule for replay. See docs/lab.md.\n\n" +
+			"Exit status: 0 if no check failed, or there was no client to judge; 1 if a check failed; 2 on a usage error; 3 if the " +
+			"client could not be judged.",
+		Example: "  lab --clusters alpha\n" +
+			"  lab --clusters alpha --view http://127.0.0.1:8080/view\n" +
+			"  fault 'HangDisk(alpha/leader)'    # in another terminal\n" +
+			"  heal",
 		Args: noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.run(cmd, c) },
 	}
 	f := cmd.Flags()
-	f.StringSliceVar(&a.clusters, "clusters", []string{"alpha", "beta"}, "the names of the clusters")
-	f.IntVar(&a.members, "members", 3, "how many members each cluster has: 1, 3 or 5")
+	f.StringSliceVar(&a.clusters, "clusters", []string{"alpha", "beta"}, "the `names` of the clusters")
+	f.IntVar(&a.members, "members", 3, "the `number` of members in each cluster: 1, 3 or 5")
 	f.StringVar(&a.workload, "workload", "",
-		"the workload to run, see list --workloads (default: the client's usual one; without a client, the first)")
-	f.StringVar(&a.clientFlags.manager, "manager", "", "a built-in client to start with the session, see list --managers (default none)")
+		workloadUsage+" (default: a program's own keys, or the client's usual one, or the first)")
+	f.StringVar(&a.clientFlags.manager, "manager", "", "also start the built-in client with this `name`, see list --managers")
 	a.clientFlags.addProgram(cmd)
 	a.within.add(f)
 	f.IntVar(&a.port, "port", lab.DefaultPort,
-		"the port of the API and the page; members use the following ports, ten per cluster")
+		"the `port` of the API and the page; members use the following ports, ten per cluster")
 	f.StringVar(&a.listen, "listen", "",
 		"the `address` of the API and the page, for access from other machines; callers then need a token")
 	f.StringVar(&a.tokenFile, "token-file", "",
 		"a `file` with the token that callers must present (default: generated and printed if --listen needs it)")
-	f.StringVar(&a.schedule, "schedule", "", "save your steps to this `file` (default lab-DATE-TIME.txt, if there are any)")
-	f.Uint64Var(&a.seed, "seed", 1, "the seed for all random choices")
+	f.StringVar(&a.schedule, "schedule", "", "save your steps to this `file` (default: lab-DATE-TIME.txt, if there are any)")
+	f.Uint64Var(&a.seed, "seed", 1, seedUsage)
 	f.BoolVar(&a.transcript, "transcript", false, "print the timeline at the end")
-	f.StringVar(&a.json, "json", "",
-		"write the outcome to this `file` as one JSON object; - means stdout, and moves the text to stderr")
+	f.StringVar(&a.json, "json", "", jsonObjectUsage)
 	a.engineFlags.addEtcd(f)
 	a.saveFlags.add(f)
 	cmd.MarkFlagsMutuallyExclusive("manager", "view")
@@ -303,7 +304,6 @@ func (f *labFlags) save(cmd *cobra.Command, to *outFile, session lab.Outcome) er
 func printVerdicts(out io.Writer, r *harness.Result) {
 	for _, v := range r.Verdicts {
 		if v.Outcome != record.Failed {
-			v.Outcome = record.Outcome(outcomeText(v.Outcome))
 			fmt.Fprintln(out, v)
 		}
 	}

@@ -25,9 +25,9 @@ func newFault() *cobra.Command {
 	return labCall(&cobra.Command{
 		Use:   "fault FAULT",
 		Short: "Inject a fault into a running lab",
-		Long: "Inject a fault (see list --faults) into a running lab, and return once it is in effect. heal ends it.\n" +
+		Long: "Inject a fault (see list --faults) into a running lab, and return once it is in effect. heal ends it.\n\n" +
 			"Exit status: 0 if the fault is in effect, 2 if not.",
-		Example: "  fault 'HangDisk(alpha/leader)'\n  fault 'Blackhole(alpha/watched)' --addr http://127.0.0.1:23790",
+		Example: "  fault 'HangDisk(alpha/leader)'\n  fault 'Kill(alpha/m1)' --addr http://127.0.0.1:23790",
 		Args:    oneArgument(faultArgHelp),
 	}, "injected", func(ctx context.Context, c lab.Client, args []string) ([]lab.InForce, error) {
 		injected, err := c.Fault(ctx, args[0])
@@ -39,7 +39,7 @@ func newHeal() *cobra.Command {
 	return labCall(&cobra.Command{
 		Use:   "heal [FAULT]",
 		Short: "Heal one or all faults in a running lab",
-		Long: "Heal one or all faults in a running lab. Write the fault as you injected it, or with member names instead of roles.\n" +
+		Long: "Heal one or all faults in a running lab. Write the fault as you injected it, or with member names instead of roles.\n\n" +
 			"Exit status: 0 if the fault is no longer in effect, 2 on an error.",
 		Example: "  heal\n  heal 'HangDisk(alpha/leader)'",
 		Args: func(cmd *cobra.Command, args []string) error {
@@ -58,7 +58,7 @@ func labCall(cmd *cobra.Command, done string, call func(context.Context, lab.Cli
 	var address, tokenFile string
 	cmd.Flags().StringVar(&address, "addr",
 		cmp.Or(os.Getenv(envLabAddress), fmt.Sprintf("http://127.0.0.1:%d", lab.DefaultPort)),
-		"the `URL` of the lab; or set "+envLabAddress)
+		fmt.Sprintf("the `URL` of the lab (default: $%s, or http://127.0.0.1:%d)", envLabAddress, lab.DefaultPort))
 	cmd.Flags().StringVar(&tokenFile, "token-file", "", "a `file` with the lab's token (default: $"+envLabToken+")")
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		c := lab.Client{URL: address, Token: os.Getenv(envLabToken)}

@@ -48,18 +48,17 @@ func newMatrix(c Catalogue) *cobra.Command {
 	var results string
 	cmd := &cobra.Command{
 		Use:   "matrix",
-		Short: "Run every scenario with every client, and print which check catches which client",
-		Long: "Run every scenario with every client in virtual time, and print a matrix that shows whether the client passed or\n" +
-			"which check failed. This tests the scenarios rather than the clients: a client with a known bug names the check that\n" +
-			"must catch it.\n" +
-			"Runs end a few seconds after the views recover, unless the client declares that its bug shows only later. With\n" +
-			"--full they continue for half a minute or more, as with run, which takes twice as long.\n" +
-			"Exit status: 0 if every flawed client was caught by its check in at least one scenario, and all other clients\n" +
-			"passed; 1 if not; 2 on a usage error; 3 if a run could not be judged. If only some scenarios run, no client has to\n" +
-			"be caught. With --strict the status is also 1 if a scenario catches no flawed client, not counting clients that most\n" +
-			"scenarios catch.",
-		Example: "  matrix\n  matrix --scenario hung-leader-disk,leader-isolated --manager reference,naive,br\n  matrix --json matrix.json",
-		Args:    noArguments,
+		Short: "Test the checks: run every scenario with every built-in client",
+		Long: "Run every scenario with every built-in client in virtual time, and print which check catches which client. This tests " +
+			"the scenarios and the checks: a client with a known bug names the check that must catch it.\n\n" +
+			"Runs end a few seconds after the views recover, unless the client declares that its bug shows only later. With --full " +
+			"they continue for half a minute or more, which takes twice as long. --json adds the check of each cell as killed_by.\n\n" +
+			"Exit status: 0 if every flawed client was caught by its check in at least one scenario, and all other clients passed; " +
+			"1 if not; 2 on a usage error; 3 if a run could not be judged. If only some scenarios run, no client has to be caught. With " +
+			"--strict the status is also 1 if a scenario catches no flawed client, not counting clients that most scenarios catch.",
+		Example: "  matrix\n" +
+			"  matrix --scenario hung-leader-disk,leader-isolated --manager naive",
+		Args: noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := m.choose(scenarios, managers); err != nil {
 				return err
@@ -68,16 +67,15 @@ func newMatrix(c Catalogue) *cobra.Command {
 		},
 	}
 	f := cmd.Flags()
-	f.StringSliceVar(&scenarios, "scenario", nil, "the scenarios to run (default: all)")
-	f.StringSliceVar(&managers, "manager", nil, "the clients to run (default: all)")
+	f.StringSliceVar(&scenarios, "scenario", nil, "the `names` of the scenarios to run (default: all)")
+	f.StringSliceVar(&managers, "manager", nil, "the `names` of the clients to run (default: all)")
 	addWorkload(cmd, &m.workload)
-	f.Uint64Var(&m.seed, "seed", 1, "the seed for all random choices")
+	f.Uint64Var(&m.seed, "seed", 1, seedUsage)
 	addLimit(cmd, &m.limit)
 	f.BoolVar(&m.full, "full", false, "use full-length runs, as the run command does")
 	f.BoolVar(&m.strict, "strict", false, "also require every scenario to catch a client")
 	m.saveFlags.add(f)
-	f.StringVar(&results, "json", "",
-		"write the results to this `file`, one JSON object per line as with run, plus the cell's check in killed_by; - means stdout")
+	f.StringVar(&results, "json", "", jsonLinesUsage)
 	return cmd
 }
 

@@ -17,14 +17,14 @@ func newMerge(c Catalogue) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "merge DIR...",
 		Short: "Combine the results of a soak, or of its shards, into one summary",
-		Long: "Summarize the results in the directories, which must belong to the same soak: how many schedules ran and how fast;\n" +
-			"the failures, grouped by check and kind of cause, each with its diagnoses, its first seed and a command to reproduce\n" +
-			"it; how long recoveries took; and how close the runs came to each bound.\n" +
+		Long: "Summarize the results of a soak, or of its shards: the failures with their causes and the commands that reproduce " +
+			"them, how long recoveries took, and how close the runs came to each limit.\n\n" +
 			knownHelp +
-			"Exit status: 0 if no run failed or, with --known, no failure is new; 1 otherwise; 2 on a usage error; 3 if\n" +
-			"more runs were not judged than --unjudged allows, or the results cannot be read.",
-		Example: "  merge soak-reference\n  merge shard-0 shard-1 --known known-failures.txt --json summary.json\n" +
-			"  merge night --plot night.svg",
+			"Exit status: 0 if no failure is new; 1 if one is; 2 on a usage error; 3 if more runs were not judged than --unjudged " +
+			"allows, or the results cannot be read.",
+		Example: "  merge night\n" +
+			"  merge night --plot night.svg\n" +
+			"  merge shard-0 shard-1 --known known-failures.txt",
 		Args: atLeastOneArgument("the directories of a soak, or of its shards"),
 		RunE: func(cmd *cobra.Command, dirs []string) (err error) {
 			if err := flags.readKnown(cmd, c); err != nil {

@@ -11,7 +11,7 @@ import (
 func newOverlay() *cobra.Command {
 	return &cobra.Command{
 		Use:   "overlay DIR",
-		Short: "Write the overlay for a replay build",
+		Short: "Write the overlay for a replay build, in which a seed replays exactly",
 		Long: "Write the files to DIR that go build -overlay needs to build this command, or your tests, so that a seed replays\n" +
 			"exactly. They are generated from the sources of the installed Go. If those do not fit, the command fails and says\n" +
 			"why.",

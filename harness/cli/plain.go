@@ -18,7 +18,7 @@ type plainFlag struct{ plain bool }
 
 func (p *plainFlag) add(f *pflag.FlagSet) {
 	f.BoolVar(&p.plain, "plain", false,
-		"use this build instead of compiling a replay build; a seed may then not replay exactly")
+		"in virtual time, skip compiling a replay build; a seed may then not replay exactly")
 }
 
 // worker returns a command's worker. It uses a replay build if possible, unless --plain is set or no engine is virtual. It blocks during

@@ -18,11 +18,13 @@ func newReplay(c Catalogue) *cobra.Command {
 	replay := &cobra.Command{
 		Use:   "replay FILE|SCHEDULE",
 		Short: "Rerun a schedule that failed, and report whether it fails again",
-		Long: "Run a schedule as try does, with the client, workload and seed that it names, and report whether the check on its\n" +
-			"\"fails\" line fails again. shrink and soak write such files. All these lines are optional, and flags override them.\n" +
+		Long: "Rerun a schedule that shrink or soak has saved, and report whether the check on its \"fails\" line fails again.\n\n" +
+			"replay uses the built-in client, the workload and the seed that the schedule names; flags override them. A program " +
+			"runs only if you name it with --file or --exec, since a schedule may come from someone else. It runs in real time, so its " +
+			"failure may not repeat every time.\n\n" +
 			knownHelp + exitStatusHelp,
-		Example: "  replay failures/freshness-naive-17.txt\n  replay failures/freshness-naive-17.txt --engine all\n" +
-			"  replay failures/freshness-naive-17.txt --manager mine --transcript",
+		Example: "  replay failures/freshness-shop-17.txt --file stormwatch.yaml\n" +
+			"  replay failures/freshness-naive-17.txt --transcript",
 		Args: oneArgument(scheduleArgHelp),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			j, s, err := a.scheduleJob(cmd, c, "replay", args[0])

@@ -20,10 +20,9 @@ func newReport() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "report FILE...",
 		Short: "Create an HTML report from runs saved with --record",
-		Long: "Read runs that run, try, replay, matrix, soak or lab saved with --record, and write them to one HTML page. If a file\n" +
-			"is damaged, for example by a full disk, report names it and shows the runs before the damage. --junit also writes\n" +
-			"the outcomes for CI, and --out '' skips the page.\n" +
-			"Exit status: 0 if all runs were read, 2 if a file is missing, damaged or not from --record, 3 if something could not\n" +
+		Long: "Write the runs that other commands have saved with --record to one HTML page.\n\n" +
+			"If a file is damaged, for example by a full disk, report names it and shows the runs before the damage.\n\n" +
+			"Exit status: 0 if all runs were read; 2 if a file is missing, damaged or not from --record; 3 if something could not " +
 			"be written.",
 		Example: "  report runs.jsonl\n  report night-1.jsonl night-2.jsonl --out nights.html\n" +
 			"  report runs.jsonl --out '' --junit runs.xml",

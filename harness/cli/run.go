@@ -11,18 +11,29 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/runner"
 )
 
+// placeholderHelp lists the placeholders.
+const placeholderHelp = "Placeholders in the commands, --env and --view:\n" +
+	"{alpha}\tthe URLs of cluster alpha, separated by commas\n" +
+	"{alpha.hosts}\tthe same as host:port\n" +
+	"{alpha.user}\ta login, with {alpha.password}; alpha then requires it\n" +
+	"{alpha.cacert}\ta file for TLS, with {alpha.cert} and {alpha.key}; alpha then requires them\n" +
+	"{port}\ta free port; {port2} and so on are more\n" +
+	"{dir}\ta new folder for each instance\n" +
+	"{number}\t1 for the first instance, 2 for its rival\n" +
+	"{kubeconfig}\twith --kubernetes, the kubeconfig file\n\n"
+
 func newRun(c Catalogue) *cobra.Command {
 	var a runFlags
 	run := &cobra.Command{
-		Use:   "run [scenario...]",
-		Short: "Test a client with scenarios",
-		Long: "Run the named scenarios, or all of them, against a client and print a table of verdicts.\n" +
-			knownHelp +
-			"Exit status: 0 if every check passed or is a known failure, 1 if one failed, 2 on a usage error, 3 if a run could\n" +
-			"not be judged.",
-		Example: "  run\n  run hung-leader-disk --manager naive --transcript\n  run hung-leader-disk --engine all\n" +
-			"  run leader-killed --seeds 1-100\n" +
-			"  run --exec './shop --etcd {alpha}' --keys keys.json",
+		Use:   "run [SCENARIO...]",
+		Short: "Test a program with the built-in scenarios",
+		Long: "Run scenarios against your program, and print its problems and their fixes. Unless you name some, it gets the default " +
+			"scenarios, which list marks. Without a program, a built-in client is tested.\n\n" +
+			placeholderHelp + knownHelp + exitStatusHelp,
+		Example: "  run --exec './shop --etcd {alpha}' --keys keys.json\n" +
+			"  run --kubernetes --exec './bin/manager --leader-elect'\n" +
+			"  run leader-killed --report page.html    # with stormwatch.yaml\n" +
+			"  run hung-leader-disk --manager naive    # a client with a bug",
 		ValidArgsFunction: completeWith(c.scenarioCompletions()...),
 		RunE: func(cmd *cobra.Command, names []string) error {
 			client, err := a.clientFlags.resolve(cmd)
@@ -48,7 +59,7 @@ func newRun(c Catalogue) *cobra.Command {
 		},
 	}
 	a.add(run, c)
-	run.Flags().Func("trials", "the `limit` on the trials of request-faults, or all (default: 40 for a program, else all)",
+	run.Flags().Func("trials", "the `number` of trials that request-faults may run, or all (default: 40 for a program, else all)",
 		func(text string) (err error) {
 			if text == "all" {
 				a.trials = math.MaxInt32
@@ -60,7 +71,7 @@ func newRun(c Catalogue) *cobra.Command {
 	return run
 }
 
-// scenarioTasks makes a task for each named scenario; a repeated name counts once, and no name means all scenarios.
+// scenarioTasks makes a task for each named scenario; a repeated name counts once, and no name means all that need no program.
 func scenarioTasks(c Catalogue, names []string) ([]run, error) {
 	if len(names) == 0 {
 		names = c.inProcessScenarios()

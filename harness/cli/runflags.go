@@ -42,14 +42,12 @@ func (rf *runFlags) add(c *cobra.Command, catalogue Catalogue) {
 	rf.addRun(c, catalogue)
 	rf.engineFlags.add(c, runner.AllEngines)
 	f := c.Flags()
-	f.Func("seeds", "search a `range` of seeds, such as 1-100, for the first that does not pass, and stop there", rf.seeds.Set)
+	f.Func("seeds", "run a `range` of seeds, such as 1-100, and stop at the first that does not pass", rf.seeds.Set)
 	c.MarkFlagsMutuallyExclusive("seed", "seeds")
-	f.StringVar(&rf.json, "json", "",
-		"write the results to this `file`, one JSON object per line; - means stdout, and moves the table to stderr")
+	f.StringVar(&rf.json, "json", "", jsonLinesUsage)
 	rf.saveFlags.add(f)
-	f.StringVar(&rf.logs, "logs", "",
-		"keep the complete output of the program and the etcd members in this `directory`, in a folder for each run in real time")
-	f.BoolVar(&rf.verbose, "verbose", false, "print the evidence of each failure, and the checks that did not apply")
+	f.StringVar(&rf.logs, "logs", "", "keep all output of the program and of etcd in this `directory`; not in virtual time")
+	f.BoolVar(&rf.verbose, "verbose", false, "print the evidence of each failure, and the checks that were skipped")
 	f.StringVar(&rf.known, "known", "", "a `file` of known failures; only new failures then cause exit status 1")
 	f.StringVar(&rf.transcript, "transcript", "",
 		"print the timeline of each run; --transcript="+transcriptFull+" adds every update, and times in nanoseconds")
@@ -61,7 +59,7 @@ func (rf *runFlags) addRun(c *cobra.Command, catalogue Catalogue) {
 	f := c.Flags()
 	rf.clientFlags.add(c, catalogue)
 	addWorkload(c, &rf.workload)
-	f.Uint64Var(&rf.seed, "seed", 1, "the seed for all random choices")
+	f.Uint64Var(&rf.seed, "seed", 1, seedUsage)
 	rf.within.add(f)
 	f.BoolVar(&rf.brief, "brief", false, "end a run in virtual time soon after the views have recovered, as matrix does")
 	addLimit(c, &rf.limit)
@@ -78,14 +76,19 @@ func (rf *runFlags) applySchedule(c *cobra.Command, r schedule.Run) {
 	}
 }
 
+// The descriptions of flags that several commands have.
+const (
+	workloadUsage = "the `name` of the workload that writes to etcd, see list --workloads"
+	seedUsage     = "the `number` that decides all random choices"
+)
+
 func addWorkload(c *cobra.Command, name *string) {
-	c.Flags().StringVar(name, "workload", "", "the workload to run with, see list --workloads (default: the client's usual one)")
+	c.Flags().StringVar(name, "workload", "", workloadUsage+" (default: a program's own keys, or the client's usual one)")
 }
 
 // addLimit defines --limit, for every command that executes runs.
 func addLimit(c *cobra.Command, limit *time.Duration) {
-	const about = "kill a run after this wall-clock `duration`, such as 10m, and count it as not judged (default: based on the length " +
-		"of the schedule)"
+	const about = "kill a run after this `duration` of real time, and count it as not judged (default: based on the length of the run)"
 	c.Flags().Func("limit", about, func(text string) (err error) {
 		if *limit, err = time.ParseDuration(text); err == nil && *limit < 0 {
 			err = errors.New("must not be negative")

@@ -23,13 +23,12 @@ type saveFlags struct {
 }
 
 // titleUsage describes the flag --title.
-const titleUsage = "the heading of the page (default: Stormwatch, or the name of the run if there is only one)"
+const titleUsage = "the `heading` of the report (default: Stormwatch, or the name of its only run)"
 
 func (s *saveFlags) add(f *pflag.FlagSet) {
-	f.StringVar(&s.page, "report", "", "write an HTML report of the runs to this `file`; it works offline")
+	f.StringVar(&s.page, "report", "", "write an HTML report to this `file`")
 	f.StringVar(&s.title, "title", "", titleUsage)
-	f.StringVar(&s.runs, "record", "",
-		"save the full record of each run to this `file`, one JSON object per line; report turns it into a page")
+	f.StringVar(&s.runs, "record", "", "save the full record of each run to this `file`; the report command reads it")
 	f.StringVar(&s.junit, "junit", "", "write the outcomes to this `file` as JUnit XML, for CI")
 }
 

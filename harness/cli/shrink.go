@@ -31,15 +31,14 @@ func newShrink(c Catalogue) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "shrink FILE|SCHEDULE",
 		Short: "Minimize a failing schedule, and find when its failure became inevitable",
-		Long: "Shrink a failing schedule for as long as the same check still fails: fewer steps, clusters and members, and shorter\n" +
-			"and earlier faults. Then find the cause: the earliest time at which healing everything no longer prevents the\n" +
-			"failure. The output is the schedule, the command that runs it, and a Go test to paste; --json writes the same as\n" +
-			"JSON.\n" +
-			"Exit status: 0 if the schedule was shrunk, 2 if it does not fail or on a usage error, 3 if it could not be judged or\n" +
+		Long: "Minimize a failing schedule while the same check still fails: fewer steps, clusters and members, and shorter and " +
+			"earlier faults. Then find the cause: the earliest time at which healing everything no longer prevents the failure.\n\n" +
+			"The output is the schedule, the command that runs it, and a Go test to paste. For a program, each try takes as long as " +
+			"a run; Ctrl-C stops with the smallest schedule so far.\n\n" +
+			"Exit status: 0 if the schedule was shrunk; 2 if it does not fail, or on a usage error; 3 if it could not be judged or " +
 			"was interrupted.",
-		Example: "  shrink incident.txt --manager naive\n" +
-			"  shrink 'HangDisk(alpha/leader) for 30s; 9s Kill(beta/m1)' --manager naive --oracle freshness --out failures\n" +
-			"  shrink incident.txt --json shrunk.json",
+		Example: "  shrink incident.txt --out failures\n" +
+			"  shrink 'HangDisk(alpha/leader) for 30s; 9s Kill(beta/m1)' --manager naive",
 		Args: oneArgument(scheduleArgHelp),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			j, s, err := a.scheduleJob(cmd, c, "shrink", args[0])
@@ -59,9 +58,8 @@ func newShrink(c Catalogue) *cobra.Command {
 	f.StringVar(&a.oracle, "oracle", "",
 		"the `check` that must keep failing (default: the one on the schedule's \"fails\" line, or the first that fails)")
 	f.StringVar(&a.out, "out", "", "write the schedule and the Go test to this `directory`")
-	f.StringVar(&a.results, "json", "",
-		"write the result to this `file` as one JSON object; - means stdout, and moves the text to stderr")
-	f.IntVar(&a.tries, "tries", 400, "the maximum number of schedules to try before looking for the cause")
+	f.StringVar(&a.results, "json", "", jsonObjectUsage)
+	f.IntVar(&a.tries, "tries", 400, "the highest `number` of schedules to try before looking for the cause")
 	return cmd
 }
 

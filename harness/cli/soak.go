@@ -52,37 +52,39 @@ func newSoak(c Catalogue) *cobra.Command {
 	var a soakCommand
 	cmd := &cobra.Command{
 		Use:   "soak",
-		Short: "Run thousands of random schedules, and save the results",
-		Long: "Generate a schedule from each seed, run it with the client, and write one line of JSON per run to a directory. soak\n" +
-			"shrinks the first failures of each problem and looks for their causes. At the end, or after Ctrl-C, it prints a\n" +
-			"summary of all runs in the directory. merge prints that summary again, and combines shards.\n" +
+		Short: "Run random schedules for hours, and save the results",
+		Long: "Run your program through random schedules of faults, one for each seed, and save the results in a directory. Give " +
+			"--for, --seeds or both.\n\n" +
+			"soak shrinks the first failures of each problem, and looks for their causes. At the end, or after Ctrl-C, it prints a " +
+			"summary of all runs in the directory. merge prints that summary again, and combines shards.\n\n" +
 			knownHelp +
-			"Exit status: 0 if every run passed or failed as known, 1 if a failure is new, 2 on a usage error, 3 if more runs were\n" +
-			"not judged than --unjudged allows, the results could not be written, or the soak was interrupted.",
-		Example: "  soak --seeds 1-1000\n  soak --for 8h --manager naive --out night\n  soak --seeds 1-2000 --manager naive --first\n" +
-			"  soak --for 8h --out night --resume\n  soak --seeds 1-10000 --shard 0/4 --out shard-0\n" +
-			"  soak --for 4h --known known-failures.txt --json summary.json",
+			"Exit status: 0 if no failure is new; 1 if one is; 2 on a usage error; 3 if more runs were not judged than --unjudged " +
+			"allows, the results could not be written, or the soak was interrupted.",
+		Example: "  soak --for 8h --out night\n" +
+			"  soak --for 8h --out night --resume\n" +
+			"  soak --seeds 1-10000 --shard 0/4 --out shard-0\n" +
+			"  soak --seeds 1-2000 --manager naive --first",
 		Args: noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.run(cmd, c) },
 	}
 	f := cmd.Flags()
 	f.Func("seeds", "the `range` of seeds, such as 1-10000; with --for, as many of them as time allows", a.seeds.Set)
 	f.DurationVar(&a.duration, "for", 0,
-		"how long to run, including the search for causes, such as 8h; runs in progress are allowed to finish")
+		"how long to run, such as 8h, including the search for causes; runs in progress may finish")
 	a.engineFlags.add(cmd)
 	a.clientFlags.add(cmd, c)
-	f.StringVar(&a.params.Workload, "workload", "",
-		"the workload to run with, see list --workloads (default: one of the client's, picked for each schedule)")
-	f.IntVar(&a.workers, "workers", 0, "the number of parallel runs (default: one per processor, or three with the embedded engine)")
-	f.TextVar(&a.params.Shard, "shard", soak.Shard{}, "the `part` of the soak to run, such as 0/4, to split it across machines")
+	f.StringVar(&a.params.Workload, "workload", "", workloadUsage+" (default: one of the client's, picked for each schedule)")
+	f.IntVar(&a.workers, "workers", 0,
+		"the `number` of parallel runs (default: one per processor, or up to three with the embedded engine)")
+	f.TextVar(&a.params.Shard, "shard", soak.Shard{}, "the `part` of the soak to run on this machine, such as 0/4 (default: all of it)")
 	f.Bool("blind", false, "deprecated, and ignored with a warning: every schedule depends only on its seed")
-	f.BoolVar(&a.causes, "explain", true, "shrink failures and look for their cause; --explain=false turns this off")
+	f.BoolVar(&a.causes, "explain", true, "shrink failures and look for their cause (default: on; --explain=false turns it off)")
 	f.BoolVar(&a.first, "first", false,
-		"stop at the first new failure; for a client with a known bug, at the first failure of the check that should catch it")
+		"stop at the first new failure; for a built-in client with a known bug, only its expected check counts")
 	addLimit(cmd, &a.limit)
 	a.summaryFlags.add(f)
 	f.StringVar(&a.out, "out", "", "a `directory` for the results (default: soak- and the client's name, plus the shard)")
-	f.BoolVar(&a.resume, "resume", false, "continue the soak in the directory; you need not repeat its original flags")
+	f.BoolVar(&a.resume, "resume", false, "continue the soak in --out; you need not repeat its original flags")
 	a.saveFlags.add(f)
 	a.plain.add(f)
 	return cmd

@@ -28,8 +28,7 @@ type summaryFlags struct {
 func (sf *summaryFlags) add(f *pflag.FlagSet) {
 	f.StringVar(&sf.known, "known", "", "a `file` of known failures; only new failures then cause exit status 1")
 	sf.unjudged.add(f)
-	f.StringVar(&sf.json, "json", "",
-		"write the summary to this `file` as one JSON object; - means stdout, and moves the text to stderr")
+	f.StringVar(&sf.json, "json", "", jsonObjectUsage)
 	f.BoolVar(&sf.markdown, "markdown", false, "print the summary as Markdown")
 }
 

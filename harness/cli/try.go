@@ -20,13 +20,16 @@ func newTry(c Catalogue) *cobra.Command {
 	var a runFlags
 	try := &cobra.Command{
 		Use:   "try FILE|SCHEDULE",
-		Short: "Test a client with a schedule, from a file or typed by hand",
-		Long: "Run a schedule against a client and apply every check. The argument is a file name, - for standard input, or the\n" +
-			"schedule itself: actions with their start times and durations, separated by semicolons. list --faults prints the\n" +
-			"faults.\n" +
-			"A schedule may name its client, workload and seed; flags override them.\n" + knownHelp + exitStatusHelp,
-		Example: "  try 'HangDisk(alpha/leader) for 30s'\n  try '5s for 30s HangDisk(alpha/leader); 12s Freeze(beta/m2)' --engine " +
-			"embedded\n  try incident.txt --seeds 1-100",
+		Short: "Test a program with faults that you choose",
+		Long: "Run your program through a schedule of faults, and apply every check. The argument is the schedule, its file, or - for " +
+			"standard input.\n\n" +
+			"A schedule has steps with a start and a length, separated by semicolons or line breaks. list --faults prints the " +
+			"faults, and docs/schedules.md has the syntax. A schedule may name a built-in client, a workload and a seed; flags override " +
+			"them.\n\n" +
+			knownHelp + exitStatusHelp,
+		Example: "  try 'HangDisk(alpha/leader) for 30s'\n" +
+			"  try '5s for 30s Isolate(alpha/leader); 12s Compact(alpha)'\n" +
+			"  try incident.txt --exec './shop --etcd {alpha}' --keys keys.json",
 		Args: oneArgument(scheduleArgHelp),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			j, _, err := a.scheduleJob(cmd, c, "try", args[0])
@@ -43,8 +46,9 @@ func newTry(c Catalogue) *cobra.Command {
 // scheduleArgHelp describes the argument of commands that run a schedule.
 const scheduleArgHelp = "a schedule file, - for standard input, or a schedule such as 'HangDisk(alpha/leader) for 30s'"
 
-// exitStatusHelp explains the exit codes of a command that judges a schedule.
-const exitStatusHelp = "Exit status: 0 if every check passed, 1 if one failed, 2 on a usage error, 3 if a run could not be judged."
+// exitStatusHelp explains the exit codes of run, try and replay.
+const exitStatusHelp = "Exit status: 0 if no check failed, or only with known failures; 1 if one failed; 2 on a usage error; 3 if a run " +
+	"could not be judged."
 
 // scheduleJob reads the schedule in a command's argument and returns the job that runs it. Flags override the schedule's settings.
 func (rf *runFlags) scheduleJob(cmd *cobra.Command, c Catalogue, name, argument string) (*job, schedule.Schedule, error) {

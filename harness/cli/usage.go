@@ -59,7 +59,7 @@ func finishCommands(root *cobra.Command) {
 	}
 	root.Args = cobra.ArbitraryArgs // RunE lists the valid commands
 	root.RunE = requireKnownName("command", commands, func(c *cobra.Command, _ []string) error { return c.Help() })
-	root.DisableFlagsInUseLine = true
+	root.Example = withProgram(root.Name(), commands, root.Example)
 	for _, c := range root.Commands() {
 		c.Example = withProgram(root.Name(), commands, c.Example)
 		switch c.Name() {
@@ -69,10 +69,12 @@ func finishCommands(root *cobra.Command) {
 				shells = append(shells, shell.Name())
 				shell.Args = noArguments
 			}
-			c.Example = "  source <(" + root.Name() + " completion bash)"
+			describeCompletion(c)
 			c.Args = cobra.ArbitraryArgs // RunE lists the valid shells
 			c.RunE = requireKnownName("shell", shells, func(c *cobra.Command, _ []string) error { return c.Help() })
 		case "help":
+			c.Use, c.Short, c.Long = "help [COMMAND]", "Print the help of a command", ""
+			c.DisableFlagsInUseLine = true
 			help := c.Run
 			c.Run = nil
 			c.RunE = requireKnownName("command", commands, func(c *cobra.Command, args []string) error {

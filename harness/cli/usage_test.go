@@ -14,7 +14,7 @@ import (
 )
 
 func TestEveryCommandHasExample(t *testing.T) {
-	for _, name := range commandNames(t) {
+	for _, name := range groupNames(commandGroups) {
 		help := call(t.Context(), name, "--help")
 		require.Equal(t, exitPassed, help.code)
 		_, examples, found := strings.Cut(help.stdout, "\nExamples:\n")
@@ -26,29 +26,11 @@ func TestEveryCommandHasExample(t *testing.T) {
 }
 
 func TestHelpExamplesIncludeProgramName(t *testing.T) {
+	t.Setenv("COLUMNS", "")
 	help := call(t.Context(), "try", "--help")
 	require.Contains(t, help.stdout, "\n  cli.test try 'HangDisk(alpha/leader) for 30s'\n")
 	require.Equal(t, "  go run . overlay x\n  mine list\n  mine fault 'Kill(alpha/m1)'",
 		withProgram("mine", []string{"list", "fault"}, "  go run . overlay x\n  list\n  fault 'Kill(alpha/m1)'"))
-}
-
-// commandNames returns the commands that the help lists.
-func commandNames(t *testing.T) []string {
-	t.Helper()
-	help := call(t.Context(), "--help")
-	_, list, found := strings.Cut(help.stdout, "\nAvailable Commands:\n")
-	require.True(t, found)
-	var names []string
-	for line := range strings.Lines(list) {
-		fields := strings.Fields(line)
-		if len(fields) == 0 {
-			break
-		}
-		names = append(names, fields[0])
-	}
-	require.Contains(t, names, "run")
-	require.Contains(t, names, "completion", "the shell completion is listed")
-	return names
 }
 
 func TestShellCompletesNames(t *testing.T) {
@@ -123,11 +105,11 @@ func TestOnlyTerminalsAreColoured(t *testing.T) {
 
 // The help prints the backquoted word of a usage text as the flag's placeholder.
 func TestPlaceholdersNameTheValue(t *testing.T) {
-	nouns := strings.Fields("URL URLs address check command directory duration fault file int interval key limit lock name object part " +
-		"path percentage prefix regexp range string strings uint variable version")
+	nouns := strings.Fields("URL URLs address check command directory duration engine fault file heading interval key kinds limit lock " +
+		"name names number object part path percentage port prefix regexp range variable version")
 	for _, c := range catalogue().command("mine").Commands() {
 		c.Flags().VisitAll(func(f *pflag.Flag) {
-			if placeholder, _ := pflag.UnquoteUsage(f); placeholder != "" {
+			if placeholder, _ := pflag.UnquoteUsage(f); f.NoOptDefVal == "" {
 				require.Contains(t, nouns, placeholder, "%s --%s", c.Name(), f.Name)
 			}
 		})

@@ -33,8 +33,7 @@ func newVersion(program string) *cobra.Command {
 			return to.write(v)
 		},
 	}
-	cmd.Flags().StringVar(&results, "json", "",
-		"write the versions to this `file` as one JSON object; - means stdout, with no other output")
+	cmd.Flags().StringVar(&results, "json", "", jsonObjectUsage)
 	return cmd
 }
 

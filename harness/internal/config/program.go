@@ -55,29 +55,23 @@ type commaList []string
 // options returns the settings of p, in the order of [Program.Args]. Saved soaks depend on that order, so new rows go last.
 func (p *Program) options() []option {
 	return []option{
-		{"exec", &p.Command, "the `command` that starts your program, unmodified and in any language; it may print a view, but does not " +
-			"have to. {alpha} becomes the URLs of cluster alpha, {alpha.hosts} the same as host:port, {dir} an empty folder, and {port}, " +
-			"{port2} and so on free ports; {alpha.user}, {alpha.password}, {alpha.cacert}, {alpha.cert} and {alpha.key} become " +
-			"credentials, which alpha then requires"},
-		{"keys", &p.Keys, "a `file` with the keys that the program needs: the output of etcdctl get -w json, or a JSON object of keys " +
-			"and values; - means standard input"},
-		{"view", &p.View, "the `URL` where the program serves its view as JSON (default: the view that it prints, if any; otherwise " +
-			"Stormwatch checks what etcd tells it)"},
-		{"ask", &p.Ask, "a `command` that sends the program a request, repeatedly; it may print a view"},
-		{"owns", &p.Owns, "a `lock` or leadership that the program can hold, and its key prefix, such as leader=/election/; " +
-			"may be repeated"},
-		{"write", &p.Write, "a `key` to write to the clusters and its value, such as '/app/limit={id}', where {id} is a large " +
-			"number that changes, and {n} a small one; may be repeated"},
-		{"kinds", (*commaList)(&p.Kinds), "the kinds of facts in the program's view (default: all of the workload's), or none"},
+		{"exec", &p.Command, "the `command` that starts your program, in any language; {alpha} becomes the URLs of the test cluster"},
+		{"keys", &p.Keys, "a `file` with the keys that it needs, from etcdctl get -w json or as a JSON object; - means stdin"},
+		{"view", &p.View, "the `URL` where the program serves its view, the data that it holds, as JSON (default: the view that it " +
+			"prints, or else what etcd has delivered to it)"},
+		{"ask", &p.Ask, "a `command` that is repeated to send the program a request; it may print a view"},
+		{"owns", &p.Owns, "a `lock` that the program can hold and its key prefix, such as leader=/election/; may be repeated " +
+			"(default: found by Stormwatch, with --leads, --works or --kubernetes)"},
+		{"write", &p.Write, "a `key` to keep changing and its value, such as '/shop/limit={id}'; {id} becomes a large number, and {n} " +
+			"a small one; may be repeated"},
+		{"kinds", (*commaList)(&p.Kinds), "the `kinds` of facts in the program's view, or none (default: all of the workload's)"},
 		{"poll", &p.Poll, "how often the program polls, if it does not watch; without a view, only needed for intervals over 10s"},
 		{"one-endpoint", &p.OneEndpoint, "the program uses one endpoint per cluster: it gets only one, and is not checked while that " +
 			"member cannot serve it"},
-		{"ready-within", &p.Ready, "how long the program may take to show its first view, or with --keys to start following keys " +
-			"(default 30s)"},
-		{"stop-within", &p.End, "how long the program may take to exit after SIGTERM before it is killed (default 10s)"},
+		{"ready-within", &p.Ready, "how long the program may take to start (default: 30s, and 15s to act as the leader)"},
+		{"stop-within", &p.End, "how long the program may take to exit after SIGTERM before it is killed (default: 10s)"},
 		{"restart", &p.Restart, "let the program exit when something is wrong, and restart it as a kubelet would"},
-		{"kubernetes", &p.Kubernetes, "the program is a Kubernetes controller: {kubeconfig} becomes the kubeconfig file for its own API " +
-			"server, backed by cluster alpha"},
+		{"kubernetes", &p.Kubernetes, "the program is a controller: it gets its own API server on cluster alpha"},
 		{"kube-apiserver", &p.APIServer, "the `path` of kube-apiserver (default: look in $KUBEBUILDER_ASSETS, then in $PATH)"},
 		{"crds", &p.CRDs, "a `directory` with the custom resource definitions that the controller needs"},
 		{"any-replica", &p.AnyReplica, "an `object` that any replica may change, not just the leader, such as " +
@@ -86,9 +80,9 @@ func (p *Program) options() []option {
 		{"env", &p.Env, "an environment `variable` for the program, such as 'ETCD_ENDPOINTS={alpha}'; may be repeated"},
 		{"files", &p.Files, ""},
 		{"probe", &p.Probe, "a `command` that exits with status 0 if the program answers, such as 'curl -sf 127.0.0.1:{port}/limit'; " +
-			"with --write, it must also print the current value"},
+			"with --write, it must print the current value"},
 		{"leads", &p.Leads, "a `command` that exits with status 0 while this instance of the program acts as the leader"},
-		{"works", &p.Works, "a `regexp` for the lines of the program's output that only the holder of its lock may print"},
+		{"works", &p.Works, "a `regexp` for the lines of the program's output that only the leader may print"},
 		{"haproxy", &p.HAProxy, "run HAProxy between each instance of the program and etcd, to see which problems that fixes; see " +
 			"explain haproxy"},
 		{"check", &p.Check, "a `command` that exits with status 0 if the state is right, such as './verify {alpha}'; it must pass once " +

@@ -1,13 +1,16 @@
 package cli
 
 import (
+	"maps"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/internal/diagnosis"
 )
 
@@ -45,7 +48,8 @@ func TestScenarioMayShareAProblemsName(t *testing.T) {
 
 func TestExplainProblemUsageErrors(t *testing.T) {
 	for args, want := range map[string]string{
-		"stale-wach":                     `no problem or scenario is called "stale-wach"; the nearest: stale-watch`,
+		"stale-wach":                     `no problem, check, fault or scenario is called "stale-wach"`,
+		"freshness --json -":             "freshness is a check",
 		"stale-watch clam":               "the nearest: calm",
 		"calm stale-watch --json -":      "--json and --dir apply only to scenarios, and stale-watch is a problem",
 		"stale-watch --dir pages":        "--json and --dir apply only to scenarios",
@@ -66,5 +70,47 @@ func TestProblemsAreListedAndCompleted(t *testing.T) {
 	for _, d := range diagnosis.All() {
 		require.Regexp(t, "(?m)^"+d.Name+"  +"+d.Summary+"$", listed.stdout)
 		require.Contains(t, completed.stdout, d.Name+"\t"+d.Summary+"\n")
+	}
+}
+
+func TestExplainKnowsEveryCheckAndFault(t *testing.T) {
+	require.ElementsMatch(t, checkNames(), slices.Collect(maps.Keys(checkTexts)), "update checkTexts")
+	completed := call(t.Context(), "__complete", "explain", "").stdout
+	for _, name := range checkNames() {
+		text, hyphenated := explainWith(t, nil, name), strings.ReplaceAll(name, " ", "-")
+		require.Contains(t, strings.Join(strings.Fields(text), " "), "# "+name+": a check "+checkTexts[name])
+		require.Equal(t, text, explainWith(t, nil, strings.Fields(name)...))
+		require.Equal(t, text, explainWith(t, nil, hyphenated))
+		require.Contains(t, completed, "\n"+hyphenated+"\t")
+	}
+	for _, d := range fault.All() {
+		text := strings.Join(strings.Fields(explainWith(t, nil, d.Name)), " ")
+		require.Contains(t, text, "# "+d.Name+": a fault Effect: "+d.About+". "+d.Usage)
+		require.Contains(t, completed, "\n"+d.Name+"\t")
+	}
+	require.Contains(t, explainWith(t, nil, "HoldWrite"), "only in a trial")
+	require.Contains(t, explainWith(t, nil, "ExpireTokens"), "needs authentication")
+}
+
+func TestExplainAcceptsFaultsAsPrinted(t *testing.T) {
+	require.Equal(t, explainWith(t, nil, "HangDisk"), explainWith(t, nil, "HangDisk(alpha/m1)", "hangdisk", "hang-disk"))
+	require.Equal(t, explainWith(t, nil, "Kill")+explainWith(t, nil, "leaks"), explainWith(t, nil, "Kill(alpha/m1)", "leaks"))
+}
+
+func TestScenarioHidesCheckAndFault(t *testing.T) {
+	scenarios := []string{"calm", "rolling-restart"}
+	require.NotRegexp(t, "a check|a fault", explainWith(t, scenarios, scenarios...))
+	require.Contains(t, explainWith(t, scenarios, "RollingRestart"), "# RollingRestart: a fault\n")
+}
+
+func TestExplainSuggestsOnlySimilarNames(t *testing.T) {
+	for name, want := range map[string]string{
+		"freshnes": "the nearest: freshness", "stale-wach": "the nearest: stale-watch", "HungDisk": "the nearest: HangDisk",
+		"one-onwer": "the nearest: one owner", "keepalive": "the nearest: no-keepalive, DropKeepAlives", "clam": "the nearest: calm, Alarm",
+		"bananas": "or explain --help for the checks", "": "or explain --help for the checks",
+	} {
+		c := call(t.Context(), "explain", name)
+		require.Equal(t, exitUsage, c.code, name)
+		require.True(t, strings.HasSuffix(c.stderr, want+"\n"), c.stderr)
 	}
 }

@@ -1,0 +1,117 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/stormwatch/stormwatch/harness/fault"
+	"github.com/stormwatch/stormwatch/harness/internal/diagnosis"
+	"github.com/stormwatch/stormwatch/harness/names"
+	"github.com/stormwatch/stormwatch/internal/text"
+)
+
+// topic is something that explain describes without a run: a problem, a check or a fault.
+type topic struct {
+	name, kind, summary string
+	print               func(io.Writer)
+}
+
+const problemKind = "problem"
+
+func allTopics() []topic {
+	problems := mapSlice(diagnosis.All(), func(d diagnosis.Diagnosis) topic {
+		return topic{d.Name, problemKind, d.Summary, func(out io.Writer) { fmt.Fprintf(out, "# %s\n\n%s\n\n", d, d.Explanation()) }}
+	})
+	haproxy := topic{haproxyTopic, problemKind, "leave a bad member without changing the program", explainHAProxy}
+	return slices.Concat(problems, []topic{haproxy}, mapSlice(checkNames(), checkTopic), mapSlice(fault.All(), faultTopic))
+}
+
+// topicKey returns a name without what users type in several ways: case, spaces, hyphens, and the arguments of a fault.
+func topicKey(name string) string {
+	name, _, _ = strings.Cut(name, "(")
+	return strings.NewReplacer(" ", "", "-", "", "_", "").Replace(strings.ToLower(name))
+}
+
+// findTopic returns the topic that args begin with, and how many of them name it: the name of a check needs no quotes.
+func findTopic(args []string) (found topic, words int) {
+	const mostWords = 3
+	all := allTopics()
+	for words = min(mostWords, len(args)); words > 0; words-- {
+		name := strings.Join(args[:words], " ")
+		i := slices.IndexFunc(all, func(t topic) bool { return t.name == name })
+		if i < 0 && words == 1 {
+			i = slices.IndexFunc(all, func(t topic) bool { return topicKey(t.name) == topicKey(name) })
+		}
+		if i >= 0 {
+			return all[i], words
+		}
+	}
+	return topic{}, 0
+}
+
+// split divides explain's arguments into topics and the names of scenarios. A user's scenario may have the name of a problem: then both
+// are explained, or only the scenario if the output is a file. It hides any other topic, as rolling-restart does RollingRestart.
+func (ef *explainFlags) split(c Catalogue, args []string) (topics []topic, scenarios []string, err error) {
+	toFile := ef.json != "" || ef.dir != ""
+	for len(args) > 0 {
+		t, words := findTopic(args)
+		isTopic, isScenario := words > 0, words <= 1 && slices.Contains(c.scenarioNames(), args[0])
+		if isScenario {
+			scenarios = append(scenarios, args[0])
+			isTopic = t.name == args[0] && t.kind == problemKind && !toFile
+		}
+		switch {
+		case !isTopic && !isScenario:
+			return nil, nil, c.unknownTopic(args[0])
+		case isTopic && toFile:
+			return nil, nil, fmt.Errorf("--json and --dir apply only to scenarios, and %s is a %s: explain it without them", t.name, t.kind)
+		case isTopic && !slices.ContainsFunc(topics, func(other topic) bool { return other.name == t.name }):
+			topics = append(topics, t)
+		}
+		args = args[max(words, 1):]
+	}
+	if len(topics) > 0 && len(scenarios) == 0 && len(ef.managers) > 0 {
+		t := topics[0]
+		return nil, nil, fmt.Errorf("--managers applies only to scenarios, and %s is a %s: explain it without the flag", t.name, t.kind)
+	}
+	return topics, scenarios, nil
+}
+
+// unknownTopic returns the error for a name that explain does not know. It suggests only names that resemble it.
+func (c Catalogue) unknownTopic(name string) error {
+	const message = "no problem, check, fault or scenario is called %q; %s"
+	key := topicKey(name)
+	all := c.scenarioNames()
+	for _, t := range allTopics() {
+		if !slices.Contains(all, t.name) {
+			all = append(all, t.name)
+		}
+	}
+	similar := slices.DeleteFunc(slices.Clone(all), func(one string) bool { return len(key) < 3 || !strings.Contains(topicKey(one), key) })
+	if len(similar) == 0 {
+		similar = slices.DeleteFunc(all, func(one string) bool {
+			return len(key) > 2*len(one) || text.EditDistance(key, topicKey(one)) > max(2, len(key)/4)
+		})
+	}
+	if len(similar) == 0 {
+		return fmt.Errorf(message, name, "see list --problems, list --faults and list, or explain --help for the checks")
+	}
+	return fmt.Errorf(message, name, names.Offer(name, similar))
+}
+
+func explainTopics(out io.Writer, topics []topic) {
+	for _, t := range topics {
+		t.print(out)
+	}
+}
+
+// topicCompletions has hyphens in place of spaces, which would need quotes.
+func topicCompletions() []cobra.Completion {
+	return mapSlice(allTopics(), func(t topic) cobra.Completion {
+		return cobra.CompletionWithDesc(strings.ReplaceAll(t.name, " ", "-"), t.summary)
+	})
+}

@@ -1,0 +1,151 @@
+package cli
+
+import (
+	"io"
+	"maps"
+	"os"
+	"os/exec"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/harness/internal/config"
+)
+
+// withSubcommands returns a command and all that are below it.
+func withSubcommands(cmd *cobra.Command) []*cobra.Command {
+	all := []*cobra.Command{cmd}
+	for _, sub := range cmd.Commands() {
+		all = append(all, withSubcommands(sub)...)
+	}
+	return all
+}
+
+// helpAt returns the help of a command in a terminal of some width.
+func helpAt(t *testing.T, columns int, command ...string) string {
+	t.Helper()
+	t.Setenv("COLUMNS", strconv.Itoa(columns))
+	var out, errs strings.Builder
+	root := catalogue().command("stormwatch")
+	root.SetArgs(append(command, "--help"))
+	root.SetOut(&out)
+	root.SetErr(&errs)
+	require.NoError(t, root.Execute())
+	require.Empty(t, errs.String())
+	return out.String()
+}
+
+// refersToRun reports whether a command's help leaves a flag to that of run, since it describes a program.
+func refersToRun(cmd *cobra.Command, flag string) bool {
+	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
+	new(config.Program).AddFlags(flags)
+	return flags.Lookup(flag) != nil && slices.ContainsFunc(flagGroupsOf(cmd), func(g group) bool { return g.note != "" })
+}
+
+func groupNames(groups []group) (all []string) {
+	for _, g := range groups {
+		all = append(all, strings.Fields(g.names)...)
+	}
+	return all
+}
+
+func TestEveryCommandHasOneGroup(t *testing.T) {
+	commands := mapSlice(catalogue().command("mine").Commands(), (*cobra.Command).Name)
+	require.ElementsMatch(t, commands, groupNames(commandGroups), "update commandGroups")
+	require.Subset(t, commands, slices.Collect(maps.Keys(flagGroups)))
+}
+
+func TestEveryFlagHasOneGroup(t *testing.T) {
+	var all []string
+	for _, cmd := range withSubcommands(catalogue().command("mine")) {
+		var want, got []string
+		cmd.Flags().VisitAll(func(f *pflag.Flag) {
+			if !refersToRun(cmd, f.Name) {
+				want = append(want, f.Name)
+			}
+		})
+		for _, g := range flagGroupsOf(cmd) {
+			got = append(got, mapSlice(g.flags(cmd), func(f *pflag.Flag) string { return f.Name })...)
+		}
+		require.ElementsMatch(t, want, got, "update the flagGroups of %s", cmd.CommandPath())
+		all = append(all, want...)
+	}
+	for command, groups := range flagGroups {
+		require.Subset(t, all, groupNames(groups), "the flagGroups of %s name a flag that no command has", command)
+	}
+}
+
+func TestHelpFitsTheTerminal(t *testing.T) {
+	for _, cmd := range withSubcommands(catalogue().command("mine")) {
+		for _, columns := range []int{60, 80, 100} {
+			for line := range strings.SplitSeq(helpAt(t, columns, strings.Fields(cmd.CommandPath())[1:]...), "\n") {
+				require.LessOrEqual(t, len(line), columns, "%s: %s", cmd.CommandPath(), line)
+			}
+		}
+	}
+	require.Less(t, strings.Count(helpAt(t, 100, "run"), "\n"), strings.Count(helpAt(t, 80, "run"), "\n"))
+}
+
+func TestHelpWidthFollowsColumns(t *testing.T) {
+	for columns, want := range map[string]int{"": 80, "wide": 80, "0": 80, "-5": 80, "1": 40, "100": 100, "500": 120} {
+		t.Setenv("COLUMNS", columns)
+		require.Equal(t, want, helpWidth(io.Discard), "COLUMNS=%s", columns)
+	}
+}
+
+func TestFirstScreenTestsAProgram(t *testing.T) {
+	const example, rows = "\n  stormwatch run --exec './shop --etcd {alpha}' --keys keys.json\n", 24
+	root := helpAt(t, 80)
+	require.Less(t, strings.Count(root, "\n"), rows, "the prompt needs a line too")
+	require.Contains(t, root, example)
+	run := strings.Join(strings.Split(helpAt(t, 80, "run"), "\n")[:rows], "\n")
+	for _, text := range []string{example, "\n  --exec command ", "\n  --keys file ", "\n  --file file "} {
+		require.Contains(t, run, text)
+	}
+}
+
+func TestHelpStatesDefaultsForPrograms(t *testing.T) {
+	for _, command := range []string{"run", "try", "replay", "shrink", "soak", "bench"} {
+		help := strings.Join(strings.Fields(helpAt(t, 80, command)), " ")
+		require.Contains(t, help, "(default: embedded for a program, else virtual)", command)
+		require.NotContains(t, help, "(default: virtual)", command)
+		require.Contains(t, help, ", if there is no program)", command)
+	}
+	require.Contains(t, helpAt(t, 100, "lab"), "the names of the clusters (default: alpha,beta)\n")
+}
+
+func TestOnlyRunListsProgramFlags(t *testing.T) {
+	require.Contains(t, helpAt(t, 80, "run"), "\n  --ready-within ")
+	for _, command := range []string{"try", "replay", "shrink", "soak", "bench", "lab"} {
+		help := helpAt(t, 80, command)
+		require.NotContains(t, help, "--ready-within", command)
+		require.Regexp(t, `\nYour program:\n  .*stormwatch\.yaml.*\n  --file `, help, command)
+	}
+}
+
+func TestHiddenNamesStillComplete(t *testing.T) {
+	for _, line := range []string{"overlay", "matrix", "run --brief", "soak --blind", "explain --dir"} {
+		words := strings.Fields(line)
+		command, name := words[:len(words)-1], words[len(words)-1]
+		require.NotContains(t, helpAt(t, 80, slices.Clone(command)...), name)
+		offered := call(t.Context(), slices.Concat([]string{"__complete"}, command, []string{name[:len(name)-1]})...)
+		require.Contains(t, offered.stdout, name+"\t")
+	}
+	require.Contains(t, helpAt(t, 80, "overlay"), "\n  stormwatch overlay DIR")
+}
+
+func TestWrappedExampleKeepsItsArguments(t *testing.T) {
+	const example = `printf '%s|' try 'Kill(alpha/m1) for 1s' --exec './shop --etcd {alpha}' --restart  # a note`
+	script := strings.Join((&helpText{width: 40}).commandLines(example), "\n")
+	require.Contains(t, script, " \\\n    --exec './shop --etcd {alpha}' \\\n")
+	sh := exec.CommandContext(t.Context(), "sh", "-c", script)
+	sh.Stderr = os.Stderr
+	out, err := sh.Output()
+	require.NoError(t, err)
+	require.Equal(t, "try|Kill(alpha/m1) for 1s|--exec|./shop --etcd {alpha}|--restart|", string(out))
+}
