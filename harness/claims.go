@@ -6,7 +6,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// Claimer is a manager that owns the workload's locks or leaderships, see [Workload.Things].
+// Claimer is a manager that owns the workload's locks or leaderships, see [Workload.SetLocks].
 type Claimer interface {
 	// Claims returns what the manager currently believes it owns in the cluster. It must answer from memory, at once.
 	Claims(cluster string) []Claim
@@ -20,7 +20,7 @@ type ClaimPusher interface {
 	PushClaims(f func(cluster string, claims []Claim))
 }
 
-// Claim is a lock that a manager believes it owns.
+// Claim is a lock that a manager believes it owns. Make one with [NewClaim].
 type Claim struct {
 	// Thing is the subject of the lock.
 	Thing Subject
@@ -30,4 +30,9 @@ type Claim struct {
 	// Until is when the claim expires unless the manager hears from the cluster again. Code that acts as the owner compares it with the
 	// clock first. Zero: the claim does not expire.
 	Until time.Time
+}
+
+// NewClaim returns a claim on a lock, which the manager holds by a key under a lease. The claim does not expire unless Until is set.
+func NewClaim(lock Lock, key string, lease clientv3.LeaseID) Claim {
+	return Claim{Thing: lock.Subject, Key: key, Lease: lease}
 }

@@ -30,7 +30,7 @@ type (
 	// Program is one writer of a [Workload], with a Name and a function Run that gets a [Ledger].
 	Program = cluster.Program
 	// Lock is a lock or a leadership: a Subject, and the Prefix under which contenders put their keys.
-	Lock = cluster.Thing
+	Lock = cluster.Lock
 	// Pace spaces the writes of a [Program], and holds them while the load is paused.
 	Pace = cluster.Pace
 )

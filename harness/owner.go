@@ -72,7 +72,7 @@ func (o *ownerManager) contend(cluster string, follow followFunc) followFunc {
 // the lock after the new one has acquired it.
 func (o *ownerManager) ownsFunc(cluster string, lock Lock) func(owns bool) {
 	// The harness finds the owner's key and lease under this prefix.
-	claim := &Claim{Thing: lock.Subject, Key: lock.Prefix}
+	claim := new(NewClaim(lock, lock.Prefix, clientv3.NoLease))
 	return func(owns bool) {
 		o.mu.Lock()
 		defer o.mu.Unlock()

@@ -137,7 +137,7 @@ func recordClaims(t *testing.T, pushes bool, until func(now time.Time) time.Time
 	t.Helper()
 	workload := counters.Workload()
 	lock := harness.Lock{Subject: harness.Subject{Kind: "lock", Name: "l"}, Prefix: "/l/"}
-	workload.Things = []harness.Lock{lock}
+	workload.SetLocks(lock)
 	var mu sync.Mutex
 	var claims []harness.Claim
 	var push func(string, []harness.Claim)
@@ -162,7 +162,7 @@ func recordClaims(t *testing.T, pushes bool, until func(now time.Time) time.Time
 				push("alpha", all)
 			}
 		}
-		claim := harness.Claim{Thing: lock.Subject, Key: "/l/1", Lease: 1}
+		claim := harness.NewClaim(lock, "/l/1", 1)
 		if until != nil {
 			claim.Until = until(time.Now())
 		}

@@ -19,9 +19,9 @@ import (
 func vitess() harness.Candidate {
 	elections := *lock.Workload()
 	elections.Name, elections.Summary = "elections", "A leadership below the prefix that Vitess uses, and jobs that workers hold."
-	elections.Things = []harness.Lock{
-		{Subject: harness.Subject{Kind: lock.Leadership, Name: "scheduler"}, Prefix: "/vitess/elections/scheduler/locks/"},
-	}
+	elections.SetLocks(harness.Lock{
+		Subject: harness.Subject{Kind: lock.Leadership, Name: "scheduler"}, Prefix: "/vitess/elections/scheduler/locks/",
+	})
 	c := harness.NewOwner("vitess-election", harness.Mirror{Own: lead}, &elections)
 	c.Summary = "vitess.io/vitess/go/vt/topo/etcd2topo, WaitForLeadership (embedded engine only)"
 	c.NoCredentials = true

@@ -55,7 +55,7 @@ func (m *member) etcdClient(ctx context.Context) (client *clientv3.Client, err e
 	return client, err
 }
 
-// fetchToken makes the client.
+// logIn makes the client, which fetches a token if there are credentials.
 func (m *member) logIn(ctx context.Context) (*clientv3.Client, error) {
 	config := m.config
 	lifetime, cancel := context.WithCancel(config.Context)

@@ -27,18 +27,19 @@ var jobs = keyed.Kind{Name: Job, Prefix: "/jobs/"}
 // each load interval, one holds its job forever, two come and go, and one renames its job in a transaction. There is also another client's
 // key, which the manager must not touch.
 func Workload() *harness.Workload {
-	return &harness.Workload{
+	w := &harness.Workload{
 		Name:     "lock",
 		Summary:  "A lock and a leadership to compete for, jobs that workers hold under leases, and another client's key.",
 		Kinds:    []harness.Kind{{Name: Job, Every: 1}},
 		Prefixes: []string{jobs.Prefix},
-		Things: []harness.Lock{
-			{Subject: harness.Subject{Kind: Lock, Name: "backup"}, Prefix: "/locks/backup/"},
-			{Subject: harness.Subject{Kind: Leadership, Name: "scheduler"}, Prefix: "/leaders/scheduler/"},
-		},
 		Facts:    jobs.Facts,
 		Programs: programs,
 	}
+	w.SetLocks(
+		harness.Lock{Subject: harness.Subject{Kind: Lock, Name: "backup"}, Prefix: "/locks/backup/"},
+		harness.Lock{Subject: harness.Subject{Kind: Leadership, Name: "scheduler"}, Prefix: "/leaders/scheduler/"},
+	)
+	return w
 }
 
 func programs() []harness.Program {

@@ -53,7 +53,7 @@ func (c *directConn) close() {
 	c.active.Wait()
 }
 
-// RegisterService makes the unary methods of a service callable by [calls.Invoke].
+// RegisterService makes the unary methods of a service callable by [directConn.Invoke].
 func (c *directConn) RegisterService(d *grpc.ServiceDesc, service any) {
 	for _, m := range d.Methods {
 		c.methods = append(c.methods, method{"/" + d.ServiceName + "/" + m.MethodName, service, m.Handler})

@@ -14,7 +14,7 @@ import (
 // injectedFault is a fault that a command has injected. Times are on the world's clock; to is negative while the fault lasts.
 type injectedFault struct {
 	InForce
-	scheduled fault.Fault // as written in a schedule, see situated
+	scheduled fault.Fault // as written in a schedule, see withRole
 	injection *harness.Injection
 	from, to  time.Duration
 }

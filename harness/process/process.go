@@ -1,10 +1,10 @@
 // Package process is the engine whose members are processes of an unmodified etcd binary, of any version from 3.4 on.
 //
-//	client ──► sockets.Proxy ═ link ═► front ──► etcd's socket file        etcd ──► fsync, fdatasync ──► syncs
-//	           advertised               gRPC, JSON API: the fault points                 the points wal-save and apply
+//	client ──► sockets.Proxy ═ link ═► proxy.Server ──► etcd's socket file   etcd ──► fsync, fdatasync ──► syncs
+//	           advertised               gRPC, JSON API: the fault points                   the points wal-save and apply
 //	           client URL               of calls, watches and leases
 //
-// etcd's gateway, which turns JSON API requests into gRPC calls, calls the front too.
+// etcd's gateway, which turns JSON API requests into gRPC calls, calls the proxy.Server too.
 //
 // It needs Linux: the kernel asks the harness about each sync of a member (seccomp), and says which member has opened a connection.
 package process

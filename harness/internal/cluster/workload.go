@@ -23,7 +23,7 @@ type Workload struct {
 	Kinds []record.Kind
 	// Prefixes are the prefixes of the keys that the facts follow from. A manager that can watch any prefix watches these.
 	Prefixes []string
-	// Things are the locks or leaderships that managers can own. Each has at most one owner. Empty: none.
+	// Things are the locks or leaderships that managers can own. Each has at most one owner. Set them with [Workload.SetLocks].
 	Things []Thing
 	// Facts returns the facts derived from the values of all keys under the prefixes, by key. Managers of this repository use it.
 	Facts func(values map[string]string) Facts
@@ -32,10 +32,13 @@ type Workload struct {
 	// Programs makes the programs for one cluster. They run from before the manager starts until the world closes.
 	Programs func() []Program
 
-	leased    []string   // see Leased
+	leased    []string   // see LeasedKeys
 	templates []Template // see Templates
 	findsLock bool       // see WithLock
 }
+
+// SetLocks replaces the locks or leaderships that managers can own.
+func (w *Workload) SetLocks(locks ...Lock) { w.Things = locks }
 
 // WithLock returns a copy of a workload whose only lock is found during the run. If the workload has a lock, its prefix
 // says where.
@@ -114,7 +117,10 @@ type Program struct {
 	Run func(ctx context.Context, l *Ledger) error
 }
 
-// Thing is something that one manager at a time can own, for example a lock or a leadership.
+// Lock is a lock or a leadership, which one manager at a time can own.
+type Lock = Thing
+
+// Thing is a [Lock]. Users' code depends on this type, so it keeps its name.
 type Thing struct {
 	// Subject is its kind and name.
 	Subject record.Subject

@@ -1,8 +1,8 @@
 // Package control implements the control client. It has the manager's endpoints, credentials, links and fault points, but its own
 // connection to each member. So the record shows what the manager could have known.
 //
-//	manager ──┬── links, fault points ── members
-//	witness ──┘
+//	manager ─────────┬── links, fault points ── members
+//	control client ──┘
 package control
 
 import (
@@ -61,7 +61,7 @@ type Client struct {
 	OnWatch        func(member, prefix string, response clientv3.WatchResponse)
 
 	members    map[string]*memberClient
-	lastEpoch  int // the last result of Wanted
+	lastEpoch  int // the last result of Epoch
 	round      int // how often it has read
 	running    sync.WaitGroup
 	lastAnswer atomic.Int64 // when the last answer came

@@ -20,8 +20,8 @@ const (
 	Timeout  = 2 * time.Second
 )
 
-// A program is unavailable if Failures of any Window consecutive probes fail. Consecutive failures would not do: round robin over a bad
-// member fails every second or third request.
+// A program is unavailable if FailureThreshold of any Window consecutive probes fail. Consecutive failures would not do: round robin over
+// a bad member fails every second or third request.
 const (
 	FailureThreshold = 3
 	Window           = 20

@@ -1,7 +1,7 @@
 // Package proxy is a proxy in front of an etcd server. It terminates TLS and forwards every call and request.
 //
-//	client ──► Front ── gRPC, past interceptors on either side ──► etcd
-//	                 ── all else over HTTP ──► etcd
+//	client ──► Server ── gRPC, past interceptors on either side ──► etcd
+//	                  ── all else over HTTP ──► etcd
 package proxy
 
 import (
@@ -60,7 +60,7 @@ type Server struct {
 	wg         sync.WaitGroup
 }
 
-// These are the limits of etcd's own server. Like the interceptors, they decide how the front behaves toward clients.
+// These are the limits of etcd's own server. Like the interceptors, they decide how the proxy behaves toward clients.
 const (
 	minPingInterval = 5 * time.Second
 	maxRecvSize     = 2 << 20
@@ -115,7 +115,7 @@ func (s *Server) servePlain() {
 	both := cmux.New(s.listener)
 	requests, calls := both.Match(cmux.HTTP1()), both.Match(cmux.HTTP2())
 	s.Serve(calls)
-	// Each Serve returns when the front is closed, with an uninformative error.
+	// Each Serve returns when the proxy is closed, with an uninformative error.
 	s.wg.Go(func() { _ = s.http.Serve(requests) })
 	s.wg.Go(func() { _ = both.Serve() })
 }
@@ -144,13 +144,13 @@ func (s *Server) serveTLS() error {
 	return nil
 }
 
-// Serve accepts gRPC calls from another listener, until the front is closed.
+// Serve accepts gRPC calls from another listener, until the proxy is closed.
 func (s *Server) Serve(calls net.Listener) { s.wg.Go(func() { _ = s.grpcServer.Serve(calls) }) }
 
-// Address returns where the front listens.
+// Address returns where the proxy listens.
 func (s *Server) Address() string { return s.listener.Addr().String() }
 
-// Close ends all connections, and blocks until the front has fully stopped.
+// Close ends all connections, and blocks until the proxy has fully stopped.
 func (s *Server) Close() {
 	_ = s.listener.Close()
 	_ = s.http.Close()

@@ -20,7 +20,7 @@ import (
 // managerProxy is an extra address of a member, dedicated to one out-of-process manager. It records the traffic that the dialer and
 // interceptors record for an in-process manager:
 //
-//	client ──► Proxy ═ the manager's own link ═ the link of all clients ═► front ── the manager's interceptors ──► member
+//	client ──► Proxy ═ the manager's own link ═ the link of all clients ═► proxy.Server ── the manager's interceptors ──► member
 type managerProxy struct {
 	*Proxy
 	server *proxy.Server
@@ -48,7 +48,7 @@ func wireEndpoints[M members.Host](
 			return "", err
 		}
 		address, err := proxiesOf(m).managerAddress(w, onConnect, func(advertised string) string {
-			// A client may follow the member list, so the list must point to doors. Dead URLs stay unchanged.
+			// A client may follow the member list, so the list must point to its proxies. Dead URLs stay unchanged.
 			if own, err := endpoint(c.NameByAddress(strings.TrimPrefix(advertised, scheme))); err == nil {
 				return own
 			}

@@ -82,7 +82,7 @@ func testManagerProxy(t *testing.T, e harness.Engine, secured bool) {
 	require.NoError(t, err)
 	defer c.Close()
 	require.NoError(t, c.Sync(t.Context()))
-	require.Equal(t, endpoints, slices.Sorted(slices.Values(c.Endpoints())), "the member list names the doors")
+	require.Equal(t, endpoints, slices.Sorted(slices.Values(c.Endpoints())), "the member list names the proxies")
 	events := c.Watch(t.Context(), "k", clientv3.WithCreatedNotify())
 	<-events
 	_, err = c.Put(t.Context(), "k", "v")
@@ -101,7 +101,7 @@ func testManagerProxy(t *testing.T, e harness.Engine, secured bool) {
 		require.True(t, r.Leases[0].Returned)
 	})
 
-	// The JSON API leads to the same doors.
+	// The JSON API leads to the same proxies.
 	web := http.Client{Transport: &http.Transport{TLSClientConfig: config, DisableKeepAlives: true}}
 	response, err := web.Post(endpoints[0]+"/v3/cluster/member/list", "application/json", bytes.NewReader([]byte("{}")))
 	require.NoError(t, err)

@@ -30,7 +30,7 @@ type Observations struct {
 	Faults, ClientFaults, ReadOnly []Span // see Times
 	Cut                            []Cut
 	Reads, Updates, Leases         []Answer
-	// Restored are the instants after which everything must be read again, and Unsure the times in which the true state is unknown.
+	// Restored are the instants after which everything must be read again, and Unknown the times in which the true state is unknown.
 	Restored []time.Duration
 	Unknown  []Span
 }

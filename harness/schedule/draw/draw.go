@@ -6,7 +6,7 @@
 //
 // The storm is a sequence of incidents, which may overlap. An incident is a few steps that belong together, such as the reset of every
 // member with a compaction meanwhile; the table is in incidents.go, each with its weight. The most frequent incident is a single fault of
-// any kind; those weights are in the table of package kinds. Step lengths are drawn around the intervals that matter (see lengths in
+// any kind; those weights are in the table of package kinds. Step lengths are drawn around the intervals that matter (see lengthOf in
 // drawer.go): shorter than an election, as long as a recovery, longer than a keepalive, a quarantine, or a lease.
 //
 // If a cluster should keep its quorum, a step that would cost it is not added: quorum.go counts the disabled members at each instant.
