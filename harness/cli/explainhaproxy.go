@@ -1,21 +1,14 @@
 package cli
 
 import (
-	_ "embed"
 	"fmt"
 	"io"
-	"strings"
 
-	"github.com/stormwatch/stormwatch/deploy"
+	"github.com/stormwatch/stormwatch/harness/internal/diagnosis"
 )
 
 // haproxyTopic is the argument of explain that is neither a problem nor a scenario.
 const haproxyTopic = "haproxy"
 
-//go:embed explainhaproxy.md
-var haproxyText string
-
 // explainHAProxy prints what HAProxy fixes and costs, and the configuration that --haproxy starts.
-func explainHAProxy(out io.Writer) {
-	fmt.Fprintf(out, "%s\n```text\n%s```\n\n", strings.ReplaceAll(haproxyText, "\r\n", "\n"), deploy.HAProxy())
-}
+func explainHAProxy(out io.Writer) { fmt.Fprintf(out, "%s\n\n", diagnosis.HAProxy()) }

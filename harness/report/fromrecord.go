@@ -25,6 +25,8 @@ func NewRun(r *harness.Result, schedule string) Run {
 		run.Recovery, run.Bound = -1, format.Ms(r.Bound)
 		if r.Recovery >= 0 {
 			run.Recovery = format.Ms(r.Recovery)
+		} else {
+			run.Waited = format.Ms(r.Waited)
 		}
 	}
 	if r.Record != nil && len(r.Record.Clusters) > 0 {

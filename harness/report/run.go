@@ -24,6 +24,8 @@ type Run struct {
 	// negative if the view was not fresh again in time.
 	Recovery float64 `json:"recovery_ms,omitempty"`
 	Bound    float64 `json:"bound_ms,omitempty"`
+	// Waited is how long the run waited for a recovery that did not come. It is zero otherwise, and in the files of older releases.
+	Waited float64 `json:"waited_ms,omitempty"`
 	// MaxStaleness is the largest staleness of any cluster's view after it was complete for the first time.
 	MaxStaleness float64 `json:"max_staleness_ms,omitempty"`
 	// Wall is how long the run took by the wall clock, Virtual how long by the engine's clock. Where time is real, they differ only by the

@@ -42,7 +42,7 @@ func testResult() *harness.Result {
 	}
 	return &harness.Result{
 		Scenario: "calm", Engine: "virtual", Manager: "mine", Workload: "services", Seed: 3, Outcome: record.Failed, Recovery: -1,
-		Bound: at(8),
+		Bound: at(8), Waited: at(8.5),
 		Verdicts: []record.Verdict{{
 			Oracle: "freshness", Outcome: record.Failed, Rule: "stale view", Evidence: "alpha: old", Cluster: "alpha", At: at(4.2),
 			Wrong: []record.Wrong{{Cluster: "alpha", From: at(4.2), To: at(5)}},
@@ -56,6 +56,7 @@ func TestNewRunConvertsRecord(t *testing.T) {
 	require.Equal(t, Format, r.Format)
 	require.Equal(t, -1.0, r.Recovery, "it never came")
 	require.Equal(t, 8000.0, r.Bound)
+	require.Equal(t, 8500.0, r.Waited)
 	rec := r.Record
 	require.Equal(t, 10000.0, rec.End)
 	require.Equal(t, []Fault{

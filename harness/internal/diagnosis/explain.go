@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/stormwatch/stormwatch/deploy"
 )
 
 // explanations has a file for each diagnosis: the cause, the fix, and the settings by library. It is printed as it is, so its lines are
@@ -12,6 +14,14 @@ import (
 //
 //go:embed explain/*.md
 var explanations embed.FS
+
+//go:embed haproxy.md
+var haproxy string
+
+// HAProxy returns, in plain Markdown, what HAProxy fixes and costs, and the configuration that --haproxy starts.
+func HAProxy() string {
+	return strings.ReplaceAll(haproxy, "\r\n", "\n") + "\n```text\n" + deploy.HAProxy() + "```"
+}
 
 // untested matches the libraries whose settings examples/settings does not run.
 var untested = regexp.MustCompile(`jetcd|Rust|client-go|controller-runtime`)

@@ -49,7 +49,7 @@ func Recoveries(to io.Writer, format string, list []*bench.Series) error {
 			half, _ := sum.Took.Quantile(0.5)
 			most, _ := sum.Took.Quantile(0.99)
 			median, p99, bound = addPoint(median, half, y), addPoint(p99, most, y), addPoint(bound, sum.Bound, y)
-			p.rows = append(p.rows, row{s.Manager, fmt.Sprintf("median %s, p99 %s, bound %s, never %d of %d",
+			p.rows = append(p.rows, row{s.Manager, fmt.Sprintf("median %s, p99 %s, bound %s, %d of %d still stale",
 				inSeconds(half), inSeconds(most), inSeconds(sum.Bound), sum.Never, len(sum.Took))})
 		}
 		p.series = []series{
@@ -77,7 +77,7 @@ func addPoint(points plotter.XYs, took time.Duration, y float64) plotter.XYs {
 // inSeconds writes how long something took.
 func inSeconds(took time.Duration) string {
 	if took == bench.Never {
-		return "never"
+		return "still stale"
 	}
 	return fmt.Sprintf("%.3f s", took.Seconds())
 }

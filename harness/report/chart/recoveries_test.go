@@ -38,8 +38,9 @@ func TestRecoveriesChartHasRowPerManager(t *testing.T) {
 	var svg strings.Builder
 	require.NoError(t, Recoveries(&svg, "svg", testSeries()[2:]))
 	for _, text := range []string{
-		"hung-leader-disk: HangDisk(alpha/leader), virtual", "reference", "median 1.240 s, p99 1.960 s, bound 13.000 s, never 0 of 100",
-		"naive", "median 1.436 s, p99 never, bound 13.000 s, never 25 of 100", "bound: what the fault allows",
+		"hung-leader-disk: HangDisk(alpha/leader), virtual", "reference",
+		"median 1.240 s, p99 1.960 s, bound 13.000 s, 0 of 100 still stale",
+		"naive", "median 1.436 s, p99 still stale, bound 13.000 s, 25 of 100 still stale", "bound: what the fault allows",
 	} {
 		require.Contains(t, svg.String(), ">"+text+"</text>")
 	}

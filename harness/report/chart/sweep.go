@@ -64,7 +64,7 @@ func Sweep(to io.Writer, format string, list []*bench.Series) error {
 		}
 		panels = append(panels, p)
 	}
-	if err := paint(to, format, "Quantiles that never recovered are not drawn", panels); err != nil {
+	if err := paint(to, format, "Quantiles that were still stale at the end are not drawn", panels); err != nil {
 		return fmt.Errorf("draw a sweep: %w", err)
 	}
 	return nil

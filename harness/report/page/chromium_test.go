@@ -11,6 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness/internal/browser"
+	"github.com/stormwatch/stormwatch/harness/internal/rule"
+	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/report"
 	"github.com/stormwatch/stormwatch/harness/report/page"
 	"github.com/stormwatch/stormwatch/harness/report/page/internal/sample"
@@ -30,7 +32,6 @@ func TestReportPageInBrowser(t *testing.T) {
 		p := open(t, b, three, page.Options{})
 		require.Equal(t, []string{"naive", "naive", "reference"},
 			browser.Eval[[]string](p, `[...document.querySelectorAll(".run td:nth-child(3)")].map(e => e.textContent)`))
-		p.Do(click("#run-1 .open"))
 		require.Equal(t, "For 17 seconds the program showed old data while claiming to be up to date.", text(p, ".sentence"))
 		require.Equal(t, "stormwatch run hung-leader-disk --manager naive", text(p, `[data-is="again"]`))
 		require.Equal(t, "2s for 18s HangDisk(alpha/leader)\n", text(p, `[data-is="schedule"]`))
@@ -68,10 +69,21 @@ func TestReportPageInBrowser(t *testing.T) {
 
 	t.Run("shows and finds the problems of a run", func(t *testing.T) {
 		p := open(t, b, []report.Run{diagnosedRun("a", "stale-watch"), diagnosedRun("b", "no-keepalive")}, page.Options{})
+		require.Positive(t, browser.Eval[float64](p, `document.querySelector("#run-1 svg.lanes").getBoundingClientRect().height`),
+			"the first problem's timeline is open")
 		p.Do(click("#run-2 .open"))
 		require.Regexp(t, "^no-keepalive: .*"+symptom+"Fix: ", text(p, "#run-2 .problems"))
 		p.Do(chromedp.KeyEvent("/"), chromedp.KeyEvent("stale-watch"))
 		require.Equal(t, "1 of 2 runs", text(p, "#count"))
+	})
+
+	t.Run("shows what trials have covered", func(t *testing.T) {
+		r := sample.HungLeader()
+		r.Verdicts = append(r.Verdicts,
+			record.Verdict{Oracle: rule.Impact, Outcome: record.NotAsked, Rule: rule.Trials, Evidence: "9 trials passed"})
+		p := open(t, b, []report.Run{r}, page.Options{})
+		require.Equal(t, "9 trials passed", text(p, `[data-is="verdicts"] li:last-child`))
+		require.Equal(t, "1 passed, 1 skipped", text(p, `.columns summary`))
 	})
 
 	t.Run("gives staleness the scale of what is shown", func(t *testing.T) {
@@ -109,7 +121,7 @@ func TestReportPageInBrowser(t *testing.T) {
 		}
 		require.Equal(t, []string{"run-1", "run-2", "run-3"}, ids(), "what did not pass comes first")
 		p.Do(click("th:nth-child(7) button"))
-		require.Equal(t, []string{"run-2", "run-3", "run-1"}, ids(), "no recovery, three seconds, never")
+		require.Equal(t, []string{"run-2", "run-3", "run-1"}, ids(), "no recovery, three seconds, not in time")
 		require.Equal(t, "ascending", browser.Eval[string](p, `document.querySelector("th:nth-child(7)").getAttribute("aria-sort")`))
 		p.Do(click("th:nth-child(7) button"))
 		require.Equal(t, []string{"run-1", "run-3", "run-2"}, ids())
@@ -117,6 +129,7 @@ func TestReportPageInBrowser(t *testing.T) {
 
 	t.Run("follows the keyboard", func(t *testing.T) {
 		p := open(t, b, three, page.Options{})
+		p.Do(click("#run-1 .open")) // closes it
 		p.Do(focusOn("#run-1 .open"), chromedp.KeyEvent(kb.ArrowDown), chromedp.KeyEvent(kb.ArrowDown), chromedp.KeyEvent(kb.ArrowUp))
 		require.Equal(t, "run-2", browser.Eval[string](p, `document.activeElement.closest("tbody").id`))
 		p.Do(chromedp.KeyEvent(kb.ArrowUp), chromedp.KeyEvent(kb.Enter))
@@ -241,8 +254,8 @@ func TestReportPageInBrowser(t *testing.T) {
 		const most = 5 * 2000
 		require.Less(t, browser.Eval[float64](p, `performance.getEntriesByType("navigation")[0].loadEventEnd`), float64(most))
 		began := browser.Eval[float64](p,
-			`(() => { const t = performance.now(); document.querySelector(".open").click(); document.body.offsetHeight; `+
-				`return performance.now() - t; })()`)
+			`(() => { const t = performance.now(); document.querySelector("#run-2 .open").click(); `+
+				`document.body.offsetHeight; return performance.now() - t; })()`)
 		require.Less(t, began, float64(most), "to open a run, in milliseconds")
 	})
 }

@@ -1,7 +1,8 @@
 // Package page makes a page of runs: one HTML file that needs no network, for people to look at.
 //
 //	[]report.Run ──► their problems, and a table of all runs, sorted and filtered
-//	             └─► each run: its lanes (package lanes), its verdicts, how to run it again, its transcript
+//	             ├─► each run: its lanes (package lanes), its verdicts, how to run it again, its transcript
+//	             └─► the text of each fix
 //
 // A content security policy allows only the page's own style sheet and script, by their hashes. The data of all runs is JSON in one script
 // element, and a run's elements are built when the reader opens it, so a page of fifty runs loads quickly.
@@ -47,8 +48,9 @@ type Options struct {
 }
 
 // Write writes the page of runs, grouped by what happened in them: first the failures, worst first, then the runs that were not judged,
-// then the others. The page begins with the diagnoses and, for a single run, with what happened in it, in plain words. The same runs always
-// give the same page. It returns an error if w does, or if a run cannot be written as JSON.
+// then the others. The page begins with the diagnoses and, for a single run, with what happened in it, in plain words. It opens on the run
+// of the first problem, and ends with the text of each fix. The same runs always give the same page. Write returns an error if w does, or
+// if a run cannot be written as JSON.
 func Write(w io.Writer, runs []report.Run, o Options) error {
 	title, about := "Stormwatch", ""
 	if len(runs) == 1 {
@@ -58,7 +60,10 @@ func Write(w io.Writer, runs []report.Run, o Options) error {
 	if o.Most <= 0 {
 		o.Most = 200
 	}
-	groups := groupByCause(selectRuns(runs, o.Most))
+	problems, groups := problemsOf(runs...), groupByCause(selectRuns(runs, o.Most))
+	if len(problems) > 0 {
+		problems[0].moveRunToTop(groups) // the page opens on its first run
+	}
 	selected := slices.Concat(groups...)
 	data, err := dataOf(selected, o.Live != "")
 	if err != nil {
@@ -72,6 +77,7 @@ func Write(w io.Writer, runs []report.Run, o Options) error {
 		Title, Policy, Summary, About, Left string
 		Style, Live, Data, Script           template.HTML
 		Problems                            []problem
+		Fixes                               []fix
 		Legend                              []lanes.Key
 		Filters                             []filter
 		Runs                                int
@@ -80,7 +86,8 @@ func Write(w io.Writer, runs []report.Run, o Options) error {
 		Title: o.Title,
 		Policy: "default-src 'none'; base-uri 'none'; form-action 'none'; connect-src " + connect +
 			"; style-src " + hash(style) + "; script-src " + hash(script),
-		Problems: problemsOf(runs...), Summary: summary(runs), About: about, Left: omittedNote(runs, selected), Live: o.Live,
+		Problems: problems, Fixes: fixesOf(problems),
+		Summary: summary(runs), About: about, Left: omittedNote(runs, selected), Live: o.Live,
 		Style:  template.HTML("<style>" + style + "</style>"),
 		Script: template.HTML("<script>" + script + "</script>"),
 		Data:   template.HTML(`<script type="application/json" id="data">` + data + "</script>"),

@@ -135,13 +135,16 @@
     at("sentence").className = "sentence " + outcome.replace(" ", "-");
     at("picture").hidden = at("transcript").hidden = !run.svg;
     at("unkept").hidden = Boolean(run.svg) || outcome === "not judged" || outcome === "skipped";
-    for (const v of run.verdicts) {
+    const isNote = v => v.rule === "trials"; // it says what the trials have covered, and is no check
+    const checks = run.verdicts.filter(v => !isNote(v));
+    for (const v of checks) {
       const item = element("li");
       item.append(element("span", "verdict " + v.outcome.replace(" ", "-"), mark(v.outcome) + " " + v.oracle), " ", word(v.outcome));
       if (v.evidence) item.append(": " + v.evidence);
       (v.outcome === "failed" || v.outcome === "not judged" ? at("verdicts") : at("others")).append(item);
     }
-    at("others").parentElement.querySelector("summary").textContent = summaryOf(run.verdicts);
+    at("verdicts").append(...run.verdicts.filter(isNote).map(v => element("li", "", v.evidence)));
+    at("others").parentElement.querySelector("summary").textContent = summaryOf(checks);
     at("verdicts").parentElement.hidden = !run.verdicts.length;
     at("others").parentElement.hidden = !at("others").children.length;
     fill(root, run);
@@ -149,10 +152,11 @@
   }
 
   // problem is an item of a list of problems, like those in the header.
-  function problem({title, symptom, fix}) {
+  function problem({title, symptom, fix, name}) {
     const item = element("li");
     item.append(element("h2", "", title), element("p", "", symptom));
-    if (fix) item.appendChild(element("p")).append(element("strong", "", "Fix:"), " " + fix);
+    const link = Object.assign(element("a", "", "details"), {href: "#fix-" + name});
+    if (fix) item.appendChild(element("p")).append(element("strong", "", "Fix:"), ` ${fix} (`, link, ")");
     return item;
   }
 
@@ -262,7 +266,8 @@
   }
 
   filter();
-  const named = byId.has(location.hash.slice(1)) ? location.hash.slice(1) : bodies.length === 1 ? bodies[0].id : "";
+  const first = bodies.length === 1 || bodies[0]?.dataset.verdict === "failed" ? bodies[0].id : ""; // it shows the first problem
+  const named = byId.has(location.hash.slice(1)) ? location.hash.slice(1) : first;
   if (named) toggle(named, true);
   addEventListener("hashchange", () => toggle(location.hash.slice(1), true));
 
@@ -281,7 +286,7 @@
     const answer = await fetch(location.pathname);
     if (!answer.ok) throw new Error((await answer.json()).error);
     const next = new DOMParser().parseFromString(await answer.text(), "text/html");
-    for (const now of document.querySelectorAll("header, #live [id]")) {
+    for (const now of document.querySelectorAll("header, #fixes, #live [id]")) {
       const later = now.id ? next.getElementById(now.id) : next.querySelector("header");
       if (now.innerHTML !== later.innerHTML) now.replaceChildren(...later.childNodes);
     }

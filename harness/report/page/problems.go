@@ -1,17 +1,24 @@
 package page
 
 import (
+	"reflect"
 	"slices"
 
+	"github.com/stormwatch/stormwatch/harness/internal/diagnosis"
 	"github.com/stormwatch/stormwatch/harness/internal/rank"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/report"
 )
 
-// problem is a bug of a client. Seen lists its runs, if there are several to choose from.
+// problem is a bug of a client.
 type problem struct {
 	rank.Description
-	Seen string `json:"-"`
+	Name    string `json:"name,omitempty"` // of its diagnosis; empty if it has none
+	Seen    string `json:"-"`              // its runs, if there are several to choose from
+	Trial   string `json:"-"`              // the schedule of the trial that has shown it, if any
+	HAProxy bool   `json:"-"`              // HAProxy usually fixes it
+
+	worst report.Run
 }
 
 // problemsOf returns the problems of some runs, the worst first. It returns none if no failure has a diagnosis, as in older files.
@@ -23,7 +30,11 @@ func problemsOf(runs ...report.Run) []problem {
 	}
 	severalManagers := slices.ContainsFunc(runs, func(r report.Run) bool { return r.Manager != runs[0].Manager })
 	for _, p := range all {
-		one := problem{Description: rank.Describe(p.Verdict)}
+		one := problem{Description: rank.Describe(p.Verdict), Name: p.Verdict.Diagnosis, Trial: p.Verdict.Trial, worst: p.Worst}
+		if d, ok := diagnosis.Find(one.Name); ok {
+			one.Fix = d.Fix // without the command that explains it
+			one.HAProxy = diagnosis.AboutFailover(d.Name) && (p.Worst.Record == nil || !p.Worst.Record.Replicas)
+		}
 		if p.Verdict.Symptom == "" { // the run's verdicts have the rest
 			one.Symptom = rank.Headline(one.Symptom)
 		}
@@ -38,6 +49,23 @@ func problemsOf(runs ...report.Run) []problem {
 		list = append(list, one)
 	}
 	return list
+}
+
+// moveRunToTop moves the run that shows a problem, and its group, to the top.
+func (p problem) moveRunToTop(groups [][]report.Run) {
+	for g, runs := range groups {
+		if r := slices.IndexFunc(runs, func(r report.Run) bool { return reflect.DeepEqual(r, p.worst) }); r >= 0 {
+			moveToTop(runs, r)
+			moveToTop(groups, g)
+			return
+		}
+	}
+}
+
+func moveToTop[T any](list []T, i int) {
+	top := list[i]
+	copy(list[1:], list[:i])
+	list[0] = top
 }
 
 // failures returns the failed verdicts of a failed run.

@@ -2,6 +2,7 @@ package page_test
 
 import (
 	"html"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -34,7 +35,7 @@ func header(t *testing.T, runs ...report.Run) string {
 func TestPageHeaderStartsWithDiagnosis(t *testing.T) {
 	d, _ := diagnosis.Find("stale-watch")
 	above, _, _ := strings.Cut(header(t, diagnosedRun("a", d.Name)), `class="summary"`)
-	require.Contains(t, above, "<h2>"+d.String()+"</h2><p>"+html.EscapeString(symptom)+"</p><p><strong>Fix:</strong> "+d.Advice())
+	require.Contains(t, above, "<h2>"+d.String()+"</h2><p>"+html.EscapeString(symptom)+"</p><p><strong>Fix:</strong> "+d.Fix)
 }
 
 func TestIndexListsEachProblemOnce(t *testing.T) {
@@ -60,6 +61,39 @@ func TestSavedRunsGiveTheSameProblems(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, header(t, saved...), "<h2>no-keepalive: ")
 	require.Equal(t, header(t, runs...), header(t, saved...))
+}
+
+func TestPageHoldsEachFix(t *testing.T) {
+	words := func(text string) string { return strings.Join(regexp.MustCompile(`\w+`).FindAllString(text, -1), " ") }
+	for _, d := range diagnosis.All() {
+		body, data, _ := strings.Cut(render(t, []report.Run{diagnosedRun("a", d.Name)}, page.Options{}), "<script")
+		require.NotContains(t, body+data, "stormwatch explain", d.Name)
+		_, fixes, _ := strings.Cut(body, `<section id="fixes">`)
+		require.NotRegexp(t, "`|\n- |<p>[-#]", fixes, "%s has Markdown that is not rendered", d.Name)
+		shown := words(html.UnescapeString(regexp.MustCompile(`<[^>]*>`).ReplaceAllString(fixes, " ")))
+		for part := range strings.SplitSeq(d.Explanation(), "`stormwatch explain haproxy` prints") {
+			require.Contains(t, shown, words(part), d.Name)
+		}
+		require.Equal(t, diagnosis.AboutFailover(d.Name), strings.Contains(fixes, "listen etcd"), "%s and HAProxy", d.Name)
+		for _, link := range regexp.MustCompile(`href="#?([^"]*)"`).FindAllStringSubmatch(body, -1) {
+			require.Contains(t, body, ` id="`+link[1]+`"`, "%s has a dead link", d.Name)
+		}
+	}
+}
+
+// Problems about failover come last, even if they have more runs.
+func TestFirstRunShowsFirstProblem(t *testing.T) {
+	runs := []report.Run{diagnosedRun("a", "stale-watch"), diagnosedRun("b", "stale-watch"), diagnosedRun("c", "watch-gap")}
+	require.Regexp(t, `Problems">\n<li><h2>watch-gap`, header(t, runs...))
+	require.Contains(t, render(t, runs, page.Options{}), `id="run-1" data-scenario="c"`)
+}
+
+func TestTableShowsHowLongRunWaited(t *testing.T) {
+	waited, older := sample.HungLeader(), sample.HungLeader()
+	waited.Waited, older.Bound = 45_000, 12_000
+	text := render(t, []report.Run{waited, older}, page.Options{})
+	require.Contains(t, text, ">&gt;45.000s<")
+	require.Contains(t, text, ">&gt;12.000s<", "without a record of the wait, the bound is the least that is known")
 }
 
 func TestRunsWithoutDiagnosesListNoProblems(t *testing.T) {

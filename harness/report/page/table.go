@@ -70,15 +70,15 @@ func heading(r report.Run) string {
 	return strings.TrimSuffix(rank.OutcomeText(r.Outcome)+": "+rank.Headline(r.Cause), ": ")
 }
 
-// setRecovery fills in the longest recovery and its bound. Runs without one are sorted before all others, and runs that never recovered
-// last.
+// setRecovery fills in the longest recovery and its bound. Runs without one are sorted before all others, and runs that did not
+// recover last. For those it shows how long the run waited.
 func (rw *row) setRecovery(r report.Run) {
 	if rw.RecoveryKey, rw.BoundKey = -1, -1; r.Bound <= 0 {
 		return
 	}
 	rw.Bound, rw.BoundKey = format.Seconds(r.Bound), r.Bound
 	if rw.Recovery, rw.RecoveryKey = format.Seconds(r.Recovery), r.Recovery; r.Recovery < 0 {
-		rw.Recovery, rw.RecoveryKey = "never", 1e15
+		rw.Recovery, rw.RecoveryKey = ">"+format.Seconds(max(r.Waited, r.Bound)), 1e15
 	}
 }
 

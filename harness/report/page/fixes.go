@@ -1,0 +1,63 @@
+package page
+
+import (
+	"html/template"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/stormwatch/stormwatch/harness/internal/diagnosis"
+)
+
+// fix is a section with the full text of a fix. The reader of a page may not have Stormwatch, so the page cannot refer to its commands.
+type fix struct {
+	ID, Title string
+	Text      template.HTML
+}
+
+func fixID(name string) string { return "fix-" + name }
+
+// haproxyCommand is how an explanation refers to the text about HAProxy.
+const haproxyCommand = "`stormwatch explain haproxy` prints"
+
+// fixesOf returns the fixes of some problems, and the text about HAProxy if a problem or its fix refers to it.
+func fixesOf(problems []problem) (list []fix) {
+	needsHAProxy := slices.ContainsFunc(problems, func(p problem) bool { return p.HAProxy })
+	for _, p := range problems {
+		if d, ok := diagnosis.Find(p.Name); ok {
+			list = append(list, fix{fixID(d.Name), d.String(), toHTML(d.Explanation())})
+			needsHAProxy = needsHAProxy || strings.Contains(d.Explanation(), haproxyCommand)
+		}
+	}
+	if needsHAProxy {
+		title, text, _ := strings.Cut(diagnosis.HAProxy(), "\n\n")
+		list = append(list, fix{fixID("haproxy"), strings.TrimPrefix(title, "# "), toHTML(text)})
+	}
+	return list
+}
+
+// toHTML renders the Markdown that explanations use: paragraphs, flat lists, code spans, and one block of code at the end.
+func toHTML(markdown string) template.HTML {
+	var b strings.Builder
+	prose, code, hasCode := strings.Cut(markdown, "\n\n```text\n")
+	for block := range strings.SplitSeq(prose, "\n\n") {
+		if items, ok := strings.CutPrefix(block, "- "); ok {
+			b.WriteString("<ul><li>" + strings.ReplaceAll(inlineHTML(items), "\n- ", "</li>\n<li>") + "</li></ul>\n")
+		} else if rest, ok := strings.CutPrefix(block, "Fix: "); ok {
+			b.WriteString("<p><strong>Fix:</strong> " + inlineHTML(rest) + "</p>\n")
+		} else {
+			b.WriteString("<p>" + inlineHTML(block) + "</p>\n")
+		}
+	}
+	if hasCode {
+		b.WriteString(`<pre tabindex="0">` + template.HTMLEscapeString(strings.TrimSuffix(code, "```")) + "</pre>\n")
+	}
+	return template.HTML(b.String())
+}
+
+var codeSpan = regexp.MustCompile("`([^`]+)`")
+
+func inlineHTML(text string) string {
+	link := `<a href="#` + fixID("haproxy") + `">The section on HAProxy</a> has`
+	return codeSpan.ReplaceAllString(strings.ReplaceAll(template.HTMLEscapeString(text), haproxyCommand, link), "<code>$1</code>")
+}
