@@ -108,5 +108,5 @@ func TestStateReportsInvalidRemoteView(t *testing.T) {
 	}
 	out := r.finish()
 	require.Equal(t, record.NotAsked, out.Result.Outcome)
-	require.Contains(t, out.Result.Cause, "never joined")
+	require.Contains(t, out.Result.Cause, "did not join")
 }

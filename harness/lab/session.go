@@ -174,7 +174,7 @@ func (s *session) skipReason() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.waiting != "" {
-		return "the client never joined: " + s.waiting
+		return "the client did not join: " + s.waiting
 	}
 	return "there was no client to judge; name one with --view or --manager"
 }

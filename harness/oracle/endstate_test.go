@@ -221,10 +221,10 @@ func TestParentsGetEveryKindOfChild(t *testing.T) {
 	edited := JudgeBy(run(killedAt20, all(unfinishedParent...), all(edits...), listedAt(150)), EndState{})
 	require.Equal(t, at(19), edited[0].At, "the diagnosis looks for a reconcile from then on")
 	checkEndState(t, "unfinished", map[string]endStateCase{
-		"every parent is edited":        {unfinishedParent, edits, fail, "Database b never got its Secret"},
+		"every parent is edited":        {unfinishedParent, edits, fail, "Database b had not got its Secret"},
 		"it saw only the new spec":      {childless, edits, pass, ""},
 		"the next leader saw only that": {unfinishedParent, append(events{leads(35, 160)}, edits...), pass, ""},
-		"a child is missing":            {unfinishedParent, nil, fail, "Database b never got its Secret"},
+		"a child is missing":            {unfinishedParent, nil, fail, "Database b had not got its Secret"},
 		"it comes after a backlog":      {unfinishedParent, events{secret(45, record.Created, "b2")}, pass, ""},
 		"no log shows its creation":     {unfinishedParent, events{listedAt(150), secret(150, record.Found, "b2")}, pass, ""},
 		"the parent was deleted":        {unfinishedParent, events{deleteParent(40, "b")}, pass, ""},
@@ -239,7 +239,7 @@ func TestParentsGetEveryKindOfChild(t *testing.T) {
 		},
 		"it may retry after a minute": {unfinishedParent, events{listedAt(75)}, skip, "may still retry"},
 		"a heartbeat is no backlog": {
-			unfinishedParent, events{setStatus(5, "a", ""), setStatus(149, "a", "")}, fail, "never got",
+			unfinishedParent, events{setStatus(5, "a", ""), setStatus(149, "a", "")}, fail, "had not got",
 		},
 		"the child was scaled": {
 			unfinishedParent, events{secret(21, record.Created, "b2"), scaled(25, "Secret", "b2")}, pass, "",
@@ -251,7 +251,7 @@ func TestParentsGetEveryKindOfChild(t *testing.T) {
 		"it stays as others began": {
 			childless,
 			events{setStatus(1.5, "a", "phase New"), setStatus(20, "b", "phase New")},
-			fail, "never got",
+			fail, "had not got",
 		},
 		"its first child has failed": {
 			unfinishedParent,

@@ -85,7 +85,7 @@ var table = []Diagnosis{
 		byRule(rule.DeletedInUse),
 	},
 	{"duplicate-child", "it creates a child twice", "derive the child's name from the parent's", duplicateChild},
-	{"unfinished-object", "an interrupted reconcile is never finished", "check each child in every reconcile", unfinishedObject},
+	{"unfinished-object", "an interrupted reconcile is not finished", "check each child in every reconcile", unfinishedObject},
 	{
 		"failed-for-good", "it gives up on an object that is like the others",
 		"retry after an error, or accept an intended failure by listing this name in --known", byRule(rule.FailedStatus),

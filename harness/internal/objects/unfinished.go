@@ -43,8 +43,8 @@ func (s *Set) Unfinished() (harm []Violation, unchecked string) {
 			}
 			return
 		}
-		text := fmt.Sprintf("%s never got its %s, as every such parent did before the first fault; the younger %s got one at %s",
-			parent.Object, example.kind(), younger.Object, record.Stamp(at))
+		text := fmt.Sprintf("%s had not got its %s by %s, as every such parent did before the first fault; the younger %s got one at %s",
+			parent.Object, example.kind(), record.Stamp(min(p.to, s.end)), younger.Object, record.Stamp(at))
 		if w := parent.last; w.replica != 0 {
 			text += fmt.Sprintf("\nthe last change for it: replica %d %s %s at %s", w.replica, w.Did, w.Object, record.Stamp(w.At))
 		}
