@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/stormwatch/stormwatch/harness/engine"
+	"github.com/stormwatch/stormwatch/harness/internal/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/run"
 )
 
@@ -137,6 +139,17 @@ func Read(ctx context.Context, c *Cluster, try func(context.Context, engine.Dire
 
 // maxOps is how many operations etcd accepts in one transaction, by default.
 const maxOps = 128
+
+// IsEmpty reports whether a range has no key. It returns false if the cluster does not answer.
+func IsEmpty(ctx context.Context, c *Cluster, r delivery.Range) bool {
+	var found *clientv3.GetResponse
+	_, err := Read(ctx, c, func(ctx context.Context, d engine.Direct) (err error) {
+		end := cmp.Or(r.End, r.Key+"\x00") // an in-process server takes an empty end for no end at all
+		found, err = d.Get(ctx, max(r.Key, "\x00"), clientv3.WithRange(end), clientv3.WithCountOnly(), clientv3.WithSerializable())
+		return err
+	})
+	return err == nil && found.Count == 0
+}
 
 // Missing returns the keys that do not exist in the cluster.
 func Missing(ctx context.Context, c *Cluster, keys []string) (missing []string, err error) {

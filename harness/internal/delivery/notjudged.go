@@ -12,6 +12,18 @@ import (
 // EndpointsHint is the advice for a program that does not know where etcd is.
 const EndpointsHint = "Pass it {alpha} for URLs, or {alpha.hosts} for host:port"
 
+// KeysHint is the advice for a program that finds no keys.
+const KeysHint = "Add keys with --keys FILE, which takes the output of etcdctl get --prefix PREFIX -w json"
+
+// Requested returns the ranges that the client has watched or read. A range may appear several times.
+func (l *Log) Requested() []Range {
+	ranges := l.Followed()
+	for r := range l.reads {
+		ranges = append(ranges, r.Range)
+	}
+	return ranges
+}
+
 // DialedMembers returns the members that the client has tried to connect to.
 func (l *Log) DialedMembers() []string { return slices.Collect(maps.Keys(l.used)) }
 
@@ -42,24 +54,19 @@ func (l *Log) NotJudgedReason(barred func(member string) bool) (why, flag string
 // missingEvidence says what is missing from the calls that were read.
 func (l *Log) missingEvidence(barred func(member string) bool) (why, flag string) {
 	const probeHint = "If it reads on demand, add --probe with a command that sends it a request"
-	var read []Range
-	for r := range l.reads {
-		read = append(read, r.Range)
-	}
-	dialed := l.DialedMembers()
+	read, dialed := l.Requested(), l.DialedMembers()
 	switch unrenewed := l.UnrenewedKeys(); {
 	case len(dialed) == 0:
 		return "it has not connected to etcd", EndpointsHint + ". " + probeHint
 	case len(dialed) == 1 && barred(dialed[0]):
-		return "it has tried only one endpoint, which the scenario had closed", "If it uses only one, add --one-endpoint"
+		return "it has tried only one endpoint, which the scenario had closed", "If it uses only one endpoint, add --one-endpoint"
 	case len(l.Refusals) > 0:
-		return l.Refusal(), "Fix that first"
+		return l.Refusal(), "Fix the refused request first"
 	case len(l.Follows) > 0:
-		return "it follows " + List(l.Followed()) + ", where there is no key without a lease that could be updated",
-			"Add keys with --keys FILE, which takes the output of etcdctl get --prefix PREFIX -w json"
+		return "it follows " + List(l.Followed()) + ", where there is no key without a lease that could be updated", KeysHint
 	case len(unrenewed) > 0:
 		return fmt.Sprintf("it has put %s under a lease that it does not renew", Range{Key: unrenewed[0]}),
-			"If it renews later, raise --ready-within"
+			"If it renews its lease later, raise --ready-within"
 	case len(read) > 0:
 		return "it has read " + List(read) + ", but neither watches nor polls it",
 			probeHint + "; if it polls slowly, give the interval with --poll"

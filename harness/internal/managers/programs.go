@@ -71,7 +71,10 @@ func (p *programClient) start() ([]*cluster.Cluster, error) {
 		return p.clusters, p.startTrial(targets)
 	}
 	started := p.run.Elapsed()
-	if err := p.launch(p.run.Context, targets); err != nil {
+	stopWarning := p.warnOfMissingKeys()
+	err = p.launch(p.run.Context, targets)
+	stopWarning()
+	if err != nil {
 		return nil, cmp.Or(p.run.Check(), run.Usage(p.explainStart(err))) // it may have been interrupted
 	}
 	if p.Number == 1 && p.group.Sources().Claims == Work {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -48,6 +49,13 @@ func (p *programClient) startContext(ctx context.Context, deadline time.Duration
 	return ctx, func() { cancel(); waiting.Wait() }
 }
 
+// notReadyError says that a program has not become ready in time. The advice is not part of its text, since it belongs at the very end of
+// the message, below the program's output.
+type notReadyError struct {
+	error
+	advice string
+}
+
 // awaitReady blocks until the program has shown data from each cluster, or can be judged without a view.
 func (p *programClient) awaitReady(ctx context.Context, l *program.Launch) error {
 	for {
@@ -56,7 +64,11 @@ func (p *programClient) awaitReady(ctx context.Context, l *program.Launch) error
 			return nil
 		}
 		if last {
-			return l.NoDataError(p.missingViewSuffix())
+			suffix, advice := p.missingViewSuffix()
+			if err := l.NoDataError(suffix); err != nil {
+				return &notReadyError{err, advice}
+			}
+			return nil
 		}
 		if err := l.AwaitReport(ctx); err != nil {
 			return err
@@ -73,19 +85,20 @@ func (p *programClient) viewOptional() bool {
 	return p.mayLackView && e.View == "" && (len(w.Things) == 0 || e.ShowsWork())
 }
 
-// missingViewSuffix says why a program that has shown no view cannot be judged by its traffic either, as the end of a sentence.
-func (p *programClient) missingViewSuffix() string {
+// missingViewSuffix says why a program that has shown no view cannot be judged by its traffic either, as the end of a sentence, and
+// which flag may help.
+func (p *programClient) missingViewSuffix() (suffix, advice string) {
 	switch {
 	case p.viewOptional():
 		why, flag := p.notJudgedReason(p.clusters)
-		return fmt.Sprintf(", and cannot be judged without one: %s. %s", why, flag)
+		return ", and cannot be judged without one: " + why, flag
 	case p.mayLackView && !p.program.HasReported() && len(p.group.Workload.Things) > 0:
-		return ": --owns needs --leads or --works, or a view that says what it owns"
+		return ": --owns needs --leads or --works, or a view that says what it owns", ""
 	}
-	return ""
+	return "", ""
 }
 
-// explainStart adds to a program's startup error the possible causes that its traffic shows.
+// explainStart adds to a program's startup error the possible causes that its traffic shows, and then the advice.
 func (p *programClient) explainStart(err error) error {
 	_, exited := errors.AsType[*program.EarlyExitError](err)
 	connected := false
@@ -106,6 +119,13 @@ func (p *programClient) explainStart(err error) error {
 	}
 	if exited && !connected && !p.program.Exec.HasFixedClusters() {
 		err = fmt.Errorf("%w\nit has not connected to etcd, and was given no endpoints. %s", err, delivery.EndpointsHint)
+	}
+	noKeys := p.missingKeysAdvice(p.run.Context)
+	if late, ok := errors.AsType[*notReadyError](err); ok && late.advice != "" && !strings.HasSuffix(noKeys, late.advice) {
+		err = fmt.Errorf("%w\n%s", err, late.advice)
+	}
+	if noKeys != "" {
+		err = fmt.Errorf("%w\n%s", err, noKeys)
 	}
 	return err
 }

@@ -136,6 +136,13 @@ func (p *Program) writeCount(t cluster.Template, name string) (writes int, delet
 	return writes, deleted
 }
 
+// HasPassedProbe reports whether the probe has ever succeeded.
+func (p *Program) HasPassedProbe() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.probes.everSucceeded
+}
+
 // AwaitProbe blocks until the probe has succeeded. It does not wait for an instance that may be a standby, whose probe may always fail.
 func (l *Launch) AwaitProbe(ctx context.Context) error {
 	p := l.program

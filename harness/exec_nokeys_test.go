@@ -1,0 +1,86 @@
+//go:build unix
+
+package harness_test
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
+	"go.uber.org/zap/zaptest/observer"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/bound"
+	"github.com/stormwatch/stormwatch/harness/embedded"
+	"github.com/stormwatch/stormwatch/harness/internal/counters"
+	"github.com/stormwatch/stormwatch/internal/testutil"
+)
+
+const noKeysAdvice = "it watches or reads only /app/*, where no key exists. Add keys with --keys FILE"
+
+// TestEmptyPrefixProgram is a program in a child process that reads an empty prefix. Without a file's name it then exits. Otherwise it
+// watches the prefix, and writes a key there once the file exists.
+func TestEmptyPrefixProgram(t *testing.T) {
+	if os.Getenv(programVariable) == "" {
+		t.Skip("this process was not started as a program")
+	}
+	c, err := clientv3.New(clientv3.Config{Endpoints: []string{flag.Arg(0)}})
+	require.NoError(t, err)
+	_, err = c.Get(t.Context(), "/app/", clientv3.WithPrefix())
+	require.NoError(t, err)
+	require.NotEmpty(t, flag.Arg(1), "no settings")
+	events := c.Watch(t.Context(), "/app/", clientv3.WithPrefix())
+	require.Eventually(t, func() bool { _, err := os.Stat(flag.Arg(1)); return err == nil }, time.Hour, 50*time.Millisecond)
+	_, err = c.Put(t.Context(), "/app/limit", "1")
+	require.NoError(t, err)
+	for range events {
+	}
+}
+
+// startOnEmptyPrefix runs TestEmptyPrefixProgram, and reports whether it became ready.
+func startOnEmptyPrefix(t *testing.T, file string, log *zap.Logger) (r *harness.Result, ready bool) {
+	t.Helper()
+	testutil.SkipIfShort(t)
+	t.Parallel()
+	p := harness.Exec{
+		Command:   fmt.Sprintf("%s=1 exec %s -test.run '^TestEmptyPrefixProgram$' {alpha} '%s'", programVariable, os.Args[0], file),
+		Workloads: []*harness.Workload{counters.Workload()},
+	}
+	s := harness.Scenario{Name: "a-test", Clusters: oneMember, Body: func(w *harness.World) {
+		w.StartManager()
+		ready = true
+		w.Skip("only the start matters")
+	}}
+	timing := bound.Compressed()
+	r = harness.Repeat(t, func() *harness.Result {
+		return harness.Execute(t.Context(), embedded.Engine{}, s, p.Candidate(), harness.Options{Timing: &timing, Log: log})
+	})
+	return r, ready
+}
+
+func TestEmptyPrefixAdviceFollowsTheLog(t *testing.T) {
+	r, _ := startOnEmptyPrefix(t, "", nil)
+	require.Contains(t, r.Cause, "no settings")
+	require.Contains(t, r.Cause[strings.LastIndex(r.Cause, "\n"):], noKeysAdvice)
+}
+
+// The program writes its key only after the warning, so the warning neither waits for the end of its time to start, nor ends it.
+func TestEmptyPrefixWarnsButAllowsLateKeys(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "warned")
+	core, _ := observer.New(zap.WarnLevel)
+	r, ready := startOnEmptyPrefix(t, file, zap.New(core, zap.Hooks(func(e zapcore.Entry) error {
+		if !strings.Contains(e.Message, noKeysAdvice) {
+			return nil
+		}
+		return os.WriteFile(file, nil, 0o600)
+	})))
+	require.True(t, ready, "%s", r)
+}
