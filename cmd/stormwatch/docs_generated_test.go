@@ -106,8 +106,8 @@ The settings are those of clientv3 3.7, etcdctl 3.4, jetcd as of June 2026, Pyth
 etcd-client 0.19, client-go 0.37 and controller-runtime 0.25. [Tests](../examples/settings) run the settings for clientv3, etcdctl,
 Python, Node and the JSON API. The others are taken from the library's source. Two fixes also come as [complete programs](fixed-clients.md).
 
-| problem | mistake | fix |
-| --- | --- | --- |
+| problem | mistake |
+| --- | --- |
 `
 
 func TestGeneratedFixesMatchExplain(t *testing.T) {
@@ -118,10 +118,10 @@ func TestGeneratedFixesMatchExplain(t *testing.T) {
 	}
 	page := bytes.NewBufferString(fixesIntroduction)
 	for line := range strings.Lines(output("list", "--problems", "--json", "-")) {
-		var p struct{ Name, Summary, Fix string }
+		var p struct{ Name, Summary string }
 		require.NoError(t, json.Unmarshal([]byte(line), &p))
 		require.NotContains(t, output("list", "--json", "-"), `"`+p.Name+`"`, "a scenario has the name of a problem")
-		fmt.Fprintf(page, "| <a id=%q></a>[`%[1]s`](../%[2]s/%[1]s.md) | %[3]s | %[4]s |\n", p.Name, explanationsDir, p.Summary, p.Fix)
+		fmt.Fprintf(page, "| <a id=%q></a>[`%[1]s`](../%[2]s/%[1]s.md) | %[3]s |\n", p.Name, explanationsDir, p.Summary)
 	}
 	updateFile(t, fixesPage, page.Bytes())
 	require.Equal(t, page.String(), readRepoFile(t, fixesPage), "run make docs to regenerate it")
