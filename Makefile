@@ -100,7 +100,7 @@ test-wild: ## tests of widely used libraries: examples/wild
 
 test-programs: ## real programs in other languages: examples/programs. The first run installs them
 	examples/programs/install
-	$(call twice,go test -timeout 40m ./cmd/stormwatch -run TestTrackRecordProgramsReproduce -count 1 -programs)
+	$(call twice,go test -timeout 40m ./cmd/stormwatch -run TestTrackRecordProgramsReproduce -count 1 -parallel 4 -programs)
 
 test-settings: ## the settings that explain gives for etcdctl, Python and Node, with the effects that it claims; about four minutes
 	examples/programs/install

@@ -150,12 +150,16 @@ func TestTrackRecordProgramsReproduce(t *testing.T) {
 					t.Skipf("%s is not installed: %sinstall needs micromamba for it", binary, programsDir)
 				}
 			}
+			if strings.HasPrefix(r.command, "try 'trial ") { // it waits out its limit twice, and has no tight one
+				t.Parallel()
+			}
+			var env []string
 			if r.file == programsDir+"vault.yaml" {
-				t.Setenv("UNSEAL_KEY", strings.TrimSpace(readRepoFile(t, ".build/programs/vault/unseal-key")))
+				env = []string{"UNSEAL_KEY=" + strings.TrimSpace(readRepoFile(t, ".build/programs/vault/unseal-key"))}
 			}
 			requireReproduced(t, r, func(words ...string) (output string, code int) {
 				for range 3 { // occasionally a program hangs on its first request, and is not judged
-					output, code = runStormwatch(t, root, nil, words...)
+					output, code = runStormwatch(t, root, env, words...)
 					if code < 2 {
 						break
 					}
