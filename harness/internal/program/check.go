@@ -10,8 +10,10 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/probes"
 	"github.com/stormwatch/stormwatch/harness/internal/run"
 )
 
@@ -31,6 +33,9 @@ func (e Exec) validateCheck() error {
 	return nil
 }
 
+// controllerCheckTimeout is how long the check of a controller may take. It lists objects, while several API servers share the machine.
+const controllerCheckTimeout = 20 * time.Second
+
 // Checker runs Exec.Check for one instance of a program.
 type Checker struct {
 	runner  commandRunner
@@ -48,9 +53,9 @@ func (p *Program) NewChecker(control []cluster.Target) (*Checker, error) {
 	if why := p.Exec.checkSkipReason(control); why != "" {
 		return nil, run.SkipError(why)
 	}
-	inst, env := p.instance, slices.Clone(p.env)
+	inst, env, timeout := p.instance, slices.Clone(p.env), probes.Timeout
 	if p.Server != nil {
-		inst.kubeconfig = p.Server.WorkKubeconfig
+		inst.kubeconfig, timeout = p.Server.WorkKubeconfig, controllerCheckTimeout
 		env = append(env, "KUBECONFIG="+inst.kubeconfig) // the last value counts
 	}
 	e, err := p.Exec.expand(inst, control)
@@ -60,7 +65,8 @@ func (p *Program) NewChecker(control []cluster.Target) (*Checker, error) {
 	if err != nil {
 		return nil, fmt.Errorf("prepare the check: %w", err)
 	}
-	return &Checker{commandRunner{program: p, command: e.Check, dir: e.Dir, env: slices.Concat(env, e.variables())}, control}, nil
+	runner := commandRunner{program: p, command: e.Check, dir: e.Dir, env: slices.Concat(env, e.variables()), timeout: timeout}
+	return &Checker{runner, control}, nil
 }
 
 // checkSkipReason returns why the check cannot reach a cluster that it names, or "" if it can reach them all.
@@ -116,7 +122,7 @@ func (p *Program) withCheckFiles(e Exec) (Exec, error) {
 	return e, nil
 }
 
-// Run runs the check once, with the limits of a probe.
+// Run runs the check once.
 func (c *Checker) Run(ctx context.Context) CheckResult {
 	p := c.runner.program
 	defer p.setProbing(&p.inCheck, false, c.targets)

@@ -11,9 +11,6 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/supervisor"
 )
 
-// commandTimeout is how long one run of a repeated command may take.
-const commandTimeout = probes.Timeout
-
 // result is the outcome of one run of a repeated command.
 type result struct {
 	from, to time.Duration // instants of the run
@@ -31,7 +28,7 @@ func (r result) cannotRun() bool { return r.status == 126 || r.status == 127 }
 // repeat runs a command of e, whose placeholders are filled in, until ctx ends. Runs never overlap, and start at least an interval apart.
 // begin is called before each run. each receives every result, except that of a run which ctx cuts short.
 func (p *Program) repeat(ctx context.Context, e Exec, command string, interval time.Duration, begin func(), each func(result)) {
-	r := commandRunner{program: p, command: command, dir: e.Dir, env: slices.Concat(p.env, e.variables())}
+	r := commandRunner{program: p, command: command, dir: e.Dir, env: slices.Concat(p.env, e.variables()), timeout: probes.Timeout}
 	defer r.close()
 	for ctx.Err() == nil {
 		next := time.After(interval)
@@ -50,10 +47,11 @@ type commandRunner struct {
 	program      *Program
 	command, dir string
 	env          []string
+	timeout      time.Duration      // of one run
 	runner       *supervisor.Runner // nil before the first run, and after an error
 }
 
-// run runs the command once, for at most commandTimeout. begin is called right before.
+// run runs the command once. begin is called right before.
 func (r *commandRunner) run(ctx context.Context, begin func()) result {
 	p := r.program
 	from := p.Run.Elapsed()
@@ -64,7 +62,7 @@ func (r *commandRunner) run(ctx context.Context, begin func()) result {
 	}
 	if begin(); err == nil {
 		answered := p.Run.Recorder.Prompt()
-		ran, err = r.runner.Run(ctx, commandTimeout)
+		ran, err = r.runner.Run(ctx, r.timeout)
 		answered(p.Run.Timing().Heartbeat) // a service may finish its work after it has answered
 		if err != nil {
 			r.runner.Close()
@@ -73,7 +71,7 @@ func (r *commandRunner) run(ctx context.Context, begin func()) result {
 	if err != nil {
 		r.runner, ran = nil, supervisor.Result{Status: -1, Failure: err.Error()}
 	}
-	return result{from: from, to: p.Run.Elapsed(), output: string(ran.Output), failure: p.failure(ran), status: ran.Status}
+	return result{from: from, to: p.Run.Elapsed(), output: string(ran.Output), failure: p.failure(ran, r.timeout), status: ran.Status}
 }
 
 func (r *commandRunner) close() {
@@ -83,13 +81,13 @@ func (r *commandRunner) close() {
 }
 
 // failure says how a run failed, with the first lines that it printed. It is empty if the run succeeded.
-func (p *Program) failure(r supervisor.Result) string {
+func (p *Program) failure(r supervisor.Result, timeout time.Duration) string {
 	if r.Status == 0 {
 		return ""
 	}
 	how := p.secrets.Hide(r.Failure)
 	if r.TimedOut {
-		how = fmt.Sprint("no answer within ", commandTimeout)
+		how = fmt.Sprint("no answer within ", timeout)
 	}
 	lines := strings.SplitAfterN(strings.TrimSpace(fmt.Sprintf("%s\n%s", r.Log, r.Output)), "\n", failureLines+1)
 	if printed := strings.Join(lines[:min(len(lines), failureLines)], ""); printed != "" {
