@@ -109,7 +109,7 @@ test-settings: ## the settings that explain gives for etcdctl, Python and Node, 
 # A default run keeps about a third of a core busy.
 BUGS_AT_ONCE ?= 2
 
-test-bugs: ## how many reported bugs the default run catches: examples/bugs. It takes half an hour; BUGS='dead-lease|one-member' selects
+test-bugs: ## how many reported bugs the default run catches: examples/bugs. It takes an hour; BUGS='dead-lease|one-member' selects
 test-bugs-caught: ## its half with the bugs
 test-bugs-fixed: ## its half with their fixed twins
 test-bugs test-bugs-caught test-bugs-fixed:

@@ -160,7 +160,7 @@ func (t *tally) add(p program, variant, word string, r result) {
 
 func TestDefaultRunCatchesBugsOnly(t *testing.T) {
 	if *stormwatch == "" {
-		t.Skip("takes half an hour: make test-bugs")
+		t.Skip("takes an hour: make test-bugs")
 	}
 	goPrograms := filepath.Join(t.TempDir(), "programs")
 	output, err := exec.CommandContext(t.Context(), "go", "build", "-o", goPrograms, "./go").CombinedOutput()
