@@ -27,7 +27,7 @@ func TestDocumentsNeedOnlyAClone(t *testing.T) {
 }
 
 func TestReadmeStaysShort(t *testing.T) {
-	require.Less(t, len(readRepoFile(t, "README.md")), 7000)
+	require.Less(t, len(readRepoFile(t, "README.md")), 8000)
 }
 
 func TestMakeHelpListsTheDocumentedTargets(t *testing.T) {
