@@ -39,8 +39,8 @@ func pathLength(e Engine) int {
 	return 8
 }
 
-// toleratedStalls returns how much of the run may pass in stalls, and leave a failure valid. The limit of a trial is long, so one stall does
-// no harm there. But on a machine that is slow throughout, a client's own timeouts may keep it from ever recovering.
+// toleratedStalls returns how much of the run may pass in stalls, and leave a failure valid. The limit of a trial is long, so one stall
+// is harmless. But on a machine that is slow throughout, a client's own timeouts may keep it from ever recovering.
 func (w *World) toleratedStalls() time.Duration {
 	if within := w.candidate.Within; w.scenario.trial != nil && len(within.Of) == 0 {
 		return cmp.Or(within.Any, recoveryLimit) / 10

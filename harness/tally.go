@@ -126,10 +126,12 @@ func (t *tally) problems() (verdicts []record.Verdict) {
 				v.Symptom += fmt.Sprintf("\nThe same in %s.", format.Plural(len(p.Runs)-maxListed, "more trial", "more trials"))
 				break
 			}
-			if sentence, _, _ := strings.Cut(other.Symptom, "\n"); other.consequence() != p.Worst.consequence() {
+			sentence, _, _ := strings.Cut(other.Symptom, "\n")
+			if other.consequence() == p.Worst.consequence() {
+				sentence = "The same after " + other.of.Record.Trial.Event + "."
+			}
+			if !strings.Contains(v.Symptom, sentence) { // the trials of two instances read alike
 				v.Symptom += "\n" + sentence
-			} else {
-				v.Symptom += "\nThe same after " + other.of.Record.Trial.Event + "."
 			}
 		}
 		verdicts = append(verdicts, v)

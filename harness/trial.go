@@ -203,7 +203,8 @@ func (w *World) setTerms(t *trial.Record, hasFault bool) {
 	if t.Fault == "LoseLease" {
 		t.Event, t.Kind, t.HitAt = "etcd revoked its leases", request.Kind{Method: "LeaseGrant"}, fault.startedAt
 	}
-	if w.managers.Starting.Load() && t.HitAt <= slices.Max(lesson.starts)+2*lesson.startup+w.Bounds().Usual() { // it may be slower than it was
+	started := slices.Max(lesson.starts) + 2*lesson.startup + w.Bounds().Usual() // it may be slower than it was
+	if w.managers.Starting.Load() && t.HitAt <= started {
 		t.Event += " at startup"
 	}
 	if within, promised := w.candidate.Within.forFault(t.Fault); promised {

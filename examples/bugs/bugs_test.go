@@ -48,7 +48,7 @@ func readTable(t *testing.T) []program {
 	for line := range strings.Lines(string(readme)) {
 		if strings.HasPrefix(line, "| `") {
 			cells := row.FindStringSubmatch(strings.TrimSpace(line))
-			require.NotNil(t, cells, "want a name, a language, a report, the bug, what is given, and a problem, yes, no or not run: %s", line)
+			require.NotNil(t, cells, "want a name, a language, a report, the bug, what is given, and the result: %s", line)
 			programs = append(programs, program{name: cells[1], language: cells[2], given: cells[3], diagnosis: cells[4]})
 		}
 	}

@@ -43,7 +43,7 @@ func (p *workProxy) open(server string, transport http.RoundTripper) error {
 		Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(target) }, Transport: transport, FlushInterval: -1, ErrorLog: silent,
 		ErrorHandler: func(http.ResponseWriter, *http.Request, error) { panic(http.ErrAbortHandler) }, // as if the server were down
 	}
-	front := &http.Server{
+	outer := &http.Server{
 		TLSConfig: &tls.Config{Certificates: []tls.Certificate{certificate}},
 		ErrorLog:  silent,
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -59,9 +59,9 @@ func (p *workProxy) open(server string, transport http.RoundTripper) error {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		_ = front.ServeTLS(listener, "", "") // until it is closed
+		_ = outer.ServeTLS(listener, "", "") // until it is closed
 	}()
-	p.url, p.close = "https://"+listener.Addr().String(), func() { _ = front.Close(); <-done }
+	p.url, p.close = "https://"+listener.Addr().String(), func() { _ = outer.Close(); <-done }
 	return nil
 }
 
