@@ -157,7 +157,10 @@ func (w *World) finishTrial() {
 	defer stop()
 	w.Go(func(context.Context) { run.Poll(sampling, w.sampleInterval(), w.sample) })
 	returned := func() bool { return w.managers.Starting.Load() && w.managers.Returned() != nil }
-	if w.collect(w.newWait(evidence.Recovery, nil), returned); returned() {
+	if w.collect(w.newWait(evidence.Recovery, nil), returned); w.excusePromise() {
+		w.collect(w.newWait(evidence.Recovery, nil), returned)
+	}
+	if returned() {
 		w.giveUpTrial(w.managers.Returned().Error())
 	}
 	stop()
@@ -166,6 +169,28 @@ func (w *World) finishTrial() {
 	if _, recovered := r.Trial.Recovery(r.End, nil); recovered && !t.skipCheck {
 		w.checkEndState()
 	}
+}
+
+// excusePromise gives the client the limit that it would have without a promise, if it lacks nothing that it could have had by now: only
+// a heartbeat, the end of an abandoned lease, or an update that nobody has written yet.
+func (w *World) excusePromise() bool {
+	t := w.Snapshot().Trial
+	if t.Fault == "" || t.Limit >= w.trialLimit() || len(t.Samples) == 0 {
+		return false
+	}
+	if slices.ContainsFunc(t.Gaps(t.Samples[len(t.Samples)-1].State), func(g trial.Gap) bool {
+		if g.Fact == trial.Updates {
+			return w.managers.WasUpdated(g.Item, t.From, w.Elapsed()-w.usualLag())
+		}
+		return !g.IsSlow() && g.Fact != trial.RenewedLeases
+	}) {
+		return false
+	}
+	if _, recovered := t.Recovery(w.Elapsed(), nil); recovered {
+		return false
+	}
+	w.run.Recorder.UpdateTrial(func(t *trial.Record) { t.Limit = w.trialLimit() })
+	return true
 }
 
 // awaitHit blocks until the trial's fault has ended, and reports whether it has hit. Its request gets longer than the healthy run took.
@@ -190,6 +215,13 @@ func (w *World) trialLimit() time.Duration {
 	return max(recoveryLimit, w.Timing().LeaseTTL+afterExpiry)
 }
 
+// usualLag returns how far a healthy client may lag behind, whatever it promises for a fault.
+func (w *World) usualLag() time.Duration {
+	b := w.Bounds()
+	b.Timing.Within = 0
+	return b.Usual()
+}
+
 // setTerms records what the client has to get back to from now on, and by when.
 func (w *World) setTerms(t *trial.Record, hasFault bool) {
 	lesson := w.scenario.trial
@@ -203,12 +235,12 @@ func (w *World) setTerms(t *trial.Record, hasFault bool) {
 	if t.Fault == "LoseLease" {
 		t.Event, t.Kind, t.HitAt = "etcd revoked its leases", request.Kind{Method: "LeaseGrant"}, fault.startedAt
 	}
-	started := slices.Max(lesson.starts) + 2*lesson.startup + w.Bounds().Usual() // it may be slower than it was
+	started := slices.Max(lesson.starts) + 2*lesson.startup + w.usualLag() // it may be slower than it was
 	if w.managers.Starting.Load() && t.HitAt <= started {
 		t.Event += " at startup"
 	}
 	if within, promised := w.candidate.Within.forFault(t.Fault); promised {
-		t.Limit = max(within, 2*w.Bounds().Usual()).Round(time.Second / 10) // it takes an update and a probe to prove a recovery
+		t.Limit = max(within, 2*w.usualLag()).Round(time.Second / 10) // it takes an update and a probe to prove a recovery
 		if w.managers.Starting.Load() {
 			t.Limit += lesson.startup.Round(time.Second)
 		}
@@ -233,11 +265,6 @@ func (w *World) sample() {
 	w.run.Recorder.UpdateTrial(func(t *trial.Record) {
 		if t.Repeated = repeated; ok && (len(t.Samples) == 0 || !maps.Equal(s, t.Samples[len(t.Samples)-1].State)) {
 			t.Samples = append(t.Samples, trial.Sample{At: now, State: s})
-		}
-		// A promise is about the recovery, and not about how long a heartbeat takes to come, or an abandoned lease to go.
-		isUrgent := func(g trial.Gap) bool { return !g.IsSlow() && g.Fact != trial.RenewedLeases }
-		if gaps := t.Gaps(s); ok && t.Fault != "" && len(gaps) > 0 && !slices.ContainsFunc(gaps, isUrgent) {
-			t.Limit = max(t.Limit, w.trialLimit())
 		}
 	})
 }

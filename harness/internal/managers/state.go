@@ -138,3 +138,18 @@ func hasUpdate(log *delivery.Log, commits []record.Commit) bool {
 		return log.HasSeen(delivery.Write{Key: c.Key, Revision: c.Revision, Begun: c.Begun})
 	})
 }
+
+// WasUpdated reports whether the range of an item about updates was written to within a period.
+func (g *Group) WasUpdated(item trial.Item, from, to time.Duration) (written bool) {
+	for _, c := range g.Clusters {
+		for _, keys := range g.followed(c) {
+			g.Run.Recorder.Look(func(r *record.Record) {
+				written = written || g.item(trial.Updates, c, request.Pattern(keys)) == item &&
+					slices.ContainsFunc(r.Commits, func(commit record.Commit) bool {
+						return commit.Cluster == c.Name() && commit.Begun > from && commit.At <= to && keys.Has(commit.Key)
+					})
+			})
+		}
+	}
+	return written
+}
