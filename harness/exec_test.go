@@ -31,10 +31,10 @@ func runCompressed(t *testing.T, s harness.Scenario, p harness.Exec) *harness.Re
 		return harness.Execute(t.Context(), embedded.Engine{}, s, p.Candidate(), harness.Options{Timing: &timing})
 	}
 	r := harness.Repeat(t, run)
-	if r.Stalled != nil {
+	for attempt := 0; r.Stalled != nil && attempt < 3; attempt++ { // a stall also cuts short what is measured after a failure
 		t.Logf("repeated, since %v", r.Stalled)
 		if again := harness.Repeat(t, run); again.Stalled == nil || r.Outcome == record.NotJudged {
-			return again
+			r = again
 		}
 	}
 	return r
