@@ -53,6 +53,8 @@ func documentedFigures(t *testing.T) map[string]figures {
 		return d.Round(100 * time.Millisecond)
 	}
 	const hung, missed, moved = 5 * time.Second, 7 * time.Second, 20 * time.Second // the example of the staleness rule
+	rows := func(pattern string) int { return len(captures(t, pattern, readRepoFile(t, "examples/bugs/README.md"))) }
+	bugs, missedBugs := rows("(?m)^(\\| `)"), rows(`(?m)(\| no \|)$`)
 	watch, err := guard.Options{}.Complete()
 	require.NoError(t, err)
 	preset := func(field string) any { return in("manager/config.go", `&c.`+field+`, @`) }
@@ -68,6 +70,7 @@ func documentedFigures(t *testing.T) map[string]figures {
 			"Go @ or later":           goVersion,
 			"a median of @":           recovery(2),
 			"at worst in @":           recovery(4),
+			"catches @ bugs":          fmt.Sprintf("%d of %d", bugs-missedBugs, bugs),
 		},
 		"CONTRIBUTING.md": {
 			"Go @ or later":     goVersion,
@@ -221,6 +224,7 @@ func documentedFigures(t *testing.T) map[string]figures {
 		},
 		"docs/verdicts.md": {
 			"A controller gets @":       of("internal/objects/backlog", "RetryTime"),
+			"or @ for a controller":     of("internal/program/check", "controllerCheckTimeout"),
 			"still busy @ later":        of("internal/objects/backlog", "DrainTimeout"),
 			"recovers, for up to @":     bound.Bounds{Timing: bound.Production()}.Overtime(),
 			"if it has not passed @":    production.Overtime(),
@@ -259,7 +263,7 @@ var notFromCode = []string{
 	// Measurements and estimates, which depend on the machine.
 	`about \S+ \S+`, `(\| [\d.,]+ ){2,}`, "a minute or two", "two to four minutes", "A thousand records", "an hour passes",
 	"exits 0.05 s", "two updates per second.*? 0.4 cores", "10 to 60 tries", "a hundred times faster", "16 processors",
-	"after half a minute", "1 kB keys",
+	"after half a minute", "1 kB keys", "against 30 of them; of the other ten it catches three",
 	// Facts about other software.
 	"May 2026", `#\d+`, "48 minutes", "gRPC backs off for up to two minutes", "10,000 writes",
 	// Examples, and counts of what the page itself shows.
