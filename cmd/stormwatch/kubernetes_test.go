@@ -19,8 +19,8 @@ func TestControllerMistakesFailAndFixesPass(t *testing.T) {
 	require.NoError(t, os.WriteFile(drains, []byte("lock-held-too-long\nearly-release\n"), 0o600))
 	require.NoError(t, os.WriteFile(known, []byte("owner-suspended: suspended-leader\n"), 0o600))
 	for _, c := range []struct{ controller, scenario, want string }{
-		{"unfinished", "killed-between-writes", `unfinished-object: .*\n.*ConfigMap default/parent-\w+ had not got its ServiceAccount`},
-		{"duplicates", "killed-between-writes", `duplicate-child: .*\n.*had 2 identical children`},
+		{"unfinished", "killed-between-writes", `unfinished-object: .*\n.*was killed .*\n.*parent-\w+ had not got its ServiceAccount`},
+		{"duplicates", "killed-between-writes", `duplicate-child: .*\n.*was killed .*\n.*had 2 identical children`},
 		{"unfinished", "request-faults", `unfinished-object: .*\n.*After the API server .* for the new ConfigMap default/parent-\w+:`},
 		{"duplicates", "request-faults", `duplicate-child: (?s:.*)try 'cluster alpha 1; 0s (RefuseRequest|LoseResponse)\(alpha, 1, \w+:`},
 		{"counts", "cache-lags", `duplicate-child: .*\n.*After the watch events of Secret came 3s late`},
