@@ -74,7 +74,9 @@ func (m *Manager) LearnTTL() error {
 	}
 	if unexpiring != "" && all.LongLeaseReason == "" {
 		all.LongLeaseReason = unexpiring
-		m.warn("untested lease: " + unexpiring)
+		if !m.group.Kind.Exec.Kubernetes { // those leases are the API server's, for its Events
+			m.warn("untested lease: " + unexpiring)
+		}
 	}
 	if longest <= m.run.Timing().LeaseTTL {
 		return nil

@@ -12,9 +12,9 @@ import (
 )
 
 // missingKeysAdvice returns the advice for a program that has watched or read only ranges without keys. It is empty for other programs, and
-// for one that can be judged without such keys: by its leases, its work or its probe.
+// for one that can be judged without such keys: by its leases, its work or its probe. The traffic of a controller is its API server's.
 func (p *programClient) missingKeysAdvice(ctx context.Context) string {
-	if p.program.Exec.ShowsWork() || p.program.HasPassedProbe() {
+	if p.program.Exec.Kubernetes || p.program.Exec.ShowsWork() || p.program.HasPassedProbe() {
 		return ""
 	}
 	var empty []delivery.Range
