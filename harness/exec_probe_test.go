@@ -105,7 +105,6 @@ func TestProbeThatNeverSucceedsIsUsageError(t *testing.T) {
 		"no-such-command":                   "the probe cannot be run: exit status 127",
 		`printf "\033[2J$API_TOKEN"; false`: `exit status 1: ***`,
 		"echo ok":                           "it printed no value that was written to /app/a: ok",
-		"yes":                               "no answer within 2s: y y",
 	} {
 		t.Run(probe, func(t *testing.T) {
 			r := runCache(t, "correct", probe, 5*time.Second, deleteKeys)
@@ -113,4 +112,10 @@ func TestProbeThatNeverSucceedsIsUsageError(t *testing.T) {
 			require.Contains(t, r.Cause, want)
 		})
 	}
+}
+
+func TestStartWaitsForTheFirstProbeToFail(t *testing.T) {
+	r := runCache(t, "correct", "echo asking; sleep 60", time.Second, deleteKeys)
+	require.True(t, r.Usage, r)
+	require.Contains(t, r.Cause, "the probe has not succeeded within 1s: no answer within 2s: asking")
 }

@@ -1,6 +1,7 @@
 package program
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -161,20 +162,20 @@ func (l *Launch) AwaitProbe(ctx context.Context) error {
 			return nil
 		case state.last.cannotRun() && !later:
 			return fmt.Errorf("the probe cannot be run: %s", state.last.failure)
+		case ctx.Err() == nil:
+		case p.Number > 1:
+			return nil
+		case state.last.failure != "" || p.Run.Check() != nil || l.until.Err() != nil: // otherwise its first run is about to say why
+			why := fmt.Sprintf("the probe has not succeeded within %v: %s", p.Exec.Ready, cmp.Or(state.last.failure, "it was stopped"))
+			if process != nil {
+				why = p.describe(why + "\nthe program is running")
+			}
+			return errors.New(why)
 		}
 		select {
 		case <-time.After(p.Run.Timing().Observe):
 		case <-l.ended:
 			return fmt.Errorf("the program exited before its probe succeeded: %s", p.DescribeExit())
-		case <-ctx.Done():
-			if p.Number > 1 {
-				return nil
-			}
-			why := fmt.Sprintf("the probe has not succeeded within %v: %s", p.Exec.Ready, state.last.failure)
-			if process != nil {
-				why = p.describe(why + "\nthe program is running")
-			}
-			return errors.New(why)
 		}
 	}
 }
