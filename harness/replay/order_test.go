@@ -2,6 +2,7 @@ package replay
 
 import (
 	"fmt"
+	"hash/crc32"
 	"os"
 	"os/exec"
 	"strconv"
@@ -17,18 +18,26 @@ func TestSeedFixesSimultaneousEventOrder(t *testing.T) {
 	const child = "STORMWATCH_SEED"
 	if seed, err := strconv.ParseUint(os.Getenv(child), 10, 64); err == nil {
 		Prepare(seed)
-		synctest.Test(t, func(*testing.T) {
-			woken := make(chan int)
-			for i := range 20 {
-				go func() {
-					time.Sleep(time.Second)
-					woken <- i
-				}()
+		go func() { // like the watchdog of a run, it wakes by the wall clock
+			for range time.Tick(100 * time.Microsecond) {
 			}
-			for range 20 {
-				fmt.Print(<-woken, " ")
+		}()
+		order := crc32.NewIEEE()
+		synctest.Test(t, func(*testing.T) {
+			for range 2000 {
+				woken := make(chan byte)
+				for i := range byte(20) {
+					go func() {
+						time.Sleep(time.Second)
+						woken <- i
+					}()
+				}
+				for range 20 {
+					order.Write([]byte{<-woken})
+				}
 			}
 		})
+		fmt.Println(order.Sum32())
 		return
 	}
 	if !Built() {

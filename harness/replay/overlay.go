@@ -108,7 +108,22 @@ func stormwatchRandn(n uint32) uint32 {
 			// With one processor, the scheduler does not look at the global queue on every 61st switch, since that count includes the
 			// switches to the runtime's own goroutines.
 			{"if pp.schedtick%61 == 0 && !sched.runq.empty() {", "if gomaxprocs != 1 && pp.schedtick%61 == 0 && !sched.runq.empty() {"},
+			// A goroutine outside the bubble, which the wall clock wakes, runs next without sending one of the bubble to the back of the
+			// queue. Otherwise a run that is slow enough for its watchdog to wake would differ from a quick one.
+			{"\t\tgp = oldnext.ptr()\n", "\t\tif stormwatchKeepPlace(pp, gp, oldnext) {\n\t\t\treturn\n\t\t}\n\t\tgp = oldnext.ptr()\n"},
 		},
+		appended: `
+// stormwatchKeepPlace puts a goroutine of a bubble at the front of the queue if one from outside has displaced it, and reports whether it has.
+func stormwatchKeepPlace(pp *p, next *g, displaced guintptr) bool {
+	size := uint32(len(pp.runq))
+	if gomaxprocs != 1 || next.bubble != nil || displaced.ptr().bubble == nil || pp.runqtail-pp.runqhead == size {
+		return false
+	}
+	pp.runqhead--
+	pp.runq[pp.runqhead%size] = displaced
+	return true
+}
+`,
 	},
 	{
 		// With one processor, a goroutine that allocates a lot without a switch lets the others run, as the runtime normally does after ten
