@@ -34,7 +34,7 @@ type Options struct {
 	// ProbeTimeout is the timeout for a probe. Default 1 s.
 	ProbeTimeout time.Duration
 	// ProbeGrace is how long a watch may take to catch up with a probe. After a single-key probe, the member has twice as long to report
-	// that it has reached the revision. Default 300 ms.
+	// that it has reached the revision. A member that is its own witness gets the time that the probe took in addition. Default 300 ms.
 	ProbeGrace time.Duration
 	// Quarantine is how long a stale or silent member is avoided while there are others. Default 30 s.
 	Quarantine time.Duration

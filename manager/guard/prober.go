@@ -317,6 +317,9 @@ func (a *attachment) evaluate(p probe) {
 				grace *= 2 // for the request and the response
 				a.stream.progress.Reset(0)
 			}
+			if a.watch.client.pool.same(p.witness, a.member) {
+				grace += time.Since(p.begun) // the events take the same link, which may be as slow for them
+			}
 			a.grace.Reset(grace)
 		}
 	})

@@ -59,10 +59,10 @@ type FakeMember struct {
 	Name     string
 	Listener *bufconn.Listener
 
-	// DropProgress drops progress responses, Withhold withholds events, Lag delays them, and Slow delays the responses to reads of a
-	// snapshot.
+	// DropProgress drops progress responses, Withhold withholds events, Lag delays them, Slow delays the responses to reads of a
+	// snapshot, and SlowProbes delays probes.
 	DropProgress, Withhold atomic.Bool
-	Lag, Slow              time.Duration
+	Lag, Slow, SlowProbes  time.Duration
 	Creates                atomic.Int64
 	// Hang withholds every response, including watch confirmations.
 	Hang   atomic.Bool

@@ -2,6 +2,7 @@ package etcdtest
 
 import (
 	"context"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
@@ -118,6 +119,11 @@ func (m *FakeMember) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse
 // probe answers reads of several prefixes.
 func (m *FakeMember) probe(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, error) {
 	m.Probes.Add(1)
+	select {
+	case <-time.After(m.SlowProbes):
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
 	if err := m.maybeHang(ctx); err != nil {
 		return nil, err
 	}

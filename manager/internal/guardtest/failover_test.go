@@ -87,6 +87,19 @@ func TestChurnOnSlowWatchCausesNoFailover(t *testing.T) {
 	})
 }
 
+func TestSlowOnlyMemberIsNotStale(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		alpha := etcdtest.StartFake(t, 1)
+		alpha.Members[0].Lag, alpha.Members[0].SlowProbes = 800*time.Millisecond, 800*time.Millisecond
+		m := start(t, fakeConfig(alpha, guard.Options{}))
+		time.Sleep(1700 * time.Millisecond) // the first probe is on its way, and will show the write
+		alpha.Put(checkpointKey, encode(1))
+		time.Sleep(5 * time.Second)
+		require.NoError(t, m.view().Err)
+		require.Equal(t, int64(2), alpha.Members[0].Creates.Load(), "one watch per prefix")
+	})
+}
+
 func TestWithheldEventsDetectedAfterProbeGrace(t *testing.T) {
 	for _, c := range []struct {
 		name string
