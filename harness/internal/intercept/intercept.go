@@ -150,7 +150,12 @@ func (r *Requests) actionAt(at point.Path) Action {
 		case point.Fail:
 			return r.Stall(c)
 		default:
-			_ = r.Run.Board.Hold(r.Run.Context.Done(), at, decision) // the world closes
+			hold := func() { _ = r.Run.Board.Hold(r.Run.Context.Done(), at, decision) } // the world closes
+			if c.Class() == request.Read {
+				defer hold() // so keys can change between the read and a watch that follows
+				return c.Apply(c.Context)
+			}
+			hold()
 			return c.Apply(context.WithoutCancel(c.Context))
 		}
 	}
