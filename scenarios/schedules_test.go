@@ -33,6 +33,16 @@ func TestReferencePassesRandomSchedules(t *testing.T) {
 	require.Less(t, 10*leftOut, steps)
 }
 
+func TestDrawnTrialFindsGapAfterRead(t *testing.T) {
+	testutil.SkipIfShort(t)
+	if testutil.Delegated(t) {
+		return
+	}
+	s := draw.Schedule(25, draw.Space{Faults: []string{"ChangeAfterReadBusy"}})
+	r := execute(t, s.Scenario("drawn"), managerByName(t, "watches-from-now"))
+	require.Equal(t, []string{"recovery"}, r.FailedOracles(), r)
+}
+
 func TestScheduleRunsRivalAndCloseSteps(t *testing.T) {
 	if testutil.Delegated(t) {
 		return

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/kinds"
 	"github.com/stormwatch/stormwatch/harness/internal/known"
 	"github.com/stormwatch/stormwatch/harness/internal/runner"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -295,7 +296,14 @@ func (s *soakCommand) space() draw.Space {
 	if s.params.Workload != "" {
 		all = []string{s.params.Workload}
 	}
-	return draw.Space{Workloads: all, Told: s.manager.Told()}
+	hasLock := slices.ContainsFunc(s.manager.Workloads, func(w *harness.Workload) bool { return len(w.Things) > 0 })
+	var faults []string
+	for _, k := range kinds.All {
+		if k.Name != "HoldWrite" || hasLock {
+			faults = append(faults, k.Name)
+		}
+	}
+	return draw.Space{Faults: faults, Workloads: all, Told: s.manager.Told()}
 }
 
 // spec returns the spec for a schedule. It matches try's spec, so that try replays the run.

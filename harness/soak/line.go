@@ -111,6 +111,9 @@ func lineOf(seed uint64, s schedule.Schedule, r *harness.Result) Line {
 		return l
 	}
 	l.Digest = r.Record.Digest()
+	if s.Trial != "" { // the usual bounds do not apply to it
+		return l
+	}
 	for _, m := range oracle.Margins(r.Record) {
 		if math.IsNaN(m.Used) || math.IsInf(m.Used, 0) {
 			continue // the bound is zero, and JSON has no such number

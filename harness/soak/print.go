@@ -42,8 +42,12 @@ func (s *Summary) Print(out io.Writer) {
 	for _, key := range s.Gone {
 		fmt.Fprintf(out, "gone: %s\n", key)
 	}
+	outcome := "not judged"
+	if s.Outcomes.NotAsked > 0 {
+		outcome = "skipped or not judged"
+	}
 	for _, u := range s.Unjudged {
-		fmt.Fprintf(out, "\nnot judged: %s, first with seed %d: %s\n  again: %s\n", format.Plural(u.Count, "run", "runs"), u.Seed, u.Cause,
+		fmt.Fprintf(out, "\n%s: %s, first with seed %d: %s\n  again: %s\n", outcome, format.Plural(u.Count, "run", "runs"), u.Seed, u.Cause,
 			u.Again)
 	}
 	for _, t := range []format.Table{s.recoveryTable(), s.boundTable()} {

@@ -12,6 +12,8 @@
 // If a cluster should keep its quorum, a step that would cost it is not added: quorum.go counts the disabled members at each instant.
 // Nothing else is predicted. A step that is not possible at its instant, because its member is down for example, is left out by the run.
 //
+// A few seeds are trials instead, with one of the faults that no storm can have; see trials.go.
+//
 // To change how often something is drawn, change a weight in one of the two tables. To add an incident, add a function and a line.
 //
 // pgregory.net/rapid is not used: it is made for tests, registers flags, and prefers the first of equal choices, which would distort the
@@ -63,6 +65,9 @@ func (s Space) needsReconfig(a schedule.Action) bool {
 // Schedule draws a schedule. The same seed and space give the same schedule.
 func Schedule(seed uint64, space Space) schedule.Schedule {
 	d := newDrawer(seed, space)
+	if seed%trialEvery == 0 && d.drawTrial() {
+		return d.s
+	}
 	d.drawClusters()
 	d.drawIncidents()
 	d.drawRequestFault()
@@ -85,11 +90,15 @@ func (d *drawer) drawClusters() {
 		sizes = []int{20, 80}
 	}
 	d.drawWatch()
+	d.drawWorkload()
+	// In a single-member cluster, any fault that stops the member costs the quorum, so most such schedules lose it.
+	d.keepQuorum = d.chance(60)
+}
+
+func (d *drawer) drawWorkload() {
 	if len(d.space.Workloads) > 0 {
 		d.s.Run.Workload = pick(d, d.space.Workloads)
 	}
-	// In a single-member cluster, any fault that stops the member costs the quorum, so most such schedules lose it.
-	d.keepQuorum = d.chance(60)
 }
 
 // drawWatch draws where the manager is attached: to a member of the first cluster, and sometimes of others too.

@@ -24,16 +24,20 @@ func drawSchedules(n uint64) []schedule.Schedule {
 	return all
 }
 
+// drawStorms is drawSchedules without the trials.
+func drawStorms(n uint64) []schedule.Schedule {
+	return slices.DeleteFunc(drawSchedules(n), func(s schedule.Schedule) bool { return s.Trial != "" })
+}
+
 // drawableFaults are the names of all faults that can be drawn. Drawn schedules are for every engine and every manager: only one engine has
 // several versions of etcd, only one has host names, and only some managers are processes. Drawing RestoreBumped would change the
-// schedules of known seeds. The last four belong to trials, since they need what the healthy runs have shown.
+// schedules of known seeds.
 func drawableFaults() (names []string) {
 	for _, d := range fault.All() {
 		if !slices.Contains([]string{
 			"KillAfterWrite", "DeleteAfterWrite", "DeleteParent", "DelayCache",
 			"Upgrade", "LoseName", "Pause", "KillManager", "HangManagerDisk", "HangAPIServer", "KillAPIServer", "HalfOpenAPIServer",
 			"RestoreBumped",
-			"ChangeAfterRead", "ChangeAfterReadBusy", "HoldWrite", "RefuseConnections",
 		}, d.Name) {
 			names = append(names, d.Name)
 		}
@@ -114,7 +118,7 @@ func TestDrawnScheduleTextRoundTrip(t *testing.T) {
 func TestDrawnScheduleTiming(t *testing.T) {
 	timing := bound.Production()
 	var sum time.Duration
-	all := drawSchedules(400)
+	all := drawStorms(400)
 	for _, s := range all {
 		require.NotEmpty(t, s.Steps)
 		require.NotEmpty(t, s.Watch)
@@ -151,7 +155,7 @@ func TestRivalStartsWithoutActiveFaults(t *testing.T) {
 
 func TestMostDrawnSchedulesKeepQuorum(t *testing.T) {
 	keep := 0
-	for _, s := range drawSchedules(400) {
+	for _, s := range drawStorms(400) {
 		keeps := keepsQuorum(s)
 		require.Equal(t, keeps, s.About[0] == "Drawn. Each cluster keeps its quorum.")
 		if keeps {
