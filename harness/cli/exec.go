@@ -153,7 +153,10 @@ func (j *job) timeEstimate() string {
 	case j.client.IsController(): // API servers start slowly, and a lease of 15 s changes hands
 		perRun, more = 100*time.Second, ""
 	case j.client.Program.Probe != "": // probes are counted after that time
-		perRun *= 2
+		perRun = 110 * time.Second
+	}
+	if j.trials > 0 { // how many there are is known only after the healthy runs
+		more += ", and 2s for each trial after the first 40"
 	}
 	longest := time.Duration(0)
 	for _, t := range j.tasks {
