@@ -50,6 +50,7 @@ func TestControllerMistakesFailAndFixesPass(t *testing.T) {
 			require.Zero(t, code, output)
 			require.Contains(t, output, "0 failed, 0 not judged")
 			require.NotContains(t, output, "skipped")
+			require.NotRegexp(t, "untested lease|is not ready", output, "the etcd traffic is the API server's")
 		})
 	}
 }
