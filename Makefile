@@ -12,7 +12,7 @@ RACE := ./harness/embedded ./harness/process ./harness/internal/supervisor ./har
 
 .PHONY: test-module test-examples test-real-time
 .PHONY: help upgrade-etcd records test-guard test-processes test-old-etcd test-programs test-settings test-bugs test-kubernetes test-alert test-patroni run matrix docs test test-all test-first-half test-second-half test-wild race race-all lint bench replay-build release test-replay test-replay-module newest-go test-replay-soak
-.PHONY: test-scenarios test-discovery test-memory test-docs test-bugs-caught test-bugs-fixed test-replay-a-k test-replay-l-z night night-steps
+.PHONY: test-scenarios test-discovery test-memory test-docs test-bugs-caught test-bugs-fixed test-replay-a-k test-replay-l-z matrix-flawed night night-steps
 
 run: ## the main job: every scenario on both engines against the reference manager
 	go run ./cmd/stormwatch run --engine all
@@ -22,6 +22,12 @@ help: ## this list
 
 matrix: ## every scenario with every manager: whether each flawed manager is caught by the expected check, and each scenario catches one
 	go run ./cmd/stormwatch matrix --strict
+
+# make test-first-half and test-second-half run the good managers.
+matrix-flawed: ## the same with the flawed managers only
+	go build -o $(BUILD)/matrix/stormwatch ./cmd/stormwatch
+	$(BUILD)/matrix/stormwatch matrix --strict \
+		--manager $$($(BUILD)/matrix/stormwatch list --managers --json - | grep '"caught":' | cut -d '"' -f 4 | paste -s -d , -)
 
 GOOD := reference,hedged,many-keys,sound,rereads,rewatches,second-look,no-revision,only-asked,one-endpoint,slow-poller,owner
 HURT := naive,poller,guarded,no-grace,always-well,stays-unwell,pinned,gives-up,concurrency,contends-once,retry-storm
@@ -233,7 +239,7 @@ test-replay-soak: ## DRAWN drawn schedules, REPEATS times each, each time in a d
 # They run in three lanes side by side. Steps that write the same files, or that would crowd each other, belong in one lane.
 
 # These steps only compute, and run at the lowest priority. None may depend on real time.
-COMPUTING += matrix             # a flawed manager that no scenario catches any more, and a scenario that catches no manager
+COMPUTING += matrix-flawed      # a flawed manager that no scenario catches any more, and a scenario that catches no manager
 COMPUTING += test-scenarios     # a mistake that shows late or with another seed
 COMPUTING += test-first-half    # the same, or with another workload, in a good manager
 COMPUTING += test-second-half
@@ -260,7 +266,7 @@ WAITING += test-patroni         # the same for a database that people trust with
 WAITING += test-settings        # advice that does not work with the library that it names
 WAITING += test-old-etcd        # a bug of etcd that a test no longer shows on the version that has it
 
-night: ## the slow steps that have not passed for this code yet, so it can be stopped and continued; STEPS='matrix race' selects
+night: ## the slow steps that have not passed for this code yet, so it can be stopped and continued; STEPS='release race' selects
 	@.ci/night $(BUILD)/night '$(strip $(STEPS))' '$(COMPUTING)' '$(CROWDED)' '$(WAITING)'
 
 night-steps: ## the steps of make night
