@@ -69,8 +69,9 @@ const (
 	// answer after the member has carried it out.
 	unary = "unary"
 	// request is evaluated for one manager's requests of one kind. Refuse refuses the request, drop applies it and answers with a timeout,
-	// fail lets it time out, and a delay or a hang applies it late. For a watch it is evaluated for each response with events: reset ends
-	// the stream, and fail compacts the cluster and cancels the watch.
+	// fail lets it time out, and a delay or a hang applies it late. A read is applied at once and answered late, so keys can change before
+	// the watch that follows. For a watch it is evaluated for each response with events: reset ends the stream, and fail compacts the
+	// cluster and cancels the watch.
 	request = "request"
 )
 
