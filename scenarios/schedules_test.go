@@ -38,7 +38,7 @@ func TestDrawnTrialFindsGapAfterRead(t *testing.T) {
 	if testutil.Delegated(t) {
 		return
 	}
-	s := draw.Schedule(25, draw.Space{Faults: []string{"ChangeAfterReadBusy"}})
+	s := draw.Schedule(24, draw.Space{Faults: []string{"ChangeAfterReadBusy"}})
 	r := execute(t, s.Scenario("drawn"), managerByName(t, "watches-from-now"))
 	require.Equal(t, []string{"recovery"}, r.FailedOracles(), r)
 }

@@ -65,7 +65,7 @@ func (s Space) needsReconfig(a schedule.Action) bool {
 // Schedule draws a schedule. The same seed and space give the same schedule.
 func Schedule(seed uint64, space Space) schedule.Schedule {
 	d := newDrawer(seed, space)
-	if seed%trialEvery == 0 && d.drawTrial() {
+	if isTrial(seed) && d.drawTrial() {
 		return d.s
 	}
 	d.drawClusters()

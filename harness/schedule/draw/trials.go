@@ -7,8 +7,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/schedule"
 )
 
-// trialEvery says which seeds are trials: its multiples.
-const trialEvery = 25
+// isTrial is true for every 25th seed, but not for the round numbers with which soaks begin.
+func isTrial(seed uint64) bool { return seed%25 == 24 }
 
 // trialFault is a fault that only a trial can judge, when it begins, and a method that many managers use, if it takes one.
 type trialFault struct{ name, when, method string }
