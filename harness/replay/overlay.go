@@ -113,7 +113,7 @@ func stormwatchRandn(n uint32) uint32 {
 			{"\t\tgp = oldnext.ptr()\n", "\t\tif stormwatchKeepPlace(pp, gp, oldnext) {\n\t\t\treturn\n\t\t}\n\t\tgp = oldnext.ptr()\n"},
 		},
 		appended: `
-// stormwatchKeepPlace puts a goroutine of a bubble at the front of the queue if one from outside has displaced it, and reports whether it has.
+// stormwatchKeepPlace puts a goroutine of a bubble at the front of the queue if one from outside has displaced it. Else it returns false.
 func stormwatchKeepPlace(pp *p, next *g, displaced guintptr) bool {
 	size := uint32(len(pp.runq))
 	if gomaxprocs != 1 || next.bubble != nil || displaced.ptr().bubble == nil || pp.runqtail-pp.runqhead == size {
