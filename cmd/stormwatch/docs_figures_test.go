@@ -263,7 +263,7 @@ var notFromCode = []string{
 	// Measurements and estimates, which depend on the machine.
 	`about \S+ \S+`, `(\| [\d.,]+ ){2,}`, "a minute or two", "two to four minutes", "A thousand records", "an hour passes",
 	"exits 0.05 s", "two updates per second.*? 0.4 cores", "10 to 60 tries", "a hundred times faster", "16 processors",
-	"after half a minute", "1 kB keys", "against 30 of them; of the other ten it catches three",
+	"after half a minute", "1 kB keys", "against 30 of them; of the other ten it catches four",
 	// Facts about other software.
 	"May 2026", `#\d+`, "48 minutes", "gRPC backs off for up to two minutes", "10,000 writes",
 	// Examples, and counts of what the page itself shows.
