@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"sync"
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/run"
@@ -24,13 +23,12 @@ type ControlClient struct {
 	Recorder    *record.Recorder
 }
 
-// Run runs the control client until ctx ends.
+// Run runs the control client until ctx ends. Like a leader election, it makes one request at a time. A server that uses a hung member of
+// etcd in turn with the others would always answer one of several.
 func (c *ControlClient) Run(ctx context.Context) {
-	var running sync.WaitGroup
-	defer running.Wait()
 	run.Poll(ctx, c.Every, func() {
 		if c.Epoch() > 0 {
-			running.Go(func() { c.check(ctx) })
+			c.check(ctx)
 		}
 	})
 }
