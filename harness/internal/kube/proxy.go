@@ -2,31 +2,20 @@ package kube
 
 import (
 	"bytes"
-	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
-	"crypto/x509"
 	"io"
-	"log"
-	"net"
 	"net/http"
-	"net/http/httputil"
 	"slices"
 	"sync"
 	"time"
-
-	"github.com/stormwatch/stormwatch/harness/internal/sockets"
 )
 
 // Proxy stands between a controller and its API server, where faults can hit single writes and watches. It passes the rest on unchanged,
 // in the controller's version of HTTP.
 type Proxy struct {
-	address, upstream string
-	server            *http.Server
-	http1, http2      *http.Transport
-	serving           sync.WaitGroup
+	address      string
+	stop         func()
+	http1, http2 *http.Transport
 
 	mu     sync.Mutex // guards the fields below
 	traps  []*Trap
@@ -42,70 +31,23 @@ type Trap struct {
 	After func(Request) (lose bool)
 }
 
-// connectionKey is the context key of a request's connection.
-type connectionKey struct{}
-
 // startProxy starts a proxy for the server at an address.
-func startProxy(upstream string) (*Proxy, error) {
-	certificate, err := selfSigned()
-	if err != nil {
-		return nil, err
-	}
-	listener, err := net.Listen("tcp", sockets.AnyPort)
-	if err != nil {
-		return nil, err
-	}
+func startProxy(upstream string) (_ *Proxy, err error) {
 	transport := func(http2 bool) *http.Transport {
 		return &http.Transport{
 			TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, ForceAttemptHTTP2: http2,
 			DisableCompression: true, MaxIdleConnsPerHost: 16,
 		}
 	}
-	p := &Proxy{
-		address: listener.Addr().String(), upstream: upstream, http1: transport(false), http2: transport(true),
-		groups: map[string][]string{},
+	p := &Proxy{http1: transport(false), http2: transport(true), groups: map[string][]string{}}
+	if p.address, p.stop, err = serveTLS(forwardTo(upstream, p)); err != nil {
+		return nil, err
 	}
-	silent := log.New(io.Discard, "", 0) // faults break connections all the time
-	p.server = &http.Server{
-		TLSConfig: &tls.Config{Certificates: []tls.Certificate{certificate}}, ErrorLog: silent,
-		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
-			return context.WithValue(ctx, connectionKey{}, c)
-		},
-		Handler: &httputil.ReverseProxy{
-			Transport: p, FlushInterval: -1, ErrorLog: silent, ErrorHandler: abort,
-			Rewrite: func(r *httputil.ProxyRequest) {
-				r.Out.URL.Scheme, r.Out.URL.Host, r.Out.URL.RawQuery = "https", upstream, r.In.URL.RawQuery
-			},
-		},
-	}
-	p.serving.Go(func() { _ = p.server.ServeTLS(listener, "", "") })
 	return p, nil
 }
 
-// abort ends a request that got no answer. The controller sees what it would without a proxy: a broken connection, and no 502.
-func abort(_ http.ResponseWriter, r *http.Request, _ error) {
-	if r.Context().Err() == nil {
-		_ = r.Context().Value(connectionKey{}).(net.Conn).Close()
-	}
-	panic(http.ErrAbortHandler)
-}
-
-func selfSigned() (tls.Certificate, error) {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		return tls.Certificate{}, err
-	}
-	template := &x509.Certificate{
-		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().AddDate(1, 0, 0), IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
-	}
-	template.Subject.CommonName = "kube-apiserver" // Java rejects a certificate without an issuer
-	der, err := x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key)
-	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, err
-}
-
 func (p *Proxy) close() {
-	_ = p.server.Close()
-	p.serving.Wait()
+	p.stop()
 	p.http1.CloseIdleConnections()
 	p.http2.CloseIdleConnections()
 }
