@@ -83,7 +83,7 @@ func Parse(text string, of Class) (Kind, error) {
 }
 
 var (
-	uuid     = regexp.MustCompile(`(?i)[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}`)
+	uuidOrIP = regexp.MustCompile(`(?i)[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|[0-9]+(\.[0-9]+){3}`)
 	longWord = regexp.MustCompile(`[0-9A-Za-z]{8,}`)
 	variable = regexp.MustCompile(`(\*|[0-9]{3,}|[^ -~])+`)
 )
@@ -91,14 +91,14 @@ var (
 // maxPattern is the length at which a pattern is cut off.
 const maxPattern = 120
 
-// Pattern returns a key or a prefix with * in place of whatever may differ between runs: UUIDs, long numbers, long words with a digit, and
-// bytes that are not printable ASCII. A prefix ends in * too.
+// Pattern returns a key or a prefix with * in place of whatever may differ between runs: UUIDs, IPv4 addresses, long numbers, long words
+// with a digit, and bytes that are not printable ASCII. A prefix ends in * too.
 func Pattern(keys delivery.Range) string {
 	text := keys.Key
 	if keys.End != "" {
 		text += "*"
 	}
-	text = longWord.ReplaceAllStringFunc(uuid.ReplaceAllString(text, "*"), func(word string) string {
+	text = longWord.ReplaceAllStringFunc(uuidOrIP.ReplaceAllString(text, "*"), func(word string) string {
 		if strings.ContainsAny(word, "0123456789") {
 			return "*"
 		}

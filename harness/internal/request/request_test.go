@@ -39,7 +39,7 @@ func TestPatternHidesWhatDiffersBetweenRuns(t *testing.T) {
 	for key, want := range map[string]string{
 		"/lock/694d9b1f3c2a7e05":                          "/lock/*",
 		"/nodes/0b9f6c1e-aa2d-4c5e-8f3a-abcdefabcdef/ttl": "/nodes/*/ttl",
-		"/api/v3/node-2/127.0.0.1:43211":                  "/api/v3/node-2/*.0.0.1:*",
+		"/api/v3/node-2/127.0.0.1:43211":                  "/api/v3/node-2/*:*",
 		"/ids/\x00\x01\xff":                               "/ids/*",
 		strings.Repeat("a/", 100):                         strings.Repeat("a/", 60) + "*",
 	} {
