@@ -12,7 +12,7 @@ RACE := ./harness/embedded ./harness/process ./harness/internal/supervisor ./har
 
 .PHONY: test-module test-examples test-real-time
 .PHONY: help upgrade-etcd records test-guard test-processes test-old-etcd test-programs test-settings test-bugs test-kubernetes test-alert test-patroni run matrix docs test test-all test-first-half test-second-half test-wild race race-all lint bench replay-build release test-replay test-replay-module newest-go test-replay-soak
-.PHONY: test-scenarios test-discovery test-memory test-docs test-bugs-caught test-bugs-fixed test-replay-a-k test-replay-l-z matrix-flawed night night-steps
+.PHONY: test-scenarios test-discovery test-memory test-docs test-bugs-a-l test-bugs-m-s test-bugs-t-z test-replay-a-k test-replay-l-z matrix-flawed night night-steps
 
 run: ## the main job: every scenario on both engines against the reference manager
 	go run ./cmd/stormwatch run --engine all
@@ -116,15 +116,17 @@ test-settings: ## the settings that explain gives for etcdctl, Python and Node, 
 BUGS_AT_ONCE ?= 2
 
 test-bugs: ## how many reported bugs the default run catches: examples/bugs. It takes an hour; BUGS='dead-lease|one-member' selects
-test-bugs-caught: ## its half with the bugs
-test-bugs-fixed: ## its half with their fixed twins
-test-bugs test-bugs-caught test-bugs-fixed:
+test-bugs-a-l: ## its third with the programs from a to l
+test-bugs-m-s: ## from m to s
+test-bugs-t-z: ## the others
+test-bugs test-bugs-a-l test-bugs-m-s test-bugs-t-z:
 	go build -o $(BUILD)/bugs/stormwatch ./cmd/stormwatch
-	go -C examples/bugs test -count 1 -timeout 2h -parallel $(BUGS_AT_ONCE) -run 'TestDefaultRun/($(BUGS))/$(VARIANT)' \
+	go -C examples/bugs test -count 1 -timeout 2h -parallel $(BUGS_AT_ONCE) -run 'TestDefaultRun/($(BUGS))' \
 		-stormwatch $(abspath $(BUILD))/bugs/stormwatch
 
-test-bugs-caught: VARIANT := bug
-test-bugs-fixed: VARIANT := fixed
+test-bugs-a-l: BUGS := ^[a-l]
+test-bugs-m-s: BUGS := ^[m-s]
+test-bugs-t-z: BUGS := ^[^a-s]
 
 KUBERNETES := $(abspath $(BUILD))/kubernetes
 KUBEBUILDER_ASSETS ?= $(KUBERNETES)
@@ -252,8 +254,9 @@ COMPUTING += test-replay-a-k    # a seed that replays four times and not the fif
 COMPUTING += test-replay-l-z
 
 # These run many clusters at once in real time. Those that also compute come last, when the next lane has ended.
-CROWDED += test-bugs-caught     # a reported bug that the default run no longer catches
-CROWDED += test-bugs-fixed      # a correct program that it accuses
+CROWDED += test-bugs-a-l        # a reported bug that the default run no longer catches, or a correct program that it accuses
+CROWDED += test-bugs-m-s
+CROWDED += test-bugs-t-z
 CROWDED += test-kubernetes      # a verdict that only a real API server shows to be wrong
 CROWDED += test-wild            # a row of the track record that no longer holds for its library
 CROWDED += test-real-time       # an answer of an old etcd, or a program's mistake, that the quick cases do not show
