@@ -105,6 +105,8 @@ func TestTimeEstimateIncludesScheduleLength(t *testing.T) {
 	t.Parallel()
 	r := call(t.Context(), "try", "--exec", "exit 1", "5s for 2m HangDisk(alpha/leader)")
 	require.Contains(t, r.stderr, "this takes about 2m45s")
+	r = call(t.Context(), "try", "--exec", "exit 1", "--probe", "true", "5s for 2m HangDisk(alpha/leader)")
+	require.Contains(t, r.stderr, "this takes about 3m55s")
 }
 
 // unflushed says something new all the time, and grep passes it on when its buffer is full.

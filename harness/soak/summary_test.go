@@ -169,8 +169,14 @@ func TestReadsFirstReleaseLines(t *testing.T) {
 	s := y.summary()
 	require.Equal(t, 2, s.Situations)
 	require.Contains(t, s.Head(), "3 schedules in 0.0 virtual hours, 2 situations: 3 passed, 0 failed, 0 not judged")
-	s.Outcomes.NotAsked = 2
-	require.Contains(t, s.Head(), "0 not judged, 2 skipped")
+}
+
+func TestSkippedRunsAreCalledSkipped(t *testing.T) {
+	var out bytes.Buffer
+	s := summaryOf(t, Line{Seed: 24, Outcome: record.NotAsked, Cause: "it made no such request"})
+	s.Print(&out)
+	require.Contains(t, s.Head(), "0 not judged, 1 skipped")
+	require.Contains(t, out.String(), "skipped or not judged: 1 run, first with seed 24: it made no such request")
 }
 
 func TestDuplicateSeedsMustMatch(t *testing.T) {
