@@ -1,6 +1,7 @@
 package diagnosis
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/stormwatch/stormwatch/harness/internal/rule"
@@ -52,6 +53,23 @@ func earlyRelease(f *failure) string {
 		return ""
 	}
 	return byRule(rule.WithoutLease)(f)
+}
+
+// lateRelease explains two holders of a Lease object by a release that came after the first of them had taken it.
+func lateRelease(f *failure) string {
+	held, ok := f.lastGrant()
+	if !ok || !f.hasRule(rule.TwoOwners) {
+		return ""
+	}
+	for _, m := range f.all {
+		for _, o := range m.Owned {
+			if o.Granted && f.isAbout(o) && max(o.Until, held.From) < o.To && o.To <= f.violation.From+f.Timing.Slack {
+				return fmt.Sprintf("Replica %d released the lease %s after replica %d had taken it. Two replicas then held it for %s.",
+					m.Manager, rounded(o.To-held.From), f.Manager, rounded(f.violation.To-f.violation.From))
+			}
+		}
+	}
+	return ""
 }
 
 // duplicateChild requires twins with different names. A child that is created again under its name had been deleted unseen.

@@ -31,6 +31,19 @@ func TestControllerDiagnosesSpareTheirNeighbours(t *testing.T) {
 			v.Wrong = []record.Wrong{{Cluster: "alpha", Thing: "leader", Managers: []int{1}, From: second(30), To: second(last)}}
 		}
 	}
+	// Replica 2 releases the lease that it had until 20 s. Replica 1 takes it at 22 s, and replica 2 once more at 30 s.
+	releases := func(at int) history {
+		return func(r *record.Record, v *record.Verdict) {
+			lease := func(from, to, until int) record.Ownership {
+				return record.Ownership{
+					Cluster: "alpha", Thing: record.Subject{Name: "leader"}, From: second(from), To: second(to), Until: second(until),
+					Granted: true,
+				}
+			}
+			r.Owned, r.Others[0].Owned = []record.Ownership{lease(22, -1, 38)}, []record.Ownership{lease(1, at, 20), lease(30, -1, 60)}
+			v.Wrong = []record.Wrong{{Cluster: "alpha", Thing: "leader", Managers: []int{1, 2}, From: second(30), To: second(38)}}
+		}
+	}
 	parent := record.Deed{Did: record.Created, UID: "parent", Foreign: true, Done: second(30)}
 	for _, c := range []struct {
 		diagnosis, rule, why string
@@ -38,6 +51,7 @@ func TestControllerDiagnosesSpareTheirNeighbours(t *testing.T) {
 	}{
 		{rule.SuspendedLeader, rule.SuspendedLeader, "one write had passed its fence", writes(false, 38), writes(false, 30)},
 		{"early-release", rule.WithoutLease, "its lease expired", writes(true, 38), writes(false, 38)},
+		{"late-release", rule.TwoOwners, "it released the lease before the takeover", releases(24), releases(21)},
 		{"lock-held-too-long", rule.WithoutLease, "it released its lease", writes(false, 38), writes(true, 38)},
 		{
 			"duplicate-child", rule.Duplicate, "its first child was deleted unseen",

@@ -64,6 +64,7 @@ var table = []Diagnosis{
 		"add a fence, or accept it by listing this name in --known", suspendedLeader,
 	},
 	{"early-release", "it releases its lease before it has stopped working", "stop all work first", earlyRelease},
+	{"late-release", "it releases the lease of its successor", "turn off ReleaseOnCancel, or add a fence", lateRelease},
 	{
 		"lock-held-too-long", "it keeps working after its lease has expired",
 		"stop one TTL after sending the last successful renewal", lockHeldTooLong,
