@@ -54,6 +54,7 @@ type Server struct {
 	process *supervisor.Program
 	output  supervisor.Log
 	served  bool // it has served once
+	gaveUp  bool // the process has printed givesUp
 	closed  bool // it is not started again
 }
 
@@ -152,7 +153,7 @@ func (s *Server) writeFiles(setup Setup, linked string) error {
 		"--token-auth-file="+in("tokens"), "--authorization-mode=AlwaysAllow", "--disable-admission-plugins=ServiceAccount",
 		"--enable-admission-plugins=NamespaceAutoProvision", // nothing else creates namespaces
 		"--audit-policy-file="+in("policy"), "--audit-log-path=-",
-		"--service-cluster-ip-range=10.0.0.0/24",
+		"--service-cluster-ip-range=10.0.0.0/16", // the work may bring a Service every second
 		"--service-account-issuer=https://stormwatch", "--service-account-signing-key-file="+in("key.pem"),
 		"--service-account-key-file="+in("key.pem"),
 		"--etcd-compaction-interval=0", // the scenario controls compaction
@@ -166,6 +167,9 @@ func (s *Server) writeFiles(setup Setup, linked string) error {
 		os.WriteFile(s.WorkKubeconfig, config("work", s.url), 0o600))
 }
 
+// givesUp is what a starting server prints if a Service was created while it checked their addresses. It would exit a minute later.
+const givesUp = "Shutting down ipallocator-repair-controller"
+
 // run starts the process, and restarts it whenever it exits, like a kubelet. ended is the previous process, if any.
 func (s *Server) run(ended *supervisor.Program) error {
 	s.mu.Lock()
@@ -177,13 +181,14 @@ func (s *Server) run(ended *supervisor.Program) error {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.output.Add(line)
+		s.gaveUp = s.gaveUp || strings.Contains(line, givesUp)
 	}
 	onAudit := func(line string) { s.onAudit(s, line) }
 	process, err := supervisor.Start(supervisor.Options{Command: s.command, Output: onAudit, Log: log, Copy: s.onOutput})
 	if err != nil {
 		return err
 	}
-	s.process, s.output = process, supervisor.Log{}
+	s.process, s.output, s.gaveUp = process, supervisor.Log{}, false
 	go func() {
 		<-process.Ended()
 		<-time.After(time.Second)
@@ -209,10 +214,17 @@ func (s *Server) await(ctx context.Context) error {
 		err := s.do(ctx, http.MethodGet, "/readyz", "", nil)
 		s.mu.Lock()
 		s.served = s.served || err == nil
-		printed := s.output.Lines()
+		printed, process, gaveUp := s.output.Lines(), s.process, s.gaveUp
 		s.mu.Unlock()
 		if err == nil {
 			return nil
+		}
+		if gaveUp && process != nil {
+			process.Kill()
+			if err := s.run(process); err != nil {
+				return err
+			}
+			return s.await(ctx)
 		}
 		select {
 		case <-time.After(100 * time.Millisecond):

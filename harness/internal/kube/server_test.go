@@ -3,6 +3,8 @@
 package kube
 
 import (
+	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -37,4 +39,17 @@ func TestTokensStayInPrivateFiles(t *testing.T) {
 		}
 	}
 	require.Len(t, tokens, 4, "each server has its own")
+}
+
+func TestServerThatGivesUpIsStartedAgain(t *testing.T) {
+	dir := t.TempDir()
+	s := fakeServer(t, func(w http.ResponseWriter, _ *http.Request) {
+		if _, err := os.Stat(filepath.Join(dir, "second")); err != nil {
+			w.WriteHeader(http.StatusInternalServerError)
+		}
+	})
+	s.command = fmt.Sprintf(`cd '%s'; if mkdir first; then echo %s >&2; sleep 20; else mkdir second; sleep 20; fi`, dir, givesUp)
+	require.NoError(t, s.run(nil))
+	defer s.Kill()
+	require.NoError(t, s.await(t.Context()))
 }
