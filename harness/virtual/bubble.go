@@ -77,8 +77,9 @@ type bubble struct {
 	t     *testing.T
 	body  func()
 	limit time.Duration // how long it may take in all, by the wall clock; zero: no limit
-	// These are the constants, except in tests.
+	// These are their namesakes, except in tests.
 	stallTimeout, busyLoopLimit time.Duration
+	processorTime               func() time.Duration
 
 	id        atomic.Uint64
 	pulses    atomic.Uint64
@@ -89,8 +90,8 @@ type bubble struct {
 
 func newBubble(t *testing.T, body func()) *bubble {
 	return &bubble{
-		t: t, body: body, stallTimeout: stallTimeout, busyLoopLimit: busyLoopLimit, ended: make(chan error, 1),
-		never: make(chan struct{}),
+		t: t, body: body, stallTimeout: stallTimeout, busyLoopLimit: busyLoopLimit, processorTime: processorTime,
+		ended: make(chan error, 1), never: make(chan struct{}),
 	}
 }
 
@@ -108,7 +109,7 @@ func (b *bubble) run() error {
 	ticker := time.NewTicker(every)
 	defer ticker.Stop()
 	var stalled time.Duration // for how long virtual time has stalled
-	loop, before := newLoopDetector(), b.pulses.Load()
+	loop, before, used := newLoopDetector(), b.pulses.Load(), b.processorTime()
 	for {
 		select {
 		case err := <-b.ended:
@@ -119,16 +120,23 @@ func (b *bubble) run() error {
 		case <-ticker.C:
 		}
 		if now := b.pulses.Load(); now != before {
-			stalled, loop, before = 0, newLoopDetector(), now
+			stalled, loop, before, used = 0, newLoopDetector(), now, b.processorTime()
 			continue
 		}
 		if loop.check(b) {
 			continue // the loop either ends or makes runs panic
 		}
-		if stalled += every; stalled >= b.stallTimeout {
-			return &StuckError{For: b.stallTimeout, busy: b.stallError()}
+		if stalled += every; stalled >= b.stallTimeout && !b.isStarved(b.processorTime()-used) && b.pulses.Load() == before {
+			return &StuckError{For: stalled, busy: b.stallError()}
 		}
 	}
+}
+
+// isStarved reports whether a stalled bubble only waits for a processor, given the CPU time of the stall. A replay build does not look,
+// since that could change the order of events.
+func (b *bubble) isStarved(used time.Duration) bool {
+	return !replay.Built() && used < b.stallTimeout/2 &&
+		len(b.goroutines(func(g goroutine) bool { return g.state == "runnable" || g.state == "running" })) > 0
 }
 
 // runBody runs the body in a synctest bubble and reports how the bubble ended.

@@ -91,6 +91,27 @@ func TestStuckErrorListsBlockingGoroutines(t *testing.T) {
 	}
 }
 
+// Work that takes several stall timeouts is stuck only if it has had the processor meanwhile.
+func TestStarvedBubbleIsNotStuck(t *testing.T) {
+	for _, perLook := range []time.Duration{0, time.Second} {
+		var looks atomic.Int64
+		var over atomic.Bool
+		b := newBubble(t, func() {
+			for looks.Load() < 4 && !over.Load() {
+				runtime.Gosched()
+			}
+		})
+		b.stallTimeout, b.processorTime = 20*time.Millisecond, func() time.Duration { return time.Duration(looks.Add(1)) * perLook }
+		err := b.run()
+		if over.Store(true); perLook == 0 {
+			require.NoError(t, err)
+		} else {
+			require.ErrorContains(t, err, "virtual time has stood still")
+			<-b.ended
+		}
+	}
+}
+
 // view makes a mistake that a manager may make: it holds a mutex while it waits for the network, or for time to pass.
 type view struct {
 	mu sync.RWMutex
