@@ -237,6 +237,12 @@ func TestParentsGetEveryKindOfChild(t *testing.T) {
 		"the leader is still busy": {
 			unfinishedParent, events{parent(40, "d", 1), child(140, "d1")}, skip, "its Secret, but the controller had not worked",
 		},
+		"it has not got to another spec": {
+			unfinishedParent,
+			events{secret(21, record.Created, "b2"), parent(40, "d", 2), parent(41, "e", 2), child(149, "d1")},
+			skip, "had not worked off",
+		},
+		"it ignores another spec":     {unfinishedParent, events{secret(21, record.Created, "b2"), parent(40, "d", 2)}, pass, ""},
 		"it may retry after a minute": {unfinishedParent, events{listedAt(75)}, skip, "may still retry"},
 		"a heartbeat is no backlog": {
 			unfinishedParent, events{setStatus(5, "a", ""), setStatus(149, "a", "")}, fail, "had not got",

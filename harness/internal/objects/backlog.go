@@ -64,11 +64,25 @@ func (s *Set) lastProgress() time.Duration {
 	return slices.Max(append([]time.Duration{s.progress, s.lastHeal}, s.takeovers...))
 }
 
+const backlogRemains = "the controller had not worked off its backlog"
+
+// hasBacklog reports whether the controller was busy to the end, and had not got to some parent. That one is no suspect if the controller
+// completes each spec first, since no parent with its spec has children then.
+func (s *Set) hasBacklog() bool {
+	parents := map[string]bool{} // their resources
+	for _, o := range s.all {
+		parents[o.Resource] = parents[o.Resource] || len(o.children) > 0
+	}
+	return s.end-s.lastProgress() < pause && slices.ContainsFunc(s.all, func(o *object) bool {
+		return parents[o.Resource] && o.Foreign && o.found && o.last.replica == 0
+	})
+}
+
 // whyUnsettled returns why the controller may still have meant to work on an object at an instant, or "" if it was done with it.
 func (s *Set) whyUnsettled(o *object, at time.Duration) string {
 	switch {
 	case s.end-s.lastProgress() < IdleTime:
-		return "the controller had not worked off its backlog"
+		return backlogRemains
 	case at-min(o.root.progress, at) < RetryTime:
 		return "the controller may still retry"
 	}

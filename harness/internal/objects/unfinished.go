@@ -53,6 +53,9 @@ func (s *Set) Unfinished() (harm []Violation, unchecked string) {
 		})
 		harm = append(harm, parent.violation(parent.specs[first].from, "%s", text))
 	})
+	if len(harm) == 0 && s.hasBacklog() {
+		unchecked = backlogRemains
+	}
 	return harm, unchecked
 }
 
