@@ -59,7 +59,8 @@ func (m *Manager) LearnTTL() error {
 		if err != nil {
 			return err
 		}
-		if _, long := m.unrenewedKeys(c); len(long) > 0 && unexpiring == "" { // its first renewal may be hours away
+		// Its first renewal may be hours away. A controller's leases in etcd are those of its API server, for Events.
+		if _, long := m.unrenewedKeys(c); len(long) > 0 && unexpiring == "" && !all.Kind.Exec.Kubernetes {
 			unexpiring = describeLongLease(c, long[0], queryLog(m, c, func(l *delivery.Log) time.Duration { return l.TTL(long[0]) }))
 		}
 		if absurd != "" && absurd != all.LongLeaseReason {
@@ -74,9 +75,7 @@ func (m *Manager) LearnTTL() error {
 	}
 	if unexpiring != "" && all.LongLeaseReason == "" {
 		all.LongLeaseReason = unexpiring
-		if !m.group.Kind.Exec.Kubernetes { // those leases are the API server's, for its Events
-			m.warn("untested lease: " + unexpiring)
-		}
+		m.warn("untested lease: " + unexpiring)
 	}
 	if longest <= m.run.Timing().LeaseTTL {
 		return nil
