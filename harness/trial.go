@@ -58,6 +58,11 @@ func (w *World) runTrial() {
 	if !t.healthy {
 		w.managers.Adopt(t.setup)
 	}
+	if w.Timing().Slack == 0 {
+		// In virtual time the workload makes its first writes at this very instant. If one fell between a manager's read and its watch,
+		// a healthy run could have a stale view, and no trial would then require a current one.
+		w.Sleep(w.Timing().Observe)
+	}
 	switch w.scenario.Body(w); {
 	case w.managers.Started() == 0 || len(w.injected) > 1:
 		w.fail("the body of a trial must call StartManager, and inject one fault")

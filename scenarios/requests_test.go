@@ -172,6 +172,18 @@ func TestTrialsAreBounded(t *testing.T) {
 	require.Contains(t, r.String(), "3 trials passed, 0 failed, and 5 were left out; --trials all runs them")
 }
 
+func TestTrialStartsAfterTheFirstWrites(t *testing.T) {
+	testutil.SkipIfShort(t)
+	if testutil.Delegated(t) {
+		return
+	}
+	r := runTrial(t, "trial running; EndWatch(alpha, 1, Watch)", managerByName(t, "watches-from-now")).Record
+	require.Less(t, r.Commits[0].At, r.ManagerStart)
+	for _, c := range r.Commits {
+		require.NotEqual(t, r.ManagerStart, c.At, "the write of %s races with the manager's read and watch", c.Subject)
+	}
+}
+
 func TestFailpointHitsOneRequestOfOneClient(t *testing.T) {
 	var errs []string
 	writer := harness.NewClient("writer", func(ctx context.Context, client *clientv3.Client) error {
