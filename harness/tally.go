@@ -51,7 +51,7 @@ const slowRecovery = 15 * time.Second
 func (t *tally) addControl(r *Result, dropped []trial.Item) (checkFailed bool) {
 	t.control, t.usual = r, max(r.Recovery, 0)
 	for _, item := range dropped {
-		t.notes = append(t.notes, fmt.Sprintf("not checked, since it differs from run to run without a fault: its %s", item))
+		t.addUnchecked(item)
 	}
 	for _, v := range r.Failed() {
 		if v.Rule == rule.Check {
@@ -59,6 +59,11 @@ func (t *tally) addControl(r *Result, dropped []trial.Item) (checkFailed bool) {
 		}
 	}
 	return checkFailed
+}
+
+// addUnchecked adds an item that some runs without a fault had, and others did not.
+func (t *tally) addUnchecked(item trial.Item) {
+	t.notes = append(t.notes, fmt.Sprintf("not checked, since it differs from run to run without a fault: its %s", item))
 }
 
 // add adds a trial. schedule is empty if it is the scenario itself.

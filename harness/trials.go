@@ -108,6 +108,9 @@ func (s *series) learn() (spoiled *Result) {
 		sites: slices.DeleteFunc(slices.Clone(a.sites), func(site trial.Site) bool { return !slices.Contains(b.sites, site) }),
 	}
 	s.tally.unsteady = max(len(a.sites), len(b.sites)) - len(s.lesson.sites)
+	for _, view := range trial.UnsteadyViews(a.baseline, b.baseline) {
+		s.tally.addUnchecked(view)
+	}
 	return nil
 }
 

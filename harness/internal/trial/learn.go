@@ -1,6 +1,9 @@
 package trial
 
-import "maps"
+import (
+	"maps"
+	"slices"
+)
 
 // Learn returns the baseline of one healthy run, from the states of its steady phase. They count proof from the start of that phase. late
 // is the last state again, with only the proof of the second half.
@@ -58,4 +61,17 @@ func Common(a, b Baseline) Baseline {
 		}
 	}
 	return both
+}
+
+// UnsteadyViews returns the views that were current in only one of two healthy runs. A key or a write that only one had is normal.
+func UnsteadyViews(a, b Baseline) (views []Item) {
+	for _, pair := range [][2]State{{a.Least, b.Least}, {b.Least, a.Least}} {
+		for item := range pair[0] {
+			if item.Fact == Views && pair[1][item] == 0 {
+				views = append(views, item)
+			}
+		}
+	}
+	slices.SortFunc(views, Item.compare)
+	return views
 }

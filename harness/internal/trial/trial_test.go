@@ -39,6 +39,14 @@ func TestCommonKeepsTheLaxerDemand(t *testing.T) {
 	require.Equal(t, b, Common(a, b))
 }
 
+func TestUnsteadyViews(t *testing.T) {
+	view := func(cluster string) Item { return Item{Fact: Views, Cluster: cluster} }
+	a := Baseline{Least: State{view("alpha"): 1, view("gamma"): 1, key: 1}}
+	b := Baseline{Least: State{view("alpha"): 1, view("beta"): 1, write: 1}}
+	require.Equal(t, []Item{view("beta"), view("gamma")}, UnsteadyViews(a, b))
+	require.Empty(t, UnsteadyViews(a, a))
+}
+
 func TestPlanGivesEachFaultItsTurn(t *testing.T) {
 	var sites []Site
 	for i := range 60 {
