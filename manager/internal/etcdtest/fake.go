@@ -289,6 +289,19 @@ func (m *FakeMember) maybeHang(ctx context.Context) error {
 	return nil
 }
 
+// delay blocks for d, or until ctx ends. It makes no timer that is due at once: in a bubble, two of those can crash Go's race detector.
+func delay(ctx context.Context, d time.Duration) error {
+	if d <= 0 {
+		return nil
+	}
+	select {
+	case <-time.After(d):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
 func (m *FakeMember) Range(ctx context.Context, r *pb.RangeRequest) (*pb.RangeResponse, error) {
 	m.Snapshots.Add(1)
 	if m.cluster.CompactsOnRead.Load() {
@@ -315,12 +328,10 @@ func (m *FakeMember) Range(ctx context.Context, r *pb.RangeRequest) (*pb.RangeRe
 	if err != nil {
 		return nil, err
 	}
-	select {
-	case <-time.After(m.Slow):
-		return resp, nil
-	case <-ctx.Done():
-		return nil, ctx.Err()
+	if err := delay(ctx, m.Slow); err != nil {
+		return nil, err
 	}
+	return resp, nil
 }
 
 // read reads what the cluster holds. The caller holds the cluster's lock.

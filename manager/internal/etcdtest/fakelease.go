@@ -2,7 +2,6 @@ package etcdtest
 
 import (
 	"context"
-	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
@@ -119,10 +118,8 @@ func (m *FakeMember) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse
 // probe answers reads of several prefixes.
 func (m *FakeMember) probe(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, error) {
 	m.Probes.Add(1)
-	select {
-	case <-time.After(m.SlowProbes):
-	case <-ctx.Done():
-		return nil, ctx.Err()
+	if err := delay(ctx, m.SlowProbes); err != nil {
+		return nil, err
 	}
 	if err := m.maybeHang(ctx); err != nil {
 		return nil, err

@@ -1,7 +1,6 @@
 package etcdtest
 
 import (
-	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
@@ -51,12 +50,8 @@ func (m *FakeMember) Watch(stream pb.Watch_WatchServer) error {
 			return stream.Send(&pb.WatchResponse{Header: m.header(), Canceled: true, CompactRevision: at})
 		}
 		if len(events) > 0 {
-			if m.Lag > 0 {
-				select {
-				case <-time.After(m.Lag):
-				case <-stream.Context().Done():
-					return nil
-				}
+			if delay(stream.Context(), m.Lag) != nil {
+				return nil
 			}
 			if err := stream.Send(&pb.WatchResponse{Header: m.header(), Events: events}); err != nil {
 				return err
