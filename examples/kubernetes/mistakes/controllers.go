@@ -97,11 +97,12 @@ func copies() {
 	go every(4*time.Second, func() { set(work, "setting", "limit", time.Now().Unix()) })
 	var setting *corev1.ConfigMap
 	election{lease: "leader", unfenced: !*fixed}.lead(func() {
-		if setting != nil {
-			set(client, "copy", "limit", setting.Data["limit"])
+		earlier := setting // reading first leaves an old value to copy wherever the leader is suspended, even in a request
+		setting, _ = cache.Core().V1().ConfigMaps().Lister().ConfigMaps(namespace).Get("setting")
+		if earlier != nil {
+			set(client, "copy", "limit", earlier.Data["limit"])
 		}
 		set(client, "ticks", "at", time.Now())
-		setting, _ = cache.Core().V1().ConfigMaps().Lister().ConfigMaps(namespace).Get("setting")
 	})
 }
 
@@ -152,10 +153,11 @@ func heartbeat() {
 // applies has every replica write the same ConfigMap and try its deletion. Fixed, neither changes anything.
 func applies() {
 	go every(time.Second, func() {
-		var options metav1.DeleteOptions
-		if set(client, "shared", "limit", 1); *fixed {
-			options.DryRun = []string{metav1.DryRunAll}
+		limit, options := *number, metav1.DeleteOptions{} // with equal values, a replica just behind the other would change nothing
+		if *fixed {
+			limit, options.DryRun = 1, []string{metav1.DryRunAll}
 		}
+		set(client, "shared", "limit", limit)
 		_ = client.CoreV1().ConfigMaps(namespace).Delete(ctx, "shared", options)
 	})
 	election{lease: "leader"}.lead(func() { set(client, "ticks", "at", time.Now()) })
