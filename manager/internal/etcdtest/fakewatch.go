@@ -1,7 +1,6 @@
 package etcdtest
 
 import (
-
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 )
