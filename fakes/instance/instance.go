@@ -22,7 +22,7 @@ type Instance struct {
 	Announce func(stamp int64, lease clientv3.LeaseID) (value string, ops []clientv3.Op)
 	// Withdraw lists the operations that delete the announcement. The first deletes a key that Announce puts under the lease.
 	Withdraw []clientv3.Op
-	// Refresh returns operations to carry out after each refresh of the lease. Nil: none.
+	// Refresh returns operations to carry out after each refresh of the lease, unless the load is paused. Nil: none.
 	Refresh func(lease clientv3.LeaseID) []clientv3.Op
 	// Period is the number of load intervals that the instance is present, and then absent. Zero: always present.
 	Period int
@@ -35,9 +35,14 @@ func (i *Instance) Run(ctx context.Context, l *harness.Ledger) error {
 	pace := l.Pace()
 	defer pace.End()
 	for {
-		// An instance that lost its lease starts again.
-		if err := i.runCycle(ctx, l, pace); err != nil && !errors.Is(err, harness.ErrLeaseLost) {
+		if err := i.runCycle(ctx, l, pace); err == nil {
+			continue
+		} else if !errors.Is(err, harness.ErrLeaseLost) {
 			return err
+		}
+		// An instance that lost its lease starts again, but not while the load is paused.
+		if !pace.TryNext() && !pace.Next(ctx) {
+			return ctx.Err()
 		}
 	}
 }
@@ -52,6 +57,7 @@ func (i *Instance) runCycle(ctx context.Context, l *harness.Ledger, pace *harnes
 	if err := i.announce(ctx, l, lease); err != nil {
 		return err
 	}
+	pace.End()
 	alive, err := i.holdLease(ctx, l, pace, lease)
 	if err == nil {
 		err = l.Write(ctx, i.Subject, "", i.Withdraw...)
@@ -136,6 +142,7 @@ func (i *Instance) holdLease(
 func (i *Instance) refresh(ctx context.Context, l *harness.Ledger, lease clientv3.LeaseID) (alive time.Duration, err error) {
 	ticker := time.NewTicker(l.RefreshInterval())
 	defer ticker.Stop()
+	pace := l.Pace()
 	for {
 		select {
 		case <-ticker.C:
@@ -147,10 +154,12 @@ func (i *Instance) refresh(ctx context.Context, l *harness.Ledger, lease clientv
 			return alive, err
 		}
 		alive = found
-		if i.Refresh == nil {
+		if i.Refresh == nil || !pace.TryNext() {
 			continue
 		}
-		if err := l.Put(ctx, i.Refresh(lease)...); err != nil {
+		err = l.Put(ctx, i.Refresh(lease)...)
+		pace.End()
+		if err != nil {
 			return alive, err
 		}
 	}

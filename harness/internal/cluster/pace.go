@@ -101,6 +101,12 @@ func (p *Pace) NextAfter(ctx context.Context, intervals int) bool {
 	}
 }
 
+// TryNext is Next for a program that must not wait, such as one that also renews a lease. It returns false if the load is stopped.
+func (p *Pace) TryNext() bool {
+	p.End()
+	return p.begin() == nil
+}
+
 // begin begins an update and returns nil. If the load is stopped, it returns a channel that is closed when the load may continue.
 func (p *Pace) begin() <-chan struct{} {
 	p.load.mu.Lock()
@@ -127,8 +133,8 @@ func (p *Pace) End() {
 // Deprecated: Use [Cluster.PauseLoad].
 func (c *Cluster) Rest() (resume func()) { return c.PauseLoad() }
 
-// PauseLoad stops the cluster's load and blocks until no update is under way; resume lets the load continue. Programs still refresh their
-// leases. If an update is still under way after [bound.Bounds.LostLeader], the scenario ends and the run is not judged.
+// PauseLoad stops the cluster's load and blocks until no update is under way; resume lets the load continue. Programs write nothing then, and
+// keep their leases. If an update is still under way after [bound.Bounds.LostLeader], the scenario ends and the run is not judged.
 func (c *Cluster) PauseLoad() (resume func()) {
 	resume, err := c.BringToRest()
 	if err != nil {
