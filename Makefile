@@ -10,7 +10,7 @@ export GOGC ?= 400
 # Packages with goroutines of our own on real sockets, disks and clocks, where the race detector finds what virtual time cannot show.
 RACE := ./harness/embedded ./harness/process ./harness/internal/supervisor ./harness/point ./harness/link ./harness/rpc ./harness/record ./harness/schedule ./manager/...
 
-.PHONY: test-module test-examples test-real-time
+.PHONY: test-properties test-module test-examples test-real-time
 .PHONY: help upgrade-etcd records test-guard test-processes test-old-etcd test-programs test-settings test-bugs test-kubernetes test-alert test-patroni run matrix docs test test-all test-first-half test-second-half test-wild race race-all lint bench replay-build release test-replay test-replay-module newest-go test-replay-soak
 .PHONY: test-scenarios test-discovery test-memory test-docs test-bugs-a-l test-bugs-m-s test-bugs-t-z test-replay-a-k test-replay-l-z matrix-flawed night night-steps
 
@@ -76,7 +76,7 @@ test-real-time: ## the tests in real time, with the slow ones that make test ski
 # twice runs tests, and judges their runs again by what etcd told each client. That must not fail a client whose own view was fresh.
 twice = kept=$$(mktemp -d) && STORMWATCH_KEEP=$$kept $(1) && go run ./internal/rejudge -told $$kept && rm -r $$kept
 
-test-all: test-first-half test-second-half test-scenarios test-discovery test-memory test-docs ## the next six targets, one after the other
+test-all: test-first-half test-second-half test-scenarios test-properties test-discovery test-memory test-docs ## the next seven targets, one after the other
 
 # These runs are in virtual time, and only compute. Their timeouts allow for make night, where they get what processor time is left.
 # The tests in real time that they skip would starve there, and make test runs those in full.
@@ -89,6 +89,11 @@ test-second-half: ## the same for the other scenarios
 test-scenarios: ## the other tests of the scenarios, with several seeds and full-length runs
 	go test -count 1 -timeout 3h ./scenarios -skip 'TestGoodManagersPass$$|InRealTime$$' -all
 	go test -count 1 -timeout 3h ./harness/virtual ./manager/internal/guardtest -all
+
+DRAWS ?= 300
+
+test-properties: ## the idle timeout and the failover bound, each with DRAWS drawn timings
+	go test -count 1 -timeout 3h ./scenarios -run 'Property$$' -draws $(DRAWS)
 
 test-discovery: ## the clients of examples/discovery through every scenario
 	$(call twice,go -C examples test -count 1 -timeout 3h ./discovery/... -skip TestOnlyVirtualEngineNeedsDialOptions)
@@ -243,6 +248,7 @@ test-replay-soak: ## DRAWN drawn schedules, REPEATS times each, each time in a d
 # These steps only compute, and run at the lowest priority. None may depend on real time.
 COMPUTING += matrix-flawed      # a flawed manager that no scenario catches any more, and a scenario that catches no manager
 COMPUTING += test-scenarios     # a mistake that shows late or with another seed
+COMPUTING += test-properties    # a wrong verdict on a client whose timing is not ours
 COMPUTING += test-first-half    # the same, or with another workload, in a good manager
 COMPUTING += test-second-half
 COMPUTING += test-discovery     # a scenario that the guarded example no longer passes

@@ -118,7 +118,7 @@ func Execute(ctx context.Context, e Engine, s Scenario, c Candidate, o Options) 
 	}
 	result.judge(rec, cause)
 	if skipped != nil && result.Outcome == record.Passed {
-		result.Outcome, result.Cause = record.NotAsked, "left out: "+skipped.Error()
+		result.Outcome, result.Cause = record.NotAsked, skipped.Error()
 	}
 	if s.SkipUntested {
 		result.skipUntested()

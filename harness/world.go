@@ -36,7 +36,7 @@ type World struct {
 	candidate      Candidate
 	managers       *managers.Group
 	externalFaults map[point.Switch]func() // externally enabled fault points, each with the function that records its end
-	skipped        error                   // steps skipped because the engine or the manager does not support them
+	skipped        error                   // why the run is skipped unless it fails
 	standby        bool                    // the rival runs, and the scenario has yet to ask for it
 	unmet          []string                // the kinds of evidence whose lack is on record
 	check          checkState
@@ -51,8 +51,13 @@ type World struct {
 func (w *World) LeaveOut(err error) {
 	w.run.Recorder.AddNote(record.Note{Text: fmt.Sprint(err), LeftOut: true})
 	if isUnsupported(err) && !errors.Is(err, cluster.ErrNoKeys) {
-		w.skipped = errors.Join(w.skipped, err)
+		w.skipUnlessFailed("left out: %w", err)
 	}
+}
+
+// skipUnlessFailed lets the scenario continue, and turns a pass into a skip for the given reason.
+func (w *World) skipUnlessFailed(format string, args ...any) {
+	w.skipped = errors.Join(w.skipped, fmt.Errorf(format, args...))
 }
 
 // Cluster finds a cluster by name. If there is none, the scenario ends and the run is not judged.

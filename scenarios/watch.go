@@ -116,6 +116,9 @@ func progressDropped(w *harness.World) {
 	alpha, beta := w.Cluster("alpha"), w.Cluster("beta")
 	follower := alpha.Followers()[0]
 	w.StartManager(harness.WatchOn(follower))
+	if w.Timing().IdleTimeout == 0 {
+		w.Skip("the client declares no idle timeout; Go code that has one sets IdleTimeout and ProgressInterval in its candidate's Timing")
+	}
 	wakeAlpha, wakeBeta := alpha.PauseLoad(), beta.PauseLoad()
 
 	drop := w.Inject(fault.DropProgress(follower))

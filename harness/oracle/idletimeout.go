@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/format"
+	"github.com/stormwatch/stormwatch/harness/internal/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/trouble"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -14,7 +15,8 @@ import (
 //
 //   - It names the timeout in force.
 //   - A fault was in force within that time. Otherwise the watch is silent because the manager never asks for progress, and leaving it is a
-//     false alarm. If the fault does not block the members' responses, some watch really was silent that long.
+//     false alarm.
+//   - It is not early: on the client's side, some watch was silent that long, within [bound.Bounds.IdleLate].
 //
 // Also, a watch that a fault keeps silent for as long as the timeout needs a report, within [bound.Bounds.IdleLate], unless the manager has
 // already noticed the fault: it reported a different error for the cluster, or has another watch on the key.
@@ -28,7 +30,7 @@ func (IdleTimeout) Name() string { return "idle timeout" }
 // judge compares the reports with the periods in which watches were silent.
 func (o IdleTimeout) judge(m *manager) record.Verdict {
 	if m.Timing.IdleTimeout == 0 {
-		return skipped(o, "the manager has no idle timeout")
+		return o.undeclared(m)
 	}
 	var wrong []violation
 	watches, reports := 0, 0
@@ -57,6 +59,17 @@ func (o IdleTimeout) judge(m *manager) record.Verdict {
 	return passed(o, "%d reported, each during a fault", reports)
 }
 
+// undeclared returns the verdict on a manager whose timing has no idle timeout.
+func (o IdleTimeout) undeclared(m *manager) record.Verdict {
+	i := slices.IndexFunc(m.Errors, func(e record.ViewError) bool { return e.Idle > 0 })
+	if i < 0 {
+		return skipped(o, "the manager has no idle timeout")
+	}
+	v := skipped(o, fmt.Sprintf("it reports an idle timeout of %s; set that as IdleTimeout in its candidate's Timing", m.Errors[i].Idle))
+	v.Rule = rule.Untested
+	return v
+}
+
 // silences returns the periods in which a watch sent nothing. Gaps shorter than half an idle timeout are not on record.
 func silences(m *manager, w record.Watch) []record.Silence {
 	return append(slices.Clip(w.Silences), record.Silence{From: w.Last, To: m.Ended(w.Closed)})
@@ -66,15 +79,17 @@ func silences(m *manager, w record.Watch) []record.Silence {
 func (t *tenure) falseTimeout(e record.ViewError) []violation {
 	text := fmt.Sprintf("at %s the manager said that %s had passed without an answer, ", record.Stamp(e.At), brief(e.Idle))
 	set := t.Timing.IdleTimeout
+	silent, watched := t.longestSilence(e.At)
 	switch recent := (span{From: e.At - set, To: e.At}); {
 	case e.Idle != set:
 		text += "but its idle timeout is " + brief(set)
+	case watched && silent < set-t.Bounds().IdleLate():
+		text += fmt.Sprintf("but no watch had been silent for more than %s: its idle timeout fired early", brief(silent))
+		return []violation{{rule: "false timeout", cluster: t.cluster, at: e.At, text: text}}
 	case e.At-set < t.From:
 		text += "but it only got the cluster at " + record.Stamp(t.From)
 	case !t.faults.Overlaps(recent):
 		text += "but no fault was in force: a false alarm"
-	case !t.times.CutOff("").Overlaps(recent) && !t.hasSilentWatch(recent):
-		text += "but every watch had responded"
 	default:
 		return nil
 	}
@@ -90,15 +105,27 @@ func (t *tenure) falseTimeout(e record.ViewError) []violation {
 	return []violation{{rule: "false timeout", cluster: t.cluster, at: e.At, text: text}}
 }
 
-// hasSilentWatch reports whether some watch on the cluster received nothing for a whole period, allowing for the harness's own delay.
-func (t *tenure) hasSilentWatch(during span) bool {
-	late := t.Bounds().IdleLate()
-	had := func(w record.Watch) bool { return w.Cluster == t.cluster && w.Opened < during.To }
-	return !slices.ContainsFunc(t.Watches, had) || slices.ContainsFunc(t.Watches, func(w record.Watch) bool {
-		return had(w) && slices.ContainsFunc(silences(t.manager, w), func(q record.Silence) bool {
-			return q.From <= during.From+late && during.To-late <= q.To
-		})
-	})
+// longestSilence returns for how long the quietest watch had received nothing when a report was seen. It returns false if the client had
+// no watch then. The timer may have fired a little before, so a response in between does not count.
+func (t *tenure) longestSilence(seen time.Duration) (longest time.Duration, watched bool) {
+	log := t.DeliveryLog(t.cluster)
+	if log == nil {
+		return 0, false
+	}
+
+	fired := seen - t.Bounds().IdleLate()
+	for _, w := range log.Watches {
+		if w.Requested > fired || t.OfThing(record.Watch{Key: w.Key}) {
+			continue
+		}
+		dropped := w.Closed < fired && !t.disrupted.Contains(w.Closed) // the client needed it no more
+		if dropped || log.IsReplaced(w, fired) {
+			continue
+		}
+		longest = max(longest, seen-w.SilentSince(fired))
+		watched = true
+	}
+	return longest, watched
 }
 
 // missedTimeout returns a violation if faults kept a watch silent for as long as the idle timeout and the manager did not notice it. If a
@@ -110,21 +137,54 @@ func missedTimeout(m *manager, w record.Watch) []violation {
 		return nil
 	}
 	times := m.Trouble(w.Cluster)
+	silenced := trouble.Union(times.CutOff(w.Member), silencingFaults(m, w.Cluster))
 	for _, q := range silences(m, w) {
 		idle := q.From + m.Timing.IdleTimeout
 		due := idle + m.Bounds().IdleLate()
+		if q.To <= w.Last && q.To <= due {
+			continue // a response came as the timer fired, and either may win
+		}
 		if idle+m.Timing.Slack > q.To || due >= m.Until(tenure) || noticedSilence(m, w, q.From, idle) ||
 			slices.ContainsFunc(times.Late, func(l trouble.Late) bool { return l.From < idle && q.From < l.To }) ||
 			slices.ContainsFunc(times.Faults, func(s span) bool { return q.From-m.Timing.IdleTimeout <= s.To && s.To < idle }) {
 			continue
 		}
-		if times.CutOff(w.Member).Overlaps(span{From: q.From, To: due}) {
-			return []violation{{rule: "missed timeout", cluster: w.Cluster, at: due, excess: q.To - idle, text: fmt.Sprintf(
-				"the manager did not report %s, silent from %s to %s with an idle timeout of %s",
-				describeWatch(w), record.Stamp(q.From), record.Stamp(q.To), brief(m.Timing.IdleTimeout))}}
+		if silenced.Overlaps(span{From: q.From, To: due}) {
+			return []violation{{rule: "missed timeout", cluster: w.Cluster, at: due, excess: q.To - idle, text: describeMissed(m, w, q)}}
 		}
 	}
 	return nil
+}
+
+// silencingFaults returns the periods of the faults under which the scenario has required an idle timeout on a cluster. They need not
+// touch a member: a failpoint in the client can silence its watch too.
+func silencingFaults(m *manager, cluster string) (during []span) {
+	for _, e := range m.Checks {
+		if e.Oracle != rule.IdleTimeoutRequired || e.Cluster != cluster {
+			continue
+		}
+		for _, f := range m.FaultsOn(cluster) {
+			if f.From <= e.At && e.At <= m.Ended(f.To) {
+				during = append(during, span{From: f.From, To: m.Ended(f.To)})
+			}
+		}
+	}
+	return during
+}
+
+// describeMissed says whether a silence was reported late or not at all.
+func describeMissed(m *manager, w record.Watch, q record.Silence) string {
+	timeout := brief(m.Timing.IdleTimeout)
+	during := span{From: q.From, To: q.To + m.Bounds().IdleLate()}
+	for _, e := range m.Errors {
+		reported := e.Cluster == w.Cluster && e.Idle > 0
+		if reported && (spans{during}).Contains(e.At) {
+			return fmt.Sprintf("the manager reported %s only after %s of silence: its idle timeout of %s fired late",
+				describeWatch(w), brief(e.At-q.From), timeout)
+		}
+	}
+	return fmt.Sprintf("the manager did not report %s, silent from %s to %s with an idle timeout of %s",
+		describeWatch(w), record.Stamp(q.From), record.Stamp(q.To), timeout)
 }
 
 // noticedSilence reports whether the manager reported an error for the watch's cluster between from and the end of the idle timeout, or had

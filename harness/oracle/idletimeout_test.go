@@ -3,6 +3,8 @@ package oracle
 import (
 	"testing"
 
+	"github.com/stormwatch/stormwatch/harness/internal/delivery"
+	"github.com/stormwatch/stormwatch/harness/internal/told"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -29,6 +31,11 @@ func TestIdleTimeoutReports(t *testing.T) {
 			name:    "skipped for a manager without an idle timeout",
 			history: run(muted, silent, func(r *record.Record) { r.Timing.IdleTimeout = 0 }),
 			want:    record.NotAsked, evidence: []string{`^the manager has no idle timeout$`},
+		},
+		{
+			name:    "reported but not declared",
+			history: run(muted, silent, idleError("alpha", 28.1, 10), func(r *record.Record) { r.Timing.IdleTimeout = 0 }),
+			want:    record.NotAsked, evidence: []string{`of 10s; set that as IdleTimeout`},
 		},
 		{name: "no watch", history: run(), want: record.NotAsked, evidence: []string{`^the manager had no watch$`}},
 		{
@@ -84,7 +91,8 @@ func TestSilencedWatchMustBeReported(t *testing.T) {
 		`idle timeout of 10s; at 28\.200s`}
 	check(t, IdleTimeout{}, []verdictCase{
 		{name: "it says nothing", history: run(muted, silent), evidence: ignored},
-		{name: "it says it too late", history: run(muted, silent, idleError("alpha", 28.201, 10)), evidence: ignored},
+		{name: "it says it too late", history: run(muted, silent, idleError("alpha", 28.201, 10)), evidence: []string{`after 10.201s`}},
+		{name: "a response comes as the timer fires", history: run(muted, watch("alpha", "/k", 0, 49, 50, 18, 28)), want: record.Passed},
 		{name: "in time", history: run(muted, silent, idleError("alpha", 28.2, 10)), want: record.Passed},
 		{
 			name:    "of another cluster",
@@ -111,5 +119,37 @@ func TestSilencedWatchMustBeReported(t *testing.T) {
 			want: record.Passed,
 		},
 		{name: "the cluster is taken away in time", history: run(muted, silent, tenures("alpha", 0, 28.2)), want: record.Passed},
+	})
+}
+
+// clientWatch is a watch on alpha as the client sees it.
+func clientWatch(key string, requested, closed float64, responses ...float64) event {
+	return func(r *record.Record) {
+		w := delivery.Watch{Range: delivery.Range{Key: key}, Requested: at(requested), Closed: at(closed)}
+		for _, when := range responses {
+			w.Responses = append(w.Responses, at(when))
+		}
+		if r.Told == nil {
+			r.Told = map[string]*told.Log{"alpha": {}}
+		}
+		r.Told["alpha"].Watches = append(r.Told["alpha"].Watches, w)
+	}
+}
+
+// The manager reports its timeout of 10 s at 30 s, during a fault that began at 20 s. Its watch of /busy got a response at 26 s.
+func TestEarlyTimeoutIsJudgedOnClientSide(t *testing.T) {
+	report := all(mute("alpha", 20, 45), watch("alpha", "/busy", 0, 49, 50), clientWatch("/busy", 0, 50, 26), idleError("alpha", 30, 10))
+	early := []string{`10s had passed without an answer, but no watch had been silent for more than 4s`}
+	broken := clientWatch("/k", 0, 22, 20)
+	check(t, IdleTimeout{}, []verdictCase{
+		{name: "no other watch", history: run(report), evidence: early},
+		{name: "another is silent", history: run(report, clientWatch("/k", 0, 30, 20.2)), want: record.Passed},
+		{name: "not for long enough", history: run(report, clientWatch("/k", 0, 30, 20.3)), evidence: []string{`more than 9.7s`}},
+		{name: "a response follows the timer", history: run(report, clientWatch("/k", 0, 50, 19.9, 29.95)), want: record.Passed},
+		{name: "its creation is unanswered", history: run(report, clientWatch("/k", 20, 30)), want: record.Passed},
+		{name: "its stream broke", history: run(report, broken), want: record.Passed},
+		{name: "it was resumed", history: run(report, broken, clientWatch("/k", 27, 30)), want: record.Passed},
+		{name: "and has responded", history: run(report, broken, clientWatch("/k", 27, 30, 28)), evidence: early},
+		{name: "it was closed before the fault", history: run(report, clientWatch("/k", 0, 15, 14)), evidence: early},
 	})
 }

@@ -64,6 +64,10 @@ func (lc *limitCheck) staleVerdict(o Oracle, m *manager) record.Verdict {
 	if len(parts) > 0 {
 		text += ": " + strings.Join(parts, "; ")
 	}
+	if shown := m.shownKinds(); len(shown) > 0 && !slices.Contains(shown, u.Subject.Kind) {
+		text += fmt.Sprintf("\nit never showed a fact of the kind %q; if it is not meant to, set its candidate's Kinds to %#v",
+			u.Subject.Kind, shown)
+	}
 	first := m.firstError(l.cluster, since, l.at)
 	if first.text != "" {
 		text += "\nit began with the manager's " + first.text
@@ -72,6 +76,20 @@ func (lc *limitCheck) staleVerdict(o Oracle, m *manager) record.Verdict {
 		m.formatTime(l.to), missing, m.describeHeal(l), brief(l.worst.Max), record.Stamp(l.worst.From), l.worst.Why, lc.countLine())
 	v.Trigger, v.Excess, v.Wrong = cmp.Or(first.kind, state), l.over, lc.periods
 	return v
+}
+
+// shownKinds returns the kinds of the facts that Go code has had in any view, sorted.
+func (m *manager) shownKinds() (kinds []string) {
+	if m.isOnWire() {
+		return nil
+	}
+	for _, v := range m.Views {
+		for _, ch := range v.Changes {
+			kinds = append(kinds, ch.Subject.Kind)
+		}
+	}
+	slices.Sort(kinds)
+	return slices.Compact(kinds)
 }
 
 // describeWatches describes what was wrong with the cluster and the watched members when the view became too stale. state names the first

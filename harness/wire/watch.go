@@ -28,6 +28,7 @@ type watchStream struct {
 type pendingWatch struct {
 	create  *pb.WatchCreateRequest
 	endCall func(failed bool)
+	index   int // in the delivery log's watches; negative if it is not there
 }
 
 // OfNothing reports whether a request is for a watch on an empty key range. etcd refuses it immediately, so clients can use it to see which
@@ -54,9 +55,21 @@ func (s *watchStream) onSend(m any) *pb.WatchCreateRequest {
 	if create != nil {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.pending = append(s.pending, pendingWatch{create, s.caller.beginCall(pb.Watch_Watch_FullMethodName)})
+		p := pendingWatch{create: create, endCall: s.caller.beginCall(pb.Watch_Watch_FullMethodName), index: -1}
+		if !OfNothing(create) {
+			keys := delivery.Range{Key: string(create.GetKey()), End: string(create.GetRangeEnd())}
+			s.caller.log(func(l *delivery.Log) { p.index = l.BeginWatch(keys) })
+		}
+		s.pending = append(s.pending, p)
 	}
 	return create
+}
+
+// logWatch updates a watch in the delivery log, if it is there.
+func (s *watchStream) logWatch(index int, update func(*delivery.Log, int)) {
+	if index >= 0 {
+		s.caller.log(func(l *delivery.Log) { update(l, index) })
+	}
 }
 
 // RecvMsg receives the next response.
@@ -79,6 +92,7 @@ func (s *watchStream) closeAll() {
 	}
 	for _, p := range s.pending {
 		p.endCall(true)
+		s.logWatch(p.index, (*delivery.Log).EndWatch)
 	}
 	s.pending = nil
 }
@@ -87,6 +101,9 @@ func (s *watchStream) closeAll() {
 func (s *watchStream) closeWatch(id int64, why string) {
 	w := s.open[id]
 	delete(s.open, id)
+	if w != nil {
+		s.logWatch(w.index, (*delivery.Log).EndWatch)
+	}
 	s.caller.log(func(l *delivery.Log) {
 		l.RecordError("Watch", (*pb.WatchCreateRequest)(nil), why)
 		if w != nil && w.keyRange != nil {
@@ -103,6 +120,7 @@ func (s *watchStream) onRecv(r *pb.WatchResponse) {
 		create := s.pending[0].create
 		s.pending[0].endCall(r.GetCanceled() && !OfNothing(create))
 		w := s.caller.newWatch(create, r, s.caller.Recorder.Now())
+		w.index = s.pending[0].index
 		s.open[r.GetWatchId()], s.pending = w, s.pending[1:]
 		if !r.GetCanceled() && !slices.Contains(create.GetFilters(), pb.WatchCreateRequest_NOPUT) {
 			w.keyRange = &delivery.Range{Key: w.key, End: string(create.GetRangeEnd())}
@@ -130,6 +148,9 @@ func (s *watchStream) onRecv(r *pb.WatchResponse) {
 	for id, w := range s.open {
 		if id != r.GetWatchId() && r.GetWatchId() != -1 { // -1: the answer to a progress request, for all watches of the stream
 			continue
+		}
+		if !r.GetCreated() {
+			s.logWatch(w.index, (*delivery.Log).RecordWatchResponse)
 		}
 		for _, problem := range w.check(r) {
 			member := s.caller.Named(r.GetHeader().GetMemberId())
@@ -174,6 +195,7 @@ type watch struct {
 	key      string
 	opened   time.Duration
 	start    int64
+	index    int             // see pendingWatch
 	keyRange *delivery.Range // nil for a watch that receives no puts
 	coverage *coverage       // nil for a watch that asked for some events only
 

@@ -21,6 +21,7 @@ type Log struct {
 	Updates  []Update // in the order of their arrival
 	Follows  []FollowPeriod
 	Starts   []Start
+	Watches  []Watch
 	Refusals []Refusal
 	Uses     []Use
 	Marks    []Mark
@@ -156,7 +157,7 @@ func (l *Log) Copy() *Log {
 	return &Log{
 		Updates: slices.Clip(l.Updates), Follows: slices.Clone(l.Follows), Starts: slices.Clip(l.Starts), Refusals: slices.Clip(l.Refusals),
 		Uses: slices.Clip(l.Uses), Locks: slices.Clone(l.Locks), LockPuts: slices.Clip(l.LockPuts), HolderOnly: l.HolderOnly,
-		Marks: slices.Clip(l.Marks), Waits: slices.Clone(l.Waits), Upkeep: l.Upkeep,
+		Marks: slices.Clip(l.Marks), Waits: slices.Clone(l.Waits), Upkeep: l.Upkeep, Watches: slices.Clone(l.Watches),
 		WriteBacks: slices.Clip(l.WriteBacks), Abandoned: slices.Clone(l.Abandoned), Listings: maps.Clone(l.Listings),
 	}
 }

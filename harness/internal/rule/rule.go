@@ -14,6 +14,9 @@ const (
 // Untested is the rule of a skipped verdict that names an untested part of the client, and what the user can add to test it.
 const Untested = "untested"
 
+// IdleTimeoutRequired is the name of a scenario's requirement that a fault makes the idle timeout fire.
+const IdleTimeoutRequired = "idle timeout said"
+
 // Impact is the name of the skipped verdict that says why a run has tested nothing.
 const Impact = "impact"
 

@@ -27,7 +27,7 @@ const (
 
 // Requirements are the names under which they fail, in verdicts and in files of known failures.
 var Requirements = [...]string{
-	"start", "recovery", "fresh", "calm", "steady", "owner", "apply", "idle timeout said", "no crash", "measured", rule.Impact,
+	"start", "recovery", "fresh", "calm", "steady", "owner", "apply", rule.IdleTimeoutRequired, "no crash", "measured", rule.Impact,
 }
 
 // ErrorRequirements are the names of the requirements whose evidence is an error of the client.

@@ -1,0 +1,49 @@
+package delivery
+
+import (
+	"slices"
+	"time"
+)
+
+// Watch is a watch as the client sees it, from its request on. Closed is [Never] while it is open.
+type Watch struct {
+	Range
+	Requested, Closed time.Duration
+	// Responses are the instants at which events or progress arrived.
+	Responses []time.Duration
+}
+
+// BeginWatch records a request for a watch, and returns the watch's index in Watches.
+func (l *Log) BeginWatch(keys Range) int {
+	l.Watches = append(l.Watches, Watch{Range: keys, Requested: l.now, Closed: Never})
+	return len(l.Watches) - 1
+}
+
+// RecordWatchResponse records that events or progress arrived on a watch.
+func (l *Log) RecordWatchResponse(index int) {
+	l.Watches[index].Responses = append(l.Watches[index].Responses, l.now)
+}
+
+// EndWatch records that a watch has ended, or will not be created.
+func (l *Log) EndWatch(index int) { l.Watches[index].Closed = l.now }
+
+// SilentSince returns when the watch last got a response before an instant, or else when it was requested.
+func (w Watch) SilentSince(at time.Duration) time.Duration {
+	before, _ := slices.BinarySearch(w.Responses, at)
+	if before == 0 {
+		return w.Requested
+	}
+	return w.Responses[before-1]
+}
+
+// IsReplaced reports whether a watch had ended by an instant, and another one on its keys had got a response since. Until then its silence
+// lasts: clientv3 resumes a watch on a new stream, and its caller receives nothing of that.
+func (l *Log) IsReplaced(w Watch, at time.Duration) bool {
+	return slices.ContainsFunc(l.Watches, func(other Watch) bool {
+		if other.Range != w.Range {
+			return false
+		}
+		next, _ := slices.BinarySearch(other.Responses, min(w.Closed, at)+1)
+		return next < len(other.Responses) && other.Responses[next] < at
+	})
+}

@@ -1,0 +1,114 @@
+package scenarios_test
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/fakes/documents"
+	"github.com/stormwatch/stormwatch/fakes/lock"
+	"github.com/stormwatch/stormwatch/fakes/services"
+	"github.com/stormwatch/stormwatch/fakes/tidb"
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/fault"
+	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/testutil"
+)
+
+// topologyClient follows TiDB's servers, with a correct idle timeout of 10 s.
+func topologyClient() *timedClient {
+	return &timedClient{
+		workload: tidb.Workload(), prefixes: []string{tidb.TopologyPrefix}, kinds: []string{tidb.Backend},
+		declared: harness.ManagerTiming{IdleTimeout: 10 * time.Second, ProgressInterval: 3 * time.Second}, idleTimer: 10 * time.Second,
+	}
+}
+
+func TestProgressDroppedExplainsItsOutcome(t *testing.T) {
+	testutil.SkipIfShort(t)
+	testutil.Parallel(t)
+	const second = time.Second
+	for _, c := range []struct {
+		name    string
+		change  func(*timedClient)
+		outcome record.Outcome
+		text    string
+	}{
+		{"early", func(c *timedClient) { c.idleTimer = 4 * second }, record.Failed, "10s had passed .* silent for more than 4s"},
+		{"late", func(c *timedClient) { c.idleTimer = 15 * second }, record.Failed, "after 15s of silence: its idle timeout of 10s"},
+		{"never", func(c *timedClient) { c.idleTimer = 0 }, record.Failed, "did not report"},
+		{"frequent writes", func(c *timedClient) { c.writeEvery = 4 * second }, record.NotAsked, "own writes to /topology/tidb/heartbeat"},
+		{"rare writes", func(c *timedClient) { c.writeEvery = 14 * second }, record.Passed, "passed$"},
+		{"plain error", func(c *timedClient) { c.plainError = true }, record.NotJudged, `the method IdleTimeout\(\)`},
+		{"no timing", func(c *timedClient) { c.declared.IdleTimeout = 0 }, record.NotAsked, "IdleTimeout .* Timing"},
+		{"no kinds", func(c *timedClient) { c.kinds = nil }, record.Failed, `Kinds to \[\]string{"backend"}`},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			if testutil.Delegated(t) {
+				return
+			}
+			client := topologyClient()
+			c.change(client)
+
+			r := executeBriefly(t, 1, scenarioByName(t, "progress-dropped"), client.candidate())
+			assert.Equal(t, c.outcome, r.Outcome, r.String())
+			assert.Regexp(t, c.text, r.String())
+		})
+	}
+}
+
+// Lost requests cut nothing between the member and the client, so only the scenario knows that the watch must fall silent.
+func TestLateTimeoutFailsUnderAnyFault(t *testing.T) {
+	testutil.SkipIfShort(t)
+	if testutil.Delegated(t) {
+		return
+	}
+	body := func(w *harness.World) {
+		alpha := w.Cluster("alpha")
+		w.StartManager(harness.WatchOn(alpha.Leader()))
+		defer alpha.PauseLoad()()
+		w.Inject(fault.DropProgressRequests(alpha.Leader())).RequireIdleTimeout(alpha)
+	}
+	client := topologyClient()
+	client.idleTimer = 12 * time.Second
+
+	s := harness.Scenario{Name: "requests", Clusters: []harness.Spec{{Name: "alpha", Members: 1}}, Body: body}
+	require.Contains(t, executeBriefly(t, 1, s, client.candidate()).String(), "fired late")
+}
+
+// An expired lease would delete keys, and so raise the revision too.
+func TestPausedWorkloadKeepsTheRevision(t *testing.T) {
+	testutil.SkipIfShort(t)
+	if testutil.Delegated(t) {
+		return
+	}
+	for _, workload := range []*harness.Workload{tidb.Workload(), services.Workload(), lock.Workload(), documents.Workload()} {
+		body := func(w *harness.World) {
+			alpha := w.Cluster("alpha")
+			w.StartManager()
+			defer alpha.PauseLoad()()
+
+			before := revisionOf(w, alpha)
+			w.Sleep(2 * time.Minute)
+			assert.Equal(t, before, revisionOf(w, alpha), workload.Name)
+		}
+		s := harness.Scenario{Name: "pause", Clusters: []harness.Spec{{Name: "alpha", Members: 1}}, Body: body}
+		client := &timedClient{workload: workload, prefixes: workload.Prefixes}
+		r := executeBriefly(t, 1, s, client.candidate())
+		assert.Equal(t, record.Passed, r.Outcome, r.String())
+	}
+}
+
+func revisionOf(w *harness.World, c *harness.Cluster) int64 {
+	direct, err := c.Leader().Direct()
+	if err != nil {
+		w.Abort(err)
+	}
+	response, err := direct.Get(context.Background(), "/")
+	if err != nil {
+		w.Abort(err)
+	}
+	return response.Header.Revision
+}

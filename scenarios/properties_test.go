@@ -1,0 +1,174 @@
+package scenarios_test
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+
+	"github.com/stormwatch/stormwatch/fakes/services"
+	"github.com/stormwatch/stormwatch/fakes/tidb"
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/bound"
+	"github.com/stormwatch/stormwatch/harness/fault"
+	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/virtual"
+	"github.com/stormwatch/stormwatch/internal/testutil"
+)
+
+var draws = flag.Uint64("draws", 4, "how many seeds each property test runs")
+
+func TestIdleTimeoutProperty(t *testing.T) {
+	forEachDraw(t, func(t *testing.T, seed uint64, r *rand.Rand) {
+		client := drawKeys(r)
+		client.declared = drawIdleTiming(r, 5*time.Minute)
+		timeout := client.declared.IdleTimeout
+		t.Logf("timeout %v, progress every %v, watches %q", timeout, client.declared.ProgressInterval, client.prefixes)
+		withTimer := func(actual time.Duration) *harness.Result {
+			client.idleTimer = actual
+			return executeBriefly(t, seed, scenarioByName(t, "progress-dropped"), client.candidate())
+		}
+
+		right := withTimer(timeout)
+		assert.Equal(t, record.Passed, right.Outcome, right.String())
+
+		early := withTimer(timeout * 4 / 5)
+		assert.Equal(t, []string{"idle timeout"}, early.FailedOracles(), early.String())
+		assert.Contains(t, early.String(), "fired early")
+
+		late := withTimer(timeout * 6 / 5)
+		assert.Equal(t, []string{"idle timeout"}, late.FailedOracles(), late.String())
+		assert.Contains(t, late.String(), "fired late")
+	})
+}
+
+func TestFailoverBoundProperty(t *testing.T) {
+	forEachDraw(t, func(t *testing.T, seed uint64, r *rand.Rand) {
+		f := timedFailover{
+			client: drawKeys(r),
+			fault:  oneOf(r, fault.HangDisk, fault.Isolate, fault.WithholdEvents),
+			role:   oneOf(r, harness.RoleLeader, harness.RoleFollower),
+			delay:  drawDuration(r, time.Millisecond, 5*time.Second),
+		}
+		probing := harness.ManagerTiming{ProbeInterval: drawDuration(r, time.Second/4, 30*time.Second), ProbeTimeout: time.Second}
+		f.client.declared = oneOf(r, harness.ManagerTiming{}, probing, drawIdleTiming(r, 90*time.Second))
+		f.client.declared.RequestTimeout = drawDuration(r, time.Second/2, 10*time.Second)
+
+		candidate := f.client.candidate()
+		promise := drawDuration(r, 10*time.Second, time.Minute)
+		name := f.fault(harness.Ref{}).Name()
+		none := harness.Limits{}
+		candidate.Within = oneOf(r, none, none, harness.Limits{Any: promise}, harness.Limits{Of: map[string]time.Duration{name: promise}})
+		f.promise = max(candidate.Within.Any, candidate.Within.Of[name])
+		t.Logf("%s on the %s, within %v, timing %+v, watches %q", name, f.role, candidate.Within, f.client.declared, f.client.prefixes)
+
+		quick := executeBriefly(t, seed, f.scenario(0.8), candidate)
+		assert.Equal(t, record.Passed, quick.Outcome, quick.String())
+
+		slow := executeBriefly(t, seed, f.scenario(1.2), candidate)
+		assert.Equal(t, []string{"freshness"}, slow.FailedOracles(), slow.String())
+	})
+}
+
+// timedFailover is a fault on the watched member that the client does not notice, so that the test decides when it recovers.
+type timedFailover struct {
+	client  *timedClient
+	fault   func(harness.Referrer) fault.Fault
+	role    string
+	delay   time.Duration // between the client's start and the fault
+	promise time.Duration // the client's own limit; zero: T
+}
+
+// scenario moves the client to the healthy members when a share of its limit has passed.
+func (f timedFailover) scenario(share float64) harness.Scenario {
+	body := func(w *harness.World) {
+		alpha := w.Cluster("alpha")
+		watched := alpha.Member(f.role)
+		var healthy []string
+		for _, m := range alpha.Members() {
+			if m != watched {
+				healthy = append(healthy, m.Endpoint())
+			}
+		}
+		f.client.move = make(chan []string, 1)
+		w.StartManager(harness.WatchOn(watched))
+		w.Sleep(f.delay)
+
+		began := w.Elapsed()
+		injection := w.Inject(f.fault(watched))
+		w.Go(func(ctx context.Context) {
+			for ctx.Err() == nil {
+				left := f.moveTime(w, began, share) - w.Elapsed()
+				if left <= 0 {
+					f.client.move <- healthy
+					return
+				}
+				time.Sleep(left)
+			}
+		})
+		injection.RequireRecovery(alpha)
+	}
+	return harness.Scenario{Name: "failover", Clusters: []harness.Spec{{Name: "alpha", Members: 3}}, Body: body}
+}
+
+// moveTime returns when a share of the limit is over. It starts with the fault, and again when an election has kept all reads waiting.
+func (f timedFailover) moveTime(w *harness.World, start time.Duration, share float64) time.Duration {
+	for _, outage := range w.Snapshot().Trouble("alpha").Unreadable {
+		start = max(start, outage.To)
+	}
+	limit := f.promise
+	if limit == 0 {
+		limit = w.Bounds().Regain(1)
+	}
+	return start + time.Duration(share*float64(limit))
+}
+
+// forEachDraw runs a subtest for each seed. To repeat one, name it in -run and pass at least that many -draws.
+func forEachDraw(t *testing.T, test func(t *testing.T, seed uint64, r *rand.Rand)) {
+	testutil.SkipIfShort(t)
+	testutil.Parallel(t)
+	for seed := uint64(1); seed <= *draws; seed++ {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			if testutil.Delegated(t) {
+				return
+			}
+			test(t, seed, rand.New(rand.NewPCG(seed, 0)))
+		})
+	}
+}
+
+func executeBriefly(t *testing.T, seed uint64, s harness.Scenario, c harness.Candidate) *harness.Result {
+	timing := bound.Production().Brief()
+	return harness.Execute(t.Context(), virtual.New(t, seed), s, c, harness.Options{Seed: seed, Timing: &timing})
+}
+
+// drawKeys returns a client with a workload and the keys that it watches.
+func drawKeys(r *rand.Rand) *timedClient {
+	return oneOf(r,
+		&timedClient{workload: tidb.Workload(), prefixes: []string{tidb.TopologyPrefix}, kinds: []string{tidb.Backend}},
+		&timedClient{workload: tidb.Workload(), prefixes: []string{"/topology/"}, kinds: []string{tidb.Backend}},
+		&timedClient{workload: tidb.Workload(), prefixes: []string{"/tidb/"}, kinds: []string{tidb.Checkpoint}},
+		&timedClient{workload: tidb.Workload(), prefixes: tidb.Workload().Prefixes},
+		&timedClient{workload: tidb.Workload(), prefixes: []string{"/"}},
+		&timedClient{workload: services.Workload(), prefixes: []string{"/services/"}},
+		&timedClient{workload: services.Workload(), prefixes: []string{"/services/", "/unused/"}},
+	)
+}
+
+func drawIdleTiming(r *rand.Rand, longest time.Duration) harness.ManagerTiming {
+	timeout := drawDuration(r, 2*time.Second, longest)
+	return harness.ManagerTiming{IdleTimeout: timeout, ProgressInterval: drawDuration(r, timeout/20, timeout/2)}
+}
+
+// drawDuration gives each order of magnitude the same chance.
+func drawDuration(r *rand.Rand, least, most time.Duration) time.Duration {
+	factor := math.Pow(float64(most)/float64(least), r.Float64())
+	return time.Duration(factor * float64(least)).Truncate(time.Millisecond)
+}
+
+func oneOf[T any](r *rand.Rand, choices ...T) T { return choices[r.IntN(len(choices))] }

@@ -1,0 +1,156 @@
+package scenarios_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"strings"
+	"sync"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/stormwatch/stormwatch/harness"
+)
+
+// timedClient is a client whose timers and keys a test chooses. It shares no code and no timing with the built-in clients.
+type timedClient struct {
+	workload *harness.Workload
+	prefixes []string // each gets a watch
+	kinds    []string // the kinds of facts below them
+
+	declared   harness.ManagerTiming
+	idleTimer  time.Duration // when its idle timeout really fires; zero: never
+	plainError bool          // its idle error lacks the method IdleTimeout
+	writeEvery time.Duration // how often it writes to a key that it watches; zero: never
+
+	// move makes it start over on other endpoints. The scenario's body creates the channel.
+	move chan []string
+}
+
+type idleError struct {
+	error
+	timeout time.Duration
+}
+
+func (e *idleError) IdleTimeout() time.Duration { return e.timeout }
+
+func (c *timedClient) candidate() harness.Candidate {
+	candidate := harness.NewCandidate("timed", harness.Mirror{FollowTarget: c.follow}.New, c.workload)
+	candidate.Kinds = c.kinds
+	candidate.Timing = func(harness.ManagerTiming) harness.ManagerTiming { return c.declared }
+	return candidate
+}
+
+func (c *timedClient) follow(ctx context.Context, target harness.Target, publish func(harness.View)) error {
+	cache := &keyCache{workload: c.workload, publish: publish, keys: map[string]string{}}
+	config := target.Config()
+	config.DialKeepAliveTime = 10 * time.Second
+	config.DialKeepAliveTimeout = 3 * time.Second
+
+	for ctx.Err() == nil {
+		client, err := clientv3.New(config)
+		if err != nil {
+			return err
+		}
+		var running sync.WaitGroup
+		running.Go(func() { c.write(client) })
+		for _, prefix := range c.prefixes {
+			running.Go(func() {
+				for client.Ctx().Err() == nil {
+					err := c.watch(client, prefix, cache)
+					cache.update(func() { cache.err = err })
+				}
+			})
+		}
+
+		select {
+		case config.Endpoints = <-c.move:
+		case <-ctx.Done():
+		}
+		_ = client.Close()
+		running.Wait()
+	}
+	return nil
+}
+
+func (c *timedClient) write(client *clientv3.Client) {
+	for tick := time.Tick(c.writeEvery); ; {
+		select {
+		case <-tick:
+			_, _ = client.Put(client.Ctx(), c.prefixes[0]+"heartbeat", "")
+		case <-client.Ctx().Done():
+			return
+		}
+	}
+}
+
+// watch reads a prefix and follows it, until the watch ends or is idle.
+func (c *timedClient) watch(client *clientv3.Client, prefix string, cache *keyCache) error {
+	ctx := client.Ctx()
+	all, err := client.Get(ctx, prefix, clientv3.WithPrefix())
+	if err != nil {
+		return err
+	}
+	cache.update(func() {
+		maps.DeleteFunc(cache.keys, func(key, _ string) bool { return strings.HasPrefix(key, prefix) })
+		for _, kv := range all.Kvs {
+			cache.keys[string(kv.Key)] = string(kv.Value)
+		}
+	})
+
+	watcher := clientv3.NewWatcher(client)
+	defer watcher.Close()
+	// etcd answers no progress request on a watch that starts at the next revision.
+	responses := watcher.Watch(ctx, prefix, clientv3.WithPrefix(), clientv3.WithRev(all.Header.Revision))
+	progress := time.Tick(c.declared.ProgressInterval)
+	idle := time.Tick(c.idleTimer)
+	for {
+		select {
+		case response, open := <-responses:
+			if !open {
+				return errors.New("watch closed")
+			}
+			idle = time.Tick(c.idleTimer)
+			cache.apply(response.Events)
+		case <-progress:
+			_ = watcher.RequestProgress(ctx)
+		case <-idle:
+			err := fmt.Errorf("no progress on %s", prefix)
+			if c.plainError {
+				return err
+			}
+			return &idleError{err, c.declared.IdleTimeout}
+		}
+	}
+}
+
+// keyCache holds a client's keys, and publishes each change.
+type keyCache struct {
+	workload *harness.Workload
+	publish  func(harness.View)
+
+	mu   sync.Mutex
+	keys map[string]string
+	err  error
+}
+
+func (c *keyCache) update(change func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	change()
+	c.publish(harness.View{Facts: c.workload.Facts(c.keys), Err: c.err})
+}
+
+func (c *keyCache) apply(events []*clientv3.Event) {
+	c.update(func() {
+		for _, e := range events {
+			if e.Type == clientv3.EventTypeDelete {
+				delete(c.keys, string(e.Kv.Key))
+			} else {
+				c.keys[string(e.Kv.Key)] = string(e.Kv.Value)
+			}
+		}
+	})
+}
