@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/internal/managers"
@@ -11,26 +12,40 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// These faults hit the parents or the cache of a Kubernetes controller. [Parse] makes them.
+// These faults hit the parents or the cache of a Kubernetes controller.
 var (
-	_ = define("DeleteParent", "the oldest object that a Kubernetes controller has worked for is deleted",
+	deleteParent = define("DeleteParent", "the oldest object that a Kubernetes controller has worked for is deleted",
 		func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
 			process, err := w.Process(defaultManager)
 			return harness.Plan{Do: func(ctx context.Context) (func(context.Context) error, error) {
 				return nil, managers.DeleteParent(ctx, process)
 			}}, err
 		})
-	_ = define("DeleteAfterWrite", "an object is deleted right after a Kubernetes controller has made a write for it",
+	deleteAfterWrite = define("DeleteAfterWrite", "an object is deleted right after a Kubernetes controller has made a write for it",
 		func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
 			return writePlan(w, on, managers.DeleteAfterWrite)
 		})
-	_ = define("DelayCache", "the watch events of one resource reach a Kubernetes controller late, while its writes go through",
+	delayCache = define("DelayCache", "the watch events of one resource reach a Kubernetes controller late, while its writes go through",
 		func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
 			return controllerPlan(w, on, func(ctx context.Context, p *harness.ManagerProcess) (func(context.Context) error, error) {
 				return managers.DelayCache(ctx, p, on.target, on.delay)
 			})
 		})
 )
+
+// DeleteParent deletes the oldest object that a controller has worked for. It needs [harness.Exec.Kubernetes].
+func DeleteParent(c *harness.Cluster) Fault { return deleteParent.onCluster(c) }
+
+// DeleteAfterWrite waits until a controller makes a write of a kind, such as "create:pods", and deletes the object that it was made for
+// before the controller gets its response. It needs [harness.Exec.Kubernetes].
+func DeleteAfterWrite(manager int, kind string) Fault {
+	return Fault{deleteAfterWrite, arguments{manager: manager, target: kind}}
+}
+
+// DelayCache delays a controller's watch events of a resource, such as "pods". It needs [harness.Exec.Kubernetes].
+func DelayCache(manager int, resource string, delay time.Duration) Fault {
+	return Fault{delayCache, arguments{manager: manager, target: resource, delay: delay}}
+}
 
 // controllerPlan returns the plan of a fault on one replica.
 func controllerPlan(
@@ -103,9 +118,9 @@ func (resourceParameter) parse(text string, into *arguments) error {
 	return nil
 }
 
-func (resourceParameter) resolve(_ *harness.World, a arguments, into *resolvedArgs) error {
+func (p resourceParameter) resolve(_ *harness.World, a arguments, into *resolvedArgs) error {
 	into.target = a.target
-	return nil
+	return p.parse(a.target, &a)
 }
 
 func (resourceParameter) clusters(arguments) []string { return nil }

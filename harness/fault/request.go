@@ -16,21 +16,85 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// These faults hit a manager's next request of a kind, such as Put:/shop/*, and end by themselves. [Parse] makes them.
+// These faults hit a manager's next request of a kind, such as Put:/shop/*, and end by themselves.
 var (
-	_ = defineTrap("RefuseRequest", "one write, grant, renewal or revocation of the client is refused", (*traps.Trap).Refuse)
-	_ = defineTrap("LoseResponse", "one transaction of the client is applied, and answered with a timeout", (*traps.Trap).LoseResponse)
-	_ = defineTrap("StallRead", "one read of the client gets no answer until etcd's own timeout", (*traps.Trap).Stall)
-	_ = defineTrap("EndWatch", "the stream of one watch of the client ends with an error", (*traps.Trap).EndWatch)
-	_ = defineTrap("CompactWatch", "one watch of the client falls behind a compaction, and is cancelled", (*traps.Trap).CompactWatch)
-	_ = defineTrap("ChangeAfterRead", "in a trial, a key changes between the client's read and its watch, and no key changes again",
+	refuseRequest = defineTrap("RefuseRequest", "one write, grant, renewal or revocation of the client is refused",
+		(*traps.Trap).Refuse)
+	loseResponse = defineTrap("LoseResponse", "one transaction of the client is applied, and answered with a timeout",
+		(*traps.Trap).LoseResponse)
+	stallRead = defineTrap("StallRead", "one read of the client gets no answer until etcd's own timeout",
+		(*traps.Trap).Stall)
+	endWatch = defineTrap("EndWatch", "the stream of one watch of the client ends with an error",
+		(*traps.Trap).EndWatch)
+	compactWatch = defineTrap("CompactWatch", "one watch of the client falls behind a compaction, and is cancelled",
+		(*traps.Trap).CompactWatch)
+	changeAfterRead = defineTrap("ChangeAfterRead", "in a trial, a key changes between the client's read and its watch, and no key changes again",
 		func(t *traps.Trap) { t.ChangeAfterRead(false) })
-	_ = defineTrap("ChangeAfterReadBusy", "as ChangeAfterRead, but another key of the range keeps changing",
+	changeAfterReadBusy = defineTrap("ChangeAfterReadBusy", "as ChangeAfterRead, but another key of the range keeps changing",
 		func(t *traps.Trap) { t.ChangeAfterRead(true) })
-	_ = defineTrap("HoldWrite", "in a trial, one write of a lock's holder is delayed until its rival has the lock", (*traps.Trap).HoldWrite)
-	_ = defineTrap("RefuseConnections", "in a trial, etcd is unreachable for 7 s from the client's first attempt",
+	holdWrite = defineTrap("HoldWrite", "in a trial, one write of a lock's holder is delayed until its rival has the lock",
+		(*traps.Trap).HoldWrite)
+	refuseConnections = defineTrap("RefuseConnections", "in a trial, etcd is unreachable for 7 s from the client's first attempt",
 		(*traps.Trap).RefuseConnections)
 )
+
+// RefuseRequest refuses a manager's next write, grant, renewal or revocation of a kind, such as "Put:/shop/*", or "create:pods" for a
+// Kubernetes controller. Managers count from 1. See docs/request-faults.md for the kinds; an invalid kind fails the injection.
+func RefuseRequest(c *harness.Cluster, manager int, kind string) Fault {
+	return refuseRequest.atRequest(c, manager, kind)
+}
+
+// LoseResponse applies a manager's next transaction of a kind, such as "CompareAndPut:/shop/*", and answers it with a timeout.
+func LoseResponse(c *harness.Cluster, manager int, kind string) Fault {
+	return loseResponse.atRequest(c, manager, kind)
+}
+
+// StallRead leaves a manager's next read of a kind, such as "Range:/shop/*", unanswered until etcd's own timeout.
+func StallRead(c *harness.Cluster, manager int, kind string) Fault {
+	return stallRead.atRequest(c, manager, kind)
+}
+
+// EndWatch ends the stream of a manager's watch of a kind, such as "Watch:/shop/*", with an error.
+func EndWatch(c *harness.Cluster, manager int, kind string) Fault {
+	return endWatch.atRequest(c, manager, kind)
+}
+
+// CompactWatch lets a manager's watch of a kind, such as "Watch:/shop/*", fall behind a compaction, which cancels it.
+func CompactWatch(c *harness.Cluster, manager int, kind string) Fault {
+	return compactWatch.atRequest(c, manager, kind)
+}
+
+// ChangeAfterRead changes a key between a manager's read of a kind, such as "Range:/shop/*", and its watch. No key changes again.
+// It needs [harness.Scenario.Trial].
+func ChangeAfterRead(c *harness.Cluster, manager int, kind string) Fault {
+	return changeAfterRead.atRequest(c, manager, kind)
+}
+
+// ChangeAfterReadBusy is like [ChangeAfterRead], but another key of the range keeps changing.
+func ChangeAfterReadBusy(c *harness.Cluster, manager int, kind string) Fault {
+	return changeAfterReadBusy.atRequest(c, manager, kind)
+}
+
+// HoldWrite delays a lock holder's next write of a kind, such as "Delete:/shop/*", until its rival has the lock. It needs
+// [harness.Scenario.Trial].
+func HoldWrite(c *harness.Cluster, manager int, kind string) Fault {
+	return holdWrite.atRequest(c, manager, kind)
+}
+
+// RefuseConnections makes a cluster unreachable for 7 s from a manager's first attempt to connect. It needs [harness.Scenario.Trial].
+func RefuseConnections(c *harness.Cluster, manager int) Fault {
+	return Fault{refuseConnections, arguments{cluster: c.Name(), manager: manager}}
+}
+
+// atRequest makes a fault of this kind, whose last parameter is a kind of request.
+func (k *kind) atRequest(c *harness.Cluster, manager int, text string) Fault {
+	a := arguments{cluster: c.Name(), manager: manager}
+	last := k.params[len(k.params)-1]
+	if err := last.parse(text, &a); err != nil {
+		a.target = text // Resolve reports the error
+	}
+	return Fault{k, a}
+}
 
 // writeFaults are those that can also hit a write of a Kubernetes controller, such as create:pods.
 var writeFaults = map[string]writeFault{"RefuseRequest": managers.RefuseWrite, "LoseResponse": managers.LoseWriteResponse}
@@ -78,9 +142,9 @@ func (p requestParameter) parse(text string, into *arguments) (err error) {
 	return err
 }
 
-func (requestParameter) resolve(_ *harness.World, a arguments, into *resolvedArgs) error {
+func (p requestParameter) resolve(_ *harness.World, a arguments, into *resolvedArgs) error {
 	into.request, into.target = a.request, a.target
-	return nil
+	return p.parse(cmp.Or(a.target, a.request.String()), &a)
 }
 
 func (requestParameter) clusters(arguments) []string { return nil }
