@@ -80,6 +80,10 @@ func (w *World) Inject(f Fault) *Injection {
 
 // Begin is Inject for a caller that can continue without the fault: it returns an error if the fault cannot be injected.
 func (w *World) Begin(f Fault) (*Injection, error) {
+	if kinds.Of(f.Name()).Is(kinds.InProcess) && w.candidate.kind().Separate {
+		return nil, run.SkipError("the fault only reaches Go code in this process, and the client is a separate program")
+	}
+
 	plan, err := f.Resolve(w)
 	if err != nil {
 		return nil, err

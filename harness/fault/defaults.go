@@ -24,6 +24,8 @@ const (
 	defaultMethod  = "Range"
 	defaultManager = 1
 	defaultVersion = "3.6.17"
+	defaultPath    = "example.com/shop/skip-progress"
+	defaultTerms   = "return(true)"
 )
 
 // Usual returns the named fault with default arguments, targeting the member on or its cluster. A fault between two groups sets on against
@@ -36,6 +38,7 @@ func Usual(name string, on harness.Ref, others []harness.Ref) (Fault, error) {
 	return Parse(k.print(arguments{
 		member: on, cluster: on.Cluster, group: []harness.Ref{on}, others: others,
 		manager: defaultManager, delay: defaultDelay, jitter: defaultJitter, method: defaultMethod, version: defaultVersion,
+		path: defaultPath, terms: defaultTerms,
 	}))
 }
 

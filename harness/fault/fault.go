@@ -44,6 +44,7 @@ type arguments struct {
 	version       string
 	request       request.Kind
 	target        string // of a fault on a controller: a kind of write, or a resource
+	path, terms   string // of a failpoint
 }
 
 // kind is a fault without its arguments.
@@ -79,6 +80,7 @@ type resolvedArgs struct {
 	request       request.Kind
 	target        string
 	write         writes.Kind // the target, if it is a kind of write
+	path, terms   string
 }
 
 // zeroKind is the kind of the zero value.
@@ -177,7 +179,7 @@ func (f Fault) Resolve(w *harness.World) (harness.Plan, error) {
 func (r resolvedArgs) arguments() arguments {
 	a := arguments{
 		group: refs(r.group), others: refs(r.others), manager: r.manager, delay: r.delay, jitter: r.jitter, method: r.method,
-		version: r.version, target: r.target, request: r.request,
+		version: r.version, target: r.target, request: r.request, path: r.path, terms: r.terms,
 	}
 	if r.member != nil {
 		a.member = r.member.Ref()

@@ -42,6 +42,7 @@ var parameters = map[string][]parameter{
 	"CLUSTER": {clusterParameter{}}, "MEMBER": {memberParameter{}}, "GROUPS": {groupParameter{}, groupParameter{other: true}},
 	"MANAGER": {managerParameter{}}, "POSITION": {positionParameter{}}, "RESOURCE": {resourceParameter{}},
 	"METHOD": {methodParameter{}}, "VERSION": {versionParameter{}}, "DELAY": {delayParameter{}}, "JITTER": {jitterParameter{}},
+	"PATH": {pathParameter{}}, "TERMS": {termsParameter{}},
 	"REQUEST": {requestParameter{request.Write | request.Swap | request.Lease, "Put", true}},
 	"SWAP":    {requestParameter{request.Swap, "CompareAndPut", true}},
 	"WRITE":   {requestParameter{request.Write | request.Swap, "Delete", false}},

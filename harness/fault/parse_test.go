@@ -47,6 +47,8 @@ func sampleFaults() map[string]Fault {
 		"DelayCache(1, pods, 3s)": {registry["DelayCache"], arguments{manager: 1, target: "pods", delay: 3 * time.Second}},
 		"DeleteParent(alpha)":     {registry["DeleteParent"], arguments{cluster: "alpha"}},
 
+		"Failpoint(alpha, a/b, return(1))": {clientFailpoint, arguments{cluster: "alpha", path: "a/b", terms: "return(1)"}},
+
 		"AddLearner(alpha)":          {addLearner, arguments{cluster: "alpha"}},
 		"AddMember(alpha)":           {addMember, arguments{cluster: "alpha"}},
 		"Alarm(alpha)":               {alarm, arguments{cluster: "alpha"}},
@@ -163,6 +165,10 @@ func TestRandomFaultArgumentsRoundTrip(t *testing.T) {
 				a.target = fmt.Sprint(1 + draw.IntN(99))
 			case resourceParameter:
 				a.target = "pods"
+			case pathParameter:
+				a.path = defaultPath
+			case termsParameter:
+				a.terms = fmt.Sprintf(`%d*return("%c")`, draw.IntN(99), '#'+draw.IntN(50))
 			case methodParameter:
 				a.method = point.Methods()[draw.IntN(len(point.Methods()))]
 			case versionParameter:

@@ -28,7 +28,8 @@ var (
 		(*traps.Trap).EndWatch)
 	compactWatch = defineTrap("CompactWatch", "one watch of the client falls behind a compaction, and is cancelled",
 		(*traps.Trap).CompactWatch)
-	changeAfterRead = defineTrap("ChangeAfterRead", "in a trial, a key changes between the client's read and its watch, and no key changes again",
+	changeAfterRead = defineTrap("ChangeAfterRead",
+		"in a trial, a key changes between the client's read and its watch, and no key changes again",
 		func(t *traps.Trap) { t.ChangeAfterRead(false) })
 	changeAfterReadBusy = defineTrap("ChangeAfterReadBusy", "as ChangeAfterRead, but another key of the range keeps changing",
 		func(t *traps.Trap) { t.ChangeAfterRead(true) })

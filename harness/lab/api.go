@@ -15,6 +15,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/fault"
+	"github.com/stormwatch/stormwatch/harness/internal/kinds"
 	"github.com/stormwatch/stormwatch/harness/point"
 )
 
@@ -169,6 +170,9 @@ func (s *session) faultOptions(c *harness.Cluster, member string) []faultOption 
 	}
 	for _, d := range fault.All() {
 		if (d.On == fault.OnCluster) != (on.Member == "") || !s.supports(d, on.Cluster) {
+			continue
+		}
+		if kinds.Of(d.Name).Is(kinds.InProcess) { // no default path fits a client
 			continue
 		}
 		if f, err := fault.Usual(d.Name, on, others); err == nil {

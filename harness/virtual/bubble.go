@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/inprocess"
+	"github.com/stormwatch/stormwatch/harness/internal/clientpoint"
 	"github.com/stormwatch/stormwatch/harness/replay"
 )
 
@@ -48,6 +49,7 @@ func (e *Engine) Run(body func()) error {
 	if err := seedFailpoints(e.seed); err != nil {
 		return err
 	}
+	defer clientpoint.LeaveBubble()
 	defer useOneProcessor()()
 	refusing := new(refusingServer)
 	defer dialByDefault(refusing.option())()

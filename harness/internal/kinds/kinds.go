@@ -7,7 +7,8 @@ import "slices"
 type Kind struct {
 	Name string
 	// Arguments are the parameters of its expression: a CLUSTER, a MEMBER, GROUPS of members, a MANAGER, a METHOD, a VERSION, a DELAY, a
-	// JITTER, a POSITION, a RESOURCE, or a kind of request: any REQUEST that can be refused, a READ, a WRITE, a SWAP, a WATCH.
+	// JITTER, a POSITION, a RESOURCE, a failpoint's PATH and TERMS, or a kind of request: any REQUEST that can be refused,
+	// a READ, a WRITE, a SWAP, a WATCH.
 	Arguments string
 	Traits    Trait
 	// Word describes an affected member or manager: "hung".
@@ -25,7 +26,7 @@ type Trait uint8
 
 // Once means that a fault is over as soon as it has happened, TLS and Auth that its cluster needs TLS, or authentication. Watches and
 // Leases mean that it affects only those, and Wide that it affects the whole cluster although it names a member. Trial means that only a
-// trial can judge it.
+// trial can judge it, and InProcess that the client must run in this process.
 const (
 	Once Trait = 1 << iota
 	TLS
@@ -34,6 +35,7 @@ const (
 	Leases
 	Wide
 	Trial
+	InProcess
 )
 
 // Is reports whether the kind has a trait.
@@ -93,6 +95,7 @@ var All = []Kind{
 	{"ExpireTokens", "CLUSTER", Once | Auth, "", 2, NoMember},
 	{"FailDisk", "MEMBER", 0, "dead", 3, OneMember},
 	{"FailRequest", "MEMBER METHOD", 0, "", 3, NoMember},
+	{"Failpoint", "CLUSTER PATH TERMS", InProcess, "", 0, NoMember},
 	{"Freeze", "MEMBER", 0, "frozen", 7, OneMember},
 	{"HalfOpen", "MEMBER", Once, "half open", 4, NoMember},
 	{"HalfOpenAPIServer", "MANAGER", Once, "half open", 0, NoMember},

@@ -1,0 +1,95 @@
+package fault
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"strings"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/clientpoint"
+)
+
+var clientFailpoint = define("Failpoint", "a failpoint in the client's own Go code is switched on",
+	func(_ *harness.World, on resolvedArgs) (harness.Plan, error) {
+		return harness.Plan{Do: func(context.Context) (func(context.Context) error, error) {
+			restore, err := clientpoint.Enable(on.path, on.terms)
+			if err != nil {
+				return nil, err
+			}
+			return func(context.Context) error { return restore() }, nil
+		}}, nil
+	})
+
+// Failpoint switches on a failpoint of github.com/pingcap/failpoint in the manager's own code, with terms such as "return(true)". Healing
+// restores the terms that it had before. The manager must run in this process.
+//
+// The checks count it as a fault on c, but a failpoint is on for the whole process: inject it once for each cluster that it affects.
+func Failpoint(c *harness.Cluster, path, terms string) Fault {
+	return Fault{clientFailpoint, arguments{cluster: c.Name(), path: path, terms: terms}}
+}
+
+type (
+	pathParameter  struct{}
+	termsParameter struct{}
+)
+
+// term matches the terms that only yield a value. The library accepts some misspelled terms, and then panics where they are evaluated.
+const term = `(\d{1,9}(\.\d{1,9})?%|\d{1,9}\*)*(off|return(\((true|false|0|-?[1-9]\d{0,17}|"[^"\\\pC]*")?\))?)`
+
+var (
+	termsPattern = regexp.MustCompile(`^` + term + `(->` + term + `)*$`)
+	pathPattern  = regexp.MustCompile(`^[^\\\pC]+$`)
+
+	// An expression escapes the characters at which it, or a schedule, is split.
+	escaper   = strings.NewReplacer(" ", `\x20`, "#", `\x23`, ",", `\x2c`, ";", `\x3b`)
+	unescaper = strings.NewReplacer(`\x20`, " ", `\x23`, "#", `\x2c`, ",", `\x3b`, ";")
+)
+
+func (pathParameter) usage() string            { return "a failpoint, such as " + defaultPath }
+func (pathParameter) print(a arguments) string { return escaper.Replace(a.path) }
+
+func (p pathParameter) parse(text string, into *arguments) error {
+	into.path = unescaper.Replace(text)
+	return p.check(into.path)
+}
+
+func (pathParameter) check(path string) error {
+	if !pathPattern.MatchString(path) {
+		return fmt.Errorf("%q is not the path of a failpoint, which is its package's import path, a slash and its name", path)
+	}
+	if strings.HasPrefix(path, "stormwatch/") {
+		return fmt.Errorf("%s is a point of a member, not of the client: switch it with failpoint.Enable or GO_FAILPOINTS", path)
+	}
+	return nil
+}
+
+func (p pathParameter) resolve(_ *harness.World, a arguments, into *resolvedArgs) error {
+	into.path = a.path
+	return p.check(a.path)
+}
+
+func (pathParameter) clusters(arguments) []string { return nil }
+
+func (termsParameter) usage() string            { return "terms, such as " + defaultTerms }
+func (termsParameter) print(a arguments) string { return escaper.Replace(a.terms) }
+
+func (p termsParameter) parse(text string, into *arguments) error {
+	into.terms = unescaper.Replace(text)
+	return p.check(into.terms)
+}
+
+func (termsParameter) check(terms string) error {
+	if !termsPattern.MatchString(terms) {
+		return fmt.Errorf(`invalid terms %#q: a term is return, return(true), return(17), return("text") or off, optionally after a `+
+			`probability (30%%) or a count (2*), and -> joins terms; sleep, pause and panic are not allowed`, terms)
+	}
+	return nil
+}
+
+func (p termsParameter) resolve(_ *harness.World, a arguments, into *resolvedArgs) error {
+	into.terms = a.terms
+	return p.check(a.terms)
+}
+
+func (termsParameter) clusters(arguments) []string { return nil }

@@ -1,0 +1,93 @@
+// Package clientpoint switches the failpoints in a client's own code. Unlike the fault points of a world, they belong to the whole process.
+package clientpoint
+
+import (
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/pingcap/failpoint"
+)
+
+// stack holds the terms of one failpoint.
+type stack struct {
+	original string    // the terms before the first Enable; empty: it was off
+	enabled  []*string // the last are in force
+}
+
+var (
+	mu     sync.Mutex
+	stacks = map[string]*stack{} // by path
+)
+
+// Enable puts terms in force until restore is called. If calls for a path overlap, the latest terms that remain are in force. After the
+// last restore, the failpoint has its original terms again.
+func Enable(path, terms string) (restore func() error, err error) {
+	mu.Lock()
+	defer mu.Unlock()
+
+	s := stacks[path]
+	if s == nil || len(s.enabled) == 0 {
+		s = &stack{original: currentTerms(path)}
+	}
+	if err := set(path, terms); err != nil {
+		return nil, err
+	}
+
+	s.enabled = append(s.enabled, &terms)
+	stacks[path] = s
+	return func() error { return s.remove(path, &terms) }, nil
+}
+
+func (s *stack) remove(path string, terms *string) error {
+	mu.Lock()
+	defer mu.Unlock()
+
+	i := slices.Index(s.enabled, terms)
+	if i < 0 {
+		return nil
+	}
+	s.enabled = slices.Delete(s.enabled, i, i+1)
+
+	switch {
+	case i < len(s.enabled): // later terms are in force
+		return nil
+	case i > 0:
+		return set(path, *s.enabled[i-1])
+	}
+	return set(path, s.original)
+}
+
+// LeaveBubble sets the failpoints that were switched once more, after a synctest bubble has ended. failpoint.Enable
+// makes a channel that failpoint.Disable reads. If that channel belonged to the bubble, a test's own Disable would crash the process.
+func LeaveBubble() {
+	mu.Lock()
+	defer mu.Unlock()
+
+	for path, s := range stacks {
+		terms := currentTerms(path)
+		if len(s.enabled) > 0 { // the bubble was abandoned
+			terms = s.original
+		}
+		_ = set(path, "off") // replaces the channel
+		_ = set(path, terms) // the library has accepted them before
+	}
+	clear(stacks)
+}
+
+// currentTerms returns the terms of a failpoint; empty if it is off.
+func currentTerms(path string) string {
+	terms, _ := failpoint.Status(path)
+	return terms
+}
+
+// set enables a failpoint, or disables it if terms is empty.
+func set(path, terms string) error {
+	if terms == "" {
+		return failpoint.Disable(path)
+	}
+	if err := failpoint.Enable(path, terms); err != nil {
+		return fmt.Errorf("enable %s: %w", terms, err)
+	}
+	return nil
+}
