@@ -1,10 +1,13 @@
 package harness
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -43,6 +46,9 @@ type Scenario struct {
 	SkipUntested bool
 	// Body is called on the engine's clock with all clusters running. It must call [World.StartManager]. When it returns, the world heals
 	// all faults, waits until the views should be fresh again, and closes the manager.
+	//
+	// In virtual time, Body must share no context, channel or timer with its test: t.Context() or t.Cleanup(cancel) here crashes the test
+	// binary. Derive contexts from context.Background() and defer their cancel, or use [World.Go].
 	Body func(*World)
 	// Trial means that Body injects one fault that ends by itself, before or after StartManager. The manager is then only required to get
 	// back to what it has in healthy runs, which are made first. See docs/request-faults.md.
@@ -52,7 +58,8 @@ type Scenario struct {
 	// Kubernetes controller gets no trials, and runs Body.
 	Trials func(schedule string) (Scenario, error)
 
-	trial *trialRun // nil unless the run is part of a series
+	trial *trialRun            // nil unless the run is part of a series
+	onEnd func(*record.Record) // if not nil, receives the record even if Body ends in runtime.Goexit
 }
 
 // Options configure a run. The zero value is a run with seed 0, the engine's timing, the candidate's default workload, and no log.
@@ -71,8 +78,9 @@ type Options struct {
 	Again string
 }
 
-// Run runs a scenario in a test. If a verdict failed, it fails the test with the evidence and the transcript. If the run is not judged, it
-// fails the test too and says why; a run spoiled by a machine stall is retried first, see [Repeat]. It blocks until the world is closed.
+// Run runs a scenario in a test, and blocks until the world is closed. It fails the test, with the reason and the timeline, if a verdict
+// failed or the run is not judged; a run spoiled by a machine stall is retried first, see [Repeat]. It also logs the timeline if the
+// scenario's body fails the test. If the scenario does not apply, Run logs why and returns.
 func Run(t testing.TB, e Engine, s Scenario, c Candidate, o Options) *Result {
 	t.Helper()
 	if o.Dir == "" && e.Dir() == "" {
@@ -81,14 +89,35 @@ func Run(t testing.TB, e Engine, s Scenario, c Candidate, o Options) *Result {
 	if o.Again == "" {
 		o.Again = testRerunCommand(t)
 	}
-	result := Repeat(t, func() *Result { return Execute(t.Context(), e, s, c, o) })
-	switch result.Outcome {
-	case record.Failed:
-		t.Errorf("%s\n%s", result, result.Record.Transcript(record.TranscriptOptions{}))
-	case record.NotJudged:
-		t.Errorf("%s", result)
+
+	var last atomic.Pointer[record.Record]
+	s.onEnd = last.Store
+	failedBefore := t.Failed()
+	var result *Result
+	defer func() {
+		if result == nil { // the body has called FailNow or SkipNow on this goroutine
+			t.Logf("%s ended early%s", s.Name, timeline(last.Load()))
+		}
+	}()
+	result = Repeat(t, func() *Result { return Execute(t.Context(), e, s, c, o) })
+
+	switch {
+	case result.Outcome == record.Failed, result.Outcome == record.NotJudged:
+		t.Errorf("%s%s", result, cmp.Or(timeline(result.Record), timeline(last.Load())))
+	case t.Failed() && !failedBefore:
+		t.Logf("the test failed during %s\n  again: %s%s", s.Name, o.Again, timeline(result.Record))
+	case result.Outcome == record.NotAsked:
+		t.Logf("%s on %s is skipped: %s", s.Name, result.Engine, result.Cause)
 	}
 	return result
+}
+
+// timeline returns a record's transcript after a line break; empty if no cluster came up.
+func timeline(r *record.Record) string {
+	if r == nil || len(r.Leaders) == 0 {
+		return ""
+	}
+	return strings.TrimRight("\n"+r.Transcript(record.TranscriptOptions{}), "\n")
 }
 
 // Execute runs a scenario and judges the manager. It always closes the world before it returns. A run is not judged if it cannot continue,
@@ -164,6 +193,9 @@ func execute(
 		}
 		w.hits.checkOutput = w.managers.CheckFailure
 		rec, skipped, hits, stalled, cause = w.run.Recorder.Finish(), w.skipped, w.hits, stopWatch(), w.run.Cause()
+		if s.onEnd != nil {
+			s.onEnd(rec)
+		}
 	}()
 	w.runScenario(e, s)
 	return nil, nil, hits, nil, nil
