@@ -87,7 +87,7 @@ test-second-half: ## the same for the other scenarios
 	go test -count 1 -timeout 3h ./scenarios -run 'TestGoodManagersPass$$///^[^a-k]/$(GOOD_SEED)' -all
 
 test-scenarios: ## the other tests of the scenarios, with several seeds and full-length runs
-	go test -count 1 -timeout 3h ./scenarios -skip 'TestGoodManagersPass$$|InRealTime$$' -all
+	go test -count 1 -timeout 3h ./scenarios -skip 'TestScenarios$$|TestGoodManagersPass$$|InRealTime$$' -all
 	go test -count 1 -timeout 3h ./harness/virtual ./manager/internal/guardtest -all
 
 DRAWS ?= 300

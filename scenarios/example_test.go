@@ -1,7 +1,6 @@
 package scenarios_test
 
 import (
-	"slices"
 	"testing"
 
 	"github.com/stormwatch/stormwatch/harness"
@@ -20,9 +19,5 @@ func testShop(t *testing.T) {
 		Command:   "./shop --etcd {alpha}",
 		Workloads: []*harness.Workload{harness.Keys(map[string]string{"/shop/limit": "17"})},
 	}
-	for _, s := range scenarios.All() {
-		if slices.Contains(scenarios.ForPrograms(), s.Name) {
-			t.Run(s.Name, func(t *testing.T) { harness.Run(t, embedded.Engine{}, s, shop.Candidate(), harness.Options{}) })
-		}
-	}
+	scenarios.Test(t, shop.Candidate(), scenarios.Options{Engine: embedded.Engine{}, Scenarios: scenarios.ForPrograms()})
 }

@@ -1,8 +1,9 @@
 // Package scenarios is the scenario catalogue: real incidents in about ten lines each. A scenario does not specify an engine, manager,
 // workload or duration. It describes what happens to the clusters, and its requirements follow from the faults and the current timing.
 //
-//	go test ./scenarios/...            runs all of them against the reference manager
-//	stormwatch run hung-leader-disk    runs one
+//	scenarios.Test(t, candidate)              runs all of them against your manager
+//	go test ./scenarios -run TestScenarios    runs all of them against the reference manager
+//	stormwatch run hung-leader-disk           runs one
 package scenarios
 
 import (
@@ -10,6 +11,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/fault"
+	"github.com/stormwatch/stormwatch/harness/names"
 )
 
 // All returns the catalogue, ordered by theme. Unless a scenario lists its own clusters, faults hit alpha, and beta must be unaffected. One
@@ -26,6 +28,18 @@ func All() []harness.Scenario {
 		}
 	}
 	return catalogue
+}
+
+// Find returns the scenario of the catalogue with this name. If there is none, the error suggests the nearest names.
+func Find(name string) (harness.Scenario, error) {
+	var known []string
+	for _, s := range All() {
+		if s.Name == name {
+			return s, nil
+		}
+		known = append(known, s.Name)
+	}
+	return harness.Scenario{}, names.Unknown("scenario", name, known)
 }
 
 // Few returns a subset of the catalogue: the scenarios that together catch every flawed manager with the expected check. Use them when

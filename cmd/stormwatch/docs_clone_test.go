@@ -21,6 +21,7 @@ func TestDocumentsNeedOnlyAClone(t *testing.T) {
 		for _, file := range files {
 			name := strings.TrimPrefix(file, root+"/")
 			text, _, _ := strings.Cut(readRepoFile(t, name), "\n## Published releases\n")
+			text = strings.ReplaceAll(text, "@v0.0.0", "") // the placeholder version of a module that a clone replaces
 			require.Empty(t, published.FindAllString(text, -1), name)
 		}
 	}

@@ -65,9 +65,11 @@ func TestPlainClientFailsOnStaleMember(t *testing.T) {
 }
 
 func TestGuardedClientPassesCatalogue(t *testing.T) {
-	for _, s := range catalogue().Scenarios {
-		t.Run(s.Name, func(t *testing.T) { harness.Run(t, virtual.New(t, 1), s, guarded(), harness.Options{Seed: 1}) })
-	}
+	scenarios.Test(t, guarded())
+}
+
+func TestGuardedClientPassesCustomScenario(t *testing.T) {
+	harness.Run(t, virtual.New(t, 1), hungAndBlackholed(), guarded(), harness.Options{Seed: 1})
 }
 
 func TestCustomWorkloadDistinguishesClients(t *testing.T) {

@@ -1,0 +1,4 @@
+package scenarios
+
+// LogOrSkip lets TestScenarios, whose subtests run in workers, report as Test does.
+var LogOrSkip = logOrSkip

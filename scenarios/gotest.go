@@ -1,0 +1,101 @@
+package scenarios
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"testing"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/virtual"
+)
+
+// Options configure [Test]. The zero value runs the whole catalogue in virtual time.
+type Options struct {
+	// Engine is an engine in real time, such as embedded.Engine{}, which a separate program needs. Nil: virtual time.
+	Engine harness.Engine
+	// Seed is the seed of each run. Zero: 1.
+	Seed uint64
+	// Scenarios are the names of the scenarios to run, in this order. Empty: all.
+	Scenarios []string
+	// Workload is the name of one of the candidate's workloads. Empty: its default.
+	Workload string
+
+	_ struct{} // forbids positional literals, so that fields can be added
+}
+
+// Test runs a candidate through the catalogue, with a subtest named after each scenario. A subtest fails as [harness.Run] does, is skipped
+// with the reason if its scenario does not apply, and otherwise logs the recovery time and its bound.
+//
+// It takes at most one Options. In virtual time, neither t nor a parent of it may be parallel.
+func Test(t *testing.T, c harness.Candidate, options ...Options) {
+	t.Helper()
+	o, err := checkOptions(options)
+	if err != nil {
+		t.Fatalf("scenarios.Test: %v", err)
+	}
+	selected, err := selectScenarios(o.Scenarios)
+	if err != nil {
+		t.Fatalf("scenarios.Test: %v", err)
+	}
+
+	seed := cmp.Or(o.Seed, 1)
+	for _, s := range selected {
+		t.Run(s.Name, func(t *testing.T) {
+			t.Helper()
+			engine := o.Engine
+			if engine == nil {
+				engine = virtual.New(t, seed)
+			}
+
+			result := harness.Run(t, engine, s, c, harness.Options{Seed: seed, Workload: o.Workload})
+			logOrSkip(t, result)
+		})
+	}
+}
+
+// checkOptions returns the optional argument of Test.
+func checkOptions(options []Options) (Options, error) {
+	if len(options) == 0 {
+		return Options{}, nil
+	}
+	if len(options) > 1 {
+		return Options{}, fmt.Errorf("got %d Options: want at most one", len(options))
+	}
+	if _, ok := options[0].Engine.(*virtual.Engine); ok {
+		return Options{}, errors.New("a virtual engine serves only one test: leave Engine nil for virtual time, and set Seed")
+	}
+	return options[0], nil
+}
+
+// selectScenarios returns the named scenarios, or all if there are no names.
+func selectScenarios(names []string) ([]harness.Scenario, error) {
+	if len(names) == 0 {
+		return All(), nil
+	}
+
+	var selected []harness.Scenario
+	for _, name := range names {
+		s, err := Find(name)
+		if err != nil {
+			return nil, err
+		}
+		selected = append(selected, s)
+	}
+	return selected, nil
+}
+
+// logOrSkip logs a run that passed, and skips the test of a scenario that did not apply. [harness.Run] has reported everything else.
+func logOrSkip(t *testing.T, r *harness.Result) {
+	t.Helper()
+	switch r.Outcome {
+	case record.NotAsked:
+		t.SkipNow()
+	case record.Passed:
+		t.Log(r)
+		if r.Bound > 0 && r.Recovery >= 0 {
+			t.Logf("recovered in %s; the bound is %s", record.Stamp(r.Recovery), record.Stamp(r.Bound))
+		}
+	}
+}

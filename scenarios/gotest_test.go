@@ -1,0 +1,106 @@
+package scenarios_test
+
+import (
+	"errors"
+	"os"
+	"os/exec"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/embedded"
+	"github.com/stormwatch/stormwatch/harness/virtual"
+	"github.com/stormwatch/stormwatch/internal/testutil"
+	"github.com/stormwatch/stormwatch/scenarios"
+)
+
+// userTestVariable is set in a process that runs a user's test for TestGoTestOutput.
+const userTestVariable = "STORMWATCH_USER_TEST"
+
+// Most of these tests fail, so each runs in a process of its own.
+func TestGoTestOutput(t *testing.T) {
+	testutil.SkipIfShort(t)
+	const timeline = `\[ *[\d.]+s\] .* a line of the timeline`
+	withOptions := func(o ...scenarios.Options) func(*testing.T) {
+		return func(t *testing.T) { scenarios.Test(t, scenarios.Reference(), o...) }
+	}
+	runBody := func(t *testing.T, e harness.Engine, last func(*harness.World)) {
+		s := harness.Scenario{Name: "own", Clusters: []harness.Spec{{Name: "alpha", Members: 1}}, Body: func(w *harness.World) {
+			w.StartManager()
+			w.Note("a line of the timeline")
+			last(w)
+		}}
+		harness.Run(t, e, s, scenarios.Reference(), harness.Options{})
+	}
+
+	for _, c := range []struct {
+		name   string
+		test   func(*testing.T)
+		passes bool
+		want   []string
+	}{
+		{
+			name:   "pass-and-skip",
+			test:   withOptions(scenarios.Options{Scenarios: []string{"leader-killed", "owner-blackholed"}, Workload: "services"}),
+			passes: true,
+			want: []string{
+				`--- PASS: \S+/leader-killed`, `recovered in [\d.]+s; the bound is [\d.]+s`,
+				`--- SKIP: \S+/owner-blackholed`, "the workload services has none",
+			},
+		},
+		{
+			name:   "engine",
+			test:   withOptions(scenarios.Options{Scenarios: []string{"owner-blackholed"}, Engine: embedded.Engine{}}),
+			passes: true,
+			want:   []string{"owner-blackholed on embedded"},
+		},
+		{
+			name: "unknown-scenario",
+			test: withOptions(scenarios.Options{Scenarios: []string{"leader-kiled"}}),
+			want: []string{`no scenario is called "leader-kiled"; the nearest: leader-killed`},
+		},
+		{name: "two-options", test: withOptions(scenarios.Options{}, scenarios.Options{}), want: []string{"want at most one"}},
+		{name: "shared-engine", test: withOptions(scenarios.Options{Engine: virtual.New(t, 1)}), want: []string{"leave Engine nil"}},
+		{
+			name: "not-judged",
+			test: func(t *testing.T) {
+				runBody(t, virtual.New(t, 1), func(w *harness.World) { w.Abort(errors.New("gave up")) })
+			},
+			want: []string{"not judged: gave up", timeline},
+		},
+		{
+			name: "error",
+			test: func(t *testing.T) { runBody(t, virtual.New(t, 1), func(*harness.World) { t.Error("wrong") }) },
+			want: []string{timeline},
+		},
+		{
+			name: "fatal",
+			test: func(t *testing.T) { runBody(t, virtual.New(t, 1), func(*harness.World) { t.Fatal("wrong") }) },
+			want: []string{timeline},
+		},
+		{
+			name: "fatal-in-real-time",
+			test: func(t *testing.T) { runBody(t, embedded.Engine{}, func(*harness.World) { t.Fatal("wrong") }) },
+			want: []string{timeline},
+		},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			if os.Getenv(userTestVariable) != "" {
+				c.test(t)
+				return
+			}
+
+			child := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.run=^TestGoTestOutput$/^"+c.name+"$")
+			child.Env = append(os.Environ(), userTestVariable+"=yes")
+			output, err := child.CombinedOutput()
+
+			require.Equal(t, c.passes, err == nil, "%v\n%s", err, output)
+			assert.NotContains(t, string(output), "panic")
+			for _, want := range c.want {
+				assert.Regexp(t, want, string(output))
+			}
+		})
+	}
+}
