@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/bench"
 	"github.com/stormwatch/stormwatch/harness/point"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
@@ -60,16 +61,11 @@ type idleCost struct {
 // measureIdle runs clusters with a manager, or without one if cfg is nil, and returns what that cost after the first minute.
 func measureIdle(b *testing.B, clusters, members int, cfg *tidb.Config) (spent idleCost) {
 	b.Helper()
-	ran := false
-	test := testing.InternalTest{Name: b.Name(), F: func(t *testing.T) {
-		if ran {
-			return
-		}
-		ran = true
+	passed := bench.InTest(b.Name(), func(t *testing.T) {
 		e := virtual.New(t, 1)
 		require.NoError(t, e.Run(func() { spent = measureIdleIn(t, e, clusters, members, cfg) }))
-	}}
-	if !testing.RunTests(func(string, string) (bool, error) { return true, nil }, []testing.InternalTest{test}) || !ran {
+	})
+	if !passed {
 		b.Fatal("the test in the benchmark failed")
 	}
 	return spent

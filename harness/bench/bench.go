@@ -12,7 +12,6 @@ package bench
 
 import (
 	"context"
-	"testing"
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness"
@@ -179,17 +178,4 @@ func maxStaleness(r *record.Record) (most time.Duration) {
 		}
 	}
 	return most
-}
-
-// InTest runs f as a test, waits for it, and reports whether it passed. Use it in a benchmark or outside tests to get the *testing.T that a
-// virtual-time engine needs.
-func InTest(name string, f func(*testing.T)) (passed bool) {
-	once := false // testing repeats tests as often as -count says
-	return testing.RunTests(func(string, string) (bool, error) { return true, nil },
-		[]testing.InternalTest{{Name: name, F: func(t *testing.T) {
-			if !once {
-				once = true
-				f(t)
-			}
-		}}})
 }

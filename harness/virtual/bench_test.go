@@ -13,6 +13,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/bench"
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/point"
@@ -21,18 +22,10 @@ import (
 	"github.com/stormwatch/stormwatch/scenarios"
 )
 
-// inTest runs f in a test, since a bubble needs one and a benchmark has none. Flags like -count may run the test more than once; only its
-// first run calls f.
+// inTest runs f in a test, since a bubble needs one and a benchmark has none.
 func inTest(b *testing.B, f func(*testing.T)) {
 	b.Helper()
-	ran := false
-	test := testing.InternalTest{Name: b.Name(), F: func(t *testing.T) {
-		if !ran {
-			ran = true
-			f(t)
-		}
-	}}
-	if !testing.RunTests(func(string, string) (bool, error) { return true, nil }, []testing.InternalTest{test}) || !ran {
+	if !bench.InTest(b.Name(), f) {
 		b.Fatal("the test in the benchmark failed")
 	}
 }
