@@ -145,8 +145,11 @@ func (g *goClient) goroutines() []string {
 	if err := pprof.Lookup("goroutine").WriteTo(&profile, 1); err != nil {
 		return []string{fmt.Sprintf("goroutines cannot be listed: %v", err)}
 	}
+
+	_, groups, _ := strings.Cut(profile.String(), "\n") // the first line has the total
+
 	var left []string
-	for group := range strings.SplitSeq(profile.String(), "\n\n") {
+	for group := range strings.SplitSeq(groups, "\n\n") {
 		if strings.Contains(group, fmt.Sprintf("%q:%q", managerLabel, g.label)) {
 			left = append(left, "goroutine: "+formatStack(group))
 		}

@@ -29,3 +29,20 @@ func TestOnlyGoCodeLeaksGoroutines(t *testing.T) {
 		})
 	}
 }
+
+// The largest group comes first in the profile, right below its header.
+func TestLargestGoroutineLeakHasItsCount(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := &Manager{label: t.Name()}
+		m.withLabel(func() {
+			for range 300 {
+				go func() { <-t.Context().Done() }()
+			}
+		})
+		synctest.Wait()
+
+		left := (&goClient{Manager: m}).goroutines()
+		require.Len(t, left, 1)
+		require.Contains(t, left[0], "goroutine: 300 × ")
+	})
+}
