@@ -29,3 +29,15 @@ func TestMarginsReportUsedShareOfBounds(t *testing.T) {
 	closed.ManagerClosed = closed.ManagerClose + closed.Bounds().Close()/2
 	require.InDelta(t, 0.5, margin(closed, "Close"), 1e-9)
 }
+
+func TestMissedRecoveryExceedsItsBound(t *testing.T) {
+	before := steady("alpha", 1, 20, 0.1)
+	late := seen("alpha", 21, 15, "b1", "x")
+
+	for name, r := range map[string]*record.Record{
+		"one fault":  run(before, hang("alpha", 20, -1), late),
+		"two faults": run(before, hang("alpha", 20, -1), hang("alpha", 20, -1), late),
+	} {
+		require.Contains(t, Margins(r), Margin{"recovery, hung leader", 2}, "%s: 16 of 8 s", name)
+	}
+}

@@ -125,10 +125,15 @@ func (s *Summary) speed() string {
 func (s *Summary) recoveryTable() format.Table {
 	t := format.Table{Head: []string{"RECOVERY FROM", "N", "P50", "P90", "P99", "MAX", "ALLOWANCE", "USED", "LATE"}}
 	for _, r := range s.Recoveries {
+		used := percent(r.Used)
+		if r.Late > 0 {
+			used = ">100 %"
+		}
+
 		t.Rows = append(t.Rows, []string{
 			r.Fault, fmt.Sprint(r.N), recoveryText(r.P50), recoveryText(r.P90), recoveryText(r.P99), recoveryText(r.Max),
 			recoveryText(&r.Allowance),
-			percent(r.Used), fmt.Sprint(r.Late),
+			used, fmt.Sprint(r.Late),
 		})
 	}
 	return t

@@ -204,3 +204,8 @@ func TestMergeReportsMissingShards(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, []string{"shard 1/4 is missing", "shard 2/4 is missing"}, notes)
 }
+
+func TestLateRecoveryUsesWholeAllowance(t *testing.T) {
+	s := Summary{Recoveries: []FaultRecovery{{Fault: "HangApply", N: 1, Late: 1, Allowance: 1000}}}
+	require.Contains(t, s.recoveryTable().Rows[0], ">100 %")
+}
