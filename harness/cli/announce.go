@@ -17,7 +17,7 @@ import (
 // A command prints what it tests before it starts, unless the command line says so already. Otherwise a built-in client could pass in
 // place of the user's program, and a file from someone else could run commands unnoticed.
 
-// announceFallback prints that a built-in client is tested for lack of a program, and why.
+// announceFallback prints that a manager of the catalogue is tested for lack of a program, and why.
 func (f *clientFlags) announceFallback(cmd *cobra.Command, client runner.Client) {
 	if client.Program != nil || cmd.Flags().Changed("manager") {
 		return
@@ -35,9 +35,9 @@ func (f *clientFlags) announceFallback(cmd *cobra.Command, client runner.Client)
 			why = "this folder has no " + config.DefaultFile + "; did you mean --file " + command.Quote(nearby) + "?"
 		}
 	}
-	what := "the built-in client " + client.Name
+	what := "the Go manager " + client.Name
 	if client.Name == "" {
-		what = "the built-in clients"
+		what = "the Go managers"
 	}
 	fmt.Fprintf(cmd.ErrOrStderr(), "testing %s, not a program: %s\n", what, why)
 }
@@ -46,7 +46,7 @@ func (f *clientFlags) announceFallback(cmd *cobra.Command, client runner.Client)
 func announceSaved(out io.Writer, source string, client runner.Client) {
 	switch {
 	case client.Program == nil:
-		fmt.Fprintf(out, "testing the built-in client %s, which %s names\n", client.Name, source)
+		fmt.Fprintf(out, "testing the Go manager %s, which %s names\n", client.Name, source)
 	case !client.HasFile(): // a saved file runs only with --file
 		fmt.Fprintf(out, "%s will run: %s\n", source, client)
 	}

@@ -19,17 +19,17 @@ func announcement(t *testing.T, args ...string) string {
 	return call(ctx, args...).stderr
 }
 
-func TestBuiltInClientIsAnnouncedFirst(t *testing.T) {
+func TestGoManagerIsAnnouncedFirst(t *testing.T) {
 	chdirWithFiles(t, nil)
 	for _, args := range [][]string{
 		{"run"}, {"try", "until 1s"}, {"shrink", "until 1s"}, {"replay", "until 1s"}, {"soak", "--for", "1s"}, {"bench"},
 	} {
-		require.Regexp(t, `^testing the built-in client(s| polling), not a program: this folder has no stormwatch.yaml; use --exec`,
+		require.Regexp(t, `^testing the Go manager(s| polling), not a program: this folder has no stormwatch.yaml; use --exec`,
 			announcement(t, args...), args)
 	}
-	require.Regexp(t, `^testing the built-in client watching, which the schedule names\n`,
+	require.Regexp(t, `^testing the Go manager watching, which the schedule names\n`,
 		announcement(t, "try", "manager watching; until 1s"))
-	require.NotContains(t, announcement(t, "run", "--manager", "polling"), "built-in")
+	require.NotContains(t, announcement(t, "run", "--manager", "polling"), "testing the")
 }
 
 func TestAnnouncementSaysWhyNoProgramRuns(t *testing.T) {
@@ -37,7 +37,7 @@ func TestAnnouncementSaysWhyNoProgramRuns(t *testing.T) {
 		{"stormwatch.yaml", "# exec: shop\nwithin: 1s", ".", "run", "not a program: stormwatch.yaml has no key exec\n"},
 		{"stormwatch.yaml", "exec: shop", ".", "run --file=", "not a program: --file is empty\n"},
 		{"stormwatch.yml", "exec: shop", ".", "replay s.txt", "not a program: add --file stormwatch.yml to test one\n"},
-		{"stormwatch.yaml", "exec: shop", ".", "matrix", "ignoring stormwatch.yaml: matrix tests only the built-in clients"},
+		{"stormwatch.yaml", "exec: shop", ".", "matrix", "ignoring stormwatch.yaml: matrix tests only the Go managers"},
 		{"stormwatch.yaml.txt", "exec: shop", ".", "run", "did you mean --file stormwatch.yaml.txt?\n"},
 		{".Stormwatch.yml", "exec: shop", ".", "run", "did you mean --file .Stormwatch.yml?\n"},
 		{"stormwatch.yaml", "exec: shop", "a/b", "run", "/stormwatch.yaml?\n"},
@@ -71,7 +71,7 @@ func TestResumeShowsWhatTheSoakWillRun(t *testing.T) {
 	})
 	require.Regexp(t, `^soak.json will run: --exec 'shop {alpha}'\nsoak.json will run as etcd: /none/etcd\n`,
 		announcement(t, "soak", "--resume"))
-	require.Regexp(t, `^testing the built-in client watching, which soak.json names\n`,
+	require.Regexp(t, `^testing the Go manager watching, which soak.json names\n`,
 		announcement(t, "soak", "--resume", "--out", "built-in"))
 }
 

@@ -57,7 +57,7 @@ func (f *clientFlags) readFile(cmd *cobra.Command) (*config.File, error) {
 		return nil, err
 	}
 	if flags.Changed("manager") && file.HasProgram() {
-		fmt.Fprintf(out, "ignoring %s: --manager selects a built-in client\n", f.file)
+		fmt.Fprintf(out, "ignoring %s: --manager selects a Go manager\n", f.file)
 		return nil, nil
 	}
 	fmt.Fprintf(out, "using %s\n", f.file)

@@ -113,7 +113,7 @@ func (m *matrix) choose(scenarios, managers []string) error {
 // run executes all runs and prints the matrix. file is the value of --json.
 func (m *matrix) run(cmd *cobra.Command, file string) error {
 	if hasDefaultFile() {
-		fmt.Fprintf(cmd.ErrOrStderr(), "ignoring %s: matrix tests only the built-in clients; run tests a program\n", defaultFile())
+		fmt.Fprintf(cmd.ErrOrStderr(), "ignoring %s: matrix tests only the Go managers; run tests a program\n", defaultFile())
 	}
 	m.cells = make([][]*matrixCell, len(m.scenarios))
 	for i := range m.cells {
