@@ -14,6 +14,7 @@ import (
 	"github.com/stormwatch/stormwatch/fakes/lock"
 	"github.com/stormwatch/stormwatch/fakes/services"
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/scenarios"
@@ -262,4 +263,40 @@ func requireDiagnosis(t *testing.T, r *harness.Result, c harness.Candidate) {
 	}
 	i := slices.IndexFunc(r.Failed(), func(v record.Verdict) bool { return v.Oracle == c.Caught })
 	require.Equal(t, want, r.Failed()[i].Diagnosis, r)
+}
+
+func TestStaleLeaderIsNamedInTheSymptom(t *testing.T) {
+	if testutil.Delegated(t) {
+		return
+	}
+
+	for scenario, want := range map[string]string{
+		"hung-leader-disk":   `^The old leader m\d was hung and still called itself leader, although m\d led\.`,
+		"hung-follower-disk": `^Its watch was on m\d, which was hung`,
+	} {
+		r := execute(t, scenarioByName(t, scenario), managerByName(t, "naive"))
+		require.Regexp(t, want, r.Failed()[0].Symptom)
+	}
+}
+
+func TestHealDoesNotExtendMissedBound(t *testing.T) {
+	if testutil.Delegated(t) {
+		return
+	}
+
+	s := scenarioByName(t, "hung-leader-disk")
+	s.Body = func(w *harness.World) {
+		alpha := w.Cluster("alpha")
+		w.StartManager(harness.WatchOn(alpha.Leader()))
+
+		hang := w.Inject(fault.HangDisk(alpha.Leader()))
+		w.Sleep(2 * w.Bounds().Regain(1))
+		hang.Heal()
+		hang.RequireRecovery(alpha)
+	}
+
+	r := execute(t, s, managerByName(t, "naive"))
+	require.Contains(t, r.FailedOracles(), "freshness")
+	require.Equal(t, r.Record.Bounds().Regain(1), r.Bound)
+	require.Greater(t, r.Recovery, r.Bound)
 }

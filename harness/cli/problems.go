@@ -26,38 +26,59 @@ func problemsOf(results []*harness.Result, known knownFailures) []*problem {
 	})
 }
 
-// printProblems names each problem once, with its fix. The client's own bugs come first, and those about failover follow as one block.
+// printProblems names each problem once, with its fix. Those about failover form one block.
 func (p printer) printProblems(out io.Writer, problems []*problem) {
 	if len(problems) == 0 {
 		return
 	}
 	fmt.Fprintf(out, "\n%s has %s:\n", problems[0].Worst.Manager, format.Plural(len(problems), "problem", "problems"))
-	own, failover := p.splitProblems(problems)
-	for i, one := range own {
-		d := rank.Describe(one.Verdict)
-		if p.verbose && one.Verdict.Diagnosis == "" { // the evidence follows
-			d.Symptom = ""
-		}
-		fmt.Fprintf(out, "\n%d. %s\n", i+1, d.Text("   ", seenIn(one)))
-	}
-	if len(failover) > 0 {
-		fmt.Fprintf(out, "\n%s:\n", failoverTitle)
-		for i, one := range failover {
-			fmt.Fprintf(out, "%d. %s\n", len(own)+i+1, failoverLine(one))
-		}
-		fmt.Fprintf(out, "   %s\n", strings.Join(p.failoverFixes(failover), "\n   "))
-	}
+
+	own, failover, consequences := p.splitProblems(problems)
+	p.printEach(out, 1, own)
+	p.printFailover(out, 1+len(own), failover)
+	p.printEach(out, 1+len(own)+len(failover), consequences)
+
 	if !p.verbose {
 		fmt.Fprintf(out, "\nDetails: add --verbose, or --report page.html. Again: %s\n", problems[0].Worst.Again)
 	}
 }
 
+// printEach prints problems one by one, numbered from first.
+func (p printer) printEach(out io.Writer, first int, problems []*problem) {
+	for i, one := range problems {
+		d := rank.Describe(one.Verdict)
+		if p.verbose && one.Verdict.Diagnosis == "" { // the evidence follows
+			d.Symptom = ""
+		}
+		fmt.Fprintf(out, "\n%d. %s\n", first+i, d.Text("   ", seenIn(one)))
+	}
+}
+
+// printFailover prints the problems about failover, numbered from first, and their shared fixes.
+func (p printer) printFailover(out io.Writer, first int, failover []*problem) {
+	if len(failover) == 0 {
+		return
+	}
+
+	fmt.Fprintf(out, "\n%s:\n", failoverTitle)
+	for i, one := range failover {
+		fmt.Fprintf(out, "%d. %s\n", first+i, strings.Join(failoverLines(one), "\n   "))
+	}
+	fmt.Fprintf(out, "   %s\n", strings.Join(p.failoverFixes(failover), "\n   "))
+}
+
 // printProblemsMarkdown is like printProblems, for the summary of a job. Evidence and commands are blocks of code.
 func (p printer) printProblemsMarkdown(out io.Writer, problems []*problem) {
-	own, failover := p.splitProblems(problems)
-	for i, one := range own {
+	own, failover, consequences := p.splitProblems(problems)
+	printEachMarkdown(out, 1, own)
+	p.printFailoverMarkdown(out, 1+len(own), failover)
+	printEachMarkdown(out, 1+len(own)+len(failover), consequences)
+}
+
+func printEachMarkdown(out io.Writer, first int, problems []*problem) {
+	for i, one := range problems {
 		d := rank.Describe(one.Verdict)
-		fmt.Fprintf(out, "### %d. %s\n\n", i+1, format.EscapeInline(d.Title))
+		fmt.Fprintf(out, "### %d. %s\n\n", first+i, format.EscapeInline(d.Title))
 		if one.Verdict.Symptom == "" {
 			fmt.Fprintf(out, "%s\n\n", codeBlock(d.Symptom))
 		} else {
@@ -69,30 +90,46 @@ func (p printer) printProblemsMarkdown(out io.Writer, problems []*problem) {
 		}
 		fmt.Fprintf(out, "%s\n\n", codeBlock(one.Worst.Again))
 	}
+}
+
+func (p printer) printFailoverMarkdown(out io.Writer, first int, failover []*problem) {
 	if len(failover) == 0 {
 		return
 	}
 	fmt.Fprintf(out, "### %s\n\n", failoverTitle)
 	for i, one := range failover {
-		fmt.Fprintf(out, "%d. %s\n", len(own)+i+1, format.EscapeInline(failoverLine(one)))
+		fmt.Fprintf(out, "%d. %s\n", first+i, format.EscapeInline(strings.Join(failoverLines(one), ". ")))
 	}
 	fixes := mapSlice(p.failoverFixes(failover), format.EscapeInline)
 	fmt.Fprintf(out, "\n%s\n\n%s\n\n", strings.Join(fixes, "\n\n"), codeBlock(failover[0].Worst.Again))
 }
 
-// splitProblems separates the problems about failover from the others. A controller has no connection to etcd, so all are its own.
-func (p printer) splitProblems(problems []*problem) (own, failover []*problem) {
-	i := slices.IndexFunc(problems, func(one *problem) bool { return diagnosis.AboutFailover(one.Verdict.Diagnosis) })
-	if i < 0 || p.controller {
-		return problems, nil
+// splitProblems separates the problems about failover from those before and after them. A controller has no connection to etcd, so all are
+// its own.
+func (p printer) splitProblems(problems []*problem) (own, failover, consequences []*problem) {
+	for _, one := range problems {
+		switch {
+		case diagnosis.AboutFailover(one.Verdict.Diagnosis) && !p.controller:
+			failover = append(failover, one)
+		case len(failover) == 0:
+			own = append(own, one)
+		default:
+			consequences = append(consequences, one)
+		}
 	}
-	return problems[:i], problems[i:]
+
+	return own, failover, consequences
 }
 
 const failoverTitle = "It does not leave a bad member in time"
 
-func failoverLine(p *problem) string {
-	return fmt.Sprintf("%s (%s)", rank.Describe(p.Verdict).Title, scenariosOf(p.Runs))
+// failoverLines returns the title of a problem about failover, and the facts of its worst run.
+func failoverLines(p *problem) []string {
+	d := rank.Describe(p.Verdict)
+	title := fmt.Sprintf("%s (%s)", d.Title, scenariosOf(p.Runs))
+	facts, _, _ := strings.Cut(d.Symptom, "\n")
+
+	return []string{title, facts}
 }
 
 // failoverFixes returns the ways to fix the problems about failover, the cheapest first.

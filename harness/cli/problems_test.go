@@ -81,7 +81,9 @@ func TestOwnBugsComeBeforeFailover(t *testing.T) {
 
 It does not leave a bad member in time:
 2. `+stale+` (d, c)
+   It was 3s late.
 3. `+keepalive+` (b)
+   It was 2s late.
    Fix without a code change, in most cases: put HAProxy in front of etcd (stormwatch explain haproxy). Add --haproxy to test that
    Fix in the client: `+staleFix.Fix+"; "+keepaliveFix.Fix+` (stormwatch explain stale-watch no-keepalive)
 
@@ -89,6 +91,15 @@ Details: add --verbose, or --report page.html. Again: run a
 
 0 passed, 4 failed, 0 not judged
 `, got)
+}
+
+func TestFalseHealthFollowsItsCause(t *testing.T) {
+	health := failedVerdict("honesty", "false-health", 0)
+	health.Rule = rule.FalseClaim
+	both := resultOf("a", failedVerdict("freshness", "stale-watch", 0), health)
+
+	require.Regexp(t, `(?s)1\. stale-watch: .*explain stale-watch\)\n\n2\. false-health: `, belowTable(printer{}, both))
+	require.Contains(t, belowTable(printer{}, both, resultOf("b", health)), "1. false-health: ", "in b, it is a bug of its own")
 }
 
 func TestHAProxyIsOfferedOnlyWhereItApplies(t *testing.T) {

@@ -181,7 +181,30 @@ func staleWatch(f *failure) string {
 	if !holdsBack || !stays {
 		return ""
 	}
+
+	if f.isStaleLeader(member) {
+		return fmt.Sprintf("The old leader %s was %s and still called itself leader, although %s led. "+
+			"The watch on %[1]s returned no error.", member, fault.Word, f.LeaderAt(f.v.Cluster, f.v.At))
+	}
+
 	return fmt.Sprintf("Its watch was on %s, which was %s but returned no error, while other members had the updates.", member, fault.Word)
+}
+
+// isStaleLeader reports whether a member called itself leader at the failure, while a majority followed another.
+func (f *failure) isStaleLeader(member string) bool {
+	leader := f.LeaderAt(f.v.Cluster, f.v.At)
+	if leader == "" || leader == member {
+		return false
+	}
+
+	for _, b := range slices.Backward(f.Beliefs) {
+		isMember := b.Cluster == f.v.Cluster && b.Member == member
+		if isMember && b.At <= f.v.At {
+			return b.Leads && !b.Down
+		}
+	}
+
+	return false
 }
 
 func watchNotReopened(f *failure) string {

@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/format"
 	"github.com/stormwatch/stormwatch/harness/internal/rule"
@@ -61,7 +62,13 @@ func (f *failure) lateness() string {
 	}
 	for _, e := range f.Checks {
 		if e.Outcome == record.Failed && e.Bound > 0 && e.Cluster == f.v.Cluster && f.Manager == 1 && f.stale() {
-			limit, took, waited = e.Bound, e.Took, e.Waited
+			if start, ok := f.lastFaultStart(f.v.At - e.Bound); ok { // a later fault may have extended the bound
+				since = start
+			}
+
+			limit = e.Bound
+			took = e.Took
+			waited = e.Waited
 		}
 	}
 	for _, fault := range f.FaultsOn(f.v.Cluster) {
@@ -78,9 +85,33 @@ func (f *failure) lateness() string {
 		if overtime := f.Bounds().Overtime(); limit < overtime {
 			waited = min(waited, overtime)
 		}
-		return fmt.Sprintf("It did not recover within %s; the limit is %s.", rounded(waited), rounded(limit))
+		if waited-limit < time.Millisecond {
+			return fmt.Sprintf("It had not recovered at the limit of %s.", rounded(limit))
+		}
+		return "It did not recover within " + formatOverrun(waited, limit)
 	}
-	return fmt.Sprintf("It recovered after %s; the limit is %s.", rounded(took), rounded(limit))
+	return "It recovered after " + formatOverrun(took, limit)
+}
+
+// lastFaultStart returns when a fault last began, up to an instant.
+func (f *failure) lastFaultStart(until time.Duration) (start time.Duration, ok bool) {
+	for _, fault := range slices.Backward(f.FaultsOn(f.v.Cluster)) {
+		if fault.From <= until {
+			return fault.From, true
+		}
+	}
+
+	return 0, false
+}
+
+// formatOverrun prints a duration and its limit, with as many decimals as it takes to tell them apart.
+func formatOverrun(took, limit time.Duration) string {
+	unit := 100 * time.Millisecond
+	for unit > time.Nanosecond && took.Round(unit) == limit.Round(unit) {
+		unit /= 10
+	}
+
+	return fmt.Sprintf("%.12g s; the limit is %.12g s.", took.Round(unit).Seconds(), limit.Round(unit).Seconds())
 }
 
 var (

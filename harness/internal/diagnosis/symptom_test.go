@@ -56,3 +56,30 @@ func TestOwnErrorIsQuotedBeforeRetryWarnings(t *testing.T) {
 		require.Contains(t, symptomOf(t, v, lines...), "It went back.\nIt printed: "+want)
 	}
 }
+
+func TestLatenessFiguresExplainTheFailure(t *testing.T) {
+	const s = time.Second
+	alpha := record.Scope{Cluster: "alpha"}
+
+	for want, c := range map[string]struct{ took, waited time.Duration }{
+		"It did not recover within 37 s; the limit is 30 s.": {-1, 37 * s},
+		"It recovered after 33 s; the limit is 30 s.":        {33 * s, 37 * s},
+		"It recovered after 30.02 s; the limit is 30 s.":     {30*s + 20*time.Millisecond, 37 * s},
+		"It had not recovered at the limit of 30 s.":         {-1, 30 * s},
+	} {
+		// The limit counts from the first fault, and the second has extended it.
+		r := record.Empty()
+		r.Manager = 1
+		r.End = time.Minute
+		r.Tenures = []record.Tenure{{Cluster: "alpha", To: -1}}
+		r.Faults = []record.Fault{{From: 5 * s, To: 42 * s, Scope: alpha}, {From: 10 * s, To: 13 * s, Scope: alpha}}
+
+		v := record.Verdict{
+			Oracle: "freshness", Rule: rule.StaleView, Outcome: record.Failed, Cluster: "alpha", At: 35 * s,
+			Wrong: []record.Wrong{{From: 35 * s, To: 42 * s}},
+		}
+		r.Checks = []record.Expectation{{Verdict: v, Cluster: "alpha", Bound: 30 * s, Took: c.took, Waited: c.waited}}
+
+		require.Equal(t, want, newFailure(r, v).lateness())
+	}
+}

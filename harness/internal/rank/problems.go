@@ -21,7 +21,8 @@ type Problem[T any] struct {
 }
 
 // Problems returns the problems of some runs, ordered by their check and then by how far they exceeded its limit. Those about failover come
-// last. failed returns the failures of a run that count.
+// after the client's own bugs, and before a false health report that was only seen with them.
+// failed returns the failures of a run that count.
 func Problems[T any](runs []T, failed func(T) []record.Verdict) (all []*Problem[T]) {
 	needsFault := func(v record.Verdict) int { // a check that fails without a fault says nothing about the faults of other runs
 		if v.Trigger == rule.NoFault {
@@ -52,10 +53,29 @@ func Problems[T any](runs []T, failed func(T) []record.Verdict) (all []*Problem[
 		if diagnosis.AboutFailover(p.Verdict.Diagnosis) {
 			return 1
 		}
+		if followsFromFailover(p, failed) {
+			return 2
+		}
 		return 0
 	}
 	slices.SortStableFunc(all, func(a, b *Problem[T]) int { return cmp.Or(group(a)-group(b), worse(a.Verdict, b.Verdict)) })
 	return all
+}
+
+// followsFromFailover reports whether a problem is a false health report, and each of its runs also failed to leave a bad member.
+func followsFromFailover[T any](p *Problem[T], failed func(T) []record.Verdict) bool {
+	if p.Verdict.Rule != rule.FalseClaim {
+		return false
+	}
+
+	aboutFailover := func(v record.Verdict) bool { return diagnosis.AboutFailover(v.Diagnosis) }
+	for _, r := range p.Runs {
+		if !slices.ContainsFunc(failed(r), aboutFailover) {
+			return false
+		}
+	}
+
+	return true
 }
 
 // Description is a failure in words. Symptom may have several lines, and may quote a user's program.
