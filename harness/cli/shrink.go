@@ -29,18 +29,24 @@ type shrinkFlags struct {
 func newShrink(c Catalogue) *cobra.Command {
 	var a shrinkFlags
 	cmd := &cobra.Command{
-		Use:   "shrink FILE|SCHEDULE",
+		Use:   "shrink FILE|SCHEDULE|SCENARIO",
 		Short: "Minimize a failing schedule, and find when its failure became inevitable",
 		Long: "Minimize a failing schedule while the same check still fails: fewer steps, clusters and members, and shorter and " +
 			"earlier faults. Then find the cause: the earliest time at which healing everything no longer prevents the failure.\n\n" +
+			"A scenario is run once, and the steps of that run become the schedule.\n\n" +
 			"The output is the schedule, the command that runs it, and a Go test to paste. For a program, each try takes as long as " +
 			"a run; Ctrl-C stops with the smallest schedule so far.\n\n" +
 			"Exit status: 0 if the schedule was shrunk; 2 if it does not fail, or on a usage error; 3 if it could not be judged or " +
 			"was interrupted.",
 		Example: "  shrink incident.txt --out failures\n" +
+			"  shrink hung-leader-disk --manager naive\n" +
 			"  shrink 'HangDisk(alpha/leader) for 30s; 9s Kill(beta/m1)' --manager naive",
 		Args: oneArgument(scheduleArgHelp),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if c.isScenario(args[0]) {
+				return a.shrinkScenario(cmd, c, args[0])
+			}
+
 			j, s, err := a.scheduleJob(cmd, c, "shrink", args[0])
 			if err != nil {
 				return err
@@ -48,7 +54,7 @@ func newShrink(c Catalogue) *cobra.Command {
 			if a.oracle == "" {
 				a.oracle = s.Run.Fails
 			}
-			return a.shrink(cmd, c, j, s)
+			return a.shrink(cmd, c, j, func(runner.Spec) (schedule.Schedule, error) { return s, nil })
 		},
 	}
 	a.addRun(cmd, c)
@@ -63,8 +69,11 @@ func newShrink(c Catalogue) *cobra.Command {
 	return cmd
 }
 
+// scheduleSource returns the schedule to shrink. It is called once the job is ready to run.
+type scheduleSource func(runner.Spec) (schedule.Schedule, error)
+
 // shrink shrinks the schedule of a job and prints what it found, even if the user interrupts it.
-func (f *shrinkFlags) shrink(cmd *cobra.Command, c Catalogue, j *job, s schedule.Schedule) (err error) {
+func (f *shrinkFlags) shrink(cmd *cobra.Command, c Catalogue, j *job, source scheduleSource) (err error) {
 	if len(j.engines) != 1 {
 		return fmt.Errorf("--engine %s: want one engine", &f.engineFlags)
 	}
@@ -91,6 +100,12 @@ func (f *shrinkFlags) shrink(cmd *cobra.Command, c Catalogue, j *job, s schedule
 		fmt.Fprintf(cmd.ErrOrStderr(),
 			"running in real time: up to %d tries, each as long as a run; Ctrl-C stops with the smallest schedule so far\n", f.tries)
 	}
+
+	s, err := source(spec)
+	if err != nil {
+		return err
+	}
+
 	p := newProgress(cmd.ErrOrStderr(), f.tries)
 	defer p.close()
 	try := func(ctx context.Context, s schedule.Schedule) (*harness.Result, error) {

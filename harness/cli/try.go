@@ -52,6 +52,10 @@ const exitStatusHelp = "Exit status: 0 if no check failed, or only with known fa
 
 // scheduleJob reads the schedule in a command's argument and returns the job that runs it. Flags override the schedule's settings.
 func (rf *runFlags) scheduleJob(cmd *cobra.Command, c Catalogue, name, argument string) (*job, schedule.Schedule, error) {
+	if c.isScenario(argument) {
+		return nil, schedule.Schedule{}, fmt.Errorf("%s is a scenario, not a schedule; use run in place of %s", argument, name)
+	}
+
 	client, err := rf.clientFlags.resolve(cmd)
 	if err != nil {
 		return nil, schedule.Schedule{}, err

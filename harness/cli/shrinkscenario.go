@@ -1,0 +1,111 @@
+package cli
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/command"
+	"github.com/stormwatch/stormwatch/harness/internal/runner"
+	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/schedule"
+	"github.com/stormwatch/stormwatch/harness/schedule/shrink"
+)
+
+// isScenario reports whether an argument names a scenario. A file of that name takes precedence.
+func (c Catalogue) isScenario(argument string) bool {
+	if info, err := os.Stat(argument); err == nil && !info.IsDir() {
+		return false
+	}
+
+	return slices.Contains(c.scenarioNames(), argument)
+}
+
+// shrinkScenario runs a scenario once, and shrinks the steps of that run.
+func (f *shrinkFlags) shrinkScenario(cmd *cobra.Command, c Catalogue, name string) error {
+	scenario, err := c.scenario(name)
+	if err != nil {
+		return err
+	}
+
+	client, err := f.clientFlags.resolve(cmd)
+	if err != nil {
+		return err
+	}
+
+	tasks := []run{{Spec: runner.Spec{Scenario: runner.ScenarioRef{Name: name}}}}
+	j, err := f.job(c, client, tasks, nil)
+	if err != nil {
+		return err
+	}
+
+	again := rerunCommand(j.runAt(j.engines[0], 0).Spec, "run", name)
+	if scenario.Trials != nil {
+		return fmt.Errorf("each trial of %s has one fault, so there is nothing to shrink; this prints those that fail: %s", name, again)
+	}
+
+	f.clientFlags.announceFallback(cmd, client)
+	if client.HasFile() && !cmd.Flags().Changed("file") {
+		announceCommands(cmd.ErrOrStderr(), client.Program)
+	}
+	warnPlaceholders(cmd, client, c.clustersOf(tasks)...)
+
+	notReproduced := fmt.Errorf("%s fails, but its steps as a schedule do not reproduce that; read its timeline instead: %s --transcript",
+		name, again)
+
+	err = f.shrink(cmd, c, j, func(spec runner.Spec) (schedule.Schedule, error) {
+		r := j.worker.Run(cmd.Context(), spec)
+		if err := f.checkShrinkable(c, r); err != nil {
+			return schedule.Schedule{}, err
+		}
+		f.oracle = cmp.Or(f.oracle, r.FailedOracles()[0])
+
+		s, err := recordedSchedule(scenario.Clusters, r.Record)
+		if err != nil {
+			return s, fmt.Errorf("%w\n%w", err, notReproduced)
+		}
+
+		return s, nil
+	})
+	if _, passes := errors.AsType[*shrink.DoesNotFailError](err); passes {
+		return notReproduced
+	}
+
+	return err
+}
+
+// checkShrinkable returns an error unless a scenario's run has the failure to shrink.
+func (f *shrinkFlags) checkShrinkable(c Catalogue, r *harness.Result) error {
+	switch {
+	case r.Usage:
+		return errors.New(r.Cause)
+	case r.Outcome == record.NotJudged:
+		return incompleteError{fmt.Errorf("%s was not judged: %s", r.Scenario, r.Cause)}
+	case r.Outcome == record.NotAsked:
+		return fmt.Errorf("%s is skipped for %s: %s", r.Scenario, r.Manager, r.Cause)
+	case r.Outcome == record.Passed:
+		return fmt.Errorf("%s passes %s with seed %d: there is nothing to shrink%s",
+			r.Manager, r.Scenario, r.Seed, c.shrinkHint(r.Scenario))
+	case f.oracle != "" && !slices.Contains(r.FailedOracles(), f.oracle):
+		return fmt.Errorf("--oracle %s: want a check that %s fails, such as %s", f.oracle, r.Scenario, r.FailedOracles()[0])
+	}
+
+	return nil
+}
+
+// shrinkHint suggests a manager that is known to fail a scenario. It is empty if the catalogue has none.
+func (c Catalogue) shrinkHint(scenario string) string {
+	for _, m := range c.Candidates {
+		if m.Proof == scenario {
+			words := append(selfCommand(), "shrink", scenario, "--manager", m.Name)
+			return "; to see a manager fail it: " + command.Line(words...)
+		}
+	}
+
+	return ""
+}
