@@ -17,8 +17,15 @@ func configuration() []harness.Scenario {
 		},
 		{
 			Name:     "cluster-added-unreachable",
-			Summary:  "An unreachable cluster with a password is added. The client must keep retrying it without holding up the others.",
+			Summary:  "An unreachable cluster is added. The client must keep retrying it without holding up the others.",
 			Incident: "tiproxy, reload: adding a cluster with an unreachable PD blocks the refresh of the others for 7.5 s",
+			Clusters: clustersOf(3, "alpha", "beta"),
+			Body:     clusterAddedUnreachable,
+		},
+		{
+			Name:     "auth-cluster-added-unreachable",
+			Summary:  "An unreachable cluster with a password is added. The client must retry its login without holding up the others.",
+			Incident: "clientv3: with a password, New logs in before it returns, so it blocks or fails while the cluster is unreachable",
 			Clusters: []harness.Spec{{Name: "alpha", Members: 3}, {Name: "beta", Members: 3, Auth: true}},
 			Body:     clusterAddedUnreachable,
 		},
@@ -105,7 +112,7 @@ func clusterAddedUnreachable(w *harness.World) {
 
 	hole, heal := onAll(w, beta, fault.Blackhole)
 	w.Manage(alpha, beta)
-	w.Sleep(2 * w.Bounds().Attach()) // long enough for a login attempt to time out
+	w.Sleep(2 * w.Bounds().Attach()) // long enough for a first request or login to time out
 	hole.RequireCalm("alpha")
 
 	heal()

@@ -79,6 +79,17 @@ func TestManagerWithoutLoginRetryFails(t *testing.T) {
 		return oneLogin{m}, err
 	}
 	c.Caught = "freshness"
-	s := scenarioByName(t, "cluster-added-unreachable")
+	s := scenarioByName(t, "auth-cluster-added-unreachable")
 	requireCaught(t, harness.Execute(t.Context(), virtual.New(t, 1), s, c, options(1, s, c, "")), c)
+}
+
+func TestUnreachableClusterNeedsNoCredentials(t *testing.T) {
+	if testutil.Delegated(t) {
+		return
+	}
+
+	c := managerByName(t, "stop-the-world-reload")
+	c.NoCredentials = true
+
+	requireCaught(t, execute(t, scenarioByName(t, "cluster-added-unreachable"), c), c)
 }
