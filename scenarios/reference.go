@@ -65,7 +65,7 @@ func referenceCandidate(name, summary string, change func(*guard.Options)) harne
 		New: func(s harness.Setup) (harness.Manager, error) {
 			cfg := managerConfig(s)
 			change(&cfg.Watch)
-			address := fmt.Sprintf("10.0.0.%d:6000", 8+10*(s.Number-1)) // 10.0.0.9 is the neighbour of the tidb workload
+			address := fmt.Sprintf("127.0.10.%d:6000", 8+10*(s.Number-1)) // 127.0.10.9 is the neighbour of the tidb workload
 			if s.Workload.Name == tidb.Workload().Name {
 				return newTiDB(cfg, address)
 			}

@@ -207,9 +207,9 @@ func (m *manager) ownPrefix() string {
 	return "/owners/"
 }
 
-// ownKey returns the key for the manager's address, which is unique within a world. 10.0.0.9 is the tidb workload's neighbour.
+// ownKey returns the key for the manager's address, which is unique in a world. 127.0.10.9 is the tidb workload's neighbour.
 func (m *manager) ownKey() string {
-	return fmt.Sprintf("%s10.0.0.%d:6000/info", m.ownPrefix(), 8+10*max(0, m.setup.Number-1))
+	return fmt.Sprintf("%s127.0.10.%d:6000/info", m.ownPrefix(), 8+10*max(0, m.setup.Number-1))
 }
 
 // Close closes all clusters.

@@ -85,7 +85,7 @@ func (r *registrar) grant(ctx context.Context, client *clientv3.Client) error {
 }
 
 func (r *registrar) put(ctx context.Context, client *clientv3.Client) error {
-	_, err := client.Put(ctx, r.cluster.manager.ownKey(), "10.0.0.8:6000", clientv3.WithLease(r.lease))
+	_, err := client.Put(ctx, r.cluster.manager.ownKey(), "127.0.10.8:6000", clientv3.WithLease(r.lease))
 	return err
 }
 

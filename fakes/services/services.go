@@ -29,11 +29,11 @@ func Workload() *harness.Workload {
 
 func programs() []harness.Program {
 	return []harness.Program{
-		instances.Announcer("orders/1", "10.0.1.1:8080", instance.Instance{Updates: true}),
-		instances.Announcer("orders/2", "10.0.1.2:8080", instance.Instance{}),
-		instances.Announcer("orders/3", "10.0.1.3:8080", instance.Instance{Period: 6}),
-		instances.Announcer("billing/1", "10.0.2.1:8080", instance.Instance{Period: 10}),
-		instances.Swapper("search/blue", "search/green", "10.0.3.1:8080"),
+		instances.Announcer("orders/1", "127.0.11.1:8080", instance.Instance{Updates: true}),
+		instances.Announcer("orders/2", "127.0.11.2:8080", instance.Instance{}),
+		instances.Announcer("orders/3", "127.0.11.3:8080", instance.Instance{Period: 6}),
+		instances.Announcer("billing/1", "127.0.12.1:8080", instance.Instance{Period: 10}),
+		instances.Swapper("search/blue", "search/green", "127.0.13.1:8080"),
 		{Name: "neighbour", Run: instance.Neighbour(map[string]string{"/owners/neighbour": "not yours"})},
 	}
 }

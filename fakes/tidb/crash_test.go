@@ -18,7 +18,7 @@ import (
 // A manager that considers a server alive because of its info key must be wrong once in each run.
 func TestCrashedServerLeavesInfoKey(t *testing.T) {
 	testutil.SkipIfShort(t)
-	const server = tidb.TopologyPrefix + "10.0.0.3:4000/"
+	const server = tidb.TopologyPrefix + "127.0.10.3:4000/"
 	alone, both := 0, 0
 	s := harness.Scenario{Name: "crash", Clusters: []harness.Spec{{Name: "alpha", Members: 1}}, Body: func(w *harness.World) {
 		w.StartManager()

@@ -41,15 +41,16 @@ func Workload() *harness.Workload {
 	}
 }
 
+// programs advertise loopback addresses, since a real proxy dials them. They avoid 127.0.0.1, where a developer may run a TiDB.
 func programs() []harness.Program {
 	return []harness.Program{
-		invalidKeys("10.0.0.6:4000", "10.0.0.7:4000"),
-		server("10.0.0.1:4000"),
-		server("10.0.0.2:4000"),
-		crashingServer("10.0.0.3:4000", churnPeriod),
-		operator("10.0.0.4:4000", "10.0.0.5:4000"),
+		invalidKeys("127.0.10.6:4000", "127.0.10.7:4000"),
+		server("127.0.10.1:4000"),
+		server("127.0.10.2:4000"),
+		crashingServer("127.0.10.3:4000", churnPeriod),
+		operator("127.0.10.4:4000", "127.0.10.5:4000"),
 		advancer("backup"),
 		restartingTask("nightly"),
-		tiproxy("10.0.0.9:6000"),
+		tiproxy("127.0.10.9:6000"),
 	}
 }
