@@ -27,13 +27,14 @@ func recordedSchedule(clusters []harness.Spec, r *record.Record) (schedule.Sched
 		s.Steps = append(s.Steps, step)
 	}
 
+	ready := r.ManagerReady - time.Nanosecond // the first fault may close the watch at once
 	for _, c := range clusters {
-		watched := r.WatchedAt(c.Name, r.ManagerReady)
+		watched := r.WatchedAt(c.Name, ready)
 		if len(watched) != 1 {
 			continue
 		}
 
-		member, err := harness.ParseRef(withLeaderRoles(r, c.Name+"/"+watched[0], r.ManagerReady))
+		member, err := harness.ParseRef(withLeaderRoles(r, c.Name+"/"+watched[0], ready))
 		if err != nil {
 			return s, err
 		}
@@ -48,7 +49,12 @@ func recordedSchedule(clusters []harness.Spec, r *record.Record) (schedule.Sched
 		addStep(schedule.Rival{}, r.Others[0].ManagerStart, -1)
 	}
 
+	var busyUntil time.Duration
 	for _, recorded := range r.Faults {
+		if recorded.From < busyUntil { // a part of another fault, such as one restart of a rolling restart
+			continue
+		}
+
 		// The leader is taken from just before the fault, which may unseat it at once.
 		f, err := fault.Parse(withLeaderRoles(r, recorded.Text, recorded.From-time.Nanosecond))
 		if err != nil {
@@ -56,6 +62,7 @@ func recordedSchedule(clusters []harness.Spec, r *record.Record) (schedule.Sched
 		}
 
 		if f.Once() {
+			busyUntil = recorded.To
 			recorded.To = -1
 		}
 		addStep(schedule.Inject{Fault: f}, recorded.From, recorded.To)
@@ -80,10 +87,13 @@ func withLeaderRoles(r *record.Record, text string, at time.Duration) string {
 	return text
 }
 
-// reloadTimes returns the instants before end at which the running manager gained or lost a cluster.
+// reloadTimes returns the instants before end at which the running manager gained or lost a cluster, or got a new target.
 func reloadTimes(r *record.Record, end time.Duration) (times []time.Duration) {
 	for _, t := range r.Tenures {
 		times = append(times, t.From, t.To)
+	}
+	for _, change := range r.TargetChanges {
+		times = append(times, change.At)
 	}
 
 	times = slices.DeleteFunc(times, func(at time.Duration) bool { return at < r.ManagerReady || at >= end })
