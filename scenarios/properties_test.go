@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
@@ -24,7 +25,7 @@ import (
 var draws = flag.Uint64("draws", 4, "how many seeds each property test runs")
 
 func TestIdleTimeoutProperty(t *testing.T) {
-	forEachDraw(t, func(t *testing.T, seed uint64, r *rand.Rand) {
+	forEachDraw(t, nil, func(t *testing.T, seed uint64, r *rand.Rand) {
 		client := drawKeys(r)
 		client.declared = drawIdleTiming(r, 5*time.Minute)
 		timeout := client.declared.IdleTimeout
@@ -48,7 +49,8 @@ func TestIdleTimeoutProperty(t *testing.T) {
 }
 
 func TestFailoverBoundProperty(t *testing.T) {
-	forEachDraw(t, func(t *testing.T, seed uint64, r *rand.Rand) {
+	const promiseAfterElection = 204 // a limit for one fault, whose election keeps all reads waiting
+	forEachDraw(t, []uint64{promiseAfterElection}, func(t *testing.T, seed uint64, r *rand.Rand) {
 		f := timedFailover{
 			client: drawKeys(r),
 			fault:  oneOf(r, fault.HangDisk, fault.Isolate, fault.WithholdEvents),
@@ -128,11 +130,15 @@ func (f timedFailover) moveTime(w *harness.World, start time.Duration, share flo
 	return start + time.Duration(share*float64(limit))
 }
 
-// forEachDraw runs a subtest for each seed. To repeat one, name it in -run and pass at least that many -draws.
-func forEachDraw(t *testing.T, test func(t *testing.T, seed uint64, r *rand.Rand)) {
+// forEachDraw runs a subtest for the given seeds, and for each up to -draws.
+func forEachDraw(t *testing.T, seeds []uint64, test func(t *testing.T, seed uint64, r *rand.Rand)) {
 	testutil.SkipIfShort(t)
 	testutil.Parallel(t)
 	for seed := uint64(1); seed <= *draws; seed++ {
+		seeds = append(seeds, seed)
+	}
+	slices.Sort(seeds)
+	for _, seed := range slices.Compact(seeds) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			if testutil.Delegated(t) {
 				return

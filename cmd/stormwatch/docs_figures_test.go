@@ -223,6 +223,7 @@ func documentedFigures(t *testing.T) map[string]figures {
 			"used @ of a limit":    of("soak/summary", "approachThreshold"),
 		},
 		"docs/verdicts.md": {
+			"give or take @":            production.IdleLate(),
 			"A controller gets @":       of("internal/objects/backlog", "RetryTime"),
 			"or @ for a controller":     of("internal/program/check", "controllerCheckTimeout"),
 			"still busy @ later":        of("internal/objects/backlog", "DrainTimeout"),

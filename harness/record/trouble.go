@@ -30,6 +30,9 @@ func (r *Record) Trouble(cluster string) trouble.Times {
 	for _, f := range r.FaultsOn(cluster) {
 		during := trouble.Span{From: f.From, To: r.Ended(f.To), Why: f.Text}
 		input.Faults = append(input.Faults, during)
+		if f.Allowance.Name == Promised {
+			input.Promises[during] = f.Allowance.Recovery
+		}
 		if f.Scope.Itself() {
 			input.ClientFaults = append(input.ClientFaults, during)
 		}
@@ -91,7 +94,7 @@ func (r *Record) allowanceAt(f Fault, at time.Duration) Allowance {
 
 // observations returns what a cluster's control client observed through its reads, watches and leases.
 func (r *Record) observations(cluster string) trouble.Observations {
-	all := trouble.Observations{Bounds: r.Bounds(), End: r.End}
+	all := trouble.Observations{Bounds: r.Bounds(), End: r.End, Promises: map[trouble.Span]time.Duration{}}
 	type revision struct {
 		history int
 		number  int64

@@ -30,6 +30,8 @@ type Observations struct {
 	Faults, ClientFaults, ReadOnly []Span // see Times
 	Cut                            []Cut
 	Reads, Updates, Leases         []Answer
+	// Promises has the manager's own limit for each of the Faults that it has one for.
+	Promises map[Span]time.Duration
 	// Restored are the instants after which everything must be read again, and Unknown the times in which the true state is unknown.
 	Restored []time.Duration
 	Unknown  []Span
@@ -137,12 +139,12 @@ func Of(s Observations) (t Times) {
 	}
 	for _, u := range t.NoLease {
 		if u.To < s.End {
-			t.Changed = append(t.Changed, after(u.To, 0, "a lease could be held again"))
+			t.Changed = append(t.Changed, after(u.To, s.limitAfter(u), "a lease could be held again"))
 		}
 	}
 	for _, u := range t.Unreadable {
 		if u.To < s.End {
-			t.Recovery = append(t.Recovery, after(u.To, 0, "clients could read again"))
+			t.Recovery = append(t.Recovery, after(u.To, s.limitAfter(u), "clients could read again"))
 		}
 	}
 	for _, at := range s.Restored { // a watch may resume past the newest revision: its silence shows that, and it must attach again
@@ -153,6 +155,16 @@ func Of(s Observations) (t Times) {
 		slices.SortStableFunc(spans, func(a, b Span) int { return cmp.Compare(a.To, b.To) })
 	}
 	return t
+}
+
+// limitAfter returns how long a view may take to recover from an outage: the longest limit of the faults during it, or zero without one.
+func (o Observations) limitAfter(outage Span) (limit time.Duration) {
+	for _, f := range o.Faults {
+		if f.From <= outage.To && outage.From <= f.To {
+			limit = max(limit, cmp.Or(o.Promises[f], o.Regain(1)))
+		}
+	}
+	return limit
 }
 
 // withheldSpans returns when no member sent updates, because faults withheld them on every member that answered.
