@@ -12,21 +12,21 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/manager"
 	"github.com/stormwatch/stormwatch/manager/guard"
-	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
+	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
 )
 
 // Close returns in time and leaves nothing behind, even if no member answers, or if no member even reads.
 func TestCloseIsBoundedWhileMembersHang(t *testing.T) {
-	for name, inject := range map[string]func(*etcdtest.FakeMember){
-		"nothing is answered": func(m *etcdtest.FakeMember) { m.Hang.Store(true) },
-		"nothing is read":     (*etcdtest.FakeMember).Freeze,
-		"refused":             func(m *etcdtest.FakeMember) { m.Refuse.Store(true) },
+	for name, inject := range map[string]func(*testcluster.FakeMember){
+		"nothing is answered": func(m *testcluster.FakeMember) { m.Hang.Store(true) },
+		"nothing is read":     (*testcluster.FakeMember).Freeze,
+		"refused":             func(m *testcluster.FakeMember) { m.Refuse.Store(true) },
 	} {
 		for _, hedged := range []bool{false, true} {
 			for _, late := range []time.Duration{0, time.Minute} {
 				t.Run(name, func(t *testing.T) {
 					synctest.Test(t, func(t *testing.T) {
-						alpha := etcdtest.StartFake(t, 3)
+						alpha := testcluster.StartFake(t, 3)
 						injectAll := func() {
 							for _, member := range alpha.Members {
 								inject(member)
@@ -46,7 +46,7 @@ func TestCloseIsBoundedWhileMembersHang(t *testing.T) {
 						require.LessOrEqual(t, time.Since(begun), cfg.CloseBound())
 						require.LessOrEqual(t, time.Since(begun), 5*time.Second+guard.CloseGrace)
 						synctest.Wait()
-						require.Empty(t, etcdtest.Goroutines())
+						require.Empty(t, testcluster.Goroutines())
 						for _, member := range alpha.Members {
 							require.Zero(t, member.Open.Load())
 						}
@@ -59,10 +59,10 @@ func TestCloseIsBoundedWhileMembersHang(t *testing.T) {
 
 func TestHungClustersCloseConcurrently(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var fakes []*etcdtest.Fake
+		var fakes []*testcluster.Fake
 		var targets []manager.Target
 		for i := range 5 {
-			fakes = append(fakes, etcdtest.StartFake(t, 1))
+			fakes = append(fakes, testcluster.StartFake(t, 1))
 			targets = append(targets, fakeTarget(fakes[i], fmt.Sprint(i)))
 		}
 		cfg := configWith(guard.Options{})
@@ -82,9 +82,9 @@ func TestHungClustersCloseConcurrently(t *testing.T) {
 // one request, so waiting for that member would use it up.
 func TestLeaseRevokedDespiteSilentMembers(t *testing.T) {
 	testutil.SkipIfShort(t)
-	for name, inject := range map[string]func(*etcdtest.FakeMember){
-		"nothing is answered": func(m *etcdtest.FakeMember) { m.Hang.Store(true) },
-		"nothing is read":     (*etcdtest.FakeMember).Freeze,
+	for name, inject := range map[string]func(*testcluster.FakeMember){
+		"nothing is answered": func(m *testcluster.FakeMember) { m.Hang.Store(true) },
+		"nothing is read":     (*testcluster.FakeMember).Freeze,
 	} {
 		for silent := 1; silent <= 2; silent++ {
 			for first := range 3 {
@@ -94,7 +94,7 @@ func TestLeaseRevokedDespiteSilentMembers(t *testing.T) {
 				} {
 					t.Run(fmt.Sprintf("%s/%s/%d from m%d on", what, name, silent, first), func(t *testing.T) {
 						synctest.Test(t, func(t *testing.T) {
-							alpha := etcdtest.StartFake(t, 3)
+							alpha := testcluster.StartFake(t, 3)
 							cfg := configWith(guard.Options{})
 							cfg.Registration = instance("one")
 							cfg.RegisterTimeout, cfg.CloseTimeout = 2*time.Second, 2*time.Second
@@ -121,7 +121,7 @@ func TestLeaseRevokedDespiteSilentMembers(t *testing.T) {
 // A member that refuses for a moment is asked again.
 func TestLeaseRevokedAfterMemberRecovers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alpha := etcdtest.StartFake(t, 1)
+		alpha := testcluster.StartFake(t, 1)
 		cfg := configWith(guard.Options{})
 		cfg.Registration = instance("one")
 		m := startManager(t, cfg, fakeTarget(alpha, "alpha"))

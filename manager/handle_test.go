@@ -20,12 +20,12 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/manager"
 	"github.com/stormwatch/stormwatch/manager/guard"
-	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
+	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
 )
 
 func TestHandlesWithZeroOneOrManyClusters(t *testing.T) {
 	port := echo(t)
-	alpha, beta := fakeTarget(etcdtest.StartFake(t, 1), "alpha"), fakeTarget(etcdtest.StartFake(t, 1), "beta")
+	alpha, beta := fakeTarget(testcluster.StartFake(t, 1), "alpha"), fakeTarget(testcluster.StartFake(t, 1), "beta")
 	for _, targets := range [][]manager.Target{nil, {alpha}, {alpha, beta}} {
 		m := startManager(t, fastConfig(), targets...)
 		require.Len(t, m.Clusters(), len(targets))
@@ -86,7 +86,7 @@ func requireGone(t *testing.T, c *manager.Cluster, want manager.ClusterGoneError
 }
 
 func TestHandleFailsAfterClusterIsGone(t *testing.T) {
-	fake := etcdtest.StartFake(t, 2)
+	fake := testcluster.StartFake(t, 2)
 	first := fakeTarget(fake, "alpha")
 	second := first
 	second.Endpoints = first.Endpoints[:1]
@@ -142,7 +142,7 @@ func TestRemovalCancelsCallsInFlight(t *testing.T) {
 	t.Cleanup(server.Close)
 	t.Cleanup(func() { close(release) })
 
-	m := startManager(t, fastConfig(), fakeTarget(etcdtest.StartFake(t, 1), "alpha"))
+	m := startManager(t, fastConfig(), fakeTarget(testcluster.StartFake(t, 1), "alpha"))
 	c, err := m.Cluster("alpha")
 	require.NoError(t, err)
 	response, err := c.HTTPClient().Get(server.URL + "/body")
@@ -169,13 +169,13 @@ func TestRemovalCancelsCallsInFlight(t *testing.T) {
 // site is a cluster with a web server on one network, reached through one set of endpoints.
 type site struct {
 	name  string
-	fake  *etcdtest.Fake
+	fake  *testcluster.Fake
 	web   *bufconn.Listener
 	dials atomic.Int64
 }
 
 func startSite(t *testing.T, name string) *site {
-	s := &site{name: name, fake: etcdtest.StartFake(t, 1), web: bufconn.Listen(1 << 16)}
+	s := &site{name: name, fake: testcluster.StartFake(t, 1), web: bufconn.Listen(1 << 16)}
 	s.fake.Put("/who", name)
 	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, name) })}
 	var serving sync.WaitGroup
@@ -308,7 +308,7 @@ func useHandle(ctx context.Context, t *testing.T, c *manager.Cluster, answers, g
 }
 
 func TestGetFailsOverToNextMember(t *testing.T) {
-	fake := etcdtest.StartFake(t, 2)
+	fake := testcluster.StartFake(t, 2)
 	fake.Put("/who", "me")
 	target := fakeTarget(fake, "alpha")
 	target.Endpoints = append([]string{"http://nobody"}, target.Endpoints...)
@@ -317,7 +317,7 @@ func TestGetFailsOverToNextMember(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "me", string(got.Kvs[0].Value))
 
-	nowhere := handle(t, manager.Target{Cluster: "beta", Endpoints: etcdtest.FreeHosts(t, 2)})
+	nowhere := handle(t, manager.Target{Cluster: "beta", Endpoints: testcluster.FreeHosts(t, 2)})
 	_, err = nowhere.Get(t.Context(), "/who")
 	var failed *guard.OpError
 	require.ErrorAs(t, err, &failed)
@@ -331,7 +331,7 @@ func TestGetFailsOverToNextMember(t *testing.T) {
 func TestRuntimeCloseWaitsForCallsInFlight(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		entered, release := make(chan struct{}), make(chan struct{})
-		target := fakeTarget(etcdtest.StartFake(t, 1), "alpha")
+		target := fakeTarget(testcluster.StartFake(t, 1), "alpha")
 		target.Dial = func(context.Context, string, string) (net.Conn, error) {
 			close(entered)
 			<-release

@@ -11,7 +11,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/manager"
 	"github.com/stormwatch/stormwatch/manager/guard"
-	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
+	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
 )
 
 const (
@@ -64,11 +64,11 @@ func startManager(t *testing.T, cfg manager.Config, targets ...manager.Target) *
 }
 
 // targetOf returns the target for a real cluster; fakeTarget does the same for a fake.
-func targetOf(c *etcdtest.Cluster) manager.Target {
+func targetOf(c *testcluster.Cluster) manager.Target {
 	return manager.Target{Cluster: c.Name, Endpoints: c.Hosts(), DialOptions: c.DialOptions()}
 }
 
-func fakeTarget(c *etcdtest.Fake, name string) manager.Target {
+func fakeTarget(c *testcluster.Fake, name string) manager.Target {
 	return manager.Target{Cluster: name, Endpoints: c.Endpoints(), DialOptions: c.DialOptions()}
 }
 
@@ -92,10 +92,10 @@ func awaitJob(t *testing.T, m *manager.Manager, cluster, want string) {
 	testutil.Eventually(t, "job "+want+" of "+cluster, func() bool { return job(view(t, m, cluster)) == want })
 }
 
-func requireNoLeaks(t *testing.T, clusters ...*etcdtest.Cluster) {
+func requireNoLeaks(t *testing.T, clusters ...*testcluster.Cluster) {
 	t.Helper()
 	// A goroutine may still be ending after it has closed its last channel.
-	testutil.Eventually(t, "no goroutine", func() bool { return len(etcdtest.Goroutines()) == 0 })
+	testutil.Eventually(t, "no goroutine", func() bool { return len(testcluster.Goroutines()) == 0 })
 	for _, c := range clusters {
 		require.Zero(t, c.Network.Open(), "open connections to %s", c.Name)
 	}

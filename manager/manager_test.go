@@ -14,7 +14,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/manager"
 	"github.com/stormwatch/stormwatch/manager/guard"
-	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
+	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
 )
 
 func TestConfigValidationErrors(t *testing.T) {
@@ -104,7 +104,7 @@ func TestApplyRejectsInvalidTargets(t *testing.T) {
 
 func TestUnreachableClusterSyncsOnceStarted(t *testing.T) {
 	testutil.SkipIfShort(t)
-	hosts := etcdtest.FreeHosts(t, 1)
+	hosts := testcluster.FreeHosts(t, 1)
 	m := startManager(t, fastConfig(), manager.Target{Cluster: "alpha", Endpoints: hosts})
 	v, ok := m.View("alpha")
 	require.True(t, ok)
@@ -117,7 +117,7 @@ func TestUnreachableClusterSyncsOnceStarted(t *testing.T) {
 	require.ErrorAs(t, view(t, m, "alpha").Err, &refused)
 	require.Equal(t, hosts[0], refused.Endpoint)
 
-	alpha := etcdtest.StartClusterOn(t, "alpha", hosts)
+	alpha := testcluster.StartClusterOn(t, "alpha", hosts)
 	alpha.Put(t, jobKey, "1")
 	awaitJob(t, m, "alpha", "1")
 	_, ok = m.View("beta")
@@ -125,7 +125,7 @@ func TestUnreachableClusterSyncsOnceStarted(t *testing.T) {
 }
 
 func TestUnchangedTargetKeepsRuntime(t *testing.T) {
-	alpha := etcdtest.StartCluster(t, "alpha", 3)
+	alpha := testcluster.StartCluster(t, "alpha", 3)
 	m := startManager(t, fastConfig(), targetOf(alpha))
 	awaitHealthy(t, m, "alpha")
 	reordered := targetOf(alpha)
@@ -138,14 +138,14 @@ func TestUnchangedTargetKeepsRuntime(t *testing.T) {
 }
 
 func TestOldRuntimeServesUntilSuccessorIsReady(t *testing.T) {
-	alpha := etcdtest.StartCluster(t, "alpha", 3)
+	alpha := testcluster.StartCluster(t, "alpha", 3)
 	m := startManager(t, fastConfig(), targetOf(alpha))
 	awaitHealthy(t, m, "alpha")
 	alpha.Put(t, jobKey, "1")
 	awaitJob(t, m, "alpha", "1")
 
 	nowhere := targetOf(alpha)
-	nowhere.Endpoints = etcdtest.FreeHosts(t, 1)
+	nowhere.Endpoints = testcluster.FreeHosts(t, 1)
 	require.NoError(t, m.Apply(t.Context(), []manager.Target{nowhere}))
 	alpha.Put(t, jobKey, "2")
 	awaitJob(t, m, "alpha", "2")
@@ -171,12 +171,12 @@ func TestOldRuntimeServesUntilSuccessorIsReady(t *testing.T) {
 
 func TestRevertingTargetStopsSuccessor(t *testing.T) {
 	testutil.SkipIfShort(t)
-	alpha := etcdtest.StartCluster(t, "alpha", 1)
+	alpha := testcluster.StartCluster(t, "alpha", 1)
 	m := startManager(t, fastConfig(), targetOf(alpha))
 	awaitHealthy(t, m, "alpha")
 	changed := targetOf(alpha)
 	changed.TLS = &tls.Config{}
-	changed.Endpoints = etcdtest.FreeHosts(t, 1)
+	changed.Endpoints = testcluster.FreeHosts(t, 1)
 	require.NoError(t, m.Apply(t.Context(), []manager.Target{changed}))
 	require.NoError(t, m.Apply(t.Context(), []manager.Target{changed}))
 	require.NoError(t, m.Apply(t.Context(), []manager.Target{targetOf(alpha)}))
@@ -186,7 +186,7 @@ func TestRevertingTargetStopsSuccessor(t *testing.T) {
 
 func TestRemovalCleansUpOnlyThatCluster(t *testing.T) {
 	testutil.SkipIfShort(t)
-	alpha, beta := etcdtest.StartCluster(t, "alpha", 1), etcdtest.StartCluster(t, "beta", 1)
+	alpha, beta := testcluster.StartCluster(t, "alpha", 1), testcluster.StartCluster(t, "beta", 1)
 	cfg := fastConfig()
 	cfg.Registration = instance("one")
 	m := startManager(t, cfg, targetOf(alpha), targetOf(beta))
@@ -205,7 +205,7 @@ func TestRemovalCleansUpOnlyThatCluster(t *testing.T) {
 }
 
 func TestCanceledApplyStillClosesCluster(t *testing.T) {
-	alpha := etcdtest.StartCluster(t, "alpha", 1)
+	alpha := testcluster.StartCluster(t, "alpha", 1)
 	m := startManager(t, fastConfig(), targetOf(alpha))
 	awaitHealthy(t, m, "alpha")
 	err := m.Apply(canceledContext(), nil)
@@ -218,11 +218,11 @@ func TestCanceledApplyStillClosesCluster(t *testing.T) {
 
 func TestManagerCloseReleasesAllResources(t *testing.T) {
 	testutil.SkipIfShort(t)
-	alpha, beta := etcdtest.StartCluster(t, "alpha", 3), etcdtest.StartCluster(t, "beta", 1)
+	alpha, beta := testcluster.StartCluster(t, "alpha", 3), testcluster.StartCluster(t, "beta", 1)
 	cfg := fastConfig()
 	cfg.Registration = instance("one")
 	m := startManager(t, cfg, targetOf(alpha), targetOf(beta),
-		manager.Target{Cluster: "gamma", Endpoints: etcdtest.FreeHosts(t, 2)})
+		manager.Target{Cluster: "gamma", Endpoints: testcluster.FreeHosts(t, 2)})
 	awaitHealthy(t, m, "alpha")
 	awaitHealthy(t, m, "beta")
 	require.NoError(t, m.Close())
@@ -237,7 +237,7 @@ func TestManagerCloseReleasesAllResources(t *testing.T) {
 
 func TestConcurrentApply(t *testing.T) {
 	testutil.SkipIfShort(t)
-	alpha, beta := etcdtest.StartCluster(t, "alpha", 1), etcdtest.StartCluster(t, "beta", 1)
+	alpha, beta := testcluster.StartCluster(t, "alpha", 1), testcluster.StartCluster(t, "beta", 1)
 	cfg := fastConfig()
 	cfg.Registration = instance("one")
 	m := startManager(t, cfg)

@@ -12,7 +12,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/manager"
 	"github.com/stormwatch/stormwatch/manager/guard"
-	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
+	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
 )
 
 type registry struct{ *prometheus.Registry }
@@ -65,7 +65,7 @@ func (r registry) names(t *testing.T) (list []string) {
 
 func TestMetricsCountProbesAndReattaches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alpha := etcdtest.StartFake(t, 2)
+		alpha := testcluster.StartFake(t, 2)
 		metrics := newRegistry()
 		m := startManager(t, configWithMetrics(metrics, guard.Options{}), fakeTarget(alpha, "alpha"))
 		time.Sleep(time.Minute + 500*time.Millisecond)
@@ -100,7 +100,7 @@ func TestMetricsCountProbesAndReattaches(t *testing.T) {
 
 func TestStalenessGrowsWhileProbesFail(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alpha := etcdtest.StartFake(t, 1)
+		alpha := testcluster.StartFake(t, 1)
 		metrics := newRegistry()
 		startManager(t, configWithMetrics(metrics, guard.Options{}), fakeTarget(alpha, "alpha"))
 		time.Sleep(10*time.Second + 100*time.Millisecond)
@@ -117,7 +117,7 @@ func TestStalenessGrowsWhileProbesFail(t *testing.T) {
 
 func TestStalenessWithoutProbeUsesLastResponse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alpha := etcdtest.StartFake(t, 1)
+		alpha := testcluster.StartFake(t, 1)
 		metrics := newRegistry()
 		startManager(t, configWithMetrics(metrics, guard.Options{WithoutProbe: true}), fakeTarget(alpha, "alpha"))
 		time.Sleep(time.Minute + time.Second)
@@ -139,7 +139,7 @@ func TestCloseUnregistersMetrics(t *testing.T) {
 
 func TestLogLinesHaveLocationFields(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alpha := etcdtest.StartFake(t, 2)
+		alpha := testcluster.StartFake(t, 2)
 		core, logs := observer.New(zap.InfoLevel)
 		cfg := configWith(guard.Options{})
 		cfg.Logger = zap.New(core)
@@ -177,7 +177,7 @@ func requireLogFields(t *testing.T, logs *observer.ObservedLogs, messages ...str
 
 func TestMetricsArePerCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alpha, beta, gamma := etcdtest.StartFake(t, 2), etcdtest.StartFake(t, 2), etcdtest.StartFake(t, 1)
+		alpha, beta, gamma := testcluster.StartFake(t, 2), testcluster.StartFake(t, 2), testcluster.StartFake(t, 1)
 		metrics := newRegistry()
 		targets := []manager.Target{fakeTarget(alpha, "alpha"), fakeTarget(beta, "beta"), fakeTarget(gamma, "gamma")}
 		gamma.Members[0].Refuse.Store(true)
@@ -206,7 +206,7 @@ func TestMetricsArePerCluster(t *testing.T) {
 
 func TestMetricsCountBrokenConnections(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alpha := etcdtest.StartFake(t, 2)
+		alpha := testcluster.StartFake(t, 2)
 		metrics := newRegistry()
 		startManager(t, configWithMetrics(metrics, guard.Options{IdleTimeout: time.Hour, WithoutProbe: true}), fakeTarget(alpha, "alpha"))
 		time.Sleep(time.Second)

@@ -17,7 +17,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/manager"
 	"github.com/stormwatch/stormwatch/manager/guard"
-	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
+	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
 )
 
 // handle returns a cluster that is managed and need not answer.
@@ -44,8 +44,8 @@ func echo(t *testing.T) (port string) {
 
 func TestClusterUsesItsNameServers(t *testing.T) {
 	testutil.SkipIfShort(t)
-	alpha := etcdtest.StartCluster(t, "alpha", 1)
-	server := etcdtest.StartNameServer(t, map[string][]string{"pd.alpha.test": {"127.0.0.1"}})
+	alpha := testcluster.StartCluster(t, "alpha", 1)
+	server := testcluster.StartNameServer(t, map[string][]string{"pd.alpha.test": {"127.0.0.1"}})
 	_, port, err := net.SplitHostPort(alpha.Hosts()[0])
 	require.NoError(t, err)
 	m := startManager(t, fastConfig(), manager.Target{
@@ -78,8 +78,8 @@ func TestClusterUsesItsNameServers(t *testing.T) {
 func TestResolverRotatesAndSkipsDeadServers(t *testing.T) {
 	port := echo(t)
 	records := map[string][]string{"a.test": {"127.0.0.1"}, "b.test": {"127.0.0.1"}, "c.test": {"127.0.0.1"}, "d.test": {"127.0.0.1"}}
-	one, two := etcdtest.StartNameServer(t, records), etcdtest.StartNameServer(t, records)
-	dead := etcdtest.FreeHosts(t, 1)[0]
+	one, two := testcluster.StartNameServer(t, records), testcluster.StartNameServer(t, records)
+	dead := testcluster.FreeHosts(t, 1)[0]
 	c := handle(t, manager.Target{Cluster: "alpha", NameServers: []string{one.Address, dead, two.Address}})
 	for name := range records {
 		conn, err := c.DialContext(t.Context(), "tcp", name+":"+port)
@@ -92,7 +92,7 @@ func TestResolverRotatesAndSkipsDeadServers(t *testing.T) {
 
 func TestResolverCachesNamesAndSkipsIPs(t *testing.T) {
 	port := echo(t)
-	server := etcdtest.StartNameServer(t, map[string][]string{"a.test": {"127.0.0.1"}})
+	server := testcluster.StartNameServer(t, map[string][]string{"a.test": {"127.0.0.1"}})
 	c := handle(t, manager.Target{Cluster: "alpha", NameServers: []string{server.Address}})
 	for range 5 {
 		for _, host := range []string{"a.test", "127.0.0.1"} {
@@ -104,7 +104,7 @@ func TestResolverCachesNamesAndSkipsIPs(t *testing.T) {
 	require.Equal(t, []string{"a.test"}, server.Names())
 
 	// A DNS answer whose addresses were unreachable is not used again.
-	unused := etcdtest.FreeHosts(t, 1)[0]
+	unused := testcluster.FreeHosts(t, 1)[0]
 	_, refused, err := net.SplitHostPort(unused)
 	require.NoError(t, err)
 	_, err = c.DialContext(t.Context(), "tcp", "a.test:"+refused)
@@ -116,7 +116,7 @@ func TestResolverCachesNamesAndSkipsIPs(t *testing.T) {
 }
 
 func TestDialTriesEachResolvedAddress(t *testing.T) {
-	server := etcdtest.StartNameServer(t, map[string][]string{"a.test": {"127.0.0.1", "127.0.0.2"}})
+	server := testcluster.StartNameServer(t, map[string][]string{"a.test": {"127.0.0.1", "127.0.0.2"}})
 	var mu sync.Mutex
 	var dialed []string
 	port := echo(t)
@@ -143,7 +143,7 @@ func TestDialTriesEachResolvedAddress(t *testing.T) {
 }
 
 func TestUnknownHostReturnsResolveError(t *testing.T) {
-	server := etcdtest.StartNameServer(t, nil)
+	server := testcluster.StartNameServer(t, nil)
 	c := handle(t, manager.Target{Cluster: "alpha", NameServers: []string{server.Address}})
 	_, err := c.DialContext(t.Context(), "tcp", "nowhere.test:80")
 	require.ErrorIs(t, err, manager.ErrUnresolved)
@@ -180,7 +180,7 @@ func TestNameServerValidation(t *testing.T) {
 }
 
 func TestReorderedNameServersKeepRuntime(t *testing.T) {
-	alpha := etcdtest.StartCluster(t, "alpha", 1)
+	alpha := testcluster.StartCluster(t, "alpha", 1)
 	target := targetOf(alpha)
 	target.NameServers = []string{"127.0.0.1", "127.0.0.2:53"}
 	m := startManager(t, fastConfig(), target)
@@ -201,7 +201,7 @@ func TestReorderedNameServersKeepRuntime(t *testing.T) {
 
 func TestUnreachableClusterRetriedWithBackoff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alpha := etcdtest.StartFake(t, 1)
+		alpha := testcluster.StartFake(t, 1)
 		var mu sync.Mutex
 		dials, up := 0, false
 		metrics := newRegistry()
@@ -236,7 +236,7 @@ func TestSameHostResolvesPerCluster(t *testing.T) {
 	var targets []manager.Target
 	dialed := make(chan string, 1)
 	for cluster, address := range map[string]string{"alpha": "127.0.0.1", "beta": "127.0.0.2"} {
-		server := etcdtest.StartNameServer(t, map[string][]string{"pd.test": {address}})
+		server := testcluster.StartNameServer(t, map[string][]string{"pd.test": {address}})
 		targets = append(targets, manager.Target{
 			Cluster: cluster, Endpoints: []string{"127.0.0.1:1"}, NameServers: []string{server.Address},
 			Dial: func(ctx context.Context, network, address string) (net.Conn, error) {

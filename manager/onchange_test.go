@@ -12,7 +12,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/manager"
 	"github.com/stormwatch/stormwatch/manager/guard"
-	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
+	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
 )
 
 // changeRecorder records the calls of OnChange.
@@ -51,7 +51,7 @@ func TestOnChangeKeepsOrderAcrossFailovers(t *testing.T) {
 	for _, hedged := range []bool{false, true} {
 		t.Run(fmt.Sprint("hedged=", hedged), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				alpha := etcdtest.StartFake(t, 3)
+				alpha := testcluster.StartFake(t, 3)
 				seen := &changeRecorder{t: t}
 				cfg := configWith(guard.Options{Hedged: hedged})
 				cfg.OnChange = seen.onChange
@@ -98,7 +98,7 @@ func TestOnChangeKeepsOrderAcrossFailovers(t *testing.T) {
 
 func TestReaddedClusterStartsNewTenure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alpha := etcdtest.StartFake(t, 1)
+		alpha := testcluster.StartFake(t, 1)
 		seen := &changeRecorder{t: t}
 		cfg := configWith(guard.Options{})
 		cfg.OnChange = seen.onChange
@@ -122,7 +122,7 @@ func TestReaddedClusterStartsNewTenure(t *testing.T) {
 // OnChange may block and may call the manager: neither views nor other clusters wait for it.
 func TestBlockedOnChangeDoesNotDelayViews(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alpha := etcdtest.StartFake(t, 2)
+		alpha := testcluster.StartFake(t, 2)
 		seen := &changeRecorder{t: t, block: make(chan struct{})}
 		cfg := configWith(guard.Options{})
 		cfg.OnChange = seen.onChange

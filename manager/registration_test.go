@@ -13,7 +13,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/manager"
-	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
+	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
 )
 
 func configWithInstance(name string) manager.Config {
@@ -22,7 +22,7 @@ func configWithInstance(name string) manager.Config {
 	return cfg
 }
 
-func awaitRegistered(t *testing.T, c *etcdtest.Cluster, m *manager.Manager) {
+func awaitRegistered(t *testing.T, c *testcluster.Cluster, m *manager.Manager) {
 	t.Helper()
 	testutil.Eventually(t, "the registration", func() bool {
 		keys := c.Keys(t, ownPrefix)
@@ -37,7 +37,7 @@ func awaitRegistered(t *testing.T, c *etcdtest.Cluster, m *manager.Manager) {
 
 func TestRegistrationIsRefreshedUnderOneLease(t *testing.T) {
 	testutil.SkipIfShort(t)
-	alpha := etcdtest.StartCluster(t, "alpha", 1)
+	alpha := testcluster.StartCluster(t, "alpha", 1)
 	m := startManager(t, configWithInstance("10.0.0.1:6000"), targetOf(alpha))
 	require.Equal(t, []string{ownPrefix + "10.0.0.1:6000/info", ownPrefix + "10.0.0.1:6000/ttl"},
 		m.OwnKeys("alpha"))
@@ -66,7 +66,7 @@ func TestRegistrationIsRefreshedUnderOneLease(t *testing.T) {
 
 func TestLostRegistrationIsRecreated(t *testing.T) {
 	testutil.SkipIfShort(t)
-	alpha := etcdtest.StartCluster(t, "alpha", 1)
+	alpha := testcluster.StartCluster(t, "alpha", 1)
 	core, logs := observer.New(zap.WarnLevel)
 	cfg := configWithInstance("10.0.0.1:6000")
 	cfg.Logger = zap.New(core)
@@ -89,7 +89,7 @@ func TestLostRegistrationIsRecreated(t *testing.T) {
 }
 
 func TestCloseDeletesOnlyOwnKeys(t *testing.T) {
-	alpha := etcdtest.StartCluster(t, "alpha", 1)
+	alpha := testcluster.StartCluster(t, "alpha", 1)
 	alpha.Put(t, ownPrefix+"stranger:6000/info", "{}")
 	one := startManager(t, configWithInstance("10.0.0.1:6000"), targetOf(alpha))
 	two := startManager(t, configWithInstance("10.0.0.2:6000"), targetOf(alpha))
@@ -101,7 +101,7 @@ func TestCloseDeletesOnlyOwnKeys(t *testing.T) {
 }
 
 func TestRegistrationSurvivesTargetChange(t *testing.T) {
-	alpha := etcdtest.StartCluster(t, "alpha", 3)
+	alpha := testcluster.StartCluster(t, "alpha", 3)
 	m := startManager(t, configWithInstance("10.0.0.1:6000"), targetOf(alpha))
 	awaitRegistered(t, alpha, m)
 	awaitHealthy(t, m, "alpha")
@@ -126,7 +126,7 @@ func TestRegistrationSurvivesTargetChange(t *testing.T) {
 
 func TestCloseIsBoundedWhileDisksHang(t *testing.T) {
 	testutil.SkipIfShort(t)
-	alpha := etcdtest.StartCluster(t, "alpha", 3)
+	alpha := testcluster.StartCluster(t, "alpha", 3)
 	core, logs := observer.New(zap.WarnLevel)
 	cfg := configWithInstance("10.0.0.1:6000")
 	cfg.Logger = zap.New(core)

@@ -8,12 +8,12 @@ import (
 
 	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/manager"
-	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
+	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
 )
 
 func TestSetRegistrationReplacesOldKeys(t *testing.T) {
 	testutil.SkipIfShort(t)
-	alpha, beta := etcdtest.StartCluster(t, "alpha", 1), etcdtest.StartCluster(t, "beta", 1)
+	alpha, beta := testcluster.StartCluster(t, "alpha", 1), testcluster.StartCluster(t, "beta", 1)
 	alpha.Put(t, ownPrefix+"stranger:6000/info", "{}")
 	cfg := configWithInstance("10.0.0.1:6000")
 	// Old keys must be deleted: no lease expires within the test.
@@ -24,7 +24,7 @@ func TestSetRegistrationReplacesOldKeys(t *testing.T) {
 
 	require.NoError(t, m.SetRegistration(instance("10.0.0.2:6000")))
 	require.Equal(t, []string{ownPrefix + "10.0.0.2:6000/info", ownPrefix + "10.0.0.2:6000/ttl"}, m.OwnKeys("alpha"))
-	standing := func(c *etcdtest.Cluster, want ...string) {
+	standing := func(c *testcluster.Cluster, want ...string) {
 		t.Helper()
 		testutil.Eventually(t, "the moved registration", func() bool { return len(c.Leases(t)) == min(1, len(m.OwnKeys(c.Name))) })
 		require.Equal(t, append(m.OwnKeys(c.Name), want...), c.Keys(t, ownPrefix))
@@ -59,7 +59,7 @@ func TestSetRegistrationReplacesOldKeys(t *testing.T) {
 }
 
 func TestSetRegistrationAppliesToNewClusters(t *testing.T) {
-	alpha, beta := etcdtest.StartCluster(t, "alpha", 1), etcdtest.StartCluster(t, "beta", 1)
+	alpha, beta := testcluster.StartCluster(t, "alpha", 1), testcluster.StartCluster(t, "beta", 1)
 	m := startManager(t, fastConfig(), targetOf(alpha))
 	awaitHealthy(t, m, "alpha")
 	require.Empty(t, alpha.Keys(t, ownPrefix))
@@ -70,11 +70,11 @@ func TestSetRegistrationAppliesToNewClusters(t *testing.T) {
 }
 
 func TestSetRegistrationDuringTargetChange(t *testing.T) {
-	alpha := etcdtest.StartCluster(t, "alpha", 1)
+	alpha := testcluster.StartCluster(t, "alpha", 1)
 	m := startManager(t, configWithInstance("old:6000"), targetOf(alpha))
 	awaitRegistered(t, alpha, m)
 	changed := targetOf(alpha)
-	changed.Endpoints = etcdtest.FreeHosts(t, 1)
+	changed.Endpoints = testcluster.FreeHosts(t, 1)
 	require.NoError(t, m.Apply(t.Context(), []manager.Target{changed}))
 	require.NoError(t, m.SetRegistration(instance("new:6000")))
 	awaitRegistered(t, alpha, m)
@@ -88,10 +88,10 @@ func TestSetRegistrationDuringTargetChange(t *testing.T) {
 
 func TestSetRegistrationReachesPendingSuccessor(t *testing.T) {
 	testutil.SkipIfShort(t)
-	alpha := etcdtest.StartCluster(t, "alpha", 1)
+	alpha := testcluster.StartCluster(t, "alpha", 1)
 	m := startManager(t, configWithInstance("old:6000"), targetOf(alpha))
 	awaitRegistered(t, alpha, m)
-	way := etcdtest.NewNetwork()
+	way := testcluster.NewNetwork()
 	way.Cut()
 	changed := targetOf(alpha)
 	changed.Endpoints = []string{"http://" + alpha.Hosts()[0]}

@@ -9,14 +9,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/manager"
-	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
+	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
 )
 
 // While the old runtime reaches no member, the cluster is restored from a backup. The new one begins below the old revision: it must not
 // wait until the cluster has reached that again, which may never happen.
 func TestSuccessorTakesOverRestoredCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alpha := etcdtest.StartFake(t, 3)
+		alpha := testcluster.StartFake(t, 3)
 		for _, m := range alpha.Members[1:] {
 			m.Unlisted.Store(true) // otherwise the old runtime reaches them too
 		}
@@ -58,7 +58,7 @@ func TestSuccessorTakesOverRestoredCluster(t *testing.T) {
 // nothing.
 func TestStaleSuccessorDoesNotTakeOver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alpha := etcdtest.StartFake(t, 3)
+		alpha := testcluster.StartFake(t, 3)
 		target := fakeTarget(alpha, "alpha")
 		everywhere := target.Endpoints
 		target.Endpoints = everywhere[:1]

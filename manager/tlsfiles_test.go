@@ -28,7 +28,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/manager"
-	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
+	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
 )
 
 // authority is a certificate authority for one test.
@@ -101,7 +101,7 @@ func TestNextConnectionUsesRotatedCertificate(t *testing.T) {
 		write(t, own.Key, key)
 	}
 	serve(one)
-	hosts := etcdtest.FreeHosts(t, 2)
+	hosts := testcluster.FreeHosts(t, 2)
 	cfg := embed.NewConfig()
 	cfg.Name, cfg.Dir, cfg.LogLevel, cfg.UnsafeNoFsync = "alpha", t.TempDir(), "fatal", true
 	cfg.ListenPeerUrls = urls(t, "http://"+hosts[0])
@@ -116,7 +116,7 @@ func TestNextConnectionUsesRotatedCertificate(t *testing.T) {
 	t.Cleanup(etcd.Close)
 	<-etcd.Server.ReadyNotify()
 
-	network := etcdtest.NewNetwork()
+	network := testcluster.NewNetwork()
 	m := startManager(t, fastConfig(), manager.Target{
 		Cluster: "alpha", Endpoints: []string{hosts[1]}, TLSFiles: files,
 		DialOptions: []grpc.DialOption{grpc.WithContextDialer(network.Dial)},

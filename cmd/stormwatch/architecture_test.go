@@ -76,7 +76,7 @@ func imports(t *testing.T) map[string][]string {
 }
 
 // testOnlyPackage may be imported only by tests. It is the only package below manager that may import the harness.
-const testOnlyPackage = "manager/internal/etcdtest"
+const testOnlyPackage = "manager/internal/testcluster"
 
 func TestImportsPointDownward(t *testing.T) {
 	level, all := importLevels(t), imports(t)

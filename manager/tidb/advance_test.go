@@ -14,7 +14,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/manager"
 	"github.com/stormwatch/stormwatch/manager/guard"
-	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
+	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
 	"github.com/stormwatch/stormwatch/manager/tidb"
 )
 
@@ -36,7 +36,7 @@ func wait(ctx context.Context, m *tidb.Manager, current uint64) <-chan advance {
 func TestWaitReturnsFirstHigherCheckpoint(t *testing.T) {
 	testutil.SkipIfShort(t)
 	synctest.Test(t, func(t *testing.T) {
-		alpha := etcdtest.StartFake(t, 3)
+		alpha := testcluster.StartFake(t, 3)
 		alpha.Put(checkpointKey, encode(7))
 		m := startManager(t, tidb.Config{}, fakeTarget(alpha, "alpha"))
 		require.Equal(t, advance{value: 7}, <-wait(t.Context(), m, 6), "it has already advanced")
@@ -52,7 +52,7 @@ func TestWaitReturnsFirstHigherCheckpoint(t *testing.T) {
 
 func TestWaitSeesWithheldCheckpoint(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alpha := etcdtest.StartFake(t, 3)
+		alpha := testcluster.StartFake(t, 3)
 		m := startManager(t, tidb.Config{}, fakeTarget(alpha, "alpha"))
 		waiting := wait(t.Context(), m, 0)
 		time.Sleep(time.Minute)
@@ -66,7 +66,7 @@ func TestWaitSeesWithheldCheckpoint(t *testing.T) {
 
 func TestMalformedCheckpointFailsWaitNotWatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alpha := etcdtest.StartFake(t, 1)
+		alpha := testcluster.StartFake(t, 1)
 		m := startManager(t, tidb.Config{}, fakeTarget(alpha, "alpha"))
 		waiting := wait(t.Context(), m, 0)
 		synctest.Wait()
@@ -86,7 +86,7 @@ func TestMalformedCheckpointFailsWaitNotWatch(t *testing.T) {
 
 func TestWaitFailsOnTimeoutRemovalOrClose(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alpha := etcdtest.StartFake(t, 1)
+		alpha := testcluster.StartFake(t, 1)
 		m := startManager(t, tidb.Config{}, fakeTarget(alpha, "alpha"))
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
@@ -119,7 +119,7 @@ func TestWaitFailsOnTimeoutRemovalOrClose(t *testing.T) {
 
 func TestWaitErrorIncludesLastClusterError(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alpha := etcdtest.StartFake(t, 1)
+		alpha := testcluster.StartFake(t, 1)
 		alpha.Members[0].Refuse.Store(true)
 		m := startManager(t, tidb.Config{}, fakeTarget(alpha, "alpha"))
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -135,7 +135,7 @@ func TestWaitErrorIncludesLastClusterError(t *testing.T) {
 
 func TestWaitSurvivesTargetChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alpha := etcdtest.StartFake(t, 2)
+		alpha := testcluster.StartFake(t, 2)
 		m := startManager(t, tidb.Config{}, fakeTarget(alpha, "alpha"))
 		waiting := wait(t.Context(), m, 0)
 		synctest.Wait()
@@ -151,7 +151,7 @@ func TestWaitSurvivesTargetChange(t *testing.T) {
 func TestCheckpointsYieldsEachAdvanceOnce(t *testing.T) {
 	for _, hedged := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			alpha := etcdtest.StartFake(t, 3)
+			alpha := testcluster.StartFake(t, 3)
 			alpha.Put(checkpointKey, encode(1))
 			m := startManager(t, configWith(guard.Options{Hedged: hedged}), fakeTarget(alpha, "alpha"))
 			ctx, cancel := context.WithCancel(t.Context())
@@ -190,7 +190,7 @@ func TestCheckpointsYieldsEachAdvanceOnce(t *testing.T) {
 
 func TestCheckpointsStopsOnBreak(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alpha := etcdtest.StartFake(t, 1)
+		alpha := testcluster.StartFake(t, 1)
 		alpha.Put(checkpointKey, encode(1))
 		m := startManager(t, tidb.Config{}, fakeTarget(alpha, "alpha"))
 		n := 0
@@ -215,7 +215,7 @@ func TestCheckpointsStopsOnBreak(t *testing.T) {
 }
 
 func TestWaitSurvivesCompaction(t *testing.T) {
-	alpha := etcdtest.StartCluster(t, "alpha", 3)
+	alpha := testcluster.StartCluster(t, "alpha", 3)
 	alpha.Put(t, checkpointKey, encode(1))
 	options := fastOptions()
 	options.WithoutProbe = true // otherwise a probe would notice the withheld events first

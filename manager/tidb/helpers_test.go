@@ -11,7 +11,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/manager"
 	"github.com/stormwatch/stormwatch/manager/guard"
-	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
+	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
 	"github.com/stormwatch/stormwatch/manager/tidb"
 )
 
@@ -46,11 +46,11 @@ func startManager(t *testing.T, cfg tidb.Config, targets ...manager.Target) *tid
 }
 
 // targetOf returns the target for a real cluster; fakeTarget does the same for a fake.
-func targetOf(c *etcdtest.Cluster) manager.Target {
+func targetOf(c *testcluster.Cluster) manager.Target {
 	return manager.Target{Cluster: c.Name, Endpoints: c.Hosts(), DialOptions: c.DialOptions()}
 }
 
-func fakeTarget(c *etcdtest.Fake, name string) manager.Target {
+func fakeTarget(c *testcluster.Fake, name string) manager.Target {
 	return manager.Target{Cluster: name, Endpoints: c.Endpoints(), DialOptions: c.DialOptions()}
 }
 

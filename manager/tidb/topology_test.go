@@ -15,11 +15,11 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/manager"
 	"github.com/stormwatch/stormwatch/manager/guard"
-	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
+	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
 	"github.com/stormwatch/stormwatch/manager/tidb"
 )
 
-func announce(c *etcdtest.Fake, prefix, address, version string) {
+func announce(c *testcluster.Fake, prefix, address, version string) {
 	c.Put(prefix+address+"/info", `{"version":"`+version+`","labels":{"zone":"z1"}}`)
 	c.Put(prefix+address+"/ttl", "1")
 }
@@ -49,8 +49,8 @@ func topologyOf(t *testing.T, m *tidb.Manager) map[string]tidb.Backend {
 func TestTopologyMergesClustersAndMarksStale(t *testing.T) {
 	testutil.SkipIfShort(t)
 	synctest.Test(t, func(t *testing.T) {
-		alpha, beta := etcdtest.StartFake(t, 2), etcdtest.StartFake(t, 2)
-		for _, c := range []*etcdtest.Fake{alpha, beta} {
+		alpha, beta := testcluster.StartFake(t, 2), testcluster.StartFake(t, 2)
+		for _, c := range []*testcluster.Fake{alpha, beta} {
 			announce(c, topologyPrefix, "tidb-1:4000", "1")
 		}
 		announce(beta, topologyPrefix, "tidb-2:4000", "2")
@@ -92,7 +92,7 @@ func TestTopologyMergesClustersAndMarksStale(t *testing.T) {
 
 func TestTopologyFailsUntilAnyClusterResponds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alpha, beta := etcdtest.StartFake(t, 1), etcdtest.StartFake(t, 1)
+		alpha, beta := testcluster.StartFake(t, 1), testcluster.StartFake(t, 1)
 		announce(beta, topologyPrefix, "tidb-1:4000", "1")
 		var deafAlpha, deafBeta atomic.Bool
 		deafAlpha.Store(true)
@@ -118,7 +118,7 @@ func TestTopologyFailsUntilAnyClusterResponds(t *testing.T) {
 
 func TestKeyspacesOptionAddsBackends(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alpha := etcdtest.StartFake(t, 3)
+		alpha := testcluster.StartFake(t, 3)
 		keyspace := func(name string) string { return "/keyspaces/tidb/" + name + "/topology/tidb/" }
 		announce(alpha, topologyPrefix, "plain:4000", "1")
 		announce(alpha, keyspace("ks2"), "shared:4000", "2")
@@ -161,7 +161,7 @@ func TestTopologyHonorsStaleAfter(t *testing.T) {
 		{tidb.Config{StaleAfter: time.Minute}, time.Minute},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			alpha := etcdtest.StartFake(t, 1)
+			alpha := testcluster.StartFake(t, 1)
 			announce(alpha, topologyPrefix, "tidb-1:4000", "1")
 			var hung atomic.Bool
 			m := startManager(t, c.cfg, withHangSwitch(fakeTarget(alpha, "alpha"), &hung))

@@ -11,12 +11,12 @@ import (
 
 	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/manager"
-	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
+	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
 	"github.com/stormwatch/stormwatch/manager/tidb"
 )
 
 func TestBackendNeedsInfoAndTTLKeys(t *testing.T) {
-	alpha := etcdtest.StartCluster(t, "alpha", 1)
+	alpha := testcluster.StartCluster(t, "alpha", 1)
 	m := startManager(t, configWith(fastOptions()), targetOf(alpha))
 	awaitHealthy(t, m, "alpha")
 
@@ -42,7 +42,7 @@ func TestBackendNeedsInfoAndTTLKeys(t *testing.T) {
 }
 
 func TestViewReportsMalformedCheckpoint(t *testing.T) {
-	alpha := etcdtest.StartCluster(t, "alpha", 1)
+	alpha := testcluster.StartCluster(t, "alpha", 1)
 	alpha.Put(t, checkpointKey, encode(100))
 	m := startManager(t, configWith(fastOptions()), targetOf(alpha))
 	awaitHealthy(t, m, "alpha")
@@ -65,7 +65,7 @@ func TestViewReportsMalformedCheckpoint(t *testing.T) {
 
 func TestIgnoredValueIsLoggedWithLocation(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alpha := etcdtest.StartFake(t, 1)
+		alpha := testcluster.StartFake(t, 1)
 		core, logs := observer.New(zap.WarnLevel)
 		cfg := tidb.Config{Manager: manager.Config{Logger: zap.New(core)}}
 		startManager(t, cfg, fakeTarget(alpha, "alpha"))
@@ -88,7 +88,7 @@ func TestIgnoredValueIsLoggedWithLocation(t *testing.T) {
 // The manager remembers the previous valid value of a key, even when a changed target replaces the runtime.
 func TestLastValidValueSurvivesTargetChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alpha := etcdtest.StartFake(t, 2)
+		alpha := testcluster.StartFake(t, 2)
 		m := startManager(t, tidb.Config{}, fakeTarget(alpha, "alpha"))
 		alpha.Put(checkpointKey, encode(7))
 		time.Sleep(time.Second)
@@ -106,7 +106,7 @@ func TestLastValidValueSurvivesTargetChange(t *testing.T) {
 // After the target leads to another etcd cluster with the same keys, a lower checkpoint is not a step back.
 func TestNewClusterIDResetsCheckpoints(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alpha, other := etcdtest.StartFake(t, 1), etcdtest.StartFake(t, 1)
+		alpha, other := testcluster.StartFake(t, 1), testcluster.StartFake(t, 1)
 		other.ClusterID = 2
 		alpha.Put(checkpointKey, encode(7))
 		other.Put(checkpointKey, encode(3))
@@ -123,7 +123,7 @@ func TestNewClusterIDResetsCheckpoints(t *testing.T) {
 
 func TestOnChangeReceivesParsedViews(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alpha := etcdtest.StartFake(t, 2)
+		alpha := testcluster.StartFake(t, 2)
 		var below int
 		var shown []uint64
 		var last error

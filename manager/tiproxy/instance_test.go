@@ -9,13 +9,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/manager"
-	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
+	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
 	"github.com/stormwatch/stormwatch/manager/tiproxy"
 )
 
 func TestRegistrationMatchesTiProxyFormat(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alpha := etcdtest.StartFake(t, 1)
+		alpha := testcluster.StartFake(t, 1)
 		cfg := manager.Config{Prefixes: []string{"/topology/tidb/"}}
 		var err error
 		cfg.Registration, err = tiproxy.Instance{

@@ -18,12 +18,12 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/manager"
 	"github.com/stormwatch/stormwatch/manager/guard"
-	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
+	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
 	"github.com/stormwatch/stormwatch/manager/tiproxy"
 )
 
 // startPrometheus serves one answer to every query and announces itself in the cluster.
-func startPrometheus(t *testing.T, c *etcdtest.Fake, answer http.HandlerFunc) {
+func startPrometheus(t *testing.T, c *testcluster.Fake, answer http.HandlerFunc) {
 	t.Helper()
 	server := httptest.NewServer(answer)
 	t.Cleanup(server.Close)
@@ -61,12 +61,12 @@ func startManager(t *testing.T, targets ...manager.Target) *manager.Manager {
 }
 
 // startClusters manages a fake cluster for each name.
-func startClusters(t *testing.T, names ...string) (*manager.Manager, map[string]*etcdtest.Fake) {
+func startClusters(t *testing.T, names ...string) (*manager.Manager, map[string]*testcluster.Fake) {
 	t.Helper()
-	fakes := make(map[string]*etcdtest.Fake)
+	fakes := make(map[string]*testcluster.Fake)
 	var targets []manager.Target
 	for _, name := range names {
-		c := etcdtest.StartFake(t, 1)
+		c := testcluster.StartFake(t, 1)
 		fakes[name] = c
 		targets = append(targets, manager.Target{Cluster: name, Endpoints: c.Endpoints(), DialOptions: c.DialOptions()})
 	}
@@ -106,7 +106,7 @@ func TestFindPrometheusParsesAnnouncement(t *testing.T) {
 }
 
 func TestFindPrometheusTriesThreeTimes(t *testing.T) {
-	hosts := etcdtest.FreeHosts(t, 1)
+	hosts := testcluster.FreeHosts(t, 1)
 	c, err := startManager(t, manager.Target{Cluster: "alpha", Endpoints: hosts}).Cluster("alpha")
 	require.NoError(t, err)
 	ctx, cancel := context.WithTimeout(t.Context(), testutil.Timeout)

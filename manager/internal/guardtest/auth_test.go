@@ -27,13 +27,13 @@ import (
 
 	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/manager/guard"
-	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
+	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
 )
 
 // startSingle starts a single-member cluster with a custom configuration, and returns its client address.
 func startSingle(t *testing.T, scheme string, change func(*embed.Config)) string {
 	t.Helper()
-	hosts := etcdtest.FreeHosts(t, 2)
+	hosts := testcluster.FreeHosts(t, 2)
 	cfg := embed.NewConfig()
 	cfg.Dir, cfg.LogLevel, cfg.UnsafeNoFsync = t.TempDir(), "fatal", true
 	cfg.ListenClientUrls = []url.URL{{Scheme: scheme, Host: hosts[0]}}

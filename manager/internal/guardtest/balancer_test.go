@@ -12,17 +12,17 @@ import (
 
 	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/manager/guard"
-	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
+	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
 )
 
 // Behind a load balancer one endpoint is several members, and only a new connection leads to another one.
 func TestWatchLeavesHungMemberBehindBalancer(t *testing.T) {
 	testutil.SkipIfShort(t)
 	t.Parallel() // it mostly waits
-	alpha := etcdtest.StartCluster(t, "alpha", 3)
+	alpha := testcluster.StartCluster(t, "alpha", 3)
 	leader := alpha.Leader(t)
 	alpha.Put(t, checkpointKey, encode(1))
-	members := []*etcdtest.Member{leader}
+	members := []*testcluster.Member{leader}
 	for _, m := range alpha.Members {
 		if m != leader {
 			members = append(members, m)

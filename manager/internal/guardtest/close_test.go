@@ -9,22 +9,22 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/manager/guard"
-	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
+	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
 )
 
 // Close returns in time and leaves nothing behind, even if no member answers, or if no member even reads, from the start or later.
 func TestCloseLeaksNothingWhileMembersHang(t *testing.T) {
-	for name, inject := range map[string]func(*etcdtest.FakeMember){
-		"nothing is answered": func(m *etcdtest.FakeMember) { m.Hang.Store(true) },
-		"nothing is read":     (*etcdtest.FakeMember).Freeze,
-		"refused":             func(m *etcdtest.FakeMember) { m.Refuse.Store(true) },
+	for name, inject := range map[string]func(*testcluster.FakeMember){
+		"nothing is answered": func(m *testcluster.FakeMember) { m.Hang.Store(true) },
+		"nothing is read":     (*testcluster.FakeMember).Freeze,
+		"refused":             func(m *testcluster.FakeMember) { m.Refuse.Store(true) },
 	} {
 		// After 20 s keepalive has given up on the connections, and gRPC closes them in the background.
 		for _, healthy := range []time.Duration{0, time.Minute} {
 			for _, faulty := range []time.Duration{time.Second, 13*time.Second + time.Millisecond, 20 * time.Second} {
 				t.Run(name, func(t *testing.T) {
 					synctest.Test(t, func(t *testing.T) {
-						alpha := etcdtest.StartFake(t, 3)
+						alpha := testcluster.StartFake(t, 3)
 						injectAll := func() {
 							for _, member := range alpha.Members {
 								inject(member)
@@ -48,10 +48,10 @@ func TestCloseLeaksNothingWhileMembersHang(t *testing.T) {
 	}
 }
 
-func requireNoLeaks(t *testing.T, c *etcdtest.Fake) {
+func requireNoLeaks(t *testing.T, c *testcluster.Fake) {
 	t.Helper()
 	synctest.Wait()
-	require.Empty(t, etcdtest.Goroutines())
+	require.Empty(t, testcluster.Goroutines())
 	for _, member := range c.Members {
 		require.Zero(t, member.Open.Load(), member.Name)
 	}
@@ -60,7 +60,7 @@ func requireNoLeaks(t *testing.T, c *etcdtest.Fake) {
 // A token is fetched while the client is created, which a frozen member can delay for the dial timeout.
 func TestCloseDoesNotWaitForAToken(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alpha := etcdtest.StartFake(t, 2)
+		alpha := testcluster.StartFake(t, 2)
 		for _, member := range alpha.Members {
 			member.Freeze()
 		}
@@ -77,7 +77,7 @@ func TestCloseDoesNotWaitForAToken(t *testing.T) {
 
 func TestWatchCloseKeepsOtherWatches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alpha := etcdtest.StartFake(t, 3)
+		alpha := testcluster.StartFake(t, 3)
 		m := start(t, fakeConfig(alpha, guard.Options{}))
 		time.Sleep(time.Second)
 		alpha.Put(checkpointKey, encode(1))
@@ -100,7 +100,7 @@ func TestWatchCloseKeepsOtherWatches(t *testing.T) {
 // A member that never issues a token costs no more time than a member that never confirms a watch.
 func TestHungLoginFailsAfterCreateTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alpha := etcdtest.StartFake(t, 2)
+		alpha := testcluster.StartFake(t, 2)
 		for _, member := range alpha.Members {
 			member.Freeze()
 		}

@@ -8,13 +8,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/manager/guard"
-	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
+	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
 )
 
 // A member that reports a compaction is working, so there is no reason to wait, even if it is the only member.
 func TestCompactedWatchRereadsWithoutBackoff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alpha := etcdtest.StartFake(t, 1)
+		alpha := testcluster.StartFake(t, 1)
 		m := start(t, fakeConfig(alpha, guard.Options{BackoffBase: 30 * time.Second, BackoffCap: 30 * time.Second}))
 		time.Sleep(time.Minute)
 		alpha.Cut()
@@ -34,7 +34,7 @@ func TestCompactedWatchRereadsWithoutBackoff(t *testing.T) {
 // If history is compacted faster than a watch can be created, reads must not follow each other without a pause.
 func TestRepeatedCompactionBacksOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alpha := etcdtest.StartFake(t, 1)
+		alpha := testcluster.StartFake(t, 1)
 		alpha.CompactsOnRead.Store(true)
 		start(t, fakeConfig(alpha, guard.Options{BackoffBase: time.Second, BackoffCap: time.Second}))
 		time.Sleep(20 * time.Second)

@@ -13,12 +13,12 @@ import (
 
 	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/manager/guard"
-	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
+	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
 )
 
 func TestOneEndpointDiscoversOtherMembers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alpha := etcdtest.StartFake(t, 3)
+		alpha := testcluster.StartFake(t, 3)
 		target := fakeConfig(alpha, guard.Options{})
 		target.Endpoints = target.Endpoints[:1]
 		m := start(t, target)
@@ -35,7 +35,7 @@ func TestUnreachableAdvertisedAddressesAreTolerated(t *testing.T) {
 	for _, swallows := range []bool{false, true} {
 		for _, hedged := range []bool{false, true} {
 			synctest.Test(t, func(t *testing.T) {
-				alpha := etcdtest.StartFake(t, 2)
+				alpha := testcluster.StartFake(t, 2)
 				alpha.DialsHang = swallows
 				for i, name := range []string{"a-nowhere", "z-nowhere"} {
 					alpha.ExtraMembers = append(alpha.ExtraMembers,
@@ -78,8 +78,8 @@ func TestMemberServesAgainAfterQuarantine(t *testing.T) {
 func TestLearnerIsNeitherWatchedNorProbed(t *testing.T) {
 	testutil.SkipIfShort(t)
 	t.Parallel() // it mostly waits
-	alpha := etcdtest.StartCluster(t, "alpha", 1)
-	hosts := etcdtest.FreeHosts(t, 2)
+	alpha := testcluster.StartCluster(t, "alpha", 1)
+	hosts := testcluster.FreeHosts(t, 2)
 	client, peer := url.URL{Scheme: "http", Host: hosts[0]}, url.URL{Scheme: "http", Host: hosts[1]}
 	added, err := alpha.Admin.MemberAddAsLearner(t.Context(), []string{peer.String()})
 	require.NoError(t, err)
@@ -134,7 +134,7 @@ func TestLearnerIsNeitherWatchedNorProbed(t *testing.T) {
 
 func TestMemberListSyncsPeriodically(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alpha := etcdtest.StartFake(t, 3)
+		alpha := testcluster.StartFake(t, 3)
 		alpha.Members[1].Unlisted.Store(true)
 		target := fakeConfig(alpha, guard.Options{})
 		target.Endpoints = target.Endpoints[:1]
@@ -157,7 +157,7 @@ func TestMemberListSyncsPeriodically(t *testing.T) {
 func TestDeniedMemberListReportedOncePerWatch(t *testing.T) {
 	testutil.SkipIfShort(t)
 	synctest.Test(t, func(t *testing.T) {
-		alpha := etcdtest.StartFake(t, 3)
+		alpha := testcluster.StartFake(t, 3)
 		alpha.DenyMemberList.Store(true)
 		target := fakeConfig(alpha, guard.Options{})
 		target.Endpoints = target.Endpoints[:1]
@@ -183,7 +183,7 @@ func TestDeniedMemberListReportedOncePerWatch(t *testing.T) {
 
 func TestOneMemberWithOldRevisionIsIgnored(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alpha := etcdtest.StartFake(t, 2)
+		alpha := testcluster.StartFake(t, 2)
 		for value := range uint64(10) {
 			alpha.Put(checkpointKey, encode(value))
 		}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/manager/guard"
-	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
+	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
 )
 
 // These tests use production timings in virtual time. In a bubble time.Sleep advances the clock, and time does not pass while any goroutine
@@ -18,7 +18,7 @@ import (
 
 func TestIdleTimeoutCountsFromLastResponse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alpha := etcdtest.StartFake(t, 1)
+		alpha := testcluster.StartFake(t, 1)
 		m := start(t, fakeConfig(alpha, guard.Options{}))
 		synctest.Wait()
 		require.True(t, m.view().Healthy)
@@ -48,7 +48,7 @@ func TestIdleTimeoutCountsFromLastResponse(t *testing.T) {
 func TestIdleClusterCausesNoFailover(t *testing.T) {
 	testutil.SkipIfShort(t)
 	synctest.Test(t, func(t *testing.T) {
-		alpha := etcdtest.StartFake(t, 3)
+		alpha := testcluster.StartFake(t, 3)
 		alpha.Put(checkpointKey, encode(1))
 		m := start(t, fakeConfig(alpha, guard.Options{}))
 		time.Sleep(2 * longTime())
@@ -63,7 +63,7 @@ func TestIdleClusterCausesNoFailover(t *testing.T) {
 func TestChurnOnSlowWatchCausesNoFailover(t *testing.T) {
 	testutil.SkipIfShort(t)
 	synctest.Test(t, func(t *testing.T) {
-		alpha := etcdtest.StartFake(t, 3)
+		alpha := testcluster.StartFake(t, 3)
 		for _, member := range alpha.Members {
 			member.Lag = 90 * time.Millisecond
 		}
@@ -89,7 +89,7 @@ func TestChurnOnSlowWatchCausesNoFailover(t *testing.T) {
 
 func TestSlowOnlyMemberIsNotStale(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alpha := etcdtest.StartFake(t, 1)
+		alpha := testcluster.StartFake(t, 1)
 		alpha.Members[0].Lag, alpha.Members[0].SlowProbes = 800*time.Millisecond, 800*time.Millisecond
 		m := start(t, fakeConfig(alpha, guard.Options{}))
 		time.Sleep(1700 * time.Millisecond) // the first probe is on its way, and will show the write
@@ -104,21 +104,21 @@ func TestWithheldEventsDetectedAfterProbeGrace(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		// change makes the change that is withheld; it must show in the view later.
-		change func(*etcdtest.Fake)
+		change func(*testcluster.Fake)
 		shows  func(watchView) bool
 	}{
 		{
-			"put", func(c *etcdtest.Fake) { c.Put(checkpointKey, encode(2)) },
+			"put", func(c *testcluster.Fake) { c.Put(checkpointKey, encode(2)) },
 			func(v watchView) bool { return v.Checkpoints["backup"] == 2 },
 		},
 		{
-			"delete", func(c *etcdtest.Fake) { c.Delete(checkpointKey) },
+			"delete", func(c *testcluster.Fake) { c.Delete(checkpointKey) },
 			func(v watchView) bool { return len(v.Checkpoints) == 0 },
 		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				alpha := etcdtest.StartFake(t, 3)
+				alpha := testcluster.StartFake(t, 3)
 				alpha.Put(checkpointKey, encode(1))
 				m := start(t, fakeConfig(alpha, guard.Options{}))
 				time.Sleep(10*time.Second + 100*time.Millisecond)
@@ -145,9 +145,9 @@ func TestWithheldEventsDetectedAfterProbeGrace(t *testing.T) {
 }
 
 // startAfterFailover starts watches that have just found the first of two members stale.
-func startAfterFailover(t *testing.T) (*etcdtest.Fake, *testClient) {
+func startAfterFailover(t *testing.T) (*testcluster.Fake, *testClient) {
 	t.Helper()
-	alpha := etcdtest.StartFake(t, 2)
+	alpha := testcluster.StartFake(t, 2)
 	m := start(t, fakeConfig(alpha, guard.Options{}))
 	time.Sleep(time.Second)
 	alpha.Members[0].Withhold.Store(true)
@@ -171,7 +171,7 @@ func TestFailoverPrefersOldestQuarantine(t *testing.T) {
 
 func TestSilentMemberIsAvoided(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alpha := etcdtest.StartFake(t, 2)
+		alpha := testcluster.StartFake(t, 2)
 		m := start(t, fakeConfig(alpha, guard.Options{WithoutProbe: true}))
 		time.Sleep(time.Second)
 		alpha.Members[0].DropProgress.Store(true)

@@ -10,12 +10,12 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/stormwatch/stormwatch/manager/guard"
-	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
+	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
 )
 
 func TestGetTriesEachMemberOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alpha := etcdtest.StartFake(t, 3)
+		alpha := testcluster.StartFake(t, 3)
 		alpha.Put("/k", "v")
 		m := start(t, fakeConfig(alpha, guard.Options{}))
 		time.Sleep(time.Second)
@@ -39,7 +39,7 @@ func TestGetTriesEachMemberOnce(t *testing.T) {
 }
 
 func TestGetReturnsCompactedAsFinalError(t *testing.T) {
-	alpha := etcdtest.StartCluster(t, "alpha", 1)
+	alpha := testcluster.StartCluster(t, "alpha", 1)
 	revision := alpha.Put(t, "/k", "1")
 	alpha.Put(t, "/k", "2")
 	_, err := alpha.Admin.Compact(t.Context(), revision+1, clientv3.WithCompactPhysical())

@@ -17,13 +17,13 @@ import (
 
 	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/manager/guard"
-	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
+	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
 )
 
 func TestReconnectIsFastAfterLongOutage(t *testing.T) {
 	testutil.SkipIfShort(t)
 	synctest.Test(t, func(t *testing.T) {
-		alpha := etcdtest.StartFake(t, 1)
+		alpha := testcluster.StartFake(t, 1)
 		alpha.Members[0].Refuse.Store(true)
 		m := start(t, fakeConfig(alpha, guard.Options{}))
 		time.Sleep(longTime())
@@ -39,7 +39,7 @@ func TestReconnectIsFastAfterLongOutage(t *testing.T) {
 
 func TestCallerDialOptionsAreUsed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alpha := etcdtest.StartFake(t, 1)
+		alpha := testcluster.StartFake(t, 1)
 		var calls atomic.Int64
 		target := fakeConfig(alpha, guard.Options{})
 		target.DialOptions = append(target.DialOptions, grpc.WithChainUnaryInterceptor(func(
@@ -56,7 +56,7 @@ func TestCallerDialOptionsAreUsed(t *testing.T) {
 
 func TestWatchRequiresLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alpha := etcdtest.StartFake(t, 1)
+		alpha := testcluster.StartFake(t, 1)
 		target := fakeConfig(alpha, guard.Options{})
 		var streams, requiring atomic.Int64
 		target.DialOptions = append(target.DialOptions, grpc.WithChainStreamInterceptor(func(
@@ -78,7 +78,7 @@ func TestWatchRequiresLeader(t *testing.T) {
 
 func TestCallerDialOptionsOverrideDefaults(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alpha := etcdtest.StartFake(t, 1)
+		alpha := testcluster.StartFake(t, 1)
 		alpha.Members[0].Refuse.Store(true)
 		target := fakeConfig(alpha, guard.Options{})
 		minute := backoff.Config{BaseDelay: time.Minute, Multiplier: 1, MaxDelay: time.Minute}
@@ -93,7 +93,7 @@ func TestCallerDialOptionsOverrideDefaults(t *testing.T) {
 // read. There is no probe, since it would notice the missing write.
 func TestWatchStartsAtSnapshotRevision(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alpha := etcdtest.StartFake(t, 1)
+		alpha := testcluster.StartFake(t, 1)
 		alpha.Put(checkpointKey, encode(1))
 		target := fakeConfig(alpha, guard.Options{WithoutProbe: true})
 		target.DialOptions = append(target.DialOptions, grpc.WithChainUnaryInterceptor(func(

@@ -11,7 +11,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/manager/guard"
-	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
+	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
 )
 
 func hedged() guard.Options { return guard.Options{Hedged: true} }
@@ -19,7 +19,7 @@ func hedged() guard.Options { return guard.Options{Hedged: true} }
 func TestHedgedStreamsStayOnTwoMembers(t *testing.T) {
 	testutil.SkipIfShort(t)
 	synctest.Test(t, func(t *testing.T) {
-		alpha := etcdtest.StartFake(t, 3)
+		alpha := testcluster.StartFake(t, 3)
 		m := start(t, fakeConfig(alpha, hedged()))
 		time.Sleep(longTime())
 		require.Equal(t, []int64{2, 2, 0}, alpha.Creates())
@@ -28,14 +28,14 @@ func TestHedgedStreamsStayOnTwoMembers(t *testing.T) {
 }
 
 func TestHedgedFaultyMemberCausesNoDelay(t *testing.T) {
-	for name, inject := range map[string]func(*etcdtest.FakeMember){
-		"withholds": func(m *etcdtest.FakeMember) { m.Withhold.Store(true) },
-		"freezes":   (*etcdtest.FakeMember).Freeze,
+	for name, inject := range map[string]func(*testcluster.FakeMember){
+		"withholds": func(m *testcluster.FakeMember) { m.Withhold.Store(true) },
+		"freezes":   (*testcluster.FakeMember).Freeze,
 	} {
 		for i := range 2 {
 			t.Run(fmt.Sprint(name, i), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					alpha := etcdtest.StartFake(t, 3)
+					alpha := testcluster.StartFake(t, 3)
 					m := start(t, fakeConfig(alpha, hedged()))
 					time.Sleep(10 * time.Second)
 					inject(alpha.Members[i])
@@ -55,15 +55,15 @@ func TestHedgedFaultyMemberCausesNoDelay(t *testing.T) {
 
 // etcd itself once left out deletions, in issues 18089 and 19179.
 func TestHedgedKeepsEventOneMemberDrops(t *testing.T) {
-	for name, change := range map[string]func(*etcdtest.Fake){
-		"put":     func(alpha *etcdtest.Fake) { alpha.Put(servicePrefix+"a", "2") },
-		"deleted": func(alpha *etcdtest.Fake) { alpha.Delete(servicePrefix + "a") },
-		"created": func(alpha *etcdtest.Fake) { alpha.Put(servicePrefix+"b", "1") },
+	for name, change := range map[string]func(*testcluster.Fake){
+		"put":     func(alpha *testcluster.Fake) { alpha.Put(servicePrefix+"a", "2") },
+		"deleted": func(alpha *testcluster.Fake) { alpha.Delete(servicePrefix + "a") },
+		"created": func(alpha *testcluster.Fake) { alpha.Put(servicePrefix+"b", "1") },
 	} {
 		for i := range 2 {
 			t.Run(fmt.Sprint(name, i), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					alpha := etcdtest.StartFake(t, 3)
+					alpha := testcluster.StartFake(t, 3)
 					alpha.Put(servicePrefix+"a", "1")
 					m := start(t, fakeConfig(alpha, hedged()))
 					synctest.Wait()
@@ -90,7 +90,7 @@ func TestHedgedKeepsEventOneMemberDrops(t *testing.T) {
 func TestHedgedSingleMemberUsesOneStream(t *testing.T) {
 	testutil.SkipIfShort(t)
 	synctest.Test(t, func(t *testing.T) {
-		alpha := etcdtest.StartFake(t, 1)
+		alpha := testcluster.StartFake(t, 1)
 		m := start(t, fakeConfig(alpha, hedged()))
 		time.Sleep(longTime())
 		alpha.Put(checkpointKey, encode(1))
@@ -103,7 +103,7 @@ func TestHedgedSingleMemberUsesOneStream(t *testing.T) {
 func TestHedgedTreatsAliasesAsOneMember(t *testing.T) {
 	testutil.SkipIfShort(t)
 	synctest.Test(t, func(t *testing.T) {
-		alpha := etcdtest.StartFake(t, 2)
+		alpha := testcluster.StartFake(t, 2)
 		alpha.Members[1].ID = alpha.Members[0].ID
 		m := start(t, fakeConfig(alpha, hedged()))
 		time.Sleep(time.Minute)
@@ -124,7 +124,7 @@ func TestHedgedTreatsAliasesAsOneMember(t *testing.T) {
 
 func TestHedgedQuarantinesOnlyStaleMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alpha := etcdtest.StartFake(t, 3)
+		alpha := testcluster.StartFake(t, 3)
 		m := start(t, fakeConfig(alpha, hedged()))
 		time.Sleep(10 * time.Second)
 		alpha.Members[1].Withhold.Store(true)
@@ -149,7 +149,7 @@ func TestProbeRateIgnoresPrefixesAndHedging(t *testing.T) {
 		{guard.Options{WithoutProbe: true}, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			alpha := etcdtest.StartFake(t, 3)
+			alpha := testcluster.StartFake(t, 3)
 			start(t, fakeConfig(alpha, c.cfg))
 			time.Sleep(longTime())
 			want := c.perSecond * longTime().Seconds()
@@ -161,7 +161,7 @@ func TestProbeRateIgnoresPrefixesAndHedging(t *testing.T) {
 
 func TestAtMostOneProbeInFlight(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alpha := etcdtest.StartFake(t, 2)
+		alpha := testcluster.StartFake(t, 2)
 		start(t, fakeConfig(alpha, guard.Options{ProbeInterval: time.Second, ProbeTimeout: 10 * time.Second}))
 		synctest.Wait()
 		alpha.Members[1].Hang.Store(true)
@@ -172,7 +172,7 @@ func TestAtMostOneProbeInFlight(t *testing.T) {
 
 func TestWithoutProbeMissesWithheldEvents(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alpha := etcdtest.StartFake(t, 3)
+		alpha := testcluster.StartFake(t, 3)
 		cfg := brPreset()
 		cfg.WithoutProbe = true
 		m := start(t, fakeConfig(alpha, cfg))

@@ -13,7 +13,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/manager/guard"
-	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
+	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
 )
 
 const (
@@ -125,12 +125,12 @@ func (t *testClient) reattaches(reason string) uint64 { return t.stats.Counts().
 func (t *testClient) probes(outcome string) uint64 { return t.stats.Counts().Probes[outcome] }
 
 // fakeConfig is a config for a fake.
-func fakeConfig(c *etcdtest.Fake, o guard.Options) guard.Config {
+func fakeConfig(c *testcluster.Fake, o guard.Options) guard.Config {
 	return guard.Config{Endpoints: c.Endpoints(), DialOptions: c.DialOptions(), Options: o}
 }
 
 // clusterConfig is a config for a real cluster.
-func clusterConfig(c *etcdtest.Cluster, o guard.Options) guard.Config {
+func clusterConfig(c *testcluster.Cluster, o guard.Options) guard.Config {
 	return guard.Config{Endpoints: c.Hosts(), DialOptions: c.DialOptions(), Options: o}
 }
 

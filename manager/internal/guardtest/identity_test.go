@@ -16,12 +16,12 @@ import (
 
 	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/manager/guard"
-	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
+	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
 )
 
 // configWithForeignMember adds an address to alpha's member list at which a member of another cluster answers. The returned config lists
 // alpha's only member.
-func configWithForeignMember(alpha, other *etcdtest.Fake, id uint64) guard.Config {
+func configWithForeignMember(alpha, other *testcluster.Fake, id uint64) guard.Config {
 	alpha.ExtraMembers = []*pb.Member{{ID: id, Name: "m1", ClientURLs: []string{"http://advertised"}}}
 	cfg := fakeConfig(alpha, guard.Options{})
 	cfg.Username, cfg.Password = "user", "secret"
@@ -45,7 +45,7 @@ func TestForeignServerAtAdvertisedAddressIsRejected(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				alpha, other := etcdtest.StartFake(t, 1), etcdtest.StartFake(t, 1)
+				alpha, other := testcluster.StartFake(t, 1), testcluster.StartFake(t, 1)
 				other.ClusterID, other.Members[0].ID = test.cluster, test.member
 				alpha.Put(checkpointKey, encode(1))
 				for value := range uint64(100) {
@@ -85,7 +85,7 @@ func TestForeignServerAtAdvertisedAddressIsRejected(t *testing.T) {
 // configured endpoint can confirm that.
 func TestRestoreDetectionNeedsConfiguredEndpoint(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alpha, other := etcdtest.StartFake(t, 1), etcdtest.StartFake(t, 1)
+		alpha, other := testcluster.StartFake(t, 1), testcluster.StartFake(t, 1)
 		other.Members[0].ID = 2
 		for range 10 {
 			alpha.Put("/elsewhere", "")
@@ -102,7 +102,7 @@ func TestRestoreDetectionNeedsConfiguredEndpoint(t *testing.T) {
 
 func TestWatchFailsOverToDiscoveredMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alpha := etcdtest.StartFake(t, 2)
+		alpha := testcluster.StartFake(t, 2)
 		alpha.Put(checkpointKey, encode(1))
 		cfg := fakeConfig(alpha, guard.Options{})
 		cfg.Endpoints, cfg.Username, cfg.Password = cfg.Endpoints[:1], "user", "secret"
@@ -120,7 +120,7 @@ func TestWatchFailsOverToDiscoveredMember(t *testing.T) {
 
 func TestWithoutSyncUsesOnlyConfiguredEndpoints(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alpha := etcdtest.StartFake(t, 2)
+		alpha := testcluster.StartFake(t, 2)
 		cfg := fakeConfig(alpha, guard.Options{WithoutSync: true})
 		cfg.Endpoints = cfg.Endpoints[:1]
 		m := start(t, cfg)

@@ -9,14 +9,14 @@ import (
 
 	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/manager/guard"
-	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
+	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
 )
 
 // etcd closes the connection of a client that pings it without a stream, and gRPC then pings half as often everywhere. The
 // fake does the same. The client then dials again, which shows in the number of dials.
 func TestIdleConnectionIsNotPinged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alpha := etcdtest.StartFake(t, 3)
+		alpha := testcluster.StartFake(t, 3)
 		// With one probe an hour, the witness's connection is idle.
 		m := start(t, fakeConfig(alpha, guard.Options{ProbeInterval: 10 * time.Minute, SyncInterval: 24 * time.Hour}))
 		time.Sleep(time.Hour + time.Second)
@@ -31,7 +31,7 @@ func TestIdleConnectionIsNotPinged(t *testing.T) {
 // out and makes gRPC's keepalive ping, which closes the connection.
 func TestNextRequestClosesFrozenIdleConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alpha := etcdtest.StartFake(t, 2)
+		alpha := testcluster.StartFake(t, 2)
 		m := start(t, fakeConfig(alpha, guard.Options{ProbeInterval: 20 * time.Minute, SyncInterval: 24 * time.Hour}))
 		time.Sleep(20*time.Minute + time.Second)
 		require.Equal(t, int64(1), alpha.Members[1].Dials.Load(), "the witness")
@@ -50,7 +50,7 @@ func TestNextRequestClosesFrozenIdleConnection(t *testing.T) {
 func TestFreezeDetectedAfterLongSilence(t *testing.T) {
 	testutil.SkipIfShort(t)
 	synctest.Test(t, func(t *testing.T) {
-		alpha := etcdtest.StartFake(t, 3)
+		alpha := testcluster.StartFake(t, 3)
 		m := start(t, fakeConfig(alpha, guard.Options{}))
 		time.Sleep(longTime())
 		alpha.Members[0].Freeze()

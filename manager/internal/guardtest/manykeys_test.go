@@ -9,13 +9,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/manager/guard"
-	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
+	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
 )
 
 // manyKeys is a fake with more keys than a watch compares with each probe.
-func manyKeys(t *testing.T) *etcdtest.Fake {
+func manyKeys(t *testing.T) *testcluster.Fake {
 	t.Helper()
-	alpha := etcdtest.StartFake(t, 3)
+	alpha := testcluster.StartFake(t, 3)
 	for i := range 101 {
 		alpha.Put(fmt.Sprintf("%s%d", servicePrefix, i), "{}")
 	}

@@ -10,13 +10,13 @@ import (
 
 	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/manager/guard"
-	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
+	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
 )
 
 func TestWatchesOnOneMemberShareProbe(t *testing.T) {
 	testutil.SkipIfShort(t)
 	synctest.Test(t, func(t *testing.T) {
-		alpha := etcdtest.StartFake(t, 3)
+		alpha := testcluster.StartFake(t, 3)
 		c, err := guard.Open(fakeConfig(alpha, guard.Options{}))
 		require.NoError(t, err)
 		defer func() { require.NoError(t, c.Close()) }()
@@ -40,7 +40,7 @@ func TestWatchesOnOneMemberShareProbe(t *testing.T) {
 
 func TestEachWatchProbesAnotherMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alpha := etcdtest.StartFake(t, 2)
+		alpha := testcluster.StartFake(t, 2)
 		c, err := guard.Open(fakeConfig(alpha, guard.Options{}))
 		require.NoError(t, err)
 		defer func() { require.NoError(t, c.Close()) }()
@@ -68,7 +68,7 @@ func TestEachWatchProbesAnotherMember(t *testing.T) {
 
 func TestForbiddenPrefixDoesNotBlockOtherProbes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alpha := etcdtest.StartFake(t, 3)
+		alpha := testcluster.StartFake(t, 3)
 		c, err := guard.Open(fakeConfig(alpha, guard.Options{}))
 		require.NoError(t, err)
 		defer func() { require.NoError(t, c.Close()) }()
@@ -91,7 +91,7 @@ func TestForbiddenPrefixDoesNotBlockOtherProbes(t *testing.T) {
 func TestUnansweredProbesMakeWatchUnhealthy(t *testing.T) {
 	for _, hedged := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			alpha := etcdtest.StartFake(t, 3)
+			alpha := testcluster.StartFake(t, 3)
 			c, err := guard.Open(fakeConfig(alpha, guard.Options{Hedged: hedged}))
 			require.NoError(t, err)
 			defer func() { require.NoError(t, c.Close()) }()
@@ -123,7 +123,7 @@ func TestUnansweredProbesMakeWatchUnhealthy(t *testing.T) {
 // itself.
 func TestOverdueProbeUsesWatchedMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alpha := etcdtest.StartFake(t, 5)
+		alpha := testcluster.StartFake(t, 5)
 		c, err := guard.Open(fakeConfig(alpha, guard.Options{}))
 		require.NoError(t, err)
 		defer func() { require.NoError(t, c.Close()) }()

@@ -16,12 +16,12 @@ import (
 
 	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/manager/guard"
-	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
+	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
 )
 
 // startProxy starts etcd's gRPC proxy for a cluster, with wrap applied to its watch server. It returns the proxy's address and error log.
 func startProxy(
-	t *testing.T, c *etcdtest.Cluster, wrap func(pb.WatchServer) pb.WatchServer,
+	t *testing.T, c *testcluster.Cluster, wrap func(pb.WatchServer) pb.WatchServer,
 ) (address string, errorLogs *observer.ObservedLogs) {
 	t.Helper()
 	client, err := clientv3.New(clientv3.Config{Endpoints: c.Hosts()})
@@ -50,7 +50,7 @@ func startProxy(
 func TestIdleWatchBehindProxyStaysHealthy(t *testing.T) {
 	testutil.SkipIfShort(t)
 	t.Parallel() // it mostly waits
-	alpha := etcdtest.StartCluster(t, "alpha", 1)
+	alpha := testcluster.StartCluster(t, "alpha", 1)
 	alpha.Put(t, checkpointKey, encode(1))
 	address, errorLogs := startProxy(t, alpha, func(s pb.WatchServer) pb.WatchServer { return s })
 	options := fastOptions()
@@ -93,7 +93,7 @@ func (r *rejectFirstWatch) Watch(s pb.Watch_WatchServer) error {
 
 func TestRejectedWatchIsRetried(t *testing.T) {
 	t.Parallel() // it mostly waits
-	alpha := etcdtest.StartCluster(t, "alpha", 1)
+	alpha := testcluster.StartCluster(t, "alpha", 1)
 	alpha.Put(t, checkpointKey, encode(1))
 	address, _ := startProxy(t, alpha, func(s pb.WatchServer) pb.WatchServer { return &rejectFirstWatch{WatchServer: s} })
 	options := fastOptions()

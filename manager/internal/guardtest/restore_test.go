@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/manager/guard"
-	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
+	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
 )
 
 // After a restore a watch is silent until its cluster has reached the watch's revision again, so only probes find it.
@@ -18,7 +18,7 @@ func TestRestoredClusterIsReread(t *testing.T) {
 		for _, size := range []int{1, 3} {
 			t.Run(fmt.Sprintf("%s, %d members", name, size), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					alpha := etcdtest.StartFake(t, size)
+					alpha := testcluster.StartFake(t, size)
 					alpha.Put(servicePrefix+"web/1", "10.0.0.1:80")
 					alpha.Put(checkpointKey, encode(1))
 					restore := alpha.Backup()
@@ -66,7 +66,7 @@ func TestHedgedReadersCountRestoreOnce(t *testing.T) {
 	} {
 		t.Run(fmt.Sprint(slow), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				alpha := etcdtest.StartFake(t, 3)
+				alpha := testcluster.StartFake(t, 3)
 				for i, m := range alpha.Members {
 					m.Slow = slow[i]
 				}
@@ -95,7 +95,7 @@ func TestHedgedReadersCountRestoreOnce(t *testing.T) {
 // A client that reconnects after the restored cluster has passed the old revision can tell only from the keys.
 func TestRestoreDetectedAfterRevisionCatchesUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alpha := etcdtest.StartFake(t, 3)
+		alpha := testcluster.StartFake(t, 3)
 		alpha.Put(servicePrefix+"web/1", "saved")
 		restore := alpha.Backup()
 		m := start(t, fakeConfig(alpha, guard.Options{}))
@@ -123,7 +123,7 @@ func TestRestoreDetectedAfterRevisionCatchesUp(t *testing.T) {
 // With a new token a restored cluster has a different id.
 func TestChangedClusterIDTriggersReread(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alpha := etcdtest.StartFake(t, 3)
+		alpha := testcluster.StartFake(t, 3)
 		alpha.Put(servicePrefix+"web/1", "saved")
 		restore := alpha.Backup()
 		m := start(t, fakeConfig(alpha, guard.Options{}))

@@ -11,13 +11,13 @@ import (
 
 	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/manager/guard"
-	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
+	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
 )
 
 func TestProbeWorksWithLongIdleTimeout(t *testing.T) {
 	testutil.SkipIfShort(t)
 	synctest.Test(t, func(t *testing.T) {
-		alpha := etcdtest.StartFake(t, 3)
+		alpha := testcluster.StartFake(t, 3)
 		m := start(t, fakeConfig(alpha, brPreset()))
 		time.Sleep(longTime())
 		require.NoError(t, m.view().Err)
@@ -55,7 +55,7 @@ func TestRequestTimeoutEscalates(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				alpha := etcdtest.StartFake(t, 1)
+				alpha := testcluster.StartFake(t, 1)
 				alpha.Members[0].Hang.Store(true)
 				requireFailures(t, alpha, c.cfg, "read snapshot", c.want)
 			})
@@ -65,7 +65,7 @@ func TestRequestTimeoutEscalates(t *testing.T) {
 
 // requireFailures lets the attempts of watches fail one after another. It requires that each watch failed at op, after the
 // given times, and at nothing else.
-func requireFailures(t *testing.T, c *etcdtest.Fake, o guard.Options, op string, after []time.Duration) *testClient {
+func requireFailures(t *testing.T, c *testcluster.Fake, o guard.Options, op string, after []time.Duration) *testClient {
 	t.Helper()
 	core, logs := observer.New(zap.WarnLevel)
 	cfg := fakeConfig(c, o)
@@ -89,7 +89,7 @@ func requireFailures(t *testing.T, c *etcdtest.Fake, o guard.Options, op string,
 
 func TestCreateTimeoutEscalates(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alpha := etcdtest.StartFake(t, 1)
+		alpha := testcluster.StartFake(t, 1)
 		alpha.Members[0].HangCreate.Store(true)
 		m := requireFailures(t, alpha, brPreset(), "create watch",
 			[]time.Duration{5 * time.Second, 10 * time.Second, 15 * time.Second, 15 * time.Second})
@@ -110,7 +110,7 @@ func TestProgressRequestedEveryInterval(t *testing.T) {
 		{brPreset(), 30 * time.Second},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			alpha := etcdtest.StartFake(t, 1)
+			alpha := testcluster.StartFake(t, 1)
 			start(t, fakeConfig(alpha, c.cfg))
 			time.Sleep(longTime() + time.Second/2)
 			require.Equal(t, 2*int64(longTime()/c.want), alpha.Members[0].ProgressRequests.Load(), "each of two watches, every %v", c.want)

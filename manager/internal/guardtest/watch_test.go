@@ -15,7 +15,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/manager/guard"
-	"github.com/stormwatch/stormwatch/manager/internal/etcdtest"
+	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
 )
 
 // follow is all that a service needs, as shown in the docs.
@@ -32,7 +32,7 @@ func follow(ctx context.Context, endpoints []string, use func(map[string]guard.V
 
 func TestCallbackReceivesFullSnapshot(t *testing.T) {
 	t.Parallel() // it mostly waits
-	alpha := etcdtest.StartCluster(t, "alpha", 1)
+	alpha := testcluster.StartCluster(t, "alpha", 1)
 	ctx, cancel := context.WithCancel(t.Context())
 	var latest atomic.Value
 	ended := make(chan error)
@@ -51,7 +51,7 @@ func TestCallbackReceivesFullSnapshot(t *testing.T) {
 func TestRevisionAdvancesWithoutEvents(t *testing.T) {
 	testutil.SkipIfShort(t)
 	t.Parallel() // it mostly waits
-	alpha := etcdtest.StartCluster(t, "alpha", 1)
+	alpha := testcluster.StartCluster(t, "alpha", 1)
 	m := start(t, clusterConfig(alpha, fastOptions()))
 	awaitHealthy(t, m)
 	elsewhere := alpha.Put(t, "/elsewhere", "x")
@@ -60,7 +60,7 @@ func TestRevisionAdvancesWithoutEvents(t *testing.T) {
 
 func TestWatchResumesAfterMemberStops(t *testing.T) {
 	t.Parallel() // it mostly waits
-	alpha := etcdtest.StartCluster(t, "alpha", 3)
+	alpha := testcluster.StartCluster(t, "alpha", 3)
 	core, logs := observer.New(zap.WarnLevel)
 	cfg, leader := clusterConfig(alpha, neverIdle()), alpha.Leader(t)
 	cfg.Logger = zap.New(core)
@@ -92,7 +92,7 @@ func TestWatchResumesAfterMemberStops(t *testing.T) {
 
 func TestCompactedWatchReloadsSnapshot(t *testing.T) {
 	t.Parallel() // it mostly waits
-	alpha := etcdtest.StartCluster(t, "alpha", 3)
+	alpha := testcluster.StartCluster(t, "alpha", 3)
 	options := neverIdle()
 	options.WithoutProbe = true // otherwise a probe would notice the withheld events first
 	target := clusterConfig(alpha, options)
@@ -128,7 +128,7 @@ func TestCompactedWatchReloadsSnapshot(t *testing.T) {
 func TestWatchLeavesMemberWithholdingEvents(t *testing.T) {
 	testutil.SkipIfShort(t)
 	t.Parallel() // it mostly waits
-	alpha := etcdtest.StartCluster(t, "alpha", 3)
+	alpha := testcluster.StartCluster(t, "alpha", 3)
 	m := start(t, clusterConfig(alpha, neverIdle()))
 	awaitHealthy(t, m)
 	alpha.Put(t, checkpointKey, encode(1))
@@ -151,7 +151,7 @@ func TestWatchLeavesMemberWithholdingEvents(t *testing.T) {
 func TestWatchLeavesLeaderWithHungDisk(t *testing.T) {
 	testutil.SkipIfShort(t)
 	t.Parallel() // it mostly waits
-	alpha := etcdtest.StartCluster(t, "alpha", 3)
+	alpha := testcluster.StartCluster(t, "alpha", 3)
 	leader := alpha.Leader(t)
 	target := clusterConfig(alpha, neverIdle())
 	// A watch begins at the first endpoint.

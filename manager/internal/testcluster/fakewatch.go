@@ -1,4 +1,4 @@
-package etcdtest
+package testcluster
 
 import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
