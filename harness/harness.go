@@ -123,15 +123,15 @@ type Target struct {
 	// LookupHost resolves the host names in Endpoints. A manager that looks names up itself uses it instead of [net.Resolver.LookupHost],
 	// which cannot resolve the names used in virtual time.
 	LookupHost func(ctx context.Context, host string) (addresses []string, err error)
-	// DialOptions are required by every client of this cluster. They differ from cluster to cluster.
+	// DialOptions let the run record a client, and aim faults at it. They differ from cluster to cluster. In virtual time, a client that
+	// takes only endpoints gets them by default.
 	DialOptions []grpc.DialOption
 	// Log receives the log of clients.
 	Log *zap.Logger
 }
 
-// Config returns a complete client configuration for this target. A manager adds its own settings and keeps these. In virtual time a client
-// created without the dial options fails every call with an error that says so. With a password, clientv3.New logs in before it returns: it
-// blocks until a member answers, at most for the configuration's DialTimeout if that is set.
+// Config returns a complete client configuration for this target. A manager adds its own settings and keeps these. With a password,
+// clientv3.New logs in before it returns: it blocks until a member answers, at most for the configuration's DialTimeout if that is set.
 func (t Target) Config() clientv3.Config {
 	return clientv3.Config{
 		Endpoints:   slices.Clone(t.Endpoints),

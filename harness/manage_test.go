@@ -259,21 +259,33 @@ func TestResultMarshalsToJSONObject(t *testing.T) {
 	require.Equal(t, r.Verdicts, got.Verdicts)
 }
 
-// The error of a client that is made without the world's dial options says what is missing.
-func TestMissingDialOptionsAreExplained(t *testing.T) {
+// endpointsOnly withholds the dial options from a manager.
+type endpointsOnly struct{ harness.Manager }
+
+func (m endpointsOnly) Apply(ctx context.Context, targets []harness.Target) error {
+	for i := range targets {
+		targets[i].DialOptions = nil
+	}
+	return m.Manager.Apply(ctx, targets)
+}
+
+func TestClientsWithOnlyEndpointsAreToldApart(t *testing.T) {
 	c := plain()
-	c.New = harness.Mirror{
-		Client: func(config *clientv3.Config) { config.DialOptions = nil },
-		Follow: func(ctx context.Context, client *clientv3.Client, _ func(harness.View)) error {
-			_, err := client.Get(ctx, counters.Prefix)
-			return err
-		},
-	}.New
-	r := execute(t, oneMember, c, startManager)
-	require.Contains(t, requireNotJudged(t, r),
-		"pass on Target.DialOptions, or run code that makes its clients itself with --engine embedded")
-	require.NotEmpty(t, r.Record.Errors)
-	require.Contains(t, r.Record.Errors[0].Text, "make its configuration with Target.Config")
+	c.New = func(s harness.Setup) (harness.Manager, error) {
+		m, err := plain().New(s)
+		return endpointsOnly{m}, err
+	}
+	r := execute(t, oneMember, c, func(w *harness.World) {
+		w.StartManager()
+		w.StartRival()
+	})
+
+	require.Equal(t, record.Passed, r.Outcome, r.String())
+	for _, manager := range []*record.Record{r.Record, r.Record.Others[0]} {
+		require.Len(t, manager.Connections, 1)
+		require.Len(t, manager.Watches, 1)
+		require.Len(t, manager.DeliveryLog("alpha").Starts, 1)
+	}
 }
 
 func TestEachApplyRotatesEndpoints(t *testing.T) {

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/pingcap/failpoint"
+
+	"github.com/stormwatch/stormwatch/harness/internal/hooks"
 )
 
 // Board switches the fault points of one world on and off in failpoint's registry, and blocks the code that a point delays or
@@ -158,6 +160,19 @@ func (b *Board) Close() {
 		b.wake(p)
 	}
 	b.namespace.release()
+}
+
+func init() { hooks.AbandonBoard = (*Board).abandon }
+
+// abandon is Close without waking what the points hold, since the gates belong to a bubble that the caller is not in.
+func (b *Board) abandon() {
+	b.mu.Lock()
+	clear(b.gates)
+	for p := range b.stacks {
+		_ = failpoint.Enable(string(p), "off") // replaces a channel of the bubble, which Disable would read
+	}
+	b.mu.Unlock()
+	b.Close()
 }
 
 // changed returns a channel that is closed when the board throws or heals the path, or is closed itself. It is not closed when the switch

@@ -1,6 +1,7 @@
 package virtual
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"runtime"
@@ -10,8 +11,12 @@ import (
 	"testing/synctest"
 	"time"
 
+	"google.golang.org/grpc"
+
 	"github.com/stormwatch/stormwatch/harness/inprocess"
 	"github.com/stormwatch/stormwatch/harness/internal/clientpoint"
+	"github.com/stormwatch/stormwatch/harness/internal/goroutine"
+	"github.com/stormwatch/stormwatch/harness/internal/hooks"
 	"github.com/stormwatch/stormwatch/harness/replay"
 )
 
@@ -33,26 +38,13 @@ const (
 // do not end after the body, the error names them. If virtual time stalls, Run abandons the bubble and returns a [StuckError] that names
 // the goroutines that cause it. If the manager causes it with a busy loop, Run prints the stack of the loop and panics, since the loop
 // would run until the process exits. Run must be called by the goroutine of the test that the engine was made for.
-func (e *Engine) Run(body func()) error {
-	if !inprocess.Variables.TryLock() {
-		return errors.New("a virtual world changes etcd's variables for the whole process: end the embedded clusters, or " +
-			"the other virtual world, first")
-	}
-	defer inprocess.Variables.Unlock()
-	restore, err := changeVariables()
+func (e *Engine) Run(body func()) (err error) {
+	leave, err := e.enter()
 	if err != nil {
 		return err
 	}
-	defer restore()
-	prepareHeap()
-	defer seedRandomness(e.t, e.seed)()
-	if err := seedFailpoints(e.seed); err != nil {
-		return err
-	}
-	defer clientpoint.LeaveBubble()
-	defer useOneProcessor()()
-	refusing := new(refusingServer)
-	defer dialByDefault(refusing.option())()
+	defer func() { err = cmp.Or(err, leave()) }()
+	refusing := &e.network.refusing
 	b := newBubble(e.t, func() {
 		defer refusing.close()
 		body()
@@ -61,10 +53,45 @@ func (e *Engine) Run(body func()) error {
 		left := time.Until(deadline)
 		b.limit = left - min(deadlineMargin, left/2)
 	}
-	if err := b.run(); err != nil {
-		return err
+	return b.run()
+}
+
+func init() { hooks.EnterVirtual = (*Engine).enter }
+
+// enter prepares the process for a bubble, see [hooks.EnterVirtual].
+func (e *Engine) enter(options ...grpc.DialOption) (leave func() error, err error) {
+	if !inprocess.Variables.TryLock() {
+		return nil, errors.New("a virtual world changes etcd's variables for the whole process: end the embedded clusters, or " +
+			"the other virtual world, first")
 	}
-	return refusing.err()
+	defer func() {
+		if leave == nil { // also if seedRandomness panics, as it does in a parallel test
+			inprocess.Variables.Unlock()
+		}
+	}()
+	if err := seedFailpoints(e.seed); err != nil {
+		return nil, err
+	}
+	restoreRandomness := seedRandomness(e.t, e.seed)
+	restoreVariables, err := changeVariables()
+	if err != nil {
+		restoreRandomness()
+		return nil, err
+	}
+
+	prepareHeap()
+	restoreProcessors := useOneProcessor()
+	e.network = &network{routes: map[routeKey]hooks.Route{}}
+	restoreDialer := dialByDefault(append(options, e.network.dialOptions()...))
+	return func() error {
+		defer inprocess.Variables.Unlock()
+		restoreDialer()
+		restoreProcessors()
+		clientpoint.LeaveBubble()
+		restoreVariables()
+		restoreRandomness()
+		return e.network.refusing.err()
+	}, nil
 }
 
 // useOneProcessor sets GOMAXPROCS to 1 until restore is called. Most goroutines here pass something on and then wait, which takes 25%
@@ -138,7 +165,7 @@ func (b *bubble) run() error {
 // since that could change the order of events.
 func (b *bubble) isStarved(used time.Duration) bool {
 	return !replay.Built() && used < b.stallTimeout/2 &&
-		len(b.goroutines(func(g goroutine) bool { return g.state == "runnable" || g.state == "running" })) > 0
+		len(b.goroutines(func(g goroutine.Info) bool { return g.State == "runnable" || g.State == "running" })) > 0
 }
 
 // runBody runs the body in a synctest bubble and reports how the bubble ended.
@@ -151,7 +178,7 @@ func (b *bubble) runBody() {
 		b.ended <- failure
 	}()
 	synctest.Test(b.t, func(*testing.T) {
-		b.id.Store(currentBubbleID())
+		b.id.Store(goroutine.Current().Bubble)
 		stop, stopped := make(chan struct{}), make(chan struct{})
 		go func() {
 			defer close(stopped)

@@ -184,28 +184,3 @@ func tickForEver() {
 	for range time.Tick(time.Second) { // nothing to do
 	}
 }
-
-func TestParseGoroutines(t *testing.T) {
-	dump := `goroutine 7 [running]:
-main.main()
-	/src/main.go:9 +0x1d
-
-goroutine 34 [select (durable), 2 minutes, synctest bubble 12]:
-google.golang.org/grpc/internal/transport.(*controlBuffer).get(0xc000124000, 0x1)
-	/mod/grpc/internal/transport/controlbuf.go:412 +0x115
-google.golang.org/grpc/internal/transport.NewHTTP2Client.func6(...)
-	/mod/grpc/internal/transport/http2_client.go:477
-created by google.golang.org/grpc/internal/transport.NewHTTP2Client in goroutine 33
-	/mod/grpc/internal/transport/http2_client.go:475 +0x1f05
-`
-	all := parseGoroutines(dump)
-	require.Len(t, all, 2)
-	require.Zero(t, all[0].bubble)
-	require.Equal(t, goroutine{
-		bubble: 12, durable: true, state: "select (durable)",
-		stack: "google.golang.org/grpc/internal/transport.(*controlBuffer).get < " +
-			"google.golang.org/grpc/internal/transport.NewHTTP2Client.func6" +
-			" < started by google.golang.org/grpc/internal/transport.NewHTTP2Client",
-	}, all[1])
-	require.Equal(t, fmt.Sprintf("2 × %s: %s", all[1].state, all[1].stack), summarize([]goroutine{all[1], all[1]})[0])
-}

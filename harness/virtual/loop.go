@@ -5,6 +5,8 @@ import (
 	"os"
 	"strings"
 	"time"
+
+	"github.com/stormwatch/stormwatch/harness/internal/goroutine"
 )
 
 // busyLoopLimit is how much CPU time a manager may use at one virtual instant before that counts as an endless loop.
@@ -55,11 +57,11 @@ func (b *bubble) runningManagerStack() (shortest string) {
 	if set := os.Getenv(debug); !strings.Contains(set, labels) {
 		b.t.Setenv(debug, labels+","+set)
 	}
-	for text := range strings.SplitSeq(strings.TrimSpace(allStacks()), "\n\n") {
-		for _, g := range parseGoroutines(text) {
-			switch header, _, _ := strings.Cut(text, "\n"); {
-			case g.bubble != b.id.Load() || g.state != "runnable" && g.state != "running":
-			case !strings.Contains(header, `"stormwatch": `):
+	for text := range strings.SplitSeq(strings.TrimSpace(goroutine.Dump()), "\n\n") {
+		for _, g := range goroutine.Parse(text) {
+			switch {
+			case g.Bubble != b.id.Load() || g.State != "runnable" && g.State != "running":
+			case g.Label("stormwatch") == "":
 				return ""
 			case shortest == "" || len(text) < len(shortest):
 				shortest = text

@@ -11,12 +11,11 @@ import (
 )
 
 // If this test fails, gRPC may have renamed the variable that seam_dialer.go sets.
-func TestMissingDialOptionsFailFast(t *testing.T) {
-	const want = "in virtual time a client reaches its cluster only with the world's dial options: make its " +
-		"configuration with Target.Config"
+func TestUnknownAddressFailsFast(t *testing.T) {
+	const want = "a client dialed etcd.invalid:2379, and in virtual time only the test's clusters exist"
 	err := runLab(t, func(l *lab) {
 		c := l.cluster("alpha", 3)
-		cli, err := clientv3.New(clientv3.Config{Endpoints: []string{c.Endpoint("m1"), c.Endpoint("m2")}, Logger: zap.NewNop()})
+		cli, err := clientv3.New(clientv3.Config{Endpoints: []string{"etcd.invalid:2379"}, Logger: zap.NewNop()})
 		require.NoError(t, err)
 		l.clients = append(l.clients, cli)
 		ctx, cancel := context.WithTimeout(l.ctx, time.Second)
@@ -31,7 +30,7 @@ func TestMissingDialOptionsFailFast(t *testing.T) {
 		require.True(t, ok)
 		require.ErrorContains(t, watched.Err(), want)
 		require.NoError(t, ctx.Err(), "it fails at once")
-		c.put(c.client(), "k", "with them it works")
+		c.put(c.client(), "k", "a member answers")
 	})
-	require.ErrorContains(t, err, "pass on Target.DialOptions")
+	require.ErrorContains(t, err, want)
 }

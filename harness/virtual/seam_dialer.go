@@ -1,6 +1,7 @@
 package virtual
 
 import (
+	"slices"
 	_ "unsafe" // for linkname
 
 	"google.golang.org/grpc"
@@ -12,9 +13,14 @@ import (
 //go:linkname globalDialOptions google.golang.org/grpc.globalDialOptions
 var globalDialOptions []grpc.DialOption
 
-// dialByDefault makes o, an option with a dialer, the default of all client connections until restore is called.
-func dialByDefault(o grpc.DialOption) (restore func()) {
+// dialByDefault makes options the default of all client connections until restore is called.
+func dialByDefault(options []grpc.DialOption) (restore func()) {
 	before := globalDialOptions
-	globalDialOptions = append(before[:len(before):len(before)], o)
+	globalDialOptions = slices.Concat(before, options)
 	return func() { globalDialOptions = before }
 }
+
+// withoutDefaults returns the option with which a connection ignores globalDialOptions.
+//
+//go:linkname withoutDefaults google.golang.org/grpc.newDisableGlobalDialOptions
+func withoutDefaults() grpc.DialOption

@@ -23,8 +23,9 @@ import (
 
 // Engine starts clusters in virtual time. It serves one run.
 type Engine struct {
-	t    *testing.T
-	seed uint64
+	t       *testing.T
+	seed    uint64
+	network *network // of the bubble that runs
 }
 
 var _ engine.Engine = (*Engine)(nil)
@@ -54,10 +55,13 @@ func (*Engine) Dir() string {
 
 // Start starts the members and blocks until all serve and agree on a leader. It must be called by the body of Run, with a ctx that was made
 // there: a goroutine that waits for a channel from outside the bubble stops virtual time.
-func (*Engine) Start(ctx context.Context, spec engine.Spec, env engine.Env) (engine.Members, error) {
+func (e *Engine) Start(ctx context.Context, spec engine.Spec, env engine.Env) (engine.Members, error) {
 	c := newCluster(spec.Name, env)
 	if err := c.Bootstrap(ctx, spec); err != nil {
 		return nil, errors.Join(err, c.Close())
+	}
+	if e.network != nil {
+		e.network.add(c)
 	}
 	return c, nil
 }

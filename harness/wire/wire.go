@@ -29,6 +29,7 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/stormwatch/stormwatch/harness/internal/delivery"
+	"github.com/stormwatch/stormwatch/harness/internal/hooks"
 	"github.com/stormwatch/stormwatch/harness/link"
 	"github.com/stormwatch/stormwatch/harness/point"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -98,6 +99,12 @@ func (w *Wire) linkTo(member string) *link.Link {
 // DialOptions returns the options that make a client's connections and requests pass through the wire.
 func (w *Wire) DialOptions() []grpc.DialOption {
 	return append(w.Interceptors(), grpc.WithContextDialer(w.dial))
+}
+
+func init() {
+	hooks.RouteOf = func(w *Wire) hooks.Route {
+		return hooks.Route{Dial: w.dial, Unary: w.interceptUnary, Stream: w.interceptStream}
+	}
 }
 
 // Interceptors returns only the dial options that record calls.

@@ -35,7 +35,7 @@ func subscriber(adapter harness.Mirror) harness.Candidate {
 	return c
 }
 
-func TestOnlyVirtualEngineNeedsDialOptions(t *testing.T) {
+func TestLibraryNeedsOnlyEndpoints(t *testing.T) {
 	passesOn := harness.Mirror{FollowTarget: func(ctx context.Context, target harness.Target, publish func(harness.View)) error {
 		changed := func(instances map[string]string, revision int64) { publish(view(instances, revision, nil)) }
 		return subscribe(ctx, target.Endpoints, changed, target.DialOptions...)
@@ -47,8 +47,7 @@ func TestOnlyVirtualEngineNeedsDialOptions(t *testing.T) {
 	killed := catalogue().Scenarios[1]
 	require.Equal(t, "leader-killed", killed.Name)
 	harness.Run(t, virtual.New(t, 1), killed, subscriber(passesOn), harness.Options{Seed: 1})
-	r := harness.Execute(t.Context(), virtual.New(t, 1), killed, subscriber(endpointsOnly), harness.Options{Seed: 1})
-	require.Equal(t, record.NotJudged, r.Outcome)
-	require.Contains(t, r.Cause, "pass on Target.DialOptions, or run code that makes its clients itself with --engine embedded")
+	r := harness.Run(t, virtual.New(t, 1), killed, subscriber(endpointsOnly), harness.Options{Seed: 1})
+	require.Equal(t, record.Passed, r.Outcome)
 	harness.Run(t, embedded.Engine{}, killed, subscriber(endpointsOnly), harness.Options{Seed: 1})
 }

@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"runtime/pprof"
 	"slices"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -22,6 +23,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/internal/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/command"
+	"github.com/stormwatch/stormwatch/harness/internal/goroutine"
 	"github.com/stormwatch/stormwatch/harness/internal/kube"
 	"github.com/stormwatch/stormwatch/harness/internal/observe"
 	"github.com/stormwatch/stormwatch/harness/internal/program"
@@ -316,7 +318,8 @@ func (m *Manager) call(limit time.Duration, method func() error) (err error, ret
 // withLabel calls f with a profiler label. Every goroutine that f starts inherits the label, which distinguishes it from the world's own
 // goroutines, from other managers' goroutines, and from any that an earlier world left in the process.
 func (m *Manager) withLabel(f func()) {
-	pprof.Do(context.Background(), pprof.Labels(managerLabel, m.label), func(context.Context) { f() })
+	labels := pprof.Labels(managerLabel, m.label, goroutine.ClientLabel, strconv.Itoa(m.Number))
+	pprof.Do(context.Background(), labels, func(context.Context) { f() })
 }
 
 // managerLabel is the name of the label. Its value names the manager.

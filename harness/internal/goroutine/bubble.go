@@ -1,0 +1,39 @@
+package goroutine
+
+import (
+	"runtime"
+	"slices"
+)
+
+// Bubble is a bubble of package synctest, in a process that uses one processor.
+type Bubble struct {
+	ID    uint64
+	state *runtimeBubble // nil: only dumps show its state
+}
+
+// CurrentBubble returns the caller's bubble.
+func CurrentBubble() Bubble {
+	id := Current().Bubble
+	return Bubble{ID: id, state: findRuntimeBubble(id)}
+}
+
+// yieldsPerDump is how often Settle lets others run before it looks at their stacks.
+const yieldsPerDump = 200
+
+// Settle blocks until no other goroutine of the bubble can run, and reports whether the clock can move then. Unlike synctest.Wait, it also
+// returns if a goroutine waits for a mutex. The caller must be in the bubble.
+func (b Bubble) Settle() (clockMoves bool) {
+	for {
+		for range yieldsPerDump {
+			runtime.Gosched()
+			if b.state != nil && b.state.running == 1 {
+				return true
+			}
+		}
+
+		others := InBubble(b.ID)[1:]
+		if !slices.ContainsFunc(others, Info.IsBusy) {
+			return len(slices.DeleteFunc(others, Info.IsDurable)) == 0
+		}
+	}
+}

@@ -1,0 +1,149 @@
+// Package goroutine inspects the goroutines of this process: where they wait, which bubble they are in, and which labels they carry.
+package goroutine
+
+import (
+	"regexp"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// Info is what the runtime prints about a goroutine.
+type Info struct {
+	ID      uint64
+	Bubble  uint64 // zero: in none
+	State   string
+	Frames  []Frame // the innermost first
+	Creator string  // the function that started it
+
+	labels string
+}
+
+// Frame is a call on a stack.
+type Frame struct {
+	Function  string
+	Arguments string
+	Position  string // file:line
+}
+
+// All lists the goroutines of the process, the caller first. It stops the world for a moment.
+func All() []Info { return Parse(Dump()) }
+
+// InBubble lists the goroutines of one bubble.
+func InBubble(id uint64) []Info {
+	return slices.DeleteFunc(All(), func(g Info) bool { return g.Bubble != id })
+}
+
+// Current describes the calling goroutine.
+func Current() Info { return Parse(dump(false, 1<<13))[0] }
+
+// Dump returns the stacks of all goroutines as text.
+func Dump() string { return dump(true, runtime.NumGoroutine()<<11) }
+
+func dump(all bool, size int) string {
+	for ; ; size *= 2 {
+		buffer := make([]byte, size)
+		if n := runtime.Stack(buffer, all); n < size {
+			return string(buffer[:n])
+		}
+	}
+}
+
+// Parse reads what runtime.Stack writes.
+func Parse(dump string) []Info {
+	var all []Info
+	for text := range strings.SplitSeq(dump, "\n\n") {
+		lines := strings.Split(text, "\n")
+		g, ok := parseHeader(lines[0])
+		if !ok {
+			continue
+		}
+		for i := 2; i < len(lines); i++ {
+			if position, ok := strings.CutPrefix(lines[i], "\t"); ok {
+				g.addFrame(lines[i-1], position)
+			}
+		}
+		all = append(all, g)
+	}
+	return all
+}
+
+// parseHeader reads a line such as `goroutine 7 [select (durable), synctest bubble 1 labels:{"a": "b"}]:`.
+func parseHeader(line string) (g Info, ok bool) {
+	name, details, found := strings.Cut(strings.TrimSuffix(line, "]:"), " [")
+	if !found || !strings.HasPrefix(name, "goroutine ") {
+		return g, false
+	}
+	g.ID, _ = strconv.ParseUint(strings.Fields(name)[1], 10, 64)
+	details, g.labels, _ = strings.Cut(details, " labels:")
+	details, bubble, _ := strings.Cut(details, ", synctest bubble ")
+	g.Bubble, _ = strconv.ParseUint(bubble, 10, 64)
+	g.State, _, _ = strings.Cut(details, ",")
+	return g, true
+}
+
+func (g *Info) addFrame(call, position string) {
+	if creator, ok := strings.CutPrefix(call, "created by "); ok {
+		g.Creator, _, _ = strings.Cut(creator, " in goroutine")
+		return
+	}
+	f := Frame{Function: call}
+	f.Position, _, _ = strings.Cut(position, " +0x")
+	if open := strings.LastIndex(call, "("); open >= 0 {
+		f.Function = call[:open]
+		f.Arguments = strings.Trim(call[open:], "()")
+	}
+	g.Frames = append(g.Frames, f)
+}
+
+// Label returns the value of a profiler label. The runtime prints labels only with GODEBUG=tracebacklabels=1.
+func (g Info) Label(key string) string {
+	_, rest, _ := strings.Cut(g.labels, strconv.Quote(key)+`: "`)
+	value, _, _ := strings.Cut(rest, `"`)
+	return value
+}
+
+// IsDurable reports whether it waits for something in its bubble, so that virtual time can pass.
+func (g Info) IsDurable() bool { return strings.Contains(g.State, "(durable)") }
+
+var blockedRE = regexp.MustCompile(`^(sync\.|chan |select|IO wait)`)
+
+// IsBusy reports whether it continues without the help of another goroutine or the clock. A system call or the garbage collector may hold
+// it for a moment.
+func (g Info) IsBusy() bool { return !g.IsDurable() && !blockedRE.MatchString(g.State) }
+
+// WaitsForMutex reports whether it waits for a sync.Mutex or sync.RWMutex.
+func (g Info) WaitsForMutex() bool { return strings.Contains(g.State, "Mutex.") }
+
+// Calls reports whether a function is on its stack.
+func (g Info) Calls(function string) bool {
+	return slices.ContainsFunc(g.Frames, func(f Frame) bool { return f.Function == function })
+}
+
+var syncFrameRE = regexp.MustCompile(`^(internal/)?(sync|runtime)\.`)
+
+// Callers returns its frames without the innermost ones of packages sync and runtime, unless those are all.
+func (g Info) Callers() []Frame {
+	first := slices.IndexFunc(g.Frames, func(f Frame) bool { return !syncFrameRE.MatchString(f.Function) })
+	return g.Frames[max(first, 0):]
+}
+
+// String returns its state and its functions on one line.
+func (g Info) String() string {
+	state := g.State
+	frames := g.Frames
+	if strings.HasPrefix(state, "sync.") && len(frames) > 0 {
+		frames = g.Callers()
+		state = "waits in " + state + " at " + frames[0].Position
+	}
+
+	var names []string
+	for _, f := range frames {
+		names = append(names, f.Function)
+	}
+	if g.Creator != "" {
+		names = append(names, "started by "+g.Creator)
+	}
+	return state + ": " + strings.Join(names, " < ")
+}

@@ -1,0 +1,60 @@
+package goroutine
+
+import (
+	"path"
+	"regexp"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// infrastructureRE matches the functions that run in any test on etcd, whatever the code under test is.
+var infrastructureRE = regexp.MustCompile(`^(bufio|context|crypto|internal|io|net|os|reflect|runtime|sync|testing|time)[./]|` +
+	`^(go\.etcd\.io|go\.opentelemetry\.io|golang\.org/x|google\.golang\.org|github\.com/grpc-ecosystem|github\.com/stretchr)/|` +
+	`^github\.com/stormwatch/stormwatch/harness[./]`)
+
+// IsUnderTest reports whether a frame belongs to a test or to the code that it tests, rather than to Go, gRPC, etcd or the harness.
+func (f Frame) IsUnderTest() bool {
+	return !infrastructureRE.MatchString(f.Function) || strings.Contains(f.Position, "_test.go:")
+}
+
+// isInLibrary is IsUnderTest, but includes clientv3's helpers, such as package concurrency.
+func (f Frame) isInLibrary() bool {
+	return f.IsUnderTest() || strings.HasPrefix(f.Function, "go.etcd.io/etcd/client/v3/")
+}
+
+// isInOwnModule is IsUnderTest, but excludes the module cache.
+func (f Frame) isInOwnModule() bool { return f.IsUnderTest() && !strings.Contains(f.Position, "@v") }
+
+// IsUnderTest reports whether it runs any function of a test or of the code that it tests.
+func (g Info) IsUnderTest() bool { return slices.ContainsFunc(g.Frames, Frame.IsUnderTest) }
+
+// Site returns the innermost line of the user's on a stack, and the line of a library that it leads to: "shop.go:12 > mutex.go:80". It
+// returns "" if the stack has neither.
+func Site(frames []Frame) string {
+	var lines []string
+	for _, matches := range []func(Frame) bool{Frame.isInOwnModule, Frame.isInLibrary} {
+		if i := slices.IndexFunc(frames, matches); i >= 0 {
+			lines = append(lines, path.Base(frames[i].Position))
+		}
+	}
+	return strings.Join(slices.Compact(lines), " > ")
+}
+
+// CallSite captures the caller's stack, which is cheap, and returns a function that finds its [Site].
+func CallSite() func() string {
+	counters := make([]uintptr, 64)
+	counters = counters[:runtime.Callers(2, counters)]
+	return func() string {
+		var frames []Frame
+		stack := runtime.CallersFrames(counters)
+		for {
+			f, more := stack.Next()
+			frames = append(frames, Frame{Function: f.Function, Position: f.File + ":" + strconv.Itoa(f.Line)})
+			if !more {
+				return Site(frames)
+			}
+		}
+	}
+}

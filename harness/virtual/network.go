@@ -1,0 +1,99 @@
+package virtual
+
+import (
+	"context"
+	"net"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+
+	"google.golang.org/grpc"
+
+	"github.com/stormwatch/stormwatch/harness/internal/goroutine"
+	"github.com/stormwatch/stormwatch/harness/internal/hooks"
+	"github.com/stormwatch/stormwatch/harness/wire"
+)
+
+// network connects the clients that were given only endpoints. It does what the dial options of their target would have done: the address
+// names the cluster, and the calling goroutine's label the manager.
+type network struct {
+	refusing refusingServer
+
+	mu       sync.Mutex
+	clusters []*cluster
+	routes   map[routeKey]hooks.Route
+}
+
+type routeKey struct {
+	cluster *cluster
+	manager int
+}
+
+func (n *network) add(c *cluster) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.clusters = append(n.clusters, c)
+}
+
+// route returns the way from the calling manager to an address. It returns false if the address is in no cluster.
+func (n *network) route(address string) (hooks.Route, bool) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	i := slices.IndexFunc(n.clusters, func(c *cluster) bool { return c.hasAddress(address) })
+	if i < 0 {
+		return hooks.Route{}, false
+	}
+
+	manager, _ := strconv.Atoi(goroutine.Label(goroutine.ClientLabel))
+	key := routeKey{n.clusters[i], max(manager, 1)}
+	if _, known := n.routes[key]; !known {
+		n.routes[key] = hooks.RouteOf.(func(*wire.Wire) hooks.Route)(key.cluster.Wire(key.manager))
+	}
+	return n.routes[key], true
+}
+
+// hasAddress reports whether an address is in the cluster's domain, even if its member has left, or is a member's IP address.
+func (c *cluster) hasAddress(address string) bool {
+	return strings.HasSuffix(address, c.clientAddress("")) || c.NameByAddress(address) != ""
+}
+
+func (n *network) dialOptions() []grpc.DialOption {
+	return []grpc.DialOption{
+		grpc.WithContextDialer(n.dial), grpc.WithChainUnaryInterceptor(n.interceptUnary), grpc.WithChainStreamInterceptor(n.interceptStream),
+	}
+}
+
+func (n *network) dial(ctx context.Context, address string) (net.Conn, error) {
+	if route, ok := n.route(address); ok {
+		return route.Dial(ctx, address)
+	}
+	return n.refusing.dial(ctx, address)
+}
+
+func (n *network) interceptUnary(
+	ctx context.Context, method string, request, response any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, options ...grpc.CallOption,
+) error {
+	if route, ok := n.route(firstEndpoint(cc)); ok {
+		return route.Unary(ctx, method, request, response, cc, invoke, options...)
+	}
+	return invoke(ctx, method, request, response, cc, options...)
+}
+
+func (n *network) interceptStream(
+	ctx context.Context, desc *grpc.StreamDesc, cc *grpc.ClientConn, method string, open grpc.Streamer, options ...grpc.CallOption,
+) (grpc.ClientStream, error) {
+	if route, ok := n.route(firstEndpoint(cc)); ok {
+		return route.Stream(ctx, desc, cc, method, open, options...)
+	}
+	return open(ctx, desc, cc, method, options...)
+}
+
+// firstEndpoint returns the address with which a target ends, such as etcd-endpoints://0xc000/m1.alpha:2379.
+func firstEndpoint(cc *grpc.ClientConn) string { return path.Base(cc.Target()) }
+
+// DialOptions connect a manager's clients to the members. Such clients do not use the network, which would record them a second time.
+func (c *cluster) DialOptions(manager int) []grpc.DialOption {
+	return slices.Clip(append(c.Cluster.DialOptions(manager), withoutDefaults()))
+}
