@@ -8,7 +8,7 @@ OVERLAY := $(BUILD)/overlay/overlay.json
 export GOGC ?= 400
 
 # Packages with goroutines of our own on real sockets, disks and clocks, where the race detector finds what virtual time cannot show.
-RACE := ./harness/embedded ./harness/process ./harness/internal/supervisor ./harness/point ./harness/link ./harness/rpc ./harness/record ./harness/schedule ./manager/...
+RACE := ./harness/etcdtest ./harness/embedded ./harness/process ./harness/internal/supervisor ./harness/point ./harness/link ./harness/rpc ./harness/record ./harness/schedule ./manager/...
 
 .PHONY: test-properties test-module test-examples test-real-time
 .PHONY: help upgrade-etcd records test-guard test-processes test-old-etcd test-programs test-settings test-bugs test-kubernetes test-alert test-patroni run matrix docs test test-all test-first-half test-second-half test-wild race race-all lint bench replay-build release test-replay test-replay-module newest-go test-replay-soak
@@ -69,7 +69,7 @@ test-examples:
 	cd examples && $(GO_TEST) ./discovery/... -run '/($(FEW))'
 
 test-real-time: ## the tests in real time, with the slow ones that make test skips
-	go test -count 1 -timeout 30m -p 1 ./harness ./harness/cli -all
+	go test -count 1 -timeout 30m -p 1 ./harness ./harness/cli ./harness/etcdtest -all
 	go test -count 1 -timeout 30m -p 1 ./scenarios ./harness/fault -run 'InRealTime$$' -all
 	go -C examples test -count 1 ./lab -all
 
@@ -96,7 +96,7 @@ test-properties: ## the idle timeout and the failover bound, each with DRAWS dra
 	go test -count 1 -timeout 3h ./scenarios -run 'Property$$' -draws $(DRAWS)
 
 test-discovery: ## the clients of examples/discovery through every scenario
-	$(call twice,go -C examples test -count 1 -timeout 3h ./discovery/... -skip TestOnlyVirtualEngineNeedsDialOptions)
+	$(call twice,go -C examples test -count 1 -timeout 3h ./discovery/... -skip TestLibraryNeedsOnlyEndpoints)
 
 test-memory: ## attend for a simulated day
 	go test -count 1 -timeout 3h ./harness/internal/attend -run MemoryStopsGrowingAfterTwoHours -day

@@ -15,6 +15,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/internal/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/command"
 	"github.com/stormwatch/stormwatch/harness/internal/evidence"
 	"github.com/stormwatch/stormwatch/harness/internal/managers"
 	"github.com/stormwatch/stormwatch/harness/internal/run"
@@ -87,7 +88,7 @@ func Run(t testing.TB, e Engine, s Scenario, c Candidate, o Options) *Result {
 		o.Dir = t.TempDir()
 	}
 	if o.Again == "" {
-		o.Again = testRerunCommand(t)
+		o.Again = command.GoTest(t.Name())
 	}
 
 	var last atomic.Pointer[record.Record]

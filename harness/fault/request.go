@@ -107,7 +107,7 @@ func defineTrap(name, about string, set func(*traps.Trap)) *kind {
 			return writePlan(w, on, writeFaults[name])
 		}
 		trap := &traps.Trap{Name: name, Cluster: on.cluster, Manager: on.manager, Kind: on.request}
-		if kinds.Of(name).Is(kinds.Trial) && !trap.InTrial() {
+		if kinds.Of(name).Is(kinds.Trial) && !trap.IsJudged() {
 			return harness.Plan{}, errors.New("only a trial can judge it: add the line \"trial startup\" or \"trial running\"")
 		}
 		plan := harness.Plan{Scope: record.Scope{Manager: on.manager}, Lingers: trap.IsActive}

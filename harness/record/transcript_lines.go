@@ -134,7 +134,11 @@ func (r *Record) faultLines(l *lines) {
 		}
 		l.add(f.From, rankFault, f.Scope.Cluster, member, f.Text+" begins")
 		if f.To >= 0 {
-			l.add(f.To, rankHeal, f.Scope.Cluster, member, fmt.Sprintf("%s healed after %s", f.Text, Stamp(f.To-f.From)))
+			rank := rankHeal
+			if f.To == f.From {
+				rank = rankFault // so it follows its own start
+			}
+			l.add(f.To, rank, f.Scope.Cluster, member, fmt.Sprintf("%s healed after %s", f.Text, Stamp(f.To-f.From)))
 		}
 	}
 	for _, loss := range r.Losses {

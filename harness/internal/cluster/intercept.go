@@ -19,13 +19,18 @@ func OnHeal(c *Cluster, f func()) {
 
 // Heal calls the functions of [OnHeal], in order and once each.
 func Heal(c *Cluster) {
-	c.mu.Lock()
-	all := c.onHeal
-	c.onHeal = nil
-	c.mu.Unlock()
-	for _, f := range all {
+	for _, f := range TakeHeals(c) {
 		f()
 	}
+}
+
+// TakeHeals removes the functions of [OnHeal], and returns them.
+func TakeHeals(c *Cluster) []func() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	all := c.onHeal
+	c.onHeal = nil
+	return all
 }
 
 // compactAhead makes two revisions and compacts the history up to them, so that no watch can resume where it was.

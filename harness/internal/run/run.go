@@ -31,6 +31,8 @@ type Run struct {
 	Context  context.Context // ends when the world closes
 	// ProgramsDir holds the folder of each instance of a program. Empty: the program needs none.
 	ProgramsDir string
+	// Bare means that the run has no manager and no workload. A test of package etcdtest plays both.
+	Bare bool
 	// Abort ends the scenario and does not return. It is called on the scenario's goroutine, by operations that have no error result;
 	// everything else returns errors.
 	Abort func(error)

@@ -43,6 +43,10 @@ const (
 // manager watches that key. With busy, another key of the watch's range is written from then on, since a client may read again after a
 // silence.
 func (t *Trap) ChangeAfterRead(busy bool) {
+	if t.run().Bare {
+		t.holdUntilHealed()
+		return
+	}
 	g, healed := &gap{Trap: t, lock: make(chan struct{}, 1), resume: func() {}}, t.untilHealed()
 	// A load that has been stopped for an interval writes as soon as it continues, so the read hardly has to wait.
 	interval := t.run().Timing().Load

@@ -26,6 +26,10 @@ const (
 // HoldWrite holds a write and revokes the manager's leases. It applies the write once the rival has the lock and has made the same kind of
 // write, even if the manager has given up: a request that is on its way cannot be taken back.
 func (t *Trap) HoldWrite() {
+	if t.run().Bare {
+		t.holdUntilHealed()
+		return
+	}
 	healed := t.untilHealed()
 	t.catch(func(c intercept.Call) (any, error) {
 		rival := 1 + t.Manager%2

@@ -34,9 +34,9 @@ func (t *Trap) run() *run.Run                 { return t.requests().Run }
 // IsActive reports whether the trap still waits for its request, or is dealing with it.
 func (t *Trap) IsActive() bool { return !t.over.Load() }
 
-// InTrial reports whether the trap's run is a trial.
-func (t *Trap) InTrial() bool {
-	return run.FromRecord(t.run().Recorder, func(r *record.Record) bool { return r.Trial != nil })
+// IsJudged reports whether the trap's run can judge any fault: it is a trial, or a test with assertions of its own.
+func (t *Trap) IsJudged() bool {
+	return t.run().Bare || run.FromRecord(t.run().Recorder, func(r *record.Record) bool { return r.Trial != nil })
 }
 
 // Refuse refuses the request.
@@ -69,6 +69,20 @@ func (t *Trap) catch(action intercept.Action) {
 			t.recordUntested("client %d made no %s", t.Manager, t.Kind.Phrase())
 			t.over.Store(true)
 		}
+	})
+}
+
+// holdUntilHealed holds a write, or the response to a read. Meanwhile a test does what the workload or the rival would do in a trial.
+func (t *Trap) holdUntilHealed() {
+	healed := t.untilHealed()
+	t.answer("etcd held one %s", func(c intercept.Call) (any, error) {
+		if c.Class() == request.Read {
+			response, err := c.Apply(c.Context)
+			<-healed.Done()
+			return response, err
+		}
+		<-healed.Done()
+		return c.Apply(context.WithoutCancel(c.Context))
 	})
 }
 

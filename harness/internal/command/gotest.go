@@ -1,21 +1,18 @@
-package harness
+package command
 
 import (
 	"regexp"
 	"runtime/debug"
 	"strings"
-	"testing"
-
-	"github.com/stormwatch/stormwatch/harness/internal/command"
 )
 
-// testRerunCommand returns the go test command that reruns a test from within its module.
-func testRerunCommand(t testing.TB) string {
-	elements := strings.Split(t.Name(), "/")
+// GoTest returns the go test command that reruns a test from within its module.
+func GoTest(name string) string {
+	elements := strings.Split(name, "/")
 	for i, e := range elements {
 		elements[i] = "^" + regexp.QuoteMeta(e) + "$"
 	}
-	return command.Line("go", "test", testPackage(), "-run", strings.Join(elements, "/"), "-count=1")
+	return Line("go", "test", testPackage(), "-run", strings.Join(elements, "/"), "-count=1")
 }
 
 // testPackage returns the import path of the package whose test is running, from the build information. A tool other than the go command

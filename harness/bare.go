@@ -1,0 +1,117 @@
+package harness
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"sync"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/stormwatch/stormwatch/harness/internal/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/hooks"
+	"github.com/stormwatch/stormwatch/harness/internal/managers"
+	"github.com/stormwatch/stormwatch/harness/internal/run"
+	"github.com/stormwatch/stormwatch/harness/point"
+)
+
+func init() { hooks.OpenWorld = openBareWorld }
+
+// bareWorld is the world of package etcdtest. It has clusters, faults and a record, but no manager and no workload.
+type bareWorld struct {
+	*World
+	engine Engine
+}
+
+func openBareWorld(e Engine, seed uint64, abort func(error)) (any, error) {
+	dir, release, err := MakeDir(e.Dir())
+	if err != nil {
+		return nil, err
+	}
+
+	r := run.New(context.Background(), e.Name(), e.Timing(), seed)
+	r.Dir = dir
+	r.Abort = abort
+	r.Bare = true
+	empty := &Workload{Programs: func() []Program { return nil }, Facts: func(map[string]string) Facts { return nil }}
+	none := &managers.Group{Run: r, Workload: empty}
+	w := &World{Rand: rand.New(rand.NewPCG(seed, 0)), run: r, release: sync.OnceValue(release), managers: none}
+	return bareWorld{w, e}, nil
+}
+
+// StartCluster adds a cluster, and blocks until it has a leader.
+func (w bareWorld) StartCluster(spec Spec) (*Cluster, error) {
+	if err := spec.Check(); err != nil {
+		return nil, err
+	}
+	if _, err := w.Find(spec.Name); err == nil {
+		return nil, fmt.Errorf("two clusters are called %q: names must differ", spec.Name)
+	}
+
+	c := cluster.New(w.run, testClients{w.run}, w.managers.Workload, spec, w.Timing())
+	w.clusters = append(w.clusters, c)
+	w.run.Recorder.Cluster(spec.Name, spec.Names())
+	ctx, cancel := context.WithCancel(w.run.Context)
+	defer cancel()
+	if err := cluster.Start(ctx, cancel, c, w.engine, spec); err != nil {
+		return nil, fmt.Errorf("start cluster %s%s: %w", c, w.externalFaultsSuffix(), err)
+	}
+	return c, cluster.StartWorkload(c, false, func(context.Context) {})
+}
+
+// BeginFault injects a fault. Unlike [Injection.End], heal also removes a fault that still waits for its request.
+func (w bareWorld) BeginFault(f Fault) (heal func() error, err error) {
+	var injection *Injection
+	if cause := catchAbort(func() { injection, err = w.Begin(f) }); cause != nil {
+		return nil, cause
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	var traps []func()
+	for _, c := range w.clusters {
+		traps = append(traps, cluster.TakeHeals(c)...)
+	}
+	return sync.OnceValue(func() error {
+		for _, remove := range traps {
+			remove()
+		}
+		return injection.End()
+	}), nil
+}
+
+// Err returns what has gone wrong without a fault, such as the death of a member.
+func (w bareWorld) Err() error { return w.run.Cause() }
+
+// Close stops the clusters, and removes their data.
+func (w bareWorld) Close() error { return w.stop() }
+
+// Abandon releases the failpoints and the data of a world whose bubble is stuck. It is called from outside the bubble.
+func (w bareWorld) Abandon() error {
+	hooks.AbandonBoard.(func(*point.Board))(w.run.Board)
+	return w.release()
+}
+
+// testClients stands for the clients of a test, which declare nothing about themselves.
+type testClients struct{ run *run.Run }
+
+// OwnKeys returns the keys that have a lease, or none if the cluster does not answer.
+func (t testClients) OwnKeys(c *Cluster) (keys []string) {
+	_, _ = cluster.Read(t.run.Context, c, func(ctx context.Context, d Direct) error {
+		all, err := d.Get(ctx, "\x00", clientv3.WithFromKey(), clientv3.WithSerializable())
+		if err != nil {
+			return err
+		}
+		for _, kv := range all.Kvs {
+			if kv.Lease != 0 {
+				keys = append(keys, string(kv.Key))
+			}
+		}
+		return nil
+	})
+	return keys
+}
+
+// Outdated is false, since the clients have no credentials.
+func (testClients) Outdated(*Cluster) bool { return false }

@@ -1,0 +1,216 @@
+package etcdtest
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"github.com/stormwatch/stormwatch/harness/inprocess"
+	"github.com/stormwatch/stormwatch/harness/internal/explore"
+	"github.com/stormwatch/stormwatch/harness/internal/goroutine"
+	"github.com/stormwatch/stormwatch/harness/internal/hooks"
+	"github.com/stormwatch/stormwatch/harness/virtual"
+)
+
+const (
+	// windDown is how much virtual time goroutines get to end, after the test's context and before the cluster.
+	windDown = time.Second
+	// overtime is how long after Options.Timeout a body is given up. Race fails before that, and can say more.
+	overtime = 2 * time.Minute
+	// lookInterval is how often, by the wall clock, a bubble is checked for a stall.
+	lookInterval = 50 * time.Millisecond
+	// busyLimit is how long, by the wall clock, goroutines may run without a second of virtual time passing.
+	busyLimit = 30 * time.Second
+)
+
+// requireVirtual ends the test unless it can have virtual time. It also makes stack dumps show the labels that tell callers apart.
+func requireVirtual(t *testing.T, o Options) {
+	t.Helper()
+	if o.Version != "" {
+		t.Fatalf("etcdtest: only the built-in etcd runs in virtual time: use Start for version %s", o.Version)
+	}
+	if !trySetenv(t, "GODEBUG", strings.Trim(os.Getenv("GODEBUG")+",tracebacklabels=1", ",")) {
+		t.Fatal("etcdtest: Run and Explore change the whole process: remove t.Parallel from this test and its parents, or use Start")
+	}
+	if goroutine.Current().Bubble != 0 {
+		t.Fatal("etcdtest: Run and Explore make their own bubble: call them outside one, and StartAnother for a second cluster")
+	}
+	if !inprocess.Variables.TryLock() {
+		t.Fatal("etcdtest: Run and Explore cannot run while a cluster of Start lives: move Start to a test of its own, " +
+			"and call t.Parallel before Start, not after")
+	}
+	inprocess.Variables.Unlock()
+}
+
+// trySetenv is t.Setenv, but returns false in a parallel test.
+func trySetenv(t *testing.T, key, value string) (ok bool) {
+	defer func() { ok = recover() == nil }()
+	t.Setenv(key, value)
+	return true
+}
+
+// bubble runs a body once in virtual time. Unlike a scenario, the body gets the bubble's t, and may leave goroutines behind.
+type bubble struct {
+	options  Options
+	body     func(*testing.T, *Cluster)
+	explored *explore.Run // nil outside Explore
+
+	connections connections
+	fixture     atomic.Pointer[fixture]
+	id          atomic.Uint64
+	seconds     atomic.Uint64 // of virtual time
+	closing     atomic.Bool   // the test and its cleanup functions have returned
+	skipped     atomic.Bool
+	// These channels are made outside the bubble, so a goroutine that waits for never stops the clock.
+	ended, timedOut, never chan struct{}
+}
+
+// run blocks until the bubble has ended. If it cannot end, run abandons it and returns the reason.
+func (b *bubble) run(t *testing.T) error {
+	t.Helper()
+	dialOptions := b.connections.dialOptions()
+	if b.explored != nil {
+		dialOptions = append(dialOptions, b.explored.DialOptions()...)
+	}
+	engine := virtual.New(t, b.options.Seed)
+	enter := hooks.EnterVirtual.(func(*virtual.Engine, ...grpc.DialOption) (func() error, error))
+	leave, err := enter(engine, dialOptions...)
+	if err != nil {
+		return err
+	}
+
+	b.ended = make(chan struct{})
+	b.timedOut = make(chan struct{})
+	b.never = make(chan struct{})
+	go func() {
+		defer close(b.ended)
+		defer b.ignoreLeaks()
+		synctest.Test(t, func(t *testing.T) { b.test(t, engine) })
+	}()
+	err = b.await()
+
+	if f := b.fixture.Load(); err != nil && f != nil {
+		err = errors.Join(err, f.world.Abandon())
+	}
+	if stray := leave(); stray != nil {
+		t.Logf("etcdtest: %v", stray)
+	}
+	if _, stalled := errors.AsType[*stall](err); stalled && b.closing.Load() {
+		return nil // only goroutines that were left behind are stuck
+	}
+	return err
+}
+
+// ignoreLeaks recovers from the panic with which synctest reports the goroutines that remain.
+func (b *bubble) ignoreLeaks() {
+	if p := recover(); p != nil && !b.closing.Load() {
+		panic(p)
+	}
+}
+
+// test is the bubble's main goroutine.
+func (b *bubble) test(t *testing.T, engine *virtual.Engine) {
+	current := goroutine.CurrentBubble()
+	b.id.Store(current.ID)
+	f := newFixture(t, engine, b.options)
+	f.run = b.explored
+	b.fixture.Store(f)
+	t.Cleanup(func() { b.close(f) })
+
+	etcd := f.startCluster(firstCluster)
+	f.env = explore.Env{Bubble: current, Deadline: time.Now().Add(b.options.Timeout)}
+	f.env.Connect = func(like *grpc.ClientConn) *grpc.ClientConn {
+		return f.newClient(path.Base(like.Target())).ActiveConnection()
+	}
+	stop := make(chan struct{})
+	t.Cleanup(func() { close(stop) })
+	go b.countSeconds(f.env.Deadline.Add(overtime), stop)
+
+	defer f.finish() // before the test's cleanup functions, which may need a cluster that works
+	defer b.connections.bodyOver.Store(true)
+	defer func() {
+		if p := recover(); p != nil {
+			t.Errorf("panic: %v\n%s", p, debug.Stack())
+		}
+	}()
+	b.body(t, etcd)
+}
+
+// close stops the clients and clusters. Code that still runs notices nothing, since it might exit or spin when its watch or session ends.
+func (b *bubble) close(f *fixture) {
+	b.skipped.Store(f.t.Skipped())
+	b.closing.Store(true)
+	time.Sleep(windDown)
+
+	inUse := b.connections.freeze() && slices.ContainsFunc(goroutine.InBubble(b.id.Load())[1:], goroutine.Info.IsUnderTest)
+	if !inUse {
+		f.closeClients()
+	}
+	b.connections.close()
+	f.close()
+}
+
+// countSeconds shows that the clock moves, and stops it at the deadline.
+func (b *bubble) countSeconds(deadline time.Time, stop <-chan struct{}) {
+	for tick := time.Tick(time.Second); time.Now().Before(deadline); {
+		select {
+		case <-tick:
+			b.seconds.Add(1)
+		case <-stop:
+			return
+		}
+	}
+	close(b.timedOut)
+	<-b.never
+}
+
+// await blocks until the bubble has ended, or returns the reason why it will not.
+func (b *bubble) await() error {
+	var unmoved, stalled time.Duration
+	for {
+		before := b.seconds.Load()
+		select {
+		case <-b.ended:
+			return nil
+		case <-b.timedOut:
+			return fmt.Errorf("the test has not returned after %v of virtual time (Options.Timeout)\n%s",
+				b.options.Timeout, describeWaits(b.testGoroutines()))
+		case <-time.After(lookInterval):
+		}
+
+		if b.seconds.Load() != before {
+			unmoved = 0
+			stalled = 0
+			continue
+		}
+		unmoved += lookInterval
+		if unmoved >= busyLimit {
+			return fmt.Errorf("virtual time has stood still for %v: it passes only while all goroutines wait, so give each loop a pause\n%s",
+				busyLimit, describeWaits(b.testGoroutines()))
+		}
+
+		found := findStall(b.id.Load())
+		if found == nil {
+			stalled = 0
+			continue
+		}
+		stalled += lookInterval
+		if stalled >= found.patience() {
+			return found
+		}
+	}
+}
+
+func (b *bubble) testGoroutines() []goroutine.Info {
+	return slices.DeleteFunc(goroutine.InBubble(b.id.Load()), func(g goroutine.Info) bool { return !g.IsUnderTest() })
+}

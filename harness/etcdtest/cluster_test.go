@@ -1,0 +1,187 @@
+package etcdtest_test
+
+import (
+	"cmp"
+	"context"
+	"flag"
+	"io"
+	"net/http"
+	"runtime"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"go.etcd.io/etcd/api/v3/version"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/client/v3/concurrency"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/etcdtest"
+	"github.com/stormwatch/stormwatch/harness/fault"
+	"github.com/stormwatch/stormwatch/harness/internal/kinds"
+	"github.com/stormwatch/stormwatch/internal/testutil"
+)
+
+var all = flag.Bool("all", false, "run more seeds and runs, and an old etcd")
+
+// leavesHungLeader reports whether a cache gets an update within a minute, although its member is a leader whose disk hangs.
+func leavesHungLeader(t *testing.T, seed uint64, open func(context.Context, []string) *Cache) (fresh bool) {
+	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		cache := open(t.Context(), etcd.Endpoints())
+		watched := etcd.Watched()
+		etcd.Inject(fault.MoveLeader(watched))
+		require.Same(t, watched, etcd.Leader())
+
+		etcd.Inject(fault.HangDisk(watched))
+		etcd.Put("/limit", "18")
+		time.Sleep(time.Minute)
+		fresh = cache.Get("/limit") == "18"
+
+		stored := must(etcd.Client(etcd.Leader()).Get(t.Context(), "/limit"))
+		require.EqualValues(t, 1, stored.Kvs[0].Version, "Put writes once, although its first attempt times out")
+	}, etcdtest.Options{Seed: seed})
+	return fresh
+}
+
+func TestOnlyGuardedCacheLeavesHungLeader(t *testing.T) {
+	seeds := uint64(3)
+	if *all {
+		seeds = 30
+	}
+	for seed := range seeds {
+		require.True(t, leavesHungLeader(t, seed, OpenCache), "seed %d", seed)
+		require.False(t, leavesHungLeader(t, seed, openPlainCache), "seed %d", seed)
+	}
+}
+
+func TestEveryFaultIsInjectedAndHealed(t *testing.T) {
+	testutil.SkipIfShort(t)
+	for _, kind := range kinds.All {
+		needsProgram := strings.HasPrefix(kind.Arguments, "MANAGER") || kind.Name == "DeleteParent"
+		if needsProgram || kind.Is(kinds.TLS|kinds.Auth) || kind.Name == "Upgrade" {
+			continue
+		}
+		t.Run(kind.Name, func(t *testing.T) {
+			etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+				client := etcd.Client()
+				session := must(concurrency.NewSession(client))
+				must(client.Put(t.Context(), "/own", "", clientv3.WithLease(session.Lease())))
+				client.Watch(t.Context(), "/own")
+				time.Sleep(10 * time.Second) // etcd changes the members only of a cluster that has been healthy for a while
+				require.False(t, etcd.Faulted())
+				etcd.Inject(fault.Backup(etcd.Cluster()))
+
+				follower := etcd.Cluster().Followers()[0]
+				heal := etcd.Inject(must(fault.Usual(kind.Name, follower.Ref(), []harness.Ref{etcd.Leader().Ref()})))
+				require.True(t, etcd.Faulted())
+				time.Sleep(3 * time.Second)
+				heal()
+				time.Sleep(10 * time.Second)
+
+				require.NoError(t, Add(t.Context(), etcd.Client()))
+				require.Equal(t, "1", etcd.Get("/counter"))
+			})
+		})
+	}
+}
+
+// testClientFaults requires that faults on client 1 hit the test's clients, and neither Put nor another cluster.
+func testClientFaults(t *testing.T, etcd *etcdtest.Cluster) {
+	client := etcd.Client()
+	etcd.Inject(fault.RefuseRequest(etcd.Cluster(), 1, "Put"))
+	etcd.Put("/counter", "1")
+	require.ErrorIs(t, addBlindly(t.Context(), client), rpctypes.ErrTooManyRequests)
+
+	heal := etcd.Inject(fault.BlackholeManager(etcd.Cluster(), 1))
+	short, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+	defer cancel()
+	require.ErrorIs(t, Add(short, client), context.DeadlineExceeded)
+	require.Equal(t, "1", etcd.Get("/counter"))
+
+	beta := etcd.StartAnother("beta")
+	require.NoError(t, Add(t.Context(), beta.Client()))
+	heal()
+	require.NoError(t, Add(t.Context(), client))
+	require.Equal(t, "2", etcd.Get("/counter"))
+	require.Equal(t, "1", beta.Get("/counter"))
+
+	client.Watch(t.Context(), "/counter")
+	require.Equal(t, "m1", etcd.Watched().Name())
+}
+
+func TestFaultsHitClientOne(t *testing.T) {
+	etcdtest.Run(t, testClientFaults, etcdtest.Options{Members: 1})
+}
+
+func TestStartServesLoopbackInParallel(t *testing.T) {
+	testutil.SkipIfShort(t)
+	versions := []string{"", ""}
+	if *all && runtime.GOOS == "linux" {
+		versions = append(versions, "3.5.21")
+	}
+	for _, v := range versions {
+		t.Run(v, func(t *testing.T) {
+			t.Parallel()
+			etcd := etcdtest.Start(t, etcdtest.Options{Members: 1, Version: v})
+			response := must(http.Get(etcd.Endpoints()[0] + "/version"))
+			defer response.Body.Close()
+			require.Contains(t, string(must(io.ReadAll(response.Body))), cmp.Or(v, version.Version))
+			testClientFaults(t, etcd)
+		})
+	}
+}
+
+func TestClientStaysOnItsMember(t *testing.T) {
+	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		follower := etcd.Cluster().Followers()[1]
+		etcd.Client(follower).Watch(t.Context(), "/limit")
+		require.Same(t, follower, etcd.Watched())
+	})
+}
+
+func TestHeldRequestsContinueWhenHealed(t *testing.T) {
+	for _, text := range []string{"HoldWrite(alpha, 1, Put)", "ChangeAfterRead(alpha, 1, Range)"} {
+		etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+			heal := etcd.Inject(must(fault.Parse(text)))
+			done := make(chan error)
+			go func() { done <- addBlindly(t.Context(), etcd.Client()) }()
+			time.Sleep(time.Second)
+			etcd.Put("/counter", "7")
+
+			heal()
+			require.NoError(t, <-done)
+			require.Equal(t, "1", etcd.Get("/counter"), text)
+		})
+	}
+}
+
+func TestCleanupHasAHealedCluster(t *testing.T) {
+	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		client := etcd.Client()
+		t.Cleanup(func() { require.NoError(t, Add(context.Background(), client)) })
+		etcd.Inject(fault.BlackholeManager(etcd.Cluster(), 1))
+	})
+}
+
+func TestLibraryWithoutCloseNoticesNothing(t *testing.T) {
+	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		client := etcd.Client()
+		go func() {
+			for range client.Watch(context.Background(), "/limit") {
+			}
+			t.Error("the watch has ended")
+		}()
+		go func() {
+			<-must(concurrency.NewSession(client)).Done()
+			t.Error("the session has ended")
+		}()
+		go func() {
+			for Add(context.Background(), client) == nil {
+				time.Sleep(100 * time.Millisecond)
+			}
+			t.Error("a request has failed")
+		}()
+	})
+}

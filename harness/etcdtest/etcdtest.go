@@ -1,0 +1,74 @@
+// Package etcdtest gives a Go test a real etcd cluster that it can break. Only the test's own assertions judge.
+//
+//   - [Run] starts three members in virtual time, where a minute takes milliseconds.
+//   - [Explore] repeats a test for each order of its callers' requests, and for each fault at one of them.
+//   - [Start] starts three members in real time on loopback, for code with sockets of its own, or a child process.
+//
+// Code under test needs only [Cluster.Endpoints] or [Cluster.Client]. The faults are those of package fault:
+//
+//	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+//		cache := OpenCache(t.Context(), etcd.Endpoints())
+//		etcd.Inject(fault.HangDisk(etcd.Watched()))
+//		etcd.Put("/limit", "18")
+//		time.Sleep(time.Minute)
+//		require.Equal(t, "18", cache.Get("/limit"))
+//	})
+//
+// Run and Explore call their body in a bubble of package synctest. They change the whole process, so they cannot run in a parallel test, or
+// while a cluster of Start lives. The guide is docs/etcdtest.md.
+package etcdtest
+
+import (
+	"testing"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/embedded"
+	"github.com/stormwatch/stormwatch/harness/inprocess"
+	"github.com/stormwatch/stormwatch/harness/process"
+)
+
+// Run calls body with a new cluster in virtual time, and blocks until the cluster has stopped. The body must use the t that it is given,
+// which belongs to the bubble. If the test fails, Run logs the timeline of faults, leaders and watches, and calls t.FailNow.
+func Run(t *testing.T, body func(t *testing.T, etcd *Cluster), options ...Options) {
+	t.Helper()
+	b := &bubble{options: resolve(t, options, 3), body: body}
+	requireVirtual(t, b.options)
+
+	if err := b.run(t); err != nil {
+		t.Error(err)
+	}
+	if t.Failed() {
+		b.fixture.Load().logTimeline(t)
+		t.FailNow()
+	}
+	if b.skipped.Load() {
+		t.SkipNow()
+	}
+}
+
+// Start starts a cluster in real time on loopback, and stops it when the test ends. If the test fails, it logs the timeline. Parallel tests
+// can each have a cluster.
+func Start(t testing.TB, options ...Options) *Cluster {
+	t.Helper()
+	o := resolve(t, options, 3)
+	if !inprocess.Variables.TryRLock() {
+		t.Fatal("etcdtest: Start cannot run beside virtual time: for a second cluster in Run or Explore, call StartAnother")
+	}
+	t.Cleanup(inprocess.Variables.RUnlock)
+
+	var engine harness.Engine = embedded.Engine{}
+	if o.Version != "" {
+		engine = process.New(t, o.Version)
+	}
+	f := newFixture(t, engine, o)
+	t.Cleanup(func() {
+		t.Helper()
+		f.finish()
+		f.closeClients()
+		f.close()
+		if t.Failed() {
+			f.logTimeline(t)
+		}
+	})
+	return f.startCluster(firstCluster)
+}

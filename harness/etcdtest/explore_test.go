@@ -1,0 +1,227 @@
+package etcdtest_test
+
+import (
+	"context"
+	"errors"
+	"math"
+	"runtime"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/client/v3/concurrency"
+	recipe "go.etcd.io/etcd/client/v3/experimental/recipes"
+
+	"github.com/stormwatch/stormwatch/harness/etcdtest"
+	"github.com/stormwatch/stormwatch/internal/testutil"
+)
+
+var (
+	onlyOrders = etcdtest.Options{NoFaults: true}
+	everyOrder = etcdtest.Options{NoFaults: true, Deviations: math.MaxInt}
+)
+
+// addTwice races two calls that each add one to the counter.
+func addTwice(t *testing.T, etcd *etcdtest.Cluster, add func(context.Context, *clientv3.Client) error) {
+	client := etcd.Client()
+	var a, b error
+	etcd.Race(func() { a = add(t.Context(), client) }, func() { b = add(t.Context(), client) })
+	if err := errors.Join(a, b); err != nil {
+		require.True(t, etcd.Faulted(), err)
+		return
+	}
+	require.Equal(t, "2", etcd.Get("/counter"))
+}
+
+// writer returns a caller that puts a key for each letter.
+type writer func(letters string) func()
+
+// orders returns for each run the order in which etcd has applied the writes.
+func orders(t *testing.T, callers func(writer) []func()) (all []string) {
+	etcdtest.Explore(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		client := etcd.Client()
+		etcd.Race(callers(func(letters string) func() {
+			return func() {
+				for _, letter := range letters {
+					must(client.Put(t.Context(), string(letter), ""))
+				}
+			}
+		})...)
+
+		order := ""
+		byRevision := clientv3.WithSort(clientv3.SortByModRevision, clientv3.SortAscend)
+		for _, kv := range must(client.Get(t.Context(), "a", clientv3.WithFromKey(), byRevision)).Kvs {
+			order += string(kv.Key)
+		}
+		all = append(all, order)
+	}, everyOrder)
+	return all
+}
+
+func TestEachOrderRunsOnce(t *testing.T) {
+	got := orders(t, func(put writer) []func() { return []func(){put("ab"), put("xyz")} })
+	require.ElementsMatch(t, []string{"abxyz", "axbyz", "axybz", "axyzb", "xabyz", "xaybz", "xayzb", "xyabz", "xyazb", "xyzab"}, got)
+	require.Equal(t, "abxyz", got[0])
+}
+
+func TestThreeCallersHaveSixOrders(t *testing.T) {
+	got := orders(t, func(put writer) []func() { return []func(){put("a"), put("b"), put("c")} })
+	require.ElementsMatch(t, []string{"abc", "acb", "bac", "bca", "cab", "cba"}, got)
+}
+
+func TestGoroutinesOfOneCallerAreOrdered(t *testing.T) {
+	got := orders(t, func(put writer) []func() {
+		return []func(){func() {
+			go put("ab")()
+			go put("x")()
+		}}
+	})
+	require.ElementsMatch(t, []string{"abx", "axb", "xab"}, got)
+}
+
+func TestEitherCallerGetsAMutexFirst(t *testing.T) {
+	got := orders(t, func(put writer) []func() {
+		var mu sync.Mutex
+		locked := func(f func()) func() {
+			return func() {
+				mu.Lock()
+				defer mu.Unlock()
+				f()
+			}
+		}
+		return []func(){locked(put("ab")), locked(put("xy"))}
+	})
+	require.Equal(t, []string{"abxy", "xyab"}, got)
+}
+
+func TestHeldRequestKeepsItsDeadline(t *testing.T) {
+	etcdtest.Explore(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		addTwice(t, etcd, func(ctx context.Context, client *clientv3.Client) error {
+			ctx, cancel := context.WithTimeout(ctx, time.Millisecond)
+			defer cancel()
+			return Add(ctx, client)
+		})
+	})
+}
+
+// The barrier names its keys after the time, and each caller waits for the other on a watch.
+func TestDoubleBarrierPasses(t *testing.T) {
+	testutil.SkipIfShort(t)
+	etcdtest.Explore(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		newCaller := func() func() {
+			barrier := recipe.NewDoubleBarrier(must(concurrency.NewSession(etcd.Client())), "/barrier", 2)
+			return func() {
+				require.NoError(t, barrier.Enter())
+				require.NoError(t, barrier.Leave())
+			}
+		}
+		etcd.Race(newCaller(), newCaller())
+	}, onlyOrders)
+}
+
+func TestPollingCallerLetsItsPartnerRun(t *testing.T) {
+	etcdtest.Explore(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		client := etcd.Client()
+		polls := 0
+		etcd.Race(func() {
+			for must(client.Get(t.Context(), "/ready")).Count == 0 {
+				polls++
+			}
+		}, func() { must(client.Put(t.Context(), "/ready", "")) })
+		require.Less(t, polls, 100)
+	}, etcdtest.Options{NoFaults: true, Deviations: 1})
+}
+
+// addUnderLock is addBlindly under an etcd lock, which it releases by closing its session.
+func addUnderLock(ctx context.Context, client *clientv3.Client) error {
+	session, err := concurrency.NewSession(client, concurrency.WithTTL(5))
+	if err != nil {
+		return err
+	}
+	defer session.Close()
+	if err := concurrency.NewMutex(session, "/lock").Lock(ctx); err != nil {
+		return err
+	}
+	return addBlindly(ctx, client)
+}
+
+func TestLockSurvivesFailedRequestsAndDeath(t *testing.T) {
+	testutil.SkipIfShort(t)
+	etcdtest.Explore(t, func(t *testing.T, etcd *etcdtest.Cluster) { addTwice(t, etcd, addUnderLock) }, etcdtest.Options{KillCallers: true})
+}
+
+func TestDeadCallerLosesItsLease(t *testing.T) {
+	var outcomes []string
+	etcdtest.Explore(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		client := etcd.Client()
+		session := must(concurrency.NewSession(client, concurrency.WithTTL(5)))
+		must(client.Put(t.Context(), "/owner", "alive", clientv3.WithLease(session.Lease())))
+		etcd.Race(func() {
+			for t.Context().Err() == nil {
+				if _, err := client.KeepAliveOnce(t.Context(), session.Lease()); err == nil {
+					return
+				}
+			}
+		})
+		time.Sleep(10 * time.Second)
+		outcomes = append(outcomes, etcd.Get("/owner"))
+	}, etcdtest.Options{KillCallers: true})
+	require.Equal(t, []string{"alive", "alive", ""}, outcomes, "without a fault, refused, killed")
+}
+
+// manyRuns explores two callers that have more orders than runs.
+func manyRuns(t *testing.T, runs int, each func()) {
+	etcdtest.Explore(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		each()
+		client := etcd.Client()
+		must(concurrency.NewSession(client))
+		openPlainCache(t.Context(), etcd.Endpoints())
+		writes := func() {
+			for range 8 {
+				must(client.Put(t.Context(), "/limit", ""))
+			}
+		}
+		etcd.Race(writes, writes)
+	}, etcdtest.Options{NoFaults: true, Deviations: math.MaxInt, Runs: runs})
+}
+
+func TestMemoryStaysFlat(t *testing.T) {
+	testutil.SkipIfShort(t)
+	runs := 200
+	if *all {
+		runs = 10_000
+	}
+	var heap, goroutines []int
+	n := 0
+	manyRuns(t, runs, func() {
+		n++
+		if n%(runs/4) == 0 {
+			var stats runtime.MemStats
+			runtime.GC()
+			runtime.GC() // which also empties the pools
+			runtime.ReadMemStats(&stats)
+			heap = append(heap, int(stats.HeapAlloc))
+			goroutines = append(goroutines, runtime.NumGoroutine())
+		}
+	})
+
+	t.Logf("after each quarter of %d runs: %d bytes, %d goroutines", n, heap, goroutines)
+	require.Less(t, slices.Max(goroutines)-goroutines[0], 10)
+	require.Less(t, (heap[3]-heap[0])/runs, 2000, "bytes per run")
+}
+
+func BenchmarkExplore(b *testing.B) {
+	runs := 0
+	for b.Loop() {
+		require.True(b, passes(func(t *testing.T) {
+			etcdtest.Explore(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+				runs++
+				addTwice(t, etcd, Add)
+			})
+		}))
+	}
+	b.ReportMetric(b.Elapsed().Seconds()*1000/float64(runs), "ms/run")
+}

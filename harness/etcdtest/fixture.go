@@ -1,0 +1,151 @@
+package etcdtest
+
+import (
+	"slices"
+	"sync"
+	"testing"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/engine"
+	"github.com/stormwatch/stormwatch/harness/internal/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/explore"
+	"github.com/stormwatch/stormwatch/harness/internal/hooks"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+const (
+	firstCluster = "alpha"
+	// testClient is the number that faults have for all clients of a test.
+	testClient = 1
+)
+
+// world is a harness.World without a manager; harness/bare.go describes its methods.
+type world interface {
+	StartCluster(harness.Spec) (*harness.Cluster, error)
+	BeginFault(harness.Fault) (heal func() error, err error)
+	Resolve(harness.Ref) (*harness.Member, error)
+	Note(format string, args ...any)
+	Snapshot() *record.Record
+	Err() error
+	Close() error
+	Abandon() error
+}
+
+// fixture is what the clusters of one test, or of one run of Explore, share.
+type fixture struct {
+	t       testing.TB
+	options Options
+	world   world
+	run     *explore.Run // nil outside Explore
+	env     explore.Env
+
+	mu       sync.Mutex
+	clients  []*clientv3.Client
+	heals    []func() error // one for each fault so far
+	timeline *record.Record // the record before the cleanup; nil until then
+}
+
+func newFixture(t testing.TB, e harness.Engine, o Options) *fixture {
+	t.Helper()
+	f := &fixture{t: t, options: o}
+	open := hooks.OpenWorld.(func(harness.Engine, uint64, func(error)) (any, error))
+	w, err := open(e, o.Seed, f.must)
+	f.must(err)
+	f.world = w.(world)
+	return f
+}
+
+// must ends the test if there is an error.
+func (f *fixture) must(err error) {
+	if err != nil {
+		f.t.Helper()
+		f.t.Fatalf("etcdtest: %v", err)
+	}
+}
+
+func (f *fixture) startCluster(name string) *Cluster {
+	f.t.Helper()
+	started, err := f.world.StartCluster(harness.Spec{Name: name, Members: f.options.Members})
+	f.must(err)
+
+	c := &Cluster{fixture: f, cluster: started}
+	if proxies, ok := cluster.Servers(started).(engine.Doors); ok {
+		c.proxy = proxies.Doors(testClient)
+	}
+	return c
+}
+
+// newClient returns a client that closeClients closes.
+func (f *fixture) newClient(endpoints ...string) *clientv3.Client {
+	f.t.Helper()
+	client, err := clientv3.New(clientv3.Config{Endpoints: endpoints, Logger: zap.NewNop()})
+	f.must(err)
+
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.clients = append(f.clients, client)
+	return client
+}
+
+// hasInjected reports whether the test has injected a fault. A fixture that could not be made is nil.
+func (f *fixture) hasInjected() bool {
+	if f == nil {
+		return false
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return len(f.heals) > 0
+}
+
+// finish ends the timeline, and heals the faults. It logs those that never met their request.
+func (f *fixture) finish() {
+	f.t.Helper()
+	f.mu.Lock()
+	f.timeline = f.world.Snapshot()
+	heals := slices.Clone(f.heals)
+	f.mu.Unlock()
+
+	if err := f.world.Err(); err != nil {
+		f.t.Errorf("etcdtest: %v", err)
+	}
+	for _, heal := range slices.Backward(heals) {
+		_ = heal() // the cluster is about to stop
+	}
+	for _, untested := range f.world.Snapshot().Checks {
+		f.t.Logf("etcdtest: %s", untested.Evidence)
+	}
+}
+
+func (f *fixture) closeClients() {
+	f.mu.Lock()
+	clients := slices.Clone(f.clients)
+	f.mu.Unlock()
+	for _, client := range clients {
+		_ = client.Close() // the test may have closed it
+	}
+}
+
+func (f *fixture) close() {
+	if err := f.world.Close(); err != nil {
+		f.t.Errorf("etcdtest: stop the cluster: %v", err)
+	}
+}
+
+func (f *fixture) logTimeline(t testing.TB) {
+	t.Helper()
+	if f == nil {
+		return
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.timeline == nil { // the bubble was abandoned, and its time is unknown outside it
+		f.timeline = f.world.Snapshot()
+		if events := f.timeline.Events(record.TranscriptOptions{}); len(events) > 1 {
+			f.timeline.End = events[len(events)-2].At
+		}
+	}
+	t.Logf("timeline:\n%s", f.timeline.Transcript(record.TranscriptOptions{}))
+}

@@ -1,0 +1,90 @@
+package etcdtest
+
+import (
+	"cmp"
+	"testing"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/internal/explore"
+)
+
+// Options are the optional last argument of [Run], [Explore] and [Start].
+type Options struct {
+	// Members is the size of each cluster: 1, 3 or 5. Zero: 3. Explore always has 1.
+	Members int
+	// Seed decides elections and the jitter of faults in virtual time.
+	Seed uint64
+	// Timeout is how much virtual time a body may take. Zero: an hour.
+	Timeout time.Duration
+	// Version makes Start run another etcd, such as "3.5.21". It needs Linux, and builds that version once. Empty: the built-in etcd.
+	Version string
+
+	// The other fields are for Explore.
+
+	// Deviations is how many switches between callers and faults a run may have. Zero: one more than Faults. For no bound, use math.MaxInt.
+	Deviations int
+	// Faults is how many of them may be faults. Zero: 1.
+	Faults int
+	// NoFaults leaves only the orders.
+	NoFaults bool
+	// Runs is how many runs there are at most. Zero: 2,000.
+	Runs int
+	// Steps is how many steps of a run can deviate. A caller that has not returned after 50 times as many fails. Zero: 200.
+	Steps int
+
+	// ExpireLeases adds a fault: the leases that a caller has granted or used expire before one of its requests.
+	ExpireLeases bool
+	// DelayWrites adds a fault: a write times out, and is applied later, at the latest when Race returns.
+	DelayWrites bool
+	// KillCallers adds a fault: a caller dies. Its later requests fail without reaching etcd, and its leases are no longer renewed. It
+	// need not return.
+	KillCallers bool
+
+	_ struct{}
+}
+
+// resolve returns the options with their defaults, or ends the test if they are invalid.
+func resolve(t testing.TB, options []Options, members int) Options {
+	t.Helper()
+	var o Options
+	if len(options) > 0 {
+		o = options[0]
+	}
+	switch {
+	case len(options) > 1:
+		t.Fatalf("etcdtest: got %d Options: set all fields in one", len(options))
+	case min(o.Deviations, o.Faults, o.Runs, o.Steps) < 0 || o.Timeout < 0:
+		t.Fatal("etcdtest: a bound in Options is negative: use zero for the default, or math.MaxInt for no bound")
+	case o.NoFaults && o.Faults+len(o.optionalFaults()) > 0:
+		t.Fatal("etcdtest: Options has NoFaults, and also asks for faults: remove one of them")
+	}
+
+	o.Members = cmp.Or(o.Members, members)
+	o.Timeout = cmp.Or(o.Timeout, time.Hour)
+	o.Faults = cmp.Or(o.Faults, 1)
+	o.Deviations = cmp.Or(o.Deviations, max(o.Faults, o.Faults+1)) // the sum may overflow
+	o.Runs = cmp.Or(o.Runs, 2000)
+	o.Steps = cmp.Or(o.Steps, 200)
+	return o
+}
+
+// faults returns the faults that Explore tries.
+func (o Options) faults() []explore.Fault {
+	if o.NoFaults {
+		return nil
+	}
+	return append([]explore.Fault{explore.Refused, explore.Lost}, o.optionalFaults()...)
+}
+
+func (o Options) optionalFaults() (faults []explore.Fault) {
+	if o.ExpireLeases {
+		faults = append(faults, explore.Expired)
+	}
+	if o.DelayWrites {
+		faults = append(faults, explore.Delayed)
+	}
+	if o.KillCallers {
+		faults = append(faults, explore.Killed)
+	}
+	return faults
+}

@@ -1,0 +1,124 @@
+package etcdtest
+
+import (
+	"cmp"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/internal/explore"
+	"github.com/stormwatch/stormwatch/harness/internal/goroutine"
+)
+
+// stall is a bubble in which nothing can run, and whose clock cannot move.
+type stall struct {
+	external []goroutine.Info // these wait for a socket or a channel outside the bubble
+	waiters  []goroutine.Info // these wait for a mutex
+	holders  []goroutine.Info // these might release it, if the clock moved
+	// inherited means that the mutex may have stayed locked since an earlier bubble stalled.
+	inherited bool
+}
+
+// findStall returns nil unless a bubble is stalled now.
+func findStall(bubble uint64) *stall {
+	var s stall
+	var durable []goroutine.Info
+	var earlier []string // the mutexes that other bubbles wait for
+	for _, g := range goroutine.All() {
+		switch {
+		case g.Bubble == 0:
+		case g.Bubble != bubble:
+			if g.WaitsForMutex() {
+				earlier = append(earlier, mutexOf(g))
+			}
+		case g.IsBusy():
+			return nil
+		case g.WaitsForMutex():
+			s.waiters = append(s.waiters, g)
+		case g.IsDurable():
+			durable = append(durable, g)
+		default:
+			s.external = append(s.external, g)
+		}
+	}
+	if len(s.waiters)+len(s.external) == 0 {
+		return nil
+	}
+
+	s.holders = slices.DeleteFunc(durable, func(g goroutine.Info) bool { return !s.mayRelease(g) })
+	s.inherited = slices.ContainsFunc(s.waiters, func(g goroutine.Info) bool { return slices.Contains(earlier, mutexOf(g)) })
+	return &s
+}
+
+// mutexOf returns the address of the mutex that a goroutine waits for. If its stack does not show that, it returns the line that waits.
+func mutexOf(g goroutine.Info) string {
+	for _, f := range g.Frames {
+		if strings.HasSuffix(f.Function, "Mutex).lockSlow") {
+			return f.Arguments
+		}
+	}
+	return g.Callers()[0].Position
+}
+
+// mayRelease reports whether a goroutine may hold the mutex, and continue once time passes. Go does not record who holds a mutex, so any
+// goroutine in the code under test may, or in the package that waits.
+func (s *stall) mayRelease(g goroutine.Info) bool {
+	const race = "github.com/stormwatch/stormwatch/harness/etcdtest.(*Cluster).Race"
+	if g.Calls(race) || strings.HasPrefix(g.State, "sync.WaitGroup") {
+		return false // it waits only for other goroutines
+	}
+	for _, waiter := range s.waiters {
+		folder := path.Dir(waiter.Callers()[0].Position)
+		samePackage := func(f goroutine.Frame) bool { return path.Dir(f.Position) == folder }
+		if !waiter.Callers()[0].IsUnderTest() && slices.ContainsFunc(g.Frames, samePackage) {
+			return true
+		}
+	}
+	return g.IsUnderTest()
+}
+
+// patience returns how long the stall must last to count. Something outside the bubble may still answer.
+func (s *stall) patience() time.Duration {
+	if len(s.external) > 0 {
+		return 5 * time.Second
+	}
+	return 2 * lookInterval
+}
+
+// isDeadlock reports whether the code would hang in real time too.
+func (s *stall) isDeadlock() bool { return len(s.external)+len(s.holders) == 0 && !s.inherited }
+
+func (s *stall) Error() string {
+	switch {
+	case s.isDeadlock():
+		return "deadlock: nothing is left to release a mutex\n" + describeWaits(s.waiters)
+	case len(s.external) > 0:
+		return "a wait for something outside the bubble stops virtual time; make contexts and channels in the body, " +
+			"and use etcdtest.Start for code with sockets of its own\n" + describeWaits(s.external)
+	case len(s.holders) == 0:
+		return "a mutex stops virtual time, and an earlier run may have left it locked; make it in the body\n" + describeWaits(s.waiters)
+	}
+	return fmt.Sprintf("a mutex stops virtual time while its holder waits; lock with a channel, or use etcdtest.Start\n%s\n"+
+		"unless an Unlock is missing, one of these holds it:\n%s", describeWaits(s.waiters), describeWaits(s.holders))
+}
+
+// describeWaits returns a line for each place at which goroutines wait.
+func describeWaits(all []goroutine.Info) string {
+	var lines []string
+	for _, g := range all {
+		who := "a goroutine"
+		if caller := explore.CallerOf(g); caller != "" {
+			who = "caller " + caller
+		}
+		site := cmp.Or(goroutine.Site(g.Frames), g.Creator)
+		if g.IsBusy() {
+			lines = append(lines, fmt.Sprintf("  %s runs at %s", who, site))
+			continue
+		}
+		lines = append(lines, fmt.Sprintf("  %s waits at %s (%s)", who, site, strings.TrimSuffix(g.State, " (durable)")))
+	}
+	slices.Sort(lines)
+	return strings.Join(slices.Compact(lines), "\n")
+}

@@ -1,0 +1,70 @@
+package explore
+
+import (
+	"fmt"
+	"slices"
+	"sync"
+)
+
+// Run is one execution of a test's body under a plan. Its methods are safe for concurrent use.
+type Run struct {
+	plan     Plan
+	faults   []Fault
+	maxSteps int
+
+	mu      sync.Mutex // guards the fields below, and those of its races, callers and calls. Nothing waits while it holds mu
+	cursor  cursor
+	callers map[string]*caller // by their label
+	race    *race              // nil outside Race
+	events  []event
+	faulted bool
+}
+
+// NewRun returns a run that offers these faults, and other choices, during its first maxSteps steps.
+func NewRun(plan Plan, faults []Fault, maxSteps int) *Run {
+	return &Run{plan: plan, faults: faults, maxSteps: maxSteps, cursor: cursor{remaining: plan}, callers: map[string]*caller{}}
+}
+
+func (r *Run) locked(f func()) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	f()
+}
+
+// Faulted reports whether a fault has happened so far.
+func (r *Run) Faulted() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.faulted
+}
+
+// Steps returns the number of steps so far.
+func (r *Run) Steps() int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.cursor.steps
+}
+
+// CheckPlan returns an error if a run that is over has not made all its deviations.
+func (r *Run) CheckPlan() error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if len(r.cursor.remaining) == 0 {
+		return nil
+	}
+	return fmt.Errorf("the run left its plan before %s: the callers did not repeat the requests of the run that found it",
+		r.cursor.remaining[:1])
+}
+
+// FurtherPlans returns the run's plan with each deviation that it could have made after its last.
+func (r *Run) FurtherPlans() []Plan {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	var plans []Plan
+	for _, d := range r.cursor.further {
+		if d.Step <= r.maxSteps {
+			plans = append(plans, append(slices.Clip(r.plan), d))
+		}
+	}
+	return plans
+}
