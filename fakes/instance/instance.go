@@ -35,14 +35,9 @@ func (i *Instance) Run(ctx context.Context, l *harness.Ledger) error {
 	pace := l.Pace()
 	defer pace.End()
 	for {
-		if err := i.runCycle(ctx, l, pace); err == nil {
-			continue
-		} else if !errors.Is(err, harness.ErrLeaseLost) {
+		// An instance that lost its lease starts again, even while the load is paused: a restore may have brought back its old key.
+		if err := i.runCycle(ctx, l, pace); err != nil && !errors.Is(err, harness.ErrLeaseLost) {
 			return err
-		}
-		// An instance that lost its lease starts again, but not while the load is paused.
-		if !pace.TryNext() && !pace.Next(ctx) {
-			return ctx.Err()
 		}
 	}
 }
@@ -57,7 +52,6 @@ func (i *Instance) runCycle(ctx context.Context, l *harness.Ledger, pace *harnes
 	if err := i.announce(ctx, l, lease); err != nil {
 		return err
 	}
-	pace.End()
 	alive, err := i.holdLease(ctx, l, pace, lease)
 	if err == nil {
 		err = l.Write(ctx, i.Subject, "", i.Withdraw...)
