@@ -50,6 +50,7 @@ func requireVirtual(t *testing.T, o Options) {
 			"and call t.Parallel before Start, not after")
 	}
 	inprocess.Variables.Unlock()
+	t.Context().Done() // makes its channel here: if a body made it, the next bubble that uses it would crash the process
 }
 
 // trySetenv is t.Setenv, but returns false in a parallel test.
@@ -64,6 +65,7 @@ type bubble struct {
 	options  Options
 	body     func(*testing.T, *Cluster)
 	explored *explore.Run // nil outside Explore
+	idle     *idleLines
 
 	connections connections
 	fixture     atomic.Pointer[fixture]
@@ -124,6 +126,7 @@ func (b *bubble) test(t *testing.T, engine *virtual.Engine) {
 	b.id.Store(current.ID)
 	f := newFixture(t, engine, b.options)
 	f.run = b.explored
+	f.idle = b.idle
 	b.fixture.Store(f)
 	t.Cleanup(func() { b.close(f) })
 
@@ -195,11 +198,11 @@ func (b *bubble) await() error {
 		}
 		unmoved += lookInterval
 		if unmoved >= busyLimit {
-			return fmt.Errorf("virtual time has stood still for %v: it passes only while all goroutines wait, so give each loop a pause\n%s",
+			return fmt.Errorf("virtual time has stood still for %v: it passes only while all goroutines wait, so loops must pause\n%s",
 				busyLimit, describeWaits(b.testGoroutines()))
 		}
 
-		found := findStall(b.id.Load())
+		found := findStall(b.id.Load(), b.idle)
 		if found == nil {
 			stalled = 0
 			continue

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/stormwatch/stormwatch/harness"
@@ -105,7 +106,7 @@ func (c *Cluster) Inject(f harness.Fault) (heal func()) {
 		return func() {}
 	}
 
-	time.Sleep(time.Nanosecond) // so the timeline has the fault after what came before it
+	fixture.awaitTurn(nil)
 	end, err := fixture.world.BeginFault(f)
 	if err != nil {
 		fixture.t.Fatalf("etcdtest: %s: %v", f, err)
@@ -122,6 +123,7 @@ func (c *Cluster) Inject(f harness.Fault) (heal func()) {
 	fixture.heals = append(fixture.heals, end)
 	return func() {
 		fixture.t.Helper()
+		fixture.awaitTurn(nil)
 		fixture.must(end())
 	}
 }
@@ -140,9 +142,11 @@ func (c *Cluster) successor(f harness.Fault) *harness.Member {
 	return m
 }
 
-// Put writes a key once. It bypasses the faults on clients, and waits out an election.
+// Put writes a key once. It bypasses the faults on clients, and waits out an election. In a caller of Race, it is a step.
 func (c *Cluster) Put(key, value string) {
 	c.fixture.t.Helper()
+	c.fixture.awaitTurn(&pb.PutRequest{Key: []byte(key)})
+
 	// An attempt that times out may be applied at any time, so each one is valid only for the revision that the key had.
 	revision := int64(0)
 	uncertain := false
@@ -173,6 +177,7 @@ func (c *Cluster) Put(key, value string) {
 // Get returns the current value of a key, or "" if there is none. Like Put, it bypasses the faults.
 func (c *Cluster) Get(key string) (value string) {
 	c.fixture.t.Helper()
+	c.fixture.awaitTurn(&pb.RangeRequest{Key: []byte(key)})
 	c.request("get", key, func(ctx context.Context, d harness.Direct) error {
 		response, err := d.Get(ctx, key)
 		if err == nil && len(response.Kvs) > 0 {
@@ -192,7 +197,7 @@ func (c *Cluster) request(verb, key string, attempt func(context.Context, harnes
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	if err := c.cluster.Ask(ctx, attempt); err != nil {
-		c.fixture.t.Fatalf("etcdtest: %s %s: no quorum has served it within %v: %v", verb, format.Value(key), patience, err)
+		c.fixture.t.Fatalf("etcdtest: %s %s failed for %v: %v", verb, format.Value(key), patience, err)
 	}
 }
 

@@ -31,7 +31,7 @@ import (
 // which belongs to the bubble. If the test fails, Run logs the timeline of faults, leaders and watches, and calls t.FailNow.
 func Run(t *testing.T, body func(t *testing.T, etcd *Cluster), options ...Options) {
 	t.Helper()
-	b := &bubble{options: resolve(t, options, 3), body: body}
+	b := &bubble{options: resolve(t, options, 3), body: body, idle: new(idleLines)}
 	requireVirtual(t, b.options)
 
 	if err := b.run(t); err != nil {

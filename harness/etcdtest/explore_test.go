@@ -3,6 +3,7 @@ package etcdtest_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math"
 	"runtime"
 	"slices"
@@ -95,6 +96,47 @@ func TestEitherCallerGetsAMutexFirst(t *testing.T) {
 		return []func(){locked(put("ab")), locked(put("xy"))}
 	})
 	require.Equal(t, []string{"abxy", "xyab"}, got)
+}
+
+func TestCallersWithEqualTimersRace(t *testing.T) {
+	for _, shared := range []bool{false, true} {
+		t.Run(fmt.Sprint("mutex=", shared), func(t *testing.T) {
+			got := orders(t, func(put writer) []func() {
+				var mu sync.Mutex
+				later := func(f func()) func() {
+					return func() {
+						time.Sleep(time.Second)
+						if shared {
+							mu.Lock()
+							defer mu.Unlock()
+						}
+						f()
+					}
+				}
+				return []func(){later(put("ab")), later(put("x"))}
+			})
+			require.Equal(t, !shared, slices.Contains(got, "axb"), got)
+		})
+	}
+}
+
+func TestPutOfACallerIsAStep(t *testing.T) {
+	var counters []string
+	etcdtest.Explore(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		etcd.Race(func() { require.NoError(t, addBlindly(t.Context(), etcd.Client())) }, func() { etcd.Put("/counter", "7") })
+		counters = append(counters, etcd.Get("/counter"))
+	}, onlyOrders)
+	require.Equal(t, []string{"7", "8", "1"}, counters)
+}
+
+func TestLibraryMayCacheClientsByEndpoint(t *testing.T) {
+	clients := map[string]*clientv3.Client{}
+	etcdtest.Explore(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		endpoint := etcd.Endpoints()[0]
+		require.NotContains(t, clients, endpoint)
+		clients[endpoint] = etcd.Client()
+		addTwice(t, etcd, Add)
+	}, onlyOrders)
 }
 
 func TestHeldRequestKeepsItsDeadline(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
@@ -41,6 +42,7 @@ type fixture struct {
 	world   world
 	run     *explore.Run // nil outside Explore
 	env     explore.Env
+	idle    *idleLines
 
 	mu       sync.Mutex
 	clients  []*clientv3.Client
@@ -76,6 +78,16 @@ func (f *fixture) startCluster(name string) *Cluster {
 		c.proxy = proxies.Doors(testClient)
 	}
 	return c
+}
+
+// awaitTurn puts an action of the test in order. In Explore a caller's request is a step. Elsewhere the action gets a millisecond of its
+// own, by which the timeline is sorted. request is nil for a fault.
+func (f *fixture) awaitTurn(request any) {
+	if f.run == nil {
+		time.Sleep(time.Millisecond)
+	} else if request != nil {
+		f.run.AwaitStep(request)
+	}
 }
 
 // newClient returns a client that closeClients closes.

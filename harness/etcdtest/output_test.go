@@ -60,9 +60,20 @@ func TestPassSaysWhatItCovered(t *testing.T) {
 }
 
 func TestPassNamesItsLimits(t *testing.T) {
-	if inChild(t, "PASS", `3 runs passed.*incomplete: cut short by Options.Runs; 3 explored only up to step 2`) {
+	if inChild(t, "PASS", `3 runs passed.*limits: cut short by Options.Runs; 3 explored only up to step 2`) {
 		exploreAdd(t, Add, etcdtest.Options{Runs: 3, Steps: 2})
 	}
+}
+
+func TestPassNamesOtherGoroutines(t *testing.T) {
+	if !inChild(t, "PASS", `in 1, goroutines from before Race made requests`) {
+		return
+	}
+	etcdtest.Explore(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		work := make(chan string)
+		go func() { must(etcd.Client().Get(t.Context(), <-work)) }()
+		etcd.Race(func() { work <- "/" + etcd.Get("/job") })
+	})
 }
 
 func TestLostUpdateReadsAsAStory(t *testing.T) {
@@ -181,7 +192,10 @@ func addUnderMutex(mu *sync.Mutex, onError func(*sync.Mutex)) func(context.Conte
 }
 
 func exploreMutex(t *testing.T, onError func(*sync.Mutex)) {
-	etcdtest.Explore(t, func(t *testing.T, etcd *etcdtest.Cluster) { addTwice(t, etcd, addUnderMutex(new(sync.Mutex), onError)) })
+	etcdtest.Explore(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		openPlainCache(t.Context(), etcd.Endpoints()) // an idle goroutine, which does not hold the mutex
+		addTwice(t, etcd, addUnderMutex(new(sync.Mutex), onError))
+	})
 }
 
 func unlockLater(mu *sync.Mutex) {
@@ -190,7 +204,7 @@ func unlockLater(mu *sync.Mutex) {
 }
 
 func TestMutexHeldDuringRequestsPasses(t *testing.T) {
-	if inChild(t, "PASS", `14 runs passed, 12 with a fault; that is every run`) {
+	if inChild(t, "PASS", `14 runs passed, 12 with a fault; limits: in 14, Go chose`) {
 		exploreMutex(t, (*sync.Mutex).Unlock)
 	}
 }
@@ -202,7 +216,7 @@ func TestMissingUnlockFails(t *testing.T) {
 }
 
 func TestMutexThatStopsTheClockIsSkipped(t *testing.T) {
-	if inChild(t, "PASS", `--- SKIP: \w+/refused@1`, `a mutex stops virtual time`, `8 runs passed.*incomplete: 6 more skipped`) {
+	if inChild(t, "PASS", `--- SKIP: \w+/refused@1`, `a mutex stops virtual time`, `8 runs passed.*limits: 6 more skipped`) {
 		exploreMutex(t, unlockLater)
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/explore"
@@ -22,7 +24,7 @@ type stall struct {
 }
 
 // findStall returns nil unless a bubble is stalled now.
-func findStall(bubble uint64) *stall {
+func findStall(bubble uint64, idle *idleLines) *stall {
 	var s stall
 	var durable []goroutine.Info
 	var earlier []string // the mutexes that other bubbles wait for
@@ -47,7 +49,7 @@ func findStall(bubble uint64) *stall {
 		return nil
 	}
 
-	s.holders = slices.DeleteFunc(durable, func(g goroutine.Info) bool { return !s.mayRelease(g) })
+	s.holders = slices.DeleteFunc(durable, func(g goroutine.Info) bool { return !s.mayRelease(g) || idle.has(g) })
 	s.inherited = slices.ContainsFunc(s.waiters, func(g goroutine.Info) bool { return slices.Contains(earlier, mutexOf(g)) })
 	return &s
 }
@@ -77,6 +79,41 @@ func (s *stall) mayRelease(g goroutine.Info) bool {
 		}
 	}
 	return g.IsUnderTest()
+}
+
+// idleLines remembers where goroutines waited for a channel when a race began, as the loop over a watch does. One that still waits there
+// does not hold the callers' mutex: in the run without deviations, which began in the same way, they got it.
+type idleLines struct {
+	known atomic.Bool
+	lines sync.Map
+}
+
+// observe is called before a race with deviations. It looks only once, since all runs begin alike.
+func (i *idleLines) observe(bubble goroutine.Bubble) {
+	if i.known.Swap(true) {
+		return
+	}
+	bubble.Settle()
+	for _, g := range goroutine.InBubble(bubble.ID) {
+		if lines := channelWait(g); lines != "" && g.IsUnderTest() {
+			i.lines.Store(lines, nil)
+		}
+	}
+}
+
+func (i *idleLines) has(g goroutine.Info) bool {
+	_, ok := i.lines.Load(channelWait(g))
+	return ok
+}
+
+// channelWait returns all lines on the stack of a goroutine that waits for a channel, and "" for any other.
+func channelWait(g goroutine.Info) (lines string) {
+	if strings.HasPrefix(g.State, "chan receive") || strings.HasPrefix(g.State, "select") {
+		for _, f := range g.Frames {
+			lines += f.Position + "\n"
+		}
+	}
+	return lines
 }
 
 // patience returns how long the stall must last to count. Something outside the bubble may still answer.

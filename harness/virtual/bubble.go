@@ -56,7 +56,14 @@ func (e *Engine) Run(body func()) (err error) {
 	return b.run()
 }
 
-func init() { hooks.EnterVirtual = (*Engine).enter }
+func init() {
+	var bubbles atomic.Uint64
+	hooks.EnterVirtual = func(e *Engine, options ...grpc.DialOption) (func() error, error) {
+		// Some libraries keep a client for each list of endpoints, and one of an earlier bubble would crash the process.
+		e.port = fmt.Sprint(10_000 + bubbles.Add(1)%50_000)
+		return e.enter(options...)
+	}
+}
 
 // enter prepares the process for a bubble, see [hooks.EnterVirtual].
 func (e *Engine) enter(options ...grpc.DialOption) (leave func() error, err error) {

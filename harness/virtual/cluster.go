@@ -15,12 +15,13 @@ type cluster struct {
 	members.Cluster[*member]
 	// machines counts the starts of members: each is on another machine.
 	machines atomic.Int32
+	port     string // for clients
 	ctx      context.Context
 	cancel   context.CancelFunc
 }
 
-func newCluster(name string, env engine.Env) *cluster {
-	c := &cluster{Cluster: members.Cluster[*member]{Name: name, Env: env}}
+func newCluster(name, port string, env engine.Env) *cluster {
+	c := &cluster{Cluster: members.Cluster[*member]{Name: name, Env: env}, port: port}
 	c.New = func(name string) (*member, error) { return newMember(c, name), nil }
 	c.Dial, c.Background = c.dial, c.watchContacts
 	c.ctx, c.cancel = context.WithCancel(context.Background())

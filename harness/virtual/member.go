@@ -40,7 +40,7 @@ func newMember(c *cluster, name string) *member {
 	return m
 }
 
-func (c *cluster) clientAddress(member string) string { return member + "." + c.Name + ":2379" }
+func (c *cluster) clientAddress(member string) string { return member + "." + c.Name + ":" + c.port }
 
 // pointsTo returns the fault points that traffic from this member to another passes.
 func (m *member) pointsTo(to *member) []point.Path {

@@ -61,7 +61,9 @@ func (c *cluster) hasAddress(address string) bool {
 
 func (n *network) dialOptions() []grpc.DialOption {
 	return []grpc.DialOption{
-		grpc.WithContextDialer(n.dial), grpc.WithChainUnaryInterceptor(n.interceptUnary), grpc.WithChainStreamInterceptor(n.interceptStream),
+		grpc.WithContextDialer(n.dial),
+		grpc.WithChainUnaryInterceptor(n.interceptUnary),
+		grpc.WithChainStreamInterceptor(n.interceptStream),
 	}
 }
 

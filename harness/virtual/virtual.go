@@ -12,6 +12,7 @@
 package virtual
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"os"
@@ -25,6 +26,7 @@ import (
 type Engine struct {
 	t       *testing.T
 	seed    uint64
+	port    string   // of the members, for clients; empty: etcd's usual one
 	network *network // of the bubble that runs
 }
 
@@ -56,7 +58,7 @@ func (*Engine) Dir() string {
 // Start starts the members and blocks until all serve and agree on a leader. It must be called by the body of Run, with a ctx that was made
 // there: a goroutine that waits for a channel from outside the bubble stops virtual time.
 func (e *Engine) Start(ctx context.Context, spec engine.Spec, env engine.Env) (engine.Members, error) {
-	c := newCluster(spec.Name, env)
+	c := newCluster(spec.Name, cmp.Or(e.port, "2379"), env)
 	if err := c.Bootstrap(ctx, spec); err != nil {
 		return nil, errors.Join(err, c.Close())
 	}

@@ -1,14 +1,18 @@
 package explore
 
 import (
+	"slices"
 	"syscall"
 	"time"
 )
 
 // The clock moves a little between steps, or else keys and versions that are made from the time would collide.
 const (
-	startTime    = time.Millisecond
-	exploredTime = 10 * time.Microsecond
+	// tick is the time between two steps. It divides the usual durations, so a caller's timer fires when the race wakes too. If the caller
+	// then waits for a mutex, the race is not asleep, and can serve the holder.
+	tick = 10 * time.Microsecond
+	// startTicks pass between the starts of two callers.
+	startTicks = 100
 	// unexploredTime lets a lease expire while a caller polls for it without a pause.
 	unexploredTime = 10 * time.Millisecond
 )
@@ -18,25 +22,45 @@ func (r *race) stepTime() time.Duration {
 	if r.run.Steps() > r.run.maxSteps {
 		return unexploredTime
 	}
-	return exploredTime
+	return tick
 }
 
-// pause blocks until nothing can run, and lets at most d pass if the clock can move. It never runs down the deadline of a waiting request.
-func (r *race) pause(d time.Duration) {
+// pause blocks until nothing can run, and lets d pass. It returns false without that if a mutex stops the clock, or a waiting request would
+// lose more than half of its timeout.
+func (r *race) pause(d time.Duration) bool {
 	if !r.Bubble.Settle() {
+		r.run.locked(func() { r.run.gaps.Mutex = true })
 		starveWaiters()
-		return
+		return false
 	}
 
+	urgent := false
 	r.run.locked(func() {
-		for _, c := range r.waiting {
-			if !c.deadline.IsZero() {
-				d = min(d, time.Until(c.deadline)/100)
-			}
-		}
+		urgent = slices.ContainsFunc(r.waiting, func(c *call) bool { return !c.due.IsZero() && time.Until(c.due) < d })
 	})
+	if urgent {
+		return false
+	}
 	time.Sleep(d)
 	r.Bubble.Settle()
+	return true
+}
+
+// gather gives the other callers a moment after one has woken. Timers of the same length are as far apart as the starts of their callers.
+func (r *race) gather() {
+	for range len(r.callers) * startTicks {
+		waits := false
+		r.run.locked(func() {
+			isAsleep := func(c *caller) bool { return !c.returned && c.hasNoRequest() }
+			waits = len(r.waiting) > 0 && slices.ContainsFunc(r.callers, isAsleep)
+		})
+		if !waits || r.stepTime() != tick {
+			return
+		}
+		if !r.pause(tick) {
+			return
+		}
+	}
 }
 
 // starveWaiters lets a millisecond of real time pass. A sync.Mutex favours a goroutine that has waited for that long, so without this the
@@ -56,6 +80,7 @@ func wallClock() time.Duration {
 func (r *race) awaitChange() {
 	select {
 	case <-r.changed:
+		r.gather()
 	case <-time.After(time.Second):
 	}
 }

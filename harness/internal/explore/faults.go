@@ -39,7 +39,7 @@ var allFaults = []Fault{Refused, Lost, Expired, Delayed, Killed}
 
 // canHit reports whether the fault can happen to a call.
 func (f Fault) canHit(c *call) bool {
-	if c.late {
+	if c.late || c.conn == nil {
 		return false
 	}
 	switch f {
@@ -111,14 +111,19 @@ func (r *Run) delay(c *call) {
 	defer r.mu.Unlock()
 	late := *c
 	late.late = true
-	late.deadline = time.Time{}
+	late.due = time.Time{}
 	late.request = proto.Clone(c.request.(proto.Message))
 	late.response = proto.Clone(c.response.(proto.Message))
 	c.caller.race.waiting = append(c.caller.race.waiting, &late)
 }
 
+// faultContext marks the requests that a fault makes itself.
+var faultContext = context.WithValue(context.Background(), faultKey{}, true)
+
+type faultKey struct{}
+
 func (r *race) applyLate(c *call) {
-	err := r.Connect(c.conn).Invoke(context.Background(), c.method, c.request, c.response)
+	err := r.Connect(c.conn).Invoke(faultContext, c.method, c.request, c.response)
 	r.run.locked(func() { c.result = describeResult(c.response, err) })
 }
 
@@ -151,7 +156,7 @@ func (r *race) revokeLeases(c *caller) {
 	})
 	for _, id := range slices.Sorted(maps.Keys(leases)) {
 		client := pb.NewLeaseClient(r.Connect(leases[id]))
-		_, _ = client.LeaseRevoke(context.Background(), &pb.LeaseRevokeRequest{ID: id}) // it may be gone already
+		_, _ = client.LeaseRevoke(faultContext, &pb.LeaseRevokeRequest{ID: id}) // it may be gone already
 	}
 }
 

@@ -16,18 +16,18 @@ import (
 // call is a request of a caller.
 type call struct {
 	caller   *caller
-	conn     *grpc.ClientConn
-	method   string // gRPC's full name
+	conn     *grpc.ClientConn // nil if it bypasses the faults
+	method   string           // gRPC's full name
 	request  any
 	response any // what the response is read into; nil on a stream
 	site     func() string
 
-	deadline time.Time
-	arrival  int    // the number of steps before it arrived
-	watcher  uint64 // for a watch, the goroutine that waits for its creation
-	late     bool   // it is a write that has timed out for its caller
-	fault    chan Fault
-	result   string
+	due     time.Time // when half of its timeout is over; zero without one
+	arrival int       // the number of steps before it arrived
+	watcher uint64    // for a watch, the goroutine that waits for its creation
+	late    bool      // it is a write that has timed out for its caller
+	fault   chan Fault
+	result  string
 }
 
 var etcdMethodRE = regexp.MustCompile(`^/(etcdserverpb|v3lockpb|v3electionpb)\.`)
@@ -48,11 +48,23 @@ func (r *Run) interceptUnary(
 	ctx context.Context, method string, request, response any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, options ...grpc.CallOption,
 ) error {
 	send := func() error { return invoke(ctx, method, request, response, cc, options...) }
-	caller := r.currentCaller()
-	if caller == nil || !etcdMethodRE.MatchString(method) {
+	if !etcdMethodRE.MatchString(method) || ctx.Value(faultKey{}) != nil {
 		return send()
 	}
-	return r.pass(ctx, &call{caller: caller, conn: cc, method: method, request: request, response: response, site: goroutine.CallSite()}, send)
+	c := &call{caller: r.currentCaller(), conn: cc, method: method, request: request, response: response, site: goroutine.CallSite()}
+	if c.caller == nil {
+		r.locked(func() { r.gaps.OtherGoroutines = r.gaps.OtherGoroutines || r.race != nil })
+		return send()
+	}
+	return r.pass(ctx, c, send)
+}
+
+// AwaitStep makes a step of a request that bypasses the clients and the faults, if a caller makes it.
+func (r *Run) AwaitStep(request any) {
+	c := &call{caller: r.currentCaller(), request: request, site: goroutine.CallSite(), result: "ok"}
+	if c.caller != nil && r.enqueue(context.Background(), c) {
+		<-c.fault
+	}
 }
 
 // pass blocks until the call's step, and then sends it or lets it fail.
@@ -84,7 +96,9 @@ func (r *Run) enqueue(ctx context.Context, c *call) bool {
 		return false
 	}
 
-	c.deadline, _ = ctx.Deadline()
+	if deadline, ok := ctx.Deadline(); ok {
+		c.due = time.Now().Add(time.Until(deadline) / 2)
+	}
 	c.arrival = r.cursor.steps
 	c.fault = make(chan Fault, 1)
 	c.noteLeases(c.request)

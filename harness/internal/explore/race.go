@@ -63,6 +63,10 @@ type caller struct {
 
 func (c *caller) isDead() bool { return !c.diedAt.IsZero() }
 
+func (c *caller) hasNoRequest() bool {
+	return !slices.ContainsFunc(c.race.waiting, func(waiting *call) bool { return waiting.caller == c })
+}
+
 // Race calls each function in its own goroutine, and lets their requests through one at a time until all have returned. The error says
 // why one has not. It must be called in a bubble.
 func (r *Run) Race(env Env, functions []func()) error {
@@ -114,15 +118,12 @@ func (r *race) start(functions []func()) {
 	for n := range r.callers {
 		c := r.callers[(r.current+n)%len(r.callers)]
 		go c.call(functions[c.index])
-		r.pause(startTime)
+		r.pause(startTicks * tick)
 	}
 
 	r.run.mu.Lock()
 	defer r.run.mu.Unlock()
-	hasNoRequest := func(c *caller) bool {
-		return !slices.ContainsFunc(r.waiting, func(waiting *call) bool { return waiting.caller == c })
-	}
-	if r.current == 0 && slices.ContainsFunc(r.callers, hasNoRequest) {
+	if r.current == 0 && slices.ContainsFunc(r.callers, (*caller).hasNoRequest) {
 		r.run.cursor.offer(choices)
 	}
 }

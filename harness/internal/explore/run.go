@@ -18,6 +18,20 @@ type Run struct {
 	race    *race              // nil outside Race
 	events  []event
 	faulted bool
+	gaps    Gaps
+}
+
+// Gaps says what had an order of its own during a race, which no plan can change.
+type Gaps struct {
+	Mutex           bool // a goroutine waited for one
+	OtherGoroutines bool // made requests
+}
+
+// Gaps returns those of the run so far.
+func (r *Run) Gaps() Gaps {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.gaps
 }
 
 // NewRun returns a run that offers these faults, and other choices, during its first maxSteps steps.
@@ -30,6 +44,9 @@ func (r *Run) locked(f func()) {
 	defer r.mu.Unlock()
 	f()
 }
+
+// Deviates reports whether the plan has any deviation.
+func (r *Run) Deviates() bool { return len(r.plan) > 0 }
 
 // Faulted reports whether a fault has happened so far.
 func (r *Run) Faulted() bool {
@@ -52,7 +69,8 @@ func (r *Run) CheckPlan() error {
 	if len(r.cursor.remaining) == 0 {
 		return nil
 	}
-	return fmt.Errorf("the run left its plan before %s: the callers did not repeat the requests of the run that found it",
+	return fmt.Errorf("the run left its plan before %s: the callers did not repeat the requests of the run that found it, "+
+		"as happens with random pauses, the order of a map, or changed code",
 		r.cursor.remaining[:1])
 }
 

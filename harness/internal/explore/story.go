@@ -130,6 +130,10 @@ func describeResult(response any, err error) string {
 	case *pb.DeleteRangeResponse:
 		return fmt.Sprintf("deleted %d", r.GetDeleted())
 	case *pb.TxnResponse:
+		isWrite := func(op *pb.ResponseOp) bool { return op.GetResponsePut() != nil || op.GetResponseDeleteRange() != nil }
+		if !r.GetSucceeded() && slices.ContainsFunc(r.GetResponses(), isWrite) {
+			return "comparison failed, Else wrote"
+		}
 		if !r.GetSucceeded() {
 			return "comparison failed"
 		}
@@ -147,7 +151,8 @@ func (r *race) hangError(after string) error {
 			continue
 		}
 		if c.isAwaited() && strings.HasSuffix(g.Creator, "explore.(*race).start") {
-			lines = append(lines, fmt.Sprintf("caller %s has not returned after %s: it waits at %s", c.name, after, goroutine.Site(g.Frames)))
+			site := goroutine.Site(g.Frames)
+			lines = append(lines, fmt.Sprintf("caller %s has not returned after %s: it waits at %s", c.name, after, site))
 		}
 	}
 	slices.Sort(lines)
