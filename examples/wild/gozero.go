@@ -11,11 +11,11 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 )
 
-// goZero is go-zero's service discovery. It needs the embedded engine, because it creates its own clients without the dial options that
-// virtual time requires, and keeps them in a process-wide registry.
+// goZero is go-zero's service discovery. It waits for etcd while it holds a mutex, which can stop virtual time, and keeps its clients in a
+// process-wide registry.
 func goZero() harness.Candidate {
 	return harness.Candidate{
-		Name: "go-zero-discov", Summary: "github.com/zeromicro/go-zero/core/discov, Subscriber (embedded engine only)",
+		Name: "go-zero-discov", Summary: "github.com/zeromicro/go-zero/core/discov, Subscriber (use the embedded engine)",
 		Workloads: []*harness.Workload{addresses()}, Timing: plain,
 		New: func(s harness.Setup) (harness.Manager, error) {
 			logx.Disable()

@@ -14,8 +14,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/bound"
 )
 
-// vitess competes for a leadership as Vitess' own processes do. It needs the embedded engine, because it creates its own client without the
-// dial options that virtual time requires.
+// vitess competes for a leadership as Vitess' own processes do.
 func vitess() harness.Candidate {
 	elections := *lock.Workload()
 	elections.Name, elections.Summary = "elections", "A leadership below the prefix that Vitess uses, and jobs that workers hold."
@@ -23,7 +22,7 @@ func vitess() harness.Candidate {
 		Subject: harness.Subject{Kind: lock.Leadership, Name: "scheduler"}, Prefix: "/vitess/elections/scheduler/locks/",
 	})
 	c := harness.NewOwner("vitess-election", harness.Mirror{Own: lead}, &elections)
-	c.Summary = "vitess.io/vitess/go/vt/topo/etcd2topo, WaitForLeadership (embedded engine only)"
+	c.Summary = "vitess.io/vitess/go/vt/topo/etcd2topo, WaitForLeadership"
 	c.NoCredentials = true
 	c.Timing = func(bound.Manager) bound.Manager { return bound.Manager{LeaseTTL: 30 * time.Second} }
 	return c
