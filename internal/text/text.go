@@ -2,6 +2,7 @@
 package text
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -35,18 +36,42 @@ func Read(from io.Reader) (string, error) { return ReadLimit(from, maxSize) }
 
 // ReadLimit is [Read] with another limit, in bytes.
 func ReadLimit(from io.Reader, limit int) (string, error) {
-	saved, err := io.ReadAll(io.LimitReader(from, int64(limit)+1))
+	saved, err := readAll(from, limit)
 	if err != nil {
 		return "", err
-	}
-	if len(saved) > limit {
-		return "", fmt.Errorf("it is too large: want at most %d MB of text", limit>>20)
 	}
 	read := Decode(saved)
 	if strings.ContainsRune(read, 0) {
 		return "", errors.New("it is not text: it contains NUL bytes")
 	}
 	return read, nil
+}
+
+// readAll reads at most limit bytes. It refuses a larger file unread, and a longer stream without copying what it has read.
+func readAll(from io.Reader, limit int) ([]byte, error) {
+	tooLarge := fmt.Errorf("it is too large: want at most %d MB of text", limit>>20)
+	if file, ok := from.(*os.File); ok {
+		if info, err := file.Stat(); err == nil && info.Size() > int64(limit) {
+			return nil, tooLarge
+		}
+	}
+
+	var chunks [][]byte
+	for left := limit + 1; left > 0; {
+		chunk := make([]byte, min(left, 64<<10))
+		n, err := io.ReadFull(from, chunk)
+		chunks = append(chunks, chunk[:n])
+		left -= n
+
+		switch {
+		case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
+			return bytes.Join(chunks, nil), nil
+		case err != nil:
+			return nil, err
+		}
+	}
+
+	return nil, tooLarge
 }
 
 // Decode returns text as UTF-8, with \n line endings and no byte-order mark. Input without a mark is assumed to be UTF-8.

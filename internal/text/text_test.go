@@ -3,6 +3,9 @@ package text
 import (
 	"bytes"
 	"io"
+	"os"
+	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -55,4 +58,30 @@ func TestUncommentNeedsSpaceBeforeHash(t *testing.T) {
 	for line, want := range map[string]string{"a # b # c": "a", "a\t#b": "a", "# a": "", "issue#7 open": "issue#7 open"} {
 		require.Equal(t, want, Uncomment(line), line)
 	}
+}
+
+func TestLargeFileIsRefusedUnread(t *testing.T) {
+	file, err := os.Create(filepath.Join(t.TempDir(), "large"))
+	require.NoError(t, err)
+	defer file.Close()
+	require.NoError(t, file.Truncate(maxSize+1))
+
+	_, err = Read(file)
+	require.ErrorContains(t, err, "it is too large")
+
+	offset, err := file.Seek(0, io.SeekCurrent)
+	require.NoError(t, err)
+	require.Zero(t, offset)
+}
+
+func TestLargeStreamIsHeldOnlyOnce(t *testing.T) {
+	stream := strings.NewReader(strings.Repeat("x", maxSize+1))
+
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	_, err := Read(stream)
+	runtime.ReadMemStats(&after)
+
+	require.ErrorContains(t, err, "it is too large")
+	require.Less(t, after.TotalAlloc-before.TotalAlloc, uint64(maxSize*5/4))
 }
