@@ -28,7 +28,8 @@ runs:
         echo "$folder" >> "$GITHUB_PATH"
         if [ -z "$VERSION$USED_AT" ]; then
           cd "$GITHUB_ACTION_PATH"
-          go build -o "$folder/stormwatch" ./cmd/stormwatch
+          # The job's workspace and target platform are meant for its own code.
+          GOWORK=off GOOS= GOARCH= go build -o "$folder/stormwatch" ./cmd/stormwatch
           exit
         fi
 

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/fstest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -250,4 +251,22 @@ func TestActionBuildsFromClone(t *testing.T) {
 	output, err := j.runAction(t, "", map[string]string{"command": "run hung-leader-disk"})
 	require.EqualError(t, err, "exit status 3", "the command's status")
 	require.Equal(t, "of the clone run\n", output)
+}
+
+func TestActionBuildsBesideGoWork(t *testing.T) {
+	testutil.SkipIfShort(t)
+	t.Setenv("GOWORK", "")
+	t.Setenv("GOOS", "windows") // the job cross-compiles its own code
+	j := newJob(t)
+	j.releaseDir = filepath.Join(j.workspace, "copy")
+	require.NoError(t, os.CopyFS(j.workspace, fstest.MapFS{
+		"go.work":                     {Data: []byte("go 1.26\nuse ./shop\n")},
+		"shop/go.mod":                 {Data: []byte("module shop\n")},
+		"copy/go.mod":                 {Data: []byte("module copy\n")},
+		"copy/cmd/stormwatch/main.go": {Data: []byte(`package main; func main() { print("built") }`)},
+	}))
+
+	output, err := j.runAction(t, "", map[string]string{"command": "version"})
+	require.NoError(t, err, output)
+	require.Equal(t, "built", output)
 }
