@@ -26,6 +26,16 @@ var (
 
 const helmHint = "render a Helm chart first: helm template CHART --include-crds --output-dir DIR, then use --crds DIR"
 
+// CRDFiles returns the readable files with custom resource definitions in a folder and its subfolders.
+func CRDFiles(folder string) []string {
+	files, _ := manifests(folder, map[string]bool{}) // the server's start reports the error
+
+	return slices.DeleteFunc(files, func(file string) bool {
+		content, err := text.ReadFile(file)
+		return err != nil || !crdPattern.MatchString(content)
+	})
+}
+
 // readCRDs returns the custom resource definitions in a folder and its subfolders. It is an error if there is none.
 func readCRDs(folder string) (crds []crd, err error) {
 	files, err := manifests(folder, map[string]bool{})
