@@ -42,6 +42,13 @@ func (f *clientFlags) announceFallback(cmd *cobra.Command, client runner.Client)
 	fmt.Fprintf(cmd.ErrOrStderr(), "testing %s, not a program: %s\n", what, why)
 }
 
+// announceIgnoredFile prints why a command does not read the folder's stormwatch.yaml, if there is one.
+func announceIgnoredFile(cmd *cobra.Command, why string) {
+	if hasDefaultFile() {
+		fmt.Fprintf(cmd.ErrOrStderr(), "ignoring %s: %s\n", defaultFile(), why)
+	}
+}
+
 // announceSaved prints the client that a schedule or a soak has chosen.
 func announceSaved(out io.Writer, source string, client runner.Client) {
 	switch {

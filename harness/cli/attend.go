@@ -88,11 +88,12 @@ const maxFailedRecords = 20
 
 // run monitors the programs and prints the results.
 func (a *attendFlags) run(cmd *cobra.Command) (err error) {
+	announceIgnoredFile(cmd, "attend starts no program, and takes only flags")
 	o, err := a.options(cmd.InOrStdin())
 	if err != nil {
 		return err
 	}
-	var files outputs
+	files := newOutputs(cmd, a.inputs()...)
 	defer files.close(&err)
 	objects, out, err := files.openJSON(cmd, a.json)
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/internal/attend"
 	"github.com/stormwatch/stormwatch/harness/internal/command"
@@ -35,6 +36,16 @@ func (a *attendFlags) instances() []exec.Exec {
 		all[i].Leads = leads
 	}
 	return all
+}
+
+// inputs returns the files that the programs' commands name.
+func (a *attendFlags) inputs() (files []string) {
+	for _, line := range slices.Concat(a.asks, a.probes, a.leads) {
+		p := config.Program{Exec: harness.Exec{Command: line}}
+		files = append(files, p.NamedFiles()...)
+	}
+
+	return files
 }
 
 // names returns the names of the programs.

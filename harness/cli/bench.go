@@ -17,15 +17,12 @@ import (
 
 // benchmark holds the arguments of one bench command.
 type benchmark struct {
+	setupFlags // without --manager
+	setup
+
 	catalogue       Catalogue
 	cases, managers []string
-	clientFlags     clientFlags // without --manager
 	faults          []string
-	workload        string
-	within          withinFlag
-	limit           time.Duration
-	engineFlags     engineFlags
-	engines         []runner.Engine // from engineFlags
 	seed            uint64
 	runs            int
 	sweep           sweep
@@ -76,6 +73,7 @@ func newBench(c Catalogue) *cobra.Command {
 	f.StringArrayVar(&b.faults, "fault", nil, "a `fault` to measure, see list --faults; may be repeated")
 	f.StringSliceVar(&b.managers, "manager", nil,
 		"the `names` of the built-in clients to measure (default: all without a known bug, if there is no program)")
+	b.clientFlags.optional = true
 	b.clientFlags.addProgram(cmd)
 	addWorkload(cmd, &b.workload)
 	b.within.add(f)
@@ -121,12 +119,18 @@ func (b *benchmark) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	list, err := b.series(client)
+	if b.setup, err = newSetup(b.catalogue, b.setupFlags, client); err != nil {
+		return err
+	}
+	list, err := b.series()
 	if err != nil {
 		return err
 	}
 	b.clientFlags.announceFallback(cmd, client)
 	warnPlaceholders(cmd, client)
+	if client.Program != nil && client.Program.Check != "" {
+		fmt.Fprintln(cmd.ErrOrStderr(), "ignoring the result of check: bench only measures recovery")
+	}
 	runs := map[runner.Engine][]run{}
 	for row, s := range list {
 		for i := range s.runs {
@@ -134,7 +138,7 @@ func (b *benchmark) run(cmd *cobra.Command) error {
 		}
 	}
 	all := batch{
-		outputs: outputs{inputs: []string{b.clientFlags.file}},
+		outputs: newOutputs(cmd, b.inputs...),
 		worker:  runner.Worker{Keys: b.catalogue.keys}, engines: b.engines, runsPerChild: benchRunsPerChild, json: b.json,
 		progressTotal: len(list),
 		numRuns:       func(e runner.Engine) int { return len(runs[e]) }, run: func(e runner.Engine, i int) run { return runs[e][i] },
@@ -190,10 +194,13 @@ func (b *benchmark) runForSeed(row int, s *series, seed uint64) run {
 	if s.Set != nil {
 		words = append(words, "--sweep", s.Set.String())
 	}
-	return run{row: row, name: s.title(), words: append(words, "--runs", "1"), Spec: runner.Spec{
-		Scenario: runner.ScenarioRef{Name: s.Case.Name, Fault: s.Case.Fault}, Engine: s.engine, Client: s.client, Workload: s.Workload,
-		Set: s.Set, Seed: seed, Within: b.within.limits, Limit: b.limit,
-	}}
+
+	spec := b.newSpec(runner.ScenarioRef{Name: s.Case.Name, Fault: s.Case.Fault}, s.engine, seed)
+	spec.Client = s.client
+	spec.Workload = s.Workload
+	spec.Set = s.Set
+
+	return run{row: row, name: s.title(), words: append(words, "--runs", "1"), Spec: spec}
 }
 
 // reportFailures prints and returns the first failure of each kind in a series, with the command to reproduce it.

@@ -11,7 +11,6 @@ import (
 	"github.com/stormwatch/stormwatch/harness/bench"
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/fault"
-	"github.com/stormwatch/stormwatch/harness/internal/config"
 	"github.com/stormwatch/stormwatch/harness/internal/format"
 	"github.com/stormwatch/stormwatch/harness/internal/runner"
 	"github.com/stormwatch/stormwatch/harness/names"
@@ -43,11 +42,7 @@ func (s *series) title() string {
 }
 
 // series returns a series for each chosen engine, case, manager and swept value, or a usage error.
-func (b *benchmark) series(chosen runner.Client) ([]*series, error) {
-	var err error
-	if b.engines, err = b.engineFlags.engines(chosen); err != nil {
-		return nil, err
-	}
+func (b *benchmark) series() ([]*series, error) {
 	if len(b.sweep.settings) > 0 && !slices.Equal(b.engines, []runner.Engine{virtualEngine}) {
 		return nil, fmt.Errorf("--sweep needs the %s engine, which uses production timeouts", runner.Virtual)
 	}
@@ -55,7 +50,7 @@ func (b *benchmark) series(chosen runner.Client) ([]*series, error) {
 	if err != nil {
 		return nil, err
 	}
-	managers, err := b.chosenManagers(chosen.Program)
+	managers, err := b.chosenManagers()
 	if err != nil {
 		return nil, err
 	}
@@ -63,7 +58,7 @@ func (b *benchmark) series(chosen runner.Client) ([]*series, error) {
 	for _, e := range b.engines {
 		for _, one := range cases {
 			for _, m := range managers {
-				client := cmp.Or(chosen, runner.Client{Name: m.Name})
+				client := cmp.Or(b.client, runner.Client{Name: m.Name})
 				row := series{engine: e, client: client, runs: cmp.Or(b.runs, runsInRealTime), Series: bench.Series{
 					Case: one, Engine: e.String(), Manager: m.Name, Workload: cmp.Or(b.workload, m.Workloads[0].Name),
 				}}
@@ -79,14 +74,10 @@ func (b *benchmark) series(chosen runner.Client) ([]*series, error) {
 
 // chosenManagers returns a program's candidate, or those named by --manager. The default is all without a known bug, or all if each has
 // one.
-func (b *benchmark) chosenManagers(program *config.Program) ([]harness.Candidate, error) {
+func (b *benchmark) chosenManagers() ([]harness.Candidate, error) {
 	var list []harness.Candidate
-	if program != nil {
-		m, err := b.catalogue.programCandidate(program)
-		if err != nil {
-			return nil, err
-		}
-		list = append(list, m)
+	if b.client.Program != nil {
+		list = append(list, b.manager)
 	}
 	for _, name := range b.managers {
 		m, err := b.catalogue.candidate(name)

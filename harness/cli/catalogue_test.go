@@ -51,6 +51,7 @@ func TestMain(m *testing.M) {
 	} else {
 		Main(catalogue())
 	}
+	saveProgramInChild()
 	Child(catalogue())
 	// The parallel tests run in real time, and mostly wait. -parallel overrides this.
 	if err := flag.Set("test.parallel", strconv.Itoa(2*runtime.GOMAXPROCS(0))); err != nil {

@@ -18,6 +18,9 @@ type clientFlags struct {
 	file         string
 	program      config.Program
 	programFlags []string // the names of the program's flags
+	knownFile    string   // what the key known names, even if the command does not use it
+	// optional is set if the command works without one client: a lab needs none, and bench then measures several.
+	optional bool
 }
 
 // add defines the flags. The default client is the catalogue's first.
@@ -53,7 +56,7 @@ func (f *clientFlags) resolve(cmd *cobra.Command) (runner.Client, error) {
 
 func (f *clientFlags) client(cmd *cobra.Command) (runner.Client, error) {
 	file, err := f.readFile(cmd)
-	switch byFlags := slices.ContainsFunc(f.programFlags, cmd.Flags().Changed); {
+	switch byFlags := f.hasProgramFlags(cmd); {
 	case err != nil:
 		return runner.Client{}, err
 	case file != nil && (byFlags || file.HasProgram()):
@@ -62,6 +65,11 @@ func (f *clientFlags) client(cmd *cobra.Command) (runner.Client, error) {
 		return runner.Client{Program: &f.program}, nil
 	}
 	return runner.ParseClient(f.manager)
+}
+
+// hasProgramFlags reports whether the command line has a flag that describes a program.
+func (f *clientFlags) hasProgramFlags(cmd *cobra.Command) bool {
+	return slices.ContainsFunc(f.programFlags, cmd.Flags().Changed)
 }
 
 // candidateFor returns the candidate for a client. The first call for a program loads its keys.

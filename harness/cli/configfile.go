@@ -56,6 +56,7 @@ func (f *clientFlags) readFile(cmd *cobra.Command) (*config.File, error) {
 	if err != nil {
 		return nil, err
 	}
+	f.knownFile = file.Known()
 	if flags.Changed("manager") && file.HasProgram() {
 		fmt.Fprintf(out, "ignoring %s: --manager selects a Go manager\n", f.file)
 		return nil, nil
@@ -66,6 +67,9 @@ func (f *clientFlags) readFile(cmd *cobra.Command) (*config.File, error) {
 	}
 	for _, warning := range file.Warnings {
 		fmt.Fprintln(out, "warning:", warning)
+	}
+	for _, key := range file.UnusedKeys(flags) {
+		fmt.Fprintf(out, "ignoring %s in %s: %s does not use it\n", key, f.file, cmd.Name())
 	}
 	return file, file.SetFlags(flags)
 }

@@ -37,7 +37,7 @@ func chdirWithFiles(t *testing.T, files map[string]string) {
 }
 
 func TestCommandsUseTheFileInTheFolder(t *testing.T) {
-	chdirWithFiles(t, map[string]string{"stormwatch.yaml": "exec: shop {alpha}\nkeys: none.json\nknown: known.txt\nwithin: 1s"})
+	chdirWithFiles(t, map[string]string{"stormwatch.yaml": "exec: shop {alpha}\nkeys: none.json\nwithin: 1s"})
 	for _, args := range [][]string{{"run"}, {"try", "until 1s"}, {"shrink", "until 1s"}, {"soak", "--for", "1s"}, {"bench"}, {"lab"}} {
 		r := call(t.Context(), args...)
 		require.Equal(t, exitUsage, r.code, args)

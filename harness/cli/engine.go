@@ -90,13 +90,20 @@ func (f *engineFlags) check() error {
 	return nil
 }
 
+// isSet reports whether any of the flags was given.
+func (f *engineFlags) isSet() bool { return f.kind != nil || len(f.etcds) > 0 }
+
 // engines returns the chosen engines. Without a flag, a program runs on embedded clusters, and a built-in client in virtual time.
 func (f *engineFlags) engines(client runner.Client) ([]runner.Engine, error) {
 	switch {
 	case len(f.etcds) > 0:
 		return f.etcds, nil
 	case f.kind != nil:
-		return runner.ParseEngines(*f.kind)
+		engines, err := runner.ParseEngines(*f.kind)
+		for i, e := range engines {
+			engines[i].APIServers = e.Kind == runner.Embedded && client.IsController()
+		}
+		return engines, err
 	case client.Program != nil:
 		return []runner.Engine{{Kind: runner.Embedded, APIServers: client.IsController()}}, nil
 	}

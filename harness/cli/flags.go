@@ -50,13 +50,21 @@ func (w *withinFlag) Set(text string) error {
 	return nil
 }
 
-// args returns the limits as flags of a command line.
-func (w *withinFlag) args() (list []string) {
+// values returns the limits as values of the flag.
+func (w *withinFlag) values() (list []string) {
 	if w.limits.Any > 0 {
-		list = append(list, "--within", w.limits.Any.String())
+		list = append(list, w.limits.Any.String())
 	}
 	for _, name := range slices.Sorted(maps.Keys(w.limits.Of)) {
-		list = append(list, "--within", name+"="+w.limits.Of[name].String())
+		list = append(list, name+"="+w.limits.Of[name].String())
+	}
+	return list
+}
+
+// args returns the limits as flags of a command line.
+func (w *withinFlag) args() (list []string) {
+	for _, value := range w.values() {
+		list = append(list, "--within", value)
 	}
 	return list
 }

@@ -16,26 +16,24 @@ import (
 
 // job is the work of one run, try or replay command: every task, with every seed, on every engine.
 type job struct {
-	runFlags // checked, with the manager's usual workload if none is named
-	client   runner.Client
-	worker   runner.Worker
-	engines  []runner.Engine
-	tasks    []run // before the flags are applied
+	runFlags
+	setup
+	worker runner.Worker
+	tasks  []run // before the flags are applied
 	// failingCheck is a check that is known to fail, to compare the results with. Empty: no comparison.
 	failingCheck string
 	// known are the failures that are set aside.
 	known knownFailures
 	// defaultManager is set if the manager is the default, because none was named.
 	defaultManager bool
-	// inputs are the files that the job was read from.
-	inputs []string
 }
 
 // runAt returns run i of the job on an engine. Runs are numbered seed by seed. In a search the name contains the seed.
 func (j *job) runAt(e runner.Engine, i int) run {
 	r := j.tasks[i%len(j.tasks)]
-	r.Engine, r.Client, r.Workload, r.Seed = e, j.client, j.workload, j.seeds.first+uint64(i/len(j.tasks))
-	r.Within, r.Brief, r.Limit, r.Trials = j.within.limits, j.brief, j.limit, j.trials
+	r.Spec = j.newSpec(r.Scenario, e, j.seeds.first+uint64(i/len(j.tasks)))
+	r.Brief = j.brief
+	r.Trials = j.trials
 	if e.Kind != runner.Virtual {
 		r.Logs = j.logs
 	}
@@ -55,7 +53,7 @@ func (j *job) run(cmd *cobra.Command) (err error) {
 		return err
 	}
 	b := batch{
-		outputs: outputs{inputs: j.inputs}, worker: j.worker, engines: j.engines, run: j.runAt,
+		outputs: newOutputs(cmd, j.inputs...), worker: j.worker, engines: j.engines, run: j.runAt,
 		numRuns: func(runner.Engine) int { return len(j.tasks) * j.seeds.count() },
 		json:    j.json, saveFlags: j.saveFlags, records: j.transcript != "",
 	}

@@ -143,12 +143,17 @@ func TestKeysAreReadOnceAndReachChild(t *testing.T) {
 
 func TestResumedProgramNeedsPipeAgain(t *testing.T) {
 	const saved = "--exec x --keys -"
-	_, err := resumedClient(saved, "")
-	require.ErrorContains(t, err, "give --keys again")
-	client, err := resumedClient(saved, "/dev/fd/63")
-	require.NoError(t, err)
-	require.Equal(t, "/dev/fd/63", client.Program.Keys)
-	require.Equal(t, saved, client.String())
+	var s soakCommand
+	cmd := &cobra.Command{}
+	s.clientFlags.add(cmd, catalogue())
+	require.ErrorContains(t, s.inheritClient(cmd, saved), "give --keys again")
+
+	for _, keys := range []string{"/dev/fd/63", "keys.json"} {
+		require.NoError(t, cmd.Flags().Set("keys", keys))
+		require.NoError(t, s.inheritClient(cmd, saved))
+		require.Equal(t, keys, s.client.Program.Keys)
+		require.Equal(t, saved, s.params.Manager)
+	}
 }
 
 func TestWaitForKeysCanBeInterrupted(t *testing.T) {

@@ -25,21 +25,19 @@ import (
 
 // labFlags are the flags of lab.
 type labFlags struct {
+	setupFlags // without --engine and --limit
+
 	clusters          []string
 	members, port     int
 	listen, tokenFile string
-	workload          string
-	clientFlags       clientFlags // a program without --exec is already running, and serves its view
-	engineFlags       engineFlags // without --engine; by default a lab runs the etcd of this program
-	within            withinFlag
 	schedule          string
 	seed              uint64
 	transcript        bool
 	json              string
 	saveFlags         saveFlags
 
-	// client is the client that the session starts; zero: none.
-	client runner.Client
+	// setup has the client that the session starts, if any.
+	setup
 	// running describes a program that the user starts. It is nil with --exec.
 	running *config.Program
 }
@@ -68,6 +66,7 @@ func newLab(c Catalogue) *cobra.Command {
 	f.StringVar(&a.workload, "workload", "",
 		workloadUsage+" (default: a program's own keys, or the client's usual one, or the first)")
 	f.StringVar(&a.clientFlags.manager, "manager", "", "also start the built-in client with this `name`, see list --managers")
+	a.clientFlags.optional = true
 	a.clientFlags.addProgram(cmd)
 	a.within.add(f)
 	f.IntVar(&a.port, "port", lab.DefaultPort,
@@ -86,17 +85,39 @@ func newLab(c Catalogue) *cobra.Command {
 	return cmd
 }
 
-// chooseClient sets client and running from the flags.
-func (f *labFlags) chooseClient(cmd *cobra.Command) (err error) {
-	f.client, err = f.clientFlags.resolve(cmd)
-	warnPlaceholders(cmd, f.client, f.clusters...)
-	switch p := f.client.Program; {
+// resolve sets setup and running from the flags. A program without --exec is already running, and serves its view.
+func (f *labFlags) resolve(cmd *cobra.Command, c Catalogue) error {
+	client, err := f.clientFlags.resolve(cmd)
+	if err != nil {
+		return err
+	}
+	warnPlaceholders(cmd, client, f.clusters...)
+
+	switch p := client.Program; {
 	case p == nil:
 		f.running = &config.Program{}
 	case p.Command == "":
-		f.client, f.running = runner.Client{Name: f.clientFlags.manager}, p
+		f.running = p
+		client = runner.Client{Name: f.clientFlags.manager}
+		announceUnusedSettings(cmd.ErrOrStderr(), p)
 	}
+
+	f.setup, err = newSetup(c, f.setupFlags, client)
+	f.inputs = append(f.inputs, programInputs(f.running)...)
+
 	return err
+}
+
+// announceUnusedSettings prints the settings that do not apply to a program that the user starts.
+func announceUnusedSettings(out io.Writer, p *config.Program) {
+	for _, name := range p.Settings() {
+		switch name {
+		case "view", "poll", "kinds", "keys", "write", "owns":
+		case "check": // options refuses it
+		default:
+			fmt.Fprintf(out, "warning: %s needs exec, and is not applied to a program that you start yourself\n", name)
+		}
+	}
 }
 
 func (f *labFlags) startsClient() bool { return f.client != runner.Client{} }
@@ -132,12 +153,8 @@ func (f *labFlags) options(c Catalogue) (lab.Options, error) {
 		}
 	}
 	if f.startsClient() {
-		m, err := c.candidateFor(f.client)
-		if err != nil {
-			return o, err
-		}
-		m.Within = runner.OverrideLimits(m.Within, f.within.limits)
-		o.Candidate = m
+		o.Candidate = f.manager
+		o.Candidate.Within = runner.OverrideLimits(f.manager.Within, f.within.limits)
 	}
 	if err := config.CheckView(o.View); err != nil {
 		return o, err
@@ -178,7 +195,7 @@ func readToken(file string) (string, error) {
 
 // run runs the session and prints the results.
 func (f *labFlags) run(cmd *cobra.Command, c Catalogue) (err error) {
-	if err := f.chooseClient(cmd); err != nil {
+	if err := f.resolve(cmd, c); err != nil {
 		return err
 	}
 	o, err := f.options(c)
@@ -194,7 +211,7 @@ func (f *labFlags) run(cmd *cobra.Command, c Catalogue) (err error) {
 		}
 		o.Etcd = engines[0].Etcd()
 	}
-	files := outputs{inputs: []string{f.tokenFile, f.clientFlags.file}}
+	files := newOutputs(cmd, f.inputs...)
 	defer files.close(&err)
 	var scheduleOut *outFile
 	if f.schedule != "" { // detect an unwritable file before the session, not after it

@@ -39,7 +39,7 @@ func newList(c Catalogue) *cobra.Command {
 			case problems:
 				entries = listProblems()
 			}
-			var files outputs
+			files := newOutputs(cmd)
 			defer files.close(&err)
 			to, out, err := files.openJSON(cmd, results)
 			if err != nil {

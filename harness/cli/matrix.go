@@ -112,15 +112,14 @@ func (m *matrix) choose(scenarios, managers []string) error {
 
 // run executes all runs and prints the matrix. file is the value of --json.
 func (m *matrix) run(cmd *cobra.Command, file string) error {
-	if hasDefaultFile() {
-		fmt.Fprintf(cmd.ErrOrStderr(), "ignoring %s: matrix tests only the Go managers; run tests a program\n", defaultFile())
-	}
+	announceIgnoredFile(cmd, "matrix tests only the Go managers; run tests a program")
 	m.cells = make([][]*matrixCell, len(m.scenarios))
 	for i := range m.cells {
 		m.cells[i] = make([]*matrixCell, len(m.managers))
 	}
 	b := batch{
-		worker: runner.Worker{Keys: m.catalogue.keys}, engines: []runner.Engine{virtualEngine}, run: m.runAt,
+		outputs: newOutputs(cmd),
+		worker:  runner.Worker{Keys: m.catalogue.keys}, engines: []runner.Engine{virtualEngine}, run: m.runAt,
 		runsPerChild: matrixRunsPerChild,
 		numRuns:      func(runner.Engine) int { return len(m.scenarios) * len(m.managers) },
 		json:         file, saveFlags: m.saveFlags, lean: true,

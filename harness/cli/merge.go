@@ -27,6 +27,9 @@ func newMerge(c Catalogue) *cobra.Command {
 			"  merge shard-0 shard-1 --known known-failures.txt",
 		Args: atLeastOneArgument("the directories of a soak, or of its shards"),
 		RunE: func(cmd *cobra.Command, dirs []string) (err error) {
+			if !cmd.Flags().Changed("known") {
+				announceIgnoredFile(cmd, "merge takes known failures only from --known")
+			}
 			if err := flags.readKnown(cmd, c); err != nil {
 				return err
 			}
@@ -37,7 +40,7 @@ func newMerge(c Catalogue) *cobra.Command {
 			for _, note := range notes {
 				fmt.Fprintln(cmd.ErrOrStderr(), note)
 			}
-			files := outputs{inputs: []string{flags.known}}
+			files := newOutputs(cmd)
 			for _, dir := range dirs {
 				files.inputs = append(files.inputs, soak.Files(dir)...)
 			}

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
+	"path/filepath"
 
 	"github.com/spf13/cobra"
 
@@ -26,11 +28,30 @@ func (f *outFile) finish() error {
 	return nil
 }
 
-// outputs are the files that one command writes to. Its zero value has none.
+// outputs are the files that one command writes to.
 type outputs struct {
 	files []*outFile
 	// inputs are the files that the command reads, and which it therefore must not write to.
 	inputs []string
+	stdin  fs.FileInfo // nil if standard input is not a file
+	// newDirs are the directories that makeDir has created, the innermost first.
+	newDirs []string
+}
+
+// newOutputs returns the outputs of a command, none of which is open yet. They never replace these inputs, or its commandInputs.
+func newOutputs(cmd *cobra.Command, inputs ...string) outputs {
+	return outputs{inputs: append(commandInputs(cmd), inputs...), stdin: statStdin(cmd)}
+}
+
+// makeDir creates a directory and its parents, so that files can be opened there. close removes those that have stayed empty.
+func (o *outputs) makeDir(dir string) error {
+	for path := filepath.Clean(dir); path != filepath.Dir(path); path = filepath.Dir(path) {
+		if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) {
+			o.newDirs = append(o.newDirs, path)
+		}
+	}
+
+	return os.MkdirAll(dir, 0o755)
 }
 
 // open opens the file that a flag names. It returns a usage error if the file cannot be opened, another flag names it too, or the command
@@ -57,8 +78,11 @@ func (o *outputs) checkConflict(f *outFile) error {
 	}
 	for _, name := range o.inputs {
 		if read, err := os.Stat(name); err == nil && f.Same(read) {
-			return fmt.Errorf("%s: %s is a file that the command reads", f.flag, f.Name())
+			return fmt.Errorf("%s: %s is a file that the command reads; name another file", f.flag, f.Name())
 		}
+	}
+	if f.Same(o.stdin) {
+		return fmt.Errorf("%s: %s is a file that the command reads as standard input; name another file", f.flag, f.Name())
 	}
 	return nil
 }
@@ -67,6 +91,9 @@ func (o *outputs) checkConflict(f *outFile) error {
 func (o *outputs) close(err *error) {
 	for _, f := range o.files {
 		*err = errors.Join(*err, f.finish())
+	}
+	for _, dir := range o.newDirs {
+		_ = os.Remove(dir) // it fails unless the directory is empty
 	}
 }
 

@@ -59,7 +59,7 @@ func (f *reportFlags) run(cmd *cobra.Command, names []string) (err error) {
 	if len(all) == 0 {
 		return fmt.Errorf("no run in %s", strings.Join(names, ", "))
 	}
-	files := outputs{inputs: names}
+	files := newOutputs(cmd, names...)
 	defer files.close(&err)
 	s := &saver{title: f.title, pageRuns: all}
 	switch f.out {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -52,8 +53,84 @@ func (f *clientFlags) announceSoak(cmd *cobra.Command, client runner.Client) err
 		announceSaved(out, "soak.json", savedClient)
 	}
 	engines, _ := runner.ParseEngines(saved.Engine) // soak reports the error
-	if len(engines) == 1 && engines[0].Binary != "" && !given("etcd-binary") {
+	if len(engines) == 1 && engines[0].Binary != "" && !given("etcd-binary") && !given("etcd") {
 		fmt.Fprintf(out, "soak.json will run as etcd: %s\n", engines[0].Binary)
 	}
+	return nil
+}
+
+// inherit takes what neither a flag nor the file has set from the original parameters. The soak later refuses anything that differs.
+func (s *soakCommand) inherit(cmd *cobra.Command, original soak.Params) error {
+	given := cmd.Flags().Changed
+	if !given("seeds") {
+		s.params.First = original.First
+		s.params.Last = original.Last
+	}
+	if !given("for") {
+		s.params.For = original.For
+	}
+	if !given("shard") {
+		s.params.Shard = original.Shard
+	}
+	if !s.engineFlags.isSet() {
+		s.engineFlags.kind = &original.Engine
+	}
+
+	if s.workload == "" && original.Workload != "" {
+		s.workload = original.Workload
+		s.client.Implied.Workload = false
+	}
+	if len(s.within.values()) == 0 {
+		s.client.Implied.Within = false
+		for value := range strings.FieldsSeq(original.Within) {
+			if err := s.within.Set(value); err != nil {
+				return fmt.Errorf("soak.json in %s: within: %w", s.out, err)
+			}
+		}
+	}
+
+	switch {
+	case s.client.Matches(original.Manager):
+		s.params.Manager = original.Manager
+	case given("manager"), given("exec"), s.client.HasFile():
+	default:
+		return s.inheritClient(cmd, original.Manager)
+	}
+
+	return nil
+}
+
+// inheritClient takes the client that soak.json names, and applies the flags that describe a program to it.
+func (s *soakCommand) inheritClient(cmd *cobra.Command, saved string) (err error) {
+	s.params.Manager = saved
+	s.client, err = runner.ParseClient(saved)
+	original := s.client.Program
+	switch {
+	case err != nil:
+		return err
+	case s.client.HasFile():
+		return fmt.Errorf("the soak was started with a program from a file, which runs only if you say so: add %s", saved)
+	case original == nil && s.clientFlags.hasProgramFlags(cmd):
+		return fmt.Errorf("the soak in %s tests the Go manager %s: leave out the flags that describe a program", s.out, saved)
+	case original == nil:
+		return nil
+	case isPipe(original.Keys) && s.clientFlags.program.Keys == "":
+		return fmt.Errorf("--keys %s: the keys came from a pipe and were not saved; give --keys again", original.Keys)
+	}
+
+	program, err := original.Override(s.clientFlags.program, cmd.Flags().Changed)
+	if err != nil {
+		return err
+	}
+
+	compared := program
+	if isPipe(original.Keys) { // they may come from anywhere now
+		compared.Keys = original.Keys
+	}
+	if text := (runner.Client{Program: &compared}).String(); text != s.client.String() {
+		s.params.Manager = text
+	}
+	s.client.Program = &program
+
 	return nil
 }

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"time"
@@ -14,21 +13,17 @@ import (
 
 // runFlags are the flags that run and try have in common.
 type runFlags struct {
-	engineFlags engineFlags
-	clientFlags clientFlags
-	workload    string
-	seed        uint64
-	seeds       seedRange
-	within      withinFlag
-	brief       bool
-	verbose     bool
-	limit       time.Duration
-	json        string
-	transcript  string
-	saveFlags   saveFlags
-	known       string
-	logs        string
-	trials      int // only run has the flag
+	setupFlags
+	seed       uint64
+	seeds      seedRange
+	brief      bool
+	verbose    bool
+	json       string
+	transcript string
+	saveFlags  saveFlags
+	known      string
+	logs       string
+	trials     int // only run has the flag
 }
 
 // The values of --transcript.
@@ -69,6 +64,9 @@ func (rf *runFlags) addRun(c *cobra.Command, catalogue Catalogue) {
 func (rf *runFlags) applySchedule(c *cobra.Command, r schedule.Run) {
 	given := c.Flags().Changed
 	if r.Workload != "" && !given("workload") {
+		if rf.workload != "" && rf.workload != r.Workload {
+			fmt.Fprintf(c.ErrOrStderr(), "ignoring workload in %s: the schedule names %s\n", rf.clientFlags.file, r.Workload)
+		}
 		rf.workload = r.Workload
 	}
 	if r.Seed > 0 && !given("seed") && !given("seeds") {
@@ -102,15 +100,8 @@ func (rf runFlags) job(c Catalogue, client runner.Client, tasks []run, scenarios
 	if !rf.seeds.given {
 		rf.seeds = seedRange{first: rf.seed, last: rf.seed}
 	}
-	engines, err := rf.engineFlags.engines(client)
+	s, err := newSetup(c, rf.setupFlags, client)
 	if err != nil {
-		return nil, err
-	}
-	m, err := c.candidateFor(client)
-	if err != nil {
-		return nil, err
-	}
-	if err := checkWorkload(m, rf.workload); err != nil {
 		return nil, err
 	}
 	if rf.transcript != "" && rf.transcript != transcriptPlain && rf.transcript != transcriptFull {
@@ -120,9 +111,5 @@ func (rf runFlags) job(c Catalogue, client runner.Client, tasks []run, scenarios
 	if err != nil {
 		return nil, err
 	}
-	rf.workload = cmp.Or(rf.workload, m.Workloads[0].Name)
-	return &job{
-		runFlags: rf, client: client, worker: runner.Worker{Keys: c.keys}, engines: engines,
-		tasks: tasks, known: known, inputs: []string{rf.known, rf.clientFlags.file},
-	}, nil
+	return &job{runFlags: rf, setup: s, worker: runner.Worker{Keys: c.keys}, tasks: tasks, known: known}, nil
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"strconv"
 	"strings"
 
@@ -83,13 +82,13 @@ func (f *shrinkFlags) shrink(cmd *cobra.Command, c Catalogue, j *job, source sch
 	if err := prepareEngines(cmd, j.engines); err != nil {
 		return err
 	}
+	files := newOutputs(cmd, j.inputs...)
+	defer files.close(&err)
 	if f.out != "" {
-		if err := os.MkdirAll(f.out, 0o755); err != nil {
+		if err := files.makeDir(f.out); err != nil {
 			return fmt.Errorf("--out: %w", err)
 		}
 	}
-	files := outputs{inputs: j.inputs}
-	defer files.close(&err)
 	results, out, err := files.openJSON(cmd, f.results)
 	if err != nil {
 		return err

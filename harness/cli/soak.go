@@ -5,10 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -26,24 +25,21 @@ import (
 
 // soakCommand holds the flags and state of one soak command.
 type soakCommand struct {
+	setupFlags
 	params        soak.Params
 	seeds         seedRange
 	duration      time.Duration
 	workers       int
-	limit         time.Duration
 	out           string
 	resume, first bool
 	causes        bool // whether to look for causes
 	summaryFlags  summaryFlags
 	plain         plainFlag
 	saveFlags     saveFlags
-	engineFlags   engineFlags
-	clientFlags   clientFlags
 
+	setup
 	worker   runner.Worker
 	engine   runner.Engine
-	client   runner.Client
-	manager  harness.Candidate
 	unusable atomic.Pointer[harness.Result] // a run that ended in a usage error
 	progress *soakProgress
 	saver    *saver
@@ -74,7 +70,8 @@ func newSoak(c Catalogue) *cobra.Command {
 		"how long to run, such as 8h, including the search for causes; runs in progress may finish")
 	a.engineFlags.add(cmd)
 	a.clientFlags.add(cmd, c)
-	f.StringVar(&a.params.Workload, "workload", "", workloadUsage+" (default: one of the client's, picked for each schedule)")
+	a.within.add(f)
+	f.StringVar(&a.workload, "workload", "", workloadUsage+" (default: one of the client's, picked for each schedule)")
 	f.IntVar(&a.workers, "workers", 0,
 		"the `number` of parallel runs (default: one per processor, or up to three with the embedded engine)")
 	f.TextVar(&a.params.Shard, "shard", soak.Shard{}, "the `part` of the soak to run on this machine, such as 0/4 (default: all of it)")
@@ -109,30 +106,31 @@ func (s *soakCommand) run(cmd *cobra.Command, c Catalogue) (err error) {
 		return err
 	}
 	warnPlaceholders(cmd, s.client, s.manager.Told()...)
-	if err := prepareEngines(cmd, []runner.Engine{s.engine}); err != nil {
-		return err
-	}
 	config := s.config()
-	if err := config.Check(); err != nil { // before the build, which may take minutes
+	if err := config.Check(); err != nil { // before the builds, which may take minutes
 		return wrapSoakError(err)
 	}
-	s.saveFlags.appendRuns = s.resume
-	files := outputs{inputs: append(soak.Files(s.out), s.clientFlags.file, s.summaryFlags.known)}
+
+	files := newOutputs(cmd, slices.Concat(s.inputs, soak.Files(s.out))...)
 	defer files.close(&err)
+	if err := files.makeDir(s.out); err != nil {
+		return fmt.Errorf("create the results directory: %w; choose another with --out", err)
+	}
+	results, out, err := files.openJSON(cmd, s.summaryFlags.json)
+	if err != nil {
+		return err
+	}
+	s.saveFlags.appendRuns = s.resume
 	if s.saver, err = s.saveFlags.open(&files); err != nil {
 		return err
 	}
 	defer s.saver.close(&err)
-	// A file among the results has to wait, since the soak needs an empty directory. Any other is checked before hours are spent.
-	jsonInResults := s.isInResults(s.summaryFlags.json)
-	var results *jsonOutput
-	var out io.Writer
-	if !jsonInResults {
-		if results, out, err = files.openJSON(cmd, s.summaryFlags.json); err != nil {
-			return err
-		}
+	config.Outputs = mapSlice(files.files, (*outFile).Name)
+
+	if err := prepareEngines(cmd, s.engines); err != nil {
+		return err
 	}
-	s.worker = s.plain.worker(cmd.Context(), c, []runner.Engine{s.engine}, cmd.ErrOrStderr())
+	s.worker = s.plain.worker(cmd.Context(), c, s.engines, cmd.ErrOrStderr())
 	fmt.Fprintf(cmd.ErrOrStderr(), "the results are in %s\n", s.out)
 	s.progress = newSoakProgress(cmd.ErrOrStderr(), s.params)
 	runErr := wrapSoakError(soak.Run(cmd.Context(), config))
@@ -144,11 +142,6 @@ func (s *soakCommand) run(cmd *cobra.Command, c Catalogue) (err error) {
 	if err != nil {
 		return errors.Join(runErr, wrapSoakError(err))
 	}
-	if jsonInResults {
-		if results, out, err = files.openJSON(cmd, s.summaryFlags.json); err != nil {
-			out, runErr = cmd.OutOrStdout(), errors.Join(runErr, err)
-		}
-	}
 	outcomeErr := s.summaryFlags.report(cmd, summary, results, out)
 	for _, note := range notes {
 		fmt.Fprintln(cmd.ErrOrStderr(), note)
@@ -157,13 +150,6 @@ func (s *soakCommand) run(cmd *cobra.Command, c Catalogue) (err error) {
 		printLinks(cmd.ErrOrStderr(), s.client.Program != nil, r)
 	}
 	return errors.Join(soakInterruptError(cmd.Context(), s.params, summary), runErr, outcomeErr)
-}
-
-// isInResults reports whether --json names a file in the soak's directory.
-func (s *soakCommand) isInResults(file string) bool {
-	dir, dirErr := filepath.Abs(filepath.Dir(file))
-	out, outErr := filepath.Abs(s.out)
-	return file != "" && file != "-" && dirErr == nil && outErr == nil && dir == out
 }
 
 var unsafeDirChars = regexp.MustCompile(`[^\pL\d._-]+`)
@@ -193,21 +179,7 @@ func (s *soakCommand) applyDefaults(cmd *cobra.Command) error {
 		return fmt.Errorf("--for %s: want a positive duration", s.duration)
 	}
 	if original, err := soak.ReadParams(s.out); s.resume && err == nil {
-		for flag, take := range map[string]func(){
-			"seeds":    func() { s.params.First, s.params.Last = original.First, original.Last },
-			"for":      func() { s.params.For = original.For },
-			"engine":   func() { s.engineFlags = engineFlags{kind: &original.Engine} },
-			"workload": func() { s.params.Workload = cmp.Or(s.params.Workload, original.Workload) }, // the file may set it
-			"shard":    func() { s.params.Shard = original.Shard },
-		} {
-			if !given(flag) {
-				take()
-			}
-		}
-		if !given("manager") && !given("exec") && !s.client.HasFile() || s.client.Matches(original.Manager) {
-			s.params.Manager = original.Manager
-		}
-		return nil
+		return s.inherit(cmd, original)
 	}
 	switch {
 	case !given("seeds") && !given("for"):
@@ -218,46 +190,27 @@ func (s *soakCommand) applyDefaults(cmd *cobra.Command) error {
 	return nil
 }
 
-// resolve looks up the soak's engine and manager.
-func (s *soakCommand) resolve(c Catalogue) error {
-	engines, err := s.engineFlags.engines(s.client)
-	if err != nil {
+// resolve makes the soak's setup, and adds it to the parameters.
+func (s *soakCommand) resolve(c Catalogue) (err error) {
+	if s.setup, err = newSetup(c, s.setupFlags, s.client); err != nil {
 		return err
 	}
-	if len(engines) != 1 {
+	if len(s.engines) != 1 {
 		return fmt.Errorf("--engine %s: want one engine", &s.engineFlags)
-	}
-	s.engine, s.params.Engine = engines[0], engines[0].String()
-	if !s.client.Matches(s.params.Manager) { // the flags do not repeat the original client
-		if s.client, err = resumedClient(s.params.Manager, s.clientFlags.program.Keys); err != nil {
-			return err
-		}
-	}
-	if s.manager, err = c.candidateFor(s.client); err != nil {
-		return err
-	}
-	if s.client.Program != nil {
-		s.params.Program = s.manager.Name
 	}
 	if s.workers < 0 {
 		return fmt.Errorf("--workers %d: want a positive number", s.workers)
 	}
-	return checkWorkload(s.manager, s.params.Workload)
-}
 
-// resumedClient returns the client that soak.json names. If its keys came from a pipe, it reads them from keys instead.
-func resumedClient(saved, keys string) (runner.Client, error) {
-	client, err := runner.ParseClient(saved)
-	if client.HasFile() {
-		return client, fmt.Errorf("the soak was started with a program from a file, which runs only if you say so: add %s", saved)
+	s.engine = s.engines[0]
+	s.params.Engine = s.engine.String()
+	s.params.Workload = s.workload
+	s.params.Within = strings.Join(s.within.values(), " ")
+	if s.client.Program != nil {
+		s.params.Program = s.manager.Name
 	}
-	if p := client.Program; err == nil && p != nil && isPipe(p.Keys) {
-		if keys == "" {
-			return client, fmt.Errorf("--keys %s: the keys came from a pipe and were not saved; give --keys again", p.Keys)
-		}
-		p.Keys = keys
-	}
-	return client, err
+
+	return nil
 }
 
 // config makes the configuration of the soak.
@@ -296,10 +249,9 @@ func (s *soakCommand) space() draw.Space {
 	if s.params.Workload != "" {
 		all = []string{s.params.Workload}
 	}
-	hasLock := slices.ContainsFunc(s.manager.Workloads, func(w *harness.Workload) bool { return len(w.Things) > 0 })
 	var faults []string
 	for _, k := range kinds.All {
-		if k.Name != "HoldWrite" || hasLock {
+		if k.Name != "HoldWrite" || s.hasLock() {
 			faults = append(faults, k.Name)
 		}
 	}
@@ -308,10 +260,10 @@ func (s *soakCommand) space() draw.Space {
 
 // spec returns the spec for a schedule. It matches try's spec, so that try replays the run.
 func (s *soakCommand) spec(seed uint64, drawn schedule.Schedule) runner.Spec {
-	return runner.Spec{
-		Scenario: scheduleRef(drawn), Engine: s.engine, Client: s.client, Seed: seed,
-		Workload: cmp.Or(drawn.Run.Workload, s.manager.Workloads[0].Name), Limit: s.limit,
-	}
+	spec := s.newSpec(scheduleRef(drawn), s.engine, seed)
+	spec.Workload = cmp.Or(drawn.Run.Workload, spec.Workload)
+
+	return spec
 }
 
 // runAndSave runs a random schedule, and saves the run for the page.

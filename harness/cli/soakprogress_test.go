@@ -67,7 +67,7 @@ func TestSoakReportsExplainTimeout(t *testing.T) {
 	defer p.close()
 	over, cancel := context.WithDeadline(t.Context(), time.Now())
 	defer cancel()
-	(&soakCommand{progress: p, engine: virtualEngine, manager: catalogue().Candidates[0]}).explain(over, 7, schedule.Schedule{},
+	(&soakCommand{progress: p, engine: virtualEngine}).explain(over, 7, schedule.Schedule{},
 		soak.Failure{Oracle: "freshness"})
 	require.Equal(t, "seed 7 failed freshness: time ran out before the cause was found; continue with --resume and a longer --for\n",
 		out.String())

@@ -20,7 +20,7 @@ func newVersion(program string) *cobra.Command {
 		Example: "  version\n  version --json -",
 		Args:    noArguments,
 		RunE: func(c *cobra.Command, _ []string) (err error) {
-			var files outputs
+			files := newOutputs(c)
 			defer files.close(&err)
 			to, out, err := files.openJSON(c, results)
 			if err != nil {

@@ -1,6 +1,7 @@
 package soak
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -31,6 +32,8 @@ type Params struct {
 	Program string `json:"program,omitempty"`
 	// Digest identifies a program that a file describes, wherever that file is. It does not depend on the program's secrets.
 	Digest string `json:"digest,omitempty"`
+	// Within has the values of --within, separated by spaces. Empty: the manager's own limits.
+	Within string `json:"within,omitempty"`
 }
 
 // Length is a duration whose text is like 1h30m.
@@ -109,6 +112,7 @@ func (p Params) differences(other Params) (list []string) {
 			{"engine", p.Engine},
 			{"manager", p.Manager},
 			{"workload", workload},
+			{"within", cmp.Or(p.Within, "not set")},
 			{"shard", p.Shard.String()},
 		}
 	}

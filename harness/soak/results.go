@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"go.etcd.io/etcd/client/pkg/v3/fileutil"
@@ -40,8 +41,8 @@ type resultsFile struct {
 
 // openResults opens the results file in a directory, creating both if needed. Without resume the directory must be empty. With resume the
 // parameters must match the original ones, except for the length.
-func openResults(dir string, p Params, resume bool) (*resultsFile, error) {
-	empty, err := checkDir(dir, p, resume)
+func openResults(dir string, p Params, resume bool, outputs []string) (*resultsFile, error) {
+	empty, err := checkDir(dir, p, resume, outputs)
 	if err != nil {
 		return nil, err
 	}
@@ -71,13 +72,15 @@ func openResults(dir string, p Params, resume bool) (*resultsFile, error) {
 
 // Check returns the error that [Run] would return because of the directory or the parameters. It changes nothing.
 func (c *Config) Check() error {
-	_, err := checkDir(c.Dir, c.Params, c.Resume)
+	_, err := checkDir(c.Dir, c.Params, c.Resume, c.Outputs)
 	return err
 }
 
 // checkDir reports whether a directory is empty, or returns an error if the soak can neither start nor resume there.
-func checkDir(dir string, p Params, resume bool) (empty bool, err error) {
+func checkDir(dir string, p Params, resume bool, outputs []string) (empty bool, err error) {
 	entries, err := os.ReadDir(dir)
+	entries = slices.DeleteFunc(entries, func(e os.DirEntry) bool { return isOneOf(e, outputs) })
+
 	switch {
 	case errors.Is(err, os.ErrNotExist):
 		return true, nil
@@ -89,6 +92,19 @@ func checkDir(dir string, p Params, resume bool) (empty bool, err error) {
 		return false, fmt.Errorf("%s is not empty: use --resume to continue the soak in it, or name another directory with --out", dir)
 	}
 	return false, p.checkSame(dir)
+}
+
+// isOneOf reports whether an entry of a directory is one of the files, by whichever path.
+func isOneOf(entry os.DirEntry, files []string) bool {
+	info, err := entry.Info()
+	if err != nil {
+		return false
+	}
+
+	return slices.ContainsFunc(files, func(file string) bool {
+		other, err := os.Stat(file)
+		return err == nil && os.SameFile(info, other)
+	})
 }
 
 // checkSame returns an error unless the soak in a directory began with the same parameters.

@@ -39,6 +39,8 @@ type Config struct {
 	// Dir is the directory for the results. Unless Resume is set, it must be empty or missing. With Resume, a soak in it continues.
 	Dir    string
 	Resume bool
+	// Outputs are files that the caller writes, such as a report. A directory with nothing else counts as empty.
+	Outputs []string
 	// Workers is the number of parallel runs. Zero: one.
 	Workers int
 	// Draw draws the schedule of a seed. The same seed gives the same schedule.
@@ -92,7 +94,7 @@ var errEnough = errors.New("a run was enough")
 // The error is a [FileError] if the results cannot be read or written, and wraps [ErrHopeless] if the soak gave up. Any other error is a
 // usage error.
 func Run(ctx context.Context, c Config) (err error) {
-	results, err := openResults(c.Dir, c.Params, c.Resume)
+	results, err := openResults(c.Dir, c.Params, c.Resume, c.Outputs)
 	if err != nil {
 		return err
 	}

@@ -160,6 +160,9 @@ var composeKeys = map[string]string{
 	"version":           "remove it",
 }
 
+// Known returns the path of the file of known failures, or "".
+func (f *File) Known() string { return f.known }
+
 // HasProgram reports whether the file has a key that describes a program, and not only its test.
 func (f *File) HasProgram() bool {
 	return slices.ContainsFunc(f.Program.options(), func(o option) bool { return f.lines[o.name] > 0 })
@@ -180,6 +183,17 @@ func (f *File) SetFlags(flags *pflag.FlagSet) error {
 		}
 	}
 	return nil
+}
+
+// UnusedKeys returns the file's keys that [File.SetFlags] skips because the command lacks their flags.
+func (f *File) UnusedKeys(flags *pflag.FlagSet) (keys []string) {
+	for _, o := range f.testOptions() {
+		if f.lines[o.name] > 0 && flags.Lookup(o.name) == nil {
+			keys = append(keys, o.name)
+		}
+	}
+
+	return keys
 }
 
 // Override returns p with the settings of over whose flags were given. A list replaces the list, and a variable only that variable.

@@ -47,6 +47,17 @@ func (p Program) Args() []string {
 	return args
 }
 
+// Settings returns the names of the settings that are not zero.
+func (p Program) Settings() (names []string) {
+	for _, o := range p.options() {
+		if len(o.args()) > 0 || len(o.values()) > 0 {
+			names = append(names, o.name)
+		}
+	}
+
+	return names
+}
+
 // args returns the flags that give the option its value.
 func (o option) args() (args []string) {
 	if on, ok := o.value.(*bool); ok && *on {

@@ -1,0 +1,67 @@
+package cli
+
+import (
+	"io/fs"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"github.com/stormwatch/stormwatch/harness/internal/config"
+	"github.com/stormwatch/stormwatch/harness/internal/kube"
+	"github.com/stormwatch/stormwatch/harness/internal/runner"
+)
+
+// inputFlags name a file that is read, in every command that has them. Those of the program and the engine are part of a setup.
+var inputFlags = []string{"file", "known", "token-file", "cacert", "cert", "key", "password-file", "results"}
+
+// commandInputs returns the files of a command's inputFlags, and the folder's stormwatch.yaml even if this command ignores it.
+func commandInputs(cmd *cobra.Command) []string {
+	files := config.FilesIn(".")
+	for _, name := range inputFlags {
+		if flag := cmd.Flags().Lookup(name); flag != nil {
+			files = append(files, flag.Value.String())
+		}
+	}
+
+	return files
+}
+
+// programInputs returns the files that a program needs. p may be nil.
+func programInputs(p *config.Program) []string {
+	if p == nil {
+		return nil
+	}
+
+	files := append(p.NamedFiles(), p.Path(p.Keys))
+	if p.CRDs != "" {
+		files = append(files, kube.CRDFiles(p.Path(p.CRDs))...)
+	}
+	if p.Kubernetes {
+		binary, _ := kube.Find(p.Dir, p.APIServer) // the run reports the error
+		files = append(files, binary)
+	}
+
+	return files
+}
+
+// engineInputs returns the binaries of etcd that the engines run.
+func engineInputs(engines []runner.Engine) (files []string) {
+	for _, e := range engines {
+		if e.Kind == runner.Process {
+			files = append(files, e.Etcd().Binary)
+		}
+	}
+
+	return files
+}
+
+// statStdin describes the file that is a command's standard input. It returns nil if there is none.
+func statStdin(cmd *cobra.Command) fs.FileInfo {
+	file, ok := cmd.InOrStdin().(*os.File)
+	if !ok {
+		return nil
+	}
+
+	info, _ := file.Stat() // it may be closed
+	return info
+}

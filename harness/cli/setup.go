@@ -1,0 +1,79 @@
+package cli
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/runner"
+)
+
+// setupFlags are the flags of every command that tests a client.
+type setupFlags struct {
+	clientFlags clientFlags
+	engineFlags engineFlags
+	workload    string
+	within      withinFlag
+	limit       time.Duration
+}
+
+// setup is what a command tests, on which engines, and which files that needs.
+//
+//	flags, stormwatch.yaml ──► clientFlags.resolve ──► a schedule or soak.json fills the gaps ──► newSetup ──► specs, newOutputs
+type setup struct {
+	client runner.Client
+	// manager is the client's candidate. It is zero without a client.
+	manager harness.Candidate
+	engines []runner.Engine
+	// inputs are the files that no output may replace.
+	inputs []string
+	// common has the settings that all runs share.
+	common runner.Spec
+}
+
+// newSetup checks the flags against a client, and loads its keys. Any error but an interrupt is a usage error.
+func newSetup(c Catalogue, f setupFlags, client runner.Client) (setup, error) {
+	engines, err := f.engineFlags.engines(client)
+	if err != nil {
+		return setup{}, err
+	}
+
+	s := setup{
+		client:  client,
+		engines: engines,
+		inputs:  slices.Concat(programInputs(client.Program), engineInputs(engines), []string{f.clientFlags.knownFile}),
+		common:  runner.Spec{Within: f.within.limits, Limit: f.limit},
+	}
+	if client == (runner.Client{}) && f.clientFlags.optional {
+		return s, nil
+	}
+
+	s.manager, err = c.candidateFor(client)
+	if err != nil {
+		return setup{}, err
+	}
+	s.common.Workload = cmp.Or(f.workload, s.manager.Workloads[0].Name)
+
+	return s, checkWorkload(s.manager, f.workload)
+}
+
+// newSpec returns the spec of one run.
+func (s setup) newSpec(scenario runner.ScenarioRef, e runner.Engine, seed uint64) runner.Spec {
+	spec := s.common
+	spec.Client = s.client
+	spec.Scenario = scenario
+	spec.Engine = e
+	spec.Seed = seed
+
+	return spec
+}
+
+// hasLock reports whether the client can hold a lock. With --leads or --works, each run finds out which.
+func (s setup) hasLock() bool {
+	if p := s.client.Program; p != nil && p.Placeholders().ShowsWork() {
+		return true
+	}
+
+	return slices.ContainsFunc(s.manager.Workloads, func(w *harness.Workload) bool { return len(w.Things) > 0 })
+}
