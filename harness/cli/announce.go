@@ -14,7 +14,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/runner"
 )
 
-// A command prints what it tests before it starts, unless the command line says so already. Otherwise a built-in client could pass in
+// A command prints what it tests before it starts, unless the command line says so already. Otherwise a Go manager could pass in
 // place of the user's program, and a file from someone else could run commands unnoticed.
 
 // announceFallback prints that a manager of the catalogue is tested for lack of a program, and why.

@@ -41,11 +41,11 @@ func newBench(c Catalogue) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "bench",
 		Short: "Measure how long clients take to recover from faults",
-		Long: "Measure, over many seeds, how long your program or the built-in clients take to get fresh data again during a lasting " +
+		Long: "Measure, over many seeds, how long your program or the Go managers take to get fresh data again during a lasting " +
 			"fault. The fault hits the member that serves the client's watch.\n\n" +
 			"Cases:\n" + benchCasesHelp() + "\n" +
 			"Intervals for --sweep:\n" + intervalsHelp() + "\n" +
-			"etcd has its production timeouts. Only built-in clients in real time get a quarter of them (half for the election " +
+			"etcd has its production timeouts. Only Go managers in real time get a quarter of them (half for the election " +
 			"timeout).\n\n" +
 			"Columns:\n" +
 			"MIN to MAX\tthe recovery times, counted from when the fault takes effect\n" +
@@ -72,7 +72,7 @@ func newBench(c Catalogue) *cobra.Command {
 	f.StringSliceVar(&b.cases, "case", nil, "the `names` of the cases to measure (default: all, unless --fault is given)")
 	f.StringArrayVar(&b.faults, "fault", nil, "a `fault` to measure, see list --faults; may be repeated")
 	f.StringSliceVar(&b.managers, "manager", nil,
-		"the `names` of the built-in clients to measure (default: all without a known bug, if there is no program)")
+		"the `names` of the Go managers to measure (default: all without a known bug, if there is no program)")
 	b.clientFlags.optional = true
 	b.clientFlags.addProgram(cmd)
 	addWorkload(cmd, &b.workload)

@@ -30,7 +30,7 @@ func (f *clientFlags) add(cmd *cobra.Command, c Catalogue) {
 		defaultName = c.Candidates[0].Name
 	}
 	cmd.Flags().StringVar(&f.manager, "manager", defaultName,
-		"test the built-in client with this `name`, see list --managers (default: "+defaultName+", if there is no program)")
+		"test the Go manager with this `name`, see list --managers (default: "+defaultName+", if there is no program)")
 	f.addProgram(cmd)
 }
 

@@ -93,7 +93,7 @@ func (f *engineFlags) check() error {
 // isSet reports whether any of the flags was given.
 func (f *engineFlags) isSet() bool { return f.kind != nil || len(f.etcds) > 0 }
 
-// engines returns the chosen engines. Without a flag, a program runs on embedded clusters, and a built-in client in virtual time.
+// engines returns the chosen engines. Without a flag, a program runs on embedded clusters, and a Go manager in virtual time.
 func (f *engineFlags) engines(client runner.Client) ([]runner.Engine, error) {
 	switch {
 	case len(f.etcds) > 0:

@@ -41,9 +41,9 @@ func newExplain(c Catalogue) *cobra.Command {
 			"a problem\tits cause, its fix, and the settings of each client library; see list --problems\n" +
 			"haproxy\ta configuration that fixes several problems without a change to the program\n" +
 			"a fault\twhat it does, and how to write it; see list --faults\n" +
-			"a scenario\twhat happens, what is allowed, and how built-in clients do in virtual time; see list\n" +
+			"a scenario\twhat happens, what is allowed, and how Go managers do in virtual time; see list\n" +
 			"a check\twhat it requires: " + strings.Join(checkNames(), ", ") + "\n\n" +
-			"Exit status: 0, even if a built-in client fails; 2 on a usage error; 3 if a run could not be completed.",
+			"Exit status: 0, even if a Go manager fails; 2 on a usage error; 3 if a run could not be completed.",
 		Example: "  explain stale-watch\n" +
 			"  explain freshness\n" +
 			"  explain HangDisk\n" +
@@ -53,7 +53,7 @@ func newExplain(c Catalogue) *cobra.Command {
 	}
 	f := explain.Flags()
 	f.StringSliceVar(&a.managers, "managers", nil,
-		"the `names` of the built-in clients to run, see list --managers (default: one without a known bug, and one with)")
+		"the `names` of the Go managers to run, see list --managers (default: one without a known bug, and one with)")
 	addLimit(explain, &a.limit)
 	f.BoolVar(&a.all, "all", false, "explain every scenario")
 	f.StringVar(&a.json, "json", "", jsonLinesUsage)

@@ -149,3 +149,11 @@ func TestWrappedExampleKeepsItsArguments(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "try|Kill(alpha/m1) for 1s|--exec|./shop --etcd {alpha}|--restart|", string(out))
 }
+
+// The managers and scenarios of a catalogue may be the user's own.
+func TestHelpCallsNothingBuiltIn(t *testing.T) {
+	require.NotRegexp(t, `(?i)built-in`, call(t.Context(), "--help").stdout)
+	for _, cmd := range catalogue().command("stormwatch").Commands() {
+		require.NotRegexp(t, `(?i)built-in`, call(t.Context(), cmd.Name(), "--help").stdout)
+	}
+}

@@ -46,7 +46,7 @@ var (
 		names: "out schedule report title verbose transcript logs markdown plot metrics values junit json record gobench",
 	}
 	etcdGroup    = group{title: "etcd", names: "clusters members etcd etcd-binary engine"}
-	builtInGroup = group{title: "Built-in clients and workloads", names: "manager workload"}
+	managerGroup = group{title: "Go managers and workloads", names: "manager workload"}
 	runsGroup    = group{title: "Runs", names: "seed seeds trials limit plain"}
 	hiddenGroup  = group{title: hiddenTitle, names: "brief blind"}
 )
@@ -61,33 +61,33 @@ var flagGroups = map[string][]group{
 		outputGroup,
 		{title: "Starting and stopping the program", names: "env name ready-within stop-within restart haproxy"},
 		{title: "How the program uses etcd", names: "owns poll one-endpoint view ask kinds"},
-		etcdGroup, runsGroup, builtInGroup, hiddenGroup,
+		etcdGroup, runsGroup, managerGroup, hiddenGroup,
 	},
-	"try": {programGroup, verdictGroup, outputGroup, etcdGroup, runsGroup, builtInGroup, hiddenGroup},
+	"try": {programGroup, verdictGroup, outputGroup, etcdGroup, runsGroup, managerGroup, hiddenGroup},
 	"replay": {
 		{title: programGroup.title, names: "file", note: "Name its " + config.DefaultFile + " with --file, or give the flags of run."},
-		verdictGroup, outputGroup, etcdGroup, runsGroup, builtInGroup, hiddenGroup,
+		verdictGroup, outputGroup, etcdGroup, runsGroup, managerGroup, hiddenGroup,
 	},
 	"shrink": {
 		programGroup,
 		{title: "Search", names: "oracle tries"},
-		verdictGroup, outputGroup, etcdGroup, runsGroup, builtInGroup, hiddenGroup,
+		verdictGroup, outputGroup, etcdGroup, runsGroup, managerGroup, hiddenGroup,
 	},
 	"soak": {
 		{title: "How much to run", names: "for seeds first resume"},
 		programGroup, verdictGroup, outputGroup, etcdGroup,
 		{title: "Runs", names: "workers shard explain limit plain"},
-		builtInGroup, hiddenGroup,
+		managerGroup, hiddenGroup,
 	},
 	"merge": {verdictGroup, outputGroup},
 	"bench": {
 		{title: "What to measure", names: "case fault runs sweep"},
-		programGroup, verdictGroup, outputGroup, etcdGroup, runsGroup, builtInGroup,
+		programGroup, verdictGroup, outputGroup, etcdGroup, runsGroup, managerGroup,
 	},
 	"lab": {
 		etcdGroup, programGroup,
 		{title: "The API and the page", names: "port listen token-file"},
-		verdictGroup, outputGroup, runsGroup, builtInGroup,
+		verdictGroup, outputGroup, runsGroup, managerGroup,
 	},
 	"attend": {
 		{title: "Your cluster", names: "endpoints discover cluster"},

@@ -65,7 +65,7 @@ func newLab(c Catalogue) *cobra.Command {
 	f.IntVar(&a.members, "members", 3, "the `number` of members in each cluster: 1, 3 or 5")
 	f.StringVar(&a.workload, "workload", "",
 		workloadUsage+" (default: a program's own keys, or the client's usual one, or the first)")
-	f.StringVar(&a.clientFlags.manager, "manager", "", "also start the built-in client with this `name`, see list --managers")
+	f.StringVar(&a.clientFlags.manager, "manager", "", "also start the Go manager with this `name`, see list --managers")
 	a.clientFlags.optional = true
 	a.clientFlags.addProgram(cmd)
 	a.within.add(f)
@@ -136,7 +136,7 @@ func (f *labFlags) options(c Catalogue) (lab.Options, error) {
 	var err error
 	if p := f.running; p != nil {
 		if f.client.Name != "" && len(p.Write)+len(p.Owns) > 0 {
-			return o, errors.New("--write and --owns cannot be combined with --manager, since built-in clients have their own keys")
+			return o, errors.New("--write and --owns cannot be combined with --manager, since Go managers have their own keys")
 		}
 		if p.Check != "" {
 			return o, errors.New("--check needs --exec; if you start the program yourself, run the check with the lab's endpoints")

@@ -19,7 +19,7 @@ func newList(c Catalogue) *cobra.Command {
 	var results string
 	list := &cobra.Command{
 		Use:   "list",
-		Short: "List the scenarios, problems, faults, built-in clients or workloads",
+		Short: "List the scenarios, problems, faults, Go managers or workloads",
 		Long: "List the scenarios, each with the incident that it reproduces, or print another list.\n\n" +
 			"Marks show the scenarios that run if you name none:\n" +
 			"programs\tfor --exec; some only if the program takes a lock, or its command names credentials\n" +
@@ -60,7 +60,7 @@ func newList(c Catalogue) *cobra.Command {
 		},
 	}
 	f := list.Flags()
-	f.BoolVar(&managers, "managers", false, "list the built-in clients, for --manager")
+	f.BoolVar(&managers, "managers", false, "list the Go managers, for --manager")
 	f.BoolVar(&faults, "faults", false, "list the faults that a schedule can contain")
 	f.BoolVar(&workloads, "workloads", false, "list the workloads that clients can run with")
 	f.BoolVar(&problems, "problems", false, "list the known bugs that a run can name, for explain and --known")

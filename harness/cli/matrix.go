@@ -48,8 +48,8 @@ func newMatrix(c Catalogue) *cobra.Command {
 	var results string
 	cmd := &cobra.Command{
 		Use:   "matrix",
-		Short: "Test the checks: run every scenario with every built-in client",
-		Long: "Run every scenario with every built-in client in virtual time, and print which check catches which client. This tests " +
+		Short: "Test the checks: run every scenario with every Go manager",
+		Long: "Run every scenario with every Go manager in virtual time, and print which check catches which client. This tests " +
 			"the scenarios and the checks: a client with a known bug names the check that must catch it.\n\n" +
 			"Runs end a few seconds after the views recover, unless the client declares that its bug shows only later. With --full " +
 			"they continue for half a minute or more, which takes twice as long. --json adds the check of each cell as killed_by.\n\n" +

@@ -26,9 +26,9 @@ func newRun(c Catalogue) *cobra.Command {
 	var a runFlags
 	run := &cobra.Command{
 		Use:   "run [SCENARIO...]",
-		Short: "Test a program with the built-in scenarios",
+		Short: "Test a program with ready-made scenarios",
 		Long: "Run scenarios against your program, and print its problems and their fixes. Unless you name some, it gets the default " +
-			"scenarios, which list marks. Without a program, a built-in client is tested.\n\n" +
+			"scenarios, which list marks. Without a program, a Go manager is tested.\n\n" +
 			placeholderHelp + knownHelp + exitStatusHelp,
 		Example: "  run --exec './shop --etcd {alpha}' --keys keys.json\n" +
 			"  run --kubernetes --exec './bin/manager --leader-elect'\n" +

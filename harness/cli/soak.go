@@ -78,7 +78,7 @@ func newSoak(c Catalogue) *cobra.Command {
 	f.Bool("blind", false, "deprecated, and ignored with a warning: every schedule depends only on its seed")
 	f.BoolVar(&a.causes, "explain", true, "shrink failures and look for their cause (default: on; --explain=false turns it off)")
 	f.BoolVar(&a.first, "first", false,
-		"stop at the first new failure; for a built-in client with a known bug, only its expected check counts")
+		"stop at the first new failure; for a Go manager with a known bug, only its expected check counts")
 	addLimit(cmd, &a.limit)
 	a.summaryFlags.add(f)
 	f.StringVar(&a.out, "out", "", "a `directory` for the results (default: soak- and the client's name, plus the shard)")

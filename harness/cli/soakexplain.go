@@ -60,7 +60,7 @@ func (s *soakCommand) explain(ctx context.Context, seed uint64, drawn schedule.S
 	case err != nil:
 		return soak.Explained{Problem: err.Error()}
 	}
-	found.Schedule.Run.Manager = managerLine(s.client) // a program's name could be that of a built-in client
+	found.Schedule.Run.Manager = managerLine(s.client) // a program's name could be that of a Go manager
 	s.saver.save(found.Result, found.Schedule.String(), failurePoint(found))
 	e := soak.Explained{Kind: found.Cause.Kind, Text: found.Cause.Text}
 	file, err := found.Write(filepath.Join(s.out, failuresDir))

@@ -24,7 +24,7 @@ func newTry(c Catalogue) *cobra.Command {
 		Long: "Run your program through a schedule of faults, and apply every check. The argument is the schedule, its file, or - for " +
 			"standard input.\n\n" +
 			"A schedule has steps with a start and a length, separated by semicolons or line breaks. list --faults prints the " +
-			"faults, and docs/schedules.md has the syntax. A schedule may name a built-in client, a workload and a seed; flags override " +
+			"faults, and docs/schedules.md has the syntax. A schedule may name a Go manager, a workload and a seed; flags override " +
 			"them.\n\n" +
 			knownHelp + exitStatusHelp,
 		Example: "  try 'HangDisk(alpha/leader) for 30s'\n" +
