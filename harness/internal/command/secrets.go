@@ -105,8 +105,9 @@ var boolValue = regexp.MustCompile(`(?i)^(?:true|false|yes|no|on|off|none)$`)
 // findSecrets returns the positions of the secrets in a command or a URL, in order.
 func findSecrets(text string) []span {
 	var all []span
+	searched := blankOrdinaryNames(text)
 	for i, one := range slices.Concat(secretPatterns, ambiguousPatterns) {
-		for _, at := range one.FindAllStringSubmatchIndex(text, -1) {
+		for _, at := range one.FindAllStringSubmatchIndex(searched, -1) {
 			if at[2] < 0 || i >= len(secretPatterns) && hostAndPort.MatchString(text[at[0]:at[3]]) {
 				continue
 			}
@@ -139,6 +140,9 @@ func HideWords(line string) string {
 	})
 }
 
+// ownFlag matches one of our flags, but not a value that merely begins with dashes.
+var ownFlag = regexp.MustCompile(`^--[a-z-]+(?:=(?:false|0)?)?$`)
+
 // HideFlags hides every occurrence of a secret in a line of flags quoted by [Quote]. Any other line is returned unchanged.
 func HideFlags(line string) string {
 	if !strings.HasPrefix(line, "--") {
@@ -153,7 +157,7 @@ func HideFlags(line string) string {
 	}
 	for i, w := range words {
 		switch {
-		case strings.HasPrefix(w, "--"):
+		case ownFlag.MatchString(w):
 			continue
 		case i > 0 && words[i-1] == "--env":
 			w = hideVariable(w)

@@ -128,3 +128,18 @@ func TestUnusualPasswordsInCommandsAreHidden(t *testing.T) {
 func TestHighlightedSecretIsHidden(t *testing.T) {
 	require.Equal(t, "got ***.", SecretsOf("--token hunter2").Hide("got hu\x1b[01;31m\x1b[Knt\x1b[m\x1b[Ker2."))
 }
+
+func TestOrdinaryNamesAreNotSecrets(t *testing.T) {
+	for _, harmless := range []string{
+		"--exec 'app --bypass cache --cache-bypass=reads -cacheBypass all --compass north'",
+		"--exec 'BYPASS=cache CHAOS_MONKEY=weekly app --no-auth serve --skip-auth --single-pass input.txt'",
+		"--env PROXY_BYPASS=localhost --env TOKENIZER=whitespace --env HOTKEY=ctrl",
+	} {
+		assert.Equal(t, harmless, HideFlags(harmless))
+	}
+	assert.Equal(t, "cache", SecretsOfSettings(nil, map[string]string{"app.conf": "bypass: cache\nbypass cache"}).Hide("cache"))
+
+	for _, name := range []string{"--dbpass ", "--requirepass ", "--standbypass ", "--bypass-token ", "--no-auth-token ", "MONKEY_KEY="} {
+		assert.Equal(t, name+Hidden, Hide(name+"compass"))
+	}
+}

@@ -16,7 +16,11 @@ var (
 )
 
 func isSecretName(name string) bool {
-	return secretName.MatchString(name) && !aboutSecret.MatchString(name)
+	if !secretName.MatchString(name) || aboutSecret.MatchString(name) {
+		return false
+	}
+
+	return secretName.MatchString(blankOrdinaryNames(name))
 }
 
 // isSecret reports whether a setting holds a secret.

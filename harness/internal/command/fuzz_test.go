@@ -1,0 +1,43 @@
+package command
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// FuzzMasking checks that any text can be a password, which is hidden, or the value of a harmless flag, which can be pasted back.
+func FuzzMasking(f *testing.F) {
+	for _, seed := range []string{"", "hunter2", "it's a \"b\"", "-- leader --", "--a;b", "a\\\nb", "$x@y/z", "ключ\xff", "a bypass"} {
+		f.Add(seed)
+	}
+	harmless := regexp.MustCompile(`^[\w ./,-]*$`)
+	suspect := regexp.MustCompile(`(?i)(^| )-|login|unseal`)
+
+	f.Fuzz(func(t *testing.T, text string) {
+		args := []string{"--works", text, "--restart"}
+		line := HideArgs(args)
+		require.Len(t, Split(line), len(args), line)
+		if !strings.Contains(line, Hidden) {
+			require.Equal(t, args, Split(line))
+		}
+
+		if harmless.MatchString(text) && !suspect.MatchString(text) {
+			require.Equal(t, "app --bypass "+text, Hide("app --bypass "+text))
+		}
+
+		const marker = "Zq7Zq7"
+		password := marker + text + marker
+		if hasPlaceholder(Quote(password)) {
+			return // the run fills it in
+		}
+		for _, prefix := range []string{"app --password ", "app --dbpass=", "API_TOKEN="} {
+			typed := prefix + Quote(password) + " serve"
+			require.NotContains(t, HideArgs([]string{"--exec", typed}), marker)
+			require.NotContains(t, SecretsOf(typed).Hide("got "+password), marker, typed)
+		}
+		require.NotContains(t, HideArgs([]string{"--env", "PASSWORD=" + password}), marker)
+	})
+}
