@@ -94,7 +94,8 @@ func TestNoOutputReplacesAnInput(t *testing.T) {
 	type inputs map[string][]string
 	withSetup := func(own inputs) inputs {
 		maps.Copy(own, inputs{
-			"--file app/shop.yaml":                                             {"app/shop.yaml", "app/keys.json", "app/known.txt", "app/shop.sh", "app/shop.conf", "app/ca.pem"},
+			"--file app/shop.yaml": {"app/shop.yaml", "app/keys.json", "app/known.txt", "app/shop.sh", "app/shop.conf", "app/ca.pem"},
+
 			"--file app/shop.yaml --keys keys.json":                            {"keys.json"},
 			`--exec true --keys keys.json --probe 'sh "my probe.sh"'`:          {"keys.json", "my probe.sh"},
 			"--exec true --kubernetes --crds crds --kube-apiserver bin/server": {"crds/a/shop.yaml", "bin/server"},
