@@ -10,7 +10,7 @@ export GOGC ?= 400
 # Packages with goroutines of our own on real sockets, disks and clocks, where the race detector finds what virtual time cannot show.
 RACE := ./harness/etcdtest ./harness/embedded ./harness/process ./harness/internal/supervisor ./harness/point ./harness/link ./harness/rpc ./harness/record ./harness/schedule ./manager/...
 
-.PHONY: test-properties test-module test-examples test-real-time
+.PHONY: test-properties test-module test-examples test-real-time test-haproxy
 .PHONY: help upgrade-etcd records test-guard test-processes test-old-etcd test-programs test-settings test-bugs test-kubernetes test-alert test-patroni run matrix docs test test-all test-first-half test-second-half test-wild race race-all lint bench replay-build release test-replay test-replay-module newest-go test-replay-soak
 .PHONY: test-scenarios test-discovery test-memory test-docs test-bugs-a-l test-bugs-m-s test-bugs-t-z test-replay-a-k test-replay-l-z matrix-flawed night night-steps
 
@@ -116,6 +116,11 @@ test-programs: ## real programs in other languages: examples/programs. The first
 test-settings: ## the settings that explain gives for etcdctl, Python and Node, with the effects that it claims; about four minutes
 	examples/programs/install
 	go -C examples test -count 1 -timeout 20m -parallel 4 ./settings -run 'TestScripts|TestAdvised' -programs $(abspath $(BUILD))/programs
+
+test-haproxy: ## deploy/haproxy.cfg with processes of an old and the built-in etcd; it needs Linux and haproxy. The first run builds them
+	for etcd in 3.5.21 $$(go list -m -f '{{slice .Version 1}}' go.etcd.io/etcd/server/v3); do \
+		PATH="$$PATH:/usr/sbin" go test -count 1 -timeout 20m ./harness/internal/haproxy -all -etcd $$etcd || exit; \
+	done
 
 # A default run keeps about a third of a core busy.
 BUGS_AT_ONCE ?= 2
@@ -273,6 +278,7 @@ CROWDED += test-docs            # a document that says what no longer happens
 WAITING += test-programs        # a row of the track record that no longer holds for a program in another language
 WAITING += test-patroni         # the same for a database that people trust with their data
 WAITING += test-settings        # advice that does not work with the library that it names
+WAITING += test-haproxy         # a configuration that we advise, and that is unsafe in production
 WAITING += test-old-etcd        # a bug of etcd that a test no longer shows on the version that has it
 
 night: ## the slow steps that have not passed for this code yet, so it can be stopped and continued; STEPS='release race' selects

@@ -51,6 +51,7 @@ jobs:
               sudo ln -s "$RUNNER_TEMP/micromamba/bin/micromamba" /usr/local/bin
               ;;
             test-patroni) sudo examples/programs/patroni/install ;;
+            test-haproxy) install haproxy ;;
             test-docs) install etcd-client ;;
           esac
       - name: Run the step

@@ -23,11 +23,16 @@ const (
 )
 
 // global is added to the shipped file. It keeps HAProxy small, since a run starts many.
-const global = "global\n  nbthread 1\n  maxconn 2000\n  stats socket unix@" + socketFile + " level admin\n"
+const global = "global\n  nbthread 1\n  stats socket unix@" + socketFile + " level admin\n"
+
+// controlHeader adds a control client's metadata to the check's read, and its 23 bytes to the length of the frame. Otherwise the members
+// would record that read as the program's.
+var controlHeader = []string{`\x04true`, `\x04true\x40\x12stormwatch-manager\x02-1`, "0000420104", "0000590104"}
 
 // config returns deploy/haproxy.cfg, filled in as its comments tell a user to.
 func config(o Options) string {
 	fill := []string{"23790", fmt.Sprint(o.Port), "23791", fmt.Sprint(o.CheckPort), "/etc/etcd/", ""}
+	fill = append(fill, controlHeader...)
 	if o.CA != "" {
 		fill = append(fill, "# default-server", "default-server")
 	}
@@ -40,6 +45,7 @@ func config(o Options) string {
 		}
 		switch {
 		case strings.HasPrefix(line, "#"), strings.Contains(line, "m2"), strings.Contains(line, "m3"):
+		case strings.Contains(line, "parse-resolv-conf"): // the members have IP addresses, and the machine may have no DNS
 		case strings.Contains(line, "m1"):
 			for _, m := range o.Members {
 				address := m.Checks

@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"net/http"
-	"net/http/httptest"
 	"os"
 	"os/exec"
 	"strings"
@@ -17,7 +15,10 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc"
 
+	"github.com/stormwatch/stormwatch/harness/wire"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
@@ -65,15 +66,19 @@ type fakeMember struct {
 
 func newFakeMember(t *testing.T, name string) *fakeMember {
 	m := &fakeMember{}
-	checks := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == "/health" {
-			m.checks.Add(1)
+	checks := listen(t)
+	server := grpc.NewServer(grpc.UnknownServiceHandler(func(_ any, stream grpc.ServerStream) error {
+		if wire.Caller(stream.Context()) > 0 {
+			t.Error("a check counts as a request of the program")
 		}
-		if state := m.state.Load(); state == dead || state == unready && r.URL.Path == "/health" {
-			w.WriteHeader(http.StatusServiceUnavailable)
+		if m.state.Load() == unready {
+			return rpctypes.ErrGRPCNoLeader
 		}
+		return nil
 	}))
-	t.Cleanup(checks.Close)
+	go func() { _ = server.Serve(checkListener{checks, m}) }()
+	t.Cleanup(server.Stop)
+
 	traffic := listen(t)
 	go func() {
 		for c, err := traffic.Accept(); err == nil; c, err = traffic.Accept() {
@@ -87,8 +92,28 @@ func newFakeMember(t *testing.T, name string) *fakeMember {
 			}()
 		}
 	}()
-	m.Member = Member{name, traffic.Addr().String(), checks.Listener.Addr().String()}
+	m.Member = Member{name, traffic.Addr().String(), checks.Addr().String()}
 	return m
+}
+
+// checkListener counts the checks of a member, and closes their connections while it is dead.
+type checkListener struct {
+	net.Listener
+	member *fakeMember
+}
+
+func (l checkListener) Accept() (net.Conn, error) {
+	c, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+
+	l.member.checks.Add(1)
+	if l.member.state.Load() == dead {
+		_ = c.Close()
+	}
+
+	return c, nil
 }
 
 func listen(t *testing.T) net.Listener {
@@ -127,7 +152,7 @@ func startWith(t *testing.T) (m1, m2 *fakeMember, dial func() net.Conn) {
 	}
 }
 
-// awaitChecks blocks until the member has had n more checks of its readiness.
+// awaitChecks blocks until the member has had n more checks.
 func (m *fakeMember) awaitChecks(t *testing.T, n int32) {
 	want := m.checks.Load() + n
 	require.Eventually(t, func() bool { return m.checks.Load() >= want }, time.Minute, 10*time.Millisecond)
@@ -136,7 +161,7 @@ func (m *fakeMember) awaitChecks(t *testing.T, n int32) {
 func TestConnectionMovesOnlyToABetterMember(t *testing.T) {
 	testutil.SkipIfShort(t)
 	skipWithoutHAProxy(t)
-	const blip, lasting = 2, 10 // failed checks, half a second apart
+	const blip, lasting = 3, 18 // checks, of which a failing member gets three or four a second
 	for name, test := range map[string]struct {
 		m1, m2, checks int32
 		moves          bool
@@ -153,7 +178,7 @@ func TestConnectionMovesOnlyToABetterMember(t *testing.T) {
 			m1, m2, dial := startWith(t)
 			open := dial()
 			require.Equal(t, "m1", memberOf(open))
-			m1.awaitChecks(t, 2) // at first, a single failed check counts
+			m1.awaitChecks(t, 4) // at first, a single failed check counts
 			m1.state.Store(test.m1)
 			m2.state.Store(test.m2)
 			m1.awaitChecks(t, test.checks)
