@@ -2,6 +2,8 @@ package oracle
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -30,6 +32,7 @@ func (EndState) applies(m *manager) bool { return m.Replica }
 func (o EndState) judge(m *manager) record.Verdict { return o.findings(m)[0] }
 
 // findings judges all replicas together. It returns a verdict for each kind of harm that it found or could not look for, failures first.
+// Harm to different kinds of parent gets separate verdicts.
 func (o EndState) findings(m *manager) []record.Verdict {
 	var failures, skips []record.Verdict
 	var checked []string
@@ -46,15 +49,18 @@ func (o EndState) findings(m *manager) []record.Verdict {
 		{rule.Undone, "", func() ([]objects.Violation, string) { return revertingWrites(m.all), "" }},
 	} {
 		harm, unchecked := search.find()
-		var wrong []violation
+		wrong := map[string][]violation{}
 		for _, h := range harm {
 			if !h.Doubtful {
-				wrong = append(wrong, violation{finding: search.finding, cluster: h.Cluster, at: h.At, text: h.Text})
+				v := violation{finding: search.finding, trigger: h.Kind, cluster: h.Cluster, at: h.At, text: h.Text}
+				wrong[h.Kind] = append(wrong[h.Kind], v)
 			}
 		}
 		switch {
 		case len(wrong) > 0:
-			failures = append(failures, worstVerdict(o, m, wrong))
+			for _, kind := range slices.Sorted(maps.Keys(wrong)) {
+				failures = append(failures, worstVerdict(o, m, wrong[kind]))
+			}
 		case len(harm) > 0:
 			v := skipped(o, fmt.Sprintf("%s, since %s", search.what, harm[0].Text))
 			v.Finding, v.Rule = search.finding, rule.Doubt

@@ -136,3 +136,33 @@ func TestFinalizersMustNotBeForgotten(t *testing.T) {
 		require.Len(t, set.Controls(), test.controls, name)
 	}
 }
+
+// cronLike is a parent that gets another child every 10 s.
+func cronLike(resource string) event {
+	history := []event{objectWrite(1, record.Created, "z", record.Deed{Resource: resource, Foreign: true, Content: 9})}
+	for when := 9.0; when < 150; when += 10 {
+		history = append(history, child(when, fmt.Sprint("z", when)))
+	}
+
+	return all(history...)
+}
+
+func TestGrowthDelaysOnlyItsOwnResource(t *testing.T) {
+	type events = []event
+	queued := all(objectWrite(40, record.Created, "q", record.Deed{Resource: "Schedule", Foreign: true}), child(140, "q1"))
+	checkEndState(t, "unfinished", map[string]endStateCase{
+		"another resource grows":         {unfinishedParent, events{cronLike("Schedule")}, fail, "Database b"},
+		"its own resource grows":         {unfinishedParent, events{cronLike("Database")}, skip, "backlog"},
+		"another resource has a backlog": {unfinishedParent, events{queued}, skip, "backlog"},
+	})
+
+	ready := all(readyParents("phase Ready", 1, 3, 5, 35, 37, 39)...)
+	for name, history := range map[string]event{
+		"a failed parent": all(ready, parent(19, "x", 1), child(19.2, "x1"), setStatus(21, "x", "phase Failed")),
+		"a finalizer":     all(finalized(1, "a"), deleting(21, "a")),
+	} {
+		set := objects.Of(run(killedAt20, history, cronLike("Schedule"), listedAt(150)))
+		require.Len(t, set.Stuck(), 1, name)
+		require.Equal(t, at(21)+objects.RetryTime, set.Drained(at(40)), name)
+	}
+}

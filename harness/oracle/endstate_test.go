@@ -128,6 +128,43 @@ func TestDuplicatesAreComparedBySpec(t *testing.T) {
 	})
 }
 
+func TestDuplicatesMustRaiseTheTotal(t *testing.T) {
+	type events = []event
+	updated := func(when float64, name string) event {
+		return objectWrite(when, record.Created, name, record.Deed{Owner: name[:1], Content: 2})
+	}
+
+	// These parents grow from one child to two. The controller sees only the second spec of x.
+	var grown events
+	for _, name := range []string{"a", "b", "c", "d", "e"} {
+		grown = append(grown, parent(1, name, 1), child(2, name+"1"), editParent(5, name, 2), updated(6, name+"2"))
+	}
+	grown = append(grown, parent(21, "x", 1), editParent(23, "x", 2), updated(25, "x1"), updated(25.1, "x2"))
+
+	checkEndState(t, "too many children", map[string]endStateCase{
+		"the usual total":            {grown, nil, pass, ""},
+		"it grows again":             {grown, events{editParent(30, "x", 3), child(31, "x3")}, pass, ""},
+		"a failed child is replaced": {grown, events{touched(26, "x1"), updated(27, "x3")}, pass, ""},
+		"one more":                   {grown, events{updated(25.2, "x3")}, fail, "Database x"},
+		"the other child follows":    {grown, events{child(26, "x3")}, fail, "created x2"},
+	})
+}
+
+func TestEachKindOfParentHasItsVerdict(t *testing.T) {
+	cache := record.Deed{Resource: "Cache", Foreign: true, Content: 9}
+	databases := all(parent(1, "a", 1), parent(21, "b", 1))
+	caches := all(objectWrite(1, record.Created, "c", cache), objectWrite(21, record.Created, "d", cache))
+	children := all(child(2, "a1"), child(22, "b1"), child(25, "b2"), child(2, "c1"), child(22, "d1"), child(25, "d2"))
+
+	verdicts := JudgeBy(run(killedAt20, databases, caches, children, listedAt(150)), EndState{})
+
+	for i, kind := range []string{"Cache", "Database"} {
+		require.Equal(t, fail, verdicts[i].Outcome)
+		require.Equal(t, kind, verdicts[i].Trigger)
+		require.Contains(t, verdicts[i].Evidence, kind)
+	}
+}
+
 func TestAdoptedObjectsMustNotBeDeleted(t *testing.T) {
 	type events = []event
 	orphan := func(when float64, name string) event {
@@ -251,6 +288,9 @@ func TestParentsGetEveryKindOfChild(t *testing.T) {
 			unfinishedParent, events{secret(21, record.Created, "b2"), scaled(25, "Secret", "b2")}, pass, "",
 		},
 		"the parent was scaled": {unfinishedParent, events{scaled(21, "Database", "b")}, pass, ""},
+		"it has failed at its deadline": {
+			unfinishedParent, events{setStatus(35, "b", "phase Failed")}, skip, "says that it has failed",
+		},
 		"it is rejected": {
 			childless, events{setStatus(20, "b", "phase Rejected")}, skip, "may have rejected",
 		},

@@ -51,16 +51,40 @@ func (s *Set) noteProgress(o *object, w write) {
 	if c.did += fmt.Sprint(w.replica != 0); f.seen[c] && f.size <= f.maxSize {
 		return
 	}
-	f.seen[c], f.maxSize, f.progress = true, max(f.maxSize, f.size), w.At
-	if w.replica != 0 {
+
+	switch {
+	case w.replica == 0:
+	case f.seen[c]:
+		s.growth[o.root.Resource] = w.At
+	default:
 		s.progress = w.At
 	}
+
+	f.seen[c] = true
+	f.maxSize = max(f.maxSize, f.size)
+	f.progress = w.At
 }
 
 // LastProgress returns when a replica last did something new, or took over, or a fault ended.
 func LastProgress(r *record.Record) time.Duration { return of(r, false).lastProgress() }
 
 func (s *Set) lastProgress() time.Duration {
+	last := s.lastSharedProgress()
+	for _, at := range s.growth {
+		last = max(last, at)
+	}
+
+	return last
+}
+
+// lastProgressFor returns the last progress that an object may have waited behind. That excludes the growth of other resources, since
+// one like CronJob adds children forever.
+func (s *Set) lastProgressFor(o *object) time.Duration {
+	return max(s.lastSharedProgress(), s.growth[o.root.Resource])
+}
+
+// lastSharedProgress returns the last progress that objects of any resource may have waited behind.
+func (s *Set) lastSharedProgress() time.Duration {
 	return slices.Max(append([]time.Duration{s.progress, s.lastHeal}, s.takeovers...))
 }
 
@@ -73,15 +97,20 @@ func (s *Set) hasBacklog() bool {
 	for _, o := range s.all {
 		parents[o.Resource] = parents[o.Resource] || len(o.children) > 0
 	}
-	return s.end-s.lastProgress() < pause && slices.ContainsFunc(s.all, func(o *object) bool {
-		return parents[o.Resource] && o.Foreign && o.found && o.last.replica == 0
+	return slices.ContainsFunc(s.all, func(o *object) bool {
+		untouched := o.Foreign && o.last.replica == 0
+		if !untouched || !o.found {
+			return false
+		}
+
+		return parents[o.Resource] && s.end-s.lastProgressFor(o) < pause
 	})
 }
 
 // whyUnsettled returns why the controller may still have meant to work on an object at an instant, or "" if it was done with it.
 func (s *Set) whyUnsettled(o *object, at time.Duration) string {
 	switch {
-	case s.end-s.lastProgress() < IdleTime:
+	case s.end-s.lastProgressFor(o) < IdleTime:
 		return backlogRemains
 	case at-min(o.root.progress, at) < RetryTime:
 		return "the controller may still retry"
@@ -114,7 +143,8 @@ func (s *Set) Drained(from time.Duration) time.Duration {
 	// One failed parent is enough, and their number may grow until the work ends.
 	failed := slices.DeleteFunc(s.failing(), func(o suspect) bool { return !o.passedBy })
 	for _, o := range slices.Concat(s.childless(), failed[:min(len(failed), 1)], s.lingering()) {
-		if until = max(until, s.lastProgress()+IdleTime); o.passedBy {
+		until = max(until, s.lastProgressFor(o.object)+IdleTime)
+		if o.passedBy {
 			until = max(until, o.root.progress+RetryTime)
 		}
 	}

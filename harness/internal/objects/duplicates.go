@@ -13,6 +13,41 @@ type childKind struct {
 	resource string
 }
 
+// childCount is how many children of one resource a parent has had at once: identical ones, and in total.
+type childCount struct{ identical, total int }
+
+func (c childCount) max(other childCount) childCount {
+	return childCount{max(c.identical, other.identical), max(c.total, other.total)}
+}
+
+// count returns the children of its resource that a child's parent had once it was created.
+func (o *object) count() childCount { return childCount{len(o.twins), len(o.twins) + o.others} }
+
+// exceeds reports whether a child gave its parent both more identical children and more in total. A parent that skips a spec gets the
+// usual total, but more of its children are alike.
+func (o *object) exceeds(limit childCount) bool {
+	if o.copies <= limit.identical {
+		return false
+	}
+
+	// The parent may get the rest of its children later.
+	until := o.deletedAt()
+	for _, p := range o.parent.specs {
+		if o.At < p.to {
+			until = min(until, p.to)
+		}
+	}
+
+	return slices.ContainsFunc(o.parent.children, func(sibling *object) bool {
+		coexists := o.At <= sibling.At && sibling.At <= until
+		if sibling.Resource != o.Resource || !coexists {
+			return false
+		}
+
+		return sibling.copies+sibling.others > limit.total
+	})
+}
+
 // reactionTime is how long a controller may take to give a parent the children that a new spec calls for.
 const reactionTime = 2 * time.Second
 
@@ -35,13 +70,15 @@ func (s *Set) Duplicates() (harm []Violation, unchecked string) {
 			continue
 		}
 		// The controller may have acted on any spec that the parent has had.
-		most, isKnown := 0, true
+		var most childCount
+		isKnown := true
 		for _, p := range o.parent.specs {
 			if p.from <= o.At {
-				most, isKnown = max(most, baseline[childKind{p.content, o.Resource}]), isKnown && known[p.content]
+				most = most.max(baseline[childKind{p.content, o.Resource}])
+				isKnown = isKnown && known[p.content]
 			}
 		}
-		isKnown = isKnown && most > 0 && s.firstFault <= o.At
+		isKnown = isKnown && most.identical > 0 && s.firstFault <= o.At
 		if compared = compared || isKnown; !isKnown && s.firstFault <= o.At {
 			unchecked = fmt.Sprintf("no %s with the same spec had all its children before the first fault", o.parent.kind())
 		}
@@ -49,8 +86,9 @@ func (s *Set) Duplicates() (harm []Violation, unchecked string) {
 		switch {
 		case exceeds && o.isTakenBack(n):
 			harm = append(harm, o.violation(o.At, "%s; most older parents with its spec got %d", o.surplusText(), n))
-		case isKnown && o.copies > most:
-			surplus, allowed[o] = append(surplus, o), most
+		case isKnown && o.exceeds(most):
+			surplus = append(surplus, o)
+			allowed[o] = most.identical
 			kind := [2]string{o.parent.Resource, o.Resource}
 			onDemand[kind] = onDemand[kind] || !s.cameWithFault(o)
 		case exceeds:
@@ -83,24 +121,24 @@ func (s *Set) exceedsUsual(o *object) (n int, exceeds bool) {
 	if o.copies == 1 || len(specs) == 0 || slices.ContainsFunc(specs, func(p spec) bool { return p.content == unknown }) {
 		return 0, false
 	}
-	var votes []int
+	var votes []childCount
 	for _, peer := range s.all {
 		if peer.At >= o.parent.At || len(peer.specs) < len(specs) || path.Dir(peer.Name) != path.Dir(o.parent.Name) ||
 			!slices.EqualFunc(peer.specs[:len(specs)], specs, func(a, b spec) bool { return a.content == b.content }) {
 			continue
 		}
-		most := 0
+		var most childCount
 		for _, child := range peer.children {
 			if child.Resource == o.Resource && child.At < peer.specs[len(specs)-1].to {
-				most = max(most, len(child.twins))
+				most = most.max(child.count())
 			}
 		}
-		if most > 0 {
+		if most.identical > 0 {
 			votes = append(votes, most)
 		}
 	}
-	n, ok := usual(votes)
-	return n, ok && o.copies > n
+	limit, ok := usual(votes)
+	return limit.identical, ok && o.exceeds(limit)
 }
 
 // isTakenBack reports whether a child came with its first twins, and the controller then deleted one that is just like it, but kept n.
@@ -124,10 +162,11 @@ func (s *Set) cameWithFault(o *object) bool {
 	return s.isNearFault(o.At) && o.At-max(last, o.twins[len(o.twins)-2].At) <= Overdue
 }
 
-// baselineCopies returns the most identical children that a parent had before the first fault, and the specs that this is known for. A
+// baselineCopies returns the most children that a parent had before the first fault, and the specs that this is known for. A
 // parent that still got children after that fault, without a new spec, may get ever more and does not count.
-func (s *Set) baselineCopies() (most map[childKind]int, known map[uint64]bool) {
-	most, known = map[childKind]int{}, map[uint64]bool{}
+func (s *Set) baselineCopies() (most map[childKind]childCount, known map[uint64]bool) {
+	most = map[childKind]childCount{}
+	known = map[uint64]bool{}
 	for _, parent := range s.all {
 		for _, p := range parent.specs {
 			growing := slices.ContainsFunc(parent.children, func(o *object) bool {
@@ -139,7 +178,7 @@ func (s *Set) baselineCopies() (most map[childKind]int, known map[uint64]bool) {
 			known[p.content] = true
 			for _, o := range parent.children {
 				if f := (childKind{p.content, o.Resource}); o.At < p.to {
-					most[f] = max(most[f], len(o.twins))
+					most[f] = most[f].max(o.count())
 				}
 			}
 		}

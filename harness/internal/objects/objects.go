@@ -37,7 +37,10 @@ type Set struct {
 	// faults are the periods of all faults, and takeovers the instants at which a replica got a lease.
 	faults    []period
 	takeovers []time.Duration
-	progress  time.Duration // when a replica last made progress with any object before the listing
+	// progress is when a replica last made a new kind of write to any family before the listing. growth is when it last added one more
+	// child of a known kind, by the resource of the family's root.
+	progress time.Duration
+	growth   map[string]time.Duration
 }
 
 type period struct{ from, to time.Duration }
@@ -47,6 +50,8 @@ type Violation struct {
 	Cluster string
 	At      time.Duration
 	Text    string
+	// Kind is that of the object's topmost owner, such as Database. Each kind has its own reconciler, and so its own bugs.
+	Kind string
 	// Doubtful means that a correct controller may have done this. Text then completes "not checked, since".
 	Doubtful bool
 }
@@ -64,6 +69,8 @@ type object struct {
 	replaced bool
 	// twins are those children, including the ones that another client has changed.
 	twins []*object
+	// others is the number of children of the same resource, but with another content, that its parent had then.
+	others int
 	// adopted is when another client gave it an owner; zero if none did, or if a replica has seen the object since.
 	adopted time.Duration
 	deleted *write
@@ -114,7 +121,7 @@ func Of(r *record.Record) *Set { return of(r, true) }
 
 // of is like Of. Unless toListing, the set ends with the record.
 func of(r *record.Record, toListing bool) *Set {
-	s := &Set{firstFault: FirstFault(r), end: r.End, slack: r.Timing.Slack}
+	s := &Set{firstFault: FirstFault(r), end: r.End, slack: r.Timing.Slack, growth: map[string]time.Duration{}}
 	var writes []write
 	for _, m := range append([]*record.Record{r}, r.Others...) {
 		for _, d := range m.Deeds {
@@ -208,11 +215,20 @@ func (s *Set) replay(writes []write) {
 
 // countTwins compares a new child with those that replicas have created for its parent, including itself.
 func (o *object) countTwins(siblings []*object) {
-	for _, twin := range siblings {
-		if twin == o || twin.Resource == o.Resource && twin.Content == o.Content && !o.Partial && twin.deleted == nil {
-			if o.twins = append(o.twins, twin); !twin.replaced {
-				o.copies++
-			}
+	for _, sibling := range siblings {
+		if sibling.Resource != o.Resource || sibling.deleted != nil {
+			continue
+		}
+
+		identical := sibling.Content == o.Content && !o.Partial
+		if sibling != o && !identical {
+			o.others++
+			continue
+		}
+
+		o.twins = append(o.twins, sibling)
+		if !sibling.replaced {
+			o.copies++
 		}
 	}
 }
@@ -313,7 +329,7 @@ func usual[T comparable](votes []T) (value T, ok bool) {
 
 // violation returns harm to an object, and doubt what may be harm.
 func (o *object) violation(at time.Duration, format string, args ...any) Violation {
-	return Violation{Cluster: o.Cluster, At: at, Text: fmt.Sprintf(format, args...)}
+	return Violation{Cluster: o.Cluster, At: at, Text: fmt.Sprintf(format, args...), Kind: o.root.kind()}
 }
 
 func (o *object) doubt(format string, args ...any) Violation {

@@ -61,6 +61,10 @@ func (s *Set) Unfinished() (harm []Violation, unchecked string) {
 
 // whyChildless returns why a correct controller may give a parent no child of a resource, or "" if nothing recorded explains it.
 func (s *Set) whyChildless(parent *object, resource string) string {
+	if parent.hasFailed() { // Failed judges that
+		return "its status says that it has failed"
+	}
+
 	didWell := func(o *object) bool { return o.Resource == parent.Resource && o.child(resource) != nil }
 	if len(parent.children) == 0 && parent.reconciled &&
 		!slices.ContainsFunc(s.all, func(o *object) bool { return didWell(o) && slices.Contains(o.statuses, parent.status()) }) {
