@@ -7,6 +7,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/internal/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/run"
+	"github.com/stormwatch/stormwatch/harness/oracle"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -62,6 +63,9 @@ func causeOf(r Run) cause {
 	}
 	c := verdictCause(r.Verdicts[i])
 	c.severity = severity
+	if v := r.Verdicts[i]; v.Oracle == (oracle.EndState{}).Name() && v.Rule != rule.Check {
+		c.trigger = v.Trigger // the kind of parent: each has its own reconciler
+	}
 	return c
 }
 

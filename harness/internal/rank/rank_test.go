@@ -24,6 +24,15 @@ func TestWorstFailureComesFirst(t *testing.T) {
 	require.Equal(t, []string{"no way back", "freshness", "gentleness", "steady", "one owner"}, names)
 }
 
+func TestKindsOfParentAreSeparateCauses(t *testing.T) {
+	groups := ByCause([]string{"Database", "Cache", "Database"}, func(kind string) Run {
+		v := record.Verdict{Oracle: "end state", Outcome: record.Failed, Diagnosis: "duplicate-child", Trigger: kind}
+		return Run{Outcome: record.Failed, Verdicts: []record.Verdict{v}}
+	})
+
+	require.Equal(t, [][]string{{"Database", "Database"}, {"Cache"}}, groups)
+}
+
 func TestRunsAreGroupedByRuleAndTrigger(t *testing.T) {
 	ended := func(outcome record.Outcome, oracle, rule, trigger, evidence string) Run {
 		return Run{Outcome: outcome, Cause: evidence, Verdicts: []record.Verdict{
