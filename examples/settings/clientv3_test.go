@@ -305,7 +305,6 @@ func lockKeyLease(ctx context.Context, f *goFixture) {
 	require.NoError(f, election.Campaign(ctx, value))
 	require.NoError(f, election.Proclaim(ctx, "address"))
 	require.True(f, leased())
-	require.True(f, leasedAfterPut(clientv3.WithIgnoreLease()))
 	require.True(f, leasedAfterPut(clientv3.WithLease(session.Lease())))
 	require.False(f, leasedAfterPut())
 }

@@ -1,0 +1,63 @@
+package settings_test
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/client/v3/concurrency"
+
+	"github.com/stormwatch/stormwatch/harness/etcdtest"
+)
+
+// This is the advice of lock-without-lease.
+func TestOnlyAGuardedPutSparesTheSuccessor(t *testing.T) {
+	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		ctx := t.Context()
+		client := etcd.Client()
+		holder := must(client.Grant(ctx, 60)).ID
+		successor := must(client.Grant(ctx, 60)).ID
+		update := func() bool {
+			owns := clientv3.Compare(clientv3.LeaseValue(key), "=", holder)
+			put := clientv3.OpPut(key, "holder", clientv3.WithLease(holder))
+			return must(client.Txn(ctx).If(owns).Then(put).Commit()).Succeeded
+		}
+
+		must(client.Put(ctx, key, "", clientv3.WithLease(holder)))
+		require.True(t, update())
+		require.EqualValues(t, holder, must(client.Get(ctx, key)).Kvs[0].Lease)
+
+		must(client.Delete(ctx, key))
+		require.False(t, update(), "the lock is vacant")
+		must(client.Put(ctx, key, "successor", clientv3.WithLease(successor)))
+		require.False(t, update(), "the holder's lease is alive")
+		must(client.Revoke(ctx, holder))
+		require.False(t, update(), "the holder's lease has ended")
+		require.Equal(t, "successor", etcd.Get(key))
+
+		must(client.Put(ctx, key, "holder", clientv3.WithIgnoreLease()))
+		require.Equal(t, "holder", etcd.Get(key))
+	})
+}
+
+// This is the advice of close-leak.
+func TestOnlyRevokeEndsACanceledSession(t *testing.T) {
+	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		client := etcd.Client()
+		work, stop := context.WithCancel(t.Context())
+		session := must(concurrency.NewSession(client, concurrency.WithContext(work)))
+		must(client.Put(work, key, value, clientv3.WithLease(session.Lease())))
+		stop()
+
+		require.ErrorIs(t, session.Close(), context.Canceled)
+		require.Equal(t, value, etcd.Get(key))
+
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		session.Orphan()
+		must(client.Revoke(ctx, session.Lease()))
+		require.Empty(t, etcd.Get(key))
+	})
+}
