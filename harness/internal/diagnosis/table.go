@@ -55,7 +55,7 @@ var table = []Diagnosis{
 
 	// Leases and locks:
 	{"ttl-unit", "its lease lives far too long", "give the TTL in seconds", ttlUnit},
-	{"lock-without-lease", "its lock's key has no lease", "name the lease in every put of that key", lockWithoutLease},
+	{"lock-without-lease", "its lock's key has no lease", "check and name the lease in every put of that key", lockWithoutLease},
 	{"key-not-rewritten", "it does not put its key back", "put it again with each new lease, and if it is deleted", keyNotRewritten},
 	{"renewals-stopped", "it stops renewing its lease", "keep renewing after an error", renewalsStopped},
 	{"lease-not-replaced", "it does not replace a lost lease", "grant a new lease when the old one is gone", leaseNotReplaced},
