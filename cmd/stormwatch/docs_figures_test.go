@@ -61,7 +61,7 @@ func documentedFigures(t *testing.T) map[string]figures {
 
 	return map[string]figures{
 		"docs/haproxy.md": {
-			"failed its check for @": times(in("deploy/haproxy.cfg", `inter 500ms fall @`).(int)-1, 500*time.Millisecond),
+			"failed its check for @": times(in("deploy/haproxy.cfg", `check inter 500ms fall @`).(int)-1, 500*time.Millisecond),
 			"A check may take @":     times(in("deploy/haproxy.cfg", `timeout check @s`), time.Second),
 		},
 		"docs/stormwatch-yaml.md": {"at most @ MB": of("internal/config/file", "maxSize").(int) >> 20},
