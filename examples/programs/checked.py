@@ -40,7 +40,10 @@ class Follower:
     def follow(self):
         while True:
             print(json.dumps({"clusters": [{"cluster": name, "revision": self.revision, "keys": self.known}]}))
-            for event in json.loads(self.watch.readline())["result"].get("events", []):
+            message = json.loads(self.watch.readline())
+            if "result" not in message:  # etcd has ended the stream with an error
+                raise OSError(message)
+            for event in message["result"].get("events", []):
                 kv, known = event["kv"], dict(self.known)
                 known[text(kv["key"])] = text(kv.get("value", ""))
                 if event.get("type") == "DELETE":
