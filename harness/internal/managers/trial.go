@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/bound"
@@ -75,9 +76,18 @@ func (p *programClient) startTrial(targets []cluster.Target) error {
 	return err
 }
 
-// runtimeFault matches how common runtimes report an error that no program raises on purpose.
-var runtimeFault = regexp.MustCompile(`panic: runtime error|assignment to entry in nil map|SIGSEGV|(?i:segmentation fault)|` +
-	`NullPointerException|TypeError: Cannot (read|destructure) propert|'NoneType' object|UnboundLocalError`)
+// runtimeFault matches the start of a line in which a runtime reports an error that no program raises on purpose. A line of a log that
+// only mentions such an error does not match.
+var runtimeFault = regexp.MustCompile(`(?m)^(` + strings.Join([]string{
+	`signal: segmentation fault`, // the exit status
+	`(.*: line \d+: +\d+ Segmentation fault|Segmentation fault( \(core dumped\))?$)`, // a shell, about its child
+	`panic: (runtime error|assignment to entry in nil map)`,                          // Go
+	`SIGSEGV: segmentation violation|\[signal SIGSEGV: `,                             // Go
+	`(Exception in thread .* |Caused by: )?java\.lang\.NullPointerException`,         // Java
+	`# +SIGSEGV \(0x`, // Java
+	`TypeError: Cannot (read|destructure) propert`,                 // Node
+	`(Attribute|Type)Error: 'NoneType' object|UnboundLocalError: `, // Python
+}, "|") + `)`)
 
 // onExitWhileStarting is onExit for a program whose start a trial has disturbed. To give up is no failure then, but to crash is.
 func (p *programClient) onExitWhileStarting(pause time.Duration) (restart bool) {
