@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -46,7 +47,8 @@ func problemFinding(p *problem) finding {
 	d := rank.Describe(p.Verdict)
 	title := d.Title
 	if p.Verdict.Diagnosis == "" {
-		title, d.Symptom = runTitle(p.Worst), p.Verdict.Oracle+": "+d.Symptom
+		title = runTitle(p.Worst)
+		d.Symptom = p.Verdict.Oracle + ": " + cmp.Or(p.Verdict.Symptom, p.Verdict.Evidence)
 	}
 	d.Title = ""
 	return finding{errFailed, title, withRerunCommand(d.Text("  ", seenIn(p)), p.Worst)}

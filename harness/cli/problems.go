@@ -79,9 +79,11 @@ func printEachMarkdown(out io.Writer, first int, problems []*problem) {
 	for i, one := range problems {
 		d := rank.Describe(one.Verdict)
 		fmt.Fprintf(out, "### %d. %s\n\n", first+i, format.EscapeInline(d.Title))
-		if one.Verdict.Symptom == "" {
+		switch {
+		case d.Symptom == "": // the title has all of it
+		case one.Verdict.Symptom == "":
 			fmt.Fprintf(out, "%s\n\n", codeBlock(d.Symptom))
-		} else {
+		default:
 			fmt.Fprintf(out, "Symptom: %s\n\n", format.EscapeInline(d.Symptom))
 		}
 		fmt.Fprintf(out, "%s\n\n", format.EscapeInline(seenIn(one)))

@@ -114,7 +114,7 @@ func TestFailureWithoutDiagnosisPrintsItsEvidence(t *testing.T) {
 	other.Evidence = "the same with other figures"
 	got := belowTable(printer{}, resultOf("a", failedVerdict("steady", "", 0)), resultOf("b", other))
 	require.Contains(t, got,
-		"shop has 1 problem:\n\n1. steady failed, and no known bug fits\n   evidence of steady\n   figures\n   Seen in: a, b\n\nDetails")
+		"shop has 1 problem:\n\n1. steady: evidence of steady\n   figures\n   Seen in: a, b\n\nDetails")
 }
 
 func TestVerboseAddsEvidenceAndSkippedChecks(t *testing.T) {
@@ -128,9 +128,9 @@ func TestVerboseAddsEvidenceAndSkippedChecks(t *testing.T) {
 		require.NotContains(t, brief, detail)
 		require.Contains(t, verbose, detail)
 	}
-	require.Contains(t, verbose, "\n2. stale-watch: ")
+	require.Contains(t, verbose, "\n1. stale-watch: ")
 	require.NotContains(t, verbose, "add --verbose")
-	require.Equal(t, 1, strings.Count(verbose, "evidence of leaks"), "only the second run of the cause has this problem")
+	require.Equal(t, 1, strings.Count(verbose, "\n  leaks: evidence of leaks"), "only the second run of the cause has this problem")
 }
 
 func TestUncheckedEndStateIsPrintedByDefault(t *testing.T) {
@@ -209,7 +209,7 @@ func TestJobSummaryBeginsWithTheProblems(t *testing.T) {
 	head, _, _ := strings.Cut(out.String(), "| scenario |")
 	require.Equal(t, "## Stormwatch: 0 passed, 1 failed, 0 not judged\n\n### 1. "+title+"\n\n"+
 		`Symptom: &lt;img src=x&gt; \[a\](b) 100% ::error::forged # heading`+"\n\nSeen in: a\n\nFix: "+fix+"\n\n    run a\n\n"+
-		"### 2. leaks failed, and no known bug fits\n\n    <img src=x> [a](b) 100%\n    ::error::forged\n    # heading\n\n"+
+		`### 2. leaks: &lt;img src=x&gt; \[a\](b) 100%`+"\n\n    ::error::forged\n    # heading\n\n"+
 		"Seen in: a\n\n    run a\n\n", head)
 }
 

@@ -294,10 +294,10 @@ b         virtual   m        w         -         -      skipped
 
 m has 2 problems:
 
-1. freshness failed, and no known bug fits
+1. freshness: m2 hung
    Seen in: c
 
-2. leaks failed, and no known bug fits
+2. leaks: 2 watches are open
    Seen in: a, d, a on embedded
 
 c on virtual with the m manager: FAILED

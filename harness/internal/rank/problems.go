@@ -3,6 +3,7 @@ package rank
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -21,7 +22,8 @@ type Problem[T any] struct {
 }
 
 // Problems returns the problems of some runs, ordered by their check and then by how far they exceeded its limit. Those about failover come
-// after the client's own bugs, and before a false health report that was only seen with them.
+// after the client's own bugs, and before a false health report that was only seen with them. Those without a name come last, since a
+// named one is often their cause.
 // failed returns the failures of a run that count.
 func Problems[T any](runs []T, failed func(T) []record.Verdict) (all []*Problem[T]) {
 	needsFault := func(v record.Verdict) int { // a check that fails without a fault says nothing about the faults of other runs
@@ -50,6 +52,9 @@ func Problems[T any](runs []T, failed func(T) []record.Verdict) (all []*Problem[
 		}
 	}
 	group := func(p *Problem[T]) int {
+		if p.Verdict.Diagnosis == "" && p.Verdict.Rule != rule.Check {
+			return 3
+		}
 		if diagnosis.AboutFailover(p.Verdict.Diagnosis) {
 			return 1
 		}
@@ -85,7 +90,7 @@ type Description struct {
 	Fix     string `json:"fix,omitempty"`
 }
 
-// Describe returns the diagnosis of a failure. Without one there is no fix, and the evidence stands in for a missing symptom.
+// Describe returns the diagnosis of a failure. Without one there is no fix, and the symptom gives the title.
 func Describe(v record.Verdict) Description {
 	switch {
 	case v.Rule == rule.Check && v.Trigger == rule.NoFault:
@@ -93,13 +98,25 @@ func Describe(v record.Verdict) Description {
 	case v.Rule == rule.Check:
 		return Description{Title: "your check fails after a fault", Symptom: cmp.Or(v.Symptom, v.Evidence)}
 	case v.Diagnosis == "":
-		return Description{Title: v.Oracle + " failed, and no known bug fits", Symptom: cmp.Or(v.Symptom, v.Evidence)}
+		return describeSymptom(v)
 	}
 	if d, ok := diagnosis.Find(v.Diagnosis); ok {
 		return Description{d.String(), v.Symptom, d.Advice()}
 	}
 	return Description{Title: v.Diagnosis, Symptom: v.Symptom} // saved by a later release
 }
+
+// describeSymptom makes a title of the check and the first line of the symptom. The evidence stands in for a missing symptom.
+func describeSymptom(v record.Verdict) Description {
+	text := cmp.Or(v.Symptom, v.Evidence)
+	text = eventLine.ReplaceAllString(text, "$1 ")
+
+	first, rest, _ := strings.Cut(text, "\n")
+	return Description{Title: v.Oracle + ": " + strings.TrimSuffix(first, "."), Symptom: rest}
+}
+
+// eventLine matches a first line that only names the fault of a trial.
+var eventLine = regexp.MustCompile(`^(After [^;\n]*:)\n`)
 
 // Text returns the description as lines, with notes before the fix. All lines but the first begin with indent.
 func (d Description) Text(indent string, notes ...string) string {

@@ -68,3 +68,27 @@ func TestCheckThatFailsWithoutAFaultIsOneProblem(t *testing.T) {
 	require.Len(t, problems, 1)
 	require.Equal(t, "your check fails even without a fault", Describe(problems[0].Verdict).Title)
 }
+
+func TestNamedProblemsComeFirst(t *testing.T) {
+	verdicts := []record.Verdict{
+		{Oracle: "one owner", Outcome: record.Failed},
+		{Oracle: "freshness", Outcome: record.Failed, Diagnosis: "no-keepalive"},
+		{Oracle: "leaks", Outcome: record.Failed, Diagnosis: "watch-leak"},
+	}
+
+	var names []string
+	for _, p := range Problems([]int{0}, func(int) []record.Verdict { return verdicts }) {
+		names = append(names, p.Verdict.Diagnosis)
+	}
+	require.Equal(t, []string{"watch-leak", "no-keepalive", ""}, names)
+}
+
+func TestSymptomIsTheTitleWithoutADiagnosis(t *testing.T) {
+	for symptom, want := range map[string]Description{
+		"":                                   {Title: "own keys: the evidence"},
+		"Its key was gone.\nIt printed: EOF": {Title: "own keys: Its key was gone", Symptom: "It printed: EOF"},
+		"After a fault:\nIts key was gone.":  {Title: "own keys: After a fault: Its key was gone"},
+	} {
+		require.Equal(t, want, Describe(record.Verdict{Oracle: "own keys", Evidence: "the evidence", Symptom: symptom}))
+	}
+}
