@@ -30,13 +30,11 @@ func problemsOf(runs ...report.Run) []problem {
 	}
 	severalManagers := slices.ContainsFunc(runs, func(r report.Run) bool { return r.Manager != runs[0].Manager })
 	for _, p := range all {
+		p.Verdict.Evidence = rank.Headline(p.Verdict.Evidence) // the run's verdicts have the rest
 		one := problem{Description: rank.Describe(p.Verdict), Name: p.Verdict.Diagnosis, Trial: p.Verdict.Trial, worst: p.Worst}
 		if d, ok := diagnosis.Find(one.Name); ok {
 			one.Fix = d.Fix // without the command that explains it
 			one.HAProxy = diagnosis.AboutFailover(d.Name) && (p.Worst.Record == nil || !p.Worst.Record.Replicas)
-		}
-		if p.Verdict.Symptom == "" { // the run's verdicts have the rest
-			one.Symptom = rank.Headline(one.Symptom)
 		}
 		if len(runs) > 1 {
 			one.Seen = rank.Names(append([]report.Run{p.Worst}, p.Runs...), func(r report.Run) string {

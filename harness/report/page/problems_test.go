@@ -43,8 +43,8 @@ func TestIndexListsEachProblemOnce(t *testing.T) {
 	leaky.Verdicts = append(leaky.Verdicts, record.Verdict{Oracle: "leaks", Outcome: record.Failed, Evidence: "a goroutine\nits stack"})
 	runs := []report.Run{diagnosedRun("a", "stale-watch"), leaky, diagnosedRun("c", "from-a-later-release")}
 	require.Regexp(t, `(?s)<h2>from-a-later-release</h2>[^\n]*Seen in: c</p></li>\n`+
-		`<li><h2>leaks failed, and no known bug fits</h2><p>a goroutine</p>[^\n]*\n`+
-		`<li><h2>stale-watch: [^\n]*Seen in: a, b</p>[^\n]*\n</ol>`, header(t, runs...))
+		`<li><h2>stale-watch: [^\n]*Seen in: a, b</p>[^\n]*\n`+
+		`<li><h2>leaks: a goroutine</h2><p></p>[^\n]*\n</ol>`, header(t, runs...))
 	require.Contains(t, render(t, runs, page.Options{}), "<strong>2 runs</strong> stale-watch: ")
 	require.Contains(t, header(t, diagnosedRun("a", "stale-watch"), sample.Recovers()), "Seen in: a with naive<")
 }
