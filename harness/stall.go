@@ -14,7 +14,7 @@ import (
 
 // StalledError means that the machine delayed a run's goroutines for longer than Timing.Slack. There is no telling what would have happened
 // without the stall, so a run that did not pass is judged only up to that point. If nothing had failed by then, it is not judged. A pass
-// still counts.
+// still counts, unless the control client was starved: the checks excuse a manager while that cannot read.
 type StalledError struct {
 	// Late is the total delay of the worst series of wakeups, and Slack is the delay allowed.
 	Late, Slack time.Duration
@@ -23,11 +23,39 @@ type StalledError struct {
 
 	// before is the record as it was when the machine first stalled.
 	before *record.Record
+	// starved means that Late is how long the control client got no answer.
+	starved bool
 }
 
 func (e *StalledError) Error() string {
+	if e.starved {
+		return fmt.Sprintf("the machine stalled at %.3fs: for %v, the control client got no answer even from a member without a fault",
+			e.At.Seconds(), e.Late.Round(time.Millisecond))
+	}
 	return fmt.Sprintf("the machine stalled for %v at %.3fs, and the limit is %v",
 		e.Late.Round(time.Millisecond), e.At.Seconds(), e.Slack)
+}
+
+// recordStarvation records that the control client has had no answer for some time, which no fault explains.
+func (w *World) recordStarvation(length time.Duration) {
+	if w.starvation != nil {
+		return
+	}
+
+	began := w.Elapsed() - length
+	w.starvation = &StalledError{Late: length, Slack: w.Timing().Slack, At: began, before: w.run.Recorder.Until(began), starved: true}
+}
+
+// withStarvation returns the stall of a run, given the one that watchStalls has found. Either may be nil.
+func (w *World) withStarvation(measured *StalledError) *StalledError {
+	if w.starvation == nil {
+		return measured
+	}
+
+	if measured != nil && measured.before.End < w.starvation.before.End {
+		w.starvation.before = measured.before
+	}
+	return w.starvation
 }
 
 // pathLength returns roughly how many goroutines and threads an update passes through from its writer to the manager's view. Each may have

@@ -49,6 +49,9 @@ func (w *World) collect(wait evidence.Wait, done func() bool) {
 // noteUnmet records what the run has not tested because evidence did not come, once for each kind of evidence.
 func (w *World) noteUnmet(needs []evidence.Need) {
 	for _, n := range needs {
+		if n.Starved > 0 {
+			w.recordStarvation(n.Starved)
+		}
 		if n.Untested != "" && !slices.Contains(w.unmet, n.What) {
 			w.unmet = append(w.unmet, n.What)
 			w.noteUntested("%s", n.Untested)

@@ -39,6 +39,7 @@ type World struct {
 	skipped        error                   // why the run is skipped unless it fails
 	standby        bool                    // the rival runs, and the scenario has yet to ask for it
 	unmet          []string                // the kinds of evidence whose lack is on record
+	starvation     *StalledError           // see recordStarvation
 	check          checkState
 	hits           hitReport
 

@@ -98,10 +98,14 @@ func (o Freshness) needs(m *manager, w evidence.Wait) []evidence.Need {
 			}
 			needs = append(needs, need)
 		case w.Stage == evidence.Overtime && t.manager == m && w.Fault.To < 0 && m.isOnWire() && t.isUnreachable():
-			needs = append(needs, evidence.Need{
+			need := evidence.Need{
 				What: "a member that answers", Until: w.Fault.From + m.Bounds().Regain(1), Always: true, // an election is over by then
-				Untested: w.Fault.Text + " left the client no endpoint that works, so it could only recover after the fault",
-			})
+				Starved: t.starvation(),
+			}
+			if need.Starved == 0 {
+				need.Untested = w.Fault.Text + " left the client no endpoint that works, so it could only recover after the fault"
+			}
+			needs = append(needs, need)
 		}
 	}
 	return append(needs, overtime(o, m, w, "a late recovery")...)

@@ -45,6 +45,8 @@ type Need struct {
 	Until time.Duration
 	// Untested says what the run has not tested if time runs out. Empty: the lack is evidence too.
 	Untested string
+	// Starved is how long the control client has had no answer, if no fault explains that. When time runs out, the machine has stalled.
+	Starved time.Duration
 	// Always means that the run waits even if a check has failed. Fixed implies that, and that no later event can shorten the wait.
 	Always, Fixed bool
 }

@@ -1,0 +1,47 @@
+package oracle
+
+import (
+	"slices"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/internal/trouble"
+)
+
+// starvation returns how long the control client has been unable to read, although the faults leave a quorum and spare a member that had
+// been answering it. Otherwise it returns zero, as it always does in virtual time.
+func (t *tenure) starvation() time.Duration {
+	if t.Timing.Slack == 0 || !t.QuorumAfter(t.cluster, nil, nil) {
+		return 0
+	}
+
+	i := slices.IndexFunc(t.times.Unreadable, func(s span) bool { return s.To == t.End })
+	if i < 0 {
+		return 0
+	}
+	outage := t.times.Unreadable[i]
+	since := max(0, outage.From-trouble.ControlTimeout(t.Timing))
+
+	for _, s := range t.Sights {
+		wasAnswering := s.Cluster == t.cluster && s.Answered >= since
+		if wasAnswering && t.isSpared(s.Member, since) {
+			return outage.Length()
+		}
+	}
+	return 0
+}
+
+// isSpared reports whether no fault since an instant can have kept a member from answering.
+func (t *tenure) isSpared(member string, since time.Duration) bool {
+	for _, f := range t.FaultsOn(t.cluster) {
+		if t.Ended(f.To) < since || f.Scope.Itself() {
+			continue
+		}
+
+		hurt := f.Hurt()
+		affectsAll := len(hurt) == 0 || f.Scope.Slow > 0 // a slow leader delays the reads of every member
+		if affectsAll || slices.Contains(hurt, member) {
+			return false
+		}
+	}
+	return true
+}
