@@ -1,17 +1,12 @@
 package harness
 
 import (
-	"cmp"
-	"context"
-	"maps"
 	"slices"
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/evidence"
-	"github.com/stormwatch/stormwatch/harness/internal/intercept"
 	"github.com/stormwatch/stormwatch/harness/internal/managers"
-	"github.com/stormwatch/stormwatch/harness/internal/request"
 	"github.com/stormwatch/stormwatch/harness/internal/run"
 	"github.com/stormwatch/stormwatch/harness/internal/trial"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -26,6 +21,8 @@ type lesson struct {
 	sites    []trial.Site
 	// startup is how long a manager took to make each kind of request of its start, and length how long the whole run took.
 	startup, length time.Duration
+	// allowsQuiet means that the probe succeeds without any update, so a trial may keep a range quiet.
+	allowsQuiet bool
 }
 
 // trialRun is a world's part in a series of trials.
@@ -36,7 +33,8 @@ type trialRun struct {
 	skipCheck bool // the user's check fails without a fault
 	repeat    bool // the same trial has just failed
 
-	starts []time.Duration // when each manager was started
+	starts             []time.Duration // when each manager was started
+	limitIncludesStart bool            // the time to start has been added to the trial's limit
 }
 
 const (
@@ -51,19 +49,22 @@ const (
 // runTrial is the part of a healthy run or a trial during which the clusters run.
 func (w *World) runTrial() {
 	t := w.scenario.trial
-	w.run.Recorder.StartTrial(trial.Record{Baseline: t.baseline})
+	w.run.Recorder.StartTrial(trial.Record{Baseline: t.baseline, AllowsQuiet: t.allowsQuiet})
 	for _, c := range w.clusters {
-		cluster.Requests(c).Count()
+		cluster.Requests(c).Count(t.sites)
 	}
 	if !t.healthy {
 		w.managers.Adopt(t.setup)
 	}
-	if w.Timing().Slack == 0 {
+
+	if w.isVirtual() {
 		// In virtual time the workload makes its first writes at this very instant. If one fell between a manager's read and its watch,
 		// a healthy run could have a stale view, and no trial would then require a current one.
 		w.Sleep(w.Timing().Observe)
 	}
-	switch w.scenario.Body(w); {
+	w.scenario.Body(w)
+
+	switch {
 	case w.managers.Started() == 0 || len(w.injected) > 1:
 		w.fail("the body of a trial must call StartManager, and inject one fault")
 	case t.healthy:
@@ -73,17 +74,26 @@ func (w *World) runTrial() {
 	}
 }
 
-func (w *World) sampleInterval() time.Duration { return w.Timing().Election / 4 }
+func (w *World) isVirtual() bool { return w.Timing().Slack == 0 }
+
+func (w *World) hasLocks() bool { return len(w.managers.Workload.Things) > 0 }
+
+// trialRecord returns the trial's record so far. Later changes do not affect it.
+func (w *World) trialRecord() *trial.Record {
+	return run.FromRecord(w.run.Recorder, func(r *record.Record) *trial.Record { return r.Trial })
+}
 
 // learn watches the managers of a healthy run, and fills the lesson in.
 func (w *World) learn() {
-	t, length := w.scenario.trial, steadyTime
-	if len(w.managers.Workload.Things) > 0 && w.managers.Started() == 1 {
+	if w.hasLocks() && w.managers.Started() == 1 {
 		w.StartRival()
 	}
-	if w.Timing().Slack == 0 { // virtual time is cheap
+
+	length := steadyTime
+	if w.isVirtual() { // virtual time is cheap
 		length = max(length, w.Timing().Refresh+w.Bounds().Calm())
 	}
+
 	ready := w.Elapsed()
 	var states []trial.State
 	for w.Elapsed() < ready+length || len(states) < 2 {
@@ -93,37 +103,84 @@ func (w *World) learn() {
 		}
 	}
 	late, _ := w.managers.State(ready + length/2)
-	t.setup, t.baseline, t.length = w.managers.Setup(), trial.Learn(states, late), w.Elapsed()-t.starts[0]
+
+	t := w.scenario.trial
+	t.setup = w.managers.Setup()
+	t.baseline = trial.Learn(states, late)
+	t.length = w.Elapsed() - t.starts[0]
 	t.sites = w.managers.Sites(ready)
+	t.startup = w.startupTime(ready)
+}
+
+// startupTime returns how long a manager took at most to make each kind of request that came before all were ready.
+func (w *World) startupTime(ready time.Duration) time.Duration {
+	starts := w.scenario.trial.starts
+
+	var longest time.Duration
 	for _, c := range w.clusters {
 		for _, kind := range cluster.Requests(c).Stats() {
 			if kind.First <= ready {
-				t.startup = max(t.startup, kind.First-t.starts[min(kind.Manager, len(t.starts))-1])
+				manager := min(kind.Manager, len(starts))
+				longest = max(longest, kind.First-starts[manager-1])
 			}
 		}
 	}
+	return longest
 }
 
 // startTrial is StartManager in a trial. Without a fault so far, it blocks until the managers have what they had after a healthy start.
 func (w *World) startTrial() {
-	t, disturbed := w.scenario.trial, len(w.injected) > 0
-	w.managers.Starting.Store(disturbed)
-	first := w.startUnready(disturbed)
-	if len(w.managers.Workload.Things) > 0 {
-		w.await(t.length, func() bool { // the first manager is to be the leader, if it can
-			s, _ := w.managers.State(0)
-			return s[trial.Item{Fact: trial.Leaders}] > 0
-		})
-		w.startUnready(disturbed).Recorder.ManagerReady()
+	if !w.needsQuietStart() {
+		w.startInstances()
+		return
 	}
-	quick := trial.Baseline{Least: t.baseline.Least}.Without(trial.Item.IsSlow)
-	if !disturbed && !w.await(t.length+steadyTime, func() bool {
-		s, ok := w.managers.State(t.starts[0])
-		return ok && w.Elapsed() >= slices.Max(t.starts)+t.startup && len(quick.Gaps(s)) == 0
-	}) {
-		w.run.Note("the client has not started as it did in the healthy runs")
+
+	resume := w.quietAllKeys()
+	w.startInstances()
+	w.await(w.scenario.trial.length, w.isHit) // a read that has not come by then may need an update
+	resume()
+}
+
+// startInstances starts the first manager, and its rival if there are locks.
+func (w *World) startInstances() {
+	disturbed := len(w.injected) > 0
+	w.managers.Starting.Store(disturbed)
+
+	first := w.startUnready(disturbed)
+	if w.hasLocks() {
+		w.await(w.scenario.trial.length, w.hasLeader) // the first manager is to be the leader, if it can
+		rival := w.startUnready(disturbed)
+		rival.Recorder.ManagerReady()
+	}
+
+	if !disturbed {
+		w.awaitHealthyStart()
 	}
 	first.Recorder.ManagerReady()
+}
+
+// hasLeader reports whether a manager claims a lock.
+func (w *World) hasLeader() bool {
+	s, _ := w.managers.State(0)
+	return s[trial.Item{Fact: trial.Leaders}] > 0
+}
+
+// awaitHealthyStart blocks until the managers have all of the baseline that needs no heartbeat, or their time to start is over.
+func (w *World) awaitHealthyStart() {
+	t := w.scenario.trial
+	quick := trial.Baseline{Least: t.baseline.Least}.Without(trial.Item.IsSlow)
+	earliest := slices.Max(t.starts) + t.startup
+
+	started := w.await(max(t.length+steadyTime, w.readyWithin()), func() bool {
+		if w.Elapsed() < earliest {
+			return false
+		}
+		s, ok := w.managers.State(t.starts[0])
+		return ok && len(quick.Gaps(s)) == 0
+	})
+	if !started {
+		w.run.Note("the client has not started as it did in the healthy runs")
+	}
 }
 
 // startManager is [managers.Group.Start], which a series needs the time of.
@@ -137,65 +194,40 @@ func (w *World) startManager() (*managers.Manager, []*Cluster, error) {
 // startUnready starts a manager without waiting for it. To report an error is no failure of a disturbed start, and ends the trial.
 func (w *World) startUnready(disturbed bool) *managers.Manager {
 	m, _, err := w.startManager()
-	if failed := w.Snapshot().Checks; err != nil && disturbed && w.run.Cause() == nil && len(failed) > 0 {
-		w.giveUpTrial(failed[len(failed)-1].Evidence)
+	if err != nil && disturbed {
+		checks := w.Snapshot().Checks
+		if w.run.Cause() == nil && len(checks) > 0 {
+			w.giveUpTrial(checks[len(checks)-1].Evidence)
+		}
 	}
+
 	w.must(err)
 	return m
 }
 
 // giveUpTrial ends a trial whose Go code has returned an error while it was starting, since only a supervisor could restart it.
 func (w *World) giveUpTrial(why string) {
-	w.run.Recorder.UpdateTrial(func(t *trial.Record) { t.Exits, t.Untested = 1, why })
+	w.run.Recorder.UpdateTrial(func(t *trial.Record) {
+		t.Exits = 1
+		t.Untested = why
+	})
 	w.Abort(run.SkipError(why))
 }
 
 // finishTrial waits until the fault has hit and ended, and then for the recovery.
 func (w *World) finishTrial() {
-	t := w.scenario.trial
 	if !w.awaitHit() {
 		return
 	}
-	w.run.Recorder.UpdateTrial(func(r *trial.Record) { w.setTerms(r, len(w.injected) > 0) })
-	w.sample()
-	sampling, stop := context.WithCancel(w.run.Context)
-	defer stop()
-	w.Go(func(context.Context) { run.Poll(sampling, w.sampleInterval(), w.sample) })
-	returned := func() bool { return w.managers.Starting.Load() && w.managers.Returned() != nil }
-	if w.collect(w.newWait(evidence.Recovery, nil), returned); w.excusePromise() {
-		w.collect(w.newWait(evidence.Recovery, nil), returned)
-	}
-	if returned() {
-		w.giveUpTrial(w.managers.Returned().Error())
-	}
-	stop()
+
+	w.run.Recorder.UpdateTrial(w.setGoal)
+	w.awaitTrialRecovery()
 	w.healAll()
-	r := w.Snapshot()
-	if _, recovered := r.Trial.Recovery(r.End, nil); recovered && !t.skipCheck {
+
+	_, recovered := w.trialRecord().Recovery(w.Elapsed(), nil)
+	if recovered && !w.scenario.trial.skipCheck {
 		w.checkEndState()
 	}
-}
-
-// excusePromise gives the client the limit that it would have without a promise, if it lacks nothing that it could have had by now: only
-// a heartbeat, the end of an abandoned lease, or an update that nobody has written yet.
-func (w *World) excusePromise() bool {
-	t := w.Snapshot().Trial
-	if t.Fault == "" || t.Limit >= w.trialLimit() || len(t.Samples) == 0 {
-		return false
-	}
-	if slices.ContainsFunc(t.Gaps(t.Samples[len(t.Samples)-1].State), func(g trial.Gap) bool {
-		if g.Fact == trial.Updates {
-			return w.managers.WasUpdated(g.Item, t.From, w.Elapsed()-w.usualLag())
-		}
-		return !g.IsSlow() && g.Fact != trial.RenewedLeases
-	}) {
-		return false
-	}
-	if _, recovered := t.Recovery(w.Elapsed(), nil); recovered {
-		return false
-	}
-	w.run.Recorder.UpdateTrial(func(t *trial.Record) { t.Limit = w.trialLimit() })
-	return true
 }
 
 // awaitHit blocks until the trial's fault has ended, and reports whether it has hit. Its request gets longer than the healthy run took.
@@ -203,73 +235,57 @@ func (w *World) awaitHit() bool {
 	if len(w.injected) == 0 {
 		return true
 	}
-	fault, state := w.injected[0], func() *trial.Record {
-		return run.FromRecord(w.run.Recorder, func(r *record.Record) *trial.Record { return r.Trial })
+
+	lingers := w.injected[0].plan.Lingers
+	isOver := func() bool { return lingers == nil || !lingers() }
+	w.await(w.scenario.trial.length+steadyTime, func() bool { return isOver() || w.isHit() })
+
+	ended := false
+	if w.isHit() {
+		ended = w.await(recoveryLimit, isOver)
 	}
-	over := func() bool { return fault.plan.Lingers == nil || !fault.plan.Lingers() }
-	w.await(w.scenario.trial.length+steadyTime, func() bool { return over() || state().Event != "" })
-	if state().Event == "" || !w.await(recoveryLimit, over) {
+	if !ended {
 		w.healAll()
-		w.await(w.Bounds().LostLeader(), over)
+		w.await(w.Bounds().LostLeader(), isOver)
 	}
-	return state().Untested == ""
+
+	return w.trialRecord().Untested == ""
 }
 
-// trialLimit returns how long a client has to recover without a promise.
-func (w *World) trialLimit() time.Duration {
-	return max(recoveryLimit, w.Timing().LeaseTTL+afterExpiry)
-}
+// isHit reports whether the trial's fault has got its request.
+func (w *World) isHit() bool { return w.trialRecord().Event != "" }
 
-// usualLag returns how far a healthy client may lag behind, whatever it promises for a fault.
-func (w *World) usualLag() time.Duration {
-	b := w.Bounds()
-	b.Timing.Within = 0
-	return b.Usual()
-}
+// awaitTrialRecovery samples the managers' state until they have recovered, or their time is up.
+func (w *World) awaitTrialRecovery() {
+	stop := w.startSampling()
+	defer stop()
 
-// setTerms records what the client has to get back to from now on, and by when.
-func (w *World) setTerms(t *trial.Record, hasFault bool) {
-	lesson := w.scenario.trial
-	t.From, t.Limit = w.run.Recorder.Now(), w.trialLimit()
-	if !hasFault {
-		t.Event, t.Limit = "no fault", lesson.length
+	if !w.awaitEndOfQuiet() {
 		return
 	}
-	fault := w.injected[0]
-	t.Fault, t.Event = fault.name, cmp.Or(t.Event, fault.String())
-	if t.Fault == "LoseLease" {
-		t.Event, t.Kind, t.HitAt = "etcd revoked its leases", request.Kind{Method: "LeaseGrant"}, fault.startedAt
+
+	hasGivenUp := func() bool { return w.managers.Starting.Load() && w.managers.Returned() != nil }
+	w.collectRecovery(hasGivenUp)
+	if w.isPromiseTooShort() {
+		limit := w.trialLimit()
+		w.run.Recorder.UpdateTrial(func(t *trial.Record) { t.Limit = limit })
+		w.collectRecovery(hasGivenUp)
 	}
-	started := slices.Max(lesson.starts) + 2*lesson.startup + w.usualLag() // it may be slower than it was
-	if w.managers.Starting.Load() && t.HitAt <= started {
-		t.Event += " at startup"
-	}
-	if within, promised := w.candidate.Within.forFault(t.Fault); promised {
-		t.Limit = max(within, 2*w.usualLag()).Round(time.Second / 10) // it takes an update and a probe to prove a recovery
-		if w.managers.Starting.Load() {
-			t.Limit += lesson.startup.Round(time.Second)
-		}
-	}
-	if t.Changed.Key != "" { // the load has stopped, and with it all that the client does in response
-		t.Baseline = t.Without(func(i trial.Item) bool { return i.IsSlow() || i.Fact == trial.Updates || i.Fact == trial.Watches })
-		t.Least[trial.Item{Fact: trial.Change, Cluster: fault.plan.Scope.Cluster}] = 1
-		maps.DeleteFunc(t.Least, func(i trial.Item, _ int) bool { return i.Fact == trial.Views && i.Cluster != fault.plan.Scope.Cluster })
+
+	if hasGivenUp() {
+		w.giveUpTrial(w.managers.Returned().Error())
 	}
 }
 
-// sample records the managers' state, if it has changed.
-func (w *World) sample() {
-	t := run.FromRecord(w.run.Recorder, func(r *record.Record) *trial.Record { return r.Trial })
-	s, ok := w.managers.State(max(t.From, w.managers.LastExit()))
-	repeated := slices.ContainsFunc(w.clusters, func(c *Cluster) bool {
-		return slices.ContainsFunc(cluster.Requests(c).Stats(), func(kind intercept.Stats) bool {
-			return kind.Kind == t.Kind && kind.Last > t.HitAt && (kind.Manager == t.Manager || t.Manager == 0)
-		})
-	})
-	now := w.Elapsed()
-	w.run.Recorder.UpdateTrial(func(t *trial.Record) {
-		if t.Repeated = repeated; ok && (len(t.Samples) == 0 || !maps.Equal(s, t.Samples[len(t.Samples)-1].State)) {
-			t.Samples = append(t.Samples, trial.Sample{At: now, State: s})
-		}
-	})
+// collectRecovery blocks until the managers have recovered, their time is up, or done holds. A program that was restarted meanwhile gets
+// its time to start on top.
+func (w *World) collectRecovery(done func() bool) {
+	w.collect(w.newWait(evidence.Recovery, nil), done)
+
+	t := w.scenario.trial
+	if w.managers.LastExit() > 0 && !t.limitIncludesStart {
+		t.limitIncludesStart = true
+		w.extendLimit(w.readyWithin())
+		w.collect(w.newWait(evidence.Recovery, nil), done)
+	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
+	"google.golang.org/grpc/connectivity"
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -187,7 +188,7 @@ func TestTrialStartsAfterTheFirstWrites(t *testing.T) {
 func TestFailpointHitsOneRequestOfOneClient(t *testing.T) {
 	var errs []string
 	writer := harness.NewClient("writer", func(ctx context.Context, client *clientv3.Client) error {
-		for _, key := range []string{"/other", "/orders/1001", "/orders/1002", "/orders/1003"} {
+		for _, key := range []string{"/other", "/orders/1001", "/orders/new", "/orders/1003"} {
 			_, err := client.Put(ctx, key, "")
 			read, _ := client.Get(ctx, key)
 			errs = append(errs, fmt.Sprint(read.Count, " ", err))
@@ -295,5 +296,84 @@ func TestTrialFailsOnlyIfTheSameFailureRepeats(t *testing.T) {
 		}, harness.Keys(nil))
 		r := runTrial(t, "trial running; LoseLease(alpha)", fickle)
 		require.Equal(t, want, r.Outcome, r)
+	}
+}
+
+func TestRetryAndExitAreNotCalledRunningOn(t *testing.T) {
+	testutil.SkipIfShort(t)
+	if testutil.Delegated(t) {
+		return
+	}
+
+	// It starts over after an error, and then waits for the lock of its first attempt.
+	startsOver := func(ctx context.Context, client *clientv3.Client) error {
+		for ; ctx.Err() == nil; pause(ctx, time.Second) {
+			if (shop{waitsForOwnKey: true}).create(ctx, client) != nil {
+				continue
+			}
+			if _, err := client.Put(ctx, "/id", ""); err == nil {
+				return shop{}.run(ctx, client)
+			}
+		}
+		return nil
+	}
+	returns := func(ctx context.Context, client *clientv3.Client) error {
+		client.Watch(ctx, "/shop/", clientv3.WithPrefix())
+		for ; ctx.Err() == nil; pause(ctx, time.Second) {
+			if _, err := client.Put(ctx, "/id", ""); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+
+	workload := shop{}.candidate().Workloads[0]
+	for when, c := range map[string]harness.Candidate{
+		"startup": harness.NewClient("starts-over", startsOver, workload),
+		"running": harness.NewClient("returns", returns, workload),
+	} {
+		r := runTrial(t, "trial "+when+"; RefuseRequest(alpha, 1, Put:/id)", c)
+		require.Equal(t, record.Failed, r.Outcome, r)
+		require.Empty(t, r.Failed()[0].Diagnosis, r)
+	}
+}
+
+func TestEndWatchClosesTheConnection(t *testing.T) {
+	testutil.SkipIfShort(t)
+	if testutil.Delegated(t) {
+		return
+	}
+
+	closed := false
+	c := harness.NewClient("notices", func(ctx context.Context, client *clientv3.Client) error {
+		client.Watch(ctx, "/shop/", clientv3.WithPrefix())
+		if client.ActiveConnection().WaitForStateChange(ctx, connectivity.Ready) && ctx.Err() == nil {
+			closed = true
+		}
+		<-ctx.Done()
+		return nil
+	}, shop{}.candidate().Workloads[0])
+
+	r := runTrial(t, "trial running; EndWatch(alpha, 1, Watch)", c)
+	require.Equal(t, record.Passed, r.Outcome, r)
+	require.True(t, closed)
+}
+
+func TestTypedKindHitsItsRequest(t *testing.T) {
+	testutil.SkipIfShort(t)
+	if testutil.Delegated(t) {
+		return
+	}
+
+	c := harness.NewClient("writer", func(ctx context.Context, client *clientv3.Client) error {
+		for _, key := range []string{"/商店/货币", "/商店/限额", "/orders/last", "/orders/1001"} {
+			_, _ = client.Put(ctx, key, "")
+		}
+		return shop{}.run(ctx, client)
+	}, shop{}.candidate().Workloads[0])
+
+	for typed, hit := range map[string]string{"/商店/限额": "/商店/限额", "/*/last": "/orders/last", "/orders/*": "/orders/*"} {
+		r := runTrial(t, "trial startup; RefuseRequest(alpha, 1, Put:"+typed+")", c)
+		require.Equal(t, hit, r.Record.Trial.Kind.Key, r)
 	}
 }

@@ -130,6 +130,7 @@ func TestProgramMistakesAreUsageErrors(t *testing.T) {
 			"--ready-within", "1s",
 		},
 		"without one: in alpha, it has not connected to etcd": {"--exec", "exec sleep 60 # {alpha}", "--ready-within", "1s"},
+		"more than 1s to start, raise --ready-within":         {"--exec", "exec sleep 60 # {alpha}", "--ready-within", "1s"},
 		"it has printed:\nhello\nPass it {alpha} for URLs":    {"--exec", "echo hello; exec sleep 60 # {alpha}", "--ready-within", "1s"},
 		"it has printed:\n{\"clusters … (10 bytes, no newline)": {
 			"--exec", "printf '{\"clusters'; exec sleep 60 # {alpha}",

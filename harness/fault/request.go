@@ -55,7 +55,8 @@ func StallRead(c *harness.Cluster, manager int, kind string) Fault {
 	return stallRead.atRequest(c, manager, kind)
 }
 
-// EndWatch ends the stream of a manager's watch of a kind, such as "Watch:/shop/*", with an error.
+// EndWatch ends the stream of a manager's watch of a kind, such as "Watch:/shop/*", with an error. Unless the watch requires a
+// leader, it does so by closing the manager's connections to that member.
 func EndWatch(c *harness.Cluster, manager int, kind string) Fault {
 	return endWatch.atRequest(c, manager, kind)
 }

@@ -102,6 +102,7 @@ func (w *Wire) DialOptions() []grpc.DialOption {
 }
 
 func init() {
+	hooks.CutWire = func(w *Wire, member string) { w.linkTo(member).Cut() }
 	hooks.RouteOf = func(w *Wire) hooks.Route {
 		return hooks.Route{Dial: w.dial, Unary: w.interceptUnary, Stream: w.interceptStream}
 	}

@@ -75,7 +75,7 @@ type Managers interface {
 func New(r *run.Run, managers Managers, w *Workload, spec engine.Spec, timing bound.Timing) *Cluster {
 	c := &Cluster{run: r, managers: managers, name: spec.Name, load: newLoad(timing.Load), auth: spec.Auth, added: spec.Members}
 	c.ledger, c.initialKeys = newLedger(c, w, timing), slices.Sorted(maps.Keys(w.Keys))
-	c.requests = &intercept.Requests{Run: r, Cluster: c.name, Compact: c.compactAhead}
+	c.requests = &intercept.Requests{Run: r, Cluster: c.name, Compact: c.compactAhead, Disconnect: c.disconnect}
 	for _, name := range spec.Names() {
 		c.members = append(c.members, &Member{cluster: c, name: name})
 	}

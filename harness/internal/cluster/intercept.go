@@ -51,3 +51,16 @@ func (c *Cluster) compactAhead(ctx context.Context) (revision int64, err error) 
 	})
 	return revision, err
 }
+
+// disconnect closes the connections of a manager to a member. An engine that cannot tell managers apart closes those of all clients.
+func (c *Cluster) disconnect(manager int, member string) {
+	type managerLinks interface {
+		CutManager(manager int, member string)
+	}
+
+	if links, ok := c.servers.(managerLinks); ok {
+		links.CutManager(manager, member)
+		return
+	}
+	c.servers.CutClients(member)
+}

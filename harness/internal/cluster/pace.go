@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/delivery"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -25,6 +27,7 @@ type Pace struct {
 // load is the load on one cluster: whether it is stopped, and how many updates are under way.
 type load struct {
 	every time.Duration
+	quiet atomic.Pointer[delivery.Range] // see KeepQuiet
 
 	mu       sync.Mutex
 	paused   chan struct{} // closed when the load may continue; nil while it is not stopped

@@ -103,7 +103,7 @@ func Rewrite(c *Cluster, followed func() []delivery.Range) {
 				if key == "" {
 					key, _ = RewritableKey(ctx, c, r)
 				}
-				if key != "" {
+				if key != "" && !c.load.isQuiet(key) {
 					chosen[r] = key
 				}
 			}

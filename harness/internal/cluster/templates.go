@@ -75,8 +75,13 @@ func FromTemplates(templates []Template) *Workload {
 func (t Template) write(ctx context.Context, l *Ledger) error {
 	pace := l.Pace()
 	defer pace.End()
-	for i := 0; pace.Next(ctx); i++ {
-		value := t.Fill(i)
+	for writes := 0; pace.Next(ctx); {
+		if writes > 0 && l.cluster.load.isQuiet(t.Key) { // the first write creates the key
+			continue
+		}
+
+		value := t.Fill(writes)
+		writes++
 		if err := l.Write(ctx, t.Subject(), views.Normalize(value), clientv3.OpPut(t.Key, value)); err != nil {
 			return err
 		}

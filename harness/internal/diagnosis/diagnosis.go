@@ -81,7 +81,7 @@ func Apply(r *record.Record, verdicts []record.Verdict) {
 		verdicts[i].Symptom = f.plainSymptom()
 		if r.Trial != nil && f.fromCheck(oracle.Recovery{}) {
 			name, fact := f.trialDiagnosis()
-			verdicts[i].Diagnosis, verdicts[i].Symptom = name, joinLines(f.headline(), fact, f.firstError())
+			verdicts[i].Diagnosis, verdicts[i].Symptom = name, joinLines(f.headline(), fact, f.quietFact(), f.firstError())
 			continue
 		}
 		for _, d := range table {

@@ -1,6 +1,7 @@
 package diagnosis
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/stormwatch/stormwatch/harness/internal/delivery"
@@ -33,10 +34,30 @@ func (f *failure) trialDiagnosis() (name, fact string) {
 		return "compacted-revision", "It kept asking for a revision that had been compacted."
 	case t.Fault == "LoseLease" && first.Fact == trial.Keys && first.Has == 0 && !t.Repeated:
 		return "lease-not-replaced", "It did not ask for a new lease."
-	case slices.Contains([]string{"RefuseRequest", "StallRead"}, t.Fault) && t.Kind.Class() != request.Watch && !t.Repeated:
+	case f.runsOnWithoutRetry():
 		return "error-not-retried", "It did not send that request again."
 	}
 	return "", ""
+}
+
+// runsOnWithoutRetry reports whether a request has failed, and the client has neither exited nor sent anything that may begin a retry.
+func (f *failure) runsOnWithoutRetry() bool {
+	t := f.Trial
+	if t.Fault != "RefuseRequest" && t.Fault != "StallRead" {
+		return false
+	}
+	if t.Kind.Class() == request.Watch || t.Exited {
+		return false
+	}
+	return !t.Repeated && !t.RepeatedEarlier
+}
+
+// quietFact names the range that was still quiet when the trial failed; empty if none was.
+func (f *failure) quietFact() string {
+	if f.Trial.Quiet == nil {
+		return ""
+	}
+	return fmt.Sprintf("Stormwatch held back its rewrites of %s, which could have hidden that.", f.Trial.Quiet)
 }
 
 // watchSkipsChange reports whether the client that was hit has opened a watch that began after the changed key's revision.

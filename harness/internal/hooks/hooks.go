@@ -22,6 +22,9 @@ var (
 
 	// RouteOf returns the functions behind a wire's dial options.
 	RouteOf any // func(*wire.Wire) Route
+
+	// CutWire resets a wire's connections to a member.
+	CutWire any // func(w *wire.Wire, member string)
 )
 
 // Route is how one manager's clients reach one cluster.

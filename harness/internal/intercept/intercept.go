@@ -16,6 +16,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/internal/request"
 	"github.com/stormwatch/stormwatch/harness/internal/run"
+	"github.com/stormwatch/stormwatch/harness/internal/trial"
 	"github.com/stormwatch/stormwatch/harness/point"
 	"github.com/stormwatch/stormwatch/harness/wire"
 )
@@ -26,9 +27,12 @@ type Requests struct {
 	Cluster string
 	// Compact compacts the cluster beyond the revision at which any watch could resume, and returns the compacted revision.
 	Compact func(context.Context) (int64, error)
+	// Disconnect closes the connections of a manager to a member.
+	Disconnect func(manager int, member string)
 
 	mu       sync.Mutex
 	counting bool
+	sites    []trial.Site
 	stats    []Stats
 	index    map[source]int // into stats
 	leases   []Lease
@@ -54,13 +58,29 @@ type Call struct {
 type Action func(Call) (any, error)
 
 type trap struct {
-	source
-	action Action
+	manager int
+	matches func(request.Kind) bool
+	action  Action
+}
+
+// Matcher returns the test for the requests that a fault of a kind may hit. A kind that the manager had in the healthy runs stands only
+// for itself, so that the trial of Range:/shop/* is not spent on Range:/shop/limit, which has its own.
+func (r *Requests) Matcher(manager int, kind request.Kind) func(request.Kind) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	for _, s := range r.sites {
+		isOwn := s.Cluster == r.Cluster && s.Manager == manager
+		if isOwn && s.Kind == kind {
+			return func(other request.Kind) bool { return other == kind }
+		}
+	}
+	return kind.Includes
 }
 
 // Trap hands the manager's next request of a kind to an action, unless remove is called first.
 func (r *Requests) Trap(manager int, kind request.Kind, action Action) (remove func() (unused bool)) {
-	t := &trap{source{manager, kind}, action}
+	t := &trap{manager, r.Matcher(manager, kind), action}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.traps = append(r.traps, t)
@@ -108,7 +128,7 @@ func (r *Requests) pass(ctx context.Context, member string, message any, apply f
 		return apply(ctx)
 	}
 	action := r.actionAt(r.path(member, manager, described.Kind))
-	if t := r.takeTrap(func(t *trap) bool { return t.manager == manager && t.kind.Includes(described.Kind) }); t != nil {
+	if t := r.takeTrap(func(t *trap) bool { return t.manager == manager && t.matches(described.Kind) }); t != nil {
 		action = t.action
 	}
 	end := r.count(manager, described)
@@ -125,13 +145,27 @@ func hasFailpoints() bool {
 	return slices.ContainsFunc(failpoint.List(), func(path string) bool { return strings.Contains(path, "/"+pointPrefix) })
 }
 
-// path returns the fault point for a kind of request, or the one for all keys if only that is on.
+// path returns the fault point for a kind of request, or one that includes it if only that is on.
 func (r *Requests) path(member string, manager int, kind request.Kind) point.Path {
 	path := func(k request.Kind) point.Path {
 		return r.Run.Board.Path(r.Cluster, member, point.Name(pointPrefix+strconv.Itoa(manager)+"/"+k.String()))
 	}
 	if own := path(kind); r.Run.Board.On(own) {
 		return own
+	}
+
+	for _, name := range failpoint.List() {
+		_, text, _ := strings.Cut(name, "/"+pointPrefix+strconv.Itoa(manager)+"/")
+		if !strings.HasPrefix(text, kind.Method+":") {
+			continue
+		}
+		wider, err := request.Parse(text, kind.Class())
+		if err != nil {
+			continue
+		}
+		if wider.Includes(kind) && r.Run.Board.On(path(wider)) {
+			return path(wider)
+		}
 	}
 	return path(request.Kind{Method: kind.Method})
 }

@@ -7,6 +7,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/stormwatch/stormwatch/harness/internal/request"
+	"github.com/stormwatch/stormwatch/harness/internal/trial"
 )
 
 // Stats describe one manager's requests of one kind. Request is the first of them.
@@ -24,11 +25,13 @@ type Lease struct {
 	TTL, Granted, Renewed time.Duration
 }
 
-// Count starts keeping statistics and leases.
-func (r *Requests) Count() {
+// Count starts keeping statistics and leases. sites are the requests of the healthy runs, if there were any.
+func (r *Requests) Count(sites []trial.Site) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.counting, r.index = true, map[source]int{}
+	r.counting = true
+	r.index = map[source]int{}
+	r.sites = sites
 }
 
 // Stats returns the statistics of each kind, in the order of their first requests.

@@ -162,12 +162,14 @@ func (s *stream) track(response *pb.WatchResponse) (w *Watch, muted bool) {
 }
 
 // End ends the watch with the others of its stream. A client that requires a leader gets etcd's error for a member without one. etcd ends
-// no other stream by itself, so any other client gets the error of a closed connection.
+// no other stream by itself, so any other client loses its connections to the member.
 func (w *Watch) End() {
 	if slices.Contains(metadata.ValueFromIncomingContext(w.stream.ctx, rpctypes.MetadataRequireLeaderKey), rpctypes.MetadataHasLeader) {
 		w.stream.end(rpctypes.ErrGRPCNoLeader)
 		return
 	}
+
+	w.stream.requests.Disconnect(w.Manager, w.stream.member)
 	w.stream.end(status.Error(codes.Unavailable, "error reading from server: EOF"))
 }
 

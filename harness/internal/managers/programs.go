@@ -14,6 +14,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/program"
 	"github.com/stormwatch/stormwatch/harness/internal/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/run"
+	"github.com/stormwatch/stormwatch/harness/internal/trial"
 	"github.com/stormwatch/stormwatch/harness/internal/trouble"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -75,7 +76,8 @@ func (p *programClient) start() ([]*cluster.Cluster, error) {
 	err = p.launch(p.run.Context, targets)
 	stopWarning()
 	if err != nil {
-		return nil, cmp.Or(p.run.Check(), run.Usage(p.explainStart(err))) // it may have been interrupted
+		err = p.explainStart(err, p.run.Elapsed()-started)
+		return nil, cmp.Or(p.run.Check(), run.Usage(err)) // it may have been interrupted
 	}
 	if p.Number == 1 && p.group.Sources().Claims == Work {
 		if err := p.awaitFirstWork(started); err != nil {
@@ -147,6 +149,7 @@ func (p *programClient) supervise(l *program.Launch) {
 
 // onExit records that the program has exited by itself, and reports whether to restart it after the pause.
 func (p *programClient) onExit(pause time.Duration) (restart bool) {
+	p.Recorder.UpdateTrial(func(t *trial.Record) { t.Exited = true })
 	if p.group.Starting.Load() {
 		return p.onExitWhileStarting(pause)
 	}

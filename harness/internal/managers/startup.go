@@ -99,7 +99,7 @@ func (p *programClient) missingViewSuffix() (suffix, advice string) {
 }
 
 // explainStart adds to a program's startup error the possible causes that its traffic shows, and then the advice.
-func (p *programClient) explainStart(err error) error {
+func (p *programClient) explainStart(err error, took time.Duration) error {
 	_, exited := errors.AsType[*program.EarlyExitError](err)
 	connected := false
 	for _, c := range p.clusters {
@@ -126,6 +126,9 @@ func (p *programClient) explainStart(err error) error {
 	}
 	if noKeys != "" {
 		err = fmt.Errorf("%w\n%s", err, noKeys)
+	}
+	if took >= p.program.Exec.Ready && !strings.Contains(err.Error(), "--ready-within") {
+		err = fmt.Errorf("%w\nIf it needs more than %v to start, raise --ready-within", err, p.program.Exec.Ready)
 	}
 	return err
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/request"
+	"github.com/stormwatch/stormwatch/harness/internal/run"
 	"github.com/stormwatch/stormwatch/harness/internal/trial"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -152,4 +153,25 @@ func (g *Group) WasUpdated(item trial.Item, from, to time.Duration) (written boo
 		}
 	}
 	return written
+}
+
+// HasRead reports whether a manager has got the response to a read of any part of a range, after an instant.
+func (g *Group) HasRead(c *cluster.Cluster, manager int, keys delivery.Range, since time.Duration) bool {
+	return run.FromRecord(g.Run.Recorder.Of(manager), func(r *record.Record) bool {
+		log := r.DeliveryLog(c.Name())
+		if log == nil {
+			return false
+		}
+
+		for _, u := range slices.Backward(log.Updates) {
+			if u.At <= since {
+				break
+			}
+			overlaps := u.Has(keys.Key) || keys.Has(u.Key)
+			if overlaps && u.Source != delivery.Event {
+				return true
+			}
+		}
+		return false
+	})
 }

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/stormwatch/stormwatch/harness/engine"
+	"github.com/stormwatch/stormwatch/harness/internal/hooks"
 	"github.com/stormwatch/stormwatch/harness/link"
 	"github.com/stormwatch/stormwatch/harness/point"
 	"github.com/stormwatch/stormwatch/harness/wire"
@@ -255,6 +256,20 @@ func (c *Cluster[M]) Connections(name string) int { return c.member(name).Client
 
 // CutClients resets the member's client connections.
 func (c *Cluster[M]) CutClients(name string) { c.member(name).Clients.Cut() }
+
+// CutManager resets the connections of one manager to the member.
+func (c *Cluster[M]) CutManager(manager int, name string) {
+	c.mu.Lock()
+	wires := slices.Clone(c.wires)
+	c.mu.Unlock()
+
+	cut := hooks.CutWire.(func(*wire.Wire, string))
+	for _, w := range wires {
+		if w.Manager == manager {
+			cut(w, name)
+		}
+	}
+}
 
 // StrandClients makes the member's client connections half-open.
 func (c *Cluster[M]) StrandClients(name string) { c.member(name).Clients.Strand() }

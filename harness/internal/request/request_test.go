@@ -41,6 +41,9 @@ func TestPatternHidesWhatDiffersBetweenRuns(t *testing.T) {
 		"/nodes/0b9f6c1e-aa2d-4c5e-8f3a-abcdefabcdef/ttl": "/nodes/*/ttl",
 		"/api/v3/node-2/127.0.0.1:43211":                  "/api/v3/node-2/*:*",
 		"/ids/\x00\x01\xff":                               "/ids/*",
+		"/商店/订单/12345":                                    "/商店/订单/*",
+		"/größe/\x00é":                                    "/größe/*",
+		"/" + strings.Repeat("店", 50):                     "/" + strings.Repeat("店", 39) + "*",
 		strings.Repeat("a/", 100):                         strings.Repeat("a/", 60) + "*",
 	} {
 		require.Equal(t, want, Pattern(delivery.Range{Key: key}))
@@ -49,7 +52,7 @@ func TestPatternHidesWhatDiffersBetweenRuns(t *testing.T) {
 }
 
 func TestKindSurvivesASchedule(t *testing.T) {
-	kind := Kind{"Put", `/a b,c;(d)#e='f' at 5%`}
+	kind := Kind{"Put", `/a b,c;(d)#e='f' at 5% 商店、€`}
 	require.NotRegexp(t, `[ ,;()#=']`, kind.String())
 	parsed, err := Parse(kind.String(), Write)
 	require.NoError(t, err)
@@ -64,4 +67,23 @@ func TestParseSaysWhatWouldBeRight(t *testing.T) {
 		_, err := Parse(text, Write|Lease)
 		require.ErrorContains(t, err, want)
 	}
+}
+
+func TestStarStandsForAnyText(t *testing.T) {
+	for _, c := range []struct {
+		pattern, key string
+		want         bool
+	}{
+		{"/shop/*", "/shop/limit", true},
+		{"/shop/*", "/shop/orders/*", true},
+		{"/*/*", "/商店/限额", true},
+		{"/*/limit", "/shop/limit", true},
+		{"/*/limit", "/limit", false},
+		{"/shop/*", "/shops", false},
+		{"/shop", "/shop/limit", false},
+		{"/shop/limit", "/shop/*", false},
+	} {
+		require.Equal(t, c.want, Kind{"Put", c.pattern}.Includes(Kind{"Put", c.key}), c)
+	}
+	require.False(t, Kind{"Put", "*"}.Includes(Kind{"Delete", "/a"}))
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/intercept"
 	"github.com/stormwatch/stormwatch/harness/internal/request"
 	"github.com/stormwatch/stormwatch/harness/internal/run"
@@ -48,7 +49,25 @@ func (t *Trap) LoseResponse() {
 }
 
 // Stall lets the request time out.
-func (t *Trap) Stall() { t.answer("etcd let one %s time out", t.requests().Stall) }
+func (t *Trap) Stall() {
+	t.catch(func(c intercept.Call) (any, error) {
+		t.keepQuiet(c.Keys)
+		t.recordHit(c.Kind, "etcd let one %s time out", c.Phrase())
+		return t.requests().Stall(c)
+	})
+}
+
+// keepQuiet stops the updates of a range, if the run is a trial that allows it. The trial lets them continue.
+func (t *Trap) keepQuiet(keys delivery.Range) {
+	allowed := run.FromRecord(t.run().Recorder, func(r *record.Record) bool { return r.Trial != nil && r.Trial.AllowsQuiet })
+	if !allowed {
+		return
+	}
+
+	cluster.KeepQuiet(t.Cluster, keys)
+	t.run().Note("%s is kept quiet", keys)
+	t.run().Recorder.UpdateTrial(func(r *trial.Record) { r.Quiet = &keys })
+}
 
 // answer sets a trap whose action needs nothing but the request. event has a verb for the request's phrase.
 func (t *Trap) answer(event string, action intercept.Action) {
@@ -94,6 +113,7 @@ func (t *Trap) EndWatch() {
 // CompactWatch cancels a watch because of a compaction.
 func (t *Trap) CompactWatch() {
 	t.onWatch("etcd cancelled its watch of %s for a compaction", func(ctx context.Context, w *intercept.Watch) error {
+		t.keepQuiet(w.Request().Keys)
 		return w.Compact(ctx)
 	})
 }
@@ -101,10 +121,11 @@ func (t *Trap) CompactWatch() {
 // onWatch calls act with the oldest watch of the trap's kind, as soon as there is one.
 func (t *Trap) onWatch(event string, act func(context.Context, *intercept.Watch) error) {
 	t.background(func(ctx context.Context) {
+		matches := t.requests().Matcher(t.Manager, t.Kind)
 		var w *intercept.Watch
 		if !t.await(ctx, func() bool {
 			all := t.requests().Watches()
-			i := slices.IndexFunc(all, func(w *intercept.Watch) bool { return w.Manager == t.Manager && t.Kind.Includes(w.Request().Kind) })
+			i := slices.IndexFunc(all, func(w *intercept.Watch) bool { return w.Manager == t.Manager && matches(w.Request().Kind) })
 			if i >= 0 {
 				w = all[i]
 			}

@@ -1,6 +1,7 @@
 package trial
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -13,6 +14,9 @@ type Record struct {
 	Baseline
 	// Limit is how long the client has to recover.
 	Limit time.Duration
+	// AllowsQuiet means that a failed read or a compaction stops the updates of its range. Quiet is that range, until they continue.
+	AllowsQuiet bool
+	Quiet       *delivery.Range
 	Hit
 	// From is when the fault ended, or when a trial without one began to wait; zero until then. Samples has each change of the client's
 	// state since then.
@@ -20,6 +24,10 @@ type Record struct {
 	Samples []Sample
 	// Repeated means that the client has made another request of the kind that the fault hit.
 	Repeated bool
+	// RepeatedEarlier means that it has repeated a kind of request from before the fault, other than a renewal. It may be starting over.
+	RepeatedEarlier bool
+	// Exited means that a program has exited by itself at any time, or that Go code has returned.
+	Exited bool
 	// Exits counts how often the client exited while it was starting.
 	Exits int
 	// Untested says why the trial tests nothing; empty if it does.
@@ -45,6 +53,13 @@ type Hit struct {
 type Sample struct {
 	At    time.Duration
 	State State
+}
+
+// AddSample adds a state, unless it is that of the last sample.
+func (r *Record) AddSample(at time.Duration, s State) {
+	if n := len(r.Samples); n == 0 || !maps.Equal(s, r.Samples[n-1].State) {
+		r.Samples = append(r.Samples, Sample{At: at, State: s})
+	}
 }
 
 // Hold is how long a state has to last to count as a recovery.

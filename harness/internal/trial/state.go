@@ -45,6 +45,9 @@ func (i Item) compare(other Item) int {
 // IsSlow reports whether the item only comes with the client's next heartbeat.
 func (i Item) IsSlow() bool { return i.Fact == LiveKeys || i.Fact == RenewedKeys || i.Fact == Writes }
 
+// NeedsUpdates reports whether a correct client may lack the item while no key changes.
+func (i Item) NeedsUpdates() bool { return slices.Contains([]Fact{Updates, Views, Writes}, i.Fact) }
+
 // State counts the items that a client has at an instant.
 type State map[Item]int
 
