@@ -47,6 +47,9 @@ func (s *series) execute() *Result {
 	if spoiled := s.runControl(); spoiled != nil {
 		return spoiled
 	}
+	if aborted := s.runQuietControl(s.scenario.Clusters, "quiet", s.lesson); aborted != nil {
+		return aborted
+	}
 	if s.scenario.Trials == nil {
 		s.tally.add("", s.runTrial(s.scenario, "trial"))
 		return s.result(s.interruption())
