@@ -35,7 +35,7 @@ func (f finding) Unwrap() error { return f.error }
 
 // findingOf returns the finding of a run that was skipped or not judged.
 func findingOf(r *harness.Result) finding {
-	text := withRerunCommand(outcomeText(r.Outcome)+": "+r.Cause, r)
+	text := withRerunCommand(outcomeText(r.Outcome)+": "+r.Cause, r.Again)
 	if r.Usage {
 		return finding{errUsage, runTitle(r), text}
 	}
@@ -51,7 +51,7 @@ func problemFinding(p *problem) finding {
 		d.Symptom = p.Verdict.Oracle + ": " + cmp.Or(p.Verdict.Symptom, p.Verdict.Evidence)
 	}
 	d.Title = ""
-	return finding{errFailed, title, withRerunCommand(d.Text("  ", seenIn(p)), p.Worst)}
+	return finding{errFailed, title, withRerunCommand(d.Text("  ", seenIn(p)), problemCommand(p))}
 }
 
 func runTitle(r *harness.Result) string {
@@ -59,11 +59,11 @@ func runTitle(r *harness.Result) string {
 }
 
 // withRerunCommand appends the command that repeats a run, if there is one.
-func withRerunCommand(text string, r *harness.Result) string {
-	if r.Again == "" {
+func withRerunCommand(text, again string) string {
+	if again == "" {
 		return text
 	}
-	return text + "\n  again: " + r.Again
+	return text + "\n  again: " + again
 }
 
 // findings returns the findings inside an error, in order.

@@ -39,7 +39,7 @@ func (p printer) printProblems(out io.Writer, problems []*problem) {
 	p.printEach(out, 1+len(own)+len(failover), consequences)
 
 	if !p.verbose {
-		fmt.Fprintf(out, "\nDetails: add --verbose, or --report page.html. Again: %s\n", problems[0].Worst.Again)
+		fmt.Fprintf(out, "\nDetails: add --verbose, or --report page.html. Again: %s\n", problemCommand(problems[0]))
 	}
 }
 
@@ -90,7 +90,7 @@ func printEachMarkdown(out io.Writer, first int, problems []*problem) {
 		if d.Fix != "" {
 			fmt.Fprintf(out, "Fix: %s\n\n", format.EscapeInline(d.Fix))
 		}
-		fmt.Fprintf(out, "%s\n\n", codeBlock(one.Worst.Again))
+		fmt.Fprintf(out, "%s\n\n", codeBlock(problemCommand(one)))
 	}
 }
 
@@ -103,7 +103,7 @@ func (p printer) printFailoverMarkdown(out io.Writer, first int, failover []*pro
 		fmt.Fprintf(out, "%d. %s\n", first+i, format.EscapeInline(strings.Join(failoverLines(one), ". ")))
 	}
 	fixes := mapSlice(p.failoverFixes(failover), format.EscapeInline)
-	fmt.Fprintf(out, "\n%s\n\n%s\n\n", strings.Join(fixes, "\n\n"), codeBlock(failover[0].Worst.Again))
+	fmt.Fprintf(out, "\n%s\n\n%s\n\n", strings.Join(fixes, "\n\n"), codeBlock(problemCommand(failover[0])))
 }
 
 // splitProblems separates the problems about failover from those before and after them. A controller has no connection to etcd, so all are

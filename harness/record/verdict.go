@@ -40,7 +40,9 @@ type Verdict struct {
 	Diagnosis string `json:"diagnosis,omitempty"`
 	Symptom   string `json:"symptom,omitempty"`
 	// Trial is the schedule of the trial that has failed, if the verdict is on a scenario that runs many.
-	Trial string        `json:"trial,omitempty"`
+	Trial string `json:"trial,omitempty"`
+	// Again is the command that repeats this failure, if that is not the command of its result.
+	Again string        `json:"again,omitempty"`
 	At    time.Duration `json:"-"`
 	// Excess is the amount by which a limit was exceeded, if the property is a limit.
 	Excess time.Duration `json:"-"`
