@@ -126,7 +126,7 @@ func timeline(r *record.Record) string {
 func Execute(ctx context.Context, e Engine, s Scenario, c Candidate, o Options) *Result {
 	began := time.Now()
 	if s.Trial || s.Trials != nil && !c.kind().Exec.Kubernetes {
-		result := (&series{ctx: ctx, engine: e, scenario: s, candidate: c, options: o}).execute()
+		result := newSeries(ctx, e, s, c, o).execute()
 		result.Wall = time.Since(began)
 		return result
 	}

@@ -66,7 +66,7 @@ func (h hitReport) apply(r *Result) {
 		return
 	}
 	for _, note := range h.notes(len(hits)) {
-		r.Verdicts = append(r.Verdicts, record.Verdict{Oracle: rule.Impact, Outcome: record.NotAsked, Rule: rule.Trials, Evidence: note})
+		r.addNote(note)
 	}
 }
 

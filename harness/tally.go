@@ -15,18 +15,132 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// tally turns the results of trials into one.
+// tally holds the result of each trial, and sums them up.
 type tally struct {
-	// omitted counts the trials beyond the limit, and unsteady the sites that only one healthy run had.
-	omitted, unsteady int
+	baseline *baseline
+	trials   []*Result
+	omitted  int // the trials beyond the limit
+}
 
-	control  *Result
-	usual    time.Duration // how long the trial without a fault took to prove its state
-	failures []failure
-	passed   []*Result
-	notes    []string
-	untested []string // why trials tested nothing
-	exits    []string // the events after which the client gave up its start
+const (
+	// maxListed is how many trials a problem or a kind of note names.
+	maxListed = 3
+	// slowRecovery is how much longer than without a fault a recovery takes to deserve a note.
+	slowRecovery = 15 * time.Second
+)
+
+// set enters the result of trial i, and makes its failures name the trial.
+func (t *tally) set(i int, r *Result) {
+	t.trials[i] = r
+	r.Digest = r.Record.Digest()
+
+	event := trialOf(r).Event
+	for i := range r.Verdicts {
+		v := &r.Verdicts[i]
+		if v.Outcome != record.Failed {
+			continue
+		}
+
+		v.Trial = r.Schedule
+		if isRecovery(*v) || event == "" { // a recovery names the event already
+			continue
+		}
+
+		if v.Symptom == "" {
+			v.Symptom = fmt.Sprintf("After %s, %s", event, v.Evidence)
+		} else {
+			v.Symptom = fmt.Sprintf("After %s:\n%s", event, v.Symptom)
+		}
+		v.Evidence = fmt.Sprintf("after %s, %s", event, v.Evidence)
+	}
+}
+
+func isRecovery(v record.Verdict) bool { return v.Oracle == oracle.Recovery{}.Name() }
+
+// with returns the trials with an outcome.
+func (t *tally) with(outcome record.Outcome) []*Result {
+	return slices.DeleteFunc(slices.Clone(t.trials), func(r *Result) bool { return r.Outcome != outcome })
+}
+
+// passes returns the trials that passed, the slowest first.
+func (t *tally) passes() []*Result {
+	passes := t.with(record.Passed)
+	slices.SortStableFunc(passes, func(a, b *Result) int { return cmp.Compare(b.Recovery, a.Recovery) })
+
+	return passes
+}
+
+func (t *tally) misses() []*Result {
+	return slices.DeleteFunc(slices.Clone(t.trials), func(r *Result) bool { return !isMiss(r) })
+}
+
+// result completes r as the result of the series. It has the outcome and the record of the worst trial.
+func (t *tally) result(r Result) *Result {
+	worst := t.judge(&r)
+	r.Record = worst.Record
+	r.Virtual = worst.Virtual
+	r.Recovery = worst.Recovery
+	r.Bound = worst.Bound
+	r.Waited = worst.Waited
+
+	for _, note := range t.notes() {
+		r.addNote(note)
+	}
+
+	for _, one := range t.trials {
+		if one.Schedule != "" { // otherwise it is the scenario itself
+			r.Trials = append(r.Trials, listEntry(*one))
+		}
+	}
+
+	return &r
+}
+
+// listEntry returns a trial as [Result.Trials] has it. Records are large, so only a trial that needs attention keeps its own.
+func listEntry(r Result) *Result {
+	if r.Outcome == record.Passed || r.Outcome == record.NotAsked {
+		r.Record = nil
+	} else {
+		r.Digest = ""
+	}
+
+	return &r
+}
+
+// judge sets the outcome of the series, with its verdicts or its cause. It returns the trial that decides it.
+func (t *tally) judge(r *Result) (worst *Result) {
+	if failures := t.failures(); len(failures) > 0 {
+		r.Outcome = record.Failed
+		r.Verdicts = problemVerdicts(failures)
+		i := slices.IndexFunc(failures, func(f failure) bool { return f.Trial == r.Verdicts[0].Trial })
+		return failures[i].of
+	}
+
+	if unjudged := t.with(record.NotJudged); len(unjudged) > 0 {
+		worst = unjudged[0]
+		r.Outcome = record.NotJudged
+		if worst.Schedule == "" {
+			r.Cause = worst.Cause
+			r.Usage = worst.Usage
+		} else {
+			r.Cause = fmt.Sprintf("%d of %s got no verdict: %s", len(unjudged), countTrials(len(t.trials)), worst.Cause)
+		}
+		return worst
+	}
+
+	if passes := t.passes(); len(passes) > 0 {
+		r.Outcome = record.Passed
+		r.Verdicts = passes[0].verdictsWith(record.Passed)
+		return passes[0]
+	}
+
+	r.Outcome = record.NotAsked
+	r.Cause = "no trial has tested anything"
+	if misses := t.misses(); len(misses) > 0 {
+		r.Cause = stepAndCause(misses[0])
+	}
+
+	return t.baseline.control
 }
 
 // failure is a failed verdict of a trial.
@@ -37,147 +151,142 @@ type failure struct {
 
 // consequence returns what a client lacked after a failed recovery; empty for another failure.
 func (f failure) consequence() string {
-	if f.Oracle != (oracle.Recovery{}).Name() {
+	if !isRecovery(f.Verdict) {
 		return ""
 	}
 	headline, _, _ := strings.Cut(f.Evidence, "\n")
-	return strings.TrimPrefix(headline, "after "+f.of.Record.Trial.Event)
+
+	return strings.TrimPrefix(headline, "after "+trialOf(f.of).Event)
 }
 
-// slowRecovery is how much longer than without a fault a recovery takes to deserve a note.
-const slowRecovery = 15 * time.Second
-
-// addControl adds the trial without a fault, and the items that it did not reach. It reports whether the user's check has failed in it.
-func (t *tally) addControl(r *Result, dropped []trial.Item) (checkFailed bool) {
-	t.control, t.usual = r, max(r.Recovery, 0)
-	for _, item := range dropped {
-		t.addUnchecked(item)
+func (t *tally) failures() (all []failure) {
+	for _, v := range t.baseline.checkFailures() {
+		all = append(all, failure{v, t.baseline.control})
 	}
-	for _, v := range r.Failed() {
-		if v.Rule == rule.Check {
-			t.failures, checkFailed = append(t.failures, failure{v, r}), true
-		}
-	}
-	return checkFailed
-}
-
-// addUnchecked adds an item that some runs without a fault had, and others did not.
-func (t *tally) addUnchecked(item trial.Item) {
-	t.notes = append(t.notes, fmt.Sprintf("not checked, since it differs from run to run without a fault: its %s", item))
-}
-
-// add adds a trial. schedule is empty if it is the scenario itself.
-func (t *tally) add(schedule string, r *Result) {
-	hit := cmp.Or(r.Record.Trial, &trial.Record{})
-	if hit.Exits > 0 && r.Outcome != record.Failed {
-		t.exits = append(t.exits, hit.Event)
-	}
-	switch {
-	case r.Outcome == record.Failed:
+	for _, r := range t.with(record.Failed) {
 		for _, v := range r.Failed() {
-			if v.Oracle != (oracle.Recovery{}).Name() {
-				if v.Symptom == "" {
-					v.Symptom = fmt.Sprintf("After %s, %s", hit.Event, v.Evidence)
-				} else {
-					v.Symptom = fmt.Sprintf("After %s:\n%s", hit.Event, v.Symptom)
-				}
-				v.Evidence = fmt.Sprintf("after %s, %s", hit.Event, v.Evidence)
-			}
-			v.Trial = schedule
-			t.failures = append(t.failures, failure{v, r})
-		}
-	case r.Outcome == record.Passed:
-		t.passed = append(t.passed, r)
-	case hit.Untested != trial.NoOtherKey && hit.Exits == 0:
-		_, fault, _ := strings.Cut(schedule, "trial ")
-		t.untested = append(t.untested, strings.TrimPrefix(fault+": ", ": ")+rank.Headline(cmp.Or(hit.Untested, r.Cause)))
-	}
-}
-
-// result completes the result of the series. It has the record of the worst trial.
-func (t *tally) result(r Result) *Result {
-	slices.SortStableFunc(t.passed, func(a, b *Result) int { return cmp.Compare(b.Recovery, a.Recovery) })
-	worst := t.control
-	r.Verdicts = t.problems()
-	switch {
-	case len(r.Verdicts) > 0:
-		r.Outcome = record.Failed
-		worst = t.failures[slices.IndexFunc(t.failures, func(f failure) bool { return f.Trial == r.Verdicts[0].Trial })].of
-	case len(t.passed) > 0:
-		r.Outcome, worst = record.Passed, t.passed[0]
-		r.Verdicts = slices.DeleteFunc(slices.Clone(worst.Verdicts), func(v record.Verdict) bool { return v.Outcome != record.Passed })
-	default:
-		r.Outcome, r.Cause = record.NotAsked, "no trial has tested anything"
-		if len(t.untested) > 0 {
-			r.Cause = t.untested[0]
+			all = append(all, failure{v, r})
 		}
 	}
-	r.Record, r.Virtual, r.Recovery, r.Bound, r.Waited = worst.Record, worst.Virtual, worst.Recovery, worst.Bound, worst.Waited
-	for _, note := range t.allNotes() {
-		r.Verdicts = append(r.Verdicts, record.Verdict{Oracle: rule.Impact, Outcome: record.NotAsked, Rule: rule.Trials, Evidence: note})
-	}
-	return &r
+
+	return all
 }
 
-// maxListed is how many trials a problem or a note names.
-const maxListed = 3
-
-// problems returns a verdict for each problem, whose symptom names the trials that have shown it.
-func (t *tally) problems() (verdicts []record.Verdict) {
-	for _, p := range rank.Problems(t.failures, func(f failure) []record.Verdict { return []record.Verdict{f.Verdict} }) {
+// problemVerdicts returns a verdict for each problem, whose symptom names the trials that have shown it.
+func problemVerdicts(failures []failure) (verdicts []record.Verdict) {
+	for _, p := range rank.Problems(failures, func(f failure) []record.Verdict { return []record.Verdict{f.Verdict} }) {
 		v := p.Verdict
-		for i, other := range p.Runs[1:] {
-			if i+1 == maxListed {
-				v.Symptom += fmt.Sprintf("\nThe same in %s.", format.Plural(len(p.Runs)-maxListed, "more trial", "more trials"))
-				break
-			}
+		for _, other := range p.Runs[1:min(len(p.Runs), maxListed)] {
 			sentence, _, _ := strings.Cut(other.Symptom, "\n")
 			if other.consequence() == p.Worst.consequence() {
-				sentence = "The same after " + other.of.Record.Trial.Event + "."
+				sentence = "The same after " + trialOf(other.of).Event + "."
 			}
 			if !strings.Contains(v.Symptom, sentence) { // the trials of two instances read alike
 				v.Symptom += "\n" + sentence
 			}
 		}
+
+		if more := len(p.Runs) - maxListed; more > 0 {
+			v.Symptom += fmt.Sprintf("\nThe same in %s.", format.Plural(more, "more trial", "more trials"))
+		}
 		verdicts = append(verdicts, v)
 	}
+
 	return rank.Verdicts(verdicts)
 }
 
-// allNotes says what the trials have covered, and what else they have shown.
-func (t *tally) allNotes() []string {
-	var failed []*Result
-	for _, f := range t.failures {
-		if f.of != t.control && !slices.Contains(failed, f.of) {
-			failed = append(failed, f.of)
-		}
+// notes returns what the trials have covered, and what else they have shown.
+func (t *tally) notes() []string {
+	return slices.Concat(
+		[]string{t.counts()},
+		t.baselineNotes(),
+		causeNotes("got no verdict", t.with(record.NotJudged)),
+		causeNotes("tested nothing", t.misses()),
+		t.exitNotes(),
+		t.passNotes(),
+	)
+}
+
+func countTrials(n int) string { return format.Plural(n, "trial", "trials") }
+
+func (t *tally) counts() string {
+	text := fmt.Sprintf("%s passed, %d failed", countTrials(len(t.with(record.Passed))), len(t.with(record.Failed)))
+	if n := len(t.with(record.NotJudged)); n > 0 {
+		text += fmt.Sprintf(", %d not judged", n)
 	}
-	count := fmt.Sprintf("%s passed, %d failed", format.Plural(len(t.passed), "trial", "trials"), len(failed))
 	if t.omitted > 0 {
-		count += fmt.Sprintf(", and %d were left out; --trials all runs them", t.omitted)
+		text += fmt.Sprintf(", and %d were left out; --trials all runs them", t.omitted)
 	}
-	notes := append([]string{count}, t.notes...)
-	if t.unsteady > 0 {
-		notes = append(notes, fmt.Sprintf("%s got no trial, since only one of two healthy runs had them",
-			format.Plural(t.unsteady, "kind of request", "kinds of request")))
+
+	return text
+}
+
+func (t *tally) baselineNotes() (notes []string) {
+	for _, item := range t.baseline.unchecked {
+		notes = append(notes, fmt.Sprintf("not checked, since it differs from run to run without a fault: its %s", item))
 	}
-	for i, why := range t.untested {
-		if i == maxListed {
-			notes = append(notes, fmt.Sprintf("%d more tested nothing", len(t.untested)-i))
-			break
+	if n := t.baseline.unsteadySites; n > 0 {
+		kinds := format.Plural(n, "kind of request", "kinds of request")
+		notes = append(notes, kinds+" got no trial, since only one of two healthy runs had them")
+	}
+
+	return notes
+}
+
+// causeNotes names the first few of some trials with their causes, and counts the others.
+func causeNotes(predicate string, trials []*Result) (notes []string) {
+	for _, r := range trials[:min(len(trials), maxListed)] {
+		notes = append(notes, predicate+": "+stepAndCause(r))
+	}
+	if more := len(trials) - maxListed; more > 0 {
+		notes = append(notes, fmt.Sprintf("%d more %s", more, predicate))
+	}
+
+	return notes
+}
+
+func stepAndCause(r *Result) string {
+	if _, step, ok := strings.Cut(r.Schedule, "trial "); ok {
+		return step + ": " + reasonOf(r)
+	}
+
+	return reasonOf(r)
+}
+
+func (t *tally) exitNotes() []string {
+	var events []string
+	for _, r := range t.trials {
+		if hit := trialOf(r); hit.Exits > 0 && r.Outcome != record.Failed {
+			events = append(events, strings.TrimSuffix(hit.Event, " at startup"))
 		}
-		notes = append(notes, "tested nothing: "+why)
 	}
-	if len(t.exits) > 0 {
-		notes = append(notes, fmt.Sprintf("it needs a supervisor: it gave up its start in %s, first after %s",
-			format.Plural(len(t.exits), "trial", "trials"), strings.TrimSuffix(t.exits[0], " at startup")))
+	if len(events) == 0 {
+		return nil
 	}
-	for _, r := range t.passed[:min(len(t.passed), maxListed)] {
-		hit := r.Record.Trial
+
+	return []string{fmt.Sprintf("it needs a supervisor: it gave up its start in %s, first after %s", countTrials(len(events)), events[0])}
+}
+
+// passNotes returns the notes of the trials that passed, and names the slowest of them.
+func (t *tally) passNotes() (notes []string) {
+	passes := t.passes()
+	for _, r := range passes {
+		for _, v := range r.Verdicts {
+			if v.Rule == rule.Trials {
+				notes = append(notes, v.Evidence)
+			}
+		}
+	}
+
+	usual := max(t.baseline.control.Recovery, 0)
+	for _, r := range passes[:min(len(passes), maxListed)] {
 		// An abandoned lease takes its TTL to go, and a restart its backoff.
-		if at, _ := hit.Recovery(r.Record.End, trial.Gap.IsExcess); at-hit.From > t.usual+slowRecovery && hit.Exits == 0 {
-			notes = append(notes, fmt.Sprintf("slow: it took %v to recover after %s", (at-hit.From).Round(time.Second), hit.Event))
+		hit := trialOf(r)
+		at, _ := hit.Recovery(r.Record.End, trial.Gap.IsExcess)
+		if took := at - hit.From; took > usual+slowRecovery && hit.Exits == 0 {
+			notes = append(notes, fmt.Sprintf("slow: it took %v to recover after %s", took.Round(time.Second), hit.Event))
 		}
 	}
+
 	return notes
 }

@@ -2,70 +2,316 @@ package harness
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"sync"
-	"time"
+	"sync/atomic"
 
-	"github.com/stormwatch/stormwatch/harness/internal/rule"
+	"github.com/stormwatch/stormwatch/harness/internal/hooks"
+	"github.com/stormwatch/stormwatch/harness/internal/rank"
 	"github.com/stormwatch/stormwatch/harness/internal/run"
 	"github.com/stormwatch/stormwatch/harness/internal/trial"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
 // series makes the runs of a scenario with trials, see [Scenario.Trial] and [Scenario.Trials].
+//
+//	baseline ──► plan ──► each trial ──► confirmation, if it failed ──► tally
+//	                          ▲                                           │
+//	                          └──────── not judged: fewer at once ────────┘
 type series struct {
 	ctx       context.Context
-	engine    Engine
 	scenario  Scenario
 	candidate Candidate
 	options   Options
+	engine    string
+	host      hooks.Host[*Result]
+	// executeOne makes an ordinary run.
+	executeOne func(Scenario) *Result
 
-	lesson    *lesson
-	skipCheck bool
-	tally     tally
+	atOnce   int
+	baseline *baseline
+	// largeBaseline returns the baseline for confirmations. The first call measures it.
+	largeBaseline func() *baseline
+	// steps has the schedule of each trial, without its clusters. If the scenario is itself a trial, it has one empty entry.
+	steps []string
+
+	mu    sync.Mutex // guards tally while trials run
+	tally tally
 }
 
-// defaultTrials is how many trials a separate process gets at most.
-const defaultTrials = 40
+const (
+	// defaultTrials is how many trials a separate process gets at most.
+	defaultTrials = 40
+	// maxUnjudgedAlone is how many trials may get no verdict even one at a time, before the series gives up.
+	maxUnjudgedAlone = 3
+)
 
-// execute learns from two healthy runs and from a trial without a fault, and then runs the trials.
+// errUnfinished is the cause of a trial that has no result yet.
+var errUnfinished = errors.New("the run ended before this trial had a result")
+
+func newSeries(ctx context.Context, e Engine, scenario Scenario, c Candidate, o Options) *series {
+	s := &series{ctx: ctx, scenario: scenario, candidate: c, options: o, engine: e.Name(), host: hostOf(ctx), atOnce: 1}
+	s.executeOne = func(one Scenario) *Result { return Execute(ctx, e, one, c, o) }
+
+	if e.Timing().Slack > 0 { // a process can run only one virtual world at a time
+		s.atOnce = s.host.Workers
+	}
+
+	return s
+}
+
+// isSingle reports whether the scenario is itself a trial.
+func (s *series) isSingle() bool { return s.scenario.Trials == nil }
+
+// execute makes all runs, and returns their joint result.
 func (s *series) execute() *Result {
 	kind := s.candidate.kind()
-	if kind.Separate && !(kind.Supervised && kind.OnWire) {
-		return s.result(run.SkipError("trials need a program that Stormwatch starts, and that talks to etcd itself"))
+	observable := kind.Supervised && kind.OnWire
+	if kind.Separate && !observable {
+		return s.notJudged(run.SkipError("trials need a program that Stormwatch starts, and that talks to etcd itself"))
 	}
-	if s.scenario.Trials != nil { // a program gets the clusters that it names, and one is enough for any other client
-		s.scenario.Clusters = slices.DeleteFunc(slices.Clone(s.scenario.Clusters), func(c Spec) bool {
-			return c != s.scenario.Clusters[0] && !slices.Contains(s.candidate.Told(), c.Name)
-		})
+
+	s.baseline = s.measureBaseline(s.clusters(), "")
+	if s.baseline.aborted != nil {
+		return s.baseline.aborted
 	}
-	if spoiled := s.learn(); spoiled != nil {
-		return spoiled
+
+	s.plan()
+	s.runTrials()
+
+	r := s.tally.result(s.emptyResult())
+	if err := s.interruption(); err != nil && r.Outcome == record.NotJudged {
+		r.Cause = err.Error()
 	}
-	if spoiled := s.runControl(); spoiled != nil {
-		return spoiled
+
+	return r
+}
+
+// clusters returns the clusters of the trials. A program gets those that it names, and one is enough for any other client.
+func (s *series) clusters() []Spec {
+	if s.isSingle() {
+		return s.scenario.Clusters
 	}
-	if aborted := s.runQuietControl(s.scenario.Clusters, "quiet", s.lesson); aborted != nil {
-		return aborted
-	}
-	if s.scenario.Trials == nil {
-		s.tally.add("", s.runTrial(s.scenario, "trial"))
-		return s.result(s.interruption())
-	}
-	planned := s.plan()
-	results := make([]*Result, len(planned))
-	s.forEach(len(planned), func(i int) {
-		one, err := s.scenario.Trials(planned[i])
-		if results[i] = s.result(err); err == nil {
-			results[i] = s.runTrial(one, fmt.Sprintf("trial-%d", i+1))
+
+	var clusters []Spec
+	for i, c := range s.scenario.Clusters {
+		if i == 0 || slices.Contains(s.candidate.Told(), c.Name) {
+			clusters = append(clusters, c)
 		}
-	})
-	for i, r := range results {
-		s.tally.add(planned[i], r)
 	}
-	return s.result(s.interruption())
+
+	return clusters
+}
+
+// plan chooses the trials, and enters them in the tally as unfinished.
+func (s *series) plan() {
+	s.tally.baseline = s.baseline
+	s.steps = []string{""}
+	if !s.isSingle() {
+		s.steps = s.baseline.steps()
+	}
+
+	limit := s.options.Trials
+	if limit == 0 && s.candidate.kind().Separate {
+		limit = defaultTrials
+	}
+	if limit > 0 && limit < len(s.steps) {
+		s.tally.omitted = len(s.steps) - limit
+		s.steps = s.steps[:limit]
+	}
+
+	for _, step := range s.steps {
+		r := s.notJudged(errUnfinished)
+		r.Schedule = trialSchedule(s.baseline.clusters, step)
+		s.tally.trials = append(s.tally.trials, r)
+	}
+	s.checkpoint()
+}
+
+// trialSchedule returns the schedule of a step on some clusters; empty if the step is.
+func trialSchedule(clusters []Spec, step string) string {
+	isDefault := slices.Equal(clusters, []Spec{{Name: "alpha", Members: 1}})
+	if step == "" || isDefault {
+		return step
+	}
+
+	var text strings.Builder
+	for _, c := range clusters {
+		fmt.Fprintf(&text, "cluster %s %d; ", c.Name, c.Members)
+	}
+
+	return text.String() + step
+}
+
+// runTrials runs every trial. It repeats those without a verdict with half as many at once, and then one at a time.
+func (s *series) runTrials() {
+	s.runRound(len(s.steps))
+
+	s.atOnce = max(s.atOnce/2, 1)
+	s.announceRepeat()
+	s.runRound(len(s.steps))
+
+	s.atOnce = 1
+	s.announceRepeat()
+	s.runRound(maxUnjudgedAlone)
+}
+
+// pending returns the indexes of the trials that still have to run.
+func (s *series) pending() (indexes []int) {
+	for i, r := range s.tally.trials {
+		invalid := r.Usage && s.isSingle()
+		if r.Outcome == record.NotJudged && !invalid {
+			indexes = append(indexes, i)
+		}
+	}
+
+	return indexes
+}
+
+// runRound runs each pending trial, until maxUnjudged of them have got no verdict.
+func (s *series) runRound(maxUnjudged int) {
+	// Each round measures it anew, since a busy machine may have spoiled it too.
+	s.largeBaseline = sync.OnceValue(func() *baseline { return s.measureBaseline(enlarge(s.baseline.clusters), "confirm-") })
+
+	var unjudged atomic.Int64
+	pending := s.pending()
+	s.forEach(len(pending), func(i int) {
+		if s.ctx.Err() != nil || unjudged.Load() >= int64(maxUnjudged) {
+			return
+		}
+
+		r := s.runTrial(pending[i])
+		if r.Outcome == record.NotJudged {
+			unjudged.Add(1)
+		}
+		s.setResult(pending[i], r)
+	})
+}
+
+// runTrial runs trial i, and confirms its failure.
+func (s *series) runTrial(i int) *Result {
+	a := attempt{scenario: s.scenario, step: s.steps[i], name: "trial", baseline: s.baseline}
+	if !s.isSingle() {
+		a.name = fmt.Sprintf("trial-%d", i+1)
+
+		var err error
+		a.scenario, err = s.scenario.Trials(a.schedule())
+		if err != nil {
+			r := s.notJudged(err)
+			r.Schedule = a.schedule()
+			return r
+		}
+	}
+
+	first := s.runAttempt(a)
+	if first.Outcome != record.Failed {
+		return first
+	}
+
+	return s.confirm(a, first)
+}
+
+// attempt is one run of a trial.
+type attempt struct {
+	scenario Scenario
+	step     string
+	name     string // of its logs
+	baseline *baseline
+	repeat   bool // the same trial has just failed
+}
+
+func (a attempt) schedule() string { return trialSchedule(a.baseline.clusters, a.step) }
+
+func (s *series) runAttempt(a attempt) *Result {
+	r := s.run(a.scenario, a.name, &trialRun{lesson: a.baseline.lesson, skipCheck: a.baseline.checkFails(), repeat: a.repeat})
+	r.Schedule = a.schedule()
+
+	hit := trialOf(r)
+	if r.Outcome == record.NotAsked && hit.Untested != "" {
+		r.Cause = hit.Untested
+	}
+	if isMiss(r) && r.Stalled != nil { // the request might have come on a quiet machine
+		r.withdraw(record.NotJudged, fmt.Sprintf("%s (%v)", r.Cause, r.Stalled))
+	}
+
+	return r
+}
+
+// trialOf returns what a trial has recorded, which is nothing if it did not start.
+func trialOf(r *Result) *trial.Record {
+	if r.Record.Trial == nil {
+		return &trial.Record{}
+	}
+
+	return r.Record.Trial
+}
+
+// isMiss reports whether a trial has tested nothing, although its fault could happen to the client.
+func isMiss(r *Result) bool {
+	hit := trialOf(r)
+	if hit.Untested == trial.NoOtherKey || hit.Exits > 0 {
+		return false
+	}
+
+	return r.Outcome == record.NotAsked
+}
+
+// run makes one run, whose logs are named after the scenario and part.
+func (s *series) run(one Scenario, part string, t *trialRun) *Result {
+	if err := s.interruption(); err != nil {
+		return s.notJudged(err)
+	}
+
+	one.Name = s.scenario.Name + "-" + part
+	one.Trial = false
+	one.Trials = nil
+	one.SkipUntested = false
+	one.trial = t
+
+	r := s.executeOne(one)
+	r.Scenario = s.scenario.Name
+	s.host.RunEnded()
+
+	return r
+}
+
+// setResult enters the result of trial i, and announces a failure.
+func (s *series) setResult(i int, r *Result) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	s.tally.set(i, r)
+	s.checkpoint()
+
+	if r.Outcome == record.Failed && !s.isSingle() {
+		s.announce("has failed: %s (try '%s')", rank.Headline(r.Failed()[0].Evidence), r.Schedule)
+	}
+}
+
+func (s *series) checkpoint() {
+	if !s.isSingle() {
+		s.host.Checkpoint(s.tally.result(s.emptyResult()))
+	}
+}
+
+func (s *series) announceRepeat() {
+	pending := s.pending()
+	if len(pending) == 0 || s.ctx.Err() != nil {
+		return
+	}
+
+	cause := rank.Headline(s.tally.trials[pending[0]].Cause)
+	s.announce("repeats %d of its trials, %d at a time: %s", len(pending), min(s.atOnce, len(pending)), cause)
+}
+
+// announce logs a line for a user who is waiting.
+func (s *series) announce(format string, args ...any) {
+	if s.options.Log != nil {
+		s.options.Log.Named(run.ProgressLogger).Info(fmt.Sprintf(format, args...))
+	}
 }
 
 // interruption returns an error if the caller has interrupted the series.
@@ -73,169 +319,18 @@ func (s *series) interruption() error {
 	if err := s.ctx.Err(); err != nil {
 		return fmt.Errorf("interrupted: %w", err)
 	}
+
 	return nil
 }
 
-// run makes one run, whose logs are named after the scenario and part.
-func (s *series) run(one Scenario, part string, t *trialRun) *Result {
-	if err := s.interruption(); err != nil {
-		return s.result(err)
-	}
-	one.Name, one.Trial, one.Trials, one.trial = s.scenario.Name+"-"+part, false, nil, t
-	one.SkipUntested = false
-	r := Execute(s.ctx, s.engine, one, s.candidate, s.options)
-	r.Scenario = s.scenario.Name
-	return r
-}
-
-// withoutFault returns the scenario of a run in which nothing happens.
-func (s *series) withoutFault() Scenario {
-	return Scenario{Clusters: s.scenario.Clusters, Body: func(w *World) { w.StartManager() }}
-}
-
-// learn makes the healthy runs, and keeps what both have shown. It returns the result of one that ended early, and otherwise nil.
-func (s *series) learn() (spoiled *Result) {
-	var lessons [2]lesson
-	var results [2]*Result
-	s.forEach(len(lessons), func(i int) {
-		results[i] = s.run(s.withoutFault(), fmt.Sprintf("healthy-%d", i+1), &trialRun{healthy: true, lesson: &lessons[i]})
-	})
-	for i, r := range results {
-		if lessons[i].setup == nil {
-			return r
-		}
-	}
-	a, b := lessons[0], lessons[1]
-	s.lesson = &lesson{
-		setup: a.setup, baseline: trial.Common(a.baseline, b.baseline), startup: min(a.startup, b.startup), length: max(a.length, b.length),
-		sites: slices.DeleteFunc(slices.Clone(a.sites), func(site trial.Site) bool { return !slices.Contains(b.sites, site) }),
-	}
-	s.tally.unsteady = max(len(a.sites), len(b.sites)) - len(s.lesson.sites)
-	for _, view := range trial.UnsteadyViews(a.baseline, b.baseline) {
-		s.tally.addUnchecked(view)
-	}
-	return nil
-}
-
-// runControl runs a trial without a fault, and drops whatever that does not reach. It returns its result if it ended early.
-func (s *series) runControl() (spoiled *Result) {
-	r := s.run(s.withoutFault(), "control", &trialRun{lesson: s.lesson})
-	t := r.Record.Trial
-	if r.Outcome == record.NotJudged || t == nil || t.From == 0 || slices.Contains(r.FailedOracles(), run.NoCrash.String()) {
-		return r
-	}
-	var dropped []trial.Item
-	isDropped := func(g trial.Gap) bool { return slices.Contains(dropped, g.Item) }
-	for _, sample := range slices.Backward(t.Samples) { // as few as it takes, starting with those that were missing last
-		if _, recovered := t.Recovery(r.Record.ManagerClose, isDropped); recovered {
-			break
-		}
-		for _, g := range slices.DeleteFunc(t.Gaps(sample.State), isDropped) {
-			dropped = append(dropped, g.Item)
-		}
-	}
-	s.lesson.baseline = s.lesson.baseline.Without(func(i trial.Item) bool { return slices.Contains(dropped, i) })
-	s.skipCheck = s.tally.addControl(r, dropped)
-	if len(s.lesson.baseline.Least) == 0 && !s.candidate.hasCheck() {
-		return s.result(run.SkipError("the client has nothing that a trial could require, such as a watch, a leased key or a probe"))
-	}
-	return nil
-}
-
-// plan returns the schedules of the trials to run.
-func (s *series) plan() (schedules []string) {
-	rival := slices.ContainsFunc(s.lesson.sites, func(site trial.Site) bool { return site.Manager > 1 })
-	all, most := trial.Plan(s.lesson.sites, s.lesson.baseline, rival), s.options.Trials
-	if most == 0 && s.candidate.kind().Separate {
-		most = defaultTrials
-	}
-	if most > 0 && most < len(all) {
-		all, s.tally.omitted = all[:most], len(all)-most
-	}
-	var clusters strings.Builder
-	for _, c := range s.scenario.Clusters {
-		if len(s.scenario.Clusters) > 1 {
-			fmt.Fprintf(&clusters, "cluster %s %d; ", c.Name, c.Members)
-		}
-	}
-	for _, t := range all {
-		when := "running"
-		if t.Startup {
-			when = "startup"
-		}
-		schedules = append(schedules, fmt.Sprintf("%strial %s; %s", &clusters, when, t.Fault))
-	}
-	return schedules
-}
-
-// runTrial runs a trial. If it fails, it runs it again, and the failure counts only if it repeats.
-func (s *series) runTrial(one Scenario, part string) *Result {
-	first := s.run(one, part, &trialRun{lesson: s.lesson, skipCheck: s.skipCheck})
-	if first.Outcome != record.Failed {
-		return first
-	}
-	second := s.run(one, part+"-again", &trialRun{lesson: s.lesson, skipCheck: s.skipCheck, repeat: true})
-	switch {
-	case confirms(first, second):
-	case confirms(second, first):
-		return first
-	default:
-		second.Outcome, second.Cause = record.NotAsked, "it failed once, and not again: "+first.Failed()[0].Evidence
-	}
-	return second
-}
-
-// confirms reports whether one run of a trial has the failure that another would be reported for.
-func confirms(one, other *Result) bool {
-	if one.Outcome != record.Failed || other.Outcome != record.Failed {
-		return false
-	}
-	reported := other.Failed()[0]
-	if reported.Rule == rule.NotBack || reported.Rule == rule.Excess {
-		item := other.Record.Trial.LastGaps()[0].Item
-		return slices.ContainsFunc(one.Record.Trial.LastGaps(), func(g trial.Gap) bool { return g.Item == item })
-	}
-	return slices.ContainsFunc(one.Failed(), func(v record.Verdict) bool { return v.Oracle == reported.Oracle && v.Rule == reported.Rule })
-}
-
-// In real time, a few trials start at once. One that takes long mostly waits, so it gives its place to the next, up to a limit.
-const (
-	trialsAtOnce    = 4
-	maxTrialsAtOnce = 12
-	longTrial       = 15 * time.Second
-)
-
-// forEach calls f for 0 to n-1. A process can run only one virtual world at a time.
-func (s *series) forEach(n int, f func(i int)) {
-	if s.engine.Timing().Slack == 0 {
-		for i := range n {
-			f(i)
-		}
-		return
-	}
-	busy, running := make(chan struct{}, trialsAtOnce), make(chan struct{}, maxTrialsAtOnce)
-	var all sync.WaitGroup
-	for i := range n {
-		running <- struct{}{}
-		busy <- struct{}{}
-		all.Go(func() {
-			release := sync.OnceFunc(func() { <-busy })
-			timer := time.AfterFunc(longTrial, release)
-			defer func() { timer.Stop(); release(); <-running }()
-			f(i)
-		})
-	}
-	all.Wait()
-}
-
-// result returns the result of the whole series, which is not judged if cause is not nil.
-func (s *series) result(cause error) *Result {
-	r := Result{Scenario: s.scenario.Name, Engine: s.engine.Name(), Manager: s.candidate.Name, Seed: s.options.Seed, Again: s.options.Again}
+// emptyResult returns a result that only says what is run.
+func (s *series) emptyResult() Result {
+	r := Result{Scenario: s.scenario.Name, Engine: s.engine, Manager: s.candidate.Name, Seed: s.options.Seed, Again: s.options.Again}
 	if w, err := s.candidate.workload(s.options.Workload); err == nil {
 		r.Workload = w.Name
 	}
-	if cause != nil {
-		return NotJudged(r, cause)
-	}
-	return s.tally.result(r)
+
+	return r
 }
+
+func (s *series) notJudged(cause error) *Result { return NotJudged(s.emptyResult(), cause) }

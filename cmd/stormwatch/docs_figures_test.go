@@ -205,7 +205,7 @@ func documentedFigures(t *testing.T) map[string]figures {
 			"lives longer than @": of("trial", "recoveryLimit").(time.Duration) - of("trial", "afterExpiry").(time.Duration),
 			"its TTL and @":       of("trial", "afterExpiry"),
 			"gets @ trials":       of("trials", "defaultTrials"),
-			"and @ run at once":   of("trials", "trialsAtOnce"),
+			"runs @ at once":      of("workers", "trialsAtOnce"),
 			"runs last @":         of("trial", "steadyTime"),
 		},
 		"docs/schedules.md": {

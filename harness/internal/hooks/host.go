@@ -1,0 +1,28 @@
+package hooks
+
+import "context"
+
+// Host connects a series of trials to the command that runs it. R is *harness.Result.
+type Host[R any] struct {
+	// Workers is how many runs the command makes at once. The series starts with one of these workers.
+	Workers int
+	// Borrow blocks until another worker is free, or ctx ends.
+	Borrow func(ctx context.Context) (release func(), err error)
+	// RunEnded is called after each run of the series.
+	RunEnded func()
+	// Checkpoint receives the result so far, which stands if the process is killed.
+	Checkpoint func(R)
+}
+
+type hostKey struct{}
+
+// WithHost returns a context for a series with this host.
+func WithHost[R any](ctx context.Context, h Host[R]) context.Context {
+	return context.WithValue(ctx, hostKey{}, h)
+}
+
+// HostOf returns the host of a context, if it has one.
+func HostOf[R any](ctx context.Context) (Host[R], bool) {
+	h, ok := ctx.Value(hostKey{}).(Host[R])
+	return h, ok
+}

@@ -1,0 +1,61 @@
+package harness
+
+import (
+	"context"
+	"sync"
+
+	"github.com/stormwatch/stormwatch/harness/internal/hooks"
+)
+
+// trialsAtOnce is how many trials a Go test runs at once in real time.
+const trialsAtOnce = 4
+
+// hostOf returns the command that runs a series. In a Go test there is none, and the series has workers of its own.
+func hostOf(ctx context.Context) hooks.Host[*Result] {
+	if host, ok := hooks.HostOf[*Result](ctx); ok {
+		return host
+	}
+
+	borrowed := make(chan struct{}, trialsAtOnce-1)
+	borrow := func(ctx context.Context) (func(), error) {
+		select {
+		case borrowed <- struct{}{}:
+			return func() { <-borrowed }, nil
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+
+	return hooks.Host[*Result]{Workers: trialsAtOnce, Borrow: borrow, RunEnded: func() {}, Checkpoint: func(*Result) {}}
+}
+
+// forEach calls f for 0 to n-1, with at most s.atOnce calls at a time. The caller's own worker takes part, so it never has to wait for a
+// free one, and f may call forEach too.
+func (s *series) forEach(n int, f func(i int)) {
+	jobs := make(chan int, n)
+	for i := range n {
+		jobs <- i
+	}
+	close(jobs)
+
+	work := func() {
+		for i := range jobs {
+			f(i)
+		}
+	}
+
+	var others sync.WaitGroup
+	defer others.Wait()
+	ctx, cancel := context.WithCancel(s.ctx)
+	defer cancel()
+
+	for range min(n, s.atOnce) - 1 {
+		others.Go(func() {
+			if release, err := s.host.Borrow(ctx); err == nil {
+				defer release()
+				work()
+			}
+		})
+	}
+	work()
+}
