@@ -17,15 +17,22 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/bench"
+	"github.com/stormwatch/stormwatch/harness/internal/hooks"
 	"github.com/stormwatch/stormwatch/harness/internal/run"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/replay"
 )
 
-// childMessage is a message from a child: a run's result or, before that, a warning or what the run is waiting for.
+// childMessage is a message from a child. One of its fields is set.
 type childMessage struct {
+	// Result ends a run.
 	Result *harness.Result
-	News   string
+	// News is a warning, or what the run is waiting for.
+	News string
+	// The others come from a series of trials, see [hooks.Host] and [Budget].
+	Checkpoint     *harness.Result
+	RunEnded       bool
+	Borrow, Return bool
 }
 
 // Catalogue looks up the names in a [Spec].
@@ -57,6 +64,8 @@ func Child(open func(keys io.Reader) (Catalogue, error)) {
 	}
 	os.Args = os.Args[:1] // testing.Main would read the command's arguments as its own flags
 	pipe := gob.NewEncoder(os.NewFile(childPipeFD, "answers"))
+	send := func(m childMessage) { _ = pipe.Encode(m) } // without a parent the run soon ends
+	grants := os.NewFile(childGrantsFD, "grants")
 	stopped := false // a run could not be judged, so the parent has stopped listening
 	var tests []testing.InternalTest
 	for _, spec := range specs {
@@ -64,7 +73,7 @@ func Child(open func(keys io.Reader) (Catalogue, error)) {
 			if stopped {
 				return
 			}
-			r := spec.execute(t, c, func(what string) { _ = pipe.Encode(childMessage{News: what}) }) // without a parent the run soon ends
+			r := spec.execute(t, c, send, grants)
 			stopped = r.Outcome == record.NotJudged
 			if err := pipe.Encode(childMessage{Result: r}); err != nil {
 				panic(err) // FailNow would look like a manager calling os.Exit
@@ -75,7 +84,7 @@ func Child(open func(keys io.Reader) (Catalogue, error)) {
 }
 
 // execute makes the run in this process, in the current directory.
-func (s Spec) execute(t *testing.T, c Catalogue, notify func(what string)) *harness.Result {
+func (s Spec) execute(t *testing.T, c Catalogue, send func(childMessage), grants io.Reader) *harness.Result {
 	m, err := c.Candidate(s.Client)
 	if err != nil {
 		return s.errorResult(err)
@@ -106,12 +115,31 @@ func (s Spec) execute(t *testing.T, c Catalogue, notify func(what string)) *harn
 		replay.Prepare(s.Seed)
 	}
 	if s.Client.Program != nil {
-		options.Log = harnessLog(notify)
+		options.Log = harnessLog(func(what string) { send(childMessage{News: what}) })
 	}
-	r := harness.Execute(ctx, eng, scenario, m, options)
-	if s.Lean {
-		r.Digest, r.Record = r.Record.Digest(), nil
+
+	ctx = hooks.WithHost(ctx, hooks.Host[*harness.Result]{
+		Workers:    max(s.Workers, 1),
+		Borrow:     func(ctx context.Context) (func(), error) { return borrow(ctx, send, grants) },
+		RunEnded:   func() { send(childMessage{RunEnded: true}) },
+		Checkpoint: func(r *harness.Result) { send(childMessage{Checkpoint: s.trim(r)}) },
+	})
+
+	return s.trim(harness.Execute(ctx, eng, scenario, m, options))
+}
+
+// trim drops the records from a result if the spec is lean, and returns the result.
+func (s Spec) trim(r *harness.Result) *harness.Result {
+	if !s.Lean || r.Record == nil {
+		return r
 	}
+
+	r.Digest = r.Record.Digest()
+	r.Record = nil
+	for _, trial := range r.Trials {
+		s.trim(trial)
+	}
+
 	return r
 }
 

@@ -25,6 +25,7 @@ const tracebackLabelsEnv = "GODEBUG=tracebacklabels=1,"
 
 var (
 	crashPattern = regexp.MustCompile(`(?ms)^((?:panic|fatal error): [^\n]*).*?\n\ngoroutine [^\n]*\[running([^\n]*)\]:\n(.*?)(?:\n\n|\z)`)
+	dumpPattern  = regexp.MustCompile(`(?m)^goroutine \d+ .*\]:$`)
 	framePattern = regexp.MustCompile(`(?m)^(?:created by )?(.+?)(?:\([^()]*\)| in goroutine \d+)?\n\t(.+:\d+)`)
 	// runtimeFunc matches a Go runtime function. harnessStack matches a stack whose innermost function belongs to the harness, ignoring
 	// functions that panic on behalf of their callers.
@@ -42,6 +43,9 @@ func parseCrash(process *os.ProcessState, output string) error {
 		return nil
 	}
 	match := crashPattern.FindStringSubmatch(output)
+	if code == 2 && match == nil && dumpPattern.MatchString(output) { // the runtime ended it, for a signal or for lack of resources
+		return nil
+	}
 	if code != 2 || match == nil { // a panic gives 2
 		output = strings.TrimSpace(output)
 		return &crashError{fmt.Sprintf("os.Exit(%d) ended the process; its last output: %s", code,

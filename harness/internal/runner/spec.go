@@ -3,10 +3,13 @@ package runner
 import (
 	"errors"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/bench"
+	"github.com/stormwatch/stormwatch/harness/internal/rank"
+	"github.com/stormwatch/stormwatch/harness/internal/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/schedule"
 )
@@ -27,11 +30,13 @@ type Spec struct {
 	Brief bool `json:",omitempty"`
 	// Trials is [harness.Options.Trials].
 	Trials int `json:",omitempty"`
+	// Workers is how many trials may run at once in real time, as far as [Worker.Budget] has free workers. Zero: one.
+	Workers int `json:",omitempty"`
 	// Lean leaves the record out of the result.
 	Lean bool `json:",omitempty"`
 	// Logs is [harness.Options.Logs], as an absolute path.
 	Logs string `json:",omitempty"`
-	// Limit is how long each run may take by the wall clock; then its process is killed. Zero: see [ScenarioRef.limit].
+	// Limit is how long each run may take by the wall clock; then its process is killed. Zero: see [Spec.defaultLimit].
 	Limit time.Duration `json:"-"`
 	// Set overrides an interval for a measurement. It may be nil.
 	Set *bench.Setting `json:",omitempty"`
@@ -71,6 +76,21 @@ func (s ScenarioRef) limit(e Engine) time.Duration {
 	return 2*time.Minute + 2*parsed.End().Round(time.Second)
 }
 
+// defaultLimit returns the limit of the scenario, plus the time that a program may take for its starts. Two instances may each start
+// twice, and any step may restart one. In a series of trials, each run has this limit.
+func (s Spec) defaultLimit() time.Duration {
+	limit := s.Scenario.limit(s.Engine)
+	if s.Client.Program == nil {
+		return limit
+	}
+
+	parsed, _ := schedule.Parse(s.Scenario.Schedule) // a scenario has no steps
+	starts := 4 + len(parsed.Steps)
+	ready := min(s.Client.Program.Ready, 24*time.Hour) // the product must not overflow
+
+	return limit + time.Duration(starts)*ready
+}
+
 // OverrideLimits applies a run's limits to a candidate's. A limit for all faults replaces all of the candidate's limits.
 func OverrideLimits(own, over harness.Limits) harness.Limits {
 	if over.Any > 0 {
@@ -93,4 +113,25 @@ func (s Spec) errorResult(cause error) *harness.Result {
 		result.Verdicts = []record.Verdict{{Oracle: noCrash, Outcome: record.Failed, Evidence: cause.Error()}}
 	}
 	return result
+}
+
+// partialResult is like errorResult, but keeps what the trials had found at their last checkpoint, which may be nil.
+func (s Spec) partialResult(checkpoint *harness.Result, cause error) *harness.Result {
+	r := s.errorResult(cause)
+	if checkpoint == nil {
+		return r
+	}
+
+	if checkpoint.Outcome != record.Failed {
+		r.Trials = checkpoint.Trials
+		r.Verdicts = append(r.Verdicts, checkpoint.NotAsked()...)
+		return r
+	}
+
+	note := record.Verdict{
+		Oracle: rule.Impact, Outcome: record.NotAsked, Rule: rule.Trials, Evidence: "ended early: " + rank.Headline(cause.Error()),
+	}
+	checkpoint.Verdicts = slices.Concat(checkpoint.Failed(), r.Failed(), checkpoint.NotAsked(), []record.Verdict{note})
+
+	return checkpoint
 }

@@ -41,6 +41,9 @@ const specFile = "spec.json"
 // childPipeFD is the file descriptor to which the child writes its answers: the first after the three standard ones.
 const childPipeFD = 3
 
+// childGrantsFD is the file descriptor from which the child reads a byte for each worker that it gets, see [Budget].
+const childGrantsFD = 4
+
 // stopTimeout is how long a child may take to end after SIGTERM. Then it is killed.
 const stopTimeout = 10 * time.Second
 
@@ -75,6 +78,8 @@ type Worker struct {
 	Keys Keys
 	// Binary is the children's executable, a build of the same program; see [BuildReplay]. Empty: this process's executable.
 	Binary string
+	// Budget lends workers to children for their trials. The caller takes each child's own worker from it. It may be nil.
+	Budget Budget
 }
 
 // Replays reports whether a seed replays exactly in the children.
@@ -101,7 +106,8 @@ func (w Worker) RunAll(ctx context.Context, specs []Spec, notify func(what strin
 			left = left[:1]
 		}
 		began := time.Now()
-		got, err := w.runChild(ctx, left, notify)
+		answers, err := w.runChild(ctx, left, notify)
+		got := answers.results
 		if n := len(got); n > 0 && stalled(got[n-1]) && stalls < maxStalls && ctx.Err() == nil {
 			results = append(results, got[:n-1]...)
 			stalls++
@@ -114,8 +120,9 @@ func (w Worker) RunAll(ctx context.Context, specs []Spec, notify func(what strin
 		if late && w.Binary != "" {
 			err = cmp.Or(w.findBusyLoop(ctx, left[len(got)]), err)
 		}
-		if late || len(got) == 0 && (len(left) == 1 || errors.Is(err, ErrInterrupted)) {
-			r := specs[len(results)].errorResult(err)
+		diedAlone := len(got) == 0 && len(left) == 1
+		if late || diedAlone || errors.Is(err, ErrInterrupted) {
+			r := specs[len(results)].partialResult(answers.checkpoint, err)
 			r.Wall = time.Since(began)
 			results = append(results, r)
 			alone = false
@@ -142,15 +149,27 @@ func (w Worker) findBusyLoop(ctx context.Context, s Spec) error {
 	return nil
 }
 
+// childAnswers is what a child has sent.
+type childAnswers struct {
+	results []*harness.Result
+	// checkpoint is the result so far of the run after those; nil if it has sent none.
+	checkpoint *harness.Result
+}
+
+// isComplete reports whether a child with n runs has no more to send.
+func (a childAnswers) isComplete(n int) bool {
+	return len(a.results) == n || slices.ContainsFunc(a.results, func(r *harness.Result) bool { return r.Outcome == record.NotJudged })
+}
+
 // runChild executes specs in one child process and waits for it to exit. It returns the results up to the first run that could not be
 // judged. If a result is missing, the error's first line says why. Each run's [Spec.Limit] counts from the previous result.
-func (w Worker) runChild(ctx context.Context, specs []Spec, notify func(what string)) (results []*harness.Result, err error) {
+func (w Worker) runChild(ctx context.Context, specs []Spec, notify func(what string)) (answers childAnswers, err error) {
 	if ctx.Err() != nil {
-		return nil, cmp.Or(timeoutCause(ctx), ErrInterrupted)
+		return answers, cmp.Or(timeoutCause(ctx), ErrInterrupted)
 	}
 	e := specs[0].Engine
-	limit, parent := specs[0].Scenario.limit(e), e.dir()
-	limit += time.Duration(min(specs[0].Trials, 1000)) * 15 * time.Second // the default allows for the default number of trials
+	limit := specs[0].defaultLimit()
+	parent := e.dir()
 	if w.Keys != nil {
 		limit, parent = limit+w.Keys.FillTime(), w.Keys.DataDir(e.Kind, parent)
 	}
@@ -162,45 +181,66 @@ func (w Worker) runChild(ctx context.Context, specs []Spec, notify func(what str
 	// The parent owns the directory, so that it is removed even if the child dies.
 	dir, release, err := harness.MakeDir(parent)
 	if err != nil {
-		return nil, err
+		return answers, err
 	}
 	defer func() { _ = release() }() // the next run sweeps up any leftovers
 	if err := writeSpecs(filepath.Join(dir, specFile), specs); err != nil {
-		return nil, err
+		return answers, err
 	}
+	childGrants, grants, err := os.Pipe()
+	if err != nil {
+		return answers, err
+	}
+	defer childGrants.Close()
+	defer grants.Close()
+	loans := newLender(w.Budget, grants)
+	defer loans.close()
+
 	read, write, err := os.Pipe()
 	if err != nil {
-		return nil, err
+		return answers, err
 	}
 	defer read.Close()
 	var output bytes.Buffer
 	cmd, err := w.command(ctx, e, dir, &output)
 	if err != nil {
-		return nil, errors.Join(err, write.Close())
+		return answers, errors.Join(err, write.Close())
 	}
-	cmd.ExtraFiles = []*os.File{write}
+	cmd.ExtraFiles = []*os.File{write, childGrants}
 	if err := cmd.Start(); err != nil {
 		err = errors.Join(fmt.Errorf("start a process for the run: %w", err), write.Close())
 		if ctx.Err() != nil { // it ended after the check above
-			return nil, cmp.Or(timeoutCause(ctx), ErrInterrupted)
+			return answers, cmp.Or(timeoutCause(ctx), ErrInterrupted)
 		}
-		return nil, err
+		return answers, err
 	}
 	_ = write.Close() // the child has its own copy
 	decoder := gob.NewDecoder(notifyingReader{read, func() { timer.Reset(limit) }})
 	var decodeErr error
 	began := time.Now()
-	for len(results) < len(specs) && (len(results) == 0 || results[len(results)-1].Outcome != record.NotJudged) {
-		var a childMessage
-		if decodeErr = decoder.Decode(&a); decodeErr != nil {
+	for !answers.isComplete(len(specs)) {
+		var m childMessage
+		if decodeErr = decoder.Decode(&m); decodeErr != nil {
 			break
 		}
-		if a.News != "" {
-			timer.Reset(limit - time.Since(began)) // news buy a run no time
-			notify(a.News)
-			continue
+
+		switch {
+		case m.Result != nil:
+			answers.results = append(answers.results, m.Result)
+			answers.checkpoint = nil
+			began = time.Now()
+		case m.Checkpoint != nil:
+			answers.checkpoint = m.Checkpoint
+		case m.RunEnded && specs[0].Limit == 0: // the user's limit is for the whole series
+			began = time.Now()
+		case m.Borrow:
+			loans.lend()
+		case m.Return:
+			loans.takeBack()
+		case m.News != "":
+			notify(m.News)
 		}
-		results, began = append(results, a.Result), time.Now()
+		timer.Reset(limit - time.Since(began))
 	}
 	waitErr := cmd.Wait()
 	if p := specs[0].Client.Program; waitErr != nil && p != nil && p.Placeholders().NeedsDir() {
@@ -208,18 +248,21 @@ func (w Worker) runChild(ctx context.Context, specs []Spec, notify func(what str
 	}
 	switch {
 	case decodeErr == nil:
-		return results, nil
+		return answers, nil
 	case timeoutCause(ctx) != nil:
-		return results, fmt.Errorf("%w\n%s", timeoutCause(ctx), panicText(output.String()))
+		return answers, fmt.Errorf("%w\n%s", timeoutCause(ctx), panicText(output.String()))
 	case ctx.Err() != nil || killedBySignal(cmd.ProcessState) && canceledSoon(ctx):
-		return results, ErrInterrupted
+		return answers, ErrInterrupted
+	}
+	if specs[0].Client.Program != nil { // none of its code runs in the child
+		return answers, childError(waitErr, output.String())
 	}
 	if _, err := os.Stat(filepath.Join(dir, specFile)); errors.Is(err, fs.ErrNotExist) { // the child has begun
 		if err := parseCrash(cmd.ProcessState, output.String()); err != nil {
-			return results, err
+			return answers, err
 		}
 	}
-	return results, childError(waitErr, output.String())
+	return answers, childError(waitErr, output.String())
 }
 
 // sweepProgramDirs removes each {dir} that a killed child has left. Making a directory next to them does that.

@@ -14,4 +14,7 @@ func ownGroup() *syscall.SysProcAttr {
 
 // keepPipe stops processes that a manager starts from inheriting the child's pipe. If one outlived the child, it would hold the pipe open
 // and block the parent.
-func keepPipe() { syscall.CloseOnExec(childPipeFD) }
+func keepPipe() {
+	syscall.CloseOnExec(childPipeFD)
+	syscall.CloseOnExec(childGrantsFD)
+}
