@@ -16,6 +16,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/report"
 	"github.com/stormwatch/stormwatch/harness/schedule"
 	"github.com/stormwatch/stormwatch/harness/virtual"
 	"github.com/stormwatch/stormwatch/internal/testutil"
@@ -132,6 +133,16 @@ func TestFailedTrialNamesItsSchedule(t *testing.T) {
 	for _, v := range r.Failed() {
 		require.Contains(t, v.Symptom, "after 20 s")
 		require.Equal(t, v.Symptom, runTrial(t, v.Trial, bug).Failed()[0].Symptom)
+	}
+
+	saved := report.NewRun(r, "")
+	require.Len(t, saved.Record.Violations, 1, "the timeline is that of one trial")
+	require.Len(t, saved.Trials, 8)
+	for _, trial := range saved.Trials {
+		if trial.Outcome == record.Failed {
+			require.Len(t, trial.Record.Clusters[0].Members, 3)
+			require.Len(t, trial.Record.Violations, 1)
+		}
 	}
 }
 

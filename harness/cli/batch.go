@@ -7,10 +7,12 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"sync/atomic"
 
 	"github.com/spf13/cobra"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/rank"
 	"github.com/stormwatch/stormwatch/harness/internal/runner"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -28,6 +30,32 @@ type run struct {
 
 func (r run) scenario() string { return cmp.Or(r.displayName, r.Scenario.Name) }
 
+// label gives the run's result its name, and the commands that repeat it, its failures and its trials.
+func (r run) label(result *harness.Result) {
+	again := func(trial string) string {
+		if trial == "" {
+			return rerunCommand(r.Spec, r.words...)
+		}
+		return rerunCommand(r.Spec, "try", trial)
+	}
+
+	trial := result.Schedule
+	if failed := result.Failed(); len(failed) > 0 { // the result has the record of that trial
+		trial = failed[0].Trial
+	}
+	result.Scenario = r.scenario()
+	result.Again = again(trial)
+
+	for i, v := range result.Verdicts {
+		if v.Outcome == record.Failed && v.Trial != trial {
+			result.Verdicts[i].Again = again(v.Trial)
+		}
+	}
+	for _, one := range result.Trials {
+		r.label(one)
+	}
+}
+
 // batch executes a command's runs, engine by engine. It shows their progress and writes the output files.
 //
 //	runs ──► children ──► results, in the order of the runs ──► progress, --json, --record, --report, --junit ──► what the command prints
@@ -38,6 +66,10 @@ type batch struct {
 	numRuns      func(e runner.Engine) int        // how many runs there are on an engine
 	run          func(e runner.Engine, i int) run // run i on it
 	runsPerChild int                              // runs per child process in virtual time; zero: one
+	// workers is how many runs and trials take place at once; zero: the engine's default.
+	workers int
+	// announce prints a failure in real time at once, even if its result has to wait for earlier runs.
+	announce bool
 	// json is the value of --json. saveFlags names the other output files.
 	json      string
 	saveFlags saveFlags
@@ -80,10 +112,7 @@ func (b *batch) execute(cmd *cobra.Command, each func(run, *harness.Result) (mor
 	for _, e := range b.engines {
 		next := 0
 		add := func(one run, r *harness.Result) bool {
-			r.Scenario, r.Again = one.scenario(), rerunCommand(one.Spec, one.words...)
-			if failed := r.Failed(); len(failed) > 0 && failed[0].Trial != "" { // the result has the record of that trial
-				r.Again = rerunCommand(one.Spec, "try", failed[0].Trial)
-			}
+			one.label(r)
 			if next++; !b.interrupted(r) {
 				done++
 			}
@@ -91,6 +120,9 @@ func (b *batch) execute(cmd *cobra.Command, each func(run, *harness.Result) (mor
 			saver.save(r, one.Scenario.Schedule, nil)
 			if !b.records {
 				r.Record = nil // records are large, and a command may make many runs
+				for _, trial := range r.Trials {
+					trial.Record = nil
+				}
 			}
 			return more
 		}
@@ -126,33 +158,76 @@ func (b *batch) write(object any) {
 	}
 }
 
-// runOnEngine executes the runs on one engine, with that engine's parallelism.
+// runOnEngine executes the runs on one engine.
 func (b *batch) runOnEngine(e runner.Engine, each func(run, *harness.Result) (more bool)) {
 	n, perChild := b.numRuns(e), 1
 	if e.Kind == runner.Virtual {
 		perChild = max(b.runsPerChild, 1)
 	}
+
+	workers := cmp.Or(b.workers, e.Parallelism())
+	worker := b.worker
+	worker.Budget = runner.NewBudget(workers)
+
+	var next atomic.Int64 // the run whose result is due
 	do := func(ctx context.Context, part int) []*harness.Result {
 		var specs []runner.Spec
 		for i := part * perChild; i < min((part+1)*perChild, n); i++ {
 			one := b.run(e, i).Spec
 			one.Lean = b.lean
+			if e.Kind != runner.Virtual {
+				one.Workers = workers
+			}
 			specs = append(specs, one)
 		}
+
+		if worker.Budget.Acquire(ctx) { // otherwise RunAll reports the interruption
+			defer worker.Budget.Release()
+		}
+
 		name := b.run(e, part*perChild).name
 		defer b.progress.begin(name)()
-		return b.worker.RunAll(ctx, specs, func(what string) { b.progress.notify(name, what) })
+		results := worker.RunAll(ctx, specs, func(what string) { b.progress.notify(name, what) })
+
+		if e.Kind != runner.Virtual && int64(part) > next.Load() {
+			b.announceFailure(name, results[0])
+		}
+		return results
 	}
-	i := 0
-	runner.ParallelInOrder(b.ctx, e.Parallelism(), (n+perChild-1)/perChild, do, func(_ int, results []*harness.Result) bool {
+
+	runner.ParallelInOrder(b.ctx, workers, (n+perChild-1)/perChild, do, func(_ int, results []*harness.Result) bool {
 		for _, r := range results {
-			if !each(b.run(e, i), r) {
+			if !each(b.run(e, int(next.Load())), r) {
 				return false
 			}
-			i++
+			next.Add(1)
 		}
 		return true
 	})
+}
+
+// announceFailure prints the first failure of a run, if it has failed. Trials announce their own.
+func (b *batch) announceFailure(name string, r *harness.Result) {
+	if !b.announce || r.Outcome != record.Failed {
+		return
+	}
+
+	if v := r.Failed()[0]; v.Trial == "" || len(r.Trials) == 0 {
+		b.progress.report(fmt.Sprintf("%s has failed: %s: %s", name, v.Oracle, rank.Headline(v.Evidence)))
+	}
+}
+
+// unjudgedRuns returns the runs that were not judged. A known failure must not hide a trial without a verdict, so those count too.
+func unjudgedRuns(results []*harness.Result) (unjudged []*harness.Result) {
+	for _, r := range results {
+		if r.Outcome == record.NotJudged {
+			unjudged = append(unjudged, r)
+		} else if r.Known {
+			unjudged = append(unjudged, unjudgedRuns(r.Trials)...)
+		}
+	}
+
+	return unjudged
 }
 
 // resultsError returns the errors of the runs that did not pass; nil if all passed or failed as known. Each problem has one error. The runs
@@ -163,8 +238,7 @@ func resultsError(results []*harness.Result, known knownFailures) error {
 	if slices.ContainsFunc(results, func(r *harness.Result) bool { return r.Outcome == record.Failed && !r.Known }) {
 		others = append(others, errFailed) // the exit status depends on the outcomes alone
 	}
-	unjudged := slices.DeleteFunc(slices.Clone(results), func(r *harness.Result) bool { return r.Outcome != record.NotJudged })
-	for _, group := range byCause(unjudged) {
+	for _, group := range byCause(unjudgedRuns(results)) {
 		errs := mapSlice(group, func(r *harness.Result) error { return findingOf(r) })
 		first, others = append(first, errs[0]), append(others, errs[1:]...)
 	}

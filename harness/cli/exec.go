@@ -146,7 +146,7 @@ func (c Catalogue) defaultScenarios(p *config.Program, workload string) (names [
 func (j *job) timeEstimate() string {
 	e := j.engines[0]
 	runs := len(j.tasks) * j.seeds.count() * len(j.engines)
-	rounds := (runs + e.Parallelism() - 1) / e.Parallelism()
+	rounds := (runs + j.parallelism(e) - 1) / j.parallelism(e)
 	perRun := 40 * time.Second // three elections, a start and twice the time that a watch may be stale
 	more := ", plus two TTLs if the program owns anything under a lease"
 	switch {

@@ -47,7 +47,7 @@ var (
 	}
 	etcdGroup    = group{title: "etcd", names: "clusters members etcd etcd-binary engine"}
 	managerGroup = group{title: "Go managers and workloads", names: "manager workload"}
-	runsGroup    = group{title: "Runs", names: "seed seeds trials limit plain"}
+	runsGroup    = group{title: "Runs", names: "seed seeds trials workers limit plain"}
 	hiddenGroup  = group{title: hiddenTitle, names: "brief blind"}
 )
 

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -44,6 +45,9 @@ func (j *job) runAt(e runner.Engine, i int) run {
 	return r
 }
 
+// parallelism returns how many runs and trials take place at once on an engine.
+func (j *job) parallelism(e runner.Engine) int { return cmp.Or(j.workers, e.Parallelism()) }
+
 // isSearch reports whether the job is a search, which ends with the first run that does not pass.
 func (j *job) isSearch() bool { return j.seeds.count() > 1 }
 
@@ -56,6 +60,7 @@ func (j *job) run(cmd *cobra.Command) (err error) {
 		outputs: newOutputs(cmd, j.inputs...), worker: j.worker, engines: j.engines, run: j.runAt,
 		numRuns: func(runner.Engine) int { return len(j.tasks) * j.seeds.count() },
 		json:    j.json, saveFlags: j.saveFlags, records: j.transcript != "",
+		workers: j.workers, announce: true,
 	}
 	if j.client.Program != nil {
 		fmt.Fprintln(cmd.ErrOrStderr(), j.timeEstimate())
@@ -87,7 +92,7 @@ func (j *job) run(cmd *cobra.Command) (err error) {
 		if j.isSearch() && (r.Outcome == record.Failed && !r.Known || r.Outcome == record.NotJudged && !b.interrupted(r)) {
 			found = r
 		}
-		if r.Usage && j.client.Program != nil && (found != nil || neverStarts(results, one.Engine.Parallelism())) {
+		if r.Usage && j.client.Program != nil && (found != nil || neverStarts(results, j.parallelism(one.Engine))) {
 			unusable = new(*r) // with its record, which the batch drops
 		}
 		return found == nil && unusable == nil

@@ -3,6 +3,7 @@ package cli
 import (
 	"errors"
 	"fmt"
+	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -23,6 +24,7 @@ type runFlags struct {
 	saveFlags  saveFlags
 	known      string
 	logs       string
+	workers    int
 	trials     int // only run has the flag
 }
 
@@ -39,6 +41,8 @@ func (rf *runFlags) add(c *cobra.Command, catalogue Catalogue) {
 	f := c.Flags()
 	f.Func("seeds", "run a `range` of seeds, such as 1-100, and stop at the first that does not pass", rf.seeds.Set)
 	c.MarkFlagsMutuallyExclusive("seed", "seeds")
+	f.Func("workers", "the `number` of parallel runs and trials (default: one per processor, or up to three with the embedded engine)",
+		rf.setWorkers)
 	f.StringVar(&rf.json, "json", "", jsonLinesUsage)
 	rf.saveFlags.add(f)
 	f.StringVar(&rf.logs, "logs", "", "keep all output of the program and of etcd in this `directory`; not in virtual time")
@@ -47,6 +51,20 @@ func (rf *runFlags) add(c *cobra.Command, catalogue Catalogue) {
 	f.StringVar(&rf.transcript, "transcript", "",
 		"print the timeline of each run; --transcript="+transcriptFull+" adds every update, and times in nanoseconds")
 	f.Lookup("transcript").NoOptDefVal = transcriptPlain
+}
+
+// maxWorkers is far more than any machine can run.
+const maxWorkers = 10_000
+
+// setWorkers parses --workers. Zero means the default, as in soak.
+func (rf *runFlags) setWorkers(text string) error {
+	n, err := strconv.ParseUint(text, 10, 0)
+	if err != nil || n > maxWorkers {
+		return fmt.Errorf("want a number from 1 to %d", maxWorkers)
+	}
+	rf.workers = int(n)
+
+	return nil
 }
 
 // addRun defines the flags that describe a run, regardless of the engine.

@@ -108,7 +108,9 @@ func (s *saver) save(r *harness.Result, schedule string, inevitable *report.Inev
 	}
 	if !s.needsRecords() {
 		outcome := *r
-		outcome.Record, r = nil, &outcome
+		outcome.Record = nil
+		outcome.Trials = nil
+		r = &outcome
 	}
 	run := report.NewRun(r, schedule)
 	run.Inevitable = inevitable
@@ -129,6 +131,7 @@ func (s *saver) save(r *harness.Result, schedule string, inevitable *report.Inev
 			s.extraRecords++
 		} else {
 			run.Record = nil
+			run.Trials = nil
 		}
 	}
 	s.pageRuns = append(s.pageRuns, run)

@@ -31,10 +31,18 @@ func NewRun(r *harness.Result, schedule string) Run {
 	}
 	if r.Record != nil && len(r.Record.Clusters) > 0 {
 		run.Record = newRecord(r.Record)
-		for _, v := range r.Failed() {
-			run.Record.addViolation(v)
+		failed := r.Failed()
+		for _, v := range failed {
+			if len(r.Trials) == 0 || v.Trial == failed[0].Trial { // other trials have their own records
+				run.Record.addViolation(v)
+			}
 		}
 	}
+
+	for _, trial := range r.Trials {
+		run.Trials = append(run.Trials, NewRun(trial, trial.Schedule))
+	}
+
 	return run
 }
 

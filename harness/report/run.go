@@ -40,6 +40,8 @@ type Run struct {
 	Inevitable *Inevitable `json:"inevitable,omitempty"`
 	// Record is nil if the run could not be carried out.
 	Record *Record `json:"record,omitempty"`
+	// Trials has each trial of a scenario that runs many. Record is then that of the worst one.
+	Trials []Run `json:"trials,omitempty"`
 }
 
 // Inevitable is the earliest instant from which healing everything no longer prevents a failure, and one sentence about it.

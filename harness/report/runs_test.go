@@ -167,7 +167,9 @@ func TestEveryFieldIsDocumented(t *testing.T) {
 			}
 			require.NotEmpty(t, name, "%v.%s", of, of.Field(i).Name)
 			require.Regexp(t, "(?m)^\\|[^|]*`"+name+"`[^|]*\\|", string(text), "%v.%s", of, of.Field(i).Name)
-			named(of.Field(i).Type)
+			if of.Field(i).Type != reflect.SliceOf(of) { // trials are runs
+				named(of.Field(i).Type)
+			}
 		}
 	}
 	named(reflect.TypeFor[Run]())

@@ -86,6 +86,26 @@ func TestReportPageInBrowser(t *testing.T) {
 		require.Equal(t, "1 passed, 1 skipped", text(p, `.columns summary`))
 	})
 
+	t.Run("gives each trial its own timeline", func(t *testing.T) {
+		r := sample.HungLeader()
+		r.Verdicts[0].Trial = "worst"
+		for _, schedule := range []string{"other", "worst"} {
+			trial := sample.HungLeader()
+			trial.Schedule = schedule
+			trial.Again = "try " + schedule
+			r.Trials = append(r.Trials, trial)
+		}
+		const countPictures = `document.querySelectorAll("svg.lanes").length`
+
+		p := open(t, b, []report.Run{r}, page.Options{})
+		require.Equal(t, "try worst", text(p, `.trials > [open] [data-is="again"]`))
+		require.Equal(t, 1, browser.Eval[int](p, countPictures))
+
+		p.Do(click(".trials > :last-child > summary"))
+		require.Equal(t, "try other", text(p, `.trials > :last-child [data-is="again"]`))
+		require.Equal(t, 2, browser.Eval[int](p, countPictures))
+	})
+
 	t.Run("gives staleness the scale of what is shown", func(t *testing.T) {
 		r := sample.HungLeader()
 		r.Record.Staleness[1].Points[2] = [2]float64{sample.Heals, 18 * 60_000}

@@ -3,8 +3,11 @@ package page
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
+	"slices"
 	"strings"
 
+	"github.com/stormwatch/stormwatch/harness/internal/rank"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/report"
 	"github.com/stormwatch/stormwatch/harness/report/page/lanes"
@@ -22,6 +25,8 @@ type details struct {
 	Again    string           `json:"again,omitempty"`
 	Schedule string           `json:"schedule,omitempty"`
 	Log      [][4]any         `json:"log"` // the transcript: the instant in milliseconds, the cluster, the member, the text
+	Outcome  string           `json:"outcome"`
+	Trials   []details        `json:"trials,omitempty"`
 }
 
 // dataOf is the JSON of all details, for a script element of a page.
@@ -50,10 +55,30 @@ const (
 	liveWindow  = 60_000
 )
 
+// firstFailedTrial returns the index of the trial with a run's first failure, or -1.
+func firstFailedTrial(r report.Run) int {
+	failed := failures(r)
+	if len(failed) == 0 {
+		return -1
+	}
+
+	return slices.IndexFunc(r.Trials, func(trial report.Run) bool { return trial.Schedule == failed[0].Trial })
+}
+
+// sortedTrials returns the trials of a run, the worst first.
+func sortedTrials(r report.Run) []report.Run {
+	r.Trials = slices.Concat(groupByCause(r.Trials)...)
+	if i := firstFailedTrial(r); i >= 0 {
+		moveToTop(r.Trials, i)
+	}
+
+	return r.Trials
+}
+
 func detailsOf(r report.Run, id string, live bool) (details, error) {
 	d := details{
 		Title: lanes.Title(r), Sentence: lanes.Sentence(r), Words: lanes.Words(r), Verdicts: r.Verdicts,
-		Problems: problemsOf(r), Again: r.Again, Schedule: r.Schedule, Log: [][4]any{},
+		Problems: problemsOf(r), Again: r.Again, Schedule: r.Schedule, Log: [][4]any{}, Outcome: rank.OutcomeText(r.Outcome),
 	}
 	o := lanes.Options{ID: id}
 	if from, to, ok := lanes.Focus(r); ok {
@@ -71,9 +96,21 @@ func detailsOf(r report.Run, id string, live bool) (details, error) {
 	if r.Inevitable != nil {
 		d.Cause = r.Inevitable.Text
 	}
-	if r.Record == nil {
+
+	for i, trial := range sortedTrials(r) {
+		one, err := detailsOf(trial, fmt.Sprintf("%s-trial-%d", id, i+1), false)
+		if err != nil {
+			return details{}, err
+		}
+		if trial.Outcome == record.Passed {
+			one.Sentence = "The client got back to what it had without a fault."
+		}
+		d.Trials = append(d.Trials, one)
+	}
+	if r.Record == nil || firstFailedTrial(r) >= 0 { // that trial has the picture
 		return d, nil
 	}
+
 	for _, e := range r.Record.Transcript {
 		d.Log = append(d.Log, [4]any{e.At, e.Cluster, e.Member, e.Text})
 	}

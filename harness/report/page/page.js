@@ -110,8 +110,8 @@
       row.className = "details";
       const cell = row.insertCell();
       cell.colSpan = table.tHead.rows[0].cells.length;
-      cell.append(details(run, id));
-      start(cell, run);
+      show(cell, run);
+      if (run.trials) showTrials(cell, run);
     }
     if (body.rows[1]) body.rows[1].hidden = !open;
     button.setAttribute("aria-expanded", open);
@@ -124,17 +124,44 @@
     toggle(id, byId.get(id).button.getAttribute("aria-expanded") !== "true");
   });
 
+  // show adds the details of a run or a trial to an element.
+  function show(parent, run) {
+    const section = parent.appendChild(details(run).firstElementChild);
+    start(section, run);
+  }
+
+  // showTrials lists the trials of a run. If the run has no picture of its own, they come first, and the worst one is open.
+  function showTrials(cell, run) {
+    const list = element("div", "trials");
+    list.append(element("h3", "", "Trials"));
+    if (run.svg) cell.append(list);
+    else cell.prepend(list);
+
+    for (const trial of run.trials) {
+      const item = list.appendChild(element("details"));
+      const outcome = element("span", "verdict " + trial.outcome.replace(" ", "-"), mark(trial.outcome) + " " + trial.outcome);
+      const summary = item.appendChild(element("summary"));
+      summary.append(outcome, " ", element("code", "", trial.schedule));
+      summary.addEventListener("click", e => { // the picture needs the width of an open item
+        e.preventDefault();
+        item.open = true;
+        show(item, trial);
+      }, {once: true});
+    }
+    if (!run.svg) list.querySelector("summary").click();
+  }
+
   // details are the elements of a run. They are made when it is first opened.
-  function details(run, id) {
+  function details(run) {
     const root = document.getElementById("details").content.cloneNode(true);
     const at = name => root.querySelector(`[data-is="${name}"]`);
-    const outcome = byId.get(id).body.dataset.verdict;
+    const outcome = run.outcome;
     at("section").setAttribute("aria-label", run.title);
     at("problems").append(...run.problems.map(problem));
     at("sentence").textContent = run.sentence;
     at("sentence").className = "sentence " + outcome.replace(" ", "-");
     at("picture").hidden = at("transcript").hidden = !run.svg;
-    at("unkept").hidden = Boolean(run.svg) || outcome === "not judged" || outcome === "skipped";
+    at("unkept").hidden = Boolean(run.svg || run.trials) || outcome === "not judged" || outcome === "skipped";
     const isNote = v => v.rule === "trials"; // it says what the trials have covered, and is no check
     const checks = run.verdicts.filter(v => !isNote(v));
     for (const v of checks) {
@@ -183,7 +210,7 @@
   }
 
   const word = outcome => outcome === "not asked" ? "skipped" : outcome;
-  const mark = outcome => ({passed: "✓", failed: "✗", "not asked": "–"}[outcome] || "?");
+  const mark = outcome => ({passed: "✓", failed: "✗", skipped: "–"}[word(outcome)] || "?");
 
   function summaryOf(verdicts) {
     const number = outcome => verdicts.filter(v => v.outcome === outcome).length;
