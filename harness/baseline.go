@@ -50,7 +50,8 @@ func (s *series) measureBaseline(clusters []Spec, prefix string) *baseline {
 	b.dropUnreached()
 
 	if len(b.lesson.baseline.Least) == 0 && !s.candidate.hasCheck() {
-		b.aborted = s.notJudged(run.SkipError("the client has nothing that a trial could require, such as a watch, a leased key or a probe"))
+		const why = "the client has nothing that a trial could require, such as a watch, a leased key or a probe"
+		b.aborted = s.notJudged(run.SkipError(why))
 	}
 
 	return b

@@ -101,10 +101,12 @@ func couldRepeat(first, second *Result, b *baseline) bool {
 	return true
 }
 
-// unconfirmed turns a failed trial into one that is not judged, and returns it.
-func unconfirmed(r *Result, why string) *Result {
-	r.withdraw(record.NotJudged, fmt.Sprintf("it failed once (%s), which could not be confirmed: %s", reasonOf(r), why))
-	return r
+// unconfirmed returns a copy of a failed attempt that is not judged.
+func unconfirmed(failed *Result, why string) *Result {
+	r := *failed
+	r.withdraw(record.NotJudged, fmt.Sprintf("it failed once (%s), which could not be confirmed: %s", reasonOf(failed), why))
+
+	return &r
 }
 
 // reasonOf returns in one line why a run did not pass.

@@ -37,6 +37,8 @@ type series struct {
 	largeBaseline func() *baseline
 	// steps has the schedule of each trial, without its clusters. If the scenario is itself a trial, it has one empty entry.
 	steps []string
+	// firstAttempts has the first attempt of each trial. If that has failed, a later round only repeats its confirmation.
+	firstAttempts []*Result
 
 	mu    sync.Mutex // guards tally while trials run
 	tally tally
@@ -80,6 +82,9 @@ func (s *series) execute() *Result {
 	}
 
 	s.plan()
+	for _, v := range s.baseline.checkFailures() {
+		s.announce("has failed: %s", rank.Headline(v.Evidence))
+	}
 	s.runTrials()
 
 	r := s.tally.result(s.emptyResult())
@@ -123,6 +128,7 @@ func (s *series) plan() {
 		s.steps = s.steps[:limit]
 	}
 
+	s.firstAttempts = make([]*Result, len(s.steps))
 	for _, step := range s.steps {
 		r := s.notJudged(errUnfinished)
 		r.Schedule = trialSchedule(s.baseline.clusters, step)
@@ -206,7 +212,11 @@ func (s *series) runTrial(i int) *Result {
 		}
 	}
 
-	first := s.runAttempt(a)
+	first := s.firstAttempts[i]
+	if first == nil || first.Outcome != record.Failed {
+		first = s.runAttempt(a)
+		s.firstAttempts[i] = first
+	}
 	if first.Outcome != record.Failed {
 		return first
 	}

@@ -100,16 +100,16 @@ func TestOutcomesOfTrials(t *testing.T) {
 		{"stalled-miss pass fail 3:fail", outcomes{failed, passed}, failed, "schedule: cluster alpha 3; trial startup"},
 		{"stall fail 3:fail stall stall", outcomes{unjudged, failed}, failed, "no leader"},
 		{"fail 3:pass", outcomes{passed}, passed, "passed with three members, but not with one: no leader"},
-		{"fail 3:stall fail 3:fail", outcomes{failed}, failed, "no leader"},
-		{"fail 3:miss fail 3:miss fail 3:miss", outcomes{unjudged}, unjudged, "failed once (no leader), which could not be confirmed"},
-		{"fail 3:empty-pass fail 3:fail", outcomes{failed}, failed, "no leader"},
+		{"fail 3:stall 3:fail", outcomes{failed}, failed, "no leader"},
+		{"fail 3:miss 3:miss 3:miss", outcomes{unjudged}, unjudged, "failed once (no leader), which could not be confirmed"},
+		{"fail 3:empty-pass 3:fail", outcomes{failed}, failed, "no leader"},
 		{"fail 3:crash 3:crash", outcomes{failed}, failed, "it crashed"},
 		{"fail 3:crash 3:pass", outcomes{skipped}, skipped, "it failed once, and not again"},
 		{"fail 3:fail interrupt", outcomes{failed, unjudged, unjudged}, failed, "no leader"},
 		{"pass fail 3:interrupt", outcomes{passed, unjudged}, unjudged, "interrupted"},
 		{"fail fail", nil, failed, "no leader"},
 		{"fail pass", nil, skipped, "it failed once, and not again"},
-		{"fail stall stall stall", nil, unjudged, "not judged: stall"},
+		{"fail stall stall stall", nil, unjudged, "could not be confirmed: stall"},
 	} {
 		t.Run(c.script, func(t *testing.T) {
 			ctx, interrupt := context.WithCancel(t.Context())

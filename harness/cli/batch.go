@@ -212,7 +212,8 @@ func (b *batch) announceFailure(name string, r *harness.Result) {
 		return
 	}
 
-	if v := r.Failed()[0]; v.Trial == "" || len(r.Trials) == 0 {
+	if len(r.Trials) == 0 {
+		v := r.Failed()[0]
 		b.progress.report(fmt.Sprintf("%s has failed: %s: %s", name, v.Oracle, rank.Headline(v.Evidence)))
 	}
 }
