@@ -206,6 +206,7 @@ func documentedFigures(t *testing.T) map[string]figures {
 			"its TTL and @":       of("trial", "afterExpiry"),
 			"gets @ trials":       of("trials", "defaultTrials"),
 			"runs @ at once":      of("workers", "trialsAtOnce"),
+			"with @ members":      of("confirm", "confirmMembers"),
 			"runs last @":         of("trial", "steadyTime"),
 		},
 		"docs/schedules.md": {
