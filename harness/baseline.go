@@ -52,7 +52,9 @@ func (s *series) measureBaseline(clusters []Spec, prefix string) *baseline {
 	if len(b.lesson.baseline.Least) == 0 && !s.candidate.hasCheck() {
 		const why = "the client has nothing that a trial could require, such as a watch, a leased key or a probe"
 		b.aborted = s.notJudged(run.SkipError(why))
+		return b
 	}
+	b.aborted = s.runQuietControl(clusters, prefix+"quiet", b.lesson)
 
 	return b
 }
