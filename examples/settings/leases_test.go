@@ -17,23 +17,23 @@ func TestOnlyAGuardedPutSparesTheSuccessor(t *testing.T) {
 	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 		ctx := t.Context()
 		client := etcd.Client()
-		holder := must(client.Grant(ctx, 60)).ID
+		id := must(client.Grant(ctx, 60)).ID
 		successor := must(client.Grant(ctx, 60)).ID
 		update := func() bool {
-			owns := clientv3.Compare(clientv3.LeaseValue(key), "=", holder)
-			put := clientv3.OpPut(key, "holder", clientv3.WithLease(holder))
+			owns := clientv3.Compare(clientv3.LeaseValue(key), "=", id)
+			put := clientv3.OpPut(key, "holder", clientv3.WithLease(id))
 			return must(client.Txn(ctx).If(owns).Then(put).Commit()).Succeeded
 		}
 
-		must(client.Put(ctx, key, "", clientv3.WithLease(holder)))
+		must(client.Put(ctx, key, "", clientv3.WithLease(id)))
 		require.True(t, update())
-		require.EqualValues(t, holder, must(client.Get(ctx, key)).Kvs[0].Lease)
+		require.EqualValues(t, id, must(client.Get(ctx, key)).Kvs[0].Lease)
 
 		must(client.Delete(ctx, key))
 		require.False(t, update(), "the lock is vacant")
 		must(client.Put(ctx, key, "successor", clientv3.WithLease(successor)))
 		require.False(t, update(), "the holder's lease is alive")
-		must(client.Revoke(ctx, holder))
+		must(client.Revoke(ctx, id))
 		require.False(t, update(), "the holder's lease has ended")
 		require.Equal(t, "successor", etcd.Get(key))
 

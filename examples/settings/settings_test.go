@@ -53,7 +53,11 @@ func TestEverySettingOccursInACase(t *testing.T) {
 	require.NoError(t, err)
 	oneLine := func(text string) string { return strings.Join(strings.Fields(text), " ") }
 	for _, library := range libraries {
-		code, label, settings := oneLine(comment.ReplaceAllString(read(t, library.file), "")), regexp.MustCompile(library.label), 0
+		source := read(t, library.file)
+		if library.label == "clientv3" {
+			source += read(t, "leases_test.go")
+		}
+		code, label, settings := oneLine(comment.ReplaceAllString(source, "")), regexp.MustCompile(library.label), 0
 		for _, file := range files {
 			for _, item := range listItem.FindAllStringSubmatch(read(t, file), -1) {
 				for _, span := range codeSpan.FindAllStringSubmatch(item[2], -1) {
