@@ -8,7 +8,7 @@ OVERLAY := $(BUILD)/overlay/overlay.json
 export GOGC ?= 400
 
 # Packages with goroutines of our own on real sockets, disks and clocks, where the race detector finds what virtual time cannot show.
-RACE := ./harness/etcdtest ./harness/embedded ./harness/process ./harness/internal/supervisor ./harness/point ./harness/link ./harness/rpc ./harness/record ./harness/schedule ./manager/...
+RACE := ./harness/etcdtest ./harness/embedded ./harness/process ./internal/supervisor ./harness/point ./harness/link ./harness/rpc ./harness/record ./harness/schedule ./manager/...
 
 .PHONY: test-properties test-module test-examples test-real-time test-haproxy
 .PHONY: help upgrade-etcd records test-guard test-processes test-old-etcd test-programs test-settings test-bugs test-kubernetes test-alert test-patroni run matrix docs test test-all test-first-half test-second-half test-wild race race-all lint bench replay-build release test-replay test-replay-module newest-go test-replay-soak
@@ -40,7 +40,7 @@ records: ## records for testing a change to the checks, see CONTRIBUTING.md
 	for m in $$(echo $(GOOD),$(HURT) | tr , ' '); do \
 		STORMWATCH_KEEP=$(RECORDS)/drawn $(BUILD)/stormwatch soak --plain --explain=false --manager $$m --seeds 1-30 --out $(RECORDS)/soak/$$m || true; done
 	STORMWATCH_KEEP=$(RECORDS)/corpus go test ./scenarios -run 'TestCorpusSchedules|TestCorpusCatches|RandomSchedules' -count 1
-	STORMWATCH_KEEP=$(RECORDS)/real go test ./harness ./harness/internal/attend -count 1
+	STORMWATCH_KEEP=$(RECORDS)/real go test ./harness ./harness/cli/internal/attend -count 1
 
 docs: ## the generated parts of the docs: the commands, the scenario index, the fixes, the list of failpoints and the README's picture
 	go test ./cmd/stormwatch ./harness/cli -run TestGenerated -update -count 1
@@ -48,7 +48,7 @@ docs: ## the generated parts of the docs: the commands, the scenario index, the 
 # Real-time tests mostly wait, so we test more packages at once than there are processors. The slowest start first, and packages that wait
 # run alongside CPU-bound ones.
 AT_ONCE := $(shell expr $$(getconf _NPROCESSORS_ONLN) + 3)
-LONGEST := ./scenarios ./harness ./harness/cli ./cmd/stormwatch ./harness/fault ./harness/lab ./harness/virtual ./harness/internal/attend
+LONGEST := ./scenarios ./harness ./harness/cli ./cmd/stormwatch ./harness/fault ./harness/lab ./harness/virtual ./harness/cli/internal/attend
 
 # The compiler and the linker get a lower priority, so that they do not stall the tests that already run.
 GO_TEST := go test -toolexec 'nice -n 5' -timeout 30m
@@ -99,7 +99,7 @@ test-discovery: ## the clients of examples/discovery through every scenario
 	$(call twice,go -C examples test -count 1 -timeout 3h ./discovery/... -skip TestLibraryNeedsOnlyEndpoints)
 
 test-memory: ## attend for a simulated day
-	go test -count 1 -timeout 3h ./harness/internal/attend -run MemoryStopsGrowingAfterTwoHours -day
+	go test -count 1 -timeout 3h ./harness/cli/internal/attend -run MemoryStopsGrowingAfterTwoHours -day
 
 test-docs: ## every command of every document, as typed
 	go test -count 1 -timeout 2h ./cmd/stormwatch -all
@@ -119,7 +119,7 @@ test-settings: ## the settings that explain gives for etcdctl, Python and Node, 
 
 test-haproxy: ## deploy/haproxy.cfg with processes of an old and the built-in etcd; it needs Linux and haproxy. The first run builds them
 	for etcd in 3.5.21 $$(go list -m -f '{{slice .Version 1}}' go.etcd.io/etcd/server/v3); do \
-		PATH="$$PATH:/usr/sbin" go test -count 1 -timeout 20m ./harness/internal/haproxy -all -etcd $$etcd || exit; \
+		PATH="$$PATH:/usr/sbin" go test -count 1 -timeout 20m ./harness/internal/client/haproxy -all -etcd $$etcd || exit; \
 	done
 
 # A default run keeps about a third of a core busy.
@@ -226,7 +226,7 @@ test-replay test-replay-a-k test-replay-l-z:
 	go run ./cmd/stormwatch overlay $(BUILD)/overlay
 	STORMWATCH_REPLAY_BUILD=yes CGO_ENABLED=0 go test -trimpath -overlay $(OVERLAY) ./harness/replay
 	CGO_ENABLED=0 go test -trimpath -overlay $(OVERLAY) ./cmd/stormwatch -run 'TestASeedReplays|TestTranscripts|TestDifferentSeeds' -count 1 -timeout 3h -need-replay -seeds $(SEEDS) -repeats $(REPEATS) $(UPDATE) $(SKIP)
-	STORMWATCH_REPLAY_BUILD=yes go test ./harness/internal/runner -run TestReplayBuildReplaysSeedExactly -count 1
+	STORMWATCH_REPLAY_BUILD=yes go test ./harness/cli/internal/runner -run TestReplayBuildReplaysSeedExactly -count 1
 
 test-replay-a-k: SKIP := -skip 'TestASeedReplays/^[^a-k]'
 test-replay-l-z: SKIP := -skip 'TestASeedReplays/^[a-k]'

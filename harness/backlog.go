@@ -1,10 +1,10 @@
 package harness
 
 import (
-	"github.com/stormwatch/stormwatch/harness/internal/evidence"
-	"github.com/stormwatch/stormwatch/harness/internal/objects"
-	"github.com/stormwatch/stormwatch/harness/internal/program"
-	"github.com/stormwatch/stormwatch/harness/internal/run"
+	"github.com/stormwatch/stormwatch/harness/internal/client/program"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/evidence"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/objects"
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/stormwatch/stormwatch/harness/internal/rule"
-	"github.com/stormwatch/stormwatch/harness/internal/run"
-	"github.com/stormwatch/stormwatch/harness/internal/trial"
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/trial"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 

@@ -10,9 +10,9 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/stormwatch/stormwatch/harness/bound"
-	"github.com/stormwatch/stormwatch/harness/internal/cluster"
-	"github.com/stormwatch/stormwatch/harness/internal/managers"
-	"github.com/stormwatch/stormwatch/harness/internal/program"
+	"github.com/stormwatch/stormwatch/harness/internal/client/managers"
+	"github.com/stormwatch/stormwatch/harness/internal/client/program"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 )
 
 // Candidate describes the client under test: its name, how to create it, and what it is meant to do. Checks that do not apply are skipped.

@@ -7,9 +7,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/cluster"
-	"github.com/stormwatch/stormwatch/harness/internal/managers"
-	"github.com/stormwatch/stormwatch/harness/internal/observe"
+	"github.com/stormwatch/stormwatch/harness/internal/client/managers"
+	"github.com/stormwatch/stormwatch/harness/internal/client/observe"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 

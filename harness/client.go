@@ -7,7 +7,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/stormwatch/stormwatch/harness/internal/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 )
 
 // NewClient describes Go code that exposes no view. run is called once for each cluster, and runs the code with a client until ctx ends.

@@ -1,25 +1,25 @@
 package harness
 
-import "github.com/stormwatch/stormwatch/harness/internal/cluster"
+import "github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 
 // Cluster is a running etcd cluster. A scenario mostly calls Leader, Followers, Member and PauseLoad. For all methods:
 //
-//	go doc github.com/stormwatch/stormwatch/harness/internal/cluster.Cluster
+//	go doc github.com/stormwatch/stormwatch/harness/internal/etcd/cluster.Cluster
 type Cluster = cluster.Cluster
 
 // Member is one etcd server of a [Cluster]. A scenario mostly passes it to a fault, or calls Name, Leads and Status. For all methods:
 //
-//	go doc github.com/stormwatch/stormwatch/harness/internal/cluster.Member
+//	go doc github.com/stormwatch/stormwatch/harness/internal/etcd/cluster.Member
 type Member = cluster.Member
 
 // Workload says what other clients write to each cluster, and which facts follow from those keys. For its fields:
 //
-//	go doc github.com/stormwatch/stormwatch/harness/internal/cluster.Workload
+//	go doc github.com/stormwatch/stormwatch/harness/internal/etcd/cluster.Workload
 type Workload = cluster.Workload
 
 // Ledger makes a workload's writes and records them as the truth. A workload mostly calls Write, Grant and Pace. For all methods:
 //
-//	go doc github.com/stormwatch/stormwatch/harness/internal/cluster.Ledger
+//	go doc github.com/stormwatch/stormwatch/harness/internal/etcd/cluster.Ledger
 type Ledger = cluster.Ledger
 
 type (

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/bound"
-	"github.com/stormwatch/stormwatch/harness/internal/command"
-	"github.com/stormwatch/stormwatch/harness/internal/managers"
-	"github.com/stormwatch/stormwatch/harness/internal/program"
+	"github.com/stormwatch/stormwatch/harness/internal/client/managers"
+	"github.com/stormwatch/stormwatch/harness/internal/client/program"
+	"github.com/stormwatch/stormwatch/internal/command"
 )
 
 // Exec is a client that runs as a separate process, written in any language. Its [Exec.Candidate] runs any scenario on the real-time
@@ -137,7 +137,7 @@ func (c Candidate) makeProgramsDir() (dir string, release func() error, err erro
 	return MakeDir(program.DirParent())
 }
 
-// ManagerProcess is a manager's process, as a target for faults. For its methods: go doc harness/internal/managers.Process
+// ManagerProcess is a manager's process, as a target for faults. For its methods: go doc harness/internal/client/managers.Process
 type ManagerProcess = managers.Process
 
 // Process is [ManagerProcess].

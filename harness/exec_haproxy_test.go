@@ -19,7 +19,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/embedded"
 	"github.com/stormwatch/stormwatch/harness/fault"
-	"github.com/stormwatch/stormwatch/harness/internal/haproxy"
+	"github.com/stormwatch/stormwatch/harness/internal/client/haproxy"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/stormwatch/stormwatch/harness/internal/command"
+	"github.com/stormwatch/stormwatch/internal/command"
 )
 
 var (

@@ -3,7 +3,7 @@ package harness
 import (
 	"context"
 
-	"github.com/stormwatch/stormwatch/harness/internal/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 )
 
 // Stall calls f, and returns an error if the machine stalled meanwhile.

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/engine"
-	"github.com/stormwatch/stormwatch/harness/internal/cluster"
-	"github.com/stormwatch/stormwatch/harness/internal/kinds"
-	"github.com/stormwatch/stormwatch/harness/internal/run"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/model/kinds"
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 	"github.com/stormwatch/stormwatch/harness/point"
 	"github.com/stormwatch/stormwatch/harness/record"
 )

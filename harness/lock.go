@@ -3,10 +3,10 @@ package harness
 import (
 	"strings"
 
-	"github.com/stormwatch/stormwatch/harness/internal/evidence"
-	"github.com/stormwatch/stormwatch/harness/internal/managers"
-	"github.com/stormwatch/stormwatch/harness/internal/rule"
-	"github.com/stormwatch/stormwatch/harness/internal/run"
+	"github.com/stormwatch/stormwatch/harness/internal/client/managers"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/evidence"
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 

@@ -1,8 +1,8 @@
 package harness
 
 import (
-	"github.com/stormwatch/stormwatch/harness/internal/command"
-	"github.com/stormwatch/stormwatch/harness/internal/logs"
+	"github.com/stormwatch/stormwatch/internal/command"
+	"github.com/stormwatch/stormwatch/internal/logs"
 )
 
 // createLogs returns the folder for a run's logs, or nil if it keeps none. A run in virtual time has no slack, and keeps none.

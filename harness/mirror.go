@@ -13,7 +13,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/stormwatch/stormwatch/harness/internal/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 )
 
 // Mirror turns code that mirrors one cluster's keys into a [Manager]: you write one function, Mirror does the rest.

@@ -7,12 +7,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/format"
-	"github.com/stormwatch/stormwatch/harness/internal/rank"
-	"github.com/stormwatch/stormwatch/harness/internal/rule"
-	"github.com/stormwatch/stormwatch/harness/internal/trial"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
+	"github.com/stormwatch/stormwatch/harness/internal/model/trial"
 	"github.com/stormwatch/stormwatch/harness/oracle"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/format"
 )
 
 // tally holds the result of each trial, and sums them up.

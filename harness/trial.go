@@ -4,11 +4,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/cluster"
-	"github.com/stormwatch/stormwatch/harness/internal/evidence"
-	"github.com/stormwatch/stormwatch/harness/internal/managers"
-	"github.com/stormwatch/stormwatch/harness/internal/run"
-	"github.com/stormwatch/stormwatch/harness/internal/trial"
+	"github.com/stormwatch/stormwatch/harness/internal/client/managers"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/evidence"
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/trial"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/request"
-	"github.com/stormwatch/stormwatch/harness/internal/trial"
+	"github.com/stormwatch/stormwatch/harness/internal/model/request"
+	"github.com/stormwatch/stormwatch/harness/internal/model/trial"
 )
 
 // setGoal records what the client has to get back to from now on, and by when.

@@ -3,9 +3,9 @@ package harness
 import (
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/cluster"
-	"github.com/stormwatch/stormwatch/harness/internal/delivery"
-	"github.com/stormwatch/stormwatch/harness/internal/trial"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
+	"github.com/stormwatch/stormwatch/harness/internal/model/trial"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 

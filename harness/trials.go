@@ -9,10 +9,10 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/stormwatch/stormwatch/harness/internal/hooks"
-	"github.com/stormwatch/stormwatch/harness/internal/rank"
-	"github.com/stormwatch/stormwatch/harness/internal/run"
-	"github.com/stormwatch/stormwatch/harness/internal/trial"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
+	"github.com/stormwatch/stormwatch/harness/internal/model/hooks"
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/trial"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 

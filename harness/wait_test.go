@@ -13,7 +13,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/internal/counters"
-	"github.com/stormwatch/stormwatch/harness/internal/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 	"github.com/stormwatch/stormwatch/harness/virtual"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"sync"
 
-	"github.com/stormwatch/stormwatch/harness/internal/hooks"
+	"github.com/stormwatch/stormwatch/harness/internal/model/hooks"
 )
 
 // trialsAtOnce is how many trials a Go test runs at once in real time.

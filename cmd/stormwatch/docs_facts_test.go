@@ -74,7 +74,7 @@ func TestDocumentedChecksAndMetricsAreComplete(t *testing.T) {
 	}
 	table := captures(t, `(?s)## The checks(.*?)##`, readRepoFile(t, "docs/verdicts.md"))[0]
 	require.ElementsMatch(t, checks, captures(t, `(?m)^\| ([a-z ]+) \|`, table))
-	require.ElementsMatch(t, captures(t, `metric\("(\w+)"`, readRepoFile(t, "harness/internal/attend/metrics.go")),
+	require.ElementsMatch(t, captures(t, `metric\("(\w+)"`, readRepoFile(t, "harness/cli/internal/attend/metrics.go")),
 		captures(t, "\\| `stormwatch_(\\w+)`", readRepoFile(t, "docs/game-days.md")))
 }
 

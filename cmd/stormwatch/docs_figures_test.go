@@ -36,14 +36,14 @@ func documentedFigures(t *testing.T) map[string]figures {
 	status := func(pattern string) int { return statuses[text("harness/lab/api.go", pattern)] }
 	times := func(n any, d time.Duration) time.Duration { return time.Duration(n.(int)) * d }
 
-	const attend = "harness/internal/attend/attend.go"
+	const attend = "harness/cli/internal/attend/attend.go"
 	production := bound.Bounds{Timing: bound.Production()}
 	program := bound.Bounds{Timing: bound.Outside().With(bound.Manager{})}
 	poller := bound.Bounds{Timing: bound.Outside().With(bound.Manager{Poll: time.Second})}
 	attended := program
 	attended.Timing.Observe = in(attend, `Timing.Observe = @`).(time.Duration)
 	reads := in(attend, `Every: @`).(time.Duration)
-	polls := of("internal/delivery/follow", "minPollReads").(int)
+	polls := of("internal/model/delivery/follow", "minPollReads").(int)
 	goVersion := text("go.mod", `(?m)^go (\d+\.\d+)`)
 	megabytes := in("internal/text/text.go", `maxSize = @`).(int) >> 20
 	deadConnection := in("harness/fault/api_server.go", `Recovery: @`)
@@ -64,7 +64,7 @@ func documentedFigures(t *testing.T) map[string]figures {
 			"failed its check for @": times(in("deploy/haproxy.cfg", `check inter 500ms fall @`).(int)-1, 500*time.Millisecond),
 			"A check may take @":     times(in("deploy/haproxy.cfg", `timeout check @s`), time.Second),
 		},
-		"docs/stormwatch-yaml.md": {"at most @ MB": of("internal/config/file", "maxSize").(int) >> 20},
+		"docs/stormwatch-yaml.md": {"at most @ MB": of("cli/internal/config/file", "maxSize").(int) >> 20},
 		"README.md": {
 			"The built-in etcd is @;": version.Version,
 			"Go @ or later":           goVersion,
@@ -77,63 +77,63 @@ func documentedFigures(t *testing.T) map[string]figures {
 			"at most @ columns": in("Makefile", `longer than @ columns`),
 		},
 		"docs/traffic.md": {
-			"once @ of the old leases":  of("internal/delivery/abandoned", "minPile"),
-			"expire within @":           of("internal/delivery/abandoned", "shortIdle"),
+			"once @ of the old leases":  of("internal/model/delivery/abandoned", "minPile"),
+			"expire within @":           of("internal/model/delivery/abandoned", "shortIdle"),
 			"reads it @ times":          polls,
 			"@, Stormwatch rewrites":    program.Timing.Load,
-			"range (up to @)":           of("internal/cluster/rewrite", "maxRanges"),
-			"lease of more than @":      of("internal/delivery/leased", "MaxLease"),
+			"range (up to @)":           of("internal/etcd/cluster/rewrite", "maxRanges"),
+			"lease of more than @":      of("internal/model/delivery/leased", "MaxLease"),
 			"nothing new for @":         program.Election(),
-			"gets @ that time":          in("harness/internal/managers/traffic.go", `return @ \* m.run.Bounds`),
+			"gets @ that time":          in("harness/internal/client/managers/traffic.go", `return @ \* m.run.Bounds`),
 			"renewal in the first @ of": times(in("harness/oracle/ownkeys.go", `f.From\+@\*m.Timing.Election`), program.Timing.Election),
 		},
 		"docs/troubleshooting.md": {
-			"intervals over @": of("internal/program/ready", "DefaultReady").(time.Duration) / time.Duration(polls),
+			"intervals over @": of("internal/client/program/ready", "DefaultReady").(time.Duration) / time.Duration(polls),
 			"more than @ late": program.Timing.Slack,
 			"retry the run @":  of("stall", "maxAttempts").(int) - 1,
 		},
 		"docs/probes.md": {
-			"once @ of any":                 of("internal/probes/probes", "FailureThreshold"),
-			"@ probes in a row":             of("internal/probes/probes", "Window"),
-			"until @ probes":                of("internal/probes/probes", "Window"),
+			"once @ of any":                 of("internal/judge/probes/probes", "FailureThreshold"),
+			"@ probes in a row":             of("internal/judge/probes/probes", "Window"),
+			"until @ probes":                of("internal/judge/probes/probes", "Window"),
 			"runs @, for at most":           "twice a second",
-			"@. It fails if":                of("internal/probes/probes", "Timeout"),
-			"waits more than @":             of("internal/probes/probes", "Interval"),
+			"@. It fails if":                of("internal/judge/probes/probes", "Timeout"),
+			"waits more than @":             of("internal/judge/probes/probes", "Interval"),
 			"it may be @ older than usual":  of("record/probes", "sampleAge"),
 			"@ or more values side by side": of("oracle/growth", "minOldValues").(int) + 1,
-			"@ and up":                      of("internal/cluster/templates", "firstID"),
+			"@ and up":                      of("internal/etcd/cluster/templates", "firstID"),
 		},
 		"docs/locks.md": {
-			"which starts @.":                of("internal/program/work", "leadsInterval"),
-			"silent for @ the longest pause": in("harness/internal/managers/work.go", `worked\(@\*pause`),
+			"which starts @.":                of("internal/client/program/work", "leadsInterval"),
+			"silent for @ the longest pause": in("harness/internal/client/managers/work.go", `worked\(@\*pause`),
 			"An act may come @ before":       program.Calm(),
-			"must act within @ of its start": of("internal/program/ready", "DefaultReady").(time.Duration) / 2,
+			"must act within @ of its start": of("internal/client/program/ready", "DefaultReady").(time.Duration) / 2,
 			"real time tolerates @":          program.Timing.Slack,
 		},
 		"docs/programs.md": {
 			"takes up to @ MB":             of("cli/keys", "maxKeysFile").(int) >> 20,
-			"includes the first @":         of("internal/program/output", "maxNotes"),
-			"quotes the first @":           of("internal/supervisor/log", "maxLines"),
+			"includes the first @":         of("internal/client/program/output", "maxNotes"),
+			"quotes the first @":           of("../internal/supervisor/log", "maxLines"),
 			"`--ready-within` (default @)": byDefault("--ready-within"),
 			"`--stop-within` (default @)":  byDefault("--stop-within"),
 			"not checked for @":            program.Calm(),
-			"then after @":                 of("internal/program/program", "initialBackoff"),
-			"doubling up to @":             of("internal/program/program", "maxBackoff"),
-			"resets after @":               of("internal/program/program", "backoffReset"),
+			"then after @":                 of("internal/client/program/program", "initialBackoff"),
+			"doubling up to @":             of("internal/client/program/program", "maxBackoff"),
+			"resets after @":               of("internal/client/program/program", "backoffReset"),
 		},
 		"docs/view-format.md": {
 			"object every @":   program.Timing.Observe,
 			"writes the key @": program.Timing.Load,
-			"from 1 to @":      of("internal/cluster/templates", "MaxN"),
+			"from 1 to @":      of("internal/etcd/cluster/templates", "MaxN"),
 			"no facts for @":   program.Start(1),
 		},
 		"docs/game-days.md": {
 			"@ for a program that watches": attended.Regain(1),
 			"no writes for @":              of("cli/attend", "attendWindow"),
-			"writes a key @":               in("harness/internal/attend/write.go", `run.Poll\(ctx, @`),
-			"unresponsive for @":           of("internal/attend/window", "maxSilence"),
-			"@ after a kill":               times(of("internal/attend/write", "writeLeaseTTL"), time.Second),
-			"recent changes @":             times(of("internal/attend/members", "readsForCheck"), reads),
+			"writes a key @":               in("harness/cli/internal/attend/write.go", `run.Poll\(ctx, @`),
+			"unresponsive for @":           of("cli/internal/attend/window", "maxSilence"),
+			"@ after a kill":               times(of("cli/internal/attend/write", "writeLeaseTTL"), time.Second),
+			"recent changes @":             times(of("cli/internal/attend/members", "readsForCheck"), reads),
 			"exits with status @":          of("cli/cli", "exitNotJudged"),
 		},
 		"docs/kubernetes.md": {
@@ -141,7 +141,7 @@ func documentedFigures(t *testing.T) map[string]figures {
 			"come @ late":         of("../scenarios/controllers", "cacheLag"),
 			"still leads @ after": deadConnection,
 			"allows more than @":  deadConnection,
-			"needs at least @":    of("internal/objects/objects", "minPeers"),
+			"needs at least @":    of("internal/judge/objects/objects", "minPeers"),
 		},
 		"docs/lab.md": {
 			"heartbeat @":         production.Timing.Heartbeat,
@@ -187,7 +187,7 @@ func documentedFigures(t *testing.T) map[string]figures {
 			"another member @": times(in("examples/programs/checked.py", `cycle\(others\):\s+time.sleep\(@`), time.Second),
 		},
 		"docs/nightly.md": {
-			"with @ in parallel": of("internal/runner/engine", "embeddedRunsPerCPU"),
+			"with @ in parallel": of("cli/internal/runner/engine", "embeddedRunsPerCPU"),
 			"with @ shards":      in("deploy/soak-job.yaml", `completions: @`),
 			"for @ days":         in("deploy/soak-job.yaml", `-mtime \+@`),
 			"user @":             in("deploy/soak-job.yaml", `runAsUser: @`),
@@ -200,7 +200,7 @@ func documentedFigures(t *testing.T) map[string]figures {
 		},
 		"docs/request-faults.md": {
 			"etcd's own @":        5*time.Second + 2*production.Timing.Election,
-			"unreachable for @":   of("internal/traps/outage", "outage"),
+			"unreachable for @":   of("internal/etcd/traps/outage", "outage"),
 			"takes more than @":   of("trial", "recoveryLimit"),
 			"lives longer than @": of("trial", "recoveryLimit").(time.Duration) - of("trial", "afterExpiry").(time.Duration),
 			"its TTL and @":       of("trial", "afterExpiry"),
@@ -211,7 +211,7 @@ func documentedFigures(t *testing.T) map[string]figures {
 		},
 		"docs/schedules.md": {
 			"with @ members each": in("harness/schedule/parse.go", `"alpha", Members: @`),
-			"come within @":       of("internal/managers/hits", "reconcileTimeout"),
+			"come within @":       of("internal/client/managers/hits", "reconcileTimeout"),
 			"starts at @":         of("schedule/parse", "defaultStart"),
 			"are @ steps":         of("schedule/check", "maxSteps"),
 			", @ clusters":        of("schedule/check", "maxClusters"),
@@ -225,9 +225,9 @@ func documentedFigures(t *testing.T) map[string]figures {
 		},
 		"docs/verdicts.md": {
 			"give or take @":            production.IdleLate(),
-			"A controller gets @":       of("internal/objects/backlog", "RetryTime"),
-			"or @ for a controller":     of("internal/program/check", "controllerCheckTimeout"),
-			"still busy @ later":        of("internal/objects/backlog", "DrainTimeout"),
+			"A controller gets @":       of("internal/judge/objects/backlog", "RetryTime"),
+			"or @ for a controller":     of("internal/client/program/check", "controllerCheckTimeout"),
+			"still busy @ later":        of("internal/judge/objects/backlog", "DrainTimeout"),
 			"recovers, for up to @":     bound.Bounds{Timing: bound.Production()}.Overtime(),
 			"if it has not passed @":    production.Overtime(),
 			"hangs at @":                hung,

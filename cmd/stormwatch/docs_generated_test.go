@@ -72,7 +72,7 @@ func TestGeneratedScenarioIndexMatchesCatalogue(t *testing.T) {
 
 const (
 	fixesPage       = "docs/fixes.md"
-	explanationsDir = "harness/internal/diagnosis/explain"
+	explanationsDir = "harness/internal/judge/diagnosis/explain"
 )
 
 // explanations returns the files with the texts of the problems.

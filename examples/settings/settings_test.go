@@ -26,7 +26,7 @@ import (
 
 var programs = flag.String("programs", "", "the folder that examples/programs/install has filled; without it only clientv3 is run")
 
-const explanations = "../../harness/internal/diagnosis/explain"
+const explanations = "../../harness/internal/judge/diagnosis/explain"
 
 var libraries = []struct {
 	label       string // a pattern for its name in an explanation's list

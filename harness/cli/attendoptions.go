@@ -14,10 +14,10 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/bound"
-	"github.com/stormwatch/stormwatch/harness/internal/attend"
-	"github.com/stormwatch/stormwatch/harness/internal/command"
-	"github.com/stormwatch/stormwatch/harness/internal/config"
-	exec "github.com/stormwatch/stormwatch/harness/internal/program"
+	"github.com/stormwatch/stormwatch/harness/cli/internal/attend"
+	"github.com/stormwatch/stormwatch/harness/cli/internal/config"
+	exec "github.com/stormwatch/stormwatch/harness/internal/client/program"
+	"github.com/stormwatch/stormwatch/internal/command"
 )
 
 // instances returns the programs that the flags describe. The nth use of a flag belongs to the nth program; --ask continues --view.

@@ -10,10 +10,10 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/bench"
 	"github.com/stormwatch/stormwatch/harness/bound"
+	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
 	"github.com/stormwatch/stormwatch/harness/fault"
-	"github.com/stormwatch/stormwatch/harness/internal/format"
-	"github.com/stormwatch/stormwatch/harness/internal/runner"
 	"github.com/stormwatch/stormwatch/harness/names"
+	"github.com/stormwatch/stormwatch/internal/format"
 )
 
 // series is one row of the table: what is measured, where, and how often.

@@ -9,7 +9,7 @@ import (
 	"text/tabwriter"
 
 	"github.com/stormwatch/stormwatch/harness/bench"
-	"github.com/stormwatch/stormwatch/harness/internal/runner"
+	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 

@@ -3,7 +3,7 @@ package cli
 import (
 	"io"
 
-	"github.com/stormwatch/stormwatch/harness/internal/runner"
+	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
 )
 
 // Child carries out runs in a process that [Execute] has started for them; it then ends the process and does not return. In every other

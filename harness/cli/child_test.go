@@ -7,7 +7,7 @@ import (
 	"os"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/runner"
+	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
 )
 
 // envSaveProgram names a file to which a child writes the program that it was given, instead of running it.

@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/config"
-	"github.com/stormwatch/stormwatch/harness/internal/runner"
+	"github.com/stormwatch/stormwatch/harness/cli/internal/config"
+	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
 )
 
 // clientFlags are the flags that choose the client under test: --manager, --file, and those that describe a program.

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 )
 
 // customWorkload builds a workload from the user's keys, for a program that reads none of the built-in workloads.

@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/stormwatch/stormwatch/harness/internal/binaries"
-	"github.com/stormwatch/stormwatch/harness/internal/runner"
+	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/binaries"
 )
 
 // engineFlags are --engine, --etcd and --etcd-binary, given in any order.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/stormwatch/stormwatch/harness/internal/binaries"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/binaries"
 	"github.com/stormwatch/stormwatch/harness/names"
 )
 

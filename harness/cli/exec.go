@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/config"
-	"github.com/stormwatch/stormwatch/harness/internal/kube"
+	"github.com/stormwatch/stormwatch/harness/cli/internal/config"
+	"github.com/stormwatch/stormwatch/harness/internal/client/kube"
 	"github.com/stormwatch/stormwatch/harness/schedule"
 )
 

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/config"
+	"github.com/stormwatch/stormwatch/harness/cli/internal/config"
 )
 
 func TestDefaultScenariosFollowTheNamedCredentials(t *testing.T) {

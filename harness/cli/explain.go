@@ -15,10 +15,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/atomicfile"
-	"github.com/stormwatch/stormwatch/harness/internal/runner"
+	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/report"
+	"github.com/stormwatch/stormwatch/internal/atomicfile"
 )
 
 // explainFlags are the flags of explain.

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/stormwatch/stormwatch/harness/fault"
-	"github.com/stormwatch/stormwatch/harness/internal/kinds"
-	runstate "github.com/stormwatch/stormwatch/harness/internal/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/kinds"
+	runstate "github.com/stormwatch/stormwatch/harness/internal/model/run"
 	"github.com/stormwatch/stormwatch/harness/oracle"
 )
 

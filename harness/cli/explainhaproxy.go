@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/stormwatch/stormwatch/harness/internal/diagnosis"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/diagnosis"
 )
 
 // haproxyTopic is the argument of explain that is neither a problem nor a scenario.

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/stormwatch/stormwatch/harness/fault"
-	"github.com/stormwatch/stormwatch/harness/internal/diagnosis"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/diagnosis"
 	"github.com/stormwatch/stormwatch/harness/names"
 	"github.com/stormwatch/stormwatch/internal/text"
 )

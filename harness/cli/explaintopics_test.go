@@ -11,7 +11,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/fault"
-	"github.com/stormwatch/stormwatch/harness/internal/diagnosis"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/diagnosis"
 )
 
 // explainWith returns what explain prints in a catalogue whose scenarios have the given names, and need no run.

@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/require"
 
-	"github.com/stormwatch/stormwatch/harness/internal/config"
+	"github.com/stormwatch/stormwatch/harness/cli/internal/config"
 )
 
 // withSubcommands returns a command and all that are below it.

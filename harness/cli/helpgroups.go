@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/stormwatch/stormwatch/harness/internal/config"
+	"github.com/stormwatch/stormwatch/harness/cli/internal/config"
 )
 
 // group is a heading of the help, and the commands or flags below it.

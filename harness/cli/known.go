@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/known"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/known"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/soak"
 	"github.com/stormwatch/stormwatch/internal/text"

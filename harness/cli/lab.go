@@ -13,13 +13,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/atomicfile"
-	"github.com/stormwatch/stormwatch/harness/internal/command"
-	"github.com/stormwatch/stormwatch/harness/internal/config"
-	"github.com/stormwatch/stormwatch/harness/internal/rank"
-	"github.com/stormwatch/stormwatch/harness/internal/runner"
+	"github.com/stormwatch/stormwatch/harness/cli/internal/config"
+	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
 	"github.com/stormwatch/stormwatch/harness/lab"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/atomicfile"
+	"github.com/stormwatch/stormwatch/internal/command"
 	"github.com/stormwatch/stormwatch/internal/text"
 )
 

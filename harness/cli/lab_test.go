@@ -17,7 +17,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/config"
+	"github.com/stormwatch/stormwatch/harness/cli/internal/config"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 

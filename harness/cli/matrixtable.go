@@ -7,8 +7,8 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/stormwatch/stormwatch/harness/internal/format"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/format"
 )
 
 // The cells of the printed matrix in which no check failed.

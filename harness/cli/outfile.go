@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/stormwatch/stormwatch/harness/internal/atomicfile"
+	"github.com/stormwatch/stormwatch/internal/atomicfile"
 )
 
 // outFile is an output file named by a flag.

@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/stormwatch/stormwatch/harness/internal/atomicfile"
 	"github.com/stormwatch/stormwatch/harness/report"
+	"github.com/stormwatch/stormwatch/internal/atomicfile"
 )
 
 // reportFlags are the flags of report.

@@ -9,9 +9,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/atomicfile"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/report"
+	"github.com/stormwatch/stormwatch/internal/atomicfile"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 

@@ -3,7 +3,7 @@ package cli
 import (
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/runner"
+	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
 	"github.com/stormwatch/stormwatch/harness/schedule/shrink"
 )
 

@@ -14,9 +14,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/kinds"
-	"github.com/stormwatch/stormwatch/harness/internal/known"
-	"github.com/stormwatch/stormwatch/harness/internal/runner"
+	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/known"
+	"github.com/stormwatch/stormwatch/harness/internal/model/kinds"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/schedule"
 	"github.com/stormwatch/stormwatch/harness/schedule/draw"

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/stormwatch/stormwatch/harness/internal/rank"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/soak"
 )

@@ -3,7 +3,7 @@ package cli
 import (
 	"io"
 
-	"github.com/stormwatch/stormwatch/harness/internal/format"
+	"github.com/stormwatch/stormwatch/internal/format"
 )
 
 // textWriter is what commands print to. Their output quotes programs, keys and files, which must not control a terminal or a CI system.

@@ -16,8 +16,8 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/engine"
 	"github.com/stormwatch/stormwatch/harness/inprocess"
-	"github.com/stormwatch/stormwatch/harness/internal/members"
-	"github.com/stormwatch/stormwatch/harness/internal/sockets"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/members"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/sockets"
 	"github.com/stormwatch/stormwatch/harness/point"
 	"github.com/stormwatch/stormwatch/harness/rpc"
 )

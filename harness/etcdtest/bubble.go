@@ -16,10 +16,10 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/stormwatch/stormwatch/harness/inprocess"
-	"github.com/stormwatch/stormwatch/harness/internal/explore"
-	"github.com/stormwatch/stormwatch/harness/internal/goroutine"
-	"github.com/stormwatch/stormwatch/harness/internal/hooks"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/explore"
+	"github.com/stormwatch/stormwatch/harness/internal/model/hooks"
 	"github.com/stormwatch/stormwatch/harness/virtual"
+	"github.com/stormwatch/stormwatch/internal/goroutine"
 )
 
 const (

@@ -11,9 +11,9 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/engine"
-	"github.com/stormwatch/stormwatch/harness/internal/cluster"
-	"github.com/stormwatch/stormwatch/harness/internal/explore"
-	"github.com/stormwatch/stormwatch/harness/internal/hooks"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/explore"
+	"github.com/stormwatch/stormwatch/harness/internal/model/hooks"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/explore"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/explore"
 )
 
 // Options are the optional last argument of [Run], [Explore] and [Start].

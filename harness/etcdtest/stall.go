@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/explore"
-	"github.com/stormwatch/stormwatch/harness/internal/goroutine"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/explore"
+	"github.com/stormwatch/stormwatch/internal/goroutine"
 )
 
 // stall is a bubble in which nothing can run, and whose clock cannot move.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/managers"
+	"github.com/stormwatch/stormwatch/harness/internal/client/managers"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 

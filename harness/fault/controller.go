@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/managers"
-	"github.com/stormwatch/stormwatch/harness/internal/writes"
+	"github.com/stormwatch/stormwatch/harness/internal/client/managers"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/writes"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 

@@ -18,9 +18,9 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/kinds"
-	"github.com/stormwatch/stormwatch/harness/internal/request"
-	"github.com/stormwatch/stormwatch/harness/internal/writes"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/writes"
+	"github.com/stormwatch/stormwatch/harness/internal/model/kinds"
+	"github.com/stormwatch/stormwatch/harness/internal/model/request"
 	"github.com/stormwatch/stormwatch/harness/point"
 	"github.com/stormwatch/stormwatch/harness/record"
 )

@@ -5,7 +5,7 @@ import (
 	"strconv"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/managers"
+	"github.com/stormwatch/stormwatch/harness/internal/client/managers"
 )
 
 var killAfterWrite = define("KillAfterWrite",

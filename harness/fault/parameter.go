@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/binaries"
-	"github.com/stormwatch/stormwatch/harness/internal/request"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/binaries"
+	"github.com/stormwatch/stormwatch/harness/internal/model/request"
 	"github.com/stormwatch/stormwatch/harness/names"
 	"github.com/stormwatch/stormwatch/harness/point"
 )

@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/kinds"
-	"github.com/stormwatch/stormwatch/harness/internal/request"
+	"github.com/stormwatch/stormwatch/harness/internal/model/kinds"
+	"github.com/stormwatch/stormwatch/harness/internal/model/request"
 	"github.com/stormwatch/stormwatch/harness/point"
 )
 

@@ -7,12 +7,12 @@ import (
 	"fmt"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/cluster"
-	"github.com/stormwatch/stormwatch/harness/internal/kinds"
-	"github.com/stormwatch/stormwatch/harness/internal/managers"
-	"github.com/stormwatch/stormwatch/harness/internal/request"
-	"github.com/stormwatch/stormwatch/harness/internal/traps"
-	"github.com/stormwatch/stormwatch/harness/internal/writes"
+	"github.com/stormwatch/stormwatch/harness/internal/client/managers"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/traps"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/writes"
+	"github.com/stormwatch/stormwatch/harness/internal/model/kinds"
+	"github.com/stormwatch/stormwatch/harness/internal/model/request"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 

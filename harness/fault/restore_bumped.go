@@ -2,7 +2,7 @@ package fault
 
 import (
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 )
 
 var restoreBumped = define("RestoreBumped",

@@ -11,7 +11,7 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/stormwatch/stormwatch/harness/internal/command"
+	"github.com/stormwatch/stormwatch/internal/command"
 )
 
 // Client calls the API of a session.

@@ -14,9 +14,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness/fault"
-	"github.com/stormwatch/stormwatch/harness/internal/browser"
 	"github.com/stormwatch/stormwatch/harness/internal/counters"
 	"github.com/stormwatch/stormwatch/harness/lab"
+	"github.com/stormwatch/stormwatch/internal/browser"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 

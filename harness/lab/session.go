@@ -15,7 +15,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/fault"
-	"github.com/stormwatch/stormwatch/harness/internal/format"
+	"github.com/stormwatch/stormwatch/internal/format"
 )
 
 // session is a running lab. Its body runs as the scenario, and takes commands from the HTTP server's goroutines.

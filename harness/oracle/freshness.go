@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/evidence"
-	"github.com/stormwatch/stormwatch/harness/internal/probes"
-	"github.com/stormwatch/stormwatch/harness/internal/trouble"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/evidence"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/probes"
+	"github.com/stormwatch/stormwatch/harness/internal/model/trouble"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 

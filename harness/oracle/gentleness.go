@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/bound"
-	"github.com/stormwatch/stormwatch/harness/internal/rule"
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 

@@ -3,8 +3,8 @@ package oracle
 import (
 	"testing"
 
-	"github.com/stormwatch/stormwatch/harness/internal/delivery"
-	"github.com/stormwatch/stormwatch/harness/internal/told"
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
+	"github.com/stormwatch/stormwatch/harness/internal/model/told"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 

@@ -5,10 +5,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/format"
-	"github.com/stormwatch/stormwatch/harness/internal/rule"
-	"github.com/stormwatch/stormwatch/harness/internal/trouble"
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
+	"github.com/stormwatch/stormwatch/harness/internal/model/trouble"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/format"
 )
 
 // IdleTimeout requires that a manager honours its idle timeout. A report is a view error that names an idle timeout:

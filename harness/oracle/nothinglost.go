@@ -5,9 +5,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/format"
-	"github.com/stormwatch/stormwatch/harness/internal/rule"
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/format"
 )
 
 // NothingLost requires that a view shows what was committed, and nothing else:

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/format"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/format"
 )
 
 // Promises checks etcd and the harness, not the manager: what the manager's watches received was ordered, unique, atomic and complete

@@ -1,6 +1,6 @@
 package oracle
 
-import "github.com/stormwatch/stormwatch/harness/internal/trouble"
+import "github.com/stormwatch/stormwatch/harness/internal/model/trouble"
 
 type (
 	span  = trouble.Span

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/trouble"
+	"github.com/stormwatch/stormwatch/harness/internal/model/trouble"
 )
 
 // starvation returns how long the control client has been unable to read, although the faults leave a quorum and spare a member that had

@@ -3,7 +3,7 @@ package oracle
 import (
 	"testing"
 
-	"github.com/stormwatch/stormwatch/harness/internal/evidence"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/evidence"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 

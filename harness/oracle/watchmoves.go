@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/format"
-	"github.com/stormwatch/stormwatch/harness/internal/trouble"
+	"github.com/stormwatch/stormwatch/harness/internal/model/trouble"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/format"
 )
 
 // needlessMoves returns a violation for each time a manager left a member that was no worse than a little slow, see

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/command"
-	"github.com/stormwatch/stormwatch/harness/internal/rule"
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/command"
 )
 
 // maxObjectFlags limits how many --any-replica flags the evidence suggests.

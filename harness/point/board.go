@@ -12,7 +12,7 @@ import (
 
 	"github.com/pingcap/failpoint"
 
-	"github.com/stormwatch/stormwatch/harness/internal/hooks"
+	"github.com/stormwatch/stormwatch/harness/internal/model/hooks"
 )
 
 // Board switches the fault points of one world on and off in failpoint's registry, and blocks the code that a point delays or

@@ -9,7 +9,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 
-	requests "github.com/stormwatch/stormwatch/harness/internal/request"
+	requests "github.com/stormwatch/stormwatch/harness/internal/model/request"
 )
 
 // Methods returns etcd's unary gRPC methods, sorted: "Range", "Put", "Txn", "LeaseGrant" and so on. No two services have methods of the

@@ -11,9 +11,9 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/certs"
 	"github.com/stormwatch/stormwatch/harness/engine"
-	"github.com/stormwatch/stormwatch/harness/internal/binaries"
-	"github.com/stormwatch/stormwatch/harness/internal/members"
-	"github.com/stormwatch/stormwatch/harness/internal/sockets"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/binaries"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/members"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/sockets"
 	"github.com/stormwatch/stormwatch/harness/point"
 )
 

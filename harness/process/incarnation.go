@@ -25,14 +25,14 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/stormwatch/stormwatch/harness/engine"
-	"github.com/stormwatch/stormwatch/harness/internal/disk"
-	"github.com/stormwatch/stormwatch/harness/internal/members"
-	"github.com/stormwatch/stormwatch/harness/internal/proxy"
-	"github.com/stormwatch/stormwatch/harness/internal/run"
-	"github.com/stormwatch/stormwatch/harness/internal/sockets"
-	"github.com/stormwatch/stormwatch/harness/internal/supervisor"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/members"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/proxy"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/sockets"
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 	"github.com/stormwatch/stormwatch/harness/point"
 	"github.com/stormwatch/stormwatch/harness/rpc"
+	"github.com/stormwatch/stormwatch/internal/disk"
+	"github.com/stormwatch/stormwatch/internal/supervisor"
 )
 
 // incarnation is a member from one start to the next stop.

@@ -12,9 +12,9 @@ import (
 	"sync/atomic"
 
 	"github.com/stormwatch/stormwatch/harness/engine"
-	"github.com/stormwatch/stormwatch/harness/internal/members"
-	"github.com/stormwatch/stormwatch/harness/internal/procs"
-	"github.com/stormwatch/stormwatch/harness/internal/sockets"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/members"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/sockets"
+	"github.com/stormwatch/stormwatch/internal/procs"
 )
 
 // member is a process of etcd, running or not, and the proxies in front of it, which stay open while it is down.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/engine"
-	"github.com/stormwatch/stormwatch/harness/internal/binaries"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/binaries"
 )
 
 // Engine starts clusters of processes.

@@ -25,7 +25,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/engine"
-	"github.com/stormwatch/stormwatch/harness/internal/binaries"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/binaries"
 	"github.com/stormwatch/stormwatch/harness/point"
 	"github.com/stormwatch/stormwatch/harness/process"
 	"github.com/stormwatch/stormwatch/harness/record"

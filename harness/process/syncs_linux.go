@@ -7,8 +7,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/disk"
 	"github.com/stormwatch/stormwatch/harness/point"
+	"github.com/stormwatch/stormwatch/internal/disk"
 )
 
 // syncHandler handles the intercepted syncs of a process. Each succeeds without touching the disk, unless a point delays, holds or fails

@@ -11,7 +11,7 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 
-	"github.com/stormwatch/stormwatch/harness/internal/logs"
+	"github.com/stormwatch/stormwatch/internal/logs"
 )
 
 // logTail forwards etcd's output to a logger, and keeps the lines that may explain why etcd exited.

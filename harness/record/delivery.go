@@ -6,9 +6,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/delivery"
-	"github.com/stormwatch/stormwatch/harness/internal/told"
-	"github.com/stormwatch/stormwatch/harness/internal/trouble"
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
+	"github.com/stormwatch/stormwatch/harness/internal/model/told"
+	"github.com/stormwatch/stormwatch/harness/internal/model/trouble"
 )
 
 // DeliveryLog returns what a cluster has delivered to the manager, or nil if its traffic was not seen.

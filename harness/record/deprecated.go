@@ -3,8 +3,8 @@ package record
 import (
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/delivery"
-	"github.com/stormwatch/stormwatch/harness/internal/told"
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
+	"github.com/stormwatch/stormwatch/harness/internal/model/told"
 )
 
 // Deprecated: use [Said], [TargetChange] and [Record.SaidAt].

@@ -5,7 +5,7 @@ import (
 	"sort"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/trouble"
+	"github.com/stormwatch/stormwatch/harness/internal/model/trouble"
 )
 
 // Limit is how stale a tenure's view may be at the instants after From, up to and including To.

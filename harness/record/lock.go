@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/delivery"
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 )
 
 // Work is a sign that a program acted as the holder of its lock, at some instant from From to To: a line of its output that is the holder's

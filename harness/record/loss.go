@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/trouble"
+	"github.com/stormwatch/stormwatch/harness/internal/model/trouble"
 )
 
 // Loss is a period in which a cluster could not serve the manager.

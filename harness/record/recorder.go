@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/bound"
-	"github.com/stormwatch/stormwatch/harness/internal/told"
+	"github.com/stormwatch/stormwatch/harness/internal/model/told"
 )
 
 // Recorder fills the Record of one manager while a world runs. It is safe for concurrent use, and its methods return at once.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/trouble"
+	"github.com/stormwatch/stormwatch/harness/internal/model/trouble"
 )
 
 // Recovered is how long a cluster's view took to recover from one change of one fault.

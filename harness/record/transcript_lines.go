@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/format"
+	"github.com/stormwatch/stormwatch/internal/format"
 )
 
 // line is one event of a transcript.

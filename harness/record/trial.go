@@ -3,7 +3,7 @@ package record
 import (
 	"slices"
 
-	"github.com/stormwatch/stormwatch/harness/internal/trial"
+	"github.com/stormwatch/stormwatch/harness/internal/model/trial"
 )
 
 // StartTrial records that the run is a trial, or one of the healthy runs before it.

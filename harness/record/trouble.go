@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/trouble"
+	"github.com/stormwatch/stormwatch/harness/internal/model/trouble"
 )
 
 // FaultsOn returns the faults on a cluster that concern the manager. Faults aimed at another manager's connections do not. A fault on the

@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/stormwatch/stormwatch/harness/internal/atomicfile"
+	"github.com/stormwatch/stormwatch/internal/atomicfile"
 )
 
 // testedGoVersion is the Go version, including patch releases, that is known to replay seeds. Other versions are accepted if every edit

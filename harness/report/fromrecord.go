@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/format"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/format"
 )
 
 // NewRun converts a result to its stored form. schedule is the text of its schedule, empty for a scenario.

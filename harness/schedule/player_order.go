@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/kinds"
+	"github.com/stormwatch/stormwatch/harness/internal/model/kinds"
 )
 
 // rebuilds are the faults that change a cluster's members or their data. Another fault would make their outcome unpredictable.

@@ -6,11 +6,11 @@ import (
 	"slices"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/format"
-	"github.com/stormwatch/stormwatch/harness/internal/known"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/known"
 	"github.com/stormwatch/stormwatch/harness/oracle"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/schedule"
+	"github.com/stormwatch/stormwatch/internal/format"
 )
 
 // Version is the format version of a soak's lines, parameters and summary. It increases with every change that readers must know about.

@@ -5,7 +5,7 @@ import (
 	"io"
 	"strings"
 
-	"github.com/stormwatch/stormwatch/harness/internal/format"
+	"github.com/stormwatch/stormwatch/internal/format"
 )
 
 // Markdown prints the summary as Markdown, for the summary of a job. Write errors are ignored, as by Print.

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/atomicfile"
-	"github.com/stormwatch/stormwatch/harness/internal/command"
+	"github.com/stormwatch/stormwatch/internal/atomicfile"
+	"github.com/stormwatch/stormwatch/internal/command"
 )
 
 // Params determine which runs a soak executes. They are saved in its directory.

@@ -23,10 +23,10 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/format"
-	"github.com/stormwatch/stormwatch/harness/internal/known"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/known"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/schedule"
+	"github.com/stormwatch/stormwatch/internal/format"
 )
 
 // Explanations is how many failures with the same check and problem a soak explains, starting with the first. More would mostly repeat the

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/stormwatch/stormwatch/harness/internal/rank"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 

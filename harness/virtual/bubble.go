@@ -14,10 +14,10 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/stormwatch/stormwatch/harness/inprocess"
-	"github.com/stormwatch/stormwatch/harness/internal/clientpoint"
-	"github.com/stormwatch/stormwatch/harness/internal/goroutine"
-	"github.com/stormwatch/stormwatch/harness/internal/hooks"
+	"github.com/stormwatch/stormwatch/harness/internal/client/clientpoint"
+	"github.com/stormwatch/stormwatch/harness/internal/model/hooks"
 	"github.com/stormwatch/stormwatch/harness/replay"
+	"github.com/stormwatch/stormwatch/internal/goroutine"
 )
 
 // gracePeriod is how long, in virtual time, goroutines may take to end after the body has returned. It is longer than any timeout that etcd

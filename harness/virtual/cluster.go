@@ -7,7 +7,7 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/types"
 
 	"github.com/stormwatch/stormwatch/harness/engine"
-	"github.com/stormwatch/stormwatch/harness/internal/members"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/members"
 )
 
 // cluster is a running cluster: its members and the network between them.

@@ -13,7 +13,7 @@ import (
 	"google.golang.org/grpc"
 	grpckeepalive "google.golang.org/grpc/keepalive"
 
-	"github.com/stormwatch/stormwatch/harness/internal/members"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/members"
 )
 
 // quota is how large, in bytes, a member's database may grow: half of etcd's default. It also limits how much address space bbolt maps

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/members"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/members"
 	"github.com/stormwatch/stormwatch/harness/link"
 	"github.com/stormwatch/stormwatch/harness/point"
 )

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/stormwatch/stormwatch/harness/internal/goroutine"
+	"github.com/stormwatch/stormwatch/internal/goroutine"
 )
 
 // goroutines lists the bubble's goroutines that match a predicate.

@@ -26,7 +26,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/engine"
 	"github.com/stormwatch/stormwatch/harness/inprocess"
-	"github.com/stormwatch/stormwatch/harness/internal/members"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/members"
 	"github.com/stormwatch/stormwatch/harness/point"
 	"github.com/stormwatch/stormwatch/harness/rpc"
 )

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/goroutine"
+	"github.com/stormwatch/stormwatch/internal/goroutine"
 )
 
 // busyLoopLimit is how much CPU time a manager may use at one virtual instant before that counts as an endless loop.

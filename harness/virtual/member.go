@@ -12,7 +12,7 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/wal"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/stormwatch/stormwatch/harness/internal/members"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/members"
 	"github.com/stormwatch/stormwatch/harness/link"
 	"github.com/stormwatch/stormwatch/harness/point"
 )

@@ -11,9 +11,9 @@ import (
 
 	"google.golang.org/grpc"
 
-	"github.com/stormwatch/stormwatch/harness/internal/goroutine"
-	"github.com/stormwatch/stormwatch/harness/internal/hooks"
+	"github.com/stormwatch/stormwatch/harness/internal/model/hooks"
 	"github.com/stormwatch/stormwatch/harness/wire"
+	"github.com/stormwatch/stormwatch/internal/goroutine"
 )
 
 // network connects the clients that were given only endpoints. It does what the dial options of their target would have done: the address

@@ -4,7 +4,7 @@ import (
 	"path"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/delivery"
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 

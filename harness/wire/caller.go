@@ -9,9 +9,9 @@ import (
 
 	"google.golang.org/grpc/peer"
 
-	"github.com/stormwatch/stormwatch/harness/internal/delivery"
-	"github.com/stormwatch/stormwatch/harness/internal/procs"
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/procs"
 )
 
 // caller is the client that makes a call. The calls of a program are recorded at a proxy, on the member's side of the faulty links, so

@@ -6,7 +6,7 @@ import (
 	"net"
 	"sync"
 
-	"github.com/stormwatch/stormwatch/harness/internal/delivery"
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 

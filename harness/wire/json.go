@@ -17,9 +17,9 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/stormwatch/stormwatch/harness/internal/delivery"
-	"github.com/stormwatch/stormwatch/harness/internal/format"
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/format"
 )
 
 // Request records a request to the JSON API, and tells the member which manager makes it: etcd's gateway turns the header into metadata.

@@ -9,7 +9,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 
-	"github.com/stormwatch/stormwatch/harness/internal/delivery"
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 

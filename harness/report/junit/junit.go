@@ -17,7 +17,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/rank"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/report"
 )

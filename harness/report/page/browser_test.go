@@ -13,11 +13,11 @@ import (
 	"github.com/chromedp/chromedp"
 	"github.com/stretchr/testify/require"
 
-	"github.com/stormwatch/stormwatch/harness/internal/browser"
 	"github.com/stormwatch/stormwatch/harness/report"
 	"github.com/stormwatch/stormwatch/harness/report/page"
 	"github.com/stormwatch/stormwatch/harness/report/page/internal/sample"
 	"github.com/stormwatch/stormwatch/harness/report/page/lanes"
+	"github.com/stormwatch/stormwatch/internal/browser"
 )
 
 // open writes the page of runs into a file and opens it. When the test ends, the browser must have had nothing to complain about.

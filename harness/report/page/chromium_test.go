@@ -10,12 +10,12 @@ import (
 	"github.com/chromedp/chromedp/kb"
 	"github.com/stretchr/testify/require"
 
-	"github.com/stormwatch/stormwatch/harness/internal/browser"
-	"github.com/stormwatch/stormwatch/harness/internal/rule"
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/report"
 	"github.com/stormwatch/stormwatch/harness/report/page"
 	"github.com/stormwatch/stormwatch/harness/report/page/internal/sample"
+	"github.com/stormwatch/stormwatch/internal/browser"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/stormwatch/stormwatch/harness/internal/diagnosis"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/diagnosis"
 )
 
 // fix is a section with the full text of a fix. The reader of a page may not have Stormwatch, so the page cannot refer to its commands.

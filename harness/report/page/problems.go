@@ -4,8 +4,8 @@ import (
 	"reflect"
 	"slices"
 
-	"github.com/stormwatch/stormwatch/harness/internal/diagnosis"
-	"github.com/stormwatch/stormwatch/harness/internal/rank"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/diagnosis"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/report"
 )

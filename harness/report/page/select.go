@@ -5,11 +5,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/stormwatch/stormwatch/harness/internal/format"
-	"github.com/stormwatch/stormwatch/harness/internal/rank"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/report"
 	"github.com/stormwatch/stormwatch/harness/report/page/lanes"
+	"github.com/stormwatch/stormwatch/internal/format"
 )
 
 // selectRuns returns up to most runs for a page. It prefers runs that failed or were not judged, then runs that have a record.

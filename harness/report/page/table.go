@@ -5,10 +5,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/stormwatch/stormwatch/harness/internal/format"
-	"github.com/stormwatch/stormwatch/harness/internal/rank"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/report"
+	"github.com/stormwatch/stormwatch/internal/format"
 )
 
 // causeGroup is a group of runs with the same cause: what happened, and a row for each run.

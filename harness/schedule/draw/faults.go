@@ -8,7 +8,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/fault"
-	"github.com/stormwatch/stormwatch/harness/internal/kinds"
+	"github.com/stormwatch/stormwatch/harness/internal/model/kinds"
 	"github.com/stormwatch/stormwatch/harness/schedule"
 )
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/kinds"
+	"github.com/stormwatch/stormwatch/harness/internal/model/kinds"
 	"github.com/stormwatch/stormwatch/harness/schedule"
 )
 

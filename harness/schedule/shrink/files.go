@@ -13,8 +13,8 @@ import (
 	"text/template"
 	"unicode"
 
-	"github.com/stormwatch/stormwatch/harness/internal/atomicfile"
 	"github.com/stormwatch/stormwatch/harness/schedule"
+	"github.com/stormwatch/stormwatch/internal/atomicfile"
 )
 
 // annotate adds the run and the comments that the shrunk schedule needs as a standalone file.

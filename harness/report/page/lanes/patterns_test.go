@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/stormwatch/stormwatch/harness/internal/kinds"
+	"github.com/stormwatch/stormwatch/harness/internal/model/kinds"
 )
 
 func TestPatternsMatchFaultWords(t *testing.T) {

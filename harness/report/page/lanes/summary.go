@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/stormwatch/stormwatch/harness/internal/format"
-	"github.com/stormwatch/stormwatch/harness/internal/rank"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/report"
+	"github.com/stormwatch/stormwatch/internal/format"
 )
 
 // Title names a run: its scenario, its engine and its manager.

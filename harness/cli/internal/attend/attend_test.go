@@ -1,0 +1,353 @@
+package attend_test
+
+import (
+	"context"
+	"crypto/tls"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/cli/internal/attend"
+	"github.com/stormwatch/stormwatch/harness/fault"
+	"github.com/stormwatch/stormwatch/harness/internal/counters"
+	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/testutil"
+)
+
+func TestVerdictsUnderExternalFaults(t *testing.T) {
+	testutil.SkipIfShort(t)
+	// Silence is sampled once a second, so each end may be off by that much. A read also times out just as the next one is due, and Go's
+	// scheduler decides whether that one is sent.
+	const silentForAMinute = `\S+ was silent for (5[89]|1m[0-2])s`
+	for name, test := range map[string]struct {
+		hurt     func(w *harness.World, alpha *harness.Cluster)
+		fails    bool // whether a program that trusts its watch fails
+		wantText string
+		tried    string
+	}{
+		"nothing": {
+			tried: "^no member was silent or behind for more than 2s$",
+			hurt:  func(w *harness.World, _ *harness.Cluster) { w.Sleep(10 * time.Minute) },
+		},
+		"the leader's disk": {
+			fails: true, wantText: ".alpha answers again", tried: "^" + silentForAMinute + "$",
+			hurt: func(w *harness.World, alpha *harness.Cluster) {
+				hang := w.Inject(fault.HangDisk(alpha.Leader()))
+				w.Sleep(time.Minute)
+				hang.Heal()
+			},
+		},
+		"the disk of each member": {
+			fails: true, tried: "^each member was in trouble: (" + silentForAMinute + "(, )?){3}$",
+			hurt: func(w *harness.World, alpha *harness.Cluster) {
+				for _, m := range alpha.Members() {
+					hang := w.Inject(fault.HangDisk(m))
+					w.Sleep(time.Minute)
+					hang.Heal()
+					w.Sleep(30 * time.Second)
+				}
+			},
+		},
+		"late updates": {fails: true, tried: `^\S+ was behind for 1m\d+s$`, hurt: func(w *harness.World, alpha *harness.Cluster) {
+			late := w.Inject(fault.DelayWatch(alpha.Leader(), 30*time.Second))
+			w.Sleep(time.Minute)
+			late.Heal()
+		}},
+		"each member restarts": {hurt: func(w *harness.World, alpha *harness.Cluster) {
+			for range 3 {
+				w.Inject(fault.RollingRestart(alpha)).Heal()
+				w.Sleep(time.Minute)
+			}
+		}},
+		"a restore from a backup": {
+			fails: true, wantText: "the cluster was restored: its revision fell from",
+			hurt: func(w *harness.World, alpha *harness.Cluster) {
+				w.Inject(fault.Backup(alpha))
+				w.Sleep(time.Minute)
+				w.Inject(fault.Restore(alpha))
+				w.Sleep(time.Minute)
+			},
+		},
+		"a lost quorum": {tried: `^no member answered for (4m5[89]|5m\d+)s`, hurt: func(w *harness.World, alpha *harness.Cluster) {
+			lost := w.Inject(fault.LoseQuorum(alpha))
+			w.Sleep(5 * time.Minute)
+			lost.Heal()
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			body := func(w *harness.World) {
+				alpha := w.Cluster("alpha")
+				w.StartManager(harness.WatchOn(alpha.Leader()))
+				test.hurt(w, alpha)
+				w.Sleep(30 * time.Second)
+			}
+			naive, good := runSession(t, watchingProgram, nil, body), runSession(t, pollingProgram, nil, body)
+			require.NoError(t, firstError(naive, good))
+			require.Empty(t, good.failed(), "%v", good.results)
+			if test.fails {
+				require.Equal(t, []string{"freshness"}, naive.failed())
+			} else {
+				require.Empty(t, naive.failed(), "%v", naive.results)
+			}
+			require.Contains(t, strings.Join(good.reports, "\n"), test.wantText)
+			for _, v := range good.results[0].Verdicts {
+				if v.Oracle == "load" {
+					require.Regexp(t, test.tried, v.Evidence)
+				}
+			}
+		})
+	}
+}
+
+// probeKey is the key that attendances write.
+const probeKey = counters.Prefix + "probe"
+
+// A member answers no login while it applies nothing.
+func TestWriterSurvivesHungMemberAndCleansUp(t *testing.T) {
+	testutil.SkipIfShort(t)
+	written := func(o *attend.Options) { o.Write = probeKey + "={n}" }
+	s := runSessionOn(t, harness.Spec{Name: "alpha", Members: 3, Auth: true}, pollingProgram, written, func(w *harness.World) {
+		w.StartManager()
+		hang := w.Inject(fault.HangApply(w.Cluster("alpha").Followers()[0]))
+		w.Sleep(5 * time.Minute)
+		hang.Heal()
+		w.Sleep(10 * time.Second)
+	})
+	require.NoError(t, s.err)
+	n := 0
+	for _, c := range s.results[0].Record.Commits {
+		if c.Subject.Name == probeKey {
+			n++
+		}
+	}
+	require.Greater(t, n, 200)
+	require.Empty(t, s.leftover.Kvs)
+}
+
+func TestWriterKeepsExistingKey(t *testing.T) {
+	testutil.SkipIfShort(t)
+	theirs := func(o *attend.Options) {
+		var first sync.Once
+		right := o.Config
+		o.Write, o.Config = probeKey+"={n}", func() (clientv3.Config, error) {
+			c, err := right()
+			first.Do(func() {
+				client, _ := clientv3.New(c)
+				defer client.Close()
+				_, _ = client.Put(context.Background(), probeKey, "theirs")
+			})
+			return c, err
+		}
+	}
+	s := runSession(t, pollingProgram, theirs, func(w *harness.World) {
+		w.StartManager()
+		w.Sleep(10 * time.Minute)
+	})
+	require.NoError(t, s.err)
+	require.Len(t, s.leftover.Kvs, 1)
+	require.NotEqual(t, "theirs", string(s.leftover.Kvs[0].Value))
+	require.Zero(t, s.leftover.Kvs[0].Lease)
+}
+
+// Each member that comes or goes is a change, but a view gets no extra time for it.
+func TestStaleViewFailsDuringMemberRestarts(t *testing.T) {
+	testutil.SkipIfShort(t)
+	stuck := func(ctx context.Context, target harness.Target, report func(map[string]any)) {
+		began, old := time.Now(), map[string]any{}
+		pollingProgram(ctx, target, func(view map[string]any) {
+			if since := time.Since(began); since < 10*time.Second || since > 50*time.Second {
+				old = view
+			}
+			report(old)
+		})
+	}
+	s := runSession(t, stuck, nil, func(w *harness.World) {
+		w.StartManager()
+		for i := range 6 {
+			away := w.Inject(fault.Kill(w.Cluster("alpha").Members()[i%3]))
+			w.Sleep(5 * time.Second)
+			away.Heal()
+			w.Sleep(5 * time.Second)
+		}
+	})
+	require.NoError(t, s.err)
+	require.Equal(t, []string{"freshness"}, s.failed())
+}
+
+func TestUnreachableEndpointIsReported(t *testing.T) {
+	testutil.SkipIfShort(t)
+	mistyped := func(o *attend.Options) {
+		right := o.Config
+		o.Config = func() (clientv3.Config, error) {
+			c, err := right()
+			c.Endpoints = append(slices.Clone(c.Endpoints), "http://nobody:2379")
+			return c, err
+		}
+	}
+	s := runSession(t, pollingProgram, mistyped, func(w *harness.World) {
+		w.StartManager()
+		w.Sleep(time.Minute)
+	})
+	require.Empty(t, s.failed(), "%v", s.results)
+	require.Contains(t, strings.Join(s.reports, "\n"), "one endpoint has not answered yet: nobody: ")
+}
+
+// etcd 3.6.9 tells only administrators who leads.
+func TestDeniedStatusIsReportedOnce(t *testing.T) {
+	testutil.SkipIfShort(t)
+	refuses := func(
+		ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption,
+	) error {
+		if method == pb.Maintenance_Status_FullMethodName {
+			return rpctypes.ErrGRPCPermissionDenied
+		}
+		return invoke(ctx, method, req, reply, conn, opts...)
+	}
+	s := runSession(t, pollingProgram, func(o *attend.Options) {
+		right := o.Config
+		o.Config = func() (clientv3.Config, error) {
+			c, err := right()
+			c.DialOptions = append(slices.Clone(c.DialOptions), grpc.WithChainUnaryInterceptor(refuses))
+			return c, err
+		}
+	}, func(w *harness.World) {
+		w.StartManager()
+		w.Sleep(time.Minute)
+	})
+	require.NoError(t, s.err)
+	const why = "this version of etcd tells only administrators which member leads"
+	require.Equal(t, 1, strings.Count(strings.Join(s.reports, "\n"), why), s.reports)
+	require.Equal(t, record.Passed, s.results[0].Outcome)
+	require.Contains(t, s.results[0].Record.Notes[0].Text, why)
+}
+
+func TestDiscoverFindsUnlistedMembers(t *testing.T) {
+	testutil.SkipIfShort(t)
+	one := func(o *attend.Options) {
+		all := o.Config
+		o.Discover, o.Config = true, func() (clientv3.Config, error) {
+			c, err := all()
+			c.Endpoints = c.Endpoints[:1]
+			return c, err
+		}
+	}
+	s := runSession(t, pollingProgram, one, func(w *harness.World) {
+		w.StartManager()
+		w.Inject(fault.AddMember(w.Cluster("alpha")))
+		w.Sleep(2 * time.Minute)
+	})
+	require.NoError(t, s.err)
+	require.Len(t, s.results[0].Record.Clusters[0].Members, 4)
+}
+
+// withWrongTLS reaches no member for three minutes, because only the monitor's certificates are wrong. The program keeps working meanwhile.
+func withWrongTLS(o *attend.Options) {
+	began, right, other := time.Now(), o.Config, &tls.Config{MinVersion: tls.VersionTLS12}
+	o.Config = func() (clientv3.Config, error) {
+		c, err := right()
+		if since := time.Since(began); since > time.Minute && since < 4*time.Minute {
+			c.TLS, c.Endpoints = other, slices.Clone(c.Endpoints)
+			for i, e := range c.Endpoints {
+				c.Endpoints[i] = strings.Replace(e, "http:", "https:", 1)
+			}
+		}
+		return c, err
+	}
+}
+
+func TestNoFailureWhileNoMemberAnswers(t *testing.T) {
+	testutil.SkipIfShort(t)
+	for name, rest := range map[string]func(w *harness.World, alpha *harness.Cluster){
+		"to the end": func(*harness.World, *harness.Cluster) {},
+		"and what was written is compacted": func(w *harness.World, alpha *harness.Cluster) {
+			w.Inject(fault.Compact(alpha))
+			w.Sleep(2 * time.Minute)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			body := func(w *harness.World) {
+				w.StartManager()
+				w.Sleep(3 * time.Minute)
+				rest(w, w.Cluster("alpha"))
+			}
+			s := runSession(t, pollingProgram, withWrongTLS, body)
+			require.NoError(t, s.err)
+			require.Empty(t, s.failed(), "%v", s.results)
+			require.Contains(t, strings.Join(s.reports, "\n"), "no member answers")
+			for _, after := range []time.Duration{time.Minute + 2*time.Second, 2 * time.Minute} {
+				late := func(ctx context.Context, target harness.Target, report func(map[string]any)) {
+					client, _ := clientv3.New(target.Config())
+					defer client.Close()
+					began := time.Now()
+					pollingProgram(ctx, target, func(view map[string]any) {
+						if time.Since(began) > after {
+							_, _ = client.Put(ctx, "/election/one", "me")
+							view["owns"] = []string{"leader"}
+						}
+						report(view)
+					})
+				}
+				s = runSession(t, late, func(o *attend.Options) { withLock(o); withWrongTLS(o) }, body)
+				require.NoError(t, s.err)
+				require.Empty(t, s.failed(), "%v", s.results)
+			}
+		})
+	}
+}
+
+// owner owns something, and renews its lease or not.
+func owner(renews bool) func(context.Context, harness.Target, func(map[string]any)) {
+	return func(ctx context.Context, target harness.Target, report func(map[string]any)) {
+		client, _ := clientv3.New(target.Config())
+		defer client.Close()
+		lease, err := client.Grant(ctx, 5)
+		if err == nil {
+			_, err = client.Put(ctx, "/election/one", "me", clientv3.WithLease(lease.ID))
+		}
+		if err != nil {
+			return
+		}
+		report(map[string]any{"owns": []string{"leader"}})
+		if renews {
+			renewals, _ := client.KeepAlive(ctx, lease.ID)
+			for range renewals { // until they end
+			}
+		}
+		<-ctx.Done()
+	}
+}
+
+func withLock(o *attend.Options) {
+	o.ViewPrefixes, o.Locks = nil, []harness.Lock{{Subject: harness.Subject{Name: "leader"}, Prefix: "/election/"}}
+}
+
+// An owner that never renews its lease keeps claiming what it has lost.
+func TestOwnerWithoutKeyFailsOnExternalCluster(t *testing.T) {
+	testutil.SkipIfShort(t)
+	body := func(w *harness.World) {
+		w.StartManager()
+		w.Sleep(time.Minute)
+	}
+	require.Equal(t, []string{"one owner"}, runSession(t, owner(false), withLock, body).failed())
+	good := runSession(t, owner(true), withLock, body)
+	require.Empty(t, good.failed(), "%v", good.results)
+	require.Equal(t, record.Passed, good.results[0].Outcome)
+}
+
+func firstError(all ...*sessionOutput) error {
+	for _, s := range all {
+		if s.err != nil {
+			return s.err
+		}
+	}
+	return nil
+}

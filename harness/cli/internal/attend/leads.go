@@ -1,0 +1,115 @@
+package attend
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/stormwatch/stormwatch/harness/internal/client/observe"
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+)
+
+// awaitLeader blocks until a program's Leads has succeeded, so that a wrong command or prefix is not taken for a vacant lock.
+func (sess *Session) awaitLeader(ctx context.Context) error {
+	if sess.Programs[0].Leads == "" {
+		return nil
+	}
+	var failures []error
+	var leads, broken bool
+	waiting, cancel := context.WithTimeout(ctx, startTimeout)
+	defer cancel()
+	_ = run.PollUntil(waiting, 100*time.Millisecond, func() bool {
+		failures = nil
+		for i, p := range sess.programs {
+			ended, cannotRun, failure := p.LastLeads()
+			if !ended {
+				return false
+			}
+			if leads, broken = leads || failure == "", broken || cannotRun; failure != "" {
+				failures = append(failures, fmt.Errorf("--leads of program %d: %s", i+1, failure))
+			}
+		}
+		return broken || leads && sess.hasHolder()
+	})
+	switch {
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
+	case broken:
+		return errors.Join(failures...)
+	case !leads:
+		return fmt.Errorf("no program has led within %v; give one --leads for each instance\n%w", startTimeout, errors.Join(failures...))
+	case !sess.hasHolder():
+		return fmt.Errorf("a program leads, but there is no key under %s: check the prefix of --owns", sess.Locks[0].Prefix)
+	}
+	return nil
+}
+
+func (sess *Session) hasHolder() bool {
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	return sess.holder().Key != ""
+}
+
+// holder returns a claim with the oldest key of the lock. Its key is empty if there is none. The caller holds sess.mu.
+func (sess *Session) holder() observe.Claim {
+	lock := sess.Locks[0]
+	claim, oldest := observe.Claim{Thing: lock.Subject}, int64(0)
+	for key, e := range sess.state.keys {
+		if strings.HasPrefix(key, lock.Prefix) && (claim.Key == "" || e.created < oldest) {
+			claim.Key, claim.Lease, oldest = key, clientv3.LeaseID(e.lease), e.created
+		}
+	}
+	return claim
+}
+
+// claimsFunc returns the function that says what a program owns. A command does not name its key, so its claim rests on the key that held
+// the lock when it began.
+func (sess *Session) claimsFunc(index int) func(string) ([]observe.Claim, time.Duration) {
+	p := sess.programs[index]
+	if p.Exec.Leads == "" {
+		return p.Claims
+	}
+	var choice keyChoice
+	return func(cluster string) ([]observe.Claim, time.Duration) {
+		claims, silent := p.Claims(cluster)
+		if len(claims) == 0 {
+			choice = keyChoice{}
+			return nil, silent
+		}
+		alone := true
+		for _, other := range sess.programs {
+			if its, _ := other.Claims(cluster); other != p && len(its) > 0 {
+				alone = false
+			}
+		}
+		sess.mu.Lock()
+		defer sess.mu.Unlock()
+		if claim := choice.next(sess.holder(), alone); claim.Key != "" {
+			claims[0] = claim
+		}
+		return claims, silent
+	}
+}
+
+// keyChoice chooses the key on which an unbroken claim rests.
+type keyChoice struct {
+	claim   observe.Claim
+	samples int // for how many looks another key has held the lock, without another program claiming it
+}
+
+// next returns the claim, given the lock's current holder, and whether no other program leads. A program can lose its key and take the lock
+// again between two runs of its command, so a new key that no other program claims soon is its own.
+func (k *keyChoice) next(holder observe.Claim, alone bool) observe.Claim {
+	const patience = 3 // the new holder's command needs time to answer
+	if k.samples++; holder.Key == "" || holder == k.claim || !alone {
+		k.samples = 0
+	}
+	if k.claim.Key == "" && alone || k.samples > patience {
+		k.claim = holder
+	}
+	return k.claim
+}

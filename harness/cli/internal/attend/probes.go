@@ -1,0 +1,76 @@
+package attend
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// monitor is the [program.Monitor] of one program. It keeps only counts, and forwards each probe to the windows. sess.mu guards it.
+type monitor struct {
+	session        *Session
+	index          int
+	probes, failed int
+	last           record.Probe
+}
+
+// hasSucceeded reports whether a probe has ever succeeded.
+func (m *monitor) hasSucceeded() bool { return m.probes > m.failed }
+
+// Probe forwards a probe to each window in which it began.
+func (m *monitor) Probe(p record.Probe) {
+	a := m.session
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if m.probes, m.last = m.probes+1, p; p.Error != "" {
+		m.failed++
+	}
+	a.eachWindow(func(w *window) {
+		one, shift := p, a.Now()-w.run.Elapsed()
+		if one.From, one.To = p.From-shift, p.To-shift; one.From >= 0 {
+			w.managers[m.index].Probe(one)
+			w.events++
+		}
+	})
+}
+
+// Written returns how often the key has been written at most, and whether it has been deleted since.
+func (m *monitor) Written(t cluster.Template) (writes int, deleted bool) {
+	a := m.session
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	_, exists := a.state.keys[t.Key]
+	return int(a.writes.Load()), !exists && m.hasSucceeded() // before the first answer, the key may not have been written yet
+}
+
+// awaitProbes blocks until the probe of each program has succeeded. If the programs have a lock, one is enough, since the probe of a
+// standby may always fail.
+func (sess *Session) awaitProbes(ctx context.Context) error {
+	var failures []error
+	waiting, cancel := context.WithTimeout(ctx, startTimeout)
+	defer cancel()
+	if run.PollUntil(waiting, 100*time.Millisecond, func() bool {
+		sess.mu.Lock()
+		defer sess.mu.Unlock()
+		failures = nil
+		for i, m := range sess.monitors {
+			if sess.Programs[i].Probe != "" && !m.hasSucceeded() {
+				failures = append(failures, fmt.Errorf("the probe of program %d has not succeeded within %v: %s", i+1, startTimeout,
+					m.last.Error))
+			}
+		}
+		return len(failures) == 0 || len(sess.Locks) > 0 && slices.ContainsFunc(sess.monitors, (*monitor).hasSucceeded)
+	}) == nil {
+		return nil
+	}
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	return errors.Join(failures...)
+}

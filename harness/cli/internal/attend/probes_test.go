@@ -1,0 +1,110 @@
+package attend
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/harness/bound"
+	"github.com/stormwatch/stormwatch/harness/internal/client/observe"
+	"github.com/stormwatch/stormwatch/harness/internal/client/program"
+	"github.com/stormwatch/stormwatch/harness/oracle"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// runProbedSession runs a session in which the second of two programs has a probe. fails and unread say when that fails, and when etcd does
+// not answer. It returns the records of the windows.
+func runProbedSession(t *testing.T, length time.Duration, fails, unread func(at time.Duration) bool) (a *Session, all []*record.Record) {
+	synctest.Test(t, func(*testing.T) {
+		a = New(Options{
+			Cluster: "etcd", Programs: []program.Exec{{}, {Probe: "true"}}, Timing: bound.Outside(), Window: 5 * time.Minute,
+			Report: func(string) {}, Judge: func(_ time.Time, r *record.Record, _ bool) { all = append(all, r) },
+		})
+		a.programs, a.unresponsive = []*program.Program{{}, {}}, make([]bool, 2)
+		a.members.config.Endpoints = []string{"http://m1", "http://m2"}
+		close(a.state.loaded)
+		for !a.finished() {
+			<-time.After(time.Second / 2)
+			now := a.Now()
+			sight, probe := record.Sight{Cluster: "etcd", Member: "m1", Sent: now, Answered: now}, record.Probe{From: now, To: now}
+			if unread(now) {
+				sight.Answered = -1
+			}
+			if fails(now) {
+				probe.Error = "exit status 22"
+			}
+			if now%time.Second == 0 { // m2 is silent, and is read just after m1
+				a.Sight(sight)
+				a.Sight(record.Sight{Cluster: "etcd", Member: "m2", Sent: now - 900*time.Millisecond, Answered: -1})
+			}
+			a.monitors[1].Probe(probe)
+			over, _ := a.tick()
+			for _, w := range over {
+				w.judge(true)
+			}
+			if now == length {
+				a.close()
+			}
+		}
+	})
+	return a, all
+}
+
+func between(from, to time.Duration) func(time.Duration) bool {
+	return func(at time.Duration) bool { return from*time.Second <= at && at < to*time.Second }
+}
+
+func TestProbesMayFailBrieflyAfterUnseenFault(t *testing.T) {
+	never := between(0, 0)
+	for name, c := range map[string]struct {
+		fails, unread func(time.Duration) bool
+		want          record.Outcome
+	}{
+		"a short outage":      {between(30, 40), never, record.Passed},
+		"a long outage":       {between(30, 60), never, record.Failed},
+		"etcd cannot be read": {between(30, 60), between(30, 60), record.Passed},
+	} {
+		_, all := runProbedSession(t, 2*time.Minute, c.fails, c.unread)
+		v := oracle.JudgeBy(all[0], oracle.Availability{})[0]
+		require.Equal(t, c.want, v.Outcome, "%s: %v", name, v)
+	}
+}
+
+func TestOnlyProbeCountsOutliveWindow(t *testing.T) {
+	a, all := runProbedSession(t, 20*time.Minute, between(10, 15), between(0, 0))
+	require.Len(t, all, 4)
+	for _, r := range all {
+		require.InDelta(t, r.End.Seconds()*2, len(r.Others[0].Probes), 2)
+	}
+	require.Empty(t, a.base.Recorder.Until(0).Probes)
+
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(a)
+	families, err := registry.Gather()
+	require.NoError(t, err)
+	counters := map[string]float64{}
+	for _, f := range families {
+		counters[f.GetName()] = f.GetMetric()[0].GetCounter().GetValue()
+	}
+	require.InDelta(t, 10, counters["stormwatch_probes_failed_total"], 0)
+	require.InDelta(t, 2400, counters["stormwatch_probes_total"], 10)
+}
+
+func TestClaimMovesOnlyToUnclaimedKey(t *testing.T) {
+	first, second := observe.Claim{Key: "/lock", Lease: 1}, observe.Claim{Key: "/lock", Lease: 2}
+	for _, c := range []struct {
+		holder, want observe.Claim
+		alone        bool
+	}{{second, second, true}, {second, first, false}, {observe.Claim{}, first, true}} {
+		var k keyChoice
+		require.Equal(t, first, k.next(first, true))
+		require.Equal(t, first, k.next(c.holder, true), "the new holder may not have answered yet")
+		for range 5 {
+			k.next(c.holder, c.alone)
+		}
+		require.Equal(t, c.want, k.claim)
+	}
+}

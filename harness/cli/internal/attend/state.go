@@ -1,0 +1,305 @@
+package attend
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/model/views"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// keyKinds has the one kind of facts that is compared: keys.
+var keyKinds = []record.Kind{{Name: "key"}}
+
+func subject(key string) record.Subject { return record.Subject{Kind: keyKinds[0].Name, Name: key} }
+
+// clusterState is what the cluster holds under the prefixes. It is read once, then updated by whichever member's watch delivers first.
+// sess.mu guards all fields but salt.
+type clusterState struct {
+	salt       []byte
+	loaded     chan struct{} // closed when the keys were read
+	generation int           // how many times they were read; the watches restart each time
+	keys       map[string]entry
+	next       map[string]int64 // by prefix, the first revision not yet seen
+
+	cluster      uint64
+	revision     int64            // the highest that any member has shown
+	reads        []revisionSample // the latest, each with the revision that it showed
+	loading      bool
+	unknownSince time.Time      // up to when all writes were known, before the keys had to be reloaded
+	missed       revisionSample // seen by a read but not yet by a watch; zero: nothing
+}
+
+// entry is an existing key. Its value is kept in the form used in records.
+type entry struct {
+	value          string
+	lease, created int64
+}
+
+type revisionSample struct {
+	at         time.Time
+	revision   int64
+	generation int // clusterState.generation at the time
+}
+
+func newClusterState() clusterState {
+	salt := make([]byte, sha256.Size)
+	_, _ = rand.Read(salt) // never fails
+	return clusterState{salt: salt, loaded: make(chan struct{}), generation: 1}
+}
+
+// generation changes when the watches must restart.
+func (sess *Session) generation() int {
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	return sess.state.generation
+}
+
+func (sess *Session) highestRevision() revisionSample {
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	return revisionSample{time.Now(), sess.state.revision, sess.state.generation}
+}
+
+// handleHeader processes the response header of a quorum read, given what was known when it was sent. A lower revision or a different
+// cluster invalidates the known state.
+func (sess *Session) handleHeader(h *pb.ResponseHeader, before revisionSample, client *clientv3.Client) {
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	t := &sess.state
+	switch {
+	case before.generation != t.generation:
+		return // the answer predates the reload
+	case t.cluster != 0 && h.ClusterId != t.cluster:
+		sess.invalidate(fmt.Sprintf("another cluster answers, with the id %x instead of %x", h.ClusterId, t.cluster))
+	case h.Revision < before.revision:
+		sess.invalidate(fmt.Sprintf("the cluster was restored: its revision fell from %d to %d", before.revision, h.Revision))
+	case t.missed.revision > 0 && time.Since(t.missed.at) > sess.Within:
+		if missed := t.missed.revision; slices.ContainsFunc(sess.prefixes, func(p string) bool { return t.next[p] <= missed }) {
+			sess.invalidate(fmt.Sprintf("no watch has delivered revision %d, which a read has shown", missed))
+		}
+		t.missed = revisionSample{}
+	}
+	t.cluster, t.revision = h.ClusterId, max(t.revision, h.Revision)
+	if t.reads = append(t.reads, revisionSample{at: before.at, revision: h.Revision}); len(t.reads) > 100 {
+		t.reads = t.reads[50:]
+	}
+	select {
+	case <-t.loaded:
+	default:
+		if !t.loading {
+			t.loading = true
+			sess.tasks.Go(func() { sess.load(client) })
+		}
+	}
+}
+
+// invalidate discards the known state and starts over. The caller holds sess.mu.
+func (sess *Session) invalidate(why string) {
+	t := &sess.state
+	select {
+	case <-t.loaded:
+		t.loaded, t.unknownSince = make(chan struct{}), time.Now()
+		for _, next := range t.next {
+			if at := sess.earliestCommit(next); at.Before(t.unknownSince) {
+				t.unknownSince = at
+			}
+		}
+	default: // already starting over
+	}
+	t.generation++
+	t.cluster, t.revision, t.reads, t.missed = 0, 0, nil, revisionSample{}
+	sess.report(why)
+}
+
+// pageSize is how many keys one request reads.
+const pageSize = 1000
+
+// load reads all keys below the prefixes, at one revision.
+func (sess *Session) load(client *clientv3.Client) {
+	held, revision, err := sess.readKeys(client)
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	t := &sess.state
+	if t.loading = false; err != nil {
+		sess.tasks.Go(func() { sess.handleError("the keys", err) })
+		return // the next answer triggers a retry
+	}
+	t.keys, t.next = held, map[string]int64{}
+	for _, prefix := range sess.prefixes {
+		t.next[prefix] = revision + 1
+	}
+	sess.eachWindow(func(w *window) { w.recordRestore(revision) })
+	close(t.loaded)
+}
+
+func (sess *Session) readKeys(client *clientv3.Client) (held map[string]entry, revision int64, err error) {
+	held = map[string]entry{}
+	ctx, cancel := context.WithTimeout(client.Ctx(), startTimeout)
+	defer cancel()
+	for _, prefix := range sess.prefixes {
+		for from, more := prefix, true; more; {
+			end := clientv3.WithRange(clientv3.GetPrefixRangeEnd(prefix))
+			resp, err := client.Get(ctx, from, end, clientv3.WithLimit(pageSize), clientv3.WithRev(revision))
+			if err != nil {
+				return nil, 0, err
+			}
+			for _, kv := range resp.Kvs {
+				held[string(kv.Key)] = entry{sess.recordedValue(string(kv.Value)), kv.Lease, kv.CreateRevision}
+				from = string(kv.Key) + "\x00"
+			}
+			if more = resp.More; revision == 0 {
+				revision = resp.Header.Revision
+			}
+		}
+	}
+	return held, revision, nil
+}
+
+// resumeRevision returns the revision from which a watch of a prefix resumes. It blocks until that is known.
+func (sess *Session) resumeRevision(ctx context.Context, prefix string) int64 {
+	sess.mu.Lock()
+	known := sess.state.loaded
+	sess.mu.Unlock()
+	select {
+	case <-known:
+	case <-ctx.Done():
+		return 0
+	}
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	return sess.state.next[prefix]
+}
+
+// handleWatch processes a watch response, unless another watch delivered it first.
+func (sess *Session) handleWatch(member, prefix string, resp clientv3.WatchResponse) {
+	if err := resp.Err(); err != nil && resp.CompactRevision == 0 {
+		sess.handleError(member, err)
+		return
+	}
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	t := &sess.state
+	select {
+	case <-t.loaded:
+	default:
+		return
+	}
+	if resp.CompactRevision > t.next[prefix] {
+		sess.invalidate(fmt.Sprintf("updates under %s were compacted before they were received", prefix))
+		return
+	}
+	var commits []record.Commit // the updates of one transaction
+	for i, e := range resp.Events {
+		revision, key := e.Kv.ModRevision, string(e.Kv.Key)
+		if revision < t.next[prefix] {
+			continue
+		}
+		if e.Type == clientv3.EventTypeDelete {
+			delete(t.keys, key)
+		} else {
+			t.keys[key] = entry{sess.recordedValue(string(e.Kv.Value)), e.Kv.Lease, e.Kv.CreateRevision}
+		}
+		sess.eachWindow(func(w *window) { w.recordHolding(member, key, revision) })
+		if sess.isCompared(key) {
+			commits = append(commits, sess.commit(key, revision))
+		}
+		if i+1 == len(resp.Events) || resp.Events[i+1].Kv.ModRevision > revision {
+			sess.eachWindow(func(w *window) { w.commit(sess.earliestCommit(revision), commits) })
+			commits = nil
+		}
+	}
+	if n := len(resp.Events); n > 0 {
+		t.next[prefix] = max(t.next[prefix], resp.Events[n-1].Kv.ModRevision+1)
+		t.revision = max(t.revision, t.next[prefix]-1)
+	}
+}
+
+// commit returns the update that gave a key its current value.
+func (sess *Session) commit(key string, revision int64) record.Commit {
+	return record.Commit{Cluster: sess.Cluster, Subject: subject(key), Value: sess.state.keys[key].value, Revision: revision}
+}
+
+// earliestCommit returns the earliest time at which a revision can have been committed: when the last read that did not see it was sent.
+func (sess *Session) earliestCommit(revision int64) (at time.Time) {
+	for _, r := range sess.state.reads {
+		if r.revision < revision && r.at.After(at) {
+			at = r.at
+		}
+	}
+	return at
+}
+
+// checkMissedEvents asks the member for writes that the watches should have delivered, up to a revision. Zero means no limit.
+func (sess *Session) checkMissedEvents(ctx context.Context, kv pb.KVClient, upTo int64) {
+	complete := true
+	for _, prefix := range sess.prefixes {
+		sess.mu.Lock()
+		next := sess.state.next[prefix]
+		sess.mu.Unlock()
+		r, err := kv.Range(ctx, &pb.RangeRequest{
+			Key: []byte(prefix), RangeEnd: []byte(clientv3.GetPrefixRangeEnd(prefix)), MinModRevision: next, MaxModRevision: upTo,
+			KeysOnly: true, Limit: 1,
+		})
+		if complete = complete && err == nil && len(r.Kvs) == 0; err != nil || len(r.Kvs) == 0 {
+			continue
+		}
+		sess.mu.Lock()
+		if sess.state.missed.revision == 0 {
+			sess.state.missed = revisionSample{at: time.Now(), revision: r.Kvs[0].ModRevision}
+		}
+		sess.mu.Unlock()
+	}
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	if complete && sess.pendingRevision == upTo {
+		sess.pendingRevision = 0
+	}
+}
+
+// isCompared reports whether the programs should show a key.
+func (sess *Session) isCompared(key string) bool {
+	if sess.ProbeView {
+		return key == sess.ViewPrefixes[0]
+	}
+	return slices.ContainsFunc(sess.ViewPrefixes, func(prefix string) bool { return strings.HasPrefix(key, prefix) })
+}
+
+// facts returns the facts for the keys that a program shows.
+func (sess *Session) facts(keys map[string]string) cluster.Facts {
+	facts := cluster.Facts{}
+	for key, value := range keys {
+		if sess.isCompared(key) {
+			facts[subject(key)] = sess.recordedValue(value)
+		}
+	}
+	return facts
+}
+
+// replacementChars matches the U+FFFD that programs show for bytes that JSON cannot hold. Some show one per byte, others one per sequence.
+var replacementChars = regexp.MustCompile("\uFFFD+")
+
+// recordedValue returns a key's value as recorded. Values may be secrets, so by default this is a hash with a secret salt.
+func (sess *Session) recordedValue(text string) string {
+	if strings.ContainsRune(text, utf8.RuneError) { // also matches invalid UTF-8
+		text = replacementChars.ReplaceAllString(strings.ToValidUTF8(text, "\uFFFD"), "\uFFFD")
+	}
+	text = views.Normalize(text)
+	if sess.Values && text != "" {
+		return text
+	}
+	hash := sha256.Sum256(append(sess.state.salt[:sha256.Size:sha256.Size], text...))
+	return "#" + hex.EncodeToString(hash[:4])
+}

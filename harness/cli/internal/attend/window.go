@@ -1,0 +1,354 @@
+package attend
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/internal/client/observe"
+	"github.com/stormwatch/stormwatch/harness/internal/client/program"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// window is a part of a session that is judged separately, so that its record stays small. sess.mu guards it.
+type window struct {
+	session    *Session
+	run        *run.Run
+	began      time.Time
+	managers   []*record.Recorder
+	observers  []*observe.Observer // nil while a program does not answer
+	silent     map[string]func()   // keyed by members that do not answer the control client
+	endHolding map[string]func(member string, revision int64)
+	members    []string // the members in the record
+	events     int
+	ends       time.Time // when it is to end; zero: not yet
+}
+
+const (
+	// maxSilence is how long a program may be silent before it counts as away.
+	maxSilence = 5 * time.Second
+	// lateWriteGrace is how long after its end a window still accepts earlier writes.
+	lateWriteGrace = 3 * time.Second
+)
+
+// eachWindow calls f with each window. The caller holds sess.mu.
+func (sess *Session) eachWindow(f func(*window)) {
+	for _, w := range sess.windows {
+		f(w)
+	}
+}
+
+// openWindow begins a window with the cluster's current keys. The caller holds sess.mu.
+func (sess *Session) openWindow() {
+	w := &window{
+		session: sess, run: run.New(context.Background(), "attended", sess.base.Timing(), 0), began: time.Now(),
+		silent: map[string]func(){}, endHolding: map[string]func(string, int64){}, observers: make([]*observe.Observer, len(sess.programs)),
+	}
+	r := w.run.Recorder
+	var locks []string
+	for _, t := range sess.Locks {
+		locks = append(locks, t.Prefix)
+	}
+	r.Beside(sess.Within)
+	w.members = sess.members.known()
+	r.Cluster(sess.Cluster, w.members)
+	r.Kinds(sess.factKinds())
+	r.Watching(len(sess.ViewPrefixes), 0, locks)
+	for _, b := range sess.members.beliefs {
+		r.Belief(b)
+	}
+	if l := sess.members.leader; l.Member != "" {
+		r.Leader(l.Cluster, l.Member, l.Term)
+	}
+	if sess.members.statusDenied {
+		r.Note(statusDeniedNote)
+	}
+	w.commit(time.Time{}, sess.staleValues())
+	var initial []record.Commit
+	for key := range sess.state.keys {
+		w.recordHolding("", key, 0)
+		if sess.isCompared(key) {
+			initial = append(initial, sess.commit(key, 0))
+		}
+	}
+	w.commit(time.Time{}, initial)
+	w.events = 0 // the initial keys do not count
+	for i := range sess.programs {
+		if i > 0 {
+			r = w.run.Recorder.Fork()
+		}
+		r.ManagerStarted()
+		r.ManagerReady()
+		w.managers = append(w.managers, r)
+	}
+	sess.windows = append(sess.windows, w)
+}
+
+// staleValues returns the values that the programs show and the cluster no longer has. They count as earlier writes.
+func (sess *Session) staleValues() (all []record.Commit) {
+	for _, p := range sess.programs {
+		view, _ := p.View(sess.Cluster)
+		for s, value := range view.Facts {
+			if sess.state.keys[s.Name].value == value {
+				continue
+			}
+			c := sess.commit(s.Name, 0)
+			c.Value = value
+			if all = append(all, c); sess.state.keys[s.Name].value == "" {
+				all = append(all, sess.commit(s.Name, 0)) // it was deleted
+			}
+		}
+	}
+	return all
+}
+
+// recordRestore records that the cluster's contents differ from the known state, because it was restored or replaced.
+func (w *window) recordRestore(revision int64) {
+	facts := map[record.Subject]string{}
+	for key, now := range w.session.state.keys {
+		w.recordHolding("", key, revision)
+		if w.session.isCompared(key) {
+			facts[subject(key)] = now.value
+		}
+	}
+	for key := range w.endHolding {
+		w.recordHolding("", key, revision)
+	}
+	// A program may show what was written and replaced, or undone, before the keys could be read again.
+	w.recordUnknown(w.session.state.unknownSince, w.session.Within)
+	w.observe(false)
+	w.run.Recorder.Restored(w.session.Cluster, revision, facts)
+}
+
+// recordUnknown records that the true state is unknown from since until further from now.
+func (w *window) recordUnknown(since time.Time, further time.Duration) {
+	w.run.Recorder.Unsure(record.Unsure{Cluster: w.session.Cluster, From: since.Sub(w.began), To: w.run.Elapsed() + further})
+}
+
+// commit records updates of one transaction.
+func (w *window) commit(begun time.Time, commits []record.Commit) {
+	if len(commits) == 0 {
+		return
+	}
+	for i := range commits {
+		commits[i].Begun = max(0, begun.Sub(w.began))
+	}
+	w.run.Recorder.Commit(commits...)
+	w.events += len(commits)
+}
+
+// recordHolding records whether an owner's key exists, as a member has shown at a revision.
+func (w *window) recordHolding(member, key string, revision int64) {
+	if !w.session.isLockKey(key) {
+		return
+	}
+	now, exists := w.session.state.keys[key]
+	if gone := w.endHolding[key]; gone != nil && !exists {
+		gone(member, revision)
+		delete(w.endHolding, key)
+	} else if gone == nil && exists {
+		w.endHolding[key] = w.run.Recorder.Held(record.Holding{
+			Cluster: w.session.Cluster, Key: key, Lease: now.lease,
+			Created: now.created,
+		})
+	}
+}
+
+// isLockKey reports whether a key belongs to a contender for a lock or leadership.
+func (sess *Session) isLockKey(key string) bool {
+	return slices.ContainsFunc(sess.Locks, func(t cluster.Thing) bool { return strings.HasPrefix(key, t.Prefix) })
+}
+
+// Now and Sight implement the control client's recorder, which forwards observations to each window.
+func (sess *Session) Now() time.Duration { return sess.base.Elapsed() }
+
+// Sight forwards an observation by the control client.
+func (sess *Session) Sight(s record.Sight) {
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	now, known := sess.Now(), slices.Contains(sess.members.known(), s.Member)
+	if s.Answered >= 0 && s.Revision == 0 {
+		if s.Sent-sess.lastRead > maxSilence {
+			sess.pendingRevision = sess.state.revision
+		}
+		if sess.lastRead = max(sess.lastRead, s.Sent); sess.pendingRevision == 0 {
+			sess.syncedUntil = sess.lastRead
+		}
+	}
+	sess.eachWindow(func(w *window) {
+		if !known {
+			return
+		}
+		one, shift := s, now-w.run.Elapsed()
+		if one.Sent -= shift; one.Sent < 0 {
+			return
+		}
+		if one.Answered >= 0 {
+			one.Answered -= shift
+		}
+		for _, r := range w.managers { // one control client stands for all programs
+			r.Sight(one)
+			w.events++
+		}
+		switch healed := w.silent[s.Member]; {
+		case s.Revision > 0:
+		case s.Answered < 0 && healed == nil:
+			w.silent[s.Member] = w.run.Recorder.Fault(record.Fault{
+				Name: "Silent", Text: "the silence of " + s.Member, Word: "silent", On: []string{s.Member},
+				Scope: record.ScopeOf(sess.Cluster, 0, s.Member),
+			})
+		case s.Answered >= 0 && healed != nil:
+			healed()
+			delete(w.silent, s.Member)
+		}
+	})
+}
+
+// tick does what is due once a second. It returns the windows that are over, and the newest one that is not.
+func (sess *Session) tick() (over []*window, growing *window) {
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	now, before := time.Now(), sess.lastTick
+	sess.lastTick = now
+	if gap := now.Sub(before); !before.IsZero() && gap > maxSilence {
+		sess.report(fmt.Sprintf("stormwatch itself stalled for %v, so that period is not checked", gap.Round(time.Second)))
+		sess.eachWindow(func(w *window) {
+			w.recordUnknown(before, 0)
+			w.observe(false)
+		})
+		return nil, nil
+	}
+	lost := sess.Now()-sess.lastRead > maxSilence
+	switch {
+	case lost && !sess.unreachable:
+		what := "no member answers, so checks are paused until one does"
+		if err := sess.members.err(); err != nil {
+			why, _, _ := strings.Cut(err.Error(), "\n")
+			what += ": " + why
+		}
+		sess.report(what)
+	case !lost && sess.unreachable:
+		sess.report("the cluster answers again")
+	}
+	sess.unreachable = lost
+	known := sess.members.known()
+	if !lost { // otherwise the outage was already reported
+		for _, m := range known {
+			if what := sess.members.statusChange(m, sess.Now()); what != "" {
+				sess.report(what)
+			}
+		}
+	}
+	for i, p := range sess.programs {
+		switch silent := p.SilentFor(); {
+		case silent > maxSilence && !sess.unresponsive[i]:
+			sess.report(fmt.Sprintf("program %d does not answer, and is not checked until it does: %v", i+1, p.ReportErr()))
+		case silent == 0 && sess.unresponsive[i]:
+			sess.report(fmt.Sprintf("program %d answers again", i+1))
+		default:
+			continue
+		}
+		sess.unresponsive[i] = !sess.unresponsive[i]
+	}
+	for _, w := range sess.windows {
+		for _, m := range known {
+			if !slices.Contains(w.members, m) {
+				w.members = append(w.members, m)
+				w.run.Recorder.Joined(sess.Cluster, m)
+			}
+		}
+		if w.ends.IsZero() && (now.Sub(w.began) > sess.Window || w.events > maxEvents) {
+			w.ends = now.Add(overlap)
+		}
+		if w.observe(w.ends.IsZero() || now.Before(w.ends)); w.ends.IsZero() {
+			growing = w
+		}
+	}
+	select {
+	case <-sess.state.loaded:
+		if growing == nil && !sess.closed {
+			sess.openWindow()
+		}
+	default: // a new window opens once the cluster's contents are known
+	}
+	sess.windows = slices.DeleteFunc(sess.windows, func(w *window) bool {
+		done := !w.ends.IsZero() && now.Sub(w.ends) > lateWriteGrace
+		if done {
+			over = append(over, w)
+		}
+		return done
+	})
+	return over, growing
+}
+
+// close ends all windows and prevents new ones.
+func (sess *Session) close() {
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	sess.closed = true
+	sess.eachWindow(func(w *window) {
+		w.ends = time.Now()
+		w.observe(false)
+	})
+}
+
+// finished reports whether the last window has ended.
+func (sess *Session) finished() bool {
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	return sess.closed && len(sess.windows) == 0
+}
+
+// observe observes each responsive program while the window is open. An unresponsive program, such as one that is restarting, is not
+// checked. Nor is an owner while it is unknown whose keys exist.
+func (w *window) observe(on bool) {
+	on = on && (!w.session.unreachable || len(w.session.Locks) == 0)
+	for i, p := range w.session.programs {
+		r := w.managers[i]
+		switch answers := on && !w.session.unresponsive[i]; {
+		case answers && w.observers[i] == nil:
+			w.observers[i] = observe.Begin(w.run, r, w.session.Cluster, observe.Manager{
+				View: p.View, Internal: true, Claims: w.session.claimsFunc(i), Do: func(f func()) { f() }, Kinds: w.session.factKinds(),
+			})
+		case !answers && w.observers[i] != nil:
+			w.observers[i].End()
+			r.Taken(w.session.Cluster)
+			w.observers[i] = nil
+		}
+		if o := w.observers[i]; o != nil {
+			own, missing := w.session.ownKeys(p)
+			o.RecordKeys(own, nil, missing)
+		}
+	}
+}
+
+// ownKeys returns a program's own keys under the watched prefixes, and which of them are missing.
+func (sess *Session) ownKeys(p *program.Program) (own, missing []string) {
+	for _, key := range p.OwnKeys(sess.Cluster) {
+		if !slices.ContainsFunc(sess.prefixes, func(prefix string) bool { return strings.HasPrefix(key, prefix) }) {
+			continue
+		}
+		own = append(own, key)
+		if _, exists := sess.state.keys[key]; !exists {
+			missing = append(missing, key)
+		}
+	}
+	return own, missing
+}
+
+// judge submits a window for judging. Recent writes may not have been seen yet.
+func (w *window) judge(over bool) {
+	if over {
+		w.run.End()
+	}
+	r := w.run.Recorder.Until(w.run.Elapsed())
+	w.session.mu.Lock()
+	known := r.End - (w.session.Now() - w.session.syncedUntil) - lateWriteGrace
+	w.session.mu.Unlock()
+	r.Unsure = append(r.Unsure, record.Unsure{Cluster: w.session.Cluster, From: known, To: r.End})
+	w.session.Judge(w.began, r, over)
+}

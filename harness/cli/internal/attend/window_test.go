@@ -1,0 +1,72 @@
+package attend
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/harness/bound"
+	"github.com/stormwatch/stormwatch/harness/internal/client/program"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// A failure of the second program must not be reported an hour late.
+func TestOpenWindowIncludesAllPrograms(t *testing.T) {
+	var judged *record.Record
+	a := New(Options{Timing: bound.Outside(), Judge: func(_ time.Time, r *record.Record, _ bool) { judged = r }})
+	a.programs, a.unresponsive = []*program.Program{{}, {}}, make([]bool, 2)
+	a.openWindow()
+	a.windows[0].judge(false)
+	require.Len(t, judged.Others, 1)
+}
+
+// The programs' last views must not be assumed to hold for the whole stall.
+func TestHarnessStallIsNotChecked(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var judged *record.Record
+		a := New(Options{
+			Timing: bound.Outside(), Report: func(string) {},
+			Judge: func(_ time.Time, r *record.Record, _ bool) { judged = r },
+		})
+		a.programs, a.unresponsive = []*program.Program{{}}, make([]bool, 1)
+		close(a.state.loaded)
+		look := func(after time.Duration) {
+			<-time.After(after)
+			a.Sight(record.Sight{Sent: a.Now(), Answered: a.Now()})
+			a.tick()
+		}
+		look(time.Second) // opens the window
+		w := a.windows[0]
+		look(time.Second)
+		look(time.Second)
+		look(20 * time.Second)
+		for range 5 {
+			look(time.Second)
+		}
+		w.judge(false)
+		require.Equal(t, record.Unsure{From: 2 * time.Second, To: 22 * time.Second}, judged.Unsure[0], "since it looked last")
+		for _, l := range judged.Allowed(judged.Tenures[0]) {
+			require.True(t, l.Any, l)
+		}
+		a.close()
+	})
+}
+
+// JSON cannot hold invalid UTF-8, so a program cannot show it.
+func TestInvalidUTF8MatchesReplacementCharacters(t *testing.T) {
+	a := New(Options{Timing: bound.Outside()})
+	written := "\x0a\xe2\x82k8s\xff\xff"
+	require.Equal(t, a.recordedValue(written), a.recordedValue("\x0a\uFFFD\uFFFDk8s\uFFFD\uFFFD"), "as Go writes it")
+	require.Equal(t, a.recordedValue(written), a.recordedValue("\x0a\uFFFDk8s\uFFFD\uFFFD"), "as Python decodes it")
+	require.NotEqual(t, a.recordedValue(written), a.recordedValue("\x0a\uFFFDk9s\uFFFD\uFFFD"))
+}
+
+func TestJSONValuesAreComparedAsData(t *testing.T) {
+	a := &Session{state: newClusterState()}
+	if a.recordedValue(`{"limit": 7}`) != a.recordedValue(`{"limit":7}`) ||
+		a.recordedValue(`{"limit": 7}`) == a.recordedValue(`{"limit": 8}`) {
+		t.Error("other spaces make another value")
+	}
+}

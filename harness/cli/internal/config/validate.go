@@ -1,0 +1,85 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"net/url"
+	"path"
+	"regexp"
+	"strings"
+	"unicode"
+
+	"github.com/stormwatch/stormwatch/internal/command"
+)
+
+// Validate returns an error for a setting that is missing or invalid, or that contradicts another.
+func (p Program) Validate() error {
+	err := p.validate()
+	if err != nil && p.File != "" {
+		return fmt.Errorf("%s: %w", p.File, err)
+	}
+	return err
+}
+
+func (p Program) validate() error {
+	switch {
+	case strings.TrimSpace(p.Command) == "" && p.File != "":
+		return errors.New("the key exec is missing; want the command that starts your program, such as exec: ./shop --etcd {alpha}")
+	case strings.TrimSpace(p.Command) == "":
+		return errors.New("--exec: want the command that starts your program, such as 'python3 client.py alpha={alpha}'; use lab for " +
+			"a program that is already running")
+	case p.View != "" && p.Ask != "":
+		return errors.New("--view and --ask cannot be combined")
+	case !p.Kubernetes && strings.Contains(strings.ReplaceAll(p.Command, "${", ""), "{kubeconfig}"):
+		return errors.New("--exec: {kubeconfig} needs --kubernetes, which starts the API server")
+	case !p.Kubernetes && p.APIServer+p.CRDs+strings.Join(p.AnyReplica, "") != "":
+		return errors.New("--kube-apiserver, --crds and --any-replica need --kubernetes")
+	case p.Kubernetes && p.Keys != "":
+		return errors.New("--keys does not work with --kubernetes: create objects as docs/kubernetes.md#work-for-the-controller shows")
+	case p.Ready < 0, p.End < 0, p.Poll < 0:
+		return errors.New("--ready-within, --stop-within and --poll must not be negative")
+	case strings.ContainsFunc(p.Name, unicode.IsControl):
+		return errors.New("--name: want one line of text")
+	case p.File == "" && strings.Contains(fmt.Sprint(p.Commands(), p.View, p.Env), command.Hidden):
+		return hiddenError(p.Args())
+	case strings.Contains(strings.Join(p.Overrides, " "), command.Hidden):
+		return hiddenError(p.Overrides)
+	}
+	for _, object := range p.AnyReplica {
+		if _, err := path.Match(object, ""); err != nil || !strings.Contains(object, " ") {
+			return fmt.Errorf("--any-replica %q: want an object as named in a verdict, such as 'ConfigMap default/heartbeat-*'", object)
+		}
+	}
+	if err := p.Placeholders().Validate(); err != nil {
+		return err
+	}
+	return CheckView(p.View)
+}
+
+// hiddenError returns the error for flags that were pasted with a secret still hidden.
+func hiddenError(args []string) error {
+	return fmt.Errorf("%s: %s hides a secret or a word that was not saved; type it again", command.HideArgs(args), command.Hidden)
+}
+
+// portPlaceholder matches the placeholder for a free port.
+var portPlaceholder = regexp.MustCompile(`\{port\d*\}`)
+
+// CheckView returns an error unless a view can be read at a URL. An empty one is fine.
+func CheckView(view string) error {
+	if view == "" {
+		return nil
+	}
+	u, err := url.Parse(portPlaceholder.ReplaceAllString(view, "80"))
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
+		return URLError("--view", view, "a URL such as http://127.0.0.1:8080/view")
+	}
+	return nil
+}
+
+// URLError returns the error for an invalid URL in a flag. It omits a value that may contain a password, which cannot be hidden reliably.
+func URLError(flag, text, want string) error {
+	if strings.Contains(text, "@") {
+		return fmt.Errorf("%s: want %s; in a password, characters such as / must be escaped, as %%2F", flag, want)
+	}
+	return fmt.Errorf("%s %q: want %s", flag, command.Hide(text), want)
+}

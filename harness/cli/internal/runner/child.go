@@ -1,0 +1,158 @@
+package runner
+
+import (
+	"context"
+	"encoding/gob"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/signal"
+	"syscall"
+	"testing"
+
+	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/bench"
+	"github.com/stormwatch/stormwatch/harness/internal/model/hooks"
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/replay"
+)
+
+// childMessage is a message from a child. One of its fields is set.
+type childMessage struct {
+	// Result ends a run.
+	Result *harness.Result
+	// News is a warning, or what the run is waiting for.
+	News string
+	// The others come from a series of trials, see [hooks.Host] and [Budget].
+	Checkpoint     *harness.Result
+	RunEnded       bool
+	Borrow, Return bool
+}
+
+// Catalogue looks up the names in a [Spec].
+type Catalogue struct {
+	Candidate func(Client) (harness.Candidate, error)
+	Scenario  func(name string) (harness.Scenario, error)
+}
+
+// Child executes runs in a process that a [Worker] has started; it then ends the process and does not return. In every other process it
+// returns at once. open gets what [Keys.ForChild] sent.
+func Child(open func(keys io.Reader) (Catalogue, error)) {
+	file := os.Getenv(childSpecEnv)
+	if file == "" {
+		return
+	}
+	keepPipe()
+	var specs []Spec
+	var c Catalogue
+	text, err := os.ReadFile(file)
+	if err == nil {
+		err = errors.Join(json.Unmarshal(text, &specs), os.Remove(file)) // the removal tells the parent that the run has begun
+	}
+	if err == nil {
+		c, err = open(os.Stdin)
+	}
+	if err != nil {
+		fmt.Fprintf(os.Stderr, "%s: %v\n", childSpecEnv, err)
+		os.Exit(2) // a usage error
+	}
+	os.Args = os.Args[:1] // testing.Main would read the command's arguments as its own flags
+	pipe := gob.NewEncoder(os.NewFile(childPipeFD, "answers"))
+	send := func(m childMessage) { _ = pipe.Encode(m) } // without a parent the run soon ends
+	grants := os.NewFile(childGrantsFD, "grants")
+	stopped := false // a run could not be judged, so the parent has stopped listening
+	var tests []testing.InternalTest
+	for _, spec := range specs {
+		tests = append(tests, testing.InternalTest{Name: spec.Scenario.Name, F: func(t *testing.T) {
+			if stopped {
+				return
+			}
+			r := spec.execute(t, c, send, grants)
+			stopped = r.Outcome == record.NotJudged
+			if err := pipe.Encode(childMessage{Result: r}); err != nil {
+				panic(err) // FailNow would look like a manager calling os.Exit
+			}
+		}})
+	}
+	testing.Main(func(string, string) (bool, error) { return true, nil }, tests, nil, nil)
+}
+
+// execute makes the run in this process, in the current directory.
+func (s Spec) execute(t *testing.T, c Catalogue, send func(childMessage), grants io.Reader) *harness.Result {
+	m, err := c.Candidate(s.Client)
+	if err != nil {
+		return s.errorResult(err)
+	}
+	m.Within = OverrideLimits(m.Within, s.Within)
+	ctx := context.Background()
+	if s.Engine.Kind != Virtual {
+		// Members in real time must be stopped and their directories removed, even if the user interrupts.
+		interruptible, restore := signal.NotifyContext(ctx, syscall.SIGTERM)
+		defer restore()
+		ctx = interruptible
+	}
+	eng := s.Engine.create(t, s.Seed)
+	if s.Scenario.Fault != "" {
+		one := bench.Case{Name: s.Scenario.Name, Fault: s.Scenario.Fault}
+		return bench.Run(ctx, eng, one, m, bench.Options{Seed: s.Seed, Workload: s.Workload, Dir: ".", Set: s.Set})
+	}
+	scenario, err := s.Scenario.scenario(c)
+	if err != nil {
+		return s.errorResult(err)
+	}
+	options := harness.Options{Seed: s.Seed, Workload: s.Workload, Dir: ".", Logs: s.Logs, Trials: s.Trials}
+	if s.Brief {
+		timing := m.TimingOn(eng).Brief()
+		options.Timing = &timing
+	}
+	if s.Engine.Kind == Virtual {
+		replay.Prepare(s.Seed)
+	}
+	if s.Client.Program != nil {
+		options.Log = harnessLog(func(what string) { send(childMessage{News: what}) })
+	}
+
+	ctx = hooks.WithHost(ctx, hooks.Host[*harness.Result]{
+		Workers:    max(s.Workers, 1),
+		Borrow:     func(ctx context.Context) (func(), error) { return borrow(ctx, send, grants) },
+		RunEnded:   func() { send(childMessage{RunEnded: true}) },
+		Checkpoint: func(r *harness.Result) { send(childMessage{Checkpoint: s.trim(r)}) },
+	})
+
+	return s.trim(harness.Execute(ctx, eng, scenario, m, options))
+}
+
+// trim drops the records from a result if the spec is lean, and returns the result.
+func (s Spec) trim(r *harness.Result) *harness.Result {
+	if !s.Lean || r.Record == nil {
+		return r
+	}
+
+	r.Digest = r.Record.Digest()
+	r.Record = nil
+	for _, trial := range r.Trials {
+		s.trim(trial)
+	}
+
+	return r
+}
+
+// harnessLog returns a logger that forwards only the harness's progress and its warnings, which have no logger name.
+func harnessLog(notify func(what string)) *zap.Logger {
+	core := zapcore.NewCore(zapcore.NewJSONEncoder(zapcore.EncoderConfig{}), zapcore.AddSync(io.Discard), zap.InfoLevel)
+	return zap.New(core, zap.Hooks(func(e zapcore.Entry) error {
+		switch {
+		case e.LoggerName == run.ProgressLogger:
+			notify(e.Message)
+		case e.LoggerName == "" && e.Level >= zap.WarnLevel:
+			notify(Warns + e.Message)
+		}
+		return nil
+	}))
+}

@@ -1,0 +1,89 @@
+package runner
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/cli/internal/config"
+	"github.com/stormwatch/stormwatch/internal/command"
+)
+
+// Client selects the client under test: a built-in candidate or a program.
+type Client struct {
+	// Name is the name of a candidate in the catalogue. It is empty for a program.
+	Name string `json:",omitempty"`
+	// Program includes secrets. It is nil for a built-in candidate.
+	Program *config.Program `json:",omitempty"`
+	Implied Implied         `json:"-"`
+}
+
+// Implied says which flags a rerun command can omit, because a program's file or the defaults supply their values.
+type Implied struct{ File, Within, Workload bool }
+
+// ParseClient parses the text of [Client.String]. If a program's flags are invalid, it returns the error and the flags up to there. It does
+// not read a file that the text names.
+func ParseClient(text string) (Client, error) {
+	if words := command.Split(text); len(words) > 1 && words[0] == "--file" && words[1] != "" {
+		return Client{Program: &config.Program{File: words[1], Overrides: words[2:]}}, nil
+	}
+	if !strings.HasPrefix(text, "--exec ") {
+		return Client{Name: text}, nil
+	}
+	p, err := config.ParseArgs(command.Split(text))
+	return Client{Program: &p}, err
+}
+
+// String returns the client as schedules and soak.json name it: a candidate's name, or a program's flags without secrets. For a
+// program from a file, these are --file and the flags that override it.
+func (c Client) String() string {
+	if c.Program == nil {
+		return c.Name
+	}
+	words := c.Program.Args()
+	if c.HasFile() {
+		words = append([]string{"--file", c.Program.File}, c.Program.Overrides...)
+	}
+	if i := slices.Index(words, "--keys"); i >= 0 && IsDescriptorPath(c.Program.Keys) { // it means nothing to a later command
+		words[i+1] = "-"
+	}
+	return command.HideArgs(words)
+}
+
+// Matches reports whether text is the client's [Client.String]. Older soaks saved it with most words of --ask hidden.
+func (c Client) Matches(text string) bool {
+	if text == c.String() || c.Program == nil {
+		return text == c.String()
+	}
+	older := *c.Program
+	older.Ask = command.HideWords(older.Ask)
+	return text == Client{Program: &older}.String()
+}
+
+// Title returns the client's name in tables.
+func (c Client) Title() string {
+	if c.Program == nil {
+		return c.Name
+	}
+	return harness.Exec{Name: c.Program.Name, Command: c.Program.Command}.Candidate().Name
+}
+
+// HasFile reports whether the client is a program that a file describes.
+func (c Client) HasFile() bool { return c.Program != nil && c.Program.File != "" }
+
+// Args returns the flags that select the client, without secrets.
+func (c Client) Args() []string {
+	if c.Program == nil {
+		return []string{"--manager", c.Name}
+	}
+	return command.Split(c.String())
+}
+
+// IsController reports whether the client is a Kubernetes controller.
+func (c Client) IsController() bool { return c.Program != nil && c.Program.Kubernetes }
+
+var descriptorPath = regexp.MustCompile(`^/dev/stdin$|^/(dev|proc/\w+)/fd/\d+$`)
+
+// IsDescriptorPath reports whether a path names an open file descriptor, which a shell passes for <(COMMAND).
+func IsDescriptorPath(path string) bool { return descriptorPath.MatchString(path) }

@@ -1,0 +1,137 @@
+package runner
+
+import (
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/bench"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
+	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/schedule"
+)
+
+// Spec describes a run for a child process. It holds names, since functions cannot be sent to another process; the child looks them up in
+// the same catalogue.
+//
+// The child's memory contains the text of its spec, and an exact replay depends on the layout of that memory. So a spec contains nothing
+// that does not change the run.
+type Spec struct {
+	Scenario ScenarioRef
+	Engine   Engine
+	Client   Client
+	Workload string
+	Seed     uint64
+	Within   harness.Limits
+	// Brief makes the run with [bound.Timing.Brief].
+	Brief bool `json:",omitempty"`
+	// Trials is [harness.Options.Trials].
+	Trials int `json:",omitempty"`
+	// Workers is how many trials may run at once in real time, as far as [Worker.Budget] has free workers. Zero: one.
+	Workers int `json:",omitempty"`
+	// Lean leaves the record out of the result.
+	Lean bool `json:",omitempty"`
+	// Logs is [harness.Options.Logs], as an absolute path.
+	Logs string `json:",omitempty"`
+	// Limit is how long each run may take by the wall clock; then its process is killed. Zero: see [Spec.defaultLimit].
+	Limit time.Duration `json:"-"`
+	// Set overrides an interval for a measurement. It may be nil.
+	Set *bench.Setting `json:",omitempty"`
+}
+
+// ScenarioRef selects the scenario to run. If Schedule is set, the scenario is built from it. If Fault is set, it is the [bench.Case] for
+// that fault, which ends when the view has recovered. Otherwise it is the catalogue's scenario called Name.
+type ScenarioRef struct {
+	Name     string
+	Schedule string `json:",omitempty"`
+	Fault    string `json:",omitempty"`
+}
+
+// scenario finds the scenario in the catalogue, or makes it.
+func (s ScenarioRef) scenario(c Catalogue) (harness.Scenario, error) {
+	if s.Schedule != "" {
+		parsed, err := schedule.Parse(s.Schedule)
+		return parsed.Scenario(s.Name), err
+	}
+	return c.Scenario(s.Name)
+}
+
+// limit returns a run's default wall-clock limit. Virtual time runs a few thousand times faster than real time, or a tenth of that with
+// several managers on a busy machine, so a tenth of the schedule's length leaves a fiftyfold margin. A step takes about 10 ms. In real
+// time, a run lasts as long as its schedule, and recoveries may double that. Both limits allow for process startup and machine stalls.
+func (s ScenarioRef) limit(e Engine) time.Duration {
+	virtual := e.Kind == Virtual
+	parsed, err := schedule.Parse(s.Schedule)
+	switch {
+	case (s.Schedule == "" || parsed.Trial != "") && virtual: // only its code knows how long a scenario is
+		return 5 * time.Minute
+	case s.Schedule == "" || parsed.Trial != "" || err != nil:
+		return 15 * time.Minute
+	case virtual:
+		return time.Minute + (parsed.End() / 10).Round(time.Second) + time.Duration(len(parsed.Steps))*100*time.Millisecond
+	}
+	return 2*time.Minute + 2*parsed.End().Round(time.Second)
+}
+
+// defaultLimit returns the limit of the scenario, plus the time that a program may take for its starts. Two instances may each start
+// twice, and any step may restart one. In a series of trials, each run has this limit.
+func (s Spec) defaultLimit() time.Duration {
+	limit := s.Scenario.limit(s.Engine)
+	if s.Client.Program == nil {
+		return limit
+	}
+
+	parsed, _ := schedule.Parse(s.Scenario.Schedule) // a scenario has no steps
+	starts := 4 + len(parsed.Steps)
+	ready := min(s.Client.Program.Ready, 24*time.Hour) // the product must not overflow
+
+	return limit + time.Duration(starts)*ready
+}
+
+// OverrideLimits applies a run's limits to a candidate's. A limit for all faults replaces all of the candidate's limits.
+func OverrideLimits(own, over harness.Limits) harness.Limits {
+	if over.Any > 0 {
+		own = harness.Limits{Any: over.Any}
+	}
+	of := map[string]time.Duration{}
+	maps.Copy(of, own.Of)
+	maps.Copy(of, over.Of)
+	return harness.Limits{Any: own.Any, Of: of}
+}
+
+// errorResult returns the result of a run that produced no record because of cause. It is a failure if the manager ended the process.
+func (s Spec) errorResult(cause error) *harness.Result {
+	r := harness.Result{
+		Scenario: s.Scenario.Name, Engine: s.Engine.String(), Manager: s.Client.Title(), Workload: s.Workload, Seed: s.Seed,
+	}
+	result := harness.NotJudged(r, cause)
+	if _, crashed := errors.AsType[*crashError](cause); crashed {
+		result.Outcome, result.Cause = record.Failed, ""
+		result.Verdicts = []record.Verdict{{Oracle: noCrash, Outcome: record.Failed, Evidence: cause.Error()}}
+	}
+	return result
+}
+
+// partialResult is like errorResult, but keeps what the trials had found at their last checkpoint, which may be nil.
+func (s Spec) partialResult(checkpoint *harness.Result, cause error) *harness.Result {
+	r := s.errorResult(cause)
+	if checkpoint == nil {
+		return r
+	}
+
+	if checkpoint.Outcome != record.Failed {
+		r.Trials = checkpoint.Trials
+		r.Verdicts = append(r.Verdicts, checkpoint.NotAsked()...)
+		return r
+	}
+
+	note := record.Verdict{
+		Oracle: rule.Impact, Outcome: record.NotAsked, Rule: rule.Trials, Evidence: "ended early: " + rank.Headline(cause.Error()),
+	}
+	checkpoint.Verdicts = slices.Concat(checkpoint.Failed(), r.Failed(), checkpoint.NotAsked(), []record.Verdict{note})
+
+	return checkpoint
+}

@@ -1,0 +1,396 @@
+// Package runner executes runs in child processes.
+//
+//	Spec ──► Worker ──► file ──► Child: world, client, checks ──► pipe ──► harness.Result
+//
+// Each run gets its own process, started from this binary or a replay build of it, for three reasons: a run in virtual time needs a
+// *testing.T, an exact replay needs a fresh process, and a panic in etcd kills its process. Where speed matters more, one process executes
+// several runs. The child reads its specs from a file and the keys of --keys from standard input, and answers through a pipe.
+package runner
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/gob"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/client/program"
+	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/replay"
+)
+
+// childSpecEnv is the environment variable that names the file of the specs. A process in which it is set is a child.
+const childSpecEnv = replay.ChildOrder
+
+// specFile is that file in the child's working directory. A spec may be larger than a variable or an argument: a schedule can have
+// thousands of steps.
+const specFile = "spec.json"
+
+// childPipeFD is the file descriptor to which the child writes its answers: the first after the three standard ones.
+const childPipeFD = 3
+
+// childGrantsFD is the file descriptor from which the child reads a byte for each worker that it gets, see [Budget].
+const childGrantsFD = 4
+
+// stopTimeout is how long a child may take to end after SIGTERM. Then it is killed.
+const stopTimeout = 10 * time.Second
+
+// signalTimeout is how long a signal to this process may take to cancel the context of its runs.
+const signalTimeout = 5 * time.Second
+
+// maxStalls is how many times a run is retried after a machine stall, as in [harness.Repeat].
+const maxStalls = 2
+
+// ErrInterrupted means that the user, or the end of a search, stopped a run before it had a result.
+var ErrInterrupted = errors.New("interrupted")
+
+// timeoutError is the context's cancellation cause when a run exceeds its time limit. The child is asked for a goroutine dump before it is
+// killed.
+type timeoutError struct{ limit time.Duration }
+
+func (e *timeoutError) Error() string { return fmt.Sprintf("no result after %s", e.limit) }
+
+// Keys are the keys of --keys, which the parent has loaded.
+type Keys interface {
+	// ForChild returns the standard input of a child; nil if there are no keys.
+	ForChild() io.Reader
+	// FillTime returns how much longer a run may take because it fills its clusters.
+	FillTime() time.Duration
+	// DataDir returns the directory for the members' data, given the Engine's usual one.
+	DataDir(engine EngineKind, usual string) string
+}
+
+// Worker executes runs in child processes.
+type Worker struct {
+	// Keys may be nil.
+	Keys Keys
+	// Binary is the children's executable, a build of the same program; see [BuildReplay]. Empty: this process's executable.
+	Binary string
+	// Budget lends workers to children for their trials. The caller takes each child's own worker from it. It may be nil.
+	Budget Budget
+}
+
+// Replays reports whether a seed replays exactly in the children.
+func (w Worker) Replays() bool { return w.Binary != "" || replay.Built() }
+
+// Run executes one run in a new child and waits for it to exit. If the run could not be completed, the result is "not judged".
+func (w Worker) Run(ctx context.Context, s Spec) *harness.Result {
+	return w.RunAll(ctx, []Spec{s}, func(string) {})[0]
+}
+
+// Warns begins a warning that [Worker.RunAll] passes on. The warning's kind follows, up to a colon.
+const Warns = "warns: "
+
+// RunAll executes specs in sequence and returns a result for each. They share one child, since a process costs about a third of a brief
+// run. After a run that could not be judged, a new child takes over, so that one run cannot harm the next. If a child dies, its current run
+// is retried alone in a new child, unless it timed out. A run during which the machine stalled is retried too. notify reports these stalls,
+// and what a run is waiting for.
+func (w Worker) RunAll(ctx context.Context, specs []Spec, notify func(what string)) []*harness.Result {
+	results := make([]*harness.Result, 0, len(specs))
+	alone, stalls := false, 0
+	for len(results) < len(specs) {
+		left := specs[len(results):]
+		if alone {
+			left = left[:1]
+		}
+		began := time.Now()
+		answers, err := w.runChild(ctx, left, notify)
+		got := answers.results
+		if n := len(got); n > 0 && stalled(got[n-1]) && stalls < maxStalls && ctx.Err() == nil {
+			results = append(results, got[:n-1]...)
+			stalls++
+			notify(fmt.Sprintf("is run again: %v", got[n-1].Stalled))
+			continue
+		}
+		stalls = 0
+		results = append(results, got...)
+		_, late := errors.AsType[*timeoutError](err)
+		if late && w.Binary != "" {
+			err = cmp.Or(w.findBusyLoop(ctx, left[len(got)]), err)
+		}
+		diedAlone := len(got) == 0 && len(left) == 1
+		if late || diedAlone || errors.Is(err, ErrInterrupted) {
+			r := specs[len(results)].partialResult(answers.checkpoint, err)
+			r.Wall = time.Since(began)
+			results = append(results, r)
+			alone = false
+			continue
+		}
+		alone = len(got) == 0
+	}
+	return results
+}
+
+// stalled reports whether a run could not be judged because the machine stalled.
+func stalled(r *harness.Result) bool {
+	return r.Stalled != nil && r.Outcome == record.NotJudged && !r.Usage
+}
+
+// findBusyLoop returns an error that describes the manager's busy loop, or nil if it has none. It is for runs that timed out in a replay
+// build, which has no preemption and cannot detect a loop, so it repeats the run in this build.
+func (w Worker) findBusyLoop(ctx context.Context, s Spec) error {
+	s.Limit = time.Minute // a loop shows after seconds of CPU time
+	_, err := Worker{Keys: w.Keys}.runChild(ctx, []Spec{s}, func(string) {})
+	if _, crashed := errors.AsType[*crashError](err); crashed {
+		return err
+	}
+	return nil
+}
+
+// childAnswers is what a child has sent.
+type childAnswers struct {
+	results []*harness.Result
+	// checkpoint is the result so far of the run after those; nil if it has sent none.
+	checkpoint *harness.Result
+}
+
+// isComplete reports whether a child with n runs has no more to send.
+func (a childAnswers) isComplete(n int) bool {
+	return len(a.results) == n || slices.ContainsFunc(a.results, func(r *harness.Result) bool { return r.Outcome == record.NotJudged })
+}
+
+// runChild executes specs in one child process and waits for it to exit. It returns the results up to the first run that could not be
+// judged. If a result is missing, the error's first line says why. Each run's [Spec.Limit] counts from the previous result.
+func (w Worker) runChild(ctx context.Context, specs []Spec, notify func(what string)) (answers childAnswers, err error) {
+	if ctx.Err() != nil {
+		return answers, cmp.Or(timeoutCause(ctx), ErrInterrupted)
+	}
+	e := specs[0].Engine
+	limit := specs[0].defaultLimit()
+	parent := e.dir()
+	if w.Keys != nil {
+		limit, parent = limit+w.Keys.FillTime(), w.Keys.DataDir(e.Kind, parent)
+	}
+	limit = cmp.Or(specs[0].Limit, limit)
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	timer := time.AfterFunc(limit, func() { cancel(&timeoutError{limit}) })
+	defer timer.Stop()
+	// The parent owns the directory, so that it is removed even if the child dies.
+	dir, release, err := harness.MakeDir(parent)
+	if err != nil {
+		return answers, err
+	}
+	defer func() { _ = release() }() // the next run sweeps up any leftovers
+	if err := writeSpecs(filepath.Join(dir, specFile), specs); err != nil {
+		return answers, err
+	}
+	childGrants, grants, err := os.Pipe()
+	if err != nil {
+		return answers, err
+	}
+	defer childGrants.Close()
+	defer grants.Close()
+	loans := newLender(w.Budget, grants)
+	defer loans.close()
+
+	read, write, err := os.Pipe()
+	if err != nil {
+		return answers, err
+	}
+	defer read.Close()
+	var output bytes.Buffer
+	cmd, err := w.command(ctx, e, dir, &output)
+	if err != nil {
+		return answers, errors.Join(err, write.Close())
+	}
+	cmd.ExtraFiles = []*os.File{write, childGrants}
+	if err := cmd.Start(); err != nil {
+		err = errors.Join(fmt.Errorf("start a process for the run: %w", err), write.Close())
+		if ctx.Err() != nil { // it ended after the check above
+			return answers, cmp.Or(timeoutCause(ctx), ErrInterrupted)
+		}
+		return answers, err
+	}
+	_ = write.Close() // the child has its own copy
+	decoder := gob.NewDecoder(notifyingReader{read, func() { timer.Reset(limit) }})
+	var decodeErr error
+	began := time.Now()
+	for !answers.isComplete(len(specs)) {
+		var m childMessage
+		if decodeErr = decoder.Decode(&m); decodeErr != nil {
+			break
+		}
+
+		switch {
+		case m.Result != nil:
+			answers.results = append(answers.results, m.Result)
+			answers.checkpoint = nil
+			began = time.Now()
+		case m.Checkpoint != nil:
+			answers.checkpoint = m.Checkpoint
+		case m.RunEnded && specs[0].Limit == 0: // the user's limit is for the whole series
+			began = time.Now()
+		case m.Borrow:
+			loans.lend()
+		case m.Return:
+			loans.takeBack()
+		case m.News != "":
+			notify(m.News)
+		}
+		timer.Reset(limit - time.Since(began))
+	}
+	waitErr := cmd.Wait()
+	if p := specs[0].Client.Program; waitErr != nil && p != nil && p.Placeholders().NeedsDir() {
+		sweepProgramDirs()
+	}
+	switch {
+	case decodeErr == nil:
+		return answers, nil
+	case timeoutCause(ctx) != nil:
+		return answers, fmt.Errorf("%w\n%s", timeoutCause(ctx), panicText(output.String()))
+	case ctx.Err() != nil || killedBySignal(cmd.ProcessState) && canceledSoon(ctx):
+		return answers, ErrInterrupted
+	}
+	if specs[0].Client.Program != nil { // none of its code runs in the child
+		return answers, childError(waitErr, output.String())
+	}
+	if _, err := os.Stat(filepath.Join(dir, specFile)); errors.Is(err, fs.ErrNotExist) { // the child has begun
+		if err := parseCrash(cmd.ProcessState, output.String()); err != nil {
+			return answers, err
+		}
+	}
+	return answers, childError(waitErr, output.String())
+}
+
+// sweepProgramDirs removes each {dir} that a killed child has left. Making a directory next to them does that.
+func sweepProgramDirs() {
+	if _, release, err := harness.MakeDir(program.DirParent()); err == nil {
+		_ = release() // the next run sweeps up any leftovers
+	}
+}
+
+// writeSpecs writes the file for a child. It makes each program's directory absolute, since the child works in another one.
+func writeSpecs(file string, specs []Spec) (err error) {
+	specs = slices.Clone(specs)
+	for i, s := range specs {
+		if s.Client.Program == nil {
+			continue
+		}
+		p := *s.Client.Program
+		if p.Dir, err = filepath.Abs(p.Dir); err != nil {
+			return err
+		}
+		specs[i].Client.Program = &p
+	}
+	text, err := json.Marshal(specs)
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(file, text, 0o600)
+}
+
+// command returns the command for a child that runs an engine in dir. Cancelling ctx stops the child.
+func (w Worker) command(ctx context.Context, e Engine, dir string, output *bytes.Buffer) (*exec.Cmd, error) {
+	binary := w.Binary
+	if binary == "" {
+		var err error
+		if binary, err = os.Executable(); err != nil {
+			return nil, err
+		}
+	}
+	cmd := exec.CommandContext(ctx, binary)
+	cmd.Env = os.Environ()
+	if e.Kind == Virtual && w.Replays() { // in real time nothing replays, and the child needs the user's variables and processors
+		cmd.Env = replay.Environment(cmd.Env)
+	}
+	cmd.Env = append(cmd.Env, childSpecEnv+"="+specFile, tracebackLabelsEnv+os.Getenv("GODEBUG"))
+	// The child gets its directory as its working directory and never by name. The name differs from run to run. In the child's memory it
+	// would move other objects to other addresses, and change the order of maps whose keys are pointers: the replay would not be exact.
+	cmd.Dir = dir
+	// A terminal sends Ctrl-C, and SIGHUP when it is closed, to its whole process group. In its own group the child does not get them;
+	// the parent gets them and ends the child.
+	cmd.SysProcAttr = ownGroup()
+	cmd.Stdout, cmd.Stderr = output, output
+	if w.Keys != nil {
+		cmd.Stdin = w.Keys.ForChild()
+	}
+	cmd.Cancel = func() error {
+		if timeoutCause(ctx) != nil {
+			return cmd.Process.Signal(syscall.SIGQUIT)
+		}
+		return cmd.Process.Signal(syscall.SIGTERM)
+	}
+	cmd.WaitDelay = stopTimeout
+	return cmd, nil
+}
+
+// notifyingReader reads from a child process, and calls onRead after every read.
+type notifyingReader struct {
+	io.Reader
+	onRead func()
+}
+
+func (r notifyingReader) Read(b []byte) (int, error) {
+	defer r.onRead()
+	return r.Reader.Read(b)
+}
+
+// killedBySignal reports whether a process was killed by SIGINT, SIGTERM or SIGHUP.
+func killedBySignal(process *os.ProcessState) bool {
+	status, ok := process.Sys().(syscall.WaitStatus)
+	return ok && status.Signaled() &&
+		slices.Contains([]os.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP}, os.Signal(status.Signal()))
+}
+
+// canceledSoon reports whether ctx ends within signalTimeout. Right after the fork, a child is briefly in this process's group. A signal to
+// the group at that moment kills the child at once, and this process may see the child exit before it sees the signal.
+func canceledSoon(ctx context.Context) bool {
+	select {
+	case <-ctx.Done():
+		return true
+	case <-time.After(signalTimeout):
+		return false
+	}
+}
+
+// timeoutCause returns the cause if a context has ended because a run took too long, else nil.
+func timeoutCause(ctx context.Context) error {
+	var late *timeoutError
+	if errors.As(context.Cause(ctx), &late) {
+		return late
+	}
+	return nil
+}
+
+// childError makes the error for a child that ended without a result, from how the process ended and what it printed.
+func childError(waitErr error, output string) error {
+	how := "by itself"
+	if waitErr != nil {
+		how = waitErr.Error()
+	}
+	first, rest, _ := strings.Cut(panicText(output), "\n")
+	if first == "" {
+		return fmt.Errorf("the run's process exited without a result (%s)", how)
+	}
+	return fmt.Errorf("the run's process died: %s (%s)\n%s", strings.TrimSpace(first), how, strings.TrimSpace(rest))
+}
+
+// panicText returns the part of a process's output that says why it died: from the Go runtime's message on, up to a fixed length. If there
+// is no such message, it returns the beginning of the output.
+func panicText(output string) string {
+	output = strings.TrimSpace(output)
+	begins := len(output)
+	for _, word := range []string{"panic: ", "fatal error: ", "runtime: ", "SIG"} {
+		if at := strings.Index("\n"+output, "\n"+word); at >= 0 {
+			begins = min(begins, at)
+		}
+	}
+	if begins < len(output) {
+		output = output[begins:]
+	}
+	const maxLen = 1500
+	return output[:min(len(output), maxLen)]
+}

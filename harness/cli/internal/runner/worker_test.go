@@ -1,0 +1,84 @@
+package runner
+
+import (
+	"bytes"
+	"context"
+	"encoding/gob"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/cli/internal/config"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// scriptedWorker returns a worker whose children send some messages, and then run a shell command.
+func scriptedWorker(t *testing.T, end string, messages ...childMessage) Worker {
+	t.Helper()
+
+	var encoded bytes.Buffer
+	encoder := gob.NewEncoder(&encoded)
+	for _, m := range messages {
+		require.NoError(t, encoder.Encode(m))
+	}
+
+	child := filepath.Join(t.TempDir(), "child")
+	require.NoError(t, os.WriteFile(child+".gob", encoded.Bytes(), 0o600))
+	require.NoError(t, os.WriteFile(child, []byte("#!/bin/sh\nrm "+specFile+"\ncat \"$0.gob\" >&3\n"+end), 0o700))
+
+	return Worker{Binary: child}
+}
+
+func programSpec() Spec {
+	return Spec{Engine: Engine{Kind: Embedded}, Client: Client{Program: &config.Program{Exec: harness.Exec{Command: "shop"}}}}
+}
+
+func TestDeathOfChildAccusesOnlyItsGoCode(t *testing.T) {
+	const aborts = `printf 'SIGABRT: abort\n\ngoroutine 0 gp=0x1 m=0 [idle]:\n'; exit 2`
+	goCode := Spec{Engine: Engine{Kind: Embedded}, Client: Client{Name: "shop"}}
+
+	for _, c := range []struct {
+		spec Spec
+		end  string
+		want record.Outcome
+	}{
+		{programSpec(), "exit 1", record.NotJudged},
+		{programSpec(), aborts, record.NotJudged},
+		{goCode, aborts, record.NotJudged},
+		{goCode, "exit 2", record.Failed},
+	} {
+		r := scriptedWorker(t, c.end).Run(t.Context(), c.spec)
+		require.Equal(t, c.want, r.Outcome, r)
+	}
+}
+
+func TestKilledChildKeepsFailuresButNoPass(t *testing.T) {
+	for soFar, want := range map[record.Outcome]record.Outcome{record.Failed: record.Failed, record.Passed: record.NotJudged} {
+		checkpoint := &harness.Result{
+			Outcome:  soFar,
+			Verdicts: []record.Verdict{{Oracle: "recovery", Outcome: soFar}},
+			Trials:   []*harness.Result{{Outcome: soFar}},
+		}
+		w := scriptedWorker(t, "exec sleep 600", childMessage{Checkpoint: checkpoint}, childMessage{News: "waits"})
+
+		for _, cause := range []error{ErrInterrupted, &timeoutError{time.Minute}} {
+			ctx, cancel := context.WithCancelCause(t.Context())
+			r := w.RunAll(ctx, []Spec{programSpec()}, func(string) { cancel(cause) })[0]
+
+			require.Equal(t, want, r.Outcome, r)
+			require.Equal(t, checkpoint.Failed(), r.Failed())
+			require.Equal(t, checkpoint.Trials, r.Trials)
+		}
+	}
+}
+
+func TestTimeLimitAllowsForSlowStarts(t *testing.T) {
+	s := programSpec()
+	s.Scenario.Schedule = "until 10s"
+	s.Client.Program.Ready = time.Hour
+	require.Greater(t, s.defaultLimit(), 2*time.Hour, "a program and its rival start one after the other")
+}

@@ -1,0 +1,48 @@
+package kube
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/harness/bound"
+	"github.com/stormwatch/stormwatch/harness/internal/model/trouble"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// A leader election loses its turn with every request that hangs, so no takeover is due while some do.
+func TestControlClientSeesOneHungRequestAmongGoodOnes(t *testing.T) {
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	var requests atomic.Int32
+	server := fakeServer(t, func(_ http.ResponseWriter, r *http.Request) {
+		switch requests.Add(1) {
+		case 2:
+			_, _ = io.Copy(io.Discard, r.Body) // or the server would not notice that the client has given up
+			<-r.Context().Done()
+		case 5:
+			stop()
+		}
+	})
+	timing := bound.Compressed()
+	control := ControlClient{
+		Server: server, Every: time.Millisecond, Timeout: trouble.ControlTimeout(timing), Epoch: func() int { return 1 },
+		Recorder: record.NewRecorder(timing),
+	}
+	control.Run(ctx)
+
+	control.Recorder.Look(func(r *record.Record) {
+		seen := trouble.Observations{Bounds: r.Bounds(), End: r.End}
+		for _, s := range r.Sights {
+			if s.Lease {
+				seen.Leases = append(seen.Leases, trouble.Answer{Sent: s.Sent, Answered: s.Answered})
+			}
+		}
+		require.NotEmpty(t, trouble.Of(seen).NoLease)
+	})
+}

@@ -1,0 +1,144 @@
+package managers
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
+
+	"github.com/stormwatch/stormwatch/harness/internal/client/program"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/probes"
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/internal/format"
+)
+
+// CheckFunc is the user's check of one cluster, as Go code.
+type CheckFunc = func(ctx context.Context, cluster string, client *clientv3.Client) error
+
+// Check is the user's own invariant: a function, the command of a program, or both.
+type Check struct {
+	first    *Manager // the first that runs
+	function CheckFunc
+	targets  []cluster.Target
+	commands []*program.Checker // one for each instance
+}
+
+// NewCheck prepares the check of the managers that run now. function may be nil. It returns a [run.SkipError] if the check cannot work in
+// this run. The caller closes the check.
+func (g *Group) NewCheck(function CheckFunc) (*Check, error) {
+	running := g.Running()
+	if len(running) == 0 {
+		return nil, run.SkipError("the scenario has closed the client")
+	}
+	check := &Check{first: running[0], function: function}
+	for _, c := range g.Clusters {
+		t, err := check.first.controlTarget(c)
+		if err != nil {
+			return nil, err
+		}
+		check.targets = append(check.targets, t)
+	}
+	for _, m := range running {
+		if p, ok := m.client.(commandChecker); ok && g.Kind.Exec.Check != "" {
+			command, err := p.newChecker(check.targets)
+			if err != nil {
+				return nil, err // the others have not started a process yet
+			}
+			check.commands = append(check.commands, command)
+		}
+	}
+	return check, nil
+}
+
+// commandChecker is a client that is a program.
+type commandChecker interface {
+	newChecker(control []cluster.Target) (*program.Checker, error)
+}
+
+func (p *programClient) newChecker(control []cluster.Target) (*program.Checker, error) {
+	return p.program.NewChecker(control)
+}
+
+// controlTarget returns the running members as the control client reaches them, with the current credentials. Nothing that is sent there is
+// recorded.
+func (m *Manager) controlTarget(c *cluster.Cluster) (t cluster.Target, err error) {
+	t.Cluster, t.DialOptions, t.Logger = c.Name(), cluster.Servers(c).DialOptions(-m.Number), zap.NewNop()
+	for _, member := range c.Members() {
+		if member.Status().Up {
+			t.Endpoints = append(t.Endpoints, member.Endpoint())
+		}
+	}
+	t.Username, t.Password = cluster.Login(c)
+	if c.Certificates() != nil {
+		t.TLS = c.Certificates().Client()
+		if m.group.Kind.Exec.Check != "" {
+			t.Files[0], t.Files[1], t.Files[2], err = c.Certificates().ClientFiles()
+		}
+	}
+	return t, err
+}
+
+// Run runs the check once. The function has to pass for each cluster, and the command for one instance, since a standby may not answer.
+func (c *Check) Run(ctx context.Context) (result program.CheckResult) {
+	defer func() { c.first.group.CheckFailure = result.Failure }()
+	for i, t := range c.targets {
+		if c.function != nil && c.first.Has(c.first.group.Clusters[i]) {
+			if result = c.call(ctx, t); result.Failure != "" {
+				return result
+			}
+		}
+	}
+	var failures []string
+	for _, command := range c.commands {
+		r := command.Run(ctx)
+		if r.Failure == "" || r.Broken {
+			return r
+		}
+		if result.Unfinished = result.Unfinished || r.Unfinished; !slices.Contains(failures, r.Failure) {
+			failures = append(failures, r.Failure)
+		}
+	}
+	result.Failure = strings.Join(failures, "\nfor another instance: ")
+	return result
+}
+
+// call calls the function for one cluster. As with a probe, what it makes the manager send is neither excess traffic nor a poll.
+func (c *Check) call(ctx context.Context, t cluster.Target) program.CheckResult {
+	ctx, cancel := context.WithTimeout(ctx, probes.Timeout)
+	defer cancel()
+	config := t.Config
+	config.Context = ctx
+	client, err := clientv3.New(config)
+	if err != nil {
+		return program.CheckResult{Failure: fmt.Sprintf("connect to %s: %v", t.Cluster, err), Unfinished: true}
+	}
+	defer client.Close()
+	m := c.first
+	setProbing := func(on bool) { m.Recorder.UpdateDeliveryLog(t.Cluster, func(l *delivery.Log) { l.SetProbing(on) }) }
+	answered := m.Recorder.Prompt()
+	setProbing(true)
+	err = run.Catch(func() error { return c.function(ctx, t.Cluster, client) })
+	setProbing(false)
+	answered(m.run.Timing().Heartbeat)
+	switch _, panicked := errors.AsType[run.PanicError](err); {
+	case err == nil:
+		return program.CheckResult{}
+	case ctx.Err() != nil:
+		return program.CheckResult{Failure: fmt.Sprintf("%s: no answer within %v", t.Cluster, probes.Timeout), Unfinished: true}
+	default:
+		return program.CheckResult{Failure: t.Cluster + ": " + format.Error(err.Error()), Broken: panicked}
+	}
+}
+
+// Close blocks until the check's processes have ended.
+func (c *Check) Close() {
+	for _, command := range c.commands {
+		command.Close()
+	}
+}

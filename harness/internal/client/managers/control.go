@@ -1,0 +1,58 @@
+package managers
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/stormwatch/stormwatch/harness/bound"
+	"github.com/stormwatch/stormwatch/harness/internal/client/control"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/model/trouble"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// controlInterval returns the time between two requests of a control client.
+func controlInterval(t bound.Timing) time.Duration { return t.RequestTimeout / 2 }
+
+// startControl starts a control client that reaches the cluster's members directly, and runs until ctx ends.
+func (m *Manager) startControl(ctx context.Context, c *cluster.Cluster) {
+	t := m.run.Timing()
+	every, epoch := controlInterval(t), func() int { return m.Recorder.Doubtful(c.Name()) }
+	options := cluster.Servers(c).DialOptions(-m.Number)
+	listed := map[string]time.Duration{}  // how long each member has been in a readable member list
+	known := map[string]clientv3.Config{} // the members that the manager could know, including those that have left since
+	history := 0
+	ctl := &control.Client{
+		Cluster: c.Name(), Every: every, Timeout: trouble.ControlTimeout(t), Prefixes: m.group.Workload.Prefixes, Recorder: m.Recorder,
+		Epoch: epoch, ExtraPrefixes: func() []string { return cluster.SampleRewrittenKey(c) },
+		Lease: int64(m.Number), NeedsLease: func() bool { return len(m.group.Workload.Things)+len(m.ownKeys(c)) > 0 },
+		Members: func(served bool) map[string]clientv3.Config {
+			m.mu.Lock()
+			target := m.lastTarget[c]
+			m.mu.Unlock()
+			before, now := history, m.Recorder.Now()
+			m.Recorder.Look(func(r *record.Record) { history = r.History(c.Name(), now) })
+			if history != before { // a restored cluster has new identities, so its members must be discovered again
+				maps.DeleteFunc(known, func(name string, _ clientv3.Config) bool { return !slices.Contains(target.Members, name) })
+				clear(listed)
+			}
+			for _, member := range c.Members() {
+				name := member.Name()
+				if listed[name] += every; !served {
+					listed[name] = 0
+				}
+				if slices.Contains(target.Members, name) || t.Sync > 0 && listed[name] >= m.run.Bounds().Discovered() {
+					config := target.Config
+					config.Endpoints, config.DialOptions = []string{member.Endpoint()}, options
+					known[name] = config
+				}
+			}
+			return maps.Clone(known)
+		},
+	}
+	m.run.Go(func(context.Context) { ctl.Run(ctx) })
+}

@@ -1,0 +1,59 @@
+package managers
+
+import (
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+)
+
+// goClient is Go code that runs in this process.
+type goClient struct {
+	*Manager
+	goCaps Capabilities
+}
+
+var errNoProcess = run.SkipError("this fault needs a program that Stormwatch started as a separate process")
+
+func newGoClient(m *Manager) (*goClient, error) {
+	g := &goClient{Manager: m}
+	return g, run.Catch(func() (err error) {
+		m.withLabel(func() { g.goCaps, err = m.group.New(m.Number, m.log) })
+		return err
+	})
+}
+
+func (g *goClient) capabilities() Capabilities { return g.goCaps }
+
+func (g *goClient) start() ([]*cluster.Cluster, error) {
+	return g.group.Clusters, g.firstApply(g.group.Clusters)
+}
+
+// firstMember rotates the endpoints with each Apply, like DNS answers.
+func (g *goClient) firstMember(c *cluster.Cluster) int {
+	if g.group.OneEndpoint {
+		return g.group.placedIndex(c)
+	}
+	return g.applies
+}
+
+func (g *goClient) endpoint(member *cluster.Member) (string, error) { return member.Endpoint(), nil }
+
+func (g *goClient) adapt(_ *cluster.Cluster, t cluster.Target) (cluster.Target, error) { return t, nil }
+
+func (g *goClient) process() (*Process, error) { return nil, errNoProcess }
+
+// viewlessClient is Go code that is judged by its traffic.
+type viewlessClient struct{ *goClient }
+
+func (v viewlessClient) capabilities() Capabilities {
+	caps := v.goCaps
+	caps.Internal, caps.Push = true, nil
+	return caps
+}
+
+func (v viewlessClient) start() ([]*cluster.Cluster, error) {
+	clusters, err := v.goClient.start()
+	if err == nil && v.Number == 1 && v.group.adopted == nil {
+		err = v.awaitTraffic(clusters)
+	}
+	return clusters, err
+}

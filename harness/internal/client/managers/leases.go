@@ -1,0 +1,203 @@
+package managers
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/stormwatch/stormwatch/harness/bound"
+	"github.com/stormwatch/stormwatch/harness/engine"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/format"
+)
+
+// A run looks stuck while it waits for a long lease to expire, which deserves a warning. It never waits for one beyond MaxLease. A client
+// that renews a lease wants its key to expire after a crash, so a TTL beyond absurdLease is a mistake.
+const (
+	longLease   = time.Minute
+	absurdLease = 365 * 24 * time.Hour
+)
+
+func ttlOf(l *clientv3.LeaseTimeToLiveResponse) time.Duration {
+	return time.Duration(l.GrantedTTL) * time.Second
+}
+
+// LearnTTL derives the bounds from the longest TTL of a program's relevant leases, which only etcd knows. It sets [Group.LongLeaseReason]
+// if a lease is too long to wait for, and fails the run if a renewed lease has an absurd TTL.
+func (m *Manager) LearnTTL() error {
+	all := m.group
+	if all.Sources().Leases == Reported {
+		return nil
+	}
+	longest, key, unexpiring := time.Duration(0), "", ""
+	for _, c := range all.Clusters {
+		absurd := ""
+		_, err := m.run.Await(m.run.Bounds().Election(), func() bool { // skip a cluster that does not answer by then
+			return all.eachLease(c, func(l *clientv3.LeaseTimeToLiveResponse) {
+				switch ttl := ttlOf(l); {
+				case len(l.Keys) == 0:
+				case ttl > absurdLease && all.everRenewed(c, l.ID):
+					absurd = fmt.Sprintf("%s: the client renews the lease of %s, but its TTL is %d seconds, so the key would outlive "+
+						"a crashed client by more than a year; etcd takes a TTL in seconds, not nanoseconds",
+						c, format.Value(string(l.Keys[0])), l.GrantedTTL)
+				case ttl > delivery.MaxLease:
+					unexpiring = describeLongLease(c, string(l.Keys[0]), ttl)
+				case ttl > longest:
+					longest, key = ttl, string(l.Keys[0])
+				}
+			}, clientv3.WithAttachedKeys()) == nil
+		})
+		if err != nil {
+			return err
+		}
+		// Its first renewal may be hours away. A controller's leases in etcd are those of its API server, for Events.
+		if _, long := m.unrenewedKeys(c); len(long) > 0 && unexpiring == "" && !all.Kind.Exec.Kubernetes {
+			unexpiring = describeLongLease(c, long[0], queryLog(m, c, func(l *delivery.Log) time.Duration { return l.TTL(long[0]) }))
+		}
+		if absurd != "" && absurd != all.LongLeaseReason {
+			all.LongLeaseReason = absurd
+			e := run.Expectation(run.Owner, c.Name(), record.Failed, "%s", absurd)
+			e.Rule = rule.AbsurdTTL
+			return m.run.Expect(e)
+		}
+	}
+	if put := m.lastLockPut(); put.TTL > longest && put.TTL <= delivery.MaxLease { // between two jobs, etcd has no key of the lock
+		longest, key = put.TTL, put.Key
+	}
+	if unexpiring != "" && all.LongLeaseReason == "" {
+		all.LongLeaseReason = unexpiring
+		m.warn("untested lease: " + unexpiring)
+	}
+	if longest <= m.run.Timing().LeaseTTL {
+		return nil
+	}
+	m.run.UpdateTiming(func(t *bound.Timing) { t.LeaseTTL, t.Refresh = longest, longest/3 })
+	if longest >= longLease {
+		m.warn(fmt.Sprintf("long lease: the lease of %s lives for %v, so a run may have to wait for it to expire, within its --limit",
+			format.Value(key), longest))
+	}
+	return nil
+}
+
+func describeLongLease(c *cluster.Cluster, key string, ttl time.Duration) string {
+	return fmt.Sprintf("the lease of %s in %s lives for %v, so the key would outlive a crashed client for that long, and no run can wait "+
+		"for it; etcd takes a TTL in seconds, and %d milliseconds would be %v", format.Value(key), c, ttl, ttl/time.Second, ttl/1000)
+}
+
+// everRenewed reports whether the wire has shown a renewal of a lease.
+func (g *Group) everRenewed(c *cluster.Cluster, id clientv3.LeaseID) bool {
+	return run.FromRecord(g.Run.Recorder, func(r *record.Record) bool {
+		return slices.ContainsFunc(r.Leases, func(l record.Lease) bool {
+			return l.Cluster == c.Name() && l.ID == int64(id) && l.Renewed > l.At
+		})
+	})
+}
+
+// warn logs a warning, and notes it in the timeline. The text up to the first colon names its kind; a command prints each kind once.
+func (m *Manager) warn(text string) {
+	m.run.Note("%s", text)
+	m.run.Log.Warn(text)
+}
+
+// eachLease calls f with each lease that counts for the managers in a cluster.
+func (g *Group) eachLease(c *cluster.Cluster, f func(*clientv3.LeaseTimeToLiveResponse), options ...clientv3.LeaseOption) error {
+	_, err := cluster.Read(g.Run.Context, c, func(ctx context.Context, d engine.Direct) error {
+		leases, err := g.leases(ctx, c, d)
+		for _, id := range leases {
+			l, failed := d.TimeToLive(ctx, id, options...)
+			if failed != nil {
+				return failed
+			}
+			f(l)
+		}
+		return err
+	})
+	for _, m := range g.Running() {
+		if m.caps.Leases != nil { // present a Kubernetes Lease object as an etcd lease
+			for _, l := range m.caps.Leases() {
+				f(&clientv3.LeaseTimeToLiveResponse{
+					GrantedTTL: int64(l.Duration / time.Second), TTL: int64(l.Left / time.Second), Keys: [][]byte{[]byte(l.Key)},
+				})
+			}
+		}
+	}
+	return err
+}
+
+// leases returns the managers' relevant leases in a cluster. A program, or code without a view, may have unrelated leases, so only two
+// kinds count for it: the leases of its own keys, and the lease of the owner's key, the oldest under each lock's prefix.
+func (g *Group) leases(ctx context.Context, c *cluster.Cluster, d engine.Direct) (ids []clientv3.LeaseID, err error) {
+	if g.Sources().Leases == Reported {
+		return cluster.Leases(ctx, c, d)
+	}
+	addLease := func(key string, options ...clientv3.OpOption) {
+		resp, failed := d.Get(ctx, key, append(options, clientv3.WithSerializable())...)
+		if failed != nil {
+			err = errors.Join(err, failed)
+			return
+		}
+		if i := slices.IndexFunc(resp.Kvs, func(kv *mvccpb.KeyValue) bool { return kv.GetLease() != 0 }); i >= 0 {
+			ids = append(ids, clientv3.LeaseID(resp.Kvs[i].GetLease()))
+		}
+	}
+	for _, key := range g.OwnKeys(c) {
+		addLease(key)
+	}
+	for _, t := range cluster.LockRanges(c) {
+		addLease(t.Key, clientv3.WithRange(t.End), clientv3.WithSort(clientv3.SortByCreateRevision, clientv3.SortAscend))
+	}
+	return ids, err
+}
+
+// LearnLateTTL is [Manager.LearnTTL] for a first manager that is judged by its traffic, and had no lease when it started.
+func (g *Group) LearnLateTTL() error {
+	if m := g.First(); m != nil && g.Sources().Keys == Traffic && g.Run.Timing().LeaseTTL == 0 {
+		return m.LearnTTL()
+	}
+	return nil
+}
+
+// RecordUpkeep asks each cluster for the managers' keys and leases, and records what it finds.
+func (g *Group) RecordUpkeep() {
+	for _, c := range g.Clusters {
+		own, renewed := g.OwnKeys(c), delivery.Never
+		err := g.eachLease(c, func(l *clientv3.LeaseTimeToLiveResponse) {
+			if ttlOf(l) <= delivery.MaxLease {
+				renewed = min(renewed, g.lastRenewal(c, l))
+			}
+		})
+		missing, failed := cluster.Missing(g.Run.Context, c, own) // last, since a lease that has just expired is not listed
+		if err != nil || failed != nil || len(missing) > 0 {
+			renewed = -1
+		}
+		for _, m := range g.managersOf(c) {
+			m.Recorder.UpdateDeliveryLog(c.Name(), func(l *delivery.Log) { l.Upkeep = &delivery.Upkeep{Keys: len(own), Renewed: renewed} })
+		}
+	}
+}
+
+// lastRenewal returns when the wire last showed a renewal of a lease; negative if it never did. For a lease whose traffic does not pass the
+// wire, etcd's remaining TTL has to do, although an election resets it too.
+func (g *Group) lastRenewal(c *cluster.Cluster, l *clientv3.LeaseTimeToLiveResponse) time.Duration {
+	return run.FromRecord(g.Run.Recorder, func(r *record.Record) time.Duration {
+		for _, seen := range slices.Backward(r.Leases) {
+			switch {
+			case seen.Cluster != c.Name() || seen.ID != int64(l.ID):
+			case seen.Renewed > seen.At:
+				return seen.Renewed
+			default:
+				return -1
+			}
+		}
+		return r.End - (ttlOf(l) - time.Duration(l.TTL)*time.Second)
+	})
+}

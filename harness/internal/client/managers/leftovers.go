@@ -1,0 +1,174 @@
+package managers
+
+import (
+	"bytes"
+	"fmt"
+	"runtime/pprof"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/trouble"
+	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/format"
+)
+
+// Close closes the managers that the scenario has not closed, the last first, and records what they leave behind. All faults have healed.
+func (g *Group) Close() error {
+	g.history.Close() // this shutdown is not part of the scenario
+	for _, m := range slices.Backward(g.Running()) {
+		m.Close()
+	}
+	if len(g.list) == 0 || run.FromRecord(g.Run.Recorder, func(r *record.Record) bool { return r.Trial != nil }) { // no trial judges leaks
+		return nil
+	}
+	limit := g.Run.Bounds().Calm()
+	for _, c := range g.Clusters {
+		// Close may have deleted them
+		if gone, err := cluster.Missing(g.Run.Context, c, cluster.ForeignKeys(c)); err == nil && len(gone) > 0 {
+			g.Run.Recorder.Keys(record.Keys{Cluster: c.Name(), Foreign: gone})
+		}
+		if g.closedDuringFault(c) {
+			limit = g.Run.Bounds().Calm() + g.Run.Bounds().Expiry()
+		}
+	}
+	return g.recordLeftovers("Close", limit, g.list, func() (left []string) {
+		if slices.ContainsFunc(g.list, func(m *Manager) bool { return m.caps.Outlives }) {
+			return nil // resources still in use cannot be told from leaks
+		}
+		for _, c := range g.Clusters {
+			left = append(left, g.leftovers(c)...)
+			for _, m := range g.list {
+				left = append(left, cluster.RemainingKeys(c, m.keysAtClose[c])...)
+			}
+		}
+		return left
+	})
+}
+
+// CheckRemoved records what is still left, after waiting up to within, on a cluster that was taken from a manager. If the cluster had a
+// problem, the check is postponed to the end.
+func (g *Group) CheckRemoved(c *cluster.Cluster, within time.Duration) error {
+	if g.closedDuringFault(c) {
+		return nil
+	}
+	return g.recordLeftovers("Apply removed "+c.Name(), within, nil, func() []string { return g.leftovers(c) })
+}
+
+// recordLeftovers waits until find finds nothing and the closed managers have no goroutines, for limit at most, and records what is left.
+func (g *Group) recordLeftovers(after string, limit time.Duration, closed []*Manager, find func() []string) error {
+	goroutines := func() (stacks []string) {
+		for _, m := range closed {
+			stacks = append(stacks, m.client.goroutines()...)
+		}
+		return stacks
+	}
+	var left []string
+	clean, err := g.Run.Await(limit, func() bool {
+		left = find()
+		return len(left) == 0 && len(goroutines()) == 0 // a list of goroutines is expensive, and a lease may take a minute to expire
+	})
+	if clean || err != nil {
+		return err
+	}
+	for _, stack := range goroutines() {
+		g.Run.Recorder.LeftGoroutine(after, stack)
+	}
+	for _, what := range left {
+		g.Run.Recorder.Left(after, what)
+	}
+	return nil
+}
+
+// leftovers describes the client connections, watches and leases on a cluster that do not belong to the workload, nor to a manager that has
+// it.
+func (g *Group) leftovers(c *cluster.Cluster) (left []string) {
+	for _, m := range g.list {
+		if m.Has(c) {
+			continue
+		}
+		m.Recorder.Look(func(r *record.Record) {
+			for _, watch := range r.WatchesAt(c.Name(), r.End) {
+				left = append(left, fmt.Sprintf("watch %d of %s on %s/%s", watch.ID, format.Value(watch.Key), c.Name(), watch.Member))
+			}
+		})
+	}
+	if len(g.managersOf(c)) > 0 {
+		return left // connections and leases cannot be attributed to one manager
+	}
+	for _, m := range c.Members() {
+		switch n := cluster.Servers(c).Connections(m.Name()); n {
+		case 0:
+		case 1:
+			left = append(left, fmt.Sprintf("a client connection to %s", m))
+		default:
+			left = append(left, fmt.Sprintf("%d client connections to %s", n, m))
+		}
+	}
+	return append(left, cluster.RemainingLeases(c)...)
+}
+
+// closedDuringFault reports whether something was wrong with a cluster when a manager ended there, or replaced a part of itself because it
+// was given another target. It may then have been unable to revoke a lease, which expires, and to close its connections.
+func (g *Group) closedDuringFault(c *cluster.Cluster) bool {
+	return c.Certificates() != nil && c.Certificates().Rotated() || slices.ContainsFunc(g.list, func(m *Manager) bool {
+		return run.FromRecord(m.Recorder, func(r *record.Record) bool {
+			var ends []time.Duration
+			for _, t := range r.Tenures {
+				if t.Cluster == c.Name() && (t.To >= 0 || r.ManagerClose >= 0) {
+					ends = append(ends, r.Until(t))
+				}
+			}
+			for _, move := range r.TargetChanges {
+				if move.Cluster == c.Name() {
+					ends = append(ends, move.At)
+				}
+			}
+			return slices.ContainsFunc(ends, func(at time.Duration) bool {
+				by := at + r.Bounds().Close()
+				was := r.Trouble(c.Name())
+				return trouble.Union(was.Faults, was.Unreadable, was.NoLease).Overlaps(trouble.Span{From: at, To: by}) ||
+					slices.ContainsFunc(r.Leaders, func(l record.Leader) bool {
+						return l.Cluster == c.Name() && at-r.Timing.Election <= l.At && l.At <= by
+					})
+			})
+		})
+	})
+}
+
+// goroutines returns the stacks of the goroutines that the manager has started, directly or through others. It knows them by a profiler
+// label, which a goroutine inherits from the one that starts it.
+func (g *goClient) goroutines() []string {
+	var profile bytes.Buffer
+	if err := pprof.Lookup("goroutine").WriteTo(&profile, 1); err != nil {
+		return []string{fmt.Sprintf("goroutines cannot be listed: %v", err)}
+	}
+
+	_, groups, _ := strings.Cut(profile.String(), "\n") // the first line has the total
+
+	var left []string
+	for group := range strings.SplitSeq(groups, "\n\n") {
+		if strings.Contains(group, fmt.Sprintf("%q:%q", managerLabel, g.label)) {
+			left = append(left, "goroutine: "+formatStack(group))
+		}
+	}
+	slices.Sort(left)
+	return left
+}
+
+// formatStack prints a group of the goroutine profile in one line: the number of goroutines and their functions, the innermost first.
+func formatStack(group string) string {
+	lines := strings.Split(group, "\n")
+	count, _, _ := strings.Cut(strings.TrimSpace(lines[0]), " ")
+	var functions []string
+	for _, line := range lines[1:] {
+		fields := strings.Fields(line)
+		if len(fields) >= 3 && strings.HasPrefix(fields[1], "0x") {
+			name, _, _ := strings.Cut(fields[2], "+")
+			functions = append(functions, name)
+		}
+	}
+	return count + " × " + strings.Join(functions, " < ")
+}

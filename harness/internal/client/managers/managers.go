@@ -1,0 +1,326 @@
+// Package managers handles the managers of a run, from startup to the leak check. It adds and removes their clusters, and records what
+// happens.
+//
+// What differs between Go code, a program and a controller is behind one interface, see [Kind]. Where their views, keys and claims come
+// from is chosen in one place, see [Sources].
+//
+// Its functions return errors and know nothing about scenarios. The public API is in package harness.
+package managers
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"runtime/pprof"
+	"slices"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"go.uber.org/zap"
+	"google.golang.org/grpc"
+
+	"github.com/stormwatch/stormwatch/harness/internal/client/kube"
+	"github.com/stormwatch/stormwatch/harness/internal/client/observe"
+	"github.com/stormwatch/stormwatch/harness/internal/client/program"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/command"
+	"github.com/stormwatch/stormwatch/internal/goroutine"
+)
+
+// Group holds the managers of a run. They come from one candidate, and each has its own clients.
+type Group struct {
+	Run      *run.Run
+	Clusters []*cluster.Cluster
+	Workload *cluster.Workload
+	// Name is the candidate's name. For Go code, New creates a manager with its own number and log.
+	Name string
+	Kind Kind
+	New  func(number int, log *zap.Logger) (Capabilities, error)
+
+	Seed        uint64 // the run's
+	OneEndpoint bool   // each is given one endpoint of a cluster
+	Owners      bool   // the scenario is about managers that hold locks
+	// LongLeaseReason describes a lease that is too long for a run to wait for; empty if there is none.
+	LongLeaseReason string
+	// CheckFailure is how the last run of the user's check has failed; empty if it has not.
+	CheckFailure string
+	// Placement is where the scenario wants the first manager.
+	Placement map[*cluster.Cluster]*cluster.Member
+	ReadySet  bool // the user has given a program time to start, so it may begin to follow keys late
+
+	// Starting means that the fault of a trial disturbs their start.
+	Starting atomic.Bool
+
+	adopted *Setup // nil unless the run is a trial
+	sources atomic.Pointer[Sources]
+	// holderHasMoreKeys means that the holder of the lock keeps more keys than a standby.
+	holderHasMoreKeys atomic.Bool
+	history           kube.History // of the replicas of a controller
+	hits              hitList
+
+	valuesOnce sync.Once
+	values     command.Secrets // see program.Program.Values
+
+	mu   sync.Mutex // guards list
+	list []*Manager // in the order of their numbers, the closed ones too; only the scenario's goroutine appends
+}
+
+// Started returns how many managers there have been.
+func (g *Group) Started() int { return len(g.list) }
+
+// Running returns the managers that have been made and not closed, in the order of their numbers.
+func (g *Group) Running() []*Manager {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return slices.DeleteFunc(slices.Clone(g.list), func(m *Manager) bool { return m.closed.Load() })
+}
+
+// First returns the first manager; nil before its start and after its Close.
+func (g *Group) First() *Manager {
+	if running := g.Running(); len(running) > 0 && running[0].Number == 1 {
+		return running[0]
+	}
+	return nil
+}
+
+// managersOf returns the managers that have a cluster.
+func (g *Group) managersOf(c *cluster.Cluster) []*Manager {
+	return slices.DeleteFunc(g.Running(), func(m *Manager) bool { return !m.Has(c) })
+}
+
+// OwnKeys returns the keys that the managers of a cluster say must exist there.
+func (g *Group) OwnKeys(c *cluster.Cluster) (own []string) {
+	for _, m := range g.managersOf(c) {
+		own = append(own, m.ownKeys(c)...)
+	}
+	return own
+}
+
+// ObserveKeys checks once every election timeout which of the keys that must exist in a cluster are missing, for each of its managers. It
+// runs in its own goroutine, since it waits for responses of etcd.
+func (g *Group) ObserveKeys(ctx context.Context, c *cluster.Cluster) {
+	run.Poll(ctx, g.Run.Timing().Election, func() {
+		for _, m := range g.Running() {
+			o := m.observers[c].Load()
+			if o == nil {
+				continue
+			}
+			own, others := m.ownKeys(c), cluster.ForeignKeys(c)
+			// An error means that a member went down or the cluster was taken from the manager; the next check asks another member.
+			if missing, err := cluster.Missing(ctx, c, slices.Concat(own, others)); err == nil {
+				o.RecordKeys(m.ownKeys(c), others, missing) // it may have given up a key meanwhile
+			}
+		}
+	})
+}
+
+// Outdated reports whether a manager manages the cluster with a TLS configuration or a password that was replaced since.
+func (g *Group) Outdated(c *cluster.Cluster) bool {
+	_, password := cluster.Login(c)
+	return slices.ContainsFunc(g.managersOf(c), func(m *Manager) bool {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		return c.Certificates() != nil && m.lastTarget[c].TLS != c.Certificates().Client() || m.lastTarget[c].Password != password
+	})
+}
+
+// VacantLocks returns the locks in a cluster that no manager claims now.
+func (g *Group) VacantLocks(c *cluster.Cluster) []cluster.Thing {
+	if len(cluster.LockRanges(c)) == 0 {
+		return nil
+	}
+	now := g.Run.Elapsed()
+	return slices.DeleteFunc(slices.Clone(g.Workload.Things), func(t cluster.Thing) bool {
+		return claimedSince(g.managersOf(c), c, t, now)
+	})
+}
+
+// HasAbandonedLock reports whether a lock in the cluster is unclaimed after a manager, even a closed one, has claimed it.
+func (g *Group) HasAbandonedLock(c *cluster.Cluster) bool {
+	return slices.ContainsFunc(g.VacantLocks(c), func(t cluster.Thing) bool { return claimedSince(g.list, c, t, 0) })
+}
+
+// claimedSince reports whether one of the managers claimed a lock in a cluster at an instant or later.
+func claimedSince(managers []*Manager, c *cluster.Cluster, t cluster.Thing, since time.Duration) bool {
+	return slices.ContainsFunc(managers, func(m *Manager) bool {
+		return run.FromRecord(m.Recorder, func(r *record.Record) bool {
+			return slices.ContainsFunc(r.Owned, func(o record.Ownership) bool {
+				return o.Cluster == c.Name() && (o.Thing == t.Subject || o.Granted && t.Prefix == kube.LeaseKey("")) &&
+					r.OwnedUntil(o) >= since
+			})
+		})
+	})
+}
+
+// Capabilities are what a manager can do, see harness.Manager. A nil function means that it lacks the capability.
+type Capabilities struct {
+	observe.Manager
+	Apply   func(ctx context.Context, targets []cluster.Target) error
+	Close   func() error
+	OwnKeys func(cluster string) []string
+	// Leases returns the Kubernetes Lease objects that it holds.
+	Leases func() []program.Lease
+	// HasShownView reports whether a program has ever shown a view.
+	HasShownView func() bool
+	// Returned returns the error with which Go code has stopped following a cluster; nil if it has not.
+	Returned func() error
+	// Outlives means that it continues after its Close.
+	Outlives bool
+}
+
+// Manager is a manager of a run, from its start until its Close.
+type Manager struct {
+	Number   int              // within the run, starting at 1
+	Recorder *record.Recorder // its own
+
+	caps        Capabilities
+	client      client
+	run         *run.Run
+	group       *Group
+	log         *zap.Logger
+	label       string        // the profiler label of its goroutines
+	closed      atomic.Bool   // its Close was called
+	activeSince time.Duration // when it was first seen to follow or keep a key; zero until then
+	applies     int           // how often its Apply was called
+	// observers record what it shows of each cluster; nil while it does not have the cluster.
+	observers   map[*cluster.Cluster]*atomic.Pointer[observe.Observer]
+	stopControl map[*cluster.Cluster]context.CancelFunc // stops each cluster's control client
+	dialOptions map[*cluster.Cluster][]grpc.DialOption
+	keysAtClose map[*cluster.Cluster][]string // its own keys when its Close was called
+
+	mu         sync.Mutex
+	lastTarget map[*cluster.Cluster]cluster.Target // the latest target for each cluster
+}
+
+// managerCount counts the managers of the process, so that each has a unique label.
+var managerCount atomic.Uint64
+
+// Start creates another manager, gives it every cluster that it can be told about, and returns those clusters. If the manager cannot be
+// created, the run has failed.
+func (g *Group) Start() (*Manager, []*cluster.Cluster, error) {
+	m := &Manager{
+		Number: len(g.list) + 1, Recorder: g.Run.Recorder, run: g.Run, group: g,
+		label:     fmt.Sprintf("manager %d", managerCount.Add(1)),
+		observers: map[*cluster.Cluster]*atomic.Pointer[observe.Observer]{}, dialOptions: map[*cluster.Cluster][]grpc.DialOption{},
+		lastTarget: map[*cluster.Cluster]cluster.Target{}, stopControl: map[*cluster.Cluster]context.CancelFunc{},
+	}
+	name := "manager"
+	if m.Number > 1 {
+		m.Recorder = g.Run.Recorder.Fork()
+		name = fmt.Sprintf("manager%d", m.Number)
+	}
+	m.log = g.Run.Log.Named(name)
+	for _, c := range g.Clusters {
+		m.observers[c] = &atomic.Pointer[observe.Observer]{}
+	}
+	var err error
+	if m.client, err = g.Kind.create(m); err != nil {
+		return nil, nil, m.run.Expect(run.Expectation(run.Start, "", record.Failed, "New: %v", err))
+	}
+	m.caps = m.client.capabilities()
+	g.mu.Lock()
+	g.list = append(g.list, m)
+	g.mu.Unlock()
+	clusters, err := m.client.start()
+	return m, clusters, err
+}
+
+// firstApply records the manager's start, subscribes to what it pushes, and gives it its clusters.
+func (m *Manager) firstApply(clusters []*cluster.Cluster) error {
+	all := m.group
+	m.Recorder.ManagerStarted()
+	if m.caps.Outlives {
+		m.Recorder.OutlivesRun()
+	}
+	if m.caps.Push != nil {
+		m.caps.Push(func(cluster string, v observe.Sample) {
+			if o := m.observer(cluster, "view"); o != nil {
+				o.Push(v)
+			}
+		})
+	}
+	if m.caps.PushClaims != nil {
+		m.caps.PushClaims(func(cluster string, claims []observe.Claim) {
+			if o := m.observer(cluster, "claim"); o != nil {
+				o.PushClaims(claims)
+			}
+		})
+	}
+	if all.Owners && m.caps.Claims == nil {
+		return run.SkipError(fmt.Sprintf("the scenario is about locks and elections, and %s takes part in none", all.Name))
+	}
+	return m.Apply(run.Start, clusters)
+}
+
+// Close calls the manager's Close. Its own keys must be gone at the end.
+func (m *Manager) Close() {
+	m.keysAtClose = map[*cluster.Cluster][]string{}
+	for _, c := range m.group.Clusters {
+		m.keysAtClose[c] = m.ownKeys(c)
+	}
+	m.Recorder.ManagerClosing()
+	for _, c := range m.group.Clusters {
+		m.endTenure(c)
+	}
+	err, returned := m.call(m.run.Bounds().Close()+m.group.Kind.Exec.End, m.caps.Close)
+	if _, p := errors.AsType[run.PanicError](err); p {
+		m.Recorder.Answer(record.Answer{Problem: fmt.Sprintf("Close %v", err)})
+	}
+	if returned {
+		m.Recorder.ManagerClosed()
+	} else {
+		m.run.Note("the manager's Close did not return in time")
+	}
+	if err != nil {
+		m.run.Note("the manager's Close returned: %v", err)
+	}
+	m.closed.Store(true)
+}
+
+// ownKeys returns the keys that the manager says must exist in the cluster.
+func (m *Manager) ownKeys(c *cluster.Cluster) (own []string) {
+	if m.group.Sources().Keys == Traffic && !m.hasShownView() {
+		if m.group.Sources().Claims == Work {
+			return m.group.withoutLock(c, m.maintainedKeys(c))
+		}
+		return m.maintainedKeys(c)
+	}
+	if m.caps.OwnKeys == nil {
+		return nil
+	}
+	if err := run.Catch(func() error { own = m.caps.OwnKeys(c.Name()); return nil }); err != nil {
+		m.Recorder.Answer(record.Answer{Cluster: c.Name(), Problem: fmt.Sprintf("OwnKeys %v", err)})
+	}
+	return own
+}
+
+func (m *Manager) hasShownView() bool { return m.caps.HasShownView != nil && m.caps.HasShownView() }
+
+// call calls a method of the manager that may take as long as limit. It waits twice that time, so that the evidence can distinguish a call
+// that is late from one that never returns.
+func (m *Manager) call(limit time.Duration, method func() error) (err error, returned bool) {
+	result := make(chan error, 1)
+	go m.withLabel(func() { result <- run.Catch(method) })
+	timer := time.NewTimer(2 * limit)
+	defer timer.Stop()
+	select {
+	case err := <-result:
+		return err, true
+	case <-timer.C:
+		return nil, false
+	}
+}
+
+// withLabel calls f with a profiler label. Every goroutine that f starts inherits the label, which distinguishes it from the world's own
+// goroutines, from other managers' goroutines, and from any that an earlier world left in the process.
+func (m *Manager) withLabel(f func()) {
+	labels := pprof.Labels(managerLabel, m.label, goroutine.ClientLabel, strconv.Itoa(m.Number))
+	pprof.Do(context.Background(), labels, func(context.Context) { f() })
+}
+
+// managerLabel is the name of the label. Its value names the manager.
+const managerLabel = "stormwatch"

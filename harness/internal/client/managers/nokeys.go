@@ -1,0 +1,58 @@
+package managers
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+)
+
+// missingKeysAdvice returns the advice for a program that has watched or read only ranges without keys. It is empty for other programs, and
+// for one that can be judged without such keys: by its leases, its work or its probe. The traffic of a controller is its API server's.
+func (p *programClient) missingKeysAdvice(ctx context.Context) string {
+	if p.program.Exec.Kubernetes || p.program.Exec.ShowsWork() || p.program.HasPassedProbe() {
+		return ""
+	}
+	var empty []delivery.Range
+	for _, c := range p.clusters {
+		ranges := queryLog(p.Manager, c, (*delivery.Log).Requested)
+		hasKeys := func(r delivery.Range) bool { return !cluster.IsEmpty(ctx, c, r) }
+		if queryLog(p.Manager, c, (*delivery.Log).HasLeasedKeys) || slices.ContainsFunc(ranges, hasKeys) {
+			return ""
+		}
+		empty = append(empty, ranges...)
+	}
+	if len(empty) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("it watches or reads only %s, where no key exists. %s", delivery.List(empty), delivery.KeysHint)
+}
+
+// warnOfMissingKeys logs a warning if the first instance finds no keys for a few seconds before stop is called. The program keeps all of
+// its time to start: it may yet write the keys itself, and nothing in its traffic shows whether it will.
+func (p *programClient) warnOfMissingKeys() (stop func()) {
+	if p.Number > 1 {
+		return func() {}
+	}
+	ctx, cancel := context.WithCancel(p.run.Context)
+	var polling sync.WaitGroup
+	polling.Go(func() {
+		lastFine := p.run.Elapsed()
+		_ = run.PollUntil(ctx, p.run.Timing().Election, func() bool { // the start has ended
+			advice := p.missingKeysAdvice(ctx)
+			if advice == "" {
+				lastFine = p.run.Elapsed()
+			}
+			if p.run.Elapsed()-lastFine < p.run.Bounds().Election() {
+				return false
+			}
+			p.run.Log.Warn(fmt.Sprintf("the program is not ready, and has %v to start: %s", p.program.Exec.Ready, advice))
+			return true
+		})
+	})
+	return func() { cancel(); polling.Wait() }
+}

@@ -1,0 +1,121 @@
+package managers
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/stormwatch/stormwatch/harness/internal/client/kube"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/link"
+)
+
+// Process is a manager's process, as a target for faults. Each method returns a function that undoes it.
+type Process struct{ client *programClient }
+
+// Process returns the process of the manager with this number. It fails for an in-process manager, which cannot be stopped separately.
+func (g *Group) Process(number int) (*Process, error) {
+	running := g.Running()
+	i := slices.IndexFunc(running, func(m *Manager) bool { return m.Number == number })
+	if i < 0 {
+		return nil, fmt.Errorf("there is no manager %d", number)
+	}
+	return running[i].client.process()
+}
+
+// Pause stops the whole process, as when its machine is suspended. A paused process can do no harm, so its reports count again only once it
+// resumes.
+func (p *Process) Pause(context.Context) (undo func(context.Context) error, err error) {
+	resumeChecks := p.client.suspendChecks()
+	p.client.program.SetPaused(true)
+	p.client.program.Process().Pause()
+	return func(context.Context) error {
+		p.client.program.Process().Resume()
+		p.client.program.SetPaused(false)
+		err := p.client.run.Sleep(p.client.run.Bounds().Calm()) // its view is on its way
+		resumeChecks()
+		return err
+	}, nil
+}
+
+// Kill kills the process and everything it started, even while it is starting. undo restarts it and waits until it shows data. If it shows
+// none this time, it has failed. Its time to start does not run while other faults keep it from its clusters.
+func (p *Process) Kill(context.Context) (undo func(context.Context) error, err error) {
+	resumeChecks := p.client.suspendChecks()
+	p.client.kill()
+	return func(ctx context.Context) error {
+		ended, err := p.client.restart(ctx)
+		if ended {
+			resumeChecks()
+		}
+		return err
+	}, nil
+}
+
+// HangDisk makes every sync of a file by the process hang.
+func (p *Process) HangDisk(context.Context) (undo func(context.Context) error, err error) {
+	disk := p.client.program.Process()
+	return func(context.Context) error { return disk.HangDisk(false) }, disk.HangDisk(true)
+}
+
+// apiServer returns a controller's API server.
+func (p *Process) apiServer() (*kube.Server, error) {
+	if p.client.program.Server == nil {
+		return nil, run.SkipError("only a Kubernetes controller has an API server: use --kubernetes if this is one")
+	}
+	return p.client.program.Server, nil
+}
+
+// HangAPIServer stops the controller's API server.
+func (p *Process) HangAPIServer(context.Context) (undo func(context.Context) error, err error) {
+	server, err := p.apiServer()
+	if err != nil {
+		return nil, err
+	}
+	p.client.program.SetPaused(true)
+	server.Hang(true)
+	return func(context.Context) error {
+		server.Hang(false)
+		p.client.program.SetPaused(false)
+		return nil
+	}, nil
+}
+
+// KillAPIServer kills the controller's API server. undo restarts it and waits until it serves.
+func (p *Process) KillAPIServer(context.Context) (undo func(context.Context) error, err error) {
+	server, err := p.apiServer()
+	if err != nil {
+		return nil, err
+	}
+	server.Kill()
+	return server.Restart, nil
+}
+
+// APILink returns the link between a controller and its API server.
+func APILink(p *Process) (*link.Link, error) {
+	server, err := p.apiServer()
+	if err != nil {
+		return nil, err
+	}
+	return server.Link, nil
+}
+
+// pauseObserving stops recording the manager's clusters and returns them; resumeObserving undoes that. A manager is not checked while its
+// process is not running.
+func (m *Manager) pauseObserving() (clusters []*cluster.Cluster) {
+	clusters = slices.DeleteFunc(slices.Clone(m.group.Clusters), func(c *cluster.Cluster) bool { return !m.Has(c) })
+	for _, c := range clusters {
+		m.Recorder.Taken(c.Name())
+		m.endTenure(c)
+	}
+	return clusters
+}
+
+func (m *Manager) resumeObserving(clusters []*cluster.Cluster) {
+	for _, c := range clusters {
+		if !m.Has(c) { // a reload may have given it the cluster meanwhile
+			m.beginTenure(c)
+		}
+	}
+}

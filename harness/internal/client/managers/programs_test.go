@@ -1,0 +1,75 @@
+package managers
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/harness/bound"
+	"github.com/stormwatch/stormwatch/harness/engine"
+	"github.com/stormwatch/stormwatch/harness/internal/client/program"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// Otherwise a crash-looping program would hide its users' outage for as long as a fault lasts.
+func TestRestartAllowedOnlySoonAfterFault(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		timing := bound.Outside().With(bound.Manager{})
+		r := run.New(t.Context(), "", timing, 0)
+		defer r.End()
+		r.Recorder.Cluster("alpha", []string{"m1", "m2", "m3"})
+		m := &programClient{
+			Manager: &Manager{run: r, Recorder: r.Recorder, Number: 1},
+			program: &program.Program{Exec: program.Exec{Restart: true, Ready: 30 * time.Second}},
+		}
+		m.clusters = []*cluster.Cluster{cluster.New(r, nil, &cluster.Workload{}, engine.Spec{Name: "alpha", Members: 3}, timing)}
+		may := func() bool { return m.allowRestart(10 * time.Second) }
+
+		require.False(t, may())
+		heal := r.Recorder.Fault(record.Fault{Text: "HangDisk(alpha/m1)", Scope: record.Scope{Cluster: "alpha"}})
+		require.True(t, may())
+		r.Recorder.Look(func(r *record.Record) {
+			require.Equal(t, record.Allowance{Name: record.Promised, Recovery: 40 * time.Second}, r.Faults[len(r.Faults)-1].Allowance,
+				"the pause and the start")
+		})
+		<-time.After(time.Minute)
+		require.False(t, may())
+		m.program.NoFacts.Store(true)
+		require.True(t, may(), "it hides nothing")
+		m.program.NoFacts.Store(false)
+		heal()
+		require.True(t, may())
+
+		<-time.After(time.Minute)
+		require.False(t, may())
+		began := r.Elapsed()
+		<-time.After(3 * time.Second) // the machine's own disk may be slow too
+		r.Recorder.Sight(record.Sight{Cluster: "alpha", Member: "m1", Sent: began, Answered: r.Elapsed()})
+		require.True(t, may(), "no fault, but no client could read")
+		<-time.After(time.Minute)
+		r.Recorder.Sight(record.Sight{Cluster: "alpha", Member: "m1", Sent: r.Elapsed(), Answered: r.Elapsed()})
+		require.False(t, may())
+	})
+}
+
+func TestActiveClientFaultExcusesExit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		timing := bound.Outside().With(bound.Manager{})
+		r := run.New(t.Context(), "", timing, 0)
+		defer r.End()
+		r.Recorder.Cluster("alpha", []string{"m1"})
+		m := &programClient{Manager: &Manager{run: r, Recorder: r.Recorder, Number: 1}, program: &program.Program{}}
+		m.clusters = []*cluster.Cluster{cluster.New(r, nil, &cluster.Workload{}, engine.Spec{Name: "alpha", Members: 1}, timing)}
+		require.False(t, m.hasReasonToExit())
+		heal := r.Recorder.Fault(record.Fault{Name: "HangManagerDisk", Scope: record.Scope{Manager: 1}})
+		<-time.After(5 * time.Minute)
+		require.True(t, m.hasReasonToExit())
+		heal()
+		<-time.After(5 * time.Minute)
+		require.False(t, m.hasReasonToExit())
+	})
+}

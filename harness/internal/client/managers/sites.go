@@ -1,0 +1,53 @@
+package managers
+
+import (
+	"slices"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/intercept"
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
+	"github.com/stormwatch/stormwatch/harness/internal/model/request"
+	"github.com/stormwatch/stormwatch/harness/internal/model/trial"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// settling is how long after the start a request may still be part of it.
+const settling = 2 * time.Second
+
+// Sites returns where faults can hit the managers of a healthy run. ready is when they had started.
+func (g *Group) Sites(ready time.Duration) (sites []trial.Site) {
+	for _, c := range g.Clusters {
+		all, watches, updated := cluster.Requests(c).Stats(), cluster.Requests(c).Watches(), g.updatedKeys(c)
+		for _, s := range all {
+			keys := slices.DeleteFunc(slices.Clone(updated), func(key string) bool { return !s.Keys.Has(key) })
+			site := trial.Site{Cluster: c.Name(), Manager: s.Manager, Kind: s.Kind, Startup: true, Followed: len(keys) > 0}
+			site.BeforeWatch = s.Class() == request.Read && slices.ContainsFunc(all, func(w intercept.Stats) bool {
+				return w.Manager == s.Manager && w.Class() == request.Watch && s.First <= w.First && slices.ContainsFunc(keys, w.Keys.Has)
+			})
+			repeats := s.Last > max(ready+settling, s.First)
+			if !repeats || s.First <= ready {
+				sites = append(sites, site)
+			}
+			isOpen := func(w *intercept.Watch) bool { return w.Manager == s.Manager && w.Request().Kind == s.Kind }
+			if site.Startup = false; repeats || slices.ContainsFunc(watches, isOpen) {
+				sites = append(sites, site)
+			}
+		}
+	}
+	return sites
+}
+
+// updatedKeys returns the keys of a cluster that a manager follows, and that the load has written.
+func (g *Group) updatedKeys(c *cluster.Cluster) (keys []string) {
+	followed := g.followed(c)
+	g.Run.Recorder.Look(func(r *record.Record) {
+		for _, commit := range r.Commits {
+			if commit.Cluster == c.Name() && commit.Key != "" && delivery.Contains(followed, commit.Key) {
+				keys = append(keys, commit.Key)
+			}
+		}
+	})
+	slices.Sort(keys)
+	return slices.Compact(keys)
+}

@@ -1,0 +1,177 @@
+package managers
+
+import (
+	"context"
+	"math"
+	"regexp"
+	"slices"
+	"sort"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/stormwatch/stormwatch/harness/engine"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
+	"github.com/stormwatch/stormwatch/harness/internal/model/request"
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/trial"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// State counts what all managers have now. Proof counts from an instant on. It returns false if a cluster did not answer.
+func (g *Group) State(since time.Duration) (trial.State, bool) {
+	s := trial.State{}
+	for _, c := range g.Clusters {
+		add := func(fact trial.Fact, name string) { s[g.item(fact, c, name)]++ }
+		if g.countLeases(c, since, s) != nil {
+			return nil, false
+		}
+		for _, w := range cluster.Requests(c).Watches() {
+			add(trial.Watches, w.Request().Key)
+			s[trial.Item{Fact: trial.AllWatches}]++
+		}
+		for _, kind := range cluster.Requests(c).Stats() {
+			if kind.Class()&(request.Write|request.Swap) != 0 && kind.Succeeded > since {
+				s[g.item(trial.Writes, c, kind.Phrase())] = 1
+			}
+		}
+		followed := g.followed(c)
+		for _, m := range g.Running() {
+			m.countUpdates(c, followed, since, add)
+		}
+	}
+	for _, m := range g.Running() {
+		m.Recorder.Look(func(r *record.Record) {
+			for _, o := range r.Owned {
+				if r.OwnedUntil(o) >= r.End {
+					s[trial.Item{Fact: trial.Leaders}]++
+				}
+			}
+			if n := len(r.Probes); n > 0 && r.Probes[n-1].From > since && r.Probes[n-1].Error == "" {
+				s[trial.Item{Fact: trial.Probes}]++
+			}
+		})
+	}
+	return s, true
+}
+
+// instanceNumber matches a number in a key that may be that of an instance.
+var instanceNumber = regexp.MustCompile(`\d+`)
+
+// item returns an item about a cluster. If rivals may swap roles, it leaves out any number that could tell them apart.
+func (g *Group) item(fact trial.Fact, c *cluster.Cluster, name string) trial.Item {
+	if len(g.Workload.Things) > 0 {
+		name = request.Pattern(delivery.Range{Key: instanceNumber.ReplaceAllString(name, "*")})
+	}
+	return trial.Item{Fact: fact, Cluster: c.Name(), Name: name}
+}
+
+// recentRenewal is how long a lease counts as being renewed at most. An abandoned one may live for longer than a trial waits.
+const recentRenewal = 30 * time.Second
+
+// countLeases counts the managers' leases in a cluster, and their keys.
+func (g *Group) countLeases(c *cluster.Cluster, since time.Duration, s trial.State) error {
+	for _, l := range cluster.Requests(c).Leases() {
+		var found *clientv3.LeaseTimeToLiveResponse
+		if _, err := cluster.Read(g.Run.Context, c, func(ctx context.Context, d engine.Direct) (err error) {
+			found, err = d.TimeToLive(ctx, clientv3.LeaseID(l.ID), clientv3.WithAttachedKeys())
+			return err
+		}); err != nil {
+			return err
+		}
+		if found.TTL < 0 && found.GrantedTTL == 0 {
+			cluster.Requests(c).Forget(l.ID)
+			continue
+		}
+		if l.Renewed > 0 && g.Run.Elapsed()-l.Renewed <= recentRenewal {
+			s[trial.Item{Fact: trial.RenewedLeases}]++
+		}
+		for _, key := range found.Keys {
+			name := request.Pattern(delivery.Range{Key: string(key)})
+			for fact, at := range map[trial.Fact]time.Duration{
+				trial.Keys: math.MaxInt64, trial.LiveKeys: max(l.Granted, l.Renewed), trial.RenewedKeys: l.Renewed,
+			} {
+				if at > since {
+					s[g.item(fact, c, name)]++
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// countUpdates counts the ranges of which the manager has received an update, and whether its view is current.
+func (m *Manager) countUpdates(c *cluster.Cluster, ranges []delivery.Range, since time.Duration, add func(trial.Fact, string)) {
+	due := since // the view must show all updates up to here
+	m.Recorder.Look(func(r *record.Record) {
+		log := r.DeliveryLog(c.Name())
+		if log == nil {
+			return
+		}
+		if t := r.Trial; t.Changed.Key != "" {
+			since, due = t.Changed.Begun-1, t.ChangedAt
+			if m.Number == t.Manager && log.HasSeen(t.Changed) {
+				add(trial.Change, "")
+			}
+		}
+		recent := r.Commits[sort.Search(len(r.Commits), func(i int) bool { return r.Commits[i].At > since }):]
+		for _, keys := range ranges {
+			if hasUpdate(log, slices.DeleteFunc(slices.Clone(recent), func(commit record.Commit) bool {
+				return commit.Cluster != c.Name() || commit.Begun <= since || commit.Key == "" || !keys.Has(commit.Key)
+			})) {
+				add(trial.Updates, request.Pattern(keys))
+			}
+		}
+	})
+	if from := m.group.Sources().View; (from == Reported || from == Probe) && m.Recorder.Fresh(c.Name(), since, m.run.Elapsed()-due-1) {
+		add(trial.Views, "")
+	}
+}
+
+// hasUpdate reports whether one of a range's commits has been delivered. A poll delivers the first, and a new watch one of the last.
+func hasUpdate(log *delivery.Log, commits []record.Commit) bool {
+	const few = 8
+	if len(commits) > 2*few {
+		commits = slices.Delete(commits, few, len(commits)-few)
+	}
+	return slices.ContainsFunc(commits, func(c record.Commit) bool {
+		return log.HasSeen(delivery.Write{Key: c.Key, Revision: c.Revision, Begun: c.Begun})
+	})
+}
+
+// WasUpdated reports whether the range of an item about updates was written to within a period.
+func (g *Group) WasUpdated(item trial.Item, from, to time.Duration) (written bool) {
+	for _, c := range g.Clusters {
+		for _, keys := range g.followed(c) {
+			g.Run.Recorder.Look(func(r *record.Record) {
+				written = written || g.item(trial.Updates, c, request.Pattern(keys)) == item &&
+					slices.ContainsFunc(r.Commits, func(commit record.Commit) bool {
+						return commit.Cluster == c.Name() && commit.Begun > from && commit.At <= to && keys.Has(commit.Key)
+					})
+			})
+		}
+	}
+	return written
+}
+
+// HasRead reports whether a manager has got the response to a read of any part of a range, after an instant.
+func (g *Group) HasRead(c *cluster.Cluster, manager int, keys delivery.Range, since time.Duration) bool {
+	return run.FromRecord(g.Run.Recorder.Of(manager), func(r *record.Record) bool {
+		log := r.DeliveryLog(c.Name())
+		if log == nil {
+			return false
+		}
+
+		for _, u := range slices.Backward(log.Updates) {
+			if u.At <= since {
+				break
+			}
+			overlaps := u.Has(keys.Key) || keys.Has(u.Key)
+			if overlaps && u.Source != delivery.Event {
+				return true
+			}
+		}
+		return false
+	})
+}

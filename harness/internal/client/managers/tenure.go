@@ -1,0 +1,131 @@
+package managers
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/stormwatch/stormwatch/harness/internal/client/observe"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// A manager has a cluster from begin until end. In between it is given targets.
+
+// Has reports whether the manager has a cluster now.
+func (m *Manager) Has(c *cluster.Cluster) bool { return m != nil && m.observers[c].Load() != nil }
+
+// beginTenure starts observing what the manager shows of a cluster, which it is about to be given.
+func (m *Manager) beginTenure(c *cluster.Cluster) {
+	m.observers[c].Store(observe.Begin(m.run, m.Recorder, c.Name(), m.observerHooks(c)))
+	ctx, stop := context.WithCancel(m.run.Context)
+	m.stopControl[c] = stop
+	m.client.startControl(ctx, c)
+}
+
+// endTenure stops observing the cluster, if it is being observed.
+func (m *Manager) endTenure(c *cluster.Cluster) {
+	if o := m.observers[c].Swap(nil); o != nil {
+		o.End()
+		m.stopControl[c]()
+	}
+}
+
+// Apply makes the clusters the manager's complete set: it calls its Apply with a context that ends after the bound on a start. If that
+// fails, the run has failed.
+func (m *Manager) Apply(oracle run.Requirement, clusters []*cluster.Cluster) error {
+	since, limit := m.run.Elapsed(), m.run.Bounds().Start(1)
+	for _, c := range m.group.Clusters {
+		switch wanted, has := slices.Contains(clusters, c), m.Has(c); {
+		case wanted && !has:
+			m.beginTenure(c)
+		case has && !wanted:
+			m.Recorder.Taken(c.Name())
+			m.endTenure(c)
+		}
+	}
+	for _, c := range clusters {
+		limit = max(limit, m.run.Bounds().Start(len(c.Members())))
+	}
+	ctx, cancel := context.WithTimeout(m.run.Context, limit)
+	defer cancel()
+	targets, err := m.targets(clusters)
+	if err != nil {
+		return err
+	}
+	m.applies++
+	err, returned := m.call(limit, func() error { return m.caps.Apply(ctx, targets) })
+	switch {
+	case !returned:
+		err = fmt.Errorf("Apply of %v has not returned after %v, its context ended after %v", clusters, 2*limit, limit)
+	case err != nil:
+		err = fmt.Errorf("Apply of %v: %w", clusters, err)
+	default:
+		return nil
+	}
+	for _, c := range clusters { // a manager whose Apply failed manages no clusters: no view is required of it
+		m.endTenure(c)
+	}
+	m.Recorder.Refused(since)
+	return m.run.Expect(run.Expectation(oracle, "", record.Failed, "%v", err))
+}
+
+// placedIndex returns the index of the member that the manager is placed on, or else 0.
+func (g *Group) placedIndex(c *cluster.Cluster) int {
+	return max(slices.Index(c.Members(), g.Placement[c]), 0)
+}
+
+// targets creates the targets for the manager's next Apply, and records which members they name.
+func (m *Manager) targets(clusters []*cluster.Cluster) ([]cluster.Target, error) {
+	targets := make([]cluster.Target, len(clusters))
+	for i, c := range clusters {
+		if m.dialOptions[c] == nil {
+			m.dialOptions[c] = cluster.Servers(c).DialOptions(m.Number)
+		}
+		t := cluster.Target{Cluster: c.Name(), LookupHost: cluster.Servers(c).LookupHost, Config: clientv3.Config{
+			DialOptions: slices.Clone(m.dialOptions[c]), Logger: m.log.Named(c.Name()),
+		}}
+		members, first := c.Members(), m.client.firstMember(c)
+		count := len(members)
+		if m.group.OneEndpoint && !m.group.Kind.Exec.HAProxy {
+			count = 1
+		}
+		for i := range count {
+			member := members[(first+i)%len(members)]
+			endpoint, err := m.client.endpoint(member)
+			if err != nil {
+				return nil, err
+			}
+			t.Endpoints, t.Members = append(t.Endpoints, endpoint), append(t.Members, member.Name())
+		}
+		t.Username, t.Password = cluster.Login(c)
+		if c.Certificates() != nil {
+			t.TLS = c.Certificates().Client()
+		}
+		m.mu.Lock()
+		before, known := m.lastTarget[c]
+		m.lastTarget[c] = t
+		m.mu.Unlock()
+		if known && !t.Equal(before) {
+			m.Recorder.TargetChanged(c.Name())
+		}
+		var err error
+		if targets[i], err = m.client.adapt(c, t); err != nil {
+			return nil, err
+		}
+	}
+	return targets, nil
+}
+
+// observer returns the observer for a cluster named in a push; nil if the manager does not have that cluster.
+func (m *Manager) observer(name, what string) *observe.Observer {
+	c, err := cluster.Find(m.group.Clusters, name)
+	if err != nil {
+		m.Recorder.Answer(record.Answer{Problem: fmt.Sprintf("the manager pushed a %s of %q, but there is no such cluster", what, name)})
+		return nil
+	}
+	return m.observers[c].Load()
+}

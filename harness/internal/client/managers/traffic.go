@@ -1,0 +1,188 @@
+package managers
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/bound"
+	"github.com/stormwatch/stormwatch/harness/internal/client/observe"
+	"github.com/stormwatch/stormwatch/harness/internal/client/program"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/trouble"
+	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/format"
+)
+
+// A manager that shows no view is judged by what etcd has told it, and by the keys that it keeps under leases.
+
+// queryLog returns what f finds in the log of a cluster's deliveries to the manager.
+func queryLog[T any](m *Manager, c *cluster.Cluster, f func(*delivery.Log) T) (found T) {
+	m.Recorder.UpdateDeliveryLog(c.Name(), func(l *delivery.Log) { found = f(l) })
+	return found
+}
+
+// maintainedKeys returns the keys that the manager keeps under leases.
+func (m *Manager) maintainedKeys(c *cluster.Cluster) []string {
+	if !queryLog(m, c, (*delivery.Log).HasLeasedKeys) {
+		return nil
+	}
+	wrong := run.FromRecord(m.Recorder, func(r *record.Record) trouble.Spans { return r.Trouble(c.Name()).Wrong() })
+	return queryLog(m, c, func(l *delivery.Log) []string { return l.RequiredKeys(wrong) })
+}
+
+// follows reports whether the manager follows a key of a cluster that can get updates, and whether the workload itself writes to one.
+func (m *Manager) follows(c *cluster.Cluster) (follows, written bool) {
+	if m.group.Sources().View == None {
+		return false, false
+	}
+	for _, r := range queryLog(m, c, (*delivery.Log).Followed) {
+		key, ofWorkload := cluster.RewritableKey(m.run.Context, c, r)
+		if follows = follows || key != ""; ofWorkload {
+			return true, true
+		} else if follows && cluster.HasConstantValues(m.group.Workload) {
+			break
+		}
+	}
+	return follows, false
+}
+
+// settleTimeout is how long a manager's traffic may take to settle. Some programs never stop turning to new keys.
+func (m *Manager) settleTimeout() time.Duration { return 2 * m.run.Bounds().Election() }
+
+// Settled reports whether the manager's traffic has shown its routine, or has had the time to.
+func (m *Manager) Settled() bool {
+	return !slices.ContainsFunc(m.group.Clusters, func(c *cluster.Cluster) bool {
+		return !queryLog(m, c, func(l *delivery.Log) bool { return l.Settled(m.run.Bounds().Election()) })
+	}) || m.activeSince > 0 && m.run.Elapsed()-m.activeSince >= m.settleTimeout()
+}
+
+// readyWithoutView reports whether a manager has done enough since its start to be judged by its traffic, and from then on judges it so.
+// That is at once if it follows keys in every cluster. Otherwise it must follow or keep keys in one, or be judged by its work or its probe,
+// and its traffic must have settled. Until the last call it also waits for what the user has announced: a view of the workload, a slow poll
+// or a slow start.
+func (m *Manager) readyWithoutView(clusters []*cluster.Cluster, started time.Duration, last bool) bool {
+	all, sources := m.group, m.group.Sources()
+	byEffects := sources.Claims == Work || all.Kind.Exec.Probe != ""
+	var used, followed []*cluster.Cluster
+	renewing, mayShow := false, false
+	for _, c := range clusters {
+		if queryLog(m, c, func(l *delivery.Log) bool { return l.Heard < started }) {
+			continue
+		}
+		follows, written := m.follows(c)
+		keeps := len(m.maintainedKeys(c)) > 0 || queryLog(m, c, (*delivery.Log).HasLeasePile) // then no renewal will come
+		if follows {
+			followed = append(followed, c)
+		}
+		unrenewed, longLived := m.unrenewedKeys(c)
+		if follows || keeps || byEffects || len(longLived) > 0 && last {
+			used = append(used, c)
+		}
+		renewing = renewing || !keeps && sources.Claims != Work && len(unrenewed) > 0
+		mayShow = mayShow || written && sources.View == Reported && (len(all.Workload.Keys) == 0 || all.ReadySet)
+	}
+	if len(used) == 0 {
+		return false
+	}
+	m.activeSince = cmp.Or(m.activeSince, m.run.Elapsed())
+	if sources.first != nil { // a rival or a restarted program is to do what the first process did
+		return len(used) >= len(sources.first.clusters) && (!renewing || last)
+	}
+	// A program prints its view soon after its first read, unless the user has announced a view or a slow start.
+	mayShow = mayShow && (all.ReadySet || all.Kind.Exec.Ask != "" || m.run.Elapsed()-m.activeSince < m.run.Bounds().Election())
+	complete := len(followed) == len(clusters) && (sources.View == Traffic || cluster.HasConstantValues(all.Workload))
+	slow := len(followed) < len(clusters) && (all.ReadySet && !byEffects || m.run.Timing().Poll > 0)
+	if !last && (renewing || mayShow || slow || !complete && !m.Settled()) {
+		return false
+	}
+	all.useTraffic(clusters, &clusterUsage{used, followed})
+	return true
+}
+
+// HasLateView reports whether a program has shown a view of the workload only after it was found to show none.
+func (m *Manager) HasLateView() bool {
+	s := m.group.Sources()
+	return s.Keys == Traffic && s.View != Probe && !cluster.HasConstantValues(m.group.Workload) && m.hasShownView()
+}
+
+// unrenewedKeys returns the manager's keys under leases that it has never renewed: those that a run can wait for, and the others.
+func (m *Manager) unrenewedKeys(c *cluster.Cluster) (short, long []string) {
+	m.Recorder.UpdateDeliveryLog(c.Name(), func(l *delivery.Log) {
+		for _, key := range l.UnrenewedKeys() {
+			if l.TTL(key) > delivery.MaxLease {
+				long = append(long, key)
+			} else {
+				short = append(short, key)
+			}
+		}
+	})
+	return short, long
+}
+
+// UnrenewedKey returns a printable key whose lease a manager without a view has never renewed; empty if there is none.
+func (m *Manager) UnrenewedKey() string {
+	for _, c := range m.group.Clusters {
+		if short, _ := m.unrenewedKeys(c); len(short) > 0 && m.group.Sources().Keys == Traffic {
+			return format.Value(short[0])
+		}
+	}
+	return ""
+}
+
+// notJudgedReason returns why a manager cannot be judged by its traffic, and which flag helps a program.
+func (m *Manager) notJudgedReason(clusters []*cluster.Cluster) (why, flag string) {
+	answered := func(c *cluster.Cluster) bool {
+		return queryLog(m, c, func(l *delivery.Log) bool { return l.Heard > 0 })
+	}
+	c := clusters[max(0, slices.IndexFunc(clusters, answered))]
+	on := m.group.Placement[c]
+	barred := func(member string) bool { return on != nil && on.Name() != member }
+	m.Recorder.UpdateDeliveryLog(c.Name(), func(l *delivery.Log) { why, flag = l.NotJudgedReason(barred) })
+	return fmt.Sprintf("in %s, %s", c, why), flag
+}
+
+// awaitTraffic blocks until Go code without a view can be judged.
+func (m *Manager) awaitTraffic(clusters []*cluster.Cluster) error {
+	ready := func(last bool) bool { return m.readyWithoutView(clusters, 0, last) }
+	within := program.DefaultReady + 2*m.run.Timing().Poll // it takes three reads to recognize a poll
+	if is, err := m.run.Await(within, func() bool { return ready(false) }); is || err != nil || ready(true) {
+		return err
+	}
+	why, _ := m.notJudgedReason(clusters)
+	if v, _ := m.caps.View(clusters[0].Name()); v.Err != nil {
+		why = "it has returned: " + v.Err.Error()
+	}
+	return run.Usage(fmt.Errorf("%s cannot be judged: %s", m.group.Name, why))
+}
+
+// deliveredView returns the view of a manager that shows none: all commits up to the first one that has not reached it yet.
+func (m *Manager) deliveredView() func(cluster string) (observe.Sample, bool) {
+	facts, next := cluster.Facts{}, 0
+	return func(name string) (observe.Sample, bool) {
+		var poll time.Duration
+		m.Recorder.Look(func(r *record.Record) {
+			for reached := r.Arrivals(name); next < len(r.Commits); next++ {
+				c := r.Commits[next]
+				at, followed := reached(c)
+				if followed {
+					poll = max(poll, r.DeliveryLog(name).Poll(c.Key))
+				}
+				if at > r.End {
+					return
+				}
+				if c.Cluster == name {
+					facts[c.Subject] = c.Value
+				}
+			}
+		})
+		if poll > m.run.Timing().Poll { // a quick poller has as long to notice a fault as a watcher
+			m.run.UpdateTiming(func(t *bound.Timing) { t.Poll = max(t.Poll, poll, t.Unaided-t.RequestTimeout-t.Slack) })
+		}
+		own, _ := m.caps.View(name)
+		return observe.Sample{Facts: facts, Err: own.Err}, true
+	}
+}

@@ -1,0 +1,124 @@
+package managers
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/bound"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/trial"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// An ordinary start finds out how to observe a client, and waits until it is ready. A fault at startup may keep it from ever being ready,
+// so a trial takes all that from a healthy run.
+
+// Setup is what a run has found out about its managers.
+type Setup struct {
+	sources  Sources
+	timing   bound.Timing
+	lock     record.Lock
+	followed map[string][]delivery.Range // by cluster
+}
+
+// Setup returns what the run has found out so far.
+func (g *Group) Setup() *Setup {
+	s := &Setup{sources: g.Sources(), timing: g.Run.Timing(), lock: g.Lock(), followed: map[string][]delivery.Range{}}
+	for _, c := range g.Clusters {
+		s.followed[c.Name()] = g.followed(c)
+	}
+	return s
+}
+
+// Adopt makes the run a trial with the setup of a healthy run. Start then returns as soon as a manager has its clusters.
+func (g *Group) Adopt(s *Setup) {
+	g.adopted = s
+	g.Run.UpdateTiming(func(t *bound.Timing) { *t = s.timing })
+	if s.lock.Cluster != "" {
+		g.Run.Recorder.Lock(s.lock)
+	}
+	g.SetSources(s.sources)
+	if s.sources.first != nil {
+		g.useTraffic(g.Clusters, &clusterUsage{g.Clusters, g.Clusters})
+	}
+}
+
+// followed returns the ranges of a cluster that a manager follows or has followed, in this run or the adopted one.
+func (g *Group) followed(c *cluster.Cluster) (ranges []delivery.Range) {
+	if g.adopted != nil {
+		ranges = slices.Clone(g.adopted.followed[c.Name()])
+	}
+	known := len(ranges)
+	for _, m := range g.Running() {
+		for _, r := range queryLog(m, c, (*delivery.Log).Followed) {
+			if !slices.Contains(ranges[:known], r) {
+				ranges = append(ranges, r)
+			}
+		}
+		known = len(ranges)
+	}
+	return ranges
+}
+
+// startTrial starts the program, and does not wait for it.
+func (p *programClient) startTrial(targets []cluster.Target) error {
+	l, err := p.program.Launch(p.run.Context, targets)
+	if err != nil {
+		return err
+	}
+	err = p.firstApply(p.clusters)
+	p.supervising.Go(func() { p.supervise(l) })
+	return err
+}
+
+// runtimeFault matches the start of a line in which a runtime reports an error that no program raises on purpose. A line of a log that
+// only mentions such an error does not match.
+var runtimeFault = regexp.MustCompile(`(?m)^(` + strings.Join([]string{
+	`signal: segmentation fault`, // the exit status
+	`(.*: line \d+: +\d+ Segmentation fault|Segmentation fault( \(core dumped\))?$)`, // a shell, about its child
+	`panic: (runtime error|assignment to entry in nil map)`,                          // Go
+	`SIGSEGV: segmentation violation|\[signal SIGSEGV: `,                             // Go
+	`(Exception in thread .* |Caused by: )?java\.lang\.NullPointerException`,         // Java
+	`# +SIGSEGV \(0x`, // Java
+	`TypeError: Cannot (read|destructure) propert`,                 // Node
+	`(Attribute|Type)Error: 'NoneType' object|UnboundLocalError: `, // Python
+}, "|") + `)`)
+
+// onExitWhileStarting is onExit for a program whose start a trial has disturbed. To give up is no failure then, but to crash is.
+func (p *programClient) onExitWhileStarting(pause time.Duration) (restart bool) {
+	if ended := p.program.DescribeExit(); runtimeFault.MatchString(ended) {
+		p.run.Fail(run.Expectation(run.NoCrash, "", record.Failed, "the program crashed while it was starting: %s", ended))
+		return false
+	}
+	p.Recorder.UpdateTrial(func(t *trial.Record) { t.Exits++ })
+	p.recordExit(pause)
+	p.run.Note("program %d ended while it was starting, and is restarted after %v", p.Number, pause)
+	return true
+}
+
+// Returned returns the error with which a manager's Go code has stopped; nil if none has.
+func (g *Group) Returned() error {
+	for _, m := range g.Running() {
+		if m.caps.Returned != nil && m.caps.Returned() != nil {
+			return fmt.Errorf("client %d returned: %w", m.Number, m.caps.Returned())
+		}
+	}
+	return nil
+}
+
+// LastExit returns when a program last exited by itself; zero if none has.
+func (g *Group) LastExit() (at time.Duration) {
+	g.Run.Recorder.Look(func(r *record.Record) {
+		for _, f := range r.Faults {
+			if f.Name == selfExitFault {
+				at = f.From
+			}
+		}
+	})
+	return at
+}

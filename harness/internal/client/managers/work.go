@@ -1,0 +1,77 @@
+package managers
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/internal/client/observe"
+	"github.com/stormwatch/stormwatch/harness/internal/client/program"
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// awaitFirstWork blocks until the first instance has acted as the leader. It has no rival yet, so a long wait means that the user's command
+// or pattern is wrong.
+func (p *programClient) awaitFirstWork(started time.Duration) error {
+	within := p.program.Exec.Ready
+	if !p.group.ReadySet {
+		within -= program.DefaultReady / 2
+	}
+	within = max(within, p.run.Elapsed()-started+p.run.Bounds().Election())
+	worked, err := p.run.Await(started+within-p.run.Elapsed(), func() bool { return p.program.MissingWork() == "" })
+	if worked || err != nil {
+		return err
+	}
+	return run.Usage(fmt.Errorf("after %v without a rival or a fault, %s\nif the program needs longer, raise --ready-within",
+		within.Round(time.Second), p.program.MissingWork()))
+}
+
+// workClaims returns a claim on the lock while the program leads. Without a command that says so, it leads while it prints its work, and
+// while it holds the lock, unless its work used to be steady and has stopped.
+func (p *programClient) workClaims(name string) (claims []observe.Claim, silent time.Duration) {
+	lock, leads := p.group.Lock(), false
+	if lock.Cluster != name {
+		return nil, 0
+	}
+	if p.program.Exec.Leads != "" {
+		claims, silent = p.program.Claims(name)
+		leads = len(claims) > 0
+	} else {
+		pause := run.FromRecord(p.run.Recorder, workPause)
+		p.Recorder.Look(func(r *record.Record) {
+			worked := func(within time.Duration) bool { return len(r.Work) > 0 && r.End-r.Work[len(r.Work)-1].To <= within }
+			leads = worked(r.Bounds().Calm()) || (pause == 0 || worked(2*pause+r.Bounds().Calm())) && holdsLock(r)
+		})
+	}
+	if !leads {
+		return nil, 0
+	}
+	return []observe.Claim{{Thing: p.group.Workload.Things[0].Subject, Key: lock.Key}}, silent
+}
+
+// workPause returns the longest pause in a manager's work before the first fault. It returns zero if the work was too rare to show a
+// rhythm.
+func workPause(r *record.Record) (longest time.Duration) {
+	const rounds = 4
+	if len(r.Work) == 0 {
+		return 0
+	}
+	first, end := r.Work[0].To, min(r.Disturbed(), r.End)
+	last := first
+	for _, w := range r.Work {
+		if w.To > end {
+			break
+		}
+		longest, last = max(longest, w.To-last), w.To
+	}
+	if longest = max(longest, end-last); end-first < rounds*longest {
+		return 0
+	}
+	return longest
+}
+
+// holdsLock reports whether etcd has the manager as the holder of the lock.
+func holdsLock(r *record.Record) bool {
+	return slices.ContainsFunc(r.Turns(), func(t record.Turn) bool { return t.To < 0 && t.Manager == r.Manager })
+}

@@ -1,0 +1,100 @@
+package observe
+
+import (
+	"fmt"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// Claim is a lock that a manager believes it owns, see harness.Claim.
+type Claim struct {
+	Thing record.Subject
+	Key   string
+	Lease clientv3.LeaseID
+	Until time.Time
+}
+
+// claimID tells claims apart: a lock that is owned again, under another lease, is another claim.
+type claimID struct {
+	lock  record.Subject
+	key   string
+	lease clientv3.LeaseID
+}
+
+type openClaim struct {
+	recorded *record.OpenOwnership
+	lastSeen time.Duration
+	until    time.Duration // negative if the manager does not say
+}
+
+// PushClaims records claims that the manager pushed.
+func (o *Observer) PushClaims(claims []Claim) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.recordClaims(claims, o.recorder.Now())
+}
+
+// pollClaims calls Claims once and records the answer.
+func (o *Observer) pollClaims() {
+	if o.manager.Claims == nil || o.manager.PushClaims != nil {
+		return
+	}
+	var claims []Claim
+	var silent time.Duration
+	if err := run.Catch(func() error { claims, silent = o.manager.Claims(o.cluster); return nil }); err != nil {
+		o.recorder.Answer(record.Answer{Cluster: o.cluster, Problem: fmt.Sprintf("Claims %v", err)})
+		return
+	}
+	now := o.recorder.Now() - silent
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.recordClaims(claims, now)
+}
+
+// recordClaims records how the claims at an instant differ from those before. The caller holds o.mu.
+//
+// For a polled manager, a claim lasts from the first answer that contains it to the last. It may really have lasted longer, but never less.
+// So a clean handover between two managers never looks like an overlap.
+func (o *Observer) recordClaims(claims []Claim, now time.Duration) {
+	if o.stopped {
+		return
+	}
+	seen := map[claimID]bool{}
+	for _, c := range claims {
+		id := claimID{c.Thing, c.Key, c.Lease}
+		seen[id] = true
+		until := time.Duration(-1)
+		if !c.Until.IsZero() {
+			until = now + time.Until(c.Until)
+		}
+		one := o.claims[id]
+		if one != nil && one.until >= 0 && one.until < now {
+			// The claim had expired, so this is a new one.
+			one.recorded.End(one.until)
+			one = nil
+		}
+		if one == nil {
+			one = &openClaim{recorded: o.recorder.Owns(record.Ownership{
+				Cluster: o.cluster, Thing: c.Thing, Key: c.Key, Lease: int64(c.Lease), Until: until,
+			})}
+			o.claims[id] = one
+		}
+		if one.until != until {
+			one.recorded.Until(until)
+		}
+		one.lastSeen, one.until = now, until
+	}
+	for id, one := range o.claims {
+		if !seen[id] {
+			if o.manager.PushClaims != nil {
+				one.lastSeen = now
+			}
+			one.recorded.End(one.lastSeen)
+			delete(o.claims, id)
+		}
+	}
+}

@@ -1,0 +1,134 @@
+package program
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/probes"
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+)
+
+// CheckResult is the outcome of one run of the user's check.
+type CheckResult struct {
+	// Failure says how it ended and what it printed, without secrets. Empty: it passed.
+	Failure string
+	// Unfinished means that it timed out or was killed, and Broken that it cannot be run at all. Neither says anything about the state.
+	Unfinished, Broken bool
+}
+
+// validateCheck returns an error if Check is blank, since it would always pass.
+func (e Exec) validateCheck() error {
+	if e.Check != "" && strings.TrimSpace(e.Check) == "" {
+		return errors.New("--check: want a command that exits with status 0 if the state is right, such as './verify {alpha}'")
+	}
+	return nil
+}
+
+// controllerCheckTimeout is how long the check of a controller may take. It lists objects, while several API servers share the machine.
+const controllerCheckTimeout = 20 * time.Second
+
+// Checker runs Exec.Check for one instance of a program.
+type Checker struct {
+	runner  commandRunner
+	targets []cluster.Target
+}
+
+// NewChecker returns a checker whose placeholders lead to the control targets, and not to the program's own. It returns a [run.SkipError]
+// if the check cannot work in this run. The caller closes the checker.
+func (p *Program) NewChecker(control []cluster.Target) (*Checker, error) {
+	p.mu.Lock()
+	control = slices.DeleteFunc(slices.Clone(control), func(c cluster.Target) bool {
+		return !slices.ContainsFunc(p.targets, func(own cluster.Target) bool { return own.Cluster == c.Cluster })
+	})
+	p.mu.Unlock()
+	if why := p.Exec.checkSkipReason(control); why != "" {
+		return nil, run.SkipError(why)
+	}
+	inst, env, timeout := p.instance, slices.Clone(p.env), probes.Timeout
+	if p.Server != nil {
+		inst.kubeconfig, timeout = p.Server.WorkKubeconfig, controllerCheckTimeout
+		env = append(env, "KUBECONFIG="+inst.kubeconfig) // the last value counts
+	}
+	e, err := p.Exec.expand(inst, control)
+	if err == nil {
+		e, err = p.withCheckFiles(e)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("prepare the check: %w", err)
+	}
+	runner := commandRunner{program: p, command: e.Check, dir: e.Dir, env: slices.Concat(env, e.variables()), timeout: timeout}
+	return &Checker{runner, control}, nil
+}
+
+// checkSkipReason returns why the check cannot reach a cluster that it names, or "" if it can reach them all.
+func (e Exec) checkSkipReason(targets []cluster.Target) string {
+	for _, name := range possibleClusters(e.Check) {
+		i := slices.IndexFunc(targets, func(t cluster.Target) bool { return t.Cluster == name })
+		switch {
+		case !slices.Contains(e.knownClusters(), name):
+		case i < 0:
+			return fmt.Sprintf("it names {%s}, which the program does not use in this run", name)
+		case !e.HasFixedClusters() && (targets[i].Username != "" || targets[i].TLS != nil):
+			return fmt.Sprintf("%s requires credentials, and it gets only those that the program's command names", name)
+		}
+	}
+	return ""
+}
+
+// withCheckFiles returns e, which is filled in for the check, with the paths of copies in place of the files that hold the program's
+// endpoints. A script or a configuration in {dir} would otherwise send the check's requests as the program's. A file that the program has
+// changed is its state, so the check sees the original.
+func (p *Program) withCheckFiles(e Exec) (Exec, error) {
+	dir := p.instance.dir + "-check"
+	var names []string
+	for _, name := range slices.Sorted(maps.Keys(e.Files)) {
+		now, _ := os.ReadFile(filepath.Join(p.instance.dir, name)) // a file that is gone has changed
+		if e.Files[name] != p.files[name] && string(now) == p.files[name] {
+			names = append(names, name)
+		}
+	}
+	if len(names) == 0 {
+		return e, nil
+	}
+	redirect := func(text string) string {
+		return regexp.MustCompile(regexp.QuoteMeta(p.instance.dir)+`/[\w./+-]+`).ReplaceAllStringFunc(text, func(path string) string {
+			if !slices.ContainsFunc(names, func(name string) bool { return filepath.Join(p.instance.dir, name) == path }) {
+				return path
+			}
+			return dir + strings.TrimPrefix(path, p.instance.dir)
+		})
+	}
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return e, err
+	}
+	for _, name := range names {
+		if err := writeFile(dir, filepath.Clean(name), redirect(e.Files[name])); err != nil {
+			return e, err
+		}
+	}
+	for name, value := range e.Env {
+		e.Env[name] = redirect(value)
+	}
+	e.Check = redirect(e.Check)
+	return e, nil
+}
+
+// Run runs the check once.
+func (c *Checker) Run(ctx context.Context) CheckResult {
+	p := c.runner.program
+	defer p.setProbing(&p.inCheck, false, c.targets)
+	r := c.runner.run(ctx, func() { p.setProbing(&p.inCheck, true, c.targets) })
+	return CheckResult{Failure: r.failure, Unfinished: r.status < 0, Broken: r.cannotRun()}
+}
+
+// Close blocks until the checker's processes have ended.
+func (c *Checker) Close() { c.runner.close() }

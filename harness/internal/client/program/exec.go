@@ -1,0 +1,150 @@
+package program
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"os"
+	"reflect"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/internal/client/haproxy"
+	"github.com/stormwatch/stormwatch/internal/command"
+)
+
+// Exec is the part of the user's description that it takes to run a program. harness.Exec has each exported field, and explains it.
+type Exec struct {
+	Command, Dir, View, Ask string
+	Probe, Leads, Works     string
+	Check                   string
+	Env, Files              map[string]string
+	Ready, End              time.Duration
+	Restart                 bool
+	HAProxy                 bool
+	Kubernetes              bool
+	APIServer, CRDs         string
+	AnyReplica              []string
+
+	clusters []string // those of the run; nil outside a run
+}
+
+// ExecOf returns the fields of a harness.Exec, a type that this package cannot import. It panics if one is missing or has another type.
+func ExecOf(description any) (e Exec) {
+	for field, value := range reflect.ValueOf(&e).Elem().Fields() {
+		if field.IsExported() {
+			value.Set(reflect.ValueOf(description).FieldByName(field.Name))
+		}
+	}
+	return e
+}
+
+// WithClusters returns the program as it is in a run with these clusters.
+func (e Exec) WithClusters(clusters ...string) Exec {
+	e.clusters = clusters
+	return e
+}
+
+// commands lists the fields that hold a command or a URL. The first starts the program, and the others query it.
+func (e *Exec) commands() []*string {
+	return []*string{&e.Command, &e.View, &e.Ask, &e.Probe, &e.Leads, &e.Check}
+}
+
+// startTexts returns the texts that the program itself receives.
+func (e Exec) startTexts() []string {
+	texts := []string{e.Command}
+	for _, m := range []map[string]string{e.Env, e.Files} {
+		for _, name := range slices.Sorted(maps.Keys(m)) {
+			texts = append(texts, m[name])
+		}
+	}
+	return texts
+}
+
+// texts returns all texts in which placeholders work.
+func (e Exec) texts() []string {
+	texts := e.startTexts()
+	for _, text := range e.commands()[1:] {
+		texts = append(texts, *text)
+	}
+	return texts
+}
+
+// variables returns Env in the form of os.Environ.
+func (e Exec) variables() (all []string) {
+	for _, name := range slices.Sorted(maps.Keys(e.Env)) {
+		all = append(all, name+"="+e.Env[name])
+	}
+	return all
+}
+
+// Validate returns an error for a variable or a file that cannot be created, or a placeholder that cannot be filled in.
+func (e Exec) Validate() error {
+	for _, name := range slices.Sorted(maps.Keys(e.Env)) {
+		if name == "" || strings.ContainsAny(name, "=\x00") {
+			return fmt.Errorf("env %q: want the name of a variable, such as LOG_LEVEL", command.Hide(name))
+		}
+		if strings.Contains(e.Env[name], "\x00") {
+			return fmt.Errorf("env %q: a value cannot contain a zero byte", name)
+		}
+	}
+	if err := checkFiles(e.Files); err != nil {
+		return err
+	}
+	return cmp.Or(e.validateCheck(), e.checkWork(), e.checkCredentials(), e.checkHAProxy())
+}
+
+// checkHAProxy returns an error if the program is to run behind HAProxy, and cannot.
+func (e Exec) checkHAProxy() error {
+	switch {
+	case !e.HAProxy:
+		return nil
+	case e.Kubernetes:
+		return errors.New("--haproxy does not work with --kubernetes: a controller talks to its API server, not to etcd")
+	case e.Command == "":
+		return errors.New("--haproxy needs the command that starts the program")
+	}
+	_, err := haproxy.Find()
+	return err
+}
+
+// Secrets returns the secrets that the user typed into the description, and those in the environment.
+func (e Exec) Secrets() command.Secrets {
+	var texts []string
+	for _, text := range e.commands() {
+		texts = append(texts, *text)
+	}
+	env := append(os.Environ(), e.variables()...) // the program inherits ours
+	return command.SecretsOf(texts...).Union(command.SecretsOfSettings(env, e.Files))
+}
+
+// Programs get ports below the ephemeral range, so that the kernel does not hand one out before its program listens on it. Each process
+// starts at a different offset.
+const (
+	firstPort = 15000
+	portCount = 15000
+)
+
+var portsTried atomic.Int64
+
+// FreePorts returns n distinct unused ports.
+func FreePorts(n int) (ports []int, err error) {
+	for range portCount {
+		if len(ports) == n {
+			return ports, nil
+		}
+		port := firstPort + (64*os.Getpid()+int(portsTried.Add(1)))%portCount
+		l, listenErr := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))
+		if listenErr != nil {
+			err = listenErr
+			continue
+		}
+		_ = l.Close()
+		ports = append(ports, port)
+	}
+	return nil, fmt.Errorf("find a free port: %w", err)
+}

@@ -1,0 +1,75 @@
+package program
+
+import (
+	"fmt"
+	"strings"
+
+	"go.uber.org/zap"
+
+	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/format"
+	"github.com/stormwatch/stormwatch/internal/text"
+)
+
+// A line longer than maxNoteLen bytes is shortened to its head and its tail.
+const (
+	maxNoteLen = 1000
+	headLength = 400
+	tailLength = 100
+)
+
+// log processes a line of the program's log. The program waits meanwhile, so only lines that are shown are searched for secrets.
+func (p *Program) log(line string) {
+	p.mu.Lock()
+	p.output.Add(text.WithoutEscapes(line))
+	p.lines++
+	recorded := p.lines <= maxNotes
+	p.mu.Unlock()
+	if !recorded && !p.Log.Core().Enabled(zap.InfoLevel) {
+		return
+	}
+	line = p.printable(line)
+	p.Log.Info(line)
+	if recorded {
+		p.Run.Recorder.AddNote(record.Note{Text: line, Program: p.Number})
+	}
+}
+
+// logFile returns the function that keeps the complete output of one of this instance's processes, or nil if the run keeps none.
+func (p *Program) logFile(process string) func(line string) {
+	return p.Run.Logs.Lines(fmt.Sprintf("%s-%d", process, p.Number))
+}
+
+// printable returns a line of the program's output as it may be shown: short, without secrets or escape sequences, and escaped.
+func (p *Program) printable(line string) string {
+	line = text.WithoutEscapes(line)
+	n := len(line)
+	if n <= maxNoteLen {
+		return format.Text(p.secrets.Hide(line))
+	}
+	head, tail := p.secrets.Excerpt(line, 0, headLength), p.secrets.Excerpt(line, n-tailLength, n)
+	return format.Text(fmt.Sprintf("%s … %s (%d bytes)", strings.ToValidUTF8(head, ""), strings.ToValidUTF8(tail, ""), n))
+}
+
+// DescribeExit says how the process has exited, and what it has printed. It blocks until its children have exited too.
+func (p *Program) DescribeExit() string { return p.describe(p.Process().ExitStatus()) }
+
+// describe appends the program's output to a message.
+func (p *Program) describe(what string) string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	printed := p.output.Lines()
+	for i, line := range printed {
+		printed[i] = p.printable(line)
+	}
+	if p.process != nil {
+		printed = append(printed, p.process.PartialLines(p.secrets)...)
+	}
+	switch {
+	case len(printed) > 0:
+		return what + "; it has printed:\n" + strings.Join(printed, "\n")
+	case p.printsViews:
+		return what + "; it has printed nothing but views"
+	}
+	return what + "; it has printed nothing, or has not flushed its output"
+}

@@ -1,0 +1,380 @@
+// Package cluster implements the clusters of a run: their members, the workload that writes to them, and the ledger of what was written.
+//
+// Scenarios and programs use the methods, through type aliases in package harness. Only the harness uses the functions.
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
+	"github.com/stormwatch/stormwatch/harness/bound"
+	"github.com/stormwatch/stormwatch/harness/certs"
+	"github.com/stormwatch/stormwatch/harness/engine"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/intercept"
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/point"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// Cluster is an etcd cluster of a world.
+type Cluster struct {
+	run      *run.Run
+	managers Managers
+	name     string
+	servers  engine.Members // nil until they have started
+	ledger   *Ledger
+	load     *load
+	programs int     // how many programs of the workload run
+	backup   *backup // the last one; nil if there is none. Only the scenario's goroutine uses it
+	auth     bool    // it has users
+	// initialKeys are the workload's Keys, sorted.
+	initialKeys []string
+	// passwords counts the password changes of the manager's user.
+	passwords atomic.Int64
+	// broken means that a member has died without a fault, which ends the run.
+	broken atomic.Bool
+	// certificates are for its members and clients; nil if the members serve without TLS.
+	certificates *certs.Certificates
+	requests     *intercept.Requests
+
+	mu      sync.Mutex
+	onHeal  []func()
+	members []*Member
+	added   int // the number of members that the cluster has ever had
+}
+
+// Member is one of a cluster's members.
+type Member struct {
+	cluster *Cluster
+	name    string
+	// died means that the member ended by itself, because of a fault, and was not started again.
+	died atomic.Bool
+	// starts counts how often the member was started after it had stopped.
+	starts atomic.Int64
+}
+
+// Managers is what a cluster needs to know about its managers.
+type Managers interface {
+	// OwnKeys are the keys that the managers say must exist in the cluster.
+	OwnKeys(*Cluster) []string
+	// Outdated says whether a manager manages the cluster with a TLS configuration or a password that was replaced since it was given to
+	// it.
+	Outdated(*Cluster) bool
+}
+
+// New creates a cluster that does not run yet. Its programs follow the engine's own timing.
+func New(r *run.Run, managers Managers, w *Workload, spec engine.Spec, timing bound.Timing) *Cluster {
+	c := &Cluster{run: r, managers: managers, name: spec.Name, load: newLoad(timing.Load), auth: spec.Auth, added: spec.Members}
+	c.ledger, c.initialKeys = newLedger(c, w, timing), slices.Sorted(maps.Keys(w.Keys))
+	c.requests = &intercept.Requests{Run: r, Cluster: c.name, Compact: c.compactAhead, Disconnect: c.disconnect}
+	for _, name := range spec.Names() {
+		c.members = append(c.members, &Member{cluster: c, name: name})
+	}
+	return c
+}
+
+// Start starts the members, and creates the users. It calls release if a member dies before ctx ends.
+func Start(ctx context.Context, abort func(), c *Cluster, e engine.Engine, spec engine.Spec) (err error) {
+	dir := filepath.Join(c.run.Dir, c.name)
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		return err
+	}
+	if spec.TLS {
+		if c.certificates, err = certs.New(filepath.Join(dir, "certificates"), c.name); err != nil {
+			return err
+		}
+	}
+	c.servers, err = e.Start(ctx, spec, engine.Env{
+		Timing: c.run.Timing(), Board: c.run.Board, Recorder: c.run.Recorder, Dir: dir, Log: c.run.Logs.Members(c.run.Log, c.name),
+		Certificates: c.certificates, Interceptor: c.savedLocksInterceptor(), ServerOptions: c.requests.ServerOptions,
+		Died: func(member string, cause error) {
+			if started := ctx.Err() != nil; !started || !errors.Is(cause, point.ErrFailed) {
+				c.run.Invalidate(fmt.Errorf("member %s/%s died: %w", c.name, member, cause))
+				c.broken.Store(true)
+				abort()
+				return
+			}
+			c.run.Note("%s/%s died: %v", c.name, member, cause) // caused by a fault, so the run continues
+			if m, err := Resolve(c, member); err == nil {
+				m.died.Store(true)
+			}
+		},
+	})
+	if err == nil && spec.Auth {
+		err = c.createUsers(ctx)
+	}
+	return err
+}
+
+// Servers returns the cluster as its engine provides it, nil until Start.
+func Servers(c *Cluster) engine.Members { return c.servers }
+
+// Find finds a cluster by name.
+func Find(all []*Cluster, name string) (*Cluster, error) {
+	for _, c := range all {
+		if c.name == name {
+			return c, nil
+		}
+	}
+	return nil, fmt.Errorf("no cluster %q in this world, only %v", name, all)
+}
+
+// Name returns the name of the cluster.
+func (c *Cluster) Name() string { return c.name }
+
+func (c *Cluster) String() string { return c.name }
+
+// Members returns all members of the cluster in order, whether they run or not.
+func (c *Cluster) Members() []*Member {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.Clone(c.members)
+}
+
+// Member finds a member by its name in the cluster ("m1") or by its role ("leader"). If there is none, the scenario ends and the run is not
+// judged.
+func (c *Cluster) Member(name string) *Member {
+	m, err := Resolve(c, name)
+	if err != nil {
+		c.run.Abort(err)
+	}
+	return m
+}
+
+// Leader returns the member that a majority follows. It blocks until there is one, at most for [bound.Bounds.Election]. If there is none by
+// then, the scenario ends and the run is not judged.
+func (c *Cluster) Leader() *Member {
+	leader, err := c.awaitLeader()
+	if err != nil {
+		c.run.Abort(err)
+	}
+	return leader
+}
+
+func (c *Cluster) awaitLeader() (leader *Member, err error) {
+	found, err := c.run.Await(c.run.Bounds().Election(), func() bool {
+		leader = c.currentLeader()
+		return leader != nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	if !found {
+		return nil, fmt.Errorf("cluster %s has no leader after %v", c.name, c.run.Bounds().Election())
+	}
+	return leader, nil
+}
+
+// Followers returns the running members that do not lead, in order. It blocks, and may end the scenario, as Leader does.
+func (c *Cluster) Followers() []*Member {
+	return c.runningExcept(c.Leader())
+}
+
+// runningExcept returns the running members except the given one, in order.
+func (c *Cluster) runningExcept(except *Member) []*Member {
+	return slices.DeleteFunc(c.Members(), func(m *Member) bool { return m == except || !m.Status().Up })
+}
+
+// currentLeader returns the member that a majority, itself included, follows now; nil if there is none.
+func (c *Cluster) currentLeader() *Member {
+	members, statuses := c.statuses()
+	leader, _ := majorityLeader(members, statuses)
+	return leader
+}
+
+// statuses returns the members and what each reports about itself now.
+func (c *Cluster) statuses() ([]*Member, []engine.Status) {
+	members := c.Members()
+	statuses := make([]engine.Status, len(members))
+	for i, m := range members {
+		statuses[i] = m.Status()
+	}
+	return members, statuses
+}
+
+// majorityLeader returns the member that a majority of the members follows, and its term. It need not compare terms to find the leader: two
+// majorities have a member in common, which follows only one leader. Nor could it compare them: etcd reports the term of the last entry
+// that a member has applied, and a member may apply late. The highest term that the leader or one of its followers reports is the leader's.
+func majorityLeader(members []*Member, statuses []engine.Status) (*Member, uint64) {
+	for i, s := range statuses {
+		if !s.Leads() {
+			continue
+		}
+		followers, term := 0, s.Term
+		for _, other := range statuses {
+			if other.Up && other.Leader == s.ID {
+				followers++
+				term = max(term, other.Term)
+			}
+		}
+		if followers > len(members)/2 {
+			return members[i], term
+		}
+	}
+	return nil, 0
+}
+
+// AddMember adds a new member to the cluster and starts it. It blocks until the member serves. etcd accepts a new member only after all
+// others have been connected for five seconds. If ctx ends after the member was added and before it serves, the error is
+// [engine.ErrNotServing], and the member belongs to the cluster.
+func (c *Cluster) AddMember(ctx context.Context) (*Member, error) {
+	m := c.newMember()
+	err := c.servers.Add(ctx, m.name)
+	if err != nil && !errors.Is(err, engine.ErrNotServing) {
+		return nil, err
+	}
+	c.recordJoin(m)
+	return m, err
+}
+
+// AddLearner is AddMember for a learner, which refuses clients. It is in etcd's member list, and not among Members until promote has made
+// it a voting one.
+func (c *Cluster) AddLearner(ctx context.Context) (promote func(context.Context) error, err error) {
+	servers, can := c.servers.(engine.Learners)
+	if !can {
+		return nil, run.SkipError("this engine has no learners")
+	}
+	m := c.newMember()
+	err = servers.AddLearner(ctx, m.name)
+	return func(ctx context.Context) error {
+		err := c.Ask(ctx, func(ctx context.Context, d engine.Direct) error {
+			_, err := d.MemberPromote(ctx, m.Status().ID)
+			if errors.Is(err, rpctypes.ErrMemberNotLearner) {
+				return nil // an attempt that timed out was carried out, or a restore has made it a voting member
+			}
+			return err
+		})
+		if err == nil {
+			c.recordJoin(m)
+		}
+		return err
+	}, err
+}
+
+// newMember names the next member.
+func (c *Cluster) newMember() *Member {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.added++
+	return &Member{cluster: c, name: fmt.Sprintf("m%d", c.added)}
+}
+
+func (c *Cluster) recordJoin(m *Member) {
+	c.mu.Lock()
+	c.members = append(c.members, m)
+	c.mu.Unlock()
+	c.run.Recorder.Joined(c.name, m.name)
+}
+
+// RemoveMember removes a member from the cluster, stops it and deletes its data. It blocks until it has fully stopped.
+func (c *Cluster) RemoveMember(ctx context.Context, m *Member) error {
+	if err := c.servers.Remove(ctx, m.name); err != nil {
+		return err
+	}
+	c.mu.Lock()
+	c.members = slices.DeleteFunc(c.members, func(o *Member) bool { return o == m })
+	c.mu.Unlock()
+	c.run.Recorder.Departed(c.name, m.name)
+	return nil
+}
+
+// Certificates returns the certificates of the cluster's members and clients; nil if the members serve without TLS.
+func (c *Cluster) Certificates() *certs.Certificates { return c.certificates }
+
+// Outdated reports whether a manager manages the cluster with a TLS configuration or a password that was replaced since it was given to it.
+func (c *Cluster) Outdated() bool { return c.managers.Outdated(c) }
+
+// AttachedMembers returns the members that serve the manager's watches now, in order. Without a watch, it returns the member that got the
+// last request or lease renewal, or else the members that the manager is connected to.
+func (c *Cluster) AttachedMembers() []*Member {
+	on := map[string]bool{}
+	c.run.Recorder.Look(func(r *record.Record) {
+		for _, w := range r.WatchesAt(c.name, c.run.Elapsed()) {
+			on[w.Member] = true
+		}
+	})
+	if last := c.run.Recorder.LastAsked(c.name); len(on) == 0 && last != "" {
+		on[last] = true
+	}
+	return slices.DeleteFunc(c.Members(), func(m *Member) bool {
+		return !on[m.name] && (len(on) > 0 || c.servers.Connections(m.name) == 0)
+	})
+}
+
+// Name returns the name of the member in its cluster ("m1").
+func (m *Member) Name() string { return m.name }
+
+// Cluster returns the member's cluster.
+func (m *Member) Cluster() *Cluster { return m.cluster }
+
+// String returns the member's full name ("alpha/m1").
+func (m *Member) String() string { return m.Ref().String() }
+
+// Ref returns the reference to this member by name.
+func (m *Member) Ref() Ref { return Ref{m.cluster.name, m.name} }
+
+// Status returns what the member reports about itself now. It does not block.
+func (m *Member) Status() engine.Status { return m.cluster.servers.Status(m.name) }
+
+// Leads reports whether a majority of the cluster follows the member now.
+func (m *Member) Leads() bool { return m.cluster.currentLeader() == m }
+
+// Endpoint returns the member's advertised client URL.
+func (m *Member) Endpoint() string { return m.cluster.servers.Endpoint(m.name) }
+
+// Kill stops the member at once, see [engine.Lives]. It blocks until it has fully stopped.
+func (m *Member) Kill(ctx context.Context) error { return m.cluster.servers.Kill(ctx, m.name) }
+
+// Restart starts a killed member on its data. It blocks until the member serves; if ctx ends first, the error is [engine.ErrNotServing].
+func (m *Member) Restart(ctx context.Context) error {
+	m.countRestart()
+	return m.cluster.servers.Restart(ctx, m.name)
+}
+
+func (m *Member) countRestart() {
+	m.starts.Add(1)
+	m.died.Store(false)
+}
+
+// Starts counts how often Restart, Wipe and the Restore of its cluster were called. It lets a fault detect that another fault has restarted
+// a member that it had stopped.
+func (m *Member) Starts() int64 { return m.starts.Load() }
+
+// Died reports whether the member ended by itself, because a fault point made a write fail, and was not started again.
+func (m *Member) Died() bool { return m.died.Load() }
+
+// Wipe removes the member from its cluster, deletes its data and adds it again under its name, see [engine.Lives]. It blocks until the
+// member serves; if ctx ends first, the error is [engine.ErrNotServing]. After another error it is not known who belongs to the cluster.
+func (m *Member) Wipe(ctx context.Context) error {
+	m.countRestart()
+	return m.cluster.servers.Wipe(ctx, m.name)
+}
+
+// Misadvertise sets whether the member advertises a dead client URL after its next start.
+func (m *Member) Misadvertise(wrong bool) { m.cluster.servers.Misadvertise(m.name, wrong) }
+
+// CutClients resets the connections of the member's clients.
+func (m *Member) CutClients() { m.cluster.servers.CutClients(m.name) }
+
+// StrandClients makes the connections of the member's clients half-open, see [engine.Links].
+func (m *Member) StrandClients() { m.cluster.servers.StrandClients(m.name) }
+
+// Stranded reports whether half-open connections of the member's clients are still open.
+func (m *Member) Stranded() bool { return m.cluster.servers.Stranded(m.name) > 0 }
+
+// Direct returns a client of the member that bypasses all links. It fails if the member is down.
+func (m *Member) Direct() (engine.Direct, error) { return m.cluster.servers.Direct(m.name) }
+
+// Path is a member's fault point in this world.
+func Path(m *Member, n point.Name) point.Path {
+	return m.cluster.run.Board.Path(m.cluster.name, m.name, n)
+}

@@ -1,0 +1,38 @@
+package cluster
+
+import (
+	"context"
+
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// observe checks the cluster's members once every Observe, until ctx ends, and records who leads and which members believe that they lead.
+func (c *Cluster) observe(ctx context.Context) {
+	type leadership struct {
+		member string
+		term   uint64
+	}
+	var last *leadership // what was recorded last
+	beliefs := map[*Member]record.Belief{}
+	run.Poll(ctx, c.run.Timing().Observe, func() {
+		members, statuses := c.statuses()
+		var now leadership
+		if leader, term := majorityLeader(members, statuses); leader != nil {
+			now = leadership{leader.name, term}
+		}
+		if last == nil || now != *last {
+			last = &now
+			c.run.Recorder.Leader(c.name, now.member, now.term)
+		}
+		for i, m := range members {
+			s := statuses[i]
+			now := record.Belief{Cluster: c.name, Member: m.name, Down: !s.Up, Leads: s.Leads(), Term: s.Term}
+			// A term change alone is not recorded for a follower, since every election changes every member's term.
+			if was := beliefs[m]; was.Member == "" || was.Down != now.Down || was.Leads != now.Leads || now.Leads && was.Term != now.Term {
+				c.run.Recorder.Belief(now)
+				beliefs[m] = now
+			}
+		}
+	})
+}

@@ -1,0 +1,212 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// Pace makes a program wait between its updates, and lets a scenario stop the load of a cluster and know when no update is under way:
+//
+//	pace := ledger.Pace()
+//	defer pace.End()
+//	for pace.Next(ctx) {
+//		… write one update …
+//	}
+type Pace struct {
+	load     *load
+	updating bool
+}
+
+// load is the load on one cluster: whether it is stopped, and how many updates are under way.
+type load struct {
+	every time.Duration
+	quiet atomic.Pointer[delivery.Range] // see KeepQuiet
+
+	mu       sync.Mutex
+	paused   chan struct{} // closed when the load may continue; nil while it is not stopped
+	inFlight int
+	bursting bool
+	waits    map[*Pace]time.Duration // how long each program waits, or has waited last, between two updates
+}
+
+func newLoad(every time.Duration) *load { return &load{every: every, waits: map[*Pace]time.Duration{}} }
+
+// WriteInterval returns how often the workload writes to a cluster, according to its programs' paces; zero if unknown.
+func WriteInterval(c *Cluster) (every time.Duration) {
+	c.load.mu.Lock()
+	defer c.load.mu.Unlock()
+	for _, wait := range c.load.waits {
+		if every == 0 || wait < every {
+			every = wait
+		}
+	}
+	return every
+}
+
+// MayBeIdle reports whether the workload may be between two rare updates: it has programs, nothing keeps them from writing, and none of its
+// kinds promises an update sooner than an election may delay one.
+func MayBeIdle(c *Cluster) bool {
+	frequent := func(k record.Kind) bool {
+		return k.Every > 0 && time.Duration(k.Every)*c.load.every < c.run.Bounds().LostLeader()
+	}
+	if c.programs == 0 || slices.ContainsFunc(c.ledger.workload.Kinds, frequent) || c.currentLeader() == nil {
+		return false
+	}
+	c.load.mu.Lock()
+	paused := c.load.paused != nil
+	c.load.mu.Unlock()
+	c.ledger.mu.Lock()
+	defer c.ledger.mu.Unlock()
+	return !paused && len(c.ledger.inFlight) == 0
+}
+
+// Pace returns the pace for one program. It does not block.
+func (l *Ledger) Pace() *Pace { return &Pace{load: l.cluster.load} }
+
+// Next ends the last update and begins the next one. It blocks for a load interval and, if the load is stopped, until it continues. It
+// returns false if ctx ends first.
+func (p *Pace) Next(ctx context.Context) bool { return p.NextAfter(ctx, 1) }
+
+// NextAfter is Next after a number of load intervals.
+func (p *Pace) NextAfter(ctx context.Context, intervals int) bool {
+	p.End()
+	wait := time.Duration(intervals) * p.load.every
+	p.load.mu.Lock()
+	p.load.waits[p] = wait
+	if p.load.bursting {
+		wait /= burstFactor
+	}
+	p.load.mu.Unlock()
+	timer := time.NewTimer(wait)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+	case <-ctx.Done():
+		return false
+	}
+	for {
+		paused := p.begin()
+		if paused == nil {
+			return true
+		}
+		select {
+		case <-paused:
+		case <-ctx.Done():
+			return false
+		}
+	}
+}
+
+// TryNext is Next for a program that must not wait, such as one that also renews a lease. It returns false if the load is stopped.
+func (p *Pace) TryNext() bool {
+	p.End()
+	return p.begin() == nil
+}
+
+// begin begins an update and returns nil. If the load is stopped, it returns a channel that is closed when the load may continue.
+func (p *Pace) begin() <-chan struct{} {
+	p.load.mu.Lock()
+	defer p.load.mu.Unlock()
+	if p.load.paused != nil {
+		return p.load.paused
+	}
+	p.load.inFlight++
+	p.updating = true
+	return nil
+}
+
+// End ends the update under way, if there is one.
+func (p *Pace) End() {
+	if !p.updating {
+		return
+	}
+	p.updating = false
+	p.load.mu.Lock()
+	defer p.load.mu.Unlock()
+	p.load.inFlight--
+}
+
+// Deprecated: Use [Cluster.PauseLoad].
+func (c *Cluster) Rest() (resume func()) { return c.PauseLoad() }
+
+// PauseLoad stops the cluster's load and blocks until no update is under way; resume lets the load continue. Programs keep their leases,
+// and write nothing unless a fault takes one. If an update is still under way after [bound.Bounds.LostLeader], the scenario ends and the
+// run is not judged.
+func (c *Cluster) PauseLoad() (resume func()) {
+	resume, err := c.BringToRest()
+	if err != nil {
+		c.run.Abort(err)
+	}
+	return resume
+}
+
+// BringToRest is PauseLoad for a caller that can continue without it. If an update does not end, for example because the quorum is lost, it
+// returns an error and the load continues.
+func (c *Cluster) BringToRest() (resume func(), err error) {
+	if !c.load.pause() {
+		return func() {}, nil
+	}
+	limit := c.run.Bounds().LostLeader()
+	idle, err := c.run.Await(limit, c.load.idle)
+	if !idle {
+		c.load.resume()
+		if err != nil {
+			return nil, err
+		}
+		return nil, fmt.Errorf("cluster %s: an update is still under way %v after the load was paused", c.name, limit)
+	}
+	over := c.run.Recorder.Rest(c.name)
+	return sync.OnceFunc(func() { over(); c.load.resume() }), nil
+}
+
+// burstFactor is how many times faster than usual the programs write during a burst.
+const burstFactor = 20
+
+// Burst makes the cluster's load twenty times faster for two load intervals, and then stops it as [Cluster.PauseLoad] does. It blocks until
+// the load is at rest; resume lets it continue at its usual pace. A load that is at rest already writes nothing.
+func (c *Cluster) Burst() (resume func()) {
+	c.load.setBursting(true)
+	defer c.load.setBursting(false)
+	// A program may wait for up to one interval before it notices the burst.
+	if _, err := c.run.Await(2*c.load.every, func() bool { return false }); err != nil {
+		c.run.Abort(err)
+	}
+	return c.PauseLoad()
+}
+
+func (l *load) setBursting(on bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.bursting = on
+}
+
+// pause stops the load. It returns false if the load is stopped already.
+func (l *load) pause() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.paused != nil {
+		return false
+	}
+	l.paused = make(chan struct{})
+	return true
+}
+
+func (l *load) resume() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	close(l.paused)
+	l.paused = nil
+}
+
+func (l *load) idle() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.inFlight == 0
+}

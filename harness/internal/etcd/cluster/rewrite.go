@@ -1,0 +1,159 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/stormwatch/stormwatch/harness/engine"
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// RewriteKind is the kind of the updates of [Rewrite]. Their values count the writes.
+var RewriteKind = record.Kind{Name: "rewrite of"}
+
+// HasConstantValues reports whether a workload changes no values, so that a view cannot show staleness.
+func HasConstantValues(w *Workload) bool { return slices.Equal(w.Kinds, []record.Kind{RewriteKind}) }
+
+// putInitialKeys puts the workload's keys into the cluster, in transactions that are small enough for etcd.
+func (c *Cluster) putInitialKeys() error {
+	all := c.ledger.workload.Keys
+	for keys := c.initialKeys; len(keys) > 0; {
+		var puts []clientv3.Op
+		size := 0
+		for _, key := range keys[:min(len(keys), maxOps)] {
+			if size += len(key) + len(all[key]); size < 1<<20 || len(puts) == 0 {
+				puts = append(puts, clientv3.OpPut(key, all[key]))
+			}
+		}
+		ctx, cancel := context.WithTimeout(c.run.Context, c.run.Bounds().LostLeader())
+		err := c.ledger.Put(ctx, puts...)
+		if cancel(); err != nil {
+			return fmt.Errorf("put the key %q: %w", keys[0], err)
+		}
+		keys = keys[len(puts):]
+	}
+	return nil
+}
+
+// RewritableKey returns the key of a range that Rewrite would update; empty if there is none. It avoids keys that a manager writes, and
+// takes the last one, which a client that reads in pages reaches last. written says that the workload's own programs write in the range.
+func RewritableKey(ctx context.Context, c *Cluster, r delivery.Range) (key string, written bool) {
+	var all *clientv3.GetResponse
+	if _, err := Read(ctx, c, func(ctx context.Context, d engine.Direct) (err error) {
+		end := cmp.Or(r.End, r.Key+"\x00") // an in-process server takes an empty end for no end at all
+		all, err = d.Get(ctx, max(c.tailStart(r), "\x00"), clientv3.WithRange(end), clientv3.WithSerializable())
+		return err
+	}); err != nil {
+		return "", false
+	}
+	own, foreign := c.run.Recorder.Written(c.name), false
+	c.ledger.mu.Lock()
+	defer c.ledger.mu.Unlock()
+	for _, kv := range all.Kvs {
+		k := string(kv.Key)
+		switch _, its := own[k]; {
+		case strings.HasPrefix(k, tracePrefix):
+		case c.ledger.traces[k]+c.ledger.traces[tracePrefix+k] > 0:
+			written = true
+		case kv.Lease == 0 && (!its || !foreign):
+			key, foreign = k, !its
+		}
+	}
+	return key, written
+}
+
+// tailStart returns the key from which a range holds about a megabyte of the workload's Keys. Reading all of a large range would time out.
+func (c *Cluster) tailStart(r delivery.Range) string {
+	const perKey = 100 // a read costs time per key, too
+	size := 0
+	for _, key := range slices.Backward(keysInRange(c.initialKeys, r)) {
+		if size += perKey + len(key) + len(c.ledger.workload.Keys[key]); size > 1<<20 {
+			return key
+		}
+	}
+	return r.Key
+}
+
+// maxRanges is how many ranges Rewrite updates: the first that have a key. They have to fit into one transaction.
+const maxRanges = 64
+
+// Rewrite starts a load that writes one key of each followed range again, with the value that it has at that moment. That makes a new
+// revision, and nothing that a client's parser could reject.
+func Rewrite(c *Cluster, followed func() []delivery.Range) {
+	chosen := map[delivery.Range]string{}
+	program := Program{Name: "rewrite", Run: func(ctx context.Context, l *Ledger) error {
+		pace := l.Pace()
+		defer pace.End()
+		for n := 1; pace.Next(ctx); n++ {
+			before := chosen
+			chosen = map[delivery.Range]string{}
+			for _, r := range followed() {
+				if len(chosen) == maxRanges {
+					break
+				}
+				key := before[r]
+				if key == "" {
+					key, _ = RewritableKey(ctx, c, r)
+				}
+				if key != "" && !c.load.isQuiet(key) {
+					chosen[r] = key
+				}
+			}
+			if len(chosen) > 0 {
+				done := l.rewrite(ctx, slices.Compact(slices.Sorted(maps.Values(chosen))), n)
+				maps.DeleteFunc(chosen, func(_ delivery.Range, key string) bool { return !slices.Contains(done, key) })
+			}
+		}
+		return ctx.Err()
+	}}
+	c.run.Go(func(ctx context.Context) { c.runProgram(ctx, program) })
+}
+
+// rewrite writes those keys again that still exist without a lease, and returns them. etcd itself keeps the values, so a concurrent write
+// of a client is never undone, and an attempt that is carried out twice does no harm.
+func (l *Ledger) rewrite(ctx context.Context, keys []string, n int) (done []string) {
+	var ops []clientv3.Op
+	for _, key := range keys {
+		ops = append(ops, clientv3.OpTxn(
+			[]clientv3.Cmp{clientv3.Compare(clientv3.CreateRevision(key), ">", 0), clientv3.Compare(clientv3.LeaseValue(key), "=", 0)},
+			[]clientv3.Op{clientv3.OpPut(key, "", clientv3.WithIgnoreValue())}, nil))
+	}
+	_ = l.cluster.Ask(ctx, func(ctx context.Context, d engine.Direct) error { // it fails only when ctx ends
+		begun, restores := l.Elapsed(), l.Restores()
+		resp, err := d.Txn(ctx).Then(ops...).Commit()
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		if err != nil || l.restores != restores {
+			return err
+		}
+		var commits []record.Commit
+		for i, key := range keys {
+			if resp.Responses[i].GetResponseTxn().GetSucceeded() {
+				done, commits = append(done, key), append(commits, record.Commit{
+					Begun: begun, Cluster: l.cluster.name, Subject: record.Subject{Kind: RewriteKind.Name, Name: key},
+					Value:    strconv.Itoa(n),
+					Revision: resp.Header.Revision, Key: key,
+				})
+			}
+		}
+		l.record(commits...)
+		l.rewritten = done
+		return nil
+	})
+	return done
+}
+
+// SampleRewrittenKey returns one of the keys that Rewrite updates together; none if it updates none.
+func SampleRewrittenKey(c *Cluster) []string {
+	c.ledger.mu.Lock()
+	defer c.ledger.mu.Unlock()
+	return c.ledger.rewritten[:min(1, len(c.ledger.rewritten))]
+}

@@ -1,0 +1,124 @@
+package cluster
+
+import (
+	"context"
+	"slices"
+	"strconv"
+	"strings"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/views"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// Template is a key that the user wants written, and the pattern of its values.
+type Template struct {
+	Key, Value string
+	// FirstID is the first value of {id}. Each key has its own million.
+	FirstID int
+}
+
+const (
+	// MaxN is how many numbers {n} goes through. They fit into a byte, for values such as addresses.
+	MaxN = 250
+	// firstID has nine digits: it fits into an int32, and is unlikely to occur by accident.
+	firstID   = 730_000_001
+	idsPerKey = 1_000_000
+)
+
+// Fill returns the value of write number i, counting from 0.
+func (t Template) Fill(i int) string {
+	return strings.NewReplacer("{n}", strconv.Itoa(i%MaxN+1), "{id}", strconv.Itoa(t.FirstID+i%idsPerKey)).Replace(t.Value)
+}
+
+// Subject returns the subject whose value is that of the key.
+func (t Template) Subject() record.Subject { return record.Subject{Kind: keyKind, Name: t.Key} }
+
+// Valid reports whether the template has a key, and its values change.
+func (t Template) Valid() bool { return t.Key != "" && t.Fill(0) != t.Value }
+
+// TemplateUsage describes a valid template in errors.
+const TemplateUsage = "a key and a value with {id} or {n} in it, such as /app/limit={id}"
+
+// keyKind is the kind of fact in a workload of templates: the value of a key.
+const keyKind = "key"
+
+// Templates returns the templates of a workload that [FromTemplates] made; none for any other.
+func Templates(w *Workload) []Template { return w.templates }
+
+// FromTemplates returns a workload that keeps writing new values to keys. It sets each FirstID.
+func FromTemplates(templates []Template) *Workload {
+	w := &Workload{
+		Name: "own", Summary: "Your own keys, written with changing values.", templates: slices.Clone(templates),
+		Facts: func(values map[string]string) Facts {
+			facts := Facts{}
+			for key, value := range values {
+				facts[Template{Key: key}.Subject()] = views.Normalize(value)
+			}
+			return facts
+		},
+	}
+	var programs []Program
+	for i := range w.templates {
+		w.templates[i].FirstID = firstID + i*idsPerKey
+		t := w.templates[i]
+		w.Prefixes, programs = append(w.Prefixes, t.Key), append(programs, Program{Name: "write " + t.Key, Run: t.write})
+		w.Kinds = []record.Kind{{Name: keyKind, Every: 1}}
+	}
+	w.Programs = func() []Program { return programs }
+	return w
+}
+
+// write writes one value after another until ctx ends.
+func (t Template) write(ctx context.Context, l *Ledger) error {
+	pace := l.Pace()
+	defer pace.End()
+	for writes := 0; pace.Next(ctx); {
+		if writes > 0 && l.cluster.load.isQuiet(t.Key) { // the first write creates the key
+			continue
+		}
+
+		value := t.Fill(writes)
+		writes++
+		if err := l.Write(ctx, t.Subject(), views.Normalize(value), clientv3.OpPut(t.Key, value)); err != nil {
+			return err
+		}
+	}
+	return ctx.Err()
+}
+
+// DeleteKeys stops the cluster's load as [Cluster.PauseLoad] does, and deletes the keys that the user's own workload writes. resume lets
+// the load write them again. With any other workload, or a client that shows no values, the scenario ends as skipped.
+func (c *Cluster) DeleteKeys() (resume func()) {
+	var viewless bool
+	c.run.Recorder.Look(func(r *record.Record) { viewless = r.Viewless || len(r.Kinds) == 0 })
+	if len(c.ledger.workload.templates) == 0 || viewless {
+		c.run.Abort(run.SkipError("the scenario deletes a key whose value the program shows: add --write and --probe"))
+	}
+	resume = c.PauseLoad()
+	// The view gets time to show the last value, so that a failure is about the deletion.
+	if _, err := c.run.Await(c.run.Bounds().Usual(), func() bool { return c.run.Recorder.Complete(c.name) }); err != nil {
+		c.run.Abort(err)
+	}
+	ctx, cancel := context.WithTimeout(c.run.Context, c.run.Bounds().LostLeader())
+	defer cancel()
+	for _, t := range c.ledger.workload.templates {
+		if err := c.ledger.Write(ctx, t.Subject(), "", clientv3.OpDelete(t.Key)); err != nil {
+			c.run.Abort(err)
+		}
+	}
+	if err := AddRevision(c); err != nil {
+		c.run.Abort(err)
+	}
+	return resume
+}
+
+// AddRevision makes a revision that changes no fact. A watch can start at the compacted revision itself, so only a later revision lets a
+// compaction remove the last update.
+func AddRevision(c *Cluster) error {
+	ctx, cancel := context.WithTimeout(c.run.Context, c.run.Bounds().LostLeader())
+	defer cancel()
+	return c.ledger.Put(ctx, clientv3.OpPut(tracePrefix, ""))
+}

@@ -1,0 +1,159 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// Workload describes the programs that write to a world's clusters, and the kinds of facts derived from what they write.
+//
+// The programs represent other machines; they are not under test. They write through the ledger, over connections that are immune to client
+// link faults, so that updates continue while the manager is cut off. The harness compares the manager's views with what they have written.
+type Workload struct {
+	// Name identifies it on the command line. Summary is one sentence.
+	Name, Summary string
+	// Kinds are the kinds of the facts.
+	Kinds []record.Kind
+	// Prefixes are the prefixes of the keys that the facts follow from. A manager that can watch any prefix watches these.
+	Prefixes []string
+	// Things are the locks or leaderships that managers can own. Each has at most one owner. Set them with [Workload.SetLocks].
+	Things []Thing
+	// Facts returns the facts derived from the values of all keys under the prefixes, by key. Managers of this repository use it.
+	Facts func(values map[string]string) Facts
+	// Keys are put into each cluster before anything else runs, with their values. They are not facts.
+	Keys map[string]string
+	// Programs makes the programs for one cluster. They run from before the manager starts until the world closes.
+	Programs func() []Program
+
+	leased    []string   // see LeasedKeys
+	templates []Template // see Templates
+	findsLock bool       // see WithLock
+}
+
+// SetLocks replaces the locks or leaderships that managers can own.
+func (w *Workload) SetLocks(locks ...Lock) { w.Things = locks }
+
+// WithLock returns a copy of a workload whose only lock is found during the run. If the workload has a lock, its prefix
+// says where.
+func WithLock(w *Workload) (*Workload, error) {
+	with := *w
+	switch with.findsLock = true; len(w.Things) {
+	case 0:
+		with.Things = []Thing{{Subject: record.Subject{Name: "the lock"}}}
+	case 1:
+	default:
+		return nil, fmt.Errorf("--leads and --works are about one lock, and there are %d: name one with --owns", len(w.Things))
+	}
+	return &with, nil
+}
+
+// LeasedKeys returns those of a workload's Keys that had a lease when they were saved, sorted. They are loaded without one.
+func LeasedKeys(w *Workload) []string { return w.leased }
+
+// SetLeasedKeys sets what [LeasedKeys] returns.
+func SetLeasedKeys(w *Workload, keys []string) { w.leased = slices.Sorted(slices.Values(keys)) }
+
+// Facts are the values of all subjects that exist. A subject that is not in the map does not exist.
+type Facts map[record.Subject]string
+
+// Check returns an error if a required field of the workload is missing.
+func Check(w *Workload) error {
+	switch {
+	case w == nil:
+		return errors.New("a workload is nil")
+	case w.Name == "":
+		return errors.New("a workload lacks Name")
+	case w.Programs == nil:
+		return fmt.Errorf("the workload %s lacks Programs, which write to the clusters", w.Name)
+	}
+	for i, t := range w.templates {
+		if !t.Valid() {
+			return fmt.Errorf("write %q: want %s", t.Key+"="+t.Value, TemplateUsage)
+		}
+		if slices.ContainsFunc(w.templates[:i], func(other Template) bool { return other.Key == t.Key }) {
+			return fmt.Errorf("write %q: the key is given twice", t.Key)
+		}
+	}
+	return nil
+}
+
+// deriveFacts derives the facts from keys and values, ignoring keys outside the prefixes.
+func (w *Workload) deriveFacts(keys map[string]string) Facts {
+	maps.DeleteFunc(keys, func(key, _ string) bool {
+		return !slices.ContainsFunc(w.Prefixes, func(prefix string) bool { return strings.HasPrefix(key, prefix) })
+	})
+	if w.Facts == nil || len(keys) == 0 {
+		return nil
+	}
+	return w.Facts(keys)
+}
+
+// OwnFacts returns the facts derived from the managers' own writes to a cluster. They are not in the ledger, so they are not checked.
+func OwnFacts(c *Cluster) Facts { return c.ledger.workload.deriveFacts(c.ownValues()) }
+
+// checkKinds returns an error unless Kinds has the kinds of all changes.
+func (w *Workload) checkKinds(changes []record.Change) error {
+	for _, c := range changes {
+		if !slices.ContainsFunc(w.Kinds, func(k record.Kind) bool { return k.Name == c.Subject.Kind }) {
+			return fmt.Errorf("write %s: Kinds of the workload %s lacks %q", c.Subject, w.Name, c.Subject.Kind)
+		}
+	}
+	return nil
+}
+
+// Program is one program of a workload.
+type Program struct {
+	// Name is its name in errors.
+	Name string
+	// Run writes to one cluster through its ledger, and returns soon after ctx has ended. If it returns earlier or panics, the run is not
+	// judged.
+	Run func(ctx context.Context, l *Ledger) error
+}
+
+// Lock is a lock or a leadership, which one manager at a time can own.
+type Lock = Thing
+
+// Thing is a [Lock]. Users' code depends on this type, so it keeps its name.
+type Thing struct {
+	// Subject is its kind and name.
+	Subject record.Subject
+	// Prefix is where contenders put their keys, each under its own lease. No other client writes there.
+	Prefix string
+}
+
+// StartWorkload starts the observers of a running cluster, the function background, and then the workload's programs. holdings turns on
+// the observer of the keys of the workload's locks.
+func StartWorkload(c *Cluster, holdings bool, background func(context.Context)) error {
+	c.shareKeys()
+	c.run.Go(c.observe)
+	c.run.Go(background)
+	if len(c.ledger.workload.Things) > 0 && holdings {
+		c.run.Go(c.observeHoldings)
+	}
+	if err := c.putInitialKeys(); err != nil {
+		return err
+	}
+	for _, p := range c.ledger.workload.Programs() {
+		if p.Run == nil {
+			return run.Usage(fmt.Errorf("program %q of the workload %s lacks Run", p.Name, c.ledger.workload.Name))
+		}
+		c.programs++
+		c.run.Go(func(ctx context.Context) { c.runProgram(ctx, p) })
+	}
+	return nil
+}
+
+// runProgram runs a program of the workload until ctx ends.
+func (c *Cluster) runProgram(ctx context.Context, p Program) {
+	err := run.Catch(func() error { return errors.Join(p.Run(ctx, c.ledger), errors.New("it returned")) })
+	if ctx.Err() == nil {
+		c.run.Invalidate(fmt.Errorf("program %s of cluster %s, of the workload, ended: %w", p.Name, c.name, err))
+	}
+}

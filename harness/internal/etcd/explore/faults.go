@@ -1,0 +1,209 @@
+package explore
+
+import (
+	"context"
+	"maps"
+	"path"
+	"slices"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/intercept"
+	"github.com/stormwatch/stormwatch/harness/internal/model/request"
+)
+
+// Fault is what can go wrong at a step.
+type Fault string
+
+const (
+	noFault Fault = ""
+	// Refused fails the request without applying it.
+	Refused Fault = "refused"
+	// Lost applies the request, and answers with a timeout.
+	Lost Fault = "lost"
+	// Expired revokes the caller's leases before the request.
+	Expired Fault = "expired"
+	// Delayed answers a write with a timeout, and applies it at a later step, by default after the last.
+	Delayed Fault = "delayed"
+	// Killed keeps this request and all later ones of the caller from etcd.
+	Killed Fault = "killed"
+)
+
+var allFaults = []Fault{Refused, Lost, Expired, Delayed, Killed}
+
+// canHit reports whether the fault can happen to a call.
+func (f Fault) canHit(c *call) bool {
+	if c.late || c.conn == nil {
+		return false
+	}
+	switch f {
+	case Lost:
+		return c.isWrite() && c.response != nil
+	case Delayed:
+		return c.isWrite() && path.Dir(c.method) == path.Dir(pb.KV_Put_FullMethodName)
+	case Expired:
+		return len(c.caller.leases) > 0
+	}
+	return c.watcher == 0 // clientv3 hides a failure to create a watch
+}
+
+// isWrite reports whether a call may change keys or leases.
+func (c *call) isWrite() bool {
+	described, _ := request.Of(c.request)
+	return described.Class()&(request.Write|request.Swap|request.Lease) != 0
+}
+
+// chooseFault returns the plan's fault for a call. The caller holds r.mu.
+func (r *Run) chooseFault(c *call) Fault {
+	var choices []string
+	for _, f := range r.faults {
+		if f.canHit(c) {
+			choices = append(choices, string(f))
+		}
+	}
+	i := r.cursor.choose(choices)
+	if i < 0 {
+		return noFault
+	}
+
+	r.faulted = true
+	fault := Fault(choices[i])
+	if fault == Killed {
+		c.caller.diedAt = time.Now()
+	}
+	return fault
+}
+
+// perform carries out a call under a fault, and returns the error that its caller gets.
+func (r *Run) perform(c *call, fault Fault, send func() error) error {
+	if err := r.dropIfDead(c); err != nil {
+		return err
+	}
+
+	described, _ := request.Of(c.request)
+	intercepted := intercept.Call{Request: described, Apply: func(context.Context) (any, error) { return nil, send() }}
+	switch {
+	case fault == Refused && !c.isWrite():
+		// clientv3 retries a read a hundred times, and then returns this error. It has no gRPC status, so clientv3 returns it at once.
+		return rpctypes.ErrTimeout
+	case fault == Refused:
+		_, err := intercept.Refuse(intercepted)
+		return status.Convert(err).Err()
+	case fault == Lost:
+		_, err := intercept.LoseResponse(intercepted)
+		return err
+	case fault == Delayed:
+		r.delay(c)
+		return rpctypes.ErrGRPCTimeout
+	}
+	return send()
+}
+
+// delay makes a copy of a write wait for another step.
+func (r *Run) delay(c *call) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	late := *c
+	late.late = true
+	late.due = time.Time{}
+	late.request = proto.Clone(c.request.(proto.Message))
+	late.response = proto.Clone(c.response.(proto.Message))
+	c.caller.race.waiting = append(c.caller.race.waiting, &late)
+}
+
+// faultContext marks the requests that a fault makes itself.
+var faultContext = context.WithValue(context.Background(), faultKey{}, true)
+
+type faultKey struct{}
+
+func (r *race) applyLate(c *call) {
+	err := r.Connect(c.conn).Invoke(faultContext, c.method, c.request, c.response)
+	r.run.locked(func() { c.result = describeResult(c.response, err) })
+}
+
+// noteLeases adds the leases in a message to those of the call's caller. The run's mu is held.
+func (c *call) noteLeases(message any) {
+	var id int64
+	switch m := message.(type) {
+	case *pb.LeaseGrantResponse:
+		id = m.GetID()
+	case *pb.LeaseKeepAliveRequest:
+		id = m.GetID()
+	case interface{ GetLease() int64 }: // a put, a lock or a campaign
+		id = m.GetLease()
+	case *pb.TxnRequest:
+		for _, op := range slices.Concat(m.GetSuccess(), m.GetFailure()) {
+			c.noteLeases(op.GetRequestPut())
+			c.noteLeases(op.GetRequestTxn())
+		}
+	}
+	if id != 0 {
+		c.caller.leases[id] = c.conn
+	}
+}
+
+func (r *race) revokeLeases(c *caller) {
+	var leases map[int64]*grpc.ClientConn
+	r.run.locked(func() {
+		leases = maps.Clone(c.leases)
+		clear(c.leases)
+	})
+	for _, id := range slices.Sorted(maps.Keys(leases)) {
+		client := pb.NewLeaseClient(r.Connect(leases[id]))
+		_, _ = client.LeaseRevoke(faultContext, &pb.LeaseRevokeRequest{ID: id}) // it may be gone already
+	}
+}
+
+// Go cannot kill a goroutine, and a test would take a result that is never set for a success. So a dead caller gets errors, and some time
+// to return them.
+const (
+	deathGrace = time.Minute
+	// quickDrops is how many of its requests fail at once. Later ones take a second, so that a loop without a pause lets time pass.
+	quickDrops = 100
+)
+
+var errDead = status.Error(codes.Aborted, "etcdtest: the caller has died")
+
+// dropIfDead returns an error if a call's caller has died.
+func (r *Run) dropIfDead(c *call) error {
+	dropped := 0
+	r.locked(func() {
+		if c.caller.isDead() && c.watcher == 0 {
+			c.caller.dropped++
+			dropped = c.caller.dropped
+		}
+	})
+	if dropped == 0 {
+		return nil
+	}
+	if dropped > quickDrops {
+		time.Sleep(time.Second)
+	}
+	return errDead
+}
+
+// isAwaited reports whether the race cannot end before the caller returns.
+func (c *caller) isAwaited() bool {
+	if c.returned || !c.isDead() {
+		return !c.returned
+	}
+	return time.Since(c.diedAt) < deathGrace && time.Now().Before(c.race.Deadline)
+}
+
+// isOrphaned reports whether a lease belongs to a caller that has died.
+func (r *Run) isOrphaned(lease int64) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, c := range r.callers {
+		if c.isDead() && c.leases[lease] != nil {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,184 @@
+package explore
+
+import (
+	"cmp"
+	"context"
+	"regexp"
+	"slices"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+
+	"github.com/stormwatch/stormwatch/internal/goroutine"
+)
+
+// call is a request of a caller.
+type call struct {
+	caller   *caller
+	conn     *grpc.ClientConn // nil if it bypasses the faults
+	method   string           // gRPC's full name
+	request  any
+	response any // what the response is read into; nil on a stream
+	site     func() string
+
+	due     time.Time // when half of its timeout is over; zero without one
+	arrival int       // the number of steps before it arrived
+	watcher uint64    // for a watch, the goroutine that waits for its creation
+	late    bool      // it is a write that has timed out for its caller
+	fault   chan Fault
+	result  string
+}
+
+var etcdMethodRE = regexp.MustCompile(`^/(etcdserverpb|v3lockpb|v3electionpb)\.`)
+
+// DialOptions make a client hold each request of a caller until its step.
+func (r *Run) DialOptions() []grpc.DialOption {
+	return []grpc.DialOption{grpc.WithChainUnaryInterceptor(r.interceptUnary), grpc.WithChainStreamInterceptor(r.interceptStream)}
+}
+
+// currentCaller returns the caller that has started the calling goroutine, or nil.
+func (r *Run) currentCaller() *caller {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.callers[goroutine.Label(callerLabel)]
+}
+
+func (r *Run) interceptUnary(
+	ctx context.Context, method string, request, response any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, options ...grpc.CallOption,
+) error {
+	send := func() error { return invoke(ctx, method, request, response, cc, options...) }
+	if !etcdMethodRE.MatchString(method) || ctx.Value(faultKey{}) != nil {
+		return send()
+	}
+	c := &call{caller: r.currentCaller(), conn: cc, method: method, request: request, response: response, site: goroutine.CallSite()}
+	if c.caller == nil {
+		r.locked(func() { r.gaps.OtherGoroutines = r.gaps.OtherGoroutines || r.race != nil })
+		return send()
+	}
+	return r.pass(ctx, c, send)
+}
+
+// AwaitStep makes a step of a request that bypasses the clients and the faults, if a caller makes it.
+func (r *Run) AwaitStep(request any) {
+	c := &call{caller: r.currentCaller(), request: request, site: goroutine.CallSite(), result: "ok"}
+	if c.caller != nil && r.enqueue(context.Background(), c) {
+		<-c.fault
+	}
+}
+
+// pass blocks until the call's step, and then sends it or lets it fail.
+func (r *Run) pass(ctx context.Context, c *call, send func() error) error {
+	fault := noFault
+	if ctx.Err() == nil && r.enqueue(ctx, c) {
+		select {
+		case fault = <-c.fault:
+		case <-ctx.Done(): // gRPC sends nothing then
+			r.locked(func() { c.caller.race.remove(c) })
+		}
+	}
+
+	return r.perform(c, fault, func() error {
+		err := send()
+		r.locked(func() {
+			c.result = describeResult(c.response, err)
+			c.noteLeases(c.response)
+		})
+		return err
+	})
+}
+
+// enqueue makes a call wait for its step. It returns false if its caller has no more steps.
+func (r *Run) enqueue(ctx context.Context, c *call) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.race != c.caller.race || c.caller.isDead() {
+		return false
+	}
+
+	if deadline, ok := ctx.Deadline(); ok {
+		c.due = time.Now().Add(time.Until(deadline) / 2)
+	}
+	c.arrival = r.cursor.steps
+	c.fault = make(chan Fault, 1)
+	c.noteLeases(c.request)
+	r.race.waiting = append(r.race.waiting, c)
+	r.race.notify()
+	return true
+}
+
+func (r *Run) interceptStream(
+	ctx context.Context, desc *grpc.StreamDesc, cc *grpc.ClientConn, method string, open grpc.Streamer, options ...grpc.CallOption,
+) (grpc.ClientStream, error) {
+	s, err := open(ctx, desc, cc, method, options...)
+	if err != nil {
+		return nil, err
+	}
+	return &stream{ClientStream: s, ctx: ctx, run: r, conn: cc, method: method}, nil
+}
+
+// stream makes steps of the messages that a caller waits for. Renewals in the background are no steps.
+type stream struct {
+	grpc.ClientStream
+	ctx    context.Context
+	run    *Run
+	conn   *grpc.ClientConn
+	method string
+}
+
+// SendMsg sends a message, at its step if it has one.
+func (s *stream) SendMsg(m any) error {
+	send := func() error { return s.ClientStream.SendMsg(m) }
+	c := &call{conn: s.conn, method: s.method, request: m, site: goroutine.CallSite()}
+	switch m := m.(type) {
+	case *pb.RangeRequest:
+		c.caller = s.run.currentCaller()
+	case *pb.WatchRequest:
+		if create := m.GetCreateRequest(); create != nil {
+			c.request = create
+			s.run.findWatcher(c)
+		}
+	case *pb.LeaseKeepAliveRequest:
+		if c.site() != "" {
+			c.caller = s.run.currentCaller()
+		} else if s.run.isOrphaned(m.GetID()) {
+			return nil
+		}
+	}
+
+	if c.caller == nil {
+		return send()
+	}
+	return s.run.pass(s.ctx, c, send)
+}
+
+const watchFunction = "go.etcd.io/etcd/client/v3.(*watcher).Watch"
+
+// findWatcher sets the caller of a request for a watch, if it has one. clientv3 sends the request from a goroutine that all users of the
+// client share, while the caller waits in Watch.
+func (r *Run) findWatcher(c *call) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.race == nil {
+		return
+	}
+
+	sender := r.callers[goroutine.Label(callerLabel)]
+	all := goroutine.InBubble(r.race.Bubble.ID)
+	slices.SortFunc(all, func(a, b goroutine.Info) int { return cmp.Compare(a.ID, b.ID) })
+	for _, g := range all {
+		caller := r.callers[g.Label(callerLabel)]
+		if caller == nil || !g.Calls(watchFunction) {
+			continue
+		}
+		if caller.isDead() || slices.ContainsFunc(r.race.waiting, func(other *call) bool { return other.watcher == g.ID }) {
+			continue
+		}
+		if c.caller == nil || caller == sender {
+			site := goroutine.Site(g.Frames)
+			c.caller = caller
+			c.watcher = g.ID
+			c.site = func() string { return site }
+		}
+	}
+}

@@ -1,0 +1,202 @@
+package explore
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"runtime/debug"
+	"runtime/pprof"
+	"slices"
+	"strconv"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"github.com/stormwatch/stormwatch/internal/goroutine"
+)
+
+const (
+	maxCallers = 26 // each has a letter
+	// callerLabel is the profiler label of a caller's goroutines. Its value is the caller's name and a number, such as "A0".
+	callerLabel = "etcdtest"
+	// stepFactor times the steps that are explored is how many a run may have.
+	stepFactor = 50
+)
+
+// ErrExited means that a caller has ended its goroutine, as a failed require does.
+var ErrExited = errors.New("a caller called runtime.Goexit")
+
+// Env is what a race needs of its test.
+type Env struct {
+	Bubble goroutine.Bubble
+	// Deadline is when all callers must have returned.
+	Deadline time.Time
+	// Connect returns another connection to the cluster of a caller's connection. Faults use it, since the caller may close its own.
+	Connect func(like *grpc.ClientConn) *grpc.ClientConn
+}
+
+// race is one call of Race.
+type race struct {
+	Env
+	run     *Run
+	began   time.Time
+	callers []*caller
+	changed chan struct{} // gets a value when a request arrives or a caller returns
+
+	waiting []*call
+	current int // the index of the caller whose turn it is
+	turn    int // how many steps it has had in a row
+	err     error
+}
+
+type caller struct {
+	race  *race
+	index int
+	name  string
+
+	leases   map[int64]*grpc.ClientConn // those that it has granted or used
+	returned bool
+	diedAt   time.Time
+	dropped  int // its requests since it died
+}
+
+func (c *caller) isDead() bool { return !c.diedAt.IsZero() }
+
+func (c *caller) hasNoRequest() bool {
+	return !slices.ContainsFunc(c.race.waiting, func(waiting *call) bool { return waiting.caller == c })
+}
+
+// Race calls each function in its own goroutine, and lets their requests through one at a time until all have returned. The error says
+// why one has not. It must be called in a bubble.
+func (r *Run) Race(env Env, functions []func()) error {
+	race, err := r.newRace(env, len(functions))
+	if err != nil {
+		return err
+	}
+	defer race.end()
+
+	race.start(functions)
+	for {
+		race.pause(race.stepTime())
+		if over, err := race.isOver(); over {
+			return err
+		}
+		if !race.step() {
+			race.awaitChange()
+		}
+	}
+}
+
+func (r *Run) newRace(env Env, callers int) (*race, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.race != nil {
+		return nil, errors.New("another Race has not returned: pass all callers to one")
+	}
+	if callers < 1 || callers > maxCallers {
+		return nil, fmt.Errorf("a Race has %d callers: want 1 to %d", callers, maxCallers)
+	}
+
+	r.race = &race{Env: env, run: r, began: time.Now(), changed: make(chan struct{}, 1)}
+	for i := range callers {
+		c := &caller{race: r.race, index: i, name: string(rune('A' + i)), leases: map[int64]*grpc.ClientConn{}}
+		r.race.callers = append(r.race.callers, c)
+	}
+	return r.race, nil
+}
+
+// start runs each caller up to its first request. If one does not get there, an earlier one may have taken a mutex, so then the order of
+// their starts is a choice too.
+func (r *race) start(functions []func()) {
+	var choices []string
+	for _, c := range r.callers[1:] {
+		choices = append(choices, c.name+"-first")
+	}
+	r.run.locked(func() { r.current = r.run.cursor.take(choices) + 1 })
+
+	for n := range r.callers {
+		c := r.callers[(r.current+n)%len(r.callers)]
+		go c.call(functions[c.index])
+		r.pause(startTicks * tick)
+	}
+
+	r.run.mu.Lock()
+	defer r.run.mu.Unlock()
+	if r.current == 0 && slices.ContainsFunc(r.callers, (*caller).hasNoRequest) {
+		r.run.cursor.offer(choices)
+	}
+}
+
+// call runs the caller's function under its label.
+func (c *caller) call(f func()) {
+	run := c.race.run
+	run.locked(func() {
+		label := c.name + strconv.Itoa(len(run.callers))
+		run.callers[label] = c
+		pprof.SetGoroutineLabels(pprof.WithLabels(context.Background(), pprof.Labels(callerLabel, label)))
+	})
+
+	err := ErrExited
+	ending := "stops the test"
+	defer func() {
+		if p := recover(); p != nil {
+			err = fmt.Errorf("caller %s panicked: %v\n%s", c.name, p, debug.Stack())
+			ending = "panics"
+		}
+		run.mu.Lock()
+		defer run.mu.Unlock()
+		if run.race == c.race {
+			c.returned = true
+			c.race.err = cmp.Or(c.race.err, err)
+			run.events = append(run.events, event{at: time.Now(), caller: c, text: ending})
+			c.race.notify()
+		}
+	}()
+	f()
+	err = nil
+	ending = "returns"
+}
+
+func (r *race) notify() {
+	select {
+	case r.changed <- struct{}{}:
+	default:
+	}
+}
+
+// isOver reports whether the race has ended, with an error unless each live caller has returned.
+func (r *race) isOver() (bool, error) {
+	r.run.mu.Lock()
+	defer r.run.mu.Unlock()
+	switch {
+	case r.err != nil:
+		return true, r.err
+	case !slices.ContainsFunc(r.callers, (*caller).isAwaited):
+		// A goroutine that has outlived its caller still gets its steps, unless it never pauses.
+		hasRequest := slices.ContainsFunc(r.waiting, func(c *call) bool { return !c.late })
+		return !hasRequest || r.run.cursor.steps > r.run.maxSteps, nil
+	case !time.Now().Before(r.Deadline):
+		return true, r.hangError(fmt.Sprintf("%v (Options.Timeout)", time.Since(r.began).Round(time.Second)))
+	case r.run.cursor.steps/stepFactor >= r.run.maxSteps:
+		return true, r.hangError(fmt.Sprintf("%d requests (%d times Options.Steps)", r.run.cursor.steps, stepFactor))
+	}
+	return false, nil
+}
+
+// end applies the delayed writes, and serves all requests from now on.
+func (r *race) end() {
+	var left []*call
+	r.run.locked(func() {
+		left = slices.Clone(r.waiting)
+		r.run.race = nil
+	})
+	for _, c := range left {
+		if c.late {
+			r.run.locked(func() { r.run.recordStep(c, noFault) })
+			r.applyLate(c)
+		} else {
+			c.fault <- noFault
+		}
+	}
+}

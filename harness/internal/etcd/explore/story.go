@@ -1,0 +1,188 @@
+package explore
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc/status"
+
+	"github.com/stormwatch/stormwatch/harness/internal/model/request"
+	"github.com/stormwatch/stormwatch/internal/format"
+	"github.com/stormwatch/stormwatch/internal/goroutine"
+)
+
+// event is a line of a run's story: a step, or the end of a caller.
+type event struct {
+	at     time.Time
+	caller *caller
+	text   string // how the caller has ended
+
+	step  int
+	call  *call
+	fault Fault
+}
+
+// recordStep ends a step. The caller holds r.mu.
+func (r *Run) recordStep(c *call, fault Fault) {
+	r.cursor.advance(c.caller.name, c.method)
+	r.events = append(r.events, event{at: time.Now(), caller: c.caller, step: r.cursor.steps, call: c, fault: fault})
+}
+
+// Story returns the steps so far, one per line. Of those after the explored ones, it shows only the last. It shows no values, which may be
+// secret.
+func (r *Run) Story() string {
+	const lastSteps, longPause = 5, 20 * time.Millisecond
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	shown := r.maxSteps
+	if r.cursor.steps > shown { // a caller is most likely in a loop
+		shown = maxTurn
+		for _, d := range r.plan {
+			shown = d.Step + maxTurn
+		}
+	}
+
+	var text strings.Builder
+	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
+	for i, e := range r.events {
+		if shown < e.step && e.step <= r.cursor.steps-lastSteps {
+			if e.step == shown+1 {
+				fmt.Fprintf(table, "\t\t(%d more steps)\t\t\n", r.cursor.steps-lastSteps-shown)
+			}
+			continue
+		}
+		if pause := e.at.Sub(r.events[max(i-1, 0)].at); pause >= longPause {
+			fmt.Fprintf(table, "\t\t(%v later)\t\t\n", pause.Round(10*time.Millisecond))
+		}
+		fmt.Fprintln(table, e)
+	}
+	_ = table.Flush() // a Builder does not fail
+
+	var lines []string
+	for line := range strings.Lines(text.String()) {
+		lines = append(lines, strings.TrimRight(line, " \n"))
+	}
+	return strings.Join(lines, "\n")
+}
+
+// String returns the event's five columns.
+func (e event) String() string {
+	switch {
+	case e.call == nil:
+		return fmt.Sprintf("\t%s\t%s\t\t", e.caller.name, e.text)
+	case e.fault == Expired:
+		return fmt.Sprintf("%d\t%s\t\tFAULT: its leases expire\t", e.step, e.caller.name)
+	}
+	return fmt.Sprintf("%d\t%s\t%s\t%s\t%s", e.step, e.caller.name, e.call, e.outcome(), e.call.site())
+}
+
+func (e event) outcome() string {
+	result := cmp.Or(e.call.result, "no response")
+	switch {
+	case e.fault == Refused && !e.call.isWrite():
+		return "FAULT: times out"
+	case e.fault == Refused:
+		return "FAULT: refused"
+	case e.fault == Lost:
+		return "FAULT: response lost (" + result + ")"
+	case e.fault == Delayed:
+		return "FAULT: times out, still on its way"
+	case e.fault == Killed:
+		return "FAULT: dies before it is sent"
+	case e.call.late:
+		return "arrives late: " + result
+	}
+	return result
+}
+
+// String returns the call's method and keys.
+func (c *call) String() string {
+	described, _ := request.Of(c.request)
+	method := cmp.Or(described.Method, path.Base(c.method))
+	if described.Keys.Key == "" {
+		return method
+	}
+	return method + " " + described.Keys.String()
+}
+
+func describeResult(response any, err error) string {
+	if err != nil {
+		return status.Convert(err).Message()
+	}
+	switch r := response.(type) {
+	case *pb.RangeResponse:
+		if len(r.GetKvs()) == 1 {
+			return fmt.Sprintf("found, from revision %d", r.GetKvs()[0].GetModRevision())
+		}
+		if len(r.GetKvs()) == 0 && r.GetCount() > 0 { // it asks only for the count, or a filter has removed the keys
+			return fmt.Sprintf("0 keys of %d", r.GetCount())
+		}
+		return format.Plural(len(r.GetKvs()), "key", "keys")
+	case *pb.PutResponse:
+		return fmt.Sprintf("revision %d", r.GetHeader().GetRevision())
+	case *pb.DeleteRangeResponse:
+		return fmt.Sprintf("deleted %d", r.GetDeleted())
+	case *pb.TxnResponse:
+		isWrite := func(op *pb.ResponseOp) bool { return op.GetResponsePut() != nil || op.GetResponseDeleteRange() != nil }
+		if !r.GetSucceeded() && slices.ContainsFunc(r.GetResponses(), isWrite) {
+			return "comparison failed, Else wrote"
+		}
+		if !r.GetSucceeded() {
+			return "comparison failed"
+		}
+		return fmt.Sprintf("revision %d", r.GetHeader().GetRevision())
+	}
+	return "ok"
+}
+
+// hangError says where the callers wait that have not returned, and who has. The caller holds the run's mu.
+func (r *race) hangError(after string) error {
+	var lines []string
+	for _, g := range goroutine.InBubble(r.Bubble.ID) {
+		c := r.run.callers[g.Label(callerLabel)]
+		if c == nil || c.race != r {
+			continue
+		}
+		if c.isAwaited() && strings.HasSuffix(g.Creator, "explore.(*race).start") {
+			site := goroutine.Site(g.Frames)
+			lines = append(lines, fmt.Sprintf("caller %s has not returned after %s: it waits at %s", c.name, after, site))
+		}
+	}
+	slices.Sort(lines)
+	return errors.New(strings.Join(append(lines, r.run.departures()...), "\n"))
+}
+
+// Departures says of each caller that has returned or died, after which step.
+func (r *Run) Departures() []string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.departures()
+}
+
+func (r *Run) departures() (lines []string) {
+	faults := map[*caller]int{} // the step of each one's last fault
+	for _, e := range r.events {
+		switch {
+		case e.fault == Killed:
+			lines = append(lines, fmt.Sprintf("caller %s had died at step %d", e.caller.name, e.step))
+		case e.fault != noFault:
+			faults[e.caller] = e.step
+		case e.call != nil || e.caller.isDead():
+		case faults[e.caller] > 0:
+			lines = append(lines, fmt.Sprintf("caller %s had returned after the fault at step %d", e.caller.name, faults[e.caller]))
+		default:
+			lines = append(lines, fmt.Sprintf("caller %s had returned", e.caller.name))
+		}
+	}
+	return lines
+}
+
+// CallerOf returns the name of the caller that has started a goroutine, or "".
+func CallerOf(g goroutine.Info) string { return strings.TrimRight(g.Label(callerLabel), "0123456789") }

@@ -1,0 +1,190 @@
+package intercept
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+
+	"github.com/stormwatch/stormwatch/harness/internal/model/request"
+	"github.com/stormwatch/stormwatch/harness/point"
+	"github.com/stormwatch/stormwatch/harness/wire"
+)
+
+// stream is a manager's stream of watches or of renewals.
+type stream struct {
+	grpc.ServerStream
+	requests *Requests
+	member   string
+	manager  int
+	ctx      context.Context
+	end      context.CancelCauseFunc
+	// sendLock is a channel because a send may wait for a frozen client, and waiting for a mutex stops virtual time.
+	sendLock chan struct{}
+
+	// Requests.mu guards these.
+	pending []*pb.WatchCreateRequest // those without a response yet, in order
+	muted   []int64                  // the watches that a fault has cancelled, although etcd still serves them
+}
+
+// Watch is an open watch of a manager.
+type Watch struct {
+	Manager int
+
+	stream  *stream
+	create  *pb.WatchCreateRequest
+	created *pb.WatchResponse
+}
+
+// Request describes the request that has created the watch.
+func (w *Watch) Request() request.Request {
+	r, _ := request.Of(w.create)
+	return r
+}
+
+// Watches returns the open watches, the oldest first.
+func (r *Requests) Watches() []*Watch {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.Clone(r.watches)
+}
+
+// serve lets etcd handle a stream, until it ends or a fault ends it.
+func (r *Requests) serve(member string, inner grpc.ServerStream, handle func(grpc.ServerStream) error) error {
+	manager := wire.Caller(inner.Context())
+	if manager < 0 {
+		return handle(inner)
+	}
+	s := &stream{ServerStream: inner, requests: r, member: member, manager: manager, sendLock: make(chan struct{}, 1)}
+	s.ctx, s.end = context.WithCancelCause(inner.Context())
+	defer s.end(nil)
+	err := handle(s)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.watches = slices.DeleteFunc(r.watches, func(w *Watch) bool { return w.stream == s })
+	if s.ctx.Err() != nil && inner.Context().Err() == nil {
+		return context.Cause(s.ctx)
+	}
+	return err
+}
+
+func (s *stream) Context() context.Context { return streamContext{s.ctx, s.ServerStream.Context()} }
+
+// streamContext keeps the error of etcd's own context, from which etcd learns that it has ended a stream for lack of a leader.
+type streamContext struct {
+	context.Context
+	inner context.Context
+}
+
+func (c streamContext) Err() error { return cmp.Or(c.inner.Err(), c.Context.Err()) }
+
+// RecvMsg receives the next request. If a fault refuses it, the stream ends.
+func (s *stream) RecvMsg(m any) error {
+	if err := s.ServerStream.RecvMsg(m); err != nil {
+		return err
+	}
+	if watch, ok := m.(*pb.WatchRequest); ok && watch.GetCreateRequest() != nil {
+		create := watch.GetCreateRequest()
+		s.requests.mu.Lock()
+		s.pending = append(s.pending, create)
+		s.requests.mu.Unlock()
+		if !wire.OfNothing(create) {
+			m = create
+		}
+	}
+	_, err := s.requests.pass(s.ctx, s.member, m, func(context.Context) (any, error) { return nil, nil })
+	if err != nil {
+		s.end(err)
+	}
+	return err
+}
+
+// SendMsg sends a response. A watch's fault point is evaluated for each response with events.
+func (s *stream) SendMsg(m any) error {
+	switch response := m.(type) {
+	case *pb.LeaseKeepAliveResponse:
+		s.requests.countRenewal(response)
+	case *pb.WatchResponse:
+		w, muted := s.track(response)
+		if muted {
+			return nil
+		}
+		if w != nil && len(response.GetEvents()) > 0 && hasFailpoints() {
+			switch s.requests.Run.Board.Decide(s.requests.path(s.member, s.manager, w.Request().Kind)).Kind {
+			case point.Reset:
+				w.End()
+				return nil
+			case point.Fail:
+				return w.Compact(s.ctx)
+			}
+		}
+	}
+	return s.send(m)
+}
+
+func (s *stream) send(m any) error {
+	select {
+	case s.sendLock <- struct{}{}:
+	case <-s.ctx.Done():
+		return s.ctx.Err()
+	}
+	defer func() { <-s.sendLock }()
+	return s.ServerStream.SendMsg(m)
+}
+
+// track notes that a response opens or closes a watch. It returns the response's watch if that was open, and whether to drop the response.
+func (s *stream) track(response *pb.WatchResponse) (w *Watch, muted bool) {
+	r, id := s.requests, response.GetWatchId()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	i := slices.IndexFunc(r.watches, func(w *Watch) bool { return w.stream == s && w.created.GetWatchId() == id })
+	switch {
+	case response.GetCreated() && len(s.pending) > 0: // etcd answers these in order
+		if !response.GetCanceled() {
+			r.watches = append(r.watches, &Watch{s.manager, s, s.pending[0], response})
+			s.muted = slices.DeleteFunc(s.muted, func(other int64) bool { return other == id }) // a client may choose an id again
+		}
+		s.pending = s.pending[1:]
+	case i < 0:
+		return nil, slices.Contains(s.muted, id) && !response.GetCanceled()
+	case response.GetCanceled():
+		r.watches = slices.Delete(r.watches, i, i+1)
+	default:
+		return r.watches[i], false
+	}
+	return nil, false
+}
+
+// End ends the watch with the others of its stream. A client that requires a leader gets etcd's error for a member without one. etcd ends
+// no other stream by itself, so any other client loses its connections to the member.
+func (w *Watch) End() {
+	if slices.Contains(metadata.ValueFromIncomingContext(w.stream.ctx, rpctypes.MetadataRequireLeaderKey), rpctypes.MetadataHasLeader) {
+		w.stream.end(rpctypes.ErrGRPCNoLeader)
+		return
+	}
+
+	w.stream.requests.Disconnect(w.Manager, w.stream.member)
+	w.stream.end(status.Error(codes.Unavailable, "error reading from server: EOF"))
+}
+
+// Compact lets the watch fall behind, compacts the cluster, and cancels the watch as etcd then does.
+func (w *Watch) Compact(ctx context.Context) error {
+	s, r, id := w.stream, w.stream.requests, w.created.GetWatchId()
+	r.mu.Lock()
+	r.watches, s.muted = slices.DeleteFunc(r.watches, func(other *Watch) bool { return other == w }), append(s.muted, id)
+	r.mu.Unlock()
+	revision, err := r.Compact(ctx)
+	if err != nil {
+		w.End() // it must not stay silent
+		return err
+	}
+	h := w.created.GetHeader()
+	header := &pb.ResponseHeader{ClusterId: h.GetClusterId(), MemberId: h.GetMemberId(), RaftTerm: h.GetRaftTerm()}
+	return s.send(&pb.WatchResponse{Header: header, WatchId: id, Canceled: true, CompactRevision: revision})
+}

@@ -1,0 +1,79 @@
+package diagnosis
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// Each row has a controller with the bug, and one that has the fix and fails by the same rule at 30 s. deleted-in-use, failed-for-good and
+// forgotten-finalizer have no row: their checks spare a controller that has the fix.
+func TestControllerDiagnosesSpareTheirNeighbours(t *testing.T) {
+	type history func(*record.Record, *record.Verdict)
+	deeds := func(all ...record.Deed) history {
+		return func(r *record.Record, _ *record.Verdict) { r.Deeds = all }
+	}
+	child := func(name string, at int) record.Deed {
+		return record.Deed{Did: record.Created, Resource: "secrets", Name: name, UID: name, Owner: "parent", Done: second(at)}
+	}
+	// Its lease ends at 20 s, and it writes from 30 s until last.
+	writes := func(released bool, last int) history {
+		return func(r *record.Record, v *record.Verdict) {
+			lease := record.Ownership{Cluster: "alpha", Thing: record.Subject{Name: "leader"}, To: -1, Until: second(20), Granted: true}
+			if released {
+				lease.To, lease.Until = second(20), second(28)
+			}
+			r.Owned = []record.Ownership{lease}
+			r.Faults = []record.Fault{{Name: "Pause", From: second(10), To: second(30), Scope: record.Scope{Cluster: "alpha"}}}
+			v.Wrong = []record.Wrong{{Cluster: "alpha", Thing: "leader", Managers: []int{1}, From: second(30), To: second(last)}}
+		}
+	}
+	// Replica 2 releases the lease that it had until 20 s. Replica 1 takes it at 22 s, and replica 2 once more at 30 s.
+	releases := func(at int) history {
+		return func(r *record.Record, v *record.Verdict) {
+			lease := func(from, to, until int) record.Ownership {
+				return record.Ownership{
+					Cluster: "alpha", Thing: record.Subject{Name: "leader"}, From: second(from), To: second(to), Until: second(until),
+					Granted: true,
+				}
+			}
+			r.Owned, r.Others[0].Owned = []record.Ownership{lease(22, -1, 38)}, []record.Ownership{lease(1, at, 20), lease(30, -1, 60)}
+			v.Wrong = []record.Wrong{{Cluster: "alpha", Thing: "leader", Managers: []int{1, 2}, From: second(30), To: second(38)}}
+		}
+	}
+	parent := record.Deed{Did: record.Created, UID: "parent", Foreign: true, Done: second(30)}
+	for _, c := range []struct {
+		diagnosis, rule, why string
+		bug, neighbour       history
+	}{
+		{rule.SuspendedLeader, rule.SuspendedLeader, "one write had passed its fence", writes(false, 38), writes(false, 30)},
+		{"early-release", rule.WithoutLease, "its lease expired", writes(true, 38), writes(false, 38)},
+		{"late-release", rule.TwoOwners, "it released the lease before the takeover", releases(24), releases(21)},
+		{"lock-held-too-long", rule.WithoutLease, "it released its lease", writes(false, 38), writes(true, 38)},
+		{
+			"duplicate-child", rule.Duplicate, "its first child was deleted unseen",
+			deeds(child("a", 20), child("b", 30)), deeds(child("a", 20), child("a", 30)),
+		},
+		{"unfinished-object", rule.Unfinished, "it never saw the parent", deeds(parent, child("a", 31)), deeds(parent)},
+		{
+			"undone-write", rule.Undone, "it read the object again",
+			deeds(record.Deed{Undoes: "data", Done: second(30)}), deeds(record.Deed{Undoes: "data", Done: second(30), Checked: true}),
+		},
+	} {
+		diagnose := func(h history) string {
+			r := newTwoInstances().first
+			r.Replica = true
+			verdicts := []record.Verdict{{Outcome: record.Failed, Rule: c.rule, Cluster: "alpha", At: second(30), Evidence: "wrong"}}
+			h(r, &verdicts[0])
+			Apply(r, verdicts)
+			return verdicts[0].Diagnosis
+		}
+		t.Run("not "+c.diagnosis+" if "+c.why, func(t *testing.T) {
+			require.Equal(t, c.diagnosis, diagnose(c.bug))
+			require.NotEqual(t, c.diagnosis, diagnose(c.neighbour))
+		})
+	}
+}

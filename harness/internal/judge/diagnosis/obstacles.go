@@ -1,0 +1,80 @@
+package diagnosis
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// This file has the facts about what may have kept a client from acting. A client that could not act may well have the fix.
+
+// prompt is how soon a client reacts if nothing holds it up, with the time that a probe needs to see it.
+const prompt = 1250 * time.Millisecond
+
+// waits returns the calls that failed or had to wait between an instant and the failure. method selects some; empty: all.
+func (f *failure) waits(since time.Duration, method string) []delivery.Wait {
+	return slices.DeleteFunc(slices.Clone(f.log.Waits), func(w delivery.Wait) bool {
+		return w.To < since || w.From > f.v.At || !strings.Contains(w.Method, method)
+	})
+}
+
+// lasted returns how long a call waited.
+func (f *failure) lasted(w delivery.Wait) time.Duration { return min(w.To, f.End) - w.From }
+
+// stillWaits reports whether, at the failure, a call of one of the methods had been waiting for longer than a short timeout.
+func (f *failure) stillWaits(methods ...string) bool {
+	return slices.ContainsFunc(f.waits(f.v.At, ""), func(w delivery.Wait) bool {
+		return slices.Contains(methods, w.Method) && f.v.At-w.From > shortTimeout
+	})
+}
+
+// hidesCalls reports whether a fault may keep a call to a member waiting, without a trace in the record.
+func (f *failure) hidesCalls(fault record.Fault, member string) bool {
+	return f.dropsTraffic(fault, member) || fault.Name == "DropAnswer" || fault.Name == "DropWatchCreate"
+}
+
+// hindered reports whether the client may have been waiting for etcd, in any cluster, between an instant and the failure.
+func (f *failure) hindered(since time.Duration) bool {
+	long := func(w delivery.Wait) bool { return min(w.To, f.v.At)-max(w.From, since) > prompt }
+	for _, log := range f.Told {
+		if slices.ContainsFunc(log.Waits, long) {
+			return true
+		}
+	}
+	return slices.ContainsFunc(f.FaultsOn(f.v.Cluster), func(fault record.Fault) bool {
+		return fault.From <= f.v.At && slices.ContainsFunc(fault.Hurt(), func(member string) bool {
+			return f.hidesCalls(fault, member) && f.exposed(fault, member, since)
+		})
+	})
+}
+
+// exposed reports whether the client used a member during its fault, and could still have been waiting for it at an instant.
+func (f *failure) exposed(fault record.Fault, member string, at time.Duration) bool {
+	end := f.Ended(fault.To)
+	held := slices.ContainsFunc(f.Connections, func(c record.Connection) bool {
+		return c.Cluster == f.v.Cluster && c.Member == member && c.Opened <= min(end, f.v.At) && max(at, fault.From) < f.Ended(c.Closed)
+	})
+	if end < at { // an answer that was dropped stays lost, and traffic that was held up flows again
+		return held && f.Outlives && !f.dropsTraffic(fault, member)
+	}
+	return held || slices.ContainsFunc(f.log.Uses, func(u delivery.Use) bool {
+		return u.Member == member && fault.From <= u.At && u.At <= f.v.At
+	})
+}
+
+// redials reports whether the client has dialed in vain since an instant, so that it may be in a library's backoff. gRPC's grows to two
+// minutes.
+func (f *failure) redials(since time.Duration) bool {
+	if f.connected(f.v.At - prompt) {
+		return false
+	}
+	for _, c := range f.Connections { // a dial that got it a connection to a healthy member was not in vain
+		if _, bad := f.faultOn(c.Member); c.Cluster == f.v.Cluster && !bad && f.lastChange < c.Opened && c.Opened < f.v.At-prompt {
+			since = max(since, c.Opened)
+		}
+	}
+	return f.countSent(record.Dials, "", since.Truncate(time.Second)+time.Second, f.v.At) > 0
+}

@@ -1,0 +1,260 @@
+package diagnosis
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
+	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/format"
+)
+
+// This file has the facts about an update that etcd delivered and the client did not show. At the failure, a client that is late looks like
+// one that has dropped the update. What it shows afterwards tells them apart.
+
+// unshown is the update that a view lacked, and its first delivery.
+type unshown struct {
+	delivery.Update
+	commit record.Commit
+}
+
+func (u unshown) String() string {
+	if u.commit.Value == "" {
+		return "the deletion of " + format.Value(u.commit.Key)
+	}
+	return fmt.Sprintf("revision %d of %s", u.commit.Revision, format.Value(u.commit.Key))
+}
+
+// carries reports whether a delivery has the values of a commit.
+func carries(u delivery.Update, c record.Commit) bool {
+	return u.Has(c.Key) && u.At >= c.Begun && u.Source != delivery.KeysOnly &&
+		(u.Revision == c.Revision || u.Source == delivery.Read && u.Revision > c.Revision)
+}
+
+// delivered returns the update that a view lacked, if etcd had delivered it in good time.
+func (f *failure) delivered() (unshown, bool) {
+	c, ok := f.missingUpdate()
+	t, _ := f.TenureAt(f.v.Cluster, f.v.At)
+	i := slices.IndexFunc(f.log.Updates, func(u delivery.Update) bool { return u.At >= t.From && carries(u, c) })
+	if !ok || f.Viewless || i < 0 || f.log.Updates[i].At+f.Bounds().Calm() > f.v.At {
+		return unshown{}, false
+	}
+	return unshown{f.log.Updates[i], c}, true
+}
+
+// shownAt returns when the view first had the value of a commit or of a later one, and which that was. The instant is Never if it did not.
+func (f *failure) shownAt(c record.Commit) (time.Duration, record.Commit) {
+	t, _ := f.TenureAt(f.v.Cluster, f.v.At)
+	later := slices.DeleteFunc(slices.Clone(f.Commits), func(other record.Commit) bool {
+		earlier := other.At < c.At || other.At == c.At && other.Revision < c.Revision
+		return other.Cluster != c.Cluster || other.Subject != c.Subject || earlier
+	})
+	for _, v := range f.Views {
+		if v.Cluster != c.Cluster || v.At < f.v.At || v.At > f.Until(t) {
+			continue
+		}
+		for _, one := range slices.Backward(later) {
+			if one.Begun <= v.At && slices.Contains(v.Changes, record.Change{Subject: c.Subject, Value: one.Value}) {
+				return v.At, one
+			}
+		}
+	}
+	return delivery.Never, record.Commit{}
+}
+
+// lastDelivery returns the last delivery of a key or of any event, up to an instant.
+func (f *failure) lastDelivery(key string, until time.Duration) (last delivery.Update) {
+	for _, u := range f.log.Updates {
+		if u.At <= until && (u.Source == delivery.Event || u.Has(key)) {
+			last = u
+		}
+	}
+	return last
+}
+
+// freshAt reports whether the view lacked nothing at an instant.
+func (f *failure) freshAt(at time.Duration) (fresh bool) {
+	t, _ := f.TenureAt(f.v.Cluster, f.v.At)
+	for _, p := range f.Staleness(t) {
+		if p.At <= at {
+			fresh = p.Staleness == 0 && p.Oldest == record.Commit{}
+		}
+	}
+	return fresh
+}
+
+// caughtUp returns the update that a view lacked and how long after its delivery it was shown, if nothing else can have prompted that:
+// etcd had been silent, or the client showed this very value although it had a newer one.
+func (f *failure) caughtUp() (u unshown, after time.Duration, ok bool) {
+	if u, ok = f.delivered(); !ok || f.hindered(u.At) {
+		return u, 0, false
+	}
+	at, shown := f.shownAt(u.commit)
+	if at == delivery.Never || at-u.At <= f.Bounds().Usual() {
+		return u, 0, false
+	}
+	alone := f.lastDelivery(u.commit.Key, at).At < at-prompt && f.freshAt(at)
+	queued := shown.Revision == u.commit.Revision && slices.ContainsFunc(f.log.Updates, func(next delivery.Update) bool {
+		return next.Source == delivery.Event && next.Key == u.commit.Key && next.Revision > shown.Revision && next.At < at-prompt
+	})
+	return u, at - u.At, alone || queued
+}
+
+func lateUpdate(f *failure) string {
+	worst, ok := f.delivered()
+	if !ok || !f.stale() || f.hindered(worst.At) {
+		return ""
+	}
+	shown, _ := f.shownAt(worst.commit)
+	// Writes may have gone on during the worst violation. Another of about its length can then tell.
+	const mostViolations = 50
+	instants := []time.Duration{f.v.At}
+	for _, w := range f.v.Wrong[:min(len(f.v.Wrong), mostViolations)] {
+		if w.Cluster == f.v.Cluster {
+			instants = append(instants, w.From)
+		}
+	}
+	for _, at := range instants {
+		then := *f
+		then.v.At = at
+		if u, after, ok := then.caughtUp(); ok && shown-worst.At <= after+prompt {
+			return fmt.Sprintf("It caught up by itself %s after etcd had delivered %s, so it drops nothing.\n"+
+				"It was late by up to %s. If that is on purpose, --within %s accepts it.", rounded(after), u,
+				rounded(max(f.v.Excess, 100*time.Millisecond)), (shown - worst.commit.At + 2*time.Second).Truncate(time.Second))
+		}
+	}
+	return ""
+}
+
+// waitedToShow reports whether the client had a long call under way from the delivery of an update, and showed it as soon as that ended.
+func (f *failure) waitedToShow(u unshown) bool {
+	at, _ := f.shownAt(u.commit)
+	return at != delivery.Never && slices.ContainsFunc(f.waits(f.v.At, ""), func(w delivery.Wait) bool {
+		return w.From <= u.At+prompt && f.lasted(w) > shortTimeout && at-prompt <= w.To && w.To <= at
+	})
+}
+
+// dropped reports whether the client would not have shown a delivered update without further writes. It may only have been late, unless it
+// showed newer updates meanwhile, waited very long, or proved to be quick as soon as it was written to again.
+func (f *failure) dropped(u unshown) bool {
+	at, shown := f.shownAt(u.commit)
+	t, _ := f.TenureAt(f.v.Cluster, f.v.At)
+	usual := f.Bounds().Usual()
+	same := at != delivery.Never && shown.Revision == u.commit.Revision
+	switch last := f.lastDelivery(u.commit.Key, at); {
+	case f.hindered(u.At):
+		return false
+	case !same && f.overtaken(u, at):
+		return true
+	case at == delivery.Never:
+		return f.Until(t)-u.At > 10*usual
+	case last.Source == delivery.Read && u.At < last.At && at-last.At <= prompt:
+		// A client may also wait, and then read. If it polls, some read always comes just before.
+		return f.keptUp(u.At) && (!same || f.lastDelivery(u.commit.Key, last.At-prompt).At < last.At-usual)
+	case same && u.commit.Value == "": // it may keep a deleted key for a while on purpose
+		return false
+	}
+	woken := f.wakings()
+	i := slices.IndexFunc(woken, func(w waking) bool { return w.at <= at && at <= w.at+prompt })
+	if i < 0 || slices.ContainsFunc(woken, func(w waking) bool { return !w.prompt }) {
+		return false
+	}
+	return woken[i].at-u.At > 3*usual || len(woken) > 1 // once, a timer may fire right after a write by chance
+}
+
+// keptUp reports whether, before an instant, the view followed a series of writes closely, which a client that throttles cannot do.
+func (f *failure) keptUp(before time.Duration) bool {
+	const series = 4
+	var first, last time.Duration
+	count := 0
+	for _, v := range f.Views {
+		if v.Cluster != f.v.Cluster || v.At > before || len(v.Changes) == 0 {
+			continue
+		}
+		if count == 0 || v.At-last > prompt {
+			first, count = v.At, 0
+		}
+		if last, count = v.At, count+1; count >= series && last-first > prompt {
+			if f.freshAt(last) {
+				return true
+			}
+			count = 0
+		}
+	}
+	return false
+}
+
+// overtaken reports whether, before an instant, the view showed an update that was written well after the delivery of the missing one.
+func (f *failure) overtaken(u unshown, before time.Duration) bool {
+	for _, c := range f.Commits {
+		if c.Cluster != f.v.Cluster || c.Subject == u.commit.Subject || c.Value == "" || c.Begun < u.At+prompt || c.At > before {
+			continue
+		}
+		if slices.ContainsFunc(f.Views, func(v record.View) bool {
+			return v.Cluster == c.Cluster && c.Begun <= v.At && v.At < min(before, c.At+prompt) &&
+				slices.Contains(v.Changes, record.Change{Subject: c.Subject, Value: c.Value})
+		}) {
+			return true
+		}
+	}
+	return false
+}
+
+// waking is the first event after a silence at whose end the view was still stale. prompt means that the view then changed at once.
+type waking struct {
+	at     time.Duration
+	prompt bool
+}
+
+func (f *failure) wakings() (all []waking) {
+	last := delivery.Never
+	for _, u := range f.log.Updates {
+		if u.Source != delivery.Event {
+			continue
+		}
+		if last < u.At-f.Bounds().Usual() && !f.freshAt(u.At-prompt/2) {
+			changed := slices.ContainsFunc(f.Views, func(v record.View) bool {
+				return v.Cluster == f.v.Cluster && u.At <= v.At && v.At <= u.At+prompt
+			})
+			if changed || u.At+prompt < f.Until(record.Tenure{To: -1}) {
+				all = append(all, waking{u.At, changed})
+			}
+		}
+		last = u.At
+	}
+	return all
+}
+
+func mergedSnapshot(f *failure) string {
+	u, ok := f.delivered()
+	if !ok || !f.stale() || u.Source != delivery.Read {
+		return ""
+	}
+	// The read may have been a health check, unless the client has no watch, or one that continued from it.
+	c := u.commit
+	_, _, watches := f.lastWatch()
+	continued := slices.ContainsFunc(f.log.Starts, func(s delivery.Start) bool {
+		return s.Has(c.Key) && u.At-prompt <= s.At && s.At <= f.v.At && s.Revision > c.Revision
+	})
+	had := slices.ContainsFunc(f.Views, func(v record.View) bool {
+		return v.Cluster == c.Cluster && v.At <= f.v.At &&
+			slices.ContainsFunc(v.Changes, func(ch record.Change) bool { return ch.Subject == c.Subject })
+	})
+	switch {
+	case watches && !continued || !had || !f.dropped(u):
+		return ""
+	case c.Value == "":
+		return fmt.Sprintf("It read its keys at %s, after %s, and still showed the key.", record.Stamp(u.At), u)
+	}
+	return fmt.Sprintf("It read its keys at %s, after the last write of %s, and still showed the old value.", record.Stamp(u.At),
+		format.Value(c.Key))
+}
+
+func ignoredUpdate(f *failure) string {
+	u, ok := f.delivered()
+	if !ok || !f.stale() || u.Source != delivery.Event || !f.dropped(u) {
+		return ""
+	}
+	return fmt.Sprintf("Its watch delivered %s at %s, and it still showed the old value.", u, record.Stamp(u.At))
+}

@@ -1,0 +1,161 @@
+package diagnosis
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/format"
+)
+
+// symptom returns the lines that describe a diagnosed failure: the facts, how late the client was, and its own error.
+func (f *failure) symptom(d Diagnosis, facts string) string {
+	if d.Name == "late-update" { // its facts say how late, and no error caused it
+		return facts
+	}
+	return joinLines(facts, f.lateness(), f.firstError())
+}
+
+// plainSymptom describes a failure without a diagnosis in one sentence, and adds the client's own error. It is empty if the evidence is an
+// error of the client already, or the output of the user's check.
+func (f *failure) plainSymptom() string {
+	if f.v.Evidence == "" || f.hasRule(rule.Check) || slices.Contains(run.ErrorRequirements, f.v.Oracle) {
+		return ""
+	}
+	sentence := f.headline()
+	recovery, measured := strings.CutPrefix(f.lateness(), "It ")
+	switch {
+	case f.stale() && measured:
+		sentence = "Its data went stale, and it " + recovery
+	case f.stale():
+		age, _, _ := strings.Cut(strings.TrimSuffix(sentence, "."), ": ")
+		sentence = age + "."
+	case measured:
+		sentence = "Its key was gone, and it " + recovery
+	}
+	return joinLines(sentence, f.firstError())
+}
+
+func joinLines(lines ...string) string {
+	return strings.Join(slices.DeleteFunc(lines, func(line string) bool { return line == "" }), "\n")
+}
+
+// lateness compares the time that the client took to recover with its limit. Both are those of the table, if it has them.
+func (f *failure) lateness() string {
+	if !f.stale() && !f.hasRule(rule.OwnKeyLate) {
+		return ""
+	}
+	since := f.lastChange
+	if f.hasRule(rule.OwnKeyLate) {
+		since = max(since, f.missingSince())
+	}
+	t, _ := f.TenureAt(f.v.Cluster, f.v.At) // it ends early if the program exits
+	limit, took, waited := f.v.At-since, f.violation.To-since, f.Until(t)-since
+	if took >= waited {
+		took = -1
+	}
+	for _, e := range f.Checks {
+		if e.Outcome == record.Failed && e.Bound > 0 && e.Cluster == f.v.Cluster && f.Manager == 1 && f.stale() {
+			if start, ok := f.lastFaultStart(f.v.At - e.Bound); ok { // a later fault may have extended the bound
+				since = start
+			}
+
+			limit = e.Bound
+			took = e.Took
+			waited = e.Waited
+		}
+	}
+	for _, fault := range f.FaultsOn(f.v.Cluster) {
+		if fault.InForce(f.v.At) && fault.To >= 0 && (took < 0 || fault.To <= since+took) {
+			took, waited = -1, min(waited, fault.To-since)
+		}
+	}
+	switch {
+	case f.lastChange == 0 && f.v.Excess > 0:
+		return fmt.Sprintf("Its data was %s older than allowed, without any fault.", rounded(f.v.Excess))
+	case f.lastChange == 0 || f.violation.To == 0:
+		return ""
+	case took < 0:
+		if overtime := f.Bounds().Overtime(); limit < overtime {
+			waited = min(waited, overtime)
+		}
+		if waited-limit < time.Millisecond {
+			return fmt.Sprintf("It had not recovered at the limit of %s.", rounded(limit))
+		}
+		return "It did not recover within " + formatOverrun(waited, limit)
+	}
+	return "It recovered after " + formatOverrun(took, limit)
+}
+
+// lastFaultStart returns when a fault last began, up to an instant.
+func (f *failure) lastFaultStart(until time.Duration) (start time.Duration, ok bool) {
+	for _, fault := range slices.Backward(f.FaultsOn(f.v.Cluster)) {
+		if fault.From <= until {
+			return fault.From, true
+		}
+	}
+
+	return 0, false
+}
+
+// formatOverrun prints a duration and its limit, with as many decimals as it takes to tell them apart.
+func formatOverrun(took, limit time.Duration) string {
+	unit := 100 * time.Millisecond
+	for unit > time.Nanosecond && took.Round(unit) == limit.Round(unit) {
+		unit /= 10
+	}
+
+	return fmt.Sprintf("%.12g s; the limit is %.12g s.", took.Round(unit).Seconds(), limit.Round(unit).Seconds())
+}
+
+var (
+	digits = regexp.MustCompile(`\d+`)
+	// exception matches the last line of an uncaught error, and anyError other lines that report an error.
+	exception = regexp.MustCompile(`^([\w.]*(Error|Exception)\b|panic:|fatal error:)`)
+	anyError  = regexp.MustCompile(`(?i:\b(err|error|fatal|failed|cannot|could not|unable to|timed out|deadline exceeded)\b)|^[EF]\d{4} `)
+	// libraryWarning matches what clientv3 and gRPC log about each attempt, whatever the program then does.
+	libraryWarning = regexp.MustCompile(`\betcd-client\b|retrying of (unary|stream)|retry_interceptor\.go|\[(core|transport)\]`)
+)
+
+// errorRank says how much a line of a program tells about a failure: most if it is an uncaught error, and zero if it is no error.
+func errorRank(line string) int {
+	switch {
+	case exception.MatchString(line):
+		return 3
+	case !anyError.MatchString(line):
+		return 0
+	case libraryWarning.MatchString(line):
+		return 1
+	}
+	return 2
+}
+
+// firstError quotes the first of the most telling errors that a program printed between the fault, or else its start, and the failure.
+func (f *failure) firstError() string {
+	first, best, since := "", 0, max(f.faultStart, f.ManagerReady)
+	usual := map[string]bool{} // what it printed before a trial's fault too, apart from times and other numbers
+	if f.Trial != nil {
+		since = cmp.Or(f.Trial.HitAt, f.faultStart)
+	}
+	for _, n := range f.Notes {
+		if f.Trial != nil && n.At < since {
+			usual[digits.ReplaceAllString(n.Text, "")] = true
+		}
+		if n.Program != f.Manager || n.At < since || n.At > f.v.At || f.Replica || usual[digits.ReplaceAllString(n.Text, "")] {
+			continue
+		}
+		if line := strings.TrimSpace(n.Text); errorRank(line) > best {
+			first, best = line, errorRank(line)
+		}
+	}
+	if first == "" {
+		return ""
+	}
+	return "It printed: " + format.Value(first)
+}

@@ -1,0 +1,85 @@
+package diagnosis
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// symptomOf returns the symptom of a failure at 20 s that no row fits. The program has printed some lines before.
+func symptomOf(t *testing.T, v record.Verdict, lines ...string) string {
+	r := record.Empty()
+	r.End, r.Tenures = time.Minute, []record.Tenure{{Cluster: "alpha", To: -1}}
+	r.Faults = []record.Fault{{From: 5 * time.Second, To: -1, Scope: record.Scope{Cluster: "alpha"}}}
+	for _, line := range lines {
+		r.Notes = append(r.Notes, record.Note{At: 10 * time.Second, Program: 1, Text: line})
+	}
+	v.Outcome, v.Cluster, v.At = record.Failed, "alpha", 20*time.Second
+	verdicts := []record.Verdict{v}
+	Apply(r, verdicts)
+	require.Empty(t, verdicts[0].Diagnosis)
+	return verdicts[0].Symptom
+}
+
+func TestSymptomWithoutDiagnosisIsOneSentence(t *testing.T) {
+	const stale = "the view of alpha was 9s old, 7s more than allowed: its watch was on m1\nfrom 5.000s to 14.000s it lacked a key"
+	until := func(to time.Duration) []record.Wrong { return []record.Wrong{{From: 20 * time.Second, To: to}} }
+	for want, v := range map[string]record.Verdict{
+		"Its data went stale, and it recovered after 25 s; the limit is 15 s.": {
+			Oracle: "freshness", Rule: rule.StaleView, Evidence: stale, Wrong: until(30 * time.Second),
+		},
+		"Its key was gone, and it did not recover within 55 s; the limit is 15 s.": {
+			Oracle: "own keys", Rule: rule.OwnKeyLate, Evidence: "alpha: details", Wrong: until(time.Minute),
+		},
+		"The view of alpha was 9s old, 7s more than allowed.": {Oracle: "freshness", Rule: rule.StaleView, Evidence: stale},
+		"alpha/m1 closed it.": {Oracle: "gentleness", Evidence: "alpha: alpha/m1 closed it"},
+		"A key went back.":    {Oracle: "no way back", Evidence: "alpha: a key went back; etcd had another\nat 20.000s m1 led"},
+		"":                    {Oracle: "start", Evidence: "its own error\nand its log"},
+	} {
+		require.Equal(t, want, symptomOf(t, v))
+	}
+}
+
+func TestOwnErrorIsQuotedBeforeRetryWarnings(t *testing.T) {
+	const retry = `{"level":"warn","logger":"etcd-client","msg":"retrying of unary invoker failed"}`
+	v := record.Verdict{Oracle: "no way back", Evidence: "it went back"}
+	for want, lines := range map[string][]string{
+		"could not renew the lease": {"started", retry, "could not renew the lease", "another error"},
+		"E1226 10:00:00 watch.go":   {retry, "E1226 10:00:00 watch.go:12] watch closed"},
+		"ValueError: no":            {retry, "an error", "ValueError: no"},
+		`{"level":"warn"`:           {"started", retry},
+	} {
+		require.Contains(t, symptomOf(t, v, lines...), "It went back.\nIt printed: "+want)
+	}
+}
+
+func TestLatenessFiguresExplainTheFailure(t *testing.T) {
+	const s = time.Second
+	alpha := record.Scope{Cluster: "alpha"}
+
+	for want, c := range map[string]struct{ took, waited time.Duration }{
+		"It did not recover within 37 s; the limit is 30 s.": {-1, 37 * s},
+		"It recovered after 33 s; the limit is 30 s.":        {33 * s, 37 * s},
+		"It recovered after 30.02 s; the limit is 30 s.":     {30*s + 20*time.Millisecond, 37 * s},
+		"It had not recovered at the limit of 30 s.":         {-1, 30 * s},
+	} {
+		// The limit counts from the first fault, and the second has extended it.
+		r := record.Empty()
+		r.Manager = 1
+		r.End = time.Minute
+		r.Tenures = []record.Tenure{{Cluster: "alpha", To: -1}}
+		r.Faults = []record.Fault{{From: 5 * s, To: 42 * s, Scope: alpha}, {From: 10 * s, To: 13 * s, Scope: alpha}}
+
+		v := record.Verdict{
+			Oracle: "freshness", Rule: rule.StaleView, Outcome: record.Failed, Cluster: "alpha", At: 35 * s,
+			Wrong: []record.Wrong{{From: 35 * s, To: 42 * s}},
+		}
+		r.Checks = []record.Expectation{{Verdict: v, Cluster: "alpha", Bound: 30 * s, Took: c.took, Waited: c.waited}}
+
+		require.Equal(t, want, newFailure(r, v).lateness())
+	}
+}

@@ -1,0 +1,113 @@
+package diagnosis
+
+import (
+	"cmp"
+
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
+)
+
+// table has the diagnoses. The first that fits wins, so an error that etcd returned comes before what the client did next.
+var table = []Diagnosis{
+	// Bugs that need no fault, whatever errors the client had:
+	{"lost-update", "it overwrites a change that it has not seen", "compare the key's revision when you put it", byRule(rule.LostUpdate)},
+	{"old-values-kept", "it lists old values beside the current one", "replace a key's value on each put", byRule(rule.GrowingValues)},
+	{"lease-leak", "its leases pile up", "renew one lease, or revoke the old one", byRule(rule.GrowingLeases)},
+
+	// Errors that a retry cannot cure:
+	{"expired-token", "it does not log in again when its token has expired", "log in again after “invalid auth token”", expiredToken},
+	{
+		"compacted-revision", "it does not recover when its revision has been compacted",
+		"read all keys again, and watch from that revision", compactedRevision,
+	},
+	{
+		"revision-went-back", "it does not notice that etcd was restored from a backup",
+		"read all keys again when etcd's revision is below yours", revisionWentBack,
+	},
+
+	// Updates:
+	{"missed-updates", "a new watch skips the updates since the last one", "resume at the revision after the last event", missedUpdates},
+	{"replayed-events", "a new watch delivers old events again", "resume at the revision after the last event", replayedEvents},
+	{"late-update", "it shows updates late", "apply them sooner, or accept the delay with --within", lateUpdate},
+	{"merged-snapshot", "it keeps old data after reading its keys again", "replace the cache with each full read", mergedSnapshot},
+	{
+		"ignored-update", "it does not show an update that etcd has delivered",
+		"apply every event, also deletions and those that arrive during a reload", ignoredUpdate,
+	},
+
+	// Bad members:
+	{"serializable-read", "it reads old data from a member that is behind", "use linearizable reads", serializableRead},
+	{"no-failover", "it keeps returning to a bad member", "move to the next endpoint after each failure", noFailover},
+	{
+		"no-keepalive", "it is slow to leave a dead connection",
+		"set keepalive to 10 s with a timeout of 3 s, or a read timeout",
+		func(f *failure) string { return cmp.Or(noKeepalive(f), leaseOnDeadConnection(f)) },
+	},
+	{"no-require-leader", "it stays on a member that has lost its leader", "make the watch require a leader", noRequireLeader},
+	{"stale-watch", "it stays on a member that sends no updates", "check the watch against another member", staleWatch},
+	{
+		"watch-not-reopened", "it does not reopen a watch that has ended",
+		"reopen it in a loop, on the next member, with a short backoff", watchNotReopened,
+	},
+	{
+		"no-retry", "its requests wait for a bad member, or fail there",
+		"time out each attempt, and retry on another member with a longer timeout", noRetry,
+	},
+
+	// Leases and locks:
+	{"ttl-unit", "its lease lives far too long", "give the TTL in seconds", ttlUnit},
+	{"lock-without-lease", "its lock's key has no lease", "check and name the lease in every put of that key", lockWithoutLease},
+	{"key-not-rewritten", "it does not put its key back", "put it again with each new lease, and if it is deleted", keyNotRewritten},
+	{"renewals-stopped", "it stops renewing its lease", "keep renewing after an error", renewalsStopped},
+	{"lease-not-replaced", "it does not replace a lost lease", "grant a new lease when the old one is gone", leaseNotReplaced},
+	{
+		rule.SuspendedLeader, "client-go's known limitation: a suspended leader works on until RenewDeadline",
+		"add a fence, or accept it by listing this name in --known", suspendedLeader,
+	},
+	{"early-release", "it releases its lease before it has stopped working", "stop all work first", earlyRelease},
+	{"late-release", "it releases the lease of its successor", "turn off ReleaseOnCancel, or add a fence", lateRelease},
+	{
+		"lock-held-too-long", "it keeps working after its lease has expired",
+		"stop one TTL after sending the last successful renewal", lockHeldTooLong,
+	},
+	{
+		"expired-waiter", "it takes the lock although its lease expired while it waited",
+		"after the wait, check that your key still exists", expiredWaiter,
+	},
+	{"lock-not-checked", "it works without having taken the lock", "work only after etcd has confirmed the lock", lockNotChecked},
+
+	// Single requests:
+	{"watch-gap", "it misses a change between its read and its watch", "watch from the revision after that of the read", trialsOnly},
+	{"error-not-retried", "it runs on after a failed request, and does not retry", "retry with a backoff, or exit", trialsOnly},
+	{"leak-after-error", "an error leaves a watch or a lease behind", "release what the failed attempt had opened", trialsOnly},
+
+	// Kubernetes objects:
+	{
+		"deleted-in-use", "it deletes an object that is in use", "delete with a precondition on the resourceVersion",
+		byRule(rule.DeletedInUse),
+	},
+	{"duplicate-child", "it creates a child twice", "derive the child's name from the parent's", duplicateChild},
+	{"unfinished-object", "an interrupted reconcile is not finished", "check each child in every reconcile", unfinishedObject},
+	{
+		"failed-for-good", "it gives up on an object that is like the others",
+		"retry after an error, or accept an intended failure by listing this name in --known", byRule(rule.FailedStatus),
+	},
+	{
+		"forgotten-finalizer", "it leaves its finalizer on a deleted object",
+		"handle deletions in every reconcile, and retry after an error", byRule(rule.Finalizer),
+	},
+	{
+		"undone-write", "a former leader undoes the new leader's write", "send the resourceVersion that you read, or add a fence",
+		undoneWrite,
+	},
+
+	// Health, load and leftovers:
+	{"false-health", "it reports a stale view as up to date", "report it only after a recent check", falseHealth},
+	{"no-backoff", "it retries without a pause", "back off between attempts", noBackoff},
+	{
+		"too-many-pings", "it pings more often than etcd allows", "ping every 10 s, and only while a stream is open",
+		byRule(rule.TooManyPings),
+	},
+	{"watch-leak", "its watches pile up", "cancel each watch before you open the next", byRule(rule.ExtraWatches, rule.GrowingWatches)},
+	{"close-leak", "it leaves something behind when it is closed", "revoke its leases and close its clients", closeLeak},
+	{"exits-on-error", "it exits during a fault", "retry instead, or add --restart if a supervisor restarts it", exitsOnError},
+}

@@ -1,0 +1,77 @@
+package diagnosis
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
+	"github.com/stormwatch/stormwatch/harness/internal/model/request"
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
+	"github.com/stormwatch/stormwatch/harness/internal/model/trial"
+)
+
+// A trial has one fault and one member, so few facts decide. The rows for other runs do not apply to it.
+
+// trialDiagnosis returns the name of the bug behind a failed trial, and the fact that shows it; empty if none fits.
+func (f *failure) trialDiagnosis() (name, fact string) {
+	t := f.Trial
+	if !f.hasRule(rule.NotBack, rule.Excess) {
+		return "", ""
+	}
+	first := t.LastGaps()[0]
+	unwatched := first.Fact == trial.Watches && first.Has == 0
+	switch {
+	case f.hasRule(rule.Excess) && first.Fact != trial.Leaders:
+		return "leak-after-error", ""
+	case f.hasRule(rule.Excess) || t.Exits > 0:
+	case first.Fact == trial.Change && f.watchSkipsChange():
+		return "watch-gap", "Its watch started at a later revision, and it did not read the key again."
+	case t.Fault == "EndWatch" && unwatched && !t.Repeated:
+		return "watch-not-reopened", "It did not ask for that watch again."
+	case t.Fault == "CompactWatch" && unwatched && !t.Repeated:
+		return "compacted-revision", "It did not ask for that watch again."
+	case t.Fault == "CompactWatch" && unwatched && f.keepsMeetingCompaction():
+		return "compacted-revision", "It kept asking for a revision that had been compacted."
+	case t.Fault == "LoseLease" && first.Fact == trial.Keys && first.Has == 0 && !t.Repeated:
+		return "lease-not-replaced", "It did not ask for a new lease."
+	case f.runsOnWithoutRetry():
+		return "error-not-retried", "It did not send that request again."
+	}
+	return "", ""
+}
+
+// runsOnWithoutRetry reports whether a request has failed, and the client has neither exited nor sent anything that may begin a retry.
+func (f *failure) runsOnWithoutRetry() bool {
+	t := f.Trial
+	if t.Fault != "RefuseRequest" && t.Fault != "StallRead" {
+		return false
+	}
+	if t.Kind.Class() == request.Watch || t.Exited {
+		return false
+	}
+	return !t.Repeated && !t.RepeatedEarlier
+}
+
+// quietFact names the range that was still quiet when the trial failed; empty if none was.
+func (f *failure) quietFact() string {
+	if f.Trial.Quiet == nil {
+		return ""
+	}
+	return fmt.Sprintf("Stormwatch held back its rewrites of %s, which could have hidden that.", f.Trial.Quiet)
+}
+
+// watchSkipsChange reports whether the client that was hit has opened a watch that began after the changed key's revision.
+func (f *failure) watchSkipsChange() bool {
+	_, skips := f.log.StartAfter(f.Trial.Changed)
+	return skips
+}
+
+// keepsMeetingCompaction reports whether etcd still refused a compacted revision in the second half of the wait.
+func (f *failure) keepsMeetingCompaction() bool {
+	return slices.ContainsFunc(f.log.Marks, func(m delivery.Mark) bool {
+		return m.What == delivery.Compacted && m.At > f.Trial.From+f.Trial.Limit/2
+	})
+}
+
+// trialsOnly is the facts of a diagnosis that only trials give.
+func trialsOnly(*failure) string { return "" }

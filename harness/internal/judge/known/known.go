@@ -1,0 +1,161 @@
+// Package known parses the lines of a --known file, and decides which failures they accept. All commands share this format:
+//
+//	stale-watch                                 a problem, everywhere
+//	freshness                                   every failure of a check, unless a soak has shrunk it
+//	freshness: undiagnosed                      a problem, in one check
+//	freshness: HangDisk on the watched leader   the failures of a check that a soak has shrunk to this cause
+//	hung-leader-disk: stale-watch, honesty      problems and checks, in one scenario
+package known
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/stormwatch/stormwatch/harness/internal/judge/diagnosis"
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/names"
+	"github.com/stormwatch/stormwatch/harness/oracle"
+	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/text"
+)
+
+// Undiagnosed is the problem of a failure that no diagnosis fits.
+const Undiagnosed = "undiagnosed"
+
+// The names that a line may have. A requirement fails as a check does, but may share its name with a scenario, as "calm" does.
+var (
+	oracles  = oracleNames()
+	checks   = slices.Concat(oracles, run.Requirements[:])
+	problems = append(diagnosis.Names(), Undiagnosed)
+	allNames = slices.Concat(checks, problems)
+)
+
+func oracleNames() (all []string) {
+	for _, o := range oracle.All() {
+		all = append(all, o.Name())
+	}
+	return all
+}
+
+// Entry is a problem, a check or a cause. Scope is the scenario or check before the colon; empty if there is none.
+type Entry struct{ Scope, Name string }
+
+// String returns the entry as a line.
+func (e Entry) String() string {
+	if e.Scope == "" {
+		return e.Name
+	}
+	return e.Scope + ": " + e.Name
+}
+
+// Parse returns the entries of lines without comments, in order and each once. It does not validate them: see [Entry.Validate].
+func Parse(lines []string) (entries []Entry) {
+	seen := map[Entry]bool{}
+	for _, line := range lines {
+		for _, e := range parseLine(line) {
+			if !seen[e] {
+				seen[e], entries = true, append(entries, e)
+			}
+		}
+	}
+	return entries
+}
+
+func parseLine(line string) (entries []Entry) {
+	scope, rest, scoped := strings.Cut(line, ":")
+	scope, rest = strings.TrimSpace(scope), strings.TrimSpace(rest)
+	if !scoped || scope == "" {
+		scope, rest = "", line
+	}
+	for name := range strings.SplitSeq(rest, ",") {
+		name, _, _ = strings.Cut(strings.TrimSpace(name), " by ") // the table of run says "freshness by 10.8s"
+		entries = append(entries, Entry{scope, name})
+	}
+	if !slices.ContainsFunc(entries, func(e Entry) bool { return resemblesName(e.Name) }) {
+		return []Entry{{scope, rest}}
+	}
+	return entries
+}
+
+// resemblesName reports whether s is meant as a problem or a check, even if it is misspelt. Causes are free text, but none is a single word
+// in lower case.
+func resemblesName(s string) bool {
+	lower := strings.ToLower(s)
+	return s == lower && !strings.Contains(s, " ") ||
+		slices.ContainsFunc(allNames, func(name string) bool { return len(s) <= len(name)+1 && text.EditDistance(lower, name) <= 1 })
+}
+
+// isCause reports whether the entry is the key of a group of shrunk failures.
+func (e Entry) isCause() bool { return slices.Contains(checks, e.Scope) && !resemblesName(e.Name) }
+
+// isOfCheck reports whether the scope is a check. After a requirement, a name means the scenario that is called the same.
+func (e Entry) isOfCheck() bool {
+	return slices.Contains(oracles, e.Scope) || e.isCause() || slices.Contains(checks, e.Scope) && e.Name == Undiagnosed
+}
+
+// IsOfScenario reports whether the entry applies only to a scenario or a schedule, and so never to a soak.
+func (e Entry) IsOfScenario() bool {
+	return e.Scope != "" && !e.isOfCheck() && slices.Contains(allNames, e.Name)
+}
+
+// IsProblem reports whether the entry names one problem. A check or a cause may stand for several.
+func (e Entry) IsProblem() bool { return slices.Contains(problems, e.Name) }
+
+// Validate returns an error if the entry has a name that does not exist. scenarios are the valid scenarios; nil allows any, since a
+// schedule is named after its file.
+func (e Entry) Validate(scenarios []string) error {
+	isName := slices.Contains(allNames, e.Name)
+	switch {
+	case e.Scope == "" && !isName:
+		return fmt.Errorf("%q names no failure; want a problem or a check; %s", e.Name, names.Offer(e.Name, allNames))
+	case e.Scope == "" || e.isCause():
+		return nil
+	case e.isOfCheck() && !e.IsProblem():
+		return fmt.Errorf("%s: %w", e.Scope, names.Unknown("problem", e.Name, problems))
+	case e.isOfCheck():
+		return nil
+	case slices.Contains(problems, e.Scope) && !isName:
+		return fmt.Errorf("%q: want only the problem's name, %s; a comment starts with #", e, e.Scope)
+	case slices.Contains(scenarios, e.Scope) || scenarios == nil && resemblesName(e.Name):
+		if !isName {
+			return fmt.Errorf("%s: %w", e.Scope, names.Unknown("problem or check", e.Name, allNames))
+		}
+		return nil
+	case !resemblesName(e.Name):
+		return names.Unknown("check", e.Scope, checks)
+	}
+	return names.Unknown("scenario", e.Scope, slices.Concat(scenarios, oracles))
+}
+
+// Failure is a failed verdict.
+type Failure struct {
+	record.Verdict
+	// Scenario is the run's name in the table; empty in a soak.
+	Scenario string
+	// Cause is the kind of cause; empty unless a soak has shrunk the failure.
+	Cause string
+}
+
+// Accepts reports whether the entry makes a failure known.
+func (e Entry) Accepts(f Failure) bool {
+	problem := e.Name != "" && (e.Name == cmp.Or(f.Diagnosis, Undiagnosed) || e.Name == f.Finding)
+	switch {
+	case e.Scope == "":
+		return problem || e.Name == f.Oracle && f.Cause == ""
+	case e.Scope == f.Scenario:
+		moved := f.Rule == rule.Duplicate || f.Rule == rule.DeletedInUse // released lists have them under freshness
+		return problem || e.Name == f.Oracle || moved && e.Name == oracle.Freshness{}.Name()
+	}
+	return e.Scope == f.Oracle && (f.Cause != "" && e.Name == f.Cause || problem && e.isOfCheck())
+}
+
+// Narrowest returns the entry that accepts a failure's problem and the least else.
+func Narrowest(check, diagnosis string) Entry {
+	if diagnosis == "" {
+		return Entry{check, Undiagnosed}
+	}
+	return Entry{Name: diagnosis}
+}

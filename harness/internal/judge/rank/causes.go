@@ -1,0 +1,93 @@
+package rank
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/oracle"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// Run summarizes a run: how it ended, why it was not judged, and its verdicts as [Verdicts] orders them.
+type Run struct {
+	Outcome  record.Outcome
+	Cause    string
+	Verdicts []record.Verdict
+}
+
+// otherOutcomes are the outcomes of runs that did not fail, the most important first.
+var otherOutcomes = []record.Outcome{record.NotJudged, record.Passed, record.NotAsked}
+
+// cause is what the runs of a group have in common: how severe it is, and what happened.
+type cause struct {
+	severity                       int
+	diagnosis                      string
+	oracle, finding, rule, trigger string
+	errText                        string // the start of the error that ended the run, if no verdict describes it by fields
+}
+
+// ByCause groups runs, ordered by severity and then by size. Failed runs share a group if their first failure has the same diagnosis or,
+// without one, the same check, rule and trigger. So do runs that a check could not judge. Runs that an error ended share a group if the
+// error begins alike. All passed runs form one group.
+func ByCause[T any](runs []T, of func(T) Run) [][]T {
+	var causes []cause
+	groups := map[cause][]T{}
+	for _, r := range runs {
+		c := causeOf(of(r))
+		if groups[c] == nil {
+			causes = append(causes, c)
+		}
+		groups[c] = append(groups[c], r)
+	}
+	slices.SortStableFunc(causes, func(a, b cause) int { return cmp.Or(a.severity-b.severity, len(groups[b])-len(groups[a])) })
+	sorted := make([][]T, len(causes))
+	for i, c := range causes {
+		sorted[i] = groups[c]
+	}
+	return sorted
+}
+
+func causeOf(r Run) cause {
+	severity := len(checksBySeverity) + 1 + slices.Index(otherOutcomes, r.Outcome)
+	i := slices.IndexFunc(r.Verdicts, func(v record.Verdict) bool { return v.Outcome == record.Failed })
+	if i >= 0 {
+		severity = severityOf(r.Verdicts[i])
+	} else if r.Outcome == record.NotJudged {
+		i = slices.IndexFunc(r.Verdicts, func(v record.Verdict) bool { return v.Outcome == record.NotJudged })
+	}
+	if i < 0 {
+		return cause{severity: severity, errText: Headline(r.Cause)}
+	}
+	c := verdictCause(r.Verdicts[i])
+	c.severity = severity
+	if v := r.Verdicts[i]; v.Oracle == (oracle.EndState{}).Name() && v.Rule != rule.Check {
+		c.trigger = v.Trigger // the kind of parent: each has its own reconciler
+	}
+	return c
+}
+
+// verdictCause returns the cause of a verdict, without its severity: one diagnosis can fail several checks.
+func verdictCause(v record.Verdict) cause {
+	if v.Diagnosis != "" {
+		return cause{diagnosis: v.Diagnosis}
+	}
+	if v.Rule == rule.Check { // with or without a fault
+		return cause{oracle: v.Oracle, rule: v.Rule}
+	}
+	c := cause{oracle: v.Oracle, finding: v.Finding, rule: v.Rule, trigger: v.Trigger}
+	if slices.Contains(run.ErrorRequirements, v.Oracle) {
+		c.errText = Headline(v.Evidence)
+	}
+	return c
+}
+
+// Headline returns the start of a piece of evidence or a reason: what happened, without the details after a semicolon or newline.
+func Headline(text string) string {
+	if end := strings.IndexAny(text, ";\n"); end >= 0 {
+		return text[:end]
+	}
+	return text
+}

@@ -1,0 +1,42 @@
+package rank
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
+	"github.com/stormwatch/stormwatch/harness/oracle"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// External is the engine name for a run that monitors an external cluster. The run's scenario name says when it began.
+const External = "external"
+
+// advice suggests what to do after a run that may not have affected the programs.
+const advice = "To find out, disturb each member in turn, as docs/game-days.md shows."
+
+// FaultSummary describes which members had faults during an external run, and what it means if the programs passed. faulty reports
+// whether there was such a member. The text is empty for a run that was not judged.
+func FaultSummary(r Run) (text string, faulty bool) {
+	i := slices.IndexFunc(r.Verdicts, func(v record.Verdict) bool {
+		return v.Oracle == oracle.Load{}.Name() && v.Outcome == record.Passed
+	})
+	if i < 0 {
+		return "", false
+	}
+	evidence, extent := r.Verdicts[i].Evidence, r.Verdicts[i].Rule
+	each := extent == rule.EachMember || extent == rule.AllAtOnce
+	faulty = extent != rule.NoMember
+	if text = evidence; (each || !faulty) && evidence != "" { // otherwise it begins with the name of a member
+		text = strings.ToUpper(evidence[:1]) + evidence[1:]
+	}
+	switch {
+	case r.Outcome != record.Passed:
+		return text + ".", faulty
+	case !faulty:
+		return text + ", so this does not show how the programs cope with a fault. " + advice, faulty
+	case each:
+		return text + ". The programs coped with that.", faulty
+	}
+	return text + ". The programs passed: either they cope with that, or they were connected to other members. " + advice, faulty
+}

@@ -1,0 +1,213 @@
+// Package delivery records what etcd has delivered to a client, which keys the client follows, and which keys it keeps under leases.
+//
+//	answers and events, past the faulty links ──► Log ──► when did an update reach every process that follows its key?
+//
+// A client cannot know more than it has received, so its data is at least as stale as the log says. Every doubt is resolved in its favour.
+package delivery
+
+import (
+	"maps"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/stormwatch/stormwatch/internal/format"
+)
+
+// Log records what one cluster has delivered to one manager. A manager's processes are numbered from 1 in the order in which they appear;
+// 0 stands for any of them.
+type Log struct {
+	Updates  []Update // in the order of their arrival
+	Follows  []FollowPeriod
+	Starts   []Start
+	Watches  []Watch
+	Refusals []Refusal
+	Uses     []Use
+	Marks    []Mark
+	Waits    []Wait        // in the order of their start
+	Heard    time.Duration // when the last watch was created, or the last request answered
+
+	// Locks are the keys that it has tried to create under a lease if they are absent, and the queues that it has joined. LockPuts are its
+	// successful writes there.
+	Locks    []Range
+	LockPuts []Put
+	// HolderOnly are the ranges that a program follows only while it holds its lock.
+	HolderOnly []Range
+	// Upkeep is what the run found when it last asked etcd; nil until then.
+	Upkeep *Upkeep
+
+	WriteBacks []WriteBack
+	Abandoned  []AbandonedLease
+	Listings   map[string][]Listing // by key
+
+	contender Contender
+
+	now          time.Duration
+	learning     bool
+	probing      bool          // see SetProbing
+	faults       int           // how many faults have begun
+	changed      time.Duration // when the client last did something new, see Settled
+	watches      map[reader]*watchState
+	reads        map[reader]*readState
+	keys         map[string]*leasedKey
+	leases       map[int64]*lease
+	shared       map[string]*sharedKey
+	used         map[string]int // by member, the value of faults at its last use
+	lastCall     int            // the number of the last call, see BeginCall
+	streaks      map[int]streak // by the kind of traffic
+	unknownCalls []string       // the calls that it has made and that are not read
+}
+
+// Range is a range of keys as in etcd: an empty End means one key, and a zero byte means all keys from Key on.
+type Range struct{ Key, End string }
+
+// Has says whether a key is in the range.
+func (r Range) Has(key string) bool {
+	return key == r.Key && r.End == "" || key >= r.Key && (r.End == "\x00" || key < r.End)
+}
+
+func (r Range) String() string {
+	if r.End == "" {
+		return format.Value(r.Key)
+	}
+	return format.Value(strings.TrimRight(r.Key, "\x00") + "*")
+}
+
+// Contains reports whether a key is in one of the ranges.
+func Contains(ranges []Range, key string) bool {
+	return slices.ContainsFunc(ranges, func(r Range) bool { return r.Has(key) })
+}
+
+// Update says that a process has received the state of some keys as of a revision.
+type Update struct {
+	Range
+	At       time.Duration
+	Process  int
+	Revision int64
+	Source   Source
+	// Serializable means that a member answered a read from its own copy of the data.
+	Serializable bool
+}
+
+// Source is the kind of response that carried an update.
+type Source int
+
+const (
+	// Read delivers every revision up to its own.
+	Read Source = iota
+	// KeysOnly is a read without values. It serves only a process that polls the range in the same way.
+	KeysOnly
+	// Event delivers only its own revision.
+	Event
+)
+
+// Start is the creation of a watch, and the first revision that it delivers. FromNow means that the client asked for no revision.
+type Start struct {
+	Range
+	At                     time.Duration
+	Revision               int64
+	FromNow, RequireLeader bool
+}
+
+// Put is the answer to a write of a key under a lease.
+type Put struct {
+	Key     string
+	At, TTL time.Duration
+}
+
+// Use is the first time, after a fault began, that the client dialed a member or sent it something.
+type Use struct {
+	Member string
+	At     time.Duration
+}
+
+// FollowPeriod is a period in which a process watched or polled a range.
+type FollowPeriod struct {
+	Range
+	// Process is the process that follows the range. Once it has exited, the processes from Heirs on take its place.
+	Process, Heirs int
+	// To is when its last watch ended or its next poll was overdue, and Never while a watch is open. Lost says that etcd ended the watch.
+	From, To time.Duration
+	Lost     bool
+	Every    time.Duration // the longest interval between two polls; zero for a watch
+	Learning time.Duration // how long the process had polled before that was recognized at From
+	KeysOnly bool          // it polls without values
+	Next     int           // the index of the next period in which the process followed this range; zero if there is none
+}
+
+// Refusal is a request that etcd has refused, and would refuse again.
+type Refusal struct {
+	At          time.Duration
+	Method, Why string
+}
+
+// Never is the instant of something that has not happened.
+const Never = time.Duration(math.MaxInt64)
+
+// Write is a revision of a key, and when its writer began to write it.
+type Write struct {
+	Key      string
+	Revision int64
+	Begun    time.Duration
+}
+
+// Copy returns a copy of the exported fields.
+func (l *Log) Copy() *Log {
+	return &Log{
+		Updates: slices.Clip(l.Updates), Follows: slices.Clone(l.Follows), Starts: slices.Clip(l.Starts), Refusals: slices.Clip(l.Refusals),
+		Uses: slices.Clip(l.Uses), Locks: slices.Clone(l.Locks), LockPuts: slices.Clip(l.LockPuts), HolderOnly: l.HolderOnly,
+		Marks: slices.Clip(l.Marks), Waits: slices.Clone(l.Waits), Upkeep: l.Upkeep, Watches: slices.Clone(l.Watches),
+		WriteBacks: slices.Clip(l.WriteBacks), Abandoned: slices.Clone(l.Abandoned), Listings: maps.Clone(l.Listings),
+	}
+}
+
+// Followed returns the ranges that the client follows now, then those that it has followed, the latest first. Each appears once.
+func (l *Log) Followed() (ranges []Range) {
+	ranges, seen := l.Open(), map[Range]bool{}
+	for _, f := range slices.Backward(l.Follows) {
+		ranges = append(ranges, f.Range)
+	}
+	return slices.DeleteFunc(ranges, func(r Range) bool {
+		again := seen[r]
+		seen[r] = true
+		return again
+	})
+}
+
+// Open returns the ranges with an open watch, or a poll that is not overdue.
+func (l *Log) Open() (ranges []Range) {
+	for _, f := range l.Follows {
+		if f.To > l.now {
+			ranges = append(ranges, f.Range)
+		}
+	}
+	return ranges
+}
+
+// Poll returns the longest interval at which a process polls a key that it does not watch; zero if no process does.
+func (l *Log) Poll(key string) (every time.Duration) {
+	for _, f := range l.Follows {
+		watches := func(w FollowPeriod) bool {
+			return w.To == Never && w.Has(key) && (w.Process == f.Process || f.Process == 0)
+		}
+		if f.Every > every && f.Has(key) && !slices.ContainsFunc(l.Follows, watches) {
+			every = f.Every
+		}
+	}
+	return every
+}
+
+// List names the first few ranges in alphabetical order.
+func List(ranges []Range) string {
+	const most = 5
+	var names []string
+	for _, r := range ranges {
+		names = append(names, r.String())
+	}
+	slices.Sort(names)
+	if names = slices.Compact(names); len(names) > most {
+		names = append(names[:most], "…")
+	}
+	return strings.Join(names, ", ")
+}

@@ -1,0 +1,44 @@
+package run
+
+import (
+	"fmt"
+
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// Requirement is something that a scenario requires of a manager, in addition to the checks.
+type Requirement int
+
+// The requirements.
+const (
+	Start Requirement = iota
+	Recovery
+	Fresh
+	Calm
+	Steady
+	Owner
+	Apply
+	IdleTimeoutReported
+	NoCrash
+	Measured // which never fails
+	Impact   // the faults have put the manager to the test; it is only ever skipped
+)
+
+// Requirements are the names under which they fail, in verdicts and in files of known failures.
+var Requirements = [...]string{
+	"start", "recovery", "fresh", "calm", "steady", "owner", "apply", rule.IdleTimeoutRequired, "no crash", "measured", rule.Impact,
+}
+
+// ErrorRequirements are the names of the requirements whose evidence is an error of the client.
+var ErrorRequirements = []string{Start.String(), Apply.String(), NoCrash.String()}
+
+func (r Requirement) String() string { return Requirements[r] }
+
+// Expectation is a requirement with its outcome. cluster is empty if it is not about one.
+func Expectation(of Requirement, cluster string, outcome record.Outcome, format string, args ...any) record.Expectation {
+	return record.Expectation{
+		Cluster: cluster,
+		Verdict: record.Verdict{Oracle: of.String(), Outcome: outcome, Evidence: fmt.Sprintf(format, args...)},
+	}
+}

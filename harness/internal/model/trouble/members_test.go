@@ -1,0 +1,65 @@
+package trouble
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
+
+	"github.com/stormwatch/stormwatch/harness/bound"
+)
+
+func TestMembersInTroubleAreNamed(t *testing.T) {
+	const never = -1
+	// Each member is asked once a second for a minute, and answers immediately except between silent and back. Writes arrive immediately
+	// through m1.
+	seen := func(silent, back int, written []int, through func(at int) int) Observations {
+		s := Observations{Bounds: bound.Bounds{Timing: bound.Outside()}, End: time.Minute}
+		at := func(second int) time.Duration { return time.Duration(second) * time.Second }
+		for second := range 60 {
+			s.Reads = append(s.Reads, Answer{"m1", at(second), at(second)})
+			if second >= silent && second < back {
+				s.Reads = append(s.Reads, Answer{"m2", at(second), never})
+			} else {
+				s.Reads = append(s.Reads, Answer{"m2", at(second), at(second)})
+			}
+		}
+		for _, second := range written {
+			s.Updates = append(s.Updates, Answer{"m1", at(second), at(second)})
+			if to := through(second); to >= 0 {
+				s.Updates = append(s.Updates, Answer{"m2", at(second), at(to)})
+			}
+		}
+		return s
+	}
+	atOnce := func(at int) int { return at }
+	for name, test := range map[string]struct {
+		seen Observations
+		want string
+	}{
+		"nothing":            {seen(0, 0, []int{5, 20, 50}, atOnce), "no member was silent or behind for more than 2s"},
+		"silence":            {seen(10, 30, nil, atOnce), "m2 was silent for 20s"},
+		"silence to the end": {seen(10, 60, nil, atOnce), "m2 was silent for 50s"},
+		"late updates":       {seen(0, 0, []int{5, 20, 50}, func(at int) int { return at + 6 }), "m2 was behind 3 times, for up to 6s"},
+		"no more updates": {seen(0, 0, []int{5, 20, 50}, func(at int) int {
+			if at > 10 {
+				return never
+			}
+			return at
+		}), "m2 was behind for 40s"},
+		"rare updates, one of them during a restart": {seen(20, 22, []int{5, 21, 50}, func(at int) int {
+			if at == 21 {
+				return never
+			}
+			return at
+		}), "no member was silent or behind for more than 2s"},
+	} {
+		extent, text := Of(test.seen).Members()
+		require.Equal(t, test.want, text, name)
+		require.Equal(t, strings.HasPrefix(text, "m2"), extent == rule.SomeMembers, name)
+		require.Equal(t, strings.HasPrefix(text, "no member was"), extent == rule.NoMember, name)
+	}
+}

@@ -1,0 +1,51 @@
+// Package gobuild runs the user's go command.
+package gobuild
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"strings"
+
+	"github.com/stormwatch/stormwatch/internal/supervisor"
+)
+
+// ErrNoGo is returned where there is no go command.
+var ErrNoGo = errors.New("no Go toolchain is on the PATH")
+
+// Command is where and how the go command runs.
+type Command struct {
+	// Dir is its working directory; empty: the current one. Env is added to its environment.
+	Dir string
+	Env []string
+	// Compiled is called after each package that go build -v names; it may be nil.
+	Compiled func()
+}
+
+// Run runs go with some arguments and returns what it prints. An error contains what it printed to its standard error.
+func (c Command) Run(ctx context.Context, args ...string) (string, error) {
+	if _, err := exec.LookPath("go"); err != nil {
+		return "", ErrNoGo
+	}
+	cmd := exec.CommandContext(ctx, "go", args...)
+	cmd.Dir, cmd.Env = c.Dir, append(append(os.Environ(), "CGO_ENABLED=0"), c.Env...)
+	var out, problems bytes.Buffer
+	stderr := supervisor.NewLineWriter(func(line string) { // go build -v names each package there
+		switch {
+		case line == "" || strings.HasPrefix(line, "go: downloading "):
+		case strings.ContainsAny(line, " \t"):
+			fmt.Fprintln(&problems, line)
+		case c.Compiled != nil:
+			c.Compiled()
+		}
+	})
+	cmd.Stdout, cmd.Stderr = &out, stderr
+	if err := cmd.Run(); err != nil {
+		fmt.Fprintln(stderr) // ends the last line
+		return "", fmt.Errorf("go %s: %w: %s", args[0], err, strings.TrimSpace(problems.String()))
+	}
+	return strings.TrimSpace(out.String()), nil
+}

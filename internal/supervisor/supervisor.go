@@ -1,0 +1,208 @@
+//go:build unix
+
+// Package supervisor runs the user's programs, in any language, and makes sure that they leave no processes behind. A guardian process,
+// started from the same binary, sits between this process and the program:
+//
+//	this process ── pipe ──► guardian ──► sh -c COMMAND ──► whatever that starts
+//
+// It stops everything on request, or when the pipe closes because this process has exited. On Linux it adopts the program's orphans, so
+// processes survive only if the guardian is killed too. Elsewhere it finds orphans by their process group, and misses a daemon that has
+// left both its parent and its group.
+package supervisor
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"slices"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/stormwatch/stormwatch/internal/command"
+	"github.com/stormwatch/stormwatch/internal/disk"
+)
+
+// Program is a program that was started.
+type Program struct {
+	process  *disk.Process
+	commands *os.File       // the guardian's end of the pipe is its file descriptor 3
+	exitPipe *os.File       // the guardian's end is 4, which it closes when the program itself has ended
+	input    io.WriteCloser // what the program reads
+	outputs  [2]*lineWriter
+	ended    chan struct{} // closed when the process has ended and its output is copied
+
+	mu sync.Mutex
+	// hung is closed when the program's disk recovers; nil while it is not hung.
+	hung chan struct{}
+}
+
+// Options say what to start.
+type Options struct {
+	// Command is a command line for the shell, and Dir its working directory.
+	Command, Dir string
+	// Env holds additional environment variables.
+	Env []string
+	// Output and Log receive its standard output and standard error, line by line, without line endings.
+	Output, Log func(line string)
+	// Read receives each chunk of standard output before it is split into lines. It may be nil.
+	Read func([]byte)
+	// Copy receives every line of both, also a last one without a line ending. It may be nil.
+	Copy func(line string)
+}
+
+// Start starts a program.
+func Start(o Options) (*Program, error) { return launch(o, programMode) }
+
+func launch(o Options, mode string) (*Program, error) {
+	self, err := os.Executable()
+	if err != nil {
+		return nil, err
+	}
+	read, write, err := os.Pipe()
+	if err != nil {
+		return nil, err
+	}
+	defer read.Close()
+	life, alive, err := os.Pipe()
+	if err != nil {
+		return nil, err
+	}
+	defer alive.Close()
+	p := &Program{commands: write, exitPipe: life, outputs: [2]*lineWriter{{onLine: o.Output, onChunk: o.Read}, {onLine: o.Log}}}
+	p.outputs[0].onCopy, p.outputs[1].onCopy, p.ended = o.Copy, o.Copy, make(chan struct{})
+	cmd := exec.Command(self, o.Command)
+	cmd.Dir, cmd.Env = o.Dir, append(append(os.Environ(), o.Env...), modeEnv+"="+mode)
+	cmd.Stdout, cmd.Stderr = p.outputs[0], p.outputs[1]
+	cmd.ExtraFiles = []*os.File{read, alive}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // a terminal's signals are for this process
+	if p.input, err = cmd.StdinPipe(); err == nil {
+		p.process, err = disk.Start(cmd)
+	}
+	if err != nil {
+		_ = write.Close()
+		return nil, fmt.Errorf("start %q: %w", command.Hide(o.Command), err)
+	}
+	go p.process.Each(p.handleSync, func() {})
+	go func() {
+		defer close(p.ended)
+		<-p.process.Ended()
+		for _, l := range p.outputs {
+			l.copyPartial()
+		}
+	}()
+	return p, nil
+}
+
+// WriteLine writes a line to the program's standard input.
+func (p *Program) WriteLine(line string) error {
+	_, err := io.WriteString(p.input, line+"\n")
+	return err
+}
+
+// PartialLines returns the program's unterminated output lines, shortened and without secrets.
+func (p *Program) PartialLines(secrets command.Secrets) (partial []string) {
+	for _, l := range p.outputs {
+		if text := l.describePartial(secrets); text != "" {
+			partial = append(partial, text)
+		}
+	}
+	return partial
+}
+
+// Await blocks until the program itself has ended. Its children may run for a few more seconds.
+func (p *Program) Await() { _, _ = p.exitPipe.Read(make([]byte, 1)) }
+
+// Ended is closed when the program has fully stopped.
+func (p *Program) Ended() <-chan struct{} { return p.ended }
+
+// ExitStatus blocks until the program has ended, and describes its exit status or signal.
+func (p *Program) ExitStatus() string {
+	if code := p.process.ExitCode(); code > signalBase && code <= signalBase+lastSignal {
+		return fmt.Sprintf("signal: %v", syscall.Signal(code-signalBase))
+	}
+	return p.process.ExitError().Error()
+}
+
+// Succeeded blocks until the program has ended, and reports whether it exited with status 0.
+func (p *Program) Succeeded() bool { return p.process.ExitCode() == 0 }
+
+// End asks the program to end, with SIGTERM to its process group, and kills what is left of it after a while. It blocks until it has fully
+// stopped.
+func (p *Program) End(within time.Duration) {
+	p.Resume() // a program that is stopped does not end
+	p.HangDisk(false)
+	_, _ = fmt.Fprintln(p.commands, within) // fails only if it has exited
+	<-p.Ended()
+	_, _ = p.commands.Close(), p.exitPipe.Close()
+}
+
+// Kill kills the program at once, and blocks until it has fully stopped.
+func (p *Program) Kill() {
+	_, _ = p.commands.Close(), p.exitPipe.Close()
+	p.HangDisk(false)
+	<-p.Ended()
+}
+
+// Pause stops all processes of the program, as when its machine is suspended, until Resume.
+func (p *Program) Pause() { p.signal(syscall.SIGSTOP) }
+
+// Resume lets the program continue.
+func (p *Program) Resume() { p.signal(syscall.SIGCONT) }
+
+// signal sends a signal to all processes of the program, including any started meanwhile.
+func (p *Program) signal(s syscall.Signal) {
+	done := map[int]bool{}
+	for more := true; more; {
+		more = false
+		for _, one := range programProcesses(p.process.PID()) {
+			if !done[one.id] {
+				done[one.id], more = true, true
+				_ = syscall.Kill(one.id, s) // it may have ended
+			}
+		}
+	}
+}
+
+// containerEngines are the container clients, which only wait for a container that another process runs.
+var containerEngines = []string{"docker", "docker-compose", "nerdctl", "podman", "podman-compose"}
+
+// Container returns the container engine that runs the program, or "". In a container, the program gets only signals that can be forwarded.
+func (p *Program) Container() string {
+	for _, one := range programProcesses(p.process.PID()) {
+		if engine := system.name(one.id); slices.Contains(containerEngines, engine) {
+			return engine
+		}
+	}
+	return ""
+}
+
+// HangDisk sets whether the program's syncs to its disk hang. The error says why they cannot.
+func (p *Program) HangDisk(hangs bool) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	switch {
+	case hangs && p.process.InterceptErr() != nil:
+		return p.process.InterceptErr()
+	case hangs && p.hung == nil:
+		p.hung = make(chan struct{})
+	case !hangs && p.hung != nil:
+		close(p.hung)
+		p.hung = nil
+	}
+	return nil
+}
+
+func (p *Program) handleSync(one disk.Sync) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if hung := p.hung; hung != nil {
+		go func() {
+			<-hung
+			one.Answer(0)
+		}()
+		return
+	}
+	one.Answer(0)
+}
