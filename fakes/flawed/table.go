@@ -294,7 +294,7 @@ func table() []row {
 			mutate:  func(t *traits) { t.onlyTwo = true },
 		},
 		{
-			name: "keeps-handle", caught: oracle.Freshness{}, proof: "cluster-added-unreachable",
+			name: "keeps-handle", caught: oracle.Freshness{}, proof: "endpoints-changed-while-hung",
 			summary: "Keeps stale handles, so readers use the closed runtime of a replaced cluster (tiproxy #1104, review).",
 			mutate:  func(t *traits) { t.keepsHandles = true },
 		},
