@@ -46,7 +46,7 @@ func TestDocumentedNamesOccurInTheSource(t *testing.T) {
 	// These names belong to other software.
 	const foreign = "setvbuf sudo chown CLOCK_BOOTTIME RenewDeadline generateName runAsGroup Cond create_revision kubernetes-server"
 	source := strings.Join([]string{
-		goSource(t), readRepoFile(t, "deploy/soak-job.yaml"), readRepoFile(t, ".github/workflows/nightly.yaml"),
+		goSource(t), readRepoFile(t, "deploy/soak-job.yaml"), readRepoFile(t, ".github/workflows/soak.yaml"),
 		foreign,
 	}, " ")
 	known := map[string]bool{}

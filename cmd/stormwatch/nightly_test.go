@@ -13,7 +13,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// workflow holds the tested parts of .github/workflows/nightly.yaml.
+// workflow holds the tested parts of .github/workflows/soak.yaml.
 type workflow struct {
 	Env  map[string]string
 	Jobs struct {
@@ -74,7 +74,7 @@ func runNightlyScript(t *testing.T, dir string, environment []string, words ...s
 // The job exits with the status of soak. A known failure or a single unjudged run does not fail it.
 func TestNightlyScriptPreservesExitStatus(t *testing.T) {
 	var w workflow
-	require.NoError(t, yaml.Unmarshal([]byte(readRepoFile(t, ".github/workflows/nightly.yaml")), &w))
+	require.NoError(t, yaml.Unmarshal([]byte(readRepoFile(t, ".github/workflows/soak.yaml")), &w))
 	var c cronJob
 	_, document, _ := strings.Cut(readRepoFile(t, "deploy/soak-job.yaml"), "\n---\n")
 	require.NoError(t, yaml.Unmarshal([]byte(document), &c))
@@ -95,7 +95,7 @@ func TestNightlyWorkflowFailsOnNewFailures(t *testing.T) {
 	testutil.SkipIfShort(t)
 	t.Parallel()
 	var w workflow
-	require.NoError(t, yaml.Unmarshal([]byte(readRepoFile(t, ".github/workflows/nightly.yaml")), &w))
+	require.NoError(t, yaml.Unmarshal([]byte(readRepoFile(t, ".github/workflows/soak.yaml")), &w))
 	for i, shard := range w.Jobs.Soak.Strategy.Matrix.Shard {
 		require.Equal(t, fmt.Sprintf("%d/%d", i, len(w.Jobs.Soak.Strategy.Matrix.Shard)), shard, "every seed is in a shard")
 	}

@@ -1,5 +1,5 @@
 # Each night, soak the reference manager, plain and hedged, and compare what fails with what is known to fail. See docs/nightly.md.
-name: nightly
+name: soak
 run-name: Seeds ${{ github.run_number }}000000 and following
 
 on:

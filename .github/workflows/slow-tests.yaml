@@ -1,5 +1,5 @@
-# Each night, run every step of make night as a job of its own. The Makefile lists the steps.
-name: night
+# Each night, run every step of make night as a job of its own. .ci/night.mk lists the steps.
+name: slow tests
 
 on:
   schedule:
