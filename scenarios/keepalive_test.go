@@ -27,7 +27,7 @@ func TestAdvisedKeepalivePassesWithMargin(t *testing.T) {
 	testutil.SkipIfShort(t)
 	testutil.Parallel(t)
 	for _, scenario := range deadConnectionScenarios {
-		for seed := uint64(1); seed <= lastSeed(); seed++ {
+		for _, seed := range testSeeds(1) {
 			t.Run(fmt.Sprint(scenario, "/", seed), func(t *testing.T) {
 				if testutil.Delegated(t) {
 					return

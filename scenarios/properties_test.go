@@ -130,12 +130,12 @@ func (f timedFailover) moveTime(w *harness.World, start time.Duration, share flo
 	return start + time.Duration(share*float64(limit))
 }
 
-// forEachDraw runs a subtest for the given seeds, and for each up to -draws.
+// forEachDraw runs a subtest for the given seeds, and for -draws more from -seed on.
 func forEachDraw(t *testing.T, seeds []uint64, test func(t *testing.T, seed uint64, r *rand.Rand)) {
 	testutil.SkipIfShort(t)
 	testutil.Parallel(t)
-	for seed := uint64(1); seed <= *draws; seed++ {
-		seeds = append(seeds, seed)
+	for i := range *draws {
+		seeds = append(seeds, *firstSeed+i)
 	}
 	slices.Sort(seeds)
 	for _, seed := range slices.Compact(seeds) {

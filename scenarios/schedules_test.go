@@ -21,7 +21,7 @@ func TestReferencePassesRandomSchedules(t *testing.T) {
 		return
 	}
 	steps, leftOut := 0, 0
-	for seed := uint64(1); seed <= 2*lastSeed(); seed++ {
+	for _, seed := range testSeeds(2) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			s := draw.Schedule(seed, draw.Space{Workloads: []string{"tidb", "services"}})
 			r := harness.Run(t, virtual.New(t, seed), s.Scenario("drawn"), scenarios.Reference(),

@@ -31,11 +31,12 @@ func TestReadmeStaysShort(t *testing.T) {
 	require.Less(t, len(readRepoFile(t, "README.md")), 8000)
 }
 
-func TestMakeHelpListsTheDocumentedTargets(t *testing.T) {
+func TestDocumentedTargetsAreDescribed(t *testing.T) {
 	help, code := execute(t, root, nil, "make", "help")
 	require.Zero(t, code, help)
+	help += readRepoFile(t, ".ci/night.mk")
 	for _, target := range captures(t, "(?m)(?:^|`)make ([a-z-]+)", readRepoFile(t, "README.md")+readRepoFile(t, "CONTRIBUTING.md")) {
-		require.Regexp(t, `(?m)^`+target+` +\w`, help)
+		require.Regexp(t, `(?m)^`+target+`(: ##)? +\w`, help)
 	}
 }
 

@@ -30,6 +30,8 @@ hang:
 	@echo $@ >> .build/ran; test ! -e .build/break-$@ || exec sleep 600 > .build/pipe
 low normal:
 	@ps -o nice= -p $$$$ > .build/$@
+seeded:
+	@echo $(SEED) >> .build/ran
 `
 
 // repository is a git repository with the real Makefile and script, and a few other files.
@@ -46,7 +48,7 @@ func newRepository(t *testing.T, computing, crowded, waiting string) repository 
 		t.Skip("make night needs git")
 	}
 	r := repository{t, t.TempDir(), []string{"COMPUTING=" + computing, "CROWDED=" + crowded, "WAITING=" + waiting}}
-	for name, more := range map[string]string{"Makefile": steps, ".ci/night": "", ".gitignore": ""} {
+	for name, more := range map[string]string{"Makefile": steps, ".ci/night": "", ".ci/night.mk": "", ".gitignore": ""} {
 		text, err := os.ReadFile(filepath.Join("../..", name))
 		require.NoError(t, err)
 		r.write(name, string(text)+more)
@@ -99,7 +101,7 @@ func TestOnlyFailedStepsRunAgain(t *testing.T) {
 	r.write(".build/break-a", "")
 	table := r.night(false, "a b c")
 	require.Regexp(t, `(?m)^a +failed +\d+:\d\d +\d+:\d\d +\.build/night/\w+/a\.log\nb +passed +\d+:\d\d +\d+:\d\d$`, table)
-	require.Contains(t, r.shell("cat .build/night/*/a.log"), "a has 10 seeds")
+	require.Contains(t, r.shell("cat .build/night/*/a.log"), "a has 3 seeds")
 	r.night(false, "a")
 	r.shell("rm .build/break-a")
 	require.Regexp(t, `(?m)^b +passed .* skipped`, r.night(true, "a"))
@@ -129,6 +131,17 @@ func TestNarrowedStepDoesNotCountAsWhole(t *testing.T) {
 	r := newRepository(t, "a", "", "")
 	r.night(true, "a", "SEEDS=1")
 	r.night(true, "a")
+}
+
+func TestSeedsComeFromTheDate(t *testing.T) {
+	r := newRepository(t, "seeded", "", "")
+	r.write(".build/bin/date", "#!/bin/sh\necho 300102000\n")
+	output := r.shell(`PATH="$PWD/.build/bin:$PATH" make night ` + strings.Join(r.lanes, " "))
+	require.Contains(t, output, "The seeds start at 300102000.")
+	require.Equal(t, "300102000", r.shell("cat .build/ran"))
+
+	r.night(true, "7", "SEED=7")
+	r.night(true, "", "SEED=7")
 }
 
 func TestChangeDuringAStepVoidsItsPass(t *testing.T) {
