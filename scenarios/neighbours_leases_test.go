@@ -29,6 +29,7 @@ type announcer struct {
 	slowToGrant  time.Duration // it pauses before it replaces a lost lease
 	slowToPut    time.Duration // it puts the key only this often
 	slowToRetry  time.Duration // it pauses after a failed renewal
+	readsFirst   bool          // it reads without a timeout before it replaces a lost lease
 	keepsLease   bool          // it does not revoke its lease when it is closed
 }
 
@@ -37,6 +38,9 @@ func (a announcer) candidate() harness.Candidate {
 		for ctx.Err() == nil {
 			if errors.Is(a.announce(ctx, client), rpctypes.ErrLeaseNotFound) {
 				pause(ctx, a.slowToGrant)
+				if a.readsFirst {
+					_, _ = client.Get(ctx, "/announced") // only the wait matters
+				}
 			}
 			pause(ctx, 250*time.Millisecond)
 		}
@@ -220,6 +224,13 @@ func TestLeaseDiagnosesSpareTheirNeighbours(t *testing.T) {
 		failing.Heal()
 		w.Sleep(30 * time.Second)
 	})
+	readsHang := afterStart(func(w *harness.World, alpha *harness.Cluster) {
+		for _, member := range alpha.Members() {
+			w.Inject(fault.DropAnswer(member, "Range"))
+		}
+		w.Inject(fault.LoseLease(alpha))
+		w.Sleep(30 * time.Second)
+	})
 	rivalStarts := afterStart(func(w *harness.World, _ *harness.Cluster) {
 		w.StartRival()
 		w.Sleep(500 * time.Millisecond)
@@ -246,6 +257,7 @@ func TestLeaseDiagnosesSpareTheirNeighbours(t *testing.T) {
 			"lease-not-replaced", "it is slow", loses(fault.LoseLease), announcer{slowToGrant: 25 * time.Second}.candidate(),
 			"own keys", "",
 		},
+		{"lease-not-replaced", "it waits for a read", readsHang, announcer{readsFirst: true}.candidate(), "own keys", ""},
 		{"lock-held-too-long", "a rival deletes its key", rivalStarts, contender{clearsQueue: true}.candidate(), "one owner", ""},
 		{"lock-not-checked", "its lease expires", waiterCutOff, contender{unchecked: true}.candidate(), "one owner", "expired-waiter"},
 		{"expired-waiter", "its key has no lease", holderCutOff, storing(withoutLease), "one owner", "lock-without-lease"},

@@ -107,7 +107,14 @@ func (f *failure) mayBackOff(since, at time.Duration) bool {
 
 // couldAct reports whether the client was free to send a request to etcd for a while before an instant. since is when it last succeeded.
 func (f *failure) couldAct(since, until time.Duration, unsent bool) bool {
-	return !f.mayBeStuck(until-f.Timing.RequestTimeout, until, unsent) && (unsent || !f.mayBackOff(since, until))
+	from := until - f.Timing.RequestTimeout
+	then := *f
+	then.v.At = until
+	if then.hindered(from) {
+		return false
+	}
+
+	return !f.mayBeStuck(from, until, unsent) && (unsent || !f.mayBackOff(since, until))
 }
 
 // marked reports whether any client's log has a mark.
