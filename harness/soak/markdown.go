@@ -31,7 +31,7 @@ func (s *Summary) Markdown(out io.Writer) {
 			return fmt.Sprintf("%s: %d%s", u.Oracle, u.Count, s.diagnosisItems(u.Oracle, "  "))
 		})
 	for _, g := range s.newUndiagnosed() {
-		fmt.Fprintf(out, "\n### new: %s, and no known bug fits\n\n%s: %s\n\n%s\n", format.EscapeInline(g.Key), g.runs(),
+		fmt.Fprintf(out, "\n### new: %s, undiagnosed\n\n%s: %s\n\n%s\n", format.EscapeInline(g.Key), g.runs(),
 			format.EscapeInline(g.Evidence), codeBlock(g.Again))
 	}
 	if all := s.knownAdvice(); len(all) > 0 {

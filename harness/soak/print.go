@@ -37,7 +37,7 @@ func (s *Summary) Print(out io.Writer) {
 		s.printDiagnoses(out, Group{Key: u.Oracle})
 	}
 	for _, g := range s.newUndiagnosed() {
-		fmt.Fprintf(out, "new: %s, and no known bug fits: %s\n  evidence: %s\n  again: %s\n", g.Key, g.runs(), g.Evidence, g.Again)
+		fmt.Fprintf(out, "new: %s, undiagnosed: %s\n  evidence: %s\n  again: %s\n", g.Key, g.runs(), g.Evidence, g.Again)
 	}
 	for _, key := range s.Gone {
 		fmt.Fprintf(out, "gone: %s\n", key)
