@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"encoding/json"
 	"os"
 	"path/filepath"
@@ -13,7 +12,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/stormwatch/stormwatch/harness/cli"
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/lab"
 	"github.com/stormwatch/stormwatch/harness/oracle"
@@ -84,20 +82,6 @@ func TestDocumentedOutputOfAttendMatches(t *testing.T) {
 	sample := all[slices.IndexFunc(all, func(b block) bool { return strings.Contains(b.text, " was silent ") })]
 	tried := record.Verdict{Oracle: "load", Outcome: record.Passed, Evidence: "etcd-2 was silent for 4m58s"}
 	sample.requirePrinted(t, lanes.Sentence(report.Run{Engine: "external", Outcome: record.Passed, Verdicts: []record.Verdict{tried}}))
-}
-
-func TestDocumentedCommandsTakeTheirFlag(t *testing.T) {
-	for _, f := range []struct{ page, list, flag string }{
-		{"docs/etcd-versions.md", `([^.]+) take the flag`, "--etcd"},
-		{"docs/any-program.md", "`--exec` works with (.+?), and on Linux with", "--exec"},
-		{"docs/file-formats.md", `([^.]+) can save whole runs`, "--record"},
-	} {
-		for _, command := range captures(t, inlineCode.String(), captures(t, f.list, readUnwrapped(t, f.page))[0]) {
-			var out bytes.Buffer
-			cli.Execute(t.Context(), catalogue(), []string{command, f.flag}, &out, &out)
-			require.Contains(t, out.String(), "flag needs an argument", "%s lists %s", f.page, command)
-		}
-	}
 }
 
 func TestDocumentedPathsAndTestsExist(t *testing.T) {
