@@ -9,7 +9,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/internal/client/managers"
 	"github.com/stormwatch/stormwatch/harness/internal/client/program"
-	"github.com/stormwatch/stormwatch/internal/command"
+	"github.com/stormwatch/stormwatch/internal/redact"
 )
 
 // Exec is a client that runs as a separate process, written in any language. Its [Exec.Candidate] runs any scenario on the real-time
@@ -90,7 +90,7 @@ func (e Exec) Candidate() Candidate {
 	p.Restart = e.Restart || e.Kubernetes
 	p.Ready, p.End = cmp.Or(e.Ready, program.DefaultReady+2*e.Poll), cmp.Or(e.End, 10*time.Second)
 	c := Candidate{
-		Name:    cmp.Or(e.Name, programName(command.Hide(e.Command)), "the one at "+command.Hide(e.View)),
+		Name:    cmp.Or(e.Name, programName(redact.Hide(e.Command)), "the one at "+redact.Hide(e.View)),
 		Summary: "A program in a separate process.",
 		New: func(Setup) (Manager, error) {
 			return nil, errors.New("a program is not an in-process Manager: a run starts it itself")

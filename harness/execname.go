@@ -6,12 +6,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/stormwatch/stormwatch/internal/command"
+	"github.com/stormwatch/stormwatch/internal/redact"
+	"github.com/stormwatch/stormwatch/internal/shell"
 )
 
 var (
-	// shellToken matches a comment, a word with its quotes, or an operator that ends a simple command.
-	shellToken = regexp.MustCompile(`#.*|(?:'[^']*'|"(?:\\.|[^"\\])*"|\$\([^)]*\)|\\(?s:.)|[<>]&|[^\s;&|()])+|[;&|()\n]`)
 	// prefixWord matches shell keywords, and commands that only run another.
 	prefixWord = regexp.MustCompile(`^(?:while|until|do|done|if|then|elif|else|fi|exec|command|env|nohup|setsid|nice|time|timeout|stdbuf|` +
 		`sudo|run)$`)
@@ -32,7 +31,7 @@ var (
 // prefers the last that is not setup, and among those one with exec, then one with a placeholder.
 func programName(line string) (name string) {
 	best := -1
-	for _, words := range simpleCommands(line) {
+	for _, words := range shell.SimpleCommands(line) {
 		program, rank := programIn(words), 1
 		switch {
 		case program == "":
@@ -54,19 +53,6 @@ func programName(line string) (name string) {
 	return name
 }
 
-// simpleCommands splits a shell command at its operators, and each part into words.
-func simpleCommands(line string) [][]string {
-	commands := [][]string{nil}
-	for _, token := range shellToken.FindAllString(line, -1) {
-		if last := len(commands) - 1; strings.Contains(";&|()\n", token) || token[0] == '#' {
-			commands = append(commands, nil)
-		} else {
-			commands[last] = append(commands[last], token)
-		}
-	}
-	return commands
-}
-
 // programIn returns the program that a simple command runs, or "" if it has none.
 func programIn(words []string) (program string) {
 	for i, word := range words {
@@ -78,7 +64,7 @@ func programIn(words []string) (program string) {
 		case strings.HasSuffix(program, "sh") && before[0] == '-' && strings.HasSuffix(before, "c"):
 			return programName(strings.Trim(words[i], `'"`))
 		case before == "-c", i > 0 && valueOption.MatchString(before):
-		case strings.ContainsAny(word, "=<>"), strings.HasPrefix(word, "-"), strings.Contains(word, command.Hidden):
+		case strings.ContainsAny(word, "=<>"), strings.HasPrefix(word, "-"), strings.Contains(word, redact.Hidden):
 		case prefixWord.MatchString(base):
 		case launcher.MatchString(base):
 			program = base

@@ -20,7 +20,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 	"github.com/stormwatch/stormwatch/harness/oracle"
 	"github.com/stormwatch/stormwatch/harness/record"
-	"github.com/stormwatch/stormwatch/internal/command"
+	"github.com/stormwatch/stormwatch/internal/shell"
 )
 
 // Scenario describes what happens to a manager's clusters and what the manager must do. The same scenario works with every engine, workload
@@ -88,7 +88,7 @@ func Run(t testing.TB, e Engine, s Scenario, c Candidate, o Options) *Result {
 		o.Dir = t.TempDir()
 	}
 	if o.Again == "" {
-		o.Again = command.GoTest(t.Name())
+		o.Again = shell.GoTest(t.Name())
 	}
 
 	var last atomic.Pointer[record.Record]

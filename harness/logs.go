@@ -1,8 +1,8 @@
 package harness
 
 import (
-	"github.com/stormwatch/stormwatch/internal/command"
 	"github.com/stormwatch/stormwatch/internal/logs"
+	"github.com/stormwatch/stormwatch/internal/redact"
 )
 
 // createLogs returns the folder for a run's logs, or nil if it keeps none. A run in virtual time has no slack, and keeps none.
@@ -10,7 +10,7 @@ func createLogs(e Engine, s Scenario, c Candidate, w *Workload, o Options) (*log
 	if o.Logs == "" || e.Timing().Slack == 0 {
 		return nil, nil
 	}
-	secrets := command.SecretsIn(w.Keys)
+	secrets := redact.SecretsIn(w.Keys)
 	if c.exec != nil {
 		secrets = secrets.Union(c.exec.Secrets())
 	}

@@ -11,7 +11,8 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/cli/internal/config"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
-	"github.com/stormwatch/stormwatch/internal/command"
+	"github.com/stormwatch/stormwatch/internal/redact"
+	"github.com/stormwatch/stormwatch/internal/shell"
 )
 
 // A command prints what it tests before it starts, unless the command line says so already. Otherwise a Go manager could pass in
@@ -32,7 +33,7 @@ func (f *clientFlags) announceFallback(cmd *cobra.Command, client runner.Client)
 		why = "add --file " + defaultFile() + " to test one"
 	default:
 		if nearby := config.NearbyFile(); nearby != "" {
-			why = "this folder has no " + config.DefaultFile + "; did you mean --file " + command.Quote(nearby) + "?"
+			why = "this folder has no " + config.DefaultFile + "; did you mean --file " + shell.Quote(nearby) + "?"
 		}
 	}
 	what := "the Go manager " + client.Name
@@ -68,7 +69,7 @@ func announceCommands(out io.Writer, p *config.Program) {
 		{"with the variables", strings.Join(slices.Sorted(maps.Keys(p.Env)), ", ")},
 		{"with the files", strings.Join(slices.Sorted(maps.Keys(p.Files)), ", ")},
 	}...) {
-		if text := secrets.Hide(command.Hide(setting[1])); text != "" {
+		if text := secrets.Hide(redact.Hide(setting[1])); text != "" {
 			fmt.Fprintf(out, "  %s: %s\n", setting[0], strings.ReplaceAll(text, "\n", "\n    "))
 		}
 	}

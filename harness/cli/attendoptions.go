@@ -17,7 +17,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/cli/internal/attend"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/config"
 	exec "github.com/stormwatch/stormwatch/harness/internal/client/program"
-	"github.com/stormwatch/stormwatch/internal/command"
+	"github.com/stormwatch/stormwatch/internal/redact"
 )
 
 // instances returns the programs that the flags describe. The nth use of a flag belongs to the nth program; --ask continues --view.
@@ -51,7 +51,7 @@ func (a *attendFlags) inputs() (files []string) {
 // names returns the names of the programs.
 func (a *attendFlags) names() (names []string) {
 	for _, e := range a.instances() {
-		names = append(names, cmp.Or(command.Hide(e.View), command.HideWords(e.Ask), e.Secrets().Hide(cmp.Or(e.Leads, e.Probe))))
+		names = append(names, cmp.Or(redact.Hide(e.View), redact.HideWords(e.Ask), e.Secrets().Hide(cmp.Or(e.Leads, e.Probe))))
 	}
 	return names
 }
@@ -110,7 +110,7 @@ func (a *attendFlags) checkStrings() error {
 	} {
 		for _, text := range f.texts {
 			if text == "" || text != strings.TrimSpace(text) {
-				return fmt.Errorf("%s %q: want %s", f.name, command.Hide(text), f.want)
+				return fmt.Errorf("%s %q: want %s", f.name, redact.Hide(text), f.want)
 			}
 		}
 	}

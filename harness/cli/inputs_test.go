@@ -18,7 +18,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/record"
-	"github.com/stormwatch/stormwatch/internal/command"
+	"github.com/stormwatch/stormwatch/internal/shell"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
@@ -41,7 +41,7 @@ func callInterrupted(t *testing.T, line string) callResult {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 
-	return call(ctx, command.Split(line)...)
+	return call(ctx, shell.Split(line)...)
 }
 
 // spellings returns several paths of a file in the current folder. The first two end as a plot must.
@@ -154,7 +154,7 @@ func requireProtected(t *testing.T, line string, flags []string, file string) {
 	paths := spellings(t, file)
 	for _, flag := range flags {
 		for _, path := range paths {
-			args := append(command.Split(line), "--"+flag, path)
+			args := append(shell.Split(line), "--"+flag, path)
 			got := call(t.Context(), args...)
 			require.Contains(t, got.stderr, path+" is a file that the command reads", args)
 			require.Equal(t, exitUsage, got.code, args)

@@ -19,7 +19,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/lab"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/atomicfile"
-	"github.com/stormwatch/stormwatch/internal/command"
+	"github.com/stormwatch/stormwatch/internal/redact"
 	"github.com/stormwatch/stormwatch/internal/text"
 )
 
@@ -281,7 +281,7 @@ func (f *labFlags) print(out, stderr io.Writer, r lab.Ready, token string) {
 		fmt.Fprintf(out, "page %s\n", r.URL)
 	}
 	if f.running != nil && f.running.View != "" {
-		fmt.Fprintf(stderr, "Waiting for the client at %s to show a view of every cluster.\n", command.Hide(f.running.View))
+		fmt.Fprintf(stderr, "Waiting for the client at %s to show a view of every cluster.\n", redact.Hide(f.running.View))
 	}
 	fmt.Fprintln(stderr, "Ctrl-C ends the session and prints the verdicts.")
 }

@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
-	"github.com/stormwatch/stormwatch/internal/command"
+	"github.com/stormwatch/stormwatch/internal/shell"
 )
 
 // rerunCommand returns the command that repeats a run. words select what to run, such as "run" and "leader-moved".
@@ -53,7 +53,7 @@ func commandLine(s runner.Spec, words ...string) string {
 	if limits := (withinFlag{s.Within}); !s.Client.Implied.Within {
 		words = append(words, limits.args()...)
 	}
-	return command.Line(words...)
+	return shell.Line(words...)
 }
 
 // programName returns the name that the command uses for itself in its messages.

@@ -18,7 +18,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/cli/internal/config"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
 	"github.com/stormwatch/stormwatch/harness/soak"
-	"github.com/stormwatch/stormwatch/internal/command"
+	"github.com/stormwatch/stormwatch/internal/shell"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
@@ -46,7 +46,7 @@ func callWithFile(t *testing.T, name, content string) callResult {
 	t.Helper()
 	chdirWithFiles(t, map[string]string{"test.yaml": content, "keys.json": `{"/b": "1"}`})
 
-	return call(t.Context(), command.Split(setupCommands[name]+" --file test.yaml")...)
+	return call(t.Context(), shell.Split(setupCommands[name]+" --file test.yaml")...)
 }
 
 func TestSetupTestsCoverAllKeysAndCommands(t *testing.T) {

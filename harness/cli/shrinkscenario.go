@@ -14,7 +14,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/schedule"
 	"github.com/stormwatch/stormwatch/harness/schedule/shrink"
-	"github.com/stormwatch/stormwatch/internal/command"
+	"github.com/stormwatch/stormwatch/internal/shell"
 )
 
 // isScenario reports whether an argument names a scenario. A file of that name takes precedence.
@@ -103,7 +103,7 @@ func (c Catalogue) shrinkHint(scenario string) string {
 	for _, m := range c.Candidates {
 		if m.Proof == scenario {
 			words := append(selfCommand(), "shrink", scenario, "--manager", m.Name)
-			return "; to see a manager fail it: " + command.Line(words...)
+			return "; to see a manager fail it: " + shell.Line(words...)
 		}
 	}
 

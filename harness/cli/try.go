@@ -12,7 +12,8 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
 	"github.com/stormwatch/stormwatch/harness/schedule"
-	"github.com/stormwatch/stormwatch/internal/command"
+	"github.com/stormwatch/stormwatch/internal/redact"
+	"github.com/stormwatch/stormwatch/internal/shell"
 	"github.com/stormwatch/stormwatch/internal/text"
 )
 
@@ -72,7 +73,7 @@ func (rf *runFlags) scheduleJob(cmd *cobra.Command, c Catalogue, name, argument 
 	if saved.Program != nil && !flags.Changed("exec") && !flags.Changed("manager") && !client.HasFile() {
 		// A schedule may come from someone else, so never run its commands without consent.
 		return nil, s, fmt.Errorf("the schedule was made with a program, which runs only if you say so: %s",
-			command.Line(append(selfCommand(), t.words...)...)+" "+command.HideFlags(s.Run.Manager))
+			shell.Line(append(selfCommand(), t.words...)...)+" "+redact.HideFlags(s.Run.Manager))
 	}
 	chosen := flags.Changed("manager") || client.Program != nil
 	if !chosen && saved.Name != "" {
@@ -88,7 +89,7 @@ func (rf *runFlags) scheduleJob(cmd *cobra.Command, c Catalogue, name, argument 
 		announceSaved(out, "the schedule", client)
 	case client.HasFile() && !flags.Changed("file"):
 		if s.Run.Manager != "" && s.Run.Manager != client.String() {
-			fmt.Fprintf(out, "warning: the schedule was made with %s, but %s is tested\n", command.HideArgs(saved.Args()),
+			fmt.Fprintf(out, "warning: the schedule was made with %s, but %s is tested\n", redact.HideArgs(saved.Args()),
 				client.Program.File)
 		}
 		if name == "shrink" || !isInlineSchedule(argument) || t.displayName != scheduleName { // its folder may be someone else's
@@ -136,7 +137,7 @@ func readSchedule(verb, argument string, stdin io.Reader) (run, schedule.Schedul
 		return fail(errors.New("the schedule has no step and no until: nothing would happen, so nothing would be judged; " +
 			"want a step such as HangDisk(alpha/leader) for 30s"))
 	}
-	again = strings.Replace(again, parsed.Run.Manager, command.HideFlags(parsed.Run.Manager), 1)
+	again = strings.Replace(again, parsed.Run.Manager, redact.HideFlags(parsed.Run.Manager), 1)
 	return run{Spec: runner.Spec{Scenario: scheduleRef(parsed)}, displayName: name, words: []string{verb, again}}, parsed, nil
 }
 

@@ -11,7 +11,7 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/stormwatch/stormwatch/internal/command"
+	"github.com/stormwatch/stormwatch/internal/redact"
 )
 
 // Client calls the API of a session.
@@ -59,7 +59,7 @@ func (c Client) call(ctx context.Context, method, path string, body, into any) e
 		request.Header.Set("Authorization", "Bearer "+c.Token)
 	}
 	client := http.Client{Timeout: writeTimeout} // the server gives up by then too
-	safeURL := command.Hide(c.URL)
+	safeURL := redact.Hide(c.URL)
 	response, err := client.Do(request)
 	if failed, ok := errors.AsType[*url.Error](err); ok { // its text has the whole URL
 		err = failed.Err

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
-	"github.com/stormwatch/stormwatch/internal/command"
+	"github.com/stormwatch/stormwatch/internal/shell"
 )
 
 // maxObjectFlags limits how many --any-replica flags the evidence suggests.
@@ -164,7 +164,7 @@ func (l lateWriteGroup) violation() violation {
 		for _, d := range l.writes {
 			if !slices.Contains(objects, d.Object) && len(objects) < maxObjectFlags {
 				objects = append(objects, d.Object)
-				v.text += " --any-replica " + command.Quote(d.Object)
+				v.text += " --any-replica " + shell.Quote(d.Object)
 			}
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/internal/atomicfile"
-	"github.com/stormwatch/stormwatch/internal/command"
+	"github.com/stormwatch/stormwatch/internal/redact"
 )
 
 // Params determine which runs a soak executes. They are saved in its directory.
@@ -150,7 +150,7 @@ func ReadParams(dir string) (Params, error) {
 	if p.Version != Version {
 		return Params{}, &FileError{File: name, Err: versionError(p.Version)}
 	}
-	p.Manager = command.HideFlags(p.Manager) // the file may contain a password
+	p.Manager = redact.HideFlags(p.Manager) // the file may contain a password
 	return p, nil
 }
 

@@ -11,13 +11,13 @@ import (
 	"regexp"
 	"sync"
 
-	"github.com/stormwatch/stormwatch/internal/command"
+	"github.com/stormwatch/stormwatch/internal/redact"
 )
 
 // Folder holds the logs of one run. A nil Folder keeps nothing. Its methods may be called from any goroutine.
 type Folder struct {
 	path    string
-	secrets command.Secrets
+	secrets redact.Secrets
 
 	mu    sync.Mutex          // guards the fields below
 	files map[string]*os.File // by name; nil after Close
@@ -31,7 +31,7 @@ var unsafeChars = regexp.MustCompile(`^[.-]+|[^\pL\pN_.-]+`)
 const maxNameLen = 60
 
 // Create makes a folder in parent for a run. If its name is taken, it adds a number.
-func Create(parent, scenario, engine string, seed uint64, secrets command.Secrets) (*Folder, error) {
+func Create(parent, scenario, engine string, seed uint64, secrets redact.Secrets) (*Folder, error) {
 	if err := os.MkdirAll(parent, 0o777); err != nil {
 		return nil, fmt.Errorf("a folder for the logs: %w", err)
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
 
-	"github.com/stormwatch/stormwatch/internal/command"
+	"github.com/stormwatch/stormwatch/internal/redact"
 )
 
 func read(t *testing.T, path ...string) string {
@@ -21,7 +21,7 @@ func read(t *testing.T, path ...string) string {
 func TestRepeatedRunGetsANewFolder(t *testing.T) {
 	parent := t.TempDir()
 	for _, line := range []string{"first hunter22", "second"} {
-		f, err := Create(parent, "../a b", "process 3.5", 7, command.SecretsOf("--password hunter22"))
+		f, err := Create(parent, "../a b", "process 3.5", 7, redact.SecretsOf("--password hunter22"))
 		require.NoError(t, err)
 		f.Lines("program-1")(line)
 		require.NoError(t, f.Close())
@@ -32,7 +32,7 @@ func TestRepeatedRunGetsANewFolder(t *testing.T) {
 }
 
 func TestCloseReportsAnIncompleteLog(t *testing.T) {
-	f, err := Create(t.TempDir(), "s", "e", 1, command.Secrets{})
+	f, err := Create(t.TempDir(), "s", "e", 1, redact.Secrets{})
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(filepath.Join(f.path, "a.log"), []byte("mine"), 0o600))
 	f.Lines("a")("line")
@@ -41,7 +41,7 @@ func TestCloseReportsAnIncompleteLog(t *testing.T) {
 }
 
 func TestEachMemberHasItsOwnLog(t *testing.T) {
-	f, err := Create(t.TempDir(), "s", "e", 1, command.Secrets{})
+	f, err := Create(t.TempDir(), "s", "e", 1, redact.Secrets{})
 	require.NoError(t, err)
 	log := f.Members(zap.NewNop().Named("my.test"), "alpha")
 	log.Named("m1").Named("raft").With(zap.Int("term", 2)).Info("elected")

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/stormwatch/stormwatch/internal/command"
 	"github.com/stormwatch/stormwatch/internal/format"
+	"github.com/stormwatch/stormwatch/internal/redact"
 )
 
 // MaxLineLen is the maximum length of a program's output line, in bytes. The rest of a longer one is dropped.
@@ -65,7 +65,7 @@ func (l *lineWriter) copyPartial() {
 }
 
 // describePartial describes the unterminated line, or returns "" if there is none.
-func (l *lineWriter) describePartial(secrets command.Secrets) string {
+func (l *lineWriter) describePartial(secrets redact.Secrets) string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.size == 0 {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/stormwatch/stormwatch/internal/command"
+	"github.com/stormwatch/stormwatch/internal/redact"
 )
 
 func TestUnterminatedLineHasBoundedMemory(t *testing.T) {
@@ -20,14 +20,14 @@ func TestUnterminatedLineHasBoundedMemory(t *testing.T) {
 		_, _ = l.Write(endless)
 	}
 	require.Len(t, l.partial, MaxLineLen)
-	require.Contains(t, l.describePartial(command.Secrets{}), fmt.Sprintf("(%d bytes, no newline)", 4*len(endless)))
+	require.Contains(t, l.describePartial(redact.Secrets{}), fmt.Sprintf("(%d bytes, no newline)", 4*len(endless)))
 	require.Empty(t, got)
 
 	_, _ = l.Write([]byte("\na\r\nb"))
 	require.Len(t, got, 2)
 	require.Len(t, got[0], MaxLineLen)
 	require.Equal(t, "a", got[1])
-	require.Equal(t, "b … (1 bytes, no newline)", l.describePartial(command.Secrets{}))
+	require.Equal(t, "b … (1 bytes, no newline)", l.describePartial(redact.Secrets{}))
 }
 
 func TestLogKeepsCrashLines(t *testing.T) {

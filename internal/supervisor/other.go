@@ -7,7 +7,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/stormwatch/stormwatch/internal/command"
+	"github.com/stormwatch/stormwatch/internal/redact"
 )
 
 // Program is a program that was started. This platform has none.
@@ -27,18 +27,18 @@ var errUnix = errors.New("a program can be started on Linux and macOS only")
 // Start returns an error.
 func Start(Options) (*Program, error) { return nil, errUnix }
 
-func (*Program) WriteLine(string) error                { return errUnix }
-func (*Program) PartialLines(command.Secrets) []string { return nil }
-func (*Program) Container() string                     { return "" }
-func (*Program) Await()                                {}
-func (*Program) Ended() <-chan struct{}                { return nil }
-func (*Program) ExitStatus() string                    { return "" }
-func (*Program) Succeeded() bool                       { return false }
-func (*Program) End(time.Duration)                     {}
-func (*Program) Kill()                                 {}
-func (*Program) Pause()                                {}
-func (*Program) Resume()                               {}
-func (*Program) HangDisk(bool) error                   { return errUnix }
+func (*Program) WriteLine(string) error               { return errUnix }
+func (*Program) PartialLines(redact.Secrets) []string { return nil }
+func (*Program) Container() string                    { return "" }
+func (*Program) Await()                               {}
+func (*Program) Ended() <-chan struct{}               { return nil }
+func (*Program) ExitStatus() string                   { return "" }
+func (*Program) Succeeded() bool                      { return false }
+func (*Program) End(time.Duration)                    {}
+func (*Program) Kill()                                {}
+func (*Program) Pause()                               {}
+func (*Program) Resume()                              {}
+func (*Program) HangDisk(bool) error                  { return errUnix }
 
 // Runner runs a command repeatedly. This platform has none.
 type Runner struct{}

@@ -20,8 +20,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/stormwatch/stormwatch/internal/command"
 	"github.com/stormwatch/stormwatch/internal/disk"
+	"github.com/stormwatch/stormwatch/internal/redact"
 )
 
 // Program is a program that was started.
@@ -82,7 +82,7 @@ func launch(o Options, mode string) (*Program, error) {
 	}
 	if err != nil {
 		_ = write.Close()
-		return nil, fmt.Errorf("start %q: %w", command.Hide(o.Command), err)
+		return nil, fmt.Errorf("start %q: %w", redact.Hide(o.Command), err)
 	}
 	go p.process.Each(p.handleSync, func() {})
 	go func() {
@@ -102,7 +102,7 @@ func (p *Program) WriteLine(line string) error {
 }
 
 // PartialLines returns the program's unterminated output lines, shortened and without secrets.
-func (p *Program) PartialLines(secrets command.Secrets) (partial []string) {
+func (p *Program) PartialLines(secrets redact.Secrets) (partial []string) {
 	for _, l := range p.outputs {
 		if text := l.describePartial(secrets); text != "" {
 			partial = append(partial, text)

@@ -10,7 +10,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/internal/client/program"
-	"github.com/stormwatch/stormwatch/internal/command"
+	"github.com/stormwatch/stormwatch/internal/redact"
 )
 
 // Program describes a program under test, as the user typed it. It includes secrets, so it must not be printed or saved as it is.
@@ -32,8 +32,8 @@ func (p Program) Placeholders() program.Exec { return program.ExecOf(p.Exec) }
 
 // Digest returns a short hash of the settings. It leaves out secrets, since a weak one could be guessed from its hash.
 func (p Program) Digest() string {
-	hash, secrets := sha256.New(), command.SecretsOfSettings(keyValues(p.Env).list(), p.Files)
-	fmt.Fprintf(hash, "%q", command.HideArgs(p.Args()))
+	hash, secrets := sha256.New(), redact.SecretsOfSettings(keyValues(p.Env).list(), p.Files)
+	fmt.Fprintf(hash, "%q", redact.HideArgs(p.Args()))
 	for _, file := range keyValues(p.Files).list() {
 		fmt.Fprintf(hash, "%q", secrets.Hide(file))
 	}

@@ -8,7 +8,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/stormwatch/stormwatch/internal/command"
+	"github.com/stormwatch/stormwatch/internal/shell"
 )
 
 // commandKeys are the keys whose values a shell runs, and pathKeys those that name a file or a folder.
@@ -57,7 +57,7 @@ func (d *decoder) command(key string, n *yaml.Node) (string, error) {
 			d.warn(items[i].Line, "%s: %s is not expanded in a list; write the command as text, which a shell runs", key, symbol)
 		}
 		isScript = isScript || scriptFlag.MatchString(word)
-		words[i] = command.Quote(word)
+		words[i] = shell.Quote(word)
 	}
 	return strings.Join(words, " "), nil
 }

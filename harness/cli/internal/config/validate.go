@@ -9,7 +9,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/stormwatch/stormwatch/internal/command"
+	"github.com/stormwatch/stormwatch/internal/redact"
 )
 
 // Validate returns an error for a setting that is missing or invalid, or that contradicts another.
@@ -40,9 +40,9 @@ func (p Program) validate() error {
 		return errors.New("--ready-within, --stop-within and --poll must not be negative")
 	case strings.ContainsFunc(p.Name, unicode.IsControl):
 		return errors.New("--name: want one line of text")
-	case p.File == "" && strings.Contains(fmt.Sprint(p.Commands(), p.View, p.Env), command.Hidden):
+	case p.File == "" && strings.Contains(fmt.Sprint(p.Commands(), p.View, p.Env), redact.Hidden):
 		return hiddenError(p.Args())
-	case strings.Contains(strings.Join(p.Overrides, " "), command.Hidden):
+	case strings.Contains(strings.Join(p.Overrides, " "), redact.Hidden):
 		return hiddenError(p.Overrides)
 	}
 	for _, object := range p.AnyReplica {
@@ -58,7 +58,7 @@ func (p Program) validate() error {
 
 // hiddenError returns the error for flags that were pasted with a secret still hidden.
 func hiddenError(args []string) error {
-	return fmt.Errorf("%s: %s hides a secret or a word that was not saved; type it again", command.HideArgs(args), command.Hidden)
+	return fmt.Errorf("%s: %s hides a secret or a word that was not saved; type it again", redact.HideArgs(args), redact.Hidden)
 }
 
 // portPlaceholder matches the placeholder for a free port.
@@ -81,5 +81,5 @@ func URLError(flag, text, want string) error {
 	if strings.Contains(text, "@") {
 		return fmt.Errorf("%s: want %s; in a password, characters such as / must be escaped, as %%2F", flag, want)
 	}
-	return fmt.Errorf("%s %q: want %s", flag, command.Hide(text), want)
+	return fmt.Errorf("%s %q: want %s", flag, redact.Hide(text), want)
 }

@@ -7,7 +7,8 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/config"
-	"github.com/stormwatch/stormwatch/internal/command"
+	"github.com/stormwatch/stormwatch/internal/redact"
+	"github.com/stormwatch/stormwatch/internal/shell"
 )
 
 // Client selects the client under test: a built-in candidate or a program.
@@ -25,13 +26,13 @@ type Implied struct{ File, Within, Workload bool }
 // ParseClient parses the text of [Client.String]. If a program's flags are invalid, it returns the error and the flags up to there. It does
 // not read a file that the text names.
 func ParseClient(text string) (Client, error) {
-	if words := command.Split(text); len(words) > 1 && words[0] == "--file" && words[1] != "" {
+	if words := shell.Split(text); len(words) > 1 && words[0] == "--file" && words[1] != "" {
 		return Client{Program: &config.Program{File: words[1], Overrides: words[2:]}}, nil
 	}
 	if !strings.HasPrefix(text, "--exec ") {
 		return Client{Name: text}, nil
 	}
-	p, err := config.ParseArgs(command.Split(text))
+	p, err := config.ParseArgs(shell.Split(text))
 	return Client{Program: &p}, err
 }
 
@@ -48,7 +49,7 @@ func (c Client) String() string {
 	if i := slices.Index(words, "--keys"); i >= 0 && IsDescriptorPath(c.Program.Keys) { // it means nothing to a later command
 		words[i+1] = "-"
 	}
-	return command.HideArgs(words)
+	return redact.HideArgs(words)
 }
 
 // Matches reports whether text is the client's [Client.String]. Older soaks saved it with most words of --ask hidden.
@@ -57,7 +58,7 @@ func (c Client) Matches(text string) bool {
 		return text == c.String()
 	}
 	older := *c.Program
-	older.Ask = command.HideWords(older.Ask)
+	older.Ask = redact.HideWords(older.Ask)
 	return text == Client{Program: &older}.String()
 }
 
@@ -77,7 +78,7 @@ func (c Client) Args() []string {
 	if c.Program == nil {
 		return []string{"--manager", c.Name}
 	}
-	return command.Split(c.String())
+	return shell.Split(c.String())
 }
 
 // IsController reports whether the client is a Kubernetes controller.

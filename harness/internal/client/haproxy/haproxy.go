@@ -20,7 +20,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/stormwatch/stormwatch/internal/command"
+	"github.com/stormwatch/stormwatch/internal/shell"
 	"github.com/stormwatch/stormwatch/internal/supervisor"
 )
 
@@ -72,7 +72,7 @@ func Start(ctx context.Context, o Options) (*Process, error) {
 	}
 	p := &Process{options: o}
 	p.Program, err = supervisor.Start(supervisor.Options{
-		Command: "exec " + command.Quote(path) + " -db -f " + configFile, Dir: o.Dir, Output: p.log, Log: p.log, Copy: o.Log,
+		Command: "exec " + shell.Quote(path) + " -db -f " + configFile, Dir: o.Dir, Output: p.log, Log: p.log, Copy: o.Log,
 	})
 	if err != nil {
 		return nil, err

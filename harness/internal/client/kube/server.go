@@ -27,7 +27,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/sockets"
 	"github.com/stormwatch/stormwatch/harness/link"
-	"github.com/stormwatch/stormwatch/internal/command"
+	"github.com/stormwatch/stormwatch/internal/shell"
 	"github.com/stormwatch/stormwatch/internal/supervisor"
 )
 
@@ -147,7 +147,7 @@ func (s *Server) writeFiles(setup Setup, linked string) error {
 	config := func(current, work string) []byte {
 		return fmt.Appendf(nil, format, current, "https://"+linked, work, password, s.token)
 	}
-	s.command = command.Line(setup.Binary,
+	s.command = shell.Line(setup.Binary,
 		"--etcd-servers="+strings.Join(setup.Etcd, ","), "--bind-address=127.0.0.1", fmt.Sprintf("--secure-port=%d", setup.Port),
 		"--cert-dir="+setup.Dir,
 		"--token-auth-file="+in("tokens"), "--authorization-mode=AlwaysAllow", "--disable-admission-plugins=ServiceAccount",

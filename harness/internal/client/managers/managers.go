@@ -27,8 +27,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 	"github.com/stormwatch/stormwatch/harness/record"
-	"github.com/stormwatch/stormwatch/internal/command"
 	"github.com/stormwatch/stormwatch/internal/goroutine"
+	"github.com/stormwatch/stormwatch/internal/redact"
 )
 
 // Group holds the managers of a run. They come from one candidate, and each has its own clients.
@@ -63,7 +63,7 @@ type Group struct {
 	hits              hitList
 
 	valuesOnce sync.Once
-	values     command.Secrets // see program.Program.Values
+	values     redact.Secrets // see program.Program.Values
 
 	mu   sync.Mutex // guards list
 	list []*Manager // in the order of their numbers, the closed ones too; only the scenario's goroutine appends

@@ -16,7 +16,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/model/trial"
 	"github.com/stormwatch/stormwatch/harness/internal/model/trouble"
 	"github.com/stormwatch/stormwatch/harness/record"
-	"github.com/stormwatch/stormwatch/internal/command"
+	"github.com/stormwatch/stormwatch/internal/redact"
 )
 
 // programClient is a separate process that the harness starts.
@@ -39,7 +39,7 @@ func newProgramClient(m *Manager) *programClient {
 	p.clusters = slices.DeleteFunc(slices.Clone(all.Clusters), func(c *cluster.Cluster) bool {
 		return e.HasFixedClusters() && !slices.Contains(e.Clusters(), c.Name())
 	})
-	all.valuesOnce.Do(func() { all.values = command.SecretsIn(all.Workload.Keys) })
+	all.valuesOnce.Do(func() { all.values = redact.SecretsIn(all.Workload.Keys) })
 	sources := all.Sources()
 	p.program = &program.Program{
 		Exec: e, Run: m.run, Number: m.Number, Workload: all.Workload, Log: m.log, Recorder: m.Recorder, History: &all.history,

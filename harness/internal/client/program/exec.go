@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/client/haproxy"
-	"github.com/stormwatch/stormwatch/internal/command"
+	"github.com/stormwatch/stormwatch/internal/redact"
 )
 
 // Exec is the part of the user's description that it takes to run a program. harness.Exec has each exported field, and explains it.
@@ -86,7 +86,7 @@ func (e Exec) variables() (all []string) {
 func (e Exec) Validate() error {
 	for _, name := range slices.Sorted(maps.Keys(e.Env)) {
 		if name == "" || strings.ContainsAny(name, "=\x00") {
-			return fmt.Errorf("env %q: want the name of a variable, such as LOG_LEVEL", command.Hide(name))
+			return fmt.Errorf("env %q: want the name of a variable, such as LOG_LEVEL", redact.Hide(name))
 		}
 		if strings.Contains(e.Env[name], "\x00") {
 			return fmt.Errorf("env %q: a value cannot contain a zero byte", name)
@@ -113,13 +113,13 @@ func (e Exec) checkHAProxy() error {
 }
 
 // Secrets returns the secrets that the user typed into the description, and those in the environment.
-func (e Exec) Secrets() command.Secrets {
+func (e Exec) Secrets() redact.Secrets {
 	var texts []string
 	for _, text := range e.commands() {
 		texts = append(texts, *text)
 	}
 	env := append(os.Environ(), e.variables()...) // the program inherits ours
-	return command.SecretsOf(texts...).Union(command.SecretsOfSettings(env, e.Files))
+	return redact.SecretsOf(texts...).Union(redact.SecretsOfSettings(env, e.Files))
 }
 
 // Programs get ports below the ephemeral range, so that the kernel does not hand one out before its program listens on it. Each process

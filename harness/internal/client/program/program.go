@@ -20,7 +20,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 	"github.com/stormwatch/stormwatch/harness/internal/model/views"
 	"github.com/stormwatch/stormwatch/harness/record"
-	"github.com/stormwatch/stormwatch/internal/command"
+	"github.com/stormwatch/stormwatch/internal/redact"
 	"github.com/stormwatch/stormwatch/internal/supervisor"
 )
 
@@ -48,9 +48,9 @@ type Program struct {
 	// History is shared by all replicas of a controller.
 	History *kube.History
 	// Values are the secrets in the workload's keys.
-	Values command.Secrets
+	Values redact.Secrets
 
-	secrets command.Secrets // Values, and those that the user typed; the program may print them
+	secrets redact.Secrets // Values, and those that the user typed; the program may print them
 
 	works    *regexp.Regexp // Exec.Works; nil if there is none
 	instance instance

@@ -11,7 +11,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/model/views"
 	"github.com/stormwatch/stormwatch/harness/record"
-	"github.com/stormwatch/stormwatch/internal/command"
+	"github.com/stormwatch/stormwatch/internal/redact"
 )
 
 func TestEachPortPlaceholderGetsFreePort(t *testing.T) {
@@ -66,9 +66,9 @@ func TestOnlyFactsOutsideTheWorkloadAreHidden(t *testing.T) {
 		Keys: map[string]string{"/db": "long-secret"}, Kinds: []record.Kind{{Name: "key"}},
 		Facts: func(map[string]string) cluster.Facts { return nil },
 	}
-	p := Program{Workload: w, secrets: command.SecretsIn(w.Keys)}
+	p := Program{Workload: w, secrets: redact.SecretsIn(w.Keys)}
 	now, err := p.convertReport(views.Cluster{Facts: map[string]map[string]string{"key": {"/db": "long-secret", "/copy": "long-secret"}}},
 		report{})
 	require.NoError(t, err)
-	require.EqualValues(t, map[record.Subject]string{loaded: command.Hidden, written: "long-secret"}, now.view.Facts)
+	require.EqualValues(t, map[record.Subject]string{loaded: redact.Hidden, written: "long-secret"}, now.view.Facts)
 }

@@ -16,7 +16,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 	"github.com/stormwatch/stormwatch/harness/record"
-	"github.com/stormwatch/stormwatch/internal/command"
+	"github.com/stormwatch/stormwatch/internal/redact"
 )
 
 // Format is the name of the format. A view may name it; another name is an error.
@@ -153,13 +153,13 @@ func Poll(ctx context.Context, address string, every time.Duration, read func(io
 		Timeout: fetchTimeout, Transport: &http.Transport{MaxIdleConnsPerHost: 1},
 		CheckRedirect: func(to *http.Request, via []*http.Request) error {
 			if to.URL.Hostname() != via[0].URL.Hostname() || len(via) > 3 {
-				return fmt.Errorf("the view redirects to %s, which you did not specify", command.Hide(to.URL.String()))
+				return fmt.Errorf("the view redirects to %s, which you did not specify", redact.Hide(to.URL.String()))
 			}
 			return nil
 		},
 	}
 	defer client.CloseIdleConnections()
-	secrets := command.SecretsOf(address) // the service may repeat them
+	secrets := redact.SecretsOf(address) // the service may repeat them
 	run.Poll(ctx, every, func() {
 		if v, err := fetch(ctx, client, address, read); ctx.Err() == nil {
 			handle(v, secrets.HideError(err))
@@ -172,7 +172,7 @@ func fetch(ctx context.Context, client *http.Client, address string, read func(i
 	if err != nil { // its text may have a part of a password
 		return Views{}, errors.New("the view: want a URL such as http://127.0.0.1:8080/view")
 	}
-	redacted := command.Hide(address)
+	redacted := redact.Hide(address)
 	response, err := client.Do(request)
 	if failed, ok := errors.AsType[*url.Error](err); ok { // its text contains the full URL, possibly a redirect's
 		err = failed.Err

@@ -1,5 +1,5 @@
-// Package command formats command lines so that they can be pasted into a shell.
-package command
+// Package shell formats command lines so that they can be pasted into a shell, and splits them into words.
+package shell
 
 import (
 	"os"
@@ -35,30 +35,3 @@ func Quote(w string) string {
 }
 
 func quote(w string) string { return "'" + strings.ReplaceAll(w, "'", `'\''`) + "'" }
-
-// Split splits a line of words that were quoted by [Quote].
-func Split(line string) (words []string) {
-	var word strings.Builder
-	quoted, begun := false, false
-	for i := 0; i < len(line); i++ {
-		switch c := line[i]; {
-		case c == '\'':
-			quoted, begun = !quoted, true
-		case quoted:
-			word.WriteByte(c)
-		case c == '\\' && i+1 < len(line):
-			i++
-			word.WriteByte(line[i])
-		case c != ' ':
-			begun = true
-			word.WriteByte(c)
-		case begun:
-			words, begun = append(words, word.String()), false
-			word.Reset()
-		}
-	}
-	if begun {
-		words = append(words, word.String())
-	}
-	return words
-}

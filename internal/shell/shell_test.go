@@ -1,4 +1,4 @@
-package command
+package shell
 
 import (
 	"os/exec"

@@ -1,4 +1,4 @@
-package command
+package redact
 
 import (
 	"errors"
@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/stormwatch/stormwatch/internal/shell"
 )
 
 // Hidden replaces a secret in everything that is printed or saved.
@@ -143,12 +145,12 @@ func HideWords(line string) string {
 // ownFlag matches one of our flags, but not a value that merely begins with dashes.
 var ownFlag = regexp.MustCompile(`^--[a-z-]+(?:=(?:false|0)?)?$`)
 
-// HideFlags hides every occurrence of a secret in a line of flags quoted by [Quote]. Any other line is returned unchanged.
+// HideFlags hides every occurrence of a secret in a line of flags quoted by [shell.Quote]. Any other line is returned unchanged.
 func HideFlags(line string) string {
 	if !strings.HasPrefix(line, "--") {
 		return line
 	}
-	words := Split(line)
+	words := shell.Split(line)
 	secrets := SecretsOf(words...)
 	for i := 1; i < len(words); i++ {
 		if words[i-1] == "--env" {
@@ -164,7 +166,7 @@ func HideFlags(line string) string {
 		default:
 			w = Hide(w)
 		}
-		words[i] = Quote(secrets.Hide(w))
+		words[i] = shell.Quote(secrets.Hide(w))
 	}
 	return strings.Join(words, " ")
 }
@@ -173,7 +175,7 @@ func HideFlags(line string) string {
 func HideArgs(args []string) string {
 	words := make([]string, len(args))
 	for i, arg := range args {
-		words[i] = Quote(arg)
+		words[i] = shell.Quote(arg)
 	}
 	return HideFlags(strings.Join(words, " "))
 }
@@ -188,7 +190,7 @@ func secretsOf(texts ...string) (all []string) {
 	for _, text := range texts {
 		for _, at := range findSecrets(text) {
 			typed := text[at[0]:at[1]]
-			for _, secret := range []string{typed, unquote(typed), withoutQuotes(typed)} { // it may be inside other quotes
+			for _, secret := range []string{typed, shell.Unquote(typed), withoutQuotes(typed)} { // it may be inside other quotes
 				_, password, _ := strings.Cut(secret, ":")
 				for _, one := range []string{secret, password} {
 					query, _ := url.QueryUnescape(one)
@@ -201,25 +203,7 @@ func secretsOf(texts ...string) (all []string) {
 	return all
 }
 
-var (
-	withoutQuotes = strings.NewReplacer(`'\''`, `'`, `'`, "", `"`, "", `\`, "").Replace
-	// quotedPart matches a part of a shell word that is in quotes or escaped, and quotedEscape an escape in double quotes.
-	quotedPart   = regexp.MustCompile(`'[^']*'|"(?:\\.|[^"\\])*"|\\.`)
-	quotedEscape = regexp.MustCompile("\\\\([$`\"\\\\])")
-)
-
-// unquote returns a shell word as the program receives it.
-func unquote(word string) string {
-	return quotedPart.ReplaceAllStringFunc(word, func(part string) string {
-		switch part[0] {
-		case '\\':
-			return part[1:]
-		case '"':
-			part = quotedEscape.ReplaceAllString(part, "$1")
-		}
-		return part[1 : len(part)-1]
-	})
-}
+var withoutQuotes = strings.NewReplacer(`'\''`, `'`, `'`, "", `"`, "", `\`, "").Replace
 
 func newSecrets(all []string) Secrets {
 	all = slices.DeleteFunc(all, func(secret string) bool { return len(secret) < minSecretLen })

@@ -1,4 +1,4 @@
-package command
+package redact
 
 import (
 	"regexp"
@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/internal/shell"
 )
 
 // FuzzMasking checks that any text can be a password, which is hidden, or the value of a harmless flag, which can be pasted back.
@@ -19,9 +21,9 @@ func FuzzMasking(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		args := []string{"--works", text, "--restart"}
 		line := HideArgs(args)
-		require.Len(t, Split(line), len(args), line)
+		require.Len(t, shell.Split(line), len(args), line)
 		if !strings.Contains(line, Hidden) {
-			require.Equal(t, args, Split(line))
+			require.Equal(t, args, shell.Split(line))
 		}
 
 		if harmless.MatchString(text) && !suspect.MatchString(text) {
@@ -30,11 +32,11 @@ func FuzzMasking(f *testing.F) {
 
 		const marker = "Zq7Zq7"
 		password := marker + text + marker
-		if hasPlaceholder(Quote(password)) {
+		if hasPlaceholder(shell.Quote(password)) {
 			return // the run fills it in
 		}
 		for _, prefix := range []string{"app --password ", "app --dbpass=", "API_TOKEN="} {
-			typed := prefix + Quote(password) + " serve"
+			typed := prefix + shell.Quote(password) + " serve"
 			require.NotContains(t, HideArgs([]string{"--exec", typed}), marker)
 			require.NotContains(t, SecretsOf(typed).Hide("got "+password), marker, typed)
 		}

@@ -1,4 +1,4 @@
-package command
+package redact
 
 import (
 	"encoding/base64"
