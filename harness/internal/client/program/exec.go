@@ -7,7 +7,6 @@ import (
 	"maps"
 	"net"
 	"os"
-	"reflect"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -31,16 +30,6 @@ type Exec struct {
 	AnyReplica              []string
 
 	clusters []string // those of the run; nil outside a run
-}
-
-// ExecOf returns the fields of a harness.Exec, a type that this package cannot import. It panics if one is missing or has another type.
-func ExecOf(description any) (e Exec) {
-	for field, value := range reflect.ValueOf(&e).Elem().Fields() {
-		if field.IsExported() {
-			value.Set(reflect.ValueOf(description).FieldByName(field.Name))
-		}
-	}
-	return e
 }
 
 // WithClusters returns the program as it is in a run with these clusters.
