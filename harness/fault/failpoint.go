@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/client/clientpoint"
+	"github.com/stormwatch/stormwatch/harness/internal/model/clientpoint"
 )
 
 var clientFailpoint = define("Failpoint", "a failpoint in the client's own Go code is switched on",

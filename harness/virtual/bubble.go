@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/stormwatch/stormwatch/harness/inprocess"
-	"github.com/stormwatch/stormwatch/harness/internal/client/clientpoint"
+	"github.com/stormwatch/stormwatch/harness/internal/model/clientpoint"
 	"github.com/stormwatch/stormwatch/harness/internal/model/hooks"
 	"github.com/stormwatch/stormwatch/harness/replay"
 	"github.com/stormwatch/stormwatch/internal/goroutine"
