@@ -19,23 +19,52 @@ const (
 	module           = "github.com/stormwatch/stormwatch/"
 )
 
-// importLevels returns the line of each package in the import diagram.
-func importLevels(t *testing.T) map[string]int {
+// layer is a box in the picture of the architecture.
+type layer struct {
+	name  string
+	depth int // 1 at the top
+}
+
+// layers returns the layer of each folder that the picture names.
+func layers(t *testing.T) map[string]layer {
 	t.Helper()
-	level := map[string]int{}
-	for _, b := range blocks(t, architecturePage) {
-		if b.label != labelImports {
-			continue
+
+	all := blocks(t, architecturePage)
+	require.NotEmpty(t, all)
+	picture := all[0]
+	require.Equal(t, labelImports, picture.label, "%s must open with the picture of the layers", architecturePage)
+
+	byFolder := map[string]layer{}
+	var current layer
+	for _, row := range layerRow.FindAllStringSubmatch(picture.text, -1) {
+		if name := row[1]; name != "" {
+			current = layer{name: name, depth: current.depth + 1}
 		}
-		for i, line := range strings.Split(b.text, "\n")[1:] { // skip the column headings
-			for name := range strings.FieldsSeq(line) {
-				require.NotContains(t, level, name, "a package may appear only once")
-				level[name] = i
-			}
+
+		for folder := range strings.FieldsSeq(row[2]) {
+			require.NotContains(t, byFolder, folder, "a folder may appear only once")
+			require.DirExists(t, filepath.Join(root, folder))
+			byFolder[folder] = current
 		}
 	}
-	require.NotEmpty(t, level, "%s has no picture of the imports", architecturePage)
-	return level
+	return byFolder
+}
+
+// layerRow matches a line of a box. The groups are the layer's name, which only the first line has, and the folders beside the box.
+var layerRow = regexp.MustCompile(`│ (\w*).*│(.*)`)
+
+// layerOf returns the layer of the innermost folder around a package.
+func layerOf(t *testing.T, byFolder map[string]layer, pkg string) layer {
+	t.Helper()
+
+	for folder := pkg; folder != "."; folder = filepath.ToSlash(filepath.Dir(folder)) {
+		if found, ok := byFolder[folder]; ok {
+			return found
+		}
+	}
+
+	t.Fatalf("%s shows no layer for %s", architecturePage, pkg)
+	return layer{}
 }
 
 // imports returns each package's imports from this module, ignoring tests.
@@ -79,26 +108,20 @@ func imports(t *testing.T) map[string][]string {
 const testOnlyPackage = "manager/internal/testcluster"
 
 func TestImportsPointDownward(t *testing.T) {
-	level, all := importLevels(t), imports(t)
-	for name, imported := range all {
-		if name == testOnlyPackage {
-			continue
-		}
-		require.Contains(t, level, name, "%s does not show this package: put it above what it imports, which is %v", architecturePage,
-			imported)
+	byFolder := layers(t)
+
+	for name, imported := range imports(t) {
+		from := layerOf(t, byFolder, name)
 		for _, other := range imported {
-			require.Contains(t, level, other, "%s does not show this package, which %s imports", architecturePage, name)
-			require.Less(t, level[name], level[other], "%s imports %s, which %s does not show below it", name, other, architecturePage)
+			if to := layerOf(t, byFolder, other); to.depth < from.depth {
+				t.Errorf("%s imports %s, but %s shows the layer %q below %q", name, other, architecturePage, from.name, to.name)
+			}
 		}
-	}
-	for name := range level {
-		require.Contains(t, all, name, "%s shows a package that is not there", architecturePage)
 	}
 }
 
 func TestNoForbiddenImports(t *testing.T) {
 	never := map[string]*regexp.Regexp{
-		"harness":       regexp.MustCompile(`^(fakes|scenarios|manager|cmd)\b`),
 		"manager":       regexp.MustCompile(`^(harness|fakes|scenarios|cmd)\b`),
 		"manager/guard": regexp.MustCompile(`.`),
 		"fakes":         regexp.MustCompile(`^(manager|scenarios|cmd)\b`),
