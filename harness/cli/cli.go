@@ -37,6 +37,8 @@ import (
 	"syscall"
 
 	"github.com/spf13/cobra"
+
+	"github.com/stormwatch/stormwatch/harness/cli/internal/terminal"
 )
 
 // The exit codes. If several apply, a failed verdict wins over a usage error, and a usage error over a run that could not be judged.
@@ -63,24 +65,24 @@ func Main(c Catalogue) {
 // usage error, 3 if a run could not be judged. It blocks until all runs have ended. Cancelling ctx interrupts them, and the results so far
 // are still printed. The program must first have called [Child] with the same catalogue.
 func Execute(ctx context.Context, c Catalogue, args []string, stdout, stderr io.Writer) int {
-	out, program := &stickyWriter{to: stdout}, programName()
+	out, program := &terminal.StickyWriter{To: stdout}, programName()
 	err := c.check()
 	if err == nil {
 		root := c.command(program)
 		root.SetArgs(args)
-		root.SetOut(textWriter{out})
-		root.SetErr(textWriter{stderr})
+		root.SetOut(terminal.TextWriter{To: out})
+		root.SetErr(terminal.TextWriter{To: stderr})
 		err = root.ExecuteContext(ctx)
 	}
-	if out.err != nil {
-		err = errors.Join(incompleteError{fmt.Errorf("write the output: %w", out.err)}, err)
+	if out.Err != nil {
+		err = errors.Join(incompleteError{fmt.Errorf("write the output: %w", out.Err)}, err)
 	}
 	if err == nil {
 		return exitPassed
 	}
 	text := strings.TrimSpace(err.Error()) // errors.Join adds line breaks even for empty errors
 	if text != "" {
-		fmt.Fprintf(textWriter{stderr}, "%s: %s\n", program, text)
+		fmt.Fprintf(terminal.TextWriter{To: stderr}, "%s: %s\n", program, text)
 	}
 	annotate(stderr, err, text)
 	return exitCode(err)
@@ -146,19 +148,3 @@ func (printedError) Error() string { return "" }
 
 // incompleteError is the error of a command that could not do all that was asked: it was interrupted, or could not write its output.
 type incompleteError struct{ error }
-
-// stickyWriter is the writer that a command prints to. It remembers the first write error for Execute, so that callers need not check each
-// write, and writes nothing after it.
-type stickyWriter struct {
-	to  io.Writer
-	err error
-}
-
-func (w *stickyWriter) Write(b []byte) (int, error) {
-	if w.err != nil {
-		return 0, w.err
-	}
-	n, err := w.to.Write(b)
-	w.err = err
-	return n, err
-}

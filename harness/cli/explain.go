@@ -16,6 +16,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
+	"github.com/stormwatch/stormwatch/harness/cli/internal/terminal"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/report"
 	"github.com/stormwatch/stormwatch/internal/atomicfile"
@@ -157,7 +158,7 @@ func (ef *explainFlags) run(cmd *cobra.Command, c Catalogue, names []string) err
 		if b.interrupted(r) {
 			return false // an interrupted run explains nothing
 		}
-		b.progress.end(one.name, outcomeText(r.Outcome), r, true)
+		b.progress.end(one.name, terminal.OutcomeText(r.Outcome), r, true)
 		results[one.row] = append(results[one.row], r)
 		finished++
 		if r.Outcome == record.NotJudged && missing == nil {
@@ -282,7 +283,7 @@ func outcomeLine(r *harness.Result) string {
 		happened, _, _ := strings.Cut(v.Evidence, "\n")
 		return fmt.Sprintf("failed, %s: %s", v.Oracle, happened)
 	case r.Outcome != record.Passed:
-		return fmt.Sprintf("%s: %s", outcomeText(r.Outcome), r.Cause)
+		return fmt.Sprintf("%s: %s", terminal.OutcomeText(r.Outcome), r.Cause)
 	case r.Bound > 0:
 		return fmt.Sprintf("passed: fresh again after %s of %s allowed", record.Stamp(r.Recovery), record.Stamp(r.Bound))
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/cli/internal/terminal"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
 	"github.com/stormwatch/stormwatch/internal/format"
 )
@@ -35,7 +36,7 @@ func (f finding) Unwrap() error { return f.error }
 
 // findingOf returns the finding of a run that was skipped or not judged.
 func findingOf(r *harness.Result) finding {
-	text := withRerunCommand(outcomeText(r.Outcome)+": "+r.Cause, r.Again)
+	text := withRerunCommand(terminal.OutcomeText(r.Outcome)+": "+r.Cause, r.Again)
 	if r.Usage {
 		return finding{errUsage, runTitle(r), text}
 	}
@@ -121,13 +122,13 @@ func appendJobSummary(cmd *cobra.Command, write func(markdown io.Writer)) {
 	}
 	file, err := os.OpenFile(name, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o644)
 	if err == nil {
-		to := &stickyWriter{to: file}
-		write(textWriter{to})
+		to := &terminal.StickyWriter{To: file}
+		write(terminal.TextWriter{To: to})
 		fmt.Fprintln(to) // so that the next command starts a new paragraph
-		err = errors.Join(to.err, file.Close())
+		err = errors.Join(to.Err, file.Close())
 	}
 	if err != nil {
 		message := escapeMessage(format.Text(err.Error()))
-		fmt.Fprintf(unescaped(cmd.ErrOrStderr()), "::warning title=no job summary::GITHUB_STEP_SUMMARY: %s\n", message)
+		fmt.Fprintf(terminal.Unescaped(cmd.ErrOrStderr()), "::warning title=no job summary::GITHUB_STEP_SUMMARY: %s\n", message)
 	}
 }

@@ -10,7 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-	"golang.org/x/term"
+
+	"github.com/stormwatch/stormwatch/harness/cli/internal/terminal"
 )
 
 // The width of the help: for a pipe or a file, and the range in which it follows the terminal. Longer lines are hard to read.
@@ -24,26 +25,12 @@ const (
 func helpWidth(out io.Writer) int {
 	width, err := strconv.Atoi(os.Getenv("COLUMNS"))
 	if err != nil || width <= 0 {
-		width = terminalWidth(out)
+		width = terminal.Width(out)
 	}
 	if width <= 0 {
 		return defaultWidth
 	}
 	return min(max(width, minWidth), maxWidth)
-}
-
-// terminalWidth returns the width of the terminal behind a command's output, or zero if there is none.
-func terminalWidth(out io.Writer) int {
-	out = unescaped(out)
-	if sticky, ok := out.(*stickyWriter); ok {
-		out = sticky.to
-	}
-	if f, ok := out.(*os.File); ok {
-		if width, _, err := term.GetSize(int(f.Fd())); err == nil {
-			return width
-		}
-	}
-	return 0
 }
 
 // printHelp prints the help of a command. The first paragraph of its Long text comes first, and the others follow the flags.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
+	"github.com/stormwatch/stormwatch/harness/cli/internal/terminal"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/schedule"
 	"github.com/stormwatch/stormwatch/internal/format"
@@ -75,7 +76,7 @@ func (j *job) run(cmd *cobra.Command) (err error) {
 	}
 	return b.execute(cmd, func(one run, r *harness.Result) bool {
 		r.Known = j.known.has(r)
-		b.progress.end(one.name, outcomeText(r.Outcome), r, j.isSearch() && r.Outcome == record.Passed)
+		b.progress.end(one.name, terminal.OutcomeText(r.Outcome), r, j.isSearch() && r.Outcome == record.Passed)
 		if !j.isSearch() && r.Record != nil {
 			for _, step := range schedule.LeftOut(r.Record) {
 				b.progress.report("warning: a step was left out: " + step)

@@ -15,6 +15,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/config"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
+	"github.com/stormwatch/stormwatch/harness/cli/internal/terminal"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
 	"github.com/stormwatch/stormwatch/harness/lab"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -332,7 +333,7 @@ func printVerdicts(out io.Writer, r *harness.Result) {
 			fmt.Fprintln(out, rank.Describe(p.Verdict).Text("  "))
 		}
 	}
-	fmt.Fprintf(out, "the manager %s: %s\n", r.Manager, outcomeText(r.Outcome))
+	fmt.Fprintf(out, "the manager %s: %s\n", r.Manager, terminal.OutcomeText(r.Outcome))
 	if r.Outcome == record.NotJudged {
 		fmt.Fprintln(out, r.Cause)
 	}

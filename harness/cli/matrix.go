@@ -14,6 +14,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
+	"github.com/stormwatch/stormwatch/harness/cli/internal/terminal"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -175,7 +176,7 @@ func (c *matrixCell) String() string {
 	if c.killedBy != "" {
 		return "caught by " + c.killedBy
 	}
-	return outcomeText(c.Outcome)
+	return terminal.OutcomeText(c.Outcome)
 }
 
 // MarshalJSON writes the result as run does, and the check that caught the manager, or null, as killed_by.

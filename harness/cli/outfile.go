@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/stormwatch/stormwatch/harness/cli/internal/terminal"
 	"github.com/stormwatch/stormwatch/internal/atomicfile"
 )
 
@@ -124,7 +125,7 @@ func (o *outputs) openJSON(c *cobra.Command, name string) (results *jsonOutput, 
 	case "":
 		return nil, c.OutOrStdout(), nil
 	case "-":
-		return &jsonOutput{jsonWriter{unescaped(c.OutOrStdout())}}, c.ErrOrStderr(), nil
+		return &jsonOutput{terminal.JSONWriter{To: terminal.Unescaped(c.OutOrStdout())}}, c.ErrOrStderr(), nil
 	}
 	f, err := o.open("--json", name)
 	if err != nil {

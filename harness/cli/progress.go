@@ -11,6 +11,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
+	"github.com/stormwatch/stormwatch/harness/cli/internal/terminal"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/format"
@@ -44,9 +45,9 @@ const statusInterval = 30 * time.Second
 
 // newStatus starts a progress display for many runs. It shows what status returns for the number of runs done.
 func newStatus(out io.Writer, total int, status func(done int) string) *progress {
-	out = unescaped(out) // the display has colours, and moves the cursor
+	out = terminal.Unescaped(out) // the display has colours, and moves the cursor
 	p := &progress{
-		out: out, terminal: isTerminal(out) && os.Getenv("TERM") != "dumb", colour: useColour(out), total: total,
+		out: out, terminal: terminal.IsTerminal(out) && os.Getenv("TERM") != "dumb", colour: terminal.UseColour(out), total: total,
 		began: time.Now(), status: status,
 	}
 	if p.terminal || status != nil {
@@ -90,7 +91,7 @@ func (p *progress) end(name, outcome string, r *harness.Result, brief bool) {
 	}
 	p.clear()
 	if p.colour {
-		outcome = coloured(r.Outcome, outcome)
+		outcome = terminal.Coloured(r.Outcome, outcome)
 	}
 	fmt.Fprintf(p.out, "%s %s %s in %.1fs%s\n", p.count(), format.Text(name), outcome, r.Wall.Seconds(), format.Text(cause))
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/cli/internal/terminal"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -62,5 +63,5 @@ func comparison(r *harness.Result, oracle string) string {
 		}
 		return "fails a different check: " + strings.Join(failed, ", ")
 	}
-	return outcomeText(r.Outcome)
+	return terminal.OutcomeText(r.Outcome)
 }

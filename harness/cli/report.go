@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/stormwatch/stormwatch/harness/cli/internal/terminal"
 	"github.com/stormwatch/stormwatch/harness/report"
 	"github.com/stormwatch/stormwatch/internal/atomicfile"
 )
@@ -65,7 +66,7 @@ func (f *reportFlags) run(cmd *cobra.Command, names []string) (err error) {
 	switch f.out {
 	case "":
 	case "-":
-		s.page = unescaped(cmd.OutOrStdout())
+		s.page = terminal.Unescaped(cmd.OutOrStdout())
 	default:
 		page, err := files.open("--out", f.out)
 		if err != nil {

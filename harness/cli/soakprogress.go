@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/cli/internal/terminal"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/soak"
 )
@@ -53,7 +54,7 @@ func (s *soakProgress) done(l soak.Line) {
 	s.mu.Lock()
 	s.count(l)
 	s.mu.Unlock()
-	outcome := outcomeText(l.Outcome)
+	outcome := terminal.OutcomeText(l.Outcome)
 	var oracles []string
 	for _, f := range l.Failed {
 		if !slices.Contains(oracles, f.Oracle) { // it may have failed for several managers

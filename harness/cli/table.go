@@ -10,6 +10,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
+	"github.com/stormwatch/stormwatch/harness/cli/internal/terminal"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	runstate "github.com/stormwatch/stormwatch/harness/internal/model/run"
@@ -57,9 +58,9 @@ func (rw *row) verdict() string {
 	})
 	switch {
 	case len(failed) == 0:
-		return outcomeText(rw.first.Outcome)
+		return terminal.OutcomeText(rw.first.Outcome)
 	case rw.hasNewFailure:
-		return outcomeText(record.Failed) + ": " + strings.Join(failed, ", ")
+		return terminal.OutcomeText(record.Failed) + ": " + strings.Join(failed, ", ")
 	default:
 		return "known: " + strings.Join(rw.failed, ", ")
 	}
@@ -300,12 +301,4 @@ func (p printer) printSkipped(out io.Writer, results []*harness.Result) {
 			fmt.Fprintf(out, "%s not checked: %s\n", v.Oracle, v.Evidence)
 		}
 	}
-}
-
-// outcomeText is an outcome as it is printed, a failure in capital letters.
-func outcomeText(o record.Outcome) string {
-	if o == record.Failed {
-		return "FAILED"
-	}
-	return rank.OutcomeText(o)
 }

@@ -2,14 +2,12 @@ package cli
 
 import (
 	"encoding/json"
-	"os"
 	"strings"
 	"testing"
 
 	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/require"
 
-	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
@@ -91,16 +89,6 @@ func TestScheduleWithoutPossibleStepIsNotJudged(t *testing.T) {
 	require.Equal(t, exitNotJudged, got.code, got.stderr)
 	require.Contains(t, got.stdout,
 		`not judged: no step of the schedule was possible: HangDisk(alpha/m9): cluster alpha has no member "m9"`)
-}
-
-func TestOnlyTerminalsAreColoured(t *testing.T) {
-	read, write, err := os.Pipe()
-	require.NoError(t, err)
-	defer read.Close()
-	defer write.Close()
-	require.False(t, useColour(write))
-	require.Equal(t, "\x1b[31mFAILED\x1b[0m", coloured(record.Failed, "FAILED"))
-	require.Equal(t, "skipped", coloured(record.NotAsked, "skipped"))
 }
 
 // The help prints the backquoted word of a usage text as the flag's placeholder.
