@@ -8,7 +8,6 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/config"
-	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -30,13 +29,4 @@ func TestUntestedPartIsPrintedOnce(t *testing.T) {
 	var out strings.Builder
 	printUnchecked(&out, nil, []*harness.Result{run("/peers/1"), run("/peers/2")})
 	require.Equal(t, "not tested: /peers/1\n", out.String())
-}
-
-func TestEachKindOfWarningIsPrintedOnce(t *testing.T) {
-	var out strings.Builder
-	p := newProgress(&out, 2)
-	for _, warning := range []string{"long lease: /a", "long lease: /b", "untested lease: /c"} {
-		p.notify("a run", runner.Warns+warning)
-	}
-	require.Equal(t, "warning: long lease: /a\nwarning: untested lease: /c\n", out.String())
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/cli/internal/progress"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -82,7 +83,7 @@ type batch struct {
 
 	ctx      context.Context
 	jsonOut  *jsonOutput
-	progress *progress
+	progress *progress.Display
 	writeErr error // the first error from writing --json
 }
 
@@ -107,8 +108,8 @@ func (b *batch) execute(cmd *cobra.Command, each func(run, *harness.Result) (mor
 	for _, e := range b.engines {
 		total += b.numRuns(e)
 	}
-	b.progress = newProgress(cmd.ErrOrStderr(), cmp.Or(b.progressTotal, total))
-	defer b.progress.close()
+	b.progress = progress.New(cmd.ErrOrStderr(), cmp.Or(b.progressTotal, total))
+	defer b.progress.Close()
 	for _, e := range b.engines {
 		next := 0
 		add := func(one run, r *harness.Result) bool {
@@ -138,7 +139,7 @@ func (b *batch) execute(cmd *cobra.Command, each func(run, *harness.Result) (mor
 			add(one, r)
 		}
 	}
-	b.progress.close()
+	b.progress.Close()
 	printErr := print(out)
 	if b.ctx.Err() != nil && done < total {
 		err = incompleteError{fmt.Errorf("interrupted after %d of %d runs", done, total)}
@@ -186,8 +187,8 @@ func (b *batch) runOnEngine(e runner.Engine, each func(run, *harness.Result) (mo
 		}
 
 		name := b.run(e, part*perChild).name
-		defer b.progress.begin(name)()
-		results := worker.RunAll(ctx, specs, func(what string) { b.progress.notify(name, what) })
+		defer b.progress.Begin(name)()
+		results := worker.RunAll(ctx, specs, func(what string) { b.progress.Notify(name, what) })
 
 		if e.Kind != runner.Virtual && int64(part) > next.Load() {
 			b.announceFailure(name, results[0])
@@ -214,7 +215,7 @@ func (b *batch) announceFailure(name string, r *harness.Result) {
 
 	if len(r.Trials) == 0 {
 		v := r.Failed()[0]
-		b.progress.report(fmt.Sprintf("%s has failed: %s: %s", name, v.Oracle, rank.Headline(v.Evidence)))
+		b.progress.Report(fmt.Sprintf("%s has failed: %s: %s", name, v.Oracle, rank.Headline(v.Evidence)))
 	}
 }
 

@@ -159,8 +159,8 @@ func (b *benchmark) run(cmd *cobra.Command) error {
 		}
 		if s.Measured = append(s.Measured, bench.Of(r)); len(s.Measured) == s.runs {
 			finished++
-			since := time.Since(all.progress.began).Seconds()
-			all.progress.show(finished, fmt.Sprintf("%s: %d runs, %.0fs since the start", one.name, s.runs, since), true)
+			since := all.progress.Elapsed().Seconds()
+			all.progress.Show(finished, fmt.Sprintf("%s: %d runs, %.0fs since the start", one.name, s.runs, since), true)
 		}
 		return true
 	}, func(out io.Writer) error {

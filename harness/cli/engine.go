@@ -7,11 +7,11 @@ import (
 	"io"
 	"os/exec"
 	"path/filepath"
-	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/stormwatch/stormwatch/harness/cli/internal/progress"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/binaries"
 )
@@ -126,15 +126,14 @@ func prepareEngines(cmd *cobra.Command, engines []runner.Engine) error {
 }
 
 // buildEtcd builds a version of etcd, unless that was done before.
-func buildEtcd(ctx context.Context, version string, progress io.Writer) error {
+func buildEtcd(ctx context.Context, version string, stderr io.Writer) error {
 	store, err := binaries.UserStore()
 	if err != nil || store.Has(version) {
 		return err
 	}
-	fmt.Fprintf(progress, "building etcd %s; this happens once and takes about a minute\n", version)
-	began := time.Now()
-	p := newStatus(progress, 0, func(int) string { return fmt.Sprintf("packages compiled in %.0fs", time.Since(began).Seconds()) })
-	defer p.close()
-	_, err = store.Build(ctx, version, p.skip)
+	fmt.Fprintf(stderr, "building etcd %s; this happens once and takes about a minute\n", version)
+	p := progress.NewBuild(stderr)
+	defer p.Close()
+	_, err = store.Build(ctx, version, p.Skip)
 	return err
 }

@@ -158,7 +158,7 @@ func (ef *explainFlags) run(cmd *cobra.Command, c Catalogue, names []string) err
 		if b.interrupted(r) {
 			return false // an interrupted run explains nothing
 		}
-		b.progress.end(one.name, terminal.OutcomeText(r.Outcome), r, true)
+		b.progress.End(one.name, terminal.OutcomeText(r.Outcome), r, true)
 		results[one.row] = append(results[one.row], r)
 		finished++
 		if r.Outcome == record.NotJudged && missing == nil {

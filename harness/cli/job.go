@@ -76,10 +76,10 @@ func (j *job) run(cmd *cobra.Command) (err error) {
 	}
 	return b.execute(cmd, func(one run, r *harness.Result) bool {
 		r.Known = j.known.has(r)
-		b.progress.end(one.name, terminal.OutcomeText(r.Outcome), r, j.isSearch() && r.Outcome == record.Passed)
+		b.progress.End(one.name, terminal.OutcomeText(r.Outcome), r, j.isSearch() && r.Outcome == record.Passed)
 		if !j.isSearch() && r.Record != nil {
 			for _, step := range schedule.LeftOut(r.Record) {
-				b.progress.report("warning: a step was left out: " + step)
+				b.progress.Report("warning: a step was left out: " + step)
 			}
 		}
 		if hasOutcome(r) {

@@ -128,7 +128,7 @@ func (m *matrix) run(cmd *cobra.Command, file string) error {
 	return b.execute(cmd, func(at run, r *harness.Result) bool {
 		row, column := at.row/len(m.managers), at.row%len(m.managers)
 		one := &matrixCell{Result: r, killedBy: catchingCheck(r, m.managers[column])}
-		b.progress.end(at.name, one.String(), r, true)
+		b.progress.End(at.name, one.String(), r, true)
 		if !r.Usage {
 			b.write(one)
 		}

@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"time"
 
 	"github.com/spf13/pflag"
 
+	"github.com/stormwatch/stormwatch/harness/cli/internal/progress"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
 	"github.com/stormwatch/stormwatch/harness/replay"
 )
@@ -23,33 +23,32 @@ func (p *plainFlag) add(f *pflag.FlagSet) {
 
 // worker returns a command's worker. It uses a replay build if possible, unless --plain is set or no engine is virtual. It blocks during
 // the build; cancelling ctx stops the build.
-func (p *plainFlag) worker(ctx context.Context, c Catalogue, engines []runner.Engine, progress io.Writer) runner.Worker {
+func (p *plainFlag) worker(ctx context.Context, c Catalogue, engines []runner.Engine, stderr io.Writer) runner.Worker {
 	w := runner.Worker{Keys: c.keys}
 	if p.plain || !slices.ContainsFunc(engines, func(e runner.Engine) bool { return e.Kind == runner.Virtual }) {
 		return w
 	}
-	w.Binary = replayBinary(ctx, progress)
+	w.Binary = replayBinary(ctx, stderr)
 	return w
 }
 
 // replayBinary returns the path of a replay build of this program. It returns "" if this process already is one, or if the build fails. A
 // failure prints a warning, unless ctx has ended, which the command reports itself. The build takes seconds, or minutes the first time,
 // when the Go runtime and everything above it is compiled.
-func replayBinary(ctx context.Context, progress io.Writer) string {
+func replayBinary(ctx context.Context, stderr io.Writer) string {
 	if replay.Built() || ctx.Err() != nil {
 		return ""
 	}
-	fmt.Fprintln(progress, "recompiling this program so that a seed replays exactly, from this folder's Go module: minutes the first "+
+	fmt.Fprintln(stderr, "recompiling this program so that a seed replays exactly, from this folder's Go module: minutes the first "+
 		"time, then seconds; --plain skips this")
-	began := time.Now()
-	p := newStatus(progress, 0, func(int) string { return fmt.Sprintf("packages compiled in %.0fs", time.Since(began).Seconds()) })
-	path, err := runner.BuildReplay(ctx, p.skip)
-	p.close()
+	p := progress.NewBuild(stderr)
+	path, err := runner.BuildReplay(ctx, p.Skip)
+	p.Close()
 	switch {
 	case ctx.Err() != nil:
 		return ""
 	case err != nil:
-		fmt.Fprintf(progress, "warning: no replay build, so a seed may not replay exactly: %v\n", err)
+		fmt.Fprintf(stderr, "warning: no replay build, so a seed may not replay exactly: %v\n", err)
 		return ""
 	}
 	return path

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/cli/internal/progress"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
 	"github.com/stormwatch/stormwatch/harness/schedule"
 	"github.com/stormwatch/stormwatch/harness/schedule/shrink"
@@ -105,8 +106,8 @@ func (f *shrinkFlags) shrink(cmd *cobra.Command, c Catalogue, j *job, source sch
 		return err
 	}
 
-	p := newProgress(cmd.ErrOrStderr(), f.tries)
-	defer p.close()
+	p := progress.New(cmd.ErrOrStderr(), f.tries)
+	defer p.Close()
 	try := func(ctx context.Context, s schedule.Schedule) (*harness.Result, error) {
 		o := spec
 		o.Scenario = scheduleRef(s)
@@ -119,7 +120,7 @@ func (f *shrinkFlags) shrink(cmd *cobra.Command, c Catalogue, j *job, source sch
 			if now.Cause {
 				text += ", looking for the cause"
 			}
-			p.show(now.Tries, text, now.Smaller)
+			p.Show(now.Tries, text, now.Smaller)
 		},
 	}
 	exact := e.Kind == runner.Virtual && j.worker.Replays()
@@ -127,7 +128,7 @@ func (f *shrinkFlags) shrink(cmd *cobra.Command, c Catalogue, j *job, source sch
 		shrinker.Confirm = 1 // two runs of a schedule may differ
 	}
 	found, err := shrinker.Shrink(cmd.Context(), s, f.oracle)
-	p.close()
+	p.Close()
 	var passes *shrink.DoesNotFailError
 	switch {
 	case errors.As(err, &passes):

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/cli/internal/progress"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/known"
 	"github.com/stormwatch/stormwatch/harness/internal/model/kinds"
@@ -41,7 +42,7 @@ type soakCommand struct {
 	worker   runner.Worker
 	engine   runner.Engine
 	unusable atomic.Pointer[harness.Result] // a run that ended in a usage error
-	progress *soakProgress
+	progress *progress.Soak
 	saver    *saver
 }
 
@@ -132,9 +133,9 @@ func (s *soakCommand) run(cmd *cobra.Command, c Catalogue) (err error) {
 	}
 	s.worker = s.plain.worker(cmd.Context(), c, s.engines, cmd.ErrOrStderr())
 	fmt.Fprintf(cmd.ErrOrStderr(), "the results are in %s\n", s.out)
-	s.progress = newSoakProgress(cmd.ErrOrStderr(), s.params)
+	s.progress = progress.NewSoak(cmd.ErrOrStderr(), s.params)
 	runErr := wrapSoakError(soak.Run(cmd.Context(), config))
-	s.progress.close()
+	s.progress.Close()
 	if _, err := soak.ReadParams(s.out); err != nil && runErr != nil {
 		return runErr // the soak never started
 	}
@@ -218,9 +219,9 @@ func (s *soakCommand) config() soak.Config {
 	c := soak.Config{
 		Params: s.params, Dir: s.out, Resume: s.resume, Workers: cmp.Or(s.workers, s.engine.Parallelism()),
 		Draw: func(seed uint64) schedule.Schedule { return draw.Schedule(seed, s.space()) }, Run: s.runAndSave,
-		Begun: func(l soak.Line) { s.progress.resumed(l) }, Done: func(l soak.Line) { s.progress.done(l) },
+		Begun: func(l soak.Line) { s.progress.Resumed(l) }, Done: func(l soak.Line) { s.progress.Done(l) },
 		Torn: func(file string) {
-			s.progress.report(file +
+			s.progress.Report(file +
 				": the last line was incomplete because the soak was killed while writing it; dropping the line and repeating its run")
 		},
 	}

@@ -35,7 +35,7 @@ func (s *soakCommand) explain(ctx context.Context, seed uint64, drawn schedule.S
 	if f.Diagnosis != "" {
 		name += " (" + f.Diagnosis + ")"
 	}
-	defer s.progress.beginExplain(ctx, seed, name)()
+	defer s.progress.BeginExplain(ctx, seed, name)()
 	workload := s.spec(seed, drawn).Workload // shrinking drops the schedule's workload
 	shrinker := shrink.Shrinker{
 		AtOnce: 1, // the other workers are still running
@@ -66,7 +66,7 @@ func (s *soakCommand) explain(ctx context.Context, seed uint64, drawn schedule.S
 	file, err := found.Write(filepath.Join(s.out, failuresDir))
 	if err != nil {
 		// The cause is in the results all the same.
-		s.progress.report(fmt.Sprintf("seed %d: write the shrunk schedule: %v", seed, err))
+		s.progress.Report(fmt.Sprintf("seed %d: write the shrunk schedule: %v", seed, err))
 		return e
 	}
 	e.File = path.Join(failuresDir, filepath.Base(file))

@@ -1,4 +1,4 @@
-package cli
+package progress
 
 import (
 	"context"
@@ -16,9 +16,9 @@ import (
 	"github.com/stormwatch/stormwatch/harness/soak"
 )
 
-// soakProgress shows a soak's finished runs, speed, failures and remaining time.
-type soakProgress struct {
-	*progress
+// Soak shows a soak's finished runs, speed, failures and remaining time.
+type Soak struct {
+	*Display
 	duration time.Duration // zero: the soak ends with its last seed
 	total    int           // zero: it ends when its time is up
 
@@ -28,20 +28,20 @@ type soakProgress struct {
 	failed, unjudged int
 }
 
-// newSoakProgress starts the display. The caller must close it.
-func newSoakProgress(out io.Writer, p soak.Params) *soakProgress {
-	s := &soakProgress{duration: time.Duration(p.For), total: p.Seeds()}
+// NewSoak starts the display. The caller must close it.
+func NewSoak(out io.Writer, p soak.Params) *Soak {
+	s := &Soak{duration: time.Duration(p.For), total: p.Seeds()}
 	total := s.total
 	if s.duration > 0 {
 		total = 0
 	}
-	s.progress = newStatus(out, total, s.status)
+	s.Display = newStatus(out, total, s.status)
 	return s
 }
 
-// resumed counts a run from before the resume.
-func (s *soakProgress) resumed(l soak.Line) {
-	s.skip()
+// Resumed counts a run from before the resume.
+func (s *Soak) Resumed(l soak.Line) {
+	s.Skip()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.priorRuns++
@@ -49,8 +49,8 @@ func (s *soakProgress) resumed(l soak.Line) {
 	s.count(l)
 }
 
-// done counts a run, and prints a line if it did not pass.
-func (s *soakProgress) done(l soak.Line) {
+// Done counts a run, and prints a line if it did not pass.
+func (s *Soak) Done(l soak.Line) {
 	s.mu.Lock()
 	s.count(l)
 	s.mu.Unlock()
@@ -66,11 +66,11 @@ func (s *soakProgress) done(l soak.Line) {
 	}
 	took := time.Duration(l.Wall * float64(time.Millisecond))
 	passed := l.Outcome == record.Passed || l.Outcome == record.NotAsked
-	s.end(fmt.Sprintf("seed %d", l.Seed), outcome, &harness.Result{Outcome: l.Outcome, Cause: l.Cause, Wall: took}, passed)
+	s.End(fmt.Sprintf("seed %d", l.Seed), outcome, &harness.Result{Outcome: l.Outcome, Cause: l.Cause, Wall: took}, passed)
 }
 
 // count counts the outcome of a run. The caller holds s.mu.
-func (s *soakProgress) count(l soak.Line) {
+func (s *Soak) count(l soak.Line) {
 	switch l.Outcome {
 	case record.Failed:
 		s.failed++
@@ -79,23 +79,23 @@ func (s *soakProgress) count(l soak.Line) {
 	}
 }
 
-// beginExplain shows a search for a failure's cause until end is called. end prints a message if time ran out.
-func (s *soakProgress) beginExplain(ctx context.Context, seed uint64, failure string) (end func()) {
+// BeginExplain shows a search for a failure's cause until end is called. end prints a message if time ran out.
+func (s *Soak) BeginExplain(ctx context.Context, seed uint64, failure string) (end func()) {
 	failed := fmt.Sprintf("seed %d failed %s: ", seed, failure)
 	if ctx.Err() == nil {
-		s.report(failed + "looking for the cause")
+		s.Report(failed + "looking for the cause")
 	}
-	hide := s.begin(fmt.Sprintf("explaining %d", seed))
+	hide := s.Begin(fmt.Sprintf("explaining %d", seed))
 	return func() {
 		hide()
 		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-			s.report(failed + "time ran out before the cause was found; continue with --resume and a longer --for")
+			s.Report(failed + "time ran out before the cause was found; continue with --resume and a longer --for")
 		}
 	}
 }
 
 // status returns the status line. done includes the runs from before the resume.
-func (s *soakProgress) status(done int) string {
+func (s *Soak) status(done int) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	took := time.Since(s.began)
@@ -114,7 +114,7 @@ func (s *soakProgress) status(done int) string {
 }
 
 // remaining returns the soak's remaining time. The caller holds s.mu.
-func (s *soakProgress) remaining(done int, rate float64, took time.Duration) (left time.Duration, known bool) {
+func (s *Soak) remaining(done int, rate float64, took time.Duration) (left time.Duration, known bool) {
 	if s.duration > 0 {
 		left, known = max(s.duration-s.priorElapsed-took, 0), true
 	}

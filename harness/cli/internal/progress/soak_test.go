@@ -1,8 +1,7 @@
-package cli
+package progress
 
 import (
 	"bytes"
-	"context"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -10,7 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness/record"
-	"github.com/stormwatch/stormwatch/harness/schedule"
 	"github.com/stormwatch/stormwatch/harness/soak"
 )
 
@@ -21,11 +19,11 @@ func TestSoakProgressShowsRateAndTimeLeft(t *testing.T) {
 	}{
 		"to the last seed": {soak.Params{First: 1, Last: 100}, "[40/100] 1m30s, 1.0 per second, 1 failed, 1 not judged, 1m0s left\n"},
 		"for a time": {
-			soak.Params{First: 1, Last: maxSeeds, For: soak.Length(2 * time.Minute)},
+			soak.Params{First: 1, Last: 1 << 30, For: soak.Length(2 * time.Minute)},
 			"[40] 1m30s, 1.0 per second, 1 failed, 1 not judged, 30s left\n",
 		},
 		"after that time": {
-			soak.Params{First: 1, Last: maxSeeds, For: soak.Length(80 * time.Second)},
+			soak.Params{First: 1, Last: 1 << 30, For: soak.Length(80 * time.Second)},
 			"[40] 1m30s, 1.0 per second, 1 failed, 1 not judged, finishing the last runs\n",
 		},
 		"what is first": {
@@ -36,21 +34,21 @@ func TestSoakProgressShowsRateAndTimeLeft(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var out bytes.Buffer
-				p := newSoakProgress(&out, c.params)
-				defer p.close()
+				p := NewSoak(&out, c.params)
+				defer p.Close()
 				for range 10 { // in an earlier start, within a minute
-					p.resumed(soak.Line{Outcome: record.Passed, Elapsed: 60_000})
+					p.Resumed(soak.Line{Outcome: record.Passed, Elapsed: 60_000})
 				}
 				for range 28 {
-					p.done(soak.Line{Outcome: record.Passed})
+					p.Done(soak.Line{Outcome: record.Passed})
 				}
 				require.Empty(t, out.String(), "passing runs appear only in the status")
-				p.done(soak.Line{
+				p.Done(soak.Line{
 					Seed: 7, Outcome: record.Failed,
 					Failed: []soak.Failure{{Oracle: "freshness"}, {Oracle: "freshness"}, {Oracle: "leaks"}}, Wall: 1500,
 				})
 				require.Regexp(t, `(?m)^\[39(/\d+)?\] seed 7 FAILED freshness, leaks in 1\.5s$`, out.String())
-				p.done(soak.Line{Seed: 8, Outcome: record.NotJudged, Cause: "it died\nmore"})
+				p.Done(soak.Line{Seed: 8, Outcome: record.NotJudged, Cause: "it died\nmore"})
 				require.Regexp(t, `(?m)^\[40(/\d+)?\] seed 8 not judged in 0\.0s: it died$`, out.String())
 				out.Reset()
 				time.Sleep(statusInterval)
@@ -59,16 +57,4 @@ func TestSoakProgressShowsRateAndTimeLeft(t *testing.T) {
 			})
 		})
 	}
-}
-
-func TestSoakReportsExplainTimeout(t *testing.T) {
-	var out bytes.Buffer
-	p := newSoakProgress(&out, soak.Params{First: 1, Last: 1})
-	defer p.close()
-	over, cancel := context.WithDeadline(t.Context(), time.Now())
-	defer cancel()
-	(&soakCommand{progress: p, engine: virtualEngine}).explain(over, 7, schedule.Schedule{},
-		soak.Failure{Oracle: "freshness"})
-	require.Equal(t, "seed 7 failed freshness: time ran out before the cause was found; continue with --resume and a longer --for\n",
-		out.String())
 }

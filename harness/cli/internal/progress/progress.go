@@ -1,4 +1,5 @@
-package cli
+// Package progress shows how far a command has got while it runs.
+package progress
 
 import (
 	"fmt"
@@ -17,9 +18,9 @@ import (
 	"github.com/stormwatch/stormwatch/internal/format"
 )
 
-// progress shows which runs are under way. On a terminal it overwrites one line each second and prints a line for each run that is done;
+// Display shows which runs are under way. On a terminal it overwrites one line each second and prints a line for each run that is done;
 // elsewhere it only prints the lines. With a status, see newStatus, only what did not pass gets a line.
-type progress struct {
+type Display struct {
 	out      io.Writer
 	terminal bool
 	colour   bool
@@ -37,18 +38,28 @@ type progress struct {
 	warned []string // the kinds of warnings that were printed
 }
 
-// newProgress starts a progress display for total runs. The caller must close it.
-func newProgress(out io.Writer, total int) *progress { return newStatus(out, total, nil) }
+// New starts a progress display for total runs. The caller must close it.
+func New(out io.Writer, total int) *Display { return newStatus(out, total, nil) }
+
+// NewBuild starts a progress display for a build, which calls Skip for each package that it compiles. The caller must close it.
+func NewBuild(out io.Writer) *Display {
+	began := time.Now()
+	return newStatus(out, 0, func(int) string { return fmt.Sprintf("packages compiled in %.0fs", time.Since(began).Seconds()) })
+}
 
 // statusInterval is how often a status is printed if the output is not a terminal.
 const statusInterval = 30 * time.Second
 
 // newStatus starts a progress display for many runs. It shows what status returns for the number of runs done.
-func newStatus(out io.Writer, total int, status func(done int) string) *progress {
+func newStatus(out io.Writer, total int, status func(done int) string) *Display {
 	out = terminal.Unescaped(out) // the display has colours, and moves the cursor
-	p := &progress{
-		out: out, terminal: terminal.IsTerminal(out) && os.Getenv("TERM") != "dumb", colour: terminal.UseColour(out), total: total,
-		began: time.Now(), status: status,
+	p := &Display{
+		out:      out,
+		terminal: terminal.IsTerminal(out) && os.Getenv("TERM") != "dumb",
+		colour:   terminal.UseColour(out),
+		total:    total,
+		began:    time.Now(),
+		status:   status,
 	}
 	if p.terminal || status != nil {
 		p.stop, p.stopped = make(chan struct{}), make(chan struct{})
@@ -61,8 +72,11 @@ func newStatus(out io.Writer, total int, status func(done int) string) *progress
 	return p
 }
 
-// begin shows that a run is under way. It is shown until the caller calls the returned function. Several runs may be under way.
-func (p *progress) begin(name string) (end func()) {
+// Elapsed returns the time since the display started.
+func (p *Display) Elapsed() time.Duration { return time.Since(p.began) }
+
+// Begin shows that a run is under way. It is shown until the caller calls the returned function. Several runs may be under way.
+func (p *Display) Begin(name string) (end func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.active = append(p.active, name)
@@ -76,9 +90,9 @@ func (p *progress) begin(name string) (end func()) {
 	}
 }
 
-// end counts a run that is done, and prints a line with its name and outcome. A terminal gets no line if brief is set, since
+// End counts a run that is done, and prints a line with its name and outcome. A terminal gets no line if brief is set, since
 // the overwritten line has the count.
-func (p *progress) end(name, outcome string, r *harness.Result, brief bool) {
+func (p *Display) End(name, outcome string, r *harness.Result, brief bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.done++
@@ -97,15 +111,15 @@ func (p *progress) end(name, outcome string, r *harness.Result, brief bool) {
 }
 
 // count formats the number of finished runs and the total.
-func (p *progress) count() string {
+func (p *Display) count() string {
 	if p.total == 0 {
 		return fmt.Sprintf("[%d]", p.done)
 	}
 	return fmt.Sprintf("[%d/%d]", p.done, p.total)
 }
 
-// show sets how many runs are done and what is under way. Without a terminal it prints that as a line, if line is set.
-func (p *progress) show(done int, now string, line bool) {
+// Show sets how many runs are done and what is under way. Without a terminal it prints that as a line, if line is set.
+func (p *Display) Show(done int, now string, line bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.done, p.active = done, []string{now}
@@ -116,26 +130,26 @@ func (p *progress) show(done int, now string, line bool) {
 	}
 }
 
-// skip counts a run that was done before.
-func (p *progress) skip() {
+// Skip counts a run that was done before.
+func (p *Display) Skip() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.done++
 }
 
-// report prints a line.
-func (p *progress) report(text string) {
+// Report prints a line.
+func (p *Display) Report(text string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.clear()
 	fmt.Fprintln(p.out, format.Text(text))
 }
 
-// notify prints news of a run. Every run of a program has the same warnings, so it prints only the first of each kind.
-func (p *progress) notify(name, what string) {
+// Notify prints news of a run. Every run of a program has the same warnings, so it prints only the first of each kind.
+func (p *Display) Notify(name, what string) {
 	warning, isWarning := strings.CutPrefix(what, runner.Warns)
 	if !isWarning {
-		p.report(name + " " + what)
+		p.Report(name + " " + what)
 		return
 	}
 	kind, _, _ := strings.Cut(warning, ":")
@@ -146,12 +160,12 @@ func (p *progress) notify(name, what string) {
 	}
 	p.mu.Unlock()
 	if first {
-		p.report("warning: " + warning)
+		p.Report("warning: " + warning)
 	}
 }
 
 // tick overwrites the line, or prints the status, at short intervals until p.stop is closed.
-func (p *progress) tick(every time.Duration) {
+func (p *Display) tick(every time.Duration) {
 	defer close(p.stopped)
 	ticker := time.NewTicker(every)
 	defer ticker.Stop()
@@ -173,7 +187,7 @@ func (p *progress) tick(every time.Duration) {
 const maxLineWidth = 79
 
 // line returns the progress line. The caller holds p.mu.
-func (p *progress) line() string {
+func (p *Display) line() string {
 	text := fmt.Sprintf("%s %.0fs ", p.count(), time.Since(p.began).Seconds())
 	if p.status != nil {
 		text = p.count() + " " + p.status(p.done)
@@ -185,7 +199,7 @@ func (p *progress) line() string {
 }
 
 // rewrite overwrites the line. The caller holds p.mu.
-func (p *progress) rewrite() {
+func (p *Display) rewrite() {
 	if !p.terminal {
 		return
 	}
@@ -197,14 +211,14 @@ func (p *progress) rewrite() {
 }
 
 // clear removes the line. The caller holds p.mu.
-func (p *progress) clear() {
+func (p *Display) clear() {
 	if p.terminal {
 		fmt.Fprint(p.out, "\r\x1b[K")
 	}
 }
 
-// close ends the display and blocks until its goroutine has ended. It may be called twice.
-func (p *progress) close() {
+// Close ends the display and blocks until its goroutine has ended. It may be called twice.
+func (p *Display) Close() {
 	if p.stop == nil {
 		return
 	}
