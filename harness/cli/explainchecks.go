@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/stormwatch/stormwatch/harness/cli/internal/help"
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/internal/model/kinds"
 	runstate "github.com/stormwatch/stormwatch/harness/internal/model/run"
@@ -71,7 +72,7 @@ var checkTexts = map[string]string{
 func checkTopic(name string) topic {
 	summary, _, _ := strings.Cut(checkTexts[name], ". ")
 	return topic{name, "check", strings.TrimSuffix(summary, "."), func(out io.Writer) {
-		fmt.Fprintf(out, "# %s: a check\n\n%s\n\n%s\n\n", name, wrapped(checkTexts[name]), wrapped("If a check fails, `--verbose` "+
+		fmt.Fprintf(out, "# %s: a check\n\n%s\n\n%s\n\n", name, help.Wrap(checkTexts[name]), help.Wrap("If a check fails, `--verbose` "+
 			"prints the evidence, and `--report FILE` draws the timeline. The exact rules are in docs/verdicts.md."))
 	}}
 }
@@ -92,11 +93,6 @@ func faultTopic(d fault.Description) topic {
 		use = "Its cluster needs authentication. " + use
 	}
 	return topic{d.Name, "fault", d.About, func(out io.Writer) {
-		fmt.Fprintf(out, "# %s: a fault\n\n%s\n\n    %s\n\n%s\n\n", d.Name, wrapped("Effect: "+d.About+"."), d.Usage, wrapped(use))
+		fmt.Fprintf(out, "# %s: a fault\n\n%s\n\n    %s\n\n%s\n\n", d.Name, help.Wrap("Effect: "+d.About+"."), d.Usage, help.Wrap(use))
 	}}
-}
-
-// wrapped returns a paragraph in lines of the usual width.
-func wrapped(text string) string {
-	return strings.Join(fill(strings.Fields(text), "", "", defaultWidth), "\n")
 }

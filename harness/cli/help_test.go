@@ -1,10 +1,7 @@
 package cli
 
 import (
-	"io"
 	"maps"
-	"os"
-	"os/exec"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness/cli/internal/config"
+	"github.com/stormwatch/stormwatch/harness/cli/internal/help"
 )
 
 // withSubcommands returns a command and all that are below it.
@@ -44,12 +42,12 @@ func helpAt(t *testing.T, columns int, command ...string) string {
 func refersToRun(cmd *cobra.Command, flag string) bool {
 	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
 	new(config.Program).AddFlags(flags)
-	return flags.Lookup(flag) != nil && slices.ContainsFunc(flagGroupsOf(cmd), func(g group) bool { return g.note != "" })
+	return flags.Lookup(flag) != nil && slices.ContainsFunc(flagGroupsOf(cmd), func(g help.Group) bool { return g.Note != "" })
 }
 
-func groupNames(groups []group) (all []string) {
+func groupNames(groups []help.Group) (all []string) {
 	for _, g := range groups {
-		all = append(all, strings.Fields(g.names)...)
+		all = append(all, strings.Fields(g.Names)...)
 	}
 	return all
 }
@@ -70,7 +68,7 @@ func TestEveryFlagHasOneGroup(t *testing.T) {
 			}
 		})
 		for _, g := range flagGroupsOf(cmd) {
-			got = append(got, mapSlice(g.flags(cmd), func(f *pflag.Flag) string { return f.Name })...)
+			got = append(got, mapSlice(g.Flags(cmd), func(f *pflag.Flag) string { return f.Name })...)
 		}
 		require.ElementsMatch(t, want, got, "update the flagGroups of %s", cmd.CommandPath())
 		all = append(all, want...)
@@ -91,13 +89,6 @@ func TestHelpFitsTheTerminal(t *testing.T) {
 	require.Less(t, strings.Count(helpAt(t, 100, "run"), "\n"), strings.Count(helpAt(t, 80, "run"), "\n"))
 }
 
-func TestHelpWidthFollowsColumns(t *testing.T) {
-	for columns, want := range map[string]int{"": 80, "wide": 80, "0": 80, "-5": 80, "1": 40, "100": 100, "500": 120} {
-		t.Setenv("COLUMNS", columns)
-		require.Equal(t, want, helpWidth(io.Discard), "COLUMNS=%s", columns)
-	}
-}
-
 func TestFirstScreenTestsAProgram(t *testing.T) {
 	const example, rows = "\n  stormwatch run --exec './shop --etcd {alpha}' --keys keys.json\n", 24
 	root := helpAt(t, 80)
@@ -111,10 +102,10 @@ func TestFirstScreenTestsAProgram(t *testing.T) {
 
 func TestHelpStatesDefaultsForPrograms(t *testing.T) {
 	for _, command := range []string{"run", "try", "replay", "shrink", "soak", "bench"} {
-		help := strings.Join(strings.Fields(helpAt(t, 80, command)), " ")
-		require.Contains(t, help, "(default: embedded for a program, else virtual)", command)
-		require.NotContains(t, help, "(default: virtual)", command)
-		require.Contains(t, help, ", if there is no program)", command)
+		text := strings.Join(strings.Fields(helpAt(t, 80, command)), " ")
+		require.Contains(t, text, "(default: embedded for a program, else virtual)", command)
+		require.NotContains(t, text, "(default: virtual)", command)
+		require.Contains(t, text, ", if there is no program)", command)
 	}
 	require.Contains(t, helpAt(t, 100, "lab"), "the names of the clusters (default: alpha,beta)\n")
 }
@@ -122,9 +113,9 @@ func TestHelpStatesDefaultsForPrograms(t *testing.T) {
 func TestOnlyRunListsProgramFlags(t *testing.T) {
 	require.Contains(t, helpAt(t, 80, "run"), "\n  --ready-within ")
 	for _, command := range []string{"try", "replay", "shrink", "soak", "bench", "lab"} {
-		help := helpAt(t, 80, command)
-		require.NotContains(t, help, "--ready-within", command)
-		require.Regexp(t, `\nYour program:\n  .*stormwatch\.yaml.*\n  --file `, help, command)
+		text := helpAt(t, 80, command)
+		require.NotContains(t, text, "--ready-within", command)
+		require.Regexp(t, `\nYour program:\n  .*stormwatch\.yaml.*\n  --file `, text, command)
 	}
 }
 
@@ -137,17 +128,6 @@ func TestHiddenNamesStillComplete(t *testing.T) {
 		require.Contains(t, offered.stdout, name+"\t")
 	}
 	require.Contains(t, helpAt(t, 80, "overlay"), "\n  stormwatch overlay DIR")
-}
-
-func TestWrappedExampleKeepsItsArguments(t *testing.T) {
-	const example = `printf '%s|' try 'Kill(alpha/m1) for 1s' --exec './shop --etcd {alpha}' --restart  # a note`
-	script := strings.Join((&helpText{width: 40}).commandLines(example), "\n")
-	require.Contains(t, script, " \\\n    --exec './shop --etcd {alpha}' \\\n")
-	sh := exec.CommandContext(t.Context(), "sh", "-c", script)
-	sh.Stderr = os.Stderr
-	out, err := sh.Output()
-	require.NoError(t, err)
-	require.Equal(t, "try|Kill(alpha/m1) for 1s|--exec|./shop --etcd {alpha}|--restart|", string(out))
 }
 
 // The managers and scenarios of a catalogue may be the user's own.

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/cli/internal/help"
 )
 
 var update = flag.Bool("update", false, "write docs/commands.md, as make docs does")
@@ -25,11 +26,11 @@ const commandsIntroduction = "# Commands and flags\n\n" +
 func TestGeneratedCommandsPageMatchesHelp(t *testing.T) {
 	const file = "../../docs/commands.md"
 	root := Catalogue{Candidates: []harness.Candidate{{Name: "reference"}}}.command("stormwatch")
-	page := commandsPage{described: map[helpRow]firstUse{}}
+	page := commandsPage{described: map[help.Row]firstUse{}}
 	page.WriteString(commandsIntroduction)
 	for _, g := range commandGroups {
-		fmt.Fprintf(&page, "\n## %s\n", g.title)
-		for _, cmd := range g.commands(root) {
+		fmt.Fprintf(&page, "\n## %s\n", g.Title)
+		for _, cmd := range g.Commands(root) {
 			page.addCommand(cmd)
 		}
 	}
@@ -41,14 +42,14 @@ func TestGeneratedCommandsPageMatchesHelp(t *testing.T) {
 	require.Equal(t, page.String(), string(saved), "run make docs to regenerate it")
 	for _, cmd := range withSubcommands(root)[1:] {
 		require.Contains(t, page.String(), "`"+strings.TrimPrefix(cmd.CommandPath(), "stormwatch "))
-		cmd.Flags().VisitAll(func(f *pflag.Flag) { require.Contains(t, page.String(), "`"+flagRow(f).name+"`") })
+		cmd.Flags().VisitAll(func(f *pflag.Flag) { require.Contains(t, page.String(), "`"+help.FlagRow(f).Name+"`") })
 	}
 }
 
 // commandsPage builds docs/commands.md.
 type commandsPage struct {
 	strings.Builder
-	described map[helpRow]firstUse // by the description without its default
+	described map[help.Row]firstUse // by the description without its default
 }
 
 // firstUse is the command at which the page describes a flag, and the full description there.
@@ -72,24 +73,24 @@ func (p *commandsPage) addCommand(cmd *cobra.Command) {
 		share("run", "those that describe a program")
 	}
 	for _, g := range flagGroupsOf(cmd) {
-		for i, f := range g.flags(cmd) {
-			row := flagRow(f)
-			meaning, _, _ := strings.Cut(row.text, " (default")
-			if first, ok := p.described[helpRow{row.name, meaning}]; ok {
+		for i, f := range g.Flags(cmd) {
+			row := help.FlagRow(f)
+			meaning, _, _ := strings.Cut(row.Text, " (default")
+			if first, ok := p.described[help.Row{Name: row.Name, Text: meaning}]; ok {
 				name := "`--" + f.Name + "`"
-				if row.text != first.text {
-					name += row.text[len(meaning):]
+				if row.Text != first.text {
+					name += row.Text[len(meaning):]
 				}
 				share(first.command, name)
 				continue
 			}
-			p.described[helpRow{row.name, meaning}] = firstUse{cmd.Name(), row.text}
+			p.described[help.Row{Name: row.Name, Text: meaning}] = firstUse{cmd.Name(), row.Text}
 			if i == 0 && cmd.Name() == "run" { // the only long table
-				rows = append(rows, "| **"+g.title+"** | |")
-			} else if g.title == hiddenTitle {
-				row.text = "*hidden*: " + row.text
+				rows = append(rows, "| **"+g.Title+"** | |")
+			} else if g.Title == help.HiddenTitle {
+				row.Text = "*hidden*: " + row.Text
 			}
-			rows = append(rows, fmt.Sprintf("| `%s` | %s |", row.name, strings.ReplaceAll(row.text, "$", `\$`)))
+			rows = append(rows, fmt.Sprintf("| `%s` | %s |", row.Name, strings.ReplaceAll(row.Text, "$", `\$`)))
 		}
 	}
 	for _, command := range earlier {

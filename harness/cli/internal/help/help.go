@@ -1,4 +1,5 @@
-package cli
+// Package help lays out the help of a command for the width of the terminal. The caller supplies the groups of commands and flags.
+package help
 
 import (
 	"fmt"
@@ -33,8 +34,8 @@ func helpWidth(out io.Writer) int {
 	return min(max(width, minWidth), maxWidth)
 }
 
-// printHelp prints the help of a command. The first paragraph of its Long text comes first, and the others follow the flags.
-func printHelp(cmd *cobra.Command, _ []string) {
+// Print prints the help of a command. The first paragraph of its Long text comes first, and the others follow the flags.
+func Print(cmd *cobra.Command, commandGroups, flagGroups []Group) {
 	h := helpText{width: helpWidth(cmd.OutOrStdout())}
 	summary, details, _ := strings.Cut(cmd.Long, "\n\n")
 	if summary == "" {
@@ -47,12 +48,17 @@ func printHelp(cmd *cobra.Command, _ []string) {
 	h.section("Examples", "", h.commandLines(cmd.Example))
 	if cmd.HasParent() {
 		h.section("Commands", "", h.table(commandRows(cmd.Commands()), 0))
-		h.flags(cmd)
+		h.flags(cmd, flagGroups)
 	} else {
-		h.commands(cmd)
+		h.commands(cmd, commandGroups)
 	}
 	h.paragraphs(details)
 	fmt.Fprintln(cmd.OutOrStdout(), strings.Join(h.blocks, "\n\n"))
+}
+
+// Wrap breaks a paragraph into lines of the default width.
+func Wrap(text string) string {
+	return strings.Join(fill(strings.Fields(text), "", "", defaultWidth), "\n")
 }
 
 // helpText collects the blocks of a help, which empty lines separate.
@@ -61,17 +67,17 @@ type helpText struct {
 	blocks []string
 }
 
-// helpRow is a row of a table in the help.
-type helpRow struct{ name, text string }
+// Row is a row of a table in the help.
+type Row struct{ Name, Text string }
 
 // paragraphs adds text whose paragraphs are separated by empty lines. A paragraph may end in a table, with a tab in each row.
 func (h *helpText) paragraphs(text string) {
 	for paragraph := range strings.SplitSeq(text, "\n\n") {
 		var words []string
-		var rows []helpRow
+		var rows []Row
 		for line := range strings.Lines(paragraph) {
 			if name, text, ok := strings.Cut(line, "\t"); ok {
-				rows = append(rows, helpRow{name, text})
+				rows = append(rows, Row{name, text})
 			} else {
 				words = append(words, splitWords(line)...)
 			}
@@ -90,35 +96,45 @@ func (h *helpText) section(title, note string, lines []string) {
 	}
 }
 
-// commands adds the commands of the root.
-func (h *helpText) commands(root *cobra.Command) {
-	first := commandGroups[0]
-	h.section(first.title, "", h.table(commandRows(first.commands(root)), 0))
-	var more []helpRow
-	for _, g := range commandGroups[1:] {
-		if g.title != hiddenTitle {
-			more = append(more, helpRow{strings.Join(strings.Fields(g.names), ", "), g.title})
+// commands adds the commands of the root. Only those of the first group get a line each.
+func (h *helpText) commands(root *cobra.Command, groups []Group) {
+	first := groups[0]
+	h.section(first.Title, "", h.table(commandRows(first.Commands(root)), 0))
+	var more []Row
+	for _, g := range groups[1:] {
+		if g.Title != HiddenTitle {
+			more = append(more, Row{strings.Join(strings.Fields(g.Names), ", "), g.Title})
 		}
 	}
 	h.section("More commands", "", h.table(more, 0))
 }
 
-func commandRows(commands []*cobra.Command) []helpRow {
-	return mapSlice(commands, func(c *cobra.Command) helpRow { return helpRow{c.Name(), c.Short} })
+func commandRows(commands []*cobra.Command) (rows []Row) {
+	for _, c := range commands {
+		rows = append(rows, Row{c.Name(), c.Short})
+	}
+	return rows
 }
 
 // flags adds the groups of a command's flags, with all descriptions in one column.
-func (h *helpText) flags(cmd *cobra.Command) {
-	groups := slices.DeleteFunc(slices.Clone(flagGroupsOf(cmd)), func(g group) bool { return g.title == hiddenTitle })
-	rows := mapSlice(groups, func(g group) []helpRow { return mapSlice(g.flags(cmd), flagRow) })
+func (h *helpText) flags(cmd *cobra.Command, groups []Group) {
+	groups = slices.DeleteFunc(slices.Clone(groups), func(g Group) bool { return g.Title == HiddenTitle })
+
+	rows := make([][]Row, len(groups))
+	for i, g := range groups {
+		for _, f := range g.Flags(cmd) {
+			rows[i] = append(rows[i], FlagRow(f))
+		}
+	}
+
 	nameWidth := longestName(slices.Concat(rows...))
 	for i, g := range groups {
-		h.section(g.title, g.note, h.table(rows[i], nameWidth))
+		h.section(g.Title, g.Note, h.table(rows[i], nameWidth))
 	}
 }
 
-// flagRow describes a flag. A description that states the default is more exact than the flag's initial value.
-func flagRow(f *pflag.Flag) helpRow {
+// FlagRow describes a flag. A description that states the default is more exact than the flag's initial value.
+func FlagRow(f *pflag.Flag) Row {
 	placeholder, text := pflag.UnquoteUsage(f)
 	name := "--" + f.Name
 	if f.NoOptDefVal == "" {
@@ -127,26 +143,26 @@ func flagRow(f *pflag.Flag) helpRow {
 	if !strings.Contains(text, "(default") && !slices.Contains([]string{"", "false", "0", "0s", "[]"}, f.DefValue) {
 		text += " (default: " + strings.Trim(f.DefValue, "[]") + ")"
 	}
-	return helpRow{name, text}
+	return Row{name, text}
 }
 
-func longestName(rows []helpRow) (width int) {
+func longestName(rows []Row) (width int) {
 	for _, row := range rows {
-		width = max(width, len(row.name))
+		width = max(width, len(row.Name))
 	}
 	return width
 }
 
 // table lays out rows in two columns, the first at least nameWidth wide. If that leaves too little room, each text goes below its name.
-func (h *helpText) table(rows []helpRow, nameWidth int) (lines []string) {
+func (h *helpText) table(rows []Row, nameWidth int) (lines []string) {
 	const minTextWidth = 36
 	nameWidth = max(nameWidth, longestName(rows))
 	for _, row := range rows {
-		first := fmt.Sprintf("  %-*s  ", nameWidth, row.name)
+		first := fmt.Sprintf("  %-*s  ", nameWidth, row.Name)
 		if h.width-len(first) < minTextWidth {
-			lines, first = append(lines, "  "+row.name), "      "
+			lines, first = append(lines, "  "+row.Name), "      "
 		}
-		lines = append(lines, fill(splitWords(row.text), first, strings.Repeat(" ", len(first)), h.width)...)
+		lines = append(lines, fill(splitWords(row.Text), first, strings.Repeat(" ", len(first)), h.width)...)
 	}
 	return lines
 }
