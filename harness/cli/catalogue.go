@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/cli/internal/keys"
 	"github.com/stormwatch/stormwatch/harness/names"
 )
 
@@ -25,7 +26,7 @@ type Catalogue struct {
 	// ForProbes names the scenarios that join the default ones if a program has both --probe and --write.
 	ForProbes []string
 
-	keys *keyLoader
+	keys *keys.Loader
 }
 
 // check reports every mistake that makes the catalogue unusable.

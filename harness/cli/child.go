@@ -3,6 +3,7 @@ package cli
 import (
 	"io"
 
+	"github.com/stormwatch/stormwatch/harness/cli/internal/keys"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
 )
 
@@ -14,8 +15,8 @@ import (
 //		os.Exit(m.Run())
 //	}
 func Child(c Catalogue) {
-	runner.Child(func(keys io.Reader) (_ runner.Catalogue, err error) {
-		c.keys, err = receiveKeys(keys)
+	runner.Child(func(stdin io.Reader) (_ runner.Catalogue, err error) {
+		c.keys, err = keys.Receive(stdin)
 		return runner.Catalogue{Candidate: c.candidateFor, Scenario: c.scenario}, err
 	})
 }

@@ -38,6 +38,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/stormwatch/stormwatch/harness/cli/internal/keys"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/terminal"
 )
 
@@ -105,7 +106,7 @@ func (c Catalogue) command(program string) *cobra.Command {
 		SilenceErrors: true,
 		SilenceUsage:  true,
 	}
-	c.keys = &keyLoader{command: root}
+	c.keys = keys.NewLoader(root)
 	root.SetVersionTemplate("{{.Version}}")
 	root.AddCommand(newList(c), newRun(c), newTry(c), newReplay(c), newShrink(c), newSoak(c), newMerge(c), newReport(), newMatrix(c),
 		newExplain(c), newBench(c))

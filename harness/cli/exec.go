@@ -10,6 +10,8 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/config"
+	"github.com/stormwatch/stormwatch/harness/cli/internal/keys"
+	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
 	"github.com/stormwatch/stormwatch/harness/internal/client/kube"
 	"github.com/stormwatch/stormwatch/harness/schedule"
 )
@@ -28,7 +30,7 @@ func (c Catalogue) programCandidate(p *config.Program) (harness.Candidate, error
 }
 
 // programWorkloads returns the workloads that a program can run with. The first is the default, and uses its own keys if it has any.
-func programWorkloads(p *config.Program, all []*harness.Workload, loader *keyLoader) (workloads []*harness.Workload, err error) {
+func programWorkloads(p *config.Program, all []*harness.Workload, loader *keys.Loader) (workloads []*harness.Workload, err error) {
 	locks, err := parseOwns(p.Owns)
 	if err != nil {
 		return nil, err
@@ -46,7 +48,10 @@ func programWorkloads(p *config.Program, all []*harness.Workload, loader *keyLoa
 	} else if len(p.Write)+len(locks) > 0 || p.Keys != "" {
 		own, err := customWorkload(p.Write, locks)
 		if err == nil && p.Keys != "" {
-			own, err = loader.addTo(own, p)
+			own, err = loader.AddTo(own, p)
+		}
+		if errors.Is(err, runner.ErrInterrupted) {
+			return nil, incompleteError{err}
 		}
 		if err != nil {
 			return nil, err

@@ -18,6 +18,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/config"
+	"github.com/stormwatch/stormwatch/harness/cli/internal/keys"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
@@ -176,7 +177,7 @@ func TestLabUsageErrors(t *testing.T) {
 func TestLabViewDefaultsToTheProgramsWorkload(t *testing.T) {
 	builtIn, usual := &harness.Workload{Name: "built-in"}, &harness.Workload{Name: "usual"}
 	c := Catalogue{Candidates: []harness.Candidate{{Workloads: []*harness.Workload{builtIn, usual}}}, Workloads: []*harness.Workload{usual}}
-	c.keys = &keyLoader{}
+	c.keys = &keys.Loader{}
 	a := labFlags{port: 1, running: &config.Program{Exec: harness.Exec{View: "http://127.0.0.1:8080/view"}}}
 	o, err := a.options(c)
 	require.NoError(t, err)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/stormwatch/stormwatch/harness/cli/internal/keys"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
 	"github.com/stormwatch/stormwatch/harness/soak"
 )
@@ -114,7 +115,7 @@ func (s *soakCommand) inheritClient(cmd *cobra.Command, saved string) (err error
 		return fmt.Errorf("the soak in %s tests the Go manager %s: leave out the flags that describe a program", s.out, saved)
 	case original == nil:
 		return nil
-	case isPipe(original.Keys) && s.clientFlags.program.Keys == "":
+	case keys.IsPipe(original.Keys) && s.clientFlags.program.Keys == "":
 		return fmt.Errorf("--keys %s: the keys came from a pipe and were not saved; give --keys again", original.Keys)
 	}
 
@@ -124,7 +125,7 @@ func (s *soakCommand) inheritClient(cmd *cobra.Command, saved string) (err error
 	}
 
 	compared := program
-	if isPipe(original.Keys) { // they may come from anywhere now
+	if keys.IsPipe(original.Keys) { // they may come from anywhere now
 		compared.Keys = original.Keys
 	}
 	if text := (runner.Client{Program: &compared}).String(); text != s.client.String() {

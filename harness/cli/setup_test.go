@@ -16,6 +16,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/config"
+	"github.com/stormwatch/stormwatch/harness/cli/internal/keys"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
 	"github.com/stormwatch/stormwatch/harness/soak"
 	"github.com/stormwatch/stormwatch/internal/shell"
@@ -118,7 +119,7 @@ func TestLabAppliesOrNamesEachKey(t *testing.T) {
 	require.NotContains(t, got, "poll")
 
 	c := catalogue()
-	c.keys = &keyLoader{}
+	c.keys = &keys.Loader{}
 	f := labFlags{port: 1}
 	cmd := &cobra.Command{}
 	cmd.SetErr(io.Discard)

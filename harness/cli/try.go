@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/stormwatch/stormwatch/harness/cli/internal/keys"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
 	"github.com/stormwatch/stormwatch/harness/schedule"
 	"github.com/stormwatch/stormwatch/internal/redact"
@@ -61,7 +62,7 @@ func (rf *runFlags) scheduleJob(cmd *cobra.Command, c Catalogue, name, argument 
 	if err != nil {
 		return nil, schedule.Schedule{}, err
 	}
-	if argument == standardInput && client.Program != nil && client.Program.Keys == standardInput {
+	if argument == keys.StandardInput && client.Program != nil && client.Program.Keys == keys.StandardInput {
 		return nil, schedule.Schedule{}, errors.New("the schedule and --keys cannot both come from standard input; use --keys <(COMMAND)")
 	}
 	t, s, err := readSchedule(name, argument, cmd.InOrStdin())

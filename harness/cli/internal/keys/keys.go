@@ -1,4 +1,5 @@
-package cli
+// Package keys reads the keys of --keys from a file or a pipe, and hands them to the command's child processes.
+package keys
 
 import (
 	"bytes"
@@ -24,14 +25,14 @@ import (
 	"github.com/stormwatch/stormwatch/internal/text"
 )
 
-// standardInput is the file name that means standard input.
-const standardInput = "-"
+// StandardInput is the file name that means standard input.
+const StandardInput = "-"
 
 // maxKeysFile is the size limit of --keys, in bytes. Its keys fit into etcd's default quota of 2 GB.
 const maxKeysFile = 512 << 20
 
-// keyLoader reads --keys once per command, since it may be a pipe. Children get the keys on their standard input, never in a file.
-type keyLoader struct {
+// Loader reads --keys once per command, since it may be a pipe. Children get the keys on their standard input, never in a file.
+type Loader struct {
 	command *cobra.Command // nil in a child
 
 	mu      sync.Mutex
@@ -41,8 +42,12 @@ type keyLoader struct {
 	warning sync.Once
 }
 
-// addTo adds a program's keys to the workload of --write and --owns.
-func (l *keyLoader) addTo(own *harness.Workload, p *config.Program) (*harness.Workload, error) {
+// NewLoader returns a loader that uses a command's context, standard input and standard error.
+func NewLoader(command *cobra.Command) *Loader { return &Loader{command: command} }
+
+// AddTo adds a program's keys to the workload of --write and --owns. It returns [runner.ErrInterrupted] if the command's context ends
+// while it reads them.
+func (l *Loader) AddTo(own *harness.Workload, p *config.Program) (*harness.Workload, error) {
 	saved, err := l.load(own, p)
 	if err != nil {
 		return nil, err
@@ -63,7 +68,7 @@ func (l *keyLoader) addTo(own *harness.Workload, p *config.Program) (*harness.Wo
 }
 
 // load returns a program's keys. The first call reads them, and prints a summary.
-func (l *keyLoader) load(own *harness.Workload, p *config.Program) (*savedKeys, error) {
+func (l *Loader) load(own *harness.Workload, p *config.Program) (*savedKeys, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.loaded != nil {
@@ -78,7 +83,7 @@ func (l *keyLoader) load(own *harness.Workload, p *config.Program) (*savedKeys, 
 	if err != nil {
 		return nil, fmt.Errorf(`--keys %s: %w; want the output of etcdctl get --prefix PREFIX -w json, or {"/shop/limit": "17"}`, file, err)
 	}
-	if isPipe(file) {
+	if IsPipe(file) {
 		l.piped += saved.Size
 	}
 	omitted := saved.omit(own)
@@ -87,14 +92,14 @@ func (l *keyLoader) load(own *harness.Workload, p *config.Program) (*savedKeys, 
 	return saved, nil
 }
 
-// isPipe reports whether a file can be read only once.
-func isPipe(file string) bool {
+// IsPipe reports whether a file can be read only once.
+func IsPipe(file string) bool {
 	info, err := os.Stat(file)
-	return file == standardInput || runner.IsDescriptorPath(file) || err == nil && info.Mode()&os.ModeNamedPipe != 0
+	return file == StandardInput || runner.IsDescriptorPath(file) || err == nil && info.Mode()&os.ModeNamedPipe != 0
 }
 
 // read returns the text of a file. The writer of a pipe may be slow or missing, so read reports a long wait, and can be interrupted.
-func (l *keyLoader) read(file string) (string, error) {
+func (l *Loader) read(file string) (string, error) {
 	var content string
 	done := make(chan error, 1)
 	go func() { // an interrupt abandons it, since opening a pipe cannot be cancelled
@@ -103,7 +108,7 @@ func (l *keyLoader) read(file string) (string, error) {
 		done <- err
 	}()
 	var slow <-chan time.Time
-	if isPipe(file) {
+	if IsPipe(file) {
 		slow = time.After(3 * time.Second)
 	}
 	for {
@@ -116,14 +121,14 @@ func (l *keyLoader) read(file string) (string, error) {
 		case <-slow:
 			fmt.Fprintf(l.command.ErrOrStderr(), "--keys %s: waiting for a command to write the keys to this pipe and close it\n", file)
 		case <-l.command.Context().Done():
-			return "", incompleteError{runner.ErrInterrupted}
+			return "", runner.ErrInterrupted
 		}
 	}
 }
 
 func readKeysFile(file string, from io.Reader) (string, error) {
 	const advice = "pipe the keys in, as in etcdctl get --prefix PREFIX -w json | COMMAND, or name a file"
-	if file != standardInput {
+	if file != StandardInput {
 		opened, err := os.Open(file)
 		if err != nil && runner.IsDescriptorPath(file) {
 			return "", errors.New("this pipe belonged to another command; " + advice)
@@ -137,14 +142,14 @@ func readKeysFile(file string, from io.Reader) (string, error) {
 		return "", errors.New("standard input is a terminal; " + advice)
 	}
 	content, err := text.ReadLimit(from, maxKeysFile)
-	if err == nil && content == "" && isPipe(file) {
+	if err == nil && content == "" && IsPipe(file) {
 		err = errors.New("the input is empty; " + advice)
 	}
 	return content, err
 }
 
 // ForChild returns the standard input of a child; nil if there are no keys.
-func (l *keyLoader) ForChild() io.Reader {
+func (l *Loader) ForChild() io.Reader {
 	if l == nil {
 		return nil
 	}
@@ -161,9 +166,9 @@ func (l *keyLoader) ForChild() io.Reader {
 	return bytes.NewReader(l.encoded)
 }
 
-// receiveKeys returns a child's loader, with the keys of [keyLoader.ForChild].
-func receiveKeys(from io.Reader) (*keyLoader, error) {
-	l := &keyLoader{}
+// Receive returns a child's loader, with the keys of [Loader.ForChild].
+func Receive(from io.Reader) (*Loader, error) {
+	l := &Loader{}
 	if err := gob.NewDecoder(from).Decode(&l.loaded); err != nil && !errors.Is(err, io.EOF) {
 		return nil, fmt.Errorf("receive the keys: %w", err)
 	}
@@ -171,7 +176,7 @@ func receiveKeys(from io.Reader) (*keyLoader, error) {
 }
 
 // FillTime returns how much longer a run may take because it fills its clusters: two seconds per megabyte, and one per thousand keys.
-func (l *keyLoader) FillTime() time.Duration {
+func (l *Loader) FillTime() time.Duration {
 	if l == nil {
 		return 0
 	}
@@ -188,7 +193,7 @@ var memoryDir = func() (dir string, free uint64) { return "", 0 }
 
 // DataDir returns the directory for the data of an engine's members. People use a pipe to keep secrets off the disk, so then it is in
 // memory if there is room. Otherwise it is defaultDir.
-func (l *keyLoader) DataDir(engine runner.EngineKind, defaultDir string) string {
+func (l *Loader) DataDir(engine runner.EngineKind, defaultDir string) string {
 	if l == nil {
 		return defaultDir
 	}
