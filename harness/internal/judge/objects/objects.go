@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/judge/owners"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -158,22 +159,23 @@ func of(r *record.Record, toListing bool) *Set {
 }
 
 func (s *Set) replay(writes []write) {
-	byUID, byName, created := map[string]*object{}, map[[2]string]*object{}, map[string][]*object{}
+	graph := owners.NewGraph(func(o *object) string { return o.Owner })
+	created := map[string][]*object{}
 	for _, w := range writes {
-		name := [2]string{w.Resource, w.Name}
-		o := cmp.Or(byUID[w.UID], byName[name])
+		o := cmp.Or(graph.ByUID(w.UID), graph.ByName(w.Resource, w.Name))
 		switch {
 		case w.Did == record.DeletedAll:
 			for _, o := range s.all {
 				o.replaced = o.replaced || o.Resource == w.Resource
 			}
 			continue
-		case w.UID != "" && byUID[w.UID] == nil:
+		case w.UID != "" && graph.ByUID(w.UID) == nil:
 			o = &object{write: w, specs: []spec{{w.Content, w.At, forever}}}
 			if w.Did == record.Found { // an item of a list has no kind, so its content differs
 				o.specs[0].content = unknown
 			}
-			s.all, byUID[w.UID], byName[name] = append(s.all, o), o, o
+			s.all = append(s.all, o)
+			graph.Add(w.Deed, o)
 			if w.Did == record.Created && w.Owner != "" && w.replica != 0 {
 				created[w.Owner] = append(created[w.Owner], o)
 				o.countTwins(created[w.Owner])
@@ -192,22 +194,15 @@ func (s *Set) replay(writes []write) {
 		}
 		o.found = o.found || w.Did == record.Found
 		if w.replica != 0 {
-			cmp.Or(byUID[o.Owner], o).last = w
+			cmp.Or(graph.Owner(o), o).last = w
 		}
-		root := o
-		for range len(byUID) { // owners may form a cycle
-			if byUID[root.Owner] == nil {
-				break
-			}
-			root = byUID[root.Owner]
-		}
-		o.root = root
+		o.root = graph.Root(o)
 		s.noteProgress(o, w)
 		o.noteStatus(w)
 		o.noteFinalizers(w)
 	}
 	for _, o := range s.all {
-		if o.parent = byUID[o.Owner]; o.parent != nil {
+		if o.parent = graph.Owner(o); o.parent != nil {
 			o.parent.children = append(o.parent.children, o)
 		}
 	}

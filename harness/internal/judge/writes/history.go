@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/judge/owners"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -16,9 +17,8 @@ type History struct {
 	Writes  []*Write  // in the order in which they were sent
 	Objects []*Object // in the order in which they appeared
 
-	all    []Write // those of other clients too
-	byUID  map[string]*Object
-	byName map[[2]string]*Object // by resource and name
+	all   []Write // those of other clients too
+	graph *owners.Graph[Object]
 }
 
 // Write is a change that a replica has made, or is about to make.
@@ -62,7 +62,7 @@ func Of(r *record.Record) *History {
 		}
 	}
 	slices.SortStableFunc(all, func(a, b Write) int { return cmp.Compare(a.At, b.At) })
-	h := &History{all: all, byUID: map[string]*Object{}, byName: map[[2]string]*Object{}}
+	h := &History{all: all, graph: owners.NewGraph(func(o *Object) string { return o.Owner })}
 	for i := range all {
 		h.add(&all[i])
 	}
@@ -77,12 +77,11 @@ func (h *History) add(w *Write) {
 	if partial {
 		w.Kind.Resource += "/" + subresource
 	}
-	name := [2]string{w.Resource, w.Name}
-	o := h.byName[name]
+	o := h.graph.ByName(w.Resource, w.Name)
 	if o == nil || w.Did == record.Created && !partial {
 		o = &Object{Deed: w.Deed}
-		h.Objects, h.byName[name], h.byUID[w.UID] = append(h.Objects, o), o, o
-		delete(h.byUID, "")
+		h.Objects = append(h.Objects, o)
+		h.graph.Add(w.Deed, o)
 	}
 	w.object, o.Owner, o.deleted = o, cmp.Or(w.Owner, o.Owner), o.deleted || w.Did == record.Deleted
 	if w.Foreign {
@@ -90,7 +89,7 @@ func (h *History) add(w *Write) {
 		return
 	}
 	h.Writes = append(h.Writes, w)
-	if root := h.root(o); root.reconcile != nil {
+	if root := h.graph.Root(o); root.reconcile != nil {
 		r := root.reconcile
 		w.Reconcile, r.writes, root.served = r, append(r.writes, w), true
 		for _, earlier := range r.writes {
@@ -113,21 +112,10 @@ func (o *Object) beginReconcile(created bool) {
 	next.Number, o.reconcile = last.Number+1, next
 }
 
-// root returns the topmost known owner of an object, or the object itself.
-func (h *History) root(o *Object) *Object {
-	for range len(h.byUID) { // owners may form a cycle
-		if h.byUID[o.Owner] == nil {
-			break
-		}
-		o = h.byUID[o.Owner]
-	}
-	return o
-}
-
 // RootAt returns the topmost owner of the object whose write was sent or answered at an instant, or that object; nil if there is none.
 func (h *History) RootAt(at time.Duration) *Object {
 	if i := slices.IndexFunc(h.all, func(w Write) bool { return w.At == at || w.Done == at }); i >= 0 {
-		return h.root(h.all[i].object)
+		return h.graph.Root(h.all[i].object)
 	}
 	return nil
 }
@@ -142,16 +130,16 @@ func (h *History) Preview(verb, resource, name string, body []byte) *Write {
 	if w.Name = name; w.Object != "" {
 		w.Object = " (" + w.Object + ")"
 	}
-	switch o := h.byName[[2]string{w.Resource, name}]; {
+	switch o := h.graph.ByName(w.Resource, name); {
 	case verb == Delete:
 		w.Did = record.Deleted
 	case verb == Update || verb == "" && (w.Object != "" || o != nil && (!o.deleted || o.reconcile != nil)):
 		w.Did = record.Changed
 	default:
 		w.Did = record.Created
-		owners := uid.FindAllString(string(body), -1)
-		if i := slices.IndexFunc(owners, func(uid string) bool { return h.byUID[uid] != nil }); i >= 0 && w.Object == "" {
-			w.Owner = owners[i]
+		uids := uid.FindAllString(string(body), -1)
+		if i := slices.IndexFunc(uids, func(uid string) bool { return h.graph.ByUID(uid) != nil }); i >= 0 && w.Object == "" {
+			w.Owner = uids[i]
 		}
 	}
 	h.add(w)
