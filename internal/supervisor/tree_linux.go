@@ -14,12 +14,12 @@ import (
 var system = processTable{
 	adopt: func() { _ = unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) }, // needs Linux 3.4
 	list: func() (all []process) {
-		stats, _ := filepath.Glob("/proc/[0-9]*/stat")
-		for _, file := range stats {
-			text, _ := os.ReadFile(file)                                         // nothing if it has ended
+		dirs, _ := filepath.Glob("/proc/[0-9]*") // with /stat in the pattern, Glob would read every one of these directories
+		for _, dir := range dirs {
+			text, _ := os.ReadFile(filepath.Join(dir, "stat"))                   // nothing if it has ended
 			f := strings.Fields(string(text[bytes.LastIndexByte(text, ')')+1:])) // after the name come the state, the parent and the group
 			if len(f) > 2 && f[0] != "Z" {
-				all = append(all, newProcess(filepath.Base(filepath.Dir(file)), f[1], f[2]))
+				all = append(all, newProcess(filepath.Base(dir), f[1], f[2]))
 			}
 		}
 		return all
