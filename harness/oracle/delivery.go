@@ -53,7 +53,7 @@ func (m *manager) refusedRequests() (wrong []violation) {
 		if m.DeliveryLog(c.Name) == nil || len(m.DeliveryLog(c.Name).Refusals) == 0 {
 			continue
 		}
-		excused := m.Trouble(c.Name).Wrong()
+		excused := m.troubleOf(c.Name).Wrong()
 		left := slices.DeleteFunc(slices.Clone(m.DeliveryLog(c.Name).Refusals), func(r delivery.Refusal) bool {
 			return excused.Contains(r.At + 1)
 		})

@@ -56,7 +56,7 @@ func (o Freshness) judge(m *manager) record.Verdict {
 func excusedStaleness(m *manager) string {
 	oldest, text := m.Bounds().Failover(), ""
 	for _, t := range m.tenures {
-		for _, p := range t.points {
+		for _, p := range t.points() {
 			if l, ok := t.limitAt(p.At); ok && l.Any && !l.Start && p.Staleness > oldest {
 				oldest, text = p.Staleness,
 					fmt.Sprintf("; a view of %s was %s old, which was excused (%s)", t.cluster, brief(p.Staleness), l.Why)

@@ -121,7 +121,7 @@ func (t *tenure) noticeDeadline(since time.Duration, during span) (time.Duration
 // time and no recovery was under way. A manager may also doubt a watch that it cannot verify against a second member.
 func (t *tenure) falseUnhealthy(all []healthPeriod) (wrong []violation) {
 	reasons := slices.Concat(t.excused, t.times.OneMemberLeft())
-	for _, s := range t.segments {
+	for _, s := range t.segments() {
 		if !s.flat && s.to-s.origin > t.Bounds().Calm() {
 			reasons = append(reasons, span{From: s.from, To: s.to})
 		}

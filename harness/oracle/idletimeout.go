@@ -136,7 +136,7 @@ func missedTimeout(m *manager, w record.Watch) []violation {
 	if !ok {
 		return nil
 	}
-	times := m.Trouble(w.Cluster)
+	times := m.troubleOf(w.Cluster)
 	silenced := trouble.Union(times.CutOff(w.Member), silencingFaults(m, w.Cluster))
 	for _, q := range silences(m, w) {
 		idle := q.From + m.Timing.IdleTimeout

@@ -51,7 +51,7 @@ func (o Load) judge(m *manager) record.Verdict {
 		}
 	}
 	if m.Beside > 0 { // the faults are unknown; the first manager's record has the control client's observations
-		extent, text := m.all[0].Trouble(m.tenures[0].cluster).Members()
+		extent, text := m.all[0].troubleOf(m.tenures[0].cluster).Members()
 		return record.Verdict{Oracle: o.Name(), Outcome: record.Passed, Rule: extent, Evidence: text}
 	}
 	return passed(o, "every kind was written in every cluster")

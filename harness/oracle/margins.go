@@ -82,7 +82,7 @@ func (t *tenure) margins(note func(bound string, part float64)) {
 func (t *tenure) missedRecoveries(note func(bound string, part float64)) {
 	usual := t.Bounds().Usual()
 
-	for _, p := range t.points {
+	for _, p := range t.points() {
 		if p.Staleness <= usual || t.unreadable {
 			continue
 		}

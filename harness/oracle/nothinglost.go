@@ -118,7 +118,8 @@ func (h *history) describeVisible(s record.Subject) string {
 // lostUpdates returns a violation for each subject that the view did not show as the ledger has it when the manager was closed.
 func (h *history) lostUpdates() []violation {
 	allowed, ok := h.checkedLimit(h.To)
-	if h.To != h.ManagerClose || !ok || h.points[len(h.points)-1].Staleness > allowed.Max {
+	points := h.points()
+	if h.To != h.ManagerClose || !ok || points[len(points)-1].Staleness > allowed.Max {
 		return nil // the view may still be recovering, or it is too stale, which Freshness reports
 	}
 	var wrong []violation

@@ -115,7 +115,7 @@ func ownerships(managers []*manager) (all []*ownership) {
 		for _, o := range m.Owned {
 			to := m.OwnedUntil(o)
 			if m.Beside > 0 { // a claim counts only while its key can be observed
-				for _, s := range trouble.Union(m.uncertainSpans(o.Cluster), m.Trouble(o.Cluster).Unreadable) {
+				for _, s := range trouble.Union(m.uncertainSpans(o.Cluster), m.troubleOf(o.Cluster).Unreadable) {
 					if s.To > o.From {
 						to = min(to, s.From)
 					}

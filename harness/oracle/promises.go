@@ -44,8 +44,13 @@ func (o Promises) judge(m *manager) record.Verdict {
 // withholdingFault returns the fault, if any, that may explain a broken watch promise found at an instant. Since all watches of a key are
 // compared, a gap may be found on a watch that came after the one with the gap, so any such fault in the cluster up to that instant counts.
 func (m *manager) withholdingFault(cluster string, at time.Duration) string {
+	withholds := func(f record.Fault) bool { return f.From <= at && f.Scope.Does(record.Withheld) }
+	if !slices.ContainsFunc(m.Faults, withholds) { // this runs for every view, and FaultsOn makes a copy
+		return ""
+	}
+
 	for _, f := range m.FaultsOn(cluster) {
-		if f.From <= at && f.Scope.Does(record.Withheld) {
+		if withholds(f) {
 			return f.Text
 		}
 	}

@@ -30,8 +30,9 @@ func judgeStaleness(m *manager, isolation bool) (all limitCheck) {
 
 // waits groups the segments in which the view lacks the same update.
 func (t *tenure) waits() (all [][]segment) {
-	for i, s := range t.segments {
-		if i > 0 && !s.flat && !t.segments[i-1].flat && s.origin == t.segments[i-1].origin {
+	series := t.segments()
+	for i, s := range series {
+		if i > 0 && !s.flat && !series[i-1].flat && s.origin == series[i-1].origin {
 			all[len(all)-1] = append(all[len(all)-1], s)
 			continue
 		}

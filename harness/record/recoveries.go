@@ -30,7 +30,13 @@ func (r *Record) Recoveries() []Recovered {
 	var all []Recovered
 	for _, t := range r.Tenures {
 		times := r.Trouble(t.Cluster)
-		start, lost, changes := r.startupSpan(t), times.Unreadable, r.changeTimes(t, times)
+		changes := r.changeTimes(t, times)
+		if len(changes) == 0 {
+			continue
+		}
+
+		start := r.startupSpan(t)
+		points := r.Staleness(t)
 		for _, at := range changes {
 			active := slices.DeleteFunc(r.FaultsOn(t.Cluster), func(f Fault) bool { return !f.InForce(at) && f.To != at })
 			if len(active) != 1 || at <= start.To || at >= r.Until(t) || active[0].From != at && active[0].To != at {
@@ -38,7 +44,7 @@ func (r *Record) Recoveries() []Recovered {
 			}
 			f, allowed := active[0], times.Changed[slices.IndexFunc(times.Changed,
 				func(s trouble.Span) bool { return s.From == at })].Length()
-			if took, known := r.measureRecovery(t, changes, at, allowed, lost); known {
+			if took, known := r.measureRecovery(t, times, points, changes, at, allowed); known {
 				all = append(all, Recovered{
 					Cluster: t.Cluster, Fault: f.Name, Healed: f.To == at, Bound: cmp.Or(r.allowanceAt(f, at).Name, "T"),
 					At: at, Took: took, Allowed: allowed,
@@ -63,15 +69,15 @@ func (r *Record) changeTimes(t Tenure, times trouble.Times) []time.Duration {
 // measureRecovery measures the recovery from a change, up to the next change or to the deadline, whichever is first. It is not known if the
 // view was not fresh at the next change, or nothing was committed that it could have shown.
 func (r *Record) measureRecovery(
-	t Tenure, changes []time.Duration, at, allowed time.Duration, lost []trouble.Span,
+	t Tenure, times trouble.Times, points []Point, changes []time.Duration, at, allowed time.Duration,
 ) (took time.Duration, known bool) {
 	end := min(at+allowed, r.Until(t))
 	if i, _ := slices.BinarySearch(changes, at+1); i < len(changes) {
 		end = min(end, changes[i])
 	}
-	if slices.ContainsFunc(lost, func(l trouble.Span) bool { return l.From < end && l.To > at }) {
+	if slices.ContainsFunc(times.Unreadable, func(l trouble.Span) bool { return l.From < end && l.To > at }) {
 		return 0, false
 	}
-	took, stale := r.recovery(t, at, r.stalenessUntil(t, end))
+	took, stale := r.recovery(times, at, pointsBetween(points, at, end))
 	return took, took >= 0 || stale && end == at+allowed
 }

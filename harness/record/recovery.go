@@ -1,6 +1,10 @@
 package record
 
-import "time"
+import (
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/internal/model/trouble"
+)
 
 // Recovery measures how long a cluster's view took to be fresh again for good after since, the instant at which a fault
 // began. The recovery ends at the later of two instants:
@@ -23,7 +27,7 @@ func (r *Record) Recovery(cluster string, since time.Duration) (took time.Durati
 	took = -1
 	for _, t := range r.Tenures {
 		if t.Cluster == cluster && r.Until(t) >= since {
-			took, _ = r.recovery(t, since, r.Staleness(t))
+			took, _ = r.recovery(r.Trouble(cluster), since, r.Staleness(t))
 		}
 	}
 	return max(0, took), took >= 0
@@ -31,12 +35,11 @@ func (r *Record) Recovery(cluster string, since time.Duration) (took time.Durati
 
 // recovery measures a recovery by the staleness up to some instant. took is negative if the view was not fresh then, and behind says that
 // it lacked an update for longer than is normal while nothing is wrong.
-func (r *Record) recovery(t Tenure, since time.Duration, points []Point) (took time.Duration, behind bool) {
+func (r *Record) recovery(times trouble.Times, since time.Duration, points []Point) (took time.Duration, behind bool) {
 	took = -1
-	calm := r.calmLimit(t.Cluster)
 	for _, p := range points {
 		switch {
-		case p.Staleness > calm(p.At):
+		case p.Staleness > r.calmLimit(times, p.At):
 			took = -1
 		case took < 0 && p.Newest > since:
 			took = p.At - since

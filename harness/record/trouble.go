@@ -106,10 +106,13 @@ func (r *Record) observations(cluster string) trouble.Observations {
 		}
 	}
 	for _, s := range r.Sights {
+		if s.Cluster != cluster {
+			continue
+		}
+
 		a := trouble.Answer{Member: s.Member, Sent: s.Sent, Answered: s.Answered}
 		update := revision{r.History(cluster, s.Answered), s.Revision}
 		switch at, known := committed[update]; {
-		case s.Cluster != cluster:
 		case s.Lease:
 			all.Leases = append(all.Leases, a)
 		case s.Revision == 0:
