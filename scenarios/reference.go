@@ -161,17 +161,12 @@ func fromTiDBView(v managertidb.View) harness.View {
 func newGeneric(cfg manager.Config, w *harness.Workload, address string) (harness.Manager, error) {
 	cfg.Prefixes = w.Prefixes
 	cfg.Registration = manager.Registration{Keys: []manager.KeyValue{{Key: "/managers/reference/" + address, Value: address}}}
-	convert := func(v manager.View) harness.View {
-		values := map[string]string{}
-		for _, s := range v.Prefixes {
-			for key, value := range s.Values {
-				values[key] = value.Value
-			}
-		}
-		return harness.View{Facts: w.Facts(values), Revision: v.Revision, Health: health(v.Healthy), Err: v.Err}
+	cache := &factCache{workload: w}
+	convert := func(cluster string, v manager.View) harness.View {
+		return harness.View{Facts: cache.facts(cluster, v), Revision: v.Revision, Health: health(v.Healthy), Err: v.Err}
 	}
 	r := &reference{}
-	cfg.OnChange = func(cluster string, v manager.View) { r.changed(cluster, convert(v)) }
+	cfg.OnChange = func(cluster string, v manager.View) { r.changed(cluster, convert(cluster, v)) }
 	m, err := manager.New(cfg)
 	if err != nil {
 		return nil, err
@@ -179,7 +174,7 @@ func newGeneric(cfg manager.Config, w *harness.Workload, address string) (harnes
 	r.Manager = m
 	r.view = func(cluster string) (harness.View, bool) {
 		v, ok := m.View(cluster)
-		return convert(v), ok
+		return convert(cluster, v), ok
 	}
 	return r, nil
 }

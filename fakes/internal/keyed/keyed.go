@@ -19,7 +19,7 @@ type Kind struct{ Name, Prefix string }
 
 // Facts returns one fact per key under the prefix.
 func (k Kind) Facts(values map[string]string) harness.Facts {
-	facts := harness.Facts{}
+	facts := make(harness.Facts, len(values))
 	for key, value := range values {
 		if name, ok := strings.CutPrefix(key, k.Prefix); ok && value != "" {
 			facts[k.subject(name)] = value

@@ -165,7 +165,7 @@ func (o *Observer) handleView(v Sample, ok bool) {
 // compare records a problem if View returns facts that it did not push for longer than calm. The caller holds o.mu.
 func (o *Observer) compare(v Sample) {
 	switch limit := o.run.Bounds().Calm(); {
-	case maps.Equal(v.Facts, o.pushed.Facts):
+	case equalFacts(v.Facts, o.pushed.Facts):
 		o.differsSince = time.Time{}
 	case o.differsSince.IsZero():
 		o.differsSince = time.Now()
@@ -215,28 +215,43 @@ func (o *Observer) recordView(v Sample, ok bool) {
 // facts that managers have written themselves.
 func (o *Observer) changes(facts cluster.Facts) []record.Change {
 	var changes []record.Change
-	note := func(s record.Subject, value string) {
+	shown := 0
+	for s, value := range facts {
+		if value == "" || !o.showsKind(s.Kind) {
+			continue
+		}
+		shown++
 		if o.facts[s] != value {
 			o.facts[s] = value
 			changes = append(changes, record.Change{Subject: s, Value: value})
 		}
 	}
-	for s, value := range facts {
-		if slices.ContainsFunc(o.manager.Kinds, func(k record.Kind) bool { return k.Name == s.Kind }) {
-			note(s, value)
+
+	if shown < len(o.facts) { // some are gone
+		for s := range o.facts {
+			if facts[s] == "" {
+				delete(o.facts, s)
+				changes = append(changes, record.Change{Subject: s})
+			}
 		}
 	}
-	for s := range maps.Keys(o.facts) {
-		if _, shown := facts[s]; !shown {
-			note(s, "")
-		}
-	}
+
 	if len(changes) > 0 && o.manager.Own != nil {
 		own := o.manager.Own()
 		changes = slices.DeleteFunc(changes, func(c record.Change) bool { _, is := own[c.Subject]; return is })
 	}
 	slices.SortFunc(changes, func(x, y record.Change) int { return x.Subject.Compare(y.Subject) })
 	return changes
+}
+
+func (o *Observer) showsKind(name string) bool {
+	return slices.ContainsFunc(o.manager.Kinds, func(k record.Kind) bool { return k.Name == name })
+}
+
+// equalFacts is maps.Equal, but does not compare a map with itself key by key. Many managers answer View with the map that they pushed.
+func equalFacts(a, b cluster.Facts) bool {
+	isSameMap := reflect.ValueOf(a).UnsafePointer() == reflect.ValueOf(b).UnsafePointer()
+	return isSameMap || maps.Equal(a, b)
 }
 
 // sameError compares two errors. Errors of a type that == cannot compare are the same if their texts are.

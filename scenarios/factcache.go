@@ -1,0 +1,55 @@
+package scenarios
+
+import (
+	"maps"
+	"sync"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/manager"
+	"github.com/stormwatch/stormwatch/manager/guard"
+)
+
+// factCache derives a workload's facts from views. The harness polls far more often than a view changes, and comparing keys is much cheaper
+// than converting them.
+type factCache struct {
+	workload *harness.Workload
+	latest   sync.Map // by cluster, a *conversion
+}
+
+// conversion is the facts of a view, with a copy of their source. The copy exposes a manager that modifies a published map.
+type conversion struct {
+	source map[string]map[string]guard.Value // by prefix and key
+	facts  harness.Facts
+}
+
+// facts returns the facts of a cluster's view. The caller must not modify them.
+func (c *factCache) facts(cluster string, v manager.View) harness.Facts {
+	entry, _ := c.latest.Load(cluster)
+	if latest, ok := entry.(*conversion); ok && latest.matches(v) {
+		return latest.facts
+	}
+
+	source := map[string]map[string]guard.Value{}
+	size := 0
+	for prefix, s := range v.Prefixes {
+		source[prefix] = maps.Clone(s.Values)
+		size += len(s.Values)
+	}
+
+	values := make(map[string]string, size)
+	for _, s := range v.Prefixes {
+		for key, value := range s.Values {
+			values[key] = value.Value
+		}
+	}
+
+	facts := c.workload.Facts(values)
+	c.latest.Store(cluster, &conversion{source: source, facts: facts})
+	return facts
+}
+
+func (c *conversion) matches(v manager.View) bool {
+	return maps.EqualFunc(c.source, v.Prefixes, func(values map[string]guard.Value, s guard.Snapshot) bool {
+		return maps.Equal(values, s.Values)
+	})
+}
