@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"regexp"
+	"strings"
 
 	"github.com/stormwatch/stormwatch/manager/guard"
 )
@@ -74,6 +75,10 @@ func (v *values[T]) update(cluster string, watched guard.Snapshot) (refused []*M
 
 // parseBackend parses a TiDB server's info key.
 func parseBackend(watched guard.Snapshot, key string, _ *Backend) (*Backend, error) {
+	if !strings.HasSuffix(key, "/info") { // every update brings all ttl keys here, and the expression is slow
+		return nil, nil
+	}
+
 	parts := infoKey.FindStringSubmatch(key)
 	if parts == nil {
 		return nil, nil

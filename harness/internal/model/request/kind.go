@@ -137,17 +137,32 @@ func Pattern(keys delivery.Range) string {
 	if keys.End != "" {
 		text += "*"
 	}
-	text = longWord.ReplaceAllStringFunc(uuidOrIP.ReplaceAllString(text, "*"), func(word string) string {
-		if strings.ContainsAny(word, "0123456789") {
-			return "*"
-		}
-		return word
-	})
-	if text = variable.ReplaceAllString(text, "*"); len(text) > maxPattern+1 {
+
+	// A trial calls this for every request and sample, so each expression runs only if it can change the text.
+	if strings.Count(text, "-") >= 4 || strings.Count(text, ".") >= 3 {
+		text = uuidOrIP.ReplaceAllString(text, "*")
+	}
+	if hasDigit(text) {
+		text = longWord.ReplaceAllStringFunc(text, maskIfDigit)
+	}
+	if hasDigit(text) || strings.Contains(text, "**") {
+		text = variable.ReplaceAllString(text, "*")
+	}
+
+	if len(text) > maxPattern+1 {
 		head := strings.ToValidUTF8(text[:maxPattern], "") // the cut may split a character
 		return strings.TrimSuffix(head, "*") + "*"
 	}
 	return text
+}
+
+func hasDigit(text string) bool { return strings.ContainsAny(text, "0123456789") }
+
+func maskIfDigit(word string) string {
+	if hasDigit(word) {
+		return "*"
+	}
+	return word
 }
 
 // maskBinary replaces all but printable ASCII with *, in those segments of a key that are not text. Binary data may hold a valid character
