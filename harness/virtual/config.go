@@ -49,7 +49,7 @@ func (m *member) config(log *zap.Logger) config.ServerConfig {
 		MaxSnapFiles:                d.MaxSnapFiles,
 		MaxWALFiles:                 d.MaxWalFiles,
 		QuotaBackendBytes:           quota,
-		BackendBatchInterval:        d.BackendBatchInterval,
+		BackendBatchInterval:        commitInterval,
 		BackendBatchLimit:           d.BackendBatchLimit,
 		BackendFreelistType:         bolt.FreelistMapType,
 		MaxTxnOps:                   d.MaxTxnOps,

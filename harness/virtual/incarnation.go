@@ -118,7 +118,8 @@ func (i *incarnation) start() {
 	m := i.member
 	intercepted := rpc.Member{Board: m.Env.Board, Recorder: m.Env.Recorder, Cluster: m.Cluster, Name: m.Name}
 	options := append(keepalive(i.tls != nil), members.Intercept(m.Env, m.Name, intercepted.ServerOptions())...)
-	i.grpc = v3rpc.Server(i.server, i.tls, nil, append(options, grpc.NumStreamWorkers(streamWorkers))...)
+	options = append(options, grpc.ChainUnaryInterceptor(i.commitBeforeStatus), grpc.NumStreamWorkers(streamWorkers))
+	i.grpc = v3rpc.Server(i.server, i.tls, nil, options...)
 	i.localClient = v3client.New(i.server)
 	v3electionpb.RegisterElectionServer(i.grpc, v3election.NewElectionServer(i.localClient))
 	v3lockpb.RegisterLockServer(i.grpc, v3lock.NewLockServer(i.localClient))
