@@ -42,7 +42,8 @@ func DeleteAfterWrite(manager int, kind string) Fault {
 	return Fault{deleteAfterWrite, arguments{manager: manager, target: kind}}
 }
 
-// DelayCache delays a controller's watch events of a resource, such as "pods". It needs [harness.Exec.Kubernetes].
+// DelayCache delays a controller's watch events of a resource, such as "pods". It lasts at least until the first event has been held up.
+// It needs [harness.Exec.Kubernetes].
 func DelayCache(manager int, resource string, delay time.Duration) Fault {
 	return Fault{delayCache, arguments{manager: manager, target: resource, delay: delay}}
 }

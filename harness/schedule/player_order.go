@@ -15,6 +15,9 @@ var restarts = []string{"FailDisk", "Kill", "LoseQuorum", "MisadvertiseMember", 
 
 // dependsOn reports whether a task must wait for an earlier one that is still under way. The end of a fault that only blocks or delays
 // something waits for nothing but its own beginning, since any other task may be waiting for it.
+//
+// A fault waits for a rebuild of its cluster, and a restart for another that may concern the same member. A reload waits for a program
+// that is starting, and no step begins while the rival starts.
 func (t *task) dependsOn(earlier *task) bool {
 	switch {
 	case t.Step == earlier.Step:

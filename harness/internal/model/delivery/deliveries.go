@@ -32,6 +32,8 @@ func (l *Log) Deliveries(end time.Duration, wrong func() trouble.Spans) Deliveri
 // reopenWindow is how soon a watch must follow a cancelled one to count as its continuation.
 const reopenWindow = 2 * time.Second
 
+// periods decides which ranges must be followed again. A poll that became overdue while nothing was wrong has ended, and a single later
+// read does not restart it. A watch counts as short unless it lasted clearly longer than those that the client had ended by itself.
 func (l *Log) periods(end time.Duration, disturbed trouble.Spans) []periodEnd {
 	all := make([]periodEnd, len(l.Follows))
 	var finished []int // the watches that the client has ended for good
