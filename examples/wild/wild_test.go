@@ -24,7 +24,7 @@ func TestMain(m *testing.M) {
 }
 
 // trackRecord lists the pages whose rows say what these libraries fail.
-var trackRecord = []string{"../../docs/track-record/go-libraries.md"}
+var trackRecord = []string{"../../docs/track-record/go-libraries.md", "README.md"}
 
 // finding is a row of the track record: a command, and what fails in each of its scenarios.
 type finding struct {
