@@ -36,7 +36,10 @@ spec:
           securityContext:
             runAsNonRoot: true
             runAsUser: 1000
-            # Many drivers of shared volumes ignore this. docs/nightly.md says what helps then.
+            # This is enough for a CSI driver with fsGroupPolicy: File. Other shared volumes need more:
+            # - NFS: set runAsUser and runAsGroup to the owner, or chown the export.
+            # - SMB, Azure Files: set mountOptions: [uid=1000, gid=1000] in the StorageClass.
+            # - Amazon EFS: use an access point with user 1000.
             fsGroup: 1000
             seccompProfile:
               type: RuntimeDefault

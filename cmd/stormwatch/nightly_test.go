@@ -160,8 +160,10 @@ func TestNightlyCronJobVariesSeedsAndResumes(t *testing.T) {
 func TestDocumentedNightlyScriptsWork(t *testing.T) {
 	dir := t.TempDir()
 	t.Chdir(dir)
+	require.NoError(t, os.WriteFile("client.py", []byte(readRepoFile(t, "examples/programs/client.py")), 0o600))
+
 	files := map[string]string{}
-	for _, b := range append(blocks(t, "docs/view-format.md"), blocks(t, "docs/nightly.md")...) {
+	for _, b := range blocks(t, "docs/nightly.md") {
 		if b.file() != "" {
 			files[b.file()] = b.text
 			require.NoError(t, os.MkdirAll(filepath.Dir(b.file()), 0o755))

@@ -22,20 +22,12 @@ import (
 	"github.com/stormwatch/stormwatch/scenarios"
 )
 
-// documentedClient returns the first Python program of a page of the manual.
-func documentedClient(t *testing.T, page string) string {
-	_, block, found := strings.Cut(read(t, "../../docs/"+page), "```python")
-	require.True(t, found, page)
-	block, _, _ = strings.Cut(block, "```")
-	return block[strings.Index(block, "\n"):]
-}
-
 // The JSON API leaves an empty value out, and a value need not be text.
 func TestDocumentedClientsSurviveOddValues(t *testing.T) {
 	if _, err := exec.LookPath("python3"); err != nil {
 		t.Skipf("the clients need Python: %v", err)
 	}
-	sources := []string{read(t, "../programs/checked.py"), documentedClient(t, "view-format.md")}
+	sources := []string{read(t, "../programs/checked.py"), read(t, "../programs/client.py")}
 	inCluster(t, embedded.Engine{}, bound.Outside(), "values", func(f *fixture) {
 		etcd := must(clientv3.New(f.target.Config()))
 		defer etcd.Close()
@@ -83,7 +75,7 @@ func TestAdvisedTimeoutsMeetOurLimits(t *testing.T) {
 	if *programs == "" {
 		t.Skip("it needs -programs, and takes minutes: run make test-settings")
 	}
-	plain := documentedClient(t, "view-format.md")
+	plain := read(t, "../programs/client.py")
 	limited := strings.Replace(plain, "revision + 1}})", "revision + 1}}, timeout=15)", 1)
 	require.NotEqual(t, plain, limited)
 	for name, program := range map[string]harness.Exec{
