@@ -41,7 +41,7 @@ type Candidate struct {
 	// Within are limits that the manager promises. They replace the allowances that follow from its timing. Zero: none.
 	Within Limits
 	// Check returns an error unless the state is right, such as "no two orders have the same number". It is called for each of the
-	// manager's clusters, with a client whose requests are not the manager's, and must return when ctx ends, after 2 s. Once the faults
+	// manager's clusters, with a client whose requests are not the manager's, and must return when ctx ends, after 30 s. Once the faults
 	// have ended, it is retried while the manager may be catching up; if it never passes, "end state" fails. It is also called before the
 	// first fault, to show whether a fault is to blame. It is not judged after a restore. Nil: none.
 	Check func(ctx context.Context, cluster string, client *clientv3.Client) error

@@ -129,7 +129,9 @@ func (w *World) awaitCheck(deadline time.Duration) (last program.CheckResult, sk
 	defer check.Close()
 	for began, logged := w.Elapsed(), false; ; w.Sleep(probes.Interval) {
 		from := w.Elapsed()
-		if last = check.Run(w.run.Context); last.Failure == "" || last.Broken || from >= deadline {
+		last = check.Run(w.run.Context)
+		w.must(w.run.Check()) // that cuts a command short
+		if last.Failure == "" || last.Broken || from >= deadline {
 			return last, ""
 		}
 		if left := (deadline - from).Round(time.Second); !logged && w.Timing().Slack > 0 && from-began >= longWait && left >= longWait/3 {

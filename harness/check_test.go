@@ -127,7 +127,7 @@ func TestSlowCheckLeavesTheRunUnjudged(t *testing.T) {
 	slow := func(ctx context.Context, _ string, _ *clientv3.Client) error { <-ctx.Done(); return ctx.Err() }
 	r, _ := runChecked(t, checkedCluster, slow, func(w *harness.World) { w.StartManager() })
 	require.Equal(t, record.NotJudged, r.Outcome, r)
-	require.Contains(t, r.Cause, "the check did not finish, so the state is unknown: alpha: no answer within 2s")
+	require.Contains(t, r.Cause, "the check did not finish, so the state is unknown: alpha: no answer within 30s")
 }
 
 func TestCheckThatPanicsIsUsageError(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/bench"
+	"github.com/stormwatch/stormwatch/harness/internal/client/program"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -82,6 +83,10 @@ func (s Spec) defaultLimit() time.Duration {
 	limit := s.Scenario.limit(s.Engine)
 	if s.Client.Program == nil {
 		return limit
+	}
+
+	if s.Client.Program.Check != "" { // two instances may each need two attempts, before and after the faults
+		limit += 8 * program.CheckTimeout
 	}
 
 	parsed, _ := schedule.Parse(s.Scenario.Schedule) // a scenario has no steps

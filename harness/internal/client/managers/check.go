@@ -12,7 +12,6 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/internal/client/program"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
-	"github.com/stormwatch/stormwatch/harness/internal/judge/probes"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 	"github.com/stormwatch/stormwatch/internal/format"
@@ -110,7 +109,7 @@ func (c *Check) Run(ctx context.Context) (result program.CheckResult) {
 
 // call calls the function for one cluster. As with a probe, what it makes the manager send is neither excess traffic nor a poll.
 func (c *Check) call(ctx context.Context, t cluster.Target) program.CheckResult {
-	ctx, cancel := context.WithTimeout(ctx, probes.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, program.CheckTimeout)
 	defer cancel()
 	config := t.Config
 	config.Context = ctx
@@ -130,7 +129,7 @@ func (c *Check) call(ctx context.Context, t cluster.Target) program.CheckResult 
 	case err == nil:
 		return program.CheckResult{}
 	case ctx.Err() != nil:
-		return program.CheckResult{Failure: fmt.Sprintf("%s: no answer within %v", t.Cluster, probes.Timeout), Unfinished: true}
+		return program.CheckResult{Failure: fmt.Sprintf("%s: no answer within %v", t.Cluster, program.CheckTimeout), Unfinished: true}
 	default:
 		return program.CheckResult{Failure: t.Cluster + ": " + format.Error(err.Error()), Broken: panicked}
 	}

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
-	"github.com/stormwatch/stormwatch/harness/internal/judge/probes"
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 )
 
@@ -33,8 +32,8 @@ func (e Exec) validateCheck() error {
 	return nil
 }
 
-// controllerCheckTimeout is how long the check of a controller may take. It lists objects, while several API servers share the machine.
-const controllerCheckTimeout = 20 * time.Second
+// CheckTimeout is how long one run of the user's check may take.
+const CheckTimeout = 30 * time.Second
 
 // Checker runs Exec.Check for one instance of a program.
 type Checker struct {
@@ -53,9 +52,10 @@ func (p *Program) NewChecker(control []cluster.Target) (*Checker, error) {
 	if why := p.Exec.checkSkipReason(control); why != "" {
 		return nil, run.SkipError(why)
 	}
-	inst, env, timeout := p.instance, slices.Clone(p.env), probes.Timeout
+	inst := p.instance
+	env := slices.Clone(p.env)
 	if p.Server != nil {
-		inst.kubeconfig, timeout = p.Server.WorkKubeconfig, controllerCheckTimeout
+		inst.kubeconfig = p.Server.WorkKubeconfig
 		env = append(env, "KUBECONFIG="+inst.kubeconfig) // the last value counts
 	}
 	e, err := p.Exec.expand(inst, control)
@@ -65,7 +65,7 @@ func (p *Program) NewChecker(control []cluster.Target) (*Checker, error) {
 	if err != nil {
 		return nil, fmt.Errorf("prepare the check: %w", err)
 	}
-	runner := commandRunner{program: p, command: e.Check, dir: e.Dir, env: slices.Concat(env, e.variables()), timeout: timeout}
+	runner := commandRunner{program: p, command: e.Check, dir: e.Dir, env: slices.Concat(env, e.variables()), timeout: CheckTimeout}
 	return &Checker{runner, control}, nil
 }
 
@@ -125,6 +125,9 @@ func (p *Program) withCheckFiles(e Exec) (Exec, error) {
 // Run runs the check once.
 func (c *Checker) Run(ctx context.Context) CheckResult {
 	p := c.runner.program
+	ctx, cancel := p.Run.UntilOver(ctx)
+	defer cancel()
+
 	defer p.setProbing(&p.inCheck, false, c.targets)
 	r := c.runner.run(ctx, func() { p.setProbing(&p.inCheck, true, c.targets) })
 	return CheckResult{Failure: r.failure, Unfinished: r.status < 0, Broken: r.cannotRun()}

@@ -3,9 +3,11 @@
 package program
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -14,6 +16,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/client/kube"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 func alphaAs(endpoint, user string) []cluster.Target {
@@ -55,6 +58,21 @@ func TestControllersCheckGetsTheWorkContext(t *testing.T) {
 	p := prepared(t, Exec{Command: "app", Kubernetes: true, Check: "echo {kubeconfig} $KUBECONFIG; false"})
 	p.Server, p.env = &kube.Server{WorkKubeconfig: "/work"}, []string{"KUBECONFIG=/controller"}
 	require.Equal(t, "exit status 1: /work /work", runCheck(t, p).Failure)
+}
+
+func TestCheckMayTakeLongerThanAProbe(t *testing.T) {
+	testutil.SkipIfShort(t)
+	t.Parallel()
+
+	p := prepared(t, Exec{Command: "app {alpha}", Check: "sleep 2.1"})
+	require.Equal(t, CheckResult{}, runCheck(t, p))
+}
+
+func TestCheckEndsWithTheRun(t *testing.T) {
+	p := prepared(t, Exec{Command: "app {alpha}", Check: "sleep 100"})
+	time.AfterFunc(time.Millisecond, func() { p.Run.Invalidate(errors.New("interrupted")) })
+
+	require.Equal(t, CheckResult{Failure: "context canceled", Unfinished: true}, runCheck(t, p))
 }
 
 func TestCheckResultIsClassifiedAndMasked(t *testing.T) {

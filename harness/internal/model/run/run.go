@@ -127,6 +127,22 @@ func (r *Run) Await(within time.Duration, holds func() bool) (bool, error) {
 	}
 }
 
+// UntilOver returns a context that also ends when the scenario is over, see Check. The caller calls stop.
+func (r *Run) UntilOver(ctx context.Context) (_ context.Context, stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+
+	var polling sync.WaitGroup
+	polling.Go(func() {
+		defer cancel()
+		_ = PollUntil(ctx, r.Timing().Heartbeat, func() bool { return r.Check() != nil }) // it fails once stop is called
+	})
+
+	return ctx, func() {
+		cancel()
+		polling.Wait()
+	}
+}
+
 // ErrOver means that the scenario is over, since a requirement has failed, which is on record.
 var ErrOver = errors.New("the scenario is over: a requirement has failed")
 
