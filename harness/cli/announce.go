@@ -50,6 +50,18 @@ func announceIgnoredFile(cmd *cobra.Command, why string) {
 	}
 }
 
+// announceProject prints the defaults that a kubebuilder project gets. p may be nil.
+func announceProject(out io.Writer, p *config.Program) {
+	if p == nil || !p.IsKubebuilder() {
+		return
+	}
+
+	if _, flags := p.WithProjectDefaults(); len(flags) > 0 {
+		fmt.Fprintf(out, "using %s, since this is a kubebuilder project\n", shell.Line(flags...))
+	}
+	fmt.Fprintln(out, "webhooks are not tested")
+}
+
 // announceSaved prints the client that a schedule or a soak has chosen.
 func announceSaved(out io.Writer, source string, client runner.Client) {
 	switch {

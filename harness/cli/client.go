@@ -48,7 +48,12 @@ func (f *clientFlags) addProgram(cmd *cobra.Command) {
 // once, before it uses --within, --known or --workload, which the file may set.
 func (f *clientFlags) resolve(cmd *cobra.Command) (runner.Client, error) {
 	client, err := f.client(cmd)
-	if err == nil && cmd.Name() == "soak" {
+	if err != nil {
+		return client, err
+	}
+
+	announceProject(cmd.ErrOrStderr(), client.Program)
+	if cmd.Name() == "soak" {
 		err = f.announceSoak(cmd, client)
 	}
 	return client, err

@@ -21,7 +21,8 @@ func (c Catalogue) programCandidate(p *config.Program) (harness.Candidate, error
 	if err := p.Validate(); err != nil {
 		return harness.Candidate{}, err
 	}
-	e := p.Exec
+	complete, _ := p.WithProjectDefaults()
+	e := complete.Exec
 	var err error
 	if e.Workloads, err = programWorkloads(p, c.workloadsForPrograms(), c.keys); err != nil {
 		return harness.Candidate{}, err

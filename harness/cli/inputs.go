@@ -33,8 +33,8 @@ func programInputs(p *config.Program) []string {
 	}
 
 	files := append(p.NamedFiles(), p.Path(p.Keys))
-	if p.CRDs != "" {
-		files = append(files, kube.CRDFiles(p.Path(p.CRDs))...)
+	if complete, _ := p.WithProjectDefaults(); complete.CRDs != "" {
+		files = append(files, kube.CRDFiles(p.Path(complete.CRDs))...)
 	}
 	if p.Kubernetes {
 		binary, _ := kube.Find(p.Dir, p.APIServer) // the run reports the error

@@ -2,6 +2,8 @@ package managers
 
 import (
 	"context"
+	"fmt"
+	"strings"
 
 	"github.com/stormwatch/stormwatch/harness/internal/client/kube"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
@@ -14,6 +16,16 @@ type controllerClient struct{ *programClient }
 func newControllerClient(m *Manager) (client, error) {
 	m.Recorder.Relayed()
 	return controllerClient{newProgramClient(m)}, nil
+}
+
+// explainNamespace adds the fix to the error with which controller-runtime refuses to elect a leader outside a cluster.
+func explainNamespace(err error) error {
+	if !strings.Contains(err.Error(), "unable to find leader election namespace") {
+		return err
+	}
+
+	const line = `LeaderElectionNamespace: os.Getenv("POD_NAMESPACE"),`
+	return fmt.Errorf("%w\nAdd this line to the options of ctrl.NewManager; Stormwatch sets the variable:\n  %s", err, line)
 }
 
 // firstMember gives each replica a member of its own if it gets only one, as on the nodes of a control plane.

@@ -120,6 +120,9 @@ func (p *programClient) explainStart(err error, took time.Duration) error {
 	if exited && !connected && !p.program.Exec.HasFixedClusters() {
 		err = fmt.Errorf("%w\nit has not connected to etcd, and was given no endpoints. %s", err, delivery.EndpointsHint)
 	}
+	if p.program.Exec.Kubernetes {
+		err = explainNamespace(err)
+	}
 	noKeys := p.missingKeysAdvice(p.run.Context)
 	if late, ok := errors.AsType[*notReadyError](err); ok && late.advice != "" && !strings.HasSuffix(noKeys, late.advice) {
 		err = fmt.Errorf("%w\n%s", err, late.advice)

@@ -1,0 +1,48 @@
+package config
+
+import (
+	"maps"
+	"os"
+
+	"github.com/stormwatch/stormwatch/harness/internal/client/kube"
+)
+
+// The conventions of a project that kubebuilder or the Operator SDK has made.
+const (
+	projectFile      = "PROJECT"
+	projectCRDs      = "config/crd/bases"
+	webhooksVariable = "ENABLE_WEBHOOKS"
+)
+
+// IsKubebuilder reports whether the program is a controller that runs in the root of a kubebuilder project.
+func (p Program) IsKubebuilder() bool {
+	if !p.Kubernetes {
+		return false
+	}
+
+	info, err := os.Stat(p.Path(projectFile))
+	return err == nil && info.Mode().IsRegular()
+}
+
+// WithProjectDefaults returns the program with the settings that a kubebuilder project needs and the user has not given, and their flags.
+// Its webhooks are turned off, since it exits without their certificates.
+func (p Program) WithProjectDefaults() (_ Program, flags []string) {
+	if !p.IsKubebuilder() {
+		return p, nil
+	}
+
+	if p.CRDs == "" && len(kube.CRDFiles(p.Path(projectCRDs))) > 0 {
+		p.CRDs = projectCRDs
+		flags = append(flags, "--crds", p.Path(projectCRDs))
+	}
+
+	_, given := p.Env[webhooksVariable]
+	if !given && os.Getenv(webhooksVariable) == "" {
+		env := map[string]string{webhooksVariable: "false"}
+		maps.Copy(env, p.Env)
+		p.Env = env
+		flags = append(flags, "--env", webhooksVariable+"=false")
+	}
+
+	return p, flags
+}

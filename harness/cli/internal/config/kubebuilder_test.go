@@ -1,0 +1,43 @@
+package config
+
+import (
+	"os"
+	"testing"
+	"testing/fstest"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/harness"
+)
+
+func TestKubebuilderProjectGetsDefaults(t *testing.T) {
+	t.Setenv("ENABLE_WEBHOOKS", "")
+	t.Chdir(t.TempDir())
+	crd := &fstest.MapFile{Data: []byte("kind: CustomResourceDefinition\n")}
+	require.NoError(t, os.CopyFS(".", fstest.MapFS{
+		"full/PROJECT":                  {},
+		"full/config/crd/bases/a.yaml":  crd,
+		"bare/PROJECT":                  {},
+		"other/config/crd/bases/a.yaml": crd,
+	}))
+
+	on := map[string]string{"ENABLE_WEBHOOKS": "true"}
+	for name, c := range map[string]struct {
+		given          harness.Exec
+		crds, webhooks string
+	}{
+		"project":       {harness.Exec{Kubernetes: true, Dir: "full"}, "config/crd/bases", "false"},
+		"no CRDs":       {harness.Exec{Kubernetes: true, Dir: "bare"}, "", "false"},
+		"own settings":  {harness.Exec{Kubernetes: true, Dir: "full", CRDs: "mine", Env: on}, "mine", "true"},
+		"no project":    {harness.Exec{Kubernetes: true, Dir: "other"}, "", ""},
+		"no controller": {harness.Exec{Dir: "full"}, "", ""},
+	} {
+		p, _ := Program{Exec: c.given}.WithProjectDefaults()
+		require.Equal(t, c.crds, p.CRDs, name)
+		require.Equal(t, c.webhooks, p.Env["ENABLE_WEBHOOKS"], name)
+	}
+
+	t.Setenv("ENABLE_WEBHOOKS", "true")
+	_, flags := Program{Exec: harness.Exec{Kubernetes: true, Dir: "full"}}.WithProjectDefaults()
+	require.Equal(t, []string{"--crds", "full/config/crd/bases"}, flags)
+}

@@ -1,0 +1,16 @@
+package managers
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestMissingElectionNamespaceNamesTheLine(t *testing.T) {
+	missing := errors.New(`unable to start manager {"error": "unable to find leader election namespace: not running in-cluster"}`)
+	require.ErrorContains(t, explainNamespace(missing), `LeaderElectionNamespace: os.Getenv("POD_NAMESPACE"),`)
+
+	other := errors.New("address already in use")
+	require.Equal(t, other, explainNamespace(other))
+}
