@@ -79,6 +79,10 @@ type Exec struct {
 	APIServer, CRDs string
 	// AnyReplica are the objects that any replica of the controller may change, leader or not, such as "ConfigMap default/heartbeat-*".
 	AnyReplica []string
+	// Setup is a command that prepares etcd once in each run, after the workload's keys are loaded and before any fault. It gets Env and
+	// the placeholders of the first instance, with the control client's endpoints. It must exit with status 0 within two minutes, or
+	// within Ready if that is longer. Its keys get updates only if the workload has them too.
+	Setup string
 }
 
 // NoKind is the Exec.Kinds entry for a program that shows no facts.

@@ -170,7 +170,7 @@ func checkSpecs(specs []Spec) error {
 	return errors.Join(errs...)
 }
 
-// open starts the clusters concurrently, then their observers and the workload's programs.
+// open starts the clusters concurrently, then their observers and the workload's programs, and runs a program's setup.
 func (w *World) open(e Engine, specs []Spec) error {
 	// This comes before the clusters start, since these fault points are active while members start.
 	if err := w.recordExternalFaults(); err != nil {
@@ -198,7 +198,7 @@ func (w *World) open(e Engine, specs []Spec) error {
 			return err
 		}
 	}
-	return nil
+	return w.managers.RunSetup()
 }
 
 // stop ends everything that the world still runs, blocks until it has ended, and removes the world's data. It is called once, whatever

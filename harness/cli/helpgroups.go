@@ -43,7 +43,7 @@ var flagGroups = map[string][]help.Group{
 		{Title: "Kubernetes controllers", Names: "kubernetes crds kube-apiserver any-replica"},
 		verdictGroup,
 		outputGroup,
-		{Title: "Starting and stopping the program", Names: "env name ready-within stop-within restart haproxy"},
+		{Title: "Starting and stopping the program", Names: "setup env name ready-within stop-within restart haproxy"},
 		{Title: "How the program uses etcd", Names: "owns poll one-endpoint view ask kinds"},
 		etcdGroup, runsGroup, managerGroup, hiddenGroup,
 	},

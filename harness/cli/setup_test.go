@@ -27,7 +27,7 @@ import (
 var programFiles = map[string]string{
 	"shop.yaml": `{exec: 'true {alpha}', keys: keys.json, view: 'http://127.0.0.1:{port}', owns: a=/a, write: '/k={id}', kinds: none,
   poll: 1s, one-endpoint: true, ready-within: 1s, stop-within: 2s, restart: true, name: shop, env: {A: b}, files: {a: b}, probe: 'true',
-  leads: 'true', check: 'true'}`,
+  leads: 'true', check: 'true', setup: 'true'}`,
 	"proxied.yaml":  `{exec: 'true {alpha}', ask: 'true', works: ^sealed, haproxy: true}`,
 	"operator.yaml": `{exec: 'true', kubernetes: true, kube-apiserver: bin/api, crds: crds, any-replica: Pod a/*}`,
 }

@@ -27,7 +27,7 @@ func TestBackslashContinuesACommand(t *testing.T) {
 		for _, key := range commandKeys {
 			f, err := read(t, strings.Replace(content, "exec:", key+":", 1))
 			require.NoError(t, err, content)
-			require.Equal(t, want, f.Program.Command+f.Program.Ask+f.Program.Probe+f.Program.Leads+f.Program.Check, content)
+			require.Equal(t, want, f.Program.Command+f.Program.Ask+f.Program.Probe+f.Program.Leads+f.Program.Check+f.Program.Setup, content)
 		}
 	}
 }

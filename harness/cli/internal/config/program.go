@@ -87,5 +87,6 @@ func (p *Program) options() []option {
 			"explain haproxy"},
 		{"check", &p.Check, "a `command` that exits with status 0 if the state is right, such as './verify {alpha}'; it must pass once " +
 			"the faults have ended"},
+		{"setup", &p.Setup, "a `command` that prepares etcd before the program starts, such as './shop init {alpha}'; no fault hits it"},
 	}
 }

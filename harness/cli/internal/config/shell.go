@@ -13,7 +13,7 @@ import (
 
 // commandKeys are the keys whose values a shell runs, and pathKeys those that name a file or a folder.
 var (
-	commandKeys = []string{"exec", "ask", "probe", "leads", "check"}
+	commandKeys = []string{"exec", "ask", "probe", "leads", "check", "setup"}
 	pathKeys    = []string{"keys", "known", "crds", "kube-apiserver"}
 )
 

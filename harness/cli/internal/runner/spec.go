@@ -85,6 +85,9 @@ func (s Spec) defaultLimit() time.Duration {
 		return limit
 	}
 
+	if s.Client.Program.Setup != "" {
+		limit += program.SetupTimeout
+	}
 	if s.Client.Program.Check != "" { // two instances may each need two attempts, before and after the faults
 		limit += 8 * program.CheckTimeout
 	}

@@ -37,7 +37,7 @@ func (g *Group) NewCheck(function CheckFunc) (*Check, error) {
 	}
 	check := &Check{first: running[0], function: function}
 	for _, c := range g.Clusters {
-		t, err := check.first.controlTarget(c)
+		t, err := g.controlTarget(c, check.first.Number)
 		if err != nil {
 			return nil, err
 		}
@@ -66,8 +66,8 @@ func (p *programClient) newChecker(control []cluster.Target) (*program.Checker, 
 
 // controlTarget returns the running members as the control client reaches them, with the current credentials. Nothing that is sent there is
 // recorded.
-func (m *Manager) controlTarget(c *cluster.Cluster) (t cluster.Target, err error) {
-	t.Cluster, t.DialOptions, t.Logger = c.Name(), cluster.Servers(c).DialOptions(-m.Number), zap.NewNop()
+func (g *Group) controlTarget(c *cluster.Cluster, manager int) (t cluster.Target, err error) {
+	t.Cluster, t.DialOptions, t.Logger = c.Name(), cluster.Servers(c).DialOptions(-manager), zap.NewNop()
 	for _, member := range c.Members() {
 		if member.Status().Up {
 			t.Endpoints = append(t.Endpoints, member.Endpoint())
@@ -76,7 +76,7 @@ func (m *Manager) controlTarget(c *cluster.Cluster) (t cluster.Target, err error
 	t.Username, t.Password = cluster.Login(c)
 	if c.Certificates() != nil {
 		t.TLS = c.Certificates().Client()
-		if m.group.Kind.Exec.Check != "" {
+		if g.Kind.Separate {
 			t.Files[0], t.Files[1], t.Files[2], err = c.Certificates().ClientFiles()
 		}
 	}

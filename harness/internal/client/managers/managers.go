@@ -62,6 +62,9 @@ type Group struct {
 	history           kube.History // of the replicas of a controller
 	hits              hitList
 
+	// prepared is the first program, whose folder and ports the setup command has used; nil without that command.
+	prepared *program.Program
+
 	valuesOnce sync.Once
 	values     redact.Secrets // see program.Program.Values
 

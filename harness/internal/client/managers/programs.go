@@ -32,22 +32,36 @@ type programClient struct {
 }
 
 func newProgramClient(m *Manager) *programClient {
-	all, e := m.group, m.group.Kind.Exec
+	all := m.group
 	p := &programClient{
 		Manager: m, proxyEndpoints: map[*cluster.Cluster]func(string) (string, error){}, balancers: map[*cluster.Cluster]*balancer{},
+		clusters: all.programClusters(), program: all.programOf(m.Number),
 	}
-	p.clusters = slices.DeleteFunc(slices.Clone(all.Clusters), func(c *cluster.Cluster) bool {
-		return e.HasFixedClusters() && !slices.Contains(e.Clusters(), c.Name())
-	})
-	all.valuesOnce.Do(func() { all.values = redact.SecretsIn(all.Workload.Keys) })
 	sources := all.Sources()
-	p.program = &program.Program{
-		Exec: e, Run: m.run, Number: m.Number, Workload: all.Workload, Log: m.log, Recorder: m.Recorder, History: &all.history,
-		Values: all.values, ProbeView: sources.View == Probe,
-	}
+	p.program.Log = m.log
+	p.program.Recorder = m.Recorder
+	p.program.ProbeView = sources.View == Probe
 	p.mayLackView = all.Kind.OnWire && all.Kind.Supervised && sources.View != Probe && (m.Number == 1 || sources.Keys == Traffic)
 	p.program.NoFacts.Store(sources.View == None) // the first manager may have shown that there are none
 	return p
+}
+
+// programClusters returns the clusters that a program can be told about.
+func (g *Group) programClusters() []*cluster.Cluster {
+	e := g.Kind.Exec
+	return slices.DeleteFunc(slices.Clone(g.Clusters), func(c *cluster.Cluster) bool {
+		return e.HasFixedClusters() && !slices.Contains(e.Clusters(), c.Name())
+	})
+}
+
+// programOf returns the program of a manager that is about to be created.
+func (g *Group) programOf(manager int) *program.Program {
+	if manager == 1 && g.prepared != nil {
+		return g.prepared
+	}
+
+	g.valuesOnce.Do(func() { g.values = redact.SecretsIn(g.Workload.Keys) })
+	return &program.Program{Exec: g.Kind.Exec, Run: g.Run, Number: manager, Workload: g.Workload, History: &g.history, Values: g.values}
 }
 
 func (p *programClient) capabilities() Capabilities {
@@ -103,11 +117,15 @@ func (p *programClient) endpoint(member *cluster.Member) (string, error) {
 	if p.proxyEndpoints[c] == nil {
 		servers, ok := cluster.Servers(c).(engine.Doors)
 		if !ok {
-			return "", run.Usage(fmt.Errorf("a program needs a real-time engine, such as embedded; this one is %s", p.run.Engine))
+			return "", p.group.engineError()
 		}
 		p.proxyEndpoints[c] = servers.Doors(p.Number)
 	}
 	return p.proxyEndpoints[c](member.Name())
+}
+
+func (g *Group) engineError() error {
+	return run.Usage(fmt.Errorf("a program needs a real-time engine, such as embedded; this one is %s", g.Run.Engine))
 }
 
 // adapt adds the certificates as files, and puts HAProxy in front of the members if the user wants it.

@@ -130,6 +130,9 @@ func (p *programClient) explainStart(err error, took time.Duration) error {
 	if noKeys != "" {
 		err = fmt.Errorf("%w\n%s", err, noKeys)
 	}
+	if p.program.Exec.Setup != "" && strings.Contains(err.Error(), delivery.KeysHint) {
+		err = fmt.Errorf("%w\n%s", err, setupKeysHint)
+	}
 	if took >= p.program.Exec.Ready && !strings.Contains(err.Error(), "--ready-within") {
 		err = fmt.Errorf("%w\nIf it needs more than %v to start, raise --ready-within", err, p.program.Exec.Ready)
 	}

@@ -49,7 +49,7 @@ func (p *Program) NewChecker(control []cluster.Target) (*Checker, error) {
 		return !slices.ContainsFunc(p.targets, func(own cluster.Target) bool { return own.Cluster == c.Cluster })
 	})
 	p.mu.Unlock()
-	if why := p.Exec.checkSkipReason(control); why != "" {
+	if why := p.Exec.unreachableReason(p.Exec.Check, control); why != "" {
 		return nil, run.SkipError(why)
 	}
 	inst := p.instance
@@ -69,9 +69,9 @@ func (p *Program) NewChecker(control []cluster.Target) (*Checker, error) {
 	return &Checker{runner, control}, nil
 }
 
-// checkSkipReason returns why the check cannot reach a cluster that it names, or "" if it can reach them all.
-func (e Exec) checkSkipReason(targets []cluster.Target) string {
-	for _, name := range possibleClusters(e.Check) {
+// unreachableReason returns why a command cannot reach a cluster that it names, or "" if it can reach them all.
+func (e Exec) unreachableReason(command string, targets []cluster.Target) string {
+	for _, name := range possibleClusters(command) {
 		i := slices.IndexFunc(targets, func(t cluster.Target) bool { return t.Cluster == name })
 		switch {
 		case !slices.Contains(e.knownClusters(), name):

@@ -8,6 +8,7 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/client/kube"
@@ -20,10 +21,32 @@ import (
 // replica leader, and what the replica changes.
 
 // startAPIServer starts the API server of a controller.
-func (p *Program) startAPIServer(ctx context.Context, targets []cluster.Target) (err error) {
-	binary, err := kube.Find(p.Exec.Dir, p.Exec.APIServer)
+func (p *Program) startAPIServer(ctx context.Context, targets []cluster.Target) error {
+	settings, err := p.apiServerSettings(strconv.Itoa(p.Number), targets)
 	if err != nil {
 		return err
+	}
+	settings.OnAudit = p.handleAuditLine
+
+	p.grants = map[string]*grant{}
+	if p.Server, err = kube.Start(ctx, settings); err != nil {
+		return err
+	}
+
+	p.useKubeconfig(p.Server.Kubeconfig)
+	return nil
+}
+
+func (p *Program) useKubeconfig(file string) {
+	p.instance.kubeconfig = file
+	p.env = []string{"KUBECONFIG=" + file, "POD_NAMESPACE=" + p.namespace()} // as in a real cluster
+}
+
+// apiServerSettings returns the settings of an API server whose audit log is ignored. name ends the names of its folder and its log.
+func (p *Program) apiServerSettings(name string, targets []cluster.Target) (kube.Setup, error) {
+	binary, err := kube.Find(p.Exec.Dir, p.Exec.APIServer)
+	if err != nil {
+		return kube.Setup{}, err
 	}
 	crds := p.Exec.CRDs
 	if crds != "" && !filepath.IsAbs(crds) {
@@ -31,23 +54,15 @@ func (p *Program) startAPIServer(ctx context.Context, targets []cluster.Target) 
 	}
 	port, err := FreePorts(1)
 	if err != nil {
-		return err
+		return kube.Setup{}, err
 	}
-	setup := kube.Setup{
-		Binary: binary, CRDs: crds, Etcd: targets[0].Endpoints, Port: port[0], OnAudit: p.handleAuditLine,
-		Copy: p.logFile("kube-apiserver"),
-		Dir:  filepath.Join(p.Run.Dir, fmt.Sprintf("kubernetes-%d", p.Number)),
-	}
-	if setup.Dir, err = filepath.Abs(setup.Dir); err != nil {
-		return err
-	}
-	p.grants = map[string]*grant{}
-	if p.Server, err = kube.Start(ctx, setup); err != nil {
-		return err
-	}
-	p.instance.kubeconfig = p.Server.Kubeconfig
-	p.env = []string{"KUBECONFIG=" + p.Server.Kubeconfig, "POD_NAMESPACE=" + p.namespace()} // as in a real cluster
-	return nil
+
+	dir, err := filepath.Abs(filepath.Join(p.Run.Dir, "kubernetes-"+name))
+	return kube.Setup{
+		Binary: binary, CRDs: crds, Etcd: targets[0].Endpoints, Port: port[0], Dir: dir,
+		OnAudit: func(*kube.Server, string) {},
+		Copy:    p.Run.Logs.Lines("kube-apiserver-" + name),
+	}, err
 }
 
 // namespace returns the namespace of a controller's Lease object.

@@ -25,6 +25,7 @@ type description[Workload, Limits any] = struct {
 	Kubernetes      bool
 	APIServer, CRDs string
 	AnyReplica      []string
+	Setup           string
 }
 
 // ExecOf returns the fields of a harness.Exec that it takes to run the program.
@@ -48,5 +49,6 @@ func ExecOf[Workload, Limits any](d description[Workload, Limits]) Exec {
 		APIServer:  d.APIServer,
 		CRDs:       d.CRDs,
 		AnyReplica: d.AnyReplica,
+		Setup:      d.Setup,
 	}
 }

@@ -67,9 +67,10 @@ func checkFiles(files map[string]string) error {
 }
 
 // prepare returns the program with its placeholders filled in, and writes its files. An instance with a folder keeps its ports when it is
-// restarted, since it may have stored them there.
+// restarted, since it may have stored them there. So does one with a setup command, which may have stored them in etcd.
 func (p *Program) prepare(targets []cluster.Target) (e Exec, err error) {
-	if p.instance.dir == "" {
+	keepsPorts := p.instance.dir != "" || p.Exec.Setup != ""
+	if p.instance.number == 0 || !keepsPorts {
 		p.instance.number = p.Number
 		if p.instance.ports, err = p.Exec.freePorts(); err != nil {
 			return e, err

@@ -20,7 +20,7 @@ import (
 type Exec struct {
 	Command, Dir, View, Ask string
 	Probe, Leads, Works     string
-	Check                   string
+	Setup, Check            string
 	Env, Files              map[string]string
 	Ready, End              time.Duration
 	Restart                 bool
@@ -38,9 +38,9 @@ func (e Exec) WithClusters(clusters ...string) Exec {
 	return e
 }
 
-// commands lists the fields that hold a command or a URL. The first starts the program, and the others query it.
+// commands lists the fields that hold a command or a URL. The first starts the program, and the others prepare or query it.
 func (e *Exec) commands() []*string {
-	return []*string{&e.Command, &e.View, &e.Ask, &e.Probe, &e.Leads, &e.Check}
+	return []*string{&e.Command, &e.View, &e.Ask, &e.Probe, &e.Leads, &e.Check, &e.Setup}
 }
 
 // startTexts returns the texts that the program itself receives.

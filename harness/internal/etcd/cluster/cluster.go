@@ -38,6 +38,7 @@ type Cluster struct {
 	auth     bool    // it has users
 	// initialKeys are the workload's Keys, sorted.
 	initialKeys []string
+	setup       setupState
 	// passwords counts the password changes of the manager's user.
 	passwords atomic.Int64
 	// broken means that a member has died without a fault, which ends the run.

@@ -71,7 +71,7 @@ func Leases(ctx context.Context, c *Cluster, d engine.Direct) (ids []clientv3.Le
 	}), nil
 }
 
-// LoseLeases revokes all leases in the cluster that the workload has not granted, that is, the managers' leases. It blocks until they are
+// LoseLeases revokes the managers' leases, which are all but those of the workload and of a setup command. It blocks until they are
 // revoked, or ctx ends.
 func (c *Cluster) LoseLeases(ctx context.Context) error {
 	return c.requestChange(ctx, "revoke the manager's leases", func(ctx context.Context, d engine.Direct) error {
@@ -80,7 +80,7 @@ func (c *Cluster) LoseLeases(ctx context.Context) error {
 			return err
 		}
 		for _, l := range all.Leases {
-			if c.ledger.hasGranted(l.ID) {
+			if c.ledger.hasGranted(l.ID) || c.setup.leases[l.ID] {
 				continue
 			}
 			if _, err := d.Revoke(ctx, l.ID); err != nil && !errors.Is(err, rpctypes.ErrLeaseNotFound) {

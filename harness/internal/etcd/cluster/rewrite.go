@@ -63,6 +63,7 @@ func RewritableKey(ctx context.Context, c *Cluster, r delivery.Range) (key strin
 		case strings.HasPrefix(k, tracePrefix):
 		case c.ledger.traces[k]+c.ledger.traces[tracePrefix+k] > 0:
 			written = true
+		case c.setup.keys[k]:
 		case kv.Lease == 0 && (!its || !foreign):
 			key, foreign = k, !its
 		}

@@ -1,0 +1,100 @@
+//go:build unix
+
+package harness_test
+
+import (
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/fault"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
+	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/testutil"
+)
+
+// etcdFunctions is a shell library that uses etcd's JSON API, with a new connection for each request.
+const etcdFunctions = `
+call() { curl -sSf "$(echo {alpha} | cut -d, -f1)/v3/$1" -d "$2" && echo; }
+encode() { printf '"%s"' "$(printf %s "$1" | base64)"; }
+put() { call kv/put "{\"key\": $(encode $1), \"value\": $(encode $2), \"lease\": ${3:-0}}"; }
+get() { call kv/range "{\"key\": $(encode $1)}"; }
+has() { get $1 | grep -q "$(encode $2)"; }
+grant() { call lease/grant "{\"ID\": $1, \"TTL\": 600}"; }
+`
+
+// withEtcdFunctions returns a program whose commands can call etcdFunctions, and end at the first error.
+func withEtcdFunctions(e harness.Exec) harness.Exec {
+	e.Files = map[string]string{"etcd.sh": etcdFunctions}
+	for _, command := range []*string{&e.Command, &e.Setup, &e.Check} {
+		if *command != "" {
+			*command = "set -e; . {dir}/etcd.sh; " + *command
+		}
+	}
+
+	return e
+}
+
+func TestSetupKeepsItsKeysAndLeases(t *testing.T) {
+	testutil.SkipIfShort(t)
+	t.Parallel()
+
+	e := withEtcdFunctions(harness.Exec{
+		Command:   "true",
+		Setup:     "has /shop/a loaded; put /shop/a changed; put /shop/b new; grant 77; put /session open 77",
+		Workloads: []*harness.Workload{harness.Keys(map[string]string{"/shop/a": "loaded"})},
+	})
+	r := runCompressed(t, harness.Scenario{Name: "a-test", Clusters: oneMember, Body: func(w *harness.World) {
+		alpha := w.Cluster("alpha")
+		shop := delivery.Range{Key: "/shop/", End: clientv3.GetPrefixRangeEnd("/shop/")}
+		key := ""
+		for key == "" { // the read may time out
+			w.Sleep(w.Timing().Observe)
+			key, _ = cluster.RewritableKey(t.Context(), alpha, shop)
+		}
+		require.Equal(t, "/shop/a", key)
+
+		w.Inject(fault.LoseLease(alpha))
+		require.False(t, cluster.IsEmpty(t.Context(), alpha, delivery.Range{Key: "/session"}))
+		w.Skip("done")
+	}}, e)
+	require.Equal(t, "done", r.Cause)
+}
+
+func TestSetupSharesAllButTheEndpoints(t *testing.T) {
+	testutil.SkipIfShort(t)
+	t.Parallel()
+
+	e := harness.Exec{
+		Setup:     "echo {port} {number} $COLOUR >>{dir}/shared; cp {dir}/endpoints {dir}/control",
+		Command:   `test "$(cat {dir}/shared)" = "{port} 1 red" && ! cmp {dir}/endpoints {dir}/control && exit 42`,
+		Env:       map[string]string{"COLOUR": "red"},
+		Files:     map[string]string{"endpoints": "{alpha}"},
+		Workloads: []*harness.Workload{harness.Keys(nil)},
+	}
+	r := runCompressed(t, harness.Scenario{Name: "a-test", Clusters: oneMember, Body: func(w *harness.World) { w.StartManager() }}, e)
+	require.Contains(t, r.Cause, "exit status 42")
+}
+
+func TestFailedSetupShowsItsOutputWithoutSecrets(t *testing.T) {
+	testutil.SkipIfShort(t)
+	t.Parallel()
+
+	started := filepath.Join(t.TempDir(), "started")
+	e := harness.Exec{
+		Command:   "touch " + started + " # {alpha}",
+		Setup:     "seq 500; cat; init() { echo refused $2 $API_TOKEN >&2; }; init --password hunter2222; exit 3",
+		Env:       map[string]string{"API_TOKEN": "opensesame"},
+		Workloads: []*harness.Workload{harness.Keys(nil)},
+	}
+	r := runCompressed(t, harness.Scenario{Name: "a-test", Clusters: oneMember, Body: func(w *harness.World) { w.StartManager() }}, e)
+
+	require.Equal(t, record.NotJudged, r.Outcome)
+	require.True(t, r.Usage)
+	require.Regexp(t, `(?s)^the setup command failed: exit status 3; it has printed:\n1\n.*\nrefused \*\*\* \*\*\*$`, r.Cause)
+	require.NoFileExists(t, started)
+}

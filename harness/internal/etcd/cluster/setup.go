@@ -1,0 +1,64 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/stormwatch/stormwatch/harness/engine"
+)
+
+// setupState is what existed after a program's setup command, without the workload's Keys. It does not change once a manager has started.
+type setupState struct {
+	keys   map[string]bool
+	leases map[clientv3.LeaseID]bool
+}
+
+// keysPerPage is how many names one request lists.
+const keysPerPage = 10_000
+
+// ProtectSetup keeps [Rewrite] away from the keys that exist now, unless they are the workload's Keys, and [Cluster.LoseLeases] from the
+// leases. A program may compare the revision of such a key, so even a write of the same value could disturb it.
+func ProtectSetup(ctx context.Context, c *Cluster) error {
+	c.setup = setupState{keys: map[string]bool{}, leases: map[clientv3.LeaseID]bool{}}
+
+	request := func(try func(context.Context, engine.Direct) error) error {
+		ctx, cancel := context.WithTimeout(ctx, c.run.Bounds().LostLeader())
+		defer cancel()
+		return c.Ask(ctx, try)
+	}
+
+	page := &clientv3.GetResponse{More: true}
+	for from := "\x00"; page.More; {
+		err := request(func(ctx context.Context, d engine.Direct) (err error) {
+			page, err = d.Get(ctx, from, clientv3.WithFromKey(), clientv3.WithKeysOnly(), clientv3.WithLimit(keysPerPage))
+			return err
+		})
+		if err != nil {
+			return fmt.Errorf("list the keys of %s after the setup: %w", c, err)
+		}
+
+		for _, kv := range page.Kvs {
+			key := string(kv.Key)
+			if _, given := c.ledger.workload.Keys[key]; !given {
+				c.setup.keys[key] = true
+			}
+			from = key + "\x00"
+		}
+	}
+
+	var granted *clientv3.LeaseLeasesResponse
+	err := request(func(ctx context.Context, d engine.Direct) (err error) {
+		granted, err = d.Client.Leases(ctx)
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("list the leases of %s after the setup: %w", c, err)
+	}
+
+	for _, l := range granted.Leases {
+		c.setup.leases[l.ID] = true
+	}
+	return nil
+}
