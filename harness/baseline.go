@@ -113,9 +113,13 @@ func (b *baseline) checkFailures() []record.Verdict {
 func (b *baseline) checkFails() bool { return len(b.checkFailures()) > 0 }
 
 // steps returns the schedule of each possible trial without its clusters, the most promising first.
-func (b *baseline) steps() (steps []string) {
+func (b *baseline) steps() []string {
 	hasRival := slices.ContainsFunc(b.lesson.sites, func(site trial.Site) bool { return site.Manager > 1 })
-	for _, t := range trial.Plan(b.lesson.sites, b.lesson.baseline, hasRival) {
+	return stepsOf(trial.Plan(b.lesson.sites, b.lesson.baseline, hasRival))
+}
+
+func stepsOf(trials []trial.Trial) (steps []string) {
+	for _, t := range trials {
 		when := "running"
 		if t.Startup {
 			when = "startup"

@@ -64,8 +64,9 @@ func (w *World) runTrial() {
 	}
 	w.scenario.Body(w)
 
+	tooManyFaults := len(w.injected) > 1 && !w.hasTwoFaults()
 	switch {
-	case w.managers.Started() == 0 || len(w.injected) > 1:
+	case w.managers.Started() == 0 || tooManyFaults:
 		w.fail("the body of a trial must call StartManager, and inject one fault")
 	case t.healthy:
 		w.learn()
@@ -225,20 +226,35 @@ func (w *World) finishTrial() {
 	w.healAll()
 
 	_, recovered := w.trialRecord().Recovery(w.Elapsed(), nil)
-	if recovered && !w.scenario.trial.skipCheck {
+	if !recovered {
+		return
+	}
+
+	w.learnRecovery()
+	if !w.scenario.trial.skipCheck {
 		w.checkEndState()
 	}
 }
 
-// awaitHit blocks until the trial's fault has ended, and reports whether it has hit. Its request gets longer than the healthy run took.
+// lastFault returns the fault that hits last. Of two, that is the one that was injected in advance.
+func (w *World) lastFault() *Injection { return w.injected[0] }
+
+// awaitHit blocks until the last fault has ended, and reports whether it has hit. Its request gets longer than the healthy run took, or
+// than the recovery from a first fault.
 func (w *World) awaitHit() bool {
 	if len(w.injected) == 0 {
 		return true
 	}
 
-	lingers := w.injected[0].plan.Lingers
+	timeout := w.scenario.trial.length + steadyTime
+	if w.hasTwoFaults() {
+		w.awaitFirstRecovery()
+		timeout = steadyTime
+	}
+
+	lingers := w.lastFault().plan.Lingers
 	isOver := func() bool { return lingers == nil || !lingers() }
-	w.await(w.scenario.trial.length+steadyTime, func() bool { return isOver() || w.isHit() })
+	w.await(timeout, func() bool { return isOver() || w.isHit() })
 
 	ended := false
 	if w.isHit() {
@@ -252,8 +268,13 @@ func (w *World) awaitHit() bool {
 	return w.trialRecord().Untested == ""
 }
 
-// isHit reports whether the trial's fault has got its request.
-func (w *World) isHit() bool { return w.trialRecord().Event != "" }
+// isHit reports whether the trial's last fault has got its request.
+func (w *World) isHit() bool {
+	if w.hasTwoFaults() {
+		return w.trialRecord().SecondHit
+	}
+	return w.trialRecord().Event != ""
+}
 
 // awaitTrialRecovery samples the managers' state until they have recovered, or their time is up.
 func (w *World) awaitTrialRecovery() {

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/model/request"
 	"github.com/stormwatch/stormwatch/harness/internal/model/trial"
 )
 
@@ -19,10 +18,10 @@ func (w *World) setGoal(t *trial.Record) {
 		return
 	}
 
-	fault := w.injected[0]
+	fault := w.lastFault()
 	w.describeHit(&t.Hit, fault)
 	w.scenario.trial.limitIncludesStart = w.managers.Starting.Load()
-	t.Limit = w.limitAfter(fault)
+	t.Limit = w.limitAfterFaults()
 	if t.Changed.Key != "" {
 		t.Baseline = baselineAfterChange(t.Baseline, fault.plan.Scope.Cluster)
 	}
@@ -32,11 +31,6 @@ func (w *World) setGoal(t *trial.Record) {
 func (w *World) describeHit(hit *trial.Hit, fault *Injection) {
 	hit.Fault = fault.name
 	hit.Event = cmp.Or(hit.Event, fault.String())
-	if hit.Fault == "LoseLease" {
-		hit.Event = "etcd revoked its leases"
-		hit.Kind = request.Kind{Method: "LeaseGrant"}
-		hit.HitAt = fault.startedAt
-	}
 
 	t := w.scenario.trial
 	started := slices.Max(t.starts) + 2*t.startup + w.usualLag() // it may be slower than it was
@@ -56,9 +50,22 @@ func baselineAfterChange(b trial.Baseline, cluster string) trial.Baseline {
 	return b
 }
 
-// limitAfter returns how long the client has to recover from a fault.
-func (w *World) limitAfter(fault *Injection) time.Duration {
-	within, promised := w.candidate.Within.forFault(fault.name)
+// limitAfterFaults returns the longest limit of the trial's faults, since the client has yet to recover from all of them.
+func (w *World) limitAfterFaults() (limit time.Duration) {
+	for _, fault := range w.injected {
+		limit = max(limit, w.limitAfter(fault.name))
+	}
+	return limit
+}
+
+// limitAfter returns how long the client has to recover from the named fault.
+func (w *World) limitAfter(fault string) time.Duration {
+	_, hasOwnPromise := w.candidate.Within.Of[fault]
+	if fault == "LoseLeaseBeforeWrite" && !hasOwnPromise {
+		fault = "LoseLease"
+	}
+
+	within, promised := w.candidate.Within.forFault(fault)
 	if !promised {
 		return w.trialLimit()
 	}

@@ -76,7 +76,7 @@ func (w *World) awaitEndOfQuiet() bool {
 		return true
 	}
 
-	c := w.Cluster(w.injected[0].plan.Scope.Cluster)
+	c := w.Cluster(w.lastFault().plan.Scope.Cluster)
 	mayResume := func() bool { return w.hasPassedProbes() || w.managers.HasRead(c, t.Manager, *t.Quiet, t.HitAt) }
 	w.collectRecovery(mayResume)
 	if !mayResume() {

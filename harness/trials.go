@@ -21,6 +21,8 @@ import (
 //	baseline ──► plan ──► each trial ──► confirmation, if it failed ──► tally
 //	                          ▲                                           │
 //	                          └──────── not judged: fewer at once ────────┘
+//
+// The follow-ups of the trials that have passed then take the same path, as a second batch.
 type series struct {
 	ctx       context.Context
 	scenario  Scenario
@@ -37,6 +39,8 @@ type series struct {
 	largeBaseline func() *baseline
 	// steps has the schedule of each trial, without its clusters. If the scenario is itself a trial, it has one empty entry.
 	steps []string
+	// batchStart is the index of the first trial of the current batch.
+	batchStart int
 	// firstAttempts has the first attempt of each trial. If that has failed, a later round only repeats its confirmation.
 	firstAttempts []*Result
 
@@ -87,6 +91,11 @@ func (s *series) execute() *Result {
 	}
 	s.runTrials()
 
+	if !s.isSingle() {
+		s.addBatch(s.followUpSteps())
+		s.runTrials()
+	}
+
 	r := s.tally.result(s.emptyResult())
 	if err := s.interruption(); err != nil && r.Outcome == record.NotJudged {
 		r.Cause = err.Error()
@@ -111,28 +120,36 @@ func (s *series) clusters() []Spec {
 	return clusters
 }
 
-// plan chooses the trials, and enters them in the tally as unfinished.
+// plan chooses the first batch of trials.
 func (s *series) plan() {
 	s.tally.baseline = s.baseline
-	s.steps = []string{""}
+	steps := []string{""}
 	if !s.isSingle() {
-		s.steps = s.baseline.steps()
+		steps = s.baseline.steps()
 	}
+
+	s.addBatch(steps)
+}
+
+// addBatch enters as many trials in the tally as the limit allows, as unfinished.
+func (s *series) addBatch(steps []string) {
+	s.batchStart = len(s.steps)
+	s.steps = append(s.steps, steps...)
 
 	limit := s.options.Trials
 	if limit == 0 && s.candidate.kind().Separate {
 		limit = defaultTrials
 	}
 	if limit > 0 && limit < len(s.steps) {
-		s.tally.omitted = len(s.steps) - limit
+		s.tally.omitted += len(s.steps) - limit
 		s.steps = s.steps[:limit]
 	}
 
-	s.firstAttempts = make([]*Result, len(s.steps))
-	for _, step := range s.steps {
+	for _, step := range s.steps[s.batchStart:] {
 		r := s.notJudged(errUnfinished)
 		r.Schedule = trialSchedule(s.baseline.clusters, step)
 		s.tally.trials = append(s.tally.trials, r)
+		s.firstAttempts = append(s.firstAttempts, nil)
 	}
 	s.checkpoint()
 }
@@ -152,8 +169,11 @@ func trialSchedule(clusters []Spec, step string) string {
 	return text.String() + step
 }
 
-// runTrials runs every trial. It repeats those without a verdict with half as many at once, and then one at a time.
+// runTrials runs the current batch. It repeats those without a verdict with half as many at once, and then one at a time.
 func (s *series) runTrials() {
+	atOnce := s.atOnce
+	defer func() { s.atOnce = atOnce }()
+
 	s.runRound(len(s.steps))
 
 	s.atOnce = max(s.atOnce/2, 1)
@@ -165,12 +185,12 @@ func (s *series) runTrials() {
 	s.runRound(maxUnjudgedAlone)
 }
 
-// pending returns the indexes of the trials that still have to run.
+// pending returns the indexes of the batch's trials that still have to run.
 func (s *series) pending() (indexes []int) {
-	for i, r := range s.tally.trials {
+	for i, r := range s.tally.trials[s.batchStart:] {
 		invalid := r.Usage && s.isSingle()
 		if r.Outcome == record.NotJudged && !invalid {
-			indexes = append(indexes, i)
+			indexes = append(indexes, s.batchStart+i)
 		}
 	}
 

@@ -102,12 +102,12 @@ func TestCorrectClientsPassAllTrials(t *testing.T) {
 		client harness.Candidate
 		note   string
 	}{
-		"plain":          {shop{}.candidate(), "8 trials passed, 0 failed"},
+		"plain":          {shop{}.candidate(), "12 trials passed, 0 failed"},
 		"watches first":  {shop{watchesFirst: true}.candidate(), "trials passed, 0 failed"},
 		"returns errors": {shop{returnsErrors: true}.candidate(), "it needs a supervisor"},
 		"a lock per job": {harness.NewClient("jobs", jobs, workload), "trials passed, 0 failed"},
 		"falls back":     {harness.NewClient("falls-back", fallsBack, workload), "slow: it took 20s to recover after etcd ended its watch"},
-		"listens":        {harness.NewClient("listens", listens, workload), "3 trials passed, 0 failed"},
+		"listens":        {harness.NewClient("listens", listens, workload), "5 trials passed, 0 failed"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if testutil.Delegated(t) {
@@ -181,7 +181,7 @@ func TestTrialsAreBounded(t *testing.T) {
 	}
 	s := scenarioByName(t, "request-faults")
 	r := harness.Execute(t.Context(), virtual.New(t, 1), s, shop{}.candidate(), harness.Options{Trials: 3})
-	require.Contains(t, r.String(), "3 trials passed, 0 failed, and 5 were left out; --trials all runs them")
+	require.Contains(t, r.String(), "3 trials passed, 0 failed, and 7 were left out; --trials all runs them")
 }
 
 func TestTrialStartsAfterTheFirstWrites(t *testing.T) {

@@ -149,7 +149,8 @@ func (e explanation) print(out io.Writer) {
 	fmt.Fprintf(out, "\n## Timeline\n\n")
 	if e.trials {
 		fmt.Fprintln(out, "Two healthy runs show which requests the client makes. Each trial then starts it afresh, with one fault at one "+
-			"request.\n\n## Limits\n\nThe client must get back to what it had in the healthy runs; see docs/request-faults.md.")
+			"request.\nIf it recovers from a lost lease or watch, further trials make one request of that recovery fail."+
+			"\n\n## Limits\n\nThe client must get back to what it had in the healthy runs; see docs/request-faults.md.")
 		return
 	}
 	if len(e.Faults) == 0 {

@@ -58,6 +58,7 @@ func TestConstructorsAgreeWithParse(t *testing.T) {
 			"ChangeAfterRead(alpha, 1, Range)":      fault.ChangeAfterRead(alpha, 1, "Range"),
 			"ChangeAfterReadBusy(alpha, 1, Range)":  fault.ChangeAfterReadBusy(alpha, 1, "Range"),
 			"HoldWrite(alpha, 1, Delete)":           fault.HoldWrite(alpha, 1, "Delete"),
+			"LoseLeaseBeforeWrite(alpha, 1, Put)":   fault.LoseLeaseBeforeWrite(alpha, 1, "Put"),
 			"RefuseConnections(alpha, 2)":           fault.RefuseConnections(alpha, 2),
 			"DeleteParent(alpha)":                   fault.DeleteParent(alpha),
 			"DeleteAfterWrite(2, create:pods)":      fault.DeleteAfterWrite(2, "create:pods"),

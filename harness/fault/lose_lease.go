@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/traps"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -14,6 +15,8 @@ var loseLease = define("LoseLease", "the client's leases in the cluster are revo
 			Do: func(ctx context.Context) (func(context.Context) error, error) {
 				ctx, cancel := context.WithTimeout(ctx, w.Bounds().LostLeader())
 				defer cancel()
+
+				traps.RecordLeaseLoss(on.cluster)
 				return nil, on.cluster.LoseLeases(ctx)
 			},
 		}, checkQuorum(w, on.cluster)

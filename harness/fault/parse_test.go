@@ -36,6 +36,7 @@ func sampleFaults() map[string]Fault {
 		"CompactWatch(alpha, 1, Watch)":             atRequest("CompactWatch", "Watch", ""),
 		"ChangeAfterRead(alpha, 1, Range)":          atRequest("ChangeAfterRead", "Range", ""),
 		"ChangeAfterReadBusy(alpha, 1, TxnRange:/)": atRequest("ChangeAfterReadBusy", "TxnRange", "/"),
+		"LoseLeaseBeforeWrite(alpha, 1, Put:/a)":    atRequest("LoseLeaseBeforeWrite", "Put", "/a"),
 		"HoldWrite(alpha, 1, Delete:/a)":            atRequest("HoldWrite", "Delete", "/a"),
 		"RefuseConnections(alpha, 1)":               atRequest("RefuseConnections", "", ""),
 

@@ -35,6 +35,8 @@ var (
 		func(t *traps.Trap) { t.ChangeAfterRead(true) })
 	holdWrite = defineTrap("HoldWrite", "in a trial, one write of a lock's holder is delayed until its rival has the lock",
 		(*traps.Trap).HoldWrite)
+	loseLeaseBeforeWrite = defineTrap("LoseLeaseBeforeWrite", "in a trial, a lease is revoked just before one write that uses it",
+		(*traps.Trap).LoseLeaseBeforeWrite)
 	refuseConnections = defineTrap("RefuseConnections", "in a trial, etcd is unreachable for 7 s from the client's first attempt",
 		(*traps.Trap).RefuseConnections)
 )
@@ -83,6 +85,12 @@ func HoldWrite(c *harness.Cluster, manager int, kind string) Fault {
 	return holdWrite.atRequest(c, manager, kind)
 }
 
+// LoseLeaseBeforeWrite waits for a manager's next write of a kind, such as "Put:/shop/*", that uses a lease. It revokes that lease before
+// etcd gets the write. It needs [harness.Scenario.Trial].
+func LoseLeaseBeforeWrite(c *harness.Cluster, manager int, kind string) Fault {
+	return loseLeaseBeforeWrite.atRequest(c, manager, kind)
+}
+
 // RefuseConnections makes a cluster unreachable for 7 s from a manager's first attempt to connect. It needs [harness.Scenario.Trial].
 func RefuseConnections(c *harness.Cluster, manager int) Fault {
 	return Fault{refuseConnections, arguments{cluster: c.Name(), manager: manager}}
@@ -107,7 +115,7 @@ func defineTrap(name, about string, set func(*traps.Trap)) *kind {
 		if on.target != "" {
 			return writePlan(w, on, writeFaults[name])
 		}
-		trap := &traps.Trap{Name: name, Cluster: on.cluster, Manager: on.manager, Kind: on.request}
+		trap := traps.New(name, on.cluster, on.manager, on.request)
 		if kinds.Of(name).Is(kinds.Trial) && !trap.IsJudged() {
 			return harness.Plan{}, errors.New("only a trial can judge it: add the line \"trial startup\" or \"trial running\"")
 		}

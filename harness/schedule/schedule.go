@@ -37,8 +37,8 @@ type Schedule struct {
 	Steps []Step
 	// Until is the minimum length of the run. Zero: until the last step has ended.
 	Until time.Duration
-	// Trial makes the schedule a trial (see [harness.Scenario.Trial]), whose only step begins before the manager starts ("startup") or
-	// after ("running"). Empty: it is no trial.
+	// Trial makes the schedule a trial (see [harness.Scenario.Trial]), whose first step begins before the manager starts ("startup") or
+	// after ("running"). A second step hits the recovery from the first. Empty: it is no trial.
 	Trial string
 	// Run is the run that the schedule was saved from.
 	Run Run

@@ -26,6 +26,11 @@ func TestTrialErrorsSayWhatIsRight(t *testing.T) {
 		"trial running; 3s LoseLease(alpha)":                "without a time",
 		"trial running; LoseLease(alpha); until 1m":         "remove watch and until",
 		"trial running; StallRead(alpha, 1, Put:/shop/max)": "it cannot hit a Put, only PartialRange, Range, TxnRange",
+
+		"trial startup; LoseLease(alpha); StallRead(alpha, 1, Range)":     "for two, write trial running",
+		"trial running; StallRead(alpha, 1, Range); LoseLease(alpha)":     "must be one of LoseLease, EndWatch, CompactWatch",
+		"trial running; LoseLease(alpha); Compact(alpha)":                 "the second fault must be one of RefuseRequest",
+		"trial running; LoseLease(alpha); Compact(alpha); Compact(alpha)": "the trial has 3 faults",
 	} {
 		_, err := schedule.Parse(text)
 		require.ErrorContains(t, err, want, text)

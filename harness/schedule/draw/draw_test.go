@@ -30,14 +30,14 @@ func drawStorms(n uint64) []schedule.Schedule {
 }
 
 // drawableFaults are the names of all faults that can be drawn. Drawn schedules are for every engine and every manager: only one engine has
-// several versions of etcd, only one has host names, and only some managers are processes. Drawing RestoreBumped would change the
-// schedules of known seeds.
+// several versions of etcd, only one has host names, and only some managers are processes. Drawing RestoreBumped or
+// LoseLeaseBeforeWrite would change the schedules of known seeds.
 func drawableFaults() (names []string) {
 	for _, d := range fault.All() {
 		if !slices.Contains([]string{
 			"KillAfterWrite", "DeleteAfterWrite", "DeleteParent", "DelayCache",
 			"Upgrade", "LoseName", "Pause", "KillManager", "HangManagerDisk", "HangAPIServer", "KillAPIServer", "HalfOpenAPIServer",
-			"RestoreBumped", "Failpoint",
+			"RestoreBumped", "LoseLeaseBeforeWrite", "Failpoint",
 		}, d.Name) {
 			names = append(names, d.Name)
 		}

@@ -22,6 +22,7 @@ func (g *Group) Sites(ready time.Duration) (sites []trial.Site) {
 		for _, s := range all {
 			keys := slices.DeleteFunc(slices.Clone(updated), func(key string) bool { return !s.Keys.Has(key) })
 			site := trial.Site{Cluster: c.Name(), Manager: s.Manager, Kind: s.Kind, Startup: true, Followed: len(keys) > 0}
+			site.Leased = s.Leased
 			site.BeforeWatch = s.Class() == request.Read && slices.ContainsFunc(all, func(w intercept.Stats) bool {
 				return w.Manager == s.Manager && w.Class() == request.Watch && s.First <= w.First && slices.ContainsFunc(keys, w.Keys.Has)
 			})

@@ -49,6 +49,8 @@ type source struct {
 // Call is a request that a fault has got.
 type Call struct {
 	request.Request
+	// Lease is the lease under which it puts a key, or zero.
+	Lease   int64
 	Context context.Context
 	// Apply lets etcd carry the request out. For a request on a stream it does nothing: etcd gets that unless the action fails.
 	Apply func(context.Context) (any, error)
@@ -59,7 +61,7 @@ type Action func(Call) (any, error)
 
 type trap struct {
 	manager int
-	matches func(request.Kind) bool
+	matches func(Call) bool
 	action  Action
 }
 
@@ -80,7 +82,15 @@ func (r *Requests) Matcher(manager int, kind request.Kind) func(request.Kind) bo
 
 // Trap hands the manager's next request of a kind to an action, unless remove is called first.
 func (r *Requests) Trap(manager int, kind request.Kind, action Action) (remove func() (unused bool)) {
-	t := &trap{manager, r.Matcher(manager, kind), action}
+	return r.TrapIf(manager, kind, func(Call) bool { return true }, action)
+}
+
+// TrapIf is Trap for the next such request that meets a condition, which must not call r.
+func (r *Requests) TrapIf(manager int, kind request.Kind, condition func(Call) bool, action Action) (remove func() (unused bool)) {
+	hasKind := r.Matcher(manager, kind)
+	matches := func(c Call) bool { return hasKind(c.Kind) && condition(c) }
+	t := &trap{manager, matches, action}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.traps = append(r.traps, t)
@@ -127,12 +137,13 @@ func (r *Requests) pass(ctx context.Context, member string, message any, apply f
 	if !known || manager < 0 {
 		return apply(ctx)
 	}
+	call := Call{Request: described, Lease: request.LeaseOf(message), Context: ctx, Apply: apply}
 	action := r.actionAt(r.path(member, manager, described.Kind))
-	if t := r.takeTrap(func(t *trap) bool { return t.manager == manager && t.matches(described.Kind) }); t != nil {
+	if t := r.takeTrap(func(t *trap) bool { return t.manager == manager && t.matches(call) }); t != nil {
 		action = t.action
 	}
-	end := r.count(manager, described)
-	response, err := action(Call{described, ctx, apply})
+	end := r.count(manager, call)
+	response, err := action(call)
 	end(response, err)
 	return response, err
 }

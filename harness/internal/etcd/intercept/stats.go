@@ -16,6 +16,8 @@ type Stats struct {
 	Manager int
 	// First and Last are when one arrived, and Succeeded when the last one arrived that got no error; zero if all did.
 	First, Last, Succeeded time.Duration
+	// Leased means that one of them has put a key under a lease.
+	Leased bool
 }
 
 // Lease is a lease that a manager was granted. Renewed is zero until its first renewal.
@@ -56,7 +58,7 @@ func (r *Requests) Forget(id int64) {
 }
 
 // count counts a request, and returns the function that takes its outcome.
-func (r *Requests) count(manager int, of request.Request) (end func(response any, err error)) {
+func (r *Requests) count(manager int, of Call) (end func(response any, err error)) {
 	now, from := r.Run.Elapsed(), source{manager, of.Kind}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -66,9 +68,12 @@ func (r *Requests) count(manager int, of request.Request) (end func(response any
 	i, known := r.index[from]
 	if !known {
 		i = len(r.stats)
-		r.index[from], r.stats = i, append(r.stats, Stats{Request: of, Manager: manager, First: now})
+		r.index[from], r.stats = i, append(r.stats, Stats{Request: of.Request, Manager: manager, First: now})
 	}
 	r.stats[i].Last = now
+	if of.Lease != 0 {
+		r.stats[i].Leased = true
+	}
 	return func(response any, err error) {
 		if err != nil {
 			return

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -26,7 +27,23 @@ type Trap struct {
 	Manager int
 	Kind    request.Kind
 
-	over atomic.Bool
+	position trial.Position
+	over     atomic.Bool
+}
+
+// New returns the trap of the fault that is being injected.
+func New(name string, c *cluster.Cluster, manager int, kind request.Kind) *Trap {
+	t := &Trap{Name: name, Cluster: c, Manager: manager, Kind: kind}
+	if r := t.trialRecord(); r != nil {
+		t.position = r.Injecting
+	}
+
+	return t
+}
+
+// trialRecord returns the record of the trial so far; nil if the run is none.
+func (t *Trap) trialRecord() *trial.Record {
+	return run.FromRecord(t.run().Recorder, func(r *record.Record) *trial.Record { return r.Trial })
 }
 
 func (t *Trap) requests() *intercept.Requests { return cluster.Requests(t.Cluster) }
@@ -37,7 +54,7 @@ func (t *Trap) IsActive() bool { return !t.over.Load() }
 
 // IsJudged reports whether the trap's run can judge any fault: it is a trial, or a test with assertions of its own.
 func (t *Trap) IsJudged() bool {
-	return t.run().Bare || run.FromRecord(t.run().Recorder, func(r *record.Record) bool { return r.Trial != nil })
+	return t.run().Bare || t.trialRecord() != nil
 }
 
 // Refuse refuses the request.
@@ -57,10 +74,11 @@ func (t *Trap) Stall() {
 	})
 }
 
-// keepQuiet stops the updates of a range, if the run is a trial that allows it. The trial lets them continue.
+// keepQuiet stops the updates of a range, if the run is a trial that allows it. The trial lets them continue after its last
+// fault, whose request may need an update to come.
 func (t *Trap) keepQuiet(keys delivery.Range) {
 	allowed := run.FromRecord(t.run().Recorder, func(r *record.Record) bool { return r.Trial != nil && r.Trial.AllowsQuiet })
-	if !allowed {
+	if !allowed || t.position == trial.First {
 		return
 	}
 
@@ -79,13 +97,19 @@ func (t *Trap) answer(event string, action intercept.Action) {
 
 // catch hands the request to an action. The trap ends when that returns, or when all faults are healed before the request has come.
 func (t *Trap) catch(action intercept.Action) {
-	remove := t.requests().Trap(t.Manager, t.Kind, func(c intercept.Call) (any, error) {
+	t.catchIf(func(intercept.Call) bool { return true }, t.Kind.Phrase(), action)
+}
+
+// catchIf is catch for a request that meets a condition. phrase names such a request.
+func (t *Trap) catchIf(condition func(intercept.Call) bool, phrase string, action intercept.Action) {
+	mayHit := func(c intercept.Call) bool { return t.isArmed() && condition(c) }
+	remove := t.requests().TrapIf(t.Manager, t.Kind, mayHit, func(c intercept.Call) (any, error) {
 		defer t.over.Store(true)
 		return action(c)
 	})
 	cluster.OnHeal(t.Cluster, func() {
 		if remove() {
-			t.recordUntested("client %d made no %s", t.Manager, t.Kind.Phrase())
+			t.recordUntested("client %d made no %s", t.Manager, phrase)
 			t.over.Store(true)
 		}
 	})
@@ -118,20 +142,30 @@ func (t *Trap) CompactWatch() {
 	})
 }
 
-// onWatch calls act with the oldest watch of the trap's kind, as soon as there is one.
+// onWatch calls act with the oldest watch of the trap's kind, as soon as there is one. A second fault waits for a new one.
 func (t *Trap) onWatch(event string, act func(context.Context, *intercept.Watch) error) {
+	phrase := t.Kind.Phrase()
+	var old []*intercept.Watch
+	if t.position == trial.Second {
+		phrase = "new " + phrase
+		old = t.requests().Watches()
+	}
+
 	t.background(func(ctx context.Context) {
 		matches := t.requests().Matcher(t.Manager, t.Kind)
 		var w *intercept.Watch
 		if !t.await(ctx, func() bool {
-			all := t.requests().Watches()
+			if !t.isArmed() {
+				return false
+			}
+			all := slices.DeleteFunc(t.requests().Watches(), func(w *intercept.Watch) bool { return slices.Contains(old, w) })
 			i := slices.IndexFunc(all, func(w *intercept.Watch) bool { return w.Manager == t.Manager && matches(w.Request().Kind) })
 			if i >= 0 {
 				w = all[i]
 			}
 			return i >= 0
 		}) {
-			t.recordUntested("client %d had no %s", t.Manager, t.Kind.Phrase())
+			t.recordUntested("client %d had no %s", t.Manager, phrase)
 			return
 		}
 		t.recordHit(w.Request().Kind, event, w.Request().Key)
@@ -176,7 +210,17 @@ func (t *Trap) recordHit(kind request.Kind, format string, args ...any) {
 	event := fmt.Sprintf(format, args...)
 	t.run().Note("client %d: %s", t.Manager, event)
 	now := t.run().Elapsed()
-	t.run().Recorder.UpdateTrial(func(r *trial.Record) { r.Event, r.Manager, r.Kind, r.HitAt = event, t.Manager, kind, now })
+	t.run().Recorder.UpdateTrial(func(r *trial.Record) {
+		if t.position == trial.Second {
+			r.SecondHit = true
+			event = r.Event + " and then " + strings.TrimPrefix(event, "etcd ")
+		}
+
+		r.Event = event
+		r.Manager = t.Manager
+		r.Kind = kind
+		r.HitAt = now
+	})
 }
 
 // recordUntested records why the fault has tested nothing.

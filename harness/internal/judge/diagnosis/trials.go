@@ -10,7 +10,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/model/trial"
 )
 
-// A trial has one fault and one member, so few facts decide. The rows for other runs do not apply to it.
+// A trial is judged from its last fault on, so few facts decide. The rows for other runs do not apply to it.
 
 // trialDiagnosis returns the name of the bug behind a failed trial, and the fact that shows it; empty if none fits.
 func (f *failure) trialDiagnosis() (name, fact string) {
@@ -20,6 +20,7 @@ func (f *failure) trialDiagnosis() (name, fact string) {
 	}
 	first := t.LastGaps()[0]
 	unwatched := first.Fact == trial.Watches && first.Has == 0
+	lostLease := t.Fault == "LoseLease" || t.Fault == "LoseLeaseBeforeWrite"
 	switch {
 	case f.hasRule(rule.Excess) && first.Fact != trial.Leaders:
 		return "leak-after-error", ""
@@ -32,7 +33,7 @@ func (f *failure) trialDiagnosis() (name, fact string) {
 		return "compacted-revision", "It did not ask for that watch again."
 	case t.Fault == "CompactWatch" && unwatched && f.keepsMeetingCompaction():
 		return "compacted-revision", "It kept asking for a revision that had been compacted."
-	case t.Fault == "LoseLease" && first.Fact == trial.Keys && first.Has == 0 && !t.Repeated:
+	case lostLease && first.Fact == trial.Keys && first.Has == 0 && !t.Repeated:
 		return "lease-not-replaced", "It did not ask for a new lease."
 	case f.runsOnWithoutRetry():
 		return "error-not-retried", "It did not send that request again."

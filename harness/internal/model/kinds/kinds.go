@@ -8,7 +8,7 @@ type Kind struct {
 	Name string
 	// Arguments are the parameters of its expression: a CLUSTER, a MEMBER, GROUPS of members, a MANAGER, a METHOD, a VERSION, a DELAY, a
 	// JITTER, a POSITION, a RESOURCE, a failpoint's PATH and TERMS, or a kind of request: any REQUEST that can be refused,
-	// a READ, a WRITE, a SWAP, a WATCH.
+	// a READ, a WRITE, a PUT, a SWAP, a WATCH.
 	Arguments string
 	Traits    Trait
 	// Word describes an affected member or manager: "hung".
@@ -110,6 +110,7 @@ var All = []Kind{
 	{"KillAfterWrite", "MANAGER POSITION", 0, "killed", 0, NoMember},
 	{"KillManager", "MANAGER", 0, "killed", 0, NoMember},
 	{"LoseLease", "CLUSTER", Once | Leases, "", 4, NoMember},
+	{"LoseLeaseBeforeWrite", "CLUSTER MANAGER PUT", Once | Trial, "", 0, NoMember},
 	{"LoseName", "MEMBER", 0, "", 0, NoMember},
 	{"LoseQuorum", "CLUSTER", 0, "down", 6, AllMembers},
 	{"LoseResponse", "CLUSTER MANAGER SWAP", Once, "", 0, NoMember},

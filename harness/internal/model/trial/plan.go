@@ -16,9 +16,11 @@ type Site struct {
 	Startup bool
 	// Followed means that the request is about a key that gets updates. BeforeWatch means that it reads one, and watches it later.
 	Followed, BeforeWatch bool
+	// Leased means that it puts a key under a lease.
+	Leased bool
 }
 
-// Trial is one fault, as an expression.
+// Trial is one fault as an expression, or two with a semicolon between them.
 type Trial struct {
 	Fault   string
 	Startup bool
@@ -52,7 +54,7 @@ func Plan(sites []Site, b Baseline, rival bool) (trials []Trial) {
 	}
 	for _, s := range sites {
 		hit := func(rank int, fault string) {
-			add(rank, s.Startup, "%s(%s, %d, %s)", fault, s.Cluster, s.Manager, s.Kind)
+			add(rank, s.Startup, "%s", s.fault(fault))
 		}
 		add(rankOnce, true, "RefuseConnections(%s, 1)", s.Cluster)
 		if s.Kind.Method == "LeaseGrant" {

@@ -17,7 +17,11 @@ type Record struct {
 	// AllowsQuiet means that a failed read or a compaction stops the updates of its range. Quiet is that range, until they continue.
 	AllowsQuiet bool
 	Quiet       *delivery.Range
+	// Injecting is the position of the fault that was injected last.
+	Injecting Position
+	// Hit is that of the last fault so far. SecondHit means that this is the second, and Event then names both.
 	Hit
+	SecondHit bool
 	// From is when the fault ended, or when a trial without one began to wait; zero until then. Samples has each change of the client's
 	// state since then.
 	From    time.Duration
@@ -32,6 +36,8 @@ type Record struct {
 	Exits int
 	// Untested says why the trial tests nothing; empty if it does.
 	Untested string
+	// Recovered is nil unless the client has recovered, and the trial can have follow-ups.
+	Recovered *Recovered
 }
 
 // Hit is what a fault has done.

@@ -2,7 +2,7 @@
 // had in healthy runs.
 //
 //	two healthy runs ──► Baseline ──► a trial without a fault drops what it does not reach
-//	        └──────────► Plan ──────► one trial for each kind of request and fault ──► Record
+//	        └──────────► Plan ──────► one trial for each kind of request and fault ──► Record ──► FollowUps
 package trial
 
 import (

@@ -1,0 +1,222 @@
+package scenarios_test
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/client/v3/concurrency"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/testutil"
+)
+
+// enrollee registers again whenever its session ends.
+type enrollee struct {
+	backoff     time.Duration // before each further attempt
+	watchesKey  bool          // it notices the loss of its key at once
+	retriesOnce bool          // bug: a failed attempt to register again is its last
+	keepsLease  bool          // bug: it repeats a failed put with the same lease
+}
+
+func (e enrollee) candidate() harness.Candidate {
+	return harness.NewClient("enrollee", e.run, harness.Keys(nil))
+}
+
+func (e enrollee) run(ctx context.Context, client *clientv3.Client) error {
+	wasRegistered := false
+	for ; ctx.Err() == nil; pause(ctx, e.backoff) {
+		if e.register(ctx, client) == nil {
+			wasRegistered = true
+		} else if wasRegistered && e.retriesOnce {
+			<-ctx.Done()
+		}
+	}
+	return nil
+}
+
+// register blocks while the registration lasts.
+func (e enrollee) register(ctx context.Context, client *clientv3.Client) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+
+	session, err := concurrency.NewSession(client, concurrency.WithTTL(10), concurrency.WithContext(ctx))
+	if err != nil {
+		return err
+	}
+	defer session.Orphan()
+
+	put, err := client.Put(ctx, "/me", "", clientv3.WithLease(session.Lease()))
+	for err != nil {
+		if !e.keepsLease || ctx.Err() != nil {
+			return err
+		}
+		pause(ctx, time.Second)
+		put, err = client.Put(ctx, "/me", "", clientv3.WithLease(session.Lease()))
+	}
+
+	var changes clientv3.WatchChan
+	if e.watchesKey {
+		changes = client.Watch(ctx, "/me", clientv3.WithRev(put.Header.Revision+1))
+	}
+	select {
+	case <-changes:
+	case <-session.Done():
+	}
+	return nil
+}
+
+// heartbeats renews or replaces its lease before each write, and leaves a failed write to the next beat. With fatal, it returns if the
+// lease has gone in between.
+func heartbeats(fatal bool) harness.Candidate {
+	return harness.NewClient("heartbeats", func(ctx context.Context, client *clientv3.Client) error {
+		var lease clientv3.LeaseID
+		for ; ctx.Err() == nil; pause(ctx, 2*time.Second) {
+			if _, err := client.KeepAliveOnce(ctx, lease); err != nil {
+				granted, err := client.Grant(ctx, 10)
+				if err != nil {
+					continue
+				}
+				lease = granted.ID
+			}
+
+			_, _ = client.Txn(ctx).Then(clientv3.OpPut("/seen", "")).Commit() // of the same kind, but without a lease
+			_, err := client.Txn(ctx).Then(clientv3.OpPut("/seen", ""), clientv3.OpPut("/me", "", clientv3.WithLease(lease))).Commit()
+			if fatal && errors.Is(err, rpctypes.ErrLeaseNotFound) {
+				return err
+			}
+		}
+		return nil
+	}, harness.Keys(nil))
+}
+
+// reloadsOnce retries its first read, but not the one after its watch has failed.
+func reloadsOnce(ctx context.Context, client *clientv3.Client) error {
+	for (shop{}).follow(ctx, client) == "read" && ctx.Err() == nil {
+		pause(ctx, time.Second)
+	}
+	for (shop{}).follow(ctx, client) == "watch" {
+		pause(ctx, time.Second)
+	}
+
+	<-ctx.Done()
+	return nil
+}
+
+// followUps returns the schedules of the follow-up trials with an outcome.
+func followUps(r *harness.Result, outcome record.Outcome) (schedules []string) {
+	for _, trial := range r.Trials {
+		isFollowUp := strings.Contains(trial.Schedule, "); ") || strings.Contains(trial.Schedule, "LoseLeaseBeforeWrite")
+		if isFollowUp && trial.Outcome == outcome {
+			schedules = append(schedules, trial.Schedule)
+		}
+	}
+	return schedules
+}
+
+func TestCorrectClientsPassFollowUps(t *testing.T) {
+	testutil.SkipIfShort(t)
+	testutil.Parallel(t)
+
+	ofRegistration := []string{
+		"trial running; LoseLease(alpha); RefuseRequest(alpha, 1, LeaseGrant)",
+		"trial running; LoseLease(alpha); RefuseRequest(alpha, 1, Put:/me)",
+		"trial running; LoseLease(alpha); LoseLeaseBeforeWrite(alpha, 1, Put:/me)",
+		"trial startup; LoseLeaseBeforeWrite(alpha, 1, Put:/me)",
+	}
+	for name, c := range map[string]struct {
+		client harness.Candidate
+		want   []string
+	}{
+		"two backoffs exceed the limit": {enrollee{backoff: 50 * time.Second}.candidate(), ofRegistration},
+		"recovers at once":              {enrollee{watchesKey: true}.candidate(), ofRegistration},
+		"ignores a failed write":        {heartbeats(false), []string{"trial running; LoseLeaseBeforeWrite(alpha, 1, TxnPut:/seen)"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			if testutil.Delegated(t) {
+				return
+			}
+			r := execute(t, scenarioByName(t, "request-faults"), c.client)
+			require.Equal(t, record.Passed, r.Outcome, r)
+			require.Subset(t, followUps(r, record.Passed), c.want)
+			require.Empty(t, followUps(r, record.NotAsked), r)
+		})
+	}
+}
+
+func TestFollowUpsFindTheirBugs(t *testing.T) {
+	testutil.SkipIfShort(t)
+	testutil.Parallel(t)
+
+	for name, c := range map[string]struct {
+		bug                harness.Candidate
+		diagnosis, symptom string
+	}{
+		"registers again once": {
+			enrollee{retriesOnce: true}.candidate(), "error-not-retried",
+			"After etcd revoked its leases and then refused one LeaseGrant, it had no key /me under a lease",
+		},
+		"reloads once": {
+			harness.NewClient("reloads-once", reloadsOnce, shop{}.candidate().Workloads[0]), "error-not-retried",
+			"After etcd ended its watch of /shop/* and then let one Range of /shop/* time out, it had no watch",
+		},
+		"keeps a dead lease": {
+			enrollee{keepsLease: true}.candidate(), "lease-not-replaced", "After etcd revoked the lease just before one Put of /me",
+		},
+		"a lost lease is fatal": {heartbeats(true), "lease-not-replaced", "After etcd revoked the lease just before one TxnPut of /seen"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			if testutil.Delegated(t) {
+				return
+			}
+			c.bug.Within.Any = 10 * time.Second
+			r := execute(t, scenarioByName(t, "request-faults"), c.bug)
+			require.Equal(t, record.Failed, r.Outcome, r)
+
+			for _, v := range []record.Verdict{r.Failed()[0], runTrial(t, r.Failed()[0].Trial, c.bug).Failed()[0]} {
+				require.Contains(t, v.Symptom, c.symptom)
+				require.Equal(t, c.diagnosis, v.Diagnosis, r)
+			}
+		})
+	}
+}
+
+func TestTrialNeedsBothFaultsToHit(t *testing.T) {
+	testutil.SkipIfShort(t)
+	if testutil.Delegated(t) {
+		return
+	}
+
+	for faults, cause := range map[string]string{
+		"LoseLease(alpha); RefuseRequest(alpha, 1, Delete)":          "client 1 made no Delete",
+		"EndWatch(alpha, 1, Watch); RefuseRequest(alpha, 1, TxnPut)": "client 1 had no Watch",
+	} {
+		r := runTrial(t, "trial running; "+faults, heartbeats(false))
+		require.Equal(t, record.NotAsked, r.Outcome, r)
+		require.Contains(t, r.Cause, cause)
+	}
+}
+
+func TestPromiseForLostLeaseCoversFollowUps(t *testing.T) {
+	testutil.SkipIfShort(t)
+	if testutil.Delegated(t) {
+		return
+	}
+
+	c := enrollee{backoff: 20 * time.Second}.candidate()
+	c.Within.Any = 5 * time.Second
+	c.Within.Of = map[string]time.Duration{"LoseLease": 30 * time.Second}
+	for _, trial := range []string{
+		"trial running; LoseLease(alpha); RefuseRequest(alpha, 1, LeaseGrant)",
+		"trial startup; LoseLeaseBeforeWrite(alpha, 1, Put)",
+	} {
+		r := runTrial(t, trial, c)
+		require.Equal(t, record.Passed, r.Outcome, r)
+	}
+}
