@@ -111,7 +111,7 @@ func (c Candidate) kind() managers.Kind {
 func (c Candidate) skipReason(s Scenario, w *Workload) string {
 	switch kind := c.kind(); {
 	case s.Programs && !kind.Supervised:
-		return "the scenario injects faults into the client itself, so it needs a separate process"
+		return "the scenario is for programs, so it needs a separate process"
 	case len(w.Things) > 0:
 	case kind.Separate: // it may keep its own keys, even if it shows no facts
 		if s.Owners {

@@ -58,6 +58,9 @@ type Scenario struct {
 	// makes the scenario of a trial from its schedule. Clusters after the first are started only for a program that names them. A
 	// Kubernetes controller gets no trials, and runs Body.
 	Trials func(schedule string) (Scenario, error)
+	// KeysPerPrefix, if positive, runs Body twice. The first run shows which prefixes the manager reads. In the second, each has at least
+	// so many keys, copied from the workload's Keys. The scenario is skipped if there are none to copy. Trials ignore it.
+	KeysPerPrefix int
 
 	trial *trialRun            // nil unless the run is part of a series
 	onEnd func(*record.Record) // if not nil, receives the record even if Body ends in runtime.Goexit
@@ -129,6 +132,9 @@ func Execute(ctx context.Context, e Engine, s Scenario, c Candidate, o Options) 
 		result := newSeries(ctx, e, s, c, o).execute()
 		result.Wall = time.Since(began)
 		return result
+	}
+	if s.KeysPerPrefix > 0 && s.trial == nil {
+		return executeWithCopies(ctx, e, s, c, o)
 	}
 	result := &Result{Scenario: s.Name, Engine: e.Name(), Manager: c.Name, Seed: o.Seed, Again: o.Again}
 	if w, err := c.workload(o.Workload); err == nil {

@@ -19,7 +19,7 @@ import (
 func All() []harness.Scenario {
 	catalogue := slices.Concat(
 		leader(), disk(), network(), watch(), quiet(), lease(), owners(), programs(), configuration(), isolation(), membership(),
-		security(), requests(),
+		security(), size(), requests(),
 	)
 	for i := range catalogue {
 		catalogue[i].SkipUntested = true

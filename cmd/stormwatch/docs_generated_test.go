@@ -51,6 +51,7 @@ func TestGeneratedScenarioIndexMatchesCatalogue(t *testing.T) {
 		"one-cluster-dies-of-many":   "Multiple clusters",
 		"member-added-under-watch":   "Membership changes",
 		"certificate-rotated":        "Certificates and authentication",
+		"large-prefixes":             "Many keys",
 		"request-faults":             "[Single requests](request-faults.md)",
 	}
 	all := scenarios.All()

@@ -1,0 +1,59 @@
+package harness
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/format"
+)
+
+// executeWithCopies makes both runs of a scenario with [Scenario.KeysPerPrefix]. A client may read a prefix only as it starts, so the
+// copies have to be there before that.
+func executeWithCopies(ctx context.Context, e Engine, s Scenario, c Candidate, o Options) *Result {
+	size := s.KeysPerPrefix
+	s.KeysPerPrefix = 0
+
+	var prefixes []string
+	learning := s
+	learning.Name += "-given" // for its logs
+	learning.Body = func(w *World) {
+		if len(w.managers.Workload.Keys) == 0 {
+			w.Abort(run.SkipError("the scenario copies the keys that the client is given, and there are none: add --keys"))
+		}
+
+		s.Body(w)
+		prefixes = w.managers.ReadPrefixes()
+	}
+
+	first := Execute(ctx, e, learning, c, o)
+	first.Scenario = s.Name
+	if first.Outcome != record.Passed {
+		return first
+	}
+
+	given, _ := c.workload(o.Workload) // the first run has checked it
+	large, copies := cluster.WithCopies(given, prefixes, size)
+	if len(copies) == 0 {
+		why := fmt.Sprintf("the client reads no prefix that has some of the given keys, and fewer than %d", size)
+		first.withdraw(record.NotAsked, why)
+		return first
+	}
+
+	c.Workloads = []*Workload{large}
+	r := Execute(ctx, e, s, c, o)
+	r.Wall += first.Wall
+
+	added := fmt.Sprintf("%s of the given keys, such as %s", format.Plural(len(copies), "copy", "copies"), format.Value(slices.Min(copies)))
+	if r.Outcome == record.NotJudged {
+		r.Usage = false // the same command line has just worked
+		r.Cause = fmt.Sprintf("with %s: %s", added, r.Cause)
+	} else {
+		r.addNote("it ran with " + added)
+	}
+
+	return r
+}
