@@ -35,8 +35,8 @@ type Scenario struct {
 	// Owners marks a scenario about locks or leadership. It is skipped if the manager claims nothing ([Claimer]) or the workload has
 	// nothing to own.
 	Owners bool
-	// Programs marks a scenario that injects faults into the manager itself. It is skipped unless the manager is a separate process
-	// ([Exec]).
+	// Programs marks a scenario for programs, such as one with faults in the manager itself. It is skipped unless the manager is a
+	// separate process ([Exec]).
 	Programs bool
 	// Leases marks a scenario about the manager's own lease. It is skipped for a program that keeps no key under one.
 	Leases bool

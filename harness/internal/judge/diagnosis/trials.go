@@ -20,7 +20,8 @@ func (f *failure) trialDiagnosis() (name, fact string) {
 	}
 	first := t.LastGaps()[0]
 	unwatched := first.Fact == trial.Watches && first.Has == 0
-	lostLease := t.Fault == "LoseLease" || t.Fault == "LoseLeaseBeforeWrite"
+	goesOnWithoutLease := t.Fault == "LoseLeaseBeforeWrite" && t.RepeatedEarlier // otherwise the failed write has stopped it
+	lostLease := t.Fault == "LoseLease" || goesOnWithoutLease
 	switch {
 	case f.hasRule(rule.Excess) && first.Fact != trial.Leaders:
 		return "leak-after-error", ""
@@ -44,7 +45,7 @@ func (f *failure) trialDiagnosis() (name, fact string) {
 // runsOnWithoutRetry reports whether a request has failed, and the client has neither exited nor sent anything that may begin a retry.
 func (f *failure) runsOnWithoutRetry() bool {
 	t := f.Trial
-	if t.Fault != "RefuseRequest" && t.Fault != "StallRead" {
+	if !slices.Contains([]string{"RefuseRequest", "StallRead", "LoseLeaseBeforeWrite"}, t.Fault) {
 		return false
 	}
 	if t.Kind.Class() == request.Watch || t.Exited {
