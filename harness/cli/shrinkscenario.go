@@ -46,7 +46,7 @@ func (f *shrinkFlags) shrinkScenario(cmd *cobra.Command, c Catalogue, name strin
 
 	again := rerunCommand(j.runAt(j.engines[0], 0).Spec, "run", name)
 	if scenario.Trials != nil {
-		return fmt.Errorf("each trial of %s has only the faults that it needs, so there is nothing to shrink; this prints those that fail: %s", name, again)
+		return fmt.Errorf("each trial of %s is minimal, so there is nothing to shrink; this prints those that fail: %s", name, again)
 	}
 
 	f.clientFlags.announceFallback(cmd, client)
