@@ -200,7 +200,7 @@ func execute(
 		}
 		w.hits.checkOutput = w.managers.CheckFailure
 		rec, skipped, hits, stalled, cause = w.run.Recorder.Finish(), w.skipped, w.hits, stopWatch(), w.run.Cause()
-		stalled = w.withStarvation(stalled)
+		stalled = w.withStarvation(rec, stalled)
 		if s.onEnd != nil {
 			s.onEnd(rec)
 		}

@@ -36,28 +36,6 @@ func (e *StalledError) Error() string {
 		e.Late.Round(time.Millisecond), e.At.Seconds(), e.Slack)
 }
 
-// recordStarvation records that the control client has had no answer for some time, which no fault explains.
-func (w *World) recordStarvation(length time.Duration) {
-	if w.starvation != nil {
-		return
-	}
-
-	began := w.Elapsed() - length
-	w.starvation = &StalledError{Late: length, Slack: w.Timing().Slack, At: began, before: w.run.Recorder.Until(began), starved: true}
-}
-
-// withStarvation returns the stall of a run, given the one that watchStalls has found. Either may be nil.
-func (w *World) withStarvation(measured *StalledError) *StalledError {
-	if w.starvation == nil {
-		return measured
-	}
-
-	if measured != nil && measured.before.End < w.starvation.before.End {
-		w.starvation.before = measured.before
-	}
-	return w.starvation
-}
-
 // pathLength returns roughly how many goroutines and threads an update passes through from its writer to the manager's view. Each may have
 // to wait for a CPU, and Timing.Slack limits the total wait. An engine whose members are processes declares a longer path.
 func pathLength(e Engine) int {

@@ -50,7 +50,7 @@ func (w *World) collect(wait evidence.Wait, done func() bool) {
 func (w *World) noteUnmet(needs []evidence.Need) {
 	for _, n := range needs {
 		if n.Starved > 0 {
-			w.recordStarvation(n.Starved)
+			w.recordStarvation(w.Elapsed()-n.Starved, n.Starved)
 		}
 		if n.Untested != "" && !slices.Contains(w.unmet, n.What) {
 			w.unmet = append(w.unmet, n.What)

@@ -1,0 +1,38 @@
+package harness
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/harness/bound"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+func TestOutageWithoutFaultIsStarvation(t *testing.T) {
+	for _, test := range []struct {
+		name, faulty  string
+		outage, write time.Duration
+		want          int
+	}{
+		{"an overloaded machine", "alpha", 7 * time.Second, time.Second, 1},
+		{"a fault", "beta", 7 * time.Second, time.Second, 0},
+		{"an election", "alpha", 2 * time.Second, time.Second, 0},
+		{"wrong endpoints", "alpha", 7 * time.Second, time.Millisecond, 0},
+	} {
+		const began = 5 * time.Second
+		r := record.Empty()
+		r.Timing = bound.Compressed()
+		r.End = time.Minute
+		r.Clusters = []record.Cluster{{Name: "alpha"}, {Name: "beta"}}
+		r.Faults = []record.Fault{{From: time.Second, To: -1, Scope: record.Scope{Cluster: test.faulty}}}
+		r.Commits = []record.Commit{{Cluster: "beta", Begun: began, At: began + test.write}}
+		r.Sights = []record.Sight{
+			{Cluster: "beta", Sent: began, Answered: -1},
+			{Cluster: "beta", Sent: began + test.outage, Answered: began + test.outage},
+		}
+
+		require.Len(t, outagesWithoutFault(r), test.want, test.name)
+	}
+}
