@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/stormwatch/stormwatch/harness/wire"
+	"github.com/stormwatch/stormwatch/internal/freeport"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
@@ -137,15 +138,15 @@ func startWith(t *testing.T) (m1, m2 *fakeMember, dial func() net.Conn) {
 	dir, err := os.MkdirTemp("/tmp", "") // a socket's path must be short
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	free := []net.Listener{listen(t), listen(t)}
-	port := func(l net.Listener) int { _ = l.Close(); return l.Addr().(*net.TCPAddr).Port }
+	ports, err := freeport.Find(2)
+	require.NoError(t, err)
 	p, err := Start(t.Context(), Options{
-		Dir: dir, Port: port(free[0]), CheckPort: port(free[1]), Members: []Member{m1.Member, m2.Member}, OnChange: func(string, bool) {},
+		Dir: dir, Port: ports[0], CheckPort: ports[1], Members: []Member{m1.Member, m2.Member}, OnChange: func(string, bool) {},
 	})
 	require.NoError(t, err)
 	t.Cleanup(p.Kill)
 	return m1, m2, func() net.Conn {
-		c, err := net.Dial("tcp", free[0].Addr().String())
+		c, err := net.Dial("tcp", fmt.Sprint("127.0.0.1:", ports[0]))
 		require.NoError(t, err)
 		t.Cleanup(func() { _ = c.Close() })
 		return c

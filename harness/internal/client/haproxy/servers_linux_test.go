@@ -21,6 +21,7 @@ import (
 	"golang.org/x/net/dns/dnsmessage"
 
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/binaries"
+	"github.com/stormwatch/stormwatch/internal/freeport"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
@@ -78,10 +79,10 @@ func (s *server) awaitOutput(t *testing.T, text string) {
 func (s *server) freeze(t *testing.T) { require.NoError(t, s.Signal(syscall.SIGSTOP)) }
 
 func freeAddress(t *testing.T) string {
-	l := listen(t)
-	defer l.Close()
+	ports, err := freeport.Find(1)
+	require.NoError(t, err)
 
-	return l.Addr().String()
+	return fmt.Sprint("127.0.0.1:", ports[0])
 }
 
 func etcdPath(t *testing.T) string {

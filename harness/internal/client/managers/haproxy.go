@@ -9,12 +9,12 @@ import (
 	"sync"
 
 	"github.com/stormwatch/stormwatch/harness/internal/client/haproxy"
-	"github.com/stormwatch/stormwatch/harness/internal/client/program"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/sockets"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/freeport"
 )
 
 // balancerDoors are servers that a load balancer can reach, see [sockets.BalancerEndpoints].
@@ -55,7 +55,7 @@ func newBalancer(m *Manager, c *cluster.Cluster, index int) (*balancer, error) {
 	if !ok {
 		return nil, run.Usage(fmt.Errorf("HAProxy needs the engine embedded or process; this one is %s", m.run.Engine))
 	}
-	ports, err := program.FreePorts(2)
+	ports, err := freeport.Find(2)
 	if err != nil {
 		return nil, err
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/model/views"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/freeport"
 )
 
 // A Kubernetes controller replica is a program that talks to an API server instead of etcd. The server logs which Lease object makes the
@@ -52,7 +53,7 @@ func (p *Program) apiServerSettings(name string, targets []cluster.Target) (kube
 	if crds != "" && !filepath.IsAbs(crds) {
 		crds = filepath.Join(p.Exec.Dir, crds)
 	}
-	port, err := FreePorts(1)
+	port, err := freeport.Find(1)
 	if err != nil {
 		return kube.Setup{}, err
 	}

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+	"github.com/stormwatch/stormwatch/internal/freeport"
 	"github.com/stormwatch/stormwatch/internal/text"
 )
 
@@ -144,7 +145,7 @@ type instance struct {
 // freePorts finds a port for each port placeholder.
 func (e Exec) freePorts() (map[string]int, error) {
 	names := slices.DeleteFunc(namesIn(e.texts()...), func(name string) bool { return !portName.MatchString(name) })
-	free, err := FreePorts(len(names))
+	free, err := freeport.Find(len(names))
 	ports := map[string]int{}
 	for i, port := range free {
 		ports[names[i]] = port

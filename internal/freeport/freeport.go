@@ -1,0 +1,36 @@
+// Package freeport finds loopback ports for other processes to listen on.
+package freeport
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"sync/atomic"
+)
+
+// Programs get ports below the ephemeral range, so that the kernel does not hand one out before its program listens on it. Each process
+// starts at a different offset.
+const (
+	firstPort = 15000
+	portCount = 15000
+)
+
+var portsTried atomic.Int64
+
+// Find returns n distinct unused ports.
+func Find(n int) (ports []int, err error) {
+	for range portCount {
+		if len(ports) == n {
+			return ports, nil
+		}
+		port := firstPort + (64*os.Getpid()+int(portsTried.Add(1)))%portCount
+		l, listenErr := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))
+		if listenErr != nil {
+			err = listenErr
+			continue
+		}
+		_ = l.Close()
+		ports = append(ports, port)
+	}
+	return nil, fmt.Errorf("find a free port: %w", err)
+}
