@@ -133,8 +133,8 @@ test-patroni: ## Patroni, whose replica believes a silent watch: it fails as the
 	$(BUILD)/patroni/stormwatch try examples/programs/patroni/quiet.txt --file examples/programs/patroni.yaml; test $$? -eq 1
 
 test-old-etcd: ## the bugs and answers of old etcd versions. The first run builds them
-	go test -timeout 10m ./harness -run TestEtcdBugsFixedBetweenVersions -count 1 -old
-	go test -timeout 10m ./harness/process -run TestProxiedMemberMatchesEtcd -count 1 -old
+	go test -timeout 30m ./harness -run TestEtcdBugsFixedBetweenVersions -count 1 -old
+	go test -timeout 30m ./harness/process -run TestProxiedMemberMatchesEtcd -count 1 -old
 
 test-replay-module: ## the same in a user's module, which takes a minute to build
 	cd examples && STORMWATCH_REPLAY_BUILD=yes go test ./discovery/stormwatch -run TestASeedReplays -count 1
