@@ -3,7 +3,6 @@ package harness_test
 import (
 	"context"
 	"fmt"
-	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -32,27 +31,26 @@ func TestEnginesGiveSameResponses(t *testing.T) {
 			t.Log(simulated[i])
 		})
 	}
-	real := []harness.Engine{embedded.Engine{}}
-	if runtime.GOOS == "linux" {
-		real = append(real, process.New(t, olderVersion))
-	}
-	// Their clusters mostly wait, so they are observed in parallel, and after the virtual engine, which needs its process to itself.
+
+	// Real clusters mostly wait, so they are observed in parallel, and after the virtual engine, which needs its process to itself.
 	t.Parallel()
-	for _, e := range real {
-		for i, o := range observations {
-			t.Run(e.Name()+"/"+o.name, func(t *testing.T) {
-				t.Parallel()
-				want := simulated[i]
-				if e.Name() != (embedded.Engine{}).Name() {
-					if !slices.Contains(quickInProcesses, o.name) {
-						skipUnlessAll(t)
-					}
-					want = strings.NewReplacer(append(differences[o.name], "version "+version.Version,
-						"version "+olderVersion)...).Replace(want)
-				}
-				requireObservation(t, e, o.name, o.look, want)
-			})
-		}
+	for i, o := range observations {
+		t.Run("embedded/"+o.name, func(t *testing.T) {
+			t.Parallel()
+			requireObservation(t, embedded.Engine{}, o.name, o.look, simulated[i])
+		})
+
+		t.Run("process/"+o.name, func(t *testing.T) {
+			testutil.SkipUnlessProcesses(t)
+			if !slices.Contains(quickInProcesses, o.name) {
+				skipUnlessAll(t)
+			}
+			older := process.New(t, olderVersion)
+
+			t.Parallel()
+			answers := strings.NewReplacer(append(differences[o.name], "version "+version.Version, "version "+olderVersion)...)
+			requireObservation(t, older, o.name, o.look, answers.Replace(simulated[i]))
+		})
 	}
 }
 

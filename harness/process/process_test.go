@@ -91,7 +91,7 @@ func threadsWithFilter() (n int) {
 }
 
 func TestCloseWithHungDisksLeavesNoProcess(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.SkipUnlessProcesses(t)
 	defer goleak.VerifyNone(t, goleak.IgnoreCurrent())
 	before := threadsWithFilter()
 	s := start(t, harness.Spec{Name: "alpha", Members: 3, Auth: true}, nil)
@@ -110,14 +110,14 @@ func TestCloseWithHungDisksLeavesNoProcess(t *testing.T) {
 const childEnv = "STORMWATCH_TEST_DIES"
 
 func TestMembersDieWithParentProcess(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.SkipUnlessProcesses(t)
 	if os.Getenv(childEnv) != "" {
 		start(t, harness.Spec{Name: "alpha", Members: 1}, nil)
 		_ = json.NewEncoder(os.Stderr).Encode(childPIDs())
 		select {}
 	}
 	process.New(t, version) // built before the child is timed
-	cmd := exec.Command(os.Args[0], "-test.run", "^"+t.Name()+"$")
+	cmd := exec.Command(os.Args[0], "-test.run", "^"+t.Name()+"$", "-processes")
 	cmd.Env = append(os.Environ(), childEnv+"=yes")
 	out, err := cmd.StderrPipe()
 	require.NoError(t, err)
@@ -136,7 +136,7 @@ func TestMembersDieWithParentProcess(t *testing.T) {
 }
 
 func TestDiskFailureStopsMember(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.SkipUnlessProcesses(t)
 	causes := make(chan error, 1)
 	s := start(t, harness.Spec{Name: "alpha", Members: 3}, func(member string, cause error) {
 		require.Equal(t, "m2", member)
@@ -171,7 +171,7 @@ func post(ctx context.Context, t *testing.T, url, body string) (string, error) {
 
 // JSON API calls pass the same points as gRPC calls.
 func TestJSONAPIPassesFaultPoints(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.SkipUnlessProcesses(t)
 	s := start(t, harness.Spec{Name: "alpha", Members: 1}, nil)
 	defer func() { require.NoError(t, s.Close()) }()
 	key, value := base64.StdEncoding.EncodeToString([]byte("k")), base64.StdEncoding.EncodeToString([]byte("v"))
@@ -207,7 +207,7 @@ func TestJSONAPIPassesFaultPoints(t *testing.T) {
 
 // With users etcd has a further socket, and its gateway calls either.
 func TestJSONAPIPassesFaultPointsWithAuth(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.SkipUnlessProcesses(t)
 	s := start(t, harness.Spec{Name: "alpha", Members: 3, Auth: true}, nil)
 	defer func() { require.NoError(t, s.Close()) }()
 	for _, member := range []string{"m1", "m2", "m3"} {
@@ -239,7 +239,7 @@ func TestStartErrorIncludesBinaryOutput(t *testing.T) {
 
 // A server that embeds etcd may have different flags. Here it is played by etcd without its environment variables.
 func TestWrapperScriptTranslatesFlags(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.SkipUnlessProcesses(t)
 	e := process.New(t, version)
 	script := filepath.Join(t.TempDir(), "server")
 	require.NoError(t, os.WriteFile(script, []byte(`#!/bin/sh
@@ -255,7 +255,7 @@ exec env -i `+e.Binary+` --name "$ETCD_NAME" --data-dir "$ETCD_DATA_DIR" \
 }
 
 func TestUpgradeSwitchesBinaryOnRestart(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.SkipUnlessProcesses(t)
 	e := process.New(t, version)
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
 	store, err := binaries.UserStore()

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"io"
 	"net/http"
-	"runtime"
 	"slices"
 	"testing"
 	"time"
@@ -37,9 +36,7 @@ func TestProxyRecordsClientWithoutDialOptions(t *testing.T) {
 		{name: "embedded", engine: func(*testing.T) harness.Engine { return embedded.Engine{} }},
 		{name: "embedded with TLS", engine: func(*testing.T) harness.Engine { return embedded.Engine{} }, secured: true},
 		{name: "process with TLS", engine: func(t *testing.T) harness.Engine {
-			if runtime.GOOS != "linux" {
-				t.Skip("the engine process needs Linux")
-			}
+			testutil.SkipUnlessProcesses(t)
 			return process.New(t, "3.5.21")
 		}, secured: true},
 	} {
