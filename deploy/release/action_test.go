@@ -1,7 +1,6 @@
 package main
 
 import (
-	"debug/buildinfo"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -61,14 +60,8 @@ func newJob(t *testing.T) *job {
 
 // serve makes a release for a platform, with a program that prints the version. The names and the checksums follow the real format.
 func (j *job) serve(t *testing.T, version, goos, goarch string) (archived string) {
-	self, err := os.Executable()
-	require.NoError(t, err)
-	info, err := buildinfo.ReadFile(self)
-	require.NoError(t, err)
-	packed, err := pack(self, goos, goarch)
-	require.NoError(t, err)
 	f := file{
-		name:    strings.Replace(packed[0].name, "stormwatch-"+info.Main.Version, "stormwatch-"+version, 1),
+		name:    archiveName(version, goos, goarch),
 		content: gzipBytes(tarArchive(time.Time{}, file{"stormwatch", 0o755, echoScript(version + "-" + goos + "-" + goarch)})),
 	}
 	dir := filepath.Join(j.releaseDir, version)

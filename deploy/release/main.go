@@ -102,14 +102,18 @@ func pack(program, goos, goarch string) ([]file, error) {
 	if err != nil {
 		return nil, err
 	}
-	name := "stormwatch-" + info.Main.Version
 	stormwatch := file{"stormwatch", 0o755, content}
-	files := []file{{name: fmt.Sprintf("%s-%s-%s.tar.gz", name, goos, goarch), content: gzipBytes(tarArchive(committed, stormwatch))}}
+	files := []file{{name: archiveName(info.Main.Version, goos, goarch), content: gzipBytes(tarArchive(committed, stormwatch))}}
 	if goos == "linux" {
 		image := image(strings.ReplaceAll(info.Main.Version, "+", "-"), goarch, committed, stormwatch)
-		files = append(files, file{name: fmt.Sprintf("%s-image-%s.tar", name, goarch), content: image})
+		files = append(files, file{name: fmt.Sprintf("stormwatch-%s-image-%s.tar", info.Main.Version, goarch), content: image})
 	}
 	return files, nil
+}
+
+// archiveName returns the name under which action.yml downloads an archive.
+func archiveName(version, goos, goarch string) string {
+	return fmt.Sprintf("stormwatch-%s-%s-%s.tar.gz", version, goos, goarch)
 }
 
 // image makes an image that holds a program and a place for temporary files, in the format of docker save. Only the layer is compressed,

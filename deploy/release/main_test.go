@@ -51,6 +51,7 @@ func TestArchiveAndImageHoldTheProgram(t *testing.T) {
 	packed, err := pack(self, "linux", "arm64")
 	require.NoError(t, err)
 	require.Len(t, packed, 2)
+	require.Regexp(t, `^stormwatch-.+-linux-arm64\.tar\.gz$`, packed[0].name)
 	want := file{"stormwatch", 0o755, program}
 	require.Equal(t, map[string]file{"stormwatch": want}, untar(t, bytes.NewReader(gunzip(t, packed[0].content))))
 	image := untar(t, bytes.NewReader(packed[1].content))
