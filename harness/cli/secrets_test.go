@@ -26,9 +26,15 @@ import (
 const secret = "hunter2"
 
 // serveFailingView serves a view a few times, and then answers with each kind of error in turn. It repeats what it was sent.
-func serveFailingView(t *testing.T, view string, times int64) (url string) {
+// Creating the file restart makes it start over, for a run that is repeated after a stall.
+func serveFailingView(t *testing.T, view string, times int64) (url, restart string) {
+	restart = filepath.Join(t.TempDir(), "restart")
 	var requests atomic.Int64
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if os.Remove(restart) == nil {
+			requests.Store(0)
+		}
+
 		_, password, _ := r.BasicAuth()
 		echo := password + " " + r.URL.String()
 		n := requests.Add(1) - times
@@ -54,7 +60,7 @@ func serveFailingView(t *testing.T, view string, times int64) (url string) {
 		}
 	}))
 	t.Cleanup(server.Close)
-	return strings.Replace(server.URL, "://", "://me:"+secret+"@", 1) + "/view?token=" + secret
+	return strings.Replace(server.URL, "://", "://me:"+secret+"@", 1) + "/view?token=" + secret, restart
 }
 
 // requireNoSecret requires that neither what a command has printed nor a file in a directory has the secret.
@@ -169,9 +175,10 @@ func TestViewErrorsHideURLSecrets(t *testing.T) {
 	testutil.SkipIfShort(t)
 	t.Parallel()
 	dir := t.TempDir()
+	view, restart := serveFailingView(t, `{"clusters": [{"cluster": "alpha"}]}`, 20)
 	r := call(t.Context(), append(outputFlagsIn(dir), "try", "cluster alpha 1; until 3s",
-		"--exec", "PASSWORD="+secret+"; [ ${#PASSWORD} = 7 ] && exec sleep 600 # {alpha}",
-		"--view", serveFailingView(t, `{"clusters": [{"cluster": "alpha"}]}`, 20), "--kinds", "none", "--owns", "leader=/l/",
+		"--exec", "touch "+restart+"; PASSWORD="+secret+"; [ ${#PASSWORD} = 7 ] && exec sleep 600 # {alpha}",
+		"--view", view, "--kinds", "none", "--owns", "leader=/l/",
 		"--transcript",
 		"--verbose")...)
 	require.Equal(t, exitFailed, r.code, r.stderr)
@@ -189,8 +196,9 @@ func TestLabAndAttendHideURLSecrets(t *testing.T) {
 	t.Parallel()
 	ctx, end := context.WithCancel(t.Context())
 	defer end()
-	lab := startLab(ctx, t, "Ctrl-C ends", "--clusters", "alpha", "--members", "1", "--write", "/a={n}", "--view",
-		serveFailingView(t, `{}`, 0))
+	labView, _ := serveFailingView(t, `{}`, 0)
+	attendView, _ := serveFailingView(t, `{"clusters": [{"cluster": "alpha", "keys": {"/a": "1"}}]}`, 1)
+	lab := startLab(ctx, t, "Ctrl-C ends", "--clusters", "alpha", "--members", "1", "--write", "/a={n}", "--view", labView)
 	at := regexp.MustCompile(`(?m)^alpha (http://\S+)\npage (http://\S+)$`).FindStringSubmatch(lab.stdout.String())
 	require.Len(t, at, 3, &lab.stdout)
 	free, err := net.Listen("tcp", "127.0.0.1:0")
@@ -202,7 +210,7 @@ func TestLabAndAttendHideURLSecrets(t *testing.T) {
 	ctx, stop = context.WithCancel(ctx)
 	go func() {
 		attending <- call(ctx, append(outputFlagsIn(dir), "attend", "--endpoints", at[1], "--watches", "/a", "--metrics", metrics,
-			"--view", serveFailingView(t, `{"clusters": [{"cluster": "alpha", "keys": {"/a": "1"}}]}`, 1))...)
+			"--view", attendView)...)
 	}()
 	read := func(url string) string {
 		answer, err := http.Get(url)
