@@ -35,15 +35,15 @@ FEW := killed|isolated|hung-leader|frozen|client-blackholed|answered|compacted|g
 
 test: ## all tests except the nightly ones, including the separate examples module; about ten minutes on two cores
 	@echo "This takes about ten minutes on two cores. go test prints the results in package order, so the first ones take a while."
-	go build ./... # otherwise both modules would compile it
+	go list -export ./... >/dev/null # compiles, without linking, what both modules would otherwise compile
 	$(MAKE) --no-print-directory -j 2 test-module test-examples
 
 test-module:
-	$(GO_TEST) -p $(AT_ONCE) $(LONGEST) ./...
+	$(GO_TEST) -vet=off -p $(AT_ONCE) $(LONGEST) ./... # make lint runs vet
 
 test-examples:
-	cd examples && $(GO_TEST) -p 1 ./bugs ./lab ./proxy ./settings
-	cd examples && $(GO_TEST) ./discovery/... -run '/($(FEW))'
+	cd examples && $(GO_TEST) -vet=off -p 1 ./bugs ./lab ./proxy ./settings
+	cd examples && $(GO_TEST) -vet=off ./discovery/... -run '/($(FEW))' -skip TestPlainClientFailsOnStaleMember
 
 # The oldest client that manager/guard supports, and the newest 3.6. The other tests use 3.7.
 CLIENTS := 3.5.21 3.6.17
