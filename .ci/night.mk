@@ -43,7 +43,7 @@ test-good-managers: ## every good manager through every scenario, with all workl
 
 test-scenarios: ## the other tests of the scenarios, with several seeds and full-length runs
 	go test -count 1 -timeout 3h ./scenarios -skip 'TestScenarios$$|TestGoodManagersPass$$|Property$$|InRealTime$$' -all -seed $(SEED)
-	go test -count 1 -timeout 3h ./harness/virtual -all
+	go test -count 1 -timeout 3h ./harness/virtual ./harness/cli/internal/attend -all
 
 DRAWS ?= 200
 
@@ -140,11 +140,12 @@ test-replay-module: ## the same in a user's module, which takes a minute to buil
 	cd examples && STORMWATCH_REPLAY_BUILD=yes go test ./discovery/stormwatch -run TestASeedReplays -count 1
 
 # Packages with goroutines of our own, where the race detector finds what virtual time cannot show.
-RACE := $(addprefix ./harness/,etcdtest embedded process point link rpc record schedule internal/client/program internal/client/managers)
+RACE := $(addprefix ./harness/,etcdtest embedded point link rpc record schedule internal/client/program internal/client/managers)
 RACE += ./internal/supervisor ./manager/...
 
 race: ## the tests that benefit from the race detector; it needs a C compiler
 	go test -race -timeout 30m $(RACE)
+	go test -race -timeout 30m ./harness/process -processes
 	go test -race -timeout 30m ./harness -run 'Trial|TestFailureIsAnnounced|TestRefillingProgram'
 	go test -race -timeout 30m ./scenarios -run 'TestEachRequestFaultFindsItsBug|TestCheckRunsAfterEachTrial'
 

@@ -348,7 +348,12 @@ func TestMembershipChangesRequireQuorum(t *testing.T) {
 // the attempt that is under way, which has half an election timeout, and one pause.
 func TestLoadResumesPromptlyAfterElection(t *testing.T) {
 	testutil.SkipIfShort(t)
-	for seed := range uint64(20) {
+	seeds := uint64(5)
+	if *all {
+		seeds = 20
+	}
+
+	for seed := range seeds {
 		s := harness.Scenario{Name: "a-test", Clusters: threeMembers, Body: func(w *harness.World) {
 			w.StartManager()
 			w.Inject(fault.HangDisk(w.Cluster("alpha").Leader()))

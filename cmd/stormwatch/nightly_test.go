@@ -123,7 +123,10 @@ func TestNightlyWorkflowFailsOnNewFailures(t *testing.T) {
 }
 
 func TestNightlyCronJobVariesSeedsAndResumes(t *testing.T) {
-	testutil.SkipIfShort(t)
+	if !*all {
+		t.Skip("it is slow: -all runs it")
+	}
+
 	t.Parallel()
 	var c cronJob
 	_, document, _ := strings.Cut(readRepoFile(t, "deploy/soak-job.yaml"), "\n---\n")

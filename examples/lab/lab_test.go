@@ -18,16 +18,21 @@ import (
 	"github.com/stormwatch/stormwatch/scenarios"
 )
 
-var all = flag.Bool("all", false, "also run a client on an old etcd")
+var all = flag.Bool("all", false, "also run the clients without their check, and one on an old etcd")
+
+func skipUnlessAll(t *testing.T) {
+	t.Helper()
+	if !*all {
+		t.Skip("it is slow: -all runs it, as make test-real-time does")
+	}
+}
 
 func TestPythonClient(t *testing.T) { try(t, embedded.Engine{}, "python3", "python/client.py") }
 
 func TestNodeClient(t *testing.T) { try(t, embedded.Engine{}, "node", "node/client.mjs") }
 
 func TestPythonClientOnOldEtcd(t *testing.T) {
-	if !*all {
-		t.Skip("it is slow: -all runs it, as make test-real-time does")
-	}
+	skipUnlessAll(t)
 	if runtime.GOOS != "linux" {
 		t.Skip("the engine process needs Linux")
 	}
@@ -52,6 +57,7 @@ func try(t *testing.T, e harness.Engine, interpreter, file string) {
 		})
 	}
 	t.Run("goes stale", func(t *testing.T) {
+		skipUnlessAll(t)
 		r := run(t, "")
 		require.Equal(t, record.Failed, r.Outcome, r)
 		require.Equal(t, []string{"freshness"}, r.FailedOracles())

@@ -13,7 +13,7 @@ import (
 
 func TestBenchMeasuresAndPrintsATable(t *testing.T) {
 	testutil.SkipIfShort(t)
-	c := call(t.Context(), "bench", "--runs", "3", "--case", "member-frozen", "--manager", "polling,watching")
+	c := call(t.Context(), "bench", "--runs", "2", "--case", "member-frozen", "--manager", "polling,watching")
 	require.Equal(t, exitPassed, c.code, c.stderr)
 	lines := strings.Split(strings.TrimSpace(c.stdout), "\n")
 	require.Len(t, lines, 3)
@@ -22,10 +22,10 @@ func TestBenchMeasuresAndPrintsATable(t *testing.T) {
 		"MAX",
 	},
 		strings.Fields(lines[0]))
-	require.Regexp(t, `^member-frozen +polling +3( +\d+\.\d{3}s){5} +0 +0( +\d+\.\d{3}s){3}$`, lines[1])
-	require.Regexp(t, `^member-frozen +watching +3( +never){4} +\d+\.\d{3}s +3 +3( +never){3}$`, lines[2])
-	require.Contains(t, c.stderr, "[1/2] member-frozen with the polling manager: 3 runs, ")
-	require.Contains(t, c.stderr, "[2/2] member-frozen with the watching manager: 3 runs, ")
+	require.Regexp(t, `^member-frozen +polling +2( +\d+\.\d{3}s){5} +0 +0( +\d+\.\d{3}s){3}$`, lines[1])
+	require.Regexp(t, `^member-frozen +watching +2( +never){4} +\d+\.\d{3}s +2 +2( +never){3}$`, lines[2])
+	require.Contains(t, c.stderr, "[1/2] member-frozen with the polling manager: 2 runs, ")
+	require.Contains(t, c.stderr, "[2/2] member-frozen with the watching manager: 2 runs, ")
 }
 
 func TestBenchMeasuresAnyFault(t *testing.T) {

@@ -55,7 +55,7 @@ func TestWorkloadPanicIsNotJudged(t *testing.T) {
 
 // A replay build has no preemption, so it cannot detect a loop. An idle program simulates such a build here.
 func TestEndlessLoopFailsInReplayBuild(t *testing.T) {
-	testutil.SkipIfShort(t)
+	skipUnlessAll(t)
 	t.Setenv(envCrashMode, "loop")
 	stuck := filepath.Join(t.TempDir(), "stuck")
 	require.NoError(t, os.WriteFile(stuck, []byte("#!/bin/sh\nexec sleep 600\n"), 0o700))

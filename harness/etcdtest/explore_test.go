@@ -231,11 +231,11 @@ func manyRuns(t *testing.T, runs int, each func()) {
 }
 
 func TestMemoryStaysFlat(t *testing.T) {
-	testutil.SkipIfShort(t)
-	runs := 200
-	if *all {
-		runs = 10_000
+	if !*all {
+		t.Skip("it is slow: -all runs it")
 	}
+
+	const runs = 10_000
 	var heap, goroutines []int
 	n := 0
 	manyRuns(t, runs, func() {

@@ -19,7 +19,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/virtual"
 )
 
-var all = flag.Bool("all", false, "let a leader hang for hours, and repeat more scenarios")
+var all = flag.Bool("all", false, "let a leader hang for hours, measure slow disks, and repeat more scenarios")
 
 // lab is a world without a manager: clusters of an engine, their fault points, and clients.
 type lab struct {

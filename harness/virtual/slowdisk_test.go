@@ -13,7 +13,6 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/point"
-	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 // eventLatency is the maximum event latency in a cluster with slow disks.
@@ -96,7 +95,10 @@ func measureLatency(t *testing.T, members int, delay, length time.Duration, lead
 
 // No event is later than the bound, and the bound is at most about twice the observed latency.
 func TestSlowDiskLatencyMatchesBound(t *testing.T) {
-	testutil.SkipIfShort(t)
+	if !*all {
+		t.Skip("it is slow: -all runs it")
+	}
+
 	const ms = time.Millisecond
 	b, closest := bound.Bounds{Timing: bound.Production()}, 0.0
 	for _, test := range []struct {

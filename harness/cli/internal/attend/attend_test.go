@@ -3,6 +3,7 @@ package attend_test
 import (
 	"context"
 	"crypto/tls"
+	"flag"
 	"slices"
 	"strings"
 	"sync"
@@ -23,20 +24,30 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
+var all = flag.Bool("all", false, "also run the longest sessions")
+
 func TestVerdictsUnderExternalFaults(t *testing.T) {
 	testutil.SkipIfShort(t)
 	// Silence is sampled once a second, so each end may be off by that much. A read also times out just as the next one is due, and Go's
 	// scheduler decides whether that one is sent.
 	const silentForAMinute = `\S+ was silent for (5[89]|1m[0-2])s`
+	calm := time.Minute
+	restarts := 1
+	if *all {
+		calm = 10 * time.Minute
+		restarts = 3
+	}
+
 	for name, test := range map[string]struct {
 		hurt     func(w *harness.World, alpha *harness.Cluster)
 		fails    bool // whether a program that trusts its watch fails
 		wantText string
 		tried    string
+		slow     bool
 	}{
 		"nothing": {
 			tried: "^no member was silent or behind for more than 2s$",
-			hurt:  func(w *harness.World, _ *harness.Cluster) { w.Sleep(10 * time.Minute) },
+			hurt:  func(w *harness.World, _ *harness.Cluster) { w.Sleep(calm) },
 		},
 		"the leader's disk": {
 			fails: true, wantText: ".alpha answers again", tried: "^" + silentForAMinute + "$",
@@ -47,7 +58,7 @@ func TestVerdictsUnderExternalFaults(t *testing.T) {
 			},
 		},
 		"the disk of each member": {
-			fails: true, tried: "^each member was in trouble: (" + silentForAMinute + "(, )?){3}$",
+			fails: true, tried: "^each member was in trouble: (" + silentForAMinute + "(, )?){3}$", slow: true,
 			hurt: func(w *harness.World, alpha *harness.Cluster) {
 				for _, m := range alpha.Members() {
 					hang := w.Inject(fault.HangDisk(m))
@@ -63,7 +74,7 @@ func TestVerdictsUnderExternalFaults(t *testing.T) {
 			late.Heal()
 		}},
 		"each member restarts": {hurt: func(w *harness.World, alpha *harness.Cluster) {
-			for range 3 {
+			for range restarts {
 				w.Inject(fault.RollingRestart(alpha)).Heal()
 				w.Sleep(time.Minute)
 			}
@@ -84,6 +95,10 @@ func TestVerdictsUnderExternalFaults(t *testing.T) {
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
+			if test.slow && !*all {
+				t.Skip("it is slow: -all runs it")
+			}
+
 			body := func(w *harness.World) {
 				alpha := w.Cluster("alpha")
 				w.StartManager(harness.WatchOn(alpha.Leader()))
@@ -150,7 +165,7 @@ func TestWriterKeepsExistingKey(t *testing.T) {
 	}
 	s := runSession(t, pollingProgram, theirs, func(w *harness.World) {
 		w.StartManager()
-		w.Sleep(10 * time.Minute)
+		w.Sleep(4 * time.Minute) // longer than the TTL of the writer's lease
 	})
 	require.NoError(t, s.err)
 	require.Len(t, s.leftover.Kvs, 1)
@@ -233,9 +248,9 @@ func TestDeniedStatusIsReportedOnce(t *testing.T) {
 func TestDiscoverFindsUnlistedMembers(t *testing.T) {
 	testutil.SkipIfShort(t)
 	one := func(o *attend.Options) {
-		all := o.Config
+		complete := o.Config
 		o.Discover, o.Config = true, func() (clientv3.Config, error) {
-			c, err := all()
+			c, err := complete()
 			c.Endpoints = c.Endpoints[:1]
 			return c, err
 		}
@@ -266,6 +281,11 @@ func withWrongTLS(o *attend.Options) {
 
 func TestNoFailureWhileNoMemberAnswers(t *testing.T) {
 	testutil.SkipIfShort(t)
+	claims := []time.Duration{time.Minute + 2*time.Second} // when a program takes the lock
+	if *all {
+		claims = append(claims, 2*time.Minute)
+	}
+
 	for name, rest := range map[string]func(w *harness.World, alpha *harness.Cluster){
 		"to the end": func(*harness.World, *harness.Cluster) {},
 		"and what was written is compacted": func(w *harness.World, alpha *harness.Cluster) {
@@ -283,7 +303,7 @@ func TestNoFailureWhileNoMemberAnswers(t *testing.T) {
 			require.NoError(t, s.err)
 			require.Empty(t, s.failed(), "%v", s.results)
 			require.Contains(t, strings.Join(s.reports, "\n"), "no member answers")
-			for _, after := range []time.Duration{time.Minute + 2*time.Second, 2 * time.Minute} {
+			for _, after := range claims {
 				late := func(ctx context.Context, target harness.Target, report func(map[string]any)) {
 					client, _ := clientv3.New(target.Config())
 					defer client.Close()
