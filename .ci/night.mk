@@ -20,9 +20,7 @@ CROWDED += test-real-time       # an answer of an old etcd, or a program's mista
 CROWDED += test-kubernetes      # a verdict that only a real API server shows to be wrong
 CROWDED += test-wild            # a row of the track record that no longer holds for its library
 CROWDED += race                 # a data race, which three minutes per change would rarely find
-CROWDED += test-bugs-a-l        # a reported bug that the default run no longer catches, or a correct program that it accuses
-CROWDED += test-bugs-m-s
-CROWDED += test-bugs-t-z
+CROWDED += test-bugs-third      # a reported bug that the default run no longer catches, or a correct program that it accuses
 
 # These run few clusters in real time, and mostly wait.
 WAITING += test-programs        # a row of the track record that no longer holds for a program in another language
@@ -95,21 +93,17 @@ test-haproxy: ## deploy/haproxy.cfg with processes of an old and the built-in et
 		PATH="$$PATH:/usr/sbin" go test -count 1 -timeout 20m ./harness/internal/client/haproxy -all -etcd $$etcd || exit; \
 	done
 
-# A default run keeps about a third of a core busy.
+# A default run keeps about half a core busy.
 BUGS_AT_ONCE ?= 2
 
 test-bugs: ## how many reported bugs the default run catches: examples/bugs. It takes an hour; BUGS='dead-lease|one-member' selects
-test-bugs-a-l: ## its third with the programs from a to l
-test-bugs-m-s: ## from m to s
-test-bugs-t-z: ## the others
-test-bugs test-bugs-a-l test-bugs-m-s test-bugs-t-z:
+test-bugs-third: ## a third of its programs, which SEED chooses
+test-bugs test-bugs-third:
 	go build -o $(BUILD)/bugs/stormwatch ./cmd/stormwatch
 	go -C examples/bugs test -count 1 -timeout 2h -parallel $(BUGS_AT_ONCE) -run 'TestDefaultRun/($(BUGS))' \
 		-stormwatch $(abspath $(BUILD))/bugs/stormwatch
 
-test-bugs-a-l: BUGS := ^[a-l]
-test-bugs-m-s: BUGS := ^[m-s]
-test-bugs-t-z: BUGS := ^[^a-s]
+test-bugs-third: BUGS = $(word $(shell expr $(SEED) % 3 + 1),^[a-l] ^[m-s] ^[^a-s])
 
 KUBERNETES := $(abspath $(BUILD))/kubernetes
 KUBEBUILDER_ASSETS ?= $(KUBERNETES)
