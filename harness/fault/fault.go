@@ -43,6 +43,7 @@ type arguments struct {
 	method        string
 	version       string
 	request       request.Kind
+	skip          int    // how many such requests pass first
 	target        string // of a fault on a controller: a kind of write, or a resource
 	path, terms   string // of a failpoint
 }
@@ -78,6 +79,7 @@ type resolvedArgs struct {
 	method        string
 	version       string
 	request       request.Kind
+	skip          int
 	target        string
 	write         writes.Kind // the target, if it is a kind of write
 	path, terms   string

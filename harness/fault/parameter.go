@@ -44,7 +44,7 @@ var parameters = map[string][]parameter{
 	"METHOD": {methodParameter{}}, "VERSION": {versionParameter{}}, "DELAY": {delayParameter{}}, "JITTER": {jitterParameter{}},
 	"PATH": {pathParameter{}}, "TERMS": {termsParameter{}},
 	"REQUEST": {requestParameter{request.Write | request.Swap | request.Lease, "Put", true}},
-	"SWAP":    {requestParameter{request.Swap, "CompareAndPut", true}},
+	"SWAP":    {requestParameter{request.Write | request.Swap, "CompareAndPut", true}},
 	"WRITE":   {requestParameter{request.Write | request.Swap, "Delete", false}},
 	"PUT":     {requestParameter{request.Write | request.Swap, "Put", false}},
 	"READ":    {requestParameter{request.Read, "Range", false}}, "WATCH": {requestParameter{request.Watch, "Watch", false}},

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/internal/client/managers"
@@ -13,6 +15,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/judge/writes"
 	"github.com/stormwatch/stormwatch/harness/internal/model/kinds"
 	"github.com/stormwatch/stormwatch/harness/internal/model/request"
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -20,7 +23,7 @@ import (
 var (
 	refuseRequest = defineTrap("RefuseRequest", "one write, grant, renewal or revocation of the client is refused",
 		(*traps.Trap).Refuse)
-	loseResponse = defineTrap("LoseResponse", "one transaction of the client is applied, and answered with a timeout",
+	loseResponse = defineTrap("LoseResponse", "one write of the client is applied, and answered with a timeout",
 		(*traps.Trap).LoseResponse)
 	stallRead = defineTrap("StallRead", "one read of the client gets no answer until etcd's own timeout",
 		(*traps.Trap).Stall)
@@ -47,7 +50,7 @@ func RefuseRequest(c *harness.Cluster, manager int, kind string) Fault {
 	return refuseRequest.atRequest(c, manager, kind)
 }
 
-// LoseResponse applies a manager's next transaction of a kind, such as "CompareAndPut:/shop/*", and answers it with a timeout.
+// LoseResponse applies a manager's next write of a kind, such as "CompareAndPut:/shop/*", and answers it with a timeout.
 func LoseResponse(c *harness.Cluster, manager int, kind string) Fault {
 	return loseResponse.atRequest(c, manager, kind)
 }
@@ -109,13 +112,21 @@ func (k *kind) atRequest(c *harness.Cluster, manager int, text string) Fault {
 // writeFaults are those that can also hit a write of a Kubernetes controller, such as create:pods.
 var writeFaults = map[string]writeFault{"RefuseRequest": managers.RefuseWrite, "LoseResponse": managers.LoseWriteResponse}
 
+// countingFaults are those that can hit a later request than the next, such as Put@2.
+var countingFaults = []string{"RefuseRequest", "LoseResponse", "StallRead"}
+
 // defineTrap makes a kind of fault that sets a trap. The record shows it as active until the trap has dealt with its request.
 func defineTrap(name, about string, set func(*traps.Trap)) *kind {
 	return define(name, about, func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
 		if on.target != "" {
 			return writePlan(w, on, writeFaults[name])
 		}
+		if on.skip > 0 && !slices.Contains(countingFaults, name) {
+			return harness.Plan{}, run.Usage(fmt.Errorf("only %s can count requests: remove the @", strings.Join(countingFaults, ", ")))
+		}
+
 		trap := traps.New(name, on.cluster, on.manager, on.request)
+		trap.Skip = on.skip
 		if kinds.Of(name).Is(kinds.Trial) && !trap.IsJudged() {
 			return harness.Plan{}, errors.New("only a trial can judge it: add the line \"trial startup\" or \"trial running\"")
 		}
@@ -141,19 +152,27 @@ func (p requestParameter) usage() string {
 }
 
 func (p requestParameter) print(a arguments) string {
-	return cmp.Or(a.target, a.request.String(), p.usual)
+	return cmp.Or(a.target, request.WithOrdinal(a.request.String(), a.skip+1), p.usual)
 }
 
 func (p requestParameter) parse(text string, into *arguments) (err error) {
 	if p.ofControllers && (text == writes.Untried || writes.HasVerb(text)) {
 		return positionParameter{}.parse(text, into)
 	}
-	into.request, err = request.Parse(text, p.classes)
+
+	kind, ordinal, err := request.CutOrdinal(text)
+	if err != nil {
+		return err
+	}
+
+	into.skip = ordinal - 1
+	into.request, err = request.Parse(kind, p.classes)
 	return err
 }
 
 func (p requestParameter) resolve(_ *harness.World, a arguments, into *resolvedArgs) error {
 	into.request, into.target = a.request, a.target
+	into.skip = a.skip
 	return p.parse(cmp.Or(a.target, a.request.String()), &a)
 }
 

@@ -26,6 +26,8 @@ type Trap struct {
 	Cluster *cluster.Cluster
 	Manager int
 	Kind    request.Kind
+	// Skip is how many such requests pass before Refuse, LoseResponse or Stall hits one.
+	Skip int
 
 	position trial.Position
 	over     atomic.Bool
@@ -69,7 +71,7 @@ func (t *Trap) LoseResponse() {
 func (t *Trap) Stall() {
 	t.catch(func(c intercept.Call) (any, error) {
 		t.keepQuiet(c.Keys)
-		t.recordHit(c.Kind, "etcd let one %s time out", c.Phrase())
+		t.recordHit(c.Kind, "etcd let one %s time out", t.phrase(c.Kind))
 		return t.requests().Stall(c)
 	})
 }
@@ -90,14 +92,23 @@ func (t *Trap) keepQuiet(keys delivery.Range) {
 // answer sets a trap whose action needs nothing but the request. event has a verb for the request's phrase.
 func (t *Trap) answer(event string, action intercept.Action) {
 	t.catch(func(c intercept.Call) (any, error) {
-		t.recordHit(c.Kind, event, c.Phrase())
+		t.recordHit(c.Kind, event, t.phrase(c.Kind))
 		return action(c)
 	})
 }
 
 // catch hands the request to an action. The trap ends when that returns, or when all faults are healed before the request has come.
 func (t *Trap) catch(action intercept.Action) {
-	t.catchIf(func(intercept.Call) bool { return true }, t.Kind.Phrase(), action)
+	var seen atomic.Int64
+	t.catchIf(func(intercept.Call) bool { return seen.Add(1) > int64(t.Skip) }, t.phrase(t.Kind), action)
+}
+
+// phrase names the trap's request in a sentence.
+func (t *Trap) phrase(kind request.Kind) string {
+	if t.Skip == 0 {
+		return kind.Phrase()
+	}
+	return fmt.Sprintf("%s (number %d)", kind.Phrase(), t.Skip+1)
 }
 
 // catchIf is catch for a request that meets a condition. phrase names such a request.
