@@ -34,6 +34,11 @@ func (s *series) measureBaseline(clusters []Spec, prefix string) *baseline {
 	s.forEach(len(lessons), func(i int) {
 		results[i] = s.run(noFault, fmt.Sprintf("%shealthy-%d", prefix, i+1), &trialRun{healthy: true, lesson: &lessons[i]})
 	})
+	if s.candidate.isJob() {
+		b.learnJob(lessons, results)
+		return b
+	}
+
 	for i, r := range results {
 		if lessons[i].setup == nil {
 			b.aborted = r
@@ -114,6 +119,10 @@ func (b *baseline) checkFails() bool { return len(b.checkFailures()) > 0 }
 
 // steps returns the schedule of each possible trial without its clusters, the most promising first.
 func (b *baseline) steps() []string {
+	if job := b.lesson.job; job != nil {
+		return stepsOf(job.Plan())
+	}
+
 	hasRival := slices.ContainsFunc(b.lesson.sites, func(site trial.Site) bool { return site.Manager > 1 })
 	return stepsOf(trial.Plan(b.lesson.sites, b.lesson.baseline, hasRival))
 }

@@ -110,6 +110,8 @@ func (c Candidate) kind() managers.Kind {
 // skipReason returns why a scenario does not apply to the candidate with this workload, or "" if it applies.
 func (c Candidate) skipReason(s Scenario, w *Workload) string {
 	switch kind := c.kind(); {
+	case c.isJob() && s.trial == nil:
+		return serviceScenarioReason
 	case s.Programs && !kind.Supervised:
 		return "the scenario is for programs, so it needs a separate process"
 	case len(w.Things) > 0:

@@ -30,6 +30,10 @@ func (s *series) confirm(a attempt, first *Result) *Result {
 		return s.repeat(a, first)
 	}
 
+	if s.needsOneMember() {
+		return s.repeat(a, first)
+	}
+
 	a.baseline = s.largeBaseline()
 	if a.baseline.aborted != nil {
 		return unconfirmed(first, "a run with three members and no fault ended early: "+reasonOf(a.baseline.aborted))

@@ -83,6 +83,9 @@ type Exec struct {
 	// the placeholders of the first instance, with the control client's endpoints. It must exit with status 0 within two minutes, or
 	// within Ready if that is longer. Its keys get updates only if the workload has them too.
 	Setup string
+	// Job marks a program that does its work and exits, such as a migration. Only scenarios with trials apply to it. Ready is then how long
+	// it may take without a fault (zero: five minutes), and Workloads may be empty. See docs/jobs.md.
+	Job bool
 }
 
 // NoKind is the Exec.Kinds entry for a program that shows no facts.
@@ -90,6 +93,10 @@ const NoKind = "none"
 
 // Candidate describes the program as a client under test.
 func (e Exec) Candidate() Candidate {
+	if e.Job {
+		e = e.withJobDefaults()
+	}
+
 	p := program.ExecOf(e)
 	p.Restart = e.Restart || e.Kubernetes
 	p.Ready, p.End = cmp.Or(e.Ready, program.DefaultReady+2*e.Poll), cmp.Or(e.End, 10*time.Second)

@@ -20,10 +20,14 @@ func WatchOn(on Referrer) Placement { return Placement{on} }
 
 // StartManager starts the manager on all clusters. It blocks until the view of each is fresh and the manager is attached as the placements
 // say. If that takes longer than [bound.Bounds.Start], the run has failed and the scenario ends. A program with [Exec.Leads] or
-// [Exec.Works] gets its rival here, in every scenario.
+// [Exec.Works] gets its rival here, in every scenario. An [Exec.Job] runs to its end, and is judged.
 func (w *World) StartManager(placements ...Placement) {
 	if w.managers.Started() > 0 {
 		w.fail("the scenario starts its manager twice")
+	}
+	if w.candidate.isJob() {
+		w.runJob()
+		return
 	}
 	if t := w.scenario.trial; t != nil && !t.healthy {
 		w.startTrial()

@@ -203,6 +203,7 @@ func (t *tally) notes() []string {
 		causeNotes("got no verdict", t.with(record.NotJudged)),
 		causeNotes("tested nothing", t.misses()),
 		t.exitNotes(),
+		t.jobNotes(),
 		t.passNotes(),
 	)
 }

@@ -23,6 +23,8 @@ type lesson struct {
 	startup, length time.Duration
 	// allowsQuiet means that the probe succeeds without any update, so a trial may keep a range quiet.
 	allowsQuiet bool
+	// job is nil unless the client is a job, which has only sites and a length besides.
+	job *trial.JobTraffic
 }
 
 // trialRun is a world's part in a series of trials.
@@ -53,7 +55,7 @@ func (w *World) runTrial() {
 	for _, c := range w.clusters {
 		cluster.Requests(c).Count(t.sites)
 	}
-	if !t.healthy {
+	if t.setup != nil {
 		w.managers.Adopt(t.setup)
 	}
 
@@ -68,6 +70,7 @@ func (w *World) runTrial() {
 	switch {
 	case w.managers.Started() == 0 || tooManyFaults:
 		w.fail("the body of a trial must call StartManager, and inject one fault")
+	case w.candidate.isJob(): // StartManager has judged it
 	case t.healthy:
 		w.learn()
 	default:

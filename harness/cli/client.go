@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -44,12 +45,19 @@ func (f *clientFlags) addProgram(cmd *cobra.Command) {
 	cmd.MarkFlagsMutuallyExclusive("manager", "exec")
 }
 
+// jobCommands are the commands that can test a job.
+var jobCommands = []string{"run", "try", "replay"}
+
 // resolve returns the client that the parsed flags and the file choose. It is a program if either describes one. Each command calls it
 // once, before it uses --within, --known or --workload, which the file may set.
 func (f *clientFlags) resolve(cmd *cobra.Command) (runner.Client, error) {
 	client, err := f.client(cmd)
 	if err != nil {
 		return client, err
+	}
+
+	if client.IsJob() && !slices.Contains(jobCommands, cmd.Name()) {
+		return client, fmt.Errorf("%s is for a program that keeps running; test a job with run, and repeat a trial with try", cmd.Name())
 	}
 
 	announceProject(cmd.ErrOrStderr(), client.Program)

@@ -62,7 +62,7 @@ func programWorkloads(p *config.Program, all []*harness.Workload, loader *keys.L
 	if p.Kubernetes {
 		return workloads, checkObjects(p)
 	}
-	if p.Keys != "" {
+	if p.Keys != "" || p.Job {
 		return workloads, nil
 	}
 	for _, w := range all {
@@ -141,6 +141,9 @@ func (c Catalogue) defaultScenarios(p *config.Program, workload string) (names [
 		if err != nil {
 			return nil, err
 		}
+		if p.Job && s.Trials == nil {
+			continue
+		}
 		if (owns || !s.Owners) && !slices.ContainsFunc(s.Clusters, lacksCredentials) {
 			names = append(names, name)
 		}
@@ -150,6 +153,10 @@ func (c Catalogue) defaultScenarios(p *config.Program, workload string) (names [
 
 // timeEstimate returns a message that estimates how long a job with a program takes in real time.
 func (j *job) timeEstimate() string {
+	if j.client.IsJob() {
+		return "running in real time: the job runs twice without a fault, and then once or twice in each trial"
+	}
+
 	e := j.engines[0]
 	runs := len(j.tasks) * j.seeds.count() * len(j.engines)
 	rounds := (runs + j.parallelism(e) - 1) / j.parallelism(e)

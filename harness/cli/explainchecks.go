@@ -47,9 +47,11 @@ var checkTexts = map[string]string{
 	"honesty": "The client reports its health truthfully. A stale view does not claim to be up to date, and a fresh one does not " +
 		"claim the opposite for long.",
 	"recovery": "The client recovers from a fault in time. In a trial of `request-faults`, it gets back to what it had without a " +
-		"fault. In other scenarios, its data is fresh again within the time in the column BOUND.",
+		"fault. In other scenarios, its data is fresh again within the time in the column BOUND. After a job has failed, " +
+		"a second run makes your `--check` pass.",
 	"no crash": "The client does not panic, exit or spin. A program may exit with status 0 once it has released everything, and " +
-		"with `--restart` also because of a fault. After a crash, nothing else is checked.",
+		"with `--restart` also because of a fault. A job may exit with any status, but must not hang or have a runtime fault. " +
+		"After a crash, nothing else is checked.",
 	"load": "The workload keeps writing. This checks the run and not your client, so a gap makes the run \"not judged\".",
 	"watch promises": "etcd delivers every event once and in order, unless a fault prevents it. This checks etcd and not your client, " +
 		"so a violation makes the run \"not judged\".",

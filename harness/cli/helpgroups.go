@@ -38,7 +38,7 @@ var (
 // flagGroups lists the flags of each command by subject, starting with what a new user needs.
 var flagGroups = map[string][]help.Group{
 	"run": {
-		{Title: "Your program", Names: "exec keys file"},
+		{Title: "Your program", Names: "exec keys job file"},
 		{Title: "Finding bugs inside the program", Names: "probe write leads works check"},
 		{Title: "Kubernetes controllers", Names: "kubernetes crds kube-apiserver any-replica"},
 		verdictGroup,

@@ -29,6 +29,7 @@ var programFiles = map[string]string{
   poll: 1s, one-endpoint: true, ready-within: 1s, stop-within: 2s, restart: true, name: shop, env: {A: b}, files: {a: b}, probe: 'true',
   leads: 'true', check: 'true', setup: 'true'}`,
 	"proxied.yaml":  `{exec: 'true {alpha}', ask: 'true', works: ^sealed, haproxy: true}`,
+	"job.yaml":      `{exec: 'true {alpha}', job: true}`,
 	"operator.yaml": `{exec: 'true', kubernetes: true, kube-apiserver: bin/api, crds: crds, any-replica: Pod a/*}`,
 }
 
@@ -74,7 +75,11 @@ func TestProgramKeysReachTheRun(t *testing.T) {
 			continue
 		}
 
-		for _, content := range programFiles {
+		for file, content := range programFiles {
+			if file == "job.yaml" && !slices.Contains(jobCommands, name) {
+				continue
+			}
+
 			saved := filepath.Join(t.TempDir(), "program.json")
 			t.Setenv(envSaveProgram, saved)
 			r := callWithFile(t, name, content)

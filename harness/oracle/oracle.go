@@ -69,7 +69,7 @@ type optional interface{ applies(*manager) bool }
 // isJudgedBy reports whether the run has a verdict of a check. A trial is too short for any check but its own.
 func (m *manager) isJudgedBy(o Oracle) bool {
 	if m.Trial != nil {
-		return o == Recovery{}
+		return o == Recovery{} && m.Trial.Job == nil // a job is judged by its exit
 	}
 	one, isOptional := o.(optional)
 	return !isOptional || one.applies(m)

@@ -30,6 +30,7 @@ func Start(Options) (*Program, error) { return nil, errUnix }
 func (*Program) WriteLine(string) error               { return errUnix }
 func (*Program) PartialLines(redact.Secrets) []string { return nil }
 func (*Program) Container() string                    { return "" }
+func (*Program) CloseInput()                          {}
 func (*Program) Await()                               {}
 func (*Program) Ended() <-chan struct{}               { return nil }
 func (*Program) ExitStatus() string                   { return "" }

@@ -101,6 +101,9 @@ func (p *Program) WriteLine(line string) error {
 	return err
 }
 
+// CloseInput ends the program's standard input.
+func (p *Program) CloseInput() { _ = p.input.Close() } // fails only if it has exited
+
 // PartialLines returns the program's unterminated output lines, shortened and without secrets.
 func (p *Program) PartialLines(secrets redact.Secrets) (partial []string) {
 	for _, l := range p.outputs {

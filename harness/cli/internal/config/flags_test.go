@@ -15,7 +15,7 @@ var everyFlag = []string{
 	"--write", "/k={n},1", "--kinds", "a,b", "--poll", "1s", "--one-endpoint", "--ready-within", "1m0s", "--stop-within", "3s", "--restart",
 	"--kubernetes", "--kube-apiserver", "bin/api", "--crds", "crds", "--any-replica", "Pod a/*", "--name", "app",
 	"--env", "A=1,2=3", "--env", "B=", "--probe", "curl p", "--leads", "curl l", "--works", "^w", "--haproxy",
-	"--check", "curl c", "--setup", "app init",
+	"--check", "curl c", "--setup", "app init", "--job",
 }
 
 func TestArgsSurviveParsingAndJSON(t *testing.T) {

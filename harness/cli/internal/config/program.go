@@ -68,7 +68,8 @@ func (p *Program) options() []option {
 		{"poll", &p.Poll, "how often the program polls, if it does not watch; without a view, only needed for intervals over 10s"},
 		{"one-endpoint", &p.OneEndpoint, "the program uses one endpoint per cluster: it gets only one, and is not checked while that " +
 			"member cannot serve it"},
-		{"ready-within", &p.Ready, "how long the program may take to start (default: 30s, and 15s to act as the leader)"},
+		{"ready-within", &p.Ready, "how long the program may take to start (default: 30s, and 15s to act as the leader), or a job " +
+			"to finish (default: 5m)"},
 		{"stop-within", &p.End, "how long the program may take to exit after SIGTERM before it is killed (default: 10s)"},
 		{"restart", &p.Restart, "let the program exit when something is wrong, and restart it as a kubelet would"},
 		{"kubernetes", &p.Kubernetes, "the program is a controller: it gets its own API server on cluster alpha"},
@@ -88,5 +89,6 @@ func (p *Program) options() []option {
 		{"check", &p.Check, "a `command` that exits with status 0 if the state is right, such as './verify {alpha}'; it must pass once " +
 			"the faults have ended"},
 		{"setup", &p.Setup, "a `command` that prepares etcd before the program starts, such as './shop init {alpha}'; no fault hits it"},
+		{"job", &p.Job, "the program does its work and exits, like a migration or a backup; --check says whether the work is done"},
 	}
 }

@@ -6,9 +6,11 @@ import (
 	"net/url"
 	"path"
 	"regexp"
+	"slices"
 	"strings"
 	"unicode"
 
+	"github.com/stormwatch/stormwatch/harness/internal/client/program"
 	"github.com/stormwatch/stormwatch/internal/redact"
 )
 
@@ -45,6 +47,9 @@ func (p Program) validate() error {
 	case strings.Contains(strings.Join(p.Overrides, " "), redact.Hidden):
 		return hiddenError(p.Overrides)
 	}
+	if err := p.validateJob(); err != nil {
+		return err
+	}
 	for _, object := range p.AnyReplica {
 		if _, err := path.Match(object, ""); err != nil || !strings.Contains(object, " ") {
 			return fmt.Errorf("--any-replica %q: want an object as named in a verdict, such as 'ConfigMap default/heartbeat-*'", object)
@@ -54,6 +59,17 @@ func (p Program) validate() error {
 		return err
 	}
 	return CheckView(p.View)
+}
+
+// validateJob returns an error if a job has a setting for the workload of a service. Package program checks the other settings.
+func (p Program) validateJob() error {
+	for _, name := range []string{"write", "owns", "kinds", "poll"} {
+		if p.Job && slices.Contains(p.Settings(), name) {
+			return program.ServiceFlagError(name)
+		}
+	}
+
+	return nil
 }
 
 // hiddenError returns the error for flags that were pasted with a secret still hidden.

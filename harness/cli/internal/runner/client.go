@@ -84,6 +84,9 @@ func (c Client) Args() []string {
 // IsController reports whether the client is a Kubernetes controller.
 func (c Client) IsController() bool { return c.Program != nil && c.Program.Kubernetes }
 
+// IsJob reports whether the client is a program that does its work and exits.
+func (c Client) IsJob() bool { return c.Program != nil && c.Program.Job }
+
 var descriptorPath = regexp.MustCompile(`^/dev/stdin$|^/(dev|proc/\w+)/fd/\d+$`)
 
 // IsDescriptorPath reports whether a path names an open file descriptor, which a shell passes for <(COMMAND).

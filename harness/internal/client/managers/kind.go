@@ -12,7 +12,7 @@ import (
 // client is the part of a manager that depends on its kind. [GoCode] and [Program] choose the implementation:
 //
 //	goClient ◄─────── viewlessClient
-//	programClient ◄── externalClient, controllerClient
+//	programClient ◄── externalClient, controllerClient, Job
 type client interface {
 	// capabilities returns how it is observed, reloaded and stopped.
 	capabilities() Capabilities
@@ -70,6 +70,8 @@ func Program(e program.Exec) Kind {
 	case e.Command == "":
 		k.Supervised, k.NoReload = false, "the program was started externally, so its clusters cannot be changed"
 		k.create = func(m *Manager) (client, error) { return externalClient{newProgramClient(m)}, nil }
+	case e.Job:
+		k.create = func(m *Manager) (client, error) { return Job{newProgramClient(m)}, nil }
 	case e.Kubernetes: // it has no connection to etcd
 		k.OnWire, k.sources.Claims, k.create = false, AuditLog, newControllerClient
 	case e.ShowsWork():

@@ -186,6 +186,8 @@ func (p *programClient) onExit(pause time.Duration) (restart bool) {
 		why, trigger = "no fault explains it: ", rule.Supervised
 	case p.hasReasonToExit():
 		ended += restartHint
+	case p.mayBeJob():
+		ended += jobHint
 	}
 	e := run.Expectation(run.NoCrash, "", record.Failed, "the program ended by itself: %s%s", why, ended)
 	e.Trigger = trigger

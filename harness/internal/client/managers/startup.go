@@ -120,6 +120,9 @@ func (p *programClient) explainStart(err error, took time.Duration) error {
 	if exited && !connected && !p.program.Exec.HasFixedClusters() {
 		err = fmt.Errorf("%w\nit has not connected to etcd, and was given no endpoints. %s", err, delivery.EndpointsHint)
 	}
+	if exited && p.mayBeJob() {
+		err = fmt.Errorf("%w%s", err, jobHint)
+	}
 	if p.program.Exec.Kubernetes {
 		err = explainNamespace(err)
 	}

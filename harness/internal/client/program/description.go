@@ -26,6 +26,7 @@ type description[Workload, Limits any] = struct {
 	APIServer, CRDs string
 	AnyReplica      []string
 	Setup           string
+	Job             bool
 }
 
 // ExecOf returns the fields of a harness.Exec that it takes to run the program.
@@ -50,5 +51,6 @@ func ExecOf[Workload, Limits any](d description[Workload, Limits]) Exec {
 		CRDs:       d.CRDs,
 		AnyReplica: d.AnyReplica,
 		Setup:      d.Setup,
+		Job:        d.Job,
 	}
 }

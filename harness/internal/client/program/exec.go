@@ -22,6 +22,7 @@ type Exec struct {
 	Env, Files              map[string]string
 	Ready, End              time.Duration
 	Restart                 bool
+	Job                     bool
 	HAProxy                 bool
 	Kubernetes              bool
 	APIServer, CRDs         string
@@ -82,7 +83,7 @@ func (e Exec) Validate() error {
 	if err := checkFiles(e.Files); err != nil {
 		return err
 	}
-	return cmp.Or(e.validateCheck(), e.checkWork(), e.checkCredentials(), e.checkHAProxy())
+	return cmp.Or(e.validateJob(), e.validateCheck(), e.checkWork(), e.checkCredentials(), e.checkHAProxy())
 }
 
 // checkHAProxy returns an error if the program is to run behind HAProxy, and cannot.

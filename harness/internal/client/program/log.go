@@ -52,19 +52,13 @@ func (p *Program) printable(line string) string {
 }
 
 // DescribeExit says how the process has exited, and what it has printed. It blocks until its children have exited too.
-func (p *Program) DescribeExit() string { return p.describe(p.Process().ExitStatus()) }
+func (p *Program) DescribeExit() string { return p.Describe(p.Process().ExitStatus()) }
 
-// describe appends the program's output to a message.
-func (p *Program) describe(what string) string {
+// Describe appends the program's output to a message.
+func (p *Program) Describe(what string) string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	printed := p.output.Lines()
-	for i, line := range printed {
-		printed[i] = p.printable(line)
-	}
-	if p.process != nil {
-		printed = append(printed, p.process.PartialLines(p.secrets)...)
-	}
+	printed := p.printedLines()
 	switch {
 	case len(printed) > 0:
 		return what + "; it has printed:\n" + strings.Join(printed, "\n")
@@ -72,4 +66,16 @@ func (p *Program) describe(what string) string {
 		return what + "; it has printed nothing but views"
 	}
 	return what + "; it has printed nothing, or has not flushed its output"
+}
+
+// printedLines returns the start and the end of the last process's output, as they may be shown. The caller holds p.mu.
+func (p *Program) printedLines() []string {
+	printed := p.output.Lines()
+	for i, line := range printed {
+		printed[i] = p.printable(line)
+	}
+	if p.process != nil {
+		printed = append(printed, p.process.PartialLines(p.secrets)...)
+	}
+	return printed
 }

@@ -168,7 +168,7 @@ func (l *Launch) AwaitProbe(ctx context.Context) error {
 		case state.last.failure != "" || p.Run.Check() != nil || l.until.Err() != nil: // otherwise its first run is about to say why
 			why := fmt.Sprintf("the probe has not succeeded within %v: %s", p.Exec.Ready, cmp.Or(state.last.failure, "it was stopped"))
 			if process != nil {
-				why = p.describe(why + "\nthe program is running")
+				why = p.Describe(why + "\nthe program is running")
 			}
 			return errors.New(why)
 		}

@@ -97,7 +97,9 @@ func (p *Program) startProcess(until context.Context, e Exec) (*supervisor.Progr
 	options := supervisor.Options{Command: e.Command, Dir: e.Dir, Env: env, Copy: p.logFile("program")}
 	options.Output = func(line string) { p.recordWork(line); p.handleLine(line) }
 	options.Log = func(line string) { p.recordWork(line); p.log(line) }
-	if e.View+e.Ask == "" {
+	if e.Job { // it prints no views
+		options.Output = p.log
+	} else if e.View+e.Ask == "" {
 		options.Read = p.flushChecker()
 	}
 	p.mu.Lock()
@@ -115,6 +117,9 @@ func (p *Program) startProcess(until context.Context, e Exec) (*supervisor.Progr
 	p.process, p.output, p.printsViews = process, supervisor.Log{}, false
 	if !p.Exec.HasFixedClusters() {
 		_ = process.WriteLine(targetsLine(p.targets)) // fails if it has exited or does not read
+	}
+	if e.Job {
+		process.CloseInput()
 	}
 	return process, nil
 }

@@ -94,7 +94,7 @@ func (l *Launch) NoDataError(suffix string) error {
 		why = fmt.Errorf("%w: %w", why, reportErr)
 	}
 	if process != nil || p.Exec.Ask != "" {
-		return errors.New(p.describe(why.Error()))
+		return errors.New(p.Describe(why.Error()))
 	}
 	return why
 }

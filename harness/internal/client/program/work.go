@@ -147,7 +147,7 @@ func (p *Program) MissingWork() string {
 	p.mu.Unlock()
 	switch {
 	case p.works != nil && !printed:
-		return p.describe(fmt.Sprintf("no line of the program's output matches --works '%s'", p.printable(p.Exec.Works)))
+		return p.Describe(fmt.Sprintf("no line of the program's output matches --works '%s'", p.printable(p.Exec.Works)))
 	case p.Exec.Leads == "" || led:
 		return ""
 	case last == nil:

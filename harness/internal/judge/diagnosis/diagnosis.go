@@ -66,6 +66,10 @@ func Of(verdicts []record.Verdict) (all []Diagnosis) {
 
 // Apply sets Symptom in the failed verdicts on a run, and Diagnosis in those that a row fits.
 func Apply(r *record.Record, verdicts []record.Verdict) {
+	if r.Trial != nil && r.Trial.Job != nil { // the rows are about services
+		return
+	}
+
 	cutOff := slices.ContainsFunc(verdicts, func(v record.Verdict) bool {
 		return slices.ContainsFunc(v.Wrong, func(w record.Wrong) bool { return w.To >= r.Until(record.Tenure{To: -1}) })
 	})

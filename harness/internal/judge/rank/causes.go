@@ -78,7 +78,7 @@ func verdictCause(v record.Verdict) cause {
 		return cause{oracle: v.Oracle, rule: v.Rule}
 	}
 	c := cause{oracle: v.Oracle, finding: v.Finding, rule: v.Rule, trigger: v.Trigger}
-	if slices.Contains(run.ErrorRequirements, v.Oracle) {
+	if slices.Contains(run.ErrorRequirements, v.Oracle) && v.Rule == "" {
 		c.errText = Headline(v.Evidence)
 	}
 	return c

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/internal/judge/diagnosis"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -95,6 +96,8 @@ func Describe(v record.Verdict) Description {
 	switch {
 	case v.Rule == rule.Check && v.Trigger == rule.NoFault:
 		return Description{Title: "your check fails even without a fault", Symptom: v.Evidence}
+	case v.Rule == rule.Check && v.Oracle == run.Recovery.String():
+		return Description{Title: "a second run does not repair a job that has failed", Symptom: cmp.Or(v.Symptom, v.Evidence)}
 	case v.Rule == rule.Check:
 		return Description{Title: "your check fails after a fault", Symptom: cmp.Or(v.Symptom, v.Evidence)}
 	case v.Diagnosis == "":

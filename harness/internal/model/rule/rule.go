@@ -59,6 +59,12 @@ const (
 	Trials    = "trials"
 )
 
+// The rules of "no crash" for a job.
+const (
+	JobHang  = "hang"
+	JobCrash = "runtime fault"
+)
+
 // LeaseLost is the trigger of a missing key whose loss the client could not prevent.
 const LeaseLost = "lease lost"
 

@@ -12,6 +12,8 @@ import (
 // Record is what a trial adds to the record of its run. A healthy run has an empty one.
 type Record struct {
 	Baseline
+	// Job is nil unless the client is a job, which has no baseline and no samples.
+	Job *JobRecord
 	// Limit is how long the client has to recover.
 	Limit time.Duration
 	// AllowsQuiet means that a failed read or a compaction stops the updates of its range. Quiet is that range, until they continue.

@@ -1,0 +1,37 @@
+//go:build unix
+
+package cli
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/internal/testutil"
+)
+
+func TestJobRejectsWhatIsForServices(t *testing.T) {
+	for name, args := range map[string][]string{
+		"soak":         {"soak"},
+		"bench":        {"bench"},
+		"lab":          {"lab"},
+		"shrink":       {"shrink", "HangDisk(alpha/leader) for 30s"},
+		"--probe":      {"run", "--probe", "true"},
+		"--write":      {"run", "--write", "/a={id}"},
+		"--restart":    {"run", "--restart"},
+		"--kubernetes": {"run", "--kubernetes"},
+	} {
+		r := call(t.Context(), append(args, "--job", "--exec", "true {alpha}")...)
+		require.Equal(t, exitUsage, r.code, name)
+		require.Contains(t, r.stderr, name+" is for a program that keeps running")
+	}
+}
+
+func TestEarlySuccessSuggestsAJob(t *testing.T) {
+	testutil.SkipIfShort(t)
+	t.Parallel()
+
+	r := call(t.Context(), "try", "cluster alpha 1; until 1s", "--exec", "true {alpha}")
+	require.Equal(t, exitUsage, r.code, r.stderr)
+	require.Contains(t, r.stdout, "add --job")
+}
