@@ -25,12 +25,14 @@ var trackRecord = []string{
 
 // fromConda maps a program's file to the binary that it needs, if examples/programs/install can only get it with micromamba.
 var fromConda = map[string]string{
-	programsDir + "etcdctl-lock.yaml":    ".build/programs/etcd/bin/etcdctl",
-	programsDir + "minio.yaml":           ".build/programs/minio-server/bin/minio",
-	programsDir + "seaweedfs.yaml":       ".build/programs/seaweedfs/bin/weed",
-	programsDir + "vault.yaml":           ".build/programs/vault/bin/vault",
-	programsDir + "traefik.yaml":         ".build/programs/traefik/bin/traefik",
-	programsDir + "etcd-grpc-proxy.yaml": ".build/programs/etcd/bin/etcd",
+	programsDir + "etcdctl-lock.yaml":      ".build/programs/etcd/bin/etcdctl",
+	programsDir + "minio.yaml":             ".build/programs/minio-server/bin/minio",
+	programsDir + "seaweedfs.yaml":         ".build/programs/seaweedfs/bin/weed",
+	programsDir + "vault.yaml":             ".build/programs/vault/bin/vault",
+	programsDir + "vault-migrate.yaml":     ".build/programs/vault/bin/vault",
+	programsDir + "patronictl-remove.yaml": ".build/programs/etcd/bin/etcdctl",
+	programsDir + "traefik.yaml":           ".build/programs/traefik/bin/traefik",
+	programsDir + "etcd-grpc-proxy.yaml":   ".build/programs/etcd/bin/etcd",
 }
 
 // programsDir is the folder of the programs in other languages.
