@@ -91,8 +91,8 @@ var raftLoopMessages = map[string]bool{
 }
 
 // continueMessages are the messages after which the goroutine must not end either, since HardStop waits for it, or for a lock of the
-// backend that it holds. The goroutine can do no harm afterwards: the server is cut off, so its acknowledgments go nowhere. A backend
-// transaction that could not be committed is still in the raft log and is applied again after a restart.
+// backend that it holds. The goroutine harms no client afterwards: the server is cut off, so its acknowledgments go nowhere. A backend
+// transaction that could not be committed is applied again after a restart, unless a later commit has moved the consistent index past it.
 var continueMessages = map[string]bool{
 	"failed to close Raft storage": true,
 	"failed to commit tx":          true,

@@ -12,11 +12,17 @@ import (
 // commit of its own. Reads include the buffer, and a stop, a snapshot or a compaction flushes it, so only the database's size lags.
 const commitInterval = 5 * time.Second
 
-// commitBeforeStatus is an interceptor that keeps clients from seeing that lag.
-func (i *incarnation) commitBeforeStatus(ctx context.Context, req any, _ *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
-	_, isStatus := req.(*pb.StatusRequest)
-	if isStatus && i.ctx.Err() == nil { // a member that has stopped may have closed its database
+// commit flushes the write buffer now.
+func (i *incarnation) commit() {
+	if i.ctx.Err() == nil { // a member that has stopped may have closed its database
 		i.server.Backend().ForceCommit()
+	}
+}
+
+// commitBeforeStatus is an interceptor that keeps clients from seeing the size lag.
+func (i *incarnation) commitBeforeStatus(ctx context.Context, req any, _ *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
+	if _, isStatus := req.(*pb.StatusRequest); isStatus {
+		i.commit()
 	}
 	return handle(ctx, req)
 }

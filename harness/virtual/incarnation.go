@@ -135,6 +135,7 @@ func (i *incarnation) serve() {
 	case <-i.ctx.Done():
 		return
 	}
+	i.commit() // or the membership would be lost with a first commit that finds the disk full, and the member could not restart
 	i.member.Serving.Store(&i.direct.Server)
 	defer i.member.Serving.CompareAndSwap(&i.direct.Server, nil)
 	close(i.ready)
