@@ -17,8 +17,8 @@ import (
 
 // benchmark holds the arguments of one bench command.
 type benchmark struct {
-	setupFlags // without --manager
-	setup
+	testbedFlags // without --manager
+	testbed
 
 	catalogue       Catalogue
 	cases, managers []string
@@ -119,7 +119,7 @@ func (b *benchmark) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	if b.setup, err = newSetup(b.catalogue, b.setupFlags, client); err != nil {
+	if b.testbed, err = newTestbed(b.catalogue, b.testbedFlags, client); err != nil {
 		return err
 	}
 	list, err := b.series()

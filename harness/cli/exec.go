@@ -151,28 +151,28 @@ func (c Catalogue) defaultScenarios(p *config.Program, workload string) (names [
 	return names, nil
 }
 
-// timeEstimate returns a message that estimates how long a job with a program takes in real time.
-func (j *job) timeEstimate() string {
-	if j.client.IsJob() {
+// timeEstimate returns a message that estimates how long a plan with a program takes in real time.
+func (p *plan) timeEstimate() string {
+	if p.client.IsJob() {
 		return "running in real time: the job runs twice without a fault, and then once or twice in each trial"
 	}
 
-	e := j.engines[0]
-	runs := len(j.tasks) * j.seeds.count() * len(j.engines)
-	rounds := (runs + j.parallelism(e) - 1) / j.parallelism(e)
+	e := p.engines[0]
+	runs := len(p.tasks) * p.seeds.count() * len(p.engines)
+	rounds := (runs + p.parallelism(e) - 1) / p.parallelism(e)
 	perRun := 40 * time.Second // three elections, a start and twice the time that a watch may be stale
 	more := ", plus two TTLs if the program owns anything under a lease"
 	switch {
-	case j.client.IsController(): // API servers start slowly, and a lease of 15 s changes hands
+	case p.client.IsController(): // API servers start slowly, and a lease of 15 s changes hands
 		perRun, more = 100*time.Second, ""
-	case j.client.Program.Probe != "": // probes are counted after that time
+	case p.client.Program.Probe != "": // probes are counted after that time
 		perRun = 110 * time.Second
 	}
-	if j.trials > 0 { // how many there are is known only after the healthy runs
+	if p.trials > 0 { // how many there are is known only after the healthy runs
 		more += ", and 2s for each trial after the first 40"
 	}
 	longest := time.Duration(0)
-	for _, t := range j.tasks {
+	for _, t := range p.tasks {
 		if s, err := schedule.Parse(t.Scenario.Schedule); err == nil {
 			longest = max(longest, s.End().Round(time.Second))
 		}

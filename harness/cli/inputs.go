@@ -11,7 +11,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/client/kube"
 )
 
-// inputFlags name a file that is read, in every command that has them. Those of the program and the engine are part of a setup.
+// inputFlags name a file that is read, in every command that has them. Those of the program and the engine are part of a testbed.
 var inputFlags = []string{"file", "known", "token-file", "cacert", "cert", "key", "password-file", "results"}
 
 // commandInputs returns the files of a command's inputFlags, and the folder's stormwatch.yaml even if this command ignores it.

@@ -92,7 +92,7 @@ func TestNoOutputReplacesAnInput(t *testing.T) {
 
 	// The files that some arguments make a command read.
 	type inputs map[string][]string
-	withSetup := func(own inputs) inputs {
+	withTestbed := func(own inputs) inputs {
 		maps.Copy(own, inputs{
 			"--file app/shop.yaml": {"app/shop.yaml", "app/keys.json", "app/known.txt", "app/shop.sh", "app/shop.conf", "app/ca.pem"},
 
@@ -107,13 +107,13 @@ func TestNoOutputReplacesAnInput(t *testing.T) {
 		args   string
 		inputs inputs
 	}{
-		"run":    {"calm", withSetup(inputs{"--known known.txt": {"known.txt"}})},
-		"try":    {"incident.txt", withSetup(inputs{"--known known.txt": {"known.txt", "incident.txt"}})},
-		"replay": {"incident.txt --plain", withSetup(inputs{"--known known.txt": {"known.txt", "incident.txt"}})},
-		"shrink": {"incident.txt --plain", withSetup(inputs{"": {"incident.txt"}})},
-		"soak":   {"--for 1s --plain", withSetup(inputs{"--resume --out night": {"night/soak.json", "night/runs.jsonl", "keys.json"}})},
-		"bench":  {"--runs 1", withSetup(inputs{})},
-		"lab":    {"--members 2", withSetup(inputs{"--token-file token --keys keys.json": {"token", "keys.json"}})},
+		"run":    {"calm", withTestbed(inputs{"--known known.txt": {"known.txt"}})},
+		"try":    {"incident.txt", withTestbed(inputs{"--known known.txt": {"known.txt", "incident.txt"}})},
+		"replay": {"incident.txt --plain", withTestbed(inputs{"--known known.txt": {"known.txt", "incident.txt"}})},
+		"shrink": {"incident.txt --plain", withTestbed(inputs{"": {"incident.txt"}})},
+		"soak":   {"--for 1s --plain", withTestbed(inputs{"--resume --out night": {"night/soak.json", "night/runs.jsonl", "keys.json"}})},
+		"bench":  {"--runs 1", withTestbed(inputs{})},
+		"lab":    {"--members 2", withTestbed(inputs{"--token-file token --keys keys.json": {"token", "keys.json"}})},
 		"attend": {"--endpoints " + server.URL + " --for 1s --probe 'sh app/shop.sh'", inputs{
 			"--user me --password-file token": {"token", "app/shop.sh"},
 		}},

@@ -26,7 +26,7 @@ import (
 
 // labFlags are the flags of lab.
 type labFlags struct {
-	setupFlags // without --engine and --limit
+	testbedFlags // without --engine and --limit
 
 	clusters          []string
 	members, port     int
@@ -37,8 +37,8 @@ type labFlags struct {
 	json              string
 	saveFlags         saveFlags
 
-	// setup has the client that the session starts, if any.
-	setup
+	// testbed has the client that the session starts, if any.
+	testbed
 	// running describes a program that the user starts. It is nil with --exec.
 	running *config.Program
 }
@@ -86,7 +86,7 @@ func newLab(c Catalogue) *cobra.Command {
 	return cmd
 }
 
-// resolve sets setup and running from the flags. A program without --exec is already running, and serves its view.
+// resolve sets testbed and running from the flags. A program without --exec is already running, and serves its view.
 func (f *labFlags) resolve(cmd *cobra.Command, c Catalogue) error {
 	client, err := f.clientFlags.resolve(cmd)
 	if err != nil {
@@ -103,7 +103,7 @@ func (f *labFlags) resolve(cmd *cobra.Command, c Catalogue) error {
 		announceUnusedSettings(cmd.ErrOrStderr(), p)
 	}
 
-	f.setup, err = newSetup(c, f.setupFlags, client)
+	f.testbed, err = newTestbed(c, f.testbedFlags, client)
 	f.inputs = append(f.inputs, programInputs(f.running)...)
 
 	return err

@@ -28,13 +28,13 @@ func newReplay(c Catalogue) *cobra.Command {
 			"  replay failures/freshness-naive-17.txt --transcript",
 		Args: oneArgument(scheduleArgHelp),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			j, s, err := a.scheduleJob(cmd, c, "replay", args[0])
+			p, s, err := a.schedulePlan(cmd, c, "replay", args[0])
 			if err != nil {
 				return err
 			}
-			j.failingCheck = s.Run.Fails
-			j.worker = plain.worker(cmd.Context(), c, j.engines, cmd.ErrOrStderr())
-			return j.run(cmd)
+			p.failingCheck = s.Run.Fails
+			p.worker = plain.worker(cmd.Context(), c, p.engines, cmd.ErrOrStderr())
+			return p.run(cmd)
 		},
 	}
 	a.add(replay, c)

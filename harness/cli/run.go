@@ -49,13 +49,13 @@ func newRun(c Catalogue) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			j, err := a.job(c, client, tasks, c.scenarioNames())
+			p, err := a.plan(c, client, tasks, c.scenarioNames())
 			if err != nil {
 				return err
 			}
 			a.clientFlags.announceFallback(cmd, client)
 			warnPlaceholders(cmd, client, c.clustersOf(tasks)...)
-			return j.run(cmd)
+			return p.run(cmd)
 		},
 	}
 	a.add(run, c)

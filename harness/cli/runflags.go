@@ -14,7 +14,7 @@ import (
 
 // runFlags are the flags that run and try have in common.
 type runFlags struct {
-	setupFlags
+	testbedFlags
 	seed       uint64
 	seeds      seedRange
 	brief      bool
@@ -113,12 +113,12 @@ func addLimit(c *cobra.Command, limit *time.Duration) {
 	})
 }
 
-// job checks the flags and makes a job. scenarios are the names that a file of known failures may have; nil: any.
-func (rf runFlags) job(c Catalogue, client runner.Client, tasks []run, scenarios []string) (*job, error) {
+// plan checks the flags and makes a plan. scenarios are the names that a file of known failures may have; nil: any.
+func (rf runFlags) plan(c Catalogue, client runner.Client, tasks []run, scenarios []string) (*plan, error) {
 	if !rf.seeds.given {
 		rf.seeds = seedRange{first: rf.seed, last: rf.seed}
 	}
-	s, err := newSetup(c, rf.setupFlags, client)
+	s, err := newTestbed(c, rf.testbedFlags, client)
 	if err != nil {
 		return nil, err
 	}
@@ -129,5 +129,5 @@ func (rf runFlags) job(c Catalogue, client runner.Client, tasks []run, scenarios
 	if err != nil {
 		return nil, err
 	}
-	return &job{runFlags: rf, setup: s, worker: runner.Worker{Keys: c.keys}, tasks: tasks, known: known}, nil
+	return &plan{runFlags: rf, testbed: s, worker: runner.Worker{Keys: c.keys}, tasks: tasks, known: known}, nil
 }

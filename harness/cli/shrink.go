@@ -47,14 +47,14 @@ func newShrink(c Catalogue) *cobra.Command {
 				return a.shrinkScenario(cmd, c, args[0])
 			}
 
-			j, s, err := a.scheduleJob(cmd, c, "shrink", args[0])
+			p, s, err := a.schedulePlan(cmd, c, "shrink", args[0])
 			if err != nil {
 				return err
 			}
 			if a.oracle == "" {
 				a.oracle = s.Run.Fails
 			}
-			return a.shrink(cmd, c, j, func(runner.Spec) (schedule.Schedule, error) { return s, nil })
+			return a.shrink(cmd, c, p, func(runner.Spec) (schedule.Schedule, error) { return s, nil })
 		},
 	}
 	a.addRun(cmd, c)
@@ -69,21 +69,21 @@ func newShrink(c Catalogue) *cobra.Command {
 	return cmd
 }
 
-// scheduleSource returns the schedule to shrink. It is called once the job is ready to run.
+// scheduleSource returns the schedule to shrink. It is called once the plan is ready to run.
 type scheduleSource func(runner.Spec) (schedule.Schedule, error)
 
-// shrink shrinks the schedule of a job and prints what it found, even if the user interrupts it.
-func (f *shrinkFlags) shrink(cmd *cobra.Command, c Catalogue, j *job, source scheduleSource) (err error) {
-	if len(j.engines) != 1 {
+// shrink shrinks the schedule of a plan and prints what it found, even if the user interrupts it.
+func (f *shrinkFlags) shrink(cmd *cobra.Command, c Catalogue, p *plan, source scheduleSource) (err error) {
+	if len(p.engines) != 1 {
 		return fmt.Errorf("--engine %s: want one engine", &f.engineFlags)
 	}
 	if f.tries < 1 {
 		return fmt.Errorf("--tries %d: want at least 1", f.tries)
 	}
-	if err := prepareEngines(cmd, j.engines); err != nil {
+	if err := prepareEngines(cmd, p.engines); err != nil {
 		return err
 	}
-	files := newOutputs(cmd, j.inputs...)
+	files := newOutputs(cmd, p.inputs...)
 	defer files.close(&err)
 	if f.out != "" {
 		if err := files.makeDir(f.out); err != nil {
@@ -94,8 +94,8 @@ func (f *shrinkFlags) shrink(cmd *cobra.Command, c Catalogue, j *job, source sch
 	if err != nil {
 		return err
 	}
-	j.worker = f.plain.worker(cmd.Context(), c, j.engines, cmd.ErrOrStderr())
-	e, spec := j.engines[0], j.runAt(j.engines[0], 0).Spec
+	p.worker = f.plain.worker(cmd.Context(), c, p.engines, cmd.ErrOrStderr())
+	e, spec := p.engines[0], p.runAt(p.engines[0], 0).Spec
 	if e.Kind != runner.Virtual {
 		fmt.Fprintf(cmd.ErrOrStderr(),
 			"running in real time: up to %d tries, each as long as a run; Ctrl-C stops with the smallest schedule so far\n", f.tries)
@@ -106,12 +106,12 @@ func (f *shrinkFlags) shrink(cmd *cobra.Command, c Catalogue, j *job, source sch
 		return err
 	}
 
-	p := progress.New(cmd.ErrOrStderr(), f.tries)
-	defer p.Close()
+	display := progress.New(cmd.ErrOrStderr(), f.tries)
+	defer display.Close()
 	try := func(ctx context.Context, s schedule.Schedule) (*harness.Result, error) {
 		o := spec
 		o.Scenario = scheduleRef(s)
-		return j.worker.Run(ctx, o), nil
+		return p.worker.Run(ctx, o), nil
 	}
 	shrinker := shrink.Shrinker{
 		AtOnce: e.Parallelism(), Limit: f.tries, Try: try,
@@ -120,15 +120,15 @@ func (f *shrinkFlags) shrink(cmd *cobra.Command, c Catalogue, j *job, source sch
 			if now.Cause {
 				text += ", looking for the cause"
 			}
-			p.Show(now.Tries, text, now.Smaller)
+			display.Show(now.Tries, text, now.Smaller)
 		},
 	}
-	exact := e.Kind == runner.Virtual && j.worker.Replays()
+	exact := e.Kind == runner.Virtual && p.worker.Replays()
 	if !exact {
 		shrinker.Confirm = 1 // two runs of a schedule may differ
 	}
 	found, err := shrinker.Shrink(cmd.Context(), s, f.oracle)
-	p.Close()
+	display.Close()
 	var passes *shrink.DoesNotFailError
 	switch {
 	case errors.As(err, &passes):
@@ -138,7 +138,7 @@ func (f *shrinkFlags) shrink(cmd *cobra.Command, c Catalogue, j *job, source sch
 	case found.Result == nil:
 		return incompleteError{errors.New("interrupted before the schedule was seen to fail")}
 	}
-	found.Schedule.Run.Manager = managerLine(j.client) // the name that replay looks up
+	found.Schedule.Run.Manager = managerLine(p.client) // the name that replay looks up
 	fmt.Fprintf(out, "# %s\n# %s, after %d tries\n", describeSize(s), describeSize(found.Schedule), found.Tries)
 	fmt.Fprint(out, found.Schedule)
 	line, file, writeErr := f.write(out, spec, found)

@@ -39,12 +39,12 @@ func (f *shrinkFlags) shrinkScenario(cmd *cobra.Command, c Catalogue, name strin
 	}
 
 	tasks := []run{{Spec: runner.Spec{Scenario: runner.ScenarioRef{Name: name}}}}
-	j, err := f.job(c, client, tasks, nil)
+	p, err := f.plan(c, client, tasks, nil)
 	if err != nil {
 		return err
 	}
 
-	again := rerunCommand(j.runAt(j.engines[0], 0).Spec, "run", name)
+	again := rerunCommand(p.runAt(p.engines[0], 0).Spec, "run", name)
 	if scenario.Trials != nil {
 		return fmt.Errorf("each trial of %s is minimal, so there is nothing to shrink; this prints those that fail: %s", name, again)
 	}
@@ -58,8 +58,8 @@ func (f *shrinkFlags) shrinkScenario(cmd *cobra.Command, c Catalogue, name strin
 	notReproduced := fmt.Errorf("%s fails, but its steps as a schedule do not reproduce that; read its timeline instead: %s --transcript",
 		name, again)
 
-	err = f.shrink(cmd, c, j, func(spec runner.Spec) (schedule.Schedule, error) {
-		r := j.worker.Run(cmd.Context(), spec)
+	err = f.shrink(cmd, c, p, func(spec runner.Spec) (schedule.Schedule, error) {
+		r := p.worker.Run(cmd.Context(), spec)
 		if err := f.checkShrinkable(c, r); err != nil {
 			return schedule.Schedule{}, err
 		}

@@ -26,7 +26,7 @@ import (
 
 // soakCommand holds the flags and state of one soak command.
 type soakCommand struct {
-	setupFlags
+	testbedFlags
 	params        soak.Params
 	seeds         seedRange
 	duration      time.Duration
@@ -38,7 +38,7 @@ type soakCommand struct {
 	plain         plainFlag
 	saveFlags     saveFlags
 
-	setup
+	testbed
 	worker   runner.Worker
 	engine   runner.Engine
 	unusable atomic.Pointer[harness.Result] // a run that ended in a usage error
@@ -191,9 +191,9 @@ func (s *soakCommand) applyDefaults(cmd *cobra.Command) error {
 	return nil
 }
 
-// resolve makes the soak's setup, and adds it to the parameters.
+// resolve makes the soak's testbed, and adds it to the parameters.
 func (s *soakCommand) resolve(c Catalogue) (err error) {
-	if s.setup, err = newSetup(c, s.setupFlags, s.client); err != nil {
+	if s.testbed, err = newTestbed(c, s.testbedFlags, s.client); err != nil {
 		return err
 	}
 	if len(s.engines) != 1 {

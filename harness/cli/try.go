@@ -34,11 +34,11 @@ func newTry(c Catalogue) *cobra.Command {
 			"  try incident.txt --exec './shop --etcd {alpha}' --keys keys.json",
 		Args: oneArgument(scheduleArgHelp),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			j, _, err := a.scheduleJob(cmd, c, "try", args[0])
+			p, _, err := a.schedulePlan(cmd, c, "try", args[0])
 			if err != nil {
 				return err
 			}
-			return j.run(cmd)
+			return p.run(cmd)
 		},
 	}
 	a.add(try, c)
@@ -52,8 +52,8 @@ const scheduleArgHelp = "a schedule file, - for standard input, or a schedule su
 const exitStatusHelp = "Exit status: 0 if no check failed, or only with known failures; 1 if one failed; 2 on a usage error; 3 if a run " +
 	"could not be judged."
 
-// scheduleJob reads the schedule in a command's argument and returns the job that runs it. Flags override the schedule's settings.
-func (rf *runFlags) scheduleJob(cmd *cobra.Command, c Catalogue, name, argument string) (*job, schedule.Schedule, error) {
+// schedulePlan reads the schedule in a command's argument and returns the plan that runs it. Flags override the schedule's settings.
+func (rf *runFlags) schedulePlan(cmd *cobra.Command, c Catalogue, name, argument string) (*plan, schedule.Schedule, error) {
 	if c.isScenario(argument) {
 		return nil, schedule.Schedule{}, fmt.Errorf("%s is a scenario, not a schedule; use run in place of %s", argument, name)
 	}
@@ -81,7 +81,7 @@ func (rf *runFlags) scheduleJob(cmd *cobra.Command, c Catalogue, name, argument 
 		client = saved
 	}
 	rf.applySchedule(cmd, s.Run)
-	j, err := rf.job(c, client, []run{t}, nil)
+	p, err := rf.plan(c, client, []run{t}, nil)
 	if err != nil {
 		return nil, s, err
 	}
@@ -99,10 +99,10 @@ func (rf *runFlags) scheduleJob(cmd *cobra.Command, c Catalogue, name, argument 
 	default:
 		rf.clientFlags.announceFallback(cmd, client)
 	}
-	warnPlaceholders(cmd, client, c.clustersOf(j.tasks)...)
-	j.inputs = append(j.inputs, argument) // if there is no such file, the argument is the schedule itself
-	j.defaultManager = s.Run.Manager == "" && !chosen
-	return j, s, nil
+	warnPlaceholders(cmd, client, c.clustersOf(p.tasks)...)
+	p.inputs = append(p.inputs, argument) // if there is no such file, the argument is the schedule itself
+	p.defaultManager = s.Run.Manager == "" && !chosen
+	return p, s, nil
 }
 
 // scheduleName is the name of a scenario whose schedule did not come from a file.

@@ -16,10 +16,10 @@ import (
 	"github.com/stormwatch/stormwatch/internal/format"
 )
 
-// job is the work of one run, try or replay command: every task, with every seed, on every engine.
-type job struct {
+// plan is the work of one run, try or replay command: every task, with every seed, on every engine.
+type plan struct {
 	runFlags
-	setup
+	testbed
 	worker runner.Worker
 	tasks  []run // before the flags are applied
 	// failingCheck is a check that is known to fail, to compare the results with. Empty: no comparison.
@@ -30,54 +30,54 @@ type job struct {
 	defaultManager bool
 }
 
-// runAt returns run i of the job on an engine. Runs are numbered seed by seed. In a search the name contains the seed.
-func (j *job) runAt(e runner.Engine, i int) run {
-	r := j.tasks[i%len(j.tasks)]
-	r.Spec = j.newSpec(r.Scenario, e, j.seeds.first+uint64(i/len(j.tasks)))
-	r.Brief = j.brief
-	r.Trials = j.trials
+// runAt returns run i of the plan on an engine. Runs are numbered seed by seed. In a search the name contains the seed.
+func (p *plan) runAt(e runner.Engine, i int) run {
+	r := p.tasks[i%len(p.tasks)]
+	r.Spec = p.newSpec(r.Scenario, e, p.seeds.first+uint64(i/len(p.tasks)))
+	r.Brief = p.brief
+	r.Trials = p.trials
 	if e.Kind != runner.Virtual {
-		r.Logs = j.logs
+		r.Logs = p.logs
 	}
 	r.name = r.scenario() + " on " + e.String()
-	if j.isSearch() {
+	if p.isSearch() {
 		r.name += fmt.Sprintf(", seed %d", r.Seed)
 	}
 	return r
 }
 
 // parallelism returns how many runs and trials take place at once on an engine.
-func (j *job) parallelism(e runner.Engine) int { return cmp.Or(j.workers, e.Parallelism()) }
+func (p *plan) parallelism(e runner.Engine) int { return cmp.Or(p.workers, e.Parallelism()) }
 
-// isSearch reports whether the job is a search, which ends with the first run that does not pass.
-func (j *job) isSearch() bool { return j.seeds.count() > 1 }
+// isSearch reports whether the plan is a search, which ends with the first run that does not pass.
+func (p *plan) isSearch() bool { return p.seeds.count() > 1 }
 
-// run executes the job's runs and prints the results.
-func (j *job) run(cmd *cobra.Command) (err error) {
-	if j.logs, err = makeLogsDir(j.logs, j.engines); err != nil {
+// run executes the plan's runs and prints the results.
+func (p *plan) run(cmd *cobra.Command) (err error) {
+	if p.logs, err = makeLogsDir(p.logs, p.engines); err != nil {
 		return err
 	}
 	b := batch{
-		outputs: newOutputs(cmd, j.inputs...), worker: j.worker, engines: j.engines, run: j.runAt,
-		numRuns: func(runner.Engine) int { return len(j.tasks) * j.seeds.count() },
-		json:    j.json, saveFlags: j.saveFlags, records: j.transcript != "",
-		workers: j.workers, announce: true,
+		outputs: newOutputs(cmd, p.inputs...), worker: p.worker, engines: p.engines, run: p.runAt,
+		numRuns: func(runner.Engine) int { return len(p.tasks) * p.seeds.count() },
+		json:    p.json, saveFlags: p.saveFlags, records: p.transcript != "",
+		workers: p.workers, announce: true,
 	}
-	if j.client.Program != nil {
-		fmt.Fprintln(cmd.ErrOrStderr(), j.timeEstimate())
+	if p.client.Program != nil {
+		fmt.Fprintln(cmd.ErrOrStderr(), p.timeEstimate())
 	}
 	var results []*harness.Result
-	var found, unusable *harness.Result // the result that ended a search, and the usage error that ended the job
+	var found, unusable *harness.Result // the result that ended a search, and the usage error that ended the plan
 	b.omitted = func(one run, i int) *harness.Result {
-		if unusable == nil || i >= len(j.tasks) {
+		if unusable == nil || i >= len(p.tasks) {
 			return nil
 		}
 		return omittedResult(one, unusable)
 	}
 	return b.execute(cmd, func(one run, r *harness.Result) bool {
-		r.Known = j.known.has(r)
-		b.progress.End(one.name, terminal.OutcomeText(r.Outcome), r, j.isSearch() && r.Outcome == record.Passed)
-		if !j.isSearch() && r.Record != nil {
+		r.Known = p.known.has(r)
+		b.progress.End(one.name, terminal.OutcomeText(r.Outcome), r, p.isSearch() && r.Outcome == record.Passed)
+		if !p.isSearch() && r.Record != nil {
 			for _, step := range schedule.LeftOut(r.Record) {
 				b.progress.Report("warning: a step was left out: " + step)
 			}
@@ -90,30 +90,30 @@ func (j *job) run(cmd *cobra.Command) (err error) {
 			return false
 		}
 		// A run that the user has interrupted is not judged, but it is not what the search looks for.
-		if j.isSearch() && (r.Outcome == record.Failed && !r.Known || r.Outcome == record.NotJudged && !b.interrupted(r)) {
+		if p.isSearch() && (r.Outcome == record.Failed && !r.Known || r.Outcome == record.NotJudged && !b.interrupted(r)) {
 			found = r
 		}
-		if r.Usage && j.client.Program != nil && (found != nil || neverStarts(results, j.parallelism(one.Engine))) {
+		if r.Usage && p.client.Program != nil && (found != nil || neverStarts(results, p.parallelism(one.Engine))) {
 			unusable = new(*r) // with its record, which the batch drops
 		}
 		return found == nil && unusable == nil
 	}, func(out io.Writer) error {
-		j.print(out, results)
-		appendJobSummary(cmd, func(markdown io.Writer) { j.printer().markdown(markdown, results) })
+		p.print(out, results)
+		appendJobSummary(cmd, func(markdown io.Writer) { p.printer().markdown(markdown, results) })
 		if found != nil {
-			fmt.Fprintf(out, "seed %d is the first of %s that did not pass, with %s on %s\n", found.Seed, &j.seeds, found.Scenario,
+			fmt.Fprintf(out, "seed %d is the first of %s that did not pass, with %s on %s\n", found.Seed, &p.seeds, found.Scenario,
 				found.Engine)
 		}
-		printLinks(out, j.client.Program != nil, results...)
+		printLinks(out, p.client.Program != nil, results...)
 		applies := func(r *harness.Result) bool {
 			return r.Outcome != record.NotAsked || slices.ContainsFunc(r.Verdicts, isImpactVerdict)
 		}
-		if j.client.Program != nil && len(results) > 0 && !slices.ContainsFunc(results, applies) {
+		if p.client.Program != nil && len(results) > 0 && !slices.ContainsFunc(results, applies) {
 			skipped := findingOf(results[0])
 			skipped.error = errUsage // the user has chosen only scenarios that cannot apply to the program
 			return skipped
 		}
-		return resultsError(results, j.known)
+		return resultsError(results, p.known)
 	})
 }
 
@@ -131,37 +131,37 @@ func omittedResult(one run, cause *harness.Result) *harness.Result {
 	return r
 }
 
-func (j *job) printer() printer {
-	p := j.client.Program
+func (p *plan) printer() printer {
+	program := p.client.Program
 	return printer{
-		known: j.known, search: j.isSearch(), verbose: j.verbose, program: p != nil, haproxy: p != nil && p.HAProxy,
-		controller: j.client.IsController(),
+		known: p.known, search: p.isSearch(), verbose: p.verbose, program: program != nil, haproxy: program != nil && program.HAProxy,
+		controller: p.client.IsController(),
 	}
 }
 
-// print prints the transcripts, the table, and whether j.failingCheck failed again.
-func (j *job) print(out io.Writer, results []*harness.Result) {
+// print prints the transcripts, the table, and whether p.failingCheck failed again.
+func (p *plan) print(out io.Writer, results []*harness.Result) {
 	for _, r := range results {
-		if j.transcript != "" {
-			full := j.transcript == transcriptFull
+		if p.transcript != "" {
+			full := p.transcript == transcriptFull
 			fmt.Fprintf(out, "%s on %s with %s, seed %d, digest %s\n%s\n", r.Scenario, r.Engine, format.Manager(r.Manager), r.Seed,
 				r.Record.Digest(),
 				r.Record.Transcript(record.TranscriptOptions{Updates: full, Exact: full}))
 		}
 	}
-	j.printer().print(out, results)
-	if client := versionsOf("").Client; client != "" && j.client.Program == nil {
+	p.printer().print(out, results)
+	if client := versionsOf("").Client; client != "" && p.client.Program == nil {
 		fmt.Fprintf(out, "judged with etcd's client %s\n", client) // a service may run another one
 	}
-	if j.defaultManager {
-		fmt.Fprintf(out, "tested the default manager, %s; use --manager or --exec to choose another\n", j.client)
+	if p.defaultManager {
+		fmt.Fprintf(out, "tested the default manager, %s; use --manager or --exec to choose another\n", p.client)
 	}
-	if j.logs != "" {
-		fmt.Fprintf(out, "the logs are in %s, in a folder for each run\n", j.logs)
+	if p.logs != "" {
+		fmt.Fprintf(out, "the logs are in %s, in a folder for each run\n", p.logs)
 	}
-	if j.failingCheck != "" {
-		printComparison(out, results, j.failingCheck)
+	if p.failingCheck != "" {
+		printComparison(out, results, p.failingCheck)
 	}
 	printLock(out, results)
-	printUnchecked(out, j.client.Program, results)
+	printUnchecked(out, p.client.Program, results)
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
 )
 
-// setupFlags are the flags of every command that tests a client.
-type setupFlags struct {
+// testbedFlags are the flags of every command that tests a client.
+type testbedFlags struct {
 	clientFlags clientFlags
 	engineFlags engineFlags
 	workload    string
@@ -18,10 +18,10 @@ type setupFlags struct {
 	limit       time.Duration
 }
 
-// setup is what a command tests, on which engines, and which files that needs.
+// testbed is what a command tests, on which engines, and which files that needs.
 //
-//	flags, stormwatch.yaml ──► clientFlags.resolve ──► a schedule or soak.json fills the gaps ──► newSetup ──► specs, newOutputs
-type setup struct {
+//	flags, stormwatch.yaml ──► clientFlags.resolve ──► a schedule or soak.json fills the gaps ──► newTestbed ──► specs, newOutputs
+type testbed struct {
 	client runner.Client
 	// manager is the client's candidate. It is zero without a client.
 	manager harness.Candidate
@@ -32,14 +32,14 @@ type setup struct {
 	common runner.Spec
 }
 
-// newSetup checks the flags against a client, and loads its keys. Any error but an interrupt is a usage error.
-func newSetup(c Catalogue, f setupFlags, client runner.Client) (setup, error) {
+// newTestbed checks the flags against a client, and loads its keys. Any error but an interrupt is a usage error.
+func newTestbed(c Catalogue, f testbedFlags, client runner.Client) (testbed, error) {
 	engines, err := f.engineFlags.engines(client)
 	if err != nil {
-		return setup{}, err
+		return testbed{}, err
 	}
 
-	s := setup{
+	s := testbed{
 		client:  client,
 		engines: engines,
 		inputs:  slices.Concat(programInputs(client.Program), engineInputs(engines), []string{f.clientFlags.knownFile}),
@@ -51,7 +51,7 @@ func newSetup(c Catalogue, f setupFlags, client runner.Client) (setup, error) {
 
 	s.manager, err = c.candidateFor(client)
 	if err != nil {
-		return setup{}, err
+		return testbed{}, err
 	}
 	s.common.Workload = cmp.Or(f.workload, s.manager.Workloads[0].Name)
 
@@ -59,7 +59,7 @@ func newSetup(c Catalogue, f setupFlags, client runner.Client) (setup, error) {
 }
 
 // newSpec returns the spec of one run.
-func (s setup) newSpec(scenario runner.ScenarioRef, e runner.Engine, seed uint64) runner.Spec {
+func (s testbed) newSpec(scenario runner.ScenarioRef, e runner.Engine, seed uint64) runner.Spec {
 	spec := s.common
 	spec.Client = s.client
 	spec.Scenario = scenario
@@ -70,7 +70,7 @@ func (s setup) newSpec(scenario runner.ScenarioRef, e runner.Engine, seed uint64
 }
 
 // hasLock reports whether the client can hold a lock. With --leads or --works, each run finds out which.
-func (s setup) hasLock() bool {
+func (s testbed) hasLock() bool {
 	if p := s.client.Program; p != nil && p.Placeholders().ShowsWork() {
 		return true
 	}

@@ -33,8 +33,8 @@ var programFiles = map[string]string{
 	"operator.yaml": `{exec: 'true', kubernetes: true, kube-apiserver: bin/api, crds: crds, any-replica: Pod a/*}`,
 }
 
-// setupCommands has a command line for each command with --file. In each, the manager polling needs time to recover.
-var setupCommands = map[string]string{
+// testbedCommands has a command line for each command with --file. In each, the manager polling needs time to recover.
+var testbedCommands = map[string]string{
 	"run":    "run hung-leader",
 	"try":    "try 'cluster alpha 3; HangDisk(alpha/leader) for 9s'",
 	"replay": "replay 'cluster alpha 3; HangDisk(alpha/leader) for 9s' --plain",
@@ -48,10 +48,10 @@ func callWithFile(t *testing.T, name, content string) callResult {
 	t.Helper()
 	chdirWithFiles(t, map[string]string{"test.yaml": content, "keys.json": `{"/b": "1"}`})
 
-	return call(t.Context(), shell.Split(setupCommands[name]+" --file test.yaml")...)
+	return call(t.Context(), shell.Split(testbedCommands[name]+" --file test.yaml")...)
 }
 
-func TestSetupTestsCoverAllKeysAndCommands(t *testing.T) {
+func TestTestbedTestsCoverAllKeysAndCommands(t *testing.T) {
 	chdirWithFiles(t, programFiles)
 	keys := []string{"within", "known", "workload"}
 	for name := range programFiles {
@@ -63,14 +63,14 @@ func TestSetupTestsCoverAllKeysAndCommands(t *testing.T) {
 
 	for _, cmd := range catalogue().command("stormwatch").Commands() {
 		if cmd.Flags().Lookup("file") != nil {
-			require.Contains(t, setupCommands, cmd.Name())
+			require.Contains(t, testbedCommands, cmd.Name())
 		}
 	}
 }
 
 func TestProgramKeysReachTheRun(t *testing.T) {
 	testutil.SkipIfShort(t)
-	for name := range setupCommands {
+	for name := range testbedCommands {
 		if name == "lab" { // it has no child; see TestLabAppliesOrNamesEachKey
 			continue
 		}
@@ -99,14 +99,14 @@ func TestProgramKeysReachTheRun(t *testing.T) {
 
 func TestOtherKeysAreAppliedOrNamed(t *testing.T) {
 	testutil.SkipIfShort(t)
-	for name := range setupCommands {
+	for name := range testbedCommands {
 		t.Run(name, func(t *testing.T) {
 			want := "--known: open none.txt"
 			if slices.Contains([]string{"shrink", "bench", "lab"}, name) {
 				want = "ignoring known in test.yaml: " + name + " does not use it"
 			}
 			chdirWithFiles(t, map[string]string{"test.yaml": "known: none.txt"})
-			require.Contains(t, callInterrupted(t, setupCommands[name]+" --file test.yaml").stderr, want)
+			require.Contains(t, callInterrupted(t, testbedCommands[name]+" --file test.yaml").stderr, want)
 			require.Contains(t, callWithFile(t, name, "exec: 'true'\nworkload: none").stderr, `the workload "none"`)
 
 			if name != "lab" { // see TestLabAppliesOrNamesEachKey
@@ -174,7 +174,7 @@ func TestSoakHoldsWritesOfEveryLockHolder(t *testing.T) {
 		client, err := runner.ParseClient("--exec true " + flags)
 		require.NoError(t, err)
 
-		s := soakCommand{setup: setup{client: client}}
+		s := soakCommand{testbed: testbed{client: client}}
 		require.NoError(t, s.resolve(catalogue()))
 		require.Equal(t, want, slices.Contains(s.space().Faults, "HoldWrite"), flags)
 	}
