@@ -17,3 +17,9 @@ func TestConcurrencyLockAllowsTwoOwners(t *testing.T) {
 		require.Regexp(t, `one owner: alpha: two managers owned (lock backup|leadership scheduler) for `+long+`, from `, out.String())
 	}
 }
+
+// A standby may lose its lease while it starts. If our adapter gave up then, Vitess' old leader would stay the only one, and pass.
+func TestVitessCampaignsAgainAfterAnError(t *testing.T) {
+	failed := run(t, "try", "trial startup; LoseLeaseBeforeWrite(alpha, 1, CompareAndPut)", "--manager", "vitess-election")
+	require.Equal(t, map[string][]string{"schedule": nil}, failed)
+}

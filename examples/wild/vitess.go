@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/url"
 	"strings"
+	"sync"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -47,12 +48,9 @@ func lead(ctx context.Context, client *clientv3.Client, _ harness.Lock, owns fun
 	if err != nil {
 		return err
 	}
-	stopped := make(chan struct{})
-	context.AfterFunc(ctx, func() {
-		participation.Stop()
-		close(stopped)
-	})
-	defer func() { <-stopped }()
+	stop := sync.OnceFunc(participation.Stop)
+	defer stop()
+	context.AfterFunc(ctx, stop)
 	leadership, err := participation.WaitForLeadership()
 	if err != nil {
 		return err
