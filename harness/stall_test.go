@@ -73,4 +73,7 @@ func TestFailureBeforeStallCounts(t *testing.T) {
 	require.Equal(t, record.Failed, r.Outcome, r.String())
 	require.Contains(t, r.String(), "at the disco")
 	require.Greater(t, r.Record.End, r.Stalled.At, "the record is that of the whole run")
+
+	note := r.Verdicts[len(r.Verdicts)-1]
+	require.Regexp(t, `^judged only until \S+, so it may have more problems: the machine stalled`, note.Evidence)
 }

@@ -149,7 +149,7 @@ func TestReferenceManagerPasses(t *testing.T) {
 }
 
 // run executes a command and returns the failed checks (or notJudged) by scenario. It omits skipped scenarios. Scenarios that were not
-// judged because the machine stalled are retried up to twice.
+// judged to their end because the machine stalled are retried up to twice.
 func run(t *testing.T, args ...string) map[string][]string {
 	t.Helper()
 	failed, stalled := once(t, args...)
@@ -163,7 +163,7 @@ func run(t *testing.T, args ...string) map[string][]string {
 	return failed
 }
 
-// once is like run, without retries. stalled lists the scenarios that were not judged because the machine stalled.
+// once is like run, without retries. stalled lists the scenarios that were not judged to their end because the machine stalled.
 func once(t *testing.T, args ...string) (failed map[string][]string, stalled []string) {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "results")
@@ -174,8 +174,8 @@ func once(t *testing.T, args ...string) (failed map[string][]string, stalled []s
 	failed = map[string][]string{}
 	for line := range strings.Lines(string(results)) {
 		var r struct {
-			Scenario, Outcome, Cause string
-			Verdicts                 []struct{ Oracle, Outcome string }
+			Scenario, Outcome string
+			Verdicts          []struct{ Oracle, Outcome string }
 		}
 		require.NoError(t, json.Unmarshal([]byte(line), &r))
 		if r.Outcome == "not asked" { // the scenario is only for owners
@@ -184,9 +184,9 @@ func once(t *testing.T, args ...string) (failed map[string][]string, stalled []s
 		failed[r.Scenario] = nil
 		if r.Outcome == notJudged {
 			failed[r.Scenario] = []string{r.Outcome}
-			if strings.Contains(r.Cause, "the machine stalled for") {
-				stalled = append(stalled, r.Scenario)
-			}
+		}
+		if strings.Contains(line, "the machine stalled") {
+			stalled = append(stalled, r.Scenario)
 		}
 		for _, v := range r.Verdicts {
 			if v.Outcome == "failed" {
