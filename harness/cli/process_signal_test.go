@@ -57,11 +57,15 @@ func TestInterruptedRunPrintsPartialResults(t *testing.T) {
 	} {
 		c := runAndSignal(t, signal, "run", "calm", "--engine", engine, "--seeds", "1-100000")
 		require.Equal(t, exitNotJudged, c.code, c.stdout+c.stderr)
-		require.Regexp(t, `(?m)^calm +`+engine+` +polling +counters +\d+ +- +- +not judged`, c.stdout)
 		require.Regexp(t, `(?m)^[1-9]\d* passed, 0 failed, \d+ not judged$`, c.stdout)
-		require.Contains(t, c.stdout, "not judged: interrupted")
 		require.NotContains(t, c.stdout, "did not pass", "an interrupted run is no find")
 		require.Regexp(t, `interrupted after [1-9]\d* of 100000 runs`, c.stderr)
+
+		verdict := "not judged(?s:.*)not judged: interrupted"
+		if strings.Contains(c.stdout, ", 0 not judged") { // the signal came between two runs of every worker
+			verdict = "passed"
+		}
+		require.Regexp(t, `(?m)^calm +`+engine+` +polling +counters +\d+ +- +- +`+verdict, c.stdout)
 	}
 }
 
