@@ -268,7 +268,7 @@ func TestParentsGetEveryKindOfChild(t *testing.T) {
 		"the parent got another spec":   {unfinishedParent, events{editParent(22, "b", 2)}, pass, ""},
 		"not every parent gets one":     {unfinishedParent, events{parent(5, "d", 1), child(6, "d1")}, pass, ""},
 		"no younger parent":             {unfinishedParent[:5], nil, skip, "keep creating objects"},
-		"the objects were not listed":   {unfinishedParent, events{endsAt(150)}, skip, "could not be listed"},
+		"the objects were not listed":   {unfinishedParent, events{endsAt(150)}, skip, "no object was listed"},
 		"no parent got a child earlier": {unfinishedParent[5:], nil, skip, "no object got a child before"},
 		"no log shows its deletion":     {unfinishedParent, events{listedAt(150, "b")}, pass, ""},
 		"the leader is still busy": {

@@ -23,7 +23,7 @@ const forever = time.Duration(math.MaxInt64)
 const unknown = 0
 
 // notListed is why most searches cannot judge without a listing.
-const notListed = "the objects could not be listed at the end"
+const notListed = "no object was listed at the end"
 
 // minPeers is how many parents must agree on what is usual. They must also be the majority.
 const minPeers = 5
