@@ -123,7 +123,9 @@ func (r *Record) startupSpan(t Tenure) trouble.Span {
 		start.To = min(start.To, r.ManagerReady)
 	}
 	restarted := slices.ContainsFunc(r.Faults, func(f Fault) bool { return f.Scope.Itself() })
-	if r.Viewless && 0 <= r.ManagerReady && r.ManagerReady < t.From && !restarted {
+	wasReady := 0 <= r.ManagerReady && r.ManagerReady <= t.From // in virtual time, a reload may come in the same instant
+	reloaded := wasReady && r.ManagerStart < t.From && !restarted
+	if r.Viewless && reloaded {
 		// After a reload, deliveries do not show when the manager follows: any read counts, and so does an update that it does not need.
 		return start
 	}

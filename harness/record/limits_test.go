@@ -219,6 +219,11 @@ func TestAllowedDuringStartup(t *testing.T) {
 		{"a later tenure begins with a start of its own", func(r *Record) { r.Tenures[0].From = 50 * s }, "50s any, 59.2s 2s"},
 		{"a reload ends when the view follows", reloaded, "0.1s any, 1s 2s"},
 		{"without a view it gets the whole bound", func(r *Record) { reloaded(r); r.Viewless = true }, "0.1s any, 9.3s 2s"},
+		{"so does a reload at the instant when it is ready", func(r *Record) {
+			reloaded(r)
+			r.Viewless = true
+			r.ManagerReady = r.Tenures[0].From
+		}, "0.1s any, 9.3s 2s"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			r := newRecord()
