@@ -8,6 +8,7 @@ import (
 	"io"
 	"log"
 	"math/rand"
+	randv2 "math/rand/v2"
 	"os"
 	"os/exec"
 	"runtime"
@@ -72,7 +73,7 @@ func catalogue() Catalogue {
 		Scenarios: []harness.Scenario{
 			{
 				Name: "calm", Summary: "Nothing happens.", Incident: "most days", Clusters: oneCluster(3),
-				Body: func(w *harness.World) { w.StartManager() },
+				Body: stayCalm,
 			},
 			{
 				Name: "hung-leader", Summary: "The leader's disk hangs.", Incident: "May 2026", Clusters: oneCluster(3),
@@ -100,6 +101,17 @@ func oneCluster(members int) []harness.Spec { return []harness.Spec{{Name: "alph
 
 // drawsHang draws whether the leader's disk hangs in a run of the scenario by-luck.
 func drawsHang(draw func(int) int) bool { return draw(4) == 0 }
+
+func stayCalm(w *harness.World) {
+	isFirstSeed := w.Rand.Uint64() == randv2.NewPCG(1, 0).Uint64() // a body sees its seed only through its draws
+	w.StartManager()
+	for os.Getenv(envEndlessSeeds) != "" && !isFirstSeed {
+		w.Sleep(time.Hour)
+	}
+}
+
+// envEndlessSeeds is an environment variable. If it is set, runs of calm after the first seed last until they are interrupted.
+const envEndlessSeeds = "STORMWATCH_TEST_ENDLESS_SEEDS"
 
 func hangLeader(w *harness.World) {
 	alpha := w.Cluster("alpha")

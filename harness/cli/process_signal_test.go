@@ -18,7 +18,12 @@ import (
 // as a terminal does. It blocks until the command has ended.
 func runAndSignal(t *testing.T, signal syscall.Signal, args ...string) callResult {
 	t.Helper()
-	cmd := cliCommand(t, args...)
+	return signalAfterOneRun(t, signal, cliCommand(t, args...))
+}
+
+// signalAfterOneRun is runAndSignal for a prepared command.
+func signalAfterOneRun(t *testing.T, signal syscall.Signal, cmd *exec.Cmd) callResult {
+	t.Helper()
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	return afterOneRun(t, cmd, func() { require.NoError(t, syscall.Kill(-cmd.Process.Pid, signal)) })
 }
@@ -55,17 +60,15 @@ func TestInterruptedRunPrintsPartialResults(t *testing.T) {
 		syscall.SIGINT: virtualName, syscall.SIGTERM: embeddedName,
 		syscall.SIGHUP: virtualName,
 	} {
-		c := runAndSignal(t, signal, "run", "calm", "--engine", engine, "--seeds", "1-100000")
+		cmd := cliCommand(t, "run", "calm", "--engine", engine, "--seeds", "1-100000", "--workers", "2")
+		cmd.Env = append(cmd.Env, envEndlessSeeds+"=yes") // or the signal could come between two runs
+		c := signalAfterOneRun(t, signal, cmd)
 		require.Equal(t, exitNotJudged, c.code, c.stdout+c.stderr)
+		require.Regexp(t, `(?m)^calm +`+engine+` +polling +counters +\d+ +- +- +not judged`, c.stdout)
 		require.Regexp(t, `(?m)^[1-9]\d* passed, 0 failed, \d+ not judged$`, c.stdout)
+		require.Contains(t, c.stdout, "not judged: interrupted")
 		require.NotContains(t, c.stdout, "did not pass", "an interrupted run is no find")
 		require.Regexp(t, `interrupted after [1-9]\d* of 100000 runs`, c.stderr)
-
-		verdict := "not judged(?s:.*)not judged: interrupted"
-		if strings.Contains(c.stdout, ", 0 not judged") { // the signal came between two runs of every worker
-			verdict = "passed"
-		}
-		require.Regexp(t, `(?m)^calm +`+engine+` +polling +counters +\d+ +- +- +`+verdict, c.stdout)
 	}
 }
 
