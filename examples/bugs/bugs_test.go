@@ -27,7 +27,7 @@ var stormwatch = flag.String("stormwatch", "", "run the benchmark with the comma
 // program is a row of the table in README.md.
 type program struct {
 	name, language, given string
-	diagnosis             string // "yes" if the bug is caught without one, "no" if it is missed, and "not run" until that is known
+	diagnosis             string // "yes" if the bug need only be caught, "no" if it is missed, and "not run" until that is known
 }
 
 // flags are what an operator tells Stormwatch, by the table's column "given".
