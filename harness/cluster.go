@@ -2,7 +2,7 @@ package harness
 
 import "github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 
-// Cluster is a running etcd cluster. A scenario mostly calls Leader, Followers, Member and PauseLoad. For all methods:
+// Cluster is a running etcd cluster. A scenario mostly calls Leader, Followers, Members, Member and PauseLoad. For all methods:
 //
 //	go doc github.com/stormwatch/stormwatch/harness/internal/etcd/cluster.Cluster
 type Cluster = cluster.Cluster
