@@ -149,7 +149,7 @@ func describeWaits(all []goroutine.Info) string {
 		if caller := explore.CallerOf(g); caller != "" {
 			who = "caller " + caller
 		}
-		site := cmp.Or(goroutine.Site(g.Frames), g.Creator)
+		site := cmp.Or(goroutine.Site(g.Frames), g.Creator.Function)
 		if g.IsBusy() {
 			lines = append(lines, fmt.Sprintf("  %s runs at %s", who, site))
 			continue

@@ -61,7 +61,7 @@ func TestBusyLoopPanicsWithItsLocation(t *testing.T) {
 			require.PanicsWithValue(t, what, func() { _ = b.run() })
 			output, err := os.ReadFile(file.Name())
 			require.NoError(t, err)
-			require.Regexp(t, `\A`+what+`\n\ngoroutine \d+ \[running, synctest bubble \d+ labels:{"stormwatch": "manager 1"}\]:\n`+
+			require.Regexp(t, `\A`+what+`\n\ngoroutine \d+ \[running, synctest bubble \d+.*"manager 1".*:\n`+
 				`(?s:.*)virtual\.TestBusyLoopPanicsWithItsLocation\.func\d+\(.*\)\n\t.*/loop_test.go:\d+`, string(output))
 		})
 	}

@@ -15,7 +15,7 @@ type Info struct {
 	Bubble  uint64 // zero: in none
 	State   string
 	Frames  []Frame // the innermost first
-	Creator string  // the function that started it
+	Creator Frame   // the go statement that started it
 
 	labels string
 }
@@ -36,21 +36,21 @@ func InBubble(id uint64) []Info {
 }
 
 // Current describes the calling goroutine.
-func Current() Info { return Parse(dump(false, 1<<13))[0] }
+func Current() Info { return Parse(string(dump(false, 1<<13)))[0] }
 
 // Dump returns the stacks of all goroutines as text.
-func Dump() string { return dump(true, runtime.NumGoroutine()<<11) }
+func Dump() string { return string(dump(true, runtime.NumGoroutine()<<11)) }
 
-func dump(all bool, size int) string {
+func dump(all bool, size int) []byte {
 	for ; ; size *= 2 {
 		buffer := make([]byte, size)
 		if n := runtime.Stack(buffer, all); n < size {
-			return string(buffer[:n])
+			return buffer[:n]
 		}
 	}
 }
 
-// Parse reads what runtime.Stack writes.
+// Parse reads what runtime.Stack writes, or a Go program that crashes. It ignores other paragraphs.
 func Parse(dump string) []Info {
 	var all []Info
 	for text := range strings.SplitSeq(dump, "\n\n") {
@@ -69,14 +69,24 @@ func Parse(dump string) []Info {
 	return all
 }
 
-// parseHeader reads a line such as `goroutine 7 [select (durable), synctest bubble 1 labels:{"a": "b"}]:`.
+// parseHeader reads the first line of a goroutine, as Go 1.26 or Go 1.27 prints it:
+//
+//	goroutine 7 [select (durable), synctest bubble 1 labels:{"a": "b c"}]:
+//	goroutine 7 [select (durable), synctest bubble 1] {a: "b c"}:
 func parseHeader(line string) (g Info, ok bool) {
-	name, details, found := strings.Cut(strings.TrimSuffix(line, "]:"), " [")
+	name, details, found := strings.Cut(line, " [")
 	if !found || !strings.HasPrefix(name, "goroutine ") {
 		return g, false
 	}
-	g.ID, _ = strconv.ParseUint(strings.Fields(name)[1], 10, 64)
-	details, g.labels, _ = strings.Cut(details, " labels:")
+	id, _, _ := strings.Cut(strings.TrimPrefix(name, "goroutine "), " ")
+	var err error
+	if g.ID, err = strconv.ParseUint(id, 10, 64); err != nil {
+		return g, false
+	}
+
+	details, g.labels, _ = strings.Cut(details, "{")
+	details, _, _ = strings.Cut(details, "]")
+	details = strings.TrimSuffix(details, " labels:")
 	details, bubble, _ := strings.Cut(details, ", synctest bubble ")
 	g.Bubble, _ = strconv.ParseUint(bubble, 10, 64)
 	g.State, _, _ = strings.Cut(details, ",")
@@ -84,12 +94,15 @@ func parseHeader(line string) (g Info, ok bool) {
 }
 
 func (g *Info) addFrame(call, position string) {
-	if creator, ok := strings.CutPrefix(call, "created by "); ok {
-		g.Creator, _, _ = strings.Cut(creator, " in goroutine")
-		return
-	}
 	f := Frame{Function: call}
 	f.Position, _, _ = strings.Cut(position, " +0x")
+	f.Position, _, _ = strings.Cut(f.Position, " fp=0x")
+	if creator, ok := strings.CutPrefix(call, "created by "); ok {
+		f.Function, _, _ = strings.Cut(creator, " in goroutine")
+		g.Creator = f
+		return
+	}
+
 	if open := strings.LastIndex(call, "("); open >= 0 {
 		f.Function = call[:open]
 		f.Arguments = strings.Trim(call[open:], "()")
@@ -99,9 +112,26 @@ func (g *Info) addFrame(call, position string) {
 
 // Label returns the value of a profiler label. The runtime prints labels only with GODEBUG=tracebacklabels=1.
 func (g Info) Label(key string) string {
-	_, rest, _ := strings.Cut(g.labels, strconv.Quote(key)+`: "`)
-	value, _, _ := strings.Cut(rest, `"`)
-	return value
+	for rest := g.labels; rest != ""; {
+		var name, value string
+		name, rest = cutLabelText(rest, ": ")
+		value, rest = cutLabelText(rest, ", ")
+		if name == key {
+			return value
+		}
+	}
+	return ""
+}
+
+// cutLabelText returns the key or value at the start of labels, which may be quoted, and what follows the next separator.
+func cutLabelText(labels, separator string) (text, rest string) {
+	quoted, err := strconv.QuotedPrefix(labels)
+	text, rest, _ = strings.Cut(labels[len(quoted):], separator)
+	if err != nil {
+		return strings.TrimSuffix(text, "}:"), rest
+	}
+	text, _ = strconv.Unquote(quoted)
+	return text, rest
 }
 
 // IsDurable reports whether it waits for something in its bubble, so that virtual time can pass.
@@ -142,8 +172,8 @@ func (g Info) String() string {
 	for _, f := range frames {
 		names = append(names, f.Function)
 	}
-	if g.Creator != "" {
-		names = append(names, "started by "+g.Creator)
+	if g.Creator.Function != "" {
+		names = append(names, "started by "+g.Creator.Function)
 	}
 	return state + ": " + strings.Join(names, " < ")
 }

@@ -39,6 +39,23 @@ created by example.com/shop.Open in goroutine 33
 		g.String())
 }
 
+func TestParseReadsHeadersOfEachGo(t *testing.T) {
+	for _, header := range []string{
+		`goroutine 3 [select, synctest bubble 2 labels:{"a": "x\", b: ] {y}", "empty": "", "b": "A1"}]:`,
+		`goroutine 3 [select, synctest bubble 2] {a: "x\", b: ] {y}", empty: , b: A1}:`,
+		`goroutine 3 gp=0x1 m=nil [select, locked to thread, synctest bubble 2] {b: A1, a: "x\", b: ] {y}"}:`,
+	} {
+		g := Parse(header)[0]
+		require.EqualValues(t, 3, g.ID, header)
+		require.EqualValues(t, 2, g.Bubble, header)
+		require.Equal(t, "select", g.State, header)
+		require.Equal(t, `x", b: ] {y}`, g.Label("a"), header)
+		require.Equal(t, "A1", g.Label("b"), header)
+		require.Empty(t, g.Label("c"), header)
+	}
+	require.Empty(t, Parse("goroutine  [x]\n\ngoroutine pool [full]:"))
+}
+
 func TestLabelIsInherited(t *testing.T) {
 	require.Empty(t, Label("b"))
 	value := make(chan string)
@@ -70,8 +87,9 @@ func TestSettleNoticesAMutex(t *testing.T) {
 			require.True(t, b.Settle())
 			require.True(t, done.Load())
 		}
-		if current.state == nil {
-			t.Skip("the layouts in seam_bubble.go are not those of this Go, so only the slow way was tested")
+		if !isTestedGo() {
+			t.Skip("the layouts in seam_bubble.go have not been compared with this Go, so only the slow way was tested")
 		}
+		require.NotNil(t, current.state)
 	})
 }

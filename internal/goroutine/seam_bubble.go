@@ -1,14 +1,12 @@
 package goroutine
 
 import (
-	"runtime"
-	"strings"
 	"time"
 	"unsafe"
 )
 
 // The runtime counts the goroutines that keep a bubble's clock from moving, and has no function that returns the count. A dump of all
-// stacks gives it too, but costs as much as ten requests to etcd. These types have the layouts of Go 1.26's hchan and synctestBubble.
+// stacks gives it too, but costs as much as ten requests to etcd. These types have the layouts of hchan and synctestBubble.
 type (
 	runtimeChannel struct {
 		_      [12]uintptr
@@ -25,7 +23,7 @@ type (
 
 // findRuntimeBubble returns the runtime's state of the caller's bubble, or nil if its layout is unknown.
 func findRuntimeBubble(id uint64) *runtimeBubble {
-	if !strings.HasPrefix(runtime.Version(), "go1.26") || unsafe.Sizeof(uintptr(0)) != 8 {
+	if !isTestedGo() || unsafe.Sizeof(uintptr(0)) != 8 {
 		return nil
 	}
 	channel := make(chan struct{})

@@ -5,10 +5,12 @@ import (
 	"os"
 	"path"
 	"regexp"
+	"slices"
 	"strings"
 
 	requirement "github.com/stormwatch/stormwatch/harness/internal/model/run"
 	"github.com/stormwatch/stormwatch/internal/format"
+	"github.com/stormwatch/stormwatch/internal/goroutine"
 )
 
 // noCrash is the requirement that a manager violates by ending its run's process. The record is lost, so no other check can run.
@@ -24,16 +26,18 @@ func (e *crashError) Error() string { return e.msg }
 const tracebackLabelsEnv = "GODEBUG=tracebacklabels=1,"
 
 var (
-	crashPattern = regexp.MustCompile(`(?ms)^((?:panic|fatal error): [^\n]*).*?\n\ngoroutine [^\n]*\[running([^\n]*)\]:\n(.*?)(?:\n\n|\z)`)
-	dumpPattern  = regexp.MustCompile(`(?m)^goroutine \d+ .*\]:$`)
-	framePattern = regexp.MustCompile(`(?m)^(?:created by )?(.+?)(?:\([^()]*\)| in goroutine \d+)?\n\t(.+:\d+)`)
-	// runtimeFunc matches a Go runtime function. harnessStack matches a stack whose innermost function belongs to the harness, ignoring
-	// functions that panic on behalf of their callers.
+	crashPattern = regexp.MustCompile(`(?m)^(panic|fatal error): .*`)
+	// runtimeFunc matches a Go runtime function.
 	runtimeFunc = regexp.MustCompile(`^(panic|runtime|internal)\b`)
+	// delegateFunc matches a function that panics on behalf of its caller.
+	delegateFunc = regexp.MustCompile(`^(panic|runtime|internal|sync|reflect)\b`)
 	// moduleFunc matches a function outside the standard library.
-	moduleFunc   = regexp.MustCompile(`^(main\.|[^/]*\.[^/]*/)`)
-	harnessStack = regexp.MustCompile(`\A(?:(?:panic|runtime|internal|sync|reflect)\b.*\n.*\n)*github\.com/stormwatch/stormwatch/harness\b`)
+	moduleFunc  = regexp.MustCompile(`^(main\.|[^/]*\.[^/]*/)`)
+	harnessFunc = regexp.MustCompile(`^github\.com/stormwatch/stormwatch/harness\b`)
 )
+
+// panicStatus is the exit status with which the Go runtime ends a process.
+const panicStatus = 2
 
 // parseCrash returns an error that describes how the manager ended its process, based on the exit status and output. It returns nil if the
 // manager was not the cause.
@@ -42,29 +46,47 @@ func parseCrash(process *os.ProcessState, output string) error {
 	if code < 0 { // a signal ended it
 		return nil
 	}
-	match := crashPattern.FindStringSubmatch(output)
-	if code == 2 && match == nil && dumpPattern.MatchString(output) { // the runtime ended it, for a signal or for lack of resources
-		return nil
-	}
-	if code != 2 || match == nil { // a panic gives 2
+	if code != panicStatus || len(goroutine.Parse(output)) == 0 {
 		output = strings.TrimSpace(output)
 		return &crashError{fmt.Sprintf("os.Exit(%d) ended the process; its last output: %s", code,
 			format.Error(output[strings.LastIndex(output, "\n")+1:]))}
 	}
-	labels, stack := match[2], match[3]
-	if harnessStack.MatchString(stack) || !strings.Contains(labels, `"stormwatch": `) &&
-		!strings.Contains(stack, "\ncreated by time.goFunc\n") {
+
+	message := crashPattern.FindStringIndex(output)
+	if message == nil { // the runtime ended it, for a signal or for lack of resources
 		return nil
 	}
-	const maxFrames = 3
-	var where []string
-	named := false // whether the list has a function that the reader can change
-	for _, f := range framePattern.FindAllStringSubmatch(stack, -1) {
-		if runtimeFunc.MatchString(f[1]) || len(where) == maxFrames && (named || !moduleFunc.MatchString(f[1])) {
-			continue
-		}
-		named = named || moduleFunc.MatchString(f[1])
-		where = append(where[:min(len(where), maxFrames-1)], fmt.Sprintf("%s (%s)", path.Base(f[1]), path.Base(f[2])))
+	all := goroutine.Parse(output[message[1]:])
+	crashed := slices.IndexFunc(all, func(g goroutine.Info) bool { return strings.HasPrefix(g.State, "running") })
+	if crashed < 0 || !crashedInManager(all[crashed]) {
+		return nil
 	}
-	return &crashError{fmt.Sprintf("%s, in %s", format.Value(match[1]), strings.Join(where, " < "))}
+	return &crashError{fmt.Sprintf("%s, in %s", format.Value(output[message[0]:message[1]]), crashSite(all[crashed]))}
+}
+
+// crashedInManager reports whether the goroutine is a manager's, and was not running the harness's code.
+func crashedInManager(g goroutine.Info) bool {
+	innermost := slices.IndexFunc(g.Frames, func(f goroutine.Frame) bool { return !delegateFunc.MatchString(f.Function) })
+	if innermost >= 0 && harnessFunc.MatchString(g.Frames[innermost].Function) {
+		return false
+	}
+	return g.Label("stormwatch") != "" || g.Creator.Function == "time.goFunc"
+}
+
+// crashSite lists the innermost calls of a goroutine. If possible, one of them is in a function that the reader can change.
+func crashSite(g goroutine.Info) string {
+	const maxFrames = 3
+	frames := slices.DeleteFunc(append(g.Frames, g.Creator), func(f goroutine.Frame) bool {
+		return f.Function == "" || runtimeFunc.MatchString(f.Function)
+	})
+	inModule := slices.IndexFunc(frames, func(f goroutine.Frame) bool { return moduleFunc.MatchString(f.Function) })
+	if inModule >= maxFrames {
+		frames[maxFrames-1] = frames[inModule]
+	}
+
+	var calls []string
+	for _, f := range frames[:min(len(frames), maxFrames)] {
+		calls = append(calls, fmt.Sprintf("%s (%s)", path.Base(f.Function), path.Base(f.Position)))
+	}
+	return strings.Join(calls, " < ")
 }

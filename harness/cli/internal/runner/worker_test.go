@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/gob"
+	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
@@ -53,6 +54,23 @@ func TestDeathOfChildAccusesOnlyItsGoCode(t *testing.T) {
 	} {
 		r := scriptedWorker(t, c.end).Run(t.Context(), c.spec)
 		require.Equal(t, c.want, r.Outcome, r)
+	}
+}
+
+func TestCrashIsReadFromEachGo(t *testing.T) {
+	spec := Spec{Engine: Engine{Kind: Embedded}, Client: Client{Name: "shop"}}
+	crash := func(header, function string) *harness.Result {
+		script := `printf 'panic: boom\n\ngoroutine 9 ` + header + `:\n` + function + `()\n\t/src/shop.go:7 +0x1d\n'; exit 2`
+		return scriptedWorker(t, script).Run(t.Context(), spec)
+	}
+
+	for _, header := range []string{`[running labels:{"stormwatch": "manager 1"}]`, `[running] {stormwatch: "manager 1"}`} {
+		r := crash(header, "example.com/shop.Open")
+		require.Equal(t, record.Failed, r.Outcome, header)
+		require.Contains(t, fmt.Sprint(r.Verdicts), "panic: boom, in shop.Open (shop.go:7)")
+
+		r = crash(header, "github.com/stormwatch/stormwatch/harness.Run")
+		require.Equal(t, record.NotJudged, r.Outcome, header)
 	}
 }
 

@@ -150,7 +150,7 @@ func (r *race) hangError(after string) error {
 		if c == nil || c.race != r {
 			continue
 		}
-		if c.isAwaited() && strings.HasSuffix(g.Creator, "explore.(*race).start") {
+		if c.isAwaited() && strings.HasSuffix(g.Creator.Function, "explore.(*race).start") {
 			site := goroutine.Site(g.Frames)
 			lines = append(lines, fmt.Sprintf("caller %s has not returned after %s: it waits at %s", c.name, after, site))
 		}
