@@ -11,6 +11,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/replay"
+	"github.com/stormwatch/stormwatch/internal/gobuild"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
@@ -194,6 +195,14 @@ func TestVersionPrintsBuildKind(t *testing.T) {
 }
 
 func TestOverlayWritesToGivenDirectory(t *testing.T) {
+	toolchain, err := gobuild.Command{}.FindToolchain(t.Context())
+	require.NoError(t, err)
+	if toolchain.Downloaded { // as the command advises
+		t.Setenv("GOTOOLCHAIN", "local")
+		t.Setenv("GOROOT", toolchain.Root)
+		t.Setenv("PATH", filepath.Dir(toolchain.Program()))
+	}
+
 	dir := filepath.Join(t.TempDir(), "overlay")
 	c := call(t.Context(), "overlay", dir)
 	require.Equal(t, exitPassed, c.code, c.stderr)

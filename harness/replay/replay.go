@@ -18,6 +18,8 @@ import (
 	"slices"
 	"strings"
 	_ "unsafe" // for go:linkname
+
+	"github.com/stormwatch/stormwatch/internal/gobuild"
 )
 
 // built is a variable of the runtime in a replay build, where it is true. In a plain build only this declaration exists, and it is false.
@@ -34,7 +36,7 @@ var state uint64
 func Built() bool { return built }
 
 // ChildOrder is the environment variable set in a child process that performs a run. It names the file that describes the run.
-const ChildOrder = "STORMWATCH_CHILD_ORDER"
+const ChildOrder = gobuild.ChildOrder
 
 // allowedEnv are the environment variables that a run may depend on.
 var allowedEnv = []string{"GO_FAILPOINTS", "GODEBUG", "GOCOVERDIR"}

@@ -1,4 +1,4 @@
-// Package gobuild runs the user's go command.
+// Package gobuild runs the user's go command, and patches its runtime for a replay build.
 package gobuild
 
 import (
@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 
 	"github.com/stormwatch/stormwatch/internal/supervisor"
@@ -21,6 +22,8 @@ type Command struct {
 	// Dir is its working directory; empty: the current one. Env is added to its environment.
 	Dir string
 	Env []string
+	// Toolchain is needed for a build with its overlay.
+	Toolchain Toolchain
 	// Compiled is called after each package that go build -v names; it may be nil.
 	Compiled func()
 }
@@ -30,8 +33,9 @@ func (c Command) Run(ctx context.Context, args ...string) (string, error) {
 	if _, err := exec.LookPath("go"); err != nil {
 		return "", ErrNoGo
 	}
-	cmd := exec.CommandContext(ctx, "go", args...)
-	cmd.Dir, cmd.Env = c.Dir, append(append(os.Environ(), "CGO_ENABLED=0"), c.Env...)
+	cmd := exec.CommandContext(ctx, c.Toolchain.Program(), args...)
+	cmd.Dir = c.Dir
+	cmd.Env = slices.Concat(os.Environ(), []string{"CGO_ENABLED=0"}, c.Toolchain.Env(), c.Env)
 	var out, problems bytes.Buffer
 	stderr := supervisor.NewLineWriter(func(line string) { // go build -v names each package there
 		switch {

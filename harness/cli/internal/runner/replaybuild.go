@@ -14,7 +14,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/replay"
 	"github.com/stormwatch/stormwatch/internal/gobuild"
 )
 
@@ -97,14 +96,18 @@ func (b replayBuild) build(ctx context.Context) (path string, err error) {
 		return "", err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(work)) }()
-	overlay, err := replay.Write(filepath.Join(work, "overlay"))
+	toolchain, err := gobuild.Command{Dir: b.dir}.FindToolchain(ctx)
+	if err != nil {
+		return "", err
+	}
+	overlay, err := toolchain.WriteOverlay(filepath.Join(work, "overlay"))
 	if err != nil {
 		return "", err
 	}
 	built := filepath.Join(work, "built")
 	// With these flags the build is the same on every machine. It contains neither a path, nor code of a C compiler, nor the state of a
 	// repository.
-	compile := gobuild.Command{Dir: b.dir, Env: []string{"GOTMPDIR=" + work}, Compiled: b.onCompiled}
+	compile := gobuild.Command{Dir: b.dir, Env: []string{"GOTMPDIR=" + work}, Toolchain: toolchain, Compiled: b.onCompiled}
 	_, err = compile.Run(ctx, "build", "-v", "-trimpath", "-buildvcs=false", "-tags="+b.tags, "-overlay="+overlay, "-o="+built, "--",
 		b.main)
 	if err != nil {

@@ -1,0 +1,45 @@
+package replay
+
+import (
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/internal/gobuild"
+)
+
+func TestWriteRejectsGoInModuleCache(t *testing.T) {
+	root, err := gobuild.Command{}.Run(t.Context(), "env", "GOROOT")
+	require.NoError(t, err)
+	if !strings.Contains(root, "toolchain@") {
+		t.Setenv("GOMODCACHE", filepath.Dir(root))
+	}
+	dir := filepath.Join(t.TempDir(), "overlay")
+	_, err = Write(dir)
+	require.ErrorContains(t, err, "export GOTOOLCHAIN=local GOROOT=")
+	require.NoDirExists(t, dir)
+}
+
+func TestBuiltDetectsReplayBuild(t *testing.T) {
+	// make test-replay sets the variable in a replay build.
+	require.Equal(t, os.Getenv("STORMWATCH_REPLAY_BUILD") != "", Built())
+}
+
+func TestEnvironmentKeepsOnlyAllowedVariables(t *testing.T) {
+	of := []string{"PATH=/bin", "GO_FAILPOINTS=a=return(1)", "GOMAXPROCS=8", "GOTRACEBACK=all"}
+	require.Equal(t, []string{"GOMAXPROCS=1", "GOGC=off", "GOMEMLIMIT=4GiB", "GO_FAILPOINTS=a=return(1)"}, Environment(of))
+}
+
+func TestChildProcessHidesExecutablePath(t *testing.T) {
+	if !Built() || runtime.GOOS != "linux" {
+		t.Skip("it is so in a replay build on Linux: make test-replay")
+	}
+	t.Setenv(ChildOrder, "any")
+	path, err := os.Executable()
+	require.NoError(t, err)
+	require.Equal(t, "/proc/self/exe", path)
+}

@@ -1,0 +1,166 @@
+package gobuild
+
+// ChildOrder is the environment variable that is set in the process of a run.
+const ChildOrder = "STORMWATCH_CHILD_ORDER"
+
+// edit is a change to one file of the runtime.
+type edit struct {
+	file    string // relative to GOROOT/src
+	changes []change
+	// appended goes to the end of the file.
+	appended string
+}
+
+// change replaces a text that must occur in the file exactly once.
+type change struct{ old, new string }
+
+// inBubble is the condition, in Go, that the current goroutine runs in a synctest bubble.
+const inBubble = "mp := getg().m; mp != nil && mp.curg != nil && mp.curg.bubble != nil"
+
+// edits are the changes that exact replay needs. Each was found by comparing the goroutine switches of two runs up to the first difference.
+var edits = []edit{
+	{
+		file: "runtime/rand.go",
+		changes: []change{
+			// All random numbers that are drawn in a bubble, such as those for map order and math/rand, come from one sequence.
+			{
+				"func rand() uint64 {\n",
+				"func rand() uint64 {\n\tif " + inBubble + " {\n\t\treturn stormwatchRand()\n\t}\n",
+			},
+			// Hash seeds and the random generators of threads start with the same values in every process.
+			{
+				"\tglobalRand.state.Init(*seed)\n",
+				"\tfor i := range seed {\n\t\tseed[i] = byte(i + 1)\n\t}\n\tglobalRand.state.Init(*seed)\n",
+			},
+		},
+		appended: `
+// stormwatchReplay says that this runtime was made for exact replay.
+//
+//go:linkname stormwatchReplay
+var stormwatchReplay = true
+
+// stormwatchState is set to the run's seed before its bubble begins.
+//
+//go:linkname stormwatchState
+var stormwatchState uint64
+
+// stormwatchRand is the sequence (SplitMix64) that everything inside a bubble draws from.
+//
+//go:nosplit
+func stormwatchRand() uint64 {
+	stormwatchState += 0x9e3779b97f4a7c15
+	x := stormwatchState
+	x = (x ^ x>>30) * 0xbf58476d1ce4e5b9
+	x = (x ^ x>>27) * 0x94d049bb133111eb
+	return x ^ x>>31
+}
+
+// stormwatchRandn is below n, from the sequence for a goroutine of a bubble and from cheaprand for others.
+//
+//go:nosplit
+func stormwatchRandn(n uint32) uint32 {
+	if getg().bubble == nil {
+		return cheaprandn(n)
+	}
+	return uint32(stormwatchRand() % uint64(n))
+}
+`,
+	},
+	{
+		// A select in a bubble checks its cases in an order drawn from the sequence. cheaprand itself is not changed: the runtime also
+		// draws from it when threads contend for its locks, which differs from run to run.
+		file:    "runtime/select.go",
+		changes: []change{{"j := cheaprandn(uint32(norder + 1))", "j := stormwatchRandn(uint32(norder + 1))"}},
+	},
+	{
+		// Timers that are due at the same instant fire in an order drawn from the sequence.
+		file:    "runtime/time.go",
+		changes: []change{{"t.rand = cheaprand()", "t.rand = uint32(stormwatchRand() >> 32)"}},
+	},
+	{
+		file: "runtime/proc.go",
+		changes: []change{
+			// The main goroutine is not locked to its thread while packages are initialized. With the lock, a goroutine that an init
+			// function waits for runs on another thread, and it is down to chance whether an idle thread is found or a new one is made. The
+			// record of a thread is on the heap, so a new thread changes the addresses of what is allocated after it.
+			{"\tlockOSThread()\n\n\tif mp != &m0 {", "\tif gomaxprocs != 1 {\n\t\tlockOSThread()\n\t}\n\n\tif mp != &m0 {"},
+			{"\tneedUnlock := true\n", "\tneedUnlock := getg().lockedm != 0\n"},
+			{"\tneedUnlock = false\n\tunlockOSThread()\n", "\tif needUnlock {\n\t\tneedUnlock = false\n\t\tunlockOSThread()\n\t}\n"},
+			// With one processor, a goroutine keeps the processor during a system call.
+			{
+				"func retake(now int64) uint32 {\n\tn := 0\n",
+				"func retake(now int64) uint32 {\n\tn := 0\n\tif gomaxprocs == 1 {\n\t\treturn 0\n\t}\n",
+			},
+			{"\tgp.waitsince = 0\n\tgp.preempt = false\n", "\tgp.waitsince = 0\n\tgp.preempt = false\n\tstormwatchRefills = 0\n"},
+			// With one processor, the scheduler does not look at the global queue on every 61st switch, since that count includes the
+			// switches to the runtime's own goroutines.
+			{"if pp.schedtick%61 == 0 && !sched.runq.empty() {", "if gomaxprocs != 1 && pp.schedtick%61 == 0 && !sched.runq.empty() {"},
+			// A goroutine outside the bubble, which the wall clock wakes, runs next without sending one of the bubble to the back of the
+			// queue. Otherwise a run that is slow enough for its watchdog to wake would differ from a quick one.
+			{"\t\tgp = oldnext.ptr()\n", "\t\tif stormwatchKeepPlace(pp, gp, oldnext) {\n\t\t\treturn\n\t\t}\n\t\tgp = oldnext.ptr()\n"},
+		},
+		appended: `
+// stormwatchKeepPlace puts a goroutine of a bubble at the front of the queue if one from outside has displaced it. Else it returns false.
+func stormwatchKeepPlace(pp *p, next *g, displaced guintptr) bool {
+	size := uint32(len(pp.runq))
+	if gomaxprocs != 1 || next.bubble != nil || displaced.ptr().bubble == nil || pp.runqtail-pp.runqhead == size {
+		return false
+	}
+	pp.runqhead--
+	pp.runq[pp.runqhead%size] = displaced
+	return true
+}
+`,
+	},
+	{
+		// With one processor, a goroutine that allocates a lot without a switch lets the others run, as the runtime normally does after ten
+		// milliseconds. Some loops wait for another goroutine and never block: gRPC's, when it repeats a request on a transport that is
+		// closing.
+		file: "runtime/mcache.go",
+		changes: []change{{
+			"func (c *mcache) refill(spc spanClass) {\n",
+			"func (c *mcache) refill(spc spanClass) {\n\tif gomaxprocs == 1 {\n\t\tstormwatchRefilled()\n\t}\n",
+		}},
+		appended: `
+// stormwatchRefills counts the spans that the current goroutine has filled since it was switched to.
+var stormwatchRefills int
+
+func stormwatchRefilled() {
+	if stormwatchRefills++; stormwatchRefills < 4096 {
+		return
+	}
+	stormwatchRefills = 0
+	if gp := getg().m.curg; gp != nil {
+		gp.preempt = true
+		gp.stackguard0 = stackPreempt
+	}
+}
+`,
+	},
+	{
+		// The heap is in huge pages. A run touches about 150 MB once, since nothing is collected, and on a virtual machine each small page
+		// costs up to ten microseconds. This changes no address. A plain build's method (package virtual) needs a collection.
+		file: "runtime/mheap.go",
+		changes: []change{{
+			"\tsysMap(unsafe.Pointer(v), nBase-v, &gcController.heapReleased, \"heap\")\n",
+			"\tsysMap(unsafe.Pointer(v), nBase-v, &gcController.heapReleased, \"heap\")\n\tsysHugePage(unsafe.Pointer(v), nBase-v)\n",
+		}},
+	},
+	{
+		// The process of a run does not learn the path of its executable. A protobuf package asks for it when it is initialized, and what
+		// that allocates depends on the length of the path. The link leads to the same file.
+		file: "os/executable_procfs.go",
+		changes: []change{{
+			"\tpath, err := Readlink(procfn)\n",
+			"\tif Getenv(\"" + ChildOrder + "\") != \"\" {\n\t\treturn procfn, nil\n\t}\n\tpath, err := Readlink(procfn)\n",
+		}},
+	},
+	{
+		// With one processor, a mutex does not switch to starvation mode, which depends on the wall clock.
+		file: "runtime/sema.go",
+		changes: []change{{
+			"func internal_sync_nanotime() int64 {\n",
+			"func internal_sync_nanotime() int64 {\n\tif gomaxprocs == 1 {\n\t\treturn 0\n\t}\n",
+		}},
+	},
+}

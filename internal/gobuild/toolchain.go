@@ -1,0 +1,71 @@
+package gobuild
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+)
+
+// Toolchain is a Go whose sources an overlay can replace. The zero value is whichever Go the go command chooses.
+type Toolchain struct {
+	Root    string // GOROOT
+	Version string
+	// Downloaded means that it is in the module cache, where the go command refuses overlays. Root is then a link to it.
+	Downloaded bool
+}
+
+// FindToolchain returns the Go that the command uses.
+func (c Command) FindToolchain(ctx context.Context) (Toolchain, error) {
+	out, err := c.Run(ctx, "env", "GOROOT", "GOVERSION", "GOMODCACHE")
+	if err != nil {
+		return Toolchain{}, err
+	}
+	lines := strings.Split(out, "\n")
+	if len(lines) != 3 {
+		return Toolchain{}, fmt.Errorf("go env answered %q, want GOROOT, GOVERSION and GOMODCACHE", out)
+	}
+
+	t := Toolchain{Root: lines[0], Version: lines[1]}
+	t.Downloaded = strings.HasPrefix(t.Root, filepath.Clean(lines[2])+string(filepath.Separator))
+	if t.Downloaded {
+		t.Root, err = linkInCache(t.Root)
+	}
+	return t, err
+}
+
+// linkInCache returns a link to root. Its path stays the same, since Go's build cache depends on it.
+func linkInCache(root string) (string, error) {
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		return "", err
+	}
+	link := filepath.Join(cache, "stormwatch", "go", fmt.Sprintf("%.6x", sha256.Sum256([]byte(root))))
+	if err := os.MkdirAll(filepath.Dir(link), 0o755); err != nil {
+		return "", err
+	}
+	if err := os.Symlink(root, link); err != nil && !errors.Is(err, fs.ErrExist) {
+		return "", err
+	}
+	return link, nil
+}
+
+// Program returns the go command to run, with [Toolchain.Env].
+func (t Toolchain) Program() string {
+	if !t.Downloaded {
+		return "go"
+	}
+	return filepath.Join(t.Root, "bin", "go")
+}
+
+// Env returns the variables with which the go command finds its sources under Root.
+func (t Toolchain) Env() []string {
+	if !t.Downloaded {
+		return nil
+	}
+	return []string{"GOROOT=" + t.Root, "GOTOOLCHAIN=local"}
+}
