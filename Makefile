@@ -100,11 +100,11 @@ test-replay: ## SEEDS seeds of every scenario, REPEATS times each, to the same d
 		-need-replay -first-seed $(SEED) -seeds $(SEEDS) -repeats $(REPEATS) $(UPDATE)
 	STORMWATCH_REPLAY_BUILD=yes go test ./harness/cli/internal/runner -run TestReplayBuildReplaysSeedExactly -count 1
 
-# A Go from the module proxy is in the module cache, where no overlay replaces a file. So this only reads its sources; test-replay needs an installed Go.
-newest-go: ## whether the replay build fits the newest Go that the module proxy has, release candidates too
-	@versions=$$(go list -m -versions go) && newest=go$${versions##* } && GOTOOLCHAIN=$$newest go version || \
+newest-go: ## the tests that depend on Go's runtime, with the newest Go that the module proxy has, release candidates too
+	@versions=$$(go list -m -versions go) && export GOTOOLCHAIN=go$${versions##* } && go version || \
 		{ echo "the module proxy offers no Go toolchain: skipping this check"; exit 0; }; \
-	go test -exec "env GOTOOLCHAIN=$$newest" ./harness/replay -run TestEditsApplyToInstalledGo -count 1 -v
+	go test -vet=off ./harness/etcdtest ./harness/virtual ./harness/replay ./internal/goroutine ./internal/gobuild && \
+	go test -vet=off ./harness/cli ./harness/cli/internal/runner -run 'Crash|Panic|DeathOfChild'
 
 # Each day has a thousand seeds of its own.
 night: export SEED := $(shell date -u +%y%m%d000)

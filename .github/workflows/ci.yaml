@@ -17,13 +17,17 @@ jobs:
   check:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
+    strategy:
+      fail-fast: false
+      matrix:
+        go: [1.26.x, 1.27.x]
     steps:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - uses: actions/setup-go@v7
         with:
-          go-version: 1.26.x
+          go-version: ${{ matrix.go }}
       # .ci/run can install packages only as root. The runner has the others.
       - run: sudo apt-get update -qq && sudo apt-get install -y -qq --no-install-recommends haproxy
       - run: .ci/run
