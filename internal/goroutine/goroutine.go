@@ -54,6 +54,7 @@ func dump(all bool, size int) []byte {
 func Parse(dump string) []Info {
 	var all []Info
 	for text := range strings.SplitSeq(dump, "\n\n") {
+		text, _, _ = strings.Cut(text, "\n[originating from goroutine ") // with GODEBUG=tracebackancestors
 		lines := strings.Split(text, "\n")
 		g, ok := parseHeader(lines[0])
 		if !ok {

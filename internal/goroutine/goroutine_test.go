@@ -93,3 +93,9 @@ func TestSettleNoticesAMutex(t *testing.T) {
 		require.NotNil(t, current.state)
 	})
 }
+
+func TestParseIgnoresAncestors(t *testing.T) {
+	const own = "goroutine 7 [select]:\nmain.work()\n\t/main.go:9\ncreated by main.start in goroutine 6\n\t/main.go:5\n"
+	const ancestor = "[originating from goroutine 6]:\nmain.start(...)\n\t/main.go:5\ncreated by main.main\n\t/main.go:2\n"
+	require.Equal(t, Parse(own), Parse(own+ancestor))
+}
