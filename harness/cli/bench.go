@@ -13,6 +13,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/bench"
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
+	"github.com/stormwatch/stormwatch/harness/record"
 )
 
 // benchmark holds the arguments of one bench command.
@@ -26,7 +27,7 @@ type benchmark struct {
 	seed            uint64
 	runs            int
 	sweep           sweep
-	goBench         bool
+	goBench, strict bool
 	json, plot      string
 }
 
@@ -54,8 +55,9 @@ func newBench(c Catalogue) *cobra.Command {
 			"NEVER\tthe runs that were still stale after " + durationInWords(bench.Longest(bound.Production())) + ", or " +
 			durationInWords(bench.Longest(bound.Compressed())) + " in real time\n" +
 			"STALE\thow old an update was when the client showed it; this excludes elections, which commit nothing\n\n" +
-			"Exit status: 0 if every run was measured; 1 if a client failed and left nothing to measure; 2 on a usage error; 3 if a " +
-			"run could not be completed. After Ctrl-C it is 3 too, and bench still writes its results so far.",
+			"Exit status: 0 if every run was measured; 1 if a client failed and left nothing to measure, or with --strict if a run " +
+			"counts as OVER or NEVER; 2 on a usage error; 3 if a run could not be completed. " +
+			"After Ctrl-C it is 3 too, and bench still writes its results so far.",
 		Example: "  bench --case leader-killed --runs 5\n" +
 			"  bench --manager reference,naive --plot recovery.svg\n" +
 			"  bench --fault 'SlowDisk(alpha/leader, 250ms)' --json results.jsonl\n" +
@@ -80,7 +82,8 @@ func newBench(c Catalogue) *cobra.Command {
 	addLimit(cmd, &b.limit)
 	f.Func("sweep", "measure each value of an `interval`, such as election=500ms,1s,2s; in virtual time, so not for programs",
 		b.sweep.Set)
-	f.BoolVar(&b.goBench, "gobench", false, "print one Go benchmark line per run, for benchstat, instead of a table")
+	f.BoolVar(&b.strict, "strict", false, "fail if a run is over its bound or never recovers")
+	f.BoolVar(&b.goBench, "gobench", false, "print Go benchmark lines for benchstat: each run's time, and the counts OVER and NEVER")
 	f.StringVar(&b.json, "json", "", jsonLinesUsage)
 	f.StringVar(&b.plot, "plot", "", "plot the recovery times to this `file`; "+plotFormatsHelp())
 	return cmd
@@ -194,6 +197,9 @@ func (b *benchmark) runForSeed(row int, s *series, seed uint64) run {
 	if s.Set != nil {
 		words = append(words, "--sweep", s.Set.String())
 	}
+	if b.strict {
+		words = append(words, "--strict")
+	}
 
 	spec := b.newSpec(runner.ScenarioRef{Name: s.Case.Name, Fault: s.Case.Fault}, s.engine, seed)
 	spec.Client = s.client
@@ -208,6 +214,10 @@ func (b *benchmark) reportFailures(out io.Writer, row int, s *series) error {
 	var errs []error
 	reported := map[error]bool{}
 	for _, m := range s.Measured {
+		if b.strict && m.Failure == "" {
+			m.Failure = missedBound(m)
+		}
+
 		kind := errFailed
 		switch {
 		case m.Failure == "":
@@ -229,4 +239,15 @@ func (b *benchmark) reportFailures(out io.Writer, row int, s *series) error {
 		errs = append(errs, finding{kind, title, text})
 	}
 	return errors.Join(errs...)
+}
+
+// missedBound describes a recovery that was late or did not happen. It returns "" for any other.
+func missedBound(m bench.Measurement) string {
+	switch {
+	case m.Took < 0:
+		return "never recovered; the bound is " + record.Stamp(m.Bound)
+	case m.Took > m.Bound:
+		return fmt.Sprintf("recovered in %s; the bound is %s", record.Stamp(m.Took), record.Stamp(m.Bound))
+	}
+	return ""
 }

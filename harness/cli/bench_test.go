@@ -5,9 +5,11 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/stormwatch/stormwatch/harness/bench"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
@@ -46,6 +48,22 @@ func TestBenchPrintsLinesForBenchstat(t *testing.T) {
 	require.Regexp(t, `(?m)\A(goos|goarch|pkg): `, c.stdout)
 	require.Len(t, strings.Split(c.stdout, "BenchmarkRecovery/case=leader-killed/manager=polling\t1\t"), 3)
 	require.Len(t, strings.Split(c.stdout, "BenchmarkRecovery/case=Isolate(alpha/leader)/manager=polling\t1\t"), 3)
+}
+
+func TestStrictBenchFailsWithoutRecovery(t *testing.T) {
+	testutil.SkipIfShort(t)
+	c := call(t.Context(), "bench", "--runs", "1", "--case", "member-frozen", "--manager", "polling,watching", "--strict", "--gobench")
+
+	require.Equal(t, exitFailed, c.code, c.stderr)
+	require.Regexp(t, `watching manager, seed 1: never recovered; .*\n  again: .* --strict`, c.stderr)
+	require.NotContains(t, c.stderr, "polling manager, seed 1")
+	require.Contains(t, c.stdout, "BenchmarkBound/case=member-frozen/manager=polling\t1\t0 over\t0 never\n")
+	require.Contains(t, c.stdout, "BenchmarkBound/case=member-frozen/manager=watching\t1\t1 over\t1 never\n")
+}
+
+func TestOnlyLateRecoveryMissesItsBound(t *testing.T) {
+	require.Empty(t, missedBound(bench.Measurement{Took: time.Second, Bound: time.Second}))
+	require.Equal(t, "recovered in 2.000s; the bound is 1.000s", missedBound(bench.Measurement{Took: 2 * time.Second, Bound: time.Second}))
 }
 
 func TestBenchMeasuresInRealTime(t *testing.T) {

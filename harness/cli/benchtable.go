@@ -62,11 +62,12 @@ func quantile(d bench.Durations, share float64) string {
 	return record.Stamp(took)
 }
 
-// printBenchmarkLines prints one line for each run. Runs whose view never recovered have no figure; a comment line counts them.
+// printBenchmarkLines prints a line for each run that recovered, and one with the counts of each series.
 func printBenchmarkLines(out io.Writer, list []*series) {
 	fmt.Fprintf(out, "goos: %s\ngoarch: %s\npkg: %s\n", runtime.GOOS, runtime.GOARCH, module)
+	fmt.Fprint(out, "Unit over assume=exact\nUnit never assume=exact\n") // benchstat then compares single values
 	for _, s := range list {
-		name := "BenchmarkRecovery/case=" + s.Case.Name + "/manager=" + s.Manager
+		name := "case=" + s.Case.Name + "/manager=" + s.Manager
 		if s.engine.Kind != runner.Virtual {
 			name += "/engine=" + s.engine.String()
 		}
@@ -76,15 +77,15 @@ func printBenchmarkLines(out io.Writer, list []*series) {
 		name = strings.ReplaceAll(name, " ", "_") // benchstat splits lines at spaces
 		for _, m := range s.Measured {
 			if m.Failure == "" && m.Took >= 0 {
-				fmt.Fprintf(out, "%s\t1\t%d ns/op\n", name, m.Took.Nanoseconds())
+				fmt.Fprintf(out, "BenchmarkRecovery/%s\t1\t%d ns/op\n", name, m.Took.Nanoseconds())
 			}
 		}
 		sum := s.Summary()
-		if sum.Never > 0 {
-			fmt.Fprintf(out, "# %s: %d more never recovered\n", name, sum.Never)
+		if len(sum.Took) > 0 {
+			fmt.Fprintf(out, "BenchmarkBound/%s\t%d\t%d over\t%d never\n", name, len(sum.Took), sum.Over, sum.Never)
 		}
 		if sum.Broken > 0 {
-			fmt.Fprintf(out, "# %s: %d more could not be measured\n", name, sum.Broken)
+			fmt.Fprintf(out, "# BenchmarkRecovery/%s: %d more could not be measured\n", name, sum.Broken)
 		}
 	}
 }

@@ -66,7 +66,9 @@ var flagGroups = map[string][]help.Group{
 	"merge": {verdictGroup, outputGroup},
 	"bench": {
 		{Title: "What to measure", Names: "case fault runs sweep"},
-		programGroup, verdictGroup, outputGroup, etcdGroup, runsGroup, managerGroup,
+		programGroup,
+		{Title: verdictGroup.Title, Names: "within strict"},
+		outputGroup, etcdGroup, runsGroup, managerGroup,
 	},
 	"lab": {
 		etcdGroup, programGroup,
