@@ -2,12 +2,14 @@ package harness
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/engine"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/model/clientpoint"
 	"github.com/stormwatch/stormwatch/harness/internal/model/kinds"
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 	"github.com/stormwatch/stormwatch/harness/point"
@@ -177,7 +179,13 @@ func (i *Injection) End() error {
 	if i.undo == nil {
 		return nil
 	}
-	if err := i.undo(i.world.run.Context); err != nil {
+
+	err := i.undo(i.world.run.Context)
+	if errors.Is(err, clientpoint.ErrNotEvaluated) { // it is healed, but the run must not pass
+		verdict := record.Verdict{Oracle: "failpoint", Outcome: record.NotJudged, Evidence: fmt.Sprintf("%s was %v", i, err)}
+		return i.world.run.Expect(record.Expectation{Cluster: i.plan.Scope.Cluster, Verdict: verdict})
+	}
+	if err != nil {
 		return fmt.Errorf("%s: %w", i.plan.Text, err)
 	}
 	return nil

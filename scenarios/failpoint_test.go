@@ -14,6 +14,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/scenarios"
 )
 
@@ -54,6 +55,24 @@ func TestIdleTimeoutWithoutProgressRequests(t *testing.T) {
 	s := harness.Scenario{Name: "skip-progress", Clusters: []harness.Spec{{Name: "alpha", Members: 3}}, Body: body}
 	result := harness.Run(t, virtual.New(t, 1), s, shopCandidate(), harness.Options{Seed: 1})
 	assert.True(t, slices.ContainsFunc(result.Record.Errors, func(e record.ViewError) bool { return e.Idle > 0 }))
+}
+
+func TestUnevaluatedFailpointIsNotJudged(t *testing.T) {
+	if testutil.Delegated(t) {
+		return
+	}
+
+	body := func(w *harness.World) {
+		alpha := w.Cluster("alpha")
+		w.StartManager()
+		defer alpha.PauseLoad()()
+		w.Inject(fault.Failpoint(alpha, "example.com/shop/misspelled", "return(true)")).RequireIdleTimeout(alpha)
+	}
+	s := harness.Scenario{Name: "misspelled", Clusters: []harness.Spec{{Name: "alpha", Members: 1}}, Body: body}
+
+	r := executeBriefly(t, 1, s, shopCandidate())
+	assert.Equal(t, record.NotJudged, r.Outcome)
+	assert.Regexp(t, "shop/misspelled.* was never evaluated .* failpoint-ctl enable", r.Cause)
 }
 
 // shopCandidate is the reference manager with a failpoint that skips its progress requests.

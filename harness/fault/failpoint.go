@@ -22,7 +22,8 @@ var clientFailpoint = define("Failpoint", "a failpoint in the client's own Go co
 	})
 
 // Failpoint switches on a failpoint of github.com/pingcap/failpoint in the manager's own code, with terms such as "return(true)". Healing
-// restores the terms that it had before. The manager must run in this process.
+// restores the terms that it had before. The manager must run in this process. If no code evaluates the failpoint while it is on, the run
+// is not judged, unless it fails.
 //
 // The checks count it as a fault on c, but a failpoint is on for the whole process: inject it once for each cluster that it affects.
 func Failpoint(c *harness.Cluster, path, terms string) Fault {

@@ -29,6 +29,8 @@ func TestFailpointIsAFaultOnItsCluster(t *testing.T) {
 	r := inVirtualWorld(t, func(w *harness.World, alpha *harness.Cluster) {
 		w.Inject(fault.Failpoint(alpha, ownPoint, "return(true)"))
 		assert.Equal(t, true, ownPointValue())
+		terms, _ := failpoint.Status(ownPoint)
+		assert.Equal(t, "return(true)", terms)
 		w.Sleep(time.Second)
 	})
 

@@ -2,6 +2,7 @@
 package clientpoint
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -9,10 +10,14 @@ import (
 	"github.com/pingcap/failpoint"
 )
 
+// ErrNotEvaluated means that no code evaluated a failpoint while it was on.
+var ErrNotEvaluated = errors.New("never evaluated while it was on; check its path, and run failpoint-ctl enable before you build")
+
 // stack holds the terms of one failpoint.
 type stack struct {
 	original string    // the terms before the first Enable; empty: it was off
 	enabled  []*string // the last are in force
+	markers  []*int    // the count of each marker that has been in force
 }
 
 var (
@@ -21,7 +26,7 @@ var (
 )
 
 // Enable puts terms in force until restore is called. If calls for a path overlap, the latest terms that remain are in force. After the
-// last restore, the failpoint has its original terms again.
+// last restore, the failpoint has its original terms again. That restore returns [ErrNotEvaluated] if none of the terms was evaluated.
 func Enable(path, terms string) (restore func() error, err error) {
 	mu.Lock()
 	defer mu.Unlock()
@@ -30,13 +35,23 @@ func Enable(path, terms string) (restore func() error, err error) {
 	if s == nil || len(s.enabled) == 0 {
 		s = &stack{original: currentTerms(path)}
 	}
-	if err := set(path, terms); err != nil {
+	if err := s.enable(path, terms); err != nil {
 		return nil, err
 	}
 
 	s.enabled = append(s.enabled, &terms)
 	stacks[path] = s
 	return func() error { return s.remove(path, &terms) }, nil
+}
+
+func (s *stack) enable(path, terms string) error {
+	count, err := enableMarked(path, terms)
+	if err != nil {
+		return fmt.Errorf("enable %s: %w", terms, err)
+	}
+
+	s.markers = append(s.markers, count)
+	return nil
 }
 
 func (s *stack) remove(path string, terms *string) error {
@@ -53,9 +68,16 @@ func (s *stack) remove(path string, terms *string) error {
 	case i < len(s.enabled): // later terms are in force
 		return nil
 	case i > 0:
-		return set(path, *s.enabled[i-1])
+		return s.enable(path, *s.enabled[i-1])
 	}
-	return set(path, s.original)
+
+	if err := set(path, s.original); err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(s.markers, func(count *int) bool { return *count == 0 }) {
+		return ErrNotEvaluated
+	}
+	return nil
 }
 
 // LeaveBubble sets the failpoints that were switched once more, after a synctest bubble has ended. failpoint.Enable
@@ -86,8 +108,5 @@ func set(path, terms string) error {
 	if terms == "" {
 		return failpoint.Disable(path)
 	}
-	if err := failpoint.Enable(path, terms); err != nil {
-		return fmt.Errorf("enable %s: %w", terms, err)
-	}
-	return nil
+	return failpoint.Enable(path, terms)
 }
