@@ -36,7 +36,8 @@ const (
 	rankError
 	rankKeys
 	rankCheck
-	rankClose
+	rankClosing
+	rankClosed
 	rankLeftover
 	rankEnd
 )
@@ -113,10 +114,10 @@ func (r *Record) tenureLines(l *lines) {
 		}
 	}
 	if r.ManagerClose >= 0 {
-		l.add(r.ManagerClose, rankClose, "", "", "manager closing")
+		l.add(r.ManagerClose, rankClosing, "", "", "manager closing")
 	}
 	if r.ManagerClosed >= 0 {
-		l.add(r.ManagerClosed, rankClose, "", "", "manager closed after "+Stamp(r.ManagerClosed-r.ManagerClose))
+		l.add(r.ManagerClosed, rankClosed, "", "", "manager closed after "+Stamp(r.ManagerClosed-r.ManagerClose))
 	}
 	for _, left := range r.Left {
 		l.add(left.At, rankLeftover, "", "", fmt.Sprintf("left after %s: %s", left.After, left.What))
