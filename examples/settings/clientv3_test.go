@@ -218,11 +218,13 @@ func leaseLifetime(ctx context.Context, f *goFixture) {
 	_, err := client.Grant(ctx, int64(ttl))
 	require.NoError(f, err, "etcd accepts nanoseconds as seconds")
 	register := func(id clientv3.LeaseID) bool {
-		missing := clientv3.Compare(clientv3.CreateRevision(key), "=", 0)
-		return must(client.Txn(ctx).If(missing).Then(clientv3.OpPut(key, value, clientv3.WithLease(id))).Commit()).Succeeded
+		lacksLease := clientv3.Compare(clientv3.LeaseValue(key), "!=", id)
+		return must(client.Txn(ctx).If(lacksLease).Then(clientv3.OpPut(key, value, clientv3.WithLease(id))).Commit()).Succeeded
 	}
+	old := must(client.Grant(ctx, int64(ttl.Seconds()))).ID
+	require.True(f, register(old))
 	id := must(client.Grant(ctx, int64(ttl.Seconds()))).ID
-	require.True(f, register(id))
+	require.True(f, register(id), "the key moves to the new lease")
 	require.False(f, register(id))
 	short, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
