@@ -273,6 +273,7 @@ func TestStaleLeaderIsNamedInTheSymptom(t *testing.T) {
 	for scenario, want := range map[string]string{
 		"hung-leader-disk":   `^The old leader m\d was hung and still called itself leader, although m\d led\.`,
 		"hung-follower-disk": `^Its watch was on m\d, which was hung`,
+		"leader-unheard":     `^Its watch was on m\d, which was .* but returned no error`,
 	} {
 		r := execute(t, scenarioByName(t, scenario), managerByName(t, "naive"))
 		require.Regexp(t, want, r.Failed()[0].Symptom)

@@ -74,11 +74,25 @@ func (f *failure) stale() bool {
 // faultOn returns the fault that was in force on a member at the failure.
 func (f *failure) faultOn(member string) (record.Fault, bool) {
 	for _, fault := range f.FaultsOn(f.v.Cluster) {
-		if fault.InForce(f.v.At) && slices.Contains(fault.Hurt(), member) {
+		if fault.InForce(f.v.At) && slices.Contains(f.badMembers(fault), member) {
 			return fault, true
 		}
 	}
 	return record.Fault{}, false
+}
+
+// badMembers returns the targets of a fault, without the side of a partition that has a majority and so keeps working.
+func (f *failure) badMembers(fault record.Fault) []string {
+	c, _ := f.Cluster(f.v.Cluster)
+	half := len(c.Members) / 2
+
+	switch {
+	case len(fault.Against) > half:
+		return fault.On
+	case len(fault.Against) > 0 && len(fault.On) > half:
+		return fault.Against
+	}
+	return fault.Hurt()
 }
 
 // countSent counts the client's traffic of one kind in a period. method selects requests, whatever their protocol; empty: all.
