@@ -141,8 +141,12 @@ func TestStuckErrorLocatesLockWait(t *testing.T) {
 		time.Sleep(time.Second)
 		v.read()
 	})
-	b.stallTimeout = 100 * time.Millisecond
 	err = b.run()
+
+	var stuck *StuckError
+	require.ErrorAs(t, err, &stuck)
+	require.Less(t, stuck.For, stallTimeout)
+	require.ErrorContains(t, err, "--engine embedded")
 	require.ErrorContains(t, err, "1 × waits in sync.RWMutex.RLock at ")
 	require.ErrorContains(t, err, fmt.Sprintf("bubble_test.go:%d: github.com/stormwatch/stormwatch/harness/virtual.(*view).read < ", line))
 	require.ErrorContains(t, err, "a lock that is held while its holder waits, for the network say, stops virtual time")

@@ -18,13 +18,20 @@ func (b *bubble) leakError() error {
 	return goroutinesError("goroutines did not end", b.goroutines(func(goroutine.Info) bool { return true }))
 }
 
+// isStalledByMutex reports whether some goroutines in the bubble wait for a mutex, and all others wait in virtual time.
+func (b *bubble) isStalledByMutex() bool {
+	stalling := b.goroutines(func(g goroutine.Info) bool { return !g.IsDurable() })
+	return len(stalling) > 0 && !slices.ContainsFunc(stalling, func(g goroutine.Info) bool { return !g.WaitsForMutex() })
+}
+
 // stallError returns an error that lists the goroutines in the bubble that keep virtual time from passing.
 func (b *bubble) stallError() error {
 	busy := b.goroutines(func(g goroutine.Info) bool { return !g.IsDurable() })
 	err := goroutinesError("goroutines neither end nor wait for anything in virtual time", busy)
 	if slices.ContainsFunc(busy, goroutine.Info.WaitsForMutex) {
 		return fmt.Errorf("%w\n    a lock that is held while its holder waits, for the network say, stops virtual time: "+
-			"hold it only for the fields that it guards, or use a channel", err)
+			"hold it only for the fields that it guards, use a channel, or run in real time with the embedded engine "+
+			"(--engine embedded, or embedded.Engine{} in a Go test)", err)
 	}
 	return err
 }
