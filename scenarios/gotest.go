@@ -8,6 +8,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/report"
 	"github.com/stormwatch/stormwatch/harness/virtual"
 )
 
@@ -26,7 +27,8 @@ type Options struct {
 }
 
 // Test runs a candidate through the catalogue, with a subtest named after each scenario. A subtest fails as [harness.Run] does, is skipped
-// with the reason if its scenario does not apply, and otherwise logs the recovery time and its bound.
+// with the reason if its scenario does not apply, and otherwise logs the recovery time and its bound. After a failure, Test ends with a
+// list of the problems, each once and with its fix.
 //
 // It takes at most one Options. In virtual time, neither t nor a parent of it may be parallel.
 func Test(t *testing.T, c harness.Candidate, options ...Options) {
@@ -41,6 +43,7 @@ func Test(t *testing.T, c harness.Candidate, options ...Options) {
 	}
 
 	seed := cmp.Or(o.Seed, 1)
+	var results []*harness.Result
 	for _, s := range selected {
 		t.Run(s.Name, func(t *testing.T) {
 			t.Helper()
@@ -50,8 +53,13 @@ func Test(t *testing.T, c harness.Candidate, options ...Options) {
 			}
 
 			result := harness.Run(t, engine, s, c, harness.Options{Seed: seed, Workload: o.Workload})
+			results = append(results, result)
 			logOrSkip(t, result)
 		})
+	}
+
+	if problems := report.Problems(results); problems != "" {
+		t.Log(problems)
 	}
 }
 

@@ -57,6 +57,24 @@ func TestGoTestOutput(t *testing.T) {
 			want:   []string{"owner-blackholed on embedded"},
 		},
 		{
+			name: "problems",
+			test: func(t *testing.T) {
+				naive := managerByName(t, "naive")
+				c := naive
+				c.New = func(s harness.Setup) (harness.Manager, error) {
+					for i := range 30 {
+						s.Log.Sugar().Infof("step %d at https://shop:hunter2@etcd", i)
+					}
+					return naive.New(s)
+				}
+				scenarios.Test(t, c, scenarios.Options{Scenarios: []string{"leader-unheard", "hung-follower-disk"}})
+			},
+			want: []string{
+				`incident: etcd #8673`, `the end of the manager's log:\n.* step 10 `, `step 29 at https://\*+@etcd`,
+				`(?s)step 29.*naive has 2 problems:.*1\. stale-watch: [^\n]*leader-unheard`,
+			},
+		},
+		{
 			name: "unknown-scenario",
 			test: withOptions(scenarios.Options{Scenarios: []string{"leader-kiled"}}),
 			want: []string{`no scenario is called "leader-kiled"; the nearest: leader-killed`},

@@ -14,6 +14,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/terminal"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
+	"github.com/stormwatch/stormwatch/harness/internal/problems"
 	"github.com/stormwatch/stormwatch/internal/format"
 )
 
@@ -52,7 +53,7 @@ func problemFinding(p *problem) finding {
 		d.Symptom = p.Verdict.Oracle + ": " + cmp.Or(p.Verdict.Symptom, p.Verdict.Evidence)
 	}
 	d.Title = ""
-	return finding{errFailed, title, withRerunCommand(d.Text("  ", seenIn(p)), problemCommand(p))}
+	return finding{errFailed, title, withRerunCommand(d.Text("  ", problems.SeenIn(p)), problems.Command(p))}
 }
 
 func runTitle(r *harness.Result) string {

@@ -17,6 +17,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/soak"
 )
 
+const failoverTitle = "It does not leave a bad member in time"
+
 // resultOf returns a run of shop. It has failed if its first verdict has.
 func resultOf(scenario string, verdicts ...record.Verdict) *harness.Result {
 	return &harness.Result{

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -27,9 +26,6 @@ func rerunCommand(s runner.Spec, words ...string) string {
 	seed := []string{"--seed", strconv.FormatUint(s.Seed, 10)}
 	return commandLine(s, slices.Concat(words, engine, clientArgs(s.Client, words), workload, seed)...)
 }
-
-// problemCommand returns the command that shows a problem again.
-func problemCommand(p *problem) string { return cmp.Or(p.Verdict.Again, p.Worst.Again) }
 
 // clientArgs returns the flags that select a client after these words, in the current folder.
 func clientArgs(client runner.Client, words []string) []string {

@@ -14,6 +14,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	runstate "github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/problems"
 	"github.com/stormwatch/stormwatch/harness/oracle"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/format"
@@ -96,16 +97,16 @@ type printer struct {
 // once per cause.
 func (p printer) print(out io.Writer, results []*harness.Result) {
 	tableOf(results, p.search).Text(out, 2)
-	problems := p.problems(results)
-	p.printProblems(out, problems)
+	found := p.problems(results)
+	p.printProblems(out, found)
 	for _, group := range byCause(results) {
 		group = slices.DeleteFunc(group, func(r *harness.Result) bool { return r.Known || r.Outcome == record.Passed })
 		switch {
 		case len(group) == 0:
 		case p.verbose || group[0].Outcome == record.NotJudged:
-			printCause(out, group, problems)
+			printCause(out, group, found)
 		case group[0].Outcome == record.NotAsked:
-			fmt.Fprintf(out, "\nskipped %s: %s\n", scenariosOf(group), group[0].Cause)
+			fmt.Fprintf(out, "\nskipped %s: %s\n", problems.Scenarios(group), group[0].Cause)
 		}
 	}
 	printUntested(out, results)
@@ -124,7 +125,7 @@ func (p printer) print(out io.Writer, results []*harness.Result) {
 // markdown prints the count, the client's problems and the table, for the summary of a job.
 func (p printer) markdown(out io.Writer, results []*harness.Result) {
 	fmt.Fprintf(out, "## Stormwatch: %s\n\n", outcomeCounts(results))
-	p.printProblemsMarkdown(out, p.problems(results))
+	p.problemPrinter().PrintMarkdown(out, p.problems(results))
 	tableOf(results, p.search).Markdown(out)
 }
 
@@ -226,7 +227,7 @@ func tableOfVersions(all []*row, results []*harness.Result) format.Table {
 
 // printCause prints the first of several runs with the same cause, and names the others. It also prints the worst run of a problem that the
 // first does not have.
-func printCause(out io.Writer, group []*harness.Result, problems []*problem) {
+func printCause(out io.Writer, group []*harness.Result, found []*problem) {
 	fmt.Fprintf(out, "\n%s\n", group[0])
 	var others []string
 	for _, r := range group[1:] {
@@ -240,7 +241,7 @@ func printCause(out io.Writer, group []*harness.Result, problems []*problem) {
 		fmt.Fprintf(out, "  same cause in %d more: %s\n", len(others), strings.Join(others, ", "))
 	}
 	for _, r := range group[1:] {
-		if slices.ContainsFunc(problems, func(p *problem) bool { return p.Worst == r && !slices.Contains(p.Runs, group[0]) }) {
+		if slices.ContainsFunc(found, func(p *problem) bool { return p.Worst == r && !slices.Contains(p.Runs, group[0]) }) {
 			fmt.Fprintf(out, "\n%s\n", r)
 		}
 	}

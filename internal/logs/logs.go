@@ -1,4 +1,5 @@
-// Package logs keeps the complete output of a run's programs and etcd members, without secrets, in a new folder.
+// Package logs keeps the complete output of a run's programs and etcd members, without secrets, in a new folder. It also keeps the end of a
+// manager's log in memory.
 package logs
 
 import (

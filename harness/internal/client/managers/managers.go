@@ -28,6 +28,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/goroutine"
+	"github.com/stormwatch/stormwatch/internal/logs"
 	"github.com/stormwatch/stormwatch/internal/redact"
 )
 
@@ -41,9 +42,11 @@ type Group struct {
 	Kind Kind
 	New  func(number int, log *zap.Logger) (Capabilities, error)
 
-	Seed        uint64 // the run's
-	OneEndpoint bool   // each is given one endpoint of a cluster
-	Owners      bool   // the scenario is about managers that hold locks
+	Seed uint64 // the run's
+	// LogTail gets a copy of the managers' logs. It may be nil.
+	LogTail     *logs.Tail
+	OneEndpoint bool // each is given one endpoint of a cluster
+	Owners      bool // the scenario is about managers that hold locks
 	// LongLeaseReason describes a lease that is too long for a run to wait for; empty if there is none.
 	LongLeaseReason string
 	// CheckFailure is how the last run of the user's check has failed; empty if it has not.
@@ -216,7 +219,7 @@ func (g *Group) Start() (*Manager, []*cluster.Cluster, error) {
 		m.Recorder = g.Run.Recorder.Fork()
 		name = fmt.Sprintf("manager%d", m.Number)
 	}
-	m.log = g.Run.Log.Named(name)
+	m.log = g.LogTail.Tee(g.Run.Log).Named(name)
 	for _, c := range g.Clusters {
 		m.observers[c] = &atomic.Pointer[observe.Observer]{}
 	}

@@ -1,0 +1,172 @@
+// Package problems prints the problems that a client has shown in some runs, each once and with its fix.
+package problems
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/diagnosis"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
+	"github.com/stormwatch/stormwatch/internal/format"
+)
+
+// Problem is one bug of the client.
+type Problem = rank.Problem[*harness.Result]
+
+// Printer prints problems. The zero value suits a client in Go.
+type Printer struct {
+	Verbose    bool // the caller prints the evidence too
+	Program    bool // the client is a separate process
+	HAProxy    bool // it ran behind HAProxy
+	Controller bool // it is a Kubernetes controller
+}
+
+// Print names each problem once, with its fix. Those about failover form one block.
+func (p Printer) Print(out io.Writer, problems []*Problem) {
+	if len(problems) == 0 {
+		return
+	}
+	fmt.Fprintf(out, "\n%s has %s:\n", problems[0].Worst.Manager, format.Plural(len(problems), "problem", "problems"))
+
+	own, failover, consequences := p.splitProblems(problems)
+	p.printEach(out, 1, own)
+	p.printFailover(out, 1+len(own), failover)
+	p.printEach(out, 1+len(own)+len(failover), consequences)
+}
+
+// printEach prints problems one by one, numbered from first.
+func (p Printer) printEach(out io.Writer, first int, problems []*Problem) {
+	for i, one := range problems {
+		d := rank.Describe(one.Verdict)
+		if p.Verbose && one.Verdict.Diagnosis == "" { // the evidence follows
+			d.Symptom = ""
+		}
+		fmt.Fprintf(out, "\n%d. %s\n", first+i, d.Text("   ", SeenIn(one)))
+	}
+}
+
+// printFailover prints the problems about failover, numbered from first, and their shared fixes.
+func (p Printer) printFailover(out io.Writer, first int, failover []*Problem) {
+	if len(failover) == 0 {
+		return
+	}
+
+	fmt.Fprintf(out, "\n%s:\n", failoverTitle)
+	for i, one := range failover {
+		fmt.Fprintf(out, "%d. %s\n", first+i, strings.Join(failoverLines(one), "\n   "))
+	}
+	fmt.Fprintf(out, "   %s\n", strings.Join(p.failoverFixes(failover), "\n   "))
+}
+
+// PrintMarkdown is like Print, for the summary of a job. Evidence and commands are blocks of code.
+func (p Printer) PrintMarkdown(out io.Writer, problems []*Problem) {
+	own, failover, consequences := p.splitProblems(problems)
+	printEachMarkdown(out, 1, own)
+	p.printFailoverMarkdown(out, 1+len(own), failover)
+	printEachMarkdown(out, 1+len(own)+len(failover), consequences)
+}
+
+func printEachMarkdown(out io.Writer, first int, problems []*Problem) {
+	for i, one := range problems {
+		d := rank.Describe(one.Verdict)
+		fmt.Fprintf(out, "### %d. %s\n\n", first+i, format.EscapeInline(d.Title))
+		switch {
+		case d.Symptom == "": // the title has all of it
+		case one.Verdict.Symptom == "":
+			fmt.Fprintf(out, "%s\n\n", codeBlock(d.Symptom))
+		default:
+			fmt.Fprintf(out, "Symptom: %s\n\n", format.EscapeInline(d.Symptom))
+		}
+		fmt.Fprintf(out, "%s\n\n", format.EscapeInline(SeenIn(one)))
+		if d.Fix != "" {
+			fmt.Fprintf(out, "Fix: %s\n\n", format.EscapeInline(d.Fix))
+		}
+		fmt.Fprintf(out, "%s\n\n", codeBlock(Command(one)))
+	}
+}
+
+func (p Printer) printFailoverMarkdown(out io.Writer, first int, failover []*Problem) {
+	if len(failover) == 0 {
+		return
+	}
+	fmt.Fprintf(out, "### %s\n\n", failoverTitle)
+	for i, one := range failover {
+		fmt.Fprintf(out, "%d. %s\n", first+i, format.EscapeInline(strings.Join(failoverLines(one), ". ")))
+	}
+	for _, fix := range p.failoverFixes(failover) {
+		fmt.Fprintf(out, "\n%s\n", format.EscapeInline(fix))
+	}
+	fmt.Fprintf(out, "\n%s\n\n", codeBlock(Command(failover[0])))
+}
+
+// splitProblems separates the problems about failover from those before and after them. A controller has no connection to etcd, so all are
+// its own.
+func (p Printer) splitProblems(problems []*Problem) (own, failover, consequences []*Problem) {
+	for _, one := range problems {
+		switch {
+		case diagnosis.AboutFailover(one.Verdict.Diagnosis) && !p.Controller:
+			failover = append(failover, one)
+		case len(failover) == 0:
+			own = append(own, one)
+		default:
+			consequences = append(consequences, one)
+		}
+	}
+
+	return own, failover, consequences
+}
+
+const failoverTitle = "It does not leave a bad member in time"
+
+// failoverLines returns the title of a problem about failover, and the facts of its worst run.
+func failoverLines(p *Problem) []string {
+	d := rank.Describe(p.Verdict)
+	title := fmt.Sprintf("%s (%s)", d.Title, Scenarios(p.Runs))
+	facts, _, _ := strings.Cut(d.Symptom, "\n")
+
+	return []string{title, facts}
+}
+
+// failoverFixes returns the ways to fix the problems about failover, the cheapest first.
+func (p Printer) failoverFixes(problems []*Problem) []string {
+	var names, changes []string
+	for _, one := range problems {
+		d, _ := diagnosis.Find(one.Verdict.Diagnosis)
+		names, changes = append(names, d.Name), append(changes, d.Fix)
+	}
+	inClient := fmt.Sprintf("Fix in the client: %s (stormwatch explain %s)", strings.Join(changes, "; "), strings.Join(names, " "))
+	proxy := "Fix without a code change, in most cases: put HAProxy in front of etcd (stormwatch explain haproxy)"
+	switch {
+	case p.HAProxy:
+		proxy = "HAProxy has not removed these: stormwatch explain haproxy says where it does not help"
+	case p.Program:
+		proxy += ". Add --haproxy to test that"
+	}
+	return []string{proxy, inClient}
+}
+
+func codeBlock(text string) string { return "    " + strings.ReplaceAll(text, "\n", "\n    ") }
+
+// Command returns the command that repeats the worst run of a problem.
+func Command(p *Problem) string { return cmp.Or(p.Verdict.Again, p.Worst.Again) }
+
+// SeenIn returns a line that names the runs with a problem.
+func SeenIn(p *Problem) string {
+	if p.Verdict.Trial != "" {
+		return fmt.Sprintf("Seen in: %s (try '%s')", Scenarios(p.Runs), p.Verdict.Trial)
+	}
+	return "Seen in: " + Scenarios(p.Runs)
+}
+
+// Scenarios lists the scenarios of some runs, with the engine if it is not that of the first.
+func Scenarios(runs []*harness.Result) string {
+	return rank.Names(runs, func(r *harness.Result) string {
+		if r.Engine != runs[0].Engine {
+			return r.Scenario + " on " + r.Engine
+		}
+		return r.Scenario
+	})
+}
