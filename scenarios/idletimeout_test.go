@@ -15,6 +15,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/report"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
@@ -76,6 +77,17 @@ func TestLateTimeoutFailsUnderAnyFault(t *testing.T) {
 
 	s := harness.Scenario{Name: "requests", Clusters: []harness.Spec{{Name: "alpha", Members: 1}}, Body: body}
 	require.Contains(t, executeBriefly(t, 1, s, client.candidate()).String(), "fired late")
+}
+
+func TestHiddenReconnectDoesNotEndSilence(t *testing.T) {
+	testutil.SkipIfShort(t)
+	if testutil.Delegated(t) {
+		return
+	}
+
+	r := executeBriefly(t, 1, scenarioByName(t, "reset-while-quiet"), managerByName(t, "br"))
+	assert.Contains(t, report.Problems([]*harness.Result{r}), "began ahead of its member's revision")
+	assert.NotContains(t, r.String(), "fired early")
 }
 
 // An expired lease would delete keys, and so raise the revision too.

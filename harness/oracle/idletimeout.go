@@ -99,7 +99,7 @@ func (t *tenure) falseTimeout(e record.ViewError) []violation {
 	if i >= 0 && t.History(t.cluster, t.Watches[i].Opened) > 0 {
 		return nil // after a restore from a backup a watch may begin past what any member has reached
 	} else if i >= 0 {
-		text += fmt.Sprintf("; %s began ahead of its member's revision, and until the member catches up, etcd answers no "+
+		text += fmt.Sprintf(". Note that %s began ahead of its member's revision, and until the member catches up, etcd answers no "+
 			"progress request on it", describeWatch(t.Watches[i]))
 	}
 	return []violation{{rule: "false timeout", cluster: t.cluster, at: e.At, text: text}}
@@ -118,7 +118,10 @@ func (t *tenure) longestSilence(seen time.Duration) (longest time.Duration, watc
 		if w.Requested > fired || t.OfThing(record.Watch{Key: w.Key}) {
 			continue
 		}
-		dropped := w.Closed < fired && !t.disrupted.Contains(w.Closed) // the client needed it no more
+
+		// A span excludes its first instant, which is when a reset breaks a stream.
+		broken := t.disrupted.Contains(w.Closed) || t.disrupted.Contains(w.Closed+time.Nanosecond)
+		dropped := w.Closed < fired && !broken // the client needed it no more
 		if dropped || log.IsReplaced(w, fired) {
 			continue
 		}

@@ -66,7 +66,7 @@ func TestIdleTimeoutReports(t *testing.T) {
 		{
 			name:     "a false alarm: the watch begins past what its member has reached",
 			history:  run(watch("alpha", "/k", 18, 18, 28.1), ahead, idleError("alpha", 28.1, 10)),
-			evidence: []string{`a false alarm; the watch of /k on alpha/m2 began ahead of its member's revision`},
+			evidence: []string{`a false alarm\. Note that the watch of /k on alpha/m2 began ahead of its member's revision`},
 		},
 		{
 			name: "which it may after a restore",
@@ -148,6 +148,7 @@ func TestEarlyTimeoutIsJudgedOnClientSide(t *testing.T) {
 		{name: "a response follows the timer", history: run(report, clientWatch("/k", 0, 50, 19.9, 29.95)), want: record.Passed},
 		{name: "its creation is unanswered", history: run(report, clientWatch("/k", 20, 30)), want: record.Passed},
 		{name: "its stream broke", history: run(report, broken), want: record.Passed},
+		{name: "as the fault began", history: run(report, clientWatch("/k", 0, 20, 19.9)), want: record.Passed},
 		{name: "it was resumed", history: run(report, broken, clientWatch("/k", 27, 30)), want: record.Passed},
 		{name: "and has responded", history: run(report, broken, clientWatch("/k", 27, 30, 28)), evidence: early},
 		{name: "it was closed before the fault", history: run(report, clientWatch("/k", 0, 15, 14)), evidence: early},
