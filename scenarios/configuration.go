@@ -16,6 +16,14 @@ func configuration() []harness.Scenario {
 			Body:     clusterRemovedUnderLoad,
 		},
 		{
+			Name:     "all-clusters-removed",
+			Summary:  "The clusters are removed one by one until none is left, and then added back.",
+			Incident: "tiproxy #1104 (review): after a reload, readers keep the closed client of the old cluster",
+			Clusters: clustersOf(1, "alpha", "beta"),
+			GoCode:   true,
+			Body:     allClustersRemoved,
+		},
+		{
 			Name:     "cluster-added-unreachable",
 			Summary:  "An unreachable cluster is added. The client must keep retrying it without holding up the others.",
 			Incident: "tiproxy, reload: adding a cluster with an unreachable PD blocks the refresh of the others for 7.5 s",
@@ -74,6 +82,13 @@ func configuration() []harness.Scenario {
 			Body:     clusterMovedWhileCutOff,
 		},
 		{
+			Name:     "cluster-repointed",
+			Summary:  "A reload points a cluster's name at other members, which start from a backup and so have a lower revision.",
+			Incident: "etcd, disaster recovery: a snapshot that is restored on new machines starts a new cluster at an old revision",
+			GoCode:   true,
+			Body:     clusterRepointed,
+		},
+		{
 			Name:     "endpoint-without-address",
 			Summary:  "A cluster is added while one member's host name does not resolve.",
 			Incident: "clastix/kamaji #856: setup failed because one endpoint did not resolve while its pod had no address",
@@ -83,7 +98,7 @@ func configuration() []harness.Scenario {
 			Name:     "close-while-everything-hangs",
 			Summary:  "The client is closed while all members of six clusters are frozen.",
 			Incident: "tiproxy #1104 (review): Close waits for requests to unresponsive members",
-			Clusters: clustersOf(1, "alpha", "beta", "gamma", "delta", "epsilon", "zeta"),
+			Clusters: append(clustersOf(3, "alpha"), clustersOf(1, "beta", "gamma", "delta", "epsilon", "zeta")...),
 			Body:     closeWhileEverythingHangs,
 		},
 	}
@@ -103,6 +118,20 @@ func clusterRemovedUnderLoad(w *harness.World) {
 	gamma := w.Cluster("gamma")
 	w.Manage(alpha, beta, gamma)
 	w.RequireFresh(gamma)
+}
+
+func allClustersRemoved(w *harness.World) {
+	alpha, beta := w.Cluster("alpha"), w.Cluster("beta")
+	w.StartManager()
+	w.Sleep(w.Bounds().Election()) // a removal is not checked right after an election
+
+	w.Manage(alpha)
+	w.Manage()
+	w.Sleep(w.Bounds().Attach())
+
+	w.Manage(alpha, beta)
+	w.RequireFresh(alpha)
+	w.RequireFresh(beta)
 }
 
 func clusterAddedUnreachable(w *harness.World) {
@@ -219,18 +248,40 @@ func clusterMovedWhileCutOff(w *harness.World) {
 	w.StartManager()
 
 	cut := w.Inject(fault.BlackholeManager(alpha, firstManager))
-	for _, old := range alpha.Members() {
-		w.Sleep(reconfigDelay)
-		w.Inject(fault.AddMember(alpha))
-		w.Sleep(reconfigDelay)
-		w.Inject(fault.RemoveMember(old))
-	}
+	replaceMembers(w, alpha)
 	w.Manage(alpha, beta)
 	cut.Heal()
 	w.RequireFresh(alpha)
 	cut.RequireCalm("beta")
 
 	w.Sleep(w.Bounds().Expiry()) // the earlier lease cannot be revoked at endpoints that are gone
+}
+
+func clusterRepointed(w *harness.World) {
+	alpha, beta := w.Cluster("alpha"), w.Cluster("beta")
+	w.Sleep(w.Timing().Election)  // the workload has begun
+	w.Inject(fault.Backup(alpha)) // without the manager's own keys
+	w.StartManager()
+	w.Sleep(3 * w.Bounds().Failover()) // the new cluster will take as long to reach this revision
+
+	cut := w.Inject(fault.BlackholeManager(alpha, firstManager))
+	replaceMembers(w, alpha)
+	w.Inject(fault.Restore(alpha))
+
+	w.Manage(alpha, beta)
+	cut.Heal()
+	w.RequireFresh(alpha)
+	cut.RequireCalm("beta")
+}
+
+// replaceMembers replaces each member of a cluster with one at a new address.
+func replaceMembers(w *harness.World, c *harness.Cluster) {
+	for _, old := range c.Members() {
+		w.Sleep(reconfigDelay)
+		w.Inject(fault.AddMember(c))
+		w.Sleep(reconfigDelay)
+		w.Inject(fault.RemoveMember(old))
+	}
 }
 
 func endpointWithoutAddress(w *harness.World) {

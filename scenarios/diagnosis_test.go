@@ -228,7 +228,7 @@ func TestEachFixRemovesItsDiagnosis(t *testing.T) {
 
 // wantDiagnoses lists the flawed managers by the diagnosis that their proof gets. No known bug fits the others.
 var wantDiagnoses = map[string]string{
-	"close-leak":         "leaks-runtime grants-again",
+	"close-leak":         "leaks-runtime keeps-last-cluster grants-again",
 	"compacted-revision": "ignores-compaction",
 	"error-not-retried":  "stops-when-refused",
 	"false-health":       "always-well open-is-well",
@@ -249,7 +249,7 @@ var wantDiagnoses = map[string]string{
 	"stale-watch":        "naive guarded br topology-only no-require-leader no-keepalive probe-same-member one-for-all",
 	"too-many-pings":     "pinger",
 	"watch-leak":         "forgotten-watch hoards-watches",
-	"watch-not-reopened": "quarantine-for-ever unbounded-backoff three-strikes gives-up",
+	"watch-not-reopened": "quarantine-for-ever unbounded-backoff three-strikes gives-up keeps-revision",
 }
 
 // requireDiagnosis requires that the check that catches a flawed manager names its bug, or none.

@@ -48,6 +48,7 @@ func TestGeneratedScenarioIndexMatchesCatalogue(t *testing.T) {
 		"owner-suspended":            "Faults in your own process",
 		"api-server-hung":            "Kubernetes API servers",
 		"cluster-removed-under-load": "Reloads and shutdown",
+		"repeated-reloads":           "Leaks and backoff",
 		"one-cluster-dies-of-many":   "Multiple clusters",
 		"member-added-under-watch":   "Membership changes",
 		"certificate-rotated":        "Certificates and authentication",

@@ -4,6 +4,8 @@ import (
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/backoff"
 
 	"github.com/stormwatch/stormwatch/fakes/internal/etcd"
 	"github.com/stormwatch/stormwatch/harness/bound"
@@ -79,6 +81,14 @@ func brTiming(own *bound.Manager) {
 
 // withoutProbe disables the probe, which would hide some mistakes.
 func withoutProbe(own *bound.Manager) { own.ProbeInterval, own.ProbeTimeout, own.ProbeGrace = 0, 0, 0 }
+
+// withDefaultBackoff restores gRPC's default pauses between dials.
+func withDefaultBackoff(client func(*clientv3.Config)) func(*clientv3.Config) {
+	return func(c *clientv3.Config) {
+		client(c)
+		c.DialOptions = append(c.DialOptions, grpc.WithConnectParams(grpc.ConnectParams{Backoff: backoff.DefaultConfig}))
+	}
+}
 
 // withDefaultRecvLimit applies gRPC's default message size limit, which clientv3 lifts.
 func withDefaultRecvLimit(client func(*clientv3.Config)) func(*clientv3.Config) {

@@ -141,6 +141,9 @@ func (f *follower) readNow(ctx context.Context, m *member) error {
 	if err != nil {
 		return err
 	}
+	if f.traits.keepsRevision && resp.Header.Revision < f.state.before.Revision {
+		return errors.New("the member is behind the view")
+	}
 	f.state.replace(f.prefix, resp)
 	return nil
 }
@@ -170,6 +173,10 @@ func (f *follower) watch(ctx context.Context, m *member, from int64) error {
 	client, err := m.etcdClient(ctx)
 	if err != nil {
 		return err
+	}
+	if f.traits.leaksPerWatch {
+		clusterClosed := ctx.Done()
+		f.cluster.running.Go(func() { <-clusterClosed })
 	}
 	var left *leakedWatch
 	if f.traits.keepsOldWatch {

@@ -48,6 +48,9 @@ func (p pusher) Push(f func(cluster string, v harness.View)) {
 
 // Apply starts following new clusters, restarts clusters whose endpoints or credentials changed, and closes any that are not in targets.
 func (m *manager) Apply(ctx context.Context, targets []harness.Target) error {
+	if m.traits.ignoresEmpty && len(targets) == 0 {
+		return nil
+	}
 	if m.traits.resolvesOnce {
 		var err error
 		if targets, err = resolveTargets(ctx, targets); err != nil {
@@ -104,6 +107,9 @@ func (m *manager) replace(targets []harness.Target) (opened, gone []*cluster, er
 			continue
 		}
 		delete(m.clusters, name)
+		if m.traits.servesRemoved {
+			m.handles[name] = c
+		}
 		if m.traits.leaksRemoved {
 			m.removed = append(m.removed, c)
 			continue
@@ -119,6 +125,10 @@ func (m *manager) replace(targets []harness.Target) (opened, gone []*cluster, er
 		if i := slices.IndexFunc(gone, func(c *cluster) bool { return c.target.Cluster == t.Cluster }); i >= 0 {
 			gone[i].cancel() // from now on it publishes nothing
 			before = gone[i].state.last()
+			if m.traits.keepsOldClients {
+				m.removed = append(m.removed, gone[i])
+				gone = slices.Delete(gone, i, i+1)
+			}
 		}
 		c, err := m.open(t, before)
 		if err != nil {
@@ -173,6 +183,9 @@ func (m *manager) lookup(name string) *cluster {
 		if m.handles[name] == nil {
 			m.handles[name] = c
 		}
+		return m.handles[name]
+	}
+	if c == nil && m.traits.servesRemoved {
 		return m.handles[name]
 	}
 	return c

@@ -97,10 +97,18 @@ func (r *registrar) renew(ctx context.Context, client *clientv3.Client) error {
 // withdraw revokes the lease, through any member that responds in time.
 func (r *registrar) withdraw() {
 	t := r.cluster.traits
-	ctx, cancel := context.WithTimeout(context.Background(), t.request)
+	members := time.Duration(len(r.cluster.members))
+	total := t.request
+	each := t.request / (2 * members)
+	if t.revokesInTurn {
+		total = members * t.request
+		each = t.request
+	}
+
+	ctx, cancel := context.WithTimeout(context.Background(), total)
 	defer cancel()
 	for r.lease != 0 && ctx.Err() == nil {
-		attempt, done := context.WithTimeout(ctx, t.request/time.Duration(2*len(r.cluster.members)))
+		attempt, done := context.WithTimeout(ctx, each)
 		client, err := r.client(attempt)
 		if err == nil {
 			err = etcd.Revoke(attempt, client, r.lease)

@@ -149,6 +149,16 @@ func table() []row {
 			mutate:  func(t *traits) { t.maxRetry = 24 * time.Hour },
 		},
 		{
+			name: "grpc-default-backoff", caught: oracle.Freshness{}, proof: "long-outages",
+			summary: "Caps its own backoff but not gRPC's, so it returns up to two minutes after a long outage (TiDB #69047).",
+			mutate:  func(t *traits) { t.client = withDefaultBackoff(t.client) },
+		},
+		{
+			name: "goroutine-per-failover", caught: oracle.Leaks{}, proof: "repeated-failovers",
+			summary: "Starts a goroutine with each watch, and stops them only when the cluster is closed.",
+			mutate:  func(t *traits) { t.leaksPerWatch = true },
+		},
+		{
 			name: "pinned", caught: oracle.Freshness{}, proof: "hung-leader-disk",
 			summary: "Only dials the first member that served it, even if that member refuses or is gone (tikv/pd #7499, #7730).",
 			mutate:  func(t *traits) { t.pinned = true },
@@ -307,6 +317,31 @@ func table() []row {
 			name: "leaks-runtime", caught: oracle.Leaks{}, proof: "cluster-added-unreachable",
 			summary: "Leaks the watches, lease and connections of a removed cluster (go-zero's core/discov).",
 			mutate:  func(t *traits) { t.leaksRemoved = true },
+		},
+		{
+			name: "serves-removed", caught: oracle.Leaks{}, proof: "all-clusters-removed",
+			summary: "Closes a removed cluster, but keeps serving its last view.",
+			mutate:  func(t *traits) { t.servesRemoved = true },
+		},
+		{
+			name: "keeps-last-cluster", caught: oracle.Leaks{}, proof: "all-clusters-removed",
+			summary: "Ignores a reload without clusters, so the last one is never removed.",
+			mutate:  func(t *traits) { t.ignoresEmpty = true },
+		},
+		{
+			name: "keeps-revision", caught: oracle.Freshness{}, proof: "cluster-repointed",
+			summary: "Keeps its old data when a name is pointed at a cluster with a lower revision.",
+			mutate:  func(t *traits) { t.keepsRevision = true },
+		},
+		{
+			name: "keeps-old-clients", caught: oracle.Leaks{}, proof: "repeated-reloads",
+			summary: "Makes new clients when a cluster's endpoints change, and closes the old ones only at shutdown.",
+			mutate:  func(t *traits) { t.keepsOldClients = true },
+		},
+		{
+			name: "revokes-in-turn", caught: oracle.Leaks{}, proof: "close-while-everything-hangs",
+			summary: "Waits a whole request timeout for each member in turn to revoke its lease on close.",
+			mutate:  func(t *traits) { t.revokesInTurn = true },
 		},
 		{
 			name: "closes-one-by-one", caught: oracle.Leaks{}, proof: "close-while-everything-hangs",

@@ -129,6 +129,18 @@ type mistakes struct {
 	maxFailures int
 	// keepsHandles keeps showing a cluster that was replaced. leaksRemoved does not close it.
 	keepsHandles, leaksRemoved bool
+	// servesRemoved keeps showing a cluster that it has removed and closed.
+	servesRemoved bool
+	// ignoresEmpty ignores a reload without clusters.
+	ignoresEmpty bool
+	// keepsRevision rejects a read that is older than the view from the cluster's previous endpoints.
+	keepsRevision bool
+	// keepsOldClients closes the clients of an updated cluster only in Close.
+	keepsOldClients bool
+	// leaksPerWatch starts a goroutine with each watch, which ends only with the cluster.
+	leaksPerWatch bool
+	// revokesInTurn gives each member a whole request timeout to revoke its lease.
+	revokesInTurn bool
 	// closesOneByOne closes a client only after the last one has closed.
 	closesOneByOne bool
 	// rebuildsReordered replaces every cluster if their order has changed.

@@ -11,9 +11,10 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// Leaks requires four things:
+// Leaks requires five things:
 //
 //   - Nothing is left of the manager after its Close, nor of a cluster after its removal.
+//   - Its connections and goroutines do not grow with the rounds of a scenario that counts them.
 //   - Close returns within [bound.Bounds.Close].
 //   - While the manager runs, it keeps no more watches of a key open at once than it declares, or than it had before the first fault: a
 //     manager that moves to another member closes the watch that it leaves. Nor does their number keep growing while nothing is wrong.

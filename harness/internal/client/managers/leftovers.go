@@ -54,7 +54,27 @@ func (g *Group) CheckRemoved(c *cluster.Cluster, within time.Duration) error {
 	if g.closedDuringFault(c) {
 		return nil
 	}
-	return g.recordLeftovers("Apply removed "+c.Name(), within, nil, func() []string { return g.leftovers(c) })
+	return g.recordLeftovers("Apply removed "+c.Name(), within, nil, func() []string {
+		left := g.leftovers(c)
+		if !g.Kind.Separate && g.First().servesRemoved(c) {
+			left = append(left, "the data that View returns for "+c.Name())
+		}
+		return left
+	})
+}
+
+// servesRemoved reports whether View returns facts of a cluster that the manager does not have.
+func (m *Manager) servesRemoved(c *cluster.Cluster) bool {
+	var serves bool
+	err, returned := m.call(m.run.Bounds().Look(), func() error {
+		view, ok := m.caps.View(c.Name())
+		serves = ok && len(view.Facts) > 0
+		return nil
+	})
+	if err != nil {
+		m.Recorder.Answer(record.Answer{Problem: fmt.Sprintf("View of the removed cluster %s %v", c, err)})
+	}
+	return returned && serves
 }
 
 // recordLeftovers waits until find finds nothing and the closed managers have no goroutines, for limit at most, and records what is left.
@@ -138,30 +158,43 @@ func (g *Group) closedDuringFault(c *cluster.Cluster) bool {
 	})
 }
 
-// goroutines returns the stacks of the goroutines that the manager has started, directly or through others. It knows them by a profiler
-// label, which a goroutine inherits from the one that starts it.
+// goroutines returns the stacks of the goroutines that the manager has started, directly or through others.
 func (g *goClient) goroutines() []string {
-	var profile bytes.Buffer
-	if err := pprof.Lookup("goroutine").WriteTo(&profile, 1); err != nil {
-		return []string{fmt.Sprintf("goroutines cannot be listed: %v", err)}
-	}
-
-	_, groups, _ := strings.Cut(profile.String(), "\n") // the first line has the total
-
 	var left []string
-	for group := range strings.SplitSeq(groups, "\n\n") {
-		if strings.Contains(group, fmt.Sprintf("%q:%q", managerLabel, g.label)) {
-			left = append(left, "goroutine: "+formatStack(group))
-		}
+	for stack, count := range countGoroutines(g.label) {
+		left = append(left, describeGoroutines(count, stack))
 	}
 	slices.Sort(left)
 	return left
 }
 
-// formatStack prints a group of the goroutine profile in one line: the number of goroutines and their functions, the innermost first.
-func formatStack(group string) string {
+func describeGoroutines(count int, stack string) string {
+	return fmt.Sprintf("goroutine: %d × %s", count, stack)
+}
+
+// countGoroutines counts a manager's goroutines by their stacks. It knows them by a profiler label, which a goroutine inherits from the one
+// that starts it.
+func countGoroutines(label string) map[string]int {
+	var profile bytes.Buffer
+	_ = pprof.Lookup("goroutine").WriteTo(&profile, 1) // writing to a buffer cannot fail
+
+	_, groups, _ := strings.Cut(profile.String(), "\n") // the first line has the total
+
+	counts := map[string]int{}
+	for group := range strings.SplitSeq(groups, "\n\n") {
+		if strings.Contains(group, fmt.Sprintf("%q:%q", managerLabel, label)) {
+			count, stack := parseGroup(group)
+			counts[stack] += count
+		}
+	}
+	return counts
+}
+
+// parseGroup returns the number of goroutines in a group of the goroutine profile, and their functions in one line, the innermost first.
+func parseGroup(group string) (count int, stack string) {
 	lines := strings.Split(group, "\n")
-	count, _, _ := strings.Cut(strings.TrimSpace(lines[0]), " ")
+	_, _ = fmt.Sscan(lines[0], &count) // the runtime begins each group with that number
+
 	var functions []string
 	for _, line := range lines[1:] {
 		fields := strings.Fields(line)
@@ -170,5 +203,5 @@ func formatStack(group string) string {
 			functions = append(functions, name)
 		}
 	}
-	return count + " × " + strings.Join(functions, " < ")
+	return count, strings.Join(functions, " < ")
 }

@@ -1,0 +1,118 @@
+package managers
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+)
+
+// A leak grows in every batch of rounds, whereas a pool stops growing once it is full.
+const (
+	roundsPerBatch = 3
+	maxBatches     = 8
+)
+
+// releaseDelay is how long a manager may keep what it has replaced, for example to let requests finish.
+const releaseDelay = 2 * time.Minute
+
+// resource is something that a manager may pile up. One of its fields is set.
+type resource struct {
+	cluster string // its connections to this cluster
+	stack   string // its goroutines with this stack
+}
+
+// CheckGrowth calls round until each of the manager's resources has stopped growing, and records those that never do as leftovers.
+func (m *Manager) CheckGrowth(round func()) error {
+	round() // some resources are created on first use
+	first, err := m.lastingResources()
+	if err != nil {
+		return err
+	}
+
+	counts := []map[resource]int{first}
+	for range maxBatches {
+		for range roundsPerBatch {
+			round()
+		}
+
+		count, err := m.lastingResources()
+		if err != nil {
+			return err
+		}
+		counts = append(counts, count)
+		if len(growing(counts)) == 0 {
+			return nil
+		}
+	}
+
+	if err := m.run.Sleep(releaseDelay); err != nil {
+		return err
+	}
+	counts[maxBatches] = m.resources()
+
+	m.recordGrowth(counts)
+	return nil
+}
+
+// growing returns the resources whose number rose from each count to the next.
+func growing(counts []map[resource]int) []resource {
+	found := slices.Collect(maps.Keys(counts[len(counts)-1]))
+	for i := 1; i < len(counts); i++ {
+		found = slices.DeleteFunc(found, func(r resource) bool { return counts[i][r] <= counts[i-1][r] })
+	}
+	return found
+}
+
+func (m *Manager) recordGrowth(counts []map[resource]int) {
+	var connections, goroutines []string
+	for _, r := range growing(counts) {
+		added := counts[maxBatches][r] - counts[0][r]
+		if r.cluster != "" {
+			connections = append(connections, fmt.Sprintf("%d more client connections to %s", added, r.cluster))
+		} else {
+			goroutines = append(goroutines, describeGoroutines(added, r.stack))
+		}
+	}
+	slices.Sort(connections)
+	slices.Sort(goroutines)
+
+	after := fmt.Sprintf("%d rounds in which their number kept growing", maxBatches*roundsPerBatch)
+	for _, what := range connections {
+		m.Recorder.Left(after, what)
+	}
+	for _, what := range goroutines {
+		m.Recorder.LeftGoroutine(after, what)
+	}
+}
+
+// lastingResources returns the lower of two counts of each resource, which leaves out requests that are under way.
+func (m *Manager) lastingResources() (map[resource]int, error) {
+	before := m.resources()
+	if err := m.run.Sleep(m.run.Timing().Heartbeat); err != nil {
+		return nil, err
+	}
+
+	count := m.resources()
+	for r, n := range count {
+		count[r] = min(n, before[r])
+	}
+	return count, nil
+}
+
+// resources counts the manager's goroutines, and the connections of all managers.
+func (m *Manager) resources() map[resource]int {
+	count := map[resource]int{}
+	for stack, n := range countGoroutines(m.label) {
+		count[resource{stack: stack}] = n
+	}
+
+	for _, c := range m.group.Clusters {
+		for _, member := range c.Members() {
+			count[resource{cluster: c.Name()}] += cluster.Servers(c).Connections(member.Name())
+		}
+	}
+	return count
+}

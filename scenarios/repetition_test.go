@@ -1,0 +1,93 @@
+package scenarios_test
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/fakes/flawed"
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/testutil"
+)
+
+// spawningManager starts a goroutine in each Apply. lifetime returns how long that of the nth call runs, unless the manager is closed.
+type spawningManager struct {
+	harness.Manager
+	lifetime func(n int) time.Duration
+	applies  int
+	closed   chan struct{}
+}
+
+func (m *spawningManager) Apply(ctx context.Context, targets []harness.Target) error {
+	m.applies++
+	expired := time.After(m.lifetime(m.applies))
+	go func() {
+		select {
+		case <-expired:
+		case <-m.closed:
+		}
+	}()
+	return m.Manager.Apply(ctx, targets)
+}
+
+func (m *spawningManager) Close() error {
+	close(m.closed)
+	return m.Manager.Close()
+}
+
+func TestOnlyLastingGrowthIsALeak(t *testing.T) {
+	testutil.SkipIfShort(t)
+	if testutil.Delegated(t) {
+		return
+	}
+
+	s := harness.Scenario{Name: "rounds", Clusters: []harness.Spec{{Name: "alpha", Members: 1}}, Body: func(w *harness.World) {
+		w.StartManager()
+		w.CheckGrowth(func() { w.Manage(w.Clusters()...) })
+	}}
+	untilCloseIf := func(lasts bool) time.Duration {
+		if lasts {
+			return time.Hour
+		}
+		return 0
+	}
+
+	for _, test := range []struct {
+		name     string
+		lifetime func(n int) time.Duration
+		failed   []string
+	}{
+		{"every third round", func(n int) time.Duration { return untilCloseIf(n%3 == 0) }, []string{"leaks"}},
+		{"pool", func(n int) time.Duration { return untilCloseIf(n <= 20) }, nil},
+		{"late release", func(int) time.Duration { return time.Minute }, nil},
+	} {
+		c := flawed.Naive()
+		c.New = func(setup harness.Setup) (harness.Manager, error) {
+			m, err := flawed.Naive().New(setup)
+			return &spawningManager{Manager: m, lifetime: test.lifetime, closed: make(chan struct{})}, err
+		}
+
+		r := execute(t, s, c)
+		requireJudged(t, r)
+		require.Equal(t, test.failed, r.FailedOracles(), "%s: %s", test.name, r)
+	}
+}
+
+func TestBackoffIsJudgedOnlyIfDeclared(t *testing.T) {
+	testutil.SkipIfShort(t)
+	if testutil.Delegated(t) {
+		return
+	}
+
+	s := scenarioByName(t, "long-outages")
+	c := flawed.Naive()
+	r := execute(t, s, c)
+	require.Equal(t, record.NotAsked, r.Outcome, r.String())
+	require.Contains(t, r.Cause, "declare BackoffCap")
+
+	c.Within.Any = 5 * time.Second
+	requireCaught(t, execute(t, s, c), c)
+}
