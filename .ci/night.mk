@@ -45,7 +45,7 @@ test-scenarios: ## the other tests of the scenarios, with several seeds and full
 
 DRAWS ?= 200
 
-test-properties: ## the idle timeout and the failover bound, each with DRAWS drawn timings
+test-properties: ## the idle timeout, the failover bound and the user's limit, each with DRAWS drawn timings
 	go test -count 1 -timeout 3h ./scenarios -run 'Property$$' -draws $(DRAWS) -seed $(SEED)
 
 # NAMES turns the output of list --json into the value of a flag.

@@ -11,6 +11,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/internal/counters"
+	"github.com/stormwatch/stormwatch/harness/record"
 )
 
 // batching returns a manager that shows at most one change per interval, and promises a limit unless that is zero.
@@ -70,4 +71,42 @@ func TestLateRecoveryReportsPromisedLimit(t *testing.T) {
 	require.Equal(t, []string{"freshness"}, r.FailedOracles(), r.String())
 	require.Equal(t, promise, r.Bound)
 	require.Greater(t, r.Recovery, promise)
+}
+
+func TestLimitShorterThanElectionIsNotJudged(t *testing.T) {
+	const limit = 100 * time.Millisecond
+	c := counters.Watching()
+	c.Within.Of = map[string]time.Duration{"Isolate": limit}
+	r := execute(t, threeMembers, c, func(w *harness.World) {
+		alpha := w.Cluster("alpha")
+		w.StartManager(harness.WatchOn(alpha.Followers()[0]))
+		w.Inject(fault.Isolate(alpha.Leader())).RequireRecovery(alpha)
+	})
+	require.Equal(t, record.NotJudged, r.Outcome, r.String())
+	require.Contains(t, r.Cause, "etcd needed")
+	require.Equal(t, limit, r.Bound)
+}
+
+func TestLimitCountsFromEndOfOutage(t *testing.T) {
+	const limit = 30 * time.Second
+	r := execute(t, oneMember, batching(0, limit), func(w *harness.World) {
+		alpha := w.Cluster("alpha")
+		w.StartManager()
+		freeze := w.Inject(fault.Freeze(alpha.Leader()))
+		w.Sleep(2 * limit)
+		freeze.Heal()
+		w.Sleep(limit / 2)
+		freeze.RequireRecovery(alpha)
+	})
+	require.Equal(t, record.Passed, r.Outcome, r.String())
+	require.Equal(t, limit, r.Bound)
+	require.Less(t, r.Recovery, limit)
+}
+
+func TestLimitForUnknownFaultIsUsageError(t *testing.T) {
+	c := counters.Watching()
+	c.Within.Of = map[string]time.Duration{"HungDisk": time.Second}
+	r := execute(t, oneMember, c, func(w *harness.World) { w.StartManager() })
+	require.True(t, r.Usage, r.String())
+	require.Contains(t, r.Cause, `no fault is called "HungDisk"; the nearest: HangDisk`)
 }

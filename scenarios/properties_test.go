@@ -77,6 +77,53 @@ func TestFailoverBoundProperty(t *testing.T) {
 	})
 }
 
+func TestTighterLimitProperty(t *testing.T) {
+	forEachDraw(t, nil, func(t *testing.T, seed uint64, r *rand.Rand) {
+		c := oneOf(r, limitCases...)
+		scenario := scenarioByName(t, c.scenario)
+		candidate := managerByName(t, oneOf(r, "reference", "reference", "hedged", "sound", "poller", "naive"))
+		forOneFault := oneOf(r, true, false)
+		tight := drawDuration(r, 100*time.Millisecond, 10*time.Second)
+		loose := drawDuration(r, tight+time.Second/2, 2*tight+2*time.Second)
+
+		run := func(limit time.Duration) *harness.Result {
+			candidate.Within = harness.Limits{Any: limit}
+			if forOneFault {
+				candidate.Within = harness.Limits{Of: map[string]time.Duration{c.fault: limit}}
+			}
+
+			result := executeBriefly(t, seed, scenario, candidate)
+			t.Logf("within %v, recovery %v: %s", candidate.Within, result.Recovery, result)
+			assert.False(t, result.Usage)
+			if result.Bound > 0 {
+				assert.Equal(t, limit, result.Bound)
+			}
+			if result.Outcome == record.Passed {
+				assert.GreaterOrEqual(t, result.Recovery, time.Duration(0))
+				assert.LessOrEqual(t, result.Recovery, limit)
+			}
+			return result
+		}
+
+		// Go's scheduler can give one seed different elections, so a counterexample has to repeat.
+		for range 3 {
+			if run(tight).Outcome != record.Passed || run(loose).Outcome == record.Passed {
+				return
+			}
+		}
+		t.Errorf("the client passes within %v, but not within %v", tight, loose)
+	})
+}
+
+// limitCases are short scenarios, each with the fault whose recovery it measures.
+var limitCases = []struct{ scenario, fault string }{
+	{"hung-leader-disk", "HangDisk"},
+	{"leader-killed", "Kill"},
+	{"leader-isolated", "Isolate"},
+	{"member-frozen", "Freeze"},
+	{"client-blackholed", "Blackhole"},
+}
+
 // timedFailover is a fault on the watched member that the client does not notice, so that the test decides when it recovers.
 type timedFailover struct {
 	client  *timedClient
@@ -118,14 +165,14 @@ func (f timedFailover) scenario(share float64) harness.Scenario {
 	return harness.Scenario{Name: "failover", Clusters: []harness.Spec{{Name: "alpha", Members: 3}}, Body: body}
 }
 
-// moveTime returns when a share of the limit is over. It starts with the fault, and again when an election has kept all reads waiting.
+// moveTime returns when a share of the limit is over. It starts with the fault. T starts again after a long election.
 func (f timedFailover) moveTime(w *harness.World, start time.Duration, share float64) time.Duration {
-	for _, outage := range w.Snapshot().Trouble("alpha").Unreadable {
-		start = max(start, outage.To)
-	}
 	limit := f.promise
 	if limit == 0 {
 		limit = w.Bounds().Regain(1)
+		for _, outage := range w.Snapshot().Trouble("alpha").Unreadable {
+			start = max(start, outage.To)
+		}
 	}
 	return start + time.Duration(share*float64(limit))
 }

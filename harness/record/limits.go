@@ -100,18 +100,7 @@ func (r *Record) Deadline(cluster string, at time.Duration) time.Duration {
 
 // CalmAt is how stale a cluster's view may be at an instant once it has recovered.
 func (r *Record) CalmAt(cluster string, at time.Duration) time.Duration {
-	return r.calmLimit(r.Trouble(cluster), at)
-}
-
-// calmLimit is CalmAt for a cluster whose trouble is known.
-func (r *Record) calmLimit(times trouble.Times, at time.Duration) time.Duration {
-	var delay time.Duration
-	for _, l := range times.Late {
-		if l.From <= at && at <= l.To {
-			delay = max(delay, l.Delay)
-		}
-	}
-	return r.Bounds().Usual() + delay
+	return r.Trouble(cluster).Calm(at)
 }
 
 // startupSpan returns the period at the start of a tenure in which any staleness is allowed. It ends when the view shows an update that

@@ -39,7 +39,7 @@ func (r *Record) recovery(times trouble.Times, since time.Duration, points []Poi
 	took = -1
 	for _, p := range points {
 		switch {
-		case p.Staleness > r.calmLimit(times, p.At):
+		case p.Staleness > times.Calm(p.At):
 			took = -1
 		case took < 0 && p.Newest > since:
 			took = p.At - since

@@ -87,6 +87,32 @@ type Late struct {
 func (t Times) Recovering() Spans { return Union(t.Changed, t.Unreadable, t.Recovery, t.NoLease) }
 func (t Times) Wrong() Spans      { return Union(t.Faults, t.Recovering()) }
 
+// Calm returns how stale a view may be at an instant once it has recovered.
+func (t Times) Calm(at time.Duration) time.Duration {
+	var delay time.Duration
+	for _, l := range t.Late {
+		if l.From <= at && at <= l.To {
+			delay = max(delay, l.Delay)
+		}
+	}
+	return t.observed.Usual() + delay
+}
+
+// Delivered returns when the control client first got the update that was committed at an instant, or a later one. If it got none, it was
+// not watching, and the result is the instant itself.
+func (t Times) Delivered(committed time.Duration) time.Duration {
+	var arrivals []time.Duration
+	for _, u := range t.observed.Updates {
+		if u.Sent >= committed-t.observed.Timing.Observe { // a watch may be a little quicker than the response to the writer
+			arrivals = append(arrivals, u.Answered)
+		}
+	}
+	if len(arrivals) == 0 {
+		return committed
+	}
+	return max(committed, slices.Min(arrivals))
+}
+
 // OneMemberLeft returns when at most one of several members answered without delay.
 func (t Times) OneMemberLeft() (alone []Span) {
 	whole, answering := Span{To: t.observed.End}, map[string][]Span{}
