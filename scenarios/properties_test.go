@@ -120,6 +120,10 @@ var limitCases = []struct{ scenario, fault string }{
 	{"hung-leader-disk", "HangDisk"},
 	{"leader-killed", "Kill"},
 	{"leader-isolated", "Isolate"},
+	{"leader-moved", "MoveLeader"},
+	{"leader-restarted", "Restart"},
+	{"no-leader", "LoseQuorum"},
+	{"late-events", "DelayWatch"},
 	{"member-frozen", "Freeze"},
 	{"client-blackholed", "Blackhole"},
 }

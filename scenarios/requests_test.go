@@ -252,7 +252,13 @@ func TestPromiseLeavesTimeForTheNextRenewal(t *testing.T) {
 	sound.Within.Any = 5 * time.Second
 	r := runTrial(t, "trial running; EndWatch(alpha, 1, Watch)", sound)
 	require.Equal(t, record.Passed, r.Outcome, r)
-	require.Greater(t, r.Recovery, sound.Within.Any)
+	require.Positive(t, r.Record.Trial.Grace)
+	require.Equal(t, sound.Within.Any, r.Bound)
+	require.LessOrEqual(t, r.Recovery, r.Bound)
+
+	sound.Within.Any = 100 * time.Millisecond
+	r = runTrial(t, "trial running; EndWatch(alpha, 1, Watch)", sound)
+	require.Equal(t, record.NotJudged, r.Outcome, r)
 }
 
 // A client that has the fix, and fails for another reason, must not be told to apply it.

@@ -32,15 +32,19 @@ func (o Recovery) verdict(m *manager) record.Verdict {
 	if t == nil {
 		return skipped(o, "the run is no trial")
 	}
-	at, recovered := t.Recovery(end, nil)
+	_, recovered := t.Recovery(end, nil)
 	gaps := t.LastGaps()
 	switch {
 	case t.Harm != "":
 		return failed(o, rule.LateWrite, "", t.From, "after %s, that write %s", t.Event, t.Harm)
 	case t.Untested != "":
 		return skipped(o, t.Untested)
+	case recovered && t.Grace > 0 && t.Took(end) > t.Bound():
+		text := fmt.Sprintf("the limit of %s is too short to judge: after %s, it took %s to prove a recovery",
+			brief(t.Bound()), t.Event, brief(t.Took(end)))
+		return record.Verdict{Oracle: o.Name(), Outcome: record.NotJudged, Evidence: text}
 	case recovered:
-		return passed(o, "%s", formatUsage(at-t.From, t.Limit))
+		return passed(o, "%s", formatUsage(t.Took(end), t.Bound()))
 	case t.From == 0 || end < t.From+t.Limit || len(gaps) == 0:
 		return skipped(o, "the trial ended early")
 	}

@@ -78,13 +78,17 @@ func (v view) recoveries() []Recovery {
 		r.Took = v.took(p)
 		r.Control = v.controlRecovery(p) - p.From
 
-		if r.Took >= 0 {
-			r.Control = min(r.Control, r.Took) // the control client misses updates while it reconnects
-			due = 0
-		} else if r.Waited <= max(r.Limit, r.Control+r.Lag) || !v.isBehind(p.To) {
+		if r.IsLate() && r.Waited <= max(r.Limit, r.Control+r.Lag) {
+			continue
+		}
+		if r.Took < 0 && !v.isBehind(p.To) {
 			continue
 		}
 
+		if r.Took >= 0 {
+			r.Control = min(r.Control, r.Took) // the control client misses updates while it reconnects
+			due = 0
+		}
 		if p.allowance.Name == record.Promised {
 			all = append(all, r)
 		}

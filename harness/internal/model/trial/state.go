@@ -91,6 +91,9 @@ func (b Baseline) Without(drop func(Item) bool) Baseline {
 // IsExcess reports whether the client has too many.
 func (g Gap) IsExcess() bool { return g.Has > g.Limit }
 
+// IsPeriodic reports whether the gap may last until the client's next heartbeat, or the end of an abandoned lease.
+func (g Gap) IsPeriodic() bool { return g.IsSlow() || g.Fact == RenewedLeases }
+
 var nouns = [...]string{
 	Leaders: "leader", Watches: "watch of %s", Change: "delivery of the change", Updates: "new update of %s",
 	Keys: "key %s under a lease", LiveKeys: "new or renewed lease for %s", RenewedKeys: "renewal of the lease of %s",
