@@ -90,7 +90,7 @@ func (w *World) Begin(f Fault) (*Injection, error) {
 	if err != nil {
 		return nil, err
 	}
-	plan.Allowance = w.allowance(f.Name(), plan)
+	plan.Allowance = w.allowance(f, plan)
 	for _, s := range plan.Switches {
 		if !cluster.Servers(s.Member.Cluster()).Supports(s.Point) {
 			e := &UnsupportedError{Point: s.Point, On: s.Member, engine: w.run.Engine}

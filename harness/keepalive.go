@@ -19,7 +19,12 @@ const (
 
 // allowance returns how stale a view may be because of a fault. The client's promise comes first. Without one, a client that has only its
 // keepalive to detect a dead connection gets the time that this takes.
-func (w *World) allowance(fault string, plan Plan) record.Allowance {
+func (w *World) allowance(f Fault, plan Plan) record.Allowance {
+	fault := f.Name()
+	if step, ok := f.(interface{ StepOf() string }); ok && w.candidate.Within.Of[step.StepOf()] > 0 {
+		fault = step.StepOf()
+	}
+
 	if within, promised := w.candidate.Within.forFault(fault); promised {
 		return record.Allowance{Name: record.Promised, Recovery: within, Lasting: plan.Allowance.Lasting}
 	}

@@ -123,6 +123,8 @@ var limitCases = []struct{ scenario, fault string }{
 	{"leader-moved", "MoveLeader"},
 	{"leader-restarted", "Restart"},
 	{"no-leader", "LoseQuorum"},
+	{"written-again-while-away", "Reset"},
+	{"revision-goes-back", "Restore"},
 	{"late-events", "DelayWatch"},
 	{"member-frozen", "Freeze"},
 	{"client-blackholed", "Blackhole"},

@@ -249,7 +249,7 @@ func TestPromiseLeavesTimeForTheNextRenewal(t *testing.T) {
 		return
 	}
 	sound := managerByName(t, "sound") // it renews its lease every 30 s
-	sound.Within.Any = 5 * time.Second
+	sound.Within.Any = 15 * time.Second
 	r := runTrial(t, "trial running; EndWatch(alpha, 1, Watch)", sound)
 	require.Equal(t, record.Passed, r.Outcome, r)
 	require.Positive(t, r.Record.Trial.Grace)

@@ -21,7 +21,7 @@ var loseQuorum = define("LoseQuorum", "members are killed, followers first, unti
 					return errors.Join(errs...)
 				}
 				for _, m := range quorumVictims(on.cluster) {
-					kill, err := w.Begin(Kill(m))
+					kill, err := w.Begin(step{Kill(m), "LoseQuorum"})
 					if err != nil {
 						return restart, err
 					}

@@ -24,7 +24,7 @@ var misadvertiseMember = define("MisadvertiseMember",
 				}
 				return nil // takes effect at its next start
 			}
-			_, err := w.Begin(Restart(on.member))
+			_, err := w.Begin(step{Restart(on.member), "MisadvertiseMember"})
 			return err
 		}
 		return harness.Plan{

@@ -12,11 +12,11 @@ import (
 var restore = define("Restore",
 	"all members are killed and restarted from the last Backup, so the revision goes backwards; ends when they are serving",
 	func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
-		return restorePlan(w, on.cluster, on.cluster.Restore), on.cluster.Restorable()
+		return restorePlan(w, "Restore", on.cluster, on.cluster.Restore), on.cluster.Restorable()
 	})
 
 // restorePlan returns the plan that kills all members of a cluster, and calls load to restart them from the backup.
-func restorePlan(w *harness.World, c *harness.Cluster, load func(context.Context) error) harness.Plan {
+func restorePlan(w *harness.World, name string, c *harness.Cluster, load func(context.Context) error) harness.Plan {
 	return harness.Plan{
 		Scope: record.Scope{Revokes: true}, // a lease that the backup does not have is gone
 		Do: func(ctx context.Context) (func(context.Context) error, error) {
@@ -32,7 +32,7 @@ func restorePlan(w *harness.World, c *harness.Cluster, load func(context.Context
 				if !m.Status().Up {
 					continue
 				}
-				kill, err := w.Begin(Kill(m))
+				kill, err := w.Begin(step{Kill(m), name})
 				if err != nil {
 					return endKills, err
 				}

@@ -10,11 +10,11 @@ import (
 var rollingRestart = define("RollingRestart",
 	"the members restart one by one, each once the previous one is serving; ends when the last is serving",
 	func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
-		return rollingRestartPlan(w, on.cluster, func(context.Context) error { return nil })
+		return rollingRestartPlan(w, "RollingRestart", on.cluster, func(context.Context) error { return nil })
 	})
 
 // rollingRestartPlan returns the plan that calls prepare and then restarts the members of a cluster one after another.
-func rollingRestartPlan(w *harness.World, c *harness.Cluster, prepare func(context.Context) error) (harness.Plan, error) {
+func rollingRestartPlan(w *harness.World, name string, c *harness.Cluster, prepare func(context.Context) error) (harness.Plan, error) {
 	return harness.Plan{
 		Do: func(ctx context.Context) (func(context.Context) error, error) {
 			if err := prepare(ctx); err != nil {
@@ -22,7 +22,7 @@ func rollingRestartPlan(w *harness.World, c *harness.Cluster, prepare func(conte
 			}
 			for _, m := range c.Members() {
 				// Each restart is a separate fault, so that its effects are recorded for as long as it lasts.
-				if _, err := w.Begin(Restart(m)); err != nil {
+				if _, err := w.Begin(step{Restart(m), name}); err != nil {
 					return nil, err
 				}
 				if !m.Status().Up {

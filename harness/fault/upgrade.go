@@ -8,7 +8,7 @@ import (
 
 var upgrade = define("Upgrade", "the members restart one by one with another version of etcd; needs the process engine",
 	func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
-		return rollingRestartPlan(w, on.cluster, func(ctx context.Context) error { return on.cluster.Upgrade(ctx, on.version) })
+		return rollingRestartPlan(w, "Upgrade", on.cluster, func(ctx context.Context) error { return on.cluster.Upgrade(ctx, on.version) })
 	})
 
 // Upgrade restarts all members of a cluster as [RollingRestart] does, each with another version of etcd, such as "3.6.17". The version must

@@ -33,6 +33,14 @@ func (r Recovery) IsLate() bool { return r.Took < 0 || r.Took > r.Limit }
 // IsFeasible reports whether a view could have met the limit.
 func (r Recovery) IsFeasible() bool { return r.Control+r.Lag <= r.Limit }
 
+// Excuses reports whether a view was too stale only during a recovery whose limit no client could meet.
+func (r Recovery) Excuses(stale record.Wrong) bool {
+	if r.IsFeasible() || !r.IsLate() {
+		return false
+	}
+	return stale.Cluster == r.Cluster && r.From <= stale.From && stale.To <= r.From+r.Took
+}
+
 // Applies reports whether a fault of the run has a limit.
 func Applies(r *record.Record) bool {
 	return slices.ContainsFunc(r.Faults, func(f record.Fault) bool { return f.Allowance.Name == record.Promised })
@@ -67,6 +75,8 @@ type view struct {
 type period struct {
 	trouble.Span
 	allowance record.Allowance
+	// paused means that the load is paused, so the view only has to catch up.
+	paused bool
 }
 
 func (v view) recoveries() []Recovery {
@@ -98,18 +108,23 @@ func (v view) recoveries() []Recovery {
 
 // periods returns the periods of the tenure, in order.
 func (v view) periods() []period {
-	idle := v.idleSpans()
+	absences := v.absences()
+	pauses := v.pauses()
+	idle := trouble.Union(absences, pauses)
 	until := v.record.Until(v.tenure)
 
 	var all []period
 	add := func(f record.Fault, at time.Duration, event string) {
+		p := period{Span: trouble.Span{From: at, To: until, Why: f.Text + event}, allowance: f.Allowance}
+		if pauses.Contains(at+1) && !absences.Contains(at+1) {
+			all = append(all, period{Span: p.Span, allowance: p.allowance, paused: true})
+		}
+
 		if s, ok := idle.At(at + 1); ok {
-			at = s.To
-			event += " and " + s.Why
+			p.From = s.To
+			p.Why += " and " + s.Why
 		}
-		if 0 <= at && at < until {
-			all = append(all, period{trouble.Span{From: at, To: until, Why: f.Text + event}, f.Allowance})
-		}
+		all = append(all, p)
 	}
 	for _, f := range v.record.FaultsOn(v.tenure.Cluster) {
 		if v.record.Ended(f.To) >= v.tenure.From {
@@ -117,6 +132,7 @@ func (v view) periods() []period {
 			add(f, f.To, " had ended")
 		}
 	}
+	all = slices.DeleteFunc(all, func(p period) bool { return p.From < v.tenure.From || p.From >= until })
 	slices.SortStableFunc(all, func(a, b period) int { return cmp.Compare(a.From, b.From) })
 
 	for i := range all {
@@ -133,8 +149,8 @@ func (v view) periods() []period {
 	return all
 }
 
-// idleSpans returns when no recovery can show, because the client is starting or stopped, or the load is paused. Why names the span's end.
-func (v view) idleSpans() trouble.Spans {
+// absences returns when the client was starting, or had a fault itself. Why names the end of each span.
+func (v view) absences() trouble.Spans {
 	var idle []trouble.Span
 	for _, l := range v.record.Allowed(v.tenure) {
 		if l.Start {
@@ -144,6 +160,12 @@ func (v view) idleSpans() trouble.Spans {
 	for _, s := range v.times.ClientFaults {
 		idle = append(idle, trouble.Span{From: s.From, To: s.To, Why: "the client ran again"})
 	}
+	return trouble.Union(idle)
+}
+
+// pauses returns when the load was paused. Why names the end of each span.
+func (v view) pauses() trouble.Spans {
+	var idle []trouble.Span
 	for _, rest := range v.record.Rests {
 		if rest.Cluster == v.tenure.Cluster {
 			idle = append(idle, trouble.Span{From: rest.From, To: v.record.Ended(rest.To), Why: "the load had continued"})
@@ -156,13 +178,19 @@ func (v view) idleSpans() trouble.Spans {
 func (v view) took(p period) time.Duration {
 	outages := trouble.Union(v.times.Unreadable)
 	took := time.Duration(-1)
+	if p.paused && !v.isBehind(p.From) {
+		took = 0
+	}
+
 	for _, point := range v.points[v.pointIndex(p.From):v.pointIndex(p.To+1)] {
 		switch {
 		case took >= 0 && outages.Contains(point.At):
 			return took
 		case point.Staleness > v.times.Calm(point.At):
 			took = -1
-		case took < 0 && point.Newest > p.From:
+		case p.paused && point.Staleness > v.lag(point.At):
+			took = -1
+		case took < 0 && (p.paused || point.Newest > p.From):
 			took = point.At - p.From
 		}
 	}
@@ -190,7 +218,10 @@ func (v view) controlRecovery(p period) time.Duration {
 		}
 	}
 
-	at := v.times.Delivered(committed)
+	at := v.times.Readable(p.From)
+	if !p.paused {
+		at = max(at, v.times.Delivered(committed))
+	}
 	for _, outage := range trouble.Union(v.times.Unreadable) {
 		if outage.From <= at {
 			at = max(at, outage.To)

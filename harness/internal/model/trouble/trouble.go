@@ -98,19 +98,38 @@ func (t Times) Calm(at time.Duration) time.Duration {
 	return t.observed.Usual() + delay
 }
 
-// Delivered returns when the control client first got the update that was committed at an instant, or a later one. If it got none, it was
-// not watching, and the result is the instant itself.
+// Delivered returns when a client could have had the update that was committed at an instant. The control client misses updates while it
+// reconnects, so the delay is that of the first one that it got from then on.
 func (t Times) Delivered(committed time.Duration) time.Duration {
-	var arrivals []time.Duration
-	for _, u := range t.observed.Updates {
-		if u.Sent >= committed-t.observed.Timing.Observe { // a watch may be a little quicker than the response to the writer
-			arrivals = append(arrivals, u.Answered)
-		}
-	}
-	if len(arrivals) == 0 {
+	first, ok := firstAnswer(t.observed.Updates, committed-t.observed.Timing.Observe) // a watch may outrun the response to the writer
+	if !ok {
 		return committed
 	}
-	return max(committed, slices.Min(arrivals))
+	return committed + first.Answered - first.Sent
+}
+
+// Readable returns when a client could first read, from an instant on.
+func (t Times) Readable(since time.Duration) time.Duration {
+	reads := t.observed.Reads
+	i := slices.IndexFunc(reads, func(a Answer) bool { return a.Sent >= since })
+	if first, ok := firstAnswer(reads, since); ok && first.Answered-reads[i].Sent > t.observed.Timing.Heartbeat {
+		return first.Answered
+	}
+	return since
+}
+
+// firstAnswer returns the earliest answer to anything that was sent from an instant on.
+func firstAnswer(answers []Answer, since time.Duration) (first Answer, ok bool) {
+	for _, a := range answers {
+		if a.Sent < since || a.Answered < 0 {
+			continue
+		}
+		if !ok || a.Answered < first.Answered {
+			first = a
+			ok = true
+		}
+	}
+	return first, ok
 }
 
 // OneMemberLeft returns when at most one of several members answered without delay.

@@ -1,0 +1,10 @@
+package fault
+
+// step is a fault that another one injects, as LoseQuorum does with Kill. The user's limit for the whole applies to it.
+type step struct {
+	Fault
+	whole string
+}
+
+// StepOf returns the name of the fault that injects it.
+func (s step) StepOf() string { return s.whole }
