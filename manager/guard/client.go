@@ -93,10 +93,16 @@ func Open(cfg Config) (*Client, error) {
 //
 // If changed is not nil, it is called with the full snapshot after every change, except a change to Proven alone. Calls are made in order,
 // one at a time, and none is skipped. They run on the goroutines that read the watch, so changed must return quickly and must not close the
-// watch or the client.
+// watch or the client. When the watch is closed, the changes that still wait are combined into one last call.
 //
 // On a closed client, Watch returns a closed watch.
 func (c *Client) Watch(prefix string, changed func(Snapshot)) *Watch {
+	return c.WatchChanges(prefix, withValues(changed))
+}
+
+// WatchChanges is like [Client.Watch], but passes only what has changed. Use it for a large prefix: a callback that takes snapshots costs
+// a copy of the map for each write.
+func (c *Client) WatchChanges(prefix string, changed func(Change)) *Watch {
 	w := newWatch(c, prefix, changed)
 	ctx, cancel := context.WithCancel(c.ctx)
 	w.cancel = cancel

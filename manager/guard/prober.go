@@ -77,7 +77,7 @@ func (p *prober) add(w *Watch) {
 	defer p.mu.Unlock()
 	p.watches = append(p.watches, w)
 	if p.listErr != nil {
-		first := w.Snapshot()
+		first := w.Status()
 		first.Err = p.listErr
 		w.published.Store(&first)
 	}
@@ -181,7 +181,7 @@ func (w *Watch) witness(watched []*member) *member {
 			return m
 		}
 	}
-	return w.client.pool.witness(time.Since(w.Snapshot().Proven) > w.cfg.Options.maxSilence()/2, watched...)
+	return w.client.pool.witness(time.Since(w.Status().Proven) > w.cfg.Options.maxSilence()/2, watched...)
 }
 
 // read queries the witness and passes the results to the attachments.

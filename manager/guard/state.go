@@ -3,7 +3,6 @@ package guard
 import (
 	"cmp"
 	"errors"
-	"maps"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -25,6 +24,9 @@ type state struct {
 	positions []*position
 	// ahead is the position of the reader whose keys are shown.
 	ahead *position
+	// unpublished has the shown keys that changed in this update, and unequal those on which the two readers differ. With them, an update
+	// need not look at any other key.
+	unpublished, unequal keySet
 	// clusterID is etcd's cluster id; zero until a member has answered.
 	clusterID uint64
 	// newest is the latest write seen.
@@ -38,9 +40,8 @@ type state struct {
 type position struct {
 	// history is the history that the reader has read. If it is not the state's, the reader must begin with a snapshot.
 	history int
-	// values are the keys under the prefix, as of reached. If a snapshot shares the map, it is copied before the next change.
+	// values are the keys under the prefix, as of reached.
 	values map[string]Value
-	shared bool
 	// reached is the revision up to which the reader has delivered everything. Only snapshots, events and probes raise
 	// it, never a progress response: a member that withholds events may still answer progress requests, with a revision
 	// past those events.
@@ -111,14 +112,12 @@ func (s *state) apply(p *position, events []*mvccpb.Event) error {
 		if s.differs(p, event.Kv.ModRevision) {
 			return errDiffer
 		}
-		if p.shared {
-			p.values, p.shared = maps.Clone(p.values), false
-		}
 		if event.Type == clientv3.EventTypeDelete {
 			delete(p.values, string(event.Kv.Key))
 		} else {
 			s.put(p.values, event.Kv)
 		}
+		s.touch(p, string(event.Kv.Key))
 		p.reached = event.Kv.ModRevision
 	}
 	if s.differs(p, p.reached+1) {
@@ -131,15 +130,17 @@ func (s *state) apply(p *position, events []*mvccpb.Event) error {
 // reader's if that reader is between p.reached and that revision.
 func (s *state) differs(p *position, before int64) bool {
 	o := s.other(p)
-	return o != nil && s.current(o) && p.reached <= o.reached && o.reached < before && !maps.Equal(p.values, o.values)
+	return o != nil && s.current(o) && p.reached <= o.reached && o.reached < before && len(s.unequal) > 0
 }
 
 // replace replaces a reader's keys with a snapshot. begun is when the read began.
 func (s *state) replace(p *position, resp *pb.RangeResponse, begun time.Time) {
-	p.values, p.shared = make(map[string]Value, len(resp.Kvs)), false
+	before := p.values
+	p.values = make(map[string]Value, len(resp.Kvs))
 	for _, kv := range resp.Kvs {
 		s.put(p.values, kv)
 	}
+	s.touchReplaced(p, before)
 	p.history, p.reached, p.proven = s.history, resp.Header.Revision, begun
 }
 
@@ -161,7 +162,7 @@ func (s *state) other(p *position) *position {
 	return nil
 }
 
-// snapshot returns the snapshot of the state.
+// snapshot returns the snapshot of the state, without its values.
 func (s *state) snapshot() Snapshot {
 	next := Snapshot{ClusterID: s.clusterID, History: s.history}
 	for _, p := range s.positions {
@@ -169,7 +170,7 @@ func (s *state) snapshot() Snapshot {
 			continue
 		}
 		if !s.current(s.ahead) || p.reached > s.ahead.reached {
-			s.ahead = p
+			s.show(p)
 		}
 		if a := p.attached; a != nil {
 			next.Endpoint = cmp.Or(next.Endpoint, a.member.endpoint)
@@ -180,7 +181,6 @@ func (s *state) snapshot() Snapshot {
 			next.Proven = p.proven
 		}
 	}
-	next.Values, next.Revision = s.ahead.values, s.ahead.reached
-	s.ahead.shared = true
+	next.Revision = s.ahead.reached
 	return next
 }

@@ -20,6 +20,8 @@ import (
 type script struct {
 	*testing.T
 	*Watch
+	// announced is the last snapshot that the callback got.
+	announced *Snapshot
 }
 
 func newScript(t *testing.T) script {
@@ -28,7 +30,8 @@ func newScript(t *testing.T) script {
 	cfg := Config{Cluster: "alpha", Endpoints: []string{"a", "b", "c"}, Options: o, Stats: &Stats{}, Logger: zap.NewNop()}
 	c := &Client{cfg: cfg, log: zap.NewNop(), pool: newPool(cfg), ctx: t.Context()}
 	c.prober = &prober{client: c}
-	return script{t, newWatch(c, "/k/", nil)}
+	announced := &Snapshot{}
+	return script{t, newWatch(c, "/k/", withValues(func(s Snapshot) { *announced = s })), announced}
 }
 
 // deliver makes a reader deliver that a key was put at a revision, or deleted if the value is negative.
@@ -60,6 +63,7 @@ func (s script) expect(revision int64, want map[string]string) {
 		got[strings.TrimPrefix(key, "/k/")] = value.Value
 	}
 	require.Equal(s, want, got)
+	require.Equal(s, s.Snapshot().Values, s.announced.Values)
 	require.Equal(s, revision, s.Snapshot().Revision)
 }
 

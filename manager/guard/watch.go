@@ -3,6 +3,7 @@ package guard
 import (
 	"context"
 	"errors"
+	"maps"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -13,8 +14,7 @@ import (
 
 // Snapshot is the state of a watch at one instant. Its map is shared between all callers, which must not change it.
 type Snapshot struct {
-	// Values are the current values under the prefix, by key. Never nil. Each change copies the map, which is cheap for thousands of keys
-	// but not for hundreds of thousands.
+	// Values are the current values under the prefix, by key. Never nil, except in a status; see [Watch.Status].
 	Values map[string]Value
 	// Revision is the revision of the cluster up to which Values is known to be complete. It never decreases within a history. Zero until
 	// the cluster has answered.
@@ -47,7 +47,7 @@ type Watch struct {
 	cfg      Config
 	log      *zap.Logger
 	prefix   string
-	onChange func(Snapshot)
+	onChange func(Change)
 	readers  []*reader
 
 	cancel context.CancelFunc
@@ -59,13 +59,15 @@ type Watch struct {
 	// mu guards the fields below. It is never held while waiting.
 	mu    sync.Mutex
 	state state
-	votes restoreVotes
+	// values is the copy of the keys that snapshots share; nil if nobody has asked since they changed.
+	values map[string]Value
+	votes  restoreVotes
 	// probedAt is when the last probe for this watch began. probing is true while a probe is in flight.
 	probedAt time.Time
 	probing  bool
 }
 
-func newWatch(c *Client, prefix string, changed func(Snapshot)) *Watch {
+func newWatch(c *Client, prefix string, changed func(Change)) *Watch {
 	w := &Watch{
 		client: c, cfg: c.cfg, log: c.log, prefix: prefix, onChange: changed, ended: make(chan struct{}), votes: make(restoreVotes),
 	}
@@ -94,8 +96,22 @@ func keysUnder(prefix string) (key, end []byte) {
 // Prefix returns the watched prefix.
 func (w *Watch) Prefix() string { return w.prefix }
 
-// Snapshot returns the watch's current state. It does not block, and is cheap enough to be polled.
-func (w *Watch) Snapshot() Snapshot { return *w.published.Load() }
+// Snapshot returns the watch's current state. It never waits for the cluster or a callback. The first call after a key has changed copies
+// the map, and later ones are free.
+func (w *Watch) Snapshot() Snapshot {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.values == nil {
+		w.values = maps.Clone(w.state.ahead.values)
+	}
+
+	s := w.Status()
+	s.Values = w.values
+	return s
+}
+
+// Status returns the current snapshot without its Values, and so copies nothing.
+func (w *Watch) Status() Snapshot { return *w.published.Load() }
 
 // Close closes the watch and blocks until its goroutines have ended; no member can delay that. Snapshot still returns the last
 // snapshot.
@@ -106,12 +122,15 @@ func (w *Watch) Close() {
 
 // run follows the prefix until ctx ends, and returns when the goroutines of the watch have ended.
 func (w *Watch) run(ctx context.Context) {
+	w.callbacks.closing = ctx.Done()
+
 	var running tasks
 	for _, r := range w.readers {
 		running.Go(func() { r.run(ctx) })
 	}
 	running.Wait()
 	w.client.prober.remove(w)
+	w.callbacks.flush(w.onChange)
 }
 
 // update applies change to the state, publishes the new snapshot, and runs the callback if the snapshot changed. A non-nil err becomes the
@@ -128,14 +147,21 @@ func (w *Watch) update(err error, change func(s *state)) {
 		next.Err = nil
 	}
 	w.published.Store(&next)
-	if w.onChange != nil && (err != nil || !before.equal(next)) {
-		w.callbacks.add(next)
+
+	keys := w.state.takeChanges(next.History != before.History)
+	changed := err != nil || !before.equal(next)
+	if len(keys) > 0 {
+		w.values = nil
+		changed = true
+	}
+	if changed && w.onChange != nil {
+		w.callbacks.add(Change{Status: next, Keys: keys})
 	}
 	w.mu.Unlock()
 	w.callbacks.run(w.onChange)
 }
 
-// equal compares all fields except Proven and Values. Values changes only with Revision or History.
+// equal compares all fields except Proven and Values.
 func (s *Snapshot) equal(o Snapshot) bool {
 	return s.Revision == o.Revision && s.History == o.History && s.Healthy == o.Healthy && s.Confirmed == o.Confirmed &&
 		s.Endpoint == o.Endpoint && s.ClusterID == o.ClusterID && s.Err == o.Err
@@ -143,37 +169,4 @@ func (s *Snapshot) equal(o Snapshot) bool {
 
 func (w *Watch) where(m *member, since time.Time) Where {
 	return Where{Cluster: w.cfg.Cluster, Endpoint: m.endpoint, Key: w.prefix, Elapsed: time.Since(since)}
-}
-
-// callbackQueue passes snapshots to a callback, one at a time and in order, even when several goroutines add them.
-type callbackQueue struct {
-	// mu guards the fields below. It is not held during a call.
-	mu      sync.Mutex
-	pending []Snapshot
-	calling bool
-}
-
-// add puts a snapshot into the queue. The caller must call run afterwards.
-func (c *callbackQueue) add(s Snapshot) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.pending = append(c.pending, s)
-}
-
-// run passes the queued snapshots to call. If another goroutine is already doing so, it handles the new snapshots too.
-func (c *callbackQueue) run(call func(Snapshot)) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.calling {
-		return
-	}
-	c.calling = true
-	for len(c.pending) > 0 {
-		next := c.pending[0]
-		c.pending = c.pending[1:]
-		c.mu.Unlock()
-		call(next)
-		c.mu.Lock()
-	}
-	c.calling = false
 }

@@ -14,20 +14,20 @@ func TestCallbacksRunSeriallyInOrder(t *testing.T) {
 		var c callbackQueue
 		var got []int64
 		block := make(chan struct{})
-		call := func(s Snapshot) {
+		call := func(change Change) {
 			<-block
-			got = append(got, s.Revision)
+			got = append(got, change.Status.Revision)
 		}
 		ended := make(chan struct{})
-		c.add(Snapshot{Revision: 1})
+		c.add(Change{Status: Snapshot{Revision: 1}})
 		go func() {
 			defer close(ended)
 			c.run(call)
 		}()
 		synctest.Wait()
-		c.add(Snapshot{Revision: 2})
+		c.add(Change{Status: Snapshot{Revision: 2}})
 		c.run(call) // does not wait for the blocked call
-		c.add(Snapshot{Revision: 3})
+		c.add(Change{Status: Snapshot{Revision: 3}})
 		close(block)
 		<-ended
 		require.Equal(t, []int64{1, 2, 3}, got)

@@ -1,0 +1,183 @@
+package guard
+
+import (
+	"maps"
+	"sync"
+)
+
+// Change is the difference between two successive snapshots of a watch.
+type Change struct {
+	// Status is the snapshot after the change, without its Values.
+	Status Snapshot
+	// Keys has the new value of each key that was written, and nil for each that was deleted. It may repeat what is known already. The
+	// first change of a history has every key.
+	Keys map[string]*Value
+}
+
+// withValues turns a callback for snapshots into one for changes. It builds each snapshot just before the call, so that those that wait
+// for their turn hold no copy of the keys.
+func withValues(call func(Snapshot)) func(Change) {
+	if call == nil {
+		return nil
+	}
+
+	values := make(map[string]Value)
+	return func(c Change) {
+		if len(c.Keys) > 0 {
+			values = maps.Clone(values)
+		}
+		for key, value := range c.Keys {
+			if value == nil {
+				delete(values, key)
+			} else {
+				values[key] = *value
+			}
+		}
+
+		c.Status.Values = values
+		call(c.Status)
+	}
+}
+
+// callbackQueue passes changes to a callback, one at a time and in order, even when several goroutines add them.
+type callbackQueue struct {
+	// closing is closed when the watch must end. From then on, only flush calls back.
+	closing <-chan struct{}
+
+	// mu guards the fields below. It is not held during a call.
+	mu      sync.Mutex
+	pending []Change
+	calling bool
+}
+
+// add puts a change into the queue. The caller must call run afterwards.
+func (c *callbackQueue) add(change Change) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.pending = append(c.pending, change)
+}
+
+// run passes the queued changes to call. If another goroutine is already doing so, it handles the new changes too.
+func (c *callbackQueue) run(call func(Change)) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.calling {
+		return
+	}
+
+	c.calling = true
+	for len(c.pending) > 0 && !c.isClosing() {
+		next := c.pending[0]
+		c.pending[0] = Change{}
+		c.pending = c.pending[1:]
+		c.mu.Unlock()
+		call(next)
+		c.mu.Lock()
+	}
+	c.calling = false
+}
+
+func (c *callbackQueue) isClosing() bool {
+	select {
+	case <-c.closing:
+		return true
+	default:
+		return false
+	}
+}
+
+// flush passes all queued changes to call as a single one. The readers must have ended.
+func (c *callbackQueue) flush(call func(Change)) {
+	c.mu.Lock()
+	pending := c.pending
+	c.pending = nil
+	c.mu.Unlock()
+	if len(pending) == 0 {
+		return
+	}
+
+	all := Change{Keys: make(map[string]*Value)}
+	for _, change := range pending {
+		all.Status = change.Status
+		maps.Copy(all.Keys, change.Keys)
+	}
+	call(all)
+}
+
+// keySet is a set of keys. The zero value is empty.
+type keySet map[string]struct{}
+
+func (s *keySet) add(key string) {
+	if *s == nil {
+		*s = make(keySet)
+	}
+	(*s)[key] = struct{}{}
+}
+
+func (s *keySet) remove(key string) {
+	delete(*s, key)
+	if len(*s) == 0 {
+		*s = nil // a map never shrinks, and a loop over it takes as long as when it was full
+	}
+}
+
+// touch records that a reader's value of a key has changed.
+func (s *state) touch(p *position, key string) {
+	if p == s.ahead {
+		s.unpublished.add(key)
+	}
+
+	other := s.other(p)
+	if other == nil {
+		return
+	}
+	if p.values[key] == other.values[key] {
+		s.unequal.remove(key)
+	} else {
+		s.unequal.add(key)
+	}
+}
+
+// touchReplaced records that a reader's keys, which were before, have been replaced.
+func (s *state) touchReplaced(p *position, before map[string]Value) {
+	for key, value := range p.values {
+		if before[key] != value {
+			s.touch(p, key)
+		}
+	}
+	for key := range before {
+		if _, kept := p.values[key]; !kept {
+			s.touch(p, key)
+		}
+	}
+}
+
+// show makes the watch show a reader's keys.
+func (s *state) show(p *position) {
+	s.ahead = p
+	for key := range s.unequal {
+		s.unpublished.add(key)
+	}
+}
+
+// takeChanges returns what has changed in the shown keys since the last call, as in [Change.Keys].
+func (s *state) takeChanges(newHistory bool) map[string]*Value {
+	if newHistory {
+		for key := range s.ahead.values {
+			s.unpublished.add(key)
+		}
+	}
+	if len(s.unpublished) == 0 {
+		return nil
+	}
+
+	keys := make(map[string]*Value, len(s.unpublished))
+	for key := range s.unpublished {
+		keys[key] = nil
+		if value, ok := s.ahead.values[key]; ok {
+			keys[key] = &value
+		}
+	}
+	s.unpublished = nil
+	return keys
+}
