@@ -50,7 +50,7 @@ func TestMakeBenchIncludesTheFailoverBenchmark(t *testing.T) {
 func TestUpgradeGuidesListInternalDependencies(t *testing.T) {
 	guides := captures(t, `(?s)## Moving to the next etcd(.*)## Changing`, readRepoFile(t, "CONTRIBUTING.md"))[0]
 	names := captures(t, `(?m)^//go:linkname \w+ \S+\.(\w+)$`, goSource(t))
-	names = append(names, captures(t, `(?m)^\t\tfile: +"(\S+)",$`, readRepoFile(t, "harness/replay/overlay.go"))...)
+	names = append(names, captures(t, `(?m)^\t\tfile: +"(\S+)",$`, readRepoFile(t, "internal/gobuild/edits.go"))...)
 	for _, path := range captures(t, `Field\[.*\]\("[a-z ]+", [\w*.]+, (".*")\)`, nonTestSource(t, "virtual", "embedded", "inprocess")) {
 		names = append(names, strings.NewReplacer(`", "`, ".", `"`, "").Replace(path))
 	}

@@ -243,13 +243,14 @@ func (s *shell) runOther(t *testing.T, environment []string, line string) (code 
 	return code
 }
 
-// parse validates a Stormwatch command without running it. If it needs a lab or a file of an earlier command, only its flags are checked.
+// parse validates a Stormwatch command without running it. If it needs a lab, an installed Go or a file of an earlier command, only its
+// flags are checked.
 func (s *shell) parse(t *testing.T, program string, list []string) {
 	t.Helper()
 	if program == "" {
 		return
 	}
-	needs := slices.Contains([]string{"lab", "fault", "heal", "attend"}, list[0])
+	needs := slices.Contains([]string{"lab", "fault", "heal", "attend", "overlay"}, list[0])
 	for i, word := range list[1:] {
 		top, _, _ := strings.Cut(word, "/")
 		needs = needs || slices.Contains(s.written, top) || list[i] == "--keys"

@@ -59,7 +59,7 @@ func TestReplayBuildClearsEnvOnlyInVirtualTime(t *testing.T) {
 // fakeGo is a Go command whose build makes a temporary directory as the real one does, and then never ends.
 const fakeGo = `#!/bin/sh
 [ "$1" = list ] && echo main && exit
-[ "$1" = env ] && PATH=${PATH#*:} exec go "$@"
+[ "$1" = env ] && PATH=${PATH#*:} go env GOROOT GOVERSION && echo /no/module/cache && exit
 mkdir "${GOTMPDIR:-$TMPDIR}/go-build1"
 echo > "$BEGUN"
 exec sleep 600
