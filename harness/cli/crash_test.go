@@ -16,6 +16,8 @@ import (
 // A manager that ends the process of its run has failed, and the evidence says how.
 func TestManagerCrashFailsRun(t *testing.T) {
 	testutil.SkipIfShort(t)
+	t.Setenv("GOTRACEBACK", "none") // the user's settings must not hide the cause
+	t.Setenv("GODEBUG", "tracebacklabels=0")
 	for how, evidence := range map[string]string{
 		"panic": `panic: strings: negative Repeat count, in strings\.Repeat \(strings\.go:\d+\) < cli\.newDying \(catalogue_test\.go:\d+\)`,
 		"timer": `panic: strings: negative Repeat count, in strings\.Repeat \(strings\.go:\d+\) < cli\.newDying\.func\d+ ` +

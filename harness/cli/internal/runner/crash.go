@@ -21,12 +21,14 @@ type crashError struct{ msg string }
 
 func (e *crashError) Error() string { return e.msg }
 
-// tracebackLabelsEnv makes the Go runtime print the labels of a goroutine that ends the process. Every goroutine that a manager starts has
-// the label "stormwatch", except for timer callbacks.
-const tracebackLabelsEnv = "GODEBUG=tracebacklabels=1,"
+// tracebackEnv returns the variables that make the Go runtime print the stack and the labels of a goroutine that ends the process. Every
+// goroutine that a manager starts has the label "stormwatch", except for timer callbacks.
+func tracebackEnv() []string {
+	return []string{"GOTRACEBACK=single", "GODEBUG=" + os.Getenv("GODEBUG") + ",tracebacklabels=1"}
+}
 
 var (
-	crashPattern = regexp.MustCompile(`(?m)^(panic|fatal error): .*`)
+	crashPattern = regexp.MustCompile(`(panic|fatal error): .*`)
 	// runtimeFunc matches a Go runtime function.
 	runtimeFunc = regexp.MustCompile(`^(panic|runtime|internal)\b`)
 	// delegateFunc matches a function that panics on behalf of its caller.
@@ -52,7 +54,7 @@ func parseCrash(process *os.ProcessState, output string) error {
 			format.Error(output[strings.LastIndex(output, "\n")+1:]))}
 	}
 
-	message := crashPattern.FindStringIndex(output)
+	message := findCrashMessage(output)
 	if message == nil { // the runtime ended it, for a signal or for lack of resources
 		return nil
 	}
@@ -62,6 +64,17 @@ func parseCrash(process *os.ProcessState, output string) error {
 		return nil
 	}
 	return &crashError{fmt.Sprintf("%s, in %s", format.Value(output[message[0]:message[1]]), crashSite(all[crashed]))}
+}
+
+// findCrashMessage returns where the last message of a crash starts and ends, or nil. Earlier ones are logs of recovered panics.
+func findCrashMessage(output string) []int {
+	for _, match := range slices.Backward(crashPattern.FindAllStringIndex(output, -1)) {
+		// The virtual engine prints an endless loop as a fatal error, and then panics with the same text.
+		if !strings.HasPrefix(output[match[0]:], "panic: fatal error: endless loop") {
+			return match
+		}
+	}
+	return nil
 }
 
 // crashedInManager reports whether the goroutine is a manager's, and was not running the harness's code.

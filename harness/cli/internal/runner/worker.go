@@ -306,7 +306,8 @@ func (w Worker) command(ctx context.Context, e Engine, dir string, output *bytes
 	if e.Kind == Virtual && w.Replays() { // in real time nothing replays, and the child needs the user's variables and processors
 		cmd.Env = replay.Environment(cmd.Env)
 	}
-	cmd.Env = append(cmd.Env, childSpecEnv+"="+specFile, tracebackLabelsEnv+os.Getenv("GODEBUG"))
+	cmd.Env = append(cmd.Env, childSpecEnv+"="+specFile)
+	cmd.Env = append(cmd.Env, tracebackEnv()...)
 	// The child gets its directory as its working directory and never by name. The name differs from run to run. In the child's memory it
 	// would move other objects to other addresses, and change the order of maps whose keys are pointers: the replay would not be exact.
 	cmd.Dir = dir

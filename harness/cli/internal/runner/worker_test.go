@@ -60,7 +60,8 @@ func TestDeathOfChildAccusesOnlyItsGoCode(t *testing.T) {
 func TestCrashIsReadFromEachGo(t *testing.T) {
 	spec := Spec{Engine: Engine{Kind: Embedded}, Client: Client{Name: "shop"}}
 	crash := func(header, function string) *harness.Result {
-		script := `printf 'panic: boom\n\ngoroutine 9 ` + header + `:\n` + function + `()\n\t/src/shop.go:7 +0x1d\n'; exit 2`
+		const logged = `printf 'panic: recovered\n\ngoroutine 1 [running]:\n\nworking...'; `
+		script := logged + `printf 'panic: boom\n\ngoroutine 9 ` + header + `:\n` + function + `()\n\t/src/shop.go:7 +0x1d\n'; exit 2`
 		return scriptedWorker(t, script).Run(t.Context(), spec)
 	}
 
