@@ -5,12 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+
+	"github.com/stormwatch/stormwatch/manager/internal/feed"
 )
 
 // Apply makes targets the complete set of managed clusters. It starts managing new clusters, which need not be reachable. It closes
 // clusters that are missing from targets, and blocks until they are closed. A cluster whose target changed gets a new runtime. The old
-// runtime keeps serving, with no time limit, until the new one's probes show that it has caught up, or it finds that the cluster was
-// restored from a backup. See [Target] for what counts as a change.
+// runtime keeps serving, with no time limit, until the new one has caught up to a fixed revision, or finds another cluster or a restored
+// one. Until then, [View.Pending] is set. See [Target] for what counts as a change.
 //
 // If a target is invalid, Apply returns a [*TargetError] and changes nothing. If ctx ends, Apply returns the context's error, and closing
 // continues in the background.
@@ -88,7 +90,8 @@ func (m *Manager) remove(name string, c *clusterState) {
 	delete(m.managed, name)
 	m.retire(c.successor, nil)
 	m.retire(c.current, nil)
-	m.notifier.add(name, View{Tenure: c.tenure, Err: &ClusterGoneError{Cluster: name, Closed: m.closed}})
+	last := View{Tenure: c.tenure, Err: &ClusterGoneError{Cluster: name, Closed: m.closed}}
+	m.notifier.add(feed.Change[View]{Cluster: name, Status: last})
 }
 
 // ensureRuntime gives a cluster the runtime that its target asks for. The caller holds the lock.
@@ -106,16 +109,14 @@ func (m *Manager) ensureRuntime(target Target) error {
 		c.current = r
 		m.managed[name] = c
 	case c.current.target.same(target):
-		m.retire(c.successor, nil)
-		c.successor = nil
+		m.setSuccessor(c, nil)
 	case c.successor != nil && c.successor.target.same(target):
 	default:
 		r, err := startRuntime(m, c, target, c.current.registrar.stopped)
 		if err != nil {
 			return err
 		}
-		m.retire(c.successor, nil)
-		c.successor = r
+		m.setSuccessor(c, r)
 	}
 	return nil
 }

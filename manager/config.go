@@ -26,6 +26,8 @@ type Config struct {
 	// one at a time, and none is skipped. When a cluster is no longer managed, OnChange is called once more, with a view whose Err is a
 	// [*ClusterGoneError]. It runs on a separate goroutine, so it may block, and it may call any method of the manager except Close; Close
 	// waits until OnChange has handled the last change. OnChange is not called if only Snapshot.Proven has changed. Nil: it is not called.
+	//
+	// Views never wait for it. A change that waits for its call holds only the keys that changed; the call copies each changed map.
 	OnChange func(cluster string, v View)
 
 	// Watch configures the watches.

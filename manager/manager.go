@@ -6,15 +6,16 @@ import (
 	"sync"
 
 	"github.com/stormwatch/stormwatch/manager/guard"
+	"github.com/stormwatch/stormwatch/manager/internal/feed"
 )
 
 // Manager watches a changing set of etcd clusters. All its methods are safe for concurrent use.
 type Manager struct {
 	metrics  *metrics
-	notifier notifier
+	notifier *notifier
 	ctx      context.Context
 	cancel   context.CancelFunc
-	// tasks counts the goroutines that close runtimes; a runtime waits for its own goroutines.
+	// tasks counts the goroutines that hand over and close runtimes; a runtime waits for its own goroutines.
 	tasks sync.WaitGroup
 
 	// mu guards the fields below. It is never held while waiting.
@@ -39,13 +40,19 @@ type clusterState struct {
 }
 
 // New creates a manager without clusters. The error lists every problem with the config.
-func New(cfg Config) (*Manager, error) {
+func New(cfg Config) (*Manager, error) { return NewObserved(cfg, nil) }
+
+// NewObserved is [New] for package manager/tidb, which derives its state from each change. Other programs use Config.OnChange.
+func NewObserved(cfg Config, observe feed.Observer[View]) (*Manager, error) {
 	cfg, err := cfg.complete()
 	if err != nil {
 		return nil, fmt.Errorf("invalid config: %w", err)
 	}
 	m := &Manager{
-		cfg: cfg, notifier: notifier{call: cfg.OnChange}, managed: make(map[string]*clusterState), closing: make(map[string][]*runtime),
+		cfg:      cfg,
+		notifier: newNotifier(cfg.OnChange, observe),
+		managed:  make(map[string]*clusterState),
+		closing:  make(map[string][]*runtime),
 	}
 	m.metrics = newMetrics(m)
 	if cfg.Registerer != nil {
@@ -57,8 +64,8 @@ func New(cfg Config) (*Manager, error) {
 	return m, nil
 }
 
-// View returns the current view of a cluster, or false if the manager does not manage the cluster. It does not block, and is cheap enough
-// to be polled.
+// View returns the current view of a cluster, or false if the manager does not manage the cluster. It never waits for a cluster or for
+// Config.OnChange. The first view after a change copies each changed map once, and later ones are free.
 func (m *Manager) View(cluster string) (View, bool) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -81,29 +88,33 @@ func (m *Manager) Tenure(cluster string) (uint64, bool) {
 	return c.tenure, true
 }
 
-// publish updates a runtime's view with a snapshot of one of its watches. The watch calls it, so it must not block.
-func (m *Manager) publish(r *runtime, prefix string, s guard.Snapshot) {
+// publish updates a runtime's view with a change of one of its watches. The watch calls it, so it must not block.
+func (m *Manager) publish(r *runtime, prefix string, change guard.Change) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	view := r.update(prefix, s)
-	name := r.target.Cluster
-	c, ok := m.managed[name]
+	keys, failure := r.update(prefix, change)
+	c, ok := m.managed[r.target.Cluster]
 	if !ok {
 		return
 	}
-	if r == c.successor {
-		after, ok := r.takeOver(c.current)
-		if !ok {
-			return
+
+	switch r {
+	case c.current:
+		m.announce(r, prefixEdits{prefix: keys})
+	case c.successor:
+		m.setPendingErr(c, failure)
+	}
+	if c.successor != nil {
+		select {
+		case c.successor.wake <- struct{}{}:
+		default:
 		}
-		// The new runtime takes over under the lock, so no reader sees a mix of both.
-		old := c.current
-		c.current, c.successor, view = r, nil, after
-		m.retire(old, r)
 	}
-	if r == c.current {
-		m.notifier.add(name, view)
-	}
+}
+
+// announce passes on a change of a current runtime's view. The caller holds the lock.
+func (m *Manager) announce(r *runtime, keys prefixEdits) {
+	m.notifier.add(feed.Change[View]{Cluster: r.target.Cluster, Status: r.status(), Keys: keys, Latest: r.status})
 }
 
 // OwnKeys returns the keys that the manager registers in a cluster, and deletes when the cluster is removed: none if it has no registration

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/manager/guard"
+	"github.com/stormwatch/stormwatch/manager/internal/feed"
 )
 
 // runtime is everything the manager holds for one cluster.
@@ -23,13 +24,17 @@ type runtime struct {
 	http *sharedHTTP
 	// done is closed when the runtime has shut down completely.
 	done chan struct{}
+	// wake tells the handover to this runtime that its view or its predecessor's has changed.
+	wake chan struct{}
 
 	// mu guards the fields below.
-	mu     sync.Mutex
+	mu sync.Mutex
+	// latest is the view without its values. values has the keys that the watches have delivered.
 	latest View
-	// reachedAt is when each watch reached its revision. baseHistory is the History of the predecessor's last view, or one more if the
-	// cluster was restored since: the client counts from zero.
-	reachedAt   map[string]time.Time
+	values prefixValues
+	// inherited has the predecessor's last snapshot of each prefix whose watch has not reached it yet. The view shows its keys.
+	inherited map[string]guard.Snapshot
+	// baseHistory is added to the client's History, which counts from zero, so that the view's continues from the predecessor's.
 	baseHistory int
 }
 
@@ -64,25 +69,48 @@ func startRuntime(m *Manager, state *clusterState, target Target, predecessor <-
 		http:         newSharedHTTP(gate, network),
 		done:         make(chan struct{}),
 		latest:       newView(cfg.Prefixes, state.tenure),
-		reachedAt:    make(map[string]time.Time),
+		inherited:    make(map[string]guard.Snapshot),
+		wake:         make(chan struct{}, 1),
 	}
+	r.values = newPrefixValues(r.latest)
 	for _, prefix := range cfg.Prefixes {
-		r.watches = append(r.watches, client.Watch(prefix, func(s guard.Snapshot) { m.publish(r, prefix, s) }))
+		r.watches = append(r.watches, client.WatchChanges(prefix, func(change guard.Change) { m.publish(r, prefix, change) }))
 	}
 	go r.registrar.run(gate.ctx, predecessor) // close waits for it
 	return r, nil
 }
 
-// view returns the runtime's current view. A watch does not call back if only Proven has changed, so view reads Proven from the watches.
+// view returns the runtime's current view.
 func (r *runtime) view() View {
 	r.mu.Lock()
-	v, histories := r.latest, r.baseHistory
-	r.mu.Unlock()
+	defer r.mu.Unlock()
+	v := r.withProofs()
+	for prefix, s := range v.Prefixes {
+		if old, ok := r.inherited[prefix]; ok {
+			s.Values = old.Values
+		} else {
+			s.Values = r.values[prefix].Freeze()
+		}
+		v.Prefixes[prefix] = s
+	}
+	return v
+}
+
+// status returns the runtime's current view without its values, and so copies no keys.
+func (r *runtime) status() View {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.withProofs()
+}
+
+// withProofs returns a copy of latest with the Proven of the watches, which do not call back for that alone. The caller holds the lock.
+func (r *runtime) withProofs() View {
+	v := r.latest
 	v.Prefixes = maps.Clone(v.Prefixes)
 	for _, w := range r.watches {
-		seen, now := v.Prefixes[w.Prefix()], w.Snapshot()
+		seen, now := v.Prefixes[w.Prefix()], w.Status()
 		// A snapshot that has not reached the view yet must not contribute its proof either.
-		if seen.Revision == now.Revision && seen.History == now.History+histories {
+		if seen.Revision >= now.Revision && seen.History == now.History+r.baseHistory {
 			seen.Proven = now.Proven
 			v.Prefixes[w.Prefix()] = seen
 		}
@@ -90,41 +118,37 @@ func (r *runtime) view() View {
 	return v
 }
 
-// update updates the view with a snapshot of one watch.
-func (r *runtime) update(prefix string, s guard.Snapshot) View {
+// update applies a change of one watch. It returns the keys that changed in the view, and the watch's error if that is new.
+func (r *runtime) update(prefix string, change guard.Change) (keys feed.Edits[guard.Value], failure error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	s.History += r.baseHistory
-	if before := r.latest.Prefixes[prefix]; s.Revision != before.Revision || s.History != before.History {
-		r.reachedAt[prefix] = time.Now()
+	before := r.latest.Prefixes[prefix]
+	s := change.Status
+	s.History = max(s.History+r.baseHistory, before.History) // a watch that never had an answer still counts zero
+	if s.Err != before.Err {
+		failure = s.Err
 	}
-	r.latest = r.latest.with(prefix, s)
-	return r.latest
+
+	r.values[prefix].Apply(change.Keys)
+	return r.show(prefix, s, change.Keys), failure
 }
 
-// takeOver makes the successor's view continue from the current runtime's view. ok is false if it may not take over yet.
-func (r *runtime) takeOver(current *runtime) (v View, ok bool) {
-	old := current.view()
-	current.mu.Lock()
-	rose := maps.Clone(current.reachedAt)
-	current.mu.Unlock()
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	may, restored := r.latest.mayReplace(old, rose)
-	if !may {
-		return View{}, false
+// show puts the status of a watch, which has just delivered keys, into the view. It returns the keys that changed in the view. The caller
+// holds the lock.
+func (r *runtime) show(prefix string, s guard.Snapshot, keys feed.Edits[guard.Value]) feed.Edits[guard.Value] {
+	old, ok := r.inherited[prefix]
+	switch {
+	case !ok:
+	case s.History == old.History && s.Revision < old.Revision:
+		s.Revision = old.Revision
+		keys = nil
+	default:
+		delete(r.inherited, prefix)
+		keys = editsBetween(old.Values, r.values[prefix].Freeze(), s.History != old.History)
 	}
-	for _, s := range old.Prefixes {
-		r.baseHistory = max(r.baseHistory, s.History)
-	}
-	if restored {
-		r.baseHistory++
-	}
-	for prefix, s := range r.latest.Prefixes {
-		s.History += r.baseHistory
-		r.latest = r.latest.with(prefix, s)
-	}
-	return r.latest, true
+
+	r.latest = r.latest.with(prefix, s)
+	return keys
 }
 
 // close closes the runtime, whose gate must be shut, and blocks until it has shut down: for at most CloseTimeout to revoke the lease and

@@ -41,13 +41,12 @@ func withValues(call func(Snapshot)) func(Change) {
 
 // callbackQueue passes changes to a callback, one at a time and in order, even when several goroutines add them.
 type callbackQueue struct {
-	// closing is closed when the watch must end. From then on, only flush calls back.
-	closing <-chan struct{}
-
 	// mu guards the fields below. It is not held during a call.
 	mu      sync.Mutex
 	pending []Change
 	calling bool
+	// closing is closed when the watch must end. Calls then pause until flush.
+	closing <-chan struct{}
 }
 
 // add puts a change into the queue. The caller must call run afterwards.
@@ -89,19 +88,18 @@ func (c *callbackQueue) isClosing() bool {
 // flush passes all queued changes to call as a single one. The readers must have ended.
 func (c *callbackQueue) flush(call func(Change)) {
 	c.mu.Lock()
-	pending := c.pending
-	c.pending = nil
+	if len(c.pending) > 1 {
+		all := Change{Keys: make(map[string]*Value)}
+		for _, change := range c.pending {
+			all.Status = change.Status
+			maps.Copy(all.Keys, change.Keys)
+		}
+		c.pending = []Change{all}
+	}
+	c.closing = nil
 	c.mu.Unlock()
-	if len(pending) == 0 {
-		return
-	}
 
-	all := Change{Keys: make(map[string]*Value)}
-	for _, change := range pending {
-		all.Status = change.Status
-		maps.Copy(all.Keys, change.Keys)
-	}
-	call(all)
+	c.run(call)
 }
 
 // keySet is a set of keys. The zero value is empty.

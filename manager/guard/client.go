@@ -113,6 +113,7 @@ func (c *Client) WatchChanges(prefix string, changed func(Change)) *Watch {
 		close(w.ended)
 		return w
 	}
+	w.callbacks.closing = ctx.Done()
 	c.prober.add(w)
 	c.tasks.Go(func() {
 		defer close(w.ended)

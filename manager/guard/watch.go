@@ -122,8 +122,6 @@ func (w *Watch) Close() {
 
 // run follows the prefix until ctx ends, and returns when the goroutines of the watch have ended.
 func (w *Watch) run(ctx context.Context) {
-	w.callbacks.closing = ctx.Done()
-
 	var running tasks
 	for _, r := range w.readers {
 		running.Go(func() { r.run(ctx) })

@@ -35,7 +35,7 @@ func (m *Manager) WaitCheckpointAdvance(ctx context.Context, cluster, task strin
 
 // Checkpoints yields a task's current checkpoint and then each advance, without repeats. If several advances arrive while the loop body
 // runs, only the newest is yielded. Value may drop if the key was deleted and recreated, which changes Created, or if the cluster was
-// restored from a backup, which changes History.
+// restored from a backup or replaced, which changes History. A checkpoint that an invalid write has replaced is not yielded.
 //
 // The loop blocks between advances. For a write that is not a valid checkpoint it yields a [*MalformedError], once, and continues. After
 // any other error it ends: a [*WaitError] if ctx ended or the cluster is no longer managed, a [*manager.NoClusterError] if it was not
@@ -44,22 +44,23 @@ func (m *Manager) Checkpoints(ctx context.Context, cluster, task string) iter.Se
 	return func(yield func(Checkpoint, error) bool) {
 		f := &follower{manager: m, cluster: cluster, key: checkpointPrefix + task + checkpointSuffix, begun: time.Now()}
 		var last Checkpoint
-		var refused int64
+		var refused *MalformedError
 		for {
 			state, changed, err := f.poll(ctx)
 			if err != nil {
 				yield(Checkpoint{}, err)
 				return
 			}
-			if now := state.valid; now != nil && (now.Created != last.Created || now.History != last.History || now.Value > last.Value) {
-				last, f.current = *now, now.Value
+			if state.malformed == nil && state.valid.follows(last) {
+				last = *state.valid
+				f.current = last.Value
 				if !yield(last, nil) {
 					return
 				}
 				continue
 			}
-			if state.malformed != nil && state.malformed.Revision != refused {
-				refused = state.malformed.Revision
+			if state.malformed != nil && state.malformed != refused {
+				refused = state.malformed
 				if !yield(Checkpoint{}, state.malformed) {
 					return
 				}
@@ -73,6 +74,16 @@ func (m *Manager) Checkpoints(ctx context.Context, cluster, task string) iter.Se
 	}
 }
 
+// follows reports whether c, which may be nil, is news to a caller who has seen last.
+func (c *Checkpoint) follows(last Checkpoint) bool {
+	if c == nil {
+		return false
+	}
+
+	sameTask := c.Created == last.Created && c.History == last.History
+	return !sameTask || c.Value > last.Value
+}
+
 // follower follows a task through all views of its cluster.
 type follower struct {
 	manager      *Manager
@@ -80,19 +91,18 @@ type follower struct {
 	begun        time.Time
 	// current is the checkpoint that was yielded last.
 	current uint64
-	// found is true once the cluster was managed. last is its latest view.
-	found bool
-	last  View
+	// found is true once the cluster was managed. lastErr is the error of its latest view.
+	found   bool
+	lastErr error
 }
 
 // poll returns the task's current state, and a channel that is closed when that may have changed.
 func (f *follower) poll(ctx context.Context) (keyState[Checkpoint], <-chan struct{}, error) {
 	// Take the channel before the view, so as not to miss a change or the cluster's removal.
-	f.manager.mu.RLock()
+	f.manager.mu.Lock()
 	changed := f.manager.changed
-	f.manager.mu.RUnlock()
-	tenure, ok := f.manager.Tenure(f.cluster)
-	if !ok {
+	f.manager.mu.Unlock()
+	if _, ok := f.manager.Tenure(f.cluster); !ok {
 		_, closed := f.manager.Cluster("") // fails only if the manager is closed
 		switch {
 		case f.found:
@@ -104,11 +114,27 @@ func (f *follower) poll(ctx context.Context) (keyState[Checkpoint], <-chan struc
 		}
 	}
 	f.found = true
-	f.last, _ = f.manager.viewInTenure(f.cluster, tenure)
+	state := f.read()
 	if ctx.Err() != nil {
 		return keyState[Checkpoint]{}, nil, f.waitError(context.Cause(ctx))
 	}
-	return f.last.checkpoints[f.key], changed, nil
+	return state, changed, nil
+}
+
+// read returns the task's state, which is empty if it belongs to an earlier history, and updates lastErr.
+func (f *follower) read() keyState[Checkpoint] {
+	f.manager.mu.Lock()
+	defer f.manager.mu.Unlock()
+	c, ok := f.manager.clusters[f.cluster]
+	if !ok {
+		return keyState[Checkpoint]{}
+	}
+
+	f.lastErr = c.status.Err
+	if outdated(c.base, checkpointPrefix) {
+		return keyState[Checkpoint]{}
+	}
+	return c.checkpoints.keys[f.key]
 }
 
 // wait blocks until changed is closed, and returns an error if ctx ends first.
@@ -125,12 +151,9 @@ func (f *follower) waitError(err error) error {
 	wait := &WaitError{
 		Where: guard.Where{Cluster: f.cluster, Key: f.key, Elapsed: time.Since(f.begun)}, Current: f.current, Err: err,
 	}
-	// Take the view again, since it may have changed during the wait.
-	if now, ok := f.manager.View(f.cluster); ok {
-		f.last = now
-	}
-	if last := f.last.Err; last != nil && !errors.Is(last, manager.ErrPending) {
-		wait.Last = last
+	f.read() // there may have been an error during the wait
+	if !errors.Is(f.lastErr, manager.ErrPending) {
+		wait.Last = f.lastErr
 	}
 	return wait
 }

@@ -10,97 +10,125 @@ import (
 
 	"github.com/stormwatch/stormwatch/manager"
 	"github.com/stormwatch/stormwatch/manager/guard"
+	"github.com/stormwatch/stormwatch/manager/internal/feed"
 )
 
-// cluster interprets the views of one cluster during one tenure, one after another. Manager.mu guards it.
+// cluster interprets the changes of one cluster during one tenure, one after another. Manager.mu guards it.
 type cluster struct {
-	name      string
-	log       *zap.Logger
-	tenure    uint64
-	clusterID uint64
-	// servers holds the servers under each prefix. An info key describes a server, and a ttl key, under a lease, says that it is up.
-	servers     map[string]*values[Backend]
+	name        string
+	log         *zap.Logger
+	servers     *servers
 	checkpoints values[Checkpoint]
-	// lastErr is the error of the manager's latest view.
-	lastErr error
-	view    View
+	// base is the manager's view after the last change, without values. latest returns it with newer proofs.
+	base   manager.View
+	latest func() manager.View
+	// status is the view without its maps, which are in current.
+	status  View
+	current viewMaps
+	// announced has the maps as of the last call of Config.OnChange. Only the goroutine of that call uses it, without the lock.
+	announced *viewMaps
 }
 
-func newCluster(cfg Config, name string, v manager.View) *cluster {
-	c := &cluster{
-		name: name, log: cfg.logger().With(zap.String("cluster", name)), tenure: v.Tenure, clusterID: v.ClusterID,
-		servers: make(map[string]*values[Backend]), checkpoints: values[Checkpoint]{parse: parseCheckpoint},
-		view: View{Err: manager.ErrPending},
-	}
-	for _, prefix := range cfg.backendPrefixes() {
-		c.servers[prefix] = &values[Backend]{parse: parseBackend}
-	}
-	return c
+// viewMaps holds the maps of a View.
+type viewMaps struct {
+	backends    feed.Map[Backend]
+	checkpoints feed.Map[uint64]
 }
 
-// matches reports whether a view is from the same tenure and the same etcd cluster as the earlier views.
-func (c *cluster) matches(v manager.View) bool {
-	return c.tenure == v.Tenure && (c.clusterID == 0 || c.clusterID == v.ClusterID)
+// viewEdits is one change of the maps of a View.
+type viewEdits struct {
+	backends    feed.Edits[Backend]
+	checkpoints feed.Edits[uint64]
 }
 
-// update converts the manager's next view to a TiDB view.
-func (c *cluster) update(v manager.View) View {
-	c.clusterID = v.ClusterID
-	next := View{
-		Revision: v.Revision, Healthy: v.Healthy, Endpoint: v.Prefixes[topologyPrefix].Endpoint, Err: c.view.Err,
-		Checkpoints: make(map[string]uint64),
-	}
-	switch {
-	case v.Err != c.lastErr && v.Err != nil:
-		next.Err = v.Err
-	case v.Revision > 0 && errors.Is(next.Err, manager.ErrPending):
-		next.Err = nil
-	}
-	c.lastErr = v.Err
+func (m *viewMaps) apply(edits viewEdits) {
+	m.backends.Apply(edits.backends)
+	m.checkpoints.Apply(edits.checkpoints)
+}
 
-	refused := c.checkpoints.update(c.name, v.Prefixes[checkpointPrefix])
-	next.checkpoints = c.checkpoints.keys
-	for key, checkpoint := range next.checkpoints {
-		if checkpoint.valid != nil {
-			next.Checkpoints[strings.TrimSuffix(strings.TrimPrefix(key, checkpointPrefix), checkpointSuffix)] = checkpoint.valid.Value
-		}
+// fill returns the view that consists of a status and these maps.
+func (m *viewMaps) fill(status View) View {
+	status.Backends = m.backends.Freeze()
+	status.Checkpoints = m.checkpoints.Freeze()
+	return status
+}
+
+func newCluster(cfg Config, name string) *cluster {
+	return &cluster{
+		name:        name,
+		log:         cfg.logger().With(zap.String("cluster", name)),
+		servers:     newServers(),
+		checkpoints: newValues(parseCheckpoint),
+		status:      View{Err: manager.ErrPending},
+		announced:   &viewMaps{},
 	}
-	var live []Backend
-	for prefix, servers := range c.servers {
-		watched := v.Prefixes[prefix]
-		refused = append(refused, servers.update(c.name, watched)...)
-		live = append(live, liveBackends(servers.keys, watched)...)
+}
+
+// update applies the manager's next change, and returns what it does to the view's maps.
+func (c *cluster) update(change feed.Change[manager.View], backendPrefixes []string) viewEdits {
+	c.updateStatus(change.Status)
+	c.latest = change.Latest
+	under := func(prefix string) guard.Change {
+		return guard.Change{Status: change.Status.Prefixes[prefix], Keys: change.Keys[prefix]}
 	}
-	next.Backends = byAddress(live)
+
+	edits := viewEdits{backends: make(feed.Edits[Backend]), checkpoints: make(feed.Edits[uint64])}
+	refused := c.updateCheckpoints(under(checkpointPrefix), edits.checkpoints)
+	for _, prefix := range backendPrefixes {
+		refused = append(refused, c.servers.update(c.name, under(prefix), edits.backends)...)
+	}
+	c.current.apply(edits)
 
 	slices.SortFunc(refused, func(a, b *MalformedError) int { return cmp.Compare(a.Revision, b.Revision) })
 	for _, err := range refused {
 		c.log.Warn("value ignored", err.Fields(zap.Error(err))...)
-		next.Err = err
+		c.status.Err = err
 	}
-	c.view = next
-	return next
+	return edits
 }
 
-// liveBackends returns the servers that have both keys.
-func liveBackends(infos map[string]keyState[Backend], watched guard.Snapshot) (live []Backend) {
-	for key, info := range infos {
-		if _, alive := watched.Values[strings.TrimSuffix(key, "info")+"ttl"]; alive && info.valid != nil {
-			live = append(live, *info.valid)
-		}
+func (c *cluster) updateStatus(v manager.View) {
+	next := View{
+		Revision: v.Revision,
+		Healthy:  v.Healthy,
+		Endpoint: v.Prefixes[topologyPrefix].Endpoint,
+		Err:      c.status.Err,
+		Pending:  v.Pending,
 	}
-	return live
+	switch {
+	case v.ClusterID != c.base.ClusterID, v.Err != c.base.Err && v.Err != nil:
+		next.Err = v.Err
+	case v.Revision > 0 && errors.Is(next.Err, manager.ErrPending):
+		next.Err = nil
+	}
+
+	c.base = v
+	c.status = next
 }
 
-// byAddress joins the servers of all prefixes. If several have the same address, the first one wins, in order of keyspace name; a server
-// without a keyspace comes first.
-func byAddress(live []Backend) map[string]Backend {
-	slices.SortFunc(live, func(a, b Backend) int { return cmp.Compare(a.Keyspace, b.Keyspace) })
-	joined := make(map[string]Backend, len(live))
-	for _, backend := range live {
-		if _, taken := joined[backend.Address]; !taken {
-			joined[backend.Address] = backend
+// updateCheckpoints applies a change, adds the affected tasks to edits, and returns an error for each invalid value.
+func (c *cluster) updateCheckpoints(change guard.Change, edits feed.Edits[uint64]) []*MalformedError {
+	refused := c.checkpoints.update(c.name, change)
+	for key := range change.Keys {
+		if !checkpointKey.MatchString(key) {
+			continue
+		}
+
+		task := strings.TrimSuffix(strings.TrimPrefix(key, checkpointPrefix), checkpointSuffix)
+		edits[task] = nil
+		if checkpoint := c.checkpoints.keys[key].valid; checkpoint != nil {
+			edits[task] = &checkpoint.Value
 		}
 	}
-	return joined
+	return refused
+}
+
+// outdated reports whether the keys under a prefix are from before a restore that another watch has noticed.
+func outdated(v manager.View, prefix string) bool {
+	for _, other := range v.Prefixes {
+		if other.History > v.Prefixes[prefix].History {
+			return true
+		}
+	}
+	return false
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/manager/guard"
+	"github.com/stormwatch/stormwatch/manager/internal/feed"
 )
 
 // Whatever is written under the prefix, the view shows only 8-byte checkpoints, by plain task name. They never decrease unless their key is
@@ -20,14 +21,14 @@ func FuzzCheckpoint(f *testing.F) {
 	f.Add("/tidb/br-stream/checkpoint/central_global", []byte("12345678"), []byte("12345678"))
 	f.Add("/elsewhere/backup/central_global", []byte("12345678"), []byte("12345678"))
 	f.Fuzz(func(t *testing.T, key string, first, second []byte) {
-		tasks := values[Checkpoint]{parse: parseCheckpoint}
+		tasks := newValues(parseCheckpoint)
 		task, below := strings.CutPrefix(key, checkpointPrefix)
 		task, global := strings.CutSuffix(task, checkpointSuffix)
 		ok := below && global && task != "" && !strings.Contains(task, "/")
 		var newest uint64
 		shown := false
 		for i, value := range [][]byte{first, second} {
-			refused := tasks.update("alpha", guard.Snapshot{Values: map[string]guard.Value{
+			refused := tasks.update("alpha", guard.Change{Keys: map[string]*guard.Value{
 				key: {Value: string(value), CreateRevision: 1, ModRevision: int64(i + 1)},
 			}})
 			good := ok && len(value) == 8 && binary.BigEndian.Uint64(value) >= newest
@@ -41,7 +42,7 @@ func FuzzCheckpoint(f *testing.F) {
 				require.Equal(t, !good, tasks.keys[key].malformed != nil)
 			}
 		}
-		tasks.update("alpha", guard.Snapshot{})
+		tasks.update("alpha", guard.Change{Keys: map[string]*guard.Value{key: nil}})
 		require.Empty(t, tasks.keys)
 	})
 }
@@ -55,25 +56,30 @@ func FuzzTopology(f *testing.F) {
 	f.Add(keyspacePrefix+"ks/owner", []byte(`null`))
 	f.Add(topologyPrefix+"/info", []byte(`[]`))
 	f.Fuzz(func(t *testing.T, key string, value []byte) {
-		servers := values[Backend]{parse: parseBackend}
+		servers := newServers()
 		server, isInfo := strings.CutSuffix(key, "/info")
-		watched := guard.Snapshot{Values: map[string]guard.Value{
+		watched := guard.Change{Keys: map[string]*guard.Value{
 			server + "/info": {Value: "{}", CreateRevision: 1, ModRevision: 1}, // a server needs both keys
 			server + "/ttl":  {CreateRevision: 1, ModRevision: 1},
 		}}
-		servers.update("alpha", watched)
-		before := liveBackends(servers.keys, watched)
-		watched.Values[key] = guard.Value{Value: string(value), CreateRevision: 1, ModRevision: 2}
-		refused := servers.update("alpha", watched)
+		servers.update("alpha", watched, feed.Edits[Backend]{})
+		before := liveBackends(servers)
+		watched.Keys[key] = &guard.Value{Value: string(value), CreateRevision: 1, ModRevision: 2}
+		refused := servers.update("alpha", watched, feed.Edits[Backend]{})
 		if !isInfo && len(refused) > 0 {
 			t.Fatalf("read the value of a key that is not its business: %v", refused)
 		}
-		if live := liveBackends(servers.keys, watched); len(live) != len(before) || len(live) == 1 &&
+		if live := liveBackends(servers); len(live) != len(before) || len(live) == 1 &&
 			!strings.Contains(key, live[0].Address) {
 			t.Fatalf("%q is shown as %+v, was %+v", key, live, before)
 		}
-		if servers.update("alpha", guard.Snapshot{}); len(servers.keys) > 0 {
-			t.Fatalf("what is removed is still known: %v", servers.keys)
+
+		for key := range watched.Keys {
+			watched.Keys[key] = nil
 		}
+		servers.update("alpha", watched, feed.Edits[Backend]{})
+		require.Empty(t, servers.infos.keys)
+		require.Empty(t, servers.up)
+		require.Empty(t, servers.byAddress)
 	})
 }

@@ -23,44 +23,50 @@ var (
 	checkpointKey = regexp.MustCompile(`^/tidb/br-stream/checkpoint/[^/]+/central_global$`)
 )
 
-// values holds the parsed values under one prefix.
+// values holds the parsed values of one kind of key.
 type values[T any] struct {
 	// parse returns a key's parsed value, or nil for an unrelated key. before is the previous value, nil if the key is new.
-	parse func(watched guard.Snapshot, key string, before *T) (*T, error)
+	parse func(change guard.Change, key string, before *T) (*T, error)
 	keys  map[string]keyState[T]
-	// history is the cluster history that the keys belong to.
-	history int
+}
+
+func newValues[T any](parse func(guard.Change, string, *T) (*T, error)) values[T] {
+	return values[T]{parse: parse, keys: make(map[string]keyState[T])}
 }
 
 // keyState is the state of a key: its newest valid value since it was created, and the error for a later invalid write. Either may be nil.
 type keyState[T any] struct {
 	valid     *T
 	malformed *MalformedError
-	// created and revision come from the write that was read last.
+	// created, revision and history come from the write that was read last.
 	created, revision int64
+	history           int
 }
 
-// update parses the values written since the last call, and returns an error for each invalid value.
-func (v *values[T]) update(cluster string, watched guard.Snapshot) (refused []*MalformedError) {
-	before := v.keys
-	if watched.History != v.history {
-		before, v.history = nil, watched.History // the same revisions now refer to different writes
-	}
-	v.keys = make(map[string]keyState[T])
-	for key, value := range watched.Values {
-		now := before[key]
-		if now.revision == value.ModRevision {
-			v.keys[key] = now
+// update parses the values that a change has written, and returns an error for each invalid value.
+func (v *values[T]) update(cluster string, change guard.Change) (refused []*MalformedError) {
+	for key, value := range change.Keys {
+		if value == nil {
+			delete(v.keys, key)
 			continue
 		}
+
+		now := v.keys[key]
+		if now.history != change.Status.History {
+			now = keyState[T]{history: change.Status.History} // the same revisions refer to different writes
+		}
+		if now.revision == value.ModRevision {
+			continue
+		}
+
 		if now.created != value.CreateRevision {
 			now.valid = nil
 		}
 		now.created, now.revision = value.CreateRevision, value.ModRevision
-		good, err := v.parse(watched, key, now.valid)
+		good, err := v.parse(change, key, now.valid)
 		switch {
 		case err != nil:
-			where := guard.Where{Cluster: cluster, Endpoint: watched.Endpoint, Key: key}
+			where := guard.Where{Cluster: cluster, Endpoint: change.Status.Endpoint, Key: key}
 			now.malformed = &MalformedError{Where: where, Revision: value.ModRevision, Err: err}
 			refused = append(refused, now.malformed)
 		case good == nil:
@@ -74,8 +80,8 @@ func (v *values[T]) update(cluster string, watched guard.Snapshot) (refused []*M
 }
 
 // parseBackend parses a TiDB server's info key.
-func parseBackend(watched guard.Snapshot, key string, _ *Backend) (*Backend, error) {
-	if !strings.HasSuffix(key, "/info") { // every update brings all ttl keys here, and the expression is slow
+func parseBackend(change guard.Change, key string, _ *Backend) (*Backend, error) {
+	if !strings.HasSuffix(key, "/info") { // most writes are to ttl keys, and the expression is slow
 		return nil, nil
 	}
 
@@ -84,7 +90,7 @@ func parseBackend(watched guard.Snapshot, key string, _ *Backend) (*Backend, err
 		return nil, nil
 	}
 	backend := &Backend{Keyspace: parts[1], Address: parts[2]}
-	if err := json.Unmarshal([]byte(watched.Values[key].Value), backend); err != nil {
+	if err := json.Unmarshal([]byte(change.Keys[key].Value), backend); err != nil {
 		return nil, fmt.Errorf("server info is not the expected JSON: %w", err)
 	}
 	return backend, nil
@@ -97,12 +103,12 @@ type Checkpoint struct {
 	// Revision is the revision of the write, Created the revision of the write that created the key. An advancer never lowers a checkpoint,
 	// so Value only rises as long as Created and History are the same. A key that was recreated belongs to a new task with the same name.
 	Revision, Created int64
-	// History is how often the cluster was found restored from a backup, which also brings an old checkpoint back.
+	// History is how often the cluster was found restored from a backup or replaced by another, which may bring an old checkpoint back.
 	History int
 }
 
-func parseCheckpoint(watched guard.Snapshot, key string, before *Checkpoint) (*Checkpoint, error) {
-	value := watched.Values[key]
+func parseCheckpoint(change guard.Change, key string, before *Checkpoint) (*Checkpoint, error) {
+	value := change.Keys[key]
 	switch {
 	case !checkpointKey.MatchString(key):
 		return nil, nil
@@ -111,7 +117,7 @@ func parseCheckpoint(watched guard.Snapshot, key string, before *Checkpoint) (*C
 	}
 	next := &Checkpoint{
 		Value:    binary.BigEndian.Uint64([]byte(value.Value)),
-		Revision: value.ModRevision, Created: value.CreateRevision, History: watched.History,
+		Revision: value.ModRevision, Created: value.CreateRevision, History: change.Status.History,
 	}
 	if before != nil && next.Value < before.Value {
 		return nil, fmt.Errorf("checkpoint goes back from %d to %d", before.Value, next.Value)

@@ -2,6 +2,8 @@ package tidb
 
 import (
 	"encoding/binary"
+	"maps"
+	"slices"
 	"testing"
 	"time"
 
@@ -9,23 +11,26 @@ import (
 
 	"github.com/stormwatch/stormwatch/manager"
 	"github.com/stormwatch/stormwatch/manager/guard"
+	"github.com/stormwatch/stormwatch/manager/internal/feed"
 )
 
-// topologyAt returns a snapshot of keys under the topology prefix.
-func topologyAt(history int, keys map[string]guard.Value) guard.Snapshot {
-	all := guard.Snapshot{History: history, Values: make(map[string]guard.Value)}
+// topologyAt returns a change of keys under the topology prefix.
+func topologyAt(history int, keys map[string]guard.Value) guard.Change {
+	all := guard.Change{Status: guard.Snapshot{History: history}, Keys: make(map[string]*guard.Value)}
 	for key, value := range keys {
-		all.Values[topologyPrefix+key] = value
+		all.Keys[topologyPrefix+key] = &value
 	}
 	return all
 }
 
-// checkpointAt returns a snapshot of the single task t.
-func checkpointAt(history int, value uint64, created, revision int64) guard.Snapshot {
-	return guard.Snapshot{History: history, Values: map[string]guard.Value{checkpointPrefix + "t/central_global": {
+// checkpointAt returns a change of the single task t.
+func checkpointAt(history int, value uint64, created, revision int64) guard.Change {
+	return guard.Change{Status: guard.Snapshot{History: history}, Keys: map[string]*guard.Value{checkpointPrefix + "t/central_global": {
 		Value: string(binary.BigEndian.AppendUint64(nil, value)), CreateRevision: created, ModRevision: revision,
 	}}}
 }
+
+func liveBackends(s *servers) []*Backend { return slices.Collect(maps.Values(s.live)) }
 
 func TestParseIgnoresUnrelatedKeys(t *testing.T) {
 	for key, want := range map[string]Backend{
@@ -40,7 +45,7 @@ func TestParseIgnoresUnrelatedKeys(t *testing.T) {
 		"/keyspaces/tidb//topology/tidb/10.0.0.1:4000/info":    {},
 		"/keyspaces/tidb/a/b/topology/tidb/10.0.0.1:4000/info": {},
 	} {
-		backend, err := parseBackend(guard.Snapshot{Values: map[string]guard.Value{key: {Value: "{}"}}}, key, nil)
+		backend, err := parseBackend(guard.Change{Keys: map[string]*guard.Value{key: {Value: "{}"}}}, key, nil)
 		require.NoError(t, err)
 		if want.Address == "" {
 			require.Nil(t, backend, key)
@@ -55,19 +60,19 @@ func TestParseIgnoresUnrelatedKeys(t *testing.T) {
 		"central_global":           false,
 	} {
 		key = checkpointPrefix + key
-		checkpoint, err := parseCheckpoint(guard.Snapshot{Values: map[string]guard.Value{key: {Value: "12345678"}}}, key, nil)
+		checkpoint, err := parseCheckpoint(guard.Change{Keys: map[string]*guard.Value{key: {Value: "12345678"}}}, key, nil)
 		require.NoError(t, err)
 		require.Equal(t, ours, checkpoint != nil, key)
 	}
 }
 
 func TestMalformedServerInfoKeepsPreviousValue(t *testing.T) {
-	servers := values[Backend]{parse: parseBackend}
+	servers := newServers()
 	keys := map[string]guard.Value{"a:1/ttl": {ModRevision: 1, CreateRevision: 1}}
-	take := func(info string, created, revision int64) (live []Backend, refused []*MalformedError) {
+	take := func(info string, created, revision int64) (live []*Backend, refused []*MalformedError) {
 		keys["a:1/info"] = guard.Value{Value: info, ModRevision: revision, CreateRevision: created}
-		refused = servers.update("alpha", topologyAt(0, keys))
-		return liveBackends(servers.keys, topologyAt(0, keys)), refused
+		refused = servers.update("alpha", topologyAt(0, keys), feed.Edits[Backend]{})
+		return liveBackends(servers), refused
 	}
 	live, refused := take(`{"version":"1"}`, 2, 2)
 	require.Empty(t, refused)
@@ -84,7 +89,7 @@ func TestMalformedServerInfoKeepsPreviousValue(t *testing.T) {
 }
 
 func TestCheckpointDecreasesOnlyIfRecreated(t *testing.T) {
-	tasks := values[Checkpoint]{parse: parseCheckpoint}
+	tasks := newValues(parseCheckpoint)
 	revision := int64(0)
 	put := func(value uint64, created int64) (uint64, []*MalformedError) {
 		revision++
@@ -118,16 +123,34 @@ func TestBackendAgeIgnoresCheckpointWatch(t *testing.T) {
 	require.True(t, m.backendsProven(v).IsZero(), "who is attached to no member proves nothing")
 }
 
+func TestNothingIsCurrentOnceAnotherWatchFindsRestore(t *testing.T) {
+	m := &Manager{clusters: make(map[string]*cluster)}
+	f := &follower{manager: m, cluster: "alpha", key: checkpointPrefix + "t/central_global"}
+	v := manager.View{Prefixes: map[string]guard.Snapshot{topologyPrefix: {Endpoint: "m1", Proven: time.Now()}}}
+	m.update(feed.Change[manager.View]{
+		Cluster: "alpha",
+		Status:  v,
+		Keys:    map[string]feed.Edits[guard.Value]{checkpointPrefix: checkpointAt(0, 100, 1, 1).Keys},
+		Latest:  func() manager.View { return v },
+	})
+	require.NotNil(t, f.read().valid)
+	require.NotZero(t, m.backendsProven(v))
+
+	v.Prefixes["/other/"] = guard.Snapshot{History: 1}
+	require.Nil(t, f.read().valid)
+	require.Zero(t, m.backendsProven(v))
+}
+
 // A restore keeps the keys' original revisions, and reuses later revisions for different writes.
 func TestValuesReparsedAfterRestore(t *testing.T) {
-	servers, tasks := values[Backend]{parse: parseBackend}, values[Checkpoint]{parse: parseCheckpoint}
+	servers, tasks := newServers(), newValues(parseCheckpoint)
 	read := func(history int, version string, checkpoint uint64) {
 		watched := topologyAt(history, map[string]guard.Value{
 			"a:1/ttl":  {ModRevision: 1, CreateRevision: 1},
 			"a:1/info": {Value: `{"version":"` + version + `"}`, ModRevision: 9, CreateRevision: 2},
 		})
-		require.Empty(t, servers.update("alpha", watched))
-		require.Equal(t, version, liveBackends(servers.keys, watched)[0].Version)
+		require.Empty(t, servers.update("alpha", watched, feed.Edits[Backend]{}))
+		require.Equal(t, version, liveBackends(servers)[0].Version)
 		require.Empty(t, tasks.update("alpha", checkpointAt(history, checkpoint, 1, 9)))
 		require.Equal(t, Checkpoint{Value: checkpoint, Revision: 9, Created: 1, History: history},
 			*tasks.keys[checkpointPrefix+"t/central_global"].valid)

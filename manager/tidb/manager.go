@@ -1,7 +1,6 @@
 package tidb
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/manager"
 	"github.com/stormwatch/stormwatch/manager/guard"
+	"github.com/stormwatch/stormwatch/manager/internal/feed"
 )
 
 // Config says how TiDB's keys are watched. The zero value is suitable for production.
@@ -63,8 +63,8 @@ type Manager struct {
 	*manager.Manager
 	cfg Config
 
-	// mu guards the fields below. It is never held while waiting.
-	mu       sync.RWMutex
+	// mu guards the fields below. It is never held while waiting, or during a call of the underlying manager.
+	mu       sync.Mutex
 	clusters map[string]*cluster
 	changed  chan struct{}
 }
@@ -80,61 +80,66 @@ func New(cfg Config) (*Manager, error) {
 	m := &Manager{cfg: cfg, clusters: make(map[string]*cluster), changed: make(chan struct{})}
 	base := cfg.Manager
 	base.Prefixes = slices.Concat(cfg.backendPrefixes(), []string{checkpointPrefix}, base.Prefixes)
-	base.OnChange = func(cluster string, v manager.View) {
-		m.update(cluster, v)
-		if cfg.Manager.OnChange != nil {
-			cfg.Manager.OnChange(cluster, v)
-		}
-	}
 	var err error
-	m.Manager, err = manager.New(base)
+	m.Manager, err = manager.NewObserved(base, m.observe)
 	if err != nil {
 		return nil, err
 	}
 	return m, nil
 }
 
-// update updates a cluster's state from the manager's next view.
-func (m *Manager) update(name string, v manager.View) {
+// observe updates a cluster's state with the manager's next change. It returns the call of Config.OnChange, which the manager queues.
+func (m *Manager) observe(change feed.Change[manager.View]) (announce func()) {
 	m.mu.Lock()
-	var next View
-	var gone *manager.ClusterGoneError
-	if errors.As(v.Err, &gone) {
-		delete(m.clusters, name)
-		next.Err = v.Err
-	} else {
-		c := m.clusters[name]
-		if c == nil || !c.matches(v) {
-			c = newCluster(m.cfg, name, v)
-			m.clusters[name] = c
-		}
-		next = c.update(v)
-	}
+	defer m.mu.Unlock()
 	close(m.changed)
 	m.changed = make(chan struct{})
-	m.mu.Unlock()
-	if m.cfg.OnChange != nil {
-		m.cfg.OnChange(name, next)
+
+	name := change.Cluster
+	view := m.update(change)
+	if m.cfg.OnChange == nil {
+		return nil
+	}
+	return func() { m.cfg.OnChange(name, view()) }
+}
+
+// update applies a change, and returns a function that builds the view after it. These functions must be called in order, or not at all.
+// The caller holds the lock.
+func (m *Manager) update(change feed.Change[manager.View]) func() View {
+	if change.Latest == nil {
+		delete(m.clusters, change.Cluster)
+		last := View{Err: change.Status.Err}
+		return func() View { return last }
+	}
+
+	c := m.cluster(change.Cluster)
+	m.clusters[change.Cluster] = c
+	edits := c.update(change, m.cfg.backendPrefixes())
+	status := c.status
+	announced := c.announced
+	return func() View {
+		announced.apply(edits)
+		return announced.fill(status)
 	}
 }
 
-// View returns the current view of a cluster, or false if the manager does not manage the cluster. It does not block, and is cheap enough
-// to be polled.
+// cluster returns a cluster's state, which is empty before its first change. The caller holds the lock.
+func (m *Manager) cluster(name string) *cluster {
+	if c, ok := m.clusters[name]; ok {
+		return c
+	}
+	return newCluster(m.cfg, name)
+}
+
+// View returns the current view of a cluster, or false if the manager does not manage the cluster. It never waits for a cluster or for
+// Config.OnChange. The first view after a change copies each changed map once, and later ones are free.
 func (m *Manager) View(cluster string) (View, bool) {
-	tenure, ok := m.Tenure(cluster)
-	if !ok {
+	if _, ok := m.Tenure(cluster); !ok {
 		return View{}, false
 	}
-	v, _ := m.viewInTenure(cluster, tenure)
-	return v, true
-}
 
-// viewInTenure returns the view of a cluster in a tenure, and a channel that is closed when there is a newer one.
-func (m *Manager) viewInTenure(cluster string, tenure uint64) (View, <-chan struct{}) {
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	if now, ok := m.clusters[cluster]; ok && now.tenure == tenure {
-		return now.view, m.changed
-	}
-	return View{Backends: map[string]Backend{}, Checkpoints: map[string]uint64{}, Err: manager.ErrPending}, m.changed
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	c := m.cluster(cluster)
+	return c.current.fill(c.status), true
 }

@@ -1,5 +1,7 @@
 package tidb
 
+import "github.com/stormwatch/stormwatch/manager"
+
 // View is the known state of TiDB in one cluster at one instant. Its maps are shared between callers: they never change, and callers must
 // not change them.
 type View struct {
@@ -17,9 +19,8 @@ type View struct {
 	Endpoint string
 	// Err is the most recent error. It remains set after recovery, until another error replaces it.
 	Err error
-
-	// checkpoints is indexed by key.
-	checkpoints map[string]keyState[Checkpoint]
+	// Pending is the changed target that has not taken over yet; see manager.View.
+	Pending *manager.PendingTarget
 }
 
 // Backend is a TiDB server as it announced itself.
