@@ -96,6 +96,7 @@ func TestRewritesDoNotRepairAProgram(t *testing.T) {
 			r := runRefillTrial(t, "trial running; CompactWatch(alpha, 1, Watch)", harness.Exec{}, mode)
 			require.Equal(t, want, r.Outcome, r)
 			require.NotContains(t, r.String(), "no new update", "none was written")
+			require.Equal(t, 10*time.Second, r.Bound)
 		})
 	}
 }

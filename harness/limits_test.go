@@ -11,6 +11,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/internal/counters"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/promise"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -61,16 +62,16 @@ func TestLeaseOutageKeepsViewDeadline(t *testing.T) {
 }
 
 func TestLateRecoveryReportsPromisedLimit(t *testing.T) {
-	const promise = time.Second // no update is this late, but the first one after the fault arrives later
-	r := execute(t, threeMembers, batching(0, promise), func(w *harness.World) {
+	const limit = time.Second // no update is this late, but the first one after the fault arrives later
+	r := execute(t, threeMembers, batching(0, limit), func(w *harness.World) {
 		alpha := w.Cluster("alpha")
 		w.StartManager(harness.WatchOn(alpha.Followers()[0]))
 		w.Sleep(30 * time.Second)
-		w.Inject(fault.DelayWatch(alpha.Followers()[0], promise*5/6)).RequireRecovery(alpha)
+		w.Inject(fault.DelayWatch(alpha.Followers()[0], limit*5/6)).RequireRecovery(alpha)
 	})
 	require.Equal(t, []string{"freshness"}, r.FailedOracles(), r.String())
-	require.Equal(t, promise, r.Bound)
-	require.Greater(t, r.Recovery, promise)
+	require.Equal(t, limit, r.Bound)
+	require.Greater(t, r.Recovery, limit)
 }
 
 func TestLimitShorterThanElectionIsNotJudged(t *testing.T) {
@@ -101,6 +102,53 @@ func TestLimitCountsFromEndOfOutage(t *testing.T) {
 	require.Equal(t, record.Passed, r.Outcome, r.String())
 	require.Equal(t, limit, r.Bound)
 	require.Less(t, r.Recovery, limit)
+
+	statistics := promise.Statistics(r.Record)
+	require.Len(t, statistics, 1)
+	require.True(t, statistics[0].Healed)
+	require.Equal(t, r.Recovery, statistics[0].Took)
+	require.Equal(t, limit, statistics[0].Allowed)
+}
+
+func TestOverlappingFaultKeepsBound(t *testing.T) {
+	const limit = 3 * time.Second
+	for delay, want := range map[time.Duration]record.Outcome{2 * limit: record.Passed, 10 * limit: record.Failed} {
+		c := counters.Watching()
+		c.Within.Of = map[string]time.Duration{"DelayWatch": 5 * limit, "Reset": limit}
+		c.Within.Any = time.Minute
+		r := execute(t, threeMembers, c, func(w *harness.World) {
+			alpha := w.Cluster("alpha")
+			followers := alpha.Followers()
+			w.StartManager(harness.WatchOn(followers[0]))
+			w.Sleep(limit)
+
+			w.Inject(fault.DelayWatch(followers[0], delay))
+			w.Sleep(time.Second)
+			reset := w.Inject(fault.Reset(followers[1]))
+			w.Sleep(2 * delay)
+			reset.RequireRecovery(alpha)
+		})
+		require.Equal(t, want, r.Outcome, r.String())
+		require.Equal(t, limit, r.Bound)
+		require.Equal(t, want == record.Failed, r.Recovery > limit)
+	}
+}
+
+func TestLimitBelowSamplingIntervalIsNotJudged(t *testing.T) {
+	c := batching(0, time.Millisecond)
+	pushing := c.New
+	c.New = func(s harness.Setup) (harness.Manager, error) {
+		m, err := pushing(s)
+		return struct{ harness.Manager }{m}, err // hides Push
+	}
+
+	r := execute(t, threeMembers, c, func(w *harness.World) {
+		alpha := w.Cluster("alpha")
+		w.StartManager(harness.WatchOn(alpha.Followers()[0]))
+		w.Sleep(5 * time.Second)
+		w.Inject(fault.Isolate(alpha.Leader())).RequireRecovery(alpha)
+	})
+	require.Equal(t, record.NotJudged, r.Outcome, r.String())
 }
 
 func TestLimitForUnknownFaultIsUsageError(t *testing.T) {

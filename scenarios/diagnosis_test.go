@@ -249,7 +249,7 @@ var wantDiagnoses = map[string]string{
 	"stale-watch":        "naive guarded br topology-only no-require-leader no-keepalive probe-same-member one-for-all",
 	"too-many-pings":     "pinger",
 	"watch-leak":         "forgotten-watch hoards-watches",
-	"watch-not-reopened": "quarantine-for-ever unbounded-backoff three-strikes gives-up keeps-revision",
+	"watch-not-reopened": "quarantine-for-ever unbounded-backoff three-strikes gives-up",
 }
 
 // requireDiagnosis requires that the check that catches a flawed manager names its bug, or none.

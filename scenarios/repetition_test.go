@@ -88,6 +88,11 @@ func TestBackoffIsJudgedOnlyIfDeclared(t *testing.T) {
 	require.Equal(t, record.NotAsked, r.Outcome, r.String())
 	require.Contains(t, r.Cause, "declare BackoffCap")
 
-	c.Within.Any = 5 * time.Second
-	requireCaught(t, execute(t, s, c), c)
+	const limit = 5 * time.Second
+	for _, within := range []harness.Limits{{Any: limit}, {Of: map[string]time.Duration{"Reset": limit}}} {
+		c.Within = within
+		r = execute(t, s, c)
+		requireCaught(t, r, c)
+		require.Contains(t, r.Failed()[0].Symptom, "the limit is 5 s")
+	}
 }

@@ -261,6 +261,27 @@ func TestPromiseLeavesTimeForTheNextRenewal(t *testing.T) {
 	require.Equal(t, record.NotJudged, r.Outcome, r)
 }
 
+func TestTrialBoundLeavesOutTheStart(t *testing.T) {
+	testutil.SkipIfShort(t)
+	if testutil.Delegated(t) {
+		return
+	}
+
+	startsSlowly := func(ctx context.Context, client *clientv3.Client) error {
+		time.Sleep(2 * time.Second)
+		for range client.Watch(ctx, "/shop/", clientv3.WithPrefix()) {
+		}
+		return ctx.Err()
+	}
+	c := harness.NewClient("slow", startsSlowly, harness.Keys(map[string]string{"/shop/limit": "1"}))
+	c.Within.Any = 30 * time.Second
+
+	r := runTrial(t, "trial startup; RefuseConnections(alpha, 1)", c)
+	require.Equal(t, record.Passed, r.Outcome, r)
+	require.Greater(t, r.Record.Trial.Limit, c.Within.Any)
+	require.Equal(t, c.Within.Any, r.Bound)
+}
+
 // A client that has the fix, and fails for another reason, must not be told to apply it.
 func TestTrialDiagnosesSpareTheirNeighbours(t *testing.T) {
 	testutil.SkipIfShort(t)

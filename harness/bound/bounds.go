@@ -1,7 +1,6 @@
 package bound
 
 import (
-	"cmp"
 	"time"
 )
 
@@ -112,7 +111,10 @@ func (b Bounds) Bearable() time.Duration { return 10 * b.Timing.Heartbeat }
 // Usual is how far a view may always lag behind the control client: 2 s, since a program may batch changes before it acts on them. A
 // manager that polls gets an update at its next poll, and may have to retry that poll.
 func (b Bounds) Usual() time.Duration {
-	return cmp.Or(b.Timing.Within, 2*time.Second+b.Timing.Poll*3/2)
+	if b.Timing.Within > 0 {
+		return max(b.Timing.Within, b.Timing.Observe) // even a view without any lag is seen that late
+	}
+	return 2*time.Second + b.Timing.Poll*3/2
 }
 
 // Regain is how long a view may take to be fresh again after a change; the staleness rule calls it T. It covers waiting for an update to

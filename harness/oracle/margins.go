@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/judge/promise"
 	"github.com/stormwatch/stormwatch/harness/internal/model/trouble"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -24,7 +25,7 @@ func Margins(r *record.Record) []Margin {
 	used := map[string]float64{}
 	note := func(bound string, part float64) { used[bound] = max(used[bound], part) }
 	m := newManagers(r)[0]
-	for _, one := range r.Recoveries() {
+	for _, one := range promise.Statistics(r) {
 		took := one.Took
 		if took < 0 { // it used the whole bound, and missedRecoveries notes how much more
 			took = one.Allowed

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/known"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/promise"
 	"github.com/stormwatch/stormwatch/harness/oracle"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/schedule"
@@ -42,7 +43,7 @@ type Line struct {
 	Fresh  []string `json:"fresh,omitempty"`
 	Island int      `json:"island,omitempty"`
 	Seen   []int    `json:"seen,omitempty"`
-	// Recoveries are the recoveries that could be measured, see [record.Record.Recoveries].
+	// Recoveries are the recoveries that could be measured, see [record.Record.Recoveries] and [harness.Limits].
 	Recoveries []Recovery `json:"recoveries,omitempty"`
 	// Margins say how close the run came to each bound.
 	Margins []oracle.Margin `json:"margins,omitempty"`
@@ -121,7 +122,7 @@ func lineOf(seed uint64, s schedule.Schedule, r *harness.Result) Line {
 		// a hundredth of a percent is enough
 		l.Margins = append(l.Margins, oracle.Margin{Bound: m.Bound, Used: math.Round(m.Used*1e4) / 1e4})
 	}
-	for _, one := range r.Record.Recoveries() {
+	for _, one := range promise.Statistics(r.Record) {
 		took := format.Ms(one.Took)
 		if one.Took < 0 {
 			took = -1

@@ -221,6 +221,11 @@ func watchNotReopened(f *failure) string {
 	if reopened || f.countSent(record.Watches, "", quiet, f.v.At) > 0 || f.hindered(quiet) {
 		return ""
 	}
+	// After a restore, a client that keeps reading may have the loop, and reject the older data.
+	restored := slices.ContainsFunc(f.Restores, func(r record.Restore) bool { return r.Cluster == f.v.Cluster && r.At <= f.v.At })
+	if restored && f.readAgain(quiet) {
+		return ""
+	}
 	// It may be trying to if it asks in vain, or at an address that leads nowhere.
 	answered := f.received(quiet, false) || slices.ContainsFunc(f.leases(f.Manager), func(l record.Lease) bool { return l.Renewed > quiet })
 	moved := len(f.TargetChanges) > 0 || slices.ContainsFunc(f.Faults, func(fault record.Fault) bool { return fault.Name == "LoseName" })

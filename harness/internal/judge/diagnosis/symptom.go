@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/judge/promise"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -60,6 +61,12 @@ func (f *failure) lateness() string {
 	if took >= waited {
 		took = -1
 	}
+	if r, ok := f.missedPromise(); ok {
+		since = r.From
+		limit = r.Limit
+		took = r.Took
+		waited = r.Waited
+	}
 	for _, e := range f.Checks {
 		if e.Outcome == record.Failed && e.Bound > 0 && e.Cluster == f.v.Cluster && f.Manager == 1 && f.stale() {
 			if start, ok := f.lastFaultStart(f.v.At - e.Bound); ok { // a later fault may have extended the bound
@@ -91,6 +98,21 @@ func (f *failure) lateness() string {
 		return "It did not recover within " + formatOverrun(waited, limit)
 	}
 	return "It recovered after " + formatOverrun(took, limit)
+}
+
+// missedPromise returns the recovery that had missed the user's limit when the view was too stale.
+func (f *failure) missedPromise() (promise.Recovery, bool) {
+	if !f.stale() {
+		return promise.Recovery{}, false
+	}
+
+	for _, r := range promise.Recoveries(f.Record) {
+		during := r.From <= f.v.At && f.v.At <= r.From+r.Waited
+		if r.Cluster == f.v.Cluster && during {
+			return r, r.IsLate()
+		}
+	}
+	return promise.Recovery{}, false
 }
 
 // lastFaultStart returns when a fault last began, up to an instant.

@@ -6,6 +6,7 @@ package promise
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"time"
 
@@ -16,10 +17,13 @@ import (
 // Recovery is a view's recovery from the start or the end of a fault that has a limit.
 type Recovery struct {
 	Cluster string
+	// Fault is the kind of the fault. Healed means that the recovery is from its end.
+	Fault  string
+	Healed bool
 	// Event names what the limit counts from, and From is its instant. The durations below count from there too.
 	Event string
 	From  time.Duration
-	// Limit is the user's limit. It is longer only if the view was still recovering from another fault, which allows more.
+	// Limit is the user's limit.
 	Limit time.Duration
 	// Took is how long the view took to be fresh again. It is negative if the view was not fresh after Waited.
 	Took, Waited time.Duration
@@ -33,6 +37,25 @@ func (r Recovery) IsLate() bool { return r.Took < 0 || r.Took > r.Limit }
 // IsFeasible reports whether a view could have met the limit.
 func (r Recovery) IsFeasible() bool { return r.Control+r.Lag <= r.Limit }
 
+// Under restates r, whose Limit another fault may have extended, under the user's limit. If the view needed that time, the clock starts
+// that much later, so the deadline stays the same.
+func (r Recovery) Under(limit time.Duration) Recovery {
+	extension := r.Limit - limit
+	r.Limit = limit
+	if extension <= 0 || !r.IsLate() {
+		return r
+	}
+
+	r.Event += fmt.Sprintf(" and %s more had passed for another fault", record.Stamp(extension))
+	r.From += extension
+	r.Waited = max(0, r.Waited-extension)
+	r.Control = max(0, r.Control-extension)
+	if r.Took >= 0 {
+		r.Took = max(0, r.Took-extension)
+	}
+	return r
+}
+
 // Excuses reports whether a view was too stale only during a recovery whose limit no client could meet.
 func (r Recovery) Excuses(stale record.Wrong) bool {
 	if r.IsFeasible() || !r.IsLate() {
@@ -42,9 +65,9 @@ func (r Recovery) Excuses(stale record.Wrong) bool {
 }
 
 // Applies reports whether a fault of the run has a limit.
-func Applies(r *record.Record) bool {
-	return slices.ContainsFunc(r.Faults, func(f record.Fault) bool { return f.Allowance.Name == record.Promised })
-}
+func Applies(r *record.Record) bool { return slices.ContainsFunc(r.Faults, hasLimit) }
+
+func hasLimit(f record.Fault) bool { return f.Allowance.Name == record.Promised }
 
 // Recoveries returns the recoveries of each tenure, in order. A period without a recovery is left out if it was shorter than its limit, or
 // no client could have recovered in it. The limit then counts from the next period.
@@ -63,6 +86,30 @@ func Recoveries(r *record.Record) []Recovery {
 	return all
 }
 
+// Statistics is [record.Record.Recoveries], but measures the faults that have a limit as the verdict does. It leaves out a missed limit
+// that no client could meet.
+func Statistics(r *record.Record) []record.Recovered {
+	all := slices.DeleteFunc(r.Recoveries(), func(one record.Recovered) bool {
+		return slices.ContainsFunc(r.Faults, func(f record.Fault) bool { return f.Name == one.Fault && hasLimit(f) })
+	})
+
+	for _, one := range Recoveries(r) {
+		if one.IsLate() {
+			if !one.IsFeasible() {
+				continue
+			}
+			one.Took = -1
+		}
+		all = append(all, record.Recovered{
+			Cluster: one.Cluster, Fault: one.Fault, Healed: one.Healed, Bound: record.Promised,
+			At: one.From, Took: one.Took, Allowed: one.Limit,
+		})
+	}
+
+	slices.SortStableFunc(all, func(a, b record.Recovered) int { return cmp.Compare(a.At, b.At) })
+	return all
+}
+
 // view is a manager's view of one cluster during a tenure.
 type view struct {
 	record *record.Record
@@ -74,7 +121,8 @@ type view struct {
 // period is the time from one change to the next. Why names the change.
 type period struct {
 	trouble.Span
-	allowance record.Allowance
+	fault  record.Fault
+	healed bool
 	// paused means that the load is paused, so the view only has to catch up.
 	paused bool
 }
@@ -83,8 +131,11 @@ func (v view) recoveries() []Recovery {
 	var all []Recovery
 	var due time.Duration // the latest deadline of the changes that the view has not recovered from
 	for _, p := range v.periods() {
-		due = max(due, p.From+cmp.Or(p.allowance.Recovery, v.record.Bounds().Regain(1)))
+		limit := cmp.Or(p.fault.Allowance.Recovery, v.record.Bounds().Regain(1))
+		due = max(due, p.From+limit)
 		r := Recovery{Cluster: v.tenure.Cluster, Event: p.Why, From: p.From, Limit: due - p.From, Waited: p.Length(), Lag: v.lag(due)}
+		r.Fault = p.fault.Name
+		r.Healed = p.healed
 		r.Took = v.took(p)
 		r.Control = v.controlRecovery(p) - p.From
 
@@ -99,8 +150,8 @@ func (v view) recoveries() []Recovery {
 			r.Control = min(r.Control, r.Took) // the control client misses updates while it reconnects
 			due = 0
 		}
-		if p.allowance.Name == record.Promised {
-			all = append(all, r)
+		if hasLimit(p.fault) {
+			all = append(all, r.Under(limit))
 		}
 	}
 	return all
@@ -115,9 +166,9 @@ func (v view) periods() []period {
 
 	var all []period
 	add := func(f record.Fault, at time.Duration, event string) {
-		p := period{Span: trouble.Span{From: at, To: until, Why: f.Text + event}, allowance: f.Allowance}
+		p := period{Span: trouble.Span{From: at, To: until, Why: f.Text + event}, fault: f, healed: at > f.From}
 		if pauses.Contains(at+1) && !absences.Contains(at+1) {
-			all = append(all, period{Span: p.Span, allowance: p.allowance, paused: true})
+			all = append(all, period{Span: p.Span, fault: f, healed: p.healed, paused: true})
 		}
 
 		if s, ok := idle.At(at + 1); ok {

@@ -18,6 +18,10 @@ type Record struct {
 	Limit time.Duration
 	// Grace is the part of Limit that goes beyond the user's limit, because a recovery takes time to prove.
 	Grace time.Duration
+	// Deferred is the part of Limit before the user's limit counts: the time to start, and the time without updates.
+	Deferred time.Duration
+	// CatchUp is how much of the user's limit the client used while there were no updates.
+	CatchUp time.Duration
 	// AllowsQuiet means that a failed read or a compaction stops the updates of its range. Quiet is that range, until they continue.
 	AllowsQuiet bool
 	Quiet       *delivery.Range
@@ -94,12 +98,12 @@ func (r *Record) Recovery(end time.Duration, ignore func(Gap) bool) (at time.Dur
 }
 
 // Bound returns the limit that [Record.Took] must meet.
-func (r *Record) Bound() time.Duration { return r.Limit - r.Grace }
+func (r *Record) Bound() time.Duration { return r.Limit - r.Grace - r.Deferred }
 
 // Took returns how long a client that has recovered by end needed for it. The user's limit does not cover the wait for a periodic task.
 func (r *Record) Took(end time.Duration) time.Duration {
 	at, _ := r.Recovery(end, func(g Gap) bool { return r.Grace > 0 && g.IsPeriodic() })
-	return at - r.From
+	return max(at-r.From-r.Deferred, r.CatchUp)
 }
 
 // LastGaps returns the gaps that a client had when its time was up. One that came and went counts if it lasted half as long as any other.
