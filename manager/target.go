@@ -22,7 +22,7 @@ import (
 type Target struct {
 	Cluster string
 	// Endpoints are in any form that etcd's client accepts. Their order does not matter for equality, but a watch initially tries them in
-	// this order.
+	// this order. A user and password in a URL are dropped: use Username and Password.
 	Endpoints []string
 	// NameServers resolve the names of everything that is dialed for this cluster, as host or host:port (port 53
 	// when absent). Their order does not matter. None: the resolver of the process.

@@ -8,7 +8,6 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
-	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 )
 
@@ -35,6 +34,8 @@ type attachment struct {
 	// probes delivers the results of probes. pendingProbe is the probe whose result the watch has not delivered yet, nil if none.
 	probes       chan probe
 	pendingProbe *probe
+	// lateAfter is when the pending probe's grace would end without slack.
+	lateAfter time.Time
 
 	// comparedAt is when the last probe of all keys began. The prober's lock guards it.
 	comparedAt time.Time
@@ -51,16 +52,13 @@ type attachment struct {
 func (r *reader) attach(ctx context.Context, m *member) (time.Duration, error) {
 	w := r.watch
 	a := &attachment{reader: r, member: m, begun: time.Now(), probes: make(chan probe, 1)}
-	var history int
-	a.quarantineEnd, history, _ = w.client.pool.status(m)
-	client, err := a.dial(ctx)
-	if err != nil {
+	a.quarantineEnd, _, _ = w.client.pool.status(m)
+	if err := a.dial(ctx); err != nil {
 		return 0, err
 	}
-	if r.mustRead || r.position.history < history {
-		if err := r.read(ctx, m, client); err != nil {
-			return 0, err
-		}
+	client, err := r.prepare(ctx, m)
+	if err != nil {
+		return 0, err
 	}
 
 	ctx, leave := context.WithCancel(ctx)
@@ -85,17 +83,17 @@ func (r *reader) attach(ctx context.Context, m *member) (time.Duration, error) {
 	return time.Since(a.created), err
 }
 
-// dial returns the member's client. If the client has to be created first, which may fetch a token, dial blocks for at most
+// dial waits for the member's client. If the client has to be created first, which may fetch a token, dial blocks for at most
 // Options.CreateTimeout. That time counts toward the timeout for creating the watch.
-func (a *attachment) dial(ctx context.Context) (*clientv3.Client, error) {
+func (a *attachment) dial(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, a.escalated(a.watch.cfg.Options.CreateTimeout))
 	defer cancel()
-	client, err := a.watch.client.pool.client(ctx, a.member)
+	_, err := a.watch.client.pool.dial(ctx, a.member)
 	a.dialTime = time.Since(a.begun)
 	if err != nil {
-		return nil, &OpError{Where: a.watch.where(a.member, a.begun), Op: "dial", Err: err}
+		return &OpError{Where: a.watch.where(a.member, a.begun), Op: "dial", Err: err}
 	}
-	return client, nil
+	return nil
 }
 
 // confirm waits for the member to confirm the watch.

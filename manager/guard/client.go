@@ -34,7 +34,8 @@ type Config struct {
 
 	// Options configure the watches. The zero value is suitable for production.
 	Options Options
-	// Logger receives the log of the client and of the etcd clients that it uses. Nil: no log.
+	// Logger receives the log of the client and of the etcd clients that it uses. Their warnings need debug level, and so do most
+	// repetitions of its own. Nil: no log.
 	Logger *zap.Logger
 	// Stats counts what happens to the watches. Nil: nothing is counted.
 	Stats *Stats

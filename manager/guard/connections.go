@@ -38,10 +38,23 @@ func (c *connections) track(raw net.Conn) net.Conn {
 	return conn
 }
 
-// count returns the number of connections ever made.
-func (c *connections) count() int {
+// current returns the number of the newest connection, counted from one, or zero if none is open.
+func (c *connections) current() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if len(c.open) == 0 {
+		return 0
+	}
+	return c.total
+}
+
+// next returns the number of the connection that a request would use: the current one, or else the one that is made for it.
+func (c *connections) next() int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if len(c.open) == 0 {
+		return c.total + 1
+	}
 	return c.total
 }
 

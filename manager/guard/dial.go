@@ -2,14 +2,12 @@ package guard
 
 import (
 	"context"
-	"errors"
 	"math"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
 
-	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
 	grpcbackoff "google.golang.org/grpc/backoff"
@@ -53,8 +51,10 @@ type memberClient struct {
 	connections connections
 	// expected is the identity that the server must have. If it is set, the client gets only one connection.
 	expected identity
-	// loginConn is the number of the connection on which the client got its token.
-	loginConn atomic.Int64
+	// checkCluster decides whether a server of the given cluster may be sent the password.
+	checkCluster func(id uint64) error
+	// These are the last servers to have told their ids, been sent the password, and passed all checks; nil if none has.
+	identified, loggedIn, admitted atomic.Pointer[server]
 
 	// ready is closed when client and err are set.
 	ready  chan struct{}
@@ -68,18 +68,15 @@ func newMemberClient(expected identity) *memberClient {
 }
 
 // create creates the client. It blocks for up to Options.DialTimeout if it has to fetch a token, and for as long again if it has to
-// verify the server, which uses the newest known write.
-func (m *memberClient) create(ctx context.Context, cfg Config, endpoint string, known func() knownWrite) error {
+// identify a discovered member.
+func (m *memberClient) create(ctx context.Context, cfg Config, endpoint string) error {
 	defer close(m.ready)
 	if m.err = m.connect(ctx, cfg, endpoint); m.err != nil || m.expected == (identity{}) {
 		return m.err
 	}
 	ctx, cancel := context.WithTimeout(ctx, cfg.Options.DialTimeout)
 	defer cancel()
-	if m.err = m.verifyIdentity(ctx, m.client.ActiveConnection().Invoke); m.err == nil {
-		m.err = known().verify(ctx, m.client)
-	}
-	if m.err != nil {
+	if _, m.err = m.identify(ctx, m.client.ActiveConnection().Invoke); m.err != nil {
 		m.connections.closeAll() // so that closing does not wait for the server
 		_ = m.client.Close()
 		m.client = nil
@@ -88,7 +85,7 @@ func (m *memberClient) create(ctx context.Context, cfg Config, endpoint string, 
 }
 
 func (m *memberClient) connect(ctx context.Context, cfg Config, endpoint string) error {
-	options := []grpc.DialOption{grpc.WithConnectParams(connectParams)}
+	options := []grpc.DialOption{grpc.WithConnectParams(connectParams), grpc.WithPerRPCCredentials(requestGate{m})}
 	if cfg.Username != "" && cfg.Password != "" { // clientv3 logs in only with both
 		options = append(options, grpc.WithChainUnaryInterceptor(m.login))
 	}
@@ -106,41 +103,45 @@ func (m *memberClient) connect(ctx context.Context, cfg Config, endpoint string)
 			[]grpc.DialOption{callOptions, grpc.WithTransportCredentials(&trackingCredentials{
 				TransportCredentials: cfg.credentials(endpoint), connections: &m.connections,
 			})}),
-		Logger: cfg.Logger.Named("etcd-client"),
+		Logger: clientLogger(cfg.Logger),
 	})
 	return err
 }
 
 // login intercepts the client's requests if the cluster has users. It makes clientv3's own requests for a token fail as soon as the
-// connection is refused, for the same reason as callOptions.
-//
-// On a new connection it makes clientv3 fetch a new token first, since the member may have restarted or even been restored from a backup.
-// etcd does not reject a token that it cannot know yet: the token contains a raft log index, and the request waits until the member reaches
-// that index (isValidSimpleToken in etcd's auth/simple_token.go). After a restore that may never happen.
+// connection is refused, for the same reason as callOptions. It checks the server's ids before the password is first sent.
 func (m *memberClient) login(
 	ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption,
 ) error {
-	connection := max(1, int64(m.connections.count())) // the first connection is made for the first token
 	if method != authenticateMethod {
-		if m.loginConn.Load() < connection {
-			return rpctypes.ErrGRPCInvalidAuthToken
-		}
 		return invoke(ctx, method, req, reply, cc, opts...)
 	}
-	// Verify the server before the password is first sent. Later the request would carry the expired token and fail.
-	if m.loginConn.Load() < connection {
-		if err := m.verifyIdentity(ctx, func(ctx context.Context, method string, req, reply any, opts ...grpc.CallOption) error {
+
+	if m.loggedIn.Load() == nil {
+		s, err := m.identify(ctx, func(ctx context.Context, method string, req, reply any, opts ...grpc.CallOption) error {
 			return invoke(ctx, method, req, reply, cc, opts...)
-		}); err != nil {
+		})
+		if err != nil {
 			return err
 		}
+		if err := m.checkCluster(s.clusterID); err != nil {
+			return err
+		}
+		m.loggedIn.Store(s)
 	}
-	err := invoke(ctx, method, req, reply, cc, append(opts, grpc.WaitForReady(false))...)
-	if err == nil || errors.Is(rpctypes.Error(err), rpctypes.ErrAuthNotEnabled) {
-		m.loginConn.Store(connection)
-	}
-	return err
+	return invoke(context.WithValue(ctx, checkKey{}, true), method, req, reply, cc, append(opts, grpc.WaitForReady(false))...)
 }
+
+// lostLogin reports whether the connection on which the client logged in is gone. The client must then be replaced, since its token is not
+// for another server, nor for one that was restored from a backup. etcd does not reject a token that it cannot know yet: the token contains
+// a raft log index, and the request waits until the member reaches that index (isValidSimpleToken in etcd's auth/simple_token.go).
+func (m *memberClient) lostLogin() bool {
+	s := m.loggedIn.Load()
+	return s != nil && !m.connectedTo(s)
+}
+
+// spent reports whether the client has lost the only connection that it may use.
+func (m *memberClient) spent() bool { return m.connections.exhausted() || m.lostLogin() }
 
 // credentials returns the configured credentials, or else the ones clientv3 would choose for the endpoint.
 func (c Config) credentials(endpoint string) credentials.TransportCredentials {

@@ -26,8 +26,9 @@
 // unreachable or restored from a backup ([Snapshot.History]). With [Options.Hedged] a watch has two readers on two members and takes
 // whichever update arrives first.
 //
-// The configured endpoints are trusted. Other members are discovered from the cluster's member list, unless [Options.WithoutSync] is set. A
-// server at a discovered address must report the listed member's etcd ids before it is sent a password, and must then return a known key.
+// Other members are discovered from the cluster's member list, unless [Options.WithoutSync] is set. On each new connection, the server must
+// report the cluster's id before it is sent a password, and must then return a known write. Another cluster is followed only if a majority
+// of the endpoints lead to it, counting configured ones that do not answer. A server at a discovered address must be the listed member.
 // It is never contacted in plaintext if every configured endpoint uses TLS. Behind a load balancer, one endpoint may lead to several
 // members, so it is redialed at intervals if no other endpoint answers. etcd's gRPC proxy ignores progress requests, and some versions
 // crash on them. A watch detects the proxy when it starts, and then relies on probes that compare the keys.

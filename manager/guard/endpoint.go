@@ -8,14 +8,15 @@ import (
 )
 
 // Endpoints returns the endpoints in order, trimmed and without duplicates, or an [*EndpointError]. It rejects only endpoints that cannot
-// be dialed at all: names without a port are allowed, since the caller's dialer may know them.
+// be dialed at all: names without a port are allowed, since the caller's dialer may know them. It removes the user and password from
+// a URL, which etcd's client ignores, so that they reach no log or error.
 func Endpoints(raw []string) ([]string, error) {
 	var endpoints []string
 	seen := make(map[string]bool)
 	for _, r := range raw {
-		endpoint := strings.TrimSpace(r)
+		endpoint := withoutUser(strings.TrimSpace(r))
 		if reason := invalidEndpointReason(endpoint); reason != "" {
-			return nil, &EndpointError{Endpoint: r, Reason: reason}
+			return nil, &EndpointError{Endpoint: hidePassword(r), Reason: reason}
 		}
 		if id := authority(endpoint); !seen[id] {
 			seen[id] = true
@@ -43,7 +44,40 @@ func invalidEndpointReason(endpoint string) string {
 			return "it is not a URL with a host"
 		}
 	}
+	if hidePassword(endpoint) != endpoint {
+		return "it contains a password, which belongs in the Password field"
+	}
 	return ""
+}
+
+// withoutUser removes the user and password from an HTTP URL.
+func withoutUser(endpoint string) string {
+	u, err := url.Parse(endpoint)
+	if err != nil || u.User == nil {
+		return endpoint
+	}
+
+	u.User = nil
+	if !strings.HasPrefix(u.Scheme, "http") || strings.Contains(u.String(), "@") {
+		return endpoint // the path of a socket, or an unescaped password
+	}
+	return u.String()
+}
+
+// hidePassword masks what looks like "user:password@" in an endpoint, which need not be valid. The path of a socket may look like that.
+func hidePassword(endpoint string) string {
+	at := strings.LastIndex(endpoint, "@")
+	scheme, _, _ := strings.Cut(endpoint, ":")
+	if at < 0 || slices.Contains([]string{"unix", "unixs"}, scheme) {
+		return endpoint
+	}
+
+	login := strings.TrimPrefix(endpoint[:at], scheme+"://")
+	_, password, ok := strings.Cut(login, ":")
+	if !ok {
+		return endpoint
+	}
+	return endpoint[:at-len(password)] + "xxxxx" + endpoint[at:]
 }
 
 // authority returns an endpoint without its scheme. It identifies the endpoint: the same member is often configured as host:port and

@@ -1,6 +1,9 @@
 package guard
 
-import "time"
+import (
+	"fmt"
+	"time"
+)
 
 // Restoring a cluster from a backup rolls it back: the revisions after the backup are reused for different writes. A watch that resumes at
 // a revision from before the restore is silent until the cluster reaches that revision again, and never learns what the restore undid.
@@ -8,6 +11,34 @@ import "time"
 // A linearizable read reveals the restore, since it cannot otherwise be older than anything seen before it began. But a single member may
 // have been restored alone, or an address may lead to another cluster. So a watch switches to the new history only after a majority of
 // members have reported it in a row, with no member contradicting them.
+//
+// A restored or replaced server usually comes with a new connection, and is refused before a watch reads from it; see identity.go. The pool
+// counts those servers, so a client without watches follows a majority too.
+
+// vote records that a server of the given cluster was refused.
+type vote struct {
+	clusterID uint64
+	at        time.Time
+}
+
+// voteLife is how long a vote counts. The address may have returned to its member since.
+const voteLife = 30 * time.Second
+
+// dissent records that m's server does not belong to the current history. It begins a new history if a majority agree with that server,
+// and fails otherwise. The caller holds the lock.
+func (p *pool) dissent(m *member, clusterID uint64, reason string) error {
+	p.dissenters[m] = vote{clusterID: clusterID, at: time.Now()}
+	agreed := make(restoreVotes)
+	for voter, v := range p.dissenters {
+		agreed[voter] = v.clusterID == clusterID && time.Since(v.at) < voteLife
+	}
+
+	if !p.hasMajority(agreed, clusterID != p.clusterID) {
+		return fmt.Errorf("%w, or another server answers: %s", ErrRevisionWentBack, reason)
+	}
+	p.nextHistory(clusterID)
+	return nil
+}
 
 // restoreVotes is the set of members whose last linearizable read showed a history different from the watch's. Watch.mu guards it.
 type restoreVotes map[*member]bool
@@ -28,38 +59,57 @@ func (w *Watch) voteRestored(m *member, other bool) (majority bool) {
 func (p *pool) isMajority(votes restoreVotes) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	return p.hasMajority(votes, false)
+}
+
+// hasMajority is isMajority for a caller that holds the lock. Against another cluster, configured members count even if they are lost:
+// otherwise an outage would hand the client to whichever etcd has taken over one address.
+func (p *pool) hasMajority(votes restoreVotes, otherCluster bool) bool {
 	voters, agreed, hasConfigured := 0, 0, false
 	for _, m := range p.members {
 		if votes[m] {
 			agreed++
 			hasConfigured = hasConfigured || m.configured
 		}
-		if votes[m] || m.failures < lostAfter && !m.spare {
+		switch {
+		case votes[m]:
+			voters++
+		case m.spare:
+		case m.failures < lostAfter, otherCluster && m.configured:
 			voters++
 		}
 	}
 	return hasConfigured && 2*agreed > voters
 }
 
-// currentHistory returns the number of the newest history that any watch of the client has found.
+// currentHistory returns the number of the newest history that the client has found.
 func (p *pool) currentHistory() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.history
 }
 
-// beginHistory records that a watch in the given history has found a new one. It wakes all watches, since they must read the new history
-// too.
-func (p *pool) beginHistory(after int) {
+// beginHistory records that a watch in the given history has found a new one.
+func (p *pool) beginHistory(after int, clusterID uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.history == after {
-		p.history++
-		for _, m := range p.members {
-			m.retryAt = time.Time{} // it may have been rejected for not matching the old history
-		}
-		p.wake()
+		p.nextHistory(clusterID)
 	}
+}
+
+// nextHistory begins a history, and wakes all watches, since they must read it. The caller holds the lock.
+func (p *pool) nextHistory(clusterID uint64) {
+	p.history++
+	p.clusterID = clusterID
+	clear(p.dissenters)
+	for _, m := range p.members {
+		m.retryAt = time.Time{} // it may have been rejected for not matching the old history
+		if m.client != nil {
+			m.client.identified.Store(nil) // the connection to a proxy outlasts the cluster behind it
+		}
+	}
+	p.wake()
 }
 
 // nextVoter returns the member to probe while a restore is suspected, or nil if there is no candidate. It picks the least recently probed

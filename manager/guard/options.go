@@ -35,6 +35,7 @@ type Options struct {
 	ProbeTimeout time.Duration
 	// ProbeGrace is how long a watch may take to catch up with a probe. After a single-key probe, the member has twice as long to report
 	// that it has reached the revision. A member that is its own witness gets the time that the probe took in addition. Default 300 ms.
+	// While all members are stale, it doubles with each move, up to IdleTimeout, until no watch has been late for Quarantine.
 	ProbeGrace time.Duration
 	// Quarantine is how long a stale or silent member is avoided while there are others. Default 30 s.
 	Quarantine time.Duration
@@ -42,7 +43,7 @@ type Options struct {
 	// Escalation limits how far RequestTimeout and CreateTimeout grow while attaching to a member: after n timeouts in a row, the next
 	// attempt gets n+1 times as long, up to this factor. Default 1: timeouts do not grow.
 	Escalation int
-	// RequestTimeout is the timeout for reading a snapshot or the member list. Default 2 s.
+	// RequestTimeout is the timeout for reading the member list, or one page of a snapshot. Pages shrink after a timeout. Default 2 s.
 	RequestTimeout time.Duration
 	// CreateTimeout is the timeout for creating a watch, including connecting and fetching a token. Default 2 s.
 	CreateTimeout time.Duration

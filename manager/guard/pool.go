@@ -9,7 +9,6 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
 // errDropped means that a member is no longer in the member list.
@@ -62,8 +61,15 @@ type pool struct {
 	closed   bool
 	// redialAfter is the earliest time to redial a configured endpoint.
 	redialAfter time.Time
-	// history is the number of the newest history that a watch has found; see Snapshot.History.
+	// history is the number of the newest history that has been found; see Snapshot.History.
 	history int
+	// clusterID is etcd's cluster id in that history; zero until a server has answered.
+	clusterID uint64
+	// dissenters are the members whose servers were refused in that history.
+	dissenters map[*member]vote
+	// slack extends the grace after a probe, and lateAt is when a watch last needed it; see slack.go.
+	slack  time.Duration
+	lateAt time.Time
 	// changed is closed when a member goes into quarantine, or history increases.
 	changed chan struct{}
 }
@@ -72,6 +78,7 @@ type pool struct {
 func newPool(cfg Config) *pool {
 	p := &pool{
 		cfg: cfg, newestWrite: func() knownWrite { return knownWrite{} }, resync: make(chan struct{}, 1), changed: make(chan struct{}),
+		dissenters: make(map[*member]vote),
 	}
 	for _, endpoint := range cfg.Endpoints {
 		p.members = append(p.members, &member{endpoint: endpoint, configured: true})
@@ -177,10 +184,10 @@ func (p *pool) redial(m *member) *member {
 	return again
 }
 
-// client returns the member's client. The first call creates it, which may fetch a token from the member. If ctx ends, the call returns and
+// dial returns the member's client. The first call creates it, which may fetch a token from the member. If ctx ends, the call returns and
 // creation continues in the background. After a failure, calls return the same error for a second. That matches gRPC's reconnect backoff,
 // which a new client would otherwise bypass.
-func (p *pool) client(ctx context.Context, m *member) (*clientv3.Client, error) {
+func (p *pool) dial(ctx context.Context, m *member) (*memberClient, error) {
 	p.mu.Lock()
 	switch {
 	case p.closed:
@@ -190,7 +197,7 @@ func (p *pool) client(ctx context.Context, m *member) (*clientv3.Client, error) 
 		p.mu.Unlock()
 		return nil, errDropped
 	}
-	if m.client != nil && m.client.connections.exhausted() {
+	if m.client != nil && m.client.spent() {
 		p.disconnect(m)
 	}
 	c := m.client
@@ -200,12 +207,13 @@ func (p *pool) client(ctx context.Context, m *member) (*clientv3.Client, error) 
 	}
 	if c == nil {
 		c = newMemberClient(m.expected)
+		c.checkCluster = func(id uint64) error { return p.checkCluster(m, id) }
 		var createCtx context.Context
 		createCtx, c.cancel = context.WithCancel(context.Background())
 		m.client = c
 		begun := time.Now()
 		p.tasks.Go(func() {
-			if c.create(createCtx, p.cfg, m.endpoint, p.newestWrite) != nil {
+			if c.create(createCtx, p.cfg, m.endpoint) != nil {
 				p.dropClient(m, c, begun)
 			}
 		})
@@ -213,13 +221,13 @@ func (p *pool) client(ctx context.Context, m *member) (*clientv3.Client, error) 
 	p.mu.Unlock()
 	select {
 	case <-c.ready:
-		return c.client, c.err
+		return c, c.err
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
 }
 
-// dropClient drops a client that could not be created, so that a later call to client tries again. begun is when the attempt started.
+// dropClient drops a client that could not be created, so that a later call to dial tries again. begun is when the attempt started.
 func (p *pool) dropClient(m *member, c *memberClient, begun time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

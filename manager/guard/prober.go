@@ -3,6 +3,7 @@ package guard
 import (
 	"cmp"
 	"context"
+	"errors"
 	"math"
 	"slices"
 	"sync"
@@ -26,7 +27,8 @@ const maxProbed = 128
 //
 // With many keys, most reads ask for a single key and reveal only the cluster's revision; see Options.CompareInterval.
 type prober struct {
-	client *Client
+	client   *Client
+	warnings warnings
 
 	// mu guards the watches that have not ended. It may be held when a watch's lock is taken, but not the other way round.
 	mu      sync.Mutex
@@ -199,10 +201,16 @@ func (p *prober) read(witness *member, timeout time.Duration, queries []*query) 
 		}
 	}
 	if !slices.ContainsFunc(queries, func(q *query) bool { return q.err == nil }) && p.client.ctx.Err() == nil {
-		p.client.cfg.Stats.countProbe(ProbeUnanswered)
 		p.client.pool.markFailed(witness)
 		where := Where{Cluster: p.client.cfg.Cluster, Endpoint: witness.endpoint, Elapsed: time.Since(queries[0].result.begun)}
-		p.client.log.Debug("probe was not answered", where.Fields(zap.Error(queries[0].err))...)
+		fields := where.Fields(zap.Error(queries[0].err))
+		if errors.Is(queries[0].err, ErrRevisionWentBack) {
+			p.client.cfg.Stats.countProbe(ProbePast)
+			p.warnings.log(p.client.log, "probe reached a server with another history", fields...)
+		} else {
+			p.client.cfg.Stats.countProbe(ProbeUnanswered)
+			p.client.log.Debug("probe was not answered", fields...)
+		}
 	}
 	outcomes := make(map[string]bool)
 	for _, q := range queries {
@@ -274,7 +282,7 @@ func (q *query) finish(witness *member) (outcome string) {
 	restored := w.voteRestored(witness, other)
 	if other {
 		outcome = ProbePast
-		w.log.Warn("probe returned an old revision or a different cluster",
+		w.client.prober.warnings.log(w.log, "probe returned an old revision or a different cluster",
 			w.where(witness, q.result.begun).Fields(zap.Int64("revision", q.result.at))...)
 	}
 	for _, own := range q.probes {
@@ -320,7 +328,9 @@ func (a *attachment) evaluate(p probe) {
 			if a.watch.client.pool.same(p.witness, a.member) {
 				grace += time.Since(p.begun) // the events take the same link, which may be as slow for them
 			}
-			a.grace.Reset(grace)
+			a.lateAfter = time.Now().Add(grace)
+			a.slack = a.watch.client.pool.currentSlack()
+			a.grace.Reset(grace + a.slack)
 		}
 	})
 }
@@ -359,6 +369,9 @@ func (a *attachment) clearPending() {
 		a.markProven(a.pendingProbe.begun)
 		a.pendingProbe = nil
 		a.grace.Stop()
+		if time.Now().After(a.lateAfter) {
+			a.watch.client.pool.markLate()
+		}
 	}
 }
 

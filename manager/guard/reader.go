@@ -6,6 +6,7 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 )
@@ -19,6 +20,10 @@ type reader struct {
 	mustRead bool
 	// timeouts counts the attempts to attach that timed out since the last success.
 	timeouts int
+	// slack is the extra time that the reader got to catch up with the last probe; see slack.go.
+	slack    time.Duration
+	pager    pager
+	warnings warnings
 }
 
 // errQuarantined ends an attachment because another watch found the member stale or silent. errSameMember ends it because the other reader
@@ -95,13 +100,14 @@ func (r *reader) handleError(m *member, err error) {
 	case errors.As(err, new(*StaleError)):
 		reason = ReasonStale
 		pool.quarantine(m)
+		pool.raiseSlack(r.slack)
 	case errors.Is(err, errDiffer):
 		reason = ReasonStale
 		pool.markFailed(m) // the other reader's member may be the one at fault
 	case errors.Is(err, ErrRevisionWentBack):
 		reason = ReasonRestored
 		pool.markFailed(m)
-	case errors.As(err, new(*CompactedError)):
+	case errors.As(err, new(*CompactedError)), errors.Is(err, rpctypes.ErrCompacted):
 		reason = ReasonCompacted // not the member's fault, so it may be tried next; see run
 	default:
 		r.mustRead = before
@@ -114,7 +120,7 @@ func (r *reader) handleError(m *member, err error) {
 		pool.markFailed(m)
 	}
 	w.cfg.Stats.countReattach(reason)
-	w.log.Warn("watch left its member", Where{Endpoint: m.endpoint, Key: w.prefix}.FieldsOf(err)...)
+	r.warnings.log(w.log, "watch left its member", Where{Endpoint: m.endpoint, Key: w.prefix}.FieldsOf(err)...)
 	r.detach(err)
 }
 
@@ -127,25 +133,78 @@ func (r *reader) escalated(first time.Duration) time.Duration {
 	return first * time.Duration(min(1+r.timeouts, r.watch.cfg.Options.Escalation))
 }
 
+// prepare returns m's client once the reader has a position from which it can watch there. It reads a snapshot if it cannot resume.
+func (r *reader) prepare(ctx context.Context, m *member) (*clientv3.Client, error) {
+	w := r.watch
+	begun := time.Now()
+	bounded, cancel := context.WithTimeout(ctx, r.escalated(w.cfg.Options.RequestTimeout))
+	defer cancel()
+
+	client, err := w.client.pool.client(bounded, m)
+	history := w.client.pool.currentHistory()
+	r.mustRead = r.mustRead || r.position.history < history
+	if err == nil && !r.mustRead {
+		r.mustRead, err = r.diverged(bounded, client)
+	}
+	if err != nil {
+		op := "create watch"
+		if r.mustRead {
+			op = "read snapshot"
+		}
+		return nil, &OpError{Where: w.where(m, begun), Op: op, Err: clientv3.ContextError(bounded, err)}
+	}
+
+	if r.mustRead {
+		return client, r.read(ctx, m, client, history)
+	}
+	return client, nil
+}
+
+// diverged reports whether the server had other keys than the reader at the reader's revision, judged by their number and the newest of
+// them. A cluster can be restored and pass that revision again while a watch moves, and no event or probe would show what was undone.
+func (r *reader) diverged(ctx context.Context, client *clientv3.Client) (bool, error) {
+	var newest int64
+	for _, value := range r.position.values {
+		newest = max(newest, value.ModRevision)
+	}
+
+	key, end := keysUnder(r.watch.prefix)
+	resp, err := readPast(ctx, client, &pb.RangeRequest{
+		Key: key, RangeEnd: end,
+		Revision:       r.position.reached,
+		KeysOnly:       true,
+		MinModRevision: newest,
+		SortTarget:     pb.RangeRequest_MOD,
+		SortOrder:      pb.RangeRequest_DESCEND,
+		Limit:          1,
+	})
+	switch {
+	case IsAnswer(err):
+		return errors.Is(err, rpctypes.ErrFutureRev), nil // the watch reports the others
+	case err != nil:
+		return false, err
+	case resp.Count != int64(len(r.position.values)):
+		return true, nil
+	case len(resp.Kvs) == 0:
+		return resp.Count > 0, nil
+	}
+	return r.position.values[string(resp.Kvs[0].Key)].ModRevision != resp.Kvs[0].ModRevision, nil
+}
+
 // read reads a snapshot through m and merges it into the watch's state, or starts a new history with it.
-func (r *reader) read(ctx context.Context, m *member, client *clientv3.Client) error {
+func (r *reader) read(ctx context.Context, m *member, client *clientv3.Client, history int) error {
 	w := r.watch
 	begun := time.Now()
 	w.mu.Lock()
-	history := w.client.pool.currentHistory()
 	floor := w.state.ahead.reached // a linearizable read that begins now cannot return an older revision
 	if w.state.history < history {
 		floor = 0 // the revision belongs to an old history
 	}
 	w.mu.Unlock()
 
-	bounded, cancel := context.WithTimeout(ctx, r.escalated(w.cfg.Options.RequestTimeout))
-	defer cancel()
-	key, end := keysUnder(w.prefix)
-	resp, err := pb.NewKVClient(client.ActiveConnection()).Range(bounded, &pb.RangeRequest{Key: key, RangeEnd: end})
-	err = clientv3.ContextError(bounded, err)
+	resp, err := r.pager.read(ctx, client, w.prefix, r.escalated(w.cfg.Options.RequestTimeout))
 	if err == nil {
-		err = r.checkHistory(m, begun, resp, history, floor)
+		history, err = r.checkHistory(m, resp, history, floor)
 	}
 	if err != nil {
 		return &OpError{Where: w.where(m, begun), Op: "read snapshot", Err: err}
@@ -153,8 +212,13 @@ func (r *reader) read(ctx context.Context, m *member, client *clientv3.Client) e
 	w.client.pool.markAnswered(m, resp.Header)
 	r.mustRead = false
 	w.update(nil, func(s *state) {
-		if now := w.client.pool.currentHistory(); s.history < now {
-			s.begin(now)
+		if s.history > history {
+			return // the other reader has found a newer history, so follow leaves the member
+		}
+		if s.history < history {
+			w.log.Warn("cluster was restored from a backup, or replaced",
+				w.where(m, begun).Fields(zap.Int64("revision", resp.Header.Revision), zap.Int64("before", s.ahead.reached))...)
+			s.begin(history)
 			clear(w.votes)
 		}
 		s.setClusterID(resp.Header.GetClusterId())
@@ -163,28 +227,26 @@ func (r *reader) read(ctx context.Context, m *member, client *clientv3.Client) e
 	return nil
 }
 
-// checkHistory returns an error if a snapshot must not be used. It checks that the snapshot belongs to the history known when the read
-// began, which had reached revision floor.
-func (r *reader) checkHistory(m *member, begun time.Time, resp *pb.RangeResponse, history int, floor int64) error {
+// checkHistory returns the history of a snapshot, or an error if it must not be used. It compares the snapshot with the history known when
+// the read began, which had reached revision floor.
+func (r *reader) checkHistory(m *member, resp *pb.RangeResponse, history int, floor int64) (int, error) {
 	w := r.watch
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.client.pool.currentHistory() != history {
-		return ErrRevisionWentBack // it may belong to the previous history
+		return 0, ErrRevisionWentBack // it may belong to the previous history
 	}
 	if w.state.history < history {
-		return nil // another watch has found the new history
+		return history, nil // the new history has been found already
 	}
 	other := w.state.foreign(resp.Header.GetClusterId()) || resp.Header.Revision < floor || w.state.contradicts(resp)
 	majority := w.voteRestored(m, other)
 	switch {
 	case !other:
-		return nil
+		return history, nil
 	case !majority:
-		return ErrRevisionWentBack
+		return 0, ErrRevisionWentBack
 	}
-	w.log.Warn("cluster was restored from a backup",
-		w.where(m, begun).Fields(zap.Int64("revision", resp.Header.Revision), zap.Int64("before", floor))...)
-	w.client.pool.beginHistory(history)
-	return nil
+	w.client.pool.beginHistory(history, resp.Header.GetClusterId())
+	return history + 1, nil
 }

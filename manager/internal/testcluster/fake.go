@@ -342,7 +342,7 @@ func (m *FakeMember) read(r *pb.RangeRequest) *pb.RangeResponse {
 		keys = m.cluster.keysAt(r.Revision)
 	}
 	for key, kv := range keys {
-		if !hasPrefix(r.Key, key) {
+		if !inRange(r, key) {
 			continue
 		}
 		resp.Count++
@@ -350,9 +350,15 @@ func (m *FakeMember) read(r *pb.RangeRequest) *pb.RangeResponse {
 			resp.Kvs = append(resp.Kvs, proto.Clone(kv).(*mvccpb.KeyValue))
 		}
 	}
-	slices.SortFunc(resp.Kvs, func(a, b *mvccpb.KeyValue) int { return int(b.ModRevision - a.ModRevision) })
+	slices.SortFunc(resp.Kvs, func(a, b *mvccpb.KeyValue) int {
+		if r.SortTarget == pb.RangeRequest_MOD {
+			return int(b.ModRevision - a.ModRevision)
+		}
+		return slices.Compare(a.Key, b.Key)
+	})
 	if r.Limit > 0 && int64(len(resp.Kvs)) > r.Limit {
 		resp.Kvs = resp.Kvs[:r.Limit]
+		resp.More = true
 	}
 	return resp
 }
@@ -376,6 +382,17 @@ func (f *Fake) keysAt(revision int64) map[string]*mvccpb.KeyValue {
 func (m *FakeMember) Authenticate(context.Context, *pb.AuthenticateRequest) (*pb.AuthenticateResponse, error) {
 	m.Logins.Add(1)
 	return nil, rpctypes.ErrGRPCAuthNotEnabled
+}
+
+func inRange(r *pb.RangeRequest, key string) bool {
+	switch end := string(r.RangeEnd); end {
+	case "":
+		return key == string(r.Key)
+	case "\x00":
+		return key >= string(r.Key)
+	default:
+		return key >= string(r.Key) && key < end
+	}
 }
 
 func hasPrefix(prefix []byte, key string) bool { return strings.HasPrefix(key, string(prefix)) }

@@ -117,7 +117,9 @@ func (m *FakeMember) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse
 
 // probe answers reads of several prefixes.
 func (m *FakeMember) probe(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, error) {
-	m.Probes.Add(1)
+	if r.Success[0].GetRequestRange().Revision == 0 { // a read of the past checks the server, not a watch
+		m.Probes.Add(1)
+	}
 	if err := delay(ctx, m.SlowProbes); err != nil {
 		return nil, err
 	}

@@ -1,0 +1,135 @@
+package guard_test
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc"
+
+	"github.com/stormwatch/stormwatch/harness/etcdtest"
+	"github.com/stormwatch/stormwatch/harness/fault"
+	"github.com/stormwatch/stormwatch/manager/guard"
+)
+
+func numberedService(n int) string { return fmt.Sprintf("%s%05d", servicePrefix, n) }
+
+func putNumberedServices(t *testing.T, client *clientv3.Client, count int) {
+	var puts []clientv3.Op
+	for n := range count {
+		puts = append(puts, clientv3.OpPut(numberedService(n), "old"))
+	}
+	for batch := range slices.Chunk(puts, 100) {
+		_, err := client.Txn(t.Context()).Then(batch...).Commit()
+		require.NoError(t, err)
+	}
+}
+
+// openWithPageHook opens a client that calls hook before it receives a page of a snapshot.
+func openWithPageHook(t *testing.T, etcd *etcdtest.Cluster, hook func(context.Context, *pb.RangeResponse)) *guard.Client {
+	intercept := func(
+		ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption,
+	) error {
+		err := invoke(ctx, method, req, reply, cc, opts...)
+		if page, ok := reply.(*pb.RangeResponse); ok && err == nil {
+			hook(ctx, page)
+			return ctx.Err()
+		}
+		return err
+	}
+	c, err := guard.Open(guard.Config{
+		Endpoints:   etcd.Endpoints(),
+		DialOptions: []grpc.DialOption{grpc.WithChainUnaryInterceptor(intercept)},
+	})
+	require.NoError(t, err)
+	return c
+}
+
+func TestPagesShrinkToFitSlowLink(t *testing.T) {
+	const keys = 3000
+	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		putNumberedServices(t, etcd.Client(), keys)
+
+		for _, firstLarge := range []int{0, 1500} {
+			c := openWithPageHook(t, etcd, func(ctx context.Context, page *pb.RangeResponse) {
+				for _, kv := range page.Kvs {
+					if string(kv.Key) >= numberedService(firstLarge) {
+						guard.Pause(ctx, 7*time.Millisecond)
+					}
+				}
+			})
+			w := c.Watch(servicePrefix, func(s guard.Snapshot) { assert.Contains(t, []int{0, keys}, len(s.Values)) })
+
+			time.Sleep(30 * time.Second) // the link needs up to 21 s
+			assert.Equal(t, keys, len(w.Snapshot().Values), "large values from key %d on", firstLarge)
+			require.NoError(t, c.Close())
+		}
+	}, etcdtest.Options{Members: 1})
+}
+
+func TestPagesShareOneRevision(t *testing.T) {
+	const keys = 1100
+	for name, compact := range map[string]bool{"written": false, "compacted": true} {
+		t.Run(name, func(t *testing.T) {
+			etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+				client := etcd.Client()
+				putNumberedServices(t, client, keys)
+				first := numberedService(0)
+				last := numberedService(keys - 1)
+
+				c := openWithPageHook(t, etcd, func(ctx context.Context, _ *pb.RangeResponse) { guard.Pause(ctx, time.Second) })
+				defer c.Close()
+				w := c.Watch(servicePrefix, func(s guard.Snapshot) { assert.Equal(t, s.Values[first].Value, s.Values[last].Value) })
+
+				time.Sleep(time.Second / 2)
+				written, err := client.Txn(t.Context()).Then(clientv3.OpPut(first, "new"), clientv3.OpPut(last, "new")).Commit()
+				require.NoError(t, err)
+				if compact {
+					_, err = client.Compact(t.Context(), written.Header.Revision)
+					require.NoError(t, err)
+				}
+
+				time.Sleep(5 * time.Second)
+				s := w.Snapshot()
+				require.Equal(t, keys, len(s.Values))
+				require.Equal(t, "new", s.Values[last].Value)
+				require.Equal(t, compact, s.Err != nil, s.Err)
+			}, etcdtest.Options{Members: 1})
+		})
+	}
+}
+
+func TestWatchBacksOffWhileAllMembersAreLate(t *testing.T) {
+	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		var reads atomic.Int64
+		c := openWithPageHook(t, etcd, func(context.Context, *pb.RangeResponse) { reads.Add(1) })
+		defer c.Close()
+		w := c.Watch(servicePrefix, nil)
+		time.Sleep(time.Second)
+
+		writeLate := func(times int) (rereads int64) {
+			reads.Store(0)
+			for _, member := range etcd.Cluster().Members() {
+				heal := etcd.Inject(fault.DelayWatch(member, 1500*time.Millisecond))
+				defer heal()
+			}
+			for n := range times {
+				etcd.Put(numberedService(0), fmt.Sprint(n))
+				time.Sleep(700 * time.Millisecond)
+			}
+			return reads.Load()
+		}
+		require.LessOrEqual(t, writeLate(120), int64(6))
+		require.True(t, w.Snapshot().Healthy)
+
+		time.Sleep(35 * time.Second)
+		require.Positive(t, writeLate(4), "after a calm time, a late member is left again")
+	})
+}

@@ -1,0 +1,160 @@
+package guard_test
+
+import (
+	"context"
+	"net"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc"
+
+	"github.com/stormwatch/stormwatch/harness/etcdtest"
+	"github.com/stormwatch/stormwatch/harness/fault"
+	"github.com/stormwatch/stormwatch/manager/guard"
+	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
+)
+
+const ownerKey = servicePrefix + "owner"
+
+// takeover is a client of alpha, whose addresses beta can take.
+type takeover struct {
+	*guard.Client
+	alpha, beta *testcluster.Fake
+	taken       atomic.Int64
+}
+
+func startTakeover(t *testing.T, betaID uint64, password string) *takeover {
+	c := &takeover{alpha: testcluster.StartFake(t, 3), beta: testcluster.StartFake(t, 3)}
+	c.beta.ClusterID = betaID
+	c.alpha.Put(ownerKey, "alpha")
+	c.beta.Put(ownerKey, "beta")
+
+	dialer := grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
+		for _, m := range c.beta.Members[:c.taken.Load()] {
+			if m.Name == address {
+				return c.beta.Dial(ctx, address)
+			}
+		}
+		return c.alpha.Dial(ctx, address)
+	})
+	var err error
+	c.Client, err = guard.Open(guard.Config{
+		Endpoints: c.alpha.Endpoints(), Username: "user", Password: password, DialOptions: []grpc.DialOption{dialer},
+	})
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, c.Close()) })
+	return c
+}
+
+func (c *takeover) take(addresses int64) {
+	c.taken.Store(addresses)
+	c.alpha.Cut()
+	time.Sleep(5 * time.Second)
+}
+
+func (c *takeover) owner(t *testing.T) string {
+	resp, err := c.Get(t.Context(), ownerKey)
+	require.NoError(t, err)
+	return string(resp.Kvs[0].Value)
+}
+
+func TestTakeoverNeedsMajority(t *testing.T) {
+	for name, test := range map[string]struct {
+		betaID   uint64
+		password string
+	}{"another id": {2, ""}, "the same id": {1, ""}, "a login": {2, "secret"}} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := startTakeover(t, test.betaID, test.password)
+				w := c.Watch(servicePrefix, nil)
+				time.Sleep(5 * time.Second)
+
+				c.take(1)
+				require.Equal(t, "alpha", c.owner(t))
+				require.Zero(t, w.Snapshot().History)
+				require.Zero(t, c.beta.Members[0].Logins.Load())
+				require.Zero(t, c.beta.Members[0].Creates.Load())
+
+				c.take(2)
+				require.Equal(t, "beta", c.owner(t))
+				require.Equal(t, "beta", w.Snapshot().Values[ownerKey].Value)
+				require.Equal(t, 1, w.Snapshot().History)
+			})
+		})
+	}
+}
+
+func TestOutageGivesTakeoverNoMajority(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startTakeover(t, 2, "")
+		require.Equal(t, "alpha", c.owner(t))
+
+		c.alpha.Stop()
+		c.take(1)
+		for range 10 {
+			_, err := c.Get(t.Context(), ownerKey)
+			require.Error(t, err)
+		}
+
+		c.take(2)
+		require.Equal(t, "beta", c.owner(t), "a client without watches follows a majority too")
+	})
+}
+
+func TestTakeoverDuringCallFailsIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startTakeover(t, 2, "")
+		call := func(ctx context.Context, client *clientv3.Client) (*pb.ResponseHeader, error) {
+			synctest.Wait()
+			c.take(1)
+			return nil, client.ActiveConnection().Invoke(ctx, "/etcdserverpb.KV/Range", &pb.RangeRequest{}, &pb.RangeResponse{})
+		}
+
+		require.ErrorContains(t, c.Attempts("get", ownerKey).Next(t.Context(), time.Minute, call), "not identified")
+		require.Zero(t, c.beta.Members[0].Snapshots.Load())
+	})
+}
+
+// The restored cluster passes the watch's revision before the watch has failed on every member.
+func TestQuickRestoreBeginsHistory(t *testing.T) {
+	for name, test := range map[string]struct{ undone, afterwards, want string }{
+		"an undone change":           {ownerKey, "/elsewhere", "saved"},
+		"an undone key":              {servicePrefix + "other", "/elsewhere", "saved"},
+		"a write at a used revision": {"/elsewhere", ownerKey, "afterwards"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+				etcd.Put(ownerKey, "saved")
+				etcd.Inject(fault.Backup(etcd.Cluster()))
+				for range 5 {
+					etcd.Put(test.undone, "undone")
+				}
+				c, err := guard.Open(guard.Config{Endpoints: etcd.Endpoints()})
+				require.NoError(t, err)
+				defer c.Close()
+				w := c.Watch(servicePrefix, nil)
+				time.Sleep(3 * time.Second)
+
+				heal := etcd.Inject(fault.BlackholeManager(etcd.Cluster(), 1))
+				etcd.Inject(fault.Restore(etcd.Cluster()))
+				etcd.Put(test.afterwards, "afterwards")
+				for range 10 {
+					etcd.Put("/elsewhere", "")
+				}
+				heal()
+
+				time.Sleep(20 * time.Second)
+				s := w.Snapshot()
+				require.Len(t, s.Values, 1)
+				require.Equal(t, test.want, s.Values[ownerKey].Value)
+				require.Equal(t, 1, s.History)
+				require.True(t, s.Healthy)
+			})
+		})
+	}
+}
