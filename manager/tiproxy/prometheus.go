@@ -55,7 +55,7 @@ func (e *AnnouncementError) Unwrap() error { return e.Err }
 // FindPrometheus looks up the cluster's Prometheus in etcd. It asks the members of the cluster one after another, each with a timeout of
 // Config.Watch.RequestTimeout, for up to three rounds, and blocks no longer than ctx. It fails with a [*guard.OpError] if no member
 // answers, with [ErrNoPrometheus], wrapped, if none is announced, with an [*AnnouncementError] if the announcement cannot be used, and with
-// the errors of [manager.Cluster.Get].
+// the errors of [manager.Cluster.Get]. Like TiProxy, it uses the first key with the prefix /topology/prometheus.
 func FindPrometheus(ctx context.Context, c *manager.Cluster) (Prometheus, error) {
 	begun := time.Now()
 	response, err := getAnnouncement(ctx, c)
@@ -66,6 +66,7 @@ func FindPrometheus(ctx context.Context, c *manager.Cluster) (Prometheus, error)
 	if len(response.Kvs) == 0 {
 		return Prometheus{}, &guard.OpError{Where: where, Op: "find Prometheus", Err: ErrNoPrometheus}
 	}
+	where.Key = string(response.Kvs[0].Key)
 	found, err := parsePrometheus(response.Kvs[0].Value)
 	if err != nil {
 		return Prometheus{}, &AnnouncementError{Where: where, Revision: response.Kvs[0].ModRevision, Err: err}
@@ -78,7 +79,7 @@ func getAnnouncement(ctx context.Context, c *manager.Cluster) (response *clientv
 		if n > 0 && !guard.Pause(ctx, prometheusPause) {
 			break
 		}
-		response, err = c.Get(ctx, prometheusKey)
+		response, err = c.Get(ctx, prometheusKey, clientv3.WithPrefix(), clientv3.WithLimit(1))
 		var failed *guard.OpError
 		if !errors.As(err, &failed) || guard.IsAnswer(err) || ctx.Err() != nil {
 			break

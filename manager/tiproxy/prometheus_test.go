@@ -105,6 +105,18 @@ func TestFindPrometheusParsesAnnouncement(t *testing.T) {
 	}
 }
 
+func TestFindPrometheusReadsPrefix(t *testing.T) {
+	alpha := testcluster.StartCluster(t, "alpha", 1)
+	alpha.Put(t, "/topology/prometheus/a", `{"ip":"a.invalid","port":9090}`)
+	alpha.Put(t, "/topology/prometheus/b", `{"ip":"b.invalid","port":9090}`)
+	c, err := startManager(t, manager.Target{Cluster: "alpha", Endpoints: alpha.Hosts()}).Cluster("alpha")
+	require.NoError(t, err)
+
+	found, err := tiproxy.FindPrometheus(t.Context(), c)
+	require.NoError(t, err)
+	require.Equal(t, "a.invalid", found.IP)
+}
+
 func TestFindPrometheusTriesThreeTimes(t *testing.T) {
 	hosts := testcluster.FreeHosts(t, 1)
 	c, err := startManager(t, manager.Target{Cluster: "alpha", Endpoints: hosts}).Cluster("alpha")

@@ -19,10 +19,11 @@ type Watcher struct {
 	// File is the path of the file. Its directory must exist; the file itself may come later.
 	File string
 	// Settle is how long the file must stay unchanged before it is read, so that a file that is written in several steps is not read too
-	// early: an empty file is a valid configuration. Default 100 ms.
+	// early. Default 100 ms.
 	Settle time.Duration
 	// Recheck is how often the file is read without a notification, for files behind symbolic links into other
-	// directories and for file systems without notifications. Default 10 s.
+	// directories and for file systems without notifications. An empty file is a valid configuration, but `render > file` also leaves one
+	// for a moment, so it replaces an earlier configuration only if it is still empty after Recheck. Default 10 s.
 	Recheck time.Duration
 	// Report, if not nil, is called by Run once for each invalid version of the file, with an [*Error] or several joined.
 	Report func(error)
@@ -62,7 +63,11 @@ func (w Watcher) Run(ctx context.Context, updates chan<- []manager.Target) error
 				return ctx.Err()
 			}
 		}
-		if err := w.await(ctx, notifier, recheck.C); err != nil {
+		due := recheck.C
+		if !r.emptyUntil.IsZero() {
+			due = time.After(time.Until(r.emptyUntil))
+		}
+		if err := w.await(ctx, notifier, due); err != nil {
 			return err
 		}
 	}
@@ -113,12 +118,15 @@ type reader struct {
 	data    []byte
 	known   bool
 	failure string
+	// emptyUntil is how long a file that was emptied must stay empty to count; zero if none is waiting.
+	emptyUntil time.Time
 }
 
 // read reads the file. It returns its targets if the content is new and valid.
 func (r *reader) read() (targets []manager.Target, fresh bool) {
 	data, err := os.ReadFile(r.File)
 	if err != nil {
+		r.emptyUntil = time.Time{}
 		// A file that is being replaced is missing for a moment, and a missing file fails in the same way at each recheck.
 		if r.failure != err.Error() {
 			r.failure = err.Error()
@@ -127,6 +135,17 @@ func (r *reader) read() (targets []manager.Target, fresh bool) {
 		return nil, false
 	}
 	r.failure = ""
+
+	if r.emptied(data) {
+		if r.emptyUntil.IsZero() {
+			r.emptyUntil = time.Now().Add(r.Recheck)
+		}
+		if time.Now().Before(r.emptyUntil) {
+			return nil, false
+		}
+	}
+	r.emptyUntil = time.Time{}
+
 	if r.known && bytes.Equal(data, r.data) {
 		return nil, false
 	}
@@ -137,6 +156,17 @@ func (r *reader) read() (targets []manager.Target, fresh bool) {
 		return nil, false
 	}
 	return targets, true
+}
+
+// emptied reports whether data is blank, while the last content was not.
+func (r *reader) emptied(data []byte) bool { return blank(data) && !blank(r.data) }
+
+// blank reports whether a file has only white space and a byte order mark, in UTF-8 or UTF-16.
+func blank(data []byte) bool {
+	for _, mark := range []string{"\xef\xbb\xbf", "\xff\xfe", "\xfe\xff"} {
+		data = bytes.TrimPrefix(data, []byte(mark))
+	}
+	return len(bytes.Trim(data, " \t\r\n\x00")) == 0
 }
 
 func (r *reader) report(err error) {

@@ -213,3 +213,23 @@ pd-addrs = "127.0.0.1:1"
 	require.NoError(t, <-followed, "it ends with its channel")
 	require.Empty(t, refused)
 }
+
+func TestEmptiedFileCountsOnlyAfterRecheck(t *testing.T) {
+	const recheck = 300 * time.Millisecond
+	for _, empty := range []string{"", "\ufeff\r\n"} {
+		file := filepath.Join(t.TempDir(), "proxy.toml")
+		require.NoError(t, os.WriteFile(file, []byte(alphaOnly), 0o600))
+		quick := startWatcher(t, config.Watcher{File: file, Recheck: recheck})
+		patient := startWatcher(t, config.Watcher{File: file, Recheck: time.Hour})
+		require.Equal(t, "alpha", quick.next(t))
+		require.Equal(t, "alpha", patient.next(t))
+
+		emptied := time.Now()
+		require.NoError(t, os.WriteFile(file, []byte(empty), 0o600))
+		require.NotEqual(t, "alpha", quick.next(t))
+		require.GreaterOrEqual(t, time.Since(emptied), recheck)
+
+		require.NoError(t, os.WriteFile(file, []byte(alphaAndBeta), 0o600))
+		require.Equal(t, "alpha beta", patient.next(t))
+	}
+}
