@@ -137,6 +137,9 @@ func (m *Manager) retire(r, successor *runtime) {
 	if r == nil {
 		return
 	}
+	if successor != nil {
+		r.registrar.handOver(successor.registrar, successor.status().ClusterID)
+	}
 	// Shut the gate now, not in the background: this registration must stop before another runtime's starts, and the handles must fail
 	// before a caller can see that another runtime serves the cluster.
 	name := r.target.Cluster

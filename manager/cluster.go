@@ -96,6 +96,19 @@ func (c *Cluster) HTTPClient() *http.Client {
 	return &http.Client{Transport: c.runtime.http}
 }
 
+// Client returns an etcd client for writes, leases and elections, with the target's endpoints, TLS, name servers and login. It is an
+// ordinary client with its own connections: the guard does not choose or check its members. The first call creates it, and blocks no longer
+// than ctx or Config.Watch.DialTimeout; if that fails, the next call tries again. The client is nil only with an error.
+//
+// All users of the cluster share the client, and the manager closes it. Its context ends as soon as the handle becomes invalid, and so does
+// a concurrency.Session. Its leases are not revoked: resume or revoke them through the client of a new handle, or let them expire.
+func (c *Cluster) Client(ctx context.Context) (*clientv3.Client, error) {
+	if c.runtime == nil {
+		return nil, ErrNoCluster
+	}
+	return callInGate(ctx, c.runtime.gate, c.runtime.etcd.get)
+}
+
 // Get reads keys from etcd, linearizably unless an option says otherwise. It tries the members in turn, members without recent failures
 // first, each with a timeout of Config.Watch.RequestTimeout, and returns the first response. It blocks no longer than ctx. If all fail, it
 // returns a [*guard.OpError] with the last member's error.

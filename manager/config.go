@@ -33,11 +33,12 @@ type Config struct {
 	// Watch configures the watches.
 	Watch guard.Options
 
-	// LeaseTTL is the lifetime of the registration without a refresh, in whole seconds (rounded up). Default 45 s.
+	// LeaseTTL is the lifetime of the registration without a renewal, in whole seconds (rounded up). Default 45 s.
 	LeaseTTL time.Duration
-	// RefreshInterval is how often the registration is refreshed. Default 30 s.
+	// RefreshInterval is how often the heartbeat is written and overwritten keys are retaken. The lease is renewed at this interval or at
+	// a third of LeaseTTL, whichever is shorter. Default 30 s.
 	RefreshInterval time.Duration
-	// RegisterTimeout is the timeout for one attempt to write the registration, RegisterPause the pause before the next attempt, which uses
+	// RegisterTimeout is the timeout for one request about the registration, RegisterPause the pause before the next attempt, which uses
 	// another member, and RegisterTries the number of attempts. Defaults 2 s, 1 s, 3.
 	RegisterTimeout, RegisterPause time.Duration
 	RegisterTries                  int
@@ -89,6 +90,7 @@ func (c Config) complete() (Config, error) {
 	if c.Rand == nil {
 		c.Rand = rand.Float64
 	}
+	c.Registration = c.Registration.clone()
 	c.Prefixes = slices.Clone(c.Prefixes)
 	if len(c.Prefixes) == 0 {
 		errorf("there is no prefix to watch")
@@ -122,6 +124,9 @@ func (c Config) checkRegistration(r Registration) error {
 	}
 	return nil
 }
+
+// renewInterval returns how often the lease is renewed.
+func (c Config) renewInterval() time.Duration { return min(c.LeaseTTL/3, c.RefreshInterval) }
 
 // slowestRefresh returns the longest time between two refreshes, when only the last attempt succeeds.
 func (c Config) slowestRefresh() time.Duration {

@@ -4,26 +4,50 @@ import (
 	"context"
 	"errors"
 	"io"
-	"strconv"
+	"math/rand/v2"
+	"sync/atomic"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
-	"golang.org/x/sync/errgroup"
+
+	"github.com/stormwatch/stormwatch/manager/guard"
 )
 
-// lease is a registration under one etcd lease, with the requests to grant, refresh and revoke it. Each request can safely be repeated
+// lease is the etcd lease of a registration, with the requests to grant, renew and revoke it. Each request can safely be repeated
 // through another member, whether or not an earlier unanswered attempt took effect: the caller chooses the lease's id, so a lease whose
 // grant got no response can still be used and revoked.
 //
 // The requests do not use clientv3's Lease, whose KeepAliveOnce repeats a refused request without a pause.
 type lease struct {
-	id           int64
-	ttl          time.Duration
-	registration Registration
+	id        int64
+	clusterID uint64
+	ttl       time.Duration
+	// name is the key that names the lease in errors and log lines.
+	name string
 	// granted is true once a member confirmed the lease.
-	granted bool
+	granted atomic.Bool
+
+	// Only the goroutine that writes the keys uses the fields below.
+
+	// keys are the keys that may be under the lease, each with its last unanswered write, if any.
+	keys map[string]unansweredWrite
+	// forgotKeys is true once a key was removed from keys.
+	forgotKeys bool
+	// refreshAt is when the next refresh is due.
+	refreshAt time.Time
+}
+
+// unansweredWrite is a put or delete that may still take effect while its key has the revision that it expects.
+type unansweredWrite struct {
+	expects int64
+	at      time.Time
+}
+
+func newLease(clusterID uint64, ttl time.Duration, name string) *lease {
+	// The id is not drawn from Config.Rand: two instances with the same source of jitter must not share a lease.
+	return &lease{id: rand.Int64N(1<<62) + 1, clusterID: clusterID, ttl: ttl, name: name, keys: make(map[string]unansweredWrite)}
 }
 
 func (l *lease) grant(ctx context.Context, client *clientv3.Client) (*pb.ResponseHeader, error) {
@@ -35,45 +59,33 @@ func (l *lease) grant(ctx context.Context, client *clientv3.Client) (*pb.Respons
 	return resp.GetHeader(), err
 }
 
-// refresh extends the lease and writes the heartbeat. It also writes the keys if they do not all exist under this lease: the first time,
-// and after another client has deleted or overwritten one. Both requests must succeed through the same member, since the write proves that
-// the member that extended the lease is connected to the cluster. They go out together: a write under a lost lease is refused, so the loss
-// is noticed even if the keepalive gets no response.
-func (l *lease) refresh(ctx context.Context, client *clientv3.Client) (*pb.ResponseHeader, error) {
-	both, ctx := errgroup.WithContext(ctx) // the first failure ends the other request too, and is the one that counts
-	var header *pb.ResponseHeader
-	both.Go(func() error { return l.keepAlive(ctx, client) })
-	both.Go(func() (err error) {
-		header, err = l.write(ctx, client)
-		return err
-	})
-	err := both.Wait() // before header is read
-	return header, err
+// renew extends the lease. A leader that is cut off or hung still confirms keepalives, so a linearizable read of a key must prove that the
+// member is connected to the cluster.
+func (l *lease) renew(ctx context.Context, client *clientv3.Client, key string) (*pb.ResponseHeader, error) {
+	if err := l.keepAlive(ctx, client); err != nil {
+		return nil, err
+	}
+
+	resp, err := kvOf(client).Txn(ctx).Then(clientv3.OpGet(key, clientv3.WithCountOnly())).Commit()
+	if guard.IsAnswer(err) {
+		return nil, nil
+	}
+	return (*pb.TxnResponse)(resp).GetHeader(), err
 }
 
-func (l *lease) write(ctx context.Context, client *clientv3.Client) (*pb.ResponseHeader, error) {
-	put := func(key, value string) *pb.RequestOp {
-		return &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{
-			Key: []byte(key), Value: []byte(value), Lease: l.id,
-		}}}
+// listKeys adds the keys that etcd has under the lease to l.keys.
+func (l *lease) listKeys(ctx context.Context, client *clientv3.Client) (*pb.ResponseHeader, error) {
+	resp, err := pb.NewLeaseClient(client.ActiveConnection()).LeaseTimeToLive(ctx, &pb.LeaseTimeToLiveRequest{ID: l.id, Keys: true})
+	for _, key := range resp.GetKeys() {
+		l.remember(string(key))
 	}
-	request := &pb.TxnRequest{}
-	for _, kv := range l.registration.Keys {
-		request.Compare = append(request.Compare, &pb.Compare{
-			Key:         []byte(kv.Key),
-			Target:      pb.Compare_LEASE,
-			Result:      pb.Compare_EQUAL,
-			TargetUnion: &pb.Compare_Lease{Lease: l.id},
-		})
-		request.Failure = append(request.Failure, put(kv.Key, kv.Value))
-	}
-	if key := l.registration.Heartbeat; key != "" {
-		beat := put(key, strconv.FormatInt(time.Now().UnixNano(), 10))
-		request.Success = append(request.Success, beat)
-		request.Failure = append(request.Failure, beat)
-	}
-	resp, err := pb.NewKVClient(client.ActiveConnection()).Txn(ctx, request)
 	return resp.GetHeader(), err
+}
+
+func (l *lease) remember(key string) {
+	if _, known := l.keys[key]; !known {
+		l.keys[key] = unansweredWrite{}
+	}
 }
 
 func (l *lease) keepAlive(ctx context.Context, client *clientv3.Client) error {

@@ -117,6 +117,19 @@ func (m *Manager) announce(r *runtime, keys prefixEdits) {
 	m.notifier.add(feed.Change[View]{Cluster: r.target.Cluster, Status: r.status(), Keys: keys, Latest: r.status})
 }
 
+// publishRegistration updates a runtime's view with the state of its registration.
+func (m *Manager) publishRegistration(r *runtime, err error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	r.mu.Lock()
+	r.latest.RegistrationErr = err
+	r.mu.Unlock()
+
+	if c, ok := m.managed[r.target.Cluster]; ok && r == c.current {
+		m.announce(r, nil)
+	}
+}
+
 // OwnKeys returns the keys that the manager registers in a cluster, and deletes when the cluster is removed: none if it has no registration
 // or does not manage the cluster.
 func (m *Manager) OwnKeys(cluster string) []string {
@@ -167,7 +180,7 @@ func (m *Manager) Close() error {
 	m.tasks.Wait()
 	m.notifier.wg.Wait()
 	if registerer != nil {
-		registerer.Unregister(m.metrics)
+		m.metrics.unregister(registerer)
 	}
 	return nil
 }

@@ -3,6 +3,7 @@ package manager
 import (
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -17,7 +18,8 @@ import (
 //   - reattaches_total, by reason: how often a stream left its member, or failed to attach to one (not-attached);
 //   - probes_total, by outcome: complete, newer (something that the watch had not delivered yet), past, unanswered;
 //   - idle_timeouts_total: how often a member was silent for the idle timeout;
-//   - quarantined_endpoints: how many endpoints are avoided now.
+//   - quarantined_endpoints: how many endpoints are avoided now;
+//   - registration_failing: 1 while [View.RegistrationErr] is set, 0 otherwise.
 var MetricNames = []string{
 	"stormwatch_manager_staleness_seconds",
 	"stormwatch_manager_healthy",
@@ -25,12 +27,14 @@ var MetricNames = []string{
 	"stormwatch_manager_probes_total",
 	"stormwatch_manager_idle_timeouts_total",
 	"stormwatch_manager_quarantined_endpoints",
+	"stormwatch_manager_registration_failing",
 }
 
 // metrics collects the manager's metrics when they are scraped, so that no series of a removed cluster remains.
 type metrics struct {
 	manager      *Manager
 	descriptions []*prometheus.Desc
+	unregistered sync.Once
 }
 
 func newMetrics(manager *Manager) *metrics {
@@ -42,6 +46,7 @@ func newMetrics(manager *Manager) *metrics {
 		"Freshness probes, by outcome.",
 		"How often a member was silent for the idle timeout.",
 		"Endpoints in quarantine.",
+		"Whether the registration cannot be read, written or renewed.",
 	} {
 		labels := []string{"cluster"}
 		switch i {
@@ -53,6 +58,11 @@ func newMetrics(manager *Manager) *metrics {
 		m.descriptions = append(m.descriptions, prometheus.NewDesc(MetricNames[i], text, labels, nil))
 	}
 	return m
+}
+
+// unregister removes the metrics, only once: a registerer knows collectors by their descriptions, which a later manager's share.
+func (m *metrics) unregister(from prometheus.Registerer) {
+	m.unregistered.Do(func() { from.Unregister(m) })
 }
 
 // Describe is part of prometheus.Collector.
@@ -102,5 +112,10 @@ func (m *metrics) forCluster(cluster string, c *clusterState) (list []prometheus
 	}
 	add(4, prometheus.CounterValue, float64(counts.Reattaches[guard.ReasonIdle]))
 	add(5, prometheus.GaugeValue, float64(c.current.client.Quarantined()))
+	failing := 0.0
+	if view.RegistrationErr != nil {
+		failing = 1
+	}
+	add(6, prometheus.GaugeValue, failing)
 	return list
 }

@@ -137,6 +137,19 @@ func TestCloseUnregistersMetrics(t *testing.T) {
 	require.NoError(t, again.Close())
 }
 
+func TestSecondCloseKeepsMetricsOfAnotherManager(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		metrics := newRegistry()
+		cfg := configWithMetrics(metrics, guard.Options{})
+		first := startManager(t, cfg)
+		require.NoError(t, first.Close())
+
+		startManager(t, cfg, fakeTarget(testcluster.StartFake(t, 1), "alpha"))
+		require.NoError(t, first.Close())
+		require.NotEmpty(t, metrics.names(t))
+	})
+}
+
 func TestLogLinesHaveLocationFields(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := testcluster.StartFake(t, 2)

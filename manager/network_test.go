@@ -53,6 +53,7 @@ func TestClusterUsesItsNameServers(t *testing.T) {
 	})
 	awaitHealthy(t, m, "alpha")
 	require.NotEmpty(t, server.Names())
+	workingEtcdClient(t, m)
 
 	web := echo(t)
 	c, err := m.Cluster("alpha")

@@ -2,44 +2,56 @@ package manager
 
 import (
 	"context"
-	"math/rand/v2"
-	"slices"
+	"errors"
 	"sync"
+	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
 	"github.com/stormwatch/stormwatch/manager/guard"
 )
 
-// registrar maintains the registration in one cluster.
+// checkInterval is how often the registration is read, so that a missing key returns within 2 s.
+const checkInterval = 1500 * time.Millisecond
+
+// registrar maintains the registration in one cluster. One goroutine writes the keys and another renews their lease, so that the lease
+// survives writes that fail or hang.
 type registrar struct {
 	cfg    Config
 	log    *zap.Logger
 	client *guard.Client
+	status registrationStatus
 
-	// registered is closed, by markRegistered, when the keys were written for the first time, or when it is known that there are none to
-	// write.
+	// registered is closed, by markRegistered, when the keys were in place for the first time, or when it is known that there are none.
 	registered     chan struct{}
 	markRegistered func()
 	// stopped is closed when run has ended: from then on this registrar writes nothing.
 	stopped chan struct{}
-	// lease is the most recently requested lease; former holds the unrevoked leases of earlier registrations. Only run writes them. Only
-	// withdraw reads them, after stopped is closed.
-	lease  *lease
-	former []*lease
+	// replaced is signaled when wanted changes.
+	replaced chan struct{}
 
 	// mu guards the fields below.
-	mu sync.Mutex
-	// wanted is the registration to maintain. cancel cancels the work on the previous one.
+	mu     sync.Mutex
 	wanted Registration
-	cancel context.CancelFunc
+	// lease is nil until there is something to register, and after the lease was lost.
+	lease *lease
+	// successor is the registrar that has taken over, if any.
+	successor *registrar
 }
 
 func newRegistrar(cfg Config, cluster string, client *guard.Client) *registrar {
 	registered := make(chan struct{})
 	return &registrar{
-		cfg: cfg, log: cfg.Logger.With(zap.String("cluster", cluster)), client: client, wanted: cfg.Registration,
-		registered: registered, markRegistered: sync.OnceFunc(func() { close(registered) }), stopped: make(chan struct{}),
+		cfg:            cfg,
+		log:            cfg.Logger.With(zap.String("cluster", cluster)),
+		client:         client,
+		registered:     registered,
+		markRegistered: sync.OnceFunc(func() { close(registered) }),
+		stopped:        make(chan struct{}),
+		replaced:       make(chan struct{}, 1),
+		wanted:         cfg.Registration,
 	}
 }
 
@@ -47,87 +59,150 @@ func newRegistrar(cfg Config, cluster string, client *guard.Client) *registrar {
 func (r *registrar) replace(to Registration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if r.wanted.same(to) {
+		return
+	}
+
 	r.wanted = to
-	if r.cancel != nil {
-		r.cancel()
+	select {
+	case r.replaced <- struct{}{}:
+	default:
 	}
 }
 
-// next returns the registration to maintain, and a context that ends when it is replaced.
-func (r *registrar) next(ctx context.Context) (context.Context, context.CancelFunc, Registration) {
+// current returns the registration to maintain, and the lease if there is one.
+func (r *registrar) current() (Registration, *lease) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	ctx, r.cancel = context.WithCancel(ctx)
-	return ctx, r.cancel, r.wanted
+	return r.wanted, r.lease
 }
 
-// run maintains the wanted registration until ctx ends. It starts after its predecessor has stopped writing the same keys.
-func (r *registrar) run(ctx context.Context, predecessor <-chan struct{}) {
+// swapLease replaces the lease, and reports whether it did. It does not if the lease has been replaced or handed over meanwhile.
+func (r *registrar) swapLease(from, to *lease) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.lease != from || r.successor != nil {
+		return false
+	}
+	r.lease = to
+	return true
+}
+
+// handOver gives the lease to a successor that waits for r to stop, unless the successor's cluster has another id.
+func (r *registrar) handOver(successor *registrar, clusterID uint64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.successor = successor
+	if r.lease != nil && r.lease.clusterID == clusterID {
+		successor.swapLease(nil, r.lease)
+	}
+}
+
+// run maintains the wanted registration until ctx ends. It starts after its predecessor has stopped writing the same keys. It calls report
+// with each new value of [View.RegistrationErr].
+func (r *registrar) run(ctx context.Context, predecessor <-chan struct{}, report func(error)) {
 	defer close(r.stopped)
 	select {
 	case <-predecessor:
 	case <-ctx.Done():
+		return
 	}
+
+	r.status.report = report
+	var renewing sync.WaitGroup
+	renewing.Go(func() { r.keepLease(ctx) })
+	r.keepKeys(ctx)
+	renewing.Wait()
+}
+
+// keepLease renews the current lease until ctx ends.
+func (r *registrar) keepLease(ctx context.Context) {
+	retry := r.backoff()
 	for ctx.Err() == nil {
-		serving, end, wanted := r.next(ctx)
-		r.serve(serving, wanted)
-		end()
-	}
-}
-
-// serve registers and refreshes the registration until ctx ends. The keys of a former registration stay until the new ones are written, so
-// that the instance is always registered.
-func (r *registrar) serve(ctx context.Context, wanted Registration) {
-	if r.lease != nil && !r.lease.registration.same(wanted) {
-		r.former = append(r.former, r.lease)
-		r.lease = nil
-	}
-	retry := guard.Backoff{Base: r.cfg.Watch.BackoffBase, Limit: r.cfg.Watch.BackoffCap, Rand: r.cfg.Rand}
-	for ctx.Err() == nil {
-		wait := r.cfg.RefreshInterval
-		if wanted.empty() || r.register(ctx, wanted) {
-			retry.Reset()
-			r.markRegistered()
-			r.dropFormer(ctx)
-		} else {
-			wait = retry.Next() // the lease may not have expired yet
+		next := time.Now().Add(r.cfg.renewInterval())
+		err := r.renew(ctx)
+		if ctx.Err() != nil {
+			return
 		}
-		guard.Pause(ctx, wait)
-	}
-}
 
-// register grants a lease unless there is one, refreshes it and writes the keys. If the lease is lost, the next call grants a new one.
-func (r *registrar) register(ctx context.Context, wanted Registration) bool {
-	if r.lease == nil {
-		// The id is not drawn from Config.Rand: two instances with the same source of jitter must not share a lease.
-		r.lease = &lease{id: rand.Int64N(1<<62) + 1, ttl: r.cfg.LeaseTTL, registration: wanted}
-	}
-	if !r.lease.granted {
-		if r.try(ctx, "grant lease", r.lease, r.lease.grant) != nil {
-			return false
+		r.status.setLeaseErr(err)
+		if err != nil {
+			guard.Pause(ctx, min(retry.Next(), r.cfg.renewInterval()))
+			continue
 		}
-		r.lease.granted = true
+		retry.Reset()
+		guard.Pause(ctx, time.Until(next))
 	}
-	err := r.try(ctx, "register", r.lease, r.lease.refresh)
-	if leaseLost(err) {
-		r.log.Warn("registration lost its lease", guard.Where{Key: wanted.name()}.FieldsOf(err)...)
-		r.lease = nil
-	}
-	return err == nil
 }
 
-// dropFormer revokes the leases of former registrations. A lease that cannot be revoked now is tried again later, or expires meanwhile,
-// since it is no longer refreshed.
-func (r *registrar) dropFormer(ctx context.Context) {
-	r.former = slices.DeleteFunc(r.former, func(l *lease) bool {
-		return r.try(ctx, "revoke lease", l, l.revoke) == nil
+// renew extends the lease, if there is one and it is needed.
+func (r *registrar) renew(ctx context.Context) error {
+	wanted, l := r.current()
+	if wanted.empty() {
+		return nil
+	}
+	if l == nil || !l.granted.Load() {
+		return nil
+	}
+
+	err := r.try(ctx, "renew lease", wanted.name(), func(ctx context.Context, client *clientv3.Client) (*pb.ResponseHeader, error) {
+		return l.renew(ctx, client, wanted.name())
 	})
+	r.forgetIfLost(l, err)
+	return err
+}
+
+// keepKeys makes the keys in etcd match the wanted registration until ctx ends.
+func (r *registrar) keepKeys(ctx context.Context) {
+	retry := r.backoff()
+	for ctx.Err() == nil {
+		err := r.register(ctx)
+		if ctx.Err() != nil {
+			return
+		}
+
+		if !errors.Is(err, errKeyChanged) {
+			r.status.setKeysErr(err)
+		}
+		if err != nil {
+			guard.Pause(ctx, retry.Next())
+			continue
+		}
+		retry.Reset()
+		r.markRegistered()
+		r.awaitWork(ctx)
+	}
+}
+
+// awaitWork blocks until a check or a refresh is due, the registration is replaced, or ctx ends.
+func (r *registrar) awaitWork(ctx context.Context) {
+	wait := checkInterval
+	if _, l := r.current(); l != nil {
+		wait = min(wait, time.Until(l.refreshAt))
+	}
+
+	select {
+	case <-time.After(wait):
+	case <-r.replaced:
+	case <-ctx.Done():
+	}
+}
+
+func (r *registrar) backoff() guard.Backoff {
+	return guard.Backoff{Base: r.cfg.Watch.BackoffBase, Limit: r.cfg.Watch.BackoffCap, Rand: r.cfg.Rand}
+}
+
+// forgetIfLost forgets a lease if err says that it does not exist. The next check grants a new one.
+func (r *registrar) forgetIfLost(l *lease, err error) {
+	if leaseLost(err) && r.swapLease(l, nil) {
+		r.log.Warn("registration lost its lease", guard.Where{Key: l.name}.FieldsOf(err)...)
+	}
 }
 
 // try makes a request through one member after another, each with its own timeout, so that a hung member costs one try and not the lease.
 // It stops if the lease does not exist.
-func (r *registrar) try(ctx context.Context, op string, l *lease, call guard.Call) error {
-	attempts := r.client.Attempts(op, l.registration.name())
+func (r *registrar) try(ctx context.Context, op, key string, call guard.Call) error {
+	attempts := r.client.Attempts(op, key)
 	var err error
 	for n := range r.cfg.RegisterTries {
 		if n > 0 && !guard.Pause(ctx, r.cfg.RegisterPause) {
@@ -137,28 +212,36 @@ func (r *registrar) try(ctx context.Context, op string, l *lease, call guard.Cal
 		if err == nil || leaseLost(err) || ctx.Err() != nil {
 			return err
 		}
-		r.log.Warn("registration is delayed", guard.Where{Key: l.registration.name()}.FieldsOf(err)...)
+		if r.status.warningDue() {
+			r.log.Warn("registration is delayed", guard.Where{Key: key}.FieldsOf(err)...)
+		}
 	}
 	return err
 }
 
-// withdraw revokes the lease and former ones, so that the keys under them are deleted at once. It blocks no longer than
-// ctx. Keys whose lease could not be revoked by then expire with it.
+// withdraw revokes the lease, unless a successor uses it, so that its keys are deleted at once. It blocks no longer than ctx. If the lease
+// could not be revoked by then, the keys expire with it.
 func (r *registrar) withdraw(ctx context.Context) {
-	leases := r.former
-	if r.lease != nil {
-		leases = append(leases, r.lease)
+	l := r.leaseToRevoke()
+	if l == nil {
+		return
 	}
-	var revoking sync.WaitGroup
-	for _, l := range leases {
-		revoking.Go(func() {
-			if err := r.revoke(ctx, l); err != nil && l.granted {
-				r.log.Warn("registration remains until its lease expires",
-					guard.Where{Key: l.registration.name()}.FieldsOf(err, zap.Duration("ttl", r.cfg.LeaseTTL))...)
-			}
-		})
+	if err := r.revoke(ctx, l); err != nil && l.granted.Load() {
+		r.log.Warn("registration remains until its lease expires", guard.Where{Key: l.name}.FieldsOf(err, zap.Duration("ttl", l.ttl))...)
 	}
-	revoking.Wait()
+}
+
+// leaseToRevoke returns the lease, or nil if a successor uses it. A successor in another cluster with the same id has found by now that the
+// lease does not exist there.
+func (r *registrar) leaseToRevoke() *lease {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.successor != nil {
+		if _, used := r.successor.current(); used == r.lease {
+			return nil
+		}
+	}
+	return r.lease
 }
 
 // revoke asks all members at once to revoke a lease, so that silent ones do not delay it. That does no harm, since a lease can be revoked
@@ -171,7 +254,7 @@ func (r *registrar) revoke(ctx context.Context, l *lease) error {
 	defer cancel()
 	for {
 		members := len(r.client.Endpoints())
-		attempts, errs := r.client.Attempts("revoke lease", l.registration.name()), make(chan error, members)
+		attempts, errs := r.client.Attempts("revoke lease", l.name), make(chan error, members)
 		for range members {
 			wg.Go(func() { errs <- attempts.Next(ctx, r.cfg.RegisterTimeout, l.revoke) })
 		}
@@ -181,7 +264,7 @@ func (r *registrar) revoke(ctx context.Context, l *lease) error {
 				return nil
 			}
 		}
-		if !l.granted || !guard.Pause(ctx, r.cfg.RegisterPause) {
+		if !l.granted.Load() || !guard.Pause(ctx, r.cfg.RegisterPause) {
 			return err
 		}
 	}

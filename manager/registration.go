@@ -6,10 +6,11 @@ import (
 	"slices"
 )
 
-// Registration is the set of keys that a manager writes in every cluster, under a lease that it refreshes. The keys are
+// Registration is the set of keys that a manager writes in every cluster, under one lease that it renews. The keys are
 // deleted when the manager is closed, and expire if its process dies. The zero value registers nothing.
 type Registration struct {
-	// Keys are written once, and again whenever one of them is no longer under the manager's lease.
+	// Keys are written once. A key that goes missing is written again within 2 s. One that another client has overwritten is retaken only
+	// at the next refresh, so that an old and a new process do not fight over it.
 	Keys []KeyValue
 	// Heartbeat is a key that each refresh writes, with the time in nanoseconds since 1970 as text. Empty: none.
 	Heartbeat string

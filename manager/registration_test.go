@@ -35,6 +35,14 @@ func awaitRegistered(t *testing.T, c *testcluster.Cluster, m *manager.Manager) {
 	})
 }
 
+func awaitHandleGone(t *testing.T, c *manager.Cluster) {
+	t.Helper()
+	testutil.Eventually(t, "the successor", func() bool {
+		_, err := c.View()
+		return err != nil
+	})
+}
+
 func TestRegistrationIsRefreshedUnderOneLease(t *testing.T) {
 	testutil.SkipIfShort(t)
 	alpha := testcluster.StartCluster(t, "alpha", 1)
@@ -111,11 +119,13 @@ func TestRegistrationSurvivesTargetChange(t *testing.T) {
 	<-watched
 	changed := targetOf(alpha)
 	changed.Endpoints = changed.Endpoints[2:]
+	handle, err := m.Cluster("alpha")
+	require.NoError(t, err)
 	require.NoError(t, m.Apply(t.Context(), []manager.Target{changed}))
-	testutil.Eventually(t, "the new lease alone", func() bool {
-		leases := alpha.Leases(t)
-		return len(leases) == 1 && leases[0] != old[0]
-	})
+	awaitHandleGone(t, handle)
+	kept := alpha.KeepAlives()
+	testutil.Eventually(t, "the successor's renewals", func() bool { return alpha.KeepAlives() > kept+1 })
+	require.Equal(t, old, alpha.Leases(t))
 	require.Len(t, alpha.Keys(t, ownPrefix), 2)
 	select {
 	case resp := <-watched:

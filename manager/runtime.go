@@ -18,10 +18,11 @@ type runtime struct {
 	client       *guard.Client
 	watches      []*guard.Watch
 	registrar    *registrar
-	// gate is shut when the runtime must stop. dial and http serve the handles; see Cluster.
+	// gate is shut when the runtime must stop. dial, http and etcd serve the handles; see Cluster.
 	gate *gate
 	dial dialFunc
 	http *sharedHTTP
+	etcd *sharedEtcd
 	// done is closed when the runtime has shut down completely.
 	done chan struct{}
 	// wake tells the handover to this runtime that its view or its predecessor's has changed.
@@ -67,6 +68,7 @@ func startRuntime(m *Manager, state *clusterState, target Target, predecessor <-
 		gate:         gate,
 		dial:         gate.dialer(network.dial),
 		http:         newSharedHTTP(gate, network),
+		etcd:         newSharedEtcd(gate.ctx, cfg, target, network),
 		done:         make(chan struct{}),
 		latest:       newView(cfg.Prefixes, state.tenure),
 		inherited:    make(map[string]guard.Snapshot),
@@ -76,7 +78,7 @@ func startRuntime(m *Manager, state *clusterState, target Target, predecessor <-
 	for _, prefix := range cfg.Prefixes {
 		r.watches = append(r.watches, client.WatchChanges(prefix, func(change guard.Change) { m.publish(r, prefix, change) }))
 	}
-	go r.registrar.run(gate.ctx, predecessor) // close waits for it
+	go r.registrar.run(gate.ctx, predecessor, func(err error) { m.publishRegistration(r, err) }) // close waits for it
 	return r, nil
 }
 
@@ -168,6 +170,7 @@ func (r *runtime) close(successor *runtime) {
 	r.registrar.withdraw(ctx)
 	// No call may use a closed client. All calls are canceled by now, and the gate admits no further ones.
 	r.gate.wait()
+	r.etcd.close()
 	r.http.transport.CloseIdleConnections() // active connections were closed when their requests were canceled
 	_ = r.client.Close()
 }

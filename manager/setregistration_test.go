@@ -26,7 +26,8 @@ func TestSetRegistrationReplacesOldKeys(t *testing.T) {
 	require.Equal(t, []string{ownPrefix + "10.0.0.2:6000/info", ownPrefix + "10.0.0.2:6000/ttl"}, m.OwnKeys("alpha"))
 	standing := func(c *testcluster.Cluster, want ...string) {
 		t.Helper()
-		testutil.Eventually(t, "the moved registration", func() bool { return len(c.Leases(t)) == min(1, len(m.OwnKeys(c.Name))) })
+		testutil.Eventually(t, "the moved registration", func() bool { return len(c.Keys(t, ownPrefix+"10.0.0.1")) == 0 })
+		require.Len(t, c.Leases(t), 1)
 		require.Equal(t, append(m.OwnKeys(c.Name), want...), c.Keys(t, ownPrefix))
 	}
 	testutil.Eventually(t, "the new keys", func() bool {
@@ -50,8 +51,9 @@ func TestSetRegistrationReplacesOldKeys(t *testing.T) {
 	awaitRegistered(t, alpha, m)
 	awaitRegistered(t, beta, m)
 	testutil.Eventually(t, "one lease each", func() bool { return len(alpha.Leases(t)) == 1 && len(beta.Leases(t)) == 1 })
-	require.Len(t, alpha.Keys(t, ownPrefix+"a:1"), 2)
-	require.Empty(t, alpha.Keys(t, ownPrefix+"b:1"))
+	testutil.Eventually(t, "the last keys alone", func() bool {
+		return len(alpha.Keys(t, ownPrefix+"a:1")) == 2 && len(alpha.Keys(t, ownPrefix+"b:1")) == 0
+	})
 	require.NoError(t, m.Close())
 	require.Empty(t, alpha.Leases(t))
 	require.Equal(t, []string{ownPrefix + "stranger:6000/info"}, alpha.Keys(t, ownPrefix))
@@ -80,7 +82,7 @@ func TestSetRegistrationDuringTargetChange(t *testing.T) {
 	awaitRegistered(t, alpha, m)
 	changed.Endpoints = append(changed.Endpoints, alpha.Hosts()...)
 	require.NoError(t, m.Apply(t.Context(), []manager.Target{changed}))
-	testutil.Eventually(t, "the successor's lease alone", func() bool {
+	testutil.Eventually(t, "the new keys alone", func() bool {
 		return len(alpha.Leases(t)) == 1 && len(alpha.Keys(t, ownPrefix)) == 2
 	})
 	awaitRegistered(t, alpha, m)
@@ -102,10 +104,12 @@ func TestSetRegistrationReachesPendingSuccessor(t *testing.T) {
 	testutil.Eventually(t, "the old keys' end", func() bool { return len(alpha.Keys(t, ownPrefix)) == 2 })
 	before := alpha.Leases(t)
 
+	handle, err := m.Cluster("alpha")
+	require.NoError(t, err)
 	way.Restore()
-	testutil.Eventually(t, "the successor's lease alone", func() bool {
-		leases := alpha.Leases(t)
-		return len(leases) == 1 && leases[0] != before[0]
-	})
+	awaitHandleGone(t, handle)
+	alpha.Delete(t, m.OwnKeys("alpha")[0])
+	awaitRegistered(t, alpha, m)
+	require.Equal(t, before, alpha.Leases(t))
 	require.Equal(t, m.OwnKeys("alpha"), alpha.Keys(t, ownPrefix))
 }

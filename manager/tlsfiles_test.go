@@ -140,6 +140,7 @@ func TestNextConnectionUsesRotatedCertificate(t *testing.T) {
 	require.NoError(t, err)
 	_, err = c.View()
 	require.NoError(t, err, "it must be the same runtime")
+	workingEtcdClient(t, m)
 }
 
 func TestHTTPClientReloadsTLSFiles(t *testing.T) {

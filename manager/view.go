@@ -24,6 +24,9 @@ type View struct {
 	Healthy bool
 	// Err is the most recent error. It remains set after recovery, until another error replaces it.
 	Err error
+	// RegistrationErr is why the registration cannot be read, written or renewed, once Config.RegisterTries attempts have failed. It is nil
+	// again when they succeed. It does not affect Healthy.
+	RegistrationErr error
 	// Tenure is a generation number that the manager assigns whenever it starts managing a cluster. If a cluster is removed and managed
 	// again, its view starts over in a new tenure. A changed target does not begin a new tenure.
 	Tenure uint64

@@ -89,11 +89,12 @@ func (c *cluster) update(change feed.Change[manager.View], backendPrefixes []str
 
 func (c *cluster) updateStatus(v manager.View) {
 	next := View{
-		Revision: v.Revision,
-		Healthy:  v.Healthy,
-		Endpoint: v.Prefixes[topologyPrefix].Endpoint,
-		Err:      c.status.Err,
-		Pending:  v.Pending,
+		Revision:        v.Revision,
+		Healthy:         v.Healthy,
+		Endpoint:        v.Prefixes[topologyPrefix].Endpoint,
+		Err:             c.status.Err,
+		Pending:         v.Pending,
+		RegistrationErr: v.RegistrationErr,
 	}
 	switch {
 	case v.ClusterID != c.base.ClusterID, v.Err != c.base.Err && v.Err != nil:

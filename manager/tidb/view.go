@@ -21,6 +21,8 @@ type View struct {
 	Err error
 	// Pending is the changed target that has not taken over yet; see manager.View.
 	Pending *manager.PendingTarget
+	// RegistrationErr is why the registration is failing; see manager.View.
+	RegistrationErr error
 }
 
 // Backend is a TiDB server as it announced itself.

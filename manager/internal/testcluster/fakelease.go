@@ -85,7 +85,7 @@ func (m *FakeMember) LeaseKeepAlive(stream pb.Lease_LeaseKeepAliveServer) error 
 	}
 }
 
-// Txn supports registrations (lease comparisons and puts) and probes (reads only).
+// Txn supports registrations (revision comparisons, puts and deletes) and probes (reads only).
 func (m *FakeMember) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, error) {
 	if len(r.Success) > 0 && r.Success[0].GetRequestRange() != nil {
 		return m.probe(ctx, r)
@@ -99,13 +99,17 @@ func (m *FakeMember) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse
 	succeeded := true
 	for _, compare := range r.Compare {
 		kv := c.keys[string(compare.Key)]
-		succeeded = succeeded && kv != nil && kv.Lease == compare.GetLease()
+		succeeded = succeeded && kv.GetModRevision() == compare.GetModRevision()
 	}
 	ops := r.Failure
 	if succeeded {
 		ops = r.Success
 	}
 	for _, op := range ops {
+		if del := op.GetRequestDeleteRange(); del != nil {
+			c.remove(string(del.Key))
+			continue
+		}
 		put := op.GetRequestPut()
 		if !c.leases[put.Lease] {
 			return nil, rpctypes.ErrGRPCLeaseNotFound

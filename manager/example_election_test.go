@@ -1,0 +1,108 @@
+package manager_test
+
+import (
+	"context"
+	"fmt"
+	"net/url"
+	"os"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/client/v3/concurrency"
+	"go.etcd.io/etcd/server/v3/embed"
+
+	"github.com/stormwatch/stormwatch/manager"
+	"github.com/stormwatch/stormwatch/manager/guard"
+)
+
+// This holds an election across a reload. The reload ends the session, and the next session resumes its lease, so no rival gets a turn.
+func ExampleCluster_Client() {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
+	address, stop := startExampleEtcd()
+	defer stop()
+
+	m, err := manager.New(manager.Config{Prefixes: []string{"/services/"}, Watch: guard.Options{WithoutSync: true}})
+	panicOn(err)
+	defer m.Close()
+	panicOn(m.Apply(ctx, []manager.Target{{Cluster: "alpha", Endpoints: []string{address}}}))
+
+	first, err := campaign(ctx, m, clientv3.NoLease)
+	panicOn(err)
+	fmt.Println("leading")
+
+	panicOn(m.Apply(ctx, []manager.Target{{Cluster: "alpha", Endpoints: []string{"http://" + address}}}))
+	<-first.Done()
+	fmt.Println("the session ended: stop the leader's work")
+
+	second, err := campaign(ctx, m, first.Lease())
+	panicOn(err)
+	defer second.Close()
+	fmt.Println("leading again, with the same lease:", second.Lease() == first.Lease())
+
+	// Output:
+	// leading
+	// the session ended: stop the leader's work
+	// leading again, with the same lease: true
+}
+
+// campaign blocks until this process leads. It resumes the lease, unless that has expired or belongs to another cluster.
+func campaign(ctx context.Context, m *manager.Manager, lease clientv3.LeaseID) (*concurrency.Session, error) {
+	cluster, err := m.Cluster("alpha")
+	if err != nil {
+		return nil, err
+	}
+	client, err := cluster.Client(ctx)
+	if err != nil {
+		return nil, err
+	}
+
+	remaining, err := client.TimeToLive(ctx, lease)
+	if err != nil {
+		return nil, err
+	}
+	if remaining.TTL <= 0 {
+		lease = clientv3.NoLease
+	}
+	session, err := concurrency.NewSession(client, concurrency.WithLease(lease))
+	if err != nil {
+		return nil, err
+	}
+
+	if err := concurrency.NewElection(session, "/leader").Campaign(ctx, "proxy-1"); err != nil {
+		_ = session.Close()
+		return nil, err
+	}
+	return session, nil
+}
+
+// startExampleEtcd starts an etcd on a free port.
+func startExampleEtcd() (address string, stop func()) {
+	dir, err := os.MkdirTemp("", "election")
+	panicOn(err)
+
+	anyPort := []url.URL{{Scheme: "http", Host: "127.0.0.1:0"}}
+	cfg := embed.NewConfig()
+	cfg.Dir = dir
+	cfg.LogLevel = "fatal"
+	cfg.EnableGRPCGateway = false
+	cfg.ListenClientUrls = anyPort
+	cfg.AdvertiseClientUrls = anyPort
+	cfg.ListenPeerUrls = anyPort
+	cfg.AdvertisePeerUrls = anyPort
+	cfg.InitialCluster = cfg.InitialClusterFromName(cfg.Name)
+
+	etcd, err := embed.StartEtcd(cfg)
+	panicOn(err)
+	<-etcd.Server.ReadyNotify()
+	return etcd.Clients[0].Addr().String(), func() {
+		etcd.Close()
+		_ = os.RemoveAll(dir)
+	}
+}
+
+func panicOn(err error) {
+	if err != nil {
+		panic(err)
+	}
+}

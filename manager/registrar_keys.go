@@ -1,0 +1,218 @@
+package manager
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strconv"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+)
+
+// maxTxnOps is etcd's default limit for the operations of one transaction.
+const maxTxnOps = 128
+
+// errKeyChanged means that a write had no effect and its keys must be read again.
+var errKeyChanged = errors.New("a key changed after it was read")
+
+// storedKeys is the result of reading keys. A missing key has no entry.
+type storedKeys struct {
+	clusterID uint64
+	values    map[string]*mvccpb.KeyValue
+}
+
+// register writes the wanted keys that are not in place, and only then deletes the dropped ones, so that the instance is always registered.
+func (r *registrar) register(ctx context.Context) error {
+	wanted, l := r.current()
+	if wanted.empty() {
+		return r.unregister(ctx, l)
+	}
+
+	stored, err := r.read(ctx, wanted.allKeys())
+	if err != nil {
+		return err
+	}
+	l, err = r.ensureLease(ctx, stored.clusterID, wanted.name())
+	if err != nil {
+		return err
+	}
+
+	refresh := !time.Now().Before(l.refreshAt)
+	if err := r.write(ctx, "register", l, stored, l.puts(wanted, stored, refresh)); err != nil {
+		r.forgetIfLost(l, err)
+		return err
+	}
+	if refresh {
+		l.refreshAt = time.Now().Add(r.cfg.RefreshInterval)
+	}
+
+	if refresh && l.forgotKeys {
+		// A restore or a very late write can bring a dropped key back. If this request fails, the next refresh finds the key.
+		_ = r.client.Attempts("list keys of lease", l.name).Next(ctx, r.cfg.RegisterTimeout, l.listKeys)
+	}
+	return r.deleteDropped(ctx, l, wanted)
+}
+
+// unregister deletes all keys and gives up the lease, if there is one.
+func (r *registrar) unregister(ctx context.Context, l *lease) error {
+	if l == nil {
+		return nil
+	}
+	if err := r.deleteDropped(ctx, l, Registration{}); err != nil {
+		return err
+	}
+
+	// The lease is never used again, since a revocation may land late. If the request fails, the empty lease expires.
+	if r.swapLease(l, nil) {
+		_ = r.try(ctx, "revoke lease", l.name, l.revoke)
+	}
+	return nil
+}
+
+// ensureLease returns the lease, after granting it if necessary.
+func (r *registrar) ensureLease(ctx context.Context, clusterID uint64, name string) (*lease, error) {
+	_, l := r.current()
+	if l == nil || l.clusterID != clusterID {
+		fresh := newLease(clusterID, r.cfg.LeaseTTL, name)
+		if !r.swapLease(l, fresh) {
+			return nil, errKeyChanged
+		}
+		l = fresh
+	}
+
+	if !l.granted.Load() {
+		if err := r.try(ctx, "grant lease", name, l.grant); err != nil {
+			return nil, err
+		}
+		l.granted.Store(true)
+	}
+	return l, nil
+}
+
+// puts returns the writes that the wanted keys need.
+func (l *lease) puts(wanted Registration, stored storedKeys, refresh bool) (ops []clientv3.Op) {
+	withLease := clientv3.WithLease(clientv3.LeaseID(l.id))
+	for _, kv := range wanted.Keys {
+		found := stored.values[kv.Key]
+		outdated := string(found.GetValue()) != kv.Value
+		if l.needsPut(kv.Key, found, outdated, refresh) {
+			ops = append(ops, clientv3.OpPut(kv.Key, kv.Value, withLease))
+		}
+	}
+
+	key := wanted.Heartbeat
+	if key != "" && l.needsPut(key, stored.values[key], refresh, refresh) {
+		ops = append(ops, clientv3.OpPut(key, strconv.FormatInt(time.Now().UnixNano(), 10), withLease))
+	}
+	return ops
+}
+
+func (l *lease) needsPut(key string, found *mvccpb.KeyValue, outdated, refresh bool) bool {
+	unanswered, known := l.keys[key]
+	switch {
+	case found == nil || !known:
+		return true
+	case found.Lease != l.id:
+		return refresh
+	case found.ModRevision == unanswered.expects:
+		return true // even if the value is right: a new revision makes the unanswered write fail
+	default:
+		return outdated
+	}
+}
+
+// deleteDropped deletes the keys that are under the lease and not wanted. After an unanswered write, it looks for the key for one TTL.
+func (r *registrar) deleteDropped(ctx context.Context, l *lease, wanted Registration) error {
+	dropped := maps.Clone(l.keys)
+	for _, key := range wanted.allKeys() {
+		delete(dropped, key)
+	}
+
+	for keys := range slices.Chunk(slices.Sorted(maps.Keys(dropped)), maxTxnOps) {
+		stored, err := r.read(ctx, keys)
+		if err != nil {
+			return err
+		}
+
+		var deletes []clientv3.Op
+		for _, key := range keys {
+			switch {
+			case stored.values[key].GetLease() == l.id:
+				deletes = append(deletes, clientv3.OpDelete(key))
+			case time.Since(l.keys[key].at) > l.ttl:
+				delete(l.keys, key)
+				l.forgotKeys = true
+			}
+		}
+		if err := r.write(ctx, "unregister", l, stored, deletes); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// read reads at least one key, linearizably.
+func (r *registrar) read(ctx context.Context, keys []string) (storedKeys, error) {
+	var gets []clientv3.Op
+	for _, key := range keys {
+		gets = append(gets, clientv3.OpGet(key))
+	}
+
+	stored := storedKeys{values: make(map[string]*mvccpb.KeyValue)}
+	err := r.try(ctx, "read registration", keys[0], func(ctx context.Context, client *clientv3.Client) (*pb.ResponseHeader, error) {
+		resp, err := kvOf(client).Txn(ctx).Then(gets...).Commit()
+		if err != nil {
+			return nil, err
+		}
+		stored.clusterID = resp.Header.GetClusterId()
+		for _, response := range resp.Responses {
+			for _, kv := range response.GetResponseRange().GetKvs() {
+				stored.values[string(kv.Key)] = kv
+			}
+		}
+		return resp.Header, nil
+	})
+	return stored, err
+}
+
+// write applies ops only if their keys are still as they were read, so that a write that lands late cannot undo a newer one.
+func (r *registrar) write(ctx context.Context, name string, l *lease, stored storedKeys, ops []clientv3.Op) error {
+	if len(ops) == 0 {
+		return nil
+	}
+
+	var keys []string
+	var unchanged []clientv3.Cmp
+	for _, op := range ops {
+		key := string(op.KeyBytes())
+		keys = append(keys, key)
+		unchanged = append(unchanged, clientv3.Compare(clientv3.ModRevision(key), "=", stored.values[key].GetModRevision()))
+		l.remember(key)
+	}
+
+	applied := false
+	err := r.try(ctx, name, keys[0], func(ctx context.Context, client *clientv3.Client) (*pb.ResponseHeader, error) {
+		resp, err := kvOf(client).Txn(ctx).If(unchanged...).Then(ops...).Commit()
+		if err != nil {
+			for _, key := range keys {
+				l.keys[key] = unansweredWrite{expects: stored.values[key].GetModRevision(), at: time.Now()}
+			}
+			return nil, err
+		}
+		applied = resp.Succeeded
+		return resp.Header, nil
+	})
+	if err == nil && !applied {
+		return errKeyChanged
+	}
+	return err
+}
+
+// kvOf returns a KV whose requests fail at once if the member refuses them, so that another member can be tried.
+func kvOf(client *clientv3.Client) clientv3.KV {
+	return clientv3.NewKVFromKVClient(pb.NewKVClient(client.ActiveConnection()), nil)
+}
