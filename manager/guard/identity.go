@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
@@ -158,6 +159,19 @@ func (p *pool) checkCluster(m *member, clusterID uint64) error {
 type knownWrite struct {
 	key, value string
 	revision   int64
+	// created is the key's create revision, and version the number of its writes up to this one.
+	created, version int64
+}
+
+// undoneBy reports whether kv is a later write of the same key that does not count this one. That reveals a restore even if it raised the
+// revision and the key was written since.
+func (w knownWrite) undoneBy(kv *mvccpb.KeyValue) bool {
+	if w.version == 0 || kv.ModRevision <= w.revision {
+		return false
+	}
+
+	sameKey := string(kv.Key) == w.key && kv.CreateRevision == w.created
+	return sameKey && kv.Version <= w.version
 }
 
 // large reports whether the value is left out of comparisons, which must be quick on a slow link too.

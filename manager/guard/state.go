@@ -85,6 +85,8 @@ func (s *state) contradicts(resp *pb.RangeResponse) bool {
 	for _, kv := range resp.Kvs {
 		known, ok := s.ahead.values[string(kv.Key)]
 		switch {
+		case s.newest.undoneBy(kv):
+			return true
 		case kv.ModRevision > s.ahead.reached, known.ModRevision > at, !ok && s.ahead.reached > at:
 			// It was written or deleted in between.
 		case known.ModRevision != kv.ModRevision || known.Value != string(kv.Value):
@@ -148,7 +150,7 @@ func (s *state) put(into map[string]Value, kv *mvccpb.KeyValue) {
 	key, value := string(kv.Key), Value{Value: string(kv.Value), CreateRevision: kv.CreateRevision, ModRevision: kv.ModRevision}
 	into[key] = value
 	if kv.ModRevision > s.newest.revision {
-		s.newest = knownWrite{key: key, value: value.Value, revision: kv.ModRevision}
+		s.newest = knownWrite{key: key, value: value.Value, revision: kv.ModRevision, created: kv.CreateRevision, version: kv.Version}
 	}
 }
 
