@@ -19,7 +19,9 @@ import (
 //   - probes_total, by outcome: complete, newer (something that the watch had not delivered yet), past, unanswered;
 //   - idle_timeouts_total: how often a member was silent for the idle timeout;
 //   - quarantined_endpoints: how many endpoints are avoided now;
-//   - registration_failing: 1 while [View.RegistrationErr] is set, 0 otherwise.
+//   - registration_failing: 1 while [View.RegistrationErr] is set, 0 otherwise;
+//   - target_pending_seconds: how long [View.Pending] has waited, 0 if there is none;
+//   - onchange_backlog: how many changes OnChange has yet to finish.
 var MetricNames = []string{
 	"stormwatch_manager_staleness_seconds",
 	"stormwatch_manager_healthy",
@@ -28,6 +30,8 @@ var MetricNames = []string{
 	"stormwatch_manager_idle_timeouts_total",
 	"stormwatch_manager_quarantined_endpoints",
 	"stormwatch_manager_registration_failing",
+	"stormwatch_manager_target_pending_seconds",
+	"stormwatch_manager_onchange_backlog",
 }
 
 // metrics collects the manager's metrics when they are scraped, so that no series of a removed cluster remains.
@@ -47,6 +51,8 @@ func newMetrics(manager *Manager) *metrics {
 		"How often a member was silent for the idle timeout.",
 		"Endpoints in quarantine.",
 		"Whether the registration cannot be read, written or renewed.",
+		"How long a changed target has waited to take over.",
+		"Changes that OnChange has yet to finish.",
 	} {
 		labels := []string{"cluster"}
 		switch i {
@@ -94,7 +100,7 @@ func (m *metrics) forCluster(cluster string, c *clusterState) (list []prometheus
 	add := func(i int, kind prometheus.ValueType, value float64, labels ...string) {
 		list = append(list, prometheus.MustNewConstMetric(m.descriptions[i], kind, value, append([]string{cluster}, labels...)...))
 	}
-	view := c.current.view()
+	view := c.current.status()
 	if proven := view.Proven(); !proven.IsZero() {
 		add(0, prometheus.GaugeValue, time.Since(proven).Seconds())
 	}
@@ -117,5 +123,12 @@ func (m *metrics) forCluster(cluster string, c *clusterState) (list []prometheus
 		failing = 1
 	}
 	add(6, prometheus.GaugeValue, failing)
+
+	var pending time.Duration
+	if view.Pending != nil {
+		pending = time.Since(view.Pending.Since)
+	}
+	add(7, prometheus.GaugeValue, pending.Seconds())
+	add(8, prometheus.GaugeValue, float64(m.manager.notifier.backlog(cluster)))
 	return list
 }

@@ -1,0 +1,155 @@
+package tidb_test
+
+import (
+	"fmt"
+	"runtime"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/stormwatch/stormwatch/harness/etcdtest"
+	"github.com/stormwatch/stormwatch/manager"
+	"github.com/stormwatch/stormwatch/manager/guard"
+	"github.com/stormwatch/stormwatch/manager/tidb"
+)
+
+const busyKey = topologyPrefix + "0/info"
+
+// watchers follow the topology until the test ends. Each returns a function that reports the revision of busyKey that it has seen.
+var watchers = []struct {
+	name  string
+	start func(testing.TB, *etcdtest.Cluster) func() int64
+}{
+	{"plain", watchPlainly},
+	{"guard", watchWithGuard(guard.Options{})},
+	{"hedged", watchWithGuard(guard.Options{Hedged: true})},
+	{"manager", watchWithManager},
+	{"tidb", watchWithTiDB},
+}
+
+func watchPlainly(t testing.TB, etcd *etcdtest.Cluster) func() int64 {
+	var seen atomic.Int64
+	responses := etcd.Client().Watch(t.Context(), topologyPrefix, clientv3.WithPrefix())
+	go func() {
+		for response := range responses {
+			seen.Store(response.Header.Revision)
+		}
+	}()
+	return seen.Load
+}
+
+func watchWithGuard(options guard.Options) func(testing.TB, *etcdtest.Cluster) func() int64 {
+	return func(t testing.TB, etcd *etcdtest.Cluster) func() int64 {
+		c, err := guard.Open(guard.Config{Endpoints: etcd.Endpoints(), Options: options})
+		require.NoError(t, err)
+		t.Cleanup(func() { require.NoError(t, c.Close()) })
+		w := c.Watch(topologyPrefix, nil)
+		return func() int64 { return w.Snapshot().Values[busyKey].ModRevision }
+	}
+}
+
+func watchWithManager(t testing.TB, etcd *etcdtest.Cluster) func() int64 {
+	m, err := manager.New(manager.Config{Prefixes: []string{topologyPrefix}})
+	require.NoError(t, err)
+	return manage(t, m, etcd)
+}
+
+func watchWithTiDB(t testing.TB, etcd *etcdtest.Cluster) func() int64 {
+	m, err := tidb.New(tidb.Config{})
+	require.NoError(t, err)
+	return manage(t, m.Manager, etcd)
+}
+
+func manage(t testing.TB, m *manager.Manager, etcd *etcdtest.Cluster) func() int64 {
+	t.Cleanup(func() { require.NoError(t, m.Close()) })
+	require.NoError(t, m.Apply(t.Context(), []manager.Target{alphaAt(etcd.Endpoints())}))
+	return func() int64 {
+		v, _ := m.View("alpha")
+		return v.Prefixes[topologyPrefix].Values[busyKey].ModRevision
+	}
+}
+
+// fillTopology writes a multiple of 100 keys, two for each server.
+func fillTopology(t testing.TB, client *clientv3.Client, keys int) {
+	for batch := range keys / 100 {
+		var puts []clientv3.Op
+		for i := range 50 {
+			server := fmt.Sprint(topologyPrefix, batch*50+i)
+			puts = append(puts, clientv3.OpPut(server+"/info", "{}"), clientv3.OpPut(server+"/ttl", "1"))
+		}
+		_, err := client.Txn(t.Context()).Then(puts...).Commit()
+		require.NoError(t, err)
+	}
+}
+
+// updateBusyKey writes busyKey n times, and waits until a watcher has seen the last write.
+func updateBusyKey(t testing.TB, client *clientv3.Client, n int, seen func() int64) {
+	var last int64
+	for i := range n {
+		resp, err := client.Put(t.Context(), busyKey, fmt.Sprintf(`{"start_timestamp":%d}`, i))
+		require.NoError(t, err)
+		last = resp.Header.Revision
+	}
+	require.Eventually(t, func() bool { return seen() >= last }, time.Minute, 10*time.Millisecond)
+}
+
+// BenchmarkUpdate measures a write whose view nobody asks for, among 100,000 keys. The figures include the writer and the three members.
+func BenchmarkUpdate(b *testing.B) {
+	etcd := etcdtest.Start(b)
+	client := etcd.Client(etcd.Leader())
+	fillTopology(b, client, 100_000)
+	for _, w := range watchers {
+		b.Run(w.name, func(b *testing.B) {
+			seen := w.start(b, etcd)
+			updateBusyKey(b, client, 1, seen)
+			b.ReportAllocs()
+			b.ResetTimer()
+			updateBusyKey(b, client, b.N, seen)
+		})
+	}
+}
+
+// The watchers join one by one, and the last has blocked callbacks. A single copy of the keys for each update would exceed the limit.
+func TestUpdatesCopyNoKeys(t *testing.T) {
+	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		client := etcd.Client(etcd.Leader())
+		fillTopology(t, client, 3000)
+		seen := watchPlainly(t, etcd)
+		// allocated returns the median bytes of an update, which leaves out probes and the refilling of pools.
+		allocated := func() uint64 {
+			time.Sleep(2 * time.Second)
+			samples := make([]uint64, 21)
+			for i := range samples {
+				var before, after runtime.MemStats
+				runtime.ReadMemStats(&before)
+				updateBusyKey(t, client, 1, seen)
+				time.Sleep(time.Millisecond)
+				runtime.ReadMemStats(&after)
+				samples[i] = after.TotalAlloc - before.TotalAlloc
+			}
+			slices.Sort(samples)
+			return samples[len(samples)/2]
+		}
+		plain := allocated()
+		total := plain
+		requireCheap := func(name string) {
+			limit := total + 2*plain
+			total = allocated()
+			require.Less(t, total, limit, name)
+		}
+
+		for _, w := range watchers[1:] {
+			w.start(t, etcd)
+			requireCheap(w.name)
+		}
+		startManager(t, tidb.Config{
+			Manager:  manager.Config{OnChange: func(string, manager.View) { <-t.Context().Done() }},
+			OnChange: func(string, tidb.View) { <-t.Context().Done() },
+		}, alphaAt(etcd.Endpoints()))
+		requireCheap("blocked")
+	})
+}
