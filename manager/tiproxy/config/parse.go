@@ -161,6 +161,11 @@ func (p *parser) add(c cluster, shared tlsTable) {
 			p.errorf(target.Cluster, "name", "the name occurs twice")
 		}
 	}
+	if strings.Contains(c.PDAddrs, "@") { // no part is quoted, since a password may have commas
+		p.errorf(target.Cluster, "pd-addrs", "an address has a user or a password, want host:port")
+		p.targets = append(p.targets, target)
+		return
+	}
 	for raw := range strings.SplitSeq(c.PDAddrs, ",") {
 		address := strings.TrimSpace(raw)
 		if address == "" {
@@ -213,7 +218,7 @@ func (p *parser) invalidAddressReason(address string) string {
 	switch {
 	case err != nil:
 		return "it is not host:port"
-	case strings.ContainsFunc(host, func(r rune) bool { return unicode.IsSpace(r) || strings.ContainsRune("/?#@", r) }):
+	case strings.ContainsFunc(host, func(r rune) bool { return unicode.IsSpace(r) || strings.ContainsRune("/?#", r) }):
 		return "its host is not a valid host name"
 	}
 	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 {

@@ -131,6 +131,12 @@ func TestParseAcceptsCRLFBOMAndUTF16(t *testing.T) {
 	}
 }
 
+func TestParseErrorOmitsPassword(t *testing.T) {
+	_, err := config.Parse("", []byte(`proxy.pd-addrs = "http://root:secret,secret@a:2379"`))
+	require.ErrorContains(t, err, "has a user or a password")
+	require.NotContains(t, err.Error(), "secret")
+}
+
 func TestParseReusesTLSConfigPointers(t *testing.T) {
 	const text = "security.cluster-tls = { skip-ca = true }"
 	first, err := config.Parse("", []byte(text))
