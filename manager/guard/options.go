@@ -17,8 +17,8 @@ type Options struct {
 	//
 	// It costs a second connection to the cluster, a second stream per prefix, a second progress request each ProgressInterval per prefix,
 	// every event twice, and a second snapshot at the start. Probes do not double: one read serves both streams. Measured with two
-	// prefixes, a healthy cluster gets 1.1 requests and 1.4 stream messages per second if hedged, and 1.1 and 0.7 if not (BenchmarkCalm in
-	// package scenarios).
+	// prefixes and a manager's registration, a healthy cluster gets 1.8 requests and 1.4 stream messages per second if hedged, and 1.8 and
+	// 0.7 if not (BenchmarkCalm in package scenarios).
 	Hedged bool
 	// WithoutProbe turns the freshness probe off. Then nothing notices a leader with a hung disk, which keeps answering progress requests.
 	// It is for comparison, and for users who cannot afford a small read every second.
