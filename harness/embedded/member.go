@@ -13,6 +13,7 @@ import (
 
 	"go.etcd.io/etcd/server/v3/embed"
 	serverstorage "go.etcd.io/etcd/server/v3/storage"
+	"go.etcd.io/raft/v3"
 
 	"github.com/stormwatch/stormwatch/harness/engine"
 	"github.com/stormwatch/stormwatch/harness/inprocess"
@@ -41,6 +42,7 @@ type member struct {
 type incarnation struct {
 	etcd          *embed.Etcd
 	server        *inprocess.Server
+	node          raft.Node
 	death         *inprocess.Death
 	peerTransport *callerTransport
 	ready         chan struct{} // closed when the server is ready
@@ -98,6 +100,9 @@ func (m *member) Begin(context.Context) (serving func(context.Context) error, er
 		return nil, errors.Join(fmt.Errorf("member %s: %w", m, err), m.stop())
 	}
 	m.cluster.Running.Go(func() { m.serve(r) })
+	if len(m.cluster.Members()) == 1 {
+		m.cluster.Running.Go(r.elect)
+	}
 	return func(ctx context.Context) error { return m.awaitServing(ctx, r) }, nil
 }
 
@@ -170,6 +175,11 @@ func (m *member) attach(r *incarnation) error {
 		return err
 	}
 	r.storage = *storage
+	node, err := raftNodeOf(server)
+	if err != nil {
+		return err
+	}
+	r.node = *node
 	disk, err := startDisk(m.Env.Board, m.Point(point.WALSave), server)
 	if err != nil {
 		return err

@@ -10,6 +10,7 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdserver"
 	serverstorage "go.etcd.io/etcd/server/v3/storage"
 	"go.etcd.io/etcd/server/v3/storage/wal"
+	"go.etcd.io/raft/v3"
 
 	"github.com/stormwatch/stormwatch/harness/inprocess"
 	"github.com/stormwatch/stormwatch/harness/point"
@@ -55,6 +56,10 @@ func findSaveLocks(s *etcdserver.EtcdServer) (saveLocks, error) {
 // storageOf returns the server's storage of its raft log.
 func storageOf(s *etcdserver.EtcdServer) (*serverstorage.Storage, error) {
 	return inprocess.Field[serverstorage.Storage]("raft log", s, "r", "raftNodeConfig", "storage")
+}
+
+func raftNodeOf(s *etcdserver.EtcdServer) (*raft.Node, error) {
+	return inprocess.Field[raft.Node]("raft node", s, "r", "raftNodeConfig", "Node")
 }
 
 func walLock(w *wal.WAL) (*sync.Mutex, error) {

@@ -1,0 +1,27 @@
+package embedded
+
+import (
+	"context"
+	"time"
+
+	"go.etcd.io/raft/v3"
+)
+
+// elect makes the only member of a cluster its leader, without the wait for an election timeout. It asks repeatedly, since raft declines
+// until the member list is applied.
+func (r *incarnation) elect() {
+	server := r.etcd.Server
+	for pause := time.Millisecond; server.Lead() == raft.None; pause += time.Millisecond {
+		if r.node.Status().RaftState == raft.StateFollower {
+			_ = r.node.Campaign(context.Background()) // it fails only once the server has stopped
+		}
+
+		select {
+		case <-time.After(pause):
+		case <-server.StoppingNotify():
+			return
+		case <-r.death.Done():
+			return
+		}
+	}
+}
