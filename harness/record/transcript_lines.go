@@ -124,6 +124,14 @@ func (r *Record) tenureLines(l *lines) {
 	}
 }
 
+// caveat returns what a reader must know about a fault before blaming the client.
+func caveat(fault string) string {
+	if strings.HasPrefix(fault, "DelayWatch(") {
+		return "; progress responses overtake events, which a healthy etcd never allows"
+	}
+	return ""
+}
+
 func (r *Record) faultLines(l *lines) {
 	for _, f := range r.Faults {
 		if f.Scope.Manager > 1 {
@@ -133,7 +141,7 @@ func (r *Record) faultLines(l *lines) {
 		if len(f.Scope.Members) == 1 {
 			member = f.Scope.Members[0].Member
 		}
-		l.add(f.From, rankFault, f.Scope.Cluster, member, f.Text+" begins")
+		l.add(f.From, rankFault, f.Scope.Cluster, member, f.Text+" begins"+caveat(f.Text))
 		if f.To >= 0 {
 			rank := rankHeal
 			if f.To == f.From {
