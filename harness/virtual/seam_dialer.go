@@ -1,6 +1,7 @@
 package virtual
 
 import (
+	"net/url"
 	"slices"
 	_ "unsafe" // for linkname
 
@@ -13,11 +14,29 @@ import (
 //go:linkname globalDialOptions google.golang.org/grpc.globalDialOptions
 var globalDialOptions []grpc.DialOption
 
-// dialByDefault makes options the default of all client connections until restore is called.
-func dialByDefault(options []grpc.DialOption) (restore func()) {
-	before := globalDialOptions
-	globalDialOptions = slices.Concat(before, options)
-	return func() { globalDialOptions = before }
+// lastDialOptions is a variable of gRPC: the options that every client connection gets after its own, even with withoutDefaults.
+//
+//go:linkname lastDialOptions google.golang.org/grpc.globalPerTargetDialOptions
+var lastDialOptions []interface{ DialOptionForTarget(url.URL) grpc.DialOption }
+
+type forAnyTarget struct{ option grpc.DialOption }
+
+func (f forAnyTarget) DialOptionForTarget(url.URL) grpc.DialOption { return f.option }
+
+// dialByDefault gives all client connections options before and after their own, until restore is called.
+func dialByDefault(first, last []grpc.DialOption) (restore func()) {
+	oldFirst := globalDialOptions
+	oldLast := lastDialOptions
+
+	globalDialOptions = slices.Concat(oldFirst, first)
+	for _, option := range last {
+		lastDialOptions = append(lastDialOptions, forAnyTarget{option})
+	}
+
+	return func() {
+		globalDialOptions = oldFirst
+		lastDialOptions = oldLast
+	}
 }
 
 // withoutDefaults returns the option with which a connection ignores globalDialOptions.
