@@ -31,6 +31,10 @@ func (b Bubble) Settle() (clockMoves bool) {
 			}
 		}
 
+		if b.state != nil && Crowded() && othersAreBlocked() {
+			return b.state.running == 1
+		}
+
 		others := InBubble(b.ID)[1:]
 		if !slices.ContainsFunc(others, Info.IsBusy) {
 			return len(slices.DeleteFunc(others, Info.IsDurable)) == 0

@@ -71,6 +71,8 @@ func checkProbe(parse func(string) []Info) error {
 	switch {
 	case g.Bubble == 0:
 		return errors.New("cannot read a goroutine's bubble")
+	case g.Parent == 0:
+		return errors.New("cannot read who has started a goroutine")
 	case g.Label(probeLabel) != probeValue || Label(probeLabel) != probeValue:
 		return errors.New("cannot read a goroutine's labels")
 	case !g.IsDurable():

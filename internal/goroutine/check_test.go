@@ -16,6 +16,7 @@ func TestCheckRejectsChangedDump(t *testing.T) {
 		{"goroutine ", "task ", "a goroutine's bubble"},
 		{"synctest bubble ", "bubble=", "a goroutine's bubble"},
 		{`": `, `"=`, "a goroutine's labels"},
+		{" in goroutine ", " from ", "who has started a goroutine"},
 		{"(durable)", "(idle)", "waits for a channel"},
 		{"[sync.Mutex.Lock", "[semacquire", "waits for a mutex"},
 	} {

@@ -16,6 +16,7 @@ type Info struct {
 	State   string
 	Frames  []Frame // the innermost first
 	Creator Frame   // the go statement that started it
+	Parent  uint64  // the goroutine that ran that statement
 
 	labels string
 }
@@ -32,7 +33,14 @@ func All() []Info { return Parse(Dump()) }
 
 // InBubble lists the goroutines of one bubble.
 func InBubble(id uint64) []Info {
-	return slices.DeleteFunc(All(), func(g Info) bool { return g.Bubble != id })
+	var found []Info
+	for text := range strings.SplitSeq(Dump(), "\n\n") {
+		header, _, _ := strings.Cut(text, "\n")
+		if g, _ := parseHeader(header); g.Bubble == id {
+			found = append(found, Parse(strings.Clone(text))...) // or any string of it would keep the whole dump in memory
+		}
+	}
+	return found
 }
 
 // Current describes the calling goroutine.
@@ -99,7 +107,9 @@ func (g *Info) addFrame(call, position string) {
 	f.Position, _, _ = strings.Cut(position, " +0x")
 	f.Position, _, _ = strings.Cut(f.Position, " fp=0x")
 	if creator, ok := strings.CutPrefix(call, "created by "); ok {
-		f.Function, _, _ = strings.Cut(creator, " in goroutine")
+		var parent string
+		f.Function, parent, _ = strings.Cut(creator, " in goroutine ")
+		g.Parent, _ = strconv.ParseUint(parent, 10, 64)
 		g.Creator = f
 		return
 	}
@@ -150,6 +160,17 @@ func (g Info) WaitsForMutex() bool { return strings.Contains(g.State, "Mutex.") 
 // Calls reports whether a function is on its stack.
 func (g Info) Calls(function string) bool {
 	return slices.ContainsFunc(g.Frames, func(f Frame) bool { return f.Function == function })
+}
+
+// LineIn returns the line at which it is in a function, or zero.
+func (g Info) LineIn(function string) int {
+	for _, f := range g.Frames {
+		if f.Function == function {
+			line, _ := strconv.Atoi(f.Position[strings.LastIndex(f.Position, ":")+1:])
+			return line
+		}
+	}
+	return 0
 }
 
 var syncFrameRE = regexp.MustCompile(`^(internal/)?(sync|runtime)\.`)

@@ -30,6 +30,12 @@ func (f Frame) isInOwnModule() bool { return f.IsUnderTest() && !strings.Contain
 // IsUnderTest reports whether it runs any function of a test or of the code that it tests.
 func (g Info) IsUnderTest() bool { return slices.ContainsFunc(g.Frames, Frame.IsUnderTest) }
 
+// entersGRPC reports whether a frame hands a request to a client's interceptors.
+func (f Frame) entersGRPC() bool {
+	return f.Function == "google.golang.org/grpc.(*ClientConn).Invoke" ||
+		strings.HasPrefix(f.Function, "google.golang.org/grpc.(*GenericClientStream[")
+}
+
 // Site returns the innermost line of the user's on a stack, and the line of a library that it leads to: "shop.go:12 > mutex.go:80". It
 // returns "" if the stack has neither.
 func Site(frames []Frame) string {
@@ -42,19 +48,22 @@ func Site(frames []Frame) string {
 	return strings.Join(slices.Compact(lines), " > ")
 }
 
-// CallSite captures the caller's stack, which is cheap, and returns a function that finds its [Site].
+// CallSite captures the caller's stack, which is cheap, and returns a function that finds its [Site]. That is never in an interceptor.
 func CallSite() func() string {
 	counters := make([]uintptr, 64)
 	counters = counters[:runtime.Callers(2, counters)]
 	return func() string {
-		var frames []Frame
-		stack := runtime.CallersFrames(counters)
-		for {
-			f, more := stack.Next()
-			frames = append(frames, Frame{Function: f.Function, Position: f.File + ":" + strconv.Itoa(f.Line)})
-			if !more {
-				return Site(frames)
-			}
-		}
+		frames := framesOf(counters)
+		return Site(frames[slices.IndexFunc(frames, Frame.entersGRPC)+1:])
 	}
+}
+
+func framesOf(counters []uintptr) (frames []Frame) {
+	stack := runtime.CallersFrames(counters)
+	for more := len(counters) > 0; more; {
+		var f runtime.Frame
+		f, more = stack.Next()
+		frames = append(frames, Frame{Function: f.Function, Position: f.File + ":" + strconv.Itoa(f.Line)})
+	}
+	return frames
 }

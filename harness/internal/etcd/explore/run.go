@@ -19,6 +19,8 @@ type Run struct {
 	events  []event
 	faulted bool
 	gaps    Gaps
+
+	watchers watchers
 }
 
 // Gaps says what had an order of its own during a race, which no plan can change.

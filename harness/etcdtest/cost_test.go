@@ -1,0 +1,89 @@
+//go:build unix
+
+package etcdtest_test
+
+import (
+	"context"
+	"math"
+	"runtime"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/harness/etcdtest"
+)
+
+func processorTime(t testing.TB) time.Duration {
+	var usage syscall.Rusage
+	require.NoError(t, syscall.Getrusage(syscall.RUSAGE_SELF, &usage))
+	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
+}
+
+// leakyCallers are three callers whose watches never end, as in a library without Close.
+type leakyCallers struct {
+	name       string
+	watches    int
+	ownClients bool
+	mutex      bool
+}
+
+func (l leakyCallers) race(t *testing.T, etcd *etcdtest.Cluster) {
+	given := etcd.Client()
+	var mu sync.Mutex
+	caller := func() {
+		client := given
+		if l.ownClients {
+			client = ownClient(etcd)
+		}
+		for range l.watches {
+			go drain(client.Watch(context.Background(), "/counter"))
+		}
+
+		require.NoError(t, addBlindly(t.Context(), client))
+		if l.mutex {
+			mu.Lock()
+			defer mu.Unlock()
+		}
+		require.NoError(t, addBlindly(t.Context(), client))
+	}
+	etcd.Race(caller, caller, caller)
+}
+
+// BenchmarkLeak compares the processor time of the first and the last 50 of 200 runs. Give each case a process of its own.
+func BenchmarkLeak(b *testing.B) {
+	const runs, sample = 200, 50
+	for _, callers := range []leakyCallers{
+		{name: "given", watches: 1},
+		{name: "mutex", watches: 1, mutex: true},
+		{name: "own", watches: 1, ownClients: true},
+		{name: "twice", watches: 2, ownClients: true},
+	} {
+		b.Run(callers.name, func(b *testing.B) {
+			var starts []time.Duration
+			for b.Loop() {
+				require.True(b, passes(func(t *testing.T) {
+					etcdtest.Explore(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+						starts = append(starts, processorTime(t))
+						callers.race(t, etcd)
+					}, etcdtest.Options{NoFaults: true, Deviations: math.MaxInt, Runs: runs + 1})
+				}))
+			}
+
+			var memory runtime.MemStats
+			runtime.ReadMemStats(&memory)
+			b.ReportMetric((starts[sample]-starts[0]).Seconds()*1000/sample, "first-ms/run")
+			b.ReportMetric((starts[runs]-starts[runs-sample]).Seconds()*1000/sample, "last-ms/run")
+			b.ReportMetric(float64(memory.Sys)/1e6, "peak-MB")
+		})
+	}
+}
+
+// BenchmarkStart starts one member in real time, writes a key, and stops the member.
+func BenchmarkStart(b *testing.B) {
+	for b.Loop() {
+		require.True(b, passes(func(t *testing.T) { etcdtest.Start(t, etcdtest.Options{Members: 1}).Put("/key", "") }))
+	}
+}

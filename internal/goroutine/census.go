@@ -1,0 +1,51 @@
+package goroutine
+
+import (
+	"runtime"
+	"slices"
+)
+
+// Census counts the goroutines of the process that may be under test, by their outermost such function.
+type Census map[string]int
+
+// TakeCensus counts all but the caller. It makes no text, and so costs a fraction of a dump.
+func TakeCensus() Census {
+	stacks := map[runtime.StackRecord]int{}
+	for _, stack := range profile()[1:] {
+		stacks[stack]++
+	}
+
+	census := Census{}
+	for stack, count := range stacks {
+		frames := framesOf(stack.Stack())
+		slices.Reverse(frames)
+		if i := slices.IndexFunc(frames, Frame.IsUnderTest); i >= 0 {
+			census[frames[i].Function] += count
+		} else if len(stack.Stack()) == len(stack.Stack0) {
+			census["too deep to tell"] += count
+		}
+	}
+	return census
+}
+
+// Exceeds reports whether it has a goroutine that an earlier census lacks.
+func (c Census) Exceeds(earlier Census) bool {
+	for function, count := range c {
+		if count > earlier[function] {
+			return true
+		}
+	}
+	return false
+}
+
+// profile returns the innermost calls of each goroutine, the caller first.
+func profile() []runtime.StackRecord {
+	for size := runtime.NumGoroutine(); ; {
+		stacks := make([]runtime.StackRecord, size)
+		n, ok := runtime.GoroutineProfile(stacks)
+		if ok {
+			return stacks[:n]
+		}
+		size = n
+	}
+}
