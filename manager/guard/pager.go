@@ -18,38 +18,33 @@ const (
 
 // pager reads a snapshot in pages that fit into a timeout. It remembers their size until a read succeeds. The zero value is ready to use.
 type pager struct {
-	// size is the size of the next page, and ceiling how far it may grow.
-	size, ceiling int64
+	// size is the size of the next page.
+	size int64
 }
 
 // read returns all keys under a prefix at the revision of the first page, or an error, as when that revision is compacted meanwhile.
 func (p *pager) read(ctx context.Context, client *clientv3.Client, prefix string, timeout time.Duration) (*pb.RangeResponse, error) {
 	p.size = cmp.Or(p.size, firstPage)
-	p.ceiling = cmp.Or(p.ceiling, largestPage)
 	key, end := keysUnder(prefix)
 	all := &pb.RangeResponse{}
 	fastest := timeout
-	answering := false
 
 	for {
 		begun := time.Now()
-		page, err := readPage(ctx, client, timeout, &pb.RangeRequest{
-			Key: key, RangeEnd: end, Limit: p.size, Revision: all.Header.GetRevision(),
-		})
+		request := &pb.RangeRequest{Key: key, RangeEnd: end, Limit: p.size, Revision: all.Header.GetRevision()}
+		page, err := readPage(ctx, client, timeout, request)
 		if errors.Is(err, context.DeadlineExceeded) {
 			p.size = max(1, p.size/4)
-			// A member that answered the last page gets another try. Any other may be hung, which says nothing about the right size.
-			if answering {
-				answering = false
-				p.ceiling = p.size
-				continue
+			// The pages so far are given up only if the member cannot even deliver a single key.
+			if all.Header != nil {
+				request.Limit = 1
+				page, err = readPage(ctx, client, timeout, request)
 			}
 		}
 		if err != nil {
 			return nil, err
 		}
 
-		answering = true
 		all.Header = cmp.Or(all.Header, page.Header)
 		all.Kvs = append(all.Kvs, page.Kvs...)
 		if !page.More || len(page.Kvs) == 0 {
@@ -62,7 +57,7 @@ func (p *pager) read(ctx context.Context, client *clientv3.Client, prefix string
 		took := time.Since(begun)
 		fastest = min(fastest, took)
 		if took+2*(took-fastest) < timeout {
-			p.size = min(2*p.size, p.ceiling)
+			p.size = min(2*p.size, largestPage)
 		}
 	}
 }

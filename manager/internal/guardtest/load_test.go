@@ -74,6 +74,26 @@ func TestPagesShrinkToFitSlowLink(t *testing.T) {
 	}, etcdtest.Options{Members: 1})
 }
 
+func TestPagesGrowAgainAfterStalls(t *testing.T) {
+	const keys = 1000
+	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		putNumberedServices(t, etcd.Client(), keys)
+
+		var pages atomic.Int64
+		c := openWithPageHook(t, etcd, func(ctx context.Context, _ *pb.RangeResponse) {
+			if page := pages.Add(1); page <= 4 || page == 6 {
+				<-ctx.Done()
+			}
+		})
+		defer c.Close()
+		w := c.Watch(servicePrefix, nil)
+
+		time.Sleep(30 * time.Second)
+		require.Equal(t, keys, len(w.Snapshot().Values))
+		require.Less(t, pages.Load(), int64(20))
+	}, etcdtest.Options{Members: 1})
+}
+
 func TestPagesShareOneRevision(t *testing.T) {
 	const keys = 1100
 	for name, compact := range map[string]bool{"written": false, "compacted": true} {
