@@ -1,6 +1,7 @@
 package manager
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -14,6 +15,9 @@ import (
 // When a target changes, its successor must catch up with the current runtime. It cannot be asked to draw level: under steady writes, a
 // member that is slightly slower never does. So its goal is the current view at one instant. It takes over when it has delivered that, and
 // goes on showing its predecessor's last keys until it has passed them too, so that the view never rolls back.
+
+// maxComparedValue is the size of the largest value that a handover reads again, which must be quick on a slow link too.
+const maxComparedValue = 4096
 
 // goal is what a successor must reach.
 type goal struct {
@@ -56,7 +60,7 @@ func (m *Manager) handOver(c *clusterState, old, next *runtime, retry guard.Back
 }
 
 // findGoal fixes a successor's goal. The successor never saw an earlier history, so it cannot notice a restore by itself. The evidence is
-// contradictory keys, or a linearizable read that returns an older revision than the old view had before the read began.
+// contradictory keys, a missing write, or a linearizable read that returns an older revision than the old view had before the read began.
 func findGoal(ctx context.Context, old, next *runtime) (*goal, error) {
 	before := old.view()
 	after := next.view()
@@ -87,19 +91,56 @@ func findGoal(ctx context.Context, old, next *runtime) (*goal, error) {
 		if resp.Header.Revision < after.Prefixes[prefix].Revision {
 			return nil, guard.ErrRevisionWentBack // the successor has yet to notice
 		}
-		if resp.Header.Revision < known.Revision || contradict(known, after.Prefixes[prefix]) {
+
+		key, newest := newestWrite(known)
+		missing, err := next.lacksWrite(ctx, key, newest)
+		if err != nil {
+			return nil, err
+		}
+		if missing || resp.Header.Revision < known.Revision || contradict(known, after.Prefixes[prefix]) {
 			g.unrelated = true
 			g.writes = nil
 			return g, nil
 		}
-
-		var newest int64
-		for _, value := range known.Values {
-			newest = max(newest, value.ModRevision)
-		}
-		g.writes[prefix] = newest
+		g.writes[prefix] = newest.ModRevision
 	}
 	return g, nil
+}
+
+// newestWrite returns the key that was written last, the first in order if there are several, or "" if there is none.
+func newestWrite(s guard.Snapshot) (newestKey string, newest guard.Value) {
+	for key, value := range s.Values {
+		if cmp.Or(cmp.Compare(value.ModRevision, newest.ModRevision), cmp.Compare(newestKey, key)) > 0 {
+			newestKey = key
+			newest = value
+		}
+	}
+	return newestKey, newest
+}
+
+// lacksWrite reports whether the runtime's cluster had something else at the revision of a write. A compacted revision is no evidence.
+func (r *runtime) lacksWrite(ctx context.Context, key string, write guard.Value) (bool, error) {
+	if key == "" {
+		return false, nil
+	}
+
+	options := []clientv3.OpOption{clientv3.WithRev(write.ModRevision)}
+	large := len(write.Value) > maxComparedValue
+	if large {
+		options = append(options, clientv3.WithKeysOnly())
+	}
+	resp, err := callInGate(ctx, r.gate, func(ctx context.Context) (*clientv3.GetResponse, error) {
+		return r.client.Get(ctx, key, options...)
+	})
+	switch {
+	case guard.IsAnswer(err):
+		return false, nil
+	case err != nil:
+		return false, err
+	case len(resp.Kvs) == 0, resp.Kvs[0].ModRevision != write.ModRevision:
+		return true, nil
+	}
+	return !large && string(resp.Kvs[0].Value) != write.Value, nil
 }
 
 // appliesTo reports whether the goal still holds for the views of the two runtimes.

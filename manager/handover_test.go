@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/etcdtest"
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/manager"
@@ -130,4 +131,37 @@ func TestBacklogMetricCountsWaitingChanges(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		require.Zero(t, soleGauge(t, registry, "onchange_backlog"))
 	}, etcdtest.Options{Members: 1})
+}
+
+// The old target is cut off, and the new one's keys could all have been written since.
+func TestHandoverChecksKnownWrite(t *testing.T) {
+	for name, test := range map[string]struct {
+		fault   func(*harness.Cluster) fault.Fault
+		history int
+	}{"restored": {fault.Restore, 1}, "compacted": {fault.Compact, 0}} {
+		t.Run(name, func(t *testing.T) {
+			etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+				etcd.Put(jobKey, "saved")
+				etcd.Inject(fault.Backup(etcd.Cluster()))
+				etcd.Put(jobKey, "known")
+				etcd.Put("/elsewhere", "")
+				members := etcd.Cluster().Members()
+				m := startManager(t, configWith(guard.Options{WithoutSync: true}))
+				pointAlphaAt(t, m, etcd.Endpoints(members[0]))
+				time.Sleep(3 * time.Second)
+
+				etcd.Inject(fault.Blackhole(members[0]))
+				etcd.Inject(test.fault(etcd.Cluster()))
+				for range 5 {
+					etcd.Put(jobKey, "afterwards")
+				}
+				pointAlphaAt(t, m, etcd.Endpoints(members[1]))
+				time.Sleep(5 * time.Second)
+
+				v := view(t, m, "alpha")
+				require.Equal(t, "afterwards", job(v))
+				require.Equal(t, test.history, v.History)
+			})
+		})
+	}
 }
