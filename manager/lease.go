@@ -37,6 +37,8 @@ type lease struct {
 	forgotKeys bool
 	// refreshAt is when the next refresh is due.
 	refreshAt time.Time
+	// conflicts counts the puts in a row that found a key changed.
+	conflicts int
 }
 
 // unansweredWrite is a put or delete that may still take effect while its key has the revision that it expects.
@@ -54,7 +56,7 @@ func (l *lease) grant(ctx context.Context, client *clientv3.Client) (*pb.Respons
 	seconds := int64((l.ttl + time.Second - 1) / time.Second)
 	resp, err := pb.NewLeaseClient(client.ActiveConnection()).LeaseGrant(ctx, &pb.LeaseGrantRequest{ID: l.id, TTL: seconds})
 	if errors.Is(rpctypes.Error(err), rpctypes.ErrLeaseExist) {
-		return nil, nil
+		return nil, l.keepAlive(ctx, client) // it has been running out since an unanswered attempt
 	}
 	return resp.GetHeader(), err
 }

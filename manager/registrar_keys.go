@@ -16,6 +16,9 @@ import (
 // maxTxnOps is etcd's default limit for the operations of one transaction.
 const maxTxnOps = 128
 
+// maxConflicts is how often a refresh tries to retake keys that another client keeps writing. Then it writes the other keys without them.
+const maxConflicts = 3
+
 // errKeyChanged means that a write had no effect and its keys must be read again.
 var errKeyChanged = errors.New("a key changed after it was read")
 
@@ -43,9 +46,14 @@ func (r *registrar) register(ctx context.Context) error {
 
 	refresh := !time.Now().Before(l.refreshAt)
 	if err := r.write(ctx, "register", l, stored, l.puts(wanted, stored, refresh)); err != nil {
+		if errors.Is(err, errKeyChanged) {
+			l.conflicts++
+		}
 		r.forgetIfLost(l, err)
 		return err
 	}
+
+	l.conflicts = 0
 	if refresh {
 		l.refreshAt = time.Now().Add(r.cfg.RefreshInterval)
 	}
@@ -117,7 +125,7 @@ func (l *lease) needsPut(key string, found *mvccpb.KeyValue, outdated, refresh b
 	case found == nil || !known:
 		return true
 	case found.Lease != l.id:
-		return refresh
+		return refresh && l.conflicts < maxConflicts
 	case found.ModRevision == unanswered.expects:
 		return true // even if the value is right: a new revision makes the unanswered write fail
 	default:

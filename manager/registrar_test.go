@@ -267,3 +267,41 @@ func TestFailingRegistrationIsVisible(t *testing.T) {
 		require.ErrorContains(t, view(t, r.Manager, "alpha").RegistrationErr, "renew lease")
 	}, etcdtest.Options{Members: 1})
 }
+
+func TestLeaseConfirmedLateDoesNotExpire(t *testing.T) {
+	runRegistrant(t, func(t *testing.T, r *registrant) {
+		require.NoError(t, r.SetRegistration(manager.Registration{}))
+		time.Sleep(11 * time.Second)
+
+		// The lease is granted at 12 s, and confirmed after the renewal at 45 s. The one at 60 s would be too late.
+		heal := r.etcd.Inject(fault.DropAnswer(r.etcd.Leader(), "LeaseGrant"))
+		r.set(registeredKey, "second")
+		time.Sleep(34 * time.Second)
+		heal()
+		time.Sleep(7 * time.Second)
+
+		before := r.stored()
+		time.Sleep(15 * time.Second)
+		require.Equal(t, before.CreateRevision, r.stored().CreateRevision, "the key was missing in between")
+	})
+}
+
+func TestContestedKeyDoesNotStopHeartbeat(t *testing.T) {
+	runRegistrant(t, func(t *testing.T, r *registrant) {
+		registration := instance("a")
+		require.NoError(t, r.SetRegistration(registration))
+		time.Sleep(27 * time.Second)
+		before := r.etcd.Get(registration.Heartbeat)
+
+		contested := registration.Keys[0]
+		r.etcd.Inject(fault.DelayManager(r.etcd.Cluster(), 1, 300*time.Millisecond))
+		for range 60 {
+			r.etcd.Put(contested.Key, "theirs")
+			time.Sleep(150 * time.Millisecond)
+		}
+		require.NotEqual(t, before, r.etcd.Get(registration.Heartbeat))
+
+		time.Sleep(30 * time.Second)
+		require.Equal(t, contested.Value, r.etcd.Get(contested.Key))
+	})
+}

@@ -8,6 +8,8 @@ import (
 
 // Registration is the set of keys that a manager writes in every cluster, under one lease that it renews. The keys are
 // deleted when the manager is closed, and expire if its process dies. The zero value registers nothing.
+//
+// The keys must fit into one transaction: by default, etcd allows 128.
 type Registration struct {
 	// Keys are written once. A key that goes missing is written again within 2 s. One that another client has overwritten is retaken only
 	// at the next refresh, so that an old and a new process do not fight over it.
