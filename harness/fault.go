@@ -90,6 +90,11 @@ func (w *World) Begin(f Fault) (*Injection, error) {
 	if err != nil {
 		return nil, err
 	}
+	if w.run.Bare {
+		if err := w.checkBareFault(f, plan); err != nil {
+			return nil, err
+		}
+	}
 	plan.Allowance = w.allowance(f, plan)
 	for _, s := range plan.Switches {
 		if !cluster.Servers(s.Member.Cluster()).Supports(s.Point) {

@@ -67,11 +67,22 @@ func versionsOf(program string) versions {
 			case module:
 				v.Stormwatch = d.Version
 			case "go.etcd.io/etcd/client/v3":
-				v.Client = strings.TrimPrefix(d.Version, "v")
+				v.Client = strings.TrimPrefix(builtVersion(d), "v")
 			}
 		}
 	}
 	return v
+}
+
+// builtVersion returns the version of a module, or of its replacement. It is empty for a directory.
+func builtVersion(m *debug.Module) string {
+	if m.Replace != nil {
+		m = m.Replace
+	}
+	if m.Version == "(devel)" {
+		return ""
+	}
+	return m.Version
 }
 
 func (v versions) String() string {

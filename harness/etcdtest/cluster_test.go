@@ -60,6 +60,9 @@ func TestEveryFaultIsInjectedAndHealed(t *testing.T) {
 	testutil.SkipIfShort(t)
 	for _, kind := range kinds.All {
 		needsProgram := strings.HasPrefix(kind.Arguments, "MANAGER") || kind.Name == "DeleteParent"
+		if kind.Name == "RefuseConnections" || kind.Name == "ChangeAfterReadBusy" { // only trials have them
+			continue
+		}
 		if needsProgram || kind.Is(kinds.TLS|kinds.Auth) || kind.Name == "Upgrade" {
 			continue
 		}

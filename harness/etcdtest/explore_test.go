@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
 	recipe "go.etcd.io/etcd/client/v3/experimental/recipes"
@@ -96,6 +97,32 @@ func TestEitherCallerGetsAMutexFirst(t *testing.T) {
 		return []func(){locked(put("ab")), locked(put("xy"))}
 	})
 	require.Equal(t, []string{"abxy", "xyab"}, got)
+}
+
+func TestThreeCallersBehindAChannelHaveSixOrders(t *testing.T) {
+	got := orders(t, func(put writer) (callers []func()) {
+		lock := make(chan struct{}, 1)
+		for _, key := range []string{"a", "b", "c"} {
+			callers = append(callers, func() {
+				lock <- struct{}{}
+				put(key)()
+				<-lock
+			})
+		}
+		return callers
+	})
+	require.ElementsMatch(t, []string{"abc", "acb", "bac", "bca", "cab", "cba"}, got)
+}
+
+func TestRawWatchIsAStep(t *testing.T) {
+	var revisions []int64
+	etcdtest.Explore(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		stream := must(pb.NewWatchClient(etcd.Client().ActiveConnection()).Watch(t.Context()))
+		create := &pb.WatchRequest_CreateRequest{CreateRequest: &pb.WatchCreateRequest{Key: []byte("/a")}}
+		etcd.Race(func() { require.NoError(t, stream.Send(&pb.WatchRequest{RequestUnion: create})) }, func() { etcd.Put("/a", "1") })
+		revisions = append(revisions, must(stream.Recv()).GetHeader().GetRevision())
+	})
+	require.Equal(t, []int64{1, 2}, revisions)
 }
 
 func TestCallersWithEqualTimersRace(t *testing.T) {
@@ -212,6 +239,32 @@ func TestDeadCallerLosesItsLease(t *testing.T) {
 		outcomes = append(outcomes, etcd.Get("/owner"))
 	}, etcdtest.Options{KillCallers: true})
 	require.Equal(t, []string{"alive", "alive", ""}, outcomes, "without a fault, refused, killed")
+}
+
+func TestFaultsHitEarlierLeasesBehindALogin(t *testing.T) {
+	var outcomes []string
+	etcdtest.Explore(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		admin := etcd.Client()
+		must(admin.UserAdd(t.Context(), "root", "secret"))
+		must(admin.UserGrantRole(t.Context(), "root", "root"))
+		must(admin.AuthEnable(t.Context()))
+		register := func(key string) *clientv3.Client {
+			client := must(clientv3.New(clientv3.Config{Endpoints: etcd.Endpoints(), Username: "root", Password: "secret"}))
+			session := must(concurrency.NewSession(client, concurrency.WithTTL(5)))
+			must(client.Put(t.Context(), key, "alive", clientv3.WithLease(session.Lease())))
+			return client
+		}
+
+		register("/bystander")
+		client := register("/owner")
+		etcd.Race(func() { _, _ = client.Put(t.Context(), "/data", "+wrote") })
+		time.Sleep(10 * time.Second)
+		require.Equal(t, "alive", etcd.Get("/bystander"))
+		outcomes = append(outcomes, etcd.Get("/owner")+etcd.Get("/data"))
+	}, etcdtest.Options{ExpireLeases: true, DelayWrites: true, KillCallers: true, Strict: true})
+
+	want := []string{"alive+wrote", "alive", "alive+wrote", "+wrote", "alive+wrote", ""}
+	require.Equal(t, want, outcomes, "without a fault, refused, lost, expired, delayed, killed")
 }
 
 // manyRuns explores two callers that have more orders than runs.

@@ -18,6 +18,9 @@ type Options struct {
 	Timeout time.Duration
 	// Version makes Start run another etcd, such as "3.5.21". It needs Linux, and builds that version once. Empty: the built-in etcd.
 	Version string
+	// Strict fails the test if a fault of [Cluster.Inject] never met its request, or if Explore skipped a run or could not order a request.
+	// It accepts the bounds Runs and Deviations, renewals of leases, and callers that wait for each other.
+	Strict bool
 
 	// The other fields are for Explore.
 
@@ -32,7 +35,8 @@ type Options struct {
 	// Steps is how many steps of a run can deviate. A caller that has not returned after 50 times as many fails. Zero: 200.
 	Steps int
 
-	// ExpireLeases adds a fault: the leases that a caller has granted or used expire before one of its requests.
+	// ExpireLeases adds a fault: before one of a caller's requests, its leases are revoked at once, whatever their TTL. They are those that
+	// it has granted or used, and those that its client had before Race, unless another caller has used them.
 	ExpireLeases bool
 	// DelayWrites adds a fault: a write times out, and is applied later, at the latest when Race returns.
 	DelayWrites bool

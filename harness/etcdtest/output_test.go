@@ -34,7 +34,7 @@ func inChild(t *testing.T, result string, patterns ...string) bool {
 		require.Regexp(t, pattern, output)
 	}
 
-	again := regexp.MustCompile(`(?s)run \d+ (failed:.*again: go test \S+ -run '([^']+)')`).FindStringSubmatch(output)
+	again := regexp.MustCompile(`(?s)run \d+ (failed:.*again: go test [^\n]+ -run '([^']+)')`).FindStringSubmatch(output)
 	if again != nil && !strings.Contains(output, "may not repeat") {
 		require.Contains(t, runChild(t, again[2]), "run 1 "+again[1], "the command repeats only that run")
 	}
@@ -60,13 +60,13 @@ func TestPassSaysWhatItCovered(t *testing.T) {
 }
 
 func TestPassNamesItsLimits(t *testing.T) {
-	if inChild(t, "PASS", `3 runs passed.*limits: cut short by Options.Runs; 3 explored only up to step 2`) {
+	if inChild(t, "PASS", `3 runs passed.*limits: cut short by Options.Runs, complete up to 0 deviations; in 3, .* after Options.Steps`) {
 		exploreAdd(t, Add, etcdtest.Options{Runs: 3, Steps: 2})
 	}
 }
 
 func TestPassNamesOtherGoroutines(t *testing.T) {
-	if !inChild(t, "PASS", `in 1, goroutines from before Race made requests`) {
+	if !inChild(t, "PASS", `in 1, requests during Race had no known caller.*\(Range / at output_test.go:\d+\)`) {
 		return
 	}
 	etcdtest.Explore(t, func(t *testing.T, etcd *etcdtest.Cluster) {
@@ -222,7 +222,7 @@ func TestMutexThatStopsTheClockIsSkipped(t *testing.T) {
 }
 
 func TestMutexOfAnEarlierRunAccusesNoCaller(t *testing.T) {
-	if inChild(t, "PASS", `an earlier run may have left it locked`) {
+	if inChild(t, "FAIL", `an earlier run may have left it locked`, `every run with a fault was skipped`) {
 		exploreAdd(t, addUnderMutex(new(sync.Mutex), unlockLater), etcdtest.Options{Runs: 4})
 	}
 }
@@ -255,7 +255,7 @@ func exploreErratic(t *testing.T, later func(*testing.T)) {
 }
 
 func TestRunThatLeavesItsPlanIsSkipped(t *testing.T) {
-	if inChild(t, "PASS", `left its plan before refused@1`, `1 more skipped`) {
+	if inChild(t, "FAIL", `left its plan before refused@1`, `every run with a fault was skipped`) {
 		exploreErratic(t, func(*testing.T) {})
 	}
 }
@@ -298,6 +298,8 @@ func TestMisuseFailsWithAdvice(t *testing.T) {
 		"use zero for the default":          func(t *testing.T) { etcdtest.Explore(t, nothing, etcdtest.Options{Runs: -1}) },
 		"Race needs Explore":                in(func(etcd *etcdtest.Cluster) { etcd.Race(func() {}) }),
 		"no member of alpha serves a watch": in(func(etcd *etcdtest.Cluster) { etcd.Watched() }),
+		"there is no client 2":              in(func(etcd *etcdtest.Cluster) { etcd.Inject(fault.BlackholeManager(etcd.Cluster(), 2)) }),
+		"only a trial":                      in(func(etcd *etcdtest.Cluster) { etcd.Inject(fault.RefuseConnections(etcd.Cluster(), 1)) }),
 		"names must differ":                 in(func(etcd *etcdtest.Cluster) { etcd.StartAnother("alpha") }),
 	} {
 		t.Run(advice, func(t *testing.T) {

@@ -29,7 +29,7 @@ func (r *race) stepTime() time.Duration {
 // lose more than half of its timeout.
 func (r *race) pause(d time.Duration) bool {
 	if !r.Bubble.Settle() {
-		r.run.locked(func() { r.run.gaps.Mutex = true })
+		r.run.locked(func() { r.run.noteGap(Mutex, r.waiting...) })
 		starveWaiters()
 		return false
 	}

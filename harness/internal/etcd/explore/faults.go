@@ -2,14 +2,12 @@ package explore
 
 import (
 	"context"
-	"maps"
+	"errors"
 	"path"
-	"slices"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
@@ -48,10 +46,14 @@ func (f Fault) canHit(c *call) bool {
 	case Delayed:
 		return c.isWrite() && path.Dir(c.method) == path.Dir(pb.KV_Put_FullMethodName)
 	case Expired:
-		return len(c.caller.leases) > 0
+		return len(c.caller.allLeases()) > 0
 	}
-	return c.watcher == 0 // clientv3 hides a failure to create a watch
+	return !c.isWatch() // clientv3 hides a failure to create a watch
 }
+
+func (c *call) isWatch() bool { return c.method == pb.Watch_Watch_FullMethodName }
+
+func (c *call) isRenewal() bool { return c.method == pb.Lease_LeaseKeepAlive_FullMethodName }
 
 // isWrite reports whether a call may change keys or leases.
 func (c *call) isWrite() bool {
@@ -124,40 +126,10 @@ type faultKey struct{}
 
 func (r *race) applyLate(c *call) {
 	err := r.Connect(c.conn).Invoke(faultContext, c.method, c.request, c.response)
+	if errors.Is(err, rpctypes.ErrGRPCUserEmpty) { // only the caller's connection has its login
+		err = c.conn.Invoke(faultContext, c.method, c.request, c.response)
+	}
 	r.run.locked(func() { c.result = describeResult(c.response, err) })
-}
-
-// noteLeases adds the leases in a message to those of the call's caller. The run's mu is held.
-func (c *call) noteLeases(message any) {
-	var id int64
-	switch m := message.(type) {
-	case *pb.LeaseGrantResponse:
-		id = m.GetID()
-	case *pb.LeaseKeepAliveRequest:
-		id = m.GetID()
-	case interface{ GetLease() int64 }: // a put, a lock or a campaign
-		id = m.GetLease()
-	case *pb.TxnRequest:
-		for _, op := range slices.Concat(m.GetSuccess(), m.GetFailure()) {
-			c.noteLeases(op.GetRequestPut())
-			c.noteLeases(op.GetRequestTxn())
-		}
-	}
-	if id != 0 {
-		c.caller.leases[id] = c.conn
-	}
-}
-
-func (r *race) revokeLeases(c *caller) {
-	var leases map[int64]*grpc.ClientConn
-	r.run.locked(func() {
-		leases = maps.Clone(c.leases)
-		clear(c.leases)
-	})
-	for _, id := range slices.Sorted(maps.Keys(leases)) {
-		client := pb.NewLeaseClient(r.Connect(leases[id]))
-		_, _ = client.LeaseRevoke(faultContext, &pb.LeaseRevokeRequest{ID: id}) // it may be gone already
-	}
 }
 
 // Go cannot kill a goroutine, and a test would take a result that is never set for a success. So a dead caller gets errors, and some time
@@ -174,7 +146,7 @@ var errDead = status.Error(codes.Aborted, "etcdtest: the caller has died")
 func (r *Run) dropIfDead(c *call) error {
 	dropped := 0
 	r.locked(func() {
-		if c.caller.isDead() && c.watcher == 0 {
+		if c.caller.isDead() && !c.isWatch() {
 			c.caller.dropped++
 			dropped = c.caller.dropped
 		}
@@ -194,16 +166,4 @@ func (c *caller) isAwaited() bool {
 		return !c.returned
 	}
 	return time.Since(c.diedAt) < deathGrace && time.Now().Before(c.race.Deadline)
-}
-
-// isOrphaned reports whether a lease belongs to a caller that has died.
-func (r *Run) isOrphaned(lease int64) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for _, c := range r.callers {
-		if c.isDead() && c.leases[lease] != nil {
-			return true
-		}
-	}
-	return false
 }

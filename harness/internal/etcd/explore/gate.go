@@ -3,6 +3,7 @@ package explore
 import (
 	"context"
 	"regexp"
+	"strings"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -50,17 +51,13 @@ func (r *Run) interceptUnary(
 		return send()
 	}
 	c := &call{caller: r.currentCaller(), conn: cc, method: method, request: request, response: response, site: goroutine.CallSite()}
-	if c.caller == nil {
-		r.locked(func() { r.gaps.OtherGoroutines = r.gaps.OtherGoroutines || r.race != nil })
-		return send()
-	}
 	return r.pass(ctx, c, send)
 }
 
 // AwaitStep makes a step of a request that bypasses the clients and the faults, if a caller makes it.
 func (r *Run) AwaitStep(request any) {
 	c := &call{caller: r.currentCaller(), request: request, site: goroutine.CallSite(), result: "ok"}
-	if c.caller != nil && r.enqueue(context.Background(), c) {
+	if r.enqueue(context.Background(), c) {
 		<-c.fault
 	}
 }
@@ -76,21 +73,42 @@ func (r *Run) pass(ctx context.Context, c *call, send func() error) error {
 		}
 	}
 
-	return r.perform(c, fault, func() error {
+	sendAndNote := func() error {
 		err := send()
-		r.locked(func() {
-			c.result = describeResult(c.response, err)
-			c.noteLeases(c.response)
-		})
+		r.noteResult(c, err)
 		return err
-	})
+	}
+	if c.caller == nil {
+		return sendAndNote()
+	}
+	return r.perform(c, fault, sendAndNote)
 }
 
-// enqueue makes a call wait for its step. It returns false if its caller has no more steps.
+func (r *Run) noteResult(c *call, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	c.result = describeResult(c.response, err)
+	r.noteLeases(c, c.response)
+
+	if c.fault != nil {
+		r.noteReach(c, err)
+	}
+	if r.quietStep != nil && r.quietStep.caller != c.caller {
+		r.quietStep = nil
+	}
+}
+
+// enqueue makes a call wait for its step. It returns false if it has no caller, or one without more steps.
 func (r *Run) enqueue(ctx context.Context, c *call) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.race != c.caller.race || c.caller.isDead() {
+	if c.caller != nil && c.caller.isDead() {
+		return false
+	}
+
+	r.noteLeases(c, c.request)
+	if c.caller == nil || c.caller.race != r.race {
+		r.noteUnordered(c)
 		return false
 	}
 
@@ -99,7 +117,8 @@ func (r *Run) enqueue(ctx context.Context, c *call) bool {
 	}
 	c.arrival = r.cursor.steps
 	c.fault = make(chan Fault, 1)
-	c.noteLeases(c.request)
+	c.caller.conns[c.conn] = true
+	r.noteHandover(c)
 	r.race.waiting = append(r.race.waiting, c)
 	r.race.notify()
 	return true
@@ -132,20 +151,33 @@ func (s *stream) SendMsg(m any) error {
 	case *pb.RangeRequest:
 		c.caller = s.run.currentCaller()
 	case *pb.WatchRequest:
-		if create := m.GetCreateRequest(); create != nil {
-			c.request = create
-			s.run.findWatcher(c)
+		if m.GetCreateRequest() == nil {
+			return send()
 		}
+		c.request = m.GetCreateRequest()
+		s.run.findWatcher(c)
 	case *pb.LeaseKeepAliveRequest:
-		if c.site() != "" {
+		if c.site() != "" && !isClientGoroutine() {
 			c.caller = s.run.currentCaller()
-		} else if s.run.isOrphaned(m.GetID()) {
+		}
+		if c.caller == nil && s.run.isOrphaned(m.GetID()) {
 			return nil
 		}
-	}
-
-	if c.caller == nil {
+	default:
 		return send()
 	}
 	return s.run.pass(s.ctx, c, send)
+}
+
+// RecvMsg receives a message, which may wake any caller.
+func (s *stream) RecvMsg(m any) error {
+	defer s.run.locked(func() { s.run.quietStep = nil })
+	return s.ClientStream.RecvMsg(m)
+}
+
+const clientPackage = "go.etcd.io/etcd/client/v3."
+
+// isClientGoroutine reports whether clientv3 has started the calling goroutine.
+func isClientGoroutine() bool {
+	return strings.HasPrefix(goroutine.Current().Creator.Function, clientPackage)
 }

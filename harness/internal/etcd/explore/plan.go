@@ -24,11 +24,14 @@ type Deviation struct {
 	// Step counts from 1.
 	Step int
 	// Choice is a [Fault], or says who goes next: the caller "B", its second waiting request "B2", or its delayed write "B-late". With
-	// "B-first", B starts before the others.
+	// "B-first", B starts before the others, and with "C-start2", C starts second.
 	Choice string
 
-	history uint64 // the hash of the steps before it, in the run that found it; zero if unknown
+	history  uint64   // the hash of the steps before it, in the run that found it; zero if unknown
+	requests []string // those of that run; nil if unknown
 }
+
+func (d Deviation) isFault() bool { return slices.Contains(allFaults, Fault(d.Choice)) }
 
 // Plan is the deviations of a run, in order.
 type Plan []Deviation
@@ -65,7 +68,7 @@ func ParsePlan(text string) (p Plan, ok bool) {
 // Faults counts the deviations that are faults.
 func (p Plan) Faults() (n int) {
 	for _, d := range p {
-		if slices.Contains(allFaults, Fault(d.Choice)) {
+		if d.isFault() {
 			n++
 		}
 	}
@@ -80,8 +83,8 @@ func (p Plan) isSimplerThan(other Plan) bool {
 type Queue struct {
 	// Deviations and Faults bound each plan. Runs is how many more plans Pop may return.
 	Deviations, Faults, Runs int
-	// Cut means that plans were dropped because of Runs.
-	Cut bool
+	// Cut is how many deviations the simplest plan has that was dropped because of Runs. Zero: none was.
+	Cut int
 
 	plans []Plan
 }
@@ -94,8 +97,10 @@ func (q *Queue) Push(p Plan) {
 	at := sort.Search(len(q.plans), func(i int) bool { return p.isSimplerThan(q.plans[i]) })
 	q.plans = slices.Insert(q.plans, at, p)
 	if len(q.plans) > q.Runs {
+		if dropped := len(q.plans[q.Runs]); q.Cut == 0 || dropped < q.Cut {
+			q.Cut = dropped
+		}
 		q.plans = q.plans[:q.Runs]
-		q.Cut = true
 	}
 }
 

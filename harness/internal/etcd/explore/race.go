@@ -20,6 +20,8 @@ const (
 	maxCallers = 26 // each has a letter
 	// callerLabel is the profiler label of a caller's goroutines. Its value is the caller's name and a number, such as "A0".
 	callerLabel = "etcdtest"
+	// bodyLabel is its value after a race for the test's body, and for the goroutines that it then starts. It has no name.
+	bodyLabel = "0"
 	// stepFactor times the steps that are explored is how many a run may have.
 	stepFactor = 50
 )
@@ -34,6 +36,10 @@ type Env struct {
 	Deadline time.Time
 	// Connect returns another connection to the cluster of a caller's connection. Faults use it, since the caller may close its own.
 	Connect func(like *grpc.ClientConn) *grpc.ClientConn
+	// IsCluster reports whether a connection has the endpoint of a cluster.
+	IsCluster func(*grpc.ClientConn) bool
+	// Revoke revokes a lease in the cluster of a connection, without a login. The lease may be gone already.
+	Revoke func(conn *grpc.ClientConn, lease int64) error
 }
 
 // race is one call of Race.
@@ -43,6 +49,8 @@ type race struct {
 	began   time.Time
 	callers []*caller
 	changed chan struct{} // gets a value when a request arrives or a caller returns
+
+	earlierLeases []lease // from before the race
 
 	waiting []*call
 	current int // the index of the caller whose turn it is
@@ -55,7 +63,8 @@ type caller struct {
 	index int
 	name  string
 
-	leases   map[int64]*grpc.ClientConn // those that it has granted or used
+	conns    map[*grpc.ClientConn]bool // those of its requests
+	leases   []lease                   // those that it has granted or used
 	returned bool
 	diedAt   time.Time
 	dropped  int // its requests since it died
@@ -75,6 +84,7 @@ func (r *Run) Race(env Env, functions []func()) error {
 		return err
 	}
 	defer race.end()
+	defer setLabel(bodyLabel)
 
 	race.start(functions)
 	for {
@@ -98,9 +108,9 @@ func (r *Run) newRace(env Env, callers int) (*race, error) {
 		return nil, fmt.Errorf("a Race has %d callers: want 1 to %d", callers, maxCallers)
 	}
 
-	r.race = &race{Env: env, run: r, began: time.Now(), changed: make(chan struct{}, 1)}
+	r.race = &race{Env: env, run: r, began: time.Now(), changed: make(chan struct{}, 1), earlierLeases: slices.Clone(r.leases)}
 	for i := range callers {
-		c := &caller{race: r.race, index: i, name: string(rune('A' + i)), leases: map[int64]*grpc.ClientConn{}}
+		c := &caller{race: r.race, index: i, name: string(rune('A' + i)), conns: map[*grpc.ClientConn]bool{}}
 		r.race.callers = append(r.race.callers, c)
 	}
 	return r.race, nil
@@ -109,23 +119,53 @@ func (r *Run) newRace(env Env, callers int) (*race, error) {
 // start runs each caller up to its first request. If one does not get there, an earlier one may have taken a mutex, so then the order of
 // their starts is a choice too.
 func (r *race) start(functions []func()) {
-	var choices []string
-	for _, c := range r.callers[1:] {
-		choices = append(choices, c.name+"-first")
-	}
-	r.run.locked(func() { r.current = r.run.cursor.take(choices) + 1 })
-
-	for n := range r.callers {
-		c := r.callers[(r.current+n)%len(r.callers)]
+	order, choices := r.startOrder()
+	for _, c := range order {
 		go c.call(functions[c.index])
 		r.pause(startTicks * tick)
 	}
 
 	r.run.mu.Lock()
 	defer r.run.mu.Unlock()
-	if r.current == 0 && slices.ContainsFunc(r.callers, (*caller).hasNoRequest) {
-		r.run.cursor.offer(choices)
+	if slices.ContainsFunc(r.callers, (*caller).hasNoRequest) {
+		r.run.cursor.offer(choices[0])
 	}
+
+	// The later places matter only if several callers wait.
+	blocked := slices.DeleteFunc(order, func(c *caller) bool { return c.returned || !c.hasNoRequest() })
+	if len(blocked) > 1 {
+		r.run.cursor.offer(slices.Concat(choices[1:]...))
+	}
+}
+
+// startOrder returns the callers in the order that the plan starts them, and the other choices for each place after its last deviation.
+func (r *race) startOrder() (order []*caller, choices [][]string) {
+	r.run.mu.Lock()
+	defer r.run.mu.Unlock()
+	order = slices.Clone(r.callers)
+	choices = make([][]string, len(order))
+	for place := range order {
+		suffix := "-first"
+		if place > 0 {
+			suffix = fmt.Sprint("-start", place+1)
+		}
+		for _, c := range order[place+1:] {
+			choices[place] = append(choices[place], c.name+suffix)
+		}
+
+		if i := r.run.cursor.take(choices[place]); i >= 0 {
+			chosen := place + 1 + i
+			order = slices.Concat(order[:place], order[chosen:], order[place:chosen])
+			clear(choices)
+		}
+	}
+
+	r.current = order[0].index
+	return order, choices
+}
+
+func setLabel(value string) {
+	pprof.SetGoroutineLabels(pprof.WithLabels(context.Background(), pprof.Labels(callerLabel, value)))
 }
 
 // call runs the caller's function under its label.
@@ -134,7 +174,7 @@ func (c *caller) call(f func()) {
 	run.locked(func() {
 		label := c.name + strconv.Itoa(len(run.callers))
 		run.callers[label] = c
-		pprof.SetGoroutineLabels(pprof.WithLabels(context.Background(), pprof.Labels(callerLabel, label)))
+		setLabel(label)
 	})
 
 	err := ErrExited

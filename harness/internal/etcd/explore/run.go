@@ -18,27 +18,23 @@ type Run struct {
 	race    *race              // nil outside Race
 	events  []event
 	faulted bool
-	gaps    Gaps
+	leases  []lease
 
 	watchers watchers
-}
 
-// Gaps says what had an order of its own during a race, which no plan can change.
-type Gaps struct {
-	Mutex           bool // a goroutine waited for one
-	OtherGoroutines bool // made requests
-}
-
-// Gaps returns those of the run so far.
-func (r *Run) Gaps() Gaps {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.gaps
+	gaps      map[Gap]string
+	requests  []string // the method and keys of each step
+	quietStep *event   // the last step; nil once etcd has answered a watch or another caller
+	reached   bool
+	finished  bool
 }
 
 // NewRun returns a run that offers these faults, and other choices, during its first maxSteps steps.
 func NewRun(plan Plan, faults []Fault, maxSteps int) *Run {
-	return &Run{plan: plan, faults: faults, maxSteps: maxSteps, cursor: cursor{remaining: plan}, callers: map[string]*caller{}}
+	return &Run{
+		plan: plan, faults: faults, maxSteps: maxSteps, cursor: cursor{remaining: plan},
+		callers: map[string]*caller{}, gaps: map[Gap]string{},
+	}
 }
 
 func (r *Run) locked(f func()) {
@@ -83,6 +79,7 @@ func (r *Run) FurtherPlans() []Plan {
 	var plans []Plan
 	for _, d := range r.cursor.further {
 		if d.Step <= r.maxSteps {
+			d.requests = r.requests
 			plans = append(plans, append(slices.Clip(r.plan), d))
 		}
 	}

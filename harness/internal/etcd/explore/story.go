@@ -32,7 +32,15 @@ type event struct {
 // recordStep ends a step. The caller holds r.mu.
 func (r *Run) recordStep(c *call, fault Fault) {
 	r.cursor.advance(c.caller.name, c.method)
-	r.events = append(r.events, event{at: time.Now(), caller: c.caller, step: r.cursor.steps, call: c, fault: fault})
+	step := event{at: time.Now(), caller: c.caller, step: r.cursor.steps, call: c, fault: fault}
+	r.events = append(r.events, step)
+	r.quietStep = &step
+
+	if r.cursor.steps <= r.maxSteps {
+		r.noteKeys(c)
+	} else if !c.isRenewal() {
+		r.noteGap(TooLong, c)
+	}
 }
 
 // Story returns the steps so far, one per line. Of those after the explored ones, it shows only the last. It shows no values, which may be

@@ -30,9 +30,10 @@ type watcher struct {
 	caller *caller // nil if it has none
 	site   func() string
 
-	conn *grpc.ClientConn // only if it was announced, like key
-	key  string
-	line int // where it waits in Watch; only if it was found in a dump
+	conn  *grpc.ClientConn // only if it was announced, like key and label
+	label string
+	key   string
+	line  int // where it waits in Watch; only if it was found in a dump
 }
 
 // Follow makes a client announce each call of its Watch, which otherwise has to be found in a dump.
@@ -49,6 +50,7 @@ type followedWatcher struct {
 func (f followedWatcher) Watch(ctx context.Context, key string, options ...clientv3.OpOption) clientv3.WatchChan {
 	w := &watcher{id: goroutine.Current().ID, caller: f.run.currentCaller(), site: goroutine.CallSite(), conn: f.conn}
 	w.key = string(clientv3.OpWatch(key, options...).KeyBytes())
+	w.label = goroutine.Label(callerLabel)
 
 	all := &f.run.watchers
 	f.run.locked(func() { all.announced = append(all.announced, w) })
@@ -72,10 +74,11 @@ func (all *watchers) takeAnnounced(c *call) *watcher {
 	return nil
 }
 
-// findWatcher sets the caller of a request for a watch, if clientv3 sends it for one.
+// findWatcher sets the caller of a request for a watch, if it has one.
 func (r *Run) findWatcher(c *call) {
 	sender := goroutine.Current()
-	if !sender.Calls(senderFunction) {
+	if !sender.Calls(senderFunction) { // the code uses gRPC itself
+		c.caller = r.currentCaller()
 		return
 	}
 	goroutine.Yield() // the previous watcher of the stream has its answer, but may still be in Watch
@@ -96,6 +99,7 @@ func (r *Run) findWatcher(c *call) {
 		c.watcher = w.id
 		c.site = w.site
 	}
+	r.noteUnorderedWatch(c, w)
 }
 
 // searchWatcher returns the watcher of a request that was not announced. The sender calls it, and holds r.mu.

@@ -1,0 +1,146 @@
+package etcdtest_test
+
+import (
+	"context"
+	"fmt"
+	"runtime/pprof"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
+
+	"github.com/stormwatch/stormwatch/harness/etcdtest"
+	"github.com/stormwatch/stormwatch/harness/fault"
+)
+
+var strict = etcdtest.Options{Strict: true}
+
+// reader returns a caller that reads keys, and ignores errors.
+func reader(client *clientv3.Client, keys ...string) func() {
+	return func() {
+		for _, key := range keys {
+			_, _ = client.Get(context.Background(), key)
+		}
+	}
+}
+
+func TestStrictFailsOnWhatWasNotTested(t *testing.T) {
+	keys := []string{"/a", "/b"}
+	for _, c := range []struct {
+		name, want string
+		body       func(*testing.T, *etcdtest.Cluster)
+	}{
+		{"late worker", `after Race.*\(Range /late at coverage_test.go:\d+\)`, func(_ *testing.T, etcd *etcdtest.Cluster) {
+			time.AfterFunc(time.Second, reader(etcd.Client(), "/late"))
+			etcd.Race(reader(etcd.Client(), "/a"))
+			time.Sleep(2 * time.Second)
+		}},
+		{"watch without caller", `no known caller.*\(Watch /w at coverage_test.go:\d+\)`, func(t *testing.T, etcd *etcdtest.Cluster) {
+			time.AfterFunc(time.Second, func() { etcd.Client().Watch(t.Context(), "/w") })
+			etcd.Race(reader(etcd.Client(), "/a"), func() { time.Sleep(2 * time.Second) })
+		}},
+		{"order of keys", `another order.*\(Range /b at coverage_test.go:\d+\)`, func(_ *testing.T, etcd *etcdtest.Cluster) {
+			etcd.Race(reader(etcd.Client(), keys...))
+			keys = []string{"/b", "/a"}
+		}},
+		{"skip", `1 more skipped: the first was refused@1`, func(t *testing.T, etcd *etcdtest.Cluster) {
+			etcd.Race(func() { _, _ = etcd.Client().Put(t.Context(), "/a", "1") })
+			if etcd.Get("/a") == "" {
+				t.SkipNow()
+			}
+		}},
+		{"missed fault", `RefuseRequest tested nothing`, func(_ *testing.T, etcd *etcdtest.Cluster) {
+			etcd.Inject(fault.RefuseRequest(etcd.Cluster(), 1, "Put"))
+			etcd.Race(reader(etcd.Client(), "/a"))
+		}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			if inChild(t, "FAIL", `Options.Strict: .*`+c.want) {
+				etcdtest.Explore(t, c.body, strict)
+			}
+		})
+	}
+}
+
+func TestStrictAcceptsBoundsRenewalsAndAssertions(t *testing.T) {
+	if !inChild(t, "PASS", `limits: cut short by Options.Runs, complete up to 0 deviations\n`) {
+		return
+	}
+	etcdtest.Explore(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		client := etcd.Client()
+		must(client.KeepAlive(t.Context(), must(client.Grant(t.Context(), 2)).ID))
+		addTwice(t, etcd, addUnderLock)
+		require.Eventually(t, func() bool { return etcd.Get("/none") == "" }, time.Minute, time.Second)
+		client.Watch(t.Context(), "/none")
+		time.Sleep(2 * time.Second)
+	}, etcdtest.Options{Strict: true, Runs: 6})
+}
+
+func TestStrictAcceptsAFaultThatHitsInSomeRuns(t *testing.T) {
+	etcdtest.Explore(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		etcd.Inject(fault.RefuseRequest(etcd.Cluster(), 1, "Put"))
+		etcd.Race(func() { require.Error(t, addBlindly(t.Context(), etcd.Client())) })
+	}, strict)
+}
+
+func TestPassNamesNewKeysAndHandovers(t *testing.T) {
+	if !inChild(t, "PASS", `outside etcd.*\(Range /second at coverage_test`, `keys differed.*\(Range /\d at coverage_test`) {
+		return
+	}
+	runs := 0
+	etcdtest.Explore(t, func(_ *testing.T, etcd *etcdtest.Cluster) {
+		runs++
+		client := etcd.Client()
+		done := make(chan struct{})
+		etcd.Race(func() {
+			reader(client, fmt.Sprint("/", runs))()
+			close(done)
+		}, func() {
+			<-done
+			reader(client, "/second")()
+		})
+	}, strict)
+}
+
+func TestWrongEndpointFails(t *testing.T) {
+	if inChild(t, "FAIL", `no caller reached etcd \(Range /a at coverage_test.go:\d+\)`) {
+		etcdtest.Explore(t, func(_ *testing.T, etcd *etcdtest.Cluster) {
+			client := must(clientv3.New(clientv3.Config{Endpoints: []string{"etcd.invalid:2379"}, Logger: zap.NewNop()}))
+			etcd.Race(reader(client, "/a"), func() { etcd.Put("/a", "1") })
+		})
+	}
+}
+
+func TestCallerWithoutItsLabelIsExplained(t *testing.T) {
+	if inChild(t, "FAIL", `nothing was explored: .*\(Range /a at coverage_test.go:\d+\).*pprof.Do`) {
+		etcdtest.Explore(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+			etcd.Race(func() { pprof.Do(t.Context(), pprof.Labels("job", "read"), func(context.Context) { etcd.Get("/a") }) })
+		})
+	}
+}
+
+func TestFailureOfTheOuterTestHasAStory(t *testing.T) {
+	for name, fail := range map[string]func(*testing.T){"assert": (*testing.T).Fail, "require": (*testing.T).FailNow} {
+		t.Run(name, func(outer *testing.T) {
+			if !inChild(outer, "FAIL", `run 2 failed:\n +1  A  Range /a +FAULT`) {
+				return
+			}
+			etcdtest.Explore(outer, func(_ *testing.T, etcd *etcdtest.Cluster) {
+				etcd.Race(reader(etcd.Client(), "/a"))
+				if etcd.Faulted() {
+					fail(outer)
+				}
+			})
+		})
+	}
+}
+
+func TestSelectedRunHidesNoOther(t *testing.T) {
+	const test = "TestLostUpdateReadsAsAStory"
+	t.Setenv("STORMWATCH_TEST", "stormwatch test")
+	for _, pattern := range []string{test + "/in-order", "(None|" + test + ")/B@99", test + "|None/B@2", "None/B@2|" + test + "/B@1"} {
+		require.Regexp(t, `(?s)run 3 failed.*again: stormwatch test .* -run '\^`+test+`\$/\^B@2\$'`, runChild(t, pattern), pattern)
+	}
+}

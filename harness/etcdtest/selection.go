@@ -1,0 +1,49 @@
+package etcdtest
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/explore"
+)
+
+// selectedPlan returns the first plan that a pattern of the flag -run names as a subtest of a test. It returns false if there is none, or
+// if the pattern also selects the whole test.
+func selectedPlan(pattern, test string) (plan explore.Plan, ok bool) {
+	names := strings.Split(test, "/")
+	for _, alternative := range splitPattern(pattern, '|') {
+		levels := splitPattern(alternative, '/')
+		depth := min(len(levels), len(names))
+		if !slices.EqualFunc(levels[:depth], names[:depth], matchesName) {
+			continue
+		}
+		if len(levels) == depth {
+			return nil, false
+		}
+		if !ok {
+			plan, ok = explore.ParsePlan(strings.Trim(levels[depth], "^$"))
+		}
+	}
+	return plan, ok
+}
+
+func matchesName(pattern, name string) bool {
+	matches, _ := regexp.MatchString(strings.ReplaceAll(pattern, " ", "_"), name) // package testing has checked the pattern
+	return matches
+}
+
+// splitPattern splits a pattern at each separator outside brackets and parentheses, as package testing does.
+func splitPattern(pattern string, separator byte) (parts []string) {
+	start := 0
+	for i := range len(pattern) {
+		if pattern[i] != separator {
+			continue
+		}
+		if _, err := regexp.Compile(pattern[start:i]); err == nil {
+			parts = append(parts, pattern[start:i])
+			start = i + 1
+		}
+	}
+	return append(parts, pattern[start:])
+}
