@@ -53,7 +53,8 @@ type coverage struct {
 	skipped       tally
 	skippedFaults tally // of those, the ones with a fault in their plan
 	gaps          [len(gapLimits)]tally
-	reached       bool     // a caller has reached etcd, or the test's own fault may have prevented that
+	reached       bool     // a caller has reached etcd
+	injected      bool     // the test has injected a fault
 	missed        []string // the injected faults that have hit in no run
 }
 
@@ -62,20 +63,23 @@ func (c *coverage) countPass(run *explore.Run, f *fixture) {
 	if run.Faulted() {
 		c.faulted++
 	}
-	if run.Reached() || f.hasInjected() {
+	if run.Reached() {
 		c.reached = true
 	}
 	for gap, example := range run.Gaps() {
 		c.gaps[gap].add(example)
 	}
-
-	missed := f.missedFaults()
-	if c.passed == 1 {
-		c.missed = missed
-	}
 	if f.hasInjected() {
-		c.missed = slices.DeleteFunc(c.missed, func(fault string) bool { return !slices.Contains(missed, fault) })
+		c.countMisses(f.missedFaults())
 	}
+}
+
+func (c *coverage) countMisses(missed []string) {
+	if c.injected {
+		missed = slices.DeleteFunc(missed, func(fault string) bool { return !slices.Contains(c.missed, fault) })
+	}
+	c.injected = true
+	c.missed = missed
 }
 
 func (c *coverage) countSkip(plan explore.Plan, reason error) {

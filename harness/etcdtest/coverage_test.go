@@ -64,6 +64,17 @@ func TestStrictFailsOnWhatWasNotTested(t *testing.T) {
 	}
 }
 
+func TestStrictRunNamesOnlyTheFaultThatMissed(t *testing.T) {
+	if !inChild(t, "FAIL", `Missed\n.*Options.Strict: FailRequest\(alpha/m1, Txn\) tested nothing.*\n.*timeline`) {
+		return
+	}
+	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		etcd.Inject(fault.FailRequest(etcd.Leader(), "Txn"))
+		etcd.Inject(fault.FailRequest(etcd.Leader(), "Put"))
+		require.Error(t, addBlindly(t.Context(), etcd.Client()))
+	}, etcdtest.Options{Strict: true, Members: 1})
+}
+
 func TestStrictAcceptsBoundsRenewalsAndAssertions(t *testing.T) {
 	if !inChild(t, "PASS", `limits: cut short by Options.Runs, complete up to 0 deviations\n`) {
 		return

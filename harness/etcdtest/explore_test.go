@@ -13,9 +13,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
 	recipe "go.etcd.io/etcd/client/v3/experimental/recipes"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/stormwatch/stormwatch/harness/etcdtest"
 	"github.com/stormwatch/stormwatch/internal/testutil"
@@ -123,6 +127,35 @@ func TestRawWatchIsAStep(t *testing.T) {
 		revisions = append(revisions, must(stream.Recv()).GetHeader().GetRevision())
 	})
 	require.Equal(t, []int64{1, 2}, revisions)
+}
+
+func TestRefusedReadIsUnavailableBelowTheClient(t *testing.T) {
+	var failures []error
+	etcdtest.Explore(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		note := func(_ any, err error) {
+			if err != nil {
+				failures = append(failures, err)
+			}
+		}
+		observe := grpc.WithChainUnaryInterceptor(
+			func(ctx context.Context, method string, in, out any, cc *grpc.ClientConn, next grpc.UnaryInvoker, o ...grpc.CallOption) error {
+				err := next(ctx, method, in, out, cc, o...)
+				note(out, err)
+				return err
+			})
+		client := must(clientv3.New(clientv3.Config{Endpoints: etcd.Endpoints(), DialOptions: []grpc.DialOption{observe}}))
+		raw := pb.NewKVClient(etcd.Client().ActiveConnection())
+
+		etcd.Race(func() {
+			note(raw.Range(t.Context(), &pb.RangeRequest{Key: []byte("/a")}))
+			note(client.Get(t.Context(), "/a"))
+		})
+	})
+
+	require.Len(t, failures, 3)
+	require.Equal(t, codes.Unavailable, status.Code(failures[0]), "a raw read")
+	require.Equal(t, codes.Unavailable, status.Code(failures[1]), "an interceptor")
+	require.Equal(t, rpctypes.ErrTimeout, failures[2], "Get")
 }
 
 func TestCallersWithEqualTimersRace(t *testing.T) {

@@ -92,8 +92,7 @@ func (r *Run) perform(c *call, fault Fault, send func() error) error {
 	intercepted := intercept.Call{Request: described, Apply: func(context.Context) (any, error) { return nil, send() }}
 	switch {
 	case fault == Refused && !c.isWrite():
-		// clientv3 retries a read a hundred times, and then returns this error. It has no gRPC status, so clientv3 returns it at once.
-		return rpctypes.ErrTimeout
+		return readTimeout{}
 	case fault == Refused:
 		_, err := intercept.Refuse(intercepted)
 		return status.Convert(err).Err()

@@ -155,8 +155,13 @@ func (r *Run) noteReach(c *call, err error) {
 	}
 }
 
+// isConnected reports whether a call's client has a connection to a cluster, or lacks it only because of the test's own fault.
 func (c *call) isConnected() bool {
-	return c.conn.GetState() == connectivity.Ready && c.caller.race.IsCluster(c.conn)
+	env := c.caller.race.Env
+	if !env.IsCluster(c.conn) {
+		return false
+	}
+	return c.conn.GetState() == connectivity.Ready || env.HasInjected()
 }
 
 // Reached reports whether a caller's client has reached a cluster.

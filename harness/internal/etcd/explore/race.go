@@ -38,6 +38,8 @@ type Env struct {
 	Connect func(like *grpc.ClientConn) *grpc.ClientConn
 	// IsCluster reports whether a connection has the endpoint of a cluster.
 	IsCluster func(*grpc.ClientConn) bool
+	// HasInjected reports whether the test has injected a fault itself.
+	HasInjected func() bool
 	// Revoke revokes a lease in the cluster of a connection, without a login. The lease may be gone already.
 	Revoke func(conn *grpc.ClientConn, lease int64) error
 }
