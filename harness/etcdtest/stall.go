@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/explore"
+	"github.com/stormwatch/stormwatch/harness/replay"
 	"github.com/stormwatch/stormwatch/internal/goroutine"
 )
 
@@ -118,14 +119,19 @@ func channelWait(g goroutine.Info) (lines string) {
 
 // patience returns how long the stall must last to count. Something outside the bubble may still answer.
 func (s *stall) patience() time.Duration {
-	if len(s.external) > 0 {
+	if len(s.external) > 0 || s.isHeldOutside() {
 		return 5 * time.Second
 	}
 	return 2 * lookInterval
 }
 
+// isHeldOutside reports whether the mutex was locked outside the bubble. In a replay build, no other stops the clock.
+func (s *stall) isHeldOutside() bool { return replay.Built() && !s.inherited }
+
 // isDeadlock reports whether the code would hang in real time too.
-func (s *stall) isDeadlock() bool { return len(s.external)+len(s.holders) == 0 && !s.inherited }
+func (s *stall) isDeadlock() bool {
+	return len(s.external)+len(s.holders) == 0 && !s.inherited && !s.isHeldOutside()
+}
 
 func (s *stall) Error() string {
 	switch {
@@ -134,10 +140,14 @@ func (s *stall) Error() string {
 	case len(s.external) > 0:
 		return "a wait for something outside the bubble stops virtual time; make contexts and channels in the body, " +
 			"and use etcdtest.Start for code with sockets of its own\n" + describeWaits(s.external)
+	case replay.Built():
+		return "a mutex stops virtual time, even with stormwatch test, if it was locked outside the body or in an earlier run; " +
+			"make it in the body\n" + describeWaits(s.waiters)
 	case len(s.holders) == 0:
-		return "a mutex stops virtual time, and an earlier run may have left it locked; make it in the body\n" + describeWaits(s.waiters)
+		return "a mutex stops virtual time, and an earlier run may have left it locked; make it in the body, or use stormwatch test\n" +
+			describeWaits(s.waiters)
 	}
-	return fmt.Sprintf("a mutex stops virtual time while its holder waits; lock with a channel, or use etcdtest.Start\n%s\n"+
+	return fmt.Sprintf("a mutex stops virtual time while its holder waits; use stormwatch test in place of go test\n%s\n"+
 		"unless an Unlock is missing, one of these holds it:\n%s", describeWaits(s.waiters), describeWaits(s.holders))
 }
 

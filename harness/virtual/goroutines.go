@@ -30,8 +30,8 @@ func (b *bubble) stallError() error {
 	err := goroutinesError("goroutines neither end nor wait for anything in virtual time", busy)
 	if slices.ContainsFunc(busy, goroutine.Info.WaitsForMutex) {
 		return fmt.Errorf("%w\n    a lock that is held while its holder waits, for the network say, stops virtual time: "+
-			"hold it only for the fields that it guards, use a channel, or run in real time with the embedded engine "+
-			"(--engine embedded, or embedded.Engine{} in a Go test)", err)
+			"unless the holder is outside the run, use stormwatch test in place of go test, or a replay build of this command; "+
+			"or run in real time with the embedded engine (--engine embedded, or embedded.Engine{} in a Go test)", err)
 	}
 	return err
 }

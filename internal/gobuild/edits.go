@@ -1,5 +1,7 @@
 package gobuild
 
+import "slices"
+
 // ChildOrder is the environment variable that is set in the process of a run.
 const ChildOrder = "STORMWATCH_CHILD_ORDER"
 
@@ -14,11 +16,16 @@ type edit struct {
 // change replaces a text that must occur in the file exactly once.
 type change struct{ old, new string }
 
+// after adds to a text.
+func after(text, added string) change { return change{text, text + added} }
+
 // inBubble is the condition, in Go, that the current goroutine runs in a synctest bubble.
 const inBubble = "mp := getg().m; mp != nil && mp.curg != nil && mp.curg.bubble != nil"
 
-// edits are the changes that exact replay needs. Each was found by comparing the goroutine switches of two runs up to the first difference.
-var edits = []edit{
+var edits = slices.Concat(replayEdits, mutexEdits)
+
+// replayEdits are what exact replay needs. Each was found by comparing the goroutine switches of two runs up to the first difference.
+var replayEdits = []edit{
 	{
 		file: "runtime/rand.go",
 		changes: []change{
@@ -43,6 +50,11 @@ var stormwatchReplay = true
 //
 //go:linkname stormwatchState
 var stormwatchState uint64
+
+//go:linkname stormwatchRestartRandom
+var stormwatchRestartRandom = stormwatchSeed
+
+func stormwatchSeed(seed uint64) { stormwatchState = seed }
 
 // stormwatchRand is the sequence (SplitMix64) that everything inside a bubble draws from.
 //
@@ -86,20 +98,41 @@ func stormwatchRandn(n uint32) uint32 {
 			{"\tlockOSThread()\n\n\tif mp != &m0 {", "\tif gomaxprocs != 1 {\n\t\tlockOSThread()\n\t}\n\n\tif mp != &m0 {"},
 			{"\tneedUnlock := true\n", "\tneedUnlock := getg().lockedm != 0\n"},
 			{"\tneedUnlock = false\n\tunlockOSThread()\n", "\tif needUnlock {\n\t\tneedUnlock = false\n\t\tunlockOSThread()\n\t}\n"},
-			// With one processor, a goroutine keeps the processor during a system call.
+			// In a run, a goroutine keeps the processor after ten milliseconds, and during a system call.
 			{
 				"func retake(now int64) uint32 {\n\tn := 0\n",
-				"func retake(now int64) uint32 {\n\tn := 0\n\tif gomaxprocs == 1 {\n\t\treturn 0\n\t}\n",
+				"func retake(now int64) uint32 {\n\tn := 0\n\tif !stormwatchMayRetake(now) {\n\t\treturn 0\n\t}\n",
 			},
 			{"\tgp.waitsince = 0\n\tgp.preempt = false\n", "\tgp.waitsince = 0\n\tgp.preempt = false\n\tstormwatchRefills = 0\n"},
-			// With one processor, the scheduler does not look at the global queue on every 61st switch, since that count includes the
+			// In a run, the scheduler does not look at the global queue on every 61st switch, since that count includes the
 			// switches to the runtime's own goroutines.
-			{"if pp.schedtick%61 == 0 && !sched.runq.empty() {", "if gomaxprocs != 1 && pp.schedtick%61 == 0 && !sched.runq.empty() {"},
+			{"if pp.schedtick%61 == 0 && !sched.runq.empty() {", "if !stormwatchSteady() && pp.schedtick%61 == 0 && !sched.runq.empty() {"},
 			// A goroutine outside the bubble, which the wall clock wakes, runs next without sending one of the bubble to the back of the
 			// queue. Otherwise a run that is slow enough for its watchdog to wake would differ from a quick one.
 			{"\t\tgp = oldnext.ptr()\n", "\t\tif stormwatchKeepPlace(pp, gp, oldnext) {\n\t\t\treturn\n\t\t}\n\t\tgp = oldnext.ptr()\n"},
 		},
 		appended: `
+// stormwatchTimeSlice is set while a virtual world exists.
+//
+//go:linkname stormwatchTimeSlice
+var stormwatchTimeSlice int64
+
+var stormwatchLastRetake int64
+
+// stormwatchExact reports whether the process is set up for exact replay.
+func stormwatchExact() bool { return gomaxprocs == 1 && gcController.gcPercent.Load() < 0 }
+
+// stormwatchSteady reports whether this is a run, and not some other test on a machine with one processor.
+func stormwatchSteady() bool { return stormwatchExact() || gomaxprocs == 1 && stormwatchTimeSlice > 0 }
+
+func stormwatchMayRetake(now int64) bool {
+	if stormwatchExact() || now-stormwatchLastRetake < stormwatchTimeSlice {
+		return false
+	}
+	stormwatchLastRetake = now
+	return true
+}
+
 // stormwatchKeepPlace puts a goroutine of a bubble at the front of the queue if one from outside has displaced it. Else it returns false.
 func stormwatchKeepPlace(pp *p, next *g, displaced guintptr) bool {
 	size := uint32(len(pp.runq))
@@ -153,14 +186,6 @@ func stormwatchRefilled() {
 		changes: []change{{
 			"\tpath, err := Readlink(procfn)\n",
 			"\tif Getenv(\"" + ChildOrder + "\") != \"\" {\n\t\treturn procfn, nil\n\t}\n\tpath, err := Readlink(procfn)\n",
-		}},
-	},
-	{
-		// With one processor, a mutex does not switch to starvation mode, which depends on the wall clock.
-		file: "runtime/sema.go",
-		changes: []change{{
-			"func internal_sync_nanotime() int64 {\n",
-			"func internal_sync_nanotime() int64 {\n\tif gomaxprocs == 1 {\n\t\treturn 0\n\t}\n",
 		}},
 	},
 }
