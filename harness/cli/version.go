@@ -94,5 +94,9 @@ func (v versions) String() string {
 	if v.Stormwatch != "" {
 		harness = fmt.Sprintf("stormwatch %s, ", v.Stormwatch)
 	}
-	return fmt.Sprintf("%s %s, %setcd %s, %s\n%s\n", v.Program, v.Version, harness, v.Etcd, v.Go, kind)
+	etcd := v.Etcd
+	if v.Client != "" && v.Client != v.Etcd {
+		etcd += ", client " + v.Client
+	}
+	return fmt.Sprintf("%s %s, %setcd %s, %s\n%s\n", v.Program, v.Version, harness, etcd, v.Go, kind)
 }

@@ -17,3 +17,8 @@ func TestVersionFollowsAReplacement(t *testing.T) {
 	client.Replace = &debug.Module{Path: "../client", Version: "(devel)"}
 	require.Empty(t, builtVersion(client))
 }
+
+func TestVersionNamesADifferentClient(t *testing.T) {
+	require.Contains(t, versions{Etcd: "3.7.4", Client: "3.6.1"}.String(), "etcd 3.7.4, client 3.6.1, ")
+	require.NotContains(t, versions{Etcd: "3.7.4", Client: "3.7.4"}.String(), "client")
+}
