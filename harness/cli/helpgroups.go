@@ -9,7 +9,7 @@ import (
 
 // commandGroups lists the commands by purpose. Only those of the first group get a line each, so that the help fits on one screen.
 var commandGroups = []help.Group{
-	{Title: "Test your program", Names: "run try explain list"},
+	{Title: "Test your program", Names: "run try test explain list"},
 	{Title: "Find rare failures, and reproduce them", Names: "soak merge shrink replay"},
 	{Title: "Break etcd by hand", Names: "lab fault heal"},
 	{Title: "Monitor services on your own cluster", Names: "attend"},
@@ -87,6 +87,7 @@ var flagGroups = map[string][]help.Group{
 	"matrix":  {{Title: "What to run", Names: "scenario manager workload full strict"}, runsGroup, outputGroup},
 	"fault":   {{Title: "The lab", Names: "addr token-file"}},
 	"heal":    {{Title: "The lab", Names: "addr token-file"}},
+	"test":    {{Title: "Flags besides those of go test", Names: "clone"}},
 	"report":  {outputGroup},
 	"version": {outputGroup},
 	// The shells inherit this entry.

@@ -1,0 +1,49 @@
+package cli
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/stormwatch/stormwatch/harness/cli/internal/terminal"
+	"github.com/stormwatch/stormwatch/internal/gotest"
+)
+
+func newGoTest() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "test [ARGUMENTS OF GO TEST]",
+		Short: "Run go test with etcdtest in your module, without changing it",
+		Long: "Run go test, with its arguments, output and exit status. Your module need not require Stormwatch, and none of its " +
+			"files change. Files in a package's folder _stormwatch are laid over that package.\n\n" +
+			"Go's runtime is patched, so that a mutex does not stop virtual time. The first build takes minutes.\n\n" +
+			"More: docs/stormwatch-test.md",
+		Example:            "  test ./...\n  test --clone ../stormwatch -v -run TestLock ./lock",
+		DisableFlagParsing: true,
+		RunE:               runGoTest,
+	}
+	cmd.Flags().String("clone", "", "take Stormwatch from the clone in `DIR`, not from this command's sources")
+	return cmd
+}
+
+func runGoTest(c *cobra.Command, args []string) error {
+	if len(args) > 0 && slices.Contains([]string{"-h", "-help", "--help"}, args[0]) {
+		return c.Help()
+	}
+
+	command := gotest.Command{
+		Name:   append(selfCommand(), c.Name()),
+		Stdout: terminal.Unescaped(c.OutOrStdout()),
+		Stderr: terminal.Unescaped(c.ErrOrStderr()),
+	}
+	status, err := command.Run(c.Context(), args)
+	switch {
+	case c.Context().Err() != nil || status < 0:
+		return incompleteError{errors.New("go test was interrupted")}
+	case status == exitPassed:
+		return err
+	case status == exitUsage: // go test means the same by 0, 1 and 2, and has no other status
+		return errUsage
+	}
+	return errFailed
+}

@@ -1,0 +1,166 @@
+// Package gotest runs go test with Stormwatch and the patched runtime in the user's module, and changes none of its files.
+package gotest
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/stormwatch/stormwatch/internal/gobuild"
+	"github.com/stormwatch/stormwatch/internal/shell"
+)
+
+// stopWithin is how long go test may take to end after an interrupt.
+const stopWithin = 5 * time.Second
+
+// Command is a wrapper around go test.
+type Command struct {
+	// Name is the words that start it.
+	Name []string
+	// Stdout gets only what go test prints. The wrapper's notes go to Stderr.
+	Stdout, Stderr io.Writer
+}
+
+// Run runs go test with the arguments, except for --clone DIR, and returns its exit status, or -1 if a signal ended it.
+func (c Command) Run(ctx context.Context, args []string) (status int, err error) {
+	return c.run(ctx, args, patchRuntime)
+}
+
+// patcher is the type of patchRuntime.
+type patcher func(ctx context.Context, goCommand gobuild.Command, scratch string) (gobuild.Toolchain, overlay, error)
+
+func (c Command) run(ctx context.Context, args []string, patch patcher) (status int, err error) {
+	a, err := parseArguments(args)
+	if err != nil {
+		return 0, err
+	}
+	scratch, err := os.MkdirTemp("", "stormwatch-test-")
+	if err != nil {
+		return 0, err
+	}
+	defer os.RemoveAll(scratch)
+
+	b := build{arguments: a, goCommand: gobuild.Command{Dir: a.dir}, scratch: scratch, notes: c.Stderr}
+	flags, err := b.prepare(ctx, patch)
+	if err != nil {
+		return 0, err
+	}
+
+	toolchain := b.goCommand.Toolchain
+	again := "STORMWATCH_TEST=" + shell.Line(slices.Concat(c.Name, a.repeated)...)
+	cmd := exec.CommandContext(ctx, toolchain.Program(), slices.Concat([]string{"test"}, flags, a.rest)...)
+	cmd.Dir = a.dir
+	cmd.Env = slices.Concat(cmd.Environ(), toolchain.Env(), b.goCommand.Env, []string{again})
+	cmd.Stdout = c.Stdout
+	cmd.Stderr = c.Stderr
+	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
+	cmd.WaitDelay = stopWithin
+	if err := cmd.Run(); cmd.ProcessState == nil {
+		return 0, err
+	}
+	return cmd.ProcessState.ExitCode(), nil
+}
+
+// build is the preparation of one go test.
+type build struct {
+	arguments
+	goCommand gobuild.Command
+	scratch   string // a temporary folder
+	notes     io.Writer
+}
+
+func (b *build) notef(format string, args ...any) {
+	fmt.Fprintf(b.notes, "stormwatch: %s\n", fmt.Sprintf(format, args...))
+}
+
+// prepare writes the workspace and the overlay, sets up goCommand for them, and returns the flags for go test.
+func (b *build) prepare(ctx context.Context, patch patcher) (flags []string, err error) {
+	p, err := loadProject(ctx, b.goCommand)
+	if err != nil {
+		return nil, err
+	}
+	files, err := readOverlay(b.dir, cmp.Or(b.overlay, p.defaults.overlay))
+	if err != nil {
+		return nil, err
+	}
+	layers := p.layerFiles()
+	for _, file := range layers {
+		if err := b.lay(files, file); err != nil {
+			return nil, err
+		}
+	}
+
+	mod := cmp.Or(b.mod, p.defaults.mod)
+	// go.sum and vendor may lack what the layers import, even if go.mod requires Stormwatch.
+	if !p.hasStormwatch() || b.clone != "" || len(layers) > 0 {
+		if err := b.enterWorkspace(ctx, p); err != nil {
+			return nil, err
+		}
+		mod = "readonly"
+	}
+	if mod == "mod" { // it would edit go.mod
+		mod = "readonly"
+	}
+	if mod != "" {
+		flags = append(flags, "-mod="+mod)
+	}
+
+	b.notef("building with a patched Go runtime; the first build takes minutes")
+	toolchain, patches, err := patch(ctx, b.goCommand, b.scratch)
+	switch {
+	case ctx.Err() != nil:
+		return nil, ctx.Err()
+	case err != nil:
+		b.notef("going on without the patches, so a mutex can stop the clock, and the order of a map differs between runs: %v", err)
+	default:
+		b.goCommand.Toolchain = toolchain
+		maps.Copy(files.Replace, patches.Replace)
+	}
+
+	path := filepath.Join(b.scratch, "overlay.json")
+	return append(flags, "-overlay="+path), files.write(path)
+}
+
+// patchRuntime returns the overlay of a replay build, once it has seen that the patched packages compile.
+func patchRuntime(ctx context.Context, goCommand gobuild.Command, scratch string) (t gobuild.Toolchain, patches overlay, err error) {
+	t, err = goCommand.FindToolchain(ctx)
+	if err != nil {
+		return t, patches, err
+	}
+	path, err := t.WriteOverlay(filepath.Join(scratch, "runtime"))
+	if err != nil {
+		return t, patches, err
+	}
+
+	goCommand.Toolchain = t
+	if _, err := goCommand.Run(ctx, "build", "-mod=readonly", "-overlay="+path, "os"); err != nil {
+		return t, patches, err
+	}
+	patches, err = readOverlay("", path)
+	return t, patches, err
+}
+
+// query runs a go command that prints JSON.
+func query[T any](ctx context.Context, goCommand gobuild.Command, args ...string) (answer T, err error) {
+	out, err := goCommand.Run(ctx, args...)
+	if err == nil {
+		err = json.Unmarshal([]byte(out), &answer)
+	}
+	return answer, err
+}
+
+// resolve returns a path that may be relative to dir.
+func resolve(dir, path string) string {
+	if filepath.IsAbs(path) {
+		return filepath.Clean(path)
+	}
+	return filepath.Join(dir, path)
+}

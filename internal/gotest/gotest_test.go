@@ -1,0 +1,137 @@
+package gotest
+
+import (
+	"context"
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/fstest"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/internal/gobuild"
+)
+
+const layerTest = `package cart
+
+import (
+	"os"
+	"runtime"
+	"testing"
+
+	"example.com/lib"
+	"github.com/stormwatch/stormwatch"
+)
+
+func TestLayer(t *testing.T) {
+	_, file, line, _ := runtime.Caller(0)
+	t.Fatal(file, line, source, lib.Name, stormwatch.Name, os.Getenv("STORMWATCH_TEST"))
+}
+`
+
+// writeFiles returns a new folder with the files. It also gives the test a cache of its own, except for Go's builds.
+func writeFiles(t *testing.T, files map[string]string) string {
+	builds, err := gobuild.Command{}.Run(t.Context(), "env", "GOCACHE")
+	require.NoError(t, err)
+	t.Setenv("GOCACHE", builds)
+	t.Setenv("XDG_CACHE_HOME", t.TempDir())
+	t.Setenv("GOWORK", "")
+
+	tree := fstest.MapFS{}
+	for name, content := range files {
+		tree[name] = &fstest.MapFile{Data: []byte(content)}
+	}
+	dir, err := filepath.EvalSymlinks(t.TempDir())
+	require.NoError(t, err)
+	require.NoError(t, os.CopyFS(dir, tree))
+	return dir
+}
+
+func readFiles(t *testing.T, dir string) map[string]string {
+	files := map[string]string{}
+	require.NoError(t, fs.WalkDir(os.DirFS(dir), ".", func(name string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() {
+			return err
+		}
+		content, err := os.ReadFile(filepath.Join(dir, name))
+		files[name] = string(content)
+		return err
+	}))
+	return files
+}
+
+func cannotPatch(context.Context, gobuild.Command, string) (gobuild.Toolchain, overlay, error) {
+	return gobuild.Toolchain{}, overlay{}, errors.New("an unknown Go")
+}
+
+func TestLayerIsTestedWithoutChangingTheModule(t *testing.T) {
+	for _, root := range []string{"go.mod", "go.work"} {
+		t.Run(root, func(t *testing.T) {
+			files := map[string]string{
+				"clone/go.mod":                          "module " + stormwatchModule + "\ngo 1.26.0\n",
+				"clone/name.go":                         "package stormwatch\nconst Name = `clone`\n",
+				"lib/go.mod":                            "module example.com/lib\n",
+				"lib/name.go":                           "package lib\nconst Name = `lib`\n",
+				"my shop/go.mod":                        "module example.com/shop\ngo 1.21\nrequire example.com/lib v1.0.0\n",
+				"my shop/vendor/modules.txt":            "",
+				"my shop/cart/cart.go":                  "package cart\nconst source = `original`\n",
+				"my shop/cart/_stormwatch/cart.go":      "\ufeffpackage cart\r\nconst source = `corrected`\r\n",
+				"my shop/cart/_stormwatch/tagged.go":    "//go:build never\n\npackage other\n",
+				"my shop/cart/_stormwatch/cart_test.go": layerTest,
+			}
+			if root == "go.work" {
+				files["my shop/go.work"] = "go 1.21\nuse .\n"
+			}
+			files["my shop/"+root] += "replace example.com/lib => ../lib\n"
+			dir := writeFiles(t, files)
+			t.Chdir(filepath.Join(dir, "my shop", "cart"))
+
+			var out, notes strings.Builder
+			command := Command{Name: []string{"sw", "test"}, Stdout: &out, Stderr: &notes}
+			status, err := command.run(t.Context(), []string{"-vet=off", "--clone=../../clone", "-mod=vendor"}, cannotPatch)
+			require.NoError(t, err)
+			require.Equal(t, 1, status)
+			require.Contains(t, out.String(), "/_stormwatch/cart_test.go 13 corrected lib clone sw test --clone ../../clone", &notes)
+			require.Contains(t, notes.String(), "_stormwatch/cart.go replaces cart.go")
+			require.Contains(t, notes.String(), "cannot use the folder ../vendor")
+			require.Regexp(t, "a mutex can stop the clock.*an unknown Go", notes.String())
+			require.Equal(t, files, readFiles(t, dir))
+		})
+	}
+}
+
+func TestBadInputIsExplained(t *testing.T) {
+	t.Chdir(writeFiles(t, map[string]string{"shop/go.mod": "module example.com/shop\n"}))
+	for args, want := range map[string]string{
+		"./...":                   "no go.mod in",
+		"--clone":                 "--clone needs a value",
+		"-C shop --clone .":       "name the root of a clone",
+		"-C shop -overlay go.mod": "-overlay go.mod: invalid character",
+	} {
+		_, err := Command{Stderr: io.Discard}.run(t.Context(), strings.Fields(args), cannotPatch)
+		require.ErrorContains(t, err, want)
+	}
+}
+
+func TestOtherArgumentsPassThrough(t *testing.T) {
+	args := []string{"-run", "clone", "./...", "-args", "-clone", "x"}
+	a, err := parseArguments(args)
+	require.NoError(t, err)
+	require.Equal(t, args, a.rest)
+}
+
+func TestOnlyOlderPinsAreRaised(t *testing.T) {
+	ours := manifest{Require: []module{{"old", "v1.10.0"}, {"new", "v1.10.0"}, {"forked", "v1.10.0"}}}
+	theirs := manifest{Replace: []replacement{
+		{module{Path: "old"}, module{"old", "v1.9.0"}},
+		{module{Path: "new"}, module{"new", "v1.11.0"}},
+		{module{Path: "forked"}, module{"fork", "v1.0.0"}},
+	}}
+	b := build{notes: io.Discard}
+	raised := b.replacements(project{modules: []manifest{theirs}}, ours)
+	require.Equal(t, []replacement{{module{Path: "old"}, module{"old", "v1.10.0"}}}, raised)
+}

@@ -1,0 +1,109 @@
+package gotest
+
+import (
+	"encoding/json"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/stormwatch/stormwatch/internal/text"
+)
+
+// layerFolder has files that are laid over the package around it. The underscore hides them from go mod tidy, as a build tag would not.
+const layerFolder = "_stormwatch"
+
+// overlay is the file that go build -overlay reads.
+type overlay struct{ Replace map[string]string }
+
+// readOverlay returns an empty overlay for an empty path.
+func readOverlay(dir, path string) (overlay, error) {
+	o := overlay{Replace: map[string]string{}}
+	if path == "" {
+		return o, nil
+	}
+	content, err := text.ReadFile(resolve(dir, path))
+	if err != nil {
+		return o, fmt.Errorf("-overlay: %w", err)
+	}
+	var saved overlay
+	if err := json.Unmarshal([]byte(content), &saved); err != nil {
+		return o, fmt.Errorf("-overlay %s: %w", path, err)
+	}
+
+	for source, replacement := range saved.Replace {
+		o.Replace[resolve(dir, source)] = replacement
+	}
+	return o, nil
+}
+
+func (o overlay) write(path string) error {
+	content, err := json.Marshal(o)
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(path, content, 0o600)
+}
+
+// layerFiles returns the files in all layer folders. Like the go command, it passes over folders that it cannot read.
+func (p project) layerFiles() (files []string) {
+	for _, m := range p.modules {
+		_ = fs.WalkDir(os.DirFS(m.dir), ".", func(name string, entry fs.DirEntry, err error) error {
+			path := filepath.Join(m.dir, name)
+			switch {
+			case err != nil || name == ".":
+			case entry.IsDir():
+				if entry.Name() != layerFolder && isOutsideModule(path) {
+					return fs.SkipDir
+				}
+			case filepath.Base(filepath.Dir(name)) == layerFolder && !strings.HasPrefix(entry.Name(), "."):
+				files = append(files, path)
+			}
+			return nil
+		})
+	}
+	return files
+}
+
+// isOutsideModule reports whether ./... leaves out a folder.
+func isOutsideModule(dir string) bool {
+	name := filepath.Base(dir)
+	return name[0] == '.' || name[0] == '_' || name == "vendor" || name == "testdata" || exists(filepath.Join(dir, "go.mod"))
+}
+
+// lay adds a file of a layer folder to the overlay.
+func (b *build) lay(o overlay, file string) error {
+	target := filepath.Join(file, "..", "..", filepath.Base(file))
+	if exists(target) {
+		b.notef("%s replaces %s", b.relative(file), b.relative(target))
+	}
+	if filepath.Ext(file) != ".go" {
+		o.Replace[target] = file
+		return nil
+	}
+
+	source, err := os.ReadFile(file)
+	if err != nil {
+		return err
+	}
+	dir, err := os.MkdirTemp(b.scratch, "")
+	if err != nil {
+		return err
+	}
+	// Without the line directive, positions would name the target, which is another file or none.
+	o.Replace[target] = filepath.Join(dir, filepath.Base(file))
+	return os.WriteFile(o.Replace[target], fmt.Appendf(nil, "//line %s:1:1\n%s", file, text.Decode(source)), 0o600)
+}
+
+func (b *build) relative(path string) string {
+	if short, err := filepath.Rel(b.dir, path); err == nil {
+		return short
+	}
+	return path
+}
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
+}

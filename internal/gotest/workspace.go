@@ -1,0 +1,105 @@
+package gotest
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"go/version"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/coreos/go-semver/semver"
+
+	"github.com/stormwatch/stormwatch/internal/atomicfile"
+)
+
+// enterWorkspace makes goCommand use a workspace in the cache, with the project's modules and Stormwatch.
+func (b *build) enterWorkspace(ctx context.Context, p project) error {
+	if vendor := filepath.Join(p.root.dir, "vendor"); exists(filepath.Join(vendor, "modules.txt")) {
+		b.notef("cannot use the folder %s in a workspace with Stormwatch: dependencies come from the module cache", b.relative(vendor))
+	}
+	if b.clone != "" || !p.hasStormwatch() {
+		ours, err := b.findStormwatch(ctx)
+		if err != nil {
+			return err
+		}
+		p.root.Replace = b.replacements(p, ours)
+		p.modules = append(slices.DeleteFunc(p.modules, manifest.isStormwatch), ours)
+	}
+
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		return err
+	}
+	content := []byte(p.goWork())
+	dir := filepath.Join(cache, "stormwatch", "workspaces", fmt.Sprintf("%.8x", sha256.Sum256(content)))
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return err
+	}
+	path := filepath.Join(dir, "go.work")
+	b.goCommand.Env = []string{"GOWORK=" + path}
+	return atomicfile.WriteFile(path, content)
+}
+
+// replacements returns the replace lines for the workspace, which override those of its modules. They are the root's, but a pin to an
+// older version than Stormwatch requires is raised, as a requirement is. A fork stays.
+func (b *build) replacements(p project, ours manifest) (all []replacement) {
+	seen := map[module]bool{}
+	for i, m := range append([]manifest{p.root}, p.modules...) {
+		for _, r := range m.Replace {
+			if seen[r.Old] || r.Old.Path == stormwatchModule {
+				continue
+			}
+			needed := ours.required(r.Old.Path)
+			isPin := r.Old == module{Path: r.New.Path}
+			if isPin && isOlder(r.New.Version, needed) {
+				b.notef("using %s %s, although a replace line asks for %s", r.Old.Path, needed, r.New.Version)
+				r.New.Version = needed
+			} else if i > 0 {
+				continue
+			}
+			seen[r.Old] = true
+			all = append(all, r)
+		}
+	}
+	return all
+}
+
+// isOlder compares two versions of a module. It returns false if either is none.
+func isOlder(a, b string) bool {
+	first, err := semver.NewVersion(strings.TrimPrefix(a, "v"))
+	if err != nil {
+		return false
+	}
+	second, err := semver.NewVersion(strings.TrimPrefix(b, "v"))
+	return err == nil && first.LessThan(*second)
+}
+
+// goWork returns the project as a go.work that may be in any folder.
+func (p project) goWork() string {
+	var work strings.Builder
+	newest := p.root.Go
+	for _, m := range p.modules {
+		fmt.Fprintf(&work, "use %q\n", m.dir)
+		if version.Compare("go"+m.Go, "go"+newest) > 0 {
+			newest = m.Go
+		}
+	}
+	fmt.Fprintf(&work, "go %s\n", newest)
+	if version.Compare(p.root.Toolchain, "go"+newest) > 0 {
+		fmt.Fprintf(&work, "toolchain %s\n", p.root.Toolchain)
+	}
+
+	for _, setting := range p.root.Godebug {
+		fmt.Fprintf(&work, "godebug %s=%s\n", setting.Key, setting.Value)
+	}
+	for _, r := range p.root.Replace {
+		if r.New.Version == "" {
+			r.New.Path = resolve(p.root.dir, r.New.Path)
+		}
+		fmt.Fprintf(&work, "replace %q %s => %q %s\n", r.Old.Path, r.Old.Version, r.New.Path, r.New.Version)
+	}
+	return work.String()
+}
