@@ -3,6 +3,7 @@ package gotest
 import (
 	"fmt"
 	"path/filepath"
+	"regexp"
 	"strings"
 )
 
@@ -10,9 +11,12 @@ import (
 type arguments struct {
 	dir                 string // -C, or the current folder; absolute
 	clone, overlay, mod string
+	cover               bool
 	repeated            []string // those flags again, for a command that repeats a test
 	rest                []string
 }
+
+var coverFlagRE = regexp.MustCompile(`^--?cover(mode|pkg|profile)?$`)
 
 func parseArguments(args []string) (a arguments, err error) {
 	flags := map[string]*string{"C": &a.dir, "clone": &a.clone, "overlay": &a.overlay, "mod": &a.mod}
@@ -21,6 +25,9 @@ func parseArguments(args []string) (a arguments, err error) {
 		if flag == "-args" || flag == "--args" || flag == "--" {
 			a.rest = append(a.rest, args[i:]...)
 			break
+		}
+		if coverFlagRE.MatchString(flag) {
+			a.cover = value != "false"
 		}
 		target := flags[strings.TrimLeft(flag, "-")]
 		if target == nil || !strings.HasPrefix(flag, "-") {

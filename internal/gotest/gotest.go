@@ -91,6 +91,7 @@ func (b *build) prepare(ctx context.Context, patch patcher) (flags []string, err
 	if err != nil {
 		return nil, err
 	}
+	b.cover = b.cover || p.defaults.cover
 	layers := p.layerFiles()
 	for _, file := range layers {
 		if err := b.lay(files, file); err != nil {

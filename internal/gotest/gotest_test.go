@@ -105,9 +105,10 @@ func TestLayerIsTestedWithoutChangingTheModule(t *testing.T) {
 }
 
 func TestBadInputIsExplained(t *testing.T) {
-	t.Chdir(writeFiles(t, map[string]string{"shop/go.mod": "module example.com/shop\n"}))
+	t.Chdir(writeFiles(t, map[string]string{"shop/go.mod": "module example.com/shop\n", "shop/_stormwatch/shop.go": ""}))
 	for args, want := range map[string]string{
 		"./...":                   "no go.mod in",
+		"-C shop -cover":          "Go would ignore _stormwatch/shop.go",
 		"--clone":                 "--clone needs a value",
 		"-C shop --clone .":       "name the root of a clone",
 		"-C shop -overlay go.mod": "-overlay go.mod: invalid character",

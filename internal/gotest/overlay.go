@@ -83,6 +83,10 @@ func (b *build) lay(o overlay, file string) error {
 		return nil
 	}
 
+	if b.cover && !strings.HasSuffix(file, "_test.go") {
+		return fmt.Errorf("with coverage, Go would ignore %s: leave out the -cover flags, or keep only tests there", b.relative(file))
+	}
+
 	source, err := os.ReadFile(file)
 	if err != nil {
 		return err
