@@ -136,3 +136,9 @@ func TestOnlyOlderPinsAreRaised(t *testing.T) {
 	raised := b.replacements(project{modules: []manifest{theirs}}, ours)
 	require.Equal(t, []replacement{{module{Path: "old"}, module{"old", "v1.10.0"}}}, raised)
 }
+
+func TestGenprotoFromBeforeItsSplitIsRaised(t *testing.T) {
+	old := module{splitGenproto.Path, "v0.0.0-20210602131652-f16073e35f0c"}
+	p := project{modules: []manifest{{Require: []module{old}}, {Require: []module{splitGenproto}}}}
+	require.Equal(t, []replacement{{old, splitGenproto}}, new(build).replacements(p, manifest{}))
+}

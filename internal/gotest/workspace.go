@@ -15,6 +15,10 @@ import (
 	"github.com/stormwatch/stormwatch/internal/atomicfile"
 )
 
+// splitGenproto is a version of genproto without the packages that have become modules. Early releases of etcd 3.5 require an older one,
+// with which the imports of those packages would be ambiguous.
+var splitGenproto = module{Path: "google.golang.org/genproto", Version: "v0.0.0-20230822172742-b8732ec3820d"}
+
 // enterWorkspace makes goCommand use a workspace in the cache, with the project's modules and Stormwatch.
 func (b *build) enterWorkspace(ctx context.Context, p project) error {
 	if vendor := filepath.Join(p.root.dir, "vendor"); exists(filepath.Join(vendor, "modules.txt")) {
@@ -62,6 +66,12 @@ func (b *build) replacements(p project, ours manifest) (all []replacement) {
 			}
 			seen[r.Old] = true
 			all = append(all, r)
+		}
+
+		genproto := module{Path: splitGenproto.Path, Version: m.required(splitGenproto.Path)}
+		if !seen[genproto] && isOlder(genproto.Version, splitGenproto.Version) {
+			seen[genproto] = true
+			all = append(all, replacement{Old: genproto, New: splitGenproto})
 		}
 	}
 	return all
