@@ -17,7 +17,11 @@ func GoTest(name string) string {
 	}
 
 	arguments := append(tagFlags(), testPackage(), "-run", strings.Join(elements, "/"), "-count=1")
-	return cmp.Or(os.Getenv("STORMWATCH_TEST"), "go test") + " " + Line(arguments...)
+	command := cmp.Or(os.Getenv("STORMWATCH_TEST"), Line("go", "test"))
+	for _, argument := range arguments {
+		command += " " + Quote(argument)
+	}
+	return command
 }
 
 // tagFlags returns the flag -tags that this program was built with, if any.
