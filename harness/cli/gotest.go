@@ -22,7 +22,7 @@ func newGoTest() *cobra.Command {
 		DisableFlagParsing: true,
 		RunE:               runGoTest,
 	}
-	cmd.Flags().String("clone", "", "take Stormwatch from the clone in `DIR`, not from this command's sources")
+	cmd.Flags().String("clone", "", "take Stormwatch from the clone in this `directory`, not from this command's sources")
 	return cmd
 }
 

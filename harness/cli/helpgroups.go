@@ -11,8 +11,7 @@ import (
 var commandGroups = []help.Group{
 	{Title: "Test your program", Names: "run try test explain list"},
 	{Title: "Find rare failures, and reproduce them", Names: "soak merge shrink replay"},
-	{Title: "Break etcd by hand", Names: "lab fault heal"},
-	{Title: "Monitor services on your own cluster", Names: "attend"},
+	{Title: "Break etcd by hand, monitor a game day", Names: "lab fault heal attend"},
 	{Title: "Measure recovery, write an HTML report", Names: "bench report"},
 	{Title: "Set up", Names: "etcd completion version help"},
 	{Title: help.HiddenTitle, Names: "matrix overlay"},
