@@ -18,6 +18,10 @@ type Options struct {
 	Timeout time.Duration
 	// Version makes Start run another etcd, such as "3.5.21". It needs Linux, and builds that version once. Empty: the built-in etcd.
 	Version string
+	// TLS makes the members serve over TLS, and require a client certificate. [Cluster.Config] has it.
+	TLS bool
+	// Auth makes the members require a login. [Cluster.Config] has one that may read and write all keys.
+	Auth bool
 	// Strict fails the test if a fault of [Cluster.Inject] never met its request, or if Explore skipped a run or could not order a request.
 	// It accepts the bounds Runs and Deviations, renewals of leases, and callers that wait for each other.
 	Strict bool

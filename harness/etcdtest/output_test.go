@@ -299,8 +299,13 @@ func TestMisuseFailsWithAdvice(t *testing.T) {
 		"Race needs Explore":                in(func(etcd *etcdtest.Cluster) { etcd.Race(func() {}) }),
 		"no member of alpha serves a watch": in(func(etcd *etcdtest.Cluster) { etcd.Watched() }),
 		"there is no client 2":              in(func(etcd *etcdtest.Cluster) { etcd.Inject(fault.BlackholeManager(etcd.Cluster(), 2)) }),
-		"only a trial":                      in(func(etcd *etcdtest.Cluster) { etcd.Inject(fault.RefuseConnections(etcd.Cluster(), 1)) }),
-		"names must differ":                 in(func(etcd *etcdtest.Cluster) { etcd.StartAnother("alpha") }),
+		"want a number from 1 to":           in(func(etcd *etcdtest.Cluster) { etcd.Instance(0) }),
+		"there is no client 2 of beta": in(func(etcd *etcdtest.Cluster) {
+			beta := etcd.Instance(2).StartAnother("beta").Instance(3)
+			etcd.Inject(fault.RefuseRequest(beta.Cluster(), 2, "Put"))
+		}),
+		"only a trial":      in(func(etcd *etcdtest.Cluster) { etcd.Inject(fault.RefuseConnections(etcd.Cluster(), 1)) }),
+		"names must differ": in(func(etcd *etcdtest.Cluster) { etcd.StartAnother("alpha") }),
 	} {
 		t.Run(advice, func(t *testing.T) {
 			if inChild(t, "FAIL", advice) {

@@ -11,6 +11,17 @@ import (
 // selectedPlan returns the first plan that a pattern of the flag -run names as a subtest of a test. It returns false if there is none, or
 // if the pattern also selects the whole test.
 func selectedPlan(pattern, test string) (plan explore.Plan, ok bool) {
+	for _, name := range selectedSubtests(pattern, test) {
+		if plan, ok := explore.ParsePlan(name); ok {
+			return plan, true
+		}
+	}
+	return nil, false
+}
+
+// selectedSubtests returns what a pattern of the flag -run has for the subtests of a test, without anchors. It returns nil if the pattern
+// selects the whole test.
+func selectedSubtests(pattern, test string) (subtests []string) {
 	names := strings.Split(test, "/")
 	for _, alternative := range splitPattern(pattern, '|') {
 		levels := splitPattern(alternative, '/')
@@ -19,13 +30,11 @@ func selectedPlan(pattern, test string) (plan explore.Plan, ok bool) {
 			continue
 		}
 		if len(levels) == depth {
-			return nil, false
+			return nil
 		}
-		if !ok {
-			plan, ok = explore.ParsePlan(strings.Trim(levels[depth], "^$"))
-		}
+		subtests = append(subtests, strings.Trim(levels[depth], "^$"))
 	}
-	return plan, ok
+	return subtests
 }
 
 func matchesName(pattern, name string) bool {

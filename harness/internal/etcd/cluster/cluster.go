@@ -41,6 +41,8 @@ type Cluster struct {
 	setup       setupState
 	// passwords counts the password changes of the manager's user.
 	passwords atomic.Int64
+	// testClients has a key for each number of AddClient.
+	testClients sync.Map
 	// broken means that a member has died without a fault, which ends the run.
 	broken atomic.Bool
 	// certificates are for its members and clients; nil if the members serve without TLS.
@@ -118,6 +120,15 @@ func Start(ctx context.Context, abort func(), c *Cluster, e engine.Engine, spec 
 
 // Servers returns the cluster as its engine provides it, nil until Start.
 func Servers(c *Cluster) engine.Members { return c.servers }
+
+// AddClient notes that a test of package etcdtest has a client of the cluster with this number.
+func AddClient(c *Cluster, number int) { c.testClients.Store(number, nil) }
+
+// HasClient reports whether AddClient was called with a number.
+func HasClient(c *Cluster, number int) bool {
+	_, ok := c.testClients.Load(number)
+	return ok
+}
 
 // Find finds a cluster by name.
 func Find(all []*Cluster, name string) (*Cluster, error) {

@@ -1,0 +1,146 @@
+package etcdtest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"sync/atomic"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
+	"google.golang.org/grpc"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/members"
+	"github.com/stormwatch/stormwatch/harness/point"
+)
+
+// Instance returns the same cluster for another instance of the code under test. It has endpoints of its own, and faults know its clients
+// by this number: fault.BlackholeManager(etcd.Cluster(), 2) cuts off only etcd.Instance(2). A test begins with instance 1.
+func (c *Cluster) Instance(number int) *Cluster {
+	c.fixture.t.Helper()
+	if number < 1 || number > point.Managers {
+		c.fixture.t.Fatalf("etcdtest: instance %d: want a number from 1 to %d", number, point.Managers)
+	}
+	return c.fixture.instance(c.cluster, number)
+}
+
+// Endpoints returns the client URLs of the given members, or of all.
+func (c *Cluster) Endpoints(members ...*harness.Member) []string {
+	c.fixture.t.Helper()
+	if len(members) == 0 {
+		members = c.cluster.Members()
+	}
+	var endpoints []string
+	for _, m := range members {
+		endpoint, err := c.endpoint(m)
+		c.fixture.must(err)
+		endpoints = append(endpoints, endpoint)
+	}
+	return endpoints
+}
+
+func (c *Cluster) endpoint(m *harness.Member) (string, error) {
+	switch {
+	case m.Cluster() != c.cluster:
+		return "", fmt.Errorf("%s is no member of this cluster: ask its own cluster for its endpoint", m)
+	case c.proxy != nil:
+		return c.proxy(m.Name())
+	}
+	return members.Alias(m.Endpoint(), c.client), nil
+}
+
+// Config returns what a client of the given members, or of all, needs now: Endpoints, TLS with [Options.TLS], and Username and Password
+// with [Options.Auth]. Its Logger discards the log. For code that takes PEM files, call etcd.Cluster().Certificates().ClientFiles().
+func (c *Cluster) Config(members ...*harness.Member) clientv3.Config {
+	c.fixture.t.Helper()
+	config := anonymousConfig(c.cluster, c.Endpoints(members...)...)
+	config.Username, config.Password = cluster.Login(c.cluster)
+	return config
+}
+
+// anonymousConfig returns a configuration without a login. c is nil for endpoints that no cluster has.
+func anonymousConfig(c *harness.Cluster, endpoints ...string) clientv3.Config {
+	config := clientv3.Config{Endpoints: endpoints, Logger: zap.NewNop()}
+	if c != nil && c.Certificates() != nil {
+		config.TLS = c.Certificates().Client().Clone()
+	}
+	return config
+}
+
+// connectLike returns a new connection to the first endpoint of another.
+func (f *fixture) connectLike(other *grpc.ClientConn) *grpc.ClientConn {
+	config := anonymousConfig(f.clusterOf(other), path.Base(other.Target()))
+	return f.newClient(config).ActiveConnection()
+}
+
+// Client returns a new client with [Cluster.Config] and clientv3's defaults. The test need not close it. Its first login bypasses the
+// faults, since Client cannot return an error.
+func (c *Cluster) Client(members ...*harness.Member) *clientv3.Client {
+	c.fixture.t.Helper()
+	config := c.Config(members...)
+	if c.cluster.Auth() {
+		config.DialOptions = []grpc.DialOption{grpc.WithChainUnaryInterceptor(c.directLogin())}
+	}
+	return c.fixture.newClient(config)
+}
+
+// directLogin returns an interceptor that takes the first login past the faults.
+func (c *Cluster) directLogin() grpc.UnaryClientInterceptor {
+	var done atomic.Bool
+	return func(ctx context.Context, method string, in, out any, cc *grpc.ClientConn, next grpc.UnaryInvoker, o ...grpc.CallOption) error {
+		login, ok := in.(*pb.AuthenticateRequest)
+		if !ok || done.Swap(true) {
+			return next(ctx, method, in, out, cc, o...)
+		}
+
+		c.request("log in as", login.Name, func(ctx context.Context, d harness.Direct) error {
+			response, err := d.Authenticate(ctx, login.Name, login.Password)
+			if err == nil {
+				out.(*pb.AuthenticateResponse).Token = response.Token
+			}
+			if errors.Is(err, rpctypes.ErrAuthNotEnabled) { // a fault has turned it off
+				return nil
+			}
+			return err
+		})
+		return nil
+	}
+}
+
+// DirectClient returns a new client for a test's setup and checks. Its requests bypass the faults on clients, are no steps of Race, and
+// have the rights of root. It has no endpoints or connection: it calls the member that leads now, and fails once that has stopped. The test
+// need not close it.
+func (c *Cluster) DirectClient() *clientv3.Client {
+	c.fixture.t.Helper()
+	shared, err := c.Leader().Direct()
+	c.fixture.must(err)
+
+	client := clientv3.NewCtxClient(context.Background())
+	client.KV = shared.KV
+	client.Cluster = shared.Cluster
+	client.Auth = shared.Auth
+	client.Maintenance = shared.Client.Maintenance
+	client.Lease = clientv3.NewLeaseFromLeaseClient(shared.Leases, client, patience)
+	client.Watcher = sharedWatcher{Watcher: shared.Watcher, client: client}
+	c.fixture.addClient(client)
+	return client
+}
+
+// sharedWatcher lets a client use the engine's watcher, which must outlive it.
+type sharedWatcher struct {
+	clientv3.Watcher
+	client *clientv3.Client
+}
+
+func (w sharedWatcher) Watch(ctx context.Context, key string, options ...clientv3.OpOption) clientv3.WatchChan {
+	ctx, cancel := context.WithCancel(ctx)
+	context.AfterFunc(w.client.Ctx(), cancel)
+	return w.Watcher.Watch(ctx, key, options...)
+}
+
+func (sharedWatcher) Close() error { return nil }

@@ -1,0 +1,112 @@
+package etcdtest
+
+import (
+	"context"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/internal/format"
+)
+
+// Put writes a key once. It bypasses the faults on clients, and waits out an election. In a caller of Race, it is a step.
+func (c *Cluster) Put(key, value string) {
+	c.fixture.t.Helper()
+	c.fixture.awaitTurn(&pb.PutRequest{Key: []byte(key)})
+
+	// An attempt that times out may be applied at any time, so each one is valid only for the revision that the key had.
+	revision := int64(0)
+	uncertain := false
+	c.request("put", key, func(ctx context.Context, d harness.Direct) error {
+		for {
+			unchanged := clientv3.Compare(clientv3.ModRevision(key), "=", revision)
+			response, err := d.Txn(ctx).If(unchanged).Then(clientv3.OpPut(key, value)).Else(clientv3.OpGet(key)).Commit()
+			if err != nil {
+				uncertain = true
+				return err
+			}
+			if response.Succeeded {
+				return nil
+			}
+
+			revision = 0
+			for _, kv := range response.Responses[0].GetResponseRange().GetKvs() {
+				if uncertain && string(kv.Value) == value {
+					return nil
+				}
+				revision = kv.ModRevision
+			}
+		}
+	})
+	c.fixture.world.Note("the test put %s in %s", format.Value(key), c.cluster)
+}
+
+// Get returns the current value of a key, or "" if there is none. Like Put, it bypasses the faults.
+func (c *Cluster) Get(key string) (value string) {
+	c.fixture.t.Helper()
+	c.fixture.awaitTurn(&pb.RangeRequest{Key: []byte(key)})
+	c.request("get", key, func(ctx context.Context, d harness.Direct) error {
+		response, err := d.Get(ctx, key)
+		if err == nil && len(response.Kvs) > 0 {
+			value = string(response.Kvs[0].Value)
+		}
+		return err
+	})
+	return value
+}
+
+// List returns the current values of the keys with a prefix, by their whole keys. The map is never nil. Like Put, it bypasses the faults.
+func (c *Cluster) List(prefix string) map[string]string {
+	c.fixture.t.Helper()
+	list := clientv3.OpGet(prefix, clientv3.WithPrefix())
+	c.fixture.awaitTurn(&pb.RangeRequest{Key: list.KeyBytes(), RangeEnd: list.RangeBytes()})
+
+	values := map[string]string{}
+	c.request("list", string(list.KeyBytes()), func(ctx context.Context, d harness.Direct) error {
+		response, err := d.Do(ctx, list)
+		if err != nil {
+			return err
+		}
+		for _, kv := range response.Get().Kvs {
+			values[string(kv.Key)] = string(kv.Value)
+		}
+		return nil
+	})
+	return values
+}
+
+// Delete deletes a key once, if it exists. Like Put, it bypasses the faults.
+func (c *Cluster) Delete(key string) {
+	c.fixture.t.Helper()
+	c.fixture.awaitTurn(&pb.DeleteRangeRequest{Key: []byte(key)})
+
+	// An attempt that times out may be applied at any time, and must then spare a key that was created again.
+	var created int64
+	c.request("delete", key, func(ctx context.Context, d harness.Direct) error {
+		if created == 0 {
+			response, err := d.Get(ctx, key)
+			if err != nil || len(response.Kvs) == 0 {
+				return err
+			}
+			created = response.Kvs[0].CreateRevision
+		}
+		same := clientv3.Compare(clientv3.CreateRevision(key), "=", created)
+		_, err := d.Txn(ctx).If(same).Then(clientv3.OpDelete(key)).Commit()
+		return err
+	})
+	c.fixture.world.Note("the test deleted %s in %s", format.Value(key), c.cluster)
+}
+
+// request repeats an attempt, on one member after another, until it succeeds.
+func (c *Cluster) request(verb, key string, attempt func(context.Context, harness.Direct) error) {
+	c.fixture.t.Helper()
+	if key == "" {
+		c.fixture.t.Fatalf("etcdtest: %s: the key is empty, and etcd needs at least one byte", verb)
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	defer cancel()
+	if err := c.cluster.Ask(ctx, attempt); err != nil {
+		c.fixture.t.Fatalf("etcdtest: %s %s failed for %v: %v", verb, format.Value(key), patience, err)
+	}
+}
