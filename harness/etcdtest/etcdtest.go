@@ -2,6 +2,7 @@
 //
 //   - [Run] starts three members in virtual time, where a minute takes milliseconds.
 //   - [Explore] repeats a test for each order of its callers' requests, and for each fault at one of them.
+//   - [Chaos] repeats a test of code that keeps running, for each delay, failure and outage at each point.
 //   - [Start] starts three members in real time on loopback, for code with sockets of its own, or a child process.
 //
 // Code under test needs only [Cluster.Endpoints] or [Cluster.Client]. The faults are those of package fault:
@@ -14,7 +15,7 @@
 //		require.Equal(t, "18", cache.Get("/limit"))
 //	})
 //
-// Run and Explore call their body in a bubble of package synctest. They change the whole process, so they cannot run in a parallel test, or
+// All but Start call their body in a bubble of package synctest. They change the whole process, so they cannot run in a parallel test, or
 // while a cluster of Start lives. The guide is docs/etcdtest.md.
 package etcdtest
 
@@ -31,7 +32,7 @@ import (
 // which belongs to the bubble. If the test fails, Run logs the timeline of faults, leaders and watches, and calls t.FailNow.
 func Run(t *testing.T, body func(t *testing.T, etcd *Cluster), options ...Options) {
 	t.Helper()
-	b := &bubble{options: resolve(t, options, 3), body: body, idle: new(idleLines)}
+	b := &bubble{options: resolve(t, options, Options{Members: 3}), body: body, idle: new(idleLines)}
 	requireVirtual(t, b.options)
 
 	if err := b.run(t); err != nil {
@@ -50,7 +51,7 @@ func Run(t *testing.T, body func(t *testing.T, etcd *Cluster), options ...Option
 // can each have a cluster.
 func Start(t testing.TB, options ...Options) *Cluster {
 	t.Helper()
-	o := resolve(t, options, 3)
+	o := resolve(t, options, Options{Members: 3})
 	if !inprocess.Variables.TryRLock() {
 		t.Fatal("etcdtest: Start cannot run beside virtual time: for a second cluster in Run or Explore, call StartAnother")
 	}

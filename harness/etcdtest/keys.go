@@ -13,6 +13,7 @@ import (
 // Put writes a key once. It bypasses the faults on clients, and waits out an election. In a caller of Race, it is a step.
 func (c *Cluster) Put(key, value string) {
 	c.fixture.t.Helper()
+	c.passPoint("Put", key)
 	c.fixture.awaitTurn(&pb.PutRequest{Key: []byte(key)})
 
 	// An attempt that times out may be applied at any time, so each one is valid only for the revision that the key had.
@@ -79,6 +80,7 @@ func (c *Cluster) List(prefix string) map[string]string {
 // Delete deletes a key once, if it exists. Like Put, it bypasses the faults.
 func (c *Cluster) Delete(key string) {
 	c.fixture.t.Helper()
+	c.passPoint("Delete", key)
 	c.fixture.awaitTurn(&pb.DeleteRangeRequest{Key: []byte(key)})
 
 	// An attempt that times out may be applied at any time, and must then spare a key that was created again.

@@ -8,9 +8,9 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/explore"
 )
 
-// Options are the optional last argument of [Run], [Explore] and [Start].
+// Options are the optional last argument of [Run], [Explore], [Chaos] and [Start].
 type Options struct {
-	// Members is the size of each cluster: 1, 3 or 5. Zero: 3. Explore always has 1.
+	// Members is the size of each cluster: 1, 3 or 5. Zero: 3, and 1 in Chaos. Explore always has 1.
 	Members int
 	// Seed decides elections and the jitter of faults in virtual time.
 	Seed uint64
@@ -23,26 +23,27 @@ type Options struct {
 	// Auth makes the members require a login. [Cluster.Config] has one that may read and write all keys.
 	Auth bool
 	// Strict fails the test if a fault of [Cluster.Inject] never met its request, or if Explore skipped a run or could not order a request.
-	// It accepts the bounds Runs and Deviations, renewals of leases, and callers that wait for each other.
+	// It accepts the bounds Runs and Deviations, renewals of leases, and callers that wait for each other. In Chaos, it fails on a
+	// skipped run, and on a condition of Eventually that blocked past its limit.
 	Strict bool
 
-	// The other fields are for Explore.
+	// The other fields are for Explore and Chaos, which ignores Deviations, Steps and KillCallers.
 
 	// Deviations is how many switches between callers and faults a run may have. Zero: one more than Faults. For no bound, use math.MaxInt.
 	Deviations int
-	// Faults is how many of them may be faults. Zero: 1.
+	// Faults is how many of them may be faults. Zero: 1, and 2 in Chaos.
 	Faults int
-	// NoFaults leaves only the orders.
+	// NoFaults leaves only the orders, or the healthy run of Chaos.
 	NoFaults bool
-	// Runs is how many runs there are at most. Zero: 2,000.
+	// Runs is how many runs there are at most. Zero: 2,000, and 300 in Chaos.
 	Runs int
 	// Steps is how many steps of a run can deviate. A caller that has not returned after 50 times as many fails. Zero: 200.
 	Steps int
 
 	// ExpireLeases adds a fault: before one of a caller's requests, its leases are revoked at once, whatever their TTL. They are those that
-	// it has granted or used, and those that its client had before Race, unless another caller has used them.
+	// it has granted or used, and those that its client had before Race, unless another caller has used them. Chaos revokes all.
 	ExpireLeases bool
-	// DelayWrites adds a fault: a write times out, and is applied later, at the latest when Race returns.
+	// DelayWrites adds a fault: a write times out, and is applied later, at the latest when Race returns. In Chaos, after 300 ms.
 	DelayWrites bool
 	// KillCallers adds a fault: a caller dies. Its later requests fail without reaching etcd, and its leases are no longer renewed. It
 	// need not return.
@@ -52,7 +53,7 @@ type Options struct {
 }
 
 // resolve returns the options with their defaults, or ends the test if they are invalid.
-func resolve(t testing.TB, options []Options, members int) Options {
+func resolve(t testing.TB, options []Options, defaults Options) Options {
 	t.Helper()
 	var o Options
 	if len(options) > 0 {
@@ -67,11 +68,11 @@ func resolve(t testing.TB, options []Options, members int) Options {
 		t.Fatal("etcdtest: Options has NoFaults, and also asks for faults: remove one of them")
 	}
 
-	o.Members = cmp.Or(o.Members, members)
+	o.Members = cmp.Or(o.Members, defaults.Members)
 	o.Timeout = cmp.Or(o.Timeout, time.Hour)
-	o.Faults = cmp.Or(o.Faults, 1)
+	o.Faults = cmp.Or(o.Faults, defaults.Faults)
 	o.Deviations = cmp.Or(o.Deviations, max(o.Faults, o.Faults+1)) // the sum may overflow
-	o.Runs = cmp.Or(o.Runs, 2000)
+	o.Runs = cmp.Or(o.Runs, defaults.Runs)
 	o.Steps = cmp.Or(o.Steps, 200)
 	return o
 }

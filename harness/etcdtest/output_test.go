@@ -22,11 +22,13 @@ import (
 
 const childVariable = "STORMWATCH_TEST_CHILD"
 
+func isChild() bool { return os.Getenv(childVariable) != "" }
+
 // inChild reports whether this is the child process. Otherwise it runs the test there, and requires its result and output.
 func inChild(t *testing.T, result string, patterns ...string) bool {
 	t.Helper()
 	testutil.SkipIfShort(t)
-	if os.Getenv(childVariable) != "" {
+	if isChild() {
 		return true
 	}
 	output := runChild(t, "^"+t.Name()+"$")

@@ -1,19 +1,18 @@
 package etcdtest
 
 import (
+	"flag"
 	"regexp"
 	"slices"
 	"strings"
-
-	"github.com/stormwatch/stormwatch/harness/internal/etcd/explore"
 )
 
-// selectedPlan returns the first plan that a pattern of the flag -run names as a subtest of a test. It returns false if there is none, or
-// if the pattern also selects the whole test.
-func selectedPlan(pattern, test string) (plan explore.Plan, ok bool) {
-	for _, name := range selectedSubtests(pattern, test) {
-		if plan, ok := explore.ParsePlan(name); ok {
-			return plan, true
+// selectedRun returns the first run that the flag -run names as a subtest of a test. It returns false if there is none, or if the flag also
+// selects the whole test.
+func selectedRun(s strategy, test string) (plannedRun, bool) {
+	for _, name := range selectedSubtests(flag.Lookup("test.run").Value.String(), test) {
+		if run, ok := s.parse(strings.ReplaceAll(name, `\.`, ".")); ok {
+			return run, true
 		}
 	}
 	return nil, false

@@ -92,7 +92,7 @@ func (r *Run) perform(c *call, fault Fault, send func() error) error {
 	intercepted := intercept.Call{Request: described, Apply: func(context.Context) (any, error) { return nil, send() }}
 	switch {
 	case fault == Refused && !c.isWrite():
-		return readTimeout{}
+		return ErrReadTimeout
 	case fault == Refused:
 		_, err := intercept.Refuse(intercepted)
 		return status.Convert(err).Err()
@@ -128,7 +128,7 @@ func (r *race) applyLate(c *call) {
 	if errors.Is(err, rpctypes.ErrGRPCUserEmpty) { // only the caller's connection has its login
 		err = c.conn.Invoke(faultContext, c.method, c.request, c.response)
 	}
-	r.run.locked(func() { c.result = describeResult(c.response, err) })
+	r.run.locked(func() { c.result = DescribeResult(c.response, err) })
 }
 
 // Go cannot kill a goroutine, and a test would take a result that is never set for a success. So a dead caller gets errors, and some time

@@ -31,6 +31,9 @@ type call struct {
 
 var etcdMethodRE = regexp.MustCompile(`^/(etcdserverpb|v3lockpb|v3electionpb)\.`)
 
+// IsEtcdMethod reports whether the full name of a gRPC method is one of etcd's.
+func IsEtcdMethod(method string) bool { return etcdMethodRE.MatchString(method) }
+
 // DialOptions make a client hold each request of a caller until its step.
 func (r *Run) DialOptions() []grpc.DialOption {
 	return []grpc.DialOption{grpc.WithChainUnaryInterceptor(r.interceptUnary), grpc.WithChainStreamInterceptor(r.interceptStream)}
@@ -47,7 +50,7 @@ func (r *Run) interceptUnary(
 	ctx context.Context, method string, request, response any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, options ...grpc.CallOption,
 ) error {
 	send := func() error { return invoke(ctx, method, request, response, cc, options...) }
-	if !etcdMethodRE.MatchString(method) || ctx.Value(faultKey{}) != nil {
+	if !IsEtcdMethod(method) || ctx.Value(faultKey{}) != nil {
 		return send()
 	}
 	c := &call{caller: r.currentCaller(), conn: cc, method: method, request: request, response: response, site: goroutine.CallSite()}
@@ -87,7 +90,7 @@ func (r *Run) pass(ctx context.Context, c *call, send func() error) error {
 func (r *Run) noteResult(c *call, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	c.result = describeResult(c.response, err)
+	c.result = DescribeResult(c.response, err)
 	r.noteLeases(c, c.response)
 
 	if c.fault != nil {

@@ -13,7 +13,9 @@ import (
 	"github.com/stormwatch/stormwatch/internal/goroutine"
 )
 
-// readTimeout is etcd's timeout, for a read that a plan has refused.
+// ErrReadTimeout is etcd's timeout, for a read that a plan has refused.
+var ErrReadTimeout error = readTimeout{}
+
 type readTimeout struct{}
 
 func (readTimeout) Error() string              { return rpctypes.ErrGRPCTimeout.Error() }
@@ -26,7 +28,7 @@ func SkipRetries(
 	ctx context.Context, method string, request, response any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, options ...grpc.CallOption,
 ) error {
 	err := invoke(ctx, method, request, response, cc, options...)
-	if errors.Is(err, readTimeout{}) && clientRetries() {
+	if errors.Is(err, ErrReadTimeout) && clientRetries() {
 		return rpctypes.ErrTimeout
 	}
 	return err

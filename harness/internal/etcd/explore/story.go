@@ -57,19 +57,28 @@ func (r *Run) Story() string {
 		}
 	}
 
-	var text strings.Builder
-	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
+	var rows []string
 	for i, e := range r.events {
 		if shown < e.step && e.step <= r.cursor.steps-lastSteps {
 			if e.step == shown+1 {
-				fmt.Fprintf(table, "\t\t(%d more steps)\t\t\n", r.cursor.steps-lastSteps-shown)
+				rows = append(rows, fmt.Sprintf("\t\t(%d more steps)\t\t", r.cursor.steps-lastSteps-shown))
 			}
 			continue
 		}
 		if pause := e.at.Sub(r.events[max(i-1, 0)].at); pause >= longPause {
-			fmt.Fprintf(table, "\t\t(%v later)\t\t\n", pause.Round(10*time.Millisecond))
+			rows = append(rows, fmt.Sprintf("\t\t(%v later)\t\t", pause.Round(10*time.Millisecond)))
 		}
-		fmt.Fprintln(table, e)
+		rows = append(rows, e.String())
+	}
+	return Table(rows)
+}
+
+// Table aligns the rows of a story, whose columns are separated by tabs.
+func Table(rows []string) string {
+	var text strings.Builder
+	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
+	for _, row := range rows {
+		fmt.Fprintln(table, row)
 	}
 	_ = table.Flush() // a Builder does not fail
 
@@ -120,7 +129,8 @@ func (c *call) String() string {
 	return method + " " + described.Keys.String()
 }
 
-func describeResult(response any, err error) string {
+// DescribeResult says in a few words how a request has ended. It shows no values.
+func DescribeResult(response any, err error) string {
 	if err != nil {
 		return status.Convert(err).Message()
 	}

@@ -48,6 +48,9 @@ func (w *Watch) Request() request.Request {
 	return r
 }
 
+// Member returns the name of the member that serves the watch.
+func (w *Watch) Member() string { return w.stream.member }
+
 // Watches returns the open watches, the oldest first.
 func (r *Requests) Watches() []*Watch {
 	r.mu.Lock()

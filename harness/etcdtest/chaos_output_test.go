@@ -1,0 +1,195 @@
+package etcdtest_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/stormwatch/stormwatch/harness/etcdtest"
+	"github.com/stormwatch/stormwatch/harness/replay"
+	"github.com/stormwatch/stormwatch/internal/testutil"
+)
+
+// The tests in this file check what a user of Chaos sees, in a child process.
+
+func retryAfterDeadline(t *testing.T, etcd *etcdtest.Cluster) {
+	client := etcd.Client()
+	for err, i := context.DeadlineExceeded, 0; errors.Is(err, context.DeadlineExceeded); i++ {
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+		_, err = client.Put(ctx, fmt.Sprint("/queue/", i), "order")
+		cancel()
+	}
+	require.LessOrEqual(t, len(etcd.List("/queue/")), 1)
+}
+
+func trustLaggingCache(t *testing.T, etcd *etcdtest.Cluster) {
+	events := etcd.Client().Watch(t.Context(), "/k")
+	etcd.Put("/k", "v")
+	time.Sleep(100 * time.Millisecond)
+	require.Len(t, events, 1)
+}
+
+func ignoreErrorAfterSetup(t *testing.T, etcd *etcdtest.Cluster) {
+	client := etcd.Client()
+	put := func(key string) { _, _ = client.Put(t.Context(), key, "v") }
+	for i := range 50 {
+		put(fmt.Sprint("/setup/", i))
+	}
+	put("/done")
+	require.Equal(t, "v", etcd.Get("/done"))
+}
+
+func trustTimeout(t *testing.T, etcd *etcdtest.Cluster) {
+	_, _ = etcd.Client().Put(t.Context(), "/k", "v")
+	before := etcd.Get("/k")
+	time.Sleep(time.Second)
+	require.Equal(t, before, etcd.Get("/k"))
+}
+
+func spinOnCompactedWatch(t *testing.T, etcd *etcdtest.Cluster) {
+	client := etcd.Client()
+	var seen atomic.Bool
+	go func() {
+		for t.Context().Err() == nil && !seen.Load() {
+			response := <-client.Watch(t.Context(), "/k", clientv3.WithRev(1))
+			seen.Store(len(response.Events) > 0)
+		}
+	}()
+	etcd.Put("/k", "v")
+	etcd.Eventually(time.Second, seen.Load)
+}
+
+func TestChaosFindsBugs(t *testing.T) {
+	testutil.SkipIfShort(t)
+	never := func(*etcdtest.Cluster) bool { return false }
+	for _, c := range []struct {
+		name, run string // run is a pattern for the one that fails
+		body      chaosBody
+		options   etcdtest.Options
+		slow      bool
+	}{
+		{name: "gap", run: `late-\S+`, body: cacheBody(watchesFromNow)},
+		{name: "ends", run: `compacted@Watch`, body: cacheBody(neverRecovers), slow: true},
+		{name: "merge", run: `\S*compacted@\S+`, body: cacheBody(keepsDeletedKeys), slow: true},
+		{name: "reload", run: `\S*compacted@\S+,refused@Range\S+`, body: cacheBody(stopsAtFailedRecovery)},
+		{name: "reloads-once", run: `\S*compacted@\S+,\S*compacted@\S+`, body: cacheBody(recoversOnce), slow: true},
+		{name: "plain-watch", run: `hung-leader@\S+`, body: cacheBody(flawless), options: etcdtest.Options{Members: 3}, slow: true},
+		{name: "lease-ends", run: `\S+`, body: registryBody(neverRecovers), slow: true},
+		{name: "regrant", run: `\S+,\S+`, body: registryBody(stopsAtFailedRecovery), slow: true},
+		{name: "regrants-once", run: `\S+,\S+`, body: registryBody(recoversOnce), slow: true},
+		{name: "holder-sleeps", run: `cut-off\S+`, body: lockBody(never), slow: true},
+		{name: "revoked", run: `expired@\S+`, body: trustLease, options: etcdtest.Options{ExpireLeases: true}},
+		{name: "lag", run: `late-event@event`, body: trustLaggingCache},
+		{name: "setup", run: `refused@Put\S+:key51`, body: ignoreErrorAfterSetup, options: etcdtest.Options{Runs: 30}, slow: true},
+		{name: "timeout", run: `delayed@Put\S+`, body: trustTimeout, options: etcdtest.Options{DelayWrites: true}},
+		{name: "spin", run: `compacted@Watch`, body: spinOnCompactedWatch, slow: true},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			if isChild() {
+				etcdtest.Chaos(t, c.body, c.options)
+				return
+			}
+			if c.slow && !*all {
+				t.Skip("it needs many runs: use -all")
+			}
+			output := runChild(t, "^TestChaosFindsBugs$/^"+c.name+"$")
+			require.Regexp(t, "--- FAIL: "+t.Name()+"/"+c.run+" ", output)
+			t.Log(regexp.MustCompile(`run \d+ failed`).FindString(output))
+		})
+	}
+}
+
+func trustLease(t *testing.T, etcd *etcdtest.Cluster) {
+	client := etcd.Client()
+	if lease, err := client.Grant(t.Context(), 3600); err == nil {
+		_, err = client.KeepAliveOnce(t.Context(), lease.ID)
+		require.False(t, err != nil && etcd.LeaseLost())
+	}
+}
+
+func TestChaosFailureReadsAsAStory(t *testing.T) {
+	const story = `failed:
+ +0.000s  client 1  Put /queue/0  FAULT: no response before its deadline \(revision 2\)  chaos_output_test.go:\d+
+ +2.000s  client 1  Put /queue/0  the delay ends +chaos_output_test.go:\d+
+ +2.000s  client 1  Put /queue/1  revision 3 +chaos_output_test.go:\d+
+ +2.000s  test      ends
+ +again: `
+	if inChild(t, "FAIL", story) {
+		etcdtest.Chaos(t, retryAfterDeadline)
+	}
+}
+
+func TestChaosNamesWhatItLeftOut(t *testing.T) {
+	const summary = `3 runs passed, 2 with a fault; limits: 8 more with one fault .* by Options.Runs; never tried: late-request, `
+	if inChild(t, "PASS", summary) {
+		etcdtest.Chaos(t, retryAfterDeadline, etcdtest.Options{Runs: 3})
+	}
+}
+
+func TestChaosWithoutRequestsFails(t *testing.T) {
+	if inChild(t, "FAIL", "no request reached etcd") {
+		etcdtest.Chaos(t, func(t *testing.T, etcd *etcdtest.Cluster) { etcd.Put("/k", "v") })
+	}
+}
+
+func TestChaosSkipsRunThatMutexStops(t *testing.T) {
+	if replay.Built() {
+		t.Skip("no mutex stops the clock in this build")
+	}
+	if !inChild(t, "FAIL", `--- SKIP: \S+/late-request@`, `Options.Strict: 1 more skipped: .*a mutex stops virtual time`) {
+		return
+	}
+	etcdtest.Chaos(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		var mu sync.Mutex
+		client := etcd.Client()
+		read := func() {
+			mu.Lock()
+			defer mu.Unlock()
+			_, _ = client.Get(t.Context(), "/k")
+		}
+		etcd.Race(read, read)
+	}, etcdtest.Options{Runs: 3, Strict: true})
+}
+
+func TestChaosNamesBlockingCondition(t *testing.T) {
+	if !inChild(t, "PASS", `a condition of Eventually blocked past its limit, and then held \(chaos_output_test.go:\d+\)`) {
+		return
+	}
+	etcdtest.Chaos(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		etcd.Eventually(time.Second, func() bool {
+			time.Sleep(2 * time.Second)
+			return must(etcd.Client().Get(t.Context(), "/k")).Count == 0
+		})
+	}, etcdtest.Options{NoFaults: true})
+}
+
+func TestBackgroundPanicNamesItsRun(t *testing.T) {
+	testutil.SkipIfShort(t)
+	if !isChild() {
+		require.Regexp(t, `(?s)panic: .*`+t.Name()+`/refused@Range:chaos_output_test.go`, runChild(t, "^"+t.Name()+"$"))
+		return
+	}
+	etcdtest.Chaos(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		go func() { must(etcd.Client().Get(t.Context(), "/k")) }()
+		time.Sleep(time.Second)
+	})
+}
+
+func TestEventuallyKeepsItsLimitInRun(t *testing.T) {
+	if !inChild(t, "FAIL", `did not hold within 2s`) {
+		return
+	}
+	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		began := time.Now()
+		etcd.Eventually(time.Second, func() bool { return time.Since(began) >= time.Second })
+		etcd.Eventually(2*time.Second, func() bool { return time.Since(began) > 3*time.Second })
+	}, etcdtest.Options{Members: 1})
+}

@@ -1,0 +1,111 @@
+package etcdtest
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/chaos"
+)
+
+// faultSearch is the strategy of Chaos.
+type faultSearch struct {
+	options Options
+	queue   chaos.Queue
+	runs    int
+	gaps    [len(chaosLimits)]tally
+}
+
+func newFaultSearch(o Options) strategy {
+	s := &faultSearch{options: o}
+	if !o.NoFaults {
+		s.queue.Faults = o.Faults
+	}
+	return s
+}
+
+func (s *faultSearch) newRun(plan chaos.Plan) plannedRun {
+	return faultRun{Run: chaos.NewRun(plan), plan: plan, search: s}
+}
+
+func (s *faultSearch) parse(name string) (plannedRun, bool) {
+	plan, ok := chaos.ParsePlan(name)
+	return s.newRun(plan), ok
+}
+
+func (s *faultSearch) next() (plannedRun, bool) {
+	s.runs++
+	if s.runs == 1 {
+		return s.newRun(nil), true
+	}
+	if s.runs > s.options.Runs {
+		return nil, false
+	}
+	plan, ok := s.queue.Pop()
+	return s.newRun(plan), ok
+}
+
+var chaosLimits = [...]limit{
+	chaos.MissedPoint: {text: "the point of a fault did not come again"},
+	chaos.BusyLine:    {text: fmt.Sprintf("only the first %d requests of a line were points", chaos.MaxPoints)},
+	chaos.LongLease:   {text: fmt.Sprintf("a TTL outlasted the outages of %v, so only ExpireLeases takes its lease", chaos.OutageTime)},
+	chaos.LateResult:  {"a condition of Eventually blocked past its limit, and then held", "give its requests a short timeout"},
+}
+
+func (s *faultSearch) limits() (limits []limit) {
+	if single, several := s.queue.Left(); single+several > 0 {
+		text := fmt.Sprintf("%d more with one fault and %d with several left out", single, several)
+		if s.runs > s.options.Runs {
+			text += " by Options.Runs"
+		}
+		limits = append(limits, limit{text: text})
+	}
+	if untried := s.queue.Untried(); len(untried) > 0 {
+		limits = append(limits, limit{text: "never tried: " + strings.Join(untried, ", ")})
+	}
+	if s.options.KillCallers {
+		limits = append(limits, limit{"only Explore has Options.KillCallers", "remove it"})
+	}
+
+	for gap, seen := range s.gaps {
+		if seen.runs > 0 {
+			limits = append(limits, chaosLimits[gap].in(seen))
+		}
+	}
+	return limits
+}
+
+func (s *faultSearch) scope() string {
+	if s.options.NoFaults {
+		return "only the healthy run"
+	}
+	return "every fault at every point"
+}
+
+// check has nothing to add to whyEmpty.
+func (*faultSearch) check() error { return nil }
+
+// faultRun is a run of Chaos.
+type faultRun struct {
+	*chaos.Run
+	plan   chaos.Plan
+	search *faultSearch
+}
+
+func (r faultRun) name() string     { return r.plan.String() }
+func (r faultRun) isFirst() bool    { return len(r.plan) == 0 }
+func (r faultRun) plansFault() bool { return len(r.plan) > 0 }
+func (r faultRun) attach(b *bubble) { b.chaos = r.Run }
+func (r faultRun) queueFurther()    { r.search.queue.Extend(r.Run) }
+
+func (r faultRun) countPass() {
+	for gap, example := range r.Gaps() {
+		r.search.gaps[gap].add(example)
+	}
+}
+
+func (r faultRun) whyEmpty() string {
+	if r.Reached() {
+		return ""
+	}
+	return "no request reached etcd before the body returned, so nothing was tested: end it with etcd.Settle(); " + unreachedAdvice
+}

@@ -1,0 +1,166 @@
+package chaos
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"path"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/connectivity"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/explore"
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
+	"github.com/stormwatch/stormwatch/harness/internal/model/request"
+	"github.com/stormwatch/stormwatch/internal/goroutine"
+)
+
+// actionPause comes before each action of the test. The code gets to react to the one before, unless a fault delays it.
+const actionPause = 10 * time.Millisecond
+
+// message is a request, an event, or an action of the test.
+type message struct {
+	client
+	ctx         context.Context
+	method      string
+	key         string // the same for all messages about one thing
+	traits      trait
+	unconnected bool // it cannot reach etcd
+	obstructs   bool // its fault may keep the code from renewing a lease
+	event       *event
+
+	send func() error
+	// detach copies a unary request, and returns a function that sends the copy whatever has become of its caller.
+	detach func() func(context.Context) (result string)
+}
+
+func (m *message) is(t trait) bool { return m.traits&t != 0 }
+
+// newMessage returns a message of the calling goroutine, for which sending does nothing.
+func newMessage(ctx context.Context, from client, traits trait, method string, keys delivery.Range) *message {
+	m := &message{client: from, ctx: ctx, traits: traits, method: method, key: request.Pattern(keys), send: func() error { return nil }}
+	m.event = &event{who: from.String(), what: method, site: goroutine.CallSite()()}
+	if keys.Key != "" {
+		m.event.what += " " + keys.String()
+	}
+	return m
+}
+
+// newRequest returns the message of a request. method is gRPC's full name.
+func newRequest(ctx context.Context, from client, traits trait, method string, body any) *message {
+	described, _ := request.Of(body)
+	m := newMessage(ctx, from, traits, cmp.Or(described.Method, path.Base(method)), described.Keys)
+	if described.Class()&(request.Write|request.Swap|request.Lease) != 0 {
+		m.traits |= writes
+	}
+	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) <= maxDeadline {
+		m.traits |= hasDeadline
+	}
+
+	revision := int64(0)
+	switch body := body.(type) {
+	case *pb.RangeRequest:
+		revision = body.GetRevision()
+	case *pb.WatchCreateRequest:
+		revision = body.GetStartRevision()
+	case *pb.LeaseKeepAliveRequest:
+		m.key = fmt.Sprint(body.GetID())
+	}
+	if revision > 0 {
+		m.traits |= hasRevision
+		m.event.revision = revision
+	}
+	return m
+}
+
+// Act is the point before an action of the test.
+func (r *Run) Act(c *harness.Cluster, method, key string) {
+	time.Sleep(actionPause)
+	_ = r.pass(newMessage(r.ctx, client{cluster: c}, isAction, method, delivery.Range{Key: key})) // no fault fails an action
+}
+
+// DialOptions make points of a client's messages.
+func (r *Run) DialOptions() []grpc.DialOption {
+	return []grpc.DialOption{grpc.WithChainUnaryInterceptor(r.interceptUnary), grpc.WithChainStreamInterceptor(r.interceptStream)}
+}
+
+// locate returns the client of a call, and remembers its connection. It returns false if the call gets no faults.
+func (r *Run) locate(cc *grpc.ClientConn, method string) (from client, ok bool) {
+	if r.env.Locate == nil { // the cluster is still starting
+		return from, false
+	}
+	from.cluster, from.number = r.env.Locate(cc)
+	if from.cluster == nil {
+		return from, false
+	}
+
+	r.locked(func() { r.conns[cc] = true })
+	// clientv3 logs in by itself, also within Cluster.Client, where the test cannot handle an error.
+	return from, explore.IsEtcdMethod(method) && method != pb.Auth_Authenticate_FullMethodName
+}
+
+func (r *Run) interceptUnary(
+	ctx context.Context, method string, body, response any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, options ...grpc.CallOption,
+) error {
+	from, ok := r.locate(cc, method)
+	if !ok {
+		return invoke(ctx, method, body, response, cc, options...)
+	}
+
+	m := newRequest(ctx, from, isUnary, method, body)
+	m.event.result = "no response"
+	if r.env.DelayWrites && m.is(writes) && path.Dir(method) == path.Dir(pb.KV_Put_FullMethodName) {
+		m.traits |= mayDelay
+	}
+	var answered time.Time
+	m.send = func() error {
+		err := invoke(ctx, method, body, response, cc, options...)
+		answered = time.Now()
+		r.noteResult(m.event, explore.DescribeResult(response, err))
+		return err
+	}
+	m.detach = func() func(context.Context) string {
+		body := proto.Clone(body.(proto.Message))
+		response := proto.Clone(response.(proto.Message))
+		return func(ctx context.Context) string {
+			return explore.DescribeResult(response, invoke(ctx, method, body, response, cc))
+		}
+	}
+
+	r.pace(m)
+	m.unconnected = !awaitConnection(ctx, cc, options)
+	err := r.pass(m)
+	if err == nil {
+		r.noteLease(from, body, response, answered)
+	}
+	return err
+}
+
+// awaitConnection waits as gRPC would, and reports whether a request can be sent. So a request that waits out an outage has its point in
+// the recovery, and the attempts that fail meanwhile have none.
+func awaitConnection(ctx context.Context, cc *grpc.ClientConn, options []grpc.CallOption) bool {
+	failFast := true
+	for _, option := range options {
+		if option, ok := option.(grpc.FailFastCallOption); ok {
+			failFast = option.FailFast
+		}
+	}
+
+	for ctx.Err() == nil {
+		state := cc.GetState()
+		switch {
+		case state == connectivity.Ready:
+			return true
+		case state == connectivity.Shutdown, state == connectivity.TransientFailure && failFast:
+			return false
+		case state == connectivity.Idle:
+			cc.Connect()
+		}
+		cc.WaitForStateChange(ctx, state)
+	}
+	return false
+}

@@ -1,0 +1,125 @@
+package chaos
+
+import (
+	"slices"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"github.com/stormwatch/stormwatch/harness"
+)
+
+const (
+	// maxTTL is the longest TTL that Settle waits out.
+	maxTTL = 5 * time.Minute
+	// leaseMargin allows for the time between etcd's renewal of a lease and the response.
+	leaseMargin = 50 * time.Millisecond
+)
+
+// leases follows the leases as their clients see them. A lease is lost for its client once its TTL has passed without a renewal, even if a
+// new leader has extended it.
+type leases struct {
+	live       map[leaseID]lease
+	obstacles  []*period
+	longestTTL time.Duration // of those that were renewed
+	lost       bool          // a fault has taken one
+}
+
+type leaseID struct {
+	cluster *harness.Cluster
+	id      int64
+}
+
+// lease lasts from its last renewal until it runs out.
+type lease struct {
+	period
+	owner client
+}
+
+type period struct{ from, to time.Time } // to is zero until it is known
+
+func (p period) overlaps(other *period) bool {
+	if other.from.After(p.to) {
+		return false
+	}
+	return other.to.IsZero() || !other.to.Before(p.from)
+}
+
+func (l *leases) hasAny(c *harness.Cluster) bool {
+	for id := range l.live {
+		if id.cluster == c {
+			return true
+		}
+	}
+	return false
+}
+
+// obstruct notes that a fault may keep the code from renewing its leases until end is called, if it obstructs.
+func (r *Run) obstruct(obstructs bool) (end func()) {
+	p := &period{from: time.Now()}
+	if obstructs {
+		r.locked(func() { r.leases.obstacles = append(r.leases.obstacles, p) })
+	}
+	return func() { r.locked(func() { p.to = time.Now() }) }
+}
+
+// noteLease notes a response that grants, renews or revokes a lease.
+func (r *Run) noteLease(from client, request, response any, answered time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.expireLeases()
+	extend := func(id int64, ttl time.Duration) {
+		r.leases.live[leaseID{from.cluster, id}] = lease{period{answered, answered.Add(ttl - leaseMargin)}, from}
+	}
+
+	switch response := response.(type) {
+	case *pb.LeaseGrantResponse:
+		extend(response.GetID(), time.Duration(response.GetTTL())*time.Second)
+	case *pb.LeaseRevokeResponse:
+		delete(r.leases.live, leaseID{from.cluster, request.(*pb.LeaseRevokeRequest).GetID()})
+	case *pb.LeaseKeepAliveResponse:
+		ttl := time.Duration(response.GetTTL()) * time.Second
+		if ttl > 0 {
+			extend(response.GetID(), ttl)
+		}
+		if ttl >= OutageTime && !r.env.ExpireLeases {
+			r.gaps[LongLease] = ttl.String()
+		}
+		r.leases.longestTTL = max(r.leases.longestTTL, ttl)
+	}
+}
+
+// expireLeases removes the leases that have run out. The caller holds r.mu.
+func (r *Run) expireLeases() {
+	now := time.Now()
+	for id, l := range r.leases.live {
+		if now.Before(l.to) {
+			continue
+		}
+		delete(r.leases.live, id)
+		if slices.ContainsFunc(r.leases.obstacles, l.overlaps) {
+			r.leases.lost = true
+		}
+		r.recordAt(l.to.Add(leaseMargin), &event{who: l.owner.String(), what: "lease", result: "not renewed within its TTL"})
+	}
+}
+
+// NoteRevocation notes that a fault is about to revoke the leases of a cluster.
+func (r *Run) NoteRevocation(c *harness.Cluster) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for id := range r.leases.live {
+		if id.cluster == c {
+			r.leases.lost = true
+			delete(r.leases.live, id)
+		}
+	}
+}
+
+// LeaseLost reports whether a fault has revoked a lease, or has been in the way of its renewal until it ran out.
+func (r *Run) LeaseLost() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.expireLeases()
+	return r.leases.lost
+}

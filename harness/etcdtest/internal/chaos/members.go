@@ -1,0 +1,121 @@
+package chaos
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/fault"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+)
+
+const (
+	// troubleTime is the length of an incident that holds up the test's own requests too. It outlasts etcd's timeouts.
+	troubleTime = 20 * time.Second
+	// diskDelay is too short to cause an election.
+	diskDelay = 400 * time.Millisecond
+)
+
+func moveLeader(i *incident) error {
+	leader, err := i.awaitLeader()
+	if err != nil {
+		return err
+	}
+	members := i.cluster.Members()
+	return i.promote(members[(slices.Index(members, leader)+1)%len(members)])
+}
+
+// killLeader excuses the code until there is another leader.
+func killLeader(i *incident) error {
+	i.length = OutageTime
+	i.lingers = true
+	if err := i.onWatchedLeader(fault.Kill); err != nil {
+		return err
+	}
+
+	end := i.run.disturb(false)
+	i.run.background.Go(func() {
+		defer end()
+		_, err := i.awaitLeader()
+		i.check(err)
+	})
+	return nil
+}
+
+func slowDisk(i *incident) error {
+	i.length = troubleTime
+	return i.onWatchedLeader(func(m harness.Referrer) fault.Fault { return fault.SlowDisk(m, diskDelay) })
+}
+
+func hangDisk(i *incident) error {
+	i.length = OutageTime
+	i.lingers = true
+	return i.onWatchedLeader(fault.HangDisk)
+}
+
+func dropProgress(i *incident) error {
+	i.length = OutageTime
+	i.lingers = true
+	m, err := i.watchedMember()
+	if err != nil {
+		return err
+	}
+	return i.inject(fault.DropProgress(m))
+}
+
+func loseQuorum(i *incident) error {
+	err := i.block(fault.LoseQuorum(i.cluster))
+	i.length = troubleTime
+	return err
+}
+
+// onWatchedLeader makes the watched member the leader, and injects a fault on it.
+func (i *incident) onWatchedLeader(f func(harness.Referrer) fault.Fault) error {
+	m, err := i.watchedMember()
+	if err != nil {
+		return err
+	}
+	if err := i.promote(m); err != nil {
+		return err
+	}
+	return i.inject(f(m))
+}
+
+// watchedMember returns the member that serves the oldest watch, or else the leader.
+func (i *incident) watchedMember() (*harness.Member, error) {
+	if watches := cluster.Requests(i.cluster).Watches(); len(watches) > 0 {
+		return i.cluster.Member(watches[0].Member()), nil
+	}
+	return i.awaitLeader()
+}
+
+// promote blocks until a member leads.
+func (i *incident) promote(m *harness.Member) error {
+	if m.Leads() {
+		return nil
+	}
+	if err := i.inject(fault.MoveLeader(m)); err != nil {
+		return err
+	}
+	_, err := i.awaitLeader()
+	return err
+}
+
+func (i *incident) awaitLeader() (*harness.Member, error) {
+	members := i.cluster.Members()
+	leader := -1
+	found := func() bool {
+		leader = slices.IndexFunc(members, (*harness.Member).Leads)
+		return leader >= 0
+	}
+
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	defer cancel()
+	if !found() && run.PollUntil(ctx, pollInterval, found) != nil {
+		return nil, fmt.Errorf("%s has no leader after %v", i.cluster, patience)
+	}
+	return members[leader], nil
+}

@@ -1,0 +1,195 @@
+package chaos
+
+import (
+	"slices"
+)
+
+const (
+	// recoveryShare gives every third run to a plan with several faults, however many plans with one are left.
+	recoveryShare = 3
+	// recoveryRound is how often each fault is tried at each line before plans with several faults get more than their share.
+	recoveryRound = 3
+	// recoveryDepth is how many messages of a source can count as the recovery from a fault.
+	recoveryDepth = 2
+)
+
+// Queue holds the plans that have yet to run. It returns first the plan that is least like those before it.
+type Queue struct {
+	// Faults bounds each plan.
+	Faults int
+
+	candidates []*candidate
+	healthy    map[source]int // the messages of the healthy run
+	tries      map[group]*int
+	seen       map[followUp]bool
+	popped     int
+}
+
+// anyFault stands for any fault, or none, before that of a group.
+var anyFault = new(kind)
+
+// group is the plans whose last fault is at a line, and after another fault or none. Without a line, it is all with that last fault.
+type group struct {
+	after, fault *kind
+	line         string
+}
+
+// followUp is a fault in the recovery from a group of plans.
+type followUp struct {
+	after group
+	placement
+}
+
+type candidate struct {
+	plan Plan
+	rank int // among the points of its line
+	// These count the runs with its last fault: all, those at its line, and of these the ones that have followed the same fault.
+	kindTries, lineTries, groupTries *int
+}
+
+// Extend adds the plans that have one more fault than a run that has ended. The healthy run comes first.
+func (q *Queue) Extend(r *Run) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if len(r.plan) == 0 {
+		q.healthy = r.totals
+		q.tries = map[group]*int{}
+		q.seen = map[followUp]bool{}
+	}
+	if len(r.plan) >= q.Faults {
+		return
+	}
+
+	ranks := rankOffers(r.offers)
+	for i, o := range r.offers {
+		for _, p := range o.placements {
+			if len(r.plan) == 0 || q.admitFollowUp(r, o, p) {
+				q.push(r, p, o.line, ranks[i])
+			}
+		}
+	}
+}
+
+// rankOffers orders the points of each line: its first, its last before Settle, and then the first of each key, the second, and so on. So a
+// loop that sets up a test does not use up the runs.
+func rankOffers(offers []offer) []int {
+	first := map[string]int{}
+	last := map[string]int{}
+	ranks := make([]int, len(offers))
+	for i, o := range offers {
+		ranks[i] = 1 + o.n
+		if _, ok := first[o.line]; !ok {
+			first[o.line] = i
+		}
+		if !o.settling {
+			last[o.line] = i
+		}
+	}
+
+	for _, i := range last {
+		ranks[i] = 1
+	}
+	for _, i := range first {
+		ranks[i] = 0
+	}
+	return ranks
+}
+
+// admitFollowUp reports whether a fault hits the recovery in a run, and no similar run has offered it.
+func (q *Queue) admitFollowUp(r *Run, o offer, p placement) bool {
+	previous := r.plan.last()
+	again := p.fault == previous && previous.isIncident() // code may recover only once
+	if o.n > recoveryDepth || !again && !p.fault.hitsRecovery {
+		return false
+	}
+
+	isExtra := o.total > q.healthy[o.source]
+	isRetry := previous.fails && o.line == r.lastHit.line
+	if !isExtra && !isRetry && !previous.isIncident() {
+		return false
+	}
+
+	key := followUp{group{fault: previous, line: r.lastHit.line}, p}
+	isNew := !q.seen[key]
+	q.seen[key] = true
+	return isNew
+}
+
+func (q *Queue) push(r *Run, p placement, line string, rank int) {
+	q.candidates = append(q.candidates, &candidate{
+		plan:       append(slices.Clip(r.plan), p),
+		rank:       rank,
+		kindTries:  q.counter(group{fault: p.fault}),
+		lineTries:  q.counter(group{after: anyFault, fault: p.fault, line: line}),
+		groupTries: q.counter(group{after: r.plan.last(), fault: p.fault, line: line}),
+	})
+}
+
+func (q *Queue) counter(g group) *int {
+	if q.tries[g] == nil {
+		q.tries[g] = new(int)
+	}
+	return q.tries[g]
+}
+
+// Pop removes the next plan. It returns false if there is none.
+func (q *Queue) Pop() (Plan, bool) {
+	if len(q.candidates) == 0 {
+		return nil, false
+	}
+	q.popped++
+	next := slices.MinFunc(q.candidates, func(a, b *candidate) int { return slices.Compare(q.cost(a), q.cost(b)) })
+	q.candidates = slices.DeleteFunc(q.candidates, func(c *candidate) bool { return c == next })
+
+	*next.kindTries++
+	*next.lineTries++
+	*next.groupTries++
+	return next.plan, true
+}
+
+// cost returns what orders the candidates, the most important first.
+func (q *Queue) cost(c *candidate) []int {
+	novelty := len(kinds)
+	if *c.kindTries == 0 {
+		novelty = slices.Index(kinds, c.plan.last())
+	}
+	return []int{novelty, q.round(c), len(c.plan), *c.lineTries, *c.kindTries, c.rank}
+}
+
+// round returns the pass over all groups in which a candidate is due.
+func (q *Queue) round(c *candidate) int {
+	if len(c.plan) == 1 {
+		if q.popped%recoveryShare == 0 && *c.kindTries > 0 {
+			return *c.groupTries + recoveryRound + q.popped // after every plan with several faults
+		}
+		return *c.groupTries
+	}
+
+	round := recoveryRound + *c.groupTries
+	if !c.plan.last().fails { // a recovery mishandles an error more often than a delay
+		round++
+	}
+	return round
+}
+
+// Left counts the plans that have not run: those with one fault, and those with several.
+func (q *Queue) Left() (single, several int) {
+	for _, c := range q.candidates {
+		if len(c.plan) == 1 {
+			single++
+		} else {
+			several++
+		}
+	}
+	return single, several
+}
+
+// Untried returns the names of the faults that have a plan, but have had no run.
+func (q *Queue) Untried() (names []string) {
+	for _, k := range kinds {
+		if tries := q.tries[group{fault: k}]; tries != nil && *tries == 0 {
+			names = append(names, k.name)
+		}
+	}
+	return names
+}

@@ -1,0 +1,289 @@
+package chaos
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+)
+
+const (
+	// MaxPoints is how many points of one line give plans.
+	MaxPoints = 500
+	// maxRenewals is how many renewals of a lease are points. clientv3 sends the first at once, before the lease holds a lock.
+	maxRenewals = 3
+)
+
+// Env is what a run needs of its test.
+type Env struct {
+	World *harness.BareWorld
+	// Locate returns the cluster of a connection, and the number of its client. The cluster is nil if the connection gets no faults.
+	Locate func(*grpc.ClientConn) (*harness.Cluster, int)
+	// ExpireLeases and DelayWrites add the faults of these options.
+	ExpireLeases, DelayWrites bool
+}
+
+// Run is one run of a test under a plan. It is safe for concurrent use.
+type Run struct {
+	plan       Plan
+	env        Env
+	began      time.Time
+	ctx        context.Context // ends when no fault may begin or last any more
+	cancel     context.CancelFunc
+	background sync.WaitGroup
+
+	mu       sync.Mutex
+	hits     int // how many faults of the plan have begun
+	lastHit  point
+	err      error                     // why a fault could not be injected or healed
+	keys     map[source]map[string]int // the numbers of the keys, by their source without a key
+	counts   map[source]int            // messages since the last fault
+	totals   map[source]int
+	offers   []offer
+	offered  map[string]int // points, by their line
+	conns    map[*grpc.ClientConn]bool
+	clients  map[client]bool // those that have reached etcd
+	incident *incident       // the one that is in force, if any
+	leases   leases
+	clock    clock
+	events   []*event
+	gaps     map[Gap]string
+}
+
+// client is an instance of the code under test, as one cluster sees it. The test has the number zero.
+type client struct {
+	cluster *harness.Cluster
+	number  int
+}
+
+// offer is a point after the last fault of a plan, with the faults that could have hit it.
+type offer struct {
+	point
+	total      int // as n, but since the run began
+	settling   bool
+	placements []placement
+}
+
+// Gap is something that a run has not tested.
+type Gap int
+
+const (
+	// MissedPoint means that a point of the plan never came.
+	MissedPoint Gap = iota
+	// BusyLine means that a line had more than MaxPoints.
+	BusyLine
+	// LongLease means that the TTL of a renewed lease outlasts an outage.
+	LongLease
+	// LateResult means that a condition of Eventually blocked past its limit, and then held.
+	LateResult
+)
+
+// NewRun returns a run that has not begun.
+func NewRun(plan Plan) *Run {
+	return &Run{
+		plan:    plan,
+		gaps:    map[Gap]string{},
+		keys:    map[source]map[string]int{},
+		counts:  map[source]int{},
+		totals:  map[source]int{},
+		offered: map[string]int{},
+		conns:   map[*grpc.ClientConn]bool{},
+		clients: map[client]bool{},
+		leases:  leases{live: map[leaseID]lease{}},
+	}
+}
+
+// Begin is called in the bubble, before the test's body.
+func (r *Run) Begin(env Env) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.env = env
+	r.began = time.Now()
+	r.ctx, r.cancel = context.WithCancel(context.Background())
+}
+
+// Finish ends the story and the faults. It blocks until the clients are connected again, which the test's cleanup may need.
+func (r *Run) Finish() {
+	r.locked(func() {
+		r.expireLeases()
+		r.record(&event{who: "test", what: "ends"})
+		r.clock.finished = true
+		r.cancel()
+	})
+	r.background.Wait()
+	for r.isRedialing() {
+		time.Sleep(time.Second)
+	}
+}
+
+func (r *Run) locked(f func()) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	f()
+}
+
+// Faulted reports whether a fault has begun.
+func (r *Run) Faulted() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.hits > 0
+}
+
+// Reached reports whether a request has been a point.
+func (r *Run) Reached() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return len(r.clients) > 0
+}
+
+// CheckPlan returns an error if a fault could not be injected or healed.
+func (r *Run) CheckPlan() error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.err
+}
+
+// Gaps returns what the run has not tested, each with an example.
+func (r *Run) Gaps() map[Gap]string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	gaps := maps.Clone(r.gaps)
+	if r.hits < len(r.plan) {
+		gaps[MissedPoint] = r.plan.String()
+	}
+	return gaps
+}
+
+// pass takes a message past its point, and returns the error that its sender gets.
+func (r *Run) pass(m *message) error {
+	m.traits |= traitsOf(m.cluster)
+	fault, started := r.arrive(m, r.isRedialing())
+	if started != nil {
+		started.start()
+	}
+
+	r.locked(func() { r.record(m.event) })
+	if fault == nil {
+		return m.send()
+	}
+	return fault.deliver(r, m)
+}
+
+func traitsOf(c *harness.Cluster) (traits trait) {
+	if len(c.Members()) > 1 {
+		traits |= replicated
+	}
+	if len(cluster.Requests(c).Watches()) > 0 {
+		traits |= watched
+	}
+	return traits
+}
+
+// arrive counts a message. If the plan has a fault for its point, it returns either the fault on the message, or the incident to start.
+func (r *Run) arrive(m *message, redialing bool) (*kind, *incident) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.expireLeases()
+	if r.env.ExpireLeases && r.leases.hasAny(m.cluster) {
+		m.traits |= mayExpire
+	}
+	if r.ctx.Err() != nil || m.unconnected || r.incident.blocks(m.client) {
+		return nil, nil
+	}
+	if !m.is(isAction) {
+		r.clients[m.client] = true
+	}
+
+	p := r.count(m)
+	if m.is(isRenewal) && p.n > maxRenewals {
+		return nil, nil
+	}
+	possible := r.placements(m, p, r.incident == nil && !redialing)
+	if r.hits == len(r.plan) {
+		r.offer(p, possible)
+		return nil, nil
+	}
+	if !slices.Contains(possible, r.plan[r.hits]) {
+		return nil, nil
+	}
+	return r.hit(m, p)
+}
+
+// count returns the point of a message. The caller holds r.mu.
+func (r *Run) count(m *message) point {
+	from := source{line: lineName(m.method, m.event.site), client: m.number}
+	if r.keys[from] == nil {
+		r.keys[from] = map[string]int{}
+	}
+	keys := r.keys[from]
+	key := m.cluster.Name() + " " + m.key
+	keys[key] = cmp.Or(keys[key], len(keys)+1)
+	from.key = keys[key]
+
+	r.counts[from]++
+	r.totals[from]++
+	return point{from, r.counts[from]}
+}
+
+// placements returns the faults that can hit a message. An incident needs a cluster that is healthy, and has a client: until then, the test
+// is only setting up. The caller holds r.mu.
+func (r *Run) placements(m *message, p point, healthy bool) (possible []placement) {
+	var clients []int
+	for c := range r.clients {
+		if c.cluster == m.cluster {
+			clients = append(clients, c.number)
+		}
+	}
+	slices.Sort(clients)
+
+	name := p.String()
+	for _, k := range kinds {
+		switch {
+		case !m.is(k.at), m.traits&k.needs != k.needs:
+		case len(clients) == 0, k.isIncident() && !healthy:
+		case k.perClient && m.is(isAction):
+			for _, number := range clients {
+				possible = append(possible, placement{k, number, name})
+			}
+		default:
+			possible = append(possible, placement{k, 1, name})
+		}
+	}
+	return possible
+}
+
+// offer keeps the faults at a point for further plans. The caller holds r.mu.
+func (r *Run) offer(p point, possible []placement) {
+	switch {
+	case len(possible) == 0:
+	case r.offered[p.line] < MaxPoints:
+		r.offered[p.line]++
+		r.offers = append(r.offers, offer{point: p, total: r.totals[p.source], settling: r.clock.settling, placements: possible})
+	case len(r.plan) == 0:
+		r.gaps[BusyLine] = p.line
+	}
+}
+
+// hit begins the next fault of the plan, and returns it as arrive does. The caller holds r.mu.
+func (r *Run) hit(m *message, p point) (*kind, *incident) {
+	next := r.plan[r.hits]
+	r.hits++
+	r.lastHit = p
+	clear(r.counts)
+	r.clock.restart()
+
+	if next.fault.isIncident() {
+		r.incident = &incident{run: r, kind: next.fault, client: client{m.cluster, cmp.Or(m.number, next.victim)}}
+		return nil, r.incident
+	}
+	m.event.fault = next.fault.story
+	m.obstructs = next.fault.obstructs || m.is(isRenewal)
+	return next.fault, nil
+}
