@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"os/exec"
 	"slices"
 	"strings"
@@ -35,7 +34,7 @@ func (c Command) Run(ctx context.Context, args ...string) (string, error) {
 	}
 	cmd := exec.CommandContext(ctx, c.Toolchain.Program(), args...)
 	cmd.Dir = c.Dir
-	cmd.Env = slices.Concat(os.Environ(), []string{"CGO_ENABLED=0"}, c.Toolchain.Env(), c.Env)
+	cmd.Env = slices.Concat(cmd.Environ(), []string{"CGO_ENABLED=0"}, c.Toolchain.Env(), c.Env)
 	var out, problems bytes.Buffer
 	stderr := supervisor.NewLineWriter(func(line string) { // go build -v names each package there
 		switch {

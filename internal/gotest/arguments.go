@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -12,11 +13,15 @@ type arguments struct {
 	dir                 string // -C, or the current folder; absolute
 	clone, overlay, mod string
 	cover               bool
-	repeated            []string // those flags again, for a command that repeats a test
+	repeated            []string // those flags again, and the modes, for a command that repeats a test
 	rest                []string
 }
 
-var coverFlagRE = regexp.MustCompile(`^--?cover(mode|pkg|profile)?$`)
+var (
+	coverFlagRE = regexp.MustCompile(`^--?cover(mode|pkg|profile)?$`)
+	// modeFlagRE matches the switches that decide whether a test fails, or which build it needs.
+	modeFlagRE = regexp.MustCompile(`^--?(race|msan|asan|short|trimpath)$`)
+)
 
 func parseArguments(args []string) (a arguments, err error) {
 	flags := map[string]*string{"C": &a.dir, "clone": &a.clone, "overlay": &a.overlay, "mod": &a.mod}
@@ -28,6 +33,9 @@ func parseArguments(args []string) (a arguments, err error) {
 		}
 		if coverFlagRE.MatchString(flag) {
 			a.cover = value != "false"
+		}
+		if modeFlagRE.MatchString(flag) {
+			a.repeated = append(a.repeated, args[i])
 		}
 		target := flags[strings.TrimLeft(flag, "-")]
 		if target == nil || !strings.HasPrefix(flag, "-") {
@@ -46,6 +54,9 @@ func parseArguments(args []string) (a arguments, err error) {
 		a.repeated = append(a.repeated, flag, value)
 	}
 
+	if !slices.Contains([]string{"", "mod", "readonly", "vendor"}, a.mod) {
+		return a, fmt.Errorf("-mod is %q: want mod, readonly or vendor", a.mod)
+	}
 	a.dir, err = filepath.Abs(a.dir)
 	return a, err
 }

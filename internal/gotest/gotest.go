@@ -92,7 +92,7 @@ func (b *build) prepare(ctx context.Context, patch patcher) (flags []string, err
 		return nil, err
 	}
 	b.cover = b.cover || p.defaults.cover
-	layers := p.layerFiles()
+	layers := b.layerFiles(p)
 	for _, file := range layers {
 		if err := b.lay(files, file); err != nil {
 			return nil, err

@@ -104,11 +104,51 @@ func TestLayerIsTestedWithoutChangingTheModule(t *testing.T) {
 	}
 }
 
+const seedTest = `package demo
+
+import (
+	"math/rand"
+	"os"
+	"testing"
+	"testing/synctest"
+
+	"example.com/api"
+)
+
+func TestSeed(t *testing.T) {
+	synctest.Test(t, func(*testing.T) {})
+	rand.Seed(1)
+	t.Log("seeded:", rand.Int() == rand.New(rand.NewSource(1)).Int(), api.Source, os.Getenv("STORMWATCH_TEST"))
+}
+`
+
+func TestOldModuleBehindALinkKeepsItsDefaultsAndLayers(t *testing.T) {
+	t.Chdir(writeFiles(t, map[string]string{
+		"clone/go.mod":                         "module " + stormwatchModule + "\ngo 1.26.0\n",
+		"shop/go.mod":                          "module shop\ngo 1.21\nrequire example.com/api v1.0.0\nreplace example.com/api => ./api\n",
+		"shop/api/go.mod":                      "module example.com/api\n",
+		"shop/api/api.go":                      "package api\nconst Source = `original`\n",
+		"shop/api/_stormwatch/api.go":          "package api\nconst Source = `corrected`\n",
+		"shop/_demo/demo.go":                   "package demo\n",
+		"shop/_demo/_stormwatch/demo_test.go":  seedTest,
+		"shop/_demo/_stormwatch/sub/a_test.go": "",
+	}))
+	require.NoError(t, os.Symlink("shop", "link"))
+
+	var out strings.Builder
+	command := Command{Name: []string{"sw"}, Stdout: &out, Stderr: &out}
+	_, err := command.run(t.Context(), strings.Fields("-C link -short --clone ../clone -vet=off -v ./_demo"), cannotPatch)
+	require.NoError(t, err)
+	require.Contains(t, out.String(), "seeded: true corrected sw -C link -short")
+	require.Contains(t, out.String(), "_demo/_stormwatch/sub is not laid over")
+}
+
 func TestBadInputIsExplained(t *testing.T) {
 	t.Chdir(writeFiles(t, map[string]string{"shop/go.mod": "module example.com/shop\n", "shop/_stormwatch/shop.go": ""}))
 	for args, want := range map[string]string{
 		"./...":                   "no go.mod in",
 		"-C shop -cover":          "Go would ignore _stormwatch/shop.go",
+		"-mod=vendored":           "want mod, readonly or vendor",
 		"--clone":                 "--clone needs a value",
 		"-C shop --clone .":       "name the root of a clone",
 		"-C shop -overlay go.mod": "-overlay go.mod: invalid character",

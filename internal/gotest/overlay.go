@@ -47,17 +47,19 @@ func (o overlay) write(path string) error {
 }
 
 // layerFiles returns the files in all layer folders. Like the go command, it passes over folders that it cannot read.
-func (p project) layerFiles() (files []string) {
-	for _, m := range p.modules {
-		_ = fs.WalkDir(os.DirFS(m.dir), ".", func(name string, entry fs.DirEntry, err error) error {
-			path := filepath.Join(m.dir, name)
+func (b *build) layerFiles(p project) (files []string) {
+	for _, dir := range p.localModules() {
+		_ = fs.WalkDir(os.DirFS(dir), ".", func(name string, entry fs.DirEntry, err error) error {
+			path := filepath.Join(dir, name)
+			inLayer := filepath.Base(filepath.Dir(name)) == layerFolder
 			switch {
 			case err != nil || name == ".":
-			case entry.IsDir():
-				if entry.Name() != layerFolder && isOutsideModule(path) {
-					return fs.SkipDir
-				}
-			case filepath.Base(filepath.Dir(name)) == layerFolder && !strings.HasPrefix(entry.Name(), "."):
+			case entry.IsDir() && isOutsideModule(path):
+				return fs.SkipDir
+			case entry.IsDir() && inLayer:
+				b.notef("the folder %s is not laid over the package: only files are", b.relative(path))
+				return fs.SkipDir
+			case inLayer && !strings.HasPrefix(entry.Name(), "."):
 				files = append(files, path)
 			}
 			return nil
@@ -66,10 +68,10 @@ func (p project) layerFiles() (files []string) {
 	return files
 }
 
-// isOutsideModule reports whether ./... leaves out a folder.
+// isOutsideModule reports whether a folder is hidden, or has the code of other modules.
 func isOutsideModule(dir string) bool {
 	name := filepath.Base(dir)
-	return name[0] == '.' || name[0] == '_' || name == "vendor" || name == "testdata" || exists(filepath.Join(dir, "go.mod"))
+	return name[0] == '.' || name == "vendor" || exists(filepath.Join(dir, "go.mod"))
 }
 
 // lay adds a file of a layer folder to the overlay.

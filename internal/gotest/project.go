@@ -20,7 +20,7 @@ type manifest struct {
 	dir           string
 	Module        module
 	Go, Toolchain string
-	Godebug       []struct{ Key, Value string }
+	Godebug       []setting
 	Use           []struct{ DiskPath string }
 	Require       []module
 	Replace       []replacement
@@ -29,6 +29,7 @@ type manifest struct {
 type (
 	module      struct{ Path, Version string }
 	replacement struct{ Old, New module }
+	setting     struct{ Key, Value string }
 )
 
 // readManifest reads a file of the kind "mod" or "work".
@@ -92,6 +93,22 @@ func loadProject(ctx context.Context, goCommand gobuild.Command) (p project, err
 
 func (p project) hasStormwatch() bool {
 	return slices.ContainsFunc(p.modules, func(m manifest) bool { return m.isStormwatch() || m.required(stormwatchModule) != "" })
+}
+
+// localModules returns the folders of the project's modules, and those that its replace lines name, except for Stormwatch's.
+func (p project) localModules() (dirs []string) {
+	for _, m := range p.modules {
+		dirs = append(dirs, m.dir)
+	}
+	for _, m := range append([]manifest{p.root}, p.modules...) {
+		for _, r := range m.Replace {
+			if r.New.Version == "" && r.Old.Path != stormwatchModule {
+				dirs = append(dirs, resolve(m.dir, r.New.Path))
+			}
+		}
+	}
+	slices.Sort(dirs)
+	return slices.Compact(dirs)
 }
 
 // findStormwatch returns the go.mod of the clone that the user has named, or else of this program's sources.

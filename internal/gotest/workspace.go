@@ -1,6 +1,7 @@
 package gotest
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"fmt"
@@ -102,8 +103,8 @@ func (p project) goWork() string {
 		fmt.Fprintf(&work, "toolchain %s\n", p.root.Toolchain)
 	}
 
-	for _, setting := range p.root.Godebug {
-		fmt.Fprintf(&work, "godebug %s=%s\n", setting.Key, setting.Value)
+	for _, s := range p.root.settings() {
+		fmt.Fprintf(&work, "godebug %s=%s\n", s.Key, s.Value)
 	}
 	for _, r := range p.root.Replace {
 		if r.New.Version == "" {
@@ -112,4 +113,12 @@ func (p project) goWork() string {
 		fmt.Fprintf(&work, "replace %q %s => %q %s\n", r.Old.Path, r.Old.Version, r.New.Path, r.New.Version)
 	}
 	return work.String()
+}
+
+// settings returns godebug lines with which the standard library behaves as under the manifest's own go line. Later ones override earlier.
+func (m manifest) settings() []setting {
+	const oldestDefaults = "1.20"
+	all := []setting{{"default", version.Lang("go" + cmp.Or(m.Go, oldestDefaults))}}
+	all = append(all, m.Godebug...)
+	return append(all, setting{"asynctimerchan", "0"}) // synctest refuses the timers from before Go 1.23
 }
