@@ -64,6 +64,16 @@ func TestStrictFailsOnWhatWasNotTested(t *testing.T) {
 	}
 }
 
+func TestPassNamesTheOptionThatHitNothing(t *testing.T) {
+	if !inChild(t, "PASS", `limits: Options.ExpireLeases found no lease of a caller\n`) {
+		return
+	}
+	etcdtest.Explore(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		must(etcd.Client().Grant(t.Context(), 5))
+		etcd.Race(reader(etcd.Client(), "/a"))
+	}, etcdtest.Options{Strict: true, ExpireLeases: true, KillCallers: true})
+}
+
 func TestStrictRunNamesOnlyTheFaultThatMissed(t *testing.T) {
 	if !inChild(t, "FAIL", `Missed\n.*Options.Strict: FailRequest\(alpha/m1, Txn\) tested nothing.*\n.*timeline`) {
 		return

@@ -56,7 +56,7 @@ func exploreAdd(t *testing.T, add func(context.Context, *clientv3.Client) error,
 }
 
 func TestPassSaysWhatItCovered(t *testing.T) {
-	if inChild(t, "PASS", `25 runs passed, 20 with a fault; that is every run with up to 2 deviations`) {
+	if inChild(t, "PASS", `25 runs passed, 20 with a fault; that is every run with up to 2 deviations, with at most 1 fault`) {
 		exploreAdd(t, Add)
 	}
 }

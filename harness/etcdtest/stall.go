@@ -142,7 +142,7 @@ func (s *stall) Error() string {
 			"and use etcdtest.Start for code with sockets of its own\n" + describeWaits(s.external)
 	case replay.Built():
 		return "a mutex stops virtual time, even with stormwatch test, if it was locked outside the body or in an earlier run; " +
-			"make it in the body\n" + describeWaits(s.waiters)
+			"make it in the body, and hold or await at most 4,096 at once\n" + describeWaits(s.waiters)
 	case len(s.holders) == 0:
 		return "a mutex stops virtual time, and an earlier run may have left it locked; make it in the body, or use stormwatch test\n" +
 			describeWaits(s.waiters)

@@ -75,6 +75,11 @@ func (p Plan) Faults() (n int) {
 	return n
 }
 
+// Has reports whether a fault is among the deviations.
+func (p Plan) Has(f Fault) bool {
+	return slices.ContainsFunc(p, func(d Deviation) bool { return Fault(d.Choice) == f })
+}
+
 func (p Plan) isSimplerThan(other Plan) bool {
 	return cmp.Or(len(p)-len(other), p.Faults()-other.Faults()) < 0
 }
