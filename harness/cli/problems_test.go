@@ -135,6 +135,18 @@ func TestVerboseAddsEvidenceAndSkippedChecks(t *testing.T) {
 	require.Equal(t, 1, strings.Count(verbose, "\n  leaks: evidence of leaks"), "only the second run of the cause has this problem")
 }
 
+func TestNotesOnPassedScenariosAreCounted(t *testing.T) {
+	passed := record.Verdict{Oracle: "freshness", Outcome: record.Passed}
+	note := record.Verdict{Oracle: rule.Impact, Outcome: record.NotAsked, Evidence: "Kill touched nothing"}
+	results := []*harness.Result{resultOf("a", passed, note), resultOf("a", passed, note), resultOf("b", passed, note)}
+	const counts = "\n\n3 passed, 0 failed, 0 not judged\n"
+
+	require.Equal(t, "--verbose prints 2 notes on what passed scenarios left untested."+counts, belowTable(printer{}, results...))
+	for _, p := range []printer{{verbose: true}, {schedule: true}} {
+		require.Equal(t, "a: Kill touched nothing\nb: Kill touched nothing"+counts, belowTable(p, results...))
+	}
+}
+
 func TestUncheckedEndStateIsPrintedByDefault(t *testing.T) {
 	unchecked := func(finding, why string) record.Verdict {
 		return record.Verdict{Oracle: "end state", Outcome: record.NotAsked, Finding: finding, Evidence: why}

@@ -46,7 +46,7 @@ func (rf *runFlags) add(c *cobra.Command, catalogue Catalogue) {
 	f.StringVar(&rf.json, "json", "", jsonLinesUsage)
 	rf.saveFlags.add(f)
 	f.StringVar(&rf.logs, "logs", "", "keep all output of the program and of etcd in this `directory`; not in virtual time")
-	f.BoolVar(&rf.verbose, "verbose", false, "print the evidence of each failure, and the checks that were skipped")
+	f.BoolVar(&rf.verbose, "verbose", false, "print the evidence of each failure, and what was skipped or left untested")
 	f.StringVar(&rf.known, "known", "", "a `file` of known failures; only new failures then cause exit status 1")
 	f.StringVar(&rf.transcript, "transcript", "",
 		"print the timeline of each run; --transcript="+transcriptFull+" adds every update, and times in nanoseconds")

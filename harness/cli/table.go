@@ -91,6 +91,7 @@ type printer struct {
 	program, haproxy bool
 	controller       bool // the client is a Kubernetes controller
 	external         bool // its traffic is unknown, so there are no diagnoses
+	schedule         bool // the user has chosen the faults
 }
 
 // print prints a line for each scenario and engine, worst first. The client's problems follow, and then the runs without a verdict,
@@ -109,7 +110,7 @@ func (p printer) print(out io.Writer, results []*harness.Result) {
 			fmt.Fprintf(out, "\nskipped %s: %s\n", problems.Scenarios(group), group[0].Cause)
 		}
 	}
-	printUntested(out, results)
+	p.printUntested(out, results)
 	fmt.Fprintln(out)
 	if len(results) == 1 && results[0].Outcome == record.Passed {
 		for _, v := range results[0].Verdicts {
@@ -247,17 +248,27 @@ func printCause(out io.Writer, group []*harness.Result, found []*problem) {
 	}
 }
 
-// printUntested prints, for the runs that passed, which of their faults did not put the manager to the test, and what trials have
-// covered. Each line appears once.
-func printUntested(out io.Writer, results []*harness.Result) {
+// printUntested prints what trials have covered, and which faults of the runs that passed did not put the manager to the test. Those of
+// scenarios are only counted, except with --verbose. Each line appears once.
+func (p printer) printUntested(out io.Writer, results []*harness.Result) {
 	var lines []string
+	hidden := map[string]bool{}
 	for _, r := range results {
 		for _, v := range r.Verdicts {
 			line := r.Scenario + ": " + v.Evidence
-			if (r.Outcome == record.Passed && isImpactVerdict(v) || v.Rule == rule.Trials) && !slices.Contains(lines, line) {
+			isNote := r.Outcome == record.Passed && isImpactVerdict(v)
+			switch {
+			case slices.Contains(lines, line):
+			case v.Rule == rule.Trials, isNote && (p.verbose || p.schedule):
 				lines = append(lines, line)
+			case isNote:
+				hidden[line] = true
 			}
 		}
+	}
+	if len(hidden) > 0 {
+		notes := format.Plural(len(hidden), "note", "notes")
+		lines = append(lines, "--verbose prints "+notes+" on what passed scenarios left untested.")
 	}
 	if len(lines) > 0 {
 		fmt.Fprintf(out, "\n%s\n", strings.Join(lines, "\n"))
