@@ -33,8 +33,8 @@ GO_TEST := go test -toolexec 'nice -n 5' -timeout 30m
 # The scenarios in which the clients of examples/discovery are tested: some of each theme.
 FEW := killed|isolated|hung-leader|frozen|client-blackholed|answered|compacted|goes-back|member-added|rotated
 
-test: ## all tests except the nightly ones, including the separate examples module; about six minutes on two cores
-	@echo "This takes about six minutes on two cores. go test prints the results in package order, so the first ones take a while."
+test: ## all tests except the nightly ones, including the separate examples module
+	@echo "go test prints the results in package order, so the first ones take minutes."
 	go list -export ./... >/dev/null # compiles, without linking, what both modules would otherwise compile
 	$(MAKE) --no-print-directory -j 2 test-module test-examples
 

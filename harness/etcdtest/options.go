@@ -12,7 +12,8 @@ import (
 type Options struct {
 	// Members is the size of each cluster: 1, 3 or 5. Zero: 3, and 1 in Chaos. Explore always has 1.
 	Members int
-	// Seed decides elections and the jitter of faults in virtual time.
+	// Seed decides elections and the jitter of faults in virtual time. In a plain build Go's scheduling still varies, so a run does not
+	// repeat exactly.
 	Seed uint64
 	// Timeout is how much virtual time a body may take. Zero: an hour.
 	Timeout time.Duration
