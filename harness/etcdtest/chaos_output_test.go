@@ -67,6 +67,33 @@ func spinOnCompactedWatch(t *testing.T, etcd *etcdtest.Cluster) {
 	etcd.Eventually(time.Second, seen.Load)
 }
 
+func awaitPlainWatch(t *testing.T, etcd *etcdtest.Cluster) {
+	view := mirrorKeys(t.Context(), etcd.Client(), flawless)
+	etcd.Put("/s/a", "1")
+	time.Sleep(10 * time.Second)
+	etcd.Put("/s/a", "2")
+	etcd.Eventually(5*time.Minute, func() bool { return view()["/s/a"] == "2" })
+}
+
+func retrySlowly(t *testing.T, etcd *etcdtest.Cluster) {
+	client := etcd.Client()
+	go func() {
+		if _, err := client.Put(t.Context(), "/k", "v"); err != nil {
+			time.Sleep(1200 * time.Millisecond)
+			_, _ = client.Put(t.Context(), "/k", "v")
+		}
+	}()
+	etcd.Eventually(time.Second, func() bool { return etcd.Get("/k") == "v" })
+}
+
+func trustLease(t *testing.T, etcd *etcdtest.Cluster) {
+	client := etcd.Client()
+	if lease, err := client.Grant(t.Context(), 3600); err == nil {
+		_, err = client.KeepAliveOnce(t.Context(), lease.ID)
+		require.False(t, err != nil && etcd.LeaseLost())
+	}
+}
+
 func TestChaosFindsBugs(t *testing.T) {
 	testutil.SkipIfShort(t)
 	never := func(*etcdtest.Cluster) bool { return false }
@@ -82,6 +109,8 @@ func TestChaosFindsBugs(t *testing.T) {
 		{name: "reload", run: `\S*compacted@\S+,refused@Range\S+`, body: cacheBody(stopsAtFailedRecovery)},
 		{name: "reloads-once", run: `\S*compacted@\S+,\S*compacted@\S+`, body: cacheBody(recoversOnce), slow: true},
 		{name: "plain-watch", run: `hung-leader@\S+`, body: cacheBody(flawless), options: etcdtest.Options{Members: 3}, slow: true},
+		{name: "long-limit", run: `hung-leader@\S+`, body: awaitPlainWatch, options: etcdtest.Options{Members: 3}, slow: true},
+		{name: "slow-retry", run: `refused@Put\S+`, body: retrySlowly},
 		{name: "lease-ends", run: `\S+`, body: registryBody(neverRecovers), slow: true},
 		{name: "regrant", run: `\S+,\S+`, body: registryBody(stopsAtFailedRecovery), slow: true},
 		{name: "regrants-once", run: `\S+,\S+`, body: registryBody(recoversOnce), slow: true},
@@ -104,14 +133,6 @@ func TestChaosFindsBugs(t *testing.T) {
 			require.Regexp(t, "--- FAIL: "+t.Name()+"/"+c.run+" ", output)
 			t.Log(regexp.MustCompile(`run \d+ failed`).FindString(output))
 		})
-	}
-}
-
-func trustLease(t *testing.T, etcd *etcdtest.Cluster) {
-	client := etcd.Client()
-	if lease, err := client.Grant(t.Context(), 3600); err == nil {
-		_, err = client.KeepAliveOnce(t.Context(), lease.ID)
-		require.False(t, err != nil && etcd.LeaseLost())
 	}
 }
 

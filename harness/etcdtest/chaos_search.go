@@ -48,6 +48,7 @@ var chaosLimits = [...]limit{
 	chaos.MissedPoint: {text: "the point of a fault did not come again"},
 	chaos.BusyLine:    {text: fmt.Sprintf("only the first %d requests of a line were points", chaos.MaxPoints)},
 	chaos.LongLease:   {text: fmt.Sprintf("a TTL outlasted the outages of %v, so only ExpireLeases takes its lease", chaos.OutageTime)},
+	chaos.AfterSettle: {text: "the test changed keys after Settle, where no fault follows"},
 	chaos.LateResult:  {"a condition of Eventually blocked past its limit, and then held", "give its requests a short timeout"},
 }
 

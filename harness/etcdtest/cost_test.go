@@ -87,3 +87,18 @@ func BenchmarkStart(b *testing.B) {
 		require.True(b, passes(func(t *testing.T) { etcdtest.Start(t, etcdtest.Options{Members: 1}).Put("/key", "") }))
 	}
 }
+
+// BenchmarkChaos reports the processor time of a run with a cache.
+func BenchmarkChaos(b *testing.B) {
+	runs := 0
+	before := processorTime(b)
+	for b.Loop() {
+		require.True(b, passes(func(t *testing.T) {
+			etcdtest.Chaos(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+				runs++
+				cacheBody(flawless)(t, etcd)
+			})
+		}))
+	}
+	b.ReportMetric((processorTime(b)-before).Seconds()*1000/float64(runs), "ms/run")
+}

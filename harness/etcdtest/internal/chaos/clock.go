@@ -179,7 +179,7 @@ func (r *Run) trySettle(calmSince time.Time) bool {
 
 // pace lets time pass in a loop without a pause, which would stop the clock. Other requests take no time, so a mutex may be held over them.
 func (r *Run) pace(m *message) {
-	const longBurst, endlessLoop = 200, 1000
+	const longBurst = 200
 	var pause time.Duration
 	r.locked(func() {
 		c := &r.clock
@@ -190,10 +190,9 @@ func (r *Run) pace(m *message) {
 		c.burstSize++
 		c.burst[m.event.what]++
 
-		if c.burst[m.event.what] > endlessLoop {
-			pause = 50 * time.Millisecond // or each minute of it would take seconds
-		} else if c.burstSize > longBurst {
-			pause = time.Millisecond
+		if c.burstSize > longBurst {
+			// The pause grows while one request is repeated, so that an endless loop stays cheap.
+			pause = max(time.Millisecond, time.Duration(c.burst[m.event.what])*time.Microsecond)
 		}
 		c.lastRequest = later(c.lastRequest, time.Now().Add(pause))
 	})

@@ -49,7 +49,6 @@ func (i *incident) blocks(c client) bool {
 // start blocks until the incident is in force. It ends by itself.
 func (i *incident) start() {
 	r := i.run
-	r.background.Add(1)
 	r.note(&event{who: i.subject(), fault: i.kind.story})
 	endExcuse := r.disturb(false)
 	endObstacle := r.obstruct(i.kind.obstructs)
@@ -125,6 +124,9 @@ func (i *incident) inject(f harness.Fault) error {
 
 // block injects faults that keep requests from etcd.
 func (i *incident) block(faults ...harness.Fault) (err error) {
+	// A stream that has just been opened reaches etcd first. Otherwise gRPC would retry it under a mutex, which stops the clock.
+	time.Sleep(time.Microsecond)
+
 	i.length = OutageTime
 	i.run.locked(func() { i.blocking = true })
 	for _, f := range faults {

@@ -92,11 +92,16 @@ func (r *Run) noteLease(from client, request, response any, answered time.Time) 
 // expireLeases removes the leases that have run out. The caller holds r.mu.
 func (r *Run) expireLeases() {
 	now := time.Now()
+	var expired []lease
 	for id, l := range r.leases.live {
-		if now.Before(l.to) {
-			continue
+		if !now.Before(l.to) {
+			expired = append(expired, l)
+			delete(r.leases.live, id)
 		}
-		delete(r.leases.live, id)
+	}
+
+	slices.SortFunc(expired, func(a, b lease) int { return a.owner.number - b.owner.number }) // for a story that repeats
+	for _, l := range expired {
 		if slices.ContainsFunc(r.leases.obstacles, l.overlaps) {
 			r.leases.lost = true
 		}

@@ -83,6 +83,8 @@ const (
 	LongLease
 	// LateResult means that a condition of Eventually blocked past its limit, and then held.
 	LateResult
+	// AfterSettle means that the test changed a key when no fault could begin any more.
+	AfterSettle
 )
 
 // NewRun returns a run that has not begun.
@@ -111,9 +113,14 @@ func (r *Run) Begin(env Env) {
 
 // Finish ends the story and the faults. It blocks until the clients are connected again, which the test's cleanup may need.
 func (r *Run) Finish() {
+	redialing := r.isRedialing()
 	r.locked(func() {
 		r.expireLeases()
-		r.record(&event{who: "test", what: "ends"})
+		end := &event{who: "test", what: "ends"}
+		if redialing || r.clock.excuses > 0 {
+			end.result = "before the code could recover: see Settle"
+		}
+		r.record(end)
 		r.clock.finished = true
 		r.cancel()
 	})
@@ -193,6 +200,9 @@ func (r *Run) arrive(m *message, redialing bool) (*kind, *incident) {
 	r.expireLeases()
 	if r.env.ExpireLeases && r.leases.hasAny(m.cluster) {
 		m.traits |= mayExpire
+	}
+	if r.ctx.Err() != nil && m.is(isAction) && m.key != "" {
+		r.gaps[AfterSettle] = m.event.site
 	}
 	if r.ctx.Err() != nil || m.unconnected || r.incident.blocks(m.client) {
 		return nil, nil
@@ -280,6 +290,7 @@ func (r *Run) hit(m *message, p point) (*kind, *incident) {
 	r.clock.restart()
 
 	if next.fault.isIncident() {
+		r.background.Add(1)
 		r.incident = &incident{run: r, kind: next.fault, client: client{m.cluster, cmp.Or(m.number, next.victim)}}
 		return nil, r.incident
 	}
