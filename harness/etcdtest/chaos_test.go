@@ -149,10 +149,7 @@ func plainValues(s guard.Snapshot) map[string]string {
 func TestChaosPassesGuard(t *testing.T) {
 	passesChaos(t, etcdtest.Options{Runs: 4, Members: 3}, func(t *testing.T, etcd *etcdtest.Cluster) {
 		etcd.Put("/s/a", "1")
-		client := must(guard.Open(guard.Config{Endpoints: etcd.Endpoints()}))
-		defer client.Close()
-		watch := client.Watch("/s/", func(guard.Snapshot) {})
-		requireFreshView(t, etcd, func() map[string]string { return plainValues(watch.Snapshot()) })
+		requireFreshView(t, etcd, OpenCache(t.Context(), etcd.Endpoints()).All)
 	})
 }
 

@@ -45,6 +45,21 @@ func ExampleExplore() {
 	// Output: true
 }
 
+func ExampleChaos() {
+	test := func(t *testing.T) {
+		etcdtest.Chaos(t, func(t *testing.T, etcd *etcdtest.Cluster) { // once healthy, then once for each fault at each point
+			etcd.Put("/s/a", "1")
+			cache := OpenCache(t.Context(), etcd.Endpoints())
+			etcd.Put("/s/b", "2")
+			etcd.Eventually(15*time.Second, func() bool { return cache.Get("/s/b") == "2" })
+			etcd.Delete("/s/a")
+			etcd.Settle()
+			require.Equal(t, etcd.List("/s/"), cache.All())
+		})
+	}
+	fmt.Println(passes(test))
+}
+
 func ExampleStart() {
 	test := func(t *testing.T) {
 		etcd := etcdtest.Start(t) // in real time, on loopback

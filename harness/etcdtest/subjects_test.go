@@ -22,12 +22,25 @@ func (c *Cache) Get(key string) string {
 	return text
 }
 
+func (c *Cache) All() map[string]string {
+	values := map[string]string{}
+	for key, value := range c.values.Range {
+		values[key.(string)] = value.(string)
+	}
+	return values
+}
+
 // OpenCache follows a cluster with a guarded watch until ctx ends.
 func OpenCache(ctx context.Context, endpoints []string) *Cache {
 	c := new(Cache)
 	client := must(guard.Open(guard.Config{Endpoints: endpoints}))
 	context.AfterFunc(ctx, func() { _ = client.Close() })
 	client.Watch("/", func(s guard.Snapshot) {
+		for key := range c.All() {
+			if _, ok := s.Values[key]; !ok {
+				c.values.Delete(key)
+			}
+		}
 		for key, value := range s.Values {
 			c.values.Store(key, value.Value)
 		}

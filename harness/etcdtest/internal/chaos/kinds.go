@@ -78,6 +78,6 @@ var kinds = []*kind{
 		name: "hung-leader", story: "the disk of a leader that serves a watch hangs", at: anywhere, needs: replicated | watched,
 		begin: hangDisk, obstructs: true,
 	},
-	{name: "no-progress", story: "a watch's member drops progress", at: isAction | isEvent, needs: replicated | watched, begin: dropProgress},
+	{name: "no-progress", story: "progress is dropped", at: isAction | isEvent, needs: replicated | watched, begin: dropProgress},
 	{name: "no-quorum", story: "the quorum is lost", at: anywhere, needs: replicated, begin: loseQuorum, obstructs: true},
 }

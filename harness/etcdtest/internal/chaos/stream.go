@@ -92,7 +92,8 @@ func (s *stream) RecvMsg(response any) error {
 	case !isWatch:
 		s.run.noteLease(s.from, nil, response, time.Now())
 	case watch.GetCompactRevision() > 0:
-		s.run.note(&event{who: s.from.String(), what: "watch ends", result: fmt.Sprint("compacted at revision ", watch.GetCompactRevision())})
+		reason := fmt.Sprint("compacted at revision ", watch.GetCompactRevision())
+		s.run.note(&event{who: s.from.String(), what: "watch ends", result: reason})
 	case len(watch.GetEvents()) > 0:
 		return s.run.pass(s.eventOf(watch))
 	}
