@@ -120,7 +120,21 @@ func (p printer) print(out io.Writer, results []*harness.Result) {
 		}
 	}
 	p.printSkipped(out, results)
+	printNotes(out, results)
 	fmt.Fprintln(out, outcomeCounts(results))
+}
+
+// printNotes prints, once for each scenario, that only conflicts have kept a controller from failing.
+func printNotes(out io.Writer, results []*harness.Result) {
+	noted := map[string]bool{}
+	for _, r := range results {
+		for _, v := range r.Verdicts {
+			if v.Rule == rule.LateConflicts && !noted[r.Scenario] {
+				noted[r.Scenario] = true
+				fmt.Fprintf(out, "note: %s: %s\n", r.Scenario, v.Evidence)
+			}
+		}
+	}
 }
 
 // markdown prints the count, the client's problems and the table, for the summary of a job.

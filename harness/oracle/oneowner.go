@@ -57,6 +57,11 @@ func (o OneOwner) findings(m *manager) []record.Verdict {
 		if why := noWorkReason(m.all, all); why != "" {
 			return []record.Verdict{{Oracle: o.Name(), Outcome: record.NotJudged, Evidence: why}}
 		}
+		if note := lateConflictsNote(m.all, all); note != "" {
+			v := passed(o, "%s", note)
+			v.Rule = rule.LateConflicts
+			return []record.Verdict{v}
+		}
 		return []record.Verdict{passed(o, "%s, each with its key; %s%s", format.Plural(len(all), "claim", "claims"), closestEnd(all),
 			excusedGap(all))}
 	}

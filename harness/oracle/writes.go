@@ -8,6 +8,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/format"
 	"github.com/stormwatch/stormwatch/internal/shell"
 )
 
@@ -24,7 +25,25 @@ func lateWriteViolations(managers []*manager, all []*ownership) (wrong []violati
 }
 
 // lateWrites returns the replicas' writes without the lease, grouped by the lease that they have ignored.
-func lateWrites(managers []*manager, all []*ownership) (found []lateWriteGroup) {
+func lateWrites(managers []*manager, all []*ownership) []lateWriteGroup {
+	return lateAmong(managers, all, func(m *manager) []record.Deed { return m.Deeds })
+}
+
+// lateConflictsNote describes a former leader's attempts to write without the lease, which lost a conflict; "" if there were none.
+func lateConflictsNote(managers []*manager, all []*ownership) string {
+	for _, l := range lateAmong(managers, all, func(m *manager) []record.Deed { return m.Conflicts }) {
+		if l.own == nil {
+			continue
+		}
+		last := l.writes[len(l.writes)-1]
+		return fmt.Sprintf("%s still tried to write %s %s. Only conflicts stopped it (%s); a write that succeeds would fail the run",
+			l.writer.Who(), last.Object, l.text, format.Plural(len(l.writes), "attempt", "attempts"))
+	}
+	return ""
+}
+
+// lateAmong is [lateWrites] for any list of each replica's writes.
+func lateAmong(managers []*manager, all []*ownership, writesOf func(*manager) []record.Deed) (found []lateWriteGroup) {
 	var keys []string
 	grants := map[string][]*ownership{} // by key, in the order in which they began
 	for _, o := range all {
@@ -37,7 +56,7 @@ func lateWrites(managers []*manager, all []*ownership) (found []lateWriteGroup) 
 	}
 	shards := shardsOf(managers, all)
 	for _, m := range managers {
-		writes := slices.DeleteFunc(slices.Clone(m.Deeds), func(d record.Deed) bool { return d.Foreign })
+		writes := slices.DeleteFunc(slices.Clone(writesOf(m)), func(d record.Deed) bool { return d.Foreign })
 		slices.SortStableFunc(writes, func(a, b record.Deed) int { return cmp.Compare(a.At, b.At) })
 		for _, d := range writes {
 			now, first := lateWriteGroup{}, true

@@ -155,3 +155,31 @@ func TestSuspendedLeaderHasSeparateFinding(t *testing.T) {
 		require.Equal(t, test.finding, v.Finding, "%s: %v", name, v)
 	}
 }
+
+func TestPassNotesConflictsAfterLostLease(t *testing.T) {
+	conflict := func(when float64, foreign bool) event {
+		return func(r *record.Record) {
+			r.Conflicts = append(r.Conflicts, record.Deed{Cluster: "alpha", At: at(when), Object: "ConfigMap mine/tasks", Foreign: foreign})
+		}
+	}
+	for name, test := range map[string]struct {
+		history  event
+		wantNote string
+	}{
+		"after the takeover": {
+			all(leads(10, 30), conflict(29, false), conflict(33, false), conflict(49, false)),
+			"tried to write ConfigMap mine/tasks 17s after replica 2 had taken the lease. Only conflicts stopped it (2 attempts)",
+		},
+		"while it leads":        {all(leads(10, 30), conflict(29, false)), ""},
+		"on a busy machine":     {all(leads(10, 30), conflict(30.4, false)), ""},
+		"any replica may write": {all(leads(10, 30), conflict(49, true)), ""},
+		"it has never led":      {conflict(49, false), ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			v := JudgeBy(run(realTime, test.history, manager2(leads(32, 50), writesAt(33))), OneOwner{})[0]
+			require.Equal(t, record.Passed, v.Outcome, v)
+			require.Equal(t, test.wantNote != "", v.Rule == rule.LateConflicts, v)
+			require.Contains(t, v.Evidence, test.wantNote)
+		})
+	}
+}

@@ -63,6 +63,11 @@ func (r *Recorder) Deed(d Deed) {
 	r.update(func(_ time.Duration, rec *Record) { rec.Deeds = append(rec.Deeds, d) })
 }
 
+// Conflict records a write that the API server refused, because the object had changed meanwhile.
+func (r *Recorder) Conflict(d Deed) {
+	r.update(func(_ time.Duration, rec *Record) { rec.Conflicts = append(rec.Conflicts, d) })
+}
+
 // ObjectWatch records that a replica has started to watch objects, such as "pods default". Call ended when the watch ends.
 func (r *Recorder) ObjectWatch(cluster, objects string) (ended func()) {
 	var i int

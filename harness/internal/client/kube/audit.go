@@ -35,9 +35,11 @@ var pastTense = map[string]string{
 
 // AuditEntry is an entry of the audit log: a change of an object, a read of a Lease object, or the start or end of a watch.
 type AuditEntry struct {
-	// Deed lacks its cluster and its time. Did is empty unless the object was changed.
+	// Deed lacks its cluster and its time. Did is empty unless the request was a change.
 	record.Deed
 	Received, Answered time.Time
+	// Conflict means that the server refused the change, because the object had changed meanwhile.
+	Conflict bool
 	// Watch identifies a watch, and Ended says that this is its end.
 	Watch string
 	Ended bool
@@ -64,7 +66,7 @@ type event struct {
 }
 
 // ParseAuditEntry reads a line of an API server's audit log. ok is false for other lines, for dry runs, and for changes that the server
-// refused.
+// refused, except for conflicts.
 func ParseAuditEntry(line string) (d AuditEntry, ok bool) {
 	var e event
 	if json.Unmarshal([]byte(line), &e) != nil || e.Verb == "" {
@@ -113,6 +115,10 @@ func ParseAuditEntry(line string) (d AuditEntry, ok bool) {
 	d.Checked = sent.Preconditions.ResourceVersion != "" || sent.Metadata.ResourceVersion != ""
 	if d.list = path.Join("/apis", ref.APIGroup, ref.APIVersion, ref.Resource); ref.APIGroup == "" {
 		d.list = path.Join("/api", ref.APIVersion, ref.Resource)
+	}
+	if code == http.StatusConflict && e.Verb != "create" { // any replica may make sure that an object exists
+		d.Conflict = true
+		return d, true
 	}
 	if code >= http.StatusInternalServerError && e.Verb != "create" { // it may still have happened, but is not held against the replica
 		d.Foreign = true

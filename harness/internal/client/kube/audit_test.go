@@ -31,6 +31,7 @@ func TestParseAuditEntry(t *testing.T) {
 	require.True(t, parseEntry(t, "delete", pod, 200, `,"user":{"username":"stormwatch"}`).Foreign)
 	require.Equal(t, record.Created, parseEntry(t, "patch", pod, 201, "").Did, "by a server-side apply")
 	require.Empty(t, parseEntry(t, "update", lease, 409, "").Did, "it only contends")
+	require.True(t, parseEntry(t, "update", pod, 409, "").Conflict)
 	require.True(t, parseEntry(t, "delete", pod, 504, "").Foreign, "it may have happened, and is not held against the replica")
 	require.Equal(t, AuditEntry{Deed: record.Deed{Object: "pods a app=x"}, Watch: "7"}, parseEntry(t, "watch", `"resource":"pods"`, 200,
 		`,"auditID":"7","stage":"ResponseStarted","requestURI":"/api/v1/pods?labelSelector=app%3Dx&resourceVersion=9"`))
@@ -57,7 +58,8 @@ func TestContentHashIgnoresNames(t *testing.T) {
 
 func TestRefusedChangesAreLeftOut(t *testing.T) {
 	for _, line := range []string{
-		`{"verb":"update","objectRef":{"resource":"pods","namespace":"a","name":"b"},"responseStatus":{"code":409}}`, // refused
+		`{"verb":"update","objectRef":{"resource":"pods","namespace":"a","name":"b"},"responseStatus":{"code":403}}`,
+		`{"verb":"create","objectRef":{"resource":"pods","namespace":"a","name":"b"},"responseStatus":{"code":409}}`,
 		`{"verb":"update","requestURI":"/api/v1/namespaces/a/pods/b?dryRun=All","objectRef":{},"responseStatus":{"code":200}}`,
 		`{"verb":"delete","requestObject":{"dryRun":["All"]},"objectRef":{},"responseStatus":{"code":200}}`,
 		`{"verb":"create","requestObject":{"deleteOptions":{"dryRun":["All"]}},"objectRef":{},"responseStatus":{"code":201}}`,

@@ -93,13 +93,15 @@ func (p *Program) handleAuditLine(server *kube.Server, line string) {
 	case d.Lease != "":
 		p.History.Add(p.Number, &d)
 		p.handleLease(d)
+	case d.Conflict:
+		p.Recorder.Conflict(p.deedOf(server, d))
 	case p.History.Add(p.Number, &d):
-		p.recordWrite(server, d)
+		p.Recorder.Deed(p.deedOf(server, d))
 	}
 }
 
-// recordWrite records a change of an object.
-func (p *Program) recordWrite(server *kube.Server, d kube.AuditEntry) {
+// deedOf completes the write of a log entry.
+func (p *Program) deedOf(server *kube.Server, d kube.AuditEntry) record.Deed {
 	ctx, cancel := context.WithTimeout(p.Run.Context, p.Run.Timing().RequestTimeout)
 	defer cancel()
 	server.ResolveKind(ctx, &d)
@@ -109,7 +111,7 @@ func (p *Program) recordWrite(server *kube.Server, d kube.AuditEntry) {
 		byResource, _ := path.Match(pattern, d.Resource+" "+d.Name)
 		return byKind || byResource
 	})
-	p.Recorder.Deed(d.Deed)
+	return d.Deed
 }
 
 // ListObjects records the objects that exist now, of the resources that a replica has created.

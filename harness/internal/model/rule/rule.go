@@ -84,6 +84,9 @@ const (
 // Doubt is the rule of a skipped verdict of "end state" that names an object which may have been harmed.
 const Doubt = "doubt"
 
+// LateConflicts is the rule by which "one owner" passes a replica whose writes after the loss of its lease have all lost a conflict.
+const LateConflicts = "late conflicts"
+
 // Check is the finding and the rule of "end state" for the user's own check. NoFault is its trigger if it fails without a fault.
 const (
 	Check   = "check"
