@@ -40,6 +40,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/cli/internal/keys"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/terminal"
+	"github.com/stormwatch/stormwatch/internal/format"
 )
 
 // The exit codes. If several apply, a failed verdict wins over a usage error, and a usage error over a run that could not be judged.
@@ -81,12 +82,24 @@ func Execute(ctx context.Context, c Catalogue, args []string, stdout, stderr io.
 	if err == nil {
 		return exitPassed
 	}
-	text := strings.TrimSpace(err.Error()) // errors.Join adds line breaks even for empty errors
+	text := shortenLines(strings.TrimSpace(err.Error())) // errors.Join adds line breaks even for empty errors
 	if text != "" {
 		fmt.Fprintf(terminal.TextWriter{To: stderr}, "%s: %s\n", program, text)
 	}
 	annotate(stderr, err, text)
 	return exitCode(err)
+}
+
+// shortenLines cuts the middle out of the lines of an error that are too long to read. Any parser may quote its input whole.
+func shortenLines(text string) string {
+	const maxLineBytes = 2000
+	lines := strings.Split(text, "\n")
+	for i, line := range lines {
+		if len(line) > maxLineBytes {
+			lines[i] = format.Error(line)
+		}
+	}
+	return strings.Join(lines, "\n")
 }
 
 // command returns the root command with all its subcommands.

@@ -15,7 +15,7 @@ import (
 // Unknown returns the error for a name that does not exist. sort says what kind of thing it names, and all are the names that exist; the
 // error suggests the nearest of them.
 func Unknown(sort, name string, all []string) error {
-	return fmt.Errorf("no %s is called %q; %s", sort, name, Offer(name, all))
+	return fmt.Errorf("no %s is called %.100q; %s", sort, name, Offer(name, all))
 }
 
 // Offer returns a phrase that suggests the names nearest to name.

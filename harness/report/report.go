@@ -47,7 +47,7 @@ func ReadMatrix(from io.Reader) (Matrix, error) {
 		case errors.Is(err, io.EOF):
 			return m, m.checkComplete()
 		case err != nil:
-			return Matrix{}, fmt.Errorf("read the results of a matrix: %w", err)
+			return Matrix{}, fmt.Errorf("read the results of a matrix: %w", text.ExplainJSON(lines, err))
 		case c.Scenario == "" || c.Manager == "" || c.Outcome == "":
 			return Matrix{}, fmt.Errorf("read the results of a matrix: result %d lacks a scenario, manager or outcome",
 				len(m.cells)+1)
@@ -66,7 +66,7 @@ func (m Matrix) checkComplete() error {
 	for _, s := range m.Scenarios {
 		for _, manager := range m.Managers {
 			if _, ok := m.Cell(s, manager); !ok {
-				return fmt.Errorf("read the results of a matrix: %s with %s is missing", s, manager)
+				return fmt.Errorf("read the results of a matrix: %.100s with %.100s is missing", s, manager)
 			}
 		}
 	}

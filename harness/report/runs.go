@@ -31,7 +31,7 @@ func Read(from io.Reader) ([]Run, error) {
 		case errors.Is(err, io.ErrUnexpectedEOF):
 			return runs, fmt.Errorf("run %d is truncated: its writer was killed", len(runs)+1)
 		case err != nil:
-			return runs, fmt.Errorf("run %d was not written by --record: %w", len(runs)+1, err)
+			return runs, fmt.Errorf("run %d was not written by --record: %w", len(runs)+1, text.ExplainJSON(lines, err))
 		case r.Format != Format:
 			return runs, fmt.Errorf("run %d: %w", len(runs)+1, formatError(r.Format))
 		}
@@ -46,7 +46,7 @@ func formatError(format string) error {
 	case format == "":
 		return fmt.Errorf("it has no format, want %q: it may come from --json instead of --record", Format)
 	case strings.HasPrefix(format, "stormwatch.run/"):
-		return fmt.Errorf("its format is %q, but this program reads %q: it may come from a later version", format, Format)
+		return fmt.Errorf("its format is %.100q, but this program reads %q: it may come from a later version", format, Format)
 	}
-	return fmt.Errorf("its format is %q, want %q", format, Format)
+	return fmt.Errorf("its format is %.100q, want %q", format, Format)
 }

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/fault"
@@ -29,7 +30,7 @@ import (
 //	fails ORACLE
 //
 // The last six may appear once each; the last four describe the run that the schedule was saved from (see [Run]). A comment may also end a
-// line. The text may come from any editor or be quoted from an issue: leading "> " and code fences are ignored. tls makes a cluster serve
+// line. The text may be copied from anywhere: leading "> ", code fences and colour codes are ignored. tls makes a cluster serve
 // clients over TLS, and auth enables authentication (see [harness.Spec]). An action is a fault, Apply(CLUSTER, …), Rest(CLUSTER), Rival()
 // or Close(). A step starts at 5 s by default. The default clusters are alpha and beta, with three members each and whatever TLS or
 // authentication the faults need. Without a watch line, the manager is attached to the member that the first fault names, or else to the
@@ -42,8 +43,8 @@ func Parse(input string) (Schedule, error) {
 		return s, errors.New(`this is JSON, such as the record of a run, not a schedule: want lines such as "5s ` +
 			`for 30s HangDisk(alpha/leader)"`)
 	}
-	for i, line := range strings.Split(text.Decode([]byte(input)), "\n") {
-		line = strings.TrimLeft(line, "> \t")
+	for i, line := range strings.Split(text.WithoutEscapes(text.Decode([]byte(input))), "\n") {
+		line = strings.TrimLeftFunc(line, func(r rune) bool { return r == '>' || unicode.IsSpace(r) })
 		if strings.HasPrefix(line, "```") {
 			continue
 		}
@@ -60,7 +61,7 @@ func Parse(input string) (Schedule, error) {
 				err = s.parseLine(words, seen)
 			}
 			if err != nil {
-				errs = append(errs, fmt.Errorf("line %d: %w", i+1, err))
+				errs = append(errs, fmt.Errorf("line %d: %w", i+1, withInvisible(err, words)))
 			}
 			if err := s.checkSize(); err != nil {
 				return Schedule{}, errors.Join(append(errs, err)...)
@@ -76,6 +77,14 @@ func Parse(input string) (Schedule, error) {
 	s.sort()
 	s.setDefaults()
 	return s, s.Check()
+}
+
+// withInvisible adds to the error of a line that one of its words has an invisible character. They are not dropped: a key may have one.
+func withInvisible(err error, words []string) error {
+	if what := text.Invisible(strings.Join(words, " ")); what != "" {
+		return fmt.Errorf("it has %s: %w", what, err)
+	}
+	return err
 }
 
 // defaultStart is the default start of a step. By then the manager has attached itself to its members.

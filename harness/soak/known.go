@@ -13,13 +13,13 @@ import (
 )
 
 // ReadKnown reads the lines of a file of known failures. It ignores empty lines and comments after #, and the colour codes and
-// non-breaking spaces in text copied from a terminal or a web page.
+// invisible characters in text copied from a terminal or a web page.
 func ReadKnown(from io.Reader) (keys []string, err error) {
 	saved, err := text.Read(from)
 	if err != nil {
 		return nil, fmt.Errorf("read the known failures: %w", err)
 	}
-	for line := range strings.Lines(text.WithoutEscapes(saved)) {
+	for line := range strings.Lines(text.Visible(saved)) {
 		if key := text.Uncomment(strings.Join(strings.Fields(line), " ")); key != "" {
 			keys = append(keys, key)
 		}

@@ -13,6 +13,8 @@ import (
 	"strings"
 
 	"go.etcd.io/etcd/client/pkg/v3/fileutil"
+
+	"github.com/stormwatch/stormwatch/internal/text"
 )
 
 // FileError says that a file of a soak cannot be read or written, or is broken. It is not the caller's mistake.
@@ -169,19 +171,19 @@ func (r *resultsFile) close() error {
 func readLines(from io.Reader, name string, each func(Line) error) (offset int64, torn bool, err error) {
 	in := bufio.NewReaderSize(from, 1<<16)
 	for number := 1; ; number++ {
-		text, err := in.ReadBytes('\n')
+		line, err := in.ReadBytes('\n')
 		switch {
 		case errors.Is(err, io.EOF):
-			return offset, len(text) > 0, nil
+			return offset, len(line) > 0, nil
 		case err != nil:
 			return offset, false, &FileError{File: name, Err: err}
 		}
-		if len(bytes.TrimSpace(text)) == 0 { // an editor may add a blank line at the end
-			offset += int64(len(text))
+		if len(bytes.TrimSpace(line)) == 0 { // an editor may add a blank line at the end
+			offset += int64(len(line))
 			continue
 		}
 		var l Line
-		if err = json.Unmarshal(text, &l); err == nil && l.Version != Version {
+		if err = text.UnmarshalJSON(line, &l); err == nil && l.Version != Version {
 			err = versionError(l.Version)
 		}
 		if err == nil {
@@ -190,6 +192,6 @@ func readLines(from io.Reader, name string, each func(Line) error) (offset int64
 		if err != nil {
 			return offset, false, &FileError{File: name, Line: number, Err: err}
 		}
-		offset += int64(len(text))
+		offset += int64(len(line))
 	}
 }

@@ -88,7 +88,7 @@ func Reader(from io.Reader) io.Reader { return transform.NewReader(from, decoder
 
 func decoder() transform.Transformer { return unicode.BOMOverride(transform.Nop) }
 
-var comment = regexp.MustCompile(`(^|\s)#.*`)
+var comment = regexp.MustCompile(`(^|[\s\pZ])#.*`)
 
 // Uncomment returns a line without its comment, which begins with # at the start of the line or after a space.
 func Uncomment(line string) string { return comment.ReplaceAllString(line, "") }

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -62,7 +61,7 @@ func Read(name string) (*File, error) {
 		f.Program.Dir = dir
 	}
 	if err := f.decode(content); err != nil {
-		return nil, fmt.Errorf("%s:%w", name, err)
+		return nil, fmt.Errorf("%s:%w", name, blameInvisible(content, err))
 	}
 	f.known = f.Program.Path(f.known)
 	return f, nil
@@ -113,7 +112,7 @@ func (f *File) decode(content string) error {
 	}
 	root := documents[0].Content[0]
 	if root.Kind != yaml.MappingNode {
-		return cmp.Or(spaceError(d.lines, root.Line), lineError(root.Line, "%s, with a space after the colon", want))
+		return lineError(root.Line, "%s, with a space after the colon", want)
 	}
 	entries, err := d.entries(root, 0)
 	if err != nil {
@@ -127,7 +126,7 @@ func (f *File) decode(content string) error {
 		case strings.HasPrefix(key, "x-"): // as in Compose, a place for anchors
 			continue
 		case !printableKey.MatchString(key):
-			return cmp.Or(spaceError(d.lines, line), lineError(line, "this is not a key; %s", want))
+			return lineError(line, "this is not a key; %s", want)
 		case composeKeys[key] != "":
 			return lineError(line, "%s is a key of Compose; %s", key, composeKeys[key])
 		case i < 0:
@@ -137,9 +136,10 @@ func (f *File) decode(content string) error {
 		}
 		f.lines[key] = line
 		if err := d.decode(options[i], e.value); err != nil {
-			return cmp.Or(spaceError(d.lines, e.value.Line), err)
+			return err
 		}
 	}
+	d.warnAboutInvisible()
 	for _, warning := range d.warnings {
 		f.Warnings = append(f.Warnings, f.Program.File+":"+warning)
 	}

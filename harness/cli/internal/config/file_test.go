@@ -88,7 +88,14 @@ func TestReadErrorsNameLineAndKey(t *testing.T) {
 		{"exec: app \\\n--password hunter2\nname: a", ":2: exec: YAML does not continue the line above"},
 		{"exec: app \\ # why\n  hunter2\nname: a", ":2: exec: YAML does not continue the line above"},
 		{`works: "hunter2 \d+"`, ":1: works: in double quotes, YAML gives a backslash a meaning"},
-		{"name: a\nexec: app hunter2\x1b", ":2: exec: the line has a control character"},
+		{"name: a\nexec: app hunter2\x1b", ":2: the line has a control character (U+001B)"},
+		{"name: a\n\x1b[36mexec\x1b[0m: hunter2", ":2: the line has a terminal's colour code"},
+		{"exec\u00a0: hunter2", ":1: the line has a no-break space"},
+		{"exec: 'hunter2'\u00a0\nname: a", ":1: the line has a no-break space"},
+		{"# a\u00a0b\nrestart: true\u00a0\npoll: 1s\u00a0", ":2: the line has a no-break space"},
+		{"name: a\n\u00a0\nexec: hunter2", ":2: the line has a no-break space"},
+		{"\u200bexec: hunter2", ":1: the line has an invisible character (U+200B)"},
+		{"poll: 5 # a\u00a0b", ":1: poll: want a duration"},
 		{"exec:\u00a0app hunter2", ":1: the line has a no-break space"},
 		{"env:\n\u00a0\u00a0A: hunter2", ":2: the line has a no-break space"},
 		{"env:\n  A:\u00a0hunter2", ":2: the line has a no-break space"},
@@ -167,4 +174,12 @@ func TestManualListsEveryKey(t *testing.T) {
 	f, err := read(t, strings.TrimPrefix(example, "yaml"))
 	require.NoError(t, err)
 	require.NoError(t, f.Program.Validate())
+}
+
+func TestInvisibleCharacterInValueStaysWithWarning(t *testing.T) {
+	f, err := read(t, "# a\u00a0b\nkeys: keys.json\u00a0")
+	require.NoError(t, err)
+	require.Equal(t, "keys.json\u00a0", f.Program.Keys)
+	require.Len(t, f.Warnings, 1)
+	require.Contains(t, f.Warnings[0], ":2: the line has a no-break space")
 }

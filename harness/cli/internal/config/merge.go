@@ -1,7 +1,6 @@
 package config
 
 import (
-	"cmp"
 	"slices"
 
 	"go.yaml.in/yaml/v3"
@@ -37,9 +36,7 @@ func (d *decoder) entries(n *yaml.Node, depth int) (list []entry, err error) {
 	for _, source := range sources {
 		switch d.size++; {
 		case resolveAlias(source).Kind != yaml.MappingNode:
-			anchor := resolveAlias(source).Line
-			return nil, cmp.Or(spaceError(d.lines, anchor), spaceError(d.lines, anchor+1),
-				lineError(source.Line, "<<: want the alias of a mapping, such as *defaults, or a list of them"))
+			return nil, lineError(source.Line, "<<: want the alias of a mapping, such as *defaults, or a list of them")
 		case depth == maxMergeDepth:
 			return nil, lineError(source.Line, "<<: the mapping is merged into itself, or through more than %d others", maxMergeDepth)
 		}

@@ -32,19 +32,9 @@ var (
 	errorNoise = regexp.MustCompile(`^yaml: (line \d+: )?| '.*' referenced$`)
 	topKey     = regexp.MustCompile(`^\t*([\w-]{1,60}):(\s|$)`)
 	tabIndent  = regexp.MustCompile(`^[ -]*\t`)
-	// oddSpace matches a line that has another kind of space where YAML needs a plain one, as text from a web page may.
-	oddSpace = regexp.MustCompile(`^[ -]*([\w.<-]+:)?[^\P{Zs} ]`)
 	// continued matches a line that ends with a backslash, and perhaps a comment.
 	continued = regexp.MustCompile(`\\\s*(\s#.*)?\n`)
 )
-
-// spaceError returns an error if a line has a space that YAML takes for text.
-func spaceError(lines []string, line int) error {
-	if line > len(lines) || !oddSpace.MatchString(lines[line-1]) {
-		return nil
-	}
-	return lineError(line, "the line has a no-break space or a similar character; YAML needs plain spaces")
-}
 
 // syntaxError explains the parser's error. The parser often names the line where the enclosing mapping begins, so the faulty line is
 // taken to be the last of the fewest lines that have the same problem.
@@ -60,9 +50,6 @@ func syntaxError(content string, err error) error {
 		if found := topKey.FindStringSubmatch(line); found != nil && slices.Contains(Keys(), found[1]) {
 			key = found[1] + ": "
 		}
-	}
-	if err := spaceError(lines, at+1); err != nil {
-		return err
 	}
 	switch problem := problem(err); {
 	case strings.HasPrefix(lines[at], "```"):

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/stormwatch/stormwatch/internal/text"
 )
 
 // savedKeys is the content of a --keys file. Its fields are exported for gob.
@@ -57,7 +59,7 @@ func parseKeys(content string) (*savedKeys, error) {
 		case errors.Is(err, io.EOF):
 			return &p.savedKeys, p.check()
 		case invalid:
-			return nil, p.errorAt(int(syntax.Offset)-1, "%v", err)
+			return nil, p.errorAt(int(syntax.Offset)-1, "%v", text.ExplainJSON(objects, err))
 		case errors.Is(err, io.ErrUnexpectedEOF):
 			return nil, p.errorAt(len(content)-1, "the file is cut off: %v", err)
 		case err != nil:

@@ -110,7 +110,7 @@ func (e Entry) Validate(scenarios []string) error {
 	isName := slices.Contains(allNames, e.Name)
 	switch {
 	case e.Scope == "" && !isName:
-		return fmt.Errorf("%q names no failure; want a problem or a check; %s", e.Name, names.Offer(e.Name, allNames))
+		return fmt.Errorf("%.100q names no failure; want a problem or a check; %s", e.Name, names.Offer(e.Name, allNames))
 	case e.Scope == "" || e.isCause():
 		return nil
 	case e.isOfCheck() && !e.IsProblem():
@@ -118,10 +118,10 @@ func (e Entry) Validate(scenarios []string) error {
 	case e.isOfCheck():
 		return nil
 	case slices.Contains(problems, e.Scope) && !isName:
-		return fmt.Errorf("%q: want only the problem's name, %s; a comment starts with #", e, e.Scope)
+		return fmt.Errorf("%.100q: want only the problem's name, %s; a comment starts with #", e, e.Scope)
 	case slices.Contains(scenarios, e.Scope) || scenarios == nil && resemblesName(e.Name):
 		if !isName {
-			return fmt.Errorf("%s: %w", e.Scope, names.Unknown("problem or check", e.Name, allNames))
+			return fmt.Errorf("%.100s: %w", e.Scope, names.Unknown("problem or check", e.Name, allNames))
 		}
 		return nil
 	case !resemblesName(e.Name):
