@@ -146,6 +146,9 @@ func (b *benchmark) run(cmd *cobra.Command) error {
 		progressTotal: len(list),
 		numRuns:       func(e runner.Engine) int { return len(runs[e]) }, run: func(e runner.Engine, i int) run { return runs[e][i] },
 	}
+	if all.workers, err = b.catalogue.fitWorkers(b.engines, benchMembers, 0); err != nil {
+		return err
+	}
 	plot, err := all.openPlot(b.plot)
 	if err != nil {
 		return err

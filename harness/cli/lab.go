@@ -164,6 +164,9 @@ func (f *labFlags) options(c Catalogue) (lab.Options, error) {
 	if len(f.engineFlags.etcds) > 0 {
 		kind = runner.Process
 	}
+	if err := c.keys.CheckRoom(kind, len(o.Clusters)*f.members); err != nil {
+		return o, err
+	}
 	o.Dir = c.keys.DataDir(kind, o.Dir)
 	o.Token, err = f.token()
 	return o, err

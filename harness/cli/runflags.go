@@ -129,5 +129,8 @@ func (rf runFlags) plan(c Catalogue, client runner.Client, tasks []run, scenario
 	if err != nil {
 		return nil, err
 	}
+	if rf.workers, err = c.fitWorkers(s.engines, c.mostMembers(tasks), rf.workers); err != nil {
+		return nil, err
+	}
 	return &plan{runFlags: rf, testbed: s, worker: runner.Worker{Keys: c.keys}, tasks: tasks, known: known}, nil
 }

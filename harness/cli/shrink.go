@@ -114,7 +114,7 @@ func (f *shrinkFlags) shrink(cmd *cobra.Command, c Catalogue, p *plan, source sc
 		return p.worker.Run(ctx, o), nil
 	}
 	shrinker := shrink.Shrinker{
-		AtOnce: e.Parallelism(), Limit: f.tries, Try: try,
+		AtOnce: p.parallelism(e), Limit: f.tries, Try: try,
 		Progress: func(now shrink.Progress) {
 			text := describeSize(now.Best)
 			if now.Cause {
@@ -156,7 +156,7 @@ func (f *shrinkFlags) shrink(cmd *cobra.Command, c Catalogue, p *plan, source sc
 	if exact {
 		return nil
 	}
-	if n := countFailures(cmd.Context(), e, found, try); n < confirmRuns {
+	if n := countFailures(cmd.Context(), p.parallelism(e), found, try); n < confirmRuns {
 		fmt.Fprintf(cmd.ErrOrStderr(),
 			"the schedule failed again in %d of %d further runs: it depends on the order in which goroutines run, "+
 				"which only a replay build repeats\n",
@@ -169,8 +169,8 @@ func (f *shrinkFlags) shrink(cmd *cobra.Command, c Catalogue, p *plan, source sc
 const confirmRuns = 4
 
 // countFailures reruns a schedule and returns the number of failures.
-func countFailures(ctx context.Context, e runner.Engine, found shrink.Found, try shrink.Try) (failed int) {
-	runner.ParallelInOrder(ctx, e.Parallelism(), confirmRuns, func(ctx context.Context, _ int) bool {
+func countFailures(ctx context.Context, workers int, found shrink.Found, try shrink.Try) (failed int) {
+	runner.ParallelInOrder(ctx, workers, confirmRuns, func(ctx context.Context, _ int) bool {
 		r, err := try(ctx, found.Schedule)
 		return err == nil && found.Fails(r)
 	}, func(_ int, fails bool) bool {

@@ -202,6 +202,9 @@ func (s *soakCommand) resolve(c Catalogue) (err error) {
 	if s.workers < 0 {
 		return fmt.Errorf("--workers %d: want a positive number", s.workers)
 	}
+	if s.workers, err = c.fitWorkers(s.engines, soakMembers, s.workers); err != nil {
+		return err
+	}
 
 	s.engine = s.engines[0]
 	s.params.Engine = s.engine.String()

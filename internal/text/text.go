@@ -17,6 +17,9 @@ import (
 // maxSize is the maximum size of a text that is read into memory. The longest runnable schedule is two million bytes.
 const maxSize = 16 << 20
 
+// ErrTooLarge means that a text exceeds its size limit.
+var ErrTooLarge = errors.New("it is too large")
+
 // ReadFile reads a text from a file as [Read] does. The error names the file.
 func ReadFile(name string) (string, error) {
 	file, err := os.Open(name)
@@ -49,7 +52,7 @@ func ReadLimit(from io.Reader, limit int) (string, error) {
 
 // readAll reads at most limit bytes. It refuses a larger file unread, and a longer stream without copying what it has read.
 func readAll(from io.Reader, limit int) ([]byte, error) {
-	tooLarge := fmt.Errorf("it is too large: want at most %d MB of text", limit>>20)
+	tooLarge := fmt.Errorf("%w: want at most %d MB of text", ErrTooLarge, limit>>20)
 	if file, ok := from.(*os.File); ok {
 		if info, err := file.Stat(); err == nil && info.Size() > int64(limit) {
 			return nil, tooLarge

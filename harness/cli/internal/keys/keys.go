@@ -10,6 +10,7 @@ import (
 	"io"
 	"maps"
 	"os"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
@@ -22,6 +23,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/cli/internal/config"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+	"github.com/stormwatch/stormwatch/internal/memory"
 	"github.com/stormwatch/stormwatch/internal/text"
 )
 
@@ -36,9 +38,10 @@ type Loader struct {
 	command *cobra.Command // nil in a child
 
 	mu      sync.Mutex
-	loaded  *savedKeys // nil before the first load
-	encoded []byte     // loaded, for children
-	piped   int        // how many bytes came from a pipe
+	loaded  *savedKeys  // nil before the first load
+	encoded []byte      // loaded, for children
+	piped   int         // how many bytes came from a pipe
+	room    memory.Room // before the keys were read
 	warning sync.Once
 }
 
@@ -75,6 +78,7 @@ func (l *Loader) load(own *harness.Workload, p *config.Program) (*savedKeys, err
 		return l.loaded, nil
 	}
 	file := p.Path(p.Keys)
+	l.room = memory.Available()
 	content, err := l.read(file)
 	if err != nil {
 		return nil, err
@@ -101,10 +105,11 @@ func IsPipe(file string) bool {
 // read returns the text of a file. The writer of a pipe may be slow or missing, so read reports a long wait, and can be interrupted.
 func (l *Loader) read(file string) (string, error) {
 	var content string
+	room := l.room.Least()
 	done := make(chan error, 1)
 	go func() { // an interrupt abandons it, since opening a pipe cannot be cancelled
 		var err error
-		content, err = readKeysFile(file, l.command.InOrStdin())
+		content, err = readKeysFile(file, l.command.InOrStdin(), room)
 		done <- err
 	}()
 	var slow <-chan time.Time
@@ -126,7 +131,8 @@ func (l *Loader) read(file string) (string, error) {
 	}
 }
 
-func readKeysFile(file string, from io.Reader) (string, error) {
+// readKeysFile reads no more than can be parsed in room bytes of memory.
+func readKeysFile(file string, from io.Reader, room int64) (string, error) {
 	const advice = "pipe the keys in, as in etcdctl get --prefix PREFIX -w json | COMMAND, or name a file"
 	if file != StandardInput {
 		opened, err := os.Open(file)
@@ -141,7 +147,13 @@ func readKeysFile(file string, from io.Reader) (string, error) {
 	if f, ok := from.(*os.File); ok && term.IsTerminal(int(f.Fd())) {
 		return "", errors.New("standard input is a terminal; " + advice)
 	}
-	content, err := text.ReadLimit(from, maxKeysFile)
+
+	limit := int(min(maxKeysFile, room/perFileByte))
+	content, err := text.ReadLimit(from, limit)
+	if errors.Is(err, text.ErrTooLarge) && limit < maxKeysFile {
+		return "", fmt.Errorf("%w: %s of memory is available, enough to read %d MB (the most is %d MB); %s",
+			text.ErrTooLarge, gigabytes(room), limit>>20, maxKeysFile>>20, memoryHint)
+	}
 	if err == nil && content == "" && IsPipe(file) {
 		err = errors.New("the input is empty; " + advice)
 	}
@@ -162,6 +174,7 @@ func (l *Loader) ForChild() io.Reader {
 		var b bytes.Buffer
 		_ = gob.NewEncoder(&b).Encode(l.loaded) // strings and numbers always encode
 		l.encoded = b.Bytes()
+		debug.FreeOSMemory() // the runs need what parsing has used
 	}
 	return bytes.NewReader(l.encoded)
 }

@@ -20,6 +20,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -366,11 +367,17 @@ func timeoutCause(ctx context.Context) error {
 	return nil
 }
 
+// outOfMemory matches the last words of a Go runtime that was refused memory.
+var outOfMemory = regexp.MustCompile(`(?m)^fatal error: .*(out of memory|cannot allocate memory)`)
+
 // childError makes the error for a child that ended without a result, from how the process ended and what it printed.
 func childError(waitErr error, output string) error {
 	how := "by itself"
 	if waitErr != nil {
 		how = waitErr.Error()
+	}
+	if outOfMemory.MatchString(output) {
+		return errors.New("the run's process ran out of memory: provide more, lower --workers, or load fewer keys")
 	}
 	first, rest, _ := strings.Cut(panicText(output), "\n")
 	if first == "" {

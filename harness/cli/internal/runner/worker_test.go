@@ -101,3 +101,9 @@ func TestTimeLimitAllowsForSlowStarts(t *testing.T) {
 	s.Client.Program.Ready = time.Hour
 	require.Greater(t, s.defaultLimit(), 2*time.Hour, "a program and its rival start one after the other")
 }
+
+func TestChildWithoutMemoryGetsNoStackTrace(t *testing.T) {
+	err := childError(nil, "fatal error: runtime: out of memory\n\nruntime stack:\nruntime.throw()")
+	require.ErrorContains(t, err, "ran out of memory")
+	require.NotContains(t, err.Error(), "\n")
+}

@@ -1,0 +1,110 @@
+package keys
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
+	"github.com/stormwatch/stormwatch/internal/format"
+	"github.com/stormwatch/stormwatch/internal/memory"
+)
+
+// What keys cost in memory, in bytes. The figures are rounded up from those in docs/measurements.md.
+const (
+	perFileByte   = 15 // while the file is read
+	perKeptByte   = 4  // of a key or a value, in the command's own process
+	perRun        = 100 << 20
+	perRunByte    = 4
+	perMemberByte = 3
+	perMemberKey  = 700
+	// perPipedByte is added for a member's database and log, if [Loader.DataDir] keeps them in memory.
+	perPipedByte = 3
+	// mappedPerMember is the address space that etcd maps for a database of any size.
+	mappedPerMember = 10 << 30
+)
+
+const (
+	memoryHint       = "provide more memory, or load only the prefixes that the program reads"
+	addressSpaceHint = "etcd maps 10 GB for each member, so limit memory with ulimit -d or a cgroup instead"
+)
+
+// demand is what one run needs of a limited resource, and how much there is.
+type demand struct {
+	resource, limit, advice string
+	need, room              int64
+}
+
+func (d demand) runs() int64 { return d.room / d.need }
+
+func (d demand) String() string {
+	return fmt.Sprintf("a run needs about %s of %s, and %s leaves %s", gigabytes(d.need), d.resource, d.limit, gigabytes(d.room))
+}
+
+func gigabytes(n int64) string { return fmt.Sprintf("%.1f GB", float64(n)/(1<<30)) }
+
+// Workers returns how many runs with a number of members to start at once, given the value of --workers. Zero, as in that flag, means the
+// engine's default. It is an error if not even one run fits. The need is an estimate, so a number that the user gave only gets a warning.
+func (l *Loader) Workers(e runner.Engine, members, given int) (int, error) {
+	d := l.tightestDemand(e.Kind, int64(members))
+	switch {
+	case d.runs() >= int64(cmp.Or(given, e.Parallelism())):
+		return given, nil
+	case given > 0:
+		fmt.Fprintf(l.command.ErrOrStderr(), "warning: --workers %d may not fit: %s\n", given, d)
+		return given, nil
+	case d.runs() == 0:
+		return 0, l.CheckRoom(e.Kind, members)
+	}
+
+	fmt.Fprintf(l.command.ErrOrStderr(), "running at most %d at once: %s\n", d.runs(), d)
+	return int(d.runs()), nil
+}
+
+// CheckRoom returns an error if the keys do not fit into memory even for one run.
+func (l *Loader) CheckRoom(engine runner.EngineKind, members int) error {
+	d := l.tightestDemand(engine, int64(members))
+	if d.runs() > 0 {
+		return nil
+	}
+	return fmt.Errorf("--keys: with %s, %s; %s", format.Plural(members, "etcd member", "etcd members"), d, d.advice)
+}
+
+// tightestDemand returns the demand that allows the fewest runs. A limit of each process bounds their number too, since trials share one.
+func (l *Loader) tightestDemand(engine runner.EngineKind, members int64) demand {
+	none := demand{need: 1, room: memory.Unlimited}
+	if l == nil {
+		return none
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.loaded == nil {
+		return none
+	}
+
+	var size int64
+	for key, value := range l.loaded.Values {
+		size += int64(len(key) + len(value))
+	}
+	base := perRun + perRunByte*size
+	member := perMemberByte*size + perMemberKey*int64(len(l.loaded.Values))
+
+	total := base + members*member
+	if l.piped > 0 {
+		total += members * perPipedByte * size
+	}
+
+	inProcess := members
+	if engine == runner.Process {
+		inProcess = 1
+	}
+	process := base + inProcess*member
+
+	kept := perKeptByte * size
+	return slices.MinFunc([]demand{
+		{"memory", "the machine", memoryHint, total, max(0, l.room.Machine-kept)},
+		{"memory", "the cgroup's limit", memoryHint, total, max(0, l.room.Cgroup-kept)},
+		{"memory", "ulimit -d", memoryHint, process, l.room.Data},
+		{"address space", "ulimit -v", addressSpaceHint, process + inProcess*mappedPerMember, l.room.AddressSpace},
+	}, func(a, b demand) int { return cmp.Compare(a.runs(), b.runs()) })
+}

@@ -1,0 +1,53 @@
+package cli
+
+import (
+	"cmp"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
+	"github.com/stormwatch/stormwatch/harness/schedule"
+)
+
+// The numbers of etcd members that the runs of soak and bench rarely exceed.
+const (
+	soakMembers  = 6
+	benchMembers = 3
+)
+
+// fitWorkers returns the value of --workers with which the keys of --keys fit into memory on each engine.
+func (c Catalogue) fitWorkers(engines []runner.Engine, members, given int) (int, error) {
+	workers := given
+	for _, e := range engines {
+		n, err := c.keys.Workers(e, members, given)
+		if err != nil {
+			return 0, err
+		}
+		if n > 0 {
+			workers = min(n, cmp.Or(workers, n))
+		}
+	}
+	return workers, nil
+}
+
+// mostMembers returns how many etcd members the largest of some runs has.
+func (c Catalogue) mostMembers(tasks []run) (most int) {
+	for _, t := range tasks {
+		members := 0
+		for _, cluster := range c.clusterSpecs(t.Scenario) {
+			members += cluster.Members
+		}
+		most = max(most, members)
+	}
+	return most
+}
+
+// clusterSpecs returns the clusters of a scenario or a schedule that has been validated.
+func (c Catalogue) clusterSpecs(ref runner.ScenarioRef) []harness.Spec {
+	if ref.Schedule != "" {
+		parsed, _ := schedule.Parse(ref.Schedule)
+		return parsed.Scenario(ref.Name).Clusters
+	}
+
+	scenario, _ := c.scenario(ref.Name)
+	return scenario.Clusters
+}

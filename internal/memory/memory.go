@@ -1,0 +1,116 @@
+// Package memory finds out how much more memory this process may use. It knows only the limits of Linux.
+package memory
+
+import (
+	"io/fs"
+	"math"
+	"os"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// Unlimited stands for a limit that is not set, or not known.
+const Unlimited int64 = math.MaxInt64
+
+// Room is how many bytes are left under each limit.
+type Room struct {
+	// Machine and Cgroup are shared with child processes. Cached files count as free.
+	Machine, Cgroup int64
+	// Data and AddressSpace are what RLIMIT_DATA and RLIMIT_AS leave. They apply to each process.
+	Data, AddressSpace int64
+}
+
+// Least returns the room under the tightest limit.
+func (r Room) Least() int64 { return min(r.Machine, r.Cgroup, r.Data, r.AddressSpace) }
+
+// Available returns the room that is left now.
+func Available() Room { return system{os.DirFS("/")}.room() }
+
+// system is the root of a file system with proc and sys.
+type system struct{ fs.FS }
+
+func (s system) room() Room {
+	r := Room{
+		Machine:      Unlimited,
+		Cgroup:       s.cgroupRoom(),
+		Data:         s.processRoom("Max data size", "VmData:"),
+		AddressSpace: s.processRoom("Max address space", "VmSize:"),
+	}
+	if kilobytes, ok := s.number("proc/meminfo", "MemAvailable:"); ok {
+		r.Machine = kilobytes << 10
+	}
+	return r
+}
+
+func (s system) processRoom(limitLabel, usageLabel string) int64 {
+	limit, ok := s.number("proc/self/limits", limitLabel)
+	if !ok {
+		return Unlimited
+	}
+
+	kilobytes, _ := s.number("proc/self/status", usageLabel)
+	return max(0, limit-kilobytes<<10)
+}
+
+// cgroupFiles has the names that a version of cgroups uses.
+type cgroupFiles struct{ mount, limit, usage, statPrefix string }
+
+var (
+	cgroupV1 = cgroupFiles{"sys/fs/cgroup/memory", "memory.limit_in_bytes", "memory.usage_in_bytes", "total_"}
+	cgroupV2 = cgroupFiles{"sys/fs/cgroup", "memory.max", "memory.current", ""}
+)
+
+func (s system) cgroupRoom() int64 {
+	room := Unlimited
+	for _, line := range s.lines("proc/self/cgroup") {
+		_, rest, _ := strings.Cut(line, ":")
+		controllers, group, ok := strings.Cut(rest, ":")
+		switch {
+		case ok && controllers == "":
+			room = min(room, s.groupRoom(cgroupV2, group))
+		case slices.Contains(strings.Split(controllers, ","), "memory"):
+			room = min(room, s.groupRoom(cgroupV1, group))
+		}
+	}
+	return room
+}
+
+// groupRoom returns the least room in a cgroup and its ancestors. A container may see its own group as the root.
+func (s system) groupRoom(files cgroupFiles, group string) int64 {
+	room := Unlimited
+	if parent := path.Dir(group); parent != group {
+		room = s.groupRoom(files, parent)
+	}
+
+	dir := path.Join(files.mount, group)
+	limit, ok := s.number(path.Join(dir, files.limit), "")
+	if !ok {
+		return room
+	}
+
+	used, _ := s.number(path.Join(dir, files.usage), "")
+	for _, label := range []string{"active_file", "inactive_file"} {
+		cached, _ := s.number(path.Join(dir, "memory.stat"), files.statPrefix+label)
+		used = max(0, used-cached)
+	}
+	return min(room, max(0, limit-used))
+}
+
+// number returns the number after the label that begins a line. ok is false for a word such as "max" or "unlimited".
+func (s system) number(file, label string) (n int64, ok bool) {
+	for _, line := range s.lines(file) {
+		if rest, found := strings.CutPrefix(line, label); found {
+			word, _, _ := strings.Cut(strings.TrimSpace(rest), " ")
+			n, err := strconv.ParseInt(word, 10, 64)
+			return n, err == nil
+		}
+	}
+	return 0, false
+}
+
+func (s system) lines(file string) []string {
+	content, _ := fs.ReadFile(s, file) // without the file, there is no known limit
+	return strings.Split(string(content), "\n")
+}
