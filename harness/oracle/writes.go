@@ -31,15 +31,24 @@ func lateWrites(managers []*manager, all []*ownership) []lateWriteGroup {
 
 // lateConflictsNote describes a former leader's attempts to write without the lease, which lost a conflict; "" if there were none.
 func lateConflictsNote(managers []*manager, all []*ownership) string {
+	var latest lateWriteGroup
+	attempts := map[*manager]int{}
 	for _, l := range lateAmong(managers, all, func(m *manager) []record.Deed { return m.Conflicts }) {
 		if l.own == nil {
 			continue
 		}
-		last := l.writes[len(l.writes)-1]
-		return fmt.Sprintf("%s still tried to write %s %s. Only conflicts stopped it (%s); a write that succeeds would fail the run",
-			l.writer.Who(), last.Object, l.text, format.Plural(len(l.writes), "attempt", "attempts"))
+		attempts[l.writer] += len(l.writes)
+		if l.delay > latest.delay {
+			latest = l
+		}
 	}
-	return ""
+	if len(attempts) == 0 {
+		return ""
+	}
+
+	last := latest.writes[len(latest.writes)-1]
+	return fmt.Sprintf("%s still tried to write %s %s. Only conflicts stopped it (%s); a write that succeeds would fail the run",
+		latest.writer.Who(), last.Object, latest.text, format.Plural(attempts[latest.writer], "attempt", "attempts"))
 }
 
 // lateAmong is [lateWrites] for any list of each replica's writes.

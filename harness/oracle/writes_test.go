@@ -167,7 +167,7 @@ func TestPassNotesConflictsAfterLostLease(t *testing.T) {
 		wantNote string
 	}{
 		"after the takeover": {
-			all(leads(10, 30), conflict(29, false), conflict(33, false), conflict(49, false)),
+			all(leads(10, 30), conflict(29, false), conflict(31.5, false), conflict(49, false)),
 			"tried to write ConfigMap mine/tasks 17s after replica 2 had taken the lease. Only conflicts stopped it (2 attempts)",
 		},
 		"while it leads":        {all(leads(10, 30), conflict(29, false)), ""},
