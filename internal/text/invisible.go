@@ -14,7 +14,10 @@ import (
 // isInvisible reports whether a reader would overlook a character, or take it for a plain space. Such characters come with text that is
 // copied from a web page or a terminal.
 func isInvisible(r rune) bool {
-	return !strings.ContainsRune(" \t\r\n", r) && unicode.In(r, unicode.Cc, unicode.Cf, unicode.Z)
+	if ' ' <= r && r <= '~' {
+		return false
+	}
+	return !strings.ContainsRune("\t\r\n", r) && unicode.In(r, unicode.Cc, unicode.Cf, unicode.Z)
 }
 
 // Invisible describes the first invisible character of a text, such as "a no-break space (U+00A0)". It returns "" if there is none.

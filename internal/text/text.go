@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"regexp"
 	"strings"
 
 	"golang.org/x/text/encoding/unicode"
@@ -90,8 +89,3 @@ var lineEndings = strings.NewReplacer("\r\n", "\n", "\r", "\n")
 func Reader(from io.Reader) io.Reader { return transform.NewReader(from, decoder()) }
 
 func decoder() transform.Transformer { return unicode.BOMOverride(transform.Nop) }
-
-var comment = regexp.MustCompile(`(^|[\s\pZ])#.*`)
-
-// Uncomment returns a line without its comment, which begins with # at the start of the line or after a space.
-func Uncomment(line string) string { return comment.ReplaceAllString(line, "") }

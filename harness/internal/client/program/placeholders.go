@@ -114,7 +114,7 @@ var numberedPort = regexp.MustCompile(`^port[_.-]?0*(\d*)$`)
 // nearest returns the valid name that a name is a slip of, or "". A slip is another case, one wrong letter, two swapped ones, or an unknown
 // field of a cluster.
 func nearest(name string, valid []string) string {
-	name = strings.ToLower(name)
+	name = strings.ToLower(name[:min(len(name), 100)]) // comparing a long one is slow
 	if match := numberedPort.FindStringSubmatch(name); match != nil {
 		if port := "port" + match[1]; portName.MatchString(port) {
 			return port
