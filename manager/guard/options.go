@@ -45,10 +45,11 @@ type Options struct {
 	Escalation int
 	// RequestTimeout is the timeout for reading the member list, or one page of a snapshot. Pages shrink after a timeout. Default 2 s.
 	RequestTimeout time.Duration
-	// CreateTimeout is the timeout for creating a watch, including connecting and fetching a token. Default 2 s.
+	// CreateTimeout is the timeout for creating a watch, including connecting and fetching a token. clientv3 alone would
+	// wait indefinitely. Default 2 s.
 	CreateTimeout time.Duration
 	// BackoffBase is the pause after every member has been tried once without success. It doubles each round, up to BackoffCap, and varies
-	// by 10 %. Defaults 100 ms and 3 s.
+	// by 10 %. The cap limits how late a recovered cluster is noticed. Defaults 100 ms and 3 s.
 	BackoffBase, BackoffCap time.Duration
 	// SyncInterval is how often the member list is read. Default 30 s.
 	SyncInterval time.Duration
