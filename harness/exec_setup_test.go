@@ -24,7 +24,7 @@ encode() { printf '"%s"' "$(printf %s "$1" | base64)"; }
 put() { call kv/put "{\"key\": $(encode $1), \"value\": $(encode $2), \"lease\": ${3:-0}}"; }
 get() { call kv/range "{\"key\": $(encode $1)}"; }
 has() { get $1 | grep -q "$(encode $2)"; }
-grant() { call lease/grant "{\"ID\": $1, \"TTL\": 600}"; }
+grant() { call lease/grant "{\"ID\": $1, \"TTL\": ${2:-600}}"; }
 `
 
 // withEtcdFunctions returns a program whose commands can call etcdFunctions, and end at the first error.

@@ -42,7 +42,11 @@ func executeJob(t *testing.T, text string, e harness.Exec) *harness.Result {
 const (
 	refusedPut = "trial startup; RefuseRequest(alpha, 1, Put:/a)"
 	lostPut    = "trial startup; LoseResponse(alpha, 1, Put:/a)"
+	killAtPut  = "trial startup; KillJob(alpha, 1, Put:/a)"
+	outage     = "trial startup; RefuseFrom(alpha, 1, Put:/a)"
 )
+
+var shortLimit = harness.Limits{Any: 10 * time.Second}
 
 func TestJobIsJudgedByItsExitAndCheck(t *testing.T) {
 	for name, c := range map[string]struct {
@@ -54,42 +58,108 @@ func TestJobIsJudgedByItsExitAndCheck(t *testing.T) {
 		"false success": {
 			quick: true,
 			trial: "trial startup; RefuseRequest(alpha, 1, Put@2:/a)",
-			job:   harness.Exec{Command: "put /a busy; put /a done 2>&- || echo Success", Check: "has /a done"},
+			job:   harness.Exec{Command: "put /a busy; put /a done 2>&- || echo Success", Check: "grant 0 60; has /a done"},
 			fails: "end state", text: "Put of /a (number 2), the job exited with status 0, but your check failed",
 		},
-		"fails with a lock, and succeeds in a second run": {
+		"fails with a lock, and succeeds once that expires": {
 			quick: true,
 			trial: refusedPut,
 			job: harness.Exec{
-				Command: "grant 7; put /lock me 7; put /a done",
+				Command: "grant 7 60; put /lock me 7; put /a done",
 				Check:   "has /a done; ! has /lock me",
 			},
-			text: "the job needed a second run in 1 trial",
+			text: "revoked, to spare the wait for their expiry, in 1 trial",
 		},
 		"refuses a second run when it is done": {
 			trial: lostPut,
 			job:   harness.Exec{Command: "mkdir {dir}/started; put /a done", Check: "has /a done"},
-			text:  "failed in its second run too in 1 trial, first after etcd lost the response to one Put of /a; your check passed",
+			text:  "failed in its reruns too, although your check passed, in 1 trial",
 		},
 		"wants manual recovery": {
 			trial: refusedPut,
-			job:   harness.Exec{Command: "mkdir {dir}/started; put /a done", Check: "has /a done"},
-			fails: "recovery", text: "A second run failed too, and so did your check",
+			job:   harness.Exec{Command: "mkdir {dir}/started; put /a done", Check: "has /a done", Within: shortLimit},
+			fails: "recovery", text: "reruns failed for 10s, and so did your check",
 		},
 		"is not idempotent": {
+			quick: true,
 			trial: lostPut,
 			job:   harness.Exec{Command: "if has /a once; then put /a twice; else put /a once; fi", Check: "has /a once"},
-			fails: "recovery", text: "A second run exited with status 0, but your check failed",
+			fails: "second run", text: "step 2\n         run 2  ends      exit status 0\n         check  fails",
+		},
+		"aborts": {
+			trial: refusedPut,
+			job:   harness.Exec{Command: "ulimit -c 0; put /a done || kill -ABRT $$"},
+			fails: "no crash", text: "the job crashed",
+		},
+		"ignores a failed call on a role": {
+			trial: "trial startup; RefuseRequest(alpha, 1, RoleAdd)",
+			job:   harness.Exec{Command: `call auth/role/add '{"name": "r"}' || true`, Check: `call auth/role/get '{"role": "r"}'`},
+			fails: "end state", text: "RoleAdd  FAULT: refused",
+		},
+		"leaves a lock of a day": {
+			trial: refusedPut,
+			job:   harness.Exec{Command: "grant 7 86400; put /lock me 7; put /a done", Check: "has /a done", Within: shortLimit},
+			fails: "recovery", text: "lease already exists",
+		},
+		"is killed between its marker and its work": {
+			trial: killAtPut,
+			job:   harness.Exec{Command: "has /a done && exit; put /a done; put /b done", Check: "has /b done", Within: shortLimit},
+			fails: "second run", text: "FAULT: killed",
+		},
+		"is killed, and exits with 0 while its lock lasts, which its idempotency key outlives": {
+			quick: true,
+			trial: killAtPut,
+			job: harness.Exec{
+				Command: `has /lock me && exit; grant 7 60; put /lock me 7
+					has /a done || { grant 8 240; echo >>{dir}/charges; put /a done 8; }; put /b done`,
+				Check: "has /b done; test $(wc -l <{dir}/charges) = 1",
+			},
+			text: "needed more than two runs",
+		},
+		"is killed, and waits for its lock": {
+			trial: killAtPut,
+			job: harness.Exec{
+				Command: "while has /a me; do sleep 1; done; grant 7 300; put /a me 7; put /b done",
+				Check:   "has /b done",
+			},
+			text: "leases were revoked",
+		},
+		"is killed, and exits with 0 until its lock is 5 s old": {
+			trial: killAtPut,
+			job: harness.Exec{
+				Command: `now=$(date +%s); [ $((now - $(cat {dir}/lock || echo 0))) -ge 5 ] || exit 0; echo $now >{dir}/lock
+					put /a done; put /b done`,
+				Check: "has /b done",
+			},
+			text: "the job needed",
+		},
+		"gives up silently in an outage": {
+			trial: outage,
+			job:   harness.Exec{Command: "put /a done || put /a done || true", Check: "has /a done"},
+			fails: "end state", text: "2  run 1  Put /a  FAULT: refused",
+		},
+		"retries through an outage that is longer than its limit": {
+			trial: outage,
+			job:   harness.Exec{Command: "until put /a done; do sleep 1; done", Check: "has /a done", Within: shortLimit},
+			text:  "1 trial passed",
+		},
+		"cannot unlock in an outage": {
+			trial: outage,
+			job: harness.Exec{
+				Command: `has /lock me && exit 75; grant 7 120; put /lock me 7; trap "put /lock free" EXIT; put /a done`,
+				Check:   "has /a done; has /lock free",
+			},
+			text: "leases were revoked",
 		},
 		"crashes": {
 			trial: refusedPut,
 			job:   harness.Exec{Command: "put /a done || { echo panic: runtime error: index out of range; exit 2; }"},
-			fails: "no crash", text: "the job crashed: exit status 2",
+			fails: "no crash", text: "crashes  exit status 2",
 		},
 		"hangs": {
 			trial: refusedPut,
-			job:   harness.Exec{Command: "put /a done || sleep 1000", Within: harness.Limits{Any: 10 * time.Second}},
-			fails: "no crash", text: "the job hung for",
+			job:   harness.Exec{Command: "put /a done || sleep 1000", Within: shortLimit},
+			fails: "no crash", text: "hang: after etcd refused one Put of /a, the job hung for",
 		},
 		"outlasts its limit only during the fault": {
 			trial: "trial startup; StallRead(alpha, 1, Range)",
@@ -144,12 +214,12 @@ func TestJobSkipsScenariosForServices(t *testing.T) {
 	require.Contains(t, r.Cause, "a job gets only trials")
 }
 
-func TestFaultThatMissesAJobTestsNothing(t *testing.T) {
+func TestFaultThatMissesAJobIsNotJudged(t *testing.T) {
 	skipUnlessAll(t)
 
 	r := executeJob(t, refusedPut, harness.Exec{Command: "put /b done", Setup: "put /a setup", Check: "put /a check"})
-	require.Equal(t, record.NotAsked, r.Outcome, r)
-	require.Contains(t, r.Cause, "made no Put of /a")
+	require.Equal(t, record.NotJudged, r.Outcome, r)
+	require.Equal(t, "the job made no Put of /a; its requests without a fault: Put:/b", r.Cause)
 }
 
 func TestJobForOneURLIsConfirmedWithOneMember(t *testing.T) {
@@ -160,10 +230,19 @@ func TestJobForOneURLIsConfirmedWithOneMember(t *testing.T) {
 	require.Equal(t, refusedPut, r.Failed()[0].Trial)
 }
 
+func TestKeyThatChangesLaterIsHitByPosition(t *testing.T) {
+	skipUnlessAll(t)
+
+	const script = `key=/later; if mkdir $RUNS/1 || mkdir $RUNS/2; then key=/healthy; fi; echo $key >{dir}/key; put $key done || true`
+	r := executeJob(t, "", harness.Exec{Command: "RUNS=" + t.TempDir() + "; get /a; " + script, Check: "has $(cat {dir}/key) done"})
+	require.Equal(t, []string{"end state"}, r.FailedOracles(), r)
+	require.Equal(t, "trial startup; RefuseRequest(alpha, 1, Put)", r.Failed()[0].Trial)
+}
+
 func TestUnusualCorrectJobsPass(t *testing.T) {
 	for name, job := range map[string]harness.Exec{
 		"leaves its lock and a child behind, and writes in parallel": {
-			Command: `while has /lock me; do sleep 1; done; grant 7; put /lock me 7; sleep 1000 &
+			Command: `while has /lock me; do sleep 1; done; grant 7 60; put /lock me 7; sleep 1000 &
 				put /a done & a=$!; put /b done; wait $a`,
 			Check: "has /a done; has /b done; ! has /lock me",
 		},

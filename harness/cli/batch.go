@@ -215,7 +215,7 @@ func (b *batch) announceFailure(name string, r *harness.Result) {
 
 	if len(r.Trials) == 0 {
 		v := r.Failed()[0]
-		b.progress.Report(fmt.Sprintf("%s has failed: %s: %s", name, v.Oracle, rank.Headline(v.Evidence)))
+		b.progress.Report(fmt.Sprintf("%s has failed: %s: %s", name, rank.CheckName(v), rank.Headline(v.Evidence)))
 	}
 }
 

@@ -154,7 +154,7 @@ func (c Catalogue) defaultScenarios(p *config.Program, workload string) (names [
 // timeEstimate returns a message that estimates how long a plan with a program takes in real time.
 func (p *plan) timeEstimate() string {
 	if p.client.IsJob() {
-		return "running in real time: the job runs twice without a fault, and then once or twice in each trial"
+		return "running in real time: the job runs twice without a fault, and then at least once in each trial"
 	}
 
 	e := p.engines[0]

@@ -48,7 +48,9 @@ var checkTexts = map[string]string{
 		"claim the opposite for long.",
 	"recovery": "The client recovers from a fault in time. In a trial of `request-faults`, it gets back to what it had without a " +
 		"fault. In other scenarios, its data is fresh again within the time in the column BOUND. After a job has failed, " +
-		"a second run makes your `--check` pass.",
+		"a rerun succeeds in time, or your `--check` passes.",
+	"second run": "A job that is run again, and exits with status 0, passes your `--check`. Otherwise it has done a step twice, or " +
+		"has skipped one. See docs/jobs.md.",
 	"no crash": "The client does not panic, exit or spin. A program may exit with status 0 once it has released everything, and " +
 		"with `--restart` also because of a fault. A job may exit with any status, but must not hang or have a runtime fault. " +
 		"After a crash, nothing else is checked.",
@@ -83,6 +85,8 @@ func checkTopic(name string) topic {
 func faultTopic(d fault.Description) topic {
 	use := "Use it in a schedule for `try`. It lasts until the end, unless you add a time such as `for 30s`. See docs/schedules.md."
 	switch {
+	case kinds.Of(d.Name).Is(kinds.Job):
+		use = "It works only in a trial of a job. See docs/jobs.md."
 	case kinds.Of(d.Name).Is(kinds.Trial):
 		use = "It works only in a trial, such as those of the scenario `request-faults`. See docs/request-faults.md."
 	case d.Once:

@@ -36,8 +36,8 @@ func (rw *row) add(r *harness.Result) {
 	rw.runs++
 	rw.hasNewFailure = rw.hasNewFailure || r.Outcome == record.Failed && !r.Known
 	for _, v := range r.Failed() {
-		if !slices.Contains(rw.failed, v.Oracle) {
-			rw.failed = append(rw.failed, v.Oracle)
+		if name := rank.CheckName(v); !slices.Contains(rw.failed, name) {
+			rw.failed = append(rw.failed, name)
 		}
 		if rw.excess == nil {
 			rw.excess = map[string]time.Duration{}

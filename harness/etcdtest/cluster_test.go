@@ -63,7 +63,7 @@ func TestEveryFaultIsInjectedAndHealed(t *testing.T) {
 		if kind.Name == "RefuseConnections" || kind.Name == "ChangeAfterReadBusy" { // only trials have them
 			continue
 		}
-		if needsProgram || kind.Is(kinds.TLS|kinds.Auth) || kind.Name == "Upgrade" {
+		if needsProgram || kind.Is(kinds.TLS|kinds.Auth|kinds.Job) || kind.Name == "Upgrade" {
 			continue
 		}
 		t.Run(kind.Name, func(t *testing.T) {

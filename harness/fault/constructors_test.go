@@ -59,6 +59,8 @@ func TestConstructorsAgreeWithParse(t *testing.T) {
 			"ChangeAfterReadBusy(alpha, 1, Range)":  fault.ChangeAfterReadBusy(alpha, 1, "Range"),
 			"HoldWrite(alpha, 1, Delete)":           fault.HoldWrite(alpha, 1, "Delete"),
 			"LoseLeaseBeforeWrite(alpha, 1, Put)":   fault.LoseLeaseBeforeWrite(alpha, 1, "Put"),
+			"KillJob(alpha, 1, Put@2)":              fault.KillJob(alpha, 1, "Put@2"),
+			"RefuseFrom(alpha, 1, RoleAdd)":         fault.RefuseFrom(alpha, 1, "RoleAdd"),
 			"RefuseConnections(alpha, 2)":           fault.RefuseConnections(alpha, 2),
 			"DeleteParent(alpha)":                   fault.DeleteParent(alpha),
 			"DeleteAfterWrite(2, create:pods)":      fault.DeleteAfterWrite(2, "create:pods"),

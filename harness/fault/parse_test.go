@@ -38,6 +38,8 @@ func sampleFaults() map[string]Fault {
 		"ChangeAfterReadBusy(alpha, 1, TxnRange:/)": atRequest("ChangeAfterReadBusy", "TxnRange", "/"),
 		"LoseLeaseBeforeWrite(alpha, 1, Put:/a)":    atRequest("LoseLeaseBeforeWrite", "Put", "/a"),
 		"HoldWrite(alpha, 1, Delete:/a)":            atRequest("HoldWrite", "Delete", "/a"),
+		"KillJob(alpha, 1, Put:/a)":                 atRequest("KillJob", "Put", "/a"),
+		"RefuseFrom(alpha, 1, RoleAdd)":             atRequest("RefuseFrom", "RoleAdd", ""),
 		"RefuseConnections(alpha, 1)":               atRequest("RefuseConnections", "", ""),
 
 		"RefuseRequest(alpha, 1, create:pods)":              atWrite("RefuseRequest", "alpha", "create:pods"),

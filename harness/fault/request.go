@@ -42,6 +42,10 @@ var (
 		(*traps.Trap).LoseLeaseBeforeWrite)
 	refuseConnections = defineTrap("RefuseConnections", "in a trial, etcd is unreachable for 7 s from the client's first attempt",
 		(*traps.Trap).RefuseConnections)
+	killJob = defineTrap("KillJob", "in a trial, a job is killed after one write, and run again",
+		(*traps.Trap).KillJob)
+	refuseFrom = defineTrap("RefuseFrom", "in a trial, a job's requests are refused from one write on, for 20 s or until it exits",
+		(*traps.Trap).RefuseFrom)
 )
 
 // RefuseRequest refuses a manager's next write, grant, renewal or revocation of a kind, such as "Put:/shop/*", or "create:pods" for a
@@ -99,6 +103,17 @@ func RefuseConnections(c *harness.Cluster, manager int) Fault {
 	return Fault{refuseConnections, arguments{cluster: c.Name(), manager: manager}}
 }
 
+// KillJob kills a job once etcd has applied its next write of a kind, such as "Put:/shop/*". It needs [harness.Exec.Job].
+func KillJob(c *harness.Cluster, manager int, kind string) Fault {
+	return killJob.atRequest(c, manager, kind)
+}
+
+// RefuseFrom refuses a job's next write of a kind, and then all its requests but watches, for 20 s or until it exits. It needs
+// [harness.Exec.Job].
+func RefuseFrom(c *harness.Cluster, manager int, kind string) Fault {
+	return refuseFrom.atRequest(c, manager, kind)
+}
+
 // atRequest makes a fault of this kind, whose last parameter is a kind of request.
 func (k *kind) atRequest(c *harness.Cluster, manager int, text string) Fault {
 	a := arguments{cluster: c.Name(), manager: manager}
@@ -113,7 +128,7 @@ func (k *kind) atRequest(c *harness.Cluster, manager int, text string) Fault {
 var writeFaults = map[string]writeFault{"RefuseRequest": managers.RefuseWrite, "LoseResponse": managers.LoseWriteResponse}
 
 // countingFaults are those that can hit a later request than the next, such as Put@2.
-var countingFaults = []string{"RefuseRequest", "LoseResponse", "StallRead"}
+var countingFaults = []string{"RefuseRequest", "LoseResponse", "StallRead", "KillJob", "RefuseFrom"}
 
 // defineTrap makes a kind of fault that sets a trap. The record shows it as active until the trap has dealt with its request.
 func defineTrap(name, about string, set func(*traps.Trap)) *kind {
@@ -127,6 +142,9 @@ func defineTrap(name, about string, set func(*traps.Trap)) *kind {
 
 		trap := traps.New(name, on.cluster, on.manager, on.request)
 		trap.Skip = on.skip
+		if kinds.Of(name).Is(kinds.Job) && !trap.IsForJob() {
+			return harness.Plan{}, run.Usage(errors.New("only a trial of a job has this fault: it needs --job and \"trial startup\""))
+		}
 		if kinds.Of(name).Is(kinds.Trial) && !trap.IsJudged() {
 			return harness.Plan{}, errors.New("only a trial can judge it: add the line \"trial startup\" or \"trial running\"")
 		}

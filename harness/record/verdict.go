@@ -39,6 +39,8 @@ type Verdict struct {
 	// line. If no known bug fits, Diagnosis is empty, and Symptom only says what went wrong; it may then be empty too.
 	Diagnosis string `json:"diagnosis,omitempty"`
 	Symptom   string `json:"symptom,omitempty"`
+	// Story has what a job did in that failure, in order. It is empty for other clients.
+	Story []StoryLine `json:"story,omitempty"`
 	// Trial is the schedule of the trial that has failed, if the verdict is on a scenario that runs many.
 	Trial string `json:"trial,omitempty"`
 	// Again is the command that repeats this failure, if that is not the command of its result.
@@ -48,6 +50,18 @@ type Verdict struct {
 	Excess time.Duration `json:"-"`
 	// Wrong are the periods in which the property was violated, for pictures. It is empty if a violation has no length.
 	Wrong []Wrong `json:"-"`
+}
+
+// StoryLine is a request of a job, its exit, or what followed. It has keys, but no values.
+type StoryLine struct {
+	// Step numbers the requests from 1. It is zero in other lines.
+	Step int `json:"step,omitempty"`
+	// Actor, Action and Result are for people to read: "run 2", "Put /price" and "revision 4".
+	Actor  string `json:"actor,omitempty"`
+	Action string `json:"action"`
+	Result string `json:"result,omitempty"`
+	// Fault means that the trial's fault has caused the result.
+	Fault bool `json:"fault,omitempty"`
 }
 
 // Wrong is a period in which something was wrong.

@@ -31,6 +31,7 @@ func NewRun(r *harness.Result, schedule string) Run {
 	}
 	if r.Record != nil && len(r.Record.Clusters) > 0 {
 		run.Record = newRecord(r.Record)
+		run.Job = r.Record.Trial != nil && r.Record.Trial.Job != nil
 		failed := r.Failed()
 		for _, v := range failed {
 			if len(r.Trials) == 0 || v.Trial == failed[0].Trial { // other trials have their own records
@@ -40,7 +41,9 @@ func NewRun(r *harness.Result, schedule string) Run {
 	}
 
 	for _, trial := range r.Trials {
-		run.Trials = append(run.Trials, NewRun(trial, trial.Schedule))
+		one := NewRun(trial, trial.Schedule)
+		one.Job = run.Job // a trial that has passed has no record
+		run.Trials = append(run.Trials, one)
 	}
 
 	return run

@@ -40,6 +40,8 @@ type Run struct {
 	Inevitable *Inevitable `json:"inevitable,omitempty"`
 	// Record is nil if the run could not be carried out.
 	Record *Record `json:"record,omitempty"`
+	// Job means that the client is a job. Its failed verdicts have a story, and the page draws no picture.
+	Job bool `json:"job,omitempty"`
 	// Trials has each trial of a scenario that runs many. Record is then that of the worst one.
 	Trials []Run `json:"trials,omitempty"`
 }

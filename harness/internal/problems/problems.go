@@ -75,7 +75,7 @@ func printEachMarkdown(out io.Writer, first int, problems []*Problem) {
 		fmt.Fprintf(out, "### %d. %s\n\n", first+i, format.EscapeInline(d.Title))
 		switch {
 		case d.Symptom == "": // the title has all of it
-		case one.Verdict.Symptom == "":
+		case one.Verdict.Symptom == "" || len(one.Verdict.Story) > 0:
 			fmt.Fprintf(out, "%s\n\n", codeBlock(d.Symptom))
 		default:
 			fmt.Fprintf(out, "Symptom: %s\n\n", format.EscapeInline(d.Symptom))

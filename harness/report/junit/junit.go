@@ -118,7 +118,7 @@ func failure(run report.Run) *outcome {
 		}
 	}
 	for _, v := range failed {
-		fmt.Fprintf(&text, "%s: %s\n", v.Oracle, v.Evidence)
+		fmt.Fprintf(&text, "%s: %s\n", v.Oracle, rank.WithStory(v.Evidence, v.Story))
 	}
 	if run.Inevitable != nil {
 		at := time.Duration(run.Inevitable.At * float64(time.Millisecond))

@@ -26,6 +26,7 @@ type details struct {
 	Schedule string           `json:"schedule,omitempty"`
 	Log      [][4]any         `json:"log"` // the transcript: the instant in milliseconds, the cluster, the member, the text
 	Outcome  string           `json:"outcome"`
+	Job      bool             `json:"job,omitempty"`
 	Trials   []details        `json:"trials,omitempty"`
 }
 
@@ -78,7 +79,7 @@ func sortedTrials(r report.Run) []report.Run {
 func detailsOf(r report.Run, id string, live bool) (details, error) {
 	d := details{
 		Title: lanes.Title(r), Sentence: lanes.Sentence(r), Words: lanes.Words(r), Verdicts: r.Verdicts,
-		Problems: problemsOf(r), Again: r.Again, Schedule: r.Schedule, Log: [][4]any{}, Outcome: rank.OutcomeText(r.Outcome),
+		Problems: problemsOf(r), Again: r.Again, Schedule: r.Schedule, Log: [][4]any{}, Outcome: rank.OutcomeText(r.Outcome), Job: r.Job,
 	}
 	o := lanes.Options{ID: id}
 	if from, to, ok := lanes.Focus(r); ok {
@@ -102,10 +103,14 @@ func detailsOf(r report.Run, id string, live bool) (details, error) {
 		if err != nil {
 			return details{}, err
 		}
-		if trial.Outcome == record.Passed {
+		if trial.Outcome == record.Passed && !r.Job {
 			one.Sentence = "The client got back to what it had without a fault."
 		}
 		d.Trials = append(d.Trials, one)
+	}
+	if r.Job {
+		d.Words = []string{}
+		return d, nil
 	}
 	if r.Record == nil || firstFailedTrial(r) >= 0 { // that trial has the picture
 		return d, nil

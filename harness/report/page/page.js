@@ -131,6 +131,7 @@
   }
 
   // showTrials lists the trials of a run. If the run has no picture of its own, they come first, and the worst one is open.
+  // That of a job is in the header already.
   function showTrials(cell, run) {
     const list = element("div", "trials");
     list.append(element("h3", "", "Trials"));
@@ -148,7 +149,7 @@
         show(item, trial);
       }, {once: true});
     }
-    if (!run.svg) list.querySelector("summary").click();
+    if (!run.svg && !run.job) list.querySelector("summary").click();
   }
 
   // details are the elements of a run. They are made when it is first opened.
@@ -160,10 +161,11 @@
     at("problems").append(...run.problems.map(problem));
     at("sentence").textContent = run.sentence;
     at("sentence").className = "sentence " + outcome.replace(" ", "-");
+    if (run.job && run.problems.length) at("sentence").remove();
     at("picture").hidden = at("transcript").hidden = !run.svg;
-    at("unkept").hidden = Boolean(run.svg || run.trials) || outcome === "not judged" || outcome === "skipped";
+    at("unkept").hidden = Boolean(run.svg || run.trials || run.job) || outcome === "not judged" || outcome === "skipped";
     const isNote = v => v.rule === "trials"; // it says what the trials have covered, and is no check
-    const checks = run.verdicts.filter(v => !isNote(v));
+    const checks = run.verdicts.filter(v => !isNote(v) && !v.story); // a story is among the problems
     for (const v of checks) {
       const item = element("li");
       item.append(element("span", "verdict " + v.outcome.replace(" ", "-"), mark(v.outcome) + " " + v.oracle), " ", word(v.outcome));
@@ -179,12 +181,23 @@
   }
 
   // problem is an item of a list of problems, like those in the header.
-  function problem({title, symptom, fix, name}) {
+  function problem({title, symptom, fix, name, story, details}) {
     const item = element("li");
     item.append(element("h2", "", title), element("p", "", symptom));
+    if (story) item.append(storyTable(story), element("p", "", details));
     const link = Object.assign(element("a", "", "details"), {href: "#fix-" + name});
     if (fix) item.appendChild(element("p")).append(element("strong", "", "Fix:"), ` ${fix} (`, link, ")");
     return item;
+  }
+
+  function storyTable(story) {
+    const lines = element("table", "story");
+    lines.setAttribute("aria-label", "What the job did");
+    for (const {step, actor, action, result, fault} of story) {
+      const cells = [step, actor, action, fault ? "FAULT: " + result : result];
+      lines.appendChild(element("tr", fault ? "hit" : "")).append(...cells.map(text => element("td", "", text)));
+    }
+    return lines;
   }
 
   // fill shows the parts that can still change in a live run.

@@ -3,6 +3,7 @@ package page
 import (
 	"reflect"
 	"slices"
+	"strings"
 
 	"github.com/stormwatch/stormwatch/harness/internal/judge/diagnosis"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
@@ -17,21 +18,29 @@ type problem struct {
 	Seen    string `json:"-"`              // its runs, if there are several to choose from
 	Trial   string `json:"-"`              // the schedule of the trial that has shown it, if any
 	HAProxy bool   `json:"-"`              // HAProxy usually fixes it
+	// Story follows the symptom of a job, and Details follow the story.
+	Story   []record.StoryLine `json:"story,omitempty"`
+	Details string             `json:"details,omitempty"`
 
 	worst report.Run
 }
 
-// problemsOf returns the problems of some runs, the worst first. It returns none if no failure has a diagnosis, as in older files.
+// problemsOf returns the problems of some runs, the worst first. It returns none if no failure has a diagnosis or a story.
 func problemsOf(runs ...report.Run) []problem {
 	list := []problem{}
 	all := rank.Problems(runs, failures)
-	if !slices.ContainsFunc(all, func(p *rank.Problem[report.Run]) bool { return p.Verdict.Diagnosis != "" }) {
+	if !slices.ContainsFunc(all, func(p *rank.Problem[report.Run]) bool { return p.Verdict.Diagnosis != "" || p.Worst.Job }) {
 		return list
 	}
 	severalManagers := slices.ContainsFunc(runs, func(r report.Run) bool { return r.Manager != runs[0].Manager })
 	for _, p := range all {
 		p.Verdict.Evidence = rank.Headline(p.Verdict.Evidence) // the run's verdicts have the rest
 		one := problem{Description: rank.Describe(p.Verdict), Name: p.Verdict.Diagnosis, Trial: p.Verdict.Trial, worst: p.Worst}
+		if len(p.Verdict.Story) > 0 {
+			one.Title = "The" + strings.TrimPrefix(one.Title, "the")
+			one.Symptom, one.Details, _ = strings.Cut(p.Verdict.Symptom, "\n")
+			one.Story = p.Verdict.Story
+		}
 		if d, ok := diagnosis.Find(one.Name); ok {
 			one.Fix = d.Fix // without the command that explains it
 			one.HAProxy = diagnosis.AboutFailover(d.Name) && (p.Worst.Record == nil || !p.Worst.Record.Replicas)

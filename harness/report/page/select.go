@@ -42,6 +42,9 @@ func groupByCause(runs []report.Run) [][]report.Run {
 // summary counts the runs by their outcomes. For a single run it says what happened.
 func summary(runs []report.Run) string {
 	if len(runs) == 1 {
+		if runs[0].Job && runs[0].Outcome == record.Failed {
+			return "" // its problems say it
+		}
 		return lanes.Sentence(runs[0])
 	}
 	var parts []string

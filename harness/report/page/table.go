@@ -64,7 +64,7 @@ func heading(r report.Run) string {
 		case v.Diagnosis != "":
 			return rank.Describe(v).Title
 		case v.Outcome == record.Failed:
-			return v.Oracle + ": " + rank.Headline(v.Evidence)
+			return rank.CheckName(v) + ": " + rank.Headline(v.Evidence)
 		}
 	}
 	return strings.TrimSuffix(rank.OutcomeText(r.Outcome)+": "+rank.Headline(r.Cause), ": ")
@@ -85,8 +85,8 @@ func (rw *row) setRecovery(r report.Run) {
 // failedOracles are the names of the checks that failed, each once.
 func failedOracles(r report.Run) (list []string) {
 	for _, v := range r.Verdicts {
-		if v.Outcome == record.Failed && !slices.Contains(list, v.Oracle) {
-			list = append(list, v.Oracle)
+		if v.Outcome == record.Failed && !slices.Contains(list, rank.CheckName(v)) {
+			list = append(list, rank.CheckName(v))
 		}
 	}
 	return list

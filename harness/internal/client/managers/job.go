@@ -1,11 +1,11 @@
 package managers
 
 import (
+	"regexp"
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
-	"github.com/stormwatch/stormwatch/harness/internal/model/trial"
 )
 
 const jobHint = "\nIf it is meant to do its work and exit, add --job"
@@ -39,15 +39,26 @@ func (j Job) HasExited() bool { return j.hasExited() }
 
 // JobExit is how a process of a job has ended. Its texts have no secrets.
 type JobExit struct {
-	// Hung means that it was killed, and Crashed that it failed with a runtime fault.
-	Succeeded, Hung, Crashed bool
+	// Hung means that its time ran out, Crashed that it failed with a runtime fault, and Killed that the trial's fault has ended it.
+	Succeeded, Hung, Crashed, Killed bool
+	// Status is its exit status, if it has exited by itself.
+	Status string
 	// Description says how it has ended, and quotes its output. LastLines are the end of that output.
 	Description string
 	LastLines   []string
 }
 
-// Failed reports whether the job has given up with a status other than 0.
-func (e JobExit) Failed() bool { return !e.Succeeded && !e.Hung && !e.Crashed }
+// fatalSignal matches the exit status of a process that has aborted or trapped, or what a shell or Go prints about one.
+var fatalSignal = regexp.MustCompile(`^signal: (abort|bus error|illegal instruction|floating point exception|trace/)|` +
+	`(?m:^(.*: line \d+: +\d+ Aborted|Aborted \(core dumped\)|SIGABRT: abort))`)
+
+// Kill kills the job and its children, as a fault.
+func (j Job) Kill() JobExit {
+	j.program.Process().Pause() // a script must not see its child die, and go on
+	j.program.Kill()
+	j.run.Note("the job was killed")
+	return JobExit{Killed: true}
+}
 
 // End kills the job unless it has exited, and returns how it has ended.
 func (j Job) End() JobExit {
@@ -62,27 +73,26 @@ func (j Job) End() JobExit {
 	j.run.Note("the job has ended: %s", process.ExitStatus())
 
 	exit := JobExit{Succeeded: process.Succeeded(), Description: j.program.DescribeExit(), LastLines: j.program.LastLines(3)}
-	exit.Crashed = !exit.Succeeded && runtimeFault.MatchString(exit.Description)
+	exit.Status = process.ExitStatus()
+	if !exit.Succeeded {
+		exit.Crashed = runtimeFault.MatchString(exit.Description) || fatalSignal.MatchString(exit.Description)
+	}
 	return exit
 }
 
-// Traffic returns what the job has sent so far.
-func (j Job) Traffic() (t trial.JobTraffic) {
-	t.Counts = map[trial.Site]int{}
+// DialedClusters returns the clusters that the job has connected to.
+func (j Job) DialedClusters() (names []string) {
 	for _, c := range j.clusters {
 		if len(queryLog(j.Manager, c, (*delivery.Log).DialedMembers)) > 0 {
-			t.Clusters = append(t.Clusters, c.Name())
-		}
-
-		for _, s := range cluster.Requests(c).Stats() {
-			site := trial.Site{Cluster: c.Name(), Manager: s.Manager, Kind: s.Kind, Startup: true}
-			t.Sites = append(t.Sites, site)
-			t.Counts[site] = s.Count
+			names = append(names, c.Name())
 		}
 	}
 
-	return t
+	return names
 }
+
+// HideSecrets returns a text without the job's secrets.
+func (j Job) HideSecrets(text string) string { return j.program.HideSecrets(text) }
 
 // LongestTTL returns the longest TTL of the job's leases, among those that a run can wait for.
 func (j Job) LongestTTL() (longest time.Duration) {

@@ -38,6 +38,7 @@ type Requests struct {
 	leases   []Lease
 	watches  []*Watch // the open ones
 	traps    []*trap
+	observer func(c *Call, trapped bool)
 }
 
 // source is a manager and a kind of its requests.
@@ -63,6 +64,7 @@ type trap struct {
 	manager int
 	matches func(Call) bool
 	action  Action
+	lasting bool // it stays after a hit
 }
 
 // Matcher returns the test for the requests that a fault of a kind may hit. A kind that the manager had in the healthy runs stands only
@@ -89,12 +91,34 @@ func (r *Requests) Trap(manager int, kind request.Kind, action Action) (remove f
 func (r *Requests) TrapIf(manager int, kind request.Kind, condition func(Call) bool, action Action) (remove func() (unused bool)) {
 	hasKind := r.Matcher(manager, kind)
 	matches := func(c Call) bool { return hasKind(c.Kind) && condition(c) }
-	t := &trap{manager, matches, action}
+	return r.addTrap(&trap{manager: manager, matches: matches, action: action})
+}
 
+// TrapAll hands each request of the manager that meets a condition to an action, until remove is called. The condition gets one request at
+// a time, and must not call r.
+func (r *Requests) TrapAll(manager int, condition func(Call) bool, action Action) (remove func() bool) {
+	return r.addTrap(&trap{manager: manager, matches: condition, action: action, lasting: true})
+}
+
+// Observe calls f with each request that arrives after [Requests.Count]. f may wrap its Apply.
+func (r *Requests) Observe(f func(c *Call, trapped bool)) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.observer = f
+}
+
+func (r *Requests) addTrap(t *trap) (remove func() bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.traps = append(r.traps, t)
-	return func() bool { return r.takeTrap(func(other *trap) bool { return other == t }) != nil }
+
+	return func() bool {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		before := len(r.traps)
+		r.traps = slices.DeleteFunc(r.traps, func(other *trap) bool { return other == t })
+		return len(r.traps) < before
+	}
 }
 
 func (r *Requests) takeTrap(matches func(*trap) bool) *trap {
@@ -105,43 +129,58 @@ func (r *Requests) takeTrap(matches func(*trap) bool) *trap {
 		return nil
 	}
 	t := r.traps[i]
-	r.traps = slices.Delete(r.traps, i, i+1)
+	if !t.lasting {
+		r.traps = slices.Delete(r.traps, i, i+1)
+	}
 	return t
 }
 
 // ServerOptions returns the options for a member's gRPC server.
 func (r *Requests) ServerOptions(member string) []grpc.ServerOption {
-	unary := func(ctx context.Context, message any, _ *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
-		return r.pass(ctx, member, message, func(ctx context.Context) (any, error) { return handle(ctx, message) })
+	unary := func(ctx context.Context, message any, info *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
+		return r.pass(ctx, member, info.FullMethod, message, func(ctx context.Context) (any, error) { return handle(ctx, message) })
 	}
 	streams := func(server any, s grpc.ServerStream, info *grpc.StreamServerInfo, handle grpc.StreamHandler) error {
 		switch info.FullMethod {
 		case pb.Watch_Watch_FullMethodName, pb.Lease_LeaseKeepAlive_FullMethodName:
 			return r.serve(member, s, func(s grpc.ServerStream) error { return handle(server, s) })
 		}
-		return handle(server, s)
+		_, err := r.pass(s.Context(), member, info.FullMethod, nil, func(context.Context) (any, error) { return nil, handle(server, s) })
+		return err
 	}
 	return []grpc.ServerOption{grpc.ChainUnaryInterceptor(unary), grpc.ChainStreamInterceptor(streams)}
 }
 
-// pass takes a request past the traps and its fault point.
-func (r *Requests) pass(ctx context.Context, member string, message any, apply func(context.Context) (any, error)) (any, error) {
+// pass takes a request past the traps and its fault point. method is empty for a message on a stream.
+func (r *Requests) pass(ctx context.Context, member, method string, message any, apply func(context.Context) (any, error)) (any, error) {
 	r.mu.Lock()
 	needed := r.counting || len(r.traps) > 0
+	observer := r.observer
 	r.mu.Unlock()
 	if !needed && !hasFailpoints() {
 		return apply(ctx)
 	}
 	described, known := request.Of(message)
+	if !known && method != "" {
+		described = request.OfOther(method, message)
+	}
 	manager := wire.Caller(ctx)
-	if !known || manager < 0 {
+	if described.Method == "" || manager < 0 {
 		return apply(ctx)
 	}
 	call := Call{Request: described, Lease: request.LeaseOf(message), Context: ctx, Apply: apply}
 	action := r.actionAt(r.path(member, manager, described.Kind))
-	if t := r.takeTrap(func(t *trap) bool { return t.manager == manager && t.matches(call) }); t != nil {
+	t := r.takeTrap(func(t *trap) bool { return t.manager == manager && t.matches(call) })
+	if t != nil {
 		action = t.action
 	}
+	if observer != nil {
+		observer(&call, t != nil)
+	}
+	if !known {
+		return action(call)
+	}
+
 	end := r.count(manager, call)
 	response, err := action(call)
 	end(response, err)

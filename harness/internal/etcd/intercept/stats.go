@@ -14,7 +14,6 @@ import (
 type Stats struct {
 	request.Request
 	Manager int
-	Count   int
 	// First and Last are when one arrived, and Succeeded when the last one arrived that got no error; zero if all did.
 	First, Last, Succeeded time.Duration
 	// Leased means that one of them has put a key under a lease.
@@ -72,7 +71,6 @@ func (r *Requests) count(manager int, of Call) (end func(response any, err error
 		r.index[from], r.stats = i, append(r.stats, Stats{Request: of.Request, Manager: manager, First: now})
 	}
 	r.stats[i].Last = now
-	r.stats[i].Count++
 	if of.Lease != 0 {
 		r.stats[i].Leased = true
 	}

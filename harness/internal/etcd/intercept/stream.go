@@ -101,7 +101,7 @@ func (s *stream) RecvMsg(m any) error {
 			m = create
 		}
 	}
-	_, err := s.requests.pass(s.ctx, s.member, m, func(context.Context) (any, error) { return nil, nil })
+	_, err := s.requests.pass(s.ctx, s.member, "", m, func(context.Context) (any, error) { return nil, nil })
 	if err != nil {
 		s.end(err)
 	}

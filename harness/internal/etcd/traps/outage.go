@@ -28,7 +28,7 @@ func (t *Trap) RefuseConnections() {
 			defer one.Heal()
 		}
 		if !t.await(ctx, t.hasDialed) {
-			t.recordUntested("client %d opened no connection", t.Manager)
+			t.recordUntested("%s opened no connection", t.client())
 			return
 		}
 		t.recordHit(request.Kind{}, "etcd was unreachable for %v s", outage.Seconds())

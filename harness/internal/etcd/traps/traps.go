@@ -26,7 +26,7 @@ type Trap struct {
 	Cluster *cluster.Cluster
 	Manager int
 	Kind    request.Kind
-	// Skip is how many such requests pass before Refuse, LoseResponse or Stall hits one.
+	// Skip is how many such requests pass before the fault hits one, if it can count them.
 	Skip int
 
 	position trial.Position
@@ -108,7 +108,18 @@ func (t *Trap) phrase(kind request.Kind) string {
 	if t.Skip == 0 {
 		return kind.Phrase()
 	}
+	if t.Kind.Key == "" && kind.Key != "" {
+		return fmt.Sprintf("%s (%s number %d)", kind.Phrase(), kind.Method, t.Skip+1)
+	}
 	return fmt.Sprintf("%s (number %d)", kind.Phrase(), t.Skip+1)
+}
+
+// client names the trap's manager in a sentence.
+func (t *Trap) client() string {
+	if t.Manager == 1 && t.IsForJob() {
+		return "the job"
+	}
+	return fmt.Sprintf("client %d", t.Manager)
 }
 
 // catchIf is catch for a request that meets a condition. phrase names such a request.
@@ -120,7 +131,7 @@ func (t *Trap) catchIf(condition func(intercept.Call) bool, phrase string, actio
 	})
 	cluster.OnHeal(t.Cluster, func() {
 		if remove() {
-			t.recordUntested("client %d made no %s", t.Manager, phrase)
+			t.recordUntested("%s made no %s", t.client(), phrase)
 			t.over.Store(true)
 		}
 	})
@@ -219,7 +230,7 @@ func (t *Trap) awaitFor(ctx context.Context, timeout time.Duration, holds func()
 // recordHit records what happens to a request.
 func (t *Trap) recordHit(kind request.Kind, format string, args ...any) {
 	event := fmt.Sprintf(format, args...)
-	t.run().Note("client %d: %s", t.Manager, event)
+	t.run().Note("%s: %s", t.client(), event)
 	now := t.run().Elapsed()
 	t.run().Recorder.UpdateTrial(func(r *trial.Record) {
 		if t.position == trial.Second {

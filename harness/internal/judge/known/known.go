@@ -29,7 +29,7 @@ const Undiagnosed = "undiagnosed"
 var (
 	oracles  = oracleNames()
 	checks   = slices.Concat(oracles, run.Requirements[:])
-	problems = append(diagnosis.Names(), Undiagnosed)
+	problems = append(diagnosis.Names(), Undiagnosed, rule.JobHang)
 	allNames = slices.Concat(checks, problems)
 )
 

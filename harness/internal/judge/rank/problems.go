@@ -96,8 +96,8 @@ func Describe(v record.Verdict) Description {
 	switch {
 	case v.Rule == rule.Check && v.Trigger == rule.NoFault:
 		return Description{Title: "your check fails even without a fault", Symptom: v.Evidence}
-	case v.Rule == rule.Check && v.Oracle == run.Recovery.String():
-		return Description{Title: "a second run does not repair a job that has failed", Symptom: cmp.Or(v.Symptom, v.Evidence)}
+	case len(v.Story) > 0, v.Rule == rule.Check && v.Oracle == run.Recovery.String(): // older records have no story
+		return Description{Title: jobTitle(v), Symptom: WithStory(cmp.Or(v.Symptom, v.Evidence), v.Story)}
 	case v.Rule == rule.Check:
 		return Description{Title: "your check fails after a fault", Symptom: cmp.Or(v.Symptom, v.Evidence)}
 	case v.Diagnosis == "":
@@ -107,6 +107,28 @@ func Describe(v record.Verdict) Description {
 		return Description{d.String(), v.Symptom, d.Advice()}
 	}
 	return Description{Title: v.Diagnosis, Symptom: v.Symptom} // saved by a later release
+}
+
+func jobTitle(v record.Verdict) string {
+	switch {
+	case v.Rule == rule.JobHang:
+		return "the job hangs"
+	case v.Rule == rule.JobCrash:
+		return "the job crashes"
+	case v.Oracle == run.Recovery.String():
+		return "the job does not recover when it is run again"
+	case v.Oracle == run.SecondRun.String():
+		return "the job reports a false success when it is run again"
+	}
+	return "the job reports a false success"
+}
+
+// CheckName returns what a table calls a failure: its check, unless a job hangs.
+func CheckName(v record.Verdict) string {
+	if v.Rule == rule.JobHang {
+		return rule.JobHang
+	}
+	return v.Oracle
 }
 
 // describeSymptom makes a title of the check and the first line of the symptom. The evidence stands in for a missing symptom.

@@ -22,11 +22,11 @@ type Kind struct {
 }
 
 // Trait is a set of flags.
-type Trait uint8
+type Trait uint16
 
 // Once means that a fault is over as soon as it has happened, TLS and Auth that its cluster needs TLS, or authentication. Watches and
 // Leases mean that it affects only those, and Wide that it affects the whole cluster although it names a member. Trial means that only a
-// trial can judge it, and InProcess that the client must run in this process.
+// trial can judge it, InProcess that the client must run in this process, and Job that it must be a job.
 const (
 	Once Trait = 1 << iota
 	TLS
@@ -36,6 +36,7 @@ const (
 	Wide
 	Trial
 	InProcess
+	Job
 )
 
 // Is reports whether the kind has a trait.
@@ -108,6 +109,7 @@ var All = []Kind{
 	{"Kill", "MEMBER", 0, "killed", 5, OneMember},
 	{"KillAPIServer", "MANAGER", 0, "its API server gone", 0, NoMember},
 	{"KillAfterWrite", "MANAGER POSITION", 0, "killed", 0, NoMember},
+	{"KillJob", "CLUSTER MANAGER PUT", Once | Trial | Job, "", 0, NoMember},
 	{"KillManager", "MANAGER", 0, "killed", 0, NoMember},
 	{"LoseLease", "CLUSTER", Once | Leases, "", 4, NoMember},
 	{"LoseLeaseBeforeWrite", "CLUSTER MANAGER PUT", Once | Trial, "", 0, NoMember},
@@ -121,6 +123,7 @@ var All = []Kind{
 	{"Pause", "MANAGER", 0, "paused", 0, NoMember},
 	{"Refuse", "MEMBER", 0, "refusing", 3, NoMember},
 	{"RefuseConnections", "CLUSTER MANAGER", Once | Trial, "", 0, NoMember},
+	{"RefuseFrom", "CLUSTER MANAGER PUT", Once | Trial | Job, "", 0, NoMember},
 	{"RefuseRequest", "CLUSTER MANAGER REQUEST", Once, "", 0, NoMember},
 	{"RemoveMember", "MEMBER", Once, "", 2, OneMember},
 	{"Reset", "MEMBER", 0, "reset", 5, NoMember},

@@ -37,7 +37,7 @@ var classes = map[string]Class{
 }
 
 // Class returns the class of the kind's method.
-func (k Kind) Class() Class { return classes[k.Method] }
+func (k Kind) Class() Class { return classes[k.Method] | otherClasses[k.Method] }
 
 // Methods returns the methods of some classes, sorted.
 func (c Class) Methods() []string {

@@ -21,13 +21,15 @@ const (
 	Apply
 	IdleTimeoutReported
 	NoCrash
-	Measured // which never fails
-	Impact   // the faults have put the manager to the test; it is only ever skipped
+	Measured  // which never fails
+	Impact    // the faults have put the manager to the test; it is only ever skipped
+	SecondRun // a job that is run again, and succeeds, has done its work
 )
 
 // Requirements are the names under which they fail, in verdicts and in files of known failures.
 var Requirements = [...]string{
 	"start", "recovery", "fresh", "calm", "steady", "owner", "apply", rule.IdleTimeoutRequired, "no crash", "measured", rule.Impact,
+	"second run",
 }
 
 // ErrorRequirements are the names of the requirements whose evidence is an error of the client.

@@ -13,66 +13,129 @@ import (
 type JobRecord struct {
 	// Checked means that the user's check has run.
 	Checked bool
-	// Failures counts the job's processes that exited with a status other than 0.
-	Failures int
+	// Runs counts the job's processes. Failing means that the last one exited with a status other than 0.
+	Runs    int
+	Failing bool
+	// Revoked means that leases were revoked, in place of the wait for their expiry.
+	Revoked bool
 }
 
 // JobFaults are the faults that a trial of a job may have.
-var JobFaults = []string{"RefuseRequest", "LoseResponse", "StallRead", "RefuseConnections"}
+var JobFaults = []string{"RefuseRequest", "LoseResponse", "StallRead", "RefuseConnections", "KillJob", "RefuseFrom"}
 
 // JobTraffic is what a job sends without a fault.
 type JobTraffic struct {
 	// Clusters are those that it connects to.
 	Clusters []string
-	// Sites are in the order of their first requests, and Counts has the number of requests of each.
-	Sites  []Site
-	Counts map[Site]int
+	// Requests has the site of each request, in order.
+	Requests []Site
 }
 
-// Common returns the traffic that both runs had.
-func (t JobTraffic) Common(other JobTraffic) JobTraffic {
-	common := JobTraffic{Counts: map[Site]int{}}
-	for _, c := range t.Clusters {
-		if slices.Contains(other.Clusters, c) {
-			common.Clusters = append(common.Clusters, c)
+// JobPlan has the trials of a job.
+type JobPlan struct {
+	// Trials are sorted, the most promising first.
+	Trials []Trial
+	// Sites are those that both healthy runs had equally often.
+	Sites []Site
+
+	targets  []target
+	unsteady []string // the methods that one healthy run used more often than the other
+}
+
+// target is one request of a job. Its site has no key if that differs between runs.
+type target struct {
+	Site
+	// ordinal counts the requests of its site, and position those of its method, from 1.
+	ordinal, position int
+}
+
+func (t target) String() string { return request.WithOrdinal(t.Kind.String(), t.ordinal) }
+
+// PlanJob plans trials for each position at which both healthy runs had a request. A trial names the key too if it can, since requests
+// that are sent in parallel change their positions.
+func PlanJob(first, second JobTraffic) *JobPlan {
+	p := &JobPlan{}
+	for _, c := range first.Clusters {
+		if slices.Contains(second.Clusters, c) {
+			p.Trials = append(p.Trials, Trial{Fault: fmt.Sprintf("RefuseConnections(%s, 1)", c), Startup: true})
 		}
 	}
 
-	for _, s := range t.Sites {
-		if n := min(t.Counts[s], other.Counts[s]); n > 0 {
-			common.Sites = append(common.Sites, s)
-			common.Counts[s] = n
-		}
-	}
+	p.findTargets(first, second)
 
-	return common
-}
-
-// Plan returns the trials of a job, the most promising first. A loop over many keys must not use up the trials before the step that
-// follows it. So similar requests form a group, the groups take turns, and each begins with its first and its last request.
-func (t JobTraffic) Plan() (trials []Trial) {
-	for _, c := range t.Clusters {
-		trials = append(trials, Trial{Fault: fmt.Sprintf("RefuseConnections(%s, 1)", c), Startup: true, rank: rankOnce})
-	}
-
+	// A loop over many keys must not use up the trials before the step that follows it. So similar requests form a group, the groups take
+	// turns, and each begins with its first and its last request.
 	sizes := map[Site]int{}
-	for _, s := range t.Sites {
-		sizes[s.group()] += len(t.ordinals(s))
+	for _, t := range p.targets {
+		sizes[t.group()]++
 	}
 
 	seen := map[Site]int{}
-	for _, s := range t.Sites {
-		group := s.group()
-		for _, n := range t.ordinals(s) {
-			before := seen[group]
-			after := sizes[group] - before - 1
-			trials = append(trials, s.jobTrials(n, min(before, after))...)
-			seen[group]++
+	for _, t := range p.targets {
+		before := seen[t.group()]
+		after := sizes[t.group()] - before - 1
+		p.Trials = append(p.Trials, t.trials(min(before, after))...)
+		seen[t.group()]++
+	}
+
+	slices.SortStableFunc(p.Trials, func(a, b Trial) int { return cmp.Or(a.round-b.round, a.rank-b.rank) })
+	return p
+}
+
+func (p *JobPlan) findTargets(first, second JobTraffic) {
+	inFirst := first.counts()
+	inSecond := second.counts()
+
+	seen := siteCounts{}
+	for _, s := range first.Requests {
+		seen.add(s)
+		method := s.withoutKey()
+		position := seen[method]
+
+		switch {
+		case s.isRenewal() && position > 1: // their number depends on the job's speed
+		case inFirst[s] == inSecond[s]:
+			p.targets = append(p.targets, target{s, seen[s], position})
+			if seen[s] == 1 {
+				p.Sites = append(p.Sites, s)
+			}
+		case position <= inSecond[method]:
+			p.targets = append(p.targets, target{method, position, position})
 		}
 	}
 
-	slices.SortStableFunc(trials, func(a, b Trial) int { return cmp.Or(a.round-b.round, a.rank-b.rank) })
-	return trials
+	for _, s := range slices.Concat(first.Requests, second.Requests) {
+		differs := inFirst[s.withoutKey()] != inSecond[s.withoutKey()] && !s.isRenewal()
+		if differs && !slices.Contains(p.unsteady, s.Kind.Method) {
+			p.unsteady = append(p.unsteady, s.Kind.Method)
+		}
+	}
+}
+
+// siteCounts counts requests by their site, and by their site without its key.
+type siteCounts map[Site]int
+
+func (c siteCounts) add(s Site) {
+	c[s]++
+	if s.Kind.Key != "" {
+		c[s.withoutKey()]++
+	}
+}
+
+func (t JobTraffic) counts() siteCounts {
+	counts := siteCounts{}
+	for _, s := range t.Requests {
+		counts.add(s)
+	}
+
+	return counts
+}
+
+func (s Site) isRenewal() bool { return s.Kind.Method == "LeaseKeepAlive" }
+
+func (s Site) withoutKey() Site {
+	s.Kind.Key = ""
+	return s
 }
 
 // group returns the site with only the top folder of its key.
@@ -86,31 +149,59 @@ func (s Site) group() Site {
 	return s
 }
 
-// ordinals returns which requests of a site get trials: the first three and the last. One key may be written in several places, such as a
-// status at the start and at the end.
-func (t JobTraffic) ordinals(s Site) []int {
-	if s.Kind.Method == "LeaseKeepAlive" { // their number depends on the job's speed
-		return []int{1}
+// trials returns the trials of a request that is depth steps from the nearer end of its group.
+func (t target) trials(depth int) (trials []Trial) {
+	var faults []string
+	switch t.Kind.Class() {
+	case request.Write, request.Swap:
+		faults = []string{"RefuseRequest", "LoseResponse", "KillJob", "RefuseFrom"}
+	case request.Lease:
+		faults = []string{"RefuseRequest"}
+	case request.Read:
+		faults = []string{"StallRead"}
 	}
 
-	last := t.Counts[s]
-	return slices.Compact([]int{1, min(2, last), min(3, last), last})
+	for rank, fault := range faults {
+		one := Trial{Fault: fmt.Sprintf("%s(%s, 1, %s)", fault, t.Cluster, t), Startup: true, rank: rank, round: depth, target: t}
+		if t.Kind.Key != "" {
+			one.ByPosition = fmt.Sprintf("%s(%s, 1, %s)", fault, t.Cluster, request.WithOrdinal(t.Kind.Method, t.position))
+		}
+		if rank > 0 {
+			one.round *= firstTrialLead
+		}
+		trials = append(trials, one)
+	}
+
+	return trials
 }
 
-// jobTrials returns the trials for request n of the site.
-func (s Site) jobTrials(n, round int) []Trial {
-	trial := func(rank int, fault string) Trial {
-		text := fmt.Sprintf("%s(%s, %d, %s)", fault, s.Cluster, s.Manager, request.WithOrdinal(s.Kind.String(), n))
-		return Trial{Fault: text, Startup: true, rank: rank, round: round}
+// firstTrialLead is how many requests of a group get their first trial, for each one that gets its others.
+const firstTrialLead = 16
+
+// Requests names the job's requests as a schedule does.
+func (p *JobPlan) Requests() (names []string) {
+	for _, t := range p.targets {
+		names = append(names, t.String())
 	}
 
-	switch s.Kind.Class() {
-	case request.Write, request.Swap:
-		return []Trial{trial(rankRefusalAtStartup, "RefuseRequest"), trial(rankLostResponse, "LoseResponse")}
-	case request.Lease:
-		return []Trial{trial(rankRefusal, "RefuseRequest")}
-	case request.Read:
-		return []Trial{trial(rankStall, "StallRead")}
+	return names
+}
+
+// Untried names the requests that none of the first n trials hits.
+func (p *JobPlan) Untried(n int) (names []string) {
+	tried := map[target]bool{}
+	for _, t := range p.Trials[:n] {
+		tried[t.target] = true
 	}
-	return nil
+
+	for _, t := range p.targets {
+		if !tried[t] {
+			names = append(names, t.String())
+		}
+	}
+	for _, method := range p.unsteady {
+		names = append(names, "each "+method+" that only one healthy run made")
+	}
+
+	return names
 }

@@ -2,6 +2,7 @@ package trial
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -9,47 +10,51 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/model/request"
 )
 
-func (t *JobTraffic) add(method, key string, count int) {
-	s := Site{Cluster: "alpha", Manager: 1, Kind: request.Kind{Method: method, Key: key}}
-	t.Sites = append(t.Sites, s)
-	t.Counts[s] = count
+// traffic returns requests such as "Put:/a".
+func traffic(kinds ...string) (t JobTraffic) {
+	for _, kind := range kinds {
+		method, key, _ := strings.Cut(kind, ":")
+		t.Requests = append(t.Requests, Site{Cluster: "alpha", Manager: 1, Kind: request.Kind{Method: method, Key: key}})
+	}
+	return t
 }
 
-func plannedFaults(t JobTraffic) (faults []string) {
-	for _, trial := range t.Plan() {
+func plannedFaults(p *JobPlan) (faults []string) {
+	for _, trial := range p.Trials {
 		faults = append(faults, trial.Fault)
 	}
 	return faults
 }
 
-func TestJobGetsTrialsForWhatBothRunsSent(t *testing.T) {
-	first := JobTraffic{Clusters: []string{"alpha", "beta"}, Counts: map[Site]int{}}
-	first.add("Range", "/a", 9)
-	first.add("LeaseKeepAlive", "", 5)
-	first.add("Watch", "/a", 1)
-	first.add("Put", "/rare", 1)
+func TestJobGetsTrialsAtEachPosition(t *testing.T) {
+	same := []string{"Put:/a", "Put:/a", "Put:/a", "Put:/a", "Put:/a", "RoleAdd", "Watch:/a", "LeaseKeepAlive", "LeaseKeepAlive"}
+	p := PlanJob(traffic(append(same, "Put:/random")...), traffic(append(same, "Put:/other", "Range:/rare")...))
 
-	second := JobTraffic{Clusters: []string{"alpha"}, Counts: map[Site]int{}}
-	second.add("Range", "/a", 7)
-	second.add("LeaseKeepAlive", "", 5)
-	second.add("Watch", "/a", 1)
+	require.Len(t, p.Trials, 7*4+1)
+	require.Subset(t, plannedFaults(p), []string{
+		"RefuseRequest(alpha, 1, Put@4:/a)", "LoseResponse(alpha, 1, Put@6)", "KillJob(alpha, 1, RoleAdd)", "RefuseFrom(alpha, 1, Put:/a)",
+	})
+	require.Equal(t, []string{"Watch:/a", "each Range that only one healthy run made"}, p.Untried(len(p.Trials)))
+}
 
-	require.Equal(t, []string{
-		"RefuseConnections(alpha, 1)", "RefuseRequest(alpha, 1, LeaseKeepAlive)", "StallRead(alpha, 1, Range:/a)",
-		"StallRead(alpha, 1, Range@7:/a)", "StallRead(alpha, 1, Range@2:/a)", "StallRead(alpha, 1, Range@3:/a)",
-	}, plannedFaults(first.Common(second)))
+func TestParallelRequestsKeepTheirKeys(t *testing.T) {
+	p := PlanJob(traffic("Range:/a", "Range:/b"), traffic("Range:/b", "Range:/a"))
+
+	require.Equal(t, []string{"StallRead(alpha, 1, Range:/a)", "StallRead(alpha, 1, Range:/b)"}, plannedFaults(p))
+	require.Equal(t, "StallRead(alpha, 1, Range@2)", p.Trials[1].ByPosition)
 }
 
 func TestLoopDoesNotUseUpAJobsTrials(t *testing.T) {
-	job := JobTraffic{Counts: map[Site]int{}}
-	job.add("Put", "/status", 2)
+	kinds := []string{"Put:/status"}
 	for i := range 90 {
-		job.add("Put", fmt.Sprintf("/users/%d/name", i), 1)
+		kinds = append(kinds, fmt.Sprintf("Put:/users/%d/name", i))
 	}
-	job.add("Delete", "/users/lock", 1)
+	job := traffic(append(kinds, "Delete:/users/lock", "Put:/status")...)
+	p := PlanJob(job, job)
 
-	require.Subset(t, plannedFaults(job)[:10], []string{
+	require.Subset(t, plannedFaults(p)[:10], []string{
 		"RefuseRequest(alpha, 1, Put@2:/status)", "RefuseRequest(alpha, 1, Put:/users/89/name)",
 		"RefuseRequest(alpha, 1, Delete:/users/lock)", "LoseResponse(alpha, 1, Delete:/users/lock)",
 	})
+	require.Equal(t, "Put:/users/11/name", p.Untried(40)[0])
 }

@@ -24,7 +24,10 @@ type Site struct {
 type Trial struct {
 	Fault   string
 	Startup bool
+	// ByPosition is the fault of a job without its key; empty if Fault has none.
+	ByPosition string
 
+	target target // of a job
 	// rank is the promise of its kind of fault, and round counts the earlier trials of that rank. Lower is better.
 	rank, round int
 }

@@ -49,9 +49,15 @@ func impact(run report.Run) (sentence string, passed bool) {
 	if run.Outcome == record.NotJudged || run.Outcome == record.NotAsked {
 		return capitalize(rank.OutcomeText(run.Outcome)) + ": " + strings.TrimSuffix(run.Cause, ".") + ".", false
 	}
+	if run.Job && run.Outcome == record.Passed {
+		return "the job has passed.", true
+	}
 	for _, v := range run.Verdicts {
 		if v.Outcome != record.Failed {
 			continue
+		}
+		if run.Job {
+			return capitalize(rank.Describe(v).Title) + ".", false
 		}
 		if harm := s.impacts()[cmp.Or(v.Finding, v.Oracle)]; harm != "" && !(run.Record.Replicas && v.Finding != "") {
 			return harm, false

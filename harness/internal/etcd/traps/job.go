@@ -1,0 +1,61 @@
+package traps
+
+import (
+	"context"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/intercept"
+	"github.com/stormwatch/stormwatch/harness/internal/model/request"
+)
+
+// refusalTime outlasts the usual loop of a few attempts.
+const refusalTime = 20 * time.Second
+
+// IsForJob reports whether the trap's run is a trial of a job.
+func (t *Trap) IsForJob() bool {
+	r := t.trialRecord()
+	return r != nil && r.Job != nil
+}
+
+// KillJob applies a write, and never answers it. The trial kills the job once it sees the hit.
+func (t *Trap) KillJob() {
+	healed := t.untilHealed()
+	t.catch(func(c intercept.Call) (any, error) {
+		_, _ = c.Apply(c.Context)
+		t.recordHit(c.Kind, "a kill that followed one %s", t.phrase(c.Kind))
+
+		<-healed.Done()
+		return nil, healed.Err()
+	})
+}
+
+// RefuseFrom refuses a write and all later requests but watches, for refusalTime or until all faults are healed.
+func (t *Trap) RefuseFrom() {
+	began := make(chan struct{})
+	isTarget := t.requests().Matcher(t.Manager, t.Kind)
+	var first request.Kind
+	seen := 0
+
+	remove := t.requests().TrapAll(t.Manager, func(c intercept.Call) bool {
+		if isTarget(c.Kind) {
+			seen++
+			if seen == t.Skip+1 {
+				first = c.Kind
+				close(began)
+			}
+		}
+		return seen > t.Skip && c.Class() != request.Watch
+	}, intercept.Refuse)
+
+	t.background(func(ctx context.Context) {
+		defer remove()
+
+		select {
+		case <-began:
+			t.recordHit(first, "etcd began to refuse every request at one %s", t.phrase(first))
+			t.awaitFor(ctx, refusalTime, func() bool { return false })
+		case <-ctx.Done():
+			t.recordUntested("%s made no %s", t.client(), t.phrase(t.Kind))
+		}
+	})
+}

@@ -1,0 +1,108 @@
+package trials
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/stormwatch/stormwatch/harness/engine"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/intercept"
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
+	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/format"
+)
+
+// A revocation stands for the wait until a lease expires. So it is the last resort, takes the shortest leases first, and spares those that
+// no operator would wait for.
+
+// jobLease is a lease that the job was granted.
+type jobLease struct {
+	intercept.Lease
+	cluster *cluster.Cluster
+}
+
+// shortLeases returns the job's leases that still exist, with a TTL of up to [delivery.MaxLease].
+func (j *jobRun) shortLeases() (leases []jobLease) {
+	for _, c := range j.managers.Clusters {
+		granted := map[clientv3.LeaseID]intercept.Lease{} // the last grant, since a job may choose the same ID in each run
+		for _, l := range cluster.Requests(c).Leases() {
+			granted[clientv3.LeaseID(l.ID)] = l
+		}
+		if len(granted) == 0 {
+			continue
+		}
+
+		var existing *clientv3.LeaseLeasesResponse
+		j.request(c, func(ctx context.Context, d engine.Direct) (err error) {
+			existing, err = d.Client.Leases(ctx)
+			return err
+		})
+		for _, one := range existing.Leases {
+			if l, ok := granted[one.ID]; ok && l.TTL <= delivery.MaxLease {
+				leases = append(leases, jobLease{l, c})
+			}
+		}
+	}
+
+	return leases
+}
+
+// leasesUnusedSince returns the short leases that were neither granted nor renewed since an instant.
+func (j *jobRun) leasesUnusedSince(at time.Duration) []jobLease {
+	return slices.DeleteFunc(j.shortLeases(), func(l jobLease) bool { return max(l.Granted, l.Renewed) >= at })
+}
+
+// forgetLeasesSince keeps the leases of the setup or the check from counting as the job's.
+func (j *jobRun) forgetLeasesSince(at time.Duration) {
+	for _, c := range j.managers.Clusters {
+		for _, l := range cluster.Requests(c).Leases() {
+			if l.Granted >= at {
+				cluster.Requests(c).Forget(l.ID)
+			}
+		}
+	}
+}
+
+func (j *jobRun) isOfFirstRun(l jobLease) bool { return l.Granted <= j.firstExit }
+
+// revokeNext revokes the leases with the shortest TTL, and reports whether there were any. While the first run has leases, it goes by
+// their TTLs, since each rerun may add a shorter one.
+func (j *jobRun) revokeNext(leases []jobLease) bool {
+	if len(leases) == 0 {
+		return false
+	}
+
+	slices.SortFunc(leases, func(a, b jobLease) int { return cmp.Compare(a.TTL, b.TTL) })
+	next := max(slices.IndexFunc(leases, j.isOfFirstRun), 0)
+	ttl := leases[next].TTL
+	leases = slices.DeleteFunc(leases, func(l jobLease) bool { return l.TTL > ttl })
+
+	revoked := fmt.Sprintf("%s revoked, in place of a wait of up to %v", format.Plural(len(leases), "lease", "leases"), ttl)
+	j.run.Note("%s", revoked)
+	j.log.addLine(record.StoryLine{Action: "leases expire", Result: revoked})
+	j.record.Revoked = true
+
+	for _, l := range leases {
+		j.request(l.cluster, func(ctx context.Context, d engine.Direct) error {
+			_, err := d.Revoke(ctx, clientv3.LeaseID(l.ID))
+			return err
+		})
+	}
+	return true
+}
+
+// request makes a request of the harness. A lease that is gone is no error.
+func (j *jobRun) request(c *cluster.Cluster, do func(context.Context, engine.Direct) error) {
+	ctx, cancel := context.WithTimeout(j.run.Context, j.run.Bounds().LostLeader())
+	defer cancel()
+
+	if err := c.Ask(ctx, do); err != nil && !errors.Is(err, cluster.ErrLeaseLost) {
+		j.fail("let the job's leases expire: %w", err)
+	}
+}

@@ -1,0 +1,124 @@
+package trials
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/format"
+)
+
+// contextLines is how many lines a long run shows around its start, its end, its fault and its first repeated write.
+const contextLines = 5
+
+// story returns the log of a trial with the named fault. It shows the first two runs, the first rerun that has written, and the last.
+func (l *jobLog) story(fault string, hideSecrets func(string) string) (lines []record.StoryLine) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	if fault == "RefuseConnections" {
+		lines = append(lines, record.StoryLine{Actor: "run 1", Action: "connects", Result: "etcd is unreachable", Fault: true})
+	}
+
+	w := storyWriter{fault: fault, hideSecrets: hideSecrets, writes: map[string]*event{}}
+	shown := []int{0, 1, 1 + slices.IndexFunc(l.runs[1:], (*runLog).hasWritten), len(l.runs) - 1}
+	previous := 0
+	for i, r := range l.runs {
+		if !slices.Contains(shown, i) {
+			continue
+		}
+
+		if omitted := i - previous - 1; omitted > 0 {
+			took := (r.began - l.runs[previous+1].began).Round(time.Second)
+			lines = append(lines, record.StoryLine{Action: fmt.Sprintf("(%s in %v)", format.Plural(omitted, "more run", "more runs"), took)})
+		}
+		lines = append(lines, w.linesOf(r)...)
+		previous = i
+	}
+
+	return lines
+}
+
+// storyWriter puts events into words.
+type storyWriter struct {
+	fault       string
+	hideSecrets func(string) string
+	cluster     string            // that of the first request; only the others are named
+	writes      map[string]*event // the last write with each action
+}
+
+func (w *storyWriter) linesOf(r *runLog) []record.StoryLine {
+	var lines []record.StoryLine
+	firstRepeat := 0
+	for i, e := range r.events {
+		line := w.lineOf(e)
+		if e.wrote {
+			earlier := w.writes[line.Action]
+			if earlier != nil && (earlier.Actor != e.Actor || earlier.Fault) {
+				line.Result += fmt.Sprintf(", written before in step %d", earlier.Step)
+				firstRepeat = cmp.Or(firstRepeat, i)
+			}
+			w.writes[line.Action] = e
+		}
+		lines = append(lines, line)
+	}
+
+	firstFault := slices.IndexFunc(r.events, func(e *event) bool { return e.Fault })
+	return abridge(lines, 0, firstFault, firstRepeat, len(lines)-1)
+}
+
+func (w *storyWriter) lineOf(e *event) record.StoryLine {
+	line := e.StoryLine
+	if e.Step == 0 {
+		return line
+	}
+
+	line.Action = e.request.Method
+	if keys := e.request.Keys; keys.Key != "" {
+		keys.Key = w.hideSecrets(keys.Key)
+		line.Action += " " + keys.String()
+	}
+	w.cluster = cmp.Or(w.cluster, e.cluster)
+	if e.cluster != w.cluster {
+		line.Action += " in " + e.cluster
+	}
+
+	line.Result = cmp.Or(w.hideSecrets(e.Result), "no response")
+	switch {
+	case !e.Fault:
+	case w.fault == "KillJob": // the exit has the fault
+		line.Fault = false
+	case w.fault == "LoseResponse":
+		line.Result = "response lost (" + line.Result + ")"
+	case w.fault == "StallRead":
+		line.Result = "times out"
+	default:
+		line.Result = "refused"
+	}
+	return line
+}
+
+// abridge replaces each long series of requests that are far from the lines at some indexes with their number.
+func abridge(lines []record.StoryLine, indexes ...int) (short []record.StoryLine) {
+	isShown := func(i int) bool {
+		return lines[i].Step == 0 || slices.ContainsFunc(indexes, func(at int) bool { return max(at-i, i-at) <= contextLines })
+	}
+
+	next := 0
+	for i := range lines {
+		if !isShown(i) {
+			continue
+		}
+
+		if omitted := i - next; omitted > contextLines {
+			short = append(short, record.StoryLine{Action: fmt.Sprintf("(%d more steps)", omitted)})
+			next = i
+		}
+		short = append(short, lines[next:i+1]...)
+		next = i + 1
+	}
+
+	return short
+}

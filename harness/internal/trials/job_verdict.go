@@ -1,0 +1,76 @@
+package trials
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/internal/client/managers"
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/oracle"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// rejectHangOrCrash ends the run with a failure if the job has hung or crashed.
+func (j *jobRun) rejectHangOrCrash(exit managers.JobExit) {
+	subject := "the job"
+	if j.isRerun() {
+		subject = "a rerun of the job"
+	}
+
+	v := record.Verdict{Oracle: run.NoCrash.String()}
+	switch {
+	case exit.Crashed:
+		v.Rule = rule.JobCrash
+		v.Evidence = fmt.Sprintf("%s crashed\nIt ended with %s", subject, exit.Description)
+	case exit.Hung:
+		v.Rule = rule.JobHang
+		v.Finding = rule.JobHang
+		v.Evidence = fmt.Sprintf("%s hung for %v\nIt takes %v without a fault, so %s",
+			subject, j.limit().Round(time.Second), j.Length.Round(time.Second/10), exit.Description)
+	default:
+		return
+	}
+	j.reject(v)
+}
+
+// judge records the verdicts on a job that has neither hung nor crashed. failure is that of the check, if any.
+func (j *jobRun) judge(exit managers.JobExit, failure string) {
+	j.run.Recorder.Check(run.Expectation(run.NoCrash, "", record.Passed, "the job has neither hung nor crashed"))
+	if !j.record.Checked {
+		return
+	}
+
+	v := record.Verdict{Oracle: oracle.EndState{}.Name(), Rule: rule.Check, Outcome: record.Passed, Evidence: "your check passes"}
+	if failure == "" {
+		j.run.Recorder.Check(record.Expectation{Verdict: v})
+		return
+	}
+
+	details := "\nThe check: " + failure
+	if len(exit.LastLines) > 0 {
+		details += "\nThe job's last lines:\n  " + strings.Join(exit.LastLines, "\n  ")
+	}
+
+	switch {
+	case !j.isRerun():
+		v.Evidence = "the job exited with status 0, but your check failed" + details
+	case exit.Succeeded:
+		v.Oracle = run.SecondRun.String()
+		v.Evidence = "the job was run again and exited with status 0, but your check failed" + details
+	default:
+		text := fmt.Sprintf("%s, the job's reruns failed for %v, and so did your check%s", j.trialRecord().Event, j.retryTime(), details)
+		v.Oracle = run.Recovery.String()
+		v.Evidence = "after " + text
+		v.Symptom = "After " + text
+	}
+	j.reject(v)
+}
+
+// reject ends the run with a failure, and its story.
+func (j *jobRun) reject(v record.Verdict) {
+	v.Outcome = record.Failed
+	v.Story = j.log.story(j.lastFault().Name, j.job.HideSecrets)
+	j.must(j.run.Expect(record.Expectation{Verdict: v}))
+}

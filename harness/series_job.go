@@ -1,0 +1,113 @@
+package harness
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/stormwatch/stormwatch/harness/internal/model/trial"
+	"github.com/stormwatch/stormwatch/harness/internal/trials"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// learnJob completes a baseline from the healthy runs of a job. They are judged like a trial, so it needs no other control.
+func (b *baseline) learnJob(profiles [2]trials.Profile, results [2]*Result) {
+	for _, r := range results {
+		if r.Usage && r.Stalled != nil { // the job's own timeouts may have run out
+			r.Usage = false
+			r.Cause = fmt.Sprintf("%v; meanwhile %s", r.Stalled, r.Cause)
+		}
+		if r.Outcome != record.Passed {
+			b.aborted = r
+			return
+		}
+	}
+
+	first := profiles[0]
+	second := profiles[1]
+
+	b.control = results[0]
+	b.job = trial.PlanJob(*first.Job, *second.Job)
+	b.profile = &trials.Profile{Sites: b.job.Sites, Length: max(first.Length, second.Length)}
+}
+
+// byPosition returns an attempt at the same request of a job that does not name its key. The healthy runs may have agreed on a key by
+// chance, such as one with the time of day.
+func (s *series) byPosition(a attempt) (_ attempt, ok bool) {
+	i := slices.Index(s.steps, a.step)
+	if s.baseline.job == nil || s.isSingle() || i < 0 {
+		return a, false
+	}
+
+	planned := s.baseline.job.Trials[i]
+	if planned.ByPosition == "" {
+		return a, false
+	}
+
+	var err error
+	a.name += "-by-position"
+	a.step = strings.Replace(a.step, planned.Fault, planned.ByPosition, 1)
+	a.scenario, err = s.scenario.Trials(a.schedule())
+	return a, err == nil
+}
+
+// jobNotes returns what the trials of a job have not looked for, and how often it got over a fault only with help.
+func (t *tally) jobNotes() []string {
+	if t.baseline.job == nil {
+		return nil
+	}
+
+	notes := t.untriedNotes()
+	failing := "the job failed in its reruns too, although your check passed,"
+	if !trialOf(t.baseline.control).Job.Checked {
+		failing = "the job failed in its second run too"
+		notes = append(notes, "looked only for hangs and crashes: add --check to test that the job has done its work")
+	}
+
+	add := func(what string, applies func(*trial.JobRecord) bool) {
+		passes := slices.DeleteFunc(t.with(record.Passed), func(r *Result) bool { return !applies(trialOf(r).Job) })
+		if len(passes) > 0 {
+			notes = append(notes, fmt.Sprintf("%s in %s, first after %s", what, countTrials(len(passes)), trialOf(passes[0]).Event))
+		}
+	}
+	add("the job needed a second run", func(j *trial.JobRecord) bool { return j.Runs == 2 && !j.Failing })
+	add("the job needed more than two runs", func(j *trial.JobRecord) bool { return j.Runs > 2 && !j.Failing })
+	add(failing, func(j *trial.JobRecord) bool { return j.Failing })
+	add("the job's short leases were revoked, to spare the wait for their expiry,", func(j *trial.JobRecord) bool { return j.Revoked })
+
+	return notes
+}
+
+// untriedNotes names the requests of a job that have got no trial, and the trials that were left out.
+func (t *tally) untriedNotes() (notes []string) {
+	if len(t.trials) == 1 && t.trials[0].Schedule == "" { // the user has chosen it
+		return nil
+	}
+
+	plan := t.baseline.job
+	if untried := plan.Untried(len(t.trials)); len(untried) > 0 {
+		notes = append(notes, "got no trial: "+listFirst(untried, maxListedRequests))
+	}
+
+	var omitted []string
+	for _, one := range plan.Trials[len(t.trials):] {
+		omitted = append(omitted, one.Fault)
+	}
+	if len(omitted) > 0 {
+		notes = append(notes, "left out: "+listFirst(omitted, maxListed))
+	}
+
+	return notes
+}
+
+// maxListedRequests is how many requests of a job a message names.
+const maxListedRequests = 10
+
+// listFirst lists the first n names, and counts the others.
+func listFirst(names []string, n int) string {
+	if len(names) <= n {
+		return strings.Join(names, ", ")
+	}
+
+	return fmt.Sprintf("%s and %d more", strings.Join(names[:n], ", "), len(names)-n)
+}
