@@ -3,10 +3,13 @@
 package cli
 
 import (
+	"os"
+	"path/filepath"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
@@ -34,4 +37,19 @@ func TestEarlySuccessSuggestsAJob(t *testing.T) {
 	r := call(t.Context(), "try", "cluster alpha 1; until 1s", "--exec", "true {alpha}")
 	require.Equal(t, exitUsage, r.code, r.stderr)
 	require.Contains(t, r.stdout, "add --job")
+}
+
+func TestKnownLinesTellAJobsFailuresApart(t *testing.T) {
+	hang := record.Verdict{Oracle: "no crash", Finding: "hang"}
+	require.True(t, knownFailures{"": {"no crash"}}.lists("request-faults", hang))
+
+	path := filepath.Join(t.TempDir(), "known")
+	require.NoError(t, os.WriteFile(path, []byte("hang\nsecond run\n"), 0o600))
+	known, err := readKnownFailures(path, nil)
+	require.NoError(t, err)
+
+	require.True(t, known.lists("request-faults", hang))
+	for check, want := range map[string]bool{"second run": true, "recovery": false, "end state": false, "no crash": false} {
+		require.Equal(t, want, known.lists("request-faults", record.Verdict{Oracle: check}), check)
+	}
 }

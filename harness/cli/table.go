@@ -196,6 +196,9 @@ func tableOf(results []*harness.Result, search bool) format.Table {
 			}
 		}
 		r := one.first
+		if r.Record != nil && r.Record.Trial.IsOfJob() {
+			t.Head[2] = "JOB"
+		}
 		t.Rows = append(t.Rows, []string{r.Scenario, r.Engine, r.Manager, r.Workload, recovery, bound, one.verdict()})
 	}
 	if search {

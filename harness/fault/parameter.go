@@ -43,7 +43,7 @@ var parameters = map[string][]parameter{
 	"MANAGER": {managerParameter{}}, "POSITION": {positionParameter{}}, "RESOURCE": {resourceParameter{}},
 	"METHOD": {methodParameter{}}, "VERSION": {versionParameter{}}, "DELAY": {delayParameter{}}, "JITTER": {jitterParameter{}},
 	"PATH": {pathParameter{}}, "TERMS": {termsParameter{}},
-	"REQUEST": {requestParameter{request.Write | request.Swap | request.Lease, "Put", true}},
+	"REQUEST": {requestParameter{request.Write | request.Swap | request.Lease | request.Snapshot, "Put", true}},
 	"SWAP":    {requestParameter{request.Write | request.Swap, "CompareAndPut", true}},
 	"WRITE":   {requestParameter{request.Write | request.Swap, "Delete", false}},
 	"PUT":     {requestParameter{request.Write | request.Swap, "Put", false}},

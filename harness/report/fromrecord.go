@@ -31,7 +31,7 @@ func NewRun(r *harness.Result, schedule string) Run {
 	}
 	if r.Record != nil && len(r.Record.Clusters) > 0 {
 		run.Record = newRecord(r.Record)
-		run.Job = r.Record.Trial != nil && r.Record.Trial.Job != nil
+		run.Job = r.Record.Trial.IsOfJob()
 		failed := r.Failed()
 		for _, v := range failed {
 			if len(r.Trials) == 0 || v.Trial == failed[0].Trial { // other trials have their own records

@@ -12,10 +12,7 @@ import (
 const refusalTime = 20 * time.Second
 
 // IsForJob reports whether the trap's run is a trial of a job.
-func (t *Trap) IsForJob() bool {
-	r := t.trialRecord()
-	return r != nil && r.Job != nil
-}
+func (t *Trap) IsForJob() bool { return t.trialRecord().IsOfJob() }
 
 // KillJob applies a write, and never answers it. The trial kills the job once it sees the hit.
 func (t *Trap) KillJob() {

@@ -66,7 +66,7 @@ func Of(verdicts []record.Verdict) (all []Diagnosis) {
 
 // Apply sets Symptom in the failed verdicts on a run, and Diagnosis in those that a row fits.
 func Apply(r *record.Record, verdicts []record.Verdict) {
-	if r.Trial != nil && r.Trial.Job != nil { // the rows are about services
+	if r.Trial.IsOfJob() { // the rows are about services
 		return
 	}
 

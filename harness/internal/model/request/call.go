@@ -13,7 +13,7 @@ var otherClasses = map[string]Class{
 	"RoleGet": Read, "RoleList": Read, "RoleAdd": Write, "RoleDelete": Write, "RoleGrantPermission": Write, "RoleRevokePermission": Write,
 
 	"MemberList": Read, "MemberAdd": Write, "MemberRemove": Write, "MemberUpdate": Write, "MemberPromote": Write,
-	"Status": Read, "Alarm": Read, "Hash": Read, "HashKV": Read, "Snapshot": Read,
+	"Status": Read, "Alarm": Read, "Hash": Read, "HashKV": Read, "Snapshot": Snapshot,
 	"Defragment": Write, "MoveLeader": Write, "Downgrade": Write,
 }
 

@@ -20,13 +20,15 @@ type Kind struct{ Method, Key string }
 // Class is a set of methods that can go wrong in the same ways.
 type Class uint8
 
-// A Swap is a write with a comparison. Lease stands for grants, renewals and revocations.
+// A Swap is a write with a comparison. Lease stands for grants, renewals and revocations. A Snapshot is refused, since clientv3
+// hides its timeout with a retry.
 const (
 	Read Class = 1 << iota
 	Write
 	Swap
 	Lease
 	Watch
+	Snapshot
 )
 
 var classes = map[string]Class{

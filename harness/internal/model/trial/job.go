@@ -20,6 +20,9 @@ type JobRecord struct {
 	Revoked bool
 }
 
+// IsOfJob reports whether r is the record of a job. r may be nil.
+func (r *Record) IsOfJob() bool { return r != nil && r.Job != nil }
+
 // JobFaults are the faults that a trial of a job may have.
 var JobFaults = []string{"RefuseRequest", "LoseResponse", "StallRead", "RefuseConnections", "KillJob", "RefuseFrom"}
 
@@ -155,7 +158,7 @@ func (t target) trials(depth int) (trials []Trial) {
 	switch t.Kind.Class() {
 	case request.Write, request.Swap:
 		faults = []string{"RefuseRequest", "LoseResponse", "KillJob", "RefuseFrom"}
-	case request.Lease:
+	case request.Lease, request.Snapshot:
 		faults = []string{"RefuseRequest"}
 	case request.Read:
 		faults = []string{"StallRead"}

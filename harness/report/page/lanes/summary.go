@@ -23,6 +23,9 @@ func Title(run report.Run) string {
 	if run.Engine != "" {
 		title += " on " + run.Engine
 	}
+	if run.Job {
+		return title + " with the job " + run.Manager
+	}
 	if run.Manager != "" {
 		title += " with " + format.Manager(run.Manager)
 	}
