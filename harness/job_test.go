@@ -236,7 +236,7 @@ func TestKeyThatChangesLaterIsHitByPosition(t *testing.T) {
 	const script = `key=/later; if mkdir $RUNS/1 || mkdir $RUNS/2; then key=/healthy; fi; echo $key >{dir}/key; put $key done || true`
 	r := executeJob(t, "", harness.Exec{Command: "RUNS=" + t.TempDir() + "; get /a; " + script, Check: "has $(cat {dir}/key) done"})
 	require.Equal(t, []string{"end state"}, r.FailedOracles(), r)
-	require.Equal(t, "trial startup; RefuseRequest(alpha, 1, Put)", r.Failed()[0].Trial)
+	require.Equal(t, "cluster alpha 3; trial startup; RefuseRequest(alpha, 1, Put)", r.Failed()[0].Trial)
 }
 
 func TestUnusualCorrectJobsPass(t *testing.T) {

@@ -196,7 +196,7 @@ func tableOf(results []*harness.Result, search bool) format.Table {
 			}
 		}
 		r := one.first
-		if r.Record != nil && r.Record.Trial.IsOfJob() {
+		if r.Job {
 			t.Head[2] = "JOB"
 		}
 		t.Rows = append(t.Rows, []string{r.Scenario, r.Engine, r.Manager, r.Workload, recovery, bound, one.verdict()})

@@ -17,6 +17,7 @@ func NewRun(r *harness.Result, schedule string) Run {
 		Verdicts: r.Verdicts,
 		Schedule: schedule,
 		Again:    r.Again,
+		Job:      r.Job,
 	}
 	if run.Verdicts == nil {
 		run.Verdicts = []record.Verdict{}
@@ -31,7 +32,6 @@ func NewRun(r *harness.Result, schedule string) Run {
 	}
 	if r.Record != nil && len(r.Record.Clusters) > 0 {
 		run.Record = newRecord(r.Record)
-		run.Job = r.Record.Trial.IsOfJob()
 		failed := r.Failed()
 		for _, v := range failed {
 			if len(r.Trials) == 0 || v.Trial == failed[0].Trial { // other trials have their own records
@@ -41,9 +41,7 @@ func NewRun(r *harness.Result, schedule string) Run {
 	}
 
 	for _, trial := range r.Trials {
-		one := NewRun(trial, trial.Schedule)
-		one.Job = run.Job // a trial that has passed has no record
-		run.Trials = append(run.Trials, one)
+		run.Trials = append(run.Trials, NewRun(trial, trial.Schedule))
 	}
 
 	return run
