@@ -2,6 +2,7 @@ package replay
 
 import (
 	"maps"
+	"math/rand/v2"
 	"runtime"
 	"slices"
 	"sync"
@@ -117,6 +118,22 @@ func TestBusyLoopInTestIsPreempted(t *testing.T) {
 		go done.Store(true)
 		for !done.Load() { // without preemption it never ends
 		}
+	})
+}
+
+func TestJitterDoesNotDependOnCaches(t *testing.T) {
+	inTrackedBubble(t, func(t *testing.T) {
+		jitter := func(cached int) uint64 {
+			goroutine.RestartRandom(1)
+			for range cached {
+				rand.Uint64()
+			}
+			time.Sleep(time.Second)
+			require.Len(t, maps.Collect(slices.All(make([]bool, cached))), cached)
+			return rand.Uint64()
+		}
+		require.Equal(t, jitter(0), jitter(50))
+		require.NotEqual(t, jitter(0), rand.Uint64())
 	})
 }
 

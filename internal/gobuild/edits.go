@@ -22,6 +22,9 @@ func after(text, added string) change { return change{text, text + added} }
 // inBubble is the condition, in Go, that the current goroutine runs in a synctest bubble.
 const inBubble = "mp := getg().m; mp != nil && mp.curg != nil && mp.curg.bubble != nil"
 
+// mathSource lets the runtime tell the numbers of math/rand from its own.
+var mathSource = change{"//go:linkname runtime_rand runtime.rand\n", "//go:linkname runtime_rand runtime.stormwatchMathRand\n"}
+
 var edits = slices.Concat(replayEdits, mutexEdits)
 
 // replayEdits are what exact replay needs. Each was found by comparing the goroutine switches of two runs up to the first difference.
@@ -29,10 +32,10 @@ var replayEdits = []edit{
 	{
 		file: "runtime/rand.go",
 		changes: []change{
-			// All random numbers that are drawn in a bubble, such as those for map order and math/rand, come from one sequence.
+			// All random numbers that are drawn in a bubble, such as those for map order and math/rand, come from the seed.
 			{
 				"func rand() uint64 {\n",
-				"func rand() uint64 {\n\tif " + inBubble + " {\n\t\treturn stormwatchRand()\n\t}\n",
+				"func rand() uint64 {\n\tif " + inBubble + " {\n\t\treturn stormwatchDraw(mp.curg.bubble, stormwatchForMaps)\n\t}\n",
 			},
 			// Hash seeds and the random generators of threads start with the same values in every process.
 			{
@@ -54,14 +57,61 @@ var stormwatchState uint64
 //go:linkname stormwatchRestartRandom
 var stormwatchRestartRandom = stormwatchSeed
 
-func stormwatchSeed(seed uint64) { stormwatchState = seed }
+const (
+	stormwatchForMaps = iota
+	stormwatchForOrder
+	stormwatchForMath
+	stormwatchUses
+)
 
-// stormwatchRand is the sequence (SplitMix64) that everything inside a bubble draws from.
+// stormwatchRun is for a bubble that shares its process with earlier ones. Their caches and pools change how many numbers it draws. So each
+// use has its own sequence, which starts anew whenever the clock moves.
+var stormwatchRun struct {
+	bubble, seed uint64
+	began, now   int64
+	states       [stormwatchUses]uint64
+}
+
+func stormwatchSeed(seed uint64) {
+	b := getg().bubble
+	stormwatchRun.bubble = b.id
+	stormwatchRun.seed = stormwatchNext(&seed)
+	stormwatchRun.began = b.now
+	stormwatchRun.now = 0
+}
+
+// stormwatchDraw returns a bubble's next number. Without stormwatchSeed, all uses share one sequence.
 //
 //go:nosplit
-func stormwatchRand() uint64 {
-	stormwatchState += 0x9e3779b97f4a7c15
-	x := stormwatchState
+func stormwatchDraw(b *synctestBubble, use int) uint64 {
+	r := &stormwatchRun
+	if b == nil || b.id != r.bubble {
+		return stormwatchNext(&stormwatchState)
+	}
+	if r.now != b.now {
+		r.now = b.now
+		instant := r.seed + uint64(b.now-r.began)
+		for i := range r.states {
+			r.states[i] = stormwatchNext(&instant)
+		}
+	}
+	return stormwatchNext(&r.states[use])
+}
+
+//go:linkname stormwatchMathRand
+func stormwatchMathRand() uint64 {
+	if b := getg().bubble; b != nil {
+		return stormwatchDraw(b, stormwatchForMath)
+	}
+	return rand()
+}
+
+// stormwatchNext is SplitMix64.
+//
+//go:nosplit
+func stormwatchNext(state *uint64) uint64 {
+	*state += 0x9e3779b97f4a7c15
+	x := *state
 	x = (x ^ x>>30) * 0xbf58476d1ce4e5b9
 	x = (x ^ x>>27) * 0x94d049bb133111eb
 	return x ^ x>>31
@@ -74,10 +124,12 @@ func stormwatchRandn(n uint32) uint32 {
 	if getg().bubble == nil {
 		return cheaprandn(n)
 	}
-	return uint32(stormwatchRand() % uint64(n))
+	return uint32(stormwatchDraw(getg().bubble, stormwatchForOrder) % uint64(n))
 }
 `,
 	},
+	{file: "math/rand/rand.go", changes: []change{mathSource}},
+	{file: "math/rand/v2/rand.go", changes: []change{mathSource}},
 	{
 		// A select in a bubble checks its cases in an order drawn from the sequence. cheaprand itself is not changed: the runtime also
 		// draws from it when threads contend for its locks, which differs from run to run.
@@ -87,7 +139,7 @@ func stormwatchRandn(n uint32) uint32 {
 	{
 		// Timers that are due at the same instant fire in an order drawn from the sequence.
 		file:    "runtime/time.go",
-		changes: []change{{"t.rand = cheaprand()", "t.rand = uint32(stormwatchRand() >> 32)"}},
+		changes: []change{{"t.rand = cheaprand()", "t.rand = uint32(stormwatchDraw(getg().bubble, stormwatchForOrder) >> 32)"}},
 	},
 	{
 		file: "runtime/proc.go",

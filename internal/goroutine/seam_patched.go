@@ -24,7 +24,7 @@ func TrackMutexes() {
 	}
 }
 
-// RestartRandom seeds the sequence that decides the order of maps, selects and timers in bubbles. It does nothing in a plain build.
+// RestartRandom seeds math/rand and the order of maps, selects and timers in the caller's bubble. It does nothing in a plain build.
 func RestartRandom(seed uint64) {
 	if restartRandom != nil {
 		restartRandom(seed)
