@@ -14,6 +14,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/stormwatch/stormwatch/harness/etcdtest"
+	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/replay"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
@@ -152,6 +153,58 @@ func TestChaosNamesWhatItLeftOut(t *testing.T) {
 	const summary = `3 runs passed, 2 with a fault; limits: 8 more with one fault .* by Options.Runs; never tried: late-request, `
 	if inChild(t, "PASS", summary) {
 		etcdtest.Chaos(t, retryAfterDeadline, etcdtest.Options{Runs: 3})
+	}
+}
+
+func TestChaosNamesWhatTheTestDidNotCheck(t *testing.T) {
+	if !inChild(t, "PASS", `in 1, a write or a new watch came after Settle`, `in 1, the test ended without Settle`, `in 1, LeaseLost was`) {
+		return
+	}
+	etcdtest.Chaos(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		client := etcd.Client()
+		if _, err := client.Grant(t.Context(), 60); err != nil {
+			return
+		}
+		etcd.Inject(fault.LoseLease(etcd.Cluster()))
+		require.True(t, etcd.LeaseLost())
+		etcd.Settle()
+		must(client.Put(t.Context(), "/k", "v"))
+	}, etcdtest.Options{Runs: 2, Strict: true})
+}
+
+func TestLateRequestHasItsResultWhereItArrives(t *testing.T) {
+	if !inChild(t, "FAIL", `0.000s .* FAULT: arrives late  \S+\n +0.300s  client 1  Range /k  0 keys`) {
+		return
+	}
+	etcdtest.Chaos(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		_, err := etcd.Client().Get(t.Context(), "/k")
+		require.Equal(t, err != nil, etcd.Faulted())
+	})
+}
+
+// readKeys reads keys in a loop, and returns those that it could not read.
+func readKeys(t *testing.T, etcd *etcdtest.Cluster, keys int) (failed []int) {
+	client := etcd.Client()
+	for i := range keys {
+		if _, err := client.Get(t.Context(), fmt.Sprint("/", i)); err != nil {
+			failed = append(failed, i)
+		}
+	}
+	return failed
+}
+
+func TestChaosTriesSecondFaultAlone(t *testing.T) {
+	testutil.SkipIfShort(t)
+	if !isChild() {
+		require.Regexp(t, `one fault is enough to fail the test: begin with the run refused@[^,]+:key2\n`, runChild(t, "^"+t.Name()+"$"))
+		return
+	}
+	etcdtest.Chaos(t, func(t *testing.T, etcd *etcdtest.Cluster) { require.NotContains(t, readKeys(t, etcd, 3), 1) })
+}
+
+func TestChaosCompletesSingleFaults(t *testing.T) {
+	if inChild(t, "PASS", `limits: \d+ more with several faults left out`) {
+		etcdtest.Chaos(t, func(t *testing.T, etcd *etcdtest.Cluster) { readKeys(t, etcd, 2) }, etcdtest.Options{Runs: 18})
 	}
 }
 

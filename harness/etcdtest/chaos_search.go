@@ -17,6 +17,7 @@ type faultSearch struct {
 
 func newFaultSearch(o Options) strategy {
 	s := &faultSearch{options: o}
+	s.queue.Runs = o.Runs - 1 // after the healthy one
 	if !o.NoFaults {
 		s.queue.Faults = o.Faults
 	}
@@ -37,9 +38,6 @@ func (s *faultSearch) next() (plannedRun, bool) {
 	if s.runs == 1 {
 		return s.newRun(nil), true
 	}
-	if s.runs > s.options.Runs {
-		return nil, false
-	}
 	plan, ok := s.queue.Pop()
 	return s.newRun(plan), ok
 }
@@ -48,13 +46,15 @@ var chaosLimits = [...]limit{
 	chaos.MissedPoint: {text: "the point of a fault did not come again"},
 	chaos.BusyLine:    {text: fmt.Sprintf("only the first %d requests of a line were points", chaos.MaxPoints)},
 	chaos.LongLease:   {text: fmt.Sprintf("a TTL outlasted the outages of %v, so only ExpireLeases takes its lease", chaos.OutageTime)},
-	chaos.AfterSettle: {text: "the test changed keys after Settle, where no fault follows"},
+	chaos.AfterSettle: {text: "a write or a new watch came after Settle, and could get no fault"},
+	chaos.NoSettle:    {text: "the test ended without Settle, so what the code does later was not tested"},
+	chaos.Excused:     {text: "LeaseLost was true, so what it excuses was not tested"},
 	chaos.LateResult:  {"a condition of Eventually blocked past its limit, and then held", "give its requests a short timeout"},
 }
 
 func (s *faultSearch) limits() (limits []limit) {
 	if single, several := s.queue.Left(); single+several > 0 {
-		text := fmt.Sprintf("%d more with one fault and %d with several left out", single, several)
+		text := describeLeft(single, several) + " left out"
 		if s.runs > s.options.Runs {
 			text += " by Options.Runs"
 		}
@@ -73,6 +73,16 @@ func (s *faultSearch) limits() (limits []limit) {
 		}
 	}
 	return limits
+}
+
+func describeLeft(single, several int) string {
+	switch {
+	case single == 0:
+		return fmt.Sprintf("%d more with several faults", several)
+	case several == 0:
+		return fmt.Sprintf("%d more with one fault", single)
+	}
+	return fmt.Sprintf("%d more with one fault and %d with several", single, several)
 }
 
 func (s *faultSearch) scope() string {
@@ -97,6 +107,13 @@ func (r faultRun) isFirst() bool    { return len(r.plan) == 0 }
 func (r faultRun) plansFault() bool { return len(r.plan) > 0 }
 func (r faultRun) attach(b *bubble) { b.chaos = r.Run }
 func (r faultRun) queueFurther()    { r.search.queue.Extend(r.Run) }
+
+func (r faultRun) simpler() (runs []plannedRun) {
+	for _, plan := range r.search.queue.Simpler(r.Run) {
+		runs = append(runs, r.search.newRun(plan))
+	}
+	return runs
+}
 
 func (r faultRun) countPass() {
 	for gap, example := range r.Gaps() {

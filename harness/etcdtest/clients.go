@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/direct"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/members"
 	"github.com/stormwatch/stormwatch/harness/point"
@@ -113,34 +114,16 @@ func (c *Cluster) directLogin() grpc.UnaryClientInterceptor {
 }
 
 // DirectClient returns a new client for a test's setup and checks. Its requests bypass the faults on clients, are no steps of Race, and
-// have the rights of root. It has no endpoints or connection: it calls the member that leads now, and fails once that has stopped. The test
-// need not close it.
+// have the rights of root. It has no endpoints or connection. Its reads, writes, watches and leases follow the leader, and wait out an
+// election for up to a minute; its other calls stay with one member. The test need not close it.
 func (c *Cluster) DirectClient() *clientv3.Client {
 	c.fixture.t.Helper()
-	shared, err := c.Leader().Direct()
+	router := direct.Router{Cluster: c.cluster}
+	if c.fixture.chaos != nil {
+		router.HoldFaults = c.fixture.chaos.HoldIncidents
+	}
+	client, err := router.Client()
 	c.fixture.must(err)
-
-	client := clientv3.NewCtxClient(context.Background())
-	client.KV = shared.KV
-	client.Cluster = shared.Cluster
-	client.Auth = shared.Auth
-	client.Maintenance = shared.Client.Maintenance
-	client.Lease = clientv3.NewLeaseFromLeaseClient(shared.Leases, client, patience)
-	client.Watcher = sharedWatcher{Watcher: shared.Watcher, client: client}
 	c.fixture.addClient(client)
 	return client
 }
-
-// sharedWatcher lets a client use the engine's watcher, which must outlive it.
-type sharedWatcher struct {
-	clientv3.Watcher
-	client *clientv3.Client
-}
-
-func (w sharedWatcher) Watch(ctx context.Context, key string, options ...clientv3.OpOption) clientv3.WatchChan {
-	ctx, cancel := context.WithCancel(ctx)
-	context.AfterFunc(w.client.Ctx(), cancel)
-	return w.Watcher.Watch(ctx, key, options...)
-}
-
-func (sharedWatcher) Close() error { return nil }

@@ -44,6 +44,9 @@ type plannedRun interface {
 	queueFurther()
 }
 
+// reducible is a failed run that may have more faults than its failure needs.
+type reducible interface{ simpler() []plannedRun }
+
 // search explores a body with a strategy.
 func search(t *testing.T, body func(*testing.T, *Cluster), o Options, newStrategy func(Options) strategy) {
 	t.Helper()
@@ -113,14 +116,26 @@ func (e *exploration) tryAll(t *testing.T) {
 // try runs a plan as a subtest. If it fails, the test ends.
 func (e *exploration) try(t *testing.T, name string, run plannedRun) {
 	t.Helper()
+	if e.passes(t, name, run) {
+		return
+	}
+	if failed, ok := run.(reducible); ok {
+		for _, simpler := range failed.simpler() {
+			if !e.passes(t, simpler.name(), simpler) {
+				t.Fatalf("etcdtest: one fault is enough to fail the test: begin with the run %s", simpler.name())
+			}
+		}
+	}
+	t.FailNow()
+}
+
+func (e *exploration) passes(t *testing.T, name string, run plannedRun) bool {
+	t.Helper()
 	e.runs++
-	ok := t.Run(name, func(t *testing.T) {
+	return t.Run(name, func(t *testing.T) {
 		t.Helper()
 		e.test(t, run)
 	})
-	if !ok {
-		t.FailNow()
-	}
 }
 
 // test is the subtest of one run.

@@ -10,6 +10,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
 
+	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/etcdtest"
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/internal/testutil"
@@ -55,6 +56,24 @@ func TestSetupBypassesFaults(t *testing.T) {
 		etcd.Delete("/s/a")
 		etcd.Delete("/none")
 		require.Equal(t, map[string]string{"/s/ab": "", "/t": "3"}, etcd.List(""))
+	})
+}
+
+func TestDirectClientFollowsTheLeader(t *testing.T) {
+	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		direct := etcd.DirectClient()
+		session := must(concurrency.NewSession(direct, concurrency.WithTTL(10)))
+		changes := direct.Watch(t.Context(), "/k")
+		for i, stop := range []func(harness.Referrer) fault.Fault{fault.Kill, fault.HangDisk} {
+			heal := etcd.Inject(stop(etcd.Leader()))
+			must(direct.Txn(t.Context()).Then(clientv3.OpPut("/k", "v", clientv3.WithLease(session.Lease()))).Commit())
+			require.EqualValues(t, i+1, (<-changes).Events[0].Kv.Version)
+
+			time.Sleep(20 * time.Second)
+			require.Len(t, must(direct.Get(t.Context(), "/k")).Kvs, 1)
+			require.Empty(t, changes)
+			heal()
+		}
 	})
 }
 

@@ -25,6 +25,7 @@ func refuse(r *Run, m *message) error {
 	r.noteResult(m.event, "")
 	r.disturb(m.obstructs)()
 	if !m.is(writes) {
+		r.locked(func() { m.event.fault = "times out" })
 		return explore.ErrReadTimeout
 	}
 	_, err := intercept.Refuse(intercept.Call{Request: request.Request{Kind: request.Kind{Method: m.method}}})
@@ -39,13 +40,16 @@ func loseResponse(r *Run, m *message) error {
 	return rpctypes.ErrGRPCTimeoutDueToLeaderFail
 }
 
-func deliverLate(r *Run, m *message) error {
-	r.hold(m, m.withinDeadline(lateTime))
-	return m.send()
-}
+func deliverLate(r *Run, m *message) error { return r.sendAfter(m, lateTime) }
 
-func stall(r *Run, m *message) error {
-	r.hold(m, m.withinDeadline(stallTime))
+func stall(r *Run, m *message) error { return r.sendAfter(m, stallTime) }
+
+// sendAfter delays a message on its way. The story shows the result of a request where it arrives.
+func (r *Run) sendAfter(m *message, delay time.Duration) error {
+	if m.is(isUnary) {
+		r.noteResult(m.event, "")
+	}
+	m.event = r.hold(m, m.withinDeadline(delay))
 	return m.send()
 }
 
@@ -103,13 +107,15 @@ func (m *message) unlessAbandoned(err error) error {
 	return err
 }
 
-// hold delays a message, at most until its context or the faults end.
-func (r *Run) hold(m *message, delay time.Duration) {
+// hold delays a message, at most until its context or the faults end. It returns the event of that end.
+func (r *Run) hold(m *message, delay time.Duration) *event {
 	defer r.disturb(m.obstructs)()
 	select {
 	case <-time.After(delay):
 	case <-m.ctx.Done():
 	case <-r.ctx.Done():
 	}
-	r.note(&event{who: m.event.who, what: m.event.what, result: "the delay ends", site: m.event.site, important: true})
+	end := &event{who: m.event.who, what: m.event.what, result: "the delay ends", site: m.event.site, important: true}
+	r.note(end)
+	return end
 }

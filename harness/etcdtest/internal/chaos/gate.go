@@ -10,6 +10,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/connectivity"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/stormwatch/stormwatch/harness"
@@ -39,6 +40,14 @@ type message struct {
 }
 
 func (m *message) is(t trait) bool { return m.traits&t != 0 }
+
+// isNewWork reports whether a message writes, or creates a watch.
+func (m *message) isNewWork() bool {
+	if m.is(isAction) {
+		return m.key != ""
+	}
+	return m.is(writes|isWatch) && !m.is(isRenewal)
+}
 
 // newMessage returns a message of the calling goroutine, for which sending does nothing.
 func newMessage(ctx context.Context, from client, traits trait, method string, keys delivery.Range) *message {
@@ -120,7 +129,11 @@ func (r *Run) interceptUnary(
 	m.send = func() error {
 		err := invoke(ctx, method, body, response, cc, options...)
 		answered = time.Now()
-		r.noteResult(m.event, explore.DescribeResult(response, err))
+		result := explore.DescribeResult(response, err)
+		if m.unconnected && err != nil {
+			result = "not sent: " + status.Code(err).String() // gRPC's text fills a line
+		}
+		r.noteResult(m.event, result)
 		return err
 	}
 	m.detach = func() func(context.Context) string {

@@ -46,13 +46,21 @@ func (i *incident) blocks(c client) bool {
 	return c.cluster == i.cluster
 }
 
+// HoldIncidents waits for an incident that is beginning, and lets no other begin until release is called.
+func (r *Run) HoldIncidents() (release func()) {
+	r.beginning <- struct{}{}
+	return func() { <-r.beginning }
+}
+
 // start blocks until the incident is in force. It ends by itself.
 func (i *incident) start() {
 	r := i.run
 	r.note(&event{who: i.subject(), fault: i.kind.story})
 	endExcuse := r.disturb(false)
 	endObstacle := r.obstruct(i.kind.obstructs)
+	release := r.HoldIncidents()
 	i.check(i.kind.begin(i))
+	release()
 	if i.lingers {
 		endExcuse()
 	}

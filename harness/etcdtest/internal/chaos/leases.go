@@ -126,5 +126,8 @@ func (r *Run) LeaseLost() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.expireLeases()
+	if r.leases.lost {
+		r.gaps[Excused] = r.plan.String()
+	}
 	return r.leases.lost
 }

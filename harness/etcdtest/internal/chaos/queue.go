@@ -5,18 +5,20 @@ import (
 )
 
 const (
-	// recoveryShare gives every third run to a plan with several faults, however many plans with one are left.
+	// recoveryShare gives every third run to a plan with several faults, unless those with one need the last runs.
 	recoveryShare = 3
 	// recoveryRound is how often each fault is tried at each line before plans with several faults get more than their share.
 	recoveryRound = 3
 	// recoveryDepth is how many messages of a source can count as the recovery from a fault.
 	recoveryDepth = 2
+	// maxSimpler bounds the runs that follow a failure.
+	maxSimpler = 30
 )
 
 // Queue holds the plans that have yet to run. It returns first the plan that is least like those before it.
 type Queue struct {
-	// Faults bounds each plan.
-	Faults int
+	// Faults bounds each plan, and Runs is how many plans will run at most.
+	Faults, Runs int
 
 	candidates []*candidate
 	healthy    map[source]int // the messages of the healthy run
@@ -132,19 +134,45 @@ func (q *Queue) counter(g group) *int {
 	return q.tries[g]
 }
 
-// Pop removes the next plan. It returns false if there is none.
+// Pop removes the next plan. It returns false if there is none, or no run is left.
 func (q *Queue) Pop() (Plan, bool) {
-	if len(q.candidates) == 0 {
+	if len(q.candidates) == 0 || q.popped == q.Runs {
 		return nil, false
 	}
+	due := q.due()
 	q.popped++
-	next := slices.MinFunc(q.candidates, func(a, b *candidate) int { return slices.Compare(q.cost(a), q.cost(b)) })
+	next := slices.MinFunc(due, func(a, b *candidate) int { return slices.Compare(q.cost(a), q.cost(b)) })
 	q.candidates = slices.DeleteFunc(q.candidates, func(c *candidate) bool { return c == next })
 
 	*next.kindTries++
 	*next.lineTries++
 	*next.groupTries++
 	return next.plan, true
+}
+
+// due returns the candidates for the next run. The last runs, up to half of all, go to the plans with one fault if that completes them.
+func (q *Queue) due() []*candidate {
+	single, _ := q.Left()
+	if single != q.Runs-q.popped || single > q.Runs/2 {
+		return q.candidates
+	}
+	return slices.DeleteFunc(slices.Clone(q.candidates), func(c *candidate) bool { return len(c.plan) > 1 })
+}
+
+// Simpler returns plans that have yet to run, and have only the last of a run's several faults, at the same line.
+func (q *Queue) Simpler(r *Run) (plans []Plan) {
+	if len(r.plan) < 2 {
+		return nil
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	alone := q.tries[group{fault: r.plan.last(), line: r.lastHit.line}]
+	for _, c := range q.candidates {
+		if c.groupTries == alone && len(plans) < maxSimpler {
+			plans = append(plans, c.plan)
+		}
+	}
+	return plans
 }
 
 // cost returns what orders the candidates, the most important first.

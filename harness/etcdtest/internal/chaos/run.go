@@ -38,6 +38,7 @@ type Run struct {
 	ctx        context.Context // ends when no fault may begin or last any more
 	cancel     context.CancelFunc
 	background sync.WaitGroup
+	beginning  chan struct{} // a lock that does not stop the clock
 
 	mu       sync.Mutex
 	hits     int // how many faults of the plan have begun
@@ -83,8 +84,12 @@ const (
 	LongLease
 	// LateResult means that a condition of Eventually blocked past its limit, and then held.
 	LateResult
-	// AfterSettle means that the test changed a key when no fault could begin any more.
+	// AfterSettle means that a write or a new watch came when no fault could begin any more.
 	AfterSettle
+	// NoSettle means that the test ended without Settle.
+	NoSettle
+	// Excused means that LeaseLost returned true.
+	Excused
 )
 
 // NewRun returns a run that has not begun.
@@ -108,6 +113,7 @@ func (r *Run) Begin(env Env) {
 	defer r.mu.Unlock()
 	r.env = env
 	r.began = time.Now()
+	r.beginning = make(chan struct{}, 1)
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 }
 
@@ -121,6 +127,9 @@ func (r *Run) Finish() {
 			end.result = "before the code could recover: see Settle"
 		}
 		r.record(end)
+		if !r.clock.settling {
+			r.gaps[NoSettle] = ""
+		}
 		r.clock.finished = true
 		r.cancel()
 	})
@@ -201,8 +210,8 @@ func (r *Run) arrive(m *message, redialing bool) (*kind, *incident) {
 	if r.env.ExpireLeases && r.leases.hasAny(m.cluster) {
 		m.traits |= mayExpire
 	}
-	if r.ctx.Err() != nil && m.is(isAction) && m.key != "" {
-		r.gaps[AfterSettle] = m.event.site
+	if r.ctx.Err() != nil && !r.clock.finished && m.isNewWork() {
+		r.gaps[AfterSettle] = cmp.Or(r.gaps[AfterSettle], m.event.site)
 	}
 	if r.ctx.Err() != nil || m.unconnected || r.incident.blocks(m.client) {
 		return nil, nil

@@ -55,7 +55,9 @@ func (r *Run) Story() string {
 	var rows []string
 	next := 0
 	for _, i := range selectEvents(r.events) {
-		if i > next {
+		if i == next+1 {
+			rows = append(rows, r.events[next].String())
+		} else if i > next {
 			rows = append(rows, fmt.Sprintf("\t\t(%d more)\t\t", i-next))
 		}
 		rows = append(rows, r.events[i].String())
