@@ -214,20 +214,39 @@ func (c *Client) reportError(member string, why error) {
 }
 
 // defaultRead makes a read that needs a quorum. The first one through a connection reads everything that the manager watches, as the
-// manager must: a large answer takes longer on a slow link. Later reads only count keys.
+// manager must: a large answer takes longer on a slow link. It also makes a transaction, since a correct client may read with one. Later
+// reads only count keys.
 func (m *memberClient) defaultRead(ctx context.Context, client *clientv3.Client) error {
 	kv := pb.NewKVClient(client.ActiveConnection())
-	if m.loaded.Load() || len(m.parent.Prefixes) == 0 {
+	if m.loaded.Load() {
+		return readPrefixes(ctx, kv, nil)
+	}
+
+	var both errgroup.Group
+	both.Go(func() error { return readPrefixes(ctx, kv, m.parent.Prefixes) })
+	both.Go(func() error {
+		_, err := kv.Txn(ctx, &pb.TxnRequest{})
+		return err
+	})
+	if err := both.Wait(); err != nil {
+		return err
+	}
+	m.loaded.Store(true)
+	return nil
+}
+
+// readPrefixes reads all keys under the prefixes. If there are none, it counts one key.
+func readPrefixes(ctx context.Context, kv pb.KVClient, prefixes []string) error {
+	if len(prefixes) == 0 {
 		_, err := kv.Range(ctx, &pb.RangeRequest{Key: []byte{0}, CountOnly: true})
 		return err
 	}
-	for _, prefix := range m.parent.Prefixes {
+	for _, prefix := range prefixes {
 		read := &pb.RangeRequest{Key: []byte(prefix), RangeEnd: []byte(clientv3.GetPrefixRangeEnd(prefix))}
 		if _, err := kv.Range(ctx, read, grpc.MaxCallRecvMsgSize(math.MaxInt32)); err != nil {
 			return err
 		}
 	}
-	m.loaded.Store(true)
 	return nil
 }
 
