@@ -95,7 +95,7 @@ func (rf *runFlags) applySchedule(c *cobra.Command, r schedule.Run) {
 // The descriptions of flags that several commands have.
 const (
 	workloadUsage = "the `name` of the workload that writes to etcd, see list --workloads"
-	seedUsage     = "the `number` that decides all random choices"
+	seedUsage     = "the `number` that decides all random choices; only a replay build repeats a run exactly"
 )
 
 func addWorkload(c *cobra.Command, name *string) {
