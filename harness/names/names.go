@@ -35,12 +35,17 @@ func Offer[S ~string](name string, all []S) string {
 func nearest[S ~string](name string, all []S) []S {
 	name = name[:min(len(name), 100)] // more text would not change which name is nearest
 	distance := map[S]int{}
+	var near []S
 	for _, one := range all {
+		if slices.Contains(near, one) {
+			continue
+		}
+
+		near = append(near, one)
 		if name == "" || !strings.Contains(strings.ToLower(string(one)), strings.ToLower(name)) {
 			distance[one] = text.EditDistance(name, string(one))
 		}
 	}
-	near := slices.Clone(all)
 	slices.SortStableFunc(near, func(a, b S) int { return cmp.Compare(distance[a], distance[b]) })
 	return near[:min(3, len(near))]
 }

@@ -7,7 +7,7 @@ import (
 )
 
 func TestUnknownOffersTheNearestNames(t *testing.T) {
-	err := Unknown("fault", "HangDsk", []string{"Kill", "SlowDisk", "HangDisk", "HangApply"})
+	err := Unknown("fault", "HangDsk", []string{"Kill", "SlowDisk", "HangDisk", "HangApply", "HangDisk"})
 	require.EqualError(t, err, `no fault is called "HangDsk"; the nearest: HangDisk, SlowDisk, HangApply`)
 }
 

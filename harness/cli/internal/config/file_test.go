@@ -183,3 +183,11 @@ func TestInvisibleCharacterInValueStaysWithWarning(t *testing.T) {
 	require.Len(t, f.Warnings, 1)
 	require.Contains(t, f.Warnings[0], ":2: the line has a no-break space")
 }
+
+func TestOverlongValuesAreRejected(t *testing.T) {
+	for key, want := range map[string]string{"name": "want at most 1000 bytes", "check": "move it into a script"} {
+		f, err := read(t, "exec: ./shop\n"+key+": "+strings.Repeat("x", maxCommand))
+		require.NoError(t, err)
+		require.ErrorContains(t, f.Program.Validate(), want)
+	}
+}

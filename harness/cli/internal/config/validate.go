@@ -14,6 +14,12 @@ import (
 	"github.com/stormwatch/stormwatch/internal/redact"
 )
 
+const (
+	maxName = 1000
+	// maxCommand is Linux's limit for one argument, and the shell gets a command as one.
+	maxCommand = 128 << 10
+)
+
 // Validate returns an error for a setting that is missing or invalid, or that contradicts another.
 func (p Program) Validate() error {
 	err := p.validate()
@@ -42,6 +48,10 @@ func (p Program) validate() error {
 		return errors.New("--ready-within, --stop-within and --poll must not be negative")
 	case strings.ContainsFunc(p.Name, unicode.IsControl):
 		return errors.New("--name: want one line of text")
+	case len(p.Name) > maxName:
+		return fmt.Errorf("--name: want at most %d bytes", maxName)
+	case slices.ContainsFunc(p.Commands(), func(command [2]string) bool { return len(command[1]) >= maxCommand }):
+		return fmt.Errorf("a command is too long for the shell: want less than %d KiB, so move it into a script", maxCommand>>10)
 	case p.File == "" && strings.Contains(fmt.Sprint(p.Commands(), p.View, p.Env), redact.Hidden):
 		return hiddenError(p.Args())
 	case strings.Contains(strings.Join(p.Overrides, " "), redact.Hidden):
