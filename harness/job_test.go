@@ -133,6 +133,27 @@ func TestJobIsJudgedByItsExitAndCheck(t *testing.T) {
 			},
 			text: "the job needed",
 		},
+		"records each attempt, and exits with 0 in its first rerun": {
+			quick: true,
+			trial: refusedPut,
+			job: harness.Exec{
+				Command: "put /attempt made; echo >>{dir}/runs; [ $(wc -l <{dir}/runs) -eq 2 ] || put /a done",
+				Check:   "has /a done",
+			},
+			text: "a rerun exited with status 0 while your check failed",
+		},
+		"always prints an error that it has handled": {
+			quick: true,
+			trial: refusedPut,
+			job:   harness.Exec{Command: `echo "TypeError: 'NoneType' object is not iterable"; put /a done`},
+			text:  "needed a second run",
+		},
+		"has a secret in a key": {
+			quick: true,
+			trial: "trial startup; RefuseFrom(alpha, 1, Put)",
+			job:   harness.Exec{Command: "TOKEN=sesame; put /a/$TOKEN done || true", Check: "has /a/sesame done"},
+			fails: "end state", text: "at one Put of /a/*, the job",
+		},
 		"gives up silently in an outage": {
 			trial: outage,
 			job:   harness.Exec{Command: "put /a done || put /a done || true", Check: "has /a done"},

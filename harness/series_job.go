@@ -28,7 +28,12 @@ func (b *baseline) learnJob(profiles [2]trials.Profile, results [2]*Result) {
 
 	b.control = results[0]
 	b.job = trial.PlanJob(*first.Job, *second.Job)
-	b.profile = &trials.Profile{Sites: b.job.Sites, Length: max(first.Length, second.Length)}
+	b.profile = &trials.Profile{
+		Sites:    b.job.Sites,
+		Length:   max(first.Length, second.Length),
+		Writes:   max(first.Writes, second.Writes),
+		Survived: slices.Concat(first.Survived, second.Survived),
+	}
 }
 
 // byPosition returns an attempt at the same request of a job that does not name its key. The healthy runs may have agreed on a key by
@@ -72,6 +77,8 @@ func (t *tally) jobNotes() []string {
 	}
 	add("the job needed a second run", func(j *trial.JobRecord) bool { return j.Runs == 2 && !j.Failing })
 	add("the job needed more than two runs", func(j *trial.JobRecord) bool { return j.Runs > 2 && !j.Failing })
+	add("a rerun exited with status 0 while your check failed, which is a bug unless it met a lock,",
+		func(j *trial.JobRecord) bool { return j.EarlySuccess })
 	add(failing, func(j *trial.JobRecord) bool { return j.Failing })
 	add("the job's short leases were revoked, to spare the wait for their expiry,", func(j *trial.JobRecord) bool { return j.Revoked })
 

@@ -39,6 +39,8 @@ type event struct {
 	cluster string
 	request request.Request
 	wrote   bool
+	// secret means that the key holds a secret.
+	secret bool
 }
 
 func (r *runLog) hasWritten() bool {
@@ -94,10 +96,18 @@ func (l *jobLog) addExit(exit managers.JobExit) {
 }
 
 // observe logs the requests to a cluster, each with etcd's own result, which a fault may keep from the job.
-func (l *jobLog) observe(c *cluster.Cluster) {
+// Faults name the request that they hit, so they get its kind without secrets.
+func (l *jobLog) observe(c *cluster.Cluster, hideSecrets func(string) string) {
 	cluster.Requests(c).Observe(func(call *intercept.Call, trapped bool) {
 		e := &event{cluster: c.Name(), request: call.Request}
 		e.Fault = trapped
+
+		shown := call.Keys
+		shown.Key = hideSecrets(shown.Key)
+		if shown != call.Keys {
+			e.secret = true
+			call.Key = request.Pattern(shown)
+		}
 		l.add(e, true)
 
 		apply := call.Apply
@@ -129,22 +139,35 @@ func isChange(class request.Class, response any) bool {
 	return class == request.Write
 }
 
-// hasWritten reports whether the last run has changed anything in etcd.
-func (l *jobLog) hasWritten() bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.runs[len(l.runs)-1].hasWritten()
-}
-
-// sites returns the site of each request of the first run.
-func (l *jobLog) sites() (sites []trial.Site) {
+// writes counts the requests with which the last run has changed etcd.
+func (l *jobLog) writes() (n int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	for _, e := range l.runs[0].events {
-		if e.Step > 0 {
-			sites = append(sites, trial.Site{Cluster: e.cluster, Manager: 1, Kind: e.request.Kind, Startup: true})
+	for _, e := range l.runs[len(l.runs)-1].events {
+		if e.wrote {
+			n++
 		}
 	}
-	return sites
+	return n
+}
+
+// traffic returns the requests of the first run.
+func (l *jobLog) traffic() *trial.JobTraffic {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	t := &trial.JobTraffic{Secret: map[trial.Site]bool{}}
+	for _, e := range l.runs[0].events {
+		if e.Step == 0 {
+			continue
+		}
+
+		site := trial.Site{Cluster: e.cluster, Manager: 1, Kind: e.request.Kind, Startup: true}
+		t.Requests = append(t.Requests, site)
+		if e.secret {
+			t.Secret[site] = true
+		}
+	}
+	return t
 }

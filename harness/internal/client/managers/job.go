@@ -2,10 +2,13 @@ package managers
 
 import (
 	"regexp"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
+	"github.com/stormwatch/stormwatch/internal/redact"
 )
 
 const jobHint = "\nIf it is meant to do its work and exit, add --job"
@@ -46,6 +49,8 @@ type JobExit struct {
 	// Description says how it has ended, and quotes its output. LastLines are the end of that output.
 	Description string
 	LastLines   []string
+	// RuntimeFaults are the lines of Description that report one.
+	RuntimeFaults []string
 }
 
 // fatalSignal matches the exit status of a process that has aborted or trapped, or what a shell or Go prints about one.
@@ -60,8 +65,8 @@ func (j Job) Kill() JobExit {
 	return JobExit{Killed: true}
 }
 
-// End kills the job unless it has exited, and returns how it has ended.
-func (j Job) End() JobExit {
+// End kills the job unless it has exited, and returns how it has ended. The runtime faults in survived do not count as a crash.
+func (j Job) End(survived []string) JobExit {
 	hung := !j.hasExited()
 	j.program.Kill()
 	if hung {
@@ -74,8 +79,15 @@ func (j Job) End() JobExit {
 
 	exit := JobExit{Succeeded: process.Succeeded(), Description: j.program.DescribeExit(), LastLines: j.program.LastLines(3)}
 	exit.Status = process.ExitStatus()
+	for line := range strings.SplitSeq(exit.Description, "\n") {
+		if runtimeFault.MatchString(line) {
+			exit.RuntimeFaults = append(exit.RuntimeFaults, line)
+		}
+	}
+
+	isNew := func(line string) bool { return !slices.Contains(survived, line) }
 	if !exit.Succeeded {
-		exit.Crashed = runtimeFault.MatchString(exit.Description) || fatalSignal.MatchString(exit.Description)
+		exit.Crashed = slices.ContainsFunc(exit.RuntimeFaults, isNew) || fatalSignal.MatchString(exit.Description)
 	}
 	return exit
 }
@@ -91,8 +103,8 @@ func (j Job) DialedClusters() (names []string) {
 	return names
 }
 
-// HideSecrets returns a text without the job's secrets.
-func (j Job) HideSecrets(text string) string { return j.program.HideSecrets(text) }
+// Secrets finds the job's secrets.
+func (j Job) Secrets() redact.Secrets { return j.program.Secrets() }
 
 // LongestTTL returns the longest TTL of the job's leases, among those that a run can wait for.
 func (j Job) LongestTTL() (longest time.Duration) {

@@ -41,9 +41,6 @@ func ServiceFlagError(flag string) error {
 		flag)
 }
 
-// HideSecrets returns a text without the program's secrets.
-func (p *Program) HideSecrets(text string) string { return p.secrets.Hide(text) }
-
 // LastLines returns the last n lines that the latest process has printed, without blank ones and without secrets.
 func (p *Program) LastLines(n int) []string {
 	p.mu.Lock()

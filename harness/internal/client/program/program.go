@@ -237,3 +237,6 @@ func (p *Program) clearReports() {
 	}
 	p.reports = map[string]report{}
 }
+
+// Secrets finds the secrets in the program's description and in the workload's keys.
+func (p *Program) Secrets() redact.Secrets { return p.Exec.Secrets().Union(p.Values) }

@@ -24,7 +24,7 @@ func (p *Program) RunSetup(ctx context.Context, control []cluster.Target) error 
 		return run.SkipError("the setup command cannot be run: " + why)
 	}
 
-	p.secrets = p.Exec.Secrets().Union(p.Values)
+	p.secrets = p.Secrets()
 	if p.Exec.Kubernetes {
 		server, err := p.startSetupServer(ctx, control)
 		if err != nil {

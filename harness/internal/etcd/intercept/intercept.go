@@ -100,7 +100,7 @@ func (r *Requests) TrapAll(manager int, condition func(Call) bool, action Action
 	return r.addTrap(&trap{manager: manager, matches: condition, action: action, lasting: true})
 }
 
-// Observe calls f with each request that arrives after [Requests.Count]. f may wrap its Apply.
+// Observe calls f with each request that arrives after [Requests.Count]. f may change the call that a fault gets.
 func (r *Requests) Observe(f func(c *Call, trapped bool)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

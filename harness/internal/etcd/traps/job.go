@@ -28,27 +28,26 @@ func (t *Trap) KillJob() {
 
 // RefuseFrom refuses a write and all later requests but watches, for refusalTime or until all faults are healed.
 func (t *Trap) RefuseFrom() {
-	began := make(chan struct{})
-	isTarget := t.requests().Matcher(t.Manager, t.Kind)
-	var first request.Kind
 	seen := 0
+	isFirst := func(intercept.Call) bool {
+		seen++
+		return seen > t.Skip
+	}
+	isLater := func(c intercept.Call) bool { return seen > t.Skip && c.Class() != request.Watch }
 
-	remove := t.requests().TrapAll(t.Manager, func(c intercept.Call) bool {
-		if isTarget(c.Kind) {
-			seen++
-			if seen == t.Skip+1 {
-				first = c.Kind
-				close(began)
-			}
-		}
-		return seen > t.Skip && c.Class() != request.Watch
-	}, intercept.Refuse)
+	began := make(chan request.Kind, 1)
+	removeFirst := t.requests().TrapIf(t.Manager, t.Kind, isFirst, func(c intercept.Call) (any, error) {
+		began <- c.Kind
+		return intercept.Refuse(c)
+	})
+	removeLater := t.requests().TrapAll(t.Manager, isLater, intercept.Refuse)
 
 	t.background(func(ctx context.Context) {
-		defer remove()
+		defer removeFirst()
+		defer removeLater()
 
 		select {
-		case <-began:
+		case first := <-began:
 			t.recordHit(first, "etcd began to refuse every request at one %s", t.phrase(first))
 			t.awaitFor(ctx, refusalTime, func() bool { return false })
 		case <-ctx.Done():

@@ -18,6 +18,8 @@ type JobRecord struct {
 	Failing bool
 	// Revoked means that leases were revoked, in place of the wait for their expiry.
 	Revoked bool
+	// EarlySuccess means that a rerun exited with status 0 while the check failed.
+	EarlySuccess bool
 }
 
 // IsOfJob reports whether r is the record of a job. r may be nil.
@@ -32,6 +34,8 @@ type JobTraffic struct {
 	Clusters []string
 	// Requests has the site of each request, in order.
 	Requests []Site
+	// Secret has the sites whose key holds a secret, which no trial may name.
+	Secret map[Site]bool
 }
 
 // JobPlan has the trials of a job.
@@ -45,7 +49,7 @@ type JobPlan struct {
 	unsteady []string // the methods that one healthy run used more often than the other
 }
 
-// target is one request of a job. Its site has no key if that differs between runs.
+// target is one request of a job. Its site has no key if that differs between runs, or holds a secret.
 type target struct {
 	Site
 	// ordinal counts the requests of its site, and position those of its method, from 1.
@@ -97,7 +101,7 @@ func (p *JobPlan) findTargets(first, second JobTraffic) {
 
 		switch {
 		case s.isRenewal() && position > 1: // their number depends on the job's speed
-		case inFirst[s] == inSecond[s]:
+		case inFirst[s] == inSecond[s] && !first.Secret[s]:
 			p.targets = append(p.targets, target{s, seen[s], position})
 			if seen[s] == 1 {
 				p.Sites = append(p.Sites, s)

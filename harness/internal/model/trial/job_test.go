@@ -44,6 +44,13 @@ func TestParallelRequestsKeepTheirKeys(t *testing.T) {
 	require.Equal(t, "StallRead(alpha, 1, Range@2)", p.Trials[1].ByPosition)
 }
 
+func TestKeyWithASecretIsHitByPosition(t *testing.T) {
+	job := traffic("Range:/a", "Range:/sesame")
+	job.Secret = map[Site]bool{job.Requests[1]: true}
+
+	require.Equal(t, []string{"Range:/a", "Range@2"}, PlanJob(job, job).Requests())
+}
+
 func TestLoopDoesNotUseUpAJobsTrials(t *testing.T) {
 	kinds := []string{"Put:/status"}
 	for i := range 90 {
