@@ -32,7 +32,8 @@ func (l *jobLog) story(fault string, hideSecrets func(string) string) (lines []r
 
 		if omitted := i - previous - 1; omitted > 0 {
 			took := (r.began - l.runs[previous+1].began).Round(time.Second)
-			lines = append(lines, record.StoryLine{Action: fmt.Sprintf("(%s in %v)", format.Plural(omitted, "more run", "more runs"), took)})
+			runs := format.Plural(omitted, "more run", "more runs")
+			lines = append(lines, record.StoryLine{Action: fmt.Sprintf("(%s in %v)", runs, took)})
 		}
 		lines = append(lines, w.linesOf(r)...)
 		previous = i
