@@ -110,7 +110,8 @@ func TestOtherKeysAreAppliedOrNamed(t *testing.T) {
 			require.Contains(t, callWithFile(t, name, "exec: 'true'\nworkload: none").stderr, `the workload "none"`)
 
 			if name != "lab" { // see TestLabAppliesOrNamesEachKey
-				require.Regexp(t, `--within 7ms|\s(7ms|0\.01s|0\.007s)\s`, callWithFile(t, name, "within: 7ms").stdout)
+				r := callWithFile(t, name, "within: 7ms") // if etcd misses that too, shrink names it in an error
+				require.Regexp(t, `--within 7ms|\s(7ms|0\.01s|0\.007s)\s`, r.stdout+r.stderr)
 			}
 		})
 	}
