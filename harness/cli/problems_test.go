@@ -138,12 +138,13 @@ func TestVerboseAddsEvidenceAndSkippedChecks(t *testing.T) {
 func TestNotesOnPassedScenariosAreCounted(t *testing.T) {
 	passed := record.Verdict{Oracle: "freshness", Outcome: record.Passed}
 	note := record.Verdict{Oracle: rule.Impact, Outcome: record.NotAsked, Evidence: "Kill touched nothing"}
-	results := []*harness.Result{resultOf("a", passed, note), resultOf("a", passed, note), resultOf("b", passed, note)}
+	miss := record.Verdict{Oracle: rule.Impact, Outcome: record.NotAsked, Rule: rule.Trials, Evidence: "tested nothing: StallRead"}
+	results := []*harness.Result{resultOf("a", passed, note), resultOf("a", passed, note), resultOf("b", passed, miss)}
 	const counts = "\n\n3 passed, 0 failed, 0 not judged\n"
 
 	require.Equal(t, "--verbose prints 2 notes on what passed scenarios left untested."+counts, belowTable(printer{}, results...))
 	for _, p := range []printer{{verbose: true}, {schedule: true}} {
-		require.Equal(t, "a: Kill touched nothing\nb: Kill touched nothing"+counts, belowTable(p, results...))
+		require.Equal(t, "a: Kill touched nothing\nb: tested nothing: StallRead"+counts, belowTable(p, results...))
 	}
 }
 

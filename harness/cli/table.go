@@ -274,12 +274,13 @@ func (p printer) printUntested(out io.Writer, results []*harness.Result) {
 		for _, v := range r.Verdicts {
 			line := r.Scenario + ": " + v.Evidence
 			isNote := r.Outcome == record.Passed && isImpactVerdict(v)
+			isCoverage := v.Rule == rule.Trials && (r.Job || !strings.HasPrefix(v.Evidence, rule.MissedTrial))
 			switch {
 			case slices.Contains(lines, line):
-			case v.Rule == rule.Trials, isNote && (p.verbose || p.schedule):
-				lines = append(lines, line)
-			case isNote:
+			case isNote && !isCoverage && !p.verbose && !p.schedule:
 				hidden[line] = true
+			case isNote, v.Rule == rule.Trials:
+				lines = append(lines, line)
 			}
 		}
 	}

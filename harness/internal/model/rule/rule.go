@@ -17,6 +17,9 @@ const Untested = "untested"
 // IdleTimeoutRequired is the name of a scenario's requirement that a fault makes the idle timeout fire.
 const IdleTimeoutRequired = "idle timeout said"
 
+// MissedTrial begins the note on a trial whose fault hit nothing.
+const MissedTrial = "tested nothing"
+
 // Impact is the name of the skipped verdict that says why a run has tested nothing.
 const Impact = "impact"
 
