@@ -274,7 +274,7 @@ func (p printer) printUntested(out io.Writer, results []*harness.Result) {
 		for _, v := range r.Verdicts {
 			line := r.Scenario + ": " + v.Evidence
 			isNote := r.Outcome == record.Passed && isImpactVerdict(v)
-			isCoverage := v.Rule == rule.Trials && (r.Job || !strings.HasPrefix(v.Evidence, rule.MissedTrial))
+			isCoverage := v.Rule == rule.Trials && (r.Job || v.Trigger != rule.Missed)
 			switch {
 			case slices.Contains(lines, line):
 			case isNote && !isCoverage && !p.verbose && !p.schedule:

@@ -17,9 +17,6 @@ const Untested = "untested"
 // IdleTimeoutRequired is the name of a scenario's requirement that a fault makes the idle timeout fire.
 const IdleTimeoutRequired = "idle timeout said"
 
-// MissedTrial begins the note on a trial whose fault hit nothing.
-const MissedTrial = "tested nothing"
-
 // Impact is the name of the skipped verdict that says why a run has tested nothing.
 const Impact = "impact"
 
@@ -67,6 +64,9 @@ const (
 	JobHang  = "hang"
 	JobCrash = "runtime fault"
 )
+
+// Missed is the trigger of a note on trials whose fault hit nothing.
+const Missed = "missed"
 
 // LeaseLost is the trigger of a missing key whose loss the client could not prevent.
 const LeaseLost = "lease lost"
