@@ -98,6 +98,12 @@ func (r *registrar) handOver(successor *registrar, clusterID uint64) {
 	}
 }
 
+func (r *registrar) hasSuccessor() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.successor != nil
+}
+
 // run maintains the wanted registration until ctx ends. It starts after its predecessor has stopped writing the same keys. It calls report
 // with each new value of [View.RegistrationErr].
 func (r *registrar) run(ctx context.Context, predecessor <-chan struct{}, report func(error)) {
@@ -105,6 +111,9 @@ func (r *registrar) run(ctx context.Context, predecessor <-chan struct{}, report
 	select {
 	case <-predecessor:
 	case <-ctx.Done():
+		if r.hasSuccessor() {
+			<-predecessor // it is stopping too, and the successor waits only for r
+		}
 		return
 	}
 
