@@ -135,6 +135,15 @@ func TestVerboseAddsEvidenceAndSkippedChecks(t *testing.T) {
 	require.Equal(t, 1, strings.Count(verbose, "\n  leaks: evidence of leaks"), "only the second run of the cause has this problem")
 }
 
+func TestLateConflictsAreNotedInBothSummaries(t *testing.T) {
+	result := resultOf("a", record.Verdict{Oracle: "one owner", Outcome: record.Passed, Rule: rule.LateConflicts, Evidence: "it tried"})
+	require.Contains(t, belowTable(printer{}, result), "note: a: it tried\n")
+
+	var summary strings.Builder
+	printer{}.markdown(&summary, []*harness.Result{result})
+	require.Contains(t, summary.String(), "Note: a: it tried\n")
+}
+
 func TestNotesOnPassedScenariosAreCounted(t *testing.T) {
 	passed := record.Verdict{Oracle: "freshness", Outcome: record.Passed}
 	note := record.Verdict{Oracle: rule.Impact, Outcome: record.NotAsked, Evidence: "Kill touched nothing"}

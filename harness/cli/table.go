@@ -120,27 +120,33 @@ func (p printer) print(out io.Writer, results []*harness.Result) {
 		}
 	}
 	p.printSkipped(out, results)
-	printNotes(out, results)
+	for _, note := range conflictNotes(results) {
+		fmt.Fprintf(out, "note: %s\n", note)
+	}
 	fmt.Fprintln(out, outcomeCounts(results))
 }
 
-// printNotes prints, once for each scenario, that only conflicts have kept a controller from failing.
-func printNotes(out io.Writer, results []*harness.Result) {
+// conflictNotes say, once for each scenario, that only conflicts have kept a controller from failing.
+func conflictNotes(results []*harness.Result) (notes []string) {
 	noted := map[string]bool{}
 	for _, r := range results {
 		for _, v := range r.Verdicts {
 			if v.Rule == rule.LateConflicts && !noted[r.Scenario] {
 				noted[r.Scenario] = true
-				fmt.Fprintf(out, "note: %s: %s\n", r.Scenario, v.Evidence)
+				notes = append(notes, r.Scenario+": "+v.Evidence)
 			}
 		}
 	}
+	return notes
 }
 
 // markdown prints the count, the client's problems and the table, for the summary of a job.
 func (p printer) markdown(out io.Writer, results []*harness.Result) {
 	fmt.Fprintf(out, "## Stormwatch: %s\n\n", outcomeCounts(results))
 	p.problemPrinter().PrintMarkdown(out, p.problems(results))
+	for _, note := range conflictNotes(results) {
+		fmt.Fprintf(out, "Note: %s\n\n", format.EscapeInline(note))
+	}
 	tableOf(results, p.search).Markdown(out)
 }
 
