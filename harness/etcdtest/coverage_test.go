@@ -51,6 +51,10 @@ func TestStrictFailsOnWhatWasNotTested(t *testing.T) {
 				t.SkipNow()
 			}
 		}},
+		{"no lease", `LoseLease tested nothing`, func(_ *testing.T, etcd *etcdtest.Cluster) {
+			etcd.Inject(fault.LoseLease(etcd.Cluster()))
+			etcd.Race(reader(etcd.Client(), "/a"))
+		}},
 		{"missed fault", `RefuseRequest tested nothing`, func(_ *testing.T, etcd *etcdtest.Cluster) {
 			etcd.Inject(fault.RefuseRequest(etcd.Cluster(), 1, "Put"))
 			etcd.Race(reader(etcd.Client(), "/a"))
@@ -79,6 +83,8 @@ func TestStrictRunNamesOnlyTheFaultThatMissed(t *testing.T) {
 		return
 	}
 	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		must(etcd.Client().Grant(t.Context(), 60))
+		etcd.Inject(fault.LoseLease(etcd.Cluster()))
 		etcd.Inject(fault.FailRequest(etcd.Leader(), "Txn"))
 		etcd.Inject(fault.FailRequest(etcd.Leader(), "Put"))
 		require.Error(t, addBlindly(t.Context(), etcd.Client()))

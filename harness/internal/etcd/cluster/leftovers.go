@@ -74,7 +74,8 @@ func Leases(ctx context.Context, c *Cluster, d engine.Direct) (ids []clientv3.Le
 // LoseLeases revokes the managers' leases, which are all but those of the workload and of a setup command. It blocks until they are
 // revoked, or ctx ends.
 func (c *Cluster) LoseLeases(ctx context.Context) error {
-	return c.requestChange(ctx, "revoke the manager's leases", func(ctx context.Context, d engine.Direct) error {
+	found := false
+	err := c.requestChange(ctx, "revoke the manager's leases", func(ctx context.Context, d engine.Direct) error {
 		all, err := d.Client.Leases(ctx)
 		if err != nil {
 			return err
@@ -83,12 +84,21 @@ func (c *Cluster) LoseLeases(ctx context.Context) error {
 			if c.ledger.hasGranted(l.ID) || c.setup.leases[l.ID] {
 				continue
 			}
+			found = true
 			if _, err := d.Revoke(ctx, l.ID); err != nil && !errors.Is(err, rpctypes.ErrLeaseNotFound) {
 				return err
 			}
 		}
 		return nil
 	})
+	if err != nil {
+		return err
+	}
+
+	if !found && c.run.Bare {
+		c.run.Recorder.Check(run.Expectation(run.Impact, c.Name(), record.NotAsked, "LoseLease tested nothing: there was no lease"))
+	}
+	return nil
 }
 
 // Kept returns the keys that the managers must keep in the cluster: their own keys, and the keys of their locks.
