@@ -137,6 +137,20 @@ func TestChaosFindsBugs(t *testing.T) {
 	}
 }
 
+func TestStoryShowsOutageAfterRequestsThatEscapedIt(t *testing.T) {
+	if !isChild() { // inChild would want the same times again, but gRPC's redial has jitter
+		require.Regexp(t, `Range /second +0 keys.*\n.*FAULT: etcd is unreachable`, runChild(t, t.Name()))
+		return
+	}
+	etcdtest.Chaos(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		client := etcd.Client()
+		began := time.Now()
+		time.AfterFunc(time.Nanosecond, reader(client, "/second"))
+		reader(client, "/first")()
+		require.Less(t, time.Since(began), time.Minute)
+	})
+}
+
 func TestChaosFailureReadsAsAStory(t *testing.T) {
 	const story = `failed:
  +0.000s  client 1  Put /queue/0  FAULT: no response before its deadline \(revision 2\)  chaos_output_test.go:\d+

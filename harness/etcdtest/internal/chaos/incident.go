@@ -22,8 +22,9 @@ const (
 // incident is a fault in a cluster, or between it and its clients. A run has one at a time.
 type incident struct {
 	client
-	run  *Run
-	kind *kind
+	run   *Run
+	kind  *kind
+	event *event // its beginning, in the story
 
 	// The kind's begin sets these.
 	heals    []func() error
@@ -55,7 +56,8 @@ func (r *Run) HoldIncidents() (release func()) {
 // start blocks until the incident is in force. It ends by itself.
 func (i *incident) start() {
 	r := i.run
-	r.note(&event{who: i.subject(), fault: i.kind.story})
+	i.event = &event{who: i.subject(), fault: i.kind.story}
+	r.note(i.event)
 	endExcuse := r.disturb(false)
 	endObstacle := r.obstruct(i.kind.obstructs)
 	release := r.HoldIncidents()
@@ -121,7 +123,9 @@ func (i *incident) check(err error) {
 	}
 }
 
+// inject also dates the incident, since other requests may have passed while it was prepared.
 func (i *incident) inject(f harness.Fault) error {
+	i.run.locked(func() { i.event.at = time.Since(i.run.began) })
 	heal, err := i.run.env.World.BeginFault(f)
 	if err != nil {
 		return fmt.Errorf("%s: %w", f, err)
