@@ -65,7 +65,7 @@ const (
 	JobCrash = "runtime fault"
 )
 
-// Missed is the trigger of a note on trials whose fault hit nothing.
+// Missed is the trigger of a note on trials that hit nothing, or could not be planned.
 const Missed = "missed"
 
 // LeaseLost is the trigger of a missing key whose loss the client could not prevent.
