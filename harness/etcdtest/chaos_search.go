@@ -45,7 +45,7 @@ func (s *faultSearch) next() (plannedRun, bool) {
 var chaosLimits = [...]limit{
 	chaos.MissedPoint: {text: "the point of a fault did not come again"},
 	chaos.BusyLine:    {text: fmt.Sprintf("only the first %d requests of a line were points", chaos.MaxPoints)},
-	chaos.LongLease:   {text: fmt.Sprintf("a TTL outlasted the outages of %v, so only ExpireLeases takes its lease", chaos.OutageTime)},
+	chaos.LongLease:   {text: fmt.Sprintf("a lease may survive the outages of %v, but not ExpireLeases", chaos.OutageTime)},
 	chaos.AfterSettle: {text: "a write or a new watch came after Settle, and could get no fault"},
 	chaos.NoSettle:    {text: "the test ended without Settle, so what the code does later was not tested"},
 	chaos.Excused:     {text: "LeaseLost was true, so what it excuses was not tested"},

@@ -15,7 +15,7 @@ type Options struct {
 	// Seed decides elections and the jitter of faults in virtual time. In a plain build Go's scheduling still varies, so a run does not
 	// repeat exactly.
 	Seed uint64
-	// Timeout is how much virtual time a body may take. Zero: an hour.
+	// Timeout is how much virtual time a body may take. Outside the Race of Explore, it is given up two minutes later. Zero: an hour.
 	Timeout time.Duration
 	// Version makes Start run another etcd, such as "3.5.21". It needs Linux, and builds that version once. Empty: the built-in etcd.
 	Version string

@@ -83,7 +83,7 @@ func (r *Run) noteLease(from client, request, response any, answered time.Time) 
 			extend(response.GetID(), ttl)
 		}
 		if ttl >= OutageTime && !r.env.ExpireLeases {
-			r.gaps[LongLease] = ttl.String()
+			r.gaps[LongLease] = "TTL " + ttl.String()
 		}
 		r.leases.longestTTL = max(r.leases.longestTTL, ttl)
 	}
