@@ -104,5 +104,6 @@ func TestRewritesDoNotRepairAProgram(t *testing.T) {
 func TestStartupTrialAddsTheTimeToStart(t *testing.T) {
 	r := runRefillTrial(t, "trial startup; StallRead(alpha, 1, Range)", harness.Exec{Ready: 2 * time.Minute}, "reads-again")
 	require.Equal(t, record.Passed, r.Outcome, r)
-	require.Greater(t, r.Bound, 2*time.Minute)
+	require.Greater(t, r.Record.Trial.Limit, 2*time.Minute)
+	require.Equal(t, 10*time.Second, r.Bound)
 }
