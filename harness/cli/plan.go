@@ -136,6 +136,7 @@ func (p *plan) printer() printer {
 	return printer{
 		known: p.known, search: p.isSearch(), verbose: p.verbose, program: program != nil, haproxy: program != nil && program.HAProxy,
 		controller: p.client.IsController(),
+		reported:   p.saveFlags.page != "",
 		schedule:   slices.ContainsFunc(p.tasks, func(r run) bool { return r.Scenario.Schedule != "" }),
 	}
 }

@@ -28,9 +28,15 @@ func problemsOf(results []*harness.Result, known knownFailures) []*problem {
 func (p printer) printProblems(out io.Writer, list []*problem) {
 	p.problemPrinter().Print(out, list)
 
-	if len(list) > 0 && !p.verbose {
-		fmt.Fprintf(out, "\nDetails: add --verbose, or --report page.html. Again: %s\n", problems.Command(list[0]))
+	if len(list) == 0 || p.verbose {
+		return
 	}
+
+	page := "--report page.html"
+	if p.reported {
+		page = "open the report"
+	}
+	fmt.Fprintf(out, "\nDetails: add --verbose, or %s. Again: %s\n", page, problems.Command(list[0]))
 }
 
 func (p printer) problemPrinter() problems.Printer {

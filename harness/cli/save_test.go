@@ -55,6 +55,15 @@ func TestRecordedRunsReproduceReport(t *testing.T) {
 	}
 }
 
+func TestFailurePointsToRequestedReport(t *testing.T) {
+	testutil.SkipIfShort(t)
+	page := filepath.Join(t.TempDir(), "runs.html")
+
+	c := call(t.Context(), "run", "hung-leader", "--manager", "watching", "--report", page)
+
+	require.Contains(t, c.stdout, "Details: add --verbose, or open the report.")
+}
+
 func TestReportHandlesDamagedRecordFile(t *testing.T) {
 	testutil.SkipIfShort(t)
 	dir := t.TempDir()

@@ -92,6 +92,7 @@ type printer struct {
 	controller       bool // the client is a Kubernetes controller
 	external         bool // its traffic is unknown, so there are no diagnoses
 	schedule         bool // the user has chosen the faults
+	reported         bool // the user has asked for an HTML report
 }
 
 // print prints a line for each scenario and engine, worst first. The client's problems follow, and then the runs without a verdict,
