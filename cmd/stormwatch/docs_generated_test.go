@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -133,10 +134,9 @@ const failpointsPage = "docs/failpoints.md"
 
 func TestGeneratedFailpointListMatchesCode(t *testing.T) {
 	const head = "| point | decisions | evaluated |\n| --- | --- | --- |\n"
-	// How the name of a point goes on, and an example of that.
-	suffixes := map[string][2]string{
-		"peer-send": {"/PEER", "/m2"}, "peer-recv": {"/PEER", "/m2"}, "unary": {"/METHOD", "/Txn"}, "request": {"/N/KIND", "/1/Put"},
-	}
+	// How the name of a point goes on, and examples that together have all its decisions.
+	suffixes := map[string]string{"peer-send": "/PEER", "peer-recv": "/PEER", "unary": "/METHOD", "request": "/N/KIND"}
+	examples := map[string][]string{"": {""}, "/PEER": {"/m2"}, "/METHOD": {"/Txn"}, "/N/KIND": {"/1/Put", "/1/Watch"}}
 	table := bytes.NewBufferString(head)
 	names := captures(t, `(?s)// The fault points\..*?const \((.*?)\n\)`, readRepoFile(t, "harness/point/point.go"))[0]
 	declarations := regexp.MustCompile(`(?s)// \w+ is evaluated (.*?)\n\t\w+ (?:Name )?= "([\w-]+)"`).FindAllStringSubmatch(names, -1)
@@ -144,11 +144,15 @@ func TestGeneratedFailpointListMatchesCode(t *testing.T) {
 	for _, m := range declarations {
 		when, name := strings.ReplaceAll(m[1], "\n\t// ", " "), m[2]
 		var kinds []string
-		for _, k := range point.Name(name + suffixes[name][1]).Kinds() {
-			kinds = append(kinds, k.String())
+		for _, example := range examples[suffixes[name]] {
+			for _, k := range point.Name(name + example).Kinds() {
+				if !slices.Contains(kinds, k.String()) {
+					kinds = append(kinds, k.String())
+				}
+			}
 		}
 		require.NotEmpty(t, kinds, name)
-		fmt.Fprintf(table, "| `%s%s` | %s | %s |\n", name, suffixes[name][0], strings.Join(kinds, ", "), when)
+		fmt.Fprintf(table, "| `%s%s` | %s | %s |\n", name, suffixes[name], strings.Join(kinds, ", "), when)
 	}
 	page := regexp.MustCompile(regexp.QuoteMeta(head)+`(\|.*\n)*`).ReplaceAllLiteralString(readRepoFile(t, failpointsPage), table.String())
 	updateFile(t, failpointsPage, []byte(page))
