@@ -15,7 +15,7 @@ import (
 func TestWatchUpdatesOrFails(t *testing.T) {
 	etcdtest.Chaos(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 		client := etcd.Client()
-		keys := keyspace.NewKeySpace("/root", func(kv *mvccpb.KeyValue) (any, error) { return kv.Value, nil })
+		keys := keyspace.NewKeySpace("/shards", func(kv *mvccpb.KeyValue) (any, error) { return kv.Value, nil })
 		if err := keys.Load(t.Context(), client, 0); err != nil {
 			require.True(t, etcd.Faulted(), err)
 			return
@@ -23,7 +23,7 @@ func TestWatchUpdatesOrFails(t *testing.T) {
 
 		var failed atomic.Bool
 		go func() { failed.Store(keys.Watch(t.Context(), client) != nil) }()
-		etcd.Put("/root/key", "1")
+		etcd.Put("/shards/key", "1")
 		etcd.Eventually(5*time.Minute, func() bool {
 			keys.Mu.RLock()
 			defer keys.Mu.RUnlock()
