@@ -122,7 +122,7 @@ func (m *member) serve(r *incarnation) {
 	}
 	m.Serving.Store(&r.server.Server)
 	if r.death.Cause() != nil { // the server died just before Store, so die could not clear Serving
-		m.Serving.Store(nil)
+		m.StopServing()
 	}
 	close(r.ready)
 }
@@ -256,7 +256,7 @@ var freeAddress = func() (string, error) {
 
 // onExit is called when etcd exits. It cuts the member off from clients and peers and starts a goroutine that stops it.
 func (m *member) onExit(r *incarnation, cause error) {
-	m.Serving.Store(nil)
+	m.StopServing()
 	m.proxies.Down()
 	m.cluster.Running.Go(func() {
 		m.mu.Lock()
@@ -287,7 +287,7 @@ func (m *member) stop() error {
 		return nil
 	}
 	m.current = nil
-	m.Serving.Store(nil)
+	m.StopServing()
 	// The connections are cut first, since Close would wait for the streams on them to end. The disk and the applier are released before
 	// the stop, since the raft loop cannot stop while it waits for them.
 	m.proxies.Down()

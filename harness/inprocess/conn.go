@@ -12,12 +12,17 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/members"
 )
+
+var errDown = status.Error(codes.Unavailable, "the member is down")
 
 // directConn is a client connection to a server without a network, and knows which calls are under way. They must end before a server that
 // is stopped closes its database, since etcd panics if a call uses a closed database. For calls over a network, the gRPC server takes care
 // of that.
 type directConn struct {
+	server  *members.Server
 	auth    auth.AuthStore
 	methods []method
 	ctx     context.Context // ends when the server is about to stop
@@ -35,8 +40,8 @@ type method struct {
 	handle  grpc.MethodHandler
 }
 
-func newDirectConn(a auth.AuthStore) *directConn {
-	c := &directConn{auth: a}
+func newDirectConn(s *members.Server, a auth.AuthStore) *directConn {
+	c := &directConn{server: s, auth: a}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	return c
 }
@@ -66,7 +71,7 @@ func (c *directConn) Invoke(ctx context.Context, name string, request, response 
 	c.mu.Lock()
 	if c.closed {
 		c.mu.Unlock()
-		return status.Error(codes.Unavailable, "the member is down")
+		return errDown
 	}
 	c.active.Add(1)
 	c.mu.Unlock()
@@ -79,10 +84,15 @@ func (c *directConn) Invoke(ctx context.Context, name string, request, response 
 		shallowCopy(request, received)
 		return nil
 	}, nil)
-	if err == nil {
-		shallowCopy(reply, response)
+	if err != nil {
+		return err
 	}
-	return err
+	// A kill releases what faults hold, so a call may finish before it is interrupted. A dead member does not answer it.
+	if members.Stopped(c.server) {
+		return errDown
+	}
+	shallowCopy(reply, response)
+	return nil
 }
 
 // shallowCopy makes a shallow copy of a message into another of the same type.

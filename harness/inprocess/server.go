@@ -25,7 +25,8 @@ type Server struct {
 
 // NewServer wraps a server that was started.
 func NewServer(s *etcdserver.EtcdServer) *Server {
-	conn := newDirectConn(s.AuthStore())
+	server := &Server{etcd: s}
+	conn := newDirectConn(&server.Server, s.AuthStore())
 	leaseServer, maintenanceServer := v3rpc.NewQuotaLeaseServer(s), maintenanceServer{v3rpc.NewMaintenanceServer(s, nil), s}
 	pb.RegisterKVServer(conn, v3rpc.NewQuotaKVServer(s))
 	pb.RegisterLeaseServer(conn, leaseServer)
@@ -43,7 +44,7 @@ func NewServer(s *etcdserver.EtcdServer) *Server {
 	client.Auth = clientv3.NewAuthFromAuthClient(pb.NewAuthClient(conn), client)
 	client.Watcher = rootWatcher{client.Watcher, conn}
 	client.Maintenance = clientv3.NewMaintenanceFromMaintenanceClient(maintenance, client)
-	server := &Server{etcd: s, conn: conn}
+	server.conn = conn
 	server.Server = members.Server{Status: server.status, Direct: engine.Direct{Client: client, Leases: leases, Maintenance: maintenance}}
 	return server
 }

@@ -99,7 +99,7 @@ func (m *member) awaitExit(r *incarnation) {
 	if r.killed.Load() {
 		return
 	}
-	m.Serving.Store(nil)
+	m.StopServing()
 	m.proxies.Down()
 	if died := m.Env.Died; died != nil && !m.Leaving.Load() {
 		died(m.Name, r.exitError())
@@ -125,10 +125,10 @@ func (m *member) stop() {
 	if r == nil {
 		return
 	}
-	m.Serving.Store(nil)
+	m.StopServing()
 	m.proxies.Down()
 	r.stop()
-	m.Serving.Store(nil) // it may have begun to serve meanwhile
+	m.StopServing() // it may have begun to serve meanwhile
 }
 
 // Close closes the proxies.

@@ -173,7 +173,7 @@ func (i *incarnation) propose() {
 func (i *incarnation) onExit(cause error) {
 	i.cancel()
 	if m := i.member; m.current.Load() == i {
-		m.Serving.Store(nil)
+		m.StopServing()
 		m.Clients.Down()
 	}
 	if died := i.member.Env.Died; died != nil {

@@ -124,7 +124,7 @@ func (m *member) Close() {}
 // stop ends an incarnation in this order: it cuts the member off from clients and peers, releases everything that faults hold in it, since
 // a server with a hung disk never stops, and then stops the server.
 func (m *member) stop(r *incarnation) error {
-	m.Serving.Store(nil)
+	m.StopServing()
 	m.current.Store(nil)
 	m.Clients.Down()
 	return r.end()

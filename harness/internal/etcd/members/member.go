@@ -40,7 +40,13 @@ type Server struct {
 	Status func() engine.Status
 	// Direct is a client of the server that bypasses all links and fault points.
 	Direct engine.Direct
+
+	stopped atomic.Bool
 }
+
+// Stopped reports whether the server's member has stopped serving, although the server may still run. It is not a method, since a public
+// type embeds Server.
+func Stopped(s *Server) bool { return s.stopped.Load() }
 
 // ErrDown is returned for a member that does not run.
 var ErrDown = errors.New("it is down")
@@ -101,4 +107,11 @@ func (m *Member) setInitialID() error {
 	}
 	m.id.Store(uint64(membership.NewMember(m.Name, urls, m.Cluster, nil).ID))
 	return nil
+}
+
+// StopServing marks the member as down, and its server as [Stopped].
+func (m *Member) StopServing() {
+	if s := m.Serving.Swap(nil); s != nil {
+		s.stopped.Store(true)
+	}
 }

@@ -1,0 +1,40 @@
+package inprocess
+
+import (
+	"context"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/server/v3/auth"
+
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/members"
+)
+
+type noAuth struct{ auth.AuthStore }
+
+func (noAuth) WithRoot(ctx context.Context) context.Context { return ctx }
+
+// dyingKV completes a write after its member was killed.
+type dyingKV struct {
+	pb.UnimplementedKVServer
+	member *members.Member
+}
+
+func (kv dyingKV) Put(context.Context, *pb.PutRequest) (*pb.PutResponse, error) {
+	kv.member.StopServing()
+	return &pb.PutResponse{}, nil
+}
+
+func TestKilledMemberDoesNotAcknowledgeDirectWrite(t *testing.T) {
+	var member members.Member
+	var server members.Server
+	member.Serving.Store(&server)
+	conn := newDirectConn(&server, noAuth{})
+	defer conn.close()
+	pb.RegisterKVServer(conn, dyingKV{member: &member})
+
+	_, err := pb.NewKVClient(conn).Put(t.Context(), &pb.PutRequest{})
+
+	require.ErrorIs(t, err, errDown)
+}
