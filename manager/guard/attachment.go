@@ -140,10 +140,16 @@ func (a *attachment) publish(clusterID uint64) (err error) {
 			err = errSameMember
 		default:
 			a.position.attached = a
+			a.unproven = !a.watch.cfg.Options.WithoutProbe && a.firstProbeLimit() <= 0
 			s.setClusterID(clusterID)
 		}
 	})
 	return err
+}
+
+// firstProbeLimit returns how long the attachment is healthy without an answered probe. A slow snapshot may have used up all of that time.
+func (a *attachment) firstProbeLimit() time.Duration {
+	return a.watch.cfg.Options.unprovenAfter() - a.readTime
 }
 
 // follow receives the member's responses until there is a reason to leave it.
@@ -153,7 +159,7 @@ func (a *attachment) follow(ctx context.Context) error {
 	defer a.idle.Stop()
 	ticker := time.NewTicker(o.ProbeInterval)
 	defer ticker.Stop()
-	a.unprovenTimer = time.NewTimer(o.unprovenAfter())
+	a.unprovenTimer = time.NewTimer(a.firstProbeLimit())
 	defer a.unprovenTimer.Stop()
 	if o.WithoutProbe {
 		ticker.Stop()
@@ -217,6 +223,7 @@ func (a *attachment) markProven(at time.Time) {
 // resetUnproven records that a probe was answered. The caller holds the watch's lock.
 func (a *attachment) resetUnproven() {
 	a.unproven = false
+	a.readTime = 0
 	if !a.watch.cfg.Options.WithoutProbe {
 		a.unprovenTimer.Reset(a.watch.cfg.Options.unprovenAfter())
 	}

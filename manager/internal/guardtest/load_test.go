@@ -74,6 +74,29 @@ func TestPagesShrinkToFitSlowLink(t *testing.T) {
 	}, etcdtest.Options{Members: 1})
 }
 
+func TestSlowSnapshotIsUnhealthyUntilProbed(t *testing.T) {
+	const limit = 11 * time.Second // a probe interval and an idle timeout
+	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		putNumberedServices(t, etcd.Client(), 2000)
+		c := openWithPageHook(t, etcd, func(ctx context.Context, page *pb.RangeResponse) {
+			guard.Pause(ctx, time.Duration(len(page.Kvs))*7*time.Millisecond)
+		})
+		defer c.Close()
+
+		var oldSnapshots atomic.Int64
+		w := c.Watch(servicePrefix, func(s guard.Snapshot) {
+			if age := time.Since(s.Proven); s.Endpoint != "" && age > limit {
+				oldSnapshots.Add(1)
+				assert.False(t, s.Healthy, "the keys are %v old", age)
+			}
+		})
+
+		time.Sleep(30 * time.Second)
+		require.Positive(t, oldSnapshots.Load())
+		require.True(t, w.Snapshot().Healthy)
+	}, etcdtest.Options{Members: 1})
+}
+
 func TestPagesGrowAgainAfterStalls(t *testing.T) {
 	const keys = 1000
 	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
