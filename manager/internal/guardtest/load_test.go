@@ -91,7 +91,7 @@ func TestSlowSnapshotIsUnhealthyUntilProbed(t *testing.T) {
 			}
 		})
 
-		time.Sleep(30 * time.Second)
+		time.Sleep(30 * time.Second) // in virtual time: the read takes 16 s, and probes follow
 		require.Positive(t, oldSnapshots.Load())
 		require.True(t, w.Snapshot().Healthy)
 	}, etcdtest.Options{Members: 1})
