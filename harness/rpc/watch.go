@@ -223,8 +223,10 @@ func (w *watchStream) recordResponse(r *pb.WatchResponse) {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for id, watch := range w.open {
-		if id == r.GetWatchId() || r.GetWatchId() == -1 {
+	if watch, ok := w.open[r.GetWatchId()]; ok {
+		watch.Sent()
+	} else if r.GetWatchId() == -1 { // the answer to a progress request, for all watches of the stream
+		for _, watch := range w.open {
 			watch.Sent()
 		}
 	}

@@ -106,6 +106,7 @@ func (i *incarnation) replaceParts() error {
 		wrapStorage(i.server, i.disk),
 		wrapApplier(i.server, &applyGate{board: board, path: m.Point(point.Apply), done: i.ctx.Done(), committed: i.server.CommittedIndex}),
 		replacePeerRequests(i.server, &peerRequests{from: i}),
+		replaceWatchSync(i.server.KV()),
 	)
 }
 

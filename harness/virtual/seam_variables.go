@@ -2,6 +2,7 @@ package virtual
 
 import (
 	"math"
+	"time"
 	_ "unsafe" // for linkname
 
 	_ "go.etcd.io/etcd/client/v3"              // which has valCtxCh
@@ -19,12 +20,17 @@ var (
 	//go:linkname valCtxCh go.etcd.io/etcd/client/v3.valCtxCh
 	valCtxCh chan struct{}
 
-	// watchBatchMaxRevs is how many revisions a watch that is behind gets in one pass. When a pass leaves some watches behind and not
-	// others, the store waits for as long as the pass took, with Ticker.Reset, which panics if that was no time at all (etcd #22296). In
-	// virtual time a pass always takes none. So we let one pass deliver everything: then no watch is left behind.
+	// watchResyncPeriod is how often etcd lets watches catch up. In virtual time it never does: see replaceWatchSync.
+	//
+	//go:linkname watchResyncPeriod go.etcd.io/etcd/server/v3/storage/mvcc.watchResyncPeriod
+	watchResyncPeriod time.Duration
+
+	// watchBatchMaxRevs and maxWatchersPerSync are how many revisions and watches one such pass serves. We let it serve all of them.
 	//
 	//go:linkname watchBatchMaxRevs go.etcd.io/etcd/server/v3/storage/mvcc.watchBatchMaxRevs
 	watchBatchMaxRevs int
+	//go:linkname maxWatchersPerSync go.etcd.io/etcd/server/v3/storage/mvcc.maxWatchersPerSync
+	maxWatchersPerSync int
 
 	// restoreChunkKeys is how many keys a member that starts reads at once. It makes a channel and a map of this size even if it has no
 	// key. That took a third of the start of a cluster.
@@ -35,10 +41,39 @@ var (
 
 // changeVariables gives them the values of a virtual world until restore is called.
 func changeVariables() (restore func(), err error) {
-	never, batch, chunk := valCtxCh, watchBatchMaxRevs, restoreChunkKeys
-	if never == nil || batch == 0 || chunk == 0 { // the linkname matched nothing in etcd
-		return nil, inprocess.Missing("variables", "there is no clientv3.valCtxCh, mvcc.watchBatchMaxRevs or mvcc.restoreChunkKeys")
+	var changes variableChanges
+	changeVariable(&changes, "clientv3.valCtxCh", &valCtxCh, nil)
+	changeVariable(&changes, "mvcc.watchResyncPeriod", &watchResyncPeriod, math.MaxInt64)
+	changeVariable(&changes, "mvcc.watchBatchMaxRevs", &watchBatchMaxRevs, math.MaxInt)
+	changeVariable(&changes, "mvcc.maxWatchersPerSync", &maxWatchersPerSync, math.MaxInt)
+	changeVariable(&changes, "mvcc.restoreChunkKeys", &restoreChunkKeys, 256)
+
+	if changes.err != nil {
+		changes.restore()
+		return nil, changes.err
 	}
-	valCtxCh, watchBatchMaxRevs, restoreChunkKeys = nil, math.MaxInt, 256
-	return func() { valCtxCh, watchBatchMaxRevs, restoreChunkKeys = never, batch, chunk }, nil
+	return changes.restore, nil
+}
+
+// variableChanges are changes of etcd's variables that can be undone.
+type variableChanges struct {
+	undo []func()
+	err  error
+}
+
+func (c *variableChanges) restore() {
+	for _, undo := range c.undo {
+		undo()
+	}
+}
+
+func changeVariable[T comparable](changes *variableChanges, name string, variable *T, value T) {
+	var zero T
+	before := *variable
+	if before == zero { // the linkname matched nothing in etcd
+		changes.err = inprocess.Missing("variables", "there is no "+name)
+	}
+
+	*variable = value
+	changes.undo = append(changes.undo, func() { *variable = before })
 }

@@ -145,20 +145,23 @@ func (s *watchStream) onRecv(r *pb.WatchResponse) {
 			}
 		})
 	}
-	for id, w := range s.open {
-		if id != r.GetWatchId() && r.GetWatchId() != -1 { // -1: the answer to a progress request, for all watches of the stream
-			continue
+	if w, ok := s.open[r.GetWatchId()]; ok {
+		s.deliver(w, r)
+	} else if r.GetWatchId() == -1 { // the answer to a progress request, for all watches of the stream
+		for _, w := range s.open {
+			s.deliver(w, r)
 		}
-		if !r.GetCreated() {
-			s.logWatch(w.index, (*delivery.Log).RecordWatchResponse)
-		}
-		for _, problem := range w.check(r) {
-			member := s.caller.Named(r.GetHeader().GetMemberId())
-			s.caller.Recorder.Broken(record.Broken{
-				Cluster: s.caller.Cluster, Member: member, Key: w.key, Opened: w.opened,
-				Problem: problem,
-			})
-		}
+	}
+}
+
+// deliver records a response on one watch, and the guarantees that it breaks. The caller holds s.mu.
+func (s *watchStream) deliver(w *watch, r *pb.WatchResponse) {
+	if !r.GetCreated() {
+		s.logWatch(w.index, (*delivery.Log).RecordWatchResponse)
+	}
+	for _, problem := range w.check(r) {
+		member := s.caller.Named(r.GetHeader().GetMemberId())
+		s.caller.Recorder.Broken(record.Broken{Cluster: s.caller.Cluster, Member: member, Key: w.key, Opened: w.opened, Problem: problem})
 	}
 }
 

@@ -30,6 +30,7 @@ type stream struct {
 
 	// Requests.mu guards these.
 	pending []*pb.WatchCreateRequest // those without a response yet, in order
+	open    map[int64]*Watch         // by etcd's id
 	muted   []int64                  // the watches that a fault has cancelled, although etcd still serves them
 }
 
@@ -65,6 +66,7 @@ func (r *Requests) serve(member string, inner grpc.ServerStream, handle func(grp
 		return handle(inner)
 	}
 	s := &stream{ServerStream: inner, requests: r, member: member, manager: manager, sendLock: make(chan struct{}, 1)}
+	s.open = map[int64]*Watch{}
 	s.ctx, s.end = context.WithCancelCause(inner.Context())
 	defer s.end(nil)
 	err := handle(s)
@@ -146,22 +148,32 @@ func (s *stream) track(response *pb.WatchResponse) (w *Watch, muted bool) {
 	r, id := s.requests, response.GetWatchId()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	i := slices.IndexFunc(r.watches, func(w *Watch) bool { return w.stream == s && w.created.GetWatchId() == id })
+	w = s.open[id]
 	switch {
 	case response.GetCreated() && len(s.pending) > 0: // etcd answers these in order
 		if !response.GetCanceled() {
-			r.watches = append(r.watches, &Watch{s.manager, s, s.pending[0], response})
+			s.open[id] = &Watch{s.manager, s, s.pending[0], response}
+			r.watches = append(r.watches, s.open[id])
 			s.muted = slices.DeleteFunc(s.muted, func(other int64) bool { return other == id }) // a client may choose an id again
 		}
 		s.pending = s.pending[1:]
-	case i < 0:
+	case w == nil:
 		return nil, slices.Contains(s.muted, id) && !response.GetCanceled()
 	case response.GetCanceled():
-		r.watches = slices.Delete(r.watches, i, i+1)
+		w.remove()
 	default:
-		return r.watches[i], false
+		return w, false
 	}
 	return nil, false
+}
+
+// remove takes a watch off the open ones. The caller holds Requests.mu.
+func (w *Watch) remove() {
+	r := w.stream.requests
+	if i := slices.Index(r.watches, w); i >= 0 {
+		r.watches = slices.Delete(r.watches, i, i+1)
+		delete(w.stream.open, w.created.GetWatchId())
+	}
 }
 
 // End ends the watch with the others of its stream. A client that requires a leader gets etcd's error for a member without one. etcd ends
@@ -180,7 +192,8 @@ func (w *Watch) End() {
 func (w *Watch) Compact(ctx context.Context) error {
 	s, r, id := w.stream, w.stream.requests, w.created.GetWatchId()
 	r.mu.Lock()
-	r.watches, s.muted = slices.DeleteFunc(r.watches, func(other *Watch) bool { return other == w }), append(s.muted, id)
+	w.remove()
+	s.muted = append(s.muted, id)
 	r.mu.Unlock()
 	revision, err := r.Compact(ctx)
 	if err != nil {

@@ -1,0 +1,58 @@
+package virtual
+
+import (
+	"errors"
+	"reflect"
+	"sync"
+	"time"
+	"unsafe"
+
+	"go.etcd.io/etcd/server/v3/storage/mvcc"
+
+	"github.com/stormwatch/stormwatch/harness/inprocess"
+)
+
+const (
+	watchSyncInterval = 100 * time.Millisecond // as in etcd
+	watchSyncDuration = time.Millisecond       // about as long as a pass takes in real time
+)
+
+// syncWatchers makes one pass over the watches of a store that are behind, and returns how many still are.
+//
+//go:linkname syncWatchers go.etcd.io/etcd/server/v3/storage/mvcc.(*watchableStore).syncWatchers
+func syncWatchers(store unsafe.Pointer) int
+
+// replaceWatchSync runs the loop that lets watches catch up, until the store is closed.
+//
+// When a pass leaves some watches behind, etcd's own loop waits for as long as the pass took, with Ticker.Reset. That panics if the pass
+// took no time (etcd #22296), as it always does in virtual time. Lifting the limits of a pass is not enough: a stream buffers only 128
+// responses, so the other watches of a compacted revision are left behind too.
+func replaceWatchSync(store mvcc.WatchableKV) error {
+	stop, stopErr := inprocess.Field[chan struct{}]("watch sync", store, "stopc")
+	running, runningErr := inprocess.Field[sync.WaitGroup]("watch sync", store, "wg")
+	if err := errors.Join(stopErr, runningErr); err != nil {
+		return err
+	}
+
+	running.Go(func() {
+		ticker := time.NewTicker(watchSyncInterval)
+		defer ticker.Stop()
+
+		for before := 0; ; {
+			select {
+			case <-ticker.C:
+			case <-*stop:
+				return
+			}
+
+			behind := syncWatchers(reflect.ValueOf(store).UnsafePointer())
+			if behind > 0 && behind != before {
+				ticker.Reset(watchSyncDuration)
+			} else {
+				ticker.Reset(watchSyncInterval)
+			}
+			before = behind
+		}
+	})
+	return nil
+}
