@@ -70,6 +70,10 @@ func TestTestbedTestsCoverAllKeysAndCommands(t *testing.T) {
 
 func TestProgramKeysReachTheRun(t *testing.T) {
 	testutil.SkipIfShort(t)
+	bin := t.TempDir() // the commands look for HAProxy, but no run gets as far as starting it
+	require.NoError(t, os.WriteFile(filepath.Join(bin, "haproxy"), []byte("#!/bin/sh\n"), 0o755))
+	t.Setenv("PATH", os.Getenv("PATH")+":"+bin)
+
 	for name := range testbedCommands {
 		if name == "lab" { // it has no child; see TestLabAppliesOrNamesEachKey
 			continue
