@@ -35,7 +35,7 @@ func ForProbes() []string {
 
 // Workloads returns the workloads available to a manager in a separate process, simplest first.
 func Workloads() []*harness.Workload {
-	return []*harness.Workload{services.Workload(), lock.Workload(), documents.Workload(), tidb.Workload()}
+	return []*harness.Workload{services.Workload(), lock.Workload(), documents.Workload(), tidb.Workload(), tidb.OneTaskWorkload()}
 }
 
 // programs returns the scenarios whose faults hit the manager itself, which must be a separate process.

@@ -5,6 +5,8 @@
 package tidb
 
 import (
+	"slices"
+
 	"github.com/stormwatch/stormwatch/harness"
 )
 
@@ -41,6 +43,21 @@ func Workload() *harness.Workload {
 	}
 }
 
+// OneTaskWorkload is [Workload] with a single log backup task, called "backup". It is for a client that follows one checkpoint, as BR's
+// waiter does. If that client shows no servers, set its candidate's Kinds to [Checkpoint].
+func OneTaskWorkload() *harness.Workload {
+	w := Workload()
+	w.Name = "tidb-one-task"
+	w.Summary = `Like tidb, but "backup" is the only backup task.`
+	w.Programs = func() []harness.Program {
+		second := restartingTask(secondTask)
+		return slices.DeleteFunc(programs(), func(p harness.Program) bool { return p.Name == second.Name })
+	}
+	return w
+}
+
+const secondTask = "nightly"
+
 // programs advertise loopback addresses, since a real proxy dials them. They avoid 127.0.0.1, where a developer may run a TiDB.
 func programs() []harness.Program {
 	return []harness.Program{
@@ -50,7 +67,7 @@ func programs() []harness.Program {
 		crashingServer("127.0.10.3:4000", churnPeriod),
 		operator("127.0.10.4:4000", "127.0.10.5:4000"),
 		advancer("backup"),
-		restartingTask("nightly"),
+		restartingTask(secondTask),
 		tiproxy("127.0.10.9:6000"),
 	}
 }
