@@ -16,13 +16,34 @@ import (
 )
 
 // RequireFresh blocks until the view of the cluster shows an update that began after this call, and every older one. If that takes longer
-// than the faults so far allow, the scenario ends, and the checks determine why.
+// than the faults so far allow, the scenario ends, and the checks determine why. If the view has stalled during a fault that is still
+// active, it also waits to see whether the view stays fresh.
 func (w *World) RequireFresh(c *Cluster) {
 	m := w.managers.First()
 	if m == nil {
 		w.fail("a fresh view of %s is required, and there is no manager", c)
 	}
 	w.requireFresh(run.Fresh, m, c)
+
+	active := run.FromRecord(m.Recorder, func(r *record.Record) bool {
+		return slices.ContainsFunc(r.FaultsOn(c.Name()), func(f record.Fault) bool { return f.To < 0 })
+	})
+	if active && w.managers.NoView(c) == "" {
+		w.requireLasting(c)
+	}
+}
+
+// requireLasting keeps the faults until a view that has stalled stays fresh, or has missed its limit.
+func (w *World) requireLasting(c *Cluster) {
+	w.collect(w.newWait(evidence.Lasting, c), nil)
+
+	rec := w.Snapshot()
+	for _, r := range rec.AllRecoveries(c.Name()) {
+		undecided := r.IsStalling() && !r.Late && !r.Tolerated
+		if undecided && r.End() == rec.End {
+			w.expect(stillStalling(run.Fresh, r))
+		}
+	}
 }
 
 func (w *World) requireFresh(oracle run.Requirement, m *managers.Manager, c *Cluster) {

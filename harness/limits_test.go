@@ -11,7 +11,6 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/internal/counters"
-	"github.com/stormwatch/stormwatch/harness/internal/judge/promise"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -103,7 +102,7 @@ func TestLimitCountsFromEndOfOutage(t *testing.T) {
 	require.Equal(t, limit, r.Bound)
 	require.Less(t, r.Recovery, limit)
 
-	statistics := promise.Statistics(r.Record)
+	statistics := r.Record.Recoveries()
 	require.Len(t, statistics, 1)
 	require.True(t, statistics[0].Healed)
 	require.Equal(t, r.Recovery, statistics[0].Took)

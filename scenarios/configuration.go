@@ -262,7 +262,7 @@ func clusterRepointed(w *harness.World) {
 	w.Sleep(w.Timing().Election)  // the workload has begun
 	w.Inject(fault.Backup(alpha)) // without the manager's own keys
 	w.StartManager()
-	w.Sleep(3 * w.Bounds().Failover()) // the new cluster will take as long to reach this revision
+	w.Sleep(3 * waitBounds(w).Failover()) // the new cluster will take as long to reach this revision
 
 	cut := w.Inject(fault.BlackholeManager(alpha, firstManager))
 	replaceMembers(w, alpha)

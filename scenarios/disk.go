@@ -164,9 +164,9 @@ func hungFollowerApply(w *harness.World) {
 	w.StartManager(harness.WatchOn(leader))
 
 	first, second := w.Inject(fault.HangApply(others[0])), w.Inject(fault.HangApply(others[1]))
-	w.Sleep(w.Bounds().Failover())
+	w.Sleep(waitBounds(w).Failover())
 	freeze := w.Inject(fault.Freeze(leader))
-	w.Sleep(2 * w.Bounds().Failover())
+	w.Sleep(2 * waitBounds(w).Failover())
 	freeze.RequireCalm("beta")
 
 	first.Heal()

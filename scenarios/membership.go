@@ -74,7 +74,7 @@ func learnerPromoted(w *harness.World) {
 	w.Sleep(reconfigDelay)
 
 	learner := w.Inject(fault.AddLearner(alpha))
-	w.Sleep(max(w.Bounds().Discovered(), 2*w.Bounds().Failover()))
+	w.Sleep(max(w.Bounds().Discovered(), 2*waitBounds(w).Failover()))
 	learner.RequireRecovery(alpha)
 	learner.RequireCalm("beta")
 

@@ -131,7 +131,7 @@ func onlyLeaderReachable(newFault func(harness.Referrer) fault.Fault) func(*harn
 
 		first, second := w.Inject(fault.Blackhole(others[0])), w.Inject(fault.Blackhole(others[1]))
 		injected := w.Inject(newFault(leader))
-		w.Sleep(2 * w.Bounds().CutOff()) // by then a view must say that it may be old
+		w.Sleep(2 * waitBounds(w).CutOff()) // by then a view must say that it may be old
 		injected.RequireCalm("beta")
 
 		first.Heal()
@@ -192,7 +192,7 @@ func clusterBlackholed(w *harness.World) {
 	w.StartManager()
 
 	hole, heal := onAll(w, alpha, fault.Blackhole)
-	w.Sleep(w.Bounds().CutOff() + w.Bounds().Election())
+	w.Sleep(waitBounds(w).CutOff() + w.Bounds().Election())
 	hole.RequireCalm("beta")
 
 	heal()

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/fakes/services"
 	"github.com/stormwatch/stormwatch/fakes/tidb"
@@ -82,6 +83,7 @@ func TestTighterLimitProperty(t *testing.T) {
 		c := oneOf(r, limitCases...)
 		scenario := scenarioByName(t, c.scenario)
 		candidate := managerByName(t, oneOf(r, "reference", "reference", "hedged", "sound", "poller", "naive"))
+		unlimited := candidate
 		forOneFault := oneOf(r, true, false)
 		tight := drawDuration(r, 100*time.Millisecond, 10*time.Second)
 		loose := drawDuration(r, tight+time.Second/2, 2*tight+2*time.Second)
@@ -106,13 +108,47 @@ func TestTighterLimitProperty(t *testing.T) {
 		}
 
 		// Go's scheduler can give one seed different elections, so a counterexample has to repeat.
+		var problem string
 		for range 3 {
-			if run(tight).Outcome != record.Passed || run(loose).Outcome == record.Passed {
+			derived := executeBriefly(t, seed, scenario, unlimited)
+			limited := run(tight)
+			hidden := slices.Contains(derived.FailedOracles(), "freshness") && !slices.Contains(limited.FailedOracles(), "freshness")
+			loosensCalm := !forOneFault && tight > derived.Record.Bounds().Usual()
+
+			switch {
+			case limited.Outcome == record.Passed && run(loose).Outcome != record.Passed:
+				problem = fmt.Sprintf("the client passes within %v, but not within %v", tight, loose)
+			case hidden && !loosensCalm:
+				problem = fmt.Sprintf("a limit of %v hides this: %s", tight, derived)
+			default:
+				requireFarLimitChangesNothing(t, derived)
 				return
 			}
 		}
-		t.Errorf("the client passes within %v, but not within %v", tight, loose)
+		t.Error(problem)
 	})
+}
+
+// requireFarLimitChangesNothing measures the record of a passed run again under a limit of an hour. A second run would have other times.
+func requireFarLimitChangesNothing(t *testing.T, result *harness.Result) {
+	if result.Outcome != record.Passed {
+		return
+	}
+	r := result.Record
+	times := func() (all []time.Duration) {
+		for _, one := range r.Recoveries() {
+			all = append(all, one.At, one.Took)
+		}
+		return all
+	}
+
+	want := times()
+	r.Timing.Within = time.Hour
+	for i := range r.Faults {
+		r.Faults[i].Allowance.Name = record.Promised
+		r.Faults[i].Allowance.Recovery = time.Hour
+	}
+	require.Equal(t, want, times())
 }
 
 // limitCases are short scenarios, each with the fault whose recovery it measures.
@@ -122,6 +158,7 @@ var limitCases = []struct{ scenario, fault string }{
 	{"leader-isolated", "Isolate"},
 	{"leader-moved", "MoveLeader"},
 	{"leader-restarted", "Restart"},
+	{"rolling-restart", "RollingRestart"},
 	{"no-leader", "LoseQuorum"},
 	{"written-again-while-away", "Reset"},
 	{"revision-goes-back", "Restore"},

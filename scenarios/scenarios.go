@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/names"
 )
@@ -59,6 +60,16 @@ func clustersOf(members int, names ...string) []harness.Spec {
 		specs[i] = harness.Spec{Name: name, Members: members}
 	}
 	return specs
+}
+
+// waitBounds returns the bounds that say how long a fault has to last. A user's limit may lengthen a fault, but must not shorten it.
+func waitBounds(w *harness.World) bound.Bounds {
+	derived := w.Bounds()
+	derived.Timing.Within = 0
+	if derived.Regain(1) > w.Bounds().Regain(1) {
+		return derived
+	}
+	return w.Bounds()
 }
 
 // onAll injects a fault on every member of a cluster. It returns the first injection, and a function that heals them all.

@@ -59,7 +59,7 @@ func certificateRotated(w *harness.World) {
 	w.StartManager(harness.WatchOn(alpha.Leader()))
 
 	rotate := w.Inject(fault.RotateCertificates(alpha))
-	w.Sleep(w.Bounds().Failover())
+	w.Sleep(waitBounds(w).Failover())
 	rotate.RequireCalm("alpha", "beta") // open connections keep working
 
 	w.Manage(alpha, beta)
@@ -75,11 +75,11 @@ func certificateExpired(w *harness.World) {
 	w.StartManager(harness.WatchOn(alpha.Leader()))
 
 	expire := w.Inject(fault.ExpireCertificates(alpha))
-	w.Sleep(w.Bounds().Failover())
+	w.Sleep(waitBounds(w).Failover())
 	expire.RequireCalm("alpha", "beta") // open connections keep working
 
 	w.Inject(fault.RollingRestart(alpha))
-	w.Sleep(w.Bounds().Failover())
+	w.Sleep(waitBounds(w).Failover())
 	expire.RequireCalm("beta")
 	expire.Heal()
 	w.RequireFresh(alpha)
@@ -90,7 +90,7 @@ func passwordChanged(w *harness.World) {
 	w.StartManager(harness.WatchOn(alpha.Leader()))
 
 	change := w.Inject(fault.ChangePassword(alpha))
-	w.Sleep(w.Bounds().Failover())
+	w.Sleep(waitBounds(w).Failover())
 	change.RequireCalm("beta")
 
 	w.Manage(alpha, beta)
@@ -106,7 +106,7 @@ func authTokenExpired(w *harness.World) {
 	w.Sleep(w.Bounds().Calm()) // until its other watches are open too
 
 	expire := w.Inject(fault.ExpireTokens(alpha))
-	quiet := w.Bounds().Failover()
+	quiet := waitBounds(w).Failover()
 	if _, err := w.Process(firstManager); err == nil { // a program runs in real time, and the crash tests its token anyway
 		quiet = w.Bounds().Calm()
 	}
@@ -126,7 +126,7 @@ func authTurnedOn(w *harness.World) {
 	w.StartManager(harness.WatchOn(alpha.Leader()))
 
 	off.Heal()
-	w.Sleep(w.Bounds().Failover())
+	w.Sleep(waitBounds(w).Failover())
 	off.RequireCalm("beta")
 	w.RequireFresh(alpha)
 

@@ -17,5 +17,5 @@ func size() []harness.Scenario {
 
 func largePrefixes(w *harness.World) {
 	w.StartManager()
-	w.Sleep(w.Bounds().Regain(1)) // a refused request has to repeat
+	w.Sleep(waitBounds(w).Regain(1)) // a refused request has to repeat
 }

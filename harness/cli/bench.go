@@ -49,11 +49,11 @@ func newBench(c Catalogue) *cobra.Command {
 			"etcd has its production timeouts. Only Go managers in real time get a quarter of them (half for the election " +
 			"timeout).\n\n" +
 			"Columns:\n" +
-			"MIN to MAX\tthe recovery times, counted from when the fault takes effect\n" +
+			"MIN to MAX\tthe recovery times, from the fault's start until the view is fresh and stays so\n" +
 			"BOUND\tthe limit for this fault and the client's timing\n" +
 			"OVER\tthe runs that took longer\n" +
-			"NEVER\tthe runs that were still stale after " + durationInWords(bench.Longest(bound.Production())) + ", or " +
-			durationInWords(bench.Longest(bound.Compressed())) + " in real time\n" +
+			"NEVER\tthe runs that were still stale or stalling after " + durationInWords(bench.Longest(bound.Production())) + ", or " +
+			durationInWords(bench.Longest(bound.Compressed())) + " in real time, and after the bound\n" +
 			"STALE\thow old an update was when the client showed it; this excludes elections, which commit nothing\n\n" +
 			"Exit status: 0 if every run was measured; 1 if a client failed and left nothing to measure, or with --strict if a run " +
 			"counts as OVER or NEVER; 2 on a usage error; 3 if a run could not be completed. " +

@@ -1,13 +1,10 @@
 package oracle
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/judge/promise"
-	"github.com/stormwatch/stormwatch/harness/internal/model/trouble"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -25,12 +22,14 @@ func Margins(r *record.Record) []Margin {
 	used := map[string]float64{}
 	note := func(bound string, part float64) { used[bound] = max(used[bound], part) }
 	m := newManagers(r)[0]
-	for _, one := range promise.Statistics(r) {
-		took := one.Took
-		if took < 0 { // it used the whole bound, and missedRecoveries notes how much more
-			took = one.Allowed
+	for _, one := range r.AllRecoveries("") {
+		took := one.Lasting()
+		if one.Late && took < 0 {
+			took = one.Waited
 		}
-		note("recovery, "+one.Bound, float64(took)/float64(one.Allowed))
+		if took >= 0 && one.IsFeasible() {
+			note("recovery, "+one.Bound, float64(took)/float64(one.Limit))
+		}
 	}
 	if keys := judgeOwnKeys(m); keys.checked {
 		note("own keys", keys.closest.ratio())
@@ -40,7 +39,6 @@ func Margins(r *record.Record) []Margin {
 	}
 	for _, t := range m.tenures {
 		t.margins(note)
-		t.missedRecoveries(note)
 		for _, most := range t.busiestWindows() {
 			when := " under a fault"
 			if most.calm {
@@ -77,54 +75,4 @@ func (t *tenure) margins(note func(bound string, part float64)) {
 			note("start", float64(l.To-t.From)/float64(t.StartBound(t.cluster)))
 		}
 	}
-}
-
-// missedRecoveries notes how far the view overran its time to recover. Unlike [record.Record.Recoveries], it covers overlapping faults.
-func (t *tenure) missedRecoveries(note func(bound string, part float64)) {
-	usual := t.Bounds().Usual()
-
-	for _, p := range t.points() {
-		if p.Staleness <= usual || t.unreadable {
-			continue
-		}
-
-		committed := p.At - p.Staleness
-		for _, l := range t.limits {
-			end := min(p.At, l.To)
-			if l.Any || end <= max(l.From, committed+l.Max) {
-				continue
-			}
-
-			if allowed, ok := t.lastRecoveryPeriod(committed, end); ok {
-				took := end - min(committed, allowed.From)
-				note("recovery, "+t.boundName(allowed), float64(took)/float64(allowed.Length()))
-			}
-		}
-	}
-}
-
-// lastRecoveryPeriod returns, of the periods allowed for a recovery that overlap (from, to), the one that ends last.
-func (t *tenure) lastRecoveryPeriod(from, to time.Duration) (last trouble.Span, ok bool) {
-	for _, s := range slices.Concat(t.times.Changed, t.times.Recovery) {
-		if s.From < to && s.To > max(from, last.To) {
-			last = s
-		}
-	}
-
-	return last, last.Length() > 0
-}
-
-// boundName names the bound of a period allowed for a recovery, as [record.Recovered] does.
-func (t *tenure) boundName(allowed trouble.Span) string {
-	for _, f := range t.FaultsOn(t.cluster) {
-		if f.From != allowed.From && f.To != allowed.From {
-			continue
-		}
-
-		if allowed.Length() == f.Allowance.Recovery || allowed.Length() != t.Bounds().Regain(1) {
-			return cmp.Or(f.Allowance.Name, "T")
-		}
-	}
-
-	return "T"
 }

@@ -48,13 +48,20 @@ func TestRecoveriesMeasureEachChange(t *testing.T) {
 			}},
 		},
 		{
-			"while no client could read",
+			"a later outage does not undo it",
 			[]event{
 				hang(20, 50), seen(21, 3, first, "2"), seen(51, 0.1, second, "3"), controlReads(25*s, 27*s, -1, "m1"),
-				controlReads(27*s, 28*s, 0, "m1"),
+				controlReads(27*s, 28*s, 0, "m1"), seen(26, 3, first, "3"),
 			},
-			[]Recovered{took(healed, 1.1)},
+			[]Recovered{took(begun, 4), took(healed, 1.1)},
 		},
+		{
+			"a stall after the deadline",
+			[]event{hang(20, 50), seen(21, 1, first, "2"), seen(40, 3, first, "3")},
+			[]Recovered{late(begun)},
+		},
+		{"two stalls before it", []event{hang(20, 50), seen(21, 3, first, "2"), seen(25, 3, first, "3")}, []Recovered{took(begun, 8)}},
+		{"healed between two stalls", []event{hang(20, 29), seen(21, 3, first, "2"), seen(25, 3, first, "3")}, nil},
 		{"just given to the manager", []event{hang(0, 50), seen(51, 0.1, second, "3")}, []Recovered{took(healed, 1.1)}},
 		{"nothing was committed afterwards", []event{hang(20, 50), seen(21, 3, first, "2")}, []Recovered{took(begun, 4)}},
 		{

@@ -3,7 +3,6 @@ package record
 import (
 	"cmp"
 	"slices"
-	"sort"
 	"time"
 )
 
@@ -57,21 +56,6 @@ func (r *Record) stalenessUntil(t Tenure, until time.Duration) []Point {
 		s.addPoint(t.From)
 	}
 	return s.points
-}
-
-// pointsBetween returns the part of a series in [from, to], with a last point at to. Both instants must be within the series.
-func pointsBetween(points []Point, from, to time.Duration) []Point {
-	first := sort.Search(len(points), func(i int) bool { return points[i].At >= from })
-	next := sort.Search(len(points), func(i int) bool { return points[i].At > to })
-	if points[next-1].At == to {
-		return points[first:next]
-	}
-
-	// Nothing happens before the next point, so that differs only by the time in between.
-	last := points[next]
-	last.Staleness = max(0, last.Staleness-(last.At-to))
-	last.At = to
-	return slices.Concat(points[first:next], []Point{last})
 }
 
 // step is a commit, the start of one that took a while, or a change of the view.

@@ -295,21 +295,3 @@ func TestMaxStalenessExcludesStartup(t *testing.T) {
 	r.Commits[0] = commitAt(s, first, "1")
 	require.Equal(t, 3*s, r.MaxStaleness(), "the 9s and the 17s before are the starts'")
 }
-
-func TestCutSeriesMatchesShorterSeries(t *testing.T) {
-	r := &Record{Run: &Run{}}
-	r.Commits = []Commit{commitAt(s, first, "1"), commitAt(4*s, first, "2"), commitAt(5*s, second, "1"), commitAt(8*s, first, "3")}
-	r.Views = []View{viewAt(3*s, first, "1"), viewAt(6*s, first, "2"), viewAt(8*s, second, "1")}
-	tenure := Tenure{Cluster: "alpha", From: 2 * s, To: 10 * s}
-	whole := r.stalenessUntil(tenure, tenure.To)
-
-	for to := tenure.From; to <= tenure.To; to += s / 2 {
-		want := r.stalenessUntil(tenure, to)
-		for from := tenure.From; from <= to; from += s / 2 {
-			for want[0].At < from {
-				want = want[1:]
-			}
-			require.Equal(t, want, pointsBetween(whole, from, to), "from %v to %v", from, to)
-		}
-	}
-}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/known"
-	"github.com/stormwatch/stormwatch/harness/internal/judge/promise"
 	"github.com/stormwatch/stormwatch/harness/oracle"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/schedule"
@@ -122,7 +121,7 @@ func lineOf(seed uint64, s schedule.Schedule, r *harness.Result) Line {
 		// a hundredth of a percent is enough
 		l.Margins = append(l.Margins, oracle.Margin{Bound: m.Bound, Used: math.Round(m.Used*1e4) / 1e4})
 	}
-	for _, one := range promise.Statistics(r.Record) {
+	for _, one := range r.Record.Recoveries() {
 		took := format.Ms(one.Took)
 		if one.Took < 0 {
 			took = -1

@@ -8,10 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/judge/promise"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
-	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/internal/model/trouble"
 	"github.com/stormwatch/stormwatch/internal/format"
 )
 
@@ -20,7 +19,12 @@ func (f *failure) symptom(d Diagnosis, facts string) string {
 	if d.Name == "late-update" { // its facts say how late, and no error caused it
 		return facts
 	}
-	return joinLines(facts, f.lateness(), f.firstError())
+
+	lateness := f.lateness()
+	if strings.HasPrefix(lateness, "It stalled") { // summaries show only the first line, and the table does not count stalls
+		return joinLines(facts+" "+lateness, f.firstError())
+	}
+	return joinLines(facts, lateness, f.firstError())
 }
 
 // plainSymptom describes a failure without a diagnosis in one sentence, and adds the client's own error. It is empty if the evidence is an
@@ -32,6 +36,8 @@ func (f *failure) plainSymptom() string {
 	sentence := f.headline()
 	recovery, measured := strings.CutPrefix(f.lateness(), "It ")
 	switch {
+	case f.stale() && strings.HasPrefix(recovery, "stalled"):
+		sentence = "Its view " + recovery
 	case f.stale() && measured:
 		sentence = "Its data went stale, and it " + recovery
 	case f.stale():
@@ -61,22 +67,15 @@ func (f *failure) lateness() string {
 	if took >= waited {
 		took = -1
 	}
-	if r, ok := f.missedPromise(); ok {
+	r, next, late := f.lateRecovery()
+	if late && len(r.Stalls) > 1 {
+		return describeStalls(r, next)
+	}
+	if late {
 		since = r.From
 		limit = r.Limit
 		took = r.Took
 		waited = r.Waited
-	}
-	for _, e := range f.Checks {
-		if e.Outcome == record.Failed && e.Bound > 0 && e.Cluster == f.v.Cluster && f.Manager == 1 && f.stale() {
-			if start, ok := f.lastFaultStart(f.v.At - e.Bound); ok { // a later fault may have extended the bound
-				since = start
-			}
-
-			limit = e.Bound
-			took = e.Took
-			waited = e.Waited
-		}
 	}
 	for _, fault := range f.FaultsOn(f.v.Cluster) {
 		if fault.InForce(f.v.At) && fault.To >= 0 && (took < 0 || fault.To <= since+took) {
@@ -100,36 +99,46 @@ func (f *failure) lateness() string {
 	return "It recovered after " + formatOverrun(took, limit)
 }
 
-// missedPromise returns the recovery that had missed the user's limit when the view was too stale.
-func (f *failure) missedPromise() (promise.Recovery, bool) {
+// lateRecovery returns the recovery that had missed its limit when the view was too stale. next is the one after it, or zero.
+func (f *failure) lateRecovery() (late, next trouble.Recovery, ok bool) {
 	if !f.stale() {
-		return promise.Recovery{}, false
+		return late, next, false
 	}
 
-	for _, r := range promise.Recoveries(f.Record) {
-		during := r.From <= f.v.At && f.v.At <= r.From+r.Waited
-		if r.Cluster == f.v.Cluster && during {
-			return r, r.IsLate()
+	all := slices.DeleteFunc(f.AllRecoveries(f.v.Cluster), func(r trouble.Recovery) bool { return r.Waited == 0 })
+	all = append(all, trouble.Recovery{})
+	for i, r := range all {
+		if r.Late && r.From <= f.violation.To && f.v.At <= r.End() {
+			return r, all[i+1], true
 		}
 	}
-	return promise.Recovery{}, false
+	return late, next, false
 }
 
-// lastFaultStart returns when a fault last began, up to an instant.
-func (f *failure) lastFaultStart(until time.Duration) (start time.Duration, ok bool) {
-	for _, fault := range slices.Backward(f.FaultsOn(f.v.Cluster)) {
-		if fault.From <= until {
-			return fault.From, true
-		}
-	}
+// describeStalls says how often a view stalled, and what ended that.
+func describeStalls(r, next trouble.Recovery) string {
+	text := fmt.Sprintf("It stalled %d times, for up to %s, and ", len(r.Stalls), rounded(r.MaxAge()))
+	last := r.Stalls[len(r.Stalls)-1].To - r.From
 
-	return 0, false
+	freshFrom := next.From
+	if len(next.Stalls) > 0 { // the last stall may outlast the fault
+		freshFrom = next.Stalls[0].To
+	}
+	stopped := len(next.Stalls) <= 1 && next.End()-freshFrom > r.Probation()/2
+
+	switch {
+	case r.Lasting() >= 0:
+		return text + "recovered after " + formatOverrun(r.Took, r.Limit)
+	case next.Healed && stopped && r.Waited-last <= r.Probation()/2:
+		return text + "only the fault's end helped, after " + formatOverrun(r.Waited, r.Limit)
+	}
+	return text + "was still stalling after " + formatOverrun(last, r.Limit)
 }
 
 // formatOverrun prints a duration and its limit, with as many decimals as it takes to tell them apart.
 func formatOverrun(took, limit time.Duration) string {
 	unit := 100 * time.Millisecond
-	for unit > time.Nanosecond && took.Round(unit) == limit.Round(unit) {
+	for unit > time.Nanosecond && (took.Round(unit) == limit.Round(unit) || limit < unit) {
 		unit /= 10
 	}
 

@@ -6,7 +6,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
+	"github.com/stormwatch/stormwatch/harness/oracle"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -59,27 +61,41 @@ func TestOwnErrorIsQuotedBeforeRetryWarnings(t *testing.T) {
 
 func TestLatenessFiguresExplainTheFailure(t *testing.T) {
 	const s = time.Second
-	alpha := record.Scope{Cluster: "alpha"}
+	type lag struct{ committed, shown time.Duration }
+	flapping := []lag{{26 * s, 31 * s}, {41 * s, 45 * s}, {52 * s, 56 * s}}
 
-	for want, c := range map[string]struct{ took, waited time.Duration }{
-		"It did not recover within 37 s; the limit is 30 s.": {-1, 37 * s},
-		"It recovered after 33 s; the limit is 30 s.":        {33 * s, 37 * s},
-		"It recovered after 30.02 s; the limit is 30 s.":     {30*s + 20*time.Millisecond, 37 * s},
-		"It had not recovered at the limit of 30 s.":         {-1, 30 * s},
+	for want, c := range map[string]struct {
+		healed time.Duration
+		lags   []lag
+	}{
+		"It did not recover within 37 s; the limit is 30 s.": {62 * s, []lag{{26 * s, 62 * s}}},
+		"It recovered after 33 s; the limit is 30 s.":        {62 * s, []lag{{26 * s, 58 * s}}},
+		"It recovered after 30.02 s; the limit is 30 s.":     {62 * s, []lag{{26 * s, 55*s + 20*time.Millisecond}}},
+		"It had not recovered at the limit of 30 s.":         {55*s + 1, []lag{{26 * s, 58 * s}}},
+
+		"It stalled 3 times, for up to 5 s, and recovered after 31 s; the limit is 30 s.": {90 * s, flapping},
+		"It stalled 3 times, for up to 5 s, and only the fault's end helped, after 37 s; the limit is 30 s.": {
+			62 * s, append(flapping, lag{63 * s, 63 * s}),
+		},
+		"It stalled 3 times, for up to 5 s, and was still stalling after 31 s; the limit is 30 s.": {
+			62 * s, append(flapping, lag{63 * s, 67 * s}, lag{73 * s, 77 * s}),
+		},
 	} {
-		// The limit counts from the first fault, and the second has extended it.
 		r := record.Empty()
-		r.Manager = 1
-		r.End = time.Minute
+		r.Timing = bound.Production()
+		r.Kinds = []record.Kind{{}}
+		r.End = 100 * s
 		r.Tenures = []record.Tenure{{Cluster: "alpha", To: -1}}
-		r.Faults = []record.Fault{{From: 5 * s, To: 42 * s, Scope: alpha}, {From: 10 * s, To: 13 * s, Scope: alpha}}
-
-		v := record.Verdict{
-			Oracle: "freshness", Rule: rule.StaleView, Outcome: record.Failed, Cluster: "alpha", At: 35 * s,
-			Wrong: []record.Wrong{{From: 35 * s, To: 42 * s}},
+		r.Faults = []record.Fault{
+			{From: 25 * s, To: c.healed, Scope: record.Scope{Cluster: "alpha"}, Allowance: record.Allowance{Recovery: 30 * s}},
 		}
-		r.Checks = []record.Expectation{{Verdict: v, Cluster: "alpha", Bound: 30 * s, Took: c.took, Waited: c.waited}}
+		for _, l := range c.lags {
+			value := l.committed.String()
+			r.Commits = append(r.Commits, record.Commit{Cluster: "alpha", Begun: l.committed, At: l.committed, Value: value})
+			r.Views = append(r.Views, record.View{Cluster: "alpha", At: l.shown, Changes: []record.Change{{Value: value}}})
+		}
 
+		v := oracle.JudgeBy(r, oracle.Freshness{})[0]
 		require.Equal(t, want, newFailure(r, v).lateness())
 	}
 }

@@ -17,6 +17,7 @@ const (
 	Owner                 // the scenario waits for every lock to have an owner
 	Takeover              // the locks have owners again
 	Fault                 // a fault stays active
+	Lasting               // the view has been fresh, and has to stay so
 	Overtime              // the verdict on a change may be in, and the run could go on
 	End                   // all faults are healed
 	Drain                 // a controller gets no more work
@@ -35,6 +36,8 @@ type Wait struct {
 	// Fault is the fault that the scenario is testing, and Active is when it took effect. Zero: there is none.
 	Fault  record.Fault
 	Active time.Duration
+	// Until is how long a [Lasting] wait follows a view that keeps stalling. Zero: until the verdict is certain.
+	Until time.Duration
 }
 
 // Need is evidence that a check still lacks.

@@ -100,9 +100,15 @@ func (r *Record) Recovery(end time.Duration, ignore func(Gap) bool) (at time.Dur
 // Bound returns the limit that [Record.Took] must meet.
 func (r *Record) Bound() time.Duration { return r.Limit - r.Grace - r.Deferred }
 
-// Took returns how long a client that has recovered by end needed for it. The user's limit does not cover the wait for a periodic task.
+// Took returns how long a client that has recovered by end needed for it. If that exceeds the user's limit, it leaves out what the limit
+// does not cover: the deferred time, and the wait for a periodic task.
 func (r *Record) Took(end time.Duration) time.Duration {
-	at, _ := r.Recovery(end, func(g Gap) bool { return r.Grace > 0 && g.IsPeriodic() })
+	at, _ := r.Recovery(end, nil)
+	if whole := max(at-r.From, r.CatchUp); whole <= r.Bound() {
+		return whole
+	}
+
+	at, _ = r.Recovery(end, func(g Gap) bool { return r.Grace > 0 && g.IsPeriodic() })
 	return max(at-r.From-r.Deferred, r.CatchUp)
 }
 

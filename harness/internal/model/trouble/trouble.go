@@ -22,6 +22,12 @@ const Keepalive = "keepalive"
 // ControlTimeout returns how long a control client waits for an answer: longer than the manager does, to tell late answers from lost ones.
 func ControlTimeout(t bound.Timing) time.Duration { return 2 * t.RequestTimeout }
 
+// Derived returns the bounds that follow from a timing alone, without the user's limit.
+func Derived(t bound.Timing) bound.Bounds {
+	t.Within = 0
+	return bound.Bounds{Timing: t}
+}
+
 // Observations are what happened in one cluster, as far as it concerns one manager. Answers are in the order in which they were sent.
 type Observations struct {
 	bound.Bounds

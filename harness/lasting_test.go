@@ -1,0 +1,164 @@
+package harness_test
+
+import (
+	"context"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/bench"
+	"github.com/stormwatch/stormwatch/harness/bound"
+	"github.com/stormwatch/stormwatch/harness/fault"
+	"github.com/stormwatch/stormwatch/harness/internal/counters"
+	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/virtual"
+	"github.com/stormwatch/stormwatch/internal/testutil"
+)
+
+// stallCase is a client with a bound of about 100 s, whose view stalls at scripted times while a harmless fault lasts.
+type stallCase struct {
+	stalls   func(sinceFault time.Duration) bool
+	within   harness.Limits
+	realTime bool
+	// body runs during the fault. Nil: RequireRecovery.
+	body func(*harness.World, *harness.Injection)
+}
+
+// limpsUntil stalls for the last 4 s of every 6 s.
+func limpsUntil(end time.Duration) func(time.Duration) bool {
+	return func(since time.Duration) bool { return since < end && since%(6*time.Second) >= 2*time.Second }
+}
+
+func (c stallCase) run(t *testing.T) *harness.Result {
+	testutil.SkipIfShort(t)
+	var began atomic.Pointer[time.Time]
+	candidate := counters.Watching()
+	candidate.Within = c.within
+	candidate.Timing = func(bound.Manager) bound.Manager { return bound.Manager{IdleTimeout: 90 * time.Second} }
+	candidate.New = harness.Mirror{Follow: func(ctx context.Context, client *clientv3.Client, publish func(harness.View)) error {
+		return counters.Watch(ctx, client, func(v harness.View) {
+			if at := began.Load(); at == nil || !c.stalls(time.Since(*at)) {
+				publish(v)
+			}
+		})
+	}}.New
+
+	s := harness.Scenario{Name: "stalls", Clusters: oneMember, Body: func(w *harness.World) {
+		alpha := w.Cluster("alpha")
+		w.StartManager()
+		w.Sleep(time.Second)
+
+		began.Store(new(time.Now()))
+		defer began.Store(nil)
+		injection := w.Inject(fault.DropProgress(alpha.Leader()))
+		if c.body != nil {
+			c.body(w, injection)
+		} else {
+			injection.RequireRecovery(alpha)
+		}
+	}}
+
+	timing := bound.Production()
+	timing.Stay = 10 * time.Second
+	if c.realTime {
+		timing = bound.Outside()
+	}
+	return harness.Execute(t.Context(), virtual.New(t, 1), s, candidate, harness.Options{Seed: 1, Timing: &timing})
+}
+
+func measure(w *harness.World, i *harness.Injection) { i.Measure(w.Cluster("alpha"), 3*time.Minute) }
+
+func TestStallingViewNeverPasses(t *testing.T) {
+	limps := limpsUntil(time.Hour)
+	stuck := func(since time.Duration) bool { return since > time.Second }
+	requireFresh := func(w *harness.World, _ *harness.Injection) {
+		w.Sleep(10 * time.Second)
+		w.RequireFresh(w.Cluster("alpha"))
+	}
+
+	const stalled = `stalled \d+ times, for up to 4 s, and only the fault's end helped`
+	for name, c := range map[string]struct {
+		stallCase
+		symptom string
+	}{
+		"RequireRecovery":                {stallCase{stalls: limps}, stalled},
+		"RequireFresh":                   {stallCase{stalls: limps, body: requireFresh}, stalled},
+		"Measure":                        {stallCase{stalls: limps, body: measure}, stalled},
+		"a limit that etcd cannot meet":  {stallCase{stalls: limps, within: limitForFault(time.Millisecond)}, stalled},
+		"a limit beyond the derived one": {stallCase{stalls: limps, within: limitForFault(3 * time.Minute)}, stalled},
+		"stuck after one update":         {stallCase{stalls: stuck, within: harness.Limits{Any: 3 * time.Minute}}, "did not recover"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := c.run(t)
+			require.Equal(t, []string{"freshness"}, r.FailedOracles(), r.String())
+			require.LessOrEqual(t, r.Recovery, time.Duration(0), "it has no recovery time")
+			require.Regexp(t, c.symptom, r.Failed()[0].Symptom)
+		})
+	}
+}
+
+func limitForFault(limit time.Duration) harness.Limits {
+	return harness.Limits{Of: map[string]time.Duration{"DropProgress": limit}}
+}
+
+func TestRecoveryEndsWithTheLastStall(t *testing.T) {
+	limps := limpsUntil(18 * time.Second)
+	for name, c := range map[string]stallCase{
+		"RequireRecovery":        {stalls: limps},
+		"Measure":                {stalls: limps, body: measure},
+		"in real time":           {stalls: limps, realTime: true},
+		"a far limit":            {stalls: limps, within: harness.Limits{Any: 10 * time.Minute}},
+		"a far limit, one fault": {stalls: limps, within: limitForFault(10 * time.Minute)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := c.run(t)
+			require.Equal(t, record.Passed, r.Outcome, r.String())
+			require.InDelta(t, 18.25, r.Recovery.Seconds(), 0.25)
+			require.Equal(t, r.Recovery, r.Record.Recoveries()[0].Took, "the soak has the same figure")
+		})
+	}
+}
+
+func TestStallingIsNotJudgedInRealTime(t *testing.T) {
+	r := stallCase{stalls: limpsUntil(time.Hour), realTime: true}.run(t)
+	require.Equal(t, record.NotJudged, r.Outcome, r.String())
+	require.Contains(t, r.Cause, "takes too long to wait for")
+}
+
+func TestLimitAllowsShorterStalls(t *testing.T) {
+	r := stallCase{stalls: limpsUntil(time.Hour), within: harness.Limits{Any: 10 * time.Second}}.run(t)
+	require.Equal(t, record.Passed, r.Outcome, r.String())
+	require.Less(t, r.Recovery, r.Bound)
+}
+
+func TestShortFaultDuringStallsIsNoted(t *testing.T) {
+	sleep := func(w *harness.World, _ *harness.Injection) { w.Sleep(19 * time.Second) }
+	r := stallCase{stalls: limpsUntil(time.Hour), body: sleep}.run(t)
+	require.Contains(t, r.String(), "not tested: whether it recovers from a longer DropProgress")
+
+	r = stallCase{stalls: limpsUntil(6 * time.Second), body: sleep}.run(t)
+	require.NotContains(t, r.String(), "not tested")
+}
+
+// The benchmark's fault begins within 21 s of the start.
+func TestBenchFindsLateRelapseInFirstSeed(t *testing.T) {
+	testutil.SkipIfShort(t)
+	candidate := counters.Watching()
+	candidate.New = harness.Mirror{Follow: func(ctx context.Context, client *clientv3.Client, publish func(harness.View)) error {
+		started := time.Now()
+		return counters.Watch(ctx, client, func(v harness.View) {
+			if age := time.Since(started); age < 33*time.Second || age > 38*time.Second {
+				publish(v)
+			}
+		})
+	}}.New
+
+	harmless := bench.Case{Name: "harmless", Fault: "DropProgress(alpha/leader)"}
+	m := bench.Measure(t.Context(), virtual.New(t, 1), harmless, candidate, bench.Options{Seed: 1})
+	require.Empty(t, m.Failure)
+	require.Greater(t, m.Took, m.Bound)
+}

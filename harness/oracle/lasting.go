@@ -1,0 +1,87 @@
+package oracle
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/internal/judge/evidence"
+	"github.com/stormwatch/stormwatch/harness/internal/model/trouble"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// This file decides how long a run keeps its faults after a view has recovered, to see whether the recovery lasts.
+
+const (
+	// maxRelapseWait is how long a run waits at most for a stall, unless the view has had several.
+	maxRelapseWait = 15 * time.Second
+	// maxRealTimeHold is how long a run in real time follows a view that keeps stalling.
+	maxRealTimeHold = time.Minute
+)
+
+// lastingNeeds waits until the view has stayed fresh for long enough, and has shown the updates of that time.
+func (t *tenure) lastingNeeds(w evidence.Wait) []evidence.Need {
+	all := t.AllRecoveries(t.cluster)
+	if len(all) == 0 {
+		return nil
+	}
+
+	r := all[len(all)-1]
+	until := max(w.From, min(t.provenAt(r, w), t.holdLimit(r, w)))
+	needs := []evidence.Need{{What: "the view to stay fresh", Until: until, Fixed: t.Timing.Virtual()}}
+
+	// An update that is missing by then may be the start of a stall.
+	points := t.points()
+	if now := points[len(points)-1]; now.Staleness > 0 && now.Oldest.At <= until {
+		overdue := now.Oldest.At + t.Bounds().Usual() + t.Timing.Observe
+		nextLook := t.End + max(t.Timing.Heartbeat, now.Staleness/4)
+		needs = append(needs, evidence.Need{What: "an update to be shown", Until: min(overdue, nextLook), Fixed: true})
+	}
+	return needs
+}
+
+// provenAt returns when a recovery counts as lasting, if the view stalls no more.
+func (t *tenure) provenAt(r trouble.Recovery, w evidence.Wait) time.Duration {
+	// A client that takes the members in turn is back on a bad one after a few updates, polls or timeouts.
+	wait := max(3*t.Timing.Election, 6*t.Timing.Load+3*t.Timing.Poll, 3*r.MaxAge())
+	wait = max(min(wait, maxRelapseWait), r.Probation())
+
+	active := slices.ContainsFunc(t.FaultsOn(t.cluster), func(f record.Fault) bool { return f.To < 0 })
+	switch n := len(r.Stalls); {
+	case n > 1, n == 1 && active && t.Timing.Virtual():
+		return max(r.Stalls[n-1].To, t.derivedDeadline(r)) + wait
+	case n == 1 && active:
+		return r.Stalls[0].To + wait
+	case active && w.Fault.Text != "":
+		return r.From + r.Took + wait
+	}
+	return w.From
+}
+
+// holdLimit returns when a run stops following a view that keeps stalling.
+func (t *tenure) holdLimit(r trouble.Recovery, w evidence.Wait) time.Duration {
+	overtime := t.Bounds().Overtime()
+	deadline := max(t.derivedDeadline(r), min(r.From+r.Limit, t.due(w)))
+	cutoff := cmp.Or(w.Until, deadline+overtime)
+
+	switch {
+	case r.Tolerated && !t.Timing.Virtual():
+		return w.From
+	case r.Tolerated:
+		return t.derivedDeadline(r) + overtime
+	case !t.Timing.Virtual():
+		return cmp.Or(w.Until, min(cutoff, w.From+maxRealTimeHold))
+	case slices.ContainsFunc(r.Stalls, func(s trouble.Stall) bool { return s.To > cutoff }):
+		return w.From
+	}
+	return math.MaxInt64
+}
+
+// derivedDeadline returns the deadline of a recovery without the user's limit.
+func (t *tenure) derivedDeadline(r trouble.Recovery) time.Duration {
+	if r.Bound == record.Promised {
+		return r.From + trouble.Derived(t.Timing).Regain(1)
+	}
+	return r.From + min(r.Limit, maxPostponements*t.Bounds().Regain(1))
+}

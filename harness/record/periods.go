@@ -1,0 +1,84 @@
+package record
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/internal/model/trouble"
+)
+
+// period is the time from a start or an end of a fault to the next one. Why names the change.
+type period struct {
+	trouble.Span
+	fault     string
+	healed    bool
+	allowance Allowance
+	// paused means that the load is paused, so the view only has to catch up.
+	paused bool
+}
+
+// periods returns the periods of the tenure, in order. They wait for a paused load, and for an absent client.
+func (v viewHistory) periods() []period {
+	absences := v.absences()
+	pauses := v.pauses()
+	idle := trouble.Union(absences, pauses)
+	until := v.Until(v.tenure)
+
+	var all []period
+	add := func(f Fault, at time.Duration, event string) {
+		p := period{fault: f.Name, healed: at > f.From, allowance: v.allowanceAt(f, at)}
+		p.Span = trouble.Span{From: at, To: until, Why: f.Text + event}
+		if pauses.Contains(at+1) && !absences.Contains(at+1) {
+			all = append(all, p)
+			all[len(all)-1].paused = true
+		}
+
+		if s, ok := idle.At(at + 1); ok {
+			p.From = s.To
+			p.Why += " and " + s.Why
+		}
+		all = append(all, p)
+	}
+	for _, f := range v.FaultsOn(v.tenure.Cluster) {
+		if v.Ended(f.To) >= v.tenure.From {
+			add(f, f.From, " had begun")
+			add(f, f.To, " had ended")
+		}
+	}
+	all = slices.DeleteFunc(all, func(p period) bool { return p.From < v.tenure.From || p.From >= until })
+	slices.SortStableFunc(all, func(a, b period) int { return cmp.Compare(a.From, b.From) })
+
+	for i := range all {
+		p := &all[i]
+		if i+1 < len(all) {
+			p.To = all[i+1].From
+		}
+		for _, s := range idle {
+			if s.From > p.From {
+				p.To = min(p.To, s.From)
+			}
+		}
+	}
+	return all
+}
+
+// absences returns when the client was starting, or had a fault itself. Why names the end of each span.
+func (v viewHistory) absences() trouble.Spans {
+	idle := []trouble.Span{{To: v.startupSpan(v.tenure).To, Why: "the client had started"}}
+	for _, s := range v.times.ClientFaults {
+		idle = append(idle, trouble.Span{From: s.From, To: s.To, Why: "the client ran again"})
+	}
+	return trouble.Union(idle)
+}
+
+// pauses returns when the load was paused. Why names the end of each span.
+func (v viewHistory) pauses() trouble.Spans {
+	var idle []trouble.Span
+	for _, rest := range v.Rests {
+		if rest.Cluster == v.tenure.Cluster {
+			idle = append(idle, trouble.Span{From: rest.From, To: v.Ended(rest.To), Why: "the load had continued"})
+		}
+	}
+	return trouble.Union(idle)
+}
