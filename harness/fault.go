@@ -68,6 +68,7 @@ type Injection struct {
 	undo                func(context.Context) error
 	recordEnd           func()
 	healed              bool
+	idleClusters        []*Cluster // those on which a required idle timeout has been reported
 }
 
 // Inject injects a fault and blocks until it is active. Faults that are still active at the end of the scenario are healed then. If the

@@ -13,6 +13,8 @@ import (
 // RequireIdleTimeout blocks until the manager reports, after the fault began, that a watch on the cluster reached its idle timeout. If it
 // does not, the scenario ends; the "idle timeout" check judges that, and whether a report was early or late. If no watch falls silent for
 // that long, the run is skipped unless it fails. For a manager without an idle timeout it requires nothing and does not block.
+//
+// Each further call for the same cluster waits for another report.
 func (i *Injection) RequireIdleTimeout(c *Cluster) {
 	const oracle = run.IdleTimeoutReported
 	const addMethod = "if that is its idle timeout, give the error the method IdleTimeout() time.Duration"
@@ -23,11 +25,15 @@ func (i *Injection) RequireIdleTimeout(c *Cluster) {
 		return
 	}
 
-	s := i.awaitReaction(c)
+	again := slices.Contains(i.idleClusters, c)
+	s := i.awaitReaction(c, again)
 	reached := s.longest >= timeout-w.Bounds().IdleLate()
 	switch {
 	case s.report != nil:
+		i.idleClusters = append(i.idleClusters, c)
 		w.expect(run.Expectation(oracle, c.Name(), record.Passed, "said on %s after %s", c, record.Stamp(s.report.At-i.startedAt)))
+	case again:
+		w.skipUnlessFailed("its idle timeout fired, but a later report was not seen; if it repeats an equal error, return a new one")
 	case s.otherError != nil && reached:
 		w.expect(run.Expectation(oracle, c.Name(), record.Failed, "after %s of silence the view of %s had the error %q; %s",
 			record.Stamp(s.longest), c, s.otherError.Text, addMethod))
@@ -48,17 +54,22 @@ func (i *Injection) RequireIdleTimeout(c *Cluster) {
 }
 
 // awaitReaction waits until the manager has reported an idle timeout or left its member, or a silence should have made it do so.
-func (i *Injection) awaitReaction(c *Cluster) (s silence) {
+func (i *Injection) awaitReaction(c *Cluster, again bool) (s silence) {
 	w := i.world
-	look := func() {
-		w.run.Recorder.Look(func(r *record.Record) { s = silenceSince(r, c.Name(), i.startedAt) })
-	}
-
+	since := i.startedAt
 	// One write of the client's own may restart its timer. If a second does, the watch is too busy.
 	limit := 2 * (w.Timing().IdleTimeout + 2*w.Bounds().IdleLate())
-	w.await(i.startedAt+limit-w.Elapsed(), func() bool {
+	if again { // the client may still be on its way to the next member
+		since = w.Elapsed() + 1
+		limit += w.Bounds().Attach()
+	}
+
+	look := func() {
+		w.run.Recorder.Look(func(r *record.Record) { s = silenceSince(r, c.Name(), since) })
+	}
+	w.await(since+limit-w.Elapsed(), func() bool {
 		look()
-		return s.report != nil || s.moved
+		return s.report != nil || s.moved && !again
 	})
 	if s.report == nil && s.moved { // the view may show the reason at the next look
 		w.Sleep(w.Bounds().IdleLate())

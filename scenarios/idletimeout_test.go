@@ -90,6 +90,62 @@ func TestHiddenReconnectDoesNotEndSilence(t *testing.T) {
 	assert.NotContains(t, r.String(), "fired early")
 }
 
+func TestLaterIdleTimeoutsAreJudged(t *testing.T) {
+	testutil.SkipIfShort(t)
+	testutil.Parallel(t)
+	for name, c := range map[string]struct {
+		sameError  bool
+		laterTimer time.Duration
+		outcome    record.Outcome
+		text       string
+	}{
+		"equal errors":        {true, 0, record.Passed, "passed$"},
+		"late":                {false, 12 * time.Second, record.Failed, "fired late"},
+		"late, equal errors":  {true, 12 * time.Second, record.Failed, "had fired before"},
+		"early":               {false, 8 * time.Second, record.Failed, "fired early"},
+		"early, equal errors": {true, 8 * time.Second, record.Failed, "fired early"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			if testutil.Delegated(t) {
+				return
+			}
+			client := topologyClient()
+			client.sameError = c.sameError
+			client.laterTimer = c.laterTimer
+
+			r := executeBriefly(t, 1, scenarioByName(t, "progress-dropped-everywhere"), client.candidate())
+			assert.Equal(t, c.outcome, r.Outcome, r.String())
+			assert.Regexp(t, c.text, r.String())
+		})
+	}
+}
+
+// The client requests progress, so the fix of false-idle-timeout would not help it.
+func TestEarlyTimerOnQuietClusterHasNoDiagnosis(t *testing.T) {
+	if testutil.Delegated(t) {
+		return
+	}
+	client := topologyClient()
+	client.idleTimer = client.declared.ProgressInterval / 2
+
+	r := runFollower(t, client.candidate(), "1s for 15s Rest(alpha)")
+	require.Contains(t, r.FailedOracles(), "idle timeout")
+	require.NotContains(t, r.String(), "false-idle-timeout")
+}
+
+func TestOneTaskWorkloadSuitsWaiterOfOneTask(t *testing.T) {
+	if testutil.Delegated(t) {
+		return
+	}
+	const prefix = "/tidb/br-stream/checkpoint/backup/"
+	outcomes := map[*harness.Workload]record.Outcome{tidb.OneTaskWorkload(): record.Passed, tidb.Workload(): record.Failed}
+	for workload, want := range outcomes {
+		client := &timedClient{workload: workload, prefixes: []string{prefix}, kinds: []string{tidb.Checkpoint}}
+		r := runFollower(t, client.candidate(), "until 10s")
+		require.Equal(t, want, r.Outcome, r.String())
+	}
+}
+
 // An expired lease would delete keys, and so raise the revision too.
 func TestPausedWorkloadKeepsTheRevision(t *testing.T) {
 	testutil.SkipIfShort(t)

@@ -233,7 +233,7 @@ func TestClientWithAFixDoesNotGetItsDiagnosis(t *testing.T) {
 		{"no-require-leader", "pauses long", follower{backoff: 25 * s}, "leader-isolated", ""},
 		{"stale-watch", "throttles", follower{throttle: 7 * s}, "watch alpha/m1; 1s for 30s DelayWatch(alpha/m1, 50ms)", ""},
 		// It dials 43 s and 70 s after the reset.
-		{"watch-not-reopened", "waits in gRPC's backoff", follower{}, onAllMembers("5s for 45s Reset($)") + "until 80s", ""},
+		{"watch-not-reopened", "waits in gRPC's backoff", follower{}, onAllMembers("5s for 45s Reset($)") + "until 80s", "long-backoff"},
 		{"watch-not-reopened", "its watch is not confirmed", follower{}, unconfirmed, ""},
 		{
 			"watch-not-reopened", "its read gets no answer",
@@ -246,6 +246,11 @@ func TestClientWithAFixDoesNotGetItsDiagnosis(t *testing.T) {
 			"no-backoff", "makes a client for each attempt",
 			follower{newClients: true, rereads: true, watchFor: 5 * s, timeout: 20 * ms, backoff: 100 * ms},
 			onAllMembers("5s for 20s Reset($)") + "until 27s", "",
+		},
+		{
+			"long-backoff", "is connected, and pauses between watches",
+			follower{watchFor: 6 * s, backoff: 25 * s},
+			onAllMembers("2s for 2s Reset($)") + "until 35s", "",
 		},
 		{"too-many-pings", "keeps its watch", follower{}, "quiet-then-hung", "stale-watch"},
 		// etcd catches a new watch up within 100 ms. A watch that ended at that very instant could lose the same events again and again.

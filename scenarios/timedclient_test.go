@@ -1,6 +1,7 @@
 package scenarios_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,18 +24,23 @@ type timedClient struct {
 	declared   harness.ManagerTiming
 	idleTimer  time.Duration // when its idle timeout really fires; zero: never
 	plainError bool          // its idle error lacks the method IdleTimeout
+	sameError  bool          // each idle error equals the one before
+	laterTimer time.Duration // replaces idleTimer once that has fired; zero: it does not
 	writeEvery time.Duration // how often it writes to a key that it watches; zero: never
 
 	// move makes it start over on other endpoints. The scenario's body creates the channel.
 	move chan []string
 }
 
+var errNoProgress = errors.New("no progress")
+
 type idleError struct {
 	error
 	timeout time.Duration
 }
 
-func (e *idleError) IdleTimeout() time.Duration { return e.timeout }
+func (e idleError) IdleTimeout() time.Duration { return e.timeout }
+func (e idleError) Unwrap() error              { return e.error }
 
 func (c *timedClient) candidate() harness.Candidate {
 	candidate := harness.NewCandidate("timed", harness.Mirror{FollowTarget: c.follow}.New, c.workload)
@@ -58,8 +64,11 @@ func (c *timedClient) follow(ctx context.Context, target harness.Target, publish
 		running.Go(func() { c.write(client) })
 		for _, prefix := range c.prefixes {
 			running.Go(func() {
-				for client.Ctx().Err() == nil {
-					err := c.watch(client, prefix, cache)
+				for timer := c.idleTimer; client.Ctx().Err() == nil; {
+					err := c.watch(client, prefix, cache, timer)
+					if errors.Is(err, errNoProgress) {
+						timer = cmp.Or(c.laterTimer, timer)
+					}
 					cache.update(func() { cache.err = err })
 				}
 			})
@@ -87,7 +96,7 @@ func (c *timedClient) write(client *clientv3.Client) {
 }
 
 // watch reads a prefix and follows it, until the watch ends or is idle.
-func (c *timedClient) watch(client *clientv3.Client, prefix string, cache *keyCache) error {
+func (c *timedClient) watch(client *clientv3.Client, prefix string, cache *keyCache, timer time.Duration) error {
 	ctx := client.Ctx()
 	all, err := client.Get(ctx, prefix, clientv3.WithPrefix())
 	if err != nil {
@@ -105,19 +114,22 @@ func (c *timedClient) watch(client *clientv3.Client, prefix string, cache *keyCa
 	// etcd answers no progress request on a watch that starts at the next revision.
 	responses := watcher.Watch(ctx, prefix, clientv3.WithPrefix(), clientv3.WithRev(all.Header.Revision))
 	progress := time.Tick(c.declared.ProgressInterval)
-	idle := time.Tick(c.idleTimer)
+	idle := time.Tick(timer)
 	for {
 		select {
 		case response, open := <-responses:
 			if !open {
 				return errors.New("watch closed")
 			}
-			idle = time.Tick(c.idleTimer)
+			idle = time.Tick(timer)
 			cache.apply(response.Events)
 		case <-progress:
 			_ = watcher.RequestProgress(ctx)
 		case <-idle:
-			err := fmt.Errorf("no progress on %s", prefix)
+			if c.sameError {
+				return idleError{errNoProgress, c.declared.IdleTimeout}
+			}
+			err := fmt.Errorf("%w on %s", errNoProgress, prefix)
 			if c.plainError {
 				return err
 			}

@@ -20,6 +20,21 @@ func watch() []harness.Scenario {
 			Body:     progressDropped,
 		},
 		{
+			Name: "progress-dropped-everywhere",
+			Summary: "There are no writes, and no member answers progress requests for several idle timeouts. " +
+				"Each timeout must be as punctual as the first.",
+			Incident: "tidb #69047: its test ends at the first idle timeout, while the stall in #69048 lasted as long as twelve",
+			Watches:  true,
+			Body:     progressDroppedEverywhere,
+		},
+		{
+			Name:     "member-falls-silent",
+			Summary:  "The watched member sends neither events nor progress, but still serves reads. The client must not return to it.",
+			Incident: "tidb #69047: after an idle timeout, the next watch may land on the same member",
+			Watches:  true,
+			Body:     memberFallsSilent,
+		},
+		{
 			Name:     "progress-answered-events-withheld",
 			Summary:  "The watched member answers every progress request, but withholds events.",
 			Incident: "etcd #15220: progress notifications overtake events; to an idle timeout, a hung leader looks the same",
@@ -112,26 +127,6 @@ func watch() []harness.Scenario {
 	}
 }
 
-func progressDropped(w *harness.World) {
-	alpha, beta := w.Cluster("alpha"), w.Cluster("beta")
-	follower := alpha.Followers()[0]
-	w.StartManager(harness.WatchOn(follower))
-	if w.Timing().IdleTimeout == 0 {
-		w.Skip("the client declares no idle timeout; Go code that has one sets IdleTimeout and ProgressInterval in its candidate's Timing")
-	}
-	wakeAlpha, wakeBeta := alpha.PauseLoad(), beta.PauseLoad()
-
-	drop := w.Inject(fault.DropProgress(follower))
-	drop.RequireIdleTimeout(alpha)
-	w.Sleep(w.Bounds().IdleLate())
-
-	drop.Heal()
-	wakeAlpha()
-	wakeBeta()
-	w.RequireFresh(alpha)
-	drop.RequireCalm("beta")
-}
-
 func eventsWithheld(w *harness.World) {
 	alpha := w.Cluster("alpha")
 	w.StartManager(harness.WatchOn(alpha.Followers()[0]))
@@ -154,7 +149,7 @@ func oneWatchSilent(w *harness.World) {
 	w.StartManager(harness.WatchOn(follower))
 
 	silence := w.Inject(fault.SilenceWatch(follower))
-	w.Sleep(w.Bounds().Failover()) // the silent watch's keys may change only rarely
+	w.Sleep(waitBounds(w).Failover()) // the silent watch's keys may change only rarely
 	silence.RequireRecovery(alpha)
 	silence.RequireCalm("beta")
 
@@ -276,7 +271,7 @@ func revisionGoesBack(w *harness.World) {
 	w.Sleep(w.Timing().Election)  // the workload has begun
 	w.Inject(fault.Backup(alpha)) // without the manager's own keys
 	w.StartManager(harness.WatchOn(alpha.Leader()))
-	w.Sleep(2 * w.Bounds().Failover())
+	w.Sleep(2 * waitBounds(w).Failover())
 
 	restore := w.Inject(fault.Restore(alpha))
 	restore.RequireRecovery(alpha)

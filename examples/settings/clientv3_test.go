@@ -9,6 +9,8 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/connectivity"
 
 	"github.com/stormwatch/stormwatch/harness/bound"
@@ -21,7 +23,7 @@ func TestClientv3(t *testing.T) {
 	for name, run := range map[string]func(context.Context, *goFixture){
 		"watch": watchEvents, "keepalive": keepalive, "require-leader": requireLeader, "token": expiredToken, "reads": reads,
 		"restore": restore, "lease": leaseLifetime, "lock": lockOwner, "waiter": expiredWaiter, "lock-key": lockKeyLease,
-		"compare": compareAndPut,
+		"compare": compareAndPut, "backoff": cappedBackoff, "progress": quietProgress,
 	} {
 		t.Run(name, func(t *testing.T) {
 			inCluster(t, virtual.New(t, 1), bound.Production().Brief(), name, func(base *fixture) {
@@ -49,7 +51,8 @@ type goFixture struct {
 
 // connect returns a client of the first member, unless the configuration has endpoints.
 func (f *goFixture) connect(config clientv3.Config) *clientv3.Client {
-	config.DialOptions, config.Logger = f.target.DialOptions, f.target.Log
+	config.DialOptions = append(config.DialOptions, f.target.DialOptions...)
+	config.Logger = f.target.Log
 	if config.Endpoints == nil {
 		config.Endpoints = f.target.Endpoints[:1]
 	}
@@ -318,4 +321,45 @@ func compareAndPut(ctx context.Context, f *goFixture) {
 		txn := f.healthy.Txn(ctx).If(clientv3.Compare(clientv3.ModRevision(key), "=", kv.ModRevision)).Then(clientv3.OpPut(key, value))
 		require.Equal(f, first, must(txn.Commit()).Succeeded)
 	}
+}
+
+func cappedBackoff(ctx context.Context, f *goFixture) {
+	b := backoff.DefaultConfig
+	b.MaxDelay = 3 * time.Second
+	var config clientv3.Config
+	config.DialOptions = []grpc.DialOption{grpc.WithConnectParams(grpc.ConnectParams{Backoff: b, MinConnectTimeout: 20 * time.Second})}
+	ch := f.connect(config).Watch(ctx, key)
+
+	f.inject("Reset(first)")
+	f.Sleep(80 * time.Second)
+	f.put(value)
+	f.heal()
+
+	healed := time.Now()
+	require.NotEmpty(f, next(f, ch).Events)
+	require.Less(f, time.Since(healed), 4*time.Second)
+}
+
+func quietProgress(ctx context.Context, f *goFixture) {
+	client := f.connect(clientv3.Config{})
+	watching := clientv3.WithRequireLeader(ctx)
+	ch := client.Watch(watching, key, clientv3.WithRev(f.put(value)))
+	require.Len(f, next(f, ch).Events, 1, "the event that the read has shown already")
+	isAnswered := func(ctx context.Context) bool {
+		require.NoError(f, client.Watcher.RequestProgress(ctx))
+		select {
+		case response := <-ch:
+			return response.IsProgressNotify()
+		case <-time.After(time.Second):
+			return false
+		}
+	}
+
+	require.False(f, isAnswered(ctx), "another context has another stream")
+	require.True(f, isAnswered(watching))
+
+	f.inject("Reset(first)")
+	f.heal()
+	f.Sleep(2 * time.Second)
+	require.False(f, isAnswered(watching), "the resumed watch starts at the next revision")
 }

@@ -24,6 +24,8 @@ type follower struct {
 	confirmed bool
 	// settleTime is how long the leader must be stable before a manager with the settles trait opens a new watch.
 	settleTime time.Duration
+	// idleTimeouts is how often the idle timer has fired.
+	idleTimeouts int
 }
 
 // follow reads and watches the prefix repeatedly until ctx ends. A manager that polls only reads.
@@ -223,6 +225,7 @@ func (f *follower) watch(ctx context.Context, m *member, from int64) error {
 			}
 			f.cluster.withSharedLock(ctx, f.traits.sharesLock || f.traits.stopsForReload, func() { f.state.applyResponse(f.prefix, resp) })
 		case <-idle:
+			f.idleTimeouts++
 			return &idleTimeoutError{Key: f.prefix, Idle: f.traits.idle, Elapsed: time.Since(began)}
 		case <-progress:
 			if f.traits.resetsIdleOnSend {
@@ -252,8 +255,11 @@ func (f *follower) watcher(client *clientv3.Client) (w clientv3.Watcher, end fun
 
 // idleTimeout returns how long a watch may be silent before it is abandoned.
 func (f *follower) idleTimeout() time.Duration {
-	if f.traits.idlesEarly {
+	switch {
+	case f.traits.idlesEarly:
 		return f.traits.idle / 2
+	case f.traits.doublesIdle:
+		return f.traits.idle << f.idleTimeouts
 	}
 	return f.traits.idle
 }

@@ -32,9 +32,10 @@ func table() []row {
 		},
 		{
 			name: "br", design: guarded, caught: oracle.Freshness{}, proof: "hung-leader-disk",
-			summary: "Like guarded, with BR's own timing on every engine: practical only in virtual time.",
-			timing:  brTiming,
-			mutate:  func(t *traits) { t.retry = time.Second },
+			summary:   "Like guarded, with BR's own timing on every engine: practical only in virtual time.",
+			timing:    brTiming,
+			mutate:    func(t *traits) { t.retry = time.Second },
+			workloads: []*harness.Workload{tidb.Workload(), services.Workload(), tidb.OneTaskWorkload()},
 		},
 		{
 			name: "topology-only", design: guarded, caught: oracle.Freshness{}, proof: "hung-leader-disk",
@@ -74,6 +75,17 @@ func table() []row {
 			name: "idle-early", caught: oracle.IdleTimeout{}, proof: "cluster-blackholed",
 			summary: "Reports a watch as idle after half its idle timeout (TiDB #69047 had such alarms on quiet clusters).",
 			mutate:  func(t *traits) { t.idlesEarly = true },
+		},
+		{
+			name: "idle-doubles", caught: oracle.IdleTimeout{}, proof: "progress-dropped-everywhere",
+			summary: "Applies its backoff to the idle timeout, which doubles each time that it fires.",
+			mutate:  func(t *traits) { t.doublesIdle = true },
+		},
+		{
+			name: "idle-same-member", caught: oracle.Freshness{}, proof: "member-falls-silent",
+			summary: "Has no probe, and reopens its watch on the same member after an idle timeout (TiDB #69047).",
+			timing:  withoutProbe,
+			mutate:  func(t *traits) { t.staysOnReadyMember = true },
 		},
 		{
 			name: "resume-past-end", caught: oracle.IdleTimeout{}, proof: "reset-while-quiet",

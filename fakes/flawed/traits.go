@@ -54,6 +54,8 @@ type mistakes struct {
 	usesWrongStream bool
 	// resetsIdleOnSend resets the idle timer when progress is requested, not when something arrives. idlesEarly halves the idle timer.
 	resetsIdleOnSend, idlesEarly bool
+	// doublesIdle doubles the idle timer each time that it has fired.
+	doublesIdle bool
 	// idleIgnoresEvents resets the idle timer when progress arrives, and not when an event does.
 	idleIgnoresEvents bool
 	// hidesIdle leaves a watch at the idle timeout without an error.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/model/trouble"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -19,7 +20,7 @@ import (
 //   - It is not early: on the client's side, some watch was silent that long, within [bound.Bounds.IdleLate].
 //
 // Also, a watch that a fault keeps silent for as long as the timeout needs a report, within [bound.Bounds.IdleLate], unless the manager has
-// already noticed the fault: it reported a different error for the cluster, or has another watch on the key.
+// already noticed the fault: it reported a different error for the cluster, cancelled the watch, or has another watch on the key.
 //
 // A watch that only waits for a lock's owner does not count, since it does not feed the view.
 type IdleTimeout struct{}
@@ -80,6 +81,7 @@ func (t *tenure) falseTimeout(e record.ViewError) []violation {
 	text := fmt.Sprintf("at %s the manager said that %s had passed without an answer, ", record.Stamp(e.At), brief(e.Idle))
 	set := t.Timing.IdleTimeout
 	silent, watched := t.longestSilence(e.At)
+	var trigger string
 	switch recent := (span{From: e.At - set, To: e.At}); {
 	case e.Idle != set:
 		text += "but its idle timeout is " + brief(set)
@@ -90,6 +92,7 @@ func (t *tenure) falseTimeout(e record.ViewError) []violation {
 		text += "but it only got the cluster at " + record.Stamp(t.From)
 	case !t.faults.Overlaps(recent):
 		text += "but no fault was in force: a false alarm"
+		trigger = rule.QuietCluster
 	default:
 		return nil
 	}
@@ -102,7 +105,7 @@ func (t *tenure) falseTimeout(e record.ViewError) []violation {
 		text += fmt.Sprintf(". Note that %s began ahead of its member's revision, and until the member catches up, etcd answers no "+
 			"progress request on it", describeWatch(t.Watches[i]))
 	}
-	return []violation{{rule: "false timeout", cluster: t.cluster, at: e.At, text: text}}
+	return []violation{{rule: "false timeout", trigger: trigger, cluster: t.cluster, at: e.At, text: text}}
 }
 
 // longestSilence returns for how long the quietest watch had received nothing when a report was seen. It returns false if the client had
@@ -152,11 +155,32 @@ func missedTimeout(m *manager, w record.Watch) []violation {
 			slices.ContainsFunc(times.Faults, func(s span) bool { return q.From-m.Timing.IdleTimeout <= s.To && s.To < idle }) {
 			continue
 		}
-		if silenced.Overlaps(span{From: q.From, To: due}) {
+		kept := hasIdleReport(m, w.Cluster, span{From: w.Opened + m.Timing.IdleTimeout/2, To: q.From})
+		if kept && w.Closed != q.To && !hasIdleReport(m, w.Cluster, span{From: idle, To: q.To}) {
+			continue // it keeps its watch at a timeout, so nothing shows whether it has repeated an equal error
+		}
+		cancelled := isCancelled(m, w, span{From: q.From, To: idle - m.Bounds().IdleLate()})
+		if !cancelled && silenced.Overlaps(span{From: q.From, To: due}) {
 			return []violation{{rule: "missed timeout", cluster: w.Cluster, at: due, excess: q.To - idle, text: describeMissed(m, w, q)}}
 		}
 	}
 	return nil
+}
+
+// hasIdleReport reports whether the manager reported an idle timeout during a period.
+func hasIdleReport(m *manager, cluster string, during span) bool {
+	return slices.ContainsFunc(m.Errors, func(e record.ViewError) bool {
+		return e.Cluster == cluster && e.Idle > 0 && (spans{during}).Contains(e.At)
+	})
+}
+
+// isCancelled reports whether the client has ended a watch during a period. Its member does not learn that over a dead connection.
+func isCancelled(m *manager, w record.Watch, during span) bool {
+	log := m.DeliveryLog(w.Cluster)
+	return log != nil && slices.ContainsFunc(log.Watches, func(own delivery.Watch) bool {
+		same := own.Key == w.Key && own.Requested <= w.Opened && w.Opened+m.Bounds().IdleLate() < own.Closed
+		return same && own.Cancelled && (spans{during}).Contains(own.Closed)
+	})
 }
 
 // silencingFaults returns the periods of the faults under which the scenario has required an idle timeout on a cluster. They need not
@@ -178,7 +202,7 @@ func silencingFaults(m *manager, cluster string) (during []span) {
 // describeMissed says whether a silence was reported late or not at all.
 func describeMissed(m *manager, w record.Watch, q record.Silence) string {
 	timeout := brief(m.Timing.IdleTimeout)
-	during := span{From: q.From, To: q.To + m.Bounds().IdleLate()}
+	during := span{From: q.From + m.Timing.IdleTimeout, To: q.To + m.Bounds().IdleLate()}
 	for _, e := range m.Errors {
 		reported := e.Cluster == w.Cluster && e.Idle > 0
 		if reported && (spans{during}).Contains(e.At) {
@@ -186,15 +210,24 @@ func describeMissed(m *manager, w record.Watch, q record.Silence) string {
 				describeWatch(w), brief(e.At-q.From), timeout)
 		}
 	}
+
+	if hasIdleReport(m, w.Cluster, span{To: during.From}) { // it may have repeated that error late, which its view does not show
+		return fmt.Sprintf("its idle timeout of %s had fired before, but was not reported in time for %s, silent from %s to %s",
+			timeout, describeWatch(w), record.Stamp(q.From), record.Stamp(q.To))
+	}
 	return fmt.Sprintf("the manager did not report %s, silent from %s to %s with an idle timeout of %s",
 		describeWatch(w), record.Stamp(q.From), record.Stamp(q.To), timeout)
 }
 
 // noticedSilence reports whether the manager reported an error for the watch's cluster between from and the end of the idle timeout, or had
-// another watch on the key by then: a member does not learn over a half-open connection that the manager has left it.
+// another watch on the key by then: a member does not learn over a half-open connection that the manager has left it. The error and the
+// end of the previous watch do not count, although they may be seen just after this one has begun.
 func noticedSilence(m *manager, w record.Watch, from, idle time.Duration) bool {
+	late := m.Bounds().IdleLate()
+	from = max(from, w.Opened+min(late, m.Timing.IdleTimeout/2))
+
 	return slices.ContainsFunc(m.Errors, func(e record.ViewError) bool {
-		return e.Cluster == w.Cluster && from <= e.At && e.At <= idle+m.Bounds().IdleLate()
+		return e.Cluster == w.Cluster && from <= e.At && e.At <= idle+late
 	}) || slices.ContainsFunc(m.Watches, func(other record.Watch) bool {
 		return other.ID != w.ID && other.Cluster == w.Cluster && other.Key == w.Key && other.Opened < idle && from < m.Ended(other.Closed)
 	})

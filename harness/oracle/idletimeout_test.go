@@ -104,6 +104,25 @@ func TestSilencedWatchMustBeReported(t *testing.T) {
 		{name: "on another key", history: run(muted, silent, watch("alpha", "/l", 24, 49, 50), on("m3")), evidence: ignored},
 		{name: "it had opened that before", history: run(muted, silent, watch("alpha", "/k", 19, 49, 50), on("m3")), want: record.Passed},
 		{name: "and closed it before", history: run(muted, silent, watch("alpha", "/k", 10, 15, 17), on("m3")), evidence: ignored},
+		{
+			name: "the report and the watch before it do not count",
+			history: run(mute("alpha", 7, 45), watch("alpha", "/k", 0, 8, 18.05), watch("alpha", "/k", 18, 18, 45),
+				idleError("alpha", 18.1, 10)),
+			evidence: []string{`had fired before, but was not reported in time for the watch of /k on alpha/m2, silent from 18`},
+		},
+		{
+			name:    "it keeps its watch, and may have repeated an equal error",
+			history: run(mute("alpha", 5, 45), watch("alpha", "/k", 0, 49, 50, 6, 18, 18, 45), idleError("alpha", 16, 10)),
+			want:    record.Passed,
+		},
+		{
+			name: "it keeps its watch, and its second report is late",
+			history: run(mute("alpha", 5, 45), watch("alpha", "/k", 0, 49, 50, 6, 18, 18, 45), idleError("alpha", 16, 10),
+				idleError("alpha", 33, 10)),
+			evidence: []string{`only after 15s of silence`},
+		},
+		{name: "it has cancelled the watch", history: run(muted, silent, clientWatch("/k", 0, 23), cancelled), want: record.Passed},
+		{name: "only its stream broke", history: run(muted, silent, clientWatch("/k", 0, 23)), evidence: ignored},
 		{name: "the fault is on another member", history: run(muted, silent, on("m1")), want: record.Passed},
 		{name: "silence without a fault is allowed", history: run(silent), want: record.Passed},
 		{name: "another fault delays what arrives", history: run(muted, silent, slowApply("alpha", 10, 45, 0.5)), want: record.Passed},
@@ -135,6 +154,8 @@ func clientWatch(key string, requested, closed float64, responses ...float64) ev
 		r.Told["alpha"].Watches = append(r.Told["alpha"].Watches, w)
 	}
 }
+
+func cancelled(r *record.Record) { r.Told["alpha"].Watches[0].Cancelled = true }
 
 // The manager reports its timeout of 10 s at 30 s, during a fault that began at 20 s. Its watch of /busy got a response at 26 s.
 func TestEarlyTimeoutIsJudgedOnClientSide(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/model/trouble"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/format"
@@ -25,7 +26,7 @@ func (m *manager) needlessMoves() (wrong []violation) {
 				if t.reportedStale(w.Opened) {
 					to = &wrong
 				}
-				*to = append(*to, violation{rule: "needless move", cluster: t.cluster, at: w.Opened, text: fmt.Sprintf(
+				*to = append(*to, violation{rule: rule.NeedlessMove, cluster: t.cluster, at: w.Opened, text: fmt.Sprintf(
 					"the watch of %s moved to %s/%s at %s needlessly: the member that it left was at worst a little slow",
 					format.Value(w.Key), w.Cluster, w.Member, record.Stamp(w.Opened))})
 			}

@@ -8,6 +8,8 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -51,10 +53,15 @@ func (s *watchStream) SendMsg(m any) error {
 // onSend notes a request, and returns the watch that it creates, if any.
 func (s *watchStream) onSend(m any) *pb.WatchCreateRequest {
 	request, _ := m.(*pb.WatchRequest)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	if cancel := request.GetCancelRequest(); cancel != nil && s.open[cancel.GetWatchId()] != nil { // etcd may never confirm it
+		s.logWatch(s.open[cancel.GetWatchId()].index, (*delivery.Log).CancelWatch)
+	}
+
 	create := request.GetCreateRequest()
 	if create != nil {
-		s.mu.Lock()
-		defer s.mu.Unlock()
 		p := pendingWatch{create: create, endCall: s.caller.beginCall(pb.Watch_Watch_FullMethodName), index: -1}
 		if !OfNothing(create) {
 			keys := delivery.Range{Key: string(create.GetKey()), End: string(create.GetRangeEnd())}
@@ -75,12 +82,24 @@ func (s *watchStream) logWatch(index int, update func(*delivery.Log, int)) {
 // RecvMsg receives the next response.
 func (s *watchStream) RecvMsg(m any) error {
 	err := s.ClientStream.RecvMsg(m)
+	if status.Code(err) == codes.Canceled { // clientv3 closes a stream with its last watch
+		s.cancelAll()
+	}
 	if err != nil {
 		s.closeAll()
 	} else if response, ok := m.(*pb.WatchResponse); ok {
 		s.onRecv(response)
 	}
 	return err
+}
+
+// cancelAll records that the client has ended all watches of the stream.
+func (s *watchStream) cancelAll() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, w := range s.open {
+		s.logWatch(w.index, (*delivery.Log).CancelWatch)
+	}
 }
 
 // closeAll records the end of the stream.

@@ -34,7 +34,7 @@ func TestPlainClientFailsOnStaleMember(t *testing.T) {
 		"hung-disk-and-restart-of-the-other", "member-frozen", "client-blackholed", "half-open-connection", "two-members-blackholed",
 		"back-one-by-one", "progress-answered-events-withheld", "watch-create-unanswered",
 		"quiet-then-frozen", "quiet-then-hung", "both-clusters-hurt", "revision-goes-back", "advertised-address-unreachable",
-		"one-watch-silent",
+		"one-watch-silent", "member-falls-silent",
 		"refused-write-comes-true", hungAndBlackholed().Name,
 	} {
 		mistakes[stale] = "freshness"

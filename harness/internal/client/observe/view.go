@@ -3,7 +3,6 @@ package observe
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"reflect"
@@ -67,6 +66,7 @@ type Observer struct {
 	health       record.Said
 	claims       map[claimID]*openClaim
 	err          error
+	errAt        time.Duration // when err was last recorded
 }
 
 // Begin starts observing a manager, which is about to be given the cluster.
@@ -129,6 +129,7 @@ func (o *Observer) pollView() {
 		o.recordProblem(false, "View took %v, allowed %v", took, limit)
 	}
 	o.handleView(view, ok)
+	o.recordRepeatedTimeout()
 }
 
 // checkAnswered records a problem if View has not answered in time. This is recorded again at intervals, so that the record shows for how
@@ -200,15 +201,7 @@ func (o *Observer) recordView(v Sample, ok bool) {
 		o.health = v.Health
 		rec.Health(record.Health{Cluster: name, Said: v.Health})
 	}
-	if v.Err != nil && !sameError(v.Err, o.err) {
-		e := record.ViewError{Cluster: name, Text: v.Err.Error()}
-		var idle interface{ IdleTimeout() time.Duration }
-		if errors.As(v.Err, &idle) {
-			e.Idle = idle.IdleTimeout()
-		}
-		rec.Error(e)
-	}
-	o.err = v.Err
+	o.recordError(v.Err)
 }
 
 // changes updates o.facts and returns the differences, sorted by subject. It ignores facts of kinds that the candidate does not show, and
@@ -252,15 +245,4 @@ func (o *Observer) showsKind(name string) bool {
 func equalFacts(a, b cluster.Facts) bool {
 	isSameMap := reflect.ValueOf(a).UnsafePointer() == reflect.ValueOf(b).UnsafePointer()
 	return isSameMap || maps.Equal(a, b)
-}
-
-// sameError compares two errors. Errors of a type that == cannot compare are the same if their texts are.
-func sameError(a, b error) bool {
-	if a == nil || b == nil {
-		return a == b
-	}
-	if reflect.TypeOf(a).Comparable() && reflect.TypeOf(b).Comparable() {
-		return a == b
-	}
-	return a.Error() == b.Error()
 }

@@ -251,7 +251,19 @@ func mergedSnapshot(f *failure) string {
 		format.Value(c.Key))
 }
 
+// arrivedAfterCancel reports whether the missing update came on a watch that ended with it. clientv3 may resume a watch that its caller has
+// cancelled, and notices that only at the next event.
+func (f *failure) arrivedAfterCancel() bool {
+	u, delivered := f.delivered()
+	return delivered && u.Source == delivery.Event && slices.ContainsFunc(f.log.Watches, func(w delivery.Watch) bool {
+		return w.Cancelled && w.Has(u.Key) && u.At <= w.Closed && w.Closed <= u.At+f.Timing.Heartbeat
+	})
+}
+
 func ignoredUpdate(f *failure) string {
+	if f.arrivedAfterCancel() {
+		return ""
+	}
 	u, ok := f.delivered()
 	if !ok || !f.stale() || u.Source != delivery.Event || !f.dropped(u) {
 		return ""

@@ -34,6 +34,13 @@ var table = []Diagnosis{
 		"apply every event, also deletions and those that arrive during a reload", ignoredUpdate,
 	},
 
+	// Timers:
+	{"long-backoff", "it waits too long before it dials again", "cap the backoff at about 3 s, also gRPC's own", longBackoff},
+	{
+		"false-idle-timeout", "its idle timeout fires on a healthy cluster without writes",
+		"request progress on the watch's stream, and start each watch at a revision that exists", falseIdleTimeout,
+	},
+
 	// Bad members:
 	{"serializable-read", "it reads old data from a member that is behind", "use linearizable reads", serializableRead},
 	{"no-failover", "it keeps returning to a bad member", "move to the next endpoint after each failure", noFailover},

@@ -9,6 +9,8 @@ import (
 type Watch struct {
 	Range
 	Requested, Closed time.Duration
+	// Cancelled means that the client has ended it.
+	Cancelled bool
 	// Responses are the instants at which events or progress arrived.
 	Responses []time.Duration
 }
@@ -24,8 +26,14 @@ func (l *Log) RecordWatchResponse(index int) {
 	l.Watches[index].Responses = append(l.Watches[index].Responses, l.now)
 }
 
-// EndWatch records that a watch has ended, or will not be created.
-func (l *Log) EndWatch(index int) { l.Watches[index].Closed = l.now }
+// EndWatch records that a watch has ended, or will not be created. The first call counts.
+func (l *Log) EndWatch(index int) { l.Watches[index].Closed = min(l.Watches[index].Closed, l.now) }
+
+// CancelWatch records that the client has ended a watch.
+func (l *Log) CancelWatch(index int) {
+	l.Watches[index].Cancelled = true
+	l.EndWatch(index)
+}
 
 // SilentSince returns when the watch last got a response before an instant, or else when it was requested.
 func (w Watch) SilentSince(at time.Duration) time.Duration {

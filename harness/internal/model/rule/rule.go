@@ -48,6 +48,7 @@ const (
 	TooManyRequests = "too many requests"
 	LeftInCluster   = "left in the cluster"
 	FalseClaim      = "false claim"
+	NeedlessMove    = "needless move"
 	AbsurdTTL       = "absurd TTL"
 )
 
@@ -70,6 +71,9 @@ const Missed = "missed"
 
 // LeaseLost is the trigger of a missing key whose loss the client could not prevent.
 const LeaseLost = "lease lost"
+
+// QuietCluster is the trigger of an idle timeout that fires although no fault has silenced the watch.
+const QuietCluster = "quiet cluster"
 
 // Supervised is the trigger of an exit that fails although the program is restarted after faults.
 const Supervised = "despite restart"

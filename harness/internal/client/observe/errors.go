@@ -1,0 +1,106 @@
+package observe
+
+import (
+	"errors"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// recordError records a view's error if it is new. The caller holds o.mu.
+func (o *Observer) recordError(err error) {
+	isNew := err != nil && !sameError(err, o.err)
+	o.err = err
+	if isNew {
+		o.recordCurrentError()
+	}
+}
+
+func (o *Observer) recordCurrentError() {
+	o.recorder.Error(record.ViewError{Cluster: o.cluster, Text: o.err.Error(), Idle: idleTimeoutOf(o.err)})
+	o.errAt = o.recorder.Now()
+}
+
+// recordRepeatedTimeout records the view's idle error again if the manager has since given up another silent watch. A view keeps
+// its last error, so it does not change when a sentinel or an equal value is reported for the second time.
+func (o *Observer) recordRepeatedTimeout() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.stopped || idleTimeoutOf(o.err) == 0 {
+		return
+	}
+
+	if run.FromRecord(o.recorder, o.hasTimedOutAgain) || run.FromRecord(o.recorder, o.keepsTimingOutEarly) {
+		o.recordCurrentError()
+	}
+}
+
+// hasTimedOutAgain reports whether a watch has ended since the last error, after a silence as long as the idle timeout.
+func (o *Observer) hasTimedOutAgain(r *record.Record) bool {
+	late := r.Bounds().IdleLate()
+	timedOut := func(lastResponse, closed time.Duration) bool {
+		recent := o.errAt+late < closed && closed <= r.End
+		return recent && (closed-lastResponse-r.Timing.IdleTimeout).Abs() <= late
+	}
+
+	if slices.ContainsFunc(r.Watches, func(w record.Watch) bool { return w.Cluster == o.cluster && timedOut(w.Last, w.Closed) }) {
+		return true
+	}
+
+	log := r.DeliveryLog(o.cluster) // a member does not see a watch end over a dead connection
+	return log != nil && slices.ContainsFunc(log.Watches, func(w delivery.Watch) bool {
+		return timedOut(w.SilentSince(w.Closed), w.Closed)
+	})
+}
+
+// keepsTimingOutEarly reports whether the manager has cancelled two silent watches of a key in a row since the last error, both early and
+// while there were no writes. A periodic reload can cut one watch short, but if it cut two, the timeout could never have fired.
+func (o *Observer) keepsTimingOutEarly(r *record.Record) bool {
+	log := r.DeliveryLog(o.cluster)
+	paused := slices.ContainsFunc(r.Rests, func(p record.Rest) bool { return p.Cluster == o.cluster && p.From <= o.errAt && p.To < 0 })
+	disturbed := slices.ContainsFunc(r.FaultsOn(o.cluster), func(f record.Fault) bool {
+		return r.Ended(f.To) >= o.errAt && f.Name != "DropProgress" // another fault is a reason to cancel a watch
+	})
+	if log == nil || !paused || disturbed {
+		return false
+	}
+
+	late := r.Bounds().IdleLate()
+	ended := map[delivery.Range]time.Duration{}
+	for _, w := range log.Watches {
+		silence := w.Closed - w.SilentSince(w.Closed)
+		early := max(late, r.Timing.ProgressInterval) < silence && silence < r.Timing.IdleTimeout-late
+		if !w.Cancelled || !early || w.Closed <= o.errAt+late {
+			continue
+		}
+		if before, ok := ended[w.Range]; ok && before <= w.Requested+late {
+			return true
+		}
+		ended[w.Range] = w.Closed
+	}
+	return false
+}
+
+// idleTimeoutOf returns the idle timeout that an error names, or zero.
+func idleTimeoutOf(err error) time.Duration {
+	var idle interface{ IdleTimeout() time.Duration }
+	if errors.As(err, &idle) {
+		return idle.IdleTimeout()
+	}
+	return 0
+}
+
+// sameError compares two errors. Errors that == cannot compare are the same if their texts are.
+func sameError(a, b error) bool {
+	if a == nil || b == nil {
+		return a == b
+	}
+	if reflect.ValueOf(a).Comparable() && reflect.ValueOf(b).Comparable() {
+		return a == b
+	}
+	return a.Error() == b.Error()
+}

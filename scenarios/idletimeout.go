@@ -1,0 +1,71 @@
+package scenarios
+
+import (
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/fault"
+)
+
+// This file has the scenarios of [watch] that make an idle timeout fire.
+
+func progressDropped(w *harness.World) {
+	alpha, beta := w.Cluster("alpha"), w.Cluster("beta")
+	follower := alpha.Followers()[0]
+	w.StartManager(harness.WatchOn(follower))
+	skipWithoutIdleTimeout(w)
+	wakeAlpha, wakeBeta := alpha.PauseLoad(), beta.PauseLoad()
+
+	drop := w.Inject(fault.DropProgress(follower))
+	drop.RequireIdleTimeout(alpha)
+	w.Sleep(w.Bounds().IdleLate())
+
+	drop.Heal()
+	wakeAlpha()
+	wakeBeta()
+	w.RequireFresh(alpha)
+	drop.RequireCalm("beta")
+}
+
+func progressDroppedEverywhere(w *harness.World) {
+	alpha := w.Cluster("alpha")
+	w.StartManager()
+	skipWithoutIdleTimeout(w)
+	wake := alpha.PauseLoad()
+
+	drop, heal := onAll(w, alpha, fault.DropProgress)
+	for range len(alpha.Members()) + 1 { // until it is back on a member that it has left
+		drop.RequireIdleTimeout(alpha)
+		w.Sleep(w.Timing().IdleTimeout / 2) // its other watches time out too
+	}
+
+	wake() // for a client that keeps its watch, only a response begins another silence
+	w.RequireFresh(alpha)
+	wake = alpha.PauseLoad()
+	drop.RequireIdleTimeout(alpha)
+
+	heal()
+	wake()
+	w.RequireFresh(alpha)
+	drop.RequireCalm("beta")
+}
+
+func memberFallsSilent(w *harness.World) {
+	alpha := w.Cluster("alpha")
+	follower := alpha.Followers()[0]
+	w.StartManager(harness.WatchOn(follower))
+
+	drop := w.Inject(fault.DropProgress(follower))
+	withhold := w.Inject(fault.WithholdEvents(follower))
+	w.Sleep(max(3*w.Timing().IdleTimeout, w.Timing().Stay)) // it may return at each timeout, or after a quarantine
+	withhold.RequireRecovery(alpha)
+	withhold.RequireCalm("beta")
+
+	withhold.Heal()
+	drop.Heal()
+	w.RequireFresh(alpha)
+}
+
+func skipWithoutIdleTimeout(w *harness.World) {
+	if w.Timing().IdleTimeout == 0 {
+		w.Skip("the client declares no idle timeout; Go code that has one sets IdleTimeout and ProgressInterval in its candidate's Timing")
+	}
+}
