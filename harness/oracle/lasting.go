@@ -66,6 +66,8 @@ func (t *tenure) holdLimit(r trouble.Recovery, w evidence.Wait) time.Duration {
 	cutoff := cmp.Or(w.Until, deadline+overtime)
 
 	switch {
+	case t.isUnreachable(): // unless the control client is only reconnecting, no view can recover
+		return w.From + trouble.ControlTimeout(t.Timing)
 	case r.Tolerated && !t.Timing.Virtual():
 		return w.From
 	case r.Tolerated:

@@ -105,6 +105,9 @@ func TestFreshnessWaitsUntilAFaultHasTested(t *testing.T) {
 		"no client could read": {history: ongoing(18, noReads("alpha", 10, 16)), wait: update, what: "shown", until: 23.5},
 		"no client ever can":   {history: ongoing(59, noReads("alpha", 10, never)), wait: update},
 		"no update yet":        {history: ongoing(11, active, withoutView), wait: holding, what: "delivered", until: 14},
+		"a stall in an outage": {
+			history: ongoing(15, active, lacks, noReads("alpha", 10, never)), wait: inStage(evidence.Lasting, holding),
+		},
 		"no update in time": {
 			history: ongoing(14, active, withoutView), wait: holding, untested: "after Blackhole began.*no update",
 		},
