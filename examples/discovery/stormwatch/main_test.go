@@ -26,7 +26,7 @@ func TestMain(m *testing.M) {
 func TestPlainClientFailsOnStaleMember(t *testing.T) {
 	mistakes := map[string]string{
 		"cluster-blackholed": "gentleness", "hung-apply-of-the-others": "gentleness",
-		"cluster-moved-while-cut-off": "gentleness",
+		"cluster-moved-while-cut-off": "gentleness", "cluster-repointed": "gentleness",
 	}
 	for _, stale := range []string{
 		"leader-isolated", "leader-deaf", "leader-unheard", "hung-leader-disk", "hung-then-moved-to-another-hung", "hung-follower-disk",
@@ -34,7 +34,7 @@ func TestPlainClientFailsOnStaleMember(t *testing.T) {
 		"hung-disk-and-restart-of-the-other", "member-frozen", "client-blackholed", "half-open-connection", "two-members-blackholed",
 		"back-one-by-one", "progress-answered-events-withheld", "watch-create-unanswered",
 		"quiet-then-frozen", "quiet-then-hung", "both-clusters-hurt", "revision-goes-back", "advertised-address-unreachable",
-		"one-watch-silent", "member-falls-silent",
+		"one-watch-silent", "member-falls-silent", "hung-leader-is-all-it-reaches", "client-cut-off-with-minority", "repeated-failovers",
 		"refused-write-comes-true", hungAndBlackholed().Name,
 	} {
 		mistakes[stale] = "freshness"
@@ -42,7 +42,7 @@ func TestPlainClientFailsOnStaleMember(t *testing.T) {
 	otherFailures := map[string]string{
 		"two-members-blackholed": "gentleness", "back-one-by-one": "gentleness",
 		"advertised-address-unreachable": "gentleness", "member-frozen": "gentleness", "client-blackholed": "gentleness",
-		"quiet-then-frozen": "gentleness", "revision-goes-back": "nothing lost",
+		"quiet-then-frozen": "gentleness", "revision-goes-back": "nothing lost", "repeated-failovers": "gentleness",
 	}
 	// These depend on which member gRPC picks, and on its backoff.
 	byLuck := map[string]bool{"cluster-removed-while-hung": true, "compacted-while-away": true, "certificate-expired": true}
