@@ -27,7 +27,7 @@ func Margins(r *record.Record) []Margin {
 		if one.Late && took < 0 {
 			took = one.Waited
 		}
-		if took >= 0 && one.IsFeasible() {
+		if took >= 0 && !one.NoUpdates && one.IsFeasible() {
 			note("recovery, "+one.Bound, float64(took)/float64(one.Limit))
 		}
 	}

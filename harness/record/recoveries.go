@@ -25,13 +25,14 @@ type Recovered struct {
 }
 
 // Recoveries returns the recoveries of a run from the starts and ends of its faults, in the order of their instants. A recovery is left out
-// if the next change came before the view was fresh again, several faults were in force, or it missed a limit that no client could meet.
+// if the next change came before the view was fresh again, there were no updates, several faults were in force, or it missed a limit that
+// no client could meet.
 func (r *Record) Recoveries() []Recovered {
 	var all []Recovered
 	for _, one := range r.AllRecoveries("") {
 		active := slices.DeleteFunc(r.FaultsOn(one.Cluster), func(f Fault) bool { return !f.InForce(one.From) && f.To != one.From })
 		took := one.Lasting()
-		known := took >= 0
+		known := took >= 0 && !one.NoUpdates
 		if one.Late {
 			took = -1
 			known = one.IsFeasible()
@@ -76,6 +77,9 @@ func (v viewHistory) recoveries() (all []trouble.Recovery) {
 		} else {
 			v.applyBound(&r, limit)
 		}
+
+		stalled := slices.ContainsFunc(r.Stalls, func(s trouble.Stall) bool { return s.To == r.From+r.Took })
+		r.NoUpdates = !stalled && !r.Late && r.Took > trouble.Derived(v.Timing).Regain(1)
 
 		if r.Took >= 0 {
 			due = 0

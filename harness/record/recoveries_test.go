@@ -61,6 +61,7 @@ func TestRecoveriesMeasureEachChange(t *testing.T) {
 			[]Recovered{late(begun)},
 		},
 		{"two stalls before it", []event{hang(20, 50), seen(21, 3, first, "2"), seen(25, 3, first, "3")}, []Recovered{took(begun, 8)}},
+		{"nothing was committed for long", []event{hang(20, 50), seen(45, 0.1, first, "2")}, nil},
 		{"healed between two stalls", []event{hang(20, 29), seen(21, 3, first, "2"), seen(25, 3, first, "3")}, nil},
 		{"just given to the manager", []event{hang(0, 50), seen(51, 0.1, second, "3")}, []Recovered{took(healed, 1.1)}},
 		{"nothing was committed afterwards", []event{hang(20, 50), seen(21, 3, first, "2")}, []Recovered{took(begun, 4)}},

@@ -24,6 +24,8 @@ type Recovery struct {
 	Stalls       []Stall
 	// Late means that the view missed the limit. If the next change came first, Took may be negative although the view is not late.
 	Late bool
+	// NoUpdates means that Took says nothing about the view, which had no update to show for longer than T.
+	NoUpdates bool
 	// Tolerated means that the stalls went on, but Took ignores them because the user's limit allows a view that old.
 	Tolerated bool
 	// Control is how long the control client took, and Lag how much later a view that was as quick may have been observed.
