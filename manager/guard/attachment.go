@@ -140,16 +140,17 @@ func (a *attachment) publish(clusterID uint64) (err error) {
 			err = errSameMember
 		default:
 			a.position.attached = a
-			a.unproven = !a.watch.cfg.Options.WithoutProbe && a.firstProbeLimit() <= 0
+			a.unproven = !a.watch.cfg.Options.WithoutProbe && a.healthyFor() <= 0
 			s.setClusterID(clusterID)
 		}
 	})
 	return err
 }
 
-// firstProbeLimit returns how long the attachment is healthy without an answered probe. A slow snapshot may have used up all of that time.
-func (a *attachment) firstProbeLimit() time.Duration {
-	return a.watch.cfg.Options.unprovenAfter() - a.readTime
+// healthyFor returns how much longer the attachment is healthy without an answered probe. Attaching proves nothing: a slow snapshot, or
+// failed attempts on other members, may have used up all of that time.
+func (a *attachment) healthyFor() time.Duration {
+	return a.watch.cfg.Options.unprovenAfter() - time.Since(a.position.checked)
 }
 
 // follow receives the member's responses until there is a reason to leave it.
@@ -159,7 +160,7 @@ func (a *attachment) follow(ctx context.Context) error {
 	defer a.idle.Stop()
 	ticker := time.NewTicker(o.ProbeInterval)
 	defer ticker.Stop()
-	a.unprovenTimer = time.NewTimer(a.firstProbeLimit())
+	a.unprovenTimer = time.NewTimer(a.healthyFor())
 	defer a.unprovenTimer.Stop()
 	if o.WithoutProbe {
 		ticker.Stop()
@@ -217,15 +218,15 @@ func (a *attachment) follow(ctx context.Context) error {
 // markProven records that the reader was up to date at the given time. The caller holds the watch's lock.
 func (a *attachment) markProven(at time.Time) {
 	a.position.proven, a.confirmed = at, true
-	a.resetUnproven()
+	a.markChecked(at)
 }
 
-// resetUnproven records that a probe was answered. The caller holds the watch's lock.
-func (a *attachment) resetUnproven() {
-	a.unproven = false
-	a.readTime = 0
+// markChecked records that a probe which began at the given time found nothing wrong. The caller holds the watch's lock.
+func (a *attachment) markChecked(at time.Time) {
+	a.position.checked = at
+	a.unproven = a.healthyFor() <= 0
 	if !a.watch.cfg.Options.WithoutProbe {
-		a.unprovenTimer.Reset(a.watch.cfg.Options.unprovenAfter())
+		a.unprovenTimer.Reset(a.healthyFor())
 	}
 }
 

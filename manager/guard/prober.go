@@ -317,7 +317,7 @@ func (a *attachment) evaluate(p probe) {
 				a.position.reached = p.at // nothing has happened in between
 			}
 		case p.brief && a.noProgress:
-			a.resetUnproven() // the next comparison will show what the watch has delivered
+			a.markChecked(p.begun) // the next comparison will show what the watch has delivered
 		case a.pendingProbe == nil:
 			a.pendingProbe = &p
 			grace := a.watch.cfg.Options.ProbeGrace

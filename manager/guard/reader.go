@@ -20,8 +20,6 @@ type reader struct {
 	mustRead bool
 	// timeouts counts the attempts to attach that timed out since the last success.
 	timeouts int
-	// readTime is how long the last snapshot took, or zero once a probe was answered. Its keys were that old when they arrived.
-	readTime time.Duration
 	// slack is the extra time that the reader got to catch up with the last probe; see slack.go.
 	slack    time.Duration
 	pager    pager
@@ -213,7 +211,6 @@ func (r *reader) read(ctx context.Context, m *member, client *clientv3.Client, h
 	}
 	w.client.pool.markAnswered(m, resp.Header)
 	r.mustRead = false
-	r.readTime = time.Since(begun)
 	w.update(nil, func(s *state) {
 		if s.history > history {
 			return // the other reader has found a newer history, so follow leaves the member

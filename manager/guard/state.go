@@ -52,6 +52,8 @@ type position struct {
 	attached *attachment
 	// proven is when the reader was last known to have delivered everything.
 	proven time.Time
+	// checked is when the last read began that found nothing wrong. Only behind a proxy can it be later than proven.
+	checked time.Time
 }
 
 func newState(readers int) state {
@@ -144,6 +146,7 @@ func (s *state) replace(p *position, resp *pb.RangeResponse, begun time.Time) {
 	}
 	s.touchReplaced(p, before)
 	p.history, p.reached, p.proven = s.history, resp.Header.Revision, begun
+	p.checked = begun
 }
 
 func (s *state) put(into map[string]Value, kv *mvccpb.KeyValue) {

@@ -141,3 +141,24 @@ func TestOverdueProbeUsesWatchedMember(t *testing.T) {
 		}
 	})
 }
+
+// The watch reads its keys through the first member, and resumes from them on the last, after six creations have timed out.
+func TestResumedWatchIsUnhealthyUntilProbed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		alpha := testcluster.StartFake(t, 7)
+		for _, m := range alpha.Members[:6] {
+			m.HangCreate.Store(true)
+		}
+		c, err := guard.Open(fakeConfig(alpha, guard.Options{}))
+		require.NoError(t, err)
+		defer func() { require.NoError(t, c.Close()) }()
+
+		w := c.Watch("/k/", func(s guard.Snapshot) {
+			if age := time.Since(s.Proven); s.Healthy && age > 11*time.Second {
+				t.Errorf("healthy with keys that are %v old", age)
+			}
+		})
+		time.Sleep(15 * time.Second)
+		require.True(t, w.Snapshot().Healthy)
+	})
+}
