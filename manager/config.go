@@ -28,6 +28,7 @@ type Config struct {
 	// waits until OnChange has handled the last change. OnChange is not called if only Snapshot.Proven has changed. Nil: it is not called.
 	//
 	// Views never wait for it. A change that waits for its call holds only the keys that changed; the call copies each changed map.
+	// Waiting calls that differ only in their revisions become one.
 	OnChange func(cluster string, v View)
 
 	// Watch configures the watches.

@@ -18,9 +18,7 @@ type notifier struct {
 
 	// mu guards the fields below. The first change stays in pending during its call.
 	mu      sync.Mutex
-	pending []notification
-	// counts is the number of pending changes, by cluster.
-	counts map[string]int
+	pending []*notification
 }
 
 type notification struct {
@@ -28,21 +26,21 @@ type notification struct {
 	status  View
 	keys    prefixEdits
 	// announce is what the observer returned.
-	announce func()
+	announce func(View)
 }
 
 func newNotifier(call func(string, View), observe feed.Observer[View]) *notifier {
-	return &notifier{call: call, observe: observe, announced: make(map[string]prefixValues), counts: make(map[string]int)}
+	return &notifier{call: call, observe: observe, announced: make(map[string]prefixValues)}
 }
 
-// add passes a change to the observer, and queues it for the callbacks. The caller holds the manager's lock.
+// add passes a change to the observer, and queues it for the callbacks. A change of the revision alone, which any write outside the
+// prefixes causes, is merged into a waiting one. The caller holds the manager's lock.
 func (n *notifier) add(change feed.Change[View]) {
-	next := notification{cluster: change.Cluster}
+	next := &notification{cluster: change.Cluster, status: change.Status}
 	if n.observe != nil {
 		next.announce = n.observe(change)
 	}
 	if n.call != nil {
-		next.status = change.Status
 		next.keys = change.Keys
 	} else if next.announce == nil {
 		return
@@ -50,17 +48,33 @@ func (n *notifier) add(change feed.Change[View]) {
 
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	if !hasEdits(change.Keys) {
+		if last := n.lastWaiting(next.cluster); last != nil && last.status.sameExceptRevision(next.status) {
+			last.status = next.status
+			return
+		}
+	}
+
 	n.pending = append(n.pending, next)
-	n.counts[next.cluster]++
 	if len(n.pending) == 1 {
 		n.wg.Go(func() { n.run(next) })
 	}
 }
 
-func (n *notifier) run(next notification) {
-	for more := true; more; next, more = n.pop() {
+// lastWaiting returns a cluster's last change whose call has not begun, or nil. The caller holds the lock.
+func (n *notifier) lastWaiting(cluster string) *notification {
+	for i := len(n.pending) - 1; i > 0; i-- {
+		if n.pending[i].cluster == cluster {
+			return n.pending[i]
+		}
+	}
+	return nil
+}
+
+func (n *notifier) run(next *notification) {
+	for ; next != nil; next = n.pop() {
 		if next.announce != nil {
-			next.announce()
+			next.announce(next.status)
 		}
 		if n.call != nil {
 			n.call(next.cluster, n.viewAfter(next))
@@ -69,7 +83,7 @@ func (n *notifier) run(next notification) {
 }
 
 // viewAfter applies the next change to the announced keys, and returns the whole view.
-func (n *notifier) viewAfter(next notification) View {
+func (n *notifier) viewAfter(next *notification) View {
 	if next.status.Prefixes == nil { // the cluster is gone
 		delete(n.announced, next.cluster)
 		return next.status
@@ -86,28 +100,27 @@ func (n *notifier) viewAfter(next notification) View {
 	return values.fill(next.status)
 }
 
-// pop drops the change just announced and returns the next one, if any.
-func (n *notifier) pop() (next notification, more bool) {
+// pop drops the change just announced and returns the next one, or nil.
+func (n *notifier) pop() *notification {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	cluster := n.pending[0].cluster
-	n.counts[cluster]--
-	if n.counts[cluster] == 0 {
-		delete(n.counts, cluster)
-	}
-
-	n.pending[0] = notification{}
+	n.pending[0] = nil
 	n.pending = n.pending[1:]
 	if len(n.pending) == 0 {
 		n.pending = nil
-		return notification{}, false
+		return nil
 	}
-	return n.pending[0], true
+	return n.pending[0]
 }
 
 // backlog returns the number of a cluster's changes for which the callback has not returned yet.
-func (n *notifier) backlog(cluster string) int {
+func (n *notifier) backlog(cluster string) (count int) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.counts[cluster]
+	for _, change := range n.pending {
+		if change.cluster == cluster {
+			count++
+		}
+	}
+	return count
 }

@@ -102,3 +102,13 @@ func (v View) newestHistory() int {
 	}
 	return newest
 }
+
+// sameExceptRevision reports whether two statuses differ only in their revisions and proofs. The fields left out follow from Prefixes.
+func (v View) sameExceptRevision(other View) bool {
+	if v.Tenure != other.Tenure || v.Pending != other.Pending || v.RegistrationErr != other.RegistrationErr {
+		return false
+	}
+	return maps.EqualFunc(v.Prefixes, other.Prefixes, func(a, b guard.Snapshot) bool {
+		return a.History == b.History && a.Healthy == b.Healthy && a.Confirmed == b.Confirmed && a.Endpoint == b.Endpoint && a.Err == b.Err
+	})
+}

@@ -89,7 +89,7 @@ func New(cfg Config) (*Manager, error) {
 }
 
 // observe updates a cluster's state with the manager's next change. It returns the call of Config.OnChange, which the manager queues.
-func (m *Manager) observe(change feed.Change[manager.View]) (announce func()) {
+func (m *Manager) observe(change feed.Change[manager.View]) (announce func(manager.View)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	close(m.changed)
@@ -100,11 +100,15 @@ func (m *Manager) observe(change feed.Change[manager.View]) (announce func()) {
 	if m.cfg.OnChange == nil {
 		return nil
 	}
-	return func() { m.cfg.OnChange(name, view()) }
+	return func(status manager.View) {
+		v := view()
+		v.Revision = status.Revision
+		m.cfg.OnChange(name, v)
+	}
 }
 
-// update applies a change, and returns a function that builds the view after it. These functions must be called in order, or not at all.
-// The caller holds the lock.
+// update applies a change, and returns a function that builds the view after it. These functions must be called in order, and only those
+// of changes without keys may be left out. The caller holds the lock.
 func (m *Manager) update(change feed.Change[manager.View]) func() View {
 	if change.Latest == nil {
 		delete(m.clusters, change.Cluster)

@@ -19,8 +19,9 @@ type Change[V any] struct {
 }
 
 // Observer sees each change as it happens, under the manager's lock, so it must not block or call the manager. If it returns a function,
-// the manager calls that later, just before its own OnChange for this change.
-type Observer[V any] func(Change[V]) (announce func())
+// the manager calls that later, just before its own OnChange for this change. The function of a change that is merged into a waiting
+// one is dropped, and that of the waiting one gets the newer status, which differs only in its revisions.
+type Observer[V any] func(Change[V]) (announce func(status V))
 
 // Edits has the new value of each key that changed, and nil for each that was deleted.
 type Edits[V any] map[string]*V
