@@ -10,6 +10,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
@@ -48,6 +49,9 @@ func (r *registrar) register(ctx context.Context) error {
 	if err := r.write(ctx, "register", l, stored, l.puts(wanted, stored, refresh)); err != nil {
 		if errors.Is(err, errKeyChanged) {
 			l.conflicts++
+		}
+		if errors.Is(err, rpctypes.ErrNoSpace) && len(stored.values) == len(wanted.allKeys()) {
+			_ = r.deleteDropped(ctx, l, wanted) // a full etcd still deletes, and the error to report is that it is full
 		}
 		r.forgetIfLost(l, err)
 		return err
