@@ -2,6 +2,7 @@ package manager
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"net"
 	"net/http"
@@ -96,9 +97,9 @@ func (c *Cluster) HTTPClient() *http.Client {
 	return &http.Client{Transport: c.runtime.http}
 }
 
-// Client returns an etcd client for writes, leases and elections, with the target's endpoints, TLS, name servers and login. It is an
-// ordinary client with its own connections: the guard does not choose or check its members. The first call creates it, and blocks no longer
-// than ctx or Config.Watch.DialTimeout; if that fails, the next call tries again. The client is nil only with an error.
+// Client returns an etcd client for writes, leases and elections, with the target's TLS, name servers and login. It is an ordinary client;
+// see [guard.Client.NewEtcdClient] for its endpoints. The first calls share one attempt to create it, and block no longer than ctx or
+// Config.Watch.DialTimeout; if that fails, the next call tries again. The client is nil only with an error.
 //
 // All users of the cluster share the client, and the manager closes it. Its context ends as soon as the handle becomes invalid, and so does
 // a concurrency.Session. Its leases are not revoked: resume or revoke them through the client of a new handle, or let them expire.
@@ -106,7 +107,28 @@ func (c *Cluster) Client(ctx context.Context) (*clientv3.Client, error) {
 	if c.runtime == nil {
 		return nil, ErrNoCluster
 	}
-	return callInGate(ctx, c.runtime.gate, c.runtime.etcd.get)
+	return callInGate(ctx, c.runtime.gate, c.runtime.etcdClient)
+}
+
+// etcdClient returns the shared client. It creates one if there is none, or if a user has closed it.
+func (r *runtime) etcdClient(ctx context.Context) (*clientv3.Client, error) {
+	created := r.creatingEtcd.DoChan("", func() (_ any, err error) {
+		if r.etcd == nil || r.etcd.Ctx().Err() != nil {
+			create := func(context.Context) (*clientv3.Client, error) { return r.client.NewEtcdClient(r.gate.ctx) }
+			r.etcd, err = callInGate(r.gate.ctx, r.gate, create)
+		}
+		return r.etcd, err
+	})
+
+	select {
+	case result := <-created:
+		if result.Err != nil {
+			return nil, fmt.Errorf("create an etcd client for cluster %q: %w", r.target.Cluster, result.Err)
+		}
+		return result.Val.(*clientv3.Client), nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
 }
 
 // Get reads keys from etcd, linearizably unless an option says otherwise. It tries the members in turn, members without recent failures

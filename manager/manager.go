@@ -92,6 +92,7 @@ func (m *Manager) Tenure(cluster string) (uint64, bool) {
 func (m *Manager) publish(r *runtime, prefix string, change guard.Change) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	history := r.latest.newestHistory()
 	keys, failure := r.update(prefix, change)
 	c, ok := m.managed[r.target.Cluster]
 	if !ok {
@@ -104,11 +105,12 @@ func (m *Manager) publish(r *runtime, prefix string, change guard.Change) {
 	case c.successor:
 		m.setPendingErr(c, failure)
 	}
-	if c.successor != nil {
-		select {
-		case c.successor.wake <- struct{}{}:
-		default:
-		}
+	switch {
+	case c.successor == nil:
+	case r == c.current && r.latest.newestHistory() > history:
+		m.restartSuccessor(c)
+	case c.successor.latest.mayReplace(c.current.latest):
+		m.promote(c)
 	}
 }
 

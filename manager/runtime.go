@@ -7,6 +7,9 @@ import (
 	"sync"
 	"time"
 
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"golang.org/x/sync/singleflight"
+
 	"github.com/stormwatch/stormwatch/manager/guard"
 	"github.com/stormwatch/stormwatch/manager/internal/feed"
 )
@@ -18,25 +21,23 @@ type runtime struct {
 	client       *guard.Client
 	watches      []*guard.Watch
 	registrar    *registrar
-	// gate is shut when the runtime must stop. dial, http and etcd serve the handles; see Cluster.
+	// gate is shut when the runtime must stop. dial and http serve the handles; see Cluster.
 	gate *gate
 	dial dialFunc
 	http *sharedHTTP
-	etcd *sharedEtcd
+	// etcd is nil until a handle asks for it. Only the call of creatingEtcd uses it.
+	etcd         *clientv3.Client
+	creatingEtcd singleflight.Group
 	// done is closed when the runtime has shut down completely.
 	done chan struct{}
-	// wake tells the handover to this runtime that its view or its predecessor's has changed.
-	wake chan struct{}
 
-	// mu guards the fields below.
+	// mu guards the fields below. They change only under the manager's lock too, so either is enough to read latest.
 	mu sync.Mutex
 	// latest is the view without its values. values has the keys that the watches have delivered.
 	latest View
 	values prefixValues
 	// inherited has the predecessor's last snapshot of each prefix whose watch has not reached it yet. The view shows its keys.
 	inherited map[string]guard.Snapshot
-	// baseHistory is added to the client's History, which counts from zero, so that the view's continues from the predecessor's.
-	baseHistory int
 }
 
 // startRuntime starts managing a cluster. Its registration waits until the predecessor's has stopped writing; a closed channel means that
@@ -44,6 +45,10 @@ type runtime struct {
 func startRuntime(m *Manager, state *clusterState, target Target, predecessor <-chan struct{}) (*runtime, error) {
 	cfg := m.cfg
 	network, gate := newNetwork(cfg.Watch.DialTimeout, target), newGate()
+	var replaced *guard.Client
+	if state.current != nil {
+		replaced = state.current.client
+	}
 	client, err := guard.Open(guard.Config{
 		Cluster:     target.Cluster,
 		Endpoints:   target.Endpoints,
@@ -52,6 +57,7 @@ func startRuntime(m *Manager, state *clusterState, target Target, predecessor <-
 		Username:    target.Username,
 		Password:    target.Password,
 		DialOptions: append(network.dialOptions(), target.DialOptions...),
+		Predecessor: replaced,
 		Options:     cfg.Watch,
 		Logger:      cfg.Logger,
 		Stats:       &state.stats,
@@ -68,11 +74,9 @@ func startRuntime(m *Manager, state *clusterState, target Target, predecessor <-
 		gate:         gate,
 		dial:         gate.dialer(network.dial),
 		http:         newSharedHTTP(gate, network),
-		etcd:         newSharedEtcd(gate.ctx, cfg, target, network),
 		done:         make(chan struct{}),
 		latest:       newView(cfg.Prefixes, state.tenure),
 		inherited:    make(map[string]guard.Snapshot),
-		wake:         make(chan struct{}, 1),
 	}
 	r.values = newPrefixValues(r.latest)
 	for _, prefix := range cfg.Prefixes {
@@ -112,7 +116,7 @@ func (r *runtime) withProofs() View {
 	for _, w := range r.watches {
 		seen, now := v.Prefixes[w.Prefix()], w.Status()
 		// A snapshot that has not reached the view yet must not contribute its proof either.
-		if seen.Revision >= now.Revision && seen.History == now.History+r.baseHistory {
+		if seen.Revision >= now.Revision && seen.History == now.History {
 			seen.Proven = now.Proven
 			v.Prefixes[w.Prefix()] = seen
 		}
@@ -126,7 +130,7 @@ func (r *runtime) update(prefix string, change guard.Change) (keys feed.Edits[gu
 	defer r.mu.Unlock()
 	before := r.latest.Prefixes[prefix]
 	s := change.Status
-	s.History = max(s.History+r.baseHistory, before.History) // a watch that never had an answer still counts zero
+	s.History = max(s.History, before.History) // a watch that never had an answer stays in its first history
 	if s.Err != before.Err {
 		failure = s.Err
 	}
@@ -170,7 +174,6 @@ func (r *runtime) close(successor *runtime) {
 	r.registrar.withdraw(ctx)
 	// No call may use a closed client. All calls are canceled by now, and the gate admits no further ones.
 	r.gate.wait()
-	r.etcd.close()
 	r.http.transport.CloseIdleConnections() // active connections were closed when their requests were canceled
 	_ = r.client.Close()
 }

@@ -34,8 +34,8 @@ type Target struct {
 	TLSFiles TLSFiles
 	// Dial connects to an address whose name has been resolved, for etcd and HTTP alike. Nil: the network.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
-	// Username and Password are for a cluster with authentication; both or neither. A token is fetched for each member, and again when it
-	// expires.
+	// Username and Password are for a cluster with authentication; both or neither. A token is fetched for each connection, and again when
+	// it expires.
 	Username, Password string
 	// DialOptions are added after the manager's own and override them, except for transport credentials.
 	DialOptions []grpc.DialOption

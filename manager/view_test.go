@@ -34,29 +34,6 @@ func TestMayReplaceRequiresWorkingWatches(t *testing.T) {
 	require.True(t, v.mayReplace(old))
 }
 
-func TestContradictingSnapshots(t *testing.T) {
-	at := func(revision int64, key, value string, modified int64) guard.Snapshot {
-		return guard.Snapshot{Revision: revision, Values: map[string]guard.Value{key: {Value: value, ModRevision: modified}}}
-	}
-	old := at(10, "/a/1", "x", 7)
-	for name, c := range map[string]struct {
-		other guard.Snapshot
-		want  bool
-	}{
-		"the same key":                       {at(10, "/a/1", "x", 7), false},
-		"the key was written since":          {at(12, "/a/1", "y", 11), false},
-		"the key was deleted since":          {guard.Snapshot{Revision: 12}, false},
-		"another key was written since":      {at(12, "/a/2", "y", 12), false},
-		"an earlier state":                   {at(6, "/a/2", "y", 5), false},
-		"no key at the same revision":        {guard.Snapshot{Revision: 10}, true},
-		"another value of the same revision": {at(12, "/a/1", "y", 7), true},
-		"the key as it was before":           {at(12, "/a/1", "w", 6), true},
-		"a key that was not there":           {at(12, "/a/2", "y", 10), true},
-	} {
-		require.Equal(t, c.want, contradict(old, c.other), name)
-	}
-}
-
 func TestViewOfTwoHistoriesIsNotHealthy(t *testing.T) {
 	restored := guard.Snapshot{Revision: 3, History: 1, Healthy: true}
 	v := viewAt(1, "m", 10, 20).with("/a", restored)

@@ -20,22 +20,19 @@ var errUnconfirmed = errors.New("the member answered without confirming the watc
 type attachment struct {
 	*reader
 	member *member
+	client *memberClient
 	stream *stream
 	// quarantineEnd is the end of the member's quarantine as of the start of the attachment. A later end means a new quarantine.
 	quarantineEnd time.Time
 	// begun is when the attachment began, created when the member confirmed the watch, and lastRecv when it last responded.
 	begun, created, lastRecv time.Time
-	// dialTime is how long it took to get the member's client.
-	dialTime time.Duration
 	// unprovenTimer fires when no probe has been answered for too long.
 	idle, grace, unprovenTimer *time.Timer
 	// noProgress is true if the server is a proxy that ignores progress requests.
 	noProgress bool
-	// probes delivers the results of probes. pendingProbe is the probe whose result the watch has not delivered yet, nil if none.
-	probes       chan probe
-	pendingProbe *probe
-	// lateAfter is when the pending probe's grace would end without slack.
-	lateAfter time.Time
+	// probes delivers the results of probes. pending is nil if the reader is behind none.
+	probes  chan probe
+	pending *pendingProbe
 
 	// comparedAt is when the last probe of all keys began. The prober's lock guards it.
 	comparedAt time.Time
@@ -52,12 +49,9 @@ type attachment struct {
 func (r *reader) attach(ctx context.Context, m *member) (time.Duration, error) {
 	w := r.watch
 	a := &attachment{reader: r, member: m, begun: time.Now(), probes: make(chan probe, 1)}
-	a.quarantineEnd, _, _ = w.client.pool.status(m)
-	if err := a.dial(ctx); err != nil {
-		return 0, err
-	}
-	client, err := r.prepare(ctx, m)
-	if err != nil {
+	a.quarantineEnd, _ = w.client.pool.status(m)
+	var err error
+	if a.client, err = r.prepare(ctx, m); err != nil {
 		return 0, err
 	}
 
@@ -65,7 +59,7 @@ func (r *reader) attach(ctx context.Context, m *member) (time.Duration, error) {
 	// The watch begins at the revision reached, not at the next one: etcd does not answer progress requests on a watch that begins past the
 	// store's revision, so a watch from the next revision is silent until the next write. Duplicate events are ignored.
 	key, end := keysUnder(w.prefix)
-	a.stream = openStream(ctx, client, &pb.WatchCreateRequest{
+	a.stream = openStream(ctx, a.client.client, &pb.WatchCreateRequest{
 		Key:            key,
 		RangeEnd:       end,
 		StartRevision:  a.position.reached,
@@ -83,23 +77,10 @@ func (r *reader) attach(ctx context.Context, m *member) (time.Duration, error) {
 	return time.Since(a.created), err
 }
 
-// dial waits for the member's client. If the client has to be created first, which may fetch a token, dial blocks for at most
-// Options.CreateTimeout. That time counts toward the timeout for creating the watch.
-func (a *attachment) dial(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, a.escalated(a.watch.cfg.Options.CreateTimeout))
-	defer cancel()
-	_, err := a.watch.client.pool.dial(ctx, a.member)
-	a.dialTime = time.Since(a.begun)
-	if err != nil {
-		return &OpError{Where: a.watch.where(a.member, a.begun), Op: "dial", Err: err}
-	}
-	return nil
-}
-
 // confirm waits for the member to confirm the watch.
 func (a *attachment) confirm(ctx context.Context) error {
 	w := a.watch
-	limit := time.NewTimer(a.escalated(w.cfg.Options.CreateTimeout) - a.dialTime)
+	limit := time.NewTimer(a.escalated(w.cfg.Options.CreateTimeout))
 	defer limit.Stop()
 	var err error
 	select {
@@ -114,10 +95,11 @@ func (a *attachment) confirm(ctx context.Context) error {
 		a.created = time.Now()
 		a.lastRecv = a.created
 		w.client.pool.markAnswered(a.member, response.Header)
-		if err := a.publish(response.Header.GetClusterId()); err != nil {
+		if err := a.publish(); err != nil {
 			return err
 		}
 		a.timeouts = 0
+		a.denied = false
 		w.log.Info("watch attached to a member", w.where(a.member, a.begun).Fields(zap.Int64("revision", a.position.reached))...)
 		return nil
 	case err = <-a.stream.ended:
@@ -129,22 +111,38 @@ func (a *attachment) confirm(ctx context.Context) error {
 	return &OpError{Where: w.where(a.member, a.begun), Op: "create watch", Err: rpctypes.Error(err)}
 }
 
-// publish publishes the attachment, unless the member belongs to another cluster, or the other reader is attached to the same member.
-func (a *attachment) publish(clusterID uint64) (err error) {
+// publish publishes the attachment, unless it must end already, or the other reader is attached to the same member.
+func (a *attachment) publish() (err error) {
+	if err := a.reasonToLeave(); err != nil {
+		return err
+	}
+
 	a.watch.update(nil, func(s *state) {
-		other := s.other(a.position)
-		switch {
-		case s.foreign(clusterID):
-			err = a.restoredError()
-		case other != nil && other.attached != nil && a.watch.client.pool.same(a.member, other.member):
+		if other := s.other(a.position); other != nil && other.attached != nil && a.watch.client.pool.same(a.member, other.member) {
 			err = errSameMember
-		default:
-			a.position.attached = a
-			a.unproven = !a.watch.cfg.Options.WithoutProbe && a.healthyFor() <= 0
-			s.setClusterID(clusterID)
+			return
 		}
+		a.position.attached = a
+		a.unproven = !a.watch.cfg.Options.WithoutProbe && a.healthyFor() <= 0
 	})
 	return err
+}
+
+// reasonToLeave returns what the pool has learned against the member or the reader's history, or nil.
+func (a *attachment) reasonToLeave() error {
+	pool := a.watch.client.pool
+	until, refusal := pool.status(a.member)
+	if a.position.history != pool.currentHistory() {
+		refusal = ErrRevisionWentBack
+	}
+
+	switch {
+	case refusal != nil:
+		return &OpError{Where: a.watch.where(a.member, a.begun), Op: "watch", Err: refusal}
+	case until.After(a.quarantineEnd):
+		return errQuarantined
+	}
+	return nil
 }
 
 // healthyFor returns how much longer the attachment is healthy without an answered probe. Attaching proves nothing: a slow snapshot, or
@@ -170,54 +168,42 @@ func (a *attachment) follow(ctx context.Context) error {
 	a.grace.Stop()
 	defer a.grace.Stop()
 
-	for {
-		until, history, changed := w.client.pool.status(a.member)
-		if until.After(a.quarantineEnd) {
-			return errQuarantined
-		}
-		if a.position.history < history {
-			return a.restoredError()
-		}
+	changed := w.client.pool.changes()
+	err := a.reasonToLeave()
+	for err == nil {
 		select {
 		case response := <-a.stream.responses:
-			if err := a.receive(response); err != nil {
-				return err
-			}
+			err = a.receive(response)
 		case <-a.idle.C:
-			if err := a.drain(); err != nil {
-				return err
-			}
-			if time.Since(a.lastRecv) >= o.IdleTimeout {
-				return &IdleTimeoutError{Where: w.where(a.member, a.lastRecv), Idle: o.IdleTimeout}
+			err = a.drain()
+			if err == nil && time.Since(a.lastRecv) >= o.IdleTimeout {
+				err = &IdleTimeoutError{Where: w.where(a.member, a.lastRecv), Idle: o.IdleTimeout}
 			}
 		case <-ticker.C:
 			w.client.prober.start(a)
 		case p := <-a.probes:
-			if p.restored {
-				return a.restoredError()
-			}
-			a.evaluate(p)
+			err = a.evaluate(p)
 		case <-a.unprovenTimer.C:
 			a.markUnproven()
 		case <-a.grace.C:
-			if err := a.drain(); err != nil {
-				return err
-			}
-			if a.pendingProbe != nil {
-				return a.staleError()
-			}
+			err = a.endGrace(ctx)
 		case <-changed:
-		case err := <-a.stream.ended:
-			return &OpError{Where: w.where(a.member, a.created), Op: "watch", Err: rpctypes.Error(err)}
+			changed = w.client.pool.changes()
+			err = a.reasonToLeave()
+		case ended := <-a.stream.ended:
+			err = &OpError{Where: w.where(a.member, a.created), Op: "watch", Err: rpctypes.Error(ended)}
 		case <-ctx.Done():
-			return ctx.Err()
+			err = ctx.Err()
 		}
 	}
+	return err
 }
 
 // markProven records that the reader was up to date at the given time. The caller holds the watch's lock.
 func (a *attachment) markProven(at time.Time) {
 	a.position.proven, a.confirmed = at, true
+	a.pending = nil
+	a.grace.Stop()
 	a.markChecked(at)
 }
 
@@ -234,6 +220,9 @@ func (a *attachment) markChecked(at time.Time) {
 // answer a probe and no update is missed. But if the client reaches only a hung member, the others may have written while that member keeps
 // answering progress requests.
 func (a *attachment) markUnproven() {
+	if a.unproven && errors.Is(a.watch.Status().Err, ErrUnproven) {
+		return
+	}
 	err := &OpError{Where: a.watch.where(a.member, a.position.proven), Op: "probe watch", Err: ErrUnproven}
 	a.watch.update(err, func(*state) { a.unproven = true })
 }
@@ -253,15 +242,20 @@ func (a *attachment) drain() error {
 	}
 }
 
-// receive processes one response. Any response shows that the member is not silent.
-func (a *attachment) receive(response *pb.WatchResponse) error {
+// markActive records that the member is not silent.
+func (a *attachment) markActive() {
 	a.lastRecv = time.Now()
-	a.noProgress = a.noProgress || response.Created && !supportsProgress(response)
 	if a.noProgress {
 		a.idle.Stop() // from now on silence means nothing
 	} else {
 		a.idle.Reset(a.watch.cfg.Options.IdleTimeout)
 	}
+}
+
+// receive processes one response.
+func (a *attachment) receive(response *pb.WatchResponse) error {
+	a.noProgress = a.noProgress || response.Created && !supportsProgress(response)
+	a.markActive()
 	if !response.Created && (response.Canceled || response.CompactRevision != 0) {
 		return a.cancelError(response)
 	}
@@ -283,7 +277,7 @@ func (a *attachment) receive(response *pb.WatchResponse) error {
 			a.markProven(a.lastRecv)
 		}
 		a.clearPending()
-		if progress && a.pendingProbe != nil && a.pendingProbe.brief {
+		if progress && a.pending != nil && a.pending.brief {
 			a.stream.progress.Reset(a.watch.cfg.Options.ProbeGrace / 5) // a follower is a little behind
 		}
 	})

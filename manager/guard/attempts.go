@@ -42,9 +42,18 @@ func (a *Attempts) Next(ctx context.Context, timeout time.Duration, call Call) e
 	bounded, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	var header *pb.ResponseHeader
-	client, err := a.client.pool.client(bounded, m)
+	c, h, err := a.client.pool.client(bounded, m, timeout)
 	if err == nil {
-		header, err = call(bounded, client)
+		err = c.withLogin(bounded, func() (err error) {
+			header, err = call(bounded, c.client)
+			return err
+		})
+	}
+	if err == nil {
+		// A proxy can change its cluster between two checks.
+		if err = h.checkID(header.GetClusterId()); err != nil {
+			a.client.pool.recordCheck(m, h, err)
+		}
 	}
 	switch {
 	case err == nil || IsAnswer(err):
@@ -75,10 +84,18 @@ func (a *Attempts) pick() *member {
 
 // IsAnswer reports whether an error is etcd's answer to the request, which every member would give, rather than a failure of one member.
 func IsAnswer(err error) bool {
-	return slices.ContainsFunc([]error{
-		rpctypes.ErrEmptyKey, rpctypes.ErrCompacted, rpctypes.ErrFutureRev, rpctypes.ErrPermissionDenied,
-		rpctypes.ErrLeaseNotFound, rpctypes.ErrLeaseExist,
-	}, func(answer error) bool { return errors.Is(rpctypes.Error(err), answer) })
+	return isAny(err, rpctypes.ErrEmptyKey, rpctypes.ErrCompacted, rpctypes.ErrFutureRev, rpctypes.ErrPermissionDenied,
+		rpctypes.ErrLeaseNotFound, rpctypes.ErrLeaseExist)
+}
+
+// isDenial reports whether an error is about the user, so that no other connection would help.
+func isDenial(err error) bool {
+	return isAny(err, rpctypes.ErrPermissionDenied, rpctypes.ErrAuthFailed)
+}
+
+// isAny reports whether err, which may come from gRPC, is one of etcd's errors.
+func isAny(err error, targets ...error) bool {
+	return slices.ContainsFunc(targets, func(target error) bool { return errors.Is(rpctypes.Error(err), target) })
 }
 
 // Get reads keys, linearizably unless an option says otherwise. It tries each member once, with a timeout of [Options.RequestTimeout], and
@@ -101,4 +118,32 @@ func (c *Client) tryMembers(ctx context.Context, op, key string, call Call) (err
 		}
 	}
 	return err
+}
+
+// consistency says whether a read needs a quorum.
+type consistency int
+
+const (
+	linearizable consistency = iota
+	serializable
+)
+
+// readRanges reads in one transaction, which etcd answers at one revision, and which its gRPC proxy does not answer from its cache.
+func readRanges(ctx context.Context, kv pb.KVClient, level consistency, ranges ...*pb.RangeRequest) (*pb.TxnResponse, error) {
+	txn := &pb.TxnRequest{}
+	for _, r := range ranges {
+		r.Serializable = level == serializable
+		txn.Success = append(txn.Success, &pb.RequestOp{Request: &pb.RequestOp_RequestRange{RequestRange: r}})
+	}
+
+	resp, err := kv.Txn(ctx, txn)
+	return resp, requestError(ctx, err)
+}
+
+// requestError converts gRPC's error to etcd's or the context's.
+func requestError(ctx context.Context, err error) error {
+	if deadline, ok := ctx.Deadline(); err != nil && ok && !time.Now().Before(deadline) {
+		return context.DeadlineExceeded // the server may notice before the context does
+	}
+	return clientv3.ContextError(ctx, err)
 }

@@ -27,11 +27,16 @@ func (b *Backoff) Next() time.Duration {
 func (b *Backoff) Reset() { b.last = 0 }
 
 // Pause blocks for d. It returns false if the context ended first.
-func Pause(ctx context.Context, d time.Duration) bool {
+func Pause(ctx context.Context, d time.Duration) bool { return pauseUntil(ctx, d, nil) }
+
+// pauseUntil is a Pause that also ends when it can receive from wake.
+func pauseUntil(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {
 	case <-timer.C:
+		return true
+	case <-wake:
 		return true
 	case <-ctx.Done():
 		return false

@@ -65,7 +65,7 @@ func (c *callbackQueue) run(call func(Change)) {
 	}
 
 	c.calling = true
-	for len(c.pending) > 0 && !c.isClosing() {
+	for len(c.pending) > 0 && !isClosed(c.closing) {
 		next := c.pending[0]
 		c.pending[0] = Change{}
 		c.pending = c.pending[1:]
@@ -74,15 +74,6 @@ func (c *callbackQueue) run(call func(Change)) {
 		c.mu.Lock()
 	}
 	c.calling = false
-}
-
-func (c *callbackQueue) isClosing() bool {
-	select {
-	case <-c.closing:
-		return true
-	default:
-		return false
-	}
 }
 
 // flush passes all queued changes to call as a single one. The readers must have ended.

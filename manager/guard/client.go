@@ -25,12 +25,15 @@ type Config struct {
 	// Credentials, if not nil, replace TLS for every endpoint that does not ask for a plaintext connection. They can, for example, reload
 	// certificates for each connection.
 	Credentials credentials.TransportCredentials
-	// Username and Password are for a cluster with authentication; both are needed. The client fetches a token for each member, and a new
-	// one when it expires.
+	// Username and Password are for a cluster with authentication; both are needed. The client fetches a token for each connection, and a
+	// new one when it expires.
 	Username, Password string
 	// DialOptions are added after the client's own and override them, except for transport credentials, which always
 	// come from TLS or Credentials.
 	DialOptions []grpc.DialOption
+	// Predecessor, if not nil, is a client that this one replaces, as after a change of the endpoints. The new client starts with its
+	// cluster and its [Snapshot.History], and so refuses a minority of endpoints that lead elsewhere.
+	Predecessor *Client
 
 	// Options configure the watches. The zero value is suitable for production.
 	Options Options
@@ -53,9 +56,8 @@ type Client struct {
 	cancel context.CancelFunc
 	tasks  tasks
 
-	// mu guards the fields below.
-	mu     sync.Mutex
-	closed bool
+	// mu makes sure that no task starts after ctx has ended.
+	mu sync.Mutex
 }
 
 // Open creates a client. It does not block: the cluster need not be reachable yet. The error lists every problem with the config.
@@ -76,13 +78,20 @@ func Open(cfg Config) (*Client, error) {
 	if cfg.Rand == nil {
 		cfg.Rand = rand.Float64
 	}
-	c := &Client{cfg: cfg, log: cfg.Logger, pool: newPool(cfg)}
-	c.prober = &prober{client: c}
-	c.pool.newestWrite = c.prober.newestWrite
 	if cfg.Cluster != "" {
-		c.log = c.log.With(zap.String("cluster", cfg.Cluster))
+		cfg.Logger = cfg.Logger.With(zap.String("cluster", cfg.Cluster))
 	}
+	h := &history{}
+	if cfg.Predecessor != nil {
+		h = cfg.Predecessor.pool.currentHistory()
+		cfg.Predecessor = nil // so that it can be collected
+	}
+
+	c := &Client{cfg: cfg, log: cfg.Logger, pool: newPool(cfg, h)}
+	c.prober = &prober{client: c}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
+	c.tasks.Go(func() { c.pool.checkMembers(c.ctx) })
+	c.tasks.Go(func() { c.pool.redialWhenStuck(c.ctx) })
 	if !cfg.Options.WithoutSync {
 		c.tasks.Go(func() { c.syncMembers(c.ctx) })
 	}
@@ -107,20 +116,22 @@ func (c *Client) WatchChanges(prefix string, changed func(Change)) *Watch {
 	w := newWatch(c, prefix, changed)
 	ctx, cancel := context.WithCancel(c.ctx)
 	w.cancel = cancel
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.closed {
+	if !c.start(func() { w.run(ctx) }) {
 		w.update(ErrClosed, func(*state) {})
 		close(w.ended)
-		return w
 	}
-	w.callbacks.closing = ctx.Done()
-	c.prober.add(w)
-	c.tasks.Go(func() {
-		defer close(w.ended)
-		w.run(ctx)
-	})
 	return w
+}
+
+// start runs a task that Close waits for, and reports whether it did. It does not if the client is closed.
+func (c *Client) start(task func()) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.ctx.Err() != nil {
+		return false
+	}
+	c.tasks.Go(task)
+	return true
 }
 
 // Endpoints returns the currently known endpoints, whether configured or discovered in the member list.
@@ -134,9 +145,8 @@ func (c *Client) Quarantined() int { return c.pool.quarantined() }
 // Further calls wait for the first and do nothing.
 func (c *Client) Close() error {
 	c.mu.Lock()
-	c.closed = true
-	c.mu.Unlock()
 	c.cancel()
+	c.mu.Unlock()
 	c.tasks.Wait()
 	c.pool.close()
 	return nil

@@ -3,53 +3,48 @@ package guard
 import (
 	"context"
 	"net"
+	"slices"
 	"sync"
+	"sync/atomic"
 
 	"google.golang.org/grpc/credentials"
 )
 
 // connections are the open connections of one client, kept so that they can be cut.
 type connections struct {
+	// received counts the bytes that all of them have read.
+	received atomic.Int64
+
 	// mu guards the fields below.
 	mu   sync.Mutex
-	open map[*trackedConn]bool
+	open []*trackedConn
 	// total counts all connections ever made.
 	total int
-	// once allows only a single connection. If closed is set, new connections are closed immediately.
-	once, closed bool
+	// If closed is set, new connections are closed immediately.
+	closed bool
 }
 
 // track adds a connection to the set. The returned connection removes itself from the set when it is closed.
 func (c *connections) track(raw net.Conn) net.Conn {
 	conn := &trackedConn{Conn: raw, owner: c}
 	c.mu.Lock()
+	defer c.mu.Unlock()
 	c.total++
-	closed := c.closed || c.once && c.total > 1
-	if !closed {
-		if c.open == nil {
-			c.open = make(map[*trackedConn]bool)
-		}
-		c.open[conn] = true
-	}
-	c.mu.Unlock()
-	if closed {
+	c.open = append(c.open, conn)
+	if c.closed {
 		_ = raw.Close()
 	}
 	return conn
 }
 
-// current returns the number of the newest connection, counted from one, or zero if none is open.
-func (c *connections) current() int {
+func (c *connections) connected() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if len(c.open) == 0 {
-		return 0
-	}
-	return c.total
+	return len(c.open) > 0
 }
 
-// next returns the number of the connection that a request would use: the current one, or else the one that is made for it.
-func (c *connections) next() int {
+// current returns the number, counted from one, of the connection that a request would use: the newest, or the one that is made for it.
+func (c *connections) current() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if len(c.open) == 0 {
@@ -58,21 +53,12 @@ func (c *connections) next() int {
 	return c.total
 }
 
-// exhausted reports whether the single allowed connection has been closed.
-func (c *connections) exhausted() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.once && c.total > 0 && len(c.open) == 0
-}
-
 // closeAll closes all connections, and every connection that is added later.
 func (c *connections) closeAll() {
 	c.mu.Lock()
+	defer c.mu.Unlock()
 	c.closed = true
-	open := c.open
-	c.open = nil
-	c.mu.Unlock()
-	for conn := range open {
+	for _, conn := range c.open {
 		_ = conn.Conn.Close()
 	}
 }
@@ -82,9 +68,15 @@ type trackedConn struct {
 	owner *connections
 }
 
+func (c *trackedConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	c.owner.received.Add(int64(n))
+	return n, err
+}
+
 func (c *trackedConn) Close() error {
 	c.owner.mu.Lock()
-	delete(c.owner.open, c)
+	c.owner.open = slices.DeleteFunc(c.owner.open, func(other *trackedConn) bool { return other == c })
 	c.owner.mu.Unlock()
 	return c.Conn.Close()
 }

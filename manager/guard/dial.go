@@ -5,9 +5,11 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
 	grpcbackoff "google.golang.org/grpc/backoff"
@@ -38,110 +40,64 @@ var connectParams = grpc.ConnectParams{
 // a request fails as soon as the connection is refused, so that the next member can be tried at once. Responses may be of any size.
 var callOptions = grpc.WithDefaultCallOptions(grpc.WaitForReady(false), grpc.MaxCallRecvMsgSize(math.MaxInt32))
 
-// Full gRPC method names. clientv3 calls Authenticate to fetch a token when a client is created and before each stream.
-const (
-	authenticateMethod = "/etcdserverpb.Auth/Authenticate"
-	txnMethod          = "/etcdserverpb.KV/Txn"
-)
-
-// memberClient is the etcd client for one endpoint, which may still be under construction. There is one client per endpoint, so that the
-// pool, not gRPC's balancer, decides which member serves a request.
+// memberClient is the etcd client for one endpoint. There is one client per endpoint, so that the pool, not gRPC's balancer, decides which
+// member serves a request.
 type memberClient struct {
+	cfg         Config
+	ctx         context.Context
 	cancel      context.CancelFunc
+	tasks       tasks
 	connections connections
-	// expected is the identity that the server must have. If it is set, the client gets only one connection.
-	expected identity
-	// checkCluster decides whether a server of the given cluster may be sent the password.
-	checkCluster func(id uint64) error
-	// These are the last servers to have told their ids, been sent the password, and passed all checks; nil if none has.
-	identified, loggedIn, admitted atomic.Pointer[server]
+	// expected is the id that the server must have; zero if any will do.
+	expected serverID
+	// logins is the counter of the pool.
+	logins *atomic.Int64
 
-	// ready is closed when client and err are set.
-	ready  chan struct{}
-	client *clientv3.Client
-	err    error
+	// created is closed when client and err are set.
+	created chan struct{}
+	client  *clientv3.Client
+	err     error
+
+	// last is the session of the connection that was identified last.
+	last atomic.Pointer[session]
+	// mu is held to start a login.
+	mu sync.Mutex
 }
 
-// newMemberClient prepares a client for a server with the expected identity. The caller must call create, and eventually close.
-func newMemberClient(expected identity) *memberClient {
-	return &memberClient{expected: expected, connections: connections{once: expected != identity{}}, ready: make(chan struct{})}
-}
+// newMemberClient creates a client in the background, since the caller's dial options may make that block. The caller must close it.
+func newMemberClient(p *pool, m *member) *memberClient {
+	c := &memberClient{cfg: p.cfg, expected: m.expected, logins: &p.logins, created: make(chan struct{})}
+	c.ctx, c.cancel = context.WithCancel(context.Background())
+	config := p.cfg.etcdConfig(c.ctx, []string{m.endpoint}, &c.connections,
+		grpc.WithPerRPCCredentials(requestGate{c}), grpc.WithChainUnaryInterceptor(c.interceptUnary))
+	config.DialOptions = append(config.DialOptions, callOptions)
 
-// create creates the client. It blocks for up to Options.DialTimeout if it has to fetch a token, and for as long again if it has to
-// identify a discovered member.
-func (m *memberClient) create(ctx context.Context, cfg Config, endpoint string) error {
-	defer close(m.ready)
-	if m.err = m.connect(ctx, cfg, endpoint); m.err != nil || m.expected == (identity{}) {
-		return m.err
-	}
-	ctx, cancel := context.WithTimeout(ctx, cfg.Options.DialTimeout)
-	defer cancel()
-	if _, m.err = m.identify(ctx, m.client.ActiveConnection().Invoke); m.err != nil {
-		m.connections.closeAll() // so that closing does not wait for the server
-		_ = m.client.Close()
-		m.client = nil
-	}
-	return m.err
-}
-
-func (m *memberClient) connect(ctx context.Context, cfg Config, endpoint string) error {
-	options := []grpc.DialOption{grpc.WithConnectParams(connectParams), grpc.WithPerRPCCredentials(requestGate{m})}
-	if cfg.Username != "" && cfg.Password != "" { // clientv3 logs in only with both
-		options = append(options, grpc.WithChainUnaryInterceptor(m.login))
-	}
-	var err error
-	m.client, err = clientv3.New(clientv3.Config{
-		Context:              ctx,
-		Endpoints:            []string{endpoint},
-		Username:             cfg.Username,
-		Password:             cfg.Password,
-		DialTimeout:          cfg.Options.DialTimeout,
-		DialKeepAliveTime:    cfg.Options.KeepAliveTime,
-		DialKeepAliveTimeout: cfg.Options.KeepAliveTimeout,
-		DialOptions: slices.Concat(
-			options, cfg.DialOptions,
-			[]grpc.DialOption{callOptions, grpc.WithTransportCredentials(&trackingCredentials{
-				TransportCredentials: cfg.credentials(endpoint), connections: &m.connections,
-			})}),
-		Logger: clientLogger(cfg.Logger),
+	c.tasks.Go(func() {
+		defer close(c.created)
+		c.client, c.err = clientv3.New(config)
 	})
-	return err
+	return c
 }
 
-// login intercepts the client's requests if the cluster has users. It makes clientv3's own requests for a token fail as soon as the
-// connection is refused, for the same reason as callOptions. It checks the server's ids before the password is first sent.
-func (m *memberClient) login(
-	ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption,
-) error {
-	if method != authenticateMethod {
-		return invoke(ctx, method, req, reply, cc, opts...)
+// broken reports whether the client could not be created.
+func (c *memberClient) broken() bool { return isClosed(c.created) && c.err != nil }
+
+func (c *memberClient) kv() pb.KVClient { return pb.NewKVClient(c.client.ActiveConnection()) }
+
+// etcdConfig returns the configuration of a client without a login. As in clientv3, the first endpoint decides whether it uses TLS.
+func (c Config) etcdConfig(ctx context.Context, endpoints []string, conns *connections, options ...grpc.DialOption) clientv3.Config {
+	options = append(options, grpc.WithConnectParams(connectParams))
+	options = append(options, c.DialOptions...)
+	options = append(options, grpc.WithTransportCredentials(&trackingCredentials{c.credentials(endpoints[0]), conns}))
+	return clientv3.Config{
+		Context:              ctx,
+		Endpoints:            endpoints,
+		DialKeepAliveTime:    c.Options.KeepAliveTime,
+		DialKeepAliveTimeout: c.Options.KeepAliveTimeout,
+		DialOptions:          options,
+		Logger:               clientLogger(c.Logger),
 	}
-
-	if m.loggedIn.Load() == nil {
-		s, err := m.identify(ctx, func(ctx context.Context, method string, req, reply any, opts ...grpc.CallOption) error {
-			return invoke(ctx, method, req, reply, cc, opts...)
-		})
-		if err != nil {
-			return err
-		}
-		if err := m.checkCluster(s.clusterID); err != nil {
-			return err
-		}
-		m.loggedIn.Store(s)
-	}
-	return invoke(context.WithValue(ctx, checkKey{}, true), method, req, reply, cc, append(opts, grpc.WaitForReady(false))...)
 }
-
-// lostLogin reports whether the connection on which the client logged in is gone. The client must then be replaced, since its token is not
-// for another server, nor for one that was restored from a backup. etcd does not reject a token that it cannot know yet: the token contains
-// a raft log index, and the request waits until the member reaches that index (isValidSimpleToken in etcd's auth/simple_token.go).
-func (m *memberClient) lostLogin() bool {
-	s := m.loggedIn.Load()
-	return s != nil && !m.connectedTo(s)
-}
-
-// spent reports whether the client has lost the only connection that it may use.
-func (m *memberClient) spent() bool { return m.connections.exhausted() || m.lostLogin() }
 
 // credentials returns the configured credentials, or else the ones clientv3 would choose for the endpoint.
 func (c Config) credentials(endpoint string) credentials.TransportCredentials {
@@ -169,14 +125,17 @@ func (c Config) downgradesTLS(endpoint string) bool {
 const CloseGrace = 250 * time.Millisecond
 
 // close closes the client and its connections, even if it is still being created. It blocks for at most CloseGrace.
-func (m *memberClient) close() {
-	m.cancel()
-	late := time.AfterFunc(CloseGrace, m.connections.closeAll)
-	<-m.ready
-	if m.client != nil {
-		_ = m.client.Close()
+func (c *memberClient) close() {
+	c.mu.Lock()
+	c.cancel() // under the lock, so that no login starts afterwards
+	c.mu.Unlock()
+
+	late := time.AfterFunc(CloseGrace, c.connections.closeAll)
+	c.tasks.Wait()
+	if c.client != nil {
+		_ = c.client.Close()
 	}
 	late.Stop()
 	// Cut even if the client closed in time: gRPC may still be closing an abandoned connection in the background.
-	m.connections.closeAll()
+	c.connections.closeAll()
 }

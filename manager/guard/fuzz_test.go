@@ -21,7 +21,7 @@ func FuzzMemberList(f *testing.F) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		p := newPool(Config{Endpoints: []string{"a:1"}, Options: o, Logger: zap.NewNop(), DialOptions: failingDialer()})
+		p := newPool(Config{Endpoints: []string{"a:1"}, Options: o, Logger: zap.NewNop(), DialOptions: failingDialer()}, &history{})
 		defer p.close()
 		for range 2 {
 			p.merge(listOf(&pb.Member{ID: id, Name: name, ClientURLs: strings.Split(urls, "\n"), IsLearner: learner},
@@ -35,7 +35,7 @@ func FuzzMemberList(f *testing.F) {
 					t.Fatalf("%q is there twice", at)
 				}
 				seen[authority(m.endpoint)] = true
-				if client, err := p.client(t.Context(), m); (client == nil) == (err == nil) {
+				if client, _, err := p.client(t.Context(), m, o.RequestTimeout); (client == nil) == (err == nil) {
 					t.Fatalf("%q gives client %v and error %v", m.endpoint, client, err)
 				}
 			}

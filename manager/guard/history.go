@@ -1,136 +1,213 @@
 package guard
 
 import (
+	"cmp"
+	"context"
+	"errors"
 	"fmt"
-	"time"
+	"slices"
+	"sync"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 )
 
-// Restoring a cluster from a backup rolls it back: the revisions after the backup are reused for different writes. A watch that resumes at
-// a revision from before the restore is silent until the cluster reaches that revision again, and never learns what the restore undid.
+// history is a cluster's identity: its id, and what the watches have seen it do. This file alone judges whether a server has that
+// identity, and vote.go decides when it changes. A client shares its history with its successors.
 //
-// A linearizable read reveals the restore, since it cannot otherwise be older than anything seen before it began. But a single member may
-// have been restored alone, or an address may lead to another cluster. So a watch switches to the new history only after a majority of
-// members have reported it in a row, with no member contradicting them.
-//
-// A restored or replaced server usually comes with a new connection, and is refused before a watch reads from it; see identity.go. The pool
-// counts those servers, so a client without watches follows a majority too.
+// The id is not enough. It is derived from the peer URLs and the token, which are the same for any two clusters started with the defaults.
+// A restore from a backup may keep it too, and then reuses the revisions after the backup for different writes.
+type history struct {
+	// number is what snapshots report as their History.
+	number int
 
-// vote records that a server of the given cluster was refused.
-type vote struct {
-	clusterID uint64
-	at        time.Time
+	// mu guards the fields below. No other lock is taken while it is held.
+	mu       sync.Mutex
+	evidence evidence
+	// watches are the running watches that have read this history.
+	watches []*Watch
 }
 
-// voteLife is how long a vote counts. The address may have returned to its member since.
-const voteLife = 30 * time.Second
+// evidence is what a server must agree with. Take it before a read begins, since the response need not agree with anything later.
+type evidence struct {
+	// clusterID is zero until a server has answered.
+	clusterID uint64
+	// revision is the highest that a watch has reached. A linearizable read cannot return a lower one.
+	revision int64
+	// facts are the last one that a server has confirmed, the one after it, and the newest. The newest alone would not do: etcd's proxy
+	// resumes a watch after a restore, so it may come from the new history already.
+	facts []fact
+	// readable is a prefix that the user may read, for a linearizable read when there are no facts.
+	readable string
+}
 
-// dissent records that m's server does not belong to the current history. It begins a new history if a majority agree with that server,
-// and fails otherwise. The caller holds the lock.
-func (p *pool) dissent(m *member, clusterID uint64, reason string) error {
-	p.dissenters[m] = vote{clusterID: clusterID, at: time.Now()}
-	agreed := make(restoreVotes)
-	for voter, v := range p.dissenters {
-		agreed[voter] = v.clusterID == clusterID && time.Since(v.at) < voteLife
+// maxFacts is the most facts that a history keeps.
+const maxFacts = 3
+
+// foreignError says why a server does not belong to a history.
+type foreignError struct {
+	// clusterID is the server's.
+	clusterID uint64
+	reason    string
+}
+
+func (e *foreignError) Error() string {
+	return fmt.Sprintf("%v, or another server answers: %s", ErrRevisionWentBack, e.reason)
+}
+
+func (e *foreignError) Unwrap() error { return ErrRevisionWentBack }
+
+func isForeign(err error) bool { return errors.As(err, new(*foreignError)) }
+
+// known returns a copy of the evidence.
+func (h *history) known() evidence {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	e := h.evidence
+	e.facts = slices.Clone(e.facts)
+	return e
+}
+
+// record adds what a watch has seen: its revision, and its newest write unless a later one is known.
+func (h *history) record(revision int64, newest fact) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.evidence.revision = max(h.evidence.revision, revision)
+	if newest.at > 0 && !slices.ContainsFunc(h.evidence.facts, func(f fact) bool { return f.at >= newest.at }) {
+		h.evidence.add(newest)
+	}
+}
+
+func (e *evidence) add(f fact) {
+	kept := min(len(e.facts), maxFacts-1)
+	e.facts = append(e.facts[:kept], f)
+}
+
+// confirm forgets the facts that a server has agreed with, except the last, which now stands for them.
+func (h *history) confirm(facts []fact) {
+	if len(facts) == 0 {
+		return
 	}
 
-	if !p.hasMajority(agreed, clusterID != p.clusterID) {
-		return fmt.Errorf("%w, or another server answers: %s", ErrRevisionWentBack, reason)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	others := slices.DeleteFunc(h.evidence.facts, func(f fact) bool { return slices.ContainsFunc(facts, f.same) })
+	h.evidence.facts = []fact{facts[len(facts)-1]}
+	for _, f := range others {
+		h.evidence.add(f)
 	}
-	p.nextHistory(clusterID)
+}
+
+// checkID fails if a server belongs to another cluster. The first id is trusted.
+func (h *history) checkID(clusterID uint64) error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.evidence.clusterID = cmp.Or(h.evidence.clusterID, clusterID)
+	if clusterID != 0 && clusterID != h.evidence.clusterID {
+		return &foreignError{clusterID, fmt.Sprintf("it belongs to cluster %x, not %x", clusterID, h.evidence.clusterID)}
+	}
 	return nil
 }
 
-// restoreVotes is the set of members whose last linearizable read showed a history different from the watch's. Watch.mu guards it.
-type restoreVotes map[*member]bool
+// checkHeader fails if a response comes from another cluster, or from before a revision that was known when the read began.
+func (h *history) checkHeader(header *pb.ResponseHeader, known int64) error {
+	if header.GetRevision() < known {
+		return &foreignError{header.GetClusterId(), fmt.Sprintf("it is at revision %d, after %d was seen", header.GetRevision(), known)}
+	}
+	return h.checkID(header.GetClusterId())
+}
 
-// voteRestored records whether a linearizable read through m showed a different history, and reports whether a majority of members have
-// shown one. A read from the same history clears all votes. The caller holds the watch's lock.
-func (w *Watch) voteRestored(m *member, other bool) (majority bool) {
-	if !other {
-		clear(w.votes)
+// check checks a server. That needs a quorum only if the server disagrees, since it may just be behind.
+func (h *history) check(ctx context.Context, kv pb.KVClient) error {
+	if h.known().revision == 0 {
+		return nil
+	}
+
+	_, err := h.read(ctx, kv, serializable)
+	if isForeign(err) {
+		_, err = h.read(ctx, kv, linearizable)
+	}
+	if IsAnswer(err) {
+		return nil // the user may read none of the evidence, and a retry would not help
+	}
+	return err
+}
+
+// read reads the ranges and the facts in one transaction, and fails if the response is not from this history.
+func (h *history) read(ctx context.Context, kv pb.KVClient, level consistency, ranges ...*pb.RangeRequest) (*pb.TxnResponse, error) {
+	e := h.known()
+	resp, err := readRanges(ctx, kv, level, e.appendRequests(ranges)...)
+	for e.weaken(err) {
+		resp, err = readRanges(ctx, kv, level, e.appendRequests(ranges)...)
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	if err := h.checkHeader(resp.Header, e.revision); err != nil {
+		return nil, err
+	}
+	for i, f := range e.facts {
+		if f.refutedBy(resp.Responses[len(ranges)+i].GetResponseRange()) {
+			return nil, f.errorFor(resp.Header)
+		}
+	}
+	h.confirm(e.facts)
+	return resp, nil
+}
+
+func (e *evidence) appendRequests(ranges []*pb.RangeRequest) []*pb.RangeRequest {
+	for _, f := range e.facts {
+		ranges = append(ranges, f.request())
+	}
+	if len(ranges) == 0 {
+		ranges = append(ranges, singleKey(e.readable))
+	}
+	return ranges
+}
+
+// weaken gives up the part of the evidence that may have caused an error, and reports whether there was any.
+func (e *evidence) weaken(err error) bool {
+	past := slices.IndexFunc(e.facts, func(f fact) bool { return !f.compacted })
+	switch {
+	case errors.Is(err, rpctypes.ErrCompacted) && past >= 0:
+		e.facts[past].compacted = true
+	case IsAnswer(err) && len(e.facts) > 0:
+		e.facts = nil // they are forbidden, or in the server's future, which its revision will show
+	default:
 		return false
 	}
-	w.votes[m] = true
-	return w.client.pool.isMajority(w.votes)
+	return true
 }
 
-// isMajority reports whether the set holds a majority of the members, ignoring lost members outside it. It must include a configured
-// member, since only the configuration defines which cluster is meant.
-func (p *pool) isMajority(votes restoreVotes) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.hasMajority(votes, false)
-}
+// checkSnapshot checks the keys that w has read against those of each watch on its prefix, including a predecessor's. A contradiction
+// becomes a fact, so that the other servers are asked about it.
+func (h *history) checkSnapshot(w *Watch, resp *pb.RangeResponse, known int64) error {
+	h.mu.Lock()
+	h.evidence.readable = w.prefix
+	if !slices.Contains(h.watches, w) {
+		h.watches = append(h.watches, w)
+	}
+	watches := slices.Clone(h.watches)
+	h.mu.Unlock()
 
-// hasMajority is isMajority for a caller that holds the lock. Against another cluster, configured members count even if they are lost:
-// otherwise an outage would hand the client to whichever etcd has taken over one address.
-func (p *pool) hasMajority(votes restoreVotes, otherCluster bool) bool {
-	voters, agreed, hasConfigured := 0, 0, false
-	for _, m := range p.members {
-		if votes[m] {
-			agreed++
-			hasConfigured = hasConfigured || m.configured
-		}
-		switch {
-		case votes[m]:
-			voters++
-		case m.spare:
-		case m.failures < lostAfter, otherCluster && m.configured:
-			voters++
+	if err := h.checkHeader(resp.Header, known); err != nil {
+		return err
+	}
+	for _, other := range watches {
+		if f, found := other.contradiction(h, w.prefix, resp); found {
+			h.mu.Lock()
+			defer h.mu.Unlock()
+			h.evidence.facts = []fact{f}
+			return f.errorFor(resp.Header)
 		}
 	}
-	return hasConfigured && 2*agreed > voters
+	return nil
 }
 
-// currentHistory returns the number of the newest history that the client has found.
-func (p *pool) currentHistory() int {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.history
-}
-
-// beginHistory records that a watch in the given history has found a new one.
-func (p *pool) beginHistory(after int, clusterID uint64) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.history == after {
-		p.nextHistory(clusterID)
-	}
-}
-
-// nextHistory begins a history, and wakes all watches, since they must read it. The caller holds the lock.
-func (p *pool) nextHistory(clusterID uint64) {
-	p.history++
-	p.clusterID = clusterID
-	clear(p.dissenters)
-	for _, m := range p.members {
-		m.retryAt = time.Time{} // it may have been rejected for not matching the old history
-		if m.client != nil {
-			m.client.identified.Store(nil) // the connection to a proxy outlasts the cluster behind it
-		}
-	}
-	p.wake()
-}
-
-// nextVoter returns the member to probe while a restore is suspected, or nil if there is no candidate. It picks the least recently probed
-// member, watched or not, that has not voted and is not lost.
-func (p *pool) nextVoter(voted restoreVotes) *member {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	var found *member
-	for _, m := range p.members {
-		if !m.learner && !voted[m] && m.failures < lostAfter && (found == nil || m.probedAt < found.probedAt) {
-			found = m
-		}
-	}
-	if found != nil {
-		p.sequence++
-		found.probedAt = p.sequence
-	}
-	return found
-}
-
-// restoredError returns the error for a watch whose cluster was restored from a backup.
-func (a *attachment) restoredError() error {
-	return &OpError{Where: a.watch.where(a.member, a.begun), Op: "watch", Err: ErrRevisionWentBack}
+// remove forgets a watch that has ended.
+func (h *history) remove(w *Watch) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.watches = slices.DeleteFunc(h.watches, func(other *Watch) bool { return other == w })
 }

@@ -1,7 +1,6 @@
 package guard
 
 import (
-	"sync"
 	"time"
 
 	"go.uber.org/zap"
@@ -10,34 +9,23 @@ import (
 // warnings thins out a warning that repeats: the pause between two doubles from a second to a minute, and those in between are logged at
 // debug level. After a quiet minute it starts over. The zero value is ready to use.
 type warnings struct {
-	// mu guards the fields below.
-	mu           sync.Mutex
 	seen, warned time.Time
 	pause        time.Duration
 }
 
 func (w *warnings) log(log *zap.Logger, message string, fields ...zap.Field) {
-	if w.due() {
-		log.Warn(message, fields...)
-	} else {
-		log.Debug(message, fields...)
-	}
-}
-
-func (w *warnings) due() bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
 	if time.Since(w.seen) > time.Minute {
 		w.pause = 0
 	}
 	w.seen = time.Now()
 	if time.Since(w.warned) < w.pause {
-		return false
+		log.Debug(message, fields...)
+		return
 	}
 
 	w.warned = w.seen
 	w.pause = min(max(2*w.pause, time.Second), time.Minute)
-	return true
+	log.Warn(message, fields...)
 }
 
 // clientLogger returns the logger for an etcd client. That warns of every failed request, so its warnings are kept only for debugging.

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -35,13 +34,7 @@ func (c *Client) syncMembers(ctx context.Context) {
 		default:
 			wait = min(wait, retry.Next())
 		}
-		again := time.NewTimer(wait)
-		select {
-		case <-again.C:
-		case <-c.pool.resync:
-		case <-ctx.Done():
-		}
-		again.Stop()
+		pauseUntil(ctx, wait, c.pool.resync)
 	}
 }
 
@@ -72,7 +65,7 @@ func (p *pool) merge(list *pb.MemberListResponse) {
 	listed := make(map[*member]bool)
 	for _, entry := range list.Members {
 		// A member without a name has not started yet. An entry without ids is a proxy listing itself, and cannot be verified.
-		id := identity{list.Header.GetClusterId(), entry.ID}
+		id := serverID{list.Header.GetClusterId(), entry.ID}
 		if entry.Name == "" || id.cluster == 0 || id.member == 0 {
 			continue
 		}

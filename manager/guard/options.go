@@ -34,7 +34,7 @@ type Options struct {
 	// ProbeTimeout is the timeout for a probe. Default 1 s.
 	ProbeTimeout time.Duration
 	// ProbeGrace is how long a watch may take to catch up with a probe. After a single-key probe, the member has twice as long to report
-	// that it has reached the revision. A member that is its own witness gets the time that the probe took in addition. Default 300 ms.
+	// that it has reached the revision. The time that the probe took is added, since the events take a similar link. Default 300 ms.
 	// While all members are stale, it doubles with each move, up to IdleTimeout, until no watch has been late for Quarantine.
 	ProbeGrace time.Duration
 	// Quarantine is how long a stale or silent member is avoided while there are others. Default 30 s.
@@ -43,22 +43,21 @@ type Options struct {
 	// Escalation limits how far RequestTimeout and CreateTimeout grow while attaching to a member: after n timeouts in a row, the next
 	// attempt gets n+1 times as long, up to this factor. Default 1: timeouts do not grow.
 	Escalation int
-	// RequestTimeout is the timeout for reading the member list, or one page of a snapshot. Pages shrink after a timeout. Default 2 s.
+	// RequestTimeout is the timeout for reading the member list, for one page of a snapshot, and for each step of checking a new
+	// connection. Pages shrink after a timeout. Default 2 s.
 	RequestTimeout time.Duration
-	// CreateTimeout is the timeout for creating a watch, including connecting and fetching a token. clientv3 alone would
-	// wait indefinitely. Default 2 s.
+	// CreateTimeout is the timeout for creating a watch. clientv3 alone would wait indefinitely. Default 2 s.
 	CreateTimeout time.Duration
 	// BackoffBase is the pause after every member has been tried once without success. It doubles each round, up to BackoffCap, and varies
 	// by 10 %. The cap limits how late a recovered cluster is noticed. Defaults 100 ms and 3 s.
 	BackoffBase, BackoffCap time.Duration
-	// SyncInterval is how often the member list is read. Default 30 s.
+	// SyncInterval is how often the member list is read, and how often a member that gets no probes is checked. Default 30 s.
 	SyncInterval time.Duration
 	// WithoutSync uses the configured endpoints only, and never reads the member list, as clientv3 does by default.
 	WithoutSync bool
 
-	// DialTimeout is the timeout for creating an etcd client, which may fetch a token. A watch waits for that no longer than CreateTimeout;
-	// creation continues in the background. Default 5 s. It does not limit connecting, which is limited by the timeout of the request that
-	// needs the connection.
+	// DialTimeout is the timeout for a login, which continues in the background if the request that needs it gives up. Default 5 s. It
+	// does not limit connecting, which is limited by the timeout of the request that needs the connection.
 	DialTimeout time.Duration
 	// KeepAliveTime is how long a connection with an active stream or request may be silent before it is pinged, and KeepAliveTimeout how
 	// long the answer may take. gRPC raises a KeepAliveTime under 10 s to 10 s. A connection without a stream or request is never pinged:
@@ -130,4 +129,9 @@ func (o Options) unprovenAfter() time.Duration { return o.ProbeInterval + o.maxS
 // maxSilence returns how long to tolerate getting no response: the limit for a watch or for a connection, whichever is shorter.
 func (o Options) maxSilence() time.Duration {
 	return min(o.IdleTimeout, o.KeepAliveTime+o.KeepAliveTimeout)
+}
+
+// longestRequest returns the longest timeout that a request can get.
+func (o Options) longestRequest() time.Duration {
+	return o.RequestTimeout * time.Duration(o.Escalation)
 }

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
 // Page sizes, in keys. Pages grow because etcd counts all remaining keys for each one.
@@ -16,59 +15,70 @@ const (
 	largestPage = 16000
 )
 
-// pager reads a snapshot in pages that fit into a timeout. It remembers their size until a read succeeds. The zero value is ready to use.
+// keptPages is for how many timeouts an interrupted read keeps its pages: enough for the largest page to shrink to one key, with pauses.
+const keptPages = 10
+
+// pager reads one snapshot in pages that fit into a timeout. After a failure it continues where it was, through any member.
 type pager struct {
-	// size is the size of the next page.
+	// history is the one that the pages belong to, and known its highest revision when the read began.
+	history *history
+	known   int64
+	// begun is when the read began, and advanced when its last page arrived.
+	begun, advanced time.Time
+	// all has the pages so far, and size is the size of the next.
+	all  *pb.RangeResponse
 	size int64
 }
 
-// read returns all keys under a prefix at the revision of the first page, or an error, as when that revision is compacted meanwhile.
-func (p *pager) read(ctx context.Context, client *clientv3.Client, prefix string, timeout time.Duration) (*pb.RangeResponse, error) {
-	p.size = cmp.Or(p.size, firstPage)
+// restart drops the pages so far, but remembers their size.
+func (p *pager) restart(h *history) {
+	*p = pager{history: h, known: h.known().revision, begun: time.Now(), all: &pb.RangeResponse{}, size: cmp.Or(p.size, firstPage)}
+}
+
+// read reads the remaining keys under a prefix, at the revision of the first page.
+func (p *pager) read(ctx context.Context, kv pb.KVClient, prefix string, timeout time.Duration) error {
 	key, end := keysUnder(prefix)
-	all := &pb.RangeResponse{}
 	fastest := timeout
 
 	for {
+		if n := len(p.all.Kvs); n > 0 {
+			key = []byte(string(p.all.Kvs[n-1].Key) + "\x00")
+		}
 		begun := time.Now()
-		request := &pb.RangeRequest{Key: key, RangeEnd: end, Limit: p.size, Revision: all.Header.GetRevision()}
-		page, err := readPage(ctx, client, timeout, request)
-		if errors.Is(err, context.DeadlineExceeded) {
+		request := &pb.RangeRequest{Key: key, RangeEnd: end, Limit: p.size, Revision: p.all.Header.GetRevision()}
+		page, err := readPage(ctx, kv, timeout, request)
+		switch {
+		case errors.Is(err, context.DeadlineExceeded):
 			p.size = max(1, p.size/4)
-			// The pages so far are given up only if the member cannot even deliver a single key.
-			if all.Header != nil {
-				request.Limit = 1
-				page, err = readPage(ctx, client, timeout, request)
-			}
+		case IsAnswer(err):
+			p.restart(p.history) // as when the revision was compacted meanwhile
 		}
 		if err != nil {
-			return nil, err
+			return err
 		}
 
-		all.Header = cmp.Or(all.Header, page.Header)
-		all.Kvs = append(all.Kvs, page.Kvs...)
+		p.advanced = time.Now()
+		p.all.Header = cmp.Or(p.all.Header, page.Header)
+		p.all.Kvs = append(p.all.Kvs, page.Kvs...)
 		if !page.More || len(page.Kvs) == 0 {
-			*p = pager{}
-			return all, nil
+			return nil
 		}
-		key = []byte(string(page.Kvs[len(page.Kvs)-1].Key) + "\x00")
 
 		// The fastest page stands for the latency, which does not grow with the size.
 		took := time.Since(begun)
 		fastest = min(fastest, took)
-		if took+2*(took-fastest) < timeout {
+		switch {
+		case 8*took < timeout:
+			p.size = min(4*p.size, largestPage) // this undoes a timeout that had nothing to do with the size
+		case took+2*(took-fastest) < timeout:
 			p.size = min(2*p.size, largestPage)
 		}
 	}
 }
 
-func readPage(ctx context.Context, client *clientv3.Client, timeout time.Duration, request *pb.RangeRequest) (*pb.RangeResponse, error) {
+func readPage(ctx context.Context, kv pb.KVClient, timeout time.Duration, request *pb.RangeRequest) (*pb.RangeResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-
-	page, err := pb.NewKVClient(client.ActiveConnection()).Range(ctx, request)
-	if deadline, _ := ctx.Deadline(); err != nil && !time.Now().Before(deadline) {
-		return nil, context.DeadlineExceeded // the server may notice before the context does
-	}
-	return page, clientv3.ContextError(ctx, err)
+	page, err := kv.Range(ctx, request)
+	return page, requestError(ctx, err)
 }

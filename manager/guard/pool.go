@@ -2,10 +2,10 @@ package guard
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -14,21 +14,21 @@ import (
 // errDropped means that a member is no longer in the member list.
 var errDropped = errors.New("endpoint left the member list")
 
-// member is an endpoint of the pool. Its endpoint and whether it is configured never change; pool.mu guards the rest.
+// member is an endpoint of the pool. Its endpoint, configured and expected never change; pool.mu guards the rest.
 type member struct {
 	endpoint   string
 	configured bool
 	// id is etcd's member id, as learned from responses and member lists; zero until then. If two endpoints lead to the
 	// same member, a probe through one of them says nothing new about a watch on the other.
 	id uint64
-	// expected is the identity that the server at a discovered endpoint must have; see identity.go.
-	expected identity
-	// client is nil until it is needed. dialErr is why the last attempt to create it failed; the next attempt waits until retryAt.
-	client  *memberClient
-	dialErr error
-	retryAt time.Time
-	// spare marks a redialed endpoint that has not led to a different member yet. Only probes use it.
-	spare bool
+	// expected is the id that the server at a discovered endpoint must have.
+	expected serverID
+	// client is nil until it is needed. dialedAt is when that was.
+	client   *memberClient
+	dialedAt time.Time
+	// checkedAt is when its server was last found right or wrong. refusal is why it is wrong; see vote.go.
+	checkedAt time.Time
+	refusal   error
 	// learner is set from the member list. A learner refuses watches and linearizable reads until it is promoted.
 	learner bool
 	// failedAt and probedAt are pool sequence numbers rather than times, since in virtual time many events happen at the same instant.
@@ -43,46 +43,51 @@ type member struct {
 // is reports whether two endpoints are known to lead to the same member.
 func (m *member) is(other *member) bool { return m == other || (m.id != 0 && m.id == other.id) }
 
+// unreachable reports whether the member is lost, and gRPC is still dialing it.
+func (m *member) unreachable() bool {
+	return m.failures >= lostAfter && m.client != nil && !m.client.connections.connected()
+}
+
+// reset forgets what counts against a member whose endpoint leads to a new server.
+func (m *member) reset() {
+	m.failedAt, m.failures = 0, 0
+	m.quarantinedUntil = time.Time{}
+	m.refusal = nil
+}
+
 // pool knows the endpoints of a cluster, configured and discovered, and which of them to prefer. Quarantine and failures
 // only make the pool prefer other members: if there is no better member, it returns a bad one.
 type pool struct {
 	cfg Config
-	// tasks are the goroutines that create and close clients.
+	// configured are the members of cfg.Endpoints.
+	configured []*member
+	// tasks are the goroutines that close clients.
 	tasks tasks
-	// resync is signaled when a different server answers for a listed member.
-	resync chan struct{}
-	// newestWrite returns the newest known write.
-	newestWrite func() knownWrite
+	// logins counts the successful logins.
+	logins atomic.Int64
+	// resync asks for the member list to be read, recheck for the members to be checked, and stuck for an endpoint to be redialed.
+	resync, recheck, stuck chan struct{}
 
 	// mu guards the fields below, and the mutable fields of each member.
 	mu       sync.Mutex
 	members  []*member
 	sequence uint64
 	closed   bool
-	// redialAfter is the earliest time to redial a configured endpoint.
-	redialAfter time.Time
-	// history is the number of the newest history that has been found; see Snapshot.History.
-	history int
-	// clusterID is etcd's cluster id in that history; zero until a server has answered.
-	clusterID uint64
-	// dissenters are the members whose servers were refused in that history.
-	dissenters map[*member]vote
-	// slack extends the grace after a probe, and lateAt is when a watch last needed it; see slack.go.
-	slack  time.Duration
-	lateAt time.Time
-	// changed is closed when a member goes into quarantine, or history increases.
+	history  *history
+	// changed is closed when a member is quarantined, refused or redialed, or the history changes.
 	changed chan struct{}
 }
 
 // newPool creates a pool with the configured endpoints.
-func newPool(cfg Config) *pool {
+func newPool(cfg Config, h *history) *pool {
 	p := &pool{
-		cfg: cfg, newestWrite: func() knownWrite { return knownWrite{} }, resync: make(chan struct{}, 1), changed: make(chan struct{}),
-		dissenters: make(map[*member]vote),
+		cfg: cfg, history: h, changed: make(chan struct{}),
+		resync: make(chan struct{}, 1), recheck: make(chan struct{}, 1), stuck: make(chan struct{}),
 	}
 	for _, endpoint := range cfg.Endpoints {
-		p.members = append(p.members, &member{endpoint: endpoint, configured: true})
+		p.configured = append(p.configured, &member{endpoint: endpoint, configured: true})
 	}
+	p.members = slices.Clone(p.configured)
 	return p
 }
 
@@ -94,7 +99,7 @@ func (p *pool) pick(tried map[*member]bool, taken *member) (found *member) {
 	defer p.mu.Unlock()
 	now := time.Now()
 	for _, m := range p.members {
-		eligible := !tried[m] && !m.spare && (taken == nil || !m.is(taken))
+		eligible := !tried[m] && (taken == nil || !m.is(taken))
 		if eligible && (found == nil || m.betterThan(found, now)) {
 			found = m
 		}
@@ -137,6 +142,8 @@ func (p *pool) witness(overdue bool, watched ...*member) *member {
 	// Lower classes go first. Within a class, the least recently probed member goes first.
 	class := func(m *member) (n int) {
 		switch {
+		case m.unreachable():
+			return 5
 		case m.failedAt > 0 || (isWatched(m) && len(watched) == 1):
 			// Ignore quarantine here. Otherwise a member that never answers would always be chosen over a quarantined member.
 			return 4
@@ -158,91 +165,26 @@ func (p *pool) witness(overdue bool, watched ...*member) *member {
 	if m == nil {
 		m = watched[0]
 	}
-	if overdue && m.configured && isWatched(m) {
-		m = p.redial(m)
-	}
 	p.sequence++
 	m.probedAt = p.sequence
 	return m
 }
 
-// redial returns a spare copy of a configured member, with a separate connection. Behind a load balancer, that connection may reach a
-// different server than the watch does. Until it does, the endpoint is redialed at intervals. The caller holds the lock.
-func (p *pool) redial(m *member) *member {
-	now := time.Now()
-	if now.Before(p.redialAfter) {
-		return m
-	}
-	p.redialAfter = now.Add(p.cfg.Options.maxSilence() / 2)
-	again := &member{endpoint: m.endpoint, configured: true, spare: true}
-	p.members = append(slices.DeleteFunc(slices.Clone(p.members), func(other *member) bool {
-		if other.spare {
-			p.disconnect(other)
-		}
-		return other.spare
-	}), again)
-	return again
-}
-
-// dial returns the member's client. The first call creates it, which may fetch a token from the member. If ctx ends, the call returns and
-// creation continues in the background. After a failure, calls return the same error for a second. That matches gRPC's reconnect backoff,
-// which a new client would otherwise bypass.
-func (p *pool) dial(ctx context.Context, m *member) (*memberClient, error) {
-	p.mu.Lock()
-	switch {
-	case p.closed:
-		p.mu.Unlock()
-		return nil, ErrClosed
-	case !slices.Contains(p.members, m):
-		p.mu.Unlock()
-		return nil, errDropped
-	}
-	if m.client != nil && m.client.spent() {
-		p.disconnect(m)
-	}
-	c := m.client
-	if c == nil && time.Now().Before(m.retryAt) {
-		defer p.mu.Unlock()
-		return nil, m.dialErr
-	}
-	if c == nil {
-		c = newMemberClient(m.expected)
-		c.checkCluster = func(id uint64) error { return p.checkCluster(m, id) }
-		var createCtx context.Context
-		createCtx, c.cancel = context.WithCancel(context.Background())
-		m.client = c
-		begun := time.Now()
-		p.tasks.Go(func() {
-			if c.create(createCtx, p.cfg, m.endpoint) != nil {
-				p.dropClient(m, c, begun)
-			}
-		})
-	}
-	p.mu.Unlock()
-	select {
-	case <-c.ready:
-		return c, c.err
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
-}
-
-// dropClient drops a client that could not be created, so that a later call to dial tries again. begun is when the attempt started.
-func (p *pool) dropClient(m *member, c *memberClient, begun time.Time) {
+// dial returns the member's client, whose server may be unchecked. It does not block.
+func (p *pool) dial(m *member) (*memberClient, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if m.client == c {
-		m.client, m.dialErr, m.retryAt = nil, c.err, begun.Add(connectParams.Backoff.BaseDelay)
-		if errors.As(c.err, new(*identityError)) {
-			m.retryAt = begun.Add(p.cfg.Options.SyncInterval) // unless a different member is listed there first
-			select {
-			case p.resync <- struct{}{}:
-			default: // the member list is about to be read
-			}
-		}
+	switch {
+	case p.closed:
+		return nil, ErrClosed
+	case !slices.Contains(p.members, m):
+		return nil, errDropped
+	case m.client == nil, m.client.broken():
+		p.disconnect(m)
+		m.client = newMemberClient(p, m)
+		m.dialedAt = time.Now()
 	}
-	c.cancel()
-	c.connections.closeAll()
+	return m.client, nil
 }
 
 // markAnswered records that a member answered, and its id from the header.
@@ -253,14 +195,16 @@ func (p *pool) markAnswered(m *member, header *pb.ResponseHeader) {
 	if id := header.GetMemberId(); id != 0 {
 		m.id = id
 	}
-	m.spare = m.spare && slices.ContainsFunc(p.members, func(other *member) bool {
-		return other != m && other.configured && other.is(m)
-	})
 }
 
 func (p *pool) markFailed(m *member) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.fail(m)
+}
+
+// fail is markFailed for a caller that holds the lock.
+func (p *pool) fail(m *member) {
 	p.sequence++
 	m.failedAt = p.sequence
 	m.failures++
@@ -277,6 +221,15 @@ func (p *pool) quarantine(m *member) {
 		}
 	}
 	p.wake()
+}
+
+// hasGoodMember reports whether a watch can go to a member that is neither lost nor in quarantine.
+func (p *pool) hasGoodMember() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.ContainsFunc(p.members, func(m *member) bool {
+		return !m.learner && m.failures < lostAfter && !m.quarantinedUntil.After(time.Now())
+	})
 }
 
 // wake wakes all watches. The caller holds the lock.
@@ -298,12 +251,18 @@ func (p *pool) quarantined() (n int) {
 	return n
 }
 
-// status returns the end of a member's quarantine, the number of the newest history, and a channel that is closed when either may have
-// changed. A watch compares the end of the quarantine with the value it saw when it attached.
-func (p *pool) status(m *member) (quarantinedUntil time.Time, history int, changed <-chan struct{}) {
+// changes returns a channel that is closed when the history or the status of a member may have changed.
+func (p *pool) changes() <-chan struct{} {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return m.quarantinedUntil, p.history, p.changed
+	return p.changed
+}
+
+// status returns the end of a member's quarantine, and why it is refused, if it is.
+func (p *pool) status(m *member) (quarantinedUntil time.Time, refusal error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return m.quarantinedUntil, m.refusal
 }
 
 // endpoints returns the endpoints of all members, in the pool's order.
@@ -311,9 +270,7 @@ func (p *pool) endpoints() (list []string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, m := range p.members {
-		if !slices.Contains(list, m.endpoint) {
-			list = append(list, m.endpoint)
-		}
+		list = append(list, m.endpoint)
 	}
 	return list
 }

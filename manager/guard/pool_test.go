@@ -17,7 +17,7 @@ import (
 )
 
 func poolOf(endpoints ...string) (*pool, []*member) {
-	p := newPool(Config{Endpoints: endpoints, Options: Options{Quarantine: 30 * time.Second}})
+	p := newPool(Config{Endpoints: endpoints, Options: Options{Quarantine: 30 * time.Second}}, &history{})
 	return p, p.members
 }
 
@@ -73,7 +73,7 @@ func TestQuarantineCoversAliasesAndWakesWatches(t *testing.T) {
 	p.markAnswered(m[0], &pb.ResponseHeader{MemberId: 1})
 	p.markAnswered(m[1], &pb.ResponseHeader{MemberId: 1})
 	p.markAnswered(m[2], &pb.ResponseHeader{MemberId: 2})
-	_, _, woken := p.status(m[1])
+	woken := p.changes()
 	p.quarantine(m[0])
 	select {
 	case <-woken:
@@ -81,7 +81,7 @@ func TestQuarantineCoversAliasesAndWakesWatches(t *testing.T) {
 		require.Fail(t, "no watch was woken")
 	}
 	require.Same(t, m[2], p.pick(nil, nil))
-	until, _, _ := p.status(m[1])
+	until, _ := p.status(m[1])
 	require.False(t, until.IsZero())
 }
 
@@ -133,16 +133,16 @@ func TestMergeAddsAdvertisedAndKeepsConfigured(t *testing.T) {
 func TestRemovedMemberHasNoClient(t *testing.T) {
 	o, err := Options{}.Complete()
 	require.NoError(t, err)
-	p := newPool(Config{Endpoints: []string{"a:1"}, Options: o, Logger: zap.NewNop(), DialOptions: failingDialer()})
+	p := newPool(Config{Endpoints: []string{"a:1"}, Options: o, Logger: zap.NewNop(), DialOptions: failingDialer()}, &history{})
 	p.merge(listOf(&pb.Member{ID: 2, Name: "b", ClientURLs: []string{"http://b:1"}}))
 	left := p.members[1]
-	_, err = p.client(t.Context(), left)
+	_, _, err = p.client(t.Context(), left, time.Minute)
 	require.ErrorContains(t, err, "no server")
 	p.merge(listOf())
-	_, err = p.client(t.Context(), left)
+	_, _, err = p.client(t.Context(), left, time.Minute)
 	require.ErrorIs(t, err, errDropped)
 	p.close()
-	_, err = p.client(t.Context(), p.members[0])
+	_, _, err = p.client(t.Context(), p.members[0], time.Minute)
 	require.ErrorIs(t, err, ErrClosed)
 }
 

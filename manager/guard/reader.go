@@ -7,7 +7,6 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
-	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 )
 
@@ -18,10 +17,13 @@ type reader struct {
 	position *position
 	// mustRead is true if the reader cannot resume at position.reached: on its next member it begins with a snapshot.
 	mustRead bool
+	// denied is true if etcd itself has refused the reader since it last attached, as it would on any connection.
+	denied bool
 	// timeouts counts the attempts to attach that timed out since the last success.
 	timeouts int
-	// slack is the extra time that the reader got to catch up with the last probe; see slack.go.
+	// slack extends the grace after a probe while all members are late. lateAt is when the reader last needed it.
 	slack    time.Duration
+	lateAt   time.Time
 	pager    pager
 	warnings warnings
 }
@@ -38,18 +40,27 @@ func (r *reader) run(ctx context.Context) {
 	o := r.watch.cfg.Options
 	retry := Backoff{Base: o.BackoffBase, Limit: o.BackoffCap, Rand: r.watch.cfg.Rand}
 	tried := make(map[*member]bool)
+	pool := r.watch.client.pool
+	rounds := 0
 	for ctx.Err() == nil {
+		changed := pool.changes()
 		m := r.choose(tried)
 		if m == nil {
 			// Every member has failed, or only the other reader's member is left. Back off now; there is no pause between members. While it
 			// was unreachable, the cluster may have been restored from a backup and passed our revision again, so reread the keys.
 			r.mustRead = true
 			clear(tried)
-			Pause(ctx, retry.Next())
+			rounds++
+			if rounds > 1 && !r.denied && r.watch.Status().Endpoint == "" {
+				signal(pool.stuck)
+			}
+			pauseUntil(ctx, retry.Next(), changed)
 			continue
 		}
 		tried[m] = true
 		resumed := !r.mustRead
+		h := pool.currentHistory()
+		pages := r.pager.advanced
 		lasted, err := r.attach(ctx, m)
 		if ctx.Err() != nil {
 			break
@@ -62,9 +73,13 @@ func (r *reader) run(ctx context.Context) {
 		}
 		// An attachment that was lost at once does not count as a success. Otherwise a member that accepts watches and then
 		// drops them would be tried again and again without a pause.
-		if lasted >= o.BackoffBase {
+		if lasted >= o.BackoffBase || r.pager.advanced.After(pages) {
 			clear(tried)
+			rounds = 0
 			retry.Reset()
+		}
+		if pool.currentHistory() != h {
+			clear(tried)
 		}
 	}
 	r.detach(nil)
@@ -92,21 +107,24 @@ func (r *reader) handleError(m *member, err error) {
 	switch {
 	case errors.Is(err, errQuarantined), errors.Is(err, errSameMember):
 		w.cfg.Stats.countReattach(ReasonQuarantine)
+		r.raiseSlack()
 		r.detach(nil)
 		return
 	case errors.As(err, new(*IdleTimeoutError)):
 		reason = ReasonIdle
 		pool.quarantine(m)
+		if !pool.hasGoodMember() {
+			signal(pool.stuck)
+		}
 	case errors.As(err, new(*StaleError)):
 		reason = ReasonStale
 		pool.quarantine(m)
-		pool.raiseSlack(r.slack)
-	case errors.Is(err, errDiffer):
+		r.raiseSlack()
+	case errors.Is(err, errDiffer), errors.Is(err, errMissed):
 		reason = ReasonStale
 		pool.markFailed(m) // the other reader's member may be the one at fault
 	case errors.Is(err, ErrRevisionWentBack):
 		reason = ReasonRestored
-		pool.markFailed(m)
 	case errors.As(err, new(*CompactedError)), errors.Is(err, rpctypes.ErrCompacted):
 		reason = ReasonCompacted // not the member's fault, so it may be tried next; see run
 	default:
@@ -117,11 +135,22 @@ func (r *reader) handleError(m *member, err error) {
 		if errors.Is(err, context.DeadlineExceeded) {
 			r.timeouts++
 		}
+		r.denied = r.denied || isDenial(err)
 		pool.markFailed(m)
 	}
 	w.cfg.Stats.countReattach(reason)
 	r.warnings.log(w.log, "watch left its member", Where{Endpoint: m.endpoint, Key: w.prefix}.FieldsOf(err)...)
 	r.detach(err)
+}
+
+// raiseSlack doubles the reader's grace if it has left a late member, and no better one is left.
+func (r *reader) raiseSlack() {
+	o, pool := r.watch.cfg.Options, r.watch.client.pool
+	r.lateAt = time.Now()
+	if !pool.hasGoodMember() {
+		r.slack = max(0, min(2*r.slack+o.ProbeGrace, o.maxSilence()-o.ProbeGrace))
+		signal(pool.stuck)
+	}
 }
 
 func (r *reader) detach(err error) {
@@ -134,119 +163,88 @@ func (r *reader) escalated(first time.Duration) time.Duration {
 }
 
 // prepare returns m's client once the reader has a position from which it can watch there. It reads a snapshot if it cannot resume.
-func (r *reader) prepare(ctx context.Context, m *member) (*clientv3.Client, error) {
+func (r *reader) prepare(ctx context.Context, m *member) (*memberClient, error) {
 	w := r.watch
 	begun := time.Now()
-	bounded, cancel := context.WithTimeout(ctx, r.escalated(w.cfg.Options.RequestTimeout))
-	defer cancel()
+	timeout := r.escalated(w.cfg.Options.RequestTimeout)
 
-	client, err := w.client.pool.client(bounded, m)
-	history := w.client.pool.currentHistory()
-	r.mustRead = r.mustRead || r.position.history < history
+	c, h, err := w.client.pool.client(ctx, m, timeout)
+	if err == nil && r.position.history != h {
+		r.mustRead = true
+	}
 	if err == nil && !r.mustRead {
-		r.mustRead, err = r.diverged(bounded, client)
+		r.mustRead, err = r.diverged(ctx, c.kv(), timeout)
 	}
-	if err != nil {
-		op := "create watch"
-		if r.mustRead {
-			op = "read snapshot"
-		}
-		return nil, &OpError{Where: w.where(m, begun), Op: op, Err: clientv3.ContextError(bounded, err)}
+	if err == nil && r.mustRead {
+		err = r.read(ctx, m, c.kv(), h, timeout)
 	}
 
-	if r.mustRead {
-		return client, r.read(ctx, m, client, history)
+	switch {
+	case err == nil:
+		return c, nil
+	case r.mustRead:
+		return nil, &OpError{Where: w.where(m, begun), Op: "read snapshot", Err: err}
 	}
-	return client, nil
+	return nil, &OpError{Where: w.where(m, begun), Op: "create watch", Err: err}
 }
 
 // diverged reports whether the server had other keys than the reader at the reader's revision, judged by their number and the newest of
 // them. A cluster can be restored and pass that revision again while a watch moves, and no event or probe would show what was undone.
-func (r *reader) diverged(ctx context.Context, client *clientv3.Client) (bool, error) {
+func (r *reader) diverged(ctx context.Context, kv pb.KVClient, timeout time.Duration) (bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
 	var newest int64
 	for _, value := range r.position.values {
 		newest = max(newest, value.ModRevision)
 	}
 
-	key, end := keysUnder(r.watch.prefix)
-	resp, err := readPast(ctx, client, &pb.RangeRequest{
-		Key: key, RangeEnd: end,
-		Revision:       r.position.reached,
-		KeysOnly:       true,
-		MinModRevision: newest,
-		SortTarget:     pb.RangeRequest_MOD,
-		SortOrder:      pb.RangeRequest_DESCEND,
-		Limit:          1,
-	})
-	switch {
-	case IsAnswer(err):
+	request := newestAfter(r.watch.prefix, newest-1)
+	request.Revision = r.position.reached
+	txn, err := readRanges(ctx, kv, serializable, request)
+	if errors.Is(err, rpctypes.ErrFutureRev) {
+		txn, err = readRanges(ctx, kv, linearizable, request) // the member may just be behind
+	}
+	if IsAnswer(err) {
 		return errors.Is(err, rpctypes.ErrFutureRev), nil // the watch reports the others
-	case err != nil:
-		return false, err
-	case resp.Count != int64(len(r.position.values)):
-		return true, nil
-	case len(resp.Kvs) == 0:
-		return resp.Count > 0, nil
-	}
-	return r.position.values[string(resp.Kvs[0].Key)].ModRevision != resp.Kvs[0].ModRevision, nil
-}
-
-// read reads a snapshot through m and merges it into the watch's state, or starts a new history with it.
-func (r *reader) read(ctx context.Context, m *member, client *clientv3.Client, history int) error {
-	w := r.watch
-	begun := time.Now()
-	w.mu.Lock()
-	floor := w.state.ahead.reached // a linearizable read that begins now cannot return an older revision
-	if w.state.history < history {
-		floor = 0 // the revision belongs to an old history
-	}
-	w.mu.Unlock()
-
-	resp, err := r.pager.read(ctx, client, w.prefix, r.escalated(w.cfg.Options.RequestTimeout))
-	if err == nil {
-		history, err = r.checkHistory(m, resp, history, floor)
 	}
 	if err != nil {
-		return &OpError{Where: w.where(m, begun), Op: "read snapshot", Err: err}
+		return false, err
 	}
-	w.client.pool.markAnswered(m, resp.Header)
-	r.mustRead = false
-	w.update(nil, func(s *state) {
-		if s.history > history {
-			return // the other reader has found a newer history, so follow leaves the member
-		}
-		if s.history < history {
-			w.log.Warn("cluster was restored from a backup, or replaced",
-				w.where(m, begun).Fields(zap.Int64("revision", resp.Header.Revision), zap.Int64("before", s.ahead.reached))...)
-			s.begin(history)
-			clear(w.votes)
-		}
-		s.setClusterID(resp.Header.GetClusterId())
-		s.replace(r.position, resp, begun)
-	})
-	return nil
+
+	found := result{at: r.position.reached}
+	found.setKeys(txn.Responses[0].GetResponseRange())
+	return r.position.missed(found) || found.newest != newest || found.count != int64(len(r.position.values)), nil
 }
 
-// checkHistory returns the history of a snapshot, or an error if it must not be used. It compares the snapshot with the history known when
-// the read began, which had reached revision floor.
-func (r *reader) checkHistory(m *member, resp *pb.RangeResponse, history int, floor int64) (int, error) {
+// read reads a snapshot of history h through m, and merges it into the watch's state.
+func (r *reader) read(ctx context.Context, m *member, kv pb.KVClient, h *history, timeout time.Duration) error {
 	w := r.watch
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.client.pool.currentHistory() != history {
-		return 0, ErrRevisionWentBack // it may belong to the previous history
+	if r.pager.history != h || time.Since(r.pager.advanced) > keptPages*timeout {
+		r.pager.restart(h)
 	}
-	if w.state.history < history {
-		return history, nil // the new history has been found already
+	if err := r.pager.read(ctx, kv, w.prefix, timeout); err != nil {
+		return err
 	}
-	other := w.state.foreign(resp.Header.GetClusterId()) || resp.Header.Revision < floor || w.state.contradicts(resp)
-	majority := w.voteRestored(m, other)
-	switch {
-	case !other:
-		return history, nil
-	case !majority:
-		return 0, ErrRevisionWentBack
+	read := r.pager
+	r.pager = pager{}
+
+	if err := h.checkSnapshot(w, read.all, read.known); err != nil {
+		w.client.pool.recordCheck(m, h, err)
+		return err
 	}
-	w.client.pool.beginHistory(history, resp.Header.GetClusterId())
-	return history + 1, nil
+	w.client.pool.markAnswered(m, read.all.Header)
+	r.mustRead = false
+	w.update(nil, func(s *state) {
+		if h != w.client.pool.currentHistory() {
+			return // follow leaves the member
+		}
+		if h != s.history {
+			w.log.Warn("cluster was restored from a backup, or replaced",
+				w.where(m, read.begun).Fields(zap.Int64("revision", read.all.Header.Revision), zap.Int64("before", s.ahead.reached))...)
+			s.history.remove(w)
+			s.begin(h)
+		}
+		s.replace(r.position, read.all, read.begun)
+	})
+	return nil
 }

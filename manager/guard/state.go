@@ -30,16 +30,16 @@ type state struct {
 	// clusterID is etcd's cluster id; zero until a member has answered.
 	clusterID uint64
 	// newest is the latest write seen.
-	newest knownWrite
-	// history is the number of the history that all of this belongs to; see Snapshot.History.
-	history int
+	newest fact
+	// history is the one that all of this belongs to.
+	history *history
 }
 
 // position is one reader's progress. Only the reader's goroutine changes it, under the watch's lock, so that goroutine may read it without
 // the lock.
 type position struct {
 	// history is the history that the reader has read. If it is not the state's, the reader must begin with a snapshot.
-	history int
+	history *history
 	// values are the keys under the prefix, as of reached.
 	values map[string]Value
 	// reached is the revision up to which the reader has delivered everything. Only snapshots, events and probes raise
@@ -56,50 +56,20 @@ type position struct {
 	checked time.Time
 }
 
-func newState(readers int) state {
-	var s state
+func newState(readers int, h *history) state {
+	s := state{history: h}
 	for range readers {
-		s.positions = append(s.positions, &position{values: make(map[string]Value)})
+		s.positions = append(s.positions, &position{history: h, values: make(map[string]Value)})
 	}
 	s.ahead = s.positions[0]
 	return s
 }
 
-// setClusterID records the cluster id that a member answered with.
-func (s *state) setClusterID(clusterID uint64) {
-	if clusterID != 0 {
-		s.clusterID = clusterID
-	}
-}
-
-// foreign reports whether a cluster id is known to differ from the state's.
-func (s *state) foreign(clusterID uint64) bool {
-	return clusterID != 0 && s.clusterID != 0 && clusterID != s.clusterID
-}
-
 // current reports whether the reader has read the history that the state belongs to.
 func (s *state) current(p *position) bool { return p.history == s.history }
 
-// contradicts reports whether a snapshot must belong to a different history even though its revision is high enough: it disagrees with the
-// known keys in a way that no write between the two revisions can explain.
-func (s *state) contradicts(resp *pb.RangeResponse) bool {
-	at := resp.Header.Revision
-	for _, kv := range resp.Kvs {
-		known, ok := s.ahead.values[string(kv.Key)]
-		switch {
-		case s.newest.undoneBy(kv):
-			return true
-		case kv.ModRevision > s.ahead.reached, known.ModRevision > at, !ok && s.ahead.reached > at:
-			// It was written or deleted in between.
-		case known.ModRevision != kv.ModRevision || known.Value != string(kv.Value):
-			return true
-		}
-	}
-	return at == s.ahead.reached && len(resp.Kvs) != len(s.ahead.values)
-}
-
 // begin starts a new history. The caller must add a snapshot of it immediately, so that a mix of both is never visible.
-func (s *state) begin(history int) { s.history, s.clusterID, s.newest = history, 0, knownWrite{} }
+func (s *state) begin(h *history) { s.history, s.newest = h, fact{} }
 
 // errDiffer means that one of two readers lost a change. There is no telling which, so the reader that notices rereads the keys. If they
 // still differ, the other reader does too.
@@ -147,13 +117,14 @@ func (s *state) replace(p *position, resp *pb.RangeResponse, begun time.Time) {
 	s.touchReplaced(p, before)
 	p.history, p.reached, p.proven = s.history, resp.Header.Revision, begun
 	p.checked = begun
+	s.clusterID = resp.Header.GetClusterId()
 }
 
 func (s *state) put(into map[string]Value, kv *mvccpb.KeyValue) {
 	key, value := string(kv.Key), Value{Value: string(kv.Value), CreateRevision: kv.CreateRevision, ModRevision: kv.ModRevision}
 	into[key] = value
-	if kv.ModRevision > s.newest.revision {
-		s.newest = knownWrite{key: key, value: value.Value, revision: kv.ModRevision, created: kv.CreateRevision, version: kv.Version}
+	if kv.ModRevision > s.newest.at {
+		s.newest = fact{key: key, at: kv.ModRevision, value: value, version: kv.Version}
 	}
 }
 
@@ -169,7 +140,7 @@ func (s *state) other(p *position) *position {
 
 // snapshot returns the snapshot of the state, without its values.
 func (s *state) snapshot() Snapshot {
-	next := Snapshot{ClusterID: s.clusterID, History: s.history}
+	next := Snapshot{ClusterID: s.clusterID, History: s.history.number}
 	for _, p := range s.positions {
 		if !s.current(p) {
 			continue

@@ -28,7 +28,7 @@ func newScript(t *testing.T) script {
 	o, err := Options{Hedged: true}.Complete()
 	require.NoError(t, err)
 	cfg := Config{Cluster: "alpha", Endpoints: []string{"a", "b", "c"}, Options: o, Stats: &Stats{}, Logger: zap.NewNop()}
-	c := &Client{cfg: cfg, log: zap.NewNop(), pool: newPool(cfg), ctx: t.Context()}
+	c := &Client{cfg: cfg, log: zap.NewNop(), pool: newPool(cfg, &history{}), ctx: t.Context()}
 	c.prober = &prober{client: c}
 	announced := &Snapshot{}
 	return script{t, newWatch(c, "/k/", withValues(func(s Snapshot) { *announced = s })), announced}
@@ -146,7 +146,7 @@ func TestProbeIsEvaluatedPerReader(t *testing.T) {
 		s.load(1, 10, map[string]int64{"a": 5})
 		attached := func(reader int) *attachment {
 			a := &attachment{
-				reader: s.readers[reader], member: s.client.pool.members[reader],
+				reader: s.readers[reader], member: s.client.pool.members[reader], client: &memberClient{},
 				probes: make(chan probe, 1), grace: time.NewTimer(time.Hour), unprovenTimer: time.NewTimer(time.Hour),
 			}
 			a.position.attached = a
@@ -157,12 +157,13 @@ func TestProbeIsEvaluatedPerReader(t *testing.T) {
 		q := s.newQuery(time.Now(), nil)
 		require.Equal(t, int64(10), q.since)
 		q.result.at, q.result.newest, q.result.count = 13, 12, 2
-		require.Equal(t, ProbeNewer, q.finish(s.client.pool.members[2]))
-		ahead.evaluate(<-ahead.probes)
-		require.Nil(t, ahead.pendingProbe)
+		q.result.newestKey = "/k/b"
+		require.True(t, q.finish(s.client.pool.members[2]))
+		require.NoError(t, ahead.evaluate(<-ahead.probes))
+		require.Nil(t, ahead.pending)
 		require.Equal(t, int64(13), ahead.position.reached)
-		behind.evaluate(<-behind.probes)
-		require.NotNil(t, behind.pendingProbe)
+		require.NoError(t, behind.evaluate(<-behind.probes))
+		require.NotNil(t, behind.pending)
 		require.Equal(t, int64(10), behind.position.reached)
 	})
 }
@@ -223,27 +224,7 @@ func TestContradictsDetectsDifferentHistory(t *testing.T) {
 		s := newScript(t)
 		s.load(0, 20, map[string]int64{"a": 10})
 		resp := &pb.RangeResponse{Header: &pb.ResponseHeader{Revision: c.at}, Kvs: []*mvccpb.KeyValue{c.kv}}
-		require.Equal(t, c.want, s.state.contradicts(resp), name)
+		_, found := s.contradiction(s.state.history, "/k/", resp)
+		require.Equal(t, c.want, found, name)
 	}
-}
-
-func TestRestoreDetectionRequiresMajority(t *testing.T) {
-	s := newScript(t)
-	a, b, c := s.client.pool.members[0], s.client.pool.members[1], s.client.pool.members[2]
-	vote := func(m *member, other bool) bool {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		return s.voteRestored(m, other)
-	}
-	require.False(t, vote(a, true))
-	require.False(t, vote(a, true), "the same member again")
-	require.False(t, vote(b, false))
-	require.False(t, vote(b, true), "a member that disagrees resets the count")
-	require.True(t, vote(a, true))
-	require.False(t, vote(c, false))
-	for range lostAfter {
-		s.client.pool.markFailed(b)
-		s.client.pool.markFailed(c)
-	}
-	require.True(t, vote(a, true), "members that are lost have no say")
 }

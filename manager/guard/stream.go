@@ -45,23 +45,22 @@ func (s *stream) run(ctx context.Context, client *clientv3.Client, create *pb.Wa
 	if err != nil {
 		return err
 	}
-	err = rpc.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}})
-	if err != nil {
-		return err
-	}
-	var supported chan bool // whether the member answers progress requests
-	for {
+	// A failed Send is ignored: Recv reports why the stream broke.
+	_ = rpc.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}})
+
+	for first := true; ; first = false {
 		response, err := rpc.Recv()
 		if err != nil {
 			return err
 		}
 		switch {
 		case !response.Created:
-		case supported != nil && len(supported) == 0:
-			supported <- supportsProgress(response)
-		case supported == nil && !response.Canceled: // otherwise the member has refused the watch
-			supported = make(chan bool, 1)
-			s.tasks.Go(func() { s.requestProgress(ctx, rpc, create.Key, supported, interval) })
+		case first && !response.Canceled:
+			none := append(bytes.Clone(create.Key), 0) // inside the watched range, so that the user has permission
+			empty := &pb.WatchCreateRequest{Key: none, RangeEnd: none}
+			_ = rpc.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: empty}})
+		case !first && supportsProgress(response):
+			s.tasks.Go(func() { s.requestProgress(ctx, rpc, interval) })
 		}
 		select {
 		case s.responses <- response:
@@ -75,33 +74,13 @@ func (s *stream) run(ctx context.Context, client *clientv3.Client, create *pb.Wa
 // crashes on them. Both reject a watch on an empty range immediately, but only a member identifies itself in the response.
 func supportsProgress(refusal *pb.WatchResponse) bool { return refusal.Header.GetClusterId() != 0 }
 
-// requestProgress requests progress until ctx ends or the stream breaks. Only the receiver reports why it broke.
-func (s *stream) requestProgress(ctx context.Context, rpc pb.Watch_WatchClient, key []byte, supported <-chan bool, interval time.Duration) {
-	none := append(bytes.Clone(key), 0) // inside the watched range, so that the user has permission
-	err := rpc.Send(&pb.WatchRequest{
-		RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: &pb.WatchCreateRequest{Key: none, RangeEnd: none}},
-	})
-	if err != nil {
-		return
-	}
-	select {
-	case ok := <-supported:
-		if !ok {
-			return
-		}
-	case <-ctx.Done():
-		return
-	}
+// requestProgress requests progress until ctx ends.
+func (s *stream) requestProgress(ctx context.Context, rpc pb.Watch_WatchClient, interval time.Duration) {
 	for {
 		select {
 		case <-s.progress.C:
 			s.progress.Reset(interval)
-			err := rpc.Send(&pb.WatchRequest{
-				RequestUnion: &pb.WatchRequest_ProgressRequest{ProgressRequest: &pb.WatchProgressRequest{}},
-			})
-			if err != nil {
-				return
-			}
+			_ = rpc.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_ProgressRequest{ProgressRequest: &pb.WatchProgressRequest{}}})
 		case <-ctx.Done():
 			return
 		}

@@ -13,3 +13,20 @@ func (t *tasks) Go(run func()) {
 		run()
 	}()
 }
+
+// signal sends on a channel, unless that would block.
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+func isClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}

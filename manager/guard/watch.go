@@ -61,21 +61,18 @@ type Watch struct {
 	state state
 	// values is the copy of the keys that snapshots share; nil if nobody has asked since they changed.
 	values map[string]Value
-	votes  restoreVotes
 	// probedAt is when the last probe for this watch began. probing is true while a probe is in flight.
 	probedAt time.Time
 	probing  bool
 }
 
 func newWatch(c *Client, prefix string, changed func(Change)) *Watch {
-	w := &Watch{
-		client: c, cfg: c.cfg, log: c.log, prefix: prefix, onChange: changed, ended: make(chan struct{}), votes: make(restoreVotes),
-	}
+	w := &Watch{client: c, cfg: c.cfg, log: c.log, prefix: prefix, onChange: changed, ended: make(chan struct{})}
 	readers := 1
 	if c.cfg.Options.Hedged {
 		readers = 2
 	}
-	w.state = newState(readers)
+	w.state = newState(readers, c.pool.currentHistory())
 	for _, p := range w.state.positions {
 		w.readers = append(w.readers, &reader{watch: w, position: p, mustRead: true})
 	}
@@ -122,12 +119,17 @@ func (w *Watch) Close() {
 
 // run follows the prefix until ctx ends, and returns when the goroutines of the watch have ended.
 func (w *Watch) run(ctx context.Context) {
+	defer close(w.ended)
+	w.callbacks.closing = ctx.Done()
+	w.client.prober.add(w)
+
 	var running tasks
 	for _, r := range w.readers {
 		running.Go(func() { r.run(ctx) })
 	}
 	running.Wait()
 	w.client.prober.remove(w)
+	w.state.history.remove(w)
 	w.callbacks.flush(w.onChange)
 }
 
@@ -145,6 +147,7 @@ func (w *Watch) update(err error, change func(s *state)) {
 		next.Err = nil
 	}
 	w.published.Store(&next)
+	w.state.history.record(next.Revision, w.state.newest)
 
 	keys := w.state.takeChanges(next.History != before.History)
 	changed := err != nil || !before.equal(next)

@@ -97,14 +97,14 @@ func TestWatchCloseKeepsOtherWatches(t *testing.T) {
 	})
 }
 
-// A member that never issues a token costs no more time than a member that never confirms a watch.
-func TestHungLoginFailsAfterCreateTimeout(t *testing.T) {
+// A member that never issues a token costs no more time than a member that never answers a read.
+func TestHungLoginFailsAfterRequestTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := testcluster.StartFake(t, 2)
 		for _, member := range alpha.Members {
 			member.Freeze()
 		}
-		cfg := fakeConfig(alpha, guard.Options{DialTimeout: time.Hour, CreateTimeout: 2 * time.Second})
+		cfg := fakeConfig(alpha, guard.Options{DialTimeout: time.Hour, RequestTimeout: 2 * time.Second})
 		cfg.Username, cfg.Password = "watcher", "secret"
 		m := start(t, cfg)
 		for _, endpoint := range []string{"http://m0", "http://m1"} {
@@ -112,7 +112,7 @@ func TestHungLoginFailsAfterCreateTimeout(t *testing.T) {
 			synctest.Wait()
 			var op *guard.OpError
 			require.ErrorAs(t, m.view().Err, &op)
-			require.Equal(t, "dial", op.Op)
+			require.Equal(t, "read snapshot", op.Op)
 			require.Equal(t, endpoint, op.Endpoint)
 			require.Equal(t, 2*time.Second, op.Elapsed)
 			require.ErrorIs(t, op, context.DeadlineExceeded)

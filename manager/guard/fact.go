@@ -1,0 +1,82 @@
+package guard
+
+import (
+	"fmt"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+)
+
+// fact is the state of one key at one revision, as a watch saw it.
+type fact struct {
+	key string
+	at  int64
+	// value is zero if the key did not exist. version is the number of its writes, or zero if that is unknown.
+	value   Value
+	version int64
+	// compacted is true if the key cannot be read at that revision. Its current state is then compared, which shows less.
+	compacted bool
+}
+
+func (f fact) same(other fact) bool { return f.key == other.key && f.at == other.at }
+
+// large reports whether the value is left out of comparisons, which must be quick on a slow link too.
+func (f fact) large() bool { return len(f.value.Value) > 4096 }
+
+func (f fact) request() *pb.RangeRequest {
+	request := &pb.RangeRequest{Key: []byte(f.key), KeysOnly: f.large()}
+	if !f.compacted {
+		request.Revision = f.at
+	}
+	return request
+}
+
+// refutedBy reports whether the response to the fact's request rules it out.
+func (f fact) refutedBy(resp *pb.RangeResponse) bool {
+	if len(resp.Kvs) == 0 {
+		return !f.compacted && f.value != Value{}
+	}
+	return f.contradicts(resp.Kvs[0])
+}
+
+// contradicts reports whether no writes can lead from the fact to kv, a state of its key that is at least as recent.
+func (f fact) contradicts(kv *mvccpb.KeyValue) bool {
+	switch {
+	case kv.ModRevision > f.at:
+		// A later write must count this one. That reveals a restore even if it raised the revision.
+		return f.version > 0 && kv.CreateRevision == f.value.CreateRevision && kv.Version <= f.version
+	case kv.ModRevision != f.value.ModRevision:
+		return true
+	}
+	return !f.large() && string(kv.Value) != f.value.Value
+}
+
+// errorFor returns the error for a server that has refuted the fact.
+func (f fact) errorFor(header *pb.ResponseHeader) error {
+	return &foreignError{header.GetClusterId(), fmt.Sprintf("it disagrees about %q at revision %d", f.key, f.at)}
+}
+
+// contradiction returns something that the watch knows about a prefix in a history, and that a snapshot of it rules out.
+func (w *Watch) contradiction(h *history, prefix string, resp *pb.RangeResponse) (f fact, found bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	s := &w.state
+	if w.prefix != prefix || s.history != h {
+		return fact{}, false
+	}
+
+	for _, kv := range resp.Kvs {
+		value, exists := s.ahead.values[string(kv.Key)]
+		f = fact{key: string(kv.Key), at: s.ahead.reached, value: value}
+		if exists && f.key == s.newest.key {
+			f.version = s.newest.version
+		}
+		if exists {
+			f.at = max(value.ModRevision, min(f.at, resp.Header.Revision)) // the watch may be ahead of the snapshot
+		}
+		if f.at <= resp.Header.Revision && f.contradicts(kv) {
+			return f, true
+		}
+	}
+	return fact{}, false
+}

@@ -1,0 +1,149 @@
+package guard
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"sync/atomic"
+	"time"
+)
+
+// A reader that is behind a probe gets a grace period, and then its member is stale. But moving helps only if that member is to blame, and
+// rereading the keys adds to the load. So the grace grows with the link's latency, while the link is busy, and when all members are late.
+
+// busyLink is how many bytes must arrive ahead of a response to show that a link has a queue.
+const busyLink = 8 << 10
+
+// pendingProbe is a probe whose result the reader has not delivered yet.
+type pendingProbe struct {
+	probe
+	// lateAfter is when its grace would end without slack.
+	lateAfter time.Time
+	// bytesBefore is how many bytes the member had sent when the grace began. bytesAtPing is the same when it answered a ping, or zero.
+	bytesBefore int64
+	bytesAtPing atomic.Int64
+}
+
+// evaluate checks a probe: either the reader has delivered everything, or it has the grace period to deliver the rest.
+func (a *attachment) evaluate(p probe) (err error) {
+	a.watch.update(nil, func(s *state) {
+		switch {
+		case !s.current(a.position):
+			// follow leaves the member.
+		case a.position.missed(p.result):
+			err = &OpError{Where: a.watch.where(a.member, p.begun), Op: "probe watch", Err: errMissed}
+		case a.delivered(p):
+			a.markProven(p.begun)
+			if a.position.reached == p.since && !p.brief {
+				a.position.reached = p.at // nothing has happened in between
+			}
+		case a.pending != nil && !(a.pending.brief && a.noProgress):
+			// The grace of an earlier probe is running.
+		case p.brief && a.noProgress:
+			a.pending = &pendingProbe{probe: p} // without a deadline: only a later event or comparison can show that it was delivered
+			a.markChecked(p.begun)
+		default:
+			a.startGrace(p)
+		}
+	})
+	return err
+}
+
+func (a *attachment) startGrace(p probe) {
+	o := a.watch.cfg.Options
+	grace := o.ProbeGrace + p.latency
+	if p.brief {
+		grace *= 2 // for the request and the response
+		a.stream.progress.Reset(0)
+	}
+	if time.Since(a.lateAt) > o.Quarantine {
+		a.slack = 0
+	}
+
+	a.pending = &pendingProbe{probe: p, lateAfter: time.Now().Add(grace), bytesBefore: a.client.connections.received.Load()}
+	a.grace.Reset(grace + a.slack)
+}
+
+// endGrace fails if the reader is still behind, unless its link was busy. A member that lags may send a lot too, so each further extension
+// needs more: the response to a ping must have had to wait behind data.
+func (a *attachment) endGrace(ctx context.Context) error {
+	if err := a.drain(); err != nil || a.pending == nil {
+		return err
+	}
+	received := &a.client.connections.received
+	if cmp.Or(a.pending.bytesAtPing.Load(), received.Load())-a.pending.bytesBefore < busyLink {
+		return a.staleError()
+	}
+
+	wait := a.watch.cfg.Options.ProbeTimeout
+	extended := &pendingProbe{probe: a.pending.probe, bytesBefore: received.Load()}
+	a.stream.tasks.Go(func() {
+		_, _ = a.client.ping(ctx, wait)
+		extended.bytesAtPing.Store(received.Load())
+	})
+	a.pending = extended
+	a.grace.Reset(wait)
+	a.markActive() // a single response may take longer than the idle timeout
+	a.markUnproven()
+	return nil
+}
+
+// errMissed means that an event was lost, or that a proxy has resumed the watch in a restored cluster.
+var errMissed = errors.New("a change before the watch's revision was never delivered")
+
+// missed reports whether a read showed a key that the reader should have by now, and has not.
+func (p *position) missed(r result) bool {
+	if r.brief || p.reached < r.newest || p.reached > r.at {
+		return false
+	}
+	return p.values[r.newestKey].ModRevision != r.newest || int64(len(p.values)) < r.count
+}
+
+// delivered reports whether the reader has delivered what a probe showed. The caller holds the watch's lock.
+//
+// If the probe showed a newer key, the reader must have reached that key's revision. If not, only deletions happened between p.since and
+// p.at. A reader that has reached p.at has delivered them, but in a quiet prefix a reader may never reach p.at, since the last deletion may
+// be at a lower revision. So delivered counts the reader's keys that were not written after p.since. Their number can only fall, and it was
+// p.count at revision p.at. When the reader holds exactly that many, it has delivered all deletions up to p.at. Later changes do not affect
+// this, so there is no false alarm.
+//
+// A brief probe reveals only the cluster's revision, so delivered has to trust the member's claim to have sent everything up to it.
+func (a *attachment) delivered(p probe) bool {
+	reached := a.position.reached
+	switch {
+	case p.brief:
+		return max(reached, a.progress) >= p.at
+	case reached >= p.at:
+		return true
+	case p.newest > p.since:
+		return reached >= p.newest
+	}
+	var old int64
+	for _, value := range a.position.values {
+		if value.ModRevision <= p.since {
+			old++
+		}
+	}
+	return old == p.count
+}
+
+// clearPending drops the pending probe if the reader has now delivered what it showed. The caller holds the watch's lock.
+func (a *attachment) clearPending() {
+	if a.pending == nil || !a.delivered(a.pending.probe) {
+		return
+	}
+
+	if time.Now().After(a.pending.lateAfter) {
+		a.lateAt = time.Now()
+	}
+	a.markProven(a.pending.begun)
+}
+
+func (a *attachment) staleError() error {
+	p := a.pending
+	shown := p.at
+	if p.newest > p.since {
+		shown = p.newest
+	}
+	return &StaleError{Where: a.watch.where(a.member, p.begun), Witness: p.witness.endpoint, Seen: a.position.reached, Shown: shown}
+}

@@ -1,0 +1,98 @@
+package guard
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc"
+)
+
+// The client logs in by itself: once for each connection, and again when its token is rejected. clientv3 would log in before each stream,
+// and a login is a write, so a lease could not be renewed while writes are slow.
+//
+// A token is never used on another connection, whose server may have been restored from a backup. The token contains a raft log index, and
+// a request waits until the member reaches that index (isValidSimpleToken in etcd's auth/simple_token.go).
+
+// refusedLoginPause is how long a member is not sent a password that it has refused. Each attempt costs it a bcrypt comparison.
+const refusedLoginPause = 6 * time.Second
+
+// login is one attempt to log in, which all requests on a connection share.
+type login struct {
+	// done is closed when the other fields are set.
+	done chan struct{}
+	// token is empty if the cluster has no users.
+	token string
+	// If err is set, the next attempt waits until retryAt.
+	err     error
+	retryAt time.Time
+}
+
+// logIn makes sure that a session has a login other than rejected, which may be nil. If it gives up, the attempt continues.
+func (c *memberClient) logIn(ctx context.Context, s *session, rejected *login, timeout time.Duration) error {
+	if c.cfg.Username == "" || c.cfg.Password == "" { // as in clientv3
+		return nil
+	}
+
+	c.mu.Lock()
+	if c.ctx.Err() != nil {
+		c.mu.Unlock()
+		return ErrClosed
+	}
+	l := s.login
+	if l == rejected || isClosed(l.done) && l.err != nil && time.Now().After(l.retryAt) {
+		l = &login{done: make(chan struct{})}
+		s.login = l
+		c.tasks.Go(func() { c.authenticate(s, l) })
+	}
+	c.mu.Unlock()
+
+	pauseUntil(ctx, timeout, l.done)
+	if !isClosed(l.done) {
+		return cmp.Or(ctx.Err(), context.DeadlineExceeded)
+	}
+	return l.err
+}
+
+func (c *memberClient) authenticate(s *session, l *login) {
+	defer close(l.done)
+	ctx, cancel := context.WithTimeout(withStage(c.ctx, loggingIn), c.cfg.Options.DialTimeout)
+	defer cancel()
+	request := &pb.AuthenticateRequest{Name: c.cfg.Username, Password: c.cfg.Password}
+	resp, err := pb.NewAuthClient(c.client.ActiveConnection()).Authenticate(ctx, request)
+	if err == nil || isAny(err, rpctypes.ErrAuthNotEnabled) {
+		l.token = resp.GetToken()
+		s.loggedIn.Store(l)
+		c.logins.Add(1)
+		return
+	}
+
+	l.err = requestError(ctx, err)
+	if isDenial(err) {
+		l.retryAt = time.Now().Add(refusedLoginPause)
+	}
+}
+
+// withLogin sends a request, and sends it once more after a new login if its token is rejected.
+func (c *memberClient) withLogin(ctx context.Context, send func() error) error {
+	s := c.session()
+	used := s.loggedIn.Load()
+	err := send()
+	if used == nil || !isAny(err, rpctypes.ErrInvalidAuthToken, rpctypes.ErrAuthOldRevision, rpctypes.ErrUserEmpty) {
+		return err
+	}
+
+	if err := c.logIn(ctx, s, used, c.cfg.Options.DialTimeout); err != nil {
+		return err
+	}
+	return send()
+}
+
+// interceptUnary applies withLogin to each request that is not a stream. A watch needs none, since a read always precedes it.
+func (c *memberClient) interceptUnary(
+	ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption,
+) error {
+	return c.withLogin(ctx, func() error { return invoke(ctx, method, req, reply, cc, opts...) })
+}

@@ -1,0 +1,78 @@
+package guard
+
+import (
+	"context"
+	"slices"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+)
+
+// NewEtcdClient creates an ordinary etcd client for writes, leases and elections. It has its own connections, and its requests are not
+// guarded. Its endpoints follow those of c: the configured ones, unless they lead to the wrong server, and the discovered members that c
+// has reached and identified. With a login, NewEtcdClient blocks for up to [Options.DialTimeout].
+//
+// The client is closed when ctx ends or c is closed.
+func (c *Client) NewEtcdClient(ctx context.Context) (*clientv3.Client, error) {
+	conns := &connections{}
+	cfg := c.cfg.etcdConfig(ctx, c.pool.trustedEndpoints(), conns)
+	cfg.Username = c.cfg.Username
+	cfg.Password = c.cfg.Password
+	cfg.DialTimeout = c.cfg.Options.DialTimeout
+	cfg.Logger = c.log.Named("etcd-client")
+
+	logins := c.pool.logins.Load()
+	stop := context.AfterFunc(ctx, conns.closeAll) // otherwise closing would wait 5 s for a member that reads nothing
+	client, err := clientv3.New(cfg)
+	stop()
+	if err != nil {
+		return nil, err
+	}
+
+	if !c.start(func() { c.maintain(client, conns, logins) }) {
+		_ = client.Close()
+		return nil, ErrClosed
+	}
+	return client, nil
+}
+
+// maintain updates an ordinary client until it or c ends, and then closes it. It makes it log in whenever c has, since its token may be
+// from before a restore; see login.go. That token is newer than the given number of logins.
+func (c *Client) maintain(client *clientv3.Client, conns *connections, logins int64) {
+	defer client.Close()
+	defer conns.closeAll()
+	ctx, cancel := context.WithCancel(c.ctx)
+	context.AfterFunc(client.Ctx(), cancel)
+
+	for pauseUntil(ctx, c.cfg.Options.ProbeInterval, c.pool.changes()) {
+		if endpoints := c.pool.trustedEndpoints(); !slices.Equal(endpoints, client.Endpoints()) {
+			client.SetEndpoints(endpoints...)
+		}
+		if now := c.pool.logins.Load(); now > logins && c.refreshToken(ctx, client) {
+			logins = now
+		}
+	}
+}
+
+// refreshToken makes an ordinary client log in. clientv3 has no method for that, but does it before it opens a stream.
+func (c *Client) refreshToken(ctx context.Context, client *clientv3.Client) (answered bool) {
+	ctx, cancel := context.WithTimeout(ctx, c.cfg.Options.DialTimeout)
+	defer cancel()
+	_, err := pb.NewLeaseClient(client.ActiveConnection()).LeaseKeepAlive(ctx)
+	return err == nil || isDenial(err)
+}
+
+// trustedEndpoints returns the endpoints for an ordinary client, which cannot do without any.
+func (p *pool) trustedEndpoints() (list []string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, m := range p.members {
+		if m.configured && m.refusal == nil || m.passedWithin(2*p.cfg.Options.SyncInterval+p.cfg.Options.BackoffCap, p.history) {
+			list = append(list, m.endpoint)
+		}
+	}
+	if len(list) == 0 {
+		return p.cfg.Endpoints
+	}
+	return list
+}

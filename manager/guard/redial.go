@@ -1,0 +1,65 @@
+package guard
+
+import (
+	"context"
+	"errors"
+)
+
+// Behind a load balancer, one endpoint leads to several members, and only a new connection reaches another. So when the watches have
+// nowhere left to go, the pool dials a configured endpoint again, and keeps the new connection if it is better.
+
+// redialWhenStuck redials the configured endpoints in turn, one for each signal and with pauses, until ctx ends.
+func (p *pool) redialWhenStuck(ctx context.Context) {
+	for turn := 0; ; turn++ {
+		select {
+		case <-p.stuck:
+		case <-ctx.Done():
+			return
+		}
+
+		m := p.configured[turn%len(p.configured)]
+		old, err := p.dial(m)
+		if err != nil || !old.connections.connected() {
+			continue // gRPC is dialing already
+		}
+		fresh := newMemberClient(p, m)
+		if p.isBetter(ctx, fresh, old) {
+			p.replaceClient(m, fresh)
+		} else {
+			p.tasks.Go(fresh.close)
+		}
+		Pause(ctx, p.cfg.Options.maxSilence()/2)
+	}
+}
+
+// isBetter reports whether a new connection answers a probe, while the old one is silent or leads to another member.
+func (p *pool) isBetter(ctx context.Context, fresh, old *memberClient) bool {
+	timeout := p.cfg.Options.longestRequest()
+	s, err := fresh.identify(ctx, timeout)
+	if err != nil {
+		return false
+	}
+	if s.server == old.session().server {
+		if _, err := old.ping(withStage(ctx, checking), timeout); !errors.Is(err, context.DeadlineExceeded) {
+			return false
+		}
+	}
+
+	h := p.currentHistory()
+	if err = fresh.check(ctx, h, timeout); err == nil {
+		ctx, cancel := context.WithTimeout(ctx, p.cfg.Options.ProbeTimeout)
+		defer cancel()
+		_, err = h.read(ctx, fresh.kv(), linearizable)
+	}
+	return err == nil || IsAnswer(err) || isForeign(err) // a foreign server must get its vote
+}
+
+// replaceClient gives a member a new client. The watches on the old one break, and resume.
+func (p *pool) replaceClient(m *member, fresh *memberClient) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.disconnect(m)
+	m.reset()
+	m.client = fresh
+	p.wake()
+}
