@@ -27,7 +27,8 @@ func ExampleCluster_Client() {
 	defer m.Close()
 	panicOn(m.Apply(ctx, []manager.Target{{Cluster: "alpha", Endpoints: []string{address}}}))
 
-	first, err := campaign(ctx, m, clientv3.NoLease)
+	me := &candidate{manager: m}
+	first, err := me.campaign(ctx)
 	panicOn(err)
 	fmt.Println("leading")
 
@@ -35,7 +36,7 @@ func ExampleCluster_Client() {
 	<-first.Done()
 	fmt.Println("the session ended: stop the leader's work")
 
-	second, err := campaign(ctx, m, first.Lease())
+	second, err := me.campaign(ctx)
 	panicOn(err)
 	defer second.Close()
 	fmt.Println("leading again, with the same lease:", second.Lease() == first.Lease())
@@ -46,9 +47,17 @@ func ExampleCluster_Client() {
 	// leading again, with the same lease: true
 }
 
-// campaign blocks until this process leads. It resumes the lease, unless that has expired or belongs to another cluster.
-func campaign(ctx context.Context, m *manager.Manager, lease clientv3.LeaseID) (*concurrency.Session, error) {
-	cluster, err := m.Cluster("alpha")
+// candidate remembers its lease, also after an error. A reload ends a campaign without deleting its key, and under a new lease the
+// candidate would wait behind that key until it expires.
+type candidate struct {
+	manager *manager.Manager
+	lease   clientv3.LeaseID
+}
+
+// campaign blocks until this process leads. It resumes the lease, unless that has expired or belongs to another cluster. Call it again
+// after an error.
+func (c *candidate) campaign(ctx context.Context) (*concurrency.Session, error) {
+	cluster, err := c.manager.Cluster("alpha")
 	if err != nil {
 		return nil, err
 	}
@@ -57,20 +66,21 @@ func campaign(ctx context.Context, m *manager.Manager, lease clientv3.LeaseID) (
 		return nil, err
 	}
 
-	remaining, err := client.TimeToLive(ctx, lease)
+	remaining, err := client.TimeToLive(ctx, c.lease)
 	if err != nil {
 		return nil, err
 	}
 	if remaining.TTL <= 0 {
-		lease = clientv3.NoLease
+		c.lease = clientv3.NoLease
 	}
-	session, err := concurrency.NewSession(client, concurrency.WithLease(lease))
+	session, err := concurrency.NewSession(client, concurrency.WithLease(c.lease))
 	if err != nil {
 		return nil, err
 	}
+	c.lease = session.Lease()
 
 	if err := concurrency.NewElection(session, "/leader").Campaign(ctx, "proxy-1"); err != nil {
-		_ = session.Close()
+		session.Orphan()
 		return nil, err
 	}
 	return session, nil
