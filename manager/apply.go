@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/stormwatch/stormwatch/manager/internal/feed"
 )
@@ -102,34 +103,30 @@ func (m *Manager) ensureRuntime(target Target) error {
 	case !ok:
 		m.tenures++
 		c = &clusterState{tenure: m.tenures}
-		r, err := startRuntime(m, c, target, m.predecessor(name))
+		r, err := startRuntime(m, c, target)
 		if err != nil {
 			return err
 		}
-		c.current = r
+		m.serve(c, r)
 		m.managed[name] = c
 	case c.current.target.same(target):
-		m.setSuccessor(c, nil)
+		m.dropSuccessor(c)
 	case c.successor != nil && c.successor.target.same(target):
 	default:
-		r, err := startRuntime(m, c, target, c.current.registrar.stopped)
-		if err != nil {
-			return err
-		}
-		m.setSuccessor(c, r)
+		return m.startSuccessor(c, target, time.Now())
 	}
 	return nil
 }
 
-// predecessor returns the channel that the registration of a new cluster must wait for. If the cluster was removed a
-// moment ago, the channel is closed when the earlier registration has stopped.
-func (m *Manager) predecessor(name string) <-chan struct{} {
-	if earlier := m.closing[name]; len(earlier) > 0 {
-		return earlier[len(earlier)-1].registrar.stopped
-	}
-	none := make(chan struct{})
-	close(none)
-	return none
+// serve makes r a cluster's current runtime, and starts its registration. The caller holds the lock, and has retired the earlier one.
+func (m *Manager) serve(c *clusterState, r *runtime) {
+	c.current = r
+	r.registrar.replace(m.cfg.Registration)
+	r.registrar.start(r.gate.ctx, slices.Clone(m.closing[r.target.Cluster]), func(err error) {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		m.editStatus(r, func(v *View) { v.RegistrationErr = err })
+	})
 }
 
 // retire closes a runtime, if there is one, in the background. The caller holds the lock.

@@ -45,13 +45,13 @@ func (g *gate) dialer(dial dialFunc) dialFunc {
 	}
 }
 
-// join returns a context that ends with ctx or when the gate is shut. The caller must call end when it no longer needs it.
+// join returns a context that ends with ctx or for the gate's reason. The caller must call end when it is done with it.
 func (g *gate) join(ctx context.Context) (joined context.Context, end func()) {
-	joined, cancel := context.WithCancel(ctx)
-	stop := context.AfterFunc(g.ctx, cancel)
+	joined, cancel := context.WithCancelCause(ctx)
+	stop := context.AfterFunc(g.ctx, func() { cancel(g.reason()) })
 	return joined, func() {
 		stop()
-		cancel()
+		cancel(nil)
 	}
 }
 

@@ -1,7 +1,6 @@
 package manager
 
 import (
-	"errors"
 	"slices"
 	"time"
 )
@@ -14,22 +13,10 @@ import (
 func (m *Manager) promote(c *clusterState) {
 	old, next := c.current, c.successor
 	keys := next.takeOver(old.view())
-	c.current = next
 	c.successor = nil
 	m.retire(old, next)
+	m.serve(c, next)
 	m.announce(next, keys)
-}
-
-// restartSuccessor replaces a successor that started with an identity which the cluster has since left. The caller holds the lock.
-func (m *Manager) restartSuccessor(c *clusterState) {
-	r, err := startRuntime(m, c, c.successor.target, c.current.registrar.stopped)
-	if err != nil {
-		m.setPendingErr(c, err)
-		return
-	}
-
-	m.retire(c.successor, nil)
-	c.successor = r
 }
 
 // takeOver makes a successor's view continue from the old one, and returns the keys in which they differ.
@@ -47,40 +34,26 @@ func (r *runtime) takeOver(old View) prefixEdits {
 	return keys
 }
 
-// setSuccessor replaces a cluster's successor by r, which may be nil. The caller holds the lock.
-func (m *Manager) setSuccessor(c *clusterState, r *runtime) {
-	if c.successor == r {
-		return
+// startSuccessor gives a cluster a new successor, for a target that was applied at the given time. The caller holds the lock.
+func (m *Manager) startSuccessor(c *clusterState, target Target, applied time.Time) error {
+	r, err := startRuntime(m, c, target)
+	if err != nil {
+		return err
 	}
 
 	m.retire(c.successor, nil)
 	c.successor = r
-	if r == nil {
-		m.setPending(c, nil)
-		return
-	}
-
-	m.setPending(c, &PendingTarget{Endpoints: slices.Clone(r.target.Endpoints), Since: time.Now()})
+	m.editStatus(c.current, func(v *View) { v.Pending = &PendingTarget{Endpoints: slices.Clone(target.Endpoints), Since: applied} })
+	return nil
 }
 
-// setPendingErr records an error of a cluster's successor. The caller holds the lock.
-func (m *Manager) setPendingErr(c *clusterState, err error) {
-	if err == nil || errors.Is(err, ErrPending) {
-		return
+// dropSuccessor retires a cluster's successor, if it has one. The caller holds the lock.
+func (m *Manager) dropSuccessor(c *clusterState) {
+	if c.successor != nil {
+		m.retire(c.successor, nil)
+		c.successor = nil
+		m.editStatus(c.current, func(v *View) { v.Pending = nil })
 	}
-
-	pending := *c.current.status().Pending
-	pending.Err = err
-	m.setPending(c, &pending)
-}
-
-// setPending changes [View.Pending]. The caller holds the lock.
-func (m *Manager) setPending(c *clusterState, pending *PendingTarget) {
-	r := c.current
-	r.mu.Lock()
-	r.latest.Pending = pending
-	r.mu.Unlock()
-	m.announce(r, nil)
 }
 
 // mayReplace reports whether v's watches work well enough to replace those of the old view. Each must be healthy, unless its predecessor

@@ -45,22 +45,13 @@ func (s *sharedHTTP) RoundTrip(request *http.Request) (*http.Response, error) {
 		end()
 		return nil, s.gate.mapError(err)
 	}
-	response.Body = &httpBody{response.Body, s.gate, end}
+	response.Body = &httpBody{response.Body, end}
 	return response, nil
 }
 
 type httpBody struct {
 	io.ReadCloser
-	gate *gate
-	end  func()
-}
-
-func (b *httpBody) Read(p []byte) (int, error) {
-	n, err := b.ReadCloser.Read(p)
-	if err == io.EOF {
-		return n, err
-	}
-	return n, b.gate.mapError(err)
+	end func()
 }
 
 func (b *httpBody) Close() error {

@@ -3,6 +3,7 @@ package manager
 import (
 	"context"
 	"fmt"
+	"maps"
 	"sync"
 
 	"github.com/stormwatch/stormwatch/manager/guard"
@@ -15,7 +16,7 @@ type Manager struct {
 	notifier *notifier
 	ctx      context.Context
 	cancel   context.CancelFunc
-	// tasks counts the goroutines that hand over and close runtimes; a runtime waits for its own goroutines.
+	// tasks counts the goroutines that close runtimes; a runtime waits for its own goroutines.
 	tasks sync.WaitGroup
 
 	// mu guards the fields below. It is never held while waiting.
@@ -92,23 +93,27 @@ func (m *Manager) Tenure(cluster string) (uint64, bool) {
 func (m *Manager) publish(r *runtime, prefix string, change guard.Change) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	history := r.latest.newestHistory()
-	keys, failure := r.update(prefix, change)
-	c, ok := m.managed[r.target.Cluster]
-	if !ok {
-		return
+	if r.gate.reason() != nil {
+		return // it is retired
+	}
+	c := m.managed[r.target.Cluster]
+	before := r.latest
+	keys := r.update(prefix, change)
+
+	pending := c.current.latest.Pending
+	if r == c.current {
+		m.announce(r, prefixEdits{prefix: keys})
+	} else if err := r.latest.Err; err != nil && err != before.Err {
+		m.editStatus(c.current, func(v *View) {
+			v.Pending = &PendingTarget{Endpoints: pending.Endpoints, Since: pending.Since, Err: err}
+		})
 	}
 
-	switch r {
-	case c.current:
-		m.announce(r, prefixEdits{prefix: keys})
-	case c.successor:
-		m.setPendingErr(c, failure)
-	}
 	switch {
 	case c.successor == nil:
-	case r == c.current && r.latest.newestHistory() > history:
-		m.restartSuccessor(c)
+	case r == c.current && r.latest.newestHistory() > before.newestHistory():
+		// The successor has inherited an outdated identity. Its target is valid, since it has started once.
+		_ = m.startSuccessor(c, c.successor.target, pending.Since)
 	case c.successor.latest.mayReplace(c.current.latest):
 		m.promote(c)
 	}
@@ -116,18 +121,16 @@ func (m *Manager) publish(r *runtime, prefix string, change guard.Change) {
 
 // announce passes on a change of a current runtime's view. The caller holds the lock.
 func (m *Manager) announce(r *runtime, keys prefixEdits) {
+	maps.DeleteFunc(keys, func(_ string, edits feed.Edits[guard.Value]) bool { return len(edits) == 0 })
 	m.notifier.add(feed.Change[View]{Cluster: r.target.Cluster, Status: r.status(), Keys: keys, Latest: r.status})
 }
 
-// publishRegistration updates a runtime's view with the state of its registration.
-func (m *Manager) publishRegistration(r *runtime, err error) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
+// editStatus changes the view of a runtime that is current or retired, apart from its watches. The caller holds the lock.
+func (m *Manager) editStatus(r *runtime, edit func(*View)) {
 	r.mu.Lock()
-	r.latest.RegistrationErr = err
+	edit(&r.latest)
 	r.mu.Unlock()
-
-	if c, ok := m.managed[r.target.Cluster]; ok && r == c.current {
+	if r.gate.reason() == nil {
 		m.announce(r, nil)
 	}
 }
@@ -158,9 +161,6 @@ func (m *Manager) SetRegistration(to Registration) error {
 	m.cfg.Registration = to.clone()
 	for _, c := range m.managed {
 		c.current.registrar.replace(m.cfg.Registration)
-		if c.successor != nil {
-			c.successor.registrar.replace(m.cfg.Registration)
-		}
 	}
 	return nil
 }

@@ -1,8 +1,6 @@
 package manager
 
 import (
-	"maps"
-	"slices"
 	"sync"
 	"time"
 
@@ -80,19 +78,16 @@ func (m *metrics) Describe(out chan<- *prometheus.Desc) {
 
 // Collect is part of prometheus.Collector.
 func (m *metrics) Collect(out chan<- prometheus.Metric) {
-	for _, metric := range m.all() {
+	var all []prometheus.Metric
+	m.manager.mu.RLock()
+	for name, c := range m.manager.managed {
+		all = append(all, m.forCluster(name, c)...)
+	}
+	m.manager.mu.RUnlock() // before sending, which may block
+
+	for _, metric := range all {
 		out <- metric
 	}
-}
-
-// all returns the current metrics of all clusters. It holds the manager's lock and sends nothing.
-func (m *metrics) all() (list []prometheus.Metric) {
-	m.manager.mu.RLock()
-	defer m.manager.mu.RUnlock()
-	for _, name := range slices.Sorted(maps.Keys(m.manager.managed)) {
-		list = append(list, m.forCluster(name, m.manager.managed[name])...)
-	}
-	return list
 }
 
 // forCluster returns a cluster's current metrics. The caller holds the manager's lock.
@@ -110,11 +105,11 @@ func (m *metrics) forCluster(cluster string, c *clusterState) (list []prometheus
 	}
 	add(1, prometheus.GaugeValue, healthy)
 	counts := c.stats.Counts()
-	for _, reason := range slices.Sorted(maps.Keys(counts.Reattaches)) {
-		add(2, prometheus.CounterValue, float64(counts.Reattaches[reason]), reason)
+	for reason, count := range counts.Reattaches {
+		add(2, prometheus.CounterValue, float64(count), reason)
 	}
-	for _, outcome := range slices.Sorted(maps.Keys(counts.Probes)) {
-		add(3, prometheus.CounterValue, float64(counts.Probes[outcome]), outcome)
+	for outcome, count := range counts.Probes {
+		add(3, prometheus.CounterValue, float64(count), outcome)
 	}
 	add(4, prometheus.CounterValue, float64(counts.Reattaches[guard.ReasonIdle]))
 	add(5, prometheus.GaugeValue, float64(c.current.client.Quarantined()))

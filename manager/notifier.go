@@ -48,7 +48,7 @@ func (n *notifier) add(change feed.Change[View]) {
 
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if !hasEdits(change.Keys) {
+	if len(change.Keys) == 0 {
 		if last := n.lastWaiting(next.cluster); last != nil && last.status.sameExceptRevision(next.status) {
 			last.status = next.status
 			return

@@ -9,6 +9,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
+	"golang.org/x/time/rate"
 
 	"github.com/stormwatch/stormwatch/manager/guard"
 )
@@ -23,12 +24,14 @@ type registrar struct {
 	log    *zap.Logger
 	client *guard.Client
 	status registrationStatus
+	// warning limits the warnings about failed requests.
+	warning rate.Sometimes
 
-	// registered is closed, by markRegistered, when the keys were in place for the first time, or when it is known that there are none.
+	// registered is closed, by markRegistered, when the keys were in place for the first time, or when there is nothing to wait for.
 	registered     chan struct{}
 	markRegistered func()
-	// stopped is closed when run has ended: from then on this registrar writes nothing.
-	stopped chan struct{}
+	// running counts the goroutines that write.
+	running sync.WaitGroup
 	// replaced is signaled when wanted changes.
 	replaced chan struct{}
 
@@ -49,9 +52,8 @@ func newRegistrar(cfg Config, cluster string, client *guard.Client) *registrar {
 		client:         client,
 		registered:     registered,
 		markRegistered: sync.OnceFunc(func() { close(registered) }),
-		stopped:        make(chan struct{}),
 		replaced:       make(chan struct{}, 1),
-		wanted:         cfg.Registration,
+		warning:        rate.Sometimes{Interval: time.Minute},
 	}
 }
 
@@ -88,7 +90,7 @@ func (r *registrar) swapLease(from, to *lease) bool {
 	return true
 }
 
-// handOver gives the lease to a successor that waits for r to stop, unless the successor's cluster has another id.
+// handOver gives the lease to a successor that has not started, unless the successor's cluster has another id.
 func (r *registrar) handOver(successor *registrar, clusterID uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -98,30 +100,18 @@ func (r *registrar) handOver(successor *registrar, clusterID uint64) {
 	}
 }
 
-func (r *registrar) hasSuccessor() bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.successor != nil
-}
-
-// run maintains the wanted registration until ctx ends. It starts after its predecessor has stopped writing the same keys. It calls report
-// with each new value of [View.RegistrationErr].
-func (r *registrar) run(ctx context.Context, predecessor <-chan struct{}, report func(error)) {
-	defer close(r.stopped)
-	select {
-	case <-predecessor:
-	case <-ctx.Done():
-		if r.hasSuccessor() {
-			<-predecessor // it is stopping too, and the successor waits only for r
-		}
-		return
-	}
-
+// start maintains the wanted registration until ctx ends. It begins once its predecessors, which must be stopping, write no more. It calls
+// report with each new value of [View.RegistrationErr].
+func (r *registrar) start(ctx context.Context, predecessors []*runtime, report func(error)) {
 	r.status.report = report
-	var renewing sync.WaitGroup
-	renewing.Go(func() { r.keepLease(ctx) })
-	r.keepKeys(ctx)
-	renewing.Wait()
+	r.running.Go(func() {
+		defer r.markRegistered()
+		for _, p := range predecessors {
+			p.registrar.running.Wait()
+		}
+		r.running.Go(func() { r.keepLease(ctx) })
+		r.keepKeys(ctx)
+	})
 }
 
 // keepLease renews the current lease until ctx ends.
@@ -221,9 +211,7 @@ func (r *registrar) try(ctx context.Context, op, key string, call guard.Call) er
 		if err == nil || leaseLost(err) || ctx.Err() != nil {
 			return err
 		}
-		if r.status.warningDue() {
-			r.log.Warn("registration is delayed", guard.Where{Key: key}.FieldsOf(err)...)
-		}
+		r.warning.Do(func() { r.log.Warn("registration is delayed", guard.Where{Key: key}.FieldsOf(err)...) })
 	}
 	return err
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
@@ -13,21 +14,15 @@ import (
 func TestReplacedRegistrarStopsAfterItsPredecessor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := Config{Logger: zap.NewNop()}
-		firstStopped := make(chan struct{})
+		first := &runtime{registrar: newRegistrar(cfg, "alpha", nil)}
+		first.registrar.running.Go(func() { time.Sleep(time.Minute) })
 		second := newRegistrar(cfg, "alpha", nil)
 		ctx, retire := context.WithCancel(t.Context())
-		go second.run(ctx, firstStopped, nil)
+		second.start(ctx, []*runtime{first}, nil)
 
-		second.handOver(newRegistrar(cfg, "alpha", nil), 1)
+		begun := time.Now()
 		retire()
-		synctest.Wait()
-		select {
-		case <-second.stopped:
-			require.Fail(t, "the third registrar would start while the first still writes")
-		default:
-		}
-
-		close(firstStopped)
-		<-second.stopped
+		second.running.Wait()
+		require.Equal(t, time.Minute, time.Since(begun), "the third registrar would start while the first still writes")
 	})
 }

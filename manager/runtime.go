@@ -40,9 +40,8 @@ type runtime struct {
 	inherited map[string]guard.Snapshot
 }
 
-// startRuntime starts managing a cluster. Its registration waits until the predecessor's has stopped writing; a closed channel means that
-// there is no predecessor. The caller holds the manager's lock.
-func startRuntime(m *Manager, state *clusterState, target Target, predecessor <-chan struct{}) (*runtime, error) {
+// startRuntime starts watching a cluster. It registers nothing yet; see [Manager.serve]. The caller holds the manager's lock.
+func startRuntime(m *Manager, state *clusterState, target Target) (*runtime, error) {
 	cfg := m.cfg
 	network, gate := newNetwork(cfg.Watch.DialTimeout, target), newGate()
 	var replaced *guard.Client
@@ -82,7 +81,6 @@ func startRuntime(m *Manager, state *clusterState, target Target, predecessor <-
 	for _, prefix := range cfg.Prefixes {
 		r.watches = append(r.watches, client.WatchChanges(prefix, func(change guard.Change) { m.publish(r, prefix, change) }))
 	}
-	go r.registrar.run(gate.ctx, predecessor, func(err error) { m.publishRegistration(r, err) }) // close waits for it
 	return r, nil
 }
 
@@ -90,13 +88,10 @@ func startRuntime(m *Manager, state *clusterState, target Target, predecessor <-
 func (r *runtime) view() View {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	v := r.withProofs()
-	for prefix, s := range v.Prefixes {
-		if old, ok := r.inherited[prefix]; ok {
-			s.Values = old.Values
-		} else {
-			s.Values = r.values[prefix].Freeze()
-		}
+	v := r.values.fill(r.withProofs())
+	for prefix, old := range r.inherited {
+		s := v.Prefixes[prefix]
+		s.Values = old.Values
 		v.Prefixes[prefix] = s
 	}
 	return v
@@ -124,19 +119,14 @@ func (r *runtime) withProofs() View {
 	return v
 }
 
-// update applies a change of one watch. It returns the keys that changed in the view, and the watch's error if that is new.
-func (r *runtime) update(prefix string, change guard.Change) (keys feed.Edits[guard.Value], failure error) {
+// update applies a change of one watch, and returns the keys that changed in the view.
+func (r *runtime) update(prefix string, change guard.Change) feed.Edits[guard.Value] {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	before := r.latest.Prefixes[prefix]
 	s := change.Status
-	s.History = max(s.History, before.History) // a watch that never had an answer stays in its first history
-	if s.Err != before.Err {
-		failure = s.Err
-	}
-
+	s.History = max(s.History, r.latest.Prefixes[prefix].History) // a watch that never had an answer stays in its first history
 	r.values[prefix].Apply(change.Keys)
-	return r.show(prefix, s, change.Keys), failure
+	return r.show(prefix, s, change.Keys)
 }
 
 // show puts the status of a watch, which has just delivered keys, into the view. It returns the keys that changed in the view. The caller
@@ -165,25 +155,18 @@ func (r *runtime) close(successor *runtime) {
 	for _, w := range r.watches {
 		w.Close()
 	}
-	<-r.registrar.stopped
+	r.registrar.running.Wait()
 	ctx, cancel := context.WithTimeout(context.Background(), r.closeTimeout)
 	defer cancel()
 	if successor != nil {
-		r.awaitRegistered(ctx, successor)
+		select {
+		case <-successor.registrar.registered:
+		case <-time.After(r.closeTimeout / 2):
+		}
 	}
 	r.registrar.withdraw(ctx)
 	// No call may use a closed client. All calls are canceled by now, and the gate admits no further ones.
 	r.gate.wait()
 	r.http.transport.CloseIdleConnections() // active connections were closed when their requests were canceled
 	_ = r.client.Close()
-}
-
-func (r *runtime) awaitRegistered(ctx context.Context, successor *runtime) {
-	ctx, cancel := context.WithTimeout(ctx, r.closeTimeout/2)
-	defer cancel()
-	select {
-	case <-successor.registrar.registered:
-	case <-successor.registrar.stopped:
-	case <-ctx.Done():
-	}
 }

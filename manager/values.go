@@ -13,15 +13,6 @@ type prefixValues map[string]*feed.Map[guard.Value]
 // prefixEdits has the keys that changed, by prefix.
 type prefixEdits = map[string]feed.Edits[guard.Value]
 
-func hasEdits(keys prefixEdits) bool {
-	for _, edits := range keys {
-		if len(edits) > 0 {
-			return true
-		}
-	}
-	return false
-}
-
 func newPrefixValues(status View) prefixValues {
 	values := make(prefixValues)
 	for prefix := range status.Prefixes {

@@ -65,10 +65,8 @@ func (r *reader) attach(ctx context.Context, m *member) (time.Duration, error) {
 		StartRevision:  a.position.reached,
 		ProgressNotify: true,
 	}, w.cfg.Options.ProgressInterval)
-	defer func() {
-		leave()
-		a.stream.wait()
-	}()
+	defer a.stream.tasks.Wait()
+	defer leave()
 
 	if err := a.confirm(ctx); err != nil {
 		return 0, err
@@ -80,8 +78,6 @@ func (r *reader) attach(ctx context.Context, m *member) (time.Duration, error) {
 // confirm waits for the member to confirm the watch.
 func (a *attachment) confirm(ctx context.Context) error {
 	w := a.watch
-	limit := time.NewTimer(a.escalated(w.cfg.Options.CreateTimeout))
-	defer limit.Stop()
 	var err error
 	select {
 	case response := <-a.stream.responses:
@@ -103,7 +99,7 @@ func (a *attachment) confirm(ctx context.Context) error {
 		w.log.Info("watch attached to a member", w.where(a.member, a.begun).Fields(zap.Int64("revision", a.position.reached))...)
 		return nil
 	case err = <-a.stream.ended:
-	case <-limit.C:
+	case <-time.After(a.escalated(w.cfg.Options.CreateTimeout)):
 		err = context.DeadlineExceeded
 	case <-ctx.Done():
 		err = ctx.Err()
@@ -132,7 +128,7 @@ func (a *attachment) publish() (err error) {
 func (a *attachment) reasonToLeave() error {
 	pool := a.watch.client.pool
 	until, refusal := pool.status(a.member)
-	if a.position.history != pool.currentHistory() {
+	if a.position.history != pool.history.Load() {
 		refusal = ErrRevisionWentBack
 	}
 
@@ -155,18 +151,14 @@ func (a *attachment) healthyFor() time.Duration {
 func (a *attachment) follow(ctx context.Context) error {
 	w, o := a.watch, a.watch.cfg.Options
 	a.idle = time.NewTimer(o.IdleTimeout)
-	defer a.idle.Stop()
 	ticker := time.NewTicker(o.ProbeInterval)
-	defer ticker.Stop()
 	a.unprovenTimer = time.NewTimer(a.healthyFor())
-	defer a.unprovenTimer.Stop()
 	if o.WithoutProbe {
 		ticker.Stop()
 		a.unprovenTimer.Stop() // only the idle timeout applies
 	}
 	a.grace = time.NewTimer(o.ProbeGrace)
 	a.grace.Stop()
-	defer a.grace.Stop()
 
 	changed := w.client.pool.changes()
 	err := a.reasonToLeave()

@@ -31,14 +31,11 @@ func Pause(ctx context.Context, d time.Duration) bool { return pauseUntil(ctx, d
 
 // pauseUntil is a Pause that also ends when it can receive from wake.
 func pauseUntil(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
 	select {
-	case <-timer.C:
-		return true
+	case <-time.After(d):
 	case <-wake:
-		return true
 	case <-ctx.Done():
 		return false
 	}
+	return true
 }

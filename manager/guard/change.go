@@ -1,9 +1,6 @@
 package guard
 
-import (
-	"maps"
-	"sync"
-)
+import "maps"
 
 // Change is the difference between two successive snapshots of a watch.
 type Change struct {
@@ -39,58 +36,36 @@ func withValues(call func(Snapshot)) func(Change) {
 	}
 }
 
-// callbackQueue passes changes to a callback, one at a time and in order, even when several goroutines add them.
-type callbackQueue struct {
-	// mu guards the fields below. It is not held during a call.
-	mu      sync.Mutex
-	pending []Change
-	calling bool
-	// closing is closed when the watch must end. Calls then pause until flush.
-	closing <-chan struct{}
-}
+// announce passes the waiting changes to the callback, one at a time and in order. If the other reader is already doing so, it handles the
+// new changes too. The caller holds the lock, which is released during each call. Once the watch is closing, the changes wait for flush.
+func (w *Watch) announce() {
+	for !w.calling && len(w.waiting) > 0 && !isClosed(w.closing) {
+		next := w.waiting[0]
+		w.waiting[0] = Change{}
+		w.waiting = w.waiting[1:]
 
-// add puts a change into the queue. The caller must call run afterwards.
-func (c *callbackQueue) add(change Change) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.pending = append(c.pending, change)
-}
-
-// run passes the queued changes to call. If another goroutine is already doing so, it handles the new changes too.
-func (c *callbackQueue) run(call func(Change)) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.calling {
-		return
+		w.calling = true
+		w.mu.Unlock()
+		w.onChange(next)
+		w.mu.Lock()
+		w.calling = false
 	}
-
-	c.calling = true
-	for len(c.pending) > 0 && !isClosed(c.closing) {
-		next := c.pending[0]
-		c.pending[0] = Change{}
-		c.pending = c.pending[1:]
-		c.mu.Unlock()
-		call(next)
-		c.mu.Lock()
-	}
-	c.calling = false
 }
 
-// flush passes all queued changes to call as a single one. The readers must have ended.
-func (c *callbackQueue) flush(call func(Change)) {
-	c.mu.Lock()
-	if len(c.pending) > 1 {
+// flush announces all waiting changes as a single one. The readers must have ended.
+func (w *Watch) flush() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if len(w.waiting) > 1 {
 		all := Change{Keys: make(map[string]*Value)}
-		for _, change := range c.pending {
+		for _, change := range w.waiting {
 			all.Status = change.Status
 			maps.Copy(all.Keys, change.Keys)
 		}
-		c.pending = []Change{all}
+		w.waiting = []Change{all}
 	}
-	c.closing = nil
-	c.mu.Unlock()
-
-	c.run(call)
+	w.closing = nil
+	w.announce()
 }
 
 // keySet is a set of keys. The zero value is empty.

@@ -83,13 +83,16 @@ func Open(cfg Config) (*Client, error) {
 	}
 	h := &history{}
 	if cfg.Predecessor != nil {
-		h = cfg.Predecessor.pool.currentHistory()
+		h = cfg.Predecessor.pool.history.Load()
 		cfg.Predecessor = nil // so that it can be collected
 	}
 
 	c := &Client{cfg: cfg, log: cfg.Logger, pool: newPool(cfg, h)}
 	c.prober = &prober{client: c}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
+	if h.known().clusterID != 0 {
+		signal(c.pool.recheck) // without an id, the first endpoint must get to answer first
+	}
 	c.tasks.Go(func() { c.pool.checkMembers(c.ctx) })
 	c.tasks.Go(func() { c.pool.redialWhenStuck(c.ctx) })
 	if !cfg.Options.WithoutSync {

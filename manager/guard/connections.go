@@ -14,14 +14,14 @@ import (
 type connections struct {
 	// received counts the bytes that all of them have read.
 	received atomic.Int64
+	// If closed is set, new connections are closed immediately.
+	closed atomic.Bool
 
 	// mu guards the fields below.
 	mu   sync.Mutex
 	open []*trackedConn
 	// total counts all connections ever made.
 	total int
-	// If closed is set, new connections are closed immediately.
-	closed bool
 }
 
 // track adds a connection to the set. The returned connection removes itself from the set when it is closed.
@@ -31,7 +31,7 @@ func (c *connections) track(raw net.Conn) net.Conn {
 	defer c.mu.Unlock()
 	c.total++
 	c.open = append(c.open, conn)
-	if c.closed {
+	if c.closed.Load() {
 		_ = raw.Close()
 	}
 	return conn
@@ -55,9 +55,14 @@ func (c *connections) current() int {
 
 // closeAll closes all connections, and every connection that is added later.
 func (c *connections) closeAll() {
+	c.closed.Store(true)
+	c.cut()
+}
+
+// cut closes the connections that are open now.
+func (c *connections) cut() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.closed = true
 	for _, conn := range c.open {
 		_ = conn.Conn.Close()
 	}

@@ -73,7 +73,7 @@ func (h *history) record(revision int64, newest fact) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.evidence.revision = max(h.evidence.revision, revision)
-	if newest.at > 0 && !slices.ContainsFunc(h.evidence.facts, func(f fact) bool { return f.at >= newest.at }) {
+	if newest.at > 0 && !slices.ContainsFunc(h.evidence.facts, func(f fact) bool { return f.value.ModRevision >= newest.at }) {
 		h.evidence.add(newest)
 	}
 }

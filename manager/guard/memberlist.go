@@ -93,11 +93,5 @@ func (p *pool) merge(list *pb.MemberListResponse) {
 		return gone
 	})
 	// Member lists have no defined order, and the pool's order must not depend on it.
-	order := func(m *member) string {
-		if m.configured {
-			return "" // configured endpoints stay first, in order
-		}
-		return m.endpoint
-	}
-	slices.SortStableFunc(p.members, func(a, b *member) int { return cmp.Compare(order(a), order(b)) })
+	slices.SortFunc(p.members[len(p.configured):], func(a, b *member) int { return cmp.Compare(a.endpoint, b.endpoint) })
 }

@@ -44,13 +44,21 @@ func (c *Client) maintain(client *clientv3.Client, conns *connections, logins in
 	ctx, cancel := context.WithCancel(c.ctx)
 	context.AfterFunc(client.Ctx(), cancel)
 
-	for pauseUntil(ctx, c.cfg.Options.ProbeInterval, c.pool.changes()) {
+	h := c.pool.history.Load()
+	for ctx.Err() == nil {
+		changed := c.pool.changes()
+		before := h
+		h = c.pool.history.Load()
 		if endpoints := c.pool.trustedEndpoints(); !slices.Equal(endpoints, client.Endpoints()) {
 			client.SetEndpoints(endpoints...)
+		}
+		if h != before {
+			conns.cut() // or its streams would stay on the old cluster, and keep a session alive there
 		}
 		if now := c.pool.logins.Load(); now > logins && c.refreshToken(ctx, client) {
 			logins = now
 		}
+		pauseUntil(ctx, c.cfg.Options.ProbeInterval, changed)
 	}
 }
 
@@ -67,7 +75,7 @@ func (p *pool) trustedEndpoints() (list []string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, m := range p.members {
-		if m.configured && m.refusal == nil || m.passedWithin(2*p.cfg.Options.SyncInterval+p.cfg.Options.BackoffCap, p.history) {
+		if m.configured && m.refusal == nil || m.passedWithin(2*p.cfg.Options.SyncInterval+p.cfg.Options.BackoffCap, p.history.Load()) {
 			list = append(list, m.endpoint)
 		}
 	}

@@ -59,10 +59,12 @@ func (m *member) reset() {
 // only make the pool prefer other members: if there is no better member, it returns a bad one.
 type pool struct {
 	cfg Config
-	// configured are the members of cfg.Endpoints.
+	// configured are the members of cfg.Endpoints, with which members begins.
 	configured []*member
 	// tasks are the goroutines that close clients.
 	tasks tasks
+	// history is the one that the client follows. It changes under the lock.
+	history atomic.Pointer[history]
 	// logins counts the successful logins.
 	logins atomic.Int64
 	// resync asks for the member list to be read, recheck for the members to be checked, and stuck for an endpoint to be redialed.
@@ -73,7 +75,6 @@ type pool struct {
 	members  []*member
 	sequence uint64
 	closed   bool
-	history  *history
 	// changed is closed when a member is quarantined, refused or redialed, or the history changes.
 	changed chan struct{}
 }
@@ -81,9 +82,10 @@ type pool struct {
 // newPool creates a pool with the configured endpoints.
 func newPool(cfg Config, h *history) *pool {
 	p := &pool{
-		cfg: cfg, history: h, changed: make(chan struct{}),
+		cfg: cfg, changed: make(chan struct{}),
 		resync: make(chan struct{}, 1), recheck: make(chan struct{}, 1), stuck: make(chan struct{}),
 	}
+	p.history.Store(h)
 	for _, endpoint := range cfg.Endpoints {
 		p.configured = append(p.configured, &member{endpoint: endpoint, configured: true})
 	}

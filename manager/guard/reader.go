@@ -42,8 +42,8 @@ func (r *reader) run(ctx context.Context) {
 	tried := make(map[*member]bool)
 	pool := r.watch.client.pool
 	rounds := 0
+	changed := pool.changes()
 	for ctx.Err() == nil {
-		changed := pool.changes()
 		m := r.choose(tried)
 		if m == nil {
 			// Every member has failed, or only the other reader's member is left. Back off now; there is no pause between members. While it
@@ -55,11 +55,11 @@ func (r *reader) run(ctx context.Context) {
 				signal(pool.stuck)
 			}
 			pauseUntil(ctx, retry.Next(), changed)
+			changed = pool.changes()
 			continue
 		}
 		tried[m] = true
 		resumed := !r.mustRead
-		h := pool.currentHistory()
 		pages := r.pager.advanced
 		lasted, err := r.attach(ctx, m)
 		if ctx.Err() != nil {
@@ -77,9 +77,6 @@ func (r *reader) run(ctx context.Context) {
 			clear(tried)
 			rounds = 0
 			retry.Reset()
-		}
-		if pool.currentHistory() != h {
-			clear(tried)
 		}
 	}
 	r.detach(nil)
@@ -107,19 +104,17 @@ func (r *reader) handleError(m *member, err error) {
 	switch {
 	case errors.Is(err, errQuarantined), errors.Is(err, errSameMember):
 		w.cfg.Stats.countReattach(ReasonQuarantine)
-		r.raiseSlack()
+		r.adaptToQuarantine()
 		r.detach(nil)
 		return
 	case errors.As(err, new(*IdleTimeoutError)):
 		reason = ReasonIdle
 		pool.quarantine(m)
-		if !pool.hasGoodMember() {
-			signal(pool.stuck)
-		}
+		r.adaptToQuarantine()
 	case errors.As(err, new(*StaleError)):
 		reason = ReasonStale
 		pool.quarantine(m)
-		r.raiseSlack()
+		r.adaptToQuarantine()
 	case errors.Is(err, errDiffer), errors.Is(err, errMissed):
 		reason = ReasonStale
 		pool.markFailed(m) // the other reader's member may be the one at fault
@@ -143,13 +138,17 @@ func (r *reader) handleError(m *member, err error) {
 	r.detach(err)
 }
 
-// raiseSlack doubles the reader's grace if it has left a late member, and no better one is left.
-func (r *reader) raiseSlack() {
+// adaptToQuarantine asks for a new connection if no good member is left. It then also doubles the grace of a reader that was behind.
+func (r *reader) adaptToQuarantine() {
 	o, pool := r.watch.cfg.Options, r.watch.client.pool
-	r.lateAt = time.Now()
-	if !pool.hasGoodMember() {
+	if pool.hasGoodMember() {
+		return
+	}
+
+	signal(pool.stuck)
+	if a := r.position.attached; a != nil && a.pending != nil {
 		r.slack = max(0, min(2*r.slack+o.ProbeGrace, o.maxSilence()-o.ProbeGrace))
-		signal(pool.stuck)
+		r.lateAt = time.Now()
 	}
 }
 
@@ -235,14 +234,14 @@ func (r *reader) read(ctx context.Context, m *member, kv pb.KVClient, h *history
 	w.client.pool.markAnswered(m, read.all.Header)
 	r.mustRead = false
 	w.update(nil, func(s *state) {
-		if h != w.client.pool.currentHistory() {
+		if h != w.client.pool.history.Load() {
 			return // follow leaves the member
 		}
 		if h != s.history {
 			w.log.Warn("cluster was restored from a backup, or replaced",
 				w.where(m, read.begun).Fields(zap.Int64("revision", read.all.Header.Revision), zap.Int64("before", s.ahead.reached))...)
 			s.history.remove(w)
-			s.begin(h)
+			s.history, s.newest = h, fact{}
 		}
 		s.replace(r.position, read.all, read.begun)
 	})

@@ -45,7 +45,7 @@ func (p *pool) isBetter(ctx context.Context, fresh, old *memberClient) bool {
 		}
 	}
 
-	h := p.currentHistory()
+	h := p.history.Load()
 	if err = fresh.check(ctx, h, timeout); err == nil {
 		ctx, cancel := context.WithTimeout(ctx, p.cfg.Options.ProbeTimeout)
 		defer cancel()

@@ -68,9 +68,6 @@ func newState(readers int, h *history) state {
 // current reports whether the reader has read the history that the state belongs to.
 func (s *state) current(p *position) bool { return p.history == s.history }
 
-// begin starts a new history. The caller must add a snapshot of it immediately, so that a mix of both is never visible.
-func (s *state) begin(h *history) { s.history, s.newest = h, fact{} }
-
 // errDiffer means that one of two readers lost a change. There is no telling which, so the reader that notices rereads the keys. If they
 // still differ, the other reader does too.
 var errDiffer = errors.New("two members did not deliver the same changes")

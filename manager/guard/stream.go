@@ -34,12 +34,6 @@ func openStream(ctx context.Context, client *clientv3.Client, create *pb.WatchCr
 	return s
 }
 
-// wait blocks until the stream's goroutines have ended. The stream's context must have ended.
-func (s *stream) wait() {
-	s.tasks.Wait()
-	s.progress.Stop()
-}
-
 func (s *stream) run(ctx context.Context, client *clientv3.Client, create *pb.WatchCreateRequest, interval time.Duration) error {
 	rpc, err := pb.NewWatchClient(client.ActiveConnection()).Watch(clientv3.WithRequireLeader(ctx))
 	if err != nil {

@@ -17,18 +17,11 @@ import (
 // One that fails is refused. Only the configuration says which cluster is meant, so only a majority of the configured endpoints begins a
 // new history. Those that do not answer count against it: otherwise an outage would hand the client to whichever etcd has taken one over.
 
-// currentHistory returns the history that the client follows.
-func (p *pool) currentHistory() *history {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.history
-}
-
 // client returns the member's client, once its server has shown that it belongs to the current history, and that history. Each step that
 // this takes has its own timeout.
 func (p *pool) client(ctx context.Context, m *member, timeout time.Duration) (*memberClient, *history, error) {
 	for {
-		h := p.currentHistory()
+		h := p.history.Load()
 		c, err := p.dial(m)
 		if err != nil || c.session().admitted.Load() == h {
 			return c, h, err
@@ -36,7 +29,7 @@ func (p *pool) client(ctx context.Context, m *member, timeout time.Duration) (*m
 
 		err = c.check(ctx, h, timeout)
 		p.recordCheck(m, h, err)
-		if err != nil && p.currentHistory() == h {
+		if err != nil && p.history.Load() == h {
 			return nil, nil, err
 		}
 	}
@@ -47,29 +40,27 @@ func (p *pool) recordCheck(m *member, h *history, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch {
-	case p.history != h:
+	case p.history.Load() != h:
 	case err == nil:
 		m.checkedAt = time.Now()
 		m.refusal = nil
 	case errors.Is(err, errWrongMember), isForeign(err):
 		if m.refusal == nil {
 			p.cfg.Logger.Warn("endpoint leads to the wrong server", zap.String("endpoint", m.endpoint), zap.Error(err))
-			signal(p.resync) // a listed member may have been replaced
-			signal(p.recheck)
-			p.wake()
+			p.reviewMembers()
 		}
 		m.checkedAt = time.Now()
 		m.refusal = err
 		m.client.session().admitted.Store(nil)
 		p.fail(m)
 		m.failures = lostAfter
-		p.countVotes()
+		p.countVotes(h)
 	}
 }
 
-// countVotes begins a new history if a majority of the configured endpoints have just shown the same foreign cluster, and are still
+// countVotes begins the history after h if a majority of the configured endpoints have just shown the same foreign cluster, and are still
 // connected to it. The caller holds the lock.
-func (p *pool) countVotes() {
+func (p *pool) countVotes(h *history) {
 	voters := make(map[uint64][]*member)
 	for _, m := range p.configured {
 		var foreign *foreignError
@@ -82,23 +73,29 @@ func (p *pool) countVotes() {
 		if 2*len(majority) <= len(p.configured) {
 			continue
 		}
-		p.history = &history{number: p.history.number + 1, evidence: evidence{clusterID: clusterID}}
+		p.history.Store(&history{number: h.number + 1, evidence: evidence{clusterID: clusterID}})
 		for _, m := range p.members {
 			m.reset()
 			if !slices.Contains(majority, m) {
 				p.fail(m) // the history has no facts yet, and a server of the old one with the same id must not supply them
 			}
 		}
-		signal(p.resync)
-		p.wake()
+		p.reviewMembers()
 	}
+}
+
+// reviewMembers has the members listed and checked at once, and wakes all watches. The caller holds the lock.
+func (p *pool) reviewMembers() {
+	signal(p.resync)
+	signal(p.recheck)
+	p.wake()
 }
 
 // checkMembers checks the members that the probes leave out, until ctx ends. Otherwise an endpoint that has failed once would have no say
 // for as long as others answer.
 func (p *pool) checkMembers(ctx context.Context) {
 	for pauseUntil(ctx, p.cfg.Options.BackoffCap, p.recheck) {
-		h := p.currentHistory()
+		h := p.history.Load()
 		var checking tasks
 		for _, m := range p.dueForCheck() {
 			if c, err := p.dial(m); err == nil {
@@ -118,7 +115,7 @@ func (p *pool) dueForCheck() (due []*member) {
 		if m.refusal != nil && time.Since(m.dialedAt) > p.cfg.Options.SyncInterval {
 			p.disconnect(m) // its name may lead to the right server by now
 		}
-		if !m.learner && (disputed || !m.passedWithin(p.cfg.Options.SyncInterval, p.history)) {
+		if !m.learner && (disputed || !m.passedWithin(p.cfg.Options.SyncInterval, p.history.Load())) {
 			due = append(due, m)
 		}
 	}

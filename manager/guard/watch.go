@@ -54,7 +54,6 @@ type Watch struct {
 	// ended is closed when all goroutines of the watch have ended.
 	ended     chan struct{}
 	published atomic.Pointer[Snapshot]
-	callbacks callbackQueue
 
 	// mu guards the fields below. It is never held while waiting.
 	mu    sync.Mutex
@@ -64,6 +63,10 @@ type Watch struct {
 	// probedAt is when the last probe for this watch began. probing is true while a probe is in flight.
 	probedAt time.Time
 	probing  bool
+	// waiting are the changes that onChange has yet to get, and calling is true during a call. closing is closed when the watch must end.
+	waiting []Change
+	calling bool
+	closing <-chan struct{}
 }
 
 func newWatch(c *Client, prefix string, changed func(Change)) *Watch {
@@ -72,7 +75,7 @@ func newWatch(c *Client, prefix string, changed func(Change)) *Watch {
 	if c.cfg.Options.Hedged {
 		readers = 2
 	}
-	w.state = newState(readers, c.pool.currentHistory())
+	w.state = newState(readers, c.pool.history.Load())
 	for _, p := range w.state.positions {
 		w.readers = append(w.readers, &reader{watch: w, position: p, mustRead: true})
 	}
@@ -120,7 +123,7 @@ func (w *Watch) Close() {
 // run follows the prefix until ctx ends, and returns when the goroutines of the watch have ended.
 func (w *Watch) run(ctx context.Context) {
 	defer close(w.ended)
-	w.callbacks.closing = ctx.Done()
+	w.closing = ctx.Done()
 	w.client.prober.add(w)
 
 	var running tasks
@@ -130,7 +133,7 @@ func (w *Watch) run(ctx context.Context) {
 	running.Wait()
 	w.client.prober.remove(w)
 	w.state.history.remove(w)
-	w.callbacks.flush(w.onChange)
+	w.flush()
 }
 
 // update applies change to the state, publishes the new snapshot, and runs the callback if the snapshot changed. A non-nil err becomes the
@@ -156,10 +159,10 @@ func (w *Watch) update(err error, change func(s *state)) {
 		changed = true
 	}
 	if changed && w.onChange != nil {
-		w.callbacks.add(Change{Status: next, Keys: keys})
+		w.waiting = append(w.waiting, Change{Status: next, Keys: keys})
 	}
+	w.announce()
 	w.mu.Unlock()
-	w.callbacks.run(w.onChange)
 }
 
 // equal compares all fields except Proven and Values.

@@ -11,23 +11,21 @@ import (
 
 func TestCallbacksRunSeriallyInOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var c callbackQueue
+		s := newScript(t)
 		var got []int64
 		block := make(chan struct{})
-		call := func(change Change) {
+		s.onChange = func(change Change) {
 			<-block
 			got = append(got, change.Status.Revision)
 		}
 		ended := make(chan struct{})
-		c.add(Change{Status: Snapshot{Revision: 1}})
 		go func() {
 			defer close(ended)
-			c.run(call)
+			s.load(0, 1, nil)
 		}()
 		synctest.Wait()
-		c.add(Change{Status: Snapshot{Revision: 2}})
-		c.run(call) // does not wait for the blocked call
-		c.add(Change{Status: Snapshot{Revision: 3}})
+		s.load(1, 2, nil) // does not wait for the blocked call
+		s.load(1, 3, nil)
 		close(block)
 		<-ended
 		require.Equal(t, []int64{1, 2, 3}, got)
