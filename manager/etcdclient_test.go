@@ -122,3 +122,23 @@ func TestUnboundHandleHasNoEtcdClient(t *testing.T) {
 	_, err = c.Client(t.Context())
 	require.ErrorIs(t, err, manager.ErrNoCluster)
 }
+
+// The standby campaigns as ExampleCluster_Client does.
+func TestStandbyLeadsAtOnceAfterReload(t *testing.T) {
+	runRegistrant(t, func(t *testing.T, r *registrant) {
+		leader, err := concurrency.NewSession(r.admin)
+		require.NoError(t, err)
+		require.NoError(t, concurrency.NewElection(leader, "/leader").Campaign(t.Context(), "rival"))
+
+		standby := &candidate{manager: r.Manager}
+		r.retarget()
+		_, err = standby.campaign(t.Context())
+		require.Error(t, err, "the reload ends the campaign")
+
+		require.NoError(t, leader.Close())
+		begun := time.Now()
+		_, err = standby.campaign(t.Context())
+		require.NoError(t, err)
+		require.Less(t, time.Since(begun), time.Second)
+	})
+}

@@ -57,12 +57,12 @@ func (m *Manager) dropSuccessor(c *clusterState) {
 }
 
 // mayReplace reports whether v's watches work well enough to replace those of the old view. Each must be healthy, unless its predecessor
-// never had an answer either, as when the user may not read the prefix. If the predecessor is healthy and in the same cluster, it must also
+// never had an answer either, as when the user may not read the prefix. If the predecessor is healthy and in the same history, it must also
 // be confirmed, since it may be on a member that delivers nothing.
 func (v View) mayReplace(old View) bool {
 	for prefix, s := range v.Prefixes {
 		before := old.Prefixes[prefix]
-		needsProof := before.Healthy && v.ClusterID == old.ClusterID
+		needsProof := before.Healthy && v.ClusterID == old.ClusterID && s.History == before.History
 		switch {
 		case s.Revision == 0 && before.Revision == 0:
 		case !s.Healthy, s.History < v.newestHistory():

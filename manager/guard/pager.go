@@ -13,6 +13,7 @@ import (
 const (
 	firstPage   = 1000
 	largestPage = 16000
+	maxGrowth   = 16
 )
 
 // keptPages is for how many timeouts an interrupted read keeps its pages: enough for the largest page to shrink to one key, with pauses.
@@ -68,8 +69,10 @@ func (p *pager) read(ctx context.Context, kv pb.KVClient, prefix string, timeout
 		took := time.Since(begun)
 		fastest = min(fastest, took)
 		switch {
-		case 8*took < timeout:
-			p.size = min(4*p.size, largestPage) // this undoes a timeout that had nothing to do with the size
+		case 4*took < timeout:
+			// Aim at half of the timeout. That also undoes timeouts that had nothing to do with the size, as from a hung member.
+			growth := min(maxGrowth, timeout/2/max(took, 1))
+			p.size = min(int64(growth)*p.size, largestPage)
 		case took+2*(took-fastest) < timeout:
 			p.size = min(2*p.size, largestPage)
 		}

@@ -43,10 +43,13 @@ type member struct {
 // is reports whether two endpoints are known to lead to the same member.
 func (m *member) is(other *member) bool { return m == other || (m.id != 0 && m.id == other.id) }
 
-// unreachable reports whether the member is lost, and gRPC is still dialing it.
+// unreachable reports whether the member has failed, and gRPC is still dialing it.
 func (m *member) unreachable() bool {
-	return m.failures >= lostAfter && m.client != nil && !m.client.connections.connected()
+	return m.failures > 0 && m.client != nil && !m.client.connections.connected()
 }
+
+// usable reports whether a request to the member is likely to be served.
+func (m *member) usable() bool { return !m.learner && m.failures < lostAfter && !m.unreachable() }
 
 // reset forgets what counts against a member whose endpoint leads to a new server.
 func (m *member) reset() {
@@ -138,9 +141,7 @@ func (p *pool) witness(overdue bool, watched ...*member) *member {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	isWatched := func(m *member) bool { return slices.ContainsFunc(watched, m.is) }
-	alone := overdue || !slices.ContainsFunc(p.members, func(m *member) bool {
-		return !isWatched(m) && !m.learner && m.failures < lostAfter
-	})
+	alone := overdue || !slices.ContainsFunc(p.members, func(m *member) bool { return !isWatched(m) && m.usable() })
 	// Lower classes go first. Within a class, the least recently probed member goes first.
 	class := func(m *member) (n int) {
 		switch {
@@ -225,13 +226,11 @@ func (p *pool) quarantine(m *member) {
 	p.wake()
 }
 
-// hasGoodMember reports whether a watch can go to a member that is neither lost nor in quarantine.
+// hasGoodMember reports whether a watch can go to a member that is usable and not in quarantine.
 func (p *pool) hasGoodMember() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return slices.ContainsFunc(p.members, func(m *member) bool {
-		return !m.learner && m.failures < lostAfter && !m.quarantinedUntil.After(time.Now())
-	})
+	return slices.ContainsFunc(p.members, func(m *member) bool { return m.usable() && !m.quarantinedUntil.After(time.Now()) })
 }
 
 // wake wakes all watches. The caller holds the lock.

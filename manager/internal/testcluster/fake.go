@@ -113,7 +113,7 @@ func (f *Fake) Dial(ctx context.Context, name string) (net.Conn, error) {
 }
 
 // StartFake starts a fake with size members, named m0, m1 and so on. It stops when the test ends.
-func StartFake(t testing.TB, size int) *Fake {
+func StartFake(t testing.TB, size int, options ...grpc.ServerOption) *Fake {
 	t.Helper()
 	c := &Fake{
 		ClusterID: 1, keys: make(map[string]*mvccpb.KeyValue), changed: make(chan struct{}), leases: make(map[int64]bool),
@@ -126,7 +126,8 @@ func StartFake(t testing.TB, size int) *Fake {
 		m := &FakeMember{cluster: c, ID: uint64(i + 1), Name: fmt.Sprintf("m%d", i), Listener: bufconn.Listen(1 << 16)}
 		c.Members = append(c.Members, m)
 		// As in etcd, the connection of a client that pings more often, or without a stream, is closed with too_many_pings.
-		server := grpc.NewServer(grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 5 * time.Second}))
+		pings := grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 5 * time.Second})
+		server := grpc.NewServer(append(options, pings)...)
 		pb.RegisterKVServer(server, m)
 		pb.RegisterWatchServer(server, m)
 		pb.RegisterClusterServer(server, m)

@@ -1,0 +1,89 @@
+package service_test
+
+import (
+	"context"
+	"errors"
+	"net"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/keepalive"
+
+	"github.com/stormwatch/stormwatch/manager"
+	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
+)
+
+func dialedTarget(dial func(context.Context, string) (net.Conn, error), endpoints ...string) manager.Target {
+	return manager.Target{Cluster: "alpha", Endpoints: endpoints, Dial: func(ctx context.Context, _, address string) (net.Conn, error) {
+		return dial(ctx, address)
+	}}
+}
+
+// behindBalancer returns a target whose connections go to the members in turn. Their own addresses are out of reach.
+func behindBalancer(c *testcluster.Fake) manager.Target {
+	var dials atomic.Int64
+	return dialedTarget(func(ctx context.Context, address string) (net.Conn, error) {
+		if address != "balancer" {
+			return nil, errors.New("no route")
+		}
+		turn := int(dials.Add(1) - 1)
+		return c.Dial(ctx, c.Members[turn%len(c.Members)].Name)
+	}, "balancer")
+}
+
+func TestBalancerIsRedialedForBadMember(t *testing.T) {
+	for name, breakMember := range map[string]func(*testcluster.FakeMember){
+		"answers nothing":   func(m *testcluster.FakeMember) { m.Hang.Store(true) },
+		"confirms no watch": func(m *testcluster.FakeMember) { m.HangCreate.Store(true) },
+		"withholds events":  func(m *testcluster.FakeMember) { m.Withhold.Store(true) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				alpha := testcluster.StartFake(t, 3)
+				breakMember(alpha.Members[0])
+				s := start(t, behindBalancer(alpha))
+				time.Sleep(10 * time.Second)
+				alpha.Put(key, "first")
+				time.Sleep(10 * time.Second)
+
+				alpha.Put(key, "second")
+				synctest.Wait()
+				s.requireValue("second")
+				require.Equal(t, 1, alpha.Leases())
+				require.Zero(t, alpha.Members[0].Open.Load())
+			})
+		})
+	}
+}
+
+func TestHealthyBalancerKeepsConnectionAndProofs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		alpha := testcluster.StartFake(t, 7)
+		s := start(t, behindBalancer(alpha))
+		time.Sleep(time.Minute)
+		for range 60 {
+			time.Sleep(time.Second)
+			require.LessOrEqual(t, time.Since(s.view().Proven()), time.Second)
+		}
+		require.Zero(t, alpha.Members[1].Dials.Load())
+		require.Equal(t, []string{"balancer"}, s.client().Endpoints())
+	})
+}
+
+func TestRetiredConnectionsFailNoRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		alpha := testcluster.StartFake(t, 3, grpc.KeepaliveParams(keepalive.ServerParameters{MaxConnectionAge: 20 * time.Second}))
+		s := start(t, behindBalancer(alpha))
+		for range 500 {
+			time.Sleep(200 * time.Millisecond)
+			_, err := s.handle().Get(t.Context(), key)
+			require.NoError(t, err)
+		}
+		require.Positive(t, alpha.Members[2].Dials.Load())
+		require.NoError(t, s.view().Err)
+	})
+}

@@ -1,0 +1,109 @@
+package service_test
+
+import (
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"go.etcd.io/etcd/client/v3/concurrency"
+
+	"github.com/stormwatch/stormwatch/harness/etcdtest"
+	"github.com/stormwatch/stormwatch/harness/fault"
+	"github.com/stormwatch/stormwatch/manager"
+)
+
+func TestClientOutlivesConfiguredMember(t *testing.T) {
+	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		configured := etcd.Leader()
+		client := start(t, targetOf(etcd, configured)).client()
+		time.Sleep(5 * time.Second)
+
+		etcd.Inject(fault.Kill(configured))
+		time.Sleep(2 * time.Minute)
+		put(t, client, key, "written")
+		require.ElementsMatch(t, etcd.Endpoints(), client.Endpoints())
+	}, secured)
+}
+
+func TestClientLogsInAfterRestore(t *testing.T) {
+	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		for range 100 {
+			etcd.Put("/elsewhere", "") // the restored cluster will not reach the token's raft index
+		}
+		client := start(t, targetOf(etcd)).client()
+		time.Sleep(5 * time.Second)
+
+		etcd.Inject(fault.Backup(etcd.Cluster()))
+		etcd.Inject(fault.Restore(etcd.Cluster()))
+		time.Sleep(10 * time.Second)
+		put(t, client, key, "written")
+	}, withLogin)
+}
+
+func TestFirstCallersShareOneAttempt(t *testing.T) {
+	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		etcd.Inject(fault.BlackholeManager(etcd.Cluster(), 1))
+		c := start(t, targetOf(etcd)).handle()
+
+		begun := time.Now()
+		var callers sync.WaitGroup
+		for range 10 {
+			callers.Go(func() {
+				_, err := c.Client(t.Context())
+				assert.Error(t, err)
+			})
+		}
+		callers.Wait()
+		require.Equal(t, 5*time.Second, time.Since(begun))
+	}, withLogin)
+}
+
+func TestSessionSurvivesRollingRestart(t *testing.T) {
+	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		session, err := concurrency.NewSession(start(t, targetOf(etcd)).client())
+		require.NoError(t, err)
+
+		etcd.Inject(fault.RollingRestart(etcd.Cluster()))
+		time.Sleep(90 * time.Second)
+		require.NoError(t, session.Ctx().Err())
+	}, secured)
+}
+
+func TestSessionEndsWhenItsClusterIsOutvoted(t *testing.T) {
+	runTwo(t, func(t *testing.T, alpha, beta *etcdtest.Cluster) {
+		heal := alpha.Inject(fault.BlackholeManager(alpha.Cluster(), 1))
+		s := start(t, mixedTarget(beta.Endpoints()[:1], alpha.Endpoints()))
+		session, err := concurrency.NewSession(s.client())
+		require.NoError(t, err)
+		time.Sleep(5 * time.Second)
+
+		heal()
+		time.Sleep(40 * time.Second)
+		s.requireValue("alpha")
+		require.Error(t, session.Ctx().Err())
+	})
+}
+
+func TestCloseEndsEverythingInFlight(t *testing.T) {
+	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		s := start(t, targetOf(etcd, etcd.Leader()))
+		handle, client := s.handle(), s.client()
+		events := client.Watch(t.Context(), key)
+		time.Sleep(5 * time.Second)
+
+		etcd.Inject(fault.BlackholeManager(etcd.Cluster(), 1))
+		s.reload(targetOf(etcd))
+		var calls sync.WaitGroup
+		calls.Go(func() { _, _ = client.Put(t.Context(), key, "") })
+		calls.Go(func() { _, _ = handle.Get(t.Context(), key) })
+		calls.Go(func() { <-events })
+		time.Sleep(time.Second)
+
+		begun := time.Now()
+		require.NoError(t, s.Close())
+		calls.Wait()
+		require.LessOrEqual(t, time.Since(begun), manager.Config{}.CloseBound())
+	}, secured)
+}

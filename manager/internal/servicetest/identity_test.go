@@ -1,0 +1,173 @@
+package service_test
+
+import (
+	"context"
+	"net"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/harness/etcdtest"
+	"github.com/stormwatch/stormwatch/harness/fault"
+	"github.com/stormwatch/stormwatch/manager"
+	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
+)
+
+// runTwo runs a test with two clusters, each of which has its name in key.
+func runTwo(t *testing.T, body func(t *testing.T, alpha, beta *etcdtest.Cluster)) {
+	etcdtest.Run(t, func(t *testing.T, alpha *etcdtest.Cluster) {
+		beta := alpha.StartAnother("beta")
+		alpha.Put(key, "alpha")
+		beta.Put(key, "beta")
+		body(t, alpha, beta)
+	})
+}
+
+func mixedTarget(endpoints ...[]string) manager.Target {
+	return manager.Target{Cluster: "alpha", Endpoints: slices.Concat(endpoints...)}
+}
+
+func TestFirstAnswerHoldsUntilOutvoted(t *testing.T) {
+	runTwo(t, func(t *testing.T, alpha, beta *etcdtest.Cluster) {
+		heal := alpha.Inject(fault.Refuse(alpha.Cluster().Members()[1]))
+		s := start(t, mixedTarget(beta.Endpoints()[:1], alpha.Endpoints()[:2]))
+		time.Sleep(time.Minute)
+		s.requireValue("beta")
+
+		heal()
+		time.Sleep(10 * time.Second)
+		s.requireValue("alpha")
+		require.NotEmpty(t, alpha.Get(ownKey))
+		require.ElementsMatch(t, alpha.Endpoints(), s.client().Endpoints())
+	})
+}
+
+func TestReloadKeepsIdentity(t *testing.T) {
+	runTwo(t, func(t *testing.T, alpha, beta *etcdtest.Cluster) {
+		s := start(t, targetOf(alpha))
+		time.Sleep(3 * time.Second)
+
+		s.reload(mixedTarget(beta.Endpoints()[:1], alpha.Endpoints()))
+		time.Sleep(10 * time.Second)
+		s.requireValue("alpha")
+		require.Nil(t, s.view().Pending)
+		require.Zero(t, s.view().History)
+		require.Empty(t, beta.Get(ownKey))
+	})
+}
+
+func TestReloadMovesToClusterWithMinorityDown(t *testing.T) {
+	runTwo(t, func(t *testing.T, alpha, beta *etcdtest.Cluster) {
+		s := start(t, targetOf(alpha))
+		beta.Inject(fault.Blackhole(beta.Cluster().Members()[0]))
+		time.Sleep(3 * time.Second)
+
+		s.reload(targetOf(beta))
+		time.Sleep(5 * time.Second)
+		s.requireValue("beta")
+		require.Equal(t, 1, s.view().History)
+		require.Empty(t, alpha.Get(ownKey))
+	})
+}
+
+// The old cluster keeps running, and its members stay within reach under their own names.
+func TestOnlyConfiguredNameMovesViewAndClient(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		blue, green := testcluster.StartFake(t, 3), testcluster.StartFake(t, 1)
+		green.ClusterID = 2
+		green.Put(key, "green")
+		var named atomic.Pointer[testcluster.Fake]
+		named.Store(blue)
+		s := start(t, dialedTarget(func(ctx context.Context, address string) (net.Conn, error) {
+			if address == "service" {
+				return named.Load().Dial(ctx, "m0")
+			}
+			return blue.Dial(ctx, address)
+		}, "service"))
+		client := s.client()
+		time.Sleep(10 * time.Second)
+		require.Len(t, client.Endpoints(), 4)
+
+		named.Store(green)
+		blue.Cut()
+		time.Sleep(10 * time.Second)
+		s.requireValue("green")
+		require.Equal(t, []string{"service"}, client.Endpoints())
+		require.Equal(t, 1, green.Leases())
+	})
+}
+
+func TestRestoreNeedsConfiguredMajority(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		alpha := testcluster.StartFake(t, 3)
+		alpha.Put(key, "saved")
+		restore := alpha.Backup()
+		alpha.Put(key, "undone")
+		s := start(t, dialedTarget(alpha.Dial, alpha.Endpoints()...))
+		time.Sleep(3 * time.Second)
+
+		alpha.Stop()
+		restore()
+		alpha.Members[0].Refuse.Store(false)
+		time.Sleep(time.Minute)
+		require.False(t, s.view().Healthy)
+		require.Zero(t, s.view().History)
+
+		s.reload(dialedTarget(alpha.Dial, "m0"))
+		time.Sleep(3 * time.Second)
+		s.requireValue("saved")
+		require.Equal(t, 1, s.view().History)
+	})
+}
+
+func TestPendingTargetCountsEachRestore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		alpha := testcluster.StartFake(t, 2)
+		alpha.Members[1].Refuse.Store(true)
+		alpha.Put(key, "saved")
+		restore := alpha.Backup()
+		s := start(t, dialedTarget(alpha.Dial, "m0"))
+		s.reload(dialedTarget(alpha.Dial, "m1"))
+		for range 2 {
+			alpha.Put(key, "undone")
+			time.Sleep(3 * time.Second)
+			restore()
+			time.Sleep(10 * time.Second)
+		}
+		require.Equal(t, 2, s.view().History)
+
+		alpha.Members[1].Refuse.Store(false)
+		time.Sleep(10 * time.Second)
+		s.requireValue("saved")
+		require.Nil(t, s.view().Pending)
+		require.Equal(t, 2, s.view().History)
+	})
+}
+
+// The restore undoes only a deletion, so the newest write is still there.
+func TestSuccessorComparesKeysWithPredecessor(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		alpha := testcluster.StartFake(t, 2)
+		alpha.Members[1].Unlisted.Store(true)
+		alpha.Put(key, "saved")
+		restore := alpha.Backup()
+		s := start(t, dialedTarget(alpha.Dial, "m0"))
+		time.Sleep(time.Second)
+		alpha.Delete(key)
+		time.Sleep(time.Second)
+
+		alpha.Members[0].Freeze()
+		restore()
+		for range 10 {
+			alpha.Put("/elsewhere", "")
+		}
+		s.reload(dialedTarget(alpha.Dial, "m1"))
+		time.Sleep(5 * time.Second)
+		s.requireValue("saved")
+		require.Equal(t, 1, s.view().History)
+	})
+}

@@ -1,0 +1,102 @@
+package service_test
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/harness/etcdtest"
+	"github.com/stormwatch/stormwatch/harness/fault"
+	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
+)
+
+// narrowConn receives 100 kB per second.
+type narrowConn struct{ net.Conn }
+
+func (c narrowConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p[:min(len(p), 1500)])
+	time.Sleep(time.Duration(n) * time.Second / 100_000)
+	return n, err
+}
+
+// startBurst starts a service on a narrow link, and writes 20 seconds' worth of events. key is the last.
+func startBurst(t *testing.T, alpha *testcluster.Fake) service {
+	s := start(t, dialedTarget(func(ctx context.Context, address string) (net.Conn, error) {
+		conn, err := alpha.Dial(ctx, address)
+		return narrowConn{conn}, err
+	}, alpha.Endpoints()...))
+	time.Sleep(5 * time.Second)
+
+	for range 200 {
+		alpha.Put(prefix+"large", strings.Repeat("x", 10_000))
+	}
+	alpha.Put(key, "last")
+	return s
+}
+
+func TestWatchWaitsForNarrowLink(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		alpha := testcluster.StartFake(t, 3)
+		s := startBurst(t, alpha)
+		for range 9 {
+			time.Sleep(2 * time.Second)
+			require.False(t, s.view().Healthy)
+		}
+
+		time.Sleep(5 * time.Second)
+		s.requireValue("last")
+		require.Equal(t, []int64{1, 0, 0}, alpha.Creates())
+	})
+}
+
+func TestWatchLeavesMemberThatFreezesDuringBurst(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		alpha := testcluster.StartFake(t, 3)
+		s := startBurst(t, alpha)
+		time.Sleep(5 * time.Second)
+		alpha.Members[0].Freeze()
+		time.Sleep(3 * time.Second)
+		s.requireValue("last")
+	})
+}
+
+// Other responses keep arriving in bulk, but the link has room.
+func TestWatchLeavesStaleMemberThatSendsMuch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		alpha := testcluster.StartFake(t, 3)
+		alpha.Put("/large", strings.Repeat("x", 50_000))
+		s := start(t, dialedTarget(alpha.Dial, alpha.Endpoints()...))
+		time.Sleep(5 * time.Second)
+
+		alpha.Members[0].Withhold.Store(true)
+		alpha.Put(key, "withheld")
+		for range 40 {
+			time.Sleep(70 * time.Millisecond)
+			_, err := s.handle().Get(t.Context(), "/large")
+			require.NoError(t, err)
+		}
+		s.requireValue("withheld")
+	})
+}
+
+func TestWatchStaysOnSlowLink(t *testing.T) {
+	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		target := targetOf(etcd)
+		reads := countCalls(&target, "Range")
+		start(t, target)
+		time.Sleep(5 * time.Second)
+
+		etcd.Inject(fault.DelayManager(etcd.Cluster(), 1, 770*time.Millisecond))
+		for n := range 150 {
+			etcd.Put(key, fmt.Sprint(n))
+			time.Sleep(300 * time.Millisecond)
+		}
+		require.EqualValues(t, 1, reads.Load())
+	}, etcdtest.Options{Members: 5})
+}

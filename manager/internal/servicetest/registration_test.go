@@ -1,0 +1,98 @@
+package service_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/etcdtest"
+	"github.com/stormwatch/stormwatch/harness/fault"
+)
+
+func TestLeaseOutlivesTrouble(t *testing.T) {
+	for name, trouble := range map[string]func(service, *etcdtest.Cluster){
+		"slow writes": func(_ service, etcd *etcdtest.Cluster) {
+			for _, m := range etcd.Cluster().Members() {
+				defer etcd.Inject(fault.SlowApply(m, 3*time.Second))()
+			}
+			time.Sleep(90 * time.Second)
+		},
+		"half-open connections": func(_ service, etcd *etcdtest.Cluster) {
+			for _, m := range etcd.Cluster().Members() {
+				etcd.Inject(fault.HalfOpen(m))
+			}
+		},
+		"outages": func(_ service, etcd *etcdtest.Cluster) {
+			for n := range 4 {
+				heal := etcd.Inject(fault.BlackholeManager(etcd.Cluster(), 1))
+				time.Sleep(22 * time.Second)
+				heal()
+				time.Sleep(time.Duration(20+4*n) * time.Second)
+			}
+		},
+		"new secrets": func(s service, etcd *etcdtest.Cluster) {
+			c := etcd.Cluster()
+			for _, f := range []harness.Fault{fault.ChangePassword(c), fault.RotateCertificates(c), fault.ExpireTokens(c)} {
+				etcd.Inject(f)
+				time.Sleep(20 * time.Second)
+				s.reload(targetOf(etcd))
+				time.Sleep(10 * time.Second)
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+				s := start(t, targetOf(etcd))
+				time.Sleep(5 * time.Second)
+				before := leaseOfOwnKey(t, etcd)
+
+				trouble(s, etcd)
+				time.Sleep(50 * time.Second)
+				require.Equal(t, before, leaseOfOwnKey(t, etcd))
+				require.True(t, s.view().Healthy)
+				require.Zero(t, s.view().History)
+			}, secured)
+		})
+	}
+}
+
+func leaseOfOwnKey(t *testing.T, etcd *etcdtest.Cluster) int64 {
+	resp, err := etcd.DirectClient().Get(t.Context(), ownKey)
+	require.NoError(t, err)
+	require.Len(t, resp.Kvs, 1)
+	return resp.Kvs[0].Lease
+}
+
+func TestLoginsAreRare(t *testing.T) {
+	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		target := targetOf(etcd)
+		logins := countCalls(&target, "Authenticate")
+		start(t, target)
+		time.Sleep(time.Minute)
+		require.EqualValues(t, 3, logins.Swap(0), "one for each member")
+
+		etcd.Inject(fault.ChangePassword(etcd.Cluster()))
+		time.Sleep(time.Minute)
+		require.InDelta(t, 20, logins.Load(), 10, "with an outdated password")
+	}, withLogin)
+}
+
+func TestFullEtcdDeletesDroppedKeyUnlessReplaced(t *testing.T) {
+	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		s := start(t, targetOf(etcd))
+		require.NoError(t, s.SetRegistration(registration(ownKey, "/ready/1")))
+		time.Sleep(time.Second)
+		etcd.Inject(fault.Alarm(etcd.Cluster()))
+		time.Sleep(40 * time.Second) // the heartbeat is overdue
+
+		require.NoError(t, s.SetRegistration(registration(ownKey)))
+		time.Sleep(10 * time.Second)
+		require.Empty(t, etcd.Get("/ready/1"))
+
+		require.NoError(t, s.SetRegistration(registration("/instances/renamed")))
+		time.Sleep(10 * time.Second)
+		require.NotEmpty(t, etcd.Get(ownKey))
+	}, oneMember)
+}
