@@ -183,6 +183,11 @@ func Of(s Observations) (t Times) {
 	_, late := s.Gaps(s.Updates, "")
 	t.Late = append(t.Late, late...)
 	t.Unreadable = append(t.Unreadable, s.withheldSpans()...)
+	for _, at := range s.Restored {
+		if known := s.majorityAnswered(at); known > at+s.Attach() {
+			t.Unreadable = append(t.Unreadable, Span{at, known, "most endpoints had not answered since a restore"})
+		}
+	}
 	t.NoLease, _ = s.Gaps(s.Leases, "no client could hold a lease")
 	after := func(at, long time.Duration, why string) Span { return Span{at, at + cmp.Or(long, s.Regain(1)), why} }
 	for _, c := range s.Changes {
@@ -206,6 +211,33 @@ func Of(s Observations) (t Times) {
 		slices.SortStableFunc(spans, func(a, b Span) int { return cmp.Compare(a.To, b.To) })
 	}
 	return t
+}
+
+// majorityAnswered returns when most of a client's endpoints first answered together after a restore, or End. Until then, a client cannot
+// tell the restore from another etcd at one address. Right after a restore, the control client asks only the configured endpoints.
+func (o Observations) majorityAnswered(restored time.Duration) time.Duration {
+	first := slices.IndexFunc(o.Reads, func(a Answer) bool { return a.Sent > restored })
+	if first < 0 {
+		return restored
+	}
+
+	configured := map[string]bool{}
+	for _, a := range o.Reads[first:] {
+		if a.Sent == o.Reads[first].Sent {
+			configured[a.Member] = true
+		}
+	}
+
+	answers := map[time.Duration]int{} // by round
+	for _, a := range o.Reads[first:] {
+		if configured[a.Member] && a.Answered >= 0 {
+			answers[a.Sent]++
+		}
+		if 2*answers[a.Sent] > len(configured) {
+			return a.Answered
+		}
+	}
+	return o.End
 }
 
 // limitAfter returns how long a view may take to recover from an outage: the longest limit of the faults during it, or zero without one.
