@@ -79,9 +79,7 @@ func (m *Manager) reconcile(targets []Target) (removed []*runtime, err error) {
 		}
 	}
 	for _, target := range wanted {
-		if err := m.ensureRuntime(target); err != nil {
-			return removed, err
-		}
+		m.ensureRuntime(target)
 	}
 	return removed, nil
 }
@@ -96,26 +94,21 @@ func (m *Manager) remove(name string, c *clusterState) {
 }
 
 // ensureRuntime gives a cluster the runtime that its target asks for. The caller holds the lock.
-func (m *Manager) ensureRuntime(target Target) error {
+func (m *Manager) ensureRuntime(target Target) {
 	name := target.Cluster
 	c, ok := m.managed[name]
 	switch {
 	case !ok:
 		m.tenures++
 		c = &clusterState{tenure: m.tenures}
-		r, err := startRuntime(m, c, target)
-		if err != nil {
-			return err
-		}
-		m.serve(c, r)
+		m.serve(c, startRuntime(m, c, target))
 		m.managed[name] = c
 	case c.current.target.same(target):
 		m.dropSuccessor(c)
 	case c.successor != nil && c.successor.target.same(target):
 	default:
-		return m.startSuccessor(c, target, time.Now())
+		m.startSuccessor(c, target, time.Now())
 	}
-	return nil
 }
 
 // serve makes r a cluster's current runtime, and starts its registration. The caller holds the lock, and has retired the earlier one.

@@ -1,6 +1,7 @@
 package manager
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -22,13 +23,13 @@ type Config struct {
 	// Registration is what the manager registers in every cluster. Zero: nothing, until [Manager.SetRegistration] is
 	// called.
 	Registration Registration
-	// OnChange is called after every change of a cluster's [Manager.View], with the whole view after that change. Calls are made in order,
-	// one at a time, and none is skipped. When a cluster is no longer managed, OnChange is called once more, with a view whose Err is a
+	// OnChange is called after every change of a cluster's [Manager.View], with the whole view after that change. Calls are made in order
+	// and one at a time. When a cluster is no longer managed, OnChange is called once more, with a view whose Err is a
 	// [*ClusterGoneError]. It runs on a separate goroutine, so it may block, and it may call any method of the manager except Close; Close
 	// waits until OnChange has handled the last change. OnChange is not called if only Snapshot.Proven has changed. Nil: it is not called.
 	//
 	// Views never wait for it. A change that waits for its call holds only the keys that changed; the call copies each changed map.
-	// Waiting calls that differ only in their revisions become one.
+	// Waiting calls that differ only in their revisions become one, and no other is skipped.
 	OnChange func(cluster string, v View)
 
 	// Watch configures the watches.
@@ -75,19 +76,13 @@ func (c Config) complete() (Config, error) {
 		{"register pause", &c.RegisterPause, time.Second},
 		{"close timeout", &c.CloseTimeout, 5 * time.Second},
 	} {
-		if *d.field == 0 {
-			*d.field = d.preset
-		}
+		*d.field = cmp.Or(*d.field, d.preset)
 		if *d.field < 0 {
 			errorf("%s is negative: %v", d.name, *d.field)
 		}
 	}
-	if c.RegisterTries == 0 {
-		c.RegisterTries = 3
-	}
-	if c.Logger == nil {
-		c.Logger = zap.NewNop()
-	}
+	c.RegisterTries = cmp.Or(c.RegisterTries, 3)
+	c.Logger = cmp.Or(c.Logger, zap.NewNop())
 	if c.Rand == nil {
 		c.Rand = rand.Float64
 	}

@@ -35,16 +35,10 @@ func (r *runtime) takeOver(old View) prefixEdits {
 }
 
 // startSuccessor gives a cluster a new successor, for a target that was applied at the given time. The caller holds the lock.
-func (m *Manager) startSuccessor(c *clusterState, target Target, applied time.Time) error {
-	r, err := startRuntime(m, c, target)
-	if err != nil {
-		return err
-	}
-
+func (m *Manager) startSuccessor(c *clusterState, target Target, applied time.Time) {
 	m.retire(c.successor, nil)
-	c.successor = r
+	c.successor = startRuntime(m, c, target)
 	m.editStatus(c.current, func(v *View) { v.Pending = &PendingTarget{Endpoints: slices.Clone(target.Endpoints), Since: applied} })
-	return nil
 }
 
 // dropSuccessor retires a cluster's successor, if it has one. The caller holds the lock.

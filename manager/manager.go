@@ -112,8 +112,7 @@ func (m *Manager) publish(r *runtime, prefix string, change guard.Change) {
 	switch {
 	case c.successor == nil:
 	case r == c.current && r.latest.newestHistory() > before.newestHistory():
-		// The successor has inherited an outdated identity. Its target is valid, since it has started once.
-		_ = m.startSuccessor(c, c.successor.target, pending.Since)
+		m.startSuccessor(c, c.successor.target, pending.Since) // the one so far has inherited an outdated identity
 	case c.successor.latest.mayReplace(c.current.latest):
 		m.promote(c)
 	}
@@ -170,10 +169,13 @@ func (m *Manager) SetRegistration(to Registration) error {
 // within [Config.CloseBound], even if members hang, unless Config.OnChange takes longer. Further calls wait for the first and do nothing.
 func (m *Manager) Close() error {
 	m.mu.Lock()
-	registerer := m.cfg.Registerer
 	if !m.closed {
 		m.closed = true
 		m.cancel()
+		// Only once: a registerer knows collectors by their descriptions, which a later manager's share.
+		if registerer := m.cfg.Registerer; registerer != nil {
+			m.tasks.Go(func() { registerer.Unregister(m.metrics) })
+		}
 		for name, c := range m.managed {
 			m.remove(name, c)
 		}
@@ -181,8 +183,5 @@ func (m *Manager) Close() error {
 	m.mu.Unlock()
 	m.tasks.Wait()
 	m.notifier.wg.Wait()
-	if registerer != nil {
-		m.metrics.unregister(registerer)
-	}
 	return nil
 }

@@ -1,7 +1,6 @@
 package manager
 
 import (
-	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -36,7 +35,6 @@ var MetricNames = []string{
 type metrics struct {
 	manager      *Manager
 	descriptions []*prometheus.Desc
-	unregistered sync.Once
 }
 
 func newMetrics(manager *Manager) *metrics {
@@ -62,11 +60,6 @@ func newMetrics(manager *Manager) *metrics {
 		m.descriptions = append(m.descriptions, prometheus.NewDesc(MetricNames[i], text, labels, nil))
 	}
 	return m
-}
-
-// unregister removes the metrics, only once: a registerer knows collectors by their descriptions, which a later manager's share.
-func (m *metrics) unregister(from prometheus.Registerer) {
-	m.unregistered.Do(func() { from.Unregister(m) })
 }
 
 // Describe is part of prometheus.Collector.

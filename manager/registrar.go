@@ -40,7 +40,7 @@ type registrar struct {
 	wanted Registration
 	// lease is nil until there is something to register, and after the lease was lost.
 	lease *lease
-	// successor is the registrar that has taken over, if any.
+	// successor is the registrar that has taken over, if any. It is set before the runtime begins to close.
 	successor *registrar
 }
 
@@ -137,10 +137,7 @@ func (r *registrar) keepLease(ctx context.Context) {
 // renew extends the lease, if there is one and it is needed.
 func (r *registrar) renew(ctx context.Context) error {
 	wanted, l := r.current()
-	if wanted.empty() {
-		return nil
-	}
-	if l == nil || !l.granted.Load() {
+	if wanted.empty() || l == nil || !l.granted.Load() {
 		return nil
 	}
 
@@ -219,26 +216,18 @@ func (r *registrar) try(ctx context.Context, op, key string, call guard.Call) er
 // withdraw revokes the lease, unless a successor uses it, so that its keys are deleted at once. It blocks no longer than ctx. If the lease
 // could not be revoked by then, the keys expire with it.
 func (r *registrar) withdraw(ctx context.Context) {
-	l := r.leaseToRevoke()
-	if l == nil {
+	_, l := r.current()
+	var used *lease
+	if r.successor != nil {
+		_, used = r.successor.current() // in another cluster with the same id, it has found by now that the lease does not exist there
+	}
+	if l == nil || l == used {
 		return
 	}
+
 	if err := r.revoke(ctx, l); err != nil && l.granted.Load() {
 		r.log.Warn("registration remains until its lease expires", guard.Where{Key: l.name}.FieldsOf(err, zap.Duration("ttl", l.ttl))...)
 	}
-}
-
-// leaseToRevoke returns the lease, or nil if a successor uses it. A successor in another cluster with the same id has found by now that the
-// lease does not exist there.
-func (r *registrar) leaseToRevoke() *lease {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.successor != nil {
-		if _, used := r.successor.current(); used == r.lease {
-			return nil
-		}
-	}
-	return r.lease
 }
 
 // revoke asks all members at once to revoke a lease, so that silent ones do not delay it. That does no harm, since a lease can be revoked

@@ -2,7 +2,6 @@ package manager
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"sync"
 	"time"
@@ -41,7 +40,7 @@ type runtime struct {
 }
 
 // startRuntime starts watching a cluster. It registers nothing yet; see [Manager.serve]. The caller holds the manager's lock.
-func startRuntime(m *Manager, state *clusterState, target Target) (*runtime, error) {
+func startRuntime(m *Manager, state *clusterState, target Target) *runtime {
 	cfg := m.cfg
 	network, gate := newNetwork(cfg.Watch.DialTimeout, target), newGate()
 	var replaced *guard.Client
@@ -63,7 +62,7 @@ func startRuntime(m *Manager, state *clusterState, target Target) (*runtime, err
 		Rand:        cfg.Rand,
 	})
 	if err != nil {
-		return nil, fmt.Errorf("cluster %q: %w", target.Cluster, err)
+		panic(err) // Open checks only what New and Apply have checked already
 	}
 	r := &runtime{
 		target:       target,
@@ -81,7 +80,7 @@ func startRuntime(m *Manager, state *clusterState, target Target) (*runtime, err
 	for _, prefix := range cfg.Prefixes {
 		r.watches = append(r.watches, client.WatchChanges(prefix, func(change guard.Change) { m.publish(r, prefix, change) }))
 	}
-	return r, nil
+	return r
 }
 
 // view returns the runtime's current view.

@@ -26,6 +26,8 @@ type attachment struct {
 	quarantineEnd time.Time
 	// begun is when the attachment began, created when the member confirmed the watch, and lastRecv when it last responded.
 	begun, created, lastRecv time.Time
+	// bytesAtRecv is how many bytes it had sent by then.
+	bytesAtRecv int64
 	// unprovenTimer fires when no probe has been answered for too long.
 	idle, grace, unprovenTimer *time.Timer
 	// noProgress is true if the server is a proxy that ignores progress requests.
@@ -89,7 +91,6 @@ func (a *attachment) confirm(ctx context.Context) error {
 			break
 		}
 		a.created = time.Now()
-		a.lastRecv = a.created
 		w.client.pool.markAnswered(a.member, response.Header)
 		if err := a.publish(); err != nil {
 			return err
@@ -151,10 +152,11 @@ func (a *attachment) healthyFor() time.Duration {
 func (a *attachment) follow(ctx context.Context) error {
 	w, o := a.watch, a.watch.cfg.Options
 	a.idle = time.NewTimer(o.IdleTimeout)
-	ticker := time.NewTicker(o.ProbeInterval)
+	a.markActive()
+	probeDue := time.NewTimer(o.ProbeInterval)
 	a.unprovenTimer = time.NewTimer(a.healthyFor())
 	if o.WithoutProbe {
-		ticker.Stop()
+		probeDue.Stop()
 		a.unprovenTimer.Stop() // only the idle timeout applies
 	}
 	a.grace = time.NewTimer(o.ProbeGrace)
@@ -167,12 +169,10 @@ func (a *attachment) follow(ctx context.Context) error {
 		case response := <-a.stream.responses:
 			err = a.receive(response)
 		case <-a.idle.C:
-			err = a.drain()
-			if err == nil && time.Since(a.lastRecv) >= o.IdleTimeout {
-				err = &IdleTimeoutError{Where: w.where(a.member, a.lastRecv), Idle: o.IdleTimeout}
-			}
-		case <-ticker.C:
+			err = a.endIdle(ctx)
+		case <-probeDue.C:
 			w.client.prober.start(a)
+			probeDue.Reset(o.ProbeInterval) // after a late tick, the next one of a ticker would be too early
 		case p := <-a.probes:
 			err = a.evaluate(p)
 		case <-a.unprovenTimer.C:
@@ -234,9 +234,23 @@ func (a *attachment) drain() error {
 	}
 }
 
+// endIdle fails if the member is still silent. A single response may take longer than the idle timeout, so a busy link does not count.
+func (a *attachment) endIdle(ctx context.Context) error {
+	o := a.watch.cfg.Options
+	if err := a.drain(); err != nil || time.Since(a.lastRecv) < o.IdleTimeout {
+		return err
+	}
+	if !a.client.busySince(a.bytesAtRecv) || !a.client.hasQueue(ctx) {
+		return &IdleTimeoutError{Where: a.watch.where(a.member, a.lastRecv), Idle: o.IdleTimeout}
+	}
+	a.markActive()
+	return nil
+}
+
 // markActive records that the member is not silent.
 func (a *attachment) markActive() {
 	a.lastRecv = time.Now()
+	a.bytesAtRecv = a.client.connections.received.Load()
 	if a.noProgress {
 		a.idle.Stop() // from now on silence means nothing
 	} else {

@@ -119,31 +119,3 @@ func (c *Client) tryMembers(ctx context.Context, op, key string, call Call) (err
 	}
 	return err
 }
-
-// consistency says whether a read needs a quorum.
-type consistency int
-
-const (
-	linearizable consistency = iota
-	serializable
-)
-
-// readRanges reads in one transaction, which etcd answers at one revision, and which its gRPC proxy does not answer from its cache.
-func readRanges(ctx context.Context, kv pb.KVClient, level consistency, ranges ...*pb.RangeRequest) (*pb.TxnResponse, error) {
-	txn := &pb.TxnRequest{}
-	for _, r := range ranges {
-		r.Serializable = level == serializable
-		txn.Success = append(txn.Success, &pb.RequestOp{Request: &pb.RequestOp_RequestRange{RequestRange: r}})
-	}
-
-	resp, err := kv.Txn(ctx, txn)
-	return resp, requestError(ctx, err)
-}
-
-// requestError converts gRPC's error to etcd's or the context's.
-func requestError(ctx context.Context, err error) error {
-	if deadline, ok := ctx.Deadline(); err != nil && ok && !time.Now().Before(deadline) {
-		return context.DeadlineExceeded // the server may notice before the context does
-	}
-	return clientv3.ContextError(ctx, err)
-}

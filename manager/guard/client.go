@@ -1,11 +1,13 @@
 package guard
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
@@ -55,6 +57,10 @@ type Client struct {
 	ctx    context.Context
 	cancel context.CancelFunc
 	tasks  tasks
+	// listErr is why the cluster refuses to list its members, if it does. Each watch reports that once.
+	listErr atomic.Pointer[error]
+	// loginLimit is shared by the clients of NewEtcdClient.
+	loginLimit grpc.DialOption
 
 	// mu makes sure that no task starts after ctx has ended.
 	mu sync.Mutex
@@ -69,12 +75,8 @@ func Open(cfg Config) (*Client, error) {
 	if cfg.Options, err = cfg.Options.Complete(); err != nil {
 		return nil, fmt.Errorf("invalid config: %w", err)
 	}
-	if cfg.Logger == nil {
-		cfg.Logger = zap.NewNop()
-	}
-	if cfg.Stats == nil {
-		cfg.Stats = &Stats{}
-	}
+	cfg.Logger = cmp.Or(cfg.Logger, zap.NewNop())
+	cfg.Stats = cmp.Or(cfg.Stats, &Stats{})
 	if cfg.Rand == nil {
 		cfg.Rand = rand.Float64
 	}
@@ -87,14 +89,16 @@ func Open(cfg Config) (*Client, error) {
 		cfg.Predecessor = nil // so that it can be collected
 	}
 
-	c := &Client{cfg: cfg, log: cfg.Logger, pool: newPool(cfg, h)}
+	c := &Client{cfg: cfg, log: cfg.Logger, pool: newPool(cfg, h), loginLimit: grpc.WithChainUnaryInterceptor(limitLogins(cfg))}
 	c.prober = &prober{client: c}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	if h.known().clusterID != 0 {
 		signal(c.pool.recheck) // without an id, the first endpoint must get to answer first
 	}
 	c.tasks.Go(func() { c.pool.checkMembers(c.ctx) })
-	c.tasks.Go(func() { c.pool.redialWhenStuck(c.ctx) })
+	for _, m := range c.pool.configured {
+		c.tasks.Go(func() { c.pool.redialWhenStuck(c.ctx, m) })
+	}
 	if !cfg.Options.WithoutSync {
 		c.tasks.Go(func() { c.syncMembers(c.ctx) })
 	}

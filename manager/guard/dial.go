@@ -52,6 +52,8 @@ type memberClient struct {
 	expected serverID
 	// logins is the counter of the pool.
 	logins *atomic.Int64
+	// fastest is the shortest time in which a request was answered, in nanoseconds.
+	fastest atomic.Int64
 
 	// created is closed when client and err are set.
 	created chan struct{}
@@ -68,8 +70,9 @@ type memberClient struct {
 func newMemberClient(p *pool, m *member) *memberClient {
 	c := &memberClient{cfg: p.cfg, expected: m.expected, logins: &p.logins, created: make(chan struct{})}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
+	c.fastest.Store(int64(p.cfg.Options.ProbeTimeout / 2))
 	config := p.cfg.etcdConfig(c.ctx, []string{m.endpoint}, &c.connections,
-		grpc.WithPerRPCCredentials(requestGate{c}), grpc.WithChainUnaryInterceptor(c.interceptUnary))
+		grpc.WithPerRPCCredentials(requestGate{c}), grpc.WithChainUnaryInterceptor(c.interceptUnary, limitLogins(p.cfg)))
 	config.DialOptions = append(config.DialOptions, callOptions)
 
 	c.tasks.Go(func() {
@@ -138,4 +141,36 @@ func (c *memberClient) close() {
 	late.Stop()
 	// Cut even if the client closed in time: gRPC may still be closing an abandoned connection in the background.
 	c.connections.closeAll()
+}
+
+// consistency says whether a read needs a quorum.
+type consistency int
+
+const (
+	linearizable consistency = iota
+	serializable
+)
+
+// readRanges reads in one transaction, which etcd answers at one revision, and which its gRPC proxy does not answer from its cache.
+func (c *memberClient) readRanges(
+	ctx context.Context, timeout time.Duration, level consistency, ranges ...*pb.RangeRequest,
+) (*pb.TxnResponse, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	txn := &pb.TxnRequest{}
+	for _, r := range ranges {
+		r.Serializable = level == serializable
+		txn.Success = append(txn.Success, &pb.RequestOp{Request: &pb.RequestOp_RequestRange{RequestRange: r}})
+	}
+
+	resp, err := c.kv().Txn(ctx, txn)
+	return resp, requestError(ctx, err)
+}
+
+// requestError converts gRPC's error to etcd's or the context's.
+func requestError(ctx context.Context, err error) error {
+	if deadline, ok := ctx.Deadline(); err != nil && ok && !time.Now().Before(deadline) {
+		return context.DeadlineExceeded // the server may notice before the context does
+	}
+	return clientv3.ContextError(ctx, err)
 }

@@ -14,27 +14,29 @@ type fact struct {
 	// value is zero if the key did not exist. version is the number of its writes, or zero if that is unknown.
 	value   Value
 	version int64
-	// compacted is true if the key cannot be read at that revision. Its current state is then compared, which shows less.
-	compacted bool
 }
 
-func (f fact) same(other fact) bool { return f.key == other.key && f.at == other.at }
+// factOf returns the fact that a key was written.
+func factOf(kv *mvccpb.KeyValue) fact {
+	value := Value{Value: string(kv.Value), CreateRevision: kv.CreateRevision, ModRevision: kv.ModRevision}
+	return fact{key: string(kv.Key), at: kv.ModRevision, value: value, version: kv.Version}
+}
 
 // large reports whether the value is left out of comparisons, which must be quick on a slow link too.
 func (f fact) large() bool { return len(f.value.Value) > 4096 }
 
-func (f fact) request() *pb.RangeRequest {
+func (f fact) request(compacted int64) *pb.RangeRequest {
 	request := &pb.RangeRequest{Key: []byte(f.key), KeysOnly: f.large()}
-	if !f.compacted {
+	if f.at > compacted {
 		request.Revision = f.at
 	}
 	return request
 }
 
 // refutedBy reports whether the response to the fact's request rules it out.
-func (f fact) refutedBy(resp *pb.RangeResponse) bool {
+func (f fact) refutedBy(resp *pb.RangeResponse, compacted int64) bool {
 	if len(resp.Kvs) == 0 {
-		return !f.compacted && f.value != Value{}
+		return f.at > compacted && f.value != Value{}
 	}
 	return f.contradicts(resp.Kvs[0])
 }

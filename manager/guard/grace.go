@@ -1,10 +1,8 @@
 package guard
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"sync/atomic"
 	"time"
 )
 
@@ -19,9 +17,9 @@ type pendingProbe struct {
 	probe
 	// lateAfter is when its grace would end without slack.
 	lateAfter time.Time
-	// bytesBefore is how many bytes the member had sent when the grace began. bytesAtPing is the same when it answered a ping, or zero.
+	// bytesBefore is how many bytes the member had sent when the grace began. lastChance is true if it is not extended again.
 	bytesBefore int64
-	bytesAtPing atomic.Int64
+	lastChance  bool
 }
 
 // evaluate checks a probe: either the reader has delivered everything, or it has the grace period to deliver the rest.
@@ -30,7 +28,7 @@ func (a *attachment) evaluate(p probe) (err error) {
 		switch {
 		case !s.current(a.position):
 			// follow leaves the member.
-		case a.position.missed(p.result):
+		case !p.brief && !a.position.compare(p.result):
 			err = &OpError{Where: a.watch.where(a.member, p.begun), Op: "probe watch", Err: errMissed}
 		case a.delivered(p):
 			a.markProven(p.begun)
@@ -65,38 +63,56 @@ func (a *attachment) startGrace(p probe) {
 }
 
 // endGrace fails if the reader is still behind, unless its link was busy. A member that lags may send a lot too, so each further extension
-// needs more: the response to a ping must have had to wait behind data.
+// needs a queue on the link.
 func (a *attachment) endGrace(ctx context.Context) error {
 	if err := a.drain(); err != nil || a.pending == nil {
 		return err
 	}
-	received := &a.client.connections.received
-	if cmp.Or(a.pending.bytesAtPing.Load(), received.Load())-a.pending.bytesBefore < busyLink {
+	if a.pending.lastChance || !a.client.busySince(a.pending.bytesBefore) {
 		return a.staleError()
 	}
 
-	wait := a.watch.cfg.Options.ProbeTimeout
-	extended := &pendingProbe{probe: a.pending.probe, bytesBefore: received.Load()}
-	a.stream.tasks.Go(func() {
-		_, _ = a.client.ping(ctx, wait)
-		extended.bytesAtPing.Store(received.Load())
-	})
-	a.pending = extended
-	a.grace.Reset(wait)
-	a.markActive() // a single response may take longer than the idle timeout
 	a.markUnproven()
+	a.pending.bytesBefore = a.client.connections.received.Load()
+	a.pending.lastChance = !a.client.hasQueue(ctx)
+	a.grace.Reset(a.watch.cfg.Options.ProbeTimeout)
 	return nil
+}
+
+// busySince reports whether data has arrived in bulk since the client had received the given number of bytes.
+func (c *memberClient) busySince(received int64) bool {
+	return c.connections.received.Load()-received >= busyLink
+}
+
+// hasQueue reports whether the response to a ping has to wait behind data. Data that is merely in flight does not delay it.
+func (c *memberClient) hasQueue(ctx context.Context) bool {
+	begun, received := time.Now(), c.connections.received.Load()
+	_, _ = c.ping(withStage(ctx, identifying), c.cfg.Options.ProbeTimeout)
+	return c.busySince(received) && time.Since(begun) > time.Duration(c.fastest.Load())*5/4
 }
 
 // errMissed means that an event was lost, or that a proxy has resumed the watch in a restored cluster.
 var errMissed = errors.New("a change before the watch's revision was never delivered")
 
-// missed reports whether a read showed a key that the reader should have by now, and has not.
-func (p *position) missed(r result) bool {
-	if r.brief || p.reached < r.newest || p.reached > r.at {
-		return false
+// compare reports whether the reader has all changes that a read showed, as far as it should have them by now.
+func (p *position) compare(r result) (agrees bool) {
+	for _, kv := range r.recent {
+		if kv.ModRevision > p.reached {
+			continue
+		}
+		value, exists := p.values[string(kv.Key)]
+		deletedSince := !exists && p.reached > r.at
+		if value.ModRevision < kv.ModRevision && !deletedSince {
+			return false
+		}
+		p.compared = max(p.compared, kv.ModRevision)
 	}
-	return p.values[r.newestKey].ModRevision != r.newest || int64(len(p.values)) < r.count
+
+	if p.reached < r.newest || p.reached > r.at {
+		return true // the numbers of keys cannot be compared
+	}
+	surplus := int64(len(p.values)) - r.count
+	return surplus == 0 || surplus > 0 && p.reached < r.at // deletions may be on their way
 }
 
 // delivered reports whether the reader has delivered what a probe showed. The caller holds the watch's lock.

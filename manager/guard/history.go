@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -37,6 +38,8 @@ type evidence struct {
 	// facts are the last one that a server has confirmed, the one after it, and the newest. The newest alone would not do: etcd's proxy
 	// resumes a watch after a restore, so it may come from the new history already.
 	facts []fact
+	// Facts up to the revision compacted are compared with the current state of their key, which shows less.
+	compacted int64
 	// readable is a prefix that the user may read, for a linearizable read when there are no facts.
 	readable string
 }
@@ -91,7 +94,7 @@ func (h *history) confirm(facts []fact) {
 
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	others := slices.DeleteFunc(h.evidence.facts, func(f fact) bool { return slices.ContainsFunc(facts, f.same) })
+	others := slices.DeleteFunc(h.evidence.facts, func(f fact) bool { return slices.Contains(facts, f) })
 	h.evidence.facts = []fact{facts[len(facts)-1]}
 	for _, f := range others {
 		h.evidence.add(f)
@@ -118,14 +121,14 @@ func (h *history) checkHeader(header *pb.ResponseHeader, known int64) error {
 }
 
 // check checks a server. That needs a quorum only if the server disagrees, since it may just be behind.
-func (h *history) check(ctx context.Context, kv pb.KVClient) error {
+func (h *history) check(ctx context.Context, c *memberClient, timeout time.Duration) error {
 	if h.known().revision == 0 {
 		return nil
 	}
 
-	_, err := h.read(ctx, kv, serializable)
-	if isForeign(err) {
-		_, err = h.read(ctx, kv, linearizable)
+	_, err := h.read(ctx, c, timeout, serializable)
+	if isForeign(err) || IsAnswer(err) {
+		_, err = h.read(ctx, c, timeout, linearizable)
 	}
 	if IsAnswer(err) {
 		return nil // the user may read none of the evidence, and a retry would not help
@@ -134,11 +137,21 @@ func (h *history) check(ctx context.Context, kv pb.KVClient) error {
 }
 
 // read reads the ranges and the facts in one transaction, and fails if the response is not from this history.
-func (h *history) read(ctx context.Context, kv pb.KVClient, level consistency, ranges ...*pb.RangeRequest) (*pb.TxnResponse, error) {
+func (h *history) read(
+	ctx context.Context, c *memberClient, timeout time.Duration, level consistency, ranges ...*pb.RangeRequest,
+) (*pb.TxnResponse, error) {
 	e := h.known()
-	resp, err := readRanges(ctx, kv, level, e.appendRequests(ranges)...)
-	for e.weaken(err) {
-		resp, err = readRanges(ctx, kv, level, e.appendRequests(ranges)...)
+	resp, err := c.readRanges(ctx, timeout, level, e.appendRequests(ranges)...)
+	if errors.Is(err, rpctypes.ErrCompacted) {
+		h.mu.Lock()
+		h.evidence.compacted = e.revision
+		h.mu.Unlock()
+		e.compacted = e.revision
+		resp, err = c.readRanges(ctx, timeout, level, e.appendRequests(ranges)...)
+	}
+	if IsAnswer(err) && level == linearizable {
+		e.facts = nil // they are forbidden, or in the server's future, which its revision will show
+		resp, err = c.readRanges(ctx, timeout, level, e.appendRequests(ranges)...)
 	}
 	if err != nil {
 		return nil, err
@@ -148,7 +161,7 @@ func (h *history) read(ctx context.Context, kv pb.KVClient, level consistency, r
 		return nil, err
 	}
 	for i, f := range e.facts {
-		if f.refutedBy(resp.Responses[len(ranges)+i].GetResponseRange()) {
+		if f.refutedBy(resp.Responses[len(ranges)+i].GetResponseRange(), e.compacted) {
 			return nil, f.errorFor(resp.Header)
 		}
 	}
@@ -158,26 +171,12 @@ func (h *history) read(ctx context.Context, kv pb.KVClient, level consistency, r
 
 func (e *evidence) appendRequests(ranges []*pb.RangeRequest) []*pb.RangeRequest {
 	for _, f := range e.facts {
-		ranges = append(ranges, f.request())
+		ranges = append(ranges, f.request(e.compacted))
 	}
 	if len(ranges) == 0 {
 		ranges = append(ranges, singleKey(e.readable))
 	}
 	return ranges
-}
-
-// weaken gives up the part of the evidence that may have caused an error, and reports whether there was any.
-func (e *evidence) weaken(err error) bool {
-	past := slices.IndexFunc(e.facts, func(f fact) bool { return !f.compacted })
-	switch {
-	case errors.Is(err, rpctypes.ErrCompacted) && past >= 0:
-		e.facts[past].compacted = true
-	case IsAnswer(err) && len(e.facts) > 0:
-		e.facts = nil // they are forbidden, or in the server's future, which its revision will show
-	default:
-		return false
-	}
-	return true
 }
 
 // checkSnapshot checks the keys that w has read against those of each watch on its prefix, including a predecessor's. A contradiction

@@ -3,6 +3,7 @@ package guard
 import (
 	"cmp"
 	"context"
+	"sync/atomic"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -25,9 +26,7 @@ type login struct {
 	done chan struct{}
 	// token is empty if the cluster has no users.
 	token string
-	// If err is set, the next attempt waits until retryAt.
-	err     error
-	retryAt time.Time
+	err   error
 }
 
 // logIn makes sure that a session has a login other than rejected, which may be nil. If it gives up, the attempt continues.
@@ -42,7 +41,7 @@ func (c *memberClient) logIn(ctx context.Context, s *session, rejected *login, t
 		return ErrClosed
 	}
 	l := s.login
-	if l == rejected || isClosed(l.done) && l.err != nil && time.Now().After(l.retryAt) {
+	if l == rejected || isClosed(l.done) && l.err != nil {
 		l = &login{done: make(chan struct{})}
 		s.login = l
 		c.tasks.Go(func() { c.authenticate(s, l) })
@@ -62,16 +61,31 @@ func (c *memberClient) authenticate(s *session, l *login) {
 	defer cancel()
 	request := &pb.AuthenticateRequest{Name: c.cfg.Username, Password: c.cfg.Password}
 	resp, err := pb.NewAuthClient(c.client.ActiveConnection()).Authenticate(ctx, request)
-	if err == nil || isAny(err, rpctypes.ErrAuthNotEnabled) {
-		l.token = resp.GetToken()
-		s.loggedIn.Store(l)
-		c.logins.Add(1)
+	if err != nil && !isAny(err, rpctypes.ErrAuthNotEnabled) {
+		l.err = requestError(ctx, err)
 		return
 	}
 
-	l.err = requestError(ctx, err)
-	if isDenial(err) {
-		l.retryAt = time.Now().Add(refusedLoginPause)
+	l.token = resp.GetToken()
+	s.loggedIn.Store(l)
+	c.logins.Add(1)
+}
+
+// limitLogins returns an interceptor that repeats the refusal of the configured password by itself, for refusedLoginPause.
+func limitLogins(cfg Config) grpc.UnaryClientInterceptor {
+	var refusedAt atomic.Value
+	return func(ctx context.Context, name string, req, reply any, cc *grpc.ClientConn, send grpc.UnaryInvoker, o ...grpc.CallOption) error {
+		login, ok := req.(*pb.AuthenticateRequest)
+		own := ok && login.Name == cfg.Username && login.Password == cfg.Password
+		if at, _ := refusedAt.Load().(time.Time); own && time.Since(at) < refusedLoginPause {
+			return rpctypes.ErrGRPCAuthFailed
+		}
+
+		err := send(ctx, name, req, reply, cc, o...)
+		if own && isDenial(err) {
+			refusedAt.Store(time.Now())
+		}
+		return err
 	}
 }
 
@@ -90,9 +104,14 @@ func (c *memberClient) withLogin(ctx context.Context, send func() error) error {
 	return send()
 }
 
-// interceptUnary applies withLogin to each request that is not a stream. A watch needs none, since a read always precedes it.
+// interceptUnary times each request that is not a stream, and applies withLogin. A watch needs none, since a read always precedes it.
 func (c *memberClient) interceptUnary(
 	ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption,
 ) error {
-	return c.withLogin(ctx, func() error { return invoke(ctx, method, req, reply, cc, opts...) })
+	begun := time.Now()
+	err := c.withLogin(ctx, func() error { return invoke(ctx, method, req, reply, cc, opts...) })
+	if took := int64(time.Since(begun)); err == nil && took < c.fastest.Load() {
+		c.fastest.Store(took)
+	}
+	return err
 }

@@ -27,30 +27,16 @@ func (c *Client) syncMembers(ctx context.Context) {
 		case err == nil:
 			c.pool.merge(list)
 			retry.Reset()
-			c.prober.setListError(nil)
+			c.listErr.Store(nil)
 		case IsAnswer(err): // with authentication, etcd 3.5.28 and 3.6.9 list the members for administrators only
-			c.prober.setListError(fmt.Errorf("cannot discover other members, so configure the endpoints of all "+
-				"members and set Options.WithoutSync: %w", err))
+			err = fmt.Errorf("cannot list members, so configure the endpoints of all members and set Options.WithoutSync: %w", err)
+			if c.listErr.CompareAndSwap(nil, &err) {
+				c.log.Warn("cluster does not list its members", zap.Error(err))
+			}
 		default:
 			wait = min(wait, retry.Next())
 		}
 		pauseUntil(ctx, wait, c.pool.resync)
-	}
-}
-
-// setListError records why the cluster refuses to list its members, or nil if it lists them. Each watch reports a refusal once, including
-// watches started later.
-func (p *prober) setListError(refusal error) {
-	p.mu.Lock()
-	reported, watches := p.listErr != nil, slices.Clone(p.watches)
-	p.listErr = refusal
-	p.mu.Unlock()
-	if refusal == nil || reported {
-		return
-	}
-	p.client.log.Warn("cluster does not list its members", zap.Error(refusal))
-	for _, w := range watches {
-		w.update(refusal, func(*state) {})
 	}
 }
 
@@ -93,5 +79,7 @@ func (p *pool) merge(list *pb.MemberListResponse) {
 		return gone
 	})
 	// Member lists have no defined order, and the pool's order must not depend on it.
-	slices.SortFunc(p.members[len(p.configured):], func(a, b *member) int { return cmp.Compare(a.endpoint, b.endpoint) })
+	slices.SortFunc(p.members[len(p.configured):], byEndpoint)
 }
+
+func byEndpoint(a, b *member) int { return cmp.Compare(a.endpoint, b.endpoint) }

@@ -1,6 +1,7 @@
 package guard
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
@@ -91,16 +92,12 @@ func (o Options) Complete() (Options, error) {
 		{"keepalive time", &o.KeepAliveTime, 10 * time.Second},
 		{"keepalive timeout", &o.KeepAliveTimeout, 3 * time.Second},
 	} {
-		if *d.field == 0 {
-			*d.field = d.preset
-		}
+		*d.field = cmp.Or(*d.field, d.preset)
 		if *d.field < 0 {
 			errorf("%s is negative: %v", d.name, *d.field)
 		}
 	}
-	if o.Escalation == 0 {
-		o.Escalation = 1
-	}
+	o.Escalation = cmp.Or(o.Escalation, 1)
 	if o.ProgressInterval >= o.IdleTimeout {
 		errorf("progress interval %v must be shorter than idle timeout %v, or a healthy watch looks silent",
 			o.ProgressInterval, o.IdleTimeout)

@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
 )
 
 // Page sizes, in keys. Pages grow because etcd counts all remaining keys for each one.
@@ -29,15 +31,20 @@ type pager struct {
 	// all has the pages so far, and size is the size of the next.
 	all  *pb.RangeResponse
 	size int64
+	// extra is added to the timeout once a single value has been too large for it.
+	extra time.Duration
 }
 
 // restart drops the pages so far, but remembers their size.
 func (p *pager) restart(h *history) {
-	*p = pager{history: h, known: h.known().revision, begun: time.Now(), all: &pb.RangeResponse{}, size: cmp.Or(p.size, firstPage)}
+	p.history, p.known = h, h.known().revision
+	p.begun, p.advanced = time.Now(), time.Time{}
+	p.all = &pb.RangeResponse{}
+	p.size = cmp.Or(p.size, firstPage)
 }
 
 // read reads the remaining keys under a prefix, at the revision of the first page.
-func (p *pager) read(ctx context.Context, kv pb.KVClient, prefix string, timeout time.Duration) error {
+func (p *pager) read(ctx context.Context, c *memberClient, prefix string, timeout time.Duration) error {
 	key, end := keysUnder(prefix)
 	fastest := timeout
 
@@ -45,10 +52,12 @@ func (p *pager) read(ctx context.Context, kv pb.KVClient, prefix string, timeout
 		if n := len(p.all.Kvs); n > 0 {
 			key = []byte(string(p.all.Kvs[n-1].Key) + "\x00")
 		}
-		begun := time.Now()
+		begun, received := time.Now(), c.connections.received.Load()
 		request := &pb.RangeRequest{Key: key, RangeEnd: end, Limit: p.size, Revision: p.all.Header.GetRevision()}
-		page, err := readPage(ctx, kv, timeout, request)
+		page, err := readPage(ctx, c.kv(), timeout+p.extra, request)
 		switch {
+		case errors.Is(err, context.DeadlineExceeded) && p.size == 1 && c.busySince(received):
+			p.extra += time.Since(begun)
 		case errors.Is(err, context.DeadlineExceeded):
 			p.size = max(1, p.size/4)
 		case IsAnswer(err):
@@ -64,6 +73,8 @@ func (p *pager) read(ctx context.Context, kv pb.KVClient, prefix string, timeout
 		if !page.More || len(page.Kvs) == 0 {
 			return nil
 		}
+		newest := slices.MaxFunc(page.Kvs, func(a, b *mvccpb.KeyValue) int { return cmp.Compare(a.ModRevision, b.ModRevision) })
+		p.history.record(p.all.Header.Revision, factOf(newest)) // so that a restore before the next page is noticed
 
 		// The fastest page stands for the latency, which does not grow with the size.
 		took := time.Since(begun)

@@ -15,7 +15,7 @@ import (
 // The client is closed when ctx ends or c is closed.
 func (c *Client) NewEtcdClient(ctx context.Context) (*clientv3.Client, error) {
 	conns := &connections{}
-	cfg := c.cfg.etcdConfig(ctx, c.pool.trustedEndpoints(), conns)
+	cfg := c.cfg.etcdConfig(ctx, c.pool.trustedEndpoints(), conns, c.loginLimit)
 	cfg.Username = c.cfg.Username
 	cfg.Password = c.cfg.Password
 	cfg.DialTimeout = c.cfg.Options.DialTimeout

@@ -2,12 +2,14 @@ package guard
 
 import (
 	"context"
+	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.uber.org/zap"
 )
 
@@ -18,7 +20,7 @@ const maxProbed = 128 - maxFacts
 // the same members, so a client with many prefixes sends no more requests than a client with one. Each watch has at most one read in flight
 // and one per probe interval.
 //
-// For each prefix, the read asks for the newest key written after the last write that the readers know. etcd counts keys before it
+// For each prefix, the read asks for the newest keys written since the readers were last compared. etcd counts keys before it
 // filters them by revision, so the response also has the total number of keys under the prefix. If there is a newer key, or the count
 // differs from a reader's, that reader has a change still to deliver. Writes outside the prefix and lost or wrong progress responses do not
 // matter.
@@ -33,16 +35,16 @@ type prober struct {
 	// mu guards the watches that have not ended. It may be held when a watch's lock is taken, but not the other way round.
 	mu      sync.Mutex
 	watches []*Watch
-	// listErr is why the cluster does not list its members; see setListError.
-	listErr error
 }
 
 // query is the part of a read that concerns one watch.
 type query struct {
 	watch *Watch
-	// history is the watch's history when the read began. All attached readers had delivered the writes up to since.
+	// history is the watch's history when the read began. All attached readers have been compared up to since.
 	history *history
 	since   int64
+	// members are those that its readers are attached to, in the order of their endpoints.
+	members []*member
 	// keys is how many keys the watch has.
 	keys int
 	// overdue is true if the watch will soon be unproven.
@@ -63,7 +65,8 @@ type result struct {
 	// at is the revision of the read, newest the mod revision of the newest key written after since (zero if none), and count the total
 	// number of keys.
 	at, newest, count int64
-	newestKey         string
+	// recent are the newest keys, without values.
+	recent []*mvccpb.KeyValue
 }
 
 // probe is the result of a read for one reader.
@@ -79,11 +82,6 @@ func (p *prober) add(w *Watch) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.watches = append(p.watches, w)
-	if p.listErr != nil {
-		first := w.Status()
-		first.Err = p.listErr
-		w.published.Store(&first)
-	}
 }
 
 func (p *prober) remove(w *Watch) {
@@ -122,7 +120,7 @@ func (p *prober) start(a *attachment) {
 			timeout = max(timeout, p.client.cfg.Options.RequestTimeout) // the same as for a snapshot of that many keys
 		}
 	}
-	witness := p.client.pool.witness(first.overdue, first.members()...)
+	witness := p.client.pool.witness(first.overdue, first.members...)
 	p.client.tasks.Go(func() { p.read(witness, timeout, queries) })
 }
 
@@ -134,31 +132,21 @@ func (w *Watch) newQuery(now time.Time, other *query) *query {
 	if w.probing || now.Sub(w.probedAt) < w.cfg.Options.ProbeInterval {
 		return nil
 	}
-	q := &query{watch: w, history: w.state.history, since: w.state.newest.at, keys: len(w.state.ahead.values), result: result{begun: now}}
+	q := &query{watch: w, history: w.state.history, since: math.MaxInt64, keys: len(w.state.ahead.values), result: result{begun: now}}
 	for _, p := range w.state.positions {
 		if p.attached != nil && w.state.current(p) {
 			q.probes = append(q.probes, probe{attachment: p.attached, since: p.reached})
-			q.since = min(q.since, p.reached)
+			q.members = append(q.members, p.attached.member)
+			q.since = min(q.since, p.compared)
 			q.overdue = q.overdue || now.Sub(p.checked) > w.cfg.Options.ProbeInterval+w.cfg.Options.maxSilence()/3
 		}
 	}
-	if len(q.probes) == 0 || other != nil && (q.history != other.history || !q.sameMembers(other)) {
+	slices.SortFunc(q.members, byEndpoint)
+	if len(q.probes) == 0 || other != nil && (q.history != other.history || !slices.Equal(q.members, other.members)) {
 		return nil
 	}
 	w.probedAt, w.probing = now, true
 	return q
-}
-
-func (q *query) members() (watched []*member) {
-	for _, pr := range q.probes {
-		watched = append(watched, pr.attachment.member)
-	}
-	return watched
-}
-
-func (q *query) sameMembers(other *query) bool {
-	mine, theirs := q.members(), other.members()
-	return len(mine) == len(theirs) && !slices.ContainsFunc(mine, func(m *member) bool { return !slices.Contains(theirs, m) })
 }
 
 // read queries the witness and passes the results to the attachments.
@@ -187,13 +175,13 @@ func (p *prober) read(witness *member, timeout time.Duration, queries []*query) 
 	stats, first := p.client.cfg.Stats, queries[0]
 	switch {
 	case behind:
-		stats.countProbe(ProbeNewer)
+		stats.counter(ProbeNewer).Add(1)
 	case answered:
-		stats.countProbe(ProbeComplete)
+		stats.counter(ProbeComplete).Add(1)
 	case isForeign(first.err):
-		stats.countProbe(ProbePast)
+		stats.counter(ProbePast).Add(1)
 	case p.client.ctx.Err() == nil:
-		stats.countProbe(ProbeUnanswered)
+		stats.counter(ProbeUnanswered).Add(1)
 		p.client.log.Debug("probe was not answered", first.watch.where(witness, first.result.begun).Fields(zap.Error(first.err))...)
 	}
 }
@@ -209,7 +197,7 @@ func (p *prober) send(ctx context.Context, witness *member, timeout time.Duratio
 	var resp *pb.TxnResponse
 	c, _, err := pool.client(ctx, witness, timeout)
 	if err == nil {
-		resp, err = h.read(ctx, c.kv(), linearizable, ranges...)
+		resp, err = h.read(ctx, c, timeout, linearizable, ranges...)
 		pool.recordCheck(witness, h, err)
 	}
 	for _, q := range queries {
@@ -238,9 +226,9 @@ func (p *prober) send(ctx context.Context, witness *member, timeout time.Duratio
 }
 
 func (r *result) setKeys(found *pb.RangeResponse) {
-	r.count = found.Count
+	r.count, r.recent = found.Count, found.Kvs
 	if len(found.Kvs) > 0 {
-		r.newest, r.newestKey = found.Kvs[0].ModRevision, string(found.Kvs[0].Key)
+		r.newest = found.Kvs[0].ModRevision
 	}
 }
 
@@ -257,7 +245,7 @@ func singleKey(prefix string) *pb.RangeRequest {
 	return &pb.RangeRequest{Key: key, KeysOnly: true}
 }
 
-// newestAfter asks for the number of keys under a prefix, and for the newest of them if it was written after a revision.
+// newestAfter asks for the number of keys under a prefix, and for the newest of those written after a revision.
 func newestAfter(prefix string, revision int64) *pb.RangeRequest {
 	key, end := keysUnder(prefix)
 	return &pb.RangeRequest{
@@ -266,7 +254,7 @@ func newestAfter(prefix string, revision int64) *pb.RangeRequest {
 		MinModRevision: revision + 1,
 		SortTarget:     pb.RangeRequest_MOD,
 		SortOrder:      pb.RangeRequest_DESCEND,
-		Limit:          1,
+		Limit:          32, // enough for most prefixes, and small on a slow link
 	}
 }
 

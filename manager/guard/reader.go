@@ -5,7 +5,6 @@ import (
 	"errors"
 	"time"
 
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"go.uber.org/zap"
 )
@@ -103,7 +102,7 @@ func (r *reader) handleError(m *member, err error) {
 	r.mustRead = true
 	switch {
 	case errors.Is(err, errQuarantined), errors.Is(err, errSameMember):
-		w.cfg.Stats.countReattach(ReasonQuarantine)
+		w.cfg.Stats.counter(ReasonQuarantine).Add(1)
 		r.adaptToQuarantine()
 		r.detach(nil)
 		return
@@ -133,7 +132,7 @@ func (r *reader) handleError(m *member, err error) {
 		r.denied = r.denied || isDenial(err)
 		pool.markFailed(m)
 	}
-	w.cfg.Stats.countReattach(reason)
+	w.cfg.Stats.counter(reason).Add(1)
 	r.warnings.log(w.log, "watch left its member", Where{Endpoint: m.endpoint, Key: w.prefix}.FieldsOf(err)...)
 	r.detach(err)
 }
@@ -172,10 +171,10 @@ func (r *reader) prepare(ctx context.Context, m *member) (*memberClient, error) 
 		r.mustRead = true
 	}
 	if err == nil && !r.mustRead {
-		r.mustRead, err = r.diverged(ctx, c.kv(), timeout)
+		r.mustRead, err = r.diverged(ctx, c, timeout)
 	}
 	if err == nil && r.mustRead {
-		err = r.read(ctx, m, c.kv(), h, timeout)
+		err = r.read(ctx, m, c, h, timeout)
 	}
 
 	switch {
@@ -188,20 +187,13 @@ func (r *reader) prepare(ctx context.Context, m *member) (*memberClient, error) 
 }
 
 // diverged reports whether the server had other keys than the reader at the reader's revision, judged by their number and the newest of
-// them. A cluster can be restored and pass that revision again while a watch moves, and no event or probe would show what was undone.
-func (r *reader) diverged(ctx context.Context, kv pb.KVClient, timeout time.Duration) (bool, error) {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	var newest int64
-	for _, value := range r.position.values {
-		newest = max(newest, value.ModRevision)
-	}
-
-	request := newestAfter(r.watch.prefix, newest-1)
+// them. A cluster can be restored and pass that revision again while a watch moves, and no event would show what was undone.
+func (r *reader) diverged(ctx context.Context, c *memberClient, timeout time.Duration) (bool, error) {
+	request := newestAfter(r.watch.prefix, r.position.compared)
 	request.Revision = r.position.reached
-	txn, err := readRanges(ctx, kv, serializable, request)
+	txn, err := c.readRanges(ctx, timeout, serializable, request)
 	if errors.Is(err, rpctypes.ErrFutureRev) {
-		txn, err = readRanges(ctx, kv, linearizable, request) // the member may just be behind
+		txn, err = c.readRanges(ctx, timeout, linearizable, request) // the member may just be behind
 	}
 	if IsAnswer(err) {
 		return errors.Is(err, rpctypes.ErrFutureRev), nil // the watch reports the others
@@ -212,16 +204,16 @@ func (r *reader) diverged(ctx context.Context, kv pb.KVClient, timeout time.Dura
 
 	found := result{at: r.position.reached}
 	found.setKeys(txn.Responses[0].GetResponseRange())
-	return r.position.missed(found) || found.newest != newest || found.count != int64(len(r.position.values)), nil
+	return !r.position.compare(found), nil
 }
 
 // read reads a snapshot of history h through m, and merges it into the watch's state.
-func (r *reader) read(ctx context.Context, m *member, kv pb.KVClient, h *history, timeout time.Duration) error {
+func (r *reader) read(ctx context.Context, m *member, c *memberClient, h *history, timeout time.Duration) error {
 	w := r.watch
-	if r.pager.history != h || time.Since(r.pager.advanced) > keptPages*timeout {
+	if r.pager.history != h || time.Since(r.pager.advanced) > keptPages*(timeout+r.pager.extra) {
 		r.pager.restart(h)
 	}
-	if err := r.pager.read(ctx, kv, w.prefix, timeout); err != nil {
+	if err := r.pager.read(ctx, c, w.prefix, timeout); err != nil {
 		return err
 	}
 	read := r.pager

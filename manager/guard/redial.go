@@ -8,16 +8,15 @@ import (
 // Behind a load balancer, one endpoint leads to several members, and only a new connection reaches another. So when the watches have
 // nowhere left to go, the pool dials a configured endpoint again, and keeps the new connection if it is better.
 
-// redialWhenStuck redials the configured endpoints in turn, one for each signal and with pauses, until ctx ends.
-func (p *pool) redialWhenStuck(ctx context.Context) {
-	for turn := 0; ; turn++ {
+// redialWhenStuck redials a configured endpoint until ctx ends, with pauses. Each signal reaches one endpoint.
+func (p *pool) redialWhenStuck(ctx context.Context, m *member) {
+	for {
 		select {
 		case <-p.stuck:
 		case <-ctx.Done():
 			return
 		}
 
-		m := p.configured[turn%len(p.configured)]
 		old, err := p.dial(m)
 		if err != nil || !old.connections.connected() {
 			continue // gRPC is dialing already
@@ -32,11 +31,12 @@ func (p *pool) redialWhenStuck(ctx context.Context) {
 	}
 }
 
-// isBetter reports whether a new connection answers a probe, while the old one is silent or leads to another member.
+// isBetter reports whether a new connection answers a probe, while the old one is silent or leads to another member,
+// and is not just busy.
 func (p *pool) isBetter(ctx context.Context, fresh, old *memberClient) bool {
 	timeout := p.cfg.Options.longestRequest()
 	s, err := fresh.identify(ctx, timeout)
-	if err != nil {
+	if err != nil || old.hasQueue(ctx) {
 		return false
 	}
 	if s.server == old.session().server {
@@ -47,9 +47,7 @@ func (p *pool) isBetter(ctx context.Context, fresh, old *memberClient) bool {
 
 	h := p.history.Load()
 	if err = fresh.check(ctx, h, timeout); err == nil {
-		ctx, cancel := context.WithTimeout(ctx, p.cfg.Options.ProbeTimeout)
-		defer cancel()
-		_, err = h.read(ctx, fresh.kv(), linearizable)
+		_, err = h.read(ctx, fresh, p.cfg.Options.ProbeTimeout, linearizable)
 	}
 	return err == nil || IsAnswer(err) || isForeign(err) // a foreign server must get its vote
 }

@@ -81,7 +81,7 @@ func (c *memberClient) session() *session {
 	return &session{}
 }
 
-// check admits the server on the current connection if it belongs to h. Each step has its own timeout.
+// check admits the server on the current connection if it belongs to h. Each request has its own timeout.
 func (c *memberClient) check(ctx context.Context, h *history, timeout time.Duration) (err error) {
 	s := c.session()
 	// A wrong id is asked for again, since the connection to a proxy outlasts the cluster behind it.
@@ -96,10 +96,7 @@ func (c *memberClient) check(ctx context.Context, h *history, timeout time.Durat
 	if err := c.logIn(ctx, s, nil, timeout); err != nil {
 		return err
 	}
-
-	ctx, cancel := context.WithTimeout(withStage(ctx, checking), timeout)
-	defer cancel()
-	if err := h.check(ctx, c.kv()); err != nil {
+	if err := h.check(withStage(ctx, checking), c, timeout); err != nil {
 		return err
 	}
 	s.admitted.Store(h)
@@ -130,17 +127,14 @@ func (c *memberClient) identify(ctx context.Context, timeout time.Duration) (*se
 
 // ping sends an empty transaction, which any member answers locally and without a login.
 func (c *memberClient) ping(ctx context.Context, timeout time.Duration) (serverID, error) {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	select {
-	case <-c.created:
-	case <-ctx.Done():
-		return serverID{}, ctx.Err()
+	pauseUntil(ctx, timeout, c.created)
+	if !isClosed(c.created) {
+		return serverID{}, context.DeadlineExceeded
 	}
 	if c.err != nil {
 		return serverID{}, c.err
 	}
 
-	resp, err := readRanges(ctx, c.kv(), serializable)
+	resp, err := c.readRanges(ctx, timeout, serializable)
 	return serverID{resp.GetHeader().GetClusterId(), resp.GetHeader().GetMemberId()}, err
 }

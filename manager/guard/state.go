@@ -46,6 +46,8 @@ type position struct {
 	// it, never a progress response: a member that withholds events may still answer progress requests, with a revision
 	// past those events.
 	reached int64
+	// compared is the revision of the newest write that a snapshot or a probe has confirmed.
+	compared int64
 	// member is the member that the reader is attached to or is trying; nil if none. attached is nil until the member has confirmed the
 	// watch.
 	member   *member
@@ -54,15 +56,6 @@ type position struct {
 	proven time.Time
 	// checked is when the last read began that found nothing wrong. Only behind a proxy can it be later than proven.
 	checked time.Time
-}
-
-func newState(readers int, h *history) state {
-	s := state{history: h}
-	for range readers {
-		s.positions = append(s.positions, &position{history: h, values: make(map[string]Value)})
-	}
-	s.ahead = s.positions[0]
-	return s
 }
 
 // current reports whether the reader has read the history that the state belongs to.
@@ -114,14 +107,15 @@ func (s *state) replace(p *position, resp *pb.RangeResponse, begun time.Time) {
 	s.touchReplaced(p, before)
 	p.history, p.reached, p.proven = s.history, resp.Header.Revision, begun
 	p.checked = begun
+	p.compared = min(s.newest.at, p.reached)
 	s.clusterID = resp.Header.GetClusterId()
 }
 
 func (s *state) put(into map[string]Value, kv *mvccpb.KeyValue) {
-	key, value := string(kv.Key), Value{Value: string(kv.Value), CreateRevision: kv.CreateRevision, ModRevision: kv.ModRevision}
-	into[key] = value
-	if kv.ModRevision > s.newest.at {
-		s.newest = fact{key: key, at: kv.ModRevision, value: value, version: kv.Version}
+	f := factOf(kv)
+	into[f.key] = f.value
+	if f.at > s.newest.at {
+		s.newest = f
 	}
 }
 

@@ -155,9 +155,8 @@ func TestProbeIsEvaluatedPerReader(t *testing.T) {
 		ahead, behind := attached(0), attached(1)
 		s.deliver(0, "b", 2, 12)
 		q := s.newQuery(time.Now(), nil)
-		require.Equal(t, int64(10), q.since)
+		require.Equal(t, int64(5), q.since)
 		q.result.at, q.result.newest, q.result.count = 13, 12, 2
-		q.result.newestKey = "/k/b"
 		require.True(t, q.finish(s.client.pool.members[2]))
 		require.NoError(t, ahead.evaluate(<-ahead.probes))
 		require.Nil(t, ahead.pending)

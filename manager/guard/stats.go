@@ -1,8 +1,8 @@
 package guard
 
 import (
-	"maps"
 	"sync"
+	"sync/atomic"
 )
 
 // Reasons why a reader left its member or failed to attach: the keys of [Counts.Reattaches].
@@ -26,10 +26,8 @@ const (
 
 // Stats counts what happens to watches. The zero value is ready to use; several clients may share one.
 type Stats struct {
-	// mu guards the fields below.
-	mu         sync.Mutex
-	reattaches map[string]uint64
-	probes     map[string]uint64
+	// counters has an *atomic.Uint64 for each reason and outcome, whose names are distinct.
+	counters sync.Map
 }
 
 // Counts are the counts of [Stats]. Every reason and every outcome is a key, even if its count is zero.
@@ -42,29 +40,21 @@ type Counts struct {
 
 // Counts returns a copy of the counts. It does not block.
 func (s *Stats) Counts() Counts {
-	c := Counts{
-		Reattaches: map[string]uint64{
-			ReasonBroken: 0, ReasonNotAttached: 0, ReasonIdle: 0, ReasonStale: 0, ReasonCompacted: 0, ReasonQuarantine: 0,
-			ReasonRestored: 0,
-		},
-		Probes: map[string]uint64{ProbeComplete: 0, ProbeNewer: 0, ProbePast: 0, ProbeUnanswered: 0},
+	return Counts{
+		Reattaches: s.read(ReasonBroken, ReasonNotAttached, ReasonIdle, ReasonStale, ReasonCompacted, ReasonQuarantine, ReasonRestored),
+		Probes:     s.read(ProbeComplete, ProbeNewer, ProbePast, ProbeUnanswered),
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	maps.Copy(c.Reattaches, s.reattaches)
-	maps.Copy(c.Probes, s.probes)
-	return c
 }
 
-func (s *Stats) countReattach(reason string) { s.count(&s.reattaches, reason) }
-
-func (s *Stats) countProbe(outcome string) { s.count(&s.probes, outcome) }
-
-func (s *Stats) count(counts *map[string]uint64, key string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if *counts == nil {
-		*counts = make(map[string]uint64)
+func (s *Stats) read(names ...string) map[string]uint64 {
+	counts := make(map[string]uint64)
+	for _, name := range names {
+		counts[name] = s.counter(name).Load()
 	}
-	(*counts)[key]++
+	return counts
+}
+
+func (s *Stats) counter(name string) *atomic.Uint64 {
+	counter, _ := s.counters.LoadOrStore(name, new(atomic.Uint64))
+	return counter.(*atomic.Uint64)
 }

@@ -60,6 +60,8 @@ type Watch struct {
 	state state
 	// values is the copy of the keys that snapshots share; nil if nobody has asked since they changed.
 	values map[string]Value
+	// listErr is the client's, as last reported.
+	listErr *error
 	// probedAt is when the last probe for this watch began. probing is true while a probe is in flight.
 	probedAt time.Time
 	probing  bool
@@ -75,10 +77,13 @@ func newWatch(c *Client, prefix string, changed func(Change)) *Watch {
 	if c.cfg.Options.Hedged {
 		readers = 2
 	}
-	w.state = newState(readers, c.pool.history.Load())
-	for _, p := range w.state.positions {
+	w.state.history = c.pool.history.Load()
+	for range readers {
+		p := &position{history: w.state.history, values: make(map[string]Value)}
+		w.state.positions = append(w.state.positions, p)
 		w.readers = append(w.readers, &reader{watch: w, position: p, mustRead: true})
 	}
+	w.state.ahead = w.state.positions[0]
 	first := w.state.snapshot()
 	first.Err = ErrPending
 	w.published.Store(&first)
@@ -143,6 +148,9 @@ func (w *Watch) update(err error, change func(s *state)) {
 	change(&w.state)
 	before, next := w.published.Load(), w.state.snapshot()
 	next.Err = before.Err
+	if refusal := w.client.listErr.Load(); err == nil && refusal != nil && refusal != w.listErr {
+		w.listErr, err = refusal, *refusal
+	}
 	switch {
 	case err != nil:
 		next.Err = err

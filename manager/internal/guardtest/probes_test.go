@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
 
 	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/manager/guard"
@@ -161,4 +163,57 @@ func TestResumedWatchIsUnhealthyUntilProbed(t *testing.T) {
 		time.Sleep(15 * time.Second)
 		require.True(t, w.Snapshot().Healthy)
 	})
+}
+
+// In real time, every probe starts a little late.
+func TestLateProbeDoesNotCostTheNext(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		alpha := testcluster.StartFake(t, 1)
+		c, err := guard.Open(fakeConfig(alpha, guard.Options{}))
+		require.NoError(t, err)
+		defer func() { require.NoError(t, c.Close()) }()
+		c.WatchChanges("/k/", func(change guard.Change) { time.Sleep(time.Duration(len(change.Keys)) * 20 * time.Millisecond) })
+
+		time.Sleep(990 * time.Millisecond)
+		alpha.Put("/k/key", "value")
+		time.Sleep(1500 * time.Millisecond)
+		require.EqualValues(t, 2, alpha.Probes())
+	})
+}
+
+// lossyStream drops the events of revision 3.
+type lossyStream struct{ grpc.ServerStream }
+
+func (s lossyStream) SendMsg(message any) error {
+	if events := message.(*pb.WatchResponse).Events; len(events) > 0 && events[0].Kv.ModRevision == 3 {
+		return nil
+	}
+	return s.ServerStream.SendMsg(message)
+}
+
+func TestProbeFindsLostEventBehindLaterOnes(t *testing.T) {
+	lossy := grpc.StreamInterceptor(func(server any, s grpc.ServerStream, _ *grpc.StreamServerInfo, serve grpc.StreamHandler) error {
+		return serve(server, lossyStream{s})
+	})
+	for name, lost := range map[string]func(*testcluster.Fake){
+		"a write":    func(alpha *testcluster.Fake) { alpha.Put(ownerKey, "new") },
+		"a deletion": func(alpha *testcluster.Fake) { alpha.Delete(ownerKey) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				alpha := testcluster.StartFake(t, 3, lossy)
+				alpha.Put(ownerKey, "old")
+				m := start(t, fakeConfig(alpha, guard.Options{}))
+				synctest.Wait()
+
+				lost(alpha)
+				for range 10 {
+					time.Sleep(300 * time.Millisecond)
+					alpha.Put(servicePrefix+"other", "")
+				}
+				want, _ := alpha.Key(ownerKey)
+				require.Equal(t, want, m.view().Services[ownerKey].Value)
+			})
+		})
+	}
 }

@@ -138,3 +138,25 @@ func TestChangedClusterIDTriggersReread(t *testing.T) {
 		require.Equal(t, uint64(2), m.services.Snapshot().ClusterID)
 	})
 }
+
+func TestRestoreBetweenPagesRestartsSnapshot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		alpha := testcluster.StartFake(t, 1)
+		alpha.Members[0].Slow = time.Second
+		for n := range 1100 {
+			alpha.Put(numberedService(n), "saved")
+		}
+		restore := alpha.Backup()
+		alpha.Put(numberedService(0), "undone")
+		alpha.Put("/elsewhere", "")
+		m := start(t, fakeConfig(alpha, guard.Options{}))
+		time.Sleep(1500 * time.Millisecond)
+
+		restore()
+		alpha.Put("/elsewhere", "")
+		alpha.Put(numberedService(1099), "afterwards")
+		alpha.Cut()
+		time.Sleep(10 * time.Second)
+		require.Equal(t, "saved", m.view().Services[numberedService(0)].Value)
+	})
+}

@@ -13,24 +13,32 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/etcdtest"
 	"github.com/stormwatch/stormwatch/harness/fault"
+	"github.com/stormwatch/stormwatch/manager"
 	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
 )
 
-// narrowConn receives 100 kB per second.
-type narrowConn struct{ net.Conn }
+// narrowConn receives rate bytes per second.
+type narrowConn struct {
+	net.Conn
+	rate int
+}
 
 func (c narrowConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p[:min(len(p), 1500)])
-	time.Sleep(time.Duration(n) * time.Second / 100_000)
+	time.Sleep(time.Duration(n) * time.Second / time.Duration(c.rate))
 	return n, err
 }
 
-// startBurst starts a service on a narrow link, and writes 20 seconds' worth of events. key is the last.
-func startBurst(t *testing.T, alpha *testcluster.Fake) service {
-	s := start(t, dialedTarget(func(ctx context.Context, address string) (net.Conn, error) {
+func overNarrowLink(alpha *testcluster.Fake, rate int) manager.Target {
+	return dialedTarget(func(ctx context.Context, address string) (net.Conn, error) {
 		conn, err := alpha.Dial(ctx, address)
-		return narrowConn{conn}, err
-	}, alpha.Endpoints()...))
+		return narrowConn{conn, rate}, err
+	}, alpha.Endpoints()...)
+}
+
+// startBurst starts a service on a narrow link, and writes 2 MB of events. key is the last.
+func startBurst(t *testing.T, alpha *testcluster.Fake, rate int) service {
+	s := start(t, overNarrowLink(alpha, rate))
 	time.Sleep(5 * time.Second)
 
 	for range 200 {
@@ -43,7 +51,7 @@ func startBurst(t *testing.T, alpha *testcluster.Fake) service {
 func TestWatchWaitsForNarrowLink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := testcluster.StartFake(t, 3)
-		s := startBurst(t, alpha)
+		s := startBurst(t, alpha, 100_000)
 		for range 9 {
 			time.Sleep(2 * time.Second)
 			require.False(t, s.view().Healthy)
@@ -58,10 +66,10 @@ func TestWatchWaitsForNarrowLink(t *testing.T) {
 func TestWatchLeavesMemberThatFreezesDuringBurst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := testcluster.StartFake(t, 3)
-		s := startBurst(t, alpha)
+		s := startBurst(t, alpha, 100_000)
 		time.Sleep(5 * time.Second)
 		alpha.Members[0].Freeze()
-		time.Sleep(3 * time.Second)
+		time.Sleep(5 * time.Second) // two extensions of the grace, each a ping and a wait of up to a second, and a read
 		s.requireValue("last")
 	})
 }
@@ -99,4 +107,25 @@ func TestWatchStaysOnSlowLink(t *testing.T) {
 		}
 		require.EqualValues(t, 1, reads.Load())
 	}, etcdtest.Options{Members: 5})
+}
+
+// The probes wait behind the events, and time out.
+func TestOnlyConnectionIsKeptWhileBusy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		alpha := testcluster.StartFake(t, 1)
+		s := startBurst(t, alpha, 25_000)
+		time.Sleep(90 * time.Second)
+		s.requireValue("last")
+		require.Equal(t, []int64{1}, alpha.Creates())
+	})
+}
+
+func TestValueThatOutlastsTimeoutLoads(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		alpha := testcluster.StartFake(t, 1)
+		alpha.Put(key, strings.Repeat("x", 300_000))
+		s := start(t, overNarrowLink(alpha, 100_000))
+		time.Sleep(time.Minute)
+		require.True(t, s.view().Healthy)
+	})
 }

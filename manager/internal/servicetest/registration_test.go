@@ -69,13 +69,17 @@ func TestLoginsAreRare(t *testing.T) {
 	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 		target := targetOf(etcd)
 		logins := countCalls(&target, "Authenticate")
-		start(t, target)
+		s := start(t, target)
 		time.Sleep(time.Minute)
 		require.EqualValues(t, 3, logins.Swap(0), "one for each member")
 
 		etcd.Inject(fault.ChangePassword(etcd.Cluster()))
-		time.Sleep(time.Minute)
-		require.InDelta(t, 20, logins.Load(), 10, "with an outdated password")
+		for range 120 {
+			time.Sleep(time.Second / 2)
+			_, err := s.handle().Client(t.Context())
+			require.Error(t, err)
+		}
+		require.LessOrEqual(t, logins.Load(), int64(40), "with an outdated password")
 	}, withLogin)
 }
 
