@@ -30,13 +30,13 @@ func (a *attachment) evaluate(p probe) (err error) {
 			// follow leaves the member.
 		case !p.brief && !a.position.compare(p.result):
 			err = &OpError{Where: a.watch.where(a.member, p.begun), Op: "probe watch", Err: errMissed}
+		case a.pending != nil && !(a.pending.brief && a.noProgress):
+			// The grace of an earlier probe is running.
 		case a.delivered(p):
 			a.markProven(p.begun)
 			if a.position.reached == p.since && !p.brief {
 				a.position.reached = p.at // nothing has happened in between
 			}
-		case a.pending != nil && !(a.pending.brief && a.noProgress):
-			// The grace of an earlier probe is running.
 		case p.brief && a.noProgress:
 			a.pending = &pendingProbe{probe: p} // without a deadline: only a later event or comparison can show that it was delivered
 			a.markChecked(p.begun)

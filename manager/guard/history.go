@@ -13,7 +13,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 )
 
-// history is a cluster's identity: its id, and what the watches have seen it do. This file alone judges whether a server has that
+// history is a cluster's identity: its id, and what the watches have seen it do. It alone judges whether a server has that
 // identity, and vote.go decides when it changes. A client shares its history with its successors.
 //
 // The id is not enough. It is derived from the peer URLs and the token, which are the same for any two clusters started with the defaults.

@@ -31,8 +31,7 @@ func (p *pool) redialWhenStuck(ctx context.Context, m *member) {
 	}
 }
 
-// isBetter reports whether a new connection answers a probe, while the old one is silent or leads to another member,
-// and is not just busy.
+// isBetter reports whether a new connection answers a probe, while the old one is not busy, and is silent or leads to another member.
 func (p *pool) isBetter(ctx context.Context, fresh, old *memberClient) bool {
 	timeout := p.cfg.Options.longestRequest()
 	s, err := fresh.identify(ctx, timeout)
