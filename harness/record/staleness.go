@@ -104,7 +104,7 @@ func (r *Record) steps(t Tenure, until time.Duration) []step {
 type series struct {
 	start       time.Duration
 	pending     map[Subject][]Commit // the updates that are not shown, the oldest first
-	inFlight    map[Subject]Commit   // the updates that have begun, and whose writers have no response yet
+	inFlight    map[Subject][]Commit // the updates that have begun, and whose writers have no response yet
 	visible     map[Subject]string
 	uncommitted map[Subject]bool // no commit so far has the shown value
 	points      []Point
@@ -113,7 +113,7 @@ type series struct {
 
 func newSeries(start time.Duration) *series {
 	return &series{
-		start: start, pending: map[Subject][]Commit{}, inFlight: map[Subject]Commit{}, visible: map[Subject]string{},
+		start: start, pending: map[Subject][]Commit{}, inFlight: map[Subject][]Commit{}, visible: map[Subject]string{},
 		uncommitted: map[Subject]bool{}, newest: -1,
 	}
 }
@@ -121,7 +121,7 @@ func newSeries(start time.Duration) *series {
 // begin notes that an update has begun, and reports whether the view already shows its value despite missing earlier updates. The commit
 // may happen at any instant from now on, long before the writer gets the response.
 func (s *series) begin(c Commit) (excused bool) {
-	s.inFlight[c.Subject] = c
+	s.inFlight[c.Subject] = append(s.inFlight[c.Subject], c) // an unreadable value stays in flight during the next write
 	return len(s.pending[c.Subject]) > 0 && s.visible[c.Subject] == c.Value
 }
 
@@ -147,7 +147,7 @@ func (s *series) applyView(changes []Change) {
 	for _, ch := range changes {
 		s.visible[ch.Subject] = ch.Value
 		s.uncommitted[ch.Subject] = true
-		if c, ok := s.inFlight[ch.Subject]; ok && c.Value == ch.Value {
+		if slices.ContainsFunc(s.inFlight[ch.Subject], func(c Commit) bool { return c.Value == ch.Value }) {
 			delete(s.pending, ch.Subject) // the view is ahead of the response
 			continue
 		}
