@@ -12,8 +12,8 @@ import (
 
 // Apply makes targets the complete set of managed clusters. It starts managing new clusters, which need not be reachable. It closes
 // clusters that are missing from targets, and blocks until they are closed. A cluster whose target changed gets a new runtime. The old
-// runtime keeps serving, with no time limit, until the new one's watches work. It leads to another cluster only if a majority of its
-// endpoints do. Until then, [View.Pending] is set. See [Target] for what counts as a change.
+// runtime keeps serving, with no time limit, until the new one's watches work. Until then, [View.Pending] is set. If it leads to another
+// cluster, a majority of its endpoints must answer. See [Target] for what counts as a change.
 //
 // If a target is invalid, Apply returns a [*TargetError] and changes nothing. If ctx ends, Apply returns the context's error, and closing
 // continues in the background.

@@ -98,7 +98,7 @@ func (c *Cluster) HTTPClient() *http.Client {
 }
 
 // Client returns an etcd client for writes, leases and elections, with the target's TLS, name servers and login. It is an ordinary client;
-// see [guard.Client.NewEtcdClient] for its endpoints. The first calls share one attempt to create it, and block no longer than ctx or
+// see [guard.Client.NewEtcdClient] for its endpoints. The first calls share one attempt to create it, and wait until ctx ends or for
 // Config.Watch.DialTimeout; if that fails, the next call tries again. The client is nil only with an error.
 //
 // All users of the cluster share the client, and the manager closes it. Its context ends as soon as the handle becomes invalid, and so does

@@ -24,7 +24,7 @@ type Config struct {
 	// called.
 	Registration Registration
 	// OnChange is called after every change of a cluster's [Manager.View], with the whole view after that change. Calls are made in order
-	// and one at a time. When a cluster is no longer managed, OnChange is called once more, with a view whose Err is a
+	// and one at a time. When a cluster is removed or closed, OnChange is called once more, with a view whose Err is a
 	// [*ClusterGoneError]. It runs on a separate goroutine, so it may block, and it may call any method of the manager except Close; Close
 	// waits until OnChange has handled the last change. OnChange is not called if only Snapshot.Proven has changed. Nil: it is not called.
 	//

@@ -109,6 +109,7 @@ func (r *registrar) start(ctx context.Context, predecessors []*runtime, report f
 		for _, p := range predecessors {
 			p.registrar.running.Wait()
 		}
+		clear(predecessors) // so that their views can be collected
 		r.running.Go(func() { r.keepLease(ctx) })
 		r.keepKeys(ctx)
 	})
