@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -79,17 +78,25 @@ func lockDir(dir string) (*fileutil.LockedFile, error) {
 	return lock, nil
 }
 
-// removeDir removes a directory whose lock the caller holds, and releases the lock. It first gives the directory a random name, since
-// several processes may share the parent. Nothing in a run depends on that name.
+// removeDir removes a directory whose lock the caller holds, and releases the lock.
 func removeDir(dir string, lock *fileutil.LockedFile) error {
-	dead := filepath.Join(filepath.Dir(dir), fmt.Sprintf("%s%016x", deadPrefix, rand.Uint64()))
-	err := os.Rename(dir, dead)
+	dead, err := renameDead(dir)
 	if err == nil {
 		// Another run that is probing the lock under the old name may recreate the lock file at the last moment.
 		for err = removeAll(dead); errors.Is(err, syscall.ENOTEMPTY); err = removeAll(dead) {
 		}
 	}
 	return errors.Join(err, lock.Close())
+}
+
+// renameDead gives a directory the first free name of this process. A random name would be the same in all processes with one seed.
+func renameDead(dir string) (dead string, err error) {
+	for i := 0; ; i++ {
+		dead = filepath.Join(filepath.Dir(dir), fmt.Sprintf("%s%08x%08x", deadPrefix, os.Getpid(), i))
+		if err := os.Rename(dir, dead); !errors.Is(err, fs.ErrExist) {
+			return dead, err
+		}
+	}
 }
 
 // removeAll is os.RemoveAll that also removes the folders that a program has made read-only.

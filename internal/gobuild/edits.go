@@ -40,7 +40,7 @@ var replayEdits = []edit{
 			// Hash seeds and the random generators of threads start with the same values in every process.
 			{
 				"\tglobalRand.state.Init(*seed)\n",
-				"\tfor i := range seed {\n\t\tseed[i] = byte(i + 1)\n\t}\n\tglobalRand.state.Init(*seed)\n",
+				"\tstormwatchReplaceSeed(seed)\n\tglobalRand.state.Init(*seed)\n",
 			},
 		},
 		appended: `
@@ -103,7 +103,28 @@ func stormwatchMathRand() uint64 {
 	if b := getg().bubble; b != nil {
 		return stormwatchDraw(b, stormwatchForMath)
 	}
-	return rand()
+	return stormwatchUnseeded()
+}
+
+// stormwatchEntropy is what remains of the seed that the system gave this process.
+var stormwatchEntropy uint64
+
+func stormwatchReplaceSeed(seed *[32]byte) {
+	for i := range seed {
+		stormwatchEntropy = stormwatchEntropy*257 + uint64(seed[i])
+		seed[i] = byte(i + 1)
+	}
+}
+
+// stormwatchUnseeded returns a number that differs between processes, except in exact replay. It may name a file or a port.
+//
+//go:linkname stormwatchUnseeded
+func stormwatchUnseeded() uint64 {
+	if stormwatchExact() {
+		return rand()
+	}
+	state := stormwatchEntropy + uint64(cheaprand())<<32 + uint64(cheaprand())
+	return stormwatchNext(&state)
 }
 
 // stormwatchNext is SplitMix64.
@@ -130,6 +151,7 @@ func stormwatchRandn(n uint32) uint32 {
 	},
 	{file: "math/rand/rand.go", changes: []change{mathSource}},
 	{file: "math/rand/v2/rand.go", changes: []change{mathSource}},
+	{file: "os/tempfile.go", changes: []change{{mathSource.old, "//go:linkname runtime_rand runtime.stormwatchUnseeded\n"}}},
 	{
 		// A select in a bubble checks its cases in an order drawn from the sequence. cheaprand itself is not changed: the runtime also
 		// draws from it when threads contend for its locks, which differs from run to run.
@@ -171,8 +193,8 @@ var stormwatchTimeSlice int64
 
 var stormwatchLastRetake int64
 
-// stormwatchExact reports whether the process is set up for exact replay.
-func stormwatchExact() bool { return gomaxprocs == 1 && gcController.gcPercent.Load() < 0 }
+// stormwatchExact reports whether the process is set up for exact replay. A Go test with GOGC=off is not.
+func stormwatchExact() bool { return gomaxprocs == 1 && gcController.gcPercent.Load() < 0 && stormwatchRun.bubble == 0 }
 
 // stormwatchSteady reports whether this is a run, and not some other test on a machine with one processor.
 func stormwatchSteady() bool { return stormwatchExact() || gomaxprocs == 1 && stormwatchTimeSlice > 0 }
