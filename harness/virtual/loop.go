@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/stormwatch/stormwatch/internal/cputime"
 	"github.com/stormwatch/stormwatch/internal/goroutine"
 )
 
@@ -20,14 +21,14 @@ type loopDetector struct {
 	stack string
 }
 
-func newLoopDetector() loopDetector { return loopDetector{since: processorTime()} }
+func newLoopDetector() loopDetector { return loopDetector{since: cputime.Used()} }
 
 // check reports whether only the manager is running in a stalled bubble. It is called repeatedly. Once the loop counts as endless, check
 // prints its location and panics. Only CPU time counts, so a slow machine makes no difference. Work in the harness or in etcd does not
 // count as a loop in the manager, nor does waiting for something outside the bubble.
 func (l *loopDetector) check(b *bubble) bool {
 	found := l.stack != ""
-	if !found && processorTime()-l.since < b.busyLoopLimit/5 { // checking is expensive, and little else computes this long
+	if !found && cputime.Used()-l.since < b.busyLoopLimit/5 { // checking is expensive, and little else computes this long
 		return false
 	}
 	at := b.runningManagerStack()
@@ -36,12 +37,12 @@ func (l *loopDetector) check(b *bubble) bool {
 		return false
 	}
 	if !found {
-		*l = loopDetector{since: processorTime(), stack: at}
+		*l = loopDetector{since: cputime.Used(), stack: at}
 	}
 	if len(at) < len(l.stack) {
 		l.stack = at
 	}
-	if processorTime()-l.since >= b.busyLoopLimit { // printed like a fatal error of the Go runtime
+	if cputime.Used()-l.since >= b.busyLoopLimit { // printed like a fatal error of the Go runtime
 		what := fmt.Sprintf("fatal error: endless loop: the manager ran for %v without a pause, and virtual time stood still",
 			b.busyLoopLimit)
 		fmt.Fprintf(os.Stderr, "%s\n\n%s\n\n", what, strings.Replace(l.stack, "[runnable", "[running", 1))

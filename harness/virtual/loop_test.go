@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/stormwatch/stormwatch/internal/cputime"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
@@ -69,7 +70,7 @@ func TestBusyLoopPanicsWithItsLocation(t *testing.T) {
 
 // compute uses the processor for a while.
 func compute(d time.Duration) {
-	for until := processorTime() + d; processorTime() < until; {
+	for until := cputime.Used() + d; cputime.Used() < until; {
 	}
 }
 

@@ -2,10 +2,13 @@ package virtual
 
 import (
 	"net/url"
+	"reflect"
 	"slices"
 	_ "unsafe" // for linkname
 
 	"google.golang.org/grpc"
+
+	"github.com/stormwatch/stormwatch/harness/inprocess"
 )
 
 // globalDialOptions is a variable of gRPC: the options with which every client connection starts. By default gRPC dials through the
@@ -43,3 +46,20 @@ func dialByDefault(first, last []grpc.DialOption) (restore func()) {
 //
 //go:linkname withoutDefaults google.golang.org/grpc.newDisableGlobalDialOptions
 func withoutDefaults() grpc.DialOption
+
+// wrapDialer returns an option that replaces a connection's dialer, which may be nil, with one made from it. gRPC's options can only set
+// the dialer, so this takes one of them, and replaces its function. It panics if gRPC has moved these fields.
+func wrapDialer(wrap func(dialer) dialer) grpc.DialOption {
+	option := grpc.WithContextDialer(nil)
+	apply := reflect.ValueOf(option).Elem().FieldByName("f")
+	replacement := reflect.MakeFunc(apply.Type(), func(arguments []reflect.Value) []reflect.Value {
+		current, err := inprocess.Field[dialer]("gRPC's dialer", arguments[0].Interface(), "copts", "Dialer")
+		if err != nil {
+			panic(err)
+		}
+		*current = wrap(*current)
+		return nil
+	})
+	reflect.NewAt(apply.Type(), apply.Addr().UnsafePointer()).Elem().Set(replacement)
+	return option
+}

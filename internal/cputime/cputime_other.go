@@ -1,10 +1,10 @@
 //go:build !unix
 
-package virtual
+package cputime
 
 import "time"
 
 var began = time.Now()
 
-// processorTime returns the age of this process, since there is no portable way to get its CPU time.
-func processorTime() time.Duration { return time.Since(began) }
+// Used returns the age of this process, since there is no portable way to get its CPU time.
+func Used() time.Duration { return time.Since(began) }
