@@ -106,17 +106,11 @@ func (r faultRun) name() string     { return r.plan.String() }
 func (r faultRun) isFirst() bool    { return len(r.plan) == 0 }
 func (r faultRun) plansFault() bool { return len(r.plan) > 0 }
 func (r faultRun) attach(b *bubble) { b.chaos = r.Run }
-func (r faultRun) queueFurther()    { r.search.queue.Extend(r.Run) }
 
-func (r faultRun) simpler() (runs []plannedRun) {
-	for _, plan := range r.search.queue.Simpler(r.Run) {
-		runs = append(runs, r.search.newRun(plan))
-	}
-	return runs
-}
+func (r faultRun) queueFurther(o outcome) { r.search.queue.Extend(r.plan, o.Chaos) }
 
-func (r faultRun) countPass() {
-	for gap, example := range r.Gaps() {
+func (r faultRun) countPass(o outcome) {
+	for gap, example := range o.Chaos.Gaps {
 		r.search.gaps[gap].add(example)
 	}
 }

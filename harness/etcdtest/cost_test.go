@@ -1,5 +1,3 @@
-//go:build unix
-
 package etcdtest_test
 
 import (
@@ -7,20 +5,14 @@ import (
 	"math"
 	"runtime"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness/etcdtest"
+	"github.com/stormwatch/stormwatch/internal/cputime"
 )
-
-func processorTime(t testing.TB) time.Duration {
-	var usage syscall.Rusage
-	require.NoError(t, syscall.Getrusage(syscall.RUSAGE_SELF, &usage))
-	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
-}
 
 // leakyCallers are three callers whose watches never end, as in a library without Close.
 type leakyCallers struct {
@@ -66,7 +58,7 @@ func BenchmarkLeak(b *testing.B) {
 			for b.Loop() {
 				require.True(b, passes(func(t *testing.T) {
 					etcdtest.Explore(t, func(t *testing.T, etcd *etcdtest.Cluster) {
-						starts = append(starts, processorTime(t))
+						starts = append(starts, cputime.Used())
 						callers.race(t, etcd)
 					}, etcdtest.Options{NoFaults: true, Deviations: math.MaxInt, Runs: runs + 1})
 				}))
@@ -91,7 +83,7 @@ func BenchmarkStart(b *testing.B) {
 // BenchmarkChaos reports the processor time of a run with a cache.
 func BenchmarkChaos(b *testing.B) {
 	runs := 0
-	before := processorTime(b)
+	before := cputime.Used()
 	for b.Loop() {
 		require.True(b, passes(func(t *testing.T) {
 			etcdtest.Chaos(t, func(t *testing.T, etcd *etcdtest.Cluster) {
@@ -100,5 +92,5 @@ func BenchmarkChaos(b *testing.B) {
 			})
 		}))
 	}
-	b.ReportMetric((processorTime(b)-before).Seconds()*1000/float64(runs), "ms/run")
+	b.ReportMetric((cputime.Used()-before).Seconds()*1000/float64(runs), "ms/run")
 }

@@ -37,14 +37,14 @@ type coverage struct {
 	missed        []string // the injected faults that have hit in no run
 }
 
-func (c *coverage) countPass(run plannedRun, f *fixture) {
+func (c *coverage) countPass(run plannedRun, o outcome) {
 	c.passed++
-	if run.Faulted() {
+	if o.Faulted {
 		c.faulted++
 	}
-	run.countPass()
-	if f.hasInjected() {
-		c.countMisses(f.missedFaults())
+	run.countPass(o)
+	if o.Injected {
+		c.countMisses(o.Missed)
 	}
 }
 
@@ -56,8 +56,8 @@ func (c *coverage) countMisses(missed []string) {
 	c.missed = missed
 }
 
-func (c *coverage) countSkip(run plannedRun, reason error) {
-	example := fmt.Sprintf("%s: %v", run.name(), reason)
+func (c *coverage) countSkip(run plannedRun, reason string) {
+	example := run.name() + ": " + reason
 	c.skipped.add(example)
 	if run.plansFault() {
 		c.skippedFaults.add(example)

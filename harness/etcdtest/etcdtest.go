@@ -33,6 +33,7 @@ import (
 func Run(t *testing.T, body func(t *testing.T, etcd *Cluster), options ...Options) {
 	t.Helper()
 	b := &bubble{options: resolve(t, options, Options{Members: 3}), body: body, idle: new(idleLines)}
+	b.options.rejectChaosOptions(t)
 	requireVirtual(t, b.options)
 
 	if err := b.run(t); err != nil {
@@ -52,6 +53,7 @@ func Run(t *testing.T, body func(t *testing.T, etcd *Cluster), options ...Option
 func Start(t testing.TB, options ...Options) *Cluster {
 	t.Helper()
 	o := resolve(t, options, Options{Members: 3})
+	o.rejectChaosOptions(t)
 	if !inprocess.Variables.TryRLock() {
 		t.Fatal("etcdtest: Start cannot run beside virtual time: for a second cluster in Run or Explore, call StartAnother")
 	}

@@ -50,6 +50,13 @@ type Options struct {
 	// need not return.
 	KillCallers bool
 
+	// Isolate gives each run of Chaos a new process, as many at once as the flag -parallel allows. Runs then share no global state, and a
+	// crash, an exit or an endless loop is one failed run. The other functions reject it, and each t can use it once.
+	//
+	// Each process repeats TestMain and the test up to the call. What the body writes to outer variables is lost, so an assertion about
+	// them after Chaos may pass wrongly: assert in the body.
+	Isolate bool
+
 	_ struct{}
 }
 
@@ -76,6 +83,14 @@ func resolve(t testing.TB, options []Options, defaults Options) Options {
 	o.Runs = cmp.Or(o.Runs, defaults.Runs)
 	o.Steps = cmp.Or(o.Steps, 200)
 	return o
+}
+
+// rejectChaosOptions ends the test if it has set an option that only Chaos has.
+func (o Options) rejectChaosOptions(t testing.TB) {
+	t.Helper()
+	if o.Isolate {
+		t.Fatal("etcdtest: only Chaos has Options.Isolate: remove it, or use Chaos")
+	}
 }
 
 // faults returns the faults that Explore tries.

@@ -1,17 +1,15 @@
 package etcdtest
 
 import (
-	"errors"
-	"strings"
 	"testing"
 
-	"github.com/stormwatch/stormwatch/internal/shell"
+	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/isolate"
 )
 
 // maxStalls is how many stalled runs end an exploration. Each keeps its etcd server in memory until the process exits.
 const maxStalls = 50
 
-const unreachedAdvice = "give the code etcd.Endpoints() and no dialer of its own, or use Start"
+const unreachedAdvice = "give the code etcd.Endpoints(), or use Start"
 
 // strategy chooses the runs of an exploration. It is what Explore and Chaos do not share.
 type strategy interface {
@@ -40,21 +38,32 @@ type plannedRun interface {
 	CheckPlan() error
 	// whyEmpty returns "" unless the run has had nothing to vary.
 	whyEmpty() string
-	countPass()
-	queueFurther()
+	countPass(outcome)
+	queueFurther(outcome)
 }
-
-// reducible is a failed run that may have more faults than its failure needs.
-type reducible interface{ simpler() []plannedRun }
 
 // search explores a body with a strategy.
 func search(t *testing.T, body func(*testing.T, *Cluster), o Options, newStrategy func(Options) strategy) {
 	t.Helper()
 	requireVirtual(t, o)
+	if isolate.Own != nil {
+		e := exploration{parent: t, options: o, body: body, strategy: newStrategy(o)}
+		e.serve(isolate.Own)
+		return
+	}
+	if o.Isolate {
+		requireOnlyIsolatedCall(t)
+	}
+
 	inOwnTest(t, func(own *testing.T) {
 		own.Helper()
+		var children *isolate.Pool
+		if o.Isolate {
+			children = isolate.NewPool(t, own)
+			defer children.Close()
+		}
 		exploreSelected(own, func() *exploration {
-			return &exploration{parent: t, name: own.Name(), options: o, body: body, strategy: newStrategy(o)}
+			return &exploration{parent: t, name: own.Name(), options: o, body: body, strategy: newStrategy(o), children: children}
 		})
 	})
 }
@@ -89,6 +98,7 @@ type exploration struct {
 	options  Options
 	body     func(*testing.T, *Cluster)
 	strategy strategy
+	children *isolate.Pool // nil without Options.Isolate
 	idle     idleLines
 	leaks    leaks
 	runs     int
@@ -104,86 +114,53 @@ func (e *exploration) tryAll(t *testing.T) {
 			break
 		}
 
-		e.try(t, run.name(), run)
+		o := e.try(t, run.name(), run)
 		if e.passed == 0 {
 			t.Skip("etcdtest: the first run was skipped or not selected, so nothing was explored")
 		}
-		run.queueFurther()
+		run.queueFurther(o)
 	}
 	e.conclude(t)
 }
 
 // try runs a plan as a subtest. If it fails, the test ends.
-func (e *exploration) try(t *testing.T, name string, run plannedRun) {
+func (e *exploration) try(t *testing.T, name string, run plannedRun) outcome {
 	t.Helper()
-	if e.passes(t, name, run) {
-		return
+	o := e.subtest(t, name, run)
+	if !o.Failed {
+		return o
 	}
-	if failed, ok := run.(reducible); ok {
-		for _, simpler := range failed.simpler() {
-			if !e.passes(t, simpler.name(), simpler) {
-				t.Fatalf("etcdtest: one fault is enough to fail the test: begin with the run %s", simpler.name())
+
+	if failed, ok := run.(faultRun); ok && o.Unsafe == "" {
+		e.rejectSharedState(t, failed)
+		for _, simpler := range failed.search.queue.Simpler(failed.plan) {
+			if e.subtest(t, simpler.String(), failed.search.newRun(simpler)).Failed {
+				t.Fatalf("etcdtest: one fault is enough to fail the test: begin with the run %s", simpler)
 			}
 		}
 	}
 	t.FailNow()
+	return o
 }
 
-func (e *exploration) passes(t *testing.T, name string, run plannedRun) bool {
+// rejectSharedState repeats the healthy run after a failure, and ends the test if it fails now.
+func (e *exploration) rejectSharedState(t *testing.T, failed faultRun) {
 	t.Helper()
-	e.runs++
-	return t.Run(name, func(t *testing.T) {
+	if e.passed == 0 {
+		return
+	}
+	passed := t.Run("healthy-again", func(t *testing.T) {
 		t.Helper()
-		e.test(t, run)
+		e.execute(t, failed.search.newRun(nil))
 	})
-}
-
-// test is the subtest of one run.
-func (e *exploration) test(t *testing.T, run plannedRun) {
-	t.Helper()
-	failedBefore := e.parent.Failed()
-	b := &bubble{options: e.options, body: e.body, idle: &e.idle, leaks: &e.leaks}
-	run.attach(b)
-	err := b.run(t)
-	if e.parent.Failed() && !failedBefore { // the assertions of a testify suite use the outer t
-		t.Fail()
+	if passed {
+		return
 	}
 
-	var untested error
-	if s, ok := errors.AsType[*stall](err); ok && !s.isDeadlock() {
-		e.stalled++
-		untested = err
-	} else if err != nil {
-		t.Error(strings.Join(append([]string{err.Error()}, b.departures()...), "\n"))
-	} else {
-		untested = run.CheckPlan()
+	advice := "make all state in the body, or set Options.Isolate"
+	if e.options.Isolate {
+		advice = "even with Options.Isolate, runs share files and ports"
 	}
-
-	switch first := run.isFirst(); {
-	case t.Failed():
-		e.logFailure(t, run, b)
-	case b.skipped.Load():
-		e.countSkip(run, errors.New("the test called t.Skip"))
-		t.SkipNow()
-	case untested != nil && first:
-		t.Errorf("nothing was tested: %v", untested)
-	case untested != nil:
-		e.countSkip(run, untested)
-		t.Skip(untested)
-	case first && run.whyEmpty() != "":
-		t.Error(run.whyEmpty())
-	default:
-		e.countPass(run, b.fixture.Load())
-	}
-}
-
-func (e *exploration) logFailure(t *testing.T, run plannedRun, b *bubble) {
-	t.Helper()
-	if f := b.fixture.Load(); f.hasInjected() {
-		f.logTimeline(t)
-	}
-	t.Logf("run %d failed:\n%s\nagain: %s", e.runs, run.Story(), shell.GoTest(e.name+"/"+run.name()))
-	if err := run.CheckPlan(); err != nil {
-		t.Logf("that command may not repeat it, since %v", err)
-	}
+	t.Fatalf("etcdtest: the healthy run passed at first, but fails when it is repeated, so %s may not be the cause. "+
+		"The runs share state, or the test fails at random: %s", failed.name(), advice)
 }

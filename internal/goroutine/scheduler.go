@@ -13,16 +13,18 @@ const crowd = 400
 func Crowded() bool { return runtime.NumGoroutine() > crowd }
 
 // OthersAreRunnable reports whether a goroutine of the process waits for a processor. It needs no dump.
-func OthersAreRunnable() bool { return isCounted("/sched/goroutines/runnable:goroutines") }
+func OthersAreRunnable() bool { return countExceeds("/sched/goroutines/runnable:goroutines", 0) }
 
-func othersAreInSystemCalls() bool { return isCounted("/sched/goroutines/not-in-go:goroutines") }
+func othersAreInSystemCalls() bool {
+	return countExceeds("/sched/goroutines/not-in-go:goroutines", signalReceivers.Load())
+}
 
-// isCounted reports whether a count of the runtime is above zero, or unknown.
-func isCounted(metric string) bool {
+// countExceeds reports whether a count of the runtime is above a limit, or unknown.
+func countExceeds(metric string, limit uint64) bool {
 	samples := []metrics.Sample{{Name: metric}}
 	metrics.Read(samples)
 	count := samples[0].Value
-	return count.Kind() != metrics.KindUint64 || count.Uint64() > 0
+	return count.Kind() != metrics.KindUint64 || count.Uint64() > limit
 }
 
 // othersAreBlocked reports whether nothing else continues by itself in a process with one processor. It looks several times, since the

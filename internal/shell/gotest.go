@@ -5,37 +5,44 @@ import (
 	"os"
 	"regexp"
 	"runtime/debug"
+	"slices"
 	"strings"
 )
 
-// GoTest returns the go test command that reruns a test from within its module, with the same build tags. A wrapper of go test names
+// GoTest returns the go test command that reruns a test from within its module, with the same build flags. A wrapper of go test names
 // itself in STORMWATCH_TEST.
 func GoTest(name string) string {
-	elements := strings.Split(name, "/")
-	for i, e := range elements {
-		elements[i] = "^" + regexp.QuoteMeta(e) + "$"
-	}
-
-	arguments := append(tagFlags(), testPackage(), "-run", strings.Join(elements, "/"), "-count=1")
 	command := cmp.Or(os.Getenv("STORMWATCH_TEST"), Line("go", "test"))
+	arguments := append(buildFlags(Split(command)), testPackage(), "-run", TestPattern(name), "-count=1")
 	for _, argument := range arguments {
 		command += " " + Quote(argument)
 	}
 	return command
 }
 
-// tagFlags returns the flag -tags that this program was built with, if any.
-func tagFlags() []string {
+// TestPattern returns the value of the flag -run that selects one test.
+func TestPattern(name string) string {
+	return "^" + strings.ReplaceAll(regexp.QuoteMeta(name), "/", "$/^") + "$"
+}
+
+// buildFlags returns the flags that this program was built with and that can change a test's result, unless a command has them.
+func buildFlags(command []string) (flags []string) {
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
 		return nil
 	}
 	for _, s := range info.Settings {
-		if s.Key == "-tags" {
-			return []string{s.Key, s.Value}
+		if slices.Contains(command, s.Key) {
+			continue
+		}
+		switch s.Key {
+		case "-tags", "-ldflags", "-gcflags":
+			flags = append(flags, s.Key, s.Value)
+		case "-race":
+			flags = append(flags, s.Key)
 		}
 	}
-	return nil
+	return flags
 }
 
 // testPackage returns the import path of the package whose test is running, from the build information. A tool other than the go command

@@ -32,3 +32,19 @@ func TestGoZeroPublisherSurvivesLostLease(t *testing.T) {
 	publisher.Stop()
 	require.Eventually(t, func() bool { return !isRegistered() }, ttl/2, poll)
 }
+
+// The same promise under each fault. Isolate gives each run its own copy of the library's clients.
+func TestGoZeroPublisherStaysRegistered(t *testing.T) {
+	logx.Disable()
+	etcdtest.Chaos(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		publisher := discov.NewPublisher(etcd.Endpoints(), "/service", "address", discov.WithId(1))
+		if err := publisher.KeepAlive(); err != nil {
+			require.True(t, etcd.Faulted(), err)
+			return
+		}
+		defer publisher.Stop()
+
+		etcd.Settle()
+		require.Equal(t, "address", etcd.Get("/service/1"))
+	}, etcdtest.Options{Isolate: true})
+}

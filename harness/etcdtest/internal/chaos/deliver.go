@@ -25,7 +25,7 @@ func refuse(r *Run, m *message) error {
 	r.noteResult(m.event, "")
 	r.disturb(m.obstructs)()
 	if !m.is(writes) {
-		r.locked(func() { m.event.fault = "times out" })
+		r.update(m.event, func() { m.event.fault = "times out" })
 		return explore.ErrReadTimeout
 	}
 	_, err := intercept.Refuse(intercept.Call{Request: request.Request{Kind: request.Kind{Method: m.method}}})

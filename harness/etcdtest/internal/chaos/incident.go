@@ -125,7 +125,7 @@ func (i *incident) check(err error) {
 
 // inject also dates the incident, since other requests may have passed while it was prepared.
 func (i *incident) inject(f harness.Fault) error {
-	i.run.locked(func() { i.event.at = time.Since(i.run.began) })
+	i.run.update(i.event, func() { i.event.at = time.Since(i.run.began) })
 	heal, err := i.run.env.World.BeginFault(f)
 	if err != nil {
 		return fmt.Errorf("%s: %w", f, err)

@@ -24,6 +24,8 @@ type source struct {
 	key    int    // numbers the keys of the line as they appear, so that a random key is the same in each run
 }
 
+func (s source) String() string { return s.line + suffix(":client", s.client) + suffix(":key", s.key) }
+
 // point is the nth message of a source since the last fault. Unlike the number of a step, it survives random pauses.
 type point struct {
 	source
@@ -31,9 +33,7 @@ type point struct {
 }
 
 // String leaves out each number that is 1: "Put:shop.go:12", or "Put:shop.go:12:client2:key3#4".
-func (p point) String() string {
-	return p.line + suffix(":client", p.client) + suffix(":key", p.key) + suffix("#", p.n)
-}
+func (p point) String() string { return p.source.String() + suffix("#", p.n) }
 
 func suffix(label string, n int) string {
 	if n <= 1 {
@@ -48,6 +48,11 @@ type placement struct {
 	victim int // the client that it hits, if the point is the test's
 	point  string
 }
+
+var numbersRE = regexp.MustCompile(`(:client\d+)?(:key\d+)?(#\d+)?$`)
+
+// line returns the line of its point's source.
+func (p placement) line() string { return numbersRE.ReplaceAllString(p.point, "") }
 
 // Plan is the faults of a run, in order.
 type Plan []placement
@@ -91,6 +96,19 @@ func ParsePlan(text string) (p Plan, ok bool) {
 		p = append(p, placement{fault: kinds[i], victim: victim, point: match[3]})
 	}
 	return p, true
+}
+
+// MarshalText returns what String does.
+func (p Plan) MarshalText() ([]byte, error) { return []byte(p.String()), nil }
+
+// UnmarshalText is ParsePlan.
+func (p *Plan) UnmarshalText(text []byte) error {
+	parsed, ok := ParsePlan(string(text))
+	if !ok {
+		return fmt.Errorf("%q is no plan", text)
+	}
+	*p = parsed
+	return nil
 }
 
 var reservedRE = regexp.MustCompile(`[^\w.:]+`)

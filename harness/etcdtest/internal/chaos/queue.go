@@ -21,7 +21,7 @@ type Queue struct {
 	Faults, Runs int
 
 	candidates []*candidate
-	healthy    map[source]int // the messages of the healthy run
+	healthy    map[string]int // the messages of the healthy run
 	tries      map[group]*int
 	seen       map[followUp]bool
 	popped     int
@@ -50,27 +50,31 @@ type candidate struct {
 }
 
 // Extend adds the plans that have one more fault than a run that has ended. The healthy run comes first.
-func (q *Queue) Extend(r *Run) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if len(r.plan) == 0 {
-		q.healthy = r.totals
+func (q *Queue) Extend(plan Plan, result Result) {
+	var previous group
+	if len(plan) == 0 {
+		q.healthy = result.Totals
 		q.tries = map[group]*int{}
 		q.seen = map[followUp]bool{}
+	} else {
+		previous = lastAlone(plan)
 	}
-	if len(r.plan) >= q.Faults {
+	if len(plan) >= q.Faults {
 		return
 	}
 
-	ranks := rankOffers(r.offers)
-	for i, o := range r.offers {
-		for _, p := range o.placements {
-			if len(r.plan) == 0 || q.admitFollowUp(r, o, p) {
-				q.push(r, p, o.line, ranks[i])
+	ranks := rankOffers(result.Offers)
+	for i, o := range result.Offers {
+		for _, p := range o.Faults {
+			if len(plan) == 0 || q.admitFollowUp(previous, o, p) {
+				q.push(plan, p, o.Line, ranks[i])
 			}
 		}
 	}
 }
+
+// lastAlone returns the group of the plans that have only the last fault of a plan, at the same line.
+func lastAlone(plan Plan) group { return group{fault: plan.last(), line: plan[len(plan)-1].line()} }
 
 // rankOffers orders the points of each line: its first, its last before Settle, and then the first of each key, the second, and so on. So a
 // loop that sets up a test does not use up the runs.
@@ -79,12 +83,12 @@ func rankOffers(offers []offer) []int {
 	last := map[string]int{}
 	ranks := make([]int, len(offers))
 	for i, o := range offers {
-		ranks[i] = 1 + o.n
-		if _, ok := first[o.line]; !ok {
-			first[o.line] = i
+		ranks[i] = 1 + o.N
+		if _, ok := first[o.Line]; !ok {
+			first[o.Line] = i
 		}
-		if !o.settling {
-			last[o.line] = i
+		if !o.Settling {
+			last[o.Line] = i
 		}
 	}
 
@@ -98,32 +102,32 @@ func rankOffers(offers []offer) []int {
 }
 
 // admitFollowUp reports whether a fault hits the recovery in a run, and no similar run has offered it.
-func (q *Queue) admitFollowUp(r *Run, o offer, p placement) bool {
-	previous := r.plan.last()
+func (q *Queue) admitFollowUp(after group, o offer, p placement) bool {
+	previous := after.fault
 	again := p.fault == previous && previous.isIncident() // code may recover only once
-	if o.n > recoveryDepth || !again && !p.fault.hitsRecovery {
+	if o.N > recoveryDepth || !again && !p.fault.hitsRecovery {
 		return false
 	}
 
-	isExtra := o.total > q.healthy[o.source]
-	isRetry := previous.fails && o.line == r.lastHit.line
+	isExtra := o.Total > q.healthy[o.Source]
+	isRetry := previous.fails && o.Line == after.line
 	if !isExtra && !isRetry && !previous.isIncident() {
 		return false
 	}
 
-	key := followUp{group{fault: previous, line: r.lastHit.line}, p}
+	key := followUp{after, p}
 	isNew := !q.seen[key]
 	q.seen[key] = true
 	return isNew
 }
 
-func (q *Queue) push(r *Run, p placement, line string, rank int) {
+func (q *Queue) push(plan Plan, p placement, line string, rank int) {
 	q.candidates = append(q.candidates, &candidate{
-		plan:       append(slices.Clip(r.plan), p),
+		plan:       append(slices.Clip(plan), p),
 		rank:       rank,
 		kindTries:  q.counter(group{fault: p.fault}),
 		lineTries:  q.counter(group{after: anyFault, fault: p.fault, line: line}),
-		groupTries: q.counter(group{after: r.plan.last(), fault: p.fault, line: line}),
+		groupTries: q.counter(group{after: plan.last(), fault: p.fault, line: line}),
 	})
 }
 
@@ -136,18 +140,44 @@ func (q *Queue) counter(g group) *int {
 
 // Pop removes the next plan. It returns false if there is none, or no run is left.
 func (q *Queue) Pop() (Plan, bool) {
-	if len(q.candidates) == 0 || q.popped == q.Runs {
+	next := q.pop()
+	if next == nil {
 		return nil, false
+	}
+	return next.plan, true
+}
+
+// Peek returns the next n plans, unless a run adds a better one.
+func (q *Queue) Peek(n int) (plans []Plan) {
+	guess := *q
+	guess.candidates = slices.Clone(q.candidates)
+	for range n {
+		next := guess.pop()
+		if next == nil {
+			break
+		}
+		defer next.addTries(-1) // the copy shares the counters
+		plans = append(plans, next.plan)
+	}
+	return plans
+}
+
+func (q *Queue) pop() *candidate {
+	if len(q.candidates) == 0 || q.popped == q.Runs {
+		return nil
 	}
 	due := q.due()
 	q.popped++
 	next := slices.MinFunc(due, func(a, b *candidate) int { return slices.Compare(q.cost(a), q.cost(b)) })
 	q.candidates = slices.DeleteFunc(q.candidates, func(c *candidate) bool { return c == next })
+	next.addTries(1)
+	return next
+}
 
-	*next.kindTries++
-	*next.lineTries++
-	*next.groupTries++
-	return next.plan, true
+func (c *candidate) addTries(n int) {
+	*c.kindTries += n
+	*c.lineTries += n
+	*c.groupTries += n
 }
 
 // due returns the candidates for the next run. The last runs, up to half of all, go to the plans with one fault if that completes them.
@@ -159,14 +189,12 @@ func (q *Queue) due() []*candidate {
 	return slices.DeleteFunc(slices.Clone(q.candidates), func(c *candidate) bool { return len(c.plan) > 1 })
 }
 
-// Simpler returns plans that have yet to run, and have only the last of a run's several faults, at the same line.
-func (q *Queue) Simpler(r *Run) (plans []Plan) {
-	if len(r.plan) < 2 {
+// Simpler returns plans that have yet to run, and have only the last of a plan's several faults, at the same line.
+func (q *Queue) Simpler(plan Plan) (plans []Plan) {
+	if len(plan) < 2 {
 		return nil
 	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	alone := q.tries[group{fault: r.plan.last(), line: r.lastHit.line}]
+	alone := q.tries[lastAlone(plan)]
 	for _, c := range q.candidates {
 		if c.groupTries == alone && len(plans) < maxSimpler {
 			plans = append(plans, c.plan)

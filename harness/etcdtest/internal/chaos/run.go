@@ -3,7 +3,7 @@ package chaos
 import (
 	"cmp"
 	"context"
-	"maps"
+	"encoding/json"
 	"slices"
 	"sync"
 	"time"
@@ -41,8 +41,7 @@ type Run struct {
 	beginning  chan struct{} // a lock that does not stop the clock
 
 	mu       sync.Mutex
-	hits     int // how many faults of the plan have begun
-	lastHit  point
+	hits     int                       // how many faults of the plan have begun
 	err      error                     // why a fault could not be injected or healed
 	keys     map[source]map[string]int // the numbers of the keys, by their source without a key
 	counts   map[source]int            // messages since the last fault
@@ -55,6 +54,7 @@ type Run struct {
 	leases   leases
 	clock    clock
 	events   []*event
+	journal  *json.Encoder // nil unless the run keeps one
 	gaps     map[Gap]string
 }
 
@@ -63,34 +63,6 @@ type client struct {
 	cluster *harness.Cluster
 	number  int
 }
-
-// offer is a point after the last fault of a plan, with the faults that could have hit it.
-type offer struct {
-	point
-	total      int // as n, but since the run began
-	settling   bool
-	placements []placement
-}
-
-// Gap is something that a run has not tested.
-type Gap int
-
-const (
-	// MissedPoint means that a point of the plan never came.
-	MissedPoint Gap = iota
-	// BusyLine means that a line had more than MaxPoints.
-	BusyLine
-	// LongLease means that the TTL of a renewed lease outlasts an outage.
-	LongLease
-	// LateResult means that a condition of Eventually blocked past its limit, and then held.
-	LateResult
-	// AfterSettle means that a write or a new watch came when no fault could begin any more.
-	AfterSettle
-	// NoSettle means that the test ended without Settle.
-	NoSettle
-	// Excused means that LeaseLost returned true.
-	Excused
-)
 
 // NewRun returns a run that has not begun.
 func NewRun(plan Plan) *Run {
@@ -166,17 +138,6 @@ func (r *Run) CheckPlan() error {
 	return r.err
 }
 
-// Gaps returns what the run has not tested, each with an example.
-func (r *Run) Gaps() map[Gap]string {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	gaps := maps.Clone(r.gaps)
-	if r.hits < len(r.plan) {
-		gaps[MissedPoint] = r.plan.String()
-	}
-	return gaps
-}
-
 // pass takes a message past its point, and returns the error that its sender gets.
 func (r *Run) pass(m *message) error {
 	m.traits |= traitsOf(m.cluster)
@@ -232,7 +193,7 @@ func (r *Run) arrive(m *message, redialing bool) (*kind, *incident) {
 	if !slices.Contains(possible, r.plan[r.hits]) {
 		return nil, nil
 	}
-	return r.hit(m, p)
+	return r.hit(m)
 }
 
 // count returns the point of a message. The caller holds r.mu.
@@ -284,17 +245,18 @@ func (r *Run) offer(p point, possible []placement) {
 	case len(possible) == 0:
 	case r.offered[p.line] < MaxPoints:
 		r.offered[p.line]++
-		r.offers = append(r.offers, offer{point: p, total: r.totals[p.source], settling: r.clock.settling, placements: possible})
+		r.offers = append(r.offers, offer{
+			Source: p.source.String(), Line: p.line, N: p.n, Total: r.totals[p.source], Settling: r.clock.settling, Faults: possible,
+		})
 	case len(r.plan) == 0:
 		r.gaps[BusyLine] = p.line
 	}
 }
 
 // hit begins the next fault of the plan, and returns it as arrive does. The caller holds r.mu.
-func (r *Run) hit(m *message, p point) (*kind, *incident) {
+func (r *Run) hit(m *message) (*kind, *incident) {
 	next := r.plan[r.hits]
 	r.hits++
-	r.lastHit = p
 	clear(r.counts)
 	r.clock.restart()
 

@@ -11,6 +11,7 @@ import (
 
 // event is a line of a run's story. Once it is recorded, the run's mu guards it.
 type event struct {
+	index                   int
 	at, took                time.Duration
 	who, what, result, site string
 	revision                int64 // from which it reads or watches
@@ -33,50 +34,79 @@ func (r *Run) record(e *event) { r.recordAt(time.Now(), e) }
 func (r *Run) recordAt(at time.Time, e *event) {
 	e.at = at.Sub(r.began)
 	if !r.clock.finished {
+		e.index = len(r.events)
 		r.events = append(r.events, e)
+		r.writeJournal(e)
+	}
+}
+
+// update changes a recorded event, unless the story has ended.
+func (r *Run) update(e *event, change func()) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !r.clock.finished {
+		change()
+		r.writeJournal(e)
 	}
 }
 
 func (r *Run) noteResult(e *event, result string) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if !r.clock.finished {
+	r.update(e, func() {
 		e.result = result
 		e.took = time.Since(r.began) - e.at
-	}
+	})
+}
+
+// row is an event as text.
+type row struct {
+	At        time.Duration
+	Text      string
+	Subject   string // the same for events that repeat each other
+	Important bool
+}
+
+func (e *event) row() row {
+	return row{At: e.at, Text: e.String(), Subject: e.who + e.what + e.site, Important: e.important || e.fault != ""}
 }
 
 // Story returns the events so far, one per line, without most repetitions. It shows no values, which may be secret.
 func (r *Run) Story() string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	slices.SortStableFunc(r.events, func(a, b *event) int { return cmp.Compare(a.at, b.at) })
+	var rows []row
+	for _, e := range r.events {
+		rows = append(rows, e.row())
+	}
+	return formatStory(rows)
+}
 
-	var rows []string
+func formatStory(rows []row) string {
+	slices.SortStableFunc(rows, func(a, b row) int { return cmp.Compare(a.At, b.At) })
+
+	var lines []string
 	next := 0
-	for _, i := range selectEvents(r.events) {
+	for _, i := range selectEvents(rows) {
 		if i == next+1 {
-			rows = append(rows, r.events[next].String())
+			lines = append(lines, rows[next].Text)
 		} else if i > next {
-			rows = append(rows, fmt.Sprintf("\t\t(%d more)\t\t", i-next))
+			lines = append(lines, fmt.Sprintf("\t\t(%d more)\t\t", i-next))
 		}
-		rows = append(rows, r.events[i].String())
+		lines = append(lines, rows[i].Text)
 		next = i + 1
 	}
-	return explore.Table(rows)
+	return explore.Table(lines)
 }
 
 // selectEvents returns the indexes of the events to show. Between two important ones, those are the first and the last few that are no
 // mere repetition.
-func selectEvents(events []*event) (shown []int) {
+func selectEvents(events []row) (shown []int) {
 	const maxRepeats, edge = 3, 15
 	var section []int
-	repeats := map[[3]string]int{}
+	repeats := map[string]int{}
 	for i, e := range events {
-		if !e.isImportant() && i < len(events)-1 {
-			key := [3]string{e.who, e.what, e.site}
-			repeats[key]++
-			if repeats[key] <= maxRepeats || i >= len(events)-maxRepeats {
+		if !e.Important && i < len(events)-1 {
+			repeats[e.Subject]++
+			if repeats[e.Subject] <= maxRepeats || i >= len(events)-maxRepeats {
 				section = append(section, i)
 			}
 			continue
@@ -91,8 +121,6 @@ func selectEvents(events []*event) (shown []int) {
 	}
 	return shown
 }
-
-func (e *event) isImportant() bool { return e.important || e.fault != "" }
 
 // String returns the event's five columns.
 func (e *event) String() string {

@@ -1,0 +1,58 @@
+package chaos
+
+import (
+	"maps"
+	"slices"
+)
+
+// Result is what the search needs of a run that has ended. It can be sent as JSON.
+type Result struct {
+	// Gaps is what the run has not tested, each with an example.
+	Gaps   map[Gap]string
+	Totals map[string]int // messages, by their source
+	Offers []offer
+}
+
+// offer is a point after the last fault of a plan, with the faults that could have hit it.
+type offer struct {
+	Source   string
+	Line     string
+	N        int // counts the source's messages since the last fault
+	Total    int // and since the run began
+	Settling bool
+	Faults   Plan
+}
+
+// Gap is something that a run has not tested.
+type Gap int
+
+const (
+	// MissedPoint means that a point of the plan never came.
+	MissedPoint Gap = iota
+	// BusyLine means that a line had more than MaxPoints.
+	BusyLine
+	// LongLease means that the TTL of a renewed lease outlasts an outage.
+	LongLease
+	// LateResult means that a condition of Eventually blocked past its limit, and then held.
+	LateResult
+	// AfterSettle means that a write or a new watch came when no fault could begin any more.
+	AfterSettle
+	// NoSettle means that the test ended without Settle.
+	NoSettle
+	// Excused means that LeaseLost returned true.
+	Excused
+)
+
+// Result returns the result so far.
+func (r *Run) Result() Result {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	result := Result{Gaps: maps.Clone(r.gaps), Totals: map[string]int{}, Offers: slices.Clone(r.offers)}
+	if r.hits < len(r.plan) {
+		result.Gaps[MissedPoint] = r.plan.String()
+	}
+	for from, total := range r.totals {
+		result.Totals[from.String()] += total
+	}
+	return result
+}

@@ -1,0 +1,83 @@
+// Package isolate gives each run of a test a process of its own.
+//
+//	Pool ──► the test binary, with an Order ──► TestMain ──► the test ──► one run
+//	  ▲                                                                     │
+//	  └───────────── a folder with its output, journal and result ──────────┘
+package isolate
+
+import (
+	"context"
+	"flag"
+	"slices"
+	"testing"
+	"time"
+)
+
+// Pool starts the processes for the runs of one test. It is not safe for concurrent use.
+type Pool struct {
+	// Workers is how many processes it runs at once.
+	Workers int
+
+	order   Order
+	ctx     context.Context
+	cancel  context.CancelFunc
+	exits   map[string]*Exit // by run; nil while its process runs
+	ended   chan *Exit
+	running int
+}
+
+// NewPool returns a pool for the runs that are subtests of own. caller is the test that has asked for them.
+func NewPool(caller, own *testing.T) *Pool {
+	p := &Pool{order: Order{Caller: caller.Name(), Test: own.Name()}, exits: map[string]*Exit{}, ended: make(chan *Exit)}
+	p.Workers = flag.Lookup("test.parallel").Value.(flag.Getter).Get().(int)
+	p.ctx, p.cancel = beforeDeadline(own)
+	return p
+}
+
+// beforeDeadline returns a context that leaves a test the time to report a process that hangs.
+func beforeDeadline(t *testing.T) (context.Context, context.CancelFunc) {
+	if deadline, ok := t.Deadline(); ok {
+		return context.WithTimeout(context.Background(), time.Until(deadline)/100*98)
+	}
+	return context.WithCancel(context.Background())
+}
+
+// Await blocks until the process of a run has ended. Meanwhile, free workers begin the runs that are likely to follow.
+func (p *Pool) Await(run string, likely []string) *Exit {
+	for {
+		for _, next := range slices.Concat([]string{run}, likely) {
+			p.startIfFree(next)
+		}
+		if exit := p.exits[run]; exit != nil {
+			delete(p.exits, run)
+			return exit
+		}
+		p.collect()
+	}
+}
+
+func (p *Pool) startIfFree(run string) {
+	if _, started := p.exits[run]; started || p.running == p.Workers {
+		return
+	}
+	p.exits[run] = nil
+	p.running++
+
+	order := p.order
+	order.Run = run
+	go func() { p.ended <- execute(p.ctx, order) }()
+}
+
+func (p *Pool) collect() {
+	exit := <-p.ended
+	p.exits[exit.run] = exit
+	p.running--
+}
+
+// Close waits for the remaining processes. Killing them would skip the cleanup of their TestMain.
+func (p *Pool) Close() {
+	for p.running > 0 {
+		p.collect()
+	}
+	p.cancel()
+}

@@ -1,0 +1,137 @@
+package isolate
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/stormwatch/stormwatch/internal/shell"
+)
+
+// A child starts as this process did, since it repeats what TestMain and the test have changed since.
+var (
+	startArgs   = slices.Clone(os.Args[1:])
+	startEnv    = os.Environ()
+	startDir, _ = os.Getwd()
+)
+
+// Exit is what the process of a run has left.
+type Exit struct {
+	// Began reports whether the process has reached its run.
+	Began bool
+	// Result is nil unless the run has ended.
+	Result, Journal []byte
+	// Output is what the run has printed, and OtherOutput what the process has printed before and after it.
+	Output, OtherOutput string
+	// Err is nil if the exit status was zero.
+	Err error
+
+	run string
+}
+
+// Status describes how the process has ended.
+func (e *Exit) Status() string {
+	if e.Err == nil {
+		return "exit status 0"
+	}
+	return e.Err.Error()
+}
+
+func execute(ctx context.Context, o Order) *Exit {
+	exit := &Exit{run: o.Run}
+	o.Parent = os.Getpid()
+	o.Dir, exit.Err = os.MkdirTemp("", "") // a short name, since the path of a socket has about 100 bytes
+	if exit.Err != nil {
+		return exit
+	}
+	defer os.RemoveAll(o.Dir)
+
+	exit.Err = runProcess(ctx, o)
+	if exit.Err != nil && ctx.Err() != nil {
+		exit.Err = errors.New("killed, as the test's -timeout was near")
+	}
+
+	// The process may have ended before it wrote any of these.
+	exit.Result, _ = os.ReadFile(filepath.Join(o.Dir, resultFile))
+	exit.Journal, _ = os.ReadFile(filepath.Join(o.Dir, journalFile))
+	output, _ := os.ReadFile(filepath.Join(o.Dir, outputFile))
+	exit.setOutput(string(output))
+	return exit
+}
+
+func runProcess(ctx context.Context, o Order) error {
+	binary, err := os.Executable()
+	if err != nil {
+		return err
+	}
+	order, err := json.Marshal(o)
+	if err != nil {
+		return err
+	}
+	output, err := os.Create(filepath.Join(o.Dir, outputFile))
+	if err != nil {
+		return err
+	}
+	defer output.Close()
+
+	cmd := exec.CommandContext(ctx, binary, arguments(o.Test+"/"+o.Run)...)
+	cmd.Dir = startDir
+	cmd.Env = append(slices.Clip(startEnv),
+		orderVariable+"="+string(order),
+		"TMPDIR="+o.Dir, // all runs have one seed, and so draw the same names
+		"GOMAXPROCS=1",
+		"GORACE=atexit_sleep_ms=0 "+os.Getenv("GORACE"),
+	)
+	cmd.Stdout = output
+	cmd.Stderr = output
+	return cmd.Run()
+}
+
+// keptFlags are the flags of package testing that a child gets too. The others select tests, or name files that only the parent may write.
+var keptFlags = []string{"test.short", "test.fullpath", "test.gocoverdir"}
+
+// arguments returns the arguments of this process, changed so that they select one test.
+func arguments(test string) []string {
+	var overrides []string
+	flag.Visit(func(f *flag.Flag) {
+		if strings.HasPrefix(f.Name, "test.") && !slices.Contains(keptFlags, f.Name) {
+			overrides = append(overrides, fmt.Sprintf("-%s=%s", f.Name, f.DefValue))
+		}
+	})
+	// In this mode, package testing prints a test's log at once, and marks its own lines.
+	overrides = append(overrides, "-test.v=test2json", "-test.run="+shell.TestPattern(test))
+
+	flags := max(len(startArgs)-flag.NArg(), 0)
+	if flags > 0 && startArgs[flags-1] == "--" {
+		flags--
+	}
+	return slices.Concat(startArgs[:flags], overrides, startArgs[flags:])
+}
+
+var (
+	// framingRE matches what package testing adds to a test's output: marked lines, the marks around errors, and indentation.
+	framingRE = regexp.MustCompile(`(?m)\x16.*\n|^\x0f?    |[\x0e\x0f]`)
+	// bystandersRE matches a crash with all stacks. The group is the part up to the end of the first.
+	bystandersRE = regexp.MustCompile(`(?ms)^(fatal error: .*?\n\ngoroutine .*?\n)\ngoroutine .*`)
+)
+
+func (e *Exit) setOutput(all string) {
+	all = framingRE.ReplaceAllString(all, "")
+	if e.Err != nil {
+		all = bystandersRE.ReplaceAllString(all, "$1")
+	}
+
+	before, rest, began := strings.Cut(all, beginMark)
+	during, after, _ := strings.Cut(rest, endMark)
+	e.Began = began
+	e.Output = during
+	e.OtherOutput = before + after
+}

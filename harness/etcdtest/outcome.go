@@ -1,0 +1,127 @@
+package etcdtest
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/chaos"
+	"github.com/stormwatch/stormwatch/internal/shell"
+)
+
+// outcome is how a run has ended. It may come from another process, as JSON.
+type outcome struct {
+	Failed bool
+	// Skip is why the run has tested nothing, and Stalled means that its clock has stopped.
+	Skip    string
+	Stalled bool
+	// Unsafe is why no other run should follow it.
+	Unsafe string
+
+	Story     string
+	PlanError string // why it could not follow its plan
+	Faulted   bool
+	Injected  bool     // the test has injected a fault
+	Missed    []string // the injected faults that have not hit
+	Chaos     chaos.Result
+}
+
+// subtest runs a plan as a subtest, and counts it.
+func (e *exploration) subtest(t *testing.T, name string, run plannedRun) (o outcome) {
+	t.Helper()
+	e.runs++
+	passed := t.Run(name, func(t *testing.T) {
+		t.Helper()
+		o = e.execute(t, run)
+		if o.Stalled && e.children == nil {
+			e.stalled++
+		}
+
+		switch {
+		case o.Failed:
+			e.logFailure(t, run, o)
+		case o.Skip != "":
+			e.countSkip(run, o.Skip)
+			t.Skip(o.Skip)
+		default:
+			e.countPass(run, o)
+		}
+	})
+	o.Failed = !passed
+	return o
+}
+
+// execute calls the body once, and fails t if the run fails.
+func (e *exploration) execute(t *testing.T, run plannedRun) outcome {
+	t.Helper()
+	if e.children != nil {
+		return e.runInChild(t, run.(faultRun))
+	}
+	return e.runInBubble(t, run)
+}
+
+func (e *exploration) runInBubble(t *testing.T, run plannedRun) outcome {
+	t.Helper()
+	failedBefore := e.parent.Failed()
+	b := &bubble{options: e.options, body: e.body, idle: &e.idle, leaks: &e.leaks}
+	run.attach(b)
+	err := b.run(t)
+	o := outcomeOf(run, b)
+
+	if e.parent.Failed() && !failedBefore && !t.Failed() {
+		o.Unsafe = "it has failed the outer t, as a testify suite does, so later failures could not be told from passes"
+		t.Fail()
+	}
+	if errors.Is(err, errSpin) {
+		o.Unsafe = "its loop still runs"
+	}
+	if s, ok := errors.AsType[*stall](err); ok && !s.isDeadlock() {
+		o.Stalled = true
+		o.Skip = err.Error()
+	} else if err != nil {
+		t.Error(strings.Join(append([]string{err.Error()}, b.departures()...), "\n"))
+	}
+
+	if t.Failed() || e.options.Isolate { // its process may still fail
+		o.Story = run.Story()
+	}
+	switch first := run.isFirst(); {
+	case t.Failed():
+		if o.Injected {
+			b.fixture.Load().logTimeline(t)
+		}
+	case b.skipped.Load():
+		o.Skip = "the test called t.Skip"
+	case first && o.Skip != "":
+		t.Errorf("nothing was tested: %s", o.Skip)
+	case first && run.whyEmpty() != "":
+		t.Error(run.whyEmpty())
+	}
+	o.Failed = t.Failed()
+	return o
+}
+
+// outcomeOf returns what a run and its bubble have recorded.
+func outcomeOf(run plannedRun, b *bubble) outcome {
+	o := outcome{Faulted: run.Faulted()}
+	if err := run.CheckPlan(); err != nil {
+		o.PlanError = err.Error()
+		o.Skip = o.PlanError
+	}
+	if f := b.fixture.Load(); f.hasInjected() {
+		o.Injected = true
+		o.Missed = f.missedFaults()
+	}
+	if b.chaos != nil {
+		o.Chaos = b.chaos.Result()
+	}
+	return o
+}
+
+func (e *exploration) logFailure(t *testing.T, run plannedRun, o outcome) {
+	t.Helper()
+	t.Logf("run %d failed:\n%s\nagain: %s", e.runs, o.Story, shell.GoTest(e.name+"/"+run.name()))
+	if o.PlanError != "" {
+		t.Logf("that command may not repeat it, since %s", o.PlanError)
+	}
+}

@@ -1,0 +1,86 @@
+package etcdtest
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/stormwatch/stormwatch/internal/cputime"
+	"github.com/stormwatch/stormwatch/internal/goroutine"
+)
+
+const (
+	// lookInterval is how often, by the wall clock, a bubble is checked for a stall. With the patched runtime, a goroutine that never
+	// waits stretches it to two seconds.
+	lookInterval = 50 * time.Millisecond
+	// longestLook is the most that the time between two looks counts for. The process may have been stopped.
+	longestLook = 3 * time.Second
+	// busyLimit is how long goroutines may work without a second of virtual time passing.
+	busyLimit = 30 * time.Second
+)
+
+// errSpin means that a goroutine never waits. It keeps running until the process exits.
+var errSpin = fmt.Errorf("virtual time has stood still for %v: it passes only while all goroutines wait, so loops must pause", busyLimit)
+
+// await blocks until the bubble has ended, or returns the reason why it will not.
+func (b *bubble) await() error {
+	var unmoved, stalled time.Duration
+	work := newWorkMeter()
+	for {
+		before := b.seconds.Load()
+		select {
+		case <-b.ended:
+			return nil
+		case <-b.timedOut:
+			return fmt.Errorf("the test has not returned after %v of virtual time (Options.Timeout)\n%s",
+				b.options.Timeout, describeWaits(b.testGoroutines()))
+		case <-time.After(lookInterval):
+		}
+
+		computing := goroutine.OthersAreRunnable()
+		unmoved += work.lap(computing)
+		if b.seconds.Load() != before {
+			unmoved = 0
+			stalled = 0
+			continue
+		}
+		if unmoved >= busyLimit {
+			return fmt.Errorf("%w\n%s", errSpin, describeWaits(b.testGoroutines()))
+		}
+
+		if unmoved < time.Second && computing {
+			continue // it may only be slow, and a dump would make it slower
+		}
+		found := findStall(b.id.Load(), b.idle)
+		if found == nil {
+			stalled = 0
+			continue
+		}
+		stalled += lookInterval
+		if stalled >= found.patience() {
+			return found
+		}
+	}
+}
+
+func (b *bubble) testGoroutines() []goroutine.Info {
+	return slices.DeleteFunc(goroutine.InBubble(b.id.Load()), func(g goroutine.Info) bool { return !g.IsUnderTest() })
+}
+
+// workMeter measures how long goroutines have worked, without the time that a busy machine or a debugger has taken from them.
+type workMeter struct {
+	wall      time.Time
+	processor time.Duration
+}
+
+func newWorkMeter() workMeter { return workMeter{wall: time.Now(), processor: cputime.Used()} }
+
+// lap returns the work since the last lap. Goroutines that are not computing may be in a system call, which takes no processor time.
+func (m *workMeter) lap(computing bool) time.Duration {
+	last := *m
+	*m = newWorkMeter()
+	if computing {
+		return min(m.processor-last.processor, longestLook)
+	}
+	return min(m.wall.Sub(last.wall), longestLook)
+}
