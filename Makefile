@@ -10,7 +10,7 @@ export GOGC ?= 400
 # The first seed of the tests that take one. make night takes it from the date.
 SEED ?= 1
 
-.PHONY: run help docs test test-module test-examples test-guard test-processes lint bench upgrade-etcd release test-replay newest-go night
+.PHONY: run help docs test test-module test-examples test-guard test-processes lint bench upgrade-etcd release test-replay test-patched newest-go night
 
 run: ## the main job: every scenario on both engines against the reference manager
 	go run ./cmd/stormwatch run --engine all
@@ -99,6 +99,9 @@ test-replay: ## SEEDS seeds of every scenario, REPEATS times each, to the same d
 	CGO_ENABLED=0 go test -trimpath -overlay $(OVERLAY) ./cmd/stormwatch -run 'TestASeedReplays|TestTranscripts|TestDifferentSeeds' -count 1 -timeout 3h \
 		-need-replay -first-seed $(SEED) -seeds $(SEEDS) -repeats $(REPEATS) $(UPDATE)
 	STORMWATCH_REPLAY_BUILD=yes go test ./harness/cli/internal/runner -run TestReplayBuildReplaysSeedExactly -count 1
+
+test-patched: ## stormwatch test in a user's module; after test-replay it has little to compile
+	go test ./internal/gotest -run TestTwoPackages -count 1 -timeout 30m -patched
 
 newest-go: ## the tests that depend on Go's runtime, with the newest Go that the module proxy has, release candidates too
 	@versions=$$(go list -m -versions go) && export GOTOOLCHAIN=go$${versions##* } && go version || \

@@ -62,6 +62,7 @@ test-real-time: ## the tests in real time, with the slow ones that make test ski
 	go test -count 1 -timeout 1h -p 1 ./harness ./harness/cli ./harness/etcdtest ./manager/internal/guardtest -all
 	go test -count 1 -timeout 30m -p 1 ./scenarios ./harness/fault -run 'InRealTime$$' -all
 	go -C examples test -count 1 ./lab -all
+	go test -count 1 -timeout 30m ./internal/gotest -run TestSpin -patched
 
 # twice runs tests, and judges their runs again by what etcd told each client. That must not fail a client whose own view was fresh.
 twice = kept=$$(mktemp -d) && STORMWATCH_KEEP=$$kept $(1) && go run ./internal/rejudge -told $$kept && rm -r $$kept

@@ -24,7 +24,7 @@ var (
 )
 
 func parseArguments(args []string) (a arguments, err error) {
-	flags := map[string]*string{"C": &a.dir, "clone": &a.clone, "overlay": &a.overlay, "mod": &a.mod}
+	flags := map[string]*string{"C": &a.dir, "clone": &a.clone, "overlay": &a.overlay, "mod": &a.mod, "ldflags": new(string)}
 	for i := 0; i < len(args); i++ {
 		flag, value, hasValue := strings.Cut(args[i], "=")
 		if flag == "-args" || flag == "--args" || flag == "--" {
@@ -52,6 +52,9 @@ func parseArguments(args []string) (a arguments, err error) {
 		}
 		*target = value
 		a.repeated = append(a.repeated, flag, value)
+		if target == flags["ldflags"] { // with -trimpath, the test cannot find it in its build information
+			a.rest = append(a.rest, flag, value)
+		}
 	}
 
 	if !slices.Contains([]string{"", "mod", "readonly", "vendor"}, a.mod) {

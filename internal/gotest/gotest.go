@@ -48,7 +48,8 @@ func (c Command) run(ctx context.Context, args []string, patch patcher) (status 
 	}
 	defer os.RemoveAll(scratch)
 
-	b := build{arguments: a, goCommand: gobuild.Command{Dir: a.dir}, scratch: scratch, notes: c.Stderr}
+	keepCgo := "CGO_ENABLED=" + os.Getenv("CGO_ENABLED") // GOFLAGS may have -race, which needs it
+	b := build{arguments: a, goCommand: gobuild.Command{Dir: a.dir, Env: []string{keepCgo}}, scratch: scratch, notes: c.Stderr}
 	flags, err := b.prepare(ctx, patch)
 	if err != nil {
 		return 0, err
@@ -101,7 +102,7 @@ func (b *build) prepare(ctx context.Context, patch patcher) (flags []string, err
 
 	mod := cmp.Or(b.mod, p.defaults.mod)
 	// go.sum and vendor may lack what the layers import, even if go.mod requires Stormwatch.
-	if !p.hasStormwatch() || b.clone != "" || len(layers) > 0 {
+	if p.needsWorkspace() || b.clone != "" || len(layers) > 0 {
 		if err := b.enterWorkspace(ctx, p); err != nil {
 			return nil, err
 		}

@@ -177,8 +177,61 @@ func TestOnlyOlderPinsAreRaised(t *testing.T) {
 	require.Equal(t, []replacement{{module{Path: "old"}, module{"old", "v1.10.0"}}}, raised)
 }
 
-func TestGenprotoFromBeforeItsSplitIsRaised(t *testing.T) {
-	old := module{splitGenproto.Path, "v0.0.0-20210602131652-f16073e35f0c"}
-	p := project{modules: []manifest{{Require: []module{old}}, {Require: []module{splitGenproto}}}}
-	require.Equal(t, []replacement{{old, splitGenproto}}, new(build).replacements(p, manifest{}))
+// serveModules makes the go command download from a folder that has only the go.mod of each module, given by its requirements.
+func serveModules(t *testing.T, modules map[module]string) {
+	files := map[string]string{}
+	for m, requirements := range modules {
+		files[m.Path+"/@v/"+m.Version+".mod"] = "module " + m.Path + "\n" + requirements
+		files[m.Path+"/@v/"+m.Version+".info"] = `{"Version": "` + m.Version + `"}`
+	}
+	t.Setenv("GOPROXY", "file://"+writeFiles(t, files))
+	t.Setenv("GOMODCACHE", t.TempDir())
+	t.Setenv("GOSUMDB", "off")
+}
+
+func TestWorkspaceNamesTheVersionsThatItRaises(t *testing.T) {
+	const client, old = "go.etcd.io/etcd/client/v3", "v0.0.0-20210602131652-f16073e35f0c"
+	t.Chdir(writeFiles(t, map[string]string{
+		"clone/go.mod":         "module " + stormwatchModule + "\ngo 1.21\nrequire " + client + " v3.7.4\n",
+		"shop/go.mod":          "module example.com/shop\nrequire " + client + " v3.5.0\nreplace example.com/shop => ./\n",
+		"shop/shop.go":         "package shop\n",
+		"shop/faults/go.mod":   "module example.com/shop/faults\n",
+		"shop/faults/go.work":  "go 1.21\nuse .\nuse ..\nuse ../../clone\n",
+		"shop/faults/tests.go": "package faults\n",
+	}))
+	serveModules(t, map[module]string{
+		{client, "v3.5.0"}:        "require " + splitGenproto.Path + " " + old,
+		{client, "v3.7.4"}:        "",
+		{splitGenproto.Path, old}: "",
+		splitGenproto:             "",
+	})
+
+	for _, args := range []string{"-C shop --clone ../clone", "-C shop/faults"} {
+		var out strings.Builder
+		status, err := Command{Stdout: &out, Stderr: &out}.run(t.Context(), strings.Fields(args), cannotPatch)
+		require.NoError(t, err)
+		require.Zero(t, status, out.String())
+		require.Contains(t, out.String(), "the tests use "+client+" v3.7.4, but example.com/shop has v3.5.0")
+		require.Contains(t, out.String(), "since "+old+" would make imports ambiguous")
+	}
+}
+
+func TestLinkerFlagsArePassedAndRepeated(t *testing.T) {
+	a, err := parseArguments([]string{"-ldflags=-X main.a=b", "."})
+	require.NoError(t, err)
+	require.Equal(t, []string{"-ldflags", "-X main.a=b"}, a.repeated)
+	require.Equal(t, []string{"-ldflags", "-X main.a=b", "."}, a.rest)
+}
+
+func TestPatchesAreTriedWithTheUsersCgo(t *testing.T) {
+	t.Chdir(writeFiles(t, map[string]string{"go.mod": "module " + stormwatchModule + "\n"}))
+	t.Setenv("CGO_ENABLED", "1")
+	var cgo string
+	patch := func(ctx context.Context, goCommand gobuild.Command, scratch string) (gobuild.Toolchain, overlay, error) {
+		cgo, _ = goCommand.Run(ctx, "env", "CGO_ENABLED")
+		return cannotPatch(ctx, goCommand, scratch)
+	}
+	_, err := Command{Stderr: io.Discard}.run(t.Context(), nil, patch)
+	require.NoError(t, err)
+	require.Equal(t, "1", cgo)
 }

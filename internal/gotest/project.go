@@ -95,6 +95,20 @@ func (p project) hasStormwatch() bool {
 	return slices.ContainsFunc(p.modules, func(m manifest) bool { return m.isStormwatch() || m.required(stormwatchModule) != "" })
 }
 
+// needsWorkspace reports whether the project lacks Stormwatch, or only has it in a go.work, whose versions may not fit together yet.
+func (p project) needsWorkspace() bool {
+	if len(p.modules) > 1 && slices.ContainsFunc(p.modules, manifest.isStormwatch) {
+		return !p.isVendored()
+	}
+	return !p.hasStormwatch()
+}
+
+func (p project) isVendored() bool { return exists(filepath.Join(p.root.dir, "vendor", "modules.txt")) }
+
+func (p project) hasModule(path string) bool {
+	return slices.ContainsFunc(p.modules, func(m manifest) bool { return m.Module.Path == path })
+}
+
 // localModules returns the folders of the project's modules, and those that its replace lines name, except for Stormwatch's.
 func (p project) localModules() (dirs []string) {
 	for _, m := range p.modules {

@@ -11,29 +11,39 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/coreos/go-semver/semver"
-
 	"github.com/stormwatch/stormwatch/internal/atomicfile"
 )
 
-// splitGenproto is a version of genproto without the packages that have become modules. Early releases of etcd 3.5 require an older one,
-// with which the imports of those packages would be ambiguous.
-var splitGenproto = module{Path: "google.golang.org/genproto", Version: "v0.0.0-20230822172742-b8732ec3820d"}
-
 // enterWorkspace makes goCommand use a workspace in the cache, with the project's modules and Stormwatch.
 func (b *build) enterWorkspace(ctx context.Context, p project) error {
-	if vendor := filepath.Join(p.root.dir, "vendor"); exists(filepath.Join(vendor, "modules.txt")) {
-		b.notef("cannot use the folder %s in a workspace with Stormwatch: dependencies come from the module cache", b.relative(vendor))
+	if p.isVendored() {
+		vendor := b.relative(filepath.Join(p.root.dir, "vendor"))
+		b.notef("cannot use the folder %s in a workspace with Stormwatch: dependencies come from the module cache", vendor)
 	}
 	if b.clone != "" || !p.hasStormwatch() {
 		ours, err := b.findStormwatch(ctx)
 		if err != nil {
 			return err
 		}
-		p.root.Replace = b.replacements(p, ours)
 		p.modules = append(slices.DeleteFunc(p.modules, manifest.isStormwatch), ours)
 	}
 
+	original := p
+	if i := slices.IndexFunc(p.modules, manifest.isStormwatch); i >= 0 {
+		p.root.Replace = b.replacements(p, p.modules[i])
+	}
+	if err := b.useWorkspace(p); err != nil {
+		return err
+	}
+
+	selected := selectVersions(ctx, b.goCommand)
+	b.noteVersions(ctx, original, selected)
+	p.root.Replace = b.raiseGenproto(p.root.Replace, selected[splitGenproto.Path])
+	return b.useWorkspace(p)
+}
+
+// useWorkspace writes the project's go.work, and gives it to goCommand.
+func (b *build) useWorkspace(p project) error {
 	cache, err := os.UserCacheDir()
 	if err != nil {
 		return err
@@ -44,48 +54,8 @@ func (b *build) enterWorkspace(ctx context.Context, p project) error {
 		return err
 	}
 	path := filepath.Join(dir, "go.work")
-	b.goCommand.Env = []string{"GOWORK=" + path}
+	b.goCommand.Env = append(b.goCommand.Env, "GOWORK="+path)
 	return atomicfile.WriteFile(path, content)
-}
-
-// replacements returns the replace lines for the workspace, which override those of its modules. They are the root's, but a pin to an
-// older version than Stormwatch requires is raised, as a requirement is. A fork stays.
-func (b *build) replacements(p project, ours manifest) (all []replacement) {
-	seen := map[module]bool{}
-	for i, m := range append([]manifest{p.root}, p.modules...) {
-		for _, r := range m.Replace {
-			if seen[r.Old] || r.Old.Path == stormwatchModule {
-				continue
-			}
-			needed := ours.required(r.Old.Path)
-			isPin := r.Old == module{Path: r.New.Path}
-			if isPin && isOlder(r.New.Version, needed) {
-				b.notef("using %s %s, although a replace line asks for %s", r.Old.Path, needed, r.New.Version)
-				r.New.Version = needed
-			} else if i > 0 {
-				continue
-			}
-			seen[r.Old] = true
-			all = append(all, r)
-		}
-
-		genproto := module{Path: splitGenproto.Path, Version: m.required(splitGenproto.Path)}
-		if !seen[genproto] && isOlder(genproto.Version, splitGenproto.Version) {
-			seen[genproto] = true
-			all = append(all, replacement{Old: genproto, New: splitGenproto})
-		}
-	}
-	return all
-}
-
-// isOlder compares two versions of a module. It returns false if either is none.
-func isOlder(a, b string) bool {
-	first, err := semver.NewVersion(strings.TrimPrefix(a, "v"))
-	if err != nil {
-		return false
-	}
-	second, err := semver.NewVersion(strings.TrimPrefix(b, "v"))
-	return err == nil && first.LessThan(*second)
 }
 
 // goWork returns the project as a go.work that may be in any folder.
@@ -107,6 +77,9 @@ func (p project) goWork() string {
 		fmt.Fprintf(&work, "godebug %s=%s\n", s.Key, s.Value)
 	}
 	for _, r := range p.root.Replace {
+		if r.Old.Version == "" && p.hasModule(r.Old.Path) {
+			continue // a go.mod may replace its own module, but a go.work may not
+		}
 		if r.New.Version == "" {
 			r.New.Path = resolve(p.root.dir, r.New.Path)
 		}

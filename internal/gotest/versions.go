@@ -1,0 +1,122 @@
+package gotest
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"go/version"
+	"slices"
+	"strings"
+
+	"github.com/coreos/go-semver/semver"
+
+	"github.com/stormwatch/stormwatch/internal/gobuild"
+)
+
+// clientModules are the modules whose version changes how code behaves under faults.
+var clientModules = []string{"go.etcd.io/etcd/client/v3", "google.golang.org/grpc"}
+
+// splitGenproto is a version of genproto without the packages that have become modules. Early releases of etcd 3.5 require an older one,
+// with which the imports of those packages would be ambiguous.
+var splitGenproto = module{Path: "google.golang.org/genproto", Version: "v0.0.0-20230822172742-b8732ec3820d"}
+
+// selection is a module of a build, as go list prints it.
+type selection struct {
+	module
+	Replace *module
+}
+
+// used returns the module whose code is built.
+func (s selection) used() module { return *cmp.Or(s.Replace, &s.module) }
+
+// selectVersions returns what Go selects of genproto and the client's modules, by their paths. It leaves errors for go test to report.
+func selectVersions(ctx context.Context, goCommand gobuild.Command) map[string]selection {
+	out, _ := goCommand.Run(ctx, append([]string{"list", "-m", "-e", "-json", "-mod=readonly", splitGenproto.Path}, clientModules...)...)
+	selected := map[string]selection{}
+	for decoder := json.NewDecoder(strings.NewReader(out)); ; {
+		var s selection
+		if decoder.Decode(&s) != nil {
+			return selected
+		}
+		selected[s.Path] = s
+	}
+}
+
+// noteVersions names each version of the client's modules that the tests do not share with one of the user's modules.
+func (b *build) noteVersions(ctx context.Context, p project, selected map[string]selection) {
+	for _, m := range p.modules {
+		if m.isStormwatch() {
+			continue
+		}
+		for _, path := range clientModules {
+			own := p.root.replaced(m.replaced(module{path, b.requiredVersion(ctx, m, path)}))
+			used := selected[path].used()
+			if isOlder(own.Version, used.Version) {
+				b.notef("the tests use %s %s, but %s has %s", used.Path, used.Version, m.Module.Path, own.Version)
+			}
+		}
+	}
+}
+
+// requiredVersion returns a module's version of another, or "". Before Go 1.17, a go.mod does not list all that its build needs.
+func (b *build) requiredVersion(ctx context.Context, m manifest, path string) string {
+	if m.required(path) != "" || version.Compare("go"+m.Go, "go1.17") >= 0 {
+		return m.required(path)
+	}
+	alone := gobuild.Command{Dir: m.dir, Env: append(slices.Clip(b.goCommand.Env), "GOWORK=off")}
+	return selectVersions(ctx, alone)[path].Version
+}
+
+// replaced returns what the manifest's replace lines make of a required module.
+func (m manifest) replaced(required module) module {
+	for _, old := range []module{required, {Path: required.Path}} {
+		if i := slices.IndexFunc(m.Replace, func(r replacement) bool { return r.Old == old }); i >= 0 && required.Version != "" {
+			return m.Replace[i].New
+		}
+	}
+	return required
+}
+
+// raiseGenproto adds a replace line if the selected genproto is from before its split.
+func (b *build) raiseGenproto(all []replacement, selected selection) []replacement {
+	if !isOlder(selected.used().Version, splitGenproto.Version) {
+		return all
+	}
+	b.notef("using %s %s, since %s would make imports ambiguous", selected.Path, splitGenproto.Version, selected.used().Version)
+	all = slices.DeleteFunc(all, func(r replacement) bool { return r.Old == selected.module })
+	return append(all, replacement{Old: selected.module, New: splitGenproto})
+}
+
+// replacements returns the replace lines for the workspace, which override those of its modules. They are the root's, but a pin to an
+// older version than Stormwatch requires is raised, as a requirement is. A fork stays.
+func (b *build) replacements(p project, ours manifest) (all []replacement) {
+	seen := map[module]bool{}
+	for i, m := range append([]manifest{p.root}, p.modules...) {
+		for _, r := range m.Replace {
+			if seen[r.Old] || r.Old.Path == stormwatchModule {
+				continue
+			}
+			needed := ours.required(r.Old.Path)
+			isPin := r.Old == module{Path: r.New.Path}
+			if isPin && isOlder(r.New.Version, needed) {
+				b.notef("using %s %s, although a replace line asks for %s", r.Old.Path, needed, r.New.Version)
+				r.New.Version = needed
+			} else if i > 0 {
+				continue
+			}
+			seen[r.Old] = true
+			all = append(all, r)
+		}
+	}
+	return all
+}
+
+// isOlder compares two versions of a module. It returns false if either is none.
+func isOlder(a, b string) bool {
+	first, err := semver.NewVersion(strings.TrimPrefix(a, "v"))
+	if err != nil {
+		return false
+	}
+	second, err := semver.NewVersion(strings.TrimPrefix(b, "v"))
+	return err == nil && first.LessThan(*second)
+}
