@@ -3,6 +3,7 @@ package gotest
 import (
 	"flag"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -39,7 +40,7 @@ func TestTwin(t *testing.T) {
 }
 `
 
-// testShop runs the command on testdata/shop. It builds as make test-replay does, so that they share Go's cache.
+// testShop runs the command on a module with two packages. It builds as make test-replay does, so that they share Go's cache.
 func testShop(t *testing.T, args ...string) (status int, output string) {
 	if !*patched {
 		t.Skip("the first build takes minutes: use -patched")
@@ -47,10 +48,11 @@ func testShop(t *testing.T, args ...string) (status int, output string) {
 	t.Setenv("CGO_ENABLED", "0")
 	dir := writeFiles(t, map[string]string{
 		"go.mod":                         "module example.com/shop\ngo 1.26.0\n",
+		"cart/cart.go":                   "package cart\nconst source string = 0 // it compiles only if it is replaced\n",
 		"cart/_stormwatch/twin_test.go":  "package cart" + twinTest,
 		"stock/_stormwatch/twin_test.go": "package stock" + twinTest,
 	})
-	require.NoError(t, os.CopyFS(dir, os.DirFS("testdata/shop")))
+	require.NoError(t, os.CopyFS(filepath.Join(dir, "cart", layerFolder), os.DirFS("testdata/layer")))
 
 	var out strings.Builder
 	command := Command{Name: []string{"sw"}, Stdout: &out, Stderr: &out}

@@ -1,4 +1,0 @@
-// Package cart does not compile until its file is replaced.
-package cart
-
-const source string = 0
